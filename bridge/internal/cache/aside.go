@@ -5,18 +5,19 @@ import (
 	"time"
 )
 
-// aside are the accounts that wait for a lock that somebody else has. An attempt may hold a worker for as long as the
-// database waits for locks, so they are tried one at a time, each by itself, and for no more than half of the time: the
-// other accounts have the rest.
+// lockRetryQueue holds the accounts whose rows are locked by another transaction. An attempt can occupy a worker for
+// the database's whole lock wait timeout. These accounts are therefore retried one at a time, each in its own
+// transaction, and for at most half of the time, so that other accounts still make progress.
 type lockRetryQueue struct {
 	accounts []*accountQueue
-	// began is when the attempt under way began; zero: there is none.
+	// attemptStartedAt is when the current attempt started, or zero if none is in progress.
 	attemptStartedAt time.Time
-	// rests is when the next attempt may begin.
+	// nextAttemptAt is the earliest time at which the next attempt may start.
 	nextAttemptAt time.Time
 }
 
-// next is the first task of the account whose turn it is; nil: no attempt may begin now. The queue's lock is held.
+// startAttempt returns the first task of the next account, or nil if no attempt may start now. The caller must hold the
+// queue's mutex.
 func (r *lockRetryQueue) startAttempt(now time.Time) *task {
 	if len(r.accounts) == 0 || !r.attemptStartedAt.IsZero() || now.Before(r.nextAttemptAt) {
 		return nil
@@ -28,15 +29,16 @@ func (r *lockRetryQueue) startAttempt(now time.Time) *task {
 	return t
 }
 
-// rest ends the attempt under way: the next one waits for as long as this one took. The queue's lock is held.
+// finishLockRetry ends the current attempt, and delays the next attempt by as long as this one took. The caller must
+// hold q.mu.
 func (q *queue) finishLockRetry() {
 	elapsed := time.Since(q.lockRetries.attemptStartedAt)
 	q.lockRetries.attemptStartedAt, q.lockRetries.nextAttemptAt = time.Time{}, time.Now().Add(elapsed)
 	time.AfterFunc(elapsed, q.wakeWorker)
 }
 
-// setAside puts tasks that wait for a lock back to where they were, and returns their accounts that did not wait for
-// one before. The queue's lock is held.
+// requeueLocked returns tasks that are blocked by a row lock to the front of their accounts' queues. It returns the
+// accounts that were not already blocked. The caller must hold q.mu.
 func (q *queue) requeueLocked(tasks []*task) (newlyLocked []string) {
 	for len(tasks) > 0 {
 		l := q.accounts[tasks[0].account]

@@ -10,13 +10,12 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// checkBody tells what is wrong with a body that shall be stored as the row of a key under an id. Clouddriver trusts
-// what it reads: the body must name exactly that row, refer to rows of that account only, and have the shape of
-// CacheData.
+// validateBody checks a body that is about to be stored under key and id. Clouddriver trusts what it reads, so the body
+// must identify exactly that row, refer only to rows of the same account, and have the structure of CacheData.
 func validateBody(account string, key cats.Key, id string, body []byte) error {
 	r := &jsonReader{data: body}
 	seen := 0
-	if r.peek() != '{' { // it may be no JSON at all
+	if r.peek() != '{' { // report invalid JSON before a wrong type
 		if err := r.skipValue(); err != nil {
 			return err
 		}
@@ -46,7 +45,7 @@ func validateBody(account string, key cats.Key, id string, body []byte) error {
 	return err
 }
 
-// attributeNames are the attributes that every row has; those of applications and clusters have the first only.
+// attributeNames are the required attributes of a row. Rows of applications and clusters have only the first.
 var attributeNames = [...]string{"name", "kind", "namespace", "apiVersion", "fullResourceName", "manifest", "moniker"}
 
 func (r *jsonReader) readAttributes(key cats.Key) error {
@@ -97,7 +96,7 @@ func (r *jsonReader) readAttribute(key cats.Key, name string) error {
 	return err
 }
 
-// moniker knows the fields of Clouddriver's Moniker, whose reader fails on any other.
+// readMonikerField accepts only the fields of Clouddriver's Moniker, whose deserializer fails on unknown fields.
 func (r *jsonReader) readMonikerField(name []byte) error {
 	switch string(name) {
 	case "app", "cluster", "detail", "stack":
@@ -140,10 +139,11 @@ func (r *jsonReader) readRelationship(account string, typ []byte) error {
 	return nil
 }
 
-// longestShown is how many characters a message shows of what an agent sent.
+// maxQuotedLength is how many characters of an agent's input an error message quotes.
 const maxQuotedLength = 100
 
-// wants reads a text that the key decides. An id cannot tell a colon from a semicolon, so neither counts here.
+// expectString reads a string that must match want, a part of the cache key. Colons and semicolons are treated as
+// equal, because an ID does not distinguish them.
 func (r *jsonReader) expectString(name, want string) error {
 	got, err := r.readString(name)
 	if err != nil {

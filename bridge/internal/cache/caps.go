@@ -14,13 +14,13 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// recountAfter is how long an account that is at a cap is held to what was counted before its rows are counted again.
+// recountInterval is the minimum time between two counts of the rows of an account that has reached a quota.
 const recountInterval = 30 * time.Second
 
-// caps hold each account to its kinds, and to so many applications and links. Applications are the one thing that
-// accounts share, and links are what views follow. What is put is added up without asking what was there before, and
-// only a sum beyond the cap has the rows counted, and looks which of the write's are there already: an honest account
-// costs nothing.
+// quotas restricts each account to its allowed kinds, and limits its applications and links. Applications are the only
+// rows that accounts share, and views traverse links. Every put is counted as new without a query. Only when this
+// estimate exceeds the limit are the stored rows counted and compared with the write, so a well-behaved account causes
+// no extra queries.
 type quotas struct {
 	applications, links int
 	policy              func(account string) *linkv1.CachePolicy
@@ -29,24 +29,24 @@ type quotas struct {
 	accounts map[string]*accountUsage
 }
 
-// usage is what one account has.
+// accountUsage is the quota state of one account.
 type accountUsage struct {
 	applications, links quotaCounter
-	// policy is what kinds was made of.
+	// policy is the policy from which kinds was built.
 	policy *linkv1.CachePolicy
 	kinds  *kindFilter
 }
 
-// quantity is at least as much as there is.
+// quotaCounter is an upper bound of the number of applications or links in an account.
 type quotaCounter struct {
 	estimate int
-	// pending is how much of it waits to be written.
+	// pending is the part of estimate that is not yet written.
 	pending   int
 	countedAt time.Time
 	exceeded  bool
 }
 
-// of returns an account's usage. The lock is held.
+// usageFor returns an account's usage, creating it if needed. The caller must hold c.mu.
 func (c *quotas) usageFor(account string) *accountUsage {
 	u := c.accounts[account]
 	if u == nil {
@@ -57,7 +57,7 @@ func (c *quotas) usageFor(account string) *accountUsage {
 	return u
 }
 
-// follow looks whether the account's policy is another one now.
+// refreshPolicy rebuilds the account's allowed kinds if its policy has changed.
 func (c *quotas) refreshPolicy(account string) {
 	policy := c.policy(account)
 	c.mu.Lock()
@@ -67,7 +67,7 @@ func (c *quotas) refreshPolicy(account string) {
 	}
 }
 
-// kinds says why an account may have nothing of one of the types.
+// checkKinds returns an error if the account may not store one of the types.
 func (c *quotas) checkKinds(account string, types ...cats.Type) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,7 +79,7 @@ func (c *quotas) checkKinds(account string, types ...cats.Type) error {
 	return nil
 }
 
-// Cached returns those of some types that an account has cached, by its policy of now.
+// FilterCachedTypes returns the types that the account's current policy caches. It modifies the slice in place.
 func (w *Writer) FilterCachedTypes(account string, types []string) []string {
 	w.quotas.refreshPolicy(account)
 	w.quotas.mu.Lock()
@@ -88,13 +88,14 @@ func (w *Writer) FilterCachedTypes(account string, types []string) []string {
 	return slices.DeleteFunc(types, func(t string) bool { return !kinds.includes(cats.Type(t)) })
 }
 
-// capped is one thing of which an account may have so many.
+// quota is a per-account limit on one class of items.
 type quota struct {
 	limit       int
 	description string
 	matches     func(*item) bool
 	counter     func(*accountUsage) *quotaCounter
-	// count counts what there is, present tells which of some items are there.
+	// count returns the number of stored items, and findExisting returns the identities of the given items that are
+	// already stored.
 	count        func(ctx context.Context, account string) (int, error)
 	findExisting func(ctx context.Context, items []*item) (map[string]bool, error)
 }
@@ -110,7 +111,8 @@ func (w *Writer) quotaDefinitions() []quota {
 	}
 }
 
-// hold rejects what of a task goes beyond the account's caps. The task has to be released when it has ended.
+// enforceQuotas rejects the items of a task that exceed the account's quotas. The caller must call the functions in
+// t.cleanups when the task ends.
 func (w *Writer) enforceQuotas(ctx context.Context, t *task) {
 	for _, c := range w.quotaDefinitions() {
 		var puts []*item
@@ -145,7 +147,8 @@ func (w *Writer) enforceQuotas(ctx context.Context, t *task) {
 	}
 }
 
-// beyond names the items that an account has no room for, and tells how many are let through as if they were new.
+// findOverQuota returns the identities of the items that exceed the quota, and the number of items that it admitted as
+// new.
 func (w *Writer) findOverQuota(ctx context.Context, account string, c quota, puts []*item) (overQuota map[string]bool,
 	admitted int) {
 	full, recount := w.tryReserve(account, c, len(puts))
@@ -155,7 +158,7 @@ func (w *Writer) findOverQuota(ctx context.Context, account string, c quota, put
 	if recount {
 		total, err := c.count(ctx, account)
 		if err != nil {
-			return nil, w.forceReserve(account, c, len(puts)) // the write meets the same database
+			return nil, w.forceReserve(account, c, len(puts)) // the write will handle the same database error
 		}
 		w.recordCount(account, c, total)
 		if full, _ = w.tryReserve(account, c, len(puts)); !full {
@@ -191,8 +194,8 @@ func (w *Writer) findOverQuota(ctx context.Context, account string, c quota, put
 	return overQuota, admitted
 }
 
-// admit lets n things through if there is room for them. If there is none, count tells whether what there is may be
-// counted again.
+// tryReserve reserves quota for n items. If they do not fit, full is true, and recount reports whether a new count is
+// due.
 func (w *Writer) tryReserve(account string, c quota, n int) (full, recount bool) {
 	w.quotas.mu.Lock()
 	defer w.quotas.mu.Unlock()
@@ -205,7 +208,7 @@ func (w *Writer) tryReserve(account string, c quota, n int) (full, recount bool)
 	return false, false
 }
 
-// take lets n things through in any case.
+// forceReserve reserves quota for n items, even if that exceeds the limit.
 func (w *Writer) forceReserve(account string, c quota, n int) int {
 	w.quotas.mu.Lock()
 	defer w.quotas.mu.Unlock()
@@ -283,7 +286,7 @@ func (w *Writer) existingLinks(ctx context.Context, items []*item) (map[string]b
 			return nil, err
 		}
 		for id := range found {
-			existing[id] = true // a link's identity
+			existing[id] = true // a link's identity is its UUID
 		}
 	}
 	return existing, nil

@@ -14,19 +14,19 @@ import (
 )
 
 const (
-	// attemptTimeout ends a transaction that hangs.
+	// attemptTimeout is the timeout of one transaction.
 	attemptTimeout = 2 * time.Minute
-	// conflictPause is about how long a transaction waits that lost against another one.
+	// conflictRetryDelay is the average delay before a transaction is retried after a conflict.
 	conflictRetryDelay = 10 * time.Millisecond
-	// firstPause and lastPause are between attempts while the database is away.
+	// minRetryDelay and maxRetryDelay bound the backoff while the database is unavailable.
 	minRetryDelay, maxRetryDelay = 100 * time.Millisecond, 5 * time.Second
-	// patience is how often a statement is tried that the server refuses for a reason that is not known to pass.
+	// maxAttempts limits the attempts of a transaction that fails with an error that is not known to be transient.
 	maxAttempts = 5
-	// quiet is between two log lines about the same trouble.
+	// logInterval is the minimum time between log messages about the same failing write.
 	logInterval = 30 * time.Second
 )
 
-// work takes tasks and commits them until ctx ends.
+// runWorker dequeues and commits tasks until ctx is done.
 func (w *Writer) runWorker(ctx context.Context) error {
 	for ctx.Err() == nil {
 		tasks, barriers := w.queue.takeBatch(w.opts.MaxTransactionBytes, w.opts.MaxTransactionChanges)
@@ -38,7 +38,7 @@ func (w *Writer) runWorker(ctx context.Context) error {
 			}
 			continue
 		}
-		// The order across accounts does not matter, that of an account's own tasks stays.
+		// The sort is stable, because the tasks of one account must stay in order.
 		slices.SortStableFunc(tasks, func(a, b *task) int { return cmp.Compare(a.account, b.account) })
 		w.metrics.busyWorkers.Inc()
 		start := time.Now()
@@ -46,7 +46,7 @@ func (w *Writer) runWorker(ctx context.Context) error {
 		w.metrics.busyWorkers.Dec()
 		w.metrics.workerTime.Since(start)
 		if ctx.Err() != nil {
-			// Before room is given back, or those who wait for it would get in.
+			// Close the queue before capacity is released, or blocked submitters would be admitted.
 			w.queue.closeIntake()
 		}
 		w.finishTasks(tasks, outcomes)
@@ -54,11 +54,13 @@ func (w *Writer) runWorker(ctx context.Context) error {
 	return nil
 }
 
-// errLocked is the outcome of a task that has not ended: somebody else has a row of its account locked.
+// errLocked is the outcome of a task that must be retried because another transaction has locked one of its account's
+// rows.
 var errLocked = errors.New("cannot update the account's cache because a row is locked by another transaction")
 
-// end tells how tasks ended and gives back what they held: the room first, so that whoever is told finds it, and the
-// accounts last, or another worker could end their next tasks before. Those that wait for a lock go back to the queue.
+// finishTasks reports the outcomes of tasks and releases their resources. It releases queue capacity first, so that
+// callbacks see it as available. It releases the accounts last, or another worker could finish their next tasks out of
+// order. Tasks that are blocked by a row lock are requeued.
 func (w *Writer) finishTasks(tasks []*task, outcomes []outcome) {
 	var finished, locked []*task
 	for i, t := range tasks {
@@ -95,7 +97,7 @@ func failAll(tasks []*task, err error) []outcome {
 	return slices.Repeat([]outcome{{err: err}}, len(tasks))
 }
 
-// commit writes tasks in one transaction, or in several when the database refuses what one of them holds.
+// commit writes tasks in one transaction, or in several if the database rejects the data of a task.
 func (w *Writer) commit(ctx context.Context, tasks []*task) []outcome {
 	unknownErrors, delay := 0, minRetryDelay
 	var lastLogged time.Time
@@ -120,7 +122,7 @@ func (w *Writer) commit(ctx context.Context, tasks []*task) []outcome {
 		case store.IsUnavailable(err):
 			w.opts.Store.CloseIdleConnections()
 		default:
-			// A refusal that we do not know. It may pass; when it does not, it must not hold up other accounts.
+			// An unknown error may be transient. If it persists, it must not block other accounts.
 			if unknownErrors++; unknownErrors == maxAttempts {
 				return w.commitSeparately(ctx, tasks, err)
 			}
@@ -135,12 +137,12 @@ func (w *Writer) commit(ctx context.Context, tasks []*task) []outcome {
 	}
 }
 
-// attempt is one transaction.
+// tryCommit writes tasks in one transaction, without retries.
 func (w *Writer) tryCommit(ctx context.Context, tasks []*task) ([]outcome, error) {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	start := time.Now()
-	// Tables first: making one would commit the transaction.
+	// Create tables first, because DDL would commit the transaction.
 	missing, err := w.tables.ensure(ctx, w.opts.Store, w.tableChanges(tasks, nil))
 	if err != nil {
 		return nil, err
@@ -169,7 +171,7 @@ func (w *Writer) tryCommit(ctx context.Context, tasks []*task) ([]outcome, error
 	return outcomes, nil
 }
 
-// fences are the accounts of tasks that are sorted by account.
+// taskFences returns one fence for each account. tasks must be sorted by account.
 func taskFences(tasks []*task) []store.Fence {
 	list := make([]store.Fence, 0, len(tasks))
 	for _, t := range tasks {
@@ -180,8 +182,8 @@ func taskFences(tasks []*task) []store.Fence {
 	return list
 }
 
-// isolate writes tasks of which one holds something that the database refuses: each half by itself, down to the one
-// item.
+// bisectInvalidData writes tasks that include an item that the database rejects. It commits each half separately until
+// it has isolated that item.
 func (w *Writer) bisectInvalidData(ctx context.Context, tasks []*task, cause error) []outcome {
 	if len(tasks) > 1 {
 		return w.commitInOrder(ctx, slices.Chunk(tasks, (len(tasks)+1)/2))
@@ -210,8 +212,8 @@ func (w *Writer) bisectInvalidData(ctx context.Context, tasks []*task, cause err
 	return []outcome{combined}
 }
 
-// separate writes tasks one by one, so that an account whose write fails alone keeps no other one from being written. A
-// session whose write failed starts over later.
+// commitSeparately writes tasks one at a time, so that one failing account does not block the others. A session whose
+// write failed resyncs later.
 func (w *Writer) commitSeparately(ctx context.Context, tasks []*task, cause error) []outcome {
 	singleAccount := tasks[0].account == tasks[len(tasks)-1].account
 	if len(tasks) == 1 || singleAccount && errors.Is(cause, errLocked) {
@@ -220,8 +222,8 @@ func (w *Writer) commitSeparately(ctx context.Context, tasks []*task, cause erro
 	return w.commitInOrder(ctx, slices.Chunk(tasks, 1))
 }
 
-// inTurn writes parts of tasks one after the other. What follows a write of an account that did not come through must
-// not overtake it, and ends as that one did.
+// commitInOrder commits batches of tasks sequentially. After a write fails, later writes of the same account must not
+// overtake it, so they fail with the same error.
 func (w *Writer) commitInOrder(ctx context.Context, parts iter.Seq[[]*task]) (outcomes []outcome) {
 	account, lastErr := "", error(nil)
 	for part := range parts {

@@ -7,13 +7,15 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// declared are the custom resources that accounts' declarations name: their rows carry another agent's name.
+// customResourceIndex holds the custom resources that each account declares. Their rows use a different caching agent
+// name.
 type customResourceIndex struct {
 	mu        sync.RWMutex
 	byAccount map[string][]string
 }
 
-// Declared tells which custom resources an account's declaration names; none: also of an account that is gone.
+// SetCustomResources sets the custom resources that an account declares. Pass an empty list for an account that was
+// removed.
 func (w *Writer) SetCustomResources(account string, customResources []string) {
 	w.customResources.mu.Lock()
 	defer w.customResources.mu.Unlock()
@@ -27,7 +29,7 @@ func (w *Writer) SetCustomResources(account string, customResources []string) {
 	w.customResources.byAccount[account] = customResources
 }
 
-// names tells whether an account's declaration names a type.
+// contains reports whether an account declares t as a custom resource.
 func (d *customResourceIndex) contains(account string, t cats.Type) bool {
 	d.mu.RLock()
 	defer d.mu.RUnlock()

@@ -10,29 +10,29 @@ import (
 )
 
 const (
-	// digestReaders questions are open at once. While they are, further ones about the same table gather into one
-	// query.
+	// maxDigestQueries is the number of concurrent digest queries. While they run, further requests for the same table
+	// are batched into one query.
 	maxDigestQueries = 2
-	// digestAgents is how many agents one query asks about.
+	// maxAgentsPerDigestQuery limits the number of caching agents in one query.
 	maxAgentsPerDigestQuery = 200
-	// digestTimeout ends a query that hangs.
+	// digestTimeout is the timeout of one digest query.
 	digestTimeout = time.Minute
 )
 
-// digests asks for the digests of many accounts at once: one query for each table, as long as there are questions.
+// digestBatcher combines the digest requests of many accounts into one query for each table.
 type digestBatcher struct {
 	wake chan struct{}
 
 	mu      sync.Mutex
-	batches []*digestBatch // in the order of their first question
+	batches []*digestBatch // ordered by their first request
 	stopped bool
 }
 
-// tableQuestions are what is asked about one table.
+// digestBatch holds the pending digest requests for one table.
 type digestBatch struct {
 	table       string
 	isLinkTable bool
-	// By agent: those who wait for the answer.
+	// waiters has the result channels for each caching agent.
 	waiters map[string][]chan<- digestResult
 	agents  []string
 }
@@ -46,7 +46,7 @@ func newDigestBatcher() *digestBatcher {
 	return &digestBatcher{wake: make(chan struct{}, maxDigestQueries)}
 }
 
-// ask returns the digest of an agent's rows in a table, or of a rel agent's links.
+// fetch returns the digest of an agent's rows in a table, or of a rel agent's links.
 func (d *digestBatcher) fetch(ctx context.Context, table string, links bool, agent string) (store.Digest, error) {
 	result := make(chan digestResult, 1)
 	if !d.enqueue(table, links, agent, result) {
@@ -95,7 +95,7 @@ func (d *digestBatcher) nextBatch() *digestBatch {
 	return batch
 }
 
-// run answers questions until ctx ends.
+// run serves requests until ctx is done.
 func (d *digestBatcher) run(ctx context.Context, s *store.Store) error {
 	for {
 		batch := d.nextBatch()
@@ -129,7 +129,7 @@ func (batch *digestBatch) respond(found map[string]store.Digest, err error) {
 	}
 }
 
-// stop refuses further questions and ends those that wait.
+// stop rejects further requests and fails the pending ones with ErrStopped.
 func (d *digestBatcher) stop() {
 	d.mu.Lock()
 	pending := d.batches

@@ -1,16 +1,17 @@
-// Package cache writes what agents see into Clouddriver's tables, and reads back what the tables hold.
+// Package cache writes the resources that agents report to Clouddriver's cache tables, and reads them back for
+// comparison.
 //
 // Invariants:
-//   - writes of one account take effect in the order in which they were submitted, each in one transaction with all of
-//     its changes; writes of many accounts share a transaction;
-//   - a write commits only while its account's fence has its holder and epoch, else it ends with ErrFenced and changes
-//     nothing;
-//   - ids, agent names and hashes are made here, from the account that the caller is authorised for and the key; a body
-//     that says something else is rejected;
-//   - one row that cannot be stored is rejected and reported, what came with it is stored;
-//   - what may succeed later is tried again, for as long as it takes; what waits is bounded in bytes and in number, and
-//     Submit blocks while it is full;
-//   - a repeated write of the same state changes no row.
+//   - The writes of one account take effect in submission order, each in one transaction with all of its changes.
+//     Writes of many accounts share a transaction.
+//   - A write commits only while its holder and epoch match the account's fence. Otherwise it fails with ErrFenced and
+//     changes nothing.
+//   - IDs, agent names and hashes are computed here, from the key and the account that the caller is authorized for. A
+//     body that contradicts them is rejected.
+//   - A row that cannot be stored is rejected and reported, and the rest of its write is stored.
+//   - Transient failures are retried indefinitely. The queue is bounded in bytes and count, and Submit blocks while it
+//     is full.
+//   - Writing the same state again changes no row.
 //
-// The writer keeps nothing about inventories: what it knows beyond its queue are names of tables.
+// The writer keeps no copy of the cached resources, only its queue, table names and quota counters.
 package cache

@@ -9,24 +9,23 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// maximumKinds is how many custom kinds one account may have tables for where its policy wants all, so that none uses
-// up those that there are for all accounts.
+// maxCustomKinds limits the custom kinds of an account whose policy caches all kinds, so that one account cannot
+// exhaust the table limit that all accounts share.
 const maxCustomKinds = limits.KindsOfAccount
 
-// entitlement is which kinds an account may have rows of: those that its policy has the agent cache, whatever the agent
-// says.
+// kindFilter restricts an account's rows to the kinds in its cache policy, regardless of what the agent sends.
 type kindFilter struct {
 	allowAll bool
-	// named and omitted are types in lower case.
+	// included and excluded are sets of lowercase type names.
 	included, excluded map[string]bool
-	// others is how many types there may be besides: kinds of the policy that only the API server can resolve (plurals,
-	// short names, kinds without their group).
+	// maxAdmitted is how many additional types are allowed. It accounts for kinds in the policy that only the API
+	// server can resolve: plurals, short names and kinds without their group.
 	maxAdmitted int
-	// admitted are the types among those others that were met.
+	// admitted is the set of additional types that have been seen so far.
 	admitted map[cats.Type]bool
 }
 
-// newEntitlement makes what a policy says; nil: every kind.
+// newKindFilter returns the filter for a policy. A nil policy allows every kind.
 func newKindFilter(p *linkv1.CachePolicy) *kindFilter {
 	f := &kindFilter{
 		allowAll: p == nil || p.GetAll(),
@@ -55,14 +54,15 @@ func newKindFilter(p *linkv1.CachePolicy) *kindFilter {
 	return f
 }
 
-// covers tells whether the policy has that type cached.
+// includes reports whether the policy caches type t.
 func (f *kindFilter) includes(t cats.Type) bool {
 	name := strings.ToLower(string(t))
 	return t == cats.Applications || t == cats.Clusters || !f.excluded[name] && (f.allowAll || f.included[name] ||
 		f.admitted[t])
 }
 
-// check says why an account may have no row of a type.
+// admit returns an error if the account may not have rows of type t. It records an additional type in admitted while
+// the limit allows.
 func (f *kindFilter) admit(t cats.Type) error {
 	name := strings.ToLower(string(t))
 	switch {

@@ -13,12 +13,12 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// Limits of the JSON reader that Clouddriver reads bodies with (Jackson's StreamReadConstraints), with room to spare. A
-// body beyond them would break every view that it appears in, other accounts' objects included.
+// These limits are safely below those of Clouddriver's JSON parser (Jackson's StreamReadConstraints). A body that
+// exceeds Jackson's limits would break every view that includes it, even for other accounts' resources.
 const (
 	maxDepth        = limits.BodyDepth
 	maxNumberLength = limits.BodyNumberLength // characters
-	maxNameBytes    = limits.BodyNameBytes    // bytes of a field's name; Jackson reads 50,000 characters
+	maxNameBytes    = limits.BodyNameBytes    // Jackson accepts field names of 50,000 characters
 )
 
 var (
@@ -31,15 +31,15 @@ var (
 	errNotObject         = errors.New("expected a JSON object")
 )
 
-// reader reads a body once, from its first byte to its last. Each method reads one value, and whatever they read is
-// known afterwards to be JSON (RFC 8259) in UTF-8 within the limits above. After an error a reader is of no use.
+// jsonReader validates a body in a single pass. Each read method consumes one value, and verifies that it is valid JSON
+// (RFC 8259) in UTF-8 and within the limits above. A jsonReader must not be used after an error.
 type jsonReader struct {
 	data  []byte
 	pos   int
 	depth int
 }
 
-// peek returns the next byte that is not space, without reading it; 0 at the end.
+// peek returns the next non-whitespace byte without consuming it, or 0 at the end of the input.
 func (r *jsonReader) peek() byte {
 	for ; r.pos < len(r.data); r.pos++ {
 		switch c := r.data[r.pos]; c {
@@ -51,7 +51,7 @@ func (r *jsonReader) peek() byte {
 	return 0
 }
 
-// next reads one byte, which has to be c.
+// expectByte consumes the next byte, which must be c.
 func (r *jsonReader) expectByte(c byte) error {
 	if r.peek() != c {
 		return errInvalidJSON
@@ -60,7 +60,7 @@ func (r *jsonReader) expectByte(c byte) error {
 	return nil
 }
 
-// end makes sure that nothing is left.
+// expectEOF returns an error if any input other than whitespace remains.
 func (r *jsonReader) expectEOF() error {
 	if r.peek(); r.pos < len(r.data) {
 		return errInvalidJSON
@@ -68,7 +68,7 @@ func (r *jsonReader) expectEOF() error {
 	return nil
 }
 
-// skip reads a value of which nothing else is wanted.
+// skipValue validates and discards the next value.
 func (r *jsonReader) skipValue() error {
 	switch c := r.peek(); c {
 	case '"':
@@ -90,7 +90,7 @@ func (r *jsonReader) skipValue() error {
 	}
 }
 
-// word reads a word, which has to be this one.
+// expectLiteral consumes literal, which must be next in the input.
 func (r *jsonReader) expectLiteral(literal string) error {
 	if !bytes.HasPrefix(r.data[r.pos:], []byte(literal)) {
 		return errInvalidJSON
@@ -99,7 +99,7 @@ func (r *jsonReader) expectLiteral(literal string) error {
 	return nil
 }
 
-// null reads null, if that comes next.
+// consumeNull consumes null if it is next, and reports whether it was.
 func (r *jsonReader) consumeNull() (bool, error) {
 	if r.peek() != 'n' {
 		return false, nil
@@ -107,7 +107,7 @@ func (r *jsonReader) consumeNull() (bool, error) {
 	return true, r.expectLiteral("null")
 }
 
-// text reads a string and returns what it says; name is for the error.
+// readString reads a string and returns its unescaped value. name is used in the error message.
 func (r *jsonReader) readString(name string) ([]byte, error) {
 	if r.peek() != '"' {
 		return nil, fmt.Errorf("%s is not a string", name)
@@ -119,7 +119,7 @@ func (r *jsonReader) readString(name string) ([]byte, error) {
 	return unescape(raw)
 }
 
-// unescaped is what a string with escapes says.
+// unescape decodes the escape sequences in the content of a JSON string.
 func unescape(raw []byte) ([]byte, error) {
 	var text string
 	if err := json.Unmarshal(append(append([]byte{'"'}, raw...), '"'), &text); err != nil {
@@ -128,8 +128,8 @@ func unescape(raw []byte) ([]byte, error) {
 	return []byte(text), nil
 }
 
-// object reads an object and calls f for each member, to read its value. A name that comes twice is an error: readers
-// do not agree which one counts.
+// readObject reads an object, and calls f to read the value of each member. A duplicate name is an error, because
+// parsers disagree about which value applies.
 func (r *jsonReader) readObject(f func(name []byte) error) error {
 	if r.peek() != '{' {
 		return errNotObject
@@ -148,7 +148,7 @@ func (r *jsonReader) readObject(f func(name []byte) error) error {
 	})
 }
 
-// members reads an object, and the values of its members by f; nil skips them.
+// readMembers reads an object, and calls f to read the value of each member. If f is nil, it skips the values.
 func (r *jsonReader) readMembers(f func(name []byte, escaped bool) error) error {
 	return r.readDelimited('}', func(r *jsonReader) error {
 		if r.peek() != '"' {
@@ -171,7 +171,7 @@ func (r *jsonReader) readMembers(f func(name []byte, escaped bool) error) error 
 	})
 }
 
-// list reads a list, its elements by f; name is for the error.
+// readArray reads an array, and calls f to read each element. name is used in the error message.
 func (r *jsonReader) readArray(name string, f func(*jsonReader) error) error {
 	if r.peek() != '[' {
 		return fmt.Errorf("%s is not a list", name)
@@ -181,7 +181,7 @@ func (r *jsonReader) readArray(name string, f func(*jsonReader) error) error {
 
 func (r *jsonReader) readElements(f func(*jsonReader) error) error { return r.readDelimited(']', f) }
 
-// inside reads an opening bracket, what f reads between commas, and the closing bracket.
+// readDelimited reads an opening bracket, comma-separated items with f, and the closing bracket.
 func (r *jsonReader) readDelimited(closing byte, f func(*jsonReader) error) error {
 	if r.depth++; r.depth > maxDepth {
 		return errTooDeep
@@ -207,7 +207,7 @@ func (r *jsonReader) readDelimited(closing byte, f func(*jsonReader) error) erro
 	}
 }
 
-// number reads a number and returns it as it is written.
+// readNumber reads a number and returns its literal text.
 func (r *jsonReader) readNumber() ([]byte, error) {
 	start := r.pos
 	if r.nextIs('-') {
@@ -239,7 +239,7 @@ func (r *jsonReader) readNumber() ([]byte, error) {
 
 func (r *jsonReader) nextIs(c byte) bool { return r.pos < len(r.data) && r.data[r.pos] == c }
 
-// digits tells whether there was at least one.
+// consumeDigits consumes consecutive digits, and reports whether there was at least one.
 func (r *jsonReader) consumeDigits() bool {
 	start := r.pos
 	for r.pos < len(r.data) && r.data[r.pos] >= '0' && r.data[r.pos] <= '9' {
@@ -248,12 +248,12 @@ func (r *jsonReader) consumeDigits() bool {
 	return r.pos > start
 }
 
-// characters reads a string that begins here and returns what is between its quotes, as it is written.
+// readRawString reads the string at the current position, and returns its content without unescaping it.
 func (r *jsonReader) readRawString() (raw []byte, escaped bool, err error) {
 	data, i := r.data, r.pos+1
 	start := i
 	for i < len(data) {
-		// Eight bytes at once: most of a body is long strings.
+		// Scan eight bytes at a time, because most of a body consists of long strings.
 		if i+8 <= len(data) {
 			marks := specialByteMask(binary.LittleEndian.Uint64(data[i:]))
 			if i += bits.TrailingZeros64(marks) / 8; marks == 0 {
@@ -285,8 +285,8 @@ func (r *jsonReader) readRawString() (raw []byte, escaped bool, err error) {
 	return nil, false, errInvalidJSON
 }
 
-// special marks, by their highest bit, bytes of a word that are a quote, a backslash, a control character or no ASCII.
-// The lowest mark is right; those above it may be of bytes that are nothing special.
+// specialByteMask sets the high bit of each byte of word that is a quote, a backslash, a control character or not
+// ASCII. Only the lowest set bit is exact; higher bits may be false positives.
 func specialByteMask(word uint64) uint64 {
 	const (
 		ones      = 0x0101010101010101
@@ -297,8 +297,8 @@ func specialByteMask(word uint64) uint64 {
 	return (word | (word - ones*0x20) | ((word ^ quote) - ones) | ((word ^ backslash) - ones)) & high
 }
 
-// escape is the length of the escape that begins data. Halves of UTF-16 surrogate pairs, which only an escape can hold,
-// are refused: Jackson reads them and fails when it shall write them into an answer.
+// escapeLength returns the length of the escape sequence at the start of data. It rejects unpaired UTF-16 surrogates,
+// which Jackson reads but then fails to write in a response.
 func escapeLength(data []byte) (int, error) {
 	if len(data) < 2 {
 		return 0, errInvalidJSON
@@ -325,7 +325,7 @@ func escapeLength(data []byte) (int, error) {
 	return 12, nil
 }
 
-// hex4 is the number that four hexadecimal digits are.
+// parseHex4 parses four hexadecimal digits.
 func parseHex4(data []byte) (n int, err error) {
 	if len(data) < 4 {
 		return 0, errInvalidJSON
@@ -343,14 +343,14 @@ func parseHex4(data []byte) (n int, err error) {
 	return n, nil
 }
 
-// names is a set of names: a list while they are few.
+// nameSet is a set of field names. Small sets use an array instead of a map.
 type nameSet struct {
 	inline   [12][]byte
 	n        int
 	overflow map[string]struct{}
 }
 
-// add tells whether the name is new.
+// add inserts name, and reports whether it was new.
 func (s *nameSet) add(name []byte) bool {
 	for _, known := range s.inline[:s.n] {
 		if bytes.Equal(known, name) {

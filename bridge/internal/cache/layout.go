@@ -8,13 +8,13 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// layout is which tables there are and where their links lead.
+// tableLayout is a cached list of the tables and the target types of their links.
 type tableLayout struct {
 	probes   []store.Probe
 	loadedAt time.Time
 }
 
-// layoutAge is how old the layout may be when an account is looked for.
+// layoutTTL is how long the table layout is cached.
 const layoutTTL = 10 * time.Second
 
 func (w *Writer) loadProbes(ctx context.Context) ([]store.Probe, error) {
@@ -59,9 +59,9 @@ type writtenGroup struct {
 	relType string
 }
 
-// noteWritten outdates the layout when a committed task is this writer's first to store a group. Otherwise an agent
-// that restarts within layoutAge would be told that the tables hold nothing of that group, and would not delete stale
-// rows. It does not take layoutMu, which is held during queries.
+// recordWrittenGroups invalidates the layout when a committed task is this writer's first to store a group. Otherwise
+// the group would appear empty to an agent that restarts within layoutTTL, and stale rows would not be deleted. It does
+// not take layoutMu, which is held during queries.
 func (w *Writer) recordWrittenGroups(t *task) {
 	var previous writtenGroup
 	for i := range t.items {

@@ -9,10 +9,10 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// This file checks what Clouddriver takes for granted of a manifest (class KubernetesManifest): its accessors throw
-// on anything else, and with one object fails every view that it appears in, other accounts' objects included.
+// This file validates the assumptions that Clouddriver's KubernetesManifest class makes about a manifest. Its accessors
+// throw if they are violated, so one invalid resource breaks every view that includes it, even for other accounts.
 
-// manifest reads the manifest in the row of a key.
+// readManifest reads a manifest and validates it against key.
 func (r *jsonReader) readManifest(key cats.Key) error {
 	var apiVersion, kind []byte
 	hasMetadata := false
@@ -26,8 +26,8 @@ func (r *jsonReader) readManifest(key cats.Key) error {
 			hasMetadata = true
 			err = r.readMetadata(key)
 		case "spec", "status":
-			// Handlers of the kinds that Clouddriver knows read both as objects (KubernetesStatefulSetHandler and
-			// others). Of custom resources it takes any value since 1.27 (KubernetesManifest.getSpecAsMap).
+			// The handlers of built-in kinds, such as KubernetesStatefulSetHandler, read both fields as objects. For
+			// custom resources, Clouddriver accepts any value since 1.27 (KubernetesManifest.getSpecAsMap).
 			if c := r.peek(); c != '{' && c != 'n' && key.Type.Native() {
 				return fmt.Errorf("%s is not an object", name)
 			}
@@ -107,7 +107,7 @@ func (r *jsonReader) readTimestamp(name string) error {
 	return nil
 }
 
-// texts reads a map of texts.
+// readStringMap reads null or an object whose values are all strings.
 func (r *jsonReader) readStringMap(name string) error {
 	if null, err := r.consumeNull(); null || err != nil {
 		return err

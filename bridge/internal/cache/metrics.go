@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/proto/busy"
 )
 
-// metrics are what the writer tells Prometheus.
+// metrics holds the writer's Prometheus metrics.
 type metrics struct {
 	rows, links, deletes      prometheus.Counter
 	skippedRows, skippedLinks prometheus.Counter
@@ -25,7 +25,7 @@ type metrics struct {
 	busyWorkers               prometheus.Gauge
 	workerTime                busy.Loop
 
-	// The same as rows and links, for the admin API.
+	// rowsPut and linksPut duplicate rows and links, for the admin API.
 	rowsPut, linksPut atomic.Uint64
 }
 
@@ -138,7 +138,7 @@ func (m *metrics) observeTransaction(duration time.Duration, tasks []*task, resu
 	m.transactionWrites.Observe(float64(len(tasks)))
 }
 
-// ended counts a task that is over.
+// observeTask records the outcome of a finished task.
 func (m *metrics) observeTask(t *task, o outcome) {
 	m.rejected.Add(float64(len(o.rejected)))
 	switch {

@@ -14,11 +14,11 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// maximumTypes bounds how many tables one write can be about: each that is not known costs questions to the database.
+// maxTypesPerWrite limits the tables that one write can touch, because each unknown table costs extra queries.
 const maxTypesPerWrite = 2000
 
-// prepare turns a write into what the database will see. What cannot be stored is rejected here already, as far as that
-// can be known without the database.
+// newTask converts a write to database rows and links. It rejects the invalid changes that can be detected without the
+// database.
 func (w *Writer) newTask(write Write) *task {
 	w.quotas.refreshPolicy(write.Account)
 	t := &task{
@@ -43,7 +43,7 @@ func (w *Writer) newTask(write Write) *task {
 	return t
 }
 
-// item makes an item of a change. With an error, the item still says what it was about.
+// newItem converts a change to an item. On error, the returned item still identifies the change.
 func (w *Writer) newItem(account string, change *linkv1.Change) (item, error) {
 	switch c := change.GetChange().(type) {
 	case *linkv1.Change_PutRow:
@@ -127,7 +127,7 @@ func (w *Writer) newLinkItem(account string, l *linkv1.Link) (item, error) {
 	return it, nil
 }
 
-// checkType lets through what can be a kind: an agent's word becomes the name of a table.
+// validateType checks that t is a valid kind, because this input from an agent becomes a table name.
 func (w *Writer) validateType(t cats.Type) error {
 	if t == "" || len(t) > 253 {
 		return fmt.Errorf("type %q is not a valid kind", truncate.Text(string(t), maxQuotedLength))

@@ -12,46 +12,47 @@ import (
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// queue holds tasks by account. A worker takes tasks of many accounts at once; an account is with one worker at a time,
-// which keeps its order.
+// queue holds tasks by account. A worker takes the tasks of many accounts in one batch. Only one worker handles an
+// account at a time, which preserves the order of its tasks.
 type queue struct {
-	// The bounds: what a task takes is given back when it has ended. Both are taken in this order.
+	// bytes and changes bound the queue. A task acquires them in this order, and releases them when it finishes.
 	bytes, changes       *semaphore.Weighted
 	maxBytes, maxChanges int64
 	workers              int
-	// One token wakes one worker.
+	// Each value sent on wake wakes one worker.
 	wake chan struct{}
-	// Ends when the queue stops.
+	// ctx is canceled when the queue stops.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
 
 	mu          sync.Mutex
 	accounts    map[string]*accountQueue
-	ready       []*accountQueue // with tasks and no worker, in the order in which they became so
+	ready       []*accountQueue // accounts with tasks and no worker, in FIFO order
 	lockRetries lockRetryQueue
 	stopped     bool
 	stats       queueStats
 }
 
-// queueStats is what the queue holds, tasks with a worker included.
+// queueStats describes the content of the queue, including tasks in progress.
 type queueStats struct {
 	bytes, changes, writes int
-	// oldest is when the oldest task came; zero: there is none.
+	// oldestEnqueuedAt is when the oldest task was enqueued, or zero if the queue is empty.
 	oldestEnqueuedAt time.Time
-	// blocked is how long Submit has waited for room, all in all.
+	// blockedTime is the total time that Submit has waited for capacity.
 	blockedTime time.Duration
-	// saturation is how full the queue is, by its tighter bound, 0 to 1. One that is larger than the queue fills it.
+	// saturation is the used fraction of the tighter limit, from 0 to 1. A task that exceeds the queue's capacity
+	// counts as 1.
 	saturation float64
 }
 
-// lane is the queue of one account. It exists while it has tasks or a worker.
+// accountQueue holds the tasks of one account. It exists while the account has tasks or a worker.
 type accountQueue struct {
 	account    string
 	tasks      []*task
 	inProgress bool
-	enqueuedAt time.Time // of the first task that a worker has
+	enqueuedAt time.Time // of the first task in progress
 	scheduled  bool
-	// aside: somebody else had a row of the account locked when its last task was tried.
+	// blocked is true if the account's last attempt timed out on a row that another transaction had locked.
 	blocked bool
 }
 
@@ -64,12 +65,12 @@ func newQueue(maxBytes, maxChanges, workers int) *queue {
 	}
 }
 
-// cost is what a task takes of the bounds. One that is larger than all of it waits until it is alone.
+// cost returns the capacity that a task needs. A task that exceeds the total capacity waits until the queue is empty.
 func (q *queue) cost(t *task) (bytes, changes int64) {
 	return min(int64(t.bytes), q.maxBytes), min(int64(len(t.items)), q.maxChanges)
 }
 
-// reserve waits for room.
+// reserve waits until it has acquired capacity for t.
 func (q *queue) reserve(ctx context.Context, t *task) error {
 	bytes, changes := q.cost(t)
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -93,7 +94,7 @@ func (q *queue) reserve(ctx context.Context, t *task) error {
 	return nil
 }
 
-// release gives back what a task took.
+// release returns the capacity that t reserved.
 func (q *queue) release(t *task) {
 	bytes, changes := q.cost(t)
 	q.bytes.Release(bytes)
@@ -133,8 +134,8 @@ func (q *queue) add(t *task) bool {
 	return true
 }
 
-// list puts a lane that has work and no worker at the end of the ready ones, or of those that stand aside. The lock is
-// held.
+// schedule appends an account that has tasks and no worker to the ready list, or to the lock retry queue if it is
+// blocked. The caller must hold q.mu.
 func (q *queue) schedule(aq *accountQueue) {
 	if len(aq.tasks) == 0 || aq.inProgress || aq.scheduled {
 		return
@@ -147,22 +148,23 @@ func (q *queue) schedule(aq *accountQueue) {
 	q.ready = append(q.ready, aq)
 }
 
-// signal wakes a worker. When the channel is full, all of them are about to look anyway.
+// wakeWorker wakes one worker. If the channel is full, all workers are already about to check the queue.
 func (q *queue) wakeWorker() {
 	wake.Up(q.wake)
 }
 
-// idle tells whether the account has nothing queued or under way.
+// isIdle reports whether the account has no queued or running tasks.
 func (q *queue) isIdle(account string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.accounts[account] == nil
 }
 
-// take returns tasks for one transaction: the first of each ready account, and then more of the same accounts, as long
-// as the limits allow. Tasks of one account are in order and have one fence. The accounts are the caller's until
-// free. While more waits than one transaction holds, a worker takes its part of the accounts only: with all of them,
-// it would be the only one that works. Barriers that are reached are returned apart, to be ended at once.
+// takeBatch returns the tasks for one transaction: the first task of each ready account, and then more tasks of the
+// same accounts, up to the limits. The tasks of one account are in order and have the same fence. The caller owns the
+// accounts until releaseAccounts. If the backlog exceeds one transaction, a worker takes only its share of the
+// accounts, so that the other workers are not idle. Barriers at the front of a queue are returned separately, and must
+// be finished immediately.
 func (q *queue) takeBatch(maxBytes, maxChanges int) (tasks, barriers []*task) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -176,7 +178,7 @@ func (q *queue) takeBatch(maxBytes, maxChanges int) (tasks, barriers []*task) {
 	fits := func(t *task) bool {
 		return len(tasks) == 0 || bytes+t.bytes <= maxBytes && changes+len(t.items) <= maxChanges
 	}
-	// One after the other, so that an account with a long queue does not fill the transaction alone.
+	// Take one task from each account first, so that an account with a long queue does not fill the transaction alone.
 	var claimed []*accountQueue
 	maxAccounts := len(q.accounts)
 	if q.stats.bytes > maxBytes || q.stats.changes > maxChanges {
@@ -233,7 +235,7 @@ func (aq *accountQueue) popBarriers() (barriers []*task) {
 	return barriers
 }
 
-// ended gives back the room that tasks took. Their accounts stay with the worker until free.
+// releaseCapacity releases the capacity of finished tasks. The worker owns their accounts until releaseAccounts.
 func (q *queue) releaseCapacity(tasks []*task) {
 	q.mu.Lock()
 	for _, t := range tasks {
@@ -247,8 +249,8 @@ func (q *queue) releaseCapacity(tasks []*task) {
 	}
 }
 
-// free gives accounts back, so that their next tasks can be taken. Tasks that wait for a lock go back to the front;
-// news are their accounts that did not wait before.
+// releaseAccounts makes the accounts of tasks available to other workers, and requeues the locked tasks at the front.
+// It returns the accounts that were not already blocked by a row lock.
 func (q *queue) releaseAccounts(tasks, locked []*task) (newlyLocked []string) {
 	q.mu.Lock()
 	newlyLocked = q.requeueLocked(locked)
@@ -277,7 +279,7 @@ func (q *queue) releaseAccounts(tasks, locked []*task) (newlyLocked []string) {
 	return newlyLocked
 }
 
-// refuse lets no further task in.
+// closeIntake rejects all further tasks.
 func (q *queue) closeIntake() {
 	q.mu.Lock()
 	q.stopped = true
@@ -285,7 +287,7 @@ func (q *queue) closeIntake() {
 	q.cancel(ErrStopped)
 }
 
-// stop refuses further tasks and ends those that wait.
+// stop rejects further tasks and fails the queued ones with ErrStopped.
 func (q *queue) stop() {
 	q.closeIntake()
 	q.mu.Lock()
@@ -302,7 +304,7 @@ func (q *queue) stop() {
 	}
 }
 
-// look returns what the queue holds now.
+// currentStats returns the current statistics of the queue.
 func (q *queue) currentStats() queueStats {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -16,24 +16,24 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// strangePrefix begins the entry key of a row whose id is not one of this account and type. No path begins so: a scope
-// holds no colon before its slash.
+// foreignIDPrefix starts the entry key of a row whose ID does not belong to this account and type. It cannot clash with
+// a path, because a path has no colon before its first slash.
 const foreignIDPrefix = "id:"
 
-// Look is how closely a digest looks at the tables.
+// VerifyMode controls whether Digest verifies the stored hashes against the content of the rows.
 type VerifyMode uint8
 
 const (
-	// AtHashes takes hashes from an index.
+	// VerifyNever reads only the hashes, from an index.
 	VerifyNever VerifyMode = iota
-	// AtSomeRows compares them with what the rows hold, as often as Options.VerifyRate allows.
+	// VerifyRateLimited verifies the rows if Options.VerifyRate allows it.
 	VerifyRateLimited
-	// AtRows always does.
+	// VerifyAlways always verifies the rows.
 	VerifyAlways
 )
 
-// Digest returns the count and the XOR of the hashes of a group (linkv1.Digest). It comes after every write of the
-// account that was submitted before.
+// Digest returns the count and the XOR of the hashes of a group (linkv1.Digest). It first waits for the account's
+// submitted writes.
 func (w *Writer) Digest(ctx context.Context, account string, g *linkv1.Group, mode VerifyMode) (count, xor uint64,
 	err error) {
 	if err := w.waitForWrites(ctx, account); err != nil {
@@ -55,8 +55,8 @@ func (w *Writer) Digest(ctx context.Context, account string, g *linkv1.Group, mo
 	return w.verifiedDigest(ctx, account, g)
 }
 
-// Digests returns the digests of the rows that accounts have of a type, by the hashes beside them. Writes that were
-// submitted may not be in it yet.
+// Digests returns the digest of each account's rows of a type, based on the stored hashes. It does not wait for
+// submitted writes.
 func (w *Writer) Digests(ctx context.Context, accounts []string, t cats.Type) (map[string]store.Digest, error) {
 	all := make(map[string]store.Digest, len(accounts))
 	for part := range slices.Chunk(accounts, maxAgentsPerDigestQuery) {
@@ -75,7 +75,7 @@ func (w *Writer) Digests(ctx context.Context, accounts []string, t cats.Type) (m
 	return all, nil
 }
 
-// trueDigest is the digest of what the rows hold, whatever the hashes beside it say.
+// verifiedDigest computes the digest from the content of the rows, instead of trusting the stored hashes.
 func (w *Writer) verifiedDigest(ctx context.Context, account string, g *linkv1.Group) (count, xor uint64, err error) {
 	entries, err := w.readEntries(ctx, account, g)
 	for _, e := range entries {
@@ -90,7 +90,7 @@ func (w *Writer) verifiedDigest(ctx context.Context, account string, g *linkv1.G
 	return count, xor, err
 }
 
-// Entries lists a group in byte order of the keys. It comes after every write of the account that was submitted before.
+// Entries lists a group, sorted by key in byte order. It first waits for the account's submitted writes.
 func (w *Writer) Entries(ctx context.Context, account string, g *linkv1.Group) ([]*linkv1.Entry, error) {
 	if err := w.waitForWrites(ctx, account); err != nil {
 		return nil, err
@@ -107,17 +107,17 @@ func (w *Writer) Entries(ctx context.Context, account string, g *linkv1.Group) (
 	return entries, nil
 }
 
-// entry is one item of a group as the tables hold it.
+// entry is the key and hash of one stored row or link.
 type entry struct {
 	key  string
 	hash uint64
 }
 
-// edited is the hash of a link whose columns do not fit its id; that of others is 0.
+// editedLinkHash is the hash of a link whose columns do not match its ID. All other links have hash 0.
 const editedLinkHash = 1
 
-// entryReaders read whole groups at once. After an upgrade of all agents most groups differ by a row, and heartbeats
-// need connections, too.
+// maxEntryReaders limits the concurrent reads of whole groups. After an upgrade of all agents, most groups differ by a
+// row, and connections must remain available for heartbeats.
 const maxEntryReaders = 4
 
 func (w *Writer) readEntries(ctx context.Context, account string, g *linkv1.Group) ([]entry, error) {
@@ -147,7 +147,8 @@ func (w *Writer) readEntries(ctx context.Context, account string, g *linkv1.Grou
 	return entries, err
 }
 
-// entryKey is how a snapshot spells the row of an id. What does not belong there keeps its id, so that it can be swept.
+// entryKey returns the snapshot key for a row ID. A row that does not belong to the account and type keeps its ID in
+// the key, so that it can be swept.
 func entryKey(account string, t cats.Type, id string) string {
 	owner, key, err := cats.ParseID(id)
 	if err != nil || key.Type != t || t != cats.Applications && owner != account {
@@ -168,7 +169,7 @@ func entryID(account string, t cats.Type, entry string) (string, error) {
 	return key.ID(account)
 }
 
-// settle waits until what the account has submitted so far has ended.
+// waitForWrites waits until the writes that the account has submitted so far have finished.
 func (w *Writer) waitForWrites(ctx context.Context, account string) error {
 	if w.queue.isIdle(account) {
 		return nil
@@ -177,7 +178,8 @@ func (w *Writer) waitForWrites(ctx context.Context, account string) error {
 	return err
 }
 
-// Types lists the groups in which the account has rows or links: what a former configuration left is among them.
+// StoredGroups lists the groups in which the account has rows or links, including those left by a previous
+// configuration.
 func (w *Writer) StoredGroups(ctx context.Context, account string) ([]*linkv1.Group, error) {
 	if err := w.waitForWrites(ctx, account); err != nil {
 		return nil, err
@@ -196,14 +198,14 @@ func (w *Writer) StoredGroups(ctx context.Context, account string) ([]*linkv1.Gr
 	return groups, nil
 }
 
-// held finds the tables that hold something of the account, with the type that each is of.
+// findAccountTables returns the tables that contain rows or links of the account, with the type of each table.
 func (w *Writer) findAccountTables(ctx context.Context, account string) (map[store.Probe]cats.Type, error) {
 	probes, err := w.loadProbes(ctx)
 	if err != nil {
 		return nil, err
 	}
 	tables := map[store.Probe]cats.Type{}
-	// A statement of a few hundred SELECTs is still read quickly.
+	// A statement with a few hundred SELECTs is still fast.
 	for part := range slices.Chunk(probes, 200) {
 		found, err := w.opts.Store.ProbeAccount(ctx, account, part)
 		if store.IsNoTable(err) {
@@ -214,8 +216,8 @@ func (w *Writer) findAccountTables(ctx context.Context, account string) (map[sto
 		}
 		for probe, id := range found {
 			_, key, err := cats.ParseID(id)
-			// Another table namespace's tables, or not the Kubernetes provider's. A server may list tables in lower
-			// case (lower_case_table_names).
+			// Skip tables of another table namespace or provider. The comparison ignores case, because a server may
+			// list tables in lowercase (lower_case_table_names).
 			if err != nil || !strings.EqualFold(cats.TableName(w.opts.TableNamespace, key.Type, probe.RelType != ""),
 				probe.Table) {
 				continue

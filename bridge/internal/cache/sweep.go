@@ -14,11 +14,11 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// sweepChunk is how many rows one transaction of a sweep deletes.
+// sweepBatchSize is how many rows one transaction of a sweep deletes.
 const sweepBatchSize = 500
 
-// Sweep deletes what a completed snapshot of a group does not hold, by entry keys as Entries gave them. It is fenced
-// like a write, and comes after every write of the account that was submitted before.
+// Sweep deletes the entries of a group that a complete snapshot does not contain. keys are entry keys from Entries.
+// Like a write, it is fenced and runs after the account's earlier writes.
 func (w *Writer) Sweep(ctx context.Context, fence store.Fence, g *linkv1.Group, keys []string) (deleted int,
 	err error) {
 	account := fence.Account
@@ -45,7 +45,7 @@ func (w *Writer) newSweepItem(account string, g *linkv1.Group, key string) (item
 	return it, err
 }
 
-// delete writes deletions in chunks and waits for them.
+// deleteItems submits deletions in batches and waits for them.
 func (w *Writer) deleteItems(ctx context.Context, fence store.Fence, items []item) (deleted int, err error) {
 	for part := range slices.Chunk(items, sweepBatchSize) {
 		t := &task{account: fence.Account, holder: fence.Holder, epoch: fence.Epoch, items: part}
@@ -61,10 +61,10 @@ func (w *Writer) deleteItems(ctx context.Context, fence store.Fence, items []ite
 	return deleted, nil
 }
 
-// SweepLeftovers deletes rows and links of a group that other agent names of the same account hold: of polling with
-// several cache threads before the account had an agent, or from before a kind came to the account's customResources.
-// Clouddriver would merge them with ours for ever. Call it once the group has been found equal: what the leftovers
-// showed is there by then.
+// SweepLeftovers deletes the rows and links of a group that are stored under other caching agent names of the same
+// account. They come from polling with several cache threads before the account had an agent, or from before a kind was
+// added to the account's customResources. Clouddriver would otherwise merge them with the current rows forever. Call it
+// once the group is in sync, so that current rows already replace the leftovers.
 func (w *Writer) SweepLeftovers(ctx context.Context, fence store.Fence, g *linkv1.Group) (deleted int, err error) {
 	account := fence.Account
 	t, rel := cats.Type(g.GetType()), cats.Type(g.GetRelType())
@@ -81,8 +81,8 @@ func (w *Writer) SweepLeftovers(ctx context.Context, fence store.Fence, g *linkv
 	})
 }
 
-// drain deletes what find finds, until it finds nothing. How many rows a transaction deleted does not tell that: other
-// accounts' writes share it.
+// deleteUntilEmpty deletes the items that find returns until it returns none. It cannot rely on a transaction's count
+// of deleted rows, because writes of other accounts share the transaction.
 func (w *Writer) deleteUntilEmpty(ctx context.Context, fence store.Fence, find func() ([]item, error)) (deleted int,
 	err error) {
 	for first := ""; ; {
@@ -90,7 +90,7 @@ func (w *Writer) deleteUntilEmpty(ctx context.Context, fence store.Fence, find f
 		if err != nil || len(items) == 0 {
 			return deleted, err
 		}
-		// What is there again at once is somebody else's, who would keep us busy for ever.
+		// If a deleted item reappears immediately, another writer is recreating it, and this loop would never end.
 		if items[0].identity() == first {
 			w.opts.Log.Warn("deleted rows reappeared and were left in place; check whether a Clouddriver still polls this account", "account", fence.Account, "first", first, "at_least", len(items))
 			return deleted, nil
@@ -103,8 +103,8 @@ func (w *Writer) deleteUntilEmpty(ctx context.Context, fence store.Fence, find f
 	}
 }
 
-// Leftovers finds the groups of accounts in which other agent names of the account than ours have rows or links. It
-// asks each table for the names alone, which does not cost more where there are more rows.
+// FindLeftovers returns, for each included account, the groups that have rows or links under an unexpected caching
+// agent name. It queries only the distinct names in each table, so its cost does not depend on the number of rows.
 func (w *Writer) FindLeftovers(ctx context.Context, include func(account string) bool) (map[string][]*linkv1.Group,
 	error) {
 	rows, links, err := w.opts.Store.CacheTables(ctx)
@@ -156,8 +156,9 @@ func (w *Writer) FindLeftovers(ctx context.Context, include func(account string)
 
 const linkTableSuffix = "_rel"
 
-// typeOf is the type whose rows a table of ours holds, "" if it holds none or is not ours. A table's name does not
-// tell: other characters than letters and digits have become underscores.
+// tableType returns the type of the rows in a table, or "" if the table is empty or belongs to another provider or
+// table namespace. The type cannot be derived from the table name, in which all characters except letters and digits
+// are replaced by underscores.
 func (w *Writer) tableType(ctx context.Context, table string) (cats.Type, error) {
 	id, err := w.opts.Store.SampleRowID(ctx, table)
 	if err != nil || id == "" {
@@ -170,10 +171,10 @@ func (w *Writer) tableType(ctx context.Context, table string) (cats.Type, error)
 	return key.Type, nil
 }
 
-// Remove deletes everything that Clouddriver's tables hold of an account, whoever wrote it. It takes the account's
-// fence from whoever has it. When somebody attaches the account in the meantime, Remove stops without an error: what it
-// left is that session's, which compares all of it. When nobody has attached it since the last removal, what is there
-// now is of Clouddriver's own polling, and stays.
+// Remove revokes an account's fence and deletes all of its data from Clouddriver's tables, regardless of the writer. If
+// a session attaches the account in the meantime, Remove stops without an error, because that session resyncs the
+// remaining rows. If the account has not been attached since the last removal, its rows come from Clouddriver's own
+// polling and are kept.
 func (w *Writer) Remove(ctx context.Context, account string) (deleted int, err error) {
 	epoch, _, err := w.opts.Store.Attach(ctx, account, "", 0)
 	if err != nil || w.removals.isRepeat(account, epoch) {
@@ -198,10 +199,10 @@ func (w *Writer) Remove(ctx context.Context, account string) (deleted int, err e
 	return deleted, nil
 }
 
-// maximumRemovals bounds what is remembered of accounts that are gone.
+// maxTrackedRemovals limits the size of removalHistory.
 const maxTrackedRemovals = 10_000
 
-// removals are the epochs at which everything of an account was removed.
+// removalHistory records the epoch at which each account's removal completed.
 type removalHistory struct {
 	mu     sync.Mutex
 	epochs map[string]uint64
@@ -211,12 +212,13 @@ func (r *removalHistory) record(account string, epoch uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.epochs) >= maxTrackedRemovals {
-		clear(r.epochs) // whoever removes such an account again looks at its rows once more
+		clear(r.epochs) // a repeated removal of these accounts scans their rows again
 	}
 	r.epochs[account] = epoch
 }
 
-// again tells whether an epoch follows a removal: each attach between them would have had one.
+// isRepeat reports whether epoch directly follows a completed removal, which means that the account was not attached in
+// between.
 func (r *removalHistory) isRepeat(account string, epoch uint64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -229,8 +231,8 @@ func (r *removalHistory) isRepeat(account string, epoch uint64) bool {
 	return true
 }
 
-// cameBack tells whether somebody attached an account that was being removed. Otherwise another removal took its fence,
-// which may not come to its end: then this one did not either, and has to be tried again.
+// checkReattached returns nil if a session attached the account during its removal. Otherwise another removal took the
+// fence. That removal may not finish, so it returns an error and the caller must retry.
 func (w *Writer) checkReattached(ctx context.Context, account string) error {
 	fences, err := w.opts.Store.Fences(ctx)
 	if err != nil {

@@ -8,17 +8,18 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// maximumTables bounds how many tables agents can make this bridge make: one for each kind, of all accounts together.
+// maxTables limits the tables that agents can cause this bridge to create. There is one table for each kind, shared by
+// all accounts.
 const maxTables = limits.Tables
 
-// tableNames knows which tables are there, so that the database is asked once for each.
+// knownTables caches which tables exist, so that the database is queried once for each.
 type knownTables struct {
 	mu    sync.Mutex
 	known map[string]bool
 }
 
-// ensure makes the tables of the changes that are missing, each type's two together, as Clouddriver does. For what is
-// only deleted none is made: the types that have no table are returned, by the name of that of their rows.
+// ensure creates the missing tables for changes, the row table and link table together, as Clouddriver does. It creates
+// no tables for a type that has only deletions, and returns the row table names of those types instead.
 func (k *knownTables) ensure(ctx context.Context, s *store.Store, changes []store.TableChange) (missing map[string]bool,
 	err error) {
 	missing = map[string]bool{}
@@ -44,7 +45,7 @@ func (k *knownTables) ensure(ctx context.Context, s *store.Store, changes []stor
 	return missing, nil
 }
 
-// has tells whether a table is known to be there, and whether there is room for another one.
+// lookup reports whether a table is known to exist, and whether the limit allows another table.
 func (k *knownTables) lookup(name string) (known, canAdd bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -60,7 +61,7 @@ func (k *knownTables) add(name string) {
 	k.known[name] = true
 }
 
-// forget is for when a table went away under us.
+// reset clears the cache. Call it when a table was dropped unexpectedly.
 func (k *knownTables) reset() {
 	k.mu.Lock()
 	defer k.mu.Unlock()

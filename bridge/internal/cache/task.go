@@ -8,7 +8,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// task is a write as the database will see it.
+// task is a write that has been converted to database rows and links.
 type task struct {
 	account    string
 	holder     string
@@ -16,12 +16,12 @@ type task struct {
 	items      []item
 	bytes      int
 	enqueuedAt time.Time
-	// What was found wrong before the database was asked.
+	// rejected lists the changes that failed validation before the write was queued.
 	rejected []*linkv1.Rejected
-	// A barrier writes nothing: it ends when everything before it has.
+	// barrier is true for a task that writes nothing and finishes once the account's earlier tasks have finished.
 	barrier bool
 	onDone  func(outcome)
-	// release is called when the task has ended, whatever became of it.
+	// cleanups are called when the task finishes, regardless of its outcome.
 	cleanups []func()
 }
 
@@ -29,7 +29,7 @@ func (t *task) fence() store.Fence {
 	return store.Fence{Account: t.account, Holder: t.holder, Epoch: t.epoch}
 }
 
-// outcome is how a task ended.
+// outcome is the result of a task.
 type outcome struct {
 	rejected []*linkv1.Rejected
 	deleted  int
@@ -38,16 +38,16 @@ type outcome struct {
 
 // item is a new state of one row or one link.
 type item struct {
-	typ  cats.Type // of the row, or of the link's start
+	typ  cats.Type // the type of the row, or of the link's source
 	put  bool
-	row  store.Row // unless link
+	row  store.Row // unused if link is set
 	link *store.Link
-	// As the agent knows it, for reports.
+	// relType and entryKey identify the item to the agent in rejections.
 	relType  string
 	entryKey string
 }
 
-// identity tells items that are states of the same thing.
+// identity returns a key that is equal for all states of the same row or link.
 func (i *item) identity() string {
 	if i.link != nil {
 		return i.link.UUID
@@ -56,7 +56,7 @@ func (i *item) identity() string {
 }
 
 func (i *item) size() int {
-	// What the statement holds besides the body is about this much.
+	// overhead is the approximate statement size of a row without its body.
 	const overhead = 256
 	return len(i.row.Body) + overhead
 }
@@ -68,7 +68,8 @@ func (i *item) rejection(account string, epoch uint64, reason string) *linkv1.Re
 	}
 }
 
-// lowerCaseNames are kinds whose names the API server takes in lower case only: their ids never differ in case alone.
+// typesWithLowercaseNames is the set of kinds for which the API server accepts only lowercase names. Their IDs never
+// differ only in case.
 var typesWithLowercaseNames = func() map[cats.Type]bool {
 	set := map[cats.Type]bool{}
 	for _, t := range cats.DefaultTypes() {
@@ -77,7 +78,7 @@ var typesWithLowercaseNames = func() map[cats.Type]bool {
 	return set
 }()
 
-// changes sorts the latest state of each item by table. Tasks of an account must be in order.
+// tableChanges groups the latest state of each item by table. The tasks of an account must be in order.
 func (w *Writer) tableChanges(tasks []*task, fenced map[string]bool) []store.TableChange {
 	last := map[string]*item{}
 	order := make([]string, 0, len(tasks))
@@ -124,7 +125,7 @@ func (w *Writer) tableChanges(tasks []*task, fenced map[string]bool) []store.Tab
 	return list
 }
 
-// collided are the rejections for the task's rows that met a row whose id is equal to the database.
+// collisionRejections returns rejections for the task's rows that collided with an existing ID under the collation.
 func collisionRejections(t *task, rows []store.Row) (list []*linkv1.Rejected) {
 	for _, r := range rows {
 		for i := range t.items {

@@ -18,64 +18,66 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// ErrFenced says that the account's caching belongs to a later attach: nothing was written.
+// ErrFenced means that nothing was written, because the account was attached again with a newer epoch.
 var ErrFenced = errors.New("a newer session has attached the account")
 
-// ErrStopped says that the writer has stopped.
+// ErrStopped means that the writer has stopped.
 var ErrStopped = errors.New("the cache writer has stopped")
 
-// Options is what a Writer is made of. Zero limits take the defaults that are named beside them.
+// Options configures a Writer. A zero limit selects the default.
 type Options struct {
 	Store *store.Store
 	// TableNamespace is Clouddriver's sql.table-namespace.
 	TableNamespace string
-	// MaximumBody (1 MiB) is the largest body that is stored.
+	// MaxBodyBytes is the maximum size of a stored body. The default is 1 MiB.
 	MaxBodyBytes int
-	// QueueBytes (64 MiB) and QueueChanges (200,000) bound what waits or is being written.
+	// MaxQueueBytes and MaxQueueChanges limit the queued and running writes. The defaults are 64 MiB and 200,000.
 	MaxQueueBytes, MaxQueueChanges int
-	// TransactionBytes (4 MiB) and TransactionChanges (1,000) end a transaction; a write is never cut for them.
+	// MaxTransactionBytes and MaxTransactionChanges limit the size of a transaction, but a single write is never split.
+	// The defaults are 4 MiB and 1,000.
 	MaxTransactionBytes, MaxTransactionChanges int
-	// Workers (4) transactions run at once.
+	// Workers is the number of concurrent transactions. The default is 4.
 	Workers int
-	// Policy is what an account's agent is told to cache: what else it sends is rejected, and gets no table; nil: no
-	// limit to kinds.
+	// Policy returns an account's cache policy. Kinds outside the policy are rejected and get no table. If Policy is
+	// nil, all kinds are allowed.
 	Policy func(account string) *linkv1.CachePolicy
-	// MaximumApplications (10,000) and MaximumLinks (5,000,000) are the most that one account may have.
+	// MaxApplications and MaxLinks are per-account limits. The defaults are 10,000 and 5,000,000.
 	MaxApplications, MaxLinks int
-	// VerifyRate (1,000) rows and links a second are compared with their hashes when their groups are checked; less
-	// than 0: none.
+	// VerifyRate is how many rows and links per second are verified against their hashes when groups are checked. The
+	// default is 1,000, and a negative value disables verification.
 	VerifyRate int
-	// Bridges is how many share the rate; nil: this one has it alone.
+	// BridgeCount returns the number of bridges that share VerifyRate. If it is nil, the count is 1.
 	BridgeCount func() int
 	Log         *slog.Logger
-	// Metrics takes the writer's metrics; nil: nobody sees them.
+	// Metrics registers the writer's metrics. It may be nil.
 	Metrics prometheus.Registerer
 }
 
-// Writer writes Clouddriver's tables. Its methods may be called from any goroutine; they need Run to make progress.
+// Writer writes Clouddriver's cache tables. It is safe for concurrent use, and makes progress only while Run is
+// running.
 type Writer struct {
 	opts    Options
 	queue   *queue
 	digests *digestBatcher
-	// readers are the reads of whole groups under way.
+	// readerSlots is a semaphore for reads of whole groups.
 	readerSlots chan struct{}
 	tables      knownTables
 	removals    removalHistory
-	// declared is what the registry of accounts tells.
+	// customResources is updated by the account registry.
 	customResources customResourceIndex
 	quotas          *quotas
 	metrics         *metrics
-	// verify allows to read the rows of a group instead of an index alone.
+	// verifyLimiter limits how many full rows digests read, as opposed to only an index.
 	verifyLimiter *rate.Limiter
 
 	layoutMu sync.Mutex
 	layout   tableLayout
-	// written has a writtenGroup key for each group that this writer has stored.
+	// writtenGroups has a writtenGroup key for each group that this writer has stored.
 	writtenGroups  sync.Map
 	layoutOutdated atomic.Bool
 }
 
-// New makes a writer.
+// New returns a Writer.
 func New(opts Options) *Writer {
 	opts.MaxBodyBytes = cmp.Or(opts.MaxBodyBytes, 1<<20)
 	opts.MaxQueueBytes = cmp.Or(opts.MaxQueueBytes, 64<<20)
@@ -106,36 +108,36 @@ func New(opts Options) *Writer {
 			accounts:     map[string]*accountUsage{},
 		},
 	}
-	// Nothing at first: a bridge that starts has every group compared at once.
+	// Start with an empty token bucket, because all groups are compared at the same time when a bridge starts.
 	w.verifyLimiter = rate.NewLimiter(rate.Limit(opts.VerifyRate), verifyBurst(opts.VerifyRate))
 	w.verifyLimiter.AllowN(time.Now(), w.verifyLimiter.Burst())
 	w.metrics = newMetrics(opts.Metrics, w.queue, opts.Workers)
 	return w
 }
 
-// verifyBurst is what the rate allows in five minutes, the usual interval of checks. A larger group is not verified,
-// unless somebody asks.
+// verifyBurst returns the number of rows that the rate allows in five minutes, the default check interval. A larger
+// group is verified only on request.
 func verifyBurst(perSecond int) int { return perSecond * 300 }
 
 // Write is one batch of an account's changes.
 type Write struct {
 	Account string
-	// Instance attached the account with Epoch; the write is valid while that is so.
+	// Instance and Epoch must match the account's fence when the write commits.
 	Instance string
 	Epoch    uint64
 	Changes  []*linkv1.Change
 }
 
-// Result is how a Write ended.
+// Result is the result of a Write.
 type Result struct {
-	// Rejected names the changes that cannot be stored; the others are.
+	// Rejected lists the changes that cannot be stored. All other changes were stored.
 	Rejected []*linkv1.Rejected
-	// Err: nothing was written, and nobody will try again. ErrFenced, ErrStopped, or what the database said.
+	// Err is set if the write failed and will not be retried. It is ErrFenced, ErrStopped or a database error.
 	Err error
 }
 
-// Submit checks a write and queues it; it blocks while the queue is full. done is called once, from another goroutine,
-// after the commit, for an account's writes in their order; it must not block. When Submit returns an error, done is
+// Submit validates a write and queues it, blocking while the queue is full. done is called once after the commit, from
+// another goroutine and in the order of the account's writes, and must not block. If Submit returns an error, done is
 // never called.
 func (w *Writer) Submit(ctx context.Context, write Write, done func(Result)) error {
 	t := w.newTask(write)
@@ -156,7 +158,7 @@ func (w *Writer) Submit(ctx context.Context, write Write, done func(Result)) err
 	return err
 }
 
-// submitAndWait queues a task and waits for its end.
+// submitAndWait queues a task and waits for its outcome.
 func (w *Writer) submitAndWait(ctx context.Context, t *task) (outcome, error) {
 	result := make(chan outcome, 1)
 	t.onDone = func(o outcome) { result <- o }
@@ -171,7 +173,7 @@ func (w *Writer) submitAndWait(ctx context.Context, t *task) (outcome, error) {
 	}
 }
 
-// Run writes until ctx ends. Writes that have not committed by then end with ErrStopped.
+// Run processes writes until ctx is done. Writes that have not committed by then fail with ErrStopped.
 func (w *Writer) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for range w.opts.Workers {
@@ -191,12 +193,12 @@ func (w *Writer) Totals() (rows, links uint64) {
 	return w.metrics.rowsPut.Load(), w.metrics.linksPut.Load()
 }
 
-// agent is the name in the agent column of the account's rows of a type.
+// agentName returns the value of the agent column for the account's rows of a type.
 func (w *Writer) agentName(account string, t cats.Type) string {
 	return cats.AgentName(account, t, w.customResources.contains(account, t))
 }
 
-// relAgent is the name in the rel_agent column of the account's links to a type.
+// relAgentName returns the value of the rel_agent column for the account's links to a type.
 func (w *Writer) relAgentName(account string, to cats.Type) string {
 	return cats.RelAgentName(account, to, w.customResources.contains(account, to))
 }
@@ -204,7 +206,7 @@ func (w *Writer) relAgentName(account string, to cats.Type) string {
 func (w *Writer) rowTable(t cats.Type) string  { return cats.TableName(w.opts.TableNamespace, t, false) }
 func (w *Writer) linkTable(t cats.Type) string { return cats.TableName(w.opts.TableNamespace, t, true) }
 
-// Oldest is how long the write that has waited longest has waited.
+// OldestWriteAge returns the age of the oldest unfinished write, or 0 if there is none.
 func (w *Writer) OldestWriteAge() time.Duration {
 	if oldest := w.queue.currentStats().oldestEnqueuedAt; !oldest.IsZero() {
 		return time.Since(oldest)

@@ -9,28 +9,28 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// AccountPolicy is how agents serve some accounts, apart from what is cached.
+// AccountPolicy holds the log level and limits for the matching accounts. CachePolicy controls what is cached.
 type AccountPolicy struct {
-	// Accounts are patterns of names, * for any characters.
+	// Accounts are name patterns, with * as a wildcard.
 	Accounts []string
-	// LogLevel of what the agent logs about the account; "": the agent's own.
+	// LogLevel is the agent's log level for the account. If it is empty, the agent's own level applies.
 	LogLevel string
 	Limits   AccountLimits
 }
 
-// AccountLimits bound what an agent asks of an account's API server; 0: the agent's own.
+// AccountLimits limits an agent's requests to an account's API server. Zero selects the agent's default.
 type AccountLimits struct {
-	// Of operations: requests a second, at once after a pause, and waiting for an answer at one time; operations at one
-	// time.
+	// These fields limit operations: the request rate and burst, the number of concurrent requests, and the number of
+	// concurrent operations.
 	RequestsPerSecond, RequestBurst, RequestsAtOnce, OperationsAtOnce uint32
-	// Of what is cached.
+	// These fields limit the list and watch requests for caching.
 	InventoryRequestsPerSecond, InventoryRequestBurst uint32
 }
 
-// AccountPolicies are accounts.policies; the first that covers an account holds.
+// AccountPolicies is the setting accounts.policies. The first policy that matches an account applies.
 type AccountPolicies []AccountPolicy
 
-// Of is the first of the policies that covers an account; nil if none does.
+// Of returns the first policy that matches an account, or nil if none does.
 func (list AccountPolicies) Of(account string, matches func(pattern, name string) bool) *AccountPolicy {
 	for i := range list {
 		if slices.ContainsFunc(list[i].Accounts, func(pattern string) bool { return matches(pattern, account) }) {
@@ -88,7 +88,7 @@ func (r *decoder) decodeLimits(n *yaml.Node, path string, l *AccountLimits) {
 
 var logLevels = map[string]bool{"debug": true, "info": true, "warn": true, "error": true}
 
-// checkPatterns complains of patterns of names that cannot match.
+// validatePatterns reports an empty list and invalid account name patterns.
 func (r *decoder) validatePatterns(n *yaml.Node, path string, patterns []string) {
 	if len(patterns) == 0 {
 		r.addProblem(n, `%s.accounts: at least one pattern is required; use "*" to match all accounts`, path)
@@ -100,7 +100,7 @@ func (r *decoder) validatePatterns(n *yaml.Node, path string, patterns []string)
 	}
 }
 
-// check says what values make no sense.
+// validate returns an error for each invalid scan setting.
 func (s *Scan) validate() (problems []error) {
 	const fieldPath = "accounts.dynamic.scan."
 	for _, list := range []struct {

@@ -10,24 +10,26 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// unsetError says that a key which every bridge needs has no value.
+// missingSettingError reports that a required setting has no value.
 type missingSettingError struct{ path, fix string }
 
 func (e missingSettingError) Error() string {
 	return fmt.Sprintf("%s: required setting is missing; %s (or set %s)", e.path, e.fix, findKey(e.path).Environment())
 }
 
-// Verdict is what Check finds in a file.
+// CheckResult is the result of Check.
 type CheckResult struct {
-	// Problems keep a bridge from starting with it.
+	// Problems are the errors that prevent a bridge from starting with the file.
 	Problems []error
-	// Unset are the variables that a bridge needs beside it. Installs set them in the bridge's container.
+	// MissingVariables lists the environment variables that a bridge needs in addition to the file. The install
+	// manifests set them on the bridge container.
 	MissingVariables []string
-	// Doubts are settings that a bridge takes, and that are probably not what was meant.
+	// Warnings describe settings that are valid but probably mistakes.
 	Warnings []string
 }
 
-// Check looks at a file where no bridge runs, and so without the variables of a bridge's container.
+// Check validates a configuration file offline, where the environment variables of the bridge container are not
+// available.
 func Check(file string, lookupEnv func(string) (string, bool)) (result CheckResult) {
 	content, err := readConfigFile(file, lookupEnv)
 	if err != nil {
@@ -43,14 +45,14 @@ func Check(file string, lookupEnv func(string) (string, bool)) (result CheckResu
 			return ok
 		})
 	})
-	if joined, ok := err.(interface{ Unwrap() []error }); ok { // parse joins them
+	if joined, ok := err.(interface{ Unwrap() []error }); ok { // parse joins its errors
 		result.Problems = joined.Unwrap()
 	}
 	return result
 }
 
-// Doubts names kinds of cache.policies that look like misspelt ones. They are not refused, because only a cluster knows
-// which kinds it has.
+// Doubts returns a warning for each kind in cache.policies that looks misspelled. Such kinds are not rejected, because
+// the available kinds depend on the cluster.
 func (c *Config) Doubts() (warnings []string) {
 	var known []string
 	for _, t := range cats.NativeTypes() {
@@ -62,7 +64,7 @@ func (c *Config) Doubts() (warnings []string) {
 			kinds = append(kinds, limited.KubernetesKind)
 		}
 		for _, kind := range kinds {
-			// Agents take plurals, as kubectl does.
+			// Agents accept plurals, as kubectl does.
 			if strings.Contains(kind, ".") || strings.HasSuffix(kind, "s") || cats.ParseType(kind).Native() {
 				continue
 			}

@@ -1,8 +1,8 @@
-// Package config is fairlead-bridge.yml: which keys there are, what they mean and whether their values make sense.
+// Package config loads and validates the bridge configuration, fairlead-bridge.yml.
 //
-// Every key stands once, in the table of keys.go; documentation is made from it. A file may hold no other key. Each key
-// can also be given as an environment variable, which wins: FAIRLEAD_ and the key's path in capitals, so that
-// database.passwordFile is FAIRLEAD_DATABASE_PASSWORD_FILE.
+// Every key is defined once, in the table in keys.go, from which the documentation is generated. Unknown keys are
+// rejected. Each key has an environment variable that overrides the file: FAIRLEAD_ followed by the key's path in
+// uppercase. For example, database.passwordFile is FAIRLEAD_DATABASE_PASSWORD_FILE.
 package config
 
 import (
@@ -18,11 +18,11 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// Config is what a bridge is told.
+// Config is the bridge configuration.
 type Config struct {
-	// File is where it was read; "": from the environment alone.
+	// File is the path of the configuration file. It is empty if only the environment was read.
 	File string
-	// Notes say which keys of earlier releases it has, and what became of them.
+	// Notes has a message for each renamed or removed key that the file uses.
 	Notes      []string
 	Name       string
 	KeyFile    string
@@ -39,16 +39,16 @@ type Config struct {
 	Log        Log
 }
 
-// Database is where Clouddriver's database is.
+// Database configures the connection to Clouddriver's database.
 type Database struct {
-	// DSN has CAFile as its parameter caFile, which package store understands.
+	// DSN is the data source name. Loading adds CAFile as the parameter caFile, which package store handles.
 	DSN            string
 	PasswordFile   string
 	CAFile         string
 	MaxConnections int
 }
 
-// withCAFile returns the DSN with the file in it.
+// dsnWithCAFile returns the DSN with CAFile added as a parameter.
 func (d Database) dsnWithCAFile() string {
 	if d.CAFile == "" {
 		return d.DSN
@@ -60,7 +60,7 @@ func (d Database) dsnWithCAFile() string {
 	return d.DSN + separator + "caFile=" + url.QueryEscape(d.CAFile)
 }
 
-// Password reads the password file; "" when there is none.
+// Password reads the password file. It returns "" if no file is configured.
 func (d Database) Password() (string, error) {
 	if d.PasswordFile == "" {
 		return "", nil
@@ -72,152 +72,160 @@ func (d Database) Password() (string, error) {
 	return password, nil
 }
 
-// Agents is where agents dial.
+// Agents configures the endpoint that agents connect to.
 type Agents struct {
 	Address   string
 	Advertise string
 	// Registry has the agent image and chart. ImagePullSecret names the Secret that agents pull the image with.
 	Registry, ImagePullSecret string
-	// Own is where agents reach this bridge and no other.
+	// Own is an address at which agents reach this specific bridge.
 	Own       string
 	Plaintext bool
-	// Heartbeat is how often agents say that they live; MaximumAge is when a session is moved, ±20 %, 0: never.
+	// Heartbeat is the heartbeat interval. MaximumAge is the session age (±20%) at which an agent reconnects; 0 means
+	// never.
 	Heartbeat, MaximumAge time.Duration
-	// MaximumSessions may be open at this bridge, MaximumSessionsOfIdentity of them by one identity; 0: no limit.
+	// MaximumSessions limits the sessions of this bridge, and MaximumSessionsOfIdentity limits those of one identity.
+	// Zero means no limit.
 	MaximumSessions, MaximumSessionsOfIdentity int
-	// Proxied: something between agents and bridge may end TLS; identities are proven inside the stream then.
+	// Proxied is true if a proxy between the agents and the bridge may terminate TLS. Authentication then happens
+	// inside the stream.
 	Proxied  bool
 	TLSNames []string
 	TLS      TLS
-	// Certificates and ServiceAccounts say who may serve which accounts by what the bridges did not give.
+	// Certificates and ServiceAccounts map externally issued credentials to the accounts that they may serve.
 	Certificates    CertificateRules
 	ServiceAccounts ServiceAccountRules
 }
 
-// TLS names the files of given certificates; none: the bridges' own CA makes them.
+// TLS holds the paths of custom certificates. If they are empty, the built-in CA issues the certificates.
 type TLS struct {
 	CertFile, KeyFile, KeyPasswordFile, CAFile string
-	// ClientCAFile holds the CAs of agents' certificates that the bridges did not give, ClientCRLFile their revocation
-	// lists.
+	// ClientCAFile has the CAs of custom agent certificates, and ClientCRLFile has their revocation lists.
 	ClientCAFile, ClientCRLFile string
 }
 
-// Peers is where other bridges dial.
+// Peers configures the endpoint that other bridges connect to.
 type Peers struct {
 	Address   string
 	Advertise string
 }
 
-// Plugin is where Clouddriver's plugin calls.
+// Plugin configures the endpoint that the Clouddriver plugin calls.
 type Plugin struct {
 	Address    string
 	SecretFile string
-	// MutualTLS: the plugin calls over a network and is known by its client certificate, not by the secret.
+	// MutualTLS is true if the plugin connects over the network and authenticates with a client certificate instead of
+	// the secret.
 	MutualTLS bool
 	TLS       PluginTLS
 	Outlive   time.Duration
 }
 
-// PluginTLS is what goes with MutualTLS. Without files the bridges' own CA makes certificates for both sides.
+// PluginTLS holds the settings for Plugin.MutualTLS. If no files are set, the built-in CA issues the certificates for
+// both sides.
 type PluginTLS struct {
 	Names                              []string
 	CertFile, KeyFile, KeyPasswordFile string
 	CAFile                             string
-	// ClientCAFile holds the CAs of plugins' certificates that the bridges did not give, ClientCRLFile their revocation
-	// lists, ClientNames patterns of the names that such a certificate must have.
+	// ClientCAFile has the CAs of custom plugin certificates, and ClientCRLFile has their revocation lists. Such a
+	// certificate must have a name that matches a pattern in ClientNames.
 	ClientCAFile, ClientCRLFile string
 	ClientNames                 []string
 }
 
-// Admin is where people and probes call.
+// Admin configures the endpoint for users and health probes.
 type Admin struct {
 	Address string
-	// Plaintext: other hosts may call without TLS.
+	// Plaintext allows other hosts to connect without TLS.
 	Plaintext      bool
 	TokenFile      string
 	OIDC           PeopleRules
 	AuditRetention time.Duration
 }
 
-// Metrics is where Prometheus scrapes.
+// Metrics configures the endpoint that Prometheus scrapes.
 type Metrics struct {
 	Address string
-	// Agents is how often agents send theirs; 0: never.
+	// Agents is how often agents send their metrics. Zero disables forwarding.
 	Agents time.Duration
 }
 
-// Cache is how Clouddriver's tables are written.
+// Cache configures the writes to Clouddriver's cache tables.
 type Cache struct {
 	TableNamespace   string
 	MaximumBodyBytes int
 	QueueBytes       int
-	// MaximumApplications and MaximumLinks hold each account to so many.
+	// MaximumApplications and MaximumLinks are per-account limits.
 	MaximumApplications, MaximumLinks int
 	Workers                           int
 	CheckInterval                     time.Duration
-	// VerifyRowsPerSecond is how many rows checks may read whole.
+	// VerifyRowsPerSecond limits how many full rows cache checks read per second.
 	VerifyRowsPerSecond int
-	// Policies say what is cached, by account; the first that covers an account holds.
+	// Policies control what is cached. The first policy that matches an account applies.
 	Policies []CachePolicy
 }
 
-// Accounts is how they are served, and when they leave without anybody's doing.
+// Accounts configures account policies, groups, limits and automatic removal.
 type Accounts struct {
 	Policies AccountPolicies
-	// Groups are accounts that stand for several.
+	// Groups each deploy to several accounts under one account name.
 	Groups Groups
-	// GroupBrake is the percentage of accounts whose last change may have failed before groups stop; 0: all of them.
+	// GroupBrake is the circuit breaker threshold: the percentage of accounts whose last change may have failed before
+	// group deployments are blocked. Zero disables the circuit breaker.
 	GroupBrake int
-	// Maximum and MaximumBytes limit what agents declare, of the install and of one identity; 0: no limit.
+	// Maximum and MaximumBytes limit the number and total size of account declarations in the installation. The
+	// OfIdentity fields are the same limits for one identity. Zero means no limit.
 	Maximum, MaximumBytes                     int
 	MaximumOfIdentity, MaximumBytesOfIdentity int
-	// RemoveAfter is how long an account may be absent; 0: for ever.
+	// RemoveAfter is how long an account may be disconnected before it is removed. Zero means never.
 	RemoveAfter time.Duration
 	Dynamic     Dynamic
 }
 
-// Dynamic is about accounts that are given to agents at run time.
+// Dynamic configures dynamic accounts.
 type Dynamic struct {
-	// Disabled: none may be added or changed; those that are there stay.
+	// Disabled rejects requests to add or change dynamic accounts. Existing accounts are kept.
 	Disabled bool
-	// Servers are the API servers that kubeconfigs may name, with * for any characters; none: every https one.
+	// Servers lists the API server URLs that kubeconfigs may use, with * as a wildcard. If it is empty, any HTTPS URL
+	// is allowed.
 	Servers []string
 	Scan    Scan
 }
 
-// Scan is about accounts that are taken over from Clouddriver, by patterns of names.
+// Scan configures the import of Clouddriver's accounts by name pattern.
 type Scan struct {
-	// Stored are of accounts in its database, Configured in its other sources; Except are taken from neither.
+	// Stored matches accounts in Clouddriver's database, and Configured matches accounts from its other sources. Except
+	// excludes accounts from both.
 	Stored, Configured, Except []string
-	// WithoutInterception: what Clouddriver's users store is taken by the next scan, not at once.
+	// WithoutInterception imports changes made through Clouddriver's API at the next scan instead of immediately.
 	WithoutInterception bool
 	Interval            time.Duration
-	// Batch is how many are taken at a time.
+	// Batch is the number of accounts to import at a time.
 	Batch int
 }
 
-// Fiat is who decides what people may do.
+// Fiat configures the connection to Fiat, Spinnaker's authorization service.
 type Fiat struct{ URL string }
 
-// Operations is how operations are run and remembered.
+// Operations configures the routing and history of operations.
 type Operations struct {
-	// Mode is which of an account's agents have its operations: failover or distributed.
+	// Mode is how operations are assigned to an account's agents: failover or distributed.
 	Mode       string
 	AbsentWait time.Duration
 	Retention  time.Duration
 }
 
-// Log is how the bridge logs.
+// Log configures logging.
 type Log struct {
 	Level  string
 	Format string
 }
 
-// FileVariable names the file where no argument does.
+// FileVariable is the environment variable that specifies the configuration file if no argument does.
 const FileVariable = "FAIRLEAD_CONFIG"
 
-// Load reads a configuration: defaults, then the file (none, if file is ""), then the environment. environment looks up
-// a variable (os.LookupEnv). All that is wrong is reported at once.
+// Load reads a configuration from the defaults, then the file unless file is empty, and then the environment. lookupEnv
+// is usually os.LookupEnv. The returned error joins all problems.
 func Load(file string, lookupEnv func(string) (string, bool)) (*Config, error) {
 	content, err := readConfigFile(file, lookupEnv)
 	if err != nil {
@@ -226,8 +234,8 @@ func Load(file string, lookupEnv func(string) (string, bool)) (*Config, error) {
 	return Parse(file, content, lookupEnv)
 }
 
-// content reads the file. One that the environment names may be missing in a directory that is there: installs mount a
-// ConfigMap that people make when they need it.
+// readConfigFile reads the file. A file that FileVariable specifies may be missing if its directory exists, because the
+// install manifests mount an optional ConfigMap.
 func readConfigFile(file string, lookupEnv func(string) (string, bool)) ([]byte, error) {
 	if file == "" {
 		return nil, nil
@@ -244,7 +252,7 @@ func readConfigFile(file string, lookupEnv func(string) (string, bool)) ([]byte,
 	return content, nil
 }
 
-// Absent tells whether the configuration has a file that is not there (now).
+// Absent reports whether a configuration file is specified but currently does not exist.
 func (c *Config) Absent() bool {
 	if c.File == "" {
 		return false
@@ -253,7 +261,7 @@ func (c *Config) Absent() bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-// LoadDatabase is Load for a program that is no bridge and wants the database alone: nothing else has to be set.
+// LoadDatabase is like Load, but requires only the database settings. It is for commands that do not run a bridge.
 func LoadDatabase(file string, lookupEnv func(string) (string, bool)) (*Config, error) {
 	content, err := readConfigFile(file, lookupEnv)
 	if err != nil {
@@ -262,7 +270,7 @@ func LoadDatabase(file string, lookupEnv func(string) (string, bool)) (*Config, 
 	return parse(file, content, lookupEnv, (*Config).validateDatabase)
 }
 
-// Parse is Load for content that has been read; file is for messages.
+// Parse is like Load, but takes the content of the file. file is used in error messages.
 func Parse(file string, content []byte, lookupEnv func(string) (string, bool)) (*Config, error) {
 	return parse(file, content, lookupEnv, (*Config).validate)
 }

@@ -24,7 +24,8 @@ func (r *decoder) addProblem(node *yaml.Node, format string, args ...any) {
 	r.problems = append(r.problems, fmt.Errorf("%s:%d: %w", r.file, node.Line, fmt.Errorf(format, args...)))
 }
 
-// keys hands over each key of a section once, with its path as spelt has it.
+// forEachKey calls visit once for each key of a mapping, with its path normalized by canonicalize. It reports duplicate
+// keys.
 func (r *decoder) forEachKey(
 	n *yaml.Node, path string, canonicalize func(path string) string, visit func(name, value *yaml.Node, path string),
 ) {
@@ -48,7 +49,7 @@ func (r *decoder) forEachKey(
 	}
 }
 
-// items are the members of a list; none, with a complaint, if it is no list.
+// listItems returns the items of a list. It reports a problem and returns nil if n is not a list.
 func (r *decoder) listItems(n *yaml.Node, path string) []*yaml.Node {
 	if yamltree.IsNull(n) {
 		return nil
@@ -83,7 +84,7 @@ func (r *decoder) fieldInto(want string, into any) fieldDecoder {
 	return func(path string, n *yaml.Node) { r.decodeValue(n, path, want, into) }
 }
 
-// members hands each member of a section to who knows it.
+// decodeMapping passes each value of a mapping to its decoder in fields, and reports unknown keys.
 func (r *decoder) decodeMapping(n *yaml.Node, path string, fields fieldDecoders) {
 	validKeys := slices.Sorted(maps.Keys(fields))
 	canonicalize := func(fullPath string) string {
@@ -104,7 +105,7 @@ func (r *decoder) decodeMapping(n *yaml.Node, path string, fields fieldDecoders)
 	})
 }
 
-// alike suggests which of a section's keys was meant.
+// suggestField returns a "did you mean" hint with the valid key closest to name, or "" if none is close.
 func suggestField(name string, validKeys []string) string {
 	if best := spelling.Nearest(name, validKeys, len(name)/3+2); best != "" {
 		return fmt.Sprintf("; did you mean %s?", best)
@@ -121,7 +122,7 @@ func (r *decoder) decodeValue(n *yaml.Node, path, want string, into any) {
 	}
 }
 
-// decodeInto takes numbers and booleans that are written as texts, too.
+// decodeInto decodes n, and also accepts numbers and booleans that are written as strings.
 func decodeInto(into any, n *yaml.Node) error {
 	if n.Kind != yaml.ScalarNode {
 		return n.Decode(into)

@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-// readFile sets what a file gives and returns what is wrong with it.
+// decodeFile applies the settings in content to c, and returns the problems that it finds.
 func decodeFile(c *Config, file string, content []byte) []error {
 	root, err := textfile.Document(file, content)
 	if err != nil {
@@ -24,7 +24,7 @@ func decodeFile(c *Config, file string, content []byte) []error {
 	return r.problems
 }
 
-// section reads the members of a section; path is "" for the whole file, else it ends in a dot.
+// decodeSection decodes the keys of a section. path is empty for the top level, and otherwise ends in a dot.
 func (r *decoder) decodeSection(n *yaml.Node, path string) {
 	if yamltree.IsNull(n) {
 		return
@@ -42,7 +42,7 @@ func (r *decoder) decodeSection(n *yaml.Node, path string) {
 	})
 }
 
-// value reads one key's value. One that is empty counts as not given.
+// decodeSetting decodes the value of one key. A null value counts as unset.
 func (r *decoder) decodeSetting(k *Key, n *yaml.Node) {
 	if yamltree.IsNull(n) {
 		return
@@ -74,7 +74,7 @@ func (r *decoder) decodeSetting(k *Key, n *yaml.Node) {
 	}
 }
 
-// spelt is a path as the table of keys has it, whatever its letters' case.
+// canonicalPath returns path with the capitalization that the key table uses.
 func canonicalPath(path string) string {
 	for _, known := range allPaths() {
 		if strings.EqualFold(known, path) {
@@ -102,7 +102,8 @@ func findKey(path string) *Key {
 	return nil
 }
 
-// nearest suggests what an unknown key was meant to be: a key of that name elsewhere, or one that is spelt alike.
+// suggestKey returns a hint for an unknown key: a key with the same name in another section, or a key with a similar
+// spelling.
 func suggestKey(path string) string {
 	name := path[strings.LastIndexByte(path, '.')+1:]
 	best, minDistance := "", len(path)/3+2
@@ -121,7 +122,7 @@ func suggestKey(path string) string {
 	return fmt.Sprintf("; did you mean %s?", best)
 }
 
-// names are all keys and the sections that they stand in.
+// allPaths returns the paths of all keys and of their sections.
 func allPaths() []string {
 	var list []string
 	for _, k := range keys {

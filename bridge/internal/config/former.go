@@ -7,15 +7,14 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Keys of releases are accepted for ever, and the log says what became of one. A key that takes another name goes into
-// renamed, with its new path; one that has no effect any more into gone, with the reason. Both have paths as the
-// release had them.
+// Keys of earlier releases are always accepted, and their use is logged. renamedKeys maps a released path to its new
+// path. removedKeys maps a released path to the reason that it no longer has any effect.
 var (
 	renamedKeys = map[string]string{}
 	removedKeys = map[string]string{}
 )
 
-// former reads a key that a release had and this version has not; false: no release had it.
+// decodeDeprecated decodes a renamed or removed key. It reports false if path is neither.
 func (r *decoder) decodeDeprecated(name, value *yaml.Node, path string) bool {
 	for oldPath, newPath := range renamedKeys {
 		if strings.EqualFold(oldPath, path) {
@@ -33,7 +32,7 @@ func (r *decoder) decodeDeprecated(name, value *yaml.Node, path string) bool {
 	return false
 }
 
-// formerSection tells whether a release had keys in a section that this version has not.
+// isDeprecatedSection reports whether the section contains renamed or removed keys.
 func isDeprecatedSection(prefix string) bool {
 	hasPrefix := func(path string) bool {
 		return len(path) > len(prefix) && strings.EqualFold(path[:len(prefix)], prefix)

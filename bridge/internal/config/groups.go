@@ -11,13 +11,13 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 )
 
-// Group is an account of Clouddriver that stands for several.
+// Group is a Clouddriver account that deploys to several member accounts.
 type Group = groupspec.Spec
 
-// Wave is a number of accounts, or a share of them from 0 to 1.
+// Wave is a number of accounts, or a fraction of them from 0 to 1.
 type Wave = groupspec.Wave
 
-// Groups are accounts.groups.
+// Groups is the setting accounts.groups.
 type Groups []Group
 
 func (*Groups) describeType() string { return "a list of groups" }
@@ -80,7 +80,7 @@ func (r *decoder) validateGroup(n *yaml.Node, path string, g *Group, earlier []G
 	}
 }
 
-// waves reads numbers and shares that rise.
+// decodeWaves decodes an increasing list of account counts and percentages.
 func (r *decoder) decodeWaves(n *yaml.Node, path string) []Wave {
 	var values []string
 	r.decodeValue(n, path, `a list such as [1, 10%]`, &values)
@@ -91,7 +91,7 @@ func (r *decoder) decodeWaves(n *yaml.Node, path string) []Wave {
 	return waves
 }
 
-// ParseGroup reads one group, written in JSON as accounts.groups has it.
+// ParseGroup parses one group from JSON, in the format of an accounts.groups entry.
 func ParseGroup(definition string) (g Group, err error) {
 	var list Groups
 	if err := parseListSetting(&list, "["+definition+"]"); err != nil {

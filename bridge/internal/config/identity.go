@@ -11,13 +11,13 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 )
 
-// rules is a list in the configuration whose members are sections; it reads itself.
+// listSetting is a setting that is a list of mappings and decodes itself.
 type listSetting interface {
 	decode(r *decoder, n *yaml.Node, path string)
 	describeType() string
 }
 
-// CertificateRules are agents.certificates.
+// CertificateRules is the setting agents.certificates.
 type CertificateRules []identity.CertificateRule
 
 func (*CertificateRules) describeType() string    { return "a list of certificate rules" }
@@ -41,7 +41,7 @@ func (list *CertificateRules) decode(r *decoder, n *yaml.Node, path string) {
 	})
 }
 
-// ServiceAccountRules are agents.serviceAccounts.
+// ServiceAccountRules is the setting agents.serviceAccounts.
 type ServiceAccountRules []identity.TokenRule
 
 func (list *ServiceAccountRules) decode(r *decoder, n *yaml.Node, path string) {
@@ -58,7 +58,7 @@ func (list *ServiceAccountRules) decode(r *decoder, n *yaml.Node, path string) {
 	})
 }
 
-// PeopleRules are admin.oidc.
+// PeopleRules is the setting admin.oidc, which maps OIDC tokens to user roles.
 type PeopleRules []identity.TokenRule
 
 func (list *PeopleRules) decode(r *decoder, n *yaml.Node, path string) {
@@ -81,7 +81,7 @@ func (list *PeopleRules) decode(r *decoder, n *yaml.Node, path string) {
 	})
 }
 
-// issuerKeys are what rules for tokens have in common.
+// issuerFields returns the decoders for the fields that all token rules share.
 func issuerFields(r *decoder, rule *identity.TokenRule) fieldDecoders {
 	stringField := func(into *string) fieldDecoder { return r.fieldInto("a string", into) }
 	return fieldDecoders{
@@ -92,7 +92,7 @@ func issuerFields(r *decoder, rule *identity.TokenRule) fieldDecoders {
 	}
 }
 
-// parseRules reads rules from one text, YAML or JSON, as the environment holds them.
+// parseListSetting parses a list from a YAML or JSON string, such as an environment variable.
 func parseListSetting(into listSetting, text string) error {
 	var document yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &document); err != nil || len(document.Content) == 0 {
@@ -103,7 +103,7 @@ func parseListSetting(into listSetting, text string) error {
 	return errors.Join(r.problems...)
 }
 
-// checkIdentity says what makes no sense about who agents and people are.
+// validateIdentity validates the authentication settings, the per-account cache limits and the audit retention.
 func (c *Config) validateIdentity() (problems []error) {
 	addProblem := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 	t, p := &c.Agents.TLS, &c.Plugin.TLS
@@ -153,7 +153,7 @@ func (c *Config) validateIdentity() (problems []error) {
 	return problems
 }
 
-// checkPlugin says what makes no sense about how the plugin is known.
+// validatePlugin validates the authentication settings of the plugin endpoint.
 func (c *Config) validatePlugin() (problems []error) {
 	addProblem := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 	p := &c.Plugin.TLS

@@ -13,11 +13,11 @@ import (
 
 // Key is one key of the configuration.
 type Key struct {
-	// Path is where the key is: "database.passwordFile".
+	// Path is the key's dotted path, such as "database.passwordFile".
 	Path string
-	// Default is its value when it is not given; "" means none.
+	// Default is the default value, or empty if there is none.
 	Default string
-	// Doc says what it is for, in Markdown.
+	// Doc is the key's description, in Markdown.
 	Doc string
 
 	field func(*Config) any
@@ -29,8 +29,8 @@ type Setting struct {
 	Value any
 }
 
-// Settings lists every key with its value, as people may see it: without the database's password. No other value is a
-// secret; those stand in files.
+// Settings lists every key with its value, with the database password redacted. No other value is a secret, because
+// secrets are kept in files.
 func (c *Config) Settings() []Setting {
 	list := make([]Setting, 0, len(keys))
 	for i := range keys {
@@ -46,7 +46,7 @@ func (c *Config) Settings() []Setting {
 	return list
 }
 
-// Password is the one that a DSN holds, "" if it holds none.
+// DSNPassword returns the password in a DSN, or "" if there is none.
 func DSNPassword(dsn string) string {
 	parsed, err := mysql.ParseDSN(dsn)
 	if err != nil {
@@ -55,7 +55,7 @@ func DSNPassword(dsn string) string {
 	return parsed.Passwd
 }
 
-// withoutPassword leaves nothing of a DSN's password, whatever characters it is made of.
+// redactPassword hides the password in a DSN, regardless of the characters that it contains.
 func redactPassword(dsn string) string {
 	parsed, err := mysql.ParseDSN(dsn)
 	if err != nil {
@@ -293,7 +293,7 @@ var keys = []Key{
 		func(c *Config) any { return &c.Log.Format }},
 }
 
-// Environment is the variable that the key can be given as.
+// Environment returns the name of the key's environment variable.
 func (k Key) Environment() string {
 	var b strings.Builder
 	b.WriteString("FAIRLEAD_")
@@ -313,7 +313,7 @@ func (k Key) Environment() string {
 	return b.String()
 }
 
-// Kind is what the key's values are, in words.
+// Kind returns a description of the key's value type, such as "an integer".
 func (k Key) Kind() string { return describeType(k.field(&Config{})) }
 
 func describeType(field any) string {
@@ -336,7 +336,7 @@ func describeType(field any) string {
 	return reflect.TypeOf(field).String()
 }
 
-// set gives a field a value that is written as text. Lists are separated by commas.
+// setFromString parses value and stores it in field. Lists are comma-separated.
 func setFromString(field any, value string) (err error) {
 	value = strings.TrimSpace(value)
 	switch f := field.(type) {

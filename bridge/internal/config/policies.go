@@ -9,12 +9,13 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// CachePolicy is what to cache of some accounts: what the Armory Scale Agent's plugin and Clouddriver itself call
-// cacheKinds, cacheOmitKinds, cacheAll, customResources and cachingPolicies.
+// CachePolicy controls what is cached for the matching accounts. It corresponds to the settings cacheKinds,
+// cacheOmitKinds, cacheAll, customResources and cachingPolicies of Clouddriver and the Armory Scale Agent's plugin.
 type CachePolicy struct {
-	// Accounts are patterns of names, * for any characters.
+	// Accounts are name patterns, with * as a wildcard.
 	Accounts []string
-	// Kinds, if there are any, stand for the default ones; All for every kind. OmitKinds are left out of either.
+	// Kinds replaces the default kinds if it is not empty, and All selects every kind. OmitKinds excludes kinds in
+	// either case.
 	Kinds, OmitKinds     []string
 	All                  bool
 	OnlySpinnakerManaged bool
@@ -28,13 +29,13 @@ type CustomResource struct {
 	Versioned, Namespaced                         bool
 }
 
-// CachingPolicy bounds how many objects of a kind are cached.
+// CachingPolicy limits the number of cached resources of a kind.
 type CachingPolicy struct {
 	KubernetesKind     string
 	MaxEntriesPerAgent uint32
 }
 
-// Policy is the first of the policies that covers an account; nil if none does.
+// Policy returns the first policy that matches an account, or nil if none does.
 func (c *Cache) Policy(account string, matches func(pattern, name string) bool) *CachePolicy {
 	for i := range c.Policies {
 		if slices.ContainsFunc(c.Policies[i].Accounts, func(pattern string) bool { return matches(pattern, account) }) {
@@ -49,7 +50,7 @@ var (
 	kindPattern    = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9]*(\.[A-Za-z0-9][-A-Za-z0-9.]*)?$`)
 )
 
-// policies reads the value of cache.policies.
+// decodeCachePolicies decodes the value of cache.policies.
 func (r *decoder) decodeCachePolicies(n *yaml.Node) []CachePolicy {
 	return decodeList(r, n, "cache.policies", func(item *yaml.Node, fieldPath string) CachePolicy {
 		var p CachePolicy
@@ -72,7 +73,7 @@ func (r *decoder) decodeCachePolicies(n *yaml.Node) []CachePolicy {
 }
 
 func (r *decoder) decodeCustomResource(n *yaml.Node, path string) CustomResource {
-	c := CustomResource{Namespaced: true} // as Clouddriver's class has it
+	c := CustomResource{Namespaced: true} // Clouddriver's default
 	r.decodeMapping(n, path, fieldDecoders{
 		"kubernetesKind": r.fieldInto("a kind", &c.KubernetesKind),
 		"spinnakerKind":  r.fieldInto("a Spinnaker kind", &c.SpinnakerKind),
@@ -117,7 +118,7 @@ func (r *decoder) validateCachePolicy(n *yaml.Node, path string, p *CachePolicy)
 	}
 }
 
-// parsePolicies reads cache.policies from one text, YAML or JSON, as the environment holds it.
+// parseCachePolicies parses cache.policies from a YAML or JSON string, such as an environment variable.
 func parseCachePolicies(text string) ([]CachePolicy, error) {
 	var document yaml.Node
 	if err := yaml.Unmarshal([]byte(text), &document); err != nil || len(document.Content) == 0 {

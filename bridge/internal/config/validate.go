@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// missing says what to do about a mandatory key without a value.
+// requireSetting returns an error that includes fix if a required setting is empty.
 func requireSetting(path, value, fix string) []error {
 	if value != "" {
 		return nil
@@ -24,7 +24,7 @@ func requireSetting(path, value, fix string) []error {
 	return []error{missingSettingError{path, fix}}
 }
 
-// checkDatabase is the part of validate that is about how to reach the database.
+// validateDatabase validates the database connection settings.
 func (c *Config) validateDatabase() (problems []error) {
 	problems = requireSetting("database.dsn", c.Database.DSN, "use the format clouddriver@tcp(HOST:3306)/clouddriver")
 	if scheme, _, found := strings.Cut(c.Database.DSN, "://"); found && !strings.ContainsAny(scheme, "@(") {
@@ -34,7 +34,7 @@ func (c *Config) validateDatabase() (problems []error) {
 	if c.Database.DSN == "" {
 		return problems
 	}
-	// The error may quote the DSN, and that may hold a password.
+	// The parse error is not reported, because it may quote a DSN that contains a password.
 	cfg, err := mysql.ParseDSN(c.Database.DSN)
 	if err != nil || cfg.DBName == "" {
 		return append(problems,
@@ -63,7 +63,7 @@ func (c *Config) validateAgentImage() (problems []error) {
 	return problems
 }
 
-// validate says what values make no sense, each with its key and what to do.
+// validate returns an error for each invalid setting, with its key and the fix.
 func (c *Config) validate() (problems []error) {
 	addProblem := func(format string, args ...any) { problems = append(problems, fmt.Errorf(format, args...)) }
 	require := func(path, value, fix string) { problems = append(problems, requireSetting(path, value, fix)...) }
@@ -180,7 +180,7 @@ func (c *Config) validate() (problems []error) {
 	return problems
 }
 
-// checkFiles looks for secrets where the paths of their files belong.
+// validateFilePaths reports file settings that contain a secret instead of a path.
 func (c *Config) validateFilePaths() (problems []error) {
 	for i := range keys {
 		if path, ok := keys[i].field(c).(*string); ok && strings.HasSuffix(keys[i].Path, "File") {

@@ -34,12 +34,12 @@ func (p *Policies) Groups() []groupspec.Spec { return p.current.Load().groups }
 // GroupBrake returns the percentage of accounts that may fail before group deployments stop.
 func (p *Policies) CircuitBreakerPercent() int { return p.current.Load().circuitBreakerPercent }
 
-// policies are the parts of the configuration that are followed while the bridge runs.
+// policySet holds the settings that are reloaded while the bridge runs.
 type policySet struct {
 	cache    config.Cache
 	accounts config.AccountPolicies
 	groups   []groupspec.Spec
-	// groupBrake is the percentage of accounts that may fail before groups stop.
+	// circuitBreakerPercent is the percentage of accounts that may fail before group deployments stop.
 	circuitBreakerPercent int
 }
 
@@ -52,7 +52,7 @@ func newPolicySet(c *config.Config) *policySet {
 	}
 }
 
-// of is what they say about an account.
+// forAccount returns the effective policy of an account.
 func (p *policySet) forAccount(account string) accounts.Policy {
 	policy := cachePolicyFor(&p.cache, account)
 	policy.Settings = &linkv1.AccountSettings{}

@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config"
 )
 
-// lookInterval is between two looks at the configuration's file. A change counts once two looks have seen the same, so
-// that no half of a file that is being written does.
+// pollInterval is how often the configuration file is read. A change applies only after two reads return the same
+// content, so that a partially written file is ignored.
 const pollInterval = 2 * time.Second
 
 // Watcher polls the configuration file and updates Policies.
@@ -32,7 +32,7 @@ func NewWatcher(cfg *config.Config, policies *Policies, onChange func(), log *sl
 // Invalid reports whether the last reload rejected the file.
 func (w *Watcher) IsInvalid() bool { return w.invalid.Load() }
 
-// Run takes other policies as the file gives them; everything else waits for a restart.
+// Run polls the file and reloads the policies until ctx is done. All other settings require a restart.
 func (w *Watcher) Run(ctx context.Context) error {
 	w.logWarnings(w.cfg)
 	if w.cfg.File == "" {
@@ -47,7 +47,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 		}
 		return string(content)
 	}
-	// The file may have changed while the bridge waited for its database, so the first one that settles is read, too.
+	// The file may have changed while the bridge waited for its database, so the first stable content is always loaded.
 	applied := "error: not read yet"
 	for previous := read(); ; {
 		select {
@@ -64,7 +64,7 @@ func (w *Watcher) Run(ctx context.Context) error {
 	}
 }
 
-// reload puts the file's policies in force, unless something is wrong with it.
+// reload applies the file's policies, unless the file is invalid.
 func (w *Watcher) reload() {
 	cfg, err := config.Load(w.cfg.File, os.LookupEnv)
 	w.invalid.Store(err != nil)
