@@ -15,12 +15,12 @@ import (
 // newDirectory makes what knows who is connected.
 func (b *Bridge) newDirectory() *directory.Directory {
 	return directory.New(directory.Options{
-		Store:   b.store,
-		Bridge:  b.cfg.Name,
-		Version: b.version,
-		Agents:  b.cfg.Agents.Own,
-		Metrics: b.metrics,
-		Log:     b.log,
+		Store:         b.store,
+		Bridge:        b.cfg.Name,
+		Version:       b.version,
+		AgentsAddress: b.cfg.Agents.Own,
+		Metrics:       b.metrics,
+		Log:           b.log,
 	})
 }
 

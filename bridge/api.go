@@ -86,7 +86,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 	served := procedures{
 		Audit:    audit,
 		Status:   b.newStatusAPI(),
-		Activity: &statusapi.Activity{Operations: b.store.OperationMinutes, Commits: b.agentMetrics.Commits},
+		Activity: &statusapi.Activity{Operations: b.store.OperationMinutes, Commits: b.agentMetrics.CommitLatencies},
 		Views:    &viewsapi.Views{Tables: b.store, TableNamespace: b.cfg.Cache.TableNamespace},
 		Accounts: &accountsapi.Accounts{
 			Bridge:        b.cfg.Name,

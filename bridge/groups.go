@@ -27,7 +27,7 @@ func (b *Bridge) newGroups() *group.Groups {
 		Frozen:       b.freezes.Describe,
 		Sealer:       b.key,
 		Processes: func(account string) (processes []string) {
-			for _, s := range slices.Concat(b.directory.Here(account), b.directory.Elsewhere(account)) {
+			for _, s := range slices.Concat(b.directory.LocalSessions(account), b.directory.RemoteSessions(account)) {
 				processes = append(processes, s.Instance)
 			}
 			slices.Sort(processes)

@@ -20,7 +20,7 @@ func (b *Bridge) newCache() *cache.Writer {
 		MaxLinks:        b.cfg.Cache.MaximumLinks,
 		Workers:         b.cfg.Cache.Workers,
 		VerifyRate:      cmp.Or(b.cfg.Cache.VerifyRowsPerSecond, -1),
-		BridgeCount:     func() int { return len(b.directory.Others()) + 1 },
+		BridgeCount:     func() int { return len(b.directory.OtherBridges()) + 1 },
 		Log:             b.log,
 		Metrics:         b.metrics,
 		Policy:          func(account string) *linkv1.CachePolicy { return b.policies.Account(account).Cache },

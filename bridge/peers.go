@@ -30,7 +30,7 @@ func (b *Bridge) listenPeers(ctx context.Context) (net.Listener, error) {
 		address = b.reachable(ctx, listener.Addr().String())
 	}
 	b.log.Info("listening for other bridges", "address", listener.Addr().String(), "advertised", address)
-	b.directory.Announce(address)
+	b.directory.SetAddress(address)
 	return listener, nil
 }
 

@@ -71,7 +71,7 @@ func (b *Bridge) serve(asked, running context.Context, leave func()) error {
 	group.Go(func() error { return b.freezes.Run(parts) })
 	group.Go(func() error { return b.brake.Run(parts) })
 	group.Go(func() error { return b.groups.Loop(parts) })
-	group.Go(func() error { return b.directory.Follow(parts, groupsInterval, "groups", b.groupRules.Read) })
+	group.Go(func() error { return b.directory.Poll(parts, groupsInterval, "groups", b.groupRules.Read) })
 	group.Go(func() error { return b.runner.Router.RunTimers(parts) })
 	group.Go(func() error { return b.peers.Run(parts) })
 	if peers != nil {

@@ -207,7 +207,7 @@ func changes(t *testing.T, d *storetest.DB) {
 		t.Errorf("the cache was told custom resources %v", told)
 	}
 	step("a session", false, func() { serves(r, "s", "a") })
-	step("its end", false, func() { r.Directory().Lost("s") })
+	step("its end", false, func() { r.Directory().RemoveSession("s") })
 	step("its removal", true, func() {
 		if n, found, err := r.Remove(t.Context(), "a"); n != 7 || !found || err != nil {
 			t.Errorf("removed %d rows, found %v, %v", n, found, err)
@@ -244,7 +244,7 @@ func twoBridges(t *testing.T, d *storetest.DB) {
 	if a, _ := one.Get("a"); !slices.Equal(a.Sessions, []string{"s1"}) || len(a.OtherBridges) != 0 {
 		t.Errorf("at its own bridge: %+v", a)
 	}
-	one.Directory().Lost("s1")
+	one.Directory().RemoveSession("s1")
 	must.Eventually(t, time.Minute, "the other bridge knows that it ended, and when", func() bool {
 		a, _ := two.Get("a")
 		return !a.Connected() && time.Since(a.LastSeen) < time.Minute
@@ -408,7 +408,7 @@ func connected(t *testing.T, d *storetest.DB) {
 	if a, _ := r.Get("a"); !a.Connected() || !slices.Equal(a.Sessions, []string{"s2"}) {
 		t.Errorf("%+v", a)
 	}
-	r.Directory().Lost("s2")
+	r.Directory().RemoveSession("s2")
 	if a, _ := r.Get("a"); a.Connected() || time.Since(a.LastSeen) > time.Minute {
 		t.Errorf("%+v", a)
 	}

@@ -38,7 +38,7 @@ func TestANameIsBoundToItsClusterWhetherItsAgentIsThereOrNot(t *testing.T) {
 		}
 	}
 	// The right agent's node is drained.
-	r.Directory().Lost("s1")
+	r.Directory().RemoveSession("s1")
 	if r.IsConflictResolved("prod", "staging") {
 		t.Error("the name is free because its agent is away")
 	}

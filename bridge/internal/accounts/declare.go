@@ -285,7 +285,7 @@ func (r *Registry) Remove(ctx context.Context, name string) (deleted int, found 
 	}
 	r.opts.Log.Info("account removed", "account", name, "rows", deleted)
 	r.mu.Lock()
-	onlyBridge := len(r.opts.Directory.Others()) == 0
+	onlyBridge := len(r.opts.Directory.OtherBridges()) == 0
 	if !onlyBridge {
 		r.tombstones[name] = time.Now()
 	}

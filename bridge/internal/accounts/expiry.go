@@ -22,7 +22,7 @@ func (r *Registry) removeExpired(ctx context.Context) error {
 		return nil
 	}
 	// The in-memory state may be stale if this process or the database was suspended.
-	if err := errors.Join(r.opts.Directory.Look(ctx), r.poll(ctx)); err != nil {
+	if err := errors.Join(r.opts.Directory.Refresh(ctx), r.poll(ctx)); err != nil {
 		return err
 	}
 	// Timestamps come from both the local clock and the database clock. Use the earlier one, so that nothing expires
@@ -48,7 +48,7 @@ func (r *Registry) removeExpired(ctx context.Context) error {
 func (r *Registry) expiredAccounts(now time.Time) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.opts.RemoveAfter <= 0 || !r.complete || now.Sub(r.opts.Directory.Uninterrupted()) < min(expiryWarmupPeriod,
+	if r.opts.RemoveAfter <= 0 || !r.complete || now.Sub(r.opts.Directory.PollingSince()) < min(expiryWarmupPeriod,
 		r.opts.RemoveAfter) {
 		return nil
 	}

@@ -17,7 +17,7 @@ func (r *Registry) Directory() *directory.Directory {
 }
 
 // Look reads once what has changed.
-func (r *Registry) Look(ctx context.Context) error { return r.poll(ctx) }
+func (r *Registry) Refresh(ctx context.Context) error { return r.poll(ctx) }
 
 // SetBack has the registry take facts that somebody stored before the present ones, and tells it late.
 func (r *Registry) SetBack(name string, facts *linkv1.Facts) {

@@ -12,9 +12,9 @@ func late(t *testing.T, d *storetest.DB) {
 	r := start(t, d, "b", nil)
 	declare(t, r, scope{""}, "a")
 	must.NoError(t, r.SetFacts(t.Context(), &linkv1.Facts{Account: "a", ServerVersion: "now"}))
-	must.NoError(t, r.Look(t.Context()))
+	must.NoError(t, r.Refresh(t.Context()))
 	r.SetBack("a", &linkv1.Facts{Account: "a", ServerVersion: "before"})
-	must.NoError(t, r.Look(t.Context()))
+	must.NoError(t, r.Refresh(t.Context()))
 	if a, _ := r.Get("a"); a.Facts.GetServerVersion() != "now" {
 		t.Errorf("the registry stays at %s", a.Facts)
 	}

@@ -28,10 +28,12 @@ func serving(who, account string) []*store.Agent {
 	return []*store.Agent{{Session: "s", Bridge: "b"}}
 }
 
-func (c *connected) Here(account string) []*store.Agent      { return serving(c.here, account) }
-func (c *connected) Elsewhere(account string) []*store.Agent { return serving(c.elsewhere, account) }
-func (c *connected) Seen(account string) time.Time           { return c.seen[account] }
-func (c *connected) Uninterrupted() time.Time                { return c.uninterrupted }
+func (c *connected) LocalSessions(account string) []*store.Agent { return serving(c.here, account) }
+func (c *connected) RemoteSessions(account string) []*store.Agent {
+	return serving(c.elsewhere, account)
+}
+func (c *connected) LastServed(account string) time.Time { return c.seen[account] }
+func (c *connected) PollingSince() time.Time             { return c.uninterrupted }
 
 func TestOnlyAConfiguredGraceTakesOutWhatNobodyServes(t *testing.T) {
 	now := time.Now()

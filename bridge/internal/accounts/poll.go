@@ -26,7 +26,7 @@ const (
 // running.
 func (r *Registry) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
-	follow := r.opts.Directory.Follow
+	follow := r.opts.Directory.Poll
 	group.Go(func() error { return follow(ctx, pollInterval, "accounts", r.poll) })
 	group.Go(func() error { return follow(ctx, removalInterval, "removals", r.resumeRemovals) })
 	group.Go(func() error { return follow(ctx, pollInterval, "removals", r.purgeTombstones) })
@@ -123,7 +123,7 @@ func (r *Registry) merge(ctx context.Context, writesBefore uint64, needsDirector
 		return 0, err
 	}
 	if needsDirectory { // Without its sessions, a new account would look long disconnected.
-		if err := r.opts.Directory.Look(ctx); err != nil {
+		if err := r.opts.Directory.Refresh(ctx); err != nil {
 			return 0, err
 		}
 	}
@@ -193,7 +193,7 @@ func (r *Registry) applyRows(writesBefore uint64, revisions map[string]uint64, r
 // resumeRemovals completes removals and releases that their bridge left unfinished. If other bridges are alive, one of
 // them may still be working, so only those that were also unfinished in the previous pass are completed.
 func (r *Registry) resumeRemovals(ctx context.Context) error {
-	if err := errors.Join(r.opts.Directory.Look(ctx), r.poll(ctx)); err != nil { // Refresh bridges and releases.
+	if err := errors.Join(r.opts.Directory.Refresh(ctx), r.poll(ctx)); err != nil { // Refresh bridges and releases.
 		return err
 	}
 	revisions, err := r.opts.Store.AccountRevisions(ctx)
@@ -201,7 +201,7 @@ func (r *Registry) resumeRemovals(ctx context.Context) error {
 		return err
 	}
 	r.mu.Lock()
-	previous, onlyBridge := r.unfinished, len(r.opts.Directory.Others()) == 0
+	previous, onlyBridge := r.unfinished, len(r.opts.Directory.OtherBridges()) == 0
 	r.unfinished = map[string]bool{}
 	var due []string
 	for name, revision := range revisions {

@@ -58,18 +58,18 @@ type DynamicAccounts interface {
 // Directory tracks the connected agents and the live bridges.
 type Directory interface {
 	// These two methods return the sessions that serve an account, on this bridge and on other bridges.
-	Here(account string) []*store.Agent
-	Elsewhere(account string) []*store.Agent
+	LocalSessions(account string) []*store.Agent
+	RemoteSessions(account string) []*store.Agent
 	// Seen returns the last time that this bridge saw the account being served.
-	Seen(account string) time.Time
+	LastServed(account string) time.Time
 	// Others returns the other live bridges.
-	Others() []store.Bridge
+	OtherBridges() []store.Bridge
 	// Uninterrupted returns the time since which the directory has been polled without a long gap.
-	Uninterrupted() time.Time
+	PollingSince() time.Time
 	// Look refreshes the directory from the database.
-	Look(ctx context.Context) error
+	Refresh(ctx context.Context) error
 	// Follow calls f at every interval. It is meant for tasks that poll the same database.
-	Follow(ctx context.Context, interval time.Duration, what string, f func(context.Context) error) error
+	Poll(ctx context.Context, interval time.Duration, what string, f func(context.Context) error) error
 }
 
 // Options configures a Registry.
@@ -191,10 +191,10 @@ func (r *Registry) withSessions(a *accountEntry) Account {
 	name := a.Declared.GetName()
 	var sessions, bridges []string
 	var starts []int64
-	for _, s := range r.opts.Directory.Here(name) {
+	for _, s := range r.opts.Directory.LocalSessions(name) {
 		sessions, starts = append(sessions, s.Session), append(starts, s.Since)
 	}
-	for _, s := range r.opts.Directory.Elsewhere(name) {
+	for _, s := range r.opts.Directory.RemoteSessions(name) {
 		bridges, starts = append(bridges, s.Bridge), append(starts, s.Since)
 	}
 	slices.Sort(bridges)
@@ -209,7 +209,7 @@ func (r *Registry) withSessions(a *accountEntry) Account {
 // lastSeen returns when an account was last served. It also consults the directory, because the row is updated only
 // when a session ends, and not if the bridge dies.
 func (r *Registry) lastSeen(a *accountEntry) time.Time {
-	if seen := r.opts.Directory.Seen(a.Declared.GetName()); seen.After(a.LastSeen) {
+	if seen := r.opts.Directory.LastServed(a.Declared.GetName()); seen.After(a.LastSeen) {
 		return seen
 	}
 	return a.LastSeen

@@ -80,7 +80,7 @@ func start(t *testing.T, d *storetest.DB, name string, remove accounts.Cache) *a
 
 // serves has a session serve an account, as package session tells it.
 func serves(r *accounts.Registry, session, account string) {
-	r.Directory().Open(session, agent, identity.Identity{}, func(string) {})
+	r.Directory().AddSession(session, agent, identity.Identity{}, func(string) {})
 	r.Directory().Serve(session, account)
 }
 

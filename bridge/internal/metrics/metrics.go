@@ -85,7 +85,7 @@ func Register(registry prometheus.Registerer, src Sources) {
 				return float64(len(src.Sessions.UnsupportedAgents()))
 			}),
 		gauge("forwarded_agents", "Agents whose metrics this bridge serves at /metrics/agents.", nil, func() float64 {
-			return float64(src.AgentMetrics.Agents())
+			return float64(src.AgentMetrics.AgentCount())
 		}),
 		gauge("plugin_calling",
 			"Whether a Clouddriver plugin is connected to this bridge (1) or not (0). A running plugin stays connected.", prometheus.Labels{"from": pluginFrom(src.Config)}, func() float64 { return oneIf(src.PluginCallers.Activity().Active) }),

@@ -71,7 +71,7 @@ func longAwayRead(t *testing.T, d *storetest.DB) {
 	}
 	// One that was there a moment ago is waited for.
 	w.CloseStream("s")
-	w.directory.Lost("s")
+	w.directory.RemoveSession("s")
 	read := w.begin(t.Context(), "a", get("x"), false, io.Discard)
 	a = w.connect("s2", "i", "a")
 	id, _ = a.started("the read, which has waited")

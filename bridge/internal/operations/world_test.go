@@ -94,7 +94,8 @@ func (w *world) connect(session, instance string, names ...string) agent {
 	w.t.Helper()
 	a := agent{w.OpenStream(session, instance), w.t}
 	a.AgentName = "agent"
-	w.directory.Open(session, &linkv1.Agent{Name: "agent", Instance: instance}, identity.Identity{}, func(string) {})
+	w.directory.AddSession(session, &linkv1.Agent{Name: "agent", Instance: instance}, identity.Identity{},
+		func(string) {})
 	for _, name := range names {
 		w.Serve(session, name, true)
 		w.directory.Serve(session, name)

@@ -122,7 +122,7 @@ func (as *assigner) refreshServing(now time.Time) {
 	// Read the generation first, so that the next call sees a concurrent change.
 	generation := as.service.cfg.Directory.Generation()
 	if as.serving == nil || generation != as.generation {
-		as.serving, as.generation = as.service.cfg.Directory.Serving(), generation
+		as.serving, as.generation = as.service.cfg.Directory.SessionsByAccount(), generation
 		as.trackProcesses(now)
 	}
 	as.refreshedAt = now

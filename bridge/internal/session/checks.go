@@ -27,7 +27,7 @@ func (s *Service) Run(ctx context.Context) error {
 	wg.Go(func() { s.runAssigner(ctx) })
 	wg.Go(func() { s.runBalancer(ctx) })
 	wg.Go(func() {
-		_ = s.cfg.Directory.Follow(ctx, s.cfg.ApplicationCheckInterval, "applications", s.checkApplications)
+		_ = s.cfg.Directory.Poll(ctx, s.cfg.ApplicationCheckInterval, "applications", s.checkApplications)
 	})
 	fences := time.NewTicker(min(s.cfg.CheckInterval, fenceCheckInterval))
 	defer fences.Stop()

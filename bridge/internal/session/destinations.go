@@ -35,7 +35,7 @@ func (d destinations) next() (addresses []string) {
 // destinations returns the other live bridges that advertise an address for agents.
 func (s *Service) destinations() (d destinations) {
 	sessions := s.peerSessionCounts()
-	for _, b := range s.cfg.Directory.Others() {
+	for _, b := range s.cfg.Directory.OtherBridges() {
 		if b.Agents != "" {
 			d = append(d, destination{b.Agents, sessions[b.Name]})
 		}
@@ -50,7 +50,7 @@ func (s *Service) peerSessionCounts() map[string]int {
 		sessions[a.Bridge]++
 	}
 	count := map[string]int{}
-	for _, b := range s.cfg.Directory.Others() {
+	for _, b := range s.cfg.Directory.OtherBridges() {
 		count[b.Name] = sessions[b.Name]
 	}
 	return count

@@ -10,11 +10,11 @@ import (
 // registerInDirectory records in the directory that the agent is connected.
 func (sess *session) registerInDirectory() {
 	d := sess.service.cfg.Directory
-	d.Open(sess.id, sess.agentInfo(), sess.identity, func(reason string) {
+	d.AddSession(sess.id, sess.agentInfo(), sess.identity, func(reason string) {
 		sess.step(func(now time.Time) { sess.machine.Close(now, linkv1.Close_CODE_RETRY, reason, 0) })
 	})
 	if sess.ctx.Err() != nil {
-		d.Lost(sess.id) // The session may have ended before it was registered.
+		d.RemoveSession(sess.id) // The session may have ended before it was registered.
 	}
 }
 

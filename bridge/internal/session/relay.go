@@ -132,7 +132,7 @@ func openUpstream[Up, Down any](ctx context.Context, cancel context.CancelCauseF
 	var peer *upstream[Up, Down]
 	var err error
 	for {
-		others := s.cfg.Directory.Others()
+		others := s.cfg.Directory.OtherBridges()
 		if i := slices.IndexFunc(others, func(b store.Bridge) bool { return routeForBridge(b.Name) == route }); i < 0 {
 			err = errUnknownBridge
 		} else {

@@ -114,7 +114,7 @@ func newRelayPair(t *testing.T, d *storetest.DB) *relayPair {
 	})
 	p.home = newWorldWith(t, d, "home", cache.Options{}, func(cfg *session.Config) {
 		cfg.Peers = p.peers
-		cfg.Directory.Announce(listener.Addr().String())
+		cfg.Directory.SetAddress(listener.Addr().String())
 	})
 	p.peers.serve(t, listener, p.home.service.RegisterPeer)
 	p.relay = newWorldWith(t, d, "relay", cache.Options{}, func(cfg *session.Config) { cfg.Peers = p.peers })
@@ -217,7 +217,7 @@ func relayRequiresSecret(t *testing.T, p *relayPair) {
 	if relay, home := p.relay.count(t, "stream"), p.home.count(t, "stream"); relay != 3 || home != 0 {
 		t.Errorf("the relay counted %v rejections and the session's bridge %v, want 3 and 0", relay, home)
 	}
-	conn, release, err := p.peers.Connect(p.relay.directory.Others()[0])
+	conn, release, err := p.peers.Connect(p.relay.directory.OtherBridges()[0])
 	must.NoError(t, err)
 	defer release()
 	_, err = peerv1.NewStreamServiceClient(conn).Drain(a.context("."+route), &peerv1.DrainRequest{})

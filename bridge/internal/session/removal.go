@@ -73,7 +73,7 @@ func (a *actor) recheckRemovals(ctx context.Context, names []string) {
 	}
 	cfg := a.session.service.cfg
 	for _, name := range names {
-		remaining, err := cfg.Directory.Servers(ctx, name)
+		remaining, err := cfg.Directory.QuerySessions(ctx, name)
 		if err == nil && len(remaining) == 0 {
 			_, _, err = cfg.Accounts.Remove(ctx, name)
 		}
@@ -93,7 +93,7 @@ var errAgentNotListed = errors.New(
 // excluded.
 func (a *actor) otherAgents(ctx context.Context, account string) ([]*store.Agent, error) {
 	sess, cfg := a.session, a.session.service.cfg
-	sessions, err := cfg.Directory.Servers(ctx, account)
+	sessions, err := cfg.Directory.QuerySessions(ctx, account)
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func (a *actor) otherAgents(ctx context.Context, account string) ([]*store.Agent
 		cfg.Rejected.IsRejected(sess.identity.Subject(), account) {
 		return sessions, nil
 	}
-	placement := directory.Place(agent, sess.identity)
+	placement := directory.Placement(agent, sess.identity)
 	var others []*store.Agent
 	for _, other := range sessions {
 		if !other.Listed {

@@ -195,7 +195,7 @@ func (sess *session) cleanUp() {
 	accounts, stopping := sess.accounts, sess.agentStopping
 	sess.accounts = map[string]bool{}
 	sess.mu.Unlock()
-	sess.service.cfg.Directory.Lost(sess.id)
+	sess.service.cfg.Directory.RemoveSession(sess.id)
 	if stopping {
 		sess.service.streamWG.Go(func() { sess.vacate(slices.Collect(maps.Keys(accounts))) })
 	}

@@ -257,7 +257,7 @@ func drained(t *testing.T, d *storetest.DB) {
 	polite, stubborn := w.connect("polite", "a"), w.connect("stubborn", "b")
 	polite.attached("a")
 	stubborn.attached("b")
-	w.until("the other bridges are known", func() bool { return len(w.directory.Others()) == 2 })
+	w.until("the other bridges are known", func() bool { return len(w.directory.OtherBridges()) == 2 })
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
 	go func() {

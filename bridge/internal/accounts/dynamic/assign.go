@@ -49,7 +49,7 @@ func (s *Service) Declared(info Session, declared []*linkv1.Account) {
 	s.mu.Lock()
 	sess := s.sessions[info.ID]
 	if sess == nil {
-		sess = &sessionState{Session: info, placement: directory.Place(info.Agent, info.Identity),
+		sess = &sessionState{Session: info, placement: directory.Placement(info.Agent, info.Identity),
 			sent: map[string]assignment{}}
 		s.sessions[info.ID] = sess
 	}

@@ -27,7 +27,7 @@ func fleet(agents int) *Service {
 	s := New(Options{Registry: allServed{account: served}})
 	for i := range agents {
 		zone := fmt.Sprint("zone-", i)
-		place := directory.ZonePlace(zone)
+		place := directory.ZonePlacement(zone)
 		s.agents = append(s.agents, store.Agent{Session: zone, Zone: zone, Placement: place, Patterns: []string{"*"}})
 		var declared []*linkv1.Account
 		for _, name := range []string{zone + "-a", zone + "-b"} {

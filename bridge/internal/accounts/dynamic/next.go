@@ -41,7 +41,7 @@ type Observation struct {
 
 // Next returns the next event for an account, and reports whether there is one.
 func Next(a Account, obs Observation) (Event, bool) {
-	if a.State.isAssigned() && a.Zone != "" && a.Placement != directory.ZonePlace(a.Zone) {
+	if a.State.isAssigned() && a.Zone != "" && a.Placement != directory.ZonePlacement(a.Zone) {
 		if e, _ := choosePlacement(a, obs); e.Kind == PlacementChosen { // The account's zone has changed.
 			return e, true
 		}

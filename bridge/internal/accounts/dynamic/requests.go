@@ -293,5 +293,5 @@ func isSettled(row store.DynamicAccount) bool {
 		return State(row.State).IsSettled()
 	}
 	return (row.PreviousRevision == 0 || row.Reason != "") &&
-		(row.Zone == "" || row.Placement == directory.ZonePlace(row.Zone))
+		(row.Zone == "" || row.Placement == directory.ZonePlacement(row.Zone))
 }

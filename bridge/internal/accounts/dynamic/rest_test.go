@@ -27,8 +27,10 @@ func TestARestEndsWithEveryChangeAndByItself(t *testing.T) {
 				t.Fatal(err)
 			}
 		},
-		"an agent comes": func() { s.opts.Directory.Open("s", &linkv1.Agent{}, identity.Identity{}, func(string) {}) },
-		"time passes":    func() { now = now.Add(maxIdlePeriod) },
+		"an agent comes": func() {
+			s.opts.Directory.AddSession("s", &linkv1.Agent{}, identity.Identity{}, func(string) {})
+		},
+		"time passes": func() { now = now.Add(maxIdlePeriod) },
 	} {
 		s.isIdle(t.Context(), &r, now)
 		r.markChanged(now)

@@ -215,7 +215,7 @@ func (s *Service) refresh(ctx context.Context) error {
 	}
 	if s.hasUnsettled(rows) {
 		// Placement depends on all agents, including any that just connected to another bridge.
-		if err := s.opts.Directory.Look(ctx); err != nil {
+		if err := s.opts.Directory.Refresh(ctx); err != nil {
 			return err
 		}
 	}

@@ -126,7 +126,7 @@ func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
 		if here {
 			who, all := &linkv1.Agent{Capability: 2, Name: "agent-" + zone, Zone: zone},
 				identity.Identity{Patterns: []string{"*"}}
-			s.opts.Directory.Open("agent-"+zone, who, all, func(string) {})
+			s.opts.Directory.AddSession("agent-"+zone, who, all, func(string) {})
 			s.Declared(Session{ID: "agent-" + zone, Agent: who, Identity: all}, nil)
 		} else if a := agent("agent-"+zone, zone, "*"); s.opts.Store.PutAgents(t.Context(),
 			[]store.Agent{{Capability: 2, Session: a.Session, Bridge: "other", Agent: a.Agent, Zone: zone,
@@ -136,7 +136,7 @@ func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
 		}
 		// The service looks whenever something changes: also before the agent is known to all.
 		s.pendingEvents()
-		if err := errors.Join(s.opts.Directory.Look(t.Context()), s.refresh(t.Context())); err != nil {
+		if err := errors.Join(s.opts.Directory.Refresh(t.Context()), s.refresh(t.Context())); err != nil {
 			t.Fatal(err)
 		}
 	}

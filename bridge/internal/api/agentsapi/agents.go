@@ -54,7 +54,7 @@ func (s *Agents) DisconnectAgent(ctx context.Context,
 
 // Disconnect ends the sessions of an agent; an error if it has none.
 func (s *Agents) Disconnect(ctx context.Context, agent string) (uint32, error) {
-	n, err := s.Directory.Close(ctx, agent)
+	n, err := s.Directory.Disconnect(ctx, agent)
 	if err != nil {
 		return 0, respond.Unavailable(err)
 	}

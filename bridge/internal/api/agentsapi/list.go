@@ -23,7 +23,7 @@ const directoryTime = 3 * time.Second
 func (s *Agents) listAgents(ctx context.Context) (list []*adminv1.Agent, warning string) {
 	look, cancel := context.WithTimeout(ctx, directoryTime)
 	defer cancel()
-	if err := s.Directory.Look(look); err != nil {
+	if err := s.Directory.Refresh(look); err != nil {
 		s.Log.Debug("cannot read the database; using the last known agents of other bridges", "error", err)
 		warning = `cannot read the database, so the list of agents on other bridges may be out of date; run "fairlead doctor" to find the cause`
 	}

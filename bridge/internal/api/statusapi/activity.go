@@ -24,7 +24,7 @@ const (
 // Activity serves what happened in the last hour.
 type Activity struct {
 	Operations func(ctx context.Context, within time.Duration) ([]store.OperationMinute, error)
-	Commits    func() []agentmetrics.Commits
+	Commits    func() []agentmetrics.CommitLatency
 	last       atomic.Pointer[hour]
 }
 
@@ -51,7 +51,8 @@ func (a *Activity) GetActivity(ctx context.Context,
 }
 
 // minutesOf puts both into the minutes of the last hour.
-func minutesOf(now time.Time, operations []store.OperationMinute, commits []agentmetrics.Commits) []*adminv1.Minute {
+func minutesOf(now time.Time, operations []store.OperationMinute,
+	commits []agentmetrics.CommitLatency) []*adminv1.Minute {
 	const count = int(activityTime / time.Minute)
 	first := now.Truncate(time.Minute).Add(-activityTime + time.Minute)
 	minutes := make([]*adminv1.Minute, count)

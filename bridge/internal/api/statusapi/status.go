@@ -77,7 +77,7 @@ func (s *Status) GetStatus(ctx context.Context,
 func (s *Status) bridges(problems []string) []*adminv1.Bridge {
 	list := []*adminv1.Bridge{{Name: s.Config.Name, Version: s.Version, Started: timestamppb.New(s.Started),
 		Problems: problems}}
-	for _, b := range s.Directory.Others() {
+	for _, b := range s.Directory.OtherBridges() {
 		list = append(list, &adminv1.Bridge{Name: b.Name, Version: b.Version, Started: respond.Time(b.Started)})
 	}
 	return list

@@ -33,11 +33,11 @@ const (
 // Directory lists the other bridges and their sessions. It is implemented by directory.Directory.
 type Directory interface {
 	// This method queries the database for the sessions on other bridges that serve the accounts.
-	AtOthers(ctx context.Context, accounts []string) ([]store.Agent, error)
+	QueryRemoteSessions(ctx context.Context, accounts []string) ([]store.Agent, error)
 	// These methods return cached data, without the database: the other bridges, and their sessions that last served an
 	// account.
-	Others() []store.Bridge
-	Elsewhere(account string) []*store.Agent
+	OtherBridges() []store.Bridge
+	RemoteSessions(account string) []*store.Agent
 }
 
 // Options configures a Client.
@@ -94,7 +94,7 @@ func (c *Client) findSessions(ctx context.Context, accounts []string) []store.Ag
 	}
 	lookupCtx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	found, err := c.opts.Directory.AtOthers(lookupCtx, accounts)
+	found, err := c.opts.Directory.QueryRemoteSessions(lookupCtx, accounts)
 	if err != nil {
 		c.opts.Log.Debug("cannot read sessions from the database; querying peer bridges instead", "error", err)
 		found = c.queryPeers(ctx, accounts)

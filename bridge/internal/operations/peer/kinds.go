@@ -32,7 +32,7 @@ func (s *Server) Kinds(_ context.Context, request *peerv1.KindsRequest) (*peerv1
 func (c *Client) Kinds(ctx context.Context, accounts []string, yield func(account string, live, pending []string)) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	others := c.opts.Directory.Others()
+	others := c.opts.Directory.OtherBridges()
 	responses := make([][]*peerv1.AccountKinds, len(others))
 	var wg sync.WaitGroup
 	for i, b := range others {

@@ -165,9 +165,9 @@ func movesUnseen(t *testing.T, d *storetest.DB, here, there, beyond *node) {
 		return known && too
 	})
 	must.Eventually(t, patience, "the other bridges are known here", func() bool {
-		return len(here.directory.Others()) == 2
+		return len(here.directory.OtherBridges()) == 2
 	})
-	must.Eventually(t, patience, "the session is known here", func() bool { return len(here.directory.Elsewhere("a")) == 1 })
+	must.Eventually(t, patience, "the session is known here", func() bool { return len(here.directory.RemoteSessions("a")) == 1 })
 	ended := here.begin(t.Context(), true, io.Discard)
 	id, _ := a.started("the change")
 	d.Exec(t, "RENAME TABLE fairlead_session TO away")

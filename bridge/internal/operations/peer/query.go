@@ -19,7 +19,7 @@ func (c *Client) queryPeers(ctx context.Context, accounts []string) (found []sto
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	responded := map[string]bool{}
-	for _, b := range c.opts.Directory.Others() {
+	for _, b := range c.opts.Directory.OtherBridges() {
 		if b.Address == "" {
 			continue
 		}
@@ -38,7 +38,7 @@ func (c *Client) queryPeers(ctx context.Context, accounts []string) (found []sto
 	}
 	wg.Wait()
 	for _, account := range accounts {
-		for _, cached := range c.opts.Directory.Elsewhere(account) {
+		for _, cached := range c.opts.Directory.RemoteSessions(account) {
 			if !responded[cached.Bridge] {
 				s := *cached
 				s.Accounts = []string{account}

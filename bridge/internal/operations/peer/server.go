@@ -26,7 +26,7 @@ type Server struct {
 
 // LocalSessions lists the sessions on this bridge that serve an account. It is implemented by directory.Directory.
 type LocalSessions interface {
-	Here(account string) []*store.Agent
+	LocalSessions(account string) []*store.Agent
 }
 
 // NewServer returns a Server. It does not authenticate callers; the listener's TLS configuration must.
@@ -41,7 +41,7 @@ func (s *Server) Close() { s.readers.Wait() }
 func (s *Server) Serving(_ context.Context, request *peerv1.ServingRequest) (*peerv1.ServingResponse, error) {
 	response := &peerv1.ServingResponse{}
 	for _, account := range request.GetAccounts() {
-		for _, session := range s.sessions.Here(account) {
+		for _, session := range s.sessions.LocalSessions(account) {
 			response.Sessions = append(response.Sessions, &peerv1.ServingSession{Account: account,
 				Session: session.Session})
 		}

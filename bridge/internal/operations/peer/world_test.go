@@ -93,7 +93,7 @@ func newNode(t *testing.T, d *storetest.DB, k *identity.Keyring, name string, ab
 	n.client = peer.NewClient(peer.Options{Router: n.router, Directory: n.directory,
 		TLS: func(other string) *tls.Config { return n.authority.PeerClientConfig(name, other) }, Log: log})
 	n.listen("127.0.0.1:0")
-	n.directory.Announce(n.address)
+	n.directory.SetAddress(n.address)
 	running(t, n.directory.Run, n.registry.Run, history.Run, n.router.RunTimers, n.client.Run)
 	must.Eventually(t, patience, "the registry is complete", n.registry.IsComplete)
 	return n
@@ -175,7 +175,7 @@ func (n *node) open(session, instance string, accounts ...string) agent {
 	n.t.Helper()
 	a := agent{n.router.OpenStream(session, instance), n, session, &linkv1.Agent{Name: "agent", Instance: instance},
 		map[string]bool{}}
-	n.directory.Open(session, a.who, identity.Identity{}, func(string) {})
+	n.directory.AddSession(session, a.who, identity.Identity{}, func(string) {})
 	if len(accounts) == 0 {
 		accounts = []string{"a"}
 	}
@@ -201,7 +201,7 @@ func (a agent) serve(account string) {
 // disconnect ends the session.
 func (a agent) disconnect() {
 	a.node.router.CloseStream(a.session)
-	a.node.directory.Lost(a.session)
+	a.node.directory.RemoveSession(a.session)
 }
 
 // next waits for the next frame.

@@ -12,13 +12,13 @@ import (
 
 const (
 	// commitSeconds is the histogram of agents that says how soon the event of a watch was in Clouddriver's tables.
-	commitSeconds = "fairlead_agent_commit_seconds"
+	commitLatencyMetric = "fairlead_agent_commit_seconds"
 	// commitMinutes is how far Commits go back, maximumBounds how many bounds of buckets all agents may have together.
-	commitMinutes, maximumBounds = 60, 64
+	maxHistoryMinutes, maxBucketBounds = 60, 64
 )
 
 // Commits is how soon changes in clusters were in Clouddriver's tables, of the agents whose metrics came in a minute.
-type Commits struct {
+type CommitLatency struct {
 	Minute  time.Time
 	Changes uint64
 	// Median and P99 are what half of the changes, and 99 of 100, took at most.
@@ -26,49 +26,49 @@ type Commits struct {
 }
 
 // minute counts changes by the upper bounds of their buckets, in seconds.
-type minute struct {
-	begins time.Time
+type minuteHistogram struct {
+	start  time.Time
 	counts map[float64]uint64
 }
 
 // commits are the last minutes in which any agent told of changes, the oldest first.
-type commits []minute
+type commitHistory []minuteHistogram
 
 // add takes what an agent has done between two of its texts. One that was started again begins anew.
-func (c *commits) add(now time.Time, before, after []*dto.MetricFamily) {
-	was, is := buckets(before), buckets(after)
+func (c *commitHistory) add(now time.Time, before, after []*dto.MetricFamily) {
+	oldBuckets, newBuckets := commitBuckets(before), commitBuckets(after)
 	changes, previous := map[float64]uint64{}, uint64(0)
-	for _, bound := range slices.Sorted(maps.Keys(is)) {
-		if is[bound] < was[bound] {
+	for _, bound := range slices.Sorted(maps.Keys(newBuckets)) {
+		if newBuckets[bound] < oldBuckets[bound] {
 			return
 		}
 		// The counts are cumulative. An empty bucket is kept: the next one begins where it ends.
-		n := max(is[bound]-was[bound], previous)
+		n := max(newBuckets[bound]-oldBuckets[bound], previous)
 		changes[bound], previous = n-previous, n
 	}
 	if previous == 0 {
 		return
 	}
-	begins := now.Truncate(time.Minute)
-	if last := len(*c) - 1; last < 0 || (*c)[last].begins.Before(begins) {
-		*c = append(*c, minute{begins, map[float64]uint64{}})
-		*c = slices.Clone((*c)[max(0, len(*c)-commitMinutes):])
+	start := now.Truncate(time.Minute)
+	if last := len(*c) - 1; last < 0 || (*c)[last].start.Before(start) {
+		*c = append(*c, minuteHistogram{start, map[float64]uint64{}})
+		*c = slices.Clone((*c)[max(0, len(*c)-maxHistoryMinutes):])
 	}
 	counts := (*c)[len(*c)-1].counts
 	for bound, n := range changes {
-		if _, known := counts[bound]; known || len(counts) < maximumBounds {
+		if _, ok := counts[bound]; ok || len(counts) < maxBucketBounds {
 			counts[bound] += n
 		}
 	}
 }
 
 // buckets are those of the histogram, without what makes no sense.
-func buckets(families []*dto.MetricFamily) map[float64]uint64 {
+func commitBuckets(families []*dto.MetricFamily) map[float64]uint64 {
 	found := map[float64]uint64{}
-	i, known := slices.BinarySearchFunc(families, commitSeconds, func(f *dto.MetricFamily, name string) int {
+	i, ok := slices.BinarySearchFunc(families, commitLatencyMetric, func(f *dto.MetricFamily, name string) int {
 		return cmp.Compare(f.GetName(), name)
 	})
-	if !known || len(families[i].GetMetric()) == 0 {
+	if !ok || len(families[i].GetMetric()) == 0 {
 		return found
 	}
 	histogram := families[i].GetMetric()[0].GetHistogram()
@@ -82,22 +82,22 @@ func buckets(families []*dto.MetricFamily) map[float64]uint64 {
 }
 
 // Commits tells of the last hour, the oldest minute first; minutes without changes are left out.
-func (s *Store) Commits() []Commits {
+func (s *Store) CommitLatencies() []CommitLatency {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := make([]Commits, 0, len(s.commits))
+	list := make([]CommitLatency, 0, len(s.commits))
 	for _, m := range s.commits {
-		told := Commits{Minute: m.begins, Median: m.quantile(0.5), P99: m.quantile(0.99)}
+		latency := CommitLatency{Minute: m.start, Median: m.quantile(0.5), P99: m.quantile(0.99)}
 		for _, n := range m.counts {
-			told.Changes += n
+			latency.Changes += n
 		}
-		list = append(list, told)
+		list = append(list, latency)
 	}
 	return list
 }
 
 // quantile is reckoned as Prometheus does: evenly within a bucket, and nothing above the last bound.
-func (m minute) quantile(q float64) time.Duration {
+func (m minuteHistogram) quantile(q float64) time.Duration {
 	total := uint64(0)
 	for _, n := range m.counts {
 		total += n
@@ -109,14 +109,14 @@ func (m minute) quantile(q float64) time.Duration {
 			break
 		}
 		if n > 0 && seen+n >= rank {
-			return seconds(lower + (bound-lower)*(rank-seen)/n)
+			return secondsToDuration(lower + (bound-lower)*(rank-seen)/n)
 		}
 		seen, lower = seen+n, bound
 	}
-	return seconds(lower)
+	return secondsToDuration(lower)
 }
 
 // seconds is a number of them, a day at most.
-func seconds(s float64) time.Duration {
+func secondsToDuration(s float64) time.Duration {
 	return time.Duration(min(s, 86400) * float64(time.Second))
 }

@@ -30,19 +30,19 @@ func TestHowSoonChangesWereStoredIsToldOfWhatHappenedBetweenTwoTexts(t *testing.
 	s.now = func() time.Time { return began.Add(time.Second) }
 	put("a", committed(5000, 5000, 5000)) // before the bridge knew it
 	put("b", committed(0, 0, 0))
-	if said := s.Commits(); len(said) != 0 {
+	if said := s.CommitLatencies(); len(said) != 0 {
 		t.Fatalf("%v", said)
 	}
 	put("a", committed(5000, 5100, 5100))
 	put("b", committed(0, 0, 100))
-	said := s.Commits()
+	said := s.CommitLatencies()
 	if c := said[0]; len(said) != 1 || !c.Minute.Equal(began) || c.Changes != 200 || c.Median != 100*time.Millisecond ||
 		c.P99 != 198*time.Millisecond {
 		t.Errorf("%+v", c)
 	}
 	// An agent that was started again counts from 0.
 	put("a", committed(1, 1, 1))
-	if again := s.Commits(); again[0] != said[0] {
+	if again := s.CommitLatencies(); again[0] != said[0] {
 		t.Errorf("%+v", again)
 	}
 }

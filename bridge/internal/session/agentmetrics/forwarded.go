@@ -33,31 +33,31 @@ import (
 
 // Bounds of what one agent may have.
 const (
-	MaximumBytes  = limits.MetricsBytes
-	maximumSeries = limits.MetricSeries
-	maximumLabel  = 128
-	maximumHelp   = 512
+	MaxBytes      = limits.MetricsBytes
+	maxSeries     = limits.MetricSeries
+	maxLabelBytes = 128
+	maxHelpBytes  = 512
 	// maximumAgents is how many agents' metrics a bridge holds.
-	maximumAgents = limits.AgentsWithMetrics
+	maxAgents = limits.AgentsWithMetrics
 )
 
 // own are the metrics that agents may have beside fairlead_agent_*.
-var own = []string{"process_resident_memory_bytes", "process_cpu_seconds_total", "process_start_time_seconds",
-	"go_goroutines"}
+var allowedRuntimeMetrics = []string{"process_resident_memory_bytes", "process_cpu_seconds_total",
+	"process_start_time_seconds", "go_goroutines"}
 
 // Store holds the metrics. Its methods may be called from any goroutine.
 type Store struct {
-	refused, contested prometheus.Counter
-	limit              int
-	now                func() time.Time
+	rejected, typeConflicts prometheus.Counter
+	limit                   int
+	now                     func() time.Time
 
 	mu sync.Mutex
 	// sessions by their ids.
-	sessions map[string]held
+	sessions map[string]report
 	// held is how many sessions of an identity there are.
-	held map[string]int
+	sessionsPerIdentity map[string]int
 	// commits are how soon changes were stored lately.
-	commits commits
+	commits commitHistory
 }
 
 // Agent is whose metrics they are.
@@ -67,7 +67,7 @@ type Agent struct {
 	Name, Identity string
 }
 
-type held struct {
+type report struct {
 	Agent
 	families []*dto.MetricFamily
 }
@@ -75,17 +75,17 @@ type held struct {
 // New makes a store; r, if not nil, gets its own metrics.
 func New(r prometheus.Registerer) *Store {
 	s := &Store{
-		limit:    maximumAgents,
-		now:      time.Now,
-		sessions: map[string]held{},
-		held:     map[string]int{},
-		refused: prometheus.NewCounter(prometheus.CounterOpts{
+		limit:               maxAgents,
+		now:                 time.Now,
+		sessions:            map[string]report{},
+		sessionsPerIdentity: map[string]int{},
+		rejected: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "forwarded_metrics_refused_total",
 			Help:      "Agent metrics rejected because they were too many, too large, malformed or not agent metrics.",
 		}),
-		contested: prometheus.NewCounter(prometheus.CounterOpts{
+		typeConflicts: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",
 			Name:      "forwarded_metrics_contested_total",
@@ -93,21 +93,21 @@ func New(r prometheus.Registerer) *Store {
 		}),
 	}
 	if r != nil {
-		r.MustRegister(s.refused, s.contested)
+		r.MustRegister(s.rejected, s.typeConflicts)
 	}
 	return s
 }
 
 // Put replaces the metrics of a session's agent. It returns why something of it was left out.
 func (s *Store) Put(from Agent, text []byte) error {
-	if len(text) > MaximumBytes {
-		s.refused.Inc()
-		return fmt.Errorf("metrics are too large (%d bytes, maximum %d)", len(text), MaximumBytes)
+	if len(text) > MaxBytes {
+		s.rejected.Inc()
+		return fmt.Errorf("metrics are too large (%d bytes, maximum %d)", len(text), MaxBytes)
 	}
 	parser := expfmt.NewTextParser(model.LegacyValidation)
 	parsed, err := parser.TextToMetricFamilies(bytes.NewReader(text))
 	if err != nil {
-		s.refused.Inc()
+		s.rejected.Inc()
 		return fmt.Errorf("cannot parse metrics: %w", err)
 	}
 	families := make([]*dto.MetricFamily, 0, len(parsed))
@@ -115,38 +115,38 @@ func (s *Store) Put(from Agent, text []byte) error {
 		families = append(families, f)
 	}
 	slices.SortFunc(families, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
-	kept, left, series := make([]*dto.MetricFamily, 0, len(families)), 0, 0
+	accepted, rejected, series := make([]*dto.MetricFamily, 0, len(families)), 0, 0
 	for _, f := range families {
-		if !takes(f) || series+count(f) > maximumSeries {
-			left++
+		if !sanitizeFamily(f) || series+seriesCount(f) > maxSeries {
+			rejected++
 			continue
 		}
-		series += count(f)
-		kept = append(kept, f)
+		series += seriesCount(f)
+		accepted = append(accepted, f)
 	}
-	from.Name = clean(from.Name)
-	if !s.hold(held{from, kept}) {
-		s.refused.Inc()
+	from.Name = sanitizeName(from.Name)
+	if !s.saveReport(report{from, accepted}) {
+		s.rejected.Inc()
 		return fmt.Errorf("the bridge already stores metrics for the maximum of %d agents", s.limit)
 	}
-	if left > 0 {
-		s.refused.Add(float64(left))
-		return fmt.Errorf("%d of %d metrics were rejected", left, len(families))
+	if rejected > 0 {
+		s.rejected.Add(float64(rejected))
+		return fmt.Errorf("%d of %d metrics were rejected", rejected, len(families))
 	}
 	return nil
 }
 
 // hold keeps what a session sent, if there is room for it.
-func (s *Store) hold(h held) bool {
+func (s *Store) saveReport(h report) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if before, known := s.sessions[h.Session]; known {
+	if before, ok := s.sessions[h.Session]; ok {
 		s.commits.add(s.now(), before.families, h.families)
 	} else {
-		if len(s.sessions) >= s.limit && !s.makeRoom(h.Identity) {
+		if len(s.sessions) >= s.limit && !s.evictFor(h.Identity) {
 			return false
 		}
-		s.held[h.Identity]++
+		s.sessionsPerIdentity[h.Identity]++
 	}
 	s.sessions[h.Session] = h
 	return true
@@ -154,21 +154,21 @@ func (s *Store) hold(h held) bool {
 
 // makeRoom drops a session of the identity that has most, unless the one that it is for would have as many then. The
 // lock is held.
-func (s *Store) makeRoom(identity string) bool {
-	if len(s.held) == len(s.sessions) {
+func (s *Store) evictFor(identity string) bool {
+	if len(s.sessionsPerIdentity) == len(s.sessions) {
 		return false // each has one
 	}
-	most := ""
-	for id, n := range s.held {
-		if n > s.held[most] {
-			most = id
+	largest := ""
+	for id, n := range s.sessionsPerIdentity {
+		if n > s.sessionsPerIdentity[largest] {
+			largest = id
 		}
 	}
-	if s.held[most] <= s.held[identity]+1 {
+	if s.sessionsPerIdentity[largest] <= s.sessionsPerIdentity[identity]+1 {
 		return false
 	}
 	for session, h := range s.sessions {
-		if h.Identity == most {
+		if h.Identity == largest {
 			s.drop(session)
 			return true
 		}
@@ -177,7 +177,7 @@ func (s *Store) makeRoom(identity string) bool {
 }
 
 // count is how many series a family has for Prometheus.
-func count(f *dto.MetricFamily) (n int) {
+func seriesCount(f *dto.MetricFamily) (n int) {
 	for _, m := range f.GetMetric() {
 		n++
 		if h := m.GetHistogram(); h != nil {
@@ -188,9 +188,10 @@ func count(f *dto.MetricFamily) (n int) {
 }
 
 // takes checks a family and makes it harmless.
-func takes(f *dto.MetricFamily) bool {
+func sanitizeFamily(f *dto.MetricFamily) bool {
 	name := f.GetName()
-	if !strings.HasPrefix(name, "fairlead_agent_") && !slices.Contains(own, name) || len(name) > maximumLabel {
+	if !strings.HasPrefix(name, "fairlead_agent_") && !slices.Contains(allowedRuntimeMetrics, name) ||
+		len(name) > maxLabelBytes {
 		return false
 	}
 	if t := f.GetType(); t != dto.MetricType_COUNTER && t != dto.MetricType_GAUGE && t != dto.MetricType_HISTOGRAM {
@@ -202,7 +203,7 @@ func takes(f *dto.MetricFamily) bool {
 		var key strings.Builder
 		for _, l := range m.GetLabel() {
 			// "agent" is the bridge's word, and would stand twice.
-			if l.GetName() == agentLabel || len(l.GetValue()) > maximumLabel || !utf8.ValidString(l.GetValue()) {
+			if l.GetName() == agentLabel || len(l.GetValue()) > maxLabelBytes || !utf8.ValidString(l.GetValue()) {
 				return false
 			}
 			fmt.Fprintf(&key, "%q=%q,", l.GetName(), l.GetValue())
@@ -212,15 +213,15 @@ func takes(f *dto.MetricFamily) bool {
 		}
 		seen[key.String()] = true
 	}
-	f.Help = proto.String(truncate.Bytes(f.GetHelp(), maximumHelp))
+	f.Help = proto.String(truncate.Bytes(f.GetHelp(), maxHelpBytes))
 	return true
 }
 
 const agentLabel = "agent"
 
 // clean makes an agent's name one that can be shown, and that is no name with an identity.
-func clean(name string) string {
-	return truncate.Bytes(strings.NewReplacer("(", "[", ")", "]").Replace(name), maximumLabel)
+func sanitizeName(name string) string {
+	return truncate.Bytes(strings.NewReplacer("(", "[", ")", "]").Replace(name), maxLabelBytes)
 }
 
 // Drop forgets a session.
@@ -231,18 +232,18 @@ func (s *Store) Drop(session string) {
 }
 
 func (s *Store) drop(session string) {
-	h, known := s.sessions[session]
-	if !known {
+	h, ok := s.sessions[session]
+	if !ok {
 		return
 	}
 	delete(s.sessions, session)
-	if s.held[h.Identity]--; s.held[h.Identity] == 0 {
-		delete(s.held, h.Identity)
+	if s.sessionsPerIdentity[h.Identity]--; s.sessionsPerIdentity[h.Identity] == 0 {
+		delete(s.sessionsPerIdentity, h.Identity)
 	}
 }
 
 // Agents is how many agents' metrics there are.
-func (s *Store) Agents() int {
+func (s *Store) AgentCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.sessions)
@@ -251,13 +252,13 @@ func (s *Store) Agents() int {
 // Gather implements prometheus.Gatherer. Of two agents of one name and identity only one is shown.
 func (s *Store) Gather() ([]*dto.MetricFamily, error) {
 	all := map[string]*dto.MetricFamily{}
-	shown := s.shown()
-	types := typesOf(shown)
-	for _, h := range shown {
+	reports := s.visibleReports()
+	types := majorityTypes(reports)
+	for _, h := range reports {
 		for _, f := range h.families {
 			t := types[f.GetName()]
 			if f.GetType() != t {
-				s.contested.Inc()
+				s.typeConflicts.Inc()
 				continue
 			}
 			merged := all[f.GetName()]
@@ -266,13 +267,13 @@ func (s *Store) Gather() ([]*dto.MetricFamily, error) {
 				all[f.GetName()] = merged
 			}
 			for _, m := range f.GetMetric() {
-				labelled := &dto.Metric{Counter: m.GetCounter(), Gauge: m.GetGauge(), Histogram: m.GetHistogram()}
-				labelled.Label = append([]*dto.LabelPair{{Name: proto.String(agentLabel), Value: proto.String(h.Name)}},
+				labeled := &dto.Metric{Counter: m.GetCounter(), Gauge: m.GetGauge(), Histogram: m.GetHistogram()}
+				labeled.Label = append([]*dto.LabelPair{{Name: proto.String(agentLabel), Value: proto.String(h.Name)}},
 					m.GetLabel()...)
-				slices.SortFunc(labelled.Label, func(x, y *dto.LabelPair) int {
+				slices.SortFunc(labeled.Label, func(x, y *dto.LabelPair) int {
 					return cmp.Compare(x.GetName(), y.GetName())
 				})
-				merged.Metric = append(merged.Metric, labelled)
+				merged.Metric = append(merged.Metric, labeled)
 			}
 		}
 	}
@@ -285,21 +286,23 @@ func (s *Store) Gather() ([]*dto.MetricFamily, error) {
 }
 
 // shown are the sessions in the order of their ids, each with a name of its own.
-func (s *Store) shown() []held {
+func (s *Store) visibleReports() []report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := slices.SortedFunc(maps.Values(s.sessions), func(a, b held) int { return cmp.Compare(a.Session, b.Session) })
-	having := map[string]map[string]bool{} // identities by name
-	list = slices.DeleteFunc(list, func(h held) bool {
-		if having[h.Name] == nil {
-			having[h.Name] = map[string]bool{}
+	list := slices.SortedFunc(maps.Values(s.sessions), func(a, b report) int {
+		return cmp.Compare(a.Session, b.Session)
+	})
+	identitiesByName := map[string]map[string]bool{} // identities by name
+	list = slices.DeleteFunc(list, func(h report) bool {
+		if identitiesByName[h.Name] == nil {
+			identitiesByName[h.Name] = map[string]bool{}
 		}
-		twice := having[h.Name][h.Identity]
-		having[h.Name][h.Identity] = true
-		return twice
+		duplicate := identitiesByName[h.Name][h.Identity]
+		identitiesByName[h.Name][h.Identity] = true
+		return duplicate
 	})
 	for i, h := range list {
-		if len(having[h.Name]) > 1 {
+		if len(identitiesByName[h.Name]) > 1 {
 			list[i].Name += " (" + h.Identity + ")"
 		}
 	}
@@ -307,32 +310,32 @@ func (s *Store) shown() []held {
 }
 
 // typesOf is the type of each name that most identities give it, of as many that of most agents.
-func typesOf(shown []held) map[string]dto.MetricType {
+func majorityTypes(reports []report) map[string]dto.MetricType {
 	type votes struct {
 		identities map[string]bool
 		agents     int
 	}
-	cast := map[string]map[dto.MetricType]*votes{}
-	for _, h := range shown {
+	votesByName := map[string]map[dto.MetricType]*votes{}
+	for _, h := range reports {
 		for _, f := range h.families {
-			ofName := cast[f.GetName()]
-			if ofName == nil {
-				ofName = map[dto.MetricType]*votes{}
-				cast[f.GetName()] = ofName
+			votesByType := votesByName[f.GetName()]
+			if votesByType == nil {
+				votesByType = map[dto.MetricType]*votes{}
+				votesByName[f.GetName()] = votesByType
 			}
-			v := ofName[f.GetType()]
+			v := votesByType[f.GetType()]
 			if v == nil {
 				v = &votes{identities: map[string]bool{}}
-				ofName[f.GetType()] = v
+				votesByType[f.GetType()] = v
 			}
 			v.identities[h.Identity] = true
 			v.agents++
 		}
 	}
-	types := make(map[string]dto.MetricType, len(cast))
-	for name, ofName := range cast {
-		types[name] = slices.MaxFunc(slices.Collect(maps.Keys(ofName)), func(a, b dto.MetricType) int {
-			x, y := ofName[a], ofName[b]
+	types := make(map[string]dto.MetricType, len(votesByName))
+	for name, votesByType := range votesByName {
+		types[name] = slices.MaxFunc(slices.Collect(maps.Keys(votesByType)), func(a, b dto.MetricType) int {
+			x, y := votesByType[a], votesByType[b]
 			return cmp.Or(cmp.Compare(len(x.identities), len(y.identities)), cmp.Compare(x.agents, y.agents),
 				cmp.Compare(b, a))
 		})

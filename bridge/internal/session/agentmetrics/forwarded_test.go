@@ -174,8 +174,8 @@ func TestAnIdentityOfManySessionsMakesRoomForOthers(t *testing.T) {
 			t.Errorf("agent %d of another identity: %v", i, err)
 		}
 	}
-	if got := show(t, s); s.Agents() != limit || strings.Count(got, `"few`) != 3 {
-		t.Errorf("%d agents, of these %d of the small identity", s.Agents(), strings.Count(got, `"few`))
+	if got := show(t, s); s.AgentCount() != limit || strings.Count(got, `"few`) != 3 {
+		t.Errorf("%d agents, of these %d of the small identity", s.AgentCount(), strings.Count(got, `"few`))
 	}
 	s.Drop("few0")
 	if err := s.Put(agentmetrics.Agent{Session: "more", Name: "more", Identity: "many"}, []byte(text)); err != nil {
@@ -193,8 +193,8 @@ func TestTenTimesAsManyAgentsAsABridgeShows(t *testing.T) {
 			taken++
 		}
 	}
-	if taken != limits.AgentsWithMetrics || s.Agents() != limits.AgentsWithMetrics {
-		t.Errorf("metrics of %d agents were taken, and %d are held, want %d", taken, s.Agents(),
+	if taken != limits.AgentsWithMetrics || s.AgentCount() != limits.AgentsWithMetrics {
+		t.Errorf("metrics of %d agents were taken, and %d are held, want %d", taken, s.AgentCount(),
 			limits.AgentsWithMetrics)
 	}
 }

@@ -44,7 +44,7 @@ func TestTheTablesAreMadeWhatTheSessionsAreWhateverHappenedToThem(t *testing.T) 
 	d := storetest.Start(t).Database(t)
 	who := start(t, d, "one")
 	eu := identity.Identity{Name: "token x", Patterns: []string{"*"}}
-	who.Open("s1", &linkv1.Agent{Name: "agent", Instance: "i", Zone: "eu"}, eu, func(string) {})
+	who.AddSession("s1", &linkv1.Agent{Name: "agent", Instance: "i", Zone: "eu"}, eu, func(string) {})
 	who.Serve("s1", "a")
 	who.Serve("s1", "b")
 	who.Serve("unknown", "c")
@@ -60,7 +60,7 @@ func TestTheTablesAreMadeWhatTheSessionsAreWhateverHappenedToThem(t *testing.T) 
 	who.Withdraw("s1", "a")
 	want = []string{"s1", "s1 b"}
 	must.Eventually(t, 30*time.Second, "an account that is served no more is gone", are)
-	who.Lost("s1")
+	who.RemoveSession("s1")
 	want = nil
 	must.Eventually(t, 30*time.Second, "the session is gone", are)
 }
@@ -70,29 +70,29 @@ func TestEveryBridgeKnowsWhoIsConnectedAtTheOthers(t *testing.T) {
 	one, two := start(t, d, "one"), start(t, d, "two")
 	agent := &linkv1.Agent{Name: "agent", Instance: "i", Version: "v1", Zone: "eu", Group: "replicas"}
 	closed := make(chan string, 10)
-	one.Open("s", agent, identity.Identity{Patterns: []string{"*"}}, func(reason string) { closed <- reason })
+	one.AddSession("s", agent, identity.Identity{Patterns: []string{"*"}}, func(reason string) { closed <- reason })
 	one.Serve("s", "a")
-	must.Eventually(t, 30*time.Second, "the other bridge knows the session", func() bool { return len(two.Elsewhere("a")) == 1 })
-	if here := one.Here("a"); len(here) != 1 || len(one.Elsewhere("a")) != 0 || here[0].Placement != "zone eu" {
+	must.Eventually(t, 30*time.Second, "the other bridge knows the session", func() bool { return len(two.RemoteSessions("a")) == 1 })
+	if here := one.LocalSessions("a"); len(here) != 1 || len(one.RemoteSessions("a")) != 0 || here[0].Placement != "zone eu" {
 		t.Errorf("at its own bridge: %+v", here)
 	}
 	for _, who := range []*Directory{one, two} {
 		agents := who.Agents()
-		if len(agents) != 1 || !slices.Equal(agents[0].Accounts, []string{"a"}) || len(who.Serving()["a"]) != 1 ||
-			Describe(agents[0]).GetGroup() != "replicas" {
+		if len(agents) != 1 || !slices.Equal(agents[0].Accounts, []string{"a"}) ||
+			len(who.SessionsByAccount()["a"]) != 1 || Describe(agents[0]).GetGroup() != "replicas" {
 			t.Errorf("%+v", agents)
 		}
 	}
-	if n, err := two.Close(t.Context(), "agent"); n != 1 || err != nil {
+	if n, err := two.Disconnect(t.Context(), "agent"); n != 1 || err != nil {
 		t.Errorf("%d, %v", n, err)
 	}
 	<-closed
-	one.Lost("s")
+	one.RemoveSession("s")
 	must.Eventually(t, 30*time.Second, "the other bridge knows that it ended", func() bool {
 		return len(two.Agents()) == 0
 	})
 	for _, who := range []*Directory{one, two} {
-		if seen := who.Seen("a"); time.Since(seen) > time.Minute {
+		if seen := who.LastServed("a"); time.Since(seen) > time.Minute {
 			t.Errorf("the account was seen %s", seen)
 		}
 	}
@@ -115,7 +115,7 @@ func TestAgentsOfASilentBridgeAreGoneAndItsRowsLater(t *testing.T) {
 	must.Eventually(t, 30*time.Second, "the dead bridge's rows are gone", func() bool {
 		return slices.Equal(rows(t, d), []string{"of alive", "of alive a", "of away", "of away a"})
 	})
-	must.Eventually(t, 30*time.Second, "the live one is known", func() bool { return len(who.Others()) == 1 })
+	must.Eventually(t, 30*time.Second, "the live one is known", func() bool { return len(who.OtherBridges()) == 1 })
 	if agents := who.Agents(); len(agents) != 1 || agents[0].Session != "of alive" {
 		t.Errorf("%+v", agents)
 	}
@@ -124,16 +124,16 @@ func TestAgentsOfASilentBridgeAreGoneAndItsRowsLater(t *testing.T) {
 func TestAfterAnOutageTheDirectoryIsFollowedAnew(t *testing.T) {
 	d := New(Options{Store: storetest.Start(t).Database(t).Open(t), Log: slog.New(slog.DiscardHandler)})
 	look := func() time.Time {
-		if err := d.Look(t.Context()); err != nil {
+		if err := d.Refresh(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		return d.Uninterrupted()
+		return d.PollingSince()
 	}
 	first := look()
 	if again := look(); first.IsZero() || !again.Equal(first) {
 		t.Errorf("the time begins anew with each look: %s, %s", first, again)
 	}
-	d.looked = d.looked.Add(-time.Minute)
+	d.refreshedAt = d.refreshedAt.Add(-time.Minute)
 	if after := look(); !after.After(first) {
 		t.Errorf("the time goes on over an outage: %s, %s", first, after)
 	}

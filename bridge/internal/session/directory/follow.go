@@ -16,54 +16,54 @@ import (
 
 const (
 	// lookInterval is how soon a bridge learns what another one changed.
-	lookInterval = 2 * time.Second
+	refreshInterval = 2 * time.Second
 	// heartbeatInterval is how often a bridge says that it lives: several times within store.BridgeSilence.
 	heartbeatInterval = 5 * time.Second
 	// attemptTime bounds what is done at once with the database.
-	attemptTime = 10 * time.Second
+	attemptTimeout = 10 * time.Second
 	// burialInterval is how often bridges are looked for that have been silent for burial: another one takes their rows
 	// out.
-	burialInterval = time.Minute
-	burial         = time.Hour
+	pruneInterval       = time.Minute
+	deadBridgeRetention = time.Hour
 	// rememberSeen is how long it is remembered here when an account was served. The account's own row has it by then,
 	// also where a bridge died and was buried.
-	rememberSeen = 2 * burial
+	lastServedRetention = 2 * deadBridgeRetention
 	// written is how many sessions are written at once: after a restart there are many, and an attempt has its time.
-	written = 100
+	writeBatchSize = 100
 )
 
 // Run keeps this bridge's rows and follows those of others until ctx ends. The tables must be there.
 func (d *Directory) Run(ctx context.Context) error {
-	if !d.start(ctx) {
+	if !d.register(ctx) {
 		return nil
 	}
-	group, running := errgroup.WithContext(ctx)
-	group.Go(func() error { return d.Follow(running, heartbeatInterval, "bridges", d.heartbeat) })
-	group.Go(func() error { return d.Follow(running, lookInterval, "sessions", d.Look) })
-	group.Go(func() error { return d.Follow(running, burialInterval, "bridges", d.bury) })
-	group.Go(func() error { return d.keep(running) })
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.Go(func() error { return d.Poll(groupCtx, heartbeatInterval, "bridges", d.heartbeat) })
+	group.Go(func() error { return d.Poll(groupCtx, refreshInterval, "sessions", d.Refresh) })
+	group.Go(func() error { return d.Poll(groupCtx, pruneInterval, "bridges", d.pruneDeadBridges) })
+	group.Go(func() error { return d.runWriter(groupCtx) })
 	err := group.Wait()
-	d.leave(ctx)
+	d.deregister(ctx)
 	return err
 }
 
 // Follow calls f at once and then at intervals, until ctx ends. What fails is counted, and tried again at the next.
 // Others follow the same database in this way.
-func (d *Directory) Follow(ctx context.Context, interval time.Duration, what string,
+func (d *Directory) Poll(ctx context.Context, interval time.Duration, name string,
 	f func(context.Context) error) error {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	failing := false
 	for {
-		err := d.attempt(ctx, max(interval, attemptTime), what, f)
+		err := d.attempt(ctx, max(interval, attemptTimeout), name, f)
 		if ctx.Err() != nil {
 			return nil
 		}
 		if err != nil && !failing {
-			d.o.Log.Warn("cannot read the database; continuing with the last known state", "what", what, "error", err)
+			d.opts.Log.Warn("cannot read the database; continuing with the last known state", "what", name, "error", err)
 		}
 		if err == nil && failing {
-			d.o.Log.Info("database reads have recovered", "what", what)
+			d.opts.Log.Info("database reads have recovered", "what", name)
 		}
 		failing = err != nil
 		select {
@@ -74,60 +74,60 @@ func (d *Directory) Follow(ctx context.Context, interval time.Duration, what str
 	}
 }
 
-func (d *Directory) attempt(ctx context.Context, limit time.Duration, what string,
+func (d *Directory) attempt(ctx context.Context, timeout time.Duration, name string,
 	f func(context.Context) error) error {
-	attempt, cancel := context.WithTimeout(ctx, limit)
+	attempt, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	began := time.Now()
+	start := time.Now()
 	err := f(attempt)
-	d.busy.Since(began)
+	d.busy.Since(start)
 	if err != nil && ctx.Err() == nil {
-		d.failures.WithLabelValues(what).Inc()
+		d.failures.WithLabelValues(name).Inc()
 	}
 	return err
 }
 
 // start announces this bridge, before anything else is written: what an earlier process of its name left ends at that
 // one's last heartbeat. It tells whether it did.
-func (d *Directory) start(ctx context.Context) bool {
+func (d *Directory) register(ctx context.Context) bool {
 	for {
-		err := d.attempt(ctx, attemptTime, "bridges", func(ctx context.Context) error {
-			return d.o.Store.RegisterBridge(ctx, d.self)
+		err := d.attempt(ctx, attemptTimeout, "bridges", func(ctx context.Context) error {
+			return d.opts.Store.RegisterBridge(ctx, d.self)
 		})
 		if err == nil {
 			return true
 		}
-		d.o.Log.Debug("failed to register this bridge; will retry", "error", err)
+		d.opts.Log.Debug("failed to register this bridge; will retry", "error", err)
 		select {
 		case <-ctx.Done():
 			return false
-		case <-time.After(lookInterval):
+		case <-time.After(refreshInterval):
 		}
 	}
 }
 
-func (d *Directory) heartbeat(ctx context.Context) error { return d.o.Store.Heartbeat(ctx, d.self) }
+func (d *Directory) heartbeat(ctx context.Context) error { return d.opts.Store.Heartbeat(ctx, d.self) }
 
 // leave takes this bridge's rows out, so that others need not wait for its silence.
-func (d *Directory) leave(ctx context.Context) {
+func (d *Directory) deregister(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
 	defer cancel()
-	if err := d.o.Store.UnregisterBridge(ctx, d.o.Bridge); err != nil {
-		d.o.Log.Warn("failed to deregister this bridge from the database", "error", err)
+	if err := d.opts.Store.UnregisterBridge(ctx, d.opts.Bridge); err != nil {
+		d.opts.Log.Warn("failed to deregister this bridge from the database", "error", err)
 	}
 }
 
 // bury takes out the rows of bridges that did not live to do it.
-func (d *Directory) bury(ctx context.Context) error {
-	bridges, err := d.o.Store.Bridges(ctx)
+func (d *Directory) pruneDeadBridges(ctx context.Context) error {
+	bridges, err := d.opts.Store.Bridges(ctx)
 	if err != nil {
 		return err
 	}
 	for _, b := range bridges {
-		if b.Name == d.o.Bridge || b.Age < burial.Milliseconds() {
+		if b.Name == d.opts.Bridge || b.Age < deadBridgeRetention.Milliseconds() {
 			continue
 		}
-		if err := d.o.Store.UnregisterBridge(ctx, b.Name); err != nil {
+		if err := d.opts.Store.UnregisterBridge(ctx, b.Name); err != nil {
 			return err
 		}
 	}
@@ -135,34 +135,34 @@ func (d *Directory) bury(ctx context.Context) error {
 }
 
 // Look reads who is connected at this moment.
-func (d *Directory) Look(ctx context.Context) error {
-	if err := d.lock(ctx); err != nil {
+func (d *Directory) Refresh(ctx context.Context) error {
+	if err := d.lockTables(ctx); err != nil {
 		return err
 	}
-	began := time.Now()
-	bridges, err := d.o.Store.Bridges(ctx)
+	start := time.Now()
+	bridges, err := d.opts.Store.Bridges(ctx)
 	before := d.digest
 	if err == nil {
-		err = d.read(ctx)
+		err = d.readTables(ctx)
 	}
-	var closing []func(reason string)
+	var closers []func(reason string)
 	if err == nil {
-		closing = d.take(began, bridges, d.stored, d.digest != before)
+		closers = d.applyRefresh(start, bridges, d.stored, d.digest != before)
 	}
-	<-d.tables
-	for _, closes := range closing {
-		closes("disconnect requested by a user")
+	<-d.tableLock
+	for _, closeSession := range closers {
+		closeSession("disconnect requested by a user")
 	}
 	return err
 }
 
 // read brings what is known of the tables up to date. The digest comes first: what changes after it is read next time.
-func (d *Directory) read(ctx context.Context) error {
-	digest, err := d.o.Store.ConnectedAgentsDigest(ctx)
+func (d *Directory) readTables(ctx context.Context) error {
+	digest, err := d.opts.Store.ConnectedAgentsDigest(ctx)
 	if err != nil || digest == d.digest {
 		return err
 	}
-	stored, err := d.o.Store.ConnectedAgents(ctx)
+	stored, err := d.opts.Store.ConnectedAgents(ctx)
 	if err == nil {
 		d.stored, d.digest = stored, digest
 	}
@@ -170,9 +170,9 @@ func (d *Directory) read(ctx context.Context) error {
 }
 
 // lock waits for its turn at the tables.
-func (d *Directory) lock(ctx context.Context) error {
+func (d *Directory) lockTables(ctx context.Context) error {
 	select {
-	case d.tables <- struct{}{}:
+	case d.tableLock <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -181,67 +181,67 @@ func (d *Directory) lock(ctx context.Context) error {
 
 // take replaces what was known by what a look found; changed: the agents are others than at the look before. It returns
 // what ends the sessions that a person wants ended.
-func (d *Directory) take(began time.Time, bridges []store.Bridge, agents []store.Agent,
-	changed bool) (closing []func(string)) {
+func (d *Directory) applyRefresh(start time.Time, bridges []store.Bridge, agents []store.Agent,
+	changed bool) (closers []func(string)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if began.Sub(d.looked) > store.BridgeHeartbeatTimeout {
-		d.uninterrupted = began
+	if start.Sub(d.refreshedAt) > store.BridgeHeartbeatTimeout {
+		d.pollingSince = start
 	}
-	others := slices.DeleteFunc(bridges, func(b store.Bridge) bool { return b.Name == d.o.Bridge || !b.IsAlive() })
-	changed = changed || !slices.EqualFunc(others, d.others, func(a, b store.Bridge) bool {
+	others := slices.DeleteFunc(bridges, func(b store.Bridge) bool { return b.Name == d.opts.Bridge || !b.IsAlive() })
+	changed = changed || !slices.EqualFunc(others, d.otherBridges, func(a, b store.Bridge) bool {
 		return a.Name == b.Name && a.Address == b.Address
 	})
 	if changed {
-		for account := range d.byAccount {
-			d.seen[account] = d.looked
+		for account := range d.remoteByAccount {
+			d.lastServed[account] = d.refreshedAt
 		}
-		closing = d.replace(others, agents)
+		closers = d.reindex(others, agents)
 	}
-	d.others, d.looked = others, began
-	maps.DeleteFunc(d.seen, func(_ string, at time.Time) bool { return began.Sub(at) > rememberSeen })
-	if d.agreed == d.generation {
-		return closing
+	d.otherBridges, d.refreshedAt = others, start
+	maps.DeleteFunc(d.lastServed, func(_ string, at time.Time) bool { return start.Sub(at) > lastServedRetention })
+	if d.syncedGeneration == d.generation {
+		return closers
 	}
-	if put, ended := d.differences(); len(put)+len(ended) > 0 {
-		wake.Up(d.differs)
+	if put, stale := d.diffRows(); len(put)+len(stale) > 0 {
+		wake.Up(d.wakeWriter)
 	} else {
-		d.agreed = d.generation
+		d.syncedGeneration = d.generation
 	}
-	return closing
+	return closers
 }
 
 // replace sorts agents by where they are: here, or at bridges that live. The lock is held.
-func (d *Directory) replace(others []store.Bridge, agents []store.Agent) (closing []func(string)) {
+func (d *Directory) reindex(others []store.Bridge, agents []store.Agent) (closers []func(string)) {
 	addresses := make(map[string]string, len(others))
 	for _, b := range others {
 		addresses[b.Name] = b.Address
 	}
-	d.rows = map[string]row{}
+	d.localRows = map[string]storedSession{}
 	d.generation++
-	d.agents, d.elsewhere, d.byAccount = nil, nil, map[string][]*store.Agent{}
+	d.cachedAgents, d.remote, d.remoteByAccount = nil, nil, map[string][]*store.Agent{}
 	for _, a := range agents {
-		address, lives := addresses[a.Bridge]
+		address, isAlive := addresses[a.Bridge]
 		switch {
-		case a.Bridge == d.o.Bridge:
-			d.rows[a.Session] = row{a.Listed, set(a.Accounts)}
-			if s := d.here[a.Session]; s != nil && a.Closing {
-				closing = append(closing, s.close)
+		case a.Bridge == d.opts.Bridge:
+			d.localRows[a.Session] = storedSession{a.Listed, toSet(a.Accounts)}
+			if s := d.local[a.Session]; s != nil && a.Closing {
+				closers = append(closers, s.close)
 			}
-		case lives:
+		case isAlive:
 			a.Address = address
-			d.elsewhere = append(d.elsewhere, a)
+			d.remote = append(d.remote, a)
 		}
 	}
-	for i := range d.elsewhere {
-		for _, account := range d.elsewhere[i].Accounts {
-			d.byAccount[account] = append(d.byAccount[account], &d.elsewhere[i])
+	for i := range d.remote {
+		for _, account := range d.remote[i].Accounts {
+			d.remoteByAccount[account] = append(d.remoteByAccount[account], &d.remote[i])
 		}
 	}
-	return closing
+	return closers
 }
 
-func set(list []string) map[string]bool {
+func toSet(list []string) map[string]bool {
 	m := make(map[string]bool, len(list))
 	for _, s := range list {
 		m[s] = true
@@ -250,50 +250,50 @@ func set(list []string) map[string]bool {
 }
 
 // keep writes this bridge's rows whenever they differ from its sessions. What fails differs at the next look, too.
-func (d *Directory) keep(ctx context.Context) error {
+func (d *Directory) runWriter(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-d.differs:
+		case <-d.wakeWriter:
 		}
-		if err := d.attempt(ctx, attemptTime, "sessions", d.write); err != nil && ctx.Err() == nil {
-			d.o.Log.Debug("failed to store sessions", "error", err)
+		if err := d.attempt(ctx, attemptTimeout, "sessions", d.writeRows); err != nil && ctx.Err() == nil {
+			d.opts.Log.Debug("failed to store sessions", "error", err)
 		}
 	}
 }
 
 // ending is a session that is over, or accounts that it serves no more.
-type ending struct {
-	session  string
-	accounts []string
-	over     bool
+type staleRows struct {
+	session      string
+	accounts     []string
+	sessionEnded bool
 }
 
 // differences lists what the tables lack of this bridge's sessions, and what they have too much. The lock is held.
-func (d *Directory) differences() (put []store.Agent, ended []ending) {
-	for id, s := range d.here {
-		is := d.rows[id]
-		missing, extra := without(s.accounts, is.accounts), without(is.accounts, s.accounts)
-		if !is.listed || len(missing) > 0 {
+func (d *Directory) diffRows() (put []store.Agent, stale []staleRows) {
+	for id, s := range d.local {
+		stored := d.localRows[id]
+		missing, extra := setDifference(s.accounts, stored.accounts), setDifference(stored.accounts, s.accounts)
+		if !stored.listed || len(missing) > 0 {
 			a := s.agent
 			a.Accounts = missing
 			put = append(put, a)
 		}
 		if len(extra) > 0 {
-			ended = append(ended, ending{session: id, accounts: extra})
+			stale = append(stale, staleRows{session: id, accounts: extra})
 		}
 	}
-	for id, is := range d.rows {
-		if d.here[id] == nil {
-			ended = append(ended, ending{id, slices.Collect(maps.Keys(is.accounts)), true})
+	for id, stored := range d.localRows {
+		if d.local[id] == nil {
+			stale = append(stale, staleRows{id, slices.Collect(maps.Keys(stored.accounts)), true})
 		}
 	}
-	return put, ended
+	return put, stale
 }
 
 // without lists the names in a that b lacks.
-func without(a, b map[string]bool) (names []string) {
+func setDifference(a, b map[string]bool) (names []string) {
 	for name := range a {
 		if !b[name] {
 			names = append(names, name)
@@ -303,48 +303,48 @@ func without(a, b map[string]bool) (names []string) {
 }
 
 // write makes this bridge's rows what its sessions are.
-func (d *Directory) write(ctx context.Context) error {
-	if err := d.lock(ctx); err != nil {
+func (d *Directory) writeRows(ctx context.Context) error {
+	if err := d.lockTables(ctx); err != nil {
 		return err
 	}
-	defer func() { <-d.tables }()
+	defer func() { <-d.tableLock }()
 	d.digest = "" // the tables are others now, and may be set back to what they were
 	d.mu.Lock()
-	put, ended := d.differences()
+	put, stale := d.diffRows()
 	d.mu.Unlock()
-	for part := range slices.Chunk(put, written) {
-		if err := d.o.Store.PutAgents(ctx, part); err != nil {
+	for batch := range slices.Chunk(put, writeBatchSize) {
+		if err := d.opts.Store.PutAgents(ctx, batch); err != nil {
 			return err
 		}
 		d.mu.Lock()
-		for _, a := range part {
-			has := row{true, set(a.Accounts)}
-			maps.Copy(has.accounts, d.rows[a.Session].accounts)
-			d.rows[a.Session] = has
+		for _, a := range batch {
+			stored := storedSession{true, toSet(a.Accounts)}
+			maps.Copy(stored.accounts, d.localRows[a.Session].accounts)
+			d.localRows[a.Session] = stored
 		}
 		d.mu.Unlock()
 	}
-	var over []string
-	for _, e := range ended {
-		if err := d.o.Store.DeleteSessionAccounts(ctx, e.session, e.accounts); err != nil {
+	var endedSessions []string
+	for _, e := range stale {
+		if err := d.opts.Store.DeleteSessionAccounts(ctx, e.session, e.accounts); err != nil {
 			return err
 		}
-		if e.over {
-			over = append(over, e.session)
+		if e.sessionEnded {
+			endedSessions = append(endedSessions, e.session)
 		}
 		d.mu.Lock()
 		for _, account := range e.accounts {
-			delete(d.rows[e.session].accounts, account)
+			delete(d.localRows[e.session].accounts, account)
 		}
 		d.mu.Unlock()
 	}
-	if err := d.o.Store.DeleteAgents(ctx, over); err != nil {
+	if err := d.opts.Store.DeleteAgents(ctx, endedSessions); err != nil {
 		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, id := range over {
-		delete(d.rows, id)
+	for _, id := range endedSessions {
+		delete(d.localRows, id)
 	}
 	return nil
 }
@@ -365,8 +365,8 @@ func newFailures(r prometheus.Registerer) *prometheus.CounterVec {
 		Name:      "directory_errors_total",
 		Help:      "Failed database polls for accounts, sessions and bridges.",
 	}, []string{"what"})
-	for _, what := range []string{"accounts", "applications", "removals", "grace", "bridges", "sessions"} {
-		v.WithLabelValues(what)
+	for _, name := range []string{"accounts", "applications", "removals", "grace", "bridges", "sessions"} {
+		v.WithLabelValues(name)
 	}
 	if r != nil {
 		r.MustRegister(v)

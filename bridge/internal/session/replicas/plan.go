@@ -20,7 +20,9 @@ type Account struct {
 }
 
 // served are the replicas, sorted.
-func (a Account) served() []string { return slices.Compact(slices.Sorted(slices.Values(a.Replicas))) }
+func (a Account) sortedReplicas() []string {
+	return slices.Compact(slices.Sorted(slices.Values(a.Replicas)))
+}
 
 // separator stands between names of processes.
 const separator = "\x00"
@@ -34,7 +36,7 @@ type Move struct {
 
 // Plan returns what has to move, by name of the account. settled tells whether a process has been there long enough to
 // be given what another one holds.
-func Plan(accounts []Account, settled func(instance string) bool) []Move {
+func Plan(accounts []Account, isSettled func(instance string) bool) []Move {
 	// A replica that may soon receive reserved accounts takes none from its peers: they would have to move back.
 	expecting := map[string]bool{}
 	for _, a := range accounts {
@@ -44,32 +46,32 @@ func Plan(accounts []Account, settled func(instance string) bool) []Move {
 			}
 		}
 	}
-	p := plan{load: map[string]int{}, groups: map[string]*group{},
-		settled: func(instance string) bool { return !expecting[instance] && settled(instance) }}
+	p := planner{load: map[string]int{}, groups: map[string]*group{},
+		isSettled: func(instance string) bool { return !expecting[instance] && isSettled(instance) }}
 	vacant := map[string][]Account{}
-	before := map[string]string{}
+	previousHolder := map[string]string{}
 	for _, a := range accounts {
 		if len(a.Replicas) == 0 || a.Reserved {
 			continue
 		}
 		if slices.Contains(a.Replicas, a.Holder) {
-			before[a.Name] = a.Holder
-			p.put(a, a.Holder)
+			previousHolder[a.Name] = a.Holder
+			p.assign(a, a.Holder)
 		} else {
-			key := strings.Join(a.served(), separator)
+			key := strings.Join(a.sortedReplicas(), separator)
 			vacant[key] = append(vacant[key], a)
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(vacant)) {
-		p.fill(vacant[key])
+		p.assignVacant(vacant[key])
 	}
-	p.level()
+	p.rebalance()
 	var moves []Move
 	for _, g := range p.groups {
-		for to, held := range g.held {
+		for to, held := range g.accountsByHolder {
 			for _, name := range held {
-				if before[name] != to {
-					moves = append(moves, Move{Account: name, From: before[name], To: to})
+				if previousHolder[name] != to {
+					moves = append(moves, Move{Account: name, From: previousHolder[name], To: to})
 				}
 			}
 		}
@@ -79,99 +81,99 @@ func Plan(accounts []Account, settled func(instance string) bool) []Move {
 }
 
 // plan is who holds what while it is made up.
-type plan struct {
-	load    map[string]int
-	groups  map[string]*group
-	settled func(string) bool
+type planner struct {
+	load      map[string]int
+	groups    map[string]*group
+	isSettled func(string) bool
 }
 
 // group is the accounts that the same processes serve.
 type group struct {
-	replicas []string
-	held     map[string][]string
+	replicas         []string
+	accountsByHolder map[string][]string
 }
 
-func (p *plan) put(a Account, holder string) {
-	replicas := a.served()
+func (p *planner) assign(a Account, holder string) {
+	replicas := a.sortedReplicas()
 	key := strings.Join(replicas, separator)
 	g := p.groups[key]
 	if g == nil {
-		g = &group{replicas: replicas, held: map[string][]string{}}
+		g = &group{replicas: replicas, accountsByHolder: map[string][]string{}}
 		p.groups[key] = g
 	}
-	g.held[holder] = append(g.held[holder], a.Name)
+	g.accountsByHolder[holder] = append(g.accountsByHolder[holder], a.Name)
 	p.load[holder]++
 }
 
 // fill gives accounts that nobody holds, and that the same replicas serve, to those with the fewest. How many each gets
 // is settled first, then which: so the plan for the rest is the same once some of the moves are done, and no replica is
 // given more than its part by bridges that make their plans at different moments.
-func (p *plan) fill(vacant []Account) {
-	replicas := vacant[0].served()
-	room := map[string]int{}
+func (p *planner) assignVacant(vacant []Account) {
+	replicas := vacant[0].sortedReplicas()
+	quota := map[string]int{}
 	for range vacant {
-		least := slices.MinFunc(replicas, func(x, y string) int {
-			return cmp.Or(cmp.Compare(p.load[x]+room[x], p.load[y]+room[y]), cmp.Compare(x, y))
+		leastLoaded := slices.MinFunc(replicas, func(x, y string) int {
+			return cmp.Or(cmp.Compare(p.load[x]+quota[x], p.load[y]+quota[y]), cmp.Compare(x, y))
 		})
-		room[least]++
+		quota[leastLoaded]++
 	}
 	slices.SortFunc(vacant, func(a, b Account) int { return cmp.Compare(a.Name, b.Name) })
 	for _, a := range vacant {
-		to := slices.MaxFunc(slices.Sorted(maps.Keys(room)), func(x, y string) int {
+		to := slices.MaxFunc(slices.Sorted(maps.Keys(quota)), func(x, y string) int {
 			return cmp.Compare(weight(a.Name, x), weight(a.Name, y))
 		})
-		p.put(a, to)
-		if room[to]--; room[to] == 0 {
-			delete(room, to)
+		p.assign(a, to)
+		if quota[to]--; quota[to] == 0 {
+			delete(quota, to)
 		}
 	}
 }
 
 // level evens out groups until none is uneven. Each move brings two loads closer together, so it ends.
-func (p *plan) level() {
+func (p *planner) rebalance() {
 	keys := slices.Sorted(maps.Keys(p.groups))
 	for moved := true; moved; {
 		moved = false
 		for _, key := range keys {
 			g := p.groups[key]
-			if from, to := p.ends(g, g.counts()); from == "" || p.load[from]-p.load[to] <= p.tolerance(g) {
+			if from, to := p.pickTransfer(g, g.counts()); from == "" || p.load[from]-p.load[to] <= p.tolerance(g) {
 				continue
 			}
-			p.even(g)
+			p.rebalanceGroup(g)
 			moved = true
 		}
 	}
 }
 
 // even levels a group: first how many go from whom to whom, then which.
-func (p *plan) even(g *group) {
+func (p *planner) rebalanceGroup(g *group) {
 	flow := map[[2]string]int{}
-	left := g.counts()
+	counts := g.counts()
 	for {
-		from, to := p.ends(g, left)
+		from, to := p.pickTransfer(g, counts)
 		if from == "" || p.load[from]-p.load[to] < 2 {
 			break
 		}
 		flow[[2]string{from, to}]++
 		p.load[from]--
-		left[from]--
+		counts[from]--
 		p.load[to]++
-		left[to]++
+		counts[to]++
 	}
-	ways := slices.SortedFunc(maps.Keys(flow), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) })
-	for _, way := range ways {
-		g.move(way[0], way[1], flow[way])
+	transfers := slices.SortedFunc(maps.Keys(flow), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) })
+	for _, transfer := range transfers {
+		g.move(transfer[0], transfer[1], flow[transfer])
 	}
 }
 
 // ends are the replica of a group that has the most and holds something of it, and the one that has the fewest and may
 // be given something; "" if there are none.
-func (p *plan) ends(g *group, left map[string]int) (from, to string) {
+func (p *planner) pickTransfer(g *group, counts map[string]int) (from, to string) {
 	for _, r := range g.replicas {
-		if left[r] > 0 && (from == "" || p.load[r] > p.load[from]) {
+		if counts[r] > 0 && (from == "" || p.load[r] > p.load[from]) {
 			from = r
 		}
-		if p.settled(r) && (to == "" || p.load[r] < p.load[to]) {
+		if p.isSettled(r) && (to == "" || p.load[r] < p.load[to]) {
 			to = r
 		}
 	}
@@ -183,7 +185,7 @@ func (p *plan) ends(g *group, left map[string]int) (from, to string) {
 
 // tolerance is the difference that is left alone: with each account that comes or goes, or each process that is gone
 // for a moment, something would move otherwise.
-func (p *plan) tolerance(g *group) int {
+func (p *planner) tolerance(g *group) int {
 	sum := 0
 	for _, r := range g.replicas {
 		sum += p.load[r]
@@ -193,7 +195,7 @@ func (p *plan) tolerance(g *group) int {
 
 func (g *group) counts() map[string]int {
 	counts := map[string]int{}
-	for r, held := range g.held {
+	for r, held := range g.accountsByHolder {
 		counts[r] = len(held)
 	}
 	return counts
@@ -201,7 +203,7 @@ func (g *group) counts() map[string]int {
 
 // move moves the accounts that the receiver's name chooses: every bridge moves the same.
 func (g *group) move(from, to string, n int) {
-	held := g.held[from]
+	held := g.accountsByHolder[from]
 	weights := make(map[string]uint64, len(held))
 	for _, name := range held {
 		weights[name] = weight(name, to)
@@ -209,8 +211,8 @@ func (g *group) move(from, to string, n int) {
 	slices.SortFunc(held, func(a, b string) int {
 		return cmp.Or(cmp.Compare(weights[b], weights[a]), cmp.Compare(a, b))
 	})
-	g.held[to] = append(g.held[to], held[:n]...)
-	g.held[from] = slices.Clone(held[n:])
+	g.accountsByHolder[to] = append(g.accountsByHolder[to], held[:n]...)
+	g.accountsByHolder[from] = slices.Clone(held[n:])
 }
 
 // weight is how much an account belongs to a process (rendezvous hashing).
