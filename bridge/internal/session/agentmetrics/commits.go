@@ -11,30 +11,33 @@ import (
 )
 
 const (
-	// commitSeconds is the histogram of agents that says how soon the event of a watch was in Clouddriver's tables.
+	// commitLatencyMetric is the agents' histogram of the time from a watch event to its commit in Clouddriver's
+	// tables.
 	commitLatencyMetric = "fairlead_agent_commit_seconds"
-	// commitMinutes is how far Commits go back, maximumBounds how many bounds of buckets all agents may have together.
+	// maxHistoryMinutes limits the length of the history. maxBucketBounds limits the distinct bucket bounds across all
+	// agents.
 	maxHistoryMinutes, maxBucketBounds = 60, 64
 )
 
-// Commits is how soon changes in clusters were in Clouddriver's tables, of the agents whose metrics came in a minute.
+// CommitLatency summarizes the cache lag that agents reported during one minute.
 type CommitLatency struct {
 	Minute  time.Time
 	Changes uint64
-	// Median and P99 are what half of the changes, and 99 of 100, took at most.
+	// Median and P99 are the 50th and 99th percentiles of the lag.
 	Median, P99 time.Duration
 }
 
-// minute counts changes by the upper bounds of their buckets, in seconds.
+// minuteHistogram counts one minute's changes by the upper bound of their bucket, in seconds.
 type minuteHistogram struct {
 	start  time.Time
 	counts map[float64]uint64
 }
 
-// commits are the last minutes in which any agent told of changes, the oldest first.
+// commitHistory holds the most recent minutes in which agents reported changes, oldest first.
 type commitHistory []minuteHistogram
 
-// add takes what an agent has done between two of its texts. One that was started again begins anew.
+// add records the difference between two reports from an agent. It ignores the report if the counters were reset by a
+// restart.
 func (c *commitHistory) add(now time.Time, before, after []*dto.MetricFamily) {
 	oldBuckets, newBuckets := commitBuckets(before), commitBuckets(after)
 	changes, previous := map[float64]uint64{}, uint64(0)
@@ -42,7 +45,7 @@ func (c *commitHistory) add(now time.Time, before, after []*dto.MetricFamily) {
 		if newBuckets[bound] < oldBuckets[bound] {
 			return
 		}
-		// The counts are cumulative. An empty bucket is kept: the next one begins where it ends.
+		// The counts are cumulative. Empty buckets are kept, because each is the lower bound of the next.
 		n := max(newBuckets[bound]-oldBuckets[bound], previous)
 		changes[bound], previous = n-previous, n
 	}
@@ -62,7 +65,7 @@ func (c *commitHistory) add(now time.Time, before, after []*dto.MetricFamily) {
 	}
 }
 
-// buckets are those of the histogram, without what makes no sense.
+// commitBuckets returns the cumulative counts of the commit latency histogram, without invalid bounds.
 func commitBuckets(families []*dto.MetricFamily) map[float64]uint64 {
 	found := map[float64]uint64{}
 	i, ok := slices.BinarySearchFunc(families, commitLatencyMetric, func(f *dto.MetricFamily, name string) int {
@@ -81,7 +84,7 @@ func commitBuckets(families []*dto.MetricFamily) map[float64]uint64 {
 	return found
 }
 
-// Commits tells of the last hour, the oldest minute first; minutes without changes are left out.
+// CommitLatencies returns the cache lag of the last hour, oldest minute first. Minutes without changes are omitted.
 func (s *Store) CommitLatencies() []CommitLatency {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +99,8 @@ func (s *Store) CommitLatencies() []CommitLatency {
 	return list
 }
 
-// quantile is reckoned as Prometheus does: evenly within a bucket, and nothing above the last bound.
+// quantile estimates a quantile as Prometheus does: it interpolates linearly within a bucket, and never exceeds the
+// last finite bound.
 func (m minuteHistogram) quantile(q float64) time.Duration {
 	total := uint64(0)
 	for _, n := range m.counts {
@@ -116,7 +120,7 @@ func (m minuteHistogram) quantile(q float64) time.Duration {
 	return secondsToDuration(lower)
 }
 
-// seconds is a number of them, a day at most.
+// secondsToDuration converts seconds to a duration of at most one day.
 func secondsToDuration(s float64) time.Duration {
 	return time.Duration(min(s, 86400) * float64(time.Second))
 }

@@ -1,13 +1,13 @@
-// Package agentmetrics holds the latest metrics of agents that nobody can scrape, as their sessions sent them, and
-// shows
-// them to Prometheus with a label that names the agent.
+// Package agentmetrics stores the latest metrics of agents that cannot be scraped, and exposes them to Prometheus with
+// an agent label.
 //
-// What agents say is not believed: only their own metrics are taken, of each agent so many series, with short labels;
-// times are the bridge's. What does not fit is left out and counted. An agent's metrics go with its session.
+// Agents are not trusted. Only agent metrics are accepted, with a limited number of series per agent and short labels,
+// and timestamps are removed. Everything else is dropped and counted. An agent's metrics are deleted when its session
+// ends.
 //
-// No agent takes anything from another. A metric's name has the type that most identities give it, whoever came first,
-// and costs nobody but who sends it a place. An agent's name that several identities have is shown with each of them.
-// When the store is full, who has most sessions makes room for others.
+// One agent cannot suppress another agent's metrics. A metric has the type that most identities report for it,
+// regardless of order, and counts only toward its sender's limits. If several identities use the same agent name, each
+// is shown with its identity. When the store is full, sessions of the identity that has the most are evicted.
 package agentmetrics
 
 import (
@@ -31,39 +31,39 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-// Bounds of what one agent may have.
+// Limits for the metrics of one agent.
 const (
 	MaxBytes      = limits.MetricsBytes
 	maxSeries     = limits.MetricSeries
 	maxLabelBytes = 128
 	maxHelpBytes  = 512
-	// maximumAgents is how many agents' metrics a bridge holds.
+	// maxAgents limits the number of agents whose metrics a bridge stores.
 	maxAgents = limits.AgentsWithMetrics
 )
 
-// own are the metrics that agents may have beside fairlead_agent_*.
+// allowedRuntimeMetrics are accepted in addition to fairlead_agent_*.
 var allowedRuntimeMetrics = []string{"process_resident_memory_bytes", "process_cpu_seconds_total",
 	"process_start_time_seconds", "go_goroutines"}
 
-// Store holds the metrics. Its methods may be called from any goroutine.
+// Store holds the metrics of agents. It is safe for concurrent use.
 type Store struct {
 	rejected, typeConflicts prometheus.Counter
 	limit                   int
 	now                     func() time.Time
 
 	mu sync.Mutex
-	// sessions by their ids.
+	// sessions holds the latest report of each session, by session ID.
 	sessions map[string]report
-	// held is how many sessions of an identity there are.
+	// sessionsPerIdentity counts the stored sessions of each identity.
 	sessionsPerIdentity map[string]int
-	// commits are how soon changes were stored lately.
+	// commits is the recent history of cache lag.
 	commits commitHistory
 }
 
-// Agent is whose metrics they are.
+// Agent identifies the sender of a metrics report.
 type Agent struct {
 	Session string
-	// Name is what it calls itself, Identity what it has proven.
+	// Name is self-reported, while Identity is authenticated.
 	Name, Identity string
 }
 
@@ -72,7 +72,7 @@ type report struct {
 	families []*dto.MetricFamily
 }
 
-// New makes a store; r, if not nil, gets its own metrics.
+// New returns an empty Store. If r is not nil, the store's own metrics are registered with it.
 func New(r prometheus.Registerer) *Store {
 	s := &Store{
 		limit:               maxAgents,
@@ -98,7 +98,7 @@ func New(r prometheus.Registerer) *Store {
 	return s
 }
 
-// Put replaces the metrics of a session's agent. It returns why something of it was left out.
+// Put replaces the metrics of a session's agent. It returns an error if any metrics were dropped.
 func (s *Store) Put(from Agent, text []byte) error {
 	if len(text) > MaxBytes {
 		s.rejected.Inc()
@@ -136,7 +136,7 @@ func (s *Store) Put(from Agent, text []byte) error {
 	return nil
 }
 
-// hold keeps what a session sent, if there is room for it.
+// saveReport stores a report. It returns false if the store is full.
 func (s *Store) saveReport(h report) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -152,11 +152,11 @@ func (s *Store) saveReport(h report) bool {
 	return true
 }
 
-// makeRoom drops a session of the identity that has most, unless the one that it is for would have as many then. The
-// lock is held.
+// evictFor evicts a session of the identity that has the most, and reports whether it did. It evicts nothing unless
+// that identity has at least two sessions more than the given identity. The caller holds s.mu.
 func (s *Store) evictFor(identity string) bool {
 	if len(s.sessionsPerIdentity) == len(s.sessions) {
-		return false // each has one
+		return false // Every identity has exactly one session.
 	}
 	largest := ""
 	for id, n := range s.sessionsPerIdentity {
@@ -176,7 +176,7 @@ func (s *Store) evictFor(identity string) bool {
 	return false
 }
 
-// count is how many series a family has for Prometheus.
+// seriesCount returns the number of Prometheus series in a family.
 func seriesCount(f *dto.MetricFamily) (n int) {
 	for _, m := range f.GetMetric() {
 		n++
@@ -187,7 +187,8 @@ func seriesCount(f *dto.MetricFamily) (n int) {
 	return n
 }
 
-// takes checks a family and makes it harmless.
+// sanitizeFamily removes timestamps from a family and truncates its help text. It reports whether the family is
+// acceptable.
 func sanitizeFamily(f *dto.MetricFamily) bool {
 	name := f.GetName()
 	if !strings.HasPrefix(name, "fairlead_agent_") && !slices.Contains(allowedRuntimeMetrics, name) ||
@@ -202,7 +203,7 @@ func sanitizeFamily(f *dto.MetricFamily) bool {
 		m.TimestampMs = nil
 		var key strings.Builder
 		for _, l := range m.GetLabel() {
-			// "agent" is the bridge's word, and would stand twice.
+			// The bridge adds the "agent" label, so it would be duplicated.
 			if l.GetName() == agentLabel || len(l.GetValue()) > maxLabelBytes || !utf8.ValidString(l.GetValue()) {
 				return false
 			}
@@ -219,12 +220,13 @@ func sanitizeFamily(f *dto.MetricFamily) bool {
 
 const agentLabel = "agent"
 
-// clean makes an agent's name one that can be shown, and that is no name with an identity.
+// sanitizeName truncates an agent name and replaces its parentheses, so that it cannot imitate a name with an identity
+// suffix.
 func sanitizeName(name string) string {
 	return truncate.Bytes(strings.NewReplacer("(", "[", ")", "]").Replace(name), maxLabelBytes)
 }
 
-// Drop forgets a session.
+// Drop deletes the metrics of a session.
 func (s *Store) Drop(session string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -242,14 +244,14 @@ func (s *Store) drop(session string) {
 	}
 }
 
-// Agents is how many agents' metrics there are.
+// AgentCount returns the number of agents whose metrics are stored.
 func (s *Store) AgentCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.sessions)
 }
 
-// Gather implements prometheus.Gatherer. Of two agents of one name and identity only one is shown.
+// Gather implements prometheus.Gatherer. If two agents have the same name and identity, only one is included.
 func (s *Store) Gather() ([]*dto.MetricFamily, error) {
 	all := map[string]*dto.MetricFamily{}
 	reports := s.visibleReports()
@@ -285,14 +287,14 @@ func (s *Store) Gather() ([]*dto.MetricFamily, error) {
 	return list, nil
 }
 
-// shown are the sessions in the order of their ids, each with a name of its own.
+// visibleReports returns the reports to expose, sorted by session ID and with unique agent names.
 func (s *Store) visibleReports() []report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list := slices.SortedFunc(maps.Values(s.sessions), func(a, b report) int {
 		return cmp.Compare(a.Session, b.Session)
 	})
-	identitiesByName := map[string]map[string]bool{} // identities by name
+	identitiesByName := map[string]map[string]bool{}
 	list = slices.DeleteFunc(list, func(h report) bool {
 		if identitiesByName[h.Name] == nil {
 			identitiesByName[h.Name] = map[string]bool{}
@@ -309,7 +311,7 @@ func (s *Store) visibleReports() []report {
 	return list
 }
 
-// typesOf is the type of each name that most identities give it, of as many that of most agents.
+// majorityTypes returns, for each metric name, the type that most identities report. The number of agents breaks ties.
 func majorityTypes(reports []report) map[string]dto.MetricType {
 	type votes struct {
 		identities map[string]bool

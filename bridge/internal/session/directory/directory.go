@@ -19,51 +19,54 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Options is what a Directory is made of.
+// Options holds the dependencies and settings of a Directory.
 type Options struct {
 	Store *store.Store
 	// Bridge is this bridge's name in the database.
 	Bridge string
-	// Version of this bridge, and where agents reach it alone ("": not at all).
+	// Version is this bridge's version. AgentsAddress is the address at which agents reach this particular bridge, or
+	// empty if there is none.
 	Version, AgentsAddress string
-	// Metrics gets what the directory counts; nil: nobody does.
+	// Metrics registers the directory's metrics. It may be nil.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger
 }
 
-// Directory knows who is connected. Its methods may be called from any goroutine.
+// Directory tracks the connected bridges and agents. It is safe for concurrent use.
 type Directory struct {
 	opts Options
 	// self is this bridge's row.
 	self     store.Bridge
 	failures *prometheus.CounterVec
 	busy     busy.Loop
-	// differs wakes the writer: this bridge's rows are not what they should be.
+	// wakeWriter signals that this bridge's rows are out of date.
 	wakeWriter chan struct{}
-	// tables has one token: there is one look or write at a time, because the older of two could undo what the newer
-	// one found.
+	// tableLock serializes refreshes and writes, because an older one could undo the result of a newer one.
 	tableLock chan struct{}
-	// stored is what the tables said last, at that digest. They belong to whoever has the token.
+	// stored is the last content read from the tables, and digest is its digest. tableLock guards both.
 	stored []store.Agent
 	digest string
 
 	mu sync.Mutex
-	// here are the sessions of this bridge, by id; serving finds them by account.
+	// local holds this bridge's sessions by ID, and localByAccount indexes them by account.
 	local          map[string]*session
 	localByAccount map[string]map[string]*session
-	// rows are those of this bridge's sessions, as far as is known: the accounts by session.
+	// localRows is the last known stored state of this bridge's sessions, by session ID.
 	localRows map[string]storedSession
-	// others are the bridges beside this one that live, and elsewhere their agents, by session and by account.
+	// otherBridges holds the other live bridges. remote holds their agents, and remoteByAccount indexes those by
+	// account.
 	otherBridges    []store.Bridge
 	remote          []store.Agent
 	remoteByAccount map[string][]*store.Agent
-	// agents is what Agents lists; nil: something has changed since it was made.
+	// cachedAgents caches the result of Agents. Every change resets it to nil.
 	cachedAgents []store.Agent
-	// generation rises with each change of who is connected and serves what; at agreed the tables said the same.
+	// generation increases whenever the sessions or their accounts change. syncedGeneration is the last generation that
+	// matched the tables.
 	generation, syncedGeneration uint64
 	refreshedAt                  time.Time
 	pollingSince                 time.Time
-	// seen is when an account was served last that is not served elsewhere now.
+	// lastServed records when each account was last served. It is not current for accounts that another bridge serves
+	// now.
 	lastServed map[string]time.Time
 }
 
@@ -71,17 +74,18 @@ type Directory struct {
 type session struct {
 	agent    store.Agent
 	accounts map[string]bool
-	// close ends the session; the agent connects again.
+	// close ends the session, so that the agent reconnects.
 	close func(reason string)
 }
 
-// row is what the tables have of a session: whether fairlead_agent lists it, and the accounts in fairlead_session.
+// storedSession is a session's state in the database: whether fairlead_agent lists it, and its accounts in
+// fairlead_session.
 type storedSession struct {
 	listed   bool
 	accounts map[string]bool
 }
 
-// New returns a directory that knows nobody yet; Run makes it read.
+// New returns an empty Directory. Run populates it.
 func New(opts Options) *Directory {
 	return &Directory{
 		opts:            opts,
@@ -98,10 +102,11 @@ func New(opts Options) *Directory {
 	}
 }
 
-// Announce tells where other bridges reach this one, before Run; without it none does.
+// SetAddress sets the address at which other bridges reach this one. Call it before Run. Without an address, other
+// bridges cannot connect.
 func (d *Directory) SetAddress(address string) { d.self.Address = address }
 
-// maximumDescription bounds what is stored of an agent beyond its own columns, in bytes.
+// maxDescriptionBytes limits the agent description that is stored in addition to the individual columns.
 const maxDescriptionBytes = 16 << 10
 
 // Identity is the authenticated identity of an agent. identity.Identity implements it.
@@ -112,12 +117,12 @@ type Identity interface {
 	AccountPatterns() []string
 }
 
-// Open tells that an agent has a session at this bridge. closes ends it, so that the agent connects again; it must not
-// block. Of a session that is open already nothing changes.
+// AddSession records an agent's session on this bridge. closeSession must end the session without blocking, so that the
+// agent reconnects. AddSession does nothing if the session already exists.
 func (d *Directory) AddSession(id string, agent *linkv1.Agent, identity Identity, closeSession func(reason string)) {
 	description, err := protojson.Marshal(agent)
 	if err != nil || len(description) > maxDescriptionBytes {
-		description = nil // its columns say the most important of it
+		description = nil // The individual columns hold the essential fields.
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -141,7 +146,7 @@ func (d *Directory) AddSession(id string, agent *linkv1.Agent, identity Identity
 	d.markChanged()
 }
 
-// Serve tells that an open session of this bridge serves an account.
+// Serve records that a session on this bridge serves an account.
 func (d *Directory) Serve(id, account string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -157,7 +162,7 @@ func (d *Directory) Serve(id, account string) {
 	d.markChanged()
 }
 
-// Withdraw tells that a session no longer serves an account.
+// Withdraw records that a session no longer serves an account.
 func (d *Directory) Withdraw(id, account string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -167,7 +172,7 @@ func (d *Directory) Withdraw(id, account string) {
 	}
 }
 
-// withdraw is Withdraw with the lock held.
+// withdrawLocked is like Withdraw, but the caller holds d.mu.
 func (d *Directory) withdrawLocked(s *session, account string) {
 	delete(s.accounts, account)
 	if delete(d.localByAccount[account], s.agent.Session); len(d.localByAccount[account]) == 0 {
@@ -176,7 +181,7 @@ func (d *Directory) withdrawLocked(s *session, account string) {
 	d.lastServed[account] = time.Now()
 }
 
-// Lost tells that a session is over.
+// RemoveSession records that a session has ended.
 func (d *Directory) RemoveSession(id string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -191,28 +196,28 @@ func (d *Directory) RemoveSession(id string) {
 	d.markChanged()
 }
 
-// Generation rises whenever Agents or Serving may tell something else than before.
+// Generation returns a counter that increases whenever the result of Agents or SessionsByAccount may have changed.
 func (d *Directory) Generation() uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.generation
 }
 
-// wake tells that something has changed. The lock is held.
+// markChanged invalidates the cached agent list and wakes the writer. The caller holds d.mu.
 func (d *Directory) markChanged() {
 	d.cachedAgents = nil
 	d.generation++
 	wake.Up(d.wakeWriter)
 }
 
-// Others are the bridges beside this one that lived at the last look.
+// OtherBridges returns the other bridges that were alive at the last refresh.
 func (d *Directory) OtherBridges() []store.Bridge {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Clone(d.otherBridges)
 }
 
-// Agents are all that are connected, at any bridge, with their accounts, by session.
+// Agents returns the connected agents of all bridges with their accounts, sorted by session ID.
 func (d *Directory) Agents() []store.Agent {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -228,14 +233,14 @@ func (d *Directory) Agents() []store.Agent {
 	return slices.Clone(d.cachedAgents)
 }
 
-// Here are the sessions of this bridge that serve an account. Their own lists of accounts are empty.
+// LocalSessions returns this bridge's sessions that serve an account. Their Accounts fields are empty.
 func (d *Directory) LocalSessions(account string) []*store.Agent {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.localSessionsLocked(account)
 }
 
-// servingHere is Here with the lock held.
+// localSessionsLocked is like LocalSessions, but the caller holds d.mu.
 func (d *Directory) localSessionsLocked(account string) []*store.Agent {
 	list := make([]*store.Agent, 0, len(d.localByAccount[account]))
 	for _, s := range d.localByAccount[account] {
@@ -245,14 +250,14 @@ func (d *Directory) localSessionsLocked(account string) []*store.Agent {
 	return list
 }
 
-// Elsewhere are the sessions of other bridges that serve an account, as the last look found them.
+// RemoteSessions returns the sessions on other bridges that served an account at the last refresh.
 func (d *Directory) RemoteSessions(account string) []*store.Agent {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.remoteByAccount[account]
 }
 
-// Serving are Here and Elsewhere together, for each account that anybody serves.
+// SessionsByAccount returns the local and remote sessions of every served account.
 func (d *Directory) SessionsByAccount() map[string][]*store.Agent {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -263,7 +268,7 @@ func (d *Directory) SessionsByAccount() map[string][]*store.Agent {
 	return all
 }
 
-// Seen is when an account was served last, as far as this bridge saw it; zero: it never did.
+// LastServed returns when this bridge last saw the account being served, or the zero time if it never did.
 func (d *Directory) LastServed(account string) time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -273,16 +278,16 @@ func (d *Directory) LastServed(account string) time.Time {
 	return d.lastServed[account]
 }
 
-// Uninterrupted is since when this bridge has looked into the database without a longer pause: after one, others have
-// still to say that they live.
+// PollingSince returns the time since which this bridge has polled the database without a long gap. After a gap, other
+// bridges may not have written their heartbeats yet.
 func (d *Directory) PollingSince() time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.pollingSince
 }
 
-// Servers are the sessions that serve an account now: those of this bridge as they are, and those of others as the
-// database has them at this moment.
+// QuerySessions returns the sessions that currently serve an account. It reads local sessions from memory and remote
+// sessions from the database.
 func (d *Directory) QuerySessions(ctx context.Context, account string) ([]*store.Agent, error) {
 	stored, err := d.opts.Store.AgentsForAccounts(ctx, []string{account})
 	if err != nil {
@@ -297,15 +302,16 @@ func (d *Directory) QuerySessions(ctx context.Context, account string) ([]*store
 	return list, nil
 }
 
-// AtOthers asks the database which sessions of other bridges serve some accounts, whether or not these bridges have
-// given a heartbeat lately: one that cannot write it may have its agents still.
+// QueryRemoteSessions queries the database for the sessions on other bridges that serve any of the accounts. It
+// includes bridges without a recent heartbeat, because a bridge that cannot write to the database may still have
+// agents.
 func (d *Directory) QueryRemoteSessions(ctx context.Context, accounts []string) ([]store.Agent, error) {
 	stored, err := d.opts.Store.AgentsForAccounts(ctx, accounts)
 	return slices.DeleteFunc(stored, func(a store.Agent) bool { return a.Bridge == d.opts.Bridge }), err
 }
 
-// Close has an agent, by its name or that of its process, connect again, whichever bridge it is at. It returns how many
-// sessions of it there are.
+// Disconnect closes the sessions of an agent on any bridge, so that the agent reconnects. agent is a name or an
+// instance ID. Disconnect returns the number of matching sessions.
 func (d *Directory) Disconnect(ctx context.Context, agent string) (int64, error) {
 	n, err := d.opts.Store.DisconnectAgent(ctx, agent)
 	if err != nil {
@@ -314,7 +320,7 @@ func (d *Directory) Disconnect(ctx context.Context, agent string) (int64, error)
 	return n, d.Refresh(ctx)
 }
 
-// Describe is everything that an agent says of itself.
+// Describe returns the agent's self-reported description.
 func Describe(a store.Agent) *linkv1.Agent {
 	description := &linkv1.Agent{}
 	if a.Description != "" && (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal([]byte(a.Description),
@@ -325,7 +331,7 @@ func Describe(a store.Agent) *linkv1.Agent {
 		Capability: a.Capability}
 }
 
-// Place names the agents that share accounts: those of a zone, or those with one identity where they tell no zone.
+// Placement returns the key of the agents that share accounts: their zone, or their identity if they report no zone.
 func Placement(agent *linkv1.Agent, identity Identity) string {
 	if zone := agent.GetZone(); zone != "" {
 		return ZonePlacement(zone)
@@ -333,5 +339,5 @@ func Placement(agent *linkv1.Agent, identity Identity) string {
 	return truncate.Text("identity "+identity.Subject(), 255)
 }
 
-// ZonePlace is the Place of a zone's agents.
+// ZonePlacement returns the Placement of the agents in a zone.
 func ZonePlacement(zone string) string { return truncate.Text("zone "+zone, 255) }

@@ -1,14 +1,15 @@
-// Package directory knows who is connected: the bridges, the agents at each of them, and the accounts that each agent
+// Package directory tracks the live bridges, the agents connected to each bridge, and the accounts that each agent
 // serves.
 //
-// An agent has one session at one bridge (store.Agent). The bridge of a session tells its directory when the session
-// opens, which accounts it serves, and when it is lost. The directory keeps two tables for the other bridges, and reads
-// every few seconds what these have written. While the database is away it answers with what it knows.
+// An agent has one session on one bridge (store.Agent). That bridge updates its directory when the session opens,
+// serves an account, or ends. The directory publishes this state in two tables, and reads the state of other bridges
+// every few seconds. While the database is unavailable, it serves the last known state.
 //
 // Invariants:
-//   - of its own bridge's sessions the directory says what is true now, of others what the last look found;
-//   - a bridge is gone after store.BridgeSilence without a heartbeat, and its agents with it;
-//   - the tables are written in one way: each look compares this bridge's rows with its sessions, and what differs is
-//     written. So rows come back after the database was set back, and those that an earlier process left go;
-//   - the directory asks nobody but the database, and calls nobody under its lock.
+//   - Local sessions are always current. Remote sessions are as of the last refresh.
+//   - A bridge and its agents count as disconnected after store.BridgeSilence without a heartbeat.
+//   - The tables are written only by reconciliation: each refresh compares this bridge's rows with its sessions, and
+//     the differences are written. This recreates rows after a database restore, and deletes those of an earlier
+//     process.
+//   - The directory depends only on the database, and runs no callbacks under its lock.
 package directory

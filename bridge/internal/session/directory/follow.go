@@ -15,24 +15,23 @@ import (
 )
 
 const (
-	// lookInterval is how soon a bridge learns what another one changed.
+	// refreshInterval bounds how long a bridge takes to see the changes of other bridges.
 	refreshInterval = 2 * time.Second
-	// heartbeatInterval is how often a bridge says that it lives: several times within store.BridgeSilence.
+	// heartbeatInterval allows several heartbeats within store.BridgeSilence.
 	heartbeatInterval = 5 * time.Second
-	// attemptTime bounds what is done at once with the database.
+	// attemptTimeout bounds one attempt to read or write the database.
 	attemptTimeout = 10 * time.Second
-	// burialInterval is how often bridges are looked for that have been silent for burial: another one takes their rows
-	// out.
+	// pruneInterval is how often the rows of bridges without a heartbeat for deadBridgeRetention are deleted.
 	pruneInterval       = time.Minute
 	deadBridgeRetention = time.Hour
-	// rememberSeen is how long it is remembered here when an account was served. The account's own row has it by then,
-	// also where a bridge died and was buried.
+	// lastServedRetention is how long an account's last served time stays in memory. By then the account's row has that
+	// time, even if its bridge died and was pruned.
 	lastServedRetention = 2 * deadBridgeRetention
-	// written is how many sessions are written at once: after a restart there are many, and an attempt has its time.
+	// writeBatchSize limits the sessions per write. After a restart there are many, and each attempt has a timeout.
 	writeBatchSize = 100
 )
 
-// Run keeps this bridge's rows and follows those of others until ctx ends. The tables must be there.
+// Run writes this bridge's rows and polls those of other bridges until ctx is canceled. The tables must exist.
 func (d *Directory) Run(ctx context.Context) error {
 	if !d.register(ctx) {
 		return nil
@@ -47,8 +46,8 @@ func (d *Directory) Run(ctx context.Context) error {
 	return err
 }
 
-// Follow calls f at once and then at intervals, until ctx ends. What fails is counted, and tried again at the next.
-// Others follow the same database in this way.
+// Poll calls f immediately and then at every interval, until ctx is canceled. Failures are counted and retried at the
+// next interval. Other packages use Poll for their own database polling.
 func (d *Directory) Poll(ctx context.Context, interval time.Duration, name string,
 	f func(context.Context) error) error {
 	ticker := time.NewTicker(interval)
@@ -87,8 +86,9 @@ func (d *Directory) attempt(ctx context.Context, timeout time.Duration, name str
 	return err
 }
 
-// start announces this bridge, before anything else is written: what an earlier process of its name left ends at that
-// one's last heartbeat. It tells whether it did.
+// register records this bridge in the database, and retries until that succeeds or ctx is canceled. It reports whether
+// it succeeded. It must precede all other writes, so that the sessions of an earlier process with the same name end at
+// that process's last heartbeat.
 func (d *Directory) register(ctx context.Context) bool {
 	for {
 		err := d.attempt(ctx, attemptTimeout, "bridges", func(ctx context.Context) error {
@@ -108,7 +108,7 @@ func (d *Directory) register(ctx context.Context) bool {
 
 func (d *Directory) heartbeat(ctx context.Context) error { return d.opts.Store.Heartbeat(ctx, d.self) }
 
-// leave takes this bridge's rows out, so that others need not wait for its silence.
+// deregister deletes this bridge's rows, so that other bridges need not wait for its heartbeat to time out.
 func (d *Directory) deregister(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
 	defer cancel()
@@ -117,7 +117,7 @@ func (d *Directory) deregister(ctx context.Context) {
 	}
 }
 
-// bury takes out the rows of bridges that did not live to do it.
+// pruneDeadBridges deletes the rows of bridges that died without deregistering.
 func (d *Directory) pruneDeadBridges(ctx context.Context) error {
 	bridges, err := d.opts.Store.Bridges(ctx)
 	if err != nil {
@@ -134,7 +134,7 @@ func (d *Directory) pruneDeadBridges(ctx context.Context) error {
 	return nil
 }
 
-// Look reads who is connected at this moment.
+// Refresh reloads the live bridges and their agents from the database.
 func (d *Directory) Refresh(ctx context.Context) error {
 	if err := d.lockTables(ctx); err != nil {
 		return err
@@ -156,7 +156,8 @@ func (d *Directory) Refresh(ctx context.Context) error {
 	return err
 }
 
-// read brings what is known of the tables up to date. The digest comes first: what changes after it is read next time.
+// readTables reloads the agents if the digest of the tables has changed. It reads the digest first, so that the next
+// call sees a concurrent change.
 func (d *Directory) readTables(ctx context.Context) error {
 	digest, err := d.opts.Store.ConnectedAgentsDigest(ctx)
 	if err != nil || digest == d.digest {
@@ -169,7 +170,7 @@ func (d *Directory) readTables(ctx context.Context) error {
 	return err
 }
 
-// lock waits for its turn at the tables.
+// lockTables acquires tableLock, unless ctx ends first.
 func (d *Directory) lockTables(ctx context.Context) error {
 	select {
 	case d.tableLock <- struct{}{}:
@@ -179,8 +180,8 @@ func (d *Directory) lockTables(ctx context.Context) error {
 	}
 }
 
-// take replaces what was known by what a look found; changed: the agents are others than at the look before. It returns
-// what ends the sessions that a person wants ended.
+// applyRefresh replaces the cached state with the result of a refresh. changed is true if the agents differ from the
+// previous refresh. It returns the close functions of the sessions that a user asked to disconnect.
 func (d *Directory) applyRefresh(start time.Time, bridges []store.Bridge, agents []store.Agent,
 	changed bool) (closers []func(string)) {
 	d.mu.Lock()
@@ -211,7 +212,7 @@ func (d *Directory) applyRefresh(start time.Time, bridges []store.Bridge, agents
 	return closers
 }
 
-// replace sorts agents by where they are: here, or at bridges that live. The lock is held.
+// reindex partitions agents into this bridge's rows and the sessions of other live bridges. The caller holds d.mu.
 func (d *Directory) reindex(others []store.Bridge, agents []store.Agent) (closers []func(string)) {
 	addresses := make(map[string]string, len(others))
 	for _, b := range others {
@@ -249,7 +250,8 @@ func toSet(list []string) map[string]bool {
 	return m
 }
 
-// keep writes this bridge's rows whenever they differ from its sessions. What fails differs at the next look, too.
+// runWriter writes this bridge's rows whenever they differ from its sessions. The next refresh detects a failed write
+// and retries it.
 func (d *Directory) runWriter(ctx context.Context) error {
 	for {
 		select {
@@ -263,14 +265,14 @@ func (d *Directory) runWriter(ctx context.Context) error {
 	}
 }
 
-// ending is a session that is over, or accounts that it serves no more.
+// staleRows describes the rows to delete for a session that has ended or no longer serves some accounts.
 type staleRows struct {
 	session      string
 	accounts     []string
 	sessionEnded bool
 }
 
-// differences lists what the tables lack of this bridge's sessions, and what they have too much. The lock is held.
+// diffRows returns the missing and the stale rows for this bridge's sessions. The caller holds d.mu.
 func (d *Directory) diffRows() (put []store.Agent, stale []staleRows) {
 	for id, s := range d.local {
 		stored := d.localRows[id]
@@ -292,7 +294,7 @@ func (d *Directory) diffRows() (put []store.Agent, stale []staleRows) {
 	return put, stale
 }
 
-// without lists the names in a that b lacks.
+// setDifference returns the names that are in a but not in b.
 func setDifference(a, b map[string]bool) (names []string) {
 	for name := range a {
 		if !b[name] {
@@ -302,13 +304,13 @@ func setDifference(a, b map[string]bool) (names []string) {
 	return names
 }
 
-// write makes this bridge's rows what its sessions are.
+// writeRows updates this bridge's rows to match its sessions.
 func (d *Directory) writeRows(ctx context.Context) error {
 	if err := d.lockTables(ctx); err != nil {
 		return err
 	}
 	defer func() { <-d.tableLock }()
-	d.digest = "" // the tables are others now, and may be set back to what they were
+	d.digest = "" // Force the next read, because a restore could revert the tables to the old digest.
 	d.mu.Lock()
 	put, stale := d.diffRows()
 	d.mu.Unlock()
@@ -357,7 +359,7 @@ func newBusy(r prometheus.Registerer) busy.Loop {
 	return l
 }
 
-// newFailures counts what could not be read of the database or written to it, and is tried again.
+// newFailures returns the counter of failed database reads and writes.
 func newFailures(r prometheus.Registerer) *prometheus.CounterVec {
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "fairlead",

@@ -1,12 +1,13 @@
-// Package replicas decides which of the agent processes that serve an account has its caching.
+// Package replicas decides which of the agent processes that serve an account caches it.
 //
-// Plan is a pure function of what stands in the database: who serves what, and who attached what last. Every bridge
-// calls it by itself, and moves only to sessions of its own. Views of two bridges may differ for a moment; the fence
-// then lets one of them through.
+// Plan is a pure function of the state in the database: which processes serve each account, and which attached it last.
+// Every bridge calls Plan independently, and moves accounts only to its own sessions. If two bridges briefly disagree,
+// the fence admits only one.
 //
-// What it promises:
-//   - an account goes to one of its replicas, and stays where it is unless its holder has gone or its group is uneven;
-//   - a group is levelled when two of its replicas differ by more than a twentieth of their mean, and by more than one;
-//     then as few accounts move as levelling takes, so that the next call finds nothing to do;
-//   - a process that has just come gets nothing of what another one holds: one that comes and goes moves nothing.
+// Guarantees:
+//   - An account is assigned to one of its replicas, and moves only if its holder disconnects or its group is
+//     unbalanced.
+//   - A group is rebalanced when the loads of two replicas differ by more than 5% of the mean and by more than one. As
+//     few accounts as possible move, and the next call finds nothing to do.
+//   - A process that has just connected takes no accounts from other processes, so a flapping process causes no moves.
 package replicas

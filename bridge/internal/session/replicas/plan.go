@@ -11,31 +11,31 @@ import (
 // Account is one account and the agent processes that serve it.
 type Account struct {
 	Name string
-	// Replicas are the instances that serve it now.
+	// Replicas are the instance IDs of the processes that currently serve the account.
 	Replicas []string
-	// Holder attached it last; it need not be there any more.
+	// Holder is the process that attached the account last. It may have disconnected.
 	Holder string
 	// Reserved is set while the account waits for a disconnected holder to reconnect.
 	Reserved bool
 }
 
-// served are the replicas, sorted.
+// sortedReplicas returns the distinct replicas in sorted order.
 func (a Account) sortedReplicas() []string {
 	return slices.Compact(slices.Sorted(slices.Values(a.Replicas)))
 }
 
-// separator stands between names of processes.
+// separator joins instance IDs into a group key.
 const separator = "\x00"
 
-// Move gives an account's caching to a process.
+// Move assigns the caching of an account to a process.
 type Move struct {
 	Account string
-	// From is the holder; "" if that has gone.
+	// From is the current holder, or empty if the holder has disconnected.
 	From, To string
 }
 
-// Plan returns what has to move, by name of the account. settled tells whether a process has been there long enough to
-// be given what another one holds.
+// Plan returns the required moves, sorted by account name. isSettled reports whether a process has been connected long
+// enough to take accounts from other processes.
 func Plan(accounts []Account, isSettled func(instance string) bool) []Move {
 	// A replica that may soon receive reserved accounts takes none from its peers: they would have to move back.
 	expecting := map[string]bool{}
@@ -80,14 +80,14 @@ func Plan(accounts []Account, isSettled func(instance string) bool) []Move {
 	return moves
 }
 
-// plan is who holds what while it is made up.
+// planner holds the assignment while it is being computed.
 type planner struct {
 	load      map[string]int
 	groups    map[string]*group
 	isSettled func(string) bool
 }
 
-// group is the accounts that the same processes serve.
+// group is a set of accounts that have the same replicas.
 type group struct {
 	replicas         []string
 	accountsByHolder map[string][]string
@@ -105,9 +105,9 @@ func (p *planner) assign(a Account, holder string) {
 	p.load[holder]++
 }
 
-// fill gives accounts that nobody holds, and that the same replicas serve, to those with the fewest. How many each gets
-// is settled first, then which: so the plan for the rest is the same once some of the moves are done, and no replica is
-// given more than its part by bridges that make their plans at different moments.
+// assignVacant assigns vacant accounts that have the same replicas to the least loaded of those replicas. It first
+// decides how many accounts each replica gets, and then which. The rest of the plan therefore stays the same after some
+// moves are done, and bridges that plan at different times cannot overload a replica.
 func (p *planner) assignVacant(vacant []Account) {
 	replicas := vacant[0].sortedReplicas()
 	quota := map[string]int{}
@@ -129,7 +129,7 @@ func (p *planner) assignVacant(vacant []Account) {
 	}
 }
 
-// level evens out groups until none is uneven. Each move brings two loads closer together, so it ends.
+// rebalance repeats until all groups are balanced. It terminates because each move brings two loads closer together.
 func (p *planner) rebalance() {
 	keys := slices.Sorted(maps.Keys(p.groups))
 	for moved := true; moved; {
@@ -145,7 +145,8 @@ func (p *planner) rebalance() {
 	}
 }
 
-// even levels a group: first how many go from whom to whom, then which.
+// rebalanceGroup balances one group. It first decides how many accounts move between each pair of replicas, and then
+// which.
 func (p *planner) rebalanceGroup(g *group) {
 	flow := map[[2]string]int{}
 	counts := g.counts()
@@ -166,8 +167,8 @@ func (p *planner) rebalanceGroup(g *group) {
 	}
 }
 
-// ends are the replica of a group that has the most and holds something of it, and the one that has the fewest and may
-// be given something; "" if there are none.
+// pickTransfer returns the most loaded replica that holds an account of the group, and the least loaded replica that
+// may receive one. from is empty if there is no such pair.
 func (p *planner) pickTransfer(g *group, counts map[string]int) (from, to string) {
 	for _, r := range g.replicas {
 		if counts[r] > 0 && (from == "" || p.load[r] > p.load[from]) {
@@ -183,8 +184,8 @@ func (p *planner) pickTransfer(g *group, counts map[string]int) (from, to string
 	return from, to
 }
 
-// tolerance is the difference that is left alone: with each account that comes or goes, or each process that is gone
-// for a moment, something would move otherwise.
+// tolerance returns the load difference that is accepted. Without it, every added or removed account and every brief
+// disconnect would cause a move.
 func (p *planner) tolerance(g *group) int {
 	sum := 0
 	for _, r := range g.replicas {
@@ -201,7 +202,7 @@ func (g *group) counts() map[string]int {
 	return counts
 }
 
-// move moves the accounts that the receiver's name chooses: every bridge moves the same.
+// move transfers the n accounts with the highest weight for the receiver, so that every bridge picks the same accounts.
 func (g *group) move(from, to string, n int) {
 	held := g.accountsByHolder[from]
 	weights := make(map[string]uint64, len(held))
@@ -215,11 +216,11 @@ func (g *group) move(from, to string, n int) {
 	g.accountsByHolder[from] = slices.Clone(held[n:])
 }
 
-// weight is how much an account belongs to a process (rendezvous hashing).
+// weight returns the rendezvous hashing score of an account for a process.
 func weight(account, instance string) uint64 {
 	h := fnv.New64a()
-	_, _ = h.Write([]byte(account + "\x00" + instance)) // never fails
-	// FNV's high bits know little of the last bytes.
+	_, _ = h.Write([]byte(account + "\x00" + instance)) // Writing to a hash never fails.
+	// The last input bytes barely affect FNV's high bits, so mix the hash.
 	x := h.Sum64()
 	x ^= x >> 33
 	x *= 0xff51afd7ed558ccd
