@@ -55,7 +55,7 @@ func New(cfg *config.Config, opts Options) (*Agent, error) {
 	self := newAgentInfo(cfg)
 	shared := cluster.NewShared()
 	if !opts.SharesProcess {
-		shared.AddActiveLists = new(memory.Listings).Add
+		shared.AddActiveLists = new(memory.ListTracker).Add
 	}
 	f := fleet.New(cfg, fleet.Options{Log: opts.Log, Version: self.GetVersion(), Shared: shared})
 	served := f.Served()
@@ -96,7 +96,7 @@ func New(cfg *config.Config, opts Options) (*Agent, error) {
 // Run serves the accounts until ctx is canceled, and then disconnects gracefully from the bridge. It may return
 // ErrConnectsAnew earlier. Run owns every goroutine of the agent.
 func (a *Agent) Run(ctx context.Context) error {
-	memory.Bound()
+	memory.ConfigureGC()
 	container.BoundMemory()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return a.session.Run(ctx) })
@@ -104,8 +104,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	g.Go(func() error { return a.fleet.Run(ctx, a.session) })
 	g.Go(func() error { return a.reloader.Run(ctx) })
 	if !a.sharesProcess {
-		g.Go(func() error { memory.Keep(ctx, slog.Default()); return nil })
-		g.Go(func() error { memory.Settle(ctx); return nil })
+		g.Go(func() error { memory.RunPageReleaser(ctx, slog.Default()); return nil })
+		g.Go(func() error { memory.RunHeapTrimmer(ctx); return nil })
 	}
 	return g.Wait()
 }

@@ -41,11 +41,11 @@ func (c *Cluster) Client(ctx context.Context) *Client {
 	client := &Client{cluster: c, ctx: ctx, namespace: c.connection.routes.current.Load().namespace,
 		seenWarnings: map[string]bool{}}
 	client.transport = &transport.Transport{
-		Context: ctx,
-		Next:    c.connection.routes,
-		Limiter: c.limits.operationLimiter,
-		Gate:    c.limits.operationGate,
-		Spent:   &client.apiTime,
+		Context:      ctx,
+		Next:         c.connection.routes,
+		Limiter:      c.limits.operationLimiter,
+		Gate:         c.limits.operationGate,
+		TotalLatency: &client.apiTime,
 	}
 	return client
 }

@@ -368,7 +368,7 @@ func (w *kindWatch) handleListItem(ctx context.Context, raw []byte) error {
 // handleEvent passes one resource to the sink and returns its resource version. A resource that cannot be decoded is
 // counted and skipped, so that it does not block the others.
 func (w *kindWatch) handleEvent(ctx context.Context, e watchEvent) (version string, err error) {
-	kubejson.LendForInventory(e.raw, w.mapping.GroupVersionKind, func(object map[string]any, decodeErr error) {
+	kubejson.WithInventoryObject(e.raw, w.mapping.GroupVersionKind, func(object map[string]any, decodeErr error) {
 		if decodeErr != nil {
 			w.recordSkipped(decodeErr)
 			return

@@ -26,8 +26,8 @@ import (
 
 // apply runs kubectl's own apply: client-side three-way with the last applied configuration in an annotation, or
 // server-side with the migration of field owners.
-func (r *run) apply(op *linkv1.Apply) error {
-	result, err := r.read(op.GetManifests(), op.GetNamespace(), op.GetLabelSelector())
+func (r *execution) apply(op *linkv1.Apply) error {
+	result, err := r.readManifests(op.GetManifests(), op.GetNamespace(), op.GetLabelSelector())
 	if err != nil {
 		return err
 	}
@@ -42,61 +42,61 @@ func (r *run) apply(op *linkv1.Apply) error {
 	if op.GetServerSide() {
 		server = infos
 	} else {
-		client, server = r.methods(infos)
+		client, server = r.splitByApplyMode(infos)
 	}
 	// What the deploy stage did not ask to be applied server-side overwrites others' fields as client-side apply does.
 	force := op.GetForceConflicts() || !op.GetServerSide()
-	err = aggregate([]error{readErr, r.applyClientSide(op, client), r.applyServerSide(op, server, force)})
+	err = aggregateErrors([]error{readErr, r.applyClientSide(op, client), r.applyServerSide(op, server, force)})
 	if err != nil {
 		return err
 	}
 	objects := objectsOf(infos)
 	for _, object := range objects {
-		r.awaitKind(object)
+		r.waitForCRD(object)
 	}
-	return r.printAll(objects)
+	return r.printObjects(objects)
 }
 
 // annotationsLimit is how many bytes the API server lets all annotations of an object have together
 // (k8s.io/apimachinery/pkg/api/validation, TotalAnnotationSizeLimitB).
-const annotationsLimit = validation.TotalAnnotationSizeLimitB
+const maxAnnotationBytes = validation.TotalAnnotationSizeLimitB
 
 // methods takes apart what is applied client-side and what server-side: by the configuration and the manifest, and
 // because it is too large to be written down in an annotation.
-func (r *run) methods(infos []*resource.Info) (client, server []*resource.Info) {
+func (r *execution) splitByApplyMode(infos []*resource.Info) (client, server []*resource.Info) {
 	for _, info := range infos {
-		if r.asked(info) {
+		if r.isServerSideRequested(info) {
 			server = append(server, info)
 			continue
 		}
 		// What is wrong with the manifest is for client-side apply to say.
-		if fits, err := fitsAnnotation(info.Object); err != nil || fits || info.Name == "" {
+		if fits, err := canStoreLastApplied(info.Object); err != nil || fits || info.Name == "" {
 			client = append(client, info)
 			continue
 		}
 		server = append(server, info)
-		r.Warn(fmt.Sprintf("using server-side apply for %s because its last applied configuration exceeds the annotation size limit of %d bytes", info.ObjectName(), annotationsLimit))
+		r.Warn(fmt.Sprintf("using server-side apply for %s because its last applied configuration exceeds the annotation size limit of %d bytes", info.ObjectName(), maxAnnotationBytes))
 	}
 	return client, server
 }
 
 // asked tells whether configuration or manifest want server-side apply.
-func (r *run) asked(info *resource.Info) bool {
+func (r *execution) isServerSideRequested(info *resource.Info) bool {
 	if info.Name == "" {
 		return false // cannot be applied at all, which client-side apply says
 	}
-	wish, kind := "", info.Mapping.GroupVersionKind
+	annotation, kind := "", info.Mapping.GroupVersionKind
 	if m, err := meta.Accessor(info.Object); err == nil {
-		wish = m.GetAnnotations()[config.ServerSideAnnotation]
+		annotation = m.GetAnnotations()[config.ServerSideAnnotation]
 	}
-	return r.policy.Applies(kind.Kind, kind.Group, wish)
+	return r.serverSideApply.Applies(kind.Kind, kind.Group, annotation)
 }
 
 // fitsAnnotation tells whether an object's annotations have room for its last applied configuration.
-func fitsAnnotation(object runtime.Object) (bool, error) {
+func canStoreLastApplied(object runtime.Object) (bool, error) {
 	// kubectl's function leaves an empty annotation in the object that it is given.
-	alike := object.DeepCopyObject()
-	configuration, err := util.GetModifiedConfiguration(alike, false, unstructured.UnstructuredJSONScheme)
+	clone := object.DeepCopyObject()
+	configuration, err := util.GetModifiedConfiguration(clone, false, unstructured.UnstructuredJSONScheme)
 	if err != nil {
 		return false, err
 	}
@@ -108,34 +108,35 @@ func fitsAnnotation(object runtime.Object) (bool, error) {
 			}
 		}
 	}
-	return size <= annotationsLimit, nil
+	return size <= maxAnnotationBytes, nil
 }
 
 // applyServerSide applies, and removes what went out of the manifests of objects that were applied under another name
 // before.
-func (r *run) applyServerSide(op *linkv1.Apply, infos []*resource.Info, force bool) error {
+func (r *execution) applyServerSide(op *linkv1.Apply, infos []*resource.Info, force bool) error {
 	if len(infos) == 0 {
 		return nil
 	}
-	to := heir{
-		manager: op.GetFieldManager(), operation: metav1.ManagedFieldsOperationApply, clientSide: !op.GetServerSide(),
+	target := targetManager{
+		manager: op.GetFieldManager(), operation: metav1.ManagedFieldsOperationApply,
+		adoptsClientSide: !op.GetServerSide(),
 	}
-	if to.manager == "" {
-		to.manager = serverSideManager
+	if target.manager == "" {
+		target.manager = serverSideManager
 	}
 	var ready []*resource.Info
 	var errs []error
 	for _, info := range infos {
-		if err := r.prepareServerSide(info, to); err != nil {
+		if err := r.prepareServerSide(info, target); err != nil {
 			errs = append(errs, err)
 			continue
 		}
 		ready = append(ready, info)
 	}
 	if len(ready) == 0 {
-		return aggregate(errs)
+		return aggregateErrors(errs)
 	}
-	diagnostics := &warnings{warn: r.Warn}
+	diagnostics := &warningWriter{warn: r.Warn}
 	o, err := r.applyOptions(op, true, force, diagnostics)
 	if err != nil {
 		return err
@@ -144,35 +145,35 @@ func (r *run) applyServerSide(op *linkv1.Apply, infos []*resource.Info, force bo
 	o.PostProcessorFn = nil // printing is done by the caller
 	errs = append(errs, o.Run())
 	diagnostics.flush()
-	return aggregate(errs)
+	return aggregateErrors(errs)
 }
 
-func (r *run) prepareServerSide(info *resource.Info, to heir) error {
+func (r *execution) prepareServerSide(info *resource.Info, target targetManager) error {
 	if info.Name == "" {
 		return nil // which kubectl's apply will say
 	}
-	there, err := r.adoptServerSide(info, to)
-	if err != nil || !to.clientSide {
+	exists, err := r.adoptServerSide(info, target)
+	if err != nil || !target.adoptsClientSide {
 		return err
 	}
-	return likeClientSide(info.Object, there)
+	return emulateClientSide(info.Object, exists)
 }
 
 // likeClientSide makes a manifest that nobody asked the deploy stage to apply server-side one that can be:
 // client-side apply bears what an exported manifest says of the object that it was exported from. And it gives the
 // manifest its last applied configuration, if that fits: by it Clouddriver tells whether a version is there already.
 // The API server keeps it up to date.
-func likeClientSide(object runtime.Object, there bool) error {
+func emulateClientSide(object runtime.Object, exists bool) error {
 	m, err := meta.Accessor(object)
 	if err != nil {
 		return err
 	}
 	m.SetManagedFields(nil)
-	if !there {
+	if !exists {
 		m.SetResourceVersion("")
 		m.SetUID("")
 	}
-	if fits, err := fitsAnnotation(object); err != nil || !fits {
+	if fits, err := canStoreLastApplied(object); err != nil || !fits {
 		annotations := m.GetAnnotations()
 		delete(annotations, corev1.LastAppliedConfigAnnotation)
 		m.SetAnnotations(annotations)
@@ -182,24 +183,24 @@ func likeClientSide(object runtime.Object, there bool) error {
 }
 
 // applyOptions asks kubectl for the options that its command line would have given.
-func (r *run) applyOptions(
+func (r *execution) applyOptions(
 	op *linkv1.Apply, serverSide, force bool, diagnostics io.Writer,
 ) (*kubectlapply.ApplyOptions, error) {
 	streams := genericiooptions.IOStreams{In: strings.NewReader(""), Out: io.Discard, ErrOut: diagnostics}
 	flags := kubectlapply.NewApplyFlags(streams)
 	command := &cobra.Command{Use: "apply"}
 	flags.AddFlags(command)
-	set := map[string]string{"filename": "-", "output": "json"}
+	flagValues := map[string]string{"filename": "-", "output": "json"}
 	if serverSide {
-		set["server-side"] = "true"
+		flagValues["server-side"] = "true"
 	}
 	if force {
-		set["force-conflicts"] = "true"
+		flagValues["force-conflicts"] = "true"
 	}
 	if m := op.GetFieldManager(); m != "" {
-		set["field-manager"] = m
+		flagValues["field-manager"] = m
 	}
-	for name, value := range set {
+	for name, value := range flagValues {
 		if err := command.Flags().Set(name, value); err != nil {
 			return nil, err
 		}
@@ -211,7 +212,7 @@ func (r *run) applyOptions(
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	o.Recorder = recorder(op.GetChangeCause())
+	o.Recorder = newRecorder(op.GetChangeCause())
 	o.OpenAPIV3Root = schemaRoot{ctx: r.ctx, account: r.schemas, client: r.Client}
 	o.OpenAPIGetter = noOpenAPIv2{}
 	return o, nil
@@ -226,14 +227,14 @@ func (noOpenAPIv2) OpenAPISchema() (openapiv2.Resources, error) {
 }
 
 // warnings takes what kubectl's library writes to standard error.
-type warnings struct {
+type warningWriter struct {
 	warn    func(string)
 	pending strings.Builder
 }
 
-func (w *warnings) Write(p []byte) (int, error) { return w.pending.Write(p) }
+func (w *warningWriter) Write(p []byte) (int, error) { return w.pending.Write(p) }
 
-func (w *warnings) flush() {
+func (w *warningWriter) flush() {
 	text := strings.TrimSpace(w.pending.String())
 	w.pending.Reset()
 	if text == "" {

@@ -31,7 +31,8 @@ func TestChoosingHowToApplyLeavesTheManifestAsItIs(t *testing.T) {
 		`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"cm","annotations":{"a":"b"}}}`} {
 		info := manifestOf(t, manifest)
 		want := info.Object.DeepCopyObject()
-		if client, server := (&run{}).methods([]*resource.Info{info}); len(client) != 1 || len(server) != 0 {
+		if client, server := (&execution{}).splitByApplyMode([]*resource.Info{info}); len(client) != 1 ||
+			len(server) != 0 {
 			t.Fatalf("%d client-side, %d server-side", len(client), len(server))
 		}
 		if diff := cmp.Diff(want, info.Object); diff != "" {

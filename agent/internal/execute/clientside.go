@@ -20,11 +20,11 @@ import (
 
 const (
 	// looks is how often a change in between is answered by looking again, as often as kubectl does.
-	looks = 5
+	maxConflictRetries = 5
 	// lookPause is what kubectl waits before each look but the first.
-	lookPause = time.Second
+	conflictRetryDelay = time.Second
 	// missingAnnotation is kubectl's warning.
-	missingAnnotation = "resource %[1]s is missing the %[2]s annotation which is required by kubectl apply. " +
+	missingAnnotationWarning = "resource %[1]s is missing the %[2]s annotation which is required by kubectl apply. " +
 		"kubectl apply should only be used on resources created declaratively by either kubectl create " +
 		"--save-config or kubectl apply. The missing annotation will be patched automatically."
 )
@@ -32,33 +32,33 @@ const (
 // clientSide applies objects one after the other as kubectl's client-side apply does (ApplyOptions.applyOneObject),
 // with kubectl's functions. The steps are taken apart here for two reasons: the object before the change tells what
 // others deployed (adopt.go), and a refusal that says that somebody else was quicker is answered by looking again.
-type clientSide struct {
-	*run
+type clientSideApplier struct {
+	*execution
 
 	options     *kubectlapply.ApplyOptions
 	diagnostics io.Writer
 }
 
 // applyClientSide applies objects, all of them even if some fail. What they are afterwards is in infos.
-func (r *run) applyClientSide(op *linkv1.Apply, infos []*resource.Info) error {
+func (r *execution) applyClientSide(op *linkv1.Apply, infos []*resource.Info) error {
 	if len(infos) == 0 {
 		return nil
 	}
-	diagnostics := &warnings{warn: r.Warn}
+	diagnostics := &warningWriter{warn: r.Warn}
 	o, err := r.applyOptions(op, false, false, diagnostics)
 	if err != nil {
 		return err
 	}
-	c := clientSide{run: r, options: o, diagnostics: diagnostics}
+	c := clientSideApplier{execution: r, options: o, diagnostics: diagnostics}
 	errs := make([]error, 0, len(infos))
 	for _, info := range infos {
 		errs = append(errs, c.apply(info))
 	}
 	diagnostics.flush()
-	return aggregate(errs)
+	return aggregateErrors(errs)
 }
 
-func (c clientSide) apply(info *resource.Info) error {
+func (c clientSideApplier) apply(info *resource.Info) error {
 	manifest, ok := info.Object.(*unstructured.Unstructured)
 	if !ok {
 		return fmt.Errorf("the manifest for %s has the unexpected type %T", info.Name, info.Object)
@@ -67,19 +67,19 @@ func (c clientSide) apply(info *resource.Info) error {
 	if generated := manifest.GetGenerateName(); info.Name == "" && generated != "" {
 		return fmt.Errorf("from %s: cannot use generate name with apply", generated)
 	}
-	return c.untilFirst(func() error { return c.applyOnce(info, manifest.DeepCopy()) })
+	return c.retryOnConflict(func() error { return c.applyOnce(info, manifest.DeepCopy()) })
 }
 
 // untilFirst looks and changes again as long as somebody else created or changed the object in between: both refusals
 // say that nothing was done.
-func (r *run) untilFirst(change func() error) error {
-	for look := 0; ; look++ {
+func (r *execution) retryOnConflict(change func() error) error {
+	for attempt := 0; ; attempt++ {
 		err := change()
-		if look == looks || !apierrors.IsConflict(err) && !apierrors.IsAlreadyExists(err) {
+		if attempt == maxConflictRetries || !apierrors.IsConflict(err) && !apierrors.IsAlreadyExists(err) {
 			return err
 		}
-		if look > 0 {
-			if err := backoff.Sleep(r.ctx, lookPause); err != nil {
+		if attempt > 0 {
+			if err := backoff.Sleep(r.ctx, conflictRetryDelay); err != nil {
 				return err
 			}
 		}
@@ -87,28 +87,28 @@ func (r *run) untilFirst(change func() error) error {
 }
 
 // applyOnce creates the object, or changes it by a three-way merge.
-func (c clientSide) applyOnce(info *resource.Info, manifest *unstructured.Unstructured) error {
+func (c clientSideApplier) applyOnce(info *resource.Info, manifest *unstructured.Unstructured) error {
 	info.Object = manifest
 	helper := resource.NewHelper(info.Client, info.Mapping).
 		WithFieldManager(c.options.FieldManager).
 		WithFieldValidation(c.options.ValidationDirective)
 	if err := info.Get(); apierrors.IsNotFound(err) {
-		return createApplied(helper, info, manifest)
+		return createWithLastApplied(helper, info, manifest)
 	} else if err != nil {
-		doing := fmt.Sprintf("retrieving current configuration of:\n%s\nfrom server for:", info.String())
-		return cmdutil.AddSourceToErr(doing, info.Source, err)
+		action := fmt.Sprintf("retrieving current configuration of:\n%s\nfrom server for:", info.String())
+		return cmdutil.AddSourceToErr(action, info.Source, err)
 	}
 	live, ok := info.Object.(*unstructured.Unstructured)
 	if !ok {
 		return fmt.Errorf("the API server returned %T instead of a resource", info.Object)
 	}
-	if _, there := live.GetAnnotations()[corev1.LastAppliedConfigAnnotation]; !there {
-		c.Warn(fmt.Sprintf(missingAnnotation, info.ObjectName(), corev1.LastAppliedConfigAnnotation))
+	if _, ok := live.GetAnnotations()[corev1.LastAppliedConfigAnnotation]; !ok {
+		c.Warn(fmt.Sprintf(missingAnnotationWarning, info.ObjectName(), corev1.LastAppliedConfigAnnotation))
 	}
-	current, modified, err := merging(live, manifest, c.options.FieldManager)
+	current, modified, err := prepareMerge(live, manifest, c.options.FieldManager)
 	if err != nil {
-		doing := fmt.Sprintf("retrieving modified configuration from:\n%s\nfor:", info.String())
-		return cmdutil.AddSourceToErr(doing, info.Source, err)
+		action := fmt.Sprintf("retrieving modified configuration from:\n%s\nfor:", info.String())
+		return cmdutil.AddSourceToErr(action, info.Source, err)
 	}
 	patcher := &kubectlapply.Patcher{
 		Mapping: info.Mapping, Helper: helper, Overwrite: c.options.Overwrite,
@@ -132,11 +132,11 @@ func (c clientSide) applyOnce(info *resource.Info, manifest *unstructured.Unstru
 }
 
 // createApplied creates an object with its last applied configuration.
-func createApplied(helper *resource.Helper, info *resource.Info, manifest *unstructured.Unstructured) error {
+func createWithLastApplied(helper *resource.Helper, info *resource.Info, manifest *unstructured.Unstructured) error {
 	if err := util.CreateApplyAnnotation(manifest, unstructured.UnstructuredJSONScheme); err != nil {
 		return cmdutil.AddSourceToErr("creating", info.Source, err)
 	}
-	withoutNulls(manifest.Object)
+	removeNulls(manifest.Object)
 	created, err := helper.Create(info.Namespace, true, manifest)
 	if err != nil {
 		return cmdutil.AddSourceToErr("creating", info.Source, err)
@@ -146,19 +146,19 @@ func createApplied(helper *resource.Helper, info *resource.Info, manifest *unstr
 }
 
 // withoutNulls removes fields that are null, as the merge with an object that is there would. Items of lists stay.
-func withoutNulls(value any) {
+func removeNulls(value any) {
 	switch v := value.(type) {
 	case map[string]any:
 		for name, inner := range v {
 			if inner == nil {
 				delete(v, name)
 			} else {
-				withoutNulls(inner)
+				removeNulls(inner)
 			}
 		}
 	case []any:
 		for _, item := range v {
-			withoutNulls(item)
+			removeNulls(item)
 		}
 	}
 }

@@ -13,21 +13,21 @@ import (
 	"k8s.io/client-go/discovery"
 )
 
-var definitionKind = schema.GroupKind{Group: "apiextensions.k8s.io", Kind: "CustomResourceDefinition"}
+var crdKind = schema.GroupKind{Group: "apiextensions.k8s.io", Kind: "CustomResourceDefinition"}
 
 const (
 	// servedWithin is how long an operation waits until the API server serves the kind of a definition that it wrote.
 	// It does so a moment later, and the next command of a deploy may be an object of the kind: kubectl starts long
 	// enough for it to be there, an agent does not.
-	servedWithin = 10 * time.Second
-	servedLook   = 100 * time.Millisecond
+	crdServedTimeout = 10 * time.Second
+	crdPollInterval  = 100 * time.Millisecond
 )
 
 // awaitKind waits, for a definition, until its kind is served. One that never is leaves the operation as it ended: its
 // status says why.
-func (r *run) awaitKind(object runtime.Object) {
-	definition, ok := object.(*unstructured.Unstructured)
-	if !ok || definition.GroupVersionKind().GroupKind() != definitionKind || r.rehearsal {
+func (r *execution) waitForCRD(object runtime.Object) {
+	crd, ok := object.(*unstructured.Unstructured)
+	if !ok || crd.GroupVersionKind().GroupKind() != crdKind || r.dryRun {
 		return
 	}
 	config, err := r.ToRESTConfig()
@@ -38,10 +38,11 @@ func (r *run) awaitKind(object runtime.Object) {
 	if err != nil {
 		return
 	}
-	group, _, _ := unstructured.NestedString(definition.Object, "spec", "group")
-	plural, _, _ := unstructured.NestedString(definition.Object, "spec", "names", "plural")
-	versions, _, _ := unstructured.NestedSlice(definition.Object, "spec", "versions")
-	_ = wait.PollUntilContextTimeout(r.ctx, servedLook, servedWithin, true, func(ctx context.Context) (bool, error) {
+	group, _, _ := unstructured.NestedString(crd.Object, "spec", "group")
+	plural, _, _ := unstructured.NestedString(crd.Object, "spec", "names", "plural")
+	versions, _, _ := unstructured.NestedSlice(crd.Object, "spec", "versions")
+	_ = wait.PollUntilContextTimeout(r.ctx, crdPollInterval, crdServedTimeout, true, func(ctx context.Context) (bool,
+		error) {
 		for _, v := range versions {
 			version, _ := v.(map[string]any)
 			name, _ := version["name"].(string)

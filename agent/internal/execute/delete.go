@@ -20,26 +20,28 @@ import (
 	"github.com/fairlead/fairlead/internal/backoff"
 )
 
-var propagations = map[string]metav1.DeletionPropagation{
+var propagationPolicies = map[string]metav1.DeletionPropagation{
 	"": metav1.DeletePropagationBackground, "background": metav1.DeletePropagationBackground,
 	"foreground": metav1.DeletePropagationForeground, "orphan": metav1.DeletePropagationOrphan,
 }
 
 // doomed is an object whose deletion was accepted.
-type doomed struct {
+type pendingDeletion struct {
 	info *resource.Info
 	// uid is "" when the API server did not tell it.
 	uid types.UID
 }
 
 // delete asks for the deletion of an object, or of all that a selector finds, and waits until they are gone.
-func (r *run) delete(op *linkv1.Delete) error {
-	return r.served(op.GetKind(), func(mapping *meta.RESTMapping) error { return r.deleteServed(op, mapping) })
+func (r *execution) delete(op *linkv1.Delete) error {
+	return r.withMapping(op.GetKind(), func(mapping *meta.RESTMapping) error {
+		return r.deleteWithMapping(op, mapping)
+	})
 }
 
-func (r *run) deleteServed(op *linkv1.Delete, mapping *meta.RESTMapping) error {
-	policy, known := propagations[strings.ToLower(op.GetCascade())]
-	if !known {
+func (r *execution) deleteWithMapping(op *linkv1.Delete, mapping *meta.RESTMapping) error {
+	policy, ok := propagationPolicies[strings.ToLower(op.GetCascade())]
+	if !ok {
 		return fmt.Errorf(`invalid cascade value (%s). Must be "background", "foreground", or "orphan"`,
 			op.GetCascade())
 	}
@@ -47,31 +49,31 @@ func (r *run) deleteServed(op *linkv1.Delete, mapping *meta.RESTMapping) error {
 	if grace := op.GetGracePeriodSeconds(); grace >= 0 {
 		options.GracePeriodSeconds = &grace
 	}
-	infos, err := r.targets(op, mapping)
+	infos, err := r.deleteTargets(op, mapping)
 	if err != nil {
 		return err
 	}
-	var all []doomed
+	var pending []pendingDeletion
 	var errs []error
 	for _, info := range infos {
 		uid, err := r.deleteOne(info, options)
 		switch {
-		case apierrors.IsNotFound(err) && !noSuchPlace(err) && op.GetIgnoreNotFound():
+		case apierrors.IsNotFound(err) && !isPathNotFound(err) && op.GetIgnoreNotFound():
 		case err != nil:
 			errs = append(errs, err)
 		default:
-			all = append(all, doomed{info, uid})
-			r.effects = append(r.effects, effect(info))
+			pending = append(pending, pendingDeletion{info, uid})
+			r.effects = append(r.effects, deletionEffect(info))
 		}
 	}
-	if err := aggregate(errs); err != nil {
+	if err := aggregateErrors(errs); err != nil {
 		return err // as kubectl: what failed is told at once
 	}
-	if !op.GetWait() || r.rehearsal {
+	if !op.GetWait() || r.dryRun {
 		return nil
 	}
-	for _, d := range all {
-		err := r.awaitGone(d)
+	for _, d := range pending {
+		err := r.waitForDeletion(d)
 		if apierrors.IsForbidden(err) || apierrors.IsMethodNotSupported(err) {
 			continue // it may delete but not look: the deletion itself was accepted
 		}
@@ -83,7 +85,7 @@ func (r *run) deleteServed(op *linkv1.Delete, mapping *meta.RESTMapping) error {
 }
 
 // targets finds what is to be deleted, in the API server's order.
-func (r *run) targets(op *linkv1.Delete, mapping *meta.RESTMapping) ([]*resource.Info, error) {
+func (r *execution) deleteTargets(op *linkv1.Delete, mapping *meta.RESTMapping) ([]*resource.Info, error) {
 	client, err := r.REST(mapping.GroupVersionKind.GroupVersion())
 	if err != nil {
 		return nil, err
@@ -113,18 +115,19 @@ func (r *run) targets(op *linkv1.Delete, mapping *meta.RESTMapping) ([]*resource
 	return infos, err
 }
 
-func (r *run) deleteOne(info *resource.Info, options metav1.DeleteOptions) (types.UID, error) {
-	answer, err := resource.NewHelper(info.Client, info.Mapping).DeleteWithOptions(info.Namespace, info.Name, &options)
+func (r *execution) deleteOne(info *resource.Info, options metav1.DeleteOptions) (types.UID, error) {
+	response, err := resource.NewHelper(info.Client, info.Mapping).DeleteWithOptions(info.Namespace, info.Name,
+		&options)
 	if err != nil {
 		return "", err
 	}
-	if status, ok := answer.(*metav1.Status); ok {
+	if status, ok := response.(*metav1.Status); ok {
 		if status.Details != nil {
 			return status.Details.UID, nil
 		}
 		return "", nil
 	}
-	return uidOf(answer), nil
+	return uidOf(response), nil
 }
 
 func uidOf(object runtime.Object) types.UID {
@@ -135,7 +138,7 @@ func uidOf(object runtime.Object) types.UID {
 }
 
 // effect is what kubectl prints of a deletion.
-func effect(info *resource.Info) *linkv1.Effect {
+func deletionEffect(info *resource.Info) *linkv1.Effect {
 	kind := info.Mapping.GroupVersionKind
 	name := strings.ToLower(kind.Kind)
 	if kind.Group != "" {
@@ -146,18 +149,18 @@ func effect(info *resource.Info) *linkv1.Effect {
 
 const (
 	// rewatch is the pause before a watch that broke is tried again.
-	rewatch = time.Second
+	watchRetryDelay = time.Second
 	// blind is how long an API server may forbid a look that it allowed before: one that starts anew does so until it
 	// has read its roles.
-	blind = 20 * time.Second
+	forbiddenGracePeriod = 20 * time.Second
 )
 
 // awaitGone returns when the object is gone, or another one has its name. An API server that starts anew meanwhile is
 // waited for: the deletion was accepted.
-func (r *run) awaitGone(d doomed) error {
+func (r *execution) waitForDeletion(d pendingDeletion) error {
 	helper := resource.NewHelper(d.info.Client, d.info.Mapping)
-	seen := time.Now() // when it could be looked at last
-	for looked := false; ; {
+	lastReadAt := time.Now() // when it could be looked at last
+	for wasReadable := false; ; {
 		object, err := helper.Get(d.info.Namespace, d.info.Name)
 		switch {
 		case apierrors.IsNotFound(err):
@@ -165,33 +168,33 @@ func (r *run) awaitGone(d doomed) error {
 		case r.ctx.Err() != nil:
 			return context.Cause(r.ctx)
 		case (apierrors.IsForbidden(err) || apierrors.IsMethodNotSupported(err)) &&
-			(!looked || time.Since(seen) > blind), apierrors.IsUnauthorized(err):
+			(!wasReadable || time.Since(lastReadAt) > forbiddenGracePeriod), apierrors.IsUnauthorized(err):
 			return err // it may have been the deletion that took the right away
 		case err != nil:
-			if err := backoff.Sleep(r.ctx, rewatch); err != nil {
+			if err := backoff.Sleep(r.ctx, watchRetryDelay); err != nil {
 				return err
 			}
 			continue
 		case d.uid != "" && uidOf(object) != d.uid:
 			return nil
 		}
-		looked, seen = true, time.Now()
+		wasReadable, lastReadAt = true, time.Now()
 		// Who may not watch looks again and again.
-		gone, _ := r.watchUntilGone(d, object)
+		deleted, _ := r.watchForDeletion(d, object)
 		switch {
-		case gone:
+		case deleted:
 			return nil
 		case r.ctx.Err() != nil:
 			return context.Cause(r.ctx)
 		}
-		if err := backoff.Sleep(r.ctx, rewatch); err != nil {
+		if err := backoff.Sleep(r.ctx, watchRetryDelay); err != nil {
 			return err
 		}
 	}
 }
 
 // watchUntilGone watches from the state that object shows. False without an error: the watch ended, look again.
-func (r *run) watchUntilGone(d doomed, object runtime.Object) (bool, error) {
+func (r *execution) watchForDeletion(d pendingDeletion, object runtime.Object) (bool, error) {
 	m, err := meta.Accessor(object)
 	if err != nil {
 		return false, err

@@ -29,11 +29,11 @@ import (
 
 // Executor runs operations on one cluster. It may be used by any number of goroutines.
 type Executor struct {
-	cluster *cluster.Cluster
-	schemas *accountSchemas
-	log     *slog.Logger
-	policy  config.ServerSideApply
-	as      config.Impersonation
+	cluster         *cluster.Cluster
+	schemas         *accountSchemas
+	log             *slog.Logger
+	serverSideApply config.ServerSideApply
+	impersonation   config.Impersonation
 	// podTimeout is how long logs waits for a pod of a workload. Tests extend it.
 	podTimeout time.Duration
 }
@@ -46,43 +46,43 @@ type Options struct {
 	// ServerSide decides between client-side and server-side apply where an operation does not.
 	ServerSide config.ServerSideApply
 	// As has operations done in the names of their callers.
-	As config.Impersonation
+	Impersonation config.Impersonation
 }
 
 // New makes the executor of a cluster.
-func New(c *cluster.Cluster, o Options) *Executor {
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
+func New(c *cluster.Cluster, opts Options) *Executor {
+	if opts.Log == nil {
+		opts.Log = slog.New(slog.DiscardHandler)
 	}
-	if o.Schemas == nil {
-		o.Schemas = NewSchemas()
+	if opts.Schemas == nil {
+		opts.Schemas = NewSchemas()
 	}
 	return &Executor{
-		cluster: c,
-		schemas: newAccountSchemas(o.Schemas),
-		log:     o.Log.With("account", c.Name()),
-		policy:  o.ServerSide,
-		as:      o.As,
+		cluster:         c,
+		schemas:         newAccountSchemas(opts.Schemas),
+		log:             opts.Log.With("account", c.Name()),
+		serverSideApply: opts.ServerSide,
+		impersonation:   opts.Impersonation,
 
 		podTimeout: defaultPodTimeout,
 	}
 }
 
 // run is one operation under way.
-type run struct {
+type execution struct {
 	*cluster.Client
 
-	ctx     context.Context
-	output  io.Writer
-	schemas *accountSchemas
-	policy  config.ServerSideApply
-	effects []*linkv1.Effect
+	ctx             context.Context
+	output          io.Writer
+	schemas         *accountSchemas
+	serverSideApply config.ServerSideApply
+	effects         []*linkv1.Effect
 	// everywhere: the operation is about all namespaces.
-	everywhere bool
+	allNamespaces bool
 	// notes are lines for standard error that are no warnings.
 	notes []string
 	// rehearsal: nothing is changed, so that nothing is to be waited for either.
-	rehearsal bool
+	dryRun bool
 	// podTimeout is Executor.podTimeout.
 	podTimeout time.Duration
 }
@@ -93,28 +93,28 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 	defer func() {
 		if p := recover(); p != nil {
 			e.log.Error("operation panicked", "panic", p, "stack", string(debug.Stack()))
-			outcome = failed(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT,
+			outcome = failedOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT,
 				Message: "the operation failed because of a bug in the agent; see the agent log for details"})
 		}
-		sendable(outcome)
+		sanitizeOutcome(outcome)
 	}()
-	r := &run{Client: e.cluster.Client(ctx), ctx: ctx, output: output, schemas: e.schemas, policy: e.policy,
-		podTimeout: e.podTimeout}
-	err := r.SetCaller(op.GetCaller(), e.as)
-	if e.as.Enabled && !transport.Authenticated(op.GetCaller()) && !reads(op) {
+	r := &execution{Client: e.cluster.Client(ctx), ctx: ctx, output: output, schemas: e.schemas,
+		serverSideApply: e.serverSideApply, podTimeout: e.podTimeout}
+	err := r.SetCaller(op.GetCaller(), e.impersonation)
+	if e.impersonation.Enabled && !transport.IsAuthenticated(op.GetCaller()) && !isReadOnly(op) {
 		err = errors.New("kubernetes.impersonate is enabled, but this change has no user to impersonate; run the pipeline as a user")
 	}
 	if err != nil {
-		return failed(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()})
+		return failedOutcome(&linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()})
 	}
-	if rehearsed := op.GetRehearsal().GetOperation(); rehearsed != nil {
-		op, r.rehearsal = rehearsed, true
+	if inner := op.GetRehearsal().GetOperation(); inner != nil {
+		op, r.dryRun = inner, true
 		r.EnableDryRun()
 	}
-	if !short(op) {
+	if !isShortRead(op) {
 		r.DisableRequestTimeout()
 	}
-	err = r.do(op)
+	err = r.dispatch(op)
 	outcome = &linkv1.Outcome{
 		State: linkv1.Outcome_STATE_DONE, Warnings: r.Warnings(), Notes: r.notes, Effects: r.effects,
 		DurationMs: uint64(r.APITime().Milliseconds()),
@@ -123,16 +123,16 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 		return outcome
 	}
 	if ctx.Err() != nil {
-		outcome.State, outcome.Reason = linkv1.Outcome_STATE_CANCELLED, stopped(ctx)
+		outcome.State, outcome.Reason = linkv1.Outcome_STATE_CANCELLED, cancelReason(ctx)
 		return outcome
 	}
-	outcome.Failures = failures(err, r.Server())
+	outcome.Failures = toFailures(err, r.Server())
 	return outcome
 }
 
 // sendable makes texts valid UTF-8: they may be what a gateway before the API server says, cut anywhere, and a frame
 // with anything else is sent to nobody.
-func sendable(o *linkv1.Outcome) {
+func sanitizeOutcome(o *linkv1.Outcome) {
 	valid := func(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
 	for _, lines := range [][]string{o.Warnings, o.Notes} {
 		for i := range lines {
@@ -144,7 +144,7 @@ func sendable(o *linkv1.Outcome) {
 	}
 }
 
-func stopped(ctx context.Context) string {
+func cancelReason(ctx context.Context) string {
 	cause := context.Cause(ctx)
 	if errors.Is(cause, context.DeadlineExceeded) {
 		return "the operation timed out"
@@ -152,12 +152,12 @@ func stopped(ctx context.Context) string {
 	return cause.Error()
 }
 
-func failed(f *linkv1.Failure) *linkv1.Outcome {
+func failedOutcome(f *linkv1.Failure) *linkv1.Outcome {
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{f}}
 }
 
 // short tells reads whose answers are short.
-func short(op *linkv1.Operation) bool {
+func isShortRead(op *linkv1.Operation) bool {
 	switch op.GetOperation().(type) {
 	case *linkv1.Operation_Get, *linkv1.Operation_List, *linkv1.Operation_Top, *linkv1.Operation_RolloutHistory:
 		return true
@@ -166,17 +166,17 @@ func short(op *linkv1.Operation) bool {
 }
 
 // reads tells operations that change nothing.
-func reads(op *linkv1.Operation) bool { return short(op) || op.GetLogs() != nil }
+func isReadOnly(op *linkv1.Operation) bool { return isShortRead(op) || op.GetLogs() != nil }
 
-func (r *run) do(op *linkv1.Operation) error {
+func (r *execution) dispatch(op *linkv1.Operation) error {
 	switch o := op.GetOperation().(type) {
 	case *linkv1.Operation_Get:
 		return r.get(o.Get)
 	case *linkv1.Operation_List:
 		if len(o.List.GetObjects()) > 0 {
-			return r.getSeveral(o.List)
+			return r.getByNames(o.List)
 		}
-		return r.list(r.whereverAsked(o.List))
+		return r.list(r.applyAllNamespaces(o.List))
 	case *linkv1.Operation_Apply:
 		return r.apply(o.Apply)
 	case *linkv1.Operation_Create:
@@ -196,11 +196,11 @@ func (r *run) do(op *linkv1.Operation) error {
 	case *linkv1.Operation_RolloutUndo:
 		return r.rolloutUndo(o.RolloutUndo)
 	case *linkv1.Operation_RolloutPause:
-		return r.rollout(o.RolloutPause, pausing())
+		return r.rollout(o.RolloutPause, pauseAction())
 	case *linkv1.Operation_RolloutResume:
-		return r.rollout(o.RolloutResume, resuming())
+		return r.rollout(o.RolloutResume, resumeAction())
 	case *linkv1.Operation_RolloutRestart:
-		return r.rollout(o.RolloutRestart, restarting())
+		return r.rollout(o.RolloutRestart, restartAction())
 	case *linkv1.Operation_Top:
 		return r.top(o.Top)
 	default:
@@ -210,11 +210,11 @@ func (r *run) do(op *linkv1.Operation) error {
 }
 
 // whereverAsked makes a list of all namespaces of one that asks for it.
-func (r *run) whereverAsked(op *linkv1.List) *linkv1.List {
+func (r *execution) applyAllNamespaces(op *linkv1.List) *linkv1.List {
 	if !op.GetAllNamespaces() {
 		return op
 	}
-	r.everywhere = true
+	r.allNamespaces = true
 	return &linkv1.List{
 		Kinds:         op.GetKinds(),
 		LabelSelector: op.GetLabelSelector(),
@@ -223,8 +223,8 @@ func (r *run) whereverAsked(op *linkv1.List) *linkv1.List {
 }
 
 // namespaceOr is the namespace that an operation names, or the account's default; "" is all of them.
-func (r *run) namespaceOr(namespace string) string {
-	if namespace != "" || r.everywhere {
+func (r *execution) namespaceOrDefault(namespace string) string {
+	if namespace != "" || r.allNamespaces {
 		return namespace
 	}
 	return r.Namespace()

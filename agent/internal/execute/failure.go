@@ -15,17 +15,17 @@ import (
 
 // failures turns an error into what the bridge words as kubectl does: a lone error is worded in full, several are one
 // line each.
-func failures(err error, server string) []*linkv1.Failure {
+func toFailures(err error, server string) []*linkv1.Failure {
 	all := []error{err}
-	var several utilerrors.Aggregate
-	if errors.As(err, &several) {
-		all = several.Errors()
+	var agg utilerrors.Aggregate
+	if errors.As(err, &agg) {
+		all = agg.Errors()
 	}
 	out := make([]*linkv1.Failure, 0, len(all))
 	for _, e := range all {
-		f := failure(e, server)
+		f := toFailure(e, server)
 		if len(all) == 1 && f.Cause == linkv1.Failure_CAUSE_SERVER && f.Reason == string(metav1.StatusReasonInvalid) {
-			f.Message = invalid(e)
+			f.Message = invalidMessage(e)
 		}
 		out = append(out, f)
 	}
@@ -33,14 +33,14 @@ func failures(err error, server string) []*linkv1.Failure {
 }
 
 // aggregate joins errors as kubectl does: nested lists become one, and one error stays itself.
-func aggregate(errs []error) error {
+func aggregateErrors(errs []error) error {
 	var all []error
 	for _, err := range errs {
-		var several utilerrors.Aggregate
+		var agg utilerrors.Aggregate
 		switch {
 		case err == nil:
-		case errors.As(err, &several):
-			all = append(all, several.Errors()...)
+		case errors.As(err, &agg):
+			all = append(all, agg.Errors()...)
 		default:
 			all = append(all, err)
 		}
@@ -51,7 +51,7 @@ func aggregate(errs []error) error {
 	return utilerrors.NewAggregate(all)
 }
 
-func failure(err error, server string) *linkv1.Failure {
+func toFailure(err error, server string) *linkv1.Failure {
 	var unknown *cluster.UnknownKindError
 	if errors.As(err, &unknown) {
 		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNKNOWN_KIND, Message: unknown.Token}
@@ -66,15 +66,15 @@ func failure(err error, server string) *linkv1.Failure {
 			Code:    uint32(max(s.Code, 0)),
 		}
 	}
-	var connection *url.Error
-	if errors.As(err, &connection) {
-		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNREACHABLE, Message: unreachable(connection, server)}
+	var urlErr *url.Error
+	if errors.As(err, &urlErr) {
+		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNREACHABLE, Message: unreachableMessage(urlErr, server)}
 	}
 	return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()}
 }
 
 // unreachable names the server as the kubeconfig does, not by the address that its name resolved to.
-func unreachable(err *url.Error, server string) string {
+func unreachableMessage(err *url.Error, server string) string {
 	text := err.Err.Error()
 	if strings.Contains(text, "connection refused") {
 		host := server
@@ -87,7 +87,7 @@ func unreachable(err *url.Error, server string) string {
 }
 
 // invalid is how kubectl words an API server's refusal by validation: the object, and one cause after the other.
-func invalid(err error) string {
+func invalidMessage(err error) string {
 	status, ok := err.(apierrors.APIStatus)
 	if !ok {
 		return err.Error()

@@ -18,8 +18,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func (r *run) get(op *linkv1.Get) error {
-	return r.served(op.GetKind(), func(mapping *meta.RESTMapping) error {
+func (r *execution) get(op *linkv1.Get) error {
+	return r.withMapping(op.GetKind(), func(mapping *meta.RESTMapping) error {
 		client, err := r.REST(mapping.GroupVersionKind.GroupVersion())
 		if err != nil {
 			return err
@@ -39,40 +39,41 @@ func (r *run) get(op *linkv1.Get) error {
 			}
 		}
 		if u, ok := info.Object.(*unstructured.Unstructured); ok {
-			recall(u.Object)
+			restoreLastApplied(u.Object)
 		}
-		return r.print(info.Object)
+		return r.printObject(info.Object)
 	})
 }
 
 // served resolves a kind and does something with it. What is known of the kinds may be a moment old: if the API
 // server has no such place any more, it is done once more with what the kind is now, or the kind is said to be gone.
-func (r *run) served(token string, do func(*meta.RESTMapping) error) error {
+func (r *execution) withMapping(token string, fn func(*meta.RESTMapping) error) error {
 	mapping, err := r.Mapping(token)
 	if err != nil {
 		return err
 	}
-	return r.stillServed(token, mapping, do)
+	return r.retryIfMappingStale(token, mapping, fn)
 }
 
-func (r *run) stillServed(token string, mapping *meta.RESTMapping, do func(*meta.RESTMapping) error) error {
-	failed := do(mapping)
-	if !noSuchPlace(failed) {
-		return failed
+func (r *execution) retryIfMappingStale(token string, mapping *meta.RESTMapping,
+	fn func(*meta.RESTMapping) error) error {
+	firstErr := fn(mapping)
+	if !isPathNotFound(firstErr) {
+		return firstErr
 	}
-	now, err := r.RefreshMapping(token, mapping)
+	current, err := r.RefreshMapping(token, mapping)
 	switch {
 	case err != nil:
 		return err
-	case now.Resource == mapping.Resource:
-		return failed
+	case current.Resource == mapping.Resource:
+		return firstErr
 	default:
-		return do(now)
+		return fn(current)
 	}
 }
 
 // noSuchPlace tells whether the API server does not know the path, as opposed to the object.
-func noSuchPlace(err error) bool {
+func isPathNotFound(err error) bool {
 	if !apierrors.IsNotFound(err) {
 		return false
 	}
@@ -86,48 +87,48 @@ func noSuchPlace(err error) bool {
 }
 
 // namespaceFor is "" for kinds that live in no namespace.
-func (r *run) namespaceFor(mapping *meta.RESTMapping, namespace string) string {
+func (r *execution) namespaceFor(mapping *meta.RESTMapping, namespace string) string {
 	if mapping.Scope.Name() != meta.RESTScopeNameNamespace {
 		return ""
 	}
-	return r.namespaceOr(namespace)
+	return r.namespaceOrDefault(namespace)
 }
 
 // chunk is kubectl's --chunk-size.
-const chunk = 500
+const chunkSize = 500
 
 // list streams the objects of all kinds as one v1 List, kind after kind as they were asked for. Like kubectl it goes
 // on after a kind that fails, so that what can be read is there beside the error.
-func (r *run) list(op *linkv1.List) error {
-	mappings, err := r.mappings(op.GetKinds())
+func (r *execution) list(op *linkv1.List) error {
+	mappings, err := r.resolveKinds(op.GetKinds())
 	if err != nil {
 		return err
 	}
-	items := &items{output: r.output, metadata: `{"resourceVersion":""}`}
+	writer := &listWriter{output: r.output, metadata: `{"resourceVersion":""}`}
 	var errs []error
 	for _, m := range mappings {
-		err := r.stillServed(m.Resource.GroupResource().String(), m, func(m *meta.RESTMapping) error {
-			return r.listKind(m, op, items.read)
+		err := r.retryIfMappingStale(m.Resource.GroupResource().String(), m, func(m *meta.RESTMapping) error {
+			return r.listKind(m, op, writer.writeWithLastApplied)
 		})
-		var broken *outputError
-		if r.ctx.Err() != nil || errors.As(err, &broken) {
+		var outputErr *outputError
+		if r.ctx.Err() != nil || errors.As(err, &outputErr) {
 			return err
 		}
 		if err != nil {
 			errs = append(errs, err)
 		}
 	}
-	if err := items.end(); err != nil {
+	if err := writer.finish(); err != nil {
 		return err
 	}
-	return aggregate(errs)
+	return aggregateErrors(errs)
 }
 
-func (r *run) listKind(mapping *meta.RESTMapping, op *linkv1.List, item func(map[string]any) error) error {
+func (r *execution) listKind(mapping *meta.RESTMapping, op *linkv1.List, onItem func(map[string]any) error) error {
 	options := metav1.ListOptions{
 		LabelSelector: op.GetLabelSelector(),
 		FieldSelector: op.GetFieldSelector(),
-		Limit:         chunk,
+		Limit:         chunkSize,
 	}
 	client, err := r.REST(mapping.GroupVersionKind.GroupVersion())
 	if err != nil {
@@ -143,7 +144,7 @@ func (r *run) listKind(mapping *meta.RESTMapping, op *linkv1.List, item func(map
 		if err != nil {
 			return resource.EnhanceListError(err, options, mapping.Resource.String())
 		}
-		page, err := readPage(body, mapping.GroupVersionKind, item)
+		page, err := readPage(body, mapping.GroupVersionKind, onItem)
 		if err != nil {
 			return err
 		}
@@ -154,7 +155,7 @@ func (r *run) listKind(mapping *meta.RESTMapping, op *linkv1.List, item func(map
 	}
 }
 
-func readPage(body io.ReadCloser, kind schema.GroupVersionKind, item func(map[string]any) error) (kubejson.Page,
+func readPage(body io.ReadCloser, kind schema.GroupVersionKind, onItem func(map[string]any) error) (kubejson.Page,
 	error) {
 	defer func() { _ = body.Close() }()
 	return kubejson.ReadList(body, func(raw []byte) error {
@@ -162,12 +163,12 @@ func readPage(body io.ReadCloser, kind schema.GroupVersionKind, item func(map[st
 		if err != nil {
 			return err
 		}
-		return item(object)
+		return onItem(object)
 	})
 }
 
 // mappings resolves the kinds, categories ("all") included, each once and in order.
-func (r *run) mappings(tokens []string) ([]*meta.RESTMapping, error) {
+func (r *execution) resolveKinds(tokens []string) ([]*meta.RESTMapping, error) {
 	discovery, err := r.ToDiscoveryClient()
 	if err != nil {
 		return nil, err

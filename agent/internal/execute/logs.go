@@ -24,17 +24,17 @@ const (
 	// defaultPodTimeout is kubectl's --pod-running-timeout of logs: how long a pod of a job may take to appear.
 	defaultPodTimeout = 20 * time.Second
 	// logsBuffer is how much of a log is in memory at once; the rest waits in the connection to the API server.
-	logsBuffer = 32 << 10
+	logBufferSize = 32 << 10
 )
 
 // logs passes the kubelet's lines on as they come. It is written anew because kubectl's writes to the process's own
 // standard error, and waits for signals.
-func (r *run) logs(op *linkv1.Logs) error {
+func (r *execution) logs(op *linkv1.Logs) error {
 	options, err := logOptions(op)
 	if err != nil {
 		return err
 	}
-	object, err := r.logged(op)
+	object, err := r.logTarget(op)
 	if err != nil {
 		return err
 	}
@@ -46,15 +46,15 @@ func (r *run) logs(op *linkv1.Logs) error {
 	if err != nil {
 		return err
 	}
-	pod, err := r.podOf(client, object)
+	pod, err := r.selectPod(client, object)
 	if err != nil {
 		return err
 	}
-	containers, err := r.containers(pod, op)
+	containers, err := r.selectContainers(pod, op)
 	if err != nil {
 		return err
 	}
-	buffer := make([]byte, logsBuffer)
+	buffer := make([]byte, logBufferSize)
 	for _, c := range containers {
 		options.Container = c
 		if err := r.copyLogs(client, pod, options, buffer); err != nil {
@@ -88,12 +88,12 @@ func logOptions(op *linkv1.Logs) (*corev1.PodLogOptions, error) {
 }
 
 // logged finds what the command line names.
-func (r *run) logged(op *linkv1.Logs) (runtime.Object, error) {
-	namespace, target := r.namespaceOr(op.GetNamespace()), op.GetName()
+func (r *execution) logTarget(op *linkv1.Logs) (runtime.Object, error) {
+	namespace, target := r.namespaceOrDefault(op.GetNamespace()), op.GetName()
 	if op.GetKind() != "" {
 		target = op.GetKind() + "/" + target
 	}
-	infos, err := r.command("logs", namespace).factory.NewBuilder().
+	infos, err := r.newCommand("logs", namespace).factory.NewBuilder().
 		WithScheme(scheme.Scheme, scheme.Scheme.PrioritizedVersionsAllGroups()...).
 		NamespaceParam(namespace).DefaultNamespace().
 		SingleResourceType().
@@ -111,8 +111,8 @@ func (r *run) logged(op *linkv1.Logs) (runtime.Object, error) {
 }
 
 // podOf is the pod itself, or the one that kubectl would take of a workload's.
-func (r *run) podOf(client corev1client.PodsGetter, object runtime.Object) (*corev1.Pod, error) {
-	if pod, is := object.(*corev1.Pod); is {
+func (r *execution) selectPod(client corev1client.PodsGetter, object runtime.Object) (*corev1.Pod, error) {
+	if pod, ok := object.(*corev1.Pod); ok {
 		return pod, nil
 	}
 	namespace, selector, err := polymorphichelpers.SelectorsForObject(object)
@@ -131,16 +131,16 @@ func (r *run) podOf(client corev1client.PodsGetter, object runtime.Object) (*cor
 }
 
 // containers are those whose logs are asked for, in the order in which they start.
-func (r *run) containers(pod *corev1.Pod, op *linkv1.Logs) ([]string, error) {
+func (r *execution) selectContainers(pod *corev1.Pod, op *linkv1.Logs) ([]string, error) {
 	if op.GetAllContainers() {
 		return allContainers(pod), nil
 	}
 	name := op.GetContainer()
-	if chosen := pod.Annotations[podcmd.DefaultContainerAnnotationName]; name == "" && chosen != "" {
-		if found, _ := podcmd.FindContainerByName(pod, chosen); found != nil {
-			name = chosen
+	if defaultName := pod.Annotations[podcmd.DefaultContainerAnnotationName]; name == "" && defaultName != "" {
+		if found, _ := podcmd.FindContainerByName(pod, defaultName); found != nil {
+			name = defaultName
 		} else {
-			r.notes = append(r.notes, fmt.Sprintf("Default container name %q not found in pod %s", chosen, pod.Name))
+			r.notes = append(r.notes, fmt.Sprintf("Default container name %q not found in pod %s", defaultName, pod.Name))
 		}
 	}
 	if name == "" {
@@ -172,7 +172,7 @@ func allContainers(pod *corev1.Pod) []string {
 }
 
 // copyLogs reads only as fast as the output is taken.
-func (r *run) copyLogs(client corev1client.PodsGetter, pod *corev1.Pod, options *corev1.PodLogOptions,
+func (r *execution) copyLogs(client corev1client.PodsGetter, pod *corev1.Pod, options *corev1.PodLogOptions,
 	buffer []byte) error {
 	body, err := client.Pods(pod.Namespace).GetLogs(pod.Name, options).Stream(r.ctx)
 	if err != nil {
@@ -180,7 +180,7 @@ func (r *run) copyLogs(client corev1client.PodsGetter, pod *corev1.Pod, options 
 	}
 	defer func() { _ = body.Close() }()
 	// The wrappers keep io.Copy from reading in pieces of its own choice.
-	_, err = io.CopyBuffer(struct{ io.Writer }{textWriter{r}}, struct{ io.Reader }{body}, buffer)
+	_, err = io.CopyBuffer(struct{ io.Writer }{outputWriter{r}}, struct{ io.Reader }{body}, buffer)
 	if r.ctx.Err() != nil {
 		return context.Cause(r.ctx)
 	}

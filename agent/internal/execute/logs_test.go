@@ -150,7 +150,7 @@ func TestAHundredMegabytesOfLogsDoNotRaiseMemory(t *testing.T) {
 		o.GetState() != linkv1.Outcome_STATE_DONE {
 		t.Fatal(o)
 	}
-	if reader.bytes != bigLog || reader.largest > logsBuffer {
+	if reader.bytes != bigLog || reader.largest > logBufferSize {
 		t.Errorf("%d bytes, the largest piece %d", reader.bytes, reader.largest)
 	}
 	grown := int64(reader.peak) - int64(before.HeapInuse)

@@ -18,20 +18,20 @@ import (
 )
 
 // source is how kubectl calls its standard input.
-const source = "STDIN"
+const stdinSource = "STDIN"
 
 // read reads manifests as kubectl reads its standard input. Whether the API server can be reached at all is found out
 // first: kubectl's text would be about validation then.
-func (r *run) read(manifests []byte, namespace, selector string) (*resource.Result, error) {
+func (r *execution) readManifests(manifests []byte, namespace, selector string) (*resource.Result, error) {
 	if _, err := r.ToDiscoveryClient(); err != nil {
 		return nil, err
 	}
 	b := resource.NewBuilder(r).
 		Unstructured().
-		Schema(serverValidates()).
+		Schema(serverValidationSchema()).
 		ContinueOnError().
-		NamespaceParam(r.namespaceOr(namespace)).DefaultNamespace().
-		Stream(bytes.NewReader(manifests), source).
+		NamespaceParam(r.namespaceOrDefault(namespace)).DefaultNamespace().
+		Stream(bytes.NewReader(manifests), stdinSource).
 		LabelSelectorParam(selector).
 		Flatten()
 	if namespace != "" {
@@ -43,17 +43,18 @@ func (r *run) read(manifests []byte, namespace, selector string) (*resource.Resu
 
 // serverValidates checks that a manifest says what it is, and leaves the rest to the API server's field validation,
 // which kubectl uses since Kubernetes 1.25 too.
-func serverValidates() validation.Schema {
-	return validation.NewParamVerifyingSchema(validation.NoDoubleKeySchema{}, supported{}, metav1.FieldValidationStrict)
+func serverValidationSchema() validation.Schema {
+	return validation.NewParamVerifyingSchema(validation.NoDoubleKeySchema{}, fieldValidationVerifier{},
+		metav1.FieldValidationStrict)
 }
 
-type supported struct{}
+type fieldValidationVerifier struct{}
 
-func (supported) HasSupport(schema.GroupVersionKind) error { return nil }
+func (fieldValidationVerifier) HasSupport(schema.GroupVersionKind) error { return nil }
 
 // create makes objects anew. Each one's JSON is printed by itself.
-func (r *run) create(op *linkv1.Create) error {
-	result, err := r.read(op.GetManifests(), op.GetNamespace(), op.GetLabelSelector())
+func (r *execution) create(op *linkv1.Create) error {
+	result, err := r.readManifests(op.GetManifests(), op.GetNamespace(), op.GetLabelSelector())
 	if err != nil {
 		return err
 	}
@@ -61,7 +62,7 @@ func (r *run) create(op *linkv1.Create) error {
 	if manager == "" {
 		manager = "kubectl-create"
 	}
-	count, record := 0, recorder(op.GetChangeCause())
+	count, record := 0, newRecorder(op.GetChangeCause())
 	err = result.Visit(func(info *resource.Info, err error) error {
 		if err != nil {
 			return err
@@ -72,13 +73,13 @@ func (r *run) create(op *linkv1.Create) error {
 		if err := record.Record(info.Object); err != nil {
 			return cmdutil.AddSourceToErr("creating", info.Source, err)
 		}
-		object, err := r.helper(info, manager).Create(info.Namespace, true, info.Object)
+		object, err := r.newHelper(info, manager).Create(info.Namespace, true, info.Object)
 		if err != nil {
 			return cmdutil.AddSourceToErr("creating", info.Source, err)
 		}
 		count++
-		r.awaitKind(object)
-		return r.print(object)
+		r.waitForCRD(object)
+		return r.printObject(object)
 	})
 	if err == nil && count == 0 {
 		return errors.New("no objects passed to create")
@@ -87,8 +88,8 @@ func (r *run) create(op *linkv1.Create) error {
 }
 
 // replace overwrites objects that are there; one that is not stays NotFound.
-func (r *run) replace(op *linkv1.Replace) error {
-	result, err := r.read(op.GetManifests(), op.GetNamespace(), "")
+func (r *execution) replace(op *linkv1.Replace) error {
+	result, err := r.readManifests(op.GetManifests(), op.GetNamespace(), "")
 	if err != nil {
 		return err
 	}
@@ -96,7 +97,7 @@ func (r *run) replace(op *linkv1.Replace) error {
 	if manager == "" {
 		manager = "kubectl-replace"
 	}
-	record := recorder(op.GetChangeCause())
+	record := newRecorder(op.GetChangeCause())
 	return result.Visit(func(info *resource.Info, err error) error {
 		if err != nil {
 			return err
@@ -111,30 +112,30 @@ func (r *run) replace(op *linkv1.Replace) error {
 		if err != nil {
 			return cmdutil.AddSourceToErr("replacing", info.Source, err)
 		}
-		r.awaitKind(object)
-		return r.print(object)
+		r.waitForCRD(object)
+		return r.printObject(object)
 	})
 }
 
 // replaceOne replaces the object as it is then, whoever changed it meanwhile, unless the manifest names a
 // resourceVersion.
-func (r *run) replaceOne(info *resource.Info, manager string) (runtime.Object, error) {
+func (r *execution) replaceOne(info *resource.Info, manager string) (runtime.Object, error) {
 	var object runtime.Object
 	replace := func() error {
 		var err error
 		manifest := info.Object.DeepCopyObject() // gets the present resourceVersion
-		object, err = r.helper(info, manager).Replace(info.Namespace, info.Name, true, manifest)
+		object, err = r.newHelper(info, manager).Replace(info.Namespace, info.Name, true, manifest)
 		return err
 	}
 	if m, err := meta.Accessor(info.Object); err == nil && m.GetResourceVersion() != "" {
 		err := replace()
 		return object, err
 	}
-	err := r.untilFirst(replace)
+	err := r.retryOnConflict(replace)
 	return object, err
 }
 
-func (r *run) helper(info *resource.Info, manager string) *resource.Helper {
+func (r *execution) newHelper(info *resource.Info, manager string) *resource.Helper {
 	return resource.NewHelper(info.Client, info.Mapping).
 		WithFieldManager(manager).
 		WithFieldValidation(metav1.FieldValidationStrict)

@@ -20,14 +20,14 @@ import (
 // applied configuration. kubectl removes what the last applied configuration has and the manifest has not. Where
 // somebody else deployed the object server-side, the annotation does not say what was applied last; the fields that
 // he owned do. They are put into the annotation of current, which nobody else sees, so that one change does it all.
-func merging(
+func prepareMerge(
 	live, manifest *unstructured.Unstructured, manager string,
 ) (current *unstructured.Unstructured, modified []byte, err error) {
-	theirs, others, err := clientSideHeir(manager).inheritance(live)
+	owned, others, err := clientSideManager(manager).partitionFields(live)
 	if err != nil {
 		return nil, nil, err
 	}
-	if theirs.Empty() {
+	if owned.Empty() {
 		modified, err = util.GetModifiedConfiguration(manifest, true, unstructured.UnstructuredJSONScheme)
 		return live, modified, err
 	}
@@ -42,19 +42,19 @@ func merging(
 			return nil, nil, fmt.Errorf("last applied configuration of %s: %w", live.GetName(), err)
 		}
 	}
-	applied, _ := part(live.Object, theirs, others).(map[string]any)
+	applied, _ := extractOwned(live.Object, owned, others).(map[string]any)
 	unstructured.RemoveNestedField(applied, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
-	last := overlay(live.GroupVersionKind(), recorded, applied)
+	lastApplied := overlay(live.GroupVersionKind(), recorded, applied)
 
-	wanted := map[string]any{}
-	if err := k8sjson.Unmarshal(modified, &wanted); err != nil {
+	desired := map[string]any{}
+	if err := k8sjson.Unmarshal(modified, &desired); err != nil {
 		return nil, nil, err
 	}
-	keep(wanted, last, others, scheme.Scheme.Recognizes(live.GroupVersionKind()))
-	if modified, err = json.Marshal(wanted); err != nil {
+	preserveShared(desired, lastApplied, others, scheme.Scheme.Recognizes(live.GroupVersionKind()))
+	if modified, err = json.Marshal(desired); err != nil {
 		return nil, nil, err
 	}
-	text, err := json.Marshal(last)
+	text, err := json.Marshal(lastApplied)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -70,45 +70,45 @@ func merging(
 }
 
 // part is what of a live value belongs to them alone.
-func part(live any, theirs, others *fieldpath.Set) any {
+func extractOwned(live any, owned, others *fieldpath.Set) any {
 	switch v := live.(type) {
 	case map[string]any:
-		mine := map[string]any{}
+		result := map[string]any{}
 		for name, inner := range v {
 			e := fieldpath.FieldNameElement(name)
-			switch under := theirs.WithPrefix(e); {
-			case !under.Empty():
-				if p := part(inner, under, others.WithPrefix(e)); p != nil {
-					mine[name] = p
+			switch children := owned.WithPrefix(e); {
+			case !children.Empty():
+				if p := extractOwned(inner, children, others.WithPrefix(e)); p != nil {
+					result[name] = p
 				}
-			case theirs.Members.Has(e) && !others.Members.Has(e):
-				mine[name] = inner
+			case owned.Members.Has(e) && !others.Members.Has(e):
+				result[name] = inner
 			}
 		}
-		if len(mine) > 0 {
-			return mine
+		if len(result) > 0 {
+			return result
 		}
 	case []any:
-		var mine []any
+		var result []any
 		for _, item := range v {
-			e, found := elementOf(item, theirs)
+			e, found := findPathElement(item, owned)
 			if !found {
 				continue
 			}
 			if e.Key == nil {
 				if !others.Members.Has(e) {
-					mine = append(mine, item)
+					result = append(result, item)
 				}
 				continue
 			}
-			p, _ := part(item, theirs.WithPrefix(e), others.WithPrefix(e)).(map[string]any)
+			p, _ := extractOwned(item, owned.WithPrefix(e), others.WithPrefix(e)).(map[string]any)
 			if p == nil {
 				p = map[string]any{}
 			}
-			mine = append(mine, keyed(e, p))
+			result = append(result, withKeyFields(e, p))
 		}
-		if len(mine) > 0 {
-			return mine
+		if len(result) > 0 {
+			return result
 		}
 	}
 	return nil
@@ -116,58 +116,58 @@ func part(live any, theirs, others *fieldpath.Set) any {
 
 // keep has a merge remove from the inside what others own something of: a parent that the manifest lacks would go as a
 // whole. Lists are only merged item by item for kinds that kubectl knows.
-func keep(wanted, last map[string]any, others *fieldpath.Set, lists bool) {
-	for name, was := range last {
-		under := others.WithPrefix(fieldpath.FieldNameElement(name))
-		if under.Empty() {
+func preserveShared(desired, lastApplied map[string]any, others *fieldpath.Set, mergeLists bool) {
+	for name, previous := range lastApplied {
+		children := others.WithPrefix(fieldpath.FieldNameElement(name))
+		if children.Empty() {
 			continue
 		}
-		now, there := wanted[name]
-		switch was := was.(type) {
+		next, there := desired[name]
+		switch previous := previous.(type) {
 		case map[string]any:
 			if !there {
-				now = map[string]any{}
-				wanted[name] = now
+				next = map[string]any{}
+				desired[name] = next
 			}
-			if now, ok := now.(map[string]any); ok {
-				keep(now, was, under, lists)
+			if next, ok := next.(map[string]any); ok {
+				preserveShared(next, previous, children, mergeLists)
 			}
 		case []any:
-			if items, ok := now.([]any); lists && (ok || !there) {
-				wanted[name] = keepItems(items, was, under)
+			if items, ok := next.([]any); mergeLists && (ok || !there) {
+				desired[name] = preserveSharedItems(items, previous, children)
 			}
 		}
 	}
 }
 
 // keepItems does so for the items of a list. One that is nobody's but for some fields inside goes as a whole.
-func keepItems(wanted, last []any, others *fieldpath.Set) []any {
-	if wanted == nil {
-		wanted = []any{}
+func preserveSharedItems(desired, lastApplied []any, others *fieldpath.Set) []any {
+	if desired == nil {
+		desired = []any{}
 	}
-	for _, was := range last {
-		e, found := elementOf(was, others)
-		fields, ok := was.(map[string]any)
+	for _, previous := range lastApplied {
+		e, found := findPathElement(previous, others)
+		fields, ok := previous.(map[string]any)
 		if !found || e.Key == nil || !ok {
 			continue
 		}
-		at := slices.IndexFunc(wanted, func(now any) bool { return names(e, now) })
-		if at < 0 && others.Members.Has(e) {
-			at = len(wanted)
-			wanted = append(wanted, keyed(e, map[string]any{}))
+		i := slices.IndexFunc(desired, func(next any) bool { return matchesItem(e, next) })
+		if i < 0 && others.Members.Has(e) {
+			i = len(desired)
+			desired = append(desired, withKeyFields(e, map[string]any{}))
 		}
-		if at < 0 {
+		if i < 0 {
 			continue
 		}
-		if now, ok := wanted[at].(map[string]any); ok {
-			keep(now, fields, others.WithPrefix(e), true)
+		if next, ok := desired[i].(map[string]any); ok {
+			preserveShared(next, fields, others.WithPrefix(e), true)
 		}
 	}
-	return wanted
+	return desired
 }
 
 // keyed gives an item of a list the fields by which it is found.
-func keyed(e fieldpath.PathElement, item map[string]any) map[string]any {
+func withKeyFields(e fieldpath.PathElement, item map[string]any) map[string]any {
 	for _, key := range *e.Key {
 		item[key.Name] = key.Value.Unstructured()
 	}
@@ -175,14 +175,14 @@ func keyed(e fieldpath.PathElement, item map[string]any) map[string]any {
 }
 
 // elementOf finds the name that a set has for an item of a list.
-func elementOf(item any, set *fieldpath.Set) (fieldpath.PathElement, bool) {
+func findPathElement(item any, set *fieldpath.Set) (fieldpath.PathElement, bool) {
 	for e := range set.Members.All() {
-		if names(e, item) {
+		if matchesItem(e, item) {
 			return e, true
 		}
 	}
 	for e := range set.Children.All() {
-		if names(e, item) {
+		if matchesItem(e, item) {
 			return e, true
 		}
 	}
@@ -191,7 +191,7 @@ func elementOf(item any, set *fieldpath.Set) (fieldpath.PathElement, bool) {
 
 // names tells whether a path's element means an item of a list. A key that the item lacks is a default, which a
 // manifest may leave out.
-func names(e fieldpath.PathElement, item any) bool {
+func matchesItem(e fieldpath.PathElement, item any) bool {
 	switch {
 	case e.Value != nil:
 		return value.Equals(*e.Value, value.NewValueInterface(item))
@@ -201,7 +201,7 @@ func names(e fieldpath.PathElement, item any) bool {
 			return false
 		}
 		for _, key := range *e.Key {
-			if given, there := fields[key.Name]; there && !value.Equals(key.Value, value.NewValueInterface(given)) {
+			if actual, there := fields[key.Name]; there && !value.Equals(key.Value, value.NewValueInterface(actual)) {
 				return false
 			}
 		}
@@ -212,22 +212,22 @@ func names(e fieldpath.PathElement, item any) bool {
 }
 
 // overlay adds a configuration to another one, lists as their kind says.
-func overlay(kind schema.GroupVersionKind, under, over map[string]any) map[string]any {
-	if known, err := scheme.Scheme.New(kind); err == nil {
-		if both, err := strategicpatch.StrategicMergeMapPatch(under, over, known); err == nil {
-			return both
+func overlay(kind schema.GroupVersionKind, base, patch map[string]any) map[string]any {
+	if typed, err := scheme.Scheme.New(kind); err == nil {
+		if merged, err := strategicpatch.StrategicMergeMapPatch(base, patch, typed); err == nil {
+			return merged
 		}
 	}
-	return overlayMaps(under, over)
+	return overlayMaps(base, patch)
 }
 
-func overlayMaps(under, over map[string]any) map[string]any {
-	for name, inner := range over {
-		below, is := under[name].(map[string]any)
-		if above, ok := inner.(map[string]any); ok && is {
-			inner = overlayMaps(below, above)
+func overlayMaps(base, patch map[string]any) map[string]any {
+	for name, inner := range patch {
+		baseMap, baseIsMap := base[name].(map[string]any)
+		if patchMap, ok := inner.(map[string]any); ok && baseIsMap {
+			inner = overlayMaps(baseMap, patchMap)
 		}
-		under[name] = inner
+		base[name] = inner
 	}
-	return under
+	return base
 }

@@ -57,7 +57,7 @@ func merged(t *testing.T, live, manifest string) map[string]any {
 		}
 		return u
 	}
-	current, modified, err := merging(read(live), read(manifest), "kubectl-client-side-apply")
+	current, modified, err := prepareMerge(read(live), read(manifest), "kubectl-client-side-apply")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,12 +17,12 @@ func (e *outputError) Error() string { return fmt.Sprintf("write output: %v", e.
 func (e *outputError) Unwrap() error { return e.err }
 
 // print writes an object as JSON, without managedFields, as kubectl does unless it is asked for them.
-func (r *run) print(object runtime.Object) error {
+func (r *execution) printObject(object runtime.Object) error {
 	u, ok := object.(*unstructured.Unstructured)
 	if !ok {
 		return fmt.Errorf("the API server returned %T instead of a resource", object)
 	}
-	text, err := encode(u.Object)
+	text, err := encodeObject(u.Object)
 	if err != nil {
 		return err
 	}
@@ -33,11 +33,11 @@ func (r *run) print(object runtime.Object) error {
 }
 
 // printAll writes one object as it is, several as a v1 List.
-func (r *run) printAll(objects []runtime.Object) error {
+func (r *execution) printObjects(objects []runtime.Object) error {
 	if len(objects) == 1 {
-		return r.print(objects[0])
+		return r.printObject(objects[0])
 	}
-	list := &items{output: r.output, metadata: "{}"}
+	list := &listWriter{output: r.output, metadata: "{}"}
 	for _, o := range objects {
 		u, ok := o.(*unstructured.Unstructured)
 		if !ok {
@@ -47,11 +47,11 @@ func (r *run) printAll(objects []runtime.Object) error {
 			return err
 		}
 	}
-	return list.end()
+	return list.finish()
 }
 
 // encode leaves managedFields out. HTML is not escaped, as everywhere in Kubernetes.
-func encode(object map[string]any) ([]byte, error) {
+func encodeObject(object map[string]any) ([]byte, error) {
 	if metadata, ok := object["metadata"].(map[string]any); ok {
 		delete(metadata, "managedFields")
 	}
@@ -65,41 +65,41 @@ func encode(object map[string]any) ([]byte, error) {
 }
 
 // items streams a v1 List.
-type items struct {
+type listWriter struct {
 	output io.Writer
 	// metadata of the list, which kubectl gives a resourceVersion when it read it and none when it made it.
 	metadata string
-	some     bool
+	started  bool
 }
 
 // read writes an object that was asked for, as Clouddriver has to see it.
-func (i *items) read(object map[string]any) error {
-	recall(object)
-	return i.write(object)
+func (w *listWriter) writeWithLastApplied(object map[string]any) error {
+	restoreLastApplied(object)
+	return w.write(object)
 }
 
-func (i *items) write(object map[string]any) error {
-	text, err := encode(object)
+func (w *listWriter) write(object map[string]any) error {
+	text, err := encodeObject(object)
 	if err != nil {
 		return err
 	}
-	lead := []byte(",\n")
-	if !i.some {
-		i.some = true
-		lead = []byte(`{"apiVersion":"v1","items":[` + "\n")
+	prefix := []byte(",\n")
+	if !w.started {
+		w.started = true
+		prefix = []byte(`{"apiVersion":"v1","items":[` + "\n")
 	}
-	if _, err := i.output.Write(append(lead, text...)); err != nil {
+	if _, err := w.output.Write(append(prefix, text...)); err != nil {
 		return &outputError{err}
 	}
 	return nil
 }
 
-func (i *items) end() error {
+func (w *listWriter) finish() error {
 	text := "\n],"
-	if !i.some {
+	if !w.started {
 		text = `{"apiVersion":"v1","items":[],`
 	}
-	if _, err := io.WriteString(i.output, text+`"kind":"List","metadata":`+i.metadata+"}\n"); err != nil {
+	if _, err := io.WriteString(w.output, text+`"kind":"List","metadata":`+w.metadata+"}\n"); err != nil {
 		return &outputError{err}
 	}
 	return nil

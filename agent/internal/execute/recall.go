@@ -15,23 +15,23 @@ const versionAnnotation = "artifact.spinnaker.io/version"
 // annotations. Clouddriver compares a manifest with those of the versions there are (ResourceVersioner), and makes a
 // new version, and with it a rollout, where it finds none. What was applied server-side is known from the object and
 // the owner of its fields.
-func recall(object map[string]any) {
+func restoreLastApplied(object map[string]any) {
 	u := &unstructured.Unstructured{Object: object}
 	annotations := u.GetAnnotations()
 	if annotations[corev1.LastAppliedConfigAnnotation] != "" || annotations[versionAnnotation] == "" {
 		return
 	}
-	all, err := owners(u)
+	all, err := fieldOwners(u)
 	if err != nil {
 		return // as if nobody had applied it
 	}
 	applied := fieldpath.NewSet()
 	for _, o := range all {
-		if o.deployed(u, "") {
+		if o.isOtherDeployer(u, "") {
 			applied = applied.Union(o.fields)
 		}
 	}
-	configuration, _ := part(object, applied, fieldpath.NewSet()).(map[string]any)
+	configuration, _ := extractOwned(object, applied, fieldpath.NewSet()).(map[string]any)
 	if configuration == nil {
 		return
 	}
@@ -40,7 +40,7 @@ func recall(object map[string]any) {
 	manifest.SetKind(u.GetKind())
 	manifest.SetName(u.GetName())
 	manifest.SetNamespace(u.GetNamespace())
-	if fits, err := fitsAnnotation(manifest); err != nil || fits {
+	if fits, err := canStoreLastApplied(manifest); err != nil || fits {
 		return // kubectl would show none either
 	}
 	text, err := json.Marshal(configuration)

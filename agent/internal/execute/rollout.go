@@ -14,10 +14,10 @@ import (
 )
 
 // rolloutHistory prints kubectl's table of revisions, or the pod template of one.
-func (r *run) rolloutHistory(op *linkv1.RolloutHistory) error {
-	c := r.command("history", op.GetNamespace())
+func (r *execution) rolloutHistory(op *linkv1.RolloutHistory) error {
+	c := r.newCommand("history", op.GetNamespace())
 	o := rollout.NewRolloutHistoryOptions(c.streams)
-	c.options(o.PrintFlags)
+	c.addFlags(o.PrintFlags)
 	if err := o.Complete(c.factory, c.cobra, []string{op.GetKind() + "/" + op.GetName()}); err != nil {
 		return err
 	}
@@ -25,15 +25,15 @@ func (r *run) rolloutHistory(op *linkv1.RolloutHistory) error {
 	if err := o.Validate(); err != nil {
 		return err
 	}
-	return c.end(o.Run())
+	return c.finish(o.Run())
 }
 
 // rolloutUndo goes back to a revision.
-func (r *run) rolloutUndo(op *linkv1.RolloutUndo) error {
-	c := r.command("undo", op.GetNamespace())
+func (r *execution) rolloutUndo(op *linkv1.RolloutUndo) error {
+	c := r.newCommand("undo", op.GetNamespace())
 	o := rollout.NewRolloutUndoOptions(c.streams)
 	o.CmdBaseName = "kubectl"
-	c.options(o.PrintFlags)
+	c.addFlags(o.PrintFlags)
 	if err := o.Complete(c.factory, c.cobra, []string{op.GetKind() + "/" + op.GetName()}); err != nil {
 		return err
 	}
@@ -41,54 +41,54 @@ func (r *run) rolloutUndo(op *linkv1.RolloutUndo) error {
 	if err := o.Validate(); err != nil {
 		return err
 	}
-	return c.end(o.RunUndo())
+	return c.finish(o.RunUndo())
 }
 
 // transition is a rollout verb that changes an object by a patch of its own.
-type transition struct {
-	verb   string
-	change set.PatchFn
-	done   string
+type rolloutAction struct {
+	verb        string
+	patchFn     set.PatchFn
+	doneMessage string
 	// same is what kubectl says when nothing has to change; unchanged is the error if that must not be.
-	same      string
-	unchanged func(name string) error
+	unchangedMessage string
+	unchangedError   func(name string) error
 }
 
-func pausing() transition {
-	return transition{
-		verb:   "pause",
-		change: set.PatchFn(polymorphichelpers.ObjectPauserFn),
-		done:   "paused",
-		same:   "already paused",
+func pauseAction() rolloutAction {
+	return rolloutAction{
+		verb:             "pause",
+		patchFn:          set.PatchFn(polymorphichelpers.ObjectPauserFn),
+		doneMessage:      "paused",
+		unchangedMessage: "already paused",
 	}
 }
 
-func resuming() transition {
-	return transition{
-		verb:   "resume",
-		change: set.PatchFn(polymorphichelpers.ObjectResumerFn),
-		done:   "resumed",
-		same:   "already resumed",
+func resumeAction() rolloutAction {
+	return rolloutAction{
+		verb:             "resume",
+		patchFn:          set.PatchFn(polymorphichelpers.ObjectResumerFn),
+		doneMessage:      "resumed",
+		unchangedMessage: "already resumed",
 	}
 }
 
-func restarting() transition {
-	return transition{
-		verb:   "restart",
-		change: set.PatchFn(polymorphichelpers.ObjectRestarterFn),
-		done:   "restarted",
-		unchanged: func(name string) error {
+func restartAction() rolloutAction {
+	return rolloutAction{
+		verb:        "restart",
+		patchFn:     set.PatchFn(polymorphichelpers.ObjectRestarterFn),
+		doneMessage: "restarted",
+		unchangedError: func(name string) error {
 			return fmt.Errorf("failed to create patch for %v: if restart has already been triggered within the past second, please wait before attempting to trigger another", name)
 		},
 	}
 }
 
 // rollout changes a workload as kubectl's helper for its kind does.
-func (r *run) rollout(op *linkv1.Rollout, t transition) error {
-	c := r.command(t.verb, op.GetNamespace())
+func (r *execution) rollout(op *linkv1.Rollout, action rolloutAction) error {
+	c := r.newCommand(action.verb, op.GetNamespace())
 	result := c.factory.NewBuilder().
 		WithScheme(scheme.Scheme, scheme.Scheme.PrioritizedVersionsAllGroups()...).
-		NamespaceParam(r.namespaceOr(op.GetNamespace())).DefaultNamespace().
+		NamespaceParam(r.namespaceOrDefault(op.GetNamespace())).DefaultNamespace().
 		ResourceTypeOrNameArgs(true, op.GetKind()+"/"+op.GetName()).
 		ContinueOnError().
 		Latest().
@@ -99,22 +99,22 @@ func (r *run) rollout(op *linkv1.Rollout, t transition) error {
 	}
 	infos, err := result.Infos()
 	errs := []error{err}
-	for _, patch := range set.CalculatePatches(infos, scheme.DefaultJSONEncoder(), t.change) {
-		errs = append(errs, c.transit(t, patch))
+	for _, patch := range set.CalculatePatches(infos, scheme.DefaultJSONEncoder(), action.patchFn) {
+		errs = append(errs, c.applyRolloutPatch(action, patch))
 	}
-	return c.end(aggregate(errs))
+	return c.finish(aggregateErrors(errs))
 }
 
-func (c *command) transit(t transition, patch *set.Patch) error {
+func (c *kubectlCommand) applyRolloutPatch(action rolloutAction, patch *set.Patch) error {
 	info := patch.Info
 	switch {
 	case patch.Err != nil:
 		return fmt.Errorf("error: %s %q %w", info.Mapping.Resource.GroupResource(), info.Name, patch.Err)
 	case string(patch.Patch) != "{}" && len(patch.Patch) > 0:
-	case t.unchanged != nil:
-		return t.unchanged(info.Name)
+	case action.unchangedError != nil:
+		return action.unchangedError(info.Name)
 	default:
-		return c.print(info.Object, t.same)
+		return c.printResult(info.Object, action.unchangedMessage)
 	}
 	object, err := resource.NewHelper(info.Client, info.Mapping).
 		WithFieldManager("kubectl-rollout").
@@ -125,5 +125,5 @@ func (c *command) transit(t transition, patch *set.Patch) error {
 	if err := info.Refresh(object, true); err != nil {
 		return err
 	}
-	return c.print(info.Object, t.done)
+	return c.printResult(info.Object, action.doneMessage)
 }

@@ -21,9 +21,9 @@ import (
 const (
 	// keptSchemas is how many parsed documents are kept. Each has some megabytes, and a fleet uses few: apps/v1, v1,
 	// batch/v1, networking.k8s.io/v1 of two or three versions.
-	keptSchemas = 16
+	maxCachedSchemas = 16
 	// indexAge is how long an account's index of documents counts: a server that was upgraded is noticed after this.
-	indexAge = 5 * time.Minute
+	indexTTL = 5 * time.Minute
 )
 
 type digest [sha256.Size]byte
@@ -33,45 +33,45 @@ type digest [sha256.Size]byte
 // others.
 type Schemas struct {
 	// parsing comes before mu.
-	parsing sync.Mutex
+	parseMu sync.Mutex
 
 	mu       sync.Mutex
-	byDigest map[digest]*keptSchema
+	byDigest map[digest]*cachedSchema
 	// clock counts uses, so that the least recently used one goes.
 	clock uint64
 }
 
-type keptSchema struct {
+type cachedSchema struct {
 	document *spec3.OpenAPI
-	used     uint64
+	lastUsed uint64
 }
 
 // NewSchemas makes an empty store.
-func NewSchemas() *Schemas { return &Schemas{byDigest: map[digest]*keptSchema{}} }
+func NewSchemas() *Schemas { return &Schemas{byDigest: map[digest]*cachedSchema{}} }
 
 func (s *Schemas) get(d digest) *spec3.OpenAPI {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	kept, ok := s.byDigest[d]
+	cached, ok := s.byDigest[d]
 	if !ok {
 		return nil
 	}
 	s.clock++
-	kept.used = s.clock
-	return kept.document
+	cached.lastUsed = s.clock
+	return cached.document
 }
 
 func (s *Schemas) put(d digest, document *spec3.OpenAPI) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.clock++
-	s.byDigest[d] = &keptSchema{document: document, used: s.clock}
-	for len(s.byDigest) > keptSchemas {
+	s.byDigest[d] = &cachedSchema{document: document, lastUsed: s.clock}
+	for len(s.byDigest) > maxCachedSchemas {
 		var oldest digest
-		least := s.clock + 1
-		for d, kept := range s.byDigest {
-			if kept.used < least {
-				oldest, least = d, kept.used
+		oldestUse := s.clock + 1
+		for d, cached := range s.byDigest {
+			if cached.lastUsed < oldestUse {
+				oldest, oldestUse = d, cached.lastUsed
 			}
 		}
 		delete(s.byDigest, oldest)
@@ -82,8 +82,8 @@ func (s *Schemas) put(d digest, document *spec3.OpenAPI) {
 // those who come together mostly want the same.
 func (s *Schemas) parse(content []byte) (*spec3.OpenAPI, digest, error) {
 	d := sha256.Sum256(content)
-	s.parsing.Lock()
-	defer s.parsing.Unlock()
+	s.parseMu.Lock()
+	defer s.parseMu.Unlock()
 	if document := s.get(d); document != nil {
 		return document, d, nil
 	}
@@ -100,36 +100,36 @@ type accountSchemas struct {
 	store *Schemas
 	// reading is full while an operation reads what the API server says; the others of the account wait for what it
 	// finds.
-	reading chan struct{}
+	downloadLock chan struct{}
 
 	mu sync.Mutex
 	// index: where each group and version's document is, by "apis/apps/v1"; the place holds a hash of the content.
-	index map[string]string
-	read  time.Time
+	index       map[string]string
+	indexReadAt time.Time
 	// seen: the content that this account found at a place.
-	seen map[string]digest
+	digests map[string]digest
 }
 
 func newAccountSchemas(store *Schemas) *accountSchemas {
-	return &accountSchemas{store: store, reading: make(chan struct{}, 1), seen: map[string]digest{}}
+	return &accountSchemas{store: store, downloadLock: make(chan struct{}, 1), digests: map[string]digest{}}
 }
 
 // known returns the place of a group and version's document, if the index is not too old, and the document, if it is
 // kept.
-func (a *accountSchemas) known(gv schema.GroupVersion) (place string, document *spec3.OpenAPI) {
+func (a *accountSchemas) lookup(gv schema.GroupVersion) (documentURL string, document *spec3.OpenAPI) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if time.Since(a.read) >= indexAge {
+	if time.Since(a.indexReadAt) >= indexTTL {
 		return "", nil
 	}
-	place = a.index[indexName(gv)]
-	if d, seen := a.seen[place]; seen {
+	documentURL = a.index[indexKey(gv)]
+	if d, ok := a.digests[documentURL]; ok {
 		document = a.store.get(d)
 	}
-	return place, document
+	return documentURL, document
 }
 
-func indexName(gv schema.GroupVersion) string {
+func indexKey(gv schema.GroupVersion) string {
 	if gv.Group == "" {
 		return "api/" + gv.Version
 	}
@@ -148,26 +148,26 @@ var _ openapi3.Root = schemaRoot{}
 // GVSpec returns the document of a group and version.
 func (r schemaRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
 	a := r.account
-	if _, document := a.known(gv); document != nil {
+	if _, document := a.lookup(gv); document != nil {
 		return document, nil
 	}
 	select {
-	case a.reading <- struct{}{}:
-		defer func() { <-a.reading }()
+	case a.downloadLock <- struct{}{}:
+		defer func() { <-a.downloadLock }()
 	case <-r.ctx.Done():
 		return nil, context.Cause(r.ctx)
 	}
-	place, document := a.known(gv) // by now
-	if place == "" {
-		if err := r.find(gv); err != nil {
+	documentURL, document := a.lookup(gv) // by now
+	if documentURL == "" {
+		if err := r.refreshIndex(gv); err != nil {
 			return nil, err
 		}
-		place, document = a.known(gv)
+		documentURL, document = a.lookup(gv)
 	}
 	if document != nil {
 		return document, nil
 	}
-	content, err := r.download(place)
+	content, err := r.download(documentURL)
 	if err != nil {
 		return nil, err
 	}
@@ -177,13 +177,13 @@ func (r schemaRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.seen[place] = d
+	a.digests[documentURL] = d
 	return document, nil
 }
 
 // find reads the index again, which is old or lacks the group and version.
-func (r schemaRoot) find(gv schema.GroupVersion) error {
-	asked := time.Now()
+func (r schemaRoot) refreshIndex(gv schema.GroupVersion) error {
+	requestedAt := time.Now()
 	content, err := r.download("/openapi/v3")
 	if err != nil {
 		return fmt.Errorf("OpenAPI index: %w", err)
@@ -199,21 +199,21 @@ func (r schemaRoot) find(gv schema.GroupVersion) error {
 	a := r.account
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.index, a.read = index, asked
-	for place := range a.seen {
-		if !contains(index, place) {
-			delete(a.seen, place)
+	a.index, a.indexReadAt = index, requestedAt
+	for documentURL := range a.digests {
+		if !containsURL(index, documentURL) {
+			delete(a.digests, documentURL)
 		}
 	}
-	if index[indexName(gv)] == "" {
+	if index[indexKey(gv)] == "" {
 		return fmt.Errorf("the API server has no OpenAPI document for %s", gv)
 	}
 	return nil
 }
 
-func contains(index map[string]string, place string) bool {
+func containsURL(index map[string]string, documentURL string) bool {
 	for _, p := range index {
-		if p == place {
+		if p == documentURL {
 			return true
 		}
 	}
@@ -221,10 +221,10 @@ func contains(index map[string]string, place string) bool {
 }
 
 // download reads a place relative to the server's URL, whose own path the place may repeat.
-func (r schemaRoot) download(place string) ([]byte, error) {
-	u, err := url.Parse(place)
+func (r schemaRoot) download(documentURL string) ([]byte, error) {
+	u, err := url.Parse(documentURL)
 	if err != nil {
-		return nil, fmt.Errorf("OpenAPI document at %q: %w", place, err)
+		return nil, fmt.Errorf("OpenAPI document at %q: %w", documentURL, err)
 	}
 	client, err := r.client.REST(schema.GroupVersion{Version: "v1"})
 	if err != nil {

@@ -79,7 +79,7 @@ func TestOperationsAtTheSameTimeReadASchemaOnce(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	v.executor.schemas.reading <- struct{}{} // an operation reads, and nothing comes
+	v.executor.schemas.downloadLock <- struct{}{} // an operation reads, and nothing comes
 	if _, err := (schemaRoot{ctx: ctx, account: v.executor.schemas}).GVSpec(schema.GroupVersion{Group: "batch",
 		Version: "v1"}); !errors.Is(err, context.Canceled) {
 		t.Errorf("an operation that was cancelled while it waited: %v", err)

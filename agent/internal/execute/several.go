@@ -9,9 +9,9 @@ import (
 )
 
 // getSeveral reads objects by their names. Like kubectl it shows those that it finds beside the errors about others.
-func (r *run) getSeveral(op *linkv1.List) error {
-	namespace := r.namespaceOr(op.GetNamespace())
-	result := r.command("get", namespace).factory.NewBuilder().
+func (r *execution) getByNames(op *linkv1.List) error {
+	namespace := r.namespaceOrDefault(op.GetNamespace())
+	result := r.newCommand("get", namespace).factory.NewBuilder().
 		Unstructured().
 		NamespaceParam(namespace).DefaultNamespace().
 		ResourceTypeOrNameArgs(true, op.GetObjects()...).
@@ -22,19 +22,19 @@ func (r *run) getSeveral(op *linkv1.List) error {
 	if err := result.Err(); err != nil {
 		return err
 	}
-	infos, failed := result.Infos()
-	items := &items{output: r.output, metadata: `{"resourceVersion":""}`}
+	infos, readErr := result.Infos()
+	writer := &listWriter{output: r.output, metadata: `{"resourceVersion":""}`}
 	for _, info := range infos {
 		u, ok := info.Object.(*unstructured.Unstructured)
 		if !ok {
 			return fmt.Errorf("the API server returned %T instead of a resource", info.Object)
 		}
-		if err := items.read(u.Object); err != nil {
+		if err := writer.writeWithLastApplied(u.Object); err != nil {
 			return err
 		}
 	}
-	if err := items.end(); err != nil {
+	if err := writer.finish(); err != nil {
 		return err
 	}
-	return aggregate([]error{failed})
+	return aggregateErrors([]error{readErr})
 }

@@ -26,11 +26,12 @@ func TestOperationsAreDoneInTheNamesOfTheirCallers(t *testing.T) {
 		"--show-managed-fields"); out.stdout != "kubectl-create" {
 		t.Errorf("the manager of its fields is %q %s", out.stdout, out.stderr)
 	}
-	w.executor = New(w.cluster, Options{As: config.Impersonation{Enabled: true, Prefix: "spinnaker:"}})
+	w.executor = New(w.cluster, Options{Impersonation: config.Impersonation{Enabled: true, Prefix: "spinnaker:"}})
 	if out := w.run(op); !strings.Contains(out.stderr, `User "spinnaker:alice@example.com" cannot get resource`) {
 		t.Errorf("as the person: %s", out.stderr)
 	}
-	w.executor = New(w.cluster, Options{As: config.Impersonation{Enabled: true, Groups: []string{"system:masters"}}})
+	w.executor = New(w.cluster, Options{Impersonation: config.Impersonation{Enabled: true,
+		Groups: []string{"system:masters"}}})
 	if out := w.run(op); out.exit != 0 {
 		t.Errorf("as a person with a group that may: %s", out.stderr)
 	}

@@ -7,8 +7,8 @@ import (
 )
 
 // top prints kubectl's table of what pods use, as the metrics API says.
-func (r *run) top(op *linkv1.Top) error {
-	c := r.command("pod", op.GetNamespace())
+func (r *execution) top(op *linkv1.Top) error {
+	c := r.newCommand("pod", op.GetNamespace())
 	o := &top.TopPodOptions{
 		IOStreams:          c.streams,
 		UseProtocolBuffers: true,
@@ -25,5 +25,5 @@ func (r *run) top(op *linkv1.Top) error {
 	if err := o.Validate(); err != nil {
 		return err
 	}
-	return c.end(o.RunTopPod())
+	return c.finish(o.RunTopPod())
 }

@@ -34,7 +34,7 @@ func waitTimeout(op *linkv1.Get) time.Duration {
 // awaitNextVersion waits up to timeout for the object in info to change, and updates info.Object. A failed watch is
 // never an error. Unless an event delivers the next version, the object is read again, so a deleted object fails
 // exactly as in a normal Get and a watch that silently stalled cannot hide a change.
-func (r *run) awaitNextVersion(info *resource.Info, timeout time.Duration) error {
+func (r *execution) awaitNextVersion(info *resource.Info, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(r.ctx, timeout)
 	defer cancel()
 	event, err := r.nextChange(ctx, info, info.ResourceVersion)
@@ -46,7 +46,7 @@ func (r *run) awaitNextVersion(info *resource.Info, timeout time.Duration) error
 	switch {
 	case err != nil:
 		// The delay keeps a caller that repeats the Get from spinning. It ends early with ctx.
-		_ = backoff.Sleep(ctx, rewatch)
+		_ = backoff.Sleep(ctx, watchRetryDelay)
 	case event.Type != watch.Deleted:
 		info.Object = event.Object
 		return nil
@@ -59,7 +59,7 @@ func (r *run) awaitNextVersion(info *resource.Info, timeout time.Duration) error
 
 // nextChange watches from fromVersion and returns the first event that deletes the object in info or changes its
 // version.
-func (r *run) nextChange(ctx context.Context, info *resource.Info, fromVersion string) (watch.Event, error) {
+func (r *execution) nextChange(ctx context.Context, info *resource.Info, fromVersion string) (watch.Event, error) {
 	w, err := r.watchObject(ctx, info, fromVersion)
 	if err != nil {
 		return watch.Event{}, err
@@ -85,7 +85,7 @@ func (r *run) nextChange(ctx context.Context, info *resource.Info, fromVersion s
 }
 
 // watchObject opens a watch of the object in info. If fromVersion is empty, the first event is the current state.
-func (r *run) watchObject(ctx context.Context, info *resource.Info, fromVersion string) (watch.Interface, error) {
+func (r *execution) watchObject(ctx context.Context, info *resource.Info, fromVersion string) (watch.Interface, error) {
 	client, err := r.WatchREST(info.Mapping.GroupVersionKind.GroupVersion())
 	if err != nil {
 		return nil, err

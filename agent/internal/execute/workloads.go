@@ -15,10 +15,10 @@ import (
 )
 
 // scale runs kubectl's own scale, which needs nothing of a kind but a scale subresource.
-func (r *run) scale(op *linkv1.Scale) error {
-	c := r.command("scale", op.GetNamespace())
+func (r *execution) scale(op *linkv1.Scale) error {
+	c := r.newCommand("scale", op.GetNamespace())
 	o := scale.NewScaleOptions(c.streams)
-	c.options(o.PrintFlags)
+	c.addFlags(o.PrintFlags)
 	if err := o.Complete(c.factory, c.cobra, []string{op.GetKind() + "/" + op.GetName()}); err != nil {
 		return err
 	}
@@ -26,11 +26,11 @@ func (r *run) scale(op *linkv1.Scale) error {
 	if op.CurrentReplicas != nil {
 		o.CurrentReplicas = int(op.GetCurrentReplicas())
 	}
-	o.Recorder = recorder(op.GetChangeCause())
+	o.Recorder = newRecorder(op.GetChangeCause())
 	if err := o.Validate(); err != nil {
 		return err
 	}
-	return c.end(o.RunScale())
+	return c.finish(o.RunScale())
 }
 
 var patchTypes = map[string]types.PatchType{
@@ -39,9 +39,9 @@ var patchTypes = map[string]types.PatchType{
 }
 
 // patch changes an object, and says whether it differs then.
-func (r *run) patch(op *linkv1.Patch) error {
-	patchType, known := patchTypes[op.GetType()]
-	if !known {
+func (r *execution) patch(op *linkv1.Patch) error {
+	patchType, ok := patchTypes[op.GetType()]
+	if !ok {
 		return fmt.Errorf("--type must be one of [json merge strategic], not %q", op.GetType())
 	}
 	body, err := yaml.ToJSON(op.GetPatch())
@@ -52,11 +52,11 @@ func (r *run) patch(op *linkv1.Patch) error {
 	if manager == "" {
 		manager = "kubectl-patch"
 	}
-	c, record := r.command("patch", op.GetNamespace()), recorder(op.GetChangeCause())
+	c, record := r.newCommand("patch", op.GetNamespace()), newRecorder(op.GetChangeCause())
 	result := c.factory.NewBuilder().
 		Unstructured().
 		ContinueOnError().
-		NamespaceParam(r.namespaceOr(op.GetNamespace())).DefaultNamespace().
+		NamespaceParam(r.namespaceOrDefault(op.GetNamespace())).DefaultNamespace().
 		ResourceTypeOrNameArgs(false, op.GetKind()+"/"+op.GetName()).
 		Flatten().
 		Do()
@@ -77,9 +77,9 @@ func (r *run) patch(op *linkv1.Patch) error {
 		if err != nil {
 			return err
 		}
-		done := "patched"
+		action := "patched"
 		if reflect.DeepEqual(info.Object, patched) {
-			done = "patched (no change)"
+			action = "patched (no change)"
 		}
 		// As kubectl: that the cause cannot be written down does not undo the patch.
 		if cause, err := record.MakeRecordMergePatch(patched); err == nil && len(cause) > 0 {
@@ -87,10 +87,10 @@ func (r *run) patch(op *linkv1.Patch) error {
 				patched = recorded
 			}
 		}
-		return c.print(patched, done)
+		return c.printResult(patched, action)
 	})
 	if err == nil && count == 0 {
 		err = errors.New("no objects passed to patch")
 	}
-	return c.end(err)
+	return c.finish(err)
 }

@@ -162,7 +162,7 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.Access) {
 			AllApplicationRelationships: a.CacheAllApplicationRelationships}),
 		Cluster: c,
 		Executor: execute.New(c, execute.Options{Log: m.log, Schemas: f.schemas, ServerSide: f.settings.serverSide,
-			As: f.settings.impersonation}),
+			Impersonation: f.settings.impersonation}),
 		Log:       m.log,
 		Configure: func(settings *linkv1.AccountSettings) { f.applyBridgeSettings(a.Name, settings) },
 	}

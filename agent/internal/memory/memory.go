@@ -17,15 +17,15 @@ import (
 
 const (
 	// afterStart is when what only a start needs is over: reading the configuration, connecting, discovery.
-	afterStart = 5 * time.Second
+	startupDelay = 5 * time.Second
 	// interval is how long pages stay that something needed once: looking costs milliseconds, and to touch a page again
 	// a microsecond.
-	interval = 15 * time.Second
+	releaseInterval = 15 * time.Second
 )
 
 // Keep gives back pages of the program's file from time to time, until ctx ends.
-func Keep(ctx context.Context, log *slog.Logger) {
-	for wait := afterStart; ; wait = interval {
+func RunPageReleaser(ctx context.Context, log *slog.Logger) {
+	for wait := startupDelay; ; wait = releaseInterval {
 		if err := release(); err != nil {
 			// A kernel or a sandbox that does not allow it: the process works all the same, and is larger.
 			log.Debug("cannot release the binary's resident memory pages", "error", err.Error())

@@ -12,7 +12,7 @@ import (
 )
 
 // area is a part of the address space.
-type area struct{ start, length uintptr }
+type memoryRegion struct{ start, length uintptr }
 
 // release tells the kernel that the pages of code and constants are not needed now. They are clean copies of the
 // file's, so that nothing can be lost: whoever touches one gets it again.
@@ -25,13 +25,13 @@ func release() error {
 	if err != nil {
 		return err
 	}
-	areas, err := constant(bytes.NewReader(maps), program)
+	regions, err := cleanReadOnlyRegions(bytes.NewReader(maps), program)
 	if err != nil {
 		return err
 	}
-	for _, a := range areas {
-		if _, _, failed := syscall.Syscall(syscall.SYS_MADVISE, a.start, a.length, syscall.MADV_DONTNEED); failed != 0 {
-			return fmt.Errorf("madvise: %w", failed)
+	for _, a := range regions {
+		if _, _, errno := syscall.Syscall(syscall.SYS_MADVISE, a.start, a.length, syscall.MADV_DONTNEED); errno != 0 {
+			return fmt.Errorf("madvise: %w", errno)
 		}
 	}
 	return nil
@@ -40,15 +40,15 @@ func release() error {
 // constant finds what is mapped of a file, cannot be written and is as in the file, in proc(5)'s smaps. The last is no
 // matter of course: the dynamic linker writes addresses into some pages before it makes them constant, and to give
 // these back would lose them.
-func constant(smaps io.Reader, file string) (areas []area, err error) {
-	var candidate *area
-	unchanged := map[string]bool{}
-	done := func() {
-		if candidate != nil && unchanged["Anonymous:"] && unchanged["Swap:"] {
-			areas = append(areas, *candidate)
+func cleanReadOnlyRegions(smaps io.Reader, file string) (regions []memoryRegion, err error) {
+	var candidate *memoryRegion
+	isZero := map[string]bool{}
+	flush := func() {
+		if candidate != nil && isZero["Anonymous:"] && isZero["Swap:"] {
+			regions = append(regions, *candidate)
 		}
 		candidate = nil
-		clear(unchanged)
+		clear(isZero)
 	}
 	lines := bufio.NewScanner(smaps)
 	for lines.Scan() {
@@ -56,23 +56,23 @@ func constant(smaps io.Reader, file string) (areas []area, err error) {
 		switch {
 		case len(fields) >= 2 && strings.HasSuffix(fields[0], ":"):
 			// Anonymous:             0 kB
-			unchanged[fields[0]] = fields[1] == "0"
+			isZero[fields[0]] = fields[1] == "0"
 		case len(fields) >= 2 && strings.Contains(fields[0], "-"):
-			done()
+			flush()
 			// 00400000-01dcc000 r-xp 00000000 fe:00 11356003    /usr/bin/fairlead-agent
 			if len(fields) < 6 || strings.Join(fields[5:], " ") != file || len(fields[1]) < 4 || fields[1][:2] != "r-" {
 				continue
 			}
-			if candidate, err = parseArea(fields[0]); err != nil {
+			if candidate, err = parseRegion(fields[0]); err != nil {
 				return nil, err
 			}
 		}
 	}
-	done()
-	return areas, lines.Err()
+	flush()
+	return regions, lines.Err()
 }
 
-func parseArea(text string) (*area, error) {
+func parseRegion(text string) (*memoryRegion, error) {
 	from, to, _ := strings.Cut(text, "-")
 	start, err := strconv.ParseUint(from, 16, 64)
 	if err != nil {
@@ -82,5 +82,5 @@ func parseArea(text string) (*area, error) {
 	if err != nil || end <= start {
 		return nil, fmt.Errorf("smaps: invalid mapping %q", text)
 	}
-	return &area{uintptr(start), uintptr(end - start)}, nil
+	return &memoryRegion{uintptr(start), uintptr(end - start)}, nil
 }

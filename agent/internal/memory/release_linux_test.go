@@ -33,12 +33,13 @@ func TestOnlyWhatIsConstantOfTheProgramItselfIsGivenBack(t *testing.T) {
 		// A kernel that does not say enough.
 		"05000000-05001000 r--p 03875000 fe:00 11356003                           " + program +
 		"\nSize: 4 kB\nPrivate_Dirty: 0 kB\n"
-	areas, err := constant(strings.NewReader(sample), program)
-	if want := []area{{0x400000, 0x19cc000}, {0x1dcc000, 0x1ea8000}}; err != nil || !reflect.DeepEqual(areas, want) {
+	areas, err := cleanReadOnlyRegions(strings.NewReader(sample), program)
+	if want := []memoryRegion{{0x400000, 0x19cc000}, {0x1dcc000, 0x1ea8000}}; err != nil ||
+		!reflect.DeepEqual(areas, want) {
 		t.Errorf("%x %v", areas, err)
 	}
 	for _, bad := range []string{"x-2 r-xp 0 0 0 f", "2-1 r-xp 0 0 0 f", "1-y r--p 0 0 0 f"} {
-		if areas, err := constant(strings.NewReader(bad), "f"); err == nil {
+		if areas, err := cleanReadOnlyRegions(strings.NewReader(bad), "f"); err == nil {
 			t.Errorf("%q: %v", bad, areas)
 		}
 	}
@@ -67,7 +68,7 @@ func TestPagesThatAreGivenBackComeAgainWhenTheyAreNeeded(t *testing.T) {
 	before := resident(t)
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	Keep(ended, slog.New(slog.DiscardHandler))
+	RunPageReleaser(ended, slog.New(slog.DiscardHandler))
 	after := resident(t)
 	if after >= before {
 		t.Errorf("%d KiB of files are resident, %d were", after, before)

@@ -16,23 +16,23 @@ import (
 // again once.
 type decoder struct {
 	text []byte
-	at   int
+	pos  int
 	err  error
 	// secret: the object is one, whose data is not to be decoded. inventory: nor managedFields.
-	secret, inventory bool
+	skipSecretData, skipManagedFields bool
 
 	seed maphash.Seed
 	// met are strings that came before, each at a place that its hash gives.
-	met [places]any
+	interned [internTableSize]any
 	// members and elements are those of the objects and arrays that are being read, the innermost last.
 	members  []member
 	elements []any
 
 	// lends: the object's maps and lists are the decoder's, which has them back once the object was used. spare maps
 	// are free, lent ones are the object's, and lists is where its lists stand, one behind the other.
-	lends       bool
-	spare, lent []map[string]any
-	lists       []any
+	reuseBuffers       bool
+	freeMaps, usedMaps []map[string]any
+	listArena          []any
 }
 
 type member struct {
@@ -42,84 +42,84 @@ type member struct {
 
 const (
 	// places for strings that were met.
-	places = 1024
+	internTableSize = 1024
 	// longestMet are worth remembering.
-	longestMet = 48
+	maxInternedLength = 48
 	// maximumKept bounds what a decoder keeps: an ordinary object has some dozens of maps, and some hundreds of
 	// members.
-	maximumKept = 2048
+	maxRetainedCapacity = 2048
 	// smallMap members are what a map has room for from its beginning. Larger ones are not kept: to empty one costs as
 	// much as to make it.
-	smallMap = 8
+	smallMapSize = 8
 )
 
 // decoders are kept, for what they remember.
-var decoders = sync.Pool{New: func() any { return &decoder{seed: maphash.MakeSeed()} }}
+var decoderPool = sync.Pool{New: func() any { return &decoder{seed: maphash.MakeSeed()} }}
 
 // decodeObject decodes one object, which is the caller's. inventory leaves out what is not wanted of it there.
-func decodeObject(text []byte, secret, inventory bool) (map[string]any, error) {
-	d := decoders.Get().(*decoder)
-	defer decoders.Put(d)
-	return d.decode(text, secret, inventory)
+func decodeObject(text []byte, skipSecretData, skipManagedFields bool) (map[string]any, error) {
+	d := decoderPool.Get().(*decoder)
+	defer decoderPool.Put(d)
+	return d.decode(text, skipSecretData, skipManagedFields)
 }
 
 // lendObject decodes one object for use, after which it is the decoder's again: most objects are looked at once, and to
 // make their maps anew each time was half of the work of a listing. What it holds of strings may be kept.
-func lendObject(text []byte, secret, inventory bool, use func(map[string]any, error)) {
-	d := decoders.Get().(*decoder)
-	d.lends = true
-	use(d.decode(text, secret, inventory))
-	d.takeBack()
-	decoders.Put(d)
+func withPooledObject(text []byte, skipSecretData, skipManagedFields bool, use func(map[string]any, error)) {
+	d := decoderPool.Get().(*decoder)
+	d.reuseBuffers = true
+	use(d.decode(text, skipSecretData, skipManagedFields))
+	d.recycle()
+	decoderPool.Put(d)
 }
 
-func (d *decoder) takeBack() {
-	d.lends = false
-	for _, m := range d.lent {
-		if len(m) <= smallMap && len(d.spare) < maximumKept {
+func (d *decoder) recycle() {
+	d.reuseBuffers = false
+	for _, m := range d.usedMaps {
+		if len(m) <= smallMapSize && len(d.freeMaps) < maxRetainedCapacity {
 			clear(m)
-			d.spare = append(d.spare, m)
+			d.freeMaps = append(d.freeMaps, m)
 		}
 	}
-	d.lent, d.lists = emptied(d.lent), emptied(d.lists)
+	d.usedMaps, d.listArena = resetSlice(d.usedMaps), resetSlice(d.listArena)
 }
 
 // newMap returns an empty map for so many members.
 func (d *decoder) newMap(members int) map[string]any {
-	if !d.lends || members > smallMap {
+	if !d.reuseBuffers || members > smallMapSize {
 		return make(map[string]any, members)
 	}
 	var m map[string]any
-	if last := len(d.spare) - 1; last >= 0 {
-		m, d.spare[last], d.spare = d.spare[last], nil, d.spare[:last]
+	if last := len(d.freeMaps) - 1; last >= 0 {
+		m, d.freeMaps[last], d.freeMaps = d.freeMaps[last], nil, d.freeMaps[:last]
 	} else {
 		m = make(map[string]any, members)
 	}
-	d.lent = append(d.lent, m)
+	d.usedMaps = append(d.usedMaps, m)
 	return m
 }
 
 // newList returns a list of these elements.
 func (d *decoder) newList(elements []any) []any {
-	if !d.lends {
+	if !d.reuseBuffers {
 		return slices.Clone(elements)
 	}
-	begin := len(d.lists)
-	d.lists = append(d.lists, elements...)
-	return d.lists[begin:len(d.lists):len(d.lists)]
+	begin := len(d.listArena)
+	d.listArena = append(d.listArena, elements...)
+	return d.listArena[begin:len(d.listArena):len(d.listArena)]
 }
 
-func (d *decoder) decode(text []byte, secret, inventory bool) (map[string]any, error) {
-	d.text, d.at, d.err, d.secret, d.inventory = text, 0, nil, secret, inventory
-	value := d.value(1, atTop)
+func (d *decoder) decode(text []byte, skipSecretData, skipManagedFields bool) (map[string]any, error) {
+	d.text, d.pos, d.err, d.skipSecretData, d.skipManagedFields = text, 0, nil, skipSecretData, skipManagedFields
+	value := d.decodeValue(1, atTopLevel)
 	if d.err == nil {
-		if d.at = skipSpace(text, d.at); d.at < len(text) {
-			d.err = &syntaxError{text[d.at]}
+		if d.pos = skipSpace(text, d.pos); d.pos < len(text) {
+			d.err = &syntaxError{text[d.pos]}
 		}
 	}
 	err := d.err
 	d.text, d.err = nil, nil
-	d.members, d.elements = clearedStack(d.members), clearedStack(d.elements)
+	d.members, d.elements = resetStack(d.members), resetStack(d.elements)
 	object, ok := value.(map[string]any)
 	switch {
 	case err != nil:
@@ -133,8 +133,8 @@ func (d *decoder) decode(text []byte, secret, inventory bool) (map[string]any, e
 }
 
 // emptied is clearedStack for what was only appended to.
-func emptied[T any](list []T) []T {
-	if cap(list) > maximumKept {
+func resetSlice[T any](list []T) []T {
+	if cap(list) > maxRetainedCapacity {
 		return nil
 	}
 	clear(list)
@@ -142,8 +142,8 @@ func emptied[T any](list []T) []T {
 }
 
 // clearedStack lets go of what an error left, and of a stack that became unusually large.
-func clearedStack[T any](stack []T) []T {
-	if cap(stack) > maximumKept {
+func resetStack[T any](stack []T) []T {
+	if cap(stack) > maxRetainedCapacity {
 		return nil
 	}
 	clear(stack[:cap(stack)])
@@ -151,44 +151,44 @@ func clearedStack[T any](stack []T) []T {
 }
 
 // part of an object that a value is.
-type part uint8
+type location uint8
 
 const (
-	elsewhere part = iota
-	atTop
+	inOtherField location = iota
+	atTopLevel
 	inMetadata
 )
 
 // value decodes what begins here. After an error it returns nil.
-func (d *decoder) value(depth int, where part) any {
-	if d.at = skipSpace(d.text, d.at); d.err != nil || d.at >= len(d.text) {
-		d.fail(errShort)
+func (d *decoder) decodeValue(depth int, loc location) any {
+	if d.pos = skipSpace(d.text, d.pos); d.err != nil || d.pos >= len(d.text) {
+		d.fail(errIncomplete)
 		return nil
 	}
-	switch c := d.text[d.at]; c {
+	switch c := d.text[d.pos]; c {
 	case '{', '[':
-		if depth > maximumNesting {
+		if depth > maxDepth {
 			d.fail(ErrTooDeep)
 			return nil
 		}
-		d.at++
+		d.pos++
 		if c == '{' {
-			return d.object(depth, where)
+			return d.decodeMap(depth, loc)
 		}
-		return d.array(depth)
+		return d.decodeArray(depth)
 	case '"':
-		return d.string()
+		return d.decodeString()
 	case 't':
-		d.word("true")
+		d.consumeLiteral("true")
 		return true
 	case 'f':
-		d.word("false")
+		d.consumeLiteral("false")
 		return false
 	case 'n':
-		d.word("null")
+		d.consumeLiteral("null")
 		return nil
 	default:
-		return d.number()
+		return d.decodeNumber()
 	}
 }
 
@@ -198,95 +198,95 @@ func (d *decoder) fail(err error) {
 	}
 }
 
-func (d *decoder) pass(next int, err error) bool {
-	d.at = next
+func (d *decoder) advance(next int, err error) bool {
+	d.pos = next
 	if err != nil {
 		d.fail(err)
 	}
 	return d.err == nil
 }
 
-func (d *decoder) word(word string) { d.pass(skipWord(d.text, d.at, word)) }
+func (d *decoder) consumeLiteral(word string) { d.advance(skipLiteral(d.text, d.pos, word)) }
 
-func (d *decoder) object(depth int, where part) any {
+func (d *decoder) decodeMap(depth int, loc location) any {
 	base := len(d.members)
-	if d.at = skipSpace(d.text, d.at); d.at < len(d.text) && d.text[d.at] == '}' {
-		d.at++
+	if d.pos = skipSpace(d.text, d.pos); d.pos < len(d.text) && d.text[d.pos] == '}' {
+		d.pos++
 		return d.newMap(0)
 	}
 	for closed := false; !closed; {
-		if !d.pass(skipThrough(d.text, d.at, '"')) {
+		if !d.advance(skipExpected(d.text, d.pos, '"')) {
 			return nil
 		}
-		key := d.key()
-		if !d.pass(skipThrough(d.text, d.at, ':')) {
+		key := d.decodeKey()
+		if !d.advance(skipExpected(d.text, d.pos, ':')) {
 			return nil
 		}
-		if d.leftOut(where, key) {
-			if !d.pass(skipValue(d.text, d.at, depth+1, false)) {
+		if d.shouldSkip(loc, key) {
+			if !d.advance(skipValue(d.text, d.pos, depth+1, false)) {
 				return nil
 			}
 		} else {
-			within := elsewhere
-			if where == atTop && key == "metadata" {
-				within = inMetadata
+			childLoc := inOtherField
+			if loc == atTopLevel && key == "metadata" {
+				childLoc = inMetadata
 			}
-			value := d.value(depth+1, within)
+			value := d.decodeValue(depth+1, childLoc)
 			d.members = append(d.members, member{key, value})
 		}
 		var next int
 		var err error
-		if next, closed, err = skipComma(d.text, d.at, '}'); !d.pass(next, err) {
+		if next, closed, err = skipComma(d.text, d.pos, '}'); !d.advance(next, err) {
 			return nil
 		}
 	}
-	made := d.newMap(len(d.members) - base)
+	result := d.newMap(len(d.members) - base)
 	for _, m := range d.members[base:] {
-		made[m.key] = m.value
+		result[m.key] = m.value
 	}
 	d.members = d.members[:base]
-	return made
+	return result
 }
 
 // leftOut tells of which members not even the values are decoded.
-func (d *decoder) leftOut(where part, key string) bool {
-	switch where {
-	case atTop:
-		return d.secret && (key == "data" || key == "stringData")
+func (d *decoder) shouldSkip(loc location, key string) bool {
+	switch loc {
+	case atTopLevel:
+		return d.skipSecretData && (key == "data" || key == "stringData")
 	case inMetadata:
-		return d.inventory && key == "managedFields"
+		return d.skipManagedFields && key == "managedFields"
 	default:
 		return false
 	}
 }
 
-func (d *decoder) array(depth int) any {
+func (d *decoder) decodeArray(depth int) any {
 	base := len(d.elements)
-	if d.at = skipSpace(d.text, d.at); d.at < len(d.text) && d.text[d.at] == ']' {
-		d.at++
+	if d.pos = skipSpace(d.text, d.pos); d.pos < len(d.text) && d.text[d.pos] == ']' {
+		d.pos++
 		return []any{}
 	}
 	for closed := false; !closed; {
-		value := d.value(depth+1, elsewhere)
+		value := d.decodeValue(depth+1, inOtherField)
 		d.elements = append(d.elements, value)
 		var next int
 		var err error
-		if next, closed, err = skipComma(d.text, d.at, ']'); !d.pass(next, err) {
+		if next, closed, err = skipComma(d.text, d.pos, ']'); !d.advance(next, err) {
 			return nil
 		}
 	}
-	made := d.newList(d.elements[base:])
+	result := d.newList(d.elements[base:])
 	d.elements = d.elements[:base]
-	return made
+	return result
 }
 
 // quoted passes the rest of a string and returns what is between its quotes; plain: it stands for itself.
-func (d *decoder) quoted() (inner []byte, plain bool) {
-	begin := d.at
-	if !d.pass(skipString(d.text, begin)) {
+func (d *decoder) readQuoted() (inner []byte, plain bool) {
+	begin := d.pos
+	if !d.advance(skipString(d.text, begin)) {
 		return nil, true
 	}
-	inner = d.text[begin : d.at-1]
+	inner = d.text[begin : d.pos-1]
 	ascii := true
 	for _, c := range inner {
 		if c == '\\' {
@@ -299,58 +299,58 @@ func (d *decoder) quoted() (inner []byte, plain bool) {
 
 // unquote is for strings with escapes, or that are not UTF-8.
 func (d *decoder) unquote(inner []byte) (text string) {
-	if err := json.Unmarshal(d.text[d.at-len(inner)-2:d.at], &text); err != nil {
+	if err := json.Unmarshal(d.text[d.pos-len(inner)-2:d.pos], &text); err != nil {
 		d.fail(err)
 	}
 	return text
 }
 
-func (d *decoder) key() string {
-	inner, plain := d.quoted()
+func (d *decoder) decodeKey() string {
+	inner, plain := d.readQuoted()
 	if !plain {
 		return d.unquote(inner)
 	}
-	key, _ := d.remembered(inner).(string)
+	key, _ := d.intern(inner).(string)
 	return key
 }
 
-func (d *decoder) string() any {
-	d.at++
-	inner, plain := d.quoted()
+func (d *decoder) decodeString() any {
+	d.pos++
+	inner, plain := d.readQuoted()
 	switch {
 	case d.err != nil:
 		return nil
 	case !plain:
 		return d.unquote(inner)
 	default:
-		return d.remembered(inner)
+		return d.intern(inner)
 	}
 }
 
 // remembered is a string, the one that was met before if it was.
-func (d *decoder) remembered(inner []byte) any {
-	if len(inner) > longestMet {
+func (d *decoder) intern(inner []byte) any {
+	if len(inner) > maxInternedLength {
 		return string(inner)
 	}
-	met := &d.met[maphash.Bytes(d.seed, inner)%places]
-	if text, ok := (*met).(string); !ok || text != string(inner) {
-		*met = string(inner)
+	slot := &d.interned[maphash.Bytes(d.seed, inner)%internTableSize]
+	if text, ok := (*slot).(string); !ok || text != string(inner) {
+		*slot = string(inner)
 	}
-	return *met
+	return *slot
 }
 
-func (d *decoder) number() any {
-	begin := d.at
+func (d *decoder) decodeNumber() any {
+	begin := d.pos
 	if c := d.text[begin]; c != '-' && (c < '0' || c > '9') {
 		d.fail(&syntaxError{c})
 		return nil
 	}
-	if !d.pass(skipNumber(d.text, begin, true)) {
+	if !d.advance(skipNumber(d.text, begin, true)) {
 		return nil
 	}
-	text := string(d.text[begin:d.at])
-	if whole, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return whole
+	text := string(d.text[begin:d.pos])
+	if integer, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return integer
 	}
 	number, err := strconv.ParseFloat(text, 64)
 	if err != nil {

@@ -49,7 +49,7 @@ func sameAsKubernetes(t *testing.T, text string) {
 		"bytewise": iotest.OneByteReader(strings.NewReader(text)),
 		"halves":   iotest.HalfReader(strings.NewReader(text))} {
 		r := &jsonReader{source: source}
-		raw, err := r.value()
+		raw, err := r.readValue()
 		if valid && (err != nil || string(raw) != strings.Trim(text, " \n\t\r")) {
 			t.Errorf("%.200q, %s: value %.200q, %v", text, name, raw, err)
 		}
@@ -63,7 +63,7 @@ func TestJSONIsReadAsClientGoReadsIt(t *testing.T) {
 	for _, text := range documents {
 		sameAsKubernetes(t, text)
 	}
-	for _, depth := range []int{maximumNesting - 1, maximumNesting, maximumNesting + 1} {
+	for _, depth := range []int{maxDepth - 1, maxDepth, maxDepth + 1} {
 		sameAsKubernetes(t, `{"a":`+strings.Repeat(`[`, depth-1)+strings.Repeat(`]`, depth-1)+`}`)
 		sameAsKubernetes(t, strings.Repeat(`{"a":`, depth)+"1"+strings.Repeat(`}`, depth))
 	}
@@ -73,7 +73,7 @@ func TestJSONIsReadAsClientGoReadsIt(t *testing.T) {
 func TestManyDifferentObjectsAreDecodedOneAfterTheOther(t *testing.T) {
 	random := seed.Rand(t)
 	kept, keptWant := map[string]any{}, map[string]any{}
-	for n := range 3 * places {
+	for n := range 3 * internTableSize {
 		text := fmt.Sprintf(`{"k%d":"v%d","l":["v%d",{"same":"same","k%d":%d}]}`, n, n, random.IntN(n+1),
 			random.IntN(n+1), n)
 		var want map[string]any
@@ -89,7 +89,7 @@ func TestManyDifferentObjectsAreDecodedOneAfterTheOther(t *testing.T) {
 		if n%100 == 0 {
 			kept[text], keptWant[text] = got, want
 		}
-		lendObject([]byte(text), false, false, func(lent map[string]any, err error) {
+		withPooledObject([]byte(text), false, false, func(lent map[string]any, err error) {
 			if err != nil || !reflect.DeepEqual(lent, want) {
 				t.Fatalf("%s is lent as %v, %v", text, lent, err)
 			}
@@ -104,7 +104,7 @@ func TestManyDifferentObjectsAreDecodedOneAfterTheOther(t *testing.T) {
 // A decoder that lends must do with maps and lists of any size, of objects that are broken off, and of one inside the
 // other.
 func TestWhatIsLentIsWholeAndEndsWithItsUse(t *testing.T) {
-	sizes := []int{0, 1, smallMap - 1, smallMap, smallMap + 1, 3, maximumKept + 1, 2}
+	sizes := []int{0, 1, smallMapSize - 1, smallMapSize, smallMapSize + 1, 3, maxRetainedCapacity + 1, 2}
 	for _, members := range sizes {
 		for _, broken := range []string{"", "!"} {
 			var text strings.Builder
@@ -115,11 +115,11 @@ func TestWhatIsLentIsWholeAndEndsWithItsUse(t *testing.T) {
 			text.WriteString(`},"l":[[1],[],[{}]]` + broken + `}`)
 			var want map[string]any
 			wrong := kjson.UnmarshalCaseSensitivePreserveInts([]byte(text.String()), &want)
-			lendObject([]byte(text.String()), false, false, func(object map[string]any, err error) {
+			withPooledObject([]byte(text.String()), false, false, func(object map[string]any, err error) {
 				if (err == nil) != (wrong == nil) || err == nil && !reflect.DeepEqual(object, want) {
 					t.Errorf("%d members: %v, error %v", members, object, err)
 				}
-				lendObject([]byte(`{"other":[{"x":1}]}`), false, false, func(map[string]any, error) {})
+				withPooledObject([]byte(`{"other":[{"x":1}]}`), false, false, func(map[string]any, error) {})
 				if err == nil && !reflect.DeepEqual(object, want) {
 					t.Errorf("%d members: it changed while another one was lent", members)
 				}

@@ -14,44 +14,44 @@ type Event struct {
 // EventReader reads a watch.
 type EventReader struct {
 	decoder *json.Decoder
-	budget  *budget
+	limiter *sizeLimitReader
 }
 
 // NewEventReader returns a reader for the body of a watch response.
 func NewEventReader(body io.Reader) *EventReader {
-	b := &budget{reader: body, left: maximumObject}
-	return &EventReader{decoder: json.NewDecoder(b), budget: b}
+	b := &sizeLimitReader{reader: body, remaining: maxObjectBytes}
+	return &EventReader{decoder: json.NewDecoder(b), limiter: b}
 }
 
 // Next reads the next event into e, whose bytes are good until then. io.EOF: the server ended the watch.
 func (s *EventReader) Next(e *Event) error {
-	s.budget.left = maximumObject
+	s.limiter.remaining = maxObjectBytes
 	e.Type, e.Object = "", e.Object[:0]
 	if err := s.decoder.Decode(e); err != nil {
-		return s.budget.explain(err)
+		return s.limiter.translateError(err)
 	}
 	return nil
 }
 
 // budget stops a reader when too much was read for one object.
-type budget struct {
-	reader io.Reader
-	left   int
-	over   bool
+type sizeLimitReader struct {
+	reader    io.Reader
+	remaining int
+	exceeded  bool
 }
 
-func (b *budget) Read(p []byte) (int, error) {
-	if b.left <= 0 {
-		b.over = true
+func (b *sizeLimitReader) Read(p []byte) (int, error) {
+	if b.remaining <= 0 {
+		b.exceeded = true
 		return 0, ErrTooLarge
 	}
-	n, err := b.reader.Read(p[:min(len(p), b.left)])
-	b.left -= n
+	n, err := b.reader.Read(p[:min(len(p), b.remaining)])
+	b.remaining -= n
 	return n, err
 }
 
-func (b *budget) explain(err error) error {
-	if b.over {
+func (b *sizeLimitReader) translateError(err error) error {
+	if b.exceeded {
 		return ErrTooLarge
 	}
 	return err

@@ -9,10 +9,10 @@ import (
 )
 
 // maximumObject bounds one object in a stream. etcd holds at most 1.5 MB, aggregated API servers could send anything.
-const maximumObject = limits.ObjectBytes
+const maxObjectBytes = limits.ObjectBytes
 
 // ErrTooLarge is returned for an object that exceeds the size limit.
-var ErrTooLarge = fmt.Errorf("a resource exceeds %d bytes", maximumObject)
+var ErrTooLarge = fmt.Errorf("a resource exceeds %d bytes", maxObjectBytes)
 
 // Page is the metadata of a part of a listing.
 type Page struct {
@@ -25,7 +25,7 @@ type Page struct {
 
 // ReadList reads a listing item by item, so that no more than one is in memory, and hands each one's JSON to item,
 // which must not keep it.
-func ReadList(body io.Reader, item func(raw []byte) error) (Page, error) {
+func ReadList(body io.Reader, onItem func(raw []byte) error) (Page, error) {
 	var page Page
 	r := &jsonReader{source: body}
 	if err := expect(r, '{'); err != nil {
@@ -36,8 +36,8 @@ func ReadList(body io.Reader, item func(raw []byte) error) (Page, error) {
 		return page, err
 	}
 	for closed := false; !closed; {
-		if err = readField(r, &page, item); err == nil {
-			closed, err = r.separator('}')
+		if err = readField(r, &page, onItem); err == nil {
+			closed, err = r.readSeparator('}')
 		}
 		if err != nil {
 			return page, err
@@ -47,8 +47,8 @@ func ReadList(body io.Reader, item func(raw []byte) error) (Page, error) {
 }
 
 // readField reads one of a list's fields.
-func readField(r *jsonReader, page *Page, item func(raw []byte) error) error {
-	raw, err := r.value()
+func readField(r *jsonReader, page *Page, onItem func(raw []byte) error) error {
+	raw, err := r.readValue()
 	if err != nil {
 		return err
 	}
@@ -60,9 +60,9 @@ func readField(r *jsonReader, page *Page, item func(raw []byte) error) error {
 		return err
 	}
 	if name == "items" {
-		return readItems(r, page, item)
+		return readItems(r, page, onItem)
 	}
-	if raw, err = r.value(); err != nil || name != "metadata" {
+	if raw, err = r.readValue(); err != nil || name != "metadata" {
 		return err
 	}
 	var m struct{ ResourceVersion, Continue string }
@@ -73,35 +73,35 @@ func readField(r *jsonReader, page *Page, item func(raw []byte) error) error {
 	return nil
 }
 
-func readItems(r *jsonReader, page *Page, item func(raw []byte) error) error {
+func readItems(r *jsonReader, page *Page, onItem func(raw []byte) error) error {
 	c, err := r.peek()
 	switch {
 	case err != nil:
 		return err
 	case c == 'n': // "items": null
-		_, err := r.value()
+		_, err := r.readValue()
 		return err
 	case c != '[':
 		return fmt.Errorf("invalid list response: expected an array in the items field, got %c", c)
 	}
-	r.at++
+	r.pos++
 	if c, err = r.peek(); err != nil {
 		return err
 	}
 	if c == ']' {
-		r.at++
+		r.pos++
 		return nil
 	}
 	for closed := false; !closed; {
-		raw, err := r.value()
+		raw, err := r.readValue()
 		if err != nil {
 			return err
 		}
 		page.Count++
-		if err := item(raw); err != nil {
+		if err := onItem(raw); err != nil {
 			return err
 		}
-		if closed, err = r.separator(']'); err != nil {
+		if closed, err = r.readSeparator(']'); err != nil {
 			return err
 		}
 	}
@@ -116,6 +116,6 @@ func expect(r *jsonReader, want byte) error {
 	case c != want:
 		return fmt.Errorf("invalid list response from the API server: got %c, expected %c", c, want)
 	}
-	r.at++
+	r.pos++
 	return nil
 }

@@ -11,41 +11,41 @@ import (
 // are int64, others float64.
 func DecodeItem(raw []byte, kind schema.GroupVersionKind) (map[string]any, error) {
 	object, err := decodeObject(raw, false, false)
-	return named(object, err, kind)
+	return withTypeMeta(object, err, kind)
 }
 
-const lastApplied = "kubectl.kubernetes.io/last-applied-configuration"
+const lastAppliedAnnotation = "kubectl.kubernetes.io/last-applied-configuration"
 
 // DecodeForInventory is DecodeItem without what must not or need not leave the agent: managedFields, and a Secret's
 // data, which is left out before it is decoded, also from the annotation that kubectl keeps it in.
 func DecodeForInventory(raw []byte, kind schema.GroupVersionKind) (map[string]any, error) {
 	object, err := decodeObject(raw, isSecret(kind), true)
-	return forInventory(object, err, kind)
+	return finishForInventory(object, err, kind)
 }
 
 // LendForInventory is decodeForInventory for one look: the object ends when use returns.
-func LendForInventory(raw []byte, kind schema.GroupVersionKind, use func(object map[string]any, unread error)) {
-	lendObject(raw, isSecret(kind), true, func(object map[string]any, err error) {
-		use(forInventory(object, err, kind))
+func WithInventoryObject(raw []byte, kind schema.GroupVersionKind, use func(object map[string]any, err error)) {
+	withPooledObject(raw, isSecret(kind), true, func(object map[string]any, err error) {
+		use(finishForInventory(object, err, kind))
 	})
 }
 
 func isSecret(kind schema.GroupVersionKind) bool { return kind.Group == "" && kind.Kind == "Secret" }
 
-func forInventory(object map[string]any, err error, kind schema.GroupVersionKind) (map[string]any, error) {
-	object, err = named(object, err, kind)
+func finishForInventory(object map[string]any, err error, kind schema.GroupVersionKind) (map[string]any, error) {
+	object, err = withTypeMeta(object, err, kind)
 	if err != nil || !isSecret(kind) {
 		return object, err
 	}
 	metadata, _ := object["metadata"].(map[string]any)
 	if annotations, ok := metadata["annotations"].(map[string]any); ok {
-		delete(annotations, lastApplied)
+		delete(annotations, lastAppliedAnnotation)
 	}
 	return object, nil
 }
 
 // named lets an object say of what kind it is.
-func named(object map[string]any, err error, kind schema.GroupVersionKind) (map[string]any, error) {
+func withTypeMeta(object map[string]any, err error, kind schema.GroupVersionKind) (map[string]any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot decode a resource of kind %s: %w", kind.Kind, err)
 	}

@@ -13,14 +13,14 @@ import (
 // four.
 
 // maximumNesting is how deep JSON may nest; encoding/json's own limit.
-const maximumNesting = limits.ObjectDepth
+const maxDepth = limits.ObjectDepth
 
 var (
 	// errShort: the JSON goes on where the bytes end.
-	errShort = errors.New("unexpected end of JSON")
+	errIncomplete = errors.New("unexpected end of JSON")
 	// ErrTooDeep is returned for JSON that exceeds the nesting limit.
-	ErrTooDeep = fmt.Errorf("JSON nesting exceeds %d levels", maximumNesting)
-	errNumber  = errors.New("invalid number in JSON")
+	ErrTooDeep       = fmt.Errorf("JSON nesting exceeds %d levels", maxDepth)
+	errInvalidNumber = errors.New("invalid number in JSON")
 )
 
 // syntaxError is a character that cannot be where it is.
@@ -31,12 +31,12 @@ func (e *syntaxError) Error() string {
 }
 
 // skipValue checks the value that begins at i, and returns where it ends. A number may end with the bytes only if last.
-func skipValue(b []byte, i, depth int, last bool) (int, error) {
+func skipValue(b []byte, i, depth int, atEOF bool) (int, error) {
 	i = skipSpace(b, i)
 	if i >= len(b) {
-		return i, errShort
+		return i, errIncomplete
 	}
-	if depth > maximumNesting && (b[i] == '{' || b[i] == '[') {
+	if depth > maxDepth && (b[i] == '{' || b[i] == '[') {
 		return i, ErrTooDeep
 	}
 	switch c := b[i]; c {
@@ -47,14 +47,14 @@ func skipValue(b []byte, i, depth int, last bool) (int, error) {
 	case '"':
 		return skipString(b, i+1)
 	case 't':
-		return skipWord(b, i, "true")
+		return skipLiteral(b, i, "true")
 	case 'f':
-		return skipWord(b, i, "false")
+		return skipLiteral(b, i, "false")
 	case 'n':
-		return skipWord(b, i, "null")
+		return skipLiteral(b, i, "null")
 	default:
 		if c == '-' || '0' <= c && c <= '9' {
-			return skipNumber(b, i, last)
+			return skipNumber(b, i, atEOF)
 		}
 		return i, &syntaxError{c}
 	}
@@ -73,13 +73,13 @@ func skipObject(b []byte, i, depth int) (int, error) {
 	}
 	for {
 		var err error
-		if i, err = skipThrough(b, i, '"'); err != nil {
+		if i, err = skipExpected(b, i, '"'); err != nil {
 			return i, err
 		}
 		if i, err = skipString(b, i); err != nil {
 			return i, err
 		}
-		if i, err = skipThrough(b, i, ':'); err != nil {
+		if i, err = skipExpected(b, i, ':'); err != nil {
 			return i, err
 		}
 		if i, err = skipValue(b, i, depth+1, false); err != nil {
@@ -109,10 +109,10 @@ func skipArray(b []byte, i, depth int) (int, error) {
 }
 
 // skipThrough passes one character and white space before it.
-func skipThrough(b []byte, i int, c byte) (int, error) {
+func skipExpected(b []byte, i int, c byte) (int, error) {
 	switch i = skipSpace(b, i); {
 	case i >= len(b):
-		return i, errShort
+		return i, errIncomplete
 	case b[i] != c:
 		return i, &syntaxError{b[i]}
 	}
@@ -123,7 +123,7 @@ func skipThrough(b []byte, i int, c byte) (int, error) {
 func skipComma(b []byte, i int, end byte) (next int, closed bool, err error) {
 	switch i = skipSpace(b, i); {
 	case i >= len(b):
-		return i, false, errShort
+		return i, false, errIncomplete
 	case b[i] == end:
 		return i + 1, true, nil
 	case b[i] != ',':
@@ -149,12 +149,12 @@ func skipString(b []byte, i int) (int, error) {
 			}
 		}
 	}
-	return i, errShort
+	return i, errIncomplete
 }
 
 func skipEscape(b []byte, i int) (int, error) {
 	if i >= len(b) {
-		return i, errShort
+		return i, errIncomplete
 	}
 	switch c := b[i]; c {
 	case '"', '\\', '/', 'b', 'f', 'n', 'r', 't':
@@ -162,7 +162,7 @@ func skipEscape(b []byte, i int) (int, error) {
 	case 'u':
 		for n := i + 1; n <= i+4; n++ {
 			if n >= len(b) {
-				return n, errShort
+				return n, errIncomplete
 			}
 			if c := b[n] | 0x20; ('0' > b[n] || b[n] > '9') && ('a' > c || c > 'f') {
 				return n, &syntaxError{b[n]}
@@ -174,10 +174,10 @@ func skipEscape(b []byte, i int) (int, error) {
 	}
 }
 
-func skipWord(b []byte, i int, word string) (int, error) {
+func skipLiteral(b []byte, i int, word string) (int, error) {
 	for n := range len(word) {
 		if i+n >= len(b) {
-			return i, errShort
+			return i, errIncomplete
 		}
 		if b[i+n] != word[n] {
 			return i, &syntaxError{b[i+n]}
@@ -186,23 +186,23 @@ func skipWord(b []byte, i int, word string) (int, error) {
 	return i + len(word), nil
 }
 
-func skipNumber(b []byte, i int, last bool) (int, error) {
+func skipNumber(b []byte, i int, atEOF bool) (int, error) {
 	begin := i
 	for i < len(b) && (b[i] >= '0' && b[i] <= '9' || b[i] == '-' || b[i] == '+' || b[i] == '.' || b[i] == 'e' ||
 		b[i] == 'E') {
 		i++
 	}
-	if i == len(b) && !last {
-		return i, errShort
+	if i == len(b) && !atEOF {
+		return i, errIncomplete
 	}
-	if !validNumber(b[begin:i]) {
-		return i, errNumber
+	if !isValidNumber(b[begin:i]) {
+		return i, errInvalidNumber
 	}
 	return i, nil
 }
 
 // validNumber tells whether text is a number of JSON's grammar.
-func validNumber(text []byte) bool {
+func isValidNumber(text []byte) bool {
 	digits := func() bool {
 		n := 0
 		for n < len(text) && text[n] >= '0' && text[n] <= '9' {
@@ -236,7 +236,7 @@ func validNumber(text []byte) bool {
 }
 
 // firstBuffer is what a reader of JSON begins with; it grows to twice the largest object.
-const firstBuffer = 32 << 10
+const initialBufferSize = 32 << 10
 
 // jsonReader reads the values of a stream one by one, each of which must be whole in memory, and none larger than
 // maximumObject.
@@ -244,29 +244,29 @@ type jsonReader struct {
 	source io.Reader
 	// buffer[at:] was not read yet.
 	buffer []byte
-	at     int
-	ended  bool
+	pos    int
+	atEOF  bool
 }
 
 // more reads on. What was handed out before is gone.
-func (r *jsonReader) more() error {
+func (r *jsonReader) fill() error {
 	switch {
-	case r.ended:
+	case r.atEOF:
 		return io.ErrUnexpectedEOF
-	case len(r.buffer)-r.at > maximumObject:
+	case len(r.buffer)-r.pos > maxObjectBytes:
 		return ErrTooLarge
 	}
-	left := copy(r.buffer, r.buffer[r.at:])
-	r.buffer, r.at = r.buffer[:left], 0
-	if left > cap(r.buffer)/2 || cap(r.buffer) == 0 {
-		larger := make([]byte, left, max(2*cap(r.buffer), firstBuffer))
+	unread := copy(r.buffer, r.buffer[r.pos:])
+	r.buffer, r.pos = r.buffer[:unread], 0
+	if unread > cap(r.buffer)/2 || cap(r.buffer) == 0 {
+		larger := make([]byte, unread, max(2*cap(r.buffer), initialBufferSize))
 		copy(larger, r.buffer)
 		r.buffer = larger
 	}
-	n, err := r.source.Read(r.buffer[left:cap(r.buffer)])
-	r.buffer = r.buffer[:left+n]
+	n, err := r.source.Read(r.buffer[unread:cap(r.buffer)])
+	r.buffer = r.buffer[:unread+n]
 	if errors.Is(err, io.EOF) {
-		r.ended, err = true, nil
+		r.atEOF, err = true, nil
 	}
 	return err
 }
@@ -274,42 +274,42 @@ func (r *jsonReader) more() error {
 // peek returns the next character that is no white space.
 func (r *jsonReader) peek() (byte, error) {
 	for {
-		if r.at = skipSpace(r.buffer, r.at); r.at < len(r.buffer) {
-			return r.buffer[r.at], nil
+		if r.pos = skipSpace(r.buffer, r.pos); r.pos < len(r.buffer) {
+			return r.buffer[r.pos], nil
 		}
-		if err := r.more(); err != nil {
+		if err := r.fill(); err != nil {
 			return 0, err
 		}
 	}
 }
 
 // value returns the next value, which is good until more is read.
-func (r *jsonReader) value() ([]byte, error) {
+func (r *jsonReader) readValue() ([]byte, error) {
 	if _, err := r.peek(); err != nil {
 		return nil, err
 	}
-	for tried := -1; ; {
+	for scannedSize := -1; ; {
 		// Each try looks at all of it again: so it waits until there is twice as much, or the source has no more now.
-		if size := len(r.buffer) - r.at; size >= 2*tried || r.ended {
-			end, err := skipValue(r.buffer, r.at, 1, r.ended)
+		if size := len(r.buffer) - r.pos; size >= 2*scannedSize || r.atEOF {
+			end, err := skipValue(r.buffer, r.pos, 1, r.atEOF)
 			if err == nil {
-				raw := r.buffer[r.at:end]
-				r.at = end
+				raw := r.buffer[r.pos:end]
+				r.pos = end
 				return raw, nil
 			}
-			if !errors.Is(err, errShort) {
+			if !errors.Is(err, errIncomplete) {
 				return nil, err
 			}
-			tried = size
+			scannedSize = size
 		}
-		if err := r.more(); err != nil {
+		if err := r.fill(); err != nil {
 			return nil, err
 		}
 	}
 }
 
 // separator passes what follows an element; closed: it was the end.
-func (r *jsonReader) separator(end byte) (closed bool, err error) {
+func (r *jsonReader) readSeparator(end byte) (closed bool, err error) {
 	c, err := r.peek()
 	switch {
 	case err != nil:
@@ -317,6 +317,6 @@ func (r *jsonReader) separator(end byte) (closed bool, err error) {
 	case c != end && c != ',':
 		return false, &syntaxError{c}
 	}
-	r.at++
+	r.pos++
 	return c == end, nil
 }

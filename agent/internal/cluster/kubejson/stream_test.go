@@ -162,7 +162,7 @@ func BenchmarkPod(b *testing.B) {
 	b.Run("lent", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			LendForInventory(raw, podKind, func(_ map[string]any, err error) {
+			WithInventoryObject(raw, podKind, func(_ map[string]any, err error) {
 				if err != nil {
 					b.Fatal(err)
 				}

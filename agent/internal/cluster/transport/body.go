@@ -18,16 +18,16 @@ var (
 )
 
 // patient ends a request whose answer stands still.
-type patient struct {
+type stallTimeoutBody struct {
 	io.ReadCloser
-	ctx    context.Context
-	limit  time.Duration
-	cancel context.CancelCauseFunc
+	ctx     context.Context
+	timeout time.Duration
+	cancel  context.CancelCauseFunc
 }
 
-func (p *patient) Read(to []byte) (int, error) {
-	timer := time.AfterFunc(p.limit, func() { p.cancel(errStalled) })
-	n, err := p.ReadCloser.Read(to)
+func (p *stallTimeoutBody) Read(buf []byte) (int, error) {
+	timer := time.AfterFunc(p.timeout, func() { p.cancel(errStalled) })
+	n, err := p.ReadCloser.Read(buf)
 	if !timer.Stop() && err != nil && errors.Is(context.Cause(p.ctx), errStalled) {
 		err = errStalled
 	}
@@ -35,27 +35,27 @@ func (p *patient) Read(to []byte) (int, error) {
 }
 
 // bounded refuses more than so many bytes.
-type bounded struct {
+type sizeLimitedBody struct {
 	io.ReadCloser
-	left int64
+	remaining int64
 }
 
-func (b *bounded) Read(to []byte) (int, error) {
-	n, err := b.ReadCloser.Read(to)
-	if b.left -= int64(n); b.left < 0 {
+func (b *sizeLimitedBody) Read(buf []byte) (int, error) {
+	n, err := b.ReadCloser.Read(buf)
+	if b.remaining -= int64(n); b.remaining < 0 {
 		return 0, ErrBodyTooLarge
 	}
 	return n, err
 }
 
 // ending runs end when a body is closed.
-type ending struct {
+type closeHookBody struct {
 	io.ReadCloser
-	end func()
+	onClose func()
 }
 
-func (e *ending) Close() error {
+func (e *closeHookBody) Close() error {
 	err := e.ReadCloser.Close()
-	e.end()
+	e.onClose()
 	return err
 }

@@ -10,26 +10,28 @@ import (
 
 // dryDelete are the options of a deletion that is none. An API server that finds options in the body does not look at
 // the query.
-const dryDelete = `{"kind":"DeleteOptions","apiVersion":"v1","dryRun":["All"]}`
+const dryRunDeleteOptions = `{"kind":"DeleteOptions","apiVersion":"v1","dryRun":["All"]}`
 
 // dry makes a dry run of a request.
-func dry(req *http.Request) *http.Request {
+func withDryRun(req *http.Request) *http.Request {
 	if req.Method == http.MethodGet || req.Method == http.MethodHead {
 		return req
 	}
-	run := req.Clone(req.Context())
-	query := run.URL.Query()
+	clone := req.Clone(req.Context())
+	query := clone.URL.Query()
 	query.Set("dryRun", metav1.DryRunAll)
-	run.URL.RawQuery = query.Encode()
+	clone.URL.RawQuery = query.Encode()
 	if req.Method != http.MethodDelete {
-		return run
+		return clone
 	}
 	if req.Body != nil {
 		_ = req.Body.Close()
 	}
-	run.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader([]byte(dryDelete))), nil }
-	run.Body, _ = run.GetBody()
-	run.ContentLength = int64(len(dryDelete))
-	run.Header.Set("Content-Type", "application/json")
-	return run
+	clone.GetBody = func() (io.ReadCloser, error) {
+		return io.NopCloser(bytes.NewReader([]byte(dryRunDeleteOptions))), nil
+	}
+	clone.Body, _ = clone.GetBody()
+	clone.ContentLength = int64(len(dryRunDeleteOptions))
+	clone.Header.Set("Content-Type", "application/json")
+	return clone
 }

@@ -13,7 +13,7 @@ func TestRequestsEnterInTheirOrderAsThereIsRoom(t *testing.T) {
 		entered := make(chan int, 10)
 		enter := func(ctx context.Context, n int) {
 			go func() {
-				if _, err := g.enter(ctx); err == nil {
+				if _, err := g.acquire(ctx); err == nil {
 					entered <- n
 				}
 			}()
@@ -26,10 +26,10 @@ func TestRequestsEnterInTheirOrderAsThereIsRoom(t *testing.T) {
 		enter(t.Context(), 4)
 		leave()
 		synctest.Wait()
-		if n := <-entered; n != 1 || len(entered) != 0 || g.inside != 1 {
-			t.Fatalf("%d entered, %d more, %d inside", n, len(entered), g.inside)
+		if n := <-entered; n != 1 || len(entered) != 0 || g.inFlight != 1 {
+			t.Fatalf("%d entered, %d more, %d inside", n, len(entered), g.inFlight)
 		}
-		g.leave()
+		g.release()
 		if n := <-entered; n != 3 {
 			t.Errorf("%d entered after the first; 2 has gone and 3 was next", n)
 		}
@@ -37,10 +37,10 @@ func TestRequestsEnterInTheirOrderAsThereIsRoom(t *testing.T) {
 		if n := <-entered; n != 4 {
 			t.Errorf("%d entered", n)
 		}
-		g.leave()
-		g.leave()
-		if g.inside != 0 || len(g.queue) != 0 {
-			t.Errorf("%d inside, %d wait", g.inside, len(g.queue))
+		g.release()
+		g.release()
+		if g.inFlight != 0 || len(g.queue) != 0 {
+			t.Errorf("%d inside, %d wait", g.inFlight, len(g.queue))
 		}
 	})
 }

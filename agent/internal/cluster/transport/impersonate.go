@@ -20,38 +20,40 @@ const executionKey = "fairlead.io/execution"
 const anonymousUser = "anonymous"
 
 // Authenticated reports whether the caller names a user that the agent can impersonate.
-func Authenticated(caller *linkv1.Caller) bool {
+func IsAuthenticated(caller *linkv1.Caller) bool {
 	return caller.GetUser() != "" && caller.GetUser() != anonymousUser
 }
 
 // SetCaller attributes all later requests to the caller: in the user agent or, if impersonation is enabled, by
 // impersonating the user, so that the cluster's RBAC rules and audit log apply to that user.
-func (b *Transport) SetCaller(caller *linkv1.Caller, as config.Impersonation) error {
+func (t *Transport) SetCaller(caller *linkv1.Caller, impersonation config.Impersonation) error {
 	user, execution := caller.GetUser(), caller.GetExecution()
-	if !as.Enabled || !Authenticated(caller) {
+	if !impersonation.Enabled || !IsAuthenticated(caller) {
 		if user+execution != "" {
-			b.remark = fmt.Sprintf(" (user %s; execution %s)", plain(user), plain(execution))
+			t.userAgentSuffix = fmt.Sprintf(" (user %s; execution %s)", sanitizeHeaderComment(user),
+				sanitizeHeaderComment(execution))
 		}
 		return nil
 	}
 	// Kubernetes' own users begin so; a person may have any name.
-	if strings.HasPrefix(as.Prefix+user, "system:") || strings.ContainsFunc(user+execution, unicode.IsControl) {
+	if strings.HasPrefix(impersonation.Prefix+user, "system:") ||
+		strings.ContainsFunc(user+execution, unicode.IsControl) {
 		return fmt.Errorf("kubernetes.impersonate: invalid user name %q", user)
 	}
 	headers := http.Header{}
-	headers.Set(kubetransport.ImpersonateUserHeader, as.Prefix+user)
-	for _, group := range as.Groups {
+	headers.Set(kubetransport.ImpersonateUserHeader, impersonation.Prefix+user)
+	for _, group := range impersonation.Groups {
 		headers.Add(kubetransport.ImpersonateGroupHeader, group)
 	}
 	if execution != "" {
 		headers.Set(kubetransport.ImpersonateUserExtraHeaderPrefix+url.PathEscape(executionKey), execution)
 	}
-	b.headers = headers
+	t.headers = headers
 	return nil
 }
 
 // plain is a text for a comment in a header; "-": none.
-func plain(text string) string {
+func sanitizeHeaderComment(text string) string {
 	if text == "" {
 		return "-"
 	}

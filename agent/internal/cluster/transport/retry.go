@@ -14,48 +14,48 @@ import (
 
 const (
 	// refusalPatience is how long a request is sent again; then the caller is told.
-	refusalPatience = time.Minute
+	throttleRetryTimeout = time.Minute
 	// leastPause is how long nobody enters after a refusal, at least.
-	leastPause = 50 * time.Millisecond
+	minThrottleDelay = 50 * time.Millisecond
 	// maximumRefusal bounds the text of a refusal that is read so that its connection can be used again.
-	maximumRefusal = 64 << 10
+	maxDrainBytes = 64 << 10
 )
 
 // inOrder sends a request when its turn comes, and again while the API server has too many.
-func (b *Transport) inOrder(req *http.Request) (*http.Response, error) {
-	number, err := b.Gate.enter(req.Context())
+func (t *Transport) roundTripWithRetry(req *http.Request) (*http.Response, error) {
+	seq, err := t.Gate.acquire(req.Context())
 	if err != nil {
 		return nil, err
 	}
-	for began := time.Now(); ; {
-		sent := time.Now()
-		resp, err := b.Next.RoundTrip(req)
+	for start := time.Now(); ; {
+		sentAt := time.Now()
+		resp, err := t.Next.RoundTrip(req)
 		if err != nil {
-			b.Gate.leave()
+			t.Gate.release()
 			return nil, err
 		}
-		pause, refused := refusal(resp, b.Gate.jitter)
-		if !refused {
-			b.Gate.answered(time.Since(sent))
-			b.Gate.leave()
+		pause, throttled := throttleDelay(resp, t.Gate.jitter)
+		if !throttled {
+			t.Gate.recordAccepted(time.Since(sentAt))
+			t.Gate.release()
 			return resp, nil
 		}
-		if b.Gate.news() {
+		if t.Gate.shouldLogThrottling() {
 			slog.Warn("API server is throttling requests; operations are waiting to retry", "server", req.URL.Host)
 		}
-		if time.Since(began)+pause > refusalPatience || req.Body != nil && req.GetBody == nil {
-			b.Gate.leave()
+		if time.Since(start)+pause > throttleRetryTimeout || req.Body != nil && req.GetBody == nil {
+			t.Gate.release()
 			resp.Header.Del("Retry-After") // client-go would begin anew
 			return resp, nil
 		}
-		_, _ = io.CopyN(io.Discard, resp.Body, maximumRefusal) // a connection that breaks is not used again
+		_, _ = io.CopyN(io.Discard, resp.Body, maxDrainBytes) // a connection that breaks is not used again
 		_ = resp.Body.Close()
-		if err := b.Gate.comeAgain(req.Context(), number, pause); err != nil {
+		if err := t.Gate.requeue(req.Context(), seq, pause); err != nil {
 			return nil, err
 		}
 		if req.GetBody != nil {
 			if req.Body, err = req.GetBody(); err != nil {
-				b.Gate.leave()
+				t.Gate.release()
 				return nil, err
 			}
 		}
@@ -64,11 +64,13 @@ func (b *Transport) inOrder(req *http.Request) (*http.Response, error) {
 
 // refusal tells whether an API server has too many requests, and for how long nobody is to enter. That is less than it
 // asks of each request, because of all that wait one alone asks again.
-func refusal(resp *http.Response, jitter func(time.Duration) time.Duration) (pause time.Duration, refused bool) {
+func throttleDelay(resp *http.Response, jitter func(time.Duration) time.Duration) (pause time.Duration,
+	throttled bool) {
 	seconds, err := strconv.Atoi(resp.Header.Get("Retry-After"))
 	if resp.StatusCode != http.StatusTooManyRequests || err != nil || seconds < 0 {
 		return 0, false
 	}
-	asked := time.Duration(seconds) * time.Second
-	return max(leastPause, asked/10+jitter(asked/5+1)), true // agents that are refused together do not come together
+	retryAfter := time.Duration(seconds) * time.Second
+	// agents that are refused together do not come together
+	return max(minThrottleDelay, retryAfter/10+jitter(retryAfter/5+1)), true
 }

@@ -164,7 +164,7 @@ func TestWhoIsRefusedForLongIsTold(t *testing.T) {
 		}
 		defer func() { _ = resp.Body.Close() }()
 		if resp.StatusCode != http.StatusTooManyRequests || resp.Header.Get("Retry-After") != "" ||
-			time.Since(began) > refusalPatience {
+			time.Since(began) > throttleRetryTimeout {
 			t.Errorf("%d after %s, again after %q", resp.StatusCode, time.Since(began), resp.Header.Get("Retry-After"))
 		}
 	})

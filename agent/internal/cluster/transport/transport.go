@@ -28,47 +28,47 @@ type Transport struct {
 	MaxBodyBytes int64
 	StallTimeout time.Duration
 	// Spent sums the nanoseconds until answers began; nil: not wanted.
-	Spent *atomic.Int64
+	TotalLatency *atomic.Int64
 	// DryRun: nothing may be changed.
 	DryRun bool
 	// headers are added to requests, remark to their user agent (SetCaller). What the user agent begins with
 	// stays: API servers name the manager of fields by it.
-	headers http.Header
-	remark  string
+	headers         http.Header
+	userAgentSuffix string
 }
 
 // ErrHeaderTimeout is returned when a response does not begin within Transport.HeaderTimeout.
 var ErrHeaderTimeout = errors.New("no response within the time limit")
 
 // RoundTrip sends the request; it and the reading of its answer end with either context.
-func (b *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
+func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(req.Context())
-	stop := context.AfterFunc(b.Context, func() { cancel(context.Cause(b.Context)) })
-	end := func() { stop(); cancel(nil) }
-	if err := b.Limiter.Wait(ctx); err != nil {
-		end()
-		return nil, b.reason(err)
+	stop := context.AfterFunc(t.Context, func() { cancel(context.Cause(t.Context)) })
+	cleanup := func() { stop(); cancel(nil) }
+	if err := t.Limiter.Wait(ctx); err != nil {
+		cleanup()
+		return nil, t.preferContextCause(err)
 	}
-	send := b.Next.RoundTrip
-	if b.Gate != nil && req.URL.Query().Get("watch") == "" {
-		send = b.inOrder
+	send := t.Next.RoundTrip
+	if t.Gate != nil && req.URL.Query().Get("watch") == "" {
+		send = t.roundTripWithRetry
 	}
 	var timer *time.Timer
-	if b.HeaderTimeout > 0 {
-		timer = time.AfterFunc(b.HeaderTimeout, func() { cancel(ErrHeaderTimeout) })
+	if t.HeaderTimeout > 0 {
+		timer = time.AfterFunc(t.HeaderTimeout, func() { cancel(ErrHeaderTimeout) })
 	}
-	if b.DryRun {
-		req = dry(req)
+	if t.DryRun {
+		req = withDryRun(req)
 	}
-	if len(b.headers) > 0 || b.remark != "" {
+	if len(t.headers) > 0 || t.userAgentSuffix != "" {
 		req = req.Clone(req.Context())
-		maps.Copy(req.Header, b.headers)
-		req.Header.Set("User-Agent", req.Header.Get("User-Agent")+b.remark)
+		maps.Copy(req.Header, t.headers)
+		req.Header.Set("User-Agent", req.Header.Get("User-Agent")+t.userAgentSuffix)
 	}
-	began := time.Now()
+	start := time.Now()
 	resp, err := send(req.WithContext(ctx))
-	if b.Spent != nil {
-		b.Spent.Add(int64(time.Since(began)))
+	if t.TotalLatency != nil {
+		t.TotalLatency.Add(int64(time.Since(start)))
 	}
 	if timer != nil {
 		timer.Stop()
@@ -77,8 +77,8 @@ func (b *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		if cause := context.Cause(ctx); cause != nil && req.Context().Err() == nil {
 			err = cause
 		}
-		end()
-		return nil, b.reason(err)
+		cleanup()
+		return nil, t.preferContextCause(err)
 	}
 	if req.Method != http.MethodGet && resp.StatusCode >= http.StatusInternalServerError &&
 		!strings.HasPrefix(resp.Header.Get("Content-Type"), "application/") {
@@ -87,19 +87,19 @@ func (b *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		resp.Header.Del("Retry-After")
 	}
 	if query := req.URL.Query(); query.Get("watch") == "" {
-		if b.StallTimeout > 0 {
-			resp.Body = &patient{ReadCloser: resp.Body, ctx: ctx, limit: b.StallTimeout, cancel: cancel}
+		if t.StallTimeout > 0 {
+			resp.Body = &stallTimeoutBody{ReadCloser: resp.Body, ctx: ctx, timeout: t.StallTimeout, cancel: cancel}
 		}
-		if b.MaxBodyBytes > 0 && query.Get("limit") == "" {
-			resp.Body = &bounded{ReadCloser: resp.Body, left: b.MaxBodyBytes}
+		if t.MaxBodyBytes > 0 && query.Get("limit") == "" {
+			resp.Body = &sizeLimitedBody{ReadCloser: resp.Body, remaining: t.MaxBodyBytes}
 		}
 	}
-	resp.Body = &ending{ReadCloser: resp.Body, end: end}
+	resp.Body = &closeHookBody{ReadCloser: resp.Body, onClose: cleanup}
 	return resp, nil
 }
 
-func (b *Transport) reason(err error) error {
-	if cause := context.Cause(b.Context); cause != nil {
+func (t *Transport) preferContextCause(err error) error {
+	if cause := context.Cause(t.Context); cause != nil {
 		return cause
 	}
 	return err
