@@ -16,19 +16,19 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// Who deployed an object for Spinnaker is known by the annotations that Clouddriver puts into every manifest: whoever
-// applied them server-side, under whatever name, applied the whole manifest. What such a manager owned and a manifest
-// no longer has must vanish, although it is another manager, or none, that applies the object now. kubectl does this
-// for one direction, from its own client-side to its own server-side apply.
+// spinnakerAnnotationPrefixes match the annotations that Clouddriver adds to every manifest. A field manager that
+// applied them server-side, under any name, applied the whole manifest. Its fields must be removed when the manifest no
+// longer has them, even if a different manager or client-side apply is used later. kubectl handles only the migration
+// from its own client-side apply to its own server-side apply.
 var spinnakerAnnotationPrefixes = []string{"artifact.spinnaker.io/", "moniker.spinnaker.io/"}
 
-// serverSideManager is kubectl's name for what it applies server-side.
+// serverSideManager is kubectl's field manager for server-side apply.
 const serverSideManager = "kubectl"
 
-// adoptions is how often a change in between is answered by looking again.
+// maxAdoptAttempts limits the attempts to adopt fields when updates conflict.
 const maxAdoptAttempts = 5
 
-// owner is an entry of an object's managedFields with its fields decoded.
+// fieldOwner is a managedFields entry with its fields decoded.
 type fieldOwner struct {
 	metav1.ManagedFieldsEntry
 
@@ -49,7 +49,7 @@ func fieldOwners(object *unstructured.Unstructured) ([]fieldOwner, error) {
 	return all, nil
 }
 
-// deployed tells whether the owner applied, server-side and under another name, what Spinnaker deployed.
+// isOtherDeployer reports whether o applied a Spinnaker manifest server-side under a name other than manager.
 func (o fieldOwner) isOtherDeployer(object *unstructured.Unstructured, manager string) bool {
 	if o.Operation != metav1.ManagedFieldsOperationApply || o.Subresource != "" || o.Manager == manager ||
 		o.APIVersion != object.GetAPIVersion() {
@@ -65,8 +65,8 @@ func (o fieldOwner) isOtherDeployer(object *unstructured.Unstructured, manager s
 	return found
 }
 
-// annotated tells whether the owner wrote kubectl's annotation, by which kubectl's own migration tells client-side
-// apply.
+// ownsLastApplied reports whether o wrote the last-applied annotation. kubectl's own migration detects client-side
+// apply this way.
 func (o fieldOwner) ownsLastApplied() bool {
 	return o.Subresource == "" &&
 		o.fields.Has(fieldpath.MakePathOrDie("metadata", "annotations", corev1.LastAppliedConfigAnnotation))
@@ -74,16 +74,16 @@ func (o fieldOwner) ownsLastApplied() bool {
 
 func fieldElement(name string) fieldpath.PathElement { return fieldpath.PathElement{FieldName: &name} }
 
-// heir is who gets the fields of those that deployed.
+// targetManager is the field manager that adopts the fields of previous deployers.
 type targetManager struct {
 	manager   string
 	operation metav1.ManagedFieldsOperationType
-	// clientSide: of kubectl's client-side apply too. kubectl does this itself after a server-side apply, but for
-	// objects whose annotation does not fit any more: that is gone then, and with it what it goes by.
+	// adoptsClientSide also adopts the fields of client-side apply. kubectl does so itself after a server-side apply,
+	// except when the last-applied annotation no longer fits, because its migration depends on that annotation.
 	adoptsClientSide bool
 }
 
-// clientSideHeir is kubectl's client-side apply under a name.
+// clientSideManager returns the target for a client-side apply by manager.
 func clientSideManager(manager string) targetManager {
 	return targetManager{manager: manager, operation: metav1.ManagedFieldsOperationUpdate}
 }
@@ -92,16 +92,17 @@ func (m targetManager) matches(o fieldOwner) bool {
 	return o.Manager == m.manager && o.Operation == m.operation && o.Subresource == ""
 }
 
-// inherits tells whether the heir gets an owner's fields.
+// shouldAdopt reports whether m adopts the fields of o.
 func (m targetManager) shouldAdopt(o fieldOwner, object *unstructured.Unstructured) bool {
 	excludedManager := m.manager
 	if m.operation != metav1.ManagedFieldsOperationApply {
-		excludedManager = "" // server-side by the same name is another owner
+		excludedManager = "" // A server-side apply under the same name is a different owner.
 	}
 	return o.isOtherDeployer(object, excludedManager) || m.adoptsClientSide && o.ownsLastApplied() && !m.matches(o)
 }
 
-// hand gives the fields of those that deployed to another manager, and names them. None: nobody deployed.
+// mergeOwners returns managedFields in which m owns the fields of previous deployers, and the names of those deployers.
+// It returns nil if there are none.
 func (m targetManager) mergeOwners(
 	object *unstructured.Unstructured, all []fieldOwner,
 ) (entries []metav1.ManagedFieldsEntry, previousManagers []string, err error) {
@@ -133,9 +134,8 @@ func (m targetManager) mergeOwners(
 	return append(entries, merged.ManagedFieldsEntry), previousManagers, nil
 }
 
-// inheritance tells the fields that those set who deployed, and those of all others but the heir. Where the
-// annotation of the last applied configuration is empty, as earlier agents left it, the heir's own fields
-// say what it was.
+// partitionFields returns the fields of previous deployers, and the fields of all other owners except m. If the
+// last-applied annotation is empty, as older agents left it, m's own fields count as previously deployed.
 func (m targetManager) partitionFields(object *unstructured.Unstructured) (adopted, others *fieldpath.Set, err error) {
 	all, err := fieldOwners(object)
 	if err != nil {
@@ -154,15 +154,15 @@ func (m targetManager) partitionFields(object *unstructured.Unstructured) (adopt
 	return adopted, others, nil
 }
 
-// adoptServerSide makes the manager of a server-side apply the owner of what was applied before it under another
-// name. The apply then removes what the manifest no longer has. It tells whether the object is there.
+// adoptServerSide makes target the owner of fields that were applied under another name, so that the following
+// server-side apply removes those that the manifest no longer has. It reports whether the resource exists.
 func (r *execution) adoptServerSide(info *resource.Info, target targetManager) (exists bool, err error) {
 	helper := resource.NewHelper(info.Client, info.Mapping)
 	err = retryAdoption(info.Name, func() error {
 		live, err := helper.Get(info.Namespace, info.Name)
 		if err != nil {
 			exists = !apierrors.IsNotFound(err)
-			return nil // not there, or not to be looked at: the apply itself will tell
+			return nil // The apply reports any relevant error.
 		}
 		exists = true
 		_, err = r.transferOwnership(info, helper, live, target)
@@ -171,8 +171,8 @@ func (r *execution) adoptServerSide(info *resource.Info, target targetManager) (
 	return exists, err
 }
 
-// adoptClientSide does the same after a client-side apply, which has removed what the manifest no longer has. It
-// costs nothing where nothing is to be done.
+// adoptClientSide transfers ownership after a client-side apply, which has already removed the obsolete fields. It
+// sends no request if there is nothing to adopt.
 func (r *execution) adoptClientSide(info *resource.Info, manager string) error {
 	helper, live := resource.NewHelper(info.Client, info.Mapping).WithFieldManager(manager), info.Object
 	return retryAdoption(info.Name, func() error {
@@ -191,7 +191,7 @@ func (r *execution) adoptClientSide(info *resource.Info, manager string) error {
 	})
 }
 
-// again tries again when the object changed in between.
+// retryAdoption calls attempt, and retries on conflict.
 func retryAdoption(name string, attempt func() error) error {
 	var err error
 	for range maxAdoptAttempts {
@@ -205,7 +205,8 @@ func retryAdoption(name string, attempt func() error) error {
 	return nil
 }
 
-// handOver changes who owns the fields of an object, and returns it as it is then. nil: nothing was to be done.
+// transferOwnership patches managedFields and returns the updated resource. It returns nil if there is nothing to
+// adopt.
 func (r *execution) transferOwnership(
 	info *resource.Info, helper *resource.Helper, live runtime.Object, target targetManager,
 ) (runtime.Object, error) {

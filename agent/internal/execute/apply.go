@@ -24,8 +24,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// apply runs kubectl's own apply: client-side three-way with the last applied configuration in an annotation, or
-// server-side with the migration of field owners.
+// apply runs kubectl's apply: either a client-side three-way merge with the last-applied annotation, or a server-side
+// apply with migration of field managers.
 func (r *execution) apply(op *linkv1.Apply) error {
 	result, err := r.readManifests(op.GetManifests(), op.GetNamespace(), op.GetLabelSelector())
 	if err != nil {
@@ -44,7 +44,7 @@ func (r *execution) apply(op *linkv1.Apply) error {
 	} else {
 		client, server = r.splitByApplyMode(infos)
 	}
-	// What the deploy stage did not ask to be applied server-side overwrites others' fields as client-side apply does.
+	// If the stage did not request server-side apply, overwrite other managers' fields as client-side apply does.
 	force := op.GetForceConflicts() || !op.GetServerSide()
 	err = aggregateErrors([]error{readErr, r.applyClientSide(op, client), r.applyServerSide(op, server, force)})
 	if err != nil {
@@ -57,19 +57,18 @@ func (r *execution) apply(op *linkv1.Apply) error {
 	return r.printObjects(objects)
 }
 
-// annotationsLimit is how many bytes the API server lets all annotations of an object have together
-// (k8s.io/apimachinery/pkg/api/validation, TotalAnnotationSizeLimitB).
+// maxAnnotationBytes is the API server's limit on the total size of a resource's annotations.
 const maxAnnotationBytes = validation.TotalAnnotationSizeLimitB
 
-// methods takes apart what is applied client-side and what server-side: by the configuration and the manifest, and
-// because it is too large to be written down in an annotation.
+// splitByApplyMode splits infos into client-side and server-side applies. A resource is applied server-side if the
+// configuration or manifest requests it, or if it is too large for the last-applied annotation.
 func (r *execution) splitByApplyMode(infos []*resource.Info) (client, server []*resource.Info) {
 	for _, info := range infos {
 		if r.isServerSideRequested(info) {
 			server = append(server, info)
 			continue
 		}
-		// What is wrong with the manifest is for client-side apply to say.
+		// Client-side apply reports invalid manifests.
 		if fits, err := canStoreLastApplied(info.Object); err != nil || fits || info.Name == "" {
 			client = append(client, info)
 			continue
@@ -80,10 +79,10 @@ func (r *execution) splitByApplyMode(infos []*resource.Info) (client, server []*
 	return client, server
 }
 
-// asked tells whether configuration or manifest want server-side apply.
+// isServerSideRequested reports whether the configuration or the manifest requests server-side apply.
 func (r *execution) isServerSideRequested(info *resource.Info) bool {
 	if info.Name == "" {
-		return false // cannot be applied at all, which client-side apply says
+		return false // Client-side apply reports the missing name.
 	}
 	annotation, kind := "", info.Mapping.GroupVersionKind
 	if m, err := meta.Accessor(info.Object); err == nil {
@@ -92,9 +91,9 @@ func (r *execution) isServerSideRequested(info *resource.Info) bool {
 	return r.serverSideApply.Applies(kind.Kind, kind.Group, annotation)
 }
 
-// fitsAnnotation tells whether an object's annotations have room for its last applied configuration.
+// canStoreLastApplied reports whether object's last applied configuration fits in its annotations.
 func canStoreLastApplied(object runtime.Object) (bool, error) {
-	// kubectl's function leaves an empty annotation in the object that it is given.
+	// GetModifiedConfiguration leaves an empty annotation in its argument, so pass a copy.
 	clone := object.DeepCopyObject()
 	configuration, err := util.GetModifiedConfiguration(clone, false, unstructured.UnstructuredJSONScheme)
 	if err != nil {
@@ -111,8 +110,8 @@ func canStoreLastApplied(object runtime.Object) (bool, error) {
 	return size <= maxAnnotationBytes, nil
 }
 
-// applyServerSide applies, and removes what went out of the manifests of objects that were applied under another name
-// before.
+// applyServerSide applies infos server-side. It also removes obsolete fields that were applied under another manager
+// name.
 func (r *execution) applyServerSide(op *linkv1.Apply, infos []*resource.Info, force bool) error {
 	if len(infos) == 0 {
 		return nil
@@ -142,7 +141,7 @@ func (r *execution) applyServerSide(op *linkv1.Apply, infos []*resource.Info, fo
 		return err
 	}
 	o.SetObjects(ready)
-	o.PostProcessorFn = nil // printing is done by the caller
+	o.PostProcessorFn = nil // The caller prints the results.
 	errs = append(errs, o.Run())
 	diagnostics.flush()
 	return aggregateErrors(errs)
@@ -150,7 +149,7 @@ func (r *execution) applyServerSide(op *linkv1.Apply, infos []*resource.Info, fo
 
 func (r *execution) prepareServerSide(info *resource.Info, target targetManager) error {
 	if info.Name == "" {
-		return nil // which kubectl's apply will say
+		return nil // kubectl's apply reports the missing name.
 	}
 	exists, err := r.adoptServerSide(info, target)
 	if err != nil || !target.adoptsClientSide {
@@ -159,10 +158,10 @@ func (r *execution) prepareServerSide(info *resource.Info, target targetManager)
 	return emulateClientSide(info.Object, exists)
 }
 
-// likeClientSide makes a manifest that nobody asked the deploy stage to apply server-side one that can be:
-// client-side apply bears what an exported manifest says of the object that it was exported from. And it gives the
-// manifest its last applied configuration, if that fits: by it Clouddriver tells whether a version is there already.
-// The API server keeps it up to date.
+// emulateClientSide prepares a manifest for a server-side apply that the stage did not request. It clears the
+// server-generated metadata of exported manifests, which client-side apply tolerates. It also adds the last-applied
+// annotation if that fits, because Clouddriver uses the annotation to find an existing version. The API server keeps
+// the annotation up to date.
 func emulateClientSide(object runtime.Object, exists bool) error {
 	m, err := meta.Accessor(object)
 	if err != nil {
@@ -182,7 +181,7 @@ func emulateClientSide(object runtime.Object, exists bool) error {
 	return util.CreateApplyAnnotation(object, unstructured.UnstructuredJSONScheme)
 }
 
-// applyOptions asks kubectl for the options that its command line would have given.
+// applyOptions builds the options that the equivalent kubectl command line would produce.
 func (r *execution) applyOptions(
 	op *linkv1.Apply, serverSide, force bool, diagnostics io.Writer,
 ) (*kubectlapply.ApplyOptions, error) {
@@ -218,15 +217,15 @@ func (r *execution) applyOptions(
 	return o, nil
 }
 
-// noOpenAPIv2: kubectl falls back to it for kinds that version 3 of the document does not describe, downloads
-// megabytes, and ends with the same merge patch that it makes without.
+// noOpenAPIv2 disables kubectl's fallback to OpenAPI v2 for kinds that v3 does not describe. The fallback downloads
+// megabytes and produces the same merge patch.
 type noOpenAPIv2 struct{}
 
 func (noOpenAPIv2) OpenAPISchema() (openapiv2.Resources, error) {
 	return nil, errors.New("not read")
 }
 
-// warnings takes what kubectl's library writes to standard error.
+// warningWriter collects kubectl's standard error and reports it as warnings.
 type warningWriter struct {
 	warn    func(string)
 	pending strings.Builder

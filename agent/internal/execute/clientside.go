@@ -19,19 +19,19 @@ import (
 )
 
 const (
-	// looks is how often a change in between is answered by looking again, as often as kubectl does.
+	// maxConflictRetries is how often a conflicting change is retried. It matches kubectl.
 	maxConflictRetries = 5
-	// lookPause is what kubectl waits before each look but the first.
+	// conflictRetryDelay is kubectl's delay before every retry except the first.
 	conflictRetryDelay = time.Second
-	// missingAnnotation is kubectl's warning.
+	// missingAnnotationWarning is copied from kubectl.
 	missingAnnotationWarning = "resource %[1]s is missing the %[2]s annotation which is required by kubectl apply. " +
 		"kubectl apply should only be used on resources created declaratively by either kubectl create " +
 		"--save-config or kubectl apply. The missing annotation will be patched automatically."
 )
 
-// clientSide applies objects one after the other as kubectl's client-side apply does (ApplyOptions.applyOneObject),
-// with kubectl's functions. The steps are taken apart here for two reasons: the object before the change tells what
-// others deployed (adopt.go), and a refusal that says that somebody else was quicker is answered by looking again.
+// clientSideApplier applies resources one by one, like kubectl's ApplyOptions.applyOneObject and with kubectl's
+// functions. It runs the steps itself for two reasons: adoption needs the resource as it was before the change
+// (adopt.go), and it retries after losing a race with another writer.
 type clientSideApplier struct {
 	*execution
 
@@ -39,7 +39,7 @@ type clientSideApplier struct {
 	diagnostics io.Writer
 }
 
-// applyClientSide applies objects, all of them even if some fail. What they are afterwards is in infos.
+// applyClientSide applies all infos, even if some fail, and stores the resulting resources in infos.
 func (r *execution) applyClientSide(op *linkv1.Apply, infos []*resource.Info) error {
 	if len(infos) == 0 {
 		return nil
@@ -63,15 +63,15 @@ func (c clientSideApplier) apply(info *resource.Info) error {
 	if !ok {
 		return fmt.Errorf("the manifest for %s has the unexpected type %T", info.Name, info.Object)
 	}
-	_ = c.options.Recorder.Record(manifest) // as kubectl: that the cause cannot be written down is no reason to stop
+	_ = c.options.Recorder.Record(manifest) // Like kubectl, ignore a failure to record the change cause.
 	if generated := manifest.GetGenerateName(); info.Name == "" && generated != "" {
 		return fmt.Errorf("from %s: cannot use generate name with apply", generated)
 	}
 	return c.retryOnConflict(func() error { return c.applyOnce(info, manifest.DeepCopy()) })
 }
 
-// untilFirst looks and changes again as long as somebody else created or changed the object in between: both refusals
-// say that nothing was done.
+// retryOnConflict retries change while it fails with Conflict or AlreadyExists. Both errors mean that nothing was
+// changed.
 func (r *execution) retryOnConflict(change func() error) error {
 	for attempt := 0; ; attempt++ {
 		err := change()
@@ -86,7 +86,7 @@ func (r *execution) retryOnConflict(change func() error) error {
 	}
 }
 
-// applyOnce creates the object, or changes it by a three-way merge.
+// applyOnce creates the resource or updates it with a three-way merge.
 func (c clientSideApplier) applyOnce(info *resource.Info, manifest *unstructured.Unstructured) error {
 	info.Object = manifest
 	helper := resource.NewHelper(info.Client, info.Mapping).
@@ -113,7 +113,7 @@ func (c clientSideApplier) applyOnce(info *resource.Info, manifest *unstructured
 	patcher := &kubectlapply.Patcher{
 		Mapping: info.Mapping, Helper: helper, Overwrite: c.options.Overwrite,
 		OpenAPIGetter: c.options.OpenAPIGetter, OpenAPIV3Root: c.options.OpenAPIV3Root,
-		Retries: -1, // apply tries again, and looks at who owns the fields then too
+		Retries: -1, // apply retries instead, and rereads the field owners each time.
 	}
 	patch, patched, err := patcher.Patch(current, modified, info.Source, info.Namespace, info.Name, c.diagnostics)
 	if err != nil {
@@ -125,13 +125,13 @@ func (c clientSideApplier) applyOnce(info *resource.Info, manifest *unstructured
 		if c.ctx.Err() != nil {
 			return err
 		}
-		// As kubectl does when it cannot take over fields.
+		// Like kubectl, only warn if fields cannot be adopted.
 		c.Warn(err.Error() + "; the resource was applied, and the next deployment will retry this step")
 	}
 	return nil
 }
 
-// createApplied creates an object with its last applied configuration.
+// createWithLastApplied creates a resource with the last-applied annotation.
 func createWithLastApplied(helper *resource.Helper, info *resource.Info, manifest *unstructured.Unstructured) error {
 	if err := util.CreateApplyAnnotation(manifest, unstructured.UnstructuredJSONScheme); err != nil {
 		return cmdutil.AddSourceToErr("creating", info.Source, err)
@@ -145,7 +145,7 @@ func createWithLastApplied(helper *resource.Helper, info *resource.Info, manifes
 	return nil
 }
 
-// withoutNulls removes fields that are null, as the merge with an object that is there would. Items of lists stay.
+// removeNulls removes null fields, as a merge with an existing resource would. Null list items are kept.
 func removeNulls(value any) {
 	switch v := value.(type) {
 	case map[string]any:

@@ -16,8 +16,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/cluster"
 )
 
-// command is what kubectl's own commands need to run here: a factory that knows the account and the namespace, streams,
-// and the tree of commands that they ask for their names.
+// kubectlCommand holds what a kubectl command needs to run in process: a factory for the account and namespace, I/O
+// streams, and a cobra command, from which kubectl reads the command's name.
 type kubectlCommand struct {
 	run     *execution
 	factory cmdutil.Factory
@@ -26,7 +26,7 @@ type kubectlCommand struct {
 	stderr  *stderrBuffer
 }
 
-// command prepares a verb of kubectl. Its text goes to the operation's output.
+// newCommand prepares the kubectl command verb, whose standard output goes to the operation's output.
 func (r *execution) newCommand(verb, namespace string) *kubectlCommand {
 	stderr := &stderrBuffer{}
 	parent, child := &cobra.Command{Use: "kubectl"}, &cobra.Command{Use: verb}
@@ -38,7 +38,7 @@ func (r *execution) newCommand(verb, namespace string) *kubectlCommand {
 	}
 }
 
-// end passes on what the verb said on standard error.
+// finish forwards the command's standard error as warnings and notes, and returns err.
 func (c *kubectlCommand) finish(err error) error {
 	warningLines, noteLines := c.stderr.drain()
 	for _, w := range warningLines {
@@ -48,7 +48,7 @@ func (c *kubectlCommand) finish(err error) error {
 	return err
 }
 
-// textWriter is the operation's output; that nobody takes it any more is told apart from other failures.
+// outputWriter writes to the operation's output and wraps failures in outputError.
 type outputWriter struct{ run *execution }
 
 func (w outputWriter) Write(p []byte) (int, error) {
@@ -59,11 +59,12 @@ func (w outputWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// recorder writes the command line into an annotation, if there is one to write.
+// newRecorder returns a recorder that writes changeCause to an annotation. The recorder does nothing if changeCause is
+// empty.
 func newRecorder(changeCause string) genericclioptions.Recorder {
 	flags := genericclioptions.NewRecordFlags()
 	*flags.Record = changeCause != ""
-	_ = flags.CompleteWithChangeCause(changeCause) // never fails
+	_ = flags.CompleteWithChangeCause(changeCause) // This never fails.
 	rec, err := flags.ToRecorder()
 	if err != nil {
 		return genericclioptions.NoopRecorder{}
@@ -71,16 +72,15 @@ func newRecorder(changeCause string) genericclioptions.Recorder {
 	return rec
 }
 
-// scoped is an account as kubectl sees it with --namespace.
+// namespacedClient is an account's client with a namespace override, like kubectl's --namespace.
 type namespacedClient struct {
 	*cluster.Client
 
 	namespace string
 }
 
-// ToRESTConfig has a user agent that begins as kubectl's: where a verb names no owner of the fields that it sets, the
-// API server takes the owner from there, and objects must have the same owner whether a stock account or an agent's
-// changed them.
+// ToRESTConfig prefixes the user agent with "kubectl/". If a command sets no field manager, the API server derives one
+// from the user agent, and it must match the one that the built-in provider produces.
 func (s namespacedClient) ToRESTConfig() (*rest.Config, error) {
 	config, err := s.Client.ToRESTConfig()
 	if err == nil {
@@ -89,27 +89,27 @@ func (s namespacedClient) ToRESTConfig() (*rest.Config, error) {
 	return config, err
 }
 
-// ToRawKubeConfigLoader tells namespace and configuration only.
+// ToRawKubeConfigLoader returns a loader that provides only the namespace and the REST configuration.
 func (s namespacedClient) ToRawKubeConfigLoader() clientcmd.ClientConfig { return s }
 
-// RawConfig is part of clientcmd.ClientConfig, and not asked for.
+// RawConfig implements clientcmd.ClientConfig. It is not used.
 func (namespacedClient) RawConfig() (clientcmdapi.Config, error) { return clientcmdapi.Config{}, nil }
 
-// ClientConfig is how to talk to the account's API server.
+// ClientConfig returns the REST configuration for the account's API server.
 func (s namespacedClient) ClientConfig() (*rest.Config, error) { return s.ToRESTConfig() }
 
-// Namespace is the operation's.
+// Namespace returns the operation's namespace.
 func (s namespacedClient) Namespace() (string, bool, error) { return s.namespace, false, nil }
 
-// ConfigAccess is part of clientcmd.ClientConfig, and not asked for.
+// ConfigAccess implements clientcmd.ClientConfig. It is not used.
 func (namespacedClient) ConfigAccess() clientcmd.ConfigAccess { return nil }
 
-// remarks takes what kubectl's library writes to standard error.
+// stderrBuffer collects kubectl's standard error.
 type stderrBuffer struct{ text strings.Builder }
 
 func (w *stderrBuffer) Write(p []byte) (int, error) { return w.text.Write(p) }
 
-// take tells warnings, without "Warning: ", from other lines.
+// drain empties the buffer. It returns the warnings, without their "Warning: " prefix, and the other lines.
 func (w *stderrBuffer) drain() (warnings, notes []string) {
 	for line := range strings.Lines(w.text.String()) {
 		line = strings.TrimSuffix(line, "\n")
@@ -123,13 +123,13 @@ func (w *stderrBuffer) drain() (warnings, notes []string) {
 	return warnings, notes
 }
 
-// options prepares what a verb's options read from flags: none of them is set, but they must be there.
+// addFlags registers the flags that the command's options read. None is set, but they must exist.
 func (c *kubectlCommand) addFlags(flags *genericclioptions.PrintFlags) {
 	flags.AddFlags(c.cobra)
 	cmdutil.AddDryRunFlag(c.cobra)
 }
 
-// print writes kubectl's line about an object: "deployment.apps/web patched".
+// printResult prints kubectl's result line, such as "deployment.apps/web patched".
 func (c *kubectlCommand) printResult(object runtime.Object, action string) error {
 	printer, err := genericclioptions.NewPrintFlags(action).WithTypeSetter(scheme.Scheme).ToPrinter()
 	if err != nil {

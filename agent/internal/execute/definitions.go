@@ -16,15 +16,14 @@ import (
 var crdKind = schema.GroupKind{Group: "apiextensions.k8s.io", Kind: "CustomResourceDefinition"}
 
 const (
-	// servedWithin is how long an operation waits until the API server serves the kind of a definition that it wrote.
-	// It does so a moment later, and the next command of a deploy may be an object of the kind: kubectl starts long
-	// enough for it to be there, an agent does not.
+	// crdServedTimeout is how long an operation waits for the API server to serve a CRD that it wrote. The next command
+	// of a deployment may use the new kind. kubectl's startup time hides this delay, but the agent is faster.
 	crdServedTimeout = 10 * time.Second
 	crdPollInterval  = 100 * time.Millisecond
 )
 
-// awaitKind waits, for a definition, until its kind is served. One that never is leaves the operation as it ended: its
-// status says why.
+// waitForCRD waits until the kind is served if object is a CRD. A timeout does not fail the operation; the CRD's status
+// shows the cause.
 func (r *execution) waitForCRD(object runtime.Object) {
 	crd, ok := object.(*unstructured.Unstructured)
 	if !ok || crd.GroupVersionKind().GroupKind() != crdKind || r.dryRun {
@@ -57,7 +56,7 @@ func (r *execution) waitForCRD(object runtime.Object) {
 				return false, nil //nolint:nilerr // not yet
 			}
 		}
-		// The list of all kinds follows.
+		// Aggregated discovery is updated later, so check that too.
 		_, err := r.Mapping(plural + "." + group)
 		return err == nil, nil
 	})

@@ -25,14 +25,14 @@ var propagationPolicies = map[string]metav1.DeletionPropagation{
 	"foreground": metav1.DeletePropagationForeground, "orphan": metav1.DeletePropagationOrphan,
 }
 
-// doomed is an object whose deletion was accepted.
+// pendingDeletion is a resource whose deletion was accepted.
 type pendingDeletion struct {
 	info *resource.Info
-	// uid is "" when the API server did not tell it.
+	// uid is "" if the API server did not return it.
 	uid types.UID
 }
 
-// delete asks for the deletion of an object, or of all that a selector finds, and waits until they are gone.
+// delete deletes a resource by name, or all resources that match a selector, and optionally waits until they are gone.
 func (r *execution) delete(op *linkv1.Delete) error {
 	return r.withMapping(op.GetKind(), func(mapping *meta.RESTMapping) error {
 		return r.deleteWithMapping(op, mapping)
@@ -67,7 +67,7 @@ func (r *execution) deleteWithMapping(op *linkv1.Delete, mapping *meta.RESTMappi
 		}
 	}
 	if err := aggregateErrors(errs); err != nil {
-		return err // as kubectl: what failed is told at once
+		return err // Like kubectl, report failures without waiting.
 	}
 	if !op.GetWait() || r.dryRun {
 		return nil
@@ -75,7 +75,7 @@ func (r *execution) deleteWithMapping(op *linkv1.Delete, mapping *meta.RESTMappi
 	for _, d := range pending {
 		err := r.waitForDeletion(d)
 		if apierrors.IsForbidden(err) || apierrors.IsMethodNotSupported(err) {
-			continue // it may delete but not look: the deletion itself was accepted
+			continue // The account can delete but not read; the deletion was accepted.
 		}
 		if err != nil {
 			return err
@@ -84,7 +84,7 @@ func (r *execution) deleteWithMapping(op *linkv1.Delete, mapping *meta.RESTMappi
 	return nil
 }
 
-// targets finds what is to be deleted, in the API server's order.
+// deleteTargets returns the resources to delete, in the API server's order.
 func (r *execution) deleteTargets(op *linkv1.Delete, mapping *meta.RESTMapping) ([]*resource.Info, error) {
 	client, err := r.REST(mapping.GroupVersionKind.GroupVersion())
 	if err != nil {
@@ -137,7 +137,7 @@ func uidOf(object runtime.Object) types.UID {
 	return ""
 }
 
-// effect is what kubectl prints of a deletion.
+// deletionEffect returns the data that kubectl prints for a deletion.
 func deletionEffect(info *resource.Info) *linkv1.Effect {
 	kind := info.Mapping.GroupVersionKind
 	name := strings.ToLower(kind.Kind)
@@ -148,18 +148,18 @@ func deletionEffect(info *resource.Info) *linkv1.Effect {
 }
 
 const (
-	// rewatch is the pause before a watch that broke is tried again.
+	// watchRetryDelay is the delay before a failed watch is retried.
 	watchRetryDelay = time.Second
-	// blind is how long an API server may forbid a look that it allowed before: one that starts anew does so until it
-	// has read its roles.
+	// forbiddenGracePeriod is how long a previously allowed read may be forbidden. A restarting API server forbids
+	// requests until it has loaded its roles.
 	forbiddenGracePeriod = 20 * time.Second
 )
 
-// awaitGone returns when the object is gone, or another one has its name. An API server that starts anew meanwhile is
-// waited for: the deletion was accepted.
+// waitForDeletion blocks until the resource is deleted or replaced by one with the same name. It waits through an API
+// server restart, because the deletion was already accepted.
 func (r *execution) waitForDeletion(d pendingDeletion) error {
 	helper := resource.NewHelper(d.info.Client, d.info.Mapping)
-	lastReadAt := time.Now() // when it could be looked at last
+	lastReadAt := time.Now() // Time of the last successful read.
 	for wasReadable := false; ; {
 		object, err := helper.Get(d.info.Namespace, d.info.Name)
 		switch {
@@ -169,7 +169,7 @@ func (r *execution) waitForDeletion(d pendingDeletion) error {
 			return context.Cause(r.ctx)
 		case (apierrors.IsForbidden(err) || apierrors.IsMethodNotSupported(err)) &&
 			(!wasReadable || time.Since(lastReadAt) > forbiddenGracePeriod), apierrors.IsUnauthorized(err):
-			return err // it may have been the deletion that took the right away
+			return err // The deletion itself may have removed the permission.
 		case err != nil:
 			if err := backoff.Sleep(r.ctx, watchRetryDelay); err != nil {
 				return err
@@ -179,7 +179,7 @@ func (r *execution) waitForDeletion(d pendingDeletion) error {
 			return nil
 		}
 		wasReadable, lastReadAt = true, time.Now()
-		// Who may not watch looks again and again.
+		// Without permission to watch, this loop falls back to polling.
 		deleted, _ := r.watchForDeletion(d, object)
 		switch {
 		case deleted:
@@ -193,7 +193,8 @@ func (r *execution) waitForDeletion(d pendingDeletion) error {
 	}
 }
 
-// watchUntilGone watches from the state that object shows. False without an error: the watch ended, look again.
+// watchForDeletion watches from object's resource version and reports whether the resource was deleted. If it returns
+// false without an error, the watch ended and the caller must read the resource again.
 func (r *execution) watchForDeletion(d pendingDeletion, object runtime.Object) (bool, error) {
 	m, err := meta.Accessor(object)
 	if err != nil {

@@ -1,14 +1,13 @@
-// Package execute runs operations on an account's cluster. Where kubectl's behaviour is the specification, its own
-// libraries do the work: the three-way patch of apply, server-side apply with its migration, the reading of manifests,
-// scale, rollouts, top. What this package adds is that everything ends with the operation's context, that lists and
-// logs stream, that errors keep their structure, and that what another manager deployed server-side is taken over
-// (adopt.go).
+// Package execute runs operations on an account's cluster. Where kubectl's behavior is the specification, its libraries
+// do the work: three-way patches, server-side apply and its migration, manifest parsing, scale, rollouts and top. This
+// package adds cancellation through the operation's context, streaming of lists and logs, structured errors, and
+// adoption of fields that another manager deployed server-side (adopt.go).
 //
 // Invariants:
-//   - Run never panics and never returns nil;
-//   - nothing of an operation outlives Run, and no state is shared between operations but what is known of the cluster;
-//   - output is complete when Run returns, and never grows in memory with the length of a list;
-//   - no file is written, nothing global is changed.
+//   - Run never panics and never returns nil.
+//   - Nothing that an operation starts outlives Run, and operations share only cached cluster metadata.
+//   - Output is complete when Run returns, and memory use does not grow with the length of a list.
+//   - No files are written and no global state is changed.
 package execute
 
 import (
@@ -27,7 +26,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Executor runs operations on one cluster. It may be used by any number of goroutines.
+// Executor runs operations on one cluster. It is safe for concurrent use.
 type Executor struct {
 	cluster         *cluster.Cluster
 	schemas         *accountSchemas
@@ -38,18 +37,18 @@ type Executor struct {
 	podTimeout time.Duration
 }
 
-// Options of an executor.
+// Options configures an Executor.
 type Options struct {
 	Log *slog.Logger
-	// Schemas shared among all accounts of the process; nil: this account shares with nobody.
+	// Schemas is the schema cache shared by all accounts of the process. If it is nil, the account gets its own.
 	Schemas *Schemas
-	// ServerSide decides between client-side and server-side apply where an operation does not.
+	// ServerSide selects client-side or server-side apply for operations that do not specify it.
 	ServerSide config.ServerSideApply
-	// As has operations done in the names of their callers.
+	// Impersonation configures whether operations run as their callers.
 	Impersonation config.Impersonation
 }
 
-// New makes the executor of a cluster.
+// New returns an executor for c.
 func New(c *cluster.Cluster, opts Options) *Executor {
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
@@ -68,7 +67,7 @@ func New(c *cluster.Cluster, opts Options) *Executor {
 	}
 }
 
-// run is one operation under way.
+// execution holds the state of one running operation.
 type execution struct {
 	*cluster.Client
 
@@ -77,18 +76,18 @@ type execution struct {
 	schemas         *accountSchemas
 	serverSideApply config.ServerSideApply
 	effects         []*linkv1.Effect
-	// everywhere: the operation is about all namespaces.
+	// allNamespaces is set if the operation spans all namespaces.
 	allNamespaces bool
-	// notes are lines for standard error that are no warnings.
+	// notes holds lines for standard error that are not warnings.
 	notes []string
-	// rehearsal: nothing is changed, so that nothing is to be waited for either.
+	// dryRun is set if nothing is changed, so there is nothing to wait for either.
 	dryRun bool
-	// podTimeout is Executor.podTimeout.
+	// podTimeout is copied from Executor.podTimeout.
 	podTimeout time.Duration
 }
 
-// Run runs an operation to its end, or until ctx ends, and writes what kubectl prints on standard output to output, but
-// for the lines of verbs that print lines (Outcome.Effects).
+// Run runs op until it completes or ctx is canceled. It writes kubectl's standard output to output, except for the
+// result lines that are returned in Outcome.Effects.
 func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writer) (outcome *linkv1.Outcome) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -130,8 +129,8 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 	return outcome
 }
 
-// sendable makes texts valid UTF-8: they may be what a gateway before the API server says, cut anywhere, and a frame
-// with anything else is sent to nobody.
+// sanitizeOutcome makes the outcome's text valid UTF-8. The text may be a truncated message from a gateway, and a frame
+// with invalid UTF-8 cannot be sent.
 func sanitizeOutcome(o *linkv1.Outcome) {
 	valid := func(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
 	for _, lines := range [][]string{o.Warnings, o.Notes} {
@@ -156,7 +155,7 @@ func failedOutcome(f *linkv1.Failure) *linkv1.Outcome {
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{f}}
 }
 
-// short tells reads whose answers are short.
+// isShortRead reports whether op is a read that is expected to finish quickly.
 func isShortRead(op *linkv1.Operation) bool {
 	switch op.GetOperation().(type) {
 	case *linkv1.Operation_Get, *linkv1.Operation_List, *linkv1.Operation_Top, *linkv1.Operation_RolloutHistory:
@@ -165,7 +164,7 @@ func isShortRead(op *linkv1.Operation) bool {
 	return false
 }
 
-// reads tells operations that change nothing.
+// isReadOnly reports whether op changes nothing.
 func isReadOnly(op *linkv1.Operation) bool { return isShortRead(op) || op.GetLogs() != nil }
 
 func (r *execution) dispatch(op *linkv1.Operation) error {
@@ -209,7 +208,8 @@ func (r *execution) dispatch(op *linkv1.Operation) error {
 	}
 }
 
-// whereverAsked makes a list of all namespaces of one that asks for it.
+// applyAllNamespaces switches the execution to all namespaces if op requests it, and returns op without a namespace in
+// that case.
 func (r *execution) applyAllNamespaces(op *linkv1.List) *linkv1.List {
 	if !op.GetAllNamespaces() {
 		return op
@@ -222,7 +222,8 @@ func (r *execution) applyAllNamespaces(op *linkv1.List) *linkv1.List {
 	}
 }
 
-// namespaceOr is the namespace that an operation names, or the account's default; "" is all of them.
+// namespaceOrDefault returns namespace, or the account's default namespace if it is empty. An empty result means all
+// namespaces.
 func (r *execution) namespaceOrDefault(namespace string) string {
 	if namespace != "" || r.allNamespaces {
 		return namespace

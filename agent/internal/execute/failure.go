@@ -13,8 +13,8 @@ import (
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 )
 
-// failures turns an error into what the bridge words as kubectl does: a lone error is worded in full, several are one
-// line each.
+// toFailures converts err to failures that the bridge formats as kubectl does: a single error in full, and multiple
+// errors on one line each.
 func toFailures(err error, server string) []*linkv1.Failure {
 	all := []error{err}
 	var agg utilerrors.Aggregate
@@ -32,7 +32,7 @@ func toFailures(err error, server string) []*linkv1.Failure {
 	return out
 }
 
-// aggregate joins errors as kubectl does: nested lists become one, and one error stays itself.
+// aggregateErrors joins errors as kubectl does. It flattens nested aggregates and returns a single error unchanged.
 func aggregateErrors(errs []error) error {
 	var all []error
 	for _, err := range errs {
@@ -56,7 +56,7 @@ func toFailure(err error, server string) *linkv1.Failure {
 	if errors.As(err, &unknown) {
 		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNKNOWN_KIND, Message: unknown.Token}
 	}
-	// kubectl looks at the outermost error only: an API error that something was wrapped around is a client's error.
+	// kubectl checks only the outermost error, so a wrapped API error counts as a client error.
 	if status, ok := err.(apierrors.APIStatus); ok {
 		s := status.Status()
 		return &linkv1.Failure{
@@ -73,7 +73,8 @@ func toFailure(err error, server string) *linkv1.Failure {
 	return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()}
 }
 
-// unreachable names the server as the kubeconfig does, not by the address that its name resolved to.
+// unreachableMessage describes a connection error. For a refused connection, it uses the kubeconfig's host instead of
+// the resolved address.
 func unreachableMessage(err *url.Error, server string) string {
 	text := err.Err.Error()
 	if strings.Contains(text, "connection refused") {
@@ -86,7 +87,7 @@ func unreachableMessage(err *url.Error, server string) string {
 	return text
 }
 
-// invalid is how kubectl words an API server's refusal by validation: the object, and one cause after the other.
+// invalidMessage formats a validation error as kubectl does: the resource, followed by each cause.
 func invalidMessage(err error) string {
 	status, ok := err.(apierrors.APIStatus)
 	if !ok {
@@ -123,7 +124,7 @@ func invalidMessage(err error) string {
 		text += ": \n* " + strings.Join(causes, "\n* ")
 	}
 	if strings.HasSuffix(text, "\n") {
-		text += "\n" // kubectl ends the line of a cause whether or not it ends by itself
+		text += "\n" // kubectl adds a newline even if the cause ends with one.
 	}
 	return text
 }

@@ -30,7 +30,7 @@ func (r *execution) get(op *linkv1.Get) error {
 			Namespace: r.namespaceFor(mapping, op.GetNamespace()),
 			Name:      op.GetName(),
 		}
-		if err := info.Get(); err != nil { // tells when it is the namespace that is not there
+		if err := info.Get(); err != nil { // Get also detects a missing namespace.
 			return err
 		}
 		if op.GetWaitMs() > 0 && info.ResourceVersion != "" && info.ResourceVersion == op.GetWaitAfterVersion() {
@@ -45,8 +45,8 @@ func (r *execution) get(op *linkv1.Get) error {
 	})
 }
 
-// served resolves a kind and does something with it. What is known of the kinds may be a moment old: if the API
-// server has no such place any more, it is done once more with what the kind is now, or the kind is said to be gone.
+// withMapping resolves a kind and calls fn with its mapping. Discovery may be stale, so if the API server no longer
+// serves the path, withMapping retries once with a refreshed mapping or reports that the kind is unknown.
 func (r *execution) withMapping(token string, fn func(*meta.RESTMapping) error) error {
 	mapping, err := r.Mapping(token)
 	if err != nil {
@@ -72,7 +72,7 @@ func (r *execution) retryIfMappingStale(token string, mapping *meta.RESTMapping,
 	}
 }
 
-// noSuchPlace tells whether the API server does not know the path, as opposed to the object.
+// isPathNotFound reports whether err is a 404 for the API path rather than for the resource.
 func isPathNotFound(err error) bool {
 	if !apierrors.IsNotFound(err) {
 		return false
@@ -86,7 +86,7 @@ func isPathNotFound(err error) bool {
 	})
 }
 
-// namespaceFor is "" for kinds that live in no namespace.
+// namespaceFor returns the namespace to use for mapping, or "" for cluster-scoped kinds.
 func (r *execution) namespaceFor(mapping *meta.RESTMapping, namespace string) string {
 	if mapping.Scope.Name() != meta.RESTScopeNameNamespace {
 		return ""
@@ -94,11 +94,11 @@ func (r *execution) namespaceFor(mapping *meta.RESTMapping, namespace string) st
 	return r.namespaceOrDefault(namespace)
 }
 
-// chunk is kubectl's --chunk-size.
+// chunkSize is the default of kubectl's --chunk-size.
 const chunkSize = 500
 
-// list streams the objects of all kinds as one v1 List, kind after kind as they were asked for. Like kubectl it goes
-// on after a kind that fails, so that what can be read is there beside the error.
+// list streams the resources of all kinds as one v1 List, in the requested order. Like kubectl, it continues after a
+// kind fails, so the output can be partial when it returns an error.
 func (r *execution) list(op *linkv1.List) error {
 	mappings, err := r.resolveKinds(op.GetKinds())
 	if err != nil {
@@ -167,7 +167,7 @@ func readPage(body io.ReadCloser, kind schema.GroupVersionKind, onItem func(map[
 	})
 }
 
-// mappings resolves the kinds, categories ("all") included, each once and in order.
+// resolveKinds resolves kinds and categories such as "all", in order and without duplicates.
 func (r *execution) resolveKinds(tokens []string) ([]*meta.RESTMapping, error) {
 	discovery, err := r.ToDiscoveryClient()
 	if err != nil {

@@ -21,14 +21,15 @@ import (
 )
 
 const (
-	// defaultPodTimeout is kubectl's --pod-running-timeout of logs: how long a pod of a job may take to appear.
+	// defaultPodTimeout is the default of --pod-running-timeout for kubectl logs: how long a job's pod may take to
+	// appear.
 	defaultPodTimeout = 20 * time.Second
-	// logsBuffer is how much of a log is in memory at once; the rest waits in the connection to the API server.
+	// logBufferSize is how much of a log is in memory at a time. The rest waits in the connection to the API server.
 	logBufferSize = 32 << 10
 )
 
-// logs passes the kubelet's lines on as they come. It is written anew because kubectl's writes to the process's own
-// standard error, and waits for signals.
+// logs streams container logs. It does not use kubectl's implementation, which writes to the process's standard error
+// and handles signals.
 func (r *execution) logs(op *linkv1.Logs) error {
 	options, err := logOptions(op)
 	if err != nil {
@@ -87,7 +88,7 @@ func logOptions(op *linkv1.Logs) (*corev1.PodLogOptions, error) {
 	return options, nil
 }
 
-// logged finds what the command line names.
+// logTarget returns the pod or workload that op names.
 func (r *execution) logTarget(op *linkv1.Logs) (runtime.Object, error) {
 	namespace, target := r.namespaceOrDefault(op.GetNamespace()), op.GetName()
 	if op.GetKind() != "" {
@@ -110,7 +111,7 @@ func (r *execution) logTarget(op *linkv1.Logs) (runtime.Object, error) {
 	return infos[0].Object, nil
 }
 
-// podOf is the pod itself, or the one that kubectl would take of a workload's.
+// selectPod returns object if it is a pod, and otherwise the workload's pod that kubectl would choose.
 func (r *execution) selectPod(client corev1client.PodsGetter, object runtime.Object) (*corev1.Pod, error) {
 	if pod, ok := object.(*corev1.Pod); ok {
 		return pod, nil
@@ -130,7 +131,7 @@ func (r *execution) selectPod(client corev1client.PodsGetter, object runtime.Obj
 	return pod, nil
 }
 
-// containers are those whose logs are asked for, in the order in which they start.
+// selectContainers returns the names of the requested containers, in start order.
 func (r *execution) selectContainers(pod *corev1.Pod, op *linkv1.Logs) ([]string, error) {
 	if op.GetAllContainers() {
 		return allContainers(pod), nil
@@ -171,7 +172,7 @@ func allContainers(pod *corev1.Pod) []string {
 	return names
 }
 
-// copyLogs reads only as fast as the output is taken.
+// copyLogs copies one container's log to the output, and reads only as fast as the output is consumed.
 func (r *execution) copyLogs(client corev1client.PodsGetter, pod *corev1.Pod, options *corev1.PodLogOptions,
 	buffer []byte) error {
 	body, err := client.Pods(pod.Namespace).GetLogs(pod.Name, options).Stream(r.ctx)
@@ -179,7 +180,7 @@ func (r *execution) copyLogs(client corev1client.PodsGetter, pod *corev1.Pod, op
 		return err
 	}
 	defer func() { _ = body.Close() }()
-	// The wrappers keep io.Copy from reading in pieces of its own choice.
+	// The wrappers hide ReadFrom and WriteTo, so that the copy uses buffer.
 	_, err = io.CopyBuffer(struct{ io.Writer }{outputWriter{r}}, struct{ io.Reader }{body}, buffer)
 	if r.ctx.Err() != nil {
 		return context.Cause(r.ctx)

@@ -17,11 +17,11 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// source is how kubectl calls its standard input.
+// stdinSource is kubectl's name for standard input in messages.
 const stdinSource = "STDIN"
 
-// read reads manifests as kubectl reads its standard input. Whether the API server can be reached at all is found out
-// first: kubectl's text would be about validation then.
+// readManifests parses manifests as kubectl parses standard input. It first checks that the API server is reachable,
+// because kubectl would report a connection failure as a validation error.
 func (r *execution) readManifests(manifests []byte, namespace, selector string) (*resource.Result, error) {
 	if _, err := r.ToDiscoveryClient(); err != nil {
 		return nil, err
@@ -41,8 +41,8 @@ func (r *execution) readManifests(manifests []byte, namespace, selector string) 
 	return result, result.Err()
 }
 
-// serverValidates checks that a manifest says what it is, and leaves the rest to the API server's field validation,
-// which kubectl uses since Kubernetes 1.25 too.
+// serverValidationSchema checks only that a manifest has an apiVersion and a kind. It leaves the rest to server-side
+// field validation, as kubectl does since Kubernetes 1.25.
 func serverValidationSchema() validation.Schema {
 	return validation.NewParamVerifyingSchema(validation.NoDoubleKeySchema{}, fieldValidationVerifier{},
 		metav1.FieldValidationStrict)
@@ -52,7 +52,7 @@ type fieldValidationVerifier struct{}
 
 func (fieldValidationVerifier) HasSupport(schema.GroupVersionKind) error { return nil }
 
-// create makes objects anew. Each one's JSON is printed by itself.
+// create creates resources and prints each one as a separate JSON object.
 func (r *execution) create(op *linkv1.Create) error {
 	result, err := r.readManifests(op.GetManifests(), op.GetNamespace(), op.GetLabelSelector())
 	if err != nil {
@@ -87,7 +87,7 @@ func (r *execution) create(op *linkv1.Create) error {
 	return err
 }
 
-// replace overwrites objects that are there; one that is not stays NotFound.
+// replace overwrites existing resources. It fails with NotFound for a missing resource.
 func (r *execution) replace(op *linkv1.Replace) error {
 	result, err := r.readManifests(op.GetManifests(), op.GetNamespace(), "")
 	if err != nil {
@@ -117,13 +117,12 @@ func (r *execution) replace(op *linkv1.Replace) error {
 	})
 }
 
-// replaceOne replaces the object as it is then, whoever changed it meanwhile, unless the manifest names a
-// resourceVersion.
+// replaceOne replaces a resource regardless of concurrent changes, unless the manifest has a resourceVersion.
 func (r *execution) replaceOne(info *resource.Info, manager string) (runtime.Object, error) {
 	var object runtime.Object
 	replace := func() error {
 		var err error
-		manifest := info.Object.DeepCopyObject() // gets the present resourceVersion
+		manifest := info.Object.DeepCopyObject() // Replace sets the current resourceVersion on this copy.
 		object, err = r.newHelper(info, manager).Replace(info.Namespace, info.Name, true, manifest)
 		return err
 	}
@@ -141,7 +140,7 @@ func (r *execution) newHelper(info *resource.Info, manager string) *resource.Hel
 		WithFieldValidation(metav1.FieldValidationStrict)
 }
 
-// objectsOf returns the present objects of infos.
+// objectsOf returns the current object of each info.
 func objectsOf(infos []*resource.Info) []runtime.Object {
 	objects := make([]runtime.Object, 0, len(infos))
 	for _, info := range infos {

@@ -16,10 +16,10 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/value"
 )
 
-// merging prepares a three-way merge: the object as it is, and the manifest as it is to be, each with its last
-// applied configuration. kubectl removes what the last applied configuration has and the manifest has not. Where
-// somebody else deployed the object server-side, the annotation does not say what was applied last; the fields that
-// he owned do. They are put into the annotation of current, which nobody else sees, so that one change does it all.
+// prepareMerge returns the inputs of a three-way merge: the live resource and the manifest, each with its last applied
+// configuration. kubectl removes the fields that are in the last applied configuration but not in the manifest. If
+// another manager deployed the resource server-side, the annotation is outdated, and that manager's fields show what
+// was last applied. They are added to the annotation of current, a local copy, so that a single patch is enough.
 func prepareMerge(
 	live, manifest *unstructured.Unstructured, manager string,
 ) (current *unstructured.Unstructured, modified []byte, err error) {
@@ -31,7 +31,7 @@ func prepareMerge(
 		modified, err = util.GetModifiedConfiguration(manifest, true, unstructured.UnstructuredJSONScheme)
 		return live, modified, err
 	}
-	manifest.SetManagedFields(nil) // an exported manifest would hide who had set what
+	manifest.SetManagedFields(nil) // The managedFields of an exported manifest would overwrite the real owners.
 	modified, err = util.GetModifiedConfiguration(manifest, true, unstructured.UnstructuredJSONScheme)
 	if err != nil {
 		return nil, nil, err
@@ -63,13 +63,13 @@ func prepareMerge(
 	if annotations == nil {
 		annotations = map[string]string{}
 	}
-	// It never equals the manifest's, which ends in a line break, so that the patch always has the annotation.
+	// This never equals the manifest's annotation, which ends in a newline, so the patch always updates the annotation.
 	annotations[corev1.LastAppliedConfigAnnotation] = string(text)
 	current.SetAnnotations(annotations)
 	return current, modified, nil
 }
 
-// part is what of a live value belongs to them alone.
+// extractOwned returns the part of live that is in owned and not in others.
 func extractOwned(live any, owned, others *fieldpath.Set) any {
 	switch v := live.(type) {
 	case map[string]any:
@@ -114,8 +114,9 @@ func extractOwned(live any, owned, others *fieldpath.Set) any {
 	return nil
 }
 
-// keep has a merge remove from the inside what others own something of: a parent that the manifest lacks would go as a
-// whole. Lists are only merged item by item for kinds that kubectl knows.
+// preserveShared adds empty parents to desired where other managers own nested fields. The merge then removes only the
+// obsolete fields instead of the whole parent. Lists are merged by item only if mergeLists is set, which is the case
+// for kinds in kubectl's scheme.
 func preserveShared(desired, lastApplied map[string]any, others *fieldpath.Set, mergeLists bool) {
 	for name, previous := range lastApplied {
 		children := others.WithPrefix(fieldpath.FieldNameElement(name))
@@ -140,7 +141,8 @@ func preserveShared(desired, lastApplied map[string]any, others *fieldpath.Set, 
 	}
 }
 
-// keepItems does so for the items of a list. One that is nobody's but for some fields inside goes as a whole.
+// preserveSharedItems is preserveShared for list items. An item is still removed completely if other managers own only
+// fields inside it.
 func preserveSharedItems(desired, lastApplied []any, others *fieldpath.Set) []any {
 	if desired == nil {
 		desired = []any{}
@@ -166,7 +168,7 @@ func preserveSharedItems(desired, lastApplied []any, others *fieldpath.Set) []an
 	return desired
 }
 
-// keyed gives an item of a list the fields by which it is found.
+// withKeyFields sets the key fields of e on a list item.
 func withKeyFields(e fieldpath.PathElement, item map[string]any) map[string]any {
 	for _, key := range *e.Key {
 		item[key.Name] = key.Value.Unstructured()
@@ -174,7 +176,7 @@ func withKeyFields(e fieldpath.PathElement, item map[string]any) map[string]any 
 	return item
 }
 
-// elementOf finds the name that a set has for an item of a list.
+// findPathElement returns the element of set that identifies a list item.
 func findPathElement(item any, set *fieldpath.Set) (fieldpath.PathElement, bool) {
 	for e := range set.Members.All() {
 		if matchesItem(e, item) {
@@ -189,8 +191,8 @@ func findPathElement(item any, set *fieldpath.Set) (fieldpath.PathElement, bool)
 	return fieldpath.PathElement{}, false
 }
 
-// names tells whether a path's element means an item of a list. A key that the item lacks is a default, which a
-// manifest may leave out.
+// matchesItem reports whether e identifies a list item. A missing key field matches, because a manifest may omit
+// defaults.
 func matchesItem(e fieldpath.PathElement, item any) bool {
 	switch {
 	case e.Value != nil:
@@ -211,7 +213,7 @@ func matchesItem(e fieldpath.PathElement, item any) bool {
 	}
 }
 
-// overlay adds a configuration to another one, lists as their kind says.
+// overlay merges patch into base. It uses a strategic merge for built-in kinds.
 func overlay(kind schema.GroupVersionKind, base, patch map[string]any) map[string]any {
 	if typed, err := scheme.Scheme.New(kind); err == nil {
 		if merged, err := strategicpatch.StrategicMergeMapPatch(base, patch, typed); err == nil {

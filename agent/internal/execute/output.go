@@ -10,13 +10,13 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 )
 
-// outputError says that nobody takes the output any more.
+// outputError wraps a failure to write the operation's output.
 type outputError struct{ err error }
 
 func (e *outputError) Error() string { return fmt.Sprintf("write output: %v", e.err) }
 func (e *outputError) Unwrap() error { return e.err }
 
-// print writes an object as JSON, without managedFields, as kubectl does unless it is asked for them.
+// printObject writes a resource as JSON. Like kubectl by default, it omits managedFields.
 func (r *execution) printObject(object runtime.Object) error {
 	u, ok := object.(*unstructured.Unstructured)
 	if !ok {
@@ -32,7 +32,7 @@ func (r *execution) printObject(object runtime.Object) error {
 	return nil
 }
 
-// printAll writes one object as it is, several as a v1 List.
+// printObjects writes a single resource as is, and multiple resources as a v1 List.
 func (r *execution) printObjects(objects []runtime.Object) error {
 	if len(objects) == 1 {
 		return r.printObject(objects[0])
@@ -50,7 +50,7 @@ func (r *execution) printObjects(objects []runtime.Object) error {
 	return list.finish()
 }
 
-// encode leaves managedFields out. HTML is not escaped, as everywhere in Kubernetes.
+// encodeObject removes managedFields and encodes object as JSON. Like Kubernetes, it does not escape HTML.
 func encodeObject(object map[string]any) ([]byte, error) {
 	if metadata, ok := object["metadata"].(map[string]any); ok {
 		delete(metadata, "managedFields")
@@ -64,15 +64,17 @@ func encodeObject(object map[string]any) ([]byte, error) {
 	return bytes.TrimRight(text.Bytes(), "\n"), nil
 }
 
-// items streams a v1 List.
+// listWriter streams a v1 List.
 type listWriter struct {
 	output io.Writer
-	// metadata of the list, which kubectl gives a resourceVersion when it read it and none when it made it.
+	// metadata is the list's metadata as JSON. kubectl includes a resourceVersion only for lists that it read from the
+	// server.
 	metadata string
 	started  bool
 }
 
-// read writes an object that was asked for, as Clouddriver has to see it.
+// writeWithLastApplied writes a resource for a read operation, after restoring the last-applied annotation that
+// Clouddriver needs.
 func (w *listWriter) writeWithLastApplied(object map[string]any) error {
 	restoreLastApplied(object)
 	return w.write(object)

@@ -8,13 +8,14 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// versionAnnotation holds the version that Clouddriver gave an object, "v003"; it is empty if the object has none.
+// versionAnnotation holds the version that Clouddriver assigned to a resource, such as "v003". It is empty for
+// unversioned resources.
 const versionAnnotation = "artifact.spinnaker.io/version"
 
-// recall shows Clouddriver the last applied configuration of an object that is too large to have it in its
-// annotations. Clouddriver compares a manifest with those of the versions there are (ResourceVersioner), and makes a
-// new version, and with it a rollout, where it finds none. What was applied server-side is known from the object and
-// the owner of its fields.
+// restoreLastApplied adds the last-applied annotation to a versioned resource that is too large to store it.
+// Clouddriver's ResourceVersioner compares a manifest with that annotation on existing versions. Without a match, it
+// creates a new version and so triggers a rollout. The configuration is rebuilt from the fields that server-side apply
+// owns.
 func restoreLastApplied(object map[string]any) {
 	u := &unstructured.Unstructured{Object: object}
 	annotations := u.GetAnnotations()
@@ -23,7 +24,7 @@ func restoreLastApplied(object map[string]any) {
 	}
 	all, err := fieldOwners(u)
 	if err != nil {
-		return // as if nobody had applied it
+		return // Treat the resource as never applied.
 	}
 	applied := fieldpath.NewSet()
 	for _, o := range all {
@@ -41,7 +42,7 @@ func restoreLastApplied(object map[string]any) {
 	manifest.SetName(u.GetName())
 	manifest.SetNamespace(u.GetNamespace())
 	if fits, err := canStoreLastApplied(manifest); err != nil || fits {
-		return // kubectl would show none either
+		return // kubectl would not show the annotation either.
 	}
 	text, err := json.Marshal(configuration)
 	if err != nil {

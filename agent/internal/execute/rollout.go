@@ -13,7 +13,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// rolloutHistory prints kubectl's table of revisions, or the pod template of one.
+// rolloutHistory prints kubectl's table of revisions, or the pod template of one revision.
 func (r *execution) rolloutHistory(op *linkv1.RolloutHistory) error {
 	c := r.newCommand("history", op.GetNamespace())
 	o := rollout.NewRolloutHistoryOptions(c.streams)
@@ -28,7 +28,7 @@ func (r *execution) rolloutHistory(op *linkv1.RolloutHistory) error {
 	return c.finish(o.Run())
 }
 
-// rolloutUndo goes back to a revision.
+// rolloutUndo rolls back to an earlier revision.
 func (r *execution) rolloutUndo(op *linkv1.RolloutUndo) error {
 	c := r.newCommand("undo", op.GetNamespace())
 	o := rollout.NewRolloutUndoOptions(c.streams)
@@ -44,12 +44,12 @@ func (r *execution) rolloutUndo(op *linkv1.RolloutUndo) error {
 	return c.finish(o.RunUndo())
 }
 
-// transition is a rollout verb that changes an object by a patch of its own.
+// rolloutAction describes a kubectl rollout subcommand that patches a workload.
 type rolloutAction struct {
 	verb        string
 	patchFn     set.PatchFn
 	doneMessage string
-	// same is what kubectl says when nothing has to change; unchanged is the error if that must not be.
+	// unchangedMessage is printed if the patch is empty. If unchangedError is set, an empty patch is an error instead.
 	unchangedMessage string
 	unchangedError   func(name string) error
 }
@@ -83,7 +83,7 @@ func restartAction() rolloutAction {
 	}
 }
 
-// rollout changes a workload as kubectl's helper for its kind does.
+// rollout patches a workload with kubectl's helper for its kind.
 func (r *execution) rollout(op *linkv1.Rollout, action rolloutAction) error {
 	c := r.newCommand(action.verb, op.GetNamespace())
 	result := c.factory.NewBuilder().

@@ -19,25 +19,24 @@ import (
 )
 
 const (
-	// keptSchemas is how many parsed documents are kept. Each has some megabytes, and a fleet uses few: apps/v1, v1,
-	// batch/v1, networking.k8s.io/v1 of two or three versions.
+	// maxCachedSchemas limits the parsed documents in the cache. Each takes several megabytes, and a fleet needs few:
+	// apps/v1, v1, batch/v1 and networking.k8s.io/v1, for two or three Kubernetes versions.
 	maxCachedSchemas = 16
-	// indexAge is how long an account's index of documents counts: a server that was upgraded is noticed after this.
+	// indexTTL is how long an account's OpenAPI index is cached, and so how long a server upgrade can go unnoticed.
 	indexTTL = 5 * time.Minute
 )
 
 type digest [sha256.Size]byte
 
-// Schemas holds what API servers say about the structure of their kinds, which apply needs to merge lists. Documents
-// are shared by their content, which each account reads itself: one that was told a false document cannot pass it to
-// others.
+// Schemas caches the OpenAPI documents that apply needs to merge lists. Documents are shared by content digest, and
+// each account downloads the content itself, so one API server cannot poison the cache of other accounts.
 type Schemas struct {
-	// parsing comes before mu.
+	// parseMu is acquired before mu.
 	parseMu sync.Mutex
 
 	mu       sync.Mutex
 	byDigest map[digest]*cachedSchema
-	// clock counts uses, so that the least recently used one goes.
+	// clock is a logical clock for LRU eviction.
 	clock uint64
 }
 
@@ -46,7 +45,7 @@ type cachedSchema struct {
 	lastUsed uint64
 }
 
-// NewSchemas makes an empty store.
+// NewSchemas returns an empty cache.
 func NewSchemas() *Schemas { return &Schemas{byDigest: map[digest]*cachedSchema{}} }
 
 func (s *Schemas) get(d digest) *spec3.OpenAPI {
@@ -78,8 +77,8 @@ func (s *Schemas) put(d digest, document *spec3.OpenAPI) {
 	}
 }
 
-// parse returns the document with a content. One is parsed at a time: it takes several times its size meanwhile, and
-// those who come together mostly want the same.
+// parse returns the parsed document for content. Only one document is parsed at a time, because parsing takes several
+// times the document's size in memory, and concurrent callers usually need the same document.
 func (s *Schemas) parse(content []byte) (*spec3.OpenAPI, digest, error) {
 	d := sha256.Sum256(content)
 	s.parseMu.Lock()
@@ -95,18 +94,18 @@ func (s *Schemas) parse(content []byte) (*spec3.OpenAPI, digest, error) {
 	return document, d, nil
 }
 
-// accountSchemas is one account's way into the store.
+// accountSchemas is one account's view of the shared schema cache.
 type accountSchemas struct {
 	store *Schemas
-	// reading is full while an operation reads what the API server says; the others of the account wait for what it
-	// finds.
+	// downloadLock is a one-slot semaphore that is held during a download. The account's other operations wait for the
+	// result.
 	downloadLock chan struct{}
 
 	mu sync.Mutex
-	// index: where each group and version's document is, by "apis/apps/v1"; the place holds a hash of the content.
+	// index maps a key such as "apis/apps/v1" to the document's URL, which includes a hash of the content.
 	index       map[string]string
 	indexReadAt time.Time
-	// seen: the content that this account found at a place.
+	// digests maps each URL to the digest of the content that this account downloaded.
 	digests map[string]digest
 }
 
@@ -114,8 +113,7 @@ func newAccountSchemas(store *Schemas) *accountSchemas {
 	return &accountSchemas{store: store, downloadLock: make(chan struct{}, 1), digests: map[string]digest{}}
 }
 
-// known returns the place of a group and version's document, if the index is not too old, and the document, if it is
-// kept.
+// lookup returns the document's URL if the index has not expired, and the document if it is cached.
 func (a *accountSchemas) lookup(gv schema.GroupVersion) (documentURL string, document *spec3.OpenAPI) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -136,9 +134,9 @@ func indexKey(gv schema.GroupVersion) string {
 	return "apis/" + gv.String()
 }
 
-// schemaRoot shows an account's documents to kubectl's library, read through the operation's client.
+// schemaRoot implements openapi3.Root for one account, using the operation's client.
 type schemaRoot struct {
-	ctx     context.Context // the operation's
+	ctx     context.Context // The operation's context.
 	account *accountSchemas
 	client  *cluster.Client
 }
@@ -157,7 +155,7 @@ func (r schemaRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
 	case <-r.ctx.Done():
 		return nil, context.Cause(r.ctx)
 	}
-	documentURL, document := a.lookup(gv) // by now
+	documentURL, document := a.lookup(gv) // Another operation may have loaded it during the wait.
 	if documentURL == "" {
 		if err := r.refreshIndex(gv); err != nil {
 			return nil, err
@@ -181,7 +179,7 @@ func (r schemaRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
 	return document, nil
 }
 
-// find reads the index again, which is old or lacks the group and version.
+// refreshIndex downloads the index, because it has expired or does not have gv.
 func (r schemaRoot) refreshIndex(gv schema.GroupVersion) error {
 	requestedAt := time.Now()
 	content, err := r.download("/openapi/v3")
@@ -220,7 +218,7 @@ func containsURL(index map[string]string, documentURL string) bool {
 	return false
 }
 
-// download reads a place relative to the server's URL, whose own path the place may repeat.
+// download reads a URL relative to the server's URL. documentURL may repeat the server's path prefix.
 func (r schemaRoot) download(documentURL string) ([]byte, error) {
 	u, err := url.Parse(documentURL)
 	if err != nil {
@@ -240,15 +238,15 @@ func (r schemaRoot) download(documentURL string) ([]byte, error) {
 			request = request.Param(name, v)
 		}
 	}
-	return request.Do(context.TODO()).Raw() // the client ends with the operation
+	return request.Do(context.TODO()).Raw() // The client is bound to the operation's context.
 }
 
-// GroupVersions is not asked for by apply.
+// GroupVersions implements openapi3.Root. Apply does not use it.
 func (schemaRoot) GroupVersions() ([]schema.GroupVersion, error) {
 	return nil, errors.New("not supported")
 }
 
-// GVSpecAsMap is not asked for by apply.
+// GVSpecAsMap implements openapi3.Root. Apply does not use it.
 func (schemaRoot) GVSpecAsMap(schema.GroupVersion) (map[string]any, error) {
 	return nil, errors.New("not supported")
 }

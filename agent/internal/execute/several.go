@@ -8,7 +8,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// getSeveral reads objects by their names. Like kubectl it shows those that it finds beside the errors about others.
+// getByNames reads multiple resources by name. Like kubectl, it prints the resources that it finds and returns errors
+// for the others.
 func (r *execution) getByNames(op *linkv1.List) error {
 	namespace := r.namespaceOrDefault(op.GetNamespace())
 	result := r.newCommand("get", namespace).factory.NewBuilder().

@@ -6,7 +6,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// top prints kubectl's table of what pods use, as the metrics API says.
+// top prints kubectl's table of pod resource usage from the metrics API.
 func (r *execution) top(op *linkv1.Top) error {
 	c := r.newCommand("pod", op.GetNamespace())
 	o := &top.TopPodOptions{

@@ -14,7 +14,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// scale runs kubectl's own scale, which needs nothing of a kind but a scale subresource.
+// scale runs kubectl's scale, which works for any kind with a scale subresource.
 func (r *execution) scale(op *linkv1.Scale) error {
 	c := r.newCommand("scale", op.GetNamespace())
 	o := scale.NewScaleOptions(c.streams)
@@ -38,7 +38,7 @@ var patchTypes = map[string]types.PatchType{
 	"json": types.JSONPatchType,
 }
 
-// patch changes an object, and says whether it differs then.
+// patch patches a resource and prints whether the resource changed.
 func (r *execution) patch(op *linkv1.Patch) error {
 	patchType, ok := patchTypes[op.GetType()]
 	if !ok {
@@ -81,7 +81,7 @@ func (r *execution) patch(op *linkv1.Patch) error {
 		if reflect.DeepEqual(info.Object, patched) {
 			action = "patched (no change)"
 		}
-		// As kubectl: that the cause cannot be written down does not undo the patch.
+		// Like kubectl, ignore a failure to record the change cause.
 		if cause, err := record.MakeRecordMergePatch(patched); err == nil && len(cause) > 0 {
 			if recorded, err := helper.Patch(info.Namespace, info.Name, types.MergePatchType, cause, nil); err == nil {
 				patched = recorded

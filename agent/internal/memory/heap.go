@@ -10,19 +10,18 @@ import (
 )
 
 const (
-	// percent is how much may be allocated between two collections, of what is live: Go's own 100 would have twice
-	// resident of what is used. An agent's live heap is small and changes little; what it allocates is objects that it
-	// reads and lets go.
+	// defaultGCPercent replaces Go's default of 100, which would keep twice the live heap resident. An agent's live
+	// heap is small and stable, and most allocations are short-lived decoded resources.
 	defaultGCPercent = 50
-	// listingPercent holds while something is listed. Nothing else allocates as much, so the heap's peak is then.
+	// listGCPercent applies while a list is running. Lists allocate the most, so they determine the peak heap size.
 	listGCPercent = 25
-	// look is how often the heap is looked at, and the time after which an agent may count as calm.
+	// heapCheckInterval is how often the heap is sampled, and the period over which allocation must be low.
 	heapCheckInterval = 15 * time.Second
-	// leastSurplus is what is worth a collection.
+	// minSurplusBytes is the least unused memory that justifies a forced collection.
 	minSurplusBytes = 4 << 20
 )
 
-// Bound sets how far the heap may grow beyond what is live, unless GOGC says it.
+// ConfigureGC sets the GC target percentage, unless GOGC is set.
 func ConfigureGC() { setGCPercent(defaultGCPercent) }
 
 func setGCPercent(percent int) {
@@ -31,13 +30,13 @@ func setGCPercent(percent int) {
 	}
 }
 
-// Listings bounds the heap more tightly while any listing of the process is under way.
+// ListTracker lowers the GC target while any list in the process is running.
 type ListTracker struct {
 	mu      sync.Mutex
 	running int
 }
 
-// Add counts a listing that begins (1) or has ended (-1).
+// Add records the start (1) or end (-1) of a list.
 func (l *ListTracker) Add(delta int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -49,14 +48,14 @@ func (l *ListTracker) Add(delta int) {
 	}
 }
 
-// heap is the process's heap at one moment, in bytes.
+// heapStats is a sample of the heap, in bytes.
 type heapStats struct {
-	// live is what the last collection left, resident what the heap has from the operating system; allocated is the sum
-	// since the start.
+	// live is the heap that survived the last collection, resident is the heap memory held from the operating system,
+	// and allocated is the total allocation since startup.
 	live, resident, allocated uint64
 }
 
-// surplus is what could be given back now, about.
+// surplus estimates how much memory could be returned to the operating system.
 func (h heapStats) surplus() uint64 {
 	if h.resident < h.live {
 		return 0
@@ -64,8 +63,8 @@ func (h heapStats) surplus() uint64 {
 	return h.resident - h.live
 }
 
-// calm tells whether it is worth while to collect and to give back what is not used: there is much, and it would not be
-// needed again soon.
+// shouldFreeMemory reports whether the surplus is large and allocation is low enough that the memory will not be needed
+// again soon.
 func shouldFreeMemory(before, current heapStats) bool {
 	surplus := current.surplus()
 	return surplus >= max(minSurplusBytes, current.live/8) && current.allocated-before.allocated < surplus/2
@@ -82,8 +81,8 @@ func readHeapStats() heapStats {
 	return heapStats{live: value(0), allocated: value(1), resident: value(2) + value(3) + value(4)}
 }
 
-// Settle gives back what lists have left of the heap, once they are over, until ctx ends. Go itself collects every two
-// minutes when little happens, and gives back slowly.
+// RunHeapTrimmer returns unused heap memory to the operating system after lists finish, until ctx is canceled. When
+// idle, Go collects only every two minutes and releases memory slowly.
 func RunHeapTrimmer(ctx context.Context) {
 	ticker := time.NewTicker(heapCheckInterval)
 	defer ticker.Stop()

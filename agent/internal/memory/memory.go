@@ -1,12 +1,12 @@
-// Package memory keeps the process as small as what it does.
+// Package memory reduces the agent's resident memory.
 //
-// kubectl's libraries bring some 900 packages. Each has something to initialise, and that touches most of the program's
-// file once: 40 MiB of its pages count as resident for ever after, although nothing looks at them again. They are given
-// back, and those that are needed come again from the page cache by themselves.
+// kubectl's libraries add about 900 packages. Their initialization touches most of the binary once, and 40 MiB of those
+// pages would stay resident without being used again. This package releases them, and the kernel reloads needed pages
+// from the page cache on demand.
 //
-// The heap is small, as lists are decoded object by object and little is kept of one, but Go lets it grow to twice of
-// that between collections and gives back late: so it collects earlier, earlier still while it lists, and gives back
-// once lists are over.
+// The live heap is small, because lists are decoded one resource at a time and little is retained. By default, Go lets
+// the heap grow to twice that size and releases memory late. This package lowers the GC target, lowers it further
+// during lists, and frees memory after lists finish.
 package memory
 
 import (
@@ -16,18 +16,19 @@ import (
 )
 
 const (
-	// afterStart is when what only a start needs is over: reading the configuration, connecting, discovery.
+	// startupDelay is the time allowed for work that only startup needs: reading the configuration, connecting and
+	// discovery.
 	startupDelay = 5 * time.Second
-	// interval is how long pages stay that something needed once: looking costs milliseconds, and to touch a page again
+	// releaseInterval is how often pages are released. A release takes milliseconds, and faulting a page back in takes
 	// a microsecond.
 	releaseInterval = 15 * time.Second
 )
 
-// Keep gives back pages of the program's file from time to time, until ctx ends.
+// RunPageReleaser periodically releases the binary's resident pages, until ctx is canceled.
 func RunPageReleaser(ctx context.Context, log *slog.Logger) {
 	for wait := startupDelay; ; wait = releaseInterval {
 		if err := release(); err != nil {
-			// A kernel or a sandbox that does not allow it: the process works all the same, and is larger.
+			// The kernel or sandbox does not allow it. The process still works, but uses more memory.
 			log.Debug("cannot release the binary's resident memory pages", "error", err.Error())
 			return
 		}

@@ -11,11 +11,11 @@ import (
 	"syscall"
 )
 
-// area is a part of the address space.
+// memoryRegion is a range of the address space.
 type memoryRegion struct{ start, length uintptr }
 
-// release tells the kernel that the pages of code and constants are not needed now. They are clean copies of the
-// file's, so that nothing can be lost: whoever touches one gets it again.
+// release drops the binary's code and read-only data pages from resident memory. They are clean copies of the file, so
+// the kernel reloads them on access and nothing is lost.
 func release() error {
 	program, err := os.Readlink("/proc/self/exe")
 	if err != nil {
@@ -37,9 +37,9 @@ func release() error {
 	return nil
 }
 
-// constant finds what is mapped of a file, cannot be written and is as in the file, in proc(5)'s smaps. The last is no
-// matter of course: the dynamic linker writes addresses into some pages before it makes them constant, and to give
-// these back would lose them.
+// cleanReadOnlyRegions returns the read-only, unmodified mappings of file in smaps; see proc(5). Read-only does not
+// imply unmodified: the dynamic linker relocates some pages before it protects them, and releasing those would lose the
+// relocations.
 func cleanReadOnlyRegions(smaps io.Reader, file string) (regions []memoryRegion, err error) {
 	var candidate *memoryRegion
 	isZero := map[string]bool{}

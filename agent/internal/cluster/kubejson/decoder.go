@@ -11,25 +11,24 @@ import (
 	"unicode/utf8"
 )
 
-// decoder makes of JSON what client-go's decoder makes of it: maps, slices, strings, bools, int64 for whole numbers
-// that fit, float64 for others. It makes each map and slice in the size that it needs, and strings that come again and
-// again once.
+// decoder produces the same values as client-go's JSON decoder: maps, slices, strings, bools, int64 for integers that
+// fit, and float64 for other numbers. It allocates each map and slice at its final size, and interns repeated strings.
 type decoder struct {
 	text []byte
 	pos  int
 	err  error
-	// secret: the object is one, whose data is not to be decoded. inventory: nor managedFields.
+	// skipSecretData omits data and stringData. skipManagedFields omits metadata.managedFields.
 	skipSecretData, skipManagedFields bool
 
 	seed maphash.Seed
-	// met are strings that came before, each at a place that its hash gives.
+	// interned is a cache of earlier strings, indexed by hash.
 	interned [internTableSize]any
-	// members and elements are those of the objects and arrays that are being read, the innermost last.
+	// members and elements are stacks for the objects and arrays being decoded, with the innermost last.
 	members  []member
 	elements []any
 
-	// lends: the object's maps and lists are the decoder's, which has them back once the object was used. spare maps
-	// are free, lent ones are the object's, and lists is where its lists stand, one behind the other.
+	// If reuseBuffers is set, the decoder owns the result's maps and slices, and recycles them after use. freeMaps are
+	// available, usedMaps belong to the current result, and listArena backs all of its slices.
 	reuseBuffers       bool
 	freeMaps, usedMaps []map[string]any
 	listArena          []any
@@ -41,30 +40,30 @@ type member struct {
 }
 
 const (
-	// places for strings that were met.
+	// internTableSize is the number of slots for interned strings.
 	internTableSize = 1024
-	// longestMet are worth remembering.
+	// maxInternedLength is the length of the longest string worth interning.
 	maxInternedLength = 48
-	// maximumKept bounds what a decoder keeps: an ordinary object has some dozens of maps, and some hundreds of
-	// members.
+	// maxRetainedCapacity bounds the buffers that a decoder keeps between calls. A typical resource has dozens of maps
+	// and hundreds of members.
 	maxRetainedCapacity = 2048
-	// smallMap members are what a map has room for from its beginning. Larger ones are not kept: to empty one costs as
-	// much as to make it.
+	// smallMapSize is the initial capacity of a Go map. Larger maps are not recycled, because clearing one costs as
+	// much as allocating it.
 	smallMapSize = 8
 )
 
-// decoders are kept, for what they remember.
+// decoderPool reuses decoders for their buffers and interned strings.
 var decoderPool = sync.Pool{New: func() any { return &decoder{seed: maphash.MakeSeed()} }}
 
-// decodeObject decodes one object, which is the caller's. inventory leaves out what is not wanted of it there.
+// decodeObject decodes one JSON object. The caller owns the result.
 func decodeObject(text []byte, skipSecretData, skipManagedFields bool) (map[string]any, error) {
 	d := decoderPool.Get().(*decoder)
 	defer decoderPool.Put(d)
 	return d.decode(text, skipSecretData, skipManagedFields)
 }
 
-// lendObject decodes one object for use, after which it is the decoder's again: most objects are looked at once, and to
-// make their maps anew each time was half of the work of a listing. What it holds of strings may be kept.
+// withPooledObject decodes one JSON object, calls use, and recycles the object's maps and slices. Most resources are
+// read only once, and allocating their maps would be half the work of a list. use may retain strings.
 func withPooledObject(text []byte, skipSecretData, skipManagedFields bool, use func(map[string]any, error)) {
 	d := decoderPool.Get().(*decoder)
 	d.reuseBuffers = true
@@ -84,7 +83,7 @@ func (d *decoder) recycle() {
 	d.usedMaps, d.listArena = resetSlice(d.usedMaps), resetSlice(d.listArena)
 }
 
-// newMap returns an empty map for so many members.
+// newMap returns an empty map with capacity for the given number of members.
 func (d *decoder) newMap(members int) map[string]any {
 	if !d.reuseBuffers || members > smallMapSize {
 		return make(map[string]any, members)
@@ -99,7 +98,7 @@ func (d *decoder) newMap(members int) map[string]any {
 	return m
 }
 
-// newList returns a list of these elements.
+// newList returns a copy of elements.
 func (d *decoder) newList(elements []any) []any {
 	if !d.reuseBuffers {
 		return slices.Clone(elements)
@@ -132,7 +131,7 @@ func (d *decoder) decode(text []byte, skipSecretData, skipManagedFields bool) (m
 	return object, nil
 }
 
-// emptied is clearedStack for what was only appended to.
+// resetSlice is like resetStack, for slices that were only appended to.
 func resetSlice[T any](list []T) []T {
 	if cap(list) > maxRetainedCapacity {
 		return nil
@@ -141,7 +140,7 @@ func resetSlice[T any](list []T) []T {
 	return list[:0]
 }
 
-// clearedStack lets go of what an error left, and of a stack that became unusually large.
+// resetStack clears the references that an error may have left, and discards an unusually large stack.
 func resetStack[T any](stack []T) []T {
 	if cap(stack) > maxRetainedCapacity {
 		return nil
@@ -150,7 +149,7 @@ func resetStack[T any](stack []T) []T {
 	return stack[:0]
 }
 
-// part of an object that a value is.
+// location identifies where in a resource a value is.
 type location uint8
 
 const (
@@ -159,7 +158,7 @@ const (
 	inMetadata
 )
 
-// value decodes what begins here. After an error it returns nil.
+// decodeValue decodes the value at the current position. It returns nil after an error.
 func (d *decoder) decodeValue(depth int, loc location) any {
 	if d.pos = skipSpace(d.text, d.pos); d.err != nil || d.pos >= len(d.text) {
 		d.fail(errIncomplete)
@@ -248,7 +247,7 @@ func (d *decoder) decodeMap(depth int, loc location) any {
 	return result
 }
 
-// leftOut tells of which members not even the values are decoded.
+// shouldSkip reports whether the member key is omitted without decoding its value.
 func (d *decoder) shouldSkip(loc location, key string) bool {
 	switch loc {
 	case atTopLevel:
@@ -280,7 +279,8 @@ func (d *decoder) decodeArray(depth int) any {
 	return result
 }
 
-// quoted passes the rest of a string and returns what is between its quotes; plain: it stands for itself.
+// readQuoted consumes the rest of a string and returns the bytes between the quotes. plain is true if they need no
+// unquoting.
 func (d *decoder) readQuoted() (inner []byte, plain bool) {
 	begin := d.pos
 	if !d.advance(skipString(d.text, begin)) {
@@ -297,7 +297,7 @@ func (d *decoder) readQuoted() (inner []byte, plain bool) {
 	return inner, ascii || utf8.Valid(inner)
 }
 
-// unquote is for strings with escapes, or that are not UTF-8.
+// unquote decodes a string that has escapes or invalid UTF-8.
 func (d *decoder) unquote(inner []byte) (text string) {
 	if err := json.Unmarshal(d.text[d.pos-len(inner)-2:d.pos], &text); err != nil {
 		d.fail(err)
@@ -327,7 +327,7 @@ func (d *decoder) decodeString() any {
 	}
 }
 
-// remembered is a string, the one that was met before if it was.
+// intern converts inner to a string, and reuses an equal earlier string if there is one.
 func (d *decoder) intern(inner []byte) any {
 	if len(inner) > maxInternedLength {
 		return string(inner)

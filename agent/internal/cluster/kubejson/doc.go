@@ -4,5 +4,5 @@
 // Invariants:
 //   - A stream is never held in memory as a whole, and each object is bounded in size and nesting depth.
 //   - Objects decode to the same values as with client-go's decoder.
-//   - DecodeForInventory and LendForInventory never decode managedFields or a Secret's data.
+//   - DecodeForInventory and WithInventoryObject never decode managedFields or a Secret's data.
 package kubejson

@@ -5,13 +5,13 @@ import (
 	"io"
 )
 
-// Event is one line of a watch.
+// Event is one watch event.
 type Event struct {
 	Type   string
 	Object json.RawMessage
 }
 
-// EventReader reads a watch.
+// EventReader reads the events of a watch response.
 type EventReader struct {
 	decoder *json.Decoder
 	limiter *sizeLimitReader
@@ -23,7 +23,7 @@ func NewEventReader(body io.Reader) *EventReader {
 	return &EventReader{decoder: json.NewDecoder(b), limiter: b}
 }
 
-// Next reads the next event into e, whose bytes are good until then. io.EOF: the server ended the watch.
+// Next reads the next event into e and reuses e's buffer. It returns io.EOF when the server ends the watch.
 func (s *EventReader) Next(e *Event) error {
 	s.limiter.remaining = maxObjectBytes
 	e.Type, e.Object = "", e.Object[:0]
@@ -33,7 +33,7 @@ func (s *EventReader) Next(e *Event) error {
 	return nil
 }
 
-// budget stops a reader when too much was read for one object.
+// sizeLimitReader fails once a single event exceeds the size limit.
 type sizeLimitReader struct {
 	reader    io.Reader
 	remaining int

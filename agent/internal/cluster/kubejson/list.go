@@ -8,23 +8,24 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// maximumObject bounds one object in a stream. etcd holds at most 1.5 MB, aggregated API servers could send anything.
+// maxObjectBytes limits one object in a stream. etcd stores at most 1.5 MB, but an aggregated API server can send any
+// size.
 const maxObjectBytes = limits.ObjectBytes
 
 // ErrTooLarge is returned for an object that exceeds the size limit.
 var ErrTooLarge = fmt.Errorf("a resource exceeds %d bytes", maxObjectBytes)
 
-// Page is the metadata of a part of a listing.
+// Page holds the metadata of one page of a list.
 type Page struct {
 	ResourceVersion string
-	// Continue asks for the next part; "": this was the last one.
+	// Continue is the token for the next page, or "" on the last page.
 	Continue string
-	// Count of items in this part.
+	// Count is the number of items on this page.
 	Count int
 }
 
-// ReadList reads a listing item by item, so that no more than one is in memory, and hands each one's JSON to item,
-// which must not keep it.
+// ReadList streams a list response, so that only one item is in memory at a time. It passes each item's JSON to onItem,
+// which must not retain it.
 func ReadList(body io.Reader, onItem func(raw []byte) error) (Page, error) {
 	var page Page
 	r := &jsonReader{source: body}
@@ -46,7 +47,7 @@ func ReadList(body io.Reader, onItem func(raw []byte) error) (Page, error) {
 	return page, nil
 }
 
-// readField reads one of a list's fields.
+// readField reads one top-level field of a list.
 func readField(r *jsonReader, page *Page, onItem func(raw []byte) error) error {
 	raw, err := r.readValue()
 	if err != nil {

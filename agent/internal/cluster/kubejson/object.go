@@ -7,8 +7,8 @@ import (
 	kjson "sigs.k8s.io/json"
 )
 
-// DecodeItem decodes one object. Items of built-in kinds' lists do not say what they are; kind does then. Whole numbers
-// are int64, others float64.
+// DecodeItem decodes one resource. List items of built-in kinds have no apiVersion or kind, so these default to the
+// values in kind. Integers decode to int64 and other numbers to float64.
 func DecodeItem(raw []byte, kind schema.GroupVersionKind) (map[string]any, error) {
 	object, err := decodeObject(raw, false, false)
 	return withTypeMeta(object, err, kind)
@@ -16,14 +16,15 @@ func DecodeItem(raw []byte, kind schema.GroupVersionKind) (map[string]any, error
 
 const lastAppliedAnnotation = "kubectl.kubernetes.io/last-applied-configuration"
 
-// DecodeForInventory is DecodeItem without what must not or need not leave the agent: managedFields, and a Secret's
-// data, which is left out before it is decoded, also from the annotation that kubectl keeps it in.
+// DecodeForInventory is like DecodeItem, but omits managedFields and Secret data, which must not leave the agent.
+// Secret data is skipped without being decoded, and a Secret's last-applied annotation is removed too.
 func DecodeForInventory(raw []byte, kind schema.GroupVersionKind) (map[string]any, error) {
 	object, err := decodeObject(raw, isSecret(kind), true)
 	return finishForInventory(object, err, kind)
 }
 
-// LendForInventory is decodeForInventory for one look: the object ends when use returns.
+// WithInventoryObject is like DecodeForInventory, but passes the object to use. The object is valid only until use
+// returns.
 func WithInventoryObject(raw []byte, kind schema.GroupVersionKind, use func(object map[string]any, err error)) {
 	withPooledObject(raw, isSecret(kind), true, func(object map[string]any, err error) {
 		use(finishForInventory(object, err, kind))
@@ -44,7 +45,7 @@ func finishForInventory(object map[string]any, err error, kind schema.GroupVersi
 	return object, nil
 }
 
-// named lets an object say of what kind it is.
+// withTypeMeta sets the object's kind and apiVersion if they are missing, and adds context to err.
 func withTypeMeta(object map[string]any, err error, kind schema.GroupVersionKind) (map[string]any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot decode a resource of kind %s: %w", kind.Kind, err)

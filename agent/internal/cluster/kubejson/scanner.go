@@ -8,29 +8,29 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// An account's objects are many and large, and reading their JSON is most of what an agent does when it lists. So it is
-// read here, in one pass to find where an object ends and another to decode it, and not by encoding/json, which needs
-// four.
+// Parsing JSON is most of an agent's work during a list, because resources are numerous and large. This scanner needs
+// one pass to find the end of an object and one to decode it, where encoding/json needs four.
 
-// maximumNesting is how deep JSON may nest; encoding/json's own limit.
+// maxDepth limits JSON nesting. It equals the limit of encoding/json.
 const maxDepth = limits.ObjectDepth
 
 var (
-	// errShort: the JSON goes on where the bytes end.
+	// errIncomplete means that the input ends in the middle of a value.
 	errIncomplete = errors.New("unexpected end of JSON")
 	// ErrTooDeep is returned for JSON that exceeds the nesting limit.
 	ErrTooDeep       = fmt.Errorf("JSON nesting exceeds %d levels", maxDepth)
 	errInvalidNumber = errors.New("invalid number in JSON")
 )
 
-// syntaxError is a character that cannot be where it is.
+// syntaxError reports an unexpected character.
 type syntaxError struct{ character byte }
 
 func (e *syntaxError) Error() string {
 	return fmt.Sprintf("invalid character %q in JSON", string(rune(e.character)))
 }
 
-// skipValue checks the value that begins at i, and returns where it ends. A number may end with the bytes only if last.
+// skipValue validates the value that starts at i and returns its end offset. A number at the end of b is complete only
+// if atEOF is set.
 func skipValue(b []byte, i, depth int, atEOF bool) (int, error) {
 	i = skipSpace(b, i)
 	if i >= len(b) {
@@ -108,7 +108,7 @@ func skipArray(b []byte, i, depth int) (int, error) {
 	}
 }
 
-// skipThrough passes one character and white space before it.
+// skipExpected skips whitespace and then the required character c.
 func skipExpected(b []byte, i int, c byte) (int, error) {
 	switch i = skipSpace(b, i); {
 	case i >= len(b):
@@ -119,7 +119,7 @@ func skipExpected(b []byte, i int, c byte) (int, error) {
 	return i + 1, nil
 }
 
-// skipComma passes what follows an element.
+// skipComma skips the comma or closing delimiter after an element.
 func skipComma(b []byte, i int, end byte) (next int, closed bool, err error) {
 	switch i = skipSpace(b, i); {
 	case i >= len(b):
@@ -132,7 +132,7 @@ func skipComma(b []byte, i int, end byte) (next int, closed bool, err error) {
 	return i + 1, false, nil
 }
 
-// skipString passes the rest of a string.
+// skipString skips the rest of a string after its opening quote.
 func skipString(b []byte, i int) (int, error) {
 	for i < len(b) {
 		switch c := b[i]; {
@@ -201,7 +201,7 @@ func skipNumber(b []byte, i int, atEOF bool) (int, error) {
 	return i, nil
 }
 
-// validNumber tells whether text is a number of JSON's grammar.
+// isValidNumber reports whether text is a valid JSON number.
 func isValidNumber(text []byte) bool {
 	digits := func() bool {
 		n := 0
@@ -235,20 +235,20 @@ func isValidNumber(text []byte) bool {
 	return len(text) == 0
 }
 
-// firstBuffer is what a reader of JSON begins with; it grows to twice the largest object.
+// initialBufferSize is the initial size of a jsonReader's buffer, which grows to twice the largest object.
 const initialBufferSize = 32 << 10
 
-// jsonReader reads the values of a stream one by one, each of which must be whole in memory, and none larger than
-// maximumObject.
+// jsonReader reads values from a stream one at a time. Each value is buffered completely and is limited to
+// maxObjectBytes.
 type jsonReader struct {
 	source io.Reader
-	// buffer[at:] was not read yet.
+	// buffer[pos:] is the unread input.
 	buffer []byte
 	pos    int
 	atEOF  bool
 }
 
-// more reads on. What was handed out before is gone.
+// fill reads more input. It invalidates previously returned values.
 func (r *jsonReader) fill() error {
 	switch {
 	case r.atEOF:
@@ -271,7 +271,7 @@ func (r *jsonReader) fill() error {
 	return err
 }
 
-// peek returns the next character that is no white space.
+// peek returns the next non-whitespace character without consuming it.
 func (r *jsonReader) peek() (byte, error) {
 	for {
 		if r.pos = skipSpace(r.buffer, r.pos); r.pos < len(r.buffer) {
@@ -283,13 +283,13 @@ func (r *jsonReader) peek() (byte, error) {
 	}
 }
 
-// value returns the next value, which is good until more is read.
+// readValue returns the next value, which is valid until the next read.
 func (r *jsonReader) readValue() ([]byte, error) {
 	if _, err := r.peek(); err != nil {
 		return nil, err
 	}
 	for scannedSize := -1; ; {
-		// Each try looks at all of it again: so it waits until there is twice as much, or the source has no more now.
+		// Each attempt rescans the whole value, so wait until the input has doubled or the source has ended.
 		if size := len(r.buffer) - r.pos; size >= 2*scannedSize || r.atEOF {
 			end, err := skipValue(r.buffer, r.pos, 1, r.atEOF)
 			if err == nil {
@@ -308,7 +308,7 @@ func (r *jsonReader) readValue() ([]byte, error) {
 	}
 }
 
-// separator passes what follows an element; closed: it was the end.
+// readSeparator consumes the comma or closing delimiter after an element. closed is true for the closing delimiter.
 func (r *jsonReader) readSeparator(end byte) (closed bool, err error) {
 	c, err := r.peek()
 	switch {

@@ -10,14 +10,14 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// What an API server may send is nobody's promise.
+// Errors for a response body that stalls or is too large.
 var (
 	errStalled = errors.New("the response stalled")
 	// ErrBodyTooLarge is returned when a response body exceeds Transport.MaxBodyBytes.
 	ErrBodyTooLarge = fmt.Errorf("the response exceeds %d bytes", limits.AnswerBytes)
 )
 
-// patient ends a request whose answer stands still.
+// stallTimeoutBody cancels the request if a read blocks for longer than timeout.
 type stallTimeoutBody struct {
 	io.ReadCloser
 	ctx     context.Context
@@ -34,7 +34,7 @@ func (p *stallTimeoutBody) Read(buf []byte) (int, error) {
 	return n, err
 }
 
-// bounded refuses more than so many bytes.
+// sizeLimitedBody returns ErrBodyTooLarge once the body exceeds its limit.
 type sizeLimitedBody struct {
 	io.ReadCloser
 	remaining int64
@@ -48,7 +48,7 @@ func (b *sizeLimitedBody) Read(buf []byte) (int, error) {
 	return n, err
 }
 
-// ending runs end when a body is closed.
+// closeHookBody calls onClose when the body is closed.
 type closeHookBody struct {
 	io.ReadCloser
 	onClose func()

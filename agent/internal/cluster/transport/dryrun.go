@@ -8,11 +8,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// dryDelete are the options of a deletion that is none. An API server that finds options in the body does not look at
-// the query.
+// dryRunDeleteOptions is the body of a dry-run delete. The API server ignores the query parameters if the body has
+// options.
 const dryRunDeleteOptions = `{"kind":"DeleteOptions","apiVersion":"v1","dryRun":["All"]}`
 
-// dry makes a dry run of a request.
+// withDryRun returns req as a server-side dry run. GET and HEAD requests are returned unchanged.
 func withDryRun(req *http.Request) *http.Request {
 	if req.Method == http.MethodGet || req.Method == http.MethodHead {
 		return req

@@ -9,48 +9,47 @@ import (
 	"time"
 )
 
-// DefaultGateLimit is how many requests of operations one API server is asked to answer at one time: by default it
-// takes
-// 400 reads and 200 changes at once, of everybody.
+// DefaultGateLimit is the default number of concurrent operation requests to one API server. By default, an API server
+// accepts 400 reads and 200 writes concurrently from all clients together.
 const DefaultGateLimit = 100
 
-// Gate lets so many through at one time, in the order in which they came.
+// Gate limits concurrent requests and admits them in arrival order.
 type Gate struct {
 	mu    sync.Mutex
 	limit int
-	// room is for how many of them there is room now: half as many after a refusal, and slowly more while the API
-	// server takes them, as TCP does with a network that everybody shares.
+	// window is the current concurrency limit. As in TCP congestion control, it halves after a 429 and grows slowly
+	// while requests are accepted.
 	window    float64
 	reducedAt time.Time
-	// least is what refusals leave of the room.
+	// minWindow is the lower bound of window.
 	minWindow float64
-	// closed: one was refused a moment ago, and nobody enters.
+	// paused is set for a short time after a 429. No request is admitted while it is set.
 	paused bool
-	// said is when the log heard of refusals last.
+	// loggedAt is when throttling was last logged.
 	loggedAt time.Time
 	inFlight int
 	lastSeq  uint64
-	queue    []*waiter // by number
+	queue    []*waiter // Sorted by seq.
 	// jitter returns a random duration below its argument. Tests replace it with a seeded function.
 	jitter func(time.Duration) time.Duration
 }
 
-// turn is of one that waits.
+// waiter is a queued request.
 type waiter struct {
 	seq   uint64
 	ready chan struct{}
 }
 
-// settling is how long a gate stays as it is after it was reduced: refusals of requests that were sent before tell
-// nothing new.
+// reductionInterval is the minimum time between two reductions of the window. A 429 for a request that was sent before
+// the last reduction carries no new information.
 const reductionInterval = 200 * time.Millisecond
 
-// growth is how much more room there is after as many answers as there is room for. With more, agents that have much
-// crowd out those that have little.
+// windowGrowth is how much the window grows after one full window of responses. With a larger value, agents with large
+// windows would starve those with small ones.
 const windowGrowth = 0.3
 
-// slowRoom is the room that is left to an agent whose API server takes seconds to answer. Refusals come at once, and
-// the room grows with answers only: an agent that was down to one request would need minutes to get its share back.
+// slowServerWindow is the minimum window when the API server takes seconds to respond. A 429 arrives immediately, but
+// the window grows only with accepted responses, so a window of one would take minutes to recover.
 const slowServerWindow = 8
 
 // NewGate returns a gate that admits DefaultGateLimit concurrent requests.
@@ -65,7 +64,7 @@ func (g *Gate) Limit() int {
 	return g.limit
 }
 
-// SetLimit changes how many; nobody is put out.
+// SetLimit changes the concurrency limit. Requests in flight are not affected.
 func (g *Gate) SetLimit(limit int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -76,7 +75,8 @@ func (g *Gate) SetLimit(limit int) {
 	g.admitLocked()
 }
 
-// enter waits until there is room. Whoever entered leaves; the number is that of the place in the order.
+// acquire waits for a slot and returns the request's position in the arrival order. On success, the caller must call
+// release.
 func (g *Gate) acquire(ctx context.Context) (seq uint64, err error) {
 	g.mu.Lock()
 	g.lastSeq++
@@ -89,7 +89,8 @@ func (g *Gate) acquire(ctx context.Context) (seq uint64, err error) {
 	return seq, g.waitAndUnlock(ctx, seq)
 }
 
-// await waits for a turn. The lock is held, and given up.
+// waitAndUnlock queues the request and waits until it is admitted. The caller must hold g.mu, which waitAndUnlock
+// releases.
 func (g *Gate) waitAndUnlock(ctx context.Context, seq uint64) error {
 	w := &waiter{seq: seq, ready: make(chan struct{})}
 	i, _ := slices.BinarySearchFunc(g.queue, seq, func(w *waiter, n uint64) int { return cmp.Compare(w.seq, n) })
@@ -105,13 +106,13 @@ func (g *Gate) waitAndUnlock(ctx context.Context, seq uint64) error {
 	if i := slices.Index(g.queue, w); i >= 0 {
 		g.queue = slices.Delete(g.queue, i, i+1)
 	} else {
-		g.inFlight-- // its turn came at the same moment
+		g.inFlight-- // The request was admitted just as ctx was canceled.
 		g.admitLocked()
 	}
 	return context.Cause(ctx)
 }
 
-// leave lets the next one in.
+// release frees a slot and admits the next request.
 func (g *Gate) release() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -119,7 +120,7 @@ func (g *Gate) release() {
 	g.admitLocked()
 }
 
-// answered is told when the API server has taken a request, and how long its answer took.
+// recordAccepted grows the window after the API server accepted a request with the given latency.
 func (g *Gate) recordAccepted(latency time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -127,8 +128,8 @@ func (g *Gate) recordAccepted(latency time.Duration) {
 	g.window = min(float64(g.limit), max(g.minWindow, g.window+windowGrowth/g.window))
 }
 
-// comeAgain has one that the API server refused, because it had too many, wait for another turn at its place in the
-// order. Nobody enters meanwhile. Whoever gets no turn has left.
+// requeue handles a 429. It shrinks the window, pauses the gate, and waits for a slot at the request's original
+// position. On error, the caller no longer holds a slot.
 func (g *Gate) requeue(ctx context.Context, seq uint64, pause time.Duration) error {
 	g.mu.Lock()
 	if time.Since(g.reducedAt) > reductionInterval {
@@ -142,7 +143,7 @@ func (g *Gate) requeue(ctx context.Context, seq uint64, pause time.Duration) err
 	return g.waitAndUnlock(ctx, seq)
 }
 
-// news tells whether the log is to hear of a refusal: once a minute.
+// shouldLogThrottling reports whether to log a 429. It returns true at most once a minute.
 func (g *Gate) shouldLogThrottling() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -160,7 +161,7 @@ func (g *Gate) resume() {
 	g.admitLocked()
 }
 
-// admit gives those their turn for whom there is room. The lock is held.
+// admitLocked admits queued requests while slots are free. The caller must hold g.mu.
 func (g *Gate) admitLocked() {
 	for !g.paused && g.inFlight < int(g.window) && len(g.queue) > 0 {
 		close(g.queue[0].ready)

@@ -13,13 +13,13 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// executionKey is what a cluster's audit log has Orca's execution under, among the impersonated user's extra values.
+// executionKey is the impersonated user's extra field that records Orca's execution ID in the cluster's audit log.
 const executionKey = "fairlead.io/execution"
 
 // anonymousUser is the name that Spinnaker sends for a request without an authenticated user.
 const anonymousUser = "anonymous"
 
-// Authenticated reports whether the caller names a user that the agent can impersonate.
+// IsAuthenticated reports whether the caller names a user that the agent can impersonate.
 func IsAuthenticated(caller *linkv1.Caller) bool {
 	return caller.GetUser() != "" && caller.GetUser() != anonymousUser
 }
@@ -35,7 +35,7 @@ func (t *Transport) SetCaller(caller *linkv1.Caller, impersonation config.Impers
 		}
 		return nil
 	}
-	// Kubernetes' own users begin so; a person may have any name.
+	// The "system:" prefix is reserved by Kubernetes, and a Spinnaker user can have any name.
 	if strings.HasPrefix(impersonation.Prefix+user, "system:") ||
 		strings.ContainsFunc(user+execution, unicode.IsControl) {
 		return fmt.Errorf("kubernetes.impersonate: invalid user name %q", user)
@@ -52,7 +52,7 @@ func (t *Transport) SetCaller(caller *linkv1.Caller, impersonation config.Impers
 	return nil
 }
 
-// plain is a text for a comment in a header; "-": none.
+// sanitizeHeaderComment makes text safe for a comment in an HTTP header. It returns "-" for empty text.
 func sanitizeHeaderComment(text string) string {
 	if text == "" {
 		return "-"

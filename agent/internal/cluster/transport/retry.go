@@ -8,20 +8,20 @@ import (
 	"time"
 )
 
-// An API server refuses requests while it has too many (429, API priority and fairness), and says when to come again.
-// Whoever comes again would stand behind all that came meanwhile, and some would wait many times as long as others. So
-// a refused request keeps its place in the order, and the gate lets fewer through until the API server takes them.
+// An overloaded API server rejects requests with 429 and Retry-After (API Priority and Fairness). A plain retry would
+// queue behind all newer requests, so some requests would wait many times longer than others. A throttled request
+// therefore keeps its position, and the gate reduces concurrency until the API server accepts requests again.
 
 const (
-	// refusalPatience is how long a request is sent again; then the caller is told.
+	// throttleRetryTimeout is how long a request is retried before the 429 is returned to the caller.
 	throttleRetryTimeout = time.Minute
-	// leastPause is how long nobody enters after a refusal, at least.
+	// minThrottleDelay is the shortest time that the gate pauses after a 429.
 	minThrottleDelay = 50 * time.Millisecond
-	// maximumRefusal bounds the text of a refusal that is read so that its connection can be used again.
+	// maxDrainBytes limits how much of a 429 body is read so that the connection can be reused.
 	maxDrainBytes = 64 << 10
 )
 
-// inOrder sends a request when its turn comes, and again while the API server has too many.
+// roundTripWithRetry sends req through the gate and retries on 429.
 func (t *Transport) roundTripWithRetry(req *http.Request) (*http.Response, error) {
 	seq, err := t.Gate.acquire(req.Context())
 	if err != nil {
@@ -45,10 +45,10 @@ func (t *Transport) roundTripWithRetry(req *http.Request) (*http.Response, error
 		}
 		if time.Since(start)+pause > throttleRetryTimeout || req.Body != nil && req.GetBody == nil {
 			t.Gate.release()
-			resp.Header.Del("Retry-After") // client-go would begin anew
+			resp.Header.Del("Retry-After") // Prevent client-go from starting its own retries.
 			return resp, nil
 		}
-		_, _ = io.CopyN(io.Discard, resp.Body, maxDrainBytes) // a connection that breaks is not used again
+		_, _ = io.CopyN(io.Discard, resp.Body, maxDrainBytes) // On error, the connection is just not reused.
 		_ = resp.Body.Close()
 		if err := t.Gate.requeue(req.Context(), seq, pause); err != nil {
 			return nil, err
@@ -62,8 +62,8 @@ func (t *Transport) roundTripWithRetry(req *http.Request) (*http.Response, error
 	}
 }
 
-// refusal tells whether an API server has too many requests, and for how long nobody is to enter. That is less than it
-// asks of each request, because of all that wait one alone asks again.
+// throttleDelay reports whether resp is a 429 with Retry-After, and how long the gate should pause. The pause is
+// shorter than Retry-After, because the gate lets only a few of the waiting requests retry.
 func throttleDelay(resp *http.Response, jitter func(time.Duration) time.Duration) (pause time.Duration,
 	throttled bool) {
 	seconds, err := strconv.Atoi(resp.Header.Get("Retry-After"))
@@ -71,6 +71,6 @@ func throttleDelay(resp *http.Response, jitter func(time.Duration) time.Duration
 		return 0, false
 	}
 	retryAfter := time.Duration(seconds) * time.Second
-	// agents that are refused together do not come together
+	// Jitter spreads out agents that were throttled together.
 	return max(minThrottleDelay, retryAfter/10+jitter(retryAfter/5+1)), true
 }

@@ -12,27 +12,26 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Transport ties requests to a context that is not the request's own, because much of kubectl's library knows none, and
-// limits their rate.
+// Transport rate limits requests and binds them to Context, because much of kubectl's library code does not pass a
+// context.
 type Transport struct {
 	Context context.Context
 	Next    http.RoundTripper
 	Limiter *rate.Limiter
-	// Gate bounds those that wait for an answer; nil: nothing does. Watches, whose answers begin at once and may be
-	// waited for long, pass.
+	// Gate limits the requests that are waiting for a response, and may be nil. Watches bypass it, because their
+	// responses start immediately and stay open.
 	Gate          *Gate
 	HeaderTimeout time.Duration
-	// MaxBodyBytes bounds an answer that is read whole, in bytes, and StallTimeout how long any but a watch may stand
-	// still; 0:
-	// nothing does.
+	// MaxBodyBytes limits a response that is not paginated. StallTimeout limits how long a read of the body may block.
+	// Neither applies to watches, and zero means no limit.
 	MaxBodyBytes int64
 	StallTimeout time.Duration
-	// Spent sums the nanoseconds until answers began; nil: not wanted.
+	// TotalLatency accumulates the nanoseconds spent waiting for response headers. It may be nil.
 	TotalLatency *atomic.Int64
-	// DryRun: nothing may be changed.
+	// DryRun makes every mutating request a server-side dry run.
 	DryRun bool
-	// headers are added to requests, remark to their user agent (SetCaller). What the user agent begins with
-	// stays: API servers name the manager of fields by it.
+	// headers and userAgentSuffix are added to every request; see SetCaller. The start of the user agent must not
+	// change, because the API server derives the field manager from it.
 	headers         http.Header
 	userAgentSuffix string
 }
@@ -40,7 +39,8 @@ type Transport struct {
 // ErrHeaderTimeout is returned when a response does not begin within Transport.HeaderTimeout.
 var ErrHeaderTimeout = errors.New("no response within the time limit")
 
-// RoundTrip sends the request; it and the reading of its answer end with either context.
+// RoundTrip implements http.RoundTripper. The request and its response body are canceled with either the request's
+// context or t.Context.
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithCancelCause(req.Context())
 	stop := context.AfterFunc(t.Context, func() { cancel(context.Cause(t.Context)) })
@@ -82,8 +82,8 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	if req.Method != http.MethodGet && resp.StatusCode >= http.StatusInternalServerError &&
 		!strings.HasPrefix(resp.Header.Get("Content-Type"), "application/") {
-		// client-go would send it again. An API server says so of what it has not begun; a gateway may have passed it
-		// on.
+		// Prevent client-go from retrying. An API server sends Retry-After only for requests that it has not started,
+		// but a gateway may already have forwarded the request.
 		resp.Header.Del("Retry-After")
 	}
 	if query := req.URL.Query(); query.Get("watch") == "" {
