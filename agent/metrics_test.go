@@ -108,7 +108,7 @@ func TestMetricsOfAnAgentAreDocumentedAndSound(t *testing.T) {
 	}
 	metricspage.Check(t, "../docs/metrics.md", "agent", families, typical)
 	if strings.Contains(shown, "kubesvc_") {
-		t.Error("names of the Armory Scale Agent are there though nobody asked for them")
+		t.Error("Armory metric names are exported by default")
 	}
 	forwarded, err := metrics.ForwardedText(a.metrics)
 	if err != nil || bytes.Contains(forwarded, []byte("go_memstats")) ||
@@ -117,7 +117,7 @@ func TestMetricsOfAnAgentAreDocumentedAndSound(t *testing.T) {
 		t.Errorf("%v\n%s", err, forwarded)
 	}
 	if series := bytes.Count(forwarded, []byte("\n")) - bytes.Count(forwarded, []byte("\n#")); series > 250 {
-		t.Errorf("%d series of an agent that does nothing: bridges take 500", series)
+		t.Errorf("%d series for an idle agent; bridges accept 500", series)
 	}
 }
 

@@ -17,12 +17,12 @@ import (
 func TestWhatTheTablesHaveNothingOfIsReadOnce(t *testing.T) {
 	const applications, pods = 6, 200
 	for name, c := range map[string]struct {
-		surveys     bool
-		least, most int
+		surveys            bool
+		minLists, maxLists int
 	}{
 		// Three pages of 500 hold the pods.
-		"the bridge says that its tables are empty": {true, 3, 3},
-		"the bridge does not say what it has":       {false, 6, 12},
+		"the bridge reports an empty cache": {true, 3, 3},
+		"the bridge sends no survey":        {false, 6, 12},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fleet, err := fakekube.New()
@@ -52,13 +52,13 @@ func TestWhatTheTablesHaveNothingOfIsReadOnce(t *testing.T) {
 				bodies: map[string]int{}, surveys: c.surveys, agrees: c.surveys}
 			p := &planted{t: t, namespace: "team-0"}
 			p.watchedBy(t, file, bridge)
-			must.Eventually(t, time.Minute, "all pods have come", func() bool {
+			must.Eventually(t, time.Minute, "all pods have arrived", func() bool {
 				return bridge.count("acct", cats.ParseType("pod")) == applications*pods
 			})
-			must.Eventually(t, time.Minute, "they were compared", func() bool {
+			must.Eventually(t, time.Minute, "the digest of pods has arrived", func() bool {
 				return bridge.compared("acct", "pod") > 0
 			})
-			if lists := cluster.Asked("list", "pods"); lists < c.least || lists > c.most {
+			if lists := cluster.Asked("list", "pods"); lists < c.minLists || lists > c.maxLists {
 				t.Errorf("%d pages were read", lists)
 			}
 		})

@@ -36,14 +36,14 @@ func TestAnObjectThatIsTooLargeIsReportedAndTheOthersGoOn(t *testing.T) {
 				log.Has("exceeds the bridge's limit of 1048576")
 		}
 	}
-	must.Eventually(t, time.Minute, "the small one has left", func() bool { return has("small-listed") })
+	must.Eventually(t, time.Minute, "the small object is sent", func() bool { return has("small-listed") })
 	must.Eventually(t, time.Minute, "the large one is reported", reported("large-listed"))
 	p.make("deployments", deployment("large-watched", 1_400<<10))
 	p.make("deployments", deployment("small-watched", 10))
-	must.Eventually(t, time.Minute, "what came later has left", func() bool { return has("small-watched") })
+	must.Eventually(t, time.Minute, "the later small object is sent", func() bool { return has("small-watched") })
 	must.Eventually(t, time.Minute, "the later large one is reported", reported("large-watched"))
 	if has("large-listed") || has("large-watched") {
-		t.Error("more was sent than the bridge takes")
+		t.Error("an oversized object was sent")
 	}
 	smaller := `[{"op":"replace","path":"/spec/template/spec/containers/0/args","value":["x"]}]`
 	in := p.admin.Resource(schema.GroupVersionResource{Group: "apps", Version: "v1",
@@ -52,7 +52,7 @@ func TestAnObjectThatIsTooLargeIsReportedAndTheOthersGoOn(t *testing.T) {
 		metav1.PatchOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	must.Eventually(t, time.Minute, "it leaves once it is small enough", func() bool { return has("large-listed") })
+	must.Eventually(t, time.Minute, "the object is sent once it is small enough", func() bool { return has("large-listed") })
 }
 
 func TestAnObjectOfOneAndAHalfMegabytesReachesABridgeThatTakesIt(t *testing.T) {
@@ -60,7 +60,7 @@ func TestAnObjectOfOneAndAHalfMegabytesReachesABridgeThatTakesIt(t *testing.T) {
 	p.make("deployments", deployment("large", 1_400<<10))
 	bridge := &greedy{policy: &linkv1.CachePolicy{}, largest: 4 << 20, bodies: map[string]int{}}
 	p.watchedBy(t, kubeconfig, bridge)
-	must.Eventually(t, time.Minute, "it has left", func() bool {
+	must.Eventually(t, time.Minute, "the object is sent", func() bool {
 		return bridge.has("acct", "deployment", p.namespace+"/large")
 	})
 }

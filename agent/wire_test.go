@@ -117,7 +117,7 @@ func (r *recorder) said(t *testing.T) []byte {
 		all.Write(sent)
 		rest, found := bytes.CutPrefix(sent, []byte(http2.ClientPreface))
 		if !found {
-			t.Fatal("the agent speaks something else than HTTP/2")
+			t.Fatal("the traffic is not HTTP/2")
 		}
 		framer := http2.NewFramer(io.Discard, bytes.NewReader(rest))
 		framer.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
@@ -361,7 +361,7 @@ func TestOnlyWhatIsNeededLeavesTheCluster(t *testing.T) {
 				OnlySpinnakerManaged: onlyManaged}, largest: 1 << 20, bodies: map[string]int{}}
 			wire, _ := p.watchedBy(t, kubeconfig, bridge)
 			shown := func(phase string) {
-				must.Eventually(t, time.Minute, "what was "+phase+" has left", func() bool {
+				must.Eventually(t, time.Minute, "the objects of phase "+phase+" are sent", func() bool {
 					return bridge.has("acct", "secret", p.namespace+"/secret-"+phase) &&
 						bridge.has("acct", "configMap", p.namespace+"/managed-"+phase) &&
 						(onlyManaged || bridge.has("acct", "configMap", p.namespace+"/unmanaged-"+phase))
@@ -376,7 +376,7 @@ func TestOnlyWhatIsNeededLeavesTheCluster(t *testing.T) {
 			for _, visible := range []string{"visible-listed", "visible-" + phase, "secret-" + phase,
 				"fairlead-session"} {
 				if !bytes.Contains(said, []byte(visible)) {
-					t.Errorf("%q is not in what left the agent", visible)
+					t.Errorf("%q is missing from the agent's traffic", visible)
 				}
 			}
 			hidden := forbidden

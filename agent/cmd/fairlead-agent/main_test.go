@@ -217,7 +217,7 @@ func TestAnAgentWithoutASessionTakesAnotherWayToItsBridge(t *testing.T) {
 	}
 	conn, err := bridge.Accept()
 	if err != nil {
-		t.Fatal("the agent does not come to the address that its file has now:", err)
+		t.Fatal("the agent did not connect to the new address:", err)
 	}
 	_ = conn.Close()
 }

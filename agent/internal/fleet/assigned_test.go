@@ -52,7 +52,7 @@ func TestAnAccountThatIsTakenBackPutsNoOldConfigurationInForce(t *testing.T) {
 	p.fleet.mu.Lock()
 	defer p.fleet.mu.Unlock()
 	if p.fleet.cfg != newest || p.fleet.managed["b"] == nil {
-		t.Error("the configuration of before is in force again")
+		t.Error("the previous configuration was restored")
 	}
 	if len(p.fleet.pendingRemovals) > 0 {
 		t.Errorf("removed: %v", p.fleet.pendingRemovals)
@@ -61,7 +61,7 @@ func TestAnAccountThatIsTakenBackPutsNoOldConfigurationInForce(t *testing.T) {
 
 func TestADefinitionThatIsNullIsRefused(t *testing.T) {
 	if _, err := config.ParseDynamicAccount(&linkv1.Assign{Account: "a", Definition: []byte("null")}); err == nil {
-		t.Error("it is taken")
+		t.Error("a null definition was accepted")
 	}
 }
 
@@ -118,7 +118,7 @@ func TestAnAccountThatIsServedIsNotLookedAtAgain(t *testing.T) {
 	assign := &linkv1.Assign{Account: "a", Revision: 3, Definition: []byte("{}"), Kubeconfig: kubeconfig}
 	f.latestRevisions["a"] = 3
 	if err := f.addDynamicAccount(t.Context(), assign); err != nil || f.managed["a"].served == nil {
-		t.Fatal("it is not served:", err)
+		t.Fatal("the account is not served:", err)
 	}
 	f.probeSlots = nil // to ask its API server would take for ever
 	if err := f.addDynamicAccount(t.Context(), assign); err != nil {

@@ -174,10 +174,10 @@ kubernetes:
   - {name: a, kubeconfigFile: DIR/a.kubeconfig}
   - {name: b, kubeconfigFile: DIR/b.kubeconfig, permissions: {READ: [ops]}}
 `)
-	p.eventually("c is watched anew", func() bool { return p.records()["c"] != before["c"] })
+	p.eventually("c is restarted", func() bool { return p.records()["c"] != before["c"] })
 	after := p.records()
 	if after["a"] != before["a"] || after["b"] != before["b"] {
-		t.Error("accounts that did not change, or declare something else, were started anew")
+		t.Error("accounts that did not change, or declare something else, were restarted")
 	}
 	p.mu.Lock()
 	if roles := p.served["b"].Declared.GetPermissions()["READ"].GetRoles(); !cmp.Equal(roles, []string{"ops"}) {
@@ -191,7 +191,7 @@ kubernetes:
 		t.Errorf("%+v", state)
 	}
 	p.write("armory-agent.yml", `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}]}`)
-	p.eventually("b and c have left", func() bool { return len(p.records()) == 1 })
+	p.eventually("b and c are removed", func() bool { return len(p.records()) == 1 })
 	if slices.Sort(p.removed); !cmp.Equal(p.removed, []string{"b", "c"}) {
 		t.Error("removed", p.removed)
 	}
@@ -213,7 +213,9 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 		"logging: {level: loud}\nkubernetes: null": "logging.level",
 	} {
 		p.write("armory-agent.yml", content)
-		p.eventually("it is refused: "+want, func() bool { return strings.Contains(r.Status().Problem, want) })
+		p.eventually("the configuration is rejected: "+want, func() bool {
+			return strings.Contains(r.Status().Problem, want)
+		})
 		if diff := cmp.Diff(names(before), names(p.records())); diff != "" || len(p.removed) > 0 {
 			t.Errorf("%q\n%s removed %v", content, diff, p.removed)
 		}
@@ -226,7 +228,7 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 	}
 	for _, f := range families {
 		if f.GetName() == "fairlead_agent_config_valid" && f.GetMetric()[0].GetGauge().GetValue() != 0 {
-			t.Error("the metric says that what is in the file is in force")
+			t.Error("the metric reports a valid configuration")
 		}
 	}
 	if problems, err := promlint.NewWithMetricFamilies(families).Lint(); err != nil || len(problems) > 0 {
@@ -235,16 +237,16 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 	if err := os.Remove(p.file("armory-agent.yml")); err != nil {
 		t.Fatal(err)
 	}
-	p.eventually("a file that has gone is told", func() bool {
+	p.eventually("the missing file is reported", func() bool {
 		return strings.Contains(r.Status().Problem, "no such file")
 	})
 
 	// One entry is wrong: that account stays as it was, the others follow.
 	p.write("armory-agent.yml",
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig, permissions: {READ: []}}, {name: b, kubeconfigFile: DIR/b.kubeconfig, namespaces: [x]}]}`)
-	p.eventually("b is watched anew", func() bool { return p.records()["b"] != before["b"] })
+	p.eventually("b is restarted", func() bool { return p.records()["b"] != before["b"] })
 	if p.records()["a"] != before["a"] || len(p.removed) > 0 {
-		t.Error("the account whose entry is wrong did not stay as it was")
+		t.Error("the account with an invalid entry changed")
 	}
 	// Reading it again, as long as it is refused in part, tells the session nothing new.
 	p.mu.Lock()
@@ -252,10 +254,10 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 	p.mu.Unlock()
 	r.reload(t.Context(), false)
 	p.fleet.notifyChanged()
-	p.eventually("the fleet has looked", func() bool { return len(p.fleet.changed) == 0 })
+	p.eventually("the fleet has handled the notification", func() bool { return len(p.fleet.changed) == 0 })
 	p.mu.Lock()
 	if p.told != told {
-		t.Errorf("the session was told %d times, before %d", p.told, told)
+		t.Errorf("SetAccounts was called %d times, want %d", p.told, told)
 	}
 	p.mu.Unlock()
 	if all := p.fleet.statuses(); !strings.Contains(all[0].problem, "the account's configuration was not applied") ||
@@ -263,7 +265,7 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 		t.Errorf("%+v", all)
 	}
 	p.write("armory-agent.yml", "kubernetes: {accounts: []}")
-	p.eventually("all have left, since somebody says so", func() bool { return len(p.records()) == 0 })
+	p.eventually("an explicit empty list removes all accounts", func() bool { return len(p.records()) == 0 })
 }
 
 func TestTheLastOfTwoQuickChangesCounts(t *testing.T) {
@@ -275,7 +277,7 @@ func TestTheLastOfTwoQuickChangesCounts(t *testing.T) {
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}]}`)
 	p.write("armory-agent.yml",
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: c, kubeconfigFile: DIR/c.kubeconfig}]}`)
-	p.eventually("the last one is in force", func() bool { return cmp.Equal(names(p.records()), []string{"a", "c"}) })
+	p.eventually("the last change is applied", func() bool { return cmp.Equal(names(p.records()), []string{"a", "c"}) })
 	for _, name := range p.removed {
 		if name != "b" {
 			t.Error("removed", p.removed)
@@ -309,7 +311,7 @@ func TestASwappedConfigMapTakesEffect(t *testing.T) {
 	publish("..2", `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}]}`)
 	p.eventually("b is there", func() bool { return len(p.records()) == 2 })
 	if p.records()["a"] != before {
-		t.Error("a was started anew")
+		t.Error("a was restarted")
 	}
 }
 
@@ -321,22 +323,22 @@ func TestCredentialsThatChangeStartNothingAnewUnlessTheyAreForAnotherServer(t *t
 	p.start()
 	before := p.records()
 	p.kubeconfig("a.kubeconfig", "https://a.example.com", "rotated")
-	p.eventually("the token is another one", func() bool {
+	p.eventually("the token is rotated", func() bool {
 		p.fleet.mu.Lock()
 		defer p.fleet.mu.Unlock()
 		access, _ := p.fleet.managed["a"].refresher.Current()
 		return access.Config.BearerToken == "rotated"
 	})
 	if p.records()["a"] != before["a"] {
-		t.Error("another token started the account anew")
+		t.Error("another token restarted the account")
 	}
 	p.write("a.kubeconfig", "nonsense")
 	p.eventually("the account is troubled", func() bool { return p.fleet.statuses()[0].stateLabel() == "troubled" })
 	if p.records()["a"] != before["a"] {
-		t.Error("a broken kubeconfig started the account anew")
+		t.Error("a broken kubeconfig restarted the account")
 	}
 	p.kubeconfig("a.kubeconfig", "https://other.example.com", "rotated")
-	p.eventually("the account is started anew", func() bool { return p.records()["a"] != before["a"] })
+	p.eventually("the account is restarted", func() bool { return p.records()["a"] != before["a"] })
 	p.mu.Lock()
 	if moved, stayed := p.served["a"].Declared, p.served["b"].Declared; !cmp.Equal(moved.GetCluster(),
 		[]string{"host:https://other.example.com"}) ||
@@ -359,9 +361,9 @@ func TestAnAccountWhoseClusterWasReplacedIsStartedAnew(t *testing.T) {
 	before := p.records()
 	p.fleet.onClusterReplaced("a")
 	p.fleet.onClusterReplaced("gone")
-	p.eventually("the account is started anew", func() bool { return p.records()["a"] != before["a"] })
+	p.eventually("the account is restarted", func() bool { return p.records()["a"] != before["a"] })
 	if p.records()["b"] != before["b"] {
-		t.Error("another account was started anew")
+		t.Error("another account was restarted")
 	}
 }
 
@@ -380,7 +382,7 @@ func TestAnAccountComesOnceItsCredentialsCanBeRead(t *testing.T) {
 		t.Errorf("%+v", all[1])
 	}
 	p.kubeconfig("bad.kubeconfig", "https://late.example.com", "x")
-	p.eventually("it is served", func() bool { return len(p.records()) == 2 })
+	p.eventually("the account is served", func() bool { return len(p.records()) == 2 })
 }
 
 func TestASlipInAnAccountsNameTakesNothingOut(t *testing.T) {
@@ -408,11 +410,11 @@ func TestASlipInAnAccountsNameTakesNothingOut(t *testing.T) {
 		}
 		p.write("armory-agent.yml",
 			`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}]}`)
-		p.eventually("c has left", func() bool { return p.records()["c"] == nil })
+		p.eventually("c is removed", func() bool { return p.records()["c"] == nil })
 		p.mu.Lock()
 		p.removed = nil
 		p.mu.Unlock()
 	}
 	p.write("armory-agent.yml", `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}]}`)
-	p.eventually("b has left", func() bool { return len(p.records()) == 1 })
+	p.eventually("b is removed", func() bool { return len(p.records()) == 1 })
 }

@@ -262,7 +262,7 @@ func TestAccountsThatFareBadlyHurtNobodyElse(t *testing.T) {
 		c.run(name)
 	}
 	c.measure(good)
-	c.eventually("what is wrong with the bad ones is told", func() bool {
+	c.eventually("the failing accounts report their problems", func() bool {
 		for name, file := range others {
 			// The last two are in their time limits still.
 			if c.cluster(name).Status().Problem == "" && name != expired && file != "hanging.kubeconfig" &&

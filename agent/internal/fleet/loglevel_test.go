@@ -34,7 +34,7 @@ func TestAnAccountsLogHasTheLevelThatTheBridgeGivesIt(t *testing.T) {
 	for _, step := range []struct{ level, want string }{{"", "ie"}, {"debug", "die"}, {"error", "e"},
 		{"new word", "ie"}, {"warn", "e"}, {"", "ie"}} {
 		if got := says(step.level); got != step.want {
-			t.Errorf("level %q says %s, want %s", step.level, got, step.want)
+			t.Errorf("level %q logged %s, want %s", step.level, got, step.want)
 		}
 	}
 }
@@ -45,14 +45,14 @@ func TestSettingsOfTheBridgeStayWhenAnAccountsCredentialsAndWatchesAreOthers(t *
 	p.kubeconfig("two", "https://two.example.com", "token")
 	p.write("armory-agent.yml", "kubernetes: {accounts: [{name: prod, kubeconfigFile: DIR/one}]}")
 	p.start()
-	p.eventually("it is served", func() bool { return len(p.records()) == 1 })
+	p.eventually("the account is served", func() bool { return len(p.records()) == 1 })
 	before := p.records()["prod"]
 	p.mu.Lock()
 	served := p.served["prod"]
 	p.mu.Unlock()
 	served.Configure(&linkv1.AccountSettings{LogLevel: "debug"})
 	if p.records()["prod"] != before {
-		t.Error("the account was started anew")
+		t.Error("the account was restarted")
 	}
 	level := func() bool {
 		p.fleet.mu.Lock()
@@ -60,10 +60,10 @@ func TestSettingsOfTheBridgeStayWhenAnAccountsCredentialsAndWatchesAreOthers(t *
 		return p.fleet.managed["prod"].log.Enabled(t.Context(), slog.LevelDebug)
 	}
 	if !level() {
-		t.Error("the level is not in force")
+		t.Error("the level was not applied")
 	}
 	p.write("armory-agent.yml", "kubernetes: {accounts: [{name: prod, kubeconfigFile: DIR/two}]}")
-	p.eventually("it is started anew", func() bool { return p.records()["prod"] != before })
+	p.eventually("the account is restarted", func() bool { return p.records()["prod"] != before })
 	if !level() {
 		t.Error("the level was forgotten")
 	}
@@ -72,6 +72,6 @@ func TestSettingsOfTheBridgeStayWhenAnAccountsCredentialsAndWatchesAreOthers(t *
 	p.mu.Unlock()
 	served.Configure(&linkv1.AccountSettings{})
 	if level() {
-		t.Error("the level stays though the bridge has taken it back")
+		t.Error("the level remains after the bridge cleared it")
 	}
 }

@@ -154,9 +154,9 @@ func TestAKubeconfigInVaultIsRotatedWithoutARestartAndOutlivesVault(t *testing.T
 	v.eventually("the new credentials are in use", func() bool { return v.token() != former && v.asks() == nil })
 
 	v.away.Store(true)
-	v.eventually("the problem is told", func() bool { return v.fleet.statuses()[0].stateLabel() == "troubled" })
+	v.eventually("the problem is reported", func() bool { return v.fleet.statuses()[0].stateLabel() == "troubled" })
 	if err := v.asks(); err != nil {
-		t.Error("while Vault is away:", err)
+		t.Error("while Vault is unavailable:", err)
 	}
 	if text := v.fleet.statuses()[0].problem; !strings.Contains(text, "encryptedFile:vault!e:secret!p:prod!k:kubeconfig") {
 		t.Error(text)
@@ -171,7 +171,7 @@ func TestAKubeconfigInVaultIsRotatedWithoutARestartAndOutlivesVault(t *testing.T
 		return v.asks() == nil && v.fleet.statuses()[0].stateLabel() == "served"
 	})
 	if v.records()["prod"] != before {
-		t.Error("the account was started anew")
+		t.Error("the account was restarted")
 	}
 }
 
@@ -180,7 +180,7 @@ func TestAnAccountWhoseVaultIsAwayAtTheStartComesWithVault(t *testing.T) {
 	v.put("late")
 	v.away.Store(true)
 	v.start()
-	v.eventually("the problem is told", func() bool {
+	v.eventually("the problem is reported", func() bool {
 		all := v.fleet.statuses()
 		return all[0].stateLabel() == "waiting" && strings.Contains(all[0].problem, "log in to Vault")
 	})
@@ -197,7 +197,7 @@ func TestAnotherVaultIsFoundWithoutARestart(t *testing.T) {
 	}
 	v.write("armory-agent.yml", strings.Replace(string(content), "http://127.0.0.1", "http://nowhere.invalid:1/", 1))
 	r := v.start()
-	v.eventually("the problem is told", func() bool {
+	v.eventually("the problem is reported", func() bool {
 		return strings.Contains(v.fleet.statuses()[0].problem, "log in to Vault")
 	})
 	v.write("armory-agent.yml", string(content))

@@ -35,11 +35,11 @@ func TestManyAccountsAreFollowedByOneAgent(t *testing.T) {
 	p.kubeconfig("one-more", "https://one-more.example.com", "token")
 	p.write("armory-agent.yml", file.String()+"  - {name: one-more, kubeconfigFile: DIR/one-more}\n")
 	began = time.Now()
-	p.eventually("it is served", func() bool { return len(p.records()) == many+1 })
+	p.eventually("the new account is served", func() bool { return len(p.records()) == many+1 })
 	t.Logf("one more is served after %s", time.Since(began).Round(time.Millisecond))
 	for name, records := range before {
 		if p.records()[name] != records {
-			t.Fatalf("account %s was started anew", name)
+			t.Fatalf("account %s was restarted", name)
 		}
 	}
 }

@@ -52,13 +52,13 @@ func TestWhatIsWrongWithCredentialsShowsInEachView(t *testing.T) {
 		}
 		p.eventually("GET /accounts shows: "+c.problem,
 			func() bool { return shows(toServerAccounts(p.fleet.statuses())[0].State.Error) })
-		p.eventually("the bridge is told: "+c.problem, func() bool {
+		p.eventually("the bridge receives: "+c.problem, func() bool {
 			text,
 				is := told.problem.Load().(string)
 			return is && shows(text)
 		})
 		if got := countByState(p.fleet.statuses()); got[c.state] != 1 {
-			t.Errorf("%s: counted are %v", c.problem, got)
+			t.Errorf("%s: got counts %v", c.problem, got)
 		}
 	}
 }

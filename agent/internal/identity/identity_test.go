@@ -55,7 +55,7 @@ func TestACertificateIsRenewedInTimeWhateverTheClockSays(t *testing.T) {
 	ctx := t.Context()
 	c := identity.NewCredential(nil, "agent")
 	if have, due := c.Certificate(time.Now()); have != nil || !due || c.IsPersistent() {
-		t.Error("there is something at the beginning")
+		t.Error("a new credential is not empty")
 	}
 	request, former, err := c.CreateCSR(ctx)
 	if err != nil || former != nil {
@@ -90,11 +90,11 @@ func TestACertificateIsRenewedInTimeWhateverTheClockSays(t *testing.T) {
 		t.Errorf("another's certificate: %v", err)
 	}
 	if err := c.SetCertificate(ctx, now, "flt_one", nil, time.Hour, time.Hour); err == nil {
-		t.Error("no certificate was taken")
+		t.Error("an empty chain was accepted")
 	}
 	c.DropCertificate()
 	if have, due := c.Certificate(now); have != nil || !due {
-		t.Error("it was not dropped")
+		t.Error("the certificate was not dropped")
 	}
 }
 
@@ -146,7 +146,7 @@ func TestAKeptCertificateOutlivesItsProcess(t *testing.T) {
 		t.Errorf("after a restart: %v, due %v", have, due)
 	}
 	if !next.MatchesToken("flt_one") || next.MatchesToken("flt_two") {
-		t.Error("it is not known which token it was given for")
+		t.Error("the token hash was not restored")
 	}
 	if left, err := filepath.Glob(filepath.Join(filepath.Dir(file), ".fairlead-*")); err != nil || len(left) > 0 {
 		t.Errorf("left behind: %v, %v", left, err)
@@ -167,7 +167,7 @@ func TestAKeptCertificateOutlivesItsProcess(t *testing.T) {
 		_ = os.Chmod(file, 0o600)
 	}
 	if _, _, err := identity.NewCredential(identity.FileStore("/nowhere/x.pem"), "agent").CreateCSR(ctx); err == nil {
-		t.Error("a key was kept nowhere")
+		t.Error("an unwritable store returned no error")
 	}
 }
 
@@ -190,7 +190,7 @@ func TestATokenCommandRunsWhenItIsNeededAndNeverTellsItsToken(t *testing.T) {
 	}
 	c.Invalidate()
 	if token, err := c.Token(ctx); err != nil || token != "token-2" {
-		t.Errorf("after it was not taken: %q, %v", token, err)
+		t.Errorf("after Invalidate: %q, %v", token, err)
 	}
 	json := &identity.Command{Path: script("json", `echo "{\"token\": \"$1\"}"`), Args: []string{"from-json"},
 		JSON: true}

@@ -23,7 +23,7 @@ func FuzzWhatAProgramPrintsIsATokenOrRefused(f *testing.F) {
 		token, err := (&Command{JSON: isJSON}).parseToken(text, false)
 		odd := strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' })
 		if err == nil && (token == "" || odd) {
-			t.Errorf("%q is taken for a token", token)
+			t.Errorf("%q was accepted as a token", token)
 		}
 	})
 }

@@ -84,7 +84,7 @@ func TestACertificateIsKeptInASecretWithTheRightsThatTheDocumentationNames(t *te
 	group.Wait()
 	for _, kept := range offers {
 		if kept != offers[0] {
-			t.Errorf("they keep %q", offers)
+			t.Errorf("replicas disagree: %q", offers)
 		}
 	}
 	create(ours.Save(ctx, nil))
@@ -101,6 +101,6 @@ func TestACertificateIsKeptInASecretWithTheRightsThatTheDocumentationNames(t *te
 		!strings.Contains(err.Error(),
 			"needs a Role with permission to create Secrets and to get and update this Secret") ||
 		!strings.Contains(err.Error(), "clouddriver.auth.certificateSecret keeps/certificate") {
-		t.Errorf("without rights: %v", err)
+		t.Errorf("without permissions: %v", err)
 	}
 }

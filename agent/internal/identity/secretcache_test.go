@@ -34,7 +34,7 @@ func TestATokenInASecretFollowsItsRotationAndOutlivesItsStore(t *testing.T) {
 	expect := func(want string, times int) {
 		t.Helper()
 		if got, err := kept.Token(cfg.Clouddriver.Token); err != nil || got != want || asked != times {
-			t.Errorf("%q after %d questions, %v; want %q after %d", got, asked, err, want, times)
+			t.Errorf("%q after %d reads, %v; want %q after %d", got, asked, err, want, times)
 		}
 	}
 	expect("flt_one", 1)

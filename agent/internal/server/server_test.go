@@ -133,11 +133,11 @@ func TestTheOtherPathsShowWhatTheySay(t *testing.T) {
 	}
 	for _, path := range []string{"/accounts", "/operations", "/watches", "/readyz"} {
 		if code, _ := ask(t, New(Options{}, Sources{}).Handler(), path); code != 200 {
-			t.Errorf("%s of nothing: %d", path, code)
+			t.Errorf("%s without sources: %d", path, code)
 		}
 	}
 	if code, _ := ask(t, h, "/debug/pprof/"); code != 404 {
-		t.Error("profiles are shown where nobody asked for them")
+		t.Error("profiles are served on the main port")
 	}
 }
 

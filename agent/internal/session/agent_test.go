@@ -114,7 +114,7 @@ func start(t *testing.T, address string, edit func(*Config, *scripted)) *agent {
 func (a *agent) leave() {
 	a.t.Helper()
 	a.stop()
-	err := must.Receive(a.t, patience, "the agent's end", a.ended)
+	err := must.Receive(a.t, patience, "the agent to stop", a.ended)
 	if err != nil {
 		a.t.Error(err)
 	}

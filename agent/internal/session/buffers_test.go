@@ -11,7 +11,7 @@ import (
 )
 
 func TestABatchIsWrittenIntoABufferOfAboutItsSize(t *testing.T) {
-	for what, size := range map[string]int{"a batch": 256 << 10, "as much as one that is compressed": 40 << 10} {
+	for what, size := range map[string]int{"a batch": 256 << 10, "a compressed batch": 40 << 10} {
 		data, err := encoding.GetCodecV2(proto.Name).Marshal(&linkv1.InventoryUp{Account: strings.Repeat("x", size)})
 		if err != nil {
 			t.Fatal(err)

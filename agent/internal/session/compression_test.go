@@ -116,7 +116,7 @@ func BenchmarkCompression(b *testing.B) {
 		} {
 			packed := c.pack(message)
 			if c.unpack(packed) != len(message) {
-				b.Fatal("it does not come back")
+				b.Fatal("the round trip changed the size")
 			}
 			b.Run(fmt.Sprintf("%s/pods=%d/pack", c.name, pods), func(b *testing.B) {
 				b.SetBytes(int64(len(message)))

@@ -25,7 +25,7 @@ func TestAnAgentWithMoreDeclarationsThanFitServesTheOthers(t *testing.T) {
 	for _, account := range p.accounts().GetAccounts() {
 		declared[account.GetName()] = true
 	}
-	must.Eventually(t, patience, "the others are shown", func() bool {
+	must.Eventually(t, patience, "the remaining accounts are rejected", func() bool {
 		return len(a.State().Rejected) == 10_000-len(declared)
 	})
 	for name, reason := range a.State().Rejected {

@@ -121,7 +121,7 @@ func TestWatchWaitsWhileTheOutboxIsFullAndGoesOnWhenItIsNot(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := sink.(cluster.BoundedSink).WaitForCapacity(ended); err == nil {
-		t.Error("a full outbox has room")
+		t.Error("a full outbox reports free space")
 	}
 	seen := map[string]bool{}
 	for len(seen) < objects {
@@ -135,7 +135,7 @@ func TestWatchWaitsWhileTheOutboxIsFullAndGoesOnWhenItIsNot(t *testing.T) {
 	if err := must.Receive(t, patience, "the last object", done); err != nil {
 		t.Error(err)
 	}
-	must.Eventually(t, patience, "there is room again", func() bool {
+	must.Eventually(t, patience, "the outbox has free space again", func() bool {
 		return sink.(cluster.BoundedSink).WaitForCapacity(ended) == nil
 	})
 }
@@ -165,8 +165,8 @@ func TestWatchThatWaitsForRoomEndsWithItsContext(t *testing.T) {
 		return !a.machine.Room("a")
 	})
 	cancel()
-	if err := must.Receive(t, patience, "the end of the waiting", done); err == nil {
-		t.Error("it did not end by its context")
+	if err := must.Receive(t, patience, "Put to return", done); err == nil {
+		t.Error("Put did not return the context's error")
 	}
 }
 
@@ -215,7 +215,7 @@ func TestObjectsThatABridgeLacksAreReadAndSentAndThoseThatAreGoneAreNot(t *testi
 	if keys := must.Receive(t, patience, "a fetch", asked); len(keys) < 3 {
 		t.Errorf("asked for %v", keys)
 	}
-	f := agree(t, w, "a batch of what is there", func(f *linkv1.InventoryUp) bool {
+	f := agree(t, w, "a batch with the existing pod", func(f *linkv1.InventoryUp) bool {
 		for _, c := range f.GetBatch().GetChanges() {
 			if c.GetPutRow().GetKey().GetType() == "pod" {
 				return true

@@ -40,7 +40,7 @@ func TestLeaveAsksAgainUntilABridgeHasAnsweredForEachAccount(t *testing.T) {
 	p := b.session()
 	p.welcome(1)
 	if said := p.accounts().GetRemoved(); !cmp.Equal(said, []string{"a", "b"}) {
-		t.Error("told to leave:", said)
+		t.Error("removed accounts:", said)
 	}
 	p.say(removed("a", ""))
 	p.close(linkv1.Close_CODE_RETRY, "the database is away")
@@ -48,11 +48,11 @@ func TestLeaveAsksAgainUntilABridgeHasAnsweredForEachAccount(t *testing.T) {
 	p = b.session()
 	p.welcome(1)
 	if said := p.accounts().GetRemoved(); !cmp.Equal(said, []string{"b"}) {
-		t.Error("told to leave again:", said)
+		t.Error("removed accounts on retry:", said)
 	}
 	p.say(removed("b", "this agent's identity does not allow the account"))
 	if diff := cmp.Diff(map[string]string{"b": "this agent's identity does not allow the account"},
-		must.Receive(t, patience, "the end", left)); diff != "" {
+		must.Receive(t, patience, "Leave to return", left)); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -58,7 +58,7 @@ func TestEachCommittedEventIsMeasuredFromItsReading(t *testing.T) {
 		return len(f.GetBatch().GetChanges()) > 0
 	})
 	if n := count(); n != 0 {
-		t.Errorf("%v events count as committed before the bridge has said so", n)
+		t.Errorf("%v events count as committed before the acknowledgment", n)
 	}
 	if value("outbox_bytes") == 0 || value("outbox_changes") == 0 || value("connected") != 1 {
 		t.Error("nothing is in the outbox, and the bridge has not acknowledged")

@@ -51,7 +51,7 @@ func TestResultOfAnOperationWhoseStreamBrokeIsDeliveredInTheNextSession(t *testi
 		t.Fatalf("%v", f)
 	}
 	if list := a.Session.Operations(); len(list) != 1 || list[0].ID != "op" || list[0].Account != "a" {
-		t.Errorf("operations under way: %v", list)
+		t.Errorf("running operations: %v", list)
 	}
 	p.end()
 	p = b.session()
@@ -111,7 +111,7 @@ func TestOutputWaitsForItsCallersCreditAndHoldsUpNobodyElse(t *testing.T) {
 	}
 	must.ReceiveFirst(t, patience, "the outcome", ops.up, ended("slow"))
 	if !bytes.Equal(got, content) {
-		t.Error("the output is another one")
+		t.Error("the output differs")
 	}
 }
 

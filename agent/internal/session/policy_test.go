@@ -17,7 +17,7 @@ func TestAClusterIsToldWhatItsBridgeWantsCachedAndNothingBefore(t *testing.T) {
 	p.welcome(1 << 20)
 	select {
 	case policy := <-told:
-		t.Fatalf("told %v before the bridge said anything", policy)
+		t.Fatalf("got policy %v before any verdict", policy)
 	default:
 	}
 	verdict := func(v *linkv1.AccountVerdict) {

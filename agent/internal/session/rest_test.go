@@ -36,23 +36,23 @@ func TestAReplicaThatStandsByWatchesOnlyWhatItCannotListInTime(t *testing.T) {
 	must.Eventually(t, patience, "both accounts stand by", func() bool { return stands("a") && stands("b") })
 	a.stopStandbyWatches(time.Now())
 	if len(a.rests)+len(cluster.rests) > 0 {
-		t.Error("a cluster rests as soon as another replica has it")
+		t.Error("watches stopped before the standby delay")
 	}
 	a.stopStandbyWatches(time.Now().Add(standbyDelay))
 	a.stopStandbyWatches(time.Now().Add(standbyDelay))
 	if len(a.rests)+len(cluster.rests) != 1 {
-		t.Errorf("%d clusters rest, and one can be listed in time", len(a.rests)+len(cluster.rests))
+		t.Errorf("%d clusters stopped their watches, want 1", len(a.rests)+len(cluster.rests))
 	}
 	resting, account := a.rests, "a"
 	if len(a.rests) == 0 {
 		resting, account = cluster.rests, "b"
 	}
 	if !<-resting {
-		t.Error("its rest ended before it began")
+		t.Error("the first call was SetStandby(false)")
 	}
 	p.say(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{Attached: &linkv1.Attached{Account: account,
 		Epoch: 1}}})
-	if must.Receive(t, patience, "the end of its rest", resting) {
-		t.Error("it rests once more")
+	if must.Receive(t, patience, "the end of standby", resting) {
+		t.Error("the cluster is still on standby")
 	}
 }

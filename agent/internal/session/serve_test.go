@@ -48,7 +48,7 @@ func names(accounts []*linkv1.Account) []string {
 
 func (p *peer) accounts() *linkv1.Accounts {
 	p.t.Helper()
-	return must.ReceiveFirst(p.t, patience, "the accounts anew", p.up, func(f *linkv1.SessionUp) bool {
+	return must.ReceiveFirst(p.t, patience, "the updated accounts", p.up, func(f *linkv1.SessionUp) bool {
 		return f.GetAccounts() != nil
 	}).GetAccounts()
 }
@@ -112,7 +112,7 @@ func TestWhatAnAccountThatLeftStillListsReachesNobody(t *testing.T) {
 		t.Error(err)
 	}
 	if live := a.lookupAccount("a").live; len(live) != 0 {
-		t.Errorf("the account that took over the name has kinds of the former: %v", live)
+		t.Errorf("the account that took over the name inherited kinds: %v", live)
 	}
 }
 

@@ -28,12 +28,12 @@ func TestAgentOpensItsStreamsWithTheSecretOfItsWelcome(t *testing.T) {
 	p.welcome(1 << 20)
 	must.Receive(t, patience, "the inventory stream", p.inventory)
 	must.Receive(t, patience, "the operations stream", p.operations)
-	must.Eventually(t, patience, "it says that it is connected", func() bool { s := a.State(); return s.Connected && s.Problem == "" })
+	must.Eventually(t, patience, "the state is connected", func() bool { s := a.State(); return s.Connected && s.Problem == "" })
 	p.say(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{Verdict: &linkv1.AccountVerdict{Account: "a",
 		Reason: "not yours"}}})
-	must.Eventually(t, patience, "it says which account was refused", func() bool { return a.State().Rejected["a"] == "not yours" })
+	must.Eventually(t, patience, "the rejected account is reported", func() bool { return a.State().Rejected["a"] == "not yours" })
 	p.attach(1)
-	must.Eventually(t, patience, "it says that it no longer is", func() bool { return len(a.State().Rejected) == 0 })
+	must.Eventually(t, patience, "the rejection is cleared", func() bool { return len(a.State().Rejected) == 0 })
 }
 
 func TestAgentThatIsNotLetInSaysWhyAndReadsItsTokenForEachTry(t *testing.T) {
@@ -54,15 +54,15 @@ func TestAgentThatIsNotLetInSaysWhyAndReadsItsTokenForEachTry(t *testing.T) {
 			return "wrong", nil
 		}
 	})
-	must.Eventually(t, patience, "it says that it is not let in", func() bool {
+	must.Eventually(t, patience, "the authentication failure is reported", func() bool {
 		return strings.Contains(a.State().Problem, "could not authenticate this agent: the token is not known")
 	})
 	if !strings.Contains(a.log.String(), "enrollment token: "+errBroken.Error()) {
-		t.Error("that the token could not be read was not said")
+		t.Error("the token read error was not logged")
 	}
 	close(rotated)
 	b.session().welcome(1 << 20)
-	must.Eventually(t, patience, "it is connected", func() bool { return a.State().Connected })
+	must.Eventually(t, patience, "the agent is connected", func() bool { return a.State().Connected })
 }
 
 func TestPausesGrowToTheirBoundAndAreRandomAfterASessionThatWorked(t *testing.T) {
@@ -91,23 +91,23 @@ func TestPausesGrowToTheirBoundAndAreRandomAfterASessionThatWorked(t *testing.T)
 func TestALinkThatBreaksEveryFewSecondsMakesNoPauseLonger(t *testing.T) {
 	p := Backoff{Reconnect: 8 * time.Second, Base: time.Second, Max: time.Minute, Multiplier: 2}
 	for _, c := range []struct {
-		what      string
-		end       connectionResult
-		pause     time.Duration // at most
-		tries     int
-		afterTens bool // the same ten times in a row
+		what     string
+		end      connectionResult
+		pause    time.Duration // at most
+		tries    int
+		repeated bool // the same ten times in a row
 	}{
-		{"refused again and again", connectionResult{}, time.Minute, 15, true},
-		{"accepted and dropped at once, again and again", connectionResult{sessionDuration: time.Millisecond}, time.Minute, 15, true},
-		{"served for three seconds, again and again", connectionResult{sessionDuration: 3 * time.Second}, time.Second, 1, true},
-		{"served for long", connectionResult{sessionDuration: time.Minute}, 8 * time.Second, 0, false},
-		{"sent elsewhere at once", connectionResult{sessionDuration: time.Millisecond, drained: true}, 8 * time.Second,
+		{"rejected repeatedly", connectionResult{}, time.Minute, 15, true},
+		{"dropped immediately, repeatedly", connectionResult{sessionDuration: time.Millisecond}, time.Minute, 15, true},
+		{"three-second sessions", connectionResult{sessionDuration: 3 * time.Second}, time.Second, 1, true},
+		{"long session", connectionResult{sessionDuration: time.Minute}, 8 * time.Second, 0, false},
+		{"drained immediately", connectionResult{sessionDuration: time.Millisecond, drained: true}, 8 * time.Second,
 			0, false},
-		{"told when to come again", connectionResult{retryAfter: 2 * time.Minute}, 2 * time.Minute, 6, false},
-		{"refused for good", connectionResult{final: true}, time.Minute, 6, false},
+		{"retry-after", connectionResult{retryAfter: 2 * time.Minute}, 2 * time.Minute, 6, false},
+		{"rejected permanently", connectionResult{final: true}, time.Minute, 6, false},
 	} {
 		tries, pause := 5, time.Duration(0)
-		for range map[bool]int{true: 10, false: 1}[c.afterTens] {
+		for range map[bool]int{true: 10, false: 1}[c.repeated] {
 			pause, tries = p.next(tries, c.end)
 		}
 		if random := c.tries == 0; pause > c.pause || !random && pause < c.pause || tries != c.tries {
@@ -124,7 +124,7 @@ func TestWhatABridgeSaysLastIsTheReasonThoughItsStreamEndsWithIt(t *testing.T) {
 		p := b.session()
 		p.welcome(1 << 20)
 		p.close(linkv1.Close_CODE_RETRY, reason)
-		must.Eventually(t, patience, "it says "+reason, func() bool { return strings.Contains(a.log.String(), `reason="`+reason+`"`) })
+		must.Eventually(t, patience, "the log contains "+reason, func() bool { return strings.Contains(a.log.String(), `reason="`+reason+`"`) })
 	}
 }
 
@@ -134,7 +134,7 @@ func TestAgentThatIsRefusedTriesAsRarelyAsItMay(t *testing.T) {
 	p := b.session()
 	p.welcome(1 << 20)
 	p.close(linkv1.Close_CODE_REFUSED, "upgrade it")
-	must.Eventually(t, patience, "it says so as an error, with its next try", func() bool {
+	must.Eventually(t, patience, "the error and the retry delay are logged", func() bool {
 		log := a.log.String()
 		return strings.Contains(log, "level=ERROR") && strings.Contains(log, `reason="upgrade it" next_try=1h0m0s`)
 	})
@@ -150,7 +150,7 @@ func TestBridgeThatAcceptsAndDropsAnAgentIsAskedMoreAndMoreRarely(t *testing.T) 
 		p.welcome(1 << 20)
 		p.err = status.Error(codes.Unavailable, "dropped")
 		p.end()
-		must.Eventually(t, patience, "it pauses for "+pause, func() bool {
+		must.Eventually(t, patience, "the retry delay is "+pause, func() bool {
 			return strings.Contains(a.log.String(), " next_try="+pause)
 		})
 	}
@@ -167,9 +167,9 @@ func TestDrainedAgentGoesWhereItIsSentAndComesBackWhenThatFails(t *testing.T) {
 	p.end()
 	moved := second.session()
 	moved.welcome(1 << 20)
-	must.Eventually(t, patience, "it is connected", func() bool { return a.State().Connected })
+	must.Eventually(t, patience, "the agent is connected", func() bool { return a.State().Connected })
 	if log := a.log.String(); !strings.Contains(log, `address="no port"`) || strings.Contains(log, "level=ERROR") {
-		t.Errorf("an address of a bridge that cannot be is not only skipped:\n%s", log)
+		t.Errorf("the invalid address was not skipped with a warning:\n%s", log)
 	}
 	moved.end()
 	first.session()
@@ -238,7 +238,7 @@ func TestAgentThatStopsDoesNotWaitForABridgeThatDoesNotAnswer(t *testing.T) {
 	a := start(t, listener.Addr().String(), func(cfg *Config, _ *scripted) {
 		cfg.Token = func() (string, error) { close(dialled); return "flt_of_the_test", nil }
 	})
-	must.Receive(t, patience, "a try", dialled)
+	must.Receive(t, patience, "a connection attempt", dialled)
 	a.leave()
 	if strings.Contains(a.log.String(), "graceful disconnect timed out") {
 		t.Error("it waited for a bridge that it was not connected to")

@@ -171,9 +171,9 @@ func TestAgentTrustsExactlyTheBridgeThatItWasToldTo(t *testing.T) {
 			other.leaf(t, later, true, "bridge.example"), "unknown authority"},
 		"the file's CA, another name": {Trust{CAFile: ours.file(t)}, "bridge.example:9091",
 			ours.leaf(t, later, true, "elsewhere.example"), "not bridge.example"},
-		"the pin counts, not the file": {Trust{CAFile: other.file(t), Pin: ours.pin()}, "bridge.example:9091",
+		"the pin overrides the file": {Trust{CAFile: other.file(t), Pin: ours.pin()}, "bridge.example:9091",
 			other.leaf(t, later, true, "bridge.example"), other.pin()},
-		"the system's CAs, unless told": {Trust{}, "bridge.example:9091", ours.leaf(t, later, true, "bridge.example"),
+		"the system CAs by default": {Trust{}, "bridge.example:9091", ours.leaf(t, later, true, "bridge.example"),
 			"unknown authority"},
 	} {
 		t.Run(name, func(t *testing.T) {
