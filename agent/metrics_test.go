@@ -19,7 +19,7 @@ import (
 )
 
 // typical are values of an agent with one account of 2,000 objects.
-var typical = map[string]string{
+var typicalValues = map[string]string{
 	"fairlead_agent_accounts":                             "1 served",
 	"fairlead_agent_batch_changes":                        "1 to 10; hundreds at startup",
 	"fairlead_agent_certificate_expiry_timestamp_seconds": "up to 24 hours ahead",
@@ -58,7 +58,7 @@ var typical = map[string]string{
 	"fairlead_agent_watches":                              "12 live",
 }
 
-func gathered(t *testing.T, replacedNames bool) (*Agent, string) {
+func gatherMetrics(t *testing.T, replacedNames bool) (*Agent, string) {
 	t.Helper()
 	dir := t.TempDir()
 	token, file := filepath.Join(dir, "token"), filepath.Join(dir, "fairlead-agent.yml")
@@ -96,9 +96,9 @@ func gathered(t *testing.T, replacedNames bool) (*Agent, string) {
 	return a, out.String()
 }
 
-func TestMetricsOfAnAgentAreDocumentedAndSound(t *testing.T) {
-	a, shown := gathered(t, false)
-	problems, err := promlint.New(strings.NewReader(shown)).Lint()
+func TestMetrics_AreDocumentedAndPassLint(t *testing.T) {
+	a, exposition := gatherMetrics(t, false)
+	problems, err := promlint.New(strings.NewReader(exposition)).Lint()
 	if err != nil || len(problems) > 0 {
 		t.Error(problems, err)
 	}
@@ -106,8 +106,8 @@ func TestMetricsOfAnAgentAreDocumentedAndSound(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	metricspage.Check(t, "../docs/metrics.md", "agent", families, typical)
-	if strings.Contains(shown, "kubesvc_") {
+	metricspage.Check(t, "../docs/metrics.md", "agent", families, typicalValues)
+	if strings.Contains(exposition, "kubesvc_") {
 		t.Error("Armory metric names are exported by default")
 	}
 	forwarded, err := metrics.ForwardedText(a.metrics)
@@ -121,8 +121,8 @@ func TestMetricsOfAnAgentAreDocumentedAndSound(t *testing.T) {
 	}
 }
 
-func TestTheSevenNamesOfTheReplacedProductAreThereIfAskedFor(t *testing.T) {
-	_, shown := gathered(t, true)
+func TestMetrics_IncludeArmoryNamesIfEnabled(t *testing.T) {
+	_, exposition := gatherMetrics(t, true)
 	for _, want := range []string{
 		"# TYPE kubesvc_connection_count gauge\nkubesvc_connection_count 0\n",
 		"# TYPE kubesvc_disconnection_total counter\nkubesvc_disconnection_total 0\n",
@@ -132,7 +132,7 @@ func TestTheSevenNamesOfTheReplacedProductAreThereIfAskedFor(t *testing.T) {
 		"# TYPE kubesvc_kubernetes_requests counter\nkubesvc_kubernetes_requests 0\n",
 		"# TYPE kubesvc_watches gauge\nkubesvc_watches 0\n",
 	} {
-		if !strings.Contains(shown, want) {
+		if !strings.Contains(exposition, want) {
 			t.Errorf("no %q", want)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 // A fake API server counts what it is asked.
-func TestWhatTheTablesHaveNothingOfIsReadOnce(t *testing.T) {
+func TestAgent_ListsOnceIfCacheIsEmpty(t *testing.T) {
 	const applications, pods = 6, 200
 	for name, c := range map[string]struct {
 		surveys            bool
@@ -30,11 +30,11 @@ func TestWhatTheTablesHaveNothingOfIsReadOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 			ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-			ended := make(chan error, 1)
-			go func() { ended <- fleet.Run(ctx) }()
+			done := make(chan error, 1)
+			go func() { done <- fleet.Run(ctx) }()
 			t.Cleanup(func() {
 				stop()
-				if err := <-ended; err != nil {
+				if err := <-done; err != nil {
 					t.Error(err)
 				}
 			})
@@ -48,15 +48,15 @@ func TestWhatTheTablesHaveNothingOfIsReadOnce(t *testing.T) {
 			if err := os.WriteFile(file, kubeconfig, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			bridge := &greedy{policy: &linkv1.CachePolicy{Kinds: []string{"pod"}}, largest: 1 << 20,
-				bodies: map[string]int{}, surveys: c.surveys, agrees: c.surveys}
-			p := &planted{t: t, namespace: "team-0"}
-			p.watchedBy(t, file, bridge)
+			bridge := &fakeBridge{policy: &linkv1.CachePolicy{Kinds: []string{"pod"}}, maxBodyBytes: 1 << 20,
+				counts: map[string]int{}, sendsSurvey: c.surveys, acceptsDigests: c.surveys}
+			p := &clusterFixture{t: t, namespace: "team-0"}
+			p.startAgent(t, file, bridge)
 			must.Eventually(t, time.Minute, "all pods have arrived", func() bool {
-				return bridge.count("acct", cats.ParseType("pod")) == applications*pods
+				return bridge.objectCount("acct", cats.ParseType("pod")) == applications*pods
 			})
 			must.Eventually(t, time.Minute, "the digest of pods has arrived", func() bool {
-				return bridge.compared("acct", "pod") > 0
+				return bridge.digestCount("acct", "pod") > 0
 			})
 			if lists := cluster.Asked("list", "pods"); lists < c.minLists || lists > c.maxLists {
 				t.Errorf("%d pages were read", lists)

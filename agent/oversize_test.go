@@ -15,19 +15,19 @@ import (
 )
 
 // deployment has an argument of so many bytes. An API server takes objects of up to 1.5 MiB.
-func deployment(name string, bytes int) string {
+func deploymentManifest(name string, bytes int) string {
 	return fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":%q},"spec":{"replicas":0,"selector":{"matchLabels":{"app":%[1]q}},
 "template":{"metadata":{"labels":{"app":%[1]q}},"spec":{"containers":[{"name":"c","image":"i","args":[%q]}]}}}}`, name, strings.Repeat("x", bytes))
 }
 
-func TestAnObjectThatIsTooLargeIsReportedAndTheOthersGoOn(t *testing.T) {
-	p, kubeconfig := plant(t, "oversize")
-	p.make("deployments", deployment("large-listed", 1_400<<10))
-	p.make("deployments", deployment("small-listed", 10))
-	bridge := &greedy{policy: &linkv1.CachePolicy{Kinds: []string{"deployment", "configMap"}}, largest: 1 << 20,
-		bodies: map[string]int{}}
-	_, log := p.watchedBy(t, kubeconfig, bridge)
-	has := func(name string) bool { return bridge.has("acct", "deployment", p.namespace+"/"+name) }
+func TestAgent_SkipsAndReportsOversizedObjects(t *testing.T) {
+	p, kubeconfig := newClusterFixture(t, "oversize")
+	p.create("deployments", deploymentManifest("large-listed", 1_400<<10))
+	p.create("deployments", deploymentManifest("small-listed", 10))
+	bridge := &fakeBridge{policy: &linkv1.CachePolicy{Kinds: []string{"deployment", "configMap"}},
+		maxBodyBytes: 1 << 20, counts: map[string]int{}}
+	_, log := p.startAgent(t, kubeconfig, bridge)
+	has := func(name string) bool { return bridge.hasObject("acct", "deployment", p.namespace+"/"+name) }
 	reported := func(name string) func() bool {
 		return func() bool {
 			return log.Has(fmt.Sprintf(
@@ -38,29 +38,29 @@ func TestAnObjectThatIsTooLargeIsReportedAndTheOthersGoOn(t *testing.T) {
 	}
 	must.Eventually(t, time.Minute, "the small object is sent", func() bool { return has("small-listed") })
 	must.Eventually(t, time.Minute, "the large one is reported", reported("large-listed"))
-	p.make("deployments", deployment("large-watched", 1_400<<10))
-	p.make("deployments", deployment("small-watched", 10))
+	p.create("deployments", deploymentManifest("large-watched", 1_400<<10))
+	p.create("deployments", deploymentManifest("small-watched", 10))
 	must.Eventually(t, time.Minute, "the later small object is sent", func() bool { return has("small-watched") })
 	must.Eventually(t, time.Minute, "the later large one is reported", reported("large-watched"))
 	if has("large-listed") || has("large-watched") {
 		t.Error("an oversized object was sent")
 	}
 	smaller := `[{"op":"replace","path":"/spec/template/spec/containers/0/args","value":["x"]}]`
-	in := p.admin.Resource(schema.GroupVersionResource{Group: "apps", Version: "v1",
+	client := p.admin.Resource(schema.GroupVersionResource{Group: "apps", Version: "v1",
 		Resource: "deployments"}).Namespace(p.namespace)
-	if _, err := in.Patch(t.Context(), "large-listed", types.JSONPatchType, []byte(smaller),
+	if _, err := client.Patch(t.Context(), "large-listed", types.JSONPatchType, []byte(smaller),
 		metav1.PatchOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	must.Eventually(t, time.Minute, "the object is sent once it is small enough", func() bool { return has("large-listed") })
 }
 
-func TestAnObjectOfOneAndAHalfMegabytesReachesABridgeThatTakesIt(t *testing.T) {
-	p, kubeconfig := plant(t, "large")
-	p.make("deployments", deployment("large", 1_400<<10))
-	bridge := &greedy{policy: &linkv1.CachePolicy{}, largest: 4 << 20, bodies: map[string]int{}}
-	p.watchedBy(t, kubeconfig, bridge)
+func TestAgent_SendsLargeObjectWithinLimit(t *testing.T) {
+	p, kubeconfig := newClusterFixture(t, "large")
+	p.create("deployments", deploymentManifest("large", 1_400<<10))
+	bridge := &fakeBridge{policy: &linkv1.CachePolicy{}, maxBodyBytes: 4 << 20, counts: map[string]int{}}
+	p.startAgent(t, kubeconfig, bridge)
 	must.Eventually(t, time.Minute, "the object is sent", func() bool {
-		return bridge.has("acct", "deployment", p.namespace+"/large")
+		return bridge.hasObject("acct", "deployment", p.namespace+"/large")
 	})
 }

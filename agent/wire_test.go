@@ -40,65 +40,65 @@ import (
 )
 
 // recorder stands between an agent and its bridge and keeps every byte that leaves the agent.
-type recorder struct {
+type recordingProxy struct {
 	listener net.Listener
 	target   string
 
-	mu   sync.Mutex
-	sent [][]byte // by connection
-	open []net.Conn
-	all  sync.WaitGroup
+	mu    sync.Mutex
+	sent  [][]byte // by connection
+	conns []net.Conn
+	wg    sync.WaitGroup
 }
 
-func record(t *testing.T, target string) *recorder {
+func startRecordingProxy(t *testing.T, target string) *recordingProxy {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &recorder{listener: listener, target: target}
-	r.all.Go(r.serve)
+	r := &recordingProxy{listener: listener, target: target}
+	r.wg.Go(r.serve)
 	t.Cleanup(func() {
 		_ = listener.Close()
 		r.mu.Lock()
-		for _, c := range r.open {
+		for _, c := range r.conns {
 			_ = c.Close()
 		}
 		r.mu.Unlock()
-		r.all.Wait()
+		r.wg.Wait()
 	})
 	return r
 }
 
-func (r *recorder) serve() {
+func (r *recordingProxy) serve() {
 	for {
-		near, err := r.listener.Accept()
+		agentConn, err := r.listener.Accept()
 		if err != nil {
 			return
 		}
-		far, err := (&net.Dialer{}).DialContext(context.Background(), "tcp", r.target)
+		bridgeConn, err := (&net.Dialer{}).DialContext(context.Background(), "tcp", r.target)
 		if err != nil {
-			_ = near.Close()
+			_ = agentConn.Close()
 			continue
 		}
 		r.mu.Lock()
 		n := len(r.sent)
 		r.sent = append(r.sent, nil)
-		r.open = append(r.open, near, far)
+		r.conns = append(r.conns, agentConn, bridgeConn)
 		r.mu.Unlock()
-		r.all.Go(func() { _, _ = io.Copy(near, far); _ = near.Close() })
-		r.all.Go(func() {
-			defer func() { _ = far.Close() }()
+		r.wg.Go(func() { _, _ = io.Copy(agentConn, bridgeConn); _ = agentConn.Close() })
+		r.wg.Go(func() {
+			defer func() { _ = bridgeConn.Close() }()
 			buffer := make([]byte, 64<<10)
 			for {
-				count, err := near.Read(buffer)
+				count, err := agentConn.Read(buffer)
 				r.mu.Lock()
 				r.sent[n] = append(r.sent[n], buffer[:count]...)
 				r.mu.Unlock()
 				if err != nil {
 					return
 				}
-				if _, err := far.Write(buffer[:count]); err != nil {
+				if _, err := bridgeConn.Write(buffer[:count]); err != nil {
 					return
 				}
 			}
@@ -108,7 +108,7 @@ func (r *recorder) serve() {
 
 // said is everything that left: the bytes as they were, what the headers say, and each message, decompressed if it was
 // compressed.
-func (r *recorder) said(t *testing.T) []byte {
+func (r *recordingProxy) decodedTraffic(t *testing.T) []byte {
 	t.Helper()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -142,7 +142,7 @@ func (r *recorder) said(t *testing.T) []byte {
 				if len(messages) < 5+length {
 					break
 				}
-				all.Write(plain(t, messages[0] == 1, messages[5:5+length]))
+				all.Write(decompress(t, messages[0] == 1, messages[5:5+length]))
 				all.WriteByte('\n')
 				messages = messages[5+length:]
 			}
@@ -151,7 +151,7 @@ func (r *recorder) said(t *testing.T) []byte {
 	return all.Bytes()
 }
 
-func plain(t *testing.T, compressed bool, message []byte) []byte {
+func decompress(t *testing.T, compressed bool, message []byte) []byte {
 	t.Helper()
 	if !compressed {
 		return message
@@ -170,21 +170,21 @@ func plain(t *testing.T, compressed bool, message []byte) []byte {
 
 // greedy is a bridge that has nothing in its tables and wants everything that it is told of. It is scripted: what
 // counts here is what the agent says to it.
-type greedy struct {
+type fakeBridge struct {
 	agentv1.UnimplementedAgentServiceServer
 
 	policy *linkv1.CachePolicy
 	// largest body that it takes.
-	largest uint32
+	maxBodyBytes uint32
 	// surveys: it says that its tables are empty, as a bridge does. agrees: it is content with every digest.
-	surveys, agrees bool
+	sendsSurvey, acceptsDigests bool
 	// bodies counts rows by type.
 	mu     sync.Mutex
-	bodies map[string]int
+	counts map[string]int
 }
 
-func (g *greedy) Session(stream agentv1.AgentService_SessionServer) error {
-	say := func(f *linkv1.SessionDown) { _ = stream.Send(f) }
+func (b *fakeBridge) Session(stream agentv1.AgentService_SessionServer) error {
+	send := func(f *linkv1.SessionDown) { _ = stream.Send(f) }
 	for {
 		frame, err := stream.Recv()
 		if err != nil {
@@ -192,68 +192,68 @@ func (g *greedy) Session(stream agentv1.AgentService_SessionServer) error {
 		}
 		switch f := frame.GetFrame().(type) {
 		case *linkv1.SessionUp_Hello:
-			say(&linkv1.SessionDown{
+			send(&linkv1.SessionDown{
 				Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{Capability: uint32(link.Current),
 					CatsFormat: cats.Format, Bridge: "greedy",
 					SessionSecret: "secret", HeartbeatIntervalMs: 15_000, SilenceMs: 60_000, InventoryCredit: 1 << 30,
-					MaximumBodyBytes: g.largest}}})
+					MaximumBodyBytes: b.maxBodyBytes}}})
 			for _, a := range f.Hello.GetAccounts() {
-				say(&linkv1.SessionDown{
+				send(&linkv1.SessionDown{
 					Frame: &linkv1.SessionDown_Verdict{Verdict: &linkv1.AccountVerdict{Account: a.GetName(),
-						Accepted: true, Cache: g.policy}}})
-				say(&linkv1.SessionDown{
+						Accepted: true, Cache: b.policy}}})
+				send(&linkv1.SessionDown{
 					Frame: &linkv1.SessionDown_Attached{Attached: &linkv1.Attached{Account: a.GetName(), Epoch: 1}}})
-				if g.surveys {
-					say(&linkv1.SessionDown{
+				if b.sendsSurvey {
+					send(&linkv1.SessionDown{
 						Frame: &linkv1.SessionDown_Survey{Survey: &linkv1.Survey{Account: a.GetName(), Epoch: 1}}})
 				}
 			}
 		case *linkv1.SessionUp_Heartbeat:
-			say(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Heartbeat{Heartbeat: f.Heartbeat}})
+			send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Heartbeat{Heartbeat: f.Heartbeat}})
 		case *linkv1.SessionUp_Goodbye:
 			return nil
 		}
 	}
 }
 
-func (g *greedy) Inventory(stream agentv1.AgentService_InventoryServer) error {
+func (b *fakeBridge) Inventory(stream agentv1.AgentService_InventoryServer) error {
 	for {
 		f, err := stream.Recv()
 		if err != nil {
 			return nil //nolint:nilerr // the agent has gone
 		}
 		account, epoch := f.GetAccount(), f.GetEpoch()
-		var answers []*linkv1.InventoryDown
+		var responses []*linkv1.InventoryDown
 		if page := f.GetPage(); page != nil && len(page.GetEntries()) > 0 {
 			want := &linkv1.Want{Account: account, Epoch: epoch, Group: page.GetGroup()}
 			for _, e := range page.GetEntries() {
 				want.Keys = append(want.Keys, e.GetKey())
 			}
-			answers = append(answers, &linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Want{Want: want}})
+			responses = append(responses, &linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Want{Want: want}})
 		}
 		if d := f.GetDigest(); d != nil {
 			// The first time a group differs; its comparison is not repeated.
-			g.mu.Lock()
+			b.mu.Lock()
 			name := account + " " + d.GetGroup().String()
-			g.bodies[name]++
-			again := g.bodies[name] > 1
-			g.mu.Unlock()
-			answers = append(answers,
+			b.counts[name]++
+			repeated := b.counts[name] > 1
+			b.mu.Unlock()
+			responses = append(responses,
 				&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Verdict{Verdict: &linkv1.Verdict{Account: account,
 					Epoch: epoch, Seq: f.GetSeq(),
-					Group: d.GetGroup(), Equal: again || g.agrees}}})
+					Group: d.GetGroup(), Equal: repeated || b.acceptsDigests}}})
 		}
 		for _, c := range f.GetBatch().GetChanges() {
 			if row := c.GetPutRow(); row != nil {
-				g.mu.Lock()
-				g.bodies[account+" "+row.GetKey().GetType()+" "+row.GetKey().GetScope()+"/"+row.GetKey().GetName()]++
-				g.mu.Unlock()
+				b.mu.Lock()
+				b.counts[account+" "+row.GetKey().GetType()+" "+row.GetKey().GetScope()+"/"+row.GetKey().GetName()]++
+				b.mu.Unlock()
 			}
 		}
-		answers = append(answers,
+		responses = append(responses,
 			&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Ack{Ack: &linkv1.Ack{Account: account, Epoch: epoch,
 				Seq: f.GetSeq()}}})
-		for _, a := range answers {
+		for _, a := range responses {
 			if err := stream.Send(a); err != nil {
 				return err
 			}
@@ -261,23 +261,23 @@ func (g *greedy) Inventory(stream agentv1.AgentService_InventoryServer) error {
 	}
 }
 
-func (g *greedy) Operations(stream agentv1.AgentService_OperationsServer) error {
+func (b *fakeBridge) Operations(stream agentv1.AgentService_OperationsServer) error {
 	<-stream.Context().Done()
 	return nil
 }
 
 // has tells whether the bridge was sent an account's object.
-func (g *greedy) has(account string, typ cats.Type, path string) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.bodies[account+" "+string(typ)+" "+path] > 0
+func (b *fakeBridge) hasObject(account string, typ cats.Type, path string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.counts[account+" "+string(typ)+" "+path] > 0
 }
 
 // count is how many objects of a kind the bridge was sent, compared how many digests of it.
-func (g *greedy) count(account string, typ cats.Type) (n int) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for name := range g.bodies {
+func (b *fakeBridge) objectCount(account string, typ cats.Type) (n int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for name := range b.counts {
 		if strings.HasPrefix(name, account+" "+string(typ)+" ") {
 			n++
 		}
@@ -285,34 +285,34 @@ func (g *greedy) count(account string, typ cats.Type) (n int) {
 	return n
 }
 
-func (g *greedy) compared(account, typ string) int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.bodies[account+" "+(&linkv1.Group{Type: typ}).String()]
+func (b *fakeBridge) digestCount(account, typ string) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.counts[account+" "+(&linkv1.Group{Type: typ}).String()]
 }
 
 // planted makes objects in a cluster.
-type planted struct {
+type clusterFixture struct {
 	t         *testing.T
 	admin     dynamic.Interface
 	namespace string
 }
 
-func (p *planted) make(resource, manifest string) {
+func (p *clusterFixture) create(resource, manifest string) {
 	p.t.Helper()
 	object := &unstructured.Unstructured{}
 	if err := json.Unmarshal([]byte(manifest), &object.Object); err != nil {
 		p.t.Fatal(err, manifest)
 	}
-	in := p.admin.Resource(schema.GroupVersionResource{Group: object.GroupVersionKind().Group, Version: "v1",
+	client := p.admin.Resource(schema.GroupVersionResource{Group: object.GroupVersionKind().Group, Version: "v1",
 		Resource: resource})
 	// The manager's name is in managedFields and nowhere else.
 	options := metav1.CreateOptions{FieldManager: "planted-manager"}
 	var err error
 	if resource == "namespaces" {
-		_, err = in.Create(p.t.Context(), object, options)
+		_, err = client.Create(p.t.Context(), object, options)
 	} else {
-		_, err = in.Namespace(p.namespace).Create(p.t.Context(), object, options)
+		_, err = client.Namespace(p.namespace).Create(p.t.Context(), object, options)
 	}
 	if err != nil {
 		p.t.Fatal(err)
@@ -321,7 +321,7 @@ func (p *planted) make(resource, manifest string) {
 
 // forbidden are the values that must not leave the cluster: what a Secret holds, in each form and place that it can
 // have, and what is hidden.
-var forbidden = []string{
+var sensitiveValues = []string{
 	"planted-plain-value", "cGxhbnRlZC1wbGFpbi12YWx1ZQ==", // data
 	"planted-string-value", "cGxhbnRlZC1zdHJpbmctdmFsdWU=", // stringData
 	"planted-applied-value", "cGxhbnRlZC1hcHBsaWVkLXZhbHVl", // the annotation that kubectl keeps a manifest in
@@ -330,74 +330,74 @@ var forbidden = []string{
 }
 
 // all makes objects of which something must not leave, named after a phase.
-func (p *planted) all(phase string) {
+func (p *clusterFixture) createSensitiveObjects(phase string) {
 	applied, err := json.Marshal(
 		`{"apiVersion":"v1","kind":"Secret","data":{"k":"cGxhbnRlZC1hcHBsaWVkLXZhbHVl"},"stringData":{"l":"planted-applied-value"}}`)
 	if err != nil {
 		p.t.Fatal(err)
 	}
 	const managed = `"moniker.spinnaker.io/application":"shop"`
-	p.make("secrets", fmt.Sprintf(`{"apiVersion":"v1","kind":"Secret","metadata":{"name":"secret-%s","annotations":{%s,"kubectl.kubernetes.io/last-applied-configuration":%s}},
+	p.create("secrets", fmt.Sprintf(`{"apiVersion":"v1","kind":"Secret","metadata":{"name":"secret-%s","annotations":{%s,"kubectl.kubernetes.io/last-applied-configuration":%s}},
 "data":{"k":"cGxhbnRlZC1wbGFpbi12YWx1ZQ=="},"stringData":{"l":"planted-string-value"}}`, phase, managed, applied))
-	p.make("configmaps",
+	p.create("configmaps",
 		fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"managed-%s","annotations":{%s}},"data":{"k":"visible-%s"}}`, phase, managed, phase))
-	p.make("configmaps",
+	p.create("configmaps",
 		fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"unmanaged-%s"},"data":{"k":"planted-unmanaged"}}`, phase))
-	p.make("configmaps",
+	p.create("configmaps",
 		fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"ignored-%s","annotations":{%s,"caching.spinnaker.io/ignore":"true"}},"data":{"k":"planted-ignored"}}`, phase, managed))
-	p.make("serviceaccounts",
+	p.create("serviceaccounts",
 		fmt.Sprintf(`{"apiVersion":"v1","kind":"ServiceAccount","metadata":{"name":"account-%s","annotations":{%s,"n":"planted-omitted-kind"}}}`, phase, managed))
-	p.make("events", fmt.Sprintf(
+	p.create("events", fmt.Sprintf(
 		`{"apiVersion":"v1","kind":"Event","metadata":{"name":"event-%s","annotations":{%s}},"involvedObject":{"kind":"Pod","namespace":%q,"name":"p"},"message":"planted-old-event","lastTimestamp":%q}`,
 		phase, managed, p.namespace, time.Now().Add(-3*time.Hour).UTC().Format(time.RFC3339)))
 }
 
-func TestOnlyWhatIsNeededLeavesTheCluster(t *testing.T) {
-	p, kubeconfig := plant(t, "wire")
-	p.all("listed")
+func TestAgent_NeverSendsSensitiveData(t *testing.T) {
+	p, kubeconfig := newClusterFixture(t, "wire")
+	p.createSensitiveObjects("listed")
 	for name, onlyManaged := range map[string]bool{"all objects": false, "only what Spinnaker manages": true} {
 		t.Run(name, func(t *testing.T) {
-			bridge := &greedy{policy: &linkv1.CachePolicy{All: true, OmitKinds: []string{"serviceAccount"},
-				OnlySpinnakerManaged: onlyManaged}, largest: 1 << 20, bodies: map[string]int{}}
-			wire, _ := p.watchedBy(t, kubeconfig, bridge)
-			shown := func(phase string) {
+			bridge := &fakeBridge{policy: &linkv1.CachePolicy{All: true, OmitKinds: []string{"serviceAccount"},
+				OnlySpinnakerManaged: onlyManaged}, maxBodyBytes: 1 << 20, counts: map[string]int{}}
+			proxy, _ := p.startAgent(t, kubeconfig, bridge)
+			waitForPhase := func(phase string) {
 				must.Eventually(t, time.Minute, "the objects of phase "+phase+" are sent", func() bool {
-					return bridge.has("acct", "secret", p.namespace+"/secret-"+phase) &&
-						bridge.has("acct", "configMap", p.namespace+"/managed-"+phase) &&
-						(onlyManaged || bridge.has("acct", "configMap", p.namespace+"/unmanaged-"+phase))
+					return bridge.hasObject("acct", "secret", p.namespace+"/secret-"+phase) &&
+						bridge.hasObject("acct", "configMap", p.namespace+"/managed-"+phase) &&
+						(onlyManaged || bridge.hasObject("acct", "configMap", p.namespace+"/unmanaged-"+phase))
 				})
 			}
-			shown("listed")
+			waitForPhase("listed")
 			phase := "watched-" + strings.Fields(name)[0]
-			p.all(phase)
-			shown(phase)
-			said := wire.said(t)
+			p.createSensitiveObjects(phase)
+			waitForPhase(phase)
+			traffic := proxy.decodedTraffic(t)
 			// What is looked for is found where it is: otherwise the rest would say nothing.
 			for _, visible := range []string{"visible-listed", "visible-" + phase, "secret-" + phase,
 				"fairlead-session"} {
-				if !bytes.Contains(said, []byte(visible)) {
+				if !bytes.Contains(traffic, []byte(visible)) {
 					t.Errorf("%q is missing from the agent's traffic", visible)
 				}
 			}
-			hidden := forbidden
+			hidden := sensitiveValues
 			if onlyManaged {
 				hidden = append(hidden[:len(hidden):len(hidden)], "planted-unmanaged", "unmanaged-listed",
 					"unmanaged-"+phase)
-			} else if !bytes.Contains(said, []byte("planted-unmanaged")) {
+			} else if !bytes.Contains(traffic, []byte("planted-unmanaged")) {
 				t.Error("unmanaged objects are hidden, and nobody asked for that")
 			}
 			for _, text := range hidden {
-				if at := bytes.Index(said, []byte(text)); at >= 0 {
-					t.Errorf("%q left the cluster: …%q…", text, said[max(0, at-300):min(len(said), at+100)])
+				if index := bytes.Index(traffic, []byte(text)); index >= 0 {
+					t.Errorf("%q left the cluster: …%q…", text, traffic[max(0, index-300):min(len(traffic), index+100)])
 				}
 			}
-			t.Logf("%d bytes left the agent", len(said))
+			t.Logf("%d bytes left the agent", len(traffic))
 		})
 	}
 }
 
 // plant makes a namespace for what a test makes.
-func plant(t *testing.T, name string) (p *planted, kubeconfig string) {
+func newClusterFixture(t *testing.T, name string) (p *clusterFixture, kubeconfig string) {
 	t.Helper()
 	kubeconfig = testenv.Kube(t).Kubeconfig
 	restConfig, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
@@ -408,8 +408,8 @@ func plant(t *testing.T, name string) (p *planted, kubeconfig string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p = &planted{t: t, admin: admin, namespace: fmt.Sprintf("%s-%d", name, os.Getpid())}
-	p.make("namespaces", fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, p.namespace))
+	p = &clusterFixture{t: t, admin: admin, namespace: fmt.Sprintf("%s-%d", name, os.Getpid())}
+	p.create("namespaces", fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, p.namespace))
 	t.Cleanup(func() {
 		_ = admin.Resource(schema.GroupVersionResource{Version: "v1",
 			Resource: "namespaces"}).Delete(context.Background(), p.namespace, metav1.DeleteOptions{})
@@ -418,7 +418,8 @@ func plant(t *testing.T, name string) (p *planted, kubeconfig string) {
 }
 
 // watchedBy runs an agent on the cluster, whose account shows the namespace, and connects it to a bridge.
-func (p *planted) watchedBy(t *testing.T, kubeconfig string, bridge *greedy) (*recorder, *logbuffer.Text) {
+func (p *clusterFixture) startAgent(t *testing.T, kubeconfig string, bridge *fakeBridge) (*recordingProxy,
+	*logbuffer.Text) {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -434,11 +435,11 @@ func (p *planted) watchedBy(t *testing.T, kubeconfig string, bridge *greedy) (*r
 			t.Error(err)
 		}
 	})
-	wire := record(t, listener.Addr().String())
+	proxy := startRecordingProxy(t, listener.Addr().String())
 	file := filepath.Join(t.TempDir(), "armory-agent.yml")
 	content := fmt.Sprintf(
 		"clouddriver: {grpc: %q, insecure: true, auth: {token: flt_test, plaintext: true}}\nserver: {host: 127.0.0.1, port: 0}\nkubernetes: {accounts: [{name: acct, kubeconfigFile: %q, namespaces: [%s]}]}\n",
-		wire.listener.Addr().String(), kubeconfig, p.namespace)
+		proxy.listener.Addr().String(), kubeconfig, p.namespace)
 	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -454,13 +455,13 @@ func (p *planted) watchedBy(t *testing.T, kubeconfig string, bridge *greedy) (*r
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-	ended := make(chan error, 1)
-	go func() { ended <- a.Run(ctx) }()
+	done := make(chan error, 1)
+	go func() { done <- a.Run(ctx) }()
 	t.Cleanup(func() {
 		stop()
-		if err := <-ended; err != nil && !errors.Is(err, context.Canceled) {
+		if err := <-done; err != nil && !errors.Is(err, context.Canceled) {
 			t.Error(err)
 		}
 	})
-	return wire, log
+	return proxy, log
 }

@@ -38,7 +38,7 @@ type attempt struct {
 // elsewhere are limits that a test of a package tries, by the test: here they would take a database, or a fleet,
 // minutes.
 var elsewhere = map[string]string{
-	"AssignedAccounts":    "agent/internal/fleet TestTenTimesAsManyDynamicAccountsAsAnAgentTakes",
+	"AssignedAccounts":    "agent/internal/fleet TestFleet_EnforcesDynamicAccountLimit",
 	"Tables":              "bridge/internal/cache TestTenTimesAsManyKindsAsThereAreTablesFor",
 	"KindsOfAccount":      "bridge/internal/cache TestTenTimesAsManyKindsAsThereAreTablesFor",
 	"AgentsWithMetrics":   "bridge/internal/session/agentmetrics TestTenTimesAsManyAgentsAsABridgeShows",
@@ -46,7 +46,7 @@ var elsewhere = map[string]string{
 	"CertificateBytes":    "proto/proof TestTenTimesOfWhatAPeerMayShow",
 	"RSABits":             "proto/proof TestTenTimesOfWhatAPeerMayShow",
 	"OperationTime":       "bridge/internal/plugin TestATimeLimitIsNeverMoreThanADay",
-	"TokenBytes":          "agent/internal/identity TestATokenCommandRunsWhenItIsNeededAndNeverTellsItsToken",
+	"TokenBytes":          "agent/internal/identity TestCommand_CachesTokenAndRedactsErrors",
 	"FormBytes":           "bridge/internal/console TestAFormTenTimesAsLargeAsFormsMayBeIsRefused",
 	"GroupOutputBytes":    "bridge/internal/operations/group TestWhatMembersAnswerIsBoundedAndGivenUp",
 	"SecretBytes":         "agent/internal/secrets TestASecretThatIsTooLargeIsNotRead",
@@ -57,7 +57,7 @@ var elsewhere = map[string]string{
 	"HealthConnections":   "bridge/internal/session TestHealth_ConnectionsHaveSeparateLimits",
 	"PluginConnections":   "internal/httplimits TestConnectionsAreRefusedWhileAllAreBusy",
 	"AgentConnections":    "internal/httplimits TestAProbeGetsThroughWhileOthersKeepAllConnections",
-	"UnreadBodyTime":      "internal/httplimits TestACallerWhoseBodyDoesNotComeIsAnsweredAndLeaves",
+	"UnreadBodyTime":      "internal/httplimits TestServe_ClosesIncompleteRequests",
 	"CallerSilence":       "internal/httplimits TestWhoDoesNotReadTheAnswerLosesTheConnection",
 	"RequestTime":         "internal/httplimits TestABodyThatComesForEverIsCutOff",
 }

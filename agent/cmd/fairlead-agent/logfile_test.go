@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 )
 
-func TestTheLogGoesWhereItIsWanted(t *testing.T) {
+func TestLogWriter_WritesToConfiguredOutputs(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "logs", "agent.log")
 	for _, c := range []struct {
@@ -40,7 +40,7 @@ func TestTheLogGoesWhereItIsWanted(t *testing.T) {
 	}
 }
 
-func TestALogFileThatFailsIsSaidOnceAndLosesNoLine(t *testing.T) {
+func TestLogWriter_WarnsOnceAndFallsBackToStderr(t *testing.T) {
 	var stderr bytes.Buffer
 	out := &logWriter{stderr: &stderr}
 	out.configure(config.LogFile{Path: "/proc/none/agent.log", Alone: true})
@@ -52,7 +52,7 @@ func TestALogFileThatFailsIsSaidOnceAndLosesNoLine(t *testing.T) {
 	}
 }
 
-func TestALogFileIsRotated(t *testing.T) {
+func TestLogWriter_RotatesFile(t *testing.T) {
 	dir := t.TempDir()
 	out := &logWriter{stderr: &bytes.Buffer{}}
 	out.configure(config.LogFile{Path: filepath.Join(dir, "agent.log"), Alone: true, MaxMB: 1})

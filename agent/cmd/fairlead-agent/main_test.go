@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-func write(t *testing.T, content string) string {
+func writeConfig(t *testing.T, content string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "armory-agent.yml")
 	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
@@ -23,7 +23,7 @@ func write(t *testing.T, content string) string {
 	return file
 }
 
-func execute(arguments ...string) (string, error) {
+func runCommand(arguments ...string) (string, error) {
 	c := newRootCommand()
 	var out bytes.Buffer
 	c.SetOut(&out)
@@ -33,10 +33,10 @@ func execute(arguments ...string) (string, error) {
 	return out.String(), err
 }
 
-func TestConfigCheckSaysWhatTheAgentWouldDo(t *testing.T) {
+func TestConfigCheck_ReportsAccountsAndNotes(t *testing.T) {
 	t.Setenv("FAIRLEAD_TOKEN", "hunter2")
-	file := write(t, "clouddriver: {insecure: true, auth: {plaintext: true}}\ntasks: {totalBudget: 1}\nkubernetes: {accounts: [{name: good, serviceAccount: true}, {name: bad, kubeconfigFile: /nonexistent/k}]}")
-	out, err := execute("config", "check", "--config", file)
+	file := writeConfig(t, "clouddriver: {insecure: true, auth: {plaintext: true}}\ntasks: {totalBudget: 1}\nkubernetes: {accounts: [{name: good, serviceAccount: true}, {name: bad, kubeconfigFile: /nonexistent/k}]}")
+	out, err := runCommand("config", "check", "--config", file)
 	for _, want := range []string{
 		"read    " + file + "\n", "note    tasks: obsolete", "warning clouddriver.insecure: TLS is disabled",
 		"account good\n",
@@ -50,60 +50,60 @@ func TestConfigCheckSaysWhatTheAgentWouldDo(t *testing.T) {
 	if err == nil || err.Error() != "1 of 2 accounts cannot be served" || strings.Contains(out, "hunter2") {
 		t.Error(err, out)
 	}
-	if out, err := execute("config", "schema"); err != nil || !strings.Contains(out, "json-schema.org") ||
+	if out, err := runCommand("config", "schema"); err != nil || !strings.Contains(out, "json-schema.org") ||
 		!strings.Contains(out, "kubeconfigFile") {
 		t.Error(err, out)
 	}
-	if out, err := execute("config", "check",
-		"--config", write(t, "kubernetes: {accounts: [{name: good, serviceAccount: true}]}")); err != nil {
+	if out, err := runCommand("config", "check",
+		"--config", writeConfig(t, "kubernetes: {accounts: [{name: good, serviceAccount: true}]}")); err != nil {
 		t.Error(err, out)
 	}
 }
 
-func TestConfigCheckComparesWithTheArmoryScaleAgentAndEndsWithWhatIsToBeAdded(t *testing.T) {
+func TestConfigCheck_ListsChangesAndSettingsToAdd(t *testing.T) {
 	t.Setenv("FAIRLEAD_TOKEN", "")
 	t.Setenv("FAIRLEAD_PIN", "")
-	file := write(t, "clouddriver: {grpc: 'spin-clouddriver-grpc:9091', insecure: true}\ntasks: {totalBudget: 1}\n"+
+	file := writeConfig(t, "clouddriver: {grpc: 'spin-clouddriver-grpc:9091', insecure: true}\ntasks: {totalBudget: 1}\n"+
 		"kubernetes: {accounts: [{name: prod-eu, serviceAccount: true}]}")
-	out, err := execute("config", "check", "--config", file)
+	out, err := runCommand("config", "check", "--config", file)
 	if err == nil || !strings.HasPrefix(err.Error(), "clouddriver.auth.tokenFile is not set") {
 		t.Error(err)
 	}
-	at := 0
+	offset := 0
 	for _, want := range []string{
 		"read    " + file + "\n", "\naccount prod-eu\n", "\nclouddriver.insecure: plaintext → TLS",
 		"\ntasks: limited concurrent list requests → no effect: ", "\nSettings to add:\n",
 		"`fairlead agent join --account prod-eu`", "\nclouddriver.tls.pin: set the CA pin from `fairlead status`",
 	} {
-		next := strings.Index(out[at:], want)
+		next := strings.Index(out[offset:], want)
 		if next < 0 {
 			t.Fatalf("%q does not follow in\n%s", want, out)
 		}
-		at += next
+		offset += next
 	}
 	t.Setenv("FAIRLEAD_TOKEN", "flt_x")
 	t.Setenv("FAIRLEAD_PIN", "sha256:"+strings.Repeat("a", 64))
-	if out, err := execute("config", "check", "--config", file); err != nil ||
+	if out, err := runCommand("config", "check", "--config", file); err != nil ||
 		!strings.HasSuffix(out, "\nNo settings need to be added.\n") {
 		t.Error(err, out)
 	}
 }
 
-func TestConfigCheckDoesNotCallAFileWholeWhoseAccountLacksItsName(t *testing.T) {
+func TestConfigCheck_ReportsUnnamedAccount(t *testing.T) {
 	t.Setenv("FAIRLEAD_TOKEN", "flt_x")
 	t.Setenv("FAIRLEAD_PIN", "sha256:"+strings.Repeat("a", 64))
 	file := filepath.Join(t.TempDir(), "armory-agent.yml")
 	if err := os.WriteFile(file, []byte("kubernetes: {accounts: [{name: , serviceAccount: true}]}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	out, err := execute("config", "check", "--config", file)
+	out, err := runCommand("config", "check", "--config", file)
 	if err == nil || !strings.Contains(out, "rejected (unnamed account)\n") ||
 		strings.Contains(out, "No settings need to be added") {
 		t.Error(err, out)
 	}
 }
 
-func TestConfigCheckLooksIntoKubeconfigs(t *testing.T) {
+func TestConfigCheck_ValidatesKubeconfigs(t *testing.T) {
 	t.Setenv("FAIRLEAD_TOKEN", "x")
 	dir := t.TempDir()
 	kubeconfig := func(name, cluster, token string) {
@@ -118,13 +118,13 @@ func TestConfigCheckLooksIntoKubeconfigs(t *testing.T) {
 	kubeconfig("good", "name: prod", "s3cret")
 	kubeconfig("no-space", "name:prod", "s3cret")
 	kubeconfig("over", "name: prod", "e30.eyJleHAiOjE1MDAwMDAwMDB9.s3cret") // {"exp":1500000000}
-	file := write(t, strings.ReplaceAll(`kubernetes:
+	file := writeConfig(t, strings.ReplaceAll(`kubernetes:
   accounts:
   - {name: good, kubeconfigFile: DIR/good}
   - {name: no-space, kubeconfigFile: DIR/no-space}
   - {name: gone, kubeconfigFile: DIR/good, context: prod-2023}
   - {name: over, kubeconfigFile: DIR/over}`, "DIR", dir))
-	out, err := execute("config", "check", "--config", file)
+	out, err := runCommand("config", "check", "--config", file)
 	for _, want := range []string{
 		"account good\n", "rejected no-space\n",
 		`no-space: not a valid kubeconfig: line 7: "name" needs a space after the colon`,
@@ -142,7 +142,7 @@ func TestConfigCheckLooksIntoKubeconfigs(t *testing.T) {
 
 // With package plugin the linker keeps whatever a plugin could call, which doubles the program and what of it is in
 // memory.
-func TestTheAgentAsItIsBuiltLoadsNoPlugins(t *testing.T) {
+func TestBuild_ExcludesPluginPackage(t *testing.T) {
 	makefile, err := os.ReadFile(filepath.Join("..", "..", "..", "Makefile"))
 	if err != nil {
 		t.Fatal(err)
@@ -161,19 +161,19 @@ func TestTheAgentAsItIsBuiltLoadsNoPlugins(t *testing.T) {
 	}
 }
 
-func TestACommandLineThatIsNotUnderstoodIsRefused(t *testing.T) {
+func TestRootCommand_RejectsInvalidArguments(t *testing.T) {
 	for _, arguments := range [][]string{{"nonsense"}, {"--nonsense"}, {"config", "check", "x"},
-		{"--config", "/nonexistent/c.yml"}, {"config", "check", "--config", write(t, "nonsense: 1")}} {
-		if out, err := execute(arguments...); err == nil {
+		{"--config", "/nonexistent/c.yml"}, {"config", "check", "--config", writeConfig(t, "nonsense: 1")}} {
+		if out, err := runCommand(arguments...); err == nil {
 			t.Errorf("%v: %s", arguments, out)
 		}
 	}
-	if out, err := execute("--version"); err != nil || !strings.HasPrefix(out, "fairlead-agent version ") {
+	if out, err := runCommand("--version"); err != nil || !strings.HasPrefix(out, "fairlead-agent version ") {
 		t.Error(out, err)
 	}
 }
 
-func TestAnAgentWithoutASessionTakesAnotherWayToItsBridge(t *testing.T) {
+func TestRun_SwitchesToNewBridgeAddressWhenDisconnected(t *testing.T) {
 	t.Setenv("FAIRLEAD_TOKEN", "flt_none")
 	listen := func() net.Listener {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -187,22 +187,22 @@ func TestAnAgentWithoutASessionTakesAnotherWayToItsBridge(t *testing.T) {
 	configuration := func(address net.Addr) string {
 		return fmt.Sprintf("clouddriver: {grpc: '%s', insecure: true, auth: {plaintext: true}}\nserver: {host: 127.0.0.1, port: %d}\nkubernetes: {accounts: []}", address, health.Addr().(*net.TCPAddr).Port)
 	}
-	file := write(t, configuration(wrong.Addr()))
+	file := writeConfig(t, configuration(wrong.Addr()))
 	_, _ = health.Close(), wrong.Close()
 	ctx, stop := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- run(ctx, file) }()
+	done := make(chan error, 1)
+	go func() { done <- run(ctx, file) }()
 	defer func() {
 		stop()
-		if err := <-ended; err != nil {
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	}()
-	healthy := fmt.Sprintf("http://%s/livez", health.Addr())
+	livezURL := fmt.Sprintf("http://%s/livez", health.Addr())
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-		answer, err := http.Get(healthy)
+		response, err := http.Get(livezURL)
 		if err == nil {
-			_ = answer.Body.Close()
+			_ = response.Body.Close()
 			break
 		}
 		if time.Now().After(deadline) {

@@ -19,10 +19,10 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-func TestAnAccountThatIsTakenBackPutsNoOldConfigurationInForce(t *testing.T) {
-	p := newPlace(t)
-	three(p)
-	p.write("armory-agent.yml", `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}]}`)
+func TestFleet_DropDoesNotRestoreOldConfig(t *testing.T) {
+	p := newFixture(t)
+	writeThreeKubeconfigs(p)
+	p.writeFile("armory-agent.yml", `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}]}`)
 	p.start()
 	p.fleet.mu.Lock()
 	p.fleet.dynamicAccounts = map[string]config.Account{"given": {Name: "given"}}
@@ -42,9 +42,9 @@ func TestAnAccountThatIsTakenBackPutsNoOldConfigurationInForce(t *testing.T) {
 		defer p.fleet.mu.Unlock()
 		return len(p.fleet.dynamicAccounts) == 0
 	})
-	p.write("armory-agent.yml",
+	p.writeFile("armory-agent.yml",
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}]}`)
-	newest := p.load()
+	newest := p.loadConfig()
 	p.fleet.reconcile(t.Context(), newest)
 	p.fleet.applyMu.Unlock()
 	<-dropped
@@ -59,13 +59,13 @@ func TestAnAccountThatIsTakenBackPutsNoOldConfigurationInForce(t *testing.T) {
 	}
 }
 
-func TestADefinitionThatIsNullIsRefused(t *testing.T) {
+func TestDynamicAccount_RejectsNullDefinition(t *testing.T) {
 	if _, err := config.ParseDynamicAccount(&linkv1.Assign{Account: "a", Definition: []byte("null")}); err == nil {
 		t.Error("a null definition was accepted")
 	}
 }
 
-func TestTenTimesAsManyDynamicAccountsAsAnAgentTakes(t *testing.T) {
+func TestFleet_EnforcesDynamicAccountLimit(t *testing.T) {
 	f := &Fleet{dynamicAccounts: make(map[string]config.Account)}
 	for i := range limits.AssignedAccounts {
 		f.dynamicAccounts[fmt.Sprint("given-", i)] = config.Account{}
@@ -79,16 +79,16 @@ func TestTenTimesAsManyDynamicAccountsAsAnAgentTakes(t *testing.T) {
 }
 
 // given is a fleet that bridges have given accounts to, and the kubeconfig of an API server that answers.
-func given(t *testing.T, accounts map[string]config.Account) (*Fleet, []byte) {
+func newDynamicFleet(t *testing.T, accounts map[string]config.Account) (*Fleet, []byte) {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = io.WriteString(w, `{"kind":"APIVersions","versions":["v1"]}`)
 	}))
 	t.Cleanup(server.Close)
-	p := newPlace(t)
-	p.kubeconfig("kubeconfig", server.URL, "token")
-	kubeconfig, err := os.ReadFile(p.file("kubeconfig"))
+	p := newFixture(t)
+	p.writeKubeconfig("kubeconfig", server.URL, "token")
+	kubeconfig, err := os.ReadFile(p.path("kubeconfig"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,13 +98,13 @@ func given(t *testing.T, accounts map[string]config.Account) (*Fleet, []byte) {
 		probeSlots: make(chan struct{}, maxConcurrentProbes)}, kubeconfig
 }
 
-func TestAnAgentWithTheMostDynamicAccountsTakesANewRevisionOfOne(t *testing.T) {
+func TestFleet_AcceptsNewRevisionAtLimit(t *testing.T) {
 	accounts := map[string]config.Account{}
 	for i := range limits.AssignedAccounts {
 		name := fmt.Sprint("given-", i)
 		accounts[name] = config.Account{Name: name, Revision: 1}
 	}
-	f, kubeconfig := given(t, accounts)
+	f, kubeconfig := newDynamicFleet(t, accounts)
 	f.latestRevisions["given-7"] = 2
 	err := f.addDynamicAccount(t.Context(), &linkv1.Assign{Account: "given-7", Revision: 2, Definition: []byte("{}"),
 		Kubeconfig: kubeconfig})
@@ -113,8 +113,8 @@ func TestAnAgentWithTheMostDynamicAccountsTakesANewRevisionOfOne(t *testing.T) {
 	}
 }
 
-func TestAnAccountThatIsServedIsNotLookedAtAgain(t *testing.T) {
-	f, kubeconfig := given(t, map[string]config.Account{})
+func TestFleet_SkipsProbeForServedRevision(t *testing.T) {
+	f, kubeconfig := newDynamicFleet(t, map[string]config.Account{})
 	assign := &linkv1.Assign{Account: "a", Revision: 3, Definition: []byte("{}"), Kubeconfig: kubeconfig}
 	f.latestRevisions["a"] = 3
 	if err := f.addDynamicAccount(t.Context(), assign); err != nil || f.managed["a"].served == nil {
@@ -126,14 +126,14 @@ func TestAnAccountThatIsServedIsNotLookedAtAgain(t *testing.T) {
 	}
 }
 
-func TestADynamicAccountThatMakesTheDeclarationsTooLargeIsRefused(t *testing.T) {
+func TestFleet_RejectsOversizedDeclarations(t *testing.T) {
 	large := strings.Repeat("e", 1_000_000) // sixteen fit
 	accounts := map[string]config.Account{}
 	for i := range 16 {
 		name := fmt.Sprint("given-", i)
 		accounts[name] = config.Account{Name: name, Revision: 1, Environment: large}
 	}
-	f, kubeconfig := given(t, accounts)
+	f, kubeconfig := newDynamicFleet(t, accounts)
 	for name, fits := range map[string]bool{"given-7": true, "one-more": false} {
 		f.latestRevisions[name] = 2
 		err := f.addDynamicAccount(t.Context(), &linkv1.Assign{Account: name, Revision: 2, Kubeconfig: kubeconfig,

@@ -35,44 +35,44 @@ func TestMain(m *testing.M) {
 }
 
 // place is an agent's directory, and what its session is told.
-type place struct {
+type fixture struct {
 	t     *testing.T
 	dir   string
 	fleet *Fleet
 	level *slog.LevelVar
 
-	mu      sync.Mutex
-	served  map[string]session.Account
-	removed []string
-	told    int
+	mu               sync.Mutex
+	served           map[string]session.Account
+	removed          []string
+	setAccountsCalls int
 }
 
 // patience bounds waits that end by a condition.
-const patience = 2 * time.Minute
+const waitTimeout = 2 * time.Minute
 
-func newPlace(t *testing.T) *place {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	t.Setenv("FAIRLEAD_TOKEN", "token")
-	p := &place{t: t, dir: t.TempDir(), served: map[string]session.Account{}, level: &slog.LevelVar{}}
+	p := &fixture{t: t, dir: t.TempDir(), served: map[string]session.Account{}, level: &slog.LevelVar{}}
 	return p
 }
 
-func (p *place) file(name string) string { return filepath.Join(p.dir, name) }
+func (p *fixture) path(name string) string { return filepath.Join(p.dir, name) }
 
 // write replaces a file in one step, as careful programs do.
-func (p *place) write(name, content string) {
+func (p *fixture) writeFile(name, content string) {
 	p.t.Helper()
-	part := p.file(name) + ".part"
+	part := p.path(name) + ".part"
 	if err := os.WriteFile(part, []byte(strings.ReplaceAll(content, "DIR", p.dir)), 0o600); err != nil {
 		p.t.Fatal(err)
 	}
-	if err := os.Rename(part, p.file(name)); err != nil {
+	if err := os.Rename(part, p.path(name)); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
 // kubeconfig writes one for a server that nobody asks.
-func (p *place) kubeconfig(name, server, token string) {
+func (p *fixture) writeKubeconfig(name, server, token string) {
 	p.t.Helper()
 	content, err := json.Marshal(map[string]any{
 		"apiVersion": "v1", "kind": "Config", "current-context": "c",
@@ -83,14 +83,16 @@ func (p *place) kubeconfig(name, server, token string) {
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	p.write(name, string(content))
+	p.writeFile(name, string(content))
 }
 
-func (p *place) source() config.Options { return config.Options{File: p.file("armory-agent.yml")} }
+func (p *fixture) configOptions() config.Options {
+	return config.Options{File: p.path("armory-agent.yml")}
+}
 
-func (p *place) load() *config.Config {
+func (p *fixture) loadConfig() *config.Config {
 	p.t.Helper()
-	cfg, err := config.Load(p.source())
+	cfg, err := config.Load(p.configOptions())
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -98,26 +100,26 @@ func (p *place) load() *config.Config {
 }
 
 // start makes a fleet of what armory-agent.yml says, and has it followed until the test ends.
-func (p *place) start() *Reloader {
+func (p *fixture) start() *Reloader {
 	p.t.Helper()
-	cfg := p.load()
+	cfg := p.loadConfig()
 	log := slog.New(slog.DiscardHandler)
 	p.fleet = &Fleet{log: log, clouds: cloud.New(nil), shared: cluster.NewShared(), schemas: execute.NewSchemas(),
 		changed: make(chan struct{}, 1), settings: sharedSettingsFrom(cfg), managed: map[string]*managedAccount{}}
 	p.fleet.apply(p.t.Context(), cfg)
 	_ = p.SetAccounts(p.fleet.takeUpdate())
-	r := NewReloader(cfg, p.fleet, ReloadOptions{Source: p.source(), Level: p.level, Log: log,
+	r := NewReloader(cfg, p.fleet, ReloadOptions{Source: p.configOptions(), Level: p.level, Log: log,
 		Connected: func() bool { return true }})
 	ctx, stop := context.WithCancel(context.WithoutCancel(p.t.Context()))
-	var running sync.WaitGroup
-	running.Go(func() { _ = p.fleet.Run(ctx, p) })
-	running.Go(func() { _ = r.Run(ctx) })
-	p.t.Cleanup(func() { stop(); running.Wait() })
+	var wg sync.WaitGroup
+	wg.Go(func() { _ = p.fleet.Run(ctx, p) })
+	wg.Go(func() { _ = r.Run(ctx) })
+	p.t.Cleanup(func() { stop(); wg.Wait() })
 	return r
 }
 
 // SetAccounts implements Session.
-func (p *place) SetAccounts(served []session.Account, removed []string) error {
+func (p *fixture) SetAccounts(served []session.Account, removed []string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.served = map[string]session.Account{}
@@ -125,15 +127,15 @@ func (p *place) SetAccounts(served []session.Account, removed []string) error {
 		p.served[a.Declared.GetName()] = a
 	}
 	p.removed = append(p.removed, removed...)
-	p.told++
+	p.setAccountsCalls++
 	return nil
 }
 
 // RefuseAssigned implements Session.
-func (*place) RejectAssignment(*linkv1.Assigned) {}
+func (*fixture) RejectAssignment(*linkv1.Assigned) {}
 
 // records tells accounts apart: they are others once an account was started anew.
-func (p *place) records() map[string]*cats.Inventory {
+func (p *fixture) records() map[string]*cats.Inventory {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	all := map[string]*cats.Inventory{}
@@ -143,30 +145,30 @@ func (p *place) records() map[string]*cats.Inventory {
 	return all
 }
 
-func (p *place) eventually(what string, holds func() bool) {
+func (p *fixture) eventually(what string, condition func() bool) {
 	p.t.Helper()
-	must.Eventually(p.t, patience, what, holds)
+	must.Eventually(p.t, waitTimeout, what, condition)
 }
 
-func names(served map[string]*cats.Inventory) []string { return slices.Sorted(maps.Keys(served)) }
+func sortedNames(served map[string]*cats.Inventory) []string { return slices.Sorted(maps.Keys(served)) }
 
-func three(p *place) {
+func writeThreeKubeconfigs(p *fixture) {
 	for _, name := range []string{"a", "b", "c"} {
-		p.kubeconfig(name+".kubeconfig", "https://"+name+".example.com", "token")
+		p.writeKubeconfig(name+".kubeconfig", "https://"+name+".example.com", "token")
 	}
 }
 
-func TestOnlyWhatChangedStartsAnew(t *testing.T) {
-	p := newPlace(t)
-	three(p)
-	p.write("armory-agent.yml",
+func TestReloader_RestartsOnlyChangedAccounts(t *testing.T) {
+	p := newFixture(t)
+	writeThreeKubeconfigs(p)
+	p.writeFile("armory-agent.yml",
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}, {name: c, kubeconfigFile: DIR/c.kubeconfig}]}`)
 	r := p.start()
 	before := p.records()
-	if diff := cmp.Diff([]string{"a", "b", "c"}, names(before)); diff != "" {
+	if diff := cmp.Diff([]string{"a", "b", "c"}, sortedNames(before)); diff != "" {
 		t.Fatal(diff)
 	}
-	p.write("armory-agent.yml", `# another order, another style
+	p.writeFile("armory-agent.yml", `# another order, another style
 logging: {level: debug}
 kubernetes:
   accounts:
@@ -190,18 +192,18 @@ kubernetes:
 	if state := r.Status(); state.Problem != "" || len(state.AfterRestart) > 0 {
 		t.Errorf("%+v", state)
 	}
-	p.write("armory-agent.yml", `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}]}`)
+	p.writeFile("armory-agent.yml", `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}]}`)
 	p.eventually("b and c are removed", func() bool { return len(p.records()) == 1 })
 	if slices.Sort(p.removed); !cmp.Equal(p.removed, []string{"b", "c"}) {
 		t.Error("removed", p.removed)
 	}
 }
 
-func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
-	p := newPlace(t)
-	three(p)
+func TestReloader_KeepsPreviousConfigOnError(t *testing.T) {
+	p := newFixture(t)
+	writeThreeKubeconfigs(p)
 	good := `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}]}`
-	p.write("armory-agent.yml", good)
+	p.writeFile("armory-agent.yml", good)
 	r := p.start()
 	before := p.records()
 	for content, want := range map[string]string{
@@ -212,11 +214,11 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 		"clouddriver: {grpc: nonsense}\n" + good:   "clouddriver.grpc",
 		"logging: {level: loud}\nkubernetes: null": "logging.level",
 	} {
-		p.write("armory-agent.yml", content)
+		p.writeFile("armory-agent.yml", content)
 		p.eventually("the configuration is rejected: "+want, func() bool {
 			return strings.Contains(r.Status().Problem, want)
 		})
-		if diff := cmp.Diff(names(before), names(p.records())); diff != "" || len(p.removed) > 0 {
+		if diff := cmp.Diff(sortedNames(before), sortedNames(p.records())); diff != "" || len(p.removed) > 0 {
 			t.Errorf("%q\n%s removed %v", content, diff, p.removed)
 		}
 	}
@@ -234,7 +236,7 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 	if problems, err := promlint.NewWithMetricFamilies(families).Lint(); err != nil || len(problems) > 0 {
 		t.Error(problems, err)
 	}
-	if err := os.Remove(p.file("armory-agent.yml")); err != nil {
+	if err := os.Remove(p.path("armory-agent.yml")); err != nil {
 		t.Fatal(err)
 	}
 	p.eventually("the missing file is reported", func() bool {
@@ -242,7 +244,7 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 	})
 
 	// One entry is wrong: that account stays as it was, the others follow.
-	p.write("armory-agent.yml",
+	p.writeFile("armory-agent.yml",
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig, permissions: {READ: []}}, {name: b, kubeconfigFile: DIR/b.kubeconfig, namespaces: [x]}]}`)
 	p.eventually("b is restarted", func() bool { return p.records()["b"] != before["b"] })
 	if p.records()["a"] != before["a"] || len(p.removed) > 0 {
@@ -250,34 +252,34 @@ func TestWhatIsWrongLeavesInForceWhatWas(t *testing.T) {
 	}
 	// Reading it again, as long as it is refused in part, tells the session nothing new.
 	p.mu.Lock()
-	told := p.told
+	calls := p.setAccountsCalls
 	p.mu.Unlock()
 	r.reload(t.Context(), false)
 	p.fleet.notifyChanged()
 	p.eventually("the fleet has handled the notification", func() bool { return len(p.fleet.changed) == 0 })
 	p.mu.Lock()
-	if p.told != told {
-		t.Errorf("SetAccounts was called %d times, want %d", p.told, told)
+	if p.setAccountsCalls != calls {
+		t.Errorf("SetAccounts was called %d times, want %d", p.setAccountsCalls, calls)
 	}
 	p.mu.Unlock()
 	if all := p.fleet.statuses(); !strings.Contains(all[0].problem, "the account's configuration was not applied") ||
 		all[0].stateLabel() != "troubled" || all[1].stateLabel() != "served" {
 		t.Errorf("%+v", all)
 	}
-	p.write("armory-agent.yml", "kubernetes: {accounts: []}")
+	p.writeFile("armory-agent.yml", "kubernetes: {accounts: []}")
 	p.eventually("an explicit empty list removes all accounts", func() bool { return len(p.records()) == 0 })
 }
 
-func TestTheLastOfTwoQuickChangesCounts(t *testing.T) {
-	p := newPlace(t)
-	three(p)
-	p.write("armory-agent.yml", `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}]}`)
+func TestReloader_AppliesLastOfRapidChanges(t *testing.T) {
+	p := newFixture(t)
+	writeThreeKubeconfigs(p)
+	p.writeFile("armory-agent.yml", `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}]}`)
 	p.start()
-	p.write("armory-agent.yml",
+	p.writeFile("armory-agent.yml",
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}]}`)
-	p.write("armory-agent.yml",
+	p.writeFile("armory-agent.yml",
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: c, kubeconfigFile: DIR/c.kubeconfig}]}`)
-	p.eventually("the last change is applied", func() bool { return cmp.Equal(names(p.records()), []string{"a", "c"}) })
+	p.eventually("the last change is applied", func() bool { return cmp.Equal(sortedNames(p.records()), []string{"a", "c"}) })
 	for _, name := range p.removed {
 		if name != "b" {
 			t.Error("removed", p.removed)
@@ -285,25 +287,25 @@ func TestTheLastOfTwoQuickChangesCounts(t *testing.T) {
 	}
 }
 
-func TestASwappedConfigMapTakesEffect(t *testing.T) {
-	p := newPlace(t)
-	three(p)
+func TestReloader_DetectsConfigMapSwap(t *testing.T) {
+	p := newFixture(t)
+	writeThreeKubeconfigs(p)
 	// As the kubelet mounts one: the file is a link into ..data, which is a link to a directory.
 	publish := func(version, content string) {
 		t.Helper()
-		if err := os.Mkdir(p.file(version), 0o700); err != nil {
+		if err := os.Mkdir(p.path(version), 0o700); err != nil {
 			t.Fatal(err)
 		}
-		p.write(version+"/armory-agent.yml", content)
-		if err := os.Symlink(version, p.file("..data_tmp")); err != nil {
+		p.writeFile(version+"/armory-agent.yml", content)
+		if err := os.Symlink(version, p.path("..data_tmp")); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.Rename(p.file("..data_tmp"), p.file("..data")); err != nil {
+		if err := os.Rename(p.path("..data_tmp"), p.path("..data")); err != nil {
 			t.Fatal(err)
 		}
 	}
 	publish("..1", `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}]}`)
-	if err := os.Symlink("..data/armory-agent.yml", p.file("armory-agent.yml")); err != nil {
+	if err := os.Symlink("..data/armory-agent.yml", p.path("armory-agent.yml")); err != nil {
 		t.Fatal(err)
 	}
 	p.start()
@@ -315,14 +317,14 @@ func TestASwappedConfigMapTakesEffect(t *testing.T) {
 	}
 }
 
-func TestCredentialsThatChangeStartNothingAnewUnlessTheyAreForAnotherServer(t *testing.T) {
-	p := newPlace(t)
-	three(p)
-	p.write("armory-agent.yml",
+func TestFleet_RestartsOnlyForNewAPIServer(t *testing.T) {
+	p := newFixture(t)
+	writeThreeKubeconfigs(p)
+	p.writeFile("armory-agent.yml",
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}]}`)
 	p.start()
 	before := p.records()
-	p.kubeconfig("a.kubeconfig", "https://a.example.com", "rotated")
+	p.writeKubeconfig("a.kubeconfig", "https://a.example.com", "rotated")
 	p.eventually("the token is rotated", func() bool {
 		p.fleet.mu.Lock()
 		defer p.fleet.mu.Unlock()
@@ -332,19 +334,19 @@ func TestCredentialsThatChangeStartNothingAnewUnlessTheyAreForAnotherServer(t *t
 	if p.records()["a"] != before["a"] {
 		t.Error("another token restarted the account")
 	}
-	p.write("a.kubeconfig", "nonsense")
+	p.writeFile("a.kubeconfig", "nonsense")
 	p.eventually("the account is troubled", func() bool { return p.fleet.statuses()[0].stateLabel() == "troubled" })
 	if p.records()["a"] != before["a"] {
 		t.Error("a broken kubeconfig restarted the account")
 	}
-	p.kubeconfig("a.kubeconfig", "https://other.example.com", "rotated")
+	p.writeKubeconfig("a.kubeconfig", "https://other.example.com", "rotated")
 	p.eventually("the account is restarted", func() bool { return p.records()["a"] != before["a"] })
 	p.mu.Lock()
-	if moved, stayed := p.served["a"].Declared, p.served["b"].Declared; !cmp.Equal(moved.GetCluster(),
+	if moved, unchanged := p.served["a"].Declared, p.served["b"].Declared; !cmp.Equal(moved.GetCluster(),
 		[]string{"host:https://other.example.com"}) ||
 		!cmp.Equal(moved.GetFormerCluster(), []string{"host:https://a.example.com"}) ||
-		len(stayed.GetFormerCluster()) > 0 {
-		t.Errorf("the bridge cannot tell that the account was moved: %v, %v", moved, stayed)
+		len(unchanged.GetFormerCluster()) > 0 {
+		t.Errorf("the bridge cannot tell that the account was moved: %v, %v", moved, unchanged)
 	}
 	p.mu.Unlock()
 	if p.records()["b"] != before["b"] || len(p.removed) > 0 {
@@ -352,10 +354,10 @@ func TestCredentialsThatChangeStartNothingAnewUnlessTheyAreForAnotherServer(t *t
 	}
 }
 
-func TestAnAccountWhoseClusterWasReplacedIsStartedAnew(t *testing.T) {
-	p := newPlace(t)
-	three(p)
-	p.write("armory-agent.yml",
+func TestFleet_RestartsAccountOfReplacedCluster(t *testing.T) {
+	p := newFixture(t)
+	writeThreeKubeconfigs(p)
+	p.writeFile("armory-agent.yml",
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}]}`)
 	p.start()
 	before := p.records()
@@ -367,54 +369,54 @@ func TestAnAccountWhoseClusterWasReplacedIsStartedAnew(t *testing.T) {
 	}
 }
 
-func TestAnAccountComesOnceItsCredentialsCanBeRead(t *testing.T) {
-	p := newPlace(t)
-	three(p)
-	p.write("bad.kubeconfig", "apiVersion: v1\nkind: Config\n")
-	p.write("armory-agent.yml",
+func TestFleet_ServesAccountOnceCredentialsLoad(t *testing.T) {
+	p := newFixture(t)
+	writeThreeKubeconfigs(p)
+	p.writeFile("bad.kubeconfig", "apiVersion: v1\nkind: Config\n")
+	p.writeFile("armory-agent.yml",
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: late, kubeconfigFile: DIR/bad.kubeconfig}]}`)
 	p.start()
-	if got := names(p.records()); !cmp.Equal(got, []string{"a"}) {
+	if got := sortedNames(p.records()); !cmp.Equal(got, []string{"a"}) {
 		t.Fatal(got)
 	}
 	if all := p.fleet.statuses(); all[1].stateLabel() != "waiting" || !strings.Contains(all[1].problem,
 		"no contexts or clusters are defined") {
 		t.Errorf("%+v", all[1])
 	}
-	p.kubeconfig("bad.kubeconfig", "https://late.example.com", "x")
+	p.writeKubeconfig("bad.kubeconfig", "https://late.example.com", "x")
 	p.eventually("the account is served", func() bool { return len(p.records()) == 2 })
 }
 
-func TestASlipInAnAccountsNameTakesNothingOut(t *testing.T) {
-	p := newPlace(t)
-	three(p)
-	p.write("armory-agent.yml",
+func TestFleet_KeepsAccountsOnNameTypo(t *testing.T) {
+	p := newFixture(t)
+	writeThreeKubeconfigs(p)
+	p.writeFile("armory-agent.yml",
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}]}`)
 	p.start()
 	before := p.records()
-	for _, slip := range []string{"naem: a", `name: "a a"`, "name: ''"} {
-		p.write("armory-agent.yml",
-			`kubernetes: {accounts: [{`+slip+
+	for _, typo := range []string{"naem: a", `name: "a a"`, "name: ''"} {
+		p.writeFile("armory-agent.yml",
+			`kubernetes: {accounts: [{`+typo+
 				`, kubeconfigFile: DIR/a.kubeconfig}, {name: c, kubeconfigFile: DIR/c.kubeconfig}]}`)
 		p.eventually("c is served", func() bool { return p.records()["c"] != nil })
 		p.mu.Lock()
 		removed := p.removed
 		p.mu.Unlock()
 		if now := p.records(); now["a"] != before["a"] || now["b"] != before["b"] || len(removed) > 0 {
-			t.Errorf("%s: %v are served, removed %v", slip, names(now), removed)
+			t.Errorf("%s: %v are served, removed %v", typo, sortedNames(now), removed)
 		}
 		if !slices.ContainsFunc(p.fleet.statuses(), func(s accountStatus) bool {
 			return s.name == "a" && s.stateLabel() == "troubled" && strings.Contains(s.problem, "armory-agent.yml:1: ")
 		}) {
-			t.Errorf("%s: %+v", slip, p.fleet.statuses())
+			t.Errorf("%s: %+v", typo, p.fleet.statuses())
 		}
-		p.write("armory-agent.yml",
+		p.writeFile("armory-agent.yml",
 			`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}, {name: b, kubeconfigFile: DIR/b.kubeconfig}]}`)
 		p.eventually("c is removed", func() bool { return p.records()["c"] == nil })
 		p.mu.Lock()
 		p.removed = nil
 		p.mu.Unlock()
 	}
-	p.write("armory-agent.yml", `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}]}`)
+	p.writeFile("armory-agent.yml", `kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig}]}`)
 	p.eventually("b is removed", func() bool { return len(p.records()) == 1 })
 }

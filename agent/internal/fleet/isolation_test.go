@@ -27,49 +27,49 @@ import (
 )
 
 // accounts that one agent serves, and how many changes each of them sees for a measurement.
-const accounts, changes = 100, 5
+const accountCount, changesPerMeasurement = 100, 5
 
 // seen is what one account's cluster told.
-type seen struct {
-	mu   sync.Mutex
-	live map[cats.Type]bool
-	at   map[string]time.Time // of objects, by name
+type recordingSink struct {
+	mu          sync.Mutex
+	live        map[cats.Type]bool
+	firstSeenAt map[string]time.Time // of objects, by name
 }
 
-func (s *seen) Watches([]cats.Type)    {}
-func (s *seen) Begin(cats.Type)        {}
-func (s *seen) Drop(cats.Type, string) {}
-func (s *seen) Facts(*linkv1.Facts)    {}
-func (s *seen) Live(t cats.Type) {
+func (s *recordingSink) Watches([]cats.Type)    {}
+func (s *recordingSink) Begin(cats.Type)        {}
+func (s *recordingSink) Drop(cats.Type, string) {}
+func (s *recordingSink) Facts(*linkv1.Facts)    {}
+func (s *recordingSink) Live(t cats.Type) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.live[t] = true
 }
-func (s *seen) Delete(context.Context, cats.Key) error { return nil }
-func (s *seen) Put(_ context.Context, obj map[string]any) error {
+func (s *recordingSink) Delete(context.Context, cats.Key) error { return nil }
+func (s *recordingSink) Put(_ context.Context, obj map[string]any) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	name, _, _ := strings.Cut(fmt.Sprint(obj["metadata"].(map[string]any)["name"]), "/")
-	if _, known := s.at[name]; !known {
-		s.at[name] = time.Now()
+	if _, known := s.firstSeenAt[name]; !known {
+		s.firstSeenAt[name] = time.Now()
 	}
 	return nil
 }
 
-func (s *seen) isLive(t cats.Type) bool {
+func (s *recordingSink) isLive(t cats.Type) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.live[t]
 }
 
-func (s *seen) when(name string) time.Time {
+func (s *recordingSink) seenAt(name string) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.at[name]
+	return s.firstSeenAt[name]
 }
 
 // bad returns API servers that are wrong in one way each: fault fakes.
-func bad(t *testing.T) map[string]string {
+func startFaultyServers(t *testing.T) map[string]string {
 	t.Helper()
 	serve := func(handler http.HandlerFunc) string {
 		s := httptest.NewServer(handler)
@@ -105,18 +105,19 @@ func bad(t *testing.T) map[string]string {
 }
 
 // crowd is the accounts of one agent, each with an API server of its own (fakes: no machine runs a hundred real ones).
-type crowd struct {
-	*place
+type fleetFixture struct {
+	*fixture
 
 	clusters map[string]*fakekube.Cluster
-	sinks    map[string]*seen
+	sinks    map[string]*recordingSink
 	round    int
 }
 
-func newCrowd(t *testing.T) *crowd {
-	c := &crowd{place: newPlace(t), clusters: map[string]*fakekube.Cluster{}, sinks: map[string]*seen{}}
+func newFleetFixture(t *testing.T) *fleetFixture {
+	c := &fleetFixture{fixture: newFixture(t), clusters: map[string]*fakekube.Cluster{},
+		sinks: map[string]*recordingSink{}}
 	fleet := fakekube.Start(t)
-	for n := range accounts {
+	for n := range accountCount {
 		name := fmt.Sprintf("account-%02d", n)
 		cluster := fleet.Add(name)
 		cluster.Populate(fakekube.Population{Applications: 2, Pods: 3, Namespaces: 1, Bytes: 2048})
@@ -124,79 +125,80 @@ func newCrowd(t *testing.T) *crowd {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.write(name+".kubeconfig", string(kubeconfig))
+		c.writeFile(name+".kubeconfig", string(kubeconfig))
 		c.clusters[name] = cluster
 	}
-	c.configure(nil)
+	c.writeConfig(nil)
 	c.start()
 	return c
 }
 
 // configure writes the agent's file; others names kubeconfigs that accounts have in the place of their own.
-func (c *crowd) configure(others map[string]string) {
+func (c *fleetFixture) writeConfig(overrides map[string]string) {
 	var entries []string
 	for name := range c.clusters {
 		entries = append(entries, fmt.Sprintf("{name: %s, kubeconfigFile: DIR/%s, kinds: [pod, deployment]}", name,
-			cmp.Or(others[name], name+".kubeconfig")))
+			cmp.Or(overrides[name], name+".kubeconfig")))
 	}
 	slices.Sort(entries)
 	// Requests to a hanging API server outlast the test, so a healthy account that waited for one would hang too.
-	c.write("armory-agent.yml", "timeoutSeconds: 3600\nkubernetes: {accounts: ["+strings.Join(entries, ", ")+"]}")
+	c.writeFile("armory-agent.yml", "timeoutSeconds: 3600\nkubernetes: {accounts: ["+strings.Join(entries, ", ")+"]}")
 }
 
 // run watches the clusters of accounts until the test ends.
-func (c *crowd) run(names ...string) {
+func (c *fleetFixture) startWatches(names ...string) {
 	c.fleet.mu.Lock()
 	defer c.fleet.mu.Unlock()
 	for _, name := range names {
-		cluster, sink := c.fleet.managed[name].cluster, &seen{live: map[cats.Type]bool{}, at: map[string]time.Time{}}
+		cluster, sink := c.fleet.managed[name].cluster, &recordingSink{live: map[cats.Type]bool{},
+			firstSeenAt: map[string]time.Time{}}
 		c.sinks[name] = sink
 		cluster.SetCachePolicy(&linkv1.CachePolicy{})
 		ctx, stop := context.WithCancel(context.WithoutCancel(c.t.Context()))
-		ended := make(chan struct{})
-		go func() { defer close(ended); _ = cluster.Run(ctx, sink) }()
-		c.t.Cleanup(func() { stop(); <-ended })
+		done := make(chan struct{})
+		go func() { defer close(done); _ = cluster.Run(ctx, sink) }()
+		c.t.Cleanup(func() { stop(); <-done })
 	}
 }
 
 // measure changes something in each cluster again and again and returns how long it takes until the agent has seen it,
 // and how long reads take.
-func (c *crowd) measure(names []string) (freshness, reads []time.Duration) {
-	for range changes {
+func (c *fleetFixture) measure(names []string) (lags, reads []time.Duration) {
+	for range changesPerMeasurement {
 		c.round++
 		pod := fmt.Sprintf("change-%d", c.round)
-		made := map[string]time.Time{}
+		createdAt := map[string]time.Time{}
 		for _, name := range names {
-			made[name] = time.Now()
+			createdAt[name] = time.Now()
 			if err := c.clusters[name].Put("pods", "team-0", pod, []byte(`{"spec":{},"status":{}}`)); err != nil {
 				c.t.Fatal(err)
 			}
 		}
 		for _, name := range names {
-			c.eventually("account "+name+" has seen "+pod, func() bool { return !c.sinks[name].when(pod).IsZero() })
-			freshness = append(freshness, c.sinks[name].when(pod).Sub(made[name]))
+			c.eventually("account "+name+" has seen "+pod, func() bool { return !c.sinks[name].seenAt(pod).IsZero() })
+			lags = append(lags, c.sinks[name].seenAt(pod).Sub(createdAt[name]))
 		}
 		for _, name := range names {
-			took, err := ask(c.t, c.cluster(name))
+			took, err := listPods(c.t, c.cluster(name))
 			if err != nil {
 				c.t.Errorf("account %s: %v", name, err)
 			}
 			reads = append(reads, took)
 		}
 	}
-	slices.Sort(freshness)
+	slices.Sort(lags)
 	slices.Sort(reads)
-	return freshness, reads
+	return lags, reads
 }
 
-func (c *crowd) cluster(name string) *cluster.Cluster {
+func (c *fleetFixture) cluster(name string) *cluster.Cluster {
 	c.fleet.mu.Lock()
 	defer c.fleet.mu.Unlock()
 	return c.fleet.managed[name].cluster
 }
 
 // listings counts how often the agent listed kinds of accounts and began watches, but for what measure read.
-func (c *crowd) listings(names []string) (n int) {
+func (c *fleetFixture) listCount(names []string) (n int) {
 	n = -c.round * len(names)
 	for _, name := range names {
 		for _, plural := range []string{"pods", "deployments"} {
@@ -210,10 +212,10 @@ func (c *crowd) listings(names []string) (n int) {
 
 func p99(sorted []time.Duration) time.Duration { return sorted[len(sorted)*99/100] }
 
-func TestAccountsThatFareBadlyHurtNobodyElse(t *testing.T) {
-	c := newCrowd(t)
+func TestFleet_IsolatesFailingAccounts(t *testing.T) {
+	c := newFleetFixture(t)
 	all := slices.Sorted(maps.Keys(c.clusters))
-	c.run(all...)
+	c.startWatches(all...)
 	c.eventually("every account is live", func() bool {
 		return !slices.ContainsFunc(all, func(name string) bool {
 			return !c.sinks[name].isLive("pod") || !c.sinks[name].isLive("deployment")
@@ -222,16 +224,16 @@ func TestAccountsThatFareBadlyHurtNobodyElse(t *testing.T) {
 
 	// The first ones will fare badly, each in its own way. What the others are like before that is what they are to be
 	// like after it.
-	others := map[string]string{}
-	for way, server := range bad(t) {
-		c.kubeconfig(way+".kubeconfig", server, "token")
-		others[all[len(others)]] = way + ".kubeconfig"
+	overrides := map[string]string{}
+	for fault, server := range startFaultyServers(t) {
+		c.writeKubeconfig(fault+".kubeconfig", server, "token")
+		overrides[all[len(overrides)]] = fault + ".kubeconfig"
 	}
-	expired, garbled := all[len(others)], all[len(others)+1]
-	good := all[len(others)+2:]
-	quietFresh, quietReads := c.measure(good)
+	expired, garbled := all[len(overrides)], all[len(overrides)+1]
+	good := all[len(overrides)+2:]
+	baseLags, baseReads := c.measure(good)
 
-	content, err := os.ReadFile(c.file(expired + ".kubeconfig"))
+	content, err := os.ReadFile(c.path(expired + ".kubeconfig"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -242,49 +244,49 @@ func TestAccountsThatFareBadlyHurtNobodyElse(t *testing.T) {
 	for _, user := range kubeconfig.AuthInfos {
 		user.Token = "expired"
 	}
-	if err := clientcmd.WriteToFile(*kubeconfig, c.file("expired.kubeconfig")); err != nil {
+	if err := clientcmd.WriteToFile(*kubeconfig, c.path("expired.kubeconfig")); err != nil {
 		t.Fatal(err)
 	}
-	others[expired] = "expired.kubeconfig"
-	before := c.listings(good)
-	was := map[string]*cluster.Cluster{}
-	for name := range others {
-		was[name] = c.cluster(name)
+	overrides[expired] = "expired.kubeconfig"
+	before := c.listCount(good)
+	previous := map[string]*cluster.Cluster{}
+	for name := range overrides {
+		previous[name] = c.cluster(name)
 	}
 	c.clusters[garbled].Fault(fakekube.Fault{Break: fakekube.Garble})
 	c.clusters[garbled].Sever()
-	c.configure(others)
-	delete(was, expired) // the same API server: the same cluster
-	for name := range was {
+	c.writeConfig(overrides)
+	delete(previous, expired) // the same API server: the same cluster
+	for name := range previous {
 		c.eventually("account "+name+" has another API server, and so another cluster", func() bool {
-			return c.cluster(name) != was[name]
+			return c.cluster(name) != previous[name]
 		})
-		c.run(name)
+		c.startWatches(name)
 	}
 	c.measure(good)
 	c.eventually("the failing accounts report their problems", func() bool {
-		for name, file := range others {
+		for name, file := range overrides {
 			// The last two are in their time limits still.
 			if c.cluster(name).Status().Problem == "" && name != expired && file != "hanging.kubeconfig" &&
 				file != "endless.kubeconfig" {
 				return false
 			}
 		}
-		_, err := ask(t, c.cluster(expired))
+		_, err := listPods(t, c.cluster(expired))
 		return err != nil && slices.ContainsFunc(c.cluster(garbled).Status().Kinds, func(k cluster.KindStatus) bool {
 			return k.Error != ""
 		})
 	})
-	again, readsAgain := c.measure(good)
+	lagsAfter, readsAfter := c.measure(good)
 
 	t.Logf("%d good accounts alone: a change is seen after %s, 99 of 100 within %s; a read takes %s, %s", len(good),
-		quietFresh[len(quietFresh)/2], p99(quietFresh), quietReads[len(quietReads)/2], p99(quietReads))
-	t.Logf("beside %d bad ones: %s, %s; %s, %s", len(all)-len(good), again[len(again)/2], p99(again),
-		readsAgain[len(readsAgain)/2], p99(readsAgain))
-	if after := c.listings(good); after != before {
+		baseLags[len(baseLags)/2], p99(baseLags), baseReads[len(baseReads)/2], p99(baseReads))
+	t.Logf("beside %d bad ones: %s, %s; %s, %s", len(all)-len(good), lagsAfter[len(lagsAfter)/2], p99(lagsAfter),
+		readsAfter[len(readsAfter)/2], p99(readsAfter))
+	if after := c.listCount(good); after != before {
 		t.Errorf("%d lists and watches of the good accounts began meanwhile", after-before)
 	}
-	for name := range others {
+	for name := range overrides {
 		if name != expired && c.sinks[name].isLive("pod") {
 			t.Errorf("account %s is live", name)
 		}
@@ -292,7 +294,7 @@ func TestAccountsThatFareBadlyHurtNobodyElse(t *testing.T) {
 }
 
 // ask reads something as an operation would.
-func ask(t *testing.T, c *cluster.Cluster) (time.Duration, error) {
+func listPods(t *testing.T, c *cluster.Cluster) (time.Duration, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -304,7 +306,7 @@ func ask(t *testing.T, c *cluster.Cluster) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	began := time.Now()
+	start := time.Now()
 	_, err = client.CoreV1().Pods("team-0").List(ctx, metav1.ListOptions{})
-	return time.Since(began), err
+	return time.Since(start), err
 }

@@ -9,41 +9,41 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestAnAccountsLogHasTheLevelThatTheBridgeGivesIt(t *testing.T) {
+func TestAccountLogLevel_OverridesProcessLevel(t *testing.T) {
 	var out bytes.Buffer
 	process := slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelInfo}))
-	own := &accountLogLevel{}
-	log := own.wrap(process).With("account", "prod").WithGroup("g")
-	says := func(level string) string {
+	accountLevel := &accountLogLevel{}
+	log := accountLevel.wrap(process).With("account", "prod").WithGroup("g")
+	loggedAt := func(level string) string {
 		out.Reset()
-		own.set(level)
+		accountLevel.set(level)
 		log.Debug("d")
 		log.Info("i")
 		log.Error("e")
 		process.Debug("of another")
-		var said []string
+		var logged []string
 		for line := range strings.Lines(out.String()) {
 			if !strings.Contains(line, "account=prod") {
 				t.Errorf("%s", line)
 			}
 			_, message, _ := strings.Cut(line, "msg=")
-			said = append(said, message[:1])
+			logged = append(logged, message[:1])
 		}
-		return strings.Join(said, "")
+		return strings.Join(logged, "")
 	}
 	for _, step := range []struct{ level, want string }{{"", "ie"}, {"debug", "die"}, {"error", "e"},
 		{"new word", "ie"}, {"warn", "e"}, {"", "ie"}} {
-		if got := says(step.level); got != step.want {
+		if got := loggedAt(step.level); got != step.want {
 			t.Errorf("level %q logged %s, want %s", step.level, got, step.want)
 		}
 	}
 }
 
-func TestSettingsOfTheBridgeStayWhenAnAccountsCredentialsAndWatchesAreOthers(t *testing.T) {
-	p := newPlace(t)
-	p.kubeconfig("one", "https://one.example.com", "token")
-	p.kubeconfig("two", "https://two.example.com", "token")
-	p.write("armory-agent.yml", "kubernetes: {accounts: [{name: prod, kubeconfigFile: DIR/one}]}")
+func TestFleet_KeepsBridgeSettingsAcrossRestart(t *testing.T) {
+	p := newFixture(t)
+	p.writeKubeconfig("one", "https://one.example.com", "token")
+	p.writeKubeconfig("two", "https://two.example.com", "token")
+	p.writeFile("armory-agent.yml", "kubernetes: {accounts: [{name: prod, kubeconfigFile: DIR/one}]}")
 	p.start()
 	p.eventually("the account is served", func() bool { return len(p.records()) == 1 })
 	before := p.records()["prod"]
@@ -62,7 +62,7 @@ func TestSettingsOfTheBridgeStayWhenAnAccountsCredentialsAndWatchesAreOthers(t *
 	if !level() {
 		t.Error("the level was not applied")
 	}
-	p.write("armory-agent.yml", "kubernetes: {accounts: [{name: prod, kubeconfigFile: DIR/two}]}")
+	p.writeFile("armory-agent.yml", "kubernetes: {accounts: [{name: prod, kubeconfigFile: DIR/two}]}")
 	p.eventually("the account is restarted", func() bool { return p.records()["prod"] != before })
 	if !level() {
 		t.Error("the level was forgotten")

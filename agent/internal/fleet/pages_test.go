@@ -7,16 +7,16 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 )
 
-func TestAccountsAreShownAsDynamicAndAsRefusedIfTheyAre(t *testing.T) {
-	p := newPlace(t)
-	three(p)
-	p.write("armory-agent.yml", `kubernetes: {accounts: [{name: own, kubeconfigFile: DIR/a.kubeconfig}]}`)
+func TestAccountStatuses_ShowDynamicAndRejected(t *testing.T) {
+	p := newFixture(t)
+	writeThreeKubeconfigs(p)
+	p.writeFile("armory-agent.yml", `kubernetes: {accounts: [{name: own, kubeconfigFile: DIR/a.kubeconfig}]}`)
 	p.start()
 	p.fleet.mu.Lock()
-	p.fleet.dynamicAccounts = map[string]config.Account{"given": {Name: "given", KubeconfigFile: p.file("b.kubeconfig"),
+	p.fleet.dynamicAccounts = map[string]config.Account{"given": {Name: "given", KubeconfigFile: p.path("b.kubeconfig"),
 		Revision: 7}}
 	p.fleet.mu.Unlock()
-	p.fleet.apply(t.Context(), p.load())
+	p.fleet.apply(t.Context(), p.loadConfig())
 
 	all := withBridgeRejections(p.fleet.statuses(), map[string]string{"own": "its token is for others"})
 	list := toServerAccounts(all)

@@ -26,17 +26,17 @@ import (
 )
 
 // vaultPlace is a place whose account's kubeconfig is in a real Vault, for a real cluster.
-type vaultPlace struct {
-	*place
+type vaultFixture struct {
+	*fixture
 
-	admin  *rest.Config
-	client *kubernetes.Clientset
-	vault  *testenv.VaultServer
-	away   atomic.Bool
+	admin     *rest.Config
+	client    *kubernetes.Clientset
+	vault     *testenv.VaultServer
+	vaultDown atomic.Bool
 }
 
-func newVaultPlace(t *testing.T) *vaultPlace {
-	v := &vaultPlace{place: newPlace(t), vault: testenv.Vault(t)}
+func newVaultFixture(t *testing.T) *vaultFixture {
+	v := &vaultFixture{fixture: newFixture(t), vault: testenv.Vault(t)}
 	var err error
 	if v.admin, err = clientcmd.BuildConfigFromFlags("", testenv.Kube(t).Kubeconfig); err != nil {
 		t.Fatal(err)
@@ -47,13 +47,13 @@ func newVaultPlace(t *testing.T) *vaultPlace {
 	if v.client, err = kubernetes.NewForConfig(v.admin); err != nil {
 		t.Fatal(err)
 	}
-	behind, err := url.Parse(v.vault.URL)
+	target, err := url.Parse(v.vault.URL)
 	if err != nil {
 		t.Fatal(err)
 	}
-	proxy := httputil.NewSingleHostReverseProxy(behind)
+	proxy := httputil.NewSingleHostReverseProxy(target)
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if v.away.Load() {
+		if v.vaultDown.Load() {
 			panic(http.ErrAbortHandler)
 		}
 		proxy.ServeHTTP(w, r)
@@ -64,7 +64,7 @@ func newVaultPlace(t *testing.T) *vaultPlace {
 		t.Fatal(err)
 	}
 	t.Setenv("VAULT_TOKEN", string(root))
-	v.write("armory-agent.yml", fmt.Sprintf(`
+	v.writeFile("armory-agent.yml", fmt.Sprintf(`
 secrets: {refreshSeconds: 1, vault: {enabled: true, url: '%s', authMethod: TOKEN, noProxy: true}}
 kubernetes: {accounts: [{name: prod, kubeconfigFile: 'encryptedFile:vault!e:secret!p:prod!k:kubeconfig'}]}
 `, front.URL))
@@ -72,7 +72,7 @@ kubernetes: {accounts: [{name: prod, kubeconfigFile: 'encryptedFile:vault!e:secr
 }
 
 // put gives the account a new service account, and writes its kubeconfig to Vault.
-func (v *vaultPlace) put(user string) {
+func (v *vaultFixture) storeKubeconfig(user string) {
 	v.t.Helper()
 	ctx, meta := v.t.Context(), metav1.ObjectMeta{Name: user, Namespace: "default"}
 	if _, err := v.client.CoreV1().ServiceAccounts("default").Create(ctx, &corev1.ServiceAccount{ObjectMeta: meta},
@@ -108,7 +108,7 @@ func (v *vaultPlace) put(user string) {
 }
 
 // token is what the agent logs in with now.
-func (v *vaultPlace) token() string {
+func (v *vaultFixture) currentToken() string {
 	v.fleet.mu.Lock()
 	defer v.fleet.mu.Unlock()
 	access, _ := v.fleet.managed["prod"].refresher.Current()
@@ -116,7 +116,7 @@ func (v *vaultPlace) token() string {
 }
 
 // asks reads something of the cluster as an operation would.
-func (v *vaultPlace) asks() error {
+func (v *vaultFixture) listPods() error {
 	v.fleet.mu.Lock()
 	cluster := v.fleet.managed["prod"].cluster
 	v.fleet.mu.Unlock()
@@ -134,74 +134,77 @@ func (v *vaultPlace) asks() error {
 	return err
 }
 
-func TestAKubeconfigInVaultIsRotatedWithoutARestartAndOutlivesVault(t *testing.T) {
-	v := newVaultPlace(t)
-	v.put("rotation-one")
+func TestVaultKubeconfig_RotatesAndSurvivesOutage(t *testing.T) {
+	v := newVaultFixture(t)
+	v.storeKubeconfig("rotation-one")
 	v.start()
 	v.eventually("the account is served", func() bool { return len(v.records()) == 1 })
 	before := v.records()["prod"]
-	if err := v.asks(); err != nil {
+	if err := v.listPods(); err != nil {
 		t.Fatal(err)
 	}
 
-	former := v.token()
-	v.put("rotation-two")
+	previous := v.currentToken()
+	v.storeKubeconfig("rotation-two")
 	if err := v.client.CoreV1().ServiceAccounts("default").Delete(t.Context(), "rotation-one",
 		metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	// The API server goes on to believe a token for a while that it has seen.
-	v.eventually("the new credentials are in use", func() bool { return v.token() != former && v.asks() == nil })
+	v.eventually("the new credentials are in use", func() bool {
+		return v.currentToken() != previous && v.listPods() == nil
+	})
 
-	v.away.Store(true)
+	v.vaultDown.Store(true)
 	v.eventually("the problem is reported", func() bool { return v.fleet.statuses()[0].stateLabel() == "troubled" })
-	if err := v.asks(); err != nil {
+	if err := v.listPods(); err != nil {
 		t.Error("while Vault is unavailable:", err)
 	}
 	if text := v.fleet.statuses()[0].problem; !strings.Contains(text, "encryptedFile:vault!e:secret!p:prod!k:kubeconfig") {
 		t.Error(text)
 	}
-	v.away.Store(false)
-	v.put("rotation-three")
+	v.vaultDown.Store(false)
+	v.storeKubeconfig("rotation-three")
 	if err := v.client.CoreV1().ServiceAccounts("default").Delete(t.Context(), "rotation-two",
 		metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	v.eventually("the newest credentials are in use", func() bool {
-		return v.asks() == nil && v.fleet.statuses()[0].stateLabel() == "served"
+		return v.listPods() == nil && v.fleet.statuses()[0].stateLabel() == "served"
 	})
 	if v.records()["prod"] != before {
 		t.Error("the account was restarted")
 	}
 }
 
-func TestAnAccountWhoseVaultIsAwayAtTheStartComesWithVault(t *testing.T) {
-	v := newVaultPlace(t)
-	v.put("late")
-	v.away.Store(true)
+func TestVaultKubeconfig_LoadsAfterStartupOutage(t *testing.T) {
+	v := newVaultFixture(t)
+	v.storeKubeconfig("late")
+	v.vaultDown.Store(true)
 	v.start()
 	v.eventually("the problem is reported", func() bool {
 		all := v.fleet.statuses()
 		return all[0].stateLabel() == "waiting" && strings.Contains(all[0].problem, "log in to Vault")
 	})
-	v.away.Store(false)
-	v.eventually("the account is served", func() bool { return len(v.records()) == 1 && v.asks() == nil })
+	v.vaultDown.Store(false)
+	v.eventually("the account is served", func() bool { return len(v.records()) == 1 && v.listPods() == nil })
 }
 
-func TestAnotherVaultIsFoundWithoutARestart(t *testing.T) {
-	v := newVaultPlace(t)
-	v.put("moving")
-	content, err := os.ReadFile(v.file("armory-agent.yml"))
+func TestVaultKubeconfig_ReloadsVaultAddress(t *testing.T) {
+	v := newVaultFixture(t)
+	v.storeKubeconfig("moving")
+	content, err := os.ReadFile(v.path("armory-agent.yml"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	v.write("armory-agent.yml", strings.Replace(string(content), "http://127.0.0.1", "http://nowhere.invalid:1/", 1))
+	v.writeFile("armory-agent.yml", strings.Replace(string(content), "http://127.0.0.1", "http://nowhere.invalid:1/",
+		1))
 	r := v.start()
 	v.eventually("the problem is reported", func() bool {
 		return strings.Contains(v.fleet.statuses()[0].problem, "log in to Vault")
 	})
-	v.write("armory-agent.yml", string(content))
-	v.eventually("the account is served", func() bool { return len(v.records()) == 1 && v.asks() == nil })
+	v.writeFile("armory-agent.yml", string(content))
+	v.eventually("the account is served", func() bool { return len(v.records()) == 1 && v.listPods() == nil })
 	if s := r.Status(); len(s.AfterRestart) > 0 {
 		t.Errorf("%+v", s)
 	}

@@ -29,13 +29,13 @@ func TestMain(m *testing.M) {
 }
 
 // sign makes the certificate that a bridge would.
-func sign(t *testing.T, request []byte) [][]byte {
+func signCSR(t *testing.T, request []byte) [][]byte {
 	t.Helper()
-	asked, err := x509.ParseCertificateRequest(request)
+	csr, err := x509.ParseCertificateRequest(request)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := asked.CheckSignature(); err != nil {
+	if err := csr.CheckSignature(); err != nil {
 		t.Fatal(err)
 	}
 	ca, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -44,48 +44,48 @@ func sign(t *testing.T, request []byte) [][]byte {
 	}
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: time.Now().Add(-time.Hour),
 		NotAfter: time.Now().Add(23 * time.Hour)}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, asked.PublicKey, ca)
+	der, err := x509.CreateCertificate(rand.Reader, template, template, csr.PublicKey, ca)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return [][]byte{der}
 }
 
-func TestACertificateIsRenewedInTimeWhateverTheClockSays(t *testing.T) {
+func TestCredential_SchedulesRenewalByDuration(t *testing.T) {
 	ctx := t.Context()
 	c := identity.NewCredential(nil, "agent")
-	if have, due := c.Certificate(time.Now()); have != nil || !due || c.IsPersistent() {
+	if cert, due := c.Certificate(time.Now()); cert != nil || !due || c.IsPersistent() {
 		t.Error("a new credential is not empty")
 	}
-	request, former, err := c.CreateCSR(ctx)
-	if err != nil || former != nil {
-		t.Fatal(former, err)
+	request, previous, err := c.CreateCSR(ctx)
+	if err != nil || previous != nil {
+		t.Fatal(previous, err)
 	}
 	now := time.Now()
-	if err := c.SetCertificate(ctx, now, "flt_one", sign(t, request), 24*time.Hour, 16*time.Hour); err != nil {
+	if err := c.SetCertificate(ctx, now, "flt_one", signCSR(t, request), 24*time.Hour, 16*time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	for after, want := range map[time.Duration][2]bool{time.Hour: {true, false}, 17 * time.Hour: {true, true},
 		25 * time.Hour: {false, true}} {
-		have, due := c.Certificate(now.Add(after))
-		if (have != nil) != want[0] || due != want[1] {
-			t.Errorf("after %s: %v, %v", after, have != nil, due)
+		cert, due := c.Certificate(now.Add(after))
+		if (cert != nil) != want[0] || due != want[1] {
+			t.Errorf("after %s: %v, %v", after, cert != nil, due)
 		}
 	}
 	if !c.RenewAt().Equal(now.Add(16 * time.Hour)) {
 		t.Errorf("due at %s", c.RenewAt())
 	}
 	// The next request is by the same key, and names the certificate.
-	again, former, err := c.CreateCSR(ctx)
-	if err != nil || former == nil {
+	nextRequest, previous, err := c.CreateCSR(ctx)
+	if err != nil || previous == nil {
 		t.Fatal(err)
 	}
-	if err := c.SetCertificate(ctx, now, "flt_one", sign(t, again), time.Hour, time.Hour); err != nil {
+	if err := c.SetCertificate(ctx, now, "flt_one", signCSR(t, nextRequest), time.Hour, time.Hour); err != nil {
 		t.Error(err)
 	}
 	other := identity.NewCredential(nil, "other")
-	strange, _, _ := other.CreateCSR(ctx)
-	if err := c.SetCertificate(ctx, now, "flt_one", sign(t, strange), time.Hour, time.Hour); err == nil ||
+	foreignRequest, _, _ := other.CreateCSR(ctx)
+	if err := c.SetCertificate(ctx, now, "flt_one", signCSR(t, foreignRequest), time.Hour, time.Hour); err == nil ||
 		!strings.Contains(err.Error(), "does not match the agent's private key") {
 		t.Errorf("another's certificate: %v", err)
 	}
@@ -93,12 +93,12 @@ func TestACertificateIsRenewedInTimeWhateverTheClockSays(t *testing.T) {
 		t.Error("an empty chain was accepted")
 	}
 	c.DropCertificate()
-	if have, due := c.Certificate(now); have != nil || !due {
+	if cert, due := c.Certificate(now); cert != nil || !due {
 		t.Error("the certificate was not dropped")
 	}
 }
 
-func TestAKeptCertificateOutlivesItsProcess(t *testing.T) {
+func TestFileStore_PersistsCertificate(t *testing.T) {
 	ctx := t.Context()
 	file := filepath.Join(t.TempDir(), "certificate.pem")
 	// Replicas that start together agree on one key.
@@ -131,7 +131,8 @@ func TestAKeptCertificateOutlivesItsProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.SetCertificate(ctx, time.Now(), "flt_one", sign(t, request), 24*time.Hour, 16*time.Hour); err != nil {
+	if err := c.SetCertificate(ctx, time.Now(), "flt_one", signCSR(t, request), 24*time.Hour,
+		16*time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
@@ -141,15 +142,16 @@ func TestAKeptCertificateOutlivesItsProcess(t *testing.T) {
 	if err := next.Load(ctx); err != nil {
 		t.Fatal(err)
 	}
-	have, due := next.Certificate(time.Now())
-	if have == nil || due || !next.IsPersistent() {
-		t.Errorf("after a restart: %v, due %v", have, due)
+	cert, due := next.Certificate(time.Now())
+	if cert == nil || due || !next.IsPersistent() {
+		t.Errorf("after a restart: %v, due %v", cert, due)
 	}
 	if !next.MatchesToken("flt_one") || next.MatchesToken("flt_two") {
 		t.Error("the token hash was not restored")
 	}
-	if left, err := filepath.Glob(filepath.Join(filepath.Dir(file), ".fairlead-*")); err != nil || len(left) > 0 {
-		t.Errorf("left behind: %v, %v", left, err)
+	if leftovers, err := filepath.Glob(filepath.Join(filepath.Dir(file), ".fairlead-*")); err != nil ||
+		len(leftovers) > 0 {
+		t.Errorf("left behind: %v, %v", leftovers, err)
 	}
 	for want, prepare := range map[string]func(){
 		"the file is readable by all users (mode 0644); restrict access with chmod 0600": func() { _ = os.Chmod(file, 0o644) },
@@ -171,7 +173,7 @@ func TestAKeptCertificateOutlivesItsProcess(t *testing.T) {
 	}
 }
 
-func TestATokenCommandRunsWhenItIsNeededAndNeverTellsItsToken(t *testing.T) {
+func TestCommand_CachesTokenAndRedactsErrors(t *testing.T) {
 	dir := t.TempDir()
 	script := func(name, text string) string {
 		file := filepath.Join(dir, name)

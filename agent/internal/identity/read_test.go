@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestATokenThatNoHeaderTakesIsRefused(t *testing.T) {
+func TestParseToken_RejectsInvalidHeaderCharacters(t *testing.T) {
 	for _, text := range []string{`{"token": "a\u0007b"}`, `{"token": "schlüssel"}`, `{"token": "a\u007f"}`} {
 		token, err := (&Command{JSON: true}).parseToken(text, false)
 		if err == nil || !strings.Contains(err.Error(), "characters that are not valid in an HTTP header") {
@@ -21,8 +21,8 @@ func FuzzWhatAProgramPrintsIsATokenOrRefused(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string, isJSON bool) {
 		token, err := (&Command{JSON: isJSON}).parseToken(text, false)
-		odd := strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' })
-		if err == nil && (token == "" || odd) {
+		invalid := strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' })
+		if err == nil && (token == "" || invalid) {
 			t.Errorf("%q was accepted as a token", token)
 		}
 	})

@@ -19,8 +19,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// TestACertificateIsKeptInASecretWithTheRightsThatTheDocumentationNames has a real API server decide about them.
-func TestACertificateIsKeptInASecretWithTheRightsThatTheDocumentationNames(t *testing.T) {
+// TestSecretStore_WorksWithDocumentedRBAC has a real API server decide about them.
+func TestSecretStore_WorksWithDocumentedRBAC(t *testing.T) {
 	admin, err := clientcmd.BuildConfigFromFlags("", testenv.Kube(t).Kubeconfig)
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestACertificateIsKeptInASecretWithTheRightsThatTheDocumentationNames(t *te
 		t.Fatal(err)
 	}
 	ctx, namespace := t.Context(), "keeps"
-	create := func(err error) {
+	check := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
@@ -38,11 +38,11 @@ func TestACertificateIsKeptInASecretWithTheRightsThatTheDocumentationNames(t *te
 	}
 	_, err = kube.CoreV1().Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}},
 		metav1.CreateOptions{})
-	create(err)
+	check(err)
 	for _, name := range []string{"agent", "stranger"} {
 		_, err = kube.CoreV1().ServiceAccounts(namespace).Create(ctx,
 			&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
-		create(err)
+		check(err)
 	}
 	_, err = kube.RbacV1().Roles(namespace).Create(ctx, &rbacv1.Role{ObjectMeta: metav1.ObjectMeta{Name: "keep"},
 		Rules: []rbacv1.PolicyRule{
@@ -50,54 +50,54 @@ func TestACertificateIsKeptInASecretWithTheRightsThatTheDocumentationNames(t *te
 				Verbs: []string{"get", "update"}},
 			{APIGroups: []string{""}, Resources: []string{"secrets"}, Verbs: []string{"create"}},
 		}}, metav1.CreateOptions{})
-	create(err)
+	check(err)
 	_, err = kube.RbacV1().RoleBindings(namespace).Create(ctx,
 		&rbacv1.RoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "keep"},
 			RoleRef:  rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: "keep"},
 			Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: namespace, Name: "agent"}}},
 		metav1.CreateOptions{})
-	create(err)
-	keep := func(name string) *identity.SecretStore {
+	check(err)
+	storeFor := func(name string) *identity.SecretStore {
 		t.Helper()
 		token, err := kube.CoreV1().ServiceAccounts(namespace).CreateToken(ctx, name, &authenticationv1.TokenRequest{},
 			metav1.CreateOptions{})
-		create(err)
+		check(err)
 		access := rest.AnonymousClientConfig(admin)
 		access.BearerToken = token.Status.Token
 		k, err := identity.NewSecretStore(access, namespace, "certificate")
-		create(err)
+		check(err)
 		return k
 	}
-	ours := keep("agent")
+	store := storeFor("agent")
 	// Replicas that start together agree on one key.
-	offers := make([]string, 4)
+	results := make([]string, 4)
 	var group sync.WaitGroup
-	for i := range offers {
+	for i := range results {
 		group.Go(func() {
-			kept, err := ours.SaveIfAbsent(ctx, []byte{byte('a' + i)})
+			stored, err := store.SaveIfAbsent(ctx, []byte{byte('a' + i)})
 			if err != nil {
 				t.Error(err)
 			}
-			offers[i] = string(kept)
+			results[i] = string(stored)
 		})
 	}
 	group.Wait()
-	for _, kept := range offers {
-		if kept != offers[0] {
-			t.Errorf("replicas disagree: %q", offers)
+	for _, stored := range results {
+		if stored != results[0] {
+			t.Errorf("replicas disagree: %q", results)
 		}
 	}
-	create(ours.Save(ctx, nil))
-	c := identity.NewCredential(ours, "agent")
+	check(store.Save(ctx, nil))
+	c := identity.NewCredential(store, "agent")
 	request, _, err := c.CreateCSR(ctx)
-	create(err)
-	create(c.SetCertificate(ctx, time.Now(), "flt_one", sign(t, request), 24*time.Hour, 16*time.Hour))
-	next := identity.NewCredential(keep("agent"), "agent")
-	create(next.Load(ctx))
-	if have, due := next.Certificate(time.Now()); have == nil || due {
+	check(err)
+	check(c.SetCertificate(ctx, time.Now(), "flt_one", signCSR(t, request), 24*time.Hour, 16*time.Hour))
+	next := identity.NewCredential(storeFor("agent"), "agent")
+	check(next.Load(ctx))
+	if cert, due := next.Certificate(time.Now()); cert == nil || due {
 		t.Error("the next process finds nothing")
 	}
-	if err := identity.NewCredential(keep("stranger"), "agent").Load(ctx); err == nil ||
+	if err := identity.NewCredential(storeFor("stranger"), "agent").Load(ctx); err == nil ||
 		!strings.Contains(err.Error(),
 			"needs a Role with permission to create Secrets and to get and update this Secret") ||
 		!strings.Contains(err.Error(), "clouddriver.auth.certificateSecret keeps/certificate") {

@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/secrets"
 )
 
-func TestATokenInASecretFollowsItsRotationAndOutlivesItsStore(t *testing.T) {
+func TestSecretCache_RefreshesAndSurvivesOutage(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "armory-agent.yml")
 	content := "clouddriver: {auth: {token: 'encrypted:k8s!n:agents!k:token'}}\nkubernetes: {accounts: []}"
 	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
@@ -22,45 +22,45 @@ func TestATokenInASecretFollowsItsRotationAndOutlivesItsStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, away, asked := "flt_one\n", error(nil), 0
-	kept := &SecretCache{refreshInterval: time.Hour, entries: map[string]cachedSecret{},
-		read: func(_ context.Context, from secrets.Reference) ([]byte, error) {
-			asked++
-			if from.String() != "encrypted:k8s!n:agents!k:token" {
-				t.Error(from)
+	value, readErr, reads := "flt_one\n", error(nil), 0
+	cache := &SecretCache{refreshInterval: time.Hour, entries: map[string]cachedSecret{},
+		read: func(_ context.Context, ref secrets.Reference) ([]byte, error) {
+			reads++
+			if ref.String() != "encrypted:k8s!n:agents!k:token" {
+				t.Error(ref)
 			}
-			return []byte(answer), away
+			return []byte(value), readErr
 		}}
 	expect := func(want string, times int) {
 		t.Helper()
-		if got, err := kept.Token(cfg.Clouddriver.Token); err != nil || got != want || asked != times {
-			t.Errorf("%q after %d reads, %v; want %q after %d", got, asked, err, want, times)
+		if got, err := cache.Token(cfg.Clouddriver.Token); err != nil || got != want || reads != times {
+			t.Errorf("%q after %d reads, %v; want %q after %d", got, reads, err, want, times)
 		}
 	}
 	expect("flt_one", 1)
-	answer = "flt_two"
+	value = "flt_two"
 	expect("flt_one", 1)
-	kept.refreshInterval = 0
+	cache.refreshInterval = 0
 	expect("flt_two", 2)
-	away = errors.New("sealed")
+	readErr = errors.New("sealed")
 	expect("flt_two", 3)
-	clear(kept.entries)
-	if _, err := kept.Token(cfg.Clouddriver.Token); !errors.Is(err, away) {
+	clear(cache.entries)
+	if _, err := cache.Token(cfg.Clouddriver.Token); !errors.Is(err, readErr) {
 		t.Error(err)
 	}
 }
 
-func TestPasswordsAreTextsOrSecrets(t *testing.T) {
-	kept := &SecretCache{entries: map[string]cachedSecret{}, read: func(context.Context, secrets.Reference) ([]byte,
+func TestSecretCache_ResolvesPasswords(t *testing.T) {
+	cache := &SecretCache{entries: map[string]cachedSecret{}, read: func(context.Context, secrets.Reference) ([]byte,
 		error) {
 		return []byte(" of a secret \n"), nil
 	}}
-	if kept.Password("") != nil {
+	if cache.Password("") != nil {
 		t.Error("there is a password where none is given")
 	}
-	for given, want := range map[config.Secret]string{" text ": " text ", "encrypted:k8s!n:x!k:y": " of a secret "} {
-		if got, err := kept.Password(given)(); err != nil || string(got) != want {
-			t.Errorf("%q: %q %v", given.Reveal(), got, err)
+	for input, want := range map[config.Secret]string{" text ": " text ", "encrypted:k8s!n:x!k:y": " of a secret "} {
+		if got, err := cache.Password(input)(); err != nil || string(got) != want {
+			t.Errorf("%q: %q %v", input.Reveal(), got, err)
 		}
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-func TestGroupOf_ReturnsAPIGroupOfKind(t *testing.T) {
+func TestAPIGroupOf_ReturnsGroupOfKind(t *testing.T) {
 	for kind, want := range map[string]string{"pod": "", "replicaSet": "apps",
 		"CronTab.stable.example.com": "stable.example.com"} {
 		if got := apiGroupOf(kind); got != want {

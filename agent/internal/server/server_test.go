@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func sources() Sources {
+func testSources() Sources {
 	account := func(name, state string, dynamic bool) Account {
 		return Account{
 			Config: AccountConfig{Name: name, Dynamic: dynamic}, State: AccountState{Name: state},
@@ -48,43 +48,43 @@ func sources() Sources {
 	}
 }
 
-func ask(t *testing.T, h http.Handler, path string) (int, string) {
+func doGet(t *testing.T, h http.Handler, path string) (int, string) {
 	t.Helper()
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
 	return w.Code, w.Body.String()
 }
 
-func TestHealthSaysWhatIsWrong(t *testing.T) {
-	s := sources()
+func TestHealth_ReportsFailedChecks(t *testing.T) {
+	s := testSources()
 	problem := ""
 	s.Ready = func() []Check { return []Check{{Name: "session", Problem: problem}, {Name: "account a"}} }
 	h := New(Options{}, s).Handler()
 	for _, path := range []string{"/readyz", "/health", "/healthz"} {
-		if code, text := ask(t, h, path); code != 200 || text != "[+] session ok\n[+] account a ok\nok\n" {
+		if code, text := doGet(t, h, path); code != 200 || text != "[+] session ok\n[+] account a ok\nok\n" {
 			t.Errorf("%s: %d %q", path, code, text)
 		}
 	}
 	problem = "not connected\nsince 3 s"
 	for _, path := range []string{"/readyz", "/health", "/healthz"} {
-		if code, text := ask(t, h, path); code != 503 ||
+		if code, text := doGet(t, h, path); code != 503 ||
 			text != "[-] session: not connected since 3 s\n[+] account a ok\n" {
 			t.Errorf("%s: %d %q", path, code, text)
 		}
 	}
-	if code, text := ask(t, h, "/livez"); code != 200 || text != "ok\n" {
+	if code, text := doGet(t, h, "/livez"); code != 200 || text != "ok\n" {
 		t.Errorf("%d %q", code, text)
 	}
 }
 
-func TestAccountsAreFilteredAndPagedAsBefore(t *testing.T) {
-	h := New(Options{}, sources()).Handler()
+func TestAccounts_FiltersAndPaginates(t *testing.T) {
+	h := New(Options{}, testSources()).Handler()
 	for query, want := range map[string]string{
 		"": "a b c", "?Config.Name=b": "b", "?Config.Dynamic=true": "b c", "?State.Name=DiscoveryError": "c",
 		"?State.Name=Healthy&Config.Dynamic=true": "b",
 		"?limit=1": "a", "?limit=1&offset=1": "b", "?limit=5&offtset=2": "c", "?offset=9": "", "?Config.Name=none": "",
 	} {
-		code, text := ask(t, h, "/accounts"+query)
+		code, text := doGet(t, h, "/accounts"+query)
 		var accounts []Account
 		if err := json.Unmarshal([]byte(text), &accounts); err != nil || code != 200 {
 			t.Errorf("%s: %d %v %s", query, code, err, text)
@@ -98,51 +98,51 @@ func TestAccountsAreFilteredAndPagedAsBefore(t *testing.T) {
 		}
 	}
 	for _, query := range []string{"?limit=x", "?limit=-1", "?Config.Dynamic=perhaps", "?nonsense=1"} {
-		if code, text := ask(t, h, "/accounts"+query); code != 400 || text == "" {
+		if code, text := doGet(t, h, "/accounts"+query); code != 400 || text == "" {
 			t.Errorf("%s: %d %s", query, code, text)
 		}
 	}
 }
 
-func TestTheOtherPathsShowWhatTheySay(t *testing.T) {
-	h := New(Options{}, sources()).Handler()
+func TestHandler_ServesStatusPages(t *testing.T) {
+	h := New(Options{}, testSources()).Handler()
 	for path, want := range map[string]string{
 		"/accounts/a/version": `{"account":"a","version":"v1.34.2"}`,
 		"/version":            `{"version":"v1"}`,
 		"/operations":         `[{"id":"1","account":"","verb":"apply","started":"1970-01-01T00:00:01Z"},{"id":"2","account":"","verb":"","started":"1970-01-01T00:00:02Z"}]`,
 	} {
-		code, text := ask(t, h, path)
+		code, text := doGet(t, h, path)
 		var compact bytes.Buffer
 		if err := json.Compact(&compact, []byte(text)); err != nil || code != 200 || compact.String() != want {
 			t.Errorf("%s: %d %v\n%s", path, code, err, compact.String())
 		}
 	}
 	var watches map[string]map[string][]Watch
-	if _, text := ask(t, h, "/watches"); json.Unmarshal([]byte(text), &watches) != nil ||
+	if _, text := doGet(t, h, "/watches"); json.Unmarshal([]byte(text), &watches) != nil ||
 		watches["a"]["forbidden"][0].Error != "no" || watches["b"]["live"][0].Objects != 3 {
 		t.Error(watches)
 	}
-	if code, _ := ask(t, h, "/accounts/none/version"); code != 404 {
+	if code, _ := doGet(t, h, "/accounts/none/version"); code != 404 {
 		t.Error(code)
 	}
 	empty := New(Options{}, Sources{Accounts: func() []Account {
 		return []Account{{Config: AccountConfig{Name: "a"}, State: AccountState{Error: "it is down"}}}
 	}}).Handler()
-	if code, text := ask(t, empty, "/accounts/a/version"); code != 503 || !strings.Contains(text, "it is down") {
+	if code, text := doGet(t, empty, "/accounts/a/version"); code != 503 || !strings.Contains(text, "it is down") {
 		t.Error(code, text)
 	}
 	for _, path := range []string{"/accounts", "/operations", "/watches", "/readyz"} {
-		if code, _ := ask(t, New(Options{}, Sources{}).Handler(), path); code != 200 {
+		if code, _ := doGet(t, New(Options{}, Sources{}).Handler(), path); code != 200 {
 			t.Errorf("%s without sources: %d", path, code)
 		}
 	}
-	if code, _ := ask(t, h, "/debug/pprof/"); code != 404 {
+	if code, _ := doGet(t, h, "/debug/pprof/"); code != 404 {
 		t.Error("profiles are served on the main port")
 	}
 }
 
-// TestNoPageSteersATerminal plants in each text what a cluster may say, and asks for every page.
-func TestNoPageSteersATerminal(t *testing.T) {
+// TestHandler_EscapesControlCharacters plants in each text what a cluster may say, and asks for every page.
+func TestHandler_EscapesControlCharacters(t *testing.T) {
 	const nasty = "a\u202eb\x1b[2Jc\u009bd"
 	check := func() []Check { return []Check{{Name: "account " + nasty, Problem: nasty}} }
 	s := Sources{
@@ -156,19 +156,19 @@ func TestNoPageSteersATerminal(t *testing.T) {
 	}
 	h := New(Options{}, s).Handler()
 	for _, path := range []string{"/readyz", "/accounts", "/accounts/a/version", "/watches", "/operations", "/config"} {
-		_, text := ask(t, h, path)
+		_, text := doGet(t, h, path)
 		if !strings.Contains(text, "202e") || strings.ContainsAny(text, "\u202e\x1b\u009b") {
 			t.Errorf("%s: %q", path, text)
 		}
 	}
 }
 
-func TestItListensServesAndEnds(t *testing.T) {
+func TestRun_ServesAllPortsAndStops(t *testing.T) {
 	o := Options{Host: "127.0.0.1", Port: testenv.FreePort(t), MetricsPort: testenv.FreePort(t),
 		PprofPort: testenv.FreePort(t), Log: slog.New(slog.DiscardHandler)}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	go func() { done <- New(o, sources()).Run(ctx) }()
+	go func() { done <- New(o, testSources()).Run(ctx) }()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	for url, want := range map[string]string{
 		fmt.Sprintf("http://127.0.0.1:%d/readyz", o.Port):                             "ok",
@@ -190,7 +190,7 @@ func TestItListensServesAndEnds(t *testing.T) {
 			t.Errorf("%s: %s", url, text)
 		}
 	}
-	if err := New(Options{Host: "127.0.0.1", Port: o.Port}, sources()).Run(t.Context()); err == nil ||
+	if err := New(Options{Host: "127.0.0.1", Port: o.Port}, testSources()).Run(t.Context()); err == nil ||
 		!strings.Contains(err.Error(), "server.port") || !strings.Contains(err.Error(), "choose a free port") {
 		t.Error(err)
 	}
@@ -200,8 +200,8 @@ func TestItListensServesAndEnds(t *testing.T) {
 	}
 }
 
-func TestACallerWhoseBodyDoesNotComeIsAnsweredAndLeaves(t *testing.T) {
-	s := New(Options{Log: slog.New(slog.DiscardHandler)}, sources())
+func TestServe_ClosesIncompleteRequests(t *testing.T) {
+	s := New(Options{Log: slog.New(slog.DiscardHandler)}, testSources())
 	httplimitstest.HalfRequest(t, "405", func(ctx context.Context, listener net.Listener) error {
 		return s.serve(ctx, listener, nil, s.Handler())
 	})

@@ -26,7 +26,8 @@ import (
 )
 
 // ownCertificate writes a certificate for 127.0.0.1 that is its own CA, with its encrypted key, into one file.
-func ownCertificate(t *testing.T, password string) (file string, trusted *x509.CertPool, shown tls.Certificate) {
+func writeSelfSignedCert(t *testing.T, password string) (file string, trusted *x509.CertPool,
+	clientCert tls.Certificate) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -41,12 +42,12 @@ func ownCertificate(t *testing.T, password string) (file string, trusted *x509.C
 	if err != nil {
 		t.Fatal(err)
 	}
-	sealed, err := pkcs8.MarshalPrivateKey(key, []byte(password), nil)
+	encrypted, err := pkcs8.MarshalPrivateKey(key, []byte(password), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	content := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-		pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: sealed})...)
+		pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: encrypted})...)
 	file = filepath.Join(t.TempDir(), "tls.pem")
 	if err := os.WriteFile(file, content, 0o600); err != nil {
 		t.Fatal(err)
@@ -56,8 +57,8 @@ func ownCertificate(t *testing.T, password string) (file string, trusted *x509.C
 	return file, trusted, tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-func TestHealthSpeaksTLSAndAsksForCertificatesAsConfigured(t *testing.T) {
-	file, trusted, shown := ownCertificate(t, "s3cret")
+func TestRun_ServesMutualTLS(t *testing.T) {
+	file, trusted, clientCert := writeSelfSignedCert(t, "s3cret")
 	o := Options{Host: "127.0.0.1", Port: testenv.FreePort(t), MetricsPort: testenv.FreePort(t),
 		Log: slog.New(slog.DiscardHandler),
 		TLS: &TLS{CAFile: file, ClientAuth: tls.RequireAndVerifyClientCert,
@@ -65,7 +66,7 @@ func TestHealthSpeaksTLSAndAsksForCertificatesAsConfigured(t *testing.T) {
 				Password: func() ([]byte, error) { return []byte("s3cret"), nil }}}}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	go func() { done <- New(o, sources()).Run(ctx) }()
+	go func() { done <- New(o, testSources()).Run(ctx) }()
 	defer func() {
 		cancel()
 		if err := <-done; err != nil {
@@ -75,15 +76,15 @@ func TestHealthSpeaksTLSAndAsksForCertificatesAsConfigured(t *testing.T) {
 	get := func(url string, certificates ...tls.Certificate) (int, error) {
 		transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{
 			RootCAs: trusted, ServerName: "health", Certificates: certificates}}
-		answer, err := (&http.Client{Transport: transport}).Get(url)
+		response, err := (&http.Client{Transport: transport}).Get(url)
 		if err != nil {
 			return 0, err
 		}
-		return answer.StatusCode, answer.Body.Close()
+		return response.StatusCode, response.Body.Close()
 	}
 	health := fmt.Sprintf("127.0.0.1:%d/readyz", o.Port)
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		if code, err := get("https://"+health, shown); code == http.StatusOK {
+		if code, err := get("https://"+health, clientCert); code == http.StatusOK {
 			break
 		} else if time.Now().After(deadline) {
 			t.Fatal(code, err)
@@ -105,12 +106,12 @@ func TestHealthSpeaksTLSAndAsksForCertificatesAsConfigured(t *testing.T) {
 	}
 }
 
-func TestACertificateThatCannotBeReadEndsTheServerWithItsKey(t *testing.T) {
-	file, _, _ := ownCertificate(t, "s3cret")
+func TestRun_FailsOnUnreadableCertificate(t *testing.T) {
+	file, _, _ := writeSelfSignedCert(t, "s3cret")
 	wrong := func() ([]byte, error) { return []byte("wrong"), nil }
 	files := certfile.Files{Certificate: file, Key: file, Password: wrong}
 	o := Options{Host: "127.0.0.1", TLS: &TLS{Files: files}}
-	if err := New(o, sources()).Run(t.Context()); err == nil || !strings.HasPrefix(err.Error(), "server.ssl: ") {
+	if err := New(o, testSources()).Run(t.Context()); err == nil || !strings.HasPrefix(err.Error(), "server.ssl: ") {
 		t.Error(err)
 	}
 }

@@ -17,69 +17,69 @@ import (
 )
 
 // scripted is a cluster and an executor that do what a test says: fault fakes.
-type scripted struct {
-	sink  chan cluster.Sink
-	cache chan *linkv1.CachePolicy
-	fetch func(ctx context.Context, t cats.Type, keys []cats.Key,
+type fakeBackend struct {
+	sink     chan cluster.Sink
+	policies chan *linkv1.CachePolicy
+	fetch    func(ctx context.Context, t cats.Type, keys []cats.Key,
 		each func(cats.Key, map[string]any, error) error) error
 	run func(ctx context.Context, op *linkv1.Operation, output io.Writer) *linkv1.Outcome
 	// rests gets what the session says of its rest, listing is how long it says that it takes.
-	rests   chan bool
-	listing time.Duration
+	standbyCalls chan bool
+	listDuration time.Duration
 }
 
-type scriptedCluster struct{ *scripted }
+type fakeCluster struct{ *fakeBackend }
 
-func (s scriptedCluster) Run(ctx context.Context, sink cluster.Sink) error {
+func (s fakeCluster) Run(ctx context.Context, sink cluster.Sink) error {
 	s.sink <- sink
 	<-ctx.Done()
 	return nil
 }
 
-func (s scriptedCluster) Fetch(ctx context.Context, t cats.Type, keys []cats.Key,
+func (s fakeCluster) Fetch(ctx context.Context, t cats.Type, keys []cats.Key,
 	each func(cats.Key, map[string]any, error) error) error {
 	return s.fetch(ctx, t, keys, each)
 }
 
-func (s scriptedCluster) SetCachePolicy(policy *linkv1.CachePolicy) {
-	if s.cache != nil {
-		s.cache <- policy
+func (s fakeCluster) SetCachePolicy(policy *linkv1.CachePolicy) {
+	if s.policies != nil {
+		s.policies <- policy
 	}
 }
 
-func (s scriptedCluster) SetStandby(rests bool) {
-	if s.rests != nil {
-		s.rests <- rests
+func (s fakeCluster) SetStandby(standby bool) {
+	if s.standbyCalls != nil {
+		s.standbyCalls <- standby
 	}
 }
 
-func (s scriptedCluster) ListDuration() (time.Duration, bool) { return s.listing, s.listing != 0 }
+func (s fakeCluster) ListDuration() (time.Duration, bool) { return s.listDuration, s.listDuration != 0 }
 
-func (scriptedCluster) CatchUp(context.Context, cats.Type, time.Time) error { return nil }
+func (fakeCluster) CatchUp(context.Context, cats.Type, time.Time) error { return nil }
 
-func (scriptedCluster) Status() cluster.Status { return cluster.Status{} }
+func (fakeCluster) Status() cluster.Status { return cluster.Status{} }
 
-type scriptedExecutor struct{ *scripted }
+type fakeExecutor struct{ *fakeBackend }
 
-func (s scriptedExecutor) Run(ctx context.Context, op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
+func (s fakeExecutor) Run(ctx context.Context, op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
 	return s.run(ctx, op, output)
 }
 
 // agent is a session that runs, with one account "a".
-type agent struct {
+type testAgent struct {
 	*Session
-	*scripted
+	*fakeBackend
 
-	t     *testing.T
-	log   *logbuffer.Text
-	stop  context.CancelFunc
-	ended chan error
+	t    *testing.T
+	log  *logbuffer.Text
+	stop context.CancelFunc
+	done chan error
 }
 
-func start(t *testing.T, address string, edit func(*Config, *scripted)) *agent {
+func startAgent(t *testing.T, address string, edit func(*Config, *fakeBackend)) *testAgent {
 	t.Helper()
-	a := &agent{t: t, log: &logbuffer.Text{}, ended: make(chan error, 1),
-		scripted: &scripted{sink: make(chan cluster.Sink, 1)}}
+	a := &testAgent{t: t, log: &logbuffer.Text{}, done: make(chan error, 1),
+		fakeBackend: &fakeBackend{sink: make(chan cluster.Sink, 1)}}
 	cfg := Config{Address: address, Plaintext: true, NoProxy: true, Token: func() (string, error) {
 		return "flt_of_the_test", nil
 	},
@@ -87,20 +87,20 @@ func start(t *testing.T, address string, edit func(*Config, *scripted)) *agent {
 		Agent:   &linkv1.Agent{Instance: "instance", Name: "agent"},
 		Log:     slog.New(slog.NewTextHandler(a.log, &slog.HandlerOptions{Level: slog.LevelDebug}))}
 	if edit != nil {
-		edit(&cfg, a.scripted)
+		edit(&cfg, a.fakeBackend)
 	}
 	var err error
 	a.Session, err = New(cfg,
 		[]Account{{Declared: &linkv1.Account{Name: "a"}, Records: cats.NewInventory("a", cats.Options{}),
-			Cluster: scriptedCluster{a.scripted}, Executor: scriptedExecutor{a.scripted}}})
+			Cluster: fakeCluster{a.fakeBackend}, Executor: fakeExecutor{a.fakeBackend}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 	a.stop = stop
-	go func() { a.ended <- a.Run(ctx) }()
+	go func() { a.done <- a.Run(ctx) }()
 	t.Cleanup(func() {
-		a.leave()
+		a.shutdown()
 		if strings.Contains(a.log.String(), "flt_of_the_test") || strings.Contains(a.log.String(), "secret-") {
 			t.Error("a secret is in the log")
 		}
@@ -111,17 +111,17 @@ func start(t *testing.T, address string, edit func(*Config, *scripted)) *agent {
 	return a
 }
 
-func (a *agent) leave() {
+func (a *testAgent) shutdown() {
 	a.t.Helper()
 	a.stop()
-	err := must.Receive(a.t, patience, "the agent to stop", a.ended)
+	err := must.Receive(a.t, waitTimeout, "the agent to stop", a.done)
 	if err != nil {
 		a.t.Error(err)
 	}
-	a.ended <- err
+	a.done <- err
 }
 
-func pod(name, note string) map[string]any {
+func newPod(name, note string) map[string]any {
 	return map[string]any{"apiVersion": "v1", "kind": "Pod", "metadata": map[string]any{"name": name, "namespace": "n",
 		"uid": name, "annotations": map[string]any{"note": note}}}
 }

@@ -22,51 +22,52 @@ import (
 )
 
 // patience bounds waits that end by a condition.
-const patience = 30 * time.Second
+const waitTimeout = 30 * time.Second
 
 // bridge is a scripted bridge, over real gRPC on loopback: a fault fake. Tests say for each session what a bridge says,
 // right or wrong.
-type bridge struct {
+type fakeBridge struct {
 	agentv1.UnimplementedAgentServiceServer
 
-	t       *testing.T
-	address string
-	came    chan *peer
+	t           *testing.T
+	address     string
+	newSessions chan *fakeSession
 	// only token is let in, if there is one.
 	token string
 
-	mu       sync.Mutex
-	sessions int
-	peers    map[string]*peer
+	mu           sync.Mutex
+	sessionCount int
+	peers        map[string]*fakeSession
 }
 
 // peer is one session of an agent, as its bridge sees it.
-type peer struct {
+type fakeSession struct {
 	t          *testing.T
 	secret     string
 	stream     agentv1.AgentService_SessionServer
 	up         chan *linkv1.SessionUp
-	inventory  chan *wire[linkv1.InventoryUp, linkv1.InventoryDown]
-	operations chan *wire[linkv1.OperationUp, linkv1.OperationDown]
-	over       chan struct{}
-	ending     sync.Once
+	inventory  chan *fakeStream[linkv1.InventoryUp, linkv1.InventoryDown]
+	operations chan *fakeStream[linkv1.OperationUp, linkv1.OperationDown]
+	done       chan struct{}
+	endOnce    sync.Once
 	err        error // what the session's stream ends with
 }
 
 // wire is one further stream of a session.
-type wire[U, D any] struct {
+type fakeStream[U, D any] struct {
 	t    *testing.T
 	up   chan *U
 	send func(*D) error
 }
 
-func newBridge(t *testing.T) *bridge {
+func newFakeBridge(t *testing.T) *fakeBridge {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &bridge{t: t, address: listener.Addr().String(), came: make(chan *peer, 100), peers: map[string]*peer{}}
+	b := &fakeBridge{t: t, address: listener.Addr().String(), newSessions: make(chan *fakeSession, 100),
+		peers: map[string]*fakeSession{}}
 	server := grpc.NewServer(grpc.WaitForHandlers(true), grpc.MaxRecvMsgSize(link.MaxFrameBytes))
 	agentv1.RegisterAgentServiceServer(server, b)
 	served := make(chan error, 1)
@@ -81,7 +82,7 @@ func newBridge(t *testing.T) *bridge {
 }
 
 // collect reads a stream into a channel, which is closed with the stream.
-func collect[U any](recv func() (*U, error)) (chan *U, func()) {
+func readIntoChannel[U any](recv func() (*U, error)) (chan *U, func()) {
 	up := make(chan *U, 10_000)
 	return up, func() {
 		defer close(up)
@@ -95,38 +96,39 @@ func collect[U any](recv func() (*U, error)) (chan *U, func()) {
 	}
 }
 
-func (b *bridge) Session(stream agentv1.AgentService_SessionServer) error {
+func (b *fakeBridge) Session(stream agentv1.AgentService_SessionServer) error {
 	md, _ := metadata.FromIncomingContext(stream.Context())
 	if b.token != "" && strings.Join(md.Get("authorization"), ",") != "Bearer "+b.token {
 		return status.Error(codes.Unauthenticated, "the token is not known")
 	}
-	p := &peer{t: b.t, stream: stream, inventory: make(chan *wire[linkv1.InventoryUp, linkv1.InventoryDown], 1),
-		operations: make(chan *wire[linkv1.OperationUp, linkv1.OperationDown], 1), over: make(chan struct{})}
+	p := &fakeSession{t: b.t, stream: stream, inventory: make(chan *fakeStream[linkv1.InventoryUp,
+		linkv1.InventoryDown], 1),
+		operations: make(chan *fakeStream[linkv1.OperationUp, linkv1.OperationDown], 1), done: make(chan struct{})}
 	b.mu.Lock()
-	p.secret = fmt.Sprintf("secret-%d", b.sessions)
-	b.sessions++
+	p.secret = fmt.Sprintf("secret-%d", b.sessionCount)
+	b.sessionCount++
 	b.peers[p.secret] = p
 	b.mu.Unlock()
 	var read func()
-	p.up, read = collect(stream.Recv)
+	p.up, read = readIntoChannel(stream.Recv)
 	var reading sync.WaitGroup
 	reading.Go(read)
-	b.came <- p
+	b.newSessions <- p
 	select {
-	case <-p.over:
+	case <-p.done:
 	case <-stream.Context().Done():
 	}
 	return p.err
 }
 
 // forget lets go of a session that is over: a test of many would hold what all of them said.
-func (b *bridge) forget(p *peer) {
+func (b *fakeBridge) removeSession(p *fakeSession) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.peers, p.secret)
 }
 
-func (b *bridge) find(ctx context.Context) (*peer, error) {
+func (b *fakeBridge) findSession(ctx context.Context) (*fakeSession, error) {
 	md, _ := metadata.FromIncomingContext(ctx)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -136,31 +138,31 @@ func (b *bridge) find(ctx context.Context) (*peer, error) {
 	return nil, status.Error(codes.Unauthenticated, "no such session")
 }
 
-func (b *bridge) Inventory(stream agentv1.AgentService_InventoryServer) error {
-	p, err := b.find(stream.Context())
+func (b *fakeBridge) Inventory(stream agentv1.AgentService_InventoryServer) error {
+	p, err := b.findSession(stream.Context())
 	if err != nil {
 		return err
 	}
-	up, read := collect(stream.Recv)
+	up, read := readIntoChannel(stream.Recv)
 	go read()
-	p.inventory <- &wire[linkv1.InventoryUp, linkv1.InventoryDown]{t: b.t, up: up, send: stream.Send}
+	p.inventory <- &fakeStream[linkv1.InventoryUp, linkv1.InventoryDown]{t: b.t, up: up, send: stream.Send}
 	return p.wait(stream.Context())
 }
 
-func (b *bridge) Operations(stream agentv1.AgentService_OperationsServer) error {
-	p, err := b.find(stream.Context())
+func (b *fakeBridge) Operations(stream agentv1.AgentService_OperationsServer) error {
+	p, err := b.findSession(stream.Context())
 	if err != nil {
 		return err
 	}
-	up, read := collect(stream.Recv)
+	up, read := readIntoChannel(stream.Recv)
 	go read()
-	p.operations <- &wire[linkv1.OperationUp, linkv1.OperationDown]{t: b.t, up: up, send: stream.Send}
+	p.operations <- &fakeStream[linkv1.OperationUp, linkv1.OperationDown]{t: b.t, up: up, send: stream.Send}
 	return p.wait(stream.Context())
 }
 
-func (p *peer) wait(ctx context.Context) error {
+func (p *fakeSession) wait(ctx context.Context) error {
 	select {
-	case <-p.over:
+	case <-p.done:
 		return status.Error(codes.Unavailable, "the session is over")
 	case <-ctx.Done():
 		return ctx.Err()
@@ -168,17 +170,17 @@ func (p *peer) wait(ctx context.Context) error {
 }
 
 // end ends the session's streams.
-func (p *peer) end() { p.ending.Do(func() { close(p.over) }) }
+func (p *fakeSession) end() { p.endOnce.Do(func() { close(p.done) }) }
 
 // session takes an agent's next session. It ends with the test, before the agent does.
-func (b *bridge) session() *peer {
+func (b *fakeBridge) nextSession() *fakeSession {
 	b.t.Helper()
-	p := must.Receive(b.t, patience, "a session", b.came)
+	p := must.Receive(b.t, waitTimeout, "a session", b.newSessions)
 	b.t.Cleanup(p.end)
 	return p
 }
 
-func (p *peer) say(frames ...*linkv1.SessionDown) {
+func (p *fakeSession) send(frames ...*linkv1.SessionDown) {
 	p.t.Helper()
 	for _, f := range frames {
 		if err := p.stream.Send(f); err != nil {
@@ -187,36 +189,36 @@ func (p *peer) say(frames ...*linkv1.SessionDown) {
 	}
 }
 
-func (p *peer) hello() *linkv1.Hello {
+func (p *fakeSession) receiveHello() *linkv1.Hello {
 	p.t.Helper()
-	return must.ReceiveFirst(p.t, patience, "hello", p.up,
+	return must.ReceiveFirst(p.t, waitTimeout, "hello", p.up,
 		func(f *linkv1.SessionUp) bool { return f.GetHello() != nil }).GetHello()
 }
 
-func (p *peer) welcome(credit uint64) {
+func (p *fakeSession) sendWelcome(credit uint64) {
 	p.t.Helper()
-	p.hello()
-	p.say(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{
+	p.receiveHello()
+	p.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{
 		Capability: uint32(link.Current), CatsFormat: cats.Format, Bridge: "scripted", Session: "s",
 		SessionSecret:       p.secret,
 		HeartbeatIntervalMs: 15_000, SilenceMs: 60_000, InventoryCredit: credit, MaximumBodyBytes: 1 << 20}}})
 }
 
-func (p *peer) attach(epoch uint64) {
+func (p *fakeSession) sendAttached(epoch uint64) {
 	p.t.Helper()
-	p.say(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{Verdict: &linkv1.AccountVerdict{Account: "a",
+	p.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{Verdict: &linkv1.AccountVerdict{Account: "a",
 		Accepted: true}}},
 		&linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{Attached: &linkv1.Attached{Account: "a",
 			Epoch: epoch}}})
 }
 
-func (p *peer) close(code linkv1.Close_Code, reason string) {
+func (p *fakeSession) sendClose(code linkv1.Close_Code, reason string) {
 	p.t.Helper()
-	p.say(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Close{Close: &linkv1.Close{Code: code, Reason: reason}}})
+	p.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Close{Close: &linkv1.Close{Code: code, Reason: reason}}})
 	p.end()
 }
 
-func (w *wire[U, D]) say(frame *D) {
+func (w *fakeStream[U, D]) mustSend(frame *D) {
 	w.t.Helper()
 	if err := w.send(frame); err != nil {
 		w.t.Fatal(err)

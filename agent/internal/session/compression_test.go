@@ -17,7 +17,7 @@ import (
 )
 
 // workload is a deployment's pod as a cluster has it, of about 4 KiB, with what differs from pod to pod.
-func workload(i int) map[string]any {
+func realisticPod(i int) map[string]any {
 	text := fmt.Sprintf(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"checkout-%[1]d-7d9f8c6b5-%05[2]x","namespace":"team-%[3]d","uid":"%08[2]x-11d2-4f0a-9d55-%012[2]x","resourceVersion":"%[4]d",
 "creationTimestamp":"2026-01-01T00:%02[5]d:%02[6]dZ","labels":{"app":"checkout-%[1]d","pod-template-hash":"7d9f8c6b5","app.kubernetes.io/managed-by":"spinnaker","app.kubernetes.io/name":"checkout"},
 "annotations":{"moniker.spinnaker.io/application":"checkout","moniker.spinnaker.io/cluster":"deployment checkout-%[1]d","artifact.spinnaker.io/location":"team-%[3]d","artifact.spinnaker.io/name":"checkout-%[1]d","artifact.spinnaker.io/type":"kubernetes/deployment"},
@@ -42,12 +42,12 @@ func workload(i int) map[string]any {
 }
 
 // batch is a frame as the inventory stream carries it, of so many pods.
-func batch(tb testing.TB, pods int) []byte {
+func marshalBatch(tb testing.TB, pods int) []byte {
 	tb.Helper()
 	inventory := cats.NewInventory("production-eu", cats.Options{})
 	frame := &linkv1.Batch{}
 	for i := range pods {
-		changes, err := inventory.Put(workload(i))
+		changes, err := inventory.Put(realisticPod(i))
 		if err != nil {
 			tb.Fatal(err)
 		}
@@ -105,7 +105,7 @@ func BenchmarkCompression(b *testing.B) {
 		return len(out)
 	}
 	for _, pods := range []int{1, 60} {
-		message := batch(b, pods)
+		message := marshalBatch(b, pods)
 		for _, c := range []struct {
 			name   string
 			pack   func([]byte) []byte

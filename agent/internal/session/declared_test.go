@@ -8,24 +8,24 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func TestAnAgentWithMoreDeclarationsThanFitServesTheOthers(t *testing.T) {
-	b := newBridge(t)
-	a := start(t, b.address, nil)
-	p := b.session()
-	p.welcome(1 << 20)
+func TestSession_ServesAccountsWithinDeclarationLimit(t *testing.T) {
+	b := newFakeBridge(t)
+	a := startAgent(t, b.address, nil)
+	p := b.nextSession()
+	p.sendWelcome(1 << 20)
 	var accounts []Account
 	for i := range 10_000 {
-		account, _ := another(fmt.Sprintf("a-%05d", i), strings.Repeat("e", 2_000))
+		account, _ := newTestAccount(fmt.Sprintf("a-%05d", i), strings.Repeat("e", 2_000))
 		accounts = append(accounts, account)
 	}
 	if err := a.SetAccounts(accounts, nil); err != nil {
 		t.Fatal(err)
 	}
 	declared := map[string]bool{}
-	for _, account := range p.accounts().GetAccounts() {
+	for _, account := range p.receiveAccounts().GetAccounts() {
 		declared[account.GetName()] = true
 	}
-	must.Eventually(t, patience, "the remaining accounts are rejected", func() bool {
+	must.Eventually(t, waitTimeout, "the remaining accounts are rejected", func() bool {
 		return len(a.State().Rejected) == 10_000-len(declared)
 	})
 	for name, reason := range a.State().Rejected {
@@ -37,9 +37,9 @@ func TestAnAgentWithMoreDeclarationsThanFitServesTheOthers(t *testing.T) {
 		t.Errorf("%d accounts are declared, and the log does not name the others", len(declared))
 	}
 	p.end()
-	again := b.session()
-	again.welcome(1 << 20)
-	if n := len(again.accounts().GetAccounts()); n != len(declared) {
+	next := b.nextSession()
+	next.sendWelcome(1 << 20)
+	if n := len(next.receiveAccounts().GetAccounts()); n != len(declared) {
 		t.Errorf("%d accounts are declared to the next bridge, and %d were before", n, len(declared))
 	}
 }

@@ -13,20 +13,20 @@ import (
 )
 
 // flaps is how often the link breaks. Each is at another point of a session.
-const flaps = 1_000
+const disconnectCount = 1_000
 
-func TestAThousandBreaksOfTheLinkLoseNoRegistrationAndLeaveMemoryAsItWas(t *testing.T) {
-	b := newBridge(t)
-	a := start(t, b.address, nil)
-	sink := watch(t, a)
+func TestSession_SurvivesFlappingWithoutLeaks(t *testing.T) {
+	b := newFakeBridge(t)
+	a := startAgent(t, b.address, nil)
+	sink := watchPods(t, a)
 	// Meanwhile objects change.
 	ctx, stop := context.WithCancel(t.Context())
-	var changing sync.WaitGroup
-	more := make(chan int, flaps)
-	changing.Go(func() {
-		for i := range more {
+	var wg sync.WaitGroup
+	rounds := make(chan int, disconnectCount)
+	wg.Go(func() {
+		for i := range rounds {
 			for name := range 50 {
-				_ = sink.Put(ctx, pod(fmt.Sprint("p", name), fmt.Sprint(i))) // ends with the test
+				_ = sink.Put(ctx, newPod(fmt.Sprint("p", name), fmt.Sprint(i))) // ends with the test
 			}
 		}
 	})
@@ -34,34 +34,34 @@ func TestAThousandBreaksOfTheLinkLoseNoRegistrationAndLeaveMemoryAsItWas(t *test
 	var before runtime.MemStats
 	var goroutines int
 	slowest := time.Duration(0)
-	for i := range flaps {
-		more <- i
-		began := time.Now()
-		p := must.Receive(t, patience, "the agent's next session", b.came)
-		slowest = max(slowest, time.Since(began))
+	for i := range disconnectCount {
+		rounds <- i
+		start := time.Now()
+		p := must.Receive(t, waitTimeout, "the agent's next session", b.newSessions)
+		slowest = max(slowest, time.Since(start))
 		switch r.IntN(4) {
 		case 0: // before anything was said
 		case 1:
-			p.hello()
+			p.receiveHello()
 		case 2:
-			p.welcome(1 << 16)
+			p.sendWelcome(1 << 16)
 		case 3:
-			p.welcome(1 << 16)
-			p.attach(uint64(i) + 1)
-			must.Receive(t, patience, "the inventory stream", p.inventory)
+			p.sendWelcome(1 << 16)
+			p.sendAttached(uint64(i) + 1)
+			must.Receive(t, waitTimeout, "the inventory stream", p.inventory)
 		}
 		p.end()
-		b.forget(p)
-		if i == flaps/10 {
-			before, goroutines = weighed()
+		b.removeSession(p)
+		if i == disconnectCount/10 {
+			before, goroutines = resourceUsage()
 		}
 	}
-	after, left := weighed()
+	after, goroutinesAfter := resourceUsage()
 	stop()
-	close(more)
-	changing.Wait()
-	if grown := int64(after.HeapAlloc) - int64(before.HeapAlloc); grown > 16<<20 || left > goroutines+50 {
-		t.Errorf("%d bytes and %d goroutines more after %d further breaks", grown, left-goroutines, flaps*9/10)
+	close(rounds)
+	wg.Wait()
+	if grown := int64(after.HeapAlloc) - int64(before.HeapAlloc); grown > 16<<20 || goroutinesAfter > goroutines+50 {
+		t.Errorf("%d bytes and %d goroutines more after %d further breaks", grown, goroutinesAfter-goroutines, disconnectCount*9/10)
 	}
 	a.mu.Lock()
 	_, bytes := a.machine.Outbox("a")
@@ -69,10 +69,10 @@ func TestAThousandBreaksOfTheLinkLoseNoRegistrationAndLeaveMemoryAsItWas(t *test
 	if bytes > 32<<20 {
 		t.Errorf("%d bytes are in the outbox", bytes)
 	}
-	t.Logf("the slowest of %d registrations came after %s", flaps, slowest.Round(time.Millisecond))
+	t.Logf("the slowest of %d registrations came after %s", disconnectCount, slowest.Round(time.Millisecond))
 }
 
-func weighed() (m runtime.MemStats, goroutines int) {
+func resourceUsage() (m runtime.MemStats, goroutines int) {
 	runtime.GC()
 	runtime.ReadMemStats(&m)
 	return m, runtime.NumGoroutine()

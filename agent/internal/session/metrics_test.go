@@ -11,16 +11,16 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestEachCommittedEventIsMeasuredFromItsReading(t *testing.T) {
-	b := newBridge(t)
-	a := start(t, b.address, nil)
+func TestMetrics_RecordCommittedEvents(t *testing.T) {
+	b := newFakeBridge(t)
+	a := startAgent(t, b.address, nil)
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(a.Collectors()...)
-	sink := watch(t, a)
-	p := b.session()
-	p.welcome(1 << 20)
-	p.attach(1)
-	inventory := must.Receive(t, patience, "the inventory stream", p.inventory)
+	sink := watchPods(t, a)
+	p := b.nextSession()
+	p.sendWelcome(1 << 20)
+	p.sendAttached(1)
+	inventory := must.Receive(t, waitTimeout, "the inventory stream", p.inventory)
 	sink.Watches([]cats.Type{"pod"})
 	sink.Begin("pod")
 	sink.Live("pod")
@@ -41,20 +41,20 @@ func TestEachCommittedEventIsMeasuredFromItsReading(t *testing.T) {
 	}
 	count := func() float64 { return value("commit_seconds") }
 	ack := func(f *linkv1.InventoryUp) {
-		inventory.say(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Ack{Ack: &linkv1.Ack{Account: "a", Epoch: 1,
-			Seq: f.GetSeq()}}})
+		inventory.mustSend(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Ack{Ack: &linkv1.Ack{Account: "a",
+			Epoch: 1, Seq: f.GetSeq()}}})
 	}
-	must.ReceiveFirst(t, patience, "the digest of pods", inventory.up, func(f *linkv1.InventoryUp) bool {
+	must.ReceiveFirst(t, waitTimeout, "the digest of pods", inventory.up, func(f *linkv1.InventoryUp) bool {
 		ack(f)
 		group := f.GetDigest().GetGroup()
-		inventory.say(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Verdict{Verdict: &linkv1.Verdict{Account: "a",
-			Epoch: 1, Seq: f.GetSeq(), Group: group, Equal: true}}})
+		inventory.mustSend(&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Verdict{Verdict: &linkv1.Verdict{
+			Account: "a", Epoch: 1, Seq: f.GetSeq(), Group: group, Equal: true}}})
 		return group.GetType() == "pod"
 	})
-	if err := sink.Put(t.Context(), pod("one", "first")); err != nil {
+	if err := sink.Put(t.Context(), newPod("one", "first")); err != nil {
 		t.Fatal(err)
 	}
-	frame := must.ReceiveFirst(t, patience, "the pod", inventory.up, func(f *linkv1.InventoryUp) bool {
+	frame := must.ReceiveFirst(t, waitTimeout, "the pod", inventory.up, func(f *linkv1.InventoryUp) bool {
 		return len(f.GetBatch().GetChanges()) > 0
 	})
 	if n := count(); n != 0 {
@@ -64,8 +64,8 @@ func TestEachCommittedEventIsMeasuredFromItsReading(t *testing.T) {
 		t.Error("nothing is in the outbox, and the bridge has not acknowledged")
 	}
 	ack(frame)
-	must.Eventually(t, patience, "the commit is counted", func() bool { return count() == 1 })
-	if err := sink.Put(t.Context(), pod("one", "first")); err != nil { // changes nothing
+	must.Eventually(t, waitTimeout, "the commit is counted", func() bool { return count() == 1 })
+	if err := sink.Put(t.Context(), newPod("one", "first")); err != nil { // changes nothing
 		t.Fatal(err)
 	}
 	if value("objects_unchanged_total") != 1 {

@@ -9,29 +9,29 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestAClusterIsToldWhatItsBridgeWantsCachedAndNothingBefore(t *testing.T) {
-	b := newBridge(t)
-	told := make(chan *linkv1.CachePolicy, 10)
-	start(t, b.address, func(_ *Config, s *scripted) { s.cache = told })
-	p := b.session()
-	p.welcome(1 << 20)
+func TestSession_AppliesCachePolicyOfAcceptedAccount(t *testing.T) {
+	b := newFakeBridge(t)
+	policies := make(chan *linkv1.CachePolicy, 10)
+	startAgent(t, b.address, func(_ *Config, s *fakeBackend) { s.policies = policies })
+	p := b.nextSession()
+	p.sendWelcome(1 << 20)
 	select {
-	case policy := <-told:
+	case policy := <-policies:
 		t.Fatalf("got policy %v before any verdict", policy)
 	default:
 	}
 	verdict := func(v *linkv1.AccountVerdict) {
-		p.say(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{Verdict: v}})
+		p.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{Verdict: v}})
 	}
 	verdict(&linkv1.AccountVerdict{Account: "a", Reason: "refused for the test", Cache: &linkv1.CachePolicy{All: true}})
 	verdict(&linkv1.AccountVerdict{Account: "somebody's", Accepted: true, Cache: &linkv1.CachePolicy{All: true}})
 	want := &linkv1.CachePolicy{Kinds: []string{"configMap"}, OmitKinds: []string{"pod"}, OnlySpinnakerManaged: true}
 	verdict(&linkv1.AccountVerdict{Account: "a", Accepted: true, Cache: want})
-	if got := must.Receive(t, patience, "the policy", told); !proto.Equal(got, want) {
+	if got := must.Receive(t, waitTimeout, "the policy", policies); !proto.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
 	verdict(&linkv1.AccountVerdict{Account: "a", Accepted: true})
-	if got := must.Receive(t, patience, "the policy of a bridge that has none", told); got == nil ||
+	if got := must.Receive(t, waitTimeout, "the policy of a bridge that has none", policies); got == nil ||
 		!proto.Equal(got, &linkv1.CachePolicy{}) {
 		t.Error(got)
 	}

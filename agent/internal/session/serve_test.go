@@ -15,30 +15,30 @@ import (
 )
 
 // watched is a cluster that says when it is watched and when no longer.
-type watched struct {
-	scriptedCluster
+type trackedCluster struct {
+	fakeCluster
 
-	ended chan struct{}
+	stopped chan struct{}
 }
 
-func (w watched) Run(ctx context.Context, sink cluster.Sink) error {
-	defer close(w.ended)
-	return w.scriptedCluster.Run(ctx, sink)
+func (w trackedCluster) Run(ctx context.Context, sink cluster.Sink) error {
+	defer close(w.stopped)
+	return w.fakeCluster.Run(ctx, sink)
 }
 
 // another makes an account that a test adds while the agent runs.
-func another(name, environment string) (Account, watched) {
-	s := &scripted{sink: make(chan cluster.Sink, 1), run: func(context.Context, *linkv1.Operation,
+func newTestAccount(name, environment string) (Account, trackedCluster) {
+	s := &fakeBackend{sink: make(chan cluster.Sink, 1), run: func(context.Context, *linkv1.Operation,
 		io.Writer) *linkv1.Outcome {
 		return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
 	}}
-	w := watched{scriptedCluster{s}, make(chan struct{})}
+	w := trackedCluster{fakeCluster{s}, make(chan struct{})}
 	return Account{Declared: &linkv1.Account{Name: name, Environment: environment},
 		Records: cats.NewInventory(name, cats.Options{}),
-		Cluster: w, Executor: scriptedExecutor{s}}, w
+		Cluster: w, Executor: fakeExecutor{s}}, w
 }
 
-func names(accounts []*linkv1.Account) []string {
+func describeAccounts(accounts []*linkv1.Account) []string {
 	var list []string
 	for _, a := range accounts {
 		list = append(list, a.GetName()+" "+a.GetEnvironment())
@@ -46,39 +46,39 @@ func names(accounts []*linkv1.Account) []string {
 	return list
 }
 
-func (p *peer) accounts() *linkv1.Accounts {
+func (p *fakeSession) receiveAccounts() *linkv1.Accounts {
 	p.t.Helper()
-	return must.ReceiveFirst(p.t, patience, "the updated accounts", p.up, func(f *linkv1.SessionUp) bool {
+	return must.ReceiveFirst(p.t, waitTimeout, "the updated accounts", p.up, func(f *linkv1.SessionUp) bool {
 		return f.GetAccounts() != nil
 	}).GetAccounts()
 }
 
-func TestAccountsComeChangeAndLeaveWithinASession(t *testing.T) {
-	b := newBridge(t)
-	a := start(t, b.address, nil)
-	p := b.session()
-	p.welcome(1 << 20)
-	first, cluster := another("b", "one")
+func TestSetAccounts_AddsUpdatesAndRemoves(t *testing.T) {
+	b := newFakeBridge(t)
+	a := startAgent(t, b.address, nil)
+	p := b.nextSession()
+	p.sendWelcome(1 << 20)
+	first, cluster := newTestAccount("b", "one")
 	if err := a.SetAccounts([]Account{first}, []string{"a"}); err != nil {
 		t.Fatal(err)
 	}
-	said := p.accounts()
-	if diff := cmp.Diff([]string{"b one"}, names(said.GetAccounts())); diff != "" ||
-		!cmp.Equal(said.GetRemoved(), []string{"a"}) {
-		t.Error(diff, said.GetRemoved())
+	got := p.receiveAccounts()
+	if diff := cmp.Diff([]string{"b one"}, describeAccounts(got.GetAccounts())); diff != "" ||
+		!cmp.Equal(got.GetRemoved(), []string{"a"}) {
+		t.Error(diff, got.GetRemoved())
 	}
-	must.Receive(t, patience, "the new account's sink", cluster.sink)
+	must.Receive(t, waitTimeout, "the new account's sink", cluster.sink)
 
 	changed := first
 	changed.Declared = &linkv1.Account{Name: "b", Environment: "two"}
 	if err := a.SetAccounts([]Account{changed}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff([]string{"b two"}, names(p.accounts().GetAccounts())); diff != "" {
+	if diff := cmp.Diff([]string{"b two"}, describeAccounts(p.receiveAccounts().GetAccounts())); diff != "" {
 		t.Error(diff)
 	}
 	select {
-	case <-cluster.ended:
+	case <-cluster.stopped:
 		t.Error("the cluster of an account that declares something else is not watched any more")
 	case <-cluster.sink:
 		t.Error("the cluster of an account that declares something else is watched twice")
@@ -88,22 +88,22 @@ func TestAccountsComeChangeAndLeaveWithinASession(t *testing.T) {
 	if err := a.SetAccounts(nil, []string{"b"}); err != nil {
 		t.Fatal(err)
 	}
-	<-cluster.ended
-	if said := p.accounts(); len(said.GetAccounts()) != 0 {
-		t.Error(said)
+	<-cluster.stopped
+	if got := p.receiveAccounts(); len(got.GetAccounts()) != 0 {
+		t.Error(got)
 	}
 }
 
-func TestWhatAnAccountThatLeftStillListsReachesNobody(t *testing.T) {
-	b := newBridge(t)
-	a := start(t, b.address, nil)
-	old := watch(t, a)
-	fresh, _ := another("a", "")
-	if err := a.SetAccounts([]Account{fresh}, nil); err != nil {
+func TestSetAccounts_DiscardsEventsOfReplacedAccount(t *testing.T) {
+	b := newFakeBridge(t)
+	a := startAgent(t, b.address, nil)
+	old := watchPods(t, a)
+	replacement, _ := newTestAccount("a", "")
+	if err := a.SetAccounts([]Account{replacement}, nil); err != nil {
 		t.Fatal(err)
 	}
 	old.Begin("pod")
-	if err := old.Put(t.Context(), pod("left", "")); !errors.Is(err, errAccountRemoved) {
+	if err := old.Put(t.Context(), newPod("left", "")); !errors.Is(err, errAccountRemoved) {
 		t.Errorf("an object of an account that left: %v", err)
 	}
 	old.Live("pod")
@@ -116,11 +116,11 @@ func TestWhatAnAccountThatLeftStillListsReachesNobody(t *testing.T) {
 	}
 }
 
-func TestTheSameNameTwiceChangesNothing(t *testing.T) {
-	b := newBridge(t)
-	a := start(t, b.address, nil)
-	one, _ := another("b", "")
-	if err := a.SetAccounts([]Account{one, one}, nil); err == nil {
+func TestSetAccounts_RejectsDuplicateNames(t *testing.T) {
+	b := newFakeBridge(t)
+	a := startAgent(t, b.address, nil)
+	duplicate, _ := newTestAccount("b", "")
+	if err := a.SetAccounts([]Account{duplicate, duplicate}, nil); err == nil {
 		t.Error("accepted")
 	}
 	if a.lookupAccount("a") == nil || a.lookupAccount("b") != nil {

@@ -17,31 +17,31 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestAgentOpensItsStreamsWithTheSecretOfItsWelcome(t *testing.T) {
-	b := newBridge(t)
+func TestSession_OpensStreamsAfterWelcome(t *testing.T) {
+	b := newFakeBridge(t)
 	b.token = "flt_of_the_test"
-	a := start(t, b.address, nil)
+	a := startAgent(t, b.address, nil)
 	if s := a.State(); s.Connected || s.Problem == "" {
 		t.Errorf("before it connected: %+v", s)
 	}
-	p := b.session()
-	p.welcome(1 << 20)
-	must.Receive(t, patience, "the inventory stream", p.inventory)
-	must.Receive(t, patience, "the operations stream", p.operations)
-	must.Eventually(t, patience, "the state is connected", func() bool { s := a.State(); return s.Connected && s.Problem == "" })
-	p.say(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{Verdict: &linkv1.AccountVerdict{Account: "a",
+	p := b.nextSession()
+	p.sendWelcome(1 << 20)
+	must.Receive(t, waitTimeout, "the inventory stream", p.inventory)
+	must.Receive(t, waitTimeout, "the operations stream", p.operations)
+	must.Eventually(t, waitTimeout, "the state is connected", func() bool { s := a.State(); return s.Connected && s.Problem == "" })
+	p.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Verdict{Verdict: &linkv1.AccountVerdict{Account: "a",
 		Reason: "not yours"}}})
-	must.Eventually(t, patience, "the rejected account is reported", func() bool { return a.State().Rejected["a"] == "not yours" })
-	p.attach(1)
-	must.Eventually(t, patience, "the rejection is cleared", func() bool { return len(a.State().Rejected) == 0 })
+	must.Eventually(t, waitTimeout, "the rejected account is reported", func() bool { return a.State().Rejected["a"] == "not yours" })
+	p.sendAttached(1)
+	must.Eventually(t, waitTimeout, "the rejection is cleared", func() bool { return len(a.State().Rejected) == 0 })
 }
 
-func TestAgentThatIsNotLetInSaysWhyAndReadsItsTokenForEachTry(t *testing.T) {
-	b := newBridge(t)
+func TestSession_RereadsTokenAfterRejection(t *testing.T) {
+	b := newFakeBridge(t)
 	b.token = "right"
 	var reads atomic.Int64
 	rotated := make(chan struct{})
-	a := start(t, b.address, func(cfg *Config, _ *scripted) {
+	a := startAgent(t, b.address, func(cfg *Config, _ *fakeBackend) {
 		cfg.Token = func() (string, error) {
 			select {
 			case <-rotated:
@@ -54,18 +54,18 @@ func TestAgentThatIsNotLetInSaysWhyAndReadsItsTokenForEachTry(t *testing.T) {
 			return "wrong", nil
 		}
 	})
-	must.Eventually(t, patience, "the authentication failure is reported", func() bool {
+	must.Eventually(t, waitTimeout, "the authentication failure is reported", func() bool {
 		return strings.Contains(a.State().Problem, "could not authenticate this agent: the token is not known")
 	})
 	if !strings.Contains(a.log.String(), "enrollment token: "+errBroken.Error()) {
 		t.Error("the token read error was not logged")
 	}
 	close(rotated)
-	b.session().welcome(1 << 20)
-	must.Eventually(t, patience, "the agent is connected", func() bool { return a.State().Connected })
+	b.nextSession().sendWelcome(1 << 20)
+	must.Eventually(t, waitTimeout, "the agent is connected", func() bool { return a.State().Connected })
 }
 
-func TestPausesGrowToTheirBoundAndAreRandomAfterASessionThatWorked(t *testing.T) {
+func TestBackoff_GrowsToMaxWithJitter(t *testing.T) {
 	p := Backoff{Reconnect: 8 * time.Second, Base: time.Second, Max: 10 * time.Second, Multiplier: 2, Jitter: 0.1}
 	for tries, want := range []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 8 * time.Second,
 		10 * time.Second, 10 * time.Second} {
@@ -88,7 +88,7 @@ func TestPausesGrowToTheirBoundAndAreRandomAfterASessionThatWorked(t *testing.T)
 	}
 }
 
-func TestALinkThatBreaksEveryFewSecondsMakesNoPauseLonger(t *testing.T) {
+func TestBackoff_ResetsAfterShortSessions(t *testing.T) {
 	p := Backoff{Reconnect: 8 * time.Second, Base: time.Second, Max: time.Minute, Multiplier: 2}
 	for _, c := range []struct {
 		what     string
@@ -116,137 +116,137 @@ func TestALinkThatBreaksEveryFewSecondsMakesNoPauseLonger(t *testing.T) {
 	}
 }
 
-func TestWhatABridgeSaysLastIsTheReasonThoughItsStreamEndsWithIt(t *testing.T) {
-	b := newBridge(t)
-	a := start(t, b.address, nil)
+func TestSession_ReportsCloseReason(t *testing.T) {
+	b := newFakeBridge(t)
+	a := startAgent(t, b.address, nil)
 	for i := range 30 {
 		reason := "reason " + string(rune('a'+i))
-		p := b.session()
-		p.welcome(1 << 20)
-		p.close(linkv1.Close_CODE_RETRY, reason)
-		must.Eventually(t, patience, "the log contains "+reason, func() bool { return strings.Contains(a.log.String(), `reason="`+reason+`"`) })
+		p := b.nextSession()
+		p.sendWelcome(1 << 20)
+		p.sendClose(linkv1.Close_CODE_RETRY, reason)
+		must.Eventually(t, waitTimeout, "the log contains "+reason, func() bool { return strings.Contains(a.log.String(), `reason="`+reason+`"`) })
 	}
 }
 
-func TestAgentThatIsRefusedTriesAsRarelyAsItMay(t *testing.T) {
-	b := newBridge(t)
-	a := start(t, b.address, func(cfg *Config, _ *scripted) { cfg.Backoff.Max = time.Hour })
-	p := b.session()
-	p.welcome(1 << 20)
-	p.close(linkv1.Close_CODE_REFUSED, "upgrade it")
-	must.Eventually(t, patience, "the error and the retry delay are logged", func() bool {
+func TestSession_UsesMaxBackoffWhenRejected(t *testing.T) {
+	b := newFakeBridge(t)
+	a := startAgent(t, b.address, func(cfg *Config, _ *fakeBackend) { cfg.Backoff.Max = time.Hour })
+	p := b.nextSession()
+	p.sendWelcome(1 << 20)
+	p.sendClose(linkv1.Close_CODE_REFUSED, "upgrade it")
+	must.Eventually(t, waitTimeout, "the error and the retry delay are logged", func() bool {
 		log := a.log.String()
 		return strings.Contains(log, "level=ERROR") && strings.Contains(log, `reason="upgrade it" next_try=1h0m0s`)
 	})
 }
 
-func TestBridgeThatAcceptsAndDropsAnAgentIsAskedMoreAndMoreRarely(t *testing.T) {
-	b := newBridge(t)
-	a := start(t, b.address, func(cfg *Config, _ *scripted) {
+func TestSession_BacksOffWhenDroppedImmediately(t *testing.T) {
+	b := newFakeBridge(t)
+	a := startAgent(t, b.address, func(cfg *Config, _ *fakeBackend) {
 		cfg.Backoff = Backoff{Base: time.Millisecond, Max: time.Hour, Multiplier: 4}
 	})
 	for _, pause := range []string{"1ms", "4ms", "16ms", "64ms"} {
-		p := b.session()
-		p.welcome(1 << 20)
+		p := b.nextSession()
+		p.sendWelcome(1 << 20)
 		p.err = status.Error(codes.Unavailable, "dropped")
 		p.end()
-		must.Eventually(t, patience, "the retry delay is "+pause, func() bool {
+		must.Eventually(t, waitTimeout, "the retry delay is "+pause, func() bool {
 			return strings.Contains(a.log.String(), " next_try="+pause)
 		})
 	}
 }
 
-func TestDrainedAgentGoesWhereItIsSentAndComesBackWhenThatFails(t *testing.T) {
-	first, second := newBridge(t), newBridge(t)
-	a := start(t, first.address, nil)
-	p := first.session()
-	p.welcome(1 << 20)
-	p.say(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Drain{Drain: &linkv1.Drain{GraceMs: 60_000, Reason: "moving",
+func TestSession_FollowsDrainAndFallsBack(t *testing.T) {
+	first, second := newFakeBridge(t), newFakeBridge(t)
+	a := startAgent(t, first.address, nil)
+	p := first.nextSession()
+	p.sendWelcome(1 << 20)
+	p.send(&linkv1.SessionDown{Frame: &linkv1.SessionDown_Drain{Drain: &linkv1.Drain{GraceMs: 60_000, Reason: "moving",
 		Addresses: []string{"no port", second.address}}}})
-	must.ReceiveFirst(t, patience, "goodbye", p.up, func(f *linkv1.SessionUp) bool { return f.GetGoodbye() != nil })
+	must.ReceiveFirst(t, waitTimeout, "goodbye", p.up, func(f *linkv1.SessionUp) bool { return f.GetGoodbye() != nil })
 	p.end()
-	moved := second.session()
-	moved.welcome(1 << 20)
-	must.Eventually(t, patience, "the agent is connected", func() bool { return a.State().Connected })
+	moved := second.nextSession()
+	moved.sendWelcome(1 << 20)
+	must.Eventually(t, waitTimeout, "the agent is connected", func() bool { return a.State().Connected })
 	if log := a.log.String(); !strings.Contains(log, `address="no port"`) || strings.Contains(log, "level=ERROR") {
 		t.Errorf("the invalid address was not skipped with a warning:\n%s", log)
 	}
 	moved.end()
-	first.session()
+	first.nextSession()
 }
 
-func TestAgentThatStopsSaysGoodbyeAndWaitsUntilItIsRead(t *testing.T) {
-	b := newBridge(t)
-	a := start(t, b.address, nil)
-	p := b.session()
-	p.welcome(1 << 20)
-	must.Receive(t, patience, "the operations stream", p.operations)
+func TestShutdown_SendsGoodbye(t *testing.T) {
+	b := newFakeBridge(t)
+	a := startAgent(t, b.address, nil)
+	p := b.nextSession()
+	p.sendWelcome(1 << 20)
+	must.Receive(t, waitTimeout, "the operations stream", p.operations)
 	a.stop()
-	bye := must.ReceiveFirst(t, patience, "goodbye", p.up,
+	bye := must.ReceiveFirst(t, waitTimeout, "goodbye", p.up,
 		func(f *linkv1.SessionUp) bool { return f.GetGoodbye() != nil })
 	if bye.GetGoodbye().GetReason() == "" {
 		t.Error("goodbye gives no reason")
 	}
 	p.end()
-	a.leave()
+	a.shutdown()
 	if strings.Contains(a.log.String(), "graceful disconnect timed out") {
 		t.Error("the goodbye was not read in time")
 	}
 }
 
-func TestAgentThatStopsLetsRunningOperationsEnd(t *testing.T) {
-	b := newBridge(t)
+func TestShutdown_WaitsForRunningOperations(t *testing.T) {
+	b := newFakeBridge(t)
 	proceed, running := make(chan struct{}), make(chan struct{})
-	a := start(t, b.address, func(_ *Config, s *scripted) {
+	a := startAgent(t, b.address, func(_ *Config, s *fakeBackend) {
 		s.run = func(context.Context, *linkv1.Operation, io.Writer) *linkv1.Outcome {
 			close(running)
 			<-proceed
 			return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
 		}
 	})
-	p := b.session()
-	p.welcome(1 << 20)
-	p.attach(1)
-	ops := must.Receive(t, patience, "the operations stream", p.operations)
-	ops.say(begin("op", true, 1<<20, 0))
-	must.Receive(t, patience, "the operation's start", running)
+	p := b.nextSession()
+	p.sendWelcome(1 << 20)
+	p.sendAttached(1)
+	ops := must.Receive(t, waitTimeout, "the operations stream", p.operations)
+	ops.mustSend(startFrame("op", true, 1<<20, 0))
+	must.Receive(t, waitTimeout, "the operation's start", running)
 	a.stop()
-	ops.say(begin("late", true, 1<<20, 0))
-	if o := must.ReceiveFirst(t, patience, "the late operation's answer", ops.up,
-		ended("late")).GetOutcome(); o.GetState() != linkv1.Outcome_STATE_NOT_STARTED {
+	ops.mustSend(startFrame("late", true, 1<<20, 0))
+	if o := must.ReceiveFirst(t, waitTimeout, "the late operation's answer", ops.up,
+		isOutcomeOf("late")).GetOutcome(); o.GetState() != linkv1.Outcome_STATE_NOT_STARTED {
 		t.Errorf("an operation that came after the goodbye: %v", o)
 	}
-	ops.say(received("late"))
+	ops.mustSend(receivedFrame("late"))
 	close(proceed)
-	if o := must.ReceiveFirst(t, patience, "the outcome", ops.up,
-		ended("op")).GetOutcome(); o.GetState() != linkv1.Outcome_STATE_DONE {
+	if o := must.ReceiveFirst(t, waitTimeout, "the outcome", ops.up,
+		isOutcomeOf("op")).GetOutcome(); o.GetState() != linkv1.Outcome_STATE_DONE {
 		t.Errorf("outcome %v", o)
 	}
-	ops.say(received("op"))
-	must.ReceiveFirst(t, patience, "goodbye", p.up, func(f *linkv1.SessionUp) bool { return f.GetGoodbye() != nil })
+	ops.mustSend(receivedFrame("op"))
+	must.ReceiveFirst(t, waitTimeout, "goodbye", p.up, func(f *linkv1.SessionUp) bool { return f.GetGoodbye() != nil })
 	p.end()
 }
 
-func TestAgentThatStopsDoesNotWaitForABridgeThatDoesNotAnswer(t *testing.T) {
+func TestShutdown_SkipsUnresponsiveBridge(t *testing.T) {
 	// accepts by its backlog, and says nothing
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = listener.Close() }()
-	dialled := make(chan struct{})
-	a := start(t, listener.Addr().String(), func(cfg *Config, _ *scripted) {
-		cfg.Token = func() (string, error) { close(dialled); return "flt_of_the_test", nil }
+	dialed := make(chan struct{})
+	a := startAgent(t, listener.Addr().String(), func(cfg *Config, _ *fakeBackend) {
+		cfg.Token = func() (string, error) { close(dialed); return "flt_of_the_test", nil }
 	})
-	must.Receive(t, patience, "a connection attempt", dialled)
-	a.leave()
+	must.Receive(t, waitTimeout, "a connection attempt", dialed)
+	a.shutdown()
 	if strings.Contains(a.log.String(), "graceful disconnect timed out") {
 		t.Error("it waited for a bridge that it was not connected to")
 	}
 }
 
-// TestAnAgentRendersEachFormatThatItOffers is for whoever makes the next format.
-func TestAnAgentRendersEachFormatThatItOffers(t *testing.T) {
+// TestSession_RendersAllOfferedFormats is for whoever makes the next format.
+func TestSession_RendersAllOfferedFormats(t *testing.T) {
 	newest, oldest := cats.Format, cats.OldestFormat
 	if newest > 1 && oldest > newest-1 {
 		t.Errorf("agents and bridges of format %d cannot work with those of the release before", newest)

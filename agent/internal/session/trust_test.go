@@ -21,31 +21,31 @@ import (
 )
 
 // authority is a CA of a test.
-type authority struct {
+type testCA struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
 }
 
-func newAuthority(t *testing.T) *authority {
+func newTestCA(t *testing.T) *testCA {
 	t.Helper()
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test CA"},
 		NotBefore: time.Now().Add(-2 * time.Hour), NotAfter: time.Now().AddDate(10, 0, 0),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
-	a := &authority{}
-	a.certificate, a.key = sign(t, template, nil)
+	a := &testCA{}
+	a.certificate, a.key = signCertificate(t, template, nil)
 	return a
 }
 
 // sign makes a certificate; without a parent it signs itself.
-func sign(t *testing.T, template *x509.Certificate, by *authority) (*x509.Certificate, *ecdsa.PrivateKey) {
+func signCertificate(t *testing.T, template *x509.Certificate, issuer *testCA) (*x509.Certificate, *ecdsa.PrivateKey) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	parent, signer := template, key
-	if by != nil {
-		parent, signer = by.certificate, by.key
+	if issuer != nil {
+		parent, signer = issuer.certificate, issuer.key
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, &key.PublicKey, signer)
 	if err != nil {
@@ -58,12 +58,12 @@ func sign(t *testing.T, template *x509.Certificate, by *authority) (*x509.Certif
 	return certificate, key
 }
 
-func (a *authority) pin() string {
+func (a *testCA) pin() string {
 	sum := sha256.Sum256(a.certificate.RawSubjectPublicKeyInfo)
 	return "sha256:" + hex.EncodeToString(sum[:])
 }
 
-func (a *authority) file(t *testing.T) string {
+func (a *testCA) writePEM(t *testing.T) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "ca.pem")
 	if err := os.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: a.certificate.Raw}),
@@ -74,7 +74,7 @@ func (a *authority) file(t *testing.T) string {
 }
 
 // leaf is a bridge's certificate with the chain that it shows.
-func (a *authority) leaf(t *testing.T, expires time.Time, whole bool, names ...string) tls.Certificate {
+func (a *testCA) issueLeaf(t *testing.T, expires time.Time, fullChain bool, names ...string) tls.Certificate {
 	t.Helper()
 	template := &x509.Certificate{SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "bridge"},
 		NotBefore: time.Now().Add(-2 * time.Hour), NotAfter: expires,
@@ -86,16 +86,16 @@ func (a *authority) leaf(t *testing.T, expires time.Time, whole bool, names ...s
 			template.DNSNames = append(template.DNSNames, name)
 		}
 	}
-	certificate, key := sign(t, template, a)
+	certificate, key := signCertificate(t, template, a)
 	chain := [][]byte{certificate.Raw}
-	if whole {
+	if fullChain {
 		chain = append(chain, a.certificate.Raw)
 	}
 	return tls.Certificate{Certificate: chain, PrivateKey: key}
 }
 
 // shake lets a client with that trust meet a server with that certificate, over real TLS.
-func shake(t *testing.T, trust Trust, address string, shown tls.Certificate) error {
+func handshake(t *testing.T, trust Trust, address string, serverCert tls.Certificate) error {
 	t.Helper()
 	cfg, err := trust.TLSConfig(address, nil)
 	if err != nil {
@@ -108,26 +108,26 @@ func shake(t *testing.T, trust Trust, address string, shown tls.Certificate) err
 	served := make(chan struct{})
 	go func() {
 		defer close(served)
-		there, err := listener.Accept()
+		serverConn, err := listener.Accept()
 		if err != nil {
 			return
 		}
-		defer func() { _ = there.Close() }()
-		_ = tls.Server(there, &tls.Config{Certificates: []tls.Certificate{shown}, MinVersion: tls.VersionTLS12,
-			NextProtos: []string{"h2"}}).HandshakeContext(t.Context())
+		defer func() { _ = serverConn.Close() }()
+		_ = tls.Server(serverConn, &tls.Config{Certificates: []tls.Certificate{serverCert},
+			MinVersion: tls.VersionTLS12, NextProtos: []string{"h2"}}).HandshakeContext(t.Context())
 	}()
-	here, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", listener.Addr().String())
+	clientConn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", listener.Addr().String())
 	if err == nil {
-		err = tls.Client(here, cfg).HandshakeContext(t.Context())
-		_ = here.Close()
+		err = tls.Client(clientConn, cfg).HandshakeContext(t.Context())
+		_ = clientConn.Close()
 	}
 	_ = listener.Close()
 	<-served
 	return err
 }
 
-func TestAgentTrustsExactlyTheBridgeThatItWasToldTo(t *testing.T) {
-	ours, other := newAuthority(t), newAuthority(t)
+func TestTrust_VerifiesBridgeCertificate(t *testing.T) {
+	trusted, other := newTestCA(t), newTestCA(t)
 	later, past := time.Now().Add(time.Hour), time.Now().Add(-time.Hour)
 	for name, c := range map[string]struct {
 		trust   Trust
@@ -135,61 +135,62 @@ func TestAgentTrustsExactlyTheBridgeThatItWasToldTo(t *testing.T) {
 		shown   tls.Certificate
 		want    string // "": trusted
 	}{
-		"the pinned CA, by DNS name": {Trust{Pin: ours.pin()}, "bridge.example:9091",
-			ours.leaf(t, later, true, "bridge.example"), ""},
-		"the pinned CA, in upper case": {Trust{Pin: "sha256:" + strings.ToUpper(ours.pin()[7:])},
-			"bridge.example:9091", ours.leaf(t, later, true, "bridge.example"), ""},
-		"one of two pinned CAs": {Trust{Pin: other.pin() + ", " + ours.pin()}, "bridge.example:9091",
-			ours.leaf(t, later, true, "bridge.example"), ""},
-		"neither of two pinned CAs": {Trust{Pin: ours.pin() + "," + ours.pin()}, "bridge.example:9091",
-			other.leaf(t, later, true, "bridge.example"), other.pin()},
-		"the pinned CA, by IPv4 address": {Trust{Pin: ours.pin()}, "127.0.0.1:9091",
-			ours.leaf(t, later, true, "127.0.0.1"), ""},
-		"the pinned CA, by IPv6 address": {Trust{Pin: ours.pin()},
-			"[::1]:9091", ours.leaf(t, later, true, "::1"), ""},
-		"the pinned CA, under another server name": {Trust{Pin: ours.pin(), ServerName: "inner.example"},
-			"outer.example:9091", ours.leaf(t, later, true, "inner.example"), ""},
-		"the pinned CA's leaf for another name": {Trust{Pin: ours.pin()}, "bridge.example:9091",
-			ours.leaf(t, later, true, "elsewhere.example"), "not bridge.example"},
-		"the pinned CA's leaf for another address": {Trust{Pin: ours.pin()}, "127.0.0.1:9091",
-			ours.leaf(t, later, true, "127.0.0.2"), "not 127.0.0.1"},
-		"the pinned CA's leaf, expired": {Trust{Pin: ours.pin()}, "bridge.example:9091",
-			ours.leaf(t, past, true, "bridge.example"), "expired"},
-		"the pinned CA's leaf without the CA": {Trust{Pin: ours.pin()}, "bridge.example:9091",
-			ours.leaf(t, later, false, "bridge.example"), "send the full chain"},
-		"another CA than the pinned one": {Trust{Pin: ours.pin()}, "bridge.example:9091",
-			other.leaf(t, later, true, "bridge.example"), other.pin()},
-		"another CA's leaf beside the pinned CA": {Trust{Pin: ours.pin()}, "bridge.example:9091",
+		"the pinned CA, by DNS name": {Trust{Pin: trusted.pin()}, "bridge.example:9091",
+			trusted.issueLeaf(t, later, true, "bridge.example"), ""},
+		"the pinned CA, in upper case": {Trust{Pin: "sha256:" + strings.ToUpper(trusted.pin()[7:])},
+			"bridge.example:9091", trusted.issueLeaf(t, later, true, "bridge.example"), ""},
+		"one of two pinned CAs": {Trust{Pin: other.pin() + ", " + trusted.pin()}, "bridge.example:9091",
+			trusted.issueLeaf(t, later, true, "bridge.example"), ""},
+		"neither of two pinned CAs": {Trust{Pin: trusted.pin() + "," + trusted.pin()}, "bridge.example:9091",
+			other.issueLeaf(t, later, true, "bridge.example"), other.pin()},
+		"the pinned CA, by IPv4 address": {Trust{Pin: trusted.pin()}, "127.0.0.1:9091",
+			trusted.issueLeaf(t, later, true, "127.0.0.1"), ""},
+		"the pinned CA, by IPv6 address": {Trust{Pin: trusted.pin()},
+			"[::1]:9091", trusted.issueLeaf(t, later, true, "::1"), ""},
+		"the pinned CA, under another server name": {Trust{Pin: trusted.pin(), ServerName: "inner.example"},
+			"outer.example:9091", trusted.issueLeaf(t, later, true, "inner.example"), ""},
+		"the pinned CA's leaf for another name": {Trust{Pin: trusted.pin()}, "bridge.example:9091",
+			trusted.issueLeaf(t, later, true, "elsewhere.example"), "not bridge.example"},
+		"the pinned CA's leaf for another address": {Trust{Pin: trusted.pin()}, "127.0.0.1:9091",
+			trusted.issueLeaf(t, later, true, "127.0.0.2"), "not 127.0.0.1"},
+		"the pinned CA's leaf, expired": {Trust{Pin: trusted.pin()}, "bridge.example:9091",
+			trusted.issueLeaf(t, past, true, "bridge.example"), "expired"},
+		"the pinned CA's leaf without the CA": {Trust{Pin: trusted.pin()}, "bridge.example:9091",
+			trusted.issueLeaf(t, later, false, "bridge.example"), "send the full chain"},
+		"another CA than the pinned one": {Trust{Pin: trusted.pin()}, "bridge.example:9091",
+			other.issueLeaf(t, later, true, "bridge.example"), other.pin()},
+		"another CA's leaf beside the pinned CA": {Trust{Pin: trusted.pin()}, "bridge.example:9091",
 			func() tls.Certificate {
-				c := other.leaf(t, later, false, "bridge.example")
-				c.Certificate = append(c.Certificate, ours.certificate.Raw)
+				c := other.issueLeaf(t, later, false, "bridge.example")
+				c.Certificate = append(c.Certificate, trusted.certificate.Raw)
 				return c
 			}(), "unknown authority"},
-		"the CA of the file": {Trust{CAFile: ours.file(t)}, "bridge.example:9091",
-			ours.leaf(t, later, false, "bridge.example"), ""},
-		"another CA than the file's": {Trust{CAFile: ours.file(t)}, "bridge.example:9091",
-			other.leaf(t, later, true, "bridge.example"), "unknown authority"},
-		"the file's CA, another name": {Trust{CAFile: ours.file(t)}, "bridge.example:9091",
-			ours.leaf(t, later, true, "elsewhere.example"), "not bridge.example"},
-		"the pin overrides the file": {Trust{CAFile: other.file(t), Pin: ours.pin()}, "bridge.example:9091",
-			other.leaf(t, later, true, "bridge.example"), other.pin()},
-		"the system CAs by default": {Trust{}, "bridge.example:9091", ours.leaf(t, later, true, "bridge.example"),
+		"the CA of the file": {Trust{CAFile: trusted.writePEM(t)}, "bridge.example:9091",
+			trusted.issueLeaf(t, later, false, "bridge.example"), ""},
+		"another CA than the file's": {Trust{CAFile: trusted.writePEM(t)}, "bridge.example:9091",
+			other.issueLeaf(t, later, true, "bridge.example"), "unknown authority"},
+		"the file's CA, another name": {Trust{CAFile: trusted.writePEM(t)}, "bridge.example:9091",
+			trusted.issueLeaf(t, later, true, "elsewhere.example"), "not bridge.example"},
+		"the pin overrides the file": {Trust{CAFile: other.writePEM(t), Pin: trusted.pin()}, "bridge.example:9091",
+			other.issueLeaf(t, later, true, "bridge.example"), other.pin()},
+		"the system CAs by default": {Trust{}, "bridge.example:9091", trusted.issueLeaf(t, later, true,
+			"bridge.example"),
 			"unknown authority"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := shake(t, c.trust, c.address, c.shown)
+			err := handshake(t, c.trust, c.address, c.shown)
 			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("got %v, want %q", err, c.want)
 			}
 		})
 	}
-	if err := shake(t, Trust{Pin: ours.pin()}, "bridge.example:9091",
-		other.leaf(t, later, true, "bridge.example")); !errors.Is(err, ErrPin) {
+	if err := handshake(t, Trust{Pin: trusted.pin()}, "bridge.example:9091",
+		other.issueLeaf(t, later, true, "bridge.example")); !errors.Is(err, ErrPin) {
 		t.Errorf("%v is not ErrPin", err)
 	}
 }
 
-func TestTrustThatCannotBeIsRefusedByKeyAndWhatToDo(t *testing.T) {
+func TestTrust_RejectsInvalidSettings(t *testing.T) {
 	empty := filepath.Join(t.TempDir(), "empty.pem")
 	if err := os.WriteFile(empty, []byte("not a certificate"), 0o600); err != nil {
 		t.Fatal(err)
@@ -216,24 +217,24 @@ func TestTrustThatCannotBeIsRefusedByKeyAndWhatToDo(t *testing.T) {
 	}
 }
 
-// TestAClockThatIsOffByAnHourIsNoMatterAndOneThatIsOffByMoreIsNamed shakes hands over real TLS, with certificates as
+// TestTrust_ReportsLargeClockSkew shakes hands over real TLS, with certificates as
 // bridges make them: good from two hours ago on, for thirty days.
-func TestAClockThatIsOffByAnHourIsNoMatterAndOneThatIsOffByMoreIsNamed(t *testing.T) {
-	a := newAuthority(t)
-	shown := a.leaf(t, time.Now().AddDate(0, 0, 30), true, "127.0.0.1")
-	for off, want := range map[time.Duration]string{
+func TestTrust_ReportsLargeClockSkew(t *testing.T) {
+	a := newTestCA(t)
+	serverCert := a.issueLeaf(t, time.Now().AddDate(0, 0, 30), true, "127.0.0.1")
+	for skew, want := range map[time.Duration]string{
 		-time.Hour:            "",
 		time.Hour:             "",
 		-3 * time.Hour:        "behind the bridge's; synchronize both clocks with NTP",
 		31 * 24 * time.Hour:   "the bridge certificate expired at ",
 		-400 * 24 * time.Hour: "synchronize both clocks with NTP",
 	} {
-		for name, trust := range map[string]Trust{"pin": {Pin: a.pin()}, "CA": {CAFile: a.file(t)}} {
-			trust.Now = func() time.Time { return time.Now().Add(off) }
-			err := shake(t, trust, "127.0.0.1:9091", shown)
+		for name, trust := range map[string]Trust{"pin": {Pin: a.pin()}, "CA": {CAFile: a.writePEM(t)}} {
+			trust.Now = func() time.Time { return time.Now().Add(skew) }
+			err := handshake(t, trust, "127.0.0.1:9091", serverCert)
 			if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want) ||
 				!strings.Contains(err.Error(), "the local time is ")) {
-				t.Errorf("a clock that is off by %s, %s: %v, want %q", off, name, err, want)
+				t.Errorf("a clock that is off by %s, %s: %v, want %q", skew, name, err, want)
 			}
 		}
 	}
