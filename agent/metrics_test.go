@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/proto/metricspage"
 )
 
-// typical are values of an agent with one account of 2,000 objects.
+// typicalValues are the documented values for an agent with one account of 2,000 objects.
 var typicalValues = map[string]string{
 	"fairlead_agent_accounts":                             "1 served",
 	"fairlead_agent_batch_changes":                        "1 to 10; hundreds at startup",

@@ -13,14 +13,14 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// A fake API server counts what it is asked.
+// The fake API server counts the list requests.
 func TestAgent_ListsOnceIfCacheIsEmpty(t *testing.T) {
 	const applications, pods = 6, 200
 	for name, c := range map[string]struct {
 		surveys            bool
 		minLists, maxLists int
 	}{
-		// Three pages of 500 hold the pods.
+		// The pods fill three pages of 500.
 		"the bridge reports an empty cache": {true, 3, 3},
 		"the bridge sends no survey":        {false, 6, 12},
 	} {

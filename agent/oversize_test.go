@@ -14,7 +14,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// deployment has an argument of so many bytes. An API server takes objects of up to 1.5 MiB.
+// deploymentManifest returns a Deployment with an argument of the given size. API servers accept objects of up to 1.5
+// MiB.
 func deploymentManifest(name string, bytes int) string {
 	return fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":%q},"spec":{"replicas":0,"selector":{"matchLabels":{"app":%[1]q}},
 "template":{"metadata":{"labels":{"app":%[1]q}},"spec":{"containers":[{"name":"c","image":"i","args":[%q]}]}}}}`, name, strings.Repeat("x", bytes))

@@ -39,13 +39,13 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// recorder stands between an agent and its bridge and keeps every byte that leaves the agent.
+// recordingProxy is a TCP proxy between an agent and its bridge that records every byte that the agent sends.
 type recordingProxy struct {
 	listener net.Listener
 	target   string
 
 	mu    sync.Mutex
-	sent  [][]byte // by connection
+	sent  [][]byte // One entry for each connection.
 	conns []net.Conn
 	wg    sync.WaitGroup
 }
@@ -106,8 +106,8 @@ func (r *recordingProxy) serve() {
 	}
 }
 
-// said is everything that left: the bytes as they were, what the headers say, and each message, decompressed if it was
-// compressed.
+// decodedTraffic returns everything that the agent sent: the raw bytes, the decoded headers and the decompressed
+// messages.
 func (r *recordingProxy) decodedTraffic(t *testing.T) []byte {
 	t.Helper()
 	r.mu.Lock()
@@ -125,7 +125,7 @@ func (r *recordingProxy) decodedTraffic(t *testing.T) []byte {
 		for {
 			frame, err := framer.ReadFrame()
 			if err != nil {
-				break // the last one may be cut
+				break // The last frame may be truncated.
 			}
 			switch f := frame.(type) {
 			case *http2.DataFrame:
@@ -168,17 +168,17 @@ func decompress(t *testing.T, compressed bool, message []byte) []byte {
 	return text
 }
 
-// greedy is a bridge that has nothing in its tables and wants everything that it is told of. It is scripted: what
-// counts here is what the agent says to it.
+// fakeBridge is a scripted bridge with an empty cache, which requests every object that the agent offers.
 type fakeBridge struct {
 	agentv1.UnimplementedAgentServiceServer
 
 	policy *linkv1.CachePolicy
-	// largest body that it takes.
+	// maxBodyBytes is the largest row body that the bridge accepts.
 	maxBodyBytes uint32
-	// surveys: it says that its tables are empty, as a bridge does. agrees: it is content with every digest.
+	// sendsSurvey makes the bridge report its empty cache, as a real bridge does. acceptsDigests makes it report every
+	// digest as equal.
 	sendsSurvey, acceptsDigests bool
-	// bodies counts rows by type.
+	// mu guards counts, which counts the received rows and digests by key.
 	mu     sync.Mutex
 	counts map[string]int
 }
@@ -232,7 +232,7 @@ func (b *fakeBridge) Inventory(stream agentv1.AgentService_InventoryServer) erro
 			responses = append(responses, &linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Want{Want: want}})
 		}
 		if d := f.GetDigest(); d != nil {
-			// The first time a group differs; its comparison is not repeated.
+			// Only the first digest of a group differs, so that the resync is not repeated.
 			b.mu.Lock()
 			name := account + " " + d.GetGroup().String()
 			b.counts[name]++
@@ -266,14 +266,14 @@ func (b *fakeBridge) Operations(stream agentv1.AgentService_OperationsServer) er
 	return nil
 }
 
-// has tells whether the bridge was sent an account's object.
+// hasObject reports whether the bridge has received an account's object.
 func (b *fakeBridge) hasObject(account string, typ cats.Type, path string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.counts[account+" "+string(typ)+" "+path] > 0
 }
 
-// count is how many objects of a kind the bridge was sent, compared how many digests of it.
+// objectCount returns the number of objects of a kind that the bridge has received.
 func (b *fakeBridge) objectCount(account string, typ cats.Type) (n int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -291,7 +291,7 @@ func (b *fakeBridge) digestCount(account, typ string) int {
 	return b.counts[account+" "+(&linkv1.Group{Type: typ}).String()]
 }
 
-// planted makes objects in a cluster.
+// clusterFixture creates objects in a test namespace.
 type clusterFixture struct {
 	t         *testing.T
 	admin     dynamic.Interface
@@ -306,7 +306,7 @@ func (p *clusterFixture) create(resource, manifest string) {
 	}
 	client := p.admin.Resource(schema.GroupVersionResource{Group: object.GroupVersionKind().Group, Version: "v1",
 		Resource: resource})
-	// The manager's name is in managedFields and nowhere else.
+	// The manager's name appears only in managedFields.
 	options := metav1.CreateOptions{FieldManager: "planted-manager"}
 	var err error
 	if resource == "namespaces" {
@@ -319,17 +319,17 @@ func (p *clusterFixture) create(resource, manifest string) {
 	}
 }
 
-// forbidden are the values that must not leave the cluster: what a Secret holds, in each form and place that it can
-// have, and what is hidden.
+// sensitiveValues must never leave the cluster. They are Secret contents in every encoding and location, and markers of
+// excluded objects.
 var sensitiveValues = []string{
 	"planted-plain-value", "cGxhbnRlZC1wbGFpbi12YWx1ZQ==", // data
 	"planted-string-value", "cGxhbnRlZC1zdHJpbmctdmFsdWU=", // stringData
-	"planted-applied-value", "cGxhbnRlZC1hcHBsaWVkLXZhbHVl", // the annotation that kubectl keeps a manifest in
+	"planted-applied-value", "cGxhbnRlZC1hcHBsaWVkLXZhbHVl", // kubectl's last-applied-configuration annotation
 	"planted-manager", "fieldsV1", // managedFields
 	"planted-ignored", "planted-omitted-kind", "planted-old-event",
 }
 
-// all makes objects of which something must not leave, named after a phase.
+// createSensitiveObjects creates objects that contain sensitive values, with phase in their names.
 func (p *clusterFixture) createSensitiveObjects(phase string) {
 	applied, err := json.Marshal(
 		`{"apiVersion":"v1","kind":"Secret","data":{"k":"cGxhbnRlZC1hcHBsaWVkLXZhbHVl"},"stringData":{"l":"planted-applied-value"}}`)
@@ -372,7 +372,7 @@ func TestAgent_NeverSendsSensitiveData(t *testing.T) {
 			p.createSensitiveObjects(phase)
 			waitForPhase(phase)
 			traffic := proxy.decodedTraffic(t)
-			// What is looked for is found where it is: otherwise the rest would say nothing.
+			// Positive control: without these matches, the absence checks below would prove nothing.
 			for _, visible := range []string{"visible-listed", "visible-" + phase, "secret-" + phase,
 				"fairlead-session"} {
 				if !bytes.Contains(traffic, []byte(visible)) {
@@ -396,7 +396,7 @@ func TestAgent_NeverSendsSensitiveData(t *testing.T) {
 	}
 }
 
-// plant makes a namespace for what a test makes.
+// newClusterFixture creates a namespace for a test's objects.
 func newClusterFixture(t *testing.T, name string) (p *clusterFixture, kubeconfig string) {
 	t.Helper()
 	kubeconfig = testenv.Kube(t).Kubeconfig
@@ -417,7 +417,7 @@ func newClusterFixture(t *testing.T, name string) (p *clusterFixture, kubeconfig
 	return p, kubeconfig
 }
 
-// watchedBy runs an agent on the cluster, whose account shows the namespace, and connects it to a bridge.
+// startAgent runs an agent with one account for the fixture's namespace, and connects it to bridge.
 func (p *clusterFixture) startAgent(t *testing.T, kubeconfig string, bridge *fakeBridge) (*recordingProxy,
 	*logbuffer.Text) {
 	t.Helper()

@@ -21,7 +21,7 @@ func TestLogWriter_WritesToConfiguredOutputs(t *testing.T) {
 		{config.LogFile{}, "", "one\n"},
 		{config.LogFile{Path: file}, "one\n", "one\n"},
 		{config.LogFile{Path: file, Alone: true}, "one\none\n", ""},
-		// In a container whose file system is read-only, as ours are.
+		// The path is not writable, as in a container with a read-only file system.
 		{config.LogFile{Path: "/proc/none/agent.log", Alone: true}, "one\none\n",
 			"cannot write to the log file; logging to standard error instead"},
 	} {

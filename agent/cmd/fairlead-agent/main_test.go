@@ -140,8 +140,8 @@ func TestConfigCheck_ValidatesKubeconfigs(t *testing.T) {
 	}
 }
 
-// With package plugin the linker keeps whatever a plugin could call, which doubles the program and what of it is in
-// memory.
+// Importing package plugin makes the linker keep every function that a plugin could call, which doubles the size of the
+// binary and its memory use.
 func TestBuild_ExcludesPluginPackage(t *testing.T) {
 	makefile, err := os.ReadFile(filepath.Join("..", "..", "..", "Makefile"))
 	if err != nil {

@@ -33,7 +33,7 @@ func TestFleet_DropDoesNotRestoreOldConfig(t *testing.T) {
 		return p.fleet.runCtx != nil
 	})
 
-	// A new file is being put in force while the bridge takes its account back.
+	// A new configuration is being applied while the bridge withdraws its account.
 	p.fleet.applyMu.Lock()
 	dropped := make(chan struct{})
 	go func() { defer close(dropped); p.fleet.Drop("given") }()
@@ -78,7 +78,7 @@ func TestFleet_EnforcesDynamicAccountLimit(t *testing.T) {
 	}
 }
 
-// given is a fleet that bridges have given accounts to, and the kubeconfig of an API server that answers.
+// newDynamicFleet returns a fleet with the given dynamic accounts, and a kubeconfig for a fake API server.
 func newDynamicFleet(t *testing.T, accounts map[string]config.Account) (*Fleet, []byte) {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -120,14 +120,14 @@ func TestFleet_SkipsProbeForServedRevision(t *testing.T) {
 	if err := f.addDynamicAccount(t.Context(), assign); err != nil || f.managed["a"].served == nil {
 		t.Fatal("the account is not served:", err)
 	}
-	f.probeSlots = nil // to ask its API server would take for ever
+	f.probeSlots = nil // A probe would now block forever.
 	if err := f.addDynamicAccount(t.Context(), assign); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestFleet_RejectsOversizedDeclarations(t *testing.T) {
-	large := strings.Repeat("e", 1_000_000) // sixteen fit
+	large := strings.Repeat("e", 1_000_000) // Sixteen accounts of this size fit.
 	accounts := map[string]config.Account{}
 	for i := range 16 {
 		name := fmt.Sprint("given-", i)

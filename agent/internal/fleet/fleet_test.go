@@ -28,13 +28,13 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// TestMain looks for goroutines that were left; idle connections of the process's clients are none.
+// TestMain checks for leaked goroutines, ignoring those of idle HTTP connections.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("internal/poll.runtime_pollWait"),
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop"))
 }
 
-// place is an agent's directory, and what its session is told.
+// fixture holds an agent's configuration directory, and acts as a fake Session that records the fleet's updates.
 type fixture struct {
 	t     *testing.T
 	dir   string
@@ -47,7 +47,7 @@ type fixture struct {
 	setAccountsCalls int
 }
 
-// patience bounds waits that end by a condition.
+// waitTimeout limits how long a test waits for a condition.
 const waitTimeout = 2 * time.Minute
 
 func newFixture(t *testing.T) *fixture {
@@ -59,7 +59,7 @@ func newFixture(t *testing.T) *fixture {
 
 func (p *fixture) path(name string) string { return filepath.Join(p.dir, name) }
 
-// write replaces a file in one step, as careful programs do.
+// writeFile replaces a file atomically, and expands DIR in its content.
 func (p *fixture) writeFile(name, content string) {
 	p.t.Helper()
 	part := p.path(name) + ".part"
@@ -71,7 +71,7 @@ func (p *fixture) writeFile(name, content string) {
 	}
 }
 
-// kubeconfig writes one for a server that nobody asks.
+// writeKubeconfig writes a kubeconfig with the given server and token.
 func (p *fixture) writeKubeconfig(name, server, token string) {
 	p.t.Helper()
 	content, err := json.Marshal(map[string]any{
@@ -99,7 +99,7 @@ func (p *fixture) loadConfig() *config.Config {
 	return cfg
 }
 
-// start makes a fleet of what armory-agent.yml says, and has it followed until the test ends.
+// start creates a fleet from armory-agent.yml, and runs it with a reloader until the test ends.
 func (p *fixture) start() *Reloader {
 	p.t.Helper()
 	cfg := p.loadConfig()
@@ -131,10 +131,10 @@ func (p *fixture) SetAccounts(served []session.Account, removed []string) error 
 	return nil
 }
 
-// RefuseAssigned implements Session.
+// RejectAssignment implements Session.
 func (*fixture) RejectAssignment(*linkv1.Assigned) {}
 
-// records tells accounts apart: they are others once an account was started anew.
+// records returns each account's inventory. A different pointer means that the account was restarted.
 func (p *fixture) records() map[string]*cats.Inventory {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -243,14 +243,14 @@ func TestReloader_KeepsPreviousConfigOnError(t *testing.T) {
 		return strings.Contains(r.Status().Problem, "no such file")
 	})
 
-	// One entry is wrong: that account stays as it was, the others follow.
+	// An account with an invalid entry is unchanged, while the other accounts are updated.
 	p.writeFile("armory-agent.yml",
 		`kubernetes: {accounts: [{name: a, kubeconfigFile: DIR/a.kubeconfig, permissions: {READ: []}}, {name: b, kubeconfigFile: DIR/b.kubeconfig, namespaces: [x]}]}`)
 	p.eventually("b is restarted", func() bool { return p.records()["b"] != before["b"] })
 	if p.records()["a"] != before["a"] || len(p.removed) > 0 {
 		t.Error("the account with an invalid entry changed")
 	}
-	// Reading it again, as long as it is refused in part, tells the session nothing new.
+	// Reloading a partly rejected configuration does not update the session again.
 	p.mu.Lock()
 	calls := p.setAccountsCalls
 	p.mu.Unlock()
@@ -290,7 +290,7 @@ func TestReloader_AppliesLastOfRapidChanges(t *testing.T) {
 func TestReloader_DetectsConfigMapSwap(t *testing.T) {
 	p := newFixture(t)
 	writeThreeKubeconfigs(p)
-	// As the kubelet mounts one: the file is a link into ..data, which is a link to a directory.
+	// Mimic the kubelet: the file is a symlink into ..data, which is a symlink to a directory.
 	publish := func(version, content string) {
 		t.Helper()
 		if err := os.Mkdir(p.path(version), 0o700); err != nil {

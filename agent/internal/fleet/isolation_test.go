@@ -26,14 +26,14 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// accounts that one agent serves, and how many changes each of them sees for a measurement.
+// The number of accounts in the agent, and the number of changes to each account in one measurement.
 const accountCount, changesPerMeasurement = 100, 5
 
-// seen is what one account's cluster told.
+// recordingSink is a cluster.Sink that records one account's events.
 type recordingSink struct {
 	mu          sync.Mutex
 	live        map[cats.Type]bool
-	firstSeenAt map[string]time.Time // of objects, by name
+	firstSeenAt map[string]time.Time // Keyed by object name.
 }
 
 func (s *recordingSink) Watches([]cats.Type)    {}
@@ -68,7 +68,7 @@ func (s *recordingSink) seenAt(name string) time.Time {
 	return s.firstSeenAt[name]
 }
 
-// bad returns API servers that are wrong in one way each: fault fakes.
+// startFaultyServers returns the URLs of fake API servers, each with a different fault.
 func startFaultyServers(t *testing.T) map[string]string {
 	t.Helper()
 	serve := func(handler http.HandlerFunc) string {
@@ -98,13 +98,14 @@ func startFaultyServers(t *testing.T) map[string]string {
 				if _, err := w.Write(make([]byte, 64<<10)); err != nil {
 					return
 				}
-				time.Sleep(5 * time.Millisecond) // a slow server, so that the test does not busy the machine
+				time.Sleep(5 * time.Millisecond) // Throttle the response to limit CPU use.
 			}
 		}),
 	}
 }
 
-// crowd is the accounts of one agent, each with an API server of its own (fakes: no machine runs a hundred real ones).
+// fleetFixture is a fleet in which each account has its own fake API server, because one machine cannot run a hundred
+// real servers.
 type fleetFixture struct {
 	*fixture
 
@@ -133,7 +134,7 @@ func newFleetFixture(t *testing.T) *fleetFixture {
 	return c
 }
 
-// configure writes the agent's file; others names kubeconfigs that accounts have in the place of their own.
+// writeConfig writes the agent configuration. overrides maps accounts to replacement kubeconfigs.
 func (c *fleetFixture) writeConfig(overrides map[string]string) {
 	var entries []string
 	for name := range c.clusters {
@@ -145,7 +146,7 @@ func (c *fleetFixture) writeConfig(overrides map[string]string) {
 	c.writeFile("armory-agent.yml", "timeoutSeconds: 3600\nkubernetes: {accounts: ["+strings.Join(entries, ", ")+"]}")
 }
 
-// run watches the clusters of accounts until the test ends.
+// startWatches watches the named accounts' clusters until the test ends.
 func (c *fleetFixture) startWatches(names ...string) {
 	c.fleet.mu.Lock()
 	defer c.fleet.mu.Unlock()
@@ -161,8 +162,7 @@ func (c *fleetFixture) startWatches(names ...string) {
 	}
 }
 
-// measure changes something in each cluster again and again and returns how long it takes until the agent has seen it,
-// and how long reads take.
+// measure repeatedly changes each cluster, and returns the sorted watch lags and read latencies.
 func (c *fleetFixture) measure(names []string) (lags, reads []time.Duration) {
 	for range changesPerMeasurement {
 		c.round++
@@ -197,14 +197,14 @@ func (c *fleetFixture) cluster(name string) *cluster.Cluster {
 	return c.fleet.managed[name].cluster
 }
 
-// listings counts how often the agent listed kinds of accounts and began watches, but for what measure read.
+// listCount returns the number of list and watch requests for the accounts, excluding the reads in measure.
 func (c *fleetFixture) listCount(names []string) (n int) {
 	n = -c.round * len(names)
 	for _, name := range names {
 		for _, plural := range []string{"pods", "deployments"} {
 			n += c.clusters[name].Asked("list", plural) + c.clusters[name].Asked("watch", plural)
 		}
-		// Namespaces are listed each minute, to see whether this still is the same cluster.
+		// Namespace lists are not counted, because they run every minute to verify the cluster's identity.
 		n += c.clusters[name].Asked("watch", "namespaces")
 	}
 	return n
@@ -222,8 +222,7 @@ func TestFleet_IsolatesFailingAccounts(t *testing.T) {
 		})
 	})
 
-	// The first ones will fare badly, each in its own way. What the others are like before that is what they are to be
-	// like after it.
+	// Each of the first accounts gets a different fault. The other accounts must behave the same before and after.
 	overrides := map[string]string{}
 	for fault, server := range startFaultyServers(t) {
 		c.writeKubeconfig(fault+".kubeconfig", server, "token")
@@ -256,7 +255,7 @@ func TestFleet_IsolatesFailingAccounts(t *testing.T) {
 	c.clusters[garbled].Fault(fakekube.Fault{Break: fakekube.Garble})
 	c.clusters[garbled].Sever()
 	c.writeConfig(overrides)
-	delete(previous, expired) // the same API server: the same cluster
+	delete(previous, expired) // Its API server is unchanged, so it keeps its cluster.
 	for name := range previous {
 		c.eventually("account "+name+" has another API server, and so another cluster", func() bool {
 			return c.cluster(name) != previous[name]
@@ -266,7 +265,7 @@ func TestFleet_IsolatesFailingAccounts(t *testing.T) {
 	c.measure(good)
 	c.eventually("the failing accounts report their problems", func() bool {
 		for name, file := range overrides {
-			// The last two are in their time limits still.
+			// Requests to the hanging and endless servers have not timed out yet.
 			if c.cluster(name).Status().Problem == "" && name != expired && file != "hanging.kubeconfig" &&
 				file != "endless.kubeconfig" {
 				return false
@@ -293,7 +292,7 @@ func TestFleet_IsolatesFailingAccounts(t *testing.T) {
 	}
 }
 
-// ask reads something as an operation would.
+// listPods lists pods as an operation would, and returns the latency.
 func listPods(t *testing.T, c *cluster.Cluster) (time.Duration, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

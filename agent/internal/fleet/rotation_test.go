@@ -25,7 +25,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// vaultPlace is a place whose account's kubeconfig is in a real Vault, for a real cluster.
+// vaultFixture has one account for a real cluster, whose kubeconfig is stored in a real Vault.
 type vaultFixture struct {
 	*fixture
 
@@ -71,7 +71,7 @@ kubernetes: {accounts: [{name: prod, kubeconfigFile: 'encryptedFile:vault!e:secr
 	return v
 }
 
-// put gives the account a new service account, and writes its kubeconfig to Vault.
+// storeKubeconfig creates a service account and writes its kubeconfig to Vault.
 func (v *vaultFixture) storeKubeconfig(user string) {
 	v.t.Helper()
 	ctx, meta := v.t.Context(), metav1.ObjectMeta{Name: user, Namespace: "default"}
@@ -107,7 +107,7 @@ func (v *vaultFixture) storeKubeconfig(user string) {
 	}
 }
 
-// token is what the agent logs in with now.
+// currentToken returns the bearer token that the agent currently uses.
 func (v *vaultFixture) currentToken() string {
 	v.fleet.mu.Lock()
 	defer v.fleet.mu.Unlock()
@@ -115,7 +115,7 @@ func (v *vaultFixture) currentToken() string {
 	return access.Config.BearerToken
 }
 
-// asks reads something of the cluster as an operation would.
+// listPods lists pods as an operation would.
 func (v *vaultFixture) listPods() error {
 	v.fleet.mu.Lock()
 	cluster := v.fleet.managed["prod"].cluster
@@ -150,7 +150,7 @@ func TestVaultKubeconfig_RotatesAndSurvivesOutage(t *testing.T) {
 		metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	// The API server goes on to believe a token for a while that it has seen.
+	// The API server caches a deleted token briefly, so also check that the token has changed.
 	v.eventually("the new credentials are in use", func() bool {
 		return v.currentToken() != previous && v.listPods() == nil
 	})

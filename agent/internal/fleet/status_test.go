@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// listener keeps what a bridge is told of an account's problem.
+// problemSink records the account problem that is reported to the bridge.
 type problemSink struct {
 	*recordingSink
 	problem atomic.Value

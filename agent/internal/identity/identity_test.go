@@ -23,12 +23,12 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// client-go keeps its connections to an API server for the process.
+// client-go keeps its API server connections open for the life of the process.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("golang.org/x/net/http2.(*ClientConn).readLoop"))
 }
 
-// sign makes the certificate that a bridge would.
+// signCSR issues a certificate as a bridge would.
 func signCSR(t *testing.T, request []byte) [][]byte {
 	t.Helper()
 	csr, err := x509.ParseCertificateRequest(request)
@@ -75,7 +75,7 @@ func TestCredential_SchedulesRenewalByDuration(t *testing.T) {
 	if !c.RenewAt().Equal(now.Add(16 * time.Hour)) {
 		t.Errorf("due at %s", c.RenewAt())
 	}
-	// The next request is by the same key, and names the certificate.
+	// The next request uses the same key and includes the previous certificate.
 	nextRequest, previous, err := c.CreateCSR(ctx)
 	if err != nil || previous == nil {
 		t.Fatal(err)

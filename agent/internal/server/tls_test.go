@@ -25,7 +25,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// ownCertificate writes a certificate for 127.0.0.1 that is its own CA, with its encrypted key, into one file.
+// writeSelfSignedCert writes a self-signed certificate and its encrypted key to one file.
 func writeSelfSignedCert(t *testing.T, password string) (file string, trusted *x509.CertPool,
 	clientCert tls.Certificate) {
 	t.Helper()

@@ -16,14 +16,14 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// scripted is a cluster and an executor that do what a test says: fault fakes.
+// fakeBackend holds the scripted behavior of a fake cluster and a fake executor.
 type fakeBackend struct {
 	sink     chan cluster.Sink
 	policies chan *linkv1.CachePolicy
 	fetch    func(ctx context.Context, t cats.Type, keys []cats.Key,
 		each func(cats.Key, map[string]any, error) error) error
 	run func(ctx context.Context, op *linkv1.Operation, output io.Writer) *linkv1.Outcome
-	// rests gets what the session says of its rest, listing is how long it says that it takes.
+	// standbyCalls receives the arguments of SetStandby. listDuration is the result of ListDuration.
 	standbyCalls chan bool
 	listDuration time.Duration
 }
@@ -65,7 +65,7 @@ func (s fakeExecutor) Run(ctx context.Context, op *linkv1.Operation, output io.W
 	return s.run(ctx, op, output)
 }
 
-// agent is a session that runs, with one account "a".
+// testAgent is a running session with one account, "a".
 type testAgent struct {
 	*Session
 	*fakeBackend

@@ -21,18 +21,18 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// patience bounds waits that end by a condition.
+// waitTimeout limits how long a test waits for a condition.
 const waitTimeout = 30 * time.Second
 
-// bridge is a scripted bridge, over real gRPC on loopback: a fault fake. Tests say for each session what a bridge says,
-// right or wrong.
+// fakeBridge is a scripted bridge that serves real gRPC on loopback. Tests choose the frames of each session, including
+// invalid ones.
 type fakeBridge struct {
 	agentv1.UnimplementedAgentServiceServer
 
 	t           *testing.T
 	address     string
 	newSessions chan *fakeSession
-	// only token is let in, if there is one.
+	// token, if set, is the only token that is accepted.
 	token string
 
 	mu           sync.Mutex
@@ -40,7 +40,7 @@ type fakeBridge struct {
 	peers        map[string]*fakeSession
 }
 
-// peer is one session of an agent, as its bridge sees it.
+// fakeSession is the bridge's side of one agent session.
 type fakeSession struct {
 	t          *testing.T
 	secret     string
@@ -50,10 +50,10 @@ type fakeSession struct {
 	operations chan *fakeStream[linkv1.OperationUp, linkv1.OperationDown]
 	done       chan struct{}
 	endOnce    sync.Once
-	err        error // what the session's stream ends with
+	err        error // err is the status with which the session stream closes.
 }
 
-// wire is one further stream of a session.
+// fakeStream is the inventory or operations stream of a session.
 type fakeStream[U, D any] struct {
 	t    *testing.T
 	up   chan *U
@@ -81,7 +81,8 @@ func newFakeBridge(t *testing.T) *fakeBridge {
 	return b
 }
 
-// collect reads a stream into a channel, which is closed with the stream.
+// readIntoChannel returns a channel and a function that copies a stream into it. The channel is closed when the stream
+// closes.
 func readIntoChannel[U any](recv func() (*U, error)) (chan *U, func()) {
 	up := make(chan *U, 10_000)
 	return up, func() {
@@ -121,7 +122,7 @@ func (b *fakeBridge) Session(stream agentv1.AgentService_SessionServer) error {
 	return p.err
 }
 
-// forget lets go of a session that is over: a test of many would hold what all of them said.
+// removeSession releases a closed session, so that a test with many sessions does not retain all their frames.
 func (b *fakeBridge) removeSession(p *fakeSession) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -169,10 +170,10 @@ func (p *fakeSession) wait(ctx context.Context) error {
 	}
 }
 
-// end ends the session's streams.
+// end closes the session's streams.
 func (p *fakeSession) end() { p.endOnce.Do(func() { close(p.done) }) }
 
-// session takes an agent's next session. It ends with the test, before the agent does.
+// nextSession waits for the agent's next session. Test cleanup closes the session before it stops the agent.
 func (b *fakeBridge) nextSession() *fakeSession {
 	b.t.Helper()
 	p := must.Receive(b.t, waitTimeout, "a session", b.newSessions)

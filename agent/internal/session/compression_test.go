@@ -16,7 +16,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// workload is a deployment's pod as a cluster has it, of about 4 KiB, with what differs from pod to pod.
+// realisticPod returns the i-th pod of a typical workload, about 4 KiB in size.
 func realisticPod(i int) map[string]any {
 	text := fmt.Sprintf(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"checkout-%[1]d-7d9f8c6b5-%05[2]x","namespace":"team-%[3]d","uid":"%08[2]x-11d2-4f0a-9d55-%012[2]x","resourceVersion":"%[4]d",
 "creationTimestamp":"2026-01-01T00:%02[5]d:%02[6]dZ","labels":{"app":"checkout-%[1]d","pod-template-hash":"7d9f8c6b5","app.kubernetes.io/managed-by":"spinnaker","app.kubernetes.io/name":"checkout"},
@@ -41,7 +41,7 @@ func realisticPod(i int) map[string]any {
 	return object
 }
 
-// batch is a frame as the inventory stream carries it, of so many pods.
+// marshalBatch returns an encoded inventory frame with the given number of pods.
 func marshalBatch(tb testing.TB, pods int) []byte {
 	tb.Helper()
 	inventory := cats.NewInventory("production-eu", cats.Options{})
@@ -61,8 +61,8 @@ func marshalBatch(tb testing.TB, pods int) []byte {
 	return message
 }
 
-// BenchmarkCompression measures what docs/benchmarks.md says about compressing inventory: the ratio, and processor time
-// for each MB in both directions, for a batch of a first load and for one of a single change.
+// BenchmarkCompression produces the compression figures in docs/benchmarks.md: the ratio and the CPU time per MB in
+// both directions, for an initial load and for a single change.
 func BenchmarkCompression(b *testing.B) {
 	fast, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 func TestExplainError_MessageTooLarge(t *testing.T) {
-	// The words are grpc-go's (rpc_util.go, stream.go), of this end and of the other.
+	// These are grpc-go's messages for the sending and the receiving side (rpc_util.go, stream.go).
 	for _, grpcMessage := range []string{
 		"trying to send message larger than max (20000000 vs. 16777216)",
 		"grpc: received message after decompression larger than max 5242880",
@@ -22,7 +22,7 @@ func TestExplainError_MessageTooLarge(t *testing.T) {
 }
 
 func TestExplainError_ProxyResponse(t *testing.T) {
-	// The words are grpc-go's (internal/transport, http2_client.go) for an answer that has no status of gRPC.
+	// This is grpc-go's message for a response without a gRPC status (internal/transport/http2_client.go).
 	const grpcMessage = "unexpected HTTP status code received from server: "
 	const page = `; transport: received unexpected content-type "text/html"`
 	for httpStatus, want := range map[string]string{

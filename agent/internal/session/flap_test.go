@@ -12,21 +12,21 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
-// flaps is how often the link breaks. Each is at another point of a session.
+// disconnectCount is how often the connection breaks, each time at a random stage of the session.
 const disconnectCount = 1_000
 
 func TestSession_SurvivesFlappingWithoutLeaks(t *testing.T) {
 	b := newFakeBridge(t)
 	a := startAgent(t, b.address, nil)
 	sink := watchPods(t, a)
-	// Meanwhile objects change.
+	// Objects keep changing during the test.
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	rounds := make(chan int, disconnectCount)
 	wg.Go(func() {
 		for i := range rounds {
 			for name := range 50 {
-				_ = sink.Put(ctx, newPod(fmt.Sprint("p", name), fmt.Sprint(i))) // ends with the test
+				_ = sink.Put(ctx, newPod(fmt.Sprint("p", name), fmt.Sprint(i))) // Put fails only when the test ends.
 			}
 		}
 	})
@@ -40,7 +40,7 @@ func TestSession_SurvivesFlappingWithoutLeaks(t *testing.T) {
 		p := must.Receive(t, waitTimeout, "the agent's next session", b.newSessions)
 		slowest = max(slowest, time.Since(start))
 		switch r.IntN(4) {
-		case 0: // before anything was said
+		case 0: // Disconnect before any frame is exchanged.
 		case 1:
 			p.receiveHello()
 		case 2:

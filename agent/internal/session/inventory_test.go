@@ -27,7 +27,7 @@ func creditFrame(bytes uint64) *linkv1.InventoryDown {
 	return &linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Credit{Credit: &linkv1.Credit{Bytes: bytes}}}
 }
 
-// agree answers digests with "equal" and acknowledges everything, until a frame fits.
+// ackUntil acknowledges every frame and reports every digest as equal, until a frame matches.
 func ackUntil(t *testing.T, w *inventoryStream, what string, match func(*linkv1.InventoryUp) bool) *linkv1.InventoryUp {
 	t.Helper()
 	return must.ReceiveFirst(t, waitTimeout, what, w.up, func(f *linkv1.InventoryUp) bool {
@@ -43,7 +43,7 @@ func ackUntil(t *testing.T, w *inventoryStream, what string, match func(*linkv1.
 	})
 }
 
-// watch tells the agent's session of a cluster that has pods, all of them listed.
+// watchPods reports a completely listed pod kind to the agent's sink, and returns the sink.
 func watchPods(t *testing.T, a *testAgent) cluster.Sink {
 	t.Helper()
 	sink := must.Receive(t, waitTimeout, "the cluster's sink", a.sink)
@@ -57,7 +57,7 @@ func isDigestOf(typ string) func(*linkv1.InventoryUp) bool {
 	return func(f *linkv1.InventoryUp) bool { return f.GetDigest().GetGroup().GetType() == typ }
 }
 
-// Discovery was incomplete when the kinds were told first: one that nobody asked for was possible then.
+// Discovery was incomplete at first, so the initial list of kinds included one that does not exist.
 func TestApplications_CompleteWithoutNonexistentKind(t *testing.T) {
 	b := newFakeBridge(t)
 	a := startAgent(t, b.address, nil)
@@ -72,7 +72,7 @@ func TestApplications_CompleteWithoutNonexistentKind(t *testing.T) {
 		isDigestOf("applications"))
 }
 
-// The webhook that converts it is gone, and its definition is not. No custom resource makes an application exist.
+// The CRD has outlived its conversion webhook. Custom resources never create applications.
 func TestApplications_CompleteWithoutUnlistableCustomKind(t *testing.T) {
 	b := newFakeBridge(t)
 	a := startAgent(t, b.address, nil)

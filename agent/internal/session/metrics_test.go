@@ -24,7 +24,7 @@ func TestMetrics_RecordCommittedEvents(t *testing.T) {
 	sink.Watches([]cats.Type{"pod"})
 	sink.Begin("pod")
 	sink.Live("pod")
-	// value is a gauge's or counter's value, and how often a histogram was told something.
+	// value returns the value of a gauge or counter, or the sample count of a histogram.
 	value := func(name string) float64 {
 		t.Helper()
 		families, err := registry.Gather()
@@ -65,7 +65,7 @@ func TestMetrics_RecordCommittedEvents(t *testing.T) {
 	}
 	ack(frame)
 	must.Eventually(t, waitTimeout, "the commit is counted", func() bool { return count() == 1 })
-	if err := sink.Put(t.Context(), newPod("one", "first")); err != nil { // changes nothing
+	if err := sink.Put(t.Context(), newPod("one", "first")); err != nil { // The pod is unchanged.
 		t.Fatal(err)
 	}
 	if value("objects_unchanged_total") != 1 {

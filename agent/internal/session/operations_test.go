@@ -97,7 +97,7 @@ func TestOperation_FlowControlDoesNotBlockOthers(t *testing.T) {
 		}
 	}
 	read(credit)
-	// Another one overtakes it.
+	// A second operation finishes while the first is blocked.
 	ops.mustSend(startFrame("quick", false, 2<<20, 0))
 	must.ReceiveFirst(t, waitTimeout, "the other operation's outcome", ops.up, func(f *linkv1.OperationUp) bool {
 		if f.GetId() == "slow" {
@@ -132,7 +132,7 @@ func TestOperation_CancelUnblocksOutput(t *testing.T) {
 	must.Receive(t, waitTimeout, "output", ops.up)
 	ops.mustSend(&linkv1.OperationDown{Id: "op",
 		Frame: &linkv1.OperationDown_Cancel{Cancel: &linkv1.Cancel{Reason: "nobody waits"}}})
-	// The output that was kept is told first, as far as there is credit for it.
+	// Buffered output is sent before the outcome, and needs credit.
 	ops.mustSend(&linkv1.OperationDown{Id: "op", Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: 8 << 20}})
 	if o := must.ReceiveFirst(t, waitTimeout, "the outcome", ops.up,
 		isOutcomeOf("op")).GetOutcome(); o.GetState() != linkv1.Outcome_STATE_CANCELLED ||

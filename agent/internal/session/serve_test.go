@@ -14,7 +14,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// watched is a cluster that says when it is watched and when no longer.
+// trackedCluster is a fake cluster that signals when its Run returns.
 type trackedCluster struct {
 	fakeCluster
 
@@ -26,7 +26,7 @@ func (w trackedCluster) Run(ctx context.Context, sink cluster.Sink) error {
 	return w.fakeCluster.Run(ctx, sink)
 }
 
-// another makes an account that a test adds while the agent runs.
+// newTestAccount returns an account that a test can add to a running agent.
 func newTestAccount(name, environment string) (Account, trackedCluster) {
 	s := &fakeBackend{sink: make(chan cluster.Sink, 1), run: func(context.Context, *linkv1.Operation,
 		io.Writer) *linkv1.Outcome {

@@ -93,9 +93,9 @@ func TestBackoff_ResetsAfterShortSessions(t *testing.T) {
 	for _, c := range []struct {
 		what     string
 		end      connectionResult
-		pause    time.Duration // at most
+		pause    time.Duration // pause is the maximum expected delay.
 		tries    int
-		repeated bool // the same ten times in a row
+		repeated bool // repeated applies the same result ten times in a row.
 	}{
 		{"rejected repeatedly", connectionResult{}, time.Minute, 15, true},
 		{"dropped immediately, repeatedly", connectionResult{sessionDuration: time.Millisecond}, time.Minute, 15, true},
@@ -228,7 +228,7 @@ func TestShutdown_WaitsForRunningOperations(t *testing.T) {
 }
 
 func TestShutdown_SkipsUnresponsiveBridge(t *testing.T) {
-	// accepts by its backlog, and says nothing
+	// The listener accepts connections through its backlog, but never responds.
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

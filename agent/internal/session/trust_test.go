@@ -20,7 +20,7 @@ import (
 	"time"
 )
 
-// authority is a CA of a test.
+// testCA is a certificate authority for tests.
 type testCA struct {
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
@@ -36,7 +36,7 @@ func newTestCA(t *testing.T) *testCA {
 	return a
 }
 
-// sign makes a certificate; without a parent it signs itself.
+// signCertificate creates a certificate, which is self-signed if issuer is nil.
 func signCertificate(t *testing.T, template *x509.Certificate, issuer *testCA) (*x509.Certificate, *ecdsa.PrivateKey) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -73,7 +73,7 @@ func (a *testCA) writePEM(t *testing.T) string {
 	return path
 }
 
-// leaf is a bridge's certificate with the chain that it shows.
+// issueLeaf returns a bridge certificate. If fullChain is set, the chain includes the CA.
 func (a *testCA) issueLeaf(t *testing.T, expires time.Time, fullChain bool, names ...string) tls.Certificate {
 	t.Helper()
 	template := &x509.Certificate{SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "bridge"},
@@ -94,7 +94,7 @@ func (a *testCA) issueLeaf(t *testing.T, expires time.Time, fullChain bool, name
 	return tls.Certificate{Certificate: chain, PrivateKey: key}
 }
 
-// shake lets a client with that trust meet a server with that certificate, over real TLS.
+// handshake performs a real TLS handshake between a client with the given trust and a server with serverCert.
 func handshake(t *testing.T, trust Trust, address string, serverCert tls.Certificate) error {
 	t.Helper()
 	cfg, err := trust.TLSConfig(address, nil)
@@ -133,7 +133,7 @@ func TestTrust_VerifiesBridgeCertificate(t *testing.T) {
 		trust   Trust
 		address string
 		shown   tls.Certificate
-		want    string // "": trusted
+		want    string // want is the expected error, or "" if the certificate is trusted.
 	}{
 		"the pinned CA, by DNS name": {Trust{Pin: trusted.pin()}, "bridge.example:9091",
 			trusted.issueLeaf(t, later, true, "bridge.example"), ""},
