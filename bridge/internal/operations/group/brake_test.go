@@ -82,7 +82,7 @@ func TestTheBrakeFollowsTheFleet(t *testing.T) {
 		go func() { ended <- brake.Run(ctx) }()
 		synctest.Wait()
 		if brake.Problem() == "" {
-			t.Error("the brake is not engaged after the first check")
+			t.Error("the breaker is not open after the first check")
 		}
 		w.mu.Lock()
 		w.failing = 0
@@ -90,7 +90,7 @@ func TestTheBrakeFollowsTheFleet(t *testing.T) {
 		time.Sleep(brakeInterval)
 		synctest.Wait()
 		if problem := brake.Problem(); problem != "" {
-			t.Errorf("the brake is still engaged after the accounts recovered: %s", problem)
+			t.Errorf("the breaker is still open after the accounts recovered: %s", problem)
 		}
 		stop()
 		if err := <-ended; err != nil {

@@ -24,7 +24,7 @@ func TestAChangeReachesAllMembersOnceAndInWaves(t *testing.T) {
 		}
 		all := slices.Sorted(slices.Values(w.changed))
 		if len(all) != 30 || len(slices.Compact(all)) != 30 || len(w.rehearsed) != 30 {
-			t.Errorf("changed %v, rehearsed %v", w.changed, w.rehearsed)
+			t.Errorf("changed %v, dry runs on %v", w.changed, w.rehearsed)
 		}
 		if w.changed[0] != "shop-00" || slices.Max(w.changed[1:3]) != "shop-02" {
 			t.Errorf("the waves were %v", w.changed)
@@ -177,7 +177,7 @@ func TestWhatMembersAnswerIsBoundedAndGivenUp(t *testing.T) {
 			t.Errorf("a change whose output is long reached %v: %v", w.changed, err)
 		}
 		if held := g.buffered.Load(); held != 0 {
-			t.Errorf("%d bytes are held for ever", held)
+			t.Errorf("%d buffered bytes were never released", held)
 		}
 	})
 }

@@ -175,7 +175,7 @@ func TestRollout_ContinuesWhileAutoscalerChangesReplicas(t *testing.T) {
 }
 
 func TestRollout_ChecksHealthWhenOutputDoesNotFit(t *testing.T) {
-	for _, name := range []string{"shared buffer is full", "response is too large", "answer is empty"} {
+	for _, name := range []string{"shared buffer is full", "response is too large", "response is empty"} {
 		runInWorld(t, name, func(t *testing.T, w *world) {
 			g, output := w.groups(), ""
 			g.buffered.Store(limits.GroupOutputBytes)

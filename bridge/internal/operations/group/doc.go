@@ -1,4 +1,4 @@
-// Package group adds groups to Clouddriver's accounts. A group is one account that stands for many members.
+// Package group adds groups to Clouddriver's accounts. A group is one account that represents many members.
 //
 // A change of a group is a rollout. It has one plan for each member (package plan), and a state machine decides what
 // happens when (package rollout). This package connects the machine to the members and to the journal. A rollout comes
@@ -8,8 +8,8 @@
 //   - Groups.Sync builds plans from the group's desired state.
 //
 // To follow one change, read the files in this order:
-//  1. request_operation.go, request_command.go or sync.go builds a request (request.go). It leaves out the members that
-//     earlier stages lost (pipeline.go).
+//  1. request_operation.go, request_command.go or sync.go builds a request (request.go). It excludes the members that
+//     failed or were skipped in earlier stages (pipeline.go).
 //  2. start.go selects the members, or resumes a stored rollout. An undo or a retry first consults history.go.
 //  3. drive.go runs the state machine. The next four steps are its actions; steps 5 to 7 repeat for each wave.
 //  4. dryrun.go validates the change in every member.
@@ -19,7 +19,7 @@
 //  8. finish.go reports the result, with the commands' output (output.go).
 //
 // All phases use execution.go (shared state), member.go (calls to one member) and record.go (the journal's format).
-// Package groupspec defines a group's options, rules.go stores groups, and accounts.go presents them as accounts.
+// Package groupspec defines a group's options, registry.go stores groups, and accounts.go presents them as accounts.
 // Reads start in read.go and planning.go.
 //
 // In addition to the invariants of package rollout, these hold:
@@ -28,10 +28,10 @@
 //   - A member is healthy only while its objects still have the fingerprints that this rollout left.
 //   - Of two rollouts that change the same object in the same member, the older one stops before the newer one starts.
 //   - Each step changes a member at most once. The ID of a step follows from the rollout and the member, so the agent's
-//     ledger answers for a step that is sent again. If the ledger cannot, the step is repeated only if it is idempotent
+//     ledger has the result of a step that is sent again. If it does not, the step is repeated only if it is idempotent
 //     or the live object shows that it did not happen. Otherwise the member fails with an unknown result.
-//   - A member that fails or is skipped in one stage is left out of the later stages of the same pipeline execution.
+//   - A member that fails or is skipped in one stage is excluded from the later stages of the same pipeline execution.
 //   - An object's desired state is marked as outdated before the first member changes, and it is replaced only after
 //     the rollout has succeeded.
-//   - A read has the answers of all members, or names the members that are missing.
+//   - A read includes the responses of all members, or names the members that are missing.
 package group

@@ -86,9 +86,9 @@ func TestRollout_IdenticalManifestsDoNotConflict(t *testing.T) {
 
 func TestRollout_KeepsHotfixInMemberThatHasNotStarted(t *testing.T) {
 	for name, c := range map[string]struct{ deployment, want string }{
-		"alone":                            {},
-		"beside a rollout of another name": {"other", ""},
-		"after superseding a rollout":      {"web", "superseded"},
+		"alone":                                  {},
+		"during a rollout of another Deployment": {"other", ""},
+		"after superseding a rollout":            {"web", "superseded"},
 	} {
 		runInWorld(t, name, func(t *testing.T, w *world) {
 			w.kubectl("*", web("1"))

@@ -73,7 +73,7 @@ func TestGroupsThatPeopleMakeStandBesideThoseOfTheConfiguration(t *testing.T) {
 	}
 	configured = append(configured, groupspec.Spec{Name: "Eu"})
 	if _, is := r.Made("eu"); is || names(r) != "file Eu" {
-		t.Errorf("the configuration's does not count: %s", names(r))
+		t.Errorf("the configured group does not take precedence: %s", names(r))
 	}
 	configured = configured[:1]
 	for name, want := range map[string]error{"file": ErrInFile, "us": ErrNoRule, "eu": nil} {
