@@ -73,9 +73,9 @@ type Bridge struct {
 	freezes   *operations.Freezes
 	runner    *operations.CountingRunner
 	groups    *group.Groups
-	brake     *group.Brake
+	brake     *group.CircuitBreaker
 	// groupRules are the groups as people defined them.
-	groupRules *group.Rules
+	groupRules *group.Registry
 	peers      *peer.Client
 	sessions   *session.Service
 	plugin     *plugin.Server

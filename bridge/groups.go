@@ -10,23 +10,23 @@ import (
 
 // buildGroups creates the circuit breaker, the group definitions and the group runner.
 func (b *Bridge) buildGroups() {
-	b.brake = group.NewBrake(b.store, b.policies.CircuitBreakerPercent, b.metrics, b.log)
-	b.groupRules = group.NewRules(b.store, b.policies.Groups, config.ParseGroup, b.registry.NotifyChanged, b.log)
+	b.brake = group.NewCircuitBreaker(b.store, b.policies.CircuitBreakerPercent, b.metrics, b.log)
+	b.groupRules = group.NewRegistry(b.store, b.policies.Groups, config.ParseGroup, b.registry.NotifyChanged, b.log)
 	b.groups = b.newGroups()
 }
 
 // newGroups puts the configured groups between Clouddriver and the accounts.
 func (b *Bridge) newGroups() *group.Groups {
 	return group.New(group.Options{
-		Accounts:     catalog.New(b.registry, b.policies.Account, b.dynamic),
-		Runner:       b.runner,
-		Rules:        b.groupRules.All,
-		Brake:        b.brake,
-		Journal:      b.store,
-		DesiredState: b.store,
-		Frozen:       b.freezes.Describe,
-		Sealer:       b.key,
-		Processes: func(account string) (processes []string) {
+		Accounts:       catalog.New(b.registry, b.policies.Account, b.dynamic),
+		Runner:         b.runner,
+		Specs:          b.groupRules.All,
+		Breaker:        b.brake,
+		Journal:        b.store,
+		DesiredState:   b.store,
+		DescribeFreeze: b.freezes.Describe,
+		Encrypter:      b.key,
+		AgentProcesses: func(account string) (processes []string) {
 			for _, s := range slices.Concat(b.directory.LocalSessions(account), b.directory.RemoteSessions(account)) {
 				processes = append(processes, s.Instance)
 			}

@@ -70,8 +70,8 @@ func (b *Bridge) serve(asked, running context.Context, leave func()) error {
 	group.Go(func() error { return b.modes.Run(parts) })
 	group.Go(func() error { return b.freezes.Run(parts) })
 	group.Go(func() error { return b.brake.Run(parts) })
-	group.Go(func() error { return b.groups.Loop(parts) })
-	group.Go(func() error { return b.directory.Poll(parts, groupsInterval, "groups", b.groupRules.Read) })
+	group.Go(func() error { return b.groups.RunCleanup(parts) })
+	group.Go(func() error { return b.directory.Poll(parts, groupsInterval, "groups", b.groupRules.Refresh) })
 	group.Go(func() error { return b.runner.Router.RunTimers(parts) })
 	group.Go(func() error { return b.peers.Run(parts) })
 	if peers != nil {
@@ -104,7 +104,7 @@ func (b *Bridge) prepare(ctx context.Context) (*identity.Authority, error) {
 			err = b.freezes.Refresh(ctx)
 		}
 		if err == nil {
-			err = b.groupRules.Read(ctx) // A complete list of accounts must include the stored groups.
+			err = b.groupRules.Refresh(ctx) // A complete list of accounts must include the stored groups.
 		}
 		if err == nil {
 			b.log.Info("certificate authority loaded", "pin", authority.Pin())

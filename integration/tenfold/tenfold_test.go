@@ -48,7 +48,7 @@ var elsewhere = map[string]string{
 	"OperationTime":       "bridge/internal/plugin TestATimeLimitIsNeverMoreThanADay",
 	"TokenBytes":          "agent/internal/identity TestCommand_CachesTokenAndRedactsErrors",
 	"FormBytes":           "bridge/internal/console TestAFormTenTimesAsLargeAsFormsMayBeIsRefused",
-	"GroupOutputBytes":    "bridge/internal/operations/group TestWhatMembersAnswerIsBoundedAndGivenUp",
+	"GroupOutputBytes":    "bridge/internal/operations/group TestGroups_LimitAndReleaseBufferedOutput",
 	"SecretBytes":         "agent/internal/secrets TestASecretThatIsTooLargeIsNotRead",
 	"AccountNameBytes":    "bridge/internal/accounts TestTheNameOfAnAccountHasLimits",
 	"SessionsASecond":     "bridge/internal/session TestOneIdentityCannotTakeAllTurns",

@@ -18,7 +18,7 @@ type WithGroups struct {
 func (w WithGroups) List() (all []accounts.Account, revision string, complete bool) {
 	all, revision, complete = w.Registry.List()
 	all = slices.Clone(all)
-	for _, g := range w.Groups.Own() {
+	for _, g := range w.Groups.GroupAccounts() {
 		all = append(all, accounts.Account{Declared: g.Declared})
 	}
 	return all, revision, complete

@@ -19,8 +19,8 @@ import (
 // Groups serves the procedures.
 type Groups struct {
 	Groups *group.Groups
-	Brake  *group.Brake
-	Rules  *group.Rules
+	Brake  *group.CircuitBreaker
+	Rules  *group.Registry
 }
 
 // ListGroups implements the service.
@@ -33,7 +33,7 @@ func (g *Groups) ListGroups(ctx context.Context,
 		for _, wave := range s.Waves {
 			shown.Waves = append(shown.Waves, &adminv1.Group_Wave{Accounts: wave})
 		}
-		if row, made := g.Rules.Made(s.Name); made {
+		if row, made := g.Rules.FindDynamic(s.Name); made {
 			shown.Definition, shown.Actor, shown.Since = row.Definition, row.Actor, respond.Time(row.Since)
 		}
 		// Groups are listed without their last rollout if the database is unavailable. Only one query waits for it.
@@ -50,7 +50,7 @@ func (g *Groups) ListGroups(ctx context.Context,
 // ReleaseGroups implements the service.
 func (g *Groups) ReleaseGroups(ctx context.Context,
 	_ *connect.Request[adminv1.ReleaseGroupsRequest]) (*connect.Response[adminv1.ReleaseGroupsResponse], error) {
-	if err := g.Brake.Release(ctx, truncate.Text(admin.CallerOf(ctx).Name, 255)); err != nil {
+	if err := g.Brake.Reset(ctx, truncate.Text(admin.CallerOf(ctx).Name, 255)); err != nil {
 		return nil, respond.Unavailable(err)
 	}
 	return connect.NewResponse(&adminv1.ReleaseGroupsResponse{}), nil
@@ -76,7 +76,7 @@ func (g *Groups) SyncGroup(ctx context.Context,
 	}
 	for _, s := range result.Accounts {
 		shown := &adminv1.SyncGroupResponse_Account{Name: s.Account}
-		for _, l := range s.Lacked {
+		for _, l := range s.OutOfSync {
 			shown.Lacked = append(shown.Lacked, &adminv1.SyncGroupResponse_Lacking{Object: l.Object, Missing: l.Missing,
 				Problem: l.Problem})
 		}
@@ -115,9 +115,9 @@ func changed(err error) error {
 		return connect.NewError(connect.CodeAborted, err)
 	case errors.Is(err, group.ErrInvalid):
 		return connect.NewError(connect.CodeInvalidArgument, err)
-	case errors.Is(err, group.ErrInFile):
+	case errors.Is(err, group.ErrDefinedInConfig):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
-	case errors.Is(err, group.ErrNoRule):
+	case errors.Is(err, group.ErrNoDynamicGroup):
 		return connect.NewError(connect.CodeNotFound, err)
 	}
 	return respond.Unavailable(err)

@@ -45,7 +45,7 @@ func RolloutWarnings(ctx context.Context, groups *group.Groups, history History)
 		return nil, err
 	}
 	exists := map[string]bool{}
-	for _, rule := range groups.Rules() {
+	for _, rule := range groups.Specs() {
 		exists[rule.Name] = true
 	}
 	halted = slices.DeleteFunc(unresolved(halted, succeeded), func(r store.RolloutSummary) bool {
@@ -77,7 +77,7 @@ func warningFor(s group.RolloutStatus) (_ Warning, found bool) {
 			Text: subject + " is " + s.Reason,
 			Fix:  `if the pipeline has ended, run "fairlead group abort ` + arguments + `"`,
 		}, true
-	case outcome == rollout.Running || outcome == rollout.Refused || outcome.Succeeded():
+	case outcome == rollout.Running || outcome == rollout.Rejected || outcome.Succeeded():
 		return Warning{}, false
 	}
 	text := fmt.Sprintf("%s was %s %s", subject, s.State, humantime.Ago(s.Updated, time.Now()))

@@ -46,7 +46,7 @@ type Status struct {
 	Sessions         *session.Service
 	Runner           *operations.CountingRunner
 	Groups           *group.Groups
-	GroupRules       *group.Rules
+	GroupRules       *group.Registry
 	Plugin           *plugin.Server
 	PluginCallers    *plugin.Callers
 	Log              *slog.Logger

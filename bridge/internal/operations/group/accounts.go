@@ -21,10 +21,10 @@ import (
 type Groups struct {
 	Options
 
-	metrics *metrics
-	started time.Time
+	metrics   *metrics
+	startedAt time.Time
 	// buffered counts the bytes of members' answers that are not merged yet.
-	buffered atomic.Int64
+	bufferedBytes atomic.Int64
 }
 
 var (
@@ -38,17 +38,17 @@ type Options struct {
 	Accounts call.Accounts
 	Runner   call.Runner
 	// Rules may change. Whoever changes them has Accounts say that its list has changed.
-	Rules func() []groupspec.Spec
-	Brake *Brake
+	Specs   func() []groupspec.Spec
+	Breaker *CircuitBreaker
 	// Frozen describes the freeze of a group or an account, such as "frozen until 12:00 by ada: reason". It returns ""
 	// if there is none.
-	Frozen       func(name string) string
-	Journal      Journal
-	DesiredState DesiredStateStore
+	DescribeFreeze func(name string) string
+	Journal        Journal
+	DesiredState   DesiredStateStore
 	// Sealer encrypts the secret parts of the journal and the desired state.
-	Sealer Sealer
+	Encrypter Encrypter
 	// Processes are those of agents that serve an account, sorted.
-	Processes func(account string) []string
+	AgentProcesses func(account string) []string
 	// Bridge is this one's name.
 	Bridge string
 	// Metrics gets what became of changes.
@@ -57,14 +57,14 @@ type Options struct {
 }
 
 // New adds groups to accounts.
-func New(o Options) *Groups {
-	return &Groups{Options: o, metrics: newMetrics(o.Metrics), started: time.Now()}
+func New(opts Options) *Groups {
+	return &Groups{Options: opts, metrics: newMetrics(opts.Metrics), startedAt: time.Now()}
 }
 
 // List implements call.Accounts.
 func (g *Groups) List() ([]call.Account, bool) {
 	all, complete := g.Accounts.List()
-	listed := append(slices.Clone(all), g.own(all)...)
+	listed := append(slices.Clone(all), g.groupAccounts(all)...)
 	slices.SortFunc(listed, func(a, b call.Account) int {
 		return strings.Compare(a.Declared.GetName(), b.Declared.GetName())
 	})
@@ -75,18 +75,18 @@ func (g *Groups) List() ([]call.Account, bool) {
 func (g *Groups) IsComplete() bool { return g.Accounts.IsComplete() }
 
 // Own are the groups alone.
-func (g *Groups) Own() []call.Account {
+func (g *Groups) GroupAccounts() []call.Account {
 	all, _ := g.Accounts.List()
-	return g.own(all)
+	return g.groupAccounts(all)
 }
 
-func (g *Groups) own(all []call.Account) (own []call.Account) {
-	for _, r := range g.Rules() {
+func (g *Groups) groupAccounts(all []call.Account) (groups []call.Account) {
+	for _, r := range g.Specs() {
 		if account, problem := groupAccount(&r, all); problem == "" {
-			own = append(own, account)
+			groups = append(groups, account)
 		}
 	}
-	return own
+	return groups
 }
 
 // State is a group as it is now.
@@ -100,17 +100,18 @@ type State struct {
 
 // States tells of all groups of the configuration.
 func (g *Groups) States() (states []State) {
-	rules := g.Rules()
-	if len(rules) == 0 {
+	specs := g.Specs()
+	if len(specs) == 0 {
 		return nil
 	}
 	all, complete := g.Accounts.List()
-	for _, r := range rules {
+	for _, r := range specs {
 		_, problem := groupAccount(&r, all)
 		if !complete {
 			problem = "" // accounts that are not known yet may be its members
 		}
-		states = append(states, State{Name: r.Name, Waves: r.SplitWaves(names(membersOf(&r, all))), Problem: problem})
+		states = append(states, State{Name: r.Name, Waves: r.SplitWaves(accountNames(membersOf(&r, all))),
+			Problem: problem})
 	}
 	return states
 }
@@ -125,7 +126,7 @@ func (g *Groups) Problems() (problems []string) {
 	return problems
 }
 
-func names(members []call.Account) (names []string) {
+func accountNames(members []call.Account) (names []string) {
 	for _, m := range members {
 		names = append(names, m.Declared.GetName())
 	}
@@ -134,7 +135,7 @@ func names(members []call.Account) (names []string) {
 
 // Find implements call.Accounts.
 func (g *Groups) Find(ctx context.Context, name string) (call.Account, bool) {
-	if r := g.rule(name); r != nil {
+	if r := g.findSpec(name); r != nil {
 		all, _ := g.Accounts.List()
 		if account, problem := groupAccount(r, all); problem == "" {
 			return account, true
@@ -144,15 +145,15 @@ func (g *Groups) Find(ctx context.Context, name string) (call.Account, bool) {
 }
 
 // HoldNew implements call.Accounts. Groups have no rows.
-func (g *Groups) HoldNew(ctx context.Context, held func(leaving []call.Account) error) error {
+func (g *Groups) HoldNew(ctx context.Context, held func(deleting []call.Account) error) error {
 	return g.Accounts.HoldNew(ctx, held)
 }
 
 // Changed implements call.Accounts.
 func (g *Groups) Changed() <-chan struct{} { return g.Accounts.Changed() }
 
-func (g *Groups) rule(name string) *groupspec.Spec {
-	for _, r := range g.Rules() {
+func (g *Groups) findSpec(name string) *groupspec.Spec {
+	for _, r := range g.Specs() {
 		if r.Name == name {
 			return &r
 		}
@@ -177,17 +178,17 @@ func isMember(r *groupspec.Spec, a *call.Account) bool {
 // groupAccount returns the Clouddriver account of a group, or the problem that hides the group from Clouddriver.
 func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, problem string) {
 	members := membersOf(r, all)
-	taken := slices.ContainsFunc(all, func(a call.Account) bool {
+	nameTaken := slices.ContainsFunc(all, func(a call.Account) bool {
 		return strings.EqualFold(a.Declared.GetName(), r.Name)
 	})
-	permissions, somebody := rights(members)
+	permissions, usable := commonPermissions(members)
 	allowed, emptyScope := commonScope(members)
 	switch {
-	case taken:
+	case nameTaken:
 		return account, "an account has the same name; rename the group (accounts.groups)"
 	case len(members) == 0:
 		return account, "no account matches " + r.DescribeSelector()
-	case !somebody:
+	case !usable:
 		return account, "no role has permission to use all member accounts; give the accounts a common role"
 	case emptyScope != "":
 		return account, emptyScope
@@ -195,24 +196,24 @@ func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, 
 	return call.Account{
 		Declared: &linkv1.Account{
 			Name:            r.Name,
-			Environment:     unanimous(members, (*linkv1.Account).GetEnvironment),
-			AccountType:     unanimous(members, (*linkv1.Account).GetAccountType),
-			NamingStrategy:  unanimous(members, (*linkv1.Account).GetNamingStrategy),
+			Environment:     commonSetting(members, (*linkv1.Account).GetEnvironment),
+			AccountType:     commonSetting(members, (*linkv1.Account).GetAccountType),
+			NamingStrategy:  commonSetting(members, (*linkv1.Account).GetNamingStrategy),
 			Permissions:     permissions,
 			Namespaces:      allowed.namespaces,
 			OmitNamespaces:  allowed.omitNamespaces,
 			Kinds:           allowed.kinds,
 			OmitKinds:       allowed.omitKinds,
-			CustomResources: declared(members),
+			CustomResources: declaredCustomResources(members),
 		},
-		Facts: facts(members, allowed),
+		Facts: mergeFacts(members, allowed),
 		Group: true,
 	}, ""
 }
 
 // unanimous returns the value of a setting if all members agree on it. Otherwise it returns "", which selects
 // Clouddriver's default. members must not be empty.
-func unanimous(members []call.Account, setting func(*linkv1.Account) string) string {
+func commonSetting(members []call.Account, setting func(*linkv1.Account) string) string {
 	value := setting(members[0].Declared)
 	if slices.ContainsFunc(members, func(m call.Account) bool { return setting(m.Declared) != value }) {
 		return ""
@@ -221,12 +222,14 @@ func unanimous(members []call.Account, setting func(*linkv1.Account) string) str
 }
 
 // declared are the custom resources that members' agents name; what the first member says of a kind holds.
-func declared(members []call.Account) []*linkv1.CustomResource {
-	return kinds(members, func(a call.Account) []*linkv1.CustomResource { return a.Declared.GetCustomResources() })
+func declaredCustomResources(members []call.Account) []*linkv1.CustomResource {
+	return mergeCustomResources(members, func(a call.Account) []*linkv1.CustomResource {
+		return a.Declared.GetCustomResources()
+	})
 }
 
 // facts are the allowed namespaces and the custom resources of all members together.
-func facts(members []call.Account, allowed scope) *linkv1.Facts {
+func mergeFacts(members []call.Account, allowed scope) *linkv1.Facts {
 	namespaces := map[string]bool{}
 	for _, m := range members {
 		for _, name := range m.Facts.GetNamespaces() {
@@ -236,16 +239,16 @@ func facts(members []call.Account, allowed scope) *linkv1.Facts {
 	maps.DeleteFunc(namespaces, func(name string, _ bool) bool { return !allowed.allowsNamespace(name) })
 	return &linkv1.Facts{
 		Namespaces: slices.Sorted(maps.Keys(namespaces)),
-		CustomResources: kinds(members,
+		CustomResources: mergeCustomResources(members,
 			func(a call.Account) []*linkv1.CustomResource { return a.Facts.GetCustomResources() }),
 	}
 }
 
-func kinds(members []call.Account,
-	of func(call.Account) []*linkv1.CustomResource) (all []*linkv1.CustomResource) {
+func mergeCustomResources(members []call.Account,
+	resourcesOf func(call.Account) []*linkv1.CustomResource) (all []*linkv1.CustomResource) {
 	seen := map[string]bool{}
 	for _, m := range members {
-		for _, r := range of(m) {
+		for _, r := range resourcesOf(m) {
 			if kind := strings.ToLower(r.GetKubernetesKind()); !seen[kind] {
 				seen[kind] = true
 				all = append(all, r)

@@ -13,7 +13,7 @@ import (
 
 func roles(names ...string) *linkv1.Roles { return &linkv1.Roles{Roles: names} }
 
-func TestNobodyMayUseAGroupWhoMayNotUseAllItsAccounts(t *testing.T) {
+func TestGroupAccount_IntersectsPermissions(t *testing.T) {
 	type permissions = map[string]*linkv1.Roles
 	for name, c := range map[string]struct {
 		members []permissions
@@ -28,7 +28,7 @@ func TestNobodyMayUseAGroupWhoMayNotUseAllItsAccounts(t *testing.T) {
 		"nobody": {members: []permissions{{"READ": roles("ops")}, {"READ": roles("qa")}, nil},
 			problem: "no role has permission to use all member accounts"},
 	} {
-		w := newWorld(len(c.members))
+		w := newFixture(len(c.members))
 		for i, p := range c.members {
 			w.accounts[i].Declared.Permissions = p
 		}
@@ -53,9 +53,9 @@ func TestNobodyMayUseAGroupWhoMayNotUseAllItsAccounts(t *testing.T) {
 	}
 }
 
-func TestAGroupsNameIsNeverAnAccounts(t *testing.T) {
-	w := newWorld(2)
-	w.rules = append(w.rules, groupspec.Spec{Name: "shop-00", Accounts: []string{"*"}}, groupspec.Spec{Name: "empty",
+func TestGroupAccount_HiddenOnNameCollision(t *testing.T) {
+	w := newFixture(2)
+	w.specs = append(w.specs, groupspec.Spec{Name: "shop-00", Accounts: []string{"*"}}, groupspec.Spec{Name: "empty",
 		Accounts: []string{"x-*"}})
 	list, complete := w.groups().List()
 	if len(list) != 3 || !complete || list[2].Declared.GetName() != "shops" {
@@ -75,8 +75,8 @@ func TestAGroupsNameIsNeverAnAccounts(t *testing.T) {
 	}
 }
 
-func TestGroupsFindAccountsByZoneAndLabels(t *testing.T) {
-	w := newWorld(4)
+func TestGroups_SelectMembersByZoneAndLabels(t *testing.T) {
+	w := newFixture(4)
 	for i, labels := range []map[string]string{{"env": "prod"}, {"env": "prod", "old": ""}, {"env": "test"}, nil} {
 		w.accounts[i].Labels = labels
 		w.accounts[i].Declared.Zone = []string{"eu-1", "us", "eu-1", "eu-2"}[i]
@@ -92,7 +92,7 @@ func TestGroupsFindAccountsByZoneAndLabels(t *testing.T) {
 		{zones: []string{"us", "eu-1"}, labels: map[string]string{"env": "prod"}, members: "shop-00 shop-01"},
 		{zones: []string{"asia"}, labels: map[string]string{"env": "prod"}},
 	} {
-		w.rules[0].Zones, w.rules[0].Labels, w.rules[0].Waves = c.zones, c.labels, nil
+		w.specs[0].Zones, w.specs[0].Labels, w.specs[0].Waves = c.zones, c.labels, nil
 		state := w.groups().States()[0]
 		if got := strings.Join(slices.Concat(state.Waves...), " "); got != c.members {
 			t.Errorf("zones %v and labels %v: %s", c.zones, c.labels, got)

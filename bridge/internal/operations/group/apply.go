@@ -25,12 +25,12 @@ func (e *execution) apply(ctx context.Context, a rollout.Apply, mayChange func()
 	if detail.Inherited {
 		return rollout.Result{Verdict: rollout.Success}
 	}
-	if p.failed() {
+	if p.hasFailed() {
 		return rollout.Result{Problem: p.problem, Untouched: true}
 	}
 	// The member's restrictions may have changed since the dry run.
 	if err := e.g.validateScope(ctx, member, p.Plan); err != nil {
-		return rollout.Result{Problem: reason("%s", err), Untouched: true}
+		return rollout.Result{Problem: problemf("%s", err), Untouched: true}
 	}
 	hasLedger := a.Resumed && e.awaitLedger(ctx, member, detail)
 	if r := e.recheck(ctx, a, detail); r.Verdict != rollout.Success {
@@ -43,24 +43,24 @@ func (e *execution) apply(ctx context.Context, a rollout.Apply, mayChange func()
 	detail.Digest = p.Digest
 	results := &outputs{member: member}
 	for i, step := range p.Steps {
-		var result answer
+		var result memberResult
 		if a.Resumed {
 			result = e.resumeStep(ctx, member, i, detail, hasLedger)
 		} else {
 			result = e.runStep(ctx, member, i, "")
 		}
-		if step.Traffic && result.notFound() { // The pod has terminated since it was listed.
-			result = accepted(member)
+		if step.Traffic && result.isNotFound() { // The pod has terminated since it was listed.
+			result = successResult(member)
 		}
 		if !result.ok() {
-			e.noteDisconnected(result)
+			e.recordDisconnected(result)
 			r := e.stepFailure(member, step, result.problem(step.Op, step.Secret))
 			r.Untouched = i == 0 && result.changedNothing(step)
 			return r
 		}
-		if failed := e.track(ctx, step, detail, result); !failed.ok() {
+		if failed := e.recordFingerprint(ctx, step, detail, result); !failed.ok() {
 			problem := failed.problem(nil, step.Secret)
-			return e.stepFailure(member, step, reason("the change was applied, but the result cannot be read: %s", problem.Reason))
+			return e.stepFailure(member, step, problemf("the change was applied, but the result cannot be read: %s", problem.Reason))
 		}
 		results.add(step, result)
 	}
@@ -72,18 +72,18 @@ func (e *execution) apply(ctx context.Context, a rollout.Apply, mayChange func()
 	return rollout.Result{Verdict: rollout.Success}
 }
 
-func (e *execution) noteDisconnected(a answer) {
-	if a.disconnected() {
+func (e *execution) recordDisconnected(a memberResult) {
+	if a.isDisconnected() {
 		e.anyDisconnected.Store(true)
 	}
 }
 
 // changedNothing reports whether a failed step certainly had no effect.
-func (a *answer) changedNothing(step plan.Step) bool {
+func (a *memberResult) changedNothing(step plan.Step) bool {
 	failures := a.outcome.GetFailures()
 	rejected := len(failures) == 1 && failures[0].GetCode() >= 400 && failures[0].GetCode() < 500
 	var frozen *operations.FrozenError
-	return a.disconnected() || errors.As(a.err, &frozen) || rejected && step.Ref.Name != ""
+	return a.isDisconnected() || errors.As(a.err, &frozen) || rejected && step.Ref.Name != ""
 }
 
 // recheck reads the objects again just before they change. Someone may have changed the member's own account since the
@@ -97,10 +97,10 @@ func (e *execution) recheck(ctx context.Context, a rollout.Apply, detail *member
 		if !known || t.Before == nil || step.Op.GetDelete() != nil {
 			continue
 		}
-		live, answer := e.g.getBefore(ctx, time.Now().Add(reconnectTimeout), a.Member, t.Ref)
-		if !answer.ok() {
-			e.noteDisconnected(answer)
-			return e.stepFailure(a.Member, step, answer.problem(nil, step.Secret))
+		live, res := e.g.getWithRetry(ctx, time.Now().Add(reconnectTimeout), a.Member, t.Ref)
+		if !res.ok() {
+			e.recordDisconnected(res)
+			return e.stepFailure(a.Member, step, res.problem(nil, step.Secret))
 		}
 		current := live.Fingerprint()
 		unchanged := t.Before.Content == current.Content || t.Expected != nil && t.Expected.Content == current.Content
@@ -109,13 +109,13 @@ func (e *execution) recheck(ctx context.Context, a rollout.Apply, detail *member
 			unchanged = unchanged || live.HasContent(step.Manifest)
 		}
 		// After a restart, a difference may be this rollout's own change.
-		maybeOwn := a.Resumed && (t.Expected == nil || step.Recreate)
+		maybeOwnChange := a.Resumed && (t.Expected == nil || step.Recreate)
 		switch {
-		case collides(step, live):
+		case hasVersionCollision(step, live):
 			return rollout.Result{Verdict: rollout.Conflict, Problem: versionCollision(step)}
-		case step.Ref.IsController() && !unchanged && !maybeOwn && !overlapped:
+		case step.Ref.IsController() && !unchanged && !maybeOwnChange && !overlapped:
 			return rollout.Result{Verdict: rollout.Conflict,
-				Problem: reason("%s was changed after the rollout started", step.Ref)}
+				Problem: problemf("%s was changed after the rollout started", step.Ref)}
 		case !a.Resumed:
 			t.Before = &current
 			detail.Objects[step.Ref.Key()] = t
@@ -125,7 +125,7 @@ func (e *execution) recheck(ctx context.Context, a rollout.Apply, detail *member
 }
 
 // runStep sends step i to a member. The same attempt always has the same operation ID.
-func (e *execution) runStep(ctx context.Context, member string, i int, attempt string) answer {
+func (e *execution) runStep(ctx context.Context, member string, i int, attempt string) memberResult {
 	op := e.plans[member].Steps[i].Op
 	if i > 0 {
 		attempt += fmt.Sprint("step", i)
@@ -137,14 +137,14 @@ func (e *execution) runStep(ctx context.Context, member string, i int, attempt s
 	return a
 }
 
-func (e *execution) runOp(ctx context.Context, member string, op *linkv1.Operation, attempt string) answer {
+func (e *execution) runOp(ctx context.Context, member string, op *linkv1.Operation, attempt string) memberResult {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	sum := sha256.Sum256([]byte(e.id + "/" + attempt + "/" + member))
 	ctx = operations.WithID(ctx, hex.EncodeToString(sum[:16]))
 	for {
-		if e.taken.Load() {
-			return answer{member: member, err: errTaken}
+		if e.takenOver.Load() {
+			return memberResult{member: member, err: errTakenOver}
 		}
 		// The ID is a duplicate while the previous owner, in this process, still waits for the operation.
 		a := e.g.call(ctx, member, op, true)
@@ -157,18 +157,19 @@ func (e *execution) runOp(ctx context.Context, member string, op *linkv1.Operati
 // isTracked reports whether the rollout remembers how a step left its object.
 func isTracked(step plan.Step) bool {
 	return !step.Traffic && step.Op.GetDelete() == nil &&
-		(step.Manifest != nil || !step.Idempotent() || step.Ref.IsWorkload() || step.Ref.Is("configMap", "secret"))
+		(step.Manifest != nil || !step.IsIdempotent() || step.Ref.IsWorkload() || step.Ref.Is("configMap", "secret"))
 }
 
 // track takes the fingerprint of an object that a step has just changed. It returns the answer of a read that failed.
-func (e *execution) track(ctx context.Context, step plan.Step, detail *memberDetail, result answer) answer {
+func (e *execution) recordFingerprint(ctx context.Context, step plan.Step, detail *memberDetail,
+	result memberResult) memberResult {
 	if !isTracked(step) {
-		return accepted(result.member)
+		return successResult(result.member)
 	}
 	live, err := result.object()
 	if err != nil { // Only apply, create and replace print the object.
-		var a answer
-		if live, a = e.g.getBefore(ctx, time.Now().Add(reconnectTimeout), result.member, step.Ref); !a.ok() {
+		var a memberResult
+		if live, a = e.g.getWithRetry(ctx, time.Now().Add(reconnectTimeout), result.member, step.Ref); !a.ok() {
 			return a
 		}
 	}
@@ -177,5 +178,5 @@ func (e *execution) track(ctx context.Context, step plan.Step, detail *memberDet
 		t.Ref = live.Ref()
 	}
 	detail.Objects[step.Ref.Key()] = t
-	return accepted(result.member)
+	return successResult(result.member)
 }

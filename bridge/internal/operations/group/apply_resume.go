@@ -24,7 +24,7 @@ func (e *execution) awaitLedger(ctx context.Context, member string, detail *memb
 	if len(detail.Processes) != 1 { // With several replicas, it is unknown which one was asked.
 		return false
 	}
-	for deadline := time.Now().Add(reconnectTimeout); !slices.Equal(e.g.Processes(member), detail.Processes); {
+	for deadline := time.Now().Add(reconnectTimeout); !slices.Equal(e.g.AgentProcesses(member), detail.Processes); {
 		if time.Now().After(deadline) || backoff.Sleep(ctx, rollout.TickInterval) != nil {
 			return false
 		}
@@ -33,7 +33,8 @@ func (e *execution) awaitLedger(ctx context.Context, member string, detail *memb
 }
 
 // resumeStep completes step i, which the previous owner may have run.
-func (e *execution) resumeStep(ctx context.Context, member string, i int, detail *memberDetail, hasLedger bool) answer {
+func (e *execution) resumeStep(ctx context.Context, member string, i int, detail *memberDetail,
+	hasLedger bool) memberResult {
 	step, ran := e.plans[member].Steps[i], false
 	if hasLedger {
 		// The agent runs the step only if it has never seen the ID.
@@ -46,18 +47,18 @@ func (e *execution) resumeStep(ctx context.Context, member string, i int, detail
 			return a
 		}
 	}
-	repeat := func() answer { return e.runStep(ctx, member, i, e.row.Owner) }
+	repeat := func() memberResult { return e.runStep(ctx, member, i, e.row.Owner) }
 	if step.Traffic {
 		// Adding a label is idempotent, and removing one that is gone is invalid.
 		if a := repeat(); !a.failedWith("Invalid") {
 			return a
 		}
-		return accepted(member)
+		return successResult(member)
 	}
-	if step.Idempotent() && step.Manifest == nil {
+	if step.IsIdempotent() && step.Manifest == nil {
 		return repeat()
 	}
-	live, a := e.g.getBefore(ctx, time.Now().Add(reconnectTimeout), member, step.Ref)
+	live, a := e.g.getWithRetry(ctx, time.Now().Add(reconnectTimeout), member, step.Ref)
 	before, current := detail.Objects[step.Ref.Key()].Before, live.Fingerprint()
 	switch {
 	case !a.ok():
@@ -69,11 +70,11 @@ func (e *execution) resumeStep(ctx context.Context, member string, i int, detail
 	case step.Manifest != nil:
 		return repeat()
 	case step.Op.GetDelete() != nil && (live == nil || before != nil && before.UID != current.UID):
-		return accepted(member)
+		return successResult(member)
 	case step.Op.GetDelete() != nil && before != nil:
 		return repeat()
-	case ran && before != nil && before.Whole != current.Whole:
-		return accepted(member)
+	case ran && before != nil && before.FullHash != current.FullHash:
+		return successResult(member)
 	}
-	return answer{member: member, err: errUnknownResult}
+	return memberResult{member: member, err: errUnknownResult}
 }

@@ -14,82 +14,83 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestGroupsStopWhileChangesFailInTooManyAccounts(t *testing.T) {
+func TestCircuitBreaker_BlocksChangesAboveThreshold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(30)
-		w.fleet, w.failing = 100, 21
-		const why = "the circuit breaker for groups is open because the latest change failed in " +
+		w := newFixture(30)
+		w.changedAccounts, w.failingAccounts = 100, 21
+		const wantReason = "the circuit breaker for groups is open because the latest change failed in " +
 			"21 of the 100 accounts changed within 10m0s"
-		if _, problem := w.run(t, apply, true); len(w.rehearsed)+len(w.changed) > 0 || !strings.Contains(problem, why) {
+		if _, problem := w.run(t, applyOp, true); len(w.dryRuns)+len(w.changed) > 0 ||
+			!strings.Contains(problem, wantReason) {
 			t.Errorf("changed %v: %s", w.changed, problem)
 		}
-		for _, few := range [][2]int{{4, 4}, {100, 20}} {
-			w.fleet, w.failing, w.changed = few[0], few[1], nil
-			if _, problem := w.run(t, apply, true); len(w.changed) != 30 || problem != "" {
-				t.Errorf("with %d of %d: changed %v: %s", few[1], few[0], w.changed, problem)
+		for _, counts := range [][2]int{{4, 4}, {100, 20}} {
+			w.changedAccounts, w.failingAccounts, w.changed = counts[0], counts[1], nil
+			if _, problem := w.run(t, applyOp, true); len(w.changed) != 30 || problem != "" {
+				t.Errorf("with %d of %d: changed %v: %s", counts[1], counts[0], w.changed, problem)
 			}
 		}
 	})
 }
 
-func TestARolloutStopsWhenTheFleetBeginsToFailAndGoesOnAfterARelease(t *testing.T) {
+func TestCircuitBreaker_StopsRolloutUntilReset(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(30)
+		w := newFixture(30)
 		g := w.groups()
-		w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if op.GetApply() != nil { // the first wave
 				w.mu.Lock()
-				w.fleet, w.failing = 10, 9
+				w.changedAccounts, w.failingAccounts = 10, 9
 				w.mu.Unlock()
-				time.Sleep(brakeFresh) // The cached counts expire during the wave.
+				time.Sleep(failureCountTTL) // The cached counts expire during the wave.
 			}
 			return nil, "", nil
 		}
-		outcome, err := g.Run(t.Context(), "shops", apply, true, io.Discard)
-		problem := (&answer{outcome: outcome, err: err}).message(apply)
+		outcome, err := g.Run(t.Context(), "shops", applyOp, true, io.Discard)
+		problem := (&memberResult{outcome: outcome, err: err}).message(applyOp)
 		if len(w.changed) != 1 || !strings.Contains(problem, "stopped in wave 1 of 3") ||
 			!strings.Contains(problem, "failed in 9 of the 10") {
 			t.Errorf("changed %v: %s", w.changed, problem)
 		}
-		w.answers = nil
-		if err := g.Brake.Release(t.Context(), "ada"); err != nil || g.Brake.Problem() != "" || w.released != 1 {
-			t.Errorf("%v: %s", err, g.Brake.Problem())
+		w.intercept = nil
+		if err := g.Breaker.Reset(t.Context(), "ada"); err != nil || g.Breaker.Problem() != "" || w.breakerResets != 1 {
+			t.Errorf("%v: %s", err, g.Breaker.Problem())
 		}
-		if outcome, err := g.Run(t.Context(), "shops", apply, true, io.Discard); err != nil ||
+		if outcome, err := g.Run(t.Context(), "shops", applyOp, true, io.Discard); err != nil ||
 			len(outcome.GetFailures()) > 0 || len(w.changed) != 31 {
 			t.Errorf("changed %v: %v %v", w.changed, outcome, err)
 		}
 		for _, c := range []struct {
 			end  rollout.Outcome
 			want float64
-		}{{rollout.Complete, 1}, {rollout.Stopped, 1}, {rollout.Refused, 0}, {rollout.Partial, 0}} {
-			var counted dto.Metric
-			if err := g.metrics.changes.WithLabelValues(string(c.end)).Write(&counted); err != nil ||
-				counted.GetCounter().GetValue() != c.want {
-				t.Errorf("%s: %v %v, want %v", c.end, &counted, err, c.want)
+		}{{rollout.Complete, 1}, {rollout.Stopped, 1}, {rollout.Rejected, 0}, {rollout.Partial, 0}} {
+			var metric dto.Metric
+			if err := g.metrics.changes.WithLabelValues(string(c.end)).Write(&metric); err != nil ||
+				metric.GetCounter().GetValue() != c.want {
+				t.Errorf("%s: %v %v, want %v", c.end, &metric, err, c.want)
 			}
 		}
 	})
 }
 
-func TestTheBrakeFollowsTheFleet(t *testing.T) {
+func TestCircuitBreaker_PollsFailureCounts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(1)
-		w.fleet, w.failing = 10, 10
-		brake := w.groups().Brake
+		w := newFixture(1)
+		w.changedAccounts, w.failingAccounts = 10, 10
+		breaker := w.groups().Breaker
 		ctx, stop := context.WithCancel(t.Context())
 		ended := make(chan error)
-		go func() { ended <- brake.Run(ctx) }()
+		go func() { ended <- breaker.Run(ctx) }()
 		synctest.Wait()
-		if brake.Problem() == "" {
+		if breaker.Problem() == "" {
 			t.Error("the breaker is not open after the first check")
 		}
 		w.mu.Lock()
-		w.failing = 0
+		w.failingAccounts = 0
 		w.mu.Unlock()
-		time.Sleep(brakeInterval)
+		time.Sleep(breakerPollInterval)
 		synctest.Wait()
-		if problem := brake.Problem(); problem != "" {
+		if problem := breaker.Problem(); problem != "" {
 			t.Errorf("the breaker is still open after the accounts recovered: %s", problem)
 		}
 		stop()

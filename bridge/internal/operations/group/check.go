@@ -44,7 +44,7 @@ func (e *execution) check(ctx context.Context, a rollout.Check, report func(reas
 	c := &checker{execution: e, name: a.Member, detail: e.member(a.Member), report: report}
 	defer e.setMember(a.Member, c.detail)
 	p, timeout := e.plans[a.Member], a.Timeout
-	if p.failed() {
+	if p.hasFailed() {
 		return rollout.Result{Problem: p.problem}
 	}
 	for _, step := range p.Steps {
@@ -107,11 +107,11 @@ func (c *checker) inspect(ctx context.Context, verify bool) (step plan.Step, wor
 
 // awaitChange returns the next state of an object.
 func (c *checker) awaitChange(ctx context.Context, step plan.Step, last observation) observation {
-	asked := time.Now()
+	start := time.Now()
 	o := c.observe(ctx, step, last.version)
 	if o.result == nil && (o.version == last.version || o.version == "") {
 		// The agent is disconnected, or it is too old to watch.
-		_ = backoff.Sleep(ctx, retryInterval-time.Since(asked)) // The caller checks ctx.
+		_ = backoff.Sleep(ctx, retryInterval-time.Since(start)) // The caller checks ctx.
 	}
 	return o
 }
@@ -135,21 +135,21 @@ func (c *checker) observe(ctx context.Context, step plan.Step, afterVersion stri
 		t.After = &current
 		c.detail.Objects[key] = t
 	}
-	ended := func(verdict rollout.Verdict, format string, args ...any) observation {
-		return observation{result: &rollout.Result{Verdict: verdict, Problem: reason(format, args...)}}
+	finalResult := func(verdict rollout.Verdict, format string, args ...any) observation {
+		return observation{result: &rollout.Result{Verdict: verdict, Problem: problemf(format, args...)}}
 	}
 	switch {
 	case live == nil && t.Ref.RunsOnce():
-		return ended(rollout.Failure, "%s was deleted before its result was known", t.Ref)
+		return finalResult(rollout.Failure, "%s was deleted before its result was known", t.Ref)
 	case live == nil:
-		return ended(rollout.Conflict, "%s was deleted", t.Ref)
+		return finalResult(rollout.Conflict, "%s was deleted", t.Ref)
 	case !t.After.Matches(current):
-		return ended(rollout.Conflict, "%s no longer has this change", t.Ref)
+		return finalResult(rollout.Conflict, "%s no longer has this change", t.Ref)
 	case current.Replicas < t.After.Replicas && (current.Replicas == 0 || step.Op.GetScale() != nil):
 		// Without its pods, a broken workload looks healthy.
-		return ended(rollout.Conflict, "%s was scaled down to %d replicas", t.Ref, current.Replicas)
+		return finalResult(rollout.Conflict, "%s was scaled down to %d replicas", t.Ref, current.Replicas)
 	case step.Op.GetRolloutPause() != nil:
-		return ended(rollout.Success, "")
+		return finalResult(rollout.Success, "")
 	}
 	status := health.Check(live)
 	text := t.Ref.String() + ": " + truncate.Text(status.Reason, maxReasonLength)
@@ -157,9 +157,9 @@ func (c *checker) observe(ctx context.Context, step plan.Step, afterVersion stri
 	case health.Healthy:
 		t.Finished = t.Ref.Is("job") || t.Ref.Is("pod") && live.Map("status").Text("phase") == "Succeeded"
 		c.detail.Objects[key] = t
-		return ended(rollout.Success, "")
+		return finalResult(rollout.Success, "")
 	case health.Failed:
-		return ended(rollout.Failure, "%s", text)
+		return finalResult(rollout.Failure, "%s", text)
 	}
 	return observation{reason: text, version: live.Map("metadata").Text("resourceVersion")}
 }

@@ -14,28 +14,28 @@ import (
 
 func TestRollout_StopsAtUnhealthyWorkload(t *testing.T) {
 	for _, c := range []struct{ kind, behavior, want string }{
-		{"Job", failing, "Job failed"},
-		{"Pod", failing, "Pod failed"},
-		{"Pod", crashing, "Pod is pending"},
-		{"ReplicaSet", crashing, "0 of 2 pods are ready"},
+		{"Job", failingImage, "Job failed"},
+		{"Pod", failingImage, "Pod failed"},
+		{"Pod", crashingImage, "Pod is pending"},
+		{"ReplicaSet", crashingImage, "0 of 2 pods are ready"},
 	} {
 		for member, images := range map[string]string{"shop-00": "1 - -", "shop-01": "1 1 -", "shop-02": "1 1 1"} {
-			runInWorld(t, c.kind+"/"+c.behavior+"/"+member, func(t *testing.T, w *world) {
+			runWithFixture(t, c.kind+"/"+c.behavior+"/"+member, func(t *testing.T, w *fixture) {
 				w.setBehavior(member, c.behavior)
-				expectText(t, w.rollOut(t, deploy(applyOf(workload(c.kind, "a", "1")))), member+": ", c.want)
-				w.expect(t, objectKey(c.kind, "n", "a"), images, image)
+				expectText(t, w.rollOut(t, deploy(applyCommand(workload(c.kind, "a", "1")))), member+": ", c.want)
+				w.expect(t, objectKey(c.kind, "n", "a"), images, imageField)
 			})
 		}
 	}
 }
 
 func TestRollout_WaitsForJobBeyondGroupTimeout(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.setBehavior("shop-00", crashing)
-		s := newStage("RunJob", applyOf(workload("Job", "a", "1")))
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.setBehavior("shop-00", crashingImage)
+		s := newStage("RunJob", applyCommand(workload("Job", "a", "1")))
 		ended := w.start(t, s)
-		time.Sleep(2 * w.rules[0].Settle)
-		w.expect(t, "job/n/a", "1 - -", image)
+		time.Sleep(2 * w.specs[0].Settle)
+		w.expect(t, "job/n/a", "1 - -", imageField)
 		w.setBehavior("shop-00", "")
 		expectText(t, <-ended, "")
 		expectText(t, s.log(), "waiting for shop-00: job a: 0 of 1 pods have succeeded", "succeeded in 3 of 3")
@@ -43,48 +43,48 @@ func TestRollout_WaitsForJobBeyondGroupTimeout(t *testing.T) {
 }
 
 func TestRollout_FailsJobDeletedBeforeItsResult(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		ended := w.start(t, deploy(applyOf(workload("Job", "a", crashing))))
+	withFixture(t, func(t *testing.T, w *fixture) {
+		ended := w.start(t, deploy(applyCommand(workload("Job", "a", crashingImage))))
 		w.kubectl("shop-00", inNamespace("delete job/a"))
 		expectText(t, <-ended, "deleted before its result was known")
 	})
 }
 
 func TestRollout_AllowsFinishedJobToBeDeleted(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.setBehavior("shop-01", crashing)
-		ended := w.start(t, deploy(applyOf(workload("Job", "a", "1"))))
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.setBehavior("shop-01", crashingImage)
+		ended := w.start(t, deploy(applyCommand(workload("Job", "a", "1"))))
 		w.kubectl("shop-00", inNamespace("delete job/a"))
 		w.setBehavior("shop-01", "")
 		expectText(t, <-ended, "")
-		w.expect(t, "job/n/a", "- 1 1", image)
+		w.expect(t, "job/n/a", "- 1 1", imageField)
 	})
 }
 
 func TestRollout_GeneratesOneNameForAllMembers(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withFixture(t, func(t *testing.T, w *fixture) {
 		job := strings.Replace(workload("Job", "migrate-", "1"), `"name"`, `"generateName"`, 1)
 		result, err := newStage("RunJob", command{"create -o json -f -", job}).call(t.Context(), w.groups())
 		if err != nil || len(result.GetOutputs()) != 1 {
 			t.Fatalf("got %v, %v", result, err)
 		}
-		w.expect(t, fromJSON(string(result.GetOutputs()[0].GetStdout())).Ref().Key(), "1 1 1", image)
+		w.expect(t, fromJSON(string(result.GetOutputs()[0].GetStdout())).Ref().Key(), "1 1 1", imageField)
 	})
 }
 
 func TestRead_ShowsLeastHealthyMember(t *testing.T) {
 	for _, kind := range []string{"Job", "Pod", "ReplicaSet"} {
-		runInWorld(t, kind, func(t *testing.T, w *world) {
-			w.kubectl("*", applyOf(workload(kind, "a", "1")))
+		runWithFixture(t, kind, func(t *testing.T, w *fixture) {
+			w.kubectl("*", applyCommand(workload(kind, "a", "1")))
 			expectShown := func(member string) {
 				t.Helper()
 				output, _ := w.run(t, inNamespace("-o json get "+kind+" a").op(), false)
 				expectText(t, output, fmt.Sprintf("%q: %q", MemberAnnotation, member))
 			}
-			w.setBehavior("shop-01", crashing)
+			w.setBehavior("shop-01", crashingImage)
 			expectShown("shop-01")
 			if kind != "ReplicaSet" { // A ReplicaSet never fails.
-				w.setBehavior("shop-02", failing)
+				w.setBehavior("shop-02", failingImage)
 				expectShown("shop-02")
 			}
 		})
@@ -93,12 +93,12 @@ func TestRead_ShowsLeastHealthyMember(t *testing.T) {
 
 // An older plugin sends single commands and leaves the last wave to Orca's reads.
 func TestRead_FailsForDisconnectedMemberThatHasUnconfirmedChange(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.rules[0].SkipAbsent = true
-		w.setBehavior("shop-02", crashing)
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.specs[0].SkipAbsent = true
+		w.setBehavior("shop-02", crashingImage)
 		ctx := call.WithCaller(t.Context(), call.Caller{Execution: "release"})
 		resumable := call.WithResumption(ctx, call.Resumption{Resumable: func(string) {}})
-		_, problem := runOn(resumable, w.groups(), web("1").op(), true)
+		_, problem := runOn(resumable, w.groups(), applyWeb("1").op(), true)
 		expectText(t, problem, "")
 		w.setConnected("shop-02", false)
 		get := inNamespace("-o json get deployment web").op()
@@ -106,17 +106,17 @@ func TestRead_FailsForDisconnectedMemberThatHasUnconfirmedChange(t *testing.T) {
 		expectText(t, problem, "shop-02: its agent is not connected")
 		_, problem = w.run(t, get, false) // Outside the pipeline, skipAbsent applies.
 		expectText(t, problem, "")
-		w.failQueries(time.Hour, rejected)
+		w.failQueries(time.Hour, rejectQuery)
 		_, problem = runOn(ctx, w.groups(), get, false)
 		expectText(t, problem, "shop-02: its agent is not connected")
 	})
 }
 
 func TestRollout_FailsMemberThatDisconnectsBeforeItIsHealthy(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.rules[0].SkipAbsent = true
-		w.setBehavior("shop-02", crashing)
-		ended := w.start(t, deploy(web("1")))
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.specs[0].SkipAbsent = true
+		w.setBehavior("shop-02", crashingImage)
+		ended := w.start(t, deploy(applyWeb("1")))
 		w.setConnected("shop-02", false)
 		expectText(t, <-ended, "shop-02: not healthy", "not connected")
 	})
@@ -128,16 +128,16 @@ func TestRollout_StopsWhenCanaryIsRepairedDirectly(t *testing.T) {
 		want   string
 	}{
 		"undo":          {undoWeb(), "deployment web no longer has this change"},
-		"fix":           {web("fixed"), "deployment web no longer has this change"},
+		"fix":           {applyWeb("fixed"), "deployment web no longer has this change"},
 		"scale to zero": {inNamespace("scale deployment/web --replicas=0"), "scaled down to 0"},
 		"delete":        {inNamespace("delete deployment/web"), "deployment web was deleted"},
-		"ConfigMap":     {applyOf(configMap("a", "fixed")), "configMap a no longer has this change"},
+		"ConfigMap":     {applyCommand(configMap("a", "fixed")), "configMap a no longer has this change"},
 	} {
-		runInWorld(t, name, func(t *testing.T, w *world) {
-			w.rules[0].MaximumFailures = 2 // A conflict is not a tolerated failure.
-			w.kubectl("*", web("1"), applyOf(configMap("a", "1")))
-			w.setBehavior("shop-00", crashing)
-			ended := w.start(t, deploy(applyOf(configMap("a", "bad")), web("bad")))
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.specs[0].MaximumFailures = 2 // A conflict is not a tolerated failure.
+			w.kubectl("*", applyWeb("1"), applyCommand(configMap("a", "1")))
+			w.setBehavior("shop-00", crashingImage)
+			ended := w.start(t, deploy(applyCommand(configMap("a", "bad")), applyWeb("bad")))
 			w.kubectl("shop-00", c.repair)
 			w.setBehavior("shop-00", "")
 			expectText(t, <-ended, "changed by someone else", c.want)
@@ -149,49 +149,49 @@ func TestRollout_StopsWhenCanaryIsRepairedDirectly(t *testing.T) {
 }
 
 func TestRollout_RechecksEarlierWaves(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.setBehavior("shop-01", crashing)
-		ended := w.start(t, deploy(web("1")))
-		w.setBehavior("shop-00", crashing)
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.setBehavior("shop-01", crashingImage)
+		ended := w.start(t, deploy(applyWeb("1")))
+		w.setBehavior("shop-00", crashingImage)
 		w.setBehavior("shop-01", "")
 		expectText(t, <-ended, "shop-00: not healthy")
-		w.expect(t, webKey, "1 1 -", image)
+		w.expect(t, webKey, "1 1 -", imageField)
 	})
 }
 
 func TestRollout_ContinuesWhileAutoscalerChangesReplicas(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.kubectl("*", web("1"))
-		w.setBehavior("shop-00", crashing)
-		ended := w.start(t, deploy(web("2")))
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.kubectl("*", applyWeb("1"))
+		w.setBehavior("shop-00", crashingImage)
+		ended := w.start(t, deploy(applyWeb("2")))
 		for _, replicas := range []string{"9", "1"} {
 			w.kubectl("*", inNamespace("scale deployment/web --replicas="+replicas))
 			time.Sleep(watchTimeout)
 		}
 		w.setBehavior("shop-00", "")
 		expectText(t, <-ended, "")
-		w.expect(t, webKey, "2 2 2", image)
+		w.expect(t, webKey, "2 2 2", imageField)
 	})
 }
 
 func TestRollout_ChecksHealthWhenOutputDoesNotFit(t *testing.T) {
 	for _, name := range []string{"shared buffer is full", "response is too large", "response is empty"} {
-		runInWorld(t, name, func(t *testing.T, w *world) {
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
 			g, output := w.groups(), ""
-			g.buffered.Store(limits.GroupOutputBytes)
+			g.bufferedBytes.Store(limits.GroupOutputBytes)
 			if name == "response is too large" {
 				output = strings.Repeat("x", limits.ObjectBytes+1)
 			}
-			w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 				if op.GetApply() == nil || name == "shared buffer is full" {
 					return nil, "", nil
 				}
-				w.kubectl(member, web(crashing))
-				return done(), output, nil
+				w.kubectl(member, applyWeb(crashingImage))
+				return doneOutcome(), output, nil
 			}
-			outcome, err := g.Run(t.Context(), "shops", web(crashing).op(), true, io.Discard)
-			expectText(t, (&answer{outcome: outcome, err: err}).message(nil), "shop-00: not healthy")
-			w.expect(t, webKey, "crash - -", image)
+			outcome, err := g.Run(t.Context(), "shops", applyWeb(crashingImage).op(), true, io.Discard)
+			expectText(t, (&memberResult{outcome: outcome, err: err}).message(nil), "shop-00: not healthy")
+			w.expect(t, webKey, "crash - -", imageField)
 		})
 	}
 }

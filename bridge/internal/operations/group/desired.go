@@ -32,7 +32,7 @@ type DesiredStateStore interface {
 	PruneGroupObjects(ctx context.Context, age time.Duration, limit int) error
 }
 
-func desiredSealName(group, object string) string {
+func desiredStateEncryptionContext(group, object string) string {
 	return store.GroupObjectPrefix + group + "/" + object
 }
 
@@ -43,7 +43,7 @@ func (e *execution) updateDesiredState(ctx context.Context, state rollout.State)
 		return nil
 	}
 	i := slices.IndexFunc(state.Members, func(m rollout.Member) bool {
-		return m.Changed && m.Phase != rollout.Failed && !e.plans[m.Name].failed()
+		return m.Changed && m.Phase != rollout.Failed && !e.plans[m.Name].hasFailed()
 	})
 	var steps []plan.Step
 	if i >= 0 {
@@ -53,7 +53,7 @@ func (e *execution) updateDesiredState(ctx context.Context, state rollout.State)
 	outdated := e.detail.Outdated
 	e.mu.Unlock()
 	if !outdated {
-		if err := e.outdate(ctx, steps); err != nil {
+		if err := e.markOutdated(ctx, steps); err != nil {
 			return err
 		}
 	}
@@ -71,14 +71,14 @@ func (e *execution) updateDesiredState(ctx context.Context, state rollout.State)
 }
 
 // outdate marks every object that the rollout changes as outdated.
-func (e *execution) outdate(ctx context.Context, steps []plan.Step) (err error) {
+func (e *execution) markOutdated(ctx context.Context, steps []plan.Step) (err error) {
 	if len(steps) == 1 && (steps[0].Op.GetRolloutRestart() != nil || steps[0].Op.GetRolloutPause() != nil ||
 		steps[0].Op.GetRolloutResume() != nil) {
 		return nil // The manifest still describes the workload.
 	}
 	wasCurrent := false
 	if len(steps) == 1 && steps[0].Op.GetScale() != nil {
-		if wasCurrent, err = e.g.DesiredState.IsGroupObjectCurrent(ctx, e.rule.Name, steps[0].Ref.Key()); err != nil {
+		if wasCurrent, err = e.g.DesiredState.IsGroupObjectCurrent(ctx, e.spec.Name, steps[0].Ref.Key()); err != nil {
 			return err
 		}
 	}
@@ -91,7 +91,7 @@ func (e *execution) outdate(ctx context.Context, steps []plan.Step) (err error) 
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(keys)) {
-		if err := e.g.DesiredState.MarkGroupObjectStale(ctx, e.rule.Name, key); err != nil {
+		if err := e.g.DesiredState.MarkGroupObjectStale(ctx, e.spec.Name, key); err != nil {
 			return err
 		}
 	}
@@ -107,7 +107,7 @@ func (e *execution) storeDesired(ctx context.Context, steps []plan.Step) error {
 	deleted, wasCurrent := slices.Sorted(maps.Keys(e.detail.Deleted)), e.detail.WasCurrent
 	e.mu.Unlock()
 	for _, key := range deleted {
-		if err := e.g.DesiredState.DeleteGroupObject(ctx, e.rule.Name, key); err != nil {
+		if err := e.g.DesiredState.DeleteGroupObject(ctx, e.spec.Name, key); err != nil {
 			return err
 		}
 	}
@@ -115,7 +115,7 @@ func (e *execution) storeDesired(ctx context.Context, steps []plan.Step) error {
 		var err error
 		switch key := step.Ref.Key(); {
 		case step.Op.GetScale() != nil && wasCurrent:
-			err = e.g.DesiredState.ScaleGroupObject(ctx, e.rule.Name, key, step.Op.GetScale().GetReplicas())
+			err = e.g.DesiredState.ScaleGroupObject(ctx, e.spec.Name, key, step.Op.GetScale().GetReplicas())
 		case step.Manifest != nil && step.Op.GetCreate() == nil && !step.Ref.RunsOnce() && len(key) <= maxKeyLength:
 			err = e.storeManifest(ctx, key, step)
 		}
@@ -134,10 +134,10 @@ func (e *execution) storeManifest(ctx context.Context, key string, step plan.Ste
 	if err != nil {
 		return err
 	}
-	sealed, err := e.g.Sealer.Encrypt(desiredSealName(e.rule.Name, key), content)
+	ciphertext, err := e.g.Encrypter.Encrypt(desiredStateEncryptionContext(e.spec.Name, key), content)
 	if err != nil {
 		return err
 	}
 	return e.g.DesiredState.PutGroupObject(ctx,
-		store.GroupObject{Group: e.rule.Name, Object: key, EncryptedManifest: sealed, User: e.row.User})
+		store.GroupObject{Group: e.spec.Name, Object: key, EncryptedManifest: ciphertext, User: e.row.User})
 }

@@ -28,12 +28,12 @@ type driver struct {
 
 	machine *rollout.Machine
 	// work outlives the caller's context, because canceling a change in flight would make its result unknown.
-	work    context.Context
+	workCtx context.Context
 	events  chan func()
 	running sync.WaitGroup
 	// writes counts the applies and saves in flight.
-	writes    int
-	suspended bool
+	writesInFlight int
+	suspended      bool
 
 	lastLine     string
 	lastWave     int
@@ -42,24 +42,24 @@ type driver struct {
 
 // drive runs a machine until the rollout ends or needs new plans. It returns an error if the rollout can be resumed.
 func (e *execution) drive(ctx context.Context, m *rollout.Machine) (result, error) {
-	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	d := &driver{execution: e, machine: m, work: work, events: make(chan func(), maxConcurrent)}
+	workCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	d := &driver{execution: e, machine: m, workCtx: workCtx, events: make(chan func(), maxConcurrent)}
 	defer d.running.Wait()
 	defer cancel()
 	ticker := time.NewTicker(rollout.TickInterval)
 	defer ticker.Stop()
 	for {
-		deadline, limited := ctx.Deadline()
+		deadline, hasDeadline := ctx.Deadline()
 		switch {
-		case e.taken.Load():
+		case e.takenOver.Load():
 			d.suspend()
-			return result{}, errTaken
+			return result{}, errTakenOver
 		case errors.Is(ctx.Err(), context.Canceled) && e.resumable:
 			d.suspend()
 			return result{}, ctx.Err()
 		case errors.Is(ctx.Err(), context.Canceled):
 			m.Stop("the command was canceled")
-		case limited && time.Until(deadline) < deadlineMargin:
+		case hasDeadline && time.Until(deadline) < deadlineMargin:
 			m.Stop("the command timed out")
 		}
 		for _, action := range m.Next(time.Now()) {
@@ -93,30 +93,30 @@ func (d *driver) start(ctx context.Context, action rollout.Action) {
 			d.send(func() { m.DryRunEnded(a.Member, r) })
 		})
 	case rollout.Apply:
-		d.writes++
+		d.writesInFlight++
 		d.running.Go(func() {
-			work, cancel := d.work, func() {}
-			if deadline, limited := ctx.Deadline(); limited {
-				work, cancel = context.WithDeadline(work, deadline)
+			workCtx, cancel := d.workCtx, func() {}
+			if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
+				workCtx, cancel = context.WithDeadline(workCtx, deadline)
 			}
 			defer cancel()
-			r := d.apply(work, a, d.mayChange)
+			r := d.apply(workCtx, a, d.mayChange)
 			d.send(func() {
-				d.writes--
+				d.writesInFlight--
 				m.ApplyEnded(a.Member, r)
 			})
 		})
 	case rollout.Check:
 		d.running.Go(func() {
-			r := d.check(d.work, a, func(reason string) { d.send(func() { m.CheckProgressed(a.Member, reason) }) })
+			r := d.check(d.workCtx, a, func(reason string) { d.send(func() { m.CheckProgressed(a.Member, reason) }) })
 			d.send(func() { m.CheckEnded(time.Now(), a.Member, r) })
 		})
 	case rollout.Save:
-		d.writes++
+		d.writesInFlight++
 		d.running.Go(func() {
-			signals, err := d.save(d.work, a)
+			signals, err := d.save(d.workCtx, a)
 			d.send(func() {
-				d.writes--
+				d.writesInFlight--
 				if d.saveFailed = err != nil; d.saveFailed {
 					m.SaveFailed(time.Now(), err.Error())
 				} else {
@@ -129,12 +129,12 @@ func (d *driver) start(ctx context.Context, action rollout.Action) {
 
 // mayChange asks the machine from the goroutine of an action.
 func (d *driver) mayChange() bool {
-	answer := make(chan bool, 1)
-	d.send(func() { answer <- !d.suspended && d.machine.MayChange(time.Now()) })
+	reply := make(chan bool, 1)
+	d.send(func() { reply <- !d.suspended && d.machine.MayChange(time.Now()) })
 	select {
-	case allowed := <-answer:
+	case allowed := <-reply:
 		return allowed
-	case <-d.work.Done():
+	case <-d.workCtx.Done():
 		return false
 	}
 }
@@ -142,7 +142,7 @@ func (d *driver) mayChange() bool {
 func (d *driver) send(event func()) {
 	select {
 	case d.events <- event:
-	case <-d.work.Done():
+	case <-d.workCtx.Done():
 	}
 }
 
@@ -151,7 +151,7 @@ func (d *driver) suspend() {
 	d.suspended = true
 	timeout := time.NewTimer(suspendTimeout)
 	defer timeout.Stop()
-	for d.writes > 0 {
+	for d.writesInFlight > 0 {
 		select {
 		case event := <-d.events:
 			event()
@@ -159,9 +159,9 @@ func (d *driver) suspend() {
 			return
 		}
 	}
-	if state := d.machine.State(); d.recorded && !d.taken.Load() && state.Waves() > 0 {
-		if _, err := d.save(d.work, rollout.Save{State: state, Changed: true}); err != nil && !d.taken.Load() {
-			d.g.Log.Warn("failed to record a suspended rollout", "group", d.rule.Name, "rollout", d.id,
+	if state := d.machine.State(); d.recorded && !d.takenOver.Load() && state.Waves() > 0 {
+		if _, err := d.save(d.workCtx, rollout.Save{State: state, Changed: true}); err != nil && !d.takenOver.Load() {
+			d.g.Log.Warn("failed to record a suspended rollout", "group", d.spec.Name, "rollout", d.id,
 				"error", err.Error())
 		}
 	}
@@ -177,6 +177,6 @@ func (d *driver) reportProgress() {
 	}
 	if line := state.Progress(); line != "" && (line != d.lastLine || since >= maxProgressInterval) {
 		d.lastLine, d.lastWave, d.lastReported = line, state.Started, time.Now()
-		d.onProgress("group " + d.rule.Name + ": " + line)
+		d.onProgress("group " + d.spec.Name + ": " + line)
 	}
 }

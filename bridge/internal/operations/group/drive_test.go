@@ -12,15 +12,15 @@ import (
 )
 
 func TestRollout_StopDuringSlowReadLeavesMemberUntouched(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.rules[0].Settle = 0
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.specs[0].Settle = 0
 		reads := 0
-		w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if member != "shop-01" || op.GetGet() == nil {
 				return nil, "", nil
 			}
 			if reads++; reads == 2 { // The first read is in preflight, and the second one precedes the change.
-				w.locked(func() { w.frozen["shops"] = "frozen" })
+				w.withLock(func() { w.frozen["shops"] = "frozen" })
 				time.Sleep(18 * time.Second)
 			}
 			return nil, "", nil
@@ -33,25 +33,25 @@ func TestRollout_StopDuringSlowReadLeavesMemberUntouched(t *testing.T) {
 }
 
 func TestCommand_HalfFinishedDeleteFailsTheRecreate(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.kubectl("*", applyOf(workload("Job", "a", "1")))
-		w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.kubectl("*", applyCommand(workload("Job", "a", "1")))
+		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if op.GetDelete() != nil {
 				w.setConnected("shop-02", false)
 			}
 			return nil, "", nil
 		}
 		outcome, err := w.groups().Run(t.Context(), "shops", recreate("Job", "a", "1")[0].op(), true, io.Discard)
-		if a := (answer{outcome: outcome, err: err}); !kubectl.IsRetryable(true, outcome, a.disconnected()) {
+		if a := (memberResult{outcome: outcome, err: err}); !kubectl.IsRetryable(true, outcome, a.isDisconnected()) {
 			t.Errorf("got %v, %v; want a failure that the plugin turns into an exception", outcome, err)
 		}
 	})
 }
 
 func TestCheck_TimeoutKeepsTheLastRealReason(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withFixture(t, func(t *testing.T, w *fixture) {
 		start := time.Now()
-		w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if op.GetGet() == nil || time.Since(start) < 50*time.Second {
 				return nil, "", nil
 			}
@@ -59,7 +59,8 @@ func TestCheck_TimeoutKeepsTheLastRealReason(t *testing.T) {
 			time.Sleep(time.Until(start.Add(time.Minute - time.Millisecond)))
 			return &linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: "its time was over"}, "", nil
 		}
-		if problem := w.rollOut(t, deploy(web(crashing))); !strings.Contains(problem, "not healthy after 1m0s") ||
+		if problem := w.rollOut(t, deploy(applyWeb(crashingImage))); !strings.Contains(problem,
+			"not healthy after 1m0s") ||
 			strings.Contains(problem, "its time was over") {
 			t.Errorf("error = %q, want the workload's reason", problem)
 		}
@@ -67,21 +68,21 @@ func TestCheck_TimeoutKeepsTheLastRealReason(t *testing.T) {
 }
 
 func TestRollout_OutlastsClouddriversCommandTimeout(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.rules[0].Settle = time.Hour
-		w.setBehavior("shop-00", crashing)
-		ended := w.start(t, deploy(web("1")))
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.specs[0].Settle = time.Hour
+		w.setBehavior("shop-00", crashingImage)
+		ended := w.start(t, deploy(applyWeb("1")))
 		time.Sleep(2 * stepTimeout)
 		w.setBehavior("shop-00", "")
 		expectText(t, <-ended, "")
-		w.expect(t, webKey, "1 1 1", image)
+		w.expect(t, webKey, "1 1 1", imageField)
 	})
 }
 
 func TestRestart_KeepsDesiredStateCurrent(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.succeed(t, deploy(web("1")))
-		w.succeed(t, newStage("RollingRestart", inNamespace("rollout restart deployment/web")))
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.mustRollOut(t, newStage("RollingRestart", inNamespace("rollout restart deployment/web")))
 		if o, found := w.desired[[2]string{"shops", webKey}]; !found || o.UntrackedChanges > 0 {
 			t.Errorf("desired state = %+v, want the deployed manifest, not outdated", o)
 		}

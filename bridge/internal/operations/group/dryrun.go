@@ -17,9 +17,9 @@ import (
 // dryRun asks a member whether it accepts every step of its plan, and notes the state of its objects.
 func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
 	p, detail := e.plans[member], e.member(member)
-	defer e.claim(member, detail)
-	if p.failed() {
-		return e.unavailable(rollout.Result{Problem: p.problem}, p.disconnected)
+	defer e.recordClaims(member, detail)
+	if p.hasFailed() {
+		return e.skipIfDisconnected(rollout.Result{Problem: p.problem}, p.disconnected)
 	}
 	detail.Digest = p.Digest
 	for i, step := range p.Steps {
@@ -30,12 +30,12 @@ func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
 		}
 		a := e.dryRunStep(ctx, member, step)
 		if !a.ok() {
-			a = e.excuse(ctx, p.Plan, i, detail, a)
+			a = e.ignoreSpuriousFailure(ctx, p.Plan, i, detail, a)
 		}
 		if !a.ok() {
-			return e.unavailable(e.stepFailure(member, step, a.problem(nil, step.Secret)), a.disconnected())
+			return e.skipIfDisconnected(e.stepFailure(member, step, a.problem(nil, step.Secret)), a.isDisconnected())
 		}
-		e.noteDeletions(step, a.outcome.GetEffects())
+		e.recordDeletions(step, a.outcome.GetEffects())
 		if t, known := detail.Objects[step.Ref.Key()]; known && step.Manifest != nil {
 			if expected, err := a.object(); err == nil {
 				t.Ref, t.Expected = expected.Ref(), new(expected.Fingerprint())
@@ -47,9 +47,9 @@ func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
 }
 
 // unavailable turns the failure of a disconnected member into a skip if the group allows that.
-func (e *execution) unavailable(r rollout.Result, disconnected bool) rollout.Result {
+func (e *execution) skipIfDisconnected(r rollout.Result, disconnected bool) rollout.Result {
 	switch {
-	case disconnected && e.rule.SkipAbsent:
+	case disconnected && e.spec.SkipAbsent:
 		r.Verdict = rollout.Skip
 	case disconnected:
 		e.anyDisconnected.Store(true)
@@ -64,25 +64,25 @@ func needsBaseline(step plan.Step) bool {
 		return false
 	}
 	isDefinition := step.Manifest != nil && step.Ref.Is("customResourceDefinition")
-	return step.Ref.IsController() || step.Recreate || step.Manifest.Versioned() || isDefinition ||
-		step.Manifest == nil && !step.Idempotent()
+	return step.Ref.IsController() || step.Recreate || step.Manifest.IsVersioned() || isDefinition ||
+		step.Manifest == nil && !step.IsIdempotent()
 }
 
 func (e *execution) takeBaseline(ctx context.Context, member string, step plan.Step,
 	detail *memberDetail) (_ rollout.Result, ok bool) {
-	live, a := e.g.getBefore(ctx, e.agentDeadline, member, step.Ref)
+	live, a := e.g.getWithRetry(ctx, e.agentDeadline, member, step.Ref)
 	if !a.ok() {
-		return e.unavailable(e.stepFailure(member, step, a.problem(nil, step.Secret)), a.disconnected()), false
+		return e.skipIfDisconnected(e.stepFailure(member, step, a.problem(nil, step.Secret)), a.isDisconnected()), false
 	}
-	if collides(step, live) {
+	if hasVersionCollision(step, live) {
 		return e.stepFailure(member, step, versionCollision(step)), false
 	}
-	t, inherited, err := e.inherit(member, step, live.Fingerprint())
+	t, inherited, err := e.inheritFromPreviousAttempt(member, step, live.Fingerprint())
 	if err != nil {
-		return e.stepFailure(member, step, reason("%s", err)), false
+		return e.stepFailure(member, step, problemf("%s", err)), false
 	}
 	if detail.Inherited = inherited; !inherited {
-		t = tracked{Ref: step.Ref, Before: new(live.Fingerprint())}
+		t = trackedObject{Ref: step.Ref, Before: new(live.Fingerprint())}
 		if live != nil {
 			t.Ref = live.Ref()
 		}
@@ -93,59 +93,60 @@ func (e *execution) takeBaseline(ctx context.Context, member string, step plan.S
 
 // inherit returns the object as the previous attempt left it, if that attempt applied step to the member and the object
 // has not changed since. It returns an error if that is unknown.
-func (e *execution) inherit(member string, step plan.Step, live plan.Fingerprint) (_ tracked, found bool, err error) {
+func (e *execution) inheritFromPreviousAttempt(member string, step plan.Step, live plan.Fingerprint) (_ trackedObject,
+	found bool, err error) {
 	if e.previous == nil {
-		return tracked{}, false, nil
+		return trackedObject{}, false, nil
 	}
 	i := slices.IndexFunc(e.previous.state.Members, func(m rollout.Member) bool { return m.Name == member })
 	detail := e.previous.detail.Members[member]
 	t, known := detail.find(step.Ref.Key())
 	// The previous attempt may have stopped before a member that an even earlier attempt changed.
 	if i < 0 || !known || !e.previous.state.Members[i].Changed && !detail.Inherited {
-		return tracked{}, false, nil
+		return trackedObject{}, false, nil
 	}
 	restart := step.Op.GetRolloutRestart() != nil
 	switch {
 	case restart && e.previous.state.Members[i].Phase == rollout.Failed:
-		return tracked{}, false, nil // A second restart may be what makes it healthy.
+		return trackedObject{}, false, nil // A second restart may be what makes it healthy.
 	case t.After != nil:
-		return t, t.After.Whole == live.Whole, nil
-	case t.Before != nil && t.Before.Whole == live.Whole:
-		return tracked{}, false, nil
+		return t, t.After.FullHash == live.FullHash, nil
+	case t.Before != nil && t.Before.FullHash == live.FullHash:
+		return trackedObject{}, false, nil
 	case restart:
 		t.After = &live
 		return t, true, nil
 	}
-	return tracked{}, false, fmt.Errorf("rollout %s may already have applied this change; check %s and, if needed, change the "+
+	return trackedObject{}, false, fmt.Errorf("rollout %s may already have applied this change; check %s and, if needed, change the "+
 		"member accounts directly", e.previous.row.ID, step.Ref)
 }
 
 // collides reports whether a step would give an existing version other content.
-func collides(step plan.Step, live plan.Object) bool {
-	return live != nil && step.Manifest.Versioned() && !live.HasContent(step.Manifest)
+func hasVersionCollision(step plan.Step, live plan.Object) bool {
+	return live != nil && step.Manifest.IsVersioned() && !live.HasContent(step.Manifest)
 }
 
 func versionCollision(step plan.Step) rollout.Problem {
-	return reason("version %s already exists with different content; deploy again to get a new version", step.Ref.Name)
+	return problemf("version %s already exists with different content; deploy again to get a new version", step.Ref.Name)
 }
 
-func (e *execution) dryRunStep(ctx context.Context, member string, step plan.Step) answer {
+func (e *execution) dryRunStep(ctx context.Context, member string, step plan.Step) memberResult {
 	a := e.dryRunOp(ctx, member, step.Op)
 	switch {
 	case step.Op.GetReplace() != nil && a.failedWith("NotFound"):
 		return e.dryRunOp(ctx, member, plan.AsCreate(step.Op))
-	case step.Recreate && step.Manifest != nil && !a.ok() && !a.disconnected():
+	case step.Recreate && step.Manifest != nil && !a.ok() && !a.isDisconnected():
 		// The dry run deleted nothing, so the apply was validated as an update, which fails for immutable fields. An
 		// API server validates and admits a create before it finds that the name is taken.
 		if a = e.dryRunOp(ctx, member, plan.AsCreate(step.Op)); a.failedWith("AlreadyExists") {
-			return accepted(member)
+			return successResult(member)
 		}
 	}
 	return a
 }
 
-func (e *execution) dryRunOp(ctx context.Context, member string, op *linkv1.Operation) answer {
-	return awaitAgent(ctx, e.agentDeadline, func() answer {
+func (e *execution) dryRunOp(ctx context.Context, member string, op *linkv1.Operation) memberResult {
+	return awaitAgent(ctx, e.agentDeadline, func() memberResult {
 		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 		defer cancel()
 		return e.g.call(ctx, member, plan.AsDryRun(op), false)
@@ -153,19 +154,20 @@ func (e *execution) dryRunOp(ctx context.Context, member string, op *linkv1.Oper
 }
 
 // excuse returns a success in place of a failed dry run that says nothing about the real change.
-func (e *execution) excuse(ctx context.Context, p *plan.Plan, i int, detail *memberDetail, a answer) answer {
+func (e *execution) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i int, detail *memberDetail,
+	a memberResult) memberResult {
 	step, message := p.Steps[i], a.message(nil)
 	if a.outcome.GetState() != linkv1.Outcome_STATE_DONE {
 		return a
 	}
 	// An API server rejects every dry run that reaches an admission webhook with side effects.
-	if strings.Contains(message, "does not support dry run") || step.Traffic && a.notFound() {
-		return accepted(a.member)
+	if strings.Contains(message, "does not support dry run") || step.Traffic && a.isNotFound() {
+		return successResult(a.member)
 	}
 	if definition, found := p.Definition(i); found {
 		t := detail.Objects[definition.Ref.Key()]
-		if t.Before == nil || t.Expected == nil || t.Before.Whole != t.Expected.Whole {
-			return accepted(a.member) // The cluster validated the object against a missing or older definition.
+		if t.Before == nil || t.Expected == nil || t.Before.FullHash != t.Expected.FullHash {
+			return successResult(a.member) // The cluster validated the object against a missing or older definition.
 		}
 	}
 	dependency, found := p.MissingDependency(i, message)
@@ -173,33 +175,33 @@ func (e *execution) excuse(ctx context.Context, p *plan.Plan, i int, detail *mem
 	case !found:
 		return a
 	case dependency.Ref.Is("namespace") && step.Manifest != nil:
-		return e.validateElsewhere(ctx, a.member, step)
+		return e.validateInDefaultNamespace(ctx, a.member, step)
 	}
-	return accepted(a.member)
+	return successResult(a.member)
 }
 
 // validateElsewhere validates a manifest whose namespace does not exist yet, by a dry run in the default namespace.
 // Only schema errors count, because permissions, quotas and policies differ between namespaces.
-func (e *execution) validateElsewhere(ctx context.Context, member string, step plan.Step) answer {
+func (e *execution) validateInDefaultNamespace(ctx context.Context, member string, step plan.Step) memberResult {
 	manifest, metadata := maps.Clone(step.Manifest), maps.Clone(step.Manifest.Map("metadata"))
 	if metadata == nil {
-		return accepted(member)
+		return successResult(member)
 	}
 	metadata["namespace"], manifest["metadata"] = "default", map[string]any(metadata)
 	op, err := plan.WithManifest(plan.AsCreate(step.Op), manifest)
 	if err != nil {
-		return answer{member: member, err: err}
+		return memberResult{member: member, err: err}
 	}
 	op.GetCreate().Namespace = ""
 	a := e.dryRunOp(ctx, member, op)
 	if (a.failedWith("Invalid") || a.failedWith("BadRequest")) && !strings.Contains(a.message(nil), "denied") {
 		return a
 	}
-	return accepted(member)
+	return successResult(member)
 }
 
 // noteDeletions claims the objects that a step deletes. Only the dry run knows what a selector matches.
-func (e *execution) noteDeletions(step plan.Step, effects []*linkv1.Effect) {
+func (e *execution) recordDeletions(step plan.Step, effects []*linkv1.Effect) {
 	if step.Op.GetDelete() == nil || step.Recreate {
 		return
 	}

@@ -16,7 +16,7 @@ import (
 // This file has the state that all phases of a rollout share.
 
 // errTaken ends an execution whose rollout another process has taken over.
-var errTaken = errors.New("another bridge has taken over the rollout")
+var errTakenOver = errors.New("another bridge has taken over the rollout")
 
 // execution is one owner's run of a rollout.
 type execution struct {
@@ -28,8 +28,8 @@ type execution struct {
 	// previous is the attempt that this rollout retries, or nil.
 	previous *record
 	// undoable limits an undo to the members that stopped rollouts changed. It is nil for no limit.
-	undoable map[string][]tracked
-	taken    atomic.Bool
+	undoable  map[string][]trackedObject
+	takenOver atomic.Bool
 	// anyDisconnected reports that a member failed because its agent is disconnected.
 	anyDisconnected atomic.Bool
 	// saveFailed reports that the last write to the journal failed. Only the goroutine of drive uses it.
@@ -51,7 +51,7 @@ type execution struct {
 	failedObjects map[string]string
 }
 
-func (e *execution) progress(line string) {
+func (e *execution) reportLine(line string) {
 	if e.onProgress != nil {
 		e.onProgress(line)
 	}
@@ -91,6 +91,6 @@ func (e *execution) stepFailure(member string, step plan.Step, problem rollout.P
 }
 
 // reason returns a problem in the bridge's own words.
-func reason(format string, args ...any) rollout.Problem {
+func problemf(format string, args ...any) rollout.Problem {
 	return rollout.Problem{Reason: fmt.Sprintf(format, args...)}
 }

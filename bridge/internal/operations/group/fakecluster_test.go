@@ -18,15 +18,15 @@ import (
 
 // The images that do not become healthy. Any other image is healthy immediately.
 const (
-	crashing = "crash" // It stays progressing.
-	failing  = "fail"  // A Job or a Pod fails.
+	crashingImage = "crash" // It stays progressing.
+	failingImage  = "fail"  // A Job or a Pod fails.
 )
 
 // newNamespace is the only namespace that must be created before it is used.
 const newNamespace = "new"
 
 // cluster is a member's API server, controllers and agent. The world's mutex guards it.
-type cluster struct {
+type fakeCluster struct {
 	objects map[string]plan.Object
 	// previous has the pod template that an undo restores.
 	previous map[string]any
@@ -44,16 +44,16 @@ type cluster struct {
 	ledger  map[string]bool
 }
 
-func newCluster() *cluster {
-	return &cluster{
+func newFakeCluster() *fakeCluster {
+	return &fakeCluster{
 		objects: map[string]plan.Object{}, previous: map[string]any{}, updated: make(chan struct{}), process: "1",
 		ledger: map[string]bool{},
 	}
 }
 
-func (c *cluster) restartAgent() { c.process, c.ledger = c.process+"'", map[string]bool{} }
+func (c *fakeCluster) restartAgent() { c.process, c.ledger = c.process+"'", map[string]bool{} }
 
-func (c *cluster) touch() {
+func (c *fakeCluster) bumpVersion() {
 	c.version++
 	close(c.updated)
 	c.updated = make(chan struct{})
@@ -84,19 +84,19 @@ func objectKey(kind, namespace, name string) string {
 }
 
 func notFound(kind, name string) *linkv1.Outcome {
-	return refuses("NotFound", fmt.Sprintf("%s %q not found", plan.Plural(plan.NormalizeKind(kind)), name))
+	return serverError("NotFound", fmt.Sprintf("%s %q not found", plan.Plural(plan.NormalizeKind(kind)), name))
 }
 
 // run returns the outcome and the output of an operation.
-func (c *cluster) run(op *linkv1.Operation) (*linkv1.Outcome, string) {
+func (c *fakeCluster) run(op *linkv1.Operation) (*linkv1.Outcome, string) {
 	switch o := op.GetOperation().(type) {
 	case *linkv1.Operation_Rehearsal:
-		scratch := newCluster()
+		scratch := newFakeCluster()
 		scratch.objects, scratch.previous = maps.Clone(c.objects), maps.Clone(c.previous)
 		return scratch.run(o.Rehearsal.GetOperation())
 	case *linkv1.Operation_Get:
 		if live := c.objects[objectKey(o.Get.GetKind(), o.Get.GetNamespace(), o.Get.GetName())]; live != nil {
-			return done(), toJSON(c.withStatus(live))
+			return doneOutcome(), toJSON(c.withStatus(live))
 		}
 		return notFound(o.Get.GetKind(), o.Get.GetName()), ""
 	case *linkv1.Operation_List:
@@ -104,7 +104,7 @@ func (c *cluster) run(op *linkv1.Operation) (*linkv1.Outcome, string) {
 		for _, key := range c.selectKeys(o.List.GetKinds()[0], o.List.GetNamespace(), o.List.GetLabelSelector()) {
 			items = append(items, c.withStatus(c.objects[key]))
 		}
-		return done(), toJSON(map[string]any{"kind": "List", "items": items})
+		return doneOutcome(), toJSON(map[string]any{"kind": "List", "items": items})
 	case *linkv1.Operation_Apply, *linkv1.Operation_Create, *linkv1.Operation_Replace:
 		return c.put(op)
 	case *linkv1.Operation_Delete:
@@ -113,7 +113,7 @@ func (c *cluster) run(op *linkv1.Operation) (*linkv1.Outcome, string) {
 	return c.modify(op), ""
 }
 
-func (c *cluster) selectKeys(kind, namespace, selector string) (keys []string) {
+func (c *fakeCluster) selectKeys(kind, namespace, selector string) (keys []string) {
 	parsed, err := labels.Parse(selector)
 	if err != nil {
 		panic(err)
@@ -128,11 +128,11 @@ func (c *cluster) selectKeys(kind, namespace, selector string) (keys []string) {
 }
 
 // put runs an apply, a create or a replace of one JSON manifest.
-func (c *cluster) put(op *linkv1.Operation) (*linkv1.Outcome, string) {
+func (c *fakeCluster) put(op *linkv1.Operation) (*linkv1.Outcome, string) {
 	o := fromJSON(string(plan.Manifests(op)))
 	ref, metadata := o.Ref(), o.Map("metadata")
 	if ref.Name == "" {
-		return refuses("Invalid", "metadata.name: Required value"), ""
+		return serverError("Invalid", "metadata.name: Required value"), ""
 	}
 	key := objectKey(ref.Kind, cmp.Or(ref.Namespace, op.GetApply().GetNamespace()), ref.Name)
 	live := c.objects[key]
@@ -144,13 +144,13 @@ func (c *cluster) put(op *linkv1.Operation) (*linkv1.Outcome, string) {
 	case ref.Namespace == newNamespace && c.objects[objectKey("namespace", "", newNamespace)] == nil:
 		return notFound("namespace", newNamespace), ""
 	case o["invalid"] != nil:
-		return refuses("Invalid", `unknown field "invalid"`), ""
+		return serverError("Invalid", `unknown field "invalid"`), ""
 	case op.GetCreate() != nil && live != nil:
-		return refuses("AlreadyExists", ref.Name+" already exists"), ""
+		return serverError("AlreadyExists", ref.Name+" already exists"), ""
 	case op.GetReplace() != nil && live == nil:
 		return notFound(ref.Kind, ref.Name), ""
 	case ref.Is("job") && live != nil && !reflect.DeepEqual(live["spec"], o["spec"]):
-		return refuses("Invalid", "spec.template: field is immutable"), ""
+		return serverError("Invalid", "spec.template: field is immutable"), ""
 	}
 	if op.GetApply() != nil {
 		annotations := map[string]any{plan.LastAppliedAnnotation: toJSON(o)}
@@ -161,11 +161,11 @@ func (c *cluster) put(op *linkv1.Operation) (*linkv1.Outcome, string) {
 		metadata["namespace"] = namespace
 	}
 	c.store(key, o)
-	return done(), toJSON(c.withStatus(o))
+	return doneOutcome(), toJSON(c.withStatus(o))
 }
 
-func (c *cluster) store(key string, o plan.Object) {
-	c.touch()
+func (c *fakeCluster) store(key string, o plan.Object) {
+	c.bumpVersion()
 	live, verb, uid := c.objects[key], "create", fmt.Sprint("uid-", c.version)
 	if live != nil {
 		verb, uid = "update", live.Map("metadata").Text("uid")
@@ -177,19 +177,19 @@ func (c *cluster) store(key string, o plan.Object) {
 	c.writes = append(c.writes, verb+" "+key)
 }
 
-func (c *cluster) delete(op *linkv1.Delete) *linkv1.Outcome {
+func (c *fakeCluster) delete(op *linkv1.Delete) *linkv1.Outcome {
 	keys := []string{objectKey(op.GetKind(), op.GetNamespace(), op.GetName())}
 	if op.GetName() == "" {
 		keys = c.selectKeys(op.GetKind(), op.GetNamespace(), op.GetLabelSelector())
 	}
-	outcome := done()
+	outcome := doneOutcome()
 	for _, key := range keys {
 		if live := c.objects[key]; live != nil {
 			outcome.Effects = append(outcome.Effects,
 				&linkv1.Effect{Name: live.Ref().Name, Namespace: live.Ref().Namespace, Verb: "deleted"})
 			delete(c.objects, key)
 			c.writes = append(c.writes, "delete "+key)
-			c.touch()
+			c.bumpVersion()
 		} else if !op.GetIgnoreNotFound() {
 			return notFound(op.GetKind(), op.GetName())
 		}
@@ -198,7 +198,7 @@ func (c *cluster) delete(op *linkv1.Delete) *linkv1.Outcome {
 }
 
 // modify runs a scale, a patch or a rollout command.
-func (c *cluster) modify(op *linkv1.Operation) *linkv1.Outcome {
+func (c *fakeCluster) modify(op *linkv1.Operation) *linkv1.Outcome {
 	p, err := plan.New([]*linkv1.Operation{op}, "", nil)
 	if err != nil {
 		panic(err)
@@ -216,17 +216,17 @@ func (c *cluster) modify(op *linkv1.Operation) *linkv1.Outcome {
 	case op.GetRolloutRestart() != nil:
 		o.Map("spec", "template")["restartedAt"] = fmt.Sprint(c.version)
 	case op.GetRolloutUndo() != nil && c.previous[key] == nil:
-		return failure("no rollout history found")
+		return failedOutcome("no rollout history found")
 	case op.GetRolloutUndo() != nil:
 		o.Map("spec")["template"] = c.previous[key]
 	case patch != nil:
 		if content, err = applyPatch(content, patch); err != nil {
-			return refuses("Invalid", err.Error())
+			return serverError("Invalid", err.Error())
 		}
 		o = fromJSON(string(content))
 	}
 	c.store(key, o)
-	return done()
+	return doneOutcome()
 }
 
 func applyPatch(content []byte, patch *linkv1.Patch) ([]byte, error) {
@@ -241,23 +241,23 @@ func applyPatch(content []byte, patch *linkv1.Patch) ([]byte, error) {
 }
 
 // withStatus returns a copy of an object with the status that its controller would give it.
-func (c *cluster) withStatus(stored plan.Object) plan.Object {
+func (c *fakeCluster) withStatus(stored plan.Object) plan.Object {
 	o := fromJSON(toJSON(stored))
 	o.Map("metadata")["resourceVersion"], o.Map("metadata")["generation"] = fmt.Sprint(c.version), 1
 	image := cmp.Or(c.behavior, o.Map("spec", "template").Text("image"))
 	switch ref := o.Ref(); {
 	case ref.IsController():
 		replicas, ready := o.Map("spec")["replicas"], o.Map("spec")["replicas"]
-		if image == crashing || image == failing {
+		if image == crashingImage || image == failingImage {
 			ready = 0
 		}
 		o["status"] = map[string]any{
 			"observedGeneration": 1, "replicas": replicas, "updatedReplicas": replicas,
 			"fullyLabeledReplicas": replicas, "readyReplicas": ready, "availableReplicas": ready,
 		}
-	case ref.RunsOnce() && image == crashing:
+	case ref.RunsOnce() && image == crashingImage:
 		o["status"] = fromJSON(`{"phase":"Pending"}`)
-	case ref.RunsOnce() && image == failing:
+	case ref.RunsOnce() && image == failingImage:
 		o["status"] = fromJSON(`{"phase":"Failed","conditions":[{"type":"Failed","status":"True"}]}`)
 	case ref.RunsOnce():
 		o["status"] = fromJSON(`{"phase":"Succeeded","succeeded":1,` +

@@ -12,10 +12,10 @@ import (
 )
 
 // plain seals nothing.
-type plain struct{}
+type noopEncrypter struct{}
 
-func (plain) Encrypt(_ string, secret []byte) ([]byte, error) { return secret, nil }
-func (plain) Decrypt(_ string, sealed []byte) ([]byte, error) { return sealed, nil }
+func (noopEncrypter) Encrypt(_ string, secret []byte) ([]byte, error)     { return secret, nil }
+func (noopEncrypter) Decrypt(_ string, ciphertext []byte) ([]byte, error) { return ciphertext, nil }
 
 var errDatabase = errors.New("the database is down")
 
@@ -25,13 +25,13 @@ type fault int
 const (
 	noFault fault = iota
 	// rejected fails without an effect, and ambiguous fails after the commit.
-	rejected
-	ambiguous
+	rejectQuery
+	ambiguousCommit
 )
 
 // database has the tables of the journal and the desired state. The world's mutex guards it. The real queries are
 // tested in package store.
-type database struct {
+type fakeDatabase struct {
 	journal map[string]*journalRow
 	parts   map[string][]store.LegacyMemberResult
 	polls   map[string]time.Time
@@ -44,54 +44,54 @@ type database struct {
 type journalRow struct {
 	store.Rollout
 
-	seen    time.Time
-	objects []string
+	updatedAt time.Time
+	objects   []string
 }
 
-func (r *journalRow) unfinished() bool { return r.State == "running" || r.State == interrupted }
+func (r *journalRow) isUnfinished() bool { return r.State == "running" || r.State == stateInterrupted }
 
 // query runs a query on behalf of a bridge.
-func (b *bridge) query(ctx context.Context, name string, run func()) error {
+func (b *fakeBridge) query(ctx context.Context, name string, run func()) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if err := cmp.Or(b.crashed(), ctx.Err()); err != nil {
+	if err := cmp.Or(b.crashErr(), ctx.Err()); err != nil {
 		return err
 	}
 	f := noFault
 	if b.fault != nil {
 		f = b.fault(name)
 	}
-	if f != rejected {
+	if f != rejectQuery {
 		run()
 	}
 	if b.countCall(); f != noFault {
 		return errDatabase
 	}
-	return b.crashed()
+	return b.crashErr()
 }
 
-func (b *bridge) CreateRollout(ctx context.Context, c store.Rollout, objects ...string) error {
+func (b *fakeBridge) CreateRollout(ctx context.Context, c store.Rollout, objects ...string) error {
 	return b.query(ctx, "Begin", func() {
 		if b.journal[c.ID] == nil {
 			c.StartedAt, c.Output = time.Now().Add(-c.Age).UnixMilli(), nil
-			b.journal[c.ID] = &journalRow{Rollout: c, seen: time.Now()}
+			b.journal[c.ID] = &journalRow{Rollout: c, updatedAt: time.Now()}
 		}
 		b.journal[c.ID].objects = append(b.journal[c.ID].objects, objects...)
 	})
 }
 
 // update changes a row of an owner. Like the store, it reports false with every error.
-func (b *bridge) update(ctx context.Context, name, id, owner string, change func(*journalRow) bool) (bool, error) {
-	mine := false
+func (b *fakeBridge) update(ctx context.Context, name, id, owner string, change func(*journalRow) bool) (bool, error) {
+	owned := false
 	err := b.query(ctx, name, func() {
 		if r := b.journal[id]; r != nil && r.Owner == owner && change(r) {
-			mine, r.seen = true, time.Now()
+			owned, r.updatedAt = true, time.Now()
 		}
 	})
-	return mine && err == nil, err
+	return owned && err == nil, err
 }
 
-func (b *bridge) SaveRollout(ctx context.Context, c store.Rollout) (bool, error) {
+func (b *fakeBridge) SaveRollout(ctx context.Context, c store.Rollout) (bool, error) {
 	return b.update(ctx, "Save", c.ID, c.Owner, func(r *journalRow) bool {
 		if r.State, r.Waves, r.Plan, r.Detail = c.State, c.Waves, c.Plan, c.Detail; c.Output != nil {
 			r.Output = c.Output
@@ -100,13 +100,13 @@ func (b *bridge) SaveRollout(ctx context.Context, c store.Rollout) (bool, error)
 	})
 }
 
-func (b *bridge) HeartbeatRollout(ctx context.Context, id, owner string) (bool, error) {
+func (b *fakeBridge) HeartbeatRollout(ctx context.Context, id, owner string) (bool, error) {
 	return b.update(ctx, "Keep", id, owner, func(*journalRow) bool { return true })
 }
 
-func (b *bridge) TakeOverRollout(ctx context.Context, id, before, owner, name, state string) (bool, error) {
+func (b *fakeBridge) TakeOverRollout(ctx context.Context, id, before, owner, name, state string) (bool, error) {
 	return b.update(ctx, "Take", id, before, func(r *journalRow) bool {
-		if !r.unfinished() {
+		if !r.isUnfinished() {
 			return false
 		}
 		r.Owner, r.Bridge, r.State = owner, name, state
@@ -114,15 +114,15 @@ func (b *bridge) TakeOverRollout(ctx context.Context, id, before, owner, name, s
 	})
 }
 
-func (b *bridge) StopRollout(ctx context.Context, id, reason string) error {
+func (b *fakeBridge) StopRollout(ctx context.Context, id, reason string) error {
 	return b.query(ctx, "Stop", func() {
-		if r := b.journal[id]; r != nil && r.unfinished() {
+		if r := b.journal[id]; r != nil && r.isUnfinished() {
 			r.StopReason = cmp.Or(r.StopReason, reason)
 		}
 	})
 }
 
-func (b *bridge) RolloutSignals(ctx context.Context, id string) (s store.RolloutSignals, err error) {
+func (b *fakeBridge) RolloutSignals(ctx context.Context, id string) (s store.RolloutSignals, err error) {
 	err = b.query(ctx, "Signals", func() {
 		s.StopReason = b.journal[id].StopReason
 		if at, polled := b.polls[b.journal[id].Task]; polled {
@@ -132,7 +132,7 @@ func (b *bridge) RolloutSignals(ctx context.Context, id string) (s store.Rollout
 	return s, err
 }
 
-func (b *bridge) PutTaskPolls(ctx context.Context, tasks []string) error {
+func (b *fakeBridge) PutTaskPolls(ctx context.Context, tasks []string) error {
 	return b.query(ctx, "Polls", func() {
 		for _, task := range tasks {
 			b.polls[task] = time.Now()
@@ -141,12 +141,12 @@ func (b *bridge) PutTaskPolls(ctx context.Context, tasks []string) error {
 }
 
 // rows returns the matching rollouts, newest first.
-func (b *bridge) rows(ctx context.Context, name string, matches func(*journalRow) bool) ([]store.Rollout, error) {
+func (b *fakeBridge) rows(ctx context.Context, name string, matches func(*journalRow) bool) ([]store.Rollout, error) {
 	var list []store.Rollout
 	err := b.query(ctx, name, func() {
 		for _, r := range b.journal {
 			if c := r.Rollout; matches(r) {
-				c.Age, c.HeartbeatAge = time.Since(time.UnixMilli(c.StartedAt)), time.Since(r.seen)
+				c.Age, c.HeartbeatAge = time.Since(time.UnixMilli(c.StartedAt)), time.Since(r.updatedAt)
 				list = append(list, c)
 			}
 		}
@@ -160,57 +160,58 @@ func (b *bridge) rows(ctx context.Context, name string, matches func(*journalRow
 	return list, nil
 }
 
-func (b *bridge) FindRollout(ctx context.Context, id string) ([]store.Rollout, error) {
+func (b *fakeBridge) FindRollout(ctx context.Context, id string) ([]store.Rollout, error) {
 	return b.rows(ctx, "Find", func(r *journalRow) bool { return r.ID == id })
 }
 
-func (b *bridge) RecentRollouts(ctx context.Context, group string, limit int) ([]store.Rollout, error) {
+func (b *fakeBridge) RecentRollouts(ctx context.Context, group string, limit int) ([]store.Rollout, error) {
 	list, err := b.rows(ctx, "Recent", func(r *journalRow) bool { return r.Group == group })
 	return list[:min(limit, len(list))], err
 }
 
-func (b *bridge) RunningRollouts(ctx context.Context, group string) ([]store.Rollout, error) {
+func (b *fakeBridge) RunningRollouts(ctx context.Context, group string) ([]store.Rollout, error) {
 	return b.rows(ctx, "Running", func(r *journalRow) bool { return r.Group == group && r.State == "running" })
 }
 
-func (b *bridge) PipelineRollouts(ctx context.Context, group, pipeline string) ([]store.Rollout, error) {
+func (b *fakeBridge) PipelineRollouts(ctx context.Context, group, pipeline string) ([]store.Rollout, error) {
 	return b.rows(ctx, "Pipeline", func(r *journalRow) bool { return r.Group == group && r.Pipeline == pipeline })
 }
 
-func (b *bridge) ObjectRollouts(ctx context.Context, group, object string, _ int) ([]store.Rollout, error) {
+func (b *fakeBridge) ObjectRollouts(ctx context.Context, group, object string, _ int) ([]store.Rollout, error) {
 	return b.rows(ctx, "Object", func(r *journalRow) bool {
 		return (group == "" || r.Group == group) && slices.Contains(r.objects, object)
 	})
 }
 
-func (b *bridge) ConcurrentRollouts(ctx context.Context, objects []string,
-	within time.Duration) ([]store.Rollout, error) {
+func (b *fakeBridge) ConcurrentRollouts(ctx context.Context, objects []string,
+	timeoutCtx time.Duration) ([]store.Rollout, error) {
 	return b.rows(ctx, "Concurrent", func(r *journalRow) bool {
-		concurrent := r.State == "running" || r.State == interrupted && r.StopReason == "" ||
-			!r.unfinished() && r.State != "refused" && time.Since(r.seen) <= within
+		concurrent := r.State == "running" || r.State == stateInterrupted && r.StopReason == "" ||
+			!r.isUnfinished() && r.State != "refused" && time.Since(r.updatedAt) <= timeoutCtx
 		return concurrent && slices.ContainsFunc(objects, func(o string) bool { return slices.Contains(r.objects, o) })
 	})
 }
 
-func (b *bridge) AbandonedRollouts(ctx context.Context, silence time.Duration) ([]store.Rollout, error) {
+func (b *fakeBridge) AbandonedRollouts(ctx context.Context, silence time.Duration) ([]store.Rollout, error) {
 	return b.rows(ctx, "Silent", func(r *journalRow) bool {
-		return r.State == "running" && time.Since(r.seen) > silence
+		return r.State == "running" && time.Since(r.updatedAt) > silence
 	})
 }
 
-func (b *bridge) LegacyMemberResults(ctx context.Context, id string) (parts []store.LegacyMemberResult, err error) {
+func (b *fakeBridge) LegacyMemberResults(ctx context.Context, id string) (parts []store.LegacyMemberResult, err error) {
 	err = b.query(ctx, "Parts", func() { parts = b.parts[id] })
 	return parts, err
 }
 
-func (*bridge) PruneRollouts(context.Context, time.Duration, int) error { return nil }
+func (*fakeBridge) PruneRollouts(context.Context, time.Duration, int) error { return nil }
 
-func (b *bridge) PutGroupObject(ctx context.Context, o store.GroupObject) error {
+func (b *fakeBridge) PutGroupObject(ctx context.Context, o store.GroupObject) error {
 	o.AppliedAt = time.Now().UnixMilli()
 	return b.query(ctx, "Put", func() { b.desired[[2]string{o.Group, o.Object}] = o })
 }
 
-func (b *bridge) updateObject(ctx context.Context, name, group, object string, change func(*store.GroupObject)) error {
+func (b *fakeBridge) updateObject(ctx context.Context, name, group, object string,
+	change func(*store.GroupObject)) error {
 	return b.query(ctx, name, func() {
 		if o, found := b.desired[[2]string{group, object}]; found {
 			change(&o)
@@ -219,28 +220,28 @@ func (b *bridge) updateObject(ctx context.Context, name, group, object string, c
 	})
 }
 
-func (b *bridge) ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error {
+func (b *fakeBridge) ScaleGroupObject(ctx context.Context, group, object string, replicas int32) error {
 	return b.updateObject(ctx, "Scale", group, object, func(o *store.GroupObject) {
 		o.Replicas, o.UntrackedChanges = &replicas, max(0, o.UntrackedChanges-1)
 	})
 }
 
-func (b *bridge) MarkGroupObjectStale(ctx context.Context, group, object string) error {
+func (b *fakeBridge) MarkGroupObjectStale(ctx context.Context, group, object string) error {
 	return b.updateObject(ctx, "Outdate", group, object, func(o *store.GroupObject) { o.UntrackedChanges++ })
 }
 
-func (b *bridge) IsGroupObjectCurrent(ctx context.Context, group, object string) (current bool, err error) {
+func (b *fakeBridge) IsGroupObjectCurrent(ctx context.Context, group, object string) (current bool, err error) {
 	err = b.updateObject(ctx, "IsCurrent", group, object, func(o *store.GroupObject) {
 		current = o.UntrackedChanges == 0
 	})
 	return current, err
 }
 
-func (b *bridge) DeleteGroupObject(ctx context.Context, group, object string) error {
+func (b *fakeBridge) DeleteGroupObject(ctx context.Context, group, object string) error {
 	return b.query(ctx, "Delete", func() { delete(b.desired, [2]string{group, object}) })
 }
 
-func (b *bridge) GroupObjects(ctx context.Context, group string, _ int) (list []store.GroupObject, err error) {
+func (b *fakeBridge) GroupObjects(ctx context.Context, group string, _ int) (list []store.GroupObject, err error) {
 	err = b.query(ctx, "Objects", func() {
 		list = slices.SortedFunc(maps.Values(b.desired), func(a, b store.GroupObject) int {
 			return cmp.Or(cmp.Compare(a.AppliedAt, b.AppliedAt), cmp.Compare(a.Object, b.Object))
@@ -249,4 +250,4 @@ func (b *bridge) GroupObjects(ctx context.Context, group string, _ int) (list []
 	return slices.DeleteFunc(list, func(o store.GroupObject) bool { return o.Group != group }), err
 }
 
-func (*bridge) PruneGroupObjects(context.Context, time.Duration, int) error { return nil }
+func (*fakeBridge) PruneGroupObjects(context.Context, time.Duration, int) error { return nil }

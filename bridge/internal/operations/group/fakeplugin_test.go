@@ -27,7 +27,7 @@ func (c command) op() *linkv1.Operation {
 	return op
 }
 
-func applyOf(manifest string) command { return command{"apply -o json -f -", manifest} }
+func applyCommand(manifest string) command { return command{"apply -o json -f -", manifest} }
 
 // inNamespace returns a command in the namespace "n".
 func inNamespace(args string) command { return command{args: "-n n " + args} }
@@ -61,7 +61,7 @@ func versioned(manifest, version string) string {
 // webKey is the key of the Deployment that web applies.
 const webKey = "deployment/n/web"
 
-func web(image string) command { return applyOf(workload("Deployment", "web", image)) }
+func applyWeb(image string) command { return applyCommand(workload("Deployment", "web", image)) }
 
 func undoWeb() command { return inNamespace("rollout undo deployment/web") }
 
@@ -73,7 +73,8 @@ func appendArg() command {
 
 func recreate(kind, name, image string) []command {
 	return []command{
-		inNamespace("delete " + kind + "/" + name + " --ignore-not-found=true"), applyOf(workload(kind, name, image)),
+		inNamespace("delete " + kind + "/" + name + " --ignore-not-found=true"),
+		applyCommand(workload(kind, name, image)),
 	}
 }
 
@@ -109,7 +110,7 @@ func newStage(operation string, commands ...command) *stage {
 func deploy(commands ...command) *stage { return newStage("Deploy", commands...) }
 
 // in makes the stage part of a pipeline. execution has the form "execution:stage:task".
-func (s *stage) in(execution string) *stage {
+func (s *stage) inPipeline(execution string) *stage {
 	s.execution = execution
 	return s
 }

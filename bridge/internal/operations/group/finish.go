@@ -17,35 +17,35 @@ import (
 // result is how an execution ended.
 type result struct {
 	// replan is set if the rollout needs new plans before it can continue.
-	replan   *rollout.Replan
-	state    rollout.State
-	failed   string
-	warnings []string
+	replan       *rollout.Replan
+	state        rollout.State
+	errorMessage string
+	warnings     []string
 	// outputs is nil if no step ran.
 	outputs *outputs
 }
 
 // finish reports a rollout that has just ended.
 func (e *execution) finish(ctx context.Context, state rollout.State) result {
-	e.g.metrics.ended(state.Outcome)
+	e.g.metrics.recordOutcome(state.Outcome)
 	level := slog.LevelWarn
 	if state.Outcome == rollout.Complete {
 		level = slog.LevelInfo
 	}
-	stored, _ := messages(e.rule.Name, state, false)
-	e.g.Log.Log(ctx, level, "rollout ended", "group", e.rule.Name, "rollout", e.id, "outcome", state.Outcome,
+	stored, _ := resultMessages(e.spec.Name, state, false)
+	e.g.Log.Log(ctx, level, "rollout ended", "group", e.spec.Name, "rollout", e.id, "outcome", state.Outcome,
 		"change", e.verb+" "+e.target, "succeeded", state.Count(rollout.Healthy, rollout.Applied),
 		"failed", state.Count(rollout.Failed), "skipped", state.Count(rollout.Skipped),
 		"notStarted", state.Count(rollout.Pending), "reason", stored, "duration", time.Since(e.requestedAt))
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	r := result{state: state, outputs: e.outputs}
-	r.failed, r.warnings = messages(e.rule.Name, state, !e.sync)
+	r.errorMessage, r.warnings = resultMessages(e.spec.Name, state, !e.sync)
 	return r
 }
 
 // messages returns the error or the warnings of an ended rollout. With detailed, they may quote Secrets.
-func messages(group string, state rollout.State, detailed bool) (failed string, warnings []string) {
+func resultMessages(group string, state rollout.State, detailed bool) (errorMessage string, warnings []string) {
 	switch {
 	case state.Outcome == rollout.Running:
 	case state.Outcome.Succeeded():
@@ -53,25 +53,26 @@ func messages(group string, state rollout.State, detailed bool) (failed string, 
 			warnings = append(warnings, "group "+group+": "+warning)
 		}
 	default:
-		failed = "group " + group + ": " + state.Error(detailed)
+		errorMessage = "group " + group + ": " + state.Error(detailed)
 	}
-	return failed, warnings
+	return errorMessage, warnings
 }
 
 // respond ends the stream with a request for plans or with the result.
 func (r *request) respond(res result, send func(*clouddriverv1.RolloutResponse)) {
 	if res.replan != nil {
-		ask := &clouddriverv1.RolloutResponse_PlanRequest{Members: res.replan.Members, Wave: uint32(res.replan.Wave)}
-		send(&clouddriverv1.RolloutResponse{End: &clouddriverv1.RolloutResponse_Plan{Plan: ask}})
+		planRequest := &clouddriverv1.RolloutResponse_PlanRequest{Members: res.replan.Members,
+			Wave: uint32(res.replan.Wave)}
+		send(&clouddriverv1.RolloutResponse{End: &clouddriverv1.RolloutResponse_Plan{Plan: planRequest}})
 		return
 	}
 	for _, warning := range res.warnings {
 		r.onProgress("Warning: " + warning)
 	}
-	end := &clouddriverv1.RolloutResponse_Result{Error: res.failed}
-	if res.failed == "" {
+	end := &clouddriverv1.RolloutResponse_Result{Error: res.errorMessage}
+	if res.errorMessage == "" {
 		if n := len(res.state.Members); n > 0 {
-			r.onProgress(fmt.Sprintf("group %s: rollout %s succeeded in %d of %d clusters", r.rule.Name, r.id,
+			r.onProgress(fmt.Sprintf("group %s: rollout %s succeeded in %d of %d clusters", r.spec.Name, r.id,
 				res.state.Count(rollout.Healthy, rollout.Applied), n))
 		}
 		end.Member, end.Outputs = r.render(res.outputs)
@@ -83,17 +84,17 @@ func (r *request) respond(res result, send func(*clouddriverv1.RolloutResponse))
 func (r *request) render(o *outputs) (member string, rendered []*clouddriverv1.RolloutResponse_Output) {
 	if o != nil {
 		member = o.member
-	} else if i := slices.IndexFunc(r.members, func(name string) bool { return !r.plans[name].failed() }); i >= 0 {
+	} else if i := slices.IndexFunc(r.members, func(name string) bool { return !r.plans[name].hasFailed() }); i >= 0 {
 		member = r.members[i]
 	}
 	p := r.plans[member]
-	if p.failed() {
+	if p.hasFailed() {
 		return member, nil
 	}
 	for i, op := range p.Commands {
-		outcome, printed := failure("the command is invalid"), []byte(nil)
+		outcome, printed := failedOutcome("the command is invalid"), []byte(nil)
 		if op != nil {
-			outcome, printed = o.of(p.Plan, i)
+			outcome, printed = o.forCommand(p.Plan, i)
 		}
 		stdout, stderr, code := kubectl.Render(op, outcome, nil)
 		rendered = append(rendered, &clouddriverv1.RolloutResponse_Output{

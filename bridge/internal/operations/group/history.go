@@ -26,10 +26,10 @@ const (
 // unrepeatableStep returns the only step of the plans if it is a JSON patch, a restart or an undo.
 func (e *execution) unrepeatableStep() (plan.Step, bool) {
 	for _, name := range e.members {
-		if p := e.plans[name]; !p.failed() && len(p.Steps) > 0 {
+		if p := e.plans[name]; !p.hasFailed() && len(p.Steps) > 0 {
 			step := p.Steps[0]
 			changesObject := step.Manifest == nil && step.Op.GetDelete() == nil
-			return step, len(p.Steps) == 1 && changesObject && !step.Idempotent() && !e.sync
+			return step, len(p.Steps) == 1 && changesObject && !step.IsIdempotent() && !e.sync
 		}
 	}
 	return plan.Step{}, false
@@ -45,17 +45,17 @@ func (e *execution) consultHistory(ctx context.Context) (replan bool, err error)
 	if waited, err := e.stopOlderFirst(ctx, step.Ref.Key()); err != nil || waited && e.replan {
 		return true, err
 	}
-	history, err := e.g.history(ctx, e.rule.Name, e.members, step.Ref.Key())
+	history, err := e.g.history(ctx, e.spec.Name, e.members, step.Ref.Key())
 	if err != nil {
 		return false, err
 	}
 	isUndo := step.Op.GetRolloutUndo() != nil
 	// A rejected attempt changed nothing, so the attempt before it still counts.
 	last := slices.IndexFunc(history, func(r *record) bool {
-		return r.state.Outcome != rollout.Refused || r.row.Verb != e.verb
+		return r.state.Outcome != rollout.Rejected || r.row.Verb != e.verb
 	})
 	switch {
-	case last >= 0 && e.retries(history[last]):
+	case last >= 0 && e.isRetryOf(history[last]):
 		e.previous = history[last]
 		if e.detail.Restricted = e.previous.detail.Restricted; e.detail.Restricted {
 			e.members = slices.DeleteFunc(slices.Clone(e.members), func(name string) bool {
@@ -63,7 +63,7 @@ func (e *execution) consultHistory(ctx context.Context) (replan bool, err error)
 			})
 		}
 	case isUndo:
-		e.undoable = undoable(history, e.members, step.Ref.Key())
+		e.undoable = undoableChanges(history, e.members, step.Ref.Key())
 		e.detail.Restricted = e.undoable != nil
 	}
 	return false, nil
@@ -73,8 +73,8 @@ func (e *execution) consultHistory(ctx context.Context) (replan bool, err error)
 // whether any of them was still changing members after this rollout was requested.
 func (e *execution) stopOlderFirst(ctx context.Context, key string) (found bool, err error) {
 	for {
-		within, cancel := context.WithTimeout(ctx, journalTimeout)
-		active, err := e.stopOlderOnce(within, key)
+		timeoutCtx, cancel := context.WithTimeout(ctx, journalTimeout)
+		active, err := e.stopOlderOnce(timeoutCtx, key)
 		cancel()
 		if err != nil || !active {
 			return found, err
@@ -92,7 +92,7 @@ func (e *execution) stopOlderOnce(ctx context.Context, key string) (active bool,
 		return false, err
 	}
 	for _, row := range rows {
-		_, conflicts := e.g.compare(ctx, row, e.members, map[string]string{key: ""})
+		_, conflicts := e.g.findConflict(ctx, row, e.members, map[string]string{key: ""})
 		if !conflicts || row.ID == e.id || row.Age < time.Since(e.requestedAt) {
 			continue
 		}
@@ -126,14 +126,14 @@ func (g *Groups) history(ctx context.Context, group string, members []string,
 	})
 	pipeline := pipelineID(call.CallerOf(ctx).Execution)
 	for _, row := range slices.CompactFunc(rows, func(a, b store.Rollout) bool { return a.ID == b.ID }) {
-		if row.State == string(rollout.Refused) && (pipeline == "" || row.Pipeline != pipeline) {
+		if row.State == string(rollout.Rejected) && (pipeline == "" || row.Pipeline != pipeline) {
 			continue
 		}
-		r, err := g.decode(ctx, row)
+		r, err := g.decodeRecord(ctx, row)
 		if err != nil {
 			// The key of its detail may have been retired. Without the detail, no member counts as undoable.
 			row.Detail = nil
-			if r, err = g.decode(ctx, row); err != nil {
+			if r, err = g.decodeRecord(ctx, row); err != nil {
 				return nil, err
 			}
 		}
@@ -147,13 +147,14 @@ func (g *Groups) history(ctx context.Context, group string, members []string,
 
 // retries reports whether this rollout repeats one that did not finish. The plan of a member that already has an undo
 // differs, so the untouched members decide if there are any.
-func (e *execution) retries(previous *record) bool {
+func (e *execution) isRetryOf(previous *record) bool {
 	if previous.state.Outcome.Succeeded() || previous.row.Age > retryTTL || previous.row.Verb != e.verb {
 		return false
 	}
 	same := map[bool][]bool{}
 	for _, m := range previous.state.Members {
-		if p, detail := e.plans[m.Name], previous.detail.Members[m.Name]; m.Wave > 0 && !p.failed() && detail != nil {
+		if p, detail := e.plans[m.Name], previous.detail.Members[m.Name]; m.Wave > 0 && !p.hasFailed() &&
+			detail != nil {
 			same[m.Changed] = append(same[m.Changed], p.Digest == detail.Digest)
 		}
 	}
@@ -166,10 +167,10 @@ func (e *execution) retries(previous *record) bool {
 
 // undoable returns, for each member, the pod template changes of the rollouts that did not complete since the member's
 // last successful one. It returns nil if there is no such rollout.
-func undoable(history []*record, members []string, key string) (changes map[string][]tracked) {
-	open := map[string]bool{}
+func undoableChanges(history []*record, members []string, key string) (changes map[string][]trackedObject) {
+	searching := map[string]bool{}
 	for _, name := range members {
-		open[name] = true
+		searching[name] = true
 	}
 	for _, r := range history {
 		createsNoRevision := slices.Contains([]string{"scale", "resize server group", "delete", "rollout pause",
@@ -179,14 +180,14 @@ func undoable(history []*record, members []string, key string) (changes map[stri
 			continue
 		}
 		for _, m := range r.state.Members {
-			if !open[m.Name] {
+			if !searching[m.Name] {
 				continue
 			}
-			if open[m.Name] = !r.state.Outcome.Succeeded(); r.state.Outcome == rollout.Complete {
+			if searching[m.Name] = !r.state.Outcome.Succeeded(); r.state.Outcome == rollout.Complete {
 				continue
 			}
 			if changes == nil {
-				changes = map[string][]tracked{}
+				changes = map[string][]trackedObject{}
 			}
 			t, found := r.detail.Members[m.Name].find(key)
 			if found && m.Changed && t.Before != nil && (t.After == nil || t.After.Template != t.Before.Template) {

@@ -21,14 +21,14 @@ const (
 )
 
 // interrupted is the journal's state for a rollout that lost its owner. It can still be resumed.
-const interrupted = "interrupted"
+const stateInterrupted = "interrupted"
 
 // Journal stores the progress of rollouts, so that any bridge can resume, order or stop them (store.Store).
 type Journal interface {
 	CreateRollout(ctx context.Context, c store.Rollout, objects ...string) error
-	SaveRollout(ctx context.Context, c store.Rollout) (mine bool, err error)
-	HeartbeatRollout(ctx context.Context, id, owner string) (mine bool, err error)
-	TakeOverRollout(ctx context.Context, id, before, owner, bridge, state string) (mine bool, err error)
+	SaveRollout(ctx context.Context, c store.Rollout) (owned bool, err error)
+	HeartbeatRollout(ctx context.Context, id, owner string) (owned bool, err error)
+	TakeOverRollout(ctx context.Context, id, before, owner, bridge, state string) (owned bool, err error)
 	StopRollout(ctx context.Context, id, reason string) error
 	RolloutSignals(ctx context.Context, id string) (store.RolloutSignals, error)
 	PutTaskPolls(ctx context.Context, tasks []string) error
@@ -38,20 +38,20 @@ type Journal interface {
 	RunningRollouts(ctx context.Context, group string) ([]store.Rollout, error)
 	PipelineRollouts(ctx context.Context, group, pipeline string) ([]store.Rollout, error)
 	ObjectRollouts(ctx context.Context, group, object string, limit int) ([]store.Rollout, error)
-	ConcurrentRollouts(ctx context.Context, objects []string, within time.Duration) ([]store.Rollout, error)
+	ConcurrentRollouts(ctx context.Context, objects []string, timeoutCtx time.Duration) ([]store.Rollout, error)
 	AbandonedRollouts(ctx context.Context, silence time.Duration) ([]store.Rollout, error)
 	LegacyMemberResults(ctx context.Context, id string) ([]store.LegacyMemberResult, error)
 	PruneRollouts(ctx context.Context, age time.Duration, limit int) error
 }
 
 // Sealer encrypts what is stored (identity.Key).
-type Sealer interface {
+type Encrypter interface {
 	Encrypt(name string, secret []byte) ([]byte, error)
-	Decrypt(name string, sealed []byte) ([]byte, error)
+	Decrypt(name string, ciphertext []byte) ([]byte, error)
 }
 
 // Loop marks rollouts without an owner as interrupted and deletes old ones, until ctx ends.
-func (g *Groups) Loop(ctx context.Context) error {
+func (g *Groups) RunCleanup(ctx context.Context) error {
 	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()
 	for {
@@ -67,17 +67,17 @@ func (g *Groups) Loop(ctx context.Context) error {
 }
 
 func (g *Groups) sweep(ctx context.Context) error {
-	silent, err := g.Journal.AbandonedRollouts(ctx, interruptedTimeout)
+	abandoned, err := g.Journal.AbandonedRollouts(ctx, interruptedTimeout)
 	if err != nil {
 		return err
 	}
-	for _, c := range silent {
-		mine, err := g.Journal.TakeOverRollout(ctx, c.ID, c.Owner, rand.Text(), g.Bridge, interrupted)
+	for _, c := range abandoned {
+		owned, err := g.Journal.TakeOverRollout(ctx, c.ID, c.Owner, rand.Text(), g.Bridge, stateInterrupted)
 		if err != nil {
 			return err
 		}
-		if mine { // Several bridges may have found it.
-			g.metrics.ended(rollout.Stopped)
+		if owned { // Several bridges may have found it.
+			g.metrics.recordOutcome(rollout.Stopped)
 			g.Log.Warn("rollout interrupted: its bridge or Clouddriver stopped, and nothing resumed it",
 				"group", c.Group, "rollout", c.ID, "change", c.Verb+" "+c.Target, "bridge", c.Bridge,
 				"wavesStarted", c.Waves, "user", c.User)

@@ -14,18 +14,18 @@ import (
 
 // dies runs a change whose bridge crashes right after one of the members has applied it. It returns the ID by
 // which the change can be resumed.
-func (w *world) dies(t *testing.T, op *linkv1.Operation, at string) (resume string) {
+func (w *fixture) crashDuring(t *testing.T, op *linkv1.Operation, crashMember string) (resume string) {
 	t.Helper()
-	b, ctx := w.crashable(t)
-	w.answers = func(member string, o *linkv1.Operation) (*linkv1.Outcome, string, error) {
-		if member == at && o.GetRehearsal() == nil && o.GetGet() == nil {
+	b, ctx := w.newCrashableBridge(t)
+	w.intercept = func(member string, o *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		if member == crashMember && o.GetRehearsal() == nil && o.GetGet() == nil {
 			time.Sleep(2 * time.Second) // The rest of the wave finishes and is recorded.
-			w.locked(b.crash)
+			w.withLock(b.crash)
 		}
 		return nil, "", nil
 	}
 	runOn(call.WithResumption(ctx, call.Resumption{Resumable: func(id string) { resume = id }}), b.groups(), op, true)
-	w.answers = nil
+	w.intercept = nil
 	if resume == "" || w.journal[resume].State != "running" {
 		t.Fatalf("the journal has %+v", w.journal)
 	}
@@ -33,36 +33,36 @@ func (w *world) dies(t *testing.T, op *linkv1.Operation, at string) (resume stri
 }
 
 // again asks for a change that broke off.
-func (w *world) again(t *testing.T, op *linkv1.Operation, resume string) (output, problem string) {
+func (w *fixture) resumeCommand(t *testing.T, op *linkv1.Operation, resume string) (output, problem string) {
 	t.Helper()
 	return runOn(call.WithResumption(t.Context(), call.Resumption{Resume: resume}), w.groups(), op, true)
 }
 
-func TestAnotherBridgeGoesOnWithAChangeAndNoAccountGetsItTwice(t *testing.T) {
+func TestResume_ChangesEachMemberOnce(t *testing.T) {
 	invariant.AtMostOnce(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(30)
-		w.clusters["shop-00"].version = 1000  // Its answer is the only one with this UID.
-		resume := w.dies(t, apply, "shop-02") // in the second of three waves
-		rehearsed := len(w.rehearsed)
-		output, problem := w.again(t, apply, resume)
+		w := newFixture(30)
+		w.clusters["shop-00"].version = 1000           // Its answer is the only one with this UID.
+		resume := w.crashDuring(t, applyOp, "shop-02") // in the second of three waves
+		dryRuns := len(w.dryRuns)
+		output, problem := w.resumeCommand(t, applyOp, resume)
 		slices.Sort(w.changed)
 		if problem != "" || !strings.Contains(output, "uid-1001") || len(w.changed) != 30 ||
-			len(slices.Compact(w.changed)) != 30 || len(w.rehearsed) != rehearsed ||
+			len(slices.Compact(w.changed)) != 30 || len(w.dryRuns) != dryRuns ||
 			w.journal[resume].State != "complete" {
 			t.Errorf("%q %s: changed %v, journal %+v", output, problem, w.changed, w.journal[resume])
 		}
 		// The exit of that was lost, too.
-		if output, problem := w.again(t, apply, resume); problem != "" || !strings.Contains(output, "uid-1001") ||
-			len(w.changed) != 30 {
+		if output, problem := w.resumeCommand(t, applyOp, resume); problem != "" ||
+			!strings.Contains(output, "uid-1001") || len(w.changed) != 30 {
 			t.Errorf("%q %s: changed %v", output, problem, w.changed)
 		}
 		other := &linkv1.Operation{Operation: &linkv1.Operation_Scale{Scale: &linkv1.Scale{Name: "web"}}}
 		for _, lost := range []struct {
 			op     *linkv1.Operation
 			resume string
-		}{{other, resume}, {apply, "unknown"}} {
-			if _, problem := w.again(t, lost.op, lost.resume); len(w.changed) != 30 ||
+		}{{other, resume}, {applyOp, "unknown"}} {
+			if _, problem := w.resumeCommand(t, lost.op, lost.resume); len(w.changed) != 30 ||
 				!strings.Contains(problem, "the rollout is not in the journal") {
 				t.Errorf("%s: changed %v", problem, w.changed)
 			}
@@ -70,7 +70,7 @@ func TestAnotherBridgeGoesOnWithAChangeAndNoAccountGetsItTwice(t *testing.T) {
 	})
 }
 
-func TestAnAgentThatStartedAnewIsAskedAgainOnlyForWhatMayBeDoneTwice(t *testing.T) {
+func TestResume_RepeatsOnlyIdempotentStepsAfterAgentRestart(t *testing.T) {
 	invariant.AtMostOnce(t)
 	synctest.Test(t, func(t *testing.T) {
 		restart := inNamespace("rollout restart deployment/web").op()
@@ -78,12 +78,12 @@ func TestAnAgentThatStartedAnewIsAskedAgainOnlyForWhatMayBeDoneTwice(t *testing.
 			op      *linkv1.Operation
 			problem string
 			times   int
-		}{{apply, "", 2}, {restart, "outcome unknown", 1}} {
-			w := newWorld(3)
-			w.kubectl("*", web("1"))
-			resume := w.dies(t, c.op, "shop-01")
-			w.edit("shop-01", (*cluster).restartAgent)
-			_, problem := w.again(t, c.op, resume)
+		}{{applyOp, "", 2}, {restart, "outcome unknown", 1}} {
+			w := newFixture(3)
+			w.kubectl("*", applyWeb("1"))
+			resume := w.crashDuring(t, c.op, "shop-01")
+			w.edit("shop-01", (*fakeCluster).restartAgent)
+			_, problem := w.resumeCommand(t, c.op, resume)
 			times := 0
 			for _, member := range w.changed {
 				if member == "shop-01" {
@@ -97,19 +97,19 @@ func TestAnAgentThatStartedAnewIsAskedAgainOnlyForWhatMayBeDoneTwice(t *testing.
 	})
 }
 
-func TestWhoRepeatsWhatMustNotBeDoneTwiceGoesOnWithIt(t *testing.T) {
+func TestRetry_ContinuesInterruptedRestart(t *testing.T) {
 	invariant.AtMostOnce(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(30)
+		w := newFixture(30)
 		restart := inNamespace("rollout restart deployment/web").op()
-		w.kubectl("*", web("1"))
-		w.dies(t, restart, "shop-01")
+		w.kubectl("*", applyWeb("1"))
+		w.crashDuring(t, restart, "shop-01")
 		time.Sleep(interruptedTimeout + time.Second)
 		if err := w.groups().sweep(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		for id, c := range w.journal {
-			if c.State != interrupted {
+			if c.State != stateInterrupted {
 				t.Errorf("%s is %s", id, c.State)
 			}
 		}
@@ -124,8 +124,8 @@ func TestWhoRepeatsWhatMustNotBeDoneTwiceGoesOnWithIt(t *testing.T) {
 func TestChange_PreviousOwnerStartsNoFurtherWave(t *testing.T) {
 	invariant.Fencing(t)
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(30)
-		w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		w := newFixture(30)
+		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if member == "shop-00" && op.GetApply() != nil { // Another bridge takes over during the first wave.
 				w.mu.Lock()
 				defer w.mu.Unlock()
@@ -135,7 +135,7 @@ func TestChange_PreviousOwnerStartsNoFurtherWave(t *testing.T) {
 			}
 			return nil, "", nil
 		}
-		if _, problem := w.run(t, apply, true); problem == "" || !slices.Equal(w.changed, []string{"shop-00"}) {
+		if _, problem := w.run(t, applyOp, true); problem == "" || !slices.Equal(w.changed, []string{"shop-00"}) {
 			t.Errorf("changed %v with error %q, want only the first wave and an error", w.changed, problem)
 		}
 		for _, c := range w.journal {

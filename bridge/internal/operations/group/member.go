@@ -43,7 +43,7 @@ const stepTimeout = 10 * time.Minute
 var errOutputTooLong = errors.New("the cluster's response is too large")
 
 // answer is the result of one operation on one member.
-type answer struct {
+type memberResult struct {
 	member  string
 	outcome *linkv1.Outcome
 	err     error
@@ -52,19 +52,19 @@ type answer struct {
 	truncated bool
 }
 
-func accepted(member string) answer {
-	return answer{member: member, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
+func successResult(member string) memberResult {
+	return memberResult{member: member, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
 }
 
-func (a *answer) ok() bool { return a.message(nil) == "" }
+func (a *memberResult) ok() bool { return a.message(nil) == "" }
 
 // message returns the failure as kubectl would print it, or "". op is the operation if it may have had an effect.
-func (a *answer) message(op *linkv1.Operation) string {
+func (a *memberResult) message(op *linkv1.Operation) string {
 	return kubectl.ErrorMessage(op, a.outcome, a.err)
 }
 
 // problem returns the failure for a rollout. For a Secret, the stored reason has no text from the cluster.
-func (a *answer) problem(op *linkv1.Operation, secret bool) rollout.Problem {
+func (a *memberResult) problem(op *linkv1.Operation, secret bool) rollout.Problem {
 	p := rollout.Problem{Detail: a.message(op)}
 	p.Reason = truncate.Text(p.Detail, maxReasonLength)
 	if failures := a.outcome.GetFailures(); secret && a.err == nil && len(failures) > 0 {
@@ -74,20 +74,20 @@ func (a *answer) problem(op *linkv1.Operation, secret bool) rollout.Problem {
 }
 
 // disconnected reports whether no agent took the operation.
-func (a *answer) disconnected() bool {
+func (a *memberResult) isDisconnected() bool {
 	var started interface{ NotStarted() bool }
 	return errors.As(a.err, &started) && started.NotStarted() ||
 		a.outcome.GetState() == linkv1.Outcome_STATE_NOT_STARTED
 }
 
 // failedWith reports whether the API server rejected the operation with a metav1.StatusReason.
-func (a *answer) failedWith(reason string) bool {
+func (a *memberResult) failedWith(reason string) bool {
 	failures := a.outcome.GetFailures()
 	return len(failures) == 1 && failures[0].GetReason() == reason
 }
 
 // notFound reports whether the object or its kind does not exist. kubectl's logs command wraps the API server's error.
-func (a *answer) notFound() bool {
+func (a *memberResult) isNotFound() bool {
 	failures := a.outcome.GetFailures()
 	return a.failedWith("NotFound") || len(failures) == 1 &&
 		(failures[0].GetCause() == linkv1.Failure_CAUSE_UNKNOWN_KIND ||
@@ -95,21 +95,22 @@ func (a *answer) notFound() bool {
 }
 
 // call runs an operation on a member. The output has a buffer of its own, so that other commands cannot truncate it.
-func (g *Groups) call(ctx context.Context, member string, op *linkv1.Operation, mutation bool) answer {
-	return g.callInto(ctx, member, op, mutation, &boundedBuffer{used: new(atomic.Int64), limit: limits.ObjectBytes})
+func (g *Groups) call(ctx context.Context, member string, op *linkv1.Operation, mutation bool) memberResult {
+	return g.callInto(ctx, member, op, mutation, &limitedBuffer{used: new(atomic.Int64), limit: limits.ObjectBytes})
 }
 
 func (g *Groups) callInto(ctx context.Context, member string, op *linkv1.Operation, mutation bool,
-	output *boundedBuffer) answer {
+	output *limitedBuffer) memberResult {
 	outcome, err := g.Runner.Run(ctx, member, op, mutation, output)
-	return answer{member: member, outcome: outcome, err: err, output: output.text.Bytes(), truncated: output.truncated}
+	return memberResult{member: member, outcome: outcome, err: err, output: output.buf.Bytes(),
+		truncated: output.truncated}
 }
 
 // awaitAgent repeats an operation that changes nothing while the member's agent is disconnected, until a deadline.
-func awaitAgent(ctx context.Context, deadline time.Time, call func() answer) answer {
+func awaitAgent(ctx context.Context, deadline time.Time, call func() memberResult) memberResult {
 	for {
 		a := call()
-		if !a.disconnected() || !time.Now().Before(deadline) || backoff.Sleep(ctx, retryInterval) != nil {
+		if !a.isDisconnected() || !time.Now().Before(deadline) || backoff.Sleep(ctx, retryInterval) != nil {
 			return a
 		}
 	}
@@ -117,12 +118,13 @@ func awaitAgent(ctx context.Context, deadline time.Time, call func() answer) ans
 
 // agentDeadline returns until when to wait for disconnected agents, from now on.
 func (g *Groups) agentDeadline(r *groupspec.Spec) time.Time {
-	return time.Now().Add(max(r.AwaitAbsent, reconnectTimeout-time.Since(g.started)))
+	return time.Now().Add(max(r.AwaitAbsent, reconnectTimeout-time.Since(g.startedAt)))
 }
 
 // get reads an object. If the object does not exist, it is nil and the answer is a success. With afterVersion, the
 // agent waits for up to watchTimeout until the object has another resourceVersion.
-func (g *Groups) get(ctx context.Context, member string, ref plan.Ref, afterVersion string) (plan.Object, answer) {
+func (g *Groups) get(ctx context.Context, member string, ref plan.Ref, afterVersion string) (plan.Object,
+	memberResult) {
 	get := &linkv1.Get{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}
 	if afterVersion != "" {
 		get.WaitAfterVersion, get.WaitMs = afterVersion, uint32(watchTimeout.Milliseconds())
@@ -132,8 +134,8 @@ func (g *Groups) get(ctx context.Context, member string, ref plan.Ref, afterVers
 	op := &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: get}, Caller: callerOf(ctx)}
 	a := g.call(ctx, member, op, false)
 	switch {
-	case a.notFound():
-		return nil, answer{member: member, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
+	case a.isNotFound():
+		return nil, memberResult{member: member, outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}
 	case !a.ok():
 		return nil, a
 	}
@@ -143,9 +145,9 @@ func (g *Groups) get(ctx context.Context, member string, ref plan.Ref, afterVers
 }
 
 // getBefore is get with retries for a disconnected agent.
-func (g *Groups) getBefore(ctx context.Context, deadline time.Time, member string,
-	ref plan.Ref) (live plan.Object, a answer) {
-	a = awaitAgent(ctx, deadline, func() (a answer) {
+func (g *Groups) getWithRetry(ctx context.Context, deadline time.Time, member string,
+	ref plan.Ref) (live plan.Object, a memberResult) {
+	a = awaitAgent(ctx, deadline, func() (a memberResult) {
 		live, a = g.get(ctx, member, ref, "")
 		return a
 	})
@@ -153,7 +155,7 @@ func (g *Groups) getBefore(ctx context.Context, deadline time.Time, member strin
 }
 
 // object decodes the output.
-func (a *answer) object() (plan.Object, error) {
+func (a *memberResult) object() (plan.Object, error) {
 	if a.truncated {
 		return nil, errOutputTooLong
 	}
@@ -165,7 +167,7 @@ func (a *answer) object() (plan.Object, error) {
 }
 
 // failure returns the outcome of a command that failed with a message of the bridge.
-func failure(message string) *linkv1.Outcome {
+func failedOutcome(message string) *linkv1.Outcome {
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
 		Cause: linkv1.Failure_CAUSE_CLIENT, Message: message}}}
 }
@@ -177,28 +179,28 @@ func callerOf(ctx context.Context) *linkv1.Caller {
 }
 
 // forEach calls do for each member, for many at a time, and waits for all calls.
-func forEach(members []string, do func(i int, member string)) {
-	var all errgroup.Group
-	all.SetLimit(maxConcurrent)
+func forEachMember(members []string, fn func(i int, member string)) {
+	var eg errgroup.Group
+	eg.SetLimit(maxConcurrent)
 	for i, member := range members {
-		all.Go(func() error {
-			do(i, member)
+		eg.Go(func() error {
+			fn(i, member)
 			return nil
 		})
 	}
-	_ = all.Wait() // No call returns an error.
+	_ = eg.Wait() // No call returns an error.
 }
 
 // boundedBuffer keeps output while all buffers that share used hold at most limit bytes. The bytes.Buffer is not
 // embedded, because its other write methods would bypass the limit.
-type boundedBuffer struct {
-	text      bytes.Buffer
+type limitedBuffer struct {
+	buf       bytes.Buffer
 	used      *atomic.Int64
 	limit     int64
 	truncated bool
 }
 
-func (b *boundedBuffer) Write(p []byte) (int, error) {
+func (b *limitedBuffer) Write(p []byte) (int, error) {
 	if !b.truncated && b.used.Add(int64(len(p))) > b.limit {
 		b.used.Add(-int64(len(p)))
 		b.truncated = true
@@ -206,5 +208,5 @@ func (b *boundedBuffer) Write(p []byte) (int, error) {
 	if b.truncated {
 		return len(p), nil
 	}
-	return b.text.Write(p)
+	return b.buf.Write(p)
 }

@@ -17,12 +17,12 @@ const MemberAnnotation = "fairlead.io/account"
 
 // leastHealthy returns the first failed object, or else the first progressing one, or else the first one. Whoever waits
 // for a group therefore waits for all members.
-func leastHealthy(answers []answer) ([]byte, error) {
+func leastHealthy(results []memberResult) ([]byte, error) {
 	severity := map[health.State]int{health.Healthy: 1, health.Progressing: 2, health.Failed: 3}
 	var worst plan.Object
 	var member string
 	worstSeverity := 0
-	for _, a := range answers {
+	for _, a := range results {
 		o, err := a.object()
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", a.member, err)
@@ -44,14 +44,14 @@ func leastHealthy(answers []answer) ([]byte, error) {
 //
 // Clouddriver reuses a version whose last applied configuration equals the new manifest. If members have the same name
 // with different content, the item has no such configuration, so Clouddriver chooses a new version instead.
-func mergeLists(answers []answer) ([]byte, error) {
+func mergeLists(results []memberResult) ([]byte, error) {
 	type entry struct {
 		index       int
 		lastApplied string
 		conflict    bool
 	}
 	entries, items := map[string]*entry{}, []json.RawMessage{}
-	for _, a := range answers {
+	for _, a := range results {
 		var list struct{ Items []json.RawMessage }
 		if err := json.Unmarshal(a.output, &list); err != nil {
 			return nil, fmt.Errorf("%s: the response is not a list: %w", a.member, err)
@@ -93,7 +93,7 @@ func mergeLists(answers []answer) ([]byte, error) {
 // that Clouddriver counts the version as taken.
 func withoutLastApplied(first, second json.RawMessage) (json.RawMessage, error) {
 	o, err := plan.Decode(first)
-	if other, _ := plan.Decode(second); err == nil && !o.Versioned() && other.Versioned() {
+	if other, _ := plan.Decode(second); err == nil && !o.IsVersioned() && other.IsVersioned() {
 		o = other
 	}
 	if err != nil {
@@ -104,9 +104,9 @@ func withoutLastApplied(first, second json.RawMessage) (json.RawMessage, error) 
 }
 
 // joinLogs returns the logs of all members that have any, each under the member's name.
-func joinLogs(answers []answer) ([]byte, error) {
+func joinLogs(results []memberResult) ([]byte, error) {
 	var all bytes.Buffer
-	for _, a := range answers {
+	for _, a := range results {
 		if len(a.output) > 0 {
 			fmt.Fprintf(&all, "==> %s <==\n%s\n", a.member, bytes.TrimSuffix(a.output, []byte("\n")))
 		}
@@ -116,14 +116,14 @@ func joinLogs(answers []answer) ([]byte, error) {
 
 // commonRevisions returns a revision history that all members share. The caller chooses a revision by its number, which
 // would mean something else in a member with another history.
-func commonRevisions(answers []answer) ([]byte, error) {
-	for _, a := range answers {
-		if !bytes.Equal(a.output, answers[0].output) {
+func commonRevisions(results []memberResult) ([]byte, error) {
+	for _, a := range results {
+		if !bytes.Equal(a.output, results[0].output) {
 			return nil, fmt.Errorf("%s and %s have different revisions; roll back the member accounts directly",
-				answers[0].member, a.member)
+				results[0].member, a.member)
 		}
 	}
-	return answers[0].output, nil
+	return results[0].output, nil
 }
 
 func encodeList(items []json.RawMessage) ([]byte, error) {

@@ -17,11 +17,13 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 		Help: "Finished group changes, by outcome: complete, partial (clusters were skipped or failed within the group's limits), " +
 			"refused (nothing was changed), stopped (before all clusters were updated).",
 	}, []string{"outcome"})}
-	for _, outcome := range []rollout.Outcome{rollout.Complete, rollout.Partial, rollout.Refused, rollout.Stopped} {
+	for _, outcome := range []rollout.Outcome{rollout.Complete, rollout.Partial, rollout.Rejected, rollout.Stopped} {
 		m.changes.WithLabelValues(string(outcome)) // so that the first increase is seen
 	}
 	registry.MustRegister(m.changes)
 	return m
 }
 
-func (m *metrics) ended(outcome rollout.Outcome) { m.changes.WithLabelValues(string(outcome)).Inc() }
+func (m *metrics) recordOutcome(outcome rollout.Outcome) {
+	m.changes.WithLabelValues(string(outcome)).Inc()
+}

@@ -8,18 +8,18 @@ import (
 )
 
 // Names looks up group names for the account registry, which must exist before the groups do.
-type Names struct {
-	Store RuleStore
+type NameIndex struct {
+	Store SpecStore
 	// Configured returns the groups that the configuration file defines.
 	Configured func() []groupspec.Spec
 }
 
 // Named returns the group that has a name, ignoring case, or "" if there is none. It queries the database, so it also
 // finds a group that another bridge has just created.
-func (n Names) Named(ctx context.Context, name string) (string, error) {
-	for _, rule := range n.Configured() {
-		if strings.EqualFold(rule.Name, name) {
-			return rule.Name, nil
+func (n NameIndex) Named(ctx context.Context, name string) (string, error) {
+	for _, spec := range n.Configured() {
+		if strings.EqualFold(spec.Name, name) {
+			return spec.Name, nil
 		}
 	}
 	return n.Store.FindGroupName(ctx, name)

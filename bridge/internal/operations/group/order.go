@@ -19,7 +19,7 @@ import (
 
 // order compares a recorded rollout with the concurrent ones. It returns why this rollout must stop, or the ID of an
 // older rollout that it must wait for.
-func (e *execution) order(ctx context.Context, state rollout.State) (superseded, blockedBy string, err error) {
+func (e *execution) checkOrder(ctx context.Context, state rollout.State) (superseded, blockedBy string, err error) {
 	var members []string
 	for _, m := range state.Members {
 		if m.Wave > 0 {
@@ -28,20 +28,20 @@ func (e *execution) order(ctx context.Context, state rollout.State) (superseded,
 	}
 	claims := e.claims()
 	rows, err := e.g.Journal.ConcurrentRollouts(ctx, slices.Sorted(maps.Keys(claims)), time.Since(e.requestedAt))
-	own := slices.IndexFunc(rows, func(row store.Rollout) bool { return row.ID == e.id })
-	if err != nil || own < 0 { // A rollout without claims conflicts with nothing.
+	ownIndex := slices.IndexFunc(rows, func(row store.Rollout) bool { return row.ID == e.id })
+	if err != nil || ownIndex < 0 { // A rollout without claims conflicts with nothing.
 		return "", "", err
 	}
 	for _, row := range rows {
 		if row.ID == e.id {
 			continue
 		}
-		changed, conflicts := e.g.compare(ctx, row, members, claims)
-		e.noteOverlap(changed)
-		newer := cmp.Or(cmp.Compare(row.StartedAt, rows[own].StartedAt), cmp.Compare(row.ID, e.id)) > 0
+		changed, conflicts := e.g.findConflict(ctx, row, members, claims)
+		e.recordOverlap(changed)
+		newer := cmp.Or(cmp.Compare(row.StartedAt, rows[ownIndex].StartedAt), cmp.Compare(row.ID, e.id)) > 0
 		switch {
 		case !conflicts:
-		case e.sync && row.State != interrupted:
+		case e.sync && row.State != stateInterrupted:
 			return fmt.Sprintf("rollout %s (%s %s) changes the same resources", row.ID, row.Verb, row.Target), "", nil
 		case newer && row.Verb != syncVerb:
 			return supersededBy(row), "", nil
@@ -60,9 +60,9 @@ func (e *execution) order(ctx context.Context, state rollout.State) (superseded,
 
 // compare reports whether another rollout conflicts with this one in one of its members. If so, it also returns the
 // members that the other rollout may have changed so far. A rollout that cannot be read conflicts.
-func (g *Groups) compare(ctx context.Context, row store.Rollout, members []string,
+func (g *Groups) findConflict(ctx context.Context, row store.Rollout, members []string,
 	claims map[string]string) (changed []string, conflicts bool) {
-	other, err := g.decode(ctx, row)
+	other, err := g.decodeRecord(ctx, row)
 	if err != nil {
 		return members, true
 	}
@@ -79,7 +79,7 @@ func (g *Groups) compare(ctx context.Context, row store.Rollout, members []strin
 	return changed, conflicts
 }
 
-func (e *execution) noteOverlap(members []string) {
+func (e *execution) recordOverlap(members []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.detail.Overlapped == nil {
@@ -92,14 +92,14 @@ func (e *execution) noteOverlap(members []string) {
 
 // stopOlder asks an older rollout to stop, and reports whether it may still change members.
 func (e *execution) stopOlder(ctx context.Context, row store.Rollout) (active bool, err error) {
-	if row.State != string(rollout.Running) && row.State != interrupted {
+	if row.State != string(rollout.Running) && row.State != stateInterrupted {
 		return false, nil
 	}
 	if row.StopReason == "" {
 		// The silence of the owner counts only if it was measured after the request, so the next call decides.
 		return true, e.g.Journal.StopRollout(ctx, row.ID, supersededBy(e.row))
 	}
-	return row.State != interrupted && row.HeartbeatAge < rollout.SilenceTimeout, nil
+	return row.State != stateInterrupted && row.HeartbeatAge < rollout.SilenceTimeout, nil
 }
 
 func supersededBy(row store.Rollout) string {

@@ -32,7 +32,7 @@ type stepOutput struct {
 	secret  bool
 }
 
-func (o *outputs) add(step plan.Step, a answer) {
+func (o *outputs) add(step plan.Step, a memberResult) {
 	s := stepOutput{outcome: a.outcome, output: a.output, secret: step.Secret}
 	if s.dropped = a.truncated || o.size+len(a.output) > maxOutputBytes; s.dropped {
 		s.output = nil
@@ -50,7 +50,7 @@ type storedOutput struct {
 }
 
 // sealOutputs returns the stored form of outputs, without the cluster's messages about Secrets.
-func (g *Groups) sealOutputs(id string, o *outputs) ([]byte, error) {
+func (g *Groups) encryptOutputs(id string, o *outputs) ([]byte, error) {
 	if o == nil || len(o.steps) == 0 {
 		return nil, nil
 	}
@@ -70,7 +70,7 @@ func (g *Groups) sealOutputs(id string, o *outputs) ([]byte, error) {
 	}
 	first := all[0]
 	first.Member, first.More = o.member, all[1:]
-	return g.seal(id, first)
+	return g.encryptJSON(id, first)
 }
 
 // storedOutputs returns the outputs in a row, or nil if no member has applied the change yet.
@@ -79,7 +79,7 @@ func (g *Groups) storedOutputs(row store.Rollout) (o *outputs, err error) {
 		return o, nil
 	}
 	var first storedOutput
-	if err := g.unseal(row.ID, row.Output, &first); err != nil {
+	if err := g.decryptJSON(row.ID, row.Output, &first); err != nil {
 		return nil, fmt.Errorf("cannot read the output of rollout %s: %w", row.ID, err)
 	}
 	o = &outputs{member: first.Member}
@@ -95,7 +95,7 @@ func (g *Groups) storedOutputs(row store.Rollout) (o *outputs, err error) {
 
 // of returns the answer to one command of a plan, as kubectl would have given it. o may be nil. Where an output is
 // missing, the manifest stands in for the live object.
-func (o *outputs) of(p *plan.Plan, command int) (*linkv1.Outcome, []byte) {
+func (o *outputs) forCommand(p *plan.Plan, command int) (*linkv1.Outcome, []byte) {
 	outcome, op := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, p.Commands[command]
 	var printed [][]byte
 	for i, step := range p.Steps {
@@ -116,7 +116,7 @@ func (o *outputs) of(p *plan.Plan, command int) (*linkv1.Outcome, []byte) {
 	}
 	switch {
 	case len(printed) == 0:
-		return failure("no objects passed to " + operations.Verb(op)), nil
+		return failedOutcome("no objects passed to " + operations.Verb(op)), nil
 	case len(printed) > 1 && op.GetApply() != nil:
 		items := make([]json.RawMessage, len(printed))
 		for i := range printed {

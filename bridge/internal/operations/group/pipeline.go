@@ -51,7 +51,7 @@ func (g *Groups) pipelineState(ctx context.Context, group, except string) (s pip
 			continue
 		}
 		restarted[row.Execution] = true
-		r, err := g.decode(ctx, row)
+		r, err := g.decodeRecord(ctx, row)
 		if err != nil {
 			return pipelineState{}, err
 		}

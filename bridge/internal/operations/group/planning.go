@@ -31,7 +31,7 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 	deploys := verb == deployVerb || verb == runJobVerb
 	// Clouddriver caches the definitions of custom resources for the whole group, whichever operation reads them.
 	if op.GetList() != nil && deploys || len(kinds) == 1 && plan.NormalizeKind(kinds[0]) == "customResourceDefinition" {
-		return g.readBefore(ctx, g.agentDeadline(r), r, members, op, output), call.SharedRead, nil
+		return g.readWithRetry(ctx, g.agentDeadline(r), r, members, op, output), call.SharedRead, nil
 	}
 	if member == "" {
 		return nil, call.NeedsMember, fmt.Errorf("group %s: cannot run this read-only command on the whole group; specify a member account", group)
@@ -39,7 +39,7 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 	if account, found := g.Accounts.Find(ctx, member); !found || !isMember(r, &account) {
 		return nil, call.MemberRead, fmt.Errorf("account %q is no longer a member of group %s", member, group)
 	}
-	a := awaitAgent(ctx, g.agentDeadline(r), func() answer { return g.callLarge(ctx, member, op) })
+	a := awaitAgent(ctx, g.agentDeadline(r), func() memberResult { return g.callWithSharedBuffer(ctx, member, op) })
 	if deploys && a.failedWith("NotFound") {
 		a = g.latestVersion(ctx, op, a)
 	}
@@ -53,23 +53,24 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 }
 
 // callLarge reads a list from one member.
-func (g *Groups) callLarge(ctx context.Context, member string, op *linkv1.Operation) answer {
-	a := g.callInto(ctx, member, op, false, &boundedBuffer{used: &g.buffered, limit: limits.GroupOutputBytes})
-	g.buffered.Add(-int64(len(a.output)))
+func (g *Groups) callWithSharedBuffer(ctx context.Context, member string, op *linkv1.Operation) memberResult {
+	a := g.callInto(ctx, member, op, false, &limitedBuffer{used: &g.bufferedBytes, limit: limits.GroupOutputBytes})
+	g.bufferedBytes.Add(-int64(len(a.output)))
 	return a
 }
 
 // latestVersion answers the read of a version that a member does not have. To keep the capacity of a versioned
 // workload, Clouddriver reads the latest version of the whole group, but each member must keep its own capacity.
-func (g *Groups) latestVersion(ctx context.Context, op *linkv1.Operation, notFound answer) answer {
+func (g *Groups) latestVersion(ctx context.Context, op *linkv1.Operation, notFound memberResult) memberResult {
 	get := op.GetGet()
 	match := versionedName.FindStringSubmatch(get.GetName())
 	if match == nil || !(plan.Ref{Kind: get.GetKind()}).IsController() {
 		return notFound
 	}
-	a := g.callLarge(ctx, notFound.member, &linkv1.Operation{Caller: op.GetCaller(), Operation: &linkv1.Operation_List{
-		List: &linkv1.List{Kinds: []string{get.GetKind()}, Namespace: get.GetNamespace()},
-	}})
+	a := g.callWithSharedBuffer(ctx, notFound.member, &linkv1.Operation{Caller: op.GetCaller(),
+		Operation: &linkv1.Operation_List{
+			List: &linkv1.List{Kinds: []string{get.GetKind()}, Namespace: get.GetNamespace()},
+		}})
 	if !a.ok() || a.truncated {
 		return a
 	}

@@ -17,13 +17,13 @@ import (
 // read asks all members and merges their answers.
 func (g *Groups) read(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
 	output io.Writer) *linkv1.Outcome {
-	return g.readBefore(ctx, time.Time{}, r, members, op, output)
+	return g.readWithRetry(ctx, time.Time{}, r, members, op, output)
 }
 
 // readBefore is read with retries for disconnected agents until a deadline.
-func (g *Groups) readBefore(ctx context.Context, deadline time.Time, r *groupspec.Spec, members []string,
+func (g *Groups) readWithRetry(ctx context.Context, deadline time.Time, r *groupspec.Spec, members []string,
 	op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
-	var merge func([]answer) ([]byte, error)
+	var merge func([]memberResult) ([]byte, error)
 	switch op.GetOperation().(type) {
 	case *linkv1.Operation_Get:
 		merge = leastHealthy
@@ -34,47 +34,48 @@ func (g *Groups) readBefore(ctx context.Context, deadline time.Time, r *groupspe
 	case *linkv1.Operation_RolloutHistory:
 		merge, members = commonRevisions, g.membersWithHistory(ctx, r, members, op.GetRolloutHistory())
 	default:
-		return failure(fmt.Sprintf("group %s: this command is not supported for a group; run it on a member", r.Name))
+		return failedOutcome(fmt.Sprintf("group %s: this command is not supported for a group; run it on a member", r.Name))
 	}
 	// Without the journal, no member is excused: the read then waits for, or fails on, every one of them.
 	pipeline, journalErr := g.pipelineState(ctx, r.Name, "")
 	if op.GetRolloutHistory() == nil {
-		members = without(members, pipeline.excluded)
+		members = withoutExcluded(members, pipeline.excluded)
 	}
-	answers := make([]answer, len(members))
-	forEach(members, func(i int, member string) {
-		answers[i] = awaitAgent(ctx, deadline, func() answer {
-			return g.callInto(ctx, member, op, false, &boundedBuffer{used: &g.buffered, limit: limits.GroupOutputBytes})
+	results := make([]memberResult, len(members))
+	forEachMember(members, func(i int, member string) {
+		results[i] = awaitAgent(ctx, deadline, func() memberResult {
+			return g.callInto(ctx, member, op, false, &limitedBuffer{used: &g.bufferedBytes,
+				limit: limits.GroupOutputBytes})
 		})
 	})
-	var found, missing []answer
+	var found, missing []memberResult
 	var problems []string
-	for _, a := range answers {
-		defer g.buffered.Add(-int64(len(a.output)))
+	for _, a := range results {
+		defer g.bufferedBytes.Add(-int64(len(a.output)))
 		switch {
 		case a.truncated:
 			problems = append(problems, a.member+": the responses are too large to merge; query the member account directly")
 		case a.ok():
 			found = append(found, a)
-		case a.notFound():
+		case a.isNotFound():
 			missing = append(missing, a)
-		case a.disconnected() && r.SkipAbsent && journalErr == nil && !pipeline.unconfirmed[a.member]:
+		case a.isDisconnected() && r.SkipAbsent && journalErr == nil && !pipeline.unconfirmed[a.member]:
 		default:
 			problems = append(problems, a.member+": "+a.message(nil))
 		}
 	}
 	switch {
 	case len(problems) > 0:
-		return failure(fmt.Sprintf("group %s: %d of %d clusters did not respond%s", r.Name, len(problems), len(members),
+		return failedOutcome(fmt.Sprintf("group %s: %d of %d clusters did not respond%s", r.Name, len(problems), len(members),
 			rollout.List(problems)))
 	case len(missing) > 0 && (len(found) == 0 || op.GetRolloutHistory() != nil):
 		return missing[0].outcome
 	case len(found) == 0:
-		return failure(fmt.Sprintf("group %s: no member is connected", r.Name))
+		return failedOutcome(fmt.Sprintf("group %s: no member is connected", r.Name))
 	}
 	merged, err := merge(found)
 	if err != nil {
-		return failure(fmt.Sprintf("group %s: %s", r.Name, err))
+		return failedOutcome(fmt.Sprintf("group %s: %s", r.Name, err))
 	}
 	_, _ = output.Write(merged) // A caller that is gone needs no output.
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
@@ -86,7 +87,7 @@ func (g *Groups) membersWithHistory(ctx context.Context, r *groupspec.Spec, memb
 	op *linkv1.RolloutHistory) []string {
 	key := plan.Ref{Kind: op.GetKind(), Namespace: op.GetNamespace(), Name: op.GetName()}.Key()
 	history, err := g.history(ctx, r.Name, members, key)
-	changes := undoable(history, members, key)
+	changes := undoableChanges(history, members, key)
 	changed := slices.DeleteFunc(slices.Clone(members), func(name string) bool { return len(changes[name]) == 0 })
 	if err != nil || len(changed) == 0 {
 		return members

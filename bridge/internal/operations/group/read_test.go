@@ -8,44 +8,45 @@ import (
 )
 
 // saying has each member answer with its text; one that is not listed does not have the object.
-func saying(texts map[string]string) func(string, *linkv1.Operation) (*linkv1.Outcome, string, error) {
+func respondWith(texts map[string]string) func(string, *linkv1.Operation) (*linkv1.Outcome, string, error) {
 	return func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
-		text, has := texts[member]
-		if !has {
-			return refuses("NotFound", `deployments.apps "web" not found`), "", nil
+		text, found := texts[member]
+		if !found {
+			return serverError("NotFound", `deployments.apps "web" not found`), "", nil
 		}
-		return done(), text, nil
+		return doneOutcome(), text, nil
 	}
 }
 
-func TestWhoWaitsForAGroupWaitsForTheSlowest(t *testing.T) {
+func TestRead_GetReturnsSlowestMember(t *testing.T) {
 	get := &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: &linkv1.Get{Kind: "deployment", Name: "web"}}}
-	w := newWorld(3)
-	w.answers = saying(map[string]string{"shop-00": deployed("2"), "shop-02": deployed("1")})
+	w := newFixture(3)
+	w.intercept = respondWith(map[string]string{"shop-00": deploymentWithReady("2"),
+		"shop-02": deploymentWithReady("1")})
 	output, problem := w.run(t, get, false)
 	if problem != "" || !strings.Contains(output, `"availableReplicas": 1`) ||
 		!strings.Contains(output, `"fairlead.io/account": "shop-02"`) {
 		t.Errorf("%s%s", problem, output)
 	}
-	w.answers = saying(nil)
+	w.intercept = respondWith(nil)
 	if _, problem := w.run(t, get, false); problem != `Error from server (NotFound): deployments.apps "web" not found` {
 		t.Error(problem)
 	}
-	w.answers = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
-		return nil, "", absentError{}
+	w.intercept = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		return nil, "", disconnectedError{}
 	}
 	if _, problem := w.run(t, get, false); !strings.Contains(problem, "3 of 3 clusters did not respond") {
 		t.Error(problem)
 	}
 }
 
-func TestAListHasWhatAnyMemberHasOnce(t *testing.T) {
+func TestRead_ListMergesAndDeduplicatesItems(t *testing.T) {
 	item := func(name string) string {
 		return `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"namespace":"n","name":"` + name + `"},"data":{"a":"<b>"}}`
 	}
 	page := func(items ...string) string { return `{"kind":"List","items":[` + strings.Join(items, ",") + `]}` }
-	w := newWorld(3)
-	w.answers = saying(map[string]string{"shop-00": page(item("a-v000")), "shop-01": page(),
+	w := newFixture(3)
+	w.intercept = respondWith(map[string]string{"shop-00": page(item("a-v000")), "shop-01": page(),
 		"shop-02": page(item("a-v000"), item("a-v001"))})
 	output, problem := w.run(t, &linkv1.Operation{Operation: &linkv1.Operation_List{List: &linkv1.List{
 		Kinds: []string{"configMap"}}}}, false)
@@ -55,9 +56,9 @@ func TestAListHasWhatAnyMemberHasOnce(t *testing.T) {
 	}
 }
 
-func TestLogsSayWhoseTheyAre(t *testing.T) {
-	w := newWorld(2)
-	w.answers = saying(map[string]string{"shop-01": "hello\n"})
+func TestRead_LogsAreLabeledByMember(t *testing.T) {
+	w := newFixture(2)
+	w.intercept = respondWith(map[string]string{"shop-01": "hello\n"})
 	output, problem := w.run(t, &linkv1.Operation{Operation: &linkv1.Operation_Logs{Logs: &linkv1.Logs{Name: "web"}}},
 		false)
 	if problem != "" || output != "==> shop-01 <==\nhello\n" {
@@ -65,14 +66,14 @@ func TestLogsSayWhoseTheyAre(t *testing.T) {
 	}
 }
 
-func TestARevisionIsOnlyChosenWhereItMeansTheSame(t *testing.T) {
-	w := newWorld(2)
+func TestRead_HistoryRequiresIdenticalRevisions(t *testing.T) {
+	w := newFixture(2)
 	history := &linkv1.Operation{Operation: &linkv1.Operation_RolloutHistory{RolloutHistory: &linkv1.RolloutHistory{}}}
-	w.answers = saying(map[string]string{"shop-00": "1\n2\n", "shop-01": "1\n2\n"})
+	w.intercept = respondWith(map[string]string{"shop-00": "1\n2\n", "shop-01": "1\n2\n"})
 	if output, problem := w.run(t, history, false); output != "1\n2\n" {
 		t.Errorf("%s%s", problem, output)
 	}
-	w.answers = saying(map[string]string{"shop-00": "1\n2\n", "shop-01": "4\n5\n"})
+	w.intercept = respondWith(map[string]string{"shop-00": "1\n2\n", "shop-01": "4\n5\n"})
 	if _, problem := w.run(t, history, false); !strings.Contains(problem,
 		"shop-00 and shop-01 have different revisions") {
 		t.Error(problem)

@@ -52,11 +52,11 @@ type memberDetail struct {
 	Processes []string  `json:"processes,omitempty"`
 	StartedAt time.Time `json:"startedAt,omitzero"`
 	// Objects are indexed by the key of the step's object.
-	Objects map[string]tracked `json:"objects,omitempty"`
+	Objects map[string]trackedObject `json:"objects,omitempty"`
 }
 
 // tracked is one object of a rollout in one member. The fingerprints are nil until they are known.
-type tracked struct {
+type trackedObject struct {
 	// Ref has the namespace that the cluster chose.
 	Ref plan.Ref `json:"ref"`
 	// Before is from before the change, Expected from the dry run, and After from right after the change.
@@ -73,22 +73,22 @@ func (m *memberDetail) clone() *memberDetail {
 		*c = *m
 	}
 	if c.Objects = maps.Clone(c.Objects); c.Objects == nil {
-		c.Objects = map[string]tracked{}
+		c.Objects = map[string]trackedObject{}
 	}
 	return c
 }
 
 // find returns the object with a key, whether or not the step named its namespace.
-func (m *memberDetail) find(key string) (tracked, bool) {
+func (m *memberDetail) find(key string) (trackedObject, bool) {
 	if m == nil {
-		return tracked{}, false
+		return trackedObject{}, false
 	}
 	for stepKey, t := range m.Objects {
 		if stepKey == key || t.Ref.Key() == key {
 			return t, true
 		}
 	}
-	return tracked{}, false
+	return trackedObject{}, false
 }
 
 // record is a rollout as the journal has it.
@@ -99,18 +99,18 @@ type record struct {
 	detail  detail
 }
 
-func sealName(id string) string { return "group-change/" + id }
+func rolloutEncryptionContext(id string) string { return "group-change/" + id }
 
-func (g *Groups) seal(id string, value any) ([]byte, error) {
+func (g *Groups) encryptJSON(id string, value any) ([]byte, error) {
 	content, err := json.Marshal(value)
 	if err != nil {
 		return nil, err
 	}
-	return g.Sealer.Encrypt(sealName(id), content)
+	return g.Encrypter.Encrypt(rolloutEncryptionContext(id), content)
 }
 
-func (g *Groups) unseal(id string, sealed []byte, value any) error {
-	content, err := g.Sealer.Decrypt(sealName(id), sealed)
+func (g *Groups) decryptJSON(id string, ciphertext []byte, value any) error {
+	content, err := g.Encrypter.Decrypt(rolloutEncryptionContext(id), ciphertext)
 	if err != nil {
 		return err
 	}
@@ -118,26 +118,26 @@ func (g *Groups) unseal(id string, sealed []byte, value any) error {
 }
 
 // find returns the rollout with an ID, or nil.
-func (g *Groups) find(ctx context.Context, id string) (*record, error) {
+func (g *Groups) findRecord(ctx context.Context, id string) (*record, error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
 	rows, err := g.Journal.FindRollout(ctx, id)
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
-	return g.decode(ctx, rows[0])
+	return g.decodeRecord(ctx, rows[0])
 }
 
 // decode reads a row of the journal.
-func (g *Groups) decode(ctx context.Context, row store.Rollout) (*record, error) {
+func (g *Groups) decodeRecord(ctx context.Context, row store.Rollout) (*record, error) {
 	r := &record{row: row}
 	err := json.Unmarshal([]byte(row.Plan), &r.summary)
 	switch {
 	case err != nil:
 	case r.summary.Rollout == nil:
-		err = g.upgrade(ctx, r)
+		err = g.upgradeRecord(ctx, r)
 	case len(row.Detail) > 0:
-		err = g.unseal(row.ID, row.Detail, &r.detail)
+		err = g.decryptJSON(row.ID, row.Detail, &r.detail)
 		fallthrough
 	default:
 		r.state = *r.summary.Rollout
@@ -149,12 +149,12 @@ func (g *Groups) decode(ctx context.Context, row store.Rollout) (*record, error)
 }
 
 // unfinished reports whether the rollout can still be resumed.
-func (r *record) unfinished() bool {
-	return r.row.State == string(rollout.Running) || r.row.State == interrupted
+func (r *record) isUnfinished() bool {
+	return r.row.State == string(rollout.Running) || r.row.State == stateInterrupted
 }
 
 // upgrade derives the state of a rollout that release 0.2.0 stored as waves and parts.
-func (g *Groups) upgrade(ctx context.Context, r *record) error {
+func (g *Groups) upgradeRecord(ctx context.Context, r *record) error {
 	parts, err := g.Journal.LegacyMemberResults(ctx, r.row.ID)
 	if err != nil {
 		return err
@@ -164,7 +164,7 @@ func (g *Groups) upgrade(ctx context.Context, r *record) error {
 		problems[part.Account] = part.Problem
 	}
 	r.state = rollout.State{Started: r.row.Waves, Outcome: rollout.Outcome(r.row.State)}
-	if r.unfinished() {
+	if r.isUnfinished() {
 		r.state.Outcome = rollout.Running
 	}
 	r.detail.Members = map[string]*memberDetail{}
@@ -178,7 +178,7 @@ func (g *Groups) upgrade(ctx context.Context, r *record) error {
 				m.Phase = rollout.Applying
 			case problem != "":
 				m.Phase, m.Reason = rollout.Failed, problem
-			case m.Wave == r.row.Waves && r.unfinished():
+			case m.Wave == r.row.Waves && r.isUnfinished():
 				m.Phase = rollout.Progressing
 			}
 			r.state.Members = append(r.state.Members, m)
@@ -198,6 +198,6 @@ func summarize(group string, state rollout.State, excluded []string) summary {
 	for wave := range state.Waves() {
 		s.Waves = append(s.Waves, state.Names(wave+1))
 	}
-	s.Error, s.Warnings = messages(group, state, false)
+	s.Error, s.Warnings = resultMessages(group, state, false)
 	return s
 }

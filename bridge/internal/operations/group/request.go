@@ -15,7 +15,7 @@ import (
 // request is a rollout as its source describes it.
 type request struct {
 	id           string
-	rule         *groupspec.Spec
+	spec         *groupspec.Spec
 	verb, target string
 	task         string
 	requestedAt  time.Time
@@ -29,7 +29,7 @@ type request struct {
 	replan      bool
 	plannedWave int
 	// earlier is what earlier stages of the pipeline left behind.
-	earlier pipelineState
+	earlierStages pipelineState
 
 	// resumable reports that a caller whose connection breaks will resume the rollout.
 	resumable bool
@@ -51,12 +51,12 @@ type memberPlan struct {
 	disconnected bool
 }
 
-func (p memberPlan) failed() bool { return p.Plan == nil }
+func (p memberPlan) hasFailed() bool { return p.Plan == nil }
 
 // resolve returns the group that Clouddriver knows by a name, and its members. The rule is nil if there is no such
 // group.
 func (g *Groups) resolve(name string) (r *groupspec.Spec, members []string, err error) {
-	if r = g.rule(name); r == nil {
+	if r = g.findSpec(name); r == nil {
 		return nil, nil, nil
 	}
 	all, complete := g.Accounts.List()
@@ -68,7 +68,7 @@ func (g *Groups) resolve(name string) (r *groupspec.Spec, members []string, err 
 	if _, problem := groupAccount(r, all); problem != "" {
 		return nil, nil, nil
 	}
-	return r, names(membersOf(r, all)), nil
+	return r, accountNames(membersOf(r, all)), nil
 }
 
 // notStartedError tells Clouddriver that it may retry the command, usually because nothing was changed.
@@ -78,7 +78,7 @@ func (*notStartedError) NotStarted() bool { return true }
 
 // setPlan gives all members the same plan. A resumed rollout keeps the members that it started with.
 func (r *request) setPlan(p *plan.Plan, members []string, existing *record) {
-	r.members = without(members, r.earlier.excluded)
+	r.members = withoutExcluded(members, r.earlierStages.excluded)
 	for _, name := range r.members {
 		r.plans[name] = memberPlan{Plan: p}
 	}
@@ -90,7 +90,7 @@ func (r *request) setPlan(p *plan.Plan, members []string, existing *record) {
 }
 
 // without returns the names that are not keys of excluded.
-func without(names []string, excluded map[string]string) []string {
+func withoutExcluded(names []string, excluded map[string]string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		_, found := excluded[name]
 		return found

@@ -44,7 +44,7 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 	output io.Writer) (*linkv1.Outcome, error) {
 	resumption := call.ResumptionOf(ctx)
 	req := request{
-		id: rand.Text(), rule: r, requestedAt: time.Now(), command: commandHash(op), plans: map[string]memberPlan{},
+		id: rand.Text(), spec: r, requestedAt: time.Now(), command: commandHash(op), plans: map[string]memberPlan{},
 		// Orca checks the health of the last wave itself, for longer than Clouddriver waits for a command.
 		resumable: resumption.Resumable != nil, skipLastCheck: resumption.Resumable != nil,
 	}
@@ -53,7 +53,7 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 	var err error
 	if resumption.Resume != "" {
 		if existing, err = g.findCommand(ctx, req, resumption.Resume); err != nil {
-			return failure(fmt.Sprintf("group %s: the command was interrupted: %s", r.Name, err)), nil
+			return failedOutcome(fmt.Sprintf("group %s: the command was interrupted: %s", r.Name, err)), nil
 		}
 		req.id = resumption.Resume
 	}
@@ -62,10 +62,10 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 	}
 	p, err := plan.New([]*linkv1.Operation{op}, req.id, callerOf(ctx))
 	if err != nil {
-		return failure(fmt.Sprintf("group %s: %s; nothing was changed", r.Name, err)), nil
+		return failedOutcome(fmt.Sprintf("group %s: %s; nothing was changed", r.Name, err)), nil
 	}
-	if op.GetRolloutUndo() == nil && (existing == nil || existing.unfinished()) {
-		switch req.earlier, err = g.pipelineState(ctx, r.Name, req.id); {
+	if op.GetRolloutUndo() == nil && (existing == nil || existing.isUnfinished()) {
+		switch req.earlierStages, err = g.pipelineState(ctx, r.Name, req.id); {
 		case err != nil && existing == nil:
 			return nil, &notStartedError{fmt.Errorf("group %s: %w; nothing was changed", r.Name, err)}
 		case err != nil:
@@ -81,16 +81,16 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 		return nil, &notStartedError{fmt.Errorf("group %s: %w; nothing was changed", r.Name, err)}
 	case err != nil:
 		return nil, fmt.Errorf("group %s: %w", r.Name, err)
-	case res.failed != "" && !changed && (e.anyDisconnected.Load() || e.saveFailed):
-		return nil, &notStartedError{errors.New(res.failed)}
-	case res.failed != "" && changed && op.GetDelete().GetIgnoreNotFound():
+	case res.errorMessage != "" && !changed && (e.anyDisconnected.Load() || e.saveFailed):
+		return nil, &notStartedError{errors.New(res.errorMessage)}
+	case res.errorMessage != "" && changed && op.GetDelete().GetIgnoreNotFound():
 		// Clouddriver ignores an ordinary failure of the delete that precedes a recreate, and its apply would then
 		// succeed without running a Job again. This error fails the stage, and such a delete is safe to retry.
-		return nil, &notStartedError{errors.New(res.failed)}
-	case res.failed != "":
-		return failure(res.failed), nil
+		return nil, &notStartedError{errors.New(res.errorMessage)}
+	case res.errorMessage != "":
+		return failedOutcome(res.errorMessage), nil
 	}
-	outcome, printed := res.outputs.of(p, 0)
+	outcome, printed := res.outputs.forCommand(p, 0)
 	outcome.Warnings = append(outcome.Warnings, res.warnings...)
 	_, _ = output.Write(printed) // A caller that is gone needs no output.
 	return outcome, nil
@@ -99,14 +99,14 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 // findCommand returns the rollout that a command resumes. The database may have restarted with the bridge.
 func (g *Groups) findCommand(ctx context.Context, req request, id string) (*record, error) {
 	for {
-		r, err := g.find(ctx, id)
+		r, err := g.findRecord(ctx, id)
 		switch {
 		case err != nil && backoff.Sleep(ctx, retryInterval) == nil:
 			continue
 		case err != nil:
 			return nil, err
-		case r != nil && r.row.Group == req.rule.Name:
-			stored, err := g.Sealer.Decrypt(sealName(id), r.row.Command)
+		case r != nil && r.row.Group == req.spec.Name:
+			stored, err := g.Encrypter.Decrypt(rolloutEncryptionContext(id), r.row.Command)
 			if err == nil && bytes.Equal(stored, req.command) {
 				return r, nil
 			}
@@ -119,9 +119,9 @@ var errNotInJournal = errors.New("the rollout is not in the journal; check which
 
 // commandHash identifies a command regardless of its caller.
 func commandHash(op *linkv1.Operation) []byte {
-	plain := proto.CloneOf(op)
-	plain.Caller = nil
-	content, _ := proto.MarshalOptions{Deterministic: true}.Marshal(plain) // It was parsed into this message.
+	anonymous := proto.CloneOf(op)
+	anonymous.Caller = nil
+	content, _ := proto.MarshalOptions{Deterministic: true}.Marshal(anonymous) // It was parsed into this message.
 	sum := sha256.Sum256(content)
 	return sum[:]
 }

@@ -58,21 +58,21 @@ func (g *Groups) Rollout(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		// The groups are read before the accounts. Until then, a stored group would look deleted.
 		return errors.New("the bridge has not loaded all groups and accounts yet")
 	}
-	rule, members, err := g.resolve(m.GetAccount())
+	spec, members, err := g.resolve(m.GetAccount())
 	if err != nil {
 		return err
 	}
-	existing, err := g.find(ctx, req.id)
-	switch req.rule = rule; {
+	existing, err := g.findRecord(ctx, req.id)
+	switch req.spec = spec; {
 	case err != nil:
 		return err
-	case rule == nil:
+	case spec == nil:
 		return fail(`the group no longer exists or is hidden; see "fairlead group list"`)
 	case existing == nil && m.GetRecorded():
 		return fail("the operation was interrupted: %s", errNotInJournal)
 	}
 	if req.verb != undoVerb { // A rollback stage must reach the members that failed.
-		if req.earlier, err = g.pipelineState(ctx, rule.Name, req.id); err != nil {
+		if req.earlierStages, err = g.pipelineState(ctx, spec.Name, req.id); err != nil {
 			return err
 		}
 	}
@@ -109,21 +109,22 @@ func (r *request) setPlans(ctx context.Context, m *clouddriverv1.RolloutRequest,
 		}
 		commands[i] = op
 	}
-	r.members = without(members, r.earlier.excluded)
+	r.members = withoutExcluded(members, r.earlierStages.excluded)
 	parsed := map[string]*plan.Plan{}
 	for _, p := range m.GetPlans() {
 		if p.GetError() != "" {
 			// Planning only reads, so the error does not quote the request.
 			r.plans[p.GetMember()] = memberPlan{
-				problem: reason("%s", truncate.Text(p.GetError(), maxReasonLength)), disconnected: p.GetDisconnected(),
+				problem:      problemf("%s", truncate.Text(p.GetError(), maxReasonLength)),
+				disconnected: p.GetDisconnected(),
 			}
 			continue
 		}
 		key := fmt.Sprint(p.GetCommands())
 		if parsed[key] == nil {
-			own, err := pick(commands, p.GetCommands())
+			selected, err := selectCommands(commands, p.GetCommands())
 			if err == nil {
-				parsed[key], err = plan.New(own, r.id, callerOf(ctx))
+				parsed[key], err = plan.New(selected, r.id, callerOf(ctx))
 			}
 			if err != nil {
 				return err
@@ -140,7 +141,7 @@ func (r *request) setPlans(ctx context.Context, m *clouddriverv1.RolloutRequest,
 	return nil
 }
 
-func pick(commands []*linkv1.Operation, indexes []uint32) (picked []*linkv1.Operation, err error) {
+func selectCommands(commands []*linkv1.Operation, indexes []uint32) (picked []*linkv1.Operation, err error) {
 	for _, i := range indexes {
 		if int(i) >= len(commands) {
 			return nil, fmt.Errorf("invalid rollout plan: command %d is out of range (the request has %d commands)", i, len(commands))
@@ -153,7 +154,7 @@ func pick(commands []*linkv1.Operation, indexes []uint32) (picked []*linkv1.Oper
 // setTarget sets the target from the first plan that has steps. The target stays empty if there is no such plan.
 func (r *request) setTarget(ctx context.Context) {
 	i := slices.IndexFunc(r.members, func(name string) bool {
-		return !r.plans[name].failed() && len(r.plans[name].Steps) > 0
+		return !r.plans[name].hasFailed() && len(r.plans[name].Steps) > 0
 	})
 	if i >= 0 {
 		r.target = describePlan(ctx, r.plans[r.members[i]].Plan)

@@ -14,25 +14,27 @@ import (
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
-func invalid(manifest string) string { return strings.Replace(manifest, "{", `{"invalid":true,`, 1) }
+func withInvalidField(manifest string) string {
+	return strings.Replace(manifest, "{", `{"invalid":true,`, 1)
+}
 
-func TestRollout_RejectedManifestKeepsWholeStageFromAllMembers(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		problem := w.rollOut(t, deploy(applyOf(configMap("a", "1")), applyOf(invalid(configMap("b", "1")))))
+func TestRollout_RejectedManifestBlocksWholeStage(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		problem := w.rollOut(t, deploy(applyCommand(configMap("a", "1")), applyCommand(withInvalidField(configMap("b", "1")))))
 		expectText(t, problem, "3 of 3 clusters rejected", "configMap b: ")
 		w.expectWrites(t)
 	})
 }
 
 func TestRollout_RecreatesMemberByMember(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.kubectl("*", web("1"))
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.kubectl("*", applyWeb("1"))
 		rejected := recreate("Deployment", "web", "2")
-		rejected[1].stdin = invalid(rejected[1].stdin)
+		rejected[1].stdin = withInvalidField(rejected[1].stdin)
 		expectText(t, w.rollOut(t, deploy(rejected...)), "nothing was changed")
 		w.expectWrites(t)
-		expectText(t, w.rollOut(t, deploy(recreate("Deployment", "web", crashing)...)), "stopped in wave 1")
-		w.expect(t, webKey, "crash 1 1", image)
+		expectText(t, w.rollOut(t, deploy(recreate("Deployment", "web", crashingImage)...)), "stopped in wave 1")
+		w.expect(t, webKey, "crash 1 1", imageField)
 	})
 }
 
@@ -46,8 +48,8 @@ func TestRollout_RejectsMalformedRequest(t *testing.T) {
 			m.Commands[0].Arguments = strings.Fields("-o json get pod")
 		},
 	} {
-		runInWorld(t, want, func(t *testing.T, w *world) {
-			m, problem := deploy(web("1")).request(0), ""
+		runWithFixture(t, want, func(t *testing.T, w *fixture) {
+			m, problem := deploy(applyWeb("1")).request(0), ""
 			change(m)
 			must.NoError(t, w.groups().Rollout(t.Context(), m, func(frame *clouddriverv1.RolloutResponse) {
 				problem = frame.GetResult().GetError()
@@ -58,24 +60,24 @@ func TestRollout_RejectsMalformedRequest(t *testing.T) {
 	}
 }
 
-func TestRollout_RetriesUntilBridgeKnowsItsGroups(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.starting, w.rules = true, nil
-		if result, err := deploy(web("1")).call(t.Context(), w.groups()); err == nil {
+func TestRollout_RetriesUntilGroupsAreLoaded(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.loading, w.specs = true, nil
+		if result, err := deploy(applyWeb("1")).call(t.Context(), w.groups()); err == nil {
 			t.Errorf("want a temporary error, got the result %v", result)
 		}
 	})
 }
 
-func pod(name string) command {
-	return applyOf(strings.Replace(workload("Pod", name, "1"), `"metadata":{`, `"metadata":{"labels":{"lb":"on"},`, 1))
+func applyPod(name string) command {
+	return applyCommand(strings.Replace(workload("Pod", name, "1"), `"metadata":{`, `"metadata":{"labels":{"lb":"on"},`, 1))
 }
 
 // disable returns a stage that removes a label from the ReplicaSet "old" and from each member's own pods.
-func (w *world) disable() *stage {
+func (w *fixture) disableStage() *stage {
 	s, notFound := newStage("Disable"), "Could not find kubernetes manifest: replicaSet old"
 	s.planFor = func(member string) (commands []command, err error) {
-		w.locked(func() {
+		w.withLock(func() {
 			c := w.clusters[member]
 			if c.objects["replicaset/n/old"] == nil {
 				err = errors.New(notFound)
@@ -93,13 +95,14 @@ func (w *world) disable() *stage {
 	return s
 }
 
-func (w *world) withPods() {
+func (w *fixture) createPods() {
 	for member := range w.clusters {
-		w.kubectl(member, applyOf(workload("ReplicaSet", "old", "1")), pod("a-"+member), pod("b-"+member))
+		w.kubectl(member, applyCommand(workload("ReplicaSet", "old", "1")), applyPod("a-"+member),
+			applyPod("b-"+member))
 	}
 }
 
-func (w *world) expectNoServingPods(t *testing.T) {
+func (w *fixture) expectNoServingPods(t *testing.T) {
 	t.Helper()
 	for member, c := range w.clusters {
 		if serving := c.selectKeys("pod", "n", "lb=on"); len(serving) > 0 {
@@ -109,16 +112,16 @@ func (w *world) expectNoServingPods(t *testing.T) {
 }
 
 func TestRollout_ReplansEachWaveWithMembersOwnPods(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.withPods()
-		w.setBehavior("shop-00", crashing)
-		s := w.disable()
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.createPods()
+		w.setBehavior("shop-00", crashingImage)
+		s := w.disableStage()
 		ended := w.start(t, s)
-		w.kubectl("shop-02", inNamespace("delete pod/a-shop-02"), pod("replacement"))
+		w.kubectl("shop-02", inNamespace("delete pod/a-shop-02"), applyPod("replacement"))
 		w.setBehavior("shop-00", "")
 		expectText(t, <-ended, "")
 		w.expectNoServingPods(t)
-		w.expect(t, "replicaset/n/old", "[a off] [a off] [a off]", args)
+		w.expect(t, "replicaset/n/old", "[a off] [a off] [a off]", argsField)
 		if want := []string{"shop-00 shop-01 shop-02", "shop-01", "shop-02"}; !slices.Equal(s.planRequests, want) {
 			t.Errorf("got the plan requests %q, want %q", s.planRequests, want)
 		}
@@ -126,75 +129,75 @@ func TestRollout_ReplansEachWaveWithMembersOwnPods(t *testing.T) {
 }
 
 func TestRollout_IgnoresPodThatEndedAfterPlanning(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.withPods()
-		s := w.disable()
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.createPods()
+		s := w.disableStage()
 		planFor := s.planFor
 		s.planFor = func(member string) ([]command, error) {
-			w.kubectl(member, pod("0-ending"))
+			w.kubectl(member, applyPod("0-ending"))
 			defer w.kubectl(member, inNamespace("delete pod/0-ending"))
 			return planFor(member)
 		}
-		w.succeed(t, s)
+		w.mustRollOut(t, s)
 		w.expectNoServingPods(t)
 	})
 }
 
 func TestRollout_DisableSkipsMemberWithoutReplicaSet(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.withPods()
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.createPods()
 		w.kubectl("shop-00", inNamespace("delete replicaSet/old"))
-		w.succeed(t, w.disable())
-		w.expect(t, "replicaset/n/old", "- [a off] [a off]", args)
+		w.mustRollOut(t, w.disableStage())
+		w.expect(t, "replicaset/n/old", "- [a off] [a off]", argsField)
 	})
 }
 
 func TestResume_DisablesOnceAfterCrashAtAnyPoint(t *testing.T) {
-	crashEverywhere(t, func(w *world) *stage {
-		w.rules[0].Waves = []groupspec.Wave{{Accounts: 1}}
-		w.withPods()
-		return w.disable()
-	}, func(t *testing.T, w *world, s *stage) {
-		w.succeed(t, s)
+	forEachCrashPoint(t, func(w *fixture) *stage {
+		w.specs[0].Waves = []groupspec.Wave{{Accounts: 1}}
+		w.createPods()
+		return w.disableStage()
+	}, func(t *testing.T, w *fixture, s *stage) {
+		w.mustRollOut(t, s)
 		w.expectNoServingPods(t)
-		w.expect(t, "replicaset/n/old", "[a off] [a off] [a off]", args)
+		w.expect(t, "replicaset/n/old", "[a off] [a off] [a off]", argsField)
 	})
 }
 
 func TestRollout_FailsMemberWhosePlanningFails(t *testing.T) {
 	for failAt, images := range map[int]string{1: "- - -", 2: "1 - -"} {
-		runInWorld(t, images, func(t *testing.T, w *world) {
+		runWithFixture(t, images, func(t *testing.T, w *fixture) {
 			s, plans := deploy(), map[string]int{}
 			s.planFor = func(member string) ([]command, error) {
 				if plans[member]++; member == "shop-01" && plans[member] == failAt {
 					return nil, errors.New("no such service")
 				}
-				return []command{web("1")}, nil
+				return []command{applyWeb("1")}, nil
 			}
 			expectText(t, w.rollOut(t, s), "shop-01: no such service")
-			w.expect(t, webKey, images, image)
+			w.expect(t, webKey, images, imageField)
 		})
 	}
 }
 
 func TestRollout_NeverOverwritesVersion(t *testing.T) {
-	version := func(value string) command { return applyOf(versioned(configMap("a", value), "v001")) }
-	runInWorld(t, "same content", func(t *testing.T, w *world) {
+	version := func(value string) command { return applyCommand(versioned(configMap("a", value), "v001")) }
+	runWithFixture(t, "same content", func(t *testing.T, w *fixture) {
 		w.kubectl("shop-01", version("1"))
-		w.succeed(t, deploy(version("1")))
+		w.mustRollOut(t, deploy(version("1")))
 	})
-	runInWorld(t, "before the dry run", func(t *testing.T, w *world) {
+	runWithFixture(t, "before the dry run", func(t *testing.T, w *fixture) {
 		w.kubectl("shop-01", version("other"))
 		expectText(t, w.rollOut(t, deploy(version("1"))), "shop-01: version a-v001 already exists")
-		w.expect(t, "configmap/n/a-v001", "- other -", data)
+		w.expect(t, "configmap/n/a-v001", "- other -", dataField)
 	})
-	runInWorld(t, "during the rollout", func(t *testing.T, w *world) {
-		w.setBehavior("shop-00", crashing)
-		ended := w.start(t, deploy(version("1"), web("1")))
+	runWithFixture(t, "during the rollout", func(t *testing.T, w *fixture) {
+		w.setBehavior("shop-00", crashingImage)
+		ended := w.start(t, deploy(version("1"), applyWeb("1")))
 		w.kubectl("shop-01", version("other"))
 		w.setBehavior("shop-00", "")
 		expectText(t, <-ended, "shop-01: version a-v001 already exists")
-		w.expect(t, "configmap/n/a-v001", "1 other -", data)
+		w.expect(t, "configmap/n/a-v001", "1 other -", dataField)
 	})
 }
 
@@ -204,16 +207,16 @@ func TestRollout_DeploysDependenciesOfSameStage(t *testing.T) {
 			`"metadata":{"name":"widgets.example.com"},"spec":{"group":"example.com","names":{"kind":"Widget"}}}`
 		widget = `{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":"a","namespace":"n"}}`
 	)
-	inNew := strings.Replace(web("1").stdin, `"n"`, `"new"`, 1)
+	inNew := strings.Replace(applyWeb("1").stdin, `"n"`, `"new"`, 1)
 	for name, c := range map[string]struct{ first, second, want string }{
 		"namespace":                  {sharedNamespace, inNew, ""},
-		"invalid in a new namespace": {sharedNamespace, invalid(inNew), `unknown field "invalid"`},
+		"invalid in a new namespace": {sharedNamespace, withInvalidField(inNew), `unknown field "invalid"`},
 		"missing namespace":          {configMap("a", "1"), inNew, `namespaces "new" not found`},
 		"definition":                 {definition, widget, ""},
 		"missing definition":         {configMap("a", "1"), widget, "no matches for kind"},
 	} {
-		runInWorld(t, name, func(t *testing.T, w *world) {
-			expectText(t, w.rollOut(t, deploy(applyOf(c.first), applyOf(c.second))), c.want)
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			expectText(t, w.rollOut(t, deploy(applyCommand(c.first), applyCommand(c.second))), c.want)
 			if want := map[bool]int{true: 6}[c.want == ""]; len(w.changed) != want {
 				t.Errorf("changed %v, want %d changes", w.changed, want)
 			}
@@ -221,17 +224,17 @@ func TestRollout_DeploysDependenciesOfSameStage(t *testing.T) {
 	}
 }
 
-func (w *world) planningRead(t *testing.T, operation, member, args string) (string, call.ReadScope, string) {
+func (w *fixture) planningRead(t *testing.T, operation, member, args string) (string, call.ReadScope, string) {
 	var out bytes.Buffer
 	planning := &clouddriverv1.Planning{Operation: newStage(operation).operation, Member: member}
 	op := inNamespace("-o json " + args).op()
 	outcome, scope, err := w.groups().PlanningRead(t.Context(), "shops", planning, op, &out)
-	return out.String(), scope, (&answer{outcome: outcome, err: err}).message(nil)
+	return out.String(), scope, (&memberResult{outcome: outcome, err: err}).message(nil)
 }
 
 func TestPlanningRead_SharesListsOfDeploy(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		version := func(value, v string) command { return applyOf(versioned(configMap("a", value), v)) }
+	withFixture(t, func(t *testing.T, w *fixture) {
+		version := func(value, v string) command { return applyCommand(versioned(configMap("a", value), v)) }
 		w.kubectl("*", version("same", "v000"), version("1", "v001"))
 		w.kubectl("shop-02", version("different", "v001"), version("2", "v002"))
 		output, scope, problem := w.planningRead(t, "Deploy", "shop-00", "get configMap")
@@ -250,9 +253,9 @@ func TestPlanningRead_SharesListsOfDeploy(t *testing.T) {
 	})
 }
 
-func TestPlanningRead_AnswersFromMember(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		version := func(name, v string) command { return applyOf(versioned(workload("ReplicaSet", name, "1"), v)) }
+func TestPlanningRead_ReadsFromMember(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		version := func(name, v string) command { return applyCommand(versioned(workload("ReplicaSet", name, "1"), v)) }
 		w.kubectl("shop-00", version("web", "v1001"))
 		w.kubectl("shop-01", version("web", "v999"), version("web", "v1000"), version("other", "v2000"))
 		const get = "get replicaSet web-v1001"

@@ -18,7 +18,7 @@ import (
 )
 
 // expectWrites compares the writes of every member with one list.
-func (w *world) expectWrites(t *testing.T, want ...string) {
+func (w *fixture) expectWrites(t *testing.T, want ...string) {
 	t.Helper()
 	for name, c := range w.clusters {
 		if !slices.Equal(c.writes, want) {
@@ -29,13 +29,13 @@ func (w *world) expectWrites(t *testing.T, want ...string) {
 
 // crashEverywhere crashes a stage's bridge after its first call to a member or the database, then after its second
 // call, and so on. resume runs after each crash.
-func crashEverywhere(t *testing.T, prepare func(*world) *stage, resume func(*testing.T, *world, *stage)) {
+func forEachCrashPoint(t *testing.T, prepare func(*fixture) *stage, resume func(*testing.T, *fixture, *stage)) {
 	t.Helper()
 	for point, crashed := 1, true; crashed && !t.Failed(); point++ {
 		crashed = false
-		runInWorld(t, fmt.Sprint("after call ", point), func(t *testing.T, w *world) {
+		runWithFixture(t, fmt.Sprint("after call ", point), func(t *testing.T, w *fixture) {
 			s := prepare(w)
-			b, ctx := w.crashable(t)
+			b, ctx := w.newCrashableBridge(t)
 			b.crashAfter = point
 			_, _ = s.call(ctx, b.groups()) // The result of a crashed bridge reaches nobody.
 			if crashed = b.dead; crashed {
@@ -51,50 +51,50 @@ func TestResume_RecreatesOnceAfterCrashAtAnyPoint(t *testing.T) {
 	invariant.AtMostOnce(t)
 	for _, restartAgents := range []bool{false, true} {
 		t.Run(fmt.Sprint("agents restart=", restartAgents), func(t *testing.T) {
-			crashEverywhere(t, func(w *world) *stage {
-				w.rules[0].Waves = []groupspec.Wave{{Accounts: 1}}
-				w.kubectl("*", applyOf(workload("Job", "a", "1")))
+			forEachCrashPoint(t, func(w *fixture) *stage {
+				w.specs[0].Waves = []groupspec.Wave{{Accounts: 1}}
+				w.kubectl("*", applyCommand(workload("Job", "a", "1")))
 				return newStage("RunJob", recreate("Job", "a", "2")...)
-			}, func(t *testing.T, w *world, s *stage) {
+			}, func(t *testing.T, w *fixture, s *stage) {
 				for _, c := range w.clusters {
 					if restartAgents {
 						c.restartAgent()
 					}
 				}
-				w.succeed(t, s)
+				w.mustRollOut(t, s)
 				// Applying the same Job again does not run it again.
 				repeatedApply := func(write string) bool { return restartAgents && write == "update job/n/a" }
 				for _, c := range w.clusters {
 					c.writes = slices.DeleteFunc(c.writes, repeatedApply)
 				}
 				w.expectWrites(t, "delete job/n/a", "create job/n/a")
-				w.expect(t, "job/n/a", "2 2 2", image)
+				w.expect(t, "job/n/a", "2 2 2", imageField)
 			})
 		})
 	}
 }
 
-func patchStage(w *world) *stage {
-	w.kubectl("*", web("1"))
+func patchStage(w *fixture) *stage {
+	w.kubectl("*", applyWeb("1"))
 	return newStage("Patch", appendArg())
 }
 
 func TestResume_PatchesOnceAfterCrashAtAnyPoint(t *testing.T) {
 	invariant.AtMostOnce(t)
-	crashEverywhere(t, patchStage, func(t *testing.T, w *world, s *stage) {
-		w.succeed(t, s)
-		w.expect(t, webKey, "[a x] [a x] [a x]", args)
+	forEachCrashPoint(t, patchStage, func(t *testing.T, w *fixture, s *stage) {
+		w.mustRollOut(t, s)
+		w.expect(t, webKey, "[a x] [a x] [a x]", argsField)
 	})
 }
 
 func TestResume_NeverPatchesTwiceWithoutLedger(t *testing.T) {
 	invariant.AtMostOnce(t)
-	crashEverywhere(t, patchStage, func(t *testing.T, w *world, s *stage) {
+	forEachCrashPoint(t, patchStage, func(t *testing.T, w *fixture, s *stage) {
 		for _, c := range w.clusters {
 			c.restartAgent()
 		}
 		if problem := w.rollOut(t, s); problem == "" {
-			w.expect(t, webKey, "[a x] [a x] [a x]", args)
+			w.expect(t, webKey, "[a x] [a x] [a x]", argsField)
 		} else {
 			expectText(t, problem, "outcome unknown")
 		}
@@ -107,7 +107,7 @@ func TestResume_NeverPatchesTwiceWithoutLedger(t *testing.T) {
 }
 
 func TestResume_FailsIfJournalLostRollout(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withFixture(t, func(t *testing.T, w *fixture) {
 		s := patchStage(w)
 		s.recorded = true
 		expectText(t, w.rollOut(t, s), "not in the journal")
@@ -116,19 +116,19 @@ func TestResume_FailsIfJournalLostRollout(t *testing.T) {
 }
 
 func TestResume_ContinuesRowOfOlderRelease(t *testing.T) {
-	for image, want := range map[string]string{"1": "", crashing: "shop-01: not healthy"} {
-		runInWorld(t, image, func(t *testing.T, w *world) {
-			op := web(image).op()
-			w.kubectl("shop-00", web(image))
-			w.journal["old"] = &journalRow{seen: time.Now(), Rollout: store.Rollout{
+	for image, want := range map[string]string{"1": "", crashingImage: "shop-01: not healthy"} {
+		runWithFixture(t, image, func(t *testing.T, w *fixture) {
+			op := applyWeb(image).op()
+			w.kubectl("shop-00", applyWeb(image))
+			w.journal["old"] = &journalRow{updatedAt: time.Now(), Rollout: store.Rollout{
 				ID: "old", Group: "shops", Verb: "apply", Owner: "gone", State: "running", Waves: 2,
 				StartedAt: time.Now().UnixMilli(), Command: commandHash(op),
 				Plan: `{"waves":[["shop-00"],["shop-01"],["shop-02"]],"processes":{"shop-00":["1"],"shop-01":["1"]}}`,
 			}}
 			w.parts["old"] = []store.LegacyMemberResult{{Account: "shop-00"}}
-			_, problem := w.again(t, op, "old")
+			_, problem := w.resumeCommand(t, op, "old")
 			expectText(t, problem, want)
-			changed := map[string]string{"1": "shop-01 shop-02", crashing: "shop-01"}[image]
+			changed := map[string]string{"1": "shop-01 shop-02", crashingImage: "shop-01"}[image]
 			if got := strings.Join(w.changed, " "); got != changed {
 				t.Errorf("changed %s, want %s", got, changed)
 			}
@@ -138,10 +138,10 @@ func TestResume_ContinuesRowOfOlderRelease(t *testing.T) {
 
 func TestRollout_SurvivesFailureOfAnyQuery(t *testing.T) {
 	invariant.AtMostOnce(t)
-	for name, f := range map[string]fault{"rejected": rejected, "ambiguous": ambiguous} {
+	for name, f := range map[string]fault{"rejected": rejectQuery, "ambiguous": ambiguousCommit} {
 		for point, injected := 1, true; injected && !t.Failed(); point++ {
 			injected = false
-			runInWorld(t, fmt.Sprint(name, " query ", point), func(t *testing.T, w *world) {
+			runWithFixture(t, fmt.Sprint(name, " query ", point), func(t *testing.T, w *fixture) {
 				s, queries := patchStage(w), 0
 				w.fault = func(string) fault {
 					if queries++; queries != point {
@@ -156,7 +156,7 @@ func TestRollout_SurvivesFailureOfAnyQuery(t *testing.T) {
 				}
 				expectText(t, problem, "")
 				expectText(t, w.journal[s.id].State, "complete")
-				w.expect(t, webKey, "[a x] [a x] [a x]", args)
+				w.expect(t, webKey, "[a x] [a x] [a x]", argsField)
 			})
 		}
 	}
@@ -167,25 +167,25 @@ func TestRollout_StartsNoWaveDuringDatabaseOutage(t *testing.T) {
 		outage       time.Duration
 		want, images string
 	}{{2 * time.Minute, "", "1 1 1"}, {time.Hour, "the database has been unavailable", "1 - -"}} {
-		runInWorld(t, c.outage.String(), func(t *testing.T, w *world) {
-			w.setBehavior("shop-00", crashing)
-			s := deploy(web("1"))
+		runWithFixture(t, c.outage.String(), func(t *testing.T, w *fixture) {
+			w.setBehavior("shop-00", crashingImage)
+			s := deploy(applyWeb("1"))
 			ended := w.start(t, s)
-			w.failQueries(c.outage, rejected)
+			w.failQueries(c.outage, rejectQuery)
 			w.setBehavior("shop-00", "")
 			time.Sleep(time.Minute)
-			w.expect(t, webKey, "1 - -", image)
+			w.expect(t, webKey, "1 - -", imageField)
 			expectText(t, s.log(), "waiting for the database")
 			expectText(t, <-ended, c.want)
-			w.expect(t, webKey, c.images, image)
+			w.expect(t, webKey, c.images, imageField)
 		})
 	}
 }
 
 func TestCommand_ChangesNothingWithoutJournal(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.failQueries(time.Hour, rejected)
-		_, problem := w.run(t, web("1").op(), true)
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.failQueries(time.Hour, rejectQuery)
+		_, problem := w.run(t, applyWeb("1").op(), true)
 		expectText(t, problem, errDatabase.Error(), "nothing was changed")
 		w.expectWrites(t)
 	})
@@ -196,28 +196,28 @@ func TestCommand_ReportsThatItDidNotStart(t *testing.T) {
 	deleteJob := recreate("Job", "a", "1")[0]
 	for name, c := range map[string]struct {
 		command command
-		prepare func(*world)
+		prepare func(*fixture)
 		killed  bool
 	}{
-		"agent is disconnected": {deleteJob, func(w *world) { w.setConnected("shop-02", false) }, true},
-		"agent disconnects after the dry run": {deleteJob, func(w *world) {
-			w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		"agent is disconnected": {deleteJob, func(w *fixture) { w.setConnected("shop-02", false) }, true},
+		"agent disconnects after the dry run": {deleteJob, func(w *fixture) {
+			w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 				if op.GetRehearsal() != nil {
 					w.setConnected(member, false)
 				}
 				return nil, "", nil
 			}
 		}, true},
-		"database is down":       {deleteJob, func(w *world) { w.failQueries(time.Hour, rejected) }, true},
-		"history is unavailable": {appendArg(), func(w *world) { w.failQueries(time.Hour, rejected) }, true},
-		"cluster rejects it":     {deleteJob, func(w *world) { w.rejectDryRuns("shop-02") }, false},
+		"database is down":       {deleteJob, func(w *fixture) { w.failQueries(time.Hour, rejectQuery) }, true},
+		"history is unavailable": {appendArg(), func(w *fixture) { w.failQueries(time.Hour, rejectQuery) }, true},
+		"cluster rejects it":     {deleteJob, func(w *fixture) { w.rejectDryRuns("shop-02") }, false},
 	} {
-		runInWorld(t, name, func(t *testing.T, w *world) {
-			w.kubectl("*", applyOf(workload("Job", "a", "1")))
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.kubectl("*", applyCommand(workload("Job", "a", "1")))
 			c.prepare(w)
 			outcome, err := w.groups().Run(t.Context(), "shops", c.command.op(), true, io.Discard)
-			a := answer{outcome: outcome, err: err}
-			if a.ok() || kubectl.IsRetryable(true, outcome, a.disconnected()) != c.killed {
+			a := memberResult{outcome: outcome, err: err}
+			if a.ok() || kubectl.IsRetryable(true, outcome, a.isDisconnected()) != c.killed {
 				t.Errorf("got %v, %v; want a failure with killed = %t", outcome, err, c.killed)
 			}
 			w.expectWrites(t)
@@ -226,9 +226,9 @@ func TestCommand_ReportsThatItDidNotStart(t *testing.T) {
 }
 
 func TestCommand_AppliesEachDocumentMemberByMember(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withFixture(t, func(t *testing.T, w *fixture) {
 		documents := func(value, image string) *linkv1.Operation {
-			return applyOf("---\n" + configMap("a", value) + "\n---\n" + web(image).stdin).op()
+			return applyCommand("---\n" + configMap("a", value) + "\n---\n" + applyWeb(image).stdin).op()
 		}
 		output, problem := w.run(t, documents("1", "1"), true)
 		objects, err := plan.Documents([]byte(output))
@@ -236,8 +236,8 @@ func TestCommand_AppliesEachDocumentMemberByMember(t *testing.T) {
 		if problem != "" || len(objects) != 2 || objects[1].Ref().Key() != webKey || len(w.desired) != 2 {
 			t.Errorf("got %q and %s, want a list of both objects, and both in the desired state", problem, output)
 		}
-		_, problem = w.run(t, documents("2", crashing), true)
+		_, problem = w.run(t, documents("2", crashingImage), true)
 		expectText(t, problem, "stopped in wave 1")
-		w.expect(t, "configmap/n/a", "2 1 1", data)
+		w.expect(t, "configmap/n/a", "2 1 1", dataField)
 	})
 }

@@ -14,18 +14,18 @@ import (
 )
 
 // maximumRules is how many groups people may make: each is one more account of Clouddriver.
-const maximumRules = 200
+const maxDynamicGroups = 200
 
 // ErrInFile says that a group is in the configuration, where only its file changes it; ErrNoRule that nobody made one.
 var (
-	ErrInFile = errors.New("defined in the bridge configuration (accounts.groups); change it there")
-	ErrNoRule = errors.New("no such group; run \"fairlead group list\" to see all groups")
+	ErrDefinedInConfig = errors.New("defined in the bridge configuration (accounts.groups); change it there")
+	ErrNoDynamicGroup  = errors.New("no such group; run \"fairlead group list\" to see all groups")
 	// ErrInvalid says that a definition makes no sense, or goes beyond what there may be.
 	ErrInvalid = errors.New("nothing was changed")
 )
 
 // RuleStore keeps groups that people made (store.Store).
-type RuleStore interface {
+type SpecStore interface {
 	Groups(ctx context.Context) ([]store.Group, error)
 	CreateGroup(ctx context.Context, g store.Group) error
 	UpdateGroup(ctx context.Context, g store.Group, previous string) error
@@ -39,60 +39,60 @@ type Authorizer func(groupspec.Spec) error
 
 // Rules are the groups: those of the configuration, and those that people made at run time. Where both have a name, the
 // configuration's counts. All bridges of a database have the latter, seconds after they were set.
-type Rules struct {
-	store RuleStore
+type Registry struct {
+	store SpecStore
 	// configured may change; parse reads a definition as the configuration has it.
 	configured func() []groupspec.Spec
 	parse      func(definition string) (groupspec.Spec, error)
-	changed    func()
+	onChange   func()
 	log        *slog.Logger
 
-	reading sync.Mutex // so that an older reading does not replace a newer one
+	refreshMu sync.Mutex // so that an older reading does not replace a newer one
 
 	mu    sync.Mutex
 	rows  []store.Group
-	rules []groupspec.Spec
+	specs []groupspec.Spec
 }
 
 // NewRules makes rules. changed is told when others than those of the configuration change.
-func NewRules(s RuleStore, configured func() []groupspec.Spec, parse func(string) (groupspec.Spec, error),
-	changed func(), log *slog.Logger) *Rules {
-	return &Rules{store: s, configured: configured, parse: parse, changed: changed, log: log}
+func NewRegistry(s SpecStore, configured func() []groupspec.Spec, parse func(string) (groupspec.Spec, error),
+	onChange func(), log *slog.Logger) *Registry {
+	return &Registry{store: s, configured: configured, parse: parse, onChange: onChange, log: log}
 }
 
 // All are the rules that count.
-func (r *Rules) All() []groupspec.Spec {
+func (r *Registry) All() []groupspec.Spec {
 	configured := r.configured()
 	all := slices.Clone(configured)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, rule := range r.rules {
-		if !taken(configured, rule.Name) {
-			all = append(all, rule)
+	for _, spec := range r.specs {
+		if !containsName(configured, spec.Name) {
+			all = append(all, spec)
 		}
 	}
 	return all
 }
 
 // Find returns the group that has exactly the given name.
-func (r *Rules) Find(name string) (groupspec.Spec, bool) {
-	for _, rule := range r.All() {
-		if rule.Name == name {
-			return rule, true
+func (r *Registry) Find(name string) (groupspec.Spec, bool) {
+	for _, spec := range r.All() {
+		if spec.Name == name {
+			return spec, true
 		}
 	}
 	return groupspec.Spec{}, false
 }
 
 // taken tells whether one of the rules has a name, whatever its case.
-func taken(rules []groupspec.Spec, name string) bool {
-	return slices.ContainsFunc(rules, func(r groupspec.Spec) bool { return strings.EqualFold(r.Name, name) })
+func containsName(specs []groupspec.Spec, name string) bool {
+	return slices.ContainsFunc(specs, func(r groupspec.Spec) bool { return strings.EqualFold(r.Name, name) })
 }
 
 // Read takes over what the database has.
-func (r *Rules) Read(ctx context.Context) error {
-	r.reading.Lock()
-	defer r.reading.Unlock()
+func (r *Registry) Refresh(ctx context.Context) error {
+	r.refreshMu.Lock()
+	defer r.refreshMu.Unlock()
 	rows, err := r.store.Groups(ctx)
 	if err != nil {
 		return err
@@ -103,26 +103,26 @@ func (r *Rules) Read(ctx context.Context) error {
 	if same {
 		return nil
 	}
-	var rules []groupspec.Spec
+	var specs []groupspec.Spec
 	for _, row := range rows {
-		rule, err := r.parse(row.Definition)
+		spec, err := r.parse(row.Definition)
 		if err != nil { // a newer bridge may have stored what this one does not know
 			r.log.Warn("skipping a group whose definition this bridge cannot parse", "group", row.Name,
 				"error", err.Error())
 			continue
 		}
-		rules = append(rules, rule)
+		specs = append(specs, spec)
 	}
 	r.mu.Lock()
-	r.rows, r.rules = rows, rules
+	r.rows, r.specs = rows, specs
 	r.mu.Unlock()
-	r.changed()
+	r.onChange()
 	return nil
 }
 
 // Made is a group that somebody made at run time; false: the configuration has it.
-func (r *Rules) Made(name string) (row store.Group, made bool) {
-	if taken(r.configured(), name) {
+func (r *Registry) FindDynamic(name string) (row store.Group, found bool) {
+	if containsName(r.configured(), name) {
 		return row, false
 	}
 	r.mu.Lock()
@@ -136,22 +136,22 @@ func (r *Rules) Made(name string) (row store.Group, made bool) {
 
 // Set creates or updates a group. The change takes effect on this bridge immediately. authorize must accept both the
 // new definition and the one that it replaces.
-func (r *Rules) Set(ctx context.Context, definition, actor string, authorize Authorizer) error {
-	rule, err := r.parse(definition)
+func (r *Registry) Set(ctx context.Context, definition, actor string, authorize Authorizer) error {
+	spec, err := r.parse(definition)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if err := authorize(rule); err != nil {
+	if err := authorize(spec); err != nil {
 		return err
 	}
-	if taken(r.configured(), rule.Name) {
-		return fmt.Errorf("group %q: %w", rule.Name, ErrInFile)
+	if containsName(r.configured(), spec.Name) {
+		return fmt.Errorf("group %q: %w", spec.Name, ErrDefinedInConfig)
 	}
-	if err := r.Read(ctx); err != nil {
+	if err := r.Refresh(ctx); err != nil {
 		return err
 	}
-	row := store.Group{Name: rule.Name, Definition: definition, Actor: actor}
-	if current, exists := r.Made(rule.Name); exists {
+	row := store.Group{Name: spec.Name, Definition: definition, Actor: actor}
+	if current, exists := r.FindDynamic(spec.Name); exists {
 		err = r.update(ctx, current, row, authorize)
 	} else {
 		err = r.create(ctx, row)
@@ -159,11 +159,11 @@ func (r *Rules) Set(ctx context.Context, definition, actor string, authorize Aut
 	if err != nil {
 		return err
 	}
-	return r.Read(ctx)
+	return r.Refresh(ctx)
 }
 
 // create stores a new group, unless another group or an account already has its name.
-func (r *Rules) create(ctx context.Context, row store.Group) error {
+func (r *Registry) create(ctx context.Context, row store.Group) error {
 	r.mu.Lock()
 	others := slices.DeleteFunc(slices.Clone(r.rows), func(g store.Group) bool { return g.Name == row.Name })
 	r.mu.Unlock()
@@ -172,8 +172,8 @@ func (r *Rules) create(ctx context.Context, row store.Group) error {
 			return fmt.Errorf("%w: group %q differs only in case from %q", ErrInvalid, row.Name, other.Name)
 		}
 	}
-	if len(others) >= maximumRules {
-		return fmt.Errorf("%w: %d groups exist, and the limit is %d", ErrInvalid, len(others), maximumRules)
+	if len(others) >= maxDynamicGroups {
+		return fmt.Errorf("%w: %d groups exist, and the limit is %d", ErrInvalid, len(others), maxDynamicGroups)
 	}
 	account, err := r.store.FindAccountName(ctx, row.Name)
 	if err != nil {
@@ -186,8 +186,8 @@ func (r *Rules) create(ctx context.Context, row store.Group) error {
 	return r.store.CreateGroup(ctx, row)
 }
 
-func (r *Rules) update(ctx context.Context, current, next store.Group, authorize Authorizer) error {
-	if err := authorize(r.storedRule(current)); err != nil {
+func (r *Registry) update(ctx context.Context, current, next store.Group, authorize Authorizer) error {
+	if err := authorize(r.storedSpec(current)); err != nil {
 		return err
 	}
 	return r.store.UpdateGroup(ctx, next, current.Definition)
@@ -195,31 +195,31 @@ func (r *Rules) update(ctx context.Context, current, next store.Group, authorize
 
 // storedRule returns a row's definition for authorization. A definition that this bridge cannot parse may cover any
 // account.
-func (r *Rules) storedRule(row store.Group) groupspec.Spec {
-	rule, err := r.parse(row.Definition)
+func (r *Registry) storedSpec(row store.Group) groupspec.Spec {
+	spec, err := r.parse(row.Definition)
 	if err != nil {
 		return groupspec.Spec{Name: row.Name, Accounts: []string{"*"}}
 	}
-	return rule
+	return spec
 }
 
 // Delete takes a group out of Clouddriver. Its accounts stay. authorize must accept the group's definition.
-func (r *Rules) Delete(ctx context.Context, name string, authorize Authorizer) error {
-	if taken(r.configured(), name) {
-		return fmt.Errorf("group %q: %w", name, ErrInFile)
+func (r *Registry) Delete(ctx context.Context, name string, authorize Authorizer) error {
+	if containsName(r.configured(), name) {
+		return fmt.Errorf("group %q: %w", name, ErrDefinedInConfig)
 	}
-	if err := r.Read(ctx); err != nil {
+	if err := r.Refresh(ctx); err != nil {
 		return err
 	}
-	current, made := r.Made(name)
-	if !made {
-		return fmt.Errorf("group %q: %w", name, ErrNoRule)
+	current, found := r.FindDynamic(name)
+	if !found {
+		return fmt.Errorf("group %q: %w", name, ErrNoDynamicGroup)
 	}
-	if err := authorize(r.storedRule(current)); err != nil {
+	if err := authorize(r.storedSpec(current)); err != nil {
 		return err
 	}
 	if err := r.store.DeleteGroup(ctx, name, current.Definition); err != nil {
 		return err
 	}
-	return r.Read(ctx)
+	return r.Refresh(ctx)
 }

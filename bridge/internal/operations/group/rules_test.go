@@ -14,76 +14,76 @@ import (
 )
 
 // made keeps groups as a database does.
-type made []store.Group
+type fakeSpecStore []store.Group
 
-func (m *made) Groups(context.Context) ([]store.Group, error) { return slices.Clone(*m), nil }
+func (m *fakeSpecStore) Groups(context.Context) ([]store.Group, error) { return slices.Clone(*m), nil }
 
-func (m *made) CreateGroup(_ context.Context, g store.Group) error {
+func (m *fakeSpecStore) CreateGroup(_ context.Context, g store.Group) error {
 	*m = append(*m, g)
 	return nil
 }
 
-func (m *made) UpdateGroup(ctx context.Context, g store.Group, previous string) error {
+func (m *fakeSpecStore) UpdateGroup(ctx context.Context, g store.Group, previous string) error {
 	return errors.Join(m.DeleteGroup(ctx, g.Name, previous), m.CreateGroup(ctx, g))
 }
 
-func (m *made) DeleteGroup(_ context.Context, name, _ string) error {
+func (m *fakeSpecStore) DeleteGroup(_ context.Context, name, _ string) error {
 	*m = slices.DeleteFunc(*m, func(g store.Group) bool { return g.Name == name })
 	return nil
 }
 
-func (*made) FindAccountName(context.Context, string) (string, error) { return "", nil }
-func (*made) FindGroupName(context.Context, string) (string, error)   { return "", nil }
+func (*fakeSpecStore) FindAccountName(context.Context, string) (string, error) { return "", nil }
+func (*fakeSpecStore) FindGroupName(context.Context, string) (string, error)   { return "", nil }
 
 func allowAll(groupspec.Spec) error { return nil }
 
-func TestGroupsThatPeopleMakeStandBesideThoseOfTheConfiguration(t *testing.T) {
-	stored, configured, told := &made{}, []groupspec.Spec{{Name: "file"}}, 0
+func TestRegistry_MergesDynamicAndConfiguredGroups(t *testing.T) {
+	stored, configured, notifications := &fakeSpecStore{}, []groupspec.Spec{{Name: "file"}}, 0
 	parse := func(definition string) (groupspec.Spec, error) {
 		if definition == "" {
 			return groupspec.Spec{}, errors.New("is empty")
 		}
 		return groupspec.Spec{Name: definition, Accounts: []string{"a"}}, nil
 	}
-	rules := func() *Rules {
-		return NewRules(stored, func() []groupspec.Spec { return configured }, parse, func() { told++ },
+	newRegistry := func() *Registry {
+		return NewRegistry(stored, func() []groupspec.Spec { return configured }, parse, func() { notifications++ },
 			slog.New(slog.DiscardHandler))
 	}
-	r, other, ctx := rules(), rules(), t.Context()
-	names := func(r *Rules) string {
+	r, other, ctx := newRegistry(), newRegistry(), t.Context()
+	names := func(r *Registry) string {
 		var list []string
-		for _, rule := range r.All() {
-			list = append(list, rule.Name)
+		for _, spec := range r.All() {
+			list = append(list, spec.Name)
 		}
 		return strings.Join(list, " ")
 	}
-	if err := r.Set(ctx, "eu", "ada", allowAll); err != nil || names(r) != "file eu" || told != 1 {
+	if err := r.Set(ctx, "eu", "ada", allowAll); err != nil || names(r) != "file eu" || notifications != 1 {
 		t.Errorf("%v: %s", err, names(r))
 	}
-	if err := other.Read(ctx); err != nil || names(other) != "file eu" {
+	if err := other.Refresh(ctx); err != nil || names(other) != "file eu" {
 		t.Errorf("another bridge: %v: %s", err, names(other))
 	}
-	if row, is := r.Made("eu"); !is || row.Actor != "ada" {
+	if row, found := r.FindDynamic("eu"); !found || row.Actor != "ada" {
 		t.Errorf("%+v", row)
 	}
-	for definition, want := range map[string]error{"": ErrInvalid, "FILE": ErrInFile, "EU": ErrInvalid} {
+	for definition, want := range map[string]error{"": ErrInvalid, "FILE": ErrDefinedInConfig, "EU": ErrInvalid} {
 		if err := r.Set(ctx, definition, "ada", allowAll); !errors.Is(err, want) || len(*stored) != 1 {
 			t.Errorf("%q: %v", definition, err)
 		}
 	}
 	configured = append(configured, groupspec.Spec{Name: "Eu"})
-	if _, is := r.Made("eu"); is || names(r) != "file Eu" {
+	if _, found := r.FindDynamic("eu"); found || names(r) != "file Eu" {
 		t.Errorf("the configured group does not take precedence: %s", names(r))
 	}
 	configured = configured[:1]
-	for name, want := range map[string]error{"file": ErrInFile, "us": ErrNoRule, "eu": nil} {
+	for name, want := range map[string]error{"file": ErrDefinedInConfig, "us": ErrNoDynamicGroup, "eu": nil} {
 		if err := r.Delete(ctx, name, allowAll); !errors.Is(err, want) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	for i := range maximumRules + 1 {
+	for i := range maxDynamicGroups + 1 {
 		err := r.Set(ctx, fmt.Sprint("g", i), "ada", allowAll)
-		if (i == maximumRules) != errors.Is(err, ErrInvalid) {
+		if (i == maxDynamicGroups) != errors.Is(err, ErrInvalid) {
 			t.Errorf("%d groups: %v", i, err)
 		}
 	}

@@ -25,7 +25,7 @@ func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.S
 	}
 	var superseded string
 	if !e.ordered && !a.State.Stopping {
-		if superseded, signals.BlockedBy, err = e.order(ctx, a.State); err != nil {
+		if superseded, signals.BlockedBy, err = e.checkOrder(ctx, a.State); err != nil {
 			return signals, err
 		}
 		e.ordered = superseded == "" && signals.BlockedBy == ""
@@ -35,14 +35,14 @@ func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.S
 	signals.Stop = cmp.Or(stored.StopReason, superseded)
 	// A freeze or the brake has nothing to prevent once every member has the change.
 	if signals.Stop == "" && a.State.Count(rollout.Pending, rollout.Applying) > 0 {
-		signals.Stop = e.g.stopReason(ctx, e.rule.Name, a.State.Members, a.State.Count(rollout.Applying) > 0)
+		signals.Stop = e.g.stopReason(ctx, e.spec.Name, a.State.Members, a.State.Count(rollout.Applying) > 0)
 	}
 	return signals, err
 }
 
 // write stores the state, or only a heartbeat if the state has not changed.
 func (e *execution) write(ctx context.Context, a rollout.Save) (err error) {
-	var mine bool
+	var owned bool
 	switch {
 	case !e.recorded:
 		if err := e.begin(ctx, a.State); err != nil {
@@ -50,13 +50,13 @@ func (e *execution) write(ctx context.Context, a rollout.Save) (err error) {
 		}
 		fallthrough // The row may be from an earlier call for the same rollout, so ownership is still to be checked.
 	case a.Changed:
-		mine, err = e.update(ctx, a.State)
+		owned, err = e.update(ctx, a.State)
 	default:
-		mine, err = e.g.Journal.HeartbeatRollout(ctx, e.id, e.row.Owner)
+		owned, err = e.g.Journal.HeartbeatRollout(ctx, e.id, e.row.Owner)
 	}
-	if err == nil && !mine {
-		e.taken.Store(true)
-		return errTaken
+	if err == nil && !owned {
+		e.takenOver.Store(true)
+		return errTakenOver
 	}
 	return err
 }
@@ -65,7 +65,7 @@ func (e *execution) begin(ctx context.Context, state rollout.State) (err error) 
 	if err := e.encode(state); err != nil {
 		return err
 	}
-	if e.row.Command, err = e.g.Sealer.Encrypt(sealName(e.id), e.command); err != nil {
+	if e.row.Command, err = e.g.Encrypter.Encrypt(rolloutEncryptionContext(e.id), e.command); err != nil {
 		return err
 	}
 	e.row.Age = time.Since(e.requestedAt)
@@ -79,7 +79,7 @@ func (e *execution) begin(ctx context.Context, state rollout.State) (err error) 
 	return nil
 }
 
-func (e *execution) update(ctx context.Context, state rollout.State) (mine bool, err error) {
+func (e *execution) update(ctx context.Context, state rollout.State) (owned bool, err error) {
 	if err := e.encode(state); err != nil {
 		return false, err
 	}
@@ -89,22 +89,22 @@ func (e *execution) update(ctx context.Context, state rollout.State) (mine bool,
 		outputs = nil
 	}
 	e.mu.Unlock()
-	if e.row.Output, err = e.g.sealOutputs(e.id, outputs); err != nil {
+	if e.row.Output, err = e.g.encryptOutputs(e.id, outputs); err != nil {
 		return false, err
 	}
 	e.row.Sequence++
-	mine, err = e.g.Journal.SaveRollout(ctx, e.row)
+	owned, err = e.g.Journal.SaveRollout(ctx, e.row)
 	if err == nil && outputs != nil {
 		e.mu.Lock()
 		e.outputsSaved = true
 		e.mu.Unlock()
 	}
-	return mine, err
+	return owned, err
 }
 
 // encode puts a state and the current detail into the row.
 func (e *execution) encode(state rollout.State) error {
-	content, err := json.Marshal(summarize(e.rule.Name, state, e.excluded))
+	content, err := json.Marshal(summarize(e.spec.Name, state, e.excluded))
 	if err != nil {
 		return err
 	}
@@ -115,12 +115,12 @@ func (e *execution) encode(state rollout.State) error {
 		}
 		// No action runs on the member before this write has succeeded.
 		if detail := e.member(m.Name); detail.StartedAt.IsZero() {
-			detail.Processes, detail.StartedAt = e.g.Processes(m.Name), time.Now()
+			detail.Processes, detail.StartedAt = e.g.AgentProcesses(m.Name), time.Now()
 			e.setMember(m.Name, detail)
 		}
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.row.Detail, err = e.g.seal(e.id, e.detail)
+	e.row.Detail, err = e.g.encryptJSON(e.id, e.detail)
 	return err
 }

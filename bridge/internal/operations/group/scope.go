@@ -38,27 +38,27 @@ func commonScope(members []call.Account) (common scope, problem string) {
 		if i > 0 && sameScope(members[i-1].Declared, member.Declared) {
 			continue // This function runs for every command, and most members of a large group are identical.
 		}
-		own, name := accountScope(member.Declared), member.Declared.GetName()
+		memberScope, name := accountScope(member.Declared), member.Declared.GetName()
 		namespaces, kinds := common.namespaces, common.kinds
 		if len(namespaces) == 0 {
-			namespaces = own.namespaces
+			namespaces = memberScope.namespaces
 		}
 		if len(kinds) == 0 {
-			kinds = own.kinds
+			kinds = memberScope.kinds
 		}
 		next := scope{
-			namespaces: filter(namespaces, common.allowsNamespace, own.allowsNamespace),
-			kinds:      filter(kinds, common.allowsKind, own.allowsKind),
+			namespaces: filter(namespaces, common.allowsNamespace, memberScope.allowsNamespace),
+			kinds:      filter(kinds, common.allowsKind, memberScope.allowsKind),
 		}
 		switch {
 		case len(namespaces) == 0:
-			next.omitNamespaces = union(common.omitNamespaces, own.omitNamespaces, strings.Compare)
+			next.omitNamespaces = union(common.omitNamespaces, memberScope.omitNamespaces, strings.Compare)
 		case len(next.namespaces) == 0:
 			return scope{}, fmt.Sprintf(format, name, "namespace", "namespaces or omitNamespaces")
 		}
 		switch {
 		case len(kinds) == 0:
-			next.omitKinds = union(common.omitKinds, own.omitKinds, compareKinds)
+			next.omitKinds = union(common.omitKinds, memberScope.omitKinds, compareKinds)
 		case len(next.kinds) == 0:
 			return scope{}, fmt.Sprintf(format, name, "kind", "kinds or omitKinds")
 		}
@@ -87,7 +87,7 @@ func union(a, b []string, compare func(a, b string) int) []string {
 	return slices.CompactFunc(all, func(a, b string) bool { return compare(a, b) == 0 })
 }
 
-func (s scope) unrestricted() bool {
+func (s scope) isUnrestricted() bool {
 	return len(s.namespaces)+len(s.omitNamespaces)+len(s.kinds)+len(s.omitKinds) == 0
 }
 

@@ -17,7 +17,7 @@ import (
 )
 
 // restrict adds the fields of restrictions to the definition of member i.
-func (w *world) restrict(i int, restrictions *linkv1.Account) {
+func (w *fixture) restrict(i int, restrictions *linkv1.Account) {
 	proto.Merge(w.accounts[i].Declared, restrictions)
 }
 
@@ -75,7 +75,7 @@ func TestGroupDefinition_AllowsOnlyWhatEveryMemberAllows(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(len(c.members))
+			w := newFixture(len(c.members))
 			for i, member := range c.members {
 				w.restrict(i, member)
 			}
@@ -89,7 +89,7 @@ func TestGroupDefinition_AllowsOnlyWhatEveryMemberAllows(t *testing.T) {
 }
 
 func TestGroupDefinition_ListsOnlyAllowedNamespaces(t *testing.T) {
-	w := newWorld(2)
+	w := newFixture(2)
 	w.accounts[0].Facts = &linkv1.Facts{Namespaces: []string{"kube-system", "shop"}}
 	w.restrict(1, &linkv1.Account{OmitNamespaces: []string{"kube-system"}})
 	group, _ := w.groups().Find(t.Context(), "shops")
@@ -110,7 +110,7 @@ func TestGroupDefinition_HiddenWhenNothingIsAllowed(t *testing.T) {
 		{&linkv1.Account{Kinds: a}, &linkv1.Account{Kinds: b}, "kind"},
 		{&linkv1.Account{Kinds: a}, &linkv1.Account{OmitKinds: a}, "kind"},
 	} {
-		w := newWorld(3)
+		w := newFixture(3)
 		w.restrict(0, c.first)
 		w.restrict(1, c.second)
 		w.restrict(2, c.first) // A later allow list must not replace the empty intersection.
@@ -173,10 +173,10 @@ func TestChange_EnforcesMemberRestrictions(t *testing.T) {
 		"omit":  {OmitNamespaces: []string{"kube-system"}, OmitKinds: []string{"Secrets", "crontabs"}},
 	} {
 		for _, c := range cases {
-			runInWorld(t, style+"/"+c.name, func(t *testing.T, w *world) {
+			runWithFixture(t, style+"/"+c.name, func(t *testing.T, w *fixture) {
 				op, mutation, err := kubectl.Parse(strings.Fields(c.args), []byte(c.stdin))
 				must.NoError(t, err)
-				w.kubectl("*", applyOf(strings.Replace(workload("Deployment", "a", "1"), `"n"`, `"shop"`, 1)))
+				w.kubectl("*", applyCommand(strings.Replace(workload("Deployment", "a", "1"), `"n"`, `"shop"`, 1)))
 				w.restrict(2, restrictions)
 				_, problem := w.run(t, op, mutation)
 				if c.want == "" {
@@ -190,8 +190,8 @@ func TestChange_EnforcesMemberRestrictions(t *testing.T) {
 				if strings.Contains(problem, "shop-02: ") == invalid || !strings.Contains(problem, c.want) {
 					t.Errorf("error = %q, want %q for shop-02", problem, c.want)
 				}
-				if len(w.rehearsed)+len(w.changed) > 0 {
-					t.Errorf("dry run on %v and change on %v, want neither", w.rehearsed, w.changed)
+				if len(w.dryRuns)+len(w.changed) > 0 {
+					t.Errorf("dry run on %v and change on %v, want neither", w.dryRuns, w.changed)
 				}
 			})
 		}
@@ -200,16 +200,16 @@ func TestChange_EnforcesMemberRestrictions(t *testing.T) {
 
 func TestChange_EnforcesRestrictionsOfSkippedMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(3)
-		w.rules[0].SkipAbsent = true
+		w := newFixture(3)
+		w.specs[0].SkipAbsent = true
 		w.restrict(1, &linkv1.Account{Namespaces: []string{"shop"}})
-		w.answers = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		w.intercept = func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if member == "shop-01" {
-				return nil, "", absentError{}
+				return nil, "", disconnectedError{}
 			}
 			return nil, "", nil
 		}
-		_, problem := w.run(t, applied("a", "1"), true)
+		_, problem := w.run(t, applyConfigMapOp("a", "1"), true)
 		if len(w.changed) > 0 || !strings.Contains(problem, `shop-01: namespace "n" is not allowed`) {
 			t.Errorf("changed %v: %s", w.changed, problem)
 		}
@@ -218,20 +218,20 @@ func TestChange_EnforcesRestrictionsOfSkippedMember(t *testing.T) {
 
 func TestChange_RechecksMemberBeforeItsWave(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		for want, update := range map[string]func(*world){
-			`shop-02: namespace "n" is not allowed`: func(w *world) {
+		for want, update := range map[string]func(*fixture){
+			`shop-02: namespace "n" is not allowed`: func(w *fixture) {
 				w.restrict(2, &linkv1.Account{OmitNamespaces: []string{"n"}})
 			},
-			"shop-02: cannot check": func(w *world) { w.accounts = w.accounts[:2] },
+			"shop-02: cannot check": func(w *fixture) { w.accounts = w.accounts[:2] },
 		} {
-			w := newWorld(3)
-			w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+			w := newFixture(3)
+			w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 				if member == "shop-00" && op.GetApply() != nil {
 					update(w)
 				}
 				return nil, "", nil
 			}
-			_, problem := w.run(t, applied("a", "1"), true)
+			_, problem := w.run(t, applyConfigMapOp("a", "1"), true)
 			if slices.Contains(w.changed, "shop-02") || !strings.Contains(problem, want) {
 				t.Errorf("changed %v with error %q, want %q", w.changed, problem, want)
 			}
@@ -241,12 +241,12 @@ func TestChange_RechecksMemberBeforeItsWave(t *testing.T) {
 
 func TestChange_ResumeUsesCurrentRestrictions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(30)
-		op := applied("a", "1")
-		resume := w.dies(t, op, "shop-02")
+		w := newFixture(30)
+		op := applyConfigMapOp("a", "1")
+		resume := w.crashDuring(t, op, "shop-02")
 		w.restrict(29, &linkv1.Account{OmitKinds: []string{"configMap"}})
 		w.addMember() // A new member is not part of the rollout.
-		_, problem := w.again(t, op, resume)
+		_, problem := w.resumeCommand(t, op, resume)
 		if slices.Contains(w.changed, "shop-29") || slices.Contains(w.changed, "shop-30") ||
 			!strings.Contains(problem, `shop-29: kind "configMap" is not allowed`) {
 			t.Errorf("changed %v: %s", w.changed, problem)
@@ -256,7 +256,7 @@ func TestChange_ResumeUsesCurrentRestrictions(t *testing.T) {
 
 func TestSync_SkipsResourcesThatMemberDoesNotAllow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(1)
+		w := newFixture(1)
 		for _, manifest := range []string{
 			manifestJSON("v1", "ConfigMap", "kube-system"),
 			manifestJSON("v1", "ConfigMap", "shop"),
@@ -268,13 +268,13 @@ func TestSync_SkipsResourcesThatMemberDoesNotAllow(t *testing.T) {
 		}
 		w.addMember()
 		w.restrict(1, &linkv1.Account{Namespaces: []string{"shop"}, OmitKinds: []string{"secret"}})
-		want := []Synced{{Account: "shop-01", Lacked: []Lacking{
+		want := []AccountSyncResult{{Account: "shop-01", OutOfSync: []OutOfSyncObject{
 			{Object: "configmap/kube-system/a",
 				Problem: `namespace "kube-system" is not allowed by the account's namespaces or omitNamespaces`},
 			{Object: "configmap/shop/a", Missing: true},
 			{Object: "secret/shop/a", Problem: `kind "secret" is not allowed by the account's kinds or omitKinds`},
 		}}}
-		w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			text := strings.ToLower(op.String())
 			if member == "shop-01" && (strings.Contains(text, "kube-system") || strings.Contains(text, "secret")) {
 				t.Errorf("the member received a request that it does not allow: %s", op)

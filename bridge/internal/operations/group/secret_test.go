@@ -26,16 +26,16 @@ func TestJournal_StoresNoClusterMessageForSecrets(t *testing.T) {
 		{"dry run fails", true, "1 of 3 clusters rejected the change; nothing was changed"},
 		{"second wave fails", false, "stopped in wave 2 of"},
 	} {
-		runInWorld(t, c.name, func(t *testing.T, w *world) {
-			w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		runWithFixture(t, c.name, func(t *testing.T, w *fixture) {
+			w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 				if member == "shop-01" && (op.GetRehearsal() != nil) == c.failDryRun {
-					return refuses("Invalid", "patch: Invalid value: "+secretValue), "", nil
+					return serverError("Invalid", "patch: Invalid value: "+secretValue), "", nil
 				}
 				if op.GetGet() != nil {
 					return nil, "", nil
 				}
 				var output string
-				w.locked(func() { _, output = w.clusters[member].run(op) })
+				w.withLock(func() { _, output = w.clusters[member].run(op) })
 				return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Warnings: []string{secretValue}}, output, nil
 			}
 			if _, problem := w.run(t, applySecret, true); !strings.Contains(problem, secretValue) {
@@ -59,7 +59,7 @@ func TestJournal_StoresNoClusterMessageForSecrets(t *testing.T) {
 				if reason := list[0].Members[1].Reason; !strings.HasPrefix(reason, "Invalid ") {
 					t.Errorf("the failed member has the problem %q, want its status reason", reason)
 				}
-				if _, problem := w.again(t, applySecret, id); !strings.Contains(problem, c.summary) {
+				if _, problem := w.resumeCommand(t, applySecret, id); !strings.Contains(problem, c.summary) {
 					t.Errorf("the resumed change reports %q, want %q", problem, c.summary)
 				}
 			}
@@ -69,25 +69,25 @@ func TestJournal_StoresNoClusterMessageForSecrets(t *testing.T) {
 
 func TestJournal_ResumedSecretChangeCountsRedactedFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(30)
-		w.rules[0].MaximumFailures = 1
-		b, ctx := w.crashable(t)
-		w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		w := newFixture(30)
+		w.specs[0].MaximumFailures = 1
+		b, ctx := w.newCrashableBridge(t)
+		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			switch {
 			case op.GetApply() == nil:
 			case member == "shop-01":
-				return refuses("Invalid", secretValue), "", nil
+				return serverError("Invalid", secretValue), "", nil
 			case member == "shop-02":
 				time.Sleep(2 * time.Second) // The failure is recorded.
-				w.locked(b.crash)
+				w.withLock(b.crash)
 			}
 			return nil, "", nil
 		}
 		var resume string
 		ctx = call.WithResumption(ctx, call.Resumption{Resumable: func(id string) { resume = id }})
 		runOn(ctx, b.groups(), applySecret, true)
-		w.answers, w.rules[0].MaximumFailures = nil, 0
-		_, problem := w.again(t, applySecret, resume)
+		w.intercept, w.specs[0].MaximumFailures = nil, 0
+		_, problem := w.resumeCommand(t, applySecret, resume)
 		if !strings.Contains(problem, "shop-01: Invalid") || w.journal[resume].State != "stopped" {
 			t.Errorf("the resumed change is %s and reports %q", w.journal[resume].State, problem)
 		}
@@ -96,16 +96,16 @@ func TestJournal_ResumedSecretChangeCountsRedactedFailures(t *testing.T) {
 
 // The caller of a sync did not supply the manifests, so the caller must not see them quoted.
 func TestSync_ReportsNoClusterMessageForSecrets(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+	withFixture(t, func(t *testing.T, w *fixture) {
 		if _, problem := w.run(t, applySecret, true); problem != "" {
 			t.Fatal(problem)
 		}
 		w.addMember()
-		w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if member != "shop-03" || op.GetGet() != nil {
 				return nil, "", nil
 			}
-			return refuses("Forbidden", "a webhook denied "+secretValue), "", nil
+			return serverError("Forbidden", "a webhook denied "+secretValue), "", nil
 		}
 		for _, dryRun := range []bool{true, false} {
 			result, err := w.groups().Sync(t.Context(), "shops", nil, dryRun)

@@ -20,9 +20,9 @@ import (
 func (g *Groups) newExecution(ctx context.Context, r request) *execution {
 	caller := call.CallerOf(ctx)
 	return &execution{
-		request: r, g: g, agentDeadline: g.agentDeadline(r.rule), failedObjects: map[string]string{},
+		request: r, g: g, agentDeadline: g.agentDeadline(r.spec), failedObjects: map[string]string{},
 		row: store.Rollout{
-			ID: r.id, Owner: rand.Text(), Group: r.rule.Name, Verb: r.verb, Target: r.target, User: caller.User,
+			ID: r.id, Owner: rand.Text(), Group: r.spec.Name, Verb: r.verb, Target: r.target, User: caller.User,
 			Execution: caller.Execution, Pipeline: pipelineID(caller.Execution), Task: r.task, Bridge: g.Bridge,
 		},
 		detail: detail{
@@ -52,14 +52,14 @@ func (e *execution) start(ctx context.Context) (result, error) {
 		return result{state: rollout.State{Outcome: rollout.Complete}, warnings: notes}, nil
 	}
 	for _, note := range notes {
-		e.progress(note)
+		e.reportLine(note)
 	}
 	// A rollout that is rejected before its dry run is recorded with its objects too.
 	for _, member := range members {
-		e.claim(member.Name, e.member(member.Name))
+		e.recordClaims(member.Name, e.member(member.Name))
 	}
 	m := rollout.New(time.Now(), e.config(), members)
-	if reason := e.g.stopReason(ctx, e.rule.Name, nil, true); reason != "" {
+	if reason := e.g.stopReason(ctx, e.spec.Name, nil, true); reason != "" {
 		m.Stop(reason)
 	}
 	return e.drive(ctx, m)
@@ -78,32 +78,32 @@ func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member
 			note = "nothing was rolled back, because no cluster has a pod template from that rollout. " +
 				"An undo restores only pod templates; to restore replicas or other resources, or to go further back, deploy again"
 		}
-		notes = append(notes, fmt.Sprintf("group %s: a recent rollout of %s did not complete: %s", e.rule.Name,
+		notes = append(notes, fmt.Sprintf("group %s: a recent rollout of %s did not complete: %s", e.spec.Name,
 			e.target, note))
 	}
 	active, idle, outOfScope := 0, 0, e.outOfScope(ctx)
 	for _, name := range candidates {
 		p := e.plans[name]
-		if !p.failed() && len(p.Steps) == 0 {
+		if !p.hasFailed() && len(p.Steps) == 0 {
 			idle++
 			continue
 		}
-		if !p.disconnected || !e.rule.SkipAbsent {
+		if !p.disconnected || !e.spec.SkipAbsent {
 			active++
 		}
 		member := rollout.Member{Name: name, Phase: rollout.Pending}
 		if err := outOfScope[name]; err != nil {
-			member.Phase, member.Problem = rollout.Failed, reason("%s", err)
+			member.Phase, member.Problem = rollout.Failed, problemf("%s", err)
 		}
 		members = append(members, member)
 	}
 	if active == 0 && (idle > 0 || len(candidates) == 0 && len(e.members) > 0) {
 		return nil, notes, nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(e.earlier.excluded)) {
+	for _, name := range slices.Sorted(maps.Keys(e.earlierStages.excluded)) {
 		e.excluded = append(e.excluded, name)
 		members = append(members, rollout.Member{
-			Name: name, Phase: rollout.Skipped, Problem: rollout.Problem{Reason: e.earlier.excluded[name]},
+			Name: name, Phase: rollout.Skipped, Problem: rollout.Problem{Reason: e.earlierStages.excluded[name]},
 		})
 	}
 	return members, notes, nil
@@ -113,14 +113,14 @@ func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member
 // alone, because an undo would bring the change back. A member that cannot be read stays in, for the dry run to report.
 func (e *execution) membersToUndo(ctx context.Context) (members []string, err error) {
 	keep := make([]bool, len(e.members))
-	forEach(e.members, func(i int, member string) {
+	forEachMember(e.members, func(i int, member string) {
 		changes := e.undoable[member]
 		if len(changes) == 0 {
 			return
 		}
-		live, a := e.g.getBefore(ctx, e.agentDeadline, member, changes[0].Ref)
+		live, a := e.g.getWithRetry(ctx, e.agentDeadline, member, changes[0].Ref)
 		template := live.Fingerprint().Template
-		keep[i] = !a.ok() || live != nil && slices.ContainsFunc(changes, func(t tracked) bool {
+		keep[i] = !a.ok() || live != nil && slices.ContainsFunc(changes, func(t trackedObject) bool {
 			return t.After == nil && template != t.Before.Template || t.After != nil && template == t.After.Template
 		})
 	})
@@ -136,7 +136,7 @@ func (e *execution) membersToUndo(ctx context.Context) (members []string, err er
 func (e *execution) outOfScope(ctx context.Context) map[string]error {
 	rejected := map[string]error{}
 	for _, member := range e.members {
-		if p := e.plans[member]; !p.failed() {
+		if p := e.plans[member]; !p.hasFailed() {
 			if err := e.g.validateScope(ctx, member, p.Plan); err != nil {
 				rejected[member] = err
 			}
@@ -155,7 +155,7 @@ func (g *Groups) validateScope(ctx context.Context, member string, p *plan.Plan)
 		return errors.New("cannot check the account's namespace and kind restrictions: account not found")
 	}
 	allowed := accountScope(account.Declared)
-	if allowed.unrestricted() {
+	if allowed.isUnrestricted() {
 		return nil
 	}
 	for _, step := range p.Steps {
@@ -173,10 +173,10 @@ func (g *Groups) validateScope(ctx context.Context, member string, p *plan.Plan)
 }
 
 // claim stores what the dry run learned about a member, and adds the claims of its plan.
-func (e *execution) claim(member string, detail *memberDetail) {
+func (e *execution) recordClaims(member string, detail *memberDetail) {
 	e.setMember(member, detail)
 	p := e.plans[member]
-	if p.failed() {
+	if p.hasFailed() {
 		return
 	}
 	e.mu.Lock()
@@ -190,48 +190,49 @@ func (e *execution) claim(member string, detail *memberDetail) {
 }
 
 // stopReason returns why a group must not start changes now, or "". The brake is checked only when a wave starts.
-func (g *Groups) stopReason(ctx context.Context, group string, members []rollout.Member, checkBrake bool) string {
-	if g.rule(group) == nil {
+func (g *Groups) stopReason(ctx context.Context, group string, members []rollout.Member, checkBreaker bool) string {
+	if g.findSpec(group) == nil {
 		return "the group was deleted"
 	}
-	if freeze := g.Frozen(group); freeze != "" {
+	if freeze := g.DescribeFreeze(group); freeze != "" {
 		return "the group is " + freeze
 	}
 	for _, m := range members {
-		if freeze := g.Frozen(m.Name); freeze != "" && m.Wave > 0 {
+		if freeze := g.DescribeFreeze(m.Name); freeze != "" && m.Wave > 0 {
 			return "account " + m.Name + " is " + freeze
 		}
 	}
-	if checkBrake {
-		return g.Brake.refusal(ctx)
+	if checkBreaker {
+		return g.Breaker.check(ctx)
 	}
 	return ""
 }
 
 // resume continues a rollout from the journal, or returns its result if it has ended.
 func (e *execution) resume(ctx context.Context, r *record) (result, error) {
-	if r.unfinished() {
-		within, cancel := context.WithTimeout(ctx, journalTimeout)
+	if r.isUnfinished() {
+		timeoutCtx, cancel := context.WithTimeout(ctx, journalTimeout)
 		defer cancel()
-		mine, err := e.g.Journal.TakeOverRollout(within, r.row.ID, r.row.Owner, e.row.Owner, e.g.Bridge,
+		owned, err := e.g.Journal.TakeOverRollout(timeoutCtx, r.row.ID, r.row.Owner, e.row.Owner, e.g.Bridge,
 			string(rollout.Running))
 		if err != nil {
 			return result{}, err
 		}
 		// The previous owner may have written until now.
-		if r, err = e.g.find(ctx, r.row.ID); err != nil {
+		if r, err = e.g.findRecord(ctx, r.row.ID); err != nil {
 			return result{}, err
 		}
-		if r == nil || !mine && r.unfinished() {
-			return result{}, errTaken
+		if r == nil || !owned && r.isUnfinished() {
+			return result{}, errTakenOver
 		}
 	}
 	outputs, err := e.g.storedOutputs(r.row)
 	if err != nil {
 		return result{}, err
 	}
-	if !r.unfinished() {
-		return result{state: r.state, failed: r.summary.Error, warnings: r.summary.Warnings, outputs: outputs}, nil
+	if !r.isUnfinished() {
+		return result{state: r.state, errorMessage: r.summary.Error, warnings: r.summary.Warnings, outputs: outputs},
+			nil
 	}
 	e.row, e.excluded, e.recorded = r.row, r.summary.Excluded, true
 	e.outputs, e.outputsSaved = outputs, outputs != nil
@@ -248,7 +249,7 @@ func (e *execution) resume(ctx context.Context, r *record) (result, error) {
 	e.detail = r.detail
 	e.detail.Claims, e.detail.Deleted, e.detail.Members = claims, deleted, members
 	if e.plannedWave == 0 {
-		e.g.Log.Warn("resuming a rollout that was interrupted", "group", e.rule.Name, "rollout", e.id,
+		e.g.Log.Warn("resuming a rollout that was interrupted", "group", e.spec.Name, "rollout", e.id,
 			"change", r.row.Verb+" "+r.row.Target, "wavesStarted", r.state.Started)
 	}
 	return e.drive(ctx, rollout.Resume(time.Now(), e.config(), r.state))
@@ -256,9 +257,9 @@ func (e *execution) resume(ctx context.Context, r *record) (result, error) {
 
 func (e *execution) config() rollout.Config {
 	c := rollout.Config{
-		Split: e.rule.SplitWaves, MaxFailures: max(0, e.rule.MaximumFailures-e.earlier.failures),
-		MaxConcurrent: maxConcurrent, HealthTimeout: e.rule.Settle,
-		LastWaveTimeout: max(e.rule.Settle, e.rule.LastWaveSettle), Replan: e.replan, PlannedWave: e.plannedWave,
+		Split: e.spec.SplitWaves, MaxFailures: max(0, e.spec.MaximumFailures-e.earlierStages.failures),
+		MaxConcurrent: maxConcurrent, HealthTimeout: e.spec.Settle,
+		LastWaveTimeout: max(e.spec.Settle, e.spec.LastWaveSettle), Replan: e.replan, PlannedWave: e.plannedWave,
 	}
 	if e.skipLastCheck {
 		c.LastWaveTimeout = 0

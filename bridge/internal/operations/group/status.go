@@ -27,7 +27,7 @@ type RolloutStatus struct {
 
 // Rollouts returns the newest rollouts of a group, newest first. With an ID, it returns only that rollout.
 func (g *Groups) Rollouts(ctx context.Context, group, id string, limit int) (list []RolloutStatus, err error) {
-	if g.rule(group) == nil {
+	if g.findSpec(group) == nil {
 		return nil, fmt.Errorf("group %q: %w", group, ErrNoGroup)
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
@@ -46,7 +46,7 @@ func (g *Groups) Rollouts(ctx context.Context, group, id string, limit int) (lis
 			continue
 		}
 		row.Detail = nil
-		r, err := g.decode(ctx, row)
+		r, err := g.decodeRecord(ctx, row)
 		if err != nil {
 			return nil, err
 		}
@@ -62,14 +62,14 @@ func (g *Groups) Rollouts(ctx context.Context, group, id string, limit int) (lis
 // reason returns one line about why a rollout did not succeed, or what it waits for.
 func (r *record) reason() string {
 	switch {
-	case r.row.State == interrupted:
+	case r.row.State == stateInterrupted:
 		return "its bridge or Clouddriver stopped, and nothing resumed the rollout"
-	case r.unfinished() && r.row.StopReason != "":
+	case r.isUnfinished() && r.row.StopReason != "":
 		return "stopping: " + r.row.StopReason
-	case r.unfinished() && r.row.HeartbeatAge > rollout.LeaseTTL:
+	case r.isUnfinished() && r.row.HeartbeatAge > rollout.LeaseTTL:
 		return fmt.Sprintf("no progress from bridge %s or its Clouddriver for %s", r.row.Bridge,
 			r.row.HeartbeatAge.Round(time.Second))
-	case r.unfinished():
+	case r.isUnfinished():
 		return r.state.Reason
 	}
 	summary, _, _ := strings.Cut(strings.TrimPrefix(r.summary.Error, "group "+r.row.Group+": "), ":\n")
@@ -78,7 +78,7 @@ func (r *record) reason() string {
 
 // Abort asks the running rollouts of a group to stop, or only the one with an ID. It returns their IDs.
 func (g *Groups) Abort(ctx context.Context, group, id, actor string) (ids []string, err error) {
-	if g.rule(group) == nil {
+	if g.findSpec(group) == nil {
 		return nil, fmt.Errorf("group %q: %w", group, ErrNoGroup)
 	}
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)

@@ -19,7 +19,7 @@ import (
 // The stored state alone does not prove that it is current: the database may have been restored, or the object may
 // have been changed or deleted through other accounts. A sync therefore applies an object only if at least one member
 // runs it now, and no more members run another version.
-type survey struct {
+type driftCheck struct {
 	g *Groups
 	// objects are in the order in which they can be applied.
 	objects  []*desiredObject
@@ -35,11 +35,11 @@ type desiredObject struct {
 	step plan.Step
 	// replicas is set if the object was scaled after it was deployed.
 	replicas *int32
-	seen     map[string]sighting
+	live     map[string]liveState
 }
 
 // sighting is the state of a desired object in one member.
-type sighting struct {
+type liveState struct {
 	// current reports that the manifest was the last one applied, and drifted that the object was changed since.
 	current, drifted bool
 	missing          bool
@@ -51,24 +51,24 @@ type sighting struct {
 }
 
 // survey reads the desired objects in the selected members. Those that one of them lacks are read in all members.
-func (g *Groups) survey(ctx context.Context, group string, members, selected []string) (*survey, error) {
-	s := &survey{g: g}
+func (g *Groups) checkDrift(ctx context.Context, group string, members, selected []string) (*driftCheck, error) {
+	s := &driftCheck{g: g}
 	if err := s.load(ctx, group); err != nil {
 		return nil, err
 	}
-	forEach(selected, func(_ int, member string) { s.read(ctx, member, s.objects) })
+	forEachMember(selected, func(_ int, member string) { s.read(ctx, member, s.objects) })
 	needed := slices.DeleteFunc(slices.Clone(s.objects), func(o *desiredObject) bool {
-		return o.count(func(seen sighting) bool { return !seen.current && seen.problem == "" }) == 0
+		return o.count(func(state liveState) bool { return !state.current && state.problem == "" }) == 0
 	})
-	forEach(members, func(_ int, member string) {
+	forEachMember(members, func(_ int, member string) {
 		if !slices.Contains(selected, member) {
 			s.read(ctx, member, needed)
 		}
 		s.detectDrift(ctx, member, needed)
 	})
 	for _, o := range needed {
-		running := o.count(func(seen sighting) bool { return seen.current && !seen.drifted })
-		other := o.count(func(seen sighting) bool { return seen.problem == "" && !seen.missing }) - running
+		running := o.count(func(state liveState) bool { return state.current && !state.drifted })
+		other := o.count(func(state liveState) bool { return state.problem == "" && !state.missing }) - running
 		if running == 0 || other > running {
 			s.outdated = append(s.outdated, o.key)
 			s.objects = slices.DeleteFunc(s.objects, func(other *desiredObject) bool { return other == o })
@@ -77,7 +77,7 @@ func (g *Groups) survey(ctx context.Context, group string, members, selected []s
 	return s, ctx.Err()
 }
 
-func (s *survey) load(ctx context.Context, group string) error {
+func (s *driftCheck) load(ctx context.Context, group string) error {
 	rows, err := s.g.DesiredState.GroupObjects(ctx, group, store.MaxGroupObjects)
 	if err != nil {
 		return err
@@ -105,8 +105,8 @@ func (s *survey) load(ctx context.Context, group string) error {
 	return nil
 }
 
-func (s *survey) decode(ctx context.Context, row store.GroupObject) (*desiredObject, error) {
-	content, err := s.g.Sealer.Decrypt(desiredSealName(row.Group, row.Object), row.EncryptedManifest)
+func (s *driftCheck) decode(ctx context.Context, row store.GroupObject) (*desiredObject, error) {
+	content, err := s.g.Encrypter.Decrypt(desiredStateEncryptionContext(row.Group, row.Object), row.EncryptedManifest)
 	if err != nil {
 		return nil, err
 	}
@@ -122,26 +122,26 @@ func (s *survey) decode(ctx context.Context, row store.GroupObject) (*desiredObj
 		return nil, errors.New("invalid stored operation: expected exactly one manifest")
 	}
 	return &desiredObject{
-		key: row.Object, plan: p, step: p.Steps[0], replicas: row.Replicas, seen: map[string]sighting{},
+		key: row.Object, plan: p, step: p.Steps[0], replicas: row.Replicas, live: map[string]liveState{},
 	}, nil
 }
 
 // read reads objects in one member. It stops at a disconnected agent.
-func (s *survey) read(ctx context.Context, member string, objects []*desiredObject) {
+func (s *driftCheck) read(ctx context.Context, member string, objects []*desiredObject) {
 	for _, o := range objects {
-		var seen sighting
+		var state liveState
 		if err := s.g.validateScope(ctx, member, o.plan); err != nil {
-			seen.problem, seen.notAllowed = err.Error(), true
+			state.problem, state.notAllowed = err.Error(), true
 		} else if live, a := s.g.get(ctx, member, o.step.Ref, ""); !a.ok() {
-			seen.problem, seen.disconnected = a.problem(nil, o.step.Secret).Reason, a.disconnected()
+			state.problem, state.disconnected = a.problem(nil, o.step.Secret).Reason, a.isDisconnected()
 		} else {
 			fingerprint := live.Fingerprint()
-			seen.missing, seen.content, seen.replicas = live == nil, fingerprint.Content, fingerprint.Replicas
-			seen.current = live != nil &&
+			state.missing, state.content, state.replicas = live == nil, fingerprint.Content, fingerprint.Replicas
+			state.current = live != nil &&
 				(live.WasAppliedFrom(o.step.Manifest) || o.keepsCapacity() && live.HasContent(o.step.Manifest))
 		}
-		s.note(o, member, seen)
-		if seen.disconnected {
+		s.recordState(o, member, state)
+		if state.disconnected {
 			return
 		}
 	}
@@ -149,34 +149,34 @@ func (s *survey) read(ctx context.Context, member string, objects []*desiredObje
 
 // detectDrift finds the objects that were changed without an apply, such as by a rollback. A dry run of the manifest
 // would change them back.
-func (s *survey) detectDrift(ctx context.Context, member string, objects []*desiredObject) {
+func (s *driftCheck) detectDrift(ctx context.Context, member string, objects []*desiredObject) {
 	for _, o := range objects {
 		s.mu.Lock()
-		seen := o.seen[member]
+		state := o.live[member]
 		s.mu.Unlock()
-		if !seen.current || !o.step.Ref.IsController() && !o.step.Ref.Is("configMap", "secret") {
+		if !state.current || !o.step.Ref.IsController() && !o.step.Ref.Is("configMap", "secret") {
 			continue
 		}
-		within, cancel := context.WithTimeout(ctx, readTimeout)
-		a := s.g.call(within, member, plan.AsDryRun(o.step.Op), false)
+		timeoutCtx, cancel := context.WithTimeout(ctx, readTimeout)
+		a := s.g.call(timeoutCtx, member, plan.AsDryRun(o.step.Op), false)
 		cancel()
 		// A member that is frozen, or whose webhooks reject dry runs, counts by its last applied manifest.
-		if expected, err := a.object(); a.ok() && err == nil && expected.Fingerprint().Content != seen.content {
-			seen.drifted = true
-			s.note(o, member, seen)
+		if expected, err := a.object(); a.ok() && err == nil && expected.Fingerprint().Content != state.content {
+			state.drifted = true
+			s.recordState(o, member, state)
 		}
 	}
 }
 
-func (s *survey) note(o *desiredObject, member string, seen sighting) {
+func (s *driftCheck) recordState(o *desiredObject, member string, state liveState) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	o.seen[member] = seen
+	o.live[member] = state
 }
 
-func (o *desiredObject) count(matches func(sighting) bool) (n int) {
-	for _, seen := range o.seen {
-		if matches(seen) {
+func (o *desiredObject) count(matches func(liveState) bool) (n int) {
+	for _, state := range o.live {
+		if matches(state) {
 			n++
 		}
 	}

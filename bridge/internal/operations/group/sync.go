@@ -24,7 +24,7 @@ var (
 
 // SyncResult is the result of Sync.
 type SyncResult struct {
-	Accounts []Synced
+	Accounts []AccountSyncResult
 	// Objects counts the objects in the desired state, including the outdated ones.
 	Objects int
 	// Outdated are the keys of the objects that were left alone, because their stored state may be out of date.
@@ -34,14 +34,14 @@ type SyncResult struct {
 }
 
 // Synced is one account after a sync.
-type Synced struct {
+type AccountSyncResult struct {
 	Account string
 	// Lacked are the objects that differed from the desired state.
-	Lacked []Lacking
+	OutOfSync []OutOfSyncObject
 }
 
 // Lacking is an object that an account did not have, or had in another version.
-type Lacking struct {
+type OutOfSyncObject struct {
 	// Object is a key such as "deployment/shop/web".
 	Object  string
 	Missing bool
@@ -53,17 +53,17 @@ type Lacking struct {
 // dryRun, it stops after the preflight.
 func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRun bool) (SyncResult, error) {
 	req := request{
-		id: rand.Text(), rule: g.rule(name), verb: syncVerb, requestedAt: time.Now(), sync: true,
+		id: rand.Text(), spec: g.findSpec(name), verb: syncVerb, requestedAt: time.Now(), sync: true,
 		command: []byte(syncVerb), plans: map[string]memberPlan{},
 	}
-	if req.rule == nil {
+	if req.spec == nil {
 		return SyncResult{}, fmt.Errorf("group %q: %w", name, ErrNoGroup)
 	}
 	all, complete := g.Accounts.List()
 	if !complete {
 		return SyncResult{}, fmt.Errorf("group %q: the bridge has not loaded all accounts yet", name)
 	}
-	members := names(membersOf(req.rule, all))
+	members := accountNames(membersOf(req.spec, all))
 	for _, account := range accounts {
 		if !slices.Contains(members, account) {
 			return SyncResult{}, fmt.Errorf("account %q: %w %q", account, ErrNoMember, name)
@@ -72,13 +72,13 @@ func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRu
 	req.members = slices.DeleteFunc(slices.Clone(members), func(member string) bool {
 		return len(accounts) > 0 && !slices.Contains(accounts, member)
 	})
-	s, err := g.survey(ctx, name, members, req.members)
+	s, err := g.checkDrift(ctx, name, members, req.members)
 	if err != nil {
 		return SyncResult{}, err
 	}
 	res := SyncResult{Objects: len(s.objects) + len(s.outdated), Outdated: s.outdated}
 	for _, member := range req.members {
-		synced, p, err := s.plan(ctx, member, req.id)
+		synced, p, err := s.planMember(ctx, member, req.id)
 		if err != nil {
 			return SyncResult{}, err
 		}
@@ -90,20 +90,20 @@ func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRu
 	if dryRun {
 		state.Members = e.dryRunAll(ctx)
 	} else {
-		ended, err := e.start(ctx)
+		finished, err := e.start(ctx)
 		if err != nil {
 			return SyncResult{}, err
 		}
-		state, res.Error = ended.state, ended.failed
+		state, res.Error = finished.state, finished.errorMessage
 	}
-	e.explain(res.Accounts, state)
+	e.annotateProblems(res.Accounts, state)
 	return res, ctx.Err()
 }
 
 // dryRunAll runs only the preflight.
 func (e *execution) dryRunAll(ctx context.Context) []rollout.Member {
 	members := make([]rollout.Member, len(e.members))
-	forEach(e.members, func(i int, name string) {
+	forEachMember(e.members, func(i int, name string) {
 		members[i] = rollout.Member{Name: name, Phase: rollout.Applied}
 		if r := e.dryRun(ctx, name); r.Verdict != rollout.Success {
 			members[i].Phase, members[i].Problem = rollout.Failed, r.Problem
@@ -114,47 +114,48 @@ func (e *execution) dryRunAll(ctx context.Context) []rollout.Member {
 
 // explain sets the problem of each object that a member did not get. The caller of a sync did not supply the manifests,
 // so the problems are the redacted ones.
-func (e *execution) explain(accounts []Synced, state rollout.State) {
+func (e *execution) annotateProblems(accounts []AccountSyncResult, state rollout.State) {
 	for _, account := range accounts {
 		i := slices.IndexFunc(state.Members, func(m rollout.Member) bool { return m.Name == account.Account })
 		if i < 0 || state.Members[i].Phase == rollout.Healthy || state.Members[i].Phase == rollout.Applied {
 			continue
 		}
 		m, failedObject := state.Members[i], e.failedObjects[account.Account]
-		for j := range account.Lacked {
-			switch lacking := &account.Lacked[j]; {
-			case lacking.Problem != "":
+		for j := range account.OutOfSync {
+			switch object := &account.OutOfSync[j]; {
+			case object.Problem != "":
 			case m.Phase == rollout.Pending:
-				lacking.Problem = "not started"
-			case failedObject == "" || failedObject == lacking.Object:
-				lacking.Problem = cmp.Or(m.Reason, "not healthy yet")
+				object.Problem = "not started"
+			case failedObject == "" || failedObject == object.Object:
+				object.Problem = cmp.Or(m.Reason, "not healthy yet")
 			default:
-				lacking.Problem = "blocked by " + failedObject
+				object.Problem = "blocked by " + failedObject
 			}
 		}
 	}
 }
 
 // plan returns what a member lacks, and the plan that gives it that.
-func (s *survey) plan(ctx context.Context, member, id string) (Synced, memberPlan, error) {
-	synced := Synced{Account: member}
+func (s *driftCheck) planMember(ctx context.Context, member, id string) (AccountSyncResult, memberPlan, error) {
+	synced := AccountSyncResult{Account: member}
 	var commands []*linkv1.Operation
 	var unavailable *memberPlan
 	for _, o := range s.objects {
-		seen, surveyed := o.seen[member]
+		seen, surveyed := o.live[member]
 		if !surveyed || seen.current {
 			continue
 		}
-		synced.Lacked = append(synced.Lacked, Lacking{Object: o.key, Missing: seen.missing, Problem: seen.problem})
+		synced.OutOfSync = append(synced.OutOfSync, OutOfSyncObject{Object: o.key, Missing: seen.missing,
+			Problem: seen.problem})
 		switch {
 		case seen.problem == "":
-			own, err := o.commands(seen)
+			objectCommands, err := o.commands(seen)
 			if err != nil {
 				return synced, memberPlan{}, err
 			}
-			commands = append(commands, own...)
+			commands = append(commands, objectCommands...)
 		case !seen.notAllowed && unavailable == nil:
-			unavailable = &memberPlan{problem: reason("%s: %s", o.key, seen.problem), disconnected: seen.disconnected}
+			unavailable = &memberPlan{problem: problemf("%s: %s", o.key, seen.problem), disconnected: seen.disconnected}
 		}
 	}
 	if unavailable != nil {
@@ -165,7 +166,7 @@ func (s *survey) plan(ctx context.Context, member, id string) (Synced, memberPla
 }
 
 // commands returns the operations that give a member the object, as the stage that deployed it would.
-func (o *desiredObject) commands(seen sighting) (commands []*linkv1.Operation, err error) {
+func (o *desiredObject) commands(seen liveState) (commands []*linkv1.Operation, err error) {
 	op, ref := o.step.Op, o.step.Ref
 	if o.keepsCapacity() && !seen.missing {
 		if op, err = plan.WithManifest(op, o.step.Manifest.WithReplicas(seen.replicas)); err != nil {

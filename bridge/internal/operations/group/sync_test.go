@@ -16,55 +16,58 @@ import (
 )
 
 // applied makes a ConfigMap what it is to be.
-func applied(name, value string) *linkv1.Operation { return applyOf(configMap(name, value)).op() }
+func applyConfigMapOp(name, value string) *linkv1.Operation {
+	return applyCommand(configMap(name, value)).op()
+}
 
 // sync syncs all members. w.changed then has only the changes of the sync.
-func (w *world) sync(t *testing.T) SyncResult {
+func (w *fixture) sync(t *testing.T) SyncResult {
 	t.Helper()
-	w.locked(func() { w.changed = nil })
+	w.withLock(func() { w.changed = nil })
 	result, err := w.groups().Sync(t.Context(), "shops", nil, false)
 	must.NoError(t, err)
 	return result
 }
 
 // expectIdleSync checks that a sync changes nothing and reports the given objects as outdated.
-func (w *world) expectIdleSync(t *testing.T, outdated ...string) {
+func (w *fixture) expectIdleSync(t *testing.T, outdated ...string) {
 	t.Helper()
 	if result := w.sync(t); len(w.changed) > 0 || !slices.Equal(result.Outdated, outdated) || result.Error != "" {
 		t.Errorf("changed %v and got %+v, want no change and the outdated %v", w.changed, result, outdated)
 	}
 }
 
-func TestAnAccountThatJoinsLaterGetsWhatTheGroupWasToldLast(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
+func TestSync_RestoresDesiredState(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
 		for _, c := range []command{
-			web("1"), applyOf(configMap("b", "1")), applyOf(configMap("b", "2")), applyOf(configMap("c", "1")),
-			applyOf(configMap("d", "1")), inNamespace("scale deployment/web --replicas=4"),
+			applyWeb("1"), applyCommand(configMap("b", "1")), applyCommand(configMap("b", "2")),
+			applyCommand(configMap("c", "1")),
+			applyCommand(configMap("d", "1")), inNamespace("scale deployment/web --replicas=4"),
 			inNamespace("delete configMap/c"), inNamespace("patch configMap d --type merge --patch {}"),
 		} {
 			_, problem := w.run(t, c.op(), true)
 			expectText(t, problem, "")
 		}
-		w.kubectl("shop-00", applyOf(configMap("b", "1")))
+		w.kubectl("shop-00", applyCommand(configMap("b", "1")))
 		w.kubectl("shop-01", inNamespace("delete deployment/web"))
 		w.setConnected("shop-02", false)
-		w.changed, w.rules[0].SkipAbsent = nil, true
-		want := SyncResult{Objects: 3, Outdated: []string{"configmap/n/d"}, Accounts: []Synced{
-			{Account: "shop-00", Lacked: []Lacking{{Object: "configmap/n/b"}}},
-			{Account: "shop-01", Lacked: []Lacking{{Object: webKey, Missing: true}}},
-			{Account: "shop-02", Lacked: []Lacking{{Object: webKey, Problem: "its agent is not connected"}}},
+		w.changed, w.specs[0].SkipAbsent = nil, true
+		want := SyncResult{Objects: 3, Outdated: []string{"configmap/n/d"}, Accounts: []AccountSyncResult{
+			{Account: "shop-00", OutOfSync: []OutOfSyncObject{{Object: "configmap/n/b"}}},
+			{Account: "shop-01", OutOfSync: []OutOfSyncObject{{Object: webKey, Missing: true}}},
+			{Account: "shop-02", OutOfSync: []OutOfSyncObject{{Object: webKey, Problem: "its agent is not connected"}}},
 		}}
-		for _, dry := range []bool{true, false} {
-			result, err := w.groups().Sync(t.Context(), "shops", nil, dry)
-			if diff := cmp.Diff(want, result); diff != "" || err != nil || dry && len(w.changed) > 0 {
-				t.Errorf("dry run %t: changed %v, %v: %s", dry, w.changed, err, diff)
+		for _, dryRun := range []bool{true, false} {
+			result, err := w.groups().Sync(t.Context(), "shops", nil, dryRun)
+			if diff := cmp.Diff(want, result); diff != "" || err != nil || dryRun && len(w.changed) > 0 {
+				t.Errorf("dry run %t: changed %v, %v: %s", dryRun, w.changed, err, diff)
 			}
 		}
 		if want := []string{"shop-00", "shop-01", "shop-01"}; !slices.Equal(w.changed, want) { // The last one scales.
 			t.Errorf("changed %v, want %v", w.changed, want)
 		}
-		w.expect(t, webKey, "4 4 4", replicas)
-		w.expect(t, "configmap/n/b", "2 2 2", data)
+		w.expect(t, webKey, "4 4 4", replicasField)
+		w.expect(t, "configmap/n/b", "2 2 2", dataField)
 		result, err := w.groups().Sync(t.Context(), "shops", []string{"shop-01"}, true)
 		if len(result.Accounts) != 1 || err != nil {
 			t.Errorf("%+v, %v", result, err)
@@ -80,10 +83,10 @@ func TestAnAccountThatJoinsLaterGetsWhatTheGroupWasToldLast(t *testing.T) {
 	})
 }
 
-func TestARolloutThatStoppedIsBroughtToNobody(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.succeed(t, deploy(web("1")))
-		expectText(t, w.rollOut(t, deploy(web(crashing))), "stopped in wave 1")
+func TestSync_SkipsObjectOfStoppedRollout(t *testing.T) {
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deploy(applyWeb("1")))
+		expectText(t, w.rollOut(t, deploy(applyWeb(crashingImage))), "stopped in wave 1")
 		w.addMember()
 		w.expectIdleSync(t, webKey)
 	})
@@ -94,23 +97,23 @@ func TestSync_NeverRollsBackAfterFailedDesiredStateWrite(t *testing.T) {
 		outage   time.Duration
 		outdated []string
 	}{"the write is retried": {30 * time.Second, nil}, "the write is lost": {time.Hour, []string{webKey}}} {
-		runInWorld(t, name, func(t *testing.T, w *world) {
-			w.succeed(t, deploy(web("1")))
-			w.failQueries(c.outage, rejected, "Put")
-			w.succeed(t, deploy(web("2")))
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deploy(applyWeb("1")))
+			w.failQueries(c.outage, rejectQuery, "Put")
+			w.mustRollOut(t, deploy(applyWeb("2")))
 			w.expectIdleSync(t, c.outdated...)
-			w.expect(t, webKey, "2 2 2", image)
+			w.expect(t, webKey, "2 2 2", imageField)
 		})
 	}
 }
 
 func TestSync_IgnoresStateOfRestoredDatabase(t *testing.T) {
 	for name, lagging := range map[string]string{"no member runs it": "", "a minority runs it": "shop-02"} {
-		runInWorld(t, name, func(t *testing.T, w *world) {
-			w.succeed(t, deploy(web("1")))
+		runWithFixture(t, name, func(t *testing.T, w *fixture) {
+			w.mustRollOut(t, deploy(applyWeb("1")))
 			backup := maps.Clone(w.desired)
-			w.succeed(t, deploy(web("2")))
-			w.kubectl(lagging, web("1"))
+			w.mustRollOut(t, deploy(applyWeb("2")))
+			w.kubectl(lagging, applyWeb("1"))
 			w.desired = backup
 			w.addMember()
 			w.expectIdleSync(t, webKey)
@@ -119,9 +122,9 @@ func TestSync_IgnoresStateOfRestoredDatabase(t *testing.T) {
 }
 
 func TestSync_IgnoresObjectRolledBackInMembers(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.succeed(t, deploy(web("1")))
-		w.succeed(t, deploy(web("2")))
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.mustRollOut(t, deploy(applyWeb("2")))
 		w.kubectl("*", undoWeb()) // An undo keeps the last applied configuration.
 		w.addMember()
 		w.expectIdleSync(t, webKey)
@@ -129,91 +132,92 @@ func TestSync_IgnoresObjectRolledBackInMembers(t *testing.T) {
 }
 
 func TestSync_NeverRerunsJobsOrPods(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.succeed(t, deploy(applyOf(workload("Job", "migrate", "1")), applyOf(workload("Pod", "check", "1"))))
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deploy(applyCommand(workload("Job", "migrate", "1")),
+			applyCommand(workload("Pod", "check", "1"))))
 		w.kubectl("shop-01", inNamespace("delete job/migrate"), inNamespace("delete pod/check"))
 		w.expectIdleSync(t)
 	})
 }
 
 func TestSync_DoesNotRestoreObjectDeletedBySelector(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		labeled := applyOf(strings.Replace(configMap("a", "1"), `"name"`, `"labels":{"app":"a"},"name"`, 1))
-		w.succeed(t, deploy(labeled))
-		w.succeed(t, newStage("Delete", inNamespace("delete configMap -l app=a")))
+	withFixture(t, func(t *testing.T, w *fixture) {
+		labeled := applyCommand(strings.Replace(configMap("a", "1"), `"name"`, `"labels":{"app":"a"},"name"`, 1))
+		w.mustRollOut(t, deploy(labeled))
+		w.mustRollOut(t, newStage("Delete", inNamespace("delete configMap -l app=a")))
 		w.kubectl("shop-00", labeled) // Even a member that still has it is no reason to restore it.
 		w.expectIdleSync(t)
 	})
 }
 
 // withTwoNewMembers deploys web and then adds shop-03 and shop-04.
-func (w *world) withTwoNewMembers(t *testing.T) {
+func (w *fixture) deployAndAddTwoMembers(t *testing.T) {
 	t.Helper()
-	w.succeed(t, deploy(web("1")))
+	w.mustRollOut(t, deploy(applyWeb("1")))
 	w.addMember()
 	w.addMember()
 }
 
 func TestSync_RunsPreflightOnAllMembersFirst(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.withTwoNewMembers(t)
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.deployAndAddTwoMembers(t)
 		w.rejectDryRuns("shop-04")
 		expectText(t, w.sync(t).Error, "nothing was changed", "shop-04: ", "exceeded quota")
-		w.expect(t, webKey, "1 1 1 - -", image)
+		w.expect(t, webKey, "1 1 1 - -", imageField)
 	})
 }
 
 func TestSync_StopsAtUnhealthyWave(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.withTwoNewMembers(t)
-		w.setBehavior("shop-03", crashing)
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.deployAndAddTwoMembers(t)
+		w.setBehavior("shop-03", crashingImage)
 		result := w.sync(t)
 		expectText(t, result.Error, "stopped in wave 1 of 2")
-		expectText(t, result.Accounts[3].Lacked[0].Problem, "0 of 2 pods are ready")
-		expectText(t, result.Accounts[4].Lacked[0].Problem, "not started")
-		w.expect(t, webKey, "1 1 1 1 -", image)
+		expectText(t, result.Accounts[3].OutOfSync[0].Problem, "0 of 2 pods are ready")
+		expectText(t, result.Accounts[4].OutOfSync[0].Problem, "not started")
+		w.expect(t, webKey, "1 1 1 1 -", imageField)
 	})
 }
 
-func TestSync_RespectsFreezeAndBrake(t *testing.T) {
-	for want, block := range map[string]func(*world){
-		"the group is frozen":                    func(w *world) { w.freeze("shops") },
-		"account shop-04 is frozen":              func(w *world) { w.freeze("shop-04") },
-		"the circuit breaker for groups is open": func(w *world) { w.fleet, w.failing = 10, 10 },
+func TestSync_RespectsFreezeAndCircuitBreaker(t *testing.T) {
+	for want, block := range map[string]func(*fixture){
+		"the group is frozen":                    func(w *fixture) { w.freeze("shops") },
+		"account shop-04 is frozen":              func(w *fixture) { w.freeze("shop-04") },
+		"the circuit breaker for groups is open": func(w *fixture) { w.changedAccounts, w.failingAccounts = 10, 10 },
 	} {
-		runInWorld(t, want, func(t *testing.T, w *world) {
-			w.withTwoNewMembers(t)
+		runWithFixture(t, want, func(t *testing.T, w *fixture) {
+			w.deployAndAddTwoMembers(t)
 			block(w)
 			expectText(t, w.sync(t).Error, want)
-			w.expect(t, webKey, "1 1 1 - -", image)
+			w.expect(t, webKey, "1 1 1 - -", imageField)
 		})
 	}
 }
 
 func TestSync_YieldsToNewerDeploy(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.withTwoNewMembers(t)
-		w.setBehavior("shop-03", crashing)
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.deployAndAddTwoMembers(t)
+		w.setBehavior("shop-03", crashingImage)
 		synced := make(chan SyncResult, 1)
 		go func() {
 			result, _ := w.groups().Sync(t.Context(), "shops", nil, false)
 			synced <- result
 		}()
 		time.Sleep(10 * time.Second)
-		deployed := w.start(t, deploy(web("2")))
+		deployed := w.start(t, deploy(applyWeb("2")))
 		w.setBehavior("shop-03", "")
 		expectText(t, (<-synced).Error, "superseded")
 		expectText(t, <-deployed, "")
-		w.expect(t, webKey, "2 2 2 2 2", image)
+		w.expect(t, webKey, "2 2 2 2 2", imageField)
 	})
 }
 
 func TestSync_SendsCallerWithEveryOperation(t *testing.T) {
-	inWorld(t, func(t *testing.T, w *world) {
-		w.succeed(t, deploy(web("1")))
-		w.succeed(t, newStage("Scale", inNamespace("scale deployment/web --replicas=4")))
+	withFixture(t, func(t *testing.T, w *fixture) {
+		w.mustRollOut(t, deploy(applyWeb("1")))
+		w.mustRollOut(t, newStage("Scale", inNamespace("scale deployment/web --replicas=4")))
 		w.addMember()
-		w.answers = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 			if op.GetCaller().GetUser() != "grace" {
 				t.Errorf("an operation has the wrong caller: %s", op)
 			}
@@ -221,6 +225,6 @@ func TestSync_SendsCallerWithEveryOperation(t *testing.T) {
 		}
 		_, err := w.groups().Sync(call.WithCaller(t.Context(), call.Caller{User: "grace"}), "shops", nil, false)
 		must.NoError(t, err)
-		w.expect(t, webKey, "4 4 4 4", replicas)
+		w.expect(t, webKey, "4 4 4 4", replicasField)
 	})
 }

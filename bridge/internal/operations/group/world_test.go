@@ -29,30 +29,30 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // world is everything around a bridge: the accounts, their clusters and the database.
-type world struct {
+type fixture struct {
 	accounts []call.Account
-	starting bool // the bridge does not know all accounts yet
-	rules    []groupspec.Spec
+	loading  bool // the bridge does not know all accounts yet
+	specs    []groupspec.Spec
 	// answers can replace a member's answer. If it returns neither an outcome nor an error, the cluster answers.
-	answers func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error)
+	intercept func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error)
 
 	mu sync.Mutex
-	database
-	clusters map[string]*cluster
+	fakeDatabase
+	clusters map[string]*fakeCluster
 	frozen   map[string]string
 	// changed and failing accounts of the fleet; releases of the brake.
-	fleet, failing, released int
+	changedAccounts, failingAccounts, breakerResets int
 	// changed are the members that received a change, in order, and rehearsed those that received a dry run.
-	changed, rehearsed []string
+	changed, dryRuns []string
 }
 
 // newWorld has accounts shop-00 and so on, and a group of all of them.
-func newWorld(accounts int) *world {
-	w := &world{
-		rules: []groupspec.Spec{{Name: "shops", Accounts: []string{"shop-*"},
+func newFixture(accounts int) *fixture {
+	w := &fixture{
+		specs: []groupspec.Spec{{Name: "shops", Accounts: []string{"shop-*"},
 			Waves: []groupspec.Wave{{Accounts: 1}, {Share: 0.1}}}},
-		clusters: map[string]*cluster{}, frozen: map[string]string{},
-		database: database{
+		clusters: map[string]*fakeCluster{}, frozen: map[string]string{},
+		fakeDatabase: fakeDatabase{
 			journal: map[string]*journalRow{}, parts: map[string][]store.LegacyMemberResult{},
 			polls: map[string]time.Time{}, desired: map[[2]string]store.GroupObject{},
 		},
@@ -63,33 +63,33 @@ func newWorld(accounts int) *world {
 	return w
 }
 
-func (w *world) addMember() {
+func (w *fixture) addMember() {
 	name := fmt.Sprintf("shop-%02d", len(w.accounts))
 	w.accounts = append(w.accounts, call.Account{Declared: &linkv1.Account{Name: name}})
-	w.clusters[name] = newCluster()
+	w.clusters[name] = newFakeCluster()
 }
 
 // inWorld runs a test with a fake clock. The group has three members, one in each wave, and checks their health.
-func inWorld(t *testing.T, test func(t *testing.T, w *world)) {
+func withFixture(t *testing.T, test func(t *testing.T, w *fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(3)
-		w.rules[0].Waves, w.rules[0].Settle = []groupspec.Wave{{Accounts: 1}, {Accounts: 2}}, time.Minute
+		w := newFixture(3)
+		w.specs[0].Waves, w.specs[0].Settle = []groupspec.Wave{{Accounts: 1}, {Accounts: 2}}, time.Minute
 		test(t, w)
 	})
 }
 
 // runInWorld is inWorld for a subtest.
-func runInWorld(t *testing.T, name string, test func(t *testing.T, w *world)) {
+func runWithFixture(t *testing.T, name string, test func(t *testing.T, w *fixture)) {
 	t.Helper()
-	t.Run(name, func(t *testing.T) { inWorld(t, test) })
+	t.Run(name, func(t *testing.T) { withFixture(t, test) })
 }
 
 var errCrashed = errors.New("the bridge has crashed")
 
 // bridge is one process's connection to the world. After a crash, it reaches neither members nor the database.
-type bridge struct {
-	*world
+type fakeBridge struct {
+	*fixture
 
 	// crashAfter is the number of the call after whose effect the bridge crashes, or 0.
 	calls, crashAfter int
@@ -97,18 +97,18 @@ type bridge struct {
 	cancel            func()
 }
 
-func (b *bridge) countCall() {
+func (b *fakeBridge) countCall() {
 	if b.calls++; b.calls == b.crashAfter {
 		b.crash()
 	}
 }
 
-func (b *bridge) crash() {
+func (b *fakeBridge) crash() {
 	b.dead = true
 	b.cancel()
 }
 
-func (b *bridge) crashed() error {
+func (b *fakeBridge) crashErr() error {
 	if b.dead {
 		return errCrashed
 	}
@@ -116,31 +116,31 @@ func (b *bridge) crashed() error {
 }
 
 // crashable returns a bridge, and a context that ends when the bridge crashes.
-func (w *world) crashable(t *testing.T) (*bridge, context.Context) {
+func (w *fixture) newCrashableBridge(t *testing.T) (*fakeBridge, context.Context) {
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(cancel)
-	return &bridge{world: w, cancel: cancel}, ctx
+	return &fakeBridge{fixture: w, cancel: cancel}, ctx
 }
 
 // groups starts a new bridge.
-func (w *world) groups() *Groups { return (&bridge{world: w}).groups() }
+func (w *fixture) groups() *Groups { return (&fakeBridge{fixture: w}).groups() }
 
-func (b *bridge) groups() *Groups {
+func (b *fakeBridge) groups() *Groups {
 	log, metrics := slog.New(slog.DiscardHandler), prometheus.NewRegistry()
 	return New(Options{
 		Accounts:     b,
 		Runner:       b,
-		Rules:        func() []groupspec.Spec { return b.rules },
-		Brake:        NewBrake(b, func() int { return 20 }, metrics, log),
+		Specs:        func() []groupspec.Spec { return b.specs },
+		Breaker:      NewCircuitBreaker(b, func() int { return 20 }, metrics, log),
 		Journal:      b,
 		DesiredState: b,
-		Sealer:       plain{},
-		Frozen: func(name string) (freeze string) {
-			b.locked(func() { freeze = b.frozen[name] })
+		Encrypter:    noopEncrypter{},
+		DescribeFreeze: func(name string) (freeze string) {
+			b.withLock(func() { freeze = b.frozen[name] })
 			return freeze
 		},
-		Processes: func(account string) (processes []string) {
-			b.locked(func() { processes = []string{b.clusters[account].process} })
+		AgentProcesses: func(account string) (processes []string) {
+			b.withLock(func() { processes = []string{b.clusters[account].process} })
 			return processes
 		},
 		Bridge:  "bridge",
@@ -149,30 +149,30 @@ func (b *bridge) groups() *Groups {
 	})
 }
 
-func (w *world) locked(do func()) {
+func (w *fixture) withLock(fn func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	do()
+	fn()
 }
 
-func (w *world) CountFailingAccounts(context.Context, time.Duration) (changed, failing int, err error) {
+func (w *fixture) CountFailingAccounts(context.Context, time.Duration) (changed, failing int, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.fleet, w.failing, nil
+	return w.changedAccounts, w.failingAccounts, nil
 }
 
-func (w *world) ResetCircuitBreaker(context.Context, string) error {
+func (w *fixture) ResetCircuitBreaker(context.Context, string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.fleet, w.failing, w.released = 0, 0, w.released+1
+	w.changedAccounts, w.failingAccounts, w.breakerResets = 0, 0, w.breakerResets+1
 	return nil
 }
 
-func (w *world) List() ([]call.Account, bool) { return w.accounts, !w.starting }
+func (w *fixture) List() ([]call.Account, bool) { return w.accounts, !w.loading }
 
-func (w *world) IsComplete() bool { return !w.starting }
+func (w *fixture) IsComplete() bool { return !w.loading }
 
-func (w *world) Find(_ context.Context, name string) (call.Account, bool) {
+func (w *fixture) Find(_ context.Context, name string) (call.Account, bool) {
 	i := slices.IndexFunc(w.accounts, func(a call.Account) bool { return a.Declared.GetName() == name })
 	if i < 0 {
 		return call.Account{}, false
@@ -180,24 +180,24 @@ func (w *world) Find(_ context.Context, name string) (call.Account, bool) {
 	return w.accounts[i], true
 }
 
-func (w *world) HoldNew(context.Context, func([]call.Account) error) error { return nil }
+func (w *fixture) HoldNew(context.Context, func([]call.Account) error) error { return nil }
 
-func (w *world) Changed() <-chan struct{} { return nil }
+func (w *fixture) Changed() <-chan struct{} { return nil }
 
 // Run sends an operation to a member's agent.
-func (b *bridge) Run(ctx context.Context, member string, op *linkv1.Operation, mutation bool,
+func (b *fakeBridge) Run(ctx context.Context, member string, op *linkv1.Operation, mutation bool,
 	output io.Writer) (outcome *linkv1.Outcome, err error) {
 	if outcome, err = b.admit(ctx, member, op, mutation); outcome != nil || err != nil {
 		return outcome, err
 	}
 	var text string
-	if b.answers != nil {
-		outcome, text, err = b.answers(member, op)
+	if b.intercept != nil {
+		outcome, text, err = b.intercept(member, op)
 	}
 	if outcome == nil && err == nil {
 		err = b.awaitVersion(ctx, member, op.GetGet())
 	}
-	b.locked(func() {
+	b.withLock(func() {
 		if outcome == nil && err == nil {
 			outcome, text = b.clusters[member].run(op)
 		}
@@ -210,17 +210,17 @@ func (b *bridge) Run(ctx context.Context, member string, op *linkv1.Operation, m
 }
 
 // admit records an operation. It returns an outcome or an error if the agent does not run it.
-func (b *bridge) admit(ctx context.Context, member string, op *linkv1.Operation,
+func (b *fakeBridge) admit(ctx context.Context, member string, op *linkv1.Operation,
 	mutation bool) (outcome *linkv1.Outcome, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch c, id := b.clusters[member], operations.IDOf(ctx); {
 	case b.dead || ctx.Err() != nil:
-		err = cmp.Or(b.crashed(), ctx.Err())
+		err = cmp.Or(b.crashErr(), ctx.Err())
 	case c.disconnected:
-		err = absentError{}
+		err = disconnectedError{}
 	case op.GetRehearsal() != nil:
-		b.rehearsed = append(b.rehearsed, member)
+		b.dryRuns = append(b.dryRuns, member)
 	case mutation && c.ledger[id]:
 		outcome = &linkv1.Outcome{State: linkv1.Outcome_STATE_RESULT_LOST}
 	case mutation:
@@ -230,7 +230,7 @@ func (b *bridge) admit(ctx context.Context, member string, op *linkv1.Operation,
 }
 
 // awaitVersion delays a Get that waits for another resourceVersion.
-func (w *world) awaitVersion(ctx context.Context, member string, get *linkv1.Get) error {
+func (w *fixture) awaitVersion(ctx context.Context, member string, get *linkv1.Get) error {
 	w.mu.Lock()
 	version, updated := fmt.Sprint(w.clusters[member].version), w.clusters[member].updated
 	w.mu.Unlock()
@@ -245,17 +245,17 @@ func (w *world) awaitVersion(ctx context.Context, member string, get *linkv1.Get
 	return ctx.Err()
 }
 
-func done() *linkv1.Outcome { return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE} }
+func doneOutcome() *linkv1.Outcome { return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE} }
 
 // refuses is what an API server says that does not do something.
-func refuses(reason, message string) *linkv1.Outcome {
+func serverError(reason, message string) *linkv1.Outcome {
 	code := map[string]uint32{"Forbidden": 403, "NotFound": 404, "AlreadyExists": 409, "Invalid": 422}[reason]
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
 		Cause: linkv1.Failure_CAUSE_SERVER, Reason: reason, Message: message, Code: cmp.Or(code, 500)}}}
 }
 
 // run gives the group an operation, and returns what Clouddriver would read: standard output, and what failed.
-func (w *world) run(t *testing.T, op *linkv1.Operation, mutation bool) (output, problem string) {
+func (w *fixture) run(t *testing.T, op *linkv1.Operation, mutation bool) (output, problem string) {
 	t.Helper()
 	return runOn(t.Context(), w.groups(), op, mutation)
 }
@@ -264,11 +264,11 @@ func runOn(ctx context.Context, g *Groups, op *linkv1.Operation, mutation bool) 
 	defer time.Sleep(time.Millisecond) // The journal orders rollouts by the millisecond.
 	var out bytes.Buffer
 	outcome, err := g.Run(ctx, "shops", op, mutation, &out)
-	return out.String(), (&answer{outcome: outcome, err: err}).message(op)
+	return out.String(), (&memberResult{outcome: outcome, err: err}).message(op)
 }
 
 // rollOut runs a stage and returns its error message.
-func (w *world) rollOut(t *testing.T, s *stage) string {
+func (w *fixture) rollOut(t *testing.T, s *stage) string {
 	defer time.Sleep(time.Millisecond) // The journal orders rollouts by the millisecond.
 	result, err := s.call(t.Context(), w.groups())
 	if err != nil {
@@ -278,7 +278,7 @@ func (w *world) rollOut(t *testing.T, s *stage) string {
 }
 
 // succeed runs a stage that must succeed.
-func (w *world) succeed(t *testing.T, s *stage) {
+func (w *fixture) mustRollOut(t *testing.T, s *stage) {
 	t.Helper()
 	if problem := w.rollOut(t, s); problem != "" {
 		t.Fatalf("the stage failed: %s", problem)
@@ -286,7 +286,7 @@ func (w *world) succeed(t *testing.T, s *stage) {
 }
 
 // start runs a stage in the background for ten seconds. The channel receives its error message.
-func (w *world) start(t *testing.T, s *stage) <-chan string {
+func (w *fixture) start(t *testing.T, s *stage) <-chan string {
 	ended := make(chan string, 1)
 	go func() { ended <- w.rollOut(t, s) }()
 	time.Sleep(10 * time.Second)
@@ -294,25 +294,25 @@ func (w *world) start(t *testing.T, s *stage) <-chan string {
 }
 
 // edit changes a member's cluster directly.
-func (w *world) edit(member string, change func(*cluster)) {
-	w.locked(func() {
+func (w *fixture) edit(member string, change func(*fakeCluster)) {
+	w.withLock(func() {
 		change(w.clusters[member])
-		w.clusters[member].touch()
+		w.clusters[member].bumpVersion()
 	})
 }
 
-func (w *world) freeze(name string) { w.locked(func() { w.frozen[name] = "frozen" }) }
+func (w *fixture) freeze(name string) { w.withLock(func() { w.frozen[name] = "frozen" }) }
 
-func (w *world) setBehavior(member, image string) {
-	w.edit(member, func(c *cluster) { c.behavior = image })
+func (w *fixture) setBehavior(member, image string) {
+	w.edit(member, func(c *fakeCluster) { c.behavior = image })
 }
 
-func (w *world) setConnected(member string, connected bool) {
-	w.edit(member, func(c *cluster) { c.disconnected = !connected })
+func (w *fixture) setConnected(member string, connected bool) {
+	w.edit(member, func(c *fakeCluster) { c.disconnected = !connected })
 }
 
 // kubectl runs commands on a member's own account, or on every member for "*".
-func (w *world) kubectl(member string, commands ...command) {
+func (w *fixture) kubectl(member string, commands ...command) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for name, c := range w.clusters {
@@ -330,12 +330,12 @@ func (w *world) kubectl(member string, commands ...command) {
 }
 
 // expect compares a field of one object in all members with a list. "-" stands for a missing object.
-func (w *world) expect(t *testing.T, key, want string, field func(plan.Object) any) {
+func (w *fixture) expect(t *testing.T, key, want string, field func(plan.Object) any) {
 	t.Helper()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var got []string
-	for _, name := range names(w.accounts) {
+	for _, name := range accountNames(w.accounts) {
 		value := "-"
 		if o := w.clusters[name].objects[key]; o != nil {
 			value = fmt.Sprint(field(o))
@@ -347,10 +347,10 @@ func (w *world) expect(t *testing.T, key, want string, field func(plan.Object) a
 	}
 }
 
-func image(o plan.Object) any    { return o.Map("spec", "template")["image"] }
-func args(o plan.Object) any     { return o.Map("spec", "template")["args"] }
-func replicas(o plan.Object) any { return o.Map("spec")["replicas"] }
-func data(o plan.Object) any     { return o.Map("data")["a"] }
+func imageField(o plan.Object) any    { return o.Map("spec", "template")["image"] }
+func argsField(o plan.Object) any     { return o.Map("spec", "template")["args"] }
+func replicasField(o plan.Object) any { return o.Map("spec")["replicas"] }
+func dataField(o plan.Object) any     { return o.Map("data")["a"] }
 
 func expectText(t *testing.T, got string, wants ...string) {
 	t.Helper()
@@ -361,29 +361,29 @@ func expectText(t *testing.T, got string, wants ...string) {
 	}
 }
 
-var apply = &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{
+var applyOp = &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{
 	Manifests: []byte(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"}}`)}}}
 
 // absentError proves that nothing began.
-type absentError struct{}
+type disconnectedError struct{}
 
-func (absentError) Error() string    { return "its agent is not connected" }
-func (absentError) NotStarted() bool { return true }
+func (disconnectedError) Error() string    { return "its agent is not connected" }
+func (disconnectedError) NotStarted() bool { return true }
 
 // rejectDryRuns makes a member reject every dry run.
-func (w *world) rejectDryRuns(rejecting string) {
-	w.answers = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
+func (w *fixture) rejectDryRuns(rejecting string) {
+	w.intercept = func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
 		if member == rejecting && op.GetRehearsal() != nil {
-			return refuses("Forbidden", "exceeded quota"), "", nil
+			return serverError("Forbidden", "exceeded quota"), "", nil
 		}
 		return nil, "", nil
 	}
 }
 
 // failQueries makes the named queries, or all queries, fail for a time.
-func (w *world) failQueries(outage time.Duration, f fault, queries ...string) {
+func (w *fixture) failQueries(outage time.Duration, f fault, queries ...string) {
 	until := time.Now().Add(outage)
-	w.locked(func() {
+	w.withLock(func() {
 		w.fault = func(query string) fault {
 			if time.Now().Before(until) && (len(queries) == 0 || slices.Contains(queries, query)) {
 				return f

@@ -24,7 +24,7 @@ type Fingerprint struct {
 	Template string `json:"template,omitempty"`
 	Replicas int64  `json:"replicas,omitempty"`
 	// Whole also covers labels, annotations, and fields that controllers may set. It shows whether a patch took effect.
-	Whole string `json:"whole,omitempty"`
+	FullHash string `json:"whole,omitempty"`
 }
 
 // Fingerprint returns the fingerprint of a live object, which may be nil.
@@ -32,7 +32,7 @@ func (o Object) Fingerprint() Fingerprint {
 	if o == nil {
 		return Fingerprint{}
 	}
-	f := Fingerprint{Exists: true, UID: o.Map("metadata").Text("uid"), Whole: o.wholeHash()}
+	f := Fingerprint{Exists: true, UID: o.Map("metadata").Text("uid"), FullHash: o.fullHash()}
 	switch ref, spec := o.Ref(), o.Map("spec"); {
 	case ref.IsController():
 		replicas, _ := spec["replicas"].(json.Number)
@@ -49,7 +49,7 @@ func (o Object) Fingerprint() Fingerprint {
 	return f
 }
 
-func (o Object) wholeHash() string {
+func (o Object) fullHash() string {
 	annotations := map[string]any{}
 	for name, value := range o.Map("metadata", "annotations") {
 		if !strings.HasPrefix(name, "deployment.kubernetes.io/") { // The controller updates these after a change.
@@ -149,33 +149,33 @@ func equal(a, b any) bool {
 }
 
 // covers reports whether a JSON value has every field of another one.
-func covers(have, want any) bool {
+func covers(actual, want any) bool {
 	switch want := want.(type) {
 	case map[string]any:
-		have, isMap := have.(map[string]any)
+		actual, isMap := actual.(map[string]any)
 		for key, value := range want {
-			if !isMap || !covers(have[key], value) {
+			if !isMap || !covers(actual[key], value) {
 				return false
 			}
 		}
 		return true
 	case []any:
-		have, isList := have.([]any)
-		if !isList || len(have) != len(want) {
+		actual, isList := actual.([]any)
+		if !isList || len(actual) != len(want) {
 			return false
 		}
 		for i := range want {
-			if !covers(have[i], want[i]) {
+			if !covers(actual[i], want[i]) {
 				return false
 			}
 		}
 		return true
 	case json.Number:
 		// Clouddriver writes a number that it has read from a cluster as 2.0.
-		have, _ := have.(json.Number)
-		a, errA := have.Float64()
+		actual, _ := actual.(json.Number)
+		a, errA := actual.Float64()
 		b, errB := want.Float64()
 		return errA == nil && errB == nil && a == b
 	}
-	return reflect.DeepEqual(have, want)
+	return reflect.DeepEqual(actual, want)
 }

@@ -39,7 +39,8 @@ func TestFingerprint_IgnoresWhatControllersChange(t *testing.T) {
 		{empty, `"data":{}`, `"data":{"token":"dA=="}`, true, true, false},
 	} {
 		a, b := decode(t, c.object).Fingerprint(), decode(t, strings.Replace(c.object, c.old, c.new, 1)).Fingerprint()
-		if a.Matches(b) != c.matches || (a.Template == b.Template) != c.template || (a.Whole == b.Whole) != c.whole {
+		if a.Matches(b) != c.matches || (a.Template == b.Template) != c.template ||
+			(a.FullHash == b.FullHash) != c.whole {
 			t.Errorf("%s to %s: got %+v and %+v", c.old, c.new, a, b)
 		}
 		if a.Matches(Object(nil).Fingerprint()) {
@@ -97,8 +98,8 @@ func TestObject_Version(t *testing.T) {
 		name, suffix string
 		want         int
 	}{{"web-v012", "v012", 12}, {"web-v1000", "v1000", 1000}, {"web", "v012", -1}, {"web-", "", -1}} {
-		o := decode(t, fmt.Sprintf(`{"metadata":{"name":%q,"annotations":{%q:"web",%q:%q}}}`, c.name, artifactName,
-			artifactVersion, c.suffix))
+		o := decode(t, fmt.Sprintf(`{"metadata":{"name":%q,"annotations":{%q:"web",%q:%q}}}`, c.name, artifactNameAnnotation,
+			artifactVersionAnnotation, c.suffix))
 		if _, version, versioned := o.Version(); versioned != (c.want >= 0) || versioned && version != c.want {
 			t.Errorf("%s: got %d, %t", c.name, version, versioned)
 		}

@@ -17,8 +17,8 @@ const (
 	// LastAppliedAnnotation is where kubectl keeps the manifest that it applied.
 	LastAppliedAnnotation = "kubectl.kubernetes.io/last-applied-configuration"
 
-	artifactName    = "artifact.spinnaker.io/name"
-	artifactVersion = "artifact.spinnaker.io/version"
+	artifactNameAnnotation    = "artifact.spinnaker.io/name"
+	artifactVersionAnnotation = "artifact.spinnaker.io/version"
 )
 
 // errInvalidManifest replaces the decoder's errors, which can quote the contents of a Secret.
@@ -136,14 +136,14 @@ func (o Object) LastApplied() Object {
 }
 
 // Versioned reports whether Clouddriver appended a version to the object's name.
-func (o Object) Versioned() bool {
+func (o Object) IsVersioned() bool {
 	_, _, versioned := o.Version()
 	return versioned
 }
 
 // Version returns the unversioned name and the version number of a versioned object.
 func (o Object) Version() (name string, version int, versioned bool) {
-	name, suffix := o.Annotation(artifactName), o.Annotation(artifactVersion)
+	name, suffix := o.Annotation(artifactNameAnnotation), o.Annotation(artifactVersionAnnotation)
 	version, err := strconv.Atoi(strings.TrimPrefix(suffix, "v"))
 	return name, version, err == nil && o.Ref().Name == name+"-"+suffix
 }

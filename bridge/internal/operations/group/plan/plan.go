@@ -158,7 +158,7 @@ func namedRef(op *linkv1.Operation) (Ref, error) {
 }
 
 // Idempotent reports whether running the step twice has the same effect as running it once.
-func (s Step) Idempotent() bool {
+func (s Step) IsIdempotent() bool {
 	switch o := s.Op.GetOperation().(type) {
 	case *linkv1.Operation_Apply, *linkv1.Operation_Replace, *linkv1.Operation_Scale, *linkv1.Operation_RolloutPause,
 		*linkv1.Operation_RolloutResume:
@@ -183,8 +183,8 @@ func (p *Plan) claims() map[string]string {
 		}
 		AddClaim(claims, step.Ref.Key(), digest)
 		// A new version of a ReplicaSet or ConfigMap supersedes a rollout of the previous version.
-		if base := step.Ref; step.Manifest.Versioned() {
-			base.Name = step.Manifest.Annotation(artifactName)
+		if base := step.Ref; step.Manifest.IsVersioned() {
+			base.Name = step.Manifest.Annotation(artifactNameAnnotation)
 			AddClaim(claims, base.Key(), digest)
 		}
 	}

@@ -126,11 +126,11 @@ func TestStep_Idempotent(t *testing.T) {
 		"scale deployment/a --replicas=1": true, "rollout pause deployment/a": true,
 		"rollout undo deployment/a": false, "rollout restart deployment/a": false,
 	} {
-		if got := planOf(t, line).Steps[0].Idempotent(); got != want {
+		if got := planOf(t, line).Steps[0].IsIdempotent(); got != want {
 			t.Errorf("%s: got %t", line, got)
 		}
 	}
-	if planOf(t, "delete pod/a --ignore-not-found=true", apply+pod).Steps[0].Idempotent() {
+	if planOf(t, "delete pod/a --ignore-not-found=true", apply+pod).Steps[0].IsIdempotent() {
 		t.Error("the delete of a recreate is idempotent")
 	}
 }

@@ -14,7 +14,7 @@ const (
 	AbandonTimeout = 15 * time.Minute
 	// maxFastWave is the longest wave after which the next one starts without waiting for a new poll. After a longer
 	// wave, that wait costs little and rules out a cancellation during the wave.
-	maxFastWave = 3 * time.Second
+	maxFastWaveDuration = 3 * time.Second
 	// healthTTL is how long a member counts as healthy without another check.
 	healthTTL = 2 * time.Second
 	// verificationTTL is how long a round of checks of earlier waves allows changes. A member can get its change long
@@ -50,27 +50,27 @@ func (m *Machine) MayChange(now time.Time) bool { return !m.state.Stopping && m.
 
 // mayChange reports whether the latest signals allow a change of a member.
 func (m *Machine) mayChange(now time.Time) bool {
-	return m.journal.fresh(now) && m.journal.signals.BlockedBy == "" && !m.paused(now)
+	return m.journal.hasLease(now) && m.journal.signals.BlockedBy == "" && !m.isPaused(now)
 }
 
 // paused reports whether Orca has stopped polling.
-func (m *Machine) paused(now time.Time) bool {
+func (m *Machine) isPaused(now time.Time) bool {
 	return m.journal.signals.Polled && now.Sub(m.journal.polledAt) > PollTTL
 }
 
 // expire stops a rollout that has waited too long for the journal or for Orca.
-func (m *Machine) expire(now time.Time) {
+func (m *Machine) stopIfTimedOut(now time.Time) {
 	switch {
-	case m.journal.unavailable(now):
+	case m.journal.isUnavailable(now):
 		m.Stop(fmt.Sprintf("the database has been unavailable for %s: %s", m.journal.timeout(), m.journal.lastError))
-	case m.journal.signals.Polled && m.journal.fresh(now) && now.Sub(m.journal.polledAt) > AbandonTimeout:
+	case m.journal.signals.Polled && m.journal.hasLease(now) && now.Sub(m.journal.polledAt) > AbandonTimeout:
 		m.Stop(fmt.Sprintf("Orca has not polled the task for %s; the pipeline was canceled or timed out",
 			AbandonTimeout))
 	}
 }
 
 // explainWait keeps State.Reason up to date while the rollout runs.
-func (m *Machine) explainWait(now time.Time) {
+func (m *Machine) updateWaitReason(now time.Time) {
 	reason := ""
 	switch {
 	case m.journal.lastError != "":
@@ -78,11 +78,11 @@ func (m *Machine) explainWait(now time.Time) {
 	case m.journal.signals.BlockedBy != "":
 		reason = "waiting for the older rollout " + m.journal.signals.BlockedBy + " to stop"
 		m.gate.stalePlans = true
-	case m.paused(now) && m.journal.signals.PollAge > PollTTL: // Otherwise, the signals may only be outdated.
+	case m.isPaused(now) && m.journal.signals.PollAge > PollTTL: // Otherwise, the signals may only be outdated.
 		reason = "paused: Orca stopped polling the task; the pipeline was canceled, paused or timed out, " +
 			"or Orca is restarting"
 	}
-	waiting := reason != "" || m.paused(now) || m.state.Count(Progressing) > 0
+	waiting := reason != "" || m.isPaused(now) || m.state.Count(Progressing) > 0
 	if waiting && now.Sub(m.gate.createdAt) > planTTL {
 		m.gate.stalePlans = true
 	}
@@ -98,7 +98,7 @@ func (m *Machine) startNextWave(now time.Time) []Action {
 	if g.waveEndedAt.IsZero() {
 		g.waveEndedAt = now
 	}
-	needsPoll := wave > 1 && wave != m.cfg.PlannedWave && g.waveEndedAt.Sub(g.waveStartedAt) > maxFastWave
+	needsPoll := wave > 1 && wave != m.cfg.PlannedWave && g.waveEndedAt.Sub(g.waveStartedAt) > maxFastWaveDuration
 	needsPlans := m.cfg.Replan && (wave != m.cfg.PlannedWave || g.stalePlans)
 	if !m.mayChange(now) || needsPoll && m.journal.signals.Polled && m.journal.polledAt.Before(g.waveEndedAt) ||
 		needsPlans && m.awaitsPreviousOwner(now) {
@@ -109,8 +109,8 @@ func (m *Machine) startNextWave(now time.Time) []Action {
 		return actions
 	}
 	if needsPlans {
-		m.journal.required = m.journal.version
-		if m.journal.saved < m.journal.required || m.journal.inFlight {
+		m.journal.requiredVersion = m.journal.version
+		if m.journal.savedVersion < m.journal.requiredVersion || m.journal.inFlight {
 			return nil
 		}
 		m.finished = true
@@ -123,7 +123,7 @@ func (m *Machine) startNextWave(now time.Time) []Action {
 	}
 	m.state.Started = wave
 	m.journal.version++
-	m.journal.required = m.journal.version
+	m.journal.requiredVersion = m.journal.version
 	g.waveStartedAt, g.waveEndedAt, g.verifyFrom, g.verifiedAt = now, time.Time{}, time.Time{}, now
 	return nil
 }
@@ -131,7 +131,7 @@ func (m *Machine) startNextWave(now time.Time) []Action {
 // mayApply reports whether members of the current wave can be changed now. It returns the checks that must pass first.
 func (m *Machine) mayApply(now time.Time) (checks []Action, ok bool) {
 	switch {
-	case m.journal.saved < m.journal.required || !m.mayChange(now):
+	case m.journal.savedVersion < m.journal.requiredVersion || !m.mayChange(now):
 		m.gate.verifyFrom = time.Time{}
 		return nil, false
 	case now.Sub(m.gate.verifiedAt) <= verificationTTL:
@@ -175,5 +175,5 @@ func (m *Machine) verify(now time.Time, wave int) (actions []Action, verified bo
 // be overwritten.
 func (m *Machine) awaitsPreviousOwner(now time.Time) bool {
 	return now.Sub(m.gate.createdAt) < SilenceTimeout &&
-		slices.ContainsFunc(m.work, func(w work) bool { return w.unsettled })
+		slices.ContainsFunc(m.work, func(w memberWork) bool { return w.mayBeInFlight })
 }

@@ -20,9 +20,9 @@ const (
 
 // journal tracks what the journal has of the state. Every change of the state increases version.
 type journal struct {
-	version, saved int
+	version, savedVersion int
 	// required is the version that the journal must have before the rollout continues.
-	required int
+	requiredVersion int
 	// resumed reports that an earlier owner has reached the journal.
 	resumed bool
 
@@ -39,7 +39,7 @@ type journal struct {
 	lastError    string
 }
 
-func (j *journal) fresh(now time.Time) bool {
+func (j *journal) hasLease(now time.Time) bool {
 	return !j.leaseFrom.IsZero() && now.Sub(j.leaseFrom) <= LeaseTTL
 }
 
@@ -50,7 +50,7 @@ func (j *journal) timeout() time.Duration {
 	return JournalTimeout
 }
 
-func (j *journal) unavailable(now time.Time) bool {
+func (j *journal) isUnavailable(now time.Time) bool {
 	return !j.failingSince.IsZero() && now.Sub(j.failingSince) > j.timeout()
 }
 
@@ -61,9 +61,9 @@ func (m *Machine) record(now time.Time) []Action {
 		return nil
 	}
 	// A rejection changed nothing, so its caller does not wait for the database.
-	gaveUp := j.unavailable(now) || m.state.Outcome == Refused && j.lastError != ""
-	if m.state.Outcome != Running && (j.saved == j.version || gaveUp) {
-		if j.saved != j.version && m.state.Outcome == Partial {
+	gaveUp := j.isUnavailable(now) || m.state.Outcome == Rejected && j.lastError != ""
+	if m.state.Outcome != Running && (j.savedVersion == j.version || gaveUp) {
+		if j.savedVersion != j.version && m.state.Outcome == Partial {
 			// Later stages of the pipeline could not leave out the members that failed.
 			m.state.Outcome, m.state.Reason = Stopped, "the failed members cannot be recorded: "+j.lastError
 		}
@@ -73,22 +73,22 @@ func (m *Machine) record(now time.Time) []Action {
 	delay := heartbeatInterval
 	switch {
 	case j.lastError != "":
-	case j.saved < j.required:
+	case j.savedVersion < j.requiredVersion:
 		delay = 0
-	case j.saved < j.version:
+	case j.savedVersion < j.version:
 		delay = TickInterval
 	}
 	if !j.sentAt.IsZero() && now.Sub(j.sentAt) < delay {
 		return nil
 	}
 	j.inFlight, j.sentVersion, j.sentAt = true, j.version, now
-	return []Action{Save{State: m.State(), Changed: j.saved < j.version}}
+	return []Action{Save{State: m.State(), Changed: j.savedVersion < j.version}}
 }
 
 // Saved reports that a Save succeeded.
 func (m *Machine) Saved(s Signals) {
 	j := &m.journal
-	j.inFlight, j.saved, j.leaseFrom = false, j.sentVersion, j.sentAt
+	j.inFlight, j.savedVersion, j.leaseFrom = false, j.sentVersion, j.sentAt
 	j.signals, j.polledAt = s, j.sentAt.Add(-s.PollAge)
 	j.failingSince, j.lastError = time.Time{}, ""
 	if s.Stop != "" {

@@ -24,7 +24,7 @@ type Machine struct {
 	state State
 	index map[string]int
 	// work has one entry for each member of the state.
-	work []work
+	work []memberWork
 	// rejected reports that a member failed before the dry run, which then does not start.
 	rejected bool
 	accepted bool
@@ -34,7 +34,7 @@ type Machine struct {
 }
 
 // work is what this owner knows about a member in addition to the journal.
-type work struct {
+type memberWork struct {
 	// busy reports that an action on the member is in flight.
 	busy bool
 	// passed reports that the member accepted the dry run.
@@ -42,7 +42,7 @@ type work struct {
 	// resumed reports that an earlier owner marked the member as applying.
 	resumed bool
 	// unsettled reports that an earlier owner may still change the member.
-	unsettled bool
+	mayBeInFlight bool
 	// justApplied reports that this owner applied the change and has not checked the member yet.
 	justApplied bool
 	healthyAt   time.Time
@@ -63,14 +63,14 @@ func Resume(now time.Time, cfg Config, state State) *Machine {
 	replanned := cfg.PlannedWave > state.Started
 	for i, member := range m.state.Members {
 		m.work[i].resumed = member.Phase == Applying
-		m.work[i].unsettled = member.Phase == Applying || member.Phase == Failed && member.Changed && !replanned
+		m.work[i].mayBeInFlight = member.Phase == Applying || member.Phase == Failed && member.Changed && !replanned
 	}
 	return m
 }
 
 func newMachine(now time.Time, cfg Config, state State) *Machine {
 	m := &Machine{
-		cfg: cfg, state: state.Clone(), index: map[string]int{}, work: make([]work, len(state.Members)),
+		cfg: cfg, state: state.Clone(), index: map[string]int{}, work: make([]memberWork, len(state.Members)),
 		gate: gate{createdAt: now},
 	}
 	for i, member := range state.Members {
@@ -129,7 +129,7 @@ func (m *Machine) ApplyEnded(member string, r Result) {
 		return
 	}
 	m.work[i].busy, m.work[i].justApplied = false, true
-	m.work[i].unsettled = m.work[i].unsettled && r.Verdict != Success
+	m.work[i].mayBeInFlight = m.work[i].mayBeInFlight && r.Verdict != Success
 	switch {
 	case r.Verdict != Success:
 		m.state.Members[i].Changed = !r.Untouched || m.work[i].resumed
@@ -214,10 +214,10 @@ func (m *Machine) preflight() (actions []Action) {
 	switch {
 	case busy > 0:
 	case m.state.Stopping || m.state.Count(Failed) > 0:
-		m.end(Refused)
+		m.end(Rejected)
 	case len(passed) == 0:
 		m.Stop("no member is available")
-		m.end(Refused)
+		m.end(Rejected)
 	default:
 		for wave, names := range m.cfg.Split(passed) {
 			for _, name := range names {
@@ -234,12 +234,12 @@ func (m *Machine) advance(now time.Time) []Action {
 	if m.state.Count(Failed) > m.cfg.MaxFailures {
 		m.Stop("")
 	}
-	m.expire(now)
+	m.stopIfTimedOut(now)
 	if m.state.Stopping {
 		m.drain(now)
 		return nil
 	}
-	m.explainWait(now)
+	m.updateWaitReason(now)
 	actions := m.runWave(now)
 	if m.state.Count(Applying, Progressing) > 0 {
 		return actions
@@ -248,7 +248,7 @@ func (m *Machine) advance(now time.Time) []Action {
 		return append(actions, m.startNextWave(now)...)
 	}
 	switch {
-	case !m.journal.fresh(now):
+	case !m.journal.hasLease(now):
 		// The rollout may have been superseded, and its state must not become the group's desired state then.
 	case m.awaitsPreviousOwner(now):
 	case m.state.Count(Healthy, Applied) == 0:
@@ -305,7 +305,7 @@ func (m *Machine) drain(now time.Time) {
 	}
 	m.state.Started = started
 	if started == 0 {
-		m.end(Refused)
+		m.end(Rejected)
 	} else {
 		m.end(Stopped)
 	}
@@ -317,5 +317,5 @@ func (m *Machine) end(outcome Outcome) {
 	}
 	m.state.Outcome, m.state.Stopping = outcome, false
 	m.journal.version++
-	m.journal.required = m.journal.version
+	m.journal.requiredVersion = m.journal.version
 }

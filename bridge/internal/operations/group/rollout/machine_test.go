@@ -86,15 +86,15 @@ func verifyCanary() Check { return Check{Member: "a", Timeout: time.Minute, Veri
 func TestMachine_SkipsDryRunIfMemberAlreadyFailed(t *testing.T) {
 	s := newScript(t, Member{Name: "a", Phase: Pending},
 		Member{Name: "b", Phase: Failed, Problem: Problem{Reason: "out of scope"}})
-	s.expectFinish(time.Second, Refused,
+	s.expectFinish(time.Second, Rejected,
 		"1 of 2 clusters rejected the change; nothing was changed:\n  b: out of scope")
 }
 
-func TestMachine_RefusesIfAllMembersAreSkipped(t *testing.T) {
+func TestMachine_RejectsIfAllMembersAreSkipped(t *testing.T) {
 	s := newScript(t, Member{Name: "a", Phase: Pending})
 	s.expect(time.Second, DryRun{Member: "a"})
-	s.m.DryRunEnded("a", untouched(Skip, "disconnected"))
-	s.expectFinish(time.Second, Refused, "no member is available; nothing was changed:\n  a: disconnected")
+	s.m.DryRunEnded("a", untouchedResult(Skip, "disconnected"))
+	s.expectFinish(time.Second, Rejected, "no member is available; nothing was changed:\n  a: disconnected")
 }
 
 func TestMachine_RejectionDoesNotWaitForDatabase(t *testing.T) {
@@ -102,7 +102,7 @@ func TestMachine_RejectionDoesNotWaitForDatabase(t *testing.T) {
 	s.databaseDown = true
 	s.expect(time.Second, DryRun{Member: "a"})
 	s.m.DryRunEnded("a", failure("denied"))
-	s.expectFinish(time.Second, Refused, "a: denied")
+	s.expectFinish(time.Second, Rejected, "a: denied")
 }
 
 func TestMachine_RejectedApplyLeavesMemberUnchanged(t *testing.T) {
@@ -110,7 +110,7 @@ func TestMachine_RejectedApplyLeavesMemberUnchanged(t *testing.T) {
 	s.expect(time.Second, DryRun{Member: "a"})
 	s.m.DryRunEnded("a", Result{Verdict: Success})
 	s.expect(time.Second, Apply{Member: "a"})
-	s.m.ApplyEnded("a", untouched(Failure, "denied"))
+	s.m.ApplyEnded("a", untouchedResult(Failure, "denied"))
 	s.expectFinish(time.Second, Stopped, "0 of 1 clusters changed")
 }
 
@@ -119,7 +119,7 @@ func TestMachine_NewRolloutGivesUpOnDatabaseEarly(t *testing.T) {
 	s.databaseDown = true
 	s.expect(time.Second, DryRun{Member: "a"})
 	s.m.DryRunEnded("a", Result{Verdict: Success})
-	s.expectFinish(firstWriteTimeout+time.Second, Refused, "the database has been unavailable for 1m0s")
+	s.expectFinish(firstWriteTimeout+time.Second, Rejected, "the database has been unavailable for 1m0s")
 }
 
 func TestResume_WaitsForDatabaseLikePreviousOwner(t *testing.T) {
@@ -152,7 +152,7 @@ func TestResume_PartialSuccessWaitsForChangesOfPreviousOwner(t *testing.T) {
 	cfg.MaxFailures, cfg.HealthTimeout = 1, 0
 	s := resumedScript(t, cfg, Applying)
 	s.expect(time.Second, Apply{Member: "b", Resumed: true})
-	s.m.ApplyEnded("b", untouched(Failure, "disconnected"))
+	s.m.ApplyEnded("b", untouchedResult(Failure, "disconnected"))
 	s.expect(SilenceTimeout - 2*time.Second)
 	s.expectFinish(2*time.Second, Partial, "")
 }

@@ -13,9 +13,9 @@ const maxListedMembers = 20
 func (s State) Error(detailed bool) string {
 	var summary string
 	switch failed := s.Count(Failed); {
-	case s.Outcome == Refused && s.Reason == "":
+	case s.Outcome == Rejected && s.Reason == "":
 		summary = fmt.Sprintf("%d of %d clusters rejected the change; nothing was changed", failed, len(s.Members))
-	case s.Outcome == Refused:
+	case s.Outcome == Rejected:
 		summary = s.Reason + "; nothing was changed"
 	default:
 		changed := 0

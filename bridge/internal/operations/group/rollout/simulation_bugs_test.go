@@ -49,17 +49,17 @@ func TestSimulation_FindsPlantedBugs(t *testing.T) {
 		{"does not wait for an older rollout", ruleOrder, func(o *owner) { o.m.journal.signals.BlockedBy = "" }},
 		{"ends while the previous owner can change a member", ruleOrder, func(o *owner) {
 			for i := range o.m.work {
-				o.m.work[i].unsettled = false
+				o.m.work[i].mayBeInFlight = false
 			}
 		}},
-		{"applies before the journal has the wave", ruleChanged, func(o *owner) { o.m.journal.required = 0 }},
+		{"applies before the journal has the wave", ruleChanged, func(o *owner) { o.m.journal.requiredVersion = 0 }},
 		{"never abandons a canceled rollout", ruleEnds, func(o *owner) {
 			if earliest := o.w.clock().Add(-time.Minute); o.m.journal.polledAt.Before(earliest) {
 				o.m.journal.polledAt = earliest
 			}
 		}},
 		{"treats an Orca restart as a cancellation", ruleSurvives, func(o *owner) {
-			if o.m.paused(o.w.clock()) {
+			if o.m.isPaused(o.w.clock()) {
 				o.m.Stop("canceled")
 			}
 		}},

@@ -20,7 +20,7 @@ type owner struct {
 	resumedAt   time.Duration
 
 	// recorded, ordered and taken are as in the driver. hasSaved reports that a Save has succeeded.
-	recorded, ordered, taken, hasSaved bool
+	recorded, ordered, takenOver, hasSaved bool
 	// writes counts the applies and saves in flight.
 	writes         int
 	ended, crashed bool
@@ -76,7 +76,7 @@ func (w *world) call(r *request) {
 // reconnect ends the plugin's call and makes a new one within a time.
 func (w *world) reconnect(r *request, within time.Duration) {
 	r.owner.replacedAt, r.owner = w.now, nil
-	w.after(w.upTo(within), func() { w.call(r) })
+	w.after(w.randomDuration(within), func() { w.call(r) })
 }
 
 func (w *world) respond(r *request, s State) {
@@ -104,7 +104,7 @@ func (o *owner) step() {
 	if o.ended {
 		return
 	}
-	if o.taken || o.suspendedAt != 0 {
+	if o.takenOver || o.suspendedAt != 0 {
 		o.suspend()
 		return
 	}
@@ -138,7 +138,7 @@ func (o *owner) start(action Action) {
 		o.writes++
 		o.apply(a, func(result Result) {
 			o.writes--
-			o.note(a.Member, result)
+			o.recordResult(a.Member, result)
 			o.m.ApplyEnded(a.Member, result)
 		})
 	case Check:
@@ -171,7 +171,7 @@ func (o *owner) start(action Action) {
 }
 
 // note records the result that the owner received for a member.
-func (o *owner) note(member string, result Result) {
+func (o *owner) recordResult(member string, result Result) {
 	o.w.logf("%s: %s answers %+v", o, member, result)
 	if result.Verdict != Success {
 		o.failed[member] = true
@@ -188,7 +188,7 @@ func (o *owner) suspend() {
 		return
 	}
 	o.ended = true
-	if state := o.m.State(); o.writes == 0 && o.recorded && !o.taken && state.Waves() > 0 {
+	if state := o.m.State(); o.writes == 0 && o.recorded && !o.takenOver && state.Waves() > 0 {
 		o.w.reached[suspended]++
 		o.save(Save{State: state, Changed: true}, func(Signals, bool) {})
 	}

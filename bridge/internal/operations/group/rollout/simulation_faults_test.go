@@ -30,7 +30,8 @@ func allFaults() []fault {
 			w.outageAtTakeover = true
 		}},
 		{"Orca restart", 20, true, func(w *world, r *request) {
-			r.orcaDownUntil = max(r.orcaDownUntil, w.now+w.upTo(oneOf(w, 30*time.Second, time.Minute, 4*time.Minute)))
+			r.orcaDownUntil = max(r.orcaDownUntil, w.now+w.randomDuration(oneOf(w, 30*time.Second, time.Minute,
+				4*time.Minute)))
 		}},
 		{"newer rollout", 35, true, startNewerRollout},
 		{"bridge partition and newer rollout", 20, true, func(w *world, r *request) {
@@ -39,21 +40,21 @@ func allFaults() []fault {
 		}},
 		{"bridge crash and agent restarts", 20, false, func(w *world, r *request) {
 			crashBridge(w, r)
-			w.after(w.upTo(time.Second), func() { restartAgents(w, r) })
+			w.after(w.randomDuration(time.Second), func() { restartAgents(w, r) })
 		}},
 		{"long database outage", 6, false, func(w *world, _ *request) {
-			w.databaseDownUntil, w.losesReplies = w.now+JournalTimeout+w.upTo(time.Minute), w.chance(30)
+			w.databaseDownUntil, w.losesReplies = w.now+JournalTimeout+w.randomDuration(time.Minute), w.chance(30)
 		}},
 		{"cancel", 10, false, func(_ *world, r *request) { r.orcaDownUntil = episodeStart + episodeTimeout }},
 		{"abort", 20, false, func(w *world, r *request) { w.requestStop(r, abortReason) }},
 		{"freeze", 15, false, func(w *world, _ *request) {
 			if w.frozenSince == 0 {
 				w.frozenSince = w.now
-				w.after(w.upTo(2*time.Minute), func() { w.frozenSince = 0 })
+				w.after(w.randomDuration(2*time.Minute), func() { w.frozenSince = 0 })
 			}
 		}},
 		{"agent disconnect", 25, false, func(w *world, _ *request) {
-			oneOf(w, w.clusters...).offlineUntil = w.now + w.upTo(90*time.Second)
+			oneOf(w, w.clusters...).offlineUntil = w.now + w.randomDuration(90*time.Second)
 		}},
 		{"agent restarts", 15, false, restartAgents},
 		{"repair by hand", 20, false, func(w *world, _ *request) { w.earlyCluster().content = nil }},
@@ -63,7 +64,7 @@ func allFaults() []fault {
 			}
 		}},
 		{"pods not ready", 25, false, func(w *world, r *request) {
-			r.targets[w.earlyCluster().name].readyAt = w.now + w.upTo(90*time.Second)
+			r.targets[w.earlyCluster().name].readyAt = w.now + w.randomDuration(90*time.Second)
 		}},
 	}
 }
@@ -92,7 +93,7 @@ func (w *world) maybeInjectFault(r *request, action Action) {
 	for n := oneOf(w, 1, 1, 2, 3); n > 0 && w.faultsLeft > 0; n-- {
 		w.faultsLeft--
 		f := oneOf(w, w.faults...)
-		w.after(w.upTo(oneOf(w, 10*time.Millisecond, 200*time.Millisecond, 3*time.Second)), func() {
+		w.after(w.randomDuration(oneOf(w, 10*time.Millisecond, 200*time.Millisecond, 3*time.Second)), func() {
 			w.logf("fault during %s: %s", r.id, f.name)
 			w.faultCount++
 			f.inject(w, r)
@@ -127,7 +128,7 @@ func crashBridge(w *world, r *request) {
 // partitionBridge cuts an owner off from the plugin and the database, but not from the agents. It keeps running.
 func partitionBridge(w *world, r *request) {
 	if o := r.owner; o != nil && o.hasSaved {
-		o.partitionedUntil = w.now + w.upTo(90*time.Second)
+		o.partitionedUntil = w.now + w.randomDuration(90*time.Second)
 		w.reconnect(r, oneOf(w, 100*time.Millisecond, time.Second, 90*time.Second))
 	}
 }
@@ -149,5 +150,5 @@ func interruptDatabase(w *world, _ *request) {
 			limit = min(limit, 5*time.Second) // A new rollout waits only for firstWriteTimeout.
 		}
 	}
-	w.databaseDownUntil, w.losesReplies = max(w.databaseDownUntil, w.now+limit-w.upTo(limit/4)), w.chance(40)
+	w.databaseDownUntil, w.losesReplies = max(w.databaseDownUntil, w.now+limit-w.randomDuration(limit/4)), w.chance(40)
 }

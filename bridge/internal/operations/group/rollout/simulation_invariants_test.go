@@ -123,7 +123,7 @@ func (w *world) checkJournal() {
 
 func (w *world) checkChanged(r *request, s State, source string) {
 	for _, member := range s.Members {
-		if r.targets[member.Name].effects > 0 && (!member.Changed || s.Outcome == Refused) {
+		if r.targets[member.Name].effects > 0 && (!member.Changed || s.Outcome == Rejected) {
 			w.violate(ruleChanged, "%s changed %s, but the %s has %+v", r.id, member.Name, source, s)
 		}
 	}

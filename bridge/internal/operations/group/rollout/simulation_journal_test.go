@@ -18,10 +18,10 @@ const (
 
 // row is a rollout in the journal.
 type row struct {
-	owner           *owner
-	state           State
-	stopReason      string
-	stoppedAt, seen time.Duration
+	owner                *owner
+	state                State
+	stopReason           string
+	stoppedAt, updatedAt time.Duration
 	// unchecked reports that checkJournal has not seen the row since it, or a member, changed.
 	unchecked bool
 }
@@ -33,7 +33,7 @@ type statement func(replied bool) bool
 // query runs statements one after another, with other events in between.
 func (o *owner) query(deadline time.Duration, statements []statement, done func(ok bool)) {
 	w := o.w
-	w.after(w.upTo(w.maxQueryDelay), func() {
+	w.after(w.randomDuration(w.maxQueryDelay), func() {
 		down := w.now < w.databaseDownUntil
 		switch {
 		case o.crashed:
@@ -45,7 +45,7 @@ func (o *owner) query(deadline time.Duration, statements []statement, done func(
 		case !statements[0](true):
 			done(false)
 		case len(statements) == 1:
-			w.after(w.upTo(w.maxQueryDelay), func() { done(true) })
+			w.after(w.randomDuration(w.maxQueryDelay), func() { done(true) })
 		default:
 			o.query(deadline, statements[1:], done)
 		}
@@ -64,7 +64,7 @@ func (o *owner) takeOver(done func(found *row, ok bool)) {
 	}
 	take := func(bool) bool {
 		if found != nil && r.row.owner == found.owner && r.row.state.Outcome == Running {
-			r.row.owner, r.row.seen = o, o.w.now
+			r.row.owner, r.row.updatedAt = o, o.w.now
 		}
 		return true
 	}
@@ -88,7 +88,7 @@ func (o *owner) save(a Save, done func(Signals, bool)) {
 		a.Changed = true
 		statements = append(statements, func(replied bool) bool {
 			if r.row == nil {
-				r.row = &row{owner: o, state: a.State, seen: w.now, unchecked: true}
+				r.row = &row{owner: o, state: a.State, updatedAt: w.now, unchecked: true}
 			}
 			o.recorded = replied
 			return true
@@ -118,14 +118,14 @@ func (o *owner) save(a Save, done func(Signals, bool)) {
 }
 
 // write stores a state or a heartbeat, unless another owner has taken the rollout over.
-func (o *owner) write(a Save, replied bool) (mine bool) {
+func (o *owner) write(a Save, replied bool) (owned bool) {
 	stored := o.r.row
 	if stored.owner != o {
 		o.w.reached[fencedOwner]++
-		o.taken = o.taken || replied
+		o.takenOver = o.takenOver || replied
 		return false
 	}
-	if stored.seen = o.w.now; a.Changed {
+	if stored.updatedAt = o.w.now; a.Changed {
 		stored.state, stored.unchecked = a.State, true
 		if !replied {
 			o.w.reached[ambiguousCommit]++
@@ -139,12 +139,12 @@ func (o *owner) order() (superseded, blockedBy string) {
 	w := o.w
 	for _, other := range w.requests {
 		switch stored := other.row; {
-		case other == o.r || stored == nil || stored.state.Outcome == Refused || !overlap(o.r.row.state, stored.state):
+		case other == o.r || stored == nil || stored.state.Outcome == Rejected || !overlap(o.r.row.state, stored.state):
 		case other.index > o.r.index:
 			w.reached[yieldedToNewerRollout]++
 			return supersededReason, ""
 		case stored.state.Outcome != Running:
-		case stored.stopReason == "" || w.now-stored.seen < SilenceTimeout:
+		case stored.stopReason == "" || w.now-stored.updatedAt < SilenceTimeout:
 			w.reached[blockedByOlderRollout]++
 			w.requestStop(other, supersededReason)
 			blockedBy = other.id

@@ -7,13 +7,13 @@ import "time"
 
 func failure(reason string) Result { return Result{Problem: Problem{Reason: reason}} }
 
-func untouched(verdict Verdict, reason string) Result {
+func untouchedResult(verdict Verdict, reason string) Result {
 	return Result{Problem: Problem{Reason: reason}, Verdict: verdict, Untouched: true}
 }
 
 // reaches reports whether the owner can send operations to a cluster. A new agent process does not connect to a bridge
 // that is gone or partitioned.
-func (o *owner) reaches(c *cluster) bool {
+func (o *owner) canReach(c *cluster) bool {
 	return o.w.now >= c.offlineUntil && (o.replacedAt == 0 || c.restartedAt < o.replacedAt)
 }
 
@@ -22,10 +22,10 @@ func (o *owner) dryRun(a DryRun) {
 	w.after(w.agentDelay(maxReadDelay), func() {
 		result := Result{Verdict: Success}
 		switch {
-		case !o.reaches(t.cluster) && w.skipAbsent:
+		case !o.canReach(t.cluster) && w.skipAbsent:
 			w.reached[skippedMember]++
-			result, t.skipped = untouched(Skip, "disconnected"), true
-		case !o.reaches(t.cluster):
+			result, t.skipped = untouchedResult(Skip, "disconnected"), true
+		case !o.canReach(t.cluster):
 			result = failure("disconnected")
 		case t.defect == rejectsDryRun:
 			w.reached[rejectedInPreflight]++
@@ -51,12 +51,12 @@ func (o *owner) apply(a Apply, report func(Result)) {
 		w.reached[continuedAfterPause]++
 	}
 	w.after(w.agentDelay(maxApplyDelay), func() {
-		result := untouched(Failure, "disconnected")
-		if o.reaches(t.cluster) && t.process == process {
+		result := untouchedResult(Failure, "disconnected")
+		if o.canReach(t.cluster) && t.process == process {
 			result = o.execute(a, t)
 		}
 		w.after(w.agentDelay(maxReadDelay), func() {
-			if !result.Untouched && !o.reaches(t.cluster) {
+			if !result.Untouched && !o.canReach(t.cluster) {
 				result = failure("outcome unknown")
 			}
 			t.applied = t.applied || result.Verdict == Success
@@ -83,9 +83,9 @@ func (o *owner) execute(a Apply, t *target) Result {
 	t.ledgerProcess, t.ledgerResult = t.process, Result{Verdict: Success}
 	switch t.defect {
 	case rejectsApply:
-		t.ledgerResult = untouched(Failure, "denied")
+		t.ledgerResult = untouchedResult(Failure, "denied")
 	case changedSinceDryRun:
-		t.ledgerResult = untouched(Conflict, "changed after the rollout started")
+		t.ledgerResult = untouchedResult(Conflict, "changed after the rollout started")
 	case failsHalfway:
 		w.change(o.r, t)
 		t.content, t.ledgerResult = nil, failure("internal error")
@@ -99,7 +99,7 @@ func (w *world) change(r *request, t *target) {
 	w.logf("%s changes %s", r.id, t.name)
 	t.effects++
 	w.checkChange(r, t)
-	t.content, t.newest, t.readyAt = r, r, w.now+w.upTo(w.maxStartupDelay)
+	t.content, t.newest, t.readyAt = r, r, w.now+w.randomDuration(w.maxStartupDelay)
 }
 
 // check reads a member until it is healthy or has failed. reported is the last reason sent to the machine.
@@ -113,7 +113,7 @@ func (o *owner) check(a Check, deadline time.Duration, reported string) {
 		switch {
 		case w.now > deadline:
 			result = failure("not healthy in time")
-		case !o.reaches(t.cluster):
+		case !o.canReach(t.cluster):
 			waiting = "disconnected"
 		case t.content != o.r:
 			if t.newest == o.r {
@@ -131,13 +131,13 @@ func (o *owner) check(a Check, deadline time.Duration, reported string) {
 			if waiting != reported {
 				o.deliver(func() { o.m.CheckProgressed(a.Member, waiting) })
 			}
-			w.after(w.upTo(2*time.Second), func() { o.check(a, deadline, waiting) })
+			w.after(w.randomDuration(2*time.Second), func() { o.check(a, deadline, waiting) })
 			return
 		}
 		if result.Verdict != Success && t.healthyAt != 0 {
 			w.reached[verificationFailed]++
 		}
-		o.note(a.Member, result)
+		o.recordResult(a.Member, result)
 		o.deliver(func() { o.m.CheckEnded(w.clock(), a.Member, result) })
 	})
 }

@@ -35,7 +35,7 @@ type world struct {
 	// benign reports that the episode has only faults that a rollout must survive.
 	benign bool
 	// slowness is the percentage of the agents' operations that are slow.
-	slowness        int
+	slowPercent     int
 	maxQueryDelay   time.Duration
 	maxStartupDelay time.Duration
 
@@ -121,7 +121,7 @@ type target struct {
 func newWorld(seed uint64) *world {
 	w := &world{rng: rand.New(rand.NewPCG(seed, 0)), now: episodeStart}
 	w.benign, w.skipAbsent, w.idempotent = w.chance(35), w.chance(50), w.chance(50)
-	w.slowness = oneOf(w, 0, 10, 50)
+	w.slowPercent = oneOf(w, 0, 10, 50)
 	w.maxQueryDelay = oneOf(w, 5*time.Millisecond, 50*time.Millisecond, 600*time.Millisecond)
 	w.maxStartupDelay = oneOf(w, time.Millisecond, 2*time.Second, 20*time.Second)
 	waveSize := 1 + w.rng.IntN(4)
@@ -175,7 +175,7 @@ func (w *world) startRollout() {
 	}
 	w.requests = append(w.requests, r)
 	if w.chance(60) { // A rollout from the CLI has no task that Orca polls.
-		w.after(w.upTo(pollInterval), func() { w.poll(r) })
+		w.after(w.randomDuration(pollInterval), func() { w.poll(r) })
 	}
 	w.call(r)
 }
@@ -197,14 +197,16 @@ func (w *world) clock() time.Time { return time.Unix(0, int64(w.now)) }
 
 func (w *world) chance(percent int) bool { return w.rng.IntN(100) < percent }
 
-func (w *world) upTo(d time.Duration) time.Duration { return 1 + time.Duration(w.rng.Int64N(int64(d))) }
+func (w *world) randomDuration(d time.Duration) time.Duration {
+	return 1 + time.Duration(w.rng.Int64N(int64(d)))
+}
 
 // agentDelay returns how long an agent takes for an operation.
 func (w *world) agentDelay(limit time.Duration) time.Duration {
-	if w.chance(w.slowness) {
-		return w.upTo(limit)
+	if w.chance(w.slowPercent) {
+		return w.randomDuration(limit)
 	}
-	return w.upTo(100 * time.Millisecond)
+	return w.randomDuration(100 * time.Millisecond)
 }
 
 func oneOf[T any](w *world, choices ...T) T { return choices[w.rng.IntN(len(choices))] }

@@ -27,8 +27,8 @@ const (
 	// Partial is a success in which members failed or were skipped.
 	Partial Outcome = "partial"
 	// Refused means that the rollout ended before its first wave.
-	Refused Outcome = "refused"
-	Stopped Outcome = "stopped"
+	Rejected Outcome = "refused"
+	Stopped  Outcome = "stopped"
 )
 
 // Succeeded reports whether the outcome is Complete or Partial.
