@@ -17,13 +17,13 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Groups stands between Clouddriver's endpoint and the accounts: it adds groups to them.
+// Groups wraps the account registry and the operation runner, and adds groups to both.
 type Groups struct {
 	Options
 
 	metrics   *metrics
 	startedAt time.Time
-	// buffered counts the bytes of members' answers that are not merged yet.
+	// bufferedBytes counts the bytes of member responses that are not merged yet.
 	bufferedBytes atomic.Int64
 }
 
@@ -32,31 +32,31 @@ var (
 	_ call.Runner   = (*Groups)(nil)
 )
 
-// Options is what Groups are made of.
+// Options configures Groups.
 type Options struct {
-	// Accounts get the groups beside them, Runner does the parts of their members.
+	// Accounts provides the ordinary accounts, and Runner runs operations on them.
 	Accounts call.Accounts
 	Runner   call.Runner
-	// Rules may change. Whoever changes them has Accounts say that its list has changed.
+	// Specs returns the current groups. When they change, the caller must make Accounts signal a change.
 	Specs   func() []groupspec.Spec
 	Breaker *CircuitBreaker
-	// Frozen describes the freeze of a group or an account, such as "frozen until 12:00 by ada: reason". It returns ""
-	// if there is none.
+	// DescribeFreeze describes the freeze of a group or an account, such as "frozen until 12:00 by ada: reason". It
+	// returns "" if there is none.
 	DescribeFreeze func(name string) string
 	Journal        Journal
 	DesiredState   DesiredStateStore
-	// Sealer encrypts the secret parts of the journal and the desired state.
+	// Encrypter encrypts the secret parts of the journal and the desired state.
 	Encrypter Encrypter
-	// Processes are those of agents that serve an account, sorted.
+	// AgentProcesses returns the sorted IDs of the agent processes that serve an account.
 	AgentProcesses func(account string) []string
-	// Bridge is this one's name.
+	// Bridge is the name of this bridge.
 	Bridge string
-	// Metrics gets what became of changes.
+	// Metrics registers the rollout metrics.
 	Metrics prometheus.Registerer
 	Log     *slog.Logger
 }
 
-// New adds groups to accounts.
+// New returns a Groups that wraps opts.Accounts and opts.Runner.
 func New(opts Options) *Groups {
 	return &Groups{Options: opts, metrics: newMetrics(opts.Metrics), startedAt: time.Now()}
 }
@@ -71,10 +71,10 @@ func (g *Groups) List() ([]call.Account, bool) {
 	return listed, complete
 }
 
-// Complete implements call.Accounts.
+// IsComplete implements call.Accounts.
 func (g *Groups) IsComplete() bool { return g.Accounts.IsComplete() }
 
-// Own are the groups alone.
+// GroupAccounts returns only the accounts that represent groups.
 func (g *Groups) GroupAccounts() []call.Account {
 	all, _ := g.Accounts.List()
 	return g.groupAccounts(all)
@@ -89,16 +89,16 @@ func (g *Groups) groupAccounts(all []call.Account) (groups []call.Account) {
 	return groups
 }
 
-// State is a group as it is now.
+// State is the current state of a group.
 type State struct {
 	Name string
-	// Waves are its members, in the order in which they get a change.
+	// Waves lists the members in rollout order.
 	Waves [][]string
-	// Problem is why Clouddriver does not have it; "": it has.
+	// Problem is why the group is hidden from Clouddriver. It is empty if the group is visible.
 	Problem string
 }
 
-// States tells of all groups of the configuration.
+// States returns the state of every group.
 func (g *Groups) States() (states []State) {
 	specs := g.Specs()
 	if len(specs) == 0 {
@@ -108,7 +108,7 @@ func (g *Groups) States() (states []State) {
 	for _, r := range specs {
 		_, problem := groupAccount(&r, all)
 		if !complete {
-			problem = "" // accounts that are not known yet may be its members
+			problem = "" // Accounts that are not loaded yet may be members.
 		}
 		states = append(states, State{Name: r.Name, Waves: r.SplitWaves(accountNames(membersOf(&r, all))),
 			Problem: problem})
@@ -116,7 +116,7 @@ func (g *Groups) States() (states []State) {
 	return states
 }
 
-// Problems says which groups Clouddriver does not have, and why.
+// Problems returns a message for each group that is hidden from Clouddriver.
 func (g *Groups) Problems() (problems []string) {
 	for _, s := range g.States() {
 		if s.Problem != "" {
@@ -211,7 +211,7 @@ func groupAccount(r *groupspec.Spec, all []call.Account) (account call.Account, 
 	}, ""
 }
 
-// unanimous returns the value of a setting if all members agree on it. Otherwise it returns "", which selects
+// commonSetting returns the value of a setting if all members agree on it. Otherwise it returns "", which selects
 // Clouddriver's default. members must not be empty.
 func commonSetting(members []call.Account, setting func(*linkv1.Account) string) string {
 	value := setting(members[0].Declared)
@@ -221,14 +221,15 @@ func commonSetting(members []call.Account, setting func(*linkv1.Account) string)
 	return value
 }
 
-// declared are the custom resources that members' agents name; what the first member says of a kind holds.
+// declaredCustomResources returns the custom resources that the members declare. For each kind, the first declaration
+// wins.
 func declaredCustomResources(members []call.Account) []*linkv1.CustomResource {
 	return mergeCustomResources(members, func(a call.Account) []*linkv1.CustomResource {
 		return a.Declared.GetCustomResources()
 	})
 }
 
-// facts are the allowed namespaces and the custom resources of all members together.
+// mergeFacts returns the union of the members' allowed namespaces and of their custom resources.
 func mergeFacts(members []call.Account, allowed scope) *linkv1.Facts {
 	namespaces := map[string]bool{}
 	for _, m := range members {

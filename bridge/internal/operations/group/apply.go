@@ -86,8 +86,8 @@ func (a *memberResult) changedNothing(step plan.Step) bool {
 	return a.isDisconnected() || errors.As(a.err, &frozen) || rejected && step.Ref.Name != ""
 }
 
-// recheck reads the objects again just before they change. Someone may have changed the member's own account since the
-// dry run, and the rollout must not overwrite that newer change.
+// recheck reads the objects again just before they are changed. A user may have deployed directly to the member since
+// the dry run, and the rollout must not overwrite that newer change.
 func (e *execution) recheck(ctx context.Context, a rollout.Apply, detail *memberDetail) rollout.Result {
 	e.mu.Lock()
 	overlapped := e.detail.Overlapped[a.Member]
@@ -154,13 +154,14 @@ func (e *execution) runOp(ctx context.Context, member string, op *linkv1.Operati
 	}
 }
 
-// isTracked reports whether the rollout remembers how a step left its object.
+// isTracked reports whether the rollout records the state of a step's object after the change.
 func isTracked(step plan.Step) bool {
 	return !step.Traffic && step.Op.GetDelete() == nil &&
 		(step.Manifest != nil || !step.IsIdempotent() || step.Ref.IsWorkload() || step.Ref.Is("configMap", "secret"))
 }
 
-// track takes the fingerprint of an object that a step has just changed. It returns the answer of a read that failed.
+// recordFingerprint records the fingerprint of an object that a step has just changed. If the object cannot be read, it
+// returns the failed result.
 func (e *execution) recordFingerprint(ctx context.Context, step plan.Step, detail *memberDetail,
 	result memberResult) memberResult {
 	if !isTracked(step) {

@@ -11,17 +11,17 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file finds out what became of the steps that were in flight when a rollout lost its owner.
+// This file determines the outcome of the steps that were in flight when a rollout lost its owner.
 
-// ledgerTTL is how long agents certainly remember the IDs of changes (link.LedgerConfig.Retain).
+// ledgerTTL is how long agents are guaranteed to retain the IDs of changes (link.LedgerConfig.Retain).
 const ledgerTTL = 9 * time.Minute
 
 var errUnknownResult = errors.New("outcome unknown: the bridge stopped during the change, and the change cannot be retried safely; check the resource in this cluster")
 
 // awaitLedger waits for the agent process that served a member when its wave started. It reports whether that process
-// is connected and still knows which steps it has run.
+// is connected and its ledger still lists the steps that it ran.
 func (e *execution) awaitLedger(ctx context.Context, member string, detail *memberDetail) bool {
-	if len(detail.Processes) != 1 { // With several replicas, it is unknown which one was asked.
+	if len(detail.Processes) != 1 { // With several replicas, it is unknown which replica received the step.
 		return false
 	}
 	for deadline := time.Now().Add(reconnectTimeout); !slices.Equal(e.g.AgentProcesses(member), detail.Processes); {
@@ -49,7 +49,7 @@ func (e *execution) resumeStep(ctx context.Context, member string, i int, detail
 	}
 	repeat := func() memberResult { return e.runStep(ctx, member, i, e.row.Owner) }
 	if step.Traffic {
-		// Adding a label is idempotent, and removing one that is gone is invalid.
+		// Adding a label is idempotent, and removing an already removed label fails as Invalid.
 		if a := repeat(); !a.failedWith("Invalid") {
 			return a
 		}

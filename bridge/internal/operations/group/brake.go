@@ -11,25 +11,28 @@ import (
 )
 
 const (
-	// brakeWithin is how long a failure counts.
+	// failureWindow is how long a failed change counts toward the circuit breaker.
 	failureWindow = 10 * time.Minute
-	// brakeLeast is how many accounts have to fail: a share of few accounts says little.
+	// minFailingAccounts is the number of accounts that must fail before the breaker opens, because a percentage of a
+	// few accounts is not meaningful.
 	minFailingAccounts = 5
-	// brakeInterval is between two looks; before a wave, what is older than brakeFresh is looked at again.
+	// breakerPollInterval is how often failures are counted. Before a wave, a count older than failureCountTTL is
+	// refreshed.
 	breakerPollInterval, failureCountTTL = 10 * time.Second, time.Second
 )
 
-// BrakeStore counts the accounts whose last change failed (store.Store).
+// CircuitBreakerStore counts the accounts whose latest change failed. It is implemented by store.Store.
 type CircuitBreakerStore interface {
 	CountFailingAccounts(ctx context.Context, timeoutCtx time.Duration) (changed, failing int, err error)
 	ResetCircuitBreaker(ctx context.Context, actor string) error
 }
 
-// Brake stops all groups while changes fail in too many accounts, whoever made them: the cause is likely to be one that
-// the next cluster has, too. While the database is away, what was known last holds.
+// CircuitBreaker blocks changes to all groups while changes from any source are failing in too many accounts, because
+// the same cause is likely to affect the next cluster. While the database is unavailable, the breaker keeps its last
+// state.
 type CircuitBreaker struct {
 	store CircuitBreakerStore
-	// percent of the accounts that had a change may fail; 0: all may.
+	// maxFailurePercent returns the percentage of recently changed accounts that may fail. Zero disables the breaker.
 	maxFailurePercent func() int
 	log               *slog.Logger
 
@@ -39,7 +42,7 @@ type CircuitBreaker struct {
 	open             bool
 }
 
-// NewBrake makes a brake. Run has to follow the fleet.
+// NewCircuitBreaker returns a closed breaker. Call Run to keep it up to date.
 func NewCircuitBreaker(store CircuitBreakerStore, maxFailurePercent func() int, metrics prometheus.Registerer,
 	log *slog.Logger) *CircuitBreaker {
 	b := &CircuitBreaker{store: store, maxFailurePercent: maxFailurePercent, log: log}
@@ -57,7 +60,7 @@ func NewCircuitBreaker(store CircuitBreakerStore, maxFailurePercent func() int, 
 	return b
 }
 
-// Run follows the fleet until ctx ends.
+// Run polls the failure counts until ctx is done.
 func (b *CircuitBreaker) Run(ctx context.Context) error {
 	ticker := time.NewTicker(breakerPollInterval)
 	defer ticker.Stop()
@@ -71,7 +74,7 @@ func (b *CircuitBreaker) Run(ctx context.Context) error {
 	}
 }
 
-// Problem says why groups change nothing now; "": they do.
+// Problem returns why the breaker is open, or "" if it is closed.
 func (b *CircuitBreaker) Problem() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -81,13 +84,13 @@ func (b *CircuitBreaker) Problem() string {
 	return fmt.Sprintf("the circuit breaker for groups is open because the latest change failed in %d of the %d accounts changed within %s (run \"fairlead group reset\" to reset it)", b.failing, b.changed, failureWindow)
 }
 
-// refusal is Problem as it is at this moment.
+// check is like Problem, but refreshes the failure counts first.
 func (b *CircuitBreaker) check(ctx context.Context) string {
 	b.refresh(ctx, failureCountTTL)
 	return b.Problem()
 }
 
-// Release has what failed until now count no more.
+// Reset closes the breaker by discarding all failures so far.
 func (b *CircuitBreaker) Reset(ctx context.Context, actor string) error {
 	if err := b.store.ResetCircuitBreaker(ctx, actor); err != nil {
 		return err
@@ -96,7 +99,7 @@ func (b *CircuitBreaker) Reset(ctx context.Context, actor string) error {
 	return nil
 }
 
-// look counts again what is older than fresh.
+// refresh reloads the failure counts if they are older than maxAge.
 func (b *CircuitBreaker) refresh(ctx context.Context, maxAge time.Duration) {
 	maxPercent := b.maxFailurePercent()
 	b.mu.Lock()

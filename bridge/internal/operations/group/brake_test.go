@@ -38,7 +38,7 @@ func TestCircuitBreaker_StopsRolloutUntilReset(t *testing.T) {
 		w := newFixture(30)
 		g := w.groups()
 		w.intercept = func(_ string, op *linkv1.Operation) (*linkv1.Outcome, string, error) {
-			if op.GetApply() != nil { // the first wave
+			if op.GetApply() != nil { // This is the first wave.
 				w.mu.Lock()
 				w.changedAccounts, w.failingAccounts = 10, 9
 				w.mu.Unlock()

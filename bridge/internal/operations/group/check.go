@@ -69,7 +69,7 @@ func (e *execution) check(ctx context.Context, a rollout.Check, report func(reas
 		if o.result != nil {
 			return *o.result
 		}
-		// Follow this object for a while, and then look at all of them again.
+		// Watch this object for a while, and then inspect all objects again.
 		for until := time.Now().Add(watchTimeout); o.result == nil && ctx.Err() == nil; {
 			if o.reason != reason {
 				reason = o.reason

@@ -60,7 +60,8 @@ func (e *execution) updateDesiredState(ctx context.Context, state rollout.State)
 	if !state.Outcome.Succeeded() {
 		return nil
 	}
-	// The heartbeat keeps a newer rollout waiting. If one has already asked this rollout to stop, its state counts.
+	// The heartbeat keeps a newer rollout waiting. If a newer rollout has already requested a stop, its desired state
+	// takes precedence.
 	if err := e.write(ctx, rollout.Save{}); err != nil {
 		return err
 	}
@@ -70,7 +71,7 @@ func (e *execution) updateDesiredState(ctx context.Context, state rollout.State)
 	return e.storeDesired(ctx, steps)
 }
 
-// outdate marks every object that the rollout changes as outdated.
+// markOutdated marks every object that the rollout changes as outdated.
 func (e *execution) markOutdated(ctx context.Context, steps []plan.Step) (err error) {
 	if len(steps) == 1 && (steps[0].Op.GetRolloutRestart() != nil || steps[0].Op.GetRolloutPause() != nil ||
 		steps[0].Op.GetRolloutResume() != nil) {

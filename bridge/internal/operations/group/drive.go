@@ -21,17 +21,17 @@ const (
 	minProgressInterval, maxProgressInterval = 5 * time.Second, time.Minute
 )
 
-// driver runs the actions of a machine. Only the goroutine of drive touches the machine; actions run in goroutines of
-// their own and send their results back as events.
+// driver runs the actions of a machine. Only the goroutine of drive accesses the machine; actions run in separate
+// goroutines and send their results back as events.
 type driver struct {
 	*execution
 
 	machine *rollout.Machine
-	// work outlives the caller's context, because canceling a change in flight would make its result unknown.
+	// workCtx outlives the caller's context, because canceling a change in flight would make its result unknown.
 	workCtx context.Context
 	events  chan func()
 	running sync.WaitGroup
-	// writes counts the applies and saves in flight.
+	// writesInFlight counts the running applies and saves.
 	writesInFlight int
 	suspended      bool
 
@@ -127,7 +127,7 @@ func (d *driver) start(ctx context.Context, action rollout.Action) {
 	}
 }
 
-// mayChange asks the machine from the goroutine of an action.
+// mayChange calls Machine.MayChange on behalf of an action's goroutine.
 func (d *driver) mayChange() bool {
 	reply := make(chan bool, 1)
 	d.send(func() { reply <- !d.suspended && d.machine.MayChange(time.Now()) })
@@ -146,7 +146,7 @@ func (d *driver) send(event func()) {
 	}
 }
 
-// suspend lets the writes in flight end and records their results for the next owner.
+// suspend waits for the writes in flight and records their results for the next owner.
 func (d *driver) suspend() {
 	d.suspended = true
 	timeout := time.NewTimer(suspendTimeout)

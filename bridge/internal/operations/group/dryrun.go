@@ -14,7 +14,8 @@ import (
 
 // This file runs the DryRun action: it validates the plan of one member without changing the member.
 
-// dryRun asks a member whether it accepts every step of its plan, and notes the state of its objects.
+// dryRun validates every step of a member's plan with a server-side dry run, and records the state of the member's
+// objects.
 func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
 	p, detail := e.plans[member], e.member(member)
 	defer e.recordClaims(member, detail)
@@ -46,7 +47,7 @@ func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
 	return rollout.Result{Verdict: rollout.Success}
 }
 
-// unavailable turns the failure of a disconnected member into a skip if the group allows that.
+// skipIfDisconnected turns the failure of a disconnected member into a skip if the group allows that.
 func (e *execution) skipIfDisconnected(r rollout.Result, disconnected bool) rollout.Result {
 	switch {
 	case disconnected && e.spec.SkipAbsent:
@@ -91,8 +92,8 @@ func (e *execution) takeBaseline(ctx context.Context, member string, step plan.S
 	return rollout.Result{Verdict: rollout.Success}, true
 }
 
-// inherit returns the object as the previous attempt left it, if that attempt applied step to the member and the object
-// has not changed since. It returns an error if that is unknown.
+// inheritFromPreviousAttempt returns the object as the previous attempt left it, if that attempt applied step to the
+// member and the object has not changed since. It returns an error if that cannot be determined.
 func (e *execution) inheritFromPreviousAttempt(member string, step plan.Step, live plan.Fingerprint) (_ trackedObject,
 	found bool, err error) {
 	if e.previous == nil {
@@ -121,7 +122,7 @@ func (e *execution) inheritFromPreviousAttempt(member string, step plan.Step, li
 		"member accounts directly", e.previous.row.ID, step.Ref)
 }
 
-// collides reports whether a step would give an existing version other content.
+// hasVersionCollision reports whether a step would overwrite an existing version with different content.
 func hasVersionCollision(step plan.Step, live plan.Object) bool {
 	return live != nil && step.Manifest.IsVersioned() && !live.HasContent(step.Manifest)
 }
@@ -153,7 +154,8 @@ func (e *execution) dryRunOp(ctx context.Context, member string, op *linkv1.Oper
 	})
 }
 
-// excuse returns a success in place of a failed dry run that says nothing about the real change.
+// ignoreSpuriousFailure returns a success instead of a dry run failure that does not predict a failure of the real
+// change.
 func (e *execution) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i int, detail *memberDetail,
 	a memberResult) memberResult {
 	step, message := p.Steps[i], a.message(nil)
@@ -180,8 +182,8 @@ func (e *execution) ignoreSpuriousFailure(ctx context.Context, p *plan.Plan, i i
 	return successResult(a.member)
 }
 
-// validateElsewhere validates a manifest whose namespace does not exist yet, by a dry run in the default namespace.
-// Only schema errors count, because permissions, quotas and policies differ between namespaces.
+// validateInDefaultNamespace validates a manifest whose namespace does not exist yet, with a dry run in the default
+// namespace. Only schema errors count, because permissions, quotas and policies differ between namespaces.
 func (e *execution) validateInDefaultNamespace(ctx context.Context, member string, step plan.Step) memberResult {
 	manifest, metadata := maps.Clone(step.Manifest), maps.Clone(step.Manifest.Map("metadata"))
 	if metadata == nil {
@@ -200,7 +202,7 @@ func (e *execution) validateInDefaultNamespace(ctx context.Context, member strin
 	return successResult(member)
 }
 
-// noteDeletions claims the objects that a step deletes. Only the dry run knows what a selector matches.
+// recordDeletions claims the objects that a step deletes. Only the dry run reveals which objects a selector matches.
 func (e *execution) recordDeletions(step plan.Step, effects []*linkv1.Effect) {
 	if step.Op.GetDelete() == nil || step.Recreate {
 		return

@@ -15,7 +15,7 @@ import (
 
 // This file has the state that all phases of a rollout share.
 
-// errTaken ends an execution whose rollout another process has taken over.
+// errTakenOver ends an execution whose rollout another process has taken over.
 var errTakenOver = errors.New("another bridge has taken over the rollout")
 
 // execution is one owner's run of a rollout.
@@ -23,7 +23,7 @@ type execution struct {
 	request
 
 	g *Groups
-	// agentDeadline is until when the dry run waits for disconnected agents.
+	// agentDeadline is when the dry run stops waiting for disconnected agents.
 	agentDeadline time.Time
 	// previous is the attempt that this rollout retries, or nil.
 	previous *record
@@ -39,7 +39,7 @@ type execution struct {
 	row      store.Rollout
 	excluded []string
 	recorded bool
-	// ordered reports that no older rollout is in the way any more.
+	// ordered reports that no older rollout blocks this rollout anymore.
 	ordered bool
 
 	mu     sync.Mutex
@@ -90,7 +90,7 @@ func (e *execution) stepFailure(member string, step plan.Step, problem rollout.P
 	return rollout.Result{Problem: problem}
 }
 
-// reason returns a problem in the bridge's own words.
+// problemf returns a problem with a formatted reason that the bridge, not the cluster, generated.
 func problemf(format string, args ...any) rollout.Problem {
 	return rollout.Problem{Reason: fmt.Sprintf(format, args...)}
 }

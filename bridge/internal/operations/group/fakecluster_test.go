@@ -25,7 +25,7 @@ const (
 // newNamespace is the only namespace that must be created before it is used.
 const newNamespace = "new"
 
-// cluster is a member's API server, controllers and agent. The world's mutex guards it.
+// fakeCluster simulates a member's API server, controllers and agent. The fixture's mutex guards it.
 type fakeCluster struct {
 	objects map[string]plan.Object
 	// previous has the pod template that an undo restores.

@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// plain seals nothing.
+// noopEncrypter is an Encrypter that stores plaintext.
 type noopEncrypter struct{}
 
 func (noopEncrypter) Encrypt(_ string, secret []byte) ([]byte, error)     { return secret, nil }
@@ -24,20 +24,21 @@ type fault int
 
 const (
 	noFault fault = iota
-	// rejected fails without an effect, and ambiguous fails after the commit.
+	// rejectQuery fails without an effect, and ambiguousCommit fails after the commit.
 	rejectQuery
 	ambiguousCommit
 )
 
-// database has the tables of the journal and the desired state. The world's mutex guards it. The real queries are
-// tested in package store.
+// fakeDatabase holds the tables of the journal and the desired state. The fixture's mutex guards it. The real queries
+// are tested in package store.
 type fakeDatabase struct {
 	journal map[string]*journalRow
 	parts   map[string][]store.LegacyMemberResult
 	polls   map[string]time.Time
 	// desired is indexed by group and object.
 	desired map[[2]string]store.GroupObject
-	// fault may be nil. It gets the first word of a method, such as "Save", and runs with the world's mutex held.
+	// fault may be nil. It receives the first word of a method name, such as "Save", and runs with the fixture's mutex
+	// held.
 	fault func(query string) fault
 }
 

@@ -58,7 +58,7 @@ func versioned(manifest, version string) string {
 	return toJSON(o)
 }
 
-// webKey is the key of the Deployment that web applies.
+// webKey is the key of the Deployment that applyWeb applies.
 const webKey = "deployment/n/web"
 
 func applyWeb(image string) command { return applyCommand(workload("Deployment", "web", image)) }
@@ -109,7 +109,7 @@ func newStage(operation string, commands ...command) *stage {
 
 func deploy(commands ...command) *stage { return newStage("Deploy", commands...) }
 
-// in makes the stage part of a pipeline. execution has the form "execution:stage:task".
+// inPipeline makes the stage part of a pipeline. execution has the form "execution:stage:task".
 func (s *stage) inPipeline(execution string) *stage {
 	s.execution = execution
 	return s

@@ -44,7 +44,7 @@ func (e *execution) finish(ctx context.Context, state rollout.State) result {
 	return r
 }
 
-// messages returns the error or the warnings of an ended rollout. With detailed, they may quote Secrets.
+// resultMessages returns the error or the warnings of a finished rollout. If detailed is true, they may quote Secrets.
 func resultMessages(group string, state rollout.State, detailed bool) (errorMessage string, warnings []string) {
 	switch {
 	case state.Outcome == rollout.Running:

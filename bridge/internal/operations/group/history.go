@@ -13,8 +13,8 @@ import (
 	"github.com/fairlead/fairlead/internal/backoff"
 )
 
-// This file has the changes that depend on earlier rollouts of their object: an undo, and the retry of a change that
-// must not be applied twice.
+// This file handles the changes that depend on earlier rollouts of their object: an undo, and the retry of a change
+// that must not be applied twice.
 
 const (
 	// retryTTL is how long after a stopped rollout the same change counts as its retry.
@@ -112,7 +112,7 @@ func (g *Groups) history(ctx context.Context, group string, members []string,
 	key string) (history []*record, err error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
-	// The group is also asked for by name, so that busy groups with other members cannot crowd its rollouts out.
+	// Also query the group by name, so that rollouts of other busy groups cannot push its rollouts past the limit.
 	var rows []store.Rollout
 	for _, name := range []string{group, ""} {
 		more, err := g.Journal.ObjectRollouts(ctx, name, key, maxHistory)
@@ -145,8 +145,8 @@ func (g *Groups) history(ctx context.Context, group string, members []string,
 	return history, nil
 }
 
-// retries reports whether this rollout repeats one that did not finish. The plan of a member that already has an undo
-// differs, so the untouched members decide if there are any.
+// isRetryOf reports whether this rollout repeats an unfinished rollout. The plan differs for a member that has already
+// been rolled back, so only the unchanged members are compared, if there are any.
 func (e *execution) isRetryOf(previous *record) bool {
 	if previous.state.Outcome.Succeeded() || previous.row.Age > retryTTL || previous.row.Verb != e.verb {
 		return false
@@ -165,8 +165,8 @@ func (e *execution) isRetryOf(previous *record) bool {
 	return len(deciding) > 0 && !slices.Contains(deciding, false)
 }
 
-// undoable returns, for each member, the pod template changes of the rollouts that did not complete since the member's
-// last successful one. It returns nil if there is no such rollout.
+// undoableChanges returns, for each member, the pod template changes of the incomplete rollouts since the member's last
+// successful rollout. It returns nil if there is no such rollout.
 func undoableChanges(history []*record, members []string, key string) (changes map[string][]trackedObject) {
 	searching := map[string]bool{}
 	for _, name := range members {

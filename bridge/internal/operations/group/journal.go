@@ -14,13 +14,14 @@ const (
 	journalTimeout = 10 * time.Second
 	// interruptedTimeout is how long a running rollout may be without an owner before it counts as interrupted.
 	interruptedTimeout = 5 * time.Minute
-	// journalTTL is how long rollouts stay in the journal, and so how long an undo knows about a stopped rollout.
+	// journalTTL is how long rollouts stay in the journal, and so how long an undo can take a stopped rollout into
+	// account.
 	journalTTL = 7 * 24 * time.Hour
 	// sweepInterval is how often the journal is cleaned up, and maxSweptRows how many old rows are deleted at a time.
 	sweepInterval, maxSweptRows = time.Minute, 100
 )
 
-// interrupted is the journal's state for a rollout that lost its owner. It can still be resumed.
+// stateInterrupted is the journal's state for a rollout that lost its owner. Such a rollout can still be resumed.
 const stateInterrupted = "interrupted"
 
 // Journal stores the progress of rollouts, so that any bridge can resume, order or stop them (store.Store).
@@ -44,13 +45,13 @@ type Journal interface {
 	PruneRollouts(ctx context.Context, age time.Duration, limit int) error
 }
 
-// Sealer encrypts what is stored (identity.Key).
+// Encrypter encrypts and decrypts stored data. It is implemented by the bridge's encryption key.
 type Encrypter interface {
 	Encrypt(name string, secret []byte) ([]byte, error)
 	Decrypt(name string, ciphertext []byte) ([]byte, error)
 }
 
-// Loop marks rollouts without an owner as interrupted and deletes old ones, until ctx ends.
+// RunCleanup marks rollouts without an owner as interrupted and deletes old rollouts, until ctx is done.
 func (g *Groups) RunCleanup(ctx context.Context) error {
 	ticker := time.NewTicker(sweepInterval)
 	defer ticker.Stop()

@@ -12,8 +12,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// dies runs a change whose bridge crashes right after one of the members has applied it. It returns the ID by
-// which the change can be resumed.
+// crashDuring runs a change whose bridge crashes right after crashMember has applied it. It returns the ID with which
+// the change can be resumed.
 func (w *fixture) crashDuring(t *testing.T, op *linkv1.Operation, crashMember string) (resume string) {
 	t.Helper()
 	b, ctx := w.newCrashableBridge(t)
@@ -32,7 +32,7 @@ func (w *fixture) crashDuring(t *testing.T, op *linkv1.Operation, crashMember st
 	return resume
 }
 
-// again asks for a change that broke off.
+// resumeCommand resumes an interrupted change on a new bridge.
 func (w *fixture) resumeCommand(t *testing.T, op *linkv1.Operation, resume string) (output, problem string) {
 	t.Helper()
 	return runOn(call.WithResumption(t.Context(), call.Resumption{Resume: resume}), w.groups(), op, true)
@@ -42,8 +42,8 @@ func TestResume_ChangesEachMemberOnce(t *testing.T) {
 	invariant.AtMostOnce(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newFixture(30)
-		w.clusters["shop-00"].version = 1000           // Its answer is the only one with this UID.
-		resume := w.crashDuring(t, applyOp, "shop-02") // in the second of three waves
+		w.clusters["shop-00"].version = 1000           // Only its response has this UID.
+		resume := w.crashDuring(t, applyOp, "shop-02") // It is in the second of three waves.
 		dryRuns := len(w.dryRuns)
 		output, problem := w.resumeCommand(t, applyOp, resume)
 		slices.Sort(w.changed)
@@ -52,7 +52,7 @@ func TestResume_ChangesEachMemberOnce(t *testing.T) {
 			w.journal[resume].State != "complete" {
 			t.Errorf("%q %s: changed %v, journal %+v", output, problem, w.changed, w.journal[resume])
 		}
-		// The exit of that was lost, too.
+		// Resume again, as if that response had been lost too.
 		if output, problem := w.resumeCommand(t, applyOp, resume); problem != "" ||
 			!strings.Contains(output, "uid-1001") || len(w.changed) != 30 {
 			t.Errorf("%q %s: changed %v", output, problem, w.changed)

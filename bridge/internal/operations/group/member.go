@@ -22,14 +22,14 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file sends operations to single members and classifies their answers.
+// This file sends operations to single members and classifies their results.
 
 const (
 	// maxConcurrent limits the members that one command or rollout addresses at a time.
 	maxConcurrent = 64
 	// reconnectTimeout is how long agents may take to connect to a bridge that has just started.
 	reconnectTimeout = 20 * time.Second
-	// retryInterval is the delay before a member is asked again.
+	// retryInterval is the delay before an operation on a member is retried.
 	retryInterval = time.Second
 	// readTimeout limits the read of one object.
 	readTimeout = time.Minute
@@ -42,7 +42,7 @@ const stepTimeout = 10 * time.Minute
 
 var errOutputTooLong = errors.New("the cluster's response is too large")
 
-// answer is the result of one operation on one member.
+// memberResult is the result of one operation on one member.
 type memberResult struct {
 	member  string
 	outcome *linkv1.Outcome
@@ -73,7 +73,7 @@ func (a *memberResult) problem(op *linkv1.Operation, secret bool) rollout.Proble
 	return p
 }
 
-// disconnected reports whether no agent took the operation.
+// isDisconnected reports whether no agent picked up the operation.
 func (a *memberResult) isDisconnected() bool {
 	var started interface{ NotStarted() bool }
 	return errors.As(a.err, &started) && started.NotStarted() ||
@@ -86,7 +86,8 @@ func (a *memberResult) failedWith(reason string) bool {
 	return len(failures) == 1 && failures[0].GetReason() == reason
 }
 
-// notFound reports whether the object or its kind does not exist. kubectl's logs command wraps the API server's error.
+// isNotFound reports whether the object or its kind does not exist. kubectl's logs command wraps the API server's
+// error.
 func (a *memberResult) isNotFound() bool {
 	failures := a.outcome.GetFailures()
 	return a.failedWith("NotFound") || len(failures) == 1 &&
@@ -94,7 +95,7 @@ func (a *memberResult) isNotFound() bool {
 			strings.HasPrefix(failures[0].GetMessage(), "error from server (NotFound)"))
 }
 
-// call runs an operation on a member. The output has a buffer of its own, so that other commands cannot truncate it.
+// call runs an operation on a member. The output gets a dedicated buffer, so that other commands cannot truncate it.
 func (g *Groups) call(ctx context.Context, member string, op *linkv1.Operation, mutation bool) memberResult {
 	return g.callInto(ctx, member, op, mutation, &limitedBuffer{used: new(atomic.Int64), limit: limits.ObjectBytes})
 }
@@ -106,7 +107,7 @@ func (g *Groups) callInto(ctx context.Context, member string, op *linkv1.Operati
 		truncated: output.truncated}
 }
 
-// awaitAgent repeats an operation that changes nothing while the member's agent is disconnected, until a deadline.
+// awaitAgent retries a read-only operation while the member's agent is disconnected, until the deadline.
 func awaitAgent(ctx context.Context, deadline time.Time, call func() memberResult) memberResult {
 	for {
 		a := call()
@@ -116,13 +117,13 @@ func awaitAgent(ctx context.Context, deadline time.Time, call func() memberResul
 	}
 }
 
-// agentDeadline returns until when to wait for disconnected agents, from now on.
+// agentDeadline returns the deadline for a wait for disconnected agents that starts now.
 func (g *Groups) agentDeadline(r *groupspec.Spec) time.Time {
 	return time.Now().Add(max(r.AwaitAbsent, reconnectTimeout-time.Since(g.startedAt)))
 }
 
-// get reads an object. If the object does not exist, it is nil and the answer is a success. With afterVersion, the
-// agent waits for up to watchTimeout until the object has another resourceVersion.
+// get reads an object. If the object does not exist, it returns nil and a successful result. If afterVersion is set,
+// the agent waits up to watchTimeout for the object to have a different resourceVersion.
 func (g *Groups) get(ctx context.Context, member string, ref plan.Ref, afterVersion string) (plan.Object,
 	memberResult) {
 	get := &linkv1.Get{Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name}
@@ -144,7 +145,7 @@ func (g *Groups) get(ctx context.Context, member string, ref plan.Ref, afterVers
 	return live, a
 }
 
-// getBefore is get with retries for a disconnected agent.
+// getWithRetry is like get, but retries until the deadline while the agent is disconnected.
 func (g *Groups) getWithRetry(ctx context.Context, deadline time.Time, member string,
 	ref plan.Ref) (live plan.Object, a memberResult) {
 	a = awaitAgent(ctx, deadline, func() (a memberResult) {
@@ -166,19 +167,19 @@ func (a *memberResult) object() (plan.Object, error) {
 	return o, nil
 }
 
-// failure returns the outcome of a command that failed with a message of the bridge.
+// failedOutcome returns the outcome of a command that failed with a message from the bridge.
 func failedOutcome(message string) *linkv1.Outcome {
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
 		Cause: linkv1.Failure_CAUSE_CLIENT, Message: message}}}
 }
 
-// callerOf returns the caller as it travels in an operation, where the agent needs it for impersonation.
+// callerOf returns the caller to attach to an operation, which the agent needs for impersonation.
 func callerOf(ctx context.Context) *linkv1.Caller {
 	caller := call.CallerOf(ctx)
 	return &linkv1.Caller{User: caller.User, Execution: caller.Execution}
 }
 
-// forEach calls do for each member, for many at a time, and waits for all calls.
+// forEachMember calls fn for each member concurrently, and waits for all calls.
 func forEachMember(members []string, fn func(i int, member string)) {
 	var eg errgroup.Group
 	eg.SetLimit(maxConcurrent)
@@ -191,8 +192,8 @@ func forEachMember(members []string, fn func(i int, member string)) {
 	_ = eg.Wait() // No call returns an error.
 }
 
-// boundedBuffer keeps output while all buffers that share used hold at most limit bytes. The bytes.Buffer is not
-// embedded, because its other write methods would bypass the limit.
+// limitedBuffer stores output as long as all buffers that share the used counter hold at most limit bytes. The
+// bytes.Buffer is not embedded, because its other write methods would bypass the limit.
 type limitedBuffer struct {
 	buf       bytes.Buffer
 	used      *atomic.Int64

@@ -10,13 +10,13 @@ import (
 	"github.com/fairlead/fairlead/internal/health"
 )
 
-// This file merges the successful answers of one or more members into the answer of their group.
+// This file merges the successful responses of one or more members into the response of their group.
 
 // MemberAnnotation names the member that an object of a group was read from.
 const MemberAnnotation = "fairlead.io/account"
 
-// leastHealthy returns the first failed object, or else the first progressing one, or else the first one. Whoever waits
-// for a group therefore waits for all members.
+// leastHealthy returns the first failed object, or else the first progressing object, or else the first object. A
+// caller that waits for a group therefore waits for all members.
 func leastHealthy(results []memberResult) ([]byte, error) {
 	severity := map[health.State]int{health.Healthy: 1, health.Progressing: 2, health.Failed: 3}
 	var worst plan.Object

@@ -18,7 +18,7 @@ func newMetrics(registry prometheus.Registerer) *metrics {
 			"refused (nothing was changed), stopped (before all clusters were updated).",
 	}, []string{"outcome"})}
 	for _, outcome := range []rollout.Outcome{rollout.Complete, rollout.Partial, rollout.Rejected, rollout.Stopped} {
-		m.changes.WithLabelValues(string(outcome)) // so that the first increase is seen
+		m.changes.WithLabelValues(string(outcome)) // Initialize to 0, so that the first increase is visible.
 	}
 	registry.MustRegister(m.changes)
 	return m

@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/groupspec"
 )
 
-// Names looks up group names for the account registry, which must exist before the groups do.
+// NameIndex looks up group names for the account registry, which must be created before Groups.
 type NameIndex struct {
 	Store SpecStore
 	// Configured returns the groups that the configuration file defines.

@@ -17,8 +17,8 @@ import (
 // commits its own claims and then reads the others', so at least one of two rollouts sees the other. If the newer one
 // does, it asks the older one to stop and waits for it. If the older one does, it stops before it changes anything.
 
-// order compares a recorded rollout with the concurrent ones. It returns why this rollout must stop, or the ID of an
-// older rollout that it must wait for.
+// checkOrder compares a recorded rollout with the concurrent rollouts. It returns why this rollout must stop, or the ID
+// of an older rollout that it must wait for.
 func (e *execution) checkOrder(ctx context.Context, state rollout.State) (superseded, blockedBy string, err error) {
 	var members []string
 	for _, m := range state.Members {
@@ -58,8 +58,9 @@ func (e *execution) checkOrder(ctx context.Context, state rollout.State) (supers
 	return "", blockedBy, nil
 }
 
-// compare reports whether another rollout conflicts with this one in one of its members. If so, it also returns the
-// members that the other rollout may have changed so far. A rollout that cannot be read conflicts.
+// findConflict reports whether another rollout conflicts with this rollout in any of its members. If so, it also
+// returns the members that the other rollout may have changed so far. A rollout that cannot be read counts as a
+// conflict.
 func (g *Groups) findConflict(ctx context.Context, row store.Rollout, members []string,
 	claims map[string]string) (changed []string, conflicts bool) {
 	other, err := g.decodeRecord(ctx, row)
@@ -96,7 +97,7 @@ func (e *execution) stopOlder(ctx context.Context, row store.Rollout) (active bo
 		return false, nil
 	}
 	if row.StopReason == "" {
-		// The silence of the owner counts only if it was measured after the request, so the next call decides.
+		// The owner's inactivity counts only if it is measured after the stop request, so the next call decides.
 		return true, e.g.Journal.StopRollout(ctx, row.ID, supersededBy(e.row))
 	}
 	return row.State != stateInterrupted && row.HeartbeatAge < rollout.SilenceTimeout, nil

@@ -14,10 +14,10 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// maxOutputBytes limits the output that a rollout keeps. More does not fit into one SQL statement everywhere.
+// maxOutputBytes limits the output that a rollout keeps. On some databases, more would not fit in one SQL statement.
 const maxOutputBytes = 8 << 20
 
-// outputs are the answers of one member to the steps of its plan. The caller gets them as the answers of the group.
+// outputs holds one member's responses to the steps of its plan. The caller receives them as the group's responses.
 type outputs struct {
 	member string
 	steps  []stepOutput
@@ -49,7 +49,7 @@ type storedOutput struct {
 	More            []storedOutput `json:",omitempty"`
 }
 
-// sealOutputs returns the stored form of outputs, without the cluster's messages about Secrets.
+// encryptOutputs returns the stored form of outputs, without the cluster's messages about Secrets.
 func (g *Groups) encryptOutputs(id string, o *outputs) ([]byte, error) {
 	if o == nil || len(o.steps) == 0 {
 		return nil, nil
@@ -93,8 +93,8 @@ func (g *Groups) storedOutputs(row store.Rollout) (o *outputs, err error) {
 	return o, nil
 }
 
-// of returns the answer to one command of a plan, as kubectl would have given it. o may be nil. Where an output is
-// missing, the manifest stands in for the live object.
+// forCommand returns the outcome and output of one command of a plan, as kubectl would print them. o may be nil. If an
+// output is missing, the manifest is used instead of the live object.
 func (o *outputs) forCommand(p *plan.Plan, command int) (*linkv1.Outcome, []byte) {
 	outcome, op := &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}, p.Commands[command]
 	var printed [][]byte

@@ -10,11 +10,12 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/group/rollout"
 )
 
-// pipelineState is what the rollouts of one pipeline execution in a group mean for its later requests.
+// pipelineState summarizes the earlier rollouts of one pipeline execution in a group, as they affect its later
+// requests.
 //
-// On a member's own account, a pipeline ends with the stage that fails. In a group that tolerates the failure, the
-// pipeline continues, and its later stages must not reach that member: a blue/green deploy would disable the old
-// ReplicaSet although the new one is unhealthy or missing.
+// On a single account, a pipeline ends with the stage that fails. In a group that tolerates the failure, the pipeline
+// continues, and its later stages must not reach that member: a blue/green deploy would disable the old ReplicaSet
+// although the new ReplicaSet is unhealthy or missing.
 type pipelineState struct {
 	// excluded has the reason for each member that failed or was skipped, and failures counts those that failed.
 	excluded map[string]string

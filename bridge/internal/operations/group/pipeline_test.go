@@ -7,7 +7,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 )
 
-// leaveBehind runs the first stage of the pipeline "release", in which shop-01 fails or is skipped and then recovers.
+// runPartialFirstStage runs the first stage of the pipeline "release", in which shop-01 fails or is skipped and then
+// recovers.
 func (w *fixture) runPartialFirstStage(t *testing.T, phase string) {
 	t.Helper()
 	w.specs[0].MaximumFailures, w.specs[0].SkipAbsent = 1, true

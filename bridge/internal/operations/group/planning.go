@@ -16,8 +16,8 @@ import (
 
 var versionedName = regexp.MustCompile(`^(.+)-v\d{3,}$`)
 
-// PlanningRead implements plugin.Groups. Each member answers for itself, with one exception: Clouddriver chooses
-// version numbers from the lists that it reads during a deploy, so those lists are merged from all members.
+// PlanningRead implements plugin.Groups. A read goes to the member being planned, with one exception: Clouddriver
+// chooses version numbers from the lists that it reads during a deploy, so those lists are merged from all members.
 func (g *Groups) PlanningRead(ctx context.Context, group string, planning *clouddriverv1.Planning, op *linkv1.Operation,
 	output io.Writer) (*linkv1.Outcome, call.ReadScope, error) {
 	r, members, err := g.resolve(group)
@@ -47,20 +47,21 @@ func (g *Groups) PlanningRead(ctx context.Context, group string, planning *cloud
 		a.err = errOutputTooLong
 	}
 	if a.ok() {
-		_, _ = output.Write(a.output) // A caller that is gone needs no output.
+		_, _ = output.Write(a.output) // A write error means that the caller has disconnected.
 	}
 	return a.outcome, call.MemberRead, a.err
 }
 
-// callLarge reads a list from one member.
+// callWithSharedBuffer runs a read on one member with the larger output limit that all group reads share.
 func (g *Groups) callWithSharedBuffer(ctx context.Context, member string, op *linkv1.Operation) memberResult {
 	a := g.callInto(ctx, member, op, false, &limitedBuffer{used: &g.bufferedBytes, limit: limits.GroupOutputBytes})
 	g.bufferedBytes.Add(-int64(len(a.output)))
 	return a
 }
 
-// latestVersion answers the read of a version that a member does not have. To keep the capacity of a versioned
-// workload, Clouddriver reads the latest version of the whole group, but each member must keep its own capacity.
+// latestVersion handles the read of a version that a member does not have, by returning the member's own latest
+// version. To keep the capacity of a versioned workload, Clouddriver reads the latest version of the whole group, but
+// each member must keep its own capacity.
 func (g *Groups) latestVersion(ctx context.Context, op *linkv1.Operation, notFound memberResult) memberResult {
 	get := op.GetGet()
 	match := versionedName.FindStringSubmatch(get.GetName())

@@ -14,13 +14,13 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// read asks all members and merges their answers.
+// read runs a read on all members and merges their responses.
 func (g *Groups) read(ctx context.Context, r *groupspec.Spec, members []string, op *linkv1.Operation,
 	output io.Writer) *linkv1.Outcome {
 	return g.readWithRetry(ctx, time.Time{}, r, members, op, output)
 }
 
-// readBefore is read with retries for disconnected agents until a deadline.
+// readWithRetry is like read, but retries disconnected agents until the deadline.
 func (g *Groups) readWithRetry(ctx context.Context, deadline time.Time, r *groupspec.Spec, members []string,
 	op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
 	var merge func([]memberResult) ([]byte, error)
@@ -36,7 +36,7 @@ func (g *Groups) readWithRetry(ctx context.Context, deadline time.Time, r *group
 	default:
 		return failedOutcome(fmt.Sprintf("group %s: this command is not supported for a group; run it on a member", r.Name))
 	}
-	// Without the journal, no member is excused: the read then waits for, or fails on, every one of them.
+	// If the journal is unavailable, no member is excluded, and the read needs a response from every member.
 	pipeline, journalErr := g.pipelineState(ctx, r.Name, "")
 	if op.GetRolloutHistory() == nil {
 		members = withoutExcluded(members, pipeline.excluded)
@@ -77,7 +77,7 @@ func (g *Groups) readWithRetry(ctx context.Context, deadline time.Time, r *group
 	if err != nil {
 		return failedOutcome(fmt.Sprintf("group %s: %s", r.Name, err))
 	}
-	_, _ = output.Write(merged) // A caller that is gone needs no output.
+	_, _ = output.Write(merged) // A write error means that the caller has disconnected.
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}
 }
 

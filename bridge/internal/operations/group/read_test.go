@@ -7,7 +7,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// saying has each member answer with its text; one that is not listed does not have the object.
+// respondWith returns an interceptor that responds with each member's text. A member that is not listed responds with
+// NotFound.
 func respondWith(texts map[string]string) func(string, *linkv1.Operation) (*linkv1.Outcome, string, error) {
 	return func(member string, _ *linkv1.Operation) (*linkv1.Outcome, string, error) {
 		text, found := texts[member]

@@ -42,7 +42,7 @@ type detail struct {
 	WasCurrent bool `json:"wasCurrent,omitempty"`
 }
 
-// memberDetail is what a rollout knows about the objects in one member.
+// memberDetail holds a rollout's data about the objects in one member.
 type memberDetail struct {
 	// Digest identifies the member's plan.
 	Digest string `json:"digest,omitempty"`
@@ -55,7 +55,7 @@ type memberDetail struct {
 	Objects map[string]trackedObject `json:"objects,omitempty"`
 }
 
-// tracked is one object of a rollout in one member. The fingerprints are nil until they are known.
+// trackedObject is one object of a rollout in one member. The fingerprints are nil until they are known.
 type trackedObject struct {
 	// Ref has the namespace that the cluster chose.
 	Ref plan.Ref `json:"ref"`
@@ -91,7 +91,7 @@ func (m *memberDetail) find(key string) (trackedObject, bool) {
 	return trackedObject{}, false
 }
 
-// record is a rollout as the journal has it.
+// record is a rollout as it is stored in the journal.
 type record struct {
 	row     store.Rollout
 	summary summary
@@ -117,7 +117,7 @@ func (g *Groups) decryptJSON(id string, ciphertext []byte, value any) error {
 	return json.Unmarshal(content, value)
 }
 
-// find returns the rollout with an ID, or nil.
+// findRecord returns the rollout with the given ID, or nil if there is none.
 func (g *Groups) findRecord(ctx context.Context, id string) (*record, error) {
 	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
 	defer cancel()
@@ -128,7 +128,7 @@ func (g *Groups) findRecord(ctx context.Context, id string) (*record, error) {
 	return g.decodeRecord(ctx, rows[0])
 }
 
-// decode reads a row of the journal.
+// decodeRecord decodes a row of the journal.
 func (g *Groups) decodeRecord(ctx context.Context, row store.Rollout) (*record, error) {
 	r := &record{row: row}
 	err := json.Unmarshal([]byte(row.Plan), &r.summary)
@@ -148,12 +148,12 @@ func (g *Groups) decodeRecord(ctx context.Context, row store.Rollout) (*record, 
 	return r, nil
 }
 
-// unfinished reports whether the rollout can still be resumed.
+// isUnfinished reports whether the rollout can still be resumed.
 func (r *record) isUnfinished() bool {
 	return r.row.State == string(rollout.Running) || r.row.State == stateInterrupted
 }
 
-// upgrade derives the state of a rollout that release 0.2.0 stored as waves and parts.
+// upgradeRecord derives the state of a rollout that release 0.2.0 stored as waves and parts.
 func (g *Groups) upgradeRecord(ctx context.Context, r *record) error {
 	parts, err := g.Journal.LegacyMemberResults(ctx, r.row.ID)
 	if err != nil {

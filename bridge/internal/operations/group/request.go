@@ -28,7 +28,7 @@ type request struct {
 	// replan and plannedWave are as in rollout.Config.
 	replan      bool
 	plannedWave int
-	// earlier is what earlier stages of the pipeline left behind.
+	// earlierStages is the state of the pipeline's earlier stages.
 	earlierStages pipelineState
 
 	// resumable reports that a caller whose connection breaks will resume the rollout.
@@ -38,7 +38,8 @@ type request struct {
 	// sync reports that the plans come from the desired state. Such a rollout yields to any other.
 	sync bool
 
-	// onRecorded is called once the journal has the rollout, and onProgress with lines for the caller. Both may be nil.
+	// onRecorded is called once the rollout is in the journal, and onProgress is called with progress lines for the
+	// caller. Both may be nil.
 	onRecorded func()
 	onProgress func(line string)
 }
@@ -53,15 +54,15 @@ type memberPlan struct {
 
 func (p memberPlan) hasFailed() bool { return p.Plan == nil }
 
-// resolve returns the group that Clouddriver knows by a name, and its members. The rule is nil if there is no such
-// group.
+// resolve returns the spec and the members of the named group. The spec is nil if there is no such group or the group
+// is hidden from Clouddriver.
 func (g *Groups) resolve(name string) (r *groupspec.Spec, members []string, err error) {
 	if r = g.findSpec(name); r == nil {
 		return nil, nil, nil
 	}
 	all, complete := g.Accounts.List()
 	if !complete {
-		// Some of the members would be mistaken for all of them.
+		// A partial member list would be mistaken for the whole group.
 		return nil, nil, &notStartedError{
 			fmt.Errorf("group %q: the bridge has not loaded all accounts yet; nothing was changed", name)}
 	}
@@ -71,7 +72,7 @@ func (g *Groups) resolve(name string) (r *groupspec.Spec, members []string, err 
 	return r, accountNames(membersOf(r, all)), nil
 }
 
-// notStartedError tells Clouddriver that it may retry the command, usually because nothing was changed.
+// notStartedError signals to Clouddriver that it may retry the command, usually because nothing was changed.
 type notStartedError struct{ error }
 
 func (*notStartedError) NotStarted() bool { return true }
@@ -89,7 +90,7 @@ func (r *request) setPlan(p *plan.Plan, members []string, existing *record) {
 	}
 }
 
-// without returns the names that are not keys of excluded.
+// withoutExcluded returns the names that are not keys of excluded.
 func withoutExcluded(names []string, excluded map[string]string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		_, found := excluded[name]

@@ -92,7 +92,7 @@ func (g *Groups) runCommand(ctx context.Context, r *groupspec.Spec, members []st
 	}
 	outcome, printed := res.outputs.forCommand(p, 0)
 	outcome.Warnings = append(outcome.Warnings, res.warnings...)
-	_, _ = output.Write(printed) // A caller that is gone needs no output.
+	_, _ = output.Write(printed) // A write error means that the caller has disconnected.
 	return outcome, nil
 }
 
@@ -121,7 +121,8 @@ var errNotInJournal = errors.New("the rollout is not in the journal; check which
 func commandHash(op *linkv1.Operation) []byte {
 	anonymous := proto.CloneOf(op)
 	anonymous.Caller = nil
-	content, _ := proto.MarshalOptions{Deterministic: true}.Marshal(anonymous) // It was parsed into this message.
+	// A parsed command can always be marshaled.
+	content, _ := proto.MarshalOptions{Deterministic: true}.Marshal(anonymous)
 	sum := sha256.Sum256(content)
 	return sum[:]
 }

@@ -73,7 +73,7 @@ func applyPod(name string) command {
 	return applyCommand(strings.Replace(workload("Pod", name, "1"), `"metadata":{`, `"metadata":{"labels":{"lb":"on"},`, 1))
 }
 
-// disable returns a stage that removes a label from the ReplicaSet "old" and from each member's own pods.
+// disableStage returns a stage that removes a label from the ReplicaSet "old" and from each member's own pods.
 func (w *fixture) disableStage() *stage {
 	s, notFound := newStage("Disable"), "Could not find kubernetes manifest: replicaSet old"
 	s.planFor = func(member string) (commands []command, err error) {

@@ -27,7 +27,7 @@ func (w *fixture) expectWrites(t *testing.T, want ...string) {
 	}
 }
 
-// crashEverywhere crashes a stage's bridge after its first call to a member or the database, then after its second
+// forEachCrashPoint crashes a stage's bridge after its first call to a member or the database, then after its second
 // call, and so on. resume runs after each crash.
 func forEachCrashPoint(t *testing.T, prepare func(*fixture) *stage, resume func(*testing.T, *fixture, *stage)) {
 	t.Helper()
@@ -37,7 +37,7 @@ func forEachCrashPoint(t *testing.T, prepare func(*fixture) *stage, resume func(
 			s := prepare(w)
 			b, ctx := w.newCrashableBridge(t)
 			b.crashAfter = point
-			_, _ = s.call(ctx, b.groups()) // The result of a crashed bridge reaches nobody.
+			_, _ = s.call(ctx, b.groups()) // The result of a crashed bridge is lost.
 			if crashed = b.dead; crashed {
 				resume(t, w, s)
 			} else if point == 1 {

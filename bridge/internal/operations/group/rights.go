@@ -8,9 +8,10 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// rights are the permissions that no member is narrower than: a role has a right to the group that it has to each
-// member. Nil with somebody: everybody may use all members. Without somebody nobody may; Clouddriver would take empty
-// permissions for open ones, so that such a group must not be shown to it.
+// commonPermissions returns the intersection of the members' permissions, so a role has a permission on the group only
+// if it has that permission on every member. The permissions are nil if all members are unrestricted. usable is false
+// if no role has any permission. Such a group must be hidden, because Clouddriver treats empty permissions as
+// unrestricted.
 func commonPermissions(members []call.Account) (permissions map[string]*linkv1.Roles, usable bool) {
 	for _, m := range members {
 		memberPermissions := effectivePermissions(m.Declared)
@@ -35,8 +36,9 @@ func commonPermissions(members []call.Account) (permissions map[string]*linkv1.R
 	return permissions, len(permissions) > 0
 }
 
-// restrictions are an account's permissions, with authorizations in upper case; nil: it is open to everybody. The older
-// requiredGroupMembership counts where there are none, as in Clouddriver (KubernetesNamedAccountCredentials).
+// effectivePermissions returns an account's permissions with uppercase authorizations, or nil if the account is
+// unrestricted. If there are no permissions, the legacy requiredGroupMembership applies, as in Clouddriver's
+// KubernetesNamedAccountCredentials.
 func effectivePermissions(a *linkv1.Account) map[string]*linkv1.Roles {
 	permissions := map[string]*linkv1.Roles{}
 	for authorization, roles := range a.GetPermissions() {
@@ -55,7 +57,7 @@ func effectivePermissions(a *linkv1.Account) map[string]*linkv1.Roles {
 	return permissions
 }
 
-// common are the roles of both lists. Fiat compares them without regard to case.
+// intersectRoles returns the roles that are in both lists. Like Fiat, it ignores case.
 func intersectRoles(a, b []string) (shared []string) {
 	for _, role := range a {
 		if slices.ContainsFunc(b, func(o string) bool { return strings.EqualFold(o, role) }) {

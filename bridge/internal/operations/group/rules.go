@@ -13,18 +13,19 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// maximumRules is how many groups people may make: each is one more account of Clouddriver.
+// maxDynamicGroups limits the groups created at run time, because each is another Clouddriver account.
 const maxDynamicGroups = 200
 
-// ErrInFile says that a group is in the configuration, where only its file changes it; ErrNoRule that nobody made one.
+// ErrDefinedInConfig means that a group can be changed only in the configuration file. ErrNoDynamicGroup means that no
+// group with that name was created at run time.
 var (
 	ErrDefinedInConfig = errors.New("defined in the bridge configuration (accounts.groups); change it there")
 	ErrNoDynamicGroup  = errors.New("no such group; run \"fairlead group list\" to see all groups")
-	// ErrInvalid says that a definition makes no sense, or goes beyond what there may be.
+	// ErrInvalid means that a definition is invalid or exceeds a limit.
 	ErrInvalid = errors.New("nothing was changed")
 )
 
-// RuleStore keeps groups that people made (store.Store).
+// SpecStore persists the groups created at run time. It is implemented by store.Store.
 type SpecStore interface {
 	Groups(ctx context.Context) ([]store.Group, error)
 	CreateGroup(ctx context.Context, g store.Group) error
@@ -37,30 +38,31 @@ type SpecStore interface {
 // Authorizer returns an error unless the caller may manage a group with the given definition.
 type Authorizer func(groupspec.Spec) error
 
-// Rules are the groups: those of the configuration, and those that people made at run time. Where both have a name, the
-// configuration's counts. All bridges of a database have the latter, seconds after they were set.
+// Registry holds the group definitions from the configuration and the dynamic groups created at run time. If both
+// define a name, the configuration wins. A dynamic group reaches all bridges that share a database within seconds.
 type Registry struct {
 	store SpecStore
-	// configured may change; parse reads a definition as the configuration has it.
+	// configured returns the groups in the current configuration. parse parses a definition in the configuration's
+	// format.
 	configured func() []groupspec.Spec
 	parse      func(definition string) (groupspec.Spec, error)
 	onChange   func()
 	log        *slog.Logger
 
-	refreshMu sync.Mutex // so that an older reading does not replace a newer one
+	refreshMu sync.Mutex // keeps an older result from replacing a newer one
 
 	mu    sync.Mutex
 	rows  []store.Group
 	specs []groupspec.Spec
 }
 
-// NewRules makes rules. changed is told when others than those of the configuration change.
+// NewRegistry returns a Registry. onChange is called when the dynamic groups change.
 func NewRegistry(s SpecStore, configured func() []groupspec.Spec, parse func(string) (groupspec.Spec, error),
 	onChange func(), log *slog.Logger) *Registry {
 	return &Registry{store: s, configured: configured, parse: parse, onChange: onChange, log: log}
 }
 
-// All are the rules that count.
+// All returns the specs of all groups that are in effect.
 func (r *Registry) All() []groupspec.Spec {
 	configured := r.configured()
 	all := slices.Clone(configured)
@@ -84,12 +86,12 @@ func (r *Registry) Find(name string) (groupspec.Spec, bool) {
 	return groupspec.Spec{}, false
 }
 
-// taken tells whether one of the rules has a name, whatever its case.
+// containsName reports whether any of the specs has the name, ignoring case.
 func containsName(specs []groupspec.Spec, name string) bool {
 	return slices.ContainsFunc(specs, func(r groupspec.Spec) bool { return strings.EqualFold(r.Name, name) })
 }
 
-// Read takes over what the database has.
+// Refresh reloads the dynamic groups from the database.
 func (r *Registry) Refresh(ctx context.Context) error {
 	r.refreshMu.Lock()
 	defer r.refreshMu.Unlock()
@@ -106,7 +108,7 @@ func (r *Registry) Refresh(ctx context.Context) error {
 	var specs []groupspec.Spec
 	for _, row := range rows {
 		spec, err := r.parse(row.Definition)
-		if err != nil { // a newer bridge may have stored what this one does not know
+		if err != nil { // A newer bridge may have stored keys that this version does not support.
 			r.log.Warn("skipping a group whose definition this bridge cannot parse", "group", row.Name,
 				"error", err.Error())
 			continue
@@ -120,7 +122,8 @@ func (r *Registry) Refresh(ctx context.Context) error {
 	return nil
 }
 
-// Made is a group that somebody made at run time; false: the configuration has it.
+// FindDynamic returns the row of a dynamic group. It returns false if there is no such group or the configuration
+// defines the name.
 func (r *Registry) FindDynamic(name string) (row store.Group, found bool) {
 	if containsName(r.configured(), name) {
 		return row, false
@@ -193,7 +196,7 @@ func (r *Registry) update(ctx context.Context, current, next store.Group, author
 	return r.store.UpdateGroup(ctx, next, current.Definition)
 }
 
-// storedRule returns a row's definition for authorization. A definition that this bridge cannot parse may cover any
+// storedSpec returns a row's definition for authorization. A definition that this bridge cannot parse may cover any
 // account.
 func (r *Registry) storedSpec(row store.Group) groupspec.Spec {
 	spec, err := r.parse(row.Definition)
@@ -203,7 +206,7 @@ func (r *Registry) storedSpec(row store.Group) groupspec.Spec {
 	return spec
 }
 
-// Delete takes a group out of Clouddriver. Its accounts stay. authorize must accept the group's definition.
+// Delete deletes a dynamic group, but not its member accounts. authorize must accept the group's definition.
 func (r *Registry) Delete(ctx context.Context, name string, authorize Authorizer) error {
 	if containsName(r.configured(), name) {
 		return fmt.Errorf("group %q: %w", name, ErrDefinedInConfig)

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// made keeps groups as a database does.
+// fakeSpecStore is an in-memory SpecStore.
 type fakeSpecStore []store.Group
 
 func (m *fakeSpecStore) Groups(context.Context) ([]store.Group, error) { return slices.Clone(*m), nil }

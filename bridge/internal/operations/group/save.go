@@ -33,7 +33,7 @@ func (e *execution) save(ctx context.Context, a rollout.Save) (signals rollout.S
 	stored, err := e.g.Journal.RolloutSignals(ctx, e.id)
 	signals.Polled, signals.PollAge = stored.Polled, stored.PollAge
 	signals.Stop = cmp.Or(stored.StopReason, superseded)
-	// A freeze or the brake has nothing to prevent once every member has the change.
+	// A freeze or the circuit breaker has nothing to prevent once every member has the change.
 	if signals.Stop == "" && a.State.Count(rollout.Pending, rollout.Applying) > 0 {
 		signals.Stop = e.g.stopReason(ctx, e.spec.Name, a.State.Members, a.State.Count(rollout.Applying) > 0)
 	}

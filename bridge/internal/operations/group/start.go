@@ -109,8 +109,9 @@ func (e *execution) selectMembers(ctx context.Context) (members []rollout.Member
 	return members, notes, nil
 }
 
-// membersToUndo returns the undoable members that still have such a change. A member that was already repaired is left
-// alone, because an undo would bring the change back. A member that cannot be read stays in, for the dry run to report.
+// membersToUndo returns the undoable members that still have such a change. A member that was already repaired is
+// skipped, because an undo would bring the change back. A member that cannot be read is included, so that the dry run
+// reports it.
 func (e *execution) membersToUndo(ctx context.Context) (members []string, err error) {
 	keep := make([]bool, len(e.members))
 	forEachMember(e.members, func(i int, member string) {
@@ -172,7 +173,7 @@ func (g *Groups) validateScope(ctx context.Context, member string, p *plan.Plan)
 	return nil
 }
 
-// claim stores what the dry run learned about a member, and adds the claims of its plan.
+// recordClaims stores the dry run's findings for a member, and adds the claims of the member's plan.
 func (e *execution) recordClaims(member string, detail *memberDetail) {
 	e.setMember(member, detail)
 	p := e.plans[member]
@@ -189,7 +190,8 @@ func (e *execution) recordClaims(member string, detail *memberDetail) {
 	}
 }
 
-// stopReason returns why a group must not start changes now, or "". The brake is checked only when a wave starts.
+// stopReason returns why a group must not start changes now, or "". The circuit breaker is checked only when a wave
+// starts.
 func (g *Groups) stopReason(ctx context.Context, group string, members []rollout.Member, checkBreaker bool) string {
 	if g.findSpec(group) == nil {
 		return "the group was deleted"

@@ -76,7 +76,7 @@ func (r *record) reason() string {
 	return summary
 }
 
-// Abort asks the running rollouts of a group to stop, or only the one with an ID. It returns their IDs.
+// Abort requests a stop of a group's running rollouts, or only of the rollout with the given ID. It returns their IDs.
 func (g *Groups) Abort(ctx context.Context, group, id, actor string) (ids []string, err error) {
 	if g.findSpec(group) == nil {
 		return nil, fmt.Errorf("group %q: %w", group, ErrNoGroup)

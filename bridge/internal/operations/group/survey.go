@@ -14,18 +14,18 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// survey compares a group's desired state with its members.
+// driftCheck compares a group's desired state with its members.
 //
-// The stored state alone does not prove that it is current: the database may have been restored, or the object may
-// have been changed or deleted through other accounts. A sync therefore applies an object only if at least one member
-// runs it now, and no more members run another version.
+// The stored state alone does not prove that it is current: the database may have been restored, or the object may have
+// been changed or deleted through other accounts. A sync therefore applies an object only if at least one member runs
+// it now, and at least as many members run it as run other versions.
 type driftCheck struct {
 	g *Groups
 	// objects are in the order in which they can be applied.
 	objects  []*desiredObject
 	outdated []string
 
-	mu sync.Mutex // guards desiredObject.seen
+	mu sync.Mutex // guards desiredObject.live
 }
 
 // desiredObject is one object of the desired state.
@@ -38,7 +38,7 @@ type desiredObject struct {
 	live     map[string]liveState
 }
 
-// sighting is the state of a desired object in one member.
+// liveState is the state of a desired object in one member.
 type liveState struct {
 	// current reports that the manifest was the last one applied, and drifted that the object was changed since.
 	current, drifted bool
@@ -50,7 +50,8 @@ type liveState struct {
 	notAllowed, disconnected bool
 }
 
-// survey reads the desired objects in the selected members. Those that one of them lacks are read in all members.
+// checkDrift reads the desired objects in the selected members. An object that is out of sync in any selected member is
+// then read in all members.
 func (g *Groups) checkDrift(ctx context.Context, group string, members, selected []string) (*driftCheck, error) {
 	s := &driftCheck{g: g}
 	if err := s.load(ctx, group); err != nil {
@@ -160,7 +161,7 @@ func (s *driftCheck) detectDrift(ctx context.Context, member string, objects []*
 		timeoutCtx, cancel := context.WithTimeout(ctx, readTimeout)
 		a := s.g.call(timeoutCtx, member, plan.AsDryRun(o.step.Op), false)
 		cancel()
-		// A member that is frozen, or whose webhooks reject dry runs, counts by its last applied manifest.
+		// For a member that is frozen, or whose webhooks reject dry runs, only the last applied manifest is compared.
 		if expected, err := a.object(); a.ok() && err == nil && expected.Fingerprint().Content != state.content {
 			state.drifted = true
 			s.recordState(o, member, state)

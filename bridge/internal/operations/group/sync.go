@@ -27,30 +27,30 @@ type SyncResult struct {
 	Accounts []AccountSyncResult
 	// Objects counts the objects in the desired state, including the outdated ones.
 	Objects int
-	// Outdated are the keys of the objects that were left alone, because their stored state may be out of date.
+	// Outdated lists the keys of the objects that were skipped because their stored state may be out of date.
 	Outdated []string
 	// Error is why the rollout did not succeed.
 	Error string
 }
 
-// Synced is one account after a sync.
+// AccountSyncResult is the result of a sync for one account.
 type AccountSyncResult struct {
 	Account string
-	// Lacked are the objects that differed from the desired state.
+	// OutOfSync lists the objects that differed from the desired state.
 	OutOfSync []OutOfSyncObject
 }
 
-// Lacking is an object that an account did not have, or had in another version.
+// OutOfSyncObject is an object that was missing from an account or had a different version.
 type OutOfSyncObject struct {
 	// Object is a key such as "deployment/shop/web".
 	Object  string
 	Missing bool
-	// Problem is why the account still lacks the object, or why the object is not healthy.
+	// Problem is why the object is still out of sync or is not healthy.
 	Problem string
 }
 
-// Sync rolls the group's desired state out to the accounts that lack it. Without accounts, it syncs all members. With
-// dryRun, it stops after the preflight.
+// Sync rolls out the group's desired state to the accounts that are out of sync. If accounts is empty, it syncs all
+// members. If dryRun is true, it stops after the preflight.
 func (g *Groups) Sync(ctx context.Context, name string, accounts []string, dryRun bool) (SyncResult, error) {
 	req := request{
 		id: rand.Text(), spec: g.findSpec(name), verb: syncVerb, requestedAt: time.Now(), sync: true,
@@ -112,8 +112,8 @@ func (e *execution) dryRunAll(ctx context.Context) []rollout.Member {
 	return members
 }
 
-// explain sets the problem of each object that a member did not get. The caller of a sync did not supply the manifests,
-// so the problems are the redacted ones.
+// annotateProblems sets the problem of each object that was not synced to a member. The caller of a sync did not supply
+// the manifests, so the problems are redacted.
 func (e *execution) annotateProblems(accounts []AccountSyncResult, state rollout.State) {
 	for _, account := range accounts {
 		i := slices.IndexFunc(state.Members, func(m rollout.Member) bool { return m.Name == account.Account })
@@ -135,7 +135,7 @@ func (e *execution) annotateProblems(accounts []AccountSyncResult, state rollout
 	}
 }
 
-// plan returns what a member lacks, and the plan that gives it that.
+// planMember returns the objects that are out of sync in a member, and the plan that syncs them.
 func (s *driftCheck) planMember(ctx context.Context, member, id string) (AccountSyncResult, memberPlan, error) {
 	synced := AccountSyncResult{Account: member}
 	var commands []*linkv1.Operation
@@ -165,7 +165,7 @@ func (s *driftCheck) planMember(ctx context.Context, member, id string) (Account
 	return synced, memberPlan{Plan: p}, err
 }
 
-// commands returns the operations that give a member the object, as the stage that deployed it would.
+// commands returns the operations that deploy the object to a member in the same way as the original stage.
 func (o *desiredObject) commands(seen liveState) (commands []*linkv1.Operation, err error) {
 	op, ref := o.step.Op, o.step.Ref
 	if o.keepsCapacity() && !seen.missing {

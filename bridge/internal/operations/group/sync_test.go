@@ -15,7 +15,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// applied makes a ConfigMap what it is to be.
+// applyConfigMapOp returns an operation that applies a ConfigMap.
 func applyConfigMapOp(name, value string) *linkv1.Operation {
 	return applyCommand(configMap(name, value)).op()
 }
@@ -150,7 +150,7 @@ func TestSync_DoesNotRestoreObjectDeletedBySelector(t *testing.T) {
 	})
 }
 
-// withTwoNewMembers deploys web and then adds shop-03 and shop-04.
+// deployAndAddTwoMembers deploys web and then adds shop-03 and shop-04.
 func (w *fixture) deployAndAddTwoMembers(t *testing.T) {
 	t.Helper()
 	w.mustRollOut(t, deploy(applyWeb("1")))

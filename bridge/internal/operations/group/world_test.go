@@ -28,25 +28,27 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// world is everything around a bridge: the accounts, their clusters and the database.
+// fixture simulates a bridge's environment: the accounts, their clusters and the database.
 type fixture struct {
 	accounts []call.Account
-	loading  bool // the bridge does not know all accounts yet
+	loading  bool // true while the bridge has not loaded all accounts
 	specs    []groupspec.Spec
-	// answers can replace a member's answer. If it returns neither an outcome nor an error, the cluster answers.
+	// intercept can replace a member's response. If it returns neither an outcome nor an error, the fake cluster
+	// responds.
 	intercept func(member string, op *linkv1.Operation) (*linkv1.Outcome, string, error)
 
 	mu sync.Mutex
 	fakeDatabase
 	clusters map[string]*fakeCluster
 	frozen   map[string]string
-	// changed and failing accounts of the fleet; releases of the brake.
+	// These are the counts that the circuit breaker reads, and the number of times that it was reset.
 	changedAccounts, failingAccounts, breakerResets int
-	// changed are the members that received a change, in order, and rehearsed those that received a dry run.
+	// changed lists the members that received a change, in order, and dryRuns lists the members that received a dry
+	// run.
 	changed, dryRuns []string
 }
 
-// newWorld has accounts shop-00 and so on, and a group of all of them.
+// newFixture returns a fixture with the accounts shop-00, shop-01 and so on, and a group that contains all of them.
 func newFixture(accounts int) *fixture {
 	w := &fixture{
 		specs: []groupspec.Spec{{Name: "shops", Accounts: []string{"shop-*"},
@@ -69,7 +71,7 @@ func (w *fixture) addMember() {
 	w.clusters[name] = newFakeCluster()
 }
 
-// inWorld runs a test with a fake clock. The group has three members, one in each wave, and checks their health.
+// withFixture runs a test with a fake clock. The group has three members, one in each wave, and checks their health.
 func withFixture(t *testing.T, test func(t *testing.T, w *fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -79,7 +81,7 @@ func withFixture(t *testing.T, test func(t *testing.T, w *fixture)) {
 	})
 }
 
-// runInWorld is inWorld for a subtest.
+// runWithFixture is like withFixture, but runs a subtest.
 func runWithFixture(t *testing.T, name string, test func(t *testing.T, w *fixture)) {
 	t.Helper()
 	t.Run(name, func(t *testing.T) { withFixture(t, test) })
@@ -87,7 +89,7 @@ func runWithFixture(t *testing.T, name string, test func(t *testing.T, w *fixtur
 
 var errCrashed = errors.New("the bridge has crashed")
 
-// bridge is one process's connection to the world. After a crash, it reaches neither members nor the database.
+// fakeBridge is one process's connection to the fixture. After a crash, it reaches neither members nor the database.
 type fakeBridge struct {
 	*fixture
 
@@ -115,7 +117,7 @@ func (b *fakeBridge) crashErr() error {
 	return nil
 }
 
-// crashable returns a bridge, and a context that ends when the bridge crashes.
+// newCrashableBridge returns a bridge, and a context that is canceled when the bridge crashes.
 func (w *fixture) newCrashableBridge(t *testing.T) (*fakeBridge, context.Context) {
 	ctx, cancel := context.WithCancel(t.Context())
 	t.Cleanup(cancel)
@@ -247,14 +249,14 @@ func (w *fixture) awaitVersion(ctx context.Context, member string, get *linkv1.G
 
 func doneOutcome() *linkv1.Outcome { return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE} }
 
-// refuses is what an API server says that does not do something.
+// serverError returns the outcome of a request that the API server rejected.
 func serverError(reason, message string) *linkv1.Outcome {
 	code := map[string]uint32{"Forbidden": 403, "NotFound": 404, "AlreadyExists": 409, "Invalid": 422}[reason]
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
 		Cause: linkv1.Failure_CAUSE_SERVER, Reason: reason, Message: message, Code: cmp.Or(code, 500)}}}
 }
 
-// run gives the group an operation, and returns what Clouddriver would read: standard output, and what failed.
+// run runs an operation on the group, and returns its standard output and its error message.
 func (w *fixture) run(t *testing.T, op *linkv1.Operation, mutation bool) (output, problem string) {
 	t.Helper()
 	return runOn(t.Context(), w.groups(), op, mutation)
@@ -277,7 +279,7 @@ func (w *fixture) rollOut(t *testing.T, s *stage) string {
 	return result.GetError()
 }
 
-// succeed runs a stage that must succeed.
+// mustRollOut runs a stage and fails the test unless the stage succeeds.
 func (w *fixture) mustRollOut(t *testing.T, s *stage) {
 	t.Helper()
 	if problem := w.rollOut(t, s); problem != "" {
@@ -329,7 +331,7 @@ func (w *fixture) kubectl(member string, commands ...command) {
 	}
 }
 
-// expect compares a field of one object in all members with a list. "-" stands for a missing object.
+// expect compares a field of one object in all members with a list. "-" means that the object is missing.
 func (w *fixture) expect(t *testing.T, key, want string, field func(plan.Object) any) {
 	t.Helper()
 	w.mu.Lock()
@@ -364,7 +366,7 @@ func expectText(t *testing.T, got string, wants ...string) {
 var applyOp = &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{
 	Manifests: []byte(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"}}`)}}}
 
-// absentError proves that nothing began.
+// disconnectedError is an error that guarantees that the operation did not start.
 type disconnectedError struct{}
 
 func (disconnectedError) Error() string    { return "its agent is not connected" }

@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// Fingerprint identifies the content of a live object. It covers only fields that controllers leave alone, so it
-// changes when a person or a pipeline changes the object. A generation would not do, because an autoscaler increases
-// it. The zero value stands for an object that does not exist.
+// Fingerprint identifies the content of a live object. It covers only fields that controllers do not modify, so it
+// changes when a user or a pipeline changes the object. The generation is not suitable, because an autoscaler increases
+// it. The zero value represents an object that does not exist.
 //
 // The hash of a Secret's data can be guessed, so fingerprints are stored encrypted.
 type Fingerprint struct {
@@ -23,7 +23,8 @@ type Fingerprint struct {
 	// Template is the hash of a controller's pod template. A new template is a new revision.
 	Template string `json:"template,omitempty"`
 	Replicas int64  `json:"replicas,omitempty"`
-	// Whole also covers labels, annotations, and fields that controllers may set. It shows whether a patch took effect.
+	// FullHash also covers labels, annotations, and fields that controllers may set. It shows whether a patch took
+	// effect.
 	FullHash string `json:"whole,omitempty"`
 }
 
@@ -39,7 +40,7 @@ func (o Object) Fingerprint() Fingerprint {
 		f.Replicas, _ = replicas.Int64() // A DaemonSet has no replicas.
 		f.Content, f.Template = hash(withoutReplicas(spec)), hash(spec["template"])
 	case ref.Is("configMap", "secret"):
-		// A controller may fill an empty one, such as a CA bundle or a service account token.
+		// A controller may fill an empty object, such as a CA bundle or a service account token.
 		if len(o.Map("data"))+len(o.Map("binaryData")) > 0 {
 			f.Content = hash([]any{o["data"], o["binaryData"]})
 		}

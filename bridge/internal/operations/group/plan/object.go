@@ -135,7 +135,7 @@ func (o Object) LastApplied() Object {
 	return manifest
 }
 
-// Versioned reports whether Clouddriver appended a version to the object's name.
+// IsVersioned reports whether Clouddriver appended a version to the object's name.
 func (o Object) IsVersioned() bool {
 	_, _, versioned := o.Version()
 	return versioned

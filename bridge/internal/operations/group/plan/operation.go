@@ -47,7 +47,7 @@ func WithManifest(op *linkv1.Operation, manifest Object) (*linkv1.Operation, err
 	return op, err
 }
 
-// AsCreate returns the create of the manifest of an apply or a replace.
+// AsCreate converts an apply or a replace to a create with the same manifest.
 func AsCreate(op *linkv1.Operation) *linkv1.Operation {
 	s, _ := manifestsOf(op)
 	return &linkv1.Operation{

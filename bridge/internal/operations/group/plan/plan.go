@@ -157,7 +157,7 @@ func namedRef(op *linkv1.Operation) (Ref, error) {
 	return Ref{Kind: named.GetKind(), Namespace: named.GetNamespace(), Name: named.GetName()}, nil
 }
 
-// Idempotent reports whether running the step twice has the same effect as running it once.
+// IsIdempotent reports whether running the step twice has the same effect as running it once.
 func (s Step) IsIdempotent() bool {
 	switch o := s.Op.GetOperation().(type) {
 	case *linkv1.Operation_Apply, *linkv1.Operation_Replace, *linkv1.Operation_Scale, *linkv1.Operation_RolloutPause,

@@ -2,21 +2,22 @@ package rollout
 
 import "time"
 
-// Action is something that the caller of a Machine must do. An event answers every action but Replan and Finish.
+// Action is work that the caller of a Machine must do. The caller reports the result of every action except Replan and
+// Finish with an event.
 type Action interface{ action() }
 
-// DryRun asks a member whether it accepts the change. The answer is Machine.DryRunEnded.
+// DryRun validates the change in a member. Report the result with Machine.DryRunEnded.
 type DryRun struct{ Member string }
 
-// Apply changes a member. The answer is Machine.ApplyEnded.
+// Apply changes a member. Report the result with Machine.ApplyEnded.
 type Apply struct {
 	Member string
 	// Resumed reports that an earlier owner of the rollout may have applied some or all of the change.
 	Resumed bool
 }
 
-// Check waits until a member is healthy with this change. The answer is Machine.CheckEnded, optionally preceded by
-// Machine.CheckProgressed.
+// Check waits until a member is healthy with this change. Report the result with Machine.CheckEnded, and any progress
+// before that with Machine.CheckProgressed.
 type Check struct {
 	Member  string
 	Timeout time.Duration
@@ -24,8 +25,8 @@ type Check struct {
 	Verify bool
 }
 
-// Save writes the state to the journal and reads the Signals. The answer is Machine.Saved or Machine.SaveFailed. Only
-// one Save is in flight at a time.
+// Save writes the state to the journal and reads the Signals. Report the result with Machine.Saved or
+// Machine.SaveFailed. Only one Save is in flight at a time.
 type Save struct {
 	State State
 	// Changed is false if the journal already has this state, so that a heartbeat is enough.
@@ -56,7 +57,7 @@ type Verdict int
 const (
 	Failure Verdict = iota
 	Success
-	// Skip leaves the member out of the rollout. It applies only to a dry run.
+	// Skip excludes the member from the rollout. It applies only to a dry run.
 	Skip
 	// Conflict means that another writer changed an object of the rollout. It stops the rollout regardless of
 	// Config.MaxFailures.
@@ -75,7 +76,7 @@ type Result struct {
 	Untouched bool
 }
 
-// Signals is what a journal write learns about the world outside the rollout.
+// Signals are the external conditions that are read with each journal write.
 type Signals struct {
 	// Stop is why the rollout must stop, such as an abort, a freeze or a newer rollout.
 	Stop string

@@ -12,8 +12,8 @@ const (
 	// AbandonTimeout is how long a rollout waits for the next poll. Orca can take ten minutes to resume a task whose
 	// worker died.
 	AbandonTimeout = 15 * time.Minute
-	// maxFastWave is the longest wave after which the next one starts without waiting for a new poll. After a longer
-	// wave, that wait costs little and rules out a cancellation during the wave.
+	// maxFastWaveDuration is the longest wave after which the next wave starts without waiting for a new poll. After a
+	// longer wave, that wait costs little and rules out a cancellation during the wave.
 	maxFastWaveDuration = 3 * time.Second
 	// healthTTL is how long a member counts as healthy without another check.
 	healthTTL = 2 * time.Second
@@ -53,12 +53,12 @@ func (m *Machine) mayChange(now time.Time) bool {
 	return m.journal.hasLease(now) && m.journal.signals.BlockedBy == "" && !m.isPaused(now)
 }
 
-// paused reports whether Orca has stopped polling.
+// isPaused reports whether Orca has stopped polling.
 func (m *Machine) isPaused(now time.Time) bool {
 	return m.journal.signals.Polled && now.Sub(m.journal.polledAt) > PollTTL
 }
 
-// expire stops a rollout that has waited too long for the journal or for Orca.
+// stopIfTimedOut stops a rollout that has waited too long for the journal or for Orca.
 func (m *Machine) stopIfTimedOut(now time.Time) {
 	switch {
 	case m.journal.isUnavailable(now):
@@ -69,7 +69,7 @@ func (m *Machine) stopIfTimedOut(now time.Time) {
 	}
 }
 
-// explainWait keeps State.Reason up to date while the rollout runs.
+// updateWaitReason keeps State.Reason up to date while the rollout runs.
 func (m *Machine) updateWaitReason(now time.Time) {
 	reason := ""
 	switch {

@@ -18,10 +18,10 @@ const (
 	firstWriteTimeout = time.Minute
 )
 
-// journal tracks what the journal has of the state. Every change of the state increases version.
+// journal tracks which version of the state has been saved. Every change of the state increments version.
 type journal struct {
 	version, savedVersion int
-	// required is the version that the journal must have before the rollout continues.
+	// requiredVersion is the version that must be saved before the rollout continues.
 	requiredVersion int
 	// resumed reports that an earlier owner has reached the journal.
 	resumed bool
@@ -54,7 +54,7 @@ func (j *journal) isUnavailable(now time.Time) bool {
 	return !j.failingSince.IsZero() && now.Sub(j.failingSince) > j.timeout()
 }
 
-// record writes the state when it is due, and finishes an ended rollout once the journal has it.
+// record saves the state when a write is due, and finishes an ended rollout once its state is saved.
 func (m *Machine) record(now time.Time) []Action {
 	j := &m.journal
 	if j.inFlight {
@@ -64,7 +64,7 @@ func (m *Machine) record(now time.Time) []Action {
 	gaveUp := j.isUnavailable(now) || m.state.Outcome == Rejected && j.lastError != ""
 	if m.state.Outcome != Running && (j.savedVersion == j.version || gaveUp) {
 		if j.savedVersion != j.version && m.state.Outcome == Partial {
-			// Later stages of the pipeline could not leave out the members that failed.
+			// Without a saved state, later pipeline stages could not exclude the failed members.
 			m.state.Outcome, m.state.Reason = Stopped, "the failed members cannot be recorded: "+j.lastError
 		}
 		m.finished = true

@@ -33,7 +33,7 @@ type Machine struct {
 	gate     gate
 }
 
-// work is what this owner knows about a member in addition to the journal.
+// memberWork is this owner's in-memory state for a member, which is not in the journal.
 type memberWork struct {
 	// busy reports that an action on the member is in flight.
 	busy bool
@@ -41,7 +41,7 @@ type memberWork struct {
 	passed bool
 	// resumed reports that an earlier owner marked the member as applying.
 	resumed bool
-	// unsettled reports that an earlier owner may still change the member.
+	// mayBeInFlight reports that an earlier owner may still change the member.
 	mayBeInFlight bool
 	// justApplied reports that this owner applied the change and has not checked the member yet.
 	justApplied bool

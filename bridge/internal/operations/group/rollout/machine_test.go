@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// script drives one machine by hand. It answers each Save and collects the other actions.
+// script drives one machine step by step. It completes each Save and collects the other actions.
 type script struct {
 	t       *testing.T
 	m       *Machine
@@ -223,7 +223,7 @@ func TestMachine_DoesNotBlameOrcaForSlowDatabase(t *testing.T) {
 	s := resumedScript(t, scriptConfig(), Progressing)
 	s.signals = Signals{Polled: true, PollAge: 4 * time.Second}
 	s.advance(time.Second)
-	s.m.Next(s.now) // This Save is not answered.
+	s.m.Next(s.now) // This Save never completes.
 	s.m.Next(s.now.Add(8 * time.Second))
 	if reason := s.m.State().Reason; strings.Contains(reason, "Orca") {
 		t.Errorf("reason = %q", reason)

@@ -40,7 +40,7 @@ func (s State) Error(detailed bool) string {
 	return summary + s.list(phase, detailed)
 }
 
-// Warnings returns the messages about the members that a successful rollout left behind.
+// Warnings returns the messages about the members that were skipped or failed in a successful rollout.
 func (s State) Warnings(detailed bool) (warnings []string) {
 	if n := s.Count(Skipped); n > 0 {
 		warnings = append(warnings,

@@ -19,7 +19,7 @@ type owner struct {
 	plannedWave int
 	resumedAt   time.Duration
 
-	// recorded, ordered and taken are as in the driver. hasSaved reports that a Save has succeeded.
+	// recorded, ordered and takenOver are as in the driver. hasSaved reports that a Save has succeeded.
 	recorded, ordered, takenOver, hasSaved bool
 	// writes counts the applies and saves in flight.
 	writes         int
@@ -170,7 +170,7 @@ func (o *owner) start(action Action) {
 	}
 }
 
-// note records the result that the owner received for a member.
+// recordResult records the result that the owner received for a member.
 func (o *owner) recordResult(member string, result Result) {
 	o.w.logf("%s: %s answers %+v", o, member, result)
 	if result.Verdict != Success {

@@ -11,8 +11,8 @@ func untouchedResult(verdict Verdict, reason string) Result {
 	return Result{Problem: Problem{Reason: reason}, Verdict: verdict, Untouched: true}
 }
 
-// reaches reports whether the owner can send operations to a cluster. A new agent process does not connect to a bridge
-// that is gone or partitioned.
+// canReach reports whether the owner can send operations to a cluster. A new agent process does not connect to a bridge
+// that has stopped or is partitioned.
 func (o *owner) canReach(c *cluster) bool {
 	return o.w.now >= c.offlineUntil && (o.replacedAt == 0 || c.restartedAt < o.replacedAt)
 }

@@ -34,7 +34,7 @@ type world struct {
 	idempotent bool
 	// benign reports that the episode has only faults that a rollout must survive.
 	benign bool
-	// slowness is the percentage of the agents' operations that are slow.
+	// slowPercent is the percentage of the agents' operations that are slow.
 	slowPercent     int
 	maxQueryDelay   time.Duration
 	maxStartupDelay time.Duration
@@ -180,7 +180,7 @@ func (w *world) startRollout() {
 	w.call(r)
 }
 
-// poll is Orca asking for the status of the rollout's task.
+// poll simulates Orca polling the status of the rollout's task.
 func (w *world) poll(r *request) {
 	if r.result != nil {
 		return

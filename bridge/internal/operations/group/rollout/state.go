@@ -26,7 +26,7 @@ const (
 	Complete Outcome = "complete"
 	// Partial is a success in which members failed or were skipped.
 	Partial Outcome = "partial"
-	// Refused means that the rollout ended before its first wave.
+	// Rejected means that the rollout ended before its first wave.
 	Rejected Outcome = "refused"
 	Stopped  Outcome = "stopped"
 )
