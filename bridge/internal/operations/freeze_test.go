@@ -51,7 +51,7 @@ func TestAFreezeOutlivesTheDatabaseAndEndsByItself(t *testing.T) {
 		f := NewFreezes(database, (&logbuffer.Text{}).Logger())
 		database.away = true
 		if _, err := f.List(t.Context()); err == nil {
-			t.Error("what was never read is not empty")
+			t.Error("List succeeded although the database was never read")
 		}
 		database.away = false
 		if err := f.Put(t.Context(), []store.Freeze{freezeFor("prod-*", time.Hour),
@@ -73,7 +73,7 @@ func TestAFreezeOutlivesTheDatabaseAndEndsByItself(t *testing.T) {
 		database.away, database.list = true, nil
 		time.Sleep(time.Hour - time.Second)
 		if list, err := f.List(t.Context()); err != nil || len(list) != 2 {
-			t.Errorf("while the database is away the last known ones hold: %v, %v", list, err)
+			t.Errorf("want the last known freezes during an outage, got: %v, %v", list, err)
 		}
 		frozen("prod-us", true)
 		time.Sleep(2 * time.Second)
@@ -150,19 +150,19 @@ func frozenAccount(t *testing.T, d *storetest.DB) {
 	}
 	rehearsal := &linkv1.Operation{Operation: &linkv1.Operation_Rehearsal{
 		Rehearsal: &linkv1.Rehearsal{Operation: apply}}}
-	if r := must.Receive(t, patience, "the rehearsal",
+	if r := must.Receive(t, patience, "the dry run",
 		w.begin(t.Context(), "a", rehearsal, false, io.Discard)); r.err == nil {
-		t.Error("a group would change other accounts before it meets the freeze")
+		t.Error("the dry run was not rejected, so a group would change other accounts first")
 	}
 	for account, mutation := range map[string]bool{"a": false, "b": true} {
 		ended := w.begin(t.Context(), account, get("x"), mutation, io.Discard)
-		id, _ := a.started("what is not refused")
+		id, _ := a.started("an allowed operation")
 		a.outcome(id, done())
-		if r := must.Receive(t, patience, "what is not refused", ended); r.err != nil {
+		if r := must.Receive(t, patience, "an allowed operation", ended); r.err != nil {
 			t.Error(account, r.err)
 		}
 	}
-	must.Eventually(t, patience, "it is in the history", func() bool {
+	must.Eventually(t, patience, "the operations are in the history", func() bool {
 		return d.Count(t, "fairlead_operation", "TRUE") == 4
 	})
 	list, err := w.store.Operations(t.Context(), store.OperationFilter{Outcome: "refused", Verb: "apply", Limit: 10})
@@ -172,6 +172,6 @@ func frozenAccount(t *testing.T, d *storetest.DB) {
 	}
 	minutes, err := w.store.OperationMinutes(t.Context(), time.Hour)
 	if err != nil || len(minutes) == 0 || minutes[0].Failed != 0 {
-		t.Errorf("what met a freeze counts as failed: %+v, %v", minutes, err)
+		t.Errorf("a rejected operation counts as failed: %+v, %v", minutes, err)
 	}
 }

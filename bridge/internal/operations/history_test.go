@@ -38,7 +38,7 @@ func historyRows(t *testing.T, d *storetest.DB) {
 		ended := w.begin(ctx, "a", apply, true, io.Discard)
 		id, _ := a.started("the operation")
 		if outcome.GetState() == linkv1.Outcome_STATE_CANCELLED { // the last
-			must.Eventually(t, patience, "its beginning is stored", func() bool {
+			must.Eventually(t, patience, "the running row is stored", func() bool {
 				return d.Count(t, "fairlead_operation", "outcome = 'running'") == 1
 			})
 			clear(manifest) // whoever read it again would find no name
@@ -46,9 +46,9 @@ func historyRows(t *testing.T, d *storetest.DB) {
 		a.outcome(id, outcome)
 		must.Receive(t, patience, "the operation", ended)
 	}
-	if r := must.Receive(t, patience, "the absent one",
+	if r := must.Receive(t, patience, "the operation without an agent",
 		w.begin(t.Context(), "b", get("x"), false, io.Discard)); r.err == nil {
-		t.Error("nobody serves b")
+		t.Error("got no error, although no agent serves b")
 	}
 	must.Eventually(t, patience, "all are stored", func() bool { return d.Count(t, "fairlead_operation", "TRUE") == 5 })
 	list, err := w.store.Operations(t.Context(), store.OperationFilter{Account: "a", Limit: 10})
@@ -74,7 +74,7 @@ func historyRows(t *testing.T, d *storetest.DB) {
 		}
 	}
 	if want := "secrets/s is applied server-side; the next deploy tries again"; outcomes["succeeded"] != want {
-		t.Errorf("warnings of what succeeded: %q, want %q", outcomes["succeeded"], want)
+		t.Errorf("warnings of the successful operation: %q, want %q", outcomes["succeeded"], want)
 	}
 	if len(outcomes) != 3 || outcomes["cancelled"] != "its time was over" ||
 		!strings.HasPrefix(outcomes["failed"], "BadRequest cannot be handled") {
@@ -82,7 +82,7 @@ func historyRows(t *testing.T, d *storetest.DB) {
 	}
 	if n := d.Count(t, "fairlead_operation",
 		"account = 'b' AND outcome = 'absent' AND verb = 'get' AND target = 'n/pod x' AND user = '' AND NOT mutation AND agent_name = ''"); n != 1 {
-		t.Errorf("%d rows of the absent one", n)
+		t.Errorf("%d rows for the operation without an agent, want 1", n)
 	}
 }
 
@@ -101,7 +101,7 @@ func refusedRow(t *testing.T, d *storetest.DB) {
 	must.Eventually(t, patience, "the others are stored", func() bool {
 		return d.Count(t, "fairlead_operation", "TRUE") == 4
 	})
-	must.Eventually(t, patience, "it is said", func() bool {
+	must.Eventually(t, patience, "the invalid row is logged", func() bool {
 		return strings.Contains(log.String(), "failed to store an operation in the history") &&
 			strings.Contains(log.String(), "operation=op2")
 	})
@@ -151,21 +151,21 @@ func TestHistoryIsBoundedWhileTheDatabaseIsAwayAndSaysWhatIsMissing(t *testing.T
 	for i := range all {
 		h.recordEnd(operationRecord{id: fmt.Sprint(i), account: "a", verb: "get", outcome: done(), ctx: t.Context()})
 	}
-	must.Eventually(t, patience, "it is said that they wait", func() bool {
+	must.Eventually(t, patience, "the write failure is logged", func() bool {
 		return strings.Contains(log.String(), "failed to write the operation history")
 	})
 	if h.Dropped() < 1000 {
-		t.Errorf("%d of %d found no room, at most %d may wait", h.Dropped(), all, maxQueuedRows+maxBatchRows)
+		t.Errorf("%d of %d were dropped, but at most %d can be queued", h.Dropped(), all, maxQueuedRows+maxBatchRows)
 	}
 	database.mu.Lock()
 	database.back = true
 	database.mu.Unlock()
-	must.Eventually(t, patience, "all that had room are stored", func() bool {
+	must.Eventually(t, patience, "all queued rows are stored", func() bool {
 		return database.count()+int(h.Dropped()) == all
 	})
 	if want := fmt.Sprintf("operations=%d", h.Dropped()); !strings.Contains(log.String(), "dropped from the history") ||
 		!strings.Contains(log.String(), want) {
-		t.Errorf("it is not said that %s are missing", want)
+		t.Errorf("the log does not report the dropped rows (%s)", want)
 	}
 }
 
@@ -203,6 +203,6 @@ func TestRetentionForgetsAllThatIsOldAndNotOnlyAPiece(t *testing.T) {
 	database := &away{old: []int{3*maxPruneRows + 7}}
 	NewHistory(database, "bridge", time.Hour, (&logbuffer.Text{}).Logger()).prune(t.Context())
 	if database.forgot != 3*maxPruneRows+7 {
-		t.Errorf("%d forgotten", database.forgot)
+		t.Errorf("%d rows were pruned", database.forgot)
 	}
 }

@@ -35,21 +35,21 @@ func TestLongestPatternSaysWhichAgentsHaveAnAccountsOperations(t *testing.T) {
 		{Pattern: "prod-*", Mode: Distributed}, {Pattern: "prod-eu", Mode: Failover}}}
 	m := NewModes(database, Distributed, (&logbuffer.Text{}).Logger())
 	if !m.IsDistributed("test") {
-		t.Error("before anything was read the default holds")
+		t.Error("want the default mode before the first refresh")
 	}
 	if err := m.Refresh(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	for account, want := range map[string]bool{"test": false, "prod-us": true, "prod-eu": false} {
 		if m.IsDistributed(account) != want {
-			t.Errorf("%s: spread is %v", account, !want)
+			t.Errorf("%s: distributed is %v", account, !want)
 		}
 	}
 	if err := m.Set(t.Context(), "test", Distributed); err != nil || !m.IsDistributed("test") {
-		t.Errorf("what is set holds at once: %v", err)
+		t.Errorf("Set did not take effect immediately: %v", err)
 	}
 	database.away, database.list = true, nil
 	if err := m.Refresh(t.Context()); err == nil || !m.IsDistributed("prod-us") {
-		t.Errorf("while the database is away the last known modes hold: %v", err)
+		t.Errorf("want the last known modes during an outage: %v", err)
 	}
 }

@@ -21,19 +21,19 @@ func TestOperationsOnARealServer(t *testing.T) {
 		name string
 		run  func(*testing.T, *storetest.DB)
 	}{
-		{"a change waits for an agent that is absent, and says for how long", absentChange},
-		{"a read does not wait for an agent that is long away, a change does", longAwayRead},
+		{"mutation waits for a disconnected agent and reports the wait", absentChange},
+		{"only mutations wait for a long-disconnected agent", longAwayRead},
 		{"an operation whose time is over before somebody took it is absent", deadlineBeforeAgent},
-		{"an account that nobody declared is said to be unknown", unknownAccount},
-		{"a caller that reads slowly holds up its own operation alone", slowCaller},
-		{"a caller that is gone cancels its operation", goneCaller},
-		{"a caller that can no longer be written to cancels its operation", brokenWriter},
+		{"undeclared account is reported as unknown", unknownAccount},
+		{"slow caller blocks only its own operation", slowCaller},
+		{"caller disconnect cancels the operation", goneCaller},
+		{"output write error cancels the operation", brokenWriter},
 		{"an operation ends at its deadline with what its agent says", deadline},
-		{"an operation goes on with the same process in its next session", reconnect},
-		{"only the session that has something to send is woken", woken},
-		{"history tells who, what and how it ended, and nothing of a manifest", historyRows},
-		{"a frozen account refuses changes, which are in the history, and answers reads", frozenAccount},
-		{"a row that the database refuses does not keep others away", refusedRow},
+		{"operation resumes when the same agent process reconnects", reconnect},
+		{"only the session with a pending frame is notified", woken},
+		{"history records user, target and outcome but no manifest content", historyRows},
+		{"frozen account rejects and records mutations but serves reads", frozenAccount},
+		{"invalid history row does not block other rows", refusedRow},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, server.Database(t)) })
 	}
@@ -50,7 +50,7 @@ func absentChange(t *testing.T, d *storetest.DB) {
 	for _, text := range []string{`agent for account "a" is not connected (never seen)`, "; waited ",
 		"nothing was changed"} {
 		if !strings.Contains(r.err.Error(), text) {
-			t.Errorf("%q lacks %q", r.err, text)
+			t.Errorf("%q does not contain %q", r.err, text)
 		}
 	}
 }
@@ -136,7 +136,7 @@ func slowCaller(t *testing.T, d *storetest.DB) {
 	if err := a.HandleFrame(&linkv1.OperationUp{Id: id,
 		Frame: &linkv1.OperationUp_Output{Output: &linkv1.Output{Offset: uint64(sent),
 			Data: []byte("x")}}}); err == nil {
-		t.Error("output beyond the credit was taken")
+		t.Error("output beyond the credit was accepted")
 	}
 	close(slow.open)
 	allowed := sent
@@ -175,7 +175,7 @@ func goneCaller(t *testing.T, d *storetest.DB) {
 		r.outcome.GetState() != linkv1.Outcome_STATE_CANCELLED {
 		t.Errorf("begun: %v %v", r.outcome, r.err)
 	}
-	if r := must.Receive(t, patience, "the one that nobody took", waiting); r.err != nil ||
+	if r := must.Receive(t, patience, "the unassigned operation", waiting); r.err != nil ||
 		r.outcome.GetState() != linkv1.Outcome_STATE_NOT_STARTED {
 		t.Errorf("not begun: %v %v", r.outcome, r.err)
 	}
@@ -230,7 +230,7 @@ func deadline(t *testing.T, d *storetest.DB) {
 		r.outcome.GetState() != linkv1.Outcome_STATE_UNKNOWN {
 		t.Errorf("%v %v", r.outcome, r.err)
 	}
-	must.Eventually(t, patience, "it is told which agent had it, and when", func() bool {
+	must.Eventually(t, patience, "the history has the agent and the send time", func() bool {
 		return d.Count(t, "fairlead_operation", "id = ? AND outcome = 'unknown' AND agent = 'i' AND waited_ms >= 0",
 			id) == 1
 	})
@@ -260,7 +260,7 @@ func reconnect(t *testing.T, d *storetest.DB) {
 		t.Errorf("%v %q", r.err, &got)
 	}
 	if w.IsBusy("s2") || w.IsBusy("s") {
-		t.Error("nothing is open any more")
+		t.Error("a session is still busy")
 	}
 }
 
@@ -274,7 +274,7 @@ func woken(t *testing.T, d *storetest.DB) {
 	must.Receive(t, patience, "the operation", ended)
 	select {
 	case <-b.Wake:
-		t.Error("a session was woken by another one's operation")
+		t.Error("a session was notified of another session's operation")
 	default:
 	}
 }

@@ -114,7 +114,7 @@ func (a agent) next(what string) *linkv1.OperationDown {
 		select {
 		case <-a.Wake:
 		case <-late:
-			a.t.Fatalf("waited in vain for %s", what)
+			a.t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }

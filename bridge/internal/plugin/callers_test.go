@@ -19,7 +19,7 @@ func TestQuietIsWhenNobodyHasCalledForAWhile(t *testing.T) {
 			}))
 			handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil))
 		}
-		// A stream of an hour, then commands with pauses that are shorter than quiet, two of them at once.
+		// A stream of an hour, then commands with pauses shorter than the idle period; two run concurrently.
 		go func() {
 			call(time.Hour)
 			time.Sleep(9 * time.Second)
@@ -33,7 +33,7 @@ func TestQuietIsWhenNobodyHasCalledForAWhile(t *testing.T) {
 		s.WaitForIdle(t.Context(), 10*time.Second)
 		if want, got := time.Hour+9*time.Second+time.Minute+9*time.Second+time.Second+10*time.Second,
 			time.Since(began); got != want {
-			t.Errorf("quiet after %s, want %s", got, want)
+			t.Errorf("idle after %s, want %s", got, want)
 		}
 	})
 }

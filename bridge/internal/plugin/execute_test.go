@@ -129,7 +129,7 @@ func TestNamespacesAreAnsweredWithoutTheAgent(t *testing.T) {
 	unreachable.Facts = &linkv1.Facts{Problem: "dial tcp 10.0.0.1:443: i/o timeout"}
 	e := serve(t, newRegistry(account("seen", "default", "demo"), account("new"), unreachable),
 		runner(func(context.Context, string, *linkv1.Operation, bool, io.Writer) (*linkv1.Outcome, error) {
-			t.Error("the agent was asked")
+			t.Error("the operation was sent to the agent")
 			return done(), nil
 		}))
 	x := e.execute(get("seen", "-o", "json", "get", "namespace"))
@@ -236,7 +236,7 @@ func TestACallerThatLeavesCancelsItsOperation(t *testing.T) {
 	select {
 	case <-cancelled:
 	case <-time.After(time.Minute):
-		t.Error("the operation goes on")
+		t.Error("the operation was not canceled")
 	}
 }
 
@@ -259,7 +259,7 @@ func TestATimeLimitIsNeverMoreThanADay(t *testing.T) {
 		time.Minute: time.Minute, 0: defaultTimeout} {
 		if got := operationTimeout(&clouddriverv1.ExecuteRequest{TimeoutMs: uint64(given.Milliseconds())},
 			true); got != want {
-			t.Errorf("of %s it has %s, want %s", given, got, want)
+			t.Errorf("requested %s: got %s, want %s", given, got, want)
 		}
 	}
 }

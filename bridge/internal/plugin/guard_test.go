@@ -23,7 +23,7 @@ func TestOnlyWhoKnowsTheSecretAndCallsLoopbackIsHeard(t *testing.T) {
 		status int
 		text   string
 	}{
-		{"right", func(*http.Request) {}, 200, `"version":"v1"`},
+		{"valid", func(*http.Request) {}, 200, `"version":"v1"`},
 		{"localhost", func(r *http.Request) { r.Host = "localhost:9092" }, 200, `"agents":2`},
 		{"IPv6 loopback", func(r *http.Request) { r.Host = "[::1]:9092" }, 200, `database is away`},
 		{"no secret", func(r *http.Request) { r.Header.Del("Authorization") }, 401, "unauthenticated"},

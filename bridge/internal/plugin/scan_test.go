@@ -71,7 +71,7 @@ func TestAReportIsTakenWhole(t *testing.T) {
 		t.Errorf("an account without a name: %v, %q", err, has.reported)
 	}
 	if err := report(); err != nil || has.reported == nil || len(has.reported) != 0 {
-		t.Errorf("an empty report is one: %v, %v", err, has.reported)
+		t.Errorf("an empty report was not accepted: %v, %v", err, has.reported)
 	}
 }
 

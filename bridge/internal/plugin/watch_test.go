@@ -121,19 +121,19 @@ func TestNewAccountsAreHeldFromTheListUntilTheCallerGoes(t *testing.T) {
 	}
 	select {
 	case <-r.let:
-		t.Error("they are not held any more though the caller is there")
+		t.Error("the hold ended while the caller was still connected")
 	default:
 	}
 	leave()
 	if cause := <-r.let; !errors.Is(cause, context.Canceled) {
-		t.Errorf("the caller has gone, and it ends because %v", cause)
+		t.Errorf("after the caller disconnected, the cause is %v", cause)
 	}
 
 	// The cleanup goes on when the bridge stops.
 	next(t, e.stream(t.Context(), "HoldNewAccounts", struct{}{}).Body)
 	e.stop()
 	if cause := <-r.let; errors.Is(cause, context.Canceled) {
-		t.Errorf("the bridge has stopped, and it ends because %v", cause)
+		t.Errorf("after the bridge stopped, the cause is %v", cause)
 	}
 
 	r = newRegistry(account("a"))

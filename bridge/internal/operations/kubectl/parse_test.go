@@ -218,7 +218,7 @@ func TestWhatIsNotUnderstoodIsRefusedByName(t *testing.T) {
 				t.Fatalf("got %v, %v, %v", op, mutation, err)
 			}
 			if !strings.Contains(err.Error(), test.want) {
-				t.Errorf("%q does not say %q", err, test.want)
+				t.Errorf("%q does not contain %q", err, test.want)
 			}
 			stdout, stderr, exit := Render(nil, nil, err)
 			if stdout != "" || exit != 1 || !strings.HasPrefix(stderr, "error: ") || !strings.HasSuffix(stderr, "\n") {

@@ -109,7 +109,7 @@ func TestOutcomesReadAsKubectlSaysThem(t *testing.T) {
 		{"unknown end", anApply, &linkv1.Outcome{State: linkv1.Outcome_STATE_UNKNOWN, Reason: "the agent restarted"},
 			"",
 			"error: outcome unknown: the agent restarted; the cluster may have been changed, so check the resource before you retry\n", 1},
-		{"a state of the future", aGet, &linkv1.Outcome{State: 99}, "",
+		{"unrecognized state", aGet, &linkv1.Outcome{State: 99}, "",
 			"error: the operation ended in a state that this bridge does not recognize (99): no reason reported\n", 1},
 		{"nothing at all", aGet, nil, "", "error: the operation returned no outcome\n", 1},
 	} {
@@ -139,9 +139,9 @@ func TestOnlyWhatProvablyHadNoEffectMayRunAgain(t *testing.T) {
 		notStarted bool
 		want       bool
 	}{
-		{"absent agent, read", false, nil, true, true},
-		{"absent agent, mutation", true, nil, true, true},
-		{"error that proves nothing", true, nil, false, false},
+		{"disconnected agent, read", false, nil, true, true},
+		{"disconnected agent, mutation", true, nil, true, true},
+		{"ambiguous error", true, nil, false, false},
 		{"done read", false, outcome(linkv1.Outcome_STATE_DONE), false, false},
 		{"not started mutation", true, outcome(linkv1.Outcome_STATE_NOT_STARTED), false, true},
 		{"stopped read", false, outcome(linkv1.Outcome_STATE_CANCELLED), false, true},

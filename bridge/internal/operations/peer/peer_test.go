@@ -24,18 +24,18 @@ func TestOperationsBetweenBridges(t *testing.T) {
 		name string
 		run  func(t *testing.T, here, there *node)
 	}{
-		{"an operation is done by the agent of another bridge", forwarded},
-		{"an agent that comes to another bridge in the middle is asked there by the same id", agentMoves},
-		{"a relay that breaks in the middle is opened again, and the result comes", relayBreaks},
-		{"what ended while the relay was cut is answered and not repeated", endedWhileCut},
-		{"a caller that is gone cancels at the agent", cancelled},
-		{"an account that goes to another agent is followed there though the first one stays", accountMoves},
-		{"a change that began is asked for at its agent, whose accounts come one after the other", accountsComeLater},
-		{"a bridge that drains takes nothing new", draining},
+		{"forwards an operation to another bridge's agent", forwarded},
+		{"retries with the same ID when the agent moves to another bridge", agentMoves},
+		{"reopens a broken relay and gets the result", relayBreaks},
+		{"does not repeat an operation that finished while the relay was down", endedWhileCut},
+		{"forwards a cancellation to the agent", cancelled},
+		{"follows an account that moves to another agent", accountMoves},
+		{"resumes mutations as the agent's accounts attach one by one", accountsComeLater},
+		{"draining session gets no new operations", draining},
 		{"what was under way when an agent said goodbye is answered though more comes", goodbye},
-		{"an entry of a session that is gone ends as absent", stale},
-		{"frames for operations of the bridge in between are refused", foreignID},
-		{"agents of all bridges share an account's operations where they are distributed, and only there", shared},
+		{"stale directory entry reports a disconnected agent", stale},
+		{"rejects frames for the relaying bridge's own operations", foreignID},
+		{"uses agents of all bridges only in distributed mode", shared},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			d, k := server.Database(t), key(t)
@@ -47,7 +47,7 @@ func TestOperationsBetweenBridges(t *testing.T) {
 		movesUnseen(t, d, newNode(t, d, k, "here", time.Hour), newNode(t, d, k, "there", time.Hour),
 			newNode(t, d, k, "beyond", time.Hour))
 	})
-	t.Run("nobody but the bridge of that name is called, and nobody but a bridge may call",
+	t.Run("authenticates both bridges",
 		func(t *testing.T) { strangers(t, server) })
 }
 
@@ -123,7 +123,7 @@ func shared(t *testing.T, here, there *node) {
 			case <-near.Wake:
 			case <-far.Wake:
 			case <-late:
-				t.Fatal("waited in vain for a change at the other bridge's agent")
+				t.Fatal("timed out waiting for a change at the other bridge's agent")
 			}
 		}
 		succeeded(t, "a change", ended)
@@ -175,7 +175,7 @@ func movesUnseen(t *testing.T, d *storetest.DB, here, there, beyond *node) {
 	b := beyond.open("s2", "i")
 	again, _ := b.started("the change, again")
 	if again != id {
-		t.Errorf("asked again as %s, not as %s", again, id)
+		t.Errorf("retried as %s, want %s", again, id)
 	}
 	b.done(id)
 	succeeded(t, "the change", ended)
@@ -208,7 +208,7 @@ func relayBreaks(t *testing.T, here, there *node) {
 	there.listen(there.address)
 	again, _ := a.started("the change, again")
 	if again != id {
-		t.Errorf("asked again as %s, not as %s", again, id)
+		t.Errorf("retried as %s, want %s", again, id)
 	}
 	a.done(id)
 	succeeded(t, "the change", ended)
@@ -225,11 +225,11 @@ func endedWhileCut(t *testing.T, here, there *node) {
 	a.say(&linkv1.OperationUp{Id: id,
 		Frame: &linkv1.OperationUp_Outcome{Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}})
 	if f := a.Next(); f != nil {
-		t.Fatalf("a result that nobody took is answered with %v: the agent would forget it", f)
+		t.Fatalf("an undelivered result was acknowledged with %v, so the agent would discard it", f)
 	}
 	there.listen(there.address)
 	if again, _ := a.started("the change, again"); again != id {
-		t.Errorf("asked again as %s, not as %s", again, id)
+		t.Errorf("retried as %s, want %s", again, id)
 	}
 	a.done(id)
 	succeeded(t, "the change", ended)
@@ -266,7 +266,7 @@ func accountMoves(t *testing.T, here, there *node) {
 	ended = here.begin(t.Context(), true, io.Discard)
 	// The way to the first agent is still open. It is asked whether it has the operation, and does not learn what that
 	// is.
-	id, start := a.started("the question for the second change")
+	id, start := a.started("the ledger query for the second change")
 	if start.GetOperation() != nil {
 		t.Errorf("an agent that does not serve the account got %v", start)
 	}
@@ -275,7 +275,7 @@ func accountMoves(t *testing.T, here, there *node) {
 			Leaving: true}}})
 	again, _ := b.started("the second change")
 	if again != id {
-		t.Errorf("asked for as %s, not as %s", again, id)
+		t.Errorf("retried as %s, want %s", again, id)
 	}
 	b.done(id)
 	succeeded(t, "the second change", ended)
@@ -348,22 +348,22 @@ func goodbye(t *testing.T, here, there *node) {
 	id, _ := a.started("the change before")
 	there.router.Drain("s")
 	second, third := here.begin(t.Context(), true, io.Discard), here.begin(t.Context(), false, io.Discard)
-	must.Eventually(t, patience, "what came after is given back", func() bool {
+	must.Eventually(t, patience, "the later operations are returned", func() bool {
 		return len(here.router.UnservedAccounts()) > 0
 	})
 	if !there.router.IsBusy("s") {
-		t.Error("nobody waits for the first change any more, and its agent ends")
+		t.Error("the session is not busy, so its agent would exit during the first change")
 	}
 	a.done(id)
 	succeeded(t, "the change before", first)
 	if there.router.IsBusy("s") {
-		t.Error("the session goes on for something that it never had")
+		t.Error("the session is busy with an operation that it never received")
 	}
 	a.disconnect()
 	// Another process may do what the one that went was never given.
 	b := there.connect("s2", "j")
-	one, _ := b.started("what came after")
-	other, _ := b.started("what came after that")
+	one, _ := b.started("the second operation")
+	other, _ := b.started("the third operation")
 	b.done(one)
 	b.done(other)
 	succeeded(t, "the change after", second)
@@ -380,7 +380,7 @@ func stale(t *testing.T, here, there *node) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
 	var absent *operations.DisconnectedError
-	if r := must.Receive(t, patience, "the refusal", here.begin(ctx, true, io.Discard)); !errors.As(r.err, &absent) ||
+	if r := must.Receive(t, patience, "the error", here.begin(ctx, true, io.Discard)); !errors.As(r.err, &absent) ||
 		!absent.NotStarted() {
 		t.Errorf("%v, %v", r.outcome, r.err)
 	}

@@ -215,7 +215,7 @@ func (a agent) next(what string) *linkv1.OperationDown {
 		select {
 		case <-a.Wake:
 		case <-late:
-			a.node.t.Fatalf("waited in vain for %s", what)
+			a.node.t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }

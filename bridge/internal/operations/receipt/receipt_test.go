@@ -68,7 +68,7 @@ func TestAPublicKeyIsReadAsItWasWritten(t *testing.T) {
 	for _, text := range []string{"", "x", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
 		"-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n"} {
 		if _, err := ParsePublicKey(text); err == nil {
-			t.Errorf("%q is taken for a key", text)
+			t.Errorf("%q was accepted as a key", text)
 		}
 	}
 }
