@@ -45,7 +45,7 @@ var elsewhere = map[string]string{
 	"ChainCertificates":   "proto/proof TestTenTimesOfWhatAPeerMayShow",
 	"CertificateBytes":    "proto/proof TestTenTimesOfWhatAPeerMayShow",
 	"RSABits":             "proto/proof TestTenTimesOfWhatAPeerMayShow",
-	"OperationTime":       "bridge/internal/plugin TestATimeLimitIsNeverMoreThanADay",
+	"OperationTime":       "bridge/internal/plugin TestOperationTimeout_IsCapped",
 	"TokenBytes":          "agent/internal/identity TestCommand_CachesTokenAndRedactsErrors",
 	"FormBytes":           "bridge/internal/console TestAFormTenTimesAsLargeAsFormsMayBeIsRefused",
 	"GroupOutputBytes":    "bridge/internal/operations/group TestGroups_LimitAndReleaseBufferedOutput",

@@ -7,7 +7,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestADigestIsThatOfTheManifestOrOfTheCommandWhoeverAsked(t *testing.T) {
+func TestDigest_HashesManifestOrCommandWithoutCaller(t *testing.T) {
 	manifest := `{"kind":"Deployment","spec":{"imagePullSecrets":[{"name":"kind"}]}}`
 	for text, op := range map[string]*linkv1.Operation{
 		manifest: {Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{

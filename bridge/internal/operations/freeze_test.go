@@ -18,78 +18,78 @@ import (
 )
 
 // frosts is a database that a test takes away: a fault fake.
-type frosts struct {
-	list []store.Freeze
-	away bool
+type fakeFreezeStore struct {
+	list        []store.Freeze
+	unavailable bool
 }
 
-func (f *frosts) Freezes(context.Context) ([]store.Freeze, error) {
-	if f.away {
+func (f *fakeFreezeStore) Freezes(context.Context) ([]store.Freeze, error) {
+	if f.unavailable {
 		return nil, errors.New("away")
 	}
 	return f.list, nil
 }
 
-func (f *frosts) PutFreezes(_ context.Context, list []store.Freeze) error {
+func (f *fakeFreezeStore) PutFreezes(_ context.Context, list []store.Freeze) error {
 	f.list = append(f.list, list...)
 	return nil
 }
 
-func (f *frosts) DeleteFreezes(context.Context, []string) error {
+func (f *fakeFreezeStore) DeleteFreezes(context.Context, []string) error {
 	f.list = nil
 	return nil
 }
 
-func freezeFor(pattern string, left time.Duration) store.Freeze {
-	return store.Freeze{Pattern: pattern, Reason: "migration", Actor: "ada", Remaining: left,
-		Until: time.Now().Add(left).UnixMilli()}
+func newFreeze(pattern string, remaining time.Duration) store.Freeze {
+	return store.Freeze{Pattern: pattern, Reason: "migration", Actor: "ada", Remaining: remaining,
+		Until: time.Now().Add(remaining).UnixMilli()}
 }
 
-func TestAFreezeOutlivesTheDatabaseAndEndsByItself(t *testing.T) {
+func TestFreezes_SurviveDatabaseOutageAndExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		database := &frosts{}
+		database := &fakeFreezeStore{}
 		f := NewFreezes(database, (&logbuffer.Text{}).Logger())
-		database.away = true
+		database.unavailable = true
 		if _, err := f.List(t.Context()); err == nil {
 			t.Error("List succeeded although the database was never read")
 		}
-		database.away = false
-		if err := f.Put(t.Context(), []store.Freeze{freezeFor("prod-*", time.Hour),
-			freezeFor("prod-eu", 2*time.Hour)}); err != nil {
+		database.unavailable = false
+		if err := f.Put(t.Context(), []store.Freeze{newFreeze("prod-*", time.Hour),
+			newFreeze("prod-eu", 2*time.Hour)}); err != nil {
 			t.Fatal(err)
 		}
-		frozen := func(account string, want bool) {
+		expectFrozen := func(account string, want bool) {
 			t.Helper()
 			if err := f.Check(account); err != nil != want {
 				t.Errorf("%s: %v", account, err)
 			}
 		}
-		frozen("prod-us", true)
-		frozen("prod-eu", true)
-		frozen("test", false)
+		expectFrozen("prod-us", true)
+		expectFrozen("prod-eu", true)
+		expectFrozen("test", false)
 		if freeze, _ := f.Lookup("prod-eu"); freeze.Pattern != "prod-eu" {
 			t.Errorf("%+v ends before another one", freeze)
 		}
-		database.away, database.list = true, nil
+		database.unavailable, database.list = true, nil
 		time.Sleep(time.Hour - time.Second)
 		if list, err := f.List(t.Context()); err != nil || len(list) != 2 {
 			t.Errorf("want the last known freezes during an outage, got: %v, %v", list, err)
 		}
-		frozen("prod-us", true)
+		expectFrozen("prod-us", true)
 		time.Sleep(2 * time.Second)
-		frozen("prod-us", false)
-		frozen("prod-eu", true)
-		database.away = false
+		expectFrozen("prod-us", false)
+		expectFrozen("prod-eu", true)
+		database.unavailable = false
 		if err := f.Delete(t.Context(), []string{"prod-eu"}); err != nil {
 			t.Fatal(err)
 		}
-		frozen("prod-eu", false)
+		expectFrozen("prod-eu", false)
 	})
 }
 
 // sharedFreezeStore is a FreezeStore that several bridges can use concurrently.
 type sharedFreezeStore struct {
-	frosts
+	fakeFreezeStore
 
 	mu sync.Mutex
 }
@@ -97,22 +97,22 @@ type sharedFreezeStore struct {
 func (s *sharedFreezeStore) Freezes(ctx context.Context) ([]store.Freeze, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.frosts.Freezes(ctx)
+	return s.fakeFreezeStore.Freezes(ctx)
 }
 
 func (s *sharedFreezeStore) PutFreezes(ctx context.Context, list []store.Freeze) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.frosts.PutFreezes(ctx, list)
+	return s.fakeFreezeStore.PutFreezes(ctx, list)
 }
 
 func TestFreezes_ReachOtherBridgesWithinTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		database, log := &sharedFreezeStore{}, (&logbuffer.Text{}).Logger()
 		first, second := NewFreezes(database, log), NewFreezes(database, log)
-		running(t, second.Run)
+		runInBackground(t, second.Run)
 		synctest.Wait() // The worst case: the second bridge has just polled.
-		must.NoError(t, first.Put(t.Context(), []store.Freeze{freezeFor("prod-*", time.Hour)}))
+		must.NoError(t, first.Put(t.Context(), []store.Freeze{newFreeze("prod-*", time.Hour)}))
 		time.Sleep(10 * time.Second)
 		if second.Check("prod-eu") == nil {
 			t.Error("the second bridge still allows changes")
@@ -120,7 +120,7 @@ func TestFreezes_ReachOtherBridgesWithinTenSeconds(t *testing.T) {
 	})
 }
 
-func TestARefusalSaysWhoFrozeTheAccountUntilWhenAndWhy(t *testing.T) {
+func TestFrozenError_IncludesActorExpiryAndReason(t *testing.T) {
 	end := time.Date(2026, 12, 24, 18, 0, 0, 0, time.FixedZone("CET", 3600))
 	for until, want := range map[time.Time]string{end: "2026-12-24 17:00 UTC",
 		end.Add(5 * time.Second): "2026-12-24 17:00:05 UTC"} {
@@ -133,36 +133,36 @@ func TestARefusalSaysWhoFrozeTheAccountUntilWhenAndWhy(t *testing.T) {
 	}
 }
 
-func frozenAccount(t *testing.T, d *storetest.DB) {
-	w := newWorld(t, d, time.Hour)
+func testFrozenAccount(t *testing.T, d *storetest.DB) {
+	w := newFixture(t, d, time.Hour)
 	freezes := NewFreezes(w.store, w.log.Logger())
 	w.cfg.CheckFreeze = freezes.Check
-	if err := freezes.Put(t.Context(), []store.Freeze{freezeFor("a", time.Hour)}); err != nil {
+	if err := freezes.Put(t.Context(), []store.Freeze{newFreeze("a", time.Hour)}); err != nil {
 		t.Fatal(err)
 	}
 	a := w.connect("s", "i", "a", "b")
 	apply := &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{
 		Manifests: []byte(`{"kind":"Secret","metadata":{"name":"s"},"stringData":{"password":"hunter2"}}`)}}}
-	r := must.Receive(t, patience, "the change", w.begin(t.Context(), "a", apply, true, io.Discard))
-	var again interface{ NotStarted() bool }
-	if frozen := (*FrozenError)(nil); !errors.As(r.err, &frozen) || errors.As(r.err, &again) {
+	r := must.Receive(t, waitTimeout, "the change", w.runAsync(t.Context(), "a", apply, true, io.Discard))
+	var retryable interface{ NotStarted() bool }
+	if frozen := (*FrozenError)(nil); !errors.As(r.err, &frozen) || errors.As(r.err, &retryable) {
 		t.Fatalf("%v, %#v: Clouddriver would try it again", r.outcome, r.err)
 	}
-	rehearsal := &linkv1.Operation{Operation: &linkv1.Operation_Rehearsal{
+	dryRun := &linkv1.Operation{Operation: &linkv1.Operation_Rehearsal{
 		Rehearsal: &linkv1.Rehearsal{Operation: apply}}}
-	if r := must.Receive(t, patience, "the dry run",
-		w.begin(t.Context(), "a", rehearsal, false, io.Discard)); r.err == nil {
+	if r := must.Receive(t, waitTimeout, "the dry run",
+		w.runAsync(t.Context(), "a", dryRun, false, io.Discard)); r.err == nil {
 		t.Error("the dry run was not rejected, so a group would change other accounts first")
 	}
 	for account, mutation := range map[string]bool{"a": false, "b": true} {
-		ended := w.begin(t.Context(), account, get("x"), mutation, io.Discard)
-		id, _ := a.started("an allowed operation")
-		a.outcome(id, done())
-		if r := must.Receive(t, patience, "an allowed operation", ended); r.err != nil {
+		ended := w.runAsync(t.Context(), account, newGet("x"), mutation, io.Discard)
+		id, _ := a.expectStart("an allowed operation")
+		a.sendOutcome(id, doneOutcome())
+		if r := must.Receive(t, waitTimeout, "an allowed operation", ended); r.err != nil {
 			t.Error(account, r.err)
 		}
 	}
-	must.Eventually(t, patience, "the operations are in the history", func() bool {
+	must.Eventually(t, waitTimeout, "the operations are in the history", func() bool {
 		return d.Count(t, "fairlead_operation", "TRUE") == 4
 	})
 	list, err := w.store.Operations(t.Context(), store.OperationFilter{Outcome: "refused", Verb: "apply", Limit: 10})

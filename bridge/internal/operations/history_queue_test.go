@@ -30,19 +30,20 @@ func TestHistory_DropsReadsBeforeChanges(t *testing.T) {
 	h := NewHistory(database, "bridge", time.Hour, slog.New(slog.DiscardHandler))
 	addReads := func(prefix string) {
 		for i := range maxQueuedRows {
-			h.recordEnd(operationRecord{id: fmt.Sprint(prefix, i), verb: "get", outcome: done(), ctx: t.Context()})
+			h.recordEnd(operationRecord{id: fmt.Sprint(prefix, i), verb: "get", outcome: doneOutcome(),
+				ctx: t.Context()})
 		}
 	}
 	const changes = maxQueuedRows / 2 // Each change is queued when it begins and when it ends.
 	addReads("before")
 	for i := range changes {
-		change := operationRecord{id: fmt.Sprint("change", i), verb: "apply", mutation: true, outcome: done(),
+		change := operationRecord{id: fmt.Sprint("change", i), verb: "apply", mutation: true, outcome: doneOutcome(),
 			ctx: t.Context()}
 		h.recordStart(change)
 		h.recordEnd(change)
 	}
 	addReads("after")
-	h.recordEnd(operationRecord{id: "excess", verb: "apply", mutation: true, outcome: done(), ctx: t.Context()})
+	h.recordEnd(operationRecord{id: "excess", verb: "apply", mutation: true, outcome: doneOutcome(), ctx: t.Context()})
 	if h.QueueLen() != maxQueuedRows || h.Dropped() != 2*maxQueuedRows+1 {
 		t.Errorf("%d rows wait and %d were dropped", h.QueueLen(), h.Dropped())
 	}

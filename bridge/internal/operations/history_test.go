@@ -18,8 +18,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func historyRows(t *testing.T, d *storetest.DB) {
-	w := newWorld(t, d, 0)
+func testHistoryRows(t *testing.T, d *storetest.DB) {
+	w := newFixture(t, d, 0)
 	a := w.connect("s", "i", "a")
 	ctx := call.WithCaller(t.Context(), call.Caller{User: "ada", Execution: "01EXECUTION"})
 	manifest := []byte("kind: ConfigMap\nmetadata: {name: s, namespace: web}\ndata: {password: hunter2}\n")
@@ -35,22 +35,24 @@ func historyRows(t *testing.T, d *storetest.DB) {
 			Message: "error when applying patch:\n{\"data\":{\"password\":\"hunter2\"}}\nto:\nResource: \"/v1, Resource=secrets\", Name: \"s\"\nfor: \"STDIN\": failed calling webhook"}}},
 		{State: linkv1.Outcome_STATE_CANCELLED, Reason: "its time was over"},
 	} {
-		ended := w.begin(ctx, "a", apply, true, io.Discard)
-		id, _ := a.started("the operation")
+		ended := w.runAsync(ctx, "a", apply, true, io.Discard)
+		id, _ := a.expectStart("the operation")
 		if outcome.GetState() == linkv1.Outcome_STATE_CANCELLED { // the last
-			must.Eventually(t, patience, "the running row is stored", func() bool {
+			must.Eventually(t, waitTimeout, "the running row is stored", func() bool {
 				return d.Count(t, "fairlead_operation", "outcome = 'running'") == 1
 			})
 			clear(manifest) // whoever read it again would find no name
 		}
-		a.outcome(id, outcome)
-		must.Receive(t, patience, "the operation", ended)
+		a.sendOutcome(id, outcome)
+		must.Receive(t, waitTimeout, "the operation", ended)
 	}
-	if r := must.Receive(t, patience, "the operation without an agent",
-		w.begin(t.Context(), "b", get("x"), false, io.Discard)); r.err == nil {
+	if r := must.Receive(t, waitTimeout, "the operation without an agent",
+		w.runAsync(t.Context(), "b", newGet("x"), false, io.Discard)); r.err == nil {
 		t.Error("got no error, although no agent serves b")
 	}
-	must.Eventually(t, patience, "all are stored", func() bool { return d.Count(t, "fairlead_operation", "TRUE") == 5 })
+	must.Eventually(t, waitTimeout, "all are stored", func() bool {
+		return d.Count(t, "fairlead_operation", "TRUE") == 5
+	})
 	list, err := w.store.Operations(t.Context(), store.OperationFilter{Account: "a", Limit: 10})
 	if err != nil {
 		t.Fatal(err)
@@ -86,7 +88,7 @@ func historyRows(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func refusedRow(t *testing.T, d *storetest.DB) {
+func testInvalidRow(t *testing.T, d *storetest.DB) {
 	log := &logbuffer.Text{}
 	h := NewHistory(d.Open(t), "bridge", time.Hour, log.Logger())
 	for i := range 5 {
@@ -94,74 +96,75 @@ func refusedRow(t *testing.T, d *storetest.DB) {
 		if i == 2 {
 			id += strings.Repeat("x", 300) // longer than its column
 		}
-		h.recordEnd(operationRecord{id: id, account: "a", verb: "get", outcome: done(), receivedAt: time.Now(),
+		h.recordEnd(operationRecord{id: id, account: "a", verb: "get", outcome: doneOutcome(), receivedAt: time.Now(),
 			ctx: t.Context()})
 	}
-	running(t, h.Run)
-	must.Eventually(t, patience, "the others are stored", func() bool {
+	runInBackground(t, h.Run)
+	must.Eventually(t, waitTimeout, "the others are stored", func() bool {
 		return d.Count(t, "fairlead_operation", "TRUE") == 4
 	})
-	must.Eventually(t, patience, "the invalid row is logged", func() bool {
+	must.Eventually(t, waitTimeout, "the invalid row is logged", func() bool {
 		return strings.Contains(log.String(), "failed to store an operation in the history") &&
 			strings.Contains(log.String(), "operation=op2")
 	})
 }
 
 // away is a history's store whose database is away: a fault fake.
-type away struct {
-	mu     sync.Mutex
-	back   bool
-	stored int
-	old    []int // what retention finds
-	forgot int
+type fakeHistoryStore struct {
+	mu        sync.Mutex
+	available bool
+	stored    int
+	expired   []int // what retention finds
+	pruned    int
 }
 
-var errAway = errors.New("no connection")
+var errUnavailable = errors.New("no connection")
 
-func (a *away) PutOperations(_ context.Context, list []store.Operation) error {
+func (a *fakeHistoryStore) PutOperations(_ context.Context, list []store.Operation) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !a.back {
-		return errAway
+	if !a.available {
+		return errUnavailable
 	}
 	a.stored += len(list)
 	return nil
 }
 
-func (a *away) PruneOperations(_ context.Context, _ time.Duration, limit int) (int, error) {
+func (a *fakeHistoryStore) PruneOperations(_ context.Context, _ time.Duration, limit int) (int, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	n := min(a.old[0], limit)
-	a.old[0] -= n
-	a.forgot += n
+	n := min(a.expired[0], limit)
+	a.expired[0] -= n
+	a.pruned += n
 	return n, nil
 }
 
-func (a *away) count() int {
+func (a *fakeHistoryStore) count() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.stored
 }
 
-func TestHistoryIsBoundedWhileTheDatabaseIsAwayAndSaysWhatIsMissing(t *testing.T) {
-	log, database := &logbuffer.Text{}, &away{}
+func TestHistory_BoundsQueueAndLogsDroppedRows(t *testing.T) {
+	log, database := &logbuffer.Text{}, &fakeHistoryStore{}
 	h := NewHistory(database, "bridge", time.Hour, log.Logger())
-	running(t, h.Run)
-	const all = maxQueuedRows + maxBatchRows + 1000
-	for i := range all {
-		h.recordEnd(operationRecord{id: fmt.Sprint(i), account: "a", verb: "get", outcome: done(), ctx: t.Context()})
+	runInBackground(t, h.Run)
+	const total = maxQueuedRows + maxBatchRows + 1000
+	for i := range total {
+		h.recordEnd(operationRecord{id: fmt.Sprint(i), account: "a", verb: "get", outcome: doneOutcome(),
+			ctx: t.Context()})
 	}
-	must.Eventually(t, patience, "the write failure is logged", func() bool {
+	must.Eventually(t, waitTimeout, "the write failure is logged", func() bool {
 		return strings.Contains(log.String(), "failed to write the operation history")
 	})
 	if h.Dropped() < 1000 {
-		t.Errorf("%d of %d were dropped, but at most %d can be queued", h.Dropped(), all, maxQueuedRows+maxBatchRows)
+		t.Errorf("%d of %d were dropped, but at most %d can be queued", h.Dropped(), total, maxQueuedRows+maxBatchRows)
 	}
 	database.mu.Lock()
-	database.back = true
+	database.available = true
 	database.mu.Unlock()
-	must.Eventually(t, patience, "all queued rows are stored", func() bool {
-		return database.count()+int(h.Dropped()) == all
+	must.Eventually(t, waitTimeout, "all queued rows are stored", func() bool {
+		return database.count()+int(h.Dropped()) == total
 	})
 	if want := fmt.Sprintf("operations=%d", h.Dropped()); !strings.Contains(log.String(), "dropped from the history") ||
 		!strings.Contains(log.String(), want) {
@@ -169,12 +172,13 @@ func TestHistoryIsBoundedWhileTheDatabaseIsAwayAndSaysWhatIsMissing(t *testing.T
 	}
 }
 
-func TestHistorySaysWhatABridgeThatStopsCouldNotStore(t *testing.T) {
+func TestHistory_LogsUnsavedRowsAtShutdown(t *testing.T) {
 	log := &logbuffer.Text{}
-	h := NewHistory(&away{}, "bridge", time.Hour, log.Logger())
-	stop := running(t, h.Run)
+	h := NewHistory(&fakeHistoryStore{}, "bridge", time.Hour, log.Logger())
+	stop := runInBackground(t, h.Run)
 	for i := range 3 {
-		h.recordEnd(operationRecord{id: fmt.Sprint(i), account: "a", verb: "get", outcome: done(), ctx: t.Context()})
+		h.recordEnd(operationRecord{id: fmt.Sprint(i), account: "a", verb: "get", outcome: doneOutcome(),
+			ctx: t.Context()})
 	}
 	stop()
 	if text := log.String(); !strings.Contains(text, "the most recent operations were not saved to the history") ||
@@ -183,11 +187,12 @@ func TestHistorySaysWhatABridgeThatStopsCouldNotStore(t *testing.T) {
 	}
 }
 
-func TestHistoryStoresWhatWaitsWhenTheBridgeStops(t *testing.T) {
-	database := &away{back: true}
+func TestHistory_FlushesAtShutdown(t *testing.T) {
+	database := &fakeHistoryStore{available: true}
 	h := NewHistory(database, "bridge", time.Hour, (&logbuffer.Text{}).Logger())
 	for i := range 2*maxBatchRows + 1 {
-		h.recordEnd(operationRecord{id: fmt.Sprint(i), account: "a", verb: "get", outcome: done(), ctx: t.Context()})
+		h.recordEnd(operationRecord{id: fmt.Sprint(i), account: "a", verb: "get", outcome: doneOutcome(),
+			ctx: t.Context()})
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -199,10 +204,10 @@ func TestHistoryStoresWhatWaitsWhenTheBridgeStops(t *testing.T) {
 	}
 }
 
-func TestRetentionForgetsAllThatIsOldAndNotOnlyAPiece(t *testing.T) {
-	database := &away{old: []int{3*maxPruneRows + 7}}
+func TestHistory_PrunesAllExpiredRows(t *testing.T) {
+	database := &fakeHistoryStore{expired: []int{3*maxPruneRows + 7}}
 	NewHistory(database, "bridge", time.Hour, (&logbuffer.Text{}).Logger()).prune(t.Context())
-	if database.forgot != 3*maxPruneRows+7 {
-		t.Errorf("%d rows were pruned", database.forgot)
+	if database.pruned != 3*maxPruneRows+7 {
+		t.Errorf("%d rows were pruned", database.pruned)
 	}
 }

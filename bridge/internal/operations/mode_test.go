@@ -10,28 +10,28 @@ import (
 )
 
 // rules is a database that a test takes away: a fault fake.
-type rules struct {
-	list []store.OperationMode
-	away bool
+type fakeModeStore struct {
+	list        []store.OperationMode
+	unavailable bool
 }
 
-func (r *rules) OperationModes(context.Context) ([]store.OperationMode, error) {
-	if r.away {
+func (r *fakeModeStore) OperationModes(context.Context) ([]store.OperationMode, error) {
+	if r.unavailable {
 		return nil, errors.New("away")
 	}
 	return append([]store.OperationMode(nil), r.list...), nil
 }
 
-func (r *rules) SetOperationMode(_ context.Context, pattern, mode string) error {
-	if r.away {
+func (r *fakeModeStore) SetOperationMode(_ context.Context, pattern, mode string) error {
+	if r.unavailable {
 		return errors.New("away")
 	}
 	r.list = append(r.list, store.OperationMode{Pattern: pattern, Mode: mode})
 	return nil
 }
 
-func TestLongestPatternSaysWhichAgentsHaveAnAccountsOperations(t *testing.T) {
-	database := &rules{list: []store.OperationMode{{Pattern: "*", Mode: Failover},
+func TestModes_LongestPatternWins(t *testing.T) {
+	database := &fakeModeStore{list: []store.OperationMode{{Pattern: "*", Mode: Failover},
 		{Pattern: "prod-*", Mode: Distributed}, {Pattern: "prod-eu", Mode: Failover}}}
 	m := NewModes(database, Distributed, (&logbuffer.Text{}).Logger())
 	if !m.IsDistributed("test") {
@@ -48,7 +48,7 @@ func TestLongestPatternSaysWhichAgentsHaveAnAccountsOperations(t *testing.T) {
 	if err := m.Set(t.Context(), "test", Distributed); err != nil || !m.IsDistributed("test") {
 		t.Errorf("Set did not take effect immediately: %v", err)
 	}
-	database.away, database.list = true, nil
+	database.unavailable, database.list = true, nil
 	if err := m.Refresh(t.Context()); err == nil || !m.IsDistributed("prod-us") {
 		t.Errorf("want the last known modes during an outage: %v", err)
 	}

@@ -11,20 +11,20 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func applyOf(manifests string) *linkv1.Operation {
+func newApply(manifests string) *linkv1.Operation {
 	return &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Manifests: []byte(manifests)}}}
 }
 
 func TestHistory_StoresNoClusterMessageForSecrets(t *testing.T) {
 	const omitted = "(details omitted: may contain Secret data)"
 	d := storetest.Start(t).Database(t)
-	w := newWorld(t, d, 0)
+	w := newFixture(t, d, 0)
 	agent := w.connect("s", "i", "a")
 	failure := func(reason string) *linkv1.Outcome {
 		return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, Failures: []*linkv1.Failure{{
 			Cause: linkv1.Failure_CAUSE_SERVER, Reason: reason, Message: `patch: Invalid value: "hunter2"`}}}
 	}
-	secret := applyOf(`{"kind":"Secret"}`)
+	secret := newApply(`{"kind":"Secret"}`)
 	dryRun := &linkv1.Operation{Operation: &linkv1.Operation_Rehearsal{Rehearsal: &linkv1.Rehearsal{Operation: secret}}}
 	var want []string
 	for _, c := range []struct {
@@ -38,19 +38,19 @@ func TestHistory_StoresNoClusterMessageForSecrets(t *testing.T) {
 			"Warning " + omitted},
 		{secret, &linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: "timeout"}, "timeout"},
 		{dryRun, failure("Forbidden"), "Forbidden " + omitted},
-		{applyOf("kind: ConfigMap\n---\nkind: Secret\n"), failure("Conflict"), "Conflict " + omitted},
-		{applyOf(`{"kind":"ConfigMap"}`), failure("Invalid"), `Invalid patch: Invalid value: "hunter2"`},
+		{newApply("kind: ConfigMap\n---\nkind: Secret\n"), failure("Conflict"), "Conflict " + omitted},
+		{newApply(`{"kind":"ConfigMap"}`), failure("Invalid"), `Invalid patch: Invalid value: "hunter2"`},
 	} {
-		ended := w.begin(t.Context(), "a", c.op, c.op != dryRun, io.Discard)
-		id, _ := agent.started("the operation")
-		agent.outcome(id, c.outcome)
-		got := must.Receive(t, patience, "the operation", ended).outcome
+		ended := w.runAsync(t.Context(), "a", c.op, c.op != dryRun, io.Discard)
+		id, _ := agent.expectStart("the operation")
+		agent.sendOutcome(id, c.outcome)
+		got := must.Receive(t, waitTimeout, "the operation", ended).outcome
 		if len(got.GetFailures()) > 0 && got.GetFailures()[0].GetMessage() != `patch: Invalid value: "hunter2"` {
 			t.Errorf("the caller got %v, want the cluster's message", got)
 		}
 		want = append(want, c.stored)
 	}
-	must.Eventually(t, patience, "all operations are stored", func() bool {
+	must.Eventually(t, waitTimeout, "all operations are stored", func() bool {
 		return d.Count(t, "fairlead_operation", "outcome <> 'running'") == len(want)
 	})
 	rows, err := w.store.Operations(t.Context(), store.OperationFilter{Limit: 100})
@@ -70,9 +70,9 @@ func TestHistory_StoresNoClusterMessageForSecrets(t *testing.T) {
 
 func TestDigest_OmitsPayloadsThatMayHoldSecrets(t *testing.T) {
 	for _, op := range []*linkv1.Operation{
-		applyOf(`{"kind":"SecretList","items":[{"data":{}}]}`),
-		applyOf("kind: !!str Secret"),
-		applyOf(`{"stringData":{"password":"hunter2"}}`),
+		newApply(`{"kind":"SecretList","items":[{"data":{}}]}`),
+		newApply("kind: !!str Secret"),
+		newApply(`{"stringData":{"password":"hunter2"}}`),
 	} {
 		if digest(op) != nil {
 			t.Errorf("%v has a digest, which allows guessing its content", op)

@@ -6,9 +6,9 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestTheFirstObjectNamesAnOperationHoweverItIsWritten(t *testing.T) {
+func TestDescribe_UsesFirstManifestAsTarget(t *testing.T) {
 	const json = `{"kind":"ConfigMap","metadata":{"name":"a","namespace":"n"},"data":{"kind":"x"}}`
-	for given, want := range map[string]string{
+	for input, want := range map[string]string{
 		json:                          "n/ConfigMap a",
 		json + `{"kind":"Secret"}`:    "n/ConfigMap a",
 		json + ` and what is no JSON`: "n/ConfigMap a",
@@ -18,9 +18,9 @@ func TestTheFirstObjectNamesAnOperationHoweverItIsWritten(t *testing.T) {
 		"":                                         "manifests",
 	} {
 		_, verb, target := Describe(t.Context(), &linkv1.Operation{
-			Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Manifests: []byte(given)}}})
+			Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Manifests: []byte(input)}}})
 		if verb != "apply" || target != want {
-			t.Errorf("%q is %q %q, want %q", given, verb, target, want)
+			t.Errorf("%q is %q %q, want %q", input, verb, target, want)
 		}
 	}
 	if verb := Verb(&linkv1.Operation{Operation: &linkv1.Operation_RolloutUndo{}}); verb != "rollout undo" {
@@ -31,7 +31,7 @@ func TestTheFirstObjectNamesAnOperationHoweverItIsWritten(t *testing.T) {
 	}
 }
 
-func TestAManifestIsReadOnceToNameItsOperation(t *testing.T) {
+func TestDescribe_ParsesManifestOnce(t *testing.T) {
 	manifest := []byte(`{"kind":"ConfigMap","metadata":{"name":"a"}}`)
 	op := &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Manifests: manifest}}}
 	ctx, _, _ := Describe(t.Context(), op)
@@ -39,7 +39,7 @@ func TestAManifestIsReadOnceToNameItsOperation(t *testing.T) {
 	if _, verb, target := Describe(ctx, op); verb != "apply" || target != "ConfigMap a" {
 		t.Errorf("the second time it is %q %q", verb, target)
 	}
-	if _, verb, target := Describe(ctx, get("x")); verb != "get" || target != "n/pod x" {
+	if _, verb, target := Describe(ctx, newGet("x")); verb != "get" || target != "n/pod x" {
 		t.Errorf("another operation is %q %q", verb, target)
 	}
 }
@@ -48,9 +48,9 @@ func FuzzManifestsHaveAName(f *testing.F) {
 	f.Add([]byte(`{"kind":"Secret","metadata":{"name":"s"},"data":{"password":"hunter2"}}`))
 	f.Add([]byte("kind: [a]\n---\nkind: b"))
 	f.Add([]byte("&a [*a]"))
-	f.Fuzz(func(t *testing.T, given []byte) {
-		if target := manifestsTarget(given); target == "" || len(target) > 3*len(given)+len("manifests") {
-			t.Errorf("%q is named %q", given, target)
+	f.Fuzz(func(t *testing.T, input []byte) {
+		if target := manifestsTarget(input); target == "" || len(target) > 3*len(input)+len("manifests") {
+			t.Errorf("%q is named %q", input, target)
 		}
 	})
 }

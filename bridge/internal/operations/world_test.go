@@ -22,10 +22,10 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // patience bounds waits that end by a condition.
-const patience = 30 * time.Second
+const waitTimeout = 30 * time.Second
 
 // world is a router with a real registry, history and database behind it. Agents are what a test says on their streams.
-type world struct {
+type fixture struct {
 	*Router
 
 	t         *testing.T
@@ -36,28 +36,28 @@ type world struct {
 	log       *logbuffer.Text
 }
 
-type everything struct{}
+type allowAll struct{}
 
-func (everything) DenialReason(string) string { return "" }
+func (allowAll) DenialReason(string) string { return "" }
 
-func (everything) Subject() string { return "everyone" }
+func (allowAll) Subject() string { return "everyone" }
 
 // newWorld makes a router that knows accounts "a" and "b".
-func newWorld(t *testing.T, d *storetest.DB, absentWait time.Duration) *world {
+func newFixture(t *testing.T, d *storetest.DB, agentWaitTimeout time.Duration) *fixture {
 	t.Helper()
-	w := &world{t: t, db: d, store: d.Open(t), log: &logbuffer.Text{}}
+	w := &fixture{t: t, db: d, store: d.Open(t), log: &logbuffer.Text{}}
 	w.directory = directory.New(directory.Options{Store: w.store, Bridge: "bridge", Version: "1", Log: w.log.Logger()})
 	w.registry = accounts.New(accounts.Options{Store: w.store, Directory: w.directory,
 		ApplicationsTable: "cats_v1_applications", Log: w.log.Logger()})
 	history := NewHistory(w.store, "bridge", time.Hour, w.log.Logger())
 	var err error
-	if w.Router, err = New(Config{AgentWaitTimeout: absentWait, Accounts: w.registry, History: history,
+	if w.Router, err = New(Config{AgentWaitTimeout: agentWaitTimeout, Accounts: w.registry, History: history,
 		Log: w.log.Logger()}); err != nil {
 		t.Fatal(err)
 	}
-	running(t, w.directory.Run, w.registry.Run, history.Run, w.RunTimers)
-	must.Eventually(t, patience, "the registry is complete", w.registry.IsComplete)
-	if _, err := w.registry.Declare(t.Context(), &linkv1.Agent{Name: "agent"}, everything{}, nil,
+	runInBackground(t, w.directory.Run, w.registry.Run, history.Run, w.RunTimers)
+	must.Eventually(t, waitTimeout, "the registry is complete", w.registry.IsComplete)
+	if _, err := w.registry.Declare(t.Context(), &linkv1.Agent{Name: "agent"}, allowAll{}, nil,
 		[]*linkv1.Account{{Name: "a"}, {Name: "b"}}); err != nil {
 		t.Fatal(err)
 	}
@@ -65,34 +65,34 @@ func newWorld(t *testing.T, d *storetest.DB, absentWait time.Duration) *world {
 }
 
 // running runs parts until the test ends.
-func running(t *testing.T, parts ...func(context.Context) error) (stop func()) {
+func runInBackground(t *testing.T, components ...func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
-	var group sync.WaitGroup
-	for _, part := range parts {
-		group.Go(func() {
-			if err := part(ctx); err != nil {
+	var wg sync.WaitGroup
+	for _, run := range components {
+		wg.Go(func() {
+			if err := run(ctx); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	stop = func() {
 		cancel()
-		group.Wait()
+		wg.Wait()
 	}
 	t.Cleanup(stop)
 	return stop
 }
 
 // agent is one session's stream.
-type agent struct {
+type fakeAgent struct {
 	*Stream
 
 	t *testing.T
 }
 
-func (w *world) connect(session, instance string, names ...string) agent {
+func (w *fixture) connect(session, instance string, names ...string) fakeAgent {
 	w.t.Helper()
-	a := agent{w.OpenStream(session, instance), w.t}
+	a := fakeAgent{w.OpenStream(session, instance), w.t}
 	a.AgentName = "agent"
 	w.directory.AddSession(session, &linkv1.Agent{Name: "agent", Instance: instance}, identity.Identity{},
 		func(string) {})
@@ -104,73 +104,73 @@ func (w *world) connect(session, instance string, names ...string) agent {
 }
 
 // next waits for the next frame.
-func (a agent) next(what string) *linkv1.OperationDown {
+func (a fakeAgent) nextFrame(what string) *linkv1.OperationDown {
 	a.t.Helper()
-	late := time.After(patience)
+	timeout := time.After(waitTimeout)
 	for {
 		if f := a.Next(); f != nil {
 			return f
 		}
 		select {
 		case <-a.Wake:
-		case <-late:
+		case <-timeout:
 			a.t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
-func (a agent) started(what string) (id string, start *linkv1.Start) {
+func (a fakeAgent) expectStart(what string) (id string, start *linkv1.Start) {
 	a.t.Helper()
-	f := a.next(what)
+	f := a.nextFrame(what)
 	if f.GetStart() == nil {
 		a.t.Fatalf("got %v instead of %s", f, what)
 	}
 	return f.GetId(), f.GetStart()
 }
 
-func (a agent) say(frame *linkv1.OperationUp) {
+func (a fakeAgent) send(frame *linkv1.OperationUp) {
 	a.t.Helper()
 	if err := a.HandleFrame(frame); err != nil {
 		a.t.Fatal(err)
 	}
 }
 
-func (a agent) output(id string, offset int, data []byte) {
+func (a fakeAgent) sendOutput(id string, offset int, data []byte) {
 	a.t.Helper()
-	a.say(&linkv1.OperationUp{Id: id,
+	a.send(&linkv1.OperationUp{Id: id,
 		Frame: &linkv1.OperationUp_Output{Output: &linkv1.Output{Offset: uint64(offset), Data: data}}})
 }
 
-func (a agent) outcome(id string, o *linkv1.Outcome) {
+func (a fakeAgent) sendOutcome(id string, o *linkv1.Outcome) {
 	a.t.Helper()
-	a.say(&linkv1.OperationUp{Id: id, Frame: &linkv1.OperationUp_Outcome{Outcome: o}})
-	if f := a.next("received"); f.GetId() != id || f.GetReceived() == nil {
+	a.send(&linkv1.OperationUp{Id: id, Frame: &linkv1.OperationUp_Outcome{Outcome: o}})
+	if f := a.nextFrame("received"); f.GetId() != id || f.GetReceived() == nil {
 		a.t.Errorf("after the outcome of %s: %v", id, f)
 	}
 }
 
-func get(name string) *linkv1.Operation {
+func newGet(name string) *linkv1.Operation {
 	return &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: &linkv1.Get{Kind: "pod", Namespace: "n",
 		Name: name}}}
 }
 
-func done() *linkv1.Outcome {
+func doneOutcome() *linkv1.Outcome {
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, DurationMs: 5}
 }
 
 // result is how a Run ended.
-type result struct {
+type runResult struct {
 	outcome *linkv1.Outcome
 	err     error
 }
 
 // begin runs an operation beside the test.
-func (w *world) begin(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
-	output io.Writer) <-chan result {
-	ended := make(chan result, 1)
+func (w *fixture) runAsync(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+	output io.Writer) <-chan runResult {
+	ended := make(chan runResult, 1)
 	go func() {
 		outcome, err := w.Run(ctx, account, op, mutation, output)
-		ended <- result{outcome, err}
+		ended <- runResult{outcome, err}
 	}()
 	return ended
 }

@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-func TestQuietIsWhenNobodyHasCalledForAWhile(t *testing.T) {
+func TestWaitForIdle_ReturnsAfterIdlePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &Server{callers: NewCallers()}
-		call := func(takes time.Duration) {
+		call := func(duration time.Duration) {
 			handler := s.callers.track(http.HandlerFunc(func(http.ResponseWriter,
 				*http.Request) {
-				time.Sleep(takes)
+				time.Sleep(duration)
 			}))
 			handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/", nil))
 		}
@@ -29,24 +29,24 @@ func TestQuietIsWhenNobodyHasCalledForAWhile(t *testing.T) {
 			call(time.Second)
 		}()
 		synctest.Wait()
-		began := time.Now()
+		start := time.Now()
 		s.WaitForIdle(t.Context(), 10*time.Second)
 		if want, got := time.Hour+9*time.Second+time.Minute+9*time.Second+time.Second+10*time.Second,
-			time.Since(began); got != want {
+			time.Since(start); got != want {
 			t.Errorf("idle after %s, want %s", got, want)
 		}
 	})
 }
 
-func TestNobodyIsWaitedForLongerThanAllowed(t *testing.T) {
+func TestWaitForIdle_StopsAtDeadline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &Server{callers: NewCallers()}
 		s.callers.beginCall("")
 		ctx, cancel := context.WithTimeout(t.Context(), 11*time.Minute)
 		defer cancel()
-		began := time.Now()
+		start := time.Now()
 		s.WaitForIdle(ctx, 10*time.Second)
-		if got := time.Since(began); got != 11*time.Minute {
+		if got := time.Since(start); got != 11*time.Minute {
 			t.Errorf("waited %s", got)
 		}
 	})

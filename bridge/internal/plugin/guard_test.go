@@ -15,8 +15,8 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func TestOnlyWhoKnowsTheSecretAndCallsLoopbackIsHeard(t *testing.T) {
-	e := serve(t, newRegistry(), nil)
+func TestGuard_RequiresSecretAndLoopbackHost(t *testing.T) {
+	e := startServer(t, newFakeRegistry(), nil)
 	for _, test := range []struct {
 		name   string
 		change func(*http.Request)
@@ -47,7 +47,7 @@ func TestOnlyWhoKnowsTheSecretAndCallsLoopbackIsHeard(t *testing.T) {
 		}, 404, ""},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			r := e.request(t.Context(), "POST", "GetStatus", "application/json", []byte("{}"))
+			r := e.newRequest(t.Context(), "POST", "GetStatus", "application/json", []byte("{}"))
 			test.change(r)
 			response := e.send(r)
 			body, _ := io.ReadAll(response.Body)
@@ -58,33 +58,33 @@ func TestOnlyWhoKnowsTheSecretAndCallsLoopbackIsHeard(t *testing.T) {
 	}
 }
 
-func TestAWrongSecretOnAStreamIsAnErrorOfTheCall(t *testing.T) {
-	e := serve(t, newRegistry(), nil)
-	r := e.request(t.Context(), "POST", "Execute", "application/connect+json", []byte{0, 0, 0, 0, 2, '{', '}'})
+func TestGuard_RejectsStreamWithWrongSecret(t *testing.T) {
+	e := startServer(t, newFakeRegistry(), nil)
+	r := e.newRequest(t.Context(), "POST", "Execute", "application/connect+json", []byte{0, 0, 0, 0, 2, '{', '}'})
 	r.Header.Set("Authorization", "Bearer nonsense")
-	f := next(t, e.send(r).Body)
+	f := readFrame(t, e.send(r).Body)
 	if !f.end || f.Error == nil || f.Error.Code != "unauthenticated" {
 		t.Errorf("%+v", f)
 	}
 }
 
-func TestAReplacedSecretHoldsAtOnce(t *testing.T) {
-	e := serve(t, newRegistry(), nil)
-	old := e.request(t.Context(), "POST", "GetStatus", "application/json", []byte("{}"))
-	if err := os.WriteFile(e.file, []byte("another-secret-of-a-person\n"), 0o600); err != nil {
+func TestSecret_ReplacementTakesEffectImmediately(t *testing.T) {
+	e := startServer(t, newFakeRegistry(), nil)
+	old := e.newRequest(t.Context(), "POST", "GetStatus", "application/json", []byte("{}"))
+	if err := os.WriteFile(e.secretFile, []byte("another-secret-of-a-person\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if got := e.send(old).StatusCode; got != 401 {
 		t.Errorf("old secret: %d", got)
 	}
-	if got := e.send(e.request(t.Context(), "POST", "GetStatus", "application/json",
+	if got := e.send(e.newRequest(t.Context(), "POST", "GetStatus", "application/json",
 		[]byte("{}"))).StatusCode; got != 200 {
 		t.Errorf("new secret: %d", got)
 	}
 }
 
-func TestAnOversizeRequestIsRefused(t *testing.T) {
-	e := serve(t, newRegistry(account("a")), nil)
+func TestServer_RejectsOversizedRequest(t *testing.T) {
+	e := startServer(t, newFakeRegistry(newAccount("a")), nil)
 	x := e.execute(map[string]any{"account": "a", "arguments": []string{"apply"},
 		"stdin": make([]byte, maxRequestBytes)})
 	if !strings.HasPrefix(x.callError, "resource_exhausted") || x.exit != "" {
@@ -93,13 +93,13 @@ func TestAnOversizeRequestIsRefused(t *testing.T) {
 }
 
 func TestSecret_IsCreatedReadableByGroup(t *testing.T) {
-	e := serve(t, newRegistry(), nil)
-	info, err := os.Stat(e.file)
+	e := startServer(t, newFakeRegistry(), nil)
+	info, err := os.Stat(e.secretFile)
 	if err != nil || info.Mode().Perm() != 0o640 {
 		t.Errorf("%v %v", info.Mode(), err)
 	}
-	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(e.file), ".fairlead-*")); len(left) > 0 {
-		t.Errorf("left behind: %v", left)
+	if leftovers, _ := filepath.Glob(filepath.Join(filepath.Dir(e.secretFile), ".fairlead-*")); len(leftovers) > 0 {
+		t.Errorf("left behind: %v", leftovers)
 	}
 }
 
@@ -109,7 +109,7 @@ func TestSecret_ExistingFileBecomesReadableByGroup(t *testing.T) {
 		file := filepath.Join(t.TempDir(), "secret")
 		must.NoError(t, os.WriteFile(file, []byte(content), 0o600))
 		must.NoError(t, os.Chmod(file, before))
-		matches, err := server(t, file, newRegistry(), nil).secret.matches(content)
+		matches, err := newTestServer(t, file, newFakeRegistry(), nil).secret.matches(content)
 		must.NoError(t, err)
 		info, err := os.Stat(file)
 		must.NoError(t, err)
@@ -119,7 +119,7 @@ func TestSecret_ExistingFileBecomesReadableByGroup(t *testing.T) {
 	}
 }
 
-func TestBadOptionsAreNamed(t *testing.T) {
+func TestNew_RejectsInvalidOptions(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, content string, mode os.FileMode) string {
 		file := filepath.Join(dir, name)
@@ -147,9 +147,9 @@ func TestBadOptionsAreNamed(t *testing.T) {
 	}
 }
 
-func TestACallerWhoseBodyDoesNotComeIsAnsweredAndLeaves(t *testing.T) {
+func TestServer_RejectsAndClosesIncompleteRequest(t *testing.T) {
 	secret := filepath.Join(t.TempDir(), "secret")
 	httplimitstest.HalfRequest(t, "415", func(ctx context.Context, listener net.Listener) error {
-		return server(t, secret, newRegistry(), nil).Serve(ctx, listener)
+		return newTestServer(t, secret, newFakeRegistry(), nil).Serve(ctx, listener)
 	})
 }

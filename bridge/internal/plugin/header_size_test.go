@@ -12,10 +12,10 @@ import (
 // statusCaller returns a server, and a function that calls its GetStatus with the headers of a report.
 func statusCaller(t *testing.T) (*Server, func(limit, accounts, bytes string)) {
 	t.Helper()
-	e := &endpoint{t: t, url: "http://127.0.0.1", file: filepath.Join(t.TempDir(), "secret")}
-	s := server(t, e.file, newRegistry(), nil)
+	e := &testEndpoint{t: t, url: "http://127.0.0.1", secretFile: filepath.Join(t.TempDir(), "secret")}
+	s := newTestServer(t, e.secretFile, newFakeRegistry(), nil)
 	return s, func(limit, accounts, bytes string) {
-		request := e.request(t.Context(), http.MethodPost, "GetStatus", "application/json", []byte("{}"))
+		request := e.newRequest(t.Context(), http.MethodPost, "GetStatus", "application/json", []byte("{}"))
 		request.Header.Set("Fairlead-Max-Header-Bytes", limit)
 		request.Header.Set("Fairlead-Account-Count", accounts)
 		request.Header.Set("Fairlead-Accounts-Bytes", bytes)

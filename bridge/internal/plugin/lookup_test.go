@@ -21,8 +21,8 @@ func (c *listCounter) List() ([]call.Account, bool) {
 
 // When Gate reads /credentials, Clouddriver refreshes the namespaces of every account at once. If each command
 // built the whole list, they would hold the registry's lock long enough to disconnect the agents.
-func TestFind_DoesNotListAllAccounts(t *testing.T) {
-	accounts := &listCounter{Accounts: newRegistry(account("prod", "shop"))}
+func TestWaitForAccount_DoesNotListAllAccounts(t *testing.T) {
+	accounts := &listCounter{Accounts: newFakeRegistry(newAccount("prod", "shop"))}
 	s := &Server{opts: Options{Accounts: accounts}}
 	for name, want := range map[string]bool{"prod": true, "missing": false} {
 		if _, known, complete := s.waitForAccount(t.Context(), name, 0); known != want || !complete {

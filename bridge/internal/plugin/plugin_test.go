@@ -27,40 +27,40 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // registry is a registry of accounts that a test sets.
-type registry struct {
+type fakeRegistry struct {
 	mu       sync.Mutex
 	all      []call.Account
 	complete bool
 	changed  chan struct{}
 	// let gets why a HoldNew has ended; unread is why it cannot begin.
-	let     chan error
-	unread  error
-	leaving []call.Account
+	holdEnded chan error
+	holdErr   error
+	deleting  []call.Account
 	// asked is called when an account is looked for the first time.
-	asked func()
+	onFirstFind func()
 }
 
-func newRegistry(all ...call.Account) *registry {
-	return &registry{all: all, complete: true, changed: make(chan struct{}), let: make(chan error, 1)}
+func newFakeRegistry(all ...call.Account) *fakeRegistry {
+	return &fakeRegistry{all: all, complete: true, changed: make(chan struct{}), holdEnded: make(chan error, 1)}
 }
 
-func (r *registry) List() ([]call.Account, bool) {
+func (r *fakeRegistry) List() ([]call.Account, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.all, r.complete
 }
 
-func (r *registry) IsComplete() bool {
+func (r *fakeRegistry) IsComplete() bool {
 	_, complete := r.List()
 	return complete
 }
 
-func (r *registry) Find(_ context.Context, name string) (call.Account, bool) {
+func (r *fakeRegistry) Find(_ context.Context, name string) (call.Account, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.asked != nil {
-		r.asked()
-		r.asked = nil
+	if r.onFirstFind != nil {
+		r.onFirstFind()
+		r.onFirstFind = nil
 	}
 	for _, a := range r.all {
 		if a.Declared.GetName() == name {
@@ -70,25 +70,25 @@ func (r *registry) Find(_ context.Context, name string) (call.Account, bool) {
 	return call.Account{}, false
 }
 
-func (r *registry) Changed() <-chan struct{} {
+func (r *fakeRegistry) Changed() <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.changed
 }
 
-func (r *registry) HoldNew(ctx context.Context, held func([]call.Account) error) error {
-	if r.unread != nil {
-		return r.unread
+func (r *fakeRegistry) HoldNew(ctx context.Context, held func([]call.Account) error) error {
+	if r.holdErr != nil {
+		return r.holdErr
 	}
-	if err := held(r.leaving); err != nil {
+	if err := held(r.deleting); err != nil {
 		return err
 	}
 	<-ctx.Done()
-	r.let <- context.Cause(ctx)
+	r.holdEnded <- context.Cause(ctx)
 	return nil
 }
 
-func (r *registry) set(complete bool, all ...call.Account) {
+func (r *fakeRegistry) set(complete bool, all ...call.Account) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.all, r.complete = all, complete
@@ -96,15 +96,15 @@ func (r *registry) set(complete bool, all ...call.Account) {
 	r.changed = make(chan struct{})
 }
 
-type runner func(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+type runnerFunc func(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	output io.Writer) (*linkv1.Outcome, error)
 
-func (r runner) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
+func (r runnerFunc) Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	output io.Writer) (*linkv1.Outcome, error) {
 	return r(ctx, account, op, mutation, output)
 }
 
-func account(name string, namespaces ...string) call.Account {
+func newAccount(name string, namespaces ...string) call.Account {
 	a := call.Account{Declared: &linkv1.Account{Name: name}}
 	if namespaces != nil {
 		a.Facts = &linkv1.Facts{Account: name, Namespaces: namespaces}
@@ -113,18 +113,18 @@ func account(name string, namespaces ...string) call.Account {
 }
 
 // endpoint is a running server and what is needed to call it as the plugin does.
-type endpoint struct {
-	t      *testing.T
-	url    string
-	file   string
-	client *http.Client
-	stop   func()
+type testEndpoint struct {
+	t          *testing.T
+	url        string
+	secretFile string
+	client     *http.Client
+	stop       func()
 }
 
-func server(t *testing.T, file string, accounts call.Accounts, r call.Runner) *Server {
+func newTestServer(t *testing.T, file string, accounts call.Accounts, r call.Runner) *Server {
 	t.Helper()
 	s, err := New(Options{
-		Address: "127.0.0.1:0", SecretFile: file, Accounts: accounts, Runner: r, Scanner: &clouddriverHas{},
+		Address: "127.0.0.1:0", SecretFile: file, Accounts: accounts, Runner: r, Scanner: &fakeScanner{},
 		Status: func() Status {
 			return Status{Version: "v1", Agents: 2, Accounts: 3, AccountsConnected: 1,
 				Problems: []string{"database is away"}}
@@ -138,41 +138,41 @@ func server(t *testing.T, file string, accounts call.Accounts, r call.Runner) *S
 }
 
 // record calls a server without a network, so that it can be in a bubble of time, and returns the whole answer.
-func record(ctx context.Context, t *testing.T, accounts call.Accounts, r call.Runner, procedure string,
+func recordResponse(ctx context.Context, t *testing.T, accounts call.Accounts, r call.Runner, procedure string,
 	message any) io.Reader {
 	t.Helper()
-	e := &endpoint{t: t, url: "http://127.0.0.1", file: filepath.Join(t.TempDir(), "secret")}
-	s, answer := server(t, e.file, accounts, r), httptest.NewRecorder()
-	s.Handler().ServeHTTP(answer, e.envelope(ctx, procedure, message))
-	return answer.Body
+	e := &testEndpoint{t: t, url: "http://127.0.0.1", secretFile: filepath.Join(t.TempDir(), "secret")}
+	s, recorder := newTestServer(t, e.secretFile, accounts, r), httptest.NewRecorder()
+	s.Handler().ServeHTTP(recorder, e.newStreamRequest(ctx, procedure, message))
+	return recorder.Body
 }
 
-func serve(t *testing.T, accounts call.Accounts, r call.Runner) *endpoint {
+func startServer(t *testing.T, accounts call.Accounts, r call.Runner) *testEndpoint {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return serveOn(t, listener, "http://"+listener.Addr().String(), &http.Transport{}, accounts, r)
+	return startServerOn(t, listener, "http://"+listener.Addr().String(), &http.Transport{}, accounts, r)
 }
 
 // serveInMemory is like serve, but uses no sockets, so that it works with synctest.
-func serveInMemory(t *testing.T, accounts call.Accounts, r call.Runner) *endpoint {
+func startInMemoryServer(t *testing.T, accounts call.Accounts, r call.Runner) *testEndpoint {
 	t.Helper()
 	listener := bufconn.Listen(64 << 10)
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) { return listener.DialContext(ctx) }
-	return serveOn(t, listener, "http://127.0.0.1", &http.Transport{DialContext: dial}, accounts, r)
+	return startServerOn(t, listener, "http://127.0.0.1", &http.Transport{DialContext: dial}, accounts, r)
 }
 
-func serveOn(t *testing.T, listener net.Listener, url string, transport *http.Transport, accounts call.Accounts,
-	r call.Runner) *endpoint {
+func startServerOn(t *testing.T, listener net.Listener, url string, transport *http.Transport, accounts call.Accounts,
+	r call.Runner) *testEndpoint {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "secret")
-	s := server(t, file, accounts, r)
+	s := newTestServer(t, file, accounts, r)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(ctx, listener) }()
-	e := &endpoint{t: t, url: url, file: file, client: &http.Client{Transport: transport}}
+	e := &testEndpoint{t: t, url: url, secretFile: file, client: &http.Client{Transport: transport}}
 	e.stop = sync.OnceFunc(func() {
 		cancel()
 		if err := <-ended; err != nil {
@@ -184,14 +184,15 @@ func serveOn(t *testing.T, listener net.Listener, url string, transport *http.Tr
 	return e
 }
 
-func (e *endpoint) request(ctx context.Context, method, procedure, contentType string, body []byte) *http.Request {
+func (e *testEndpoint) newRequest(ctx context.Context, method, procedure, contentType string,
+	body []byte) *http.Request {
 	r, err := http.NewRequestWithContext(ctx, method, e.url+"/fairlead.clouddriver.v1.ClouddriverService/"+procedure,
 		bytes.NewReader(body))
 	if err != nil {
 		e.t.Fatal(err)
 	}
-	if e.file != "" {
-		secret, err := os.ReadFile(e.file)
+	if e.secretFile != "" {
+		secret, err := os.ReadFile(e.secretFile)
 		if err != nil {
 			e.t.Fatal(err)
 		}
@@ -203,7 +204,7 @@ func (e *endpoint) request(ctx context.Context, method, procedure, contentType s
 }
 
 // send sends a request; the answer's body is closed with the test.
-func (e *endpoint) send(r *http.Request) *http.Response {
+func (e *testEndpoint) send(r *http.Request) *http.Response {
 	e.t.Helper()
 	response, err := e.client.Do(r)
 	if err != nil {
@@ -213,20 +214,20 @@ func (e *endpoint) send(r *http.Request) *http.Response {
 	return response
 }
 
-func (e *endpoint) stream(ctx context.Context, procedure string, message any) *http.Response {
+func (e *testEndpoint) stream(ctx context.Context, procedure string, message any) *http.Response {
 	e.t.Helper()
-	return e.send(e.envelope(ctx, procedure, message))
+	return e.send(e.newStreamRequest(ctx, procedure, message))
 }
 
 // envelope is the request of a call that is answered by a stream.
-func (e *endpoint) envelope(ctx context.Context, procedure string, message any) *http.Request {
+func (e *testEndpoint) newStreamRequest(ctx context.Context, procedure string, message any) *http.Request {
 	e.t.Helper()
 	content, err := json.Marshal(message)
 	if err != nil {
 		e.t.Fatal(err)
 	}
 	body := binary.BigEndian.AppendUint32([]byte{0}, uint32(len(content)))
-	return e.request(ctx, "POST", procedure, "application/connect+json", append(body, content...))
+	return e.newRequest(ctx, "POST", procedure, "application/connect+json", append(body, content...))
 }
 
 // frame is what the plugin sees of one envelope.
@@ -247,7 +248,7 @@ type frame struct {
 	}
 }
 
-func next(t *testing.T, r io.Reader) frame {
+func readFrame(t *testing.T, r io.Reader) frame {
 	t.Helper()
 	head := make([]byte, 5)
 	if _, err := io.ReadFull(r, head); err != nil {
@@ -268,16 +269,16 @@ func next(t *testing.T, r io.Reader) frame {
 }
 
 // execution is a whole command as the plugin sees it.
-type execution struct {
+type commandOutput struct {
 	stdout, stderr, exit, callError string
 }
 
-func (e *endpoint) execute(message map[string]any) execution {
+func (e *testEndpoint) execute(message map[string]any) commandOutput {
 	e.t.Helper()
 	response := e.stream(e.t.Context(), "Execute", message)
-	x := execution{}
+	x := commandOutput{}
 	for {
-		f := next(e.t, response.Body)
+		f := readFrame(e.t, response.Body)
 		if f.end {
 			if f.Error != nil {
 				x.callError = f.Error.Code + ": " + f.Error.Message
@@ -295,6 +296,6 @@ func (e *endpoint) execute(message map[string]any) execution {
 	}
 }
 
-func get(account string, arguments ...string) map[string]any {
+func executeRequest(account string, arguments ...string) map[string]any {
 	return map[string]any{"account": account, "arguments": arguments, "timeoutMs": 60000}
 }

@@ -26,7 +26,7 @@ import (
 )
 
 // selfSigned is a certificate that says who its holder is; who believes it is the test's to say.
-func selfSigned(t *testing.T, name string) tls.Certificate {
+func newSelfSignedCert(t *testing.T, name string) tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -42,21 +42,21 @@ func selfSigned(t *testing.T, name string) tls.Certificate {
 }
 
 // remotely serves over TLS; who answers by whom a connection shows.
-func remotely(t *testing.T, accounts call.Accounts, who func(name string) (identity.Identity, error),
-	show ...tls.Certificate) (*endpoint, *Server) {
+func startTLSServer(t *testing.T, accounts call.Accounts, identify func(name string) (identity.Identity, error),
+	clientCerts ...tls.Certificate) (*testEndpoint, *Server) {
 	t.Helper()
-	own := selfSigned(t, "bridge")
-	s, err := New(Options{Address: "0.0.0.0:0", Accounts: accounts, Scanner: &clouddriverHas{}, Status: func() Status {
+	serverCert := newSelfSignedCert(t, "bridge")
+	s, err := New(Options{Address: "0.0.0.0:0", Accounts: accounts, Scanner: &fakeScanner{}, Status: func() Status {
 		return Status{Version: "v1"}
 	}, Metrics: prometheus.NewRegistry(), Log: slog.New(slog.DiscardHandler),
 		Remote: &RemoteAuth{TLS: identity.PluginTLSConfig(func() (*tls.Certificate, error) {
-			return &own, nil
+			return &serverCert, nil
 		}), Identify: func(_ context.Context, chain []*x509.Certificate) (identity.Identity, error) {
 			name := ""
 			if len(chain) > 0 {
 				name = chain[0].Subject.CommonName
 			}
-			return who(name)
+			return identify(name)
 		}}})
 	if err != nil {
 		t.Fatal(err)
@@ -69,11 +69,11 @@ func remotely(t *testing.T, accounts call.Accounts, who func(name string) (ident
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(ctx, listener) }()
 	pool := x509.NewCertPool()
-	leaf, _ := x509.ParseCertificate(own.Certificate[0])
+	leaf, _ := x509.ParseCertificate(serverCert.Certificate[0])
 	pool.AddCert(leaf)
-	e := &endpoint{t: t, url: "https://" + listener.Addr().String(),
+	e := &testEndpoint{t: t, url: "https://" + listener.Addr().String(),
 		client: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool,
-			Certificates: show}}}}
+			Certificates: clientCerts}}}}
 	e.stop = sync.OnceFunc(func() {
 		cancel()
 		if err := <-ended; err != nil {
@@ -86,7 +86,7 @@ func remotely(t *testing.T, accounts call.Accounts, who func(name string) (ident
 }
 
 // counted is how many calls were refused.
-func counted(t *testing.T, s *Server) float64 {
+func rejectionCount(t *testing.T, s *Server) float64 {
 	t.Helper()
 	families, err := s.opts.Metrics.(*prometheus.Registry).Gather()
 	if err != nil || len(families) != 1 || families[0].GetName() != "fairlead_bridge_plugin_refused_total" {
@@ -95,32 +95,32 @@ func counted(t *testing.T, s *Server) float64 {
 	return families[0].GetMetric()[0].GetCounter().GetValue()
 }
 
-func onlyThePlugin(name string) (identity.Identity, error) {
+func acceptOnlyPlugin(name string) (identity.Identity, error) {
 	if name != "plugin" {
 		return identity.Identity{}, &identity.AuthError{Reason: "not the plugin: " + name}
 	}
 	return identity.Identity{Name: "plugin certificate", Until: time.Now().Add(time.Hour)}, nil
 }
 
-func TestOverANetworkTheCertificateAndNothingElseLetsIn(t *testing.T) {
+func TestRemoteAuth_RequiresPluginCertificate(t *testing.T) {
 	for name, c := range map[string]struct {
 		show   []tls.Certificate
 		status int
 		text   string
 	}{
-		"the plugin":     {[]tls.Certificate{selfSigned(t, "plugin")}, 200, `"version":"v1"`},
-		"another one":    {[]tls.Certificate{selfSigned(t, "other")}, 401, "not the plugin: other"},
+		"the plugin":     {[]tls.Certificate{newSelfSignedCert(t, "plugin")}, 200, `"version":"v1"`},
+		"another one":    {[]tls.Certificate{newSelfSignedCert(t, "other")}, 401, "not the plugin: other"},
 		"no certificate": {nil, 401, "not the plugin: "},
 	} {
-		e, s := remotely(t, newRegistry(), onlyThePlugin, c.show...)
-		r := e.request(t.Context(), "POST", "GetStatus", "application/json", []byte("{}"))
+		e, s := startTLSServer(t, newFakeRegistry(), acceptOnlyPlugin, c.show...)
+		r := e.newRequest(t.Context(), "POST", "GetStatus", "application/json", []byte("{}"))
 		r.Host = "fairlead-bridge.spinnaker"
 		response := e.send(r)
 		body, _ := io.ReadAll(response.Body)
 		if response.StatusCode != c.status || !strings.Contains(string(body), c.text) {
 			t.Errorf("%s: %d %s", name, response.StatusCode, body)
 		}
-		if n := counted(t, s); (n == 0) != (c.status == 200) {
+		if n := rejectionCount(t, s); (n == 0) != (c.status == 200) {
 			t.Errorf("%s: %v refusals counted", name, n)
 		}
 		if soon := strings.Contains(s.callers.ExpiryWarning(), "expires at"); soon != (c.status == 200) {
@@ -128,7 +128,7 @@ func TestOverANetworkTheCertificateAndNothingElseLetsIn(t *testing.T) {
 		}
 	}
 	// TLS is no way around: plain HTTP is not answered.
-	e, _ := remotely(t, newRegistry(), onlyThePlugin)
+	e, _ := startTLSServer(t, newFakeRegistry(), acceptOnlyPlugin)
 	if response, err := http.Get(strings.Replace(e.url, "https", "http", 1)); err == nil {
 		if _ = response.Body.Close(); response.StatusCode != 400 {
 			t.Errorf("plain HTTP: %s", response.Status)
@@ -136,17 +136,17 @@ func TestOverANetworkTheCertificateAndNothingElseLetsIn(t *testing.T) {
 	}
 }
 
-func TestAnIdentityThatEndsTakesItsStreamsWithIt(t *testing.T) {
+func TestRemoteAuth_ClosesStreamsOfInvalidIdentity(t *testing.T) {
 	for name, c := range map[string]struct {
-		identity func(end chan struct{}, bad *atomic.Bool) identity.Identity
+		identity func(end chan struct{}, revoked *atomic.Bool) identity.Identity
 		say      string
 	}{
 		"its token is revoked": {func(end chan struct{}, _ *atomic.Bool) identity.Identity {
 			return identity.Identity{Name: "certificate x", Done: end}
 		}, "certificate x was revoked"},
-		"a list revokes it": {func(_ chan struct{}, bad *atomic.Bool) identity.Identity {
+		"a list revokes it": {func(_ chan struct{}, revoked *atomic.Bool) identity.Identity {
 			return identity.Identity{Recheck: func() error {
-				if bad.Load() {
+				if revoked.Load() {
 					return &identity.AuthError{Reason: "on the list"}
 				}
 				return nil
@@ -156,17 +156,17 @@ func TestAnIdentityThatEndsTakesItsStreamsWithIt(t *testing.T) {
 			return identity.Identity{Name: "certificate y", Until: time.Now().Add(10 * time.Millisecond)}
 		}, "certificate y has expired"},
 	} {
-		end, bad := make(chan struct{}), &atomic.Bool{}
-		e, _ := remotely(t, newRegistry(account("a")), func(string) (identity.Identity, error) {
-			return c.identity(end, bad), nil
+		end, revoked := make(chan struct{}), &atomic.Bool{}
+		e, _ := startTLSServer(t, newFakeRegistry(newAccount("a")), func(string) (identity.Identity, error) {
+			return c.identity(end, revoked), nil
 		})
 		response := e.stream(t.Context(), "WatchAccounts", map[string]any{})
-		next(t, response.Body)
+		readFrame(t, response.Body)
 		close(end)
-		bad.Store(true)
-		f := next(t, response.Body)
+		revoked.Store(true)
+		f := readFrame(t, response.Body)
 		for !f.end {
-			f = next(t, response.Body)
+			f = readFrame(t, response.Body)
 		}
 		if f.Error == nil || f.Error.Code != "unavailable" || !strings.Contains(f.Error.Message, c.say) {
 			t.Errorf("%s: %+v", name, f.Error)

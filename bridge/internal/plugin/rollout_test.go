@@ -38,7 +38,7 @@ func (g *fakeGroups) Rollout(ctx context.Context, request *clouddriverv1.Rollout
 func (g *fakeGroups) PlanningRead(_ context.Context, group string, planning *clouddriverv1.Planning,
 	op *linkv1.Operation, _ io.Writer) (*linkv1.Outcome, call.ReadScope, error) {
 	g.calls = append(g.calls, group+" "+planning.GetMember()+" "+op.GetCaller().GetUser())
-	return done(), g.scope, g.err
+	return doneOutcome(), g.scope, g.err
 }
 
 func (g *fakeGroups) ReportTaskPolls(_ context.Context, tasks []string) error {
@@ -47,10 +47,10 @@ func (g *fakeGroups) ReportTaskPolls(_ context.Context, tasks []string) error {
 }
 
 // serveGroups sends one request to a server without a network.
-func serveGroups(t *testing.T, groups Groups, request func(*endpoint) *http.Request) *httptest.ResponseRecorder {
+func serveGroups(t *testing.T, groups Groups, request func(*testEndpoint) *http.Request) *httptest.ResponseRecorder {
 	t.Helper()
-	e := &endpoint{t: t, url: "http://127.0.0.1", file: filepath.Join(t.TempDir(), "secret")}
-	s, response := server(t, e.file, newRegistry(account("shops")), nil), httptest.NewRecorder()
+	e := &testEndpoint{t: t, url: "http://127.0.0.1", secretFile: filepath.Join(t.TempDir(), "secret")}
+	s, response := newTestServer(t, e.secretFile, newFakeRegistry(newAccount("shops")), nil), httptest.NewRecorder()
 	s.opts.Groups = groups
 	s.Handler().ServeHTTP(response, request(e))
 	return response
@@ -59,11 +59,11 @@ func serveGroups(t *testing.T, groups Groups, request func(*endpoint) *http.Requ
 // streamGroups returns the number of frames of a streaming call, and its error code.
 func streamGroups(t *testing.T, groups Groups, procedure string, message map[string]any) (frames int, code string) {
 	t.Helper()
-	response := serveGroups(t, groups, func(e *endpoint) *http.Request {
-		return e.envelope(t.Context(), procedure, message)
+	response := serveGroups(t, groups, func(e *testEndpoint) *http.Request {
+		return e.newStreamRequest(t.Context(), procedure, message)
 	})
 	for ; ; frames++ {
-		switch f := next(t, response.Body); {
+		switch f := readFrame(t, response.Body); {
 		case f.Error != nil:
 			return frames, f.Error.Code
 		case f.end:
@@ -115,8 +115,8 @@ func TestReportTaskPolls_ValidatesTasks(t *testing.T) {
 		{"b", errors.New("the database is unavailable"), http.StatusServiceUnavailable, 2},
 	} {
 		groups := &fakeGroups{err: c.err}
-		response := serveGroups(t, groups, func(e *endpoint) *http.Request {
-			return e.request(t.Context(), http.MethodPost, "ReportTaskPolls", "application/json",
+		response := serveGroups(t, groups, func(e *testEndpoint) *http.Request {
+			return e.newRequest(t.Context(), http.MethodPost, "ReportTaskPolls", "application/json",
 				fmt.Appendf(nil, `{"tasks":["a",%q]}`, c.task))
 		})
 		if response.Code != c.status || len(groups.calls) != c.calls {
@@ -135,10 +135,10 @@ func TestExecute_PlanningReadsButNeverWrites(t *testing.T) {
 		{"-o json get pod a", call.NeedsMember, "shops shop-1 ada", `"needsMember"`},
 		{"delete pod a", call.MemberRead, "", `"code"`},
 	} {
-		groups, message := &fakeGroups{scope: c.scope}, get("shops", strings.Fields(c.command)...)
+		groups, message := &fakeGroups{scope: c.scope}, executeRequest("shops", strings.Fields(c.command)...)
 		message["planning"], message["user"] = map[string]any{"member": "shop-1"}, "ada"
-		body, err := io.ReadAll(serveGroups(t, groups, func(e *endpoint) *http.Request {
-			return e.envelope(t.Context(), "Execute", message)
+		body, err := io.ReadAll(serveGroups(t, groups, func(e *testEndpoint) *http.Request {
+			return e.newStreamRequest(t.Context(), "Execute", message)
 		}).Body)
 		must.NoError(t, err)
 		if strings.Join(groups.calls, ",") != c.call || !strings.Contains(string(body), c.want) {

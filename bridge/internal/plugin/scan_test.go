@@ -14,36 +14,36 @@ import (
 )
 
 // clouddriverHas is a scan.Scanner that remembers what it is told.
-type clouddriverHas struct {
+type fakeScanner struct {
 	capture  scan.Capture
 	unknown  bool
 	reported map[string][]byte
 	// credentials are those of the last report.
 	credentials map[string]scan.Credentials
-	problem     error
+	err         error
 }
 
-func (c *clouddriverHas) Capture() (scan.Capture, bool) { return c.capture, !c.unknown }
+func (c *fakeScanner) Capture() (scan.Capture, bool) { return c.capture, !c.unknown }
 
-func (c *clouddriverHas) Report(r scan.Report) map[string][]string {
+func (c *fakeScanner) Report(r scan.Report) map[string][]string {
 	c.reported, c.credentials = r.Definitions, r.Credentials
 	return map[string][]string{"a": {"ca.pem"}}
 }
 
-func (c *clouddriverHas) Listens() func() { return func() {} }
+func (c *fakeScanner) Listens() func() { return func() {} }
 
-func (c *clouddriverHas) Asked() <-chan struct{} { return nil }
+func (c *fakeScanner) Asked() <-chan struct{} { return nil }
 
-func (c *clouddriverHas) Notice(_ context.Context, name string, fresh bool) (bool, string, error) {
+func (c *fakeScanner) Notice(_ context.Context, name string, fresh bool) (bool, string, error) {
 	if name == "refused" {
-		return false, "kubeconfigFile: is no inline kubeconfig", c.problem
+		return false, "kubeconfigFile: is no inline kubeconfig", c.err
 	}
-	return fresh, "", c.problem
+	return fresh, "", c.err
 }
 
-func TestAReportIsTakenWhole(t *testing.T) {
-	has := &clouddriverHas{}
-	s := &Server{opts: Options{Scanner: has, Log: slog.New(slog.DiscardHandler)}}
+func TestReportAccounts_IsAllOrNothing(t *testing.T) {
+	scanner := &fakeScanner{}
+	s := &Server{opts: Options{Scanner: scanner, Log: slog.New(slog.DiscardHandler)}}
 	report := func(list ...map[string]any) error {
 		m := &clouddriverv1.ReportAccountsRequest{}
 		for _, d := range list {
@@ -60,24 +60,24 @@ func TestAReportIsTakenWhole(t *testing.T) {
 		map[string]any{"name": "a", "context": "second"}); err != nil {
 		t.Fatal(err)
 	}
-	if len(has.reported) != 2 || string(has.reported["b"]) != `{"cacheThreads":1,"context":"x","name":"b"}` ||
-		string(has.reported["a"]) != `{"name":"a"}` {
-		t.Errorf("%q", has.reported)
+	if len(scanner.reported) != 2 || string(scanner.reported["b"]) != `{"cacheThreads":1,"context":"x","name":"b"}` ||
+		string(scanner.reported["a"]) != `{"name":"a"}` {
+		t.Errorf("%q", scanner.reported)
 	}
-	before := has.reported
+	before := scanner.reported
 	if err := report(map[string]any{"name": "c"},
 		map[string]any{"context": "x"}); connect.CodeOf(err) != connect.CodeInvalidArgument ||
-		has.reported["c"] != nil || len(before) != 2 {
-		t.Errorf("an account without a name: %v, %q", err, has.reported)
+		scanner.reported["c"] != nil || len(before) != 2 {
+		t.Errorf("an account without a name: %v, %q", err, scanner.reported)
 	}
-	if err := report(); err != nil || has.reported == nil || len(has.reported) != 0 {
-		t.Errorf("an empty report was not accepted: %v, %v", err, has.reported)
+	if err := report(); err != nil || scanner.reported == nil || len(scanner.reported) != 0 {
+		t.Errorf("an empty report was not accepted: %v, %v", err, scanner.reported)
 	}
 }
 
-func TestANoticeSaysWhatBecameOfIt(t *testing.T) {
-	has := &clouddriverHas{}
-	s := &Server{opts: Options{Scanner: has, Log: slog.New(slog.DiscardHandler)}}
+func TestNoticeAccount_ReturnsScannerResult(t *testing.T) {
+	scanner := &fakeScanner{}
+	s := &Server{opts: Options{Scanner: scanner, Log: slog.New(slog.DiscardHandler)}}
 	notice := func(name string) (*connect.Response[clouddriverv1.NoticeAccountResponse], error) {
 		return s.NoticeAccount(t.Context(),
 			connect.NewRequest(&clouddriverv1.NoticeAccountRequest{Name: name, Fresh: true}))
@@ -88,19 +88,19 @@ func TestANoticeSaysWhatBecameOfIt(t *testing.T) {
 	if r, err := notice("refused"); err != nil || r.Msg.GetTaken() || r.Msg.GetReason() == "" {
 		t.Errorf("%v, %v", r, err)
 	}
-	has.problem = errors.New("the database is away")
+	scanner.err = errors.New("the database is away")
 	if _, err := notice("new"); connect.CodeOf(err) != connect.CodeUnavailable {
 		t.Errorf("%v", err)
 	}
 }
 
-func TestWhatIsNotKnownYetIsNotSaidToBeNothing(t *testing.T) {
-	has := &clouddriverHas{capture: scan.Capture{Names: []string{"a"}}, unknown: true}
-	s := &Server{opts: Options{Scanner: has, Accounts: newRegistry(), Log: slog.New(slog.DiscardHandler)}}
+func TestAccountList_OmitsUnknownCaptureSettings(t *testing.T) {
+	scanner := &fakeScanner{capture: scan.Capture{Names: []string{"a"}}, unknown: true}
+	s := &Server{opts: Options{Scanner: scanner, Accounts: newFakeRegistry(), Log: slog.New(slog.DiscardHandler)}}
 	if list, err := s.buildAccountList(); err != nil || list.GetCapture() != nil {
 		t.Errorf("%v, %v", list, err)
 	}
-	has.unknown = false
+	scanner.unknown = false
 	if list, err := s.buildAccountList(); err != nil || len(list.GetCapture().GetNames()) != 1 {
 		t.Errorf("%v, %v", list, err)
 	}

@@ -17,11 +17,11 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestAccountsComeAtOnceAndAtEachChange(t *testing.T) {
-	r := newRegistry(account("a"))
-	e := serve(t, r, nil)
+func TestWatchAccounts_SendsInitialListAndChanges(t *testing.T) {
+	r := newFakeRegistry(newAccount("a"))
+	e := startServer(t, r, nil)
 	response := e.stream(t.Context(), "WatchAccounts", struct{}{})
-	first := next(t, response.Body)
+	first := readFrame(t, response.Body)
 	if !first.Complete || len(first.Accounts) != 1 || first.Accounts[0].Name != "a" || first.Revision == "" {
 		t.Fatalf("%+v", first)
 	}
@@ -31,27 +31,27 @@ func TestAccountsComeAtOnceAndAtEachChange(t *testing.T) {
 	); d != "" {
 		t.Error(d)
 	}
-	r.set(false, account("a"), account("b"))
-	second := next(t, response.Body)
+	r.set(false, newAccount("a"), newAccount("b"))
+	second := readFrame(t, response.Body)
 	if second.Complete || len(second.Accounts) != 2 || second.Revision == first.Revision {
 		t.Fatalf("%+v", second)
 	}
-	r.set(true, account("a"))
-	if third := next(t, response.Body); third.Revision != first.Revision {
+	r.set(true, newAccount("a"))
+	if third := readFrame(t, response.Body); third.Revision != first.Revision {
 		t.Errorf("the same list has the revisions %s and %s", first.Revision, third.Revision)
 	}
 }
 
-func TestAListThatHasNotChangedIsNotSentAgainToWhoUnderstands(t *testing.T) {
+func TestWatchAccounts_OmitsUnchangedListIfSupported(t *testing.T) {
 	for message, want := range map[string]string{`{"unchanged":true}`: "a unchanged unchanged ab unchanged",
 		`{}`: "a a a ab ab"} {
 		synctest.Test(t, func(t *testing.T) {
-			r := newRegistry(account("a"))
+			r := newFakeRegistry(newAccount("a"))
 			ctx, cancel := context.WithTimeout(t.Context(), 4*keepAliveInterval)
 			defer cancel()
-			time.AfterFunc(5*keepAliveInterval/2, func() { r.set(true, account("a"), account("b")) })
-			answer, got := record(ctx, t, r, nil, "WatchAccounts", json.RawMessage(message)), ""
-			for f := next(t, answer); !f.end; f = next(t, answer) {
+			time.AfterFunc(5*keepAliveInterval/2, func() { r.set(true, newAccount("a"), newAccount("b")) })
+			body, got := recordResponse(ctx, t, r, nil, "WatchAccounts", json.RawMessage(message)), ""
+			for f := readFrame(t, body); !f.end; f = readFrame(t, body) {
 				got += " "
 				if f.Unchanged {
 					got += "unchanged"
@@ -67,20 +67,20 @@ func TestAListThatHasNotChangedIsNotSentAgainToWhoUnderstands(t *testing.T) {
 	}
 }
 
-func TestAHerdOfChangesIsOneList(t *testing.T) {
+func TestWatchAccounts_DebouncesChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRegistry()
+		r := newFakeRegistry()
 		ctx, cancel := context.WithTimeout(t.Context(), keepAliveInterval/2)
 		defer cancel()
 		var all []call.Account
 		for i, name := range []string{"a", "b", "c", "d", "e"} {
-			all = append(all, account(name))
-			so := slices.Clone(all)
-			time.AfterFunc(time.Duration(i+1)*debounceDelay/10, func() { r.set(true, so...) })
+			all = append(all, newAccount(name))
+			snapshot := slices.Clone(all)
+			time.AfterFunc(time.Duration(i+1)*debounceDelay/10, func() { r.set(true, snapshot...) })
 		}
-		answer := record(ctx, t, r, nil, "WatchAccounts", struct{}{})
+		body := recordResponse(ctx, t, r, nil, "WatchAccounts", struct{}{})
 		var lengths []int
-		for f := next(t, answer); !f.end; f = next(t, answer) {
+		for f := readFrame(t, body); !f.end; f = readFrame(t, body) {
 			lengths = append(lengths, len(f.Accounts))
 		}
 		if !slices.Equal(lengths, []int{0, 5}) {
@@ -89,57 +89,57 @@ func TestAHerdOfChangesIsOneList(t *testing.T) {
 	})
 }
 
-func TestAStoppingBridgeEndsTheStreamAtOnce(t *testing.T) {
+func TestWatchAccounts_EndsImmediatelyAtShutdown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := serveInMemory(t, newRegistry(), nil)
+		e := startInMemoryServer(t, newFakeRegistry(), nil)
 		response := e.stream(t.Context(), "WatchAccounts", struct{}{})
-		next(t, response.Body)
+		readFrame(t, response.Body)
 		started := time.Now()
 		stopped := make(chan struct{})
 		go func() { defer close(stopped); e.stop() }()
-		f := next(t, response.Body)
+		f := readFrame(t, response.Body)
 		if !f.end || f.Error == nil || f.Error.Code != "unavailable" ||
 			f.Error.Message != "account stream closed: the bridge is shutting down" {
 			t.Errorf("%+v", f.Error)
 		}
 		<-stopped
-		if took := time.Since(started); took > drainTimeout/2 {
-			t.Errorf("took %s", took)
+		if elapsed := time.Since(started); elapsed > drainTimeout/2 {
+			t.Errorf("took %s", elapsed)
 		}
 	})
 }
 
-func TestNewAccountsAreHeldFromTheListUntilTheCallerGoes(t *testing.T) {
-	r := newRegistry(account("a"))
-	r.leaving = []call.Account{account("b")} // the cleanup would delete rows that it shares with others
-	e := serve(t, r, nil)
-	ctx, leave := context.WithCancel(t.Context())
-	list := next(t, e.stream(ctx, "HoldNewAccounts", struct{}{}).Body)
+func TestHoldNewAccounts_HoldsUntilCallerDisconnects(t *testing.T) {
+	r := newFakeRegistry(newAccount("a"))
+	r.deleting = []call.Account{newAccount("b")} // the cleanup would delete rows that it shares with others
+	e := startServer(t, r, nil)
+	ctx, disconnect := context.WithCancel(t.Context())
+	list := readFrame(t, e.stream(ctx, "HoldNewAccounts", struct{}{}).Body)
 	if !list.Complete || len(list.Accounts) != 2 || len(list.Accounts[0].CachingAgents) == 0 ||
 		len(list.Accounts[1].CachingAgents) == 0 {
 		t.Errorf("%+v", list)
 	}
 	select {
-	case <-r.let:
+	case <-r.holdEnded:
 		t.Error("the hold ended while the caller was still connected")
 	default:
 	}
-	leave()
-	if cause := <-r.let; !errors.Is(cause, context.Canceled) {
+	disconnect()
+	if cause := <-r.holdEnded; !errors.Is(cause, context.Canceled) {
 		t.Errorf("after the caller disconnected, the cause is %v", cause)
 	}
 
 	// The cleanup goes on when the bridge stops.
-	next(t, e.stream(t.Context(), "HoldNewAccounts", struct{}{}).Body)
+	readFrame(t, e.stream(t.Context(), "HoldNewAccounts", struct{}{}).Body)
 	e.stop()
-	if cause := <-r.let; errors.Is(cause, context.Canceled) {
+	if cause := <-r.holdEnded; errors.Is(cause, context.Canceled) {
 		t.Errorf("after the bridge stopped, the cause is %v", cause)
 	}
 
-	r = newRegistry(account("a"))
-	r.unread = errors.New("the database is away")
-	e = serve(t, r, nil)
-	if f := next(
+	r = newFakeRegistry(newAccount("a"))
+	r.holdErr = errors.New("the database is away")
+	e = startServer(t, r, nil)
+	if f := readFrame(
 		t,
 		e.stream(t.Context(), "HoldNewAccounts", struct{}{}).Body,
 	); !f.end || f.Error == nil || f.Error.Code != "unavailable" ||
@@ -148,7 +148,7 @@ func TestNewAccountsAreHeldFromTheListUntilTheCallerGoes(t *testing.T) {
 	}
 }
 
-func TestRowsAreClaimedUnderEachNameThatTheyMayCarry(t *testing.T) {
+func TestCacheTypesAndAgents_IncludesAllAgentNames(t *testing.T) {
 	types, agents := cacheTypesAndAgents(
 		call.Account{
 			Declared: &linkv1.Account{Name: "a", Kinds: []string{"configMap"}},
@@ -170,7 +170,7 @@ func TestRowsAreClaimedUnderEachNameThatTheyMayCarry(t *testing.T) {
 	}
 }
 
-func TestTheDefinitionIsAManagedAccount(t *testing.T) {
+func TestAccountDefinition_MatchesManagedAccount(t *testing.T) {
 	a := call.Account{
 		Declared: &linkv1.Account{
 			Name:                 "prod",
@@ -214,7 +214,7 @@ func TestTheDefinitionIsAManagedAccount(t *testing.T) {
 	}
 }
 
-func TestACustomResourceDeclaredWithoutItsGroupIsTheOneThatTheClusterHas(t *testing.T) {
+func TestMergeCustomResources_QualifiesKindWithoutGroup(t *testing.T) {
 	kinds := func(declared string, found ...string) (list []string) {
 		var facts []*linkv1.CustomResource
 		for _, kind := range found {

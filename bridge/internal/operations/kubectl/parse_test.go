@@ -18,14 +18,14 @@ import (
 )
 
 // refused tells whether err is a command line that was refused before anything began.
-func refused(err error) bool {
+func isUsageError(err error) bool {
 	var usage *UsageError
 	return errors.As(err, &usage)
 }
 
 const manifest = `{"kind":"ConfigMap"}`
 
-func TestCommandLinesOfClouddriverBecomeOperations(t *testing.T) {
+func TestParse_ConvertsCommandLines(t *testing.T) {
 	bytes := `"` + "eyJraW5kIjoiQ29uZmlnTWFwIn0=" + `"`
 	for _, test := range []struct{ line, want string }{
 		{"-o json get namespace", `{"list":{"kinds":["namespace"]}}`},
@@ -131,7 +131,7 @@ func TestCommandLinesOfClouddriverBecomeOperations(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotUnderstoodIsRefusedByName(t *testing.T) {
+func TestParse_RejectsUnsupportedInput(t *testing.T) {
 	for _, test := range []struct{ line, stdin, want string }{
 		{"", "", "no command specified"},
 		{"--namespace=demo -o json", "", "no command specified"},
@@ -214,7 +214,7 @@ func TestWhatIsNotUnderstoodIsRefusedByName(t *testing.T) {
 	} {
 		t.Run(test.line, func(t *testing.T) {
 			op, mutation, err := Parse(strings.Fields(test.line), []byte(test.stdin))
-			if op != nil || mutation || !refused(err) {
+			if op != nil || mutation || !isUsageError(err) {
 				t.Fatalf("got %v, %v, %v", op, mutation, err)
 			}
 			if !strings.Contains(err.Error(), test.want) {
@@ -229,14 +229,14 @@ func TestWhatIsNotUnderstoodIsRefusedByName(t *testing.T) {
 }
 
 // The file holds the distinct command lines that a real Clouddriver 1.38 ran.
-func TestRecordedCommandLinesAreUnderstood(t *testing.T) {
+func TestParse_AcceptsRecordedCommandLines(t *testing.T) {
 	file, err := os.Open("testdata/clouddriver-1.38-argv.jsonl")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer file.Close()
 	lines := bufio.NewScanner(file)
-	understood := 0
+	parsed := 0
 	for lines.Scan() {
 		var recorded struct{ Argv []string }
 		if err := json.Unmarshal(lines.Bytes(), &recorded); err != nil {
@@ -246,14 +246,14 @@ func TestRecordedCommandLinesAreUnderstood(t *testing.T) {
 		if err != nil {
 			t.Errorf("%q: %v", recorded.Argv, err)
 		}
-		understood++
+		parsed++
 	}
-	if understood < 40 {
-		t.Errorf("only %d command lines were there", understood)
+	if parsed < 40 {
+		t.Errorf("only %d command lines were there", parsed)
 	}
 }
 
-func TestRequestTimeoutCountsSecondsWithoutUnit(t *testing.T) {
+func TestRequestTimeout_DefaultsToSeconds(t *testing.T) {
 	for line, want := range map[string]time.Duration{
 		"--request-timeout=30 get pod":    30 * time.Second,
 		"--request-timeout 2m get pod":    2 * time.Minute,
@@ -293,7 +293,7 @@ func FuzzParse(f *testing.F) {
 			t.Fatalf("operation %v, error %v", op, err)
 		}
 		if err != nil {
-			if !refused(err) || mutation || err.Error() == "" {
+			if !isUsageError(err) || mutation || err.Error() == "" {
 				t.Fatalf("error %#v, mutation %v", err, mutation)
 			}
 			return

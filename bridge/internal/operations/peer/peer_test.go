@@ -18,379 +18,381 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestOperationsBetweenBridges(t *testing.T) {
+func TestRelay_BetweenBridges(t *testing.T) {
 	server := storetest.Start(t)
 	for _, test := range []struct {
 		name string
-		run  func(t *testing.T, here, there *node)
+		run  func(t *testing.T, local, remote *testBridge)
 	}{
-		{"forwards an operation to another bridge's agent", forwarded},
-		{"retries with the same ID when the agent moves to another bridge", agentMoves},
-		{"reopens a broken relay and gets the result", relayBreaks},
-		{"does not repeat an operation that finished while the relay was down", endedWhileCut},
-		{"forwards a cancellation to the agent", cancelled},
-		{"follows an account that moves to another agent", accountMoves},
-		{"resumes mutations as the agent's accounts attach one by one", accountsComeLater},
-		{"draining session gets no new operations", draining},
-		{"what was under way when an agent said goodbye is answered though more comes", goodbye},
-		{"stale directory entry reports a disconnected agent", stale},
-		{"rejects frames for the relaying bridge's own operations", foreignID},
-		{"uses agents of all bridges only in distributed mode", shared},
+		{"forwards an operation to another bridge's agent", testForwardsOperation},
+		{"retries with the same ID when the agent moves to another bridge", testAgentMoves},
+		{"reopens a broken relay and gets the result", testRelayBreaks},
+		{"does not repeat an operation that finished while the relay was down", testFinishesWhileRelayIsDown},
+		{"forwards a cancellation to the agent", testCancellation},
+		{"follows an account that moves to another agent", testAccountMoves},
+		{"resumes mutations as the agent's accounts attach one by one", testAccountsAttachOneByOne},
+		{"draining session gets no new operations", testDrainingSession},
+		{"what was under way when an agent said goodbye is answered though more comes", testInFlightOperationSurvivesDrain},
+		{"stale directory entry reports a disconnected agent", testStaleDirectoryEntry},
+		{"rejects frames for the relaying bridge's own operations", testRejectsForeignID},
+		{"uses agents of all bridges only in distributed mode", testDistributedMode},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			d, k := server.Database(t), key(t)
-			test.run(t, newNode(t, d, k, "here", time.Hour), newNode(t, d, k, "there", time.Hour))
+			d, k := server.Database(t), newKey(t)
+			test.run(t, newTestBridge(t, d, k, "here", time.Hour), newTestBridge(t, d, k, "there", time.Hour))
 		})
 	}
 	t.Run("an agent that moves while the database is away is found by asking its bridge", func(t *testing.T) {
-		d, k := server.Database(t), key(t)
-		movesUnseen(t, d, newNode(t, d, k, "here", time.Hour), newNode(t, d, k, "there", time.Hour),
-			newNode(t, d, k, "beyond", time.Hour))
+		d, k := server.Database(t), newKey(t)
+		testAgentMovesDuringDatabaseOutage(t, d, newTestBridge(t, d, k, "here", time.Hour), newTestBridge(t, d, k,
+			"there", time.Hour),
+			newTestBridge(t, d, k, "beyond", time.Hour))
 	})
 	t.Run("authenticates both bridges",
-		func(t *testing.T) { strangers(t, server) })
+		func(t *testing.T) { testMutualTLS(t, server) })
 }
 
-func forwarded(t *testing.T, here, there *node) {
-	a := there.connect("s", "i")
-	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
+func testForwardsOperation(t *testing.T, local, remote *testBridge) {
+	a := remote.connect("s", "i")
+	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
 	for _, mutation := range []bool{false, true, true} {
 		var output bytes.Buffer
-		ended := here.begin(t.Context(), mutation, &output)
-		id, start := a.started("the operation")
+		resultCh := local.runAsync(t.Context(), mutation, &output)
+		id, start := a.expectStart("the operation")
 		if start.GetAccount() != "a" || start.GetMutation() != mutation ||
 			start.GetOperation().GetGet().GetName() != "x" || start.GetDeadlineMs() == 0 {
 			t.Errorf("started as %v", start)
 		}
 		text := strings.Repeat("output ", 10_000)
-		a.output(id, 0, text[:1000])
-		a.output(id, 1000, text[1000:])
-		a.done(id)
-		succeeded(t, "the operation", ended)
+		a.sendOutput(id, 0, text[:1000])
+		a.sendOutput(id, 1000, text[1000:])
+		a.complete(id)
+		expectSuccess(t, "the operation", resultCh)
 		if output.String() != text {
 			t.Errorf("%d bytes of output arrived, want %d", output.Len(), len(text))
 		}
 	}
 	// Output flows by the caller's credit.
 	var output bytes.Buffer
-	ended := here.begin(t.Context(), false, &output)
-	id, start := a.started("the operation")
-	piece := strings.Repeat("x", 1<<20)
+	resultCh := local.runAsync(t.Context(), false, &output)
+	id, start := a.expectStart("the operation")
+	chunk := strings.Repeat("x", 1<<20)
 	credit := start.GetOutputCredit()
 	for sent := uint64(0); sent < 12<<20; sent += 1 << 20 {
 		for credit < sent+1<<20 {
-			f := a.next("credit")
+			f := a.nextFrame("credit")
 			credit += f.GetOutputCredit()
 		}
-		a.output(id, sent, piece)
+		a.sendOutput(id, sent, chunk)
 	}
-	a.done(id)
-	succeeded(t, "the long output", ended)
+	a.complete(id)
+	expectSuccess(t, "the long output", resultCh)
 	if output.Len() != 12<<20 {
 		t.Errorf("%d bytes arrived", output.Len())
 	}
 }
 
-func shared(t *testing.T, here, there *node) {
-	near, far := here.connect("near", "i"), there.connect("far", "j")
-	must.Eventually(t, patience, "the other bridge's session is known here", func() bool {
-		a, _ := here.registry.Get("a")
+func testDistributedMode(t *testing.T, local, remote *testBridge) {
+	localAgent, remoteAgent := local.connect("near", "i"), remote.connect("far", "j")
+	must.Eventually(t, waitTimeout, "the other bridge's session is known here", func() bool {
+		a, _ := local.registry.Get("a")
 		return len(a.OtherBridges) == 1
 	})
 	for range 3 {
-		ended := here.begin(t.Context(), true, io.Discard)
-		id, _ := near.started("a change that is not shared")
-		near.done(id)
-		succeeded(t, "the change", ended)
+		resultCh := local.runAsync(t.Context(), true, io.Discard)
+		id, _ := localAgent.expectStart("a change that is not shared")
+		localAgent.complete(id)
+		expectSuccess(t, "the change", resultCh)
 	}
-	here.spread.Store(true)
+	local.distributed.Store(true)
 	// The first ones find the way; from then on each goes to the agent that has the fewest.
-	first := here.begin(t.Context(), true, io.Discard)
-	id, _ := near.started("the first change")
-	for shared, late := false, time.After(patience); !shared; {
-		ended := here.begin(t.Context(), true, io.Discard)
-		for answered := false; !answered; {
-			for _, a := range []agent{near, far} {
+	first := local.runAsync(t.Context(), true, io.Discard)
+	id, _ := localAgent.expectStart("the first change")
+	for reachedRemote, timeout := false, time.After(waitTimeout); !reachedRemote; {
+		resultCh := local.runAsync(t.Context(), true, io.Discard)
+		for responded := false; !responded; {
+			for _, a := range []fakeAgent{localAgent, remoteAgent} {
 				if f := a.Next(); f.GetStart() != nil {
-					a.done(f.GetId())
-					answered, shared = true, a.Stream == far.Stream
+					a.complete(f.GetId())
+					responded, reachedRemote = true, a.Stream == remoteAgent.Stream
 				}
 			}
-			if answered {
+			if responded {
 				break
 			}
 			select {
-			case <-near.Wake:
-			case <-far.Wake:
-			case <-late:
+			case <-localAgent.Wake:
+			case <-remoteAgent.Wake:
+			case <-timeout:
 				t.Fatal("timed out waiting for a change at the other bridge's agent")
 			}
 		}
-		succeeded(t, "a change", ended)
+		expectSuccess(t, "a change", resultCh)
 	}
-	near.done(id)
-	succeeded(t, "the first change", first)
+	localAgent.complete(id)
+	expectSuccess(t, "the first change", first)
 }
 
-func agentMoves(t *testing.T, here, there *node) {
+func testAgentMoves(t *testing.T, local, remote *testBridge) {
 	invariant.AtMostOnce(t)
-	a := there.connect("s", "i")
-	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
+	a := remote.connect("s", "i")
+	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
 	var output bytes.Buffer
-	ended := here.begin(t.Context(), true, &output)
-	id, _ := a.started("the change")
-	a.output(id, 0, "begun, ")
-	must.Eventually(t, patience, "output arrived", func() bool { return here.router.IsBusy("there/s") })
+	resultCh := local.runAsync(t.Context(), true, &output)
+	id, _ := a.expectStart("the change")
+	a.sendOutput(id, 0, "begun, ")
+	must.Eventually(t, waitTimeout, "output arrived", func() bool { return local.router.IsBusy("there/s") })
 	a.disconnect()
-	b := here.connect("s2", "i")
-	again, start := b.started("the change, again")
-	if again != id || start.GetOutputOffset() > 7 {
-		t.Fatalf("asked again as %s from %d", again, start.GetOutputOffset())
+	b := local.connect("s2", "i")
+	retriedID, start := b.expectStart("the change, again")
+	if retriedID != id || start.GetOutputOffset() > 7 {
+		t.Fatalf("asked again as %s from %d", retriedID, start.GetOutputOffset())
 	}
-	b.output(id, start.GetOutputOffset(), "begun, "[start.GetOutputOffset():])
-	b.output(id, 7, "done")
-	b.done(id)
-	succeeded(t, "the change", ended)
+	b.sendOutput(id, start.GetOutputOffset(), "begun, "[start.GetOutputOffset():])
+	b.sendOutput(id, 7, "done")
+	b.complete(id)
+	expectSuccess(t, "the change", resultCh)
 	if output.String() != "begun, done" {
 		t.Errorf("output %q", output.String())
 	}
 }
 
-func movesUnseen(t *testing.T, d *storetest.DB, here, there, beyond *node) {
+func testAgentMovesDuringDatabaseOutage(t *testing.T, d *storetest.DB, local, remote, third *testBridge) {
 	invariant.AtMostOnce(t)
-	a := there.connect("s", "i")
-	must.Eventually(t, patience, "the account is known everywhere", func() bool {
-		_, known := here.registry.Get("a")
-		_, too := beyond.registry.Get("a")
-		return known && too
+	a := remote.connect("s", "i")
+	must.Eventually(t, waitTimeout, "the account is known everywhere", func() bool {
+		_, found := local.registry.Get("a")
+		_, foundOnThird := third.registry.Get("a")
+		return found && foundOnThird
 	})
-	must.Eventually(t, patience, "the other bridges are known here", func() bool {
-		return len(here.directory.OtherBridges()) == 2
+	must.Eventually(t, waitTimeout, "the other bridges are known here", func() bool {
+		return len(local.directory.OtherBridges()) == 2
 	})
-	must.Eventually(t, patience, "the session is known here", func() bool { return len(here.directory.RemoteSessions("a")) == 1 })
-	ended := here.begin(t.Context(), true, io.Discard)
-	id, _ := a.started("the change")
+	must.Eventually(t, waitTimeout, "the session is known here", func() bool { return len(local.directory.RemoteSessions("a")) == 1 })
+	resultCh := local.runAsync(t.Context(), true, io.Discard)
+	id, _ := a.expectStart("the change")
 	d.Exec(t, "RENAME TABLE fairlead_session TO away")
 	a.disconnect()
-	b := beyond.open("s2", "i")
-	again, _ := b.started("the change, again")
-	if again != id {
-		t.Errorf("retried as %s, want %s", again, id)
+	b := third.openSession("s2", "i")
+	retriedID, _ := b.expectStart("the change, again")
+	if retriedID != id {
+		t.Errorf("retried as %s, want %s", retriedID, id)
 	}
-	b.done(id)
-	succeeded(t, "the change", ended)
+	b.complete(id)
+	expectSuccess(t, "the change", resultCh)
 	// A bridge that does not answer holds up nobody.
 	b.disconnect()
-	there.hangUp()
-	c := beyond.open("s3", "i")
-	ended = here.begin(t.Context(), false, io.Discard)
-	id, _ = c.started("a read")
-	c.done(id)
-	succeeded(t, "the read", ended)
+	remote.stopServer()
+	c := third.openSession("s3", "i")
+	resultCh = local.runAsync(t.Context(), false, io.Discard)
+	id, _ = c.expectStart("a read")
+	c.complete(id)
+	expectSuccess(t, "the read", resultCh)
 	// What is known of one that does not answer is what was known last: it is asked when it is there again.
 	c.disconnect()
-	there.listen(there.address)
-	e := there.open("s", "i")
-	ended = here.begin(t.Context(), false, io.Discard)
-	id, _ = e.started("another read")
-	e.done(id)
-	succeeded(t, "the other read", ended)
+	remote.listen(remote.address)
+	e := remote.openSession("s", "i")
+	resultCh = local.runAsync(t.Context(), false, io.Discard)
+	id, _ = e.expectStart("another read")
+	e.complete(id)
+	expectSuccess(t, "the other read", resultCh)
 }
 
-func relayBreaks(t *testing.T, here, there *node) {
+func testRelayBreaks(t *testing.T, local, remote *testBridge) {
 	invariant.AtMostOnce(t)
-	a := there.connect("s", "i")
-	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
-	ended := here.begin(t.Context(), true, io.Discard)
-	id, _ := a.started("the change")
-	there.hangUp()
-	must.Eventually(t, patience, "the relay is lost", func() bool { return !here.router.IsBusy("there/s") })
-	there.listen(there.address)
-	again, _ := a.started("the change, again")
-	if again != id {
-		t.Errorf("retried as %s, want %s", again, id)
+	a := remote.connect("s", "i")
+	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
+	resultCh := local.runAsync(t.Context(), true, io.Discard)
+	id, _ := a.expectStart("the change")
+	remote.stopServer()
+	must.Eventually(t, waitTimeout, "the relay is lost", func() bool { return !local.router.IsBusy("there/s") })
+	remote.listen(remote.address)
+	retriedID, _ := a.expectStart("the change, again")
+	if retriedID != id {
+		t.Errorf("retried as %s, want %s", retriedID, id)
 	}
-	a.done(id)
-	succeeded(t, "the change", ended)
+	a.complete(id)
+	expectSuccess(t, "the change", resultCh)
 }
 
-func endedWhileCut(t *testing.T, here, there *node) {
+func testFinishesWhileRelayIsDown(t *testing.T, local, remote *testBridge) {
 	invariant.AtMostOnce(t)
-	a := there.connect("s", "i")
-	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
-	ended := here.begin(t.Context(), true, io.Discard)
-	id, _ := a.started("the change")
-	there.hangUp()
-	must.Eventually(t, patience, "the relay is lost", func() bool { return !here.router.IsBusy("there/s") })
-	a.say(&linkv1.OperationUp{Id: id,
+	a := remote.connect("s", "i")
+	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
+	resultCh := local.runAsync(t.Context(), true, io.Discard)
+	id, _ := a.expectStart("the change")
+	remote.stopServer()
+	must.Eventually(t, waitTimeout, "the relay is lost", func() bool { return !local.router.IsBusy("there/s") })
+	a.send(&linkv1.OperationUp{Id: id,
 		Frame: &linkv1.OperationUp_Outcome{Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}})
 	if f := a.Next(); f != nil {
 		t.Fatalf("an undelivered result was acknowledged with %v, so the agent would discard it", f)
 	}
-	there.listen(there.address)
-	if again, _ := a.started("the change, again"); again != id {
-		t.Errorf("retried as %s, want %s", again, id)
+	remote.listen(remote.address)
+	if retriedID, _ := a.expectStart("the change, again"); retriedID != id {
+		t.Errorf("retried as %s, want %s", retriedID, id)
 	}
-	a.done(id)
-	succeeded(t, "the change", ended)
+	a.complete(id)
+	expectSuccess(t, "the change", resultCh)
 }
 
-func cancelled(t *testing.T, here, there *node) {
-	a := there.connect("s", "i")
-	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
+func testCancellation(t *testing.T, local, remote *testBridge) {
+	a := remote.connect("s", "i")
+	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
 	ctx, cancel := context.WithCancel(t.Context())
-	ended := here.begin(ctx, true, io.Discard)
-	id, _ := a.started("the change")
+	resultCh := local.runAsync(ctx, true, io.Discard)
+	id, _ := a.expectStart("the change")
 	cancel()
-	if f := a.next("the cancellation"); f.GetId() != id || f.GetCancel() == nil {
+	if f := a.nextFrame("the cancellation"); f.GetId() != id || f.GetCancel() == nil {
 		t.Errorf("got %v", f)
 	}
-	a.say(&linkv1.OperationUp{Id: id,
+	a.send(&linkv1.OperationUp{Id: id,
 		Frame: &linkv1.OperationUp_Outcome{Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED}}})
-	if r := must.Receive(t, patience, "the end", ended); r.outcome.GetState() != linkv1.Outcome_STATE_CANCELLED {
+	if r := must.Receive(t, waitTimeout, "the end", resultCh); r.outcome.GetState() != linkv1.Outcome_STATE_CANCELLED {
 		t.Errorf("%v, %v", r.outcome, r.err)
 	}
 }
 
-func accountMoves(t *testing.T, here, there *node) {
+func testAccountMoves(t *testing.T, local, remote *testBridge) {
 	invariant.AtMostOnce(t)
-	a := there.connect("s", "i")
-	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
-	ended := here.begin(t.Context(), true, io.Discard)
-	id, _ := a.started("the first change")
-	a.done(id)
-	succeeded(t, "the first change", ended)
-	there.router.Withdraw("s", "a")
-	there.directory.Withdraw("s", "a")
-	b := there.connect("s2", "j")
-	ended = here.begin(t.Context(), true, io.Discard)
+	a := remote.connect("s", "i")
+	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
+	resultCh := local.runAsync(t.Context(), true, io.Discard)
+	id, _ := a.expectStart("the first change")
+	a.complete(id)
+	expectSuccess(t, "the first change", resultCh)
+	remote.router.Withdraw("s", "a")
+	remote.directory.Withdraw("s", "a")
+	b := remote.connect("s2", "j")
+	resultCh = local.runAsync(t.Context(), true, io.Discard)
 	// The way to the first agent is still open. It is asked whether it has the operation, and does not learn what that
 	// is.
-	id, start := a.started("the ledger query for the second change")
+	id, start := a.expectStart("the ledger query for the second change")
 	if start.GetOperation() != nil {
 		t.Errorf("an agent that does not serve the account got %v", start)
 	}
-	a.say(&linkv1.OperationUp{Id: id,
+	a.send(&linkv1.OperationUp{Id: id,
 		Frame: &linkv1.OperationUp_Outcome{Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_NOT_STARTED,
 			Leaving: true}}})
-	again, _ := b.started("the second change")
-	if again != id {
-		t.Errorf("retried as %s, want %s", again, id)
+	retriedID, _ := b.expectStart("the second change")
+	if retriedID != id {
+		t.Errorf("retried as %s, want %s", retriedID, id)
 	}
-	b.done(id)
-	succeeded(t, "the second change", ended)
-	if f := a.next("received"); f.GetReceived() == nil {
+	b.complete(id)
+	expectSuccess(t, "the second change", resultCh)
+	if f := a.nextFrame("received"); f.GetReceived() == nil {
 		t.Errorf("the first agent got %v", f)
 	}
-	ended = here.begin(t.Context(), true, io.Discard)
-	id, _ = b.started("the third change")
-	b.done(id)
-	succeeded(t, "the third change", ended)
+	resultCh = local.runAsync(t.Context(), true, io.Discard)
+	id, _ = b.expectStart("the third change")
+	b.complete(id)
+	expectSuccess(t, "the third change", resultCh)
 	if f := a.Next(); f != nil {
 		t.Errorf("the first agent got %v", f)
 	}
 }
 
-func accountsComeLater(t *testing.T, here, there *node) {
+func testAccountsAttachOneByOne(t *testing.T, local, remote *testBridge) {
 	invariant.AtMostOnce(t)
-	a := there.connect("s", "i", "a", "b")
-	must.Eventually(t, patience, "the accounts are known here", func() bool {
-		_, one := here.registry.Get("a")
-		_, two := here.registry.Get("b")
-		return one && two
+	a := remote.connect("s", "i", "a", "b")
+	must.Eventually(t, waitTimeout, "the accounts are known here", func() bool {
+		_, foundA := local.registry.Get("a")
+		_, foundB := local.registry.Get("b")
+		return foundA && foundB
 	})
-	ended, begun := map[string]<-chan result{}, map[string]string{}
+	resultCh, startedIDs := map[string]<-chan runResult{}, map[string]string{}
 	for _, account := range []string{"a", "b"} {
-		ended[account] = here.beginAt(t.Context(), account, true, io.Discard)
-		begun[account], _ = a.started("the change of " + account)
+		resultCh[account] = local.runAsyncOn(t.Context(), account, true, io.Discard)
+		startedIDs[account], _ = a.expectStart("the change of " + account)
 	}
 	a.disconnect()
-	a = there.connect("s2", "i", "a")
-	if id, _ := a.started("the change of a, again"); id != begun["a"] {
+	a = remote.connect("s2", "i", "a")
+	if id, _ := a.expectStart("the change of a, again"); id != startedIDs["a"] {
 		t.Errorf("asked again as %s", id)
 	}
 	a.serve("b")
-	if id, start := a.started("the change of b, again"); id != begun["b"] || start.GetOperation() == nil {
+	if id, start := a.expectStart("the change of b, again"); id != startedIDs["b"] || start.GetOperation() == nil {
 		t.Errorf("asked again as %s, %v", id, start)
 	}
 	for _, account := range []string{"a", "b"} {
-		a.done(begun[account])
-		succeeded(t, "the change of "+account, ended[account])
+		a.complete(startedIDs[account])
+		expectSuccess(t, "the change of "+account, resultCh[account])
 	}
 }
 
-func draining(t *testing.T, here, there *node) {
+func testDrainingSession(t *testing.T, local, remote *testBridge) {
 	invariant.AtMostOnce(t)
-	a := there.connect("s", "i")
-	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
-	first := here.begin(t.Context(), true, io.Discard)
-	id, _ := a.started("the change before")
-	there.router.Drain("s")
-	a.done(id)
-	succeeded(t, "the change before", first)
-	second := here.begin(t.Context(), true, io.Discard)
+	a := remote.connect("s", "i")
+	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
+	first := local.runAsync(t.Context(), true, io.Discard)
+	id, _ := a.expectStart("the change before")
+	remote.router.Drain("s")
+	a.complete(id)
+	expectSuccess(t, "the change before", first)
+	second := local.runAsync(t.Context(), true, io.Discard)
 	// The agent goes where it was told, and gets it there.
 	a.disconnect()
-	b := here.connect("s2", "i")
-	id, _ = b.started("the change after")
-	b.done(id)
-	succeeded(t, "the change after", second)
+	b := local.connect("s2", "i")
+	id, _ = b.expectStart("the change after")
+	b.complete(id)
+	expectSuccess(t, "the change after", second)
 	if f := a.Next(); f != nil {
 		t.Errorf("the session that drains got %v", f)
 	}
 }
 
-func goodbye(t *testing.T, here, there *node) {
+func testInFlightOperationSurvivesDrain(t *testing.T, local, remote *testBridge) {
 	invariant.AtMostOnce(t)
-	a := there.connect("s", "i")
-	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
-	first := here.begin(t.Context(), true, io.Discard)
-	id, _ := a.started("the change before")
-	there.router.Drain("s")
-	second, third := here.begin(t.Context(), true, io.Discard), here.begin(t.Context(), false, io.Discard)
-	must.Eventually(t, patience, "the later operations are returned", func() bool {
-		return len(here.router.UnservedAccounts()) > 0
+	a := remote.connect("s", "i")
+	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
+	first := local.runAsync(t.Context(), true, io.Discard)
+	id, _ := a.expectStart("the change before")
+	remote.router.Drain("s")
+	second, third := local.runAsync(t.Context(), true, io.Discard), local.runAsync(t.Context(), false, io.Discard)
+	must.Eventually(t, waitTimeout, "the later operations are returned", func() bool {
+		return len(local.router.UnservedAccounts()) > 0
 	})
-	if !there.router.IsBusy("s") {
+	if !remote.router.IsBusy("s") {
 		t.Error("the session is not busy, so its agent would exit during the first change")
 	}
-	a.done(id)
-	succeeded(t, "the change before", first)
-	if there.router.IsBusy("s") {
+	a.complete(id)
+	expectSuccess(t, "the change before", first)
+	if remote.router.IsBusy("s") {
 		t.Error("the session is busy with an operation that it never received")
 	}
 	a.disconnect()
 	// Another process may do what the one that went was never given.
-	b := there.connect("s2", "j")
-	one, _ := b.started("the second operation")
-	other, _ := b.started("the third operation")
-	b.done(one)
-	b.done(other)
-	succeeded(t, "the change after", second)
-	succeeded(t, "the read after", third)
+	b := remote.connect("s2", "j")
+	secondID, _ := b.expectStart("the second operation")
+	thirdID, _ := b.expectStart("the third operation")
+	b.complete(secondID)
+	b.complete(thirdID)
+	expectSuccess(t, "the change after", second)
+	expectSuccess(t, "the read after", third)
 	if f := a.Next(); f != nil {
 		t.Errorf("the session that drains got %v", f)
 	}
 }
 
-func stale(t *testing.T, here, there *node) {
-	there.connect("s", "i")
-	must.Eventually(t, patience, "the account is known here", func() bool { _, known := here.registry.Get("a"); return known })
-	there.router.CloseStream("s") // the directory still has it
+func testStaleDirectoryEntry(t *testing.T, local, remote *testBridge) {
+	remote.connect("s", "i")
+	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
+	remote.router.CloseStream("s") // the directory still has it
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
-	var absent *operations.DisconnectedError
-	if r := must.Receive(t, patience, "the error", here.begin(ctx, true, io.Discard)); !errors.As(r.err, &absent) ||
-		!absent.NotStarted() {
+	var disconnected *operations.DisconnectedError
+	if r := must.Receive(t, waitTimeout, "the error", local.runAsync(ctx, true, io.Discard)); !errors.As(r.err,
+		&disconnected) ||
+		!disconnected.NotStarted() {
 		t.Errorf("%v, %v", r.outcome, r.err)
 	}
 }
 
-func foreignID(t *testing.T, _, there *node) {
-	a := there.connect("s", "i")
-	ended := there.begin(t.Context(), true, io.Discard)
-	id, _ := a.started("its own change")
-	relay, err := there.router.OpenRelay("s")
+func testRejectsForeignID(t *testing.T, _, remote *testBridge) {
+	a := remote.connect("s", "i")
+	resultCh := remote.runAsync(t.Context(), true, io.Discard)
+	id, _ := a.expectStart("its own change")
+	relay, err := remote.router.OpenRelay("s")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -399,46 +401,46 @@ func foreignID(t *testing.T, _, there *node) {
 		Frame: &linkv1.OperationDown_Cancel{Cancel: &linkv1.Cancel{}}}); err == nil {
 		t.Error("another bridge cancelled an operation of this one")
 	}
-	a.done(id)
-	succeeded(t, "its own change", ended)
+	a.complete(id)
+	expectSuccess(t, "its own change", resultCh)
 }
 
-func strangers(t *testing.T, server *storetest.Server) {
+func testMutualTLS(t *testing.T, server *storetest.Server) {
 	d := server.Database(t)
-	k := key(t)
-	there := newNode(t, d, k, "there", time.Second)
+	k := newKey(t)
+	remote := newTestBridge(t, d, k, "there", time.Second)
 	dial := func(config *tls.Config) error {
-		conn, err := (&tls.Dialer{Config: config}).DialContext(t.Context(), "tcp", there.address)
+		conn, err := (&tls.Dialer{Config: config}).DialContext(t.Context(), "tcp", remote.address)
 		if err != nil {
 			return err
 		}
 		defer func() { _ = conn.Close() }()
 		// With TLS 1.3 the server's refusal comes with the first read.
-		_ = conn.SetReadDeadline(time.Now().Add(patience))
+		_ = conn.SetReadDeadline(time.Now().Add(waitTimeout))
 		_, err = conn.Read(make([]byte, 1))
 		return err
 	}
-	if err := dial(there.authority.PeerClientConfig("here", "there")); err != nil {
+	if err := dial(remote.authority.PeerClientConfig("here", "there")); err != nil {
 		t.Errorf("a bridge is refused: %v", err)
 	}
-	if err := dial(there.authority.PeerClientConfig("here", "another")); err == nil ||
+	if err := dial(remote.authority.PeerClientConfig("here", "another")); err == nil ||
 		!strings.Contains(err.Error(), `bridge "there", not "another"`) {
 		t.Errorf("the bridge of another name is called: %v", err)
 	}
-	anonymous := there.authority.PeerClientConfig("here", "there")
+	anonymous := remote.authority.PeerClientConfig("here", "there")
 	anonymous.GetClientCertificate = nil
 	if err := dial(anonymous); err == nil || !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("a caller without a certificate: %v", err)
 	}
-	agents := identity.AgentTLSConfig(there.authority.ServerCertificate([]string{"localhost"}))
-	notABridge := there.authority.PeerClientConfig("here", "there")
+	agents := identity.AgentTLSConfig(remote.authority.ServerCertificate([]string{"localhost"}))
+	notABridge := remote.authority.PeerClientConfig("here", "there")
 	notABridge.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		return agents.GetCertificate(nil)
 	}
 	if err := dial(notABridge); err == nil || !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("a caller with another certificate of the authority: %v", err)
 	}
-	other := newNode(t, server.Database(t), key(t), "there", time.Second)
+	other := newTestBridge(t, server.Database(t), newKey(t), "there", time.Second)
 	if err := dial(other.authority.PeerClientConfig("here", "there")); err == nil {
 		t.Error("a bridge of another authority is trusted")
 	}

@@ -33,33 +33,33 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // patience bounds waits that end by a condition.
-const patience = 30 * time.Second
+const waitTimeout = 30 * time.Second
 
 // node is a bridge as far as operations go: registry, router, client and server for peers, on a real database. Agents
 // are what a test says on their streams.
-type node struct {
-	t         *testing.T
-	name      string
-	store     *store.Store
-	registry  *accounts.Registry
-	directory *directory.Directory
-	router    *operations.Router
-	client    *peer.Client
-	authority *identity.Authority
-	address   string
-	hangUp    func()
+type testBridge struct {
+	t          *testing.T
+	name       string
+	store      *store.Store
+	registry   *accounts.Registry
+	directory  *directory.Directory
+	router     *operations.Router
+	client     *peer.Client
+	authority  *identity.Authority
+	address    string
+	stopServer func()
 	// spread: all agents share operations.
-	spread atomic.Bool
+	distributed atomic.Bool
 }
 
-type everything struct{}
+type allowAll struct{}
 
-func (everything) DenialReason(string) string { return "" }
+func (allowAll) DenialReason(string) string { return "" }
 
-func (everything) Subject() string { return "everyone" }
+func (allowAll) Subject() string { return "everyone" }
 
 // key is the key file that all bridges of a test share.
-func key(t *testing.T) *identity.Keyring {
+func newKey(t *testing.T) *identity.Keyring {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "key")
 	if err := identity.CreateKey(file); err != nil {
@@ -72,9 +72,10 @@ func key(t *testing.T) *identity.Keyring {
 	return k
 }
 
-func newNode(t *testing.T, d *storetest.DB, k *identity.Keyring, name string, absentWait time.Duration) *node {
+func newTestBridge(t *testing.T, d *storetest.DB, k *identity.Keyring, name string,
+	agentWaitTimeout time.Duration) *testBridge {
 	t.Helper()
-	n := &node{t: t, name: name, store: d.Open(t)}
+	n := &testBridge{t: t, name: name, store: d.Open(t)}
 	log := slog.New(slog.NewTextHandler(t.Output(), nil)).With("at", name)
 	var err error
 	if n.authority, err = identity.LoadOrCreateAuthority(t.Context(), n.store, k); err != nil {
@@ -84,9 +85,9 @@ func newNode(t *testing.T, d *storetest.DB, k *identity.Keyring, name string, ab
 	n.registry = accounts.New(accounts.Options{Store: n.store, Directory: n.directory,
 		ApplicationsTable: "cats_v1_applications", Log: log})
 	history := operations.NewHistory(n.store, name, time.Hour, log)
-	if n.router, err = operations.New(operations.Config{AgentWaitTimeout: absentWait, Accounts: n.registry,
+	if n.router, err = operations.New(operations.Config{AgentWaitTimeout: agentWaitTimeout, Accounts: n.registry,
 		History: history, IsDistributed: func(string) bool {
-			return n.spread.Load()
+			return n.distributed.Load()
 		}, Log: log}); err != nil {
 		t.Fatal(err)
 	}
@@ -94,13 +95,13 @@ func newNode(t *testing.T, d *storetest.DB, k *identity.Keyring, name string, ab
 		TLS: func(other string) *tls.Config { return n.authority.PeerClientConfig(name, other) }, Log: log})
 	n.listen("127.0.0.1:0")
 	n.directory.SetAddress(n.address)
-	running(t, n.directory.Run, n.registry.Run, history.Run, n.router.RunTimers, n.client.Run)
-	must.Eventually(t, patience, "the registry is complete", n.registry.IsComplete)
+	runInBackground(t, n.directory.Run, n.registry.Run, history.Run, n.router.RunTimers, n.client.Run)
+	must.Eventually(t, waitTimeout, "the registry is complete", n.registry.IsComplete)
 	return n
 }
 
 // listen serves other bridges until hangUp or the end of the test.
-func (n *node) listen(address string) {
+func (n *testBridge) listen(address string) {
 	n.t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(n.t.Context(), "tcp", address)
 	if err != nil {
@@ -111,71 +112,71 @@ func (n *node) listen(address string) {
 		grpc.WaitForHandlers(true))
 	relays := peer.NewServer(n.router, n.directory, func(string) (live, pending []string) { return nil, nil })
 	peerv1.RegisterPeerServiceServer(server, relays)
-	ended := make(chan error, 1)
-	go func() { ended <- server.Serve(listener) }()
-	n.hangUp = sync.OnceFunc(func() {
+	resultCh := make(chan error, 1)
+	go func() { resultCh <- server.Serve(listener) }()
+	n.stopServer = sync.OnceFunc(func() {
 		server.Stop()
 		relays.Close()
-		if err := <-ended; err != nil {
+		if err := <-resultCh; err != nil {
 			n.t.Error(err)
 		}
 	})
-	n.t.Cleanup(n.hangUp)
+	n.t.Cleanup(n.stopServer)
 }
 
 // running runs parts until the test ends.
-func running(t *testing.T, parts ...func(context.Context) error) {
+func runInBackground(t *testing.T, components ...func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
-	var group sync.WaitGroup
-	for _, part := range parts {
-		group.Go(func() {
-			if err := part(ctx); err != nil {
+	var wg sync.WaitGroup
+	for _, run := range components {
+		wg.Go(func() {
+			if err := run(ctx); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	t.Cleanup(func() {
 		cancel()
-		group.Wait()
+		wg.Wait()
 	})
 }
 
 // agent is one session's stream at a node.
-type agent struct {
+type fakeAgent struct {
 	*operations.Stream
 
-	node     *node
+	bridge   *testBridge
 	session  string
-	who      *linkv1.Agent
+	info     *linkv1.Agent
 	accounts map[string]bool
 }
 
 // connect is a session of an agent process that serves some accounts, "a" if none is named.
-func (n *node) connect(session, instance string, accounts ...string) agent {
+func (n *testBridge) connect(session, instance string, accounts ...string) fakeAgent {
 	n.t.Helper()
-	a := n.open(session, instance, accounts...)
-	must.Eventually(n.t, patience, "the directory has the session", func() bool {
+	a := n.openSession(session, instance, accounts...)
+	must.Eventually(n.t, waitTimeout, "the directory has the session", func() bool {
 		found, err := n.store.AgentsForAccounts(n.t.Context(), slices.Collect(maps.Keys(a.accounts)))
 		if err != nil {
 			n.t.Fatal(err)
 		}
-		here := 0
+		listed := 0
 		for _, s := range found {
 			if s.Session == session && s.Bridge == n.name && s.Address == n.address {
-				here += len(s.Accounts)
+				listed += len(s.Accounts)
 			}
 		}
-		return here == len(a.accounts)
+		return listed == len(a.accounts)
 	})
 	return a
 }
 
 // open is such a session, whether or not it comes into the directory.
-func (n *node) open(session, instance string, accounts ...string) agent {
+func (n *testBridge) openSession(session, instance string, accounts ...string) fakeAgent {
 	n.t.Helper()
-	a := agent{n.router.OpenStream(session, instance), n, session, &linkv1.Agent{Name: "agent", Instance: instance},
+	a := fakeAgent{n.router.OpenStream(session, instance), n, session, &linkv1.Agent{Name: "agent", Instance: instance},
 		map[string]bool{}}
-	n.directory.AddSession(session, a.who, identity.Identity{}, func(string) {})
+	n.directory.AddSession(session, a.info, identity.Identity{}, func(string) {})
 	if len(accounts) == 0 {
 		accounts = []string{"a"}
 	}
@@ -186,10 +187,10 @@ func (n *node) open(session, instance string, accounts ...string) agent {
 }
 
 // serve has the session serve one more account.
-func (a agent) serve(account string) {
-	n := a.node
+func (a fakeAgent) serve(account string) {
+	n := a.bridge
 	n.t.Helper()
-	if _, err := n.registry.Declare(n.t.Context(), a.who, everything{}, nil,
+	if _, err := n.registry.Declare(n.t.Context(), a.info, allowAll{}, nil,
 		[]*linkv1.Account{{Name: account}}); err != nil {
 		n.t.Fatal(err)
 	}
@@ -199,90 +200,91 @@ func (a agent) serve(account string) {
 }
 
 // disconnect ends the session.
-func (a agent) disconnect() {
-	a.node.router.CloseStream(a.session)
-	a.node.directory.RemoveSession(a.session)
+func (a fakeAgent) disconnect() {
+	a.bridge.router.CloseStream(a.session)
+	a.bridge.directory.RemoveSession(a.session)
 }
 
 // next waits for the next frame.
-func (a agent) next(what string) *linkv1.OperationDown {
-	a.node.t.Helper()
-	late := time.After(patience)
+func (a fakeAgent) nextFrame(what string) *linkv1.OperationDown {
+	a.bridge.t.Helper()
+	timeout := time.After(waitTimeout)
 	for {
 		if f := a.Next(); f != nil {
 			return f
 		}
 		select {
 		case <-a.Wake:
-		case <-late:
-			a.node.t.Fatalf("timed out waiting for %s", what)
+		case <-timeout:
+			a.bridge.t.Fatalf("timed out waiting for %s", what)
 		}
 	}
 }
 
-func (a agent) started(what string) (id string, start *linkv1.Start) {
-	a.node.t.Helper()
-	f := a.next(what)
+func (a fakeAgent) expectStart(what string) (id string, start *linkv1.Start) {
+	a.bridge.t.Helper()
+	f := a.nextFrame(what)
 	if f.GetStart() == nil {
-		a.node.t.Fatalf("got %v instead of %s", f, what)
+		a.bridge.t.Fatalf("got %v instead of %s", f, what)
 	}
 	return f.GetId(), f.GetStart()
 }
 
-func (a agent) output(id string, offset uint64, text string) {
-	a.node.t.Helper()
-	a.say(&linkv1.OperationUp{Id: id,
+func (a fakeAgent) sendOutput(id string, offset uint64, text string) {
+	a.bridge.t.Helper()
+	a.send(&linkv1.OperationUp{Id: id,
 		Frame: &linkv1.OperationUp_Output{Output: &linkv1.Output{Offset: offset, Data: []byte(text)}}})
 }
 
-func (a agent) say(f *linkv1.OperationUp) {
-	a.node.t.Helper()
+func (a fakeAgent) send(f *linkv1.OperationUp) {
+	a.bridge.t.Helper()
 	if err := a.HandleFrame(f); err != nil {
-		a.node.t.Fatal(err)
+		a.bridge.t.Fatal(err)
 	}
 }
 
 // done tells the outcome and waits until the asking bridge has it.
-func (a agent) done(id string) {
-	a.node.t.Helper()
-	a.say(&linkv1.OperationUp{Id: id,
+func (a fakeAgent) complete(id string) {
+	a.bridge.t.Helper()
+	a.send(&linkv1.OperationUp{Id: id,
 		Frame: &linkv1.OperationUp_Outcome{Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}})
 	for {
-		f := a.next("received")
+		f := a.nextFrame("received")
 		if f.GetOutputCredit() > 0 {
 			continue
 		}
 		if f.GetId() != id || f.GetReceived() == nil {
-			a.node.t.Errorf("after the outcome of %s: %v", id, f)
+			a.bridge.t.Errorf("after the outcome of %s: %v", id, f)
 		}
 		return
 	}
 }
 
 // result is how a Run ended.
-type result struct {
+type runResult struct {
 	outcome *linkv1.Outcome
 	err     error
 }
 
 // begin runs an operation on account "a" beside the test.
-func (n *node) begin(ctx context.Context, mutation bool, output io.Writer) <-chan result {
-	return n.beginAt(ctx, "a", mutation, output)
+func (n *testBridge) runAsync(ctx context.Context, mutation bool, output io.Writer) <-chan runResult {
+	return n.runAsyncOn(ctx, "a", mutation, output)
 }
 
-func (n *node) beginAt(ctx context.Context, account string, mutation bool, output io.Writer) <-chan result {
-	ended := make(chan result, 1)
+func (n *testBridge) runAsyncOn(ctx context.Context, account string, mutation bool, output io.Writer) <-chan runResult {
+	resultCh := make(chan runResult, 1)
 	op := &linkv1.Operation{Operation: &linkv1.Operation_Get{Get: &linkv1.Get{Kind: "pod", Namespace: "n", Name: "x"}}}
 	go func() {
 		outcome, err := n.router.Run(ctx, account, op, mutation, output)
-		ended <- result{outcome, err}
+		resultCh <- runResult{outcome, err}
 	}()
-	return ended
+	return resultCh
 }
 
-func succeeded(t *testing.T, what string, ended <-chan result) {
+func expectSuccess(t *testing.T, what string, resultCh <-chan runResult) {
 	t.Helper()
-	if r := must.Receive(t, patience, what, ended); r.err != nil || r.outcome.GetState() != linkv1.Outcome_STATE_DONE {
+	if r := must.Receive(t, waitTimeout, what, resultCh); r.err != nil ||
+		r.outcome.GetState() != linkv1.Outcome_STATE_DONE {
 		t.Errorf("%s: %v, %v", what, r.outcome, r.err)
 	}
 }

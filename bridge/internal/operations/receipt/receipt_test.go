@@ -19,7 +19,7 @@ func newKey(t *testing.T) (ed25519.PublicKey, ed25519.PrivateKey) {
 	return public, private
 }
 
-func TestAReceiptIsWholeAsItWasSignedAndInNoOtherWay(t *testing.T) {
+func TestVerify_AcceptsOnlyUnmodifiedReceipts(t *testing.T) {
 	public, private := newKey(t)
 	other, _ := newKey(t)
 	o := &store.Operation{ID: "7f", Account: "prod", User: `ada","signature":"`, Verb: "apply", Target: "web/Größe \u202e",
@@ -29,11 +29,11 @@ func TestAReceiptIsWholeAsItWasSignedAndInNoOtherWay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var read struct{ Received, Answered, User, SHA256, Reason string }
-	if err := json.Unmarshal([]byte(line), &read); err != nil || read.Received != "2027-01-15T08:00:00Z" ||
-		read.Answered != "2027-01-15T08:00:01.5Z" || read.User != o.User || read.Reason != o.Reason ||
-		read.SHA256 != strings.Repeat("00", 32) || strings.ContainsAny(line, "\x1b\u202e\n") {
-		t.Errorf("%+v, %v\n%s", read, err, line)
+	var parsed struct{ Received, Answered, User, SHA256, Reason string }
+	if err := json.Unmarshal([]byte(line), &parsed); err != nil || parsed.Received != "2027-01-15T08:00:00Z" ||
+		parsed.Answered != "2027-01-15T08:00:01.5Z" || parsed.User != o.User || parsed.Reason != o.Reason ||
+		parsed.SHA256 != strings.Repeat("00", 32) || strings.ContainsAny(line, "\x1b\u202e\n") {
+		t.Errorf("%+v, %v\n%s", parsed, err, line)
 	}
 	for changed, want := range map[string]string{
 		line:                                     "",
@@ -56,13 +56,13 @@ func TestAReceiptIsWholeAsItWasSignedAndInNoOtherWay(t *testing.T) {
 	}
 }
 
-func TestAPublicKeyIsReadAsItWasWritten(t *testing.T) {
+func TestPublicKey_RoundTripsThroughPEM(t *testing.T) {
 	public, _ := newKey(t)
 	text, err := EncodePublicKey(public)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if read, err := ParsePublicKey(text); err != nil || !read.Equal(public) {
+	if parsed, err := ParsePublicKey(text); err != nil || !parsed.Equal(public) {
 		t.Error(err)
 	}
 	for _, text := range []string{"", "x", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
