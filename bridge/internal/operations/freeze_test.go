@@ -17,7 +17,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// frosts is a database that a test takes away: a fault fake.
+// fakeFreezeStore is an in-memory FreezeStore that a test can make unavailable.
 type fakeFreezeStore struct {
 	list        []store.Freeze
 	unavailable bool

@@ -37,11 +37,11 @@ func testHistoryRows(t *testing.T, d *storetest.DB) {
 	} {
 		ended := w.runAsync(ctx, "a", apply, true, io.Discard)
 		id, _ := a.expectStart("the operation")
-		if outcome.GetState() == linkv1.Outcome_STATE_CANCELLED { // the last
+		if outcome.GetState() == linkv1.Outcome_STATE_CANCELLED { // This is the last case.
 			must.Eventually(t, waitTimeout, "the running row is stored", func() bool {
 				return d.Count(t, "fairlead_operation", "outcome = 'running'") == 1
 			})
-			clear(manifest) // whoever read it again would find no name
+			clear(manifest) // Parsing the manifest again would now find no name.
 		}
 		a.sendOutcome(id, outcome)
 		must.Receive(t, waitTimeout, "the operation", ended)
@@ -94,7 +94,7 @@ func testInvalidRow(t *testing.T, d *storetest.DB) {
 	for i := range 5 {
 		id := fmt.Sprint("op", i)
 		if i == 2 {
-			id += strings.Repeat("x", 300) // longer than its column
+			id += strings.Repeat("x", 300) // Too long for its column.
 		}
 		h.recordEnd(operationRecord{id: id, account: "a", verb: "get", outcome: doneOutcome(), receivedAt: time.Now(),
 			ctx: t.Context()})
@@ -109,12 +109,12 @@ func testInvalidRow(t *testing.T, d *storetest.DB) {
 	})
 }
 
-// away is a history's store whose database is away: a fault fake.
+// fakeHistoryStore is a HistoryStore that rejects writes until available is set.
 type fakeHistoryStore struct {
 	mu        sync.Mutex
 	available bool
 	stored    int
-	expired   []int // what retention finds
+	expired   []int // the number of expired rows left to prune
 	pruned    int
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/logbuffer"
 )
 
-// rules is a database that a test takes away: a fault fake.
+// fakeModeStore is an in-memory ModeStore that a test can make unavailable.
 type fakeModeStore struct {
 	list        []store.OperationMode
 	unavailable bool

@@ -69,7 +69,7 @@ func testReadSkipsLongDisconnectedAgent(t *testing.T, d *storetest.DB) {
 		r.outcome.GetState() != linkv1.Outcome_STATE_DONE {
 		t.Errorf("%v %v", r.outcome, r.err)
 	}
-	// One that was there a moment ago is waited for.
+	// A read does wait for an agent that disconnected recently.
 	w.CloseStream("s")
 	w.directory.RemoveSession("s")
 	read := w.runAsync(t.Context(), "a", newGet("x"), false, io.Discard)
@@ -100,7 +100,7 @@ func testUnknownAccount(t *testing.T, d *storetest.DB) {
 	}
 }
 
-// gate is a caller that reads only while it is open.
+// blockingWriter blocks every write until unblock is closed.
 type blockingWriter struct {
 	unblock chan struct{}
 	got     bytes.Buffer
@@ -162,7 +162,7 @@ func testCallerDisconnects(t *testing.T, d *storetest.DB) {
 	invariant.AtMostOnce(t)
 	w := newFixture(t, d, time.Hour)
 	ctx, cancel := context.WithCancel(t.Context())
-	waiting := w.runAsync(ctx, "b", newGet("x"), true, io.Discard) // nobody serves b
+	waiting := w.runAsync(ctx, "b", newGet("x"), true, io.Discard) // No agent serves b.
 	a := w.connect("s", "i", "a")
 	ended := w.runAsync(ctx, "a", newGet("x"), true, io.Discard)
 	id, _ := a.expectStart("the operation")
@@ -221,7 +221,7 @@ func testDeadline(t *testing.T, d *storetest.DB) {
 	if r := must.Receive(t, waitTimeout, "the operation", ended); r.err != nil || r.outcome.GetReason() != "its time was over" {
 		t.Errorf("%v %v", r.outcome, r.err)
 	}
-	// An agent that says nothing: nobody knows what became of the change.
+	// If the agent does not respond, the outcome is unknown.
 	ctx, cancel := context.WithCancel(t.Context())
 	ended = w.runAsync(ctx, "a", newGet("x"), true, io.Discard)
 	id, _ = a.expectStart("the operation")

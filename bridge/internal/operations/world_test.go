@@ -21,10 +21,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds waits that end by a condition.
+// waitTimeout limits every wait for a condition.
 const waitTimeout = 30 * time.Second
 
-// world is a router with a real registry, history and database behind it. Agents are what a test says on their streams.
+// fixture is a router with a real registry, history and database. Tests play the agents by sending frames on their
+// streams.
 type fixture struct {
 	*Router
 
@@ -42,7 +43,7 @@ func (allowAll) DenialReason(string) string { return "" }
 
 func (allowAll) Subject() string { return "everyone" }
 
-// newWorld makes a router that knows accounts "a" and "b".
+// newFixture returns a fixture with the accounts "a" and "b".
 func newFixture(t *testing.T, d *storetest.DB, agentWaitTimeout time.Duration) *fixture {
 	t.Helper()
 	w := &fixture{t: t, db: d, store: d.Open(t), log: &logbuffer.Text{}}
@@ -64,7 +65,7 @@ func newFixture(t *testing.T, d *storetest.DB, agentWaitTimeout time.Duration) *
 	return w
 }
 
-// running runs parts until the test ends.
+// runInBackground runs the components until stop is called or the test ends.
 func runInBackground(t *testing.T, components ...func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	var wg sync.WaitGroup
@@ -83,7 +84,7 @@ func runInBackground(t *testing.T, components ...func(context.Context) error) (s
 	return stop
 }
 
-// agent is one session's stream.
+// fakeAgent plays the agent on one session's stream.
 type fakeAgent struct {
 	*Stream
 
@@ -103,7 +104,7 @@ func (w *fixture) connect(session, instance string, names ...string) fakeAgent {
 	return a
 }
 
-// next waits for the next frame.
+// nextFrame waits for the next frame.
 func (a fakeAgent) nextFrame(what string) *linkv1.OperationDown {
 	a.t.Helper()
 	timeout := time.After(waitTimeout)
@@ -158,13 +159,13 @@ func doneOutcome() *linkv1.Outcome {
 	return &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE, DurationMs: 5}
 }
 
-// result is how a Run ended.
+// runResult holds the return values of Run.
 type runResult struct {
 	outcome *linkv1.Outcome
 	err     error
 }
 
-// begin runs an operation beside the test.
+// runAsync runs an operation in a new goroutine.
 func (w *fixture) runAsync(ctx context.Context, account string, op *linkv1.Operation, mutation bool,
 	output io.Writer) <-chan runResult {
 	ended := make(chan runResult, 1)

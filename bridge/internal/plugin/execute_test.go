@@ -149,7 +149,7 @@ func TestExecute_ListsNamespacesWithoutAgent(t *testing.T) {
 		list); got != "{Kind:List Items:[{Kind:Namespace Metadata:{Name:default}} {Kind:Namespace Metadata:{Name:demo}}]}" {
 		t.Error(got)
 	}
-	// Clouddriver's retries of what was killed would hold its start up for each account that says so.
+	// If the command were marked as killed, Clouddriver's retries would delay its startup for each such account.
 	if x := e.execute(executeRequest("new", "-o", "json", "get", "namespace")); x.exit != "code=1 killed=<nil>" ||
 		!strings.Contains(x.stderr, "has not reported") {
 		t.Errorf("%+v", x)
@@ -172,7 +172,7 @@ func TestExecute_StreamsOutput(t *testing.T) {
 			return doneOutcome(), nil
 		}))
 	response := e.stream(t.Context(), "Execute", executeRequest("a", "-o", "json", "get", "pod"))
-	readFrame(t, response.Body) // says that the bridge is there
+	readFrame(t, response.Body) // Skip the first keep-alive frame.
 	if f := readFrame(t, response.Body); !bytes.Equal(f.Stdout, first) {
 		t.Errorf("first frame %q", f.Stdout)
 	}

@@ -26,17 +26,17 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// registry is a registry of accounts that a test sets.
+// fakeRegistry is a call.Accounts whose accounts the test sets.
 type fakeRegistry struct {
 	mu       sync.Mutex
 	all      []call.Account
 	complete bool
 	changed  chan struct{}
-	// let gets why a HoldNew has ended; unread is why it cannot begin.
+	// holdEnded receives the cause that ended a HoldNew call. If holdErr is set, HoldNew fails with it.
 	holdEnded chan error
 	holdErr   error
 	deleting  []call.Account
-	// asked is called when an account is looked for the first time.
+	// onFirstFind is called by the first call to Find.
 	onFirstFind func()
 }
 
@@ -112,7 +112,7 @@ func newAccount(name string, namespaces ...string) call.Account {
 	return a
 }
 
-// endpoint is a running server and what is needed to call it as the plugin does.
+// testEndpoint is a client that calls a running server as the plugin does.
 type testEndpoint struct {
 	t          *testing.T
 	url        string
@@ -137,7 +137,7 @@ func newTestServer(t *testing.T, file string, accounts call.Accounts, r call.Run
 	return s
 }
 
-// record calls a server without a network, so that it can be in a bubble of time, and returns the whole answer.
+// recordResponse calls a server without a network, so that it works with synctest, and returns the whole response body.
 func recordResponse(ctx context.Context, t *testing.T, accounts call.Accounts, r call.Runner, procedure string,
 	message any) io.Reader {
 	t.Helper()
@@ -156,7 +156,7 @@ func startServer(t *testing.T, accounts call.Accounts, r call.Runner) *testEndpo
 	return startServerOn(t, listener, "http://"+listener.Addr().String(), &http.Transport{}, accounts, r)
 }
 
-// serveInMemory is like serve, but uses no sockets, so that it works with synctest.
+// startInMemoryServer is like startServer, but uses no sockets, so that it works with synctest.
 func startInMemoryServer(t *testing.T, accounts call.Accounts, r call.Runner) *testEndpoint {
 	t.Helper()
 	listener := bufconn.Listen(64 << 10)
@@ -203,7 +203,7 @@ func (e *testEndpoint) newRequest(ctx context.Context, method, procedure, conten
 	return r
 }
 
-// send sends a request; the answer's body is closed with the test.
+// send sends a request. The response body is closed when the test ends.
 func (e *testEndpoint) send(r *http.Request) *http.Response {
 	e.t.Helper()
 	response, err := e.client.Do(r)
@@ -219,7 +219,7 @@ func (e *testEndpoint) stream(ctx context.Context, procedure string, message any
 	return e.send(e.newStreamRequest(ctx, procedure, message))
 }
 
-// envelope is the request of a call that is answered by a stream.
+// newStreamRequest returns the request for a server-streaming call.
 func (e *testEndpoint) newStreamRequest(ctx context.Context, procedure string, message any) *http.Request {
 	e.t.Helper()
 	content, err := json.Marshal(message)
@@ -230,7 +230,7 @@ func (e *testEndpoint) newStreamRequest(ctx context.Context, procedure string, m
 	return e.newRequest(ctx, "POST", procedure, "application/connect+json", append(body, content...))
 }
 
-// frame is what the plugin sees of one envelope.
+// frame is one decoded message of a response stream.
 type frame struct {
 	end      bool
 	Stdout   []byte
@@ -239,7 +239,7 @@ type frame struct {
 	Error    *struct{ Code, Message string }
 	Revision string
 	Complete bool
-	// Unchanged is of WatchAccounts.
+	// Unchanged is set only by WatchAccounts.
 	Unchanged bool
 	Accounts  []struct {
 		Name                 string
@@ -268,7 +268,7 @@ func readFrame(t *testing.T, r io.Reader) frame {
 	return f
 }
 
-// execution is a whole command as the plugin sees it.
+// commandOutput is the complete result of a command, as the plugin receives it.
 type commandOutput struct {
 	stdout, stderr, exit, callError string
 }

@@ -25,7 +25,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/call"
 )
 
-// selfSigned is a certificate that says who its holder is; who believes it is the test's to say.
+// newSelfSignedCert returns a self-signed certificate with the given common name. The test decides whether to trust it.
 func newSelfSignedCert(t *testing.T, name string) tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -41,7 +41,7 @@ func newSelfSignedCert(t *testing.T, name string) tls.Certificate {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-// remotely serves over TLS; who answers by whom a connection shows.
+// startTLSServer starts a server with TLS. identify maps the common name of a client certificate to an identity.
 func startTLSServer(t *testing.T, accounts call.Accounts, identify func(name string) (identity.Identity, error),
 	clientCerts ...tls.Certificate) (*testEndpoint, *Server) {
 	t.Helper()
@@ -85,7 +85,7 @@ func startTLSServer(t *testing.T, accounts call.Accounts, identify func(name str
 	return e, s
 }
 
-// counted is how many calls were refused.
+// rejectionCount returns the number of rejected calls.
 func rejectionCount(t *testing.T, s *Server) float64 {
 	t.Helper()
 	families, err := s.opts.Metrics.(*prometheus.Registry).Gather()
@@ -127,7 +127,7 @@ func TestRemoteAuth_RequiresPluginCertificate(t *testing.T) {
 			t.Errorf("%s: problem %q", name, s.callers.ExpiryWarning())
 		}
 	}
-	// TLS is no way around: plain HTTP is not answered.
+	// Plain HTTP cannot bypass TLS.
 	e, _ := startTLSServer(t, newFakeRegistry(), acceptOnlyPlugin)
 	if response, err := http.Get(strings.Replace(e.url, "https", "http", 1)); err == nil {
 		if _ = response.Body.Close(); response.StatusCode != 400 {

@@ -13,12 +13,12 @@ import (
 	clouddriverv1 "github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1"
 )
 
-// clouddriverHas is a scan.Scanner that remembers what it is told.
+// fakeScanner is an AccountScanner that records the last report.
 type fakeScanner struct {
 	capture  scan.Capture
 	unknown  bool
 	reported map[string][]byte
-	// credentials are those of the last report.
+	// credentials are from the last report.
 	credentials map[string]scan.Credentials
 	err         error
 }

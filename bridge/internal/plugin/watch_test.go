@@ -111,7 +111,7 @@ func TestWatchAccounts_EndsImmediatelyAtShutdown(t *testing.T) {
 
 func TestHoldNewAccounts_HoldsUntilCallerDisconnects(t *testing.T) {
 	r := newFakeRegistry(newAccount("a"))
-	r.deleting = []call.Account{newAccount("b")} // the cleanup would delete rows that it shares with others
+	r.deleting = []call.Account{newAccount("b")} // The cleanup would delete rows that b shares with other accounts.
 	e := startServer(t, r, nil)
 	ctx, disconnect := context.WithCancel(t.Context())
 	list := readFrame(t, e.stream(ctx, "HoldNewAccounts", struct{}{}).Body)
@@ -129,7 +129,7 @@ func TestHoldNewAccounts_HoldsUntilCallerDisconnects(t *testing.T) {
 		t.Errorf("after the caller disconnected, the cause is %v", cause)
 	}
 
-	// The cleanup goes on when the bridge stops.
+	// Clouddriver's cleanup continues when the bridge stops, so the cause must differ.
 	readFrame(t, e.stream(t.Context(), "HoldNewAccounts", struct{}{}).Body)
 	e.stop()
 	if cause := <-r.holdEnded; errors.Is(cause, context.Canceled) {

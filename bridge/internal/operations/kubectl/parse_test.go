@@ -17,7 +17,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// refused tells whether err is a command line that was refused before anything began.
+// isUsageError reports whether err is a *UsageError.
 func isUsageError(err error) bool {
 	var usage *UsageError
 	return errors.As(err, &usage)
@@ -267,7 +267,8 @@ func TestRequestTimeout_DefaultsToSeconds(t *testing.T) {
 	}
 }
 
-// No command line may crash the bridge, yield an operation beside an error, or an operation that names nothing.
+// FuzzParse checks that no command line causes a panic, returns both an operation and an error, or returns an operation
+// without a target.
 func FuzzParse(f *testing.F) {
 	file, err := os.Open("testdata/clouddriver-1.38-argv.jsonl")
 	if err != nil {
@@ -310,7 +311,7 @@ func FuzzParse(f *testing.F) {
 		if l := op.GetList(); l != nil && (len(l.Kinds) == 0) == (len(l.Objects) == 0) {
 			t.Fatalf("list of what? %v", l)
 		}
-		// --record repeats the line, with full names of flags
+		// --record repeats the command line, with long flag names.
 		if proto.Size(op) > 5*len(line)+len(stdin)+128+maxResourceNamesBytes {
 			t.Fatalf("operation of %d bytes out of %d", proto.Size(op), len(line)+len(stdin))
 		}

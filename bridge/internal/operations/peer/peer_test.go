@@ -72,7 +72,7 @@ func testForwardsOperation(t *testing.T, local, remote *testBridge) {
 			t.Errorf("%d bytes of output arrived, want %d", output.Len(), len(text))
 		}
 	}
-	// Output flows by the caller's credit.
+	// Output is limited by the caller's flow control credit.
 	var output bytes.Buffer
 	resultCh := local.runAsync(t.Context(), false, &output)
 	id, start := a.expectStart("the operation")
@@ -105,7 +105,7 @@ func testDistributedMode(t *testing.T, local, remote *testBridge) {
 		expectSuccess(t, "the change", resultCh)
 	}
 	local.distributed.Store(true)
-	// The first ones find the way; from then on each goes to the agent that has the fewest.
+	// The first operations trigger the peer lookup. After that, each goes to the least busy agent.
 	first := local.runAsync(t.Context(), true, io.Discard)
 	id, _ := localAgent.expectStart("the first change")
 	for reachedRemote, timeout := false, time.After(waitTimeout); !reachedRemote; {
@@ -180,7 +180,7 @@ func testAgentMovesDuringDatabaseOutage(t *testing.T, d *storetest.DB, local, re
 	}
 	b.complete(id)
 	expectSuccess(t, "the change", resultCh)
-	// A bridge that does not answer holds up nobody.
+	// An unresponsive bridge does not block operations.
 	b.disconnect()
 	remote.stopServer()
 	c := third.openSession("s3", "i")
@@ -188,7 +188,7 @@ func testAgentMovesDuringDatabaseOutage(t *testing.T, d *storetest.DB, local, re
 	id, _ = c.expectStart("a read")
 	c.complete(id)
 	expectSuccess(t, "the read", resultCh)
-	// What is known of one that does not answer is what was known last: it is asked when it is there again.
+	// The last known sessions of an unresponsive bridge are kept, and used when it is reachable again.
 	c.disconnect()
 	remote.listen(remote.address)
 	e := remote.openSession("s", "i")
@@ -265,8 +265,7 @@ func testAccountMoves(t *testing.T, local, remote *testBridge) {
 	remote.directory.Withdraw("s", "a")
 	b := remote.connect("s2", "j")
 	resultCh = local.runAsync(t.Context(), true, io.Discard)
-	// The way to the first agent is still open. It is asked whether it has the operation, and does not learn what that
-	// is.
+	// The relay to the first agent is still open. That agent receives only the operation's ID, to check its ledger.
 	id, start := a.expectStart("the ledger query for the second change")
 	if start.GetOperation() != nil {
 		t.Errorf("an agent that does not serve the account got %v", start)
@@ -330,7 +329,7 @@ func testDrainingSession(t *testing.T, local, remote *testBridge) {
 	a.complete(id)
 	expectSuccess(t, "the change before", first)
 	second := local.runAsync(t.Context(), true, io.Discard)
-	// The agent goes where it was told, and gets it there.
+	// The agent reconnects to the other bridge and receives the operation there.
 	a.disconnect()
 	b := local.connect("s2", "i")
 	id, _ = b.expectStart("the change after")
@@ -361,7 +360,7 @@ func testInFlightOperationSurvivesDrain(t *testing.T, local, remote *testBridge)
 		t.Error("the session is busy with an operation that it never received")
 	}
 	a.disconnect()
-	// Another process may do what the one that went was never given.
+	// Another process can run the operations that were never sent to the first process.
 	b := remote.connect("s2", "j")
 	secondID, _ := b.expectStart("the second operation")
 	thirdID, _ := b.expectStart("the third operation")
@@ -377,7 +376,7 @@ func testInFlightOperationSurvivesDrain(t *testing.T, local, remote *testBridge)
 func testStaleDirectoryEntry(t *testing.T, local, remote *testBridge) {
 	remote.connect("s", "i")
 	must.Eventually(t, waitTimeout, "the account is known here", func() bool { _, found := local.registry.Get("a"); return found })
-	remote.router.CloseStream("s") // the directory still has it
+	remote.router.CloseStream("s") // The directory still lists the session.
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
 	var disconnected *operations.DisconnectedError
@@ -415,7 +414,7 @@ func testMutualTLS(t *testing.T, server *storetest.Server) {
 			return err
 		}
 		defer func() { _ = conn.Close() }()
-		// With TLS 1.3 the server's refusal comes with the first read.
+		// With TLS 1.3, the server's rejection arrives with the first read.
 		_ = conn.SetReadDeadline(time.Now().Add(waitTimeout))
 		_, err = conn.Read(make([]byte, 1))
 		return err

@@ -32,11 +32,11 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds waits that end by a condition.
+// waitTimeout limits every wait for a condition.
 const waitTimeout = 30 * time.Second
 
-// node is a bridge as far as operations go: registry, router, client and server for peers, on a real database. Agents
-// are what a test says on their streams.
+// testBridge has the parts of a bridge that handle operations: a registry, a router, and the peer client and server, on
+// a real database. Tests play the agents by sending frames on their streams.
 type testBridge struct {
 	t          *testing.T
 	name       string
@@ -48,7 +48,7 @@ type testBridge struct {
 	authority  *identity.Authority
 	address    string
 	stopServer func()
-	// spread: all agents share operations.
+	// distributed enables the distributed operation mode.
 	distributed atomic.Bool
 }
 
@@ -58,7 +58,7 @@ func (allowAll) DenialReason(string) string { return "" }
 
 func (allowAll) Subject() string { return "everyone" }
 
-// key is the key file that all bridges of a test share.
+// newKey creates the encryption key that all bridges of a test share.
 func newKey(t *testing.T) *identity.Keyring {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "key")
@@ -100,7 +100,7 @@ func newTestBridge(t *testing.T, d *storetest.DB, k *identity.Keyring, name stri
 	return n
 }
 
-// listen serves other bridges until hangUp or the end of the test.
+// listen serves other bridges until stopServer is called or the test ends.
 func (n *testBridge) listen(address string) {
 	n.t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(n.t.Context(), "tcp", address)
@@ -124,7 +124,7 @@ func (n *testBridge) listen(address string) {
 	n.t.Cleanup(n.stopServer)
 }
 
-// running runs parts until the test ends.
+// runInBackground runs the components until the test ends.
 func runInBackground(t *testing.T, components ...func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
 	var wg sync.WaitGroup
@@ -141,7 +141,7 @@ func runInBackground(t *testing.T, components ...func(context.Context) error) {
 	})
 }
 
-// agent is one session's stream at a node.
+// fakeAgent plays the agent on one session's stream.
 type fakeAgent struct {
 	*operations.Stream
 
@@ -151,7 +151,7 @@ type fakeAgent struct {
 	accounts map[string]bool
 }
 
-// connect is a session of an agent process that serves some accounts, "a" if none is named.
+// connect opens a session that serves the accounts, or "a" by default, and waits until the directory lists it.
 func (n *testBridge) connect(session, instance string, accounts ...string) fakeAgent {
 	n.t.Helper()
 	a := n.openSession(session, instance, accounts...)
@@ -171,7 +171,7 @@ func (n *testBridge) connect(session, instance string, accounts ...string) fakeA
 	return a
 }
 
-// open is such a session, whether or not it comes into the directory.
+// openSession is like connect, but does not wait for the directory.
 func (n *testBridge) openSession(session, instance string, accounts ...string) fakeAgent {
 	n.t.Helper()
 	a := fakeAgent{n.router.OpenStream(session, instance), n, session, &linkv1.Agent{Name: "agent", Instance: instance},
@@ -186,7 +186,7 @@ func (n *testBridge) openSession(session, instance string, accounts ...string) f
 	return a
 }
 
-// serve has the session serve one more account.
+// serve adds an account to the session.
 func (a fakeAgent) serve(account string) {
 	n := a.bridge
 	n.t.Helper()
@@ -205,7 +205,7 @@ func (a fakeAgent) disconnect() {
 	a.bridge.directory.RemoveSession(a.session)
 }
 
-// next waits for the next frame.
+// nextFrame waits for the next frame.
 func (a fakeAgent) nextFrame(what string) *linkv1.OperationDown {
 	a.bridge.t.Helper()
 	timeout := time.After(waitTimeout)
@@ -243,7 +243,7 @@ func (a fakeAgent) send(f *linkv1.OperationUp) {
 	}
 }
 
-// done tells the outcome and waits until the asking bridge has it.
+// complete sends a successful outcome and waits until the requesting bridge acknowledges it.
 func (a fakeAgent) complete(id string) {
 	a.bridge.t.Helper()
 	a.send(&linkv1.OperationUp{Id: id,
@@ -260,13 +260,13 @@ func (a fakeAgent) complete(id string) {
 	}
 }
 
-// result is how a Run ended.
+// runResult holds the return values of Run.
 type runResult struct {
 	outcome *linkv1.Outcome
 	err     error
 }
 
-// begin runs an operation on account "a" beside the test.
+// runAsync runs an operation on account "a" in a new goroutine.
 func (n *testBridge) runAsync(ctx context.Context, mutation bool, output io.Writer) <-chan runResult {
 	return n.runAsyncOn(ctx, "a", mutation, output)
 }
