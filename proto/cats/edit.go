@@ -7,88 +7,89 @@ import (
 
 // edit collects what one call changes: rows and links are noted with their state before the first touch, and compared
 // with their state at the end.
-type edit struct {
-	hasher linkHasher
-	rows   map[*record]rowState
-	links  map[pair]bool
-	body   map[*record][]byte
-	loose  []*record // may have to be forgotten
+type changeTracker struct {
+	hasher          linkHasher
+	rows            map[*record]rowState
+	links           map[recordPair]bool
+	bodies          map[*record][]byte
+	pruneCandidates []*record // may have to be forgotten
 }
 
 type rowState struct {
-	hash uint64
-	live bool
+	hash    uint64
+	written bool
 }
 
-func newEdit(account string) edit {
-	e := edit{rows: make(map[*record]rowState), links: make(map[pair]bool), body: make(map[*record][]byte)}
+func newChangeTracker(account string) changeTracker {
+	e := changeTracker{rows: make(map[*record]rowState), links: make(map[recordPair]bool),
+		bodies: make(map[*record][]byte)}
 	e.hasher.reset(account)
 	return e
 }
 
-func (e *edit) row(r *record) {
+func (e *changeTracker) trackRow(r *record) {
 	if _, ok := e.rows[r]; !ok {
-		e.rows[r] = rowState{r.hash, r.live}
+		e.rows[r] = rowState{r.hash, r.written}
 	}
 }
 
-func (e *edit) link(from, to *record) {
-	p := pair{from, to}
+func (e *changeTracker) trackLink(from, to *record) {
+	p := recordPair{from, to}
 	if _, ok := e.links[p]; !ok {
-		e.links[p] = linked(from, to)
+		e.links[p] = shouldLink(from, to)
 	}
 }
 
 // between notes the links that a relation between two records may give; of members only the way back is one.
-func (e *edit) between(from, to *record, kind edgeKind) {
-	e.link(to, from)
-	if kind != edgeApp && kind != edgeCluster && kind != edgeHome {
-		e.link(from, to)
+func (e *changeTracker) trackEdge(from, to *record, kind edgeKind) {
+	e.trackLink(to, from)
+	if kind != edgeApp && kind != edgeCluster && kind != edgeClusterApp {
+		e.trackLink(from, to)
 	}
 }
 
-func (e *edit) prune(r *record) { e.loose = append(e.loose, r) }
+func (e *changeTracker) markForPruning(r *record) { e.pruneCandidates = append(e.pruneCandidates, r) }
 
 // statement is an edge that a record ought to have.
-type statement struct {
+type desiredEdge struct {
 	to   *record
 	kind edgeKind
 }
 
 // restate makes a record's edges those that its object names.
-func (inv *Inventory) restate(r *record, o *object) {
-	desired := inv.desired[:0]
+func (inv *Inventory) syncEdges(r *record, o *object) {
+	desired := inv.desiredEdges[:0]
 	for _, k := range o.owners {
-		desired = append(desired, statement{inv.lookup(k), edgeOwner})
+		desired = append(desired, desiredEdge{inv.ensureRecord(k), edgeOwner})
 	}
 	if o.involved.Type != "" {
-		desired = append(desired, statement{inv.lookup(o.involved), edgeInvolved})
+		desired = append(desired, desiredEdge{inv.ensureRecord(o.involved), edgeInvolved})
 	}
 	if o.app.Type != "" {
-		desired = append(desired, statement{inv.lookup(o.app), edgeApp})
+		desired = append(desired, desiredEdge{inv.ensureRecord(o.app), edgeApp})
 	}
 	if o.cluster.Type != "" {
-		desired = append(desired, statement{inv.lookup(o.cluster), edgeCluster})
+		desired = append(desired, desiredEdge{inv.ensureRecord(o.cluster), edgeCluster})
 	}
 	for _, name := range o.services {
-		desired = append(desired, statement{inv.lookup(Key{service, o.key.Scope, name}), edgeService})
+		desired = append(desired, desiredEdge{inv.ensureRecord(Key{service, o.key.Scope, name}), edgeService})
 	}
-	inv.desired = desired
-	for e := r.out; e != nil; {
+	inv.desiredEdges = desired
+	for e := r.outEdges; e != nil; {
 		next := e.nextOut
-		if e.kind != edgeSelector && !slices.Contains(desired, statement{e.to, e.kind}) {
-			inv.cut(e)
+		if e.kind != edgeSelector && !slices.Contains(desired, desiredEdge{e.to, e.kind}) {
+			inv.disconnect(e)
 		}
 		e = next
 	}
 	for _, s := range desired {
-		if !r.states(s) {
+		if !r.hasEdge(s) {
 			inv.connect(r, s.to, s.kind)
 		}
 	}
 }
 
-func (r *record) states(s statement) bool {
+func (r *record) hasEdge(s desiredEdge) bool {
 	for e := range r.edgesTo(s.to) {
 		if e.kind == s.kind {
 			return true
@@ -98,94 +99,94 @@ func (r *record) states(s statement) bool {
 }
 
 func (inv *Inventory) connect(from, to *record, kind edgeKind) {
-	inv.edit.between(from, to, kind)
+	inv.tracker.trackEdge(from, to, kind)
 	from.addEdge(to, kind)
-	if kind.counted() && from.live {
-		inv.count(from, to, 1)
+	if kind.isMembership() && from.written {
+		inv.adjustMemberCount(from, to, 1)
 	}
 }
 
-func (inv *Inventory) cut(e *edge) {
+func (inv *Inventory) disconnect(e *edge) {
 	from, to := e.from, e.to
-	inv.edit.between(from, to, e.kind)
-	if e.kind.counted() && from.live {
-		inv.count(from, to, -1)
+	inv.tracker.trackEdge(from, to, e.kind)
+	if e.kind.isMembership() && from.written {
+		inv.adjustMemberCount(from, to, -1)
 	}
 	from.removeEdge(e)
-	if to.in == nil {
-		inv.edit.prune(to)
+	if to.inEdges == nil {
+		inv.tracker.markForPruning(to)
 	}
 }
 
 // count adds a member to an application or cluster, or takes one away. Like in stock Clouddriver, custom resources do
 // not make an application exist.
-func (inv *Inventory) count(member, group *record, n int32) {
-	if !member.table.core {
+func (inv *Inventory) adjustMemberCount(member, group *record, n int32) {
+	if !member.table.isCore {
 		return
 	}
-	group.members += n
-	inv.setPresent(group, group.members > 0)
+	group.memberCount += n
+	inv.setPresent(group, group.memberCount > 0)
 }
 
 func (inv *Inventory) setPresent(r *record, present bool) {
 	if r.present == present {
-		inv.refresh(r)
+		inv.refreshWritten(r)
 		return
 	}
-	inv.edit.row(r)
+	inv.tracker.trackRow(r)
 	r.present = present
 	if present {
-		r.table.family.enter(r)
-		inv.refreshRivals(r)
-		inv.refresh(r)
+		r.table.family.add(r)
+		inv.refreshCollisions(r)
+		inv.refreshWritten(r)
 		return
 	}
-	rivals := r.table.family.leave(r)
-	inv.refresh(r)
-	for _, o := range rivals {
-		inv.refresh(o)
+	collisions := r.table.family.remove(r)
+	inv.refreshWritten(r)
+	for _, o := range collisions {
+		inv.refreshWritten(o)
 	}
 }
 
 // refreshRivals makes the rows that compete with r for an id agree on who is written.
-func (inv *Inventory) refreshRivals(r *record) {
-	for _, o := range r.table.family.rivals(r) {
-		inv.refresh(o)
+func (inv *Inventory) refreshCollisions(r *record) {
+	for _, o := range r.table.family.collisions(r) {
+		inv.refreshWritten(o)
 	}
 }
 
 // refresh decides whether a record's row is written, and tells what depends on it.
-func (inv *Inventory) refresh(r *record) {
-	live := r.present && !r.long && r.table.family.wins(r)
-	if live == r.live {
+func (inv *Inventory) refreshWritten(r *record) {
+	written := r.present && !r.idTooLong && r.table.family.isFirstCollision(r)
+	if written == r.written {
 		return
 	}
-	inv.edit.row(r)
-	for e := r.out; e != nil; e = e.nextOut {
-		inv.edit.between(r, e.to, e.kind)
+	inv.tracker.trackRow(r)
+	for e := r.outEdges; e != nil; e = e.nextOut {
+		inv.tracker.trackEdge(r, e.to, e.kind)
 	}
-	for e := r.in; e != nil; e = e.nextIn {
-		inv.edit.between(e.from, r, e.kind)
+	for e := r.inEdges; e != nil; e = e.nextIn {
+		inv.tracker.trackEdge(e.from, r, e.kind)
 	}
-	r.live = live
+	r.written = written
 	n := int32(1)
-	if !live {
+	if !written {
 		n = -1
 	}
-	for e := r.out; e != nil; e = e.nextOut {
-		if e.counted() {
-			inv.count(r, e.to, n)
+	for e := r.outEdges; e != nil; e = e.nextOut {
+		if e.isMembership() {
+			inv.adjustMemberCount(r, e.to, n)
 		}
 	}
 }
 
 // finish turns the edit into changes: rows by key, those that go first (one that comes may have an id that MySQL takes
 // for theirs), then links by id.
-func (inv *Inventory) finish() []Change {
-	e := &inv.edit
+func (inv *Inventory) collectChanges() []Change {
+	e := &inv.tracker
 	var changes []Change
 	for r, before := range e.rows {
-		changes = inv.finishRow(changes, r, before)
+		changes = inv.appendRowChange(changes, r, before)
 	}
 	slices.SortFunc(changes, func(a, b Change) int {
 		if a.Kind != b.Kind {
@@ -193,17 +194,17 @@ func (inv *Inventory) finish() []Change {
 		}
 		return compareKeys(a.Key, b.Key)
 	})
-	changes = inv.finishLinks(changes)
-	for i := 0; i < len(e.loose); i++ {
-		inv.forget(e.loose[i])
+	changes = inv.appendLinkChanges(changes)
+	for i := 0; i < len(e.pruneCandidates); i++ {
+		inv.pruneRecord(e.pruneCandidates[i])
 	}
-	e.loose = e.loose[:0]
-	e.rows, e.links, e.body = emptied(e.rows), emptied(e.links), emptied(e.body)
+	e.pruneCandidates = e.pruneCandidates[:0]
+	e.rows, e.links, e.bodies = resetMap(e.rows), resetMap(e.links), resetMap(e.bodies)
 	return changes
 }
 
 // emptied returns an empty map: the same one, unless it has grown so big that clearing it each time would cost.
-func emptied[K comparable, V any](m map[K]V) map[K]V {
+func resetMap[K comparable, V any](m map[K]V) map[K]V {
 	if len(m) > 1024 {
 		return make(map[K]V)
 	}
@@ -211,35 +212,35 @@ func emptied[K comparable, V any](m map[K]V) map[K]V {
 	return m
 }
 
-func (inv *Inventory) finishRow(changes []Change, r *record, before rowState) []Change {
+func (inv *Inventory) appendRowChange(changes []Change, r *record, before rowState) []Change {
 	rows := &r.table.rows
-	if before.live {
+	if before.written {
 		rows.remove(before.hash)
 	}
-	if r.live {
+	if r.written {
 		rows.add(r.hash)
 	}
-	if !r.live {
-		delete(inv.missing, r)
-		if before.live {
+	if !r.written {
+		delete(inv.missingBodies, r)
+		if before.written {
 			changes = append(changes, Change{Kind: DeleteRow, Key: r.key()})
 		}
 		return changes
 	}
-	if !before.live && r.table.cursor != nil {
+	if !before.written && r.table.cursor != nil {
 		r.table.cursor.added = append(r.table.cursor.added, r)
 	}
-	body := inv.edit.body[r]
-	if body == nil && !before.live {
+	body := inv.tracker.bodies[r]
+	if body == nil && !before.written {
 		body = inv.storedBody(r)
 		if body == nil {
-			inv.missing[r] = struct{}{}
+			inv.missingBodies[r] = struct{}{}
 		}
 	}
 	if body != nil {
 		changes = append(changes, Change{Kind: PutRow, Key: r.key(), Body: body})
-		if r.more != nil {
-			r.more.body = nil
+		if r.extra != nil {
+			r.extra.body = nil
 		}
 	}
 	return changes
@@ -248,28 +249,28 @@ func (inv *Inventory) finishRow(changes []Change, r *record, before rowState) []
 // storedBody returns the body of a row without its object: of applications and clusters, and of rows that were kept
 // while another stood in their place.
 func (inv *Inventory) storedBody(r *record) []byte {
-	if r.table.typ.logical() {
+	if r.table.typ.isLogical() {
 		return logicalBody(inv.account, r.key())
 	}
-	if r.more != nil {
-		return r.more.body
+	if r.extra != nil {
+		return r.extra.body
 	}
 	return nil
 }
 
-func (inv *Inventory) finishLinks(changes []Change) []Change {
+func (inv *Inventory) appendLinkChanges(changes []Change) []Change {
 	type identified struct {
 		sum    linkHash
 		change Change
 	}
 	var found []identified
-	for p, before := range inv.edit.links {
-		after := linked(p.from, p.to)
+	for p, before := range inv.tracker.links {
+		after := shouldLink(p.from, p.to)
 		if after == before {
 			continue
 		}
 		link := Link{p.from.key(), p.to.key()}
-		sum := inv.edit.hasher.sum(link.From, link.To)
+		sum := inv.tracker.hasher.sum(link.From, link.To)
 		group := inv.linkGroup(p)
 		kind := PutLink
 		if after {
@@ -290,7 +291,7 @@ func (inv *Inventory) finishLinks(changes []Change) []Change {
 	return changes
 }
 
-func (inv *Inventory) linkGroup(p pair) *linkGroup {
+func (inv *Inventory) linkGroup(p recordPair) *linkGroup {
 	g := Group{p.from.table.typ, p.to.table.typ}
 	group := inv.links[g]
 	if group == nil {
@@ -301,31 +302,31 @@ func (inv *Inventory) linkGroup(p pair) *linkGroup {
 }
 
 // forget drops a record that nothing needs any more.
-func (inv *Inventory) forget(r *record) {
-	if r.present || r.in != nil || r.table.records[r.path] != r {
+func (inv *Inventory) pruneRecord(r *record) {
+	if r.present || r.inEdges != nil || r.table.records[r.path] != r {
 		return
 	}
-	for r.out != nil {
-		to := r.out.to
-		r.removeEdge(r.out)
-		if to.in == nil {
-			inv.edit.prune(to)
+	for r.outEdges != nil {
+		to := r.outEdges.to
+		r.removeEdge(r.outEdges)
+		if to.inEdges == nil {
+			inv.tracker.markForPruning(to)
 		}
 	}
 	delete(r.table.records, r.path)
 }
 
-func (r *record) extra() *more {
-	if r.more == nil {
-		r.more = &more{}
+func (r *record) ensureExtra() *recordExtra {
+	if r.extra == nil {
+		r.extra = &recordExtra{}
 	}
-	return r.more
+	return r.extra
 }
 
 // winner returns the rival of r that is written, r itself if none is.
-func (f *family) winner(r *record) *record {
-	for _, o := range f.rivals(r) {
-		if o.live {
+func (f *tableFamily) writtenRecord(r *record) *record {
+	for _, o := range f.collisions(r) {
+		if o.written {
 			return o
 		}
 	}

@@ -9,10 +9,10 @@ import (
 
 // family is the tables whose types differ in nothing but case: MySQL cannot tell their ids apart, so their rows
 // compete.
-type family struct {
+type tableFamily struct {
 	tables []*table
 	// Records by folded path; only of those paths that some odd record folds to.
-	folded map[string][]*record
+	byFoldedPath map[string][]*record
 }
 
 // SameID tells whether MySQL takes two ids for the same (collation utf8mb4_unicode_ci).
@@ -49,7 +49,7 @@ func Fold(s string) string {
 }
 
 // plain tells whether a path folds to itself and no other plain path folds to it.
-func plain(path string) bool {
+func isCanonicalPath(path string) bool {
 	for i := range len(path) {
 		c := path[i]
 		if c >= 0x80 || c >= 'A' && c <= 'Z' || c == ';' || c < ' ' || c == 0x7f {
@@ -60,61 +60,61 @@ func plain(path string) bool {
 }
 
 // enter adds a record that became present to the competition for its id.
-func (f *family) enter(r *record) {
-	if !r.odd && len(f.tables) == 1 && plain(r.path) {
-		if len(f.folded) == 0 || f.folded[r.path] == nil {
+func (f *tableFamily) add(r *record) {
+	if !r.inFoldIndex && len(f.tables) == 1 && isCanonicalPath(r.path) {
+		if len(f.byFoldedPath) == 0 || f.byFoldedPath[r.path] == nil {
 			return
 		}
 	}
-	f.join(r)
+	f.addToIndex(r)
 }
 
-func (f *family) join(r *record) {
-	folded := Fold(r.outPath())
-	r.odd = true
-	rivals := f.folded[folded]
-	if rivals == nil {
+func (f *tableFamily) addToIndex(r *record) {
+	folded := Fold(r.entryKey())
+	r.inFoldIndex = true
+	collisions := f.byFoldedPath[folded]
+	if collisions == nil {
 		// A plain record of that name has not needed an entry so far.
 		for _, t := range f.tables {
 			if p := t.records[folded]; p != nil && p != r && p.present {
-				p.odd = true
-				rivals = append(rivals, p)
+				p.inFoldIndex = true
+				collisions = append(collisions, p)
 			}
 		}
 	}
-	if f.folded == nil {
-		f.folded = make(map[string][]*record)
+	if f.byFoldedPath == nil {
+		f.byFoldedPath = make(map[string][]*record)
 	}
-	f.folded[folded] = append(rivals, r)
+	f.byFoldedPath[folded] = append(collisions, r)
 }
 
 // leave takes out a record that is no longer present, and returns those that competed with it.
-func (f *family) leave(r *record) []*record {
-	if !r.odd {
+func (f *tableFamily) remove(r *record) []*record {
+	if !r.inFoldIndex {
 		return nil
 	}
-	r.odd = false
-	folded := Fold(r.outPath())
-	rivals := slices.DeleteFunc(f.folded[folded], func(o *record) bool { return o == r })
-	if len(rivals) == 0 {
-		delete(f.folded, folded)
+	r.inFoldIndex = false
+	folded := Fold(r.entryKey())
+	collisions := slices.DeleteFunc(f.byFoldedPath[folded], func(o *record) bool { return o == r })
+	if len(collisions) == 0 {
+		delete(f.byFoldedPath, folded)
 		return nil
 	}
-	f.folded[folded] = rivals
-	return rivals
+	f.byFoldedPath[folded] = collisions
+	return collisions
 }
 
 // rivals returns all present records that compete for the id of r, r included.
-func (f *family) rivals(r *record) []*record {
-	if !r.odd {
+func (f *tableFamily) collisions(r *record) []*record {
+	if !r.inFoldIndex {
 		return nil
 	}
-	return f.folded[Fold(r.outPath())]
+	return f.byFoldedPath[Fold(r.entryKey())]
 }
 
 // wins tells whether r is the first of its rivals in byte order.
-func (f *family) wins(r *record) bool {
-	for _, o := range f.rivals(r) {
+func (f *tableFamily) isFirstCollision(r *record) bool {
+	for _, o := range f.collisions(r) {
 		if o != r && compareIDs(o, r) < 0 {
 			return false
 		}

@@ -87,10 +87,10 @@ func FuzzType(f *testing.F) {
 				t.Errorf("ParseType(%q) = %q", typ, again)
 			}
 		}
-		if name := TableName("", typ, true); len(name) > maximumTableName {
+		if name := TableName("", typ, true); len(name) > maxTableNameLength {
 			t.Errorf("table of %q is %q", typ, name)
 		}
-		if name := AgentName("account", typ, true); utf16Length(name) > maximumAgentName {
+		if name := AgentName("account", typ, true); utf16Length(name) > maxAgentNameLength {
 			t.Errorf("agent of %q is %q", typ, name)
 		}
 	})
@@ -139,7 +139,7 @@ func FuzzFold(f *testing.F) {
 		if folded := Fold(a); Fold(folded) != folded {
 			t.Errorf("Fold(%q) = %q, which folds to %q", a, folded, Fold(folded))
 		}
-		if plain(a) && plain(b) && SameID(a, b) != (a == b) {
+		if isCanonicalPath(a) && isCanonicalPath(b) && SameID(a, b) != (a == b) {
 			t.Errorf("%q and %q are plain and fold to one", a, b)
 		}
 	})

@@ -60,15 +60,15 @@ func (inv *Inventory) Page(g Group, after string, limit int) []Entry {
 	if after == "" || table.cursor == nil {
 		table.cursor = newRowCursor(table)
 	}
-	list := table.cursor.current()
+	list := table.cursor.sorted()
 	i := 0
 	if after != "" {
-		i = sort.Search(len(list), func(i int) bool { return list[i].outPath() > after })
+		i = sort.Search(len(list), func(i int) bool { return list[i].entryKey() > after })
 	}
 	var entries []Entry
 	for ; i < len(list) && len(entries) < limit; i++ {
-		if r := list[i]; r.live {
-			entries = append(entries, Entry{r.outPath(), r.hash})
+		if r := list[i]; r.written {
+			entries = append(entries, Entry{r.entryKey(), r.hash})
 		}
 	}
 	if len(entries) < limit {
@@ -83,18 +83,18 @@ type rowCursor struct{ list, added []*record }
 func newRowCursor(t *table) *rowCursor {
 	c := &rowCursor{}
 	for _, r := range t.records {
-		if r.live {
+		if r.written {
 			c.added = append(c.added, r)
 		}
 	}
 	return c
 }
 
-func (c *rowCursor) current() []*record {
+func (c *rowCursor) sorted() []*record {
 	if len(c.added) > 0 {
 		c.list = append(c.list, c.added...)
 		c.added = nil
-		slices.SortFunc(c.list, func(a, b *record) int { return strings.Compare(a.outPath(), b.outPath()) })
+		slices.SortFunc(c.list, func(a, b *record) int { return strings.Compare(a.entryKey(), b.entryKey()) })
 		c.list = slices.Compact(c.list)
 	}
 	return c.list
@@ -102,13 +102,13 @@ func (c *rowCursor) current() []*record {
 
 type linkItem struct {
 	sum  linkHash
-	pair pair
+	pair recordPair
 }
 
 // linkCursor is a link group's links in id order while its pages are read and what they lacked is sent.
 type linkCursor struct{ list, added []linkItem }
 
-func (c *linkCursor) current() []linkItem {
+func (c *linkCursor) sorted() []linkItem {
 	if len(c.added) > 0 {
 		c.list = append(c.list, c.added...)
 		c.added = nil
@@ -128,20 +128,20 @@ func (inv *Inventory) linkCursor(g Group, fresh bool) *linkCursor {
 	}
 	c := &linkCursor{}
 	to := inv.tables[g.RelType]
-	add := func(p pair) {
-		if linked(p.from, p.to) {
-			c.added = append(c.added, linkItem{inv.edit.hasher.sum(p.from.key(), p.to.key()), p})
+	add := func(p recordPair) {
+		if shouldLink(p.from, p.to) {
+			c.added = append(c.added, linkItem{inv.tracker.hasher.sum(p.from.key(), p.to.key()), p})
 		}
 	}
 	for _, r := range inv.tables[g.Type].records {
-		for e := r.out; e != nil; e = e.nextOut {
+		for e := r.outEdges; e != nil; e = e.nextOut {
 			if e.to.table == to {
-				add(pair{r, e.to})
+				add(recordPair{r, e.to})
 			}
 		}
-		for e := r.in; e != nil; e = e.nextIn {
+		for e := r.inEdges; e != nil; e = e.nextIn {
 			if e.from.table == to {
-				add(pair{r, e.from})
+				add(recordPair{r, e.from})
 			}
 		}
 	}
@@ -154,14 +154,14 @@ func (inv *Inventory) linkPage(g Group, after string, limit int) []Entry {
 	if c == nil {
 		return nil
 	}
-	list := c.current()
+	list := c.sorted()
 	i := 0
 	if after != "" {
 		i = sort.Search(len(list), func(i int) bool { return inv.linkID(list[i]) > after })
 	}
 	var entries []Entry
 	for ; i < len(list) && len(entries) < limit; i++ {
-		if linked(list[i].pair.from, list[i].pair.to) {
+		if shouldLink(list[i].pair.from, list[i].pair.to) {
 			entries = append(entries, Entry{Key: inv.linkID(list[i])})
 		}
 	}
@@ -169,7 +169,7 @@ func (inv *Inventory) linkPage(g Group, after string, limit int) []Entry {
 }
 
 func (inv *Inventory) linkID(item linkItem) string {
-	id := inv.edit.hasher.id(item.sum)
+	id := inv.tracker.hasher.id(item.sum)
 	return string(id[:])
 }
 
@@ -181,16 +181,16 @@ func (inv *Inventory) Change(g Group, key string) (Change, bool) {
 		if c == nil {
 			return Change{}, false
 		}
-		list := c.current()
+		list := c.sorted()
 		i := sort.Search(len(list), func(i int) bool { return inv.linkID(list[i]) >= key })
 		for ; i < len(list) && inv.linkID(list[i]) == key; i++ {
-			if p := list[i].pair; linked(p.from, p.to) {
+			if p := list[i].pair; shouldLink(p.from, p.to) {
 				return Change{Kind: PutLink, Link: Link{p.from.key(), p.to.key()}}, true
 			}
 		}
 		return Change{}, false
 	}
-	if !g.Type.logical() {
+	if !g.Type.isLogical() {
 		return Change{}, false
 	}
 	k, live := inv.Written(g.Type, key)
@@ -207,15 +207,15 @@ func (inv *Inventory) Written(t Type, path string) (k Key, live bool) {
 	if err != nil {
 		return k, false
 	}
-	if r := inv.find(k); r != nil && r.live && r.outPath() == path {
+	if r := inv.find(k); r != nil && r.written && r.entryKey() == path {
 		return k, true
 	}
 	table := inv.tables[t]
 	if table == nil {
 		return k, false
 	}
-	for _, r := range table.family.folded[Fold(path)] {
-		if r.live && r.table == table && r.outPath() == path {
+	for _, r := range table.family.byFoldedPath[Fold(path)] {
+		if r.written && r.table == table && r.entryKey() == path {
 			return r.key(), true
 		}
 	}

@@ -23,37 +23,37 @@ type Inventory struct {
 	account string
 	options Options
 
-	tables   map[Type]*table
-	families map[string]*family
-	links    map[Group]*linkGroup
-	selector selectorIndex
+	tables    map[Type]*table
+	families  map[string]*tableFamily
+	links     map[Group]*linkGroup
+	selectors selectorIndex
 	// Rows to be written whose body is not known: see Missing.
-	missing map[*record]struct{}
+	missingBodies map[*record]struct{}
 
-	edit edit
+	tracker changeTracker
 
 	// Scratch space that one Put uses.
-	object  object
-	encoder encoder
-	related []Key
-	desired []statement
-	path    []byte
+	object       object
+	encoder      encoder
+	relatedKeys  []Key
+	desiredEdges []desiredEdge
+	pathBuffer   []byte
 }
 
 // NewInventory returns an empty inventory of an account.
 func NewInventory(account string, options Options) *Inventory {
 	inv := &Inventory{
-		account:  account,
-		options:  options,
-		tables:   make(map[Type]*table),
-		families: make(map[string]*family),
-		links:    make(map[Group]*linkGroup),
-		missing:  make(map[*record]struct{}),
-		selector: newSelectorIndex(),
-		edit:     newEdit(account),
+		account:       account,
+		options:       options,
+		tables:        make(map[Type]*table),
+		families:      make(map[string]*tableFamily),
+		links:         make(map[Group]*linkGroup),
+		missingBodies: make(map[*record]struct{}),
+		selectors:     newSelectorIndex(),
+		tracker:       newChangeTracker(account),
 	}
-	inv.table(Applications).watched = true
-	inv.table(Clusters).watched = true
+	inv.ensureTable(Applications).watched = true
+	inv.ensureTable(Clusters).watched = true
 	return inv
 }
 
@@ -65,28 +65,28 @@ func (inv *Inventory) Put(obj map[string]any) ([]Change, error) {
 	if err != nil {
 		return nil, err
 	}
-	if inv.omits(o) {
+	if inv.shouldOmit(o) {
 		return inv.Delete(o.key), nil
 	}
 	r := inv.find(o.key)
 	if r != nil {
-		r.gen = r.table.gen
+		r.generation = r.table.generation
 	}
 	body, err := inv.encodeBody(o)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", o.key, err)
 	}
 	hash := hashOf(body)
-	if r != nil && r.present && r.hash == hash && len(inv.missing) == 0 {
+	if r != nil && r.present && r.hash == hash && len(inv.missingBodies) == 0 {
 		return nil, nil
 	}
 	if r == nil {
-		r = inv.lookup(o.key)
-		r.gen = r.table.gen
+		r = inv.ensureRecord(o.key)
+		r.generation = r.table.generation
 	}
 	r.table.watched = true
-	inv.state(r, o, hash, body, false)
-	return inv.finish(), errors.Join(r.problem(), o.problem())
+	inv.updateRecord(r, o, hash, body, false)
+	return inv.collectChanges(), errors.Join(r.idError(), o.referenceError())
 }
 
 // Render returns the row of an object that was read again because somebody lacks the row. It returns nothing if the
@@ -94,7 +94,7 @@ func (inv *Inventory) Put(obj map[string]any) ([]Change, error) {
 // and the watch is right.
 func (inv *Inventory) Render(obj map[string]any) ([]Change, error) {
 	o, err := inv.parse(obj)
-	if err != nil || inv.omits(o) {
+	if err != nil || inv.shouldOmit(o) {
 		return nil, err
 	}
 	r := inv.find(o.key)
@@ -109,13 +109,13 @@ func (inv *Inventory) Render(obj map[string]any) ([]Change, error) {
 	if r.hash != hash {
 		return nil, nil
 	}
-	inv.state(r, o, hash, body, true)
-	return inv.finish(), r.problem()
+	inv.updateRecord(r, o, hash, body, true)
+	return inv.collectChanges(), r.idError()
 }
 
 // omits tells whether an object is left out of the tables.
-func (inv *Inventory) omits(o *object) bool {
-	return ignored(o.annotations) || inv.options.OnlySpinnakerManaged && !managed(o.annotations)
+func (inv *Inventory) shouldOmit(o *object) bool {
+	return isCachingIgnored(o.annotations) || inv.options.OnlySpinnakerManaged && !isSpinnakerManaged(o.annotations)
 }
 
 func hashOf(body []byte) uint64 {
@@ -123,66 +123,66 @@ func hashOf(body []byte) uint64 {
 	return binary.BigEndian.Uint64(sum[:8])
 }
 
-func managed(annotations map[string]any) bool {
-	return annotatedText(annotations, annotationApplication, text{}).value != ""
+func isSpinnakerManaged(annotations map[string]any) bool {
+	return stringAnnotation(annotations, annotationApplication, optionalString{}).value != ""
 }
 
 // problem returns why a present row is not written for a reason of its own.
-func (r *record) problem() error {
-	if !r.long {
+func (r *record) idError() error {
+	if !r.idTooLong {
 		return nil
 	}
 	return fmt.Errorf("%w: %s (limit: %d characters)", ErrTooLong, r.key(), MaximumIDLength)
 }
 
 // state records that r is present with this body, and what it states.
-func (inv *Inventory) state(r *record, o *object, hash uint64, body []byte, always bool) {
-	e := &inv.edit
-	e.row(r)
-	_, wanted := inv.missing[r]
-	if r.hash != hash || always || wanted || !r.present {
-		e.body[r] = slices.Clone(body)
-		delete(inv.missing, r)
+func (inv *Inventory) updateRecord(r *record, o *object, hash uint64, body []byte, forceWrite bool) {
+	e := &inv.tracker
+	e.trackRow(r)
+	_, bodyMissing := inv.missingBodies[r]
+	if r.hash != hash || forceWrite || bodyMissing || !r.present {
+		e.bodies[r] = slices.Clone(body)
+		delete(inv.missingBodies, r)
 	}
 	r.hash = hash
-	inv.selector.update(inv, r, o)
-	inv.restate(r, o)
+	inv.selectors.update(inv, r, o)
+	inv.syncEdges(r, o)
 	inv.setPresent(r, true)
-	inv.refreshRivals(r)
-	if !r.live && e.body[r] != nil && !r.long {
-		r.extra().body = e.body[r]
+	inv.refreshCollisions(r)
+	if !r.written && e.bodies[r] != nil && !r.idTooLong {
+		r.ensureExtra().body = e.bodies[r]
 	}
 }
 
 // Delete takes an object out.
 func (inv *Inventory) Delete(key Key) []Change {
 	r := inv.find(key)
-	if r == nil || !r.present || r.table.typ.logical() {
+	if r == nil || !r.present || r.table.typ.isLogical() {
 		return nil
 	}
 	inv.remove(r)
-	return inv.finish()
+	return inv.collectChanges()
 }
 
 func (inv *Inventory) remove(r *record) {
-	inv.edit.row(r)
-	inv.selector.remove(inv, r)
+	inv.tracker.trackRow(r)
+	inv.selectors.remove(inv, r)
 	inv.setPresent(r, false)
-	for r.out != nil {
-		inv.cut(r.out)
+	for r.outEdges != nil {
+		inv.disconnect(r.outEdges)
 	}
-	r.more = nil
-	delete(inv.missing, r)
-	inv.edit.prune(r)
+	r.extra = nil
+	delete(inv.missingBodies, r)
+	inv.tracker.markForPruning(r)
 }
 
 // Begin starts a listing of a kind. What is not Put until End is deleted then.
 func (inv *Inventory) Begin(t Type) {
-	if t.logical() {
+	if t.isLogical() {
 		return
 	}
-	table := inv.table(t)
-	table.gen++
+	table := inv.ensureTable(t)
+	table.generation++
 	table.listing, table.watched = true, true
 }
 
@@ -193,33 +193,33 @@ func (inv *Inventory) End(t Type) []Change {
 		return nil
 	}
 	table.listing = false
-	return inv.removeAll(table, func(r *record) bool { return r.gen != table.gen })
+	return inv.removeAll(table, func(r *record) bool { return r.generation != table.generation })
 }
 
 // Drop takes out a kind that is no longer watched.
 func (inv *Inventory) Drop(t Type) []Change {
 	table := inv.tables[t]
-	if table == nil || t.logical() {
+	if table == nil || t.isLogical() {
 		return nil
 	}
 	table.listing, table.watched = false, false
 	return inv.removeAll(table, func(*record) bool { return true })
 }
 
-func (inv *Inventory) removeAll(t *table, gone func(*record) bool) []Change {
+func (inv *Inventory) removeAll(t *table, shouldRemove func(*record) bool) []Change {
 	for _, r := range t.records {
-		if r.present && gone(r) {
+		if r.present && shouldRemove(r) {
 			inv.remove(r)
 		}
 	}
-	return inv.finish()
+	return inv.collectChanges()
 }
 
 // Missing returns the keys of rows that must be written and whose bodies are not known, because a row of the same
 // folded name stood in their place: their objects are to be read and given to Render. Mostly there are none.
 func (inv *Inventory) Missing() []Key {
 	var keys []Key
-	for r := range inv.missing {
+	for r := range inv.missingBodies {
 		keys = append(keys, r.key())
 	}
 	slices.SortFunc(keys, compareKeys)
@@ -239,16 +239,16 @@ func (inv *Inventory) Problems() []Problem {
 	for _, f := range inv.families {
 		for _, t := range f.tables {
 			for _, r := range t.records {
-				if err := r.problem(); err != nil && r.present {
+				if err := r.idError(); err != nil && r.present {
 					problems = append(problems, Problem{r.key(), err.Error()})
 				}
 			}
 		}
-		for _, rivals := range f.folded {
-			for _, r := range rivals {
-				if !r.live && !r.long {
+		for _, collisions := range f.byFoldedPath {
+			for _, r := range collisions {
+				if !r.written && !r.idTooLong {
 					problems = append(problems,
-						Problem{r.key(), "in MySQL, the ID collides with the ID of " + f.winner(r).key().String()})
+						Problem{r.key(), "in MySQL, the ID collides with the ID of " + f.writtenRecord(r).key().String()})
 				}
 			}
 		}
@@ -267,24 +267,24 @@ func compareKeys(a, b Key) int {
 	return strings.Compare(a.Name, b.Name)
 }
 
-func (inv *Inventory) table(t Type) *table {
+func (inv *Inventory) ensureTable(t Type) *table {
 	if table := inv.tables[t]; table != nil {
 		return table
 	}
-	table := &table{typ: t, core: t.logical() || t.Native(), records: make(map[string]*record)}
+	table := &table{typ: t, isCore: t.isLogical() || t.Native(), records: make(map[string]*record)}
 	inv.tables[t] = table
 	folded := strings.ToLower(string(t))
 	f := inv.families[folded]
 	if f == nil {
-		f = &family{}
+		f = &tableFamily{}
 		inv.families[folded] = f
 	}
 	f.tables = append(f.tables, table)
 	table.family = f
 	if len(f.tables) == 2 {
 		for _, r := range f.tables[0].records {
-			if r.present && !r.odd {
-				f.join(r)
+			if r.present && !r.inFoldIndex {
+				f.addToIndex(r)
 			}
 		}
 	}
@@ -298,27 +298,27 @@ func (inv *Inventory) find(k Key) *record {
 		return nil
 	}
 	if strings.ContainsAny(k.Scope, "/%") {
-		return table.records[k.path()]
+		return table.records[k.rawPath()]
 	}
-	inv.path = append(append(append(inv.path[:0], k.Scope...), '/'), k.Name...)
-	return table.records[string(inv.path)]
+	inv.pathBuffer = append(append(append(inv.pathBuffer[:0], k.Scope...), '/'), k.Name...)
+	return table.records[string(inv.pathBuffer)]
 }
 
 // lookup returns the record of a key, a new one if need be.
-func (inv *Inventory) lookup(k Key) *record {
+func (inv *Inventory) ensureRecord(k Key) *record {
 	if r := inv.find(k); r != nil {
 		return r
 	}
-	table, path := inv.table(k.Type), k.path()
-	r := &record{table: table, path: path, slash: int32(len(path) - len(k.Name) - 1)}
-	inv.edit.hasher.buffer = appendID(inv.edit.hasher.buffer[:0], inv.account, k)
-	if n := len(inv.edit.hasher.buffer); n > MaximumIDLength {
-		r.long = utf16Length(string(inv.edit.hasher.buffer)) > MaximumIDLength
+	table, path := inv.ensureTable(k.Type), k.rawPath()
+	r := &record{table: table, path: path, slashIndex: int32(len(path) - len(k.Name) - 1)}
+	inv.tracker.hasher.buffer = appendID(inv.tracker.hasher.buffer[:0], inv.account, k)
+	if n := len(inv.tracker.hasher.buffer); n > MaximumIDLength {
+		r.idTooLong = utf16Length(string(inv.tracker.hasher.buffer)) > MaximumIDLength
 	}
 	table.records[path] = r
 	switch k.Type {
 	case Clusters:
-		r.addEdge(inv.lookup(Key{Type: Applications, Name: k.Scope}), edgeHome)
+		r.addEdge(inv.ensureRecord(Key{Type: Applications, Name: k.Scope}), edgeClusterApp)
 		fallthrough
 	case Applications:
 		sum := sha256.Sum256(logicalBody(inv.account, k))

@@ -309,12 +309,12 @@ func TestNumbersOfAllKindsAreExact(t *testing.T) {
 		"\"\uFFFD\"": "\xff",
 	} {
 		var e encoder
-		if err := e.value(v); err != nil || string(e.out) != want {
+		if err := e.writeValue(v); err != nil || string(e.out) != want {
 			t.Errorf("%v is written %s, %v; want %s", v, e.out, err, want)
 		}
 	}
 	var e encoder
-	if e.value(json.Number("01")) == nil || e.value(json.Number(`"x"`)) == nil {
+	if e.writeValue(json.Number("01")) == nil || e.writeValue(json.Number(`"x"`)) == nil {
 		t.Error("numbers that are none are written")
 	}
 }
@@ -379,7 +379,7 @@ func TestWhatDoesNotFitIsReported(t *testing.T) {
 
 func TestObjectsThatAreNoneAreRefused(t *testing.T) {
 	deep := map[string]any{}
-	for range maximumDepth {
+	for range maxDepth {
 		deep = map[string]any{"x": deep}
 	}
 	pod := manifest(t, "v1", "Pod", "ns/p")

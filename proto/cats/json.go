@@ -13,26 +13,26 @@ import (
 )
 
 // maximumDepth bounds how deep an object may nest; the API server's own limit is 10,000.
-const maximumDepth = limits.ObjectDepth
+const maxDepth = limits.ObjectDepth
 
-var errDepth = errors.New("resource is nested too deeply")
+var errTooDeep = errors.New("resource is nested too deeply")
 
 // encoder writes canonical JSON: keys in byte order, no white space, members that are null left out (as Clouddriver's
 // mapper does; null elements of lists stay), numbers exact.
 type encoder struct {
-	out  []byte
-	keys []string // a stack of the keys of the maps being written
-	deep int
+	out   []byte
+	keys  []string // a stack of the keys of the maps being written
+	depth int
 }
 
-func (e *encoder) value(v any) error {
+func (e *encoder) writeValue(v any) error {
 	switch v := v.(type) {
 	case string:
-		e.string(v)
+		e.writeString(v)
 	case map[string]any:
-		return e.object(v, anywhere)
+		return e.writeObject(v, inOtherField)
 	case []any:
-		return e.list(v)
+		return e.writeList(v)
 	case int64:
 		e.out = strconv.AppendInt(e.out, v, 10)
 	case bool:
@@ -40,9 +40,9 @@ func (e *encoder) value(v any) error {
 	case nil:
 		e.out = append(e.out, "null"...)
 	case float64:
-		return e.float(v)
+		return e.writeFloat(v)
 	case json.Number:
-		if !validNumber(string(v)) {
+		if !isValidNumber(string(v)) {
 			return fmt.Errorf("%q is not a valid JSON number", string(v))
 		}
 		e.out = append(e.out, v...)
@@ -59,10 +59,10 @@ func (e *encoder) value(v any) error {
 }
 
 // place tells which map of a manifest is written: some members of some are left out.
-type place uint8
+type manifestLocation uint8
 
 const (
-	anywhere place = iota
+	inOtherField manifestLocation = iota
 	inManifest
 	inMetadata
 	inAnnotations
@@ -73,7 +73,7 @@ const (
 )
 
 // leftOut tells which members are not written.
-func (p place) leftOut(name string) bool {
+func (p manifestLocation) shouldOmit(name string) bool {
 	switch p {
 	case inMetadata, inSecretMetadata:
 		return name == "managedFields"
@@ -86,24 +86,24 @@ func (p place) leftOut(name string) bool {
 }
 
 // of returns the place of a member.
-func (p place) of(name string) place {
+func (p manifestLocation) child(name string) manifestLocation {
 	switch {
 	case p == inManifest && name == "metadata", p == inMetadata && name == "annotations":
 		return p + 1
 	case p == inSecret && name == "metadata", p == inSecretMetadata && name == "annotations":
 		return p + 1
 	}
-	return anywhere
+	return inOtherField
 }
 
 // object writes a map. Annotations always exist, because Clouddriver adds an empty map when it looks for them.
-func (e *encoder) object(m map[string]any, p place) error {
-	if e.deep++; e.deep > maximumDepth {
-		return errDepth
+func (e *encoder) writeObject(m map[string]any, p manifestLocation) error {
+	if e.depth++; e.depth > maxDepth {
+		return errTooDeep
 	}
 	start := len(e.keys)
 	for k, v := range m {
-		if v != nil && !p.leftOut(k) {
+		if v != nil && !p.shouldOmit(k) {
 			e.keys = append(e.keys, k)
 		}
 	}
@@ -118,14 +118,14 @@ func (e *encoder) object(m map[string]any, p place) error {
 			e.out = append(e.out, ',')
 		}
 		k := e.keys[i]
-		e.string(k)
+		e.writeString(k)
 		e.out = append(e.out, ':')
 		var err error
-		if inner := p.of(k); inner != anywhere {
+		if inner := p.child(k); inner != inOtherField {
 			member, _ := m[k].(map[string]any)
-			err = e.object(member, inner)
+			err = e.writeObject(member, inner)
 		} else {
-			err = e.value(m[k])
+			err = e.writeValue(m[k])
 		}
 		if err != nil {
 			return err
@@ -133,30 +133,30 @@ func (e *encoder) object(m map[string]any, p place) error {
 	}
 	e.out = append(e.out, '}')
 	e.keys = e.keys[:start]
-	e.deep--
+	e.depth--
 	return nil
 }
 
-func (e *encoder) list(l []any) error {
-	if e.deep++; e.deep > maximumDepth {
-		return errDepth
+func (e *encoder) writeList(l []any) error {
+	if e.depth++; e.depth > maxDepth {
+		return errTooDeep
 	}
 	e.out = append(e.out, '[')
 	for i, v := range l {
 		if i > 0 {
 			e.out = append(e.out, ',')
 		}
-		if err := e.value(v); err != nil {
+		if err := e.writeValue(v); err != nil {
 			return err
 		}
 	}
 	e.out = append(e.out, ']')
-	e.deep--
+	e.depth--
 	return nil
 }
 
 // float writes the shortest digits that read back as the same number.
-func (e *encoder) float(f float64) error {
+func (e *encoder) writeFloat(f float64) error {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		return fmt.Errorf("number %v cannot be encoded as JSON", f)
 	}
@@ -171,13 +171,13 @@ func (e *encoder) float(f float64) error {
 const hexDigits = "0123456789abcdef"
 
 // string writes a JSON string; only what JSON forbids is escaped, and what is no UTF-8 becomes U+FFFD.
-func (e *encoder) string(s string) {
+func (e *encoder) writeString(s string) {
 	e.out = append(e.out, '"')
-	e.stringRest(s)
+	e.finishString(s)
 }
 
 // stringRest ends a string that has begun.
-func (e *encoder) stringRest(s string) {
+func (e *encoder) finishString(s string) {
 	out := e.out
 	start := 0
 	for i := 0; i < len(s); {
@@ -214,6 +214,6 @@ func (e *encoder) stringRest(s string) {
 	e.out = append(append(out, s[start:]...), '"')
 }
 
-func validNumber(s string) bool {
+func isValidNumber(s string) bool {
 	return s != "" && (s[0] == '-' || s[0] >= '0' && s[0] <= '9') && json.Valid([]byte(s))
 }

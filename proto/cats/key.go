@@ -50,20 +50,20 @@ const (
 func appendID(dst []byte, account string, k Key) []byte {
 	if k.Type == Applications {
 		dst = append(dst, logicalPrefix+"applications:"...)
-		return appendPart(dst, k.Name)
+		return appendIDPart(dst, k.Name)
 	}
 	if k.Type == Clusters {
 		dst = append(dst, logicalPrefix+"clusters:"...)
 	} else {
 		dst = append(dst, infrastructurePrefix...)
-		dst = append(appendPart(dst, string(k.Type)), ':')
+		dst = append(appendIDPart(dst, string(k.Type)), ':')
 	}
-	dst = append(appendPart(dst, account), ':')
-	dst = append(appendPart(dst, k.Scope), ':')
-	return appendPart(dst, k.Name)
+	dst = append(appendIDPart(dst, account), ':')
+	dst = append(appendIDPart(dst, k.Scope), ':')
+	return appendIDPart(dst, k.Name)
 }
 
-func appendPart(dst []byte, part string) []byte {
+func appendIDPart(dst []byte, part string) []byte {
 	start := len(dst)
 	dst = append(dst, part...)
 	for i := start; i < len(dst); i++ {
@@ -87,7 +87,7 @@ func ParseID(id string) (account string, k Key, err error) {
 	case len(parts) == 6 && parts[0] == "kubernetes.v2" && parts[1] == "logical" && parts[2] == "clusters":
 		return parts[3], Key{Type: Clusters, Scope: parts[4], Name: parts[5]}, nil
 	case len(parts) == 6 && parts[0] == "kubernetes.v2" && parts[1] == "infrastructure" && parts[2] != "" &&
-		!Type(parts[2]).logical():
+		!Type(parts[2]).isLogical():
 		return parts[3], Key{Type: Type(parts[2]), Scope: parts[4], Name: parts[5]}, nil
 	}
 	return "", Key{}, fmt.Errorf("ID %q does not belong to Clouddriver's Kubernetes provider", id)
@@ -96,10 +96,10 @@ func ParseID(id string) (account string, k Key, err error) {
 // Path returns scope "/" name, as snapshots list rows (Entry.Key). A slash in the scope, which only an application's
 // name can hold, is written %2F, and % is written %25. Semicolons become colons, so that both ends spell alike what
 // the id cannot tell apart.
-func (k Key) Path() string { return strings.ReplaceAll(k.path(), ";", ":") }
+func (k Key) Path() string { return strings.ReplaceAll(k.rawPath(), ";", ":") }
 
 // path is Path before semicolons are folded.
-func (k Key) path() string {
+func (k Key) rawPath() string {
 	scope := k.Scope
 	if strings.ContainsAny(scope, "/%") {
 		scope = strings.ReplaceAll(strings.ReplaceAll(scope, "%", "%25"), "/", "%2F")

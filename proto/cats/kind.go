@@ -39,10 +39,10 @@ const (
 )
 
 // unhandled is the group of kinds that Clouddriver knows by name and has no handler for: its cacheAll leaves them out.
-const unhandled SpinnakerKind = ""
+const noHandler SpinnakerKind = ""
 
 // natives holds the kinds that Clouddriver knows by name (KubernetesKind, and the spinnakerKind() of each handler).
-var natives = []struct {
+var builtinKinds = []struct {
 	kind  Type
 	alias string
 	group SpinnakerKind
@@ -53,8 +53,8 @@ var natives = []struct {
 	{"configMap", "cm", Configs},
 	{"controllerRevision", "", Unclassified},
 	{"cronJob", "", ServerGroups},
-	{"csiDriver", "", unhandled},
-	{"csiNode", "", unhandled},
+	{"csiDriver", "", noHandler},
+	{"csiNode", "", noHandler},
 	{"customResourceDefinition", "crd", Unclassified},
 	{"daemonSet", "ds", ServerGroups},
 	{deployment, "deploy", ServerGroupManagers},
@@ -92,9 +92,9 @@ var nativeGroups = map[string]bool{
 	"certificates.k8s.io": true, "networking.k8s.io": true,
 }
 
-var nativeKinds, spinnakerKinds = func() (map[string]Type, map[Type]SpinnakerKind) {
+var typesByName, spinnakerKinds = func() (map[string]Type, map[Type]SpinnakerKind) {
 	kinds, groups := make(map[string]Type), make(map[Type]SpinnakerKind)
-	for _, n := range natives {
+	for _, n := range builtinKinds {
 		kinds[strings.ToLower(string(n.kind))] = n.kind
 		groups[n.kind] = n.group
 		if n.alias != "" {
@@ -130,10 +130,10 @@ func typeOf(group, kind string) Type {
 	if !nativeGroups[group] {
 		return Type(kind + "." + group)
 	}
-	if t, ok := nativeKinds[kind]; ok {
+	if t, ok := typesByName[kind]; ok {
 		return t
 	}
-	if t, ok := nativeKinds[strings.ToLower(kind)]; ok {
+	if t, ok := typesByName[strings.ToLower(kind)]; ok {
 		return t
 	}
 	return Type(kind)
@@ -151,21 +151,21 @@ func (t Type) Native() bool {
 // SpinnakerKind returns the group that Clouddriver's global kind map (KubernetesSpinnakerKindMap) has for the type. The
 // spinnakerKind of an account's customResources changes what its handlers do, not what is cached.
 func (t Type) SpinnakerKind() SpinnakerKind {
-	if k := spinnakerKinds[t]; k != unhandled {
+	if k := spinnakerKinds[t]; k != noHandler {
 		return k
 	}
 	return Unclassified
 }
 
 // logical tells whether the type is one of the two that are not kinds.
-func (t Type) logical() bool { return t == Applications || t == Clusters }
+func (t Type) isLogical() bool { return t == Applications || t == Clusters }
 
 // NativeTypes returns the kinds that Clouddriver has a handler for, sorted: what its cacheAll caches beside custom
 // resources.
 func NativeTypes() []Type {
-	types := make([]Type, 0, len(natives))
-	for _, n := range natives {
-		if n.group != unhandled {
+	types := make([]Type, 0, len(builtinKinds))
+	for _, n := range builtinKinds {
+		if n.group != noHandler {
 			types = append(types, n.kind)
 		}
 	}
@@ -176,7 +176,7 @@ func NativeTypes() []Type {
 // (KubernetesCachingAgent.SPINNAKER_UI_KINDS), sorted.
 func DefaultTypes() []Type {
 	var types []Type
-	for _, n := range natives {
+	for _, n := range builtinKinds {
 		switch n.group {
 		case ServerGroupManagers, ServerGroups, Instances, LoadBalancers, SecurityGroups:
 			types = append(types, n.kind)

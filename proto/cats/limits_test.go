@@ -91,7 +91,7 @@ func TestAnObjectThatNamesThousandsOfOthersHoldsNobodyUp(t *testing.T) {
 					}
 				}
 				for typ, table := range inv.tables {
-					if len(table.records) > maximumNamed {
+					if len(table.records) > maxReferences {
 						t.Errorf("%d records of %s", len(table.records), typ)
 					}
 				}

@@ -27,7 +27,8 @@ func (m *model) tables() tables {
 	for key, obj := range m.objects {
 		inv := NewInventory(m.account, m.options)
 		o, err := inv.parse(obj)
-		if err != nil || ignored(o.annotations) || m.options.OnlySpinnakerManaged && !managed(o.annotations) {
+		if err != nil || isCachingIgnored(o.annotations) || m.options.OnlySpinnakerManaged &&
+			!isSpinnakerManaged(o.annotations) {
 			continue
 		}
 		body, err := inv.encodeBody(o)
@@ -99,7 +100,7 @@ func (m *model) links(out tables, parsed map[Key]*object, key Key, o *object) {
 			continue
 		}
 		named := slices.Contains(o.services, other.Name)
-		selected := key.Type == replicaSet && len(s.selector) > 0 && subset(s.selector, o.labels)
+		selected := key.Type == replicaSet && len(s.selector) > 0 && isSubset(s.selector, o.labels)
 		if named || selected {
 			out.link(other, key, true)
 			out.link(key, other, true)

@@ -20,21 +20,21 @@ const (
 )
 
 // text is a string that may be absent, which differs from empty.
-type text struct {
+type optionalString struct {
 	value string
 	ok    bool
 }
 
 // number is an integer that may be absent.
-type number struct {
+type optionalInt struct {
 	value int32
 	ok    bool
 }
 
 // moniker is what an object belongs to in Spinnaker's eyes.
 type moniker struct {
-	app, cluster, detail, stack text
-	sequence                    number
+	app, cluster, detail, stack optionalString
+	sequence                    optionalInt
 }
 
 // monikerOf reads the annotations and, where they are silent, the name. An annotation that cannot be read leaves its
@@ -42,62 +42,62 @@ type moniker struct {
 func monikerOf(t Type, name string, annotations map[string]any) moniker {
 	parsed := parseName(name)
 	m := moniker{
-		app:      annotatedText(annotations, annotationApplication, parsed.app),
-		cluster:  annotatedText(annotations, annotationCluster, parsed.cluster),
-		detail:   annotatedText(annotations, annotationDetail, text{}),
-		stack:    annotatedText(annotations, annotationStack, text{}),
+		app:      stringAnnotation(annotations, annotationApplication, parsed.app),
+		cluster:  stringAnnotation(annotations, annotationCluster, parsed.cluster),
+		detail:   stringAnnotation(annotations, annotationDetail, optionalString{}),
+		stack:    stringAnnotation(annotations, annotationStack, optionalString{}),
 		sequence: parsed.sequence,
 	}
 	if t == replicaSet {
-		m.sequence = annotatedNumber(annotations, annotationRevision, m.sequence)
+		m.sequence = intAnnotation(annotations, annotationRevision, m.sequence)
 	}
-	m.sequence = annotatedNumber(annotations, annotationSequence, m.sequence)
+	m.sequence = intAnnotation(annotations, annotationSequence, m.sequence)
 	return m
 }
 
 // annotatedText reads a string that Clouddriver wrote plainly, or once upon a time in JSON's quotes.
-func annotatedText(annotations map[string]any, key string, absent text) text {
+func stringAnnotation(annotations map[string]any, key string, fallback optionalString) optionalString {
 	value, ok := annotations[key].(string)
 	if !ok {
-		return absent
+		return fallback
 	}
 	if len(value) < 2 || value[0] != '"' || value[len(value)-1] != '"' {
-		return text{value, true}
+		return optionalString{value, true}
 	}
-	if s, ok := scalar(value).(string); ok {
-		return text{s, true}
+	if s, ok := parseJSONScalar(value).(string); ok {
+		return optionalString{s, true}
 	}
-	return text{}
+	return optionalString{}
 }
 
 // annotatedNumber reads what Jackson accepts as an Integer: a number, of which the fraction is cut, or a quoted
 // integer.
-func annotatedNumber(annotations map[string]any, key string, absent number) number {
+func intAnnotation(annotations map[string]any, key string, fallback optionalInt) optionalInt {
 	value, ok := annotations[key].(string)
 	if !ok {
-		return absent
+		return fallback
 	}
-	switch v := scalar(value).(type) {
+	switch v := parseJSONScalar(value).(type) {
 	case json.Number:
 		if f, err := v.Float64(); err == nil && f >= math.MinInt32 && f <= math.MaxInt32 {
-			return number{int32(f), true}
+			return optionalInt{int32(f), true}
 		}
 	case string:
 		if n, err := strconv.ParseInt(strings.TrimSpace(v), 10, 32); err == nil {
-			return number{int32(n), true}
+			return optionalInt{int32(n), true}
 		}
 	}
-	return number{}
+	return optionalInt{}
 }
 
 // ignored tells whether the object asks not to be cached, in what Jackson accepts as a Boolean. An annotation that is
 // none makes stock Clouddriver fail to cache the whole account; here it counts as false.
-func ignored(annotations map[string]any) bool {
+func isCachingIgnored(annotations map[string]any) bool {
 	value, ok := annotations[annotationIgnore].(string)
 	if !ok {
 		return false
 	}
-	switch v := scalar(value).(type) {
+	switch v := parseJSONScalar(value).(type) {
 	case bool:
 		return v
 	case json.Number:
@@ -111,7 +111,7 @@ func ignored(annotations map[string]any) bool {
 
 // scalar reads the JSON string, number or word at the beginning of a text as Jackson does, which looks no further than
 // a string's closing quote or the space after a word. What is none of these gives nil.
-func scalar(s string) any {
+func parseJSONScalar(s string) any {
 	s = strings.TrimLeft(s, " \t\r\n")
 	if !strings.HasPrefix(s, `"`) {
 		if end := strings.IndexAny(s, " \t\r\n"); end >= 0 {
@@ -120,7 +120,7 @@ func scalar(s string) any {
 		switch {
 		case s == "true" || s == "false":
 			return s == "true"
-		case validNumber(s):
+		case isValidNumber(s):
 			return json.Number(s)
 		}
 		return nil
@@ -142,62 +142,64 @@ func scalar(s string) any {
 
 // parsedName is what a name alone tells.
 type parsedName struct {
-	app, cluster text
-	sequence     number
+	app, cluster optionalString
+	sequence     optionalInt
 }
 
 // parseName follows com.netflix.frigga.Names ("app-stack-detail-v003") and, for names that begin with "system:",
 // Clouddriver's KubernetesResourceAwareNames. A name of another shape tells nothing.
 func parseName(name string) parsedName {
-	if strings.Trim(name, javaSpace) == "" {
+	if strings.Trim(name, javaWhitespace) == "" {
 		return parsedName{}
 	}
 	system := strings.HasPrefix(name, "system:")
-	cluster, sequence := cutPush(name)
-	if sequence.ok && !system && !only(cluster, friggaHyphenChars) {
-		cluster, sequence = name, number{}
+	cluster, sequence := cutVersionSuffix(name)
+	if sequence.ok && !system && !consistsOf(cluster, isFriggaHyphenChar) {
+		cluster, sequence = name, optionalInt{}
 	}
 	if system {
-		return parsedName{app: text{"system", true}, cluster: text{cluster, true}, sequence: sequence}
+		return parsedName{app: optionalString{"system", true}, cluster: optionalString{cluster, true},
+			sequence: sequence}
 	}
 	app, rest, _ := strings.Cut(cluster, "-")
 	stack, detail, _ := strings.Cut(rest, "-")
-	if app == "" || !only(app, friggaChars) || !only(stack, friggaChars) || !only(detail, friggaHyphenChars) {
+	if app == "" || !consistsOf(app, isFriggaChar) || !consistsOf(stack, isFriggaChar) ||
+		!consistsOf(detail, isFriggaHyphenChar) {
 		return parsedName{}
 	}
-	return parsedName{app: text{app, true}, cluster: text{cluster, true}, sequence: sequence}
+	return parsedName{app: optionalString{app, true}, cluster: optionalString{cluster, true}, sequence: sequence}
 }
 
 // javaSpace is what String.trim removes.
-const javaSpace = "\x00\x01\x02\x03\x04\x05\x06\x07\x08\t\n\x0b\x0c\r\x0e\x0f\x10\x11\x12\x13\x14\x15\x16\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f "
+const javaWhitespace = "\x00\x01\x02\x03\x04\x05\x06\x07\x08\t\n\x0b\x0c\r\x0e\x0f\x10\x11\x12\x13\x14\x15\x16\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f "
 
 // cutPush cuts "-v003" (three to six digits) from a name.
-func cutPush(name string) (string, number) {
+func cutVersionSuffix(name string) (string, optionalInt) {
 	dash := strings.LastIndexByte(name, '-')
 	if dash < 0 {
-		return name, number{}
+		return name, optionalInt{}
 	}
-	push := name[dash+1:]
-	if len(push) < 4 || len(push) > 7 || push[0] != 'v' {
-		return name, number{}
+	suffix := name[dash+1:]
+	if len(suffix) < 4 || len(suffix) > 7 || suffix[0] != 'v' {
+		return name, optionalInt{}
 	}
 	n := int32(0)
-	for _, c := range []byte(push[1:]) {
+	for _, c := range []byte(suffix[1:]) {
 		if c < '0' || c > '9' {
-			return name, number{}
+			return name, optionalInt{}
 		}
 		n = n*10 + int32(c-'0')
 	}
-	return name[:dash], number{n, true}
+	return name[:dash], optionalInt{n, true}
 }
 
-func friggaChars(c byte) bool {
+func isFriggaChar(c byte) bool {
 	return c == '.' || c == '_' || c >= '0' && c <= '9' || c >= 'A' && c <= 'Z' || c >= 'a' && c <= 'z'
 }
 
-func friggaHyphenChars(c byte) bool { return c == '-' || c == '~' || c == '^' || friggaChars(c) }
+func isFriggaHyphenChar(c byte) bool { return c == '-' || c == '~' || c == '^' || isFriggaChar(c) }
 
-func only(s string, allowed func(byte) bool) bool {
+func consistsOf(s string, allowed func(byte) bool) bool {
 	for i := range len(s) {
 		if !allowed(s[i]) {
 			return false

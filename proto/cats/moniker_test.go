@@ -89,7 +89,7 @@ func TestAnnotationsAreReadAsJacksonReadsThem(t *testing.T) {
 		"-2147483648": "-2147483648", "1e400": "", "": "",
 	} {
 		got := ""
-		if n := annotatedNumber(map[string]any{"k": value}, "k", number{}); n.ok {
+		if n := intAnnotation(map[string]any{"k": value}, "k", optionalInt{}); n.ok {
 			got = fmt.Sprint(n.value)
 		}
 		if got != want {
@@ -102,7 +102,7 @@ func TestAnnotationsAreReadAsJacksonReadsThem(t *testing.T) {
 		"yes": false, "": false, "null": false, "[true]": false, "true x": true, "truex": false, " true": true,
 		"99999999999": true,
 	} {
-		if got := ignored(map[string]any{annotationIgnore: value}); got != want {
+		if got := isCachingIgnored(map[string]any{annotationIgnore: value}); got != want {
 			t.Errorf("ignored(%q) = %v", value, got)
 		}
 	}
@@ -110,7 +110,7 @@ func TestAnnotationsAreReadAsJacksonReadsThem(t *testing.T) {
 		`"a" "b"`: "a", "\"a\tb\"": "", `"\u00fc"`: "ü", `"\x"`: "", `"a\"`: "", `"a"b"`: "a", `"\ud83d\ude00"`: "😀",
 		`"\/"`: "/",
 	} {
-		if got := annotatedText(map[string]any{"k": value}, "k", text{}); got.value != want {
+		if got := stringAnnotation(map[string]any{"k": value}, "k", optionalString{}); got.value != want {
 			t.Errorf("text of %q is %q, want %q", value, got.value, want)
 		}
 	}

@@ -16,7 +16,7 @@ func TestTableNamesAreShortenedLikeClouddriver(t *testing.T) {
 		{"cats_v1_", ten, strings.Repeat("suffix", 10),
 			"cats_v1_abcdefghijabcdefghijabcdefghijabcdefghijfe546a736182e553"},
 	} {
-		if got := shortenTable(c.base, c.name, c.suffix); got != c.want {
+		if got := shortenTableName(c.base, c.name, c.suffix); got != c.want {
 			t.Errorf("shortenTable(%q, %q, %q) = %q, want %q", c.base, c.name, c.suffix, got, c.want)
 		}
 	}
@@ -38,7 +38,7 @@ func TestTableNamesReplaceWhatSQLDoesNotTake(t *testing.T) {
 		if c.want != got {
 			t.Errorf("TableName(%q, %q, %v) = %q, want %q", c.namespace, c.t, c.rel, got, c.want)
 		}
-		if len(got) > maximumTableName {
+		if len(got) > maxTableNameLength {
 			t.Errorf("TableName(%q, %q, %v) has %d characters", c.namespace, c.t, c.rel, len(got))
 		}
 	}
@@ -49,7 +49,7 @@ func TestTableNamesStayShortWhateverTheNamespace(t *testing.T) {
 		for _, rel := range []bool{false, true} {
 			name := TableName(strings.Repeat("n", n), "ManagedControlPlaneTemplate.infrastructure.cluster.x-k8s.io",
 				rel)
-			if len(name) > maximumTableName {
+			if len(name) > maxTableNameLength {
 				t.Errorf("namespace of %d characters gives %q", n, name)
 			}
 		}
@@ -66,7 +66,7 @@ func TestAgentNamesAreShortenedLikeClouddriver(t *testing.T) {
 		{"abcdefghij:" + twenty,
 			"abcdefghij:abcdefghijabcdefghijabcdefghijabcdefghijabcdefghijabcdefghijabcdefghijabcdefghijabcd5bfa5c163877f247769cd6b488dff339"},
 	} {
-		if got := shortenAgent(c[0]); got != c[1] {
+		if got := shortenAgentName(c[0]); got != c[1] {
 			t.Errorf("shortenAgent(%q) = %q, want %q", c[0], got, c[1])
 		}
 	}

@@ -24,7 +24,7 @@ type object struct {
 	// Services that an ingress or stateful set names, in its namespace.
 	services []string
 	// It names more owners or services than are related to it.
-	tooMany bool
+	tooManyReferences bool
 	// A service's selector, or the labels of a replica set's pod template: hashes of namespace, key and value, sorted.
 	selector, labels []uint64
 }
@@ -48,7 +48,7 @@ func KeyOf(obj map[string]any) (Key, error) {
 		return Key{}, fmt.Errorf("resource of kind %q has no metadata.name", kind)
 	}
 	t := TypeOf(apiVersion, kind)
-	if t.logical() {
+	if t.isLogical() {
 		return Key{}, fmt.Errorf("kind %q conflicts with the name of a Clouddriver table", kind)
 	}
 	namespace, _ := meta["namespace"].(string)
@@ -78,35 +78,35 @@ func (inv *Inventory) parse(obj map[string]any) (*object, error) {
 	}
 	o.readMembership(inv.options.AllApplicationRelationships)
 	o.readReferences()
-	o.owners = distinct(o, o.owners, compareKeys)
-	o.services = distinct(o, o.services, strings.Compare)
+	o.owners = dedupeAndLimit(o, o.owners, compareKeys)
+	o.services = dedupeAndLimit(o, o.services, strings.Compare)
 	return o, nil
 }
 
 // maximumNamed is how many owners, and how many services, an object is related to. Each costs a record, and time in
 // which the agent does nothing else; an object of etcd's largest size can name 25,000.
-const maximumNamed = limits.Named
+const maxReferences = limits.Named
 
 // ErrTooMany says that an object is cached, but not related to all that it names.
 var ErrTooMany = errors.New("too many references")
 
 // distinct sorts a list, takes out repetitions, and what is beyond the limit.
-func distinct[T comparable](o *object, list []T, compare func(a, b T) int) []T {
+func dedupeAndLimit[T comparable](o *object, list []T, compare func(a, b T) int) []T {
 	if len(list) < 2 {
 		return list
 	}
 	slices.SortFunc(list, compare)
 	list = slices.Compact(list)
-	o.tooMany = o.tooMany || len(list) > maximumNamed
-	return list[:min(len(list), maximumNamed)]
+	o.tooManyReferences = o.tooManyReferences || len(list) > maxReferences
+	return list[:min(len(list), maxReferences)]
 }
 
 // problem returns why an object's row lacks relations.
-func (o *object) problem() error {
-	if !o.tooMany {
+func (o *object) referenceError() error {
+	if !o.tooManyReferences {
 		return nil
 	}
-	return fmt.Errorf("%w: %s refers to more than %d owners and Services, and the additional relationships are not cached", ErrTooMany, o.key, maximumNamed)
+	return fmt.Errorf("%w: %s refers to more than %d owners and Services, and the additional relationships are not cached", ErrTooMany, o.key, maxReferences)
 }
 
 // readOwners follows KubernetesCacheDataConverter.ownerReferenceRelationships: owners are looked for in the object's
@@ -122,7 +122,7 @@ func (o *object) readOwners() error {
 		kind, _ := reference["kind"].(string)
 		name, _ := reference["name"].(string)
 		owner := Key{Type: TypeOf(apiVersion, kind), Scope: o.key.Scope, Name: name}
-		if !owner.Type.logical() {
+		if !owner.Type.isLogical() {
 			o.owners = append(o.owners, owner)
 		}
 	}
@@ -130,10 +130,10 @@ func (o *object) readOwners() error {
 }
 
 // readMembership follows KubernetesCacheDataConverter.addLogicalRelationships.
-func (o *object) readMembership(all bool) {
+func (o *object) readMembership(allKinds bool) {
 	kind := o.key.Type.SpinnakerKind()
-	group := kind == ServerGroups || kind == ServerGroupManagers
-	if !all && !group && kind != LoadBalancers && kind != SecurityGroups {
+	isServerGroup := kind == ServerGroups || kind == ServerGroupManagers
+	if !allKinds && !isServerGroup && kind != LoadBalancers && kind != SecurityGroups {
 		return
 	}
 	app, cluster := o.moniker.app.value, o.moniker.cluster.value
@@ -141,7 +141,7 @@ func (o *object) readMembership(all bool) {
 		return
 	}
 	o.app = Key{Type: Applications, Name: app}
-	if group && cluster != "" {
+	if isServerGroup && cluster != "" {
 		o.cluster = Key{Type: Clusters, Scope: app, Name: cluster}
 	}
 }
@@ -163,7 +163,7 @@ func (o *object) readReferences() {
 	case ingress:
 		o.readIngress(spec)
 	case event:
-		o.readInvolved()
+		o.readInvolvedObject()
 	}
 }
 
@@ -198,7 +198,7 @@ func (o *object) addService(v any) {
 }
 
 // readInvolved follows KubernetesEventHandler: the subject is looked for in the event's namespace.
-func (o *object) readInvolved() {
+func (o *object) readInvolvedObject() {
 	reference, _ := o.raw["involvedObject"].(map[string]any)
 	apiVersion, _ := reference["apiVersion"].(string)
 	kind, _ := reference["kind"].(string)
@@ -207,7 +207,7 @@ func (o *object) readInvolved() {
 		return
 	}
 	involved := Key{Type: TypeOf(apiVersion, kind), Scope: o.key.Scope, Name: name}
-	if !involved.Type.logical() && !slices.Contains(o.owners, involved) {
+	if !involved.Type.isLogical() && !slices.Contains(o.owners, involved) {
 		o.involved = involved
 	}
 }

@@ -243,7 +243,7 @@ func (h *history) checkPages(g Group, want map[string]uint64) {
 			after = e.Key
 			got[e.Key] = e.Hash
 			change, ok := h.inventory.Change(g, e.Key)
-			if rebuilt := g.RelType != "" || g.Type.logical(); ok != rebuilt {
+			if rebuilt := g.RelType != "" || g.Type.isLogical(); ok != rebuilt {
 				h.Errorf("%v: Change(%q) = %v", g, e.Key, ok)
 			}
 			if ok && g.RelType != "" && !h.tables.links[change.Link] || ok && g.RelType == "" &&
@@ -367,11 +367,11 @@ func TestNothingIsLeftWhenAllObjectsAreGone(t *testing.T) {
 			if len(table.records) > 0 {
 				t.Errorf("seed %d: %d records of %s are left", caseSeed, len(table.records), table.typ)
 			}
-			if len(table.family.folded) > 0 {
+			if len(table.family.byFoldedPath) > 0 {
 				t.Errorf("seed %d: folded names of %s are left", caseSeed, table.typ)
 			}
 		}
-		if n := len(h.inventory.selector.services) + len(h.inventory.selector.replicaSets); n > 0 {
+		if n := len(h.inventory.selectors.services) + len(h.inventory.selectors.replicaSets); n > 0 {
 			t.Errorf("seed %d: %d entries of the selector index are left", caseSeed, n)
 		}
 	}

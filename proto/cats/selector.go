@@ -22,19 +22,19 @@ func (x *selectorIndex) update(inv *Inventory, r *record, o *object) {
 		if r.present && slices.Equal(r.selector(), o.selector) {
 			return
 		}
-		x.unfile(r)
+		x.unindex(r)
 		if len(o.selector) > 0 {
-			r.extra().selector = slices.Clone(o.selector)
-			x.fileService(r)
+			r.ensureExtra().selector = slices.Clone(o.selector)
+			x.indexService(r)
 		}
 		x.connectService(inv, r)
 	case replicaSet:
 		if r.present && slices.Equal(r.labels(), o.labels) {
 			return
 		}
-		x.unfile(r)
+		x.unindex(r)
 		if len(o.labels) > 0 {
-			r.extra().labels = slices.Clone(o.labels)
+			r.ensureExtra().labels = slices.Clone(o.labels)
 			for _, l := range o.labels {
 				x.replicaSets[l] = append(x.replicaSets[l], r)
 			}
@@ -48,42 +48,42 @@ func (x *selectorIndex) remove(inv *Inventory, r *record) {
 	if r.table.typ != service && r.table.typ != replicaSet {
 		return
 	}
-	x.unfile(r)
-	for e := r.in; e != nil; {
+	x.unindex(r)
+	for e := r.inEdges; e != nil; {
 		next := e.nextIn
 		if e.kind == edgeSelector {
-			inv.cut(e)
+			inv.disconnect(e)
 		}
 		e = next
 	}
 }
 
-func (x *selectorIndex) fileService(r *record) {
-	m := r.more
-	m.anchor = m.selector[0]
+func (x *selectorIndex) indexService(r *record) {
+	m := r.extra
+	m.indexLabel = m.selector[0]
 	for _, l := range m.selector[1:] {
-		if len(x.services[l]) < len(x.services[m.anchor]) {
-			m.anchor = l
+		if len(x.services[l]) < len(x.services[m.indexLabel]) {
+			m.indexLabel = l
 		}
 	}
-	x.services[m.anchor] = append(x.services[m.anchor], r)
+	x.services[m.indexLabel] = append(x.services[m.indexLabel], r)
 }
 
-func (x *selectorIndex) unfile(r *record) {
-	if r.more == nil {
+func (x *selectorIndex) unindex(r *record) {
+	if r.extra == nil {
 		return
 	}
-	if len(r.more.selector) > 0 {
-		takeOut(x.services, r.more.anchor, r)
-		r.more.selector = nil
+	if len(r.extra.selector) > 0 {
+		removeFromIndex(x.services, r.extra.indexLabel, r)
+		r.extra.selector = nil
 	}
-	for _, l := range r.more.labels {
-		takeOut(x.replicaSets, l, r)
+	for _, l := range r.extra.labels {
+		removeFromIndex(x.replicaSets, l, r)
 	}
-	r.more.labels = nil
+	r.extra.labels = nil
 }
 
-func takeOut(index map[uint64][]*record, label uint64, r *record) {
+func removeFromIndex(index map[uint64][]*record, label uint64, r *record) {
 	list := index[label]
 	i := slices.Index(list, r)
 	if i < 0 {
@@ -103,25 +103,25 @@ func (x *selectorIndex) connectService(inv *Inventory, r *record) {
 	selected := make(map[*record]bool)
 	selector := r.selector()
 	if len(selector) > 0 {
-		fewest := x.replicaSets[selector[0]]
+		candidates := x.replicaSets[selector[0]]
 		for _, l := range selector[1:] {
-			if list := x.replicaSets[l]; len(list) < len(fewest) {
-				fewest = list
+			if list := x.replicaSets[l]; len(list) < len(candidates) {
+				candidates = list
 			}
 		}
-		for _, rs := range fewest {
-			if subset(selector, rs.labels()) {
+		for _, rs := range candidates {
+			if isSubset(selector, rs.labels()) {
 				selected[rs] = true
 			}
 		}
 	}
-	for e := r.in; e != nil; {
+	for e := r.inEdges; e != nil; {
 		next := e.nextIn
 		if e.kind == edgeSelector {
 			if selected[e.from] {
 				delete(selected, e.from)
 			} else {
-				inv.cut(e)
+				inv.disconnect(e)
 			}
 		}
 		e = next
@@ -137,18 +137,18 @@ func (x *selectorIndex) connectReplicaSet(inv *Inventory, r *record) {
 	selecting := make(map[*record]bool)
 	for _, l := range labels {
 		for _, s := range x.services[l] {
-			if subset(s.selector(), labels) {
+			if isSubset(s.selector(), labels) {
 				selecting[s] = true
 			}
 		}
 	}
-	for e := r.out; e != nil; {
+	for e := r.outEdges; e != nil; {
 		next := e.nextOut
 		if e.kind == edgeSelector {
 			if selecting[e.to] {
 				delete(selecting, e.to)
 			} else {
-				inv.cut(e)
+				inv.disconnect(e)
 			}
 		}
 		e = next
@@ -159,21 +159,21 @@ func (x *selectorIndex) connectReplicaSet(inv *Inventory, r *record) {
 }
 
 func (r *record) selector() []uint64 {
-	if r.more == nil {
+	if r.extra == nil {
 		return nil
 	}
-	return r.more.selector
+	return r.extra.selector
 }
 
 func (r *record) labels() []uint64 {
-	if r.more == nil {
+	if r.extra == nil {
 		return nil
 	}
-	return r.more.labels
+	return r.extra.labels
 }
 
 // subset tells whether all of a are in b; both are sorted.
-func subset(a, b []uint64) bool {
+func isSubset(a, b []uint64) bool {
 	for _, v := range a {
 		for len(b) > 0 && b[0] < v {
 			b = b[1:]
