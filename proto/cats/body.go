@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// encodeBody writes the row of an object: what Clouddriver's KubernetesCacheData makes of it, with the relationships
-// that the object itself names, and the object as kubectl prints it, without managed fields and secrets. The result is
-// good until the next call.
+// encodeBody encodes an object's row in the layout of Clouddriver's KubernetesCacheData. The row holds the
+// relationships that the object itself references, and the object as kubectl prints it, without managed fields or
+// Secret data. The result is valid until the next call.
 func (inv *Inventory) encodeBody(o *object) ([]byte, error) {
 	e := &inv.encoder
 	e.out, e.keys, e.depth = e.out[:0], e.keys[:0], 0
@@ -48,8 +48,8 @@ func (inv *Inventory) encodeBody(o *object) ([]byte, error) {
 	return e.out, nil
 }
 
-// logicalBody writes the row of an application or cluster. Clouddriver adds an expiry that nothing reads and that would
-// change the row with every poll; it is left out.
+// logicalBody encodes the row of an application or cluster. It omits the expiry time that Clouddriver adds, which is
+// never read and would change the row on every poll.
 func logicalBody(account string, k Key) []byte {
 	e := &encoder{out: make([]byte, 0, 256)}
 	e.out = append(e.out, `{"attributes":{"name":`...)
@@ -66,7 +66,7 @@ func logicalBody(account string, k Key) []byte {
 	return e.out
 }
 
-// encode writes Clouddriver's Moniker, which leaves out what is absent.
+// encode writes m as Clouddriver's Moniker, omitting unset fields.
 func (m *moniker) encode(e *encoder) {
 	e.out = append(e.out, '{')
 	start := len(e.out)
@@ -94,7 +94,7 @@ func (m *moniker) encode(e *encoder) {
 	e.out = append(e.out, '}')
 }
 
-// id writes an id as a JSON string.
+// writeID writes a row's ID as a JSON string.
 func (e *encoder) writeID(account string, k Key) {
 	e.out = append(e.out, '"')
 	start := len(e.out)
@@ -110,8 +110,8 @@ func (e *encoder) writeID(account string, k Key) {
 	e.out = append(e.out, '"')
 }
 
-// relationships writes ids by type, types and ids in byte order. "pod" and "service" always exist: Clouddriver's
-// "sticky kinds".
+// writeRelationships writes IDs grouped by type, with types and IDs in byte order. The "pod" and "service" types, which
+// are Clouddriver's "sticky kinds", are always present.
 func (e *encoder) writeRelationships(account string, keys []Key) {
 	slices.SortFunc(keys, func(a, b Key) int {
 		if a.Type != b.Type {

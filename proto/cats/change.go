@@ -1,19 +1,19 @@
 package cats
 
-// Change is one new state of a row or a link.
+// Change is an update to one row or link.
 type Change struct {
 	Kind ChangeKind
-	// Of a row.
+	// Key and Body are set for row changes.
 	Key  Key
-	Body []byte // only with PutRow; never changed after it was handed out
-	// Of a link.
+	Body []byte // set only for PutRow; never modified once returned
+	// Link is set for link changes.
 	Link Link
 }
 
-// ChangeKind says what a Change does.
+// ChangeKind is the type of a Change.
 type ChangeKind uint8
 
-// The four changes.
+// The kinds of change.
 const (
 	PutRow ChangeKind = iota + 1
 	DeleteRow
@@ -25,7 +25,7 @@ func (k ChangeKind) String() string {
 	return [...]string{"?", "put row", "delete row", "put link", "delete link"}[min(k, DeleteLink)]
 }
 
-// String is for people and tests; it leaves the body out.
+// String describes the change for logs and tests. It omits the body.
 func (c Change) String() string {
 	if c.Kind == PutLink || c.Kind == DeleteLink {
 		return c.Kind.String() + " " + c.Link.From.String() + " -> " + c.Link.To.String()
@@ -33,16 +33,17 @@ func (c Change) String() string {
 	return c.Kind.String() + " " + c.Key.String()
 }
 
-// Group names the rows of a type or, with a RelType, the links from Type to RelType.
+// Group identifies the rows of a type or, if RelType is set, the links from Type to RelType.
 type Group struct{ Type, RelType Type }
 
-// Entry is one item of a group: of rows Key.Path and the first 64 bits of the body's SHA-256, of links their id and 0.
+// Entry is one item of a group. For a row, Key is Key.Path and Hash is the first 64 bits of the body's SHA-256. For a
+// link, Key is its ID and Hash is 0.
 type Entry struct {
 	Key  string
 	Hash uint64
 }
 
-// Problem is a row or link that exists in the cluster but cannot stand in Clouddriver's tables.
+// Problem describes a row or link that exists in the cluster but cannot be stored in Clouddriver's tables.
 type Problem struct {
 	Key    Key
 	Reason string

@@ -1,32 +1,33 @@
-// Package cats is the format in which Clouddriver's Kubernetes provider keeps a cluster in its tables (cats_v1_*):
-// which rows and links an object becomes, byte by byte.
+// Package cats renders Kubernetes objects into the exact rows and links that Clouddriver's Kubernetes provider stores
+// in its cache tables (cats_v1_*).
 //
-// A Kubernetes object becomes one row (Key, body) and some links. The body depends on its own object alone: owner,
-// application and cluster stand inline in it, because the object itself names them. What depends on a second object
-// is a Link, one row of cats_v1_<type>_rel: the way back from an owner, application or cluster, and both directions
-// between a service and what it selects or who names it. Clouddriver adds links to inline relationships when it reads.
+// An object becomes one row (a Key and a body) and some links. The body depends only on that object. It includes the
+// owners, application and cluster inline, because the object itself references them. A relationship that depends on a
+// second object is a Link, which is one row of cats_v1_<type>_rel. There are reverse links from an owner, application
+// or cluster, and links in both directions between a Service and the objects that it selects or that reference it.
+// Clouddriver merges links with the inline relationships when it reads.
 //
 // Invariants:
-//   - the same objects give the same rows, links and digests, in whatever order and through whatever history they came;
-//   - a link exists exactly while the rows at both its ends do;
-//   - applications and clusters have constant bodies, come in the changes of their first member and leave in those of
-//     their last;
-//   - of rows that MySQL could not tell apart (utf8mb4_unicode_ci) only the first in byte order is written;
-//     Problems names the others;
-//   - a Secret's data never reaches a body;
-//   - objects are only read, and not kept: an Inventory holds a key, a hash and references for each.
+//   - The same objects produce the same rows, links and digests, regardless of order and history.
+//   - A link exists if and only if the rows at both of its ends exist.
+//   - Applications and clusters have constant bodies. They are created with their first member and deleted with their
+//     last.
+//   - If MySQL treats several IDs as equal (utf8mb4_unicode_ci), only the first in byte order is written. Problems
+//     reports the others.
+//   - A Secret's data never appears in a body.
+//   - Objects are neither modified nor retained. An Inventory keeps only a key, a hash and references for each object.
 //
-// Differences from what stock Clouddriver writes are listed, with a test each, in stock_test.go.
+// stock_test.go lists and tests each difference from what Clouddriver's built-in provider writes.
 //
-// The package does no I/O, starts no goroutine and reads no clock. An Inventory belongs to one goroutine at a time.
+// The package does no I/O, starts no goroutines and reads no clock. An Inventory is not safe for concurrent use.
 package cats
 
-// Format numbers the bytes of bodies and ids of links. It rises with each change that makes an agent write other bytes
-// for the same object; a bridge rewrites its rows only for a new number.
+// Format is the version of the encoding of bodies and link IDs. Increment it whenever an agent would write different
+// bytes for the same object. A bridge rewrites its rows only when the version changes.
 //
-//	1  first release
+//	1 first release
 const Format = 1
 
-// OldestFormat is the oldest whose rows a bridge takes from agents: at least the one before Format, so that bridges can
-// be upgraded before their agents.
+// OldestFormat is the oldest format that a bridge accepts from agents. It must include the version before Format, so
+// that bridges can be upgraded before their agents.
 const OldestFormat = 1

@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// edit collects what one call changes: rows and links are noted with their state before the first touch, and compared
-// with their state at the end.
+// changeTracker collects the changes made by one Inventory call. It saves the state of each row and link before its
+// first modification, for comparison with the final state.
 type changeTracker struct {
 	hasher          linkHasher
 	rows            map[*record]rowState
 	links           map[recordPair]bool
 	bodies          map[*record][]byte
-	pruneCandidates []*record // may have to be forgotten
+	pruneCandidates []*record // records that may no longer be needed
 }
 
 type rowState struct {
@@ -40,7 +40,8 @@ func (e *changeTracker) trackLink(from, to *record) {
 	}
 }
 
-// between notes the links that a relation between two records may give; of members only the way back is one.
+// trackEdge tracks the links that an edge between two records can produce. A membership edge produces only the reverse
+// link.
 func (e *changeTracker) trackEdge(from, to *record, kind edgeKind) {
 	e.trackLink(to, from)
 	if kind != edgeApp && kind != edgeCluster && kind != edgeClusterApp {
@@ -50,13 +51,13 @@ func (e *changeTracker) trackEdge(from, to *record, kind edgeKind) {
 
 func (e *changeTracker) markForPruning(r *record) { e.pruneCandidates = append(e.pruneCandidates, r) }
 
-// statement is an edge that a record ought to have.
+// desiredEdge is an edge that a record should have.
 type desiredEdge struct {
 	to   *record
 	kind edgeKind
 }
 
-// restate makes a record's edges those that its object names.
+// syncEdges updates a record's edges to match the references in its object.
 func (inv *Inventory) syncEdges(r *record, o *object) {
 	desired := inv.desiredEdges[:0]
 	for _, k := range o.owners {
@@ -118,8 +119,8 @@ func (inv *Inventory) disconnect(e *edge) {
 	}
 }
 
-// count adds a member to an application or cluster, or takes one away. Like in stock Clouddriver, custom resources do
-// not make an application exist.
+// adjustMemberCount adds n to the member count of an application or cluster. As in Clouddriver's built-in provider,
+// custom resources do not count as members.
 func (inv *Inventory) adjustMemberCount(member, group *record, n int32) {
 	if !member.table.isCore {
 		return
@@ -148,14 +149,14 @@ func (inv *Inventory) setPresent(r *record, present bool) {
 	}
 }
 
-// refreshRivals makes the rows that compete with r for an id agree on who is written.
+// refreshCollisions recomputes which of the records whose IDs collide with r is written.
 func (inv *Inventory) refreshCollisions(r *record) {
 	for _, o := range r.table.family.collisions(r) {
 		inv.refreshWritten(o)
 	}
 }
 
-// refresh decides whether a record's row is written, and tells what depends on it.
+// refreshWritten recomputes whether a record's row is written, and updates its links and member counts.
 func (inv *Inventory) refreshWritten(r *record) {
 	written := r.present && !r.idTooLong && r.table.family.isFirstCollision(r)
 	if written == r.written {
@@ -180,8 +181,8 @@ func (inv *Inventory) refreshWritten(r *record) {
 	}
 }
 
-// finish turns the edit into changes: rows by key, those that go first (one that comes may have an id that MySQL takes
-// for theirs), then links by id.
+// collectChanges returns the tracked changes and resets the tracker. Rows are sorted by key and followed by links,
+// sorted by ID. Row deletions come first, because a new row's ID may collide with a deleted ID in MySQL.
 func (inv *Inventory) collectChanges() []Change {
 	e := &inv.tracker
 	var changes []Change
@@ -203,7 +204,7 @@ func (inv *Inventory) collectChanges() []Change {
 	return changes
 }
 
-// emptied returns an empty map: the same one, unless it has grown so big that clearing it each time would cost.
+// resetMap returns an empty map. It reuses m unless m has grown so large that clearing it repeatedly would be slow.
 func resetMap[K comparable, V any](m map[K]V) map[K]V {
 	if len(m) > 1024 {
 		return make(map[K]V)
@@ -246,8 +247,8 @@ func (inv *Inventory) appendRowChange(changes []Change, r *record, before rowSta
 	return changes
 }
 
-// storedBody returns the body of a row without its object: of applications and clusters, and of rows that were kept
-// while another stood in their place.
+// storedBody returns a row's body if it is available without the object: for applications and clusters, and for rows
+// that were held back by an ID collision.
 func (inv *Inventory) storedBody(r *record) []byte {
 	if r.table.typ.isLogical() {
 		return logicalBody(inv.account, r.key())
@@ -301,7 +302,7 @@ func (inv *Inventory) linkGroup(p recordPair) *linkGroup {
 	return group
 }
 
-// forget drops a record that nothing needs any more.
+// pruneRecord deletes a record if it is neither present nor referenced.
 func (inv *Inventory) pruneRecord(r *record) {
 	if r.present || r.inEdges != nil || r.table.records[r.path] != r {
 		return
@@ -323,7 +324,7 @@ func (r *record) ensureExtra() *recordExtra {
 	return r.extra
 }
 
-// winner returns the rival of r that is written, r itself if none is.
+// writtenRecord returns the written record among those that collide with r, or r if none is written.
 func (f *tableFamily) writtenRecord(r *record) *record {
 	for _, o := range f.collisions(r) {
 		if o.written {

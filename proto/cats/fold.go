@@ -7,19 +7,20 @@ import (
 	"unicode/utf8"
 )
 
-// family is the tables whose types differ in nothing but case: MySQL cannot tell their ids apart, so their rows
-// compete.
+// tableFamily is a set of tables whose types differ only in case. MySQL cannot distinguish their IDs, so their rows can
+// collide.
 type tableFamily struct {
 	tables []*table
-	// Records by folded path; only of those paths that some odd record folds to.
+	// byFoldedPath indexes records by folded path. It holds only the paths that may have a collision.
 	byFoldedPath map[string][]*record
 }
 
-// SameID tells whether MySQL takes two ids for the same (collation utf8mb4_unicode_ci).
+// SameID reports whether MySQL treats two IDs as equal under the utf8mb4_unicode_ci collation.
 func SameID(a, b string) bool { return a == b || Fold(a) == Fold(b) }
 
-// Fold maps a text to one that is equal for all texts which utf8mb4_unicode_ci takes for the same: it knows neither
-// case nor accents, nor characters beyond the basic plane, and ignores spaces at the end.
+// Fold returns a canonical form of s that is the same for all strings that utf8mb4_unicode_ci treats as equal. That
+// collation ignores case, accents and trailing spaces, and does not distinguish characters outside the Basic
+// Multilingual Plane.
 func Fold(s string) string {
 	var folded strings.Builder
 	for _, r := range s {
@@ -48,7 +49,7 @@ func Fold(s string) string {
 	return strings.TrimRight(folded.String(), " ")
 }
 
-// plain tells whether a path folds to itself and no other plain path folds to it.
+// isCanonicalPath reports whether a path folds to itself, so that it cannot collide with another canonical path.
 func isCanonicalPath(path string) bool {
 	for i := range len(path) {
 		c := path[i]
@@ -59,7 +60,7 @@ func isCanonicalPath(path string) bool {
 	return path == "" || path[len(path)-1] != ' '
 }
 
-// enter adds a record that became present to the competition for its id.
+// add registers a record that became present, indexing it if its ID may collide.
 func (f *tableFamily) add(r *record) {
 	if !r.inFoldIndex && len(f.tables) == 1 && isCanonicalPath(r.path) {
 		if len(f.byFoldedPath) == 0 || f.byFoldedPath[r.path] == nil {
@@ -74,7 +75,7 @@ func (f *tableFamily) addToIndex(r *record) {
 	r.inFoldIndex = true
 	collisions := f.byFoldedPath[folded]
 	if collisions == nil {
-		// A plain record of that name has not needed an entry so far.
+		// A record with this canonical path has not needed an index entry until now.
 		for _, t := range f.tables {
 			if p := t.records[folded]; p != nil && p != r && p.present {
 				p.inFoldIndex = true
@@ -88,7 +89,7 @@ func (f *tableFamily) addToIndex(r *record) {
 	f.byFoldedPath[folded] = append(collisions, r)
 }
 
-// leave takes out a record that is no longer present, and returns those that competed with it.
+// remove unregisters a record that is no longer present, and returns the records that collided with it.
 func (f *tableFamily) remove(r *record) []*record {
 	if !r.inFoldIndex {
 		return nil
@@ -104,7 +105,8 @@ func (f *tableFamily) remove(r *record) []*record {
 	return collisions
 }
 
-// rivals returns all present records that compete for the id of r, r included.
+// collisions returns all present records whose IDs collide with that of r, including r. It returns nil if r is not
+// indexed.
 func (f *tableFamily) collisions(r *record) []*record {
 	if !r.inFoldIndex {
 		return nil
@@ -112,7 +114,7 @@ func (f *tableFamily) collisions(r *record) []*record {
 	return f.byFoldedPath[Fold(r.entryKey())]
 }
 
-// wins tells whether r is the first of its rivals in byte order.
+// isFirstCollision reports whether r sorts first, in byte order, among the records that collide with it.
 func (f *tableFamily) isFirstCollision(r *record) bool {
 	for _, o := range f.collisions(r) {
 		if o != r && compareIDs(o, r) < 0 {
@@ -122,7 +124,7 @@ func (f *tableFamily) isFirstCollision(r *record) bool {
 	return true
 }
 
-// compareIDs orders records by id, and those that differ in what an id cannot tell by name.
+// compareIDs orders records by ID, and by path if their IDs are identical.
 func compareIDs(a, b *record) int {
 	if c := bytes.Compare(appendID(nil, "", a.key()), appendID(nil, "", b.key())); c != 0 {
 		return c

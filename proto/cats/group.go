@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Groups returns the groups that the inventory speaks for, sorted: the rows of each watched kind (an empty one too), of
-// applications and clusters, and all links that there are or were.
+// Groups returns the inventory's groups in sorted order: the rows of each watched kind (even if empty), applications,
+// clusters, and every link group that has ever had a link.
 func (inv *Inventory) Groups() []Group {
 	var groups []Group
 	for t, table := range inv.tables {
@@ -28,8 +28,8 @@ func (inv *Inventory) Groups() []Group {
 	return groups
 }
 
-// Digest returns how many items a group has, and the XOR of their hashes: of rows the first 64 bits of the body's
-// SHA-256, of links the last 60 bits of the id.
+// Digest returns the number of items in a group and the XOR of their hashes. A row's hash is the first 64 bits of its
+// body's SHA-256, and a link's hash is the last 60 bits of its ID.
 func (inv *Inventory) Digest(g Group) (count, xor uint64) {
 	if g.RelType != "" {
 		group := inv.links[g]
@@ -47,8 +47,9 @@ func (inv *Inventory) Digest(g Group) (count, xor uint64) {
 	return table.rows.count, table.rows.xor
 }
 
-// Page returns up to limit items of a group that come after a key, in key order; "" begins. Fewer than limit are the
-// last. A page shows the group as it is now: between pages it may change.
+// Page returns up to limit items of a group whose keys sort after the given key, in key order. Pass "" for the first
+// page. A page with fewer than limit items is the last. Each page reflects the current state, so the group may change
+// between pages.
 func (inv *Inventory) Page(g Group, after string, limit int) []Entry {
 	if g.RelType != "" {
 		return inv.linkPage(g, after, limit)
@@ -77,7 +78,7 @@ func (inv *Inventory) Page(g Group, after string, limit int) []Entry {
 	return entries
 }
 
-// rowCursor is a table's records in key order while its pages are read.
+// rowCursor holds a table's records in key order while its pages are read.
 type rowCursor struct{ list, added []*record }
 
 func newRowCursor(t *table) *rowCursor {
@@ -105,7 +106,7 @@ type linkItem struct {
 	pair recordPair
 }
 
-// linkCursor is a link group's links in id order while its pages are read and what they lacked is sent.
+// linkCursor holds a group's links in ID order while its pages are read and missing links are sent.
 type linkCursor struct{ list, added []linkItem }
 
 func (c *linkCursor) sorted() []linkItem {
@@ -173,8 +174,8 @@ func (inv *Inventory) linkID(item linkItem) string {
 	return string(id[:])
 }
 
-// Change returns what writes one item of a group, for somebody who lacks it: a link, an application or a cluster. It
-// returns false for an item that is not there any more, and for an object, whose body only Render can make.
+// Change rebuilds the change that writes a link, an application or a cluster. It returns false if the item no longer
+// exists or is a Kubernetes object, whose body only Render can produce.
 func (inv *Inventory) Change(g Group, key string) (Change, bool) {
 	if g.RelType != "" {
 		c := inv.linkCursor(g, false)
@@ -200,8 +201,8 @@ func (inv *Inventory) Change(g Group, key string) (Change, bool) {
 	return Change{Kind: PutRow, Key: k, Body: logicalBody(inv.account, k)}, true
 }
 
-// Written returns the key of the row that is written with this path (Key.Path), which does not tell semicolons from
-// colons, and whether there is one.
+// Written returns the key of the written row that has the given path, and reports whether there is such a row. The
+// lookup is needed because Key.Path does not distinguish semicolons from colons.
 func (inv *Inventory) Written(t Type, path string) (k Key, live bool) {
 	k, err := PathKey(t, path)
 	if err != nil {

@@ -9,16 +9,17 @@ import (
 	"strings"
 )
 
-// Options are settings of an account that decide what its rows look like.
+// Options holds the account settings that affect how rows are rendered.
 type Options struct {
-	// Leave out objects without the annotation moniker.spinnaker.io/application.
+	// OnlySpinnakerManaged omits objects that lack the moniker.spinnaker.io/application annotation.
 	OnlySpinnakerManaged bool
-	// The account's cacheAllApplicationRelationships: every kind belongs to its application.
+	// AllApplicationRelationships links objects of every kind to their application. It is the account's
+	// cacheAllApplicationRelationships setting.
 	AllApplicationRelationships bool
 }
 
-// Inventory knows what one account's rows and links are, and turns each change of an object into changes of these. It
-// belongs to one goroutine at a time.
+// Inventory tracks one account's rows and links, and converts object changes into row and link changes. It is not safe
+// for concurrent use.
 type Inventory struct {
 	account string
 	options Options
@@ -27,12 +28,12 @@ type Inventory struct {
 	families  map[string]*tableFamily
 	links     map[Group]*linkGroup
 	selectors selectorIndex
-	// Rows to be written whose body is not known: see Missing.
+	// missingBodies holds the rows that must be written but whose bodies are unavailable. See Missing.
 	missingBodies map[*record]struct{}
 
 	tracker changeTracker
 
-	// Scratch space that one Put uses.
+	// The remaining fields are scratch space that each Put reuses.
 	object       object
 	encoder      encoder
 	relatedKeys  []Key
@@ -40,7 +41,7 @@ type Inventory struct {
 	pathBuffer   []byte
 }
 
-// NewInventory returns an empty inventory of an account.
+// NewInventory returns an empty inventory for an account.
 func NewInventory(account string, options Options) *Inventory {
 	inv := &Inventory{
 		account:       account,
@@ -57,9 +58,12 @@ func NewInventory(account string, options Options) *Inventory {
 	return inv
 }
 
-// Put takes the present state of an object, as the API server's JSON decodes (map[string]any, int64, float64), and
-// returns what changes in Clouddriver's tables: nothing if the row is as before. An error concerns this object alone;
-// its earlier row, if any, stays, unless there are changes too (ErrTooMany). The object is neither changed nor kept.
+// Put records the current state of an object and returns the resulting changes to Clouddriver's tables, or nil if the
+// row is unchanged. The object must be decoded JSON (map[string]any, int64, float64), and is neither modified nor
+// retained.
+//
+// An error affects only this object. Its previous row, if any, remains, unless changes are returned along with the
+// error (ErrTooMany).
 func (inv *Inventory) Put(obj map[string]any) ([]Change, error) {
 	o, err := inv.parse(obj)
 	if err != nil {
@@ -89,9 +93,8 @@ func (inv *Inventory) Put(obj map[string]any) ([]Change, error) {
 	return inv.collectChanges(), errors.Join(r.idError(), o.referenceError())
 }
 
-// Render returns the row of an object that was read again because somebody lacks the row. It returns nothing if the
-// records know the object differently or not at all: then it was read before or after a change that its watch tells,
-// and the watch is right.
+// Render returns the row of an object that was fetched again because the row is missing from the tables. It returns nil
+// if the object does not match the records. In that case the fetch raced with a change, and the watch is authoritative.
 func (inv *Inventory) Render(obj map[string]any) ([]Change, error) {
 	o, err := inv.parse(obj)
 	if err != nil || inv.shouldOmit(o) {
@@ -113,7 +116,7 @@ func (inv *Inventory) Render(obj map[string]any) ([]Change, error) {
 	return inv.collectChanges(), r.idError()
 }
 
-// omits tells whether an object is left out of the tables.
+// shouldOmit reports whether an object is excluded from the tables.
 func (inv *Inventory) shouldOmit(o *object) bool {
 	return isCachingIgnored(o.annotations) || inv.options.OnlySpinnakerManaged && !isSpinnakerManaged(o.annotations)
 }
@@ -127,7 +130,7 @@ func isSpinnakerManaged(annotations map[string]any) bool {
 	return stringAnnotation(annotations, annotationApplication, optionalString{}).value != ""
 }
 
-// problem returns why a present row is not written for a reason of its own.
+// idError returns an error if the record's ID is too long to be written.
 func (r *record) idError() error {
 	if !r.idTooLong {
 		return nil
@@ -135,7 +138,7 @@ func (r *record) idError() error {
 	return fmt.Errorf("%w: %s (limit: %d characters)", ErrTooLong, r.key(), MaximumIDLength)
 }
 
-// state records that r is present with this body, and what it states.
+// updateRecord marks r as present with the given body, and updates its edges from o.
 func (inv *Inventory) updateRecord(r *record, o *object, hash uint64, body []byte, forceWrite bool) {
 	e := &inv.tracker
 	e.trackRow(r)
@@ -154,7 +157,7 @@ func (inv *Inventory) updateRecord(r *record, o *object, hash uint64, body []byt
 	}
 }
 
-// Delete takes an object out.
+// Delete removes an object and returns the resulting changes.
 func (inv *Inventory) Delete(key Key) []Change {
 	r := inv.find(key)
 	if r == nil || !r.present || r.table.typ.isLogical() {
@@ -176,7 +179,7 @@ func (inv *Inventory) remove(r *record) {
 	inv.tracker.markForPruning(r)
 }
 
-// Begin starts a listing of a kind. What is not Put until End is deleted then.
+// Begin starts a full list of a kind. End deletes the objects that were not Put in between.
 func (inv *Inventory) Begin(t Type) {
 	if t.isLogical() {
 		return
@@ -186,7 +189,7 @@ func (inv *Inventory) Begin(t Type) {
 	table.listing, table.watched = true, true
 }
 
-// End completes a listing. Without a Begin it does nothing.
+// End completes a list and returns the resulting deletions. It does nothing without a preceding Begin.
 func (inv *Inventory) End(t Type) []Change {
 	table := inv.tables[t]
 	if table == nil || !table.listing {
@@ -196,7 +199,7 @@ func (inv *Inventory) End(t Type) []Change {
 	return inv.removeAll(table, func(r *record) bool { return r.generation != table.generation })
 }
 
-// Drop takes out a kind that is no longer watched.
+// Drop removes all objects of a kind that is no longer watched.
 func (inv *Inventory) Drop(t Type) []Change {
 	table := inv.tables[t]
 	if table == nil || t.isLogical() {
@@ -215,8 +218,9 @@ func (inv *Inventory) removeAll(t *table, shouldRemove func(*record) bool) []Cha
 	return inv.collectChanges()
 }
 
-// Missing returns the keys of rows that must be written and whose bodies are not known, because a row of the same
-// folded name stood in their place: their objects are to be read and given to Render. Mostly there are none.
+// Missing returns the keys of rows that must be written but whose bodies are unavailable, because a row with a
+// colliding ID was written in their place. The caller should fetch those objects and pass them to Render. The result is
+// usually empty.
 func (inv *Inventory) Missing() []Key {
 	var keys []Key
 	for r := range inv.missingBodies {
@@ -226,7 +230,7 @@ func (inv *Inventory) Missing() []Key {
 	return keys
 }
 
-// Problems returns what is in the cluster but cannot stand in Clouddriver's tables, sorted by key.
+// Problems returns the items that exist in the cluster but cannot be stored in Clouddriver's tables, sorted by key.
 func (inv *Inventory) Problems() []Problem {
 	var problems []Problem
 	for t, table := range inv.tables {
@@ -291,7 +295,7 @@ func (inv *Inventory) ensureTable(t Type) *table {
 	return table
 }
 
-// find returns the record of a key, or nil.
+// find returns the record for a key, or nil.
 func (inv *Inventory) find(k Key) *record {
 	table := inv.tables[k.Type]
 	if table == nil {
@@ -304,7 +308,7 @@ func (inv *Inventory) find(k Key) *record {
 	return table.records[string(inv.pathBuffer)]
 }
 
-// lookup returns the record of a key, a new one if need be.
+// ensureRecord returns the record for a key, creating it if necessary.
 func (inv *Inventory) ensureRecord(k Key) *record {
 	if r := inv.find(k); r != nil {
 		return r

@@ -12,16 +12,16 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// maximumDepth bounds how deep an object may nest; the API server's own limit is 10,000.
+// maxDepth limits how deeply an object may nest. The API server's own limit is 10,000.
 const maxDepth = limits.ObjectDepth
 
 var errTooDeep = errors.New("resource is nested too deeply")
 
-// encoder writes canonical JSON: keys in byte order, no white space, members that are null left out (as Clouddriver's
-// mapper does; null elements of lists stay), numbers exact.
+// encoder writes canonical JSON, with keys in byte order, no whitespace and exact numbers. Like Clouddriver's mapper,
+// it omits null fields but keeps null list elements.
 type encoder struct {
 	out   []byte
-	keys  []string // a stack of the keys of the maps being written
+	keys  []string // stack of the keys of the maps being written
 	depth int
 }
 
@@ -58,7 +58,7 @@ func (e *encoder) writeValue(v any) error {
 	return nil
 }
 
-// place tells which map of a manifest is written: some members of some are left out.
+// manifestLocation identifies the map of a manifest that is being written. It determines which fields are omitted.
 type manifestLocation uint8
 
 const (
@@ -66,13 +66,14 @@ const (
 	inManifest
 	inMetadata
 	inAnnotations
-	// The same of a Secret. The annotation with the last applied configuration repeats the data.
+	// These are the same locations in a Secret, whose last-applied-configuration annotation contains a copy of the
+	// data.
 	inSecret
 	inSecretMetadata
 	inSecretAnnotations
 )
 
-// leftOut tells which members are not written.
+// shouldOmit reports whether the named field is omitted at this location.
 func (p manifestLocation) shouldOmit(name string) bool {
 	switch p {
 	case inMetadata, inSecretMetadata:
@@ -85,7 +86,7 @@ func (p manifestLocation) shouldOmit(name string) bool {
 	return false
 }
 
-// of returns the place of a member.
+// child returns the location of the named field.
 func (p manifestLocation) child(name string) manifestLocation {
 	switch {
 	case p == inManifest && name == "metadata", p == inMetadata && name == "annotations":
@@ -96,7 +97,8 @@ func (p manifestLocation) child(name string) manifestLocation {
 	return inOtherField
 }
 
-// object writes a map. Annotations always exist, because Clouddriver adds an empty map when it looks for them.
+// writeObject writes a map. Metadata always includes annotations, because Clouddriver adds an empty map when it reads
+// them.
 func (e *encoder) writeObject(m map[string]any, p manifestLocation) error {
 	if e.depth++; e.depth > maxDepth {
 		return errTooDeep
@@ -155,7 +157,7 @@ func (e *encoder) writeList(l []any) error {
 	return nil
 }
 
-// float writes the shortest digits that read back as the same number.
+// writeFloat writes the shortest representation that parses back to f.
 func (e *encoder) writeFloat(f float64) error {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
 		return fmt.Errorf("number %v cannot be encoded as JSON", f)
@@ -170,13 +172,13 @@ func (e *encoder) writeFloat(f float64) error {
 
 const hexDigits = "0123456789abcdef"
 
-// string writes a JSON string; only what JSON forbids is escaped, and what is no UTF-8 becomes U+FFFD.
+// writeString writes a JSON string. It escapes only what JSON requires, and replaces invalid UTF-8 with U+FFFD.
 func (e *encoder) writeString(s string) {
 	e.out = append(e.out, '"')
 	e.finishString(s)
 }
 
-// stringRest ends a string that has begun.
+// finishString writes s and the closing quote of a string that is already open.
 func (e *encoder) finishString(s string) {
 	out := e.out
 	start := 0

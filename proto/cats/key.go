@@ -7,23 +7,24 @@ import (
 	"unicode/utf8"
 )
 
-// MaximumIDLength is the length of the id columns (varchar(352)), in UTF-16 units as Clouddriver counts.
+// MaximumIDLength is the size of the id columns (varchar(352)), in UTF-16 code units as Clouddriver counts them.
 const MaximumIDLength = 352
 
-// MaximumTypeLength is the length of the rel_type column: links to longer types cannot be written.
+// MaximumTypeLength is the size of the rel_type column. Links to types with longer names cannot be written.
 const MaximumTypeLength = 64
 
-// ErrTooLong says that an id does not fit into Clouddriver's tables.
+// ErrTooLong means that an ID does not fit in Clouddriver's tables.
 var ErrTooLong = errors.New("ID is too long")
 
-// Key names a row within an account.
+// Key identifies a row within an account.
 type Key struct {
 	Type Type
-	// The namespace, "" for cluster-scoped objects; of a cluster its application; of an application "".
+	// Scope is an object's namespace, or a Spinnaker cluster's application. It is empty for cluster-scoped objects and
+	// for applications.
 	Scope, Name string
 }
 
-// String is for people: "pod prod/web-7d-x".
+// String returns a human-readable form of the key, such as "pod prod/web-7d-x".
 func (k Key) String() string {
 	if k.Scope == "" {
 		return string(k.Type) + " " + k.Name
@@ -31,9 +32,11 @@ func (k Key) String() string {
 	return string(k.Type) + " " + k.Scope + "/" + k.Name
 }
 
-// ID returns Clouddriver's id of the row (class Keys): "kubernetes.v2:infrastructure:pod:account:namespace:name",
-// "kubernetes.v2:logical:clusters:account:application:cluster", "kubernetes.v2:logical:applications:name".
-// Colons inside a part become semicolons.
+// ID returns the row's ID, as Clouddriver's Keys class builds it. Colons within a part become semicolons.
+//
+//	kubernetes.v2:infrastructure:pod:account:namespace:name
+//	kubernetes.v2:logical:clusters:account:application:cluster
+//	kubernetes.v2:logical:applications:name
 func (k Key) ID(account string) (string, error) {
 	id := string(appendID(nil, account, k))
 	if n := utf16Length(id); n > MaximumIDLength {
@@ -74,8 +77,8 @@ func appendIDPart(dst []byte, part string) []byte {
 	return dst
 }
 
-// ParseID is the inverse of Key.ID. The account of an application is "". Semicolons come back as colons: an id cannot
-// tell which of the two a name holds.
+// ParseID is the inverse of Key.ID. The account is empty for an application. Semicolons are converted to colons,
+// because an ID does not record which of the two the name contained.
 func ParseID(id string) (account string, k Key, err error) {
 	parts := strings.Split(id, ":")
 	for i := range parts {
@@ -93,12 +96,12 @@ func ParseID(id string) (account string, k Key, err error) {
 	return "", Key{}, fmt.Errorf("ID %q does not belong to Clouddriver's Kubernetes provider", id)
 }
 
-// Path returns scope "/" name, as snapshots list rows (Entry.Key). A slash in the scope, which only an application's
-// name can hold, is written %2F, and % is written %25. Semicolons become colons, so that both ends spell alike what
-// the id cannot tell apart.
+// Path returns scope "/" name, which is the row's Entry.Key in snapshots. In the scope, % is escaped as %25 and a
+// slash, which only an application name can contain, as %2F. Semicolons become colons, so that the agent and the bridge
+// derive the same path from an ambiguous ID.
 func (k Key) Path() string { return strings.ReplaceAll(k.rawPath(), ";", ":") }
 
-// path is Path before semicolons are folded.
+// rawPath is like Path, but keeps semicolons.
 func (k Key) rawPath() string {
 	scope := k.Scope
 	if strings.ContainsAny(scope, "/%") {
@@ -123,7 +126,7 @@ func unescapeScope(scope string) string {
 	return strings.ReplaceAll(strings.ReplaceAll(scope, "%2F", "/"), "%25", "%")
 }
 
-// utf16Length is the length of s as Java counts it.
+// utf16Length returns the length of s in UTF-16 code units, as Java counts it.
 func utf16Length(s string) int {
 	n := 0
 	for i := 0; i < len(s); {

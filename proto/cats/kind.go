@@ -2,17 +2,17 @@ package cats
 
 import "strings"
 
-// Type is the name of one of Clouddriver's tables: "applications", "clusters", or a kind as its class KubernetesKind
-// spells it: "replicaSet", "CronTab.stable.example.com".
+// Type is the name of a Clouddriver table: "applications", "clusters", or a kind as Clouddriver's KubernetesKind class
+// spells it, such as "replicaSet" or "CronTab.stable.example.com".
 type Type string
 
-// The two types that are not kinds.
+// The logical types, which are not Kubernetes kinds.
 const (
 	Applications Type = "applications"
 	Clusters     Type = "clusters"
 )
 
-// Kinds that the format treats in a way of their own.
+// Kinds that need special handling.
 const (
 	deployment  Type = "deployment"
 	event       Type = "event"
@@ -24,10 +24,10 @@ const (
 	pod         Type = "pod"
 )
 
-// SpinnakerKind is what Spinnaker calls a group of kinds.
+// SpinnakerKind is Spinnaker's category for a set of Kubernetes kinds.
 type SpinnakerKind string
 
-// Clouddriver's SpinnakerKind.
+// The values of Clouddriver's SpinnakerKind enum.
 const (
 	ServerGroupManagers SpinnakerKind = "serverGroupManagers"
 	ServerGroups        SpinnakerKind = "serverGroups"
@@ -38,10 +38,11 @@ const (
 	Unclassified        SpinnakerKind = "unclassified"
 )
 
-// unhandled is the group of kinds that Clouddriver knows by name and has no handler for: its cacheAll leaves them out.
+// noHandler marks kinds that Clouddriver recognizes but has no handler for. Its cacheAll setting skips them.
 const noHandler SpinnakerKind = ""
 
-// natives holds the kinds that Clouddriver knows by name (KubernetesKind, and the spinnakerKind() of each handler).
+// builtinKinds lists the kinds that Clouddriver recognizes by name (KubernetesKind, and each handler's
+// spinnakerKind()).
 var builtinKinds = []struct {
 	kind  Type
 	alias string
@@ -83,7 +84,7 @@ var builtinKinds = []struct {
 	{"validatingWebhookConfiguration", "", Unclassified},
 }
 
-// nativeGroups are the API groups that a kind's name leaves out (KubernetesApiGroup.NATIVE_GROUPS).
+// nativeGroups holds the API groups that are omitted from a type's name (KubernetesApiGroup.NATIVE_GROUPS).
 var nativeGroups = map[string]bool{
 	"": true, "core": true, "batch": true, "apps": true, "extensions": true, "storage.k8s.io": true,
 	"apiextensions.k8s.io": true, "apiregistration.k8s.io": true, "autoscaling": true,
@@ -101,13 +102,14 @@ var typesByName, spinnakerKinds = func() (map[string]Type, map[Type]SpinnakerKin
 			kinds[n.alias] = n.kind
 		}
 	}
-	// What Clouddriver calls an object without a kind.
+	// Clouddriver uses "none" for an object without a kind.
 	kinds["none"] = "none"
 	return kinds, groups
 }()
 
-// TypeOf returns the type of a kind as an object states it: TypeOf("apps/v1", "ReplicaSet") is "replicaSet",
-// TypeOf("stable.example.com/v1", "CronTab") is "CronTab.stable.example.com". Aliases ("rs") count, and case does not.
+// TypeOf returns the type for an object's apiVersion and kind. For example, TypeOf("apps/v1", "ReplicaSet") is
+// "replicaSet", and TypeOf("stable.example.com/v1", "CronTab") is "CronTab.stable.example.com". Built-in kinds are
+// matched case-insensitively and by alias, such as "rs".
 func TypeOf(apiVersion, kind string) Type {
 	group := ""
 	if i := strings.IndexByte(apiVersion, '/'); i > 0 {
@@ -116,7 +118,7 @@ func TypeOf(apiVersion, kind string) Type {
 	return typeOf(group, kind)
 }
 
-// ParseType reads a kind as configuration spells it, "rs" or "CronTab.stable.example.com".
+// ParseType parses a kind as written in configuration, such as "rs" or "CronTab.stable.example.com".
 func ParseType(qualified string) Type {
 	kind, group, _ := strings.Cut(qualified, ".")
 	return typeOf(group, kind)
@@ -139,17 +141,17 @@ func typeOf(group, kind string) Type {
 	return Type(kind)
 }
 
-// Equal tells whether Clouddriver takes two types for the same: case does not count.
+// Equal reports whether two types are the same to Clouddriver, which ignores case.
 func (t Type) Equal(other Type) bool { return strings.EqualFold(string(t), string(other)) }
 
-// Native tells whether Clouddriver knows the kind by name: its core agent is the one that would cache it.
+// Native reports whether Clouddriver recognizes the kind by name, so that its core caching agent would cache it.
 func (t Type) Native() bool {
 	_, ok := spinnakerKinds[t]
 	return ok
 }
 
-// SpinnakerKind returns the group that Clouddriver's global kind map (KubernetesSpinnakerKindMap) has for the type. The
-// spinnakerKind of an account's customResources changes what its handlers do, not what is cached.
+// SpinnakerKind returns the type's category in Clouddriver's global KubernetesSpinnakerKindMap. The spinnakerKind in an
+// account's customResources affects only handlers, not the cache.
 func (t Type) SpinnakerKind() SpinnakerKind {
 	if k := spinnakerKinds[t]; k != noHandler {
 		return k
@@ -157,11 +159,11 @@ func (t Type) SpinnakerKind() SpinnakerKind {
 	return Unclassified
 }
 
-// logical tells whether the type is one of the two that are not kinds.
+// isLogical reports whether the type is Applications or Clusters.
 func (t Type) isLogical() bool { return t == Applications || t == Clusters }
 
-// NativeTypes returns the kinds that Clouddriver has a handler for, sorted: what its cacheAll caches beside custom
-// resources.
+// NativeTypes returns the sorted kinds that Clouddriver has a handler for. Its cacheAll setting caches these kinds and
+// custom resources.
 func NativeTypes() []Type {
 	types := make([]Type, 0, len(builtinKinds))
 	for _, n := range builtinKinds {
@@ -172,8 +174,7 @@ func NativeTypes() []Type {
 	return types
 }
 
-// DefaultTypes returns the kinds that stock Clouddriver caches unless it is configured otherwise
-// (KubernetesCachingAgent.SPINNAKER_UI_KINDS), sorted.
+// DefaultTypes returns the sorted kinds that Clouddriver caches by default (KubernetesCachingAgent.SPINNAKER_UI_KINDS).
 func DefaultTypes() []Type {
 	var types []Type
 	for _, n := range builtinKinds {

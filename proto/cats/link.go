@@ -6,11 +6,12 @@ import (
 	"slices"
 )
 
-// Link is one row of cats_v1_<From.Type>_rel: From's relationships of type To.Type hold To.
+// Link is one row of cats_v1_<From.Type>_rel. It adds To to the relationships of From.
 type Link struct{ From, To Key }
 
-// ID returns the uuid column: 26 characters of 0-9A-V, the first 10 from the account, so that an account's links stay
-// together in the primary key, the other 16 from the link. Digest takes the last 12 (60 bits).
+// ID returns the value of the uuid column, which is 26 characters from 0-9A-V. The first 10 are a hash of the account,
+// so that an account's links are adjacent in the primary key. The other 16 are a hash of the link. Digest uses the last
+// 12 (60 bits).
 func (l Link) ID(account string) string {
 	var h linkHasher
 	h.reset(account)
@@ -18,7 +19,7 @@ func (l Link) ID(account string) string {
 	return string(id[:])
 }
 
-// LinkID is Link.ID for a link's two ids as its row holds them.
+// LinkID is like Link.ID, but takes the two row IDs that are stored in the link's row.
 func LinkID(account, id, relID string) string {
 	var h linkHasher
 	h.reset(account)
@@ -30,13 +31,13 @@ func LinkID(account, id, relID string) string {
 
 const base32Hex = "0123456789ABCDEFGHIJKLMNOPQRSTUV"
 
-// linkHash is the part of a link's id that the account does not decide: 80 bits, big-endian.
+// linkHash is the part of a link's ID that follows the account prefix: 80 bits, big-endian.
 type linkHash [10]byte
 
-// digest is what a link adds to its group's digest.
+// digest returns the link's contribution to its group's digest.
 func (h linkHash) digest() uint64 { return binary.BigEndian.Uint64(h[2:]) & (1<<60 - 1) }
 
-// linkHasher computes ids of links of one account without allocating.
+// linkHasher computes the link IDs of one account without allocating.
 type linkHasher struct {
 	account string
 	prefix  [10]byte
@@ -70,7 +71,8 @@ func (h *linkHasher) id(sum linkHash) (id [26]byte) {
 	return id
 }
 
-// hashLabels appends a hash of each label in a namespace, sorted: sets of labels are compared by these.
+// hashLabels appends a hash of each label and its namespace to dst, and sorts the result. Label sets are compared by
+// these hashes.
 func hashLabels(dst []uint64, namespace string, labels map[string]any) []uint64 {
 	var buffer [256]byte
 	for key, v := range labels {

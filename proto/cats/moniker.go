@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Annotations that the format reads (KubernetesManifestAnnotater).
+// Annotations that affect rendering (see KubernetesManifestAnnotater).
 const (
 	annotationApplication = "moniker.spinnaker.io/application"
 	annotationCluster     = "moniker.spinnaker.io/cluster"
@@ -19,26 +19,26 @@ const (
 	annotationLastApplied = "kubectl.kubernetes.io/last-applied-configuration"
 )
 
-// text is a string that may be absent, which differs from empty.
+// optionalString distinguishes an unset string from an empty string.
 type optionalString struct {
 	value string
 	ok    bool
 }
 
-// number is an integer that may be absent.
+// optionalInt is an integer that may be unset.
 type optionalInt struct {
 	value int32
 	ok    bool
 }
 
-// moniker is what an object belongs to in Spinnaker's eyes.
+// moniker is Spinnaker's naming metadata for an object.
 type moniker struct {
 	app, cluster, detail, stack optionalString
 	sequence                    optionalInt
 }
 
-// monikerOf reads the annotations and, where they are silent, the name. An annotation that cannot be read leaves its
-// field absent, as in Clouddriver: the name does not step in.
+// monikerOf derives a moniker from the annotations, and from the name where an annotation is missing. As in
+// Clouddriver, an invalid annotation leaves its field unset instead of falling back to the name.
 func monikerOf(t Type, name string, annotations map[string]any) moniker {
 	parsed := parseName(name)
 	m := moniker{
@@ -55,7 +55,7 @@ func monikerOf(t Type, name string, annotations map[string]any) moniker {
 	return m
 }
 
-// annotatedText reads a string that Clouddriver wrote plainly, or once upon a time in JSON's quotes.
+// stringAnnotation reads a string annotation. Older Clouddriver versions wrote the value as a quoted JSON string.
 func stringAnnotation(annotations map[string]any, key string, fallback optionalString) optionalString {
 	value, ok := annotations[key].(string)
 	if !ok {
@@ -70,8 +70,8 @@ func stringAnnotation(annotations map[string]any, key string, fallback optionalS
 	return optionalString{}
 }
 
-// annotatedNumber reads what Jackson accepts as an Integer: a number, of which the fraction is cut, or a quoted
-// integer.
+// intAnnotation reads an annotation as Jackson reads an Integer: either a number, whose fraction is truncated, or a
+// quoted integer.
 func intAnnotation(annotations map[string]any, key string, fallback optionalInt) optionalInt {
 	value, ok := annotations[key].(string)
 	if !ok {
@@ -90,8 +90,8 @@ func intAnnotation(annotations map[string]any, key string, fallback optionalInt)
 	return optionalInt{}
 }
 
-// ignored tells whether the object asks not to be cached, in what Jackson accepts as a Boolean. An annotation that is
-// none makes stock Clouddriver fail to cache the whole account; here it counts as false.
+// isCachingIgnored reports whether the object opts out of caching. It parses the annotation as Jackson parses a
+// Boolean. An invalid value counts as false, whereas Clouddriver's built-in provider fails to cache the whole account.
 func isCachingIgnored(annotations map[string]any) bool {
 	value, ok := annotations[annotationIgnore].(string)
 	if !ok {
@@ -109,8 +109,8 @@ func isCachingIgnored(annotations map[string]any) bool {
 	return false
 }
 
-// scalar reads the JSON string, number or word at the beginning of a text as Jackson does, which looks no further than
-// a string's closing quote or the space after a word. What is none of these gives nil.
+// parseJSONScalar parses the JSON string, number or boolean at the start of s. Like Jackson, it ignores anything after
+// a string's closing quote or after the space that ends a token. It returns nil for any other input.
 func parseJSONScalar(s string) any {
 	s = strings.TrimLeft(s, " \t\r\n")
 	if !strings.HasPrefix(s, `"`) {
@@ -140,14 +140,14 @@ func parseJSONScalar(s string) any {
 	return nil
 }
 
-// parsedName is what a name alone tells.
+// parsedName holds the moniker fields that can be derived from a name.
 type parsedName struct {
 	app, cluster optionalString
 	sequence     optionalInt
 }
 
-// parseName follows com.netflix.frigga.Names ("app-stack-detail-v003") and, for names that begin with "system:",
-// Clouddriver's KubernetesResourceAwareNames. A name of another shape tells nothing.
+// parseName parses a name like com.netflix.frigga.Names ("app-stack-detail-v003") or, if it starts with "system:", like
+// Clouddriver's KubernetesResourceAwareNames. It returns the zero value for any other format.
 func parseName(name string) parsedName {
 	if strings.Trim(name, javaWhitespace) == "" {
 		return parsedName{}
@@ -170,10 +170,10 @@ func parseName(name string) parsedName {
 	return parsedName{app: optionalString{app, true}, cluster: optionalString{cluster, true}, sequence: sequence}
 }
 
-// javaSpace is what String.trim removes.
+// javaWhitespace holds the characters that Java's String.trim removes.
 const javaWhitespace = "\x00\x01\x02\x03\x04\x05\x06\x07\x08\t\n\x0b\x0c\r\x0e\x0f\x10\x11\x12\x13\x14\x15\x16\x17\x18\x19\x1a\x1b\x1c\x1d\x1e\x1f "
 
-// cutPush cuts "-v003" (three to six digits) from a name.
+// cutVersionSuffix removes a suffix such as "-v003" (three to six digits) from a name, and returns its number.
 func cutVersionSuffix(name string) (string, optionalInt) {
 	dash := strings.LastIndexByte(name, '-')
 	if dash < 0 {

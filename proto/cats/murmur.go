@@ -5,8 +5,8 @@ import (
 	"math/bits"
 )
 
-// murmur3 is MurmurHash3 x64 128 bits with seed 0, little-endian as Guava prints it. Clouddriver shortens names with
-// it.
+// murmur3 returns the 128-bit x64 MurmurHash3 of data with seed 0, in Guava's little-endian byte order. Clouddriver
+// uses it to shorten names.
 func murmur3(data []byte) [16]byte {
 	const c1, c2 = 0x87c37b91114253d5, 0x4cf5ad432745937f
 	mix1 := func(k uint64) uint64 { return bits.RotateLeft64(k*c1, 31) * c2 }

@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// MaximumTableNamespace is the longest sql.table-namespace that Clouddriver starts with.
+// MaximumTableNamespace is the maximum length of sql.table-namespace with which Clouddriver can start.
 const MaximumTableNamespace = 38
 
-// Limits of Clouddriver's SqlConstraints for MySQL.
+// Limits from Clouddriver's SqlConstraints for MySQL.
 const (
 	maxTableNameLength = 64
 	maxAgentNameLength = 127
 )
 
-// AgentName returns the value of the agent column for rows of a type: the agent that stock Clouddriver's polling would
-// use with one cache thread, so that changing between the two finds the same rows. custom says that the account's
-// customResources list the kind.
+// AgentName returns the value of the agent column for rows of a type. It is the name of the caching agent that the
+// built-in provider would use with one cache thread, so that the same rows are found after switching providers. Set
+// custom if the account's customResources list the kind.
 func AgentName(account string, t Type, custom bool) string {
 	switch {
 	case custom:
@@ -29,13 +29,14 @@ func AgentName(account string, t Type, custom bool) string {
 	}
 }
 
-// RelAgentName returns the value of the rel_agent column for links to a type, "pod:account/KubernetesCore…".
+// RelAgentName returns the value of the rel_agent column for links to a type, such as "pod:account/KubernetesCore…".
 func RelAgentName(account string, to Type, custom bool) string {
 	return shortenAgentName(string(to) + ":" + AgentName(account, to, custom))
 }
 
-// TableName returns the table of a type's rows, or of the links from it (SqlNames.checkTableName). namespace is
-// Clouddriver's sql.table-namespace, mostly "", at most MaximumTableNamespace long.
+// TableName returns the name of the table for a type's rows or, if rel is true, for its links
+// (SqlNames.checkTableName). namespace is Clouddriver's sql.table-namespace, which is usually empty and at most
+// MaximumTableNamespace characters long.
 func TableName(namespace string, t Type, rel bool) string {
 	base, suffix := "cats_v1_", ""
 	if namespace != "" {
@@ -52,7 +53,7 @@ func shortenTableName(base, name, suffix string) string {
 		return base + name + suffix
 	}
 	hash := murmurHex(name + suffix)[:16]
-	// Clouddriver keeps one character more than it counts, so that a shortened name is as long as the limit.
+	// Clouddriver keeps available+1 characters, so a shortened name is exactly as long as the limit.
 	available := maxTableNameLength - len(base) - len(suffix) - len(hash) - 1
 	if available >= 0 {
 		return base + truncate(name, available+1) + hash + suffix
@@ -60,11 +61,12 @@ func shortenTableName(base, name, suffix string) string {
 	if available += len(suffix); available >= 0 {
 		return base + truncate(name, available+1) + hash
 	}
-	// Clouddriver does not start with such a namespace; the name stays unique and MySQL refuses it.
+	// Clouddriver cannot start with such a namespace. Return a unique name, which MySQL rejects as too long.
 	return base + hash + suffix
 }
 
-// sanitize replaces what is not [A-Za-z0-9_]; Clouddriver replaces each UTF-16 unit.
+// sanitizeTableName replaces characters outside [A-Za-z0-9_] with underscores. Clouddriver replaces each UTF-16 code
+// unit.
 func sanitizeTableName(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '_' || r >= '0' && r <= '9' || r >= 'A' && r <= 'Z' || r >= 'a' && r <= 'z' {
@@ -74,8 +76,8 @@ func sanitizeTableName(s string) string {
 	}, s)
 }
 
-// shortenAgent is SqlNames.checkAgentName: a long name keeps its beginning, in any case what is before a colon, and
-// ends in its hash.
+// shortenAgentName mirrors SqlNames.checkAgentName. It truncates a long name, always keeping the part before the first
+// colon, and appends the name's hash.
 func shortenAgentName(agent string) string {
 	if utf16Length(agent) <= maxAgentNameLength {
 		return agent
@@ -83,7 +85,7 @@ func shortenAgentName(agent string) string {
 	hash := murmurHex(agent)
 	colon := strings.IndexByte(agent, ':')
 	if colon > maxAgentNameLength-2 {
-		colon = -1 // Clouddriver refuses such a type
+		colon = -1 // Clouddriver rejects such a type
 	}
 	keep := max(maxAgentNameLength-len(hash)-1, colon) + 1
 	hashLength := min(len(hash), maxAgentNameLength-colon-1)
@@ -92,7 +94,7 @@ func shortenAgentName(agent string) string {
 
 func truncate(s string, n int) string { return s[:min(n, len(s))] }
 
-// murmurHex is Guava's Hashing.murmur3_128() in hexadecimal.
+// murmurHex returns Guava's Hashing.murmur3_128() of s in hexadecimal.
 func murmurHex(s string) string {
 	sum := murmur3([]byte(s))
 	return hex.EncodeToString(sum[:])

@@ -9,23 +9,24 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// object is what the format reads of a Kubernetes object. Its strings and maps belong to the caller.
+// object holds the fields of a Kubernetes object that rendering needs. The caller owns its strings and maps.
 type object struct {
 	key         Key
 	apiVersion  string
 	raw, meta   map[string]any
 	annotations map[string]any
 	moniker     moniker
-	// What the object itself names: these stand inline in its body.
+	// owners and involved are references that appear inline in the body.
 	owners   []Key
-	involved Key // an event's subject; zero Key for none
-	// Application and cluster, if the object is a member; zero Key otherwise.
+	involved Key // an Event's involvedObject, or the zero Key
+	// app and cluster are the application and cluster that the object belongs to, or the zero Key.
 	app, cluster Key
-	// Services that an ingress or stateful set names, in its namespace.
+	// services lists the Services in the same namespace that an Ingress or StatefulSet references.
 	services []string
-	// It names more owners or services than are related to it.
+	// tooManyReferences is true if owners or services was truncated to maxReferences.
 	tooManyReferences bool
-	// A service's selector, or the labels of a replica set's pod template: hashes of namespace, key and value, sorted.
+	// selector is a Service's selector, and labels are the pod template labels of a ReplicaSet. Both come from
+	// hashLabels.
 	selector, labels []uint64
 }
 
@@ -83,14 +84,14 @@ func (inv *Inventory) parse(obj map[string]any) (*object, error) {
 	return o, nil
 }
 
-// maximumNamed is how many owners, and how many services, an object is related to. Each costs a record, and time in
-// which the agent does nothing else; an object of etcd's largest size can name 25,000.
+// maxReferences limits the owners, and separately the Services, that are linked to one object. Each reference costs a
+// record and time during which the agent is blocked, and an object of etcd's maximum size can hold 25,000.
 const maxReferences = limits.Named
 
-// ErrTooMany says that an object is cached, but not related to all that it names.
+// ErrTooMany means that an object was cached, but some of its references were not linked.
 var ErrTooMany = errors.New("too many references")
 
-// distinct sorts a list, takes out repetitions, and what is beyond the limit.
+// dedupeAndLimit sorts a list, removes duplicates and truncates it to maxReferences.
 func dedupeAndLimit[T comparable](o *object, list []T, compare func(a, b T) int) []T {
 	if len(list) < 2 {
 		return list
@@ -101,7 +102,7 @@ func dedupeAndLimit[T comparable](o *object, list []T, compare func(a, b T) int)
 	return list[:min(len(list), maxReferences)]
 }
 
-// problem returns why an object's row lacks relations.
+// referenceError returns an error if some of the object's references were dropped.
 func (o *object) referenceError() error {
 	if !o.tooManyReferences {
 		return nil
@@ -109,8 +110,8 @@ func (o *object) referenceError() error {
 	return fmt.Errorf("%w: %s refers to more than %d owners and Services, and the additional relationships are not cached", ErrTooMany, o.key, maxReferences)
 }
 
-// readOwners follows KubernetesCacheDataConverter.ownerReferenceRelationships: owners are looked for in the object's
-// own namespace, also those that have none.
+// readOwners mirrors KubernetesCacheDataConverter.ownerReferenceRelationships, which looks up every owner in the
+// object's namespace, even a cluster-scoped owner.
 func (o *object) readOwners() error {
 	references, ok := o.meta["ownerReferences"].([]any)
 	if !ok && o.meta["ownerReferences"] != nil {
@@ -129,7 +130,7 @@ func (o *object) readOwners() error {
 	return nil
 }
 
-// readMembership follows KubernetesCacheDataConverter.addLogicalRelationships.
+// readMembership sets the object's application and cluster, like KubernetesCacheDataConverter.addLogicalRelationships.
 func (o *object) readMembership(allKinds bool) {
 	kind := o.key.Type.SpinnakerKind()
 	isServerGroup := kind == ServerGroups || kind == ServerGroupManagers
@@ -146,7 +147,7 @@ func (o *object) readMembership(allKinds bool) {
 	}
 }
 
-// readReferences reads what the handlers of Clouddriver's kinds relate (their addRelationships).
+// readReferences reads the kind-specific references that Clouddriver's handlers use in addRelationships.
 func (o *object) readReferences() {
 	spec, _ := o.raw["spec"].(map[string]any)
 	switch o.key.Type {
@@ -167,7 +168,7 @@ func (o *object) readReferences() {
 	}
 }
 
-// readIngress reads the shapes of networking.k8s.io/v1 and of the versions before it.
+// readIngress reads the backends of an Ingress in networking.k8s.io/v1 or an earlier version.
 func (o *object) readIngress(spec map[string]any) {
 	o.addBackend(spec["defaultBackend"])
 	o.addBackend(spec["backend"])
@@ -183,7 +184,7 @@ func (o *object) readIngress(spec map[string]any) {
 	}
 }
 
-// addBackend adds the service of a backend; one that names another resource has none.
+// addBackend adds the Service of an Ingress backend. A resource backend has no Service.
 func (o *object) addBackend(v any) {
 	backend, _ := v.(map[string]any)
 	s, _ := backend["service"].(map[string]any)
@@ -197,7 +198,7 @@ func (o *object) addService(v any) {
 	}
 }
 
-// readInvolved follows KubernetesEventHandler: the subject is looked for in the event's namespace.
+// readInvolvedObject mirrors KubernetesEventHandler, which looks up the involved object in the Event's namespace.
 func (o *object) readInvolvedObject() {
 	reference, _ := o.raw["involvedObject"].(map[string]any)
 	apiVersion, _ := reference["apiVersion"].(string)

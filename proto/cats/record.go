@@ -2,31 +2,31 @@ package cats
 
 import "strings"
 
-// record is what an inventory knows of one row: of an object that was Put, of an application or cluster with members,
-// or of one that others only refer to.
+// record is an inventory's state for one row. It represents an object that was Put, an application or cluster with
+// members, or a row that is only referenced by other records.
 type record struct {
 	table      *table
-	path       string // Key.path; the scope ends at slash
+	path       string // Key.rawPath; the scope ends at slashIndex
 	slashIndex int32
-	// Rows that make an application or cluster exist.
+	// memberCount is the number of rows that keep an application or cluster alive.
 	memberCount int32
 	hash        uint64 // first 64 bits of the body's SHA-256
-	// What this record states, and what others state about it.
+	// outEdges and inEdges are linked lists of the references from and to this record.
 	outEdges, inEdges *edge
 	extra             *recordExtra
-	generation        uint32 // the table's generation when it was last Put
+	generation        uint32 // the table's generation at the last Put
 	present           bool   // the object exists, or the application or cluster has members
-	written           bool   // its row is written
-	inFoldIndex       bool   // it is among the table family's folded names
-	idTooLong         bool   // its id does not fit
+	written           bool   // the row is written to the tables
+	inFoldIndex       bool   // the record is in its family's byFoldedPath index
+	idTooLong         bool   // the ID exceeds MaximumIDLength
 }
 
-// more holds what few records need.
+// recordExtra holds the fields that few records need.
 type recordExtra struct {
-	// A service's selector or a replica set's labels (hashLabels), while they are indexed.
+	// selector and labels hold the hashes of a Service's selector or a ReplicaSet's labels while the record is indexed.
 	selector, labels []uint64
-	indexLabel       uint64 // the selector's entry by which the service is indexed
-	// The body of a row that is not written because another of the same folded name is.
+	indexLabel       uint64 // the selector label under which the Service is indexed
+	// body is the body of a row that is held back by an ID collision.
 	body []byte
 }
 
@@ -34,10 +34,10 @@ func (r *record) key() Key {
 	return Key{Type: r.table.typ, Scope: unescapeScope(r.path[:r.slashIndex]), Name: r.path[r.slashIndex+1:]}
 }
 
-// outPath is Key.Path.
+// entryKey returns the record's Key.Path.
 func (r *record) entryKey() string { return strings.ReplaceAll(r.path, ";", ":") }
 
-// edge is a relation that the record from states about the record to.
+// edge is a reference from one record to another.
 type edge struct {
 	from, to       *record
 	nextOut        *edge
@@ -48,22 +48,22 @@ type edge struct {
 type edgeKind uint8
 
 const (
-	// Inline in from's body; the way back is a link.
+	// These edges appear inline in the source's body. Only the reverse direction is a link.
 	edgeOwner      edgeKind = iota + 1
-	edgeInvolved            // an event and its subject
-	edgeApp                 // counts as a member
-	edgeCluster             // counts as a member
-	edgeClusterApp          // a cluster and its application
-	// Both directions are links.
-	edgeService  // an ingress or stateful set and a service
-	edgeSelector // a replica set and a service that selects its pods
+	edgeInvolved            // from an Event to its involved object
+	edgeApp                 // from a member to its application
+	edgeCluster             // from a member to its cluster
+	edgeClusterApp          // from a cluster to its application
+	// These edges are links in both directions.
+	edgeService  // from an Ingress or StatefulSet to a Service
+	edgeSelector // from a ReplicaSet to a Service that selects its pods
 )
 
 func (k edgeKind) isInline() bool     { return k < edgeService }
 func (k edgeKind) isMembership() bool { return k == edgeApp || k == edgeCluster }
 
-// holds tells whether the edge's links may be written: while both rows are, and as in stock Clouddriver only between
-// kinds that one caching agent loads. Applications and clusters belong to every agent.
+// isActive reports whether the edge's links may be written. Both rows must be written and, as in the built-in provider,
+// both kinds must belong to the same caching agent. Applications and clusters belong to every caching agent.
 func (e *edge) isActive() bool {
 	if !e.from.written || !e.to.written {
 		return false
@@ -73,9 +73,9 @@ func (e *edge) isActive() bool {
 
 func (e *edge) isMembership() bool { return e.kind.isMembership() }
 
-// edgesTo lists what a record states about another one, some of it twice. Each such edge is among those that leave the
-// one and among those that reach the other: it reads both lists at once, and the shorter one ends it. A popular record
-// has many that come in, and an odd one many that go out.
+// edgesTo iterates over the edges from r to another record, and may yield an edge twice. Each such edge is in both r's
+// outgoing list and the target's incoming list. Either list can be long, so it walks both in step and stops at the end
+// of the shorter list.
 func (r *record) edgesTo(to *record) func(func(*edge) bool) {
 	return func(yield func(*edge) bool) {
 		for out, in := r.outEdges, to.inEdges; out != nil && in != nil; out, in = out.nextOut, in.nextIn {
@@ -86,7 +86,7 @@ func (r *record) edgesTo(to *record) func(func(*edge) bool) {
 	}
 }
 
-// linked tells whether the link from x to y is to be written.
+// shouldLink reports whether the link from x to y should be written.
 func shouldLink(x, y *record) bool {
 	want := false
 	for e := range x.edgesTo(y) {
@@ -137,7 +137,7 @@ func (r *record) removeEdge(e *edge) {
 // table holds the records of one type.
 type table struct {
 	typ        Type
-	isCore     bool // loaded by stock Clouddriver's core agent, other kinds by that for custom resources
+	isCore     bool // cached by Clouddriver's core agent rather than its custom resource agent
 	family     *tableFamily
 	records    map[string]*record // by path
 	rows       digest
@@ -147,16 +147,16 @@ type table struct {
 	watched    bool
 }
 
-// digest sums up a group.
+// digest is a group's item count and the XOR of its hashes.
 type digest struct{ count, xor uint64 }
 
 func (d *digest) add(hash uint64)    { d.count++; d.xor ^= hash }
 func (d *digest) remove(hash uint64) { d.count--; d.xor ^= hash }
 
-// pair is a possible link.
+// recordPair holds the two ends of a potential link.
 type recordPair struct{ from, to *record }
 
-// linkGroup holds what is known of the links from one type to another.
+// linkGroup tracks the links from one type to another.
 type linkGroup struct {
 	links  digest
 	cursor *linkCursor

@@ -2,12 +2,12 @@ package cats
 
 import "slices"
 
-// selectorIndex finds the replica sets that a service selects, and the services that select a replica set, in time that
-// depends on how many there are to find. Labels are hashes that include the namespace (hashLabels).
+// selectorIndex finds the ReplicaSets that a Service selects, and the Services that select a ReplicaSet, without
+// scanning all of them. Labels are hashes that include the namespace (see hashLabels).
 type selectorIndex struct {
-	// Services by the one entry of their selector that the fewest others are filed under.
+	// services indexes each Service under one label of its selector: the label that had the fewest Services.
 	services map[uint64][]*record
-	// Replica sets by each label of their pod template.
+	// replicaSets indexes each ReplicaSet under every label of its pod template.
 	replicaSets map[uint64][]*record
 }
 
@@ -15,7 +15,7 @@ func newSelectorIndex() selectorIndex {
 	return selectorIndex{make(map[uint64][]*record), make(map[uint64][]*record)}
 }
 
-// update files r under what its object says now and connects it with what it matches.
+// update reindexes r from its object and connects it to its matches.
 func (x *selectorIndex) update(inv *Inventory, r *record, o *object) {
 	switch r.table.typ {
 	case service:
@@ -43,7 +43,7 @@ func (x *selectorIndex) update(inv *Inventory, r *record, o *object) {
 	}
 }
 
-// remove takes a deleted object out.
+// remove deletes a record from the index and disconnects the ReplicaSets that it selects.
 func (x *selectorIndex) remove(inv *Inventory, r *record) {
 	if r.table.typ != service && r.table.typ != replicaSet {
 		return
@@ -98,7 +98,7 @@ func removeFromIndex(index map[uint64][]*record, label uint64, r *record) {
 	index[label] = list[:last]
 }
 
-// connectService makes a service's edges those of the replica sets that it selects.
+// connectService updates a Service's edges to match the ReplicaSets that it selects.
 func (x *selectorIndex) connectService(inv *Inventory, r *record) {
 	selected := make(map[*record]bool)
 	selector := r.selector()
@@ -131,7 +131,7 @@ func (x *selectorIndex) connectService(inv *Inventory, r *record) {
 	}
 }
 
-// connectReplicaSet makes a replica set's edges those of the services that select it.
+// connectReplicaSet updates a ReplicaSet's edges to match the Services that select it.
 func (x *selectorIndex) connectReplicaSet(inv *Inventory, r *record) {
 	labels := r.labels()
 	selecting := make(map[*record]bool)
@@ -172,7 +172,7 @@ func (r *record) labels() []uint64 {
 	return r.extra.labels
 }
 
-// subset tells whether all of a are in b; both are sorted.
+// isSubset reports whether b contains every element of a. Both must be sorted.
 func isSubset(a, b []uint64) bool {
 	for _, v := range a {
 		for len(b) > 0 && b[0] < v {
