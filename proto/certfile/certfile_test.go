@@ -147,7 +147,7 @@ func TestWhatIsSwappedInIsUsedAndWhatMakesNoSenseIsNot(t *testing.T) {
 			t.Helper()
 			time.Sleep(2 * time.Second)
 			if got := pair.Get().Leaf.Subject.CommonName; got != want {
-				t.Errorf("shows %s, want %s", got, want)
+				t.Errorf("got certificate %s, want %s", got, want)
 			}
 			if err := pair.Problem(); (err != nil) != problem {
 				t.Errorf("problem: %v", err)
@@ -170,7 +170,7 @@ func TestWhatIsSwappedInIsUsedAndWhatMakesNoSenseIsNot(t *testing.T) {
 		t.Error("no pool")
 	}
 	if _, err := certfile.OpenPool(filepath.Join(dir, "tls.key")); err == nil {
-		t.Error("a key was taken for CAs")
+		t.Error("OpenPool accepted a key file")
 	}
 }
 

@@ -98,12 +98,12 @@ func TestRevocationListsAreReadAnewAndOnlyThoseOfTheCAsCount(t *testing.T) {
 		shows(true, false, false, false)
 		version := r.Version()
 		if r.Version() != version {
-			t.Error("another version of the same content")
+			t.Error("the version changed, but the content did not")
 		}
 		save(lists, one.revokes(7, 8)) // in DER
 		shows(true, true, false, false)
 		if r.Version() == version {
-			t.Error("the same version of other content")
+			t.Error("the content changed, but the version did not")
 		}
 		save(lists, block("X509 CRL", stranger.revokes())) // would free all
 		shows(true, true, false, true)
@@ -118,7 +118,7 @@ func TestRevocationListsAreReadAnewAndOnlyThoseOfTheCAsCount(t *testing.T) {
 			block("CERTIFICATE", late.certificate.Raw))
 		shows(true, false, false, false)
 		if _, revoked := r.Since(late.leaf(7)); !revoked {
-			t.Error("what a CA revoked before it was believed counts for nothing")
+			t.Error("a CRL loaded before its CA was trusted is still ignored")
 		}
 		if next := r.NextUpdate(); time.Until(next) > time.Hour || next.Before(time.Now()) {
 			t.Errorf("next update %s", next)
@@ -152,7 +152,7 @@ func FuzzRevocations(f *testing.F) {
 			t.Fatal(err)
 		}
 		if _, err := certfile.OpenRevocations(file, pool); err == nil {
-			t.Error("a list that no CA signed was taken")
+			t.Error("accepted a CRL that no trusted CA signed")
 		}
 	})
 }

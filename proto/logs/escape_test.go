@@ -56,6 +56,6 @@ func TestAJSONDocumentSaysTheSameWithoutSteeringATerminal(t *testing.T) {
 		t.Errorf("%q became %q", before, after)
 	}
 	if i := strings.IndexFunc(string(shown), func(r rune) bool { return r != '\n' && !unicode.IsPrint(r) }); i >= 0 {
-		t.Errorf("it steers a terminal: %q", shown)
+		t.Errorf("output contains control characters: %q", shown)
 	}
 }

@@ -80,7 +80,7 @@ func TestEachAccountsOwnLogIsHeldBackByItself(t *testing.T) {
 		if strings.Contains(line, "other") || strings.Contains(line, "session") ||
 			strings.Count(line, `"account"`) != 1 || !strings.Contains(line, `"region":"eu"`) ||
 			!strings.Contains(line, `"held_back":1`) {
-			t.Fatalf("what was held back is told as %s", line)
+			t.Fatalf("unexpected summary of suppressed lines: %s", line)
 		}
 	}
 }
@@ -111,7 +111,7 @@ func TestTheLevelChangesWhileTheProcessRuns(t *testing.T) {
 		t.Error("the tail is not what was written")
 	}
 	if none := logs.Of(slog.New(slog.DiscardHandler)); none.Level() != "" || none.Tail() != nil {
-		t.Error("a log of another make has no control")
+		t.Error("want no Control for a logger that New did not create")
 	}
 }
 

@@ -75,7 +75,7 @@ func TestEachKindOfKeySignsWhatItsCertificateVerifiesAndNothingElse(t *testing.T
 		}
 	}
 	if _, err := proof.Sign("no key", nil); err == nil {
-		t.Error("a text signed")
+		t.Error("Sign accepted a string as a key")
 	}
 }
 
@@ -86,8 +86,8 @@ func TestNoProofIsGoodForAnotherNonceSessionPinOrPurpose(t *testing.T) {
 		"answer": proof.Answer(a, b, "s", "p"), "other agent nonce": proof.Answer(b, b, "s", "p"),
 		"other bridge nonce": proof.Answer(a, a, "s", "p"),
 		"other session":      proof.Answer(a, b, "t", "p"), "other pin": proof.Answer(a, b, "s", "q"),
-		"a border that moves": proof.Answer(a, b, "sp", ""),
-		"challenge":           proof.Challenge(a, b, "s"), "the answer without a pin": proof.Answer(a, b, "s", ""),
+		"shifted field boundary": proof.Answer(a, b, "sp", ""),
+		"challenge":              proof.Challenge(a, b, "s"), "the answer without a pin": proof.Answer(a, b, "s", ""),
 	} {
 		if other, there := seen[string(message)]; there {
 			t.Errorf("%s is the same as %s", name, other)
@@ -115,13 +115,13 @@ func TestAPinnedChainStandsAClockThatIsAnHourOff(t *testing.T) {
 	}
 	former := proof.Pin(chain[0])
 	if pin := proof.Pinned(chain[1:], former+", "+strings.ToUpper(proof.Pin(ca))); pin != proof.Pin(ca) {
-		t.Errorf("of two CAs while one takes the other's place, the bridge's is %q", pin)
+		t.Errorf("with two pins, Pinned returned %q, want the bridge's CA", pin)
 	}
 	if pin := proof.Pinned(chain[1:], former); pin != "" {
 		t.Errorf("%q is not of the chain", pin)
 	}
 	if err := proof.VerifyPinned(chain, proof.Pin(chain[0]), "another", now); err == nil {
-		t.Error("another name was taken")
+		t.Error("accepted a certificate for another name")
 	}
 	if err := proof.VerifyPinned(chain[:1], proof.Pin(ca), "bridge", now); !errors.Is(err, proof.ErrPin) {
 		t.Error(err)
@@ -131,7 +131,7 @@ func TestAPinnedChainStandsAClockThatIsAnHourOff(t *testing.T) {
 func TestChainsThatAreNoneAreRefused(t *testing.T) {
 	for _, raw := range [][][]byte{nil, {[]byte("x")}, make([][]byte, 9)} {
 		if _, err := proof.ParseChain(raw); err == nil {
-			t.Errorf("%d certificates were taken", len(raw))
+			t.Errorf("accepted %d invalid certificates", len(raw))
 		}
 	}
 }
