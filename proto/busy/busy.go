@@ -22,4 +22,4 @@ func New(prefix, loop string) Loop {
 }
 
 // Since counts work that began then and has ended now.
-func (l Loop) Since(began time.Time) { l.Add(max(time.Since(began), 0).Seconds()) }
+func (l Loop) Since(start time.Time) { l.Add(max(time.Since(start), 0).Seconds()) }

@@ -15,8 +15,8 @@ func Example() {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(loop)
 
-	began := time.Now() // there is work
-	loop.Since(began)   // it is done
+	start := time.Now() // there is work
+	loop.Since(start)   // it is done
 
 	families, err := registry.Gather()
 	fmt.Println(families[0].GetName(), err)

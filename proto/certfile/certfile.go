@@ -47,8 +47,8 @@ func Parse(certificates, key, password []byte) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	public, comparable := private.Public().(interface{ Equal(x crypto.PublicKey) bool })
-	if !comparable || !public.Equal(out.Leaf.PublicKey) {
+	public, ok := private.Public().(interface{ Equal(x crypto.PublicKey) bool })
+	if !ok || !public.Equal(out.Leaf.PublicKey) {
 		return nil, errors.New("the private key does not match the first certificate")
 	}
 	out.PrivateKey = private
@@ -106,20 +106,20 @@ func parseBlock(block *pem.Block, password []byte) (any, error) {
 		return key, nil
 	case "RSA PRIVATE KEY":
 		key, err := x509.ParsePKCS1PrivateKey(der)
-		return key, damaged(err)
+		return key, redactParseError(err)
 	case "EC PRIVATE KEY":
 		key, err := x509.ParseECPrivateKey(der)
-		return key, damaged(err)
+		return key, redactParseError(err)
 	case "PRIVATE KEY":
 		key, err := x509.ParsePKCS8PrivateKey(der)
-		return key, damaged(err)
+		return key, redactParseError(err)
 	}
 	return nil, fmt.Errorf(
 		"unsupported PEM private key type %q; convert the key with \"openssl pkcs8 -topk8\"", block.Type)
 }
 
 // damaged words an error without what the file holds.
-func damaged(err error) error {
+func redactParseError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -138,15 +138,15 @@ type Files struct {
 
 // Pair is a certificate with its key in files.
 type Pair struct {
-	files Files
-	watch watched
-	value *tls.Certificate
+	files       Files
+	watcher     fileWatcher
+	certificate *tls.Certificate
 }
 
 // Open reads the files for the first time.
 func Open(files Files) (*Pair, error) {
-	p := &Pair{files: files, watch: watched{names: []string{files.Certificate, files.Key, files.CA}}}
-	if err := p.watch.look(time.Now(), p.read); err != nil {
+	p := &Pair{files: files, watcher: fileWatcher{paths: []string{files.Certificate, files.Key, files.CA}}}
+	if err := p.watcher.poll(time.Now(), p.load); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -154,20 +154,20 @@ func Open(files Files) (*Pair, error) {
 
 // Get returns the certificate as the files have it now, or as they had it last.
 func (p *Pair) Get() *tls.Certificate {
-	p.watch.mu.Lock()
-	defer p.watch.mu.Unlock()
-	_ = p.watch.looked(time.Now(), p.read) // Problem tells
-	return p.value
+	p.watcher.mu.Lock()
+	defer p.watcher.mu.Unlock()
+	_ = p.watcher.pollLocked(time.Now(), p.load) // Problem tells
+	return p.certificate
 }
 
 // Problem says why the files' present content is not in use; nil if it is.
 func (p *Pair) Problem() error {
-	p.watch.mu.Lock()
-	defer p.watch.mu.Unlock()
-	return p.watch.looked(time.Now(), p.read)
+	p.watcher.mu.Lock()
+	defer p.watcher.mu.Unlock()
+	return p.watcher.pollLocked(time.Now(), p.load)
 }
 
-func (p *Pair) read() error {
+func (p *Pair) load() error {
 	var password []byte
 	if p.files.Password != nil {
 		var err error
@@ -188,7 +188,7 @@ func (p *Pair) read() error {
 		return fmt.Errorf("%s with %s: %w", p.files.Certificate, p.files.Key, err)
 	}
 	if p.files.CA != "" {
-		list, err := readAll(p.files.CA)
+		list, err := readCertificates(p.files.CA)
 		if err != nil {
 			return err
 		}
@@ -196,22 +196,22 @@ func (p *Pair) read() error {
 			value.Certificate = append(value.Certificate, c.Raw)
 		}
 	}
-	p.value = value
+	p.certificate = value
 	return nil
 }
 
 // Pool is a file of CA certificates.
 type Pool struct {
-	name  string
-	watch watched
-	list  []*x509.Certificate
-	value *x509.CertPool
+	path         string
+	watcher      fileWatcher
+	certificates []*x509.Certificate
+	certPool     *x509.CertPool
 }
 
 // OpenPool reads the file for the first time.
 func OpenPool(name string) (*Pool, error) {
-	p := &Pool{name: name, watch: watched{names: []string{name}}}
-	if err := p.watch.look(time.Now(), p.read); err != nil {
+	p := &Pool{path: name, watcher: fileWatcher{paths: []string{name}}}
+	if err := p.watcher.poll(time.Now(), p.load); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -219,21 +219,21 @@ func OpenPool(name string) (*Pool, error) {
 
 // Get returns the CAs as the file has them now, or as it had them last.
 func (p *Pool) Get() *x509.CertPool {
-	p.watch.mu.Lock()
-	defer p.watch.mu.Unlock()
-	_ = p.watch.looked(time.Now(), p.read) // Problem tells
-	return p.value
+	p.watcher.mu.Lock()
+	defer p.watcher.mu.Unlock()
+	_ = p.watcher.pollLocked(time.Now(), p.load) // Problem tells
+	return p.certPool
 }
 
 // Problem says why the file's present content is not in use; nil if it is.
 func (p *Pool) Problem() error {
-	p.watch.mu.Lock()
-	defer p.watch.mu.Unlock()
-	return p.watch.looked(time.Now(), p.read)
+	p.watcher.mu.Lock()
+	defer p.watcher.mu.Unlock()
+	return p.watcher.pollLocked(time.Now(), p.load)
 }
 
-func (p *Pool) read() error {
-	list, err := readAll(p.name)
+func (p *Pool) load() error {
+	list, err := readCertificates(p.path)
 	if err != nil {
 		return err
 	}
@@ -241,20 +241,20 @@ func (p *Pool) read() error {
 	for _, c := range list {
 		pool.AddCert(c)
 	}
-	p.list, p.value = list, pool
+	p.certificates, p.certPool = list, pool
 	return nil
 }
 
 // readPEM returns a file's text, or its bytes where it is none: a revocation list may be DER.
 func readPEM(name string) ([]byte, error) {
 	content, err := os.ReadFile(name)
-	if text, wrong := textfile.Decode(content); wrong == nil {
+	if text, decodeErr := textfile.Decode(content); decodeErr == nil {
 		content = text
 	}
 	return content, err
 }
 
-func readAll(name string) ([]*x509.Certificate, error) {
+func readCertificates(name string) ([]*x509.Certificate, error) {
 	content, err := readPEM(name)
 	if err != nil {
 		return nil, err
@@ -281,46 +281,46 @@ func readAll(name string) ([]*x509.Certificate, error) {
 }
 
 // lookEvery is how often files are looked at, at most.
-const lookEvery = time.Second
+const pollInterval = time.Second
 
 // watched notices that files have changed.
-type watched struct {
-	names []string
+type fileWatcher struct {
+	paths []string
 
-	mu   sync.Mutex
-	seen []os.FileInfo
-	at   time.Time
-	err  error
+	mu          sync.Mutex
+	loadedInfos []os.FileInfo
+	lastPollAt  time.Time
+	err         error
 }
 
 // look reads the files in any case.
-func (w *watched) look(now time.Time, read func() error) error {
+func (w *fileWatcher) poll(now time.Time, read func() error) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.looked(now, read)
+	return w.pollLocked(now, read)
 }
 
 // looked reads the files if they have changed since they were read well. The lock is held.
-func (w *watched) looked(now time.Time, read func() error) error {
-	if !w.at.IsZero() && now.Sub(w.at) < lookEvery && now.After(w.at) {
+func (w *fileWatcher) pollLocked(now time.Time, read func() error) error {
+	if !w.lastPollAt.IsZero() && now.Sub(w.lastPollAt) < pollInterval && now.After(w.lastPollAt) {
 		return w.err
 	}
-	w.at = now
+	w.lastPollAt = now
 	// Looked at before they are read: what is swapped in between is noticed the next time.
-	infos, err := stat(w.names)
-	if err == nil && w.err == nil && same(infos, w.seen) {
+	infos, err := statFiles(w.paths)
+	if err == nil && w.err == nil && sameFiles(infos, w.loadedInfos) {
 		return nil
 	}
 	if err == nil {
 		err = read()
 	}
 	if w.err = err; err == nil {
-		w.seen = infos
+		w.loadedInfos = infos
 	}
 	return err
 }
 
-func stat(names []string) ([]os.FileInfo, error) {
+func statFiles(names []string) ([]os.FileInfo, error) {
 	infos := make([]os.FileInfo, 0, len(names))
 	for _, name := range names {
 		if name == "" {
@@ -335,7 +335,7 @@ func stat(names []string) ([]os.FileInfo, error) {
 	return infos, nil
 }
 
-func same(a, b []os.FileInfo) bool {
+func sameFiles(a, b []os.FileInfo) bool {
 	if len(a) != len(b) {
 		return false
 	}

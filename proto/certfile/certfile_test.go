@@ -32,31 +32,31 @@ func must[T any](t *testing.T) func(T, error) T {
 	}
 }
 
-func block(kind string, der []byte) []byte {
+func encodePEM(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
 }
 
-func selfSigned(t *testing.T, key crypto.Signer, name string) []byte {
+func newSelfSignedCert(t *testing.T, key crypto.Signer, name string) []byte {
 	t.Helper()
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name},
 		NotAfter: time.Now().Add(time.Hour)}
-	return block("CERTIFICATE",
+	return encodePEM("CERTIFICATE",
 		must[[]byte](t)(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)))
 }
 
-func ec(t *testing.T) *ecdsa.PrivateKey {
+func newECKey(t *testing.T) *ecdsa.PrivateKey {
 	t.Helper()
 	return must[*ecdsa.PrivateKey](t)(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 }
 
-func encoded(t *testing.T, key crypto.Signer) []byte {
+func encodePKCS8(t *testing.T, key crypto.Signer) []byte {
 	t.Helper()
-	return block("PRIVATE KEY", must[[]byte](t)(x509.MarshalPKCS8PrivateKey(key)))
+	return encodePEM("PRIVATE KEY", must[[]byte](t)(x509.MarshalPKCS8PrivateKey(key)))
 }
 
-func TestKeysAreReadInEachFormThatPeopleHave(t *testing.T) {
+func TestParse_SupportsCommonKeyFormats(t *testing.T) {
 	r := must[*rsa.PrivateKey](t)(rsa.GenerateKey(rand.Reader, 2048))
-	e := ec(t)
+	e := newECKey(t)
 	password := []byte("hunter2")
 	sec1 := must[[]byte](t)(x509.MarshalECPrivateKey(e))
 	//nolint:staticcheck // the form is old; files in it are not
@@ -67,43 +67,43 @@ func TestKeysAreReadInEachFormThatPeopleHave(t *testing.T) {
 		text     []byte
 		password []byte
 	}{
-		"PKCS #8": {e, encoded(t, e), nil},
-		"PKCS #1": {r, block("RSA PRIVATE KEY", x509.MarshalPKCS1PrivateKey(r)), nil},
-		"EC":      {e, block("EC PRIVATE KEY", sec1), nil},
-		"EC with parameters": {e, append(block("EC PARAMETERS", []byte{6, 8, 42, 134, 72, 206, 61, 3, 1, 7}),
-			block("EC PRIVATE KEY", sec1)...), nil},
+		"PKCS #8": {e, encodePKCS8(t, e), nil},
+		"PKCS #1": {r, encodePEM("RSA PRIVATE KEY", x509.MarshalPKCS1PrivateKey(r)), nil},
+		"EC":      {e, encodePEM("EC PRIVATE KEY", sec1), nil},
+		"EC with parameters": {e, append(encodePEM("EC PARAMETERS", []byte{6, 8, 42, 134, 72, 206, 61, 3, 1, 7}),
+			encodePEM("EC PRIVATE KEY", sec1)...), nil},
 		"encrypted PKCS #8": {r,
-			block("ENCRYPTED PRIVATE KEY", must[[]byte](t)(pkcs8.MarshalPrivateKey(r, password, nil))), password},
+			encodePEM("ENCRYPTED PRIVATE KEY", must[[]byte](t)(pkcs8.MarshalPrivateKey(r, password, nil))), password},
 		"encrypted PKCS #8 EC": {e,
-			block("ENCRYPTED PRIVATE KEY", must[[]byte](t)(pkcs8.MarshalPrivateKey(e, password, nil))), password},
+			encodePEM("ENCRYPTED PRIVATE KEY", must[[]byte](t)(pkcs8.MarshalPrivateKey(e, password, nil))), password},
 		"encrypted PKCS #1": {r, pem.EncodeToMemory(legacy), password},
 	} {
-		if _, err := certfile.Parse(selfSigned(t, c.key, name), c.text, c.password); err != nil {
+		if _, err := certfile.Parse(newSelfSignedCert(t, c.key, name), c.text, c.password); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 		if c.password == nil {
 			continue
 		}
-		for wrong, want := range map[string]string{"": "no password was provided",
+		for wrongPassword, want := range map[string]string{"": "no password was provided",
 			"hunter3": "cannot decrypt the key"} {
-			if _, err := certfile.ParseKey(c.text, []byte(wrong)); err == nil || !strings.Contains(err.Error(), want) ||
-				strings.Contains(err.Error(), "hunter") {
-				t.Errorf("%s with password %q: %v", name, wrong, err)
+			if _, err := certfile.ParseKey(c.text, []byte(wrongPassword)); err == nil ||
+				!strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter") {
+				t.Errorf("%s with password %q: %v", name, wrongPassword, err)
 			}
 		}
 	}
 }
 
-func TestFilesThatMakeNoSenseAreRefusedInWords(t *testing.T) {
-	e, other := ec(t), ec(t)
+func TestParse_RejectsInvalidInput(t *testing.T) {
+	e, other := newECKey(t), newECKey(t)
 	for name, c := range map[string]struct{ certificates, key []byte }{
-		"no PEM certificate found":   {[]byte("x"), encoded(t, e)},
-		"no PEM private key found":   {selfSigned(t, e, "x"), []byte("x")},
-		"does not match the first":   {selfSigned(t, e, "x"), encoded(t, other)},
-		"the first certificate":      {block("CERTIFICATE", []byte("x")), encoded(t, e)},
-		"the private key is corrupt": {selfSigned(t, e, "x"), block("PRIVATE KEY", []byte("x"))},
-		"convert the key with":       {selfSigned(t, e, "x"), block("OPENSSH PRIVATE KEY", []byte("x"))},
-		"or does not match its ":     {selfSigned(t, e, "x"), block("RSA PRIVATE KEY", []byte("x"))},
+		"no PEM certificate found":   {[]byte("x"), encodePKCS8(t, e)},
+		"no PEM private key found":   {newSelfSignedCert(t, e, "x"), []byte("x")},
+		"does not match the first":   {newSelfSignedCert(t, e, "x"), encodePKCS8(t, other)},
+		"the first certificate":      {encodePEM("CERTIFICATE", []byte("x")), encodePKCS8(t, e)},
+		"the private key is corrupt": {newSelfSignedCert(t, e, "x"), encodePEM("PRIVATE KEY", []byte("x"))},
+		"convert the key with":       {newSelfSignedCert(t, e, "x"), encodePEM("OPENSSH PRIVATE KEY", []byte("x"))},
+		"or does not match its ":     {newSelfSignedCert(t, e, "x"), encodePEM("RSA PRIVATE KEY", []byte("x"))},
 	} {
 		if _, err := certfile.Parse(c.certificates, c.key, nil); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%q: %v", name, err)
@@ -111,10 +111,10 @@ func TestFilesThatMakeNoSenseAreRefusedInWords(t *testing.T) {
 	}
 }
 
-// TestWhatIsSwappedInIsUsedAndWhatMakesNoSenseIsNot uses the fake clock: files are looked at once a second.
-func TestWhatIsSwappedInIsUsedAndWhatMakesNoSenseIsNot(t *testing.T) {
+// TestPair_ReloadsOnlyValidFiles uses the fake clock: files are looked at once a second.
+func TestPair_ReloadsOnlyValidFiles(t *testing.T) {
 	dir := t.TempDir()
-	first, second := ec(t), ec(t)
+	first, second := newECKey(t), newECKey(t)
 	mount := func(version string, certificate, key []byte) {
 		t.Helper()
 		for name, content := range map[string][]byte{"tls.crt": certificate, "tls.key": key} {
@@ -133,17 +133,18 @@ func TestWhatIsSwappedInIsUsedAndWhatMakesNoSenseIsNot(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	mount("..1", selfSigned(t, first, "first"), encoded(t, first))
+	mount("..1", newSelfSignedCert(t, first, "first"), encodePKCS8(t, first))
 	for _, name := range []string{"tls.crt", "tls.key"} {
 		if err := os.Symlink(filepath.Join("..data", name), filepath.Join(dir, name)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	certificates := map[string][]byte{"second": selfSigned(t, second, "second"), "third": selfSigned(t, first, "third")}
+	certificates := map[string][]byte{"second": newSelfSignedCert(t, second, "second"), "third": newSelfSignedCert(t,
+		first, "third")}
 	synctest.Test(t, func(t *testing.T) {
 		pair := must[*certfile.Pair](t)(certfile.Open(certfile.Files{Certificate: filepath.Join(dir, "tls.crt"),
 			Key: filepath.Join(dir, "tls.key")}))
-		shows := func(want string, problem bool) {
+		expect := func(want string, problem bool) {
 			t.Helper()
 			time.Sleep(2 * time.Second)
 			if got := pair.Get().Leaf.Subject.CommonName; got != want {
@@ -153,17 +154,17 @@ func TestWhatIsSwappedInIsUsedAndWhatMakesNoSenseIsNot(t *testing.T) {
 				t.Errorf("problem: %v", err)
 			}
 		}
-		shows("first", false)
-		mount("..2", certificates["second"], encoded(t, second))
-		shows("second", false)
-		mount("..3", certificates["third"], encoded(t, second)) // half of a change
-		shows("second", true)
+		expect("first", false)
+		mount("..2", certificates["second"], encodePKCS8(t, second))
+		expect("second", false)
+		mount("..3", certificates["third"], encodePKCS8(t, second)) // half of a change
+		expect("second", true)
 		if err := os.Remove(filepath.Join(dir, "..data")); err != nil {
 			t.Fatal(err)
 		}
-		shows("second", true)
-		mount("..4", certificates["third"], encoded(t, first))
-		shows("third", false)
+		expect("second", true)
+		mount("..4", certificates["third"], encodePKCS8(t, first))
+		expect("third", false)
 	})
 	pool := must[*certfile.Pool](t)(certfile.OpenPool(filepath.Join(dir, "tls.crt")))
 	if pool.Get() == nil || pool.Problem() != nil {

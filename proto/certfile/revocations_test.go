@@ -19,16 +19,16 @@ import (
 )
 
 // ca is a CA that revokes.
-type ca struct {
+type testCA struct {
 	t           *testing.T
 	key         *ecdsa.PrivateKey
 	certificate *x509.Certificate
-	number      int64
+	crlNumber   int64
 }
 
-func newCA(t *testing.T, name string) *ca {
+func newCA(t *testing.T, name string) *testCA {
 	t.Helper()
-	a := &ca{t: t, key: ec(t)}
+	a := &testCA{t: t, key: newECKey(t)}
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name},
 		NotAfter: time.Now().AddDate(10, 0, 0), IsCA: true, BasicConstraintsValid: true,
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign}
@@ -37,10 +37,10 @@ func newCA(t *testing.T, name string) *ca {
 	return a
 }
 
-func (a *ca) revokes(serials ...int64) []byte {
+func (a *testCA) newCRL(serials ...int64) []byte {
 	a.t.Helper()
-	a.number++
-	list := &x509.RevocationList{Number: big.NewInt(a.number), ThisUpdate: time.Now(),
+	a.crlNumber++
+	list := &x509.RevocationList{Number: big.NewInt(a.crlNumber), ThisUpdate: time.Now(),
 		NextUpdate: time.Now().Add(time.Hour)}
 	for _, s := range serials {
 		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries,
@@ -49,15 +49,15 @@ func (a *ca) revokes(serials ...int64) []byte {
 	return must[[]byte](a.t)(x509.CreateRevocationList(rand.Reader, list, a.certificate, a.key))
 }
 
-func (a *ca) leaf(serial int64) *x509.Certificate {
+func (a *testCA) leaf(serial int64) *x509.Certificate {
 	return &x509.Certificate{RawIssuer: a.certificate.RawSubject, SerialNumber: big.NewInt(serial)}
 }
 
-// TestRevocationListsAreReadAnewAndOnlyThoseOfTheCAsCount uses the fake clock: files are looked at once a second.
-func TestRevocationListsAreReadAnewAndOnlyThoseOfTheCAsCount(t *testing.T) {
+// TestRevocations_ReloadsOnlyTrustedLists uses the fake clock: files are looked at once a second.
+func TestRevocations_ReloadsOnlyTrustedLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		one, two, stranger := newCA(t, "one"), newCA(t, "two"), newCA(t, "one") // the stranger calls itself one
+		one, two, impostor := newCA(t, "one"), newCA(t, "two"), newCA(t, "one") // the stranger calls itself one
 		cas, lists := filepath.Join(dir, "ca.crt"), filepath.Join(dir, "crl.pem")
 		save := func(file string, parts ...[]byte) {
 			t.Helper()
@@ -66,12 +66,12 @@ func TestRevocationListsAreReadAnewAndOnlyThoseOfTheCAsCount(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 		}
-		save(cas, block("CERTIFICATE", one.certificate.Raw), block("CERTIFICATE", two.certificate.Raw))
+		save(cas, encodePEM("CERTIFICATE", one.certificate.Raw), encodePEM("CERTIFICATE", two.certificate.Raw))
 		pool := must[*certfile.Pool](t)(certfile.OpenPool(cas))
 		for want, content := range map[string][]byte{
 			"no certificate revocation list":       []byte("x"),
-			"is not a revocation list":             block("CERTIFICATE", one.certificate.Raw),
-			"is not signed by a CA in " + cas:      block("X509 CRL", stranger.revokes(7)),
+			"is not a revocation list":             encodePEM("CERTIFICATE", one.certificate.Raw),
+			"is not signed by a CA in " + cas:      encodePEM("X509 CRL", impostor.newCRL(7)),
 			"found in PEM (-----BEGIN X509 CRL---": nil,
 		} {
 			save(lists, content)
@@ -79,9 +79,9 @@ func TestRevocationListsAreReadAnewAndOnlyThoseOfTheCAsCount(t *testing.T) {
 				t.Errorf("%v, want %q", err, want)
 			}
 		}
-		save(lists, block("X509 CRL", one.revokes(7)), block("X509 CRL", two.revokes()))
+		save(lists, encodePEM("X509 CRL", one.newCRL(7)), encodePEM("X509 CRL", two.newCRL()))
 		r := must[*certfile.Revocations](t)(certfile.OpenRevocations(lists, pool))
-		shows := func(sevenOfOne, eightOfOne, sevenOfTwo, problem bool) {
+		expect := func(sevenOfOne, eightOfOne, sevenOfTwo, problem bool) {
 			t.Helper()
 			for _, c := range []struct {
 				of   *x509.Certificate
@@ -95,28 +95,28 @@ func TestRevocationListsAreReadAnewAndOnlyThoseOfTheCAsCount(t *testing.T) {
 				t.Errorf("problem: %v", err)
 			}
 		}
-		shows(true, false, false, false)
+		expect(true, false, false, false)
 		version := r.Version()
 		if r.Version() != version {
 			t.Error("the version changed, but the content did not")
 		}
-		save(lists, one.revokes(7, 8)) // in DER
-		shows(true, true, false, false)
+		save(lists, one.newCRL(7, 8)) // in DER
+		expect(true, true, false, false)
 		if r.Version() == version {
 			t.Error("the content changed, but the version did not")
 		}
-		save(lists, block("X509 CRL", stranger.revokes())) // would free all
-		shows(true, true, false, true)
+		save(lists, encodePEM("X509 CRL", impostor.newCRL())) // would free all
+		expect(true, true, false, true)
 		// One that is no CA any more has a list still.
-		save(lists, block("X509 CRL", stranger.revokes()), block("X509 CRL", two.revokes(7)))
-		shows(true, true, true, true)
+		save(lists, encodePEM("X509 CRL", impostor.newCRL()), encodePEM("X509 CRL", two.newCRL(7)))
+		expect(true, true, true, true)
 		// A CA that comes after its list.
 		late := newCA(t, "late")
-		save(lists, block("X509 CRL", one.revokes(7)), block("X509 CRL", late.revokes(7)))
-		shows(true, false, false, true)
-		save(cas, block("CERTIFICATE", one.certificate.Raw), block("CERTIFICATE", two.certificate.Raw),
-			block("CERTIFICATE", late.certificate.Raw))
-		shows(true, false, false, false)
+		save(lists, encodePEM("X509 CRL", one.newCRL(7)), encodePEM("X509 CRL", late.newCRL(7)))
+		expect(true, false, false, true)
+		save(cas, encodePEM("CERTIFICATE", one.certificate.Raw), encodePEM("CERTIFICATE", two.certificate.Raw),
+			encodePEM("CERTIFICATE", late.certificate.Raw))
+		expect(true, false, false, false)
 		if _, revoked := r.Since(late.leaf(7)); !revoked {
 			t.Error("a CRL loaded before its CA was trusted is still ignored")
 		}
@@ -139,7 +139,7 @@ func FuzzRevocations(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	if err := os.WriteFile(cas, block("CERTIFICATE", der), 0o600); err != nil {
+	if err := os.WriteFile(cas, encodePEM("CERTIFICATE", der), 0o600); err != nil {
 		f.Fatal(err)
 	}
 	pool, err := certfile.OpenPool(cas)

@@ -21,38 +21,38 @@ import (
 const Name = "zstd"
 
 // window is about a batch: beyond it there is nothing to refer to, and an encoder keeps twice as much in memory.
-const window = 256 << 10
+const encoderWindowSize = 256 << 10
 
 const (
 	// largestWindow of a message that is read: a decoder keeps that much. Later agents may use more than window.
-	largestWindow = 1 << 20
+	maxDecoderWindowSize = 1 << 20
 	// decoders are as many as messages are unpacked at once. It is work for processors alone, and nobody waits for
 	// long.
-	decoders = 4
+	maxDecoders = 4
 )
 
 // gRPC's registry may be written only while the process initialises.
 func init() {
-	free := make(chan *decoder, decoders)
-	for range decoders {
-		free <- &decoder{free: free}
+	free := make(chan *decoder, maxDecoders)
+	for range maxDecoders {
+		free <- &decoder{pool: free}
 	}
 	encoding.RegisterCompressor(&compressor{
 		encoder: sync.OnceValues(func() (*zstd.Encoder, error) {
 			// No checksum: the transport has its own, and most frames are digests of some fifty bytes.
 			return zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
-				zstd.WithWindowSize(window),
+				zstd.WithWindowSize(encoderWindowSize),
 				zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
 		}),
-		free: free,
+		idleDecoders: free,
 	})
 }
 
 // compressor makes its coders at first use. The encoder is safe for any number of streams; a decoder has one message at
 // a time.
 type compressor struct {
-	encoder func() (*zstd.Encoder, error)
-	free    chan *decoder
+	encoder      func() (*zstd.Encoder, error)
+	idleDecoders chan *decoder
 }
 
 func (*compressor) Name() string { return Name }
@@ -63,51 +63,51 @@ func (c *compressor) Compress(w io.Writer) (io.WriteCloser, error) {
 	if err != nil {
 		return nil, fmt.Errorf("zstd: %w", err)
 	}
-	return &packing{space: spaces.Get().(*space), encoder: encoder, to: w}, nil
+	return &messageWriter{buffers: bufferPool.Get().(*messageBuffers), encoder: encoder, out: w}, nil
 }
 
 // space is the memory of a message, packed and not. The next message has it again: frames come by the hundred a second,
 // and each would leave several times its size to the garbage collector.
-type space struct{ plain, packed []byte }
+type messageBuffers struct{ plain, compressed []byte }
 
-var spaces = sync.Pool{New: func() any { return new(space) }}
+var bufferPool = sync.Pool{New: func() any { return new(messageBuffers) }}
 
 // maximumKept is some batches' size. The memory of larger messages, which are rare, is not kept.
-const maximumKept = 1 << 20
+const maxPooledBytes = 1 << 20
 
-func (s *space) release() {
-	if cap(s.plain) <= maximumKept && cap(s.packed) <= maximumKept {
-		s.plain, s.packed = s.plain[:0], s.packed[:0]
-		spaces.Put(s)
+func (s *messageBuffers) release() {
+	if cap(s.plain) <= maxPooledBytes && cap(s.compressed) <= maxPooledBytes {
+		s.plain, s.compressed = s.plain[:0], s.compressed[:0]
+		bufferPool.Put(s)
 	}
 }
 
 // packing is a message that is being compressed.
-type packing struct {
-	space   *space
+type messageWriter struct {
+	buffers *messageBuffers
 	encoder *zstd.Encoder
-	to      io.Writer
+	out     io.Writer
 }
 
 // Write adds to the message.
-func (p *packing) Write(part []byte) (int, error) {
-	p.space.plain = append(p.space.plain, part...)
+func (p *messageWriter) Write(part []byte) (int, error) {
+	p.buffers.plain = append(p.buffers.plain, part...)
 	return len(part), nil
 }
 
 // Close writes the message. It is the end of it.
-func (p *packing) Close() error {
-	p.space.packed = p.encoder.EncodeAll(p.space.plain, p.space.packed)
-	_, err := p.to.Write(p.space.packed)
-	p.space.release()
+func (p *messageWriter) Close() error {
+	p.buffers.compressed = p.encoder.EncodeAll(p.buffers.plain, p.buffers.compressed)
+	_, err := p.out.Write(p.buffers.compressed)
+	p.buffers.release()
 	return err
 }
 
 // Decompress returns a reader that unpacks a message while it is read. It holds a decoder until it is closed, which
 // gRPC does once it has read the message.
 func (c *compressor) Decompress(r io.Reader) (io.Reader, error) {
-	d := <-c.free
-	if err := d.begin(r); err != nil {
+	d := <-c.idleDecoders
+	if err := d.reset(r); err != nil {
 		_ = d.Close()
 		return nil, fmt.Errorf("zstd: %w", err)
 	}
@@ -117,16 +117,16 @@ func (c *compressor) Decompress(r io.Reader) (io.Reader, error) {
 // decoder unpacks one message after the other.
 type decoder struct {
 	zstd *zstd.Decoder // nil before its first message
-	free chan<- *decoder
+	pool chan<- *decoder
 }
 
-func (d *decoder) begin(r io.Reader) (err error) {
+func (d *decoder) reset(r io.Reader) (err error) {
 	if d.zstd != nil {
 		return d.zstd.Reset(r)
 	}
 	// With one at a time it starts no goroutine. Without the last option it would unpack a small buffer whole.
 	d.zstd, err = zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-		zstd.WithDecoderMaxWindow(largestWindow), zstd.WithDecodeBuffersBelow(0))
+		zstd.WithDecoderMaxWindow(maxDecoderWindowSize), zstd.WithDecodeBuffersBelow(0))
 	return err
 }
 
@@ -138,6 +138,6 @@ func (d *decoder) Close() error {
 	if d.zstd != nil {
 		_ = d.zstd.Reset(nil) // lets go of the message; fails only for a closed decoder, and none is ever closed
 	}
-	d.free <- d
+	d.pool <- d
 	return nil
 }

@@ -19,10 +19,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func pack(t testing.TB, message []byte) []byte {
+func compressMessage(t testing.TB, message []byte) []byte {
 	t.Helper()
-	var packed bytes.Buffer
-	w, err := encoding.GetCompressor(compress.Name).Compress(&packed)
+	var compressed bytes.Buffer
+	w, err := encoding.GetCompressor(compress.Name).Compress(&compressed)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,11 +34,11 @@ func pack(t testing.TB, message []byte) []byte {
 	if err := w.Close(); err != nil {
 		t.Fatal(err)
 	}
-	return packed.Bytes()
+	return compressed.Bytes()
 }
 
-func unpack(packed []byte) ([]byte, error) {
-	r, err := encoding.GetCompressor(compress.Name).Decompress(bytes.NewReader(packed))
+func decompressMessage(compressed []byte) ([]byte, error) {
+	r, err := encoding.GetCompressor(compress.Name).Decompress(bytes.NewReader(compressed))
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func unpack(packed []byte) ([]byte, error) {
 }
 
 // bomb is a message that unpacks to many zeros, packed with the window that agents use.
-func bomb(t testing.TB, size int) []byte {
+func newZstdBomb(t testing.TB, size int) []byte {
 	t.Helper()
 	w, err := zstd.NewWriter(nil, zstd.WithWindowSize(256<<10))
 	if err != nil {
@@ -57,30 +57,30 @@ func bomb(t testing.TB, size int) []byte {
 	return w.EncodeAll(make([]byte, size), nil)
 }
 
-func TestMessagesOfAllSizesComeBackWhoeverElseCompresses(t *testing.T) {
+func TestCompressor_RoundTripsConcurrently(t *testing.T) {
 	noise := make([]byte, 2<<20)
 	r := seed.Rand(t)
 	for i := range noise {
 		noise[i] = byte(r.IntN(250)) + 11 // no line break, which pack splits at
 	}
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for _, size := range []int{0, 1, 100, 4 << 10, 300 << 10, 2 << 20} {
 		for _, message := range [][]byte{noise[:size], bytes.Repeat([]byte("x"), size)} {
-			all.Go(func() {
-				got, err := unpack(pack(t, message))
+			wg.Go(func() {
+				got, err := decompressMessage(compressMessage(t, message))
 				if err != nil || !bytes.Equal(got, message) {
 					t.Errorf("%d bytes came back as %d: %v", len(message), len(got), err)
 				}
 			})
 		}
 	}
-	all.Wait()
+	wg.Wait()
 }
 
-func TestAMessageTakesNoMoreMemoryThanItsReceiverReads(t *testing.T) {
-	packed := bomb(t, link.MaxFrameBytes)
+func TestDecompress_AllocatesOnlyWhatIsRead(t *testing.T) {
+	compressed := newZstdBomb(t, link.MaxFrameBytes)
 	read := func() {
-		r, err := encoding.GetCompressor(compress.Name).Decompress(bytes.NewReader(packed))
+		r, err := encoding.GetCompressor(compress.Name).Decompress(bytes.NewReader(compressed))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,24 +96,24 @@ func TestAMessageTakesNoMoreMemoryThanItsReceiverReads(t *testing.T) {
 		read()
 	}
 	runtime.ReadMemStats(&after)
-	if took := (after.TotalAlloc - before.TotalAlloc) / times; took > 1<<20 {
-		t.Errorf("%d bytes for each message of which 64 KiB were read", took)
+	if allocated := (after.TotalAlloc - before.TotalAlloc) / times; allocated > 1<<20 {
+		t.Errorf("%d bytes for each message of which 64 KiB were read", allocated)
 	}
 }
 
-func TestFewMessagesAreUnpackedAtOnceHoweverManyCome(t *testing.T) {
-	packed := bomb(t, 1<<20)
-	var open, most atomic.Int64
-	var all sync.WaitGroup
+func TestDecompress_LimitsConcurrency(t *testing.T) {
+	compressed := newZstdBomb(t, 1<<20)
+	var open, peak atomic.Int64
+	var wg sync.WaitGroup
 	for range 50 {
-		all.Go(func() {
-			r, err := encoding.GetCompressor(compress.Name).Decompress(bytes.NewReader(packed))
+		wg.Go(func() {
+			r, err := encoding.GetCompressor(compress.Name).Decompress(bytes.NewReader(compressed))
 			if err != nil {
 				t.Error(err)
 				return
 			}
-			for now := open.Add(1); now > most.Load(); {
-				most.Store(now)
+			for now := open.Add(1); now > peak.Load(); {
+				peak.Store(now)
 			}
 			runtime.Gosched() // the others' turn, if they have one
 			if n, err := io.Copy(io.Discard, r); n != 1<<20 || err != nil {
@@ -123,30 +123,30 @@ func TestFewMessagesAreUnpackedAtOnceHoweverManyCome(t *testing.T) {
 			_ = r.(io.Closer).Close()
 		})
 	}
-	all.Wait()
-	if most.Load() > 4 {
-		t.Errorf("%d messages were unpacked at once", most.Load())
+	wg.Wait()
+	if peak.Load() > 4 {
+		t.Errorf("%d messages were unpacked at once", peak.Load())
 	}
 }
 
-func TestAMessageThatWantsALargeWindowIsRefused(t *testing.T) {
+func TestDecompress_RejectsLargeWindow(t *testing.T) {
 	w, err := zstd.NewWriter(nil, zstd.WithWindowSize(8<<20))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = w.Close() }()
-	if got, err := unpack(w.EncodeAll(make([]byte, 9<<20), nil)); err == nil {
+	if got, err := decompressMessage(w.EncodeAll(make([]byte, 9<<20), nil)); err == nil {
 		t.Errorf("it became %d bytes", len(got))
 	}
 }
 
 func FuzzUnpack(f *testing.F) {
-	f.Add(pack(f, []byte("a message")))
+	f.Add(compressMessage(f, []byte("a message")))
 	f.Add([]byte("\x28\xb5\x2f\xfd"))
-	f.Fuzz(func(t *testing.T, packed []byte) {
-		if got, err := unpack(packed); err == nil {
-			again, err := unpack(pack(t, bytes.ReplaceAll(got, []byte("\n"), nil)))
-			if err != nil || !bytes.Equal(again, bytes.ReplaceAll(got, []byte("\n"), nil)) {
+	f.Fuzz(func(t *testing.T, compressed []byte) {
+		if got, err := decompressMessage(compressed); err == nil {
+			roundTripped, err := decompressMessage(compressMessage(t, bytes.ReplaceAll(got, []byte("\n"), nil)))
+			if err != nil || !bytes.Equal(roundTripped, bytes.ReplaceAll(got, []byte("\n"), nil)) {
 				t.Errorf("%d bytes do not come back: %v", len(got), err)
 			}
 		}

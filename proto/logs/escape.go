@@ -10,29 +10,29 @@ import (
 
 // escaping escapes what slog's handlers leave in a line although a terminal obeys it or turns text around: DEL, the
 // controls beyond ASCII, marks of direction. Such characters stand only in texts, where JSON reads the escape back.
-type escaping struct{ to io.Writer }
+type escapingWriter struct{ out io.Writer }
 
 // Write takes one line.
-func (e escaping) Write(line []byte) (int, error) {
+func (e escapingWriter) Write(line []byte) (int, error) {
 	text := strings.TrimSuffix(string(line), "\n")
-	if strings.IndexFunc(text, steers) < 0 {
-		return e.to.Write(line)
+	if strings.IndexFunc(text, needsEscape) < 0 {
+		return e.out.Write(line)
 	}
-	if _, err := io.WriteString(e.to, escaped(text)+"\n"); err != nil {
+	if _, err := io.WriteString(e.out, escapeControlChars(text)+"\n"); err != nil {
 		return 0, err
 	}
 	return len(line), nil
 }
 
-func steers(r rune) bool {
+func needsEscape(r rune) bool {
 	return r != utf8.RuneError && !unicode.IsPrint(r) && !unicode.Is(unicode.Zs, r)
 }
 
-func escaped(text string) string {
+func escapeControlChars(text string) string {
 	var b strings.Builder
 	for _, r := range text {
 		switch {
-		case !steers(r):
+		case !needsEscape(r):
 			b.WriteRune(r)
 		case r > 0xffff:
 			high, low := (r-0x10000)>>10+0xd800, (r-0x10000)&0x3ff+0xdc00
@@ -49,7 +49,7 @@ func escaped(text string) string {
 func JSON(document []byte) []byte {
 	lines := strings.Split(string(document), "\n")
 	for i, line := range lines {
-		lines[i] = escaped(line)
+		lines[i] = escapeControlChars(line)
 	}
 	return []byte(strings.Join(lines, "\n"))
 }
@@ -59,7 +59,7 @@ func JSON(document []byte) []byte {
 func Legible(text string) string {
 	lines := strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
 	for i, line := range lines {
-		lines[i] = escaped(strings.ReplaceAll(line, "\t", " "))
+		lines[i] = escapeControlChars(strings.ReplaceAll(line, "\t", " "))
 	}
 	return strings.Join(lines, "\n")
 }

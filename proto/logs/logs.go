@@ -25,12 +25,12 @@ import (
 // Defaults of Options.
 const (
 	// burst lines of one message about one account are written within window.
-	burst  = 20
-	window = 10 * time.Second
+	maxLinesPerWindow = 20
+	rateLimitWindow   = 10 * time.Second
 	// keepBytes is how much of the log is kept in memory.
-	keepBytes = 256 << 10
+	maxTailBytes = 256 << 10
 	// maximumMessages bounds what is remembered; messages are constants, accounts are thousands at most.
-	maximumMessages = 10_000
+	maxTrackedMessages = 10_000
 )
 
 // Options say how a log is written.
@@ -48,60 +48,60 @@ type Options struct {
 }
 
 // New returns a log that writes to out.
-func New(out io.Writer, o Options) *slog.Logger {
-	if o.Level == nil {
-		o.Level = &slog.LevelVar{}
+func New(out io.Writer, opts Options) *slog.Logger {
+	if opts.Level == nil {
+		opts.Level = &slog.LevelVar{}
 	}
-	if o.Now == nil {
-		o.Now = time.Now
+	if opts.Now == nil {
+		opts.Now = time.Now
 	}
-	c := &core{
-		level:  o.Level,
-		normal: o.Level.Level(),
-		tail:   &tail{out: out},
-		always: o.Always,
-		now:    o.Now,
-		lines:  map[line]*count{},
+	c := &sharedState{
+		level:           opts.Level,
+		initialLevel:    opts.Level.Level(),
+		tail:            &tailWriter{out: out},
+		neverSuppressed: opts.Always,
+		now:             opts.Now,
+		counters:        map[messageKey]*windowCounter{},
 	}
-	options := &slog.HandlerOptions{Level: o.Level}
-	if o.Text {
-		c.root = slog.NewTextHandler(escaping{c.tail}, options)
+	options := &slog.HandlerOptions{Level: opts.Level}
+	if opts.Text {
+		c.root = slog.NewTextHandler(escapingWriter{c.tail}, options)
 	} else {
-		c.root = slog.NewJSONHandler(escaping{c.tail}, options)
+		c.root = slog.NewJSONHandler(escapingWriter{c.tail}, options)
 	}
-	c.root = c.root.WithAttrs(o.Fields)
-	return slog.New(&handler{core: c, next: c.root})
+	c.root = c.root.WithAttrs(opts.Fields)
+	return slog.New(&handler{shared: c, next: c.root})
 }
 
 // core is what a log and those that were made of it by With share.
-type core struct {
-	level  *slog.LevelVar
-	normal slog.Level // at the start
-	tail   *tail
-	always []string
-	now    func() time.Time
+type sharedState struct {
+	level           *slog.LevelVar
+	initialLevel    slog.Level // at the start
+	tail            *tailWriter
+	neverSuppressed []string
+	now             func() time.Time
 	// root has no logger's attributes: a line about what was held back belongs to no logger.
 	root slog.Handler
 
-	mu    sync.Mutex
-	lines map[line]*count
-	swept time.Time
+	mu          sync.Mutex
+	counters    map[messageKey]*windowCounter
+	lastSweepAt time.Time
 }
 
 // line is what makes two lines the same: what is said, and about which account.
-type line struct {
-	level        slog.Level
-	said, object string
+type messageKey struct {
+	level            slog.Level
+	message, account string
 }
 
-type count struct {
-	since         time.Time
-	written, held int
+type windowCounter struct {
+	windowStart         time.Time
+	written, suppressed int
 }
 
 type handler struct {
-	core *core
-	next slog.Handler
+	shared *sharedState
+	next   slog.Handler
 	// account is what With said.
 	account string
 }
@@ -111,109 +111,110 @@ func (h *handler) Enabled(ctx context.Context, l slog.Level) bool { return h.nex
 
 // WithAttrs implements slog.Handler.
 func (h *handler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return &handler{core: h.core, next: h.next.WithAttrs(attrs), account: cmp.Or(accountIn(attrs), h.account)}
+	return &handler{shared: h.shared, next: h.next.WithAttrs(attrs), account: cmp.Or(accountFromAttrs(attrs),
+		h.account)}
 }
 
 // WithGroup implements slog.Handler.
 func (h *handler) WithGroup(name string) slog.Handler {
-	return &handler{core: h.core, next: h.next.WithGroup(name), account: h.account}
+	return &handler{shared: h.shared, next: h.next.WithGroup(name), account: h.account}
 }
 
-func accountIn(attrs []slog.Attr) string {
-	if at := slices.IndexFunc(attrs, func(a slog.Attr) bool { return a.Key == "account" }); at >= 0 {
-		return attrs[at].Value.String()
+func accountFromAttrs(attrs []slog.Attr) string {
+	if i := slices.IndexFunc(attrs, func(a slog.Attr) bool { return a.Key == "account" }); i >= 0 {
+		return attrs[i].Value.String()
 	}
 	return ""
 }
 
 // Handle implements slog.Handler.
 func (h *handler) Handle(ctx context.Context, r slog.Record) error {
-	if r.Level < slog.LevelInfo || slices.Contains(h.core.always, r.Message) {
+	if r.Level < slog.LevelInfo || slices.Contains(h.shared.neverSuppressed, r.Message) {
 		return h.next.Handle(ctx, r)
 	}
-	now := h.core.now()
-	key := line{level: r.Level, said: r.Message, object: h.account}
+	now := h.shared.now()
+	key := messageKey{level: r.Level, message: r.Message, account: h.account}
 	r.Attrs(func(a slog.Attr) bool {
 		if a.Key == "account" {
-			key.object = a.Value.String()
+			key.account = a.Value.String()
 		}
 		return a.Key != "account"
 	})
-	for _, held := range h.core.sweep(now, key) {
-		late := slog.NewRecord(now, held.level, held.said, 0)
-		if held.object != "" {
-			late.AddAttrs(slog.String("account", held.object))
+	for _, suppressed := range h.shared.sweep(now, key) {
+		summary := slog.NewRecord(now, suppressed.level, suppressed.message, 0)
+		if suppressed.account != "" {
+			summary.AddAttrs(slog.String("account", suppressed.account))
 		}
-		late.AddAttrs(slog.Int("held_back", held.held))
-		if err := h.core.root.Handle(ctx, late); err != nil {
+		summary.AddAttrs(slog.Int("held_back", suppressed.suppressed))
+		if err := h.shared.root.Handle(ctx, summary); err != nil {
 			return err
 		}
 	}
-	write, held := h.core.admit(now, key)
+	write, suppressed := h.shared.admit(now, key)
 	if !write {
 		return nil
 	}
-	if held > 0 {
-		r.AddAttrs(slog.Int("held_back", held))
+	if suppressed > 0 {
+		r.AddAttrs(slog.Int("held_back", suppressed))
 	}
 	return h.next.Handle(ctx, r)
 }
 
 // admit tells whether a line is written, and how many like it were not before.
-func (c *core) admit(now time.Time, key line) (write bool, held int) {
+func (c *sharedState) admit(now time.Time, key messageKey) (write bool, suppressed int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.lines[key]
+	n := c.counters[key]
 	if n == nil {
-		if len(c.lines) >= maximumMessages {
-			clear(c.lines) // too much is said that differs: all of it may be said again
+		if len(c.counters) >= maxTrackedMessages {
+			clear(c.counters) // too much is said that differs: all of it may be said again
 		}
-		n = &count{since: now}
-		c.lines[key] = n
+		n = &windowCounter{windowStart: now}
+		c.counters[key] = n
 	}
-	if now.Sub(n.since) >= window {
-		held, *n = n.held, count{since: now}
+	if now.Sub(n.windowStart) >= rateLimitWindow {
+		suppressed, *n = n.suppressed, windowCounter{windowStart: now}
 	}
-	if n.written >= burst {
-		n.held++
+	if n.written >= maxLinesPerWindow {
+		n.suppressed++
 		return false, 0
 	}
 	n.written++
-	return true, held
+	return true, suppressed
 }
 
 // late is a line that was held back and has not come again.
-type late struct {
-	line
+type suppressedSummary struct {
+	messageKey
 
-	held int
+	suppressed int
 }
 
 // sweep forgets lines whose window is over, once in a while, and returns what was held back of them. The one that is
 // about to be written is left alone.
-func (c *core) sweep(now time.Time, but line) (held []late) {
+func (c *sharedState) sweep(now time.Time, skip messageKey) (suppressed []suppressedSummary) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now.Sub(c.swept) < window {
+	if now.Sub(c.lastSweepAt) < rateLimitWindow {
 		return nil
 	}
-	c.swept = now
-	for key, n := range c.lines {
-		if key == but || now.Sub(n.since) < window {
+	c.lastSweepAt = now
+	for key, n := range c.counters {
+		if key == skip || now.Sub(n.windowStart) < rateLimitWindow {
 			continue
 		}
-		if n.held > 0 {
-			held = append(held, late{key, n.held})
+		if n.suppressed > 0 {
+			suppressed = append(suppressed, suppressedSummary{key, n.suppressed})
 		}
-		delete(c.lines, key)
+		delete(c.counters, key)
 	}
-	slices.SortFunc(held, func(a, b late) int { return b.held - a.held })
-	return held
+	slices.SortFunc(suppressed, func(a, b suppressedSummary) int { return b.suppressed - a.suppressed })
+	return suppressed
 }
 
 // Control changes a log that New made, and reads what it wrote last. It is nil for another log, and a nil one does
 // nothing.
-type Control struct{ core *core }
+type Control struct{ shared *sharedState }
 
 // Of returns the control of a log, nil if New did not make it.
 func Of(log *slog.Logger) *Control {
@@ -221,7 +222,7 @@ func Of(log *slog.Logger) *Control {
 		return nil
 	}
 	if h, ok := log.Handler().(*handler); ok {
-		return &Control{h.core}
+		return &Control{h.shared}
 	}
 	return nil
 }
@@ -231,22 +232,22 @@ func (c *Control) Level() string {
 	if c == nil {
 		return ""
 	}
-	return name(c.core.level.Level())
+	return levelName(c.shared.level.Level())
 }
 
 // SetLevel changes the level until the process ends. It returns the former one.
-func (c *Control) SetLevel(level string) (before string, err error) {
+func (c *Control) SetLevel(level string) (previous string, err error) {
 	if c == nil {
 		return "", fmt.Errorf("the log level of this process cannot be changed")
 	}
-	before = c.Level()
+	previous = c.Level()
 	for _, l := range []slog.Level{slog.LevelDebug, slog.LevelInfo, slog.LevelWarn, slog.LevelError} {
-		if name(l) == level {
-			c.core.level.Set(l)
-			return before, nil
+		if levelName(l) == level {
+			c.shared.level.Set(l)
+			return previous, nil
 		}
 	}
-	return before, fmt.Errorf("invalid level %q: must be debug, info, warn, or error", level)
+	return previous, fmt.Errorf("invalid level %q: must be debug, info, warn, or error", level)
 }
 
 // Toggle changes between debug and the level of the start, and returns the new one.
@@ -254,10 +255,10 @@ func (c *Control) Toggle() string {
 	if c == nil {
 		return ""
 	}
-	if c.core.level.Level() == slog.LevelDebug {
-		c.core.level.Set(max(c.core.normal, slog.LevelInfo))
+	if c.shared.level.Level() == slog.LevelDebug {
+		c.shared.level.Set(max(c.shared.initialLevel, slog.LevelInfo))
 	} else {
-		c.core.level.Set(slog.LevelDebug)
+		c.shared.level.Set(slog.LevelDebug)
 	}
 	return c.Level()
 }
@@ -267,10 +268,10 @@ func (c *Control) Tail() []byte {
 	if c == nil {
 		return nil
 	}
-	return c.core.tail.last()
+	return c.shared.tail.recentLines()
 }
 
-func name(l slog.Level) string {
+func levelName(l slog.Level) string {
 	switch {
 	case l < slog.LevelInfo:
 		return "debug"

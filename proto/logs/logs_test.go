@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestRepeatedLinesAreHeldBackAndCounted(t *testing.T) {
+func TestLogger_SuppressesAndCountsRepeats(t *testing.T) {
 	now := time.Unix(1000, 0)
 	var out bytes.Buffer
 	log := logs.New(&out, logs.Options{Now: func() time.Time { return now }, Always: []string{"audit"}})
@@ -51,7 +51,7 @@ func TestRepeatedLinesAreHeldBackAndCounted(t *testing.T) {
 	}
 }
 
-func TestEachAccountsOwnLogIsHeldBackByItself(t *testing.T) {
+func TestLogger_RateLimitsPerAccount(t *testing.T) {
 	now := time.Unix(1000, 0)
 	var out bytes.Buffer
 	log := logs.New(&out, logs.Options{Now: func() time.Time {
@@ -59,9 +59,9 @@ func TestEachAccountsOwnLogIsHeldBackByItself(t *testing.T) {
 	}, Fields: []slog.Attr{slog.String("region", "eu")}})
 	const accounts = 500
 	for i := range accounts {
-		own := log.With("account", fmt.Sprint("a", i), "source", "vault")
+		accountLog := log.With("account", fmt.Sprint("a", i), "source", "vault")
 		for range 21 {
-			own.Warn("credentials cannot be read")
+			accountLog.Warn("credentials cannot be read")
 		}
 	}
 	for i := range accounts {
@@ -85,7 +85,7 @@ func TestEachAccountsOwnLogIsHeldBackByItself(t *testing.T) {
 	}
 }
 
-func TestTheLevelChangesWhileTheProcessRuns(t *testing.T) {
+func TestControl_ChangesLevel(t *testing.T) {
 	var out bytes.Buffer
 	log := logs.New(&out, logs.Options{Text: true})
 	session := log.With("session", "s")
@@ -115,7 +115,7 @@ func TestTheLevelChangesWhileTheProcessRuns(t *testing.T) {
 	}
 }
 
-func TestTheTailIsBoundedAndWhole(t *testing.T) {
+func TestTail_KeepsBoundedCompleteLines(t *testing.T) {
 	log := logs.New(io.Discard, logs.Options{})
 	for i := range 20_000 {
 		log.Info(fmt.Sprint("line ", i), "filler", strings.Repeat("x", 50))

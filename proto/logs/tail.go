@@ -7,35 +7,35 @@ import (
 )
 
 // tail passes lines on and keeps the last of them.
-type tail struct {
+type tailWriter struct {
 	out io.Writer
 
-	mu   sync.Mutex
-	kept []byte
+	mu     sync.Mutex
+	buffer []byte
 }
 
 // Write takes one line: slog's handlers write each at once.
-func (t *tail) Write(p []byte) (int, error) {
+func (t *tailWriter) Write(p []byte) (int, error) {
 	t.mu.Lock()
-	t.kept = append(t.kept, p...)
-	if len(t.kept) > 2*keepBytes {
-		t.kept = append([]byte(nil), cut(t.kept)...)
+	t.buffer = append(t.buffer, p...)
+	if len(t.buffer) > 2*maxTailBytes {
+		t.buffer = append([]byte(nil), trimToTail(t.buffer)...)
 	}
 	t.mu.Unlock()
 	return t.out.Write(p)
 }
 
 // cut leaves whole lines of the last keepBytes.
-func cut(kept []byte) []byte {
-	if len(kept) <= keepBytes {
-		return kept
+func trimToTail(buffer []byte) []byte {
+	if len(buffer) <= maxTailBytes {
+		return buffer
 	}
-	kept = kept[len(kept)-keepBytes:]
-	return kept[bytes.IndexByte(kept, '\n')+1:]
+	buffer = buffer[len(buffer)-maxTailBytes:]
+	return buffer[bytes.IndexByte(buffer, '\n')+1:]
 }
 
-func (t *tail) last() []byte {
+func (t *tailWriter) recentLines() []byte {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return bytes.Clone(cut(t.kept))
+	return bytes.Clone(trimToTail(t.buffer))
 }

@@ -31,12 +31,12 @@ func Check(t *testing.T, file, section string, families []*dto.MetricFamily, typ
 			strings.HasPrefix(name, "promhttp_") {
 			continue
 		}
-		value, told := typical[name]
-		if !told {
+		value, ok := typical[name]
+		if !ok {
 			t.Errorf("metric %s: no typical value is given", name)
 		}
 		delete(typical, name)
-		fmt.Fprintf(&rows, "| `%s` | %s | %s | %s | %s |\n", name, strings.ToLower(f.GetType().String()), labels(f),
+		fmt.Fprintf(&rows, "| `%s` | %s | %s | %s | %s |\n", name, strings.ToLower(f.GetType().String()), labelNames(f),
 			strings.ReplaceAll(f.GetHelp(), "|", "\\|"), value)
 	}
 	for name := range typical {
@@ -48,23 +48,23 @@ func Check(t *testing.T, file, section string, families []*dto.MetricFamily, typ
 		t.Fatal(err)
 	}
 	before, rest, found := strings.Cut(string(content), begin)
-	have, after, ended := strings.Cut(rest, end)
-	if !found || !ended {
+	current, after, foundEnd := strings.Cut(rest, end)
+	if !found || !foundEnd {
 		t.Fatalf("%s has no section %q", file, section)
 	}
-	if *update && have != rows.String() {
+	if *update && current != rows.String() {
 		if err := os.WriteFile(file, []byte(before+begin+rows.String()+end+after), 0o644); err != nil {
 			t.Fatal(err)
 		}
 		return
 	}
-	if have != rows.String() {
+	if current != rows.String() {
 		t.Errorf("%s does not match the registry; run go test with -update-metrics to regenerate it. Want:\n%s", file,
 			rows.String())
 	}
 }
 
-func labels(f *dto.MetricFamily) string {
+func labelNames(f *dto.MetricFamily) string {
 	names := map[string]bool{}
 	for _, m := range f.GetMetric() {
 		for _, l := range m.GetLabel() {

@@ -19,15 +19,15 @@ func Example() {
 		return
 	}
 	certificate := &x509.Certificate{PublicKey: public} // the bridge's, as the agent got it
-	agents, bridges := proof.NewNonce(), proof.NewNonce()
+	agentNonce, bridgeNonce := proof.NewNonce(), proof.NewNonce()
 
-	signature, err := proof.Sign(private, proof.Challenge(agents, bridges, "session-1"))
+	signature, err := proof.Sign(private, proof.Challenge(agentNonce, bridgeNonce, "session-1"))
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
-	fmt.Println(proof.Verify(certificate, proof.Challenge(agents, bridges, "session-1"), signature))
-	err = proof.Verify(certificate, proof.Challenge(agents, bridges, "session-2"), signature)
+	fmt.Println(proof.Verify(certificate, proof.Challenge(agentNonce, bridgeNonce, "session-1"), signature))
+	err = proof.Verify(certificate, proof.Challenge(agentNonce, bridgeNonce, "session-2"), signature)
 	fmt.Println(errors.Is(err, proof.ErrSignature))
 	// Output:
 	// <nil>

@@ -57,23 +57,23 @@ func Pin(c *x509.Certificate) string {
 
 // Each message begins with words of its own, so that a signature for one purpose is never one for another.
 const (
-	challengeWords = "fairlead bridge challenge v1"
-	answerWords    = "fairlead agent proof v1"
+	challengePrefix = "fairlead bridge challenge v1"
+	answerPrefix    = "fairlead agent proof v1"
 )
 
 // Challenge is what a bridge signs.
 func Challenge(agentNonce, bridgeNonce []byte, session string) []byte {
-	return message(challengeWords, agentNonce, bridgeNonce, []byte(session))
+	return encodeMessage(challengePrefix, agentNonce, bridgeNonce, []byte(session))
 }
 
 // Answer is what an agent signs. The pin is the one that it knows the bridges' CA by.
 func Answer(agentNonce, bridgeNonce []byte, session, pin string) []byte {
-	return message(answerWords, agentNonce, bridgeNonce, []byte(session), []byte(pin))
+	return encodeMessage(answerPrefix, agentNonce, bridgeNonce, []byte(session), []byte(pin))
 }
 
 // message joins fields with their lengths before them, so that no two lists of fields give the same bytes.
-func message(words string, fields ...[]byte) []byte {
-	out := []byte(words)
+func encodeMessage(prefix string, fields ...[]byte) []byte {
+	out := []byte(prefix)
 	for _, f := range fields {
 		out = binary.BigEndian.AppendUint32(out, uint32(len(f)))
 		out = append(out, f...)
@@ -106,19 +106,19 @@ var ErrSignature = errors.New("invalid signature")
 // Verify checks a signature that Sign made.
 func Verify(c *x509.Certificate, message, signature []byte) error {
 	sum := sha256.Sum256(message)
-	var good bool
+	var valid bool
 	switch key := c.PublicKey.(type) {
 	case ed25519.PublicKey:
-		good = ed25519.Verify(key, message, signature)
+		valid = ed25519.Verify(key, message, signature)
 	case *rsa.PublicKey:
-		good = rsa.VerifyPSS(key, crypto.SHA256, sum[:], signature,
+		valid = rsa.VerifyPSS(key, crypto.SHA256, sum[:], signature,
 			&rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthEqualsHash, Hash: crypto.SHA256}) == nil
 	case *ecdsa.PublicKey:
-		good = ecdsa.VerifyASN1(key, sum[:], signature)
+		valid = ecdsa.VerifyASN1(key, sum[:], signature)
 	default:
 		return fmt.Errorf("unsupported public key type %T", c.PublicKey)
 	}
-	if !good {
+	if !valid {
 		return ErrSignature
 	}
 	return nil
@@ -126,8 +126,8 @@ func Verify(c *x509.Certificate, message, signature []byte) error {
 
 const (
 	// maximumChain and maximumCertificate bound what a peer may show.
-	maximumChain       = limits.ChainCertificates
-	maximumCertificate = limits.CertificateBytes
+	maxChainLength      = limits.ChainCertificates
+	maxCertificateBytes = limits.CertificateBytes
 	// MaximumRSA is the largest RSA key of others that is used, in bits, as for crypto/tls: what a signature costs
 	// grows with the square of it.
 	MaximumRSA = limits.RSABits
@@ -135,19 +135,19 @@ const (
 
 // ParseChain reads certificates as frames carry them, at least one.
 func ParseChain(raw [][]byte) ([]*x509.Certificate, error) {
-	if len(raw) == 0 || len(raw) > maximumChain {
-		return nil, fmt.Errorf("got %d certificates, expected 1 to %d", len(raw), maximumChain)
+	if len(raw) == 0 || len(raw) > maxChainLength {
+		return nil, fmt.Errorf("got %d certificates, expected 1 to %d", len(raw), maxChainLength)
 	}
 	chain := make([]*x509.Certificate, 0, len(raw))
 	for _, der := range raw {
-		if len(der) > maximumCertificate {
-			return nil, fmt.Errorf("certificate of %d bytes exceeds the limit of %d", len(der), maximumCertificate)
+		if len(der) > maxCertificateBytes {
+			return nil, fmt.Errorf("certificate of %d bytes exceeds the limit of %d", len(der), maxCertificateBytes)
 		}
 		c, err := x509.ParseCertificate(der)
 		if err != nil {
 			return nil, fmt.Errorf("certificate: %w", err)
 		}
-		if key, is := c.PublicKey.(*rsa.PublicKey); is && key.N.BitLen() > MaximumRSA {
+		if key, ok := c.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() > MaximumRSA {
 			return nil, fmt.Errorf("certificate has an RSA key of %d bits, which exceeds the limit of %d", key.N.BitLen(),
 				MaximumRSA)
 		}
@@ -167,9 +167,9 @@ func Pins(text string) []string {
 
 // Pinned is the pin in a text by which a chain is known; "": none is.
 func Pinned(chain []*x509.Certificate, pins string) string {
-	known := Pins(pins)
+	trustedPins := Pins(pins)
 	for _, c := range slices.Backward(chain) {
-		if pin := Pin(c); slices.Contains(known, pin) {
+		if pin := Pin(c); slices.Contains(trustedPins, pin) {
 			return pin
 		}
 	}
@@ -182,13 +182,13 @@ func VerifyPinned(chain []*x509.Certificate, pin, name string, now time.Time) er
 	if len(chain) == 0 {
 		return errors.New("the bridge presented no certificate")
 	}
-	roots, between, pinned, known := x509.NewCertPool(), x509.NewCertPool(), false, Pins(pin)
+	roots, intermediates, pinned, trustedPins := x509.NewCertPool(), x509.NewCertPool(), false, Pins(pin)
 	for _, c := range chain {
-		if slices.Contains(known, Pin(c)) {
+		if slices.Contains(trustedPins, Pin(c)) {
 			roots.AddCert(c)
 			pinned = true
 		} else {
-			between.AddCert(c)
+			intermediates.AddCert(c)
 		}
 	}
 	if !pinned {
@@ -200,6 +200,7 @@ func VerifyPinned(chain []*x509.Certificate, pin, name string, now time.Time) er
 		return fmt.Errorf("%w: the bridge presented %s, but clouddriver.tls.pin is %s; compare with `fairlead status` on the bridge",
 			ErrPin, Pin(top), pin)
 	}
-	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, DNSName: name, CurrentTime: now})
+	_, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: intermediates, DNSName: name,
+		CurrentTime: now})
 	return err
 }

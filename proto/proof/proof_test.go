@@ -19,15 +19,15 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-func certificate(t *testing.T, key crypto.Signer, by *x509.Certificate, signer crypto.Signer) *x509.Certificate {
+func newCertificate(t *testing.T, key crypto.Signer, issuer *x509.Certificate, signer crypto.Signer) *x509.Certificate {
 	t.Helper()
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test"},
 		NotBefore: time.Now().Add(-2 * time.Hour), NotAfter: time.Now().Add(time.Hour), DNSNames: []string{"bridge"}}
-	if by == nil {
+	if issuer == nil {
 		template.IsCA, template.BasicConstraintsValid, template.KeyUsage = true, true, x509.KeyUsageCertSign
-		by, signer = template, key
+		issuer, signer = template, key
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, by, key.Public(), signer)
+	der, err := x509.CreateCertificate(rand.Reader, template, issuer, key.Public(), signer)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func certificate(t *testing.T, key crypto.Signer, by *x509.Certificate, signer c
 	return c
 }
 
-func ec(t *testing.T) *ecdsa.PrivateKey {
+func newECKey(t *testing.T) *ecdsa.PrivateKey {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -47,7 +47,7 @@ func ec(t *testing.T) *ecdsa.PrivateKey {
 	return key
 }
 
-func TestEachKindOfKeySignsWhatItsCertificateVerifiesAndNothingElse(t *testing.T) {
+func TestSignAndVerify_AllKeyTypes(t *testing.T) {
 	rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)
@@ -56,9 +56,9 @@ func TestEachKindOfKeySignsWhatItsCertificateVerifiesAndNothingElse(t *testing.T
 	if err != nil {
 		t.Fatal(err)
 	}
-	other := certificate(t, ec(t), nil, nil)
-	for name, key := range map[string]crypto.Signer{"EC": ec(t), "RSA": rsaKey, "Ed25519": edKey} {
-		c := certificate(t, key, nil, nil)
+	other := newCertificate(t, newECKey(t), nil, nil)
+	for name, key := range map[string]crypto.Signer{"EC": newECKey(t), "RSA": rsaKey, "Ed25519": edKey} {
+		c := newCertificate(t, key, nil, nil)
 		message := proof.Challenge([]byte("a"), []byte("b"), "s")
 		signature, err := proof.Sign(key, message)
 		if err != nil {
@@ -79,7 +79,7 @@ func TestEachKindOfKeySignsWhatItsCertificateVerifiesAndNothingElse(t *testing.T
 	}
 }
 
-func TestNoProofIsGoodForAnotherNonceSessionPinOrPurpose(t *testing.T) {
+func TestMessages_DifferByNonceSessionPinAndPurpose(t *testing.T) {
 	a, b := proof.NewNonce(), proof.NewNonce()
 	seen := map[string]string{}
 	for name, message := range map[string][]byte{
@@ -89,17 +89,17 @@ func TestNoProofIsGoodForAnotherNonceSessionPinOrPurpose(t *testing.T) {
 		"shifted field boundary": proof.Answer(a, b, "sp", ""),
 		"challenge":              proof.Challenge(a, b, "s"), "the answer without a pin": proof.Answer(a, b, "s", ""),
 	} {
-		if other, there := seen[string(message)]; there {
+		if other, duplicate := seen[string(message)]; duplicate {
 			t.Errorf("%s is the same as %s", name, other)
 		}
 		seen[string(message)] = name
 	}
 }
 
-func TestAPinnedChainStandsAClockThatIsAnHourOff(t *testing.T) {
-	key := ec(t)
-	ca := certificate(t, key, nil, nil)
-	chain := []*x509.Certificate{certificate(t, ec(t), ca, key), ca}
+func TestVerifyPinned_ChecksTimeNameAndPin(t *testing.T) {
+	key := newECKey(t)
+	ca := newCertificate(t, key, nil, nil)
+	chain := []*x509.Certificate{newCertificate(t, newECKey(t), ca, key), ca}
 	now := time.Now()
 	for name, c := range map[string]struct {
 		now  time.Time
@@ -113,11 +113,11 @@ func TestAPinnedChainStandsAClockThatIsAnHourOff(t *testing.T) {
 	if err := proof.VerifyPinned(chain, strings.ToUpper(proof.Pin(ca)), "", now); err != nil {
 		t.Error("by the pin alone:", err)
 	}
-	former := proof.Pin(chain[0])
-	if pin := proof.Pinned(chain[1:], former+", "+strings.ToUpper(proof.Pin(ca))); pin != proof.Pin(ca) {
+	otherPin := proof.Pin(chain[0])
+	if pin := proof.Pinned(chain[1:], otherPin+", "+strings.ToUpper(proof.Pin(ca))); pin != proof.Pin(ca) {
 		t.Errorf("with two pins, Pinned returned %q, want the bridge's CA", pin)
 	}
-	if pin := proof.Pinned(chain[1:], former); pin != "" {
+	if pin := proof.Pinned(chain[1:], otherPin); pin != "" {
 		t.Errorf("%q is not of the chain", pin)
 	}
 	if err := proof.VerifyPinned(chain, proof.Pin(chain[0]), "another", now); err == nil {
@@ -128,7 +128,7 @@ func TestAPinnedChainStandsAClockThatIsAnHourOff(t *testing.T) {
 	}
 }
 
-func TestChainsThatAreNoneAreRefused(t *testing.T) {
+func TestParseChain_RejectsInvalidChains(t *testing.T) {
 	for _, raw := range [][][]byte{nil, {[]byte("x")}, make([][]byte, 9)} {
 		if _, err := proof.ParseChain(raw); err == nil {
 			t.Errorf("accepted %d invalid certificates", len(raw))
@@ -136,7 +136,7 @@ func TestChainsThatAreNoneAreRefused(t *testing.T) {
 	}
 }
 
-func TestTenTimesOfWhatAPeerMayShow(t *testing.T) {
+func TestParseChain_RejectsTenTimesLimits(t *testing.T) {
 	key := &rsa.PublicKey{N: new(big.Int).Lsh(big.NewInt(1), 10*limits.RSABits-1), E: 65537}
 	template := &x509.Certificate{SerialNumber: big.NewInt(1)}
 	signer, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -144,14 +144,14 @@ func TestTenTimesOfWhatAPeerMayShow(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The signature is of another key, and would take a while to look at.
-	long, err := x509.CreateCertificate(rand.Reader, template, template, key, signer)
+	oversizedKeyCert, err := x509.CreateCertificate(rand.Reader, template, template, key, signer)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for want, raw := range map[string][][]byte{
 		"80 certificates, expected 1 to 8":           make([][]byte, 10*limits.ChainCertificates),
 		"of 655360 bytes exceeds the limit of 65536": {make([]byte, 10*limits.CertificateBytes)},
-		"81920 bits": {long},
+		"81920 bits": {oversizedKeyCert},
 	} {
 		if _, err := proof.ParseChain(raw); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
