@@ -1,5 +1,5 @@
-// Package busy measures how long the loops of a bridge or an agent work, so that one that is at its limit can be told
-// from one that waits.
+// Package busy measures the time that the loops of a bridge or agent spend working, to distinguish a saturated loop
+// from an idle loop.
 package busy
 
 import (
@@ -8,11 +8,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Loop counts the seconds of one kind of loop; of several that run at once it counts the sum. Loops of one process
-// differ in a label alone, so that each package registers its own.
+// Loop counts the busy seconds of one kind of loop, summed over concurrent instances. The loops of a process differ
+// only in a constant label, so that each package can register its own counter.
 type Loop struct{ prometheus.Counter }
 
-// New makes the counter PREFIX_loop_busy_seconds_total{loop}.
+// New returns the counter PREFIX_loop_busy_seconds_total{loop}.
 func New(prefix, loop string) Loop {
 	return Loop{prometheus.NewCounter(prometheus.CounterOpts{
 		Name:        prefix + "_loop_busy_seconds_total",
@@ -21,5 +21,5 @@ func New(prefix, loop string) Loop {
 	})}
 }
 
-// Since counts work that began then and has ended now.
+// Since adds the time elapsed since start to the counter.
 func (l Loop) Since(start time.Time) { l.Add(max(time.Since(start), 0).Seconds()) }

@@ -9,14 +9,14 @@ import (
 	"github.com/fairlead/fairlead/proto/busy"
 )
 
-// A loop counts the time in which it works, and not the time in which it waits for work.
+// A loop counts the time that it spends working, but not the time that it waits for work.
 func Example() {
 	loop := busy.New("shop", "orders")
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(loop)
 
-	start := time.Now() // there is work
-	loop.Since(start)   // it is done
+	start := time.Now() // work starts
+	loop.Since(start)   // work is done
 
 	families, err := registry.Gather()
 	fmt.Println(families[0].GetName(), err)

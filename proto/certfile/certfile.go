@@ -1,10 +1,9 @@
-// Package certfile reads certificates and their keys from PEM files as they are found in the wild, and again when the
-// files change.
+// Package certfile loads certificates and keys from PEM files, and reloads them when the files change.
 //
-// Keys may be PKCS #8, PKCS #1 (RSA) or SEC 1 (EC), in clear or encrypted (PKCS #8, or the older headers in the PEM).
-// Files are looked at each time that they are needed, at most once a second: where Kubernetes swaps a symbolic link
-// under them, or cert-manager renews them, the new ones are in use at the next handshake. New content that makes no
-// sense leaves the old in use and is told by Problem.
+// Keys may be in PKCS #8, PKCS #1 (RSA) or SEC 1 (EC) format, either unencrypted or encrypted (with PKCS #8 or legacy
+// PEM headers). Files are checked on use, at most once a second, so a Kubernetes symlink swap or a cert-manager renewal
+// takes effect at the next handshake. If the new content is invalid, the previous content stays in use and Problem
+// returns the error.
 package certfile
 
 import (
@@ -24,7 +23,7 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// Parse makes a certificate with its key of the content of PEM files. The certificates begin with the key's own.
+// Parse builds a certificate from PEM-encoded certificates and a private key. The first certificate must match the key.
 func Parse(certificates, key, password []byte) (*tls.Certificate, error) {
 	out := &tls.Certificate{}
 	for rest := certificates; ; {
@@ -55,7 +54,7 @@ func Parse(certificates, key, password []byte) (*tls.Certificate, error) {
 	return out, nil
 }
 
-// ParseKey reads a private key in PEM.
+// ParseKey parses a PEM-encoded private key.
 func ParseKey(text, password []byte) (crypto.Signer, error) {
 	for rest := text; ; {
 		var block *pem.Block
@@ -63,7 +62,7 @@ func ParseKey(text, password []byte) (crypto.Signer, error) {
 			return nil, errors.New("no PEM private key found (-----BEGIN PRIVATE KEY-----)")
 		}
 		if !strings.HasSuffix(block.Type, "PRIVATE KEY") {
-			continue // EC keys often come with their parameters, and keys with their certificates
+			continue // key files often include EC parameters or certificates
 		}
 		key, err := parseBlock(block, password)
 		if err != nil {
@@ -84,7 +83,8 @@ var (
 
 func parseBlock(block *pem.Block, password []byte) (any, error) {
 	der := block.Bytes
-	// It is weak, but such files exist, and a password beside its key protects no better in another form.
+	// Legacy PEM encryption is weak, but such files exist, and no format is safer if the password is stored next to the
+	// key.
 	if x509.IsEncryptedPEMBlock(block) { //nolint:staticcheck // see above
 		if len(password) == 0 {
 			return nil, errNoPassword
@@ -101,7 +101,7 @@ func parseBlock(block *pem.Block, password []byte) (any, error) {
 		}
 		key, err := pkcs8.ParsePKCS8PrivateKey(der, password)
 		if err != nil {
-			return nil, errWrongPassword // the library's error may say more than a log should
+			return nil, errWrongPassword // the library's error could leak details into logs
 		}
 		return key, nil
 	case "RSA PRIVATE KEY":
@@ -118,7 +118,7 @@ func parseBlock(block *pem.Block, password []byte) (any, error) {
 		"unsupported PEM private key type %q; convert the key with \"openssl pkcs8 -topk8\"", block.Type)
 }
 
-// damaged words an error without what the file holds.
+// redactParseError replaces a parse error with one that cannot contain the file's contents.
 func redactParseError(err error) error {
 	if err == nil {
 		return nil
@@ -126,24 +126,24 @@ func redactParseError(err error) error {
 	return errors.New("the private key is corrupt or does not match its PEM type")
 }
 
-// Files name a certificate with its key.
+// Files holds the paths of a certificate and its key.
 type Files struct {
-	// Certificate holds the certificate and what is between it and its CA; CA, if given, the CA's certificates, which
-	// are shown too.
+	// Certificate is the file with the leaf certificate and any intermediates. CA is an optional file of CA
+	// certificates, which are appended to the chain.
 	Certificate, CA string
 	Key             string
-	// Password returns the key's password; nil: it has none.
+	// Password returns the key's password. It may be nil if the key is not encrypted.
 	Password func() ([]byte, error)
 }
 
-// Pair is a certificate with its key in files.
+// Pair is a certificate and key that are reloaded when their files change.
 type Pair struct {
 	files       Files
 	watcher     fileWatcher
 	certificate *tls.Certificate
 }
 
-// Open reads the files for the first time.
+// Open loads a Pair from files.
 func Open(files Files) (*Pair, error) {
 	p := &Pair{files: files, watcher: fileWatcher{paths: []string{files.Certificate, files.Key, files.CA}}}
 	if err := p.watcher.poll(time.Now(), p.load); err != nil {
@@ -152,15 +152,15 @@ func Open(files Files) (*Pair, error) {
 	return p, nil
 }
 
-// Get returns the certificate as the files have it now, or as they had it last.
+// Get returns the current certificate, or the last valid certificate if the files are invalid.
 func (p *Pair) Get() *tls.Certificate {
 	p.watcher.mu.Lock()
 	defer p.watcher.mu.Unlock()
-	_ = p.watcher.pollLocked(time.Now(), p.load) // Problem tells
+	_ = p.watcher.pollLocked(time.Now(), p.load) // reported by Problem
 	return p.certificate
 }
 
-// Problem says why the files' present content is not in use; nil if it is.
+// Problem returns the error that prevents the files' current content from being used, or nil.
 func (p *Pair) Problem() error {
 	p.watcher.mu.Lock()
 	defer p.watcher.mu.Unlock()
@@ -200,7 +200,7 @@ func (p *Pair) load() error {
 	return nil
 }
 
-// Pool is a file of CA certificates.
+// Pool is a set of CA certificates that is reloaded when its file changes.
 type Pool struct {
 	path         string
 	watcher      fileWatcher
@@ -208,7 +208,7 @@ type Pool struct {
 	certPool     *x509.CertPool
 }
 
-// OpenPool reads the file for the first time.
+// OpenPool loads a Pool from the named file.
 func OpenPool(name string) (*Pool, error) {
 	p := &Pool{path: name, watcher: fileWatcher{paths: []string{name}}}
 	if err := p.watcher.poll(time.Now(), p.load); err != nil {
@@ -217,15 +217,15 @@ func OpenPool(name string) (*Pool, error) {
 	return p, nil
 }
 
-// Get returns the CAs as the file has them now, or as it had them last.
+// Get returns the current CAs, or the last valid CAs if the file is invalid.
 func (p *Pool) Get() *x509.CertPool {
 	p.watcher.mu.Lock()
 	defer p.watcher.mu.Unlock()
-	_ = p.watcher.pollLocked(time.Now(), p.load) // Problem tells
+	_ = p.watcher.pollLocked(time.Now(), p.load) // reported by Problem
 	return p.certPool
 }
 
-// Problem says why the file's present content is not in use; nil if it is.
+// Problem returns the error that prevents the file's current content from being used, or nil.
 func (p *Pool) Problem() error {
 	p.watcher.mu.Lock()
 	defer p.watcher.mu.Unlock()
@@ -245,7 +245,8 @@ func (p *Pool) load() error {
 	return nil
 }
 
-// readPEM returns a file's text, or its bytes where it is none: a revocation list may be DER.
+// readPEM returns a file's decoded text. It returns the raw bytes if the file is not text, because a revocation list
+// may be in DER format.
 func readPEM(name string) ([]byte, error) {
 	content, err := os.ReadFile(name)
 	if text, decodeErr := textfile.Decode(content); decodeErr == nil {
@@ -280,10 +281,10 @@ func readCertificates(name string) ([]*x509.Certificate, error) {
 	return list, nil
 }
 
-// lookEvery is how often files are looked at, at most.
+// pollInterval is the minimum time between checks for changed files.
 const pollInterval = time.Second
 
-// watched notices that files have changed.
+// fileWatcher detects changes to files by polling.
 type fileWatcher struct {
 	paths []string
 
@@ -293,20 +294,21 @@ type fileWatcher struct {
 	err         error
 }
 
-// look reads the files in any case.
+// poll acquires the lock and calls pollLocked.
 func (w *fileWatcher) poll(now time.Time, read func() error) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.pollLocked(now, read)
 }
 
-// looked reads the files if they have changed since they were read well. The lock is held.
+// pollLocked calls read if the files have changed or the last attempt failed, at most once per pollInterval. The caller
+// must hold w.mu.
 func (w *fileWatcher) pollLocked(now time.Time, read func() error) error {
 	if !w.lastPollAt.IsZero() && now.Sub(w.lastPollAt) < pollInterval && now.After(w.lastPollAt) {
 		return w.err
 	}
 	w.lastPollAt = now
-	// Looked at before they are read: what is swapped in between is noticed the next time.
+	// Stat before reading, so that a change in between is detected by the next poll.
 	infos, err := statFiles(w.paths)
 	if err == nil && w.err == nil && sameFiles(infos, w.loadedInfos) {
 		return nil

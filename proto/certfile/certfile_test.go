@@ -157,7 +157,7 @@ func TestPair_ReloadsOnlyValidFiles(t *testing.T) {
 		expect("first", false)
 		mount("..2", certificates["second"], encodePKCS8(t, second))
 		expect("second", false)
-		mount("..3", certificates["third"], encodePKCS8(t, second)) // half of a change
+		mount("..3", certificates["third"], encodePKCS8(t, second)) // new certificate with the old key
 		expect("second", true)
 		if err := os.Remove(filepath.Join(dir, "..data")); err != nil {
 			t.Fatal(err)

@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// A server shows the certificate that its files hold at each handshake, so that a renewed one needs no restart.
+// A server gets its certificate on each handshake, so that a renewal needs no restart.
 func Example() {
 	pair, err := certfile.Open(certfile.Files{Certificate: "testdata/none.crt", Key: "testdata/none.key"})
 	if err != nil {

@@ -7,21 +7,21 @@ import (
 )
 
 const (
-	// longestPath is Linux's limit.
+	// maxPathLength is the limit on Linux.
 	maxPathLength = 4096
-	// tokenPrefix begins every enrolment token.
+	// tokenPrefix is the prefix of every enrollment token.
 	tokenPrefix = "flt_"
 )
 
-// Misplaced tells a value that stands where a file's path belongs and is none; "": it may be one. People put the secret
-// itself there, and errors about files quote their paths: this one does not.
+// Misplaced returns an error message if value is not plausible as a file path, and "" otherwise. Users sometimes enter
+// the secret itself instead of its path. File errors would quote that value, but this message does not.
 func Misplaced(value string) string {
 	const message = "must be a file path that exists or begins with / or ./ (the value is hidden because it may be a secret); " +
 		"save the secret to a file and specify that file's path"
 	value = Path(value)
 	isPath := strings.HasPrefix(value, "/") || strings.HasPrefix(value, "./") || strings.HasPrefix(value, "../")
 	if !isPath && len(value) <= maxPathLength {
-		_, err := os.Stat(value) // no secret is the name of a file that is there
+		_, err := os.Stat(value) // the name of an existing file is not a secret
 		isPath = err == nil
 	}
 	if value != "" && (!isPath || strings.Contains(value, tokenPrefix) ||
@@ -31,5 +31,5 @@ func Misplaced(value string) string {
 	return ""
 }
 
-// Path is a file's, with or without the scheme file://.
+// Path returns value without surrounding whitespace or a file:// prefix.
 func Path(value string) string { return strings.TrimPrefix(strings.TrimSpace(value), "file://") }

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Revocations is a file of certificate revocation lists (PEM, one or several, or one in DER), each signed by a CA of a
-// pool.
+// Revocations is a file of certificate revocation lists (CRLs) that is reloaded when it changes. The file holds one or
+// more CRLs in PEM format, or one in DER format. Each must be signed by a CA in the pool.
 type Revocations struct {
 	path    string
 	pool    *Pool
@@ -21,15 +21,15 @@ type Revocations struct {
 type revocationSet struct {
 	revokedAt  map[certificateID]time.Time
 	nextUpdate time.Time
-	// strange says which list is not in use, because no CA of cas signed it.
+	// untrustedErr identifies a CRL that is ignored because no CA in cas signed it.
 	untrustedErr error
 	cas          *x509.CertPool
 }
 
-// serial is a certificate as revocation lists name it.
+// certificateID identifies a certificate in a CRL.
 type certificateID struct{ issuer, serialNumber string }
 
-// OpenRevocations reads the file for the first time.
+// OpenRevocations loads the CRLs in the named file.
 func OpenRevocations(name string, pool *Pool) (*Revocations, error) {
 	r := &Revocations{path: name, pool: pool, watcher: fileWatcher{paths: []string{name}}}
 	if err := r.watcher.poll(time.Now(), r.load); err != nil {
@@ -38,27 +38,27 @@ func OpenRevocations(name string, pool *Pool) (*Revocations, error) {
 	return r, nil
 }
 
-// current is the content as the file has it now, or as it had it last.
+// current returns the current content, or the last valid content if the file is invalid.
 func (r *Revocations) current() *revocationSet {
 	r.watcher.mu.Lock()
 	defer r.watcher.mu.Unlock()
-	_ = r.pollLocked() // Problem tells
+	_ = r.pollLocked() // reported by Problem
 	return r.set
 }
 
-// Since tells whether, and since when, a certificate is revoked.
+// Since reports whether a certificate is revoked, and since when.
 func (r *Revocations) Since(c *x509.Certificate) (since time.Time, revoked bool) {
 	since, revoked = r.current().revokedAt[certificateID{string(c.RawIssuer), string(c.SerialNumber.Bytes())}]
 	return since, revoked
 }
 
-// Version is another value, comparable by ==, whenever other content is in use.
+// Version returns a comparable value that changes whenever new content is loaded.
 func (r *Revocations) Version() any { return r.current() }
 
-// NextUpdate is by when the first of the lists has to be replaced; zero: none says so.
+// NextUpdate returns the earliest next-update time of the CRLs, or zero if none specifies one.
 func (r *Revocations) NextUpdate() time.Time { return r.current().nextUpdate }
 
-// Problem says why the file's present content is not in use; nil if it is.
+// Problem returns the error that prevents the file's current content from being used, or nil.
 func (r *Revocations) Problem() error {
 	r.watcher.mu.Lock()
 	defer r.watcher.mu.Unlock()
@@ -68,8 +68,8 @@ func (r *Revocations) Problem() error {
 	return r.set.untrustedErr
 }
 
-// looked reads the file if it has changed, or if there are other CAs, which may have signed what was strange. The lock
-// is held.
+// pollLocked reloads the file if it has changed. It also reloads if the CAs have changed, because a new CA may have
+// signed an untrusted CRL. The caller must hold the watcher's lock.
 func (r *Revocations) pollLocked() error {
 	if r.set != nil && r.set.untrustedErr != nil && r.set.cas != r.pool.Get() {
 		r.watcher.loadedInfos = nil
@@ -77,8 +77,8 @@ func (r *Revocations) pollLocked() error {
 	return r.watcher.pollLocked(time.Now(), r.load)
 }
 
-// read takes the lists that the CAs signed, if there are any. What a CA revoked before stays revoked while another list
-// has its name.
+// load reads the CRLs that a trusted CA signed, and fails if there are none. If an untrusted CRL has the issuer name of
+// a CA, that CA's earlier revocations stay in effect.
 func (r *Revocations) load() error {
 	content, err := readPEM(r.path)
 	if err != nil {
@@ -114,7 +114,7 @@ func (r *Revocations) load() error {
 	return nil
 }
 
-// of is what an issuer revoked.
+// forIssuer returns the revocations by one issuer.
 func (v *revocationSet) forIssuer(issuer string) map[certificateID]time.Time {
 	all := maps.Clone(v.revokedAt)
 	maps.DeleteFunc(all, func(s certificateID, _ time.Time) bool { return s.issuer != issuer })
@@ -147,11 +147,11 @@ func parseRevocationLists(content []byte) (lists []*x509.RevocationList, err err
 	return []*x509.RevocationList{list}, nil
 }
 
-// signed tells whether a CA of the file, as it is now, signed the list.
+// hasSigned reports whether one of the pool's current CAs signed the list.
 func (p *Pool) hasSigned(list *x509.RevocationList) bool {
 	p.watcher.mu.Lock()
 	defer p.watcher.mu.Unlock()
-	_ = p.watcher.pollLocked(time.Now(), p.load) // Problem tells
+	_ = p.watcher.pollLocked(time.Now(), p.load) // reported by Problem
 	for _, ca := range p.certificates {
 		if string(ca.RawSubject) == string(list.RawIssuer) && list.CheckSignatureFrom(ca) == nil {
 			return true

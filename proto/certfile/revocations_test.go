@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// ca is a CA that revokes.
+// testCA is a CA that issues revocation lists.
 type testCA struct {
 	t           *testing.T
 	key         *ecdsa.PrivateKey
@@ -57,7 +57,7 @@ func (a *testCA) leaf(serial int64) *x509.Certificate {
 func TestRevocations_ReloadsOnlyTrustedLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		one, two, impostor := newCA(t, "one"), newCA(t, "two"), newCA(t, "one") // the stranger calls itself one
+		one, two, impostor := newCA(t, "one"), newCA(t, "two"), newCA(t, "one") // same name as the first CA
 		cas, lists := filepath.Join(dir, "ca.crt"), filepath.Join(dir, "crl.pem")
 		save := func(file string, parts ...[]byte) {
 			t.Helper()
@@ -105,12 +105,12 @@ func TestRevocations_ReloadsOnlyTrustedLists(t *testing.T) {
 		if r.Version() == version {
 			t.Error("the content changed, but the version did not")
 		}
-		save(lists, encodePEM("X509 CRL", impostor.newCRL())) // would free all
+		save(lists, encodePEM("X509 CRL", impostor.newCRL())) // would clear all revocations if it were trusted
 		expect(true, true, false, true)
-		// One that is no CA any more has a list still.
+		// An untrusted CRL does not prevent the trusted CRLs in the file from loading.
 		save(lists, encodePEM("X509 CRL", impostor.newCRL()), encodePEM("X509 CRL", two.newCRL(7)))
 		expect(true, true, true, true)
-		// A CA that comes after its list.
+		// A CA is added after its CRL.
 		late := newCA(t, "late")
 		save(lists, encodePEM("X509 CRL", one.newCRL(7)), encodePEM("X509 CRL", late.newCRL(7)))
 		expect(true, false, false, true)

@@ -1,11 +1,11 @@
-// Package compress is zstd for gRPC: importing it lets a process read streams that are compressed so, and write them
-// with grpc.UseCompressor(compress.Name). Agents compress their inventory; docs/benchmarks.md says what that costs and
-// saves.
+// Package compress registers a zstd compressor with gRPC. Importing it lets a process read zstd-compressed streams, and
+// write them with grpc.UseCompressor(compress.Name). Agents compress their inventory; see docs/benchmarks.md for the
+// costs and savings.
 //
-// A message is compressed whole, by one of few encoders that all streams share: no stream keeps a window of its own.
+// Each message is compressed as a whole by an encoder that all streams share, so no stream keeps its own window.
 //
-// A message of some hundred bytes may unpack to megabytes. So it is unpacked while its receiver reads it, and gRPC
-// stops at the receiver's limit; and few messages are unpacked at once, so that many that come together do not add up.
+// A message of a few hundred bytes can decompress to megabytes. Messages are therefore decompressed as they are read,
+// so that gRPC stops at the receiver's size limit, and only a few are decompressed concurrently.
 package compress
 
 import (
@@ -17,21 +17,22 @@ import (
 	"google.golang.org/grpc/encoding"
 )
 
-// Name is how gRPC's headers call it.
+// Name is the compressor's name in gRPC headers.
 const Name = "zstd"
 
-// window is about a batch: beyond it there is nothing to refer to, and an encoder keeps twice as much in memory.
+// encoderWindowSize is about the size of a batch. A larger window would not improve compression, and an encoder uses
+// twice the window size in memory.
 const encoderWindowSize = 256 << 10
 
 const (
-	// largestWindow of a message that is read: a decoder keeps that much. Later agents may use more than window.
+	// maxDecoderWindowSize limits the window of an incoming message, which a decoder keeps in memory. It leaves
+	// headroom for future agents to exceed encoderWindowSize.
 	maxDecoderWindowSize = 1 << 20
-	// decoders are as many as messages are unpacked at once. It is work for processors alone, and nobody waits for
-	// long.
+	// maxDecoders limits concurrent decompression. The work is CPU-bound, so waits are short.
 	maxDecoders = 4
 )
 
-// gRPC's registry may be written only while the process initialises.
+// gRPC allows compressors to be registered only during initialization.
 func init() {
 	free := make(chan *decoder, maxDecoders)
 	for range maxDecoders {
@@ -39,7 +40,7 @@ func init() {
 	}
 	encoding.RegisterCompressor(&compressor{
 		encoder: sync.OnceValues(func() (*zstd.Encoder, error) {
-			// No checksum: the transport has its own, and most frames are digests of some fifty bytes.
+			// Omit the checksum: the transport has its own, and most frames are digests of about 50 bytes.
 			return zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
 				zstd.WithWindowSize(encoderWindowSize),
 				zstd.WithLowerEncoderMem(true), zstd.WithEncoderCRC(false))
@@ -48,8 +49,8 @@ func init() {
 	})
 }
 
-// compressor makes its coders at first use. The encoder is safe for any number of streams; a decoder has one message at
-// a time.
+// compressor creates its encoder and decoders on first use. The encoder is safe for concurrent use, but a decoder
+// handles one message at a time.
 type compressor struct {
 	encoder      func() (*zstd.Encoder, error)
 	idleDecoders chan *decoder
@@ -57,7 +58,7 @@ type compressor struct {
 
 func (*compressor) Name() string { return Name }
 
-// Compress returns a writer that compresses what it was given when it is closed.
+// Compress returns a writer that buffers a message and compresses it on Close.
 func (c *compressor) Compress(w io.Writer) (io.WriteCloser, error) {
 	encoder, err := c.encoder()
 	if err != nil {
@@ -66,13 +67,13 @@ func (c *compressor) Compress(w io.Writer) (io.WriteCloser, error) {
 	return &messageWriter{buffers: bufferPool.Get().(*messageBuffers), encoder: encoder, out: w}, nil
 }
 
-// space is the memory of a message, packed and not. The next message has it again: frames come by the hundred a second,
-// and each would leave several times its size to the garbage collector.
+// messageBuffers holds a message before and after compression. Buffers are pooled because hundreds of frames are sent
+// per second, and each would otherwise produce several times its size in garbage.
 type messageBuffers struct{ plain, compressed []byte }
 
 var bufferPool = sync.Pool{New: func() any { return new(messageBuffers) }}
 
-// maximumKept is some batches' size. The memory of larger messages, which are rare, is not kept.
+// maxPooledBytes is the size of a few batches. Larger buffers are rare and are not pooled.
 const maxPooledBytes = 1 << 20
 
 func (s *messageBuffers) release() {
@@ -82,20 +83,20 @@ func (s *messageBuffers) release() {
 	}
 }
 
-// packing is a message that is being compressed.
+// messageWriter buffers and compresses one message.
 type messageWriter struct {
 	buffers *messageBuffers
 	encoder *zstd.Encoder
 	out     io.Writer
 }
 
-// Write adds to the message.
+// Write appends to the message.
 func (p *messageWriter) Write(part []byte) (int, error) {
 	p.buffers.plain = append(p.buffers.plain, part...)
 	return len(part), nil
 }
 
-// Close writes the message. It is the end of it.
+// Close compresses and writes the message. The writer must not be used afterward.
 func (p *messageWriter) Close() error {
 	p.buffers.compressed = p.encoder.EncodeAll(p.buffers.plain, p.buffers.compressed)
 	_, err := p.out.Write(p.buffers.compressed)
@@ -103,8 +104,8 @@ func (p *messageWriter) Close() error {
 	return err
 }
 
-// Decompress returns a reader that unpacks a message while it is read. It holds a decoder until it is closed, which
-// gRPC does once it has read the message.
+// Decompress returns a reader that decompresses a message as it is read. The reader holds a decoder until gRPC closes
+// it after reading the message.
 func (c *compressor) Decompress(r io.Reader) (io.Reader, error) {
 	d := <-c.idleDecoders
 	if err := d.reset(r); err != nil {
@@ -114,9 +115,9 @@ func (c *compressor) Decompress(r io.Reader) (io.Reader, error) {
 	return d, nil
 }
 
-// decoder unpacks one message after the other.
+// decoder is a reusable decompressor for one message at a time.
 type decoder struct {
-	zstd *zstd.Decoder // nil before its first message
+	zstd *zstd.Decoder // nil until first use
 	pool chan<- *decoder
 }
 
@@ -124,7 +125,8 @@ func (d *decoder) reset(r io.Reader) (err error) {
 	if d.zstd != nil {
 		return d.zstd.Reset(r)
 	}
-	// With one at a time it starts no goroutine. Without the last option it would unpack a small buffer whole.
+	// A concurrency of 1 avoids starting goroutines. The last option prevents small inputs from being decompressed all
+	// at once.
 	d.zstd, err = zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 		zstd.WithDecoderMaxWindow(maxDecoderWindowSize), zstd.WithDecodeBuffersBelow(0))
 	return err
@@ -133,10 +135,10 @@ func (d *decoder) reset(r io.Reader) (err error) {
 // Read implements io.Reader.
 func (d *decoder) Read(p []byte) (int, error) { return d.zstd.Read(p) }
 
-// Close gives the decoder to the next message.
+// Close returns the decoder to the pool.
 func (d *decoder) Close() error {
 	if d.zstd != nil {
-		_ = d.zstd.Reset(nil) // lets go of the message; fails only for a closed decoder, and none is ever closed
+		_ = d.zstd.Reset(nil) // releases the input; fails only on a closed decoder, which never happens
 	}
 	d.pool <- d
 	return nil

@@ -46,7 +46,7 @@ func decompressMessage(compressed []byte) ([]byte, error) {
 	return io.ReadAll(io.LimitReader(r, link.MaxFrameBytes+1))
 }
 
-// bomb is a message that unpacks to many zeros, packed with the window that agents use.
+// newZstdBomb returns a message that decompresses to size zero bytes. It uses the same window size as agents.
 func newZstdBomb(t testing.TB, size int) []byte {
 	t.Helper()
 	w, err := zstd.NewWriter(nil, zstd.WithWindowSize(256<<10))
@@ -61,7 +61,7 @@ func TestCompressor_RoundTripsConcurrently(t *testing.T) {
 	noise := make([]byte, 2<<20)
 	r := seed.Rand(t)
 	for i := range noise {
-		noise[i] = byte(r.IntN(250)) + 11 // no line break, which pack splits at
+		noise[i] = byte(r.IntN(250)) + 11 // avoid newlines, at which compressMessage splits
 	}
 	var wg sync.WaitGroup
 	for _, size := range []int{0, 1, 100, 4 << 10, 300 << 10, 2 << 20} {
@@ -115,7 +115,7 @@ func TestDecompress_LimitsConcurrency(t *testing.T) {
 			for now := open.Add(1); now > peak.Load(); {
 				peak.Store(now)
 			}
-			runtime.Gosched() // the others' turn, if they have one
+			runtime.Gosched() // let other goroutines try to acquire a decoder
 			if n, err := io.Copy(io.Discard, r); n != 1<<20 || err != nil {
 				t.Errorf("%d bytes, then %v", n, err)
 			}

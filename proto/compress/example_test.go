@@ -9,7 +9,8 @@ import (
 	"github.com/fairlead/fairlead/proto/compress"
 )
 
-// A program that imports the package reads compressed streams. To write one, it names the compressor in the call.
+// Importing the package is enough to read compressed streams. To write one, pass the compressor's name as a call
+// option.
 func Example() {
 	option := grpc.UseCompressor(compress.Name) // client.Inventory(ctx, option)
 	_ = option

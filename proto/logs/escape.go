@@ -8,11 +8,12 @@ import (
 	"unicode/utf8"
 )
 
-// escaping escapes what slog's handlers leave in a line although a terminal obeys it or turns text around: DEL, the
-// controls beyond ASCII, marks of direction. Such characters stand only in texts, where JSON reads the escape back.
+// escapingWriter escapes the characters that slog's handlers pass through but that can control a terminal or reorder
+// text: DEL, non-ASCII control characters and bidirectional marks. They occur only inside strings, so the escaped JSON
+// decodes to the same values.
 type escapingWriter struct{ out io.Writer }
 
-// Write takes one line.
+// Write escapes and writes one line.
 func (e escapingWriter) Write(line []byte) (int, error) {
 	text := strings.TrimSuffix(string(line), "\n")
 	if strings.IndexFunc(text, needsEscape) < 0 {
@@ -44,8 +45,8 @@ func escapeControlChars(text string) string {
 	return b.String()
 }
 
-// JSON is a JSON document that says the same and steers no terminal that shows it: what is not ASCII stands only in its
-// texts.
+// JSON returns an equivalent JSON document that is safe to print on a terminal. Escaping preserves the meaning, because
+// non-ASCII characters occur only inside strings.
 func JSON(document []byte) []byte {
 	lines := strings.Split(string(document), "\n")
 	for i, line := range lines {
@@ -54,8 +55,8 @@ func JSON(document []byte) []byte {
 	return []byte(strings.Join(lines, "\n"))
 }
 
-// Legible is a text of several lines for a terminal, without what steers it: clusters, databases and files have their
-// say in what a program ends with.
+// Legible escapes terminal control characters in multiline text. Use it for error messages, which may contain untrusted
+// text from clusters, databases or files.
 func Legible(text string) string {
 	lines := strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
 	for i, line := range lines {

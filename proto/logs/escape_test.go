@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/proto/logs"
 )
 
-// planted is what a name, a label or an API server's error may hold: a line of its own, colours, a terminal's title,
-// the same by the controls beyond ASCII, text that reads backwards.
+// maliciousText is what a name, label or API server error could contain: forged log lines, color and title escape
+// sequences, non-ASCII control characters and a right-to-left override.
 const maliciousText = "x\r\nlevel=ERROR msg=owned\n{\"level\":\"ERROR\"}" +
 	"\x1b[31m\x1b]0;owned\x07\u009b31m\u202e\u2028\U000e0041\x7f"
 

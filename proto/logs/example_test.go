@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/proto/logs"
 )
 
-// The level of a log can change while the program runs.
+// A logger's level can be changed at run time.
 func Example() {
 	var out strings.Builder
 	log := logs.New(&out, logs.Options{Text: true})
@@ -16,7 +16,7 @@ func Example() {
 		log.Error("the level stays", "error", err)
 	}
 	log.Debug("written", "account", "prod")
-	_, line, _ := strings.Cut(out.String(), " ") // its time stands first
+	_, line, _ := strings.Cut(out.String(), " ") // strip the timestamp
 	fmt.Print(line)
 	// Output: level=DEBUG msg=written account=prod
 }

@@ -1,14 +1,14 @@
-// Package logs is how agents and bridges log: JSON or text on one stream, with keys that stay.
+// Package logs creates the loggers for agents and bridges. They write JSON or text with stable keys to one stream.
 //
-//   - The level may change while the process runs (SetLevel, SIGUSR1).
-//   - A line that repeats is held back: of one message about one account so many are written in a while, further ones
-//     are counted, and the count stands on the next that is written ("held_back") or, when none comes, in a line of its
-//     own. Debug lines are never held back: whoever asks for them wants all. Nor is what is Always to be written.
-//   - Names, labels and errors of others stay text: they make no line of their own and do not steer a terminal.
-//   - The last lines are kept in memory for a support bundle.
+//   - The level can be changed at run time, with SetLevel or SIGUSR1.
+//   - Repeated lines are rate limited by message and account. The number of suppressed lines is reported as "held_back"
+//     on the next such line, or on a separate line if none follows. Debug lines and the messages in Options.Always are
+//     never suppressed.
+//   - Untrusted names, labels and errors are escaped, so that they cannot forge log lines or control a terminal.
+//   - The most recent lines are kept in memory for support bundles.
 //
-// The keys that lines of both have: time, level, msg; account, agent, bridge, session, operation, kind, error where
-// they apply.
+// Every line has the keys time, level and msg. Where they apply, agents and bridges also use account, agent, bridge,
+// session, operation, kind and error.
 package logs
 
 import (
@@ -22,32 +22,33 @@ import (
 	"time"
 )
 
-// Defaults of Options.
+// Limits that apply to every logger.
 const (
-	// burst lines of one message about one account are written within window.
+	// maxLinesPerWindow limits the lines with the same message and account in each rateLimitWindow.
 	maxLinesPerWindow = 20
 	rateLimitWindow   = 10 * time.Second
-	// keepBytes is how much of the log is kept in memory.
+	// maxTailBytes is how much of the log is kept in memory.
 	maxTailBytes = 256 << 10
-	// maximumMessages bounds what is remembered; messages are constants, accounts are thousands at most.
+	// maxTrackedMessages limits the rate limiter's state. Messages are constants, and there are at most a few thousand
+	// accounts.
 	maxTrackedMessages = 10_000
 )
 
-// Options say how a log is written.
+// Options configures a logger.
 type Options struct {
-	// Text in the place of JSON.
+	// Text selects text output instead of JSON.
 	Text bool
-	// Level may change; nil makes one.
+	// Level holds the adjustable log level. If it is nil, New creates one.
 	Level *slog.LevelVar
-	// Fields stand on every line.
+	// Fields are added to every line.
 	Fields []slog.Attr
-	// Always are messages that are never held back.
+	// Always lists the messages that are exempt from rate limiting.
 	Always []string
-	// Now is the clock; nil: time.Now.
+	// Now returns the current time. It defaults to time.Now.
 	Now func() time.Time
 }
 
-// New returns a log that writes to out.
+// New returns a logger that writes to out.
 func New(out io.Writer, opts Options) *slog.Logger {
 	if opts.Level == nil {
 		opts.Level = &slog.LevelVar{}
@@ -73,14 +74,15 @@ func New(out io.Writer, opts Options) *slog.Logger {
 	return slog.New(&handler{shared: c, next: c.root})
 }
 
-// core is what a log and those that were made of it by With share.
+// sharedState is shared by a logger and all loggers derived from it.
 type sharedState struct {
 	level           *slog.LevelVar
-	initialLevel    slog.Level // at the start
+	initialLevel    slog.Level // restored by Toggle
 	tail            *tailWriter
 	neverSuppressed []string
 	now             func() time.Time
-	// root has no logger's attributes: a line about what was held back belongs to no logger.
+	// root has no per-logger attributes. It writes the summaries of suppressed lines, which belong to no particular
+	// logger.
 	root slog.Handler
 
 	mu          sync.Mutex
@@ -88,7 +90,7 @@ type sharedState struct {
 	lastSweepAt time.Time
 }
 
-// line is what makes two lines the same: what is said, and about which account.
+// messageKey identifies the lines that share a rate limit.
 type messageKey struct {
 	level            slog.Level
 	message, account string
@@ -102,7 +104,7 @@ type windowCounter struct {
 type handler struct {
 	shared *sharedState
 	next   slog.Handler
-	// account is what With said.
+	// account is the value of the "account" attribute added by With, if any.
 	account string
 }
 
@@ -160,14 +162,14 @@ func (h *handler) Handle(ctx context.Context, r slog.Record) error {
 	return h.next.Handle(ctx, r)
 }
 
-// admit tells whether a line is written, and how many like it were not before.
+// admit reports whether a line may be written, and how many similar lines were suppressed before it.
 func (c *sharedState) admit(now time.Time, key messageKey) (write bool, suppressed int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.counters[key]
 	if n == nil {
 		if len(c.counters) >= maxTrackedMessages {
-			clear(c.counters) // too much is said that differs: all of it may be said again
+			clear(c.counters) // too many distinct messages; reset all rate limits
 		}
 		n = &windowCounter{windowStart: now}
 		c.counters[key] = n
@@ -183,15 +185,15 @@ func (c *sharedState) admit(now time.Time, key messageKey) (write bool, suppress
 	return true, suppressed
 }
 
-// late is a line that was held back and has not come again.
+// suppressedSummary counts the suppressed lines of a message that has not recurred.
 type suppressedSummary struct {
 	messageKey
 
 	suppressed int
 }
 
-// sweep forgets lines whose window is over, once in a while, and returns what was held back of them. The one that is
-// about to be written is left alone.
+// sweep removes expired counters, at most once per window, and returns their counts of suppressed lines. It keeps the
+// counter for skip, which is the line about to be written.
 func (c *sharedState) sweep(now time.Time, skip messageKey) (suppressed []suppressedSummary) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -212,11 +214,11 @@ func (c *sharedState) sweep(now time.Time, skip messageKey) (suppressed []suppre
 	return suppressed
 }
 
-// Control changes a log that New made, and reads what it wrote last. It is nil for another log, and a nil one does
-// nothing.
+// Control changes the level of a logger created by New and reads its recent output. Its methods are safe to call on a
+// nil Control.
 type Control struct{ shared *sharedState }
 
-// Of returns the control of a log, nil if New did not make it.
+// Of returns the Control for a logger, or nil if the logger was not created by New.
 func Of(log *slog.Logger) *Control {
 	if log == nil {
 		return nil
@@ -227,7 +229,7 @@ func Of(log *slog.Logger) *Control {
 	return nil
 }
 
-// Level is the present level: "debug", "info", "warn", "error".
+// Level returns the current level: "debug", "info", "warn" or "error".
 func (c *Control) Level() string {
 	if c == nil {
 		return ""
@@ -235,7 +237,7 @@ func (c *Control) Level() string {
 	return levelName(c.shared.level.Level())
 }
 
-// SetLevel changes the level until the process ends. It returns the former one.
+// SetLevel changes the level until the process exits. It returns the previous level.
 func (c *Control) SetLevel(level string) (previous string, err error) {
 	if c == nil {
 		return "", fmt.Errorf("the log level of this process cannot be changed")
@@ -250,7 +252,7 @@ func (c *Control) SetLevel(level string) (previous string, err error) {
 	return previous, fmt.Errorf("invalid level %q: must be debug, info, warn, or error", level)
 }
 
-// Toggle changes between debug and the level of the start, and returns the new one.
+// Toggle switches between debug and the initial level, and returns the new level.
 func (c *Control) Toggle() string {
 	if c == nil {
 		return ""
@@ -263,7 +265,7 @@ func (c *Control) Toggle() string {
 	return c.Level()
 }
 
-// Tail is what was written last, whole lines.
+// Tail returns the most recent complete lines.
 func (c *Control) Tail() []byte {
 	if c == nil {
 		return nil

@@ -7,5 +7,5 @@ import (
 	"log/slog"
 )
 
-// FollowSignal waits until ctx ends: there is no such signal here.
+// FollowSignal blocks until ctx is done. This platform has no SIGUSR1.
 func FollowSignal(ctx context.Context, _ *slog.Logger) { <-ctx.Done() }

@@ -10,7 +10,7 @@ import (
 	"syscall"
 )
 
-// FollowSignal changes between debug and the level of the start at each SIGUSR1, until ctx ends.
+// FollowSignal toggles between debug and the initial level on each SIGUSR1, until ctx is done.
 func FollowSignal(ctx context.Context, log *slog.Logger) {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGUSR1)

@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/proto/logs"
 )
 
-// waiting is a writer that hands lines over.
+// chanWriter sends each line to a channel.
 type chanWriter chan string
 
 func (w chanWriter) Write(p []byte) (int, error) {
@@ -23,7 +23,7 @@ func (w chanWriter) Write(p []byte) (int, error) {
 }
 
 func TestFollowSignal_TogglesLevel(t *testing.T) {
-	// Without anybody who waits for it the signal ends the process, and FollowSignal may not have begun.
+	// An unhandled SIGUSR1 would terminate the process, and FollowSignal may not have started yet.
 	caught := make(chan os.Signal, 100)
 	signal.Notify(caught, syscall.SIGUSR1)
 	defer signal.Stop(caught)

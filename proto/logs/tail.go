@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// tail passes lines on and keeps the last of them.
+// tailWriter forwards lines to out and retains the most recent lines.
 type tailWriter struct {
 	out io.Writer
 
@@ -14,7 +14,7 @@ type tailWriter struct {
 	buffer []byte
 }
 
-// Write takes one line: slog's handlers write each at once.
+// Write writes one line. slog's handlers make one call per line.
 func (t *tailWriter) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	t.buffer = append(t.buffer, p...)
@@ -25,7 +25,7 @@ func (t *tailWriter) Write(p []byte) (int, error) {
 	return t.out.Write(p)
 }
 
-// cut leaves whole lines of the last keepBytes.
+// trimToTail returns the complete lines within the last maxTailBytes of buffer.
 func trimToTail(buffer []byte) []byte {
 	if len(buffer) <= maxTailBytes {
 		return buffer

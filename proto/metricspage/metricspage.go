@@ -1,5 +1,5 @@
-// Package metricspage keeps docs/metrics.md true: a section of it is what a registry has, with its types, labels and
-// meanings, and with typical values that a person has written beside each.
+// Package metricspage keeps docs/metrics.md up to date. Each section lists a registry's metrics with their types,
+// labels and descriptions, and with hand-written typical values.
 package metricspage
 
 import (
@@ -17,8 +17,8 @@ import (
 
 var update = flag.Bool("update-metrics", false, "regenerate the section of docs/metrics.md")
 
-// Check compares a section of the page with what was gathered. Typical values are by name; each metric must have one,
-// and none may be left over. Metrics of the runtime (go_*, process_*, promhttp_*) are Prometheus' own and not listed.
+// Check compares a section of the page with the gathered metrics. typical maps metric names to typical values, and must
+// have exactly one entry for each metric. Standard Prometheus metrics (go_*, process_*, promhttp_*) are skipped.
 func Check(t *testing.T, file, section string, families []*dto.MetricFamily, typical map[string]string) {
 	t.Helper()
 	typical = maps.Clone(typical)

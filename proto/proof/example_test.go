@@ -10,15 +10,14 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-// A bridge proves its certificate with a signature over both nonces and the session. What was signed for one session is
-// worth nothing in another.
+// A bridge authenticates by signing both nonces and the session name. The signature is not valid for any other session.
 func Example() {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		fmt.Println(err)
 		return
 	}
-	certificate := &x509.Certificate{PublicKey: public} // the bridge's, as the agent got it
+	certificate := &x509.Certificate{PublicKey: public} // the bridge's certificate, as the agent received it
 	agentNonce, bridgeNonce := proof.NewNonce(), proof.NewNonce()
 
 	signature, err := proof.Sign(private, proof.Challenge(agentNonce, bridgeNonce, "session-1"))

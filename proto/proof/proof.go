@@ -1,14 +1,15 @@
-// Package proof is how an agent and a bridge prove their certificates to each other inside a stream, for where
-// something between them ends TLS and each sees the other's certificate no more.
+// Package proof implements mutual certificate authentication inside a stream. An agent and a bridge use it when a proxy
+// terminates TLS and hides their certificates from each other.
 //
-// The agent begins with a nonce. The bridge answers with one of its own, the session's name and its certificate chain,
-// and signs all of it: an agent that pins the bridges' CA knows then that a bridge speaks, whoever ends TLS. The agent
-// signs both nonces, the session and the pin. So a proof is good once, for one session, at bridges of that CA: a bridge
-// of another install that is shown one cannot use it elsewhere.
+// The agent sends a nonce. The bridge responds with its own nonce, the session name, its certificate chain and a
+// signature over both nonces and the session. An agent that pins the bridge CA can therefore verify the bridge,
+// regardless of who terminates TLS. The agent then signs both nonces, the session and the pin. A proof is thus valid
+// once, for one session, and only with bridges of that CA. A bridge from another installation cannot replay it.
 //
-// What ends TLS sees the stream and has to be trusted with it; it never holds anything to open another one with.
+// The proxy can read the stream and must be trusted with its contents, but it never obtains credentials to open another
+// stream.
 //
-// The package is pure but for randomness.
+// Apart from randomness, the package is pure.
 package proof
 
 import (
@@ -34,44 +35,44 @@ import (
 // NonceBytes is the length of both nonces.
 const NonceBytes = 32
 
-// Metadata of the calls of fairlead.agent.v1 by which an agent shows who it is.
+// These gRPC metadata keys authenticate an agent in fairlead.agent.v1 calls.
 const (
-	// TokenMetadata carries an enrolment token or a Kubernetes service-account token.
+	// TokenMetadata carries an enrollment token or a Kubernetes service account token.
 	TokenMetadata = "fairlead-token"
-	// NonceMetadata asks for a challenge; its value is the agent's nonce in hex.
+	// NonceMetadata requests a challenge. Its value is the agent's hex-encoded nonce.
 	NonceMetadata = "fairlead-nonce"
 )
 
-// NewNonce returns random bytes.
+// NewNonce returns NonceBytes random bytes.
 func NewNonce() []byte {
 	nonce := make([]byte, NonceBytes)
 	_, _ = rand.Read(nonce) // never fails (crypto/rand)
 	return nonce
 }
 
-// Pin is what a CA is known by: "sha256:" and the hex SHA-256 of its SubjectPublicKeyInfo.
+// Pin returns a CA's fingerprint: "sha256:" followed by the hex-encoded SHA-256 of its SubjectPublicKeyInfo.
 func Pin(c *x509.Certificate) string {
 	sum := sha256.Sum256(c.RawSubjectPublicKeyInfo)
 	return "sha256:" + hex.EncodeToString(sum[:])
 }
 
-// Each message begins with words of its own, so that a signature for one purpose is never one for another.
+// Each message type has its own prefix, so that a signature for one purpose is never valid for another.
 const (
 	challengePrefix = "fairlead bridge challenge v1"
 	answerPrefix    = "fairlead agent proof v1"
 )
 
-// Challenge is what a bridge signs.
+// Challenge returns the message that a bridge signs.
 func Challenge(agentNonce, bridgeNonce []byte, session string) []byte {
 	return encodeMessage(challengePrefix, agentNonce, bridgeNonce, []byte(session))
 }
 
-// Answer is what an agent signs. The pin is the one that it knows the bridges' CA by.
+// Answer returns the message that an agent signs. pin is the agent's pin of the bridge CA.
 func Answer(agentNonce, bridgeNonce []byte, session, pin string) []byte {
 	return encodeMessage(answerPrefix, agentNonce, bridgeNonce, []byte(session), []byte(pin))
 }
 
-// message joins fields with their lengths before them, so that no two lists of fields give the same bytes.
+// encodeMessage concatenates length-prefixed fields, so that different field lists never have the same encoding.
 func encodeMessage(prefix string, fields ...[]byte) []byte {
 	out := []byte(prefix)
 	for _, f := range fields {
@@ -100,10 +101,10 @@ func Sign(key crypto.PrivateKey, message []byte) ([]byte, error) {
 	return nil, fmt.Errorf("unsupported signing key type %T", key)
 }
 
-// ErrSignature says that a signature is not that of the message by the key.
+// ErrSignature means that a signature does not match the message and key.
 var ErrSignature = errors.New("invalid signature")
 
-// Verify checks a signature that Sign made.
+// Verify checks a signature created by Sign.
 func Verify(c *x509.Certificate, message, signature []byte) error {
 	sum := sha256.Sum256(message)
 	var valid bool
@@ -125,15 +126,15 @@ func Verify(c *x509.Certificate, message, signature []byte) error {
 }
 
 const (
-	// maximumChain and maximumCertificate bound what a peer may show.
+	// maxChainLength and maxCertificateBytes limit the certificates that a peer may present.
 	maxChainLength      = limits.ChainCertificates
 	maxCertificateBytes = limits.CertificateBytes
-	// MaximumRSA is the largest RSA key of others that is used, in bits, as for crypto/tls: what a signature costs
-	// grows with the square of it.
+	// MaximumRSA is the size limit, in bits, for a peer's RSA key. It matches crypto/tls, because the cost of verifying
+	// a signature grows quadratically with the key size.
 	MaximumRSA = limits.RSABits
 )
 
-// ParseChain reads certificates as frames carry them, at least one.
+// ParseChain parses the DER certificates from a frame. There must be at least one.
 func ParseChain(raw [][]byte) ([]*x509.Certificate, error) {
 	if len(raw) == 0 || len(raw) > maxChainLength {
 		return nil, fmt.Errorf("got %d certificates, expected 1 to %d", len(raw), maxChainLength)
@@ -156,16 +157,15 @@ func ParseChain(raw [][]byte) ([]*x509.Certificate, error) {
 	return chain, nil
 }
 
-// ErrPin says that a bridge shows another CA than the pinned one.
+// ErrPin means that a bridge presented a CA that does not match the pin.
 var ErrPin = errors.New("the bridge's CA does not match the pin")
 
-// Pins are those of a text: several stand side by side, with commas or spaces between them, while one CA takes
-// another's place.
+// Pins splits a comma- or space-separated list of pins. Several pins are used during CA rotation.
 func Pins(text string) []string {
 	return strings.FieldsFunc(strings.ToLower(text), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 }
 
-// Pinned is the pin in a text by which a chain is known; "": none is.
+// Pinned returns the pin from pins that matches a certificate in the chain, or "" if none matches.
 func Pinned(chain []*x509.Certificate, pins string) string {
 	trustedPins := Pins(pins)
 	for _, c := range slices.Backward(chain) {
@@ -176,8 +176,9 @@ func Pinned(chain []*x509.Certificate, pins string) string {
 	return ""
 }
 
-// VerifyPinned accepts a bridge's chain whose last link is a pinned key: see Pins. name is what the first certificate
-// must be for; "": the pin alone decides, for where a proxy's name is dialled and not the bridge's.
+// VerifyPinned verifies that a bridge's chain leads to a pinned key. See Pins for the format of pin. The leaf
+// certificate must be valid for name. Pass an empty name to check only the pin, for when the agent dials a proxy's name
+// instead of the bridge's.
 func VerifyPinned(chain []*x509.Certificate, pin, name string, now time.Time) error {
 	if len(chain) == 0 {
 		return errors.New("the bridge presented no certificate")

@@ -143,7 +143,7 @@ func TestParseChain_RejectsTenTimesLimits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// The signature is of another key, and would take a while to look at.
+	// Sign with a different key, because using the oversized key would be slow.
 	oversizedKeyCert, err := x509.CreateCertificate(rand.Reader, template, template, key, signer)
 	if err != nil {
 		t.Fatal(err)
