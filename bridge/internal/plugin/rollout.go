@@ -80,7 +80,7 @@ func (s *Server) Rollout(ctx context.Context, request *connect.Request[clouddriv
 	return nil
 }
 
-// planningRead answers an Execute request that has a Planning.
+// planningRead handles an Execute request that has a Planning.
 func (s *Server) planningRead(ctx context.Context, m *clouddriverv1.ExecuteRequest, op *linkv1.Operation, mutation bool,
 	output io.Writer) commandResult {
 	if mutation {

@@ -20,9 +20,9 @@ type ReadScope int
 
 // The scopes of a planning read.
 const (
-	// MemberRead is answered by the member that the plan is for.
+	// MemberRead is served by the member that the plan is for.
 	MemberRead ReadScope = iota
-	// SharedRead has the same answer for all members.
+	// SharedRead has the same result for all members.
 	SharedRead
 	// NeedsMember was not run, because the plan is not for one member.
 	NeedsMember

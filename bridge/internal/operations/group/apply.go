@@ -18,7 +18,7 @@ import (
 
 // This file runs the Apply action: it changes one member.
 
-// apply runs the plan of one member. It asks mayChange just before the first change.
+// apply runs the plan of one member. It calls mayChange just before the first change.
 func (e *execution) apply(ctx context.Context, a rollout.Apply, mayChange func() bool) rollout.Result {
 	member, p, detail := a.Member, e.plans[a.Member], e.member(a.Member)
 	defer e.setMember(member, detail)

@@ -91,7 +91,7 @@ func (e *execution) recordOverlap(members []string) {
 	}
 }
 
-// stopOlder asks an older rollout to stop, and reports whether it may still change members.
+// stopOlder signals an older rollout to stop, and reports whether it may still change members.
 func (e *execution) stopOlder(ctx context.Context, row store.Rollout) (active bool, err error) {
 	if row.State != string(rollout.Running) && row.State != stateInterrupted {
 		return false, nil

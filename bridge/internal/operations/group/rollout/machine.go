@@ -59,7 +59,7 @@ func New(now time.Time, cfg Config, members []Member) *Machine {
 func Resume(now time.Time, cfg Config, state State) *Machine {
 	m := newMachine(now, cfg, state)
 	m.accepted, m.journal.resumed = true, true
-	// An owner asks for new plans only after it has waited for the owners before it.
+	// An owner requests new plans only after it has waited for the owners before it.
 	replanned := cfg.PlannedWave > state.Started
 	for i, member := range m.state.Members {
 		m.work[i].resumed = member.Phase == Applying
