@@ -25,8 +25,8 @@ func TestWaitForAccount_DoesNotListAllAccounts(t *testing.T) {
 	accounts := &listCounter{Accounts: newFakeRegistry(newAccount("prod", "shop"))}
 	s := &Server{opts: Options{Accounts: accounts}}
 	for name, want := range map[string]bool{"prod": true, "missing": false} {
-		if _, known, complete := s.waitForAccount(t.Context(), name, 0); known != want || !complete {
-			t.Errorf("%s: got known %t and complete %t, want %t and true", name, known, complete, want)
+		if _, found, complete := s.waitForAccount(t.Context(), name, 0); found != want || !complete {
+			t.Errorf("%s: got known %t and complete %t, want %t and true", name, found, complete, want)
 		}
 	}
 	if n := accounts.lists.Load(); n != 0 {

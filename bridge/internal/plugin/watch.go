@@ -123,8 +123,8 @@ func (s *Server) buildAccountList() (*clouddriverv1.WatchAccountsResponse, error
 
 // captureSettings returns which accounts the plugin must capture, or nil if that is not known yet.
 func (s *Server) captureSettings() *clouddriverv1.Capture {
-	c, known := s.opts.Scanner.Capture()
-	if !known {
+	c, ok := s.opts.Scanner.Capture()
+	if !ok {
 		return nil
 	}
 	return &clouddriverv1.Capture{

@@ -67,10 +67,10 @@ func TestGroupAccount_HiddenOnNameCollision(t *testing.T) {
 			t.Errorf("%s is not in\n%s", want, problems)
 		}
 	}
-	if _, known := w.groups().Find(t.Context(), "shops"); !known {
+	if _, found := w.groups().Find(t.Context(), "shops"); !found {
 		t.Error("the group is not found")
 	}
-	if a, known := w.groups().Find(t.Context(), "shop-00"); !known || a.Facts != nil {
+	if a, found := w.groups().Find(t.Context(), "shop-00"); !found || a.Facts != nil {
 		t.Errorf("%v", a)
 	}
 }

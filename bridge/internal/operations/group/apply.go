@@ -93,8 +93,8 @@ func (e *execution) recheck(ctx context.Context, a rollout.Apply, detail *member
 	overlapped := e.detail.Overlapped[a.Member]
 	e.mu.Unlock()
 	for _, step := range e.plans[a.Member].Steps {
-		t, known := detail.Objects[step.Ref.Key()]
-		if !known || t.Before == nil || step.Op.GetDelete() != nil {
+		t, tracked := detail.Objects[step.Ref.Key()]
+		if !tracked || t.Before == nil || step.Op.GetDelete() != nil {
 			continue
 		}
 		live, res := e.g.getWithRetry(ctx, time.Now().Add(reconnectTimeout), a.Member, t.Ref)

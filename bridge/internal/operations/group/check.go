@@ -118,8 +118,8 @@ func (c *checker) awaitChange(ctx context.Context, step plan.Step, last observat
 
 func (c *checker) observe(ctx context.Context, step plan.Step, afterVersion string) observation {
 	key := step.Ref.Key()
-	t, known := c.detail.Objects[key]
-	if !known {
+	t, tracked := c.detail.Objects[key]
+	if !tracked {
 		t.Ref = step.Ref
 	}
 	live, a := c.g.get(ctx, c.name, t.Ref, afterVersion)

@@ -24,7 +24,7 @@ func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
 	}
 	detail.Digest = p.Digest
 	for i, step := range p.Steps {
-		if _, known := detail.Objects[step.Ref.Key()]; !known && needsBaseline(step) {
+		if _, tracked := detail.Objects[step.Ref.Key()]; !tracked && needsBaseline(step) {
 			if r, ok := e.takeBaseline(ctx, member, step, detail); !ok || detail.Inherited {
 				return r
 			}
@@ -37,7 +37,7 @@ func (e *execution) dryRun(ctx context.Context, member string) rollout.Result {
 			return e.skipIfDisconnected(e.stepFailure(member, step, a.problem(nil, step.Secret)), a.isDisconnected())
 		}
 		e.recordDeletions(step, a.outcome.GetEffects())
-		if t, known := detail.Objects[step.Ref.Key()]; known && step.Manifest != nil {
+		if t, tracked := detail.Objects[step.Ref.Key()]; tracked && step.Manifest != nil {
 			if expected, err := a.object(); err == nil {
 				t.Ref, t.Expected = expected.Ref(), new(expected.Fingerprint())
 				detail.Objects[step.Ref.Key()] = t
@@ -101,9 +101,9 @@ func (e *execution) inheritFromPreviousAttempt(member string, step plan.Step, li
 	}
 	i := slices.IndexFunc(e.previous.state.Members, func(m rollout.Member) bool { return m.Name == member })
 	detail := e.previous.detail.Members[member]
-	t, known := detail.find(step.Ref.Key())
+	t, tracked := detail.find(step.Ref.Key())
 	// The previous attempt may have stopped before a member that an even earlier attempt changed.
-	if i < 0 || !known || !e.previous.state.Members[i].Changed && !detail.Inherited {
+	if i < 0 || !tracked || !e.previous.state.Members[i].Changed && !detail.Inherited {
 		return trackedObject{}, false, nil
 	}
 	restart := step.Op.GetRolloutRestart() != nil

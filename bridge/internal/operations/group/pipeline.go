@@ -60,7 +60,7 @@ func (g *Groups) pipelineState(ctx context.Context, group, except string) (s pip
 			leftBehind := m.Phase == rollout.Failed || m.Phase == rollout.Skipped
 			switch {
 			case leftBehind && r.state.Outcome == rollout.Partial && !slices.Contains(r.summary.Excluded, m.Name):
-				if _, known := s.excluded[m.Name]; !known && m.Phase == rollout.Failed {
+				if _, alreadyExcluded := s.excluded[m.Name]; !alreadyExcluded && m.Phase == rollout.Failed {
 					s.failures++
 				}
 				s.excluded[m.Name] = fmt.Sprintf("%s earlier in this pipeline (%s %s): %s", m.Phase, row.Verb,

@@ -141,21 +141,22 @@ func (s *driftCheck) planMember(ctx context.Context, member, id string) (Account
 	var commands []*linkv1.Operation
 	var unavailable *memberPlan
 	for _, o := range s.objects {
-		seen, surveyed := o.live[member]
-		if !surveyed || seen.current {
+		state, checked := o.live[member]
+		if !checked || state.current {
 			continue
 		}
-		synced.OutOfSync = append(synced.OutOfSync, OutOfSyncObject{Object: o.key, Missing: seen.missing,
-			Problem: seen.problem})
+		synced.OutOfSync = append(synced.OutOfSync, OutOfSyncObject{Object: o.key, Missing: state.missing,
+			Problem: state.problem})
 		switch {
-		case seen.problem == "":
-			objectCommands, err := o.commands(seen)
+		case state.problem == "":
+			objectCommands, err := o.commands(state)
 			if err != nil {
 				return synced, memberPlan{}, err
 			}
 			commands = append(commands, objectCommands...)
-		case !seen.notAllowed && unavailable == nil:
-			unavailable = &memberPlan{problem: problemf("%s: %s", o.key, seen.problem), disconnected: seen.disconnected}
+		case !state.notAllowed && unavailable == nil:
+			unavailable = &memberPlan{problem: problemf("%s: %s", o.key, state.problem),
+				disconnected: state.disconnected}
 		}
 	}
 	if unavailable != nil {
@@ -166,14 +167,14 @@ func (s *driftCheck) planMember(ctx context.Context, member, id string) (Account
 }
 
 // commands returns the operations that deploy the object to a member in the same way as the original stage.
-func (o *desiredObject) commands(seen liveState) (commands []*linkv1.Operation, err error) {
+func (o *desiredObject) commands(state liveState) (commands []*linkv1.Operation, err error) {
 	op, ref := o.step.Op, o.step.Ref
-	if o.keepsCapacity() && !seen.missing {
-		if op, err = plan.WithManifest(op, o.step.Manifest.WithReplicas(seen.replicas)); err != nil {
+	if o.keepsCapacity() && !state.missing {
+		if op, err = plan.WithManifest(op, o.step.Manifest.WithReplicas(state.replicas)); err != nil {
 			return nil, err
 		}
 	}
-	if o.step.Manifest.Annotation("strategy.spinnaker.io/recreate") == "true" && !seen.missing {
+	if o.step.Manifest.Annotation("strategy.spinnaker.io/recreate") == "true" && !state.missing {
 		commands = append(commands, &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{
 			Kind: ref.Kind, Namespace: ref.Namespace, Name: ref.Name, IgnoreNotFound: true, Wait: true,
 			GracePeriodSeconds: -1,
