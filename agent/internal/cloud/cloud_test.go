@@ -146,10 +146,10 @@ func TestEKSTokensAreSignedForTheCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	if who := eksCaller(t, token.Value, "prod", "eu-west-1"); who != keyID {
-		t.Errorf("it names %q", who)
+		t.Errorf("the token is signed by %q", who)
 	}
 	if left := time.Until(token.Expires); left > 15*time.Minute || left < 5*time.Minute {
-		t.Errorf("it counts for %s", left)
+		t.Errorf("the token is valid for %s", left)
 	}
 	// As aws-iam-authenticator v0.7.17 (pkg/token/token.go): neither the environment nor the machine names a region.
 	if token, err := c.EKSTokens(EKS{Cluster: "prod"})(t.Context()); err != nil ||
@@ -196,7 +196,7 @@ func TestEKSRolesAreAssumedAndPodsProveThemselvesByWebIdentity(t *testing.T) {
 		t.Error(err)
 	}
 	if left := time.Until(token.Expires); left > 9*time.Minute || left < 8*time.Minute {
-		t.Errorf("it counts for %s, and its keys for ten minutes, less one", left)
+		t.Errorf("the token is valid for %s, want the credentials' ten minutes minus one", left)
 	}
 	if _, err := c.EKSTokens(EKS{Cluster: "prod",
 		AWS: AWS{Region: "eu-west-1", Role: "arn:aws:iam::1:role/other"}})(t.Context()); err == nil ||

@@ -48,7 +48,7 @@ func TestEveryPartitionOfAWSHasItsOwnAddresses(t *testing.T) {
 
 func TestWhatIsSentToLogInFollowsNoRedirect(t *testing.T) {
 	elsewhere := serve(t, func(_ http.ResponseWriter, r *http.Request) {
-		t.Errorf("%s %s was sent on", r.Method,
+		t.Errorf("%s %s followed the redirect", r.Method,
 			r.URL)
 	})
 	entra := serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -58,6 +58,6 @@ func TestWhatIsSentToLogInFollowsNoRedirect(t *testing.T) {
 	a := AKS{Login: cloudexec.LoginServicePrincipal, Server: "s", Tenant: "t", Client: "c",
 		Secret: "secret", Authority: entra}
 	if _, err := c.AKSTokens(a)(t.Context()); err == nil {
-		t.Error("a redirect was taken for a token")
+		t.Error("a redirect was accepted as a token")
 	}
 }

@@ -43,7 +43,7 @@ func TestAFileOfTheArmoryScaleAgentNeedsAnIdentityAndNothingElse(t *testing.T) {
 		_, err := e.inPod(minimal)
 		if err == nil || strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(),
 			"`fairlead agent join --account prod-eu`") || !strings.Contains(err.Error(), "/etc/fairlead/token/pin") {
-			t.Fatalf("an agent without an identity is told %v", err)
+			t.Fatalf("without an identity: got error %v", err)
 		}
 		prepare(e)
 		c, err := e.inPod("")
@@ -116,7 +116,7 @@ func TestAnEnrolmentTokenInTheEnvironmentStandsInForAClientCertificate(t *testin
 	// The certificate might have been proven without TLS; the token must not travel so.
 	c = newEnvironment(t).mustLoad("clouddriver: {insecure: true, tls: {clientCertFile: /c.pem, pin: '" + aPin + "'}}")
 	if c.Clouddriver.Insecure {
-		t.Error("the enrolment token travels in plaintext")
+		t.Error("the enrollment token would be sent in plaintext")
 	}
 	e := newEnvironment(t)
 	e.variables = nil
@@ -174,7 +174,7 @@ secrets: {vault: {enabled: true, url: 'https://vault:8200', authMethod: KUBERNET
 		t.Error(from, elsewhere)
 	}
 	if _, err := c.Clouddriver.Token.Token(); err == nil {
-		t.Error("a reference is taken for the token")
+		t.Error("the reference was returned as the token")
 	}
 	file := filepath.Join(e.root, "tls.pem")
 	want := &ServerTLS{CertFile: file, KeyFile: file, CAFile: file, ClientAuth: tls.VerifyClientCertIfGiven,

@@ -503,7 +503,7 @@ func TestAMissingTokenIsRefusedAndATokenNeverShows(t *testing.T) {
 	for _, text := range []string{log.String(), string(encoded), fmt.Sprintf("%v %+v %#v %s %q", c, c.Clouddriver,
 		c.Clouddriver, token, token)} {
 		if strings.Contains(text, "hunter2") {
-			t.Errorf("the token shows: %s", text)
+			t.Errorf("the token is not redacted: %s", text)
 		}
 	}
 	if token.Reveal() != "hunter2" {

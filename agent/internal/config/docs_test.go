@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write docs/agent-configuration.md anew")
+var update = flag.Bool("update", false, "regenerate the documentation and golden files")
 
 const head = "# Agent configuration\n\n" +
 	"Specify the configuration file with `fairlead-agent --config FILE`. Without the flag, the agent looks for `fairlead-agent.yml` in `/opt/fairlead/config` and `/opt/armory/config`, for `/opt/armory/config/armory-agent.yml`, and for `/opt/spinnaker/config/kubesvc.yml`.\n" +
@@ -47,7 +47,7 @@ func TestDocumentationListsEveryKeyAsItIs(t *testing.T) {
 		}
 		m, has := said[path]
 		if !has {
-			t.Errorf("%s: meanings does not say what it does", path)
+			t.Errorf("%s: missing from keyDocs", path)
 		}
 		delete(said, path)
 		does := m.description
@@ -60,7 +60,7 @@ func TestDocumentationListsEveryKeyAsItIs(t *testing.T) {
 		fmt.Fprintf(&tables[at], "| `%s` | %s | %s |\n", path, m.defaultValue, does)
 	})
 	for path := range said {
-		t.Errorf("%s: meanings speaks of it, and it is no key that is used", path)
+		t.Errorf("%s: in keyDocs, but not a supported key", path)
 	}
 	var page strings.Builder
 	page.WriteString(head)
@@ -84,7 +84,7 @@ func TestDocumentationListsEveryKeyAsItIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(have) != page.String() {
-		t.Error("docs/agent-configuration.md is not what the table of keys says; go test ./agent/internal/config -update")
+		t.Error("docs/agent-configuration.md is out of date; run go test ./agent/internal/config -update")
 	}
 }
 

@@ -67,7 +67,7 @@ func TestSchemaIsPublishedAsItIs(t *testing.T) {
 	}
 	want, err := os.ReadFile(file)
 	if err != nil || !bytes.Equal(got, want) {
-		t.Errorf("docs/agent-configuration.schema.json is not what the table of keys says; go test ./agent/internal/config -update: %v", err)
+		t.Errorf("docs/agent-configuration.schema.json is out of date; run go test ./agent/internal/config -update: %v", err)
 	}
 }
 

@@ -228,7 +228,7 @@ func TestAKubeconfigThatIsASecretGetsTheAgentsOwnTokensOnlyWhereTheCommandIsName
 		named := Policy{Cloud: clouds, ExecPlugins: []string{filepath.Base(user.Exec.Command)}}
 		if access, _, err := named.parseKubeconfig(content, "", ""); err != nil || access.Config.WrapTransport == nil ||
 			access.Config.ExecProvider != nil {
-			t.Errorf("%s, although it is named: %v", user.Exec.Command, err)
+			t.Errorf("%s, although it is allowed: %v", user.Exec.Command, err)
 		}
 	}
 }
@@ -246,7 +246,7 @@ func follow(t *testing.T, k *Refresher) <-chan *Access {
 
 func next(t *testing.T, came <-chan *Access) *Access {
 	t.Helper()
-	return must.Receive(t, 30*time.Second, "another Access", came)
+	return must.Receive(t, 30*time.Second, "new credentials", came)
 }
 
 func TestAFileIsReadAgainWhenItOrWhatItNamesChanges(t *testing.T) {
@@ -263,12 +263,12 @@ func TestAFileIsReadAgainWhenItOrWhatItNamesChanges(t *testing.T) {
 	next(t, came)
 
 	write(t, dir, "kubeconfig", []byte("nonsense"))
-	must.Eventually(t, 30*time.Second, "the problem is told", func() bool {
+	must.Eventually(t, 30*time.Second, "the problem is reported", func() bool {
 		_, problem := k.Current()
 		return strings.Contains(problem, file+": ")
 	})
 	if a, _ := k.Current(); a == nil || a.Config.Host != "https://api" {
-		t.Error("the last good one is gone")
+		t.Error("the last good credentials were discarded")
 	}
 	write(t, dir, "kubeconfig", kubeconfig(t, "https://other", &clientcmdapi.AuthInfo{Token: "t"}))
 	if a := next(t, came); a.Config.Host != "https://other" {
@@ -326,7 +326,7 @@ func TestAFileThatDoesNotChangeIsNotReadAgain(t *testing.T) {
 	s := &source{spec: Spec{File: file}}
 	for i, want := range []bool{true, true, false, false} { // the second one has learned which files there are
 		if a, err := s.read(t.Context()); err != nil || (a != nil) != want {
-			t.Errorf("look %d: %v %v", i, a, err)
+			t.Errorf("read %d: %v %v", i, a, err)
 		}
 	}
 }
@@ -363,12 +363,12 @@ func TestASecretThatCannotBeReadKeepsTheLastGoodAccess(t *testing.T) {
 	mu.Lock()
 	away = true
 	mu.Unlock()
-	must.Eventually(t, 30*time.Second, "the problem is told", func() bool {
+	must.Eventually(t, 30*time.Second, "the problem is reported", func() bool {
 		_, problem := k.Current()
 		return strings.Contains(problem, "503")
 	})
 	if a, _ := k.Current(); a == nil || a.Config.BearerToken != "one" {
-		t.Error("the last good one is gone")
+		t.Error("the last good credentials were discarded")
 	}
 	mu.Lock()
 	away, content = false, kubeconfig(t, "https://api", &clientcmdapi.AuthInfo{Token: "two"})

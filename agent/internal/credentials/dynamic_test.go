@@ -84,7 +84,7 @@ func TestADynamicAccountAtACloudsOwnServerGetsATokenOfTheAgentsIdentity(t *testi
 	// What the definition says counts too.
 	if _, err := Load(t.Context(), Spec{Inline: content, Insecure: true}, Options{Policy: p}); err == nil ||
 		!strings.Contains(err.Error(), "insecure: true") {
-		t.Errorf("without a look at the certificate: %v", err)
+		t.Errorf("without TLS verification: %v", err)
 	}
 }
 
@@ -137,7 +137,7 @@ func TestADynamicAccountWhoseServerProvesNothingNeedsTheOwnersWord(t *testing.T)
 	if err == nil || !strings.Contains(err.Error(), `Add "gke-gcloud-auth-plugin" to kubernetes.execPlugins`) ||
 		!strings.Contains(err.Error(), "kubernetes.execPlugins") ||
 		!strings.Contains(err.Error(), "define the account in the agent configuration") {
-		t.Errorf("nobody named the command: %v", err)
+		t.Errorf("without an allowlist entry: %v", err)
 	}
 	p.ExecPlugins = []string{"gke-gcloud-auth-plugin"}
 	access, err := Load(t.Context(), Spec{Inline: content}, Options{Policy: p})

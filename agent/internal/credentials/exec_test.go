@@ -202,7 +202,7 @@ func TestAKSIsAskedAsTheServicePrincipalThatKubeloginWouldBe(t *testing.T) {
 				variables[name] = value
 			}
 			if got := presented(t, process(t, variables), c.user); got != "tenant-1/"+c.want {
-				t.Errorf("Entra ID was asked by %s, want %s", got, c.want)
+				t.Errorf("Entra ID caller is %s, want %s", got, c.want)
 			}
 		})
 	}
@@ -220,7 +220,7 @@ func TestAWorkloadIdentityIsChosenByTheEnvironmentAlone(t *testing.T) {
 		user := exec("kubelogin", "get-token", "-e", environment, "--server-id", "id", "--cache-dir", "/tmp/x",
 			"--client-id", "80faf920-1908-4b52-b5ef-a8e7bedfc67a")
 		if got := presented(t, p, user); got != "t/c/assertion" {
-			t.Errorf("%s: Entra ID was asked by %q", environment, got)
+			t.Errorf("%s: Entra ID caller is %q", environment, got)
 		}
 	}
 }

@@ -72,7 +72,7 @@ func TestATokenIsSentWithoutTheLineBreakThatATemplateLeft(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := seen(t, access); got != "Bearer s3cret" || !slices.Equal(files, []string{filepath.Join(dir, "token")}) {
-		t.Errorf("of a file with a byte-order mark the server saw %q, followed are %v", got, files)
+		t.Errorf("of a file with a byte-order mark the server saw %q, watched files %v", got, files)
 	}
 }
 
@@ -201,13 +201,13 @@ func TestWhatIsOverIsKnown(t *testing.T) {
 		user *clientcmdapi.AuthInfo
 		want string
 	}{
-		"a token that is over": {&clientcmdapi.AuthInfo{Token: jwt(past)}, "the token expired at " +
+		"expired token": {&clientcmdapi.AuthInfo{Token: jwt(past)}, "the token expired at " +
 			past.UTC().Format(time.RFC3339)},
-		"one that is not":       {&clientcmdapi.AuthInfo{Token: jwt(future)}, ""},
-		"one that says nothing": {&clientcmdapi.AuthInfo{Token: "opaque"}, ""},
-		"a certificate that is over": {&clientcmdapi.AuthInfo{ClientCertificateData: oldCertificate,
+		"valid token":  {&clientcmdapi.AuthInfo{Token: jwt(future)}, ""},
+		"opaque token": {&clientcmdapi.AuthInfo{Token: "opaque"}, ""},
+		"expired certificate": {&clientcmdapi.AuthInfo{ClientCertificateData: oldCertificate,
 			ClientKeyData: oldKey}, "the client certificate expired at "},
-		"another": {&clientcmdapi.AuthInfo{ClientCertificateData: certificate, ClientKeyData: key},
+		"valid certificate": {&clientcmdapi.AuthInfo{ClientCertificateData: certificate, ClientKeyData: key},
 			""},
 	} {
 		access, _, err := Policy{}.parseKubeconfig(kubeconfig(t, "https://api", c.user), "", "")

@@ -60,7 +60,7 @@ func TestTheTokenOfVaultDoesNotFollowARedirectToPlainHTTP(t *testing.T) {
 		t.Errorf("the redirect ends with: %v", err)
 	}
 	if got := leaked.Load(); got != nil {
-		t.Errorf("the server without TLS was shown the token %q", got)
+		t.Errorf("the plaintext server received the token %q", got)
 	}
 }
 
@@ -78,10 +78,10 @@ func TestAVaultThatLimitsRatesIsAskedAgainWhenItSays(t *testing.T) {
 		http.Error(w, `{"errors": []}`, http.StatusNotFound)
 	})
 	if _, err := r.Read(t.Context(), vaultReference(t)); err == nil {
-		t.Error("there is no such secret")
+		t.Error("reading a missing secret succeeded")
 	}
 	if waited := time.Duration(pause.Load()); waited < 2900*time.Millisecond {
-		t.Errorf("it was asked again after %s, and had said three seconds", waited)
+		t.Errorf("retried after %s, want 3s", waited)
 	}
 }
 

@@ -20,7 +20,7 @@ func TestReferencesAreReadInAnyOrder(t *testing.T) {
 		}
 		again, err := Parse(r.String())
 		if err != nil || again.String() != want {
-			t.Errorf("%s does not read as itself: %v", r, err)
+			t.Errorf("%s does not round-trip: %v", r, err)
 		}
 	}
 }

@@ -371,7 +371,7 @@ func TestASecretThatMayNotBeReadCostsNoLoginEachTime(t *testing.T) {
 	r.vault.mu.Unlock()
 	s.reads(r, "encrypted:vault!e:other!p:x!k:k", "another")
 	if n := s.count("auth/token/revoke-self"); n != 1 {
-		t.Errorf("%d tokens were given back", n)
+		t.Errorf("%d tokens were revoked", n)
 	}
 }
 
@@ -384,7 +384,7 @@ func TestARotatedSecretIsReadAndAVaultThatIsAwayIsAnError(t *testing.T) {
 	s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "two")
 	s.setAway(true)
 	if got, err := r.Read(t.Context(), ref(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil {
-		t.Errorf("read %q while Vault is away", got)
+		t.Errorf("read %q while Vault is unavailable", got)
 	}
 	s.setAway(false)
 	s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "two")
@@ -426,7 +426,7 @@ func TestCertificatesOfVaultThatAreReplacedAreReadAnew(t *testing.T) {
 		v.URL, v.TLS = s.TLSURL, VaultTLS{CAFile: file}
 	})
 	if _, err := r.Read(t.Context(), ref(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil {
-		t.Error("any CA is taken")
+		t.Error("an unrelated CA was accepted")
 	}
 	write(good)
 	s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "value")
@@ -479,7 +479,7 @@ func TestAVaultThatDoesNotAnswerEndsWithTheContext(t *testing.T) {
 	ctx, cancel := context.WithCancelCause(t.Context())
 	time.AfterFunc(50*time.Millisecond, func() { cancel(errors.New("enough")) })
 	if _, err := r.Read(ctx, ref(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil {
-		t.Error("read from nowhere")
+		t.Error("the read succeeded without a response")
 	}
 }
 
