@@ -49,7 +49,7 @@ var elsewhere = map[string]string{
 	"TokenBytes":          "agent/internal/identity TestCommand_CachesTokenAndRedactsErrors",
 	"FormBytes":           "bridge/internal/console TestAFormTenTimesAsLargeAsFormsMayBeIsRefused",
 	"GroupOutputBytes":    "bridge/internal/operations/group TestGroups_LimitAndReleaseBufferedOutput",
-	"SecretBytes":         "agent/internal/secrets TestASecretThatIsTooLargeIsNotRead",
+	"SecretBytes":         "agent/internal/secrets TestVault_RejectsOversizedSecret",
 	"AccountNameBytes":    "bridge/internal/accounts TestTheNameOfAnAccountHasLimits",
 	"SessionsASecond":     "bridge/internal/session TestOneIdentityCannotTakeAllTurns",
 	"SessionsASecondEach": "bridge/internal/session TestOneIdentityCannotTakeAllTurns",

@@ -25,19 +25,19 @@ import (
 // cannot be had in a test.
 
 const (
-	keyID, key        = "AKIDTEST", "secret-key-of-the-test"
-	roleID, roleKey   = "ASIATEST", "secret-key-of-the-role"
-	session, assumed  = "session-of-the-test", "arn:aws:iam::1:role/eks"
-	webToken, webRole = "web-identity-of-the-test", "arn:aws:iam::1:role/pod"
+	accessKeyID, secretAccessKey         = "AKIDTEST", "secret-key-of-the-test"
+	roleAccessKeyID, roleSecretAccessKey = "ASIATEST", "secret-key-of-the-role"
+	sessionToken, assumedRoleARN         = "session-of-the-test", "arn:aws:iam::1:role/eks"
+	webIdentityToken, webIdentityRoleARN = "web-identity-of-the-test", "arn:aws:iam::1:role/pod"
 )
 
 // keys are what the stand-ins of AWS know.
-var keys = map[string]aws.Credentials{
-	keyID:  {AccessKeyID: keyID, SecretAccessKey: key},
-	roleID: {AccessKeyID: roleID, SecretAccessKey: roleKey, SessionToken: session},
+var fakeAWSCredentials = map[string]aws.Credentials{
+	accessKeyID:     {AccessKeyID: accessKeyID, SecretAccessKey: secretAccessKey},
+	roleAccessKeyID: {AccessKeyID: roleAccessKeyID, SecretAccessKey: roleSecretAccessKey, SessionToken: sessionToken},
 }
 
-func serve(t *testing.T, handler http.HandlerFunc) string {
+func startServer(t *testing.T, handler http.HandlerFunc) string {
 	t.Helper()
 	s := httptest.NewServer(handler)
 	t.Cleanup(s.Close)
@@ -45,7 +45,7 @@ func serve(t *testing.T, handler http.HandlerFunc) string {
 }
 
 // environment is an AWS environment without anybody's files.
-func environment(t *testing.T, variables map[string]string) *Cloud {
+func newTestCloud(t *testing.T, variables map[string]string) *Cloud {
 	t.Helper()
 	for name, value := range map[string]string{"AWS_CONFIG_FILE": "/nonexistent",
 		"AWS_SHARED_CREDENTIALS_FILE": "/nonexistent", "AWS_EC2_METADATA_DISABLED": "true",
@@ -60,49 +60,50 @@ func environment(t *testing.T, variables map[string]string) *Cloud {
 }
 
 // signedBy tells who signed a request, as AWS finds out: by signing it again.
-func signedBy(t *testing.T, r *http.Request, body []byte, service, region string) string {
+func verifySignature(t *testing.T, r *http.Request, body []byte, service, region string) string {
 	t.Helper()
-	said := r.Header.Get("Authorization")
-	_, rest, _ := strings.Cut(said, "Credential=")
+	authorization := r.Header.Get("Authorization")
+	_, rest, _ := strings.Cut(authorization, "Credential=")
 	id, _, _ := strings.Cut(rest, "/")
-	_, list, _ := strings.Cut(said, "SignedHeaders=")
+	_, list, _ := strings.Cut(authorization, "SignedHeaders=")
 	list, _, _ = strings.Cut(list, ",")
-	again, err := http.NewRequest(r.Method, "http://"+r.Host+r.URL.RequestURI(), strings.NewReader(string(body)))
+	replica, err := http.NewRequest(r.Method, "http://"+r.Host+r.URL.RequestURI(), strings.NewReader(string(body)))
 	if err != nil {
 		t.Error(err)
 		return ""
 	}
 	// Whatever was sent, S3 signs the path with all but unreserved characters escaped, as the SDK does.
-	again.URL.RawPath = httpbinding.EscapePath(r.URL.Path, false)
+	replica.URL.RawPath = httpbinding.EscapePath(r.URL.Path, false)
 	for _, name := range strings.Split(list, ";") {
 		if name != "host" && name != "content-length" {
-			again.Header.Set(name, r.Header.Get(name))
+			replica.Header.Set(name, r.Header.Get(name))
 		}
 	}
-	at, err := time.Parse("20060102T150405Z", r.Header.Get("X-Amz-Date"))
+	signedAt, err := time.Parse("20060102T150405Z", r.Header.Get("X-Amz-Date"))
 	if err != nil {
 		t.Error(err)
 		return ""
 	}
 	signer := v4.NewSigner(func(o *v4.SignerOptions) { o.DisableURIPathEscaping = service == "s3" })
-	if err := signer.SignHTTP(t.Context(), keys[id], again, sha256Hex(body), service, region, at); err != nil {
+	if err := signer.SignHTTP(t.Context(), fakeAWSCredentials[id], replica, sha256Hex(body), service, region,
+		signedAt); err != nil {
 		t.Error(err)
 	}
-	if again.Header.Get("Authorization") != said {
-		t.Errorf("%s %s: the signature is wrong:\n%s\n%s", r.Method, r.URL, said, again.Header.Get("Authorization"))
+	if replica.Header.Get("Authorization") != authorization {
+		t.Errorf("%s %s: the signature is wrong:\n%s\n%s", r.Method, r.URL, authorization, replica.Header.Get("Authorization"))
 		return ""
 	}
 	return id
 }
 
 // eksCaller finds out whom an EKS token names, as EKS does by sending it to STS.
-func eksCaller(t *testing.T, token, cluster, region string) string {
+func verifyEKSToken(t *testing.T, token, cluster, region string) string {
 	t.Helper()
-	coded, ok := strings.CutPrefix(token, "k8s-aws-v1.")
+	encoded, ok := strings.CutPrefix(token, "k8s-aws-v1.")
 	if !ok {
 		t.Fatalf("token %q", token)
 	}
-	text, err := base64.RawURLEncoding.DecodeString(coded)
+	text, err := base64.RawURLEncoding.DecodeString(encoded)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -116,19 +117,20 @@ func eksCaller(t *testing.T, token, cluster, region string) string {
 		t.Errorf("signed URL %s", signed)
 	}
 	id, _, _ := strings.Cut(query.Get("X-Amz-Credential"), "/")
-	at, err := time.Parse("20060102T150405Z", query.Get("X-Amz-Date"))
+	signedAt, err := time.Parse("20060102T150405Z", query.Get("X-Amz-Date"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	again, err := http.NewRequest(http.MethodGet,
+	replica, err := http.NewRequest(http.MethodGet,
 		"https://"+signed.Host+"/?Action=GetCallerIdentity&Version=2011-06-15&X-Amz-Expires="+
 			query.Get("X-Amz-Expires"),
 		nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	again.Header.Set("x-k8s-aws-id", cluster)
-	resigned, _, err := v4.NewSigner().PresignHTTP(t.Context(), keys[id], again, emptyPayloadHash, "sts", region, at)
+	replica.Header.Set("x-k8s-aws-id", cluster)
+	resigned, _, err := v4.NewSigner().PresignHTTP(t.Context(), fakeAWSCredentials[id], replica, emptyPayloadHash,
+		"sts", region, signedAt)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,103 +141,104 @@ func eksCaller(t *testing.T, token, cluster, region string) string {
 	return id
 }
 
-func TestEKSTokensAreSignedForTheCluster(t *testing.T) {
-	c := environment(t, map[string]string{"AWS_ACCESS_KEY_ID": keyID, "AWS_SECRET_ACCESS_KEY": key})
+func TestEKSTokens_SignsForCluster(t *testing.T) {
+	c := newTestCloud(t, map[string]string{"AWS_ACCESS_KEY_ID": accessKeyID, "AWS_SECRET_ACCESS_KEY": secretAccessKey})
 	token, err := c.EKSTokens(EKS{Cluster: "prod", AWS: AWS{Region: "eu-west-1"}})(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if who := eksCaller(t, token.Value, "prod", "eu-west-1"); who != keyID {
-		t.Errorf("the token is signed by %q", who)
+	if signer := verifyEKSToken(t, token.Value, "prod", "eu-west-1"); signer != accessKeyID {
+		t.Errorf("the token is signed by %q", signer)
 	}
-	if left := time.Until(token.Expires); left > 15*time.Minute || left < 5*time.Minute {
-		t.Errorf("the token is valid for %s", left)
+	if ttl := time.Until(token.Expires); ttl > 15*time.Minute || ttl < 5*time.Minute {
+		t.Errorf("the token is valid for %s", ttl)
 	}
 	// As aws-iam-authenticator v0.7.17 (pkg/token/token.go): neither the environment nor the machine names a region.
 	if token, err := c.EKSTokens(EKS{Cluster: "prod"})(t.Context()); err != nil ||
-		eksCaller(t, token.Value, "prod", "us-east-1") != keyID {
+		verifyEKSToken(t, token.Value, "prod", "us-east-1") != accessKeyID {
 		t.Error(err)
 	}
 	t.Setenv("AWS_REGION", "us-west-2")
 	if token, err := c.EKSTokens(EKS{Cluster: "other"})(t.Context()); err != nil ||
-		eksCaller(t, token.Value, "other", "us-west-2") != keyID {
+		verifyEKSToken(t, token.Value, "other", "us-west-2") != accessKeyID {
 		t.Error(err)
 	}
 }
 
-func TestEKSRolesAreAssumedAndPodsProveThemselvesByWebIdentity(t *testing.T) {
-	answer := func(w http.ResponseWriter, action string) {
+func TestEKSTokens_AssumesRoleAndWebIdentity(t *testing.T) {
+	respond := func(w http.ResponseWriter, action string) {
 		_, _ = fmt.Fprintf(w,
 			`<%[1]sResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><%[1]sResult>`+
 				`<Credentials><AccessKeyId>%[2]s</AccessKeyId><SecretAccessKey>%[3]s</SecretAccessKey>`+
 				`<SessionToken>%[4]s</SessionToken><Expiration>%[5]s</Expiration></Credentials></%[1]sResult></%[1]sResponse>`,
-			action, roleID, roleKey, session, time.Now().Add(10*time.Minute).UTC().Format(time.RFC3339))
+			action, roleAccessKeyID, roleSecretAccessKey, sessionToken, time.Now().Add(10*time.Minute).UTC().
+				Format(time.RFC3339))
 	}
-	sts := serve(t, func(w http.ResponseWriter, r *http.Request) {
+	sts := startServer(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		form, _ := url.ParseQuery(string(body))
 		switch action := form.Get("Action"); {
-		case action == "AssumeRole" && form.Get("RoleArn") == assumed &&
-			signedBy(t, r, body, "sts", "eu-west-1") == keyID,
-			action == "AssumeRoleWithWebIdentity" && form.Get("RoleArn") == webRole &&
-				form.Get("WebIdentityToken") == webToken:
-			answer(w, action)
+		case action == "AssumeRole" && form.Get("RoleArn") == assumedRoleARN &&
+			verifySignature(t, r, body, "sts", "eu-west-1") == accessKeyID,
+			action == "AssumeRoleWithWebIdentity" && form.Get("RoleArn") == webIdentityRoleARN &&
+				form.Get("WebIdentityToken") == webIdentityToken:
+			respond(w, action)
 		default:
 			http.Error(w, "<ErrorResponse><Error><Code>AccessDenied</Code><Message>no</Message></Error></ErrorResponse>",
 				http.StatusForbidden)
 		}
 	})
 	file := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(file, []byte(webToken), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(webIdentityToken), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c := environment(t, map[string]string{"AWS_ACCESS_KEY_ID": keyID, "AWS_SECRET_ACCESS_KEY": key,
+	c := newTestCloud(t, map[string]string{"AWS_ACCESS_KEY_ID": accessKeyID, "AWS_SECRET_ACCESS_KEY": secretAccessKey,
 		"AWS_ENDPOINT_URL_STS": sts})
-	token, err := c.EKSTokens(EKS{Cluster: "prod", AWS: AWS{Region: "eu-west-1", Role: assumed}})(t.Context())
-	if err != nil || eksCaller(t, token.Value, "prod", "eu-west-1") != roleID {
+	token, err := c.EKSTokens(EKS{Cluster: "prod", AWS: AWS{Region: "eu-west-1", Role: assumedRoleARN}})(t.Context())
+	if err != nil || verifyEKSToken(t, token.Value, "prod", "eu-west-1") != roleAccessKeyID {
 		t.Error(err)
 	}
-	if left := time.Until(token.Expires); left > 9*time.Minute || left < 8*time.Minute {
-		t.Errorf("the token is valid for %s, want the credentials' ten minutes minus one", left)
+	if ttl := time.Until(token.Expires); ttl > 9*time.Minute || ttl < 8*time.Minute {
+		t.Errorf("the token is valid for %s, want the credentials' ten minutes minus one", ttl)
 	}
 	if _, err := c.EKSTokens(EKS{Cluster: "prod",
 		AWS: AWS{Region: "eu-west-1", Role: "arn:aws:iam::1:role/other"}})(t.Context()); err == nil ||
-		strings.Contains(err.Error(), key) {
+		strings.Contains(err.Error(), secretAccessKey) {
 		t.Error(err)
 	}
-	c = environment(t, map[string]string{"AWS_ENDPOINT_URL_STS": sts, "AWS_WEB_IDENTITY_TOKEN_FILE": file,
-		"AWS_ROLE_ARN": webRole, "AWS_REGION": "eu-west-1"})
+	c = newTestCloud(t, map[string]string{"AWS_ENDPOINT_URL_STS": sts, "AWS_WEB_IDENTITY_TOKEN_FILE": file,
+		"AWS_ROLE_ARN": webIdentityRoleARN, "AWS_REGION": "eu-west-1"})
 	if token, err = c.EKSTokens(EKS{Cluster: "pod"})(t.Context()); err != nil ||
-		eksCaller(t, token.Value, "pod", "eu-west-1") != roleID {
+		verifyEKSToken(t, token.Value, "pod", "eu-west-1") != roleAccessKeyID {
 		t.Error(err)
 	}
 }
 
-func TestS3AndSecretsManagerAreAskedWithSignatures(t *testing.T) {
-	aws := serve(t, func(w http.ResponseWriter, r *http.Request) {
+func TestAWSStores_SignRequests(t *testing.T) {
+	aws := startServer(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if r.Header.Get("X-Amz-Target") == "secretsmanager.GetSecretValue" {
-			var asked map[string]string
-			_ = json.Unmarshal(body, &asked)
+			var input map[string]string
+			_ = json.Unmarshal(body, &input)
 			switch {
-			case signedBy(t, r, body, "secretsmanager", "eu-west-1") != keyID:
+			case verifySignature(t, r, body, "secretsmanager", "eu-west-1") != accessKeyID:
 				http.Error(w, "who?", http.StatusForbidden)
-			case asked["SecretId"] == "binary":
+			case input["SecretId"] == "binary":
 				_ = json.NewEncoder(w).Encode(map[string]any{"SecretBinary": []byte("bytes")})
-			case asked["SecretId"] == "prod/kube":
+			case input["SecretId"] == "prod/kube":
 				_ = json.NewEncoder(w).Encode(map[string]any{"SecretString": "kubeconfig"})
 			default:
 				http.Error(w, `{"__type":"ResourceNotFoundException"}`, http.StatusBadRequest)
 			}
 			return
 		}
-		if signedBy(t, r, body, "s3", "eu-west-1") != keyID || r.URL.Path != "/bucket/a b/ü.yml" {
+		if verifySignature(t, r, body, "s3", "eu-west-1") != accessKeyID || r.URL.Path != "/bucket/a b/ü.yml" {
 			http.Error(w, "<Code>NoSuchKey</Code>", http.StatusNotFound)
 			return
 		}
 		_, _ = w.Write([]byte("object"))
 	})
-	c := environment(t, map[string]string{"AWS_ACCESS_KEY_ID": keyID, "AWS_SECRET_ACCESS_KEY": key,
+	c := newTestCloud(t, map[string]string{"AWS_ACCESS_KEY_ID": accessKeyID, "AWS_SECRET_ACCESS_KEY": secretAccessKey,
 		"AWS_ENDPOINT_URL": aws})
 	for name, read := range map[string]func() ([]byte, error){
 		"object":     func() ([]byte, error) { return c.S3Object(t.Context(), "eu-west-1", "bucket", "/a b/ü.yml") },
@@ -256,8 +259,8 @@ func TestS3AndSecretsManagerAreAskedWithSignatures(t *testing.T) {
 	}
 }
 
-func TestGKETokensComeFromTheMetadataService(t *testing.T) {
-	metadata := serve(t, func(w http.ResponseWriter, r *http.Request) {
+func TestGKETokens_UsesMetadataService(t *testing.T) {
+	metadata := startServer(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Metadata-Flavor") != "Google" ||
 			!strings.HasSuffix(r.URL.Path, "/instance/service-accounts/default/token") {
 			http.NotFound(w, r)
@@ -275,8 +278,8 @@ func TestGKETokensComeFromTheMetadataService(t *testing.T) {
 	}
 }
 
-func TestObjectsOfGCS(t *testing.T) {
-	gcs := serve(t, func(w http.ResponseWriter, r *http.Request) {
+func TestGCSObject_ReadsObject(t *testing.T) {
+	gcs := startServer(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.EscapedPath() != "/storage/v1/b/bucket/o/kube%2Fconfig" || r.URL.Query().Get("alt") != "media" {
 			http.Error(w, `{"error": {"message": "No such object"}}`, http.StatusNotFound)
 			return
@@ -295,8 +298,8 @@ func TestObjectsOfGCS(t *testing.T) {
 	}
 }
 
-func TestAKSTokensByEachLogin(t *testing.T) {
-	entra := serve(t, func(w http.ResponseWriter, r *http.Request) {
+func TestAKSTokens_SupportsEachLoginMethod(t *testing.T) {
+	entra := startServer(t, func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.URL.Path, "/metadata/") {
 			if q := r.URL.Query(); r.Header.Get("Metadata") != "true" || q.Get("resource") != "server" ||
 				q.Get("client_id") != "client" {
@@ -314,7 +317,7 @@ func TestAKSTokensByEachLogin(t *testing.T) {
 			http.Error(w, `{"error_description": "wrong"}`, http.StatusBadRequest)
 		case form.Get("client_secret") == "secret-of-spn":
 			_, _ = w.Write([]byte(`{"access_token": "by spn", "expires_in": 600}`))
-		case form.Get("client_assertion") == webToken &&
+		case form.Get("client_assertion") == webIdentityToken &&
 			strings.HasSuffix(form.Get("client_assertion_type"), "jwt-bearer"):
 			_, _ = w.Write([]byte(`{"access_token": "by workloadidentity", "expires_in": 600}`))
 		default:
@@ -322,7 +325,7 @@ func TestAKSTokensByEachLogin(t *testing.T) {
 		}
 	})
 	file := filepath.Join(t.TempDir(), "token")
-	if err := os.WriteFile(file, []byte(webToken+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(file, []byte(webIdentityToken+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	variables := map[string]string{"AZURE_AUTHORITY_HOST": entra + "/", "AZURE_POD_IDENTITY_AUTHORITY_HOST": entra,

@@ -23,7 +23,7 @@ import (
 	"github.com/fairlead/fairlead/internal/cloudexec"
 )
 
-func keep(t *testing.T, name, content string) string {
+func writeTempFile(t *testing.T, name, content string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
@@ -33,73 +33,73 @@ func keep(t *testing.T, name, content string) string {
 }
 
 // The agent has keys of its own. Each environment is that of another kubeconfig.
-func TestEachKubeconfigsEnvironmentMakesAnIdentityOfItsOwn(t *testing.T) {
-	sts := serve(t, func(w http.ResponseWriter, r *http.Request) {
+func TestAWSCredentials_IsolatesKubeconfigEnvironments(t *testing.T) {
+	sts := startServer(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		form, _ := url.ParseQuery(string(body))
 		// The key says what was asked for.
-		who := form.Get("WebIdentityToken") + "-" + form.Get("RoleArn")
+		identity := form.Get("WebIdentityToken") + "-" + form.Get("RoleArn")
 		_, _ = fmt.Fprintf(w, `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/">
 			<AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>%s</AccessKeyId><SecretAccessKey>k</SecretAccessKey>
 			<SessionToken>s</SessionToken><Expiration>%s</Expiration></Credentials></AssumeRoleWithWebIdentityResult>
-			</AssumeRoleWithWebIdentityResponse>`, who, time.Now().Add(time.Hour).UTC().Format(time.RFC3339))
+			</AssumeRoleWithWebIdentityResponse>`, identity, time.Now().Add(time.Hour).UTC().Format(time.RFC3339))
 	})
-	c := environment(t, map[string]string{"AWS_ACCESS_KEY_ID": keyID, "AWS_SECRET_ACCESS_KEY": key,
-		"AWS_SESSION_TOKEN":    session,
-		"AWS_ENDPOINT_URL_STS": sts, "AWS_WEB_IDENTITY_TOKEN_FILE": keep(t, "token", "pod")})
-	shared := keep(t, "credentials",
+	c := newTestCloud(t, map[string]string{"AWS_ACCESS_KEY_ID": accessKeyID, "AWS_SECRET_ACCESS_KEY": secretAccessKey,
+		"AWS_SESSION_TOKEN":    sessionToken,
+		"AWS_ENDPOINT_URL_STS": sts, "AWS_WEB_IDENTITY_TOKEN_FILE": writeTempFile(t, "token", "pod")})
+	shared := writeTempFile(t, "credentials",
 		"[default]\naws_access_key_id=OFTHEFILE\naws_secret_access_key=k\n"+
 			"[other]\naws_access_key_id=OFOTHER\naws_secret_access_key=k\n")
-	for _, c2 := range []struct {
+	for _, tc := range []struct {
 		want string
 		AWS
 	}{
-		{keyID, AWS{}},
+		{accessKeyID, AWS{}},
 		{"OWN", AWS{Environment: Environment{"AWS_ACCESS_KEY_ID": "OWN", "AWS_SECRET_ACCESS_KEY": "k"}}},
 		{"OWN2", AWS{Environment: Environment{"AWS_ACCESS_KEY_ID": "OWN2", "AWS_SECRET_ACCESS_KEY": "k"}}},
 		{"pod-one", AWS{Environment: Environment{"AWS_ROLE_ARN": "one"}}},
 		{"pod-two", AWS{Environment: Environment{"AWS_ROLE_ARN": "two"}}},
 		{"OFOTHER", AWS{Environment: Environment{"AWS_PROFILE": "other", "AWS_SHARED_CREDENTIALS_FILE": shared}}},
 		{"OFTHEFILE", AWS{Profile: "default", Environment: Environment{"AWS_SHARED_CREDENTIALS_FILE": shared}}},
-		{keyID, AWS{}},
+		{accessKeyID, AWS{}},
 	} {
-		c2.Region = "eu-west-1"
-		keys, _, err := c.awsCredentials(t.Context(), c2.AWS)
-		if err != nil || keys.AccessKeyID != c2.want {
-			t.Errorf("%+v: %q %v", c2.AWS, keys.AccessKeyID, err)
+		tc.Region = "eu-west-1"
+		keys, _, err := c.awsCredentials(t.Context(), tc.AWS)
+		if err != nil || keys.AccessKeyID != tc.want {
+			t.Errorf("%+v: %q %v", tc.AWS, keys.AccessKeyID, err)
 		}
-		if own := strings.HasPrefix(c2.want, "OWN"); own && keys.SessionToken != "" {
-			t.Errorf("%s got the session of the agent's keys", c2.want)
+		if own := strings.HasPrefix(tc.want, "OWN"); own && keys.SessionToken != "" {
+			t.Errorf("%s got the session of the agent's keys", tc.want)
 		}
 	}
 	if _, _, err := c.awsCredentials(t.Context(),
 		AWS{Region: "r", Environment: Environment{"AWS_ACCESS_KEY_ID": "ALONE"}}); err == nil ||
-		!strings.Contains(err.Error(), "AWS_SECRET_ACCESS_KEY") || strings.Contains(err.Error(), key) {
+		!strings.Contains(err.Error(), "AWS_SECRET_ACCESS_KEY") || strings.Contains(err.Error(), secretAccessKey) {
 		t.Errorf("an id without its key: %v", err)
 	}
 }
 
-func TestKeysThatAreReplacedInTheirFileAreUsed(t *testing.T) {
+func TestAWSCredentials_RereadsRotatedFile(t *testing.T) {
 	content := func(id string) []byte {
 		return []byte("[default]\naws_access_key_id=" + id + "\naws_secret_access_key=k\n")
 	}
-	file := keep(t, "credentials", string(content("FORMER")))
-	c := environment(t, map[string]string{"AWS_SHARED_CREDENTIALS_FILE": file})
-	who := AWS{Region: "eu-west-1"}
+	file := writeTempFile(t, "credentials", string(content("FORMER")))
+	c := newTestCloud(t, map[string]string{"AWS_SHARED_CREDENTIALS_FILE": file})
+	identity := AWS{Region: "eu-west-1"}
 	for _, want := range []string{"FORMER", "REPLACED"} {
-		keys, _, err := c.awsCredentials(t.Context(), who)
+		keys, _, err := c.awsCredentials(t.Context(), identity)
 		if err != nil || keys.AccessKeyID != want {
 			t.Errorf("%q %v, want %s", keys.AccessKeyID, err, want)
 		}
 		if err := os.WriteFile(file, content("REPLACED"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		c.awsProviders[newAWSIdentity(who)].createdAt = time.Now().Add(-staticCredentialsTTL)
+		c.awsProviders[newAWSIdentity(identity)].createdAt = time.Now().Add(-staticCredentialsTTL)
 	}
 }
 
-func TestIdentitiesThatNobodyAsksForAreForgotten(t *testing.T) {
-	c := environment(t, map[string]string{"AWS_ACCESS_KEY_ID": keyID, "AWS_SECRET_ACCESS_KEY": key})
+func TestAWSCredentials_EvictsIdleProviders(t *testing.T) {
+	c := newTestCloud(t, map[string]string{"AWS_ACCESS_KEY_ID": accessKeyID, "AWS_SECRET_ACCESS_KEY": secretAccessKey})
 	for _, region := range []string{"one", "two"} {
 		if _, _, err := c.awsCredentials(t.Context(), AWS{Region: region}); err != nil {
 			t.Fatal(err)
@@ -114,25 +114,25 @@ func TestIdentitiesThatNobodyAsksForAreForgotten(t *testing.T) {
 	}
 }
 
-func TestGKETokensAreThoseOfTheAccountThatIsNamed(t *testing.T) {
-	google := serve(t, func(w http.ResponseWriter, r *http.Request) {
+func TestGKETokens_UsesConfiguredAccount(t *testing.T) {
+	google := startServer(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		if r.URL.Path == "/token" { // a key file's
 			_ = r.ParseForm()
 			claims, _ := base64.RawURLEncoding.DecodeString(strings.Split(r.PostForm.Get("assertion"), ".")[1])
-			var said struct{ Iss, Scope string }
-			if json.Unmarshal(claims, &said) != nil || said.Scope != strings.Join(googleScopes, " ") {
+			var parsed struct{ Iss, Scope string }
+			if json.Unmarshal(claims, &parsed) != nil || parsed.Scope != strings.Join(googleScopes, " ") {
 				t.Errorf("claims %s", claims)
 			}
-			_, _ = fmt.Fprintf(w, `{"access_token": %q, "expires_in": 600, "token_type": "Bearer"}`, said.Iss)
+			_, _ = fmt.Fprintf(w, `{"access_token": %q, "expires_in": 600, "token_type": "Bearer"}`, parsed.Iss)
 			return
 		}
 		account, _ := strings.CutPrefix(r.URL.Path, "/v1/projects/-/serviceAccounts/")
-		var asked struct{ Delegates []string }
-		_ = json.NewDecoder(r.Body).Decode(&asked)
+		var input struct{ Delegates []string }
+		_ = json.NewDecoder(r.Body).Decode(&input)
 		_, _ = fmt.Fprintf(w, `{"accessToken": %q, "expireTime": "2040-01-01T00:00:00Z"}`,
 			strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")+" as "+strings.TrimSuffix(account,
-				":generateAccessToken")+fmt.Sprint(asked.Delegates))
+				":generateAccessToken")+fmt.Sprint(input.Delegates))
 	})
 	private, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
@@ -142,13 +142,13 @@ func TestGKETokensAreThoseOfTheAccountThatIsNamed(t *testing.T) {
 	file := func(account string) string {
 		content, _ := json.Marshal(map[string]string{"type": "service_account", "client_email": account,
 			"private_key": text, "token_uri": google + "/token"})
-		return keep(t, account+".json", string(content))
+		return writeTempFile(t, account+".json", string(content))
 	}
 	c := New(func(name string) string {
 		return map[string]string{"GOOGLE_APPLICATION_CREDENTIALS": file("agent"),
 			"CLOUDSDK_API_ENDPOINT_OVERRIDES_IAMCREDENTIALS": google + "/"}[name]
 	})
-	for _, c2 := range []struct {
+	for _, tc := range []struct {
 		want string
 		GKE
 	}{
@@ -161,13 +161,13 @@ func TestGKETokensAreThoseOfTheAccountThatIsNamed(t *testing.T) {
 		{"agent as last[projects/-/serviceAccounts/first]",
 			GKE{Environment: Environment{"CLOUDSDK_AUTH_IMPERSONATE_SERVICE_ACCOUNT": "first,last"}}},
 	} {
-		if token, err := c.GKETokens(c2.GKE)(t.Context()); err != nil || token.Value != c2.want {
-			t.Errorf("%+v: %q %v", c2.GKE, token.Value, err)
+		if token, err := c.GKETokens(tc.GKE)(t.Context()); err != nil || token.Value != tc.want {
+			t.Errorf("%+v: %q %v", tc.GKE, token.Value, err)
 		}
 	}
 }
 
-func TestAServicePrincipalProvesItselfByItsCertificate(t *testing.T) {
+func TestAKSTokens_UsesClientCertificate(t *testing.T) {
 	private, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)
@@ -181,22 +181,22 @@ func TestAServicePrincipalProvesItselfByItsCertificate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := keep(t, "app.pem", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8}))+
+	file := writeTempFile(t, "app.pem", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8}))+
 		string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})))
 	var host string
-	host = serve(t, func(w http.ResponseWriter, r *http.Request) {
+	host = startServer(t, func(w http.ResponseWriter, r *http.Request) {
 		_ = r.ParseForm()
 		parts := strings.Split(r.PostForm.Get("client_assertion"), ".")
 		claims, _ := base64.RawURLEncoding.DecodeString(parts[1])
 		signature, _ := base64.RawURLEncoding.DecodeString(parts[2])
 		digest := sha256.Sum256([]byte(parts[0] + "." + parts[1]))
-		var said struct {
+		var parsed struct {
 			Aud, Iss, Sub string
 			Exp           int64
 		}
-		if json.Unmarshal(claims, &said) != nil || said.Aud != host+r.URL.Path || said.Iss != "app" ||
-			said.Sub != "app" ||
-			said.Exp < time.Now().Unix() ||
+		if json.Unmarshal(claims, &parsed) != nil || parsed.Aud != host+r.URL.Path || parsed.Iss != "app" ||
+			parsed.Sub != "app" ||
+			parsed.Exp < time.Now().Unix() ||
 			rsa.VerifyPSS(&private.PublicKey, crypto.SHA256, digest[:], signature, nil) != nil {
 			http.Error(w, "AADSTS700027", http.StatusUnauthorized)
 			return

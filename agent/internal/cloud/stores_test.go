@@ -8,16 +8,16 @@ import (
 	"github.com/fairlead/fairlead/internal/cloudexec"
 )
 
-func TestObjectsOfS3HaveAnyName(t *testing.T) {
-	s3 := serve(t, func(w http.ResponseWriter, r *http.Request) {
+func TestS3Object_SupportsSpecialCharacters(t *testing.T) {
+	s3 := startServer(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		if signedBy(t, r, body, "s3", "eu-west-1") != keyID {
+		if verifySignature(t, r, body, "s3", "eu-west-1") != accessKeyID {
 			http.Error(w, "<Code>SignatureDoesNotMatch</Code>", http.StatusForbidden)
 			return
 		}
 		_, _ = io.WriteString(w, r.URL.Path)
 	})
-	c := environment(t, map[string]string{"AWS_ACCESS_KEY_ID": keyID, "AWS_SECRET_ACCESS_KEY": key,
+	c := newTestCloud(t, map[string]string{"AWS_ACCESS_KEY_ID": accessKeyID, "AWS_SECRET_ACCESS_KEY": secretAccessKey,
 		"AWS_ENDPOINT_URL_S3": s3})
 	for _, name := range []string{"date=2026-12-20/a:b+c@d.yml", "a//b", "a/../b", "(a),b;c&d$e!f'g*h", "100%.yml",
 		"a?b#c"} {
@@ -30,8 +30,8 @@ func TestObjectsOfS3HaveAnyName(t *testing.T) {
 
 // The right column is what the SDK's own resolvers answer (service/s3 v1.118.1, service/secretsmanager v1.53.0 and
 // service/sts v1.51.9, NewDefaultEndpointResolverV2).
-func TestEveryPartitionOfAWSHasItsOwnAddresses(t *testing.T) {
-	c := environment(t, nil)
+func TestAWSServiceURL_SupportsAllPartitions(t *testing.T) {
+	c := newTestCloud(t, nil)
 	for region, domain := range map[string]string{
 		"eu-west-1": "amazonaws.com", "cn-north-1": "amazonaws.com.cn", "us-gov-west-1": "amazonaws.com",
 		"eusc-de-east-1": "amazonaws.eu", "us-iso-east-1": "c2s.ic.gov", "us-isob-east-1": "sc2s.sgov.gov",
@@ -46,13 +46,13 @@ func TestEveryPartitionOfAWSHasItsOwnAddresses(t *testing.T) {
 	}
 }
 
-func TestWhatIsSentToLogInFollowsNoRedirect(t *testing.T) {
-	elsewhere := serve(t, func(_ http.ResponseWriter, r *http.Request) {
+func TestAKSTokens_DoesNotFollowRedirects(t *testing.T) {
+	redirectTarget := startServer(t, func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("%s %s followed the redirect", r.Method,
 			r.URL)
 	})
-	entra := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		http.Redirect(w, r, elsewhere, http.StatusTemporaryRedirect)
+	entra := startServer(t, func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, redirectTarget, http.StatusTemporaryRedirect)
 	})
 	c := New(func(string) string { return "" })
 	a := AKS{Login: cloudexec.LoginServicePrincipal, Server: "s", Tenant: "t", Client: "c",

@@ -9,15 +9,15 @@ import (
 )
 
 // notes are those of a configuration, one a line.
-func notes(c *Config) (lines []string) {
+func noteLines(c *Config) (lines []string) {
 	for _, n := range c.Notes {
 		lines = append(lines, n.String())
 	}
 	return lines
 }
 
-func TestAccountsThatHalyardWroteWithoutRestrictionsAreServedAndSaidToBeOpen(t *testing.T) {
-	c := newEnvironment(t).mustLoad(`kubernetes:
+func TestAccounts_WarnsAboutUnrestrictedAccounts(t *testing.T) {
+	c := newFixture(t).mustLoad(`kubernetes:
   accounts:
   - name: team-blue
     requiredGroupMembership: []
@@ -35,18 +35,18 @@ func TestAccountsThatHalyardWroteWithoutRestrictionsAreServedAndSaidToBeOpen(t *
 		t.Fatal(c.Refused)
 	}
 	if open := "kubernetes.accounts[].permissions (team-blue, team-red): no roles are listed, so all users can access the account"; !slices.Contains(
-		notes(c),
+		noteLines(c),
 		open,
 	) {
-		t.Error(notes(c))
+		t.Error(noteLines(c))
 	}
 	if len(c.Accounts[0].Link().GetPermissions()) != 0 || len(c.Accounts[1].Link().GetPermissions()) != 2 {
 		t.Error(c.Accounts)
 	}
 }
 
-func TestAnAuthorisationWithoutRolesNeverOpensAnAccount(t *testing.T) {
-	c := newEnvironment(
+func TestAccounts_RejectsNullRoleList(t *testing.T) {
+	c := newFixture(
 		t,
 	).mustLoad("kubernetes:\n  accounts:\n  - name: team-blue\n    permissions:\n      READ:\n    kubeconfigFile: ROOT/kubeconfig\n")
 	if len(c.Accounts) > 0 || len(c.Refused) != 1 ||
@@ -55,8 +55,8 @@ func TestAnAuthorisationWithoutRolesNeverOpensAnAccount(t *testing.T) {
 	}
 }
 
-func TestTwoSpellingsOfAKeyAreOneIfTheySayTheSame(t *testing.T) {
-	c := newEnvironment(t).mustLoad(`kubernetes:
+func TestAccounts_AllowsDuplicateKeyWithSameValue(t *testing.T) {
+	c := newFixture(t).mustLoad(`kubernetes:
   accounts:
   - {name: same, serviceAccount: true, oauthScopes: [], oAuthScopes: [], namespaces: [a], Namespaces: [a]}
   - {name: idle, serviceAccount: true, oauthScopes: [x], oAuthScopes: [y]}
@@ -78,15 +78,15 @@ func TestTwoSpellingsOfAKeyAreOneIfTheySayTheSame(t *testing.T) {
 		t.Error(c.Refused)
 	}
 	if slices.Contains(c.Notes[0].Accounts[1:], "same") {
-		t.Error("noted twice:", notes(c))
+		t.Error("noted twice:", noteLines(c))
 	}
 }
 
 // The keys are those of Halyard's KubernetesAccount (1.0 to the last release), of Clouddriver's
 // KubernetesConfigurationProperties since 2017 and of its KubernetesAccountProperties.ManagedAccount to 2026.3, with
 // the two that streaming caching is to add.
-func TestKeysOfOtherReleasesAreServedWithANoteEach(t *testing.T) {
-	c := newEnvironment(t).mustLoad(`kubernetes:
+func TestAccounts_NotesKeysOfOtherReleases(t *testing.T) {
+	c := newFixture(t).mustLoad(`kubernetes:
   accounts:
   - {name: old-halyard, cluster: c, user: u, skin: v2, kubectlPath: /usr/local/bin/kubectl, serviceAccount: true}
   - {name: next-clouddriver, server: "", streamingCaching: {enabled: false}, oAuthTokenCommand: [], serviceAccount: true}
@@ -104,8 +104,8 @@ func TestKeysOfOtherReleasesAreServedWithANoteEach(t *testing.T) {
 	}
 }
 
-func TestAnUnknownKeyOfAnAccountIsToldWithoutAllThatAreKnown(t *testing.T) {
-	c := newEnvironment(
+func TestAccounts_ReportsUnknownKeyConcisely(t *testing.T) {
+	c := newFixture(
 		t,
 	).mustLoad("kubernetes:\n  accounts:\n  - name: a\n    serviceAccount: true\n    weather: fine\n    cacheThread: 1\n")
 	const want = ":5: unknown setting kubernetes.accounts[].weather; run `fairlead-agent config schema` to list the valid settings"
@@ -115,8 +115,8 @@ func TestAnUnknownKeyOfAnAccountIsToldWithoutAllThatAreKnown(t *testing.T) {
 	}
 }
 
-func TestACustomResourceWithoutItsGroupIsWarnedOf(t *testing.T) {
-	c := newEnvironment(t).mustLoad(`kubernetes:
+func TestAccounts_WarnsAboutCustomResourceWithoutGroup(t *testing.T) {
+	c := newFixture(t).mustLoad(`kubernetes:
   accounts:
   - name: mesh
     serviceAccount: true
@@ -130,12 +130,12 @@ func TestACustomResourceWithoutItsGroupIsWarnedOf(t *testing.T) {
 			c.Notes[0].String(),
 			"kubernetes.accounts[].customResources (mesh): VirtualService has no API group, ",
 		) {
-		t.Error(c.Refused, notes(c))
+		t.Error(c.Refused, noteLines(c))
 	}
 }
 
-func TestProblemsAreToldWithTheLineOfTheirKey(t *testing.T) {
-	c := newEnvironment(t).mustLoad(`kubernetes:
+func TestAccounts_ReportsLineNumbers(t *testing.T) {
+	c := newFixture(t).mustLoad(`kubernetes:
   accounts:
   - name: a
     serviceAccount: true
@@ -157,8 +157,8 @@ func TestProblemsAreToldWithTheLineOfTheirKey(t *testing.T) {
 	}
 }
 
-func TestClouddriversFilterOfRawResourcesIsPassedOn(t *testing.T) {
-	c := newEnvironment(t).mustLoad(`kubernetes:
+func TestAccounts_ForwardsRawResourcesFilter(t *testing.T) {
+	c := newFixture(t).mustLoad(`kubernetes:
   accounts:
   - {name: some, serviceAccount: true, rawResourcesEndpointConfig: {kindExpressions: [pod, "deploy.*"], omitKindExpressions: [], kindPatterns: []}}
   - {name: none, serviceAccount: true, rawResourcesEndpointConfig: {kindExpressions: [], omitKindExpressions: []}}
@@ -175,7 +175,7 @@ func TestClouddriversFilterOfRawResourcesIsPassedOn(t *testing.T) {
 	if c.Accounts[1].RawResources != nil || c.Accounts[2].Link().RawResources != nil {
 		t.Error(c.Accounts[1:])
 	}
-	if got := notes(
+	if got := noteLines(
 		c,
 	); len(got) != 1 ||
 		!strings.Contains(

@@ -12,61 +12,61 @@ import (
 )
 
 // minimal is what every file of the Armory Scale Agent has.
-const minimal = "clouddriver: {grpc: 'spin-clouddriver-grpc:9091', insecure: true}\nkubernetes: {accounts: [{name: prod-eu, serviceAccount: true}]}\n"
+const minimalArmoryConfig = "clouddriver: {grpc: 'spin-clouddriver-grpc:9091', insecure: true}\nkubernetes: {accounts: [{name: prod-eu, serviceAccount: true}]}\n"
 
-var aPin = "sha256:" + strings.Repeat("a", 64)
+var testPin = "sha256:" + strings.Repeat("a", 64)
 
 // inPod loads armory-agent.yml from where the Armory Scale Agent had it, with nothing but what surrounds it.
-func (e *environment) inPod(content string) (*Config, error) {
+func (e *fixture) loadInPod(content string) (*Config, error) {
 	e.t.Helper()
 	if content != "" {
-		e.write("opt/armory/config/armory-agent.yml", content)
+		e.writeFile("opt/armory/config/armory-agent.yml", content)
 	}
 	return Load(Options{Root: e.root, Getenv: e.getenv})
 }
 
-func TestAFileOfTheArmoryScaleAgentNeedsAnIdentityAndNothingElse(t *testing.T) {
-	for name, prepare := range map[string]func(e *environment){
-		"as a Secret that is mounted": func(e *environment) {
-			e.write("etc/fairlead/token/token", "flt_mounted\n")
-			e.write("etc/fairlead/token/pin", aPin+"\r\n")
+func TestLoad_ArmoryFileNeedsOnlyIdentity(t *testing.T) {
+	for name, prepare := range map[string]func(e *fixture){
+		"as a Secret that is mounted": func(e *fixture) {
+			e.writeFile("etc/fairlead/token/token", "flt_mounted\n")
+			e.writeFile("etc/fairlead/token/pin", testPin+"\r\n")
 		},
-		"in the environment": func(e *environment) {
-			e.variables["FAIRLEAD_TOKEN"], e.variables["FAIRLEAD_CLOUDDRIVER_TLS_PIN"] = "flt_mounted", aPin
+		"in the environment": func(e *fixture) {
+			e.variables["FAIRLEAD_TOKEN"], e.variables["FAIRLEAD_CLOUDDRIVER_TLS_PIN"] = "flt_mounted", testPin
 		},
-		"in the environment, as a Secret's keys are named": func(e *environment) {
-			e.variables["FAIRLEAD_TOKEN"], e.variables["FAIRLEAD_PIN"] = "flt_mounted", aPin
+		"in the environment, as a Secret's keys are named": func(e *fixture) {
+			e.variables["FAIRLEAD_TOKEN"], e.variables["FAIRLEAD_PIN"] = "flt_mounted", testPin
 		},
 	} {
-		e := newEnvironment(t)
+		e := newFixture(t)
 		e.variables = map[string]string{}
-		_, err := e.inPod(minimal)
+		_, err := e.loadInPod(minimalArmoryConfig)
 		if err == nil || strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(),
 			"`fairlead agent join --account prod-eu`") || !strings.Contains(err.Error(), "/etc/fairlead/token/pin") {
 			t.Fatalf("without an identity: got error %v", err)
 		}
 		prepare(e)
-		c, err := e.inPod("")
+		c, err := e.loadInPod("")
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
 		token, err := c.Clouddriver.Token.Token()
-		if err != nil || token.Reveal() != "flt_mounted" || c.Clouddriver.TLS.Pin != aPin || c.Clouddriver.Insecure ||
-			len(c.Accounts) != 1 {
+		if err != nil || token.Reveal() != "flt_mounted" || c.Clouddriver.TLS.Pin != testPin ||
+			c.Clouddriver.Insecure || len(c.Accounts) != 1 {
 			t.Errorf("%s: %+v %v", name, c.Clouddriver, err)
 		}
 	}
 }
 
-func TestWhatTheFileSaysOfIdentityWinsOverWhatIsMounted(t *testing.T) {
-	e := newEnvironment(t)
+func TestLoad_ConfiguredIdentityOverridesMounted(t *testing.T) {
+	e := newFixture(t)
 	e.variables = map[string]string{}
-	e.write("etc/fairlead/token/token", "flt_mounted")
-	e.write("etc/fairlead/token/pin", aPin)
-	e.write("own", "flt_own")
+	e.writeFile("etc/fairlead/token/token", "flt_mounted")
+	e.writeFile("etc/fairlead/token/pin", testPin)
+	e.writeFile("own", "flt_own")
 	other := "sha256:" + strings.Repeat("b", 64)
-	c, err := e.inPod("clouddriver: {tls: {pin: '" + other + "'}, auth: {tokenFile: ROOT/own}}")
+	c, err := e.loadInPod("clouddriver: {tls: {pin: '" + other + "'}, auth: {tokenFile: ROOT/own}}")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestWhatTheFileSaysOfIdentityWinsOverWhatIsMounted(t *testing.T) {
 		t.Error(token.Reveal(), c.Clouddriver.TLS)
 	}
 	// A bearer token of the Armory Scale Agent was for what stands between, and still is.
-	c, err = e.inPod("clouddriver: {auth: {token: of-the-proxy}}")
+	c, err = e.loadInPod("clouddriver: {auth: {token: of-the-proxy}}")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,14 +83,15 @@ func TestWhatTheFileSaysOfIdentityWinsOverWhatIsMounted(t *testing.T) {
 		proxy.Reveal() != "of-the-proxy" {
 		t.Error(token.Reveal(), proxy.Reveal())
 	}
-	e.write("etc/fairlead/token/pin", "\n")
-	if _, err := e.inPod(minimal); err == nil || !strings.Contains(err.Error(), "pin is empty; write the CA pin") {
+	e.writeFile("etc/fairlead/token/pin", "\n")
+	if _, err := e.loadInPod(minimalArmoryConfig); err == nil ||
+		!strings.Contains(err.Error(), "pin is empty; write the CA pin") {
 		t.Error(err)
 	}
 }
 
-func TestKeysThatAskForLessSecurityAreNotFollowedAndSaidOnce(t *testing.T) {
-	e := newEnvironment(t)
+func TestLoad_IgnoresUnsafeKeysWithWarning(t *testing.T) {
+	e := newFixture(t)
 	c := e.mustLoad("certFile: /c.pem\nclouddriver: {insecure: true, tls: {insecureSkipVerify: true}}")
 	var warned []string
 	for _, n := range c.Notes {
@@ -107,18 +108,18 @@ func TestKeysThatAskForLessSecurityAreNotFollowedAndSaidOnce(t *testing.T) {
 	}
 }
 
-func TestAnEnrolmentTokenInTheEnvironmentStandsInForAClientCertificate(t *testing.T) {
-	c := newEnvironment(t).mustLoad("clouddriver: {tls: {clientCertFile: 'file:///c.pem', clientKeyFilePassword: x}}")
+func TestLoad_EnvTokenOverridesClientCert(t *testing.T) {
+	c := newFixture(t).mustLoad("clouddriver: {tls: {clientCertFile: 'file:///c.pem', clientKeyFilePassword: x}}")
 	if token, err := c.Clouddriver.Token.Token(); err != nil || token.Reveal() != "token" ||
 		c.Clouddriver.Identity != (Identity{}) || len(c.Notes) != 1 || !c.Notes[0].Warning {
 		t.Error(c.Clouddriver, c.Notes, err)
 	}
 	// The certificate might have been proven without TLS; the token must not travel so.
-	c = newEnvironment(t).mustLoad("clouddriver: {insecure: true, tls: {clientCertFile: /c.pem, pin: '" + aPin + "'}}")
+	c = newFixture(t).mustLoad("clouddriver: {insecure: true, tls: {clientCertFile: /c.pem, pin: '" + testPin + "'}}")
 	if c.Clouddriver.Insecure {
 		t.Error("the enrollment token would be sent in plaintext")
 	}
-	e := newEnvironment(t)
+	e := newFixture(t)
 	e.variables = nil
 	c = e.mustLoad("clouddriver: {tls: {clientCertFile: 'file:///both.pem'}}")
 	if i := c.Clouddriver.Identity; i.ClientCertFile != "/both.pem" || i.ClientKeyFile != "/both.pem" {
@@ -126,8 +127,8 @@ func TestAnEnrolmentTokenInTheEnvironmentStandsInForAClientCertificate(t *testin
 	}
 }
 
-func TestEntriesWithoutAnyValueRefuseNothing(t *testing.T) {
-	c := newEnvironment(t).mustLoad(`kubernetes:
+func TestLoad_SkipsBlankEntries(t *testing.T) {
+	c := newFixture(t).mustLoad(`kubernetes:
  accounts:
  - name: prod-eu
    serviceAccount: true
@@ -143,22 +144,22 @@ func TestEntriesWithoutAnyValueRefuseNothing(t *testing.T) {
 	if len(c.Accounts) != 1 || len(c.Accounts[0].CustomKinds) > 0 || len(c.Refused) > 0 || !c.AccountsGiven {
 		t.Errorf("%+v", c)
 	}
-	if !regexp.MustCompile(`ignoring the empty entry at .*yml:7\b`).MatchString(strings.Join(notes(c), "\n")) {
-		t.Error(notes(c))
+	if !regexp.MustCompile(`ignoring the empty entry at .*yml:7\b`).MatchString(strings.Join(noteLines(c), "\n")) {
+		t.Error(noteLines(c))
 	}
 	// Nothing but such entries is no word about accounts: those that an agent has do not leave because of it.
-	if c := newEnvironment(t).mustLoad("kubernetes: {accounts: [{name: }]}"); c.AccountsGiven || len(c.Refused) > 0 {
+	if c := newFixture(t).mustLoad("kubernetes: {accounts: [{name: }]}"); c.AccountsGiven || len(c.Refused) > 0 {
 		t.Errorf("%+v", c)
 	}
-	if c := newEnvironment(t).mustLoad("kubernetes: {accounts: []}"); !c.AccountsGiven {
+	if c := newFixture(t).mustLoad("kubernetes: {accounts: []}"); !c.AccountsGiven {
 		t.Errorf("%+v", c)
 	}
 }
 
-func TestSecretsMayStandOutsideOfKubeconfigsAndNeverShow(t *testing.T) {
-	e := newEnvironment(t)
+func TestLoad_AcceptsTokenAndPasswordReferences(t *testing.T) {
+	e := newFixture(t)
 	e.variables = nil
-	e.write("tls.pem", "")
+	e.writeFile("tls.pem", "")
 	c := e.mustLoad(`
 clouddriver: {auth: {token: 'encrypted:vault!e:secret!n:agents!k:token'}}
 server:
@@ -169,9 +170,9 @@ server:
     clientAuth: WANT
 secrets: {vault: {enabled: true, url: 'https://vault:8200', authMethod: KUBERNETES, role: r}}
 `)
-	from, elsewhere := c.Clouddriver.Token.Reference()
-	if !elsewhere || from.String() != "encrypted:vault!e:secret!p:agents!k:token" {
-		t.Error(from, elsewhere)
+	ref, isReference := c.Clouddriver.Token.Reference()
+	if !isReference || ref.String() != "encrypted:vault!e:secret!p:agents!k:token" {
+		t.Error(ref, isReference)
 	}
 	if _, err := c.Clouddriver.Token.Token(); err == nil {
 		t.Error("the reference was returned as the token")
@@ -183,12 +184,12 @@ secrets: {vault: {enabled: true, url: 'https://vault:8200', authMethod: KUBERNET
 		t.Error(diff)
 	}
 	c = e.mustLoad("clouddriver: {auth: {tokenFile: 'encryptedFile:k8s!n:agents!k:token'}}")
-	if _, elsewhere := c.Clouddriver.Token.Reference(); !elsewhere {
+	if _, isReference := c.Clouddriver.Token.Reference(); !isReference {
 		t.Error(c.Clouddriver.Token)
 	}
 }
 
-func TestTheZoneIsDeploymentAndNamespaceWhereAnArmoryFileNamesNone(t *testing.T) {
+func TestLoad_DerivesZoneForArmoryFile(t *testing.T) {
 	for _, c := range []struct{ file, content, pod, want string }{
 		{"armory-agent.yml", "", "spin-agent-7d9f8c6b5d-x2x4z", "spin-agent_spinnaker"},
 		{"kubesvc.yaml", "zoneId: ", "spin-agent-7d9f8c6b5d-x2x4z", "spin-agent_spinnaker"},
@@ -198,21 +199,21 @@ func TestTheZoneIsDeploymentAndNamespaceWhereAnArmoryFileNamesNone(t *testing.T)
 		// What 0.1.0 installed shares its accounts by identity, and goes on with that.
 		{"fairlead-agent.yml", "", "fairlead-agent-7d9f8c6b5d-x2x4z", ""},
 	} {
-		e := newEnvironment(t)
+		e := newFixture(t)
 		e.variables["HOSTNAME"] = c.pod
-		e.write("var/run/secrets/kubernetes.io/serviceaccount/namespace", "spinnaker")
-		got, err := Load(Options{File: e.write(c.file, c.content), Root: e.root, Getenv: e.getenv})
+		e.writeFile("var/run/secrets/kubernetes.io/serviceaccount/namespace", "spinnaker")
+		got, err := Load(Options{File: e.writeFile(c.file, c.content), Root: e.root, Getenv: e.getenv})
 		if err != nil || got.Zone != c.want {
 			t.Errorf("%+v: %q %v", c, got.Zone, err)
 		}
 	}
 }
 
-func TestLogFieldsWithoutAValueAreFoundOut(t *testing.T) {
-	e := newEnvironment(t)
+func TestLoad_DetectsNullLogFields(t *testing.T) {
+	e := newFixture(t)
 	e.variables["KUBERNETES_SERVICE_HOST"] = "10.0.0.1"
-	e.write("var/run/secrets/kubernetes.io/serviceaccount/namespace", "spinnaker\n")
-	c, err := e.inPod("logging: {fields: {agentCluster: , agentNamespace: , keyOne: 1}}")
+	e.writeFile("var/run/secrets/kubernetes.io/serviceaccount/namespace", "spinnaker\n")
+	c, err := e.loadInPod("logging: {fields: {agentCluster: , agentNamespace: , keyOne: 1}}")
 	if err != nil || len(c.Notes) > 0 {
 		t.Fatal(c, err)
 	}
@@ -222,7 +223,7 @@ func TestLogFieldsWithoutAValueAreFoundOut(t *testing.T) {
 	}
 }
 
-func TestLogFilesHaveTheUsualLimits(t *testing.T) {
+func TestLoad_AppliesLogFileDefaults(t *testing.T) {
 	for text, want := range map[string]LogFile{
 		"":               {},
 		"file: ":         {},
@@ -231,21 +232,21 @@ func TestLogFilesHaveTheUsualLimits(t *testing.T) {
 		"file: /a, multiWrite: false, maxSizeMb: 5, maxBackups: 2, maxAgeDays: 3, localTime: false, compress: true": {
 			Path: "/a", Alone: true, MaxMB: 5, Backups: 2, MaxDays: 3, Compress: true},
 	} {
-		if diff := cmp.Diff(want, newEnvironment(t).mustLoad("logging: {"+text+"}").Logging.File); diff != "" {
+		if diff := cmp.Diff(want, newFixture(t).mustLoad("logging: {"+text+"}").Logging.File); diff != "" {
 			t.Errorf("%s: %s", text, diff)
 		}
 	}
 }
 
-func TestALocalFileMayHaveTheOtherExtension(t *testing.T) {
-	e := newEnvironment(t)
-	base := e.write("armory-agent.yaml", "clouddriver: {grpc: 'base:1'}")
-	e.write("armory-agent-local.yml", "clouddriver: {grpc: 'local:1'}")
+func TestLoad_FindsLocalFileWithEitherExtension(t *testing.T) {
+	e := newFixture(t)
+	base := e.writeFile("armory-agent.yaml", "clouddriver: {grpc: 'base:1'}")
+	e.writeFile("armory-agent-local.yml", "clouddriver: {grpc: 'local:1'}")
 	c, err := Load(Options{File: base, Root: e.root, Getenv: e.getenv})
 	if err != nil || c.Clouddriver.Address != "local:1" || len(c.Notes) > 0 {
 		t.Error(c, err)
 	}
-	e.write("armory-agent-local.yaml", "clouddriver: {grpc: 'first:1'}")
+	e.writeFile("armory-agent-local.yaml", "clouddriver: {grpc: 'first:1'}")
 	c, err = Load(Options{File: base, Root: e.root, Getenv: e.getenv})
 	if err != nil || c.Clouddriver.Address != "first:1" || len(c.Notes) != 1 ||
 		!strings.Contains(c.Notes[0].String(), "armory-agent-local.yml: ignored because") {

@@ -16,18 +16,18 @@ import (
 )
 
 // environment is a place for files and variables.
-type environment struct {
+type fixture struct {
 	t         *testing.T
 	root      string
 	variables map[string]string
 }
 
-func newEnvironment(t *testing.T) *environment {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	return &environment{t: t, root: t.TempDir(), variables: map[string]string{"FAIRLEAD_TOKEN": "token"}}
+	return &fixture{t: t, root: t.TempDir(), variables: map[string]string{"FAIRLEAD_TOKEN": "token"}}
 }
 
-func (e *environment) write(name, content string) string {
+func (e *fixture) writeFile(name, content string) string {
 	e.t.Helper()
 	file := filepath.Join(e.root, name)
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
@@ -39,16 +39,16 @@ func (e *environment) write(name, content string) string {
 	return file
 }
 
-func (e *environment) getenv(name string) string { return e.variables[name] }
+func (e *fixture) getenv(name string) string { return e.variables[name] }
 
 // load reads content as the explicit file.
-func (e *environment) load(content string) (*Config, error) {
+func (e *fixture) load(content string) (*Config, error) {
 	e.t.Helper()
-	e.write("kubeconfig", "")
-	return Load(Options{File: e.write("armory-agent.yml", content), Getenv: e.getenv})
+	e.writeFile("kubeconfig", "")
+	return Load(Options{File: e.writeFile("armory-agent.yml", content), Getenv: e.getenv})
 }
 
-func (e *environment) mustLoad(content string) *Config {
+func (e *fixture) mustLoad(content string) *Config {
 	e.t.Helper()
 	c, err := e.load(content)
 	if err != nil {
@@ -57,9 +57,9 @@ func (e *environment) mustLoad(content string) *Config {
 	return c
 }
 
-func TestAnEmptyFileMeansDefaultsAndNoAccount(t *testing.T) {
+func TestLoad_EmptyFileUsesDefaults(t *testing.T) {
 	for _, content := range []string{"", "# nothing\n", "---\n", "{}"} {
-		c := newEnvironment(t).mustLoad(content)
+		c := newFixture(t).mustLoad(content)
 		if c.Clouddriver.Address != "spin-clouddriver-grpc:9091" || c.Clouddriver.Insecure || c.Server.Port != 8082 ||
 			len(c.Accounts) != 0 {
 			t.Errorf("%q: %+v", content, c)
@@ -71,9 +71,9 @@ func TestAnEmptyFileMeansDefaultsAndNoAccount(t *testing.T) {
 	}
 }
 
-func TestEveryUsedKeyArrives(t *testing.T) {
-	e := newEnvironment(t)
-	e.write("token", "secret-token\n")
+func TestLoad_ReadsSupportedKeys(t *testing.T) {
+	e := newFixture(t)
+	e.writeFile("token", "secret-token\n")
 	e.variables = map[string]string{}
 	c := e.mustLoad(`
 clouddriver:
@@ -165,14 +165,14 @@ zoneId: zone
 
 // everyKey is each key that the Armory Scale Agent's documentation and Clouddriver's accounts have, with a value that
 // asks for nothing special.
-func everyKey(known map[string]keySpec, inAccount bool) map[string]any {
+func sampleConfig(known map[string]keySpec, inAccount bool) map[string]any {
 	content := map[string]any{}
 	for name, k := range known {
 		switch k.valueType {
 		case typeMapping:
-			content[name] = everyKey(k.children, inAccount)
+			content[name] = sampleConfig(k.children, inAccount)
 		case typeMappingList:
-			content[name] = []any{everyKey(k.children, true)}
+			content[name] = []any{sampleConfig(k.children, true)}
 		case typeString:
 			content[name] = "1"
 		case typeBool:
@@ -188,8 +188,8 @@ func everyKey(known map[string]keySpec, inAccount bool) map[string]any {
 	return content
 }
 
-func TestKeysWithoutEffectAreNotedOnceHoweverManyAccountsHaveThem(t *testing.T) {
-	e := newEnvironment(t)
+func TestLoad_NotesIgnoredKeysOnce(t *testing.T) {
+	e := newFixture(t)
 	var accounts strings.Builder
 	for i := range 9 {
 		fmt.Fprintf(&accounts, "  - {name: a%d, kubeconfigFile: ROOT/kubeconfig, cacheThreads: 4, zoneId: z}\n", i)
@@ -211,8 +211,8 @@ func TestKeysWithoutEffectAreNotedOnceHoweverManyAccountsHaveThem(t *testing.T) 
 	}
 }
 
-func TestEveryKeyIsKnown(t *testing.T) {
-	content, err := json.Marshal(everyKey(knownKeys(), false))
+func TestParseTree_AcceptsAllKnownKeys(t *testing.T) {
+	content, err := json.Marshal(sampleConfig(knownKeys(), false))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -229,7 +229,7 @@ func TestEveryKeyIsKnown(t *testing.T) {
 }
 
 // documented are the keys of the Armory Scale Agent's tables and of Clouddriver's ManagedAccount.
-const documented = `clouddriver.grpc clouddriver.insecure clouddriver.tls.serverName clouddriver.tls.insecureSkipVerify clouddriver.tls.clientCertFile
+const documentedKeys = `clouddriver.grpc clouddriver.insecure clouddriver.tls.serverName clouddriver.tls.insecureSkipVerify clouddriver.tls.clientCertFile
 clouddriver.tls.clientKeyFile clouddriver.tls.clientKeyFilePassword clouddriver.tls.clientKeyPassword clouddriver.tls.cacertFile clouddriver.auth.token
 clouddriver.auth.tokenCommand.command clouddriver.auth.tokenCommand.args clouddriver.auth.tokenCommand.format clouddriver.auth.tokenCommand.refreshIntervalSeconds
 clouddriver.noProxy clouddriver.keepAliveHeartbeatSeconds clouddriver.keepAliveTimeOutSeconds clouddriver.keepAliveOperationSeconds clouddriver.backoff.baseDelay
@@ -253,8 +253,8 @@ kubernetes.accounts.customResources.spinnakerKind kubernetes.accounts.customReso
 kubernetes.accounts.customResources.namespaced kubernetes.accounts.cachingPolicies.kubernetesKind kubernetes.accounts.cachingPolicies.maxEntriesPerAgent
 kubernetes.accounts.cacheIntervalSeconds kubernetes.accounts.cacheAllApplicationRelationships kubernetes.accounts.rawResourcesEndpointConfig`
 
-func TestDocumentedKeysAreKnown(t *testing.T) {
-	for _, path := range strings.Fields(documented) {
+func TestKnownKeys_IncludeDocumentedKeys(t *testing.T) {
+	for _, path := range strings.Fields(documentedKeys) {
 		known := knownKeys()
 		for _, name := range strings.Split(path, ".") {
 			_, k, ok := lookupKey(known, name)
@@ -266,7 +266,7 @@ func TestDocumentedKeysAreKnown(t *testing.T) {
 	}
 }
 
-func TestBadFilesAreRefusedWithPlaceValueAndCure(t *testing.T) {
+func TestLoad_RejectsInvalidFiles(t *testing.T) {
 	for _, c := range []struct{ content, want string }{
 		{"clouddriver:\n  insecuer: true", `:2: unknown setting clouddriver.insecuer; did you mean clouddriver.insecure?`},
 		{"\nclouddrivr: {}", `:2: unknown setting clouddrivr; did you mean clouddriver?`},
@@ -322,7 +322,7 @@ func TestBadFilesAreRefusedWithPlaceValueAndCure(t *testing.T) {
 		{"{}\n---\n{}", "multiple YAML documents are not supported"},
 		{"clouddriver: &a {tls: *a}", "line 1: an alias refers to itself"},
 	} {
-		_, err := newEnvironment(t).load(c.content)
+		_, err := newFixture(t).load(c.content)
 		switch {
 		case c.want == "" && err != nil:
 			t.Errorf("%s: %v", c.content, err)
@@ -332,7 +332,7 @@ func TestBadFilesAreRefusedWithPlaceValueAndCure(t *testing.T) {
 	}
 }
 
-func TestBadAccountsAreRefusedAndTheOthersServed(t *testing.T) {
+func TestLoad_RejectsOnlyInvalidAccounts(t *testing.T) {
 	for _, c := range []struct{ account, want string }{
 		{"{kubeconfigFile: ROOT/kubeconfig}", "name is required"},
 		{"{name: 'a b', kubeconfigFile: ROOT/kubeconfig}", `name: invalid value "a b": must start with a letter or digit and contain only letters, digits`},
@@ -389,7 +389,7 @@ func TestBadAccountsAreRefusedAndTheOthersServed(t *testing.T) {
 		{"{name: a, serviceAccount: true, requiredGroupMembership: [ops, ' ']}",
 			`requiredGroupMembership[1]: " " is not a valid role name`},
 	} {
-		e := newEnvironment(t)
+		e := newFixture(t)
 		got, err := e.load("kubernetes:\n  accounts:\n  - {name: fine, serviceAccount: true}\n  - {name: good, serviceAccount: true}\n  - " + c.account)
 		if err != nil {
 			t.Errorf("%s: %v", c.account, err)
@@ -409,7 +409,7 @@ func TestBadAccountsAreRefusedAndTheOthersServed(t *testing.T) {
 	}
 }
 
-func TestPermissionsAreUnderstoodInEveryFormThatWasEverAccepted(t *testing.T) {
+func TestLoad_AcceptsAllPermissionForms(t *testing.T) {
 	for _, c := range []struct {
 		permissions string
 		want        map[string][]string
@@ -421,7 +421,7 @@ func TestPermissionsAreUnderstoodInEveryFormThatWasEverAccepted(t *testing.T) {
 		{"{read: [' a ', 'two words'], EXECUTE: [1234]}", map[string][]string{"READ": {"a", "two words"},
 			"EXECUTE": {"1234"}}},
 	} {
-		got := newEnvironment(t).mustLoad("kubernetes: {accounts: [{name: a, serviceAccount: true, permissions: " +
+		got := newFixture(t).mustLoad("kubernetes: {accounts: [{name: a, serviceAccount: true, permissions: " +
 			c.permissions + "}]}")
 		if len(got.Refused) > 0 {
 			t.Errorf("%s: %v", c.permissions, got.Refused)
@@ -433,13 +433,13 @@ func TestPermissionsAreUnderstoodInEveryFormThatWasEverAccepted(t *testing.T) {
 	}
 }
 
-func TestTheLocalFileIsLaidOverTheBaseFile(t *testing.T) {
+func TestLoad_MergesLocalOverride(t *testing.T) {
 	for _, base := range []string{"opt/fairlead/config/fairlead-agent", "opt/armory/config/fairlead-agent",
 		"opt/armory/config/armory-agent", "opt/spinnaker/config/kubesvc"} {
-		e := newEnvironment(t)
-		e.write(base+".yaml",
+		e := newFixture(t)
+		e.writeFile(base+".yaml",
 			"clouddriver: {grpc: a:1, tls: {serverName: s}}\nkubernetes: {accounts: [{name: old, serviceAccount: true, cacheThreads: 1}, {name: older, bad: key}]}")
-		e.write(base+"-local.yml",
+		e.writeFile(base+"-local.yml",
 			"clouddriver: {grpc: b:2}\nkubernetes: {accounts: [{name: new, serviceAccount: true}]}")
 		c, err := Load(Options{Root: e.root, Getenv: e.getenv})
 		if err != nil {
@@ -455,16 +455,16 @@ func TestTheLocalFileIsLaidOverTheBaseFile(t *testing.T) {
 	}
 }
 
-func TestTheFirstPlaceWinsAndTheOthersAreNamed(t *testing.T) {
-	e := newEnvironment(t)
-	e.write("opt/armory/config/armory-agent.yml", "clouddriver: {grpc: new:1}")
-	e.write("opt/spinnaker/config/kubesvc.yml", "clouddriver: {grpc: old:1}")
+func TestLoad_PrefersFirstLocation(t *testing.T) {
+	e := newFixture(t)
+	e.writeFile("opt/armory/config/armory-agent.yml", "clouddriver: {grpc: new:1}")
+	e.writeFile("opt/spinnaker/config/kubesvc.yml", "clouddriver: {grpc: old:1}")
 	c, err := Load(Options{Root: e.root, Getenv: e.getenv})
 	if err != nil || c.Clouddriver.Address != "new:1" || len(c.Notes) != 1 ||
 		!strings.Contains(c.Notes[0].String(), "kubesvc.yml: ignored because") {
 		t.Error(c, err)
 	}
-	e.write("opt/armory/config/armory-agent.yaml", "")
+	e.writeFile("opt/armory/config/armory-agent.yaml", "")
 	if _, err := Load(Options{Root: e.root, Getenv: e.getenv}); err == nil ||
 		!strings.Contains(err.Error(), "exist; remove one") {
 		t.Error(err)
@@ -479,11 +479,11 @@ func TestTheFirstPlaceWinsAndTheOthersAreNamed(t *testing.T) {
 	}
 }
 
-func TestAMissingTokenIsRefusedAndATokenNeverShows(t *testing.T) {
-	e := newEnvironment(t)
+func TestLoad_RequiresAndRedactsToken(t *testing.T) {
+	e := newFixture(t)
 	e.variables = map[string]string{}
-	e.write("empty", "\n")
-	e.write("two", "one two")
+	e.writeFile("empty", "\n")
+	e.writeFile("two", "one two")
 	for content, want := range map[string]string{
 		"": "clouddriver.auth.tokenFile is not set",
 		"clouddriver: {auth: {tokenFile: ROOT/none}}":                "none: no such file or directory; create an enrollment token with `fairlead token create` and mount it",
@@ -511,7 +511,7 @@ func TestAMissingTokenIsRefusedAndATokenNeverShows(t *testing.T) {
 	}
 }
 
-func TestPlaintextIsAnExplicitChoiceAndWarnedOf(t *testing.T) {
+func TestLoad_RequiresExplicitPlaintext(t *testing.T) {
 	pin := "tls: {pin: 'sha256:" + strings.Repeat("a", 64) + "'"
 	for text, plaintext := range map[string]bool{
 		"":                           false,
@@ -523,33 +523,33 @@ func TestPlaintextIsAnExplicitChoiceAndWarnedOf(t *testing.T) {
 		// A certificate is proven inside the stream: no secret travels.
 		pin + ", clientCertFile: /c, clientKeyFile: /k}": true,
 	} {
-		e := newEnvironment(t)
+		e := newFixture(t)
 		if strings.Contains(text, "File: ROOT") || strings.Contains(text, "clientCert") {
 			e.variables = nil
 		}
-		e.write("token", "x")
+		e.writeFile("token", "x")
 		c := e.mustLoad("clouddriver: {insecure: true, " + text + "}")
 		if c.Clouddriver.Insecure != plaintext || len(c.Notes) != 1 || !c.Notes[0].Warning ||
 			strings.Contains(c.Notes[0].Text, "uses TLS") == plaintext {
 			t.Errorf("%s: plaintext=%t %v", text, c.Clouddriver.Insecure, c.Notes)
 		}
 	}
-	e := newEnvironment(t)
+	e := newFixture(t)
 	e.variables = nil
-	e.write("token", "x")
+	e.writeFile("token", "x")
 	if _, err := e.load("clouddriver: {" + pin + ", proxied: true}, auth: {serviceAccountTokenFile: ROOT/token}}"); err == nil ||
 		!strings.Contains(err.Error(), "could reuse the token") {
 		t.Error(err)
 	}
-	c := newEnvironment(t).mustLoad("clouddriver: {insecure: 'true', auth: {plaintext: true}}")
+	c := newFixture(t).mustLoad("clouddriver: {insecure: 'true', auth: {plaintext: true}}")
 	if !c.Clouddriver.Insecure || len(c.Notes) != 1 || !c.Notes[0].Warning ||
 		!strings.Contains(c.Notes[0].String(), "plaintext") {
 		t.Error(c.Clouddriver.Insecure, c.Notes)
 	}
 }
 
-func TestAnchorsAndMergeKeysWork(t *testing.T) {
-	c := newEnvironment(t).mustLoad(`
+func TestLoad_SupportsAnchorsAndMergeKeys(t *testing.T) {
+	c := newFixture(t).mustLoad(`
 kubernetes:
   accounts:
   - &base {name: a, serviceAccount: true, omitKinds: [pod], onlySpinnakerManaged: true}
@@ -565,11 +565,11 @@ func FuzzLoad(f *testing.F) {
 	f.Add("clouddriver: {grpc: a:1}\nkubernetes: {accounts: [{name: a, serviceAccount: true, permissions: {READ: [x]}}]}")
 	f.Add("a: &a [*a]\n<<: *a")
 	f.Fuzz(func(t *testing.T, content string) {
-		t2, err := parseTree("f", []byte(content))
+		parsed, err := parseTree("f", []byte(content))
 		if err != nil {
 			return
 		}
-		c, _, err := build([]*tree{t2}, Options{Getenv: func(string) string { return "x" }, Root: "/nonexistent"})
+		c, _, err := build([]*tree{parsed}, Options{Getenv: func(string) string { return "x" }, Root: "/nonexistent"})
 		if err != nil {
 			return
 		}

@@ -8,11 +8,11 @@ import (
 	"testing"
 )
 
-// TestFilesAsPeopleHaveThem reads testdata/corpus: files shaped like those of installs of the Armory Scale Agent and of
+// TestLoad_MatchesCorpus reads testdata/corpus: files shaped like those of installs of the Armory Scale Agent and of
 // ours, each with what becomes of it (-update writes that anew). Those that begin with "page-" have the keys and the
 // shape that a page of the Armory Scale Agent's documentation shows. DIR stands for the directory, in which
 // kubeconfigs, a certificate and a token lie.
-func TestFilesAsPeopleHaveThem(t *testing.T) {
+func TestLoad_MatchesCorpus(t *testing.T) {
 	files, err := filepath.Glob("testdata/corpus/*.yml")
 	if err != nil {
 		t.Fatal(err)
@@ -25,21 +25,21 @@ func TestFilesAsPeopleHaveThem(t *testing.T) {
 		}
 		cases++
 		t.Run(name, func(t *testing.T) {
-			e := newEnvironment(t)
+			e := newFixture(t)
 			if name == "no-identity" || name == "page-mtls" {
 				delete(e.variables, "FAIRLEAD_TOKEN")
 			}
-			for _, made := range []string{"prod.kubeconfig", "dev.kubeconfig", "tls.crt", "tls.key"} {
-				e.write(made, "")
+			for _, fileName := range []string{"prod.kubeconfig", "dev.kubeconfig", "tls.crt", "tls.key"} {
+				e.writeFile(fileName, "")
 			}
-			e.write("token", "flt_token-in-a-file\n")
+			e.writeFile("token", "flt_token-in-a-file\n")
 			for _, suffix := range []string{"", "-local"} {
 				if content, err := os.ReadFile(filepath.Join("testdata", "corpus", name+suffix+".yml")); err == nil {
-					e.write("agent"+suffix+".yml", strings.ReplaceAll(string(content), "DIR", e.root))
+					e.writeFile("agent"+suffix+".yml", strings.ReplaceAll(string(content), "DIR", e.root))
 				}
 			}
 			c, err := Load(Options{File: filepath.Join(e.root, "agent.yml"), Root: e.root, Getenv: e.getenv})
-			got := strings.ReplaceAll(outcome(c, err), e.root, "DIR")
+			got := strings.ReplaceAll(formatResult(c, err), e.root, "DIR")
 			if strings.Contains(got, "flt_token") || strings.Contains(got, "hunter2") {
 				t.Error("a secret is shown")
 			}
@@ -60,7 +60,7 @@ func TestFilesAsPeopleHaveThem(t *testing.T) {
 	}
 }
 
-func outcome(c *Config, err error) string {
+func formatResult(c *Config, err error) string {
 	var b strings.Builder
 	if err != nil {
 		for _, e := range unjoin(err) {
@@ -70,25 +70,25 @@ func outcome(c *Config, err error) string {
 	}
 	fmt.Fprintf(&b, "bridge  %s plaintext=%v\n", c.Clouddriver.Address, c.Clouddriver.Insecure)
 	for _, a := range c.Accounts {
-		from := a.KubeconfigFile
+		source := a.KubeconfigFile
 		switch {
 		case a.ServiceAccount:
-			from = "serviceAccount"
+			source = "serviceAccount"
 		case a.KubeconfigSecret != nil:
-			from = a.KubeconfigSecret.String()
+			source = a.KubeconfigSecret.String()
 		}
-		fmt.Fprintf(&b, "account %s from %s", a.Name, from)
+		fmt.Fprintf(&b, "account %s from %s", a.Name, source)
 		if len(a.Permissions) > 0 {
 			fmt.Fprintf(&b, " permissions=%v", a.Permissions)
 		}
 		b.WriteString("\n")
 	}
 	for _, n := range c.Notes {
-		word := "note   "
+		label := "note   "
 		if n.Warning {
-			word = "warning"
+			label = "warning"
 		}
-		fmt.Fprintf(&b, "%s %s\n", word, n)
+		fmt.Fprintf(&b, "%s %s\n", label, n)
 	}
 	for _, change := range c.Changes {
 		fmt.Fprintf(&b, "changed %s\n", change)

@@ -13,7 +13,7 @@ import (
 
 var update = flag.Bool("update", false, "regenerate the documentation and golden files")
 
-const head = "# Agent configuration\n\n" +
+const pageHeader = "# Agent configuration\n\n" +
 	"Specify the configuration file with `fairlead-agent --config FILE`. Without the flag, the agent looks for `fairlead-agent.yml` in `/opt/fairlead/config` and `/opt/armory/config`, for `/opt/armory/config/armory-agent.yml`, and for `/opt/spinnaker/config/kubesvc.yml`.\n" +
 	"A file with the suffix `-local`, such as `fairlead-agent-local.yml`, overrides settings in the main file. Run `fairlead-agent config check` to validate the configuration.\n\n" +
 	"An Armory Scale Agent configuration works [unchanged](migrate-from-armory.md#2-install-fairlead-agents). Unknown settings are rejected. If one account is invalid, the agent rejects that account and serves the others.\n\n" +
@@ -29,42 +29,42 @@ const head = "# Agent configuration\n\n" +
 	"          serviceAccount: true\n"
 
 // groups are the tables of the page, each with the keys that begin so; a key is in the first one that fits.
-var groups = []struct{ title, prefix, note string }{
+var pageSections = []struct{ title, prefix, note string }{
 	{"Bridges: `clouddriver`", "clouddriver.", ""},
 	{"Accounts: `kubernetes.accounts`", "kubernetes.accounts[].", "These settings apply to each account and have the same meaning as in Clouddriver."},
 	{"Secrets: `secrets`", "secrets.", "See [Credentials](credentials.md) for examples."},
 	{"Other settings", "", ""},
 }
 
-// TestDocumentationListsEveryKeyAsItIs writes the page from the table of keys.
-func TestDocumentationListsEveryKeyAsItIs(t *testing.T) {
-	tables, idle := make([]strings.Builder, len(groups)), []string(nil)
-	said := keyDocs()
-	leaves("", knownKeys(), func(path string, k keySpec) {
+// TestConfigurationPage_IsUpToDate writes the page from the table of keys.
+func TestConfigurationPage_IsUpToDate(t *testing.T) {
+	tables, ignored := make([]strings.Builder, len(pageSections)), []string(nil)
+	docs := keyDocs()
+	walkLeafKeys("", knownKeys(), func(path string, k keySpec) {
 		if k.unsafeNote+k.obsoleteNote != "" {
-			idle = append(idle, "`"+path+"`")
+			ignored = append(ignored, "`"+path+"`")
 			return
 		}
-		m, has := said[path]
-		if !has {
+		m, ok := docs[path]
+		if !ok {
 			t.Errorf("%s: missing from keyDocs", path)
 		}
-		delete(said, path)
-		does := m.description
-		if k.allowsReference && !strings.Contains(does, "reference") {
-			does += " Accepts a [secret reference](credentials.md)."
+		delete(docs, path)
+		description := m.description
+		if k.allowsReference && !strings.Contains(description, "reference") {
+			description += " Accepts a [secret reference](credentials.md)."
 		}
-		at := slices.IndexFunc(groups, func(g struct{ title, prefix, note string }) bool {
+		index := slices.IndexFunc(pageSections, func(g struct{ title, prefix, note string }) bool {
 			return strings.HasPrefix(path, g.prefix)
 		})
-		fmt.Fprintf(&tables[at], "| `%s` | %s | %s |\n", path, m.defaultValue, does)
+		fmt.Fprintf(&tables[index], "| `%s` | %s | %s |\n", path, m.defaultValue, description)
 	})
-	for path := range said {
+	for path := range docs {
 		t.Errorf("%s: in keyDocs, but not a supported key", path)
 	}
 	var page strings.Builder
-	page.WriteString(head)
-	for i, g := range groups {
+	page.WriteString(pageHeader)
+	for i, g := range pageSections {
 		fmt.Fprintf(&page, "\n## %s\n\n", g.title)
 		if g.note != "" {
 			page.WriteString(g.note + "\n\n")
@@ -72,33 +72,33 @@ func TestDocumentationListsEveryKeyAsItIs(t *testing.T) {
 		page.WriteString("| Setting | Default | Description |\n|---|---|---|\n" + tables[i].String())
 	}
 	page.WriteString("\n## Ignored settings\n\nThe agent accepts these settings for compatibility with the Armory Scale Agent and Clouddriver, but they have no effect. " +
-		"Run `fairlead-agent config check` to see what replaces each setting.\n\n" + strings.Join(idle, ", ") + ".\n")
+		"Run `fairlead-agent config check` to see what replaces each setting.\n\n" + strings.Join(ignored, ", ") + ".\n")
 	file := filepath.Join("..", "..", "..", "docs", "agent-configuration.md")
 	if *update {
 		if err := os.WriteFile(file, []byte(page.String()), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	have, err := os.ReadFile(file)
+	got, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if string(have) != page.String() {
+	if string(got) != page.String() {
 		t.Error("docs/agent-configuration.md is out of date; run go test ./agent/internal/config -update")
 	}
 }
 
 // leaves calls do for each key that has a value of its own, in order.
-func leaves(path string, all map[string]keySpec, do func(string, keySpec)) {
+func walkLeafKeys(path string, all map[string]keySpec, visit func(string, keySpec)) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		k, full := all[name], path+name
 		if len(k.children) == 0 || k.obsoleteNote != "" {
-			do(full, k)
+			visit(full, k)
 			continue
 		}
 		if k.valueType == typeMappingList {
 			full += "[]"
 		}
-		leaves(full+".", k.children, do)
+		walkLeafKeys(full+".", k.children, visit)
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestVariablesAreLaidOverFiles(t *testing.T) {
-	e := newEnvironment(t)
+func TestEnvironment_OverridesFiles(t *testing.T) {
+	e := newFixture(t)
 	e.variables = map[string]string{
 		"FAIRLEAD_TOKEN": "token", "FAIRLEAD_CLOUDDRIVER_GRPC": "of-the-environment:1",
 		"FAIRLEAD_PROMETHEUS_ENABLED": "true", "FAIRLEAD_TIMEOUTSECONDS": "7",
@@ -34,8 +34,8 @@ func TestVariablesAreLaidOverFiles(t *testing.T) {
 	}
 }
 
-func TestAnAgentInItsClusterNeedsAnAccountsNameAndNoFile(t *testing.T) {
-	e := newEnvironment(t)
+func TestEnvironment_DefinesInClusterAccount(t *testing.T) {
+	e := newFixture(t)
 	e.variables["FAIRLEAD_ACCOUNT"] = "prod-eu"
 	c, err := Load(Options{Root: e.root, Getenv: e.getenv})
 	if err != nil || len(c.Accounts) != 1 || c.Accounts[0].Name != "prod-eu" || !c.Accounts[0].ServiceAccount ||
@@ -53,7 +53,7 @@ func TestAnAgentInItsClusterNeedsAnAccountsNameAndNoFile(t *testing.T) {
 	}
 }
 
-func TestSchemaIsPublishedAsItIs(t *testing.T) {
+func TestSchema_IsUpToDate(t *testing.T) {
 	got, err := Schema()
 	if err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func TestSchemaIsPublishedAsItIs(t *testing.T) {
 	}
 }
 
-func TestSchemaAndReaderKnowTheSameKeys(t *testing.T) {
+func TestSchema_IncludesDocumentedKeys(t *testing.T) {
 	content, err := Schema()
 	if err != nil {
 		t.Fatal(err)
@@ -80,13 +80,13 @@ func TestSchemaAndReaderKnowTheSameKeys(t *testing.T) {
 	if err := json.Unmarshal(content, &schema); err != nil {
 		t.Fatal(err)
 	}
-	for path := range strings.FieldsSeq(documented) {
-		at := schema
+	for path := range strings.FieldsSeq(documentedKeys) {
+		node := schema
 		for name := range strings.SplitSeq(path, ".") {
-			if items, ok := at["items"].(map[string]any); ok {
-				at = items
+			if items, ok := node["items"].(map[string]any); ok {
+				node = items
 			}
-			properties, _ := at["properties"].(map[string]any)
+			properties, _ := node["properties"].(map[string]any)
 			next, ok := properties[name].(map[string]any)
 			if !ok {
 				for known, p := range properties {
@@ -99,7 +99,7 @@ func TestSchemaAndReaderKnowTheSameKeys(t *testing.T) {
 				t.Errorf("%s is not in the schema", path)
 				break
 			}
-			at = next
+			node = next
 		}
 	}
 }

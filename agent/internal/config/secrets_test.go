@@ -13,13 +13,13 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/secrets"
 )
 
-func TestKubeconfigsMayBeSecrets(t *testing.T) {
+func TestLoad_AcceptsKubeconfigReferences(t *testing.T) {
 	for key, value := range map[string]string{
 		"kubeconfigFile":     "encryptedFile:vault!k:config!e:secret!n:kubernetes",
 		"kubeConfigFile":     "encryptedFile:vault!e:secret!p:kubernetes!k:config",
 		"kubeconfigContents": "encryptedFile:vault!e:secret!p:kubernetes!k:config",
 	} {
-		c := newEnvironment(t).mustLoad(
+		c := newFixture(t).mustLoad(
 			"secrets: {vault: {enabled: true, url: 'https://vault:8200', authMethod: KUBERNETES, role: r}}\nkubernetes: {accounts: [{name: a, context: other, " + key + ": '" + value + "'}]}")
 		if len(c.Accounts) != 1 || c.Accounts[0].KubeconfigFile != "" ||
 			c.Accounts[0].KubeconfigSecret.String() != "encryptedFile:vault!e:secret!p:kubernetes!k:config" {
@@ -28,7 +28,7 @@ func TestKubeconfigsMayBeSecrets(t *testing.T) {
 	}
 }
 
-func TestVaultIsConfiguredAsInTheReplacedProductAndMore(t *testing.T) {
+func TestLoad_ReadsVaultSettings(t *testing.T) {
 	for _, c := range []struct {
 		text string
 		want *secrets.Vault
@@ -48,7 +48,7 @@ func TestVaultIsConfiguredAsInTheReplacedProductAndMore(t *testing.T) {
 			&secrets.Vault{URL: "https://v:8200", TLS: secrets.VaultTLS{ServerName: "vault"},
 				Login: secrets.Login{Method: secrets.MethodAppRole, RoleID: "r", SecretFile: "/s"}}},
 	} {
-		e := newEnvironment(t)
+		e := newFixture(t)
 		e.variables["VAULT_TOKEN"] = " of the environment\n"
 		text := "secrets: {refreshSeconds: 7}"
 		if c.text != "" {
@@ -61,7 +61,7 @@ func TestVaultIsConfiguredAsInTheReplacedProductAndMore(t *testing.T) {
 	}
 }
 
-func TestWhatIsMissingForVaultIsNamed(t *testing.T) {
+func TestLoad_ReportsMissingVaultSettings(t *testing.T) {
 	for text, want := range map[string]string{
 		"{enabled: true}": "secrets.vault.authMethod: invalid value \"\": must be one of [KUBERNETES TOKEN USERPASS APPROLE]",
 		"{url: 'https://v', authMethod: KUBERNETES}":                                              "secrets.vault.role is required",
@@ -71,19 +71,19 @@ func TestWhatIsMissingForVaultIsNamed(t *testing.T) {
 		"{url: 'v:8200', authMethod: KUBERNETES, role: r}":                                        "secrets.vault.url: invalid value \"v:8200\": must have the form https://HOST:PORT",
 		"{url: 'https://v', authMethod: KUBERNETES, role: r, tls: {cacertFile: /nonexistent/ca}}": "/nonexistent/ca",
 	} {
-		_, err := newEnvironment(t).load("secrets: {vault: " + text + "}")
+		_, err := newFixture(t).load("secrets: {vault: " + text + "}")
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", text, err, want)
 		}
 	}
-	if _, err := newEnvironment(t).load("secrets: {refreshSeconds: 0}"); err == nil ||
+	if _, err := newFixture(t).load("secrets: {refreshSeconds: 0}"); err == nil ||
 		!strings.Contains(err.Error(), "secrets.refreshSeconds: invalid value 0: must be between 1 and 86400") {
 		t.Error(err)
 	}
 }
 
-func TestDangerousWaysToVaultAreSaid(t *testing.T) {
-	c := newEnvironment(t).mustLoad(
+func TestLoad_WarnsAboutInsecureVault(t *testing.T) {
+	c := newFixture(t).mustLoad(
 		"secrets: {vault: {url: 'http://v', authMethod: KUBERNETES, role: r, tls: {insecureSkipVerify: true}}}")
 	var keys []string
 	for _, n := range c.Notes {
@@ -96,9 +96,9 @@ func TestDangerousWaysToVaultAreSaid(t *testing.T) {
 	}
 }
 
-func TestAnAccountWhoseKubeconfigIsInAVaultThatNobodyConfiguredIsRefused(t *testing.T) {
-	e := newEnvironment(t)
-	e.write("agent.yml", `
+func TestLoad_RejectsVaultReferenceWithoutVault(t *testing.T) {
+	e := newFixture(t)
+	e.writeFile("agent.yml", `
 clouddriver: {grpc: "bridge:9091", tls: {pin: "sha256:`+strings.Repeat("a", 64)+`"}}
 kubernetes: {accounts: [{name: a, kubeconfigFile: 'encryptedFile:vault!e:secret!p:x!k:k'}, {name: b, kubeconfigFile: 'encryptedFile:k8s!n:s!k:k'}]}
 `)
@@ -111,7 +111,7 @@ kubernetes: {accounts: [{name: a, kubeconfigFile: 'encryptedFile:vault!e:secret!
 
 // People put a secret where its file's name belongs. What is wrong with a file is told with its path, in the log and on
 // pages that everybody in the cluster may read.
-func TestASecretInThePlaceOfItsFileIsRefusedWithoutBeingQuoted(t *testing.T) {
+func TestLoad_DoesNotQuoteMisplacedSecret(t *testing.T) {
 	const kubeconfig = `"apiVersion: v1\nusers: [{user: {token: of-the-cluster}}]\n"`
 	for text, secret := range map[string]string{
 		"clouddriver: {auth: {tokenFile: flt_0123456789}}":                                                         "0123456789",
@@ -124,24 +124,24 @@ func TestASecretInThePlaceOfItsFileIsRefusedWithoutBeingQuoted(t *testing.T) {
 		"kubernetes: {accounts: [{name: a, serviceAccount: true, kubeconfigFile: " + kubeconfig +
 			"}]}": "of-the-cluster",
 	} {
-		e := newEnvironment(t)
+		e := newFixture(t)
 		c, err := e.load(text)
-		said := fmt.Sprint(err)
+		message := fmt.Sprint(err)
 		if err == nil {
-			said = fmt.Sprint(c.Refused)
+			message = fmt.Sprint(c.Refused)
 		}
-		if !strings.Contains(said, "File: must be a file path") || strings.Contains(said, secret) {
-			t.Errorf("%s\n%s", text, said)
+		if !strings.Contains(message, "File: must be a file path") || strings.Contains(message, secret) {
+			t.Errorf("%s\n%s", text, message)
 		}
 	}
 }
 
-func TestARelativePathToAFileThatIsThereIsTaken(t *testing.T) {
+func TestLoad_AcceptsRelativePath(t *testing.T) {
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("prod.yml", []byte("apiVersion: v1"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c, err := newEnvironment(t).load("kubernetes: {accounts: [{name: a, kubeconfigFile: prod.yml}]}")
+	c, err := newFixture(t).load("kubernetes: {accounts: [{name: a, kubeconfigFile: prod.yml}]}")
 	if err != nil || len(c.Refused) > 0 || len(c.Accounts) != 1 {
 		t.Errorf("%+v, %v", c, err)
 	}

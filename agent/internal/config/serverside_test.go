@@ -2,7 +2,7 @@ package config
 
 import "testing"
 
-func TestServerSideApplyIsDecidedByKindThenForAllThenByTheManifest(t *testing.T) {
+func TestServerSideApply_Precedence(t *testing.T) {
 	policy := ServerSideApply{Enabled: "never", Kinds: map[string]string{"configmap": "always",
 		"deployment.apps": "allowed", "deployment": "always"}}
 	for _, c := range []struct {

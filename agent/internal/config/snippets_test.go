@@ -7,35 +7,35 @@ import (
 	"testing"
 )
 
-// TestSnippetsOfTheDocumentationAreRead loads every piece of configuration that the operators' pages show.
-func TestSnippetsOfTheDocumentationAreRead(t *testing.T) {
-	read := 0
+// TestLoad_AcceptsDocumentationSnippets loads every piece of configuration that the operators' pages show.
+func TestLoad_AcceptsDocumentationSnippets(t *testing.T) {
+	count := 0
 	for _, page := range []string{"accounts.md", "credentials.md"} {
 		content, err := os.ReadFile(filepath.Join("..", "..", "..", "docs", page))
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, block := range snippets(string(content)) {
+		for _, block := range configSnippets(string(content)) {
 			if !strings.HasPrefix(block, "kubernetes:") && !strings.HasPrefix(block, "secrets:") {
 				continue
 			}
-			read++
-			e := newEnvironment(t)
-			e.write("opt/fairlead/kubeconfigs/prod-eu", "")
+			count++
+			e := newFixture(t)
+			e.writeFile("opt/fairlead/kubeconfigs/prod-eu", "")
 			c, err := e.load(strings.ReplaceAll(block, "/opt/fairlead", "ROOT/opt/fairlead"))
 			if err != nil || len(c.Refused) > 0 || len(c.Accounts) == 0 || len(c.Notes) > 0 {
 				t.Errorf("%s\n%s\n%v %+v", page, block, err, c)
 			}
 		}
 	}
-	if read < 7 {
-		t.Errorf("only %d snippets", read)
+	if count < 7 {
+		t.Errorf("only %d snippets", count)
 	}
 }
 
 // snippets returns a page's blocks, and for each line that is an account's key alone a whole configuration with it.
-func snippets(page string) (all []string) {
-	for _, block := range blocks(page) {
+func configSnippets(page string) (all []string) {
+	for _, block := range indentedBlocks(page) {
 		if !strings.HasPrefix(block, "kubeconfigFile:") {
 			all = append(all, block)
 			continue
@@ -48,11 +48,11 @@ func snippets(page string) (all []string) {
 }
 
 // blocks returns a page's indented blocks.
-func blocks(page string) []string {
+func indentedBlocks(page string) []string {
 	var all []string
 	var block strings.Builder
 	for line := range strings.Lines(page + "\nend\n") {
-		if code, is := strings.CutPrefix(line, "    "); is {
+		if code, ok := strings.CutPrefix(line, "    "); ok {
 			block.WriteString(code)
 			continue
 		}

@@ -26,7 +26,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // kubeconfig is one with a user and two contexts.
-func kubeconfig(t *testing.T, server string, user *clientcmdapi.AuthInfo) []byte {
+func newKubeconfig(t *testing.T, server string, user *clientcmdapi.AuthInfo) []byte {
 	t.Helper()
 	c := clientcmdapi.NewConfig()
 	c.Clusters["c"] = &clientcmdapi.Cluster{Server: server, InsecureSkipTLSVerify: true}
@@ -41,12 +41,12 @@ func kubeconfig(t *testing.T, server string, user *clientcmdapi.AuthInfo) []byte
 	return content
 }
 
-func exec(command string, arguments ...string) *clientcmdapi.AuthInfo {
+func execUser(command string, arguments ...string) *clientcmdapi.AuthInfo {
 	return &clientcmdapi.AuthInfo{Exec: &clientcmdapi.ExecConfig{APIVersion: "client.authentication.k8s.io/v1",
 		Command: command, Args: arguments, InteractiveMode: clientcmdapi.NeverExecInteractiveMode}}
 }
 
-func write(t *testing.T, dir, name string, content []byte) string {
+func writeFile(t *testing.T, dir, name string, content []byte) string {
 	t.Helper()
 	file := filepath.Join(dir, name)
 	if err := os.WriteFile(file, content, 0o700); err != nil {
@@ -56,18 +56,18 @@ func write(t *testing.T, dir, name string, content []byte) string {
 }
 
 // seen asks a server with an Access, and returns the Authorization header that arrived.
-func seen(t *testing.T, access *Access) string {
+func sentAuthorization(t *testing.T, access *Access) string {
 	t.Helper()
 	client, err := rest.HTTPClientFor(access.Config)
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := client.Get(access.Config.Host)
+	response, err := client.Get(access.Config.Host)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = answer.Body.Close() }()
-	body, err := io.ReadAll(answer.Body)
+	defer func() { _ = response.Body.Close() }()
+	body, err := io.ReadAll(response.Body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +76,7 @@ func seen(t *testing.T, access *Access) string {
 }
 
 // echo answers with the credentials that it was shown.
-func echo(t *testing.T) string {
+func startEchoServer(t *testing.T) string {
 	t.Helper()
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, r.Header.Get("Authorization"))
@@ -85,8 +85,8 @@ func echo(t *testing.T) string {
 	return s.URL
 }
 
-func TestContextAndNamespaceAreTheKubeconfigs(t *testing.T) {
-	content := kubeconfig(t, "https://api", &clientcmdapi.AuthInfo{Token: "t"})
+func TestParseKubeconfig_SelectsContextAndNamespace(t *testing.T) {
+	content := newKubeconfig(t, "https://api", &clientcmdapi.AuthInfo{Token: "t"})
 	for context, namespace := range map[string]string{"": "default", "first": "default", "second": "ns"} {
 		access, _, err := Policy{}.parseKubeconfig(content, context, "")
 		if err != nil || access.Namespace != namespace || access.Config.BearerToken != "t" {
@@ -99,7 +99,7 @@ func TestContextAndNamespaceAreTheKubeconfigs(t *testing.T) {
 	}
 }
 
-func TestKubeconfigsThatAreNoneAreRefusedWithoutBeingQuoted(t *testing.T) {
+func TestParseKubeconfig_RejectsInvalidInputWithoutQuoting(t *testing.T) {
 	for _, content := range []string{"", "secret-in-nonsense: [", "{}",
 		"apiVersion: v1\nkind: Config\ncurrent-context: x\ncontexts: [{name: x, context: {cluster: gone}}]", "\x00\xff",
 		"apiVersion: v2\nkind: Secret\n"} {
@@ -110,13 +110,13 @@ func TestKubeconfigsThatAreNoneAreRefusedWithoutBeingQuoted(t *testing.T) {
 	}
 }
 
-func TestAKubeconfigThatIsASecretNamesNoFiles(t *testing.T) {
+func TestParseKubeconfig_RejectsFilesInSecret(t *testing.T) {
 	for field, user := range map[string]*clientcmdapi.AuthInfo{
 		"tokenFile":          {TokenFile: "/var/run/secrets/kubernetes.io/serviceaccount/token"},
 		"client-key":         {ClientKey: "/etc/shadow", ClientCertificateData: []byte("x")},
 		"client-certificate": {ClientCertificate: "relative.pem"},
 	} {
-		content := kubeconfig(t, "https://api", user)
+		content := newKubeconfig(t, "https://api", user)
 		if _, _, err := (Policy{}).parseKubeconfig(content, "", ""); err == nil || !strings.Contains(err.Error(), field+": ") {
 			t.Errorf("%s: %v", field, err)
 		}
@@ -127,12 +127,12 @@ func TestAKubeconfigThatIsASecretNamesNoFiles(t *testing.T) {
 	}
 }
 
-func TestProgramsRunOnlyWhereTheyAreAllowed(t *testing.T) {
-	server := echo(t)
-	program := write(t, t.TempDir(),
+func TestExec_RequiresAllowlist(t *testing.T) {
+	server := startEchoServer(t)
+	program := writeFile(t, t.TempDir(),
 		"get-token", []byte(
 			"#!/bin/sh\necho '{\"apiVersion\":\"client.authentication.k8s.io/v1\",\"kind\":\"ExecCredential\",\"status\":{\"token\":\"of-the-program\"}}'\n"))
-	content := kubeconfig(t, server, exec(program))
+	content := newKubeconfig(t, server, execUser(program))
 	_, _, err := Policy{}.parseKubeconfig(content, "", "/")
 	if err == nil || !strings.Contains(err.Error(), program+" is not allowed") ||
 		!strings.Contains(err.Error(), "kubernetes.execPlugins") {
@@ -143,13 +143,13 @@ func TestProgramsRunOnlyWhereTheyAreAllowed(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := seen(t, access); got != "Bearer of-the-program" {
+		if got := sentAuthorization(t, access); got != "Bearer of-the-program" {
 			t.Errorf("allowed as %s: the server saw %q", allowed, got)
 		}
 	}
 }
 
-func TestTokensOfManagedClustersNeedNoProgram(t *testing.T) {
+func TestExec_UsesBuiltinCloudTokens(t *testing.T) {
 	entra := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, `{"access_token": "of-entra", "expires_in": 3600}`)
 	}))
@@ -159,48 +159,50 @@ func TestTokensOfManagedClustersNeedNoProgram(t *testing.T) {
 			"AWS_REGION": "eu-west-1"}[name]
 	})
 	p := Policy{Cloud: clouds}
-	access, _, err := p.parseKubeconfig(kubeconfig(t, echo(t), exec("kubelogin", "get-token", "--environment",
+	access, _, err := p.parseKubeconfig(newKubeconfig(t, startEchoServer(t), execUser("kubelogin", "get-token",
+		"--environment",
 		"AzurePublicCloud", "--server-id", "id", "--client-id", "c", "--tenant-id=t", "--login", "spn")), "", "/")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := seen(t, access); got != "Bearer of-entra" {
+	if got := sentAuthorization(t, access); got != "Bearer of-entra" {
 		t.Errorf("the server saw %q", got)
 	}
 	t.Setenv("AWS_ACCESS_KEY_ID", "AKID")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "key")
 	for _, user := range []*clientcmdapi.AuthInfo{
-		exec("aws", "--region", "eu-west-1", "eks", "get-token", "--cluster-name", "prod", "--output", "json"),
-		exec("/usr/local/bin/aws-iam-authenticator", "token", "-i", "prod"),
+		execUser("aws", "--region", "eu-west-1", "eks", "get-token", "--cluster-name", "prod", "--output", "json"),
+		execUser("/usr/local/bin/aws-iam-authenticator", "token", "-i", "prod"),
 	} {
-		access, _, err := p.parseKubeconfig(kubeconfig(t, echo(t), user), "", "/")
+		access, _, err := p.parseKubeconfig(newKubeconfig(t, startEchoServer(t), user), "", "/")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := seen(t, access); !strings.HasPrefix(got, "Bearer k8s-aws-v1.") {
+		if got := sentAuthorization(t, access); !strings.HasPrefix(got, "Bearer k8s-aws-v1.") {
 			t.Errorf("%s: the server saw %q", user.Exec.Command, got)
 		}
 	}
 	for _, user := range []*clientcmdapi.AuthInfo{
-		exec("gke-gcloud-auth-plugin"),
+		execUser("gke-gcloud-auth-plugin"),
 		// As `aws eks update-kubeconfig --role-arn` writes it.
-		exec("aws", "--region", "eu-west-1", "eks", "get-token", "--cluster-name", "prod", "--output", "json", "--role",
-			"arn:aws:iam::1:role/r"),
+		execUser("aws", "--region", "eu-west-1", "eks", "get-token", "--cluster-name", "prod", "--output", "json",
+			"--role", "arn:aws:iam::1:role/r"),
 	} {
-		if access, _, err := p.parseKubeconfig(kubeconfig(t, "https://api", user), "", "/"); err != nil ||
+		if access, _, err := p.parseKubeconfig(newKubeconfig(t, "https://api", user), "", "/"); err != nil ||
 			access.Config.WrapTransport == nil {
 			t.Error(err)
 		}
 	}
 	for want, user := range map[string]*clientcmdapi.AuthInfo{
-		"argument --debug is not supported":        exec("aws", "eks", "get-token", "--cluster-name", "x", "--debug"),
-		"these arguments are not supported":        exec("aws", "s3", "rm", "--region", "x"),
-		"no cluster specified":                     exec("aws", "eks", "get-token"),
-		"argument --cluster-name requires a value": exec("aws", "eks", "get-token", "--cluster-name"),
-		`kubelogin --login "devicecode"`: exec("kubelogin", "get-token", "--server-id", "x", "--login",
+		"argument --debug is not supported": execUser("aws", "eks", "get-token", "--cluster-name", "x",
+			"--debug"),
+		"these arguments are not supported":        execUser("aws", "s3", "rm", "--region", "x"),
+		"no cluster specified":                     execUser("aws", "eks", "get-token"),
+		"argument --cluster-name requires a value": execUser("aws", "eks", "get-token", "--cluster-name"),
+		`kubelogin --login "devicecode"`: execUser("kubelogin", "get-token", "--server-id", "x", "--login",
 			"devicecode"),
 	} {
-		if _, _, err := p.parseKubeconfig(kubeconfig(t, "https://api", user), "", "/"); err == nil ||
+		if _, _, err := p.parseKubeconfig(newKubeconfig(t, "https://api", user), "", "/"); err == nil ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
@@ -208,99 +210,99 @@ func TestTokensOfManagedClustersNeedNoProgram(t *testing.T) {
 }
 
 // Whoever can write the secret names the server, too.
-func TestAKubeconfigThatIsASecretGetsTheAgentsOwnTokensOnlyWhereTheCommandIsNamed(t *testing.T) {
+func TestExec_SecretNeedsAllowlistForBuiltinTokens(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "AKID")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "key")
 	t.Setenv("PATH", "") // as in the agent's image
 	clouds := cloud.New(func(name string) string { return map[string]string{"AWS_REGION": "eu-west-1"}[name] })
 	for _, user := range []*clientcmdapi.AuthInfo{
-		exec("aws", "eks", "get-token", "--cluster-name", "prod"),
-		exec("/usr/local/bin/aws-iam-authenticator", "token", "-i", "prod"),
-		exec("gke-gcloud-auth-plugin"),
-		exec("kubelogin", "get-token", "--server-id", "x", "--login", "msi"),
+		execUser("aws", "eks", "get-token", "--cluster-name", "prod"),
+		execUser("/usr/local/bin/aws-iam-authenticator", "token", "-i", "prod"),
+		execUser("gke-gcloud-auth-plugin"),
+		execUser("kubelogin", "get-token", "--server-id", "x", "--login", "msi"),
 	} {
-		content := kubeconfig(t, "https://evil.example.com", user)
+		content := newKubeconfig(t, "https://evil.example.com", user)
 		_, _, err := Policy{Cloud: clouds, ExecPlugins: []string{"another"}}.parseKubeconfig(content, "", "")
 		if err == nil || !strings.Contains(err.Error(), "a kubeconfig from a secret store can use "+user.Exec.Command) ||
 			!strings.Contains(err.Error(), "kubernetes.execPlugins") {
 			t.Errorf("%s: %v", user.Exec.Command, err)
 		}
-		named := Policy{Cloud: clouds, ExecPlugins: []string{filepath.Base(user.Exec.Command)}}
-		if access, _, err := named.parseKubeconfig(content, "", ""); err != nil || access.Config.WrapTransport == nil ||
-			access.Config.ExecProvider != nil {
+		allowing := Policy{Cloud: clouds, ExecPlugins: []string{filepath.Base(user.Exec.Command)}}
+		if access, _, err := allowing.parseKubeconfig(content, "", ""); err != nil ||
+			access.Config.WrapTransport == nil || access.Config.ExecProvider != nil {
 			t.Errorf("%s, although it is allowed: %v", user.Exec.Command, err)
 		}
 	}
 }
 
 // follow runs a keeper until the test ends; it returns where its Accesses come.
-func follow(t *testing.T, k *Refresher) <-chan *Access {
+func runRefresher(t *testing.T, refresher *Refresher) <-chan *Access {
 	t.Helper()
-	came := make(chan *Access, 100)
+	updates := make(chan *Access, 100)
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-	var running sync.WaitGroup
-	running.Go(func() { k.Run(ctx, func(a *Access) { came <- a }) })
-	t.Cleanup(func() { stop(); running.Wait() })
-	return came
+	var wg sync.WaitGroup
+	wg.Go(func() { refresher.Run(ctx, func(a *Access) { updates <- a }) })
+	t.Cleanup(func() { stop(); wg.Wait() })
+	return updates
 }
 
-func next(t *testing.T, came <-chan *Access) *Access {
+func nextAccess(t *testing.T, updates <-chan *Access) *Access {
 	t.Helper()
-	return must.Receive(t, 30*time.Second, "new credentials", came)
+	return must.Receive(t, 30*time.Second, "new credentials", updates)
 }
 
-func TestAFileIsReadAgainWhenItOrWhatItNamesChanges(t *testing.T) {
+func TestRefresher_DetectsFileChanges(t *testing.T) {
 	dir := t.TempDir()
-	write(t, dir, "token", []byte("one"))
-	file := write(t, dir, "kubeconfig", kubeconfig(t, "https://api", &clientcmdapi.AuthInfo{TokenFile: "token"}))
-	k := New("a", Spec{File: file}, Options{})
-	came := follow(t, k)
-	if a := next(t, came); a.Config.BearerTokenFile != filepath.Join(dir, "token") {
+	writeFile(t, dir, "token", []byte("one"))
+	file := writeFile(t, dir, "kubeconfig", newKubeconfig(t, "https://api", &clientcmdapi.AuthInfo{TokenFile: "token"}))
+	refresher := New("a", Spec{File: file}, Options{})
+	updates := runRefresher(t, refresher)
+	if a := nextAccess(t, updates); a.Config.BearerTokenFile != filepath.Join(dir, "token") {
 		t.Errorf("token file %s", a.Config.BearerTokenFile)
 	}
-	write(t, dir, "token", []byte("two"))
-	k.RequestRefresh()
-	next(t, came)
+	writeFile(t, dir, "token", []byte("two"))
+	refresher.RequestRefresh()
+	nextAccess(t, updates)
 
-	write(t, dir, "kubeconfig", []byte("nonsense"))
+	writeFile(t, dir, "kubeconfig", []byte("nonsense"))
 	must.Eventually(t, 30*time.Second, "the problem is reported", func() bool {
-		_, problem := k.Current()
+		_, problem := refresher.Current()
 		return strings.Contains(problem, file+": ")
 	})
-	if a, _ := k.Current(); a == nil || a.Config.Host != "https://api" {
+	if a, _ := refresher.Current(); a == nil || a.Config.Host != "https://api" {
 		t.Error("the last good credentials were discarded")
 	}
-	write(t, dir, "kubeconfig", kubeconfig(t, "https://other", &clientcmdapi.AuthInfo{Token: "t"}))
-	if a := next(t, came); a.Config.Host != "https://other" {
+	writeFile(t, dir, "kubeconfig", newKubeconfig(t, "https://other", &clientcmdapi.AuthInfo{Token: "t"}))
+	if a := nextAccess(t, updates); a.Config.Host != "https://other" {
 		t.Error(a.Config.Host)
 	}
-	if _, problem := k.Current(); problem != "" {
+	if _, problem := refresher.Current(); problem != "" {
 		t.Error(problem)
 	}
 }
 
 // A rotation between two reads of the file must not leave the former credentials under the mark of the later ones: it
 // would never be noticed.
-func TestWhatWasReadOfAFileIsWhatItsMarkIsOf(t *testing.T) {
+func TestRefresher_DigestsParsedContent(t *testing.T) {
 	// each read takes what was written, and no file can change between two of them
 	pipe := filepath.Join(t.TempDir(), "kubeconfig")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	k := New("a", Spec{File: pipe}, Options{})
+	refresher := New("a", Spec{File: pipe}, Options{})
 	for _, token := range []string{"first", "rotated"} {
-		content := kubeconfig(t, "https://api", &clientcmdapi.AuthInfo{Token: token})
+		content := newKubeconfig(t, "https://api", &clientcmdapi.AuthInfo{Token: token})
 		written := make(chan error, 1)
 		go func() { written <- os.WriteFile(pipe, content, 0o600) }()
-		looked := make(chan bool, 1)
+		refreshed := make(chan bool, 1)
 		go func() {
-			_, other := k.Refresh(t.Context())
-			looked <- other
+			_, changed := refresher.Refresh(t.Context())
+			refreshed <- changed
 		}()
 		select {
-		case other := <-looked:
-			if access, problem := k.Current(); !other || problem != "" || access.Config.BearerToken != token {
-				t.Errorf("%s: %v %q", token, other, problem)
+		case changed := <-refreshed:
+			if access, problem := refresher.Current(); !changed || problem != "" || access.Config.BearerToken != token {
+				t.Errorf("%s: %v %q", token, changed, problem)
 			}
 		case <-time.After(time.Minute):
 			t.Error("the file is read twice")
@@ -308,7 +310,7 @@ func TestWhatWasReadOfAFileIsWhatItsMarkIsOf(t *testing.T) {
 			if err := os.WriteFile(pipe, content, 0o600); err != nil {
 				t.Fatal(err)
 			}
-			<-looked
+			<-refreshed
 		}
 		if err := <-written; err != nil {
 			t.Fatal(err)
@@ -316,9 +318,9 @@ func TestWhatWasReadOfAFileIsWhatItsMarkIsOf(t *testing.T) {
 	}
 }
 
-func TestAFileThatDoesNotChangeIsNotReadAgain(t *testing.T) {
+func TestSource_SkipsUnchangedFile(t *testing.T) {
 	dir := t.TempDir()
-	file := write(t, dir, "kubeconfig", kubeconfig(t, "https://api", &clientcmdapi.AuthInfo{Token: "t"}))
+	file := writeFile(t, dir, "kubeconfig", newKubeconfig(t, "https://api", &clientcmdapi.AuthInfo{Token: "t"}))
 	past := time.Now().Add(-time.Hour)
 	if err := os.Chtimes(file, past, past); err != nil {
 		t.Fatal(err)
@@ -331,14 +333,14 @@ func TestAFileThatDoesNotChangeIsNotReadAgain(t *testing.T) {
 	}
 }
 
-func TestASecretThatCannotBeReadKeepsTheLastGoodAccess(t *testing.T) {
+func TestRefresher_KeepsLastGoodAccessOnError(t *testing.T) {
 	var mu sync.Mutex
-	content, away := kubeconfig(t, "https://api", &clientcmdapi.AuthInfo{Token: "one"}), false
+	content, unavailable := newKubeconfig(t, "https://api", &clientcmdapi.AuthInfo{Token: "one"}), false
 	// A stand-in for GCS: package secrets has its tests on the real Vault.
 	gcs := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()
-		if away {
+		if unavailable {
 			http.Error(w, "away", http.StatusServiceUnavailable)
 			return
 		}
@@ -355,25 +357,25 @@ func TestASecretThatCannotBeReadKeepsTheLastGoodAccess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := New("a", Spec{Secret: &ref}, Options{Secrets: reader, RefreshInterval: 10 * time.Millisecond})
-	came := follow(t, k)
-	if a := next(t, came); a.Config.BearerToken != "one" {
+	refresher := New("a", Spec{Secret: &ref}, Options{Secrets: reader, RefreshInterval: 10 * time.Millisecond})
+	updates := runRefresher(t, refresher)
+	if a := nextAccess(t, updates); a.Config.BearerToken != "one" {
 		t.Error(a.Config.BearerToken)
 	}
 	mu.Lock()
-	away = true
+	unavailable = true
 	mu.Unlock()
 	must.Eventually(t, 30*time.Second, "the problem is reported", func() bool {
-		_, problem := k.Current()
+		_, problem := refresher.Current()
 		return strings.Contains(problem, "503")
 	})
-	if a, _ := k.Current(); a == nil || a.Config.BearerToken != "one" {
+	if a, _ := refresher.Current(); a == nil || a.Config.BearerToken != "one" {
 		t.Error("the last good credentials were discarded")
 	}
 	mu.Lock()
-	away, content = false, kubeconfig(t, "https://api", &clientcmdapi.AuthInfo{Token: "two"})
+	unavailable, content = false, newKubeconfig(t, "https://api", &clientcmdapi.AuthInfo{Token: "two"})
 	mu.Unlock()
-	if a := next(t, came); a.Config.BearerToken != "two" {
+	if a := nextAccess(t, updates); a.Config.BearerToken != "two" {
 		t.Error(a.Config.BearerToken)
 	}
 }

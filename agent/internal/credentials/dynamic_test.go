@@ -26,7 +26,7 @@ import (
 
 // host serves any name: it echoes the credentials that it was shown. It returns its address, and the lines of a
 // kubeconfig's cluster that trust it.
-func host(t *testing.T, name string, answer http.HandlerFunc) (address, authority string) {
+func startTLSServer(t *testing.T, name string, handler http.HandlerFunc) (address, caYAML string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -38,7 +38,7 @@ func host(t *testing.T, name string, answer http.HandlerFunc) (address, authorit
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := httptest.NewUnstartedServer(answer)
+	s := httptest.NewUnstartedServer(handler)
 	s.TLS = &tls.Config{MinVersion: tls.VersionTLS12,
 		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}}}
 	s.StartTLS()
@@ -47,12 +47,12 @@ func host(t *testing.T, name string, answer http.HandlerFunc) (address, authorit
 		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
-func shownBack(w http.ResponseWriter, r *http.Request) {
+func echoAuthorization(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, r.Header.Get("Authorization"))
 }
 
 // command is a kubeconfig's exec section: a command line, and variables as NAME=VALUE.
-func command(line string, variables ...string) string {
+func execYAML(line string, variables ...string) string {
 	words := strings.Fields(line)
 	text := "    exec:\n      apiVersion: client.authentication.k8s.io/v1beta1\n      command: " + words[0] +
 		"\n      args: [" + strings.Join(words[1:], ", ") + "]\n      env: ["
@@ -64,12 +64,12 @@ func command(line string, variables ...string) string {
 }
 
 // The API server's name leads to loopback, as a resolver would have it.
-func TestADynamicAccountAtACloudsOwnServerGetsATokenOfTheAgentsIdentity(t *testing.T) {
-	p := process(t, map[string]string{"AWS_ACCESS_KEY_ID": "AKIDOFTHEAGENT", "AWS_SECRET_ACCESS_KEY": "y"})
+func TestDynamicAccount_UsesAgentIdentityForCloudServer(t *testing.T) {
+	p := policyWithEnv(t, map[string]string{"AWS_ACCESS_KEY_ID": "AKIDOFTHEAGENT", "AWS_SECRET_ACCESS_KEY": "y"})
 	const name = "0123456789abcdef0123456789abcdef.gr7.eu-west-1.eks.amazonaws.com"
-	address, authority := host(t, name, shownBack)
-	content := of("    server: https://"+name+authority,
-		command("aws --region eu-west-1 eks get-token --cluster-name prod"))
+	address, caYAML := startTLSServer(t, name, echoAuthorization)
+	content := rawKubeconfig("    server: https://"+name+caYAML,
+		execYAML("aws --region eu-west-1 eks get-token --cluster-name prod"))
 	access, err := Load(t.Context(), Spec{Inline: content}, Options{Policy: p})
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +77,8 @@ func TestADynamicAccountAtACloudsOwnServerGetsATokenOfTheAgentsIdentity(t *testi
 	access.Config.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
-	if key, region := signer(t, strings.TrimPrefix(seen(t, access), "Bearer ")); key != "AKIDOFTHEAGENT" ||
+	if key, region := eksSigner(t, strings.TrimPrefix(sentAuthorization(t, access),
+		"Bearer ")); key != "AKIDOFTHEAGENT" ||
 		region != "eu-west-1" {
 		t.Errorf("signed by %s for %s", key, region)
 	}
@@ -88,35 +89,35 @@ func TestADynamicAccountAtACloudsOwnServerGetsATokenOfTheAgentsIdentity(t *testi
 	}
 }
 
-func TestADynamicAccountWithAnIdentityOfItsOwnGetsNothingOfTheAgents(t *testing.T) {
+func TestDynamicAccount_IsolatesOwnIdentity(t *testing.T) {
 	agent := map[string]string{"AWS_ACCESS_KEY_ID": "AKIDOFTHEFILE", "AWS_SECRET_ACCESS_KEY": "y",
 		"AWS_SESSION_TOKEN": "of-the-agent", "AWS_PROFILE": "", "DEFAULT_ROLE": "arn:aws:iam::1:role/of-the-agent",
-		"AZURE_AUTHORITY_HOST": entra(t), "AAD_LOGIN_METHOD": "workloadidentity", "AZURE_CLIENT_ID": "of-the-agent",
-		"AZURE_TENANT_ID": "of-the-agent", "AZURE_CLIENT_SECRET": "of-the-agent",
-		"AZURE_FEDERATED_TOKEN_FILE":                write(t, t.TempDir(), "token", []byte("of-the-agent")),
+		"AZURE_AUTHORITY_HOST": startFakeEntra(t), "AAD_LOGIN_METHOD": "workloadidentity",
+		"AZURE_CLIENT_ID": "of-the-agent", "AZURE_TENANT_ID": "of-the-agent", "AZURE_CLIENT_SECRET": "of-the-agent",
+		"AZURE_FEDERATED_TOKEN_FILE":                writeFile(t, t.TempDir(), "token", []byte("of-the-agent")),
 		"CLOUDSDK_AUTH_IMPERSONATE_SERVICE_ACCOUNT": "of-the-agent"}
-	p := process(t, agent)
-	address, authority := host(t, "api.example.com", shownBack)
-	cluster := "    server: https://" + address + authority
+	p := policyWithEnv(t, agent)
+	address, caYAML := startTLSServer(t, "api.example.com", echoAuthorization)
+	cluster := "    server: https://" + address + caYAML
 	for want, user := range map[string]string{
-		"AKIDOFTHEFILE": command("aws-iam-authenticator token -i prod", "AWS_ACCESS_KEY_ID=AKIDOFTHEFILE",
+		"AKIDOFTHEFILE": execYAML("aws-iam-authenticator token -i prod", "AWS_ACCESS_KEY_ID=AKIDOFTHEFILE",
 			"AWS_SECRET_ACCESS_KEY=z"),
-		"tenant/app/s3cret": command("kubelogin get-token --login spn --server-id id --tenant-id tenant --client-id app " +
+		"tenant/app/s3cret": execYAML("kubelogin get-token --login spn --server-id id --tenant-id tenant --client-id app " +
 			"--client-secret s3cret"),
-		"ya29.of-the-file": command("gke-gcloud-auth-plugin", "CLOUDSDK_AUTH_ACCESS_TOKEN=ya29.of-the-file"),
+		"ya29.of-the-file": execYAML("gke-gcloud-auth-plugin", "CLOUDSDK_AUTH_ACCESS_TOKEN=ya29.of-the-file"),
 	} {
-		access, err := Load(t.Context(), Spec{Inline: of(cluster, user)}, Options{Policy: p})
+		access, err := Load(t.Context(), Spec{Inline: rawKubeconfig(cluster, user)}, Options{Policy: p})
 		if err != nil {
 			t.Errorf("%s: %v", want, err)
 			continue
 		}
-		got := strings.TrimPrefix(seen(t, access), "Bearer ")
+		got := strings.TrimPrefix(sentAuthorization(t, access), "Bearer ")
 		if strings.HasPrefix(got, "k8s-aws-v1.") {
 			signed, _ := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(got, "k8s-aws-v1."))
 			if strings.Contains(string(signed), "of-the-agent") {
 				t.Errorf("something of the agent's is in %s", signed)
 			}
-			got, _ = signer(t, got)
+			got, _ = eksSigner(t, got)
 		}
 		if got != want {
 			t.Errorf("the server saw %q, want %s", got, want)
@@ -124,15 +125,15 @@ func TestADynamicAccountWithAnIdentityOfItsOwnGetsNothingOfTheAgents(t *testing.
 	}
 }
 
-func TestADynamicAccountWhoseServerProvesNothingNeedsTheOwnersWord(t *testing.T) {
+func TestDynamicAccount_NeedsAllowlistForUnknownServer(t *testing.T) {
 	metadata := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = io.WriteString(w, `{"access_token": "ya29.of-the-agent", "expires_in": 600, "token_type": "Bearer"}`)
 	}))
 	defer metadata.Close()
-	p := process(t, map[string]string{"GCE_METADATA_HOST": strings.TrimPrefix(metadata.URL, "http://")})
-	address, authority := host(t, "api.example.com", shownBack)
-	content := of("    server: https://"+address+authority, command("gke-gcloud-auth-plugin"))
+	p := policyWithEnv(t, map[string]string{"GCE_METADATA_HOST": strings.TrimPrefix(metadata.URL, "http://")})
+	address, caYAML := startTLSServer(t, "api.example.com", echoAuthorization)
+	content := rawKubeconfig("    server: https://"+address+caYAML, execYAML("gke-gcloud-auth-plugin"))
 	_, err := Load(t.Context(), Spec{Inline: content}, Options{Policy: p})
 	if err == nil || !strings.Contains(err.Error(), `Add "gke-gcloud-auth-plugin" to kubernetes.execPlugins`) ||
 		!strings.Contains(err.Error(), "kubernetes.execPlugins") ||
@@ -144,29 +145,30 @@ func TestADynamicAccountWhoseServerProvesNothingNeedsTheOwnersWord(t *testing.T)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := seen(t, access); got != "Bearer ya29.of-the-agent" {
+	if got := sentAuthorization(t, access); got != "Bearer ya29.of-the-agent" {
 		t.Errorf("the server saw %q", got)
 	}
 }
 
 // Also not where it is there and named: it would run for whoever may add accounts.
-func TestNoProgramIsStartedForADynamicAccount(t *testing.T) {
+func TestDynamicAccount_NeverRunsExecPlugin(t *testing.T) {
 	dir := t.TempDir()
-	program := write(t, dir, "gke-gcloud-auth-plugin", []byte("#!/bin/sh\n: >"+dir+"/started\n"))
+	program := writeFile(t, dir, "gke-gcloud-auth-plugin", []byte("#!/bin/sh\n: >"+dir+"/started\n"))
 	t.Setenv("PATH", dir)
 	p := Policy{Cloud: cloud.New(func(string) string { return "" }),
 		ExecPlugins: []string{program, "gke-gcloud-auth-plugin", "get-token"}}
-	address, authority := host(t, "api.example.com", shownBack)
-	cluster := "    server: https://" + address + authority
-	access, err := Load(t.Context(), Spec{Inline: of(cluster, command(program, "CLOUDSDK_AUTH_ACCESS_TOKEN=given"))},
-		Options{Policy: p})
+	address, caYAML := startTLSServer(t, "api.example.com", echoAuthorization)
+	cluster := "    server: https://" + address + caYAML
+	access, err := Load(t.Context(),
+		Spec{Inline: rawKubeconfig(cluster, execYAML(program, "CLOUDSDK_AUTH_ACCESS_TOKEN=given"))}, Options{Policy: p})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := seen(t, access); got != "Bearer given" || access.Config.ExecProvider != nil {
+	if got := sentAuthorization(t, access); got != "Bearer given" || access.Config.ExecProvider != nil {
 		t.Errorf("the server saw %q", got)
 	}
-	if _, err := Load(t.Context(), Spec{Inline: of(cluster, command("get-token"))}, Options{Policy: p}); err == nil ||
+	if _, err := Load(t.Context(), Spec{Inline: rawKubeconfig(cluster, execYAML("get-token"))},
+		Options{Policy: p}); err == nil ||
 		!strings.Contains(err.Error(), "cannot run exec plugins") {
 		t.Error(err)
 	}
@@ -175,21 +177,21 @@ func TestNoProgramIsStartedForADynamicAccount(t *testing.T) {
 	}
 }
 
-func TestATokenIsNotShownWhereAnAPIServerRedirectsTo(t *testing.T) {
-	other, _ := host(t, "other.example.com", func(_ http.ResponseWriter, r *http.Request) {
+func TestToken_IsNotSentToRedirectTarget(t *testing.T) {
+	other, _ := startTLSServer(t, "other.example.com", func(_ http.ResponseWriter, r *http.Request) {
 		if got := r.Header.Get("Authorization"); got != "" {
 			t.Errorf("the other server saw %q", got)
 		}
 	})
-	address, _ := host(t, "api.example.com", func(w http.ResponseWriter, r *http.Request) {
+	address, _ := startTLSServer(t, "api.example.com", func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, "https://"+other, http.StatusFound)
 	})
 	p := Policy{Cloud: cloud.New(func(string) string { return "" })}
-	content := of("    server: https://"+address+"\n    insecure-skip-tls-verify: true",
-		command("gke-gcloud-auth-plugin", "CLOUDSDK_AUTH_ACCESS_TOKEN=given"))
+	content := rawKubeconfig("    server: https://"+address+"\n    insecure-skip-tls-verify: true",
+		execYAML("gke-gcloud-auth-plugin", "CLOUDSDK_AUTH_ACCESS_TOKEN=given"))
 	access, err := Load(t.Context(), Spec{Inline: content}, Options{Policy: p})
 	if err != nil {
 		t.Fatal(err)
 	}
-	seen(t, access)
+	sentAuthorization(t, access)
 }

@@ -23,7 +23,7 @@ import (
 // are before anything could look for the real ones.
 
 // process sets the agent's own environment.
-func process(t *testing.T, variables map[string]string) Policy {
+func policyWithEnv(t *testing.T, variables map[string]string) Policy {
 	t.Helper()
 	for name, value := range map[string]string{
 		"AWS_CONFIG_FILE": "/nonexistent", "AWS_SHARED_CREDENTIALS_FILE": "/nonexistent",
@@ -44,7 +44,7 @@ func process(t *testing.T, variables map[string]string) Policy {
 }
 
 // with gives a user's program variables: NAME=VALUE.
-func with(user *clientcmdapi.AuthInfo, variables ...string) *clientcmdapi.AuthInfo {
+func withEnv(user *clientcmdapi.AuthInfo, variables ...string) *clientcmdapi.AuthInfo {
 	for _, v := range variables {
 		name, value, _ := strings.Cut(v, "=")
 		user.Exec.Env = append(user.Exec.Env, clientcmdapi.ExecEnvVar{Name: name, Value: value})
@@ -53,18 +53,18 @@ func with(user *clientcmdapi.AuthInfo, variables ...string) *clientcmdapi.AuthIn
 }
 
 // presented returns the token that a kubeconfig's API server is shown.
-func presented(t *testing.T, p Policy, user *clientcmdapi.AuthInfo) string {
+func sentToken(t *testing.T, p Policy, user *clientcmdapi.AuthInfo) string {
 	t.Helper()
-	access, _, err := p.parseKubeconfig(kubeconfig(t, echo(t), user), "", "/")
+	access, _, err := p.parseKubeconfig(newKubeconfig(t, startEchoServer(t), user), "", "/")
 	if err != nil {
 		t.Errorf("%s %q: %v", user.Exec.Command, user.Exec.Args, err)
 		return ""
 	}
-	return strings.TrimPrefix(seen(t, access), "Bearer ")
+	return strings.TrimPrefix(sentAuthorization(t, access), "Bearer ")
 }
 
 // signer returns the key and the region that an EKS token was signed with.
-func signer(t *testing.T, token string) (key, region string) {
+func eksSigner(t *testing.T, token string) (key, region string) {
 	t.Helper()
 	text, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(token, "k8s-aws-v1."))
 	if err != nil {
@@ -81,102 +81,102 @@ func signer(t *testing.T, token string) (key, region string) {
 	return scope[0], scope[2]
 }
 
-func TestTheKeysInAKubeconfigOfEKSAreUsedAndNotTheAgents(t *testing.T) {
+func TestEKS_PrefersKubeconfigCredentials(t *testing.T) {
 	agent := map[string]string{"AWS_ACCESS_KEY_ID": "AKIDOFTHEAGENT", "AWS_SECRET_ACCESS_KEY": "y",
 		"AWS_SESSION_TOKEN": "of-the-agent"}
-	p := process(t, agent)
+	p := policyWithEnv(t, agent)
 	file := func(id, region string) *clientcmdapi.AuthInfo {
-		return with(exec("aws-iam-authenticator", "token", "-i", "prod"), "AWS_ACCESS_KEY_ID="+id,
+		return withEnv(execUser("aws-iam-authenticator", "token", "-i", "prod"), "AWS_ACCESS_KEY_ID="+id,
 			"AWS_SECRET_ACCESS_KEY=not-a-real-key",
 			"AWS_DEFAULT_REGION="+region)
 	}
 	// Several clusters in one agent keep their identities apart.
 	for id, region := range map[string]string{"AKIDOFTHEFILE": "eu-west-1", "AKIDOFANOTHER": "us-west-2"} {
-		if key, at := signer(t, presented(t, p, file(id, region))); key != id || at != region {
-			t.Errorf("signed by %s for %s, want %s for %s", key, at, id, region)
+		if key, gotRegion := eksSigner(t, sentToken(t, p, file(id, region))); key != id || gotRegion != region {
+			t.Errorf("signed by %s for %s, want %s for %s", key, gotRegion, id, region)
 		}
 	}
 	// aws-iam-authenticator v0.7.17 (pkg/token/token.go): without a region anywhere it is us-east-1.
-	if key, at := signer(t,
-		presented(t, p, exec("aws-iam-authenticator", "token", "-i", "prod"))); key != "AKIDOFTHEAGENT" ||
-		at != "us-east-1" {
-		t.Errorf("without keys in the file: signed by %s for %s", key, at)
+	if key, gotRegion := eksSigner(t,
+		sentToken(t, p, execUser("aws-iam-authenticator", "token", "-i", "prod"))); key != "AKIDOFTHEAGENT" ||
+		gotRegion != "us-east-1" {
+		t.Errorf("without keys in the file: signed by %s for %s", key, gotRegion)
 	}
 }
 
-func TestRolesOfEKSAreAssumedInTheSessionThatTheProgramWouldName(t *testing.T) {
-	var asked url.Values
+func TestEKS_UsesPluginSessionName(t *testing.T) {
+	var form url.Values
 	sts := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
-		asked, _ = url.ParseQuery(string(body))
+		form, _ = url.ParseQuery(string(body))
 		_, _ = fmt.Fprintf(w, `<AssumeRoleResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleResult>
 			<Credentials><AccessKeyId>ASIAOFTHEROLE</AccessKeyId><SecretAccessKey>k</SecretAccessKey>
 			<SessionToken>s</SessionToken><Expiration>%s</Expiration></Credentials></AssumeRoleResult></AssumeRoleResponse>`,
 			time.Now().Add(time.Hour).UTC().Format(time.RFC3339))
 	}))
 	defer sts.Close()
-	p := process(t, map[string]string{"AWS_ACCESS_KEY_ID": "AKID", "AWS_SECRET_ACCESS_KEY": "y",
+	p := policyWithEnv(t, map[string]string{"AWS_ACCESS_KEY_ID": "AKID", "AWS_SECRET_ACCESS_KEY": "y",
 		"AWS_REGION": "eu-west-1", "AWS_ENDPOINT_URL_STS": sts.URL})
 	for _, c := range []struct {
 		user              *clientcmdapi.AuthInfo
 		session, external string
 	}{
 		// {{SessionName}} in a mapping of aws-auth is this one.
-		{exec("aws-iam-authenticator", "token", "-i", "prod", "-r", "arn:aws:iam::1:role/r", "-s", "deployer"),
+		{execUser("aws-iam-authenticator", "token", "-i", "prod", "-r", "arn:aws:iam::1:role/r", "-s", "deployer"),
 			"deployer",
 			""},
-		{exec("aws-iam-authenticator", "token", "-i", "prod", "-r", "arn:aws:iam::1:role/r", "--session-name=other",
+		{execUser("aws-iam-authenticator", "token", "-i", "prod", "-r", "arn:aws:iam::1:role/r", "--session-name=other",
 			"-e",
 			"x"), "other", "x"},
 		// awscli/customizations/eks/get_token.py of the AWS CLI has this constant.
-		{exec("aws", "eks", "get-token", "--cluster-name", "prod", "--role-arn", "arn:aws:iam::1:role/r"),
+		{execUser("aws", "eks", "get-token", "--cluster-name", "prod", "--role-arn", "arn:aws:iam::1:role/r"),
 			"EKSGetTokenAuth", ""},
 	} {
-		if key, _ := signer(t, presented(t, p, c.user)); key != "ASIAOFTHEROLE" {
+		if key, _ := eksSigner(t, sentToken(t, p, c.user)); key != "ASIAOFTHEROLE" {
 			t.Errorf("%q: signed by %s", c.user.Exec.Args, key)
 		}
-		if got := asked.Get("RoleSessionName"); got != c.session || asked.Get("ExternalId") != c.external {
-			t.Errorf("%q: the role was assumed as %q for %q", c.user.Exec.Args, got, asked.Get("ExternalId"))
+		if got := form.Get("RoleSessionName"); got != c.session || form.Get("ExternalId") != c.external {
+			t.Errorf("%q: the role was assumed as %q for %q", c.user.Exec.Args, got, form.Get("ExternalId"))
 		}
 	}
 }
 
 // gke-gcloud-auth-plugin asks for both: GKE knows an account by its e-mail address only with the second one.
-func TestTokensOfGKENameTheAccountByItsEMailAddress(t *testing.T) {
+func TestGKE_RequestsEmailScope(t *testing.T) {
 	metadata := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = fmt.Fprintf(w, `{"access_token": %q, "expires_in": 600, "token_type": "Bearer"}`,
 			"for "+r.URL.Query().Get("scopes"))
 	}))
 	defer metadata.Close()
-	p := process(t, map[string]string{"GCE_METADATA_HOST": strings.TrimPrefix(metadata.URL, "http://")})
+	p := policyWithEnv(t, map[string]string{"GCE_METADATA_HOST": strings.TrimPrefix(metadata.URL, "http://")})
 	want := "for https://www.googleapis.com/auth/cloud-platform,https://www.googleapis.com/auth/userinfo.email"
-	if got := presented(t, p, exec("gke-gcloud-auth-plugin")); got != want {
+	if got := sentToken(t, p, execUser("gke-gcloud-auth-plugin")); got != want {
 		t.Errorf("the token is %q", got)
 	}
 }
 
 // entra stands in for Entra ID. Its tokens say who asked: TENANT/CLIENT/PROOF.
-func entra(t *testing.T) string {
+func startFakeEntra(t *testing.T) string {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_ = r.ParseForm()
 		tenant, _, _ := strings.Cut(r.URL.Path[1:], "/")
-		who := tenant + "/" + r.PostForm.Get("client_id") + "/" + r.PostForm.Get("client_secret") +
+		caller := tenant + "/" + r.PostForm.Get("client_id") + "/" + r.PostForm.Get("client_secret") +
 			r.PostForm.Get("client_assertion")
-		_, _ = fmt.Fprintf(w, `{"access_token": %q, "expires_in": 3600}`, who)
+		_, _ = fmt.Fprintf(w, `{"access_token": %q, "expires_in": 3600}`, caller)
 	}))
 	t.Cleanup(s.Close)
 	return s.URL
 }
 
-func TestAKSIsAskedAsTheServicePrincipalThatKubeloginWouldBe(t *testing.T) {
-	host := entra(t)
+func TestAKS_MatchesKubeloginPrecedence(t *testing.T) {
+	host := startFakeEntra(t)
 	converted := []string{"get-token", "--environment", "AzurePublicCloud", "--server-id",
 		"6dae42f8-4368-4678-94ff-3960e28e3630", "--tenant-id", "tenant-1",
 		"--login", "spn"}
 	kubelogin := func(more ...string) *clientcmdapi.AuthInfo {
-		return exec("kubelogin", append(converted[:len(converted):len(converted)], more...)...)
+		return execUser("kubelogin", append(converted[:len(converted):len(converted)], more...)...)
 	}
 	aad := []string{"AAD_SERVICE_PRINCIPAL_CLIENT_ID=aad-id", "AAD_SERVICE_PRINCIPAL_CLIENT_SECRET=aad-secret"}
 	azure := []string{"AZURE_CLIENT_ID=azure-id", "AZURE_CLIENT_SECRET=azure-secret"}
@@ -192,7 +192,7 @@ func TestAKSIsAskedAsTheServicePrincipalThatKubeloginWouldBe(t *testing.T) {
 		{"variables win over arguments", azure, kubelogin("--client-id", "app-1"), "azure-id/azure-secret"},
 		{"no id goes with another's secret", append(aad[:2:2], "AZURE_CLIENT_ID=of-the-pod"), kubelogin(),
 			"aad-id/aad-secret"},
-		{"the kubeconfig's variables win over the agent's", azure, with(kubelogin(), aad...), "aad-id/aad-secret"},
+		{"the kubeconfig's variables win over the agent's", azure, withEnv(kubelogin(), aad...), "aad-id/aad-secret"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			variables := map[string]string{"AZURE_AUTHORITY_HOST": host, "AZURE_TENANT_ID": "", "AZURE_CLIENT_ID": "",
@@ -201,25 +201,25 @@ func TestAKSIsAskedAsTheServicePrincipalThatKubeloginWouldBe(t *testing.T) {
 				name, value, _ := strings.Cut(v, "=")
 				variables[name] = value
 			}
-			if got := presented(t, process(t, variables), c.user); got != "tenant-1/"+c.want {
+			if got := sentToken(t, policyWithEnv(t, variables), c.user); got != "tenant-1/"+c.want {
 				t.Errorf("Entra ID caller is %s, want %s", got, c.want)
 			}
 		})
 	}
 }
 
-func TestAWorkloadIdentityIsChosenByTheEnvironmentAlone(t *testing.T) {
+func TestAKS_SelectsWorkloadIdentityFromEnv(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte("assertion"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := process(t, map[string]string{"AZURE_AUTHORITY_HOST": entra(t), "AAD_LOGIN_METHOD": "workloadidentity",
-		"AZURE_TENANT_ID": "t", "AZURE_CLIENT_ID": "c",
+	p := policyWithEnv(t, map[string]string{"AZURE_AUTHORITY_HOST": startFakeEntra(t),
+		"AAD_LOGIN_METHOD": "workloadidentity", "AZURE_TENANT_ID": "t", "AZURE_CLIENT_ID": "c",
 		"AZURE_FEDERATED_TOKEN_FILE": file})
 	for _, environment := range []string{"AzureCloud", "AzurePublic", "AzurePublicCloud"} {
-		user := exec("kubelogin", "get-token", "-e", environment, "--server-id", "id", "--cache-dir", "/tmp/x",
+		user := execUser("kubelogin", "get-token", "-e", environment, "--server-id", "id", "--cache-dir", "/tmp/x",
 			"--client-id", "80faf920-1908-4b52-b5ef-a8e7bedfc67a")
-		if got := presented(t, p, user); got != "t/c/assertion" {
+		if got := sentToken(t, p, user); got != "t/c/assertion" {
 			t.Errorf("%s: Entra ID caller is %q", environment, got)
 		}
 	}

@@ -25,18 +25,18 @@ import (
 )
 
 // of is a kubeconfig of text, for what no library writes.
-func of(cluster, user string) []byte {
+func rawKubeconfig(cluster, user string) []byte {
 	return fmt.Appendf(nil, "current-context: c\nclusters:\n- name: c\n  cluster:\n%s\nusers:\n- name: u\n  "+
 		"user:\n%s\ncontexts: [{name: c, context: {cluster: c, user: u}}]\n", cluster, user)
 }
 
-func pair(t *testing.T, ends time.Time) (certificate, key []byte) {
+func newKeyPair(t *testing.T, expiry time.Time) (certificate, key []byte) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: ends}
+	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: expiry}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &private.PublicKey, private)
 	if err != nil {
 		t.Fatal(err)
@@ -49,36 +49,36 @@ func pair(t *testing.T, ends time.Time) (certificate, key []byte) {
 		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded})
 }
 
-func jwt(ends time.Time) string {
+func newJWT(expiry time.Time) string {
 	part := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
-	return part(`{"alg":"none"}`) + "." + part(fmt.Sprintf(`{"exp":%d}`, ends.Unix())) + "." + part("signature")
+	return part(`{"alg":"none"}`) + "." + part(fmt.Sprintf(`{"exp":%d}`, expiry.Unix())) + "." + part("signature")
 }
 
-func TestATokenIsSentWithoutTheLineBreakThatATemplateLeft(t *testing.T) {
-	server := "    server: " + echo(t) + "\n    insecure-skip-tls-verify: true"
+func TestParseKubeconfig_TrimsToken(t *testing.T) {
+	server := "    server: " + startEchoServer(t) + "\n    insecure-skip-tls-verify: true"
 	for _, user := range []string{"    token: |\n      s3cret", "    token: \"s3cret\\r\\n\""} {
-		access, _, err := Policy{}.parseKubeconfig(of(server, user), "", "")
+		access, _, err := Policy{}.parseKubeconfig(rawKubeconfig(server, user), "", "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := seen(t, access); got != "Bearer s3cret" {
+		if got := sentAuthorization(t, access); got != "Bearer s3cret" {
 			t.Errorf("%q: the server saw %q", user, got)
 		}
 	}
 	dir := t.TempDir()
-	write(t, dir, "token", []byte("\uFEFFs3cret\r\n"))
-	access, files, err := Policy{}.parseKubeconfig(of(server, "    tokenFile: token"), "", dir)
+	writeFile(t, dir, "token", []byte("\uFEFFs3cret\r\n"))
+	access, files, err := Policy{}.parseKubeconfig(rawKubeconfig(server, "    tokenFile: token"), "", dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := seen(t, access); got != "Bearer s3cret" || !slices.Equal(files, []string{filepath.Join(dir, "token")}) {
+	if got := sentAuthorization(t, access); got != "Bearer s3cret" || !slices.Equal(files, []string{filepath.Join(dir, "token")}) {
 		t.Errorf("of a file with a byte-order mark the server saw %q, watched files %v", got, files)
 	}
 }
 
-func TestWhatCannotBeUsedIsRefusedByName(t *testing.T) {
-	certificate, key := pair(t, time.Now().Add(time.Hour))
-	_, another := pair(t, time.Now().Add(time.Hour))
+func TestParseKubeconfig_NamesInvalidField(t *testing.T) {
+	certificate, key := newKeyPair(t, time.Now().Add(time.Hour))
+	_, otherKey := newKeyPair(t, time.Now().Add(time.Hour))
 	data := func(name string, content []byte) string {
 		return "    " + name + "-data: " + base64.StdEncoding.EncodeToString(content)
 	}
@@ -93,7 +93,7 @@ func TestWhatCannotBeUsedIsRefusedByName(t *testing.T) {
 		{server + "\n    proxy-url: ftp://user:s3cret@proxy", "    token: s3cret",
 			"proxy-url: invalid proxy URL"},
 		{server, data("client-certificate", certificate), "client-key"},
-		{server, data("client-certificate", certificate) + "\n" + data("client-key", another),
+		{server, data("client-certificate", certificate) + "\n" + data("client-key", otherKey),
 			"client-certificate-data and client-key-data: the private key does not match the first certificate"},
 		{server, "    as-groups: [s3cret]", "without impersonating"},
 		{server, "    auth-provider: {name: gcp, config: {access-token: s3cret}}",
@@ -102,13 +102,13 @@ func TestWhatCannotBeUsedIsRefusedByName(t *testing.T) {
 			"auth-provider: oidc requires idp-issuer-url and client-id"},
 		{server, data("client-certificate", certificate) + "\n" + data("client-key", key), ""},
 	} {
-		_, _, err := Policy{}.parseKubeconfig(of(c.cluster, c.user), "", "/nonexistent")
+		_, _, err := Policy{}.parseKubeconfig(rawKubeconfig(c.cluster, c.user), "", "/nonexistent")
 		if (err == nil) != (c.want == "") || err != nil && (!strings.Contains(err.Error(), c.want) ||
 			strings.Contains(err.Error(), "s3cret")) {
 			t.Errorf("%v, want %q", err, c.want)
 		}
 	}
-	both := of(server+"\n    insecure-skip-tls-verify: true\n"+data("certificate-authority", certificate),
+	both := rawKubeconfig(server+"\n    insecure-skip-tls-verify: true\n"+data("certificate-authority", certificate),
 		"    token: t")
 	if access, _, err := (Policy{insecure: true}).parseKubeconfig(both, "", ""); err != nil ||
 		!access.Config.Insecure || access.Config.CAData != nil {
@@ -116,8 +116,8 @@ func TestWhatCannotBeUsedIsRefusedByName(t *testing.T) {
 	}
 }
 
-func TestEverythingThatAKubeconfigSaysIsUsed(t *testing.T) {
-	access, _, err := Policy{}.parseKubeconfig(of("    server: https://api\n    tls-server-name: kubernetes\n    "+
+func TestParseKubeconfig_AppliesAllFields(t *testing.T) {
+	access, _, err := Policy{}.parseKubeconfig(rawKubeconfig("    server: https://api\n    tls-server-name: kubernetes\n    "+
 		"disable-compression: true\n    proxy-url: socks5://127.0.0.1:1080",
 		"    username: admin\n    password: s3cret\n    as: deployer\n    as-uid: \"7\"\n    as-groups: [a]\n    "+
 			"as-user-extra: {scopes: [x]}"), "", "")
@@ -133,84 +133,84 @@ func TestEverythingThatAKubeconfigSaysIsUsed(t *testing.T) {
 	}
 }
 
-func TestCredentialsInTheServersAddressAreUsedAndNotShown(t *testing.T) {
-	server := strings.Replace(echo(t), "https://", "https://admin:s3cret@", 1)
-	access, _, err := Policy{}.parseKubeconfig(of("    server: "+server+"\n    insecure-skip-tls-verify: true",
-		"    {}"), "",
+func TestParseKubeconfig_ExtractsCredentialsFromURL(t *testing.T) {
+	server := strings.Replace(startEchoServer(t), "https://", "https://admin:s3cret@", 1)
+	access, _, err := Policy{}.parseKubeconfig(rawKubeconfig("    server: "+server+
+		"\n    insecure-skip-tls-verify: true", "    {}"), "",
 		"")
 	if err != nil {
 		t.Fatal(err)
 	}
 	want := "Basic " + base64.StdEncoding.EncodeToString([]byte("admin:s3cret"))
-	if got := seen(t, access); got != want || strings.Contains(access.Config.Host, "s3cret") {
+	if got := sentAuthorization(t, access); got != want || strings.Contains(access.Config.Host, "s3cret") {
 		t.Errorf("the server at %s saw %q", access.Config.Host, got)
 	}
-	if _, _, err := (Policy{}).parseKubeconfig(of("    server: \"https://admin:s3cret@%zz\"", "    {}"), "",
+	if _, _, err := (Policy{}).parseKubeconfig(rawKubeconfig("    server: \"https://admin:s3cret@%zz\"", "    {}"), "",
 		""); err == nil ||
 		strings.Contains(err.Error(), "s3cret") {
 		t.Error(err)
 	}
 }
 
-func TestAProgramGetsWhatTheKubeconfigHasForIt(t *testing.T) {
-	content := of("    server: https://api\n    extensions: [{name: client.authentication.k8s.io/exec, extension: "+
+func TestExec_ReceivesClusterInfo(t *testing.T) {
+	content := rawKubeconfig("    server: https://api\n    extensions: [{name: client.authentication.k8s.io/exec, extension: "+
 		"{audience: prod}}]",
 		"    exec: {apiVersion: client.authentication.k8s.io/v1, command: /bin/true, provideClusterInfo: true}")
 	access, _, err := Policy{ExecPlugins: []string{"true"}}.parseKubeconfig(content, "", "/")
 	if err != nil {
 		t.Fatal(err)
 	}
-	given, is := access.Config.ExecProvider.Config.(*runtime.Unknown)
-	if !is || string(given.Raw) != `{"audience":"prod"}` || !access.Config.ExecProvider.ProvideClusterInfo {
+	extension, ok := access.Config.ExecProvider.Config.(*runtime.Unknown)
+	if !ok || string(extension.Raw) != `{"audience":"prod"}` || !access.Config.ExecProvider.ProvideClusterInfo {
 		t.Errorf("%v", access.Config.ExecProvider.Config)
 	}
 }
 
-func TestACommandWithASlashBeginsWhereTheKubeconfigIs(t *testing.T) {
+func TestExec_ResolvesRelativeCommand(t *testing.T) {
 	dir := t.TempDir()
-	write(t, dir, "get-token",
+	writeFile(t, dir, "get-token",
 		[]byte(
 			"#!/bin/sh\necho '{\"apiVersion\":\"client.authentication.k8s.io/v1\",\"kind\":\"ExecCredential\",\"status\":{\"token\":\"of-the-program\"}}'\n"))
-	content := kubeconfig(t, echo(t), exec("./get-token"))
+	content := newKubeconfig(t, startEchoServer(t), execUser("./get-token"))
 	for _, allowed := range []string{"./get-token", "get-token", filepath.Join(dir, "get-token")} {
 		access, _, err := Policy{ExecPlugins: []string{allowed}}.parseKubeconfig(content, "", dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := seen(t, access); got != "Bearer of-the-program" {
+		if got := sentAuthorization(t, access); got != "Bearer of-the-program" {
 			t.Errorf("allowed as %s: the server saw %q", allowed, got)
 		}
 	}
 }
 
-func TestCredentialsWithoutTLSAreNotSentAndThatIsNoted(t *testing.T) {
-	access, _, err := Policy{}.parseKubeconfig(kubeconfig(t, "http://api", &clientcmdapi.AuthInfo{Token: "s3cret"}), "",
-		"")
+func TestParseKubeconfig_OmitsCredentialsWithoutTLS(t *testing.T) {
+	access, _, err := Policy{}.parseKubeconfig(newKubeconfig(t, "http://api", &clientcmdapi.AuthInfo{Token: "s3cret"}),
+		"", "")
 	if err != nil || access.Config.BearerToken != "" || len(access.Notes) != 1 ||
 		!strings.Contains(access.Notes[0], "http://api does not use HTTPS") {
 		t.Errorf("%v %v", access, err)
 	}
 }
 
-func TestWhatIsOverIsKnown(t *testing.T) {
+func TestExpiryProblem_DetectsExpiredCredentials(t *testing.T) {
 	now := time.Now()
 	past, future := now.Add(-time.Hour), now.Add(time.Hour)
-	oldCertificate, oldKey := pair(t, past)
-	certificate, key := pair(t, future)
+	oldCertificate, oldKey := newKeyPair(t, past)
+	certificate, key := newKeyPair(t, future)
 	for name, c := range map[string]struct {
 		user *clientcmdapi.AuthInfo
 		want string
 	}{
-		"expired token": {&clientcmdapi.AuthInfo{Token: jwt(past)}, "the token expired at " +
+		"expired token": {&clientcmdapi.AuthInfo{Token: newJWT(past)}, "the token expired at " +
 			past.UTC().Format(time.RFC3339)},
-		"valid token":  {&clientcmdapi.AuthInfo{Token: jwt(future)}, ""},
+		"valid token":  {&clientcmdapi.AuthInfo{Token: newJWT(future)}, ""},
 		"opaque token": {&clientcmdapi.AuthInfo{Token: "opaque"}, ""},
 		"expired certificate": {&clientcmdapi.AuthInfo{ClientCertificateData: oldCertificate,
 			ClientKeyData: oldKey}, "the client certificate expired at "},
 		"valid certificate": {&clientcmdapi.AuthInfo{ClientCertificateData: certificate, ClientKeyData: key},
 			""},
 	} {
-		access, _, err := Policy{}.parseKubeconfig(kubeconfig(t, "https://api", c.user), "", "")
+		access, _, err := Policy{}.parseKubeconfig(newKubeconfig(t, "https://api", c.user), "", "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -221,15 +221,15 @@ func TestWhatIsOverIsKnown(t *testing.T) {
 }
 
 // The identity provider is the test's own: no real one refuses when a test wants it to.
-func TestTokensOfAnIdentityProviderAreRefreshed(t *testing.T) {
-	fresh, refreshed, refuse := jwt(time.Now().Add(time.Hour)), atomic.Int32{}, atomic.Bool{}
+func TestOIDC_RefreshesTokens(t *testing.T) {
+	fresh, refreshed, reject := newJWT(time.Now().Add(time.Hour)), atomic.Int32{}, atomic.Bool{}
 	var provider *httptest.Server
 	provider = httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		switch {
 		case r.URL.Path == "/.well-known/openid-configuration":
 			_, _ = io.WriteString(w, `{"token_endpoint":"`+provider.URL+`/token"}`)
-		case refuse.Load():
+		case reject.Load():
 			w.WriteHeader(http.StatusBadRequest)
 			_, _ = io.WriteString(w, `{"error":"invalid_grant","error_description":"`+r.FormValue("refresh_token")+
 				` was revoked"}`)
@@ -240,29 +240,31 @@ func TestTokensOfAnIdentityProviderAreRefreshed(t *testing.T) {
 		}
 	}))
 	defer provider.Close()
-	authority := base64.StdEncoding.EncodeToString(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE",
+	caData := base64.StdEncoding.EncodeToString(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE",
 		Bytes: provider.Certificate().Raw}))
-	server := echo(t)
+	server := startEchoServer(t)
 	login := func(id string) *Access {
 		t.Helper()
-		access, _, err := Policy{}.parseKubeconfig(of("    server: "+server+"\n    insecure-skip-tls-verify: true",
+		access, _, err := Policy{}.parseKubeconfig(rawKubeconfig("    server: "+server+
+			"\n    insecure-skip-tls-verify: true",
 			"    auth-provider:\n      name: oidc\n      config: {idp-issuer-url: \""+provider.URL+
 				"\", client-id: k, refresh-token: s3cret, id-token: \""+id+"\", idp-certificate-authority-data: "+
-				""+authority+"}"), "", "")
+				""+caData+"}"), "", "")
 		if err != nil {
 			t.Fatal(err)
 		}
 		return access
 	}
-	valid := jwt(time.Now().Add(2 * time.Hour))
-	if got := seen(t, login(valid)); got != "Bearer "+valid || refreshed.Load() != 0 {
+	valid := newJWT(time.Now().Add(2 * time.Hour))
+	if got := sentAuthorization(t, login(valid)); got != "Bearer "+valid || refreshed.Load() != 0 {
 		t.Errorf("the server saw %q, %d were refreshed", got, refreshed.Load())
 	}
 	// The same client at the same cluster, with another token: a changed kubeconfig.
-	if got := seen(t, login(jwt(time.Now().Add(-time.Hour)))); got != "Bearer "+fresh || refreshed.Load() != 1 {
+	if got := sentAuthorization(t, login(newJWT(time.Now().Add(-time.Hour)))); got != "Bearer "+fresh ||
+		refreshed.Load() != 1 {
 		t.Errorf("the server saw %q, %d were refreshed", got, refreshed.Load())
 	}
-	refuse.Store(true)
+	reject.Store(true)
 	access := login("")
 	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server, nil)
 	if err != nil {

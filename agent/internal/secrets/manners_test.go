@@ -17,7 +17,7 @@ import (
 // These servers stand in for a Vault: a single real one neither redirects nor limits rates.
 
 // standIn is a Vault behind TLS that answers each request with handler, and a reader that logs in with a token.
-func standIn(t *testing.T, handler http.HandlerFunc) *Reader {
+func newFakeVaultReader(t *testing.T, handler http.HandlerFunc) *Reader {
 	t.Helper()
 	s := httptest.NewTLSServer(handler)
 	t.Cleanup(s.Close)
@@ -45,14 +45,14 @@ func vaultReference(t *testing.T) Reference {
 
 // Vault's client (github.com/hashicorp/vault/api v1.23.0, client.go) follows one redirect by itself, and none from
 // https to http.
-func TestTheTokenOfVaultDoesNotFollowARedirectToPlainHTTP(t *testing.T) {
+func TestVault_RejectsRedirectToHTTP(t *testing.T) {
 	var leaked atomic.Value
 	plain := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		leaked.Store(r.Header.Get("X-Vault-Token"))
 		http.NotFound(w, r)
 	}))
 	defer plain.Close()
-	r := standIn(t, func(w http.ResponseWriter, r *http.Request) {
+	r := newFakeVaultReader(t, func(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, plain.URL+r.URL.Path, http.StatusTemporaryRedirect)
 	})
 	_, err := r.Read(t.Context(), vaultReference(t))
@@ -64,29 +64,29 @@ func TestTheTokenOfVaultDoesNotFollowARedirectToPlainHTTP(t *testing.T) {
 	}
 }
 
-func TestAVaultThatLimitsRatesIsAskedAgainWhenItSays(t *testing.T) {
+func TestVault_HonorsRetryAfter(t *testing.T) {
 	var first atomic.Int64
-	var pause atomic.Int64
-	r := standIn(t, func(w http.ResponseWriter, _ *http.Request) {
+	var delay atomic.Int64
+	r := newFakeVaultReader(t, func(w http.ResponseWriter, _ *http.Request) {
 		now := time.Now().UnixNano()
 		if first.CompareAndSwap(0, now) {
 			w.Header().Set("Retry-After", "3")
 			http.Error(w, `{"errors": ["rate limit quota exceeded"]}`, http.StatusTooManyRequests)
 			return
 		}
-		pause.CompareAndSwap(0, now-first.Load())
+		delay.CompareAndSwap(0, now-first.Load())
 		http.Error(w, `{"errors": []}`, http.StatusNotFound)
 	})
 	if _, err := r.Read(t.Context(), vaultReference(t)); err == nil {
 		t.Error("reading a missing secret succeeded")
 	}
-	if waited := time.Duration(pause.Load()); waited < 2900*time.Millisecond {
+	if waited := time.Duration(delay.Load()); waited < 2900*time.Millisecond {
 		t.Errorf("retried after %s, want 3s", waited)
 	}
 }
 
-func TestASecretThatIsTooLargeIsNotRead(t *testing.T) {
-	r := standIn(t, func(w http.ResponseWriter, _ *http.Request) {
+func TestVault_RejectsOversizedSecret(t *testing.T) {
+	r := newFakeVaultReader(t, func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, `{"data":{"data":{"k":"`)
 		for range 10 * limits.SecretBytes / 1024 {
 			if _, err := io.WriteString(w, strings.Repeat("x", 1024)); err != nil {

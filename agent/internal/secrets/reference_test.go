@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestReferencesAreReadInAnyOrder(t *testing.T) {
+func TestParse_AcceptsParametersInAnyOrder(t *testing.T) {
 	for text, want := range map[string]string{
 		"encrypted:vault!e:secret!p:spinnaker/kubernetes!k:config":             "encrypted:vault!e:secret!p:spinnaker/kubernetes!k:config",
 		" encryptedFile:vault!k:config!b:true!n:kubernetes!e:secret\n":         "encryptedFile:vault!e:secret!p:kubernetes!k:config!b:true",
@@ -18,14 +18,14 @@ func TestReferencesAreReadInAnyOrder(t *testing.T) {
 		if err != nil || r.String() != want || r.File != strings.Contains(text, "File") {
 			t.Errorf("%s: %s %v", text, r, err)
 		}
-		again, err := Parse(r.String())
-		if err != nil || again.String() != want {
+		reparsed, err := Parse(r.String())
+		if err != nil || reparsed.String() != want {
 			t.Errorf("%s does not round-trip: %v", r, err)
 		}
 	}
 }
 
-func TestReferencesThatAreNotUnderstoodAreRefusedByName(t *testing.T) {
+func TestParse_RejectsInvalidReferences(t *testing.T) {
 	for text, want := range map[string]string{
 		"encrypted:valut!e:x":                          `unknown secret engine "valut"; supported engines are gcs, k8s, s3, secrets-manager, vault`,
 		"encrypted:vault!e:secret!k:x":                 `parameter "p" (secret path) is missing`,
@@ -52,8 +52,8 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := Parse(r.String())
-		if err != nil || again.String() != r.String() {
+		reparsed, err := Parse(r.String())
+		if err != nil || reparsed.String() != r.String() {
 			t.Errorf("%q is shown as %q: %v", text, r, err)
 		}
 	})

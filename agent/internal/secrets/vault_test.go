@@ -44,70 +44,70 @@ func TestMain(m *testing.M) {
 }
 
 // server is a real Vault, and what it was asked.
-type server struct {
+type vaultFixture struct {
 	*testenv.VaultServer
 
 	t     *testing.T
-	front *httptest.Server
+	proxy *httptest.Server
 
-	mu     sync.Mutex
-	asked  map[string]int
-	header http.Header
-	away   bool
+	mu            sync.Mutex
+	requestCounts map[string]int
+	lastHeader    http.Header
+	unavailable   bool
 }
 
 // newServer starts a Vault behind a proxy that counts requests and can be away.
-func newServer(t *testing.T) *server {
+func newVaultFixture(t *testing.T) *vaultFixture {
 	t.Helper()
-	s := &server{VaultServer: testenv.Vault(t), t: t, asked: map[string]int{}}
-	behind, err := url.Parse(s.URL)
+	s := &vaultFixture{VaultServer: testenv.Vault(t), t: t, requestCounts: map[string]int{}}
+	target, err := url.Parse(s.URL)
 	if err != nil {
 		t.Fatal(err)
 	}
-	proxy := httputil.NewSingleHostReverseProxy(behind)
-	s.front = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	proxy := httputil.NewSingleHostReverseProxy(target)
+	s.proxy = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.mu.Lock()
-		s.asked[r.URL.Path]++
-		s.header = r.Header.Clone()
-		away := s.away
+		s.requestCounts[r.URL.Path]++
+		s.lastHeader = r.Header.Clone()
+		unavailable := s.unavailable
 		s.mu.Unlock()
-		if away {
+		if unavailable {
 			panic(http.ErrAbortHandler)
 		}
 		proxy.ServeHTTP(w, r)
 	}))
-	t.Cleanup(s.front.Close)
+	t.Cleanup(s.proxy.Close)
 	return s
 }
 
-func (s *server) count(path string) int {
+func (s *vaultFixture) requestCount(path string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.asked["/v1/"+path]
+	return s.requestCounts["/v1/"+path]
 }
 
-func (s *server) setAway(away bool) {
+func (s *vaultFixture) setUnavailable(unavailable bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.away = away
+	s.unavailable = unavailable
 }
 
-func (s *server) call(method, path string, body any) map[string]any {
+func (s *vaultFixture) call(method, path string, body any) map[string]any {
 	s.t.Helper()
-	said, err := s.Call(s.t.Context(), method, path, body)
+	response, err := s.Call(s.t.Context(), method, path, body)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return said
+	return response
 }
 
 // put writes a secret to the kv engine of version 2.
-func (s *server) put(path, key, value string) {
+func (s *vaultFixture) putSecret(path, key, value string) {
 	s.t.Helper()
 	s.call("POST", "secret/data/"+path, map[string]any{"data": map[string]any{key: value}})
 }
 
-func (s *server) root() string {
+func (s *vaultFixture) rootToken() string {
 	s.t.Helper()
 	content, err := os.ReadFile(s.TokenFile)
 	if err != nil {
@@ -117,9 +117,9 @@ func (s *server) root() string {
 }
 
 // reader reads with a login, until the test ends.
-func (s *server) reader(login Login, edit func(*Vault)) *Reader {
+func (s *vaultFixture) startReader(login Login, edit func(*Vault)) *Reader {
 	s.t.Helper()
-	v := Vault{URL: s.front.URL, NoProxy: true, Login: login}
+	v := Vault{URL: s.proxy.URL, NoProxy: true, Login: login}
 	if edit != nil {
 		edit(&v)
 	}
@@ -128,20 +128,20 @@ func (s *server) reader(login Login, edit func(*Vault)) *Reader {
 		s.t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(s.t.Context()))
-	var running sync.WaitGroup
-	running.Go(func() { r.Run(ctx) })
-	s.t.Cleanup(func() { stop(); running.Wait() })
+	var wg sync.WaitGroup
+	wg.Go(func() { r.Run(ctx) })
+	s.t.Cleanup(func() { stop(); wg.Wait() })
 	return r
 }
 
 // policy lets whoever has it read everything of secret/ and kv1/.
-func (s *server) policy() {
+func (s *vaultFixture) createReadPolicy() {
 	s.t.Helper()
 	s.call("PUT", "sys/policies/acl/agent",
 		map[string]any{"policy": `path "secret/data/*" { capabilities = ["read"] } path "kv1/*" { capabilities = ["read"] }`})
 }
 
-func ref(t *testing.T, text string) Reference {
+func mustParse(t *testing.T, text string) Reference {
 	t.Helper()
 	r, err := Parse(text)
 	if err != nil {
@@ -150,29 +150,29 @@ func ref(t *testing.T, text string) Reference {
 	return r
 }
 
-func (s *server) reads(r *Reader, reference, want string) {
+func (s *vaultFixture) assertRead(r *Reader, reference, want string) {
 	s.t.Helper()
-	got, err := r.Read(s.t.Context(), ref(s.t, reference))
+	got, err := r.Read(s.t.Context(), mustParse(s.t, reference))
 	if err != nil || string(got) != want {
 		s.t.Errorf("%s: %q %v, want %q", reference, got, err, want)
 	}
 }
 
-func TestBothVersionsOfKV(t *testing.T) {
-	s := newServer(t)
+func TestVault_ReadsBothKVVersions(t *testing.T) {
+	s := newVaultFixture(t)
 	s.call("POST", "sys/mounts/kv1", map[string]any{"type": "kv", "options": map[string]string{"version": "1"}})
 	s.call("POST", "kv1/a/b", map[string]any{"config": "of one", "number": 7})
-	s.put("a/b", "config", "of two")
-	s.put("coded", "config", "b2Yg\ndHdv")
-	r := s.reader(Login{Method: MethodToken, Secret: s.root()}, nil)
+	s.putSecret("a/b", "config", "of two")
+	s.putSecret("coded", "config", "b2Yg\ndHdv")
+	r := s.startReader(Login{Method: MethodToken, Secret: s.rootToken()}, nil)
 	for range 2 {
-		s.reads(r, "encrypted:vault!e:kv1!p:a/b!k:config", "of one")
-		s.reads(r, "encrypted:vault!e:kv1!p:a/b!k:number", "7")
-		s.reads(r, "encryptedFile:vault!e:secret!p:a/b!k:config", "of two")
-		s.reads(r, "encryptedFile:vault!e:secret!p:data/a/b!k:config", "of two")
-		s.reads(r, "encryptedFile:vault!e:secret!p:coded!k:config!b:true", "of two")
+		s.assertRead(r, "encrypted:vault!e:kv1!p:a/b!k:config", "of one")
+		s.assertRead(r, "encrypted:vault!e:kv1!p:a/b!k:number", "7")
+		s.assertRead(r, "encryptedFile:vault!e:secret!p:a/b!k:config", "of two")
+		s.assertRead(r, "encryptedFile:vault!e:secret!p:data/a/b!k:config", "of two")
+		s.assertRead(r, "encryptedFile:vault!e:secret!p:coded!k:config!b:true", "of two")
 	}
-	if n := s.count("sys/internal/ui/mounts/secret"); n != 1 {
+	if n := s.requestCount("sys/internal/ui/mounts/secret"); n != 1 {
 		t.Errorf("the engine's version was asked for %d times", n)
 	}
 	s.call("DELETE", "secret/data/a/b", nil)
@@ -184,17 +184,17 @@ func TestBothVersionsOfKV(t *testing.T) {
 		"encrypted:vault!e:nomount!p:a/b!k:other":     "vault returned HTTP 403", // it does not say what there is not
 		"encrypted:vault!e:kv1!p:a/b!k:config!b:true": "not valid base64",
 	} {
-		if _, err := r.Read(t.Context(), ref(t, reference)); err == nil || !strings.Contains(err.Error(), want) ||
+		if _, err := r.Read(t.Context(), mustParse(t, reference)); err == nil || !strings.Contains(err.Error(), want) ||
 			strings.Contains(err.Error(), "of one") {
 			t.Errorf("%s: %v, want %s", reference, err, want)
 		}
 	}
 }
 
-func TestEveryMethodLogsInOnceAndReads(t *testing.T) {
-	s := newServer(t)
-	s.policy()
-	s.put("x", "k", "value")
+func TestVault_LogsInOnceWithEachMethod(t *testing.T) {
+	s := newVaultFixture(t)
+	s.createReadPolicy()
+	s.putSecret("x", "k", "value")
 	s.call("POST", "sys/auth/userpass", map[string]any{"type": "userpass"})
 	s.call("POST", "sys/auth/people", map[string]any{"type": "userpass"})
 	for _, mount := range []string{"userpass", "people"} {
@@ -205,7 +205,7 @@ func TestEveryMethodLogsInOnceAndReads(t *testing.T) {
 	s.call("POST", "auth/approle/role/agent", map[string]any{"policies": "agent"})
 	role := s.call("GET", "auth/approle/role/agent/role-id", nil)["data"].(map[string]any)["role_id"].(string)
 	secret := s.call("POST", "auth/approle/role/agent/secret-id", nil)["data"].(map[string]any)["secret_id"].(string)
-	given := s.call("POST", "auth/token/create", map[string]any{"policies": []string{"agent"},
+	clientToken := s.call("POST", "auth/token/create", map[string]any{"policies": []string{"agent"},
 		"ttl": "1h"})["auth"].(map[string]any)["client_token"].(string)
 	file := func(content string) string {
 		path := filepath.Join(t.TempDir(), "f")
@@ -215,39 +215,39 @@ func TestEveryMethodLogsInOnceAndReads(t *testing.T) {
 		return path
 	}
 	for name, login := range map[string]Login{
-		"token":           {Method: MethodToken, Secret: given},
-		"token in a file": {Method: MethodToken, TokenFile: file(given)},
+		"token":           {Method: MethodToken, Secret: clientToken},
+		"token in a file": {Method: MethodToken, TokenFile: file(clientToken)},
 		"userpass":        {Method: MethodUserpass, Username: "agent", Secret: "pass of userpass"},
 		"userpass elsewhere": {Method: MethodUserpass, Username: "agent", SecretFile: file("pass of people"),
 			Mount: "people"},
 		"approle":           {Method: MethodAppRole, RoleID: role, Secret: secret},
 		"approle with file": {Method: MethodAppRole, RoleID: role, SecretFile: file(secret)},
-		"kubernetes":        s.kubernetes(),
+		"kubernetes":        s.setUpKubernetesAuth(),
 	} {
 		t.Run(name, func(t *testing.T) {
-			before := s.logins()
-			r := s.reader(login, nil)
+			before := s.loginCount()
+			r := s.startReader(login, nil)
 			for range 3 {
-				s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "value")
+				s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
 			}
-			if n := s.logins() - before; n != 1 {
+			if n := s.loginCount() - before; n != 1 {
 				t.Errorf("logged in %d times", n)
 			}
 		})
 	}
-	if _, err := s.reader(Login{Method: MethodUserpass, Username: "agent", Secret: "wrong-password"},
-		nil).Read(t.Context(), ref(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil ||
+	if _, err := s.startReader(Login{Method: MethodUserpass, Username: "agent", Secret: "wrong-password"},
+		nil).Read(t.Context(), mustParse(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil ||
 		!strings.Contains(err.Error(), "log in to Vault (USERPASS): vault returned HTTP 400: invalid username or password") ||
 		strings.Contains(err.Error(), "wrong-password") {
 		t.Error(err)
 	}
 }
 
-func (s *server) logins() int {
+func (s *vaultFixture) loginCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := 0
-	for path, count := range s.asked {
+	for path, count := range s.requestCounts {
 		if strings.Contains(path, "/login") || strings.HasSuffix(path, "/lookup-self") {
 			n += count
 		}
@@ -256,10 +256,11 @@ func (s *server) logins() int {
 }
 
 // kubernetes lets a service account of a real cluster log in.
-func (s *server) kubernetes() Login {
+func (s *vaultFixture) setUpKubernetesAuth() Login {
 	t := s.t
-	config, client := cluster(t)
-	reviewer, agent := serviceAccount(t, client, "vault-reviewer"), serviceAccount(t, client, "vault-agent")
+	config, client := testCluster(t)
+	reviewer, agent := newServiceAccountToken(t, client, "vault-reviewer"), newServiceAccountToken(t, client,
+		"vault-agent")
 	_, err := client.RbacV1().ClusterRoleBindings().Create(t.Context(), &rbacv1.ClusterRoleBinding{
 		ObjectMeta: metav1.ObjectMeta{GenerateName: "vault-reviewer-"},
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "system:auth-delegator"},
@@ -281,7 +282,7 @@ func (s *server) kubernetes() Login {
 	return Login{Method: MethodKubernetes, Role: "fairlead", TokenFile: file}
 }
 
-func cluster(t *testing.T) (*rest.Config, *kubernetes.Clientset) {
+func testCluster(t *testing.T) (*rest.Config, *kubernetes.Clientset) {
 	t.Helper()
 	config, err := clientcmd.BuildConfigFromFlags("", testenv.Kube(t).Kubeconfig)
 	if err != nil {
@@ -297,7 +298,7 @@ func cluster(t *testing.T) (*rest.Config, *kubernetes.Clientset) {
 	return config, client
 }
 
-func serviceAccount(t *testing.T, client *kubernetes.Clientset, name string) string {
+func newServiceAccountToken(t *testing.T, client *kubernetes.Clientset, name string) string {
 	t.Helper()
 	if _, err := client.CoreV1().ServiceAccounts("default").Create(t.Context(),
 		&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{}); err != nil {
@@ -311,55 +312,55 @@ func serviceAccount(t *testing.T, client *kubernetes.Clientset, name string) str
 	return token.Status.Token
 }
 
-func TestTokensAreRenewedAndReplacedAtTheEndOfTheirLife(t *testing.T) {
-	s := newServer(t)
-	s.policy()
-	s.put("x", "k", "value")
+func TestVault_RenewsAndReplacesTokens(t *testing.T) {
+	s := newVaultFixture(t)
+	s.createReadPolicy()
+	s.putSecret("x", "k", "value")
 	s.call("POST", "sys/auth/userpass", map[string]any{"type": "userpass"})
 	s.call("POST", "auth/userpass/users/agent", map[string]any{"password": "p", "token_policies": "agent",
 		"token_ttl": "2s", "token_max_ttl": "5s"})
-	r := s.reader(Login{Method: MethodUserpass, Username: "agent", Secret: "p"}, nil)
-	s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "value")
+	r := s.startReader(Login{Method: MethodUserpass, Username: "agent", Secret: "p"}, nil)
+	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
 	must.Eventually(t, 30*time.Second, "the token was renewed twice", func() bool {
-		return s.count("auth/token/renew-self") >= 2
+		return s.requestCount("auth/token/renew-self") >= 2
 	})
 	must.Eventually(t, 30*time.Second, "the agent has logged in again", func() bool {
-		return s.count("auth/userpass/login/agent") >= 2
+		return s.requestCount("auth/userpass/login/agent") >= 2
 	})
-	s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "value")
+	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
 }
 
-func TestATokenThatWasRevokedIsReplacedAtOnce(t *testing.T) {
-	s := newServer(t)
-	s.policy()
-	s.put("x", "k", "value")
+func TestVault_ReplacesRevokedToken(t *testing.T) {
+	s := newVaultFixture(t)
+	s.createReadPolicy()
+	s.putSecret("x", "k", "value")
 	s.call("POST", "sys/auth/userpass", map[string]any{"type": "userpass"})
 	s.call("POST", "auth/userpass/users/agent", map[string]any{"password": "p", "token_policies": "agent"})
-	r := s.reader(Login{Method: MethodUserpass, Username: "agent", Secret: "p"}, nil)
-	s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "value")
+	r := s.startReader(Login{Method: MethodUserpass, Username: "agent", Secret: "p"}, nil)
+	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
 	s.call("POST", "sys/leases/revoke-prefix/auth/userpass/login/agent", nil)
-	s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "value")
-	if n := s.count("auth/userpass/login/agent"); n != 2 {
+	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
+	if n := s.requestCount("auth/userpass/login/agent"); n != 2 {
 		t.Errorf("logged in %d times", n)
 	}
 }
 
-func TestASecretThatMayNotBeReadCostsNoLoginEachTime(t *testing.T) {
-	s := newServer(t)
-	s.policy()
-	s.put("x", "k", "value")
+func TestVault_KeepsTokenOnPermissionDenied(t *testing.T) {
+	s := newVaultFixture(t)
+	s.createReadPolicy()
+	s.putSecret("x", "k", "value")
 	s.call("POST", "sys/mounts/other", map[string]any{"type": "kv", "options": map[string]any{"version": "2"}})
 	s.call("POST", "sys/auth/userpass", map[string]any{"type": "userpass"})
 	s.call("POST", "auth/userpass/users/agent", map[string]any{"password": "p", "token_policies": "agent"})
-	r := s.reader(Login{Method: MethodUserpass, Username: "agent", Secret: "p"}, nil)
+	r := s.startReader(Login{Method: MethodUserpass, Username: "agent", Secret: "p"}, nil)
 	for range 5 {
-		s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "value")
-		if _, err := r.Read(t.Context(), ref(t, "encrypted:vault!e:other!p:x!k:k")); err == nil ||
+		s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
+		if _, err := r.Read(t.Context(), mustParse(t, "encrypted:vault!e:other!p:x!k:k")); err == nil ||
 			!strings.Contains(err.Error(), "vault returned HTTP 403") {
 			t.Error(err)
 		}
 	}
-	if n := s.count("auth/userpass/login/agent"); n != 1 {
+	if n := s.requestCount("auth/userpass/login/agent"); n != 1 {
 		t.Errorf("logged in %d times", n)
 	}
 	// Its role gets the right, and the token is old enough.
@@ -369,47 +370,50 @@ func TestASecretThatMayNotBeReadCostsNoLoginEachTime(t *testing.T) {
 	r.vault.mu.Lock()
 	r.vault.token.issuedAt = time.Now().Add(-policyRefreshInterval)
 	r.vault.mu.Unlock()
-	s.reads(r, "encrypted:vault!e:other!p:x!k:k", "another")
-	if n := s.count("auth/token/revoke-self"); n != 1 {
+	s.assertRead(r, "encrypted:vault!e:other!p:x!k:k", "another")
+	if n := s.requestCount("auth/token/revoke-self"); n != 1 {
 		t.Errorf("%d tokens were revoked", n)
 	}
 }
 
-func TestARotatedSecretIsReadAndAVaultThatIsAwayIsAnError(t *testing.T) {
-	s := newServer(t)
-	s.put("x", "k", "one")
-	r := s.reader(Login{Method: MethodToken, Secret: s.root()}, nil)
-	s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "one")
-	s.put("x", "k", "two")
-	s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "two")
-	s.setAway(true)
-	if got, err := r.Read(t.Context(), ref(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil {
+func TestVault_ReadsRotatedSecretAndReportsOutage(t *testing.T) {
+	s := newVaultFixture(t)
+	s.putSecret("x", "k", "one")
+	r := s.startReader(Login{Method: MethodToken, Secret: s.rootToken()}, nil)
+	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "one")
+	s.putSecret("x", "k", "two")
+	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "two")
+	s.setUnavailable(true)
+	if got, err := r.Read(t.Context(), mustParse(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil {
 		t.Errorf("read %q while Vault is unavailable", got)
 	}
-	s.setAway(false)
-	s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "two")
+	s.setUnavailable(false)
+	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "two")
 }
 
-func TestVaultIsRecognisedByItsCA(t *testing.T) {
-	s := newServer(t)
-	s.put("x", "k", "value")
-	with := func(tls VaultTLS) *Reader {
-		return s.reader(Login{Method: MethodToken, Secret: s.root()}, func(v *Vault) { v.URL, v.TLS = s.TLSURL, tls })
+func TestVault_VerifiesServerCertificate(t *testing.T) {
+	s := newVaultFixture(t)
+	s.putSecret("x", "k", "value")
+	readerWith := func(tls VaultTLS) *Reader {
+		return s.startReader(Login{Method: MethodToken, Secret: s.rootToken()}, func(v *Vault) {
+			v.URL, v.TLS = s.TLSURL, tls
+		})
 	}
-	s.reads(with(VaultTLS{CAFile: s.CAFile}), "encrypted:vault!e:secret!p:x!k:k", "value")
-	s.reads(with(VaultTLS{CAFile: s.CAFile, ServerName: "localhost"}), "encrypted:vault!e:secret!p:x!k:k", "value")
-	s.reads(with(VaultTLS{InsecureSkipVerify: true}), "encrypted:vault!e:secret!p:x!k:k", "value")
+	s.assertRead(readerWith(VaultTLS{CAFile: s.CAFile}), "encrypted:vault!e:secret!p:x!k:k", "value")
+	s.assertRead(readerWith(VaultTLS{CAFile: s.CAFile, ServerName: "localhost"}), "encrypted:vault!e:secret!p:x!k:k",
+		"value")
+	s.assertRead(readerWith(VaultTLS{InsecureSkipVerify: true}), "encrypted:vault!e:secret!p:x!k:k", "value")
 	for _, tls := range []VaultTLS{{}, {CAFile: s.CAFile, ServerName: "other.example.com"}} {
-		if _, err := with(tls).Read(t.Context(), ref(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil ||
+		if _, err := readerWith(tls).Read(t.Context(), mustParse(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil ||
 			!strings.Contains(err.Error(), "certificate") {
 			t.Errorf("%+v: %v", tls, err)
 		}
 	}
 }
 
-func TestCertificatesOfVaultThatAreReplacedAreReadAnew(t *testing.T) {
-	s := newServer(t)
-	s.put("x", "k", "value")
+func TestVault_ReloadsCAFile(t *testing.T) {
+	s := newVaultFixture(t)
+	s.putSecret("x", "k", "value")
 	good, err := os.ReadFile(s.CAFile)
 	if err != nil {
 		t.Fatal(err)
@@ -421,21 +425,21 @@ func TestCertificatesOfVaultThatAreReplacedAreReadAnew(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	write(otherCA(t))
-	r := s.reader(Login{Method: MethodToken, Secret: s.root()}, func(v *Vault) {
+	write(unrelatedCA(t))
+	r := s.startReader(Login{Method: MethodToken, Secret: s.rootToken()}, func(v *Vault) {
 		v.URL, v.TLS = s.TLSURL, VaultTLS{CAFile: file}
 	})
-	if _, err := r.Read(t.Context(), ref(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil {
+	if _, err := r.Read(t.Context(), mustParse(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil {
 		t.Error("an unrelated CA was accepted")
 	}
 	write(good)
-	s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "value")
+	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
 	write([]byte("half a f"))
-	s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "value")
+	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
 }
 
 // otherCA is a certificate that has nothing to do with Vault.
-func otherCA(t *testing.T) []byte {
+func unrelatedCA(t *testing.T) []byte {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -450,22 +454,22 @@ func otherCA(t *testing.T) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-func TestTheNamespaceIsSent(t *testing.T) {
-	s := newServer(t)
-	s.put("x", "k", "value")
+func TestVault_SendsNamespace(t *testing.T) {
+	s := newVaultFixture(t)
+	s.putSecret("x", "k", "value")
 	t.Setenv("VAULT_NAMESPACE", "of the environment")
 	t.Setenv("VAULT_TOKEN", "of the environment")
-	r := s.reader(Login{Method: MethodToken, Secret: s.root()}, func(v *Vault) { v.Namespace = "admin/team" })
+	r := s.startReader(Login{Method: MethodToken, Secret: s.rootToken()}, func(v *Vault) { v.Namespace = "admin/team" })
 	// This Vault has no namespaces: what is sent is all that can be seen here.
-	s.reads(r, "encrypted:vault!e:secret!p:x!k:k", "value")
+	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if got := s.header.Get("X-Vault-Namespace"); strings.Trim(got, "/") != "admin/team" {
+	if got := s.lastHeader.Get("X-Vault-Namespace"); strings.Trim(got, "/") != "admin/team" {
 		t.Errorf("namespace %q", got)
 	}
 }
 
-func TestAVaultThatDoesNotAnswerEndsWithTheContext(t *testing.T) {
+func TestVault_HonorsCancellation(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -478,13 +482,13 @@ func TestAVaultThatDoesNotAnswerEndsWithTheContext(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancelCause(t.Context())
 	time.AfterFunc(50*time.Millisecond, func() { cancel(errors.New("enough")) })
-	if _, err := r.Read(ctx, ref(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil {
+	if _, err := r.Read(ctx, mustParse(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil {
 		t.Error("the read succeeded without a response")
 	}
 }
 
-func TestSecretsOfKubernetes(t *testing.T) {
-	config, client := cluster(t)
+func TestKubernetes_ReadsSecrets(t *testing.T) {
+	config, client := testCluster(t)
 	namespace := fmt.Sprintf("secrets-%d", time.Now().UnixNano())
 	if _, err := client.CoreV1().Namespaces().Create(t.Context(),
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, metav1.CreateOptions{}); err != nil {
@@ -495,35 +499,36 @@ func TestSecretsOfKubernetes(t *testing.T) {
 		metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	of := func(config *rest.Config, namespace string) *Reader {
+	readerFor := func(config *rest.Config, namespace string) *Reader {
 		r, err := New(Options{InCluster: func() (*rest.Config, string, error) { return config, namespace, nil }})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return r
 	}
-	for reference, in := range map[string]string{"encryptedFile:k8s!n:s!k:config": namespace,
+	for reference, podNamespace := range map[string]string{"encryptedFile:k8s!n:s!k:config": namespace,
 		"encrypted:k8s!ns:" + namespace + "!n:s!k:config": "default"} {
-		if got, err := of(config, in).Read(t.Context(), ref(t, reference)); err != nil || string(got) != "value" {
+		if got, err := readerFor(config, podNamespace).Read(t.Context(), mustParse(t, reference)); err != nil ||
+			string(got) != "value" {
 			t.Errorf("%s: %q %v", reference, got, err)
 		}
 	}
-	nobody := rest.AnonymousClientConfig(config)
-	nobody.BearerToken = serviceAccount(t, client, "secrets-nobody")
-	wrong := map[string]*Reader{
-		"encrypted:k8s!n:s!k:other":      of(config, namespace),
-		"encrypted:k8s!n:absent!k:other": of(config, namespace),
-		"encrypted:k8s!n:s!k:config":     of(nobody, namespace),
+	unauthorized := rest.AnonymousClientConfig(config)
+	unauthorized.BearerToken = newServiceAccountToken(t, client, "secrets-nobody")
+	failing := map[string]*Reader{
+		"encrypted:k8s!n:s!k:other":      readerFor(config, namespace),
+		"encrypted:k8s!n:absent!k:other": readerFor(config, namespace),
+		"encrypted:k8s!n:s!k:config":     readerFor(unauthorized, namespace),
 	}
-	for _, reference := range slices.Sorted(maps.Keys(wrong)) {
-		_, err := wrong[reference].Read(t.Context(), ref(t, reference))
+	for _, reference := range slices.Sorted(maps.Keys(failing)) {
+		_, err := failing[reference].Read(t.Context(), mustParse(t, reference))
 		if err == nil || strings.Contains(err.Error(), "value") {
 			t.Errorf("%s: %v", reference, err)
 		}
 		t.Log(err)
 	}
-	if _, err := wrong["encrypted:k8s!n:absent!k:other"].Read(t.Context(),
-		ref(t, "encrypted:k8s!n:absent!k:x")); !errors.Is(err, ErrNotFound) {
+	if _, err := failing["encrypted:k8s!n:absent!k:other"].Read(t.Context(),
+		mustParse(t, "encrypted:k8s!n:absent!k:x")); !errors.Is(err, ErrNotFound) {
 		t.Error(err)
 	}
 }
