@@ -21,8 +21,7 @@ import (
 	"github.com/fairlead/fairlead/internal/cloudexec"
 )
 
-// The providers are stand-ins that check what the real ones check: signatures, assertions, headers. The real ones
-// cannot be had in a test.
+// The real providers are not available in tests. The fakes check the same signatures, assertions and headers.
 
 const (
 	accessKeyID, secretAccessKey         = "AKIDTEST", "secret-key-of-the-test"
@@ -31,7 +30,7 @@ const (
 	webIdentityToken, webIdentityRoleARN = "web-identity-of-the-test", "arn:aws:iam::1:role/pod"
 )
 
-// keys are what the stand-ins of AWS know.
+// fakeAWSCredentials are the credentials that the fake AWS services accept.
 var fakeAWSCredentials = map[string]aws.Credentials{
 	accessKeyID:     {AccessKeyID: accessKeyID, SecretAccessKey: secretAccessKey},
 	roleAccessKeyID: {AccessKeyID: roleAccessKeyID, SecretAccessKey: roleSecretAccessKey, SessionToken: sessionToken},
@@ -44,7 +43,7 @@ func startServer(t *testing.T, handler http.HandlerFunc) string {
 	return s.URL
 }
 
-// environment is an AWS environment without anybody's files.
+// newTestCloud returns a Cloud with the given environment variables, isolated from the user's AWS configuration.
 func newTestCloud(t *testing.T, variables map[string]string) *Cloud {
 	t.Helper()
 	for name, value := range map[string]string{"AWS_CONFIG_FILE": "/nonexistent",
@@ -59,7 +58,7 @@ func newTestCloud(t *testing.T, variables map[string]string) *Cloud {
 	return New(nil)
 }
 
-// signedBy tells who signed a request, as AWS finds out: by signing it again.
+// verifySignature verifies a request as AWS does, by signing it again, and returns the access key ID.
 func verifySignature(t *testing.T, r *http.Request, body []byte, service, region string) string {
 	t.Helper()
 	authorization := r.Header.Get("Authorization")
@@ -72,7 +71,7 @@ func verifySignature(t *testing.T, r *http.Request, body []byte, service, region
 		t.Error(err)
 		return ""
 	}
-	// Whatever was sent, S3 signs the path with all but unreserved characters escaped, as the SDK does.
+	// Like the SDK, S3 signs the path with everything but unreserved characters escaped, regardless of how it was sent.
 	replica.URL.RawPath = httpbinding.EscapePath(r.URL.Path, false)
 	for _, name := range strings.Split(list, ";") {
 		if name != "host" && name != "content-length" {
@@ -96,7 +95,7 @@ func verifySignature(t *testing.T, r *http.Request, body []byte, service, region
 	return id
 }
 
-// eksCaller finds out whom an EKS token names, as EKS does by sending it to STS.
+// verifyEKSToken verifies an EKS token as STS would, and returns the access key ID.
 func verifyEKSToken(t *testing.T, token, cluster, region string) string {
 	t.Helper()
 	encoded, ok := strings.CutPrefix(token, "k8s-aws-v1.")
@@ -153,7 +152,7 @@ func TestEKSTokens_SignsForCluster(t *testing.T) {
 	if ttl := time.Until(token.Expires); ttl > 15*time.Minute || ttl < 5*time.Minute {
 		t.Errorf("the token is valid for %s", ttl)
 	}
-	// As aws-iam-authenticator v0.7.17 (pkg/token/token.go): neither the environment nor the machine names a region.
+	// Without a region, fall back to us-east-1, as aws-iam-authenticator v0.7.17 does (pkg/token/token.go).
 	if token, err := c.EKSTokens(EKS{Cluster: "prod"})(t.Context()); err != nil ||
 		verifyEKSToken(t, token.Value, "prod", "us-east-1") != accessKeyID {
 		t.Error(err)

@@ -32,12 +32,12 @@ func writeTempFile(t *testing.T, name, content string) string {
 	return file
 }
 
-// The agent has keys of its own. Each environment is that of another kubeconfig.
+// The agent has its own access key. Each test case has the environment of a different kubeconfig.
 func TestAWSCredentials_IsolatesKubeconfigEnvironments(t *testing.T) {
 	sts := startServer(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		form, _ := url.ParseQuery(string(body))
-		// The key says what was asked for.
+		// Encode the request in the access key ID.
 		identity := form.Get("WebIdentityToken") + "-" + form.Get("RoleArn")
 		_, _ = fmt.Fprintf(w, `<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/">
 			<AssumeRoleWithWebIdentityResult><Credentials><AccessKeyId>%s</AccessKeyId><SecretAccessKey>k</SecretAccessKey>
@@ -117,7 +117,7 @@ func TestAWSCredentials_EvictsIdleProviders(t *testing.T) {
 func TestGKETokens_UsesConfiguredAccount(t *testing.T) {
 	google := startServer(t, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		if r.URL.Path == "/token" { // a key file's
+		if r.URL.Path == "/token" { // The token endpoint of a key file.
 			_ = r.ParseForm()
 			claims, _ := base64.RawURLEncoding.DecodeString(strings.Split(r.PostForm.Get("assertion"), ".")[1])
 			var parsed struct{ Iss, Scope string }

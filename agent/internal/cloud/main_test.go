@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// TestMain keeps every test on this machine: what would ask a provider's own address finds nobody at a proxy on
+// TestMain keeps all requests on this machine, by routing requests for real providers to a closed proxy port on
 // loopback.
 func TestMain(m *testing.M) {
 	for name, value := range map[string]string{

@@ -28,8 +28,8 @@ func TestS3Object_SupportsSpecialCharacters(t *testing.T) {
 	}
 }
 
-// The right column is what the SDK's own resolvers answer (service/s3 v1.118.1, service/secretsmanager v1.53.0 and
-// service/sts v1.51.9, NewDefaultEndpointResolverV2).
+// The expected domains come from the SDK's resolvers (NewDefaultEndpointResolverV2 in service/s3 v1.118.1,
+// service/secretsmanager v1.53.0 and service/sts v1.51.9).
 func TestAWSServiceURL_SupportsAllPartitions(t *testing.T) {
 	c := newTestCloud(t, nil)
 	for region, domain := range map[string]string{

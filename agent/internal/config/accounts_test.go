@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// notes are those of a configuration, one a line.
+// noteLines returns a configuration's notes as strings.
 func noteLines(c *Config) (lines []string) {
 	for _, n := range c.Notes {
 		lines = append(lines, n.String())
@@ -82,9 +82,9 @@ func TestAccounts_AllowsDuplicateKeyWithSameValue(t *testing.T) {
 	}
 }
 
-// The keys are those of Halyard's KubernetesAccount (1.0 to the last release), of Clouddriver's
-// KubernetesConfigurationProperties since 2017 and of its KubernetesAccountProperties.ManagedAccount to 2026.3, with
-// the two that streaming caching is to add.
+// The keys come from Halyard's KubernetesAccount (1.0 to the last release), Clouddriver's
+// KubernetesConfigurationProperties (since 2017) and its KubernetesAccountProperties.ManagedAccount (up to 2026.3),
+// plus two keys that are planned for streaming caching.
 func TestAccounts_NotesKeysOfOtherReleases(t *testing.T) {
 	c := newFixture(t).mustLoad(`kubernetes:
   accounts:

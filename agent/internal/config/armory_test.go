@@ -11,12 +11,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// minimal is what every file of the Armory Scale Agent has.
+// minimalArmoryConfig has the settings that every Armory Scale Agent file contains.
 const minimalArmoryConfig = "clouddriver: {grpc: 'spin-clouddriver-grpc:9091', insecure: true}\nkubernetes: {accounts: [{name: prod-eu, serviceAccount: true}]}\n"
 
 var testPin = "sha256:" + strings.Repeat("a", 64)
 
-// inPod loads armory-agent.yml from where the Armory Scale Agent had it, with nothing but what surrounds it.
+// loadInPod loads armory-agent.yml from the Armory Scale Agent's default location, without --config.
 func (e *fixture) loadInPod(content string) (*Config, error) {
 	e.t.Helper()
 	if content != "" {
@@ -73,7 +73,7 @@ func TestLoad_ConfiguredIdentityOverridesMounted(t *testing.T) {
 	if token, _ := c.Clouddriver.Token.Token(); token.Reveal() != "flt_own" || c.Clouddriver.TLS.Pin != other {
 		t.Error(token.Reveal(), c.Clouddriver.TLS)
 	}
-	// A bearer token of the Armory Scale Agent was for what stands between, and still is.
+	// As in the Armory Scale Agent, a token that Fairlead did not issue is for a proxy.
 	c, err = e.loadInPod("clouddriver: {auth: {token: of-the-proxy}}")
 	if err != nil {
 		t.Fatal(err)
@@ -114,7 +114,7 @@ func TestLoad_EnvTokenOverridesClientCert(t *testing.T) {
 		c.Clouddriver.Identity != (Identity{}) || len(c.Notes) != 1 || !c.Notes[0].Warning {
 		t.Error(c.Clouddriver, c.Notes, err)
 	}
-	// The certificate might have been proven without TLS; the token must not travel so.
+	// The certificate could be proven without TLS, but the token must not be sent that way.
 	c = newFixture(t).mustLoad("clouddriver: {insecure: true, tls: {clientCertFile: /c.pem, pin: '" + testPin + "'}}")
 	if c.Clouddriver.Insecure {
 		t.Error("the enrollment token would be sent in plaintext")
@@ -147,7 +147,7 @@ func TestLoad_SkipsBlankEntries(t *testing.T) {
 	if !regexp.MustCompile(`ignoring the empty entry at .*yml:7\b`).MatchString(strings.Join(noteLines(c), "\n")) {
 		t.Error(noteLines(c))
 	}
-	// Nothing but such entries is no word about accounts: those that an agent has do not leave because of it.
+	// A list with only blank entries counts as unset, so it does not remove the agent's accounts.
 	if c := newFixture(t).mustLoad("kubernetes: {accounts: [{name: }]}"); c.AccountsGiven || len(c.Refused) > 0 {
 		t.Errorf("%+v", c)
 	}
@@ -196,7 +196,7 @@ func TestLoad_DerivesZoneForArmoryFile(t *testing.T) {
 		{"armory-agent.yml", "zoneId: eu", "spin-agent-7d9f8c6b5d-x2x4z", "eu"},
 		{"armory-agent.yml", "", "spin-agent-0", ""},
 		{"armory-agent.yml", "", "", ""},
-		// What 0.1.0 installed shares its accounts by identity, and goes on with that.
+		// Agents installed by 0.1.0 are grouped by identity, and must stay that way.
 		{"fairlead-agent.yml", "", "fairlead-agent-7d9f8c6b5d-x2x4z", ""},
 	} {
 		e := newFixture(t)

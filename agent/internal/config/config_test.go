@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// environment is a place for files and variables.
+// fixture provides a temporary root directory and environment variables.
 type fixture struct {
 	t         *testing.T
 	root      string
@@ -41,7 +41,7 @@ func (e *fixture) writeFile(name, content string) string {
 
 func (e *fixture) getenv(name string) string { return e.variables[name] }
 
-// load reads content as the explicit file.
+// load loads content as if it were passed with --config.
 func (e *fixture) load(content string) (*Config, error) {
 	e.t.Helper()
 	e.writeFile("kubeconfig", "")
@@ -163,8 +163,7 @@ zoneId: zone
 	}
 }
 
-// everyKey is each key that the Armory Scale Agent's documentation and Clouddriver's accounts have, with a value that
-// asks for nothing special.
+// sampleConfig returns a configuration that sets the known keys to placeholder values.
 func sampleConfig(known map[string]keySpec, inAccount bool) map[string]any {
 	content := map[string]any{}
 	for name, k := range known {
@@ -228,7 +227,7 @@ func TestParseTree_AcceptsAllKnownKeys(t *testing.T) {
 	}
 }
 
-// documented are the keys of the Armory Scale Agent's tables and of Clouddriver's ManagedAccount.
+// documentedKeys lists the keys from the Armory Scale Agent's documentation and from Clouddriver's ManagedAccount.
 const documentedKeys = `clouddriver.grpc clouddriver.insecure clouddriver.tls.serverName clouddriver.tls.insecureSkipVerify clouddriver.tls.clientCertFile
 clouddriver.tls.clientKeyFile clouddriver.tls.clientKeyFilePassword clouddriver.tls.clientKeyPassword clouddriver.tls.cacertFile clouddriver.auth.token
 clouddriver.auth.tokenCommand.command clouddriver.auth.tokenCommand.args clouddriver.auth.tokenCommand.format clouddriver.auth.tokenCommand.refreshIntervalSeconds
@@ -294,7 +293,7 @@ func TestLoad_RejectsInvalidFiles(t *testing.T) {
 		{"clouddriver: {tls: {pin: ' , '}}", `clouddriver.tls.pin: invalid value " , ": must be sha256: followed by 64 hexadecimal digits`},
 		{"clouddriver: {insecure: true, auth: {plaintext: true}, tls: {cacertFile: /f}}",
 			`clouddriver.insecure: true disables TLS and conflicts with clouddriver.tls`},
-		{"clouddriver: {auth: {tokenFile: /nonexistent/token}}\n", ""}, // the environment's token wins
+		{"clouddriver: {auth: {tokenFile: /nonexistent/token}}\n", ""}, // The token from the environment takes precedence.
 		{"clouddriver: {backoff: {baseDelay: 1}}", `clouddriver.backoff.baseDelay: invalid value 1: must be at least 1000000 nanoseconds`},
 		{"clouddriver: {backoff: {jitter: 2}}", `clouddriver.backoff.jitter: invalid value 2: must be between 0 and 1`},
 		{"clouddriver: {backoff: {multiplier: .nan}}", `clouddriver.backoff.multiplier: expected a number, got ".nan"`},
@@ -520,7 +519,7 @@ func TestLoad_RequiresExplicitPlaintext(t *testing.T) {
 		"tls: {cacertFile: /ca.pem}": false,
 		"auth: {serviceAccountTokenFile: ROOT/token}":                  false,
 		"auth: {plaintext: true, serviceAccountTokenFile: ROOT/token}": true,
-		// A certificate is proven inside the stream: no secret travels.
+		// The certificate is proven inside the stream, so no secret is sent.
 		pin + ", clientCertFile: /c, clientKeyFile: /k}": true,
 	} {
 		e := newFixture(t)

@@ -28,7 +28,7 @@ const pageHeader = "# Agent configuration\n\n" +
 	"        - name: prod-eu\n" +
 	"          serviceAccount: true\n"
 
-// groups are the tables of the page, each with the keys that begin so; a key is in the first one that fits.
+// pageSections are the tables of the page. A key belongs to the first section whose prefix matches.
 var pageSections = []struct{ title, prefix, note string }{
 	{"Bridges: `clouddriver`", "clouddriver.", ""},
 	{"Accounts: `kubernetes.accounts`", "kubernetes.accounts[].", "These settings apply to each account and have the same meaning as in Clouddriver."},
@@ -88,7 +88,7 @@ func TestConfigurationPage_IsUpToDate(t *testing.T) {
 	}
 }
 
-// leaves calls do for each key that has a value of its own, in order.
+// walkLeafKeys calls visit for each leaf key, in sorted order.
 func walkLeafKeys(path string, all map[string]keySpec, visit func(string, keySpec)) {
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		k, full := all[name], path+name

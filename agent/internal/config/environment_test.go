@@ -17,7 +17,7 @@ func TestEnvironment_OverridesFiles(t *testing.T) {
 		"FAIRLEAD_TOKEN": "token", "FAIRLEAD_CLOUDDRIVER_GRPC": "of-the-environment:1",
 		"FAIRLEAD_PROMETHEUS_ENABLED": "true", "FAIRLEAD_TIMEOUTSECONDS": "7",
 		"FAIRLEAD_KUBERNETES_EXECPLUGINS": "a, b", "FAIRLEAD_CLOUDDRIVER_NOPROXY": "",
-		// Kubernetes sets such for a Service named fairlead-server.
+		// Kubernetes sets this variable for a Service named fairlead-server.
 		"FAIRLEAD_SERVER_PORT": "tcp://10.0.0.1:8082",
 		"FAIRLEAD_ACCOUNT":     "not-used-because-the-file-lists-accounts",
 	}

@@ -109,8 +109,8 @@ kubernetes: {accounts: [{name: a, kubeconfigFile: 'encryptedFile:vault!e:secret!
 	}
 }
 
-// People put a secret where its file's name belongs. What is wrong with a file is told with its path, in the log and on
-// pages that everybody in the cluster may read.
+// Users sometimes paste a secret where its file path belongs. Errors normally quote the path, and appear in the log and
+// on unauthenticated status pages.
 func TestLoad_DoesNotQuoteMisplacedSecret(t *testing.T) {
 	const kubeconfig = `"apiVersion: v1\nusers: [{user: {token: of-the-cluster}}]\n"`
 	for text, secret := range map[string]string{

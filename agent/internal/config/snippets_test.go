@@ -33,7 +33,7 @@ func TestLoad_AcceptsDocumentationSnippets(t *testing.T) {
 	}
 }
 
-// snippets returns a page's blocks, and for each line that is an account's key alone a whole configuration with it.
+// configSnippets returns a page's code blocks. It expands each bare kubeconfigFile line into a complete configuration.
 func configSnippets(page string) (all []string) {
 	for _, block := range indentedBlocks(page) {
 		if !strings.HasPrefix(block, "kubeconfigFile:") {
@@ -47,7 +47,7 @@ func configSnippets(page string) (all []string) {
 	return all
 }
 
-// blocks returns a page's indented blocks.
+// indentedBlocks returns a page's indented code blocks.
 func indentedBlocks(page string) []string {
 	var all []string
 	var block strings.Builder

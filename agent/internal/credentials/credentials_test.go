@@ -25,7 +25,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// kubeconfig is one with a user and two contexts.
+// newKubeconfig returns a kubeconfig with one user and two contexts.
 func newKubeconfig(t *testing.T, server string, user *clientcmdapi.AuthInfo) []byte {
 	t.Helper()
 	c := clientcmdapi.NewConfig()
@@ -55,7 +55,8 @@ func writeFile(t *testing.T, dir, name string, content []byte) string {
 	return file
 }
 
-// seen asks a server with an Access, and returns the Authorization header that arrived.
+// sentAuthorization sends a request with access to an echo server, and returns the Authorization header that the server
+// received.
 func sentAuthorization(t *testing.T, access *Access) string {
 	t.Helper()
 	client, err := rest.HTTPClientFor(access.Config)
@@ -75,7 +76,7 @@ func sentAuthorization(t *testing.T, access *Access) string {
 	return string(body)
 }
 
-// echo answers with the credentials that it was shown.
+// startEchoServer starts a server that responds with the request's Authorization header, and returns its URL.
 func startEchoServer(t *testing.T) string {
 	t.Helper()
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -184,7 +185,7 @@ func TestExec_UsesBuiltinCloudTokens(t *testing.T) {
 	}
 	for _, user := range []*clientcmdapi.AuthInfo{
 		execUser("gke-gcloud-auth-plugin"),
-		// As `aws eks update-kubeconfig --role-arn` writes it.
+		// `aws eks update-kubeconfig --role-arn` writes these arguments.
 		execUser("aws", "--region", "eu-west-1", "eks", "get-token", "--cluster-name", "prod", "--output", "json",
 			"--role", "arn:aws:iam::1:role/r"),
 	} {
@@ -209,11 +210,11 @@ func TestExec_UsesBuiltinCloudTokens(t *testing.T) {
 	}
 }
 
-// Whoever can write the secret names the server, too.
+// Anyone who can write the secret also chooses the server.
 func TestExec_SecretNeedsAllowlistForBuiltinTokens(t *testing.T) {
 	t.Setenv("AWS_ACCESS_KEY_ID", "AKID")
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "key")
-	t.Setenv("PATH", "") // as in the agent's image
+	t.Setenv("PATH", "") // The agent's image has no exec plugins.
 	clouds := cloud.New(func(name string) string { return map[string]string{"AWS_REGION": "eu-west-1"}[name] })
 	for _, user := range []*clientcmdapi.AuthInfo{
 		execUser("aws", "eks", "get-token", "--cluster-name", "prod"),
@@ -235,7 +236,7 @@ func TestExec_SecretNeedsAllowlistForBuiltinTokens(t *testing.T) {
 	}
 }
 
-// follow runs a keeper until the test ends; it returns where its Accesses come.
+// runRefresher runs a refresher until the test ends, and returns a channel of its updates.
 func runRefresher(t *testing.T, refresher *Refresher) <-chan *Access {
 	t.Helper()
 	updates := make(chan *Access, 100)
@@ -281,10 +282,10 @@ func TestRefresher_DetectsFileChanges(t *testing.T) {
 	}
 }
 
-// A rotation between two reads of the file must not leave the former credentials under the mark of the later ones: it
-// would never be noticed.
+// If the file were read twice, a rotation between the reads would store the old credentials with the new digest, and
+// the change would never be detected.
 func TestRefresher_DigestsParsedContent(t *testing.T) {
-	// each read takes what was written, and no file can change between two of them
+	// With a FIFO, each read consumes exactly one write, so a second read blocks.
 	pipe := filepath.Join(t.TempDir(), "kubeconfig")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
@@ -306,7 +307,7 @@ func TestRefresher_DigestsParsedContent(t *testing.T) {
 			}
 		case <-time.After(time.Minute):
 			t.Error("the file is read twice")
-			// Whoever waits for a writer is let go.
+			// Unblock the reader.
 			if err := os.WriteFile(pipe, content, 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -326,7 +327,8 @@ func TestSource_SkipsUnchangedFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &source{spec: Spec{File: file}}
-	for i, want := range []bool{true, true, false, false} { // the second one has learned which files there are
+	// The first read only discovers the files, so the second read loads them again.
+	for i, want := range []bool{true, true, false, false} {
 		if a, err := s.read(t.Context()); err != nil || (a != nil) != want {
 			t.Errorf("read %d: %v %v", i, a, err)
 		}
@@ -336,7 +338,7 @@ func TestSource_SkipsUnchangedFile(t *testing.T) {
 func TestRefresher_KeepsLastGoodAccessOnError(t *testing.T) {
 	var mu sync.Mutex
 	content, unavailable := newKubeconfig(t, "https://api", &clientcmdapi.AuthInfo{Token: "one"}), false
-	// A stand-in for GCS: package secrets has its tests on the real Vault.
+	// This is a fake GCS. Package secrets tests against a real Vault.
 	gcs := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		mu.Lock()
 		defer mu.Unlock()

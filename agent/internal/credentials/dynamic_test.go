@@ -22,10 +22,10 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/cloud"
 )
 
-// These tests give the agent kubeconfigs as bridges do, and look at whose token arrives at the API server, if any does.
+// These tests load kubeconfigs of dynamic accounts, and check which token the API server receives, if any.
 
-// host serves any name: it echoes the credentials that it was shown. It returns its address, and the lines of a
-// kubeconfig's cluster that trust it.
+// startTLSServer starts a server with a certificate for name. It returns the server's address, and the kubeconfig lines
+// that trust the certificate.
 func startTLSServer(t *testing.T, name string, handler http.HandlerFunc) (address, caYAML string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -51,7 +51,7 @@ func echoAuthorization(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, r.Header.Get("Authorization"))
 }
 
-// command is a kubeconfig's exec section: a command line, and variables as NAME=VALUE.
+// execYAML returns a kubeconfig's exec section for a command line and NAME=VALUE variables.
 func execYAML(line string, variables ...string) string {
 	words := strings.Fields(line)
 	text := "    exec:\n      apiVersion: client.authentication.k8s.io/v1beta1\n      command: " + words[0] +
@@ -63,7 +63,7 @@ func execYAML(line string, variables ...string) string {
 	return text + "]"
 }
 
-// The API server's name leads to loopback, as a resolver would have it.
+// A custom dialer sends connections for the API server's name to loopback.
 func TestDynamicAccount_UsesAgentIdentityForCloudServer(t *testing.T) {
 	p := policyWithEnv(t, map[string]string{"AWS_ACCESS_KEY_ID": "AKIDOFTHEAGENT", "AWS_SECRET_ACCESS_KEY": "y"})
 	const name = "0123456789abcdef0123456789abcdef.gr7.eu-west-1.eks.amazonaws.com"
@@ -82,7 +82,7 @@ func TestDynamicAccount_UsesAgentIdentityForCloudServer(t *testing.T) {
 		region != "eu-west-1" {
 		t.Errorf("signed by %s for %s", key, region)
 	}
-	// What the definition says counts too.
+	// The account definition's insecure setting is also checked.
 	if _, err := Load(t.Context(), Spec{Inline: content, Insecure: true}, Options{Policy: p}); err == nil ||
 		!strings.Contains(err.Error(), "insecure: true") {
 		t.Errorf("without TLS verification: %v", err)
@@ -150,7 +150,7 @@ func TestDynamicAccount_NeedsAllowlistForUnknownServer(t *testing.T) {
 	}
 }
 
-// Also not where it is there and named: it would run for whoever may add accounts.
+// This holds even for an installed and allowed plugin, because it would run for anyone who can add accounts.
 func TestDynamicAccount_NeverRunsExecPlugin(t *testing.T) {
 	dir := t.TempDir()
 	program := writeFile(t, dir, "gke-gcloud-auth-plugin", []byte("#!/bin/sh\n: >"+dir+"/started\n"))

@@ -18,11 +18,10 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/cloud"
 )
 
-// These tests look at what arrives at the API server: whose token it is. Providers are stand-ins on loopback; each
-// test says where they
-// are before anything could look for the real ones.
+// These tests check which token the API server receives. The providers are fakes on loopback, and each test overrides
+// their endpoints before any request could reach a real provider.
 
-// process sets the agent's own environment.
+// policyWithEnv sets the agent's process environment and returns a Policy that uses it.
 func policyWithEnv(t *testing.T, variables map[string]string) Policy {
 	t.Helper()
 	for name, value := range map[string]string{
@@ -43,7 +42,7 @@ func policyWithEnv(t *testing.T, variables map[string]string) Policy {
 	return Policy{Cloud: cloud.New(nil)}
 }
 
-// with gives a user's program variables: NAME=VALUE.
+// withEnv adds NAME=VALUE variables to a user's exec section.
 func withEnv(user *clientcmdapi.AuthInfo, variables ...string) *clientcmdapi.AuthInfo {
 	for _, v := range variables {
 		name, value, _ := strings.Cut(v, "=")
@@ -52,7 +51,7 @@ func withEnv(user *clientcmdapi.AuthInfo, variables ...string) *clientcmdapi.Aut
 	return user
 }
 
-// presented returns the token that a kubeconfig's API server is shown.
+// sentToken returns the token that the API server receives for a kubeconfig user.
 func sentToken(t *testing.T, p Policy, user *clientcmdapi.AuthInfo) string {
 	t.Helper()
 	access, _, err := p.parseKubeconfig(newKubeconfig(t, startEchoServer(t), user), "", "/")
@@ -63,7 +62,7 @@ func sentToken(t *testing.T, p Policy, user *clientcmdapi.AuthInfo) string {
 	return strings.TrimPrefix(sentAuthorization(t, access), "Bearer ")
 }
 
-// signer returns the key and the region that an EKS token was signed with.
+// eksSigner returns the access key ID and the region that an EKS token was signed with.
 func eksSigner(t *testing.T, token string) (key, region string) {
 	t.Helper()
 	text, err := base64.RawURLEncoding.DecodeString(strings.TrimPrefix(token, "k8s-aws-v1."))
@@ -90,13 +89,13 @@ func TestEKS_PrefersKubeconfigCredentials(t *testing.T) {
 			"AWS_SECRET_ACCESS_KEY=not-a-real-key",
 			"AWS_DEFAULT_REGION="+region)
 	}
-	// Several clusters in one agent keep their identities apart.
+	// Clusters in the same agent use separate identities.
 	for id, region := range map[string]string{"AKIDOFTHEFILE": "eu-west-1", "AKIDOFANOTHER": "us-west-2"} {
 		if key, gotRegion := eksSigner(t, sentToken(t, p, file(id, region))); key != id || gotRegion != region {
 			t.Errorf("signed by %s for %s, want %s for %s", key, gotRegion, id, region)
 		}
 	}
-	// aws-iam-authenticator v0.7.17 (pkg/token/token.go): without a region anywhere it is us-east-1.
+	// Without a region, aws-iam-authenticator v0.7.17 uses us-east-1 (pkg/token/token.go).
 	if key, gotRegion := eksSigner(t,
 		sentToken(t, p, execUser("aws-iam-authenticator", "token", "-i", "prod"))); key != "AKIDOFTHEAGENT" ||
 		gotRegion != "us-east-1" {
@@ -121,14 +120,14 @@ func TestEKS_UsesPluginSessionName(t *testing.T) {
 		user              *clientcmdapi.AuthInfo
 		session, external string
 	}{
-		// {{SessionName}} in a mapping of aws-auth is this one.
+		// This name is {{SessionName}} in an aws-auth mapping.
 		{execUser("aws-iam-authenticator", "token", "-i", "prod", "-r", "arn:aws:iam::1:role/r", "-s", "deployer"),
 			"deployer",
 			""},
 		{execUser("aws-iam-authenticator", "token", "-i", "prod", "-r", "arn:aws:iam::1:role/r", "--session-name=other",
 			"-e",
 			"x"), "other", "x"},
-		// awscli/customizations/eks/get_token.py of the AWS CLI has this constant.
+		// The AWS CLI uses this constant (awscli/customizations/eks/get_token.py).
 		{execUser("aws", "eks", "get-token", "--cluster-name", "prod", "--role-arn", "arn:aws:iam::1:role/r"),
 			"EKSGetTokenAuth", ""},
 	} {
@@ -141,7 +140,7 @@ func TestEKS_UsesPluginSessionName(t *testing.T) {
 	}
 }
 
-// gke-gcloud-auth-plugin asks for both: GKE knows an account by its e-mail address only with the second one.
+// gke-gcloud-auth-plugin requests both scopes. GKE needs the second to identify an account by its email address.
 func TestGKE_RequestsEmailScope(t *testing.T) {
 	metadata := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -156,7 +155,7 @@ func TestGKE_RequestsEmailScope(t *testing.T) {
 	}
 }
 
-// entra stands in for Entra ID. Its tokens say who asked: TENANT/CLIENT/PROOF.
+// startFakeEntra starts a fake Entra ID whose tokens identify the caller as TENANT/CLIENT/PROOF.
 func startFakeEntra(t *testing.T) string {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

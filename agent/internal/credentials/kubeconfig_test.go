@@ -24,7 +24,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// of is a kubeconfig of text, for what no library writes.
+// rawKubeconfig builds a kubeconfig from YAML fragments, for input that no library would write.
 func rawKubeconfig(cluster, user string) []byte {
 	return fmt.Appendf(nil, "current-context: c\nclusters:\n- name: c\n  cluster:\n%s\nusers:\n- name: u\n  "+
 		"user:\n%s\ncontexts: [{name: c, context: {cluster: c, user: u}}]\n", cluster, user)
@@ -220,7 +220,7 @@ func TestExpiryProblem_DetectsExpiredCredentials(t *testing.T) {
 	}
 }
 
-// The identity provider is the test's own: no real one refuses when a test wants it to.
+// The identity provider is a fake, so that the test can make it reject a refresh.
 func TestOIDC_RefreshesTokens(t *testing.T) {
 	fresh, refreshed, reject := newJWT(time.Now().Add(time.Hour)), atomic.Int32{}, atomic.Bool{}
 	var provider *httptest.Server
@@ -259,7 +259,7 @@ func TestOIDC_RefreshesTokens(t *testing.T) {
 	if got := sentAuthorization(t, login(valid)); got != "Bearer "+valid || refreshed.Load() != 0 {
 		t.Errorf("the server saw %q, %d were refreshed", got, refreshed.Load())
 	}
-	// The same client at the same cluster, with another token: a changed kubeconfig.
+	// Simulate a changed kubeconfig: the same client and cluster, with a different token.
 	if got := sentAuthorization(t, login(newJWT(time.Now().Add(-time.Hour)))); got != "Bearer "+fresh ||
 		refreshed.Load() != 1 {
 		t.Errorf("the server saw %q, %d were refreshed", got, refreshed.Load())

@@ -14,9 +14,9 @@ import (
 	"time"
 )
 
-// These servers stand in for a Vault: a single real one neither redirects nor limits rates.
+// These tests use a fake Vault, because a single real server neither redirects nor rate-limits.
 
-// standIn is a Vault behind TLS that answers each request with handler, and a reader that logs in with a token.
+// newFakeVaultReader starts a TLS server with handler, and returns a reader that logs in to it with a token.
 func newFakeVaultReader(t *testing.T, handler http.HandlerFunc) *Reader {
 	t.Helper()
 	s := httptest.NewTLSServer(handler)
@@ -43,8 +43,8 @@ func vaultReference(t *testing.T) Reference {
 	return ref
 }
 
-// Vault's client (github.com/hashicorp/vault/api v1.23.0, client.go) follows one redirect by itself, and none from
-// https to http.
+// The Vault client follows one redirect itself, but never from HTTPS to HTTP (github.com/hashicorp/vault/api v1.23.0,
+// client.go).
 func TestVault_RejectsRedirectToHTTP(t *testing.T) {
 	var leaked atomic.Value
 	plain := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -90,7 +90,7 @@ func TestVault_RejectsOversizedSecret(t *testing.T) {
 		_, _ = io.WriteString(w, `{"data":{"data":{"k":"`)
 		for range 10 * limits.SecretBytes / 1024 {
 			if _, err := io.WriteString(w, strings.Repeat("x", 1024)); err != nil {
-				return // the reader has had enough
+				return // The client has closed the connection.
 			}
 		}
 		_, _ = io.WriteString(w, `"}}}`)

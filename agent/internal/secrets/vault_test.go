@@ -38,12 +38,12 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// idle connections of clients that live as long as the process
+	// Ignore the idle connections of process-wide HTTP clients.
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("internal/poll.runtime_pollWait"),
 		goleak.IgnoreAnyFunction("net/http.(*persistConn).writeLoop"))
 }
 
-// server is a real Vault, and what it was asked.
+// vaultFixture is a real Vault server with a record of its requests.
 type vaultFixture struct {
 	*testenv.VaultServer
 
@@ -56,7 +56,7 @@ type vaultFixture struct {
 	unavailable   bool
 }
 
-// newServer starts a Vault behind a proxy that counts requests and can be away.
+// newVaultFixture starts Vault behind a proxy that counts requests and can simulate an outage.
 func newVaultFixture(t *testing.T) *vaultFixture {
 	t.Helper()
 	s := &vaultFixture{VaultServer: testenv.Vault(t), t: t, requestCounts: map[string]int{}}
@@ -101,7 +101,7 @@ func (s *vaultFixture) call(method, path string, body any) map[string]any {
 	return response
 }
 
-// put writes a secret to the kv engine of version 2.
+// putSecret writes a secret to the KV version 2 engine.
 func (s *vaultFixture) putSecret(path, key, value string) {
 	s.t.Helper()
 	s.call("POST", "secret/data/"+path, map[string]any{"data": map[string]any{key: value}})
@@ -116,7 +116,7 @@ func (s *vaultFixture) rootToken() string {
 	return string(content)
 }
 
-// reader reads with a login, until the test ends.
+// startReader returns a reader with the given login, which runs until the test ends.
 func (s *vaultFixture) startReader(login Login, edit func(*Vault)) *Reader {
 	s.t.Helper()
 	v := Vault{URL: s.proxy.URL, NoProxy: true, Login: login}
@@ -134,7 +134,7 @@ func (s *vaultFixture) startReader(login Login, edit func(*Vault)) *Reader {
 	return r
 }
 
-// policy lets whoever has it read everything of secret/ and kv1/.
+// createReadPolicy creates the policy "agent", which allows reading all of secret/ and kv1/.
 func (s *vaultFixture) createReadPolicy() {
 	s.t.Helper()
 	s.call("PUT", "sys/policies/acl/agent",
@@ -181,7 +181,8 @@ func TestVault_ReadsBothKVVersions(t *testing.T) {
 		"encrypted:vault!e:secret!p:nowhere!k:config": "not found",
 		"encrypted:vault!e:kv1!p:nowhere!k:config":    "not found",
 		"encrypted:vault!e:kv1!p:a/b!k:other":         "key other: not found",
-		"encrypted:vault!e:nomount!p:a/b!k:other":     "vault returned HTTP 403", // it does not say what there is not
+		// Vault does not reveal whether a mount exists.
+		"encrypted:vault!e:nomount!p:a/b!k:other":     "vault returned HTTP 403",
 		"encrypted:vault!e:kv1!p:a/b!k:config!b:true": "not valid base64",
 	} {
 		if _, err := r.Read(t.Context(), mustParse(t, reference)); err == nil || !strings.Contains(err.Error(), want) ||
@@ -255,7 +256,7 @@ func (s *vaultFixture) loginCount() int {
 	return n
 }
 
-// kubernetes lets a service account of a real cluster log in.
+// setUpKubernetesAuth enables login for a service account of a real cluster.
 func (s *vaultFixture) setUpKubernetesAuth() Login {
 	t := s.t
 	config, client := testCluster(t)
@@ -363,7 +364,7 @@ func TestVault_KeepsTokenOnPermissionDenied(t *testing.T) {
 	if n := s.requestCount("auth/userpass/login/agent"); n != 1 {
 		t.Errorf("logged in %d times", n)
 	}
-	// Its role gets the right, and the token is old enough.
+	// Grant the permission, and age the token enough for it to be replaced.
 	s.call("PUT", "sys/policies/acl/more", map[string]any{"policy": `path "other/data/*" { capabilities = ["read"] }`})
 	s.call("POST", "other/data/x", map[string]any{"data": map[string]any{"k": "another"}})
 	s.call("POST", "auth/userpass/users/agent", map[string]any{"token_policies": "agent,more"})
@@ -438,7 +439,7 @@ func TestVault_ReloadsCAFile(t *testing.T) {
 	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
 }
 
-// otherCA is a certificate that has nothing to do with Vault.
+// unrelatedCA returns a CA certificate that did not sign Vault's certificate.
 func unrelatedCA(t *testing.T) []byte {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -460,7 +461,7 @@ func TestVault_SendsNamespace(t *testing.T) {
 	t.Setenv("VAULT_NAMESPACE", "of the environment")
 	t.Setenv("VAULT_TOKEN", "of the environment")
 	r := s.startReader(Login{Method: MethodToken, Secret: s.rootToken()}, func(v *Vault) { v.Namespace = "admin/team" })
-	// This Vault has no namespaces: what is sent is all that can be seen here.
+	// This Vault edition has no namespaces, so only the header can be checked.
 	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
 	s.mu.Lock()
 	defer s.mu.Unlock()
