@@ -61,7 +61,7 @@ func TestCredentialsThatAreRefusedAreAProblemAtOnceAndUntilTheyAreTaken(t *testi
 	b.eventually("the kinds are live", func() bool { return b.sink.isLive("configMap", "pod") })
 	b.use(access, "wrong-s3cret")
 	// No watch has ended: nobody but the agent itself has asked anything.
-	b.eventually("the bridge is told", func() bool {
+	b.eventually("the problem is reported", func() bool {
 		return strings.Contains(b.problem(), "rejected the account's credentials (401 Unauthorized)")
 	})
 	status := b.cluster.Status()
@@ -71,7 +71,7 @@ func TestCredentialsThatAreRefusedAreAProblemAtOnceAndUntilTheyAreTaken(t *testi
 		t.Errorf("%+v", status)
 	}
 	b.use(access, access.Config.BearerToken)
-	b.eventually("it is over", func() bool { return b.problem() == "" && !b.cluster.Status().Refused })
+	b.eventually("the problem is cleared", func() bool { return b.problem() == "" && !b.cluster.Status().Refused })
 }
 
 func TestARefusalEndsWithTheCredentialsThatWereRefused(t *testing.T) {
@@ -80,13 +80,13 @@ func TestARefusalEndsWithTheCredentialsThatWereRefused(t *testing.T) {
 	b.run()
 	b.eventually("the kinds are live", func() bool { return b.sink.isLive("configMap", "pod") })
 	b.use(access, "revoked")
-	b.eventually("they are refused", func() bool { return b.cluster.Status().Refused })
+	b.eventually("the credentials are rejected", func() bool { return b.cluster.Status().Refused })
 	b.use(access, access.Config.BearerToken)
 	if status := b.cluster.Status(); status.Refused || status.Problem != "" {
-		t.Fatalf("credentials that work have the problem of those before them: %s", status.Problem)
+		t.Fatalf("valid credentials still have the previous problem: %s", status.Problem)
 	}
 	b.use(access, "wrong")
-	b.eventually("the next ones are tried without a pause", func() bool { return b.cluster.Status().Refused })
+	b.eventually("the next credentials are checked immediately", func() bool { return b.cluster.Status().Refused })
 }
 
 // held is a transport whose requests say that they have come, and then wait.
@@ -115,10 +115,10 @@ func TestALateRefusalOfFormerCredentialsIsNoProblemOfThePresentOnes(t *testing.T
 	copied.Wrap(func(next http.RoundTripper) http.RoundTripper { return held{next, came, passes} })
 	slow.Config = &copied
 	b.use(&slow, "revoked")
-	b.eventually("the former ones are being tried", func() bool { return len(came) == 1 })
+	b.eventually("the previous credentials are being checked", func() bool { return len(came) == 1 })
 	b.use(&slow, access.Config.BearerToken)
 	passes <- struct{}{}
-	b.eventually("the present ones are being tried", func() bool { return len(came) == 2 })
+	b.eventually("the current credentials are being checked", func() bool { return len(came) == 2 })
 	if status := b.cluster.Status(); status.Refused || strings.Contains(b.logs.String(), "API server rejected the account's credentials") {
 		t.Errorf("%s\n%s", status.Problem, b.logs)
 	}
@@ -128,7 +128,7 @@ func TestCredentialsThatWereNeverTakenAreAProblemAndNoSilence(t *testing.T) {
 	b, _, access := faked(t)
 	b.use(access, "wrong")
 	b.run()
-	b.eventually("the bridge is told", func() bool { return strings.Contains(b.problem(), "401 Unauthorized") })
+	b.eventually("the problem is reported", func() bool { return strings.Contains(b.problem(), "401 Unauthorized") })
 	if problem := b.problem(); strings.Contains(problem, "is not responding") {
 		t.Error(problem)
 	}
@@ -152,9 +152,9 @@ func TestAnAccountThatMayDoNothingSaysSoAfterTheFirstRefusal(t *testing.T) {
 	mend()
 	mend = fake.Fault(fakekube.Fault{Status: http.StatusForbidden})
 	b.ask()
-	b.eventually("the bridge is told", func() bool { return strings.Contains(b.problem(), "now denies access to every cached kind") })
+	b.eventually("the problem is reported", func() bool { return strings.Contains(b.problem(), "now denies access to every cached kind") })
 	mend()
-	b.eventually("it is over", func() bool { return b.problem() == "" })
+	b.eventually("the problem is cleared", func() bool { return b.problem() == "" })
 }
 
 // ask asks for something as an operation does.
@@ -176,12 +176,12 @@ func TestWhatIsWrongWithTheAccountItselfIsToldToTheBridgeToo(t *testing.T) {
 	b, _, _ := faked(t)
 	b.run()
 	b.cluster.SetConfigProblem("kubeconfigFile /k: not a valid kubeconfig: line 8")
-	b.eventually("the bridge is told", func() bool {
+	b.eventually("the problem is reported", func() bool {
 		return strings.Contains(b.problem(), "the account keeps its previous settings because the new configuration cannot be used: kubeconfigFile /k")
 	})
 	if s := b.cluster.Status(); s.Problem != "" {
-		t.Errorf("the agent, which knows it already, is told %q", s.Problem)
+		t.Errorf("Status().Problem = %q, want no problem", s.Problem)
 	}
 	b.cluster.SetConfigProblem("")
-	b.eventually("it is over", func() bool { return b.problem() == "" })
+	b.eventually("the problem is cleared", func() bool { return b.problem() == "" })
 }

@@ -80,7 +80,7 @@ func TestOtherCredentialsForTheSameServerTakeOver(t *testing.T) {
 	}
 	revoked.Store("one")
 	if _, err := shown(t.Context(), c); err != nil || refused != 1 {
-		t.Errorf("%d refusals were told, %v", refused, err)
+		t.Errorf("%d rejections were reported, %v", refused, err)
 	}
 	for range maxPreviousRoutes + 3 {
 		if err := c.UpdateCredentials(access(server.URL, ca, "two")); err != nil {
@@ -91,7 +91,7 @@ func TestOtherCredentialsForTheSameServerTakeOver(t *testing.T) {
 		t.Error(got, err, refused)
 	}
 	if n := len(c.connection.routes.previous); n > maxPreviousRoutes {
-		t.Errorf("%d former routes are kept", n)
+		t.Errorf("%d previous routes are kept", n)
 	}
 	err := c.UpdateCredentials(access("https://other.example.com", ca, "three"))
 	if !errors.Is(err, ErrDifferentServer) || !strings.Contains(err.Error(), "https://other.example.com, not "+
@@ -103,7 +103,7 @@ func TestOtherCredentialsForTheSameServerTakeOver(t *testing.T) {
 		t.Error(err)
 	}
 	if got, err := shown(t.Context(), c); err != nil || got != "two" {
-		t.Error("a refused change has an effect:", got, err)
+		t.Error("a rejected update took effect:", got, err)
 	}
 }
 
@@ -114,15 +114,15 @@ func TestTLSIsAsTheAccountSays(t *testing.T) {
 		edit    func(*rest.Config)
 		works   bool
 	}{
-		"with its authority": {edit: func(*rest.Config) {}, works: true},
-		"without":            {edit: func(r *rest.Config) { r.CAData = nil }},
+		"trusted CA": {edit: func(*rest.Config) {}, works: true},
+		"without":    {edit: func(r *rest.Config) { r.CAData = nil }},
 		"insecure by the account": {account: config.Account{Insecure: true}, edit: func(r *rest.Config) {
 			r.CAData = nil
 		}, works: true},
-		"insecure by the kubeconfig":    {edit: func(r *rest.Config) { r.CAData, r.Insecure = nil, true }, works: true},
-		"with a name that it has":       {edit: func(r *rest.Config) { r.ServerName = "example.com" }, works: true},
-		"with a name that it has not":   {edit: func(r *rest.Config) { r.ServerName = "elsewhere.test" }},
-		"with a file that is not there": {edit: func(r *rest.Config) { r.CAData, r.CAFile = nil, "/nonexistent" }},
+		"insecure by the kubeconfig": {edit: func(r *rest.Config) { r.CAData, r.Insecure = nil, true }, works: true},
+		"matching server name":       {edit: func(r *rest.Config) { r.ServerName = "example.com" }, works: true},
+		"wrong server name":          {edit: func(r *rest.Config) { r.ServerName = "elsewhere.test" }},
+		"missing CA file":            {edit: func(r *rest.Config) { r.CAData, r.CAFile = nil, "/nonexistent" }},
 	} {
 		a := access(server.URL, ca, "token")
 		c.edit(a.Config)
@@ -190,7 +190,7 @@ func TestTheEnvironmentsProxyIsUsedUnlessTheAccountSaysNo(t *testing.T) {
 			c.options.Access = access("https://api.example.com", nil, "token")
 			if base := made(t, c.account,
 				c.options).connection.routes.current.Load().baseTransport; (base.Proxy == nil) != ignored {
-				t.Errorf("noProxy %t of the %s: the environment is asked: %t", ignored, name, base.Proxy != nil)
+				t.Errorf("noProxy %t of the %s: uses the environment's proxy: %t", ignored, name, base.Proxy != nil)
 			}
 		}
 	}
@@ -222,7 +222,7 @@ func TestCompressionIsDisabledWhereTheKubeconfigSaysSo(t *testing.T) {
 		a.Config.DisableCompression = disabled
 		c := made(t, config.Account{Insecure: true}, Options{Access: a})
 		if _, err := shown(t.Context(), c); err != nil || (asked.Load() == "") != disabled {
-			t.Errorf("disable-compression: %t: the server is asked for %q, %v", disabled, asked.Load(), err)
+			t.Errorf("disable-compression: %t: Accept-Encoding is %q, %v", disabled, asked.Load(), err)
 		}
 		c.Close()
 	}
@@ -269,14 +269,14 @@ func TestAClusterThatIsAnotherOrAnEarlierOneIsNoticed(t *testing.T) {
 		answers []string // "": the server fails
 		want    int      // the answer after which it is noticed; -1: never
 	}{
-		"the same": {[]string{fmt.Sprintf(list, "100", "a"), fmt.Sprintf(list, "100", "a"),
+		"same cluster": {[]string{fmt.Sprintf(list, "100", "a"), fmt.Sprintf(list, "100", "a"),
 			fmt.Sprintf(list, "101", "a")}, -1},
-		"another one": {[]string{fmt.Sprintf(list, "100", "a"), "", fmt.Sprintf(list, "200", "b"),
+		"different cluster": {[]string{fmt.Sprintf(list, "100", "a"), "", fmt.Sprintf(list, "200", "b"),
 			fmt.Sprintf(list, "300", "c")}, 2},
 		"restored to an earlier state": {[]string{fmt.Sprintf(list, "100", "a"), fmt.Sprintf(list, "90", "a")}, 1},
-		"revisions are no count":       {[]string{fmt.Sprintf(list, "x100", "a"), fmt.Sprintf(list, "x90", "a")}, -1},
-		"no right to list":             {[]string{fmt.Sprintf(one, "a"), fmt.Sprintf(one, "b")}, 1},
-		"no right at all":              {[]string{"", "", fmt.Sprintf(list, "1", "a")}, -1},
+		"non-numeric revisions":        {[]string{fmt.Sprintf(list, "x100", "a"), fmt.Sprintf(list, "x90", "a")}, -1},
+		"no list permission":           {[]string{fmt.Sprintf(one, "a"), fmt.Sprintf(one, "b")}, 1},
+		"no permissions":               {[]string{"", "", fmt.Sprintf(list, "1", "a")}, -1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var answer string
@@ -302,11 +302,11 @@ func TestAClusterThatIsAnotherOrAnEarlierOneIsNoticed(t *testing.T) {
 				}
 			}
 			if at != test.want || noticed > 1 {
-				t.Errorf("noticed after answer %d, %d times, want %d", at, noticed, test.want)
+				t.Errorf("detected after response %d, %d times, want %d", at, noticed, test.want)
 			}
 			if next := made(t, config.Account{Insecure: true},
 				Options{Access: access(server.URL, nil, "a")}); next.InheritIdentity(c) != (at < 0) {
-				t.Error("the next one takes it for the same cluster:", at < 0)
+				t.Error("wrong InheritIdentity result, want", at < 0)
 			}
 		})
 	}

@@ -62,7 +62,7 @@ func TestEventsComeDueInTheirOrderAndNotBeforeTheyWereLastSeen(t *testing.T) {
 		t.Errorf("%d, %d are left", len(a.expiresAt), len(a.queue))
 	}
 	if newEventExpiry("pod", time.Hour) != nil {
-		t.Error("pods have ages")
+		t.Error("pods have an expiry")
 	}
 }
 
@@ -86,7 +86,7 @@ func TestAQuotaShowsTheFirstByNamespaceAndName(t *testing.T) {
 	admit("n/c", true, "")
 	q.remove("n/c")
 	if wanting() {
-		t.Error("it wants a listing and nothing was left out")
+		t.Error("refill requested although nothing was skipped")
 	}
 	admit("n/c", true, "")
 	admit("n/d", false, "")
@@ -95,11 +95,11 @@ func TestAQuotaShowsTheFirstByNamespaceAndName(t *testing.T) {
 	admit("n/b", true, "")
 	q.remove("n/zzz")
 	if wanting() {
-		t.Error("something that did not show left, and it wants a listing")
+		t.Error("refill requested after removing an uncached resource")
 	}
 	q.remove("n/a")
 	if !wanting() {
-		t.Error("there is room, others were left out, and it wants no listing")
+		t.Error("no refill requested after a slot was freed")
 	}
 	q.remove("n/b")
 	q.reset()
@@ -108,6 +108,6 @@ func TestAQuotaShowsTheFirstByNamespaceAndName(t *testing.T) {
 	}
 	var none *quota
 	if ok, gone := none.admit("n/x"); !ok || gone != "" || newQuota(0) != nil {
-		t.Error("without a bound something is left out")
+		t.Error("an unlimited quota skipped a resource")
 	}
 }

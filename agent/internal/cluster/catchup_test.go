@@ -35,7 +35,7 @@ func (b *bench) stays(what string, is func() bool) {
 	b.t.Helper()
 	for range 20 {
 		if !is() {
-			b.t.Fatalf("it does not stay so: %s", what)
+			b.t.Fatalf("condition became false: %s", what)
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
@@ -59,7 +59,7 @@ func TestALateWatchCatchesUpWhenItHasToldWhatWasThere(t *testing.T) {
 	b.sink.get(func() { b.sink.hold["configMap"] = hold })
 	b.make(b.namespace, configMap("late"))
 	done := b.caughtUp("configMap")
-	b.stays("what the watch has not told is waited for", func() bool { return isOpen(done) })
+	b.stays("CatchUp waits for the pending event", func() bool { return isOpen(done) })
 	close(hold)
 	<-done
 	if b.sink.object("configMap", b.namespace+"/late") == nil || b.begins() != 1 {
@@ -91,7 +91,9 @@ func TestAKindWhoseWatchSaysNothingIsListedAgainToCatchUp(t *testing.T) {
 	b.run()
 	b.complete()
 	b.make(b.namespace, configMap("late"))
-	b.stays("the watch says nothing", func() bool { return b.sink.object("configMap", b.namespace+"/late") == nil })
+	b.stays("the watch delivers no events", func() bool {
+		return b.sink.object("configMap", b.namespace+"/late") == nil
+	})
 	<-b.caughtUp("configMap")
 	if b.sink.object("configMap", b.namespace+"/late") == nil || b.begins() != 2 {
 		t.Errorf("the object is not known after %d listings", b.begins())

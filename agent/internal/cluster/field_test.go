@@ -52,7 +52,9 @@ func TestAfterCutsAndChangesThereIsOneWatchOfEachKind(t *testing.T) {
 			slices.Contains(b.watches(), "configMap") && !slices.Contains(b.watches(), "service")
 	})
 	b.make(b.namespace, configMap("last"))
-	b.eventually("it is followed", func() bool { return b.sink.object("configMap", b.namespace+"/last") != nil })
+	b.eventually("the watch delivers new resources", func() bool {
+		return b.sink.object("configMap", b.namespace+"/last") != nil
+	})
 	// The last of the faults may come only now, and the API server sees the end of a watch a moment late; a forgotten
 	// one would stay.
 	b.eventually("one watch is open", func() bool { return m.watching() == 1 })
@@ -83,7 +85,7 @@ func TestTwoThousandAccountsTakeTurnsAtListing(t *testing.T) {
 	}
 	all.Wait()
 	if done.Load() != 6_000 || most.Load() > maxConcurrentLists {
-		t.Errorf("%d listings had their turn, %d at once", done.Load(), most.Load())
+		t.Errorf("%d lists ran, %d concurrently", done.Load(), most.Load())
 	}
 }
 

@@ -49,7 +49,7 @@ func TestNoKindIsWatchedUntilTheBridgeHasSaidWhich(t *testing.T) {
 		t.Errorf("watches %v", w)
 	}
 	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"service"}})
-	b.eventually("what it said is watched", func() bool { return b.sink.isLive("service") })
+	b.eventually("the policy's kind is watched", func() bool { return b.sink.isLive("service") })
 	if w := b.watches(); !slices.Equal(w, []cats.Type{"service"}) {
 		t.Error(w)
 	}
@@ -68,7 +68,7 @@ func TestAPolicyThatChangesBringsKindsAndTakesKinds(t *testing.T) {
 		return b.sink.isLive("service", "secret") && b.reason("configMap") != "" &&
 			len(b.sink.paths("configMap", b.namespace)) == 0
 	})
-	b.eventually("what is not managed has left", func() bool { return len(b.sink.paths("service", b.namespace)) == 0 })
+	b.eventually("unmanaged resources are removed", func() bool { return len(b.sink.paths("service", b.namespace)) == 0 })
 	if w := b.watches(); !slices.Equal(w, []cats.Type{"secret", "service"}) ||
 		b.reason("configMap") != "the kind is no longer configured for caching" {
 		t.Error(w, b.reason("configMap"))
@@ -82,7 +82,7 @@ func TestAPolicyThatChangesBringsKindsAndTakesKinds(t *testing.T) {
 	later := b.namespace + "-later"
 	b.make("", fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, later))
 	t.Cleanup(func() { _ = b.in("", "Namespace").Delete(context.Background(), later, metav1.DeleteOptions{}) })
-	b.eventually("a namespace that is not managed is told", func() (told bool) {
+	b.eventually("an unmanaged namespace is reported", func() (told bool) {
 		b.sink.get(func() { told = slices.Contains(b.sink.facts.GetNamespaces(), later) })
 		return told
 	})
@@ -108,7 +108,7 @@ func TestAnAccountNarrowsWhatThePolicyWants(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b := by(t, c.policy, func(a *config.Account, _ *api.Config) { a.Kinds, a.OmitKinds = c.kinds, c.omitted })
 			b.run()
-			b.eventually("the kinds are told", func() bool { return b.watches() != nil })
+			b.eventually("the kinds are reported", func() bool { return b.watches() != nil })
 			if w := b.watches(); !slices.Equal(w, c.want) {
 				t.Errorf("%v, want %v", w, c.want)
 			}
@@ -140,7 +140,7 @@ func TestAllKindsAreThoseOfClouddriverAndCustomResourcesThatComeAndGo(t *testing
 	}
 	b.sink.get(func() {
 		if len(b.sink.dropped) > 0 {
-			t.Errorf("kinds that nobody asked for are reported: %v", b.sink.dropped)
+			t.Errorf("kinds that were not requested are reported: %v", b.sink.dropped)
 		}
 	})
 	b.make("", widgets)
@@ -153,14 +153,14 @@ func TestAllKindsAreThoseOfClouddriverAndCustomResourcesThatComeAndGo(t *testing
 
 // Servers before 1.26 answer for each group and version by itself, later ones for all at once.
 func TestKindsAreFoundInEitherFormOfDiscovery(t *testing.T) {
-	for name, old := range map[string]bool{"one group after the other": true, "all at once": false} {
+	for name, old := range map[string]bool{"legacy": true, "aggregated": false} {
 		t.Run(name, func(t *testing.T) {
 			b, m := meddled(t)
 			m.old.Store(old)
 			b.run()
 			b.complete()
 			if n := m.reads.Load(); (n >= 10) != old {
-				t.Errorf("%d groups were read by themselves", n)
+				t.Errorf("%d groups were read individually", n)
 			}
 		})
 	}
@@ -210,11 +210,11 @@ func TestKindsOfOneNameInTwoGroupsAreTwoKinds(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.remove(b.namespace, "Ingress", "each")
-	b.eventually("what was deleted has left", func() bool {
+	b.eventually("deleted resources are removed", func() bool {
 		return b.sink.object(customs[0], path) == nil && b.sink.object("ingress", path) == nil
 	})
 	if !has("job", "batch/v1") || !has(customs[1], group+"/v1") {
-		t.Error("what has the same kind and name in another group has left with it")
+		t.Error("a resource with the same kind and name in another group was removed too")
 	}
 	b.remove("", "CustomResourceDefinition", "ingresses."+group)
 	b.eventually("the custom kind is dropped", func() bool {
@@ -222,7 +222,7 @@ func TestKindsOfOneNameInTwoGroupsAreTwoKinds(t *testing.T) {
 	})
 	if w := b.watches(); !slices.Contains(w, "ingress") || !slices.Contains(w, "job") || b.reason("ingress") != "" ||
 		!has("job", "batch/v1") {
-		t.Errorf("Kubernetes' own kinds fare like the custom one: %v", w)
+		t.Errorf("built-in kinds were dropped with the custom kind: %v", w)
 	}
 }
 
@@ -256,7 +256,7 @@ func TestKindsOfAnAPIThatDoesNotAnswerAreNeitherWatchedNorGone(t *testing.T) {
 
 // Deployments are native: their type does not say that they belong to the group apps.
 func TestNativeKindsOfAGroupThatDoesNotAnswerAreNotGone(t *testing.T) {
-	for name, policy := range map[string]*linkv1.CachePolicy{"kinds that are asked for": {Kinds: []string{"cm",
+	for name, policy := range map[string]*linkv1.CachePolicy{"explicit kinds": {Kinds: []string{"cm",
 		"deployment"}}, "all kinds": {All: true}} {
 		t.Run(name, func(t *testing.T) {
 			m, through := meddle(t, plane(t))
@@ -269,7 +269,7 @@ func TestNativeKindsOfAGroupThatDoesNotAnswerAreNotGone(t *testing.T) {
 				t.Errorf("watches %v, deployments are dropped: %q", w, b.reason("deployment"))
 			}
 			m.gate.Store(nil)
-			b.eventually("deployments come when their group answers", func() bool {
+			b.eventually("deployments are live when their group responds", func() bool {
 				return b.sink.isLive("deployment")
 			})
 		})
@@ -363,7 +363,7 @@ func TestAccountsOfOneAPIServerShareTheRateAtWhichListingsStart(t *testing.T) {
 	}
 	a, b, elsewhere := made("https://one"), made("https://one"), made("https://two")
 	if a.limits != b.limits || a.limits == elsewhere.limits {
-		t.Fatal("accounts of one API server share something, others do not")
+		t.Fatal("want limits to be shared only by accounts of the same API server")
 	}
 	a.limits.listLimiter.SetLimit(0.001)
 	a.limits.listLimiter.SetBurst(1)
@@ -386,10 +386,10 @@ func TestAccountsOfOneAPIServerShareTheRateAtWhichListingsStart(t *testing.T) {
 	}
 	cancel()
 	if err := <-waiting; err == nil {
-		t.Error("a turn that ended with its context was given")
+		t.Error("a slot was acquired after cancellation")
 	}
 	if len(b.listSlots) != 0 {
-		t.Error("the account's own turn was not given back")
+		t.Error("the account's slot was not released")
 	}
 }
 
@@ -414,15 +414,17 @@ func TestEventsLeaveWhenTheyAreTwoHoursOld(t *testing.T) {
 	if b.sink.object("event", b.namespace+"/fresh") == nil || b.sink.object("event", b.namespace+"/old") != nil {
 		t.Error(b.sink.paths("event", b.namespace))
 	}
-	b.eventually("what becomes old leaves", func() bool { return b.sink.object("event", b.namespace+"/soon") == nil })
+	b.eventually("an expired event is removed", func() bool {
+		return b.sink.object("event", b.namespace+"/soon") == nil
+	})
 	event("later", 2*time.Hour-2*time.Second)
 	event("sentinel", time.Minute) // comes after it
-	b.eventually("what comes later leaves too", func() bool {
+	b.eventually("an event from the watch expires too", func() bool {
 		return b.sink.object("event", b.namespace+"/sentinel") != nil &&
 			b.sink.object("event", b.namespace+"/later") == nil
 	})
 	if b.sink.object("event", b.namespace+"/fresh") == nil {
-		t.Error("a fresh event left")
+		t.Error("a fresh event was removed")
 	}
 }
 
@@ -446,10 +448,10 @@ func TestACachingPolicyKeepsTheFirstObjectsOfAKind(t *testing.T) {
 	}
 	b.run()
 	b.eventually("the kind is live", func() bool { return b.sink.isLive("configMap") })
-	b.eventually("the first three show", shows("b", "c", "d"))
+	b.eventually("the first three are cached", shows("b", "c", "d"))
 	b.make(b.namespace, configMap("a"))
-	b.eventually("one that comes before them takes the place of the last", shows("a", "b", "c"))
+	b.eventually("an earlier name evicts the last", shows("a", "b", "c"))
 	b.make(b.namespace, configMap("z"))
 	b.remove(b.namespace, "ConfigMap", "b")
-	b.eventually("one that was left out moves up", shows("a", "c", "d"))
+	b.eventually("a skipped resource fills the free slot", shows("a", "c", "d"))
 }

@@ -65,7 +65,7 @@ func TestAccountsOfOneAPIServerShareItsLimitsAndTheStrictestHolds(t *testing.T) 
 	}
 	same.Retire()
 	if limits(one) != unlimited {
-		t.Errorf("an account that has gone leaves %v", limits(one))
+		t.Errorf("limits after Retire are %v", limits(one))
 	}
 }
 
@@ -99,6 +99,6 @@ func TestWhatOneAccountAsksOfAnAPIServerCountsForAllOfIt(t *testing.T) {
 		}
 	}
 	if asked != 2 {
-		t.Errorf("the API server was asked %d times", asked)
+		t.Errorf("the API server received %d requests", asked)
 	}
 }

@@ -43,9 +43,9 @@ func TestAListingWaitsForRoomBeforeItsObjectAndCountsUntilItEnds(t *testing.T) {
 	defer running.Wait()
 	defer cancel()
 
-	b.eventually("the listing asks for room", sink.asked.Load)
+	b.eventually("the list waits for capacity", sink.asked.Load)
 	if put := b.sink.paths("configMap", b.namespace); len(put) > 0 || listings.Load() < 1 {
-		t.Errorf("without room %v were put, and %d listings count", put, listings.Load())
+		t.Errorf("a full sink received %v, and %d lists are active", put, listings.Load())
 	}
 	close(sink.room)
 	b.eventually("the listing is over", func() bool { return b.sink.isLive("configMap") && listings.Load() == 0 })

@@ -48,7 +48,7 @@ func TestAListingWhoseContinuationHasExpiredBeginsAnew(t *testing.T) {
 	b.run()
 	b.complete()
 	if n := b.begins(); n != 3 {
-		t.Errorf("listed %d times, want twice in vain and once whole", n)
+		t.Errorf("listed %d times, want two failed lists and one complete list", n)
 	}
 	if first := m.queries(isFirst); len(first) != 3 {
 		t.Errorf("%d first pages: %v", len(first), first)
@@ -60,7 +60,7 @@ func TestAWatchThatExpiresIsListedAgainWhicheverWayItIsSaid(t *testing.T) {
 		status int
 		body   string
 	}{
-		"as the answer":        {http.StatusGone, expiredStatus},
+		"as the response":      {http.StatusGone, expiredStatus},
 		"as an event":          {http.StatusOK, `{"type":"ERROR","object":` + expiredStatus + `}`},
 		"as an event, by code": {http.StatusOK, `{"type":"ERROR","object":{"kind":"Status","code":410}}`},
 	} {
@@ -71,7 +71,7 @@ func TestAWatchThatExpiresIsListedAgainWhicheverWayItIsSaid(t *testing.T) {
 			b.eventually("it is listed twice", func() bool { return b.begins() == 2 })
 			b.complete()
 			b.make(b.namespace, configMap("later"))
-			b.eventually("it is followed", func() bool {
+			b.eventually("the watch delivers new resources", func() bool {
 				return b.sink.object("configMap", b.namespace+"/later") != nil
 			})
 		})
@@ -81,7 +81,7 @@ func TestAWatchThatExpiresIsListedAgainWhicheverWayItIsSaid(t *testing.T) {
 func TestErrorsOfAWatchAreResumedAFewTimesAndThenTheKindIsListed(t *testing.T) {
 	for name, body := range map[string]string{
 		"an error event":       `{"type":"ERROR","object":{"kind":"Status","code":500,"reason":"InternalError","message":"etcdserver: leader changed"}}`,
-		"an error unreadable":  `{"type":"ERROR","object":[]}`,
+		"an undecodable error": `{"type":"ERROR","object":[]}`,
 		"nonsense":             `<html>bad gateway</html>`,
 		"half an event":        `{"type":"ADDED","object":{"metadata":`,
 		"nothing":              ``,
@@ -96,7 +96,7 @@ func TestErrorsOfAWatchAreResumedAFewTimesAndThenTheKindIsListed(t *testing.T) {
 			b.eventually("the third watch runs", func() bool { return len(m.queries(isWatch)) >= 3 })
 			b.complete()
 			b.make(b.namespace, configMap("later"))
-			b.eventually("it is followed", func() bool {
+			b.eventually("the watch delivers new resources", func() bool {
 				return b.sink.object("configMap", b.namespace+"/later") != nil
 			})
 			watches := m.queries(isWatch)
@@ -110,7 +110,7 @@ func TestErrorsOfAWatchAreResumedAFewTimesAndThenTheKindIsListed(t *testing.T) {
 			}
 		})
 	}
-	t.Run("an API server that goes on like that", func(t *testing.T) {
+	t.Run("persistent server errors", func(t *testing.T) {
 		b, m := meddled(t)
 		m.instead(maxServerErrors, isWatch,
 			always(http.StatusOK, `{"type":"ERROR","object":{"kind":"Status","code":500,"reason":"InternalError"}}`))
@@ -174,7 +174,7 @@ func TestOnlyAKindThatIsForbiddenByItselfIsEmptied(t *testing.T) {
 				})
 				return
 			}
-			b.eventually("the account says what is wrong, longer than a kind is given", func() (said bool) {
+			b.eventually("the account reports the problem past the grace period", func() (said bool) {
 				b.sink.get(func() { said = strings.Contains(b.sink.facts.GetProblem(), c.problem) })
 				return said && time.Since(began) > 4*b.cluster.timing.denialGracePeriod
 			})
@@ -194,12 +194,12 @@ func TestAListingThatFailsOnTheWayIsNotTakenForAnEmptyOne(t *testing.T) {
 	}{
 		"a page that ends early": {http.StatusOK,
 			`{"kind":"ConfigMapList","metadata":{"resourceVersion":"7"},"items":[`},
-		"an answer without a state": {http.StatusOK, `{"kind":"ConfigMapList","items":[]}`},
+		"no resource version": {http.StatusOK, `{"kind":"ConfigMapList","items":[]}`},
 		"an error": {http.StatusInternalServerError,
 			`{"kind":"Status","code":500,"reason":"InternalError"}`},
 		"too many requests": {http.StatusTooManyRequests,
 			`{"kind":"Status","code":429,"reason":"TooManyRequests"}`},
-		"something else than Kubernetes": {http.StatusOK, `<html></html>`},
+		"not a Kubernetes response": {http.StatusOK, `<html></html>`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b, m := meddled(t)
@@ -215,7 +215,7 @@ func TestAListingThatFailsOnTheWayIsNotTakenForAnEmptyOne(t *testing.T) {
 				return answer.status, answer.body
 			})
 			m.cut()
-			b.eventually("it was listed in vain", func() bool { return len(m.queries(isFirst)) >= 3 })
+			b.eventually("lists have failed", func() bool { return len(m.queries(isFirst)) >= 3 })
 			if n := len(b.sink.paths("configMap", b.namespace)); n < 5 {
 				t.Errorf("%d objects are left", n)
 			}

@@ -81,7 +81,7 @@ func TestACertificateThatAProgramRenewsIsUsedAtOnce(t *testing.T) {
 	}
 	renew(2)
 	if code := ask(); code != http.StatusUnauthorized {
-		t.Errorf("the former certificate: %d", code)
+		t.Errorf("the previous certificate: %d", code)
 	}
 	if code := ask(); code != http.StatusOK {
 		t.Errorf("after the program was run again: %d", code)

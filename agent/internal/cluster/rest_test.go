@@ -14,7 +14,7 @@ func TestAClusterThatRestsIsNotWatchedAndCompleteAgainAfterwards(t *testing.T) {
 	each := oneOfEach()
 	b.make(b.namespace, each["service"])
 	if _, known := b.cluster.ListDuration(); known {
-		t.Error("the time of a listing is known that never was")
+		t.Error("list duration is known before the first list")
 	}
 	b.run()
 	kinds := cats.DefaultTypes()
@@ -46,7 +46,7 @@ func TestAClusterThatRestsIsNotWatchedAndCompleteAgainAfterwards(t *testing.T) {
 
 	// What is not wanted any more leaves, whoever watches it.
 	b.cluster.SetStandby(true)
-	b.eventually("it rests again", func() bool { return !b.sink.isLive("pod") })
+	b.eventually("the cluster is on standby again", func() bool { return !b.sink.isLive("pod") })
 	b.cluster.SetCachePolicy(&linkv1.CachePolicy{OmitKinds: []string{"job"}})
 	b.eventually("jobs are dropped", func() bool { return b.reason("job") != "" })
 	b.cluster.SetStandby(false)

@@ -173,7 +173,7 @@ func TestACustomKindIsWatchedWhileItIsDefined(t *testing.T) {
 		t.Logf("live %s after its definition", time.Since(began).Round(time.Millisecond))
 		b.make(b.namespace, `{"apiVersion":"watch.example.com/v1","kind":"CronTab","metadata":{"name":"ct"},"spec":{"cron":"* * *"}}`)
 		b.eventually("its object is there", func() bool { return b.sink.object(kind, b.namespace+"/ct") != nil })
-		b.eventually("facts name it", func() bool {
+		b.eventually("facts include the kind", func() bool {
 			var found bool
 			b.sink.get(func() {
 				for _, c := range b.sink.facts.GetCustomResources() {
@@ -193,7 +193,7 @@ func TestACustomKindIsWatchedWhileItIsDefined(t *testing.T) {
 				metav1.GetOptions{})
 			return err != nil
 		})
-		b.eventually("facts forget it", func() bool {
+		b.eventually("facts no longer include the kind", func() bool {
 			var none bool
 			b.sink.get(func() {
 				none = !slices.ContainsFunc(b.sink.facts.GetCustomResources(), func(c *customResource) bool {
@@ -269,7 +269,7 @@ func TestAForbiddenKindIsDroppedAfterAWhileAndComesWhenPermitted(t *testing.T) {
 	if why := b.reason("service"); !strings.Contains(why, `cannot list resource "services"`) {
 		t.Error(why)
 	}
-	b.eventually("namespaces are missing and it says so", func() bool {
+	b.eventually("the missing namespace permission is reported", func() bool {
 		var problem string
 		b.sink.get(func() { problem = b.sink.facts.GetProblem() })
 		return strings.Contains(problem, "cannot list namespaces") &&
@@ -342,7 +342,7 @@ func TestAnAccountBoundToNamespacesWatchesOnlyThese(t *testing.T) {
 		}
 	})
 	b.make(b.namespace, configMap("later"))
-	b.eventually("what comes later is there", func() bool {
+	b.eventually("a new resource is cached", func() bool {
 		return b.sink.object("configMap", b.namespace+"/later") != nil
 	})
 	b.make(other.namespace, binding("RoleBinding", name, "bound"))
@@ -350,7 +350,9 @@ func TestAnAccountBoundToNamespacesWatchesOnlyThese(t *testing.T) {
 		return b.sink.object("configMap", other.namespace+"/b") != nil && b.sink.isLive("configMap")
 	})
 	b.make(other.namespace, configMap("later"))
-	b.eventually("and followed", func() bool { return b.sink.object("configMap", other.namespace+"/later") != nil })
+	b.eventually("the other namespace is watched", func() bool {
+		return b.sink.object("configMap", other.namespace+"/later") != nil
+	})
 }
 
 func TestNothingIsReadWhileTheSinkIsFullAndNothingIsLost(t *testing.T) {
@@ -362,9 +364,11 @@ func TestNothingIsReadWhileTheSinkIsFullAndNothingIsLost(t *testing.T) {
 	for i := range 300 {
 		b.make(b.namespace, configMap(fmt.Sprintf("held-%03d", i)))
 	}
-	b.eventually("the sink is held", func() bool { return b.sink.held.Load() == 1 })
+	b.eventually("the sink is blocked", func() bool { return b.sink.held.Load() == 1 })
 	b.make(b.namespace, oneOfEach()["service"])
-	b.eventually("another kind goes on", func() bool { return b.sink.object("service", b.namespace+"/each") != nil })
+	b.eventually("another kind is still updated", func() bool {
+		return b.sink.object("service", b.namespace+"/each") != nil
+	})
 	if n := len(b.sink.paths("configMap", b.namespace)); n > 1 || b.sink.held.Load() != 1 {
 		t.Errorf("%d config maps passed a full sink, %d wait", n, b.sink.held.Load())
 	}
@@ -404,11 +408,11 @@ func TestObjectsThatTheFilterHidesDoNotShow(t *testing.T) {
 		t.Error(all)
 	}
 	annotate("other", `"app"`)
-	b.eventually("it shows when it is managed", func() bool {
+	b.eventually("a newly managed resource is cached", func() bool {
 		return b.sink.object("configMap", b.namespace+"/other") != nil
 	})
 	annotate("managed", "null")
-	b.eventually("it is gone when it is not managed any more", func() bool {
+	b.eventually("a resource that is no longer managed is removed", func() bool {
 		return b.sink.object("configMap", b.namespace+"/managed") == nil
 	})
 	b.eventually("facts leave out namespaces that are omitted", func() bool {

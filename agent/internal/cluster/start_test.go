@@ -81,7 +81,7 @@ func TestAccountsThatStartAtOnceListInTurnsAndAllOfThemDo(t *testing.T) {
 		all.Go(func() error { return c.Run(ctx, sink) })
 	}
 	b := &bench{t: t}
-	b.eventually("as many list as may, and the others want to", func() bool {
+	b.eventually("all list slots are in use and the other accounts are waiting", func() bool {
 		for _, c := range clusters {
 			if len(c.listSlots) == 0 {
 				return false

@@ -36,7 +36,7 @@ func TestABrokenConnectionIsResumedWhereItEnded(t *testing.T) {
 	b.eventually("an object is there", func() bool { return b.sink.object("configMap", b.namespace+"/goes") != nil })
 	for round := range 3 {
 		p.set(true)
-		b.eventually("the account says that its API server is not responding", func() bool {
+		b.eventually("the account reports that its API server is not responding", func() bool {
 			var problem string
 			b.sink.get(func() { problem = b.sink.facts.GetProblem() })
 			return strings.Contains(problem, "API server "+p.url()+" is not responding")
@@ -47,7 +47,7 @@ func TestABrokenConnectionIsResumedWhereItEnded(t *testing.T) {
 		b.make(b.namespace, configMap(fmt.Sprintf("meanwhile-%d", round)))
 		b.sink.get(func() {
 			if !b.sink.live["configMap"] || len(b.sink.dropped) > 0 {
-				t.Error("silence is taken for something else")
+				t.Error("an unreachable API server changed the kind's state")
 			}
 		})
 		p.set(false)
@@ -73,19 +73,21 @@ func TestAnAPIServerThatIsNotThereAtFirst(t *testing.T) {
 	p, through := throughProxy(t, kubeconfig)
 	p.set(true)
 	b := on(t, kubeconfig, func(a *config.Account, k *api.Config) { a.Kinds = []string{"cm"}; through(a, k) })
-	b.eventually("the account says so", func() bool {
+	b.eventually("the problem is reported", func() bool {
 		var problem string
 		b.sink.get(func() { problem = b.sink.facts.GetProblem() })
 		return strings.Contains(problem, "is not responding")
 	})
 	b.sink.get(func() {
 		if len(b.sink.begins) > 0 || len(b.sink.dropped) > 0 || len(b.sink.watches) > 0 {
-			t.Errorf("begins %v dropped %v watches %v of an API server that nobody reached", b.sink.begins,
+			t.Errorf("begins %v dropped %v watches %v of an API server that was never reached", b.sink.begins,
 				b.sink.dropped, b.sink.watches)
 		}
 	})
 	p.set(false)
-	b.eventually("it works then", func() bool { return b.sink.isLive("configMap") && b.cluster.Status().Problem == "" })
+	b.eventually("the account recovers", func() bool {
+		return b.sink.isLive("configMap") && b.cluster.Status().Problem == ""
+	})
 }
 
 // The API server comes back with another history than before: what it says is 410 Gone, for real.
@@ -117,7 +119,7 @@ func TestAnAPIServerThatRestartsIsResumedIfItCanAndListedAgainIfItMust(t *testin
 	}
 	b.sink.get(func() {
 		if b.sink.begins["configMap"] < 2 {
-			t.Errorf("config maps were listed %d times: the API server did not say 410", b.sink.begins["configMap"])
+			t.Errorf("config maps were listed %d times: the API server did not return 410", b.sink.begins["configMap"])
 		}
 		t.Logf("listed: %v", b.sink.begins)
 		if len(b.sink.dropped) > 0 {
@@ -125,7 +127,9 @@ func TestAnAPIServerThatRestartsIsResumedIfItCanAndListedAgainIfItMust(t *testin
 		}
 	})
 	b.make(b.namespace, configMap("last"))
-	b.eventually("it is followed again", func() bool { return b.sink.object("configMap", b.namespace+"/last") != nil })
+	b.eventually("the watch delivers new resources again", func() bool {
+		return b.sink.object("configMap", b.namespace+"/last") != nil
+	})
 }
 
 func TestAHistoryThatIsTooOldIsSaidToBe(t *testing.T) {
@@ -240,7 +244,7 @@ func TestUnknownKindsShareReadingDiscoveryAgainAndNoneIsTurnedAway(t *testing.T)
 			kinds.mu.Lock()
 			defer kinds.mu.Unlock()
 			if kinds.requestedAt.Before(asked) {
-				return errors.New("it was answered by what had been read before it asked")
+				return errors.New("the lookup used a catalog that is older than the request")
 			}
 			reads[kinds.requestedAt] = true
 			return nil

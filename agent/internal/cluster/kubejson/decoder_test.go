@@ -54,7 +54,7 @@ func sameAsKubernetes(t *testing.T, text string) {
 			t.Errorf("%.200q, %s: value %.200q, %v", text, name, raw, err)
 		}
 		if err == nil && !json.Valid(raw) {
-			t.Errorf("%.200q, %s: %.200q is no JSON", text, name, raw)
+			t.Errorf("%.200q, %s: %.200q is not valid JSON", text, name, raw)
 		}
 	}
 }
@@ -91,13 +91,13 @@ func TestManyDifferentObjectsAreDecodedOneAfterTheOther(t *testing.T) {
 		}
 		withPooledObject([]byte(text), false, false, func(lent map[string]any, err error) {
 			if err != nil || !reflect.DeepEqual(lent, want) {
-				t.Fatalf("%s is lent as %v, %v", text, lent, err)
+				t.Fatalf("%s decodes with pooling to %v, %v", text, lent, err)
 			}
 			lent["l"].([]any)[0] = "changed"
 		})
 	}
 	if !reflect.DeepEqual(kept, keptWant) {
-		t.Error("objects have changed that were decoded to be kept")
+		t.Error("retained objects were modified")
 	}
 }
 
@@ -121,7 +121,7 @@ func TestWhatIsLentIsWholeAndEndsWithItsUse(t *testing.T) {
 				}
 				withPooledObject([]byte(`{"other":[{"x":1}]}`), false, false, func(map[string]any, error) {})
 				if err == nil && !reflect.DeepEqual(object, want) {
-					t.Errorf("%d members: it changed while another one was lent", members)
+					t.Errorf("%d members: the object changed during a nested call", members)
 				}
 			})
 		}

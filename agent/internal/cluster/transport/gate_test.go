@@ -31,7 +31,7 @@ func TestRequestsEnterInTheirOrderAsThereIsRoom(t *testing.T) {
 		}
 		g.release()
 		if n := <-entered; n != 3 {
-			t.Errorf("%d entered after the first; 2 has gone and 3 was next", n)
+			t.Errorf("%d entered after the first; want 3, because 2 was canceled", n)
 		}
 		g.SetLimit(2) // a change lets in at once
 		if n := <-entered; n != 4 {

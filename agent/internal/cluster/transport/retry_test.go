@@ -82,13 +82,13 @@ func answer(code int, retryAfter string) *http.Response {
 // Agents share an API server that takes fewer requests than they have: each request is answered, and none waits many
 // times as long as the others.
 func TestRequestsKeepTheirOrderWhileAnAPIServerHasTooMany(t *testing.T) {
-	t.Run("it answers soon", func(t *testing.T) {
+	t.Run("fast responses", func(t *testing.T) {
 		if round, p99 := share(t, &crowded{room: 50, after: 100 * time.Millisecond}, 20, 20, 30); p99 > 5*round {
 			t.Errorf("p99 is %s where a round takes %s", p99, round)
 		}
 	})
 	// A real one has a queue: what it takes waits for a second or two, and what it does not is refused at once.
-	t.Run("it refuses much sooner than it answers", func(t *testing.T) {
+	t.Run("slow responses and fast rejections", func(t *testing.T) {
 		const agents, callers, room, after = 50, 40, 450, 1500 * time.Millisecond
 		const even = agents * callers * after / room // if all were served strictly in turn
 		if _, p99 := share(t, &crowded{room: room, after: after}, agents, callers, 6); p99 > even*7/2 {
@@ -143,7 +143,7 @@ func share(t *testing.T, server *crowded, agents, callers, rounds int) (mean, p9
 		slices.Sort(took)
 		mean = time.Since(began) / time.Duration(rounds)
 		p99 = took[len(took)*99/100]
-		t.Logf("%s for a round, p50 %s, p99 %s, slowest %s; %d refusals", mean, took[len(took)/2], p99, took[len(took)-1],
+		t.Logf("%s for a round, p50 %s, p99 %s, slowest %s; %d throttled", mean, took[len(took)/2], p99, took[len(took)-1],
 			server.refused)
 	})
 	return mean, p99
@@ -165,7 +165,7 @@ func TestWhoIsRefusedForLongIsTold(t *testing.T) {
 		defer func() { _ = resp.Body.Close() }()
 		if resp.StatusCode != http.StatusTooManyRequests || resp.Header.Get("Retry-After") != "" ||
 			time.Since(began) > throttleRetryTimeout {
-			t.Errorf("%d after %s, again after %q", resp.StatusCode, time.Since(began), resp.Header.Get("Retry-After"))
+			t.Errorf("%d after %s, Retry-After %q", resp.StatusCode, time.Since(began), resp.Header.Get("Retry-After"))
 		}
 	})
 }
