@@ -16,7 +16,7 @@ import (
 )
 
 // faked is a bench on an API server that can refuse whom it let in before, and its credentials.
-func faked(t *testing.T) (*bench, *fakekube.Cluster, *credentials.Access) {
+func newFakeKubeFixture(t *testing.T) (*fixture, *fakekube.Cluster, *credentials.Access) {
 	t.Helper()
 	fake := fakekube.Start(t).Add("c")
 	if err := fake.Put("configmaps", "default", "c", []byte(`{"data":{}}`)); err != nil {
@@ -30,7 +30,7 @@ func faked(t *testing.T) (*bench, *fakekube.Cluster, *credentials.Access) {
 	if err := os.WriteFile(file, kubeconfig, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	b := prepare(t, file, nil)
+	b := newFixture(t, file, nil)
 	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "pod"}})
 	access, err := loadAccess(config.Account{KubeconfigFile: file})
 	if err != nil {
@@ -40,12 +40,12 @@ func faked(t *testing.T) (*bench, *fakekube.Cluster, *credentials.Access) {
 }
 
 // problem is what the bridge was told.
-func (b *bench) problem() (problem string) {
-	b.sink.get(func() { problem = b.sink.facts.GetProblem() })
+func (b *fixture) reportedProblem() (problem string) {
+	b.sink.withLock(func() { problem = b.sink.facts.GetProblem() })
 	return problem
 }
 
-func (b *bench) use(access *credentials.Access, token string) {
+func (b *fixture) useToken(access *credentials.Access, token string) {
 	b.t.Helper()
 	other := *access
 	copied := *access.Config
@@ -55,14 +55,14 @@ func (b *bench) use(access *credentials.Access, token string) {
 	}
 }
 
-func TestCredentialsThatAreRefusedAreAProblemAtOnceAndUntilTheyAreTaken(t *testing.T) {
-	b, _, access := faked(t)
+func TestAuthCheck_ReportsRejectedCredentials(t *testing.T) {
+	b, _, access := newFakeKubeFixture(t)
 	b.run()
 	b.eventually("the kinds are live", func() bool { return b.sink.isLive("configMap", "pod") })
-	b.use(access, "wrong-s3cret")
+	b.useToken(access, "wrong-s3cret")
 	// No watch has ended: nobody but the agent itself has asked anything.
 	b.eventually("the problem is reported", func() bool {
-		return strings.Contains(b.problem(), "rejected the account's credentials (401 Unauthorized)")
+		return strings.Contains(b.reportedProblem(), "rejected the account's credentials (401 Unauthorized)")
 	})
 	status := b.cluster.Status()
 	if !status.Refused || !strings.Contains(status.Problem, "update the credentials in ") ||
@@ -70,118 +70,118 @@ func TestCredentialsThatAreRefusedAreAProblemAtOnceAndUntilTheyAreTaken(t *testi
 		strings.Contains(status.Problem, "is not responding") {
 		t.Errorf("%+v", status)
 	}
-	b.use(access, access.Config.BearerToken)
-	b.eventually("the problem is cleared", func() bool { return b.problem() == "" && !b.cluster.Status().Refused })
+	b.useToken(access, access.Config.BearerToken)
+	b.eventually("the problem is cleared", func() bool { return b.reportedProblem() == "" && !b.cluster.Status().Refused })
 }
 
-func TestARefusalEndsWithTheCredentialsThatWereRefused(t *testing.T) {
-	b, _, access := faked(t)
+func TestUpdateCredentials_ClearsRejection(t *testing.T) {
+	b, _, access := newFakeKubeFixture(t)
 	b.cluster.timing.authCheckDelay, b.cluster.timing.maxAuthCheckDelay = time.Hour, time.Hour
 	b.run()
 	b.eventually("the kinds are live", func() bool { return b.sink.isLive("configMap", "pod") })
-	b.use(access, "revoked")
+	b.useToken(access, "revoked")
 	b.eventually("the credentials are rejected", func() bool { return b.cluster.Status().Refused })
-	b.use(access, access.Config.BearerToken)
+	b.useToken(access, access.Config.BearerToken)
 	if status := b.cluster.Status(); status.Refused || status.Problem != "" {
 		t.Fatalf("valid credentials still have the previous problem: %s", status.Problem)
 	}
-	b.use(access, "wrong")
+	b.useToken(access, "wrong")
 	b.eventually("the next credentials are checked immediately", func() bool { return b.cluster.Status().Refused })
 }
 
 // held is a transport whose requests say that they have come, and then wait.
-type held struct {
-	next         http.RoundTripper
-	came, passes chan struct{}
+type blockingTransport struct {
+	next             http.RoundTripper
+	arrived, proceed chan struct{}
 }
 
-func (h held) RoundTrip(r *http.Request) (*http.Response, error) {
+func (h blockingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Context().Value(authCheckKey{}) != nil {
-		h.came <- struct{}{}
+		h.arrived <- struct{}{}
 		select {
-		case <-h.passes:
+		case <-h.proceed:
 		case <-r.Context().Done():
 		}
 	}
 	return h.next.RoundTrip(r)
 }
 
-func TestALateRefusalOfFormerCredentialsIsNoProblemOfThePresentOnes(t *testing.T) {
-	b, _, access := faked(t)
+func TestAuthCheck_IgnoresResultForPreviousCredentials(t *testing.T) {
+	b, _, access := newFakeKubeFixture(t)
 	b.run()
 	b.eventually("the kinds are live", func() bool { return b.sink.isLive("configMap", "pod") })
-	came, passes := make(chan struct{}, 10), make(chan struct{})
+	arrived, proceed := make(chan struct{}, 10), make(chan struct{})
 	slow, copied := *access, *access.Config
-	copied.Wrap(func(next http.RoundTripper) http.RoundTripper { return held{next, came, passes} })
+	copied.Wrap(func(next http.RoundTripper) http.RoundTripper { return blockingTransport{next, arrived, proceed} })
 	slow.Config = &copied
-	b.use(&slow, "revoked")
-	b.eventually("the previous credentials are being checked", func() bool { return len(came) == 1 })
-	b.use(&slow, access.Config.BearerToken)
-	passes <- struct{}{}
-	b.eventually("the current credentials are being checked", func() bool { return len(came) == 2 })
+	b.useToken(&slow, "revoked")
+	b.eventually("the previous credentials are being checked", func() bool { return len(arrived) == 1 })
+	b.useToken(&slow, access.Config.BearerToken)
+	proceed <- struct{}{}
+	b.eventually("the current credentials are being checked", func() bool { return len(arrived) == 2 })
 	if status := b.cluster.Status(); status.Refused || strings.Contains(b.logs.String(), "API server rejected the account's credentials") {
 		t.Errorf("%s\n%s", status.Problem, b.logs)
 	}
 }
 
-func TestCredentialsThatWereNeverTakenAreAProblemAndNoSilence(t *testing.T) {
-	b, _, access := faked(t)
-	b.use(access, "wrong")
+func TestAuthCheck_ReportsRejectionAtStartup(t *testing.T) {
+	b, _, access := newFakeKubeFixture(t)
+	b.useToken(access, "wrong")
 	b.run()
-	b.eventually("the problem is reported", func() bool { return strings.Contains(b.problem(), "401 Unauthorized") })
-	if problem := b.problem(); strings.Contains(problem, "is not responding") {
+	b.eventually("the problem is reported", func() bool { return strings.Contains(b.reportedProblem(), "401 Unauthorized") })
+	if problem := b.reportedProblem(); strings.Contains(problem, "is not responding") {
 		t.Error(problem)
 	}
-	b.use(access, access.Config.BearerToken)
+	b.useToken(access, access.Config.BearerToken)
 	b.eventually("the kinds are live and nothing is wrong", func() bool {
 		return b.sink.isLive("configMap", "pod") &&
-			b.problem() == ""
+			b.reportedProblem() == ""
 	})
 }
 
-func TestAnAccountThatMayDoNothingSaysSoAfterTheFirstRefusal(t *testing.T) {
-	b, fake, _ := faked(t)
+func TestAuthCheck_ReportsAllKindsForbidden(t *testing.T) {
+	b, fake, _ := newFakeKubeFixture(t)
 	b.run()
 	b.eventually("the kinds are live", func() bool { return b.sink.isLive("configMap", "pod") })
 	// One right less is no problem of the account.
-	mend := fake.Fault(fakekube.Fault{Resource: "configmaps", Status: http.StatusForbidden})
-	b.ask()
-	if _, err := b.cluster.checkCredentials(t.Context()); err != nil || b.problem() != "" {
-		t.Errorf("%v %s", err, b.problem())
+	clearFault := fake.Fault(fakekube.Fault{Resource: "configmaps", Status: http.StatusForbidden})
+	b.sendRequest()
+	if _, err := b.cluster.checkCredentials(t.Context()); err != nil || b.reportedProblem() != "" {
+		t.Errorf("%v %s", err, b.reportedProblem())
 	}
-	mend()
-	mend = fake.Fault(fakekube.Fault{Status: http.StatusForbidden})
-	b.ask()
-	b.eventually("the problem is reported", func() bool { return strings.Contains(b.problem(), "now denies access to every cached kind") })
-	mend()
-	b.eventually("the problem is cleared", func() bool { return b.problem() == "" })
+	clearFault()
+	clearFault = fake.Fault(fakekube.Fault{Status: http.StatusForbidden})
+	b.sendRequest()
+	b.eventually("the problem is reported", func() bool { return strings.Contains(b.reportedProblem(), "now denies access to every cached kind") })
+	clearFault()
+	b.eventually("the problem is cleared", func() bool { return b.reportedProblem() == "" })
 }
 
 // ask asks for something as an operation does.
-func (b *bench) ask() {
+func (b *fixture) sendRequest() {
 	b.t.Helper()
 	request, err := http.NewRequestWithContext(context.Background(), http.MethodGet,
 		b.cluster.Server()+"/api/v1/namespaces/default/configmaps", nil)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	answer, err := b.cluster.connection.routes.RoundTrip(request)
+	response, err := b.cluster.connection.routes.RoundTrip(request)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	_ = answer.Body.Close()
+	_ = response.Body.Close()
 }
 
-func TestWhatIsWrongWithTheAccountItselfIsToldToTheBridgeToo(t *testing.T) {
-	b, _, _ := faked(t)
+func TestSetConfigProblem_ReportsToBridge(t *testing.T) {
+	b, _, _ := newFakeKubeFixture(t)
 	b.run()
 	b.cluster.SetConfigProblem("kubeconfigFile /k: not a valid kubeconfig: line 8")
 	b.eventually("the problem is reported", func() bool {
-		return strings.Contains(b.problem(), "the account keeps its previous settings because the new configuration cannot be used: kubeconfigFile /k")
+		return strings.Contains(b.reportedProblem(), "the account keeps its previous settings because the new configuration cannot be used: kubeconfigFile /k")
 	})
 	if s := b.cluster.Status(); s.Problem != "" {
 		t.Errorf("Status().Problem = %q, want no problem", s.Problem)
 	}
 	b.cluster.SetConfigProblem("")
-	b.eventually("the problem is cleared", func() bool { return b.problem() == "" })
+	b.eventually("the problem is cleared", func() bool { return b.reportedProblem() == "" })
 }

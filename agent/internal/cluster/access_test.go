@@ -25,7 +25,7 @@ import (
 
 // echo is a server over TLS that answers with the credentials it was shown, and refuses those that are revoked: what an
 // API server does with them.
-func echo(t *testing.T, revoked *atomic.Value) (server *httptest.Server, ca []byte) {
+func newTokenEchoServer(t *testing.T, revoked *atomic.Value) (server *httptest.Server, ca []byte) {
 	t.Helper()
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		token := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
@@ -39,30 +39,30 @@ func echo(t *testing.T, revoked *atomic.Value) (server *httptest.Server, ca []by
 	return s, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
 }
 
-func access(server string, ca []byte, token string) *credentials.Access {
+func newAccess(server string, ca []byte, token string) *credentials.Access {
 	return &credentials.Access{Config: &rest.Config{Host: server, BearerToken: token,
 		TLSClientConfig: rest.TLSClientConfig{CAData: ca}}, Namespace: "default"}
 }
 
 // shown asks with an account's credentials, and returns what the server saw.
-func shown(ctx context.Context, c *Cluster) (string, error) {
+func receivedToken(ctx context.Context, c *Cluster) (string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.Server()+"/api", nil)
 	if err != nil {
 		return "", err
 	}
-	answer, err := c.connection.routes.RoundTrip(request)
+	response, err := c.connection.routes.RoundTrip(request)
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	body, err := io.ReadAll(answer.Body)
+	defer func() { _ = response.Body.Close() }()
+	body, err := io.ReadAll(response.Body)
 	return string(body), err
 }
 
-func made(t *testing.T, account config.Account, o Options) *Cluster {
+func newTestCluster(t *testing.T, account config.Account, opts Options) *Cluster {
 	t.Helper()
 	account.Name = "acct"
-	c, err := New(account, o)
+	c, err := New(account, opts)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,45 +70,47 @@ func made(t *testing.T, account config.Account, o Options) *Cluster {
 	return c
 }
 
-func TestOtherCredentialsForTheSameServerTakeOver(t *testing.T) {
+func TestUpdateCredentials_SwitchesRoute(t *testing.T) {
 	var revoked atomic.Value
-	server, ca := echo(t, &revoked)
-	refused := 0
-	c := made(t, config.Account{}, Options{Access: access(server.URL, ca, "one"), OnUnauthorized: func() { refused++ }})
-	if got, err := shown(t.Context(), c); err != nil || got != "one" {
+	server, ca := newTokenEchoServer(t, &revoked)
+	rejections := 0
+	c := newTestCluster(t, config.Account{}, Options{Access: newAccess(server.URL, ca, "one"), OnUnauthorized: func() {
+		rejections++
+	}})
+	if got, err := receivedToken(t.Context(), c); err != nil || got != "one" {
 		t.Fatal(got, err)
 	}
 	revoked.Store("one")
-	if _, err := shown(t.Context(), c); err != nil || refused != 1 {
-		t.Errorf("%d rejections were reported, %v", refused, err)
+	if _, err := receivedToken(t.Context(), c); err != nil || rejections != 1 {
+		t.Errorf("%d rejections were reported, %v", rejections, err)
 	}
 	for range maxPreviousRoutes + 3 {
-		if err := c.UpdateCredentials(access(server.URL, ca, "two")); err != nil {
+		if err := c.UpdateCredentials(newAccess(server.URL, ca, "two")); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got, err := shown(t.Context(), c); err != nil || got != "two" || refused != 1 {
-		t.Error(got, err, refused)
+	if got, err := receivedToken(t.Context(), c); err != nil || got != "two" || rejections != 1 {
+		t.Error(got, err, rejections)
 	}
 	if n := len(c.connection.routes.previous); n > maxPreviousRoutes {
 		t.Errorf("%d previous routes are kept", n)
 	}
-	err := c.UpdateCredentials(access("https://other.example.com", ca, "three"))
+	err := c.UpdateCredentials(newAccess("https://other.example.com", ca, "three"))
 	if !errors.Is(err, ErrDifferentServer) || !strings.Contains(err.Error(), "https://other.example.com, not "+
 		server.URL) {
 		t.Error(err)
 	}
-	if err := c.UpdateCredentials(access(server.URL, []byte("no certificate"), "three")); err == nil ||
+	if err := c.UpdateCredentials(newAccess(server.URL, []byte("no certificate"), "three")); err == nil ||
 		strings.Contains(err.Error(), "three") {
 		t.Error(err)
 	}
-	if got, err := shown(t.Context(), c); err != nil || got != "two" {
+	if got, err := receivedToken(t.Context(), c); err != nil || got != "two" {
 		t.Error("a rejected update took effect:", got, err)
 	}
 }
 
-func TestTLSIsAsTheAccountSays(t *testing.T) {
-	server, ca := echo(t, nil)
+func TestRoute_AppliesTLSSettings(t *testing.T) {
+	server, ca := newTokenEchoServer(t, nil)
 	for name, c := range map[string]struct {
 		account config.Account
 		edit    func(*rest.Config)
@@ -124,11 +126,11 @@ func TestTLSIsAsTheAccountSays(t *testing.T) {
 		"wrong server name":          {edit: func(r *rest.Config) { r.ServerName = "elsewhere.test" }},
 		"missing CA file":            {edit: func(r *rest.Config) { r.CAData, r.CAFile = nil, "/nonexistent" }},
 	} {
-		a := access(server.URL, ca, "token")
+		a := newAccess(server.URL, ca, "token")
 		c.edit(a.Config)
 		cluster, err := New(config.Account{Name: "acct", Insecure: c.account.Insecure}, Options{Access: a})
 		if err == nil {
-			_, err = shown(t.Context(), cluster)
+			_, err = receivedToken(t.Context(), cluster)
 			cluster.Close()
 		}
 		if (err == nil) != c.works {
@@ -137,24 +139,24 @@ func TestTLSIsAsTheAccountSays(t *testing.T) {
 	}
 }
 
-func TestTheProxyOfAKubeconfigIsUsedWhateverIsSaidOfTheEnvironments(t *testing.T) {
-	server, ca := echo(t, nil)
-	var passed atomic.Int32
+func TestRoute_AlwaysUsesKubeconfigProxy(t *testing.T) {
+	server, ca := newTokenEchoServer(t, nil)
+	var proxied atomic.Int32
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		passed.Add(1)
-		there, err := net.Dial("tcp", r.Host)
+		proxied.Add(1)
+		upstream, err := net.Dial("tcp", r.Host)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusBadGateway)
 			return
 		}
-		here, _, err := w.(http.Hijacker).Hijack()
+		downstream, _, err := w.(http.Hijacker).Hijack()
 		if err != nil {
-			_ = there.Close()
+			_ = upstream.Close()
 			return
 		}
-		_, _ = io.WriteString(here, "HTTP/1.1 200 OK\r\n\r\n")
-		go func() { _, _ = io.Copy(there, here); _ = there.Close() }()
-		go func() { _, _ = io.Copy(here, there); _ = here.Close() }()
+		_, _ = io.WriteString(downstream, "HTTP/1.1 200 OK\r\n\r\n")
+		go func() { _, _ = io.Copy(upstream, downstream); _ = upstream.Close() }()
+		go func() { _, _ = io.Copy(downstream, upstream); _ = downstream.Close() }()
 	}))
 	t.Cleanup(proxy.Close)
 	address, err := url.Parse(proxy.URL)
@@ -170,25 +172,25 @@ func TestTheProxyOfAKubeconfigIsUsedWhateverIsSaidOfTheEnvironments(t *testing.T
 		"with kubernetes.noProxy":     {options: Options{NoProxy: true}},
 		"with both":                   {account: config.Account{NoProxy: true}, options: Options{NoProxy: true}},
 	} {
-		passed.Store(0)
-		c.options.Access = access(server.URL, ca, "token")
+		proxied.Store(0)
+		c.options.Access = newAccess(server.URL, ca, "token")
 		c.options.Access.Config.Proxy = http.ProxyURL(address)
-		cluster := made(t, c.account, c.options)
-		if got, err := shown(t.Context(), cluster); err != nil || got != "token" || passed.Load() == 0 {
-			t.Errorf("%s: %q %v, %d connections through the proxy", name, got, err, passed.Load())
+		cluster := newTestCluster(t, c.account, c.options)
+		if got, err := receivedToken(t.Context(), cluster); err != nil || got != "token" || proxied.Load() == 0 {
+			t.Errorf("%s: %q %v, %d connections through the proxy", name, got, err, proxied.Load())
 		}
 		cluster.Close()
 	}
 }
 
-func TestTheEnvironmentsProxyIsUsedUnlessTheAccountSaysNo(t *testing.T) {
+func TestRoute_UsesEnvironmentProxyUnlessDisabled(t *testing.T) {
 	for _, ignored := range []bool{false, true} {
 		for name, c := range map[string]struct {
 			account config.Account
 			options Options
 		}{"account": {account: config.Account{NoProxy: ignored}}, "all": {options: Options{NoProxy: ignored}}} {
-			c.options.Access = access("https://api.example.com", nil, "token")
-			if base := made(t, c.account,
+			c.options.Access = newAccess("https://api.example.com", nil, "token")
+			if base := newTestCluster(t, c.account,
 				c.options).connection.routes.current.Load().baseTransport; (base.Proxy == nil) != ignored {
 				t.Errorf("noProxy %t of the %s: uses the environment's proxy: %t", ignored, name, base.Proxy != nil)
 			}
@@ -196,64 +198,65 @@ func TestTheEnvironmentsProxyIsUsedUnlessTheAccountSaysNo(t *testing.T) {
 	}
 }
 
-func TestTheNamespaceOfOtherCredentialsCountsFromTheNextOperationOn(t *testing.T) {
-	server, ca := echo(t, nil)
-	c := made(t, config.Account{}, Options{Access: access(server.URL, ca, "token")})
+func TestUpdateCredentials_ChangesNamespaceForNewOperations(t *testing.T) {
+	server, ca := newTokenEchoServer(t, nil)
+	c := newTestCluster(t, config.Account{}, Options{Access: newAccess(server.URL, ca, "token")})
 	before := c.Client(t.Context())
-	other := access(server.URL, ca, "token")
+	other := newAccess(server.URL, ca, "token")
 	other.Namespace = "team-a"
 	if err := c.UpdateCredentials(other); err != nil {
 		t.Fatal(err)
 	}
-	if was, is := before.Namespace(), c.Client(t.Context()).Namespace(); was != "default" || is != "team-a" {
-		t.Errorf("an operation that had begun has %q, the next one %q", was, is)
+	if oldNamespace, newNamespace := before.Namespace(), c.Client(t.Context()).Namespace(); oldNamespace != "default" ||
+		newNamespace != "team-a" {
+		t.Errorf("an operation that had begun has %q, the next one %q", oldNamespace, newNamespace)
 	}
 }
 
-func TestCompressionIsDisabledWhereTheKubeconfigSaysSo(t *testing.T) {
-	var asked atomic.Value
+func TestRoute_HonorsDisableCompression(t *testing.T) {
+	var acceptEncoding atomic.Value
 	server := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter,
 		r *http.Request) {
-		asked.Store(r.Header.Get("Accept-Encoding"))
+		acceptEncoding.Store(r.Header.Get("Accept-Encoding"))
 	}))
 	defer server.Close()
 	for _, disabled := range []bool{false, true} {
-		a := access(server.URL, nil, "token")
+		a := newAccess(server.URL, nil, "token")
 		a.Config.DisableCompression = disabled
-		c := made(t, config.Account{Insecure: true}, Options{Access: a})
-		if _, err := shown(t.Context(), c); err != nil || (asked.Load() == "") != disabled {
-			t.Errorf("disable-compression: %t: Accept-Encoding is %q, %v", disabled, asked.Load(), err)
+		c := newTestCluster(t, config.Account{Insecure: true}, Options{Access: a})
+		if _, err := receivedToken(t.Context(), c); err != nil || (acceptEncoding.Load() == "") != disabled {
+			t.Errorf("disable-compression: %t: Accept-Encoding is %q, %v", disabled, acceptEncoding.Load(), err)
 		}
 		c.Close()
 	}
 }
 
-func TestAClusterIsKnownByItsAuthoritiesElseByItsAddress(t *testing.T) {
-	server, ca := echo(t, nil)
-	one := made(t, config.Account{}, Options{Access: access(server.URL, ca, "a")}).Identity()
-	again := made(t, config.Account{},
-		Options{Access: access("https://another-address.example.com", append(append([]byte(nil), ca...), ca...),
+func TestIdentity_UsesCAOrAddress(t *testing.T) {
+	server, ca := newTokenEchoServer(t, nil)
+	first := newTestCluster(t, config.Account{}, Options{Access: newAccess(server.URL, ca, "a")}).Identity()
+	second := newTestCluster(t, config.Account{},
+		Options{Access: newAccess("https://another-address.example.com", append(append([]byte(nil), ca...), ca...),
 			"b")}).Identity()
-	if len(one) != 1 || !strings.HasPrefix(one[0], "ca:") || len(again) != 1 || one[0] != again[0] {
-		t.Errorf("%v %v", one, again)
+	if len(first) != 1 || !strings.HasPrefix(first[0], "ca:") || len(second) != 1 || first[0] != second[0] {
+		t.Errorf("%v %v", first, second)
 	}
-	if got := made(t, config.Account{Insecure: true},
-		Options{Access: access(server.URL, ca, "a")}).Identity(); len(got) != 1 || got[0] != "host:"+server.URL {
+	if got := newTestCluster(t, config.Account{Insecure: true},
+		Options{Access: newAccess(server.URL, ca, "a")}).Identity(); len(got) != 1 || got[0] != "host:"+server.URL {
 		t.Error(got)
 	}
 }
 
-func TestAClusterSaysWhoItIsHoweverItIsReached(t *testing.T) {
+func TestIdentity_IncludesClusterUID(t *testing.T) {
 	for _, insecure := range []bool{false, true} {
-		b := prepare(t, plane(t), func(a *config.Account, _ *api.Config) { a.Insecure = insecure })
+		b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) { a.Insecure = insecure })
 		first, err := b.admin.Resource(namespaceResource).Get(t.Context(), "kube-system", metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		before, told := b.cluster.Identity(), make(chan struct{}, 10)
-		b.cluster.onIdentified = func() { told <- struct{}{} }
+		before, identified := b.cluster.Identity(), make(chan struct{}, 10)
+		b.cluster.onIdentified = func() { identified <- struct{}{} }
 		b.run()
-		<-told
+		<-identified
 		if got := b.cluster.Identity(); !slices.Equal(got,
 			append(slices.Clone(before), "uid:"+string(first.GetUID()))) || len(before) != 1 {
 			t.Errorf("before %v, then %v", before, got)
@@ -262,7 +265,7 @@ func TestAClusterSaysWhoItIsHoweverItIsReached(t *testing.T) {
 }
 
 // The servers are the test's own: no real one changes its cluster.
-func TestAClusterThatIsAnotherOrAnEarlierOneIsNoticed(t *testing.T) {
+func TestCheckIdentity_DetectsReplacedOrRestoredCluster(t *testing.T) {
 	const list, one = `{"metadata":{"resourceVersion":"%s"},"items":[{"metadata":{"uid":"%s"}}]}`,
 		`{"metadata":{"uid":"%s"}}`
 	for name, test := range map[string]struct {
@@ -279,34 +282,34 @@ func TestAClusterThatIsAnotherOrAnEarlierOneIsNoticed(t *testing.T) {
 		"no permissions":               {[]string{"", "", fmt.Sprintf(list, "1", "a")}, -1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var answer string
+			var response string
 			server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if lists := r.URL.Path == "/api/v1/namespaces"; answer == "" ||
-					lists != strings.Contains(answer, "items") {
+				if lists := r.URL.Path == "/api/v1/namespaces"; response == "" ||
+					lists != strings.Contains(response, "items") {
 					w.WriteHeader(http.StatusForbidden)
 					return
 				}
-				_, _ = io.WriteString(w, answer)
+				_, _ = io.WriteString(w, response)
 			}))
 			defer server.Close()
-			noticed := 0
-			c := made(t, config.Account{Insecure: true}, Options{Access: access(server.URL, nil, "a"),
-				OnReplaced: func() { noticed++ }})
+			detections := 0
+			c := newTestCluster(t, config.Account{Insecure: true}, Options{Access: newAccess(server.URL, nil, "a"),
+				OnReplaced: func() { detections++ }})
 			defer c.Close()
-			r, at := &watchManager{cluster: c}, -1
+			r, detectedAt := &watchManager{cluster: c}, -1
 			for i := range test.answers {
-				answer = test.answers[i]
+				response = test.answers[i]
 				r.checkIdentity(t.Context())
-				if noticed > 0 && at < 0 {
-					at = i
+				if detections > 0 && detectedAt < 0 {
+					detectedAt = i
 				}
 			}
-			if at != test.want || noticed > 1 {
-				t.Errorf("detected after response %d, %d times, want %d", at, noticed, test.want)
+			if detectedAt != test.want || detections > 1 {
+				t.Errorf("detected after response %d, %d times, want %d", detectedAt, detections, test.want)
 			}
-			if next := made(t, config.Account{Insecure: true},
-				Options{Access: access(server.URL, nil, "a")}); next.InheritIdentity(c) != (at < 0) {
-				t.Error("wrong InheritIdentity result, want", at < 0)
+			if next := newTestCluster(t, config.Account{Insecure: true},
+				Options{Access: newAccess(server.URL, nil, "a")}); next.InheritIdentity(c) != (detectedAt < 0) {
+				t.Error("wrong InheritIdentity result, want", detectedAt < 0)
 			}
 		})
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestAnEventsTimeIsWhenItWasLastSeen(t *testing.T) {
+func TestLastSeenTime_SelectsTimestamp(t *testing.T) {
 	at := func(hour string) string { return "2026-01-01T" + hour + ":00:00Z" }
 	for want, object := range map[string]map[string]any{
 		at("05"): {"lastTimestamp": at("05"), "firstTimestamp": at("01"),
@@ -26,23 +26,23 @@ func TestAnEventsTimeIsWhenItWasLastSeen(t *testing.T) {
 	}
 }
 
-func TestEventsComeDueInTheirOrderAndNotBeforeTheyWereLastSeen(t *testing.T) {
+func TestEventExpiry_ExpiresInOrder(t *testing.T) {
 	a := newEventExpiry("event", 2*time.Hour)
 	start := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	note := func(path string, at time.Time) bool {
+	track := func(path string, at time.Time) bool {
 		return a.track(path, map[string]any{"lastTimestamp": at.Format(time.RFC3339)}, start)
 	}
 	for path, age := range map[string]time.Duration{"n/a": 90 * time.Minute, "n/b": time.Hour, "n/c": 30 * time.Minute,
 		"n/gone": 100 * time.Minute, "n/future": -10 * time.Hour} {
-		if !note(path, start.Add(-age)) {
+		if !track(path, start.Add(-age)) {
 			t.Errorf("%s is too old", path)
 		}
 	}
-	if note("n/old", start.Add(-2*time.Hour)) {
+	if track("n/old", start.Add(-2*time.Hour)) {
 		t.Error("an event of two hours ago is kept")
 	}
 	a.untrack("n/gone")
-	note("n/a", start) // it happened again
+	track("n/a", start) // it happened again
 	for _, c := range []struct {
 		after time.Duration
 		over  []string
@@ -52,10 +52,10 @@ func TestEventsComeDueInTheirOrderAndNotBeforeTheyWereLastSeen(t *testing.T) {
 		{95 * time.Minute, []string{"n/c"}, 2 * time.Hour},
 		{2 * time.Hour, []string{"n/a", "n/future"}, 4 * time.Hour},
 	} {
-		over, next := a.popExpired(start.Add(c.after))
-		slices.Sort(over)
-		if !slices.Equal(over, c.over) || !next.Equal(start.Add(c.next)) {
-			t.Errorf("after %s: %v, then %s", c.after, over, next.Sub(start))
+		expired, next := a.popExpired(start.Add(c.after))
+		slices.Sort(expired)
+		if !slices.Equal(expired, c.over) || !next.Equal(start.Add(c.next)) {
+			t.Errorf("after %s: %v, then %s", c.after, expired, next.Sub(start))
 		}
 	}
 	if len(a.expiresAt) != 0 || len(a.queue) != 0 {
@@ -66,15 +66,15 @@ func TestEventsComeDueInTheirOrderAndNotBeforeTheyWereLastSeen(t *testing.T) {
 	}
 }
 
-func TestAQuotaShowsTheFirstByNamespaceAndName(t *testing.T) {
+func TestQuota_KeepsFirstByNamespaceAndName(t *testing.T) {
 	q := newQuota(2)
 	admit := func(path string, want bool, evicted string) {
 		t.Helper()
-		if ok, gone := q.admit(path); ok != want || gone != evicted {
-			t.Errorf("%s: %v %q, want %v %q", path, ok, gone, want, evicted)
+		if ok, gotEvicted := q.admit(path); ok != want || gotEvicted != evicted {
+			t.Errorf("%s: %v %q, want %v %q", path, ok, gotEvicted, want, evicted)
 		}
 	}
-	wanting := func() bool {
+	refillRequested := func() bool {
 		select {
 		case <-q.refillRequests:
 			return true
@@ -85,7 +85,7 @@ func TestAQuotaShowsTheFirstByNamespaceAndName(t *testing.T) {
 	admit("n/b", true, "")
 	admit("n/c", true, "")
 	q.remove("n/c")
-	if wanting() {
+	if refillRequested() {
 		t.Error("refill requested although nothing was skipped")
 	}
 	admit("n/c", true, "")
@@ -94,20 +94,20 @@ func TestAQuotaShowsTheFirstByNamespaceAndName(t *testing.T) {
 	admit("n/a", true, "n/c")
 	admit("n/b", true, "")
 	q.remove("n/zzz")
-	if wanting() {
+	if refillRequested() {
 		t.Error("refill requested after removing an uncached resource")
 	}
 	q.remove("n/a")
-	if !wanting() {
+	if !refillRequested() {
 		t.Error("no refill requested after a slot was freed")
 	}
 	q.remove("n/b")
 	q.reset()
-	if wanting() || len(q.cachedPaths) != 0 || q.overflowed {
+	if refillRequested() || len(q.cachedPaths) != 0 || q.overflowed {
 		t.Errorf("a listing begins with %+v", q)
 	}
-	var none *quota
-	if ok, gone := none.admit("n/x"); !ok || gone != "" || newQuota(0) != nil {
+	var unlimited *quota
+	if ok, gotEvicted := unlimited.admit("n/x"); !ok || gotEvicted != "" || newQuota(0) != nil {
 		t.Error("an unlimited quota skipped a resource")
 	}
 }

@@ -28,7 +28,7 @@ type apiServer struct {
 }
 
 // secondAPIServer takes the command line of the shared control plane's API server and another port.
-func secondAPIServer(t *testing.T) *apiServer {
+func startSecondAPIServer(t *testing.T) *apiServer {
 	t.Helper()
 	plane := testenv.Kube(t)
 	children, err := filepath.Glob("/proc/[0-9]*/stat")
@@ -103,7 +103,7 @@ func (s *apiServer) stop() {
 	s.process = nil
 }
 
-func (s *apiServer) instead(a *config.Account, k *api.Config) {
+func (s *apiServer) overrideServer(a *config.Account, k *api.Config) {
 	for _, c := range k.Clusters {
 		c.Server = s.url()
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // caughtUp calls CatchUp; the channel is closed when it returns.
-func (b *bench) caughtUp(t cats.Type) <-chan struct{} {
+func (b *fixture) startCatchUp(t cats.Type) <-chan struct{} {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	since, done := time.Now(), make(chan struct{})
@@ -31,10 +31,10 @@ func (b *bench) caughtUp(t cats.Type) <-chan struct{} {
 	return done
 }
 
-func (b *bench) stays(what string, is func() bool) {
+func (b *fixture) consistently(what string, condition func() bool) {
 	b.t.Helper()
 	for range 20 {
-		if !is() {
+		if !condition() {
 			b.t.Fatalf("condition became false: %s", what)
 		}
 		time.Sleep(10 * time.Millisecond)
@@ -50,31 +50,31 @@ func isOpen(done <-chan struct{}) bool {
 	}
 }
 
-func TestALateWatchCatchesUpWhenItHasToldWhatWasThere(t *testing.T) {
-	b, _ := meddled(t)
+func TestCatchUp_WaitsForLaggingWatch(t *testing.T) {
+	b, _ := newFaultFixture(t)
 	b.cluster.timing.catchUpTimeout = time.Hour
 	b.run()
-	b.complete()
+	b.waitForSync()
 	hold := make(chan struct{})
-	b.sink.get(func() { b.sink.hold["configMap"] = hold })
-	b.make(b.namespace, configMap("late"))
-	done := b.caughtUp("configMap")
-	b.stays("CatchUp waits for the pending event", func() bool { return isOpen(done) })
+	b.sink.withLock(func() { b.sink.blockers["configMap"] = hold })
+	b.create(b.namespace, configMap("late"))
+	done := b.startCatchUp("configMap")
+	b.consistently("CatchUp waits for the pending event", func() bool { return isOpen(done) })
 	close(hold)
 	<-done
-	if b.sink.object("configMap", b.namespace+"/late") == nil || b.begins() != 1 {
-		t.Errorf("the object is not known, or the kind was listed again (%d listings)", b.begins())
+	if b.sink.object("configMap", b.namespace+"/late") == nil || b.listCount() != 1 {
+		t.Errorf("the object is not known, or the kind was listed again (%d listings)", b.listCount())
 	}
 }
 
-func TestAKindWhoseWatchSaysNothingIsListedAgainToCatchUp(t *testing.T) {
-	b, m := meddled(t)
+func TestCatchUp_RelistsWhenWatchIsSilent(t *testing.T) {
+	b, m := newFaultFixture(t)
 	b.cluster.timing.catchUpTimeout = 200 * time.Millisecond
 	silence := make(chan struct{})
 	t.Cleanup(func() { close(silence) })
 	m.mu.Lock()
 	silent := true
-	m.answer = func(w http.ResponseWriter, r *http.Request) bool {
+	m.configMapHandler = func(w http.ResponseWriter, r *http.Request) bool {
 		if !isWatch(r.URL.Query()) || !silent {
 			return false
 		}
@@ -89,36 +89,36 @@ func TestAKindWhoseWatchSaysNothingIsListedAgainToCatchUp(t *testing.T) {
 	}
 	m.mu.Unlock()
 	b.run()
-	b.complete()
-	b.make(b.namespace, configMap("late"))
-	b.stays("the watch delivers no events", func() bool {
+	b.waitForSync()
+	b.create(b.namespace, configMap("late"))
+	b.consistently("the watch delivers no events", func() bool {
 		return b.sink.object("configMap", b.namespace+"/late") == nil
 	})
-	<-b.caughtUp("configMap")
-	if b.sink.object("configMap", b.namespace+"/late") == nil || b.begins() != 2 {
-		t.Errorf("the object is not known after %d listings", b.begins())
+	<-b.startCatchUp("configMap")
+	if b.sink.object("configMap", b.namespace+"/late") == nil || b.listCount() != 2 {
+		t.Errorf("the object is not known after %d listings", b.listCount())
 	}
 	// What was listed since is not asked for again.
 	all := func(url.Values) bool { return true }
-	asked := len(m.queries(all))
+	requestsBefore := len(m.queries(all))
 	since := time.Now().Add(-time.Hour)
 	if err := b.cluster.CatchUp(t.Context(), "configMap", since); err != nil {
 		t.Error(err)
 	}
-	if now := len(m.queries(all)); now != asked {
-		t.Errorf("%d more requests", now-asked)
+	if requestsAfter := len(m.queries(all)); requestsAfter != requestsBefore {
+		t.Errorf("%d more requests", requestsAfter-requestsBefore)
 	}
 }
 
 // Its rows may be there already: another replica was quicker.
-func TestANewKindIsWatchedOnceTheAccountHasCaughtUp(t *testing.T) {
+func TestCatchUp_DiscoversNewKind(t *testing.T) {
 	const kind = "Gadget.late.example.com"
-	b := by(t, &linkv1.CachePolicy{All: true}, nil)
-	b.makeNamespace()
+	b := newFixtureWithPolicy(t, &linkv1.CachePolicy{All: true}, nil)
+	b.createNamespace()
 	b.run()
 	b.eventually("kinds are live", func() bool { return b.sink.isLive("configMap", "customResourceDefinition") })
-	b.make("", strings.NewReplacer("crontabs", "gadgets", "crontab", "gadget", "CronTab", "Gadget",
-		"watch.example.com", "late.example.com", "wct", "gdg").Replace(definition()))
+	b.create("", strings.NewReplacer("crontabs", "gadgets", "crontab", "gadget", "CronTab", "Gadget",
+		"watch.example.com", "late.example.com", "wct", "gdg").Replace(cronTabCRD()))
 	t.Cleanup(func() { b.remove("", "CustomResourceDefinition", "gadgets.late.example.com") })
 	gadgets := b.admin.Resource(schema.GroupVersionResource{Group: "late.example.com", Version: "v1",
 		Resource: "gadgets"})
@@ -126,9 +126,9 @@ func TestANewKindIsWatchedOnceTheAccountHasCaughtUp(t *testing.T) {
 		_, err := gadgets.List(context.Background(), metav1.ListOptions{})
 		return err == nil
 	})
-	<-b.caughtUp(kind)
-	if !slices.Contains(b.watches(), kind) || !b.sink.isLive(kind) {
-		t.Errorf("it is not watched: %v", b.watches())
+	<-b.startCatchUp(kind)
+	if !slices.Contains(b.watchedKinds(), kind) || !b.sink.isLive(kind) {
+		t.Errorf("it is not watched: %v", b.watchedKinds())
 	}
-	<-b.caughtUp("Unheard.of.example.com") // returns, as there is none
+	<-b.startCatchUp("Unheard.of.example.com") // returns, as there is none
 }

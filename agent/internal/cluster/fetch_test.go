@@ -14,7 +14,7 @@ import (
 )
 
 // A fake API server counts the pages; that the answers are right is tested on a real one.
-func TestAFetchOfManyObjectsListsNoFurtherThanItHasTo(t *testing.T) {
+func TestFetch_StopsListingWhenAllKeysAreFound(t *testing.T) {
 	fake := fakekube.Start(t).Add("fetch")
 	const objects = 3*pageSize + 1
 	for i := range objects {

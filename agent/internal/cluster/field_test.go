@@ -21,16 +21,16 @@ import (
 )
 
 // watching counts the watches of config maps that are open.
-func (m *meddler) watching() int { return int(m.watches.Load()) }
+func (m *faultProxy) openWatchCount() int { return int(m.openWatches.Load()) }
 
-func TestAfterCutsAndChangesThereIsOneWatchOfEachKind(t *testing.T) {
-	b, m := meddled(t)
+func TestWatch_DoesNotLeakAfterDisconnectsAndChanges(t *testing.T) {
+	b, m := newFaultFixture(t)
 	b.run()
-	b.complete()
+	b.waitForSync()
 	for round := range 12 {
 		switch round % 4 {
 		case 0:
-			m.cut()
+			m.closeConnections()
 		case 1:
 			b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "service"},
 				OnlySpinnakerManaged: round%8 == 1})
@@ -38,8 +38,8 @@ func TestAfterCutsAndChangesThereIsOneWatchOfEachKind(t *testing.T) {
 			b.cluster.catalogs.invalidate()
 			b.cluster.requestRediscovery()
 		case 3:
-			m.instead(1, isWatch, always(http.StatusOK, `{"type":"ERROR","object":`+expiredStatus+`}`))
-			m.cut()
+			m.stubResponses(1, isWatch, fixedResponse(http.StatusOK, `{"type":"ERROR","object":`+expiredStatus+`}`))
+			m.closeConnections()
 		}
 		// The next round comes while this one still goes on, or after it.
 		if round%3 == 0 {
@@ -49,48 +49,50 @@ func TestAfterCutsAndChangesThereIsOneWatchOfEachKind(t *testing.T) {
 	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm"}})
 	b.eventually("the kind is live and complete", func() bool {
 		return b.sink.isLive("configMap") && len(b.sink.paths("configMap", b.namespace)) >= 5 &&
-			slices.Contains(b.watches(), "configMap") && !slices.Contains(b.watches(), "service")
+			slices.Contains(b.watchedKinds(), "configMap") && !slices.Contains(b.watchedKinds(), "service")
 	})
-	b.make(b.namespace, configMap("last"))
+	b.create(b.namespace, configMap("last"))
 	b.eventually("the watch delivers new resources", func() bool {
 		return b.sink.object("configMap", b.namespace+"/last") != nil
 	})
 	// The last of the faults may come only now, and the API server sees the end of a watch a moment late; a forgotten
 	// one would stay.
-	b.eventually("one watch is open", func() bool { return m.watching() == 1 })
+	b.eventually("one watch is open", func() bool { return m.openWatchCount() == 1 })
 }
 
-func TestTwoThousandAccountsTakeTurnsAtListing(t *testing.T) {
+func TestAcquireListSlot_LimitsConcurrency(t *testing.T) {
 	shared := NewShared()
-	var now, most, done atomic.Int64
-	var all sync.WaitGroup
+	var active, peak, done atomic.Int64
+	var wg sync.WaitGroup
 	for i := range 2_000 {
 		c := &Cluster{shared: shared, limits: shared.limitsFor(fmt.Sprint("https://", i)),
 			listSlots: make(chan struct{}, maxListsPerAccount), timing: defaultTiming()}
 		for range 3 {
-			all.Go(func() {
+			wg.Go(func() {
 				release, err := c.acquireListSlot(t.Context())
 				if err != nil {
 					t.Error(err)
 					return
 				}
-				n := now.Add(1)
-				for seen := most.Load(); n > seen && !most.CompareAndSwap(seen, n); seen = most.Load() {
+				n := active.Add(1)
+				for seen := peak.Load(); n > seen && !peak.CompareAndSwap(seen, n); seen = peak.Load() {
 				}
-				now.Add(-1)
+				active.Add(-1)
 				done.Add(1)
 				release()
 			})
 		}
 	}
-	all.Wait()
-	if done.Load() != 6_000 || most.Load() > maxConcurrentLists {
-		t.Errorf("%d lists ran, %d concurrently", done.Load(), most.Load())
+	wg.Wait()
+	if done.Load() != 6_000 || peak.Load() > maxConcurrentLists {
+		t.Errorf("%d lists ran, %d concurrently", done.Load(), peak.Load())
 	}
 }
 
-func TestAccountsWhoseListingsHangStopNobodyElse(t *testing.T) {
-	b := prepare(t, plane(t), func(a *config.Account, _ *api.Config) { a.Kinds = []string{"service"} })
+func TestAcquireListSlot_TimesOutWhenOtherAccountsHang(t *testing.T) {
+	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
+		a.Kinds = []string{"service"}
+	})
 	for range maxConcurrentLists {
 		b.cluster.shared.listSlots <- struct{}{}
 	}
@@ -98,8 +100,8 @@ func TestAccountsWhoseListingsHangStopNobodyElse(t *testing.T) {
 	b.eventually("the kind is live", func() bool { return b.sink.isLive("service") })
 }
 
-func TestAnAPIServerThatDoesNotAnswerAListingIsAskedAgain(t *testing.T) {
-	b, m := meddled(t)
+func TestList_RetriesAfterHeaderTimeout(t *testing.T) {
+	b, m := newFaultFixture(t)
 	mapping, err := b.cluster.catalogs.resolve(t.Context(), "cm", nil)
 	must.NoError(t, err)
 
@@ -107,7 +109,7 @@ func TestAnAPIServerThatDoesNotAnswerAListingIsAskedAgain(t *testing.T) {
 	release := make(chan struct{})
 	t.Cleanup(func() { close(release) })
 	const selector = "unanswered"
-	m.instead(-1, func(q url.Values) bool { return q.Get("labelSelector") == selector },
+	m.stubResponses(-1, func(q url.Values) bool { return q.Get("labelSelector") == selector },
 		func(url.Values) (int, string) {
 			<-release
 			return http.StatusOK, "{}"
@@ -130,7 +132,7 @@ func TestAnAPIServerThatDoesNotAnswerAListingIsAskedAgain(t *testing.T) {
 	access.Config.Wrap(failing.wrap)
 	must.NoError(t, b.cluster.UpdateCredentials(access))
 	b.run()
-	b.complete()
+	b.waitForSync()
 	if n := failing.remaining.Load(); n >= 0 {
 		t.Errorf("the kind was listed %d times, want at least 3", 2-n)
 	}
@@ -144,7 +146,7 @@ type failingLists struct {
 
 func (f *failingLists) wrap(next http.RoundTripper) http.RoundTripper {
 	return roundTripperFunc(func(r *http.Request) (*http.Response, error) {
-		if strings.HasSuffix(r.URL.Path, "/configmaps") && isFirst(r.URL.Query()) && f.remaining.Add(-1) >= 0 {
+		if strings.HasSuffix(r.URL.Path, "/configmaps") && isFirstPage(r.URL.Query()) && f.remaining.Add(-1) >= 0 {
 			return nil, f.err
 		}
 		return next.RoundTrip(r)
@@ -156,13 +158,13 @@ type roundTripperFunc func(*http.Request) (*http.Response, error)
 func (f roundTripperFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 // As when the webhook that converts a custom resource does not work.
-func TestAKindThatCannotBeListedDelaysNoOther(t *testing.T) {
-	b, m := meddled(t)
+func TestList_FailingKindDoesNotBlockOthers(t *testing.T) {
+	b, m := newFaultFixture(t)
 	b.cluster.policy = &linkv1.CachePolicy{Kinds: []string{"cm", "service"}}
 	b.cluster.account.Kinds = nil
-	m.instead(-1, isFirst, always(http.StatusInternalServerError,
+	m.stubResponses(-1, isFirstPage, fixedResponse(http.StatusInternalServerError,
 		`{"kind":"Status","status":"Failure","code":500,"reason":"InternalError","message":"conversion webhook for example.com/v1, Kind=X failed: no endpoints available"}`))
-	b.make(b.namespace, oneOfEach()["service"])
+	b.create(b.namespace, defaultKindManifests()["service"])
 	b.run()
 	b.eventually("the other kind is live", func() bool {
 		return b.sink.isLive("service") && b.sink.object("service", b.namespace+"/each") != nil
@@ -175,6 +177,6 @@ func TestAKindThatCannotBeListedDelaysNoOther(t *testing.T) {
 		}
 		return false
 	})
-	m.instead(0, isFirst, nil)
-	b.complete()
+	m.stubResponses(0, isFirstPage, nil)
+	b.waitForSync()
 }

@@ -20,16 +20,17 @@ import (
 )
 
 // by prepares an account that is cached as a policy says.
-func by(t *testing.T, policy *linkv1.CachePolicy, change func(*config.Account, *api.Config)) *bench {
+func newFixtureWithPolicy(t *testing.T, policy *linkv1.CachePolicy, configure func(*config.Account,
+	*api.Config)) *fixture {
 	t.Helper()
-	b := prepare(t, plane(t), change)
+	b := newFixture(t, controlPlaneKubeconfig(t), configure)
 	b.cluster.policy = policy
 	return b
 }
 
 // watches are the kinds that the sink was told last, nil if none were.
-func (b *bench) watches() (last []cats.Type) {
-	b.sink.get(func() {
+func (b *fixture) watchedKinds() (last []cats.Type) {
+	b.sink.withLock(func() {
 		if n := len(b.sink.watches); n > 0 {
 			last = b.sink.watches[n-1]
 		}
@@ -37,58 +38,62 @@ func (b *bench) watches() (last []cats.Type) {
 	return last
 }
 
-func TestNoKindIsWatchedUntilTheBridgeHasSaidWhich(t *testing.T) {
-	b := by(t, nil, nil)
+func TestCachePolicy_WatchesNothingUntilSet(t *testing.T) {
+	b := newFixtureWithPolicy(t, nil, nil)
 	b.run()
 	b.eventually("facts are known", func() bool {
 		known := false
-		b.sink.get(func() { known = b.sink.facts.GetServerVersion() != "" && len(b.sink.facts.GetNamespaces()) > 0 })
+		b.sink.withLock(func() {
+			known = b.sink.facts.GetServerVersion() != "" && len(b.sink.facts.GetNamespaces()) > 0
+		})
 		return known
 	})
-	if w := b.watches(); w != nil {
+	if w := b.watchedKinds(); w != nil {
 		t.Errorf("watches %v", w)
 	}
 	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"service"}})
 	b.eventually("the policy's kind is watched", func() bool { return b.sink.isLive("service") })
-	if w := b.watches(); !slices.Equal(w, []cats.Type{"service"}) {
+	if w := b.watchedKinds(); !slices.Equal(w, []cats.Type{"service"}) {
 		t.Error(w)
 	}
 }
 
-func TestAPolicyThatChangesBringsKindsAndTakesKinds(t *testing.T) {
-	b := by(t, &linkv1.CachePolicy{Kinds: []string{"cm", "service"}}, nil)
-	b.makeNamespace()
-	b.make(b.namespace, configMap("cm"))
-	b.make(b.namespace, oneOfEach()["service"])
+func TestCachePolicy_ChangeAddsAndDropsKinds(t *testing.T) {
+	b := newFixtureWithPolicy(t, &linkv1.CachePolicy{Kinds: []string{"cm", "service"}}, nil)
+	b.createNamespace()
+	b.create(b.namespace, configMap("cm"))
+	b.create(b.namespace, defaultKindManifests()["service"])
 	b.run()
 	b.eventually("kinds are live", func() bool { return b.sink.isLive("configMap", "service") })
 	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "service"}}) // says nothing new
 	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"service", "secret"}, OnlySpinnakerManaged: true})
 	b.eventually("the new kind is live and the old one is dropped", func() bool {
-		return b.sink.isLive("service", "secret") && b.reason("configMap") != "" &&
+		return b.sink.isLive("service", "secret") && b.dropReason("configMap") != "" &&
 			len(b.sink.paths("configMap", b.namespace)) == 0
 	})
 	b.eventually("unmanaged resources are removed", func() bool { return len(b.sink.paths("service", b.namespace)) == 0 })
-	if w := b.watches(); !slices.Equal(w, []cats.Type{"secret", "service"}) ||
-		b.reason("configMap") != "the kind is no longer configured for caching" {
-		t.Error(w, b.reason("configMap"))
+	if w := b.watchedKinds(); !slices.Equal(w, []cats.Type{"secret", "service"}) ||
+		b.dropReason("configMap") != "the kind is no longer configured for caching" {
+		t.Error(w, b.dropReason("configMap"))
 	}
-	b.sink.get(func() {
-		if n := b.sink.begins["service"]; n != 2 {
+	b.sink.withLock(func() {
+		if n := b.sink.beginCounts["service"]; n != 2 {
 			t.Errorf("services were listed %d times, want once for each policy", n)
 		}
 	})
 	// Namespaces are facts, whoever deployed them.
 	later := b.namespace + "-later"
-	b.make("", fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, later))
-	t.Cleanup(func() { _ = b.in("", "Namespace").Delete(context.Background(), later, metav1.DeleteOptions{}) })
-	b.eventually("an unmanaged namespace is reported", func() (told bool) {
-		b.sink.get(func() { told = slices.Contains(b.sink.facts.GetNamespaces(), later) })
-		return told
+	b.create("", fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, later))
+	t.Cleanup(func() {
+		_ = b.resourceClient("", "Namespace").Delete(context.Background(), later, metav1.DeleteOptions{})
+	})
+	b.eventually("an unmanaged namespace is reported", func() (reported bool) {
+		b.sink.withLock(func() { reported = slices.Contains(b.sink.facts.GetNamespaces(), later) })
+		return reported
 	})
 }
 
-func TestAnAccountNarrowsWhatThePolicyWants(t *testing.T) {
+func TestCachePolicy_IsFilteredByAccount(t *testing.T) {
 	for name, c := range map[string]struct {
 		policy         *linkv1.CachePolicy
 		kinds, omitted []string
@@ -106,27 +111,29 @@ func TestAnAccountNarrowsWhatThePolicyWants(t *testing.T) {
 		"nothing is left": {&linkv1.CachePolicy{}, []string{"cm"}, nil, []cats.Type{}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := by(t, c.policy, func(a *config.Account, _ *api.Config) { a.Kinds, a.OmitKinds = c.kinds, c.omitted })
+			b := newFixtureWithPolicy(t, c.policy, func(a *config.Account, _ *api.Config) {
+				a.Kinds, a.OmitKinds = c.kinds, c.omitted
+			})
 			b.run()
-			b.eventually("the kinds are reported", func() bool { return b.watches() != nil })
-			if w := b.watches(); !slices.Equal(w, c.want) {
+			b.eventually("the kinds are reported", func() bool { return b.watchedKinds() != nil })
+			if w := b.watchedKinds(); !slices.Equal(w, c.want) {
 				t.Errorf("%v, want %v", w, c.want)
 			}
-			b.sink.get(func() {
-				if len(b.sink.dropped) > 0 {
-					t.Errorf("dropped: %v", b.sink.dropped)
+			b.sink.withLock(func() {
+				if len(b.sink.dropReasons) > 0 {
+					t.Errorf("dropped: %v", b.sink.dropReasons)
 				}
 			})
 		})
 	}
 }
 
-func TestAllKindsAreThoseOfClouddriverAndCustomResourcesThatComeAndGo(t *testing.T) {
+func TestCachePolicy_AllIncludesBuiltInAndCustomKinds(t *testing.T) {
 	const kind = "Widget.all.example.com"
 	widgets := strings.NewReplacer("crontabs", "widgets", "crontab", "widget", "CronTab", "Widget", "watch.example.com",
-		"all.example.com", "wct", "wdg").Replace(definition())
-	b := by(t, &linkv1.CachePolicy{All: true, OmitKinds: []string{"clusterRole"}}, nil)
-	b.makeNamespace()
+		"all.example.com", "wct", "wdg").Replace(cronTabCRD())
+	b := newFixtureWithPolicy(t, &linkv1.CachePolicy{All: true, OmitKinds: []string{"clusterRole"}}, nil)
+	b.createNamespace()
 	b.run()
 	b.eventually("kinds are live", func() bool {
 		return b.sink.isLive("pod", "configMap", "secret", "event", "namespace", "customResourceDefinition",
@@ -134,32 +141,32 @@ func TestAllKindsAreThoseOfClouddriverAndCustomResourcesThatComeAndGo(t *testing
 	})
 	for _, absent := range []cats.Type{"clusterRole", "podPreset", "Event.events.k8s.io", "Lease.coordination.k8s.io",
 		kind} {
-		if slices.Contains(b.watches(), absent) {
+		if slices.Contains(b.watchedKinds(), absent) {
 			t.Errorf("%s is watched", absent)
 		}
 	}
-	b.sink.get(func() {
-		if len(b.sink.dropped) > 0 {
-			t.Errorf("kinds that were not requested are reported: %v", b.sink.dropped)
+	b.sink.withLock(func() {
+		if len(b.sink.dropReasons) > 0 {
+			t.Errorf("kinds that were not requested are reported: %v", b.sink.dropReasons)
 		}
 	})
-	b.make("", widgets)
+	b.create("", widgets)
 	b.eventually("the new kind is live", func() bool { return b.sink.isLive(kind) })
 	b.remove("", "CustomResourceDefinition", "widgets.all.example.com")
 	b.eventually("the kind is dropped", func() bool {
-		return b.reason(kind) != "" && !slices.Contains(b.watches(), kind)
+		return b.dropReason(kind) != "" && !slices.Contains(b.watchedKinds(), kind)
 	})
 }
 
 // Servers before 1.26 answer for each group and version by itself, later ones for all at once.
-func TestKindsAreFoundInEitherFormOfDiscovery(t *testing.T) {
-	for name, old := range map[string]bool{"legacy": true, "aggregated": false} {
+func TestDiscovery_SupportsLegacyAndAggregated(t *testing.T) {
+	for name, legacy := range map[string]bool{"legacy": true, "aggregated": false} {
 		t.Run(name, func(t *testing.T) {
-			b, m := meddled(t)
-			m.old.Store(old)
+			b, m := newFaultFixture(t)
+			m.legacyDiscovery.Store(legacy)
 			b.run()
-			b.complete()
-			if n := m.reads.Load(); (n >= 10) != old {
+			b.waitForSync()
+			if n := m.discoveryReads.Load(); (n >= 10) != legacy {
 				t.Errorf("%d groups were read individually", n)
 			}
 		})
@@ -167,29 +174,30 @@ func TestKindsAreFoundInEitherFormOfDiscovery(t *testing.T) {
 }
 
 // Custom kinds that are called as kinds of Kubernetes are, with objects of the same names in the same namespace.
-func TestKindsOfOneNameInTwoGroupsAreTwoKinds(t *testing.T) {
+func TestDiscovery_SeparatesSameKindInDifferentGroups(t *testing.T) {
 	const group = "twin.example.com"
 	natives, customs := []cats.Type{"job", "ingress"}, []cats.Type{"Job." + group, "Ingress." + group}
-	b := by(t, &linkv1.CachePolicy{Kinds: []string{"job", "ingress", "Job." + group, "Ingress." + group}}, nil)
-	b.makeNamespace()
+	b := newFixtureWithPolicy(t, &linkv1.CachePolicy{Kinds: []string{"job", "ingress", "Job." + group, "Ingress." +
+		group}}, nil)
+	b.createNamespace()
 	custom := func(kind string) dynamic.ResourceInterface {
 		return b.admin.Resource(schema.GroupVersionResource{Group: group, Version: "v1",
 			Resource: map[string]string{"Job": "jobs", "Ingress": "ingresses"}[kind]}).Namespace(b.namespace)
 	}
 	for _, kind := range []string{"Job", "Ingress"} {
 		plural := map[string]string{"Job": "jobs", "Ingress": "ingresses"}[kind]
-		b.make("", strings.NewReplacer("crontabs", plural, "crontab", strings.ToLower(kind), "CronTab", kind,
-			"watch.example.com", group, "wct", "t"+plural).Replace(definition()))
+		b.create("", strings.NewReplacer("crontabs", plural, "crontab", strings.ToLower(kind), "CronTab", kind,
+			"watch.example.com", group, "wct", "t"+plural).Replace(cronTabCRD()))
 		t.Cleanup(func() {
-			_ = b.in("", "CustomResourceDefinition").Delete(context.Background(), plural+"."+group,
+			_ = b.resourceClient("", "CustomResourceDefinition").Delete(context.Background(), plural+"."+group,
 				metav1.DeleteOptions{})
 		})
 	}
-	each := oneOfEach()
-	b.make(b.namespace, each["job"])
+	manifests := defaultKindManifests()
+	b.create(b.namespace, manifests["job"])
 	b.run()
 	b.eventually("all four kinds are live", func() bool { return b.sink.isLive(append(natives, customs...)...) })
-	b.make(b.namespace, each["ingress"])
+	b.create(b.namespace, manifests["ingress"])
 	for _, kind := range []string{"Job", "Ingress"} {
 		object := &unstructured.Unstructured{Object: map[string]any{"apiVersion": group + "/v1", "kind": kind,
 			"metadata": map[string]any{"name": "each"}, "spec": map[string]any{"mine": kind}}}
@@ -218,57 +226,61 @@ func TestKindsOfOneNameInTwoGroupsAreTwoKinds(t *testing.T) {
 	}
 	b.remove("", "CustomResourceDefinition", "ingresses."+group)
 	b.eventually("the custom kind is dropped", func() bool {
-		return b.reason(customs[1]) != "" && !slices.Contains(b.watches(), customs[1])
+		return b.dropReason(customs[1]) != "" && !slices.Contains(b.watchedKinds(), customs[1])
 	})
-	if w := b.watches(); !slices.Contains(w, "ingress") || !slices.Contains(w, "job") || b.reason("ingress") != "" ||
-		!has("job", "batch/v1") {
+	if w := b.watchedKinds(); !slices.Contains(w, "ingress") || !slices.Contains(w, "job") ||
+		b.dropReason("ingress") != "" || !has("job", "batch/v1") {
 		t.Errorf("built-in kinds were dropped with the custom kind: %v", w)
 	}
 }
 
 // An aggregated API whose server does not answer: what it has is not known, which is another thing than that it has
 // nothing.
-func TestKindsOfAnAPIThatDoesNotAnswerAreNeitherWatchedNorGone(t *testing.T) {
+func TestDiscovery_KeepsKindsOfUnavailableAPIService(t *testing.T) {
 	const kind = "Thing.stale.example.com"
 	service := `{"apiVersion":"apiregistration.k8s.io/v1","kind":"APIService","metadata":{"name":"v1.stale.example.com"},"spec":{"group":"stale.example.com","version":"v1",
 "groupPriorityMinimum":1000,"versionPriority":10,"insecureSkipTLSVerify":true,"service":{"namespace":"default","name":"nobody"}}}`
-	b := by(t, &linkv1.CachePolicy{Kinds: []string{"service", kind}}, nil)
+	b := newFixtureWithPolicy(t, &linkv1.CachePolicy{Kinds: []string{"service", kind}}, nil)
 	b.cluster.timing.rediscoverInterval = 100 * time.Millisecond
-	b.make("", service)
-	gone := func() {
-		_ = b.in("", "APIService").Delete(context.Background(), "v1.stale.example.com", metav1.DeleteOptions{})
+	b.create("", service)
+	deleteAPIService := func() {
+		_ = b.resourceClient("", "APIService").Delete(context.Background(), "v1.stale.example.com",
+			metav1.DeleteOptions{})
 	}
-	t.Cleanup(gone)
+	t.Cleanup(deleteAPIService)
 	b.eventually("the API server knows of the group", func() bool {
 		catalog, err := discover(t.Context(), b.cluster.connection, b.cluster.shared)
 		return err == nil && catalog.failedGroups["stale.example.com"]
 	})
 	b.run()
 	b.eventually("services are live", func() bool { return b.sink.isLive("service") })
-	if w := b.watches(); !slices.Equal(w, []cats.Type{"service", kind}) || b.reason(kind) != "" {
-		t.Errorf("watches %v, dropped %q", w, b.reason(kind))
+	if w := b.watchedKinds(); !slices.Equal(w, []cats.Type{"service", kind}) || b.dropReason(kind) != "" {
+		t.Errorf("watches %v, dropped %q", w, b.dropReason(kind))
 	}
-	gone()
+	deleteAPIService()
 	b.eventually("the kind is dropped", func() bool {
-		return b.reason(kind) != "" && slices.Equal(b.watches(), []cats.Type{"service"})
+		return b.dropReason(kind) != "" && slices.Equal(b.watchedKinds(), []cats.Type{"service"})
 	})
 }
 
 // Deployments are native: their type does not say that they belong to the group apps.
-func TestNativeKindsOfAGroupThatDoesNotAnswerAreNotGone(t *testing.T) {
+func TestDiscovery_KeepsBuiltInKindsOfFailedGroup(t *testing.T) {
 	for name, policy := range map[string]*linkv1.CachePolicy{"explicit kinds": {Kinds: []string{"cm",
 		"deployment"}}, "all kinds": {All: true}} {
 		t.Run(name, func(t *testing.T) {
-			m, through := meddle(t, plane(t))
-			m.old.Store(true)
-			m.refuse(func(path string) bool { return path == "/apis/apps/v1" }, http.StatusServiceUnavailable, "")
-			b := by(t, policy, func(a *config.Account, k *api.Config) { through(a, k); a.Kinds = nil })
+			m, useProxy := startFaultProxy(t, controlPlaneKubeconfig(t))
+			m.legacyDiscovery.Store(true)
+			m.rejectPaths(func(path string) bool { return path == "/apis/apps/v1" }, http.StatusServiceUnavailable, "")
+			b := newFixtureWithPolicy(t, policy, func(a *config.Account, k *api.Config) {
+				useProxy(a, k)
+				a.Kinds = nil
+			})
 			b.run()
 			b.eventually("the kinds of other groups are live", func() bool { return b.sink.isLive("configMap") })
-			if w := b.watches(); !slices.Contains(w, "deployment") || b.reason("deployment") != "" {
-				t.Errorf("watches %v, deployments are dropped: %q", w, b.reason("deployment"))
+			if w := b.watchedKinds(); !slices.Contains(w, "deployment") || b.dropReason("deployment") != "" {
+				t.Errorf("watches %v, deployments are dropped: %q", w, b.dropReason("deployment"))
 			}
-			m.gate.Store(nil)
+			m.pathHandler.Store(nil)
 			b.eventually("deployments are live when their group responds", func() bool {
 				return b.sink.isLive("deployment")
 			})
@@ -276,93 +288,95 @@ func TestNativeKindsOfAGroupThatDoesNotAnswerAreNotGone(t *testing.T) {
 	}
 }
 
-func TestAKindThatMayBeListedAndNotWatchedIsDroppedAndComesWhenPermitted(t *testing.T) {
+func TestDenial_DropsListOnlyKindUntilPermitted(t *testing.T) {
 	for scope, namespaces := range map[string][]string{"all namespaces": nil, "one namespace": {"NAMESPACE"}} {
 		t.Run(scope, func(t *testing.T) {
 			user := "lister-" + strings.ReplaceAll(scope, " ", "-")
-			b := prepare(t, plane(t), func(a *config.Account, k *api.Config) {
+			b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 				a.Kinds, a.Namespaces = []string{"cm"}, namespaces
 				impersonate(user)(a, k)
 			})
-			b.makeNamespace()
-			b.make(b.namespace, configMap("cm"))
-			b.make("", role(b.namespace, `"list"`, "", `"configmaps"`))
-			b.make("", binding("ClusterRoleBinding", b.namespace, user))
+			b.createNamespace()
+			b.create(b.namespace, configMap("cm"))
+			b.create("", clusterRoleManifest(b.namespace, `"list"`, "", `"configmaps"`))
+			b.create("", bindingManifest("ClusterRoleBinding", b.namespace, user))
 			b.awaitPermission(user, "")
 			t.Cleanup(func() {
-				_ = b.in("", "ClusterRoleBinding").Delete(context.Background(), b.namespace, metav1.DeleteOptions{})
-				_ = b.in("", "ClusterRole").Delete(context.Background(), b.namespace, metav1.DeleteOptions{})
+				_ = b.resourceClient("", "ClusterRoleBinding").Delete(context.Background(), b.namespace,
+					metav1.DeleteOptions{})
+				_ = b.resourceClient("", "ClusterRole").Delete(context.Background(), b.namespace,
+					metav1.DeleteOptions{})
 			})
 			b.run()
-			b.eventually("config maps are dropped", func() bool { return b.reason("configMap") != "" })
-			if why := b.reason("configMap"); !strings.Contains(why, "the account can list this kind but cannot watch it") ||
-				!strings.Contains(why, `cannot watch resource "configmaps"`) {
-				t.Error(why)
+			b.eventually("config maps are dropped", func() bool { return b.dropReason("configMap") != "" })
+			if reason := b.dropReason("configMap"); !strings.Contains(reason, "the account can list this kind but cannot watch it") ||
+				!strings.Contains(reason, `cannot watch resource "configmaps"`) {
+				t.Error(reason)
 			}
 			if n := len(b.sink.paths("configMap", b.namespace)); n > 0 {
 				t.Errorf("%d objects of a dropped kind", n)
 			}
-			begins := b.begins()
+			begins := b.listCount()
 			b.eventually("it is tried again", func() bool { return b.cluster.Status().Kinds[0].State == "forbidden" })
 			patch := `[{"op":"replace","path":"/rules/0/verbs","value":["list","watch"]}]`
-			if _, err := b.in("", "ClusterRole").Patch(t.Context(), b.namespace, "application/json-patch+json",
-				[]byte(patch), metav1.PatchOptions{}); err != nil {
+			if _, err := b.resourceClient("", "ClusterRole").Patch(t.Context(), b.namespace,
+				"application/json-patch+json", []byte(patch), metav1.PatchOptions{}); err != nil {
 				t.Fatal(err)
 			}
 			b.eventually("config maps are live", func() bool {
 				return b.sink.isLive("configMap") && b.sink.object("configMap", b.namespace+"/cm") != nil
 			})
-			if n := b.begins(); n != begins+1 {
+			if n := b.listCount(); n != begins+1 {
 				t.Errorf("listed %d times while it was known that it may not be watched", n-begins-1)
 			}
 		})
 	}
 }
 
-func TestANamespaceThatMayBeListedAndNotWatchedIsLeftOutAndTheOthersShow(t *testing.T) {
-	b := prepare(t, plane(t), func(a *config.Account, k *api.Config) {
+func TestDenial_SkipsListOnlyNamespace(t *testing.T) {
+	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 		a.Kinds, a.Namespaces = []string{"cm"}, []string{"NAMESPACE", "NAMESPACE-b"}
 		impersonate("half")(a, k)
 	})
-	other := &bench{t: t, admin: b.admin, namespace: b.namespace + "-b"}
-	b.makeNamespace()
-	other.makeNamespace()
+	other := &fixture{t: t, admin: b.admin, namespace: b.namespace + "-b"}
+	b.createNamespace()
+	other.createNamespace()
 	lists, watches := b.namespace, b.namespace+"-both"
-	b.make("", role(lists, `"list"`, "", `"configmaps"`))
-	b.make("", role(watches, `"list","watch"`, "", `"configmaps"`))
+	b.create("", clusterRoleManifest(lists, `"list"`, "", `"configmaps"`))
+	b.create("", clusterRoleManifest(watches, `"list","watch"`, "", `"configmaps"`))
 	t.Cleanup(func() {
 		for _, name := range []string{lists, watches} {
-			_ = b.in("", "ClusterRole").Delete(context.Background(), name, metav1.DeleteOptions{})
+			_ = b.resourceClient("", "ClusterRole").Delete(context.Background(), name, metav1.DeleteOptions{})
 		}
 	})
-	b.make(b.namespace, binding("RoleBinding", watches, "half"))
-	b.make(other.namespace, binding("RoleBinding", lists, "half"))
+	b.create(b.namespace, bindingManifest("RoleBinding", watches, "half"))
+	b.create(other.namespace, bindingManifest("RoleBinding", lists, "half"))
 	b.awaitPermission("half", b.namespace)
 	b.awaitPermission("half", other.namespace)
-	b.make(b.namespace, configMap("a"))
-	b.make(other.namespace, configMap("b"))
+	b.create(b.namespace, configMap("a"))
+	b.create(other.namespace, configMap("b"))
 	b.run()
 	b.eventually("the permitted namespace is live without the other", func() bool {
 		return b.sink.isLive("configMap") && b.sink.object("configMap", b.namespace+"/a") != nil &&
 			len(b.sink.paths("configMap", other.namespace)) == 0 &&
 			slices.Equal(b.cluster.Status().Kinds[0].DeniedNamespaces, []string{other.namespace})
 	})
-	b.make(other.namespace, binding("RoleBinding", watches, "half"))
+	b.create(other.namespace, bindingManifest("RoleBinding", watches, "half"))
 	b.eventually("the other namespace is there when it may be watched", func() bool {
 		return b.sink.isLive("configMap") && b.sink.object("configMap", other.namespace+"/b") != nil
 	})
 }
 
-func TestAccountsOfOneAPIServerShareTheRateAtWhichListingsStart(t *testing.T) {
+func TestAcquireListSlot_SharesRatePerServer(t *testing.T) {
 	shared := NewShared()
-	made := func(server string) *Cluster {
+	newCluster := func(server string) *Cluster {
 		c := &Cluster{shared: shared, limits: shared.limitsFor(server), listSlots: make(chan struct{},
 			maxListsPerAccount),
 			timing: defaultTiming()}
 		return c
 	}
-	a, b, elsewhere := made("https://one"), made("https://one"), made("https://two")
-	if a.limits != b.limits || a.limits == elsewhere.limits {
+	a, b, otherServer := newCluster("https://one"), newCluster("https://one"), newCluster("https://two")
+	if a.limits != b.limits || a.limits == otherServer.limits {
 		t.Fatal("want limits to be shared only by accounts of the same API server")
 	}
 	a.limits.listLimiter.SetLimit(0.001)
@@ -376,7 +390,7 @@ func TestAccountsOfOneAPIServerShareTheRateAtWhichListingsStart(t *testing.T) {
 		_, err := b.acquireListSlot(ctx)
 		waiting <- err
 	}()
-	if _, err := elsewhere.acquireListSlot(t.Context()); err != nil {
+	if _, err := otherServer.acquireListSlot(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	select {
@@ -393,17 +407,17 @@ func TestAccountsOfOneAPIServerShareTheRateAtWhichListingsStart(t *testing.T) {
 	}
 }
 
-func eventObject(name, at string) string {
-	return fmt.Sprintf(`{"apiVersion":"v1","kind":"Event","metadata":{"name":%q},"involvedObject":{"kind":"Pod","namespace":"NAMESPACE","name":"p"},"reason":"r","message":"m","lastTimestamp":%q}`, name, at)
+func eventManifest(name, lastTimestamp string) string {
+	return fmt.Sprintf(`{"apiVersion":"v1","kind":"Event","metadata":{"name":%q},"involvedObject":{"kind":"Pod","namespace":"NAMESPACE","name":"p"},"reason":"r","message":"m","lastTimestamp":%q}`, name, lastTimestamp)
 }
 
-func TestEventsLeaveWhenTheyAreTwoHoursOld(t *testing.T) {
-	b := prepare(t, plane(t), func(a *config.Account, _ *api.Config) {
+func TestEvents_ExpireAfterTwoHours(t *testing.T) {
+	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds, a.Namespaces = []string{"events"}, []string{"NAMESPACE"}
 	})
-	b.makeNamespace()
+	b.createNamespace()
 	event := func(name string, age time.Duration) {
-		b.make(b.namespace, strings.ReplaceAll(eventObject(name, time.Now().Add(-age).UTC().Format(time.RFC3339)),
+		b.create(b.namespace, strings.ReplaceAll(eventManifest(name, time.Now().Add(-age).UTC().Format(time.RFC3339)),
 			"NAMESPACE", b.namespace))
 	}
 	event("fresh", time.Minute)
@@ -428,16 +442,16 @@ func TestEventsLeaveWhenTheyAreTwoHoursOld(t *testing.T) {
 	}
 }
 
-func TestACachingPolicyKeepsTheFirstObjectsOfAKind(t *testing.T) {
-	b := prepare(t, plane(t), func(a *config.Account, _ *api.Config) {
+func TestCachingPolicy_KeepsFirstResources(t *testing.T) {
+	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds, a.Namespaces = []string{"cm"}, []string{"NAMESPACE"}
 		a.CachingPolicies = []*linkv1.CachingPolicy{{KubernetesKind: "configMap", MaxEntriesPerAgent: 3}}
 	})
-	b.makeNamespace()
+	b.createNamespace()
 	for _, name := range []string{"b", "c", "d", "e"} {
-		b.make(b.namespace, configMap(name))
+		b.create(b.namespace, configMap(name))
 	}
-	shows := func(names ...string) func() bool {
+	cacheEquals := func(names ...string) func() bool {
 		return func() bool {
 			var paths []string
 			for _, n := range names {
@@ -448,10 +462,10 @@ func TestACachingPolicyKeepsTheFirstObjectsOfAKind(t *testing.T) {
 	}
 	b.run()
 	b.eventually("the kind is live", func() bool { return b.sink.isLive("configMap") })
-	b.eventually("the first three are cached", shows("b", "c", "d"))
-	b.make(b.namespace, configMap("a"))
-	b.eventually("an earlier name evicts the last", shows("a", "b", "c"))
-	b.make(b.namespace, configMap("z"))
+	b.eventually("the first three are cached", cacheEquals("b", "c", "d"))
+	b.create(b.namespace, configMap("a"))
+	b.eventually("an earlier name evicts the last", cacheEquals("a", "b", "c"))
+	b.create(b.namespace, configMap("z"))
 	b.remove(b.namespace, "ConfigMap", "b")
-	b.eventually("a skipped resource fills the free slot", shows("a", "c", "d"))
+	b.eventually("a skipped resource fills the free slot", cacheEquals("a", "c", "d"))
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // apart makes accounts as New does, of API servers that nobody has to answer for.
-func apart(t *testing.T, servers ...string) (clusters []*Cluster) {
+func newClustersFor(t *testing.T, servers ...string) (clusters []*Cluster) {
 	t.Helper()
 	shared := NewShared()
 	for _, url := range servers {
@@ -31,8 +31,8 @@ func apart(t *testing.T, servers ...string) (clusters []*Cluster) {
 	return clusters
 }
 
-func TestAccountsOfOneAPIServerShareItsLimitsAndTheStrictestHolds(t *testing.T) {
-	all := apart(t, "https://one", "https://one/", "https://two")
+func TestSetLimits_AppliesStrictestPerServer(t *testing.T) {
+	all := newClustersFor(t, "https://one", "https://one/", "https://two")
 	one, same, other := all[0], all[1], all[2]
 	limits := func(c *Cluster) [5]float64 {
 		s := c.limits
@@ -69,11 +69,11 @@ func TestAccountsOfOneAPIServerShareItsLimitsAndTheStrictestHolds(t *testing.T) 
 	}
 }
 
-func TestWhatOneAccountAsksOfAnAPIServerCountsForAllOfIt(t *testing.T) {
-	asked := 0
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked++ }))
+func TestSetLimits_SharesBudgetBetweenAccounts(t *testing.T) {
+	requestCount := 0
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { requestCount++ }))
 	defer server.Close()
-	all := apart(t, server.URL, server.URL)
+	all := newClustersFor(t, server.URL, server.URL)
 	all[0].SetLimits(&linkv1.AccountSettings{RequestRate: 1, RequestBurst: 1, InventoryRate: 1, InventoryBurst: 1})
 	all[0].limits.operationLimiter.SetLimit(0.001) // nothing comes back while this runs
 	all[0].limits.inventoryLimiter.SetLimit(0.001)
@@ -93,12 +93,12 @@ func TestWhatOneAccountAsksOfAnAPIServerCountsForAllOfIt(t *testing.T) {
 				t.Fatal(err)
 			}
 			err = client.RESTClient().Get().AbsPath("/version").Do(ctx).Error()
-			if refused := err != nil; refused != (n == 1) {
+			if rejected := err != nil; rejected != (n == 1) {
 				t.Errorf("%s of account %d: %v", what, n, err)
 			}
 		}
 	}
-	if asked != 2 {
-		t.Errorf("the API server received %d requests", asked)
+	if requestCount != 2 {
+		t.Errorf("the API server received %d requests", requestCount)
 	}
 }

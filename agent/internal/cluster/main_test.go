@@ -40,39 +40,39 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // recorder is a Sink that keeps what a real one would.
-type recorder struct {
+type recordingSink struct {
 	mu sync.Mutex
 	// objects by type and key; listing while a Begin is open.
-	objects map[cats.Type]map[string]map[string]any
-	seen    map[cats.Type]map[string]bool
-	live    map[cats.Type]bool
-	dropped map[cats.Type]string
-	begins  map[cats.Type]int
-	watches [][]cats.Type
-	facts   *linkv1.Facts
+	objects     map[cats.Type]map[string]map[string]any
+	seen        map[cats.Type]map[string]bool
+	live        map[cats.Type]bool
+	dropReasons map[cats.Type]string
+	beginCounts map[cats.Type]int
+	watches     [][]cats.Type
+	facts       *linkv1.Facts
 	// hold, while not nil, blocks Put and Delete of a type until it is closed.
-	hold     map[cats.Type]chan struct{}
-	held     atomic.Int64
-	problems []string
+	blockers     map[cats.Type]chan struct{}
+	blockedCalls atomic.Int64
+	violations   []string
 }
 
-func newRecorder() *recorder {
-	return &recorder{
+func newRecordingSink() *recordingSink {
+	return &recordingSink{
 		objects: map[cats.Type]map[string]map[string]any{}, seen: map[cats.Type]map[string]bool{},
-		live:    map[cats.Type]bool{},
-		dropped: map[cats.Type]string{}, begins: map[cats.Type]int{}, hold: map[cats.Type]chan struct{}{},
+		live:        map[cats.Type]bool{},
+		dropReasons: map[cats.Type]string{}, beginCounts: map[cats.Type]int{}, blockers: map[cats.Type]chan struct{}{},
 	}
 }
 
-func (r *recorder) wait(ctx context.Context, t cats.Type) error {
+func (r *recordingSink) waitIfBlocked(ctx context.Context, t cats.Type) error {
 	r.mu.Lock()
-	hold := r.hold[t]
+	hold := r.blockers[t]
 	r.mu.Unlock()
 	if hold == nil {
 		return nil
 	}
-	r.held.Add(1)
-	defer r.held.Add(-1)
+	r.blockedCalls.Add(1)
+	defer r.blockedCalls.Add(-1)
 	select {
 	case <-hold:
 		return nil
@@ -81,37 +81,37 @@ func (r *recorder) wait(ctx context.Context, t cats.Type) error {
 	}
 }
 
-func (r *recorder) Watches(types []cats.Type) {
+func (r *recordingSink) Watches(types []cats.Type) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.watches = append(r.watches, types)
 }
 
-func (r *recorder) Begin(t cats.Type) {
+func (r *recordingSink) Begin(t cats.Type) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.begins[t]++
+	r.beginCounts[t]++
 	r.live[t] = false
 	r.seen[t] = map[string]bool{}
-	delete(r.dropped, t)
+	delete(r.dropReasons, t)
 	if len(r.watches) == 0 || !slices.Contains(r.watches[len(r.watches)-1], t) {
-		r.problems = append(r.problems, fmt.Sprintf("Begin of %s, which is not among the watched kinds %v", t,
+		r.violations = append(r.violations, fmt.Sprintf("Begin of %s, which is not among the watched kinds %v", t,
 			r.watches))
 	}
 }
 
-func (r *recorder) Put(ctx context.Context, object map[string]any) error {
+func (r *recordingSink) Put(ctx context.Context, object map[string]any) error {
 	key, err := cats.KeyOf(object)
 	if err != nil {
 		return err
 	}
-	if err := r.wait(ctx, key.Type); err != nil {
+	if err := r.waitIfBlocked(ctx, key.Type); err != nil {
 		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.begins[key.Type] == 0 {
-		r.problems = append(r.problems, "Put without Begin: "+key.String())
+	if r.beginCounts[key.Type] == 0 {
+		r.violations = append(r.violations, "Put without Begin: "+key.String())
 	}
 	if r.objects[key.Type] == nil {
 		r.objects[key.Type] = map[string]map[string]any{}
@@ -123,8 +123,8 @@ func (r *recorder) Put(ctx context.Context, object map[string]any) error {
 	return nil
 }
 
-func (r *recorder) Delete(ctx context.Context, key cats.Key) error {
-	if err := r.wait(ctx, key.Type); err != nil {
+func (r *recordingSink) Delete(ctx context.Context, key cats.Key) error {
+	if err := r.waitIfBlocked(ctx, key.Type); err != nil {
 		return err
 	}
 	r.mu.Lock()
@@ -133,11 +133,11 @@ func (r *recorder) Delete(ctx context.Context, key cats.Key) error {
 	return nil
 }
 
-func (r *recorder) Live(t cats.Type) {
+func (r *recordingSink) Live(t cats.Type) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.seen[t] == nil {
-		r.problems = append(r.problems, fmt.Sprintf("Live of %s without Begin", t))
+		r.violations = append(r.violations, fmt.Sprintf("Live of %s without Begin", t))
 	}
 	for path := range r.objects[t] {
 		if !r.seen[t][path] {
@@ -148,41 +148,41 @@ func (r *recorder) Live(t cats.Type) {
 	r.live[t] = true
 }
 
-func (r *recorder) Drop(t cats.Type, reason string) {
+func (r *recordingSink) Drop(t cats.Type, reason string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.objects, t)
 	delete(r.live, t)
-	r.dropped[t] = reason
+	r.dropReasons[t] = reason
 }
 
-func (r *recorder) Facts(f *linkv1.Facts) {
+func (r *recordingSink) Facts(f *linkv1.Facts) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.facts = f
 }
 
 // paths returns the keys of a type, those of a namespace only.
-func (r *recorder) paths(t cats.Type, namespace string) []string {
+func (r *recordingSink) paths(t cats.Type, namespace string) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := slices.Sorted(maps.Keys(r.objects[t]))
 	return slices.DeleteFunc(all, func(p string) bool { return !strings.HasPrefix(p, namespace+"/") })
 }
 
-func (r *recorder) object(t cats.Type, path string) map[string]any {
+func (r *recordingSink) object(t cats.Type, path string) map[string]any {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.objects[t][path]
 }
 
-func (r *recorder) get(f func()) {
+func (r *recordingSink) withLock(f func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	f()
 }
 
-func (r *recorder) isLive(types ...cats.Type) bool {
+func (r *recordingSink) isLive(types ...cats.Type) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, t := range types {
@@ -194,38 +194,39 @@ func (r *recorder) isLive(types ...cats.Type) bool {
 }
 
 // bench is one account of a control plane, watched by a recorder.
-type bench struct {
+type fixture struct {
 	t       *testing.T
 	cluster *Cluster
-	sink    *recorder
+	sink    *recordingSink
 	admin   dynamic.Interface
 	// namespace is the test's own.
 	namespace string
 	logs      *logbuffer.Text
 }
 
-var benches atomic.Int64
+var fixtureCount atomic.Int64
 
 // on starts watching a control plane; change adapts the account and its kubeconfig.
-func on(t *testing.T, kubeconfig string, change func(*config.Account, *api.Config)) *bench {
+func startFixture(t *testing.T, kubeconfig string, configure func(*config.Account, *api.Config)) *fixture {
 	t.Helper()
-	b := prepare(t, kubeconfig, change)
+	b := newFixture(t, kubeconfig, configure)
 	b.run()
 	return b
 }
 
-func prepare(t *testing.T, kubeconfig string, change func(*config.Account, *api.Config)) *bench {
+func newFixture(t *testing.T, kubeconfig string, configure func(*config.Account, *api.Config)) *fixture {
 	t.Helper()
-	b := &bench{t: t, sink: newRecorder(), namespace: fmt.Sprintf("watch-%d-%d", os.Getpid()%1000, benches.Add(1)),
+	b := &fixture{t: t, sink: newRecordingSink(), namespace: fmt.Sprintf("watch-%d-%d", os.Getpid()%1000,
+		fixtureCount.Add(1)),
 		logs: &logbuffer.Text{}}
 	loaded, err := clientcmd.LoadFromFile(kubeconfig)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.admin = adminOf(t, kubeconfig)
+	b.admin = newAdminClient(t, kubeconfig)
 	account := config.Account{Name: "acct", KubeconfigFile: filepath.Join(t.TempDir(), "kubeconfig")}
-	if change != nil {
-		change(&account, loaded)
+	if configure != nil {
+		configure(&account, loaded)
 	}
 	for i, ns := range account.Namespaces {
 		account.Namespaces[i] = strings.ReplaceAll(ns, "NAMESPACE", b.namespace)
@@ -253,7 +254,7 @@ func prepare(t *testing.T, kubeconfig string, change func(*config.Account, *api.
 	return b
 }
 
-func (b *bench) run() {
+func (b *fixture) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- b.cluster.Run(ctx, b.sink) }()
@@ -267,7 +268,7 @@ func (b *bench) run() {
 		case <-time.After(time.Minute):
 			b.t.Error("Run does not end")
 		}
-		for _, p := range b.sink.problems {
+		for _, p := range b.sink.violations {
 			b.t.Error(p)
 		}
 		if b.t.Failed() {
@@ -278,7 +279,7 @@ func (b *bench) run() {
 	})
 }
 
-func adminOf(t *testing.T, kubeconfig string) dynamic.Interface {
+func newAdminClient(t *testing.T, kubeconfig string) dynamic.Interface {
 	t.Helper()
 	c, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 	if err != nil {
@@ -297,12 +298,12 @@ func adminOf(t *testing.T, kubeconfig string) dynamic.Interface {
 	return admin
 }
 
-func (b *bench) eventually(what string, is func() bool) {
+func (b *fixture) eventually(what string, condition func() bool) {
 	b.t.Helper()
-	must.Eventually(b.t, time.Minute, what, is)
+	must.Eventually(b.t, time.Minute, what, condition)
 }
 
-var resources = map[string]schema.GroupVersionResource{
+var resourcesByKind = map[string]schema.GroupVersionResource{
 	"ConfigMap": {Version: "v1", Resource: "configmaps"}, "Namespace": {Version: "v1", Resource: "namespaces"},
 	"Pod":     {Version: "v1", Resource: "pods"},
 	"Service": {Version: "v1", Resource: "services"}, "Secret": {Version: "v1", Resource: "secrets"},
@@ -324,39 +325,41 @@ var resources = map[string]schema.GroupVersionResource{
 }
 
 // make creates an object; "" for namespace means cluster-scoped.
-func (b *bench) make(namespace, manifest string) {
+func (b *fixture) create(namespace, manifest string) {
 	b.t.Helper()
 	object := &unstructured.Unstructured{}
 	if err := json.Unmarshal([]byte(manifest), &object.Object); err != nil {
 		b.t.Fatal(err, manifest)
 	}
-	if _, err := b.in(namespace, object.GetKind()).Create(context.Background(), object,
+	if _, err := b.resourceClient(namespace, object.GetKind()).Create(context.Background(), object,
 		metav1.CreateOptions{}); err != nil {
 		b.t.Fatal(err)
 	}
 }
 
-func (b *bench) in(namespace, kind string) dynamic.ResourceInterface {
+func (b *fixture) resourceClient(namespace, kind string) dynamic.ResourceInterface {
 	if namespace == "" {
-		return b.admin.Resource(resources[kind])
+		return b.admin.Resource(resourcesByKind[kind])
 	}
-	return b.admin.Resource(resources[kind]).Namespace(namespace)
+	return b.admin.Resource(resourcesByKind[kind]).Namespace(namespace)
 }
 
-func (b *bench) remove(namespace, kind, name string) {
+func (b *fixture) remove(namespace, kind, name string) {
 	b.t.Helper()
 	zero := int64(0)
 	background := metav1.DeletePropagationBackground
 	options := metav1.DeleteOptions{GracePeriodSeconds: &zero, PropagationPolicy: &background}
-	if err := b.in(namespace, kind).Delete(context.Background(), name, options); err != nil {
+	if err := b.resourceClient(namespace, kind).Delete(context.Background(), name, options); err != nil {
 		b.t.Error(err)
 	}
 }
 
-func (b *bench) makeNamespace() {
+func (b *fixture) createNamespace() {
 	b.t.Helper()
-	b.make("", fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, b.namespace))
-	b.t.Cleanup(func() { _ = b.in("", "Namespace").Delete(context.Background(), b.namespace, metav1.DeleteOptions{}) })
+	b.create("", fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, b.namespace))
+	b.t.Cleanup(func() {
+		_ = b.resourceClient("", "Namespace").Delete(context.Background(), b.namespace, metav1.DeleteOptions{})
+	})
 }
 
 func configMap(name string) string {
@@ -364,17 +367,17 @@ func configMap(name string) string {
 }
 
 // proxy stands between a cluster and its API server, and can cut.
-type proxy struct {
-	t        *testing.T
-	listener net.Listener
-	target   string
-	mu       sync.Mutex
-	cut      bool
-	open     map[net.Conn]bool
-	all      sync.WaitGroup
+type tcpProxy struct {
+	t            *testing.T
+	listener     net.Listener
+	target       string
+	mu           sync.Mutex
+	disconnected bool
+	conns        map[net.Conn]bool
+	wg           sync.WaitGroup
 }
 
-func newProxy(t *testing.T, server string) *proxy {
+func newTCPProxy(t *testing.T, server string) *tcpProxy {
 	t.Helper()
 	u, err := url.Parse(server)
 	if err != nil {
@@ -384,69 +387,69 @@ func newProxy(t *testing.T, server string) *proxy {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &proxy{t: t, listener: listener, target: u.Host, open: map[net.Conn]bool{}}
-	p.all.Go(p.serve)
+	p := &tcpProxy{t: t, listener: listener, target: u.Host, conns: map[net.Conn]bool{}}
+	p.wg.Go(p.serve)
 	t.Cleanup(func() {
 		_ = listener.Close()
-		p.set(true)
-		p.all.Wait()
+		p.setDisconnected(true)
+		p.wg.Wait()
 	})
 	return p
 }
 
-func (p *proxy) url() string { return "https://" + p.listener.Addr().String() }
+func (p *tcpProxy) url() string { return "https://" + p.listener.Addr().String() }
 
-func (p *proxy) serve() {
+func (p *tcpProxy) serve() {
 	for {
-		near, err := p.listener.Accept()
+		downstream, err := p.listener.Accept()
 		if err != nil {
 			return
 		}
 		p.mu.Lock()
-		cut := p.cut
+		disconnected := p.disconnected
 		p.mu.Unlock()
-		far, err := net.Dial("tcp", p.target)
-		if cut || err != nil {
-			_ = near.Close()
+		upstream, err := net.Dial("tcp", p.target)
+		if disconnected || err != nil {
+			_ = downstream.Close()
 			if err == nil {
-				_ = far.Close()
+				_ = upstream.Close()
 			}
 			continue
 		}
 		p.mu.Lock()
-		p.open[near], p.open[far] = true, true
+		p.conns[downstream], p.conns[upstream] = true, true
 		p.mu.Unlock()
-		for _, pair := range [][2]net.Conn{{near, far}, {far, near}} {
-			p.all.Go(func() {
+		for _, pair := range [][2]net.Conn{{downstream, upstream}, {upstream, downstream}} {
+			p.wg.Go(func() {
 				_, _ = io.Copy(pair[0], pair[1])
-				_ = near.Close()
-				_ = far.Close()
+				_ = downstream.Close()
+				_ = upstream.Close()
 			})
 		}
 	}
 }
 
 // set cuts every connection and lets none through, or lets them through again.
-func (p *proxy) set(cut bool) {
+func (p *tcpProxy) setDisconnected(disconnected bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.cut = cut
-	if cut {
-		for c := range p.open {
+	p.disconnected = disconnected
+	if disconnected {
+		for c := range p.conns {
 			_ = c.Close()
 		}
-		p.open = map[net.Conn]bool{}
+		p.conns = map[net.Conn]bool{}
 	}
 }
 
-func throughProxy(t *testing.T, kubeconfig string) (*proxy, func(*config.Account, *api.Config)) {
+func startTCPProxy(t *testing.T, kubeconfig string) (*tcpProxy, func(*config.Account, *api.Config)) {
 	t.Helper()
 	loaded, err := clientcmd.LoadFromFile(kubeconfig)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range loaded.Clusters {
-		p := newProxy(t, c.Server)
+		p := newTCPProxy(t, c.Server)
 		return p, func(_ *config.Account, k *api.Config) {
 			for _, c := range k.Clusters {
 				c.Server = p.url()
@@ -457,7 +460,7 @@ func throughProxy(t *testing.T, kubeconfig string) (*proxy, func(*config.Account
 	return nil, nil
 }
 
-func plane(t *testing.T) string {
+func controlPlaneKubeconfig(t *testing.T) string {
 	t.Helper()
 	return testenv.Kube(t).Kubeconfig
 }

@@ -12,51 +12,51 @@ import (
 )
 
 // meddled is a bench with five config maps behind a meddler.
-func meddled(t *testing.T) (*bench, *meddler) {
+func newFaultFixture(t *testing.T) (*fixture, *faultProxy) {
 	t.Helper()
-	m, through := meddle(t, plane(t))
-	b := prepare(t, plane(t), through)
-	b.makeNamespace()
+	m, useProxy := startFaultProxy(t, controlPlaneKubeconfig(t))
+	b := newFixture(t, controlPlaneKubeconfig(t), useProxy)
+	b.createNamespace()
 	for i := range 5 {
-		b.make(b.namespace, configMap(fmt.Sprintf("cm-%d", i)))
+		b.create(b.namespace, configMap(fmt.Sprintf("cm-%d", i)))
 	}
 	return b, m
 }
 
-func (b *bench) begins() (n int) {
-	b.sink.get(func() { n = b.sink.begins["configMap"] })
+func (b *fixture) listCount() (n int) {
+	b.sink.withLock(func() { n = b.sink.beginCounts["configMap"] })
 	return n
 }
 
 // complete waits until the kind is live and has all its objects, and the account is called well.
-func (b *bench) complete() {
+func (b *fixture) waitForSync() {
 	b.t.Helper()
 	b.eventually("the kind is live and complete", func() bool {
 		return b.sink.isLive("configMap") && len(b.sink.paths("configMap", b.namespace)) >= 5
 	})
-	b.eventually("no problem is left, and no kind was dropped", func() (well bool) {
-		b.sink.get(func() { well = b.sink.facts.GetProblem() == "" && len(b.sink.dropped) == 0 })
-		return well
+	b.eventually("no problem is left, and no kind was dropped", func() (healthy bool) {
+		b.sink.withLock(func() { healthy = b.sink.facts.GetProblem() == "" && len(b.sink.dropReasons) == 0 })
+		return healthy
 	})
 }
 
 const expiredStatus = `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"The provided continue parameter is too old","reason":"Expired","code":410}`
 
-func TestAListingWhoseContinuationHasExpiredBeginsAnew(t *testing.T) {
-	b, m := meddled(t)
-	m.instead(2, isLater, always(http.StatusGone, expiredStatus))
+func TestList_RestartsWhenContinueTokenExpires(t *testing.T) {
+	b, m := newFaultFixture(t)
+	m.stubResponses(2, isContinuation, fixedResponse(http.StatusGone, expiredStatus))
 	b.run()
-	b.complete()
-	if n := b.begins(); n != 3 {
+	b.waitForSync()
+	if n := b.listCount(); n != 3 {
 		t.Errorf("listed %d times, want two failed lists and one complete list", n)
 	}
-	if first := m.queries(isFirst); len(first) != 3 {
+	if first := m.queries(isFirstPage); len(first) != 3 {
 		t.Errorf("%d first pages: %v", len(first), first)
 	}
 }
 
-func TestAWatchThatExpiresIsListedAgainWhicheverWayItIsSaid(t *testing.T) {
-	for way, answer := range map[string]struct {
+func TestWatch_RelistsWhenVersionExpires(t *testing.T) {
+	for name, response := range map[string]struct {
 		status int
 		body   string
 	}{
@@ -64,13 +64,13 @@ func TestAWatchThatExpiresIsListedAgainWhicheverWayItIsSaid(t *testing.T) {
 		"as an event":          {http.StatusOK, `{"type":"ERROR","object":` + expiredStatus + `}`},
 		"as an event, by code": {http.StatusOK, `{"type":"ERROR","object":{"kind":"Status","code":410}}`},
 	} {
-		t.Run(way, func(t *testing.T) {
-			b, m := meddled(t)
-			m.instead(1, isWatch, always(answer.status, answer.body))
+		t.Run(name, func(t *testing.T) {
+			b, m := newFaultFixture(t)
+			m.stubResponses(1, isWatch, fixedResponse(response.status, response.body))
 			b.run()
-			b.eventually("it is listed twice", func() bool { return b.begins() == 2 })
-			b.complete()
-			b.make(b.namespace, configMap("later"))
+			b.eventually("it is listed twice", func() bool { return b.listCount() == 2 })
+			b.waitForSync()
+			b.create(b.namespace, configMap("later"))
 			b.eventually("the watch delivers new resources", func() bool {
 				return b.sink.object("configMap", b.namespace+"/later") != nil
 			})
@@ -78,7 +78,7 @@ func TestAWatchThatExpiresIsListedAgainWhicheverWayItIsSaid(t *testing.T) {
 	}
 }
 
-func TestErrorsOfAWatchAreResumedAFewTimesAndThenTheKindIsListed(t *testing.T) {
+func TestWatch_ResumesAfterErrorsThenRelists(t *testing.T) {
 	for name, body := range map[string]string{
 		"an error event":       `{"type":"ERROR","object":{"kind":"Status","code":500,"reason":"InternalError","message":"etcdserver: leader changed"}}`,
 		"an undecodable error": `{"type":"ERROR","object":[]}`,
@@ -90,18 +90,18 @@ func TestErrorsOfAWatchAreResumedAFewTimesAndThenTheKindIsListed(t *testing.T) {
 		"an object that isn't": `{"type":"ADDED","object":5}{"type":"MODIFIED","object":null}{"type":"DELETED","object":{"metadata":{}}}`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, m := meddled(t)
-			m.instead(2, isWatch, always(http.StatusOK, body))
+			b, m := newFaultFixture(t)
+			m.stubResponses(2, isWatch, fixedResponse(http.StatusOK, body))
 			b.run()
 			b.eventually("the third watch runs", func() bool { return len(m.queries(isWatch)) >= 3 })
-			b.complete()
-			b.make(b.namespace, configMap("later"))
+			b.waitForSync()
+			b.create(b.namespace, configMap("later"))
 			b.eventually("the watch delivers new resources", func() bool {
 				return b.sink.object("configMap", b.namespace+"/later") != nil
 			})
 			watches := m.queries(isWatch)
-			if b.begins() != 1 || watches[0].Get("resourceVersion") != watches[2].Get("resourceVersion") {
-				t.Errorf("listed %d times, watches %v", b.begins(), watches)
+			if b.listCount() != 1 || watches[0].Get("resourceVersion") != watches[2].Get("resourceVersion") {
+				t.Errorf("listed %d times, watches %v", b.listCount(), watches)
 			}
 			if strings.HasPrefix(name, "an object") {
 				if k := b.cluster.Status().Kinds; k[0].Skipped == 0 {
@@ -111,39 +111,39 @@ func TestErrorsOfAWatchAreResumedAFewTimesAndThenTheKindIsListed(t *testing.T) {
 		})
 	}
 	t.Run("persistent server errors", func(t *testing.T) {
-		b, m := meddled(t)
-		m.instead(maxServerErrors, isWatch,
-			always(http.StatusOK, `{"type":"ERROR","object":{"kind":"Status","code":500,"reason":"InternalError"}}`))
+		b, m := newFaultFixture(t)
+		m.stubResponses(maxServerErrors, isWatch,
+			fixedResponse(http.StatusOK, `{"type":"ERROR","object":{"kind":"Status","code":500,"reason":"InternalError"}}`))
 		b.run()
-		b.eventually("it is listed again", func() bool { return b.begins() == 2 })
-		b.complete()
+		b.eventually("it is listed again", func() bool { return b.listCount() == 2 })
+		b.waitForSync()
 	})
 }
 
-func TestABookmarkMovesAWatchOnSoThatItSurvivesACompaction(t *testing.T) {
-	b, m := meddled(t)
-	list, err := b.in(b.namespace, "ConfigMap").List(t.Context(), metav1.ListOptions{})
+func TestWatch_ResumesFromBookmark(t *testing.T) {
+	b, m := newFaultFixture(t)
+	list, err := b.resourceClient(b.namespace, "ConfigMap").List(t.Context(), metav1.ListOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	bookmark := list.GetResourceVersion()
-	m.instead(1, isWatch,
-		always(http.StatusOK,
+	m.stubResponses(1, isWatch,
+		fixedResponse(http.StatusOK,
 			`{"type":"BOOKMARK","object":{"kind":"ConfigMap","apiVersion":"v1","metadata":{"resourceVersion":"`+
 				bookmark+`"}}}`))
 	b.run()
 	b.eventually("the next watch runs", func() bool { return len(m.queries(isWatch)) == 2 })
-	b.complete()
+	b.waitForSync()
 	watches := m.queries(isWatch)
 	if watches[0].Get("allowWatchBookmarks") != "true" || watches[1].Get("resourceVersion") != bookmark ||
-		b.begins() != 1 {
-		t.Errorf("bookmark %s, listed %d times, watches %v", bookmark, b.begins(), watches)
+		b.listCount() != 1 {
+		t.Errorf("bookmark %s, listed %d times, watches %v", bookmark, b.listCount(), watches)
 	}
 }
 
-func TestOnlyAKindThatIsForbiddenByItselfIsEmptied(t *testing.T) {
+func TestDenial_DropsOnlyIndividuallyForbiddenKind(t *testing.T) {
 	const forbidden = `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"roles are gone","reason":"Forbidden","code":403}`
-	anything := func(string) bool { return true }
+	matchAll := func(string) bool { return true }
 	for name, c := range map[string]struct {
 		refused func(path string) bool
 		body    string
@@ -153,42 +153,42 @@ func TestOnlyAKindThatIsForbiddenByItselfIsEmptied(t *testing.T) {
 		"one kind": {func(path string) bool {
 			return strings.HasSuffix(path, "/configmaps")
 		}, forbidden, "roles are gone", ""},
-		"every kind":                 {anything, forbidden, "", "now denies access to every cached kind"},
-		"everything, by a gateway":   {anything, `<html>sign in</html>`, "", "is not responding"},
-		"everything, by its own API": {anything, `{"error":"access_denied"}`, "", "is not responding"},
+		"every kind":                 {matchAll, forbidden, "", "now denies access to every cached kind"},
+		"everything, by a gateway":   {matchAll, `<html>sign in</html>`, "", "is not responding"},
+		"everything, by its own API": {matchAll, `{"error":"access_denied"}`, "", "is not responding"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, m := meddled(t)
+			b, m := newFaultFixture(t)
 			b.run()
-			b.complete()
+			b.waitForSync()
 			b.eventually("namespaces are known", func() (known bool) {
-				b.sink.get(func() { known = len(b.sink.facts.GetNamespaces()) > 0 })
+				b.sink.withLock(func() { known = len(b.sink.facts.GetNamespaces()) > 0 })
 				return known
 			})
-			m.refuse(c.refused, http.StatusForbidden, c.body)
-			began := time.Now()
-			m.cut()
+			m.rejectPaths(c.refused, http.StatusForbidden, c.body)
+			start := time.Now()
+			m.closeConnections()
 			if c.dropped != "" {
 				b.eventually("the kind is dropped", func() bool {
-					return strings.Contains(b.reason("configMap"), c.dropped)
+					return strings.Contains(b.dropReason("configMap"), c.dropped)
 				})
 				return
 			}
-			b.eventually("the account reports the problem past the grace period", func() (said bool) {
-				b.sink.get(func() { said = strings.Contains(b.sink.facts.GetProblem(), c.problem) })
-				return said && time.Since(began) > 4*b.cluster.timing.denialGracePeriod
+			b.eventually("the account reports the problem past the grace period", func() (reported bool) {
+				b.sink.withLock(func() { reported = strings.Contains(b.sink.facts.GetProblem(), c.problem) })
+				return reported && time.Since(start) > 4*b.cluster.timing.denialGracePeriod
 			})
-			if n := len(b.sink.paths("configMap", b.namespace)); n < 5 || b.reason("configMap") != "" {
-				t.Errorf("%d objects are left, dropped: %q", n, b.reason("configMap"))
+			if n := len(b.sink.paths("configMap", b.namespace)); n < 5 || b.dropReason("configMap") != "" {
+				t.Errorf("%d objects are left, dropped: %q", n, b.dropReason("configMap"))
 			}
-			m.gate.Store(nil)
-			b.complete()
+			m.pathHandler.Store(nil)
+			b.waitForSync()
 		})
 	}
 }
 
-func TestAListingThatFailsOnTheWayIsNotTakenForAnEmptyOne(t *testing.T) {
-	for name, answer := range map[string]struct {
+func TestList_FailureDoesNotEmptyCache(t *testing.T) {
+	for name, response := range map[string]struct {
 		status int
 		body   string
 	}{
@@ -202,30 +202,30 @@ func TestAListingThatFailsOnTheWayIsNotTakenForAnEmptyOne(t *testing.T) {
 		"not a Kubernetes response": {http.StatusOK, `<html></html>`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, m := meddled(t)
+			b, m := newFaultFixture(t)
 			b.run()
-			b.complete()
+			b.waitForSync()
 			// From now on lists fail, and a watch that expires asks for one.
-			m.instead(-1, func(q url.Values) bool {
-				return isFirst(q) || isWatch(q)
+			m.stubResponses(-1, func(q url.Values) bool {
+				return isFirstPage(q) || isWatch(q)
 			}, func(q url.Values) (int, string) {
 				if isWatch(q) {
 					return http.StatusGone, expiredStatus
 				}
-				return answer.status, answer.body
+				return response.status, response.body
 			})
-			m.cut()
-			b.eventually("lists have failed", func() bool { return len(m.queries(isFirst)) >= 3 })
+			m.closeConnections()
+			b.eventually("lists have failed", func() bool { return len(m.queries(isFirstPage)) >= 3 })
 			if n := len(b.sink.paths("configMap", b.namespace)); n < 5 {
 				t.Errorf("%d objects are left", n)
 			}
-			b.sink.get(func() {
-				if len(b.sink.dropped) > 0 {
-					t.Error(b.sink.dropped)
+			b.sink.withLock(func() {
+				if len(b.sink.dropReasons) > 0 {
+					t.Error(b.sink.dropReasons)
 				}
 			})
-			m.instead(0, isFirst, nil)
-			b.complete()
+			m.stubResponses(0, isFirstPage, nil)
+			b.waitForSync()
 		})
 	}
 }

@@ -19,26 +19,26 @@ import (
 
 // meddler stands between a cluster and its API server and answers some requests itself: with faults that a real API
 // server does not give when a test wants them. Everything else is the real one's.
-type meddler struct {
+type faultProxy struct {
 	url    string
 	server *httptest.Server
 	// watches of config maps that are open.
-	watches atomic.Int64
+	openWatches atomic.Int64
 	// old: discovery is that of servers before 1.26, one group and version after the other; reads counts those.
-	old   atomic.Bool
-	reads atomic.Int64
+	legacyDiscovery atomic.Bool
+	discoveryReads  atomic.Int64
 
 	// gate is asked first, whatever is requested, and tells whether it has answered.
-	gate atomic.Pointer[func(w http.ResponseWriter, path string) bool]
+	pathHandler atomic.Pointer[func(w http.ResponseWriter, path string) bool]
 
 	mu sync.Mutex
 	// answer tells whether it has answered; nil: the API server does.
-	answer func(w http.ResponseWriter, r *http.Request) bool
+	configMapHandler func(w http.ResponseWriter, r *http.Request) bool
 	// asked are the queries of config maps, in order.
-	asked []url.Values
+	configMapQueries []url.Values
 }
 
-func meddle(t *testing.T, kubeconfig string) (*meddler, func(*config.Account, *api.Config)) {
+func startFaultProxy(t *testing.T, kubeconfig string) (*faultProxy, func(*config.Account, *api.Config)) {
 	t.Helper()
 	c, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 	if err != nil {
@@ -52,14 +52,14 @@ func meddle(t *testing.T, kubeconfig string) (*meddler, func(*config.Account, *a
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &meddler{}
+	m := &faultProxy{}
 	forward := &httputil.ReverseProxy{Transport: transport, FlushInterval: -1, Rewrite: func(r *httputil.ProxyRequest) {
 		r.SetURL(target)
-		if parts := strings.Split(strings.Trim(r.In.URL.Path, "/"), "/"); m.old.Load() &&
+		if parts := strings.Split(strings.Trim(r.In.URL.Path, "/"), "/"); m.legacyDiscovery.Load() &&
 			(parts[0] == "api" && len(parts) < 3 || parts[0] == "apis" && len(parts) < 4) {
 			r.Out.Header.Set("Accept", "application/json")
 			if len(parts) > 1 {
-				m.reads.Add(1)
+				m.discoveryReads.Add(1)
 			}
 		}
 		// Every listing has pages.
@@ -69,21 +69,21 @@ func meddle(t *testing.T, kubeconfig string) (*meddler, func(*config.Account, *a
 		}
 	}}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if gate := m.gate.Load(); gate != nil && (*gate)(w, r.URL.Path) {
+		if pathHandler := m.pathHandler.Load(); pathHandler != nil && (*pathHandler)(w, r.URL.Path) {
 			return
 		}
 		m.mu.Lock()
-		answer := m.answer
-		mine := strings.HasSuffix(r.URL.Path, "/configmaps")
-		if mine && isWatch(r.URL.Query()) {
-			m.watches.Add(1)
-			defer m.watches.Add(-1)
+		handler := m.configMapHandler
+		isConfigMap := strings.HasSuffix(r.URL.Path, "/configmaps")
+		if isConfigMap && isWatch(r.URL.Query()) {
+			m.openWatches.Add(1)
+			defer m.openWatches.Add(-1)
 		}
-		if mine {
-			m.asked = append(m.asked, r.URL.Query())
+		if isConfigMap {
+			m.configMapQueries = append(m.configMapQueries, r.URL.Query())
 		}
 		m.mu.Unlock()
-		if !mine || answer == nil || !answer(w, r) {
+		if !isConfigMap || handler == nil || !handler(w, r) {
 			forward.ServeHTTP(w, r)
 		}
 	}))
@@ -104,22 +104,23 @@ func meddle(t *testing.T, kubeconfig string) (*meddler, func(*config.Account, *a
 }
 
 // instead answers the first n requests that fit; n < 0: all.
-func (m *meddler) instead(n int, fits func(url.Values) bool, answer func(url.Values) (status int, body string)) {
+func (m *faultProxy) stubResponses(n int, matches func(url.Values) bool, respond func(url.Values) (status int,
+	body string)) {
 	var mu sync.Mutex
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.answer = func(w http.ResponseWriter, r *http.Request) bool {
+	m.configMapHandler = func(w http.ResponseWriter, r *http.Request) bool {
 		mu.Lock()
-		fit := n != 0 && fits(r.URL.Query())
-		if fit {
+		matched := n != 0 && matches(r.URL.Query())
+		if matched {
 			n--
 		}
 		mu.Unlock()
-		if !fit {
+		if !matched {
 			return false
 		}
 		w.Header().Set("Content-Type", "application/json")
-		status, body := answer(r.URL.Query())
+		status, body := respond(r.URL.Query())
 		w.WriteHeader(status)
 		_, _ = fmt.Fprint(w, body)
 		return true
@@ -127,9 +128,9 @@ func (m *meddler) instead(n int, fits func(url.Values) bool, answer func(url.Val
 }
 
 // refuse answers requests whose path fits, all others go on.
-func (m *meddler) refuse(fits func(path string) bool, status int, body string) {
-	gate := func(w http.ResponseWriter, path string) bool {
-		if !fits(path) {
+func (m *faultProxy) rejectPaths(matches func(path string) bool, status int, body string) {
+	pathHandler := func(w http.ResponseWriter, path string) bool {
+		if !matches(path) {
 			return false
 		}
 		w.Header().Set("Content-Type", "application/json")
@@ -137,28 +138,28 @@ func (m *meddler) refuse(fits func(path string) bool, status int, body string) {
 		_, _ = fmt.Fprint(w, body)
 		return true
 	}
-	m.gate.Store(&gate)
+	m.pathHandler.Store(&pathHandler)
 }
 
 // cut ends every connection, and with them the watches.
-func (m *meddler) cut() { m.server.CloseClientConnections() }
+func (m *faultProxy) closeConnections() { m.server.CloseClientConnections() }
 
 // queries are those that were asked and fit.
-func (m *meddler) queries(fits func(url.Values) bool) (list []url.Values) {
+func (m *faultProxy) queries(matches func(url.Values) bool) (list []url.Values) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, q := range m.asked {
-		if fits(q) {
+	for _, q := range m.configMapQueries {
+		if matches(q) {
 			list = append(list, q)
 		}
 	}
 	return list
 }
 
-func isWatch(q url.Values) bool { return q.Get("watch") != "" }
-func isLater(q url.Values) bool { return q.Get("continue") != "" }
-func isFirst(q url.Values) bool { return q.Get("limit") != "" && q.Get("continue") == "" }
+func isWatch(q url.Values) bool        { return q.Get("watch") != "" }
+func isContinuation(q url.Values) bool { return q.Get("continue") != "" }
+func isFirstPage(q url.Values) bool    { return q.Get("limit") != "" && q.Get("continue") == "" }
 
-func always(status int, body string) func(url.Values) (int, string) {
+func fixedResponse(status int, body string) func(url.Values) (int, string) {
 	return func(url.Values) (int, string) { return status, body }
 }

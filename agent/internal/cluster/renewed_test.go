@@ -28,10 +28,10 @@ import (
 
 // An API server looks at a client certificate's time with each request, and a connection keeps the certificate that it
 // was made with.
-func TestACertificateThatAProgramRenewsIsUsedAtOnce(t *testing.T) {
-	var wanted atomic.Int64
+func TestRoute_UsesRotatedExecCertificate(t *testing.T) {
+	var validSerial atomic.Int64
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if len(r.TLS.PeerCertificates) == 0 || r.TLS.PeerCertificates[0].SerialNumber.Int64() != wanted.Load() {
+		if len(r.TLS.PeerCertificates) == 0 || r.TLS.PeerCertificates[0].SerialNumber.Int64() != validSerial.Load() {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
 	}))
@@ -40,17 +40,17 @@ func TestACertificateThatAProgramRenewsIsUsedAtOnce(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 
-	shown := filepath.Join(t.TempDir(), "credential.json")
+	credentialFile := filepath.Join(t.TempDir(), "credential.json")
 	renew := func(serial int64) {
 		t.Helper()
-		content, err := json.Marshal(credential(t, serial))
+		content, err := json.Marshal(newExecCredential(t, serial))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(shown, content, 0o600); err != nil {
+		if err := os.WriteFile(credentialFile, content, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		wanted.Store(serial)
+		validSerial.Store(serial)
 	}
 	renew(1)
 	r, err := newRoute(config.Account{Name: "prod"},
@@ -58,38 +58,38 @@ func TestACertificateThatAProgramRenewsIsUsedAtOnce(t *testing.T) {
 			TLSClientConfig: rest.TLSClientConfig{CAData: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE",
 				Bytes: server.Certificate().Raw})},
 			ExecProvider: &api.ExecConfig{APIVersion: clientauthentication.SchemeGroupVersion.String(), Command: "cat",
-				Args: []string{shown}, InteractiveMode: api.NeverExecInteractiveMode,
+				Args: []string{credentialFile}, InteractiveMode: api.NeverExecInteractiveMode,
 				PluginPolicy: api.PluginPolicy{PolicyType: api.PluginPolicyAllowAll}}}}, true)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ask := func() int {
+	sendRequest := func() int {
 		t.Helper()
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		answer, err := r.authTransport.RoundTrip(request)
+		response, err := r.authTransport.RoundTrip(request)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = answer.Body.Close()
-		return answer.StatusCode
+		_ = response.Body.Close()
+		return response.StatusCode
 	}
-	if code := ask(); code != http.StatusOK {
+	if code := sendRequest(); code != http.StatusOK {
 		t.Fatalf("%d", code)
 	}
 	renew(2)
-	if code := ask(); code != http.StatusUnauthorized {
+	if code := sendRequest(); code != http.StatusUnauthorized {
 		t.Errorf("the previous certificate: %d", code)
 	}
-	if code := ask(); code != http.StatusOK {
+	if code := sendRequest(); code != http.StatusOK {
 		t.Errorf("after the program was run again: %d", code)
 	}
 }
 
 // credential is what a program prints that has a certificate.
-func credential(t *testing.T, serial int64) *clientauthentication.ExecCredential {
+func newExecCredential(t *testing.T, serial int64) *clientauthentication.ExecCredential {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

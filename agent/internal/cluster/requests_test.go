@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestErrorsInAWatchMeanListAgainOnlyWhenTheHistoryIsGone(t *testing.T) {
+func TestDecodeWatchError_DetectsExpiredVersion(t *testing.T) {
 	for text, expired := range map[string]bool{
 		`{"kind":"Status","code":410,"reason":"Expired","message":"too old resource version: 1 (2)"}`: true,
 		`{"kind":"Status","code":410,"reason":"Gone"}`:                                                true,

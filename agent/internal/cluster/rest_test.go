@@ -8,30 +8,30 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestAClusterThatRestsIsNotWatchedAndCompleteAgainAfterwards(t *testing.T) {
-	b := prepare(t, plane(t), nil)
-	b.makeNamespace()
-	each := oneOfEach()
-	b.make(b.namespace, each["service"])
+func TestSetStandby_StopsAndResumesWatches(t *testing.T) {
+	b := newFixture(t, controlPlaneKubeconfig(t), nil)
+	b.createNamespace()
+	manifests := defaultKindManifests()
+	b.create(b.namespace, manifests["service"])
 	if _, known := b.cluster.ListDuration(); known {
 		t.Error("list duration is known before the first list")
 	}
 	b.run()
 	kinds := cats.DefaultTypes()
 	b.eventually("all kinds are live", func() bool { return b.sink.isLive(kinds...) })
-	if took, known := b.cluster.ListDuration(); !known || took <= 0 {
-		t.Errorf("they were listed in %s, known: %t", took, known)
+	if duration, known := b.cluster.ListDuration(); !known || duration <= 0 {
+		t.Errorf("they were listed in %s, known: %t", duration, known)
 	}
 	b.cluster.SetStandby(true)
-	resting := func(k KindStatus) bool { return k.State == "resting" || !slices.Contains(kinds, k.Kind) }
+	isSuspended := func(k KindStatus) bool { return k.State == "resting" || !slices.Contains(kinds, k.Kind) }
 	b.eventually("no kind is watched", func() bool {
-		return !slices.ContainsFunc(b.cluster.Status().Kinds, func(k KindStatus) bool { return !resting(k) })
+		return !slices.ContainsFunc(b.cluster.Status().Kinds, func(k KindStatus) bool { return !isSuspended(k) })
 	})
 	for _, kind := range kinds { // the sink is told after the state is set
 		b.eventually(string(kind)+" does not count as complete", func() bool { return !b.sink.isLive(kind) })
 	}
 	b.remove(b.namespace, "Service", "each")
-	b.make(b.namespace, each["job"])
+	b.create(b.namespace, manifests["job"])
 	path := b.namespace + "/each"
 	if b.sink.object("service", path) == nil || b.sink.object("job", path) != nil {
 		t.Error("a change came while nothing was watched")
@@ -48,7 +48,7 @@ func TestAClusterThatRestsIsNotWatchedAndCompleteAgainAfterwards(t *testing.T) {
 	b.cluster.SetStandby(true)
 	b.eventually("the cluster is on standby again", func() bool { return !b.sink.isLive("pod") })
 	b.cluster.SetCachePolicy(&linkv1.CachePolicy{OmitKinds: []string{"job"}})
-	b.eventually("jobs are dropped", func() bool { return b.reason("job") != "" })
+	b.eventually("jobs are dropped", func() bool { return b.dropReason("job") != "" })
 	b.cluster.SetStandby(false)
 	b.eventually("the others are live again", func() bool {
 		return b.sink.isLive(slices.DeleteFunc(slices.Clone(kinds), func(t cats.Type) bool { return t == "job" })...)

@@ -18,41 +18,41 @@ import (
 )
 
 // turnstile is a Sink that takes no object before it is open, and counts those that wait: one of each listing.
-type turnstile struct {
-	open                chan struct{}
-	waiting, most, live atomic.Int64
+type blockingSink struct {
+	unblock             chan struct{}
+	waiting, peak, live atomic.Int64
 }
 
-func (g *turnstile) Put(ctx context.Context, _ map[string]any) error {
-	n := g.waiting.Add(1)
-	defer g.waiting.Add(-1)
-	for most := g.most.Load(); n > most && !g.most.CompareAndSwap(most, n); most = g.most.Load() {
+func (s *blockingSink) Put(ctx context.Context, _ map[string]any) error {
+	n := s.waiting.Add(1)
+	defer s.waiting.Add(-1)
+	for peak := s.peak.Load(); n > peak && !s.peak.CompareAndSwap(peak, n); peak = s.peak.Load() {
 	}
 	select {
-	case <-g.open:
+	case <-s.unblock:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func (g *turnstile) Live(cats.Type)                         { g.live.Add(1) }
-func (g *turnstile) Watches([]cats.Type)                    {}
-func (g *turnstile) Begin(cats.Type)                        {}
-func (g *turnstile) Delete(context.Context, cats.Key) error { return nil }
-func (g *turnstile) Drop(cats.Type, string)                 {}
-func (g *turnstile) Facts(*linkv1.Facts)                    {}
+func (s *blockingSink) Live(cats.Type)                         { s.live.Add(1) }
+func (s *blockingSink) Watches([]cats.Type)                    {}
+func (s *blockingSink) Begin(cats.Type)                        {}
+func (s *blockingSink) Delete(context.Context, cats.Key) error { return nil }
+func (s *blockingSink) Drop(cats.Type, string)                 {}
+func (s *blockingSink) Facts(*linkv1.Facts)                    {}
 
 // A listing holds streamWindow and an object, so all of them together hold what concurrentLists allows, however many
 // accounts start.
-func TestAccountsThatStartAtOnceListInTurnsAndAllOfThemDo(t *testing.T) {
+func TestStartup_LimitsConcurrentLists(t *testing.T) {
 	const accounts = maxConcurrentLists + 20
-	fleet, shared, sink := fakekube.Start(t), NewShared(), &turnstile{open: make(chan struct{})}
+	fleet, shared, sink := fakekube.Start(t), NewShared(), &blockingSink{unblock: make(chan struct{})}
 	ctx, cancel := context.WithCancel(context.Background())
-	var all errgroup.Group
+	var group errgroup.Group
 	t.Cleanup(func() {
 		cancel()
-		if err := all.Wait(); err != nil {
+		if err := group.Wait(); err != nil {
 			t.Error(err)
 		}
 	})
@@ -78,9 +78,9 @@ func TestAccountsThatStartAtOnceListInTurnsAndAllOfThemDo(t *testing.T) {
 		c.timing.listSlotTimeout = time.Hour
 		c.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm"}})
 		clusters = append(clusters, c)
-		all.Go(func() error { return c.Run(ctx, sink) })
+		group.Go(func() error { return c.Run(ctx, sink) })
 	}
-	b := &bench{t: t}
+	b := &fixture{t: t}
 	b.eventually("all list slots are in use and the other accounts are waiting", func() bool {
 		for _, c := range clusters {
 			if len(c.listSlots) == 0 {
@@ -89,9 +89,9 @@ func TestAccountsThatStartAtOnceListInTurnsAndAllOfThemDo(t *testing.T) {
 		}
 		return sink.waiting.Load() >= maxConcurrentLists
 	})
-	close(sink.open)
+	close(sink.unblock)
 	b.eventually("all accounts have listed", func() bool { return sink.live.Load() >= accounts })
-	if n := sink.most.Load(); n > maxConcurrentLists {
+	if n := sink.peak.Load(); n > maxConcurrentLists {
 		t.Errorf("%d listings ran at once, want %d at most", n, maxConcurrentLists)
 	}
 }

@@ -23,84 +23,87 @@ import (
 
 type customResource = linkv1.CustomResource
 
-func TestABrokenConnectionIsResumedWhereItEnded(t *testing.T) {
-	kubeconfig := plane(t)
-	p, through := throughProxy(t, kubeconfig)
-	b := on(t, kubeconfig, func(a *config.Account, k *api.Config) {
+func TestWatch_ResumesAfterDisconnect(t *testing.T) {
+	kubeconfig := controlPlaneKubeconfig(t)
+	p, useProxy := startTCPProxy(t, kubeconfig)
+	b := startFixture(t, kubeconfig, func(a *config.Account, k *api.Config) {
 		a.Kinds = []string{"cm", "service"}
-		through(a, k)
+		useProxy(a, k)
 	})
-	b.makeNamespace()
+	b.createNamespace()
 	b.eventually("kinds are live", func() bool { return b.sink.isLive("configMap", "service") })
-	b.make(b.namespace, configMap("goes"))
+	b.create(b.namespace, configMap("goes"))
 	b.eventually("an object is there", func() bool { return b.sink.object("configMap", b.namespace+"/goes") != nil })
 	for round := range 3 {
-		p.set(true)
+		p.setDisconnected(true)
 		b.eventually("the account reports that its API server is not responding", func() bool {
 			var problem string
-			b.sink.get(func() { problem = b.sink.facts.GetProblem() })
+			b.sink.withLock(func() { problem = b.sink.facts.GetProblem() })
 			return strings.Contains(problem, "API server "+p.url()+" is not responding")
 		})
 		if round == 0 {
 			b.remove(b.namespace, "ConfigMap", "goes")
 		}
-		b.make(b.namespace, configMap(fmt.Sprintf("meanwhile-%d", round)))
-		b.sink.get(func() {
-			if !b.sink.live["configMap"] || len(b.sink.dropped) > 0 {
+		b.create(b.namespace, configMap(fmt.Sprintf("meanwhile-%d", round)))
+		b.sink.withLock(func() {
+			if !b.sink.live["configMap"] || len(b.sink.dropReasons) > 0 {
 				t.Error("an unreachable API server changed the kind's state")
 			}
 		})
-		p.set(false)
+		p.setDisconnected(false)
 		b.eventually("what happened meanwhile is there", func() bool {
 			return b.sink.object("configMap", fmt.Sprintf("%s/meanwhile-%d", b.namespace, round)) != nil &&
 				b.sink.object("configMap", b.namespace+"/goes") == nil
 		})
 		b.eventually("the problem is over", func() bool {
 			var problem string
-			b.sink.get(func() { problem = b.sink.facts.GetProblem() })
+			b.sink.withLock(func() { problem = b.sink.facts.GetProblem() })
 			return problem == ""
 		})
 	}
-	b.sink.get(func() {
-		if b.sink.begins["configMap"] != 1 || b.sink.begins["service"] != 1 {
-			t.Errorf("kinds were listed again: %v", b.sink.begins)
+	b.sink.withLock(func() {
+		if b.sink.beginCounts["configMap"] != 1 || b.sink.beginCounts["service"] != 1 {
+			t.Errorf("kinds were listed again: %v", b.sink.beginCounts)
 		}
 	})
 }
 
-func TestAnAPIServerThatIsNotThereAtFirst(t *testing.T) {
-	kubeconfig := plane(t)
-	p, through := throughProxy(t, kubeconfig)
-	p.set(true)
-	b := on(t, kubeconfig, func(a *config.Account, k *api.Config) { a.Kinds = []string{"cm"}; through(a, k) })
+func TestRun_RecoversFromUnreachableServerAtStartup(t *testing.T) {
+	kubeconfig := controlPlaneKubeconfig(t)
+	p, useProxy := startTCPProxy(t, kubeconfig)
+	p.setDisconnected(true)
+	b := startFixture(t, kubeconfig, func(a *config.Account, k *api.Config) {
+		a.Kinds = []string{"cm"}
+		useProxy(a, k)
+	})
 	b.eventually("the problem is reported", func() bool {
 		var problem string
-		b.sink.get(func() { problem = b.sink.facts.GetProblem() })
+		b.sink.withLock(func() { problem = b.sink.facts.GetProblem() })
 		return strings.Contains(problem, "is not responding")
 	})
-	b.sink.get(func() {
-		if len(b.sink.begins) > 0 || len(b.sink.dropped) > 0 || len(b.sink.watches) > 0 {
-			t.Errorf("begins %v dropped %v watches %v of an API server that was never reached", b.sink.begins,
-				b.sink.dropped, b.sink.watches)
+	b.sink.withLock(func() {
+		if len(b.sink.beginCounts) > 0 || len(b.sink.dropReasons) > 0 || len(b.sink.watches) > 0 {
+			t.Errorf("begins %v dropped %v watches %v of an API server that was never reached", b.sink.beginCounts,
+				b.sink.dropReasons, b.sink.watches)
 		}
 	})
-	p.set(false)
+	p.setDisconnected(false)
 	b.eventually("the account recovers", func() bool {
 		return b.sink.isLive("configMap") && b.cluster.Status().Problem == ""
 	})
 }
 
 // The API server comes back with another history than before: what it says is 410 Gone, for real.
-func TestAnAPIServerThatRestartsIsResumedIfItCanAndListedAgainIfItMust(t *testing.T) {
-	server := secondAPIServer(t)
-	b := on(t, plane(t), func(a *config.Account, k *api.Config) {
+func TestWatch_RecoversFromAPIServerRestart(t *testing.T) {
+	server := startSecondAPIServer(t)
+	b := startFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 		a.Kinds = []string{"cm", "networkPolicy"}
-		server.instead(a, k)
+		server.overrideServer(a, k)
 	})
-	b.makeNamespace()
+	b.createNamespace()
 	b.eventually("kinds are live", func() bool { return b.sink.isLive("configMap", "networkPolicy") })
-	b.make(b.namespace, configMap("goes"))
-	b.make(b.namespace, configMap("stays"))
+	b.create(b.namespace, configMap("goes"))
+	b.create(b.namespace, configMap("stays"))
 	b.eventually("objects are there", func() bool {
 		return b.sink.object("configMap", b.namespace+"/stays") != nil &&
 			b.sink.object("configMap", b.namespace+"/goes") != nil
@@ -108,7 +111,7 @@ func TestAnAPIServerThatRestartsIsResumedIfItCanAndListedAgainIfItMust(t *testin
 
 	server.stop()
 	b.remove(b.namespace, "ConfigMap", "goes")
-	b.make(b.namespace, configMap("comes"))
+	b.create(b.namespace, configMap("comes"))
 	server.start()
 	b.eventually("the kind is up to date", func() bool {
 		return b.sink.object("configMap", b.namespace+"/comes") != nil &&
@@ -117,27 +120,27 @@ func TestAnAPIServerThatRestartsIsResumedIfItCanAndListedAgainIfItMust(t *testin
 	if b.sink.object("configMap", b.namespace+"/stays") == nil {
 		t.Error("an object that stayed is gone")
 	}
-	b.sink.get(func() {
-		if b.sink.begins["configMap"] < 2 {
-			t.Errorf("config maps were listed %d times: the API server did not return 410", b.sink.begins["configMap"])
+	b.sink.withLock(func() {
+		if b.sink.beginCounts["configMap"] < 2 {
+			t.Errorf("config maps were listed %d times: the API server did not return 410", b.sink.beginCounts["configMap"])
 		}
-		t.Logf("listed: %v", b.sink.begins)
-		if len(b.sink.dropped) > 0 {
-			t.Error("dropped: ", b.sink.dropped)
+		t.Logf("listed: %v", b.sink.beginCounts)
+		if len(b.sink.dropReasons) > 0 {
+			t.Error("dropped: ", b.sink.dropReasons)
 		}
 	})
-	b.make(b.namespace, configMap("last"))
+	b.create(b.namespace, configMap("last"))
 	b.eventually("the watch delivers new resources again", func() bool {
 		return b.sink.object("configMap", b.namespace+"/last") != nil
 	})
 }
 
-func TestAHistoryThatIsTooOldIsSaidToBe(t *testing.T) {
-	server := secondAPIServer(t)
-	b := prepare(t, plane(t), server.instead)
-	b.makeNamespace()
+func TestSource_ReportsExpiredVersion(t *testing.T) {
+	server := startSecondAPIServer(t)
+	b := newFixture(t, controlPlaneKubeconfig(t), server.overrideServer)
+	b.createNamespace()
 	for i := range 3 {
-		b.make(b.namespace, configMap(fmt.Sprintf("cm-%d", i)))
+		b.create(b.namespace, configMap(fmt.Sprintf("cm-%d", i)))
 	}
 	server.stop()
 	server.start() // its history begins here
@@ -161,42 +164,44 @@ func TestAHistoryThatIsTooOldIsSaidToBe(t *testing.T) {
 	}); !errors.Is(err, errVersionExpired) {
 		t.Errorf("a watch from the beginning of time: %v", err)
 	}
-	until, started := context.WithCancel(ctx)
-	defer started()
-	if _, err := src.watch(until, version, started, func(string) {}, func(watchEvent) (string, error) {
+	watchCtx, cancelWatch := context.WithCancel(ctx)
+	defer cancelWatch()
+	if _, err := src.watch(watchCtx, version, cancelWatch, func(string) {}, func(watchEvent) (string, error) {
 		return "", nil
 	}); !errors.Is(err, context.Canceled) {
 		t.Errorf("a watch from now: %v", err)
 	}
 }
 
-func TestFetchReadsAFewOneByOneAndManyByAListing(t *testing.T) {
-	b := prepare(t, plane(t), func(a *config.Account, _ *api.Config) { a.OnlySpinnakerManaged = true })
-	b.makeNamespace()
+func TestFetch_ReturnsResultForEveryKey(t *testing.T) {
+	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
+		a.OnlySpinnakerManaged = true
+	})
+	b.createNamespace()
 	var keys []cats.Key
 	for i := range 30 {
 		name := fmt.Sprintf("cm-%02d", i)
-		b.make(b.namespace, strings.Replace(configMap(name), `"metadata":{`,
+		b.create(b.namespace, strings.Replace(configMap(name), `"metadata":{`,
 			`"metadata":{"annotations":{"moniker.spinnaker.io/application":"app"},`, 1))
 		keys = append(keys, cats.Key{Type: "configMap", Scope: b.namespace, Name: name})
 	}
-	b.make(b.namespace, configMap("hidden"))
+	b.create(b.namespace, configMap("hidden"))
 	hidden, absent := cats.Key{Type: "configMap", Scope: b.namespace, Name: "hidden"},
 		cats.Key{Type: "configMap", Scope: b.namespace, Name: "absent"}
-	for _, some := range [][]cats.Key{{keys[0], hidden, absent}, append(slices.Clone(keys), hidden, absent)} {
+	for _, batch := range [][]cats.Key{{keys[0], hidden, absent}, append(slices.Clone(keys), hidden, absent)} {
 		got := map[cats.Key]error{}
-		err := b.cluster.Fetch(t.Context(), "configMap", some,
+		err := b.cluster.Fetch(t.Context(), "configMap", batch,
 			func(k cats.Key, object map[string]any, err error) error {
 				if (object == nil) == (err == nil) {
 					t.Errorf("%s: %v, %v", k, object, err)
 				}
-				if _, twice := got[k]; twice {
+				if _, duplicate := got[k]; duplicate {
 					t.Errorf("%s twice", k)
 				}
 				got[k] = err
 				return nil
 			})
-		if err != nil || len(got) != len(some) {
+		if err != nil || len(got) != len(batch) {
 			t.Errorf("%v: %v", err, slices.Collect(maps.Keys(got)))
 		}
 		for k, err := range got {
@@ -207,10 +212,10 @@ func TestFetchReadsAFewOneByOneAndManyByAListing(t *testing.T) {
 			}
 		}
 	}
-	enough := errors.New("enough")
+	errStop := errors.New("enough")
 	if err := b.cluster.Fetch(t.Context(), "configMap", keys, func(cats.Key, map[string]any, error) error {
-		return enough
-	}); !errors.Is(err, enough) {
+		return errStop
+	}); !errors.Is(err, errStop) {
 		t.Error(err)
 	}
 	var unknown *UnknownKindError
@@ -219,8 +224,8 @@ func TestFetchReadsAFewOneByOneAndManyByAListing(t *testing.T) {
 	}
 }
 
-func TestUnknownKindsShareReadingDiscoveryAgainAndNoneIsTurnedAway(t *testing.T) {
-	b := prepare(t, plane(t), nil)
+func TestCatalogCache_SharesRefreshForUnknownKinds(t *testing.T) {
+	b := newFixture(t, controlPlaneKubeconfig(t), nil)
 	ctx := t.Context()
 	kinds := b.cluster.catalogs
 	if _, err := kinds.get(ctx); err != nil {
@@ -235,7 +240,7 @@ func TestUnknownKindsShareReadingDiscoveryAgainAndNoneIsTurnedAway(t *testing.T)
 	kinds.missLock <- struct{}{} // Delay discovery until every caller has started, however late it is scheduled.
 	for range 50 {
 		all.Go(func() error {
-			asked := time.Now()
+			requestedAt := time.Now()
 			started.Done()
 			var unknown *UnknownKindError
 			if _, err := kinds.resolve(ctx, "nonsense", nil); !errors.As(err, &unknown) {
@@ -243,7 +248,7 @@ func TestUnknownKindsShareReadingDiscoveryAgainAndNoneIsTurnedAway(t *testing.T)
 			}
 			kinds.mu.Lock()
 			defer kinds.mu.Unlock()
-			if kinds.requestedAt.Before(asked) {
+			if kinds.requestedAt.Before(requestedAt) {
 				return errors.New("the lookup used a catalog that is older than the request")
 			}
 			reads[kinds.requestedAt] = true
@@ -260,10 +265,10 @@ func TestUnknownKindsShareReadingDiscoveryAgainAndNoneIsTurnedAway(t *testing.T)
 	}
 }
 
-func TestTwoAccountsOfTheSameKindsShareTheirCatalog(t *testing.T) {
-	kubeconfig := plane(t)
+func TestCatalogCache_SharesIdenticalCatalogs(t *testing.T) {
+	kubeconfig := controlPlaneKubeconfig(t)
 	shared := NewShared()
-	a, b := prepare(t, kubeconfig, nil), prepare(t, kubeconfig, nil)
+	a, b := newFixture(t, kubeconfig, nil), newFixture(t, kubeconfig, nil)
 	a.cluster.catalogs.shared, b.cluster.catalogs.shared = shared, shared
 	first, err := a.cluster.catalogs.get(t.Context())
 	if err != nil {
@@ -275,10 +280,10 @@ func TestTwoAccountsOfTheSameKindsShareTheirCatalog(t *testing.T) {
 	}
 }
 
-func TestAWatchThatGoesOnAfterAFailureIsShownAsLive(t *testing.T) {
-	b, m := meddled(t)
+func TestStatus_IsLiveAfterWatchRecovers(t *testing.T) {
+	b, m := newFaultFixture(t)
 	b.run()
-	b.complete()
+	b.waitForSync()
 	state := func() string {
 		for _, k := range b.cluster.Status().Kinds {
 			if k.Kind == "configMap" {
@@ -287,10 +292,10 @@ func TestAWatchThatGoesOnAfterAFailureIsShownAsLive(t *testing.T) {
 		}
 		return ""
 	}
-	m.instead(1, isWatch, always(http.StatusTooManyRequests,
+	m.stubResponses(1, isWatch, fixedResponse(http.StatusTooManyRequests,
 		`{"kind":"Status","status":"Failure","code":429,"reason":"TooManyRequests","message":"later"}`))
-	m.cut()
+	m.closeConnections()
 	b.eventually("the failure shows", func() bool { return state() == "waiting" })
-	b.make(b.namespace, configMap("after"))
+	b.create(b.namespace, configMap("after"))
 	b.eventually("the watch is live again", func() bool { return state() == "live" })
 }

@@ -123,10 +123,10 @@ func preserveShared(desired, lastApplied map[string]any, others *fieldpath.Set, 
 		if children.Empty() {
 			continue
 		}
-		next, there := desired[name]
+		next, exists := desired[name]
 		switch previous := previous.(type) {
 		case map[string]any:
-			if !there {
+			if !exists {
 				next = map[string]any{}
 				desired[name] = next
 			}
@@ -134,7 +134,7 @@ func preserveShared(desired, lastApplied map[string]any, others *fieldpath.Set, 
 				preserveShared(next, previous, children, mergeLists)
 			}
 		case []any:
-			if items, ok := next.([]any); mergeLists && (ok || !there) {
+			if items, ok := next.([]any); mergeLists && (ok || !exists) {
 				desired[name] = preserveSharedItems(items, previous, children)
 			}
 		}
@@ -203,7 +203,7 @@ func matchesItem(e fieldpath.PathElement, item any) bool {
 			return false
 		}
 		for _, key := range *e.Key {
-			if actual, there := fields[key.Name]; there && !value.Equals(key.Value, value.NewValueInterface(actual)) {
+			if actual, exists := fields[key.Name]; exists && !value.Equals(key.Value, value.NewValueInterface(actual)) {
 				return false
 			}
 		}

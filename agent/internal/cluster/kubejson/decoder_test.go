@@ -15,7 +15,7 @@ import (
 )
 
 // documents are what a decoder may go wrong with.
-var documents = []string{
+var edgeCaseDocuments = []string{
 	`{}`, ` {"a" : [ ] , "b":{ } }` + "\n", `{"a":1,"a":{"b":2},"a":"last"}`,
 	`{"metadata":{"x":1},"metadata":{"managedFields":1,"y":2}}`,
 	`{"n":[0,-0,1,-1,10,9223372036854775807,9223372036854775808,-9223372036854775809,1.0,1e3,1E-3,1.5e+2,0.1,123456789012345678901234567890]}`,
@@ -32,14 +32,14 @@ var documents = []string{
 }
 
 // sameAsKubernetes compares the decoder with client-go's.
-func sameAsKubernetes(t *testing.T, text string) {
+func assertMatchesClientGo(t *testing.T, text string) {
 	t.Helper()
 	var want map[string]any
-	wrong := kjson.UnmarshalCaseSensitivePreserveInts([]byte(text), &want)
+	wantErr := kjson.UnmarshalCaseSensitivePreserveInts([]byte(text), &want)
 	got, err := decodeObject([]byte(text), false, false)
 	switch {
-	case (err == nil) != (wrong == nil && want != nil):
-		t.Errorf("%.200q: error %v, client-go's %v", text, err, wrong)
+	case (err == nil) != (wantErr == nil && want != nil):
+		t.Errorf("%.200q: error %v, client-go's %v", text, err, wantErr)
 	case err == nil && !reflect.DeepEqual(got, want):
 		t.Errorf("%.200q: %#v, client-go's %#v", text, got, want)
 	}
@@ -59,20 +59,20 @@ func sameAsKubernetes(t *testing.T, text string) {
 	}
 }
 
-func TestJSONIsReadAsClientGoReadsIt(t *testing.T) {
-	for _, text := range documents {
-		sameAsKubernetes(t, text)
+func TestDecoder_MatchesClientGo(t *testing.T) {
+	for _, text := range edgeCaseDocuments {
+		assertMatchesClientGo(t, text)
 	}
 	for _, depth := range []int{maxDepth - 1, maxDepth, maxDepth + 1} {
-		sameAsKubernetes(t, `{"a":`+strings.Repeat(`[`, depth-1)+strings.Repeat(`]`, depth-1)+`}`)
-		sameAsKubernetes(t, strings.Repeat(`{"a":`, depth)+"1"+strings.Repeat(`}`, depth))
+		assertMatchesClientGo(t, `{"a":`+strings.Repeat(`[`, depth-1)+strings.Repeat(`]`, depth-1)+`}`)
+		assertMatchesClientGo(t, strings.Repeat(`{"a":`, depth)+"1"+strings.Repeat(`}`, depth))
 	}
 }
 
 // What is remembered of one object must not show in another, and what is forgotten must not be missing.
-func TestManyDifferentObjectsAreDecodedOneAfterTheOther(t *testing.T) {
+func TestDecoder_DoesNotLeakStateBetweenObjects(t *testing.T) {
 	random := seed.Rand(t)
-	kept, keptWant := map[string]any{}, map[string]any{}
+	retained, wantRetained := map[string]any{}, map[string]any{}
 	for n := range 3 * internTableSize {
 		text := fmt.Sprintf(`{"k%d":"v%d","l":["v%d",{"same":"same","k%d":%d}]}`, n, n, random.IntN(n+1),
 			random.IntN(n+1), n)
@@ -87,23 +87,23 @@ func TestManyDifferentObjectsAreDecodedOneAfterTheOther(t *testing.T) {
 			t.Fatalf("%s: %v, %v", text, got, err)
 		}
 		if n%100 == 0 {
-			kept[text], keptWant[text] = got, want
+			retained[text], wantRetained[text] = got, want
 		}
-		withPooledObject([]byte(text), false, false, func(lent map[string]any, err error) {
-			if err != nil || !reflect.DeepEqual(lent, want) {
-				t.Fatalf("%s decodes with pooling to %v, %v", text, lent, err)
+		withPooledObject([]byte(text), false, false, func(pooled map[string]any, err error) {
+			if err != nil || !reflect.DeepEqual(pooled, want) {
+				t.Fatalf("%s decodes with pooling to %v, %v", text, pooled, err)
 			}
-			lent["l"].([]any)[0] = "changed"
+			pooled["l"].([]any)[0] = "changed"
 		})
 	}
-	if !reflect.DeepEqual(kept, keptWant) {
+	if !reflect.DeepEqual(retained, wantRetained) {
 		t.Error("retained objects were modified")
 	}
 }
 
 // A decoder that lends must do with maps and lists of any size, of objects that are broken off, and of one inside the
 // other.
-func TestWhatIsLentIsWholeAndEndsWithItsUse(t *testing.T) {
+func TestWithPooledObject_IsValidDuringCallback(t *testing.T) {
 	sizes := []int{0, 1, smallMapSize - 1, smallMapSize, smallMapSize + 1, 3, maxRetainedCapacity + 1, 2}
 	for _, members := range sizes {
 		for _, broken := range []string{"", "!"} {
@@ -114,9 +114,9 @@ func TestWhatIsLentIsWholeAndEndsWithItsUse(t *testing.T) {
 			}
 			text.WriteString(`},"l":[[1],[],[{}]]` + broken + `}`)
 			var want map[string]any
-			wrong := kjson.UnmarshalCaseSensitivePreserveInts([]byte(text.String()), &want)
+			wantErr := kjson.UnmarshalCaseSensitivePreserveInts([]byte(text.String()), &want)
 			withPooledObject([]byte(text.String()), false, false, func(object map[string]any, err error) {
-				if (err == nil) != (wrong == nil) || err == nil && !reflect.DeepEqual(object, want) {
+				if (err == nil) != (wantErr == nil) || err == nil && !reflect.DeepEqual(object, want) {
 					t.Errorf("%d members: %v, error %v", members, object, err)
 				}
 				withPooledObject([]byte(`{"other":[{"x":1}]}`), false, false, func(map[string]any, error) {})
@@ -128,7 +128,7 @@ func TestWhatIsLentIsWholeAndEndsWithItsUse(t *testing.T) {
 	}
 }
 
-func TestWhatMustNotLeaveIsNotDecoded(t *testing.T) {
+func TestDecoder_SkipsSecretDataAndManagedFields(t *testing.T) {
 	const text = `{"data":{"a":"x"},"stringData":{"b":"y"},"d\u0061ta":1,"spec":{"data":1,"metadata":{"managedFields":1}},"metadata":{"managedFields":[{}],"name":"n","data":2}}`
 	for _, c := range []struct {
 		secret, inventory bool
@@ -149,8 +149,8 @@ func TestWhatMustNotLeaveIsNotDecoded(t *testing.T) {
 }
 
 func FuzzJSONIsReadAsClientGoReadsIt(f *testing.F) {
-	for _, text := range documents {
+	for _, text := range edgeCaseDocuments {
 		f.Add(text)
 	}
-	f.Fuzz(sameAsKubernetes)
+	f.Fuzz(assertMatchesClientGo)
 }

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-func TestAListIsReadItemByItemWhateverTheOrderOfItsFields(t *testing.T) {
+func TestReadList_AcceptsAnyFieldOrder(t *testing.T) {
 	for text, want := range map[string]string{
 		`{"kind":"PodList","apiVersion":"v1","metadata":{"resourceVersion":"7","continue":"c"},"items":[{"a":1},{"b":2}]}`: `7 c 2 [{"a":1} {"b":2}] <nil>`,
 		`{"apiVersion":"v1","items":[{"a":1}],"kind":"L","metadata":{"resourceVersion":"7"}}`:                              `7  1 [{"a":1}] <nil>`,
@@ -46,11 +46,11 @@ func TestAListIsReadItemByItemWhateverTheOrderOfItsFields(t *testing.T) {
 }
 
 // endless gives the beginning of an object that never ends.
-type endless struct{ begun bool }
+type endlessReader struct{ started bool }
 
-func (e *endless) Read(p []byte) (int, error) {
-	if !e.begun {
-		e.begun = true
+func (e *endlessReader) Read(p []byte) (int, error) {
+	if !e.started {
+		e.started = true
 		return copy(p, `{"items":[{"a":"`), nil
 	}
 	for i := range p {
@@ -59,13 +59,13 @@ func (e *endless) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestAnObjectWithoutEndIsNotReadIntoMemory(t *testing.T) {
-	if _, err := ReadList(&endless{}, func([]byte) error { return nil }); !errors.Is(err, ErrTooLarge) {
+func TestReadList_RejectsOversizedObject(t *testing.T) {
+	if _, err := ReadList(&endlessReader{}, func([]byte) error { return nil }); !errors.Is(err, ErrTooLarge) {
 		t.Error(err)
 	}
 }
 
-func TestAWatchIsReadEventByEvent(t *testing.T) {
+func TestEventReader_ReadsEvents(t *testing.T) {
 	s := NewEventReader(strings.NewReader(`{"type":"ADDED","object":{"a":1}}` + "\n" +
 		`{"type":"BOOKMARK","object":{"metadata":{"resourceVersion":"9"}}}{"object":{},"type":"DELETED"}`))
 	var got []string
@@ -85,7 +85,7 @@ func TestAWatchIsReadEventByEvent(t *testing.T) {
 
 var podKind = schema.GroupVersionKind{Version: "v1", Kind: "Pod"}
 
-func TestObjectsAreDecodedAsKubernetesDoes(t *testing.T) {
+func TestDecodeForInventory_MatchesKubernetes(t *testing.T) {
 	o, err := DecodeForInventory([]byte(
 		`{"metadata":{"name":"p","managedFields":[{"manager":"m"}]},"spec":{"n":1,"f":1.5,"big":9007199254740993,"N":2}}`), podKind)
 	if err != nil {

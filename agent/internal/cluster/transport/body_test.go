@@ -12,7 +12,7 @@ import (
 )
 
 // Faults of an API server: no real one has them when a test wants them.
-func TestAnAnswerThatStandsStillOrHasNoEndIsGivenUp(t *testing.T) {
+func TestTransport_AbortsStalledOrOversizedResponse(t *testing.T) {
 	released := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.WriteString(w, "begun")
@@ -39,13 +39,13 @@ func TestAnAnswerThatStandsStillOrHasNoEndIsGivenUp(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		answer, err := b.RoundTrip(request)
+		response, err := b.RoundTrip(request)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := io.ReadAll(answer.Body); !errors.Is(err, test.want) {
+		if _, err := io.ReadAll(response.Body); !errors.Is(err, test.want) {
 			t.Errorf("%s: %v, want %v", test.path, err, test.want)
 		}
-		_ = answer.Body.Close()
+		_ = response.Body.Close()
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 )
 
-func TestRequestsEnterInTheirOrderAsThereIsRoom(t *testing.T) {
+func TestGate_AdmitsInArrivalOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := NewGate()
 		g.SetLimit(1)
@@ -19,12 +19,12 @@ func TestRequestsEnterInTheirOrderAsThereIsRoom(t *testing.T) {
 			}()
 			synctest.Wait()
 		}
-		gone, leave := context.WithCancel(t.Context())
+		canceledCtx, cancel := context.WithCancel(t.Context())
 		enter(t.Context(), 1)
-		enter(gone, 2)
+		enter(canceledCtx, 2)
 		enter(t.Context(), 3)
 		enter(t.Context(), 4)
-		leave()
+		cancel()
 		synctest.Wait()
 		if n := <-entered; n != 1 || len(entered) != 0 || g.inFlight != 1 {
 			t.Fatalf("%d entered, %d more, %d inside", n, len(entered), g.inFlight)

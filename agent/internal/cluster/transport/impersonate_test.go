@@ -12,17 +12,17 @@ import (
 )
 
 // sent keeps the headers of the last request.
-type sent struct{ headers http.Header }
+type headerRecorder struct{ headers http.Header }
 
-func (s *sent) RoundTrip(req *http.Request) (*http.Response, error) {
+func (s *headerRecorder) RoundTrip(req *http.Request) (*http.Response, error) {
 	s.headers = req.Header
 	return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody, Request: req}, nil
 }
 
-func TestRequestsSayForWhomTheyAreMade(t *testing.T) {
-	to := &sent{}
-	c := &Transport{Context: context.Background(), Next: to, Limiter: rate.NewLimiter(rate.Inf, 1)}
-	ask := func() http.Header {
+func TestSetCaller_AttributesRequests(t *testing.T) {
+	recorder := &headerRecorder{}
+	c := &Transport{Context: context.Background(), Next: recorder, Limiter: rate.NewLimiter(rate.Inf, 1)}
+	sendRequest := func() http.Header {
 		t.Helper()
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://kube.example.com/api", nil)
 		if err != nil {
@@ -37,26 +37,26 @@ func TestRequestsSayForWhomTheyAreMade(t *testing.T) {
 		if req.Header.Get("User-Agent") != "kubectl/1" {
 			t.Error("the caller's request was changed")
 		}
-		return to.headers
+		return recorder.headers
 	}
 	caller := &linkv1.Caller{User: "zoë (ops)", Execution: "01JF"}
 	if err := c.SetCaller(caller, config.Impersonation{}); err != nil {
 		t.Fatal(err)
 	}
-	if got := ask().Get("User-Agent"); got != "kubectl/1 (user zo___ops_; execution 01JF)" {
+	if got := sendRequest().Get("User-Agent"); got != "kubectl/1 (user zo___ops_; execution 01JF)" {
 		t.Error(got)
 	}
-	as := config.Impersonation{Enabled: true, Prefix: "s:", Groups: []string{"a", "b"}}
-	if err := c.SetCaller(&linkv1.Caller{User: "anonymous"}, as); err != nil {
+	impersonation := config.Impersonation{Enabled: true, Prefix: "s:", Groups: []string{"a", "b"}}
+	if err := c.SetCaller(&linkv1.Caller{User: "anonymous"}, impersonation); err != nil {
 		t.Fatal(err)
 	}
-	if got := ask().Get("Impersonate-User"); got != "" {
+	if got := sendRequest().Get("Impersonate-User"); got != "" {
 		t.Errorf("an anonymous caller is impersonated as %q", got)
 	}
-	if err := c.SetCaller(caller, as); err != nil {
+	if err := c.SetCaller(caller, impersonation); err != nil {
 		t.Fatal(err)
 	}
-	if h := ask(); h.Get("Impersonate-User") != "s:zoë (ops)" || len(h.Values("Impersonate-Group")) != 2 ||
+	if h := sendRequest(); h.Get("Impersonate-User") != "s:zoë (ops)" || len(h.Values("Impersonate-Group")) != 2 ||
 		h.Get("Impersonate-Extra-Fairlead.io%2fexecution") != "01JF" {
 		t.Errorf("%v", h)
 	}

@@ -18,11 +18,11 @@ import (
 )
 
 // crowded is a fake API server that answers so many requests at once, each after a while, and refuses all others.
-type crowded struct {
-	mu               sync.Mutex
-	room, refused    int
-	after            time.Duration
-	answered, bodies int
+type throttlingServer struct {
+	mu                   sync.Mutex
+	freeSlots, throttled int
+	latency              time.Duration
+	served, bodies       int
 }
 
 // simulatedCaller makes the requests of one goroutine independent of the order in which goroutines are scheduled.
@@ -45,7 +45,7 @@ func seededJitter(seeds *rand.Rand) func(time.Duration) time.Duration {
 	}
 }
 
-func (c *crowded) RoundTrip(req *http.Request) (*http.Response, error) {
+func (c *throttlingServer) RoundTrip(req *http.Request) (*http.Response, error) {
 	caller, _ := req.Context().Value(simulatedCallerKey{}).(simulatedCaller)
 	time.Sleep(caller.latency)
 	body, err := io.ReadAll(req.Body)
@@ -53,25 +53,25 @@ func (c *crowded) RoundTrip(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	c.mu.Lock()
-	if c.room == 0 {
-		c.refused++
+	if c.freeSlots == 0 {
+		c.throttled++
 		c.mu.Unlock()
-		return answer(http.StatusTooManyRequests, "1"), nil
+		return newResponse(http.StatusTooManyRequests, "1"), nil
 	}
-	c.room--
+	c.freeSlots--
 	c.mu.Unlock()
-	time.Sleep(c.after/2 + caller.jitter(c.after))
+	time.Sleep(c.latency/2 + caller.jitter(c.latency))
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.room++
-	c.answered++
+	c.freeSlots++
+	c.served++
 	if string(body) == "change" {
 		c.bodies++
 	}
-	return answer(http.StatusOK, ""), nil
+	return newResponse(http.StatusOK, ""), nil
 }
 
-func answer(code int, retryAfter string) *http.Response {
+func newResponse(code int, retryAfter string) *http.Response {
 	resp := &http.Response{StatusCode: code, Header: http.Header{}, Body: io.NopCloser(strings.NewReader("{}"))}
 	if retryAfter != "" {
 		resp.Header.Set("Retry-After", retryAfter)
@@ -81,41 +81,43 @@ func answer(code int, retryAfter string) *http.Response {
 
 // Agents share an API server that takes fewer requests than they have: each request is answered, and none waits many
 // times as long as the others.
-func TestRequestsKeepTheirOrderWhileAnAPIServerHasTooMany(t *testing.T) {
+func TestTransport_IsFairUnderThrottling(t *testing.T) {
 	t.Run("fast responses", func(t *testing.T) {
-		if round, p99 := share(t, &crowded{room: 50, after: 100 * time.Millisecond}, 20, 20, 30); p99 > 5*round {
+		if round, p99 := simulateLoad(t, &throttlingServer{freeSlots: 50, latency: 100 * time.Millisecond}, 20, 20,
+			30); p99 > 5*round {
 			t.Errorf("p99 is %s where a round takes %s", p99, round)
 		}
 	})
 	// A real one has a queue: what it takes waits for a second or two, and what it does not is refused at once.
 	t.Run("slow responses and fast rejections", func(t *testing.T) {
-		const agents, callers, room, after = 50, 40, 450, 1500 * time.Millisecond
-		const even = agents * callers * after / room // if all were served strictly in turn
-		if _, p99 := share(t, &crowded{room: room, after: after}, agents, callers, 6); p99 > even*7/2 {
-			t.Errorf("p99 is %s where each could wait %s", p99, even)
+		const agents, callers, capacity, latency = 50, 40, 450, 1500 * time.Millisecond
+		const fairWait = agents * callers * latency / capacity // if all were served strictly in turn
+		if _, p99 := simulateLoad(t, &throttlingServer{freeSlots: capacity, latency: latency}, agents, callers,
+			6); p99 > fairWait*7/2 {
+			t.Errorf("p99 is %s where each could wait %s", p99, fairWait)
 		}
 	})
 }
 
 // share has each caller of each agent send its rounds, and tells how long a round took, and p99 of a request.
-func share(t *testing.T, server *crowded, agents, callers, rounds int) (mean, p99 time.Duration) {
+func simulateLoad(t *testing.T, server *throttlingServer, agents, callers, rounds int) (mean, p99 time.Duration) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
-		var took []time.Duration
-		var all sync.WaitGroup
-		began, seeds := time.Now(), seed.Rand(t)
+		var latencies []time.Duration
+		var wg sync.WaitGroup
+		start, seeds := time.Now(), seed.Rand(t)
 		for agent := range agents {
 			b := &Transport{Context: t.Context(), Next: server, Limiter: rate.NewLimiter(rate.Inf, 0), Gate: NewGate()}
 			b.Gate.jitter = seededJitter(seeds)
 			for n := range callers {
 				caller := simulatedCaller{latency: time.Duration(1 + agent*callers + n), jitter: seededJitter(seeds)}
 				ctx := context.WithValue(t.Context(), simulatedCallerKey{}, caller)
-				all.Go(func() {
+				wg.Go(func() {
 					// Callers start one by one, each after the previous request has arrived.
 					time.Sleep(caller.latency * time.Duration(agents*callers+1))
 					for range rounds {
-						asked := time.Now()
+						sentAt := time.Now()
 						req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://api/x",
 							strings.NewReader("change"))
 						if err != nil {
@@ -129,43 +131,44 @@ func share(t *testing.T, server *crowded, agents, callers, rounds int) (mean, p9
 						}
 						_ = resp.Body.Close()
 						mu.Lock()
-						took = append(took, time.Since(asked))
+						latencies = append(latencies, time.Since(sentAt))
 						mu.Unlock()
 					}
 				})
 			}
 		}
-		all.Wait()
+		wg.Wait()
 		total := agents * callers * rounds
-		if server.answered != total || server.bodies != total {
-			t.Errorf("%d answered, %d with their body; want %d", server.answered, server.bodies, total)
+		if server.served != total || server.bodies != total {
+			t.Errorf("%d answered, %d with their body; want %d", server.served, server.bodies, total)
 		}
-		slices.Sort(took)
-		mean = time.Since(began) / time.Duration(rounds)
-		p99 = took[len(took)*99/100]
-		t.Logf("%s for a round, p50 %s, p99 %s, slowest %s; %d throttled", mean, took[len(took)/2], p99, took[len(took)-1],
-			server.refused)
+		slices.Sort(latencies)
+		mean = time.Since(start) / time.Duration(rounds)
+		p99 = latencies[len(latencies)*99/100]
+		t.Logf("%s for a round, p50 %s, p99 %s, slowest %s; %d throttled", mean, latencies[len(latencies)/2], p99, latencies[len(latencies)-1],
+			server.throttled)
 	})
 	return mean, p99
 }
 
-func TestWhoIsRefusedForLongIsTold(t *testing.T) {
+func TestTransport_Returns429AfterRetryTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &Transport{Context: t.Context(), Next: &crowded{}, Limiter: rate.NewLimiter(rate.Inf, 0), Gate: NewGate()}
+		b := &Transport{Context: t.Context(), Next: &throttlingServer{}, Limiter: rate.NewLimiter(rate.Inf, 0),
+			Gate: NewGate()}
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "https://api/x",
 			strings.NewReader("change"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		began := time.Now()
+		start := time.Now()
 		resp, err := b.RoundTrip(req)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer func() { _ = resp.Body.Close() }()
 		if resp.StatusCode != http.StatusTooManyRequests || resp.Header.Get("Retry-After") != "" ||
-			time.Since(began) > throttleRetryTimeout {
-			t.Errorf("%d after %s, Retry-After %q", resp.StatusCode, time.Since(began), resp.Header.Get("Retry-After"))
+			time.Since(start) > throttleRetryTimeout {
+			t.Errorf("%d after %s, Retry-After %q", resp.StatusCode, time.Since(start), resp.Header.Get("Retry-After"))
 		}
 	})
 }
