@@ -15,7 +15,8 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// faked is a bench on an API server that can refuse whom it let in before, and its credentials.
+// newFakeKubeFixture returns a fixture on a fake API server that supports fault injection, and valid credentials for
+// the server.
 func newFakeKubeFixture(t *testing.T) (*fixture, *fakekube.Cluster, *credentials.Access) {
 	t.Helper()
 	fake := fakekube.Start(t).Add("c")
@@ -39,7 +40,7 @@ func newFakeKubeFixture(t *testing.T) (*fixture, *fakekube.Cluster, *credentials
 	return b, fake, access
 }
 
-// problem is what the bridge was told.
+// reportedProblem returns the problem in the last facts that the sink received.
 func (b *fixture) reportedProblem() (problem string) {
 	b.sink.withLock(func() { problem = b.sink.facts.GetProblem() })
 	return problem
@@ -60,7 +61,7 @@ func TestAuthCheck_ReportsRejectedCredentials(t *testing.T) {
 	b.run()
 	b.eventually("the kinds are live", func() bool { return b.sink.isLive("configMap", "pod") })
 	b.useToken(access, "wrong-s3cret")
-	// No watch has ended: nobody but the agent itself has asked anything.
+	// No watch has ended, so only the auth check can detect the rejection.
 	b.eventually("the problem is reported", func() bool {
 		return strings.Contains(b.reportedProblem(), "rejected the account's credentials (401 Unauthorized)")
 	})
@@ -89,7 +90,7 @@ func TestUpdateCredentials_ClearsRejection(t *testing.T) {
 	b.eventually("the next credentials are checked immediately", func() bool { return b.cluster.Status().Refused })
 }
 
-// held is a transport whose requests say that they have come, and then wait.
+// blockingTransport signals the arrival of each auth check request and blocks it until the test lets it proceed.
 type blockingTransport struct {
 	next             http.RoundTripper
 	arrived, proceed chan struct{}
@@ -143,7 +144,7 @@ func TestAuthCheck_ReportsAllKindsForbidden(t *testing.T) {
 	b, fake, _ := newFakeKubeFixture(t)
 	b.run()
 	b.eventually("the kinds are live", func() bool { return b.sink.isLive("configMap", "pod") })
-	// One right less is no problem of the account.
+	// One missing permission is not an account problem.
 	clearFault := fake.Fault(fakekube.Fault{Resource: "configmaps", Status: http.StatusForbidden})
 	b.sendRequest()
 	if _, err := b.cluster.checkCredentials(t.Context()); err != nil || b.reportedProblem() != "" {
@@ -157,7 +158,7 @@ func TestAuthCheck_ReportsAllKindsForbidden(t *testing.T) {
 	b.eventually("the problem is cleared", func() bool { return b.reportedProblem() == "" })
 }
 
-// ask asks for something as an operation does.
+// sendRequest sends a request as an operation would.
 func (b *fixture) sendRequest() {
 	b.t.Helper()
 	request, err := http.NewRequestWithContext(context.Background(), http.MethodGet,

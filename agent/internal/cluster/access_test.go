@@ -23,8 +23,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/credentials"
 )
 
-// echo is a server over TLS that answers with the credentials it was shown, and refuses those that are revoked: what an
-// API server does with them.
+// newTokenEchoServer starts a TLS server that responds with the request's bearer token, or with 401 if the token is
+// revoked.
 func newTokenEchoServer(t *testing.T, revoked *atomic.Value) (server *httptest.Server, ca []byte) {
 	t.Helper()
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -44,7 +44,7 @@ func newAccess(server string, ca []byte, token string) *credentials.Access {
 		TLSClientConfig: rest.TLSClientConfig{CAData: ca}}, Namespace: "default"}
 }
 
-// shown asks with an account's credentials, and returns what the server saw.
+// receivedToken sends a request with the account's credentials and returns the token that the server received.
 func receivedToken(ctx context.Context, c *Cluster) (string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.Server()+"/api", nil)
 	if err != nil {
@@ -264,13 +264,13 @@ func TestIdentity_IncludesClusterUID(t *testing.T) {
 	}
 }
 
-// The servers are the test's own: no real one changes its cluster.
+// This test uses stub servers, because a real API server cannot change its cluster.
 func TestCheckIdentity_DetectsReplacedOrRestoredCluster(t *testing.T) {
 	const list, one = `{"metadata":{"resourceVersion":"%s"},"items":[{"metadata":{"uid":"%s"}}]}`,
 		`{"metadata":{"uid":"%s"}}`
 	for name, test := range map[string]struct {
-		answers []string // "": the server fails
-		want    int      // the answer after which it is noticed; -1: never
+		answers []string // An empty response means 403.
+		want    int      // Index of the response that triggers detection, or -1 for none.
 	}{
 		"same cluster": {[]string{fmt.Sprintf(list, "100", "a"), fmt.Sprintf(list, "100", "a"),
 			fmt.Sprintf(list, "101", "a")}, -1},

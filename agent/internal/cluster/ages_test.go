@@ -42,7 +42,7 @@ func TestEventExpiry_ExpiresInOrder(t *testing.T) {
 		t.Error("an event of two hours ago is kept")
 	}
 	a.untrack("n/gone")
-	track("n/a", start) // it happened again
+	track("n/a", start) // The Event recurs.
 	for _, c := range []struct {
 		after time.Duration
 		over  []string

@@ -18,7 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 )
 
-// apiServer is a second API server on the shared control plane's storage, that a test may stop and start.
+// apiServer is a second API server on the shared control plane's storage. A test can stop and restart it.
 type apiServer struct {
 	t         *testing.T
 	program   string
@@ -27,7 +27,7 @@ type apiServer struct {
 	process   *exec.Cmd
 }
 
-// secondAPIServer takes the command line of the shared control plane's API server and another port.
+// startSecondAPIServer starts a copy of the shared control plane's API server on another port.
 func startSecondAPIServer(t *testing.T) *apiServer {
 	t.Helper()
 	plane := testenv.Kube(t)

@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// caughtUp calls CatchUp; the channel is closed when it returns.
+// startCatchUp runs CatchUp in the background. The returned channel is closed when CatchUp returns.
 func (b *fixture) startCatchUp(t cats.Type) <-chan struct{} {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -98,7 +98,7 @@ func TestCatchUp_RelistsWhenWatchIsSilent(t *testing.T) {
 	if b.sink.object("configMap", b.namespace+"/late") == nil || b.listCount() != 2 {
 		t.Errorf("the object is not known after %d listings", b.listCount())
 	}
-	// What was listed since is not asked for again.
+	// A list that started after since needs no further requests.
 	all := func(url.Values) bool { return true }
 	requestsBefore := len(m.queries(all))
 	since := time.Now().Add(-time.Hour)
@@ -110,7 +110,7 @@ func TestCatchUp_RelistsWhenWatchIsSilent(t *testing.T) {
 	}
 }
 
-// Its rows may be there already: another replica was quicker.
+// The new kind's rows may already exist, because another replica can discover it first.
 func TestCatchUp_DiscoversNewKind(t *testing.T) {
 	const kind = "Gadget.late.example.com"
 	b := newFixtureWithPolicy(t, &linkv1.CachePolicy{All: true}, nil)
@@ -130,5 +130,5 @@ func TestCatchUp_DiscoversNewKind(t *testing.T) {
 	if !slices.Contains(b.watchedKinds(), kind) || !b.sink.isLive(kind) {
 		t.Errorf("it is not watched: %v", b.watchedKinds())
 	}
-	<-b.startCatchUp("Unheard.of.example.com") // returns, as there is none
+	<-b.startCatchUp("Unheard.of.example.com") // CatchUp returns for a kind that does not exist.
 }

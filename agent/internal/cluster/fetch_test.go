@@ -13,7 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// A fake API server counts the pages; that the answers are right is tested on a real one.
+// A fake API server counts the pages. Another test checks the results against a real API server.
 func TestFetch_StopsListingWhenAllKeysAreFound(t *testing.T) {
 	fake := fakekube.Start(t).Add("fetch")
 	const objects = 3*pageSize + 1

@@ -20,7 +20,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// watching counts the watches of config maps that are open.
+// openWatchCount returns the number of open ConfigMap watches.
 func (m *faultProxy) openWatchCount() int { return int(m.openWatches.Load()) }
 
 func TestWatch_DoesNotLeakAfterDisconnectsAndChanges(t *testing.T) {
@@ -41,7 +41,7 @@ func TestWatch_DoesNotLeakAfterDisconnectsAndChanges(t *testing.T) {
 			m.stubResponses(1, isWatch, fixedResponse(http.StatusOK, `{"type":"ERROR","object":`+expiredStatus+`}`))
 			m.closeConnections()
 		}
-		// The next round comes while this one still goes on, or after it.
+		// Only some rounds wait, so that the others overlap with the next round.
 		if round%3 == 0 {
 			b.eventually("the kind is live", func() bool { return b.sink.isLive("configMap") })
 		}
@@ -55,8 +55,8 @@ func TestWatch_DoesNotLeakAfterDisconnectsAndChanges(t *testing.T) {
 	b.eventually("the watch delivers new resources", func() bool {
 		return b.sink.object("configMap", b.namespace+"/last") != nil
 	})
-	// The last of the faults may come only now, and the API server sees the end of a watch a moment late; a forgotten
-	// one would stay.
+	// The last fault may still be pending, and the server sees a closed watch with a delay. A leaked watch would stay
+	// open.
 	b.eventually("one watch is open", func() bool { return m.openWatchCount() == 1 })
 }
 
@@ -124,7 +124,7 @@ func TestList_RetriesAfterHeaderTimeout(t *testing.T) {
 		t.Fatalf("a listing without a response returned %v, want %v", timeout, transport.ErrHeaderTimeout)
 	}
 
-	// The first two listings of the watch fail with the same error.
+	// The first two lists of the kind fail with the same error.
 	failing := &failingLists{err: timeout}
 	failing.remaining.Store(2)
 	access, err := loadAccess(b.cluster.account)
@@ -138,7 +138,7 @@ func TestList_RetriesAfterHeaderTimeout(t *testing.T) {
 	}
 }
 
-// failingLists fails a number of ConfigMap listings with an error.
+// failingLists fails a fixed number of ConfigMap lists with err.
 type failingLists struct {
 	err       error
 	remaining atomic.Int32
@@ -157,7 +157,7 @@ type roundTripperFunc func(*http.Request) (*http.Response, error)
 
 func (f roundTripperFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
-// As when the webhook that converts a custom resource does not work.
+// This simulates a broken conversion webhook of a custom resource.
 func TestList_FailingKindDoesNotBlockOthers(t *testing.T) {
 	b, m := newFaultFixture(t)
 	b.cluster.policy = &linkv1.CachePolicy{Kinds: []string{"cm", "service"}}

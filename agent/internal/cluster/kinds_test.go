@@ -19,7 +19,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 )
 
-// by prepares an account that is cached as a policy says.
+// newFixtureWithPolicy returns a fixture whose cluster uses policy.
 func newFixtureWithPolicy(t *testing.T, policy *linkv1.CachePolicy, configure func(*config.Account,
 	*api.Config)) *fixture {
 	t.Helper()
@@ -28,7 +28,7 @@ func newFixtureWithPolicy(t *testing.T, policy *linkv1.CachePolicy, configure fu
 	return b
 }
 
-// watches are the kinds that the sink was told last, nil if none were.
+// watchedKinds returns the last list of kinds that the sink received, or nil if it received none.
 func (b *fixture) watchedKinds() (last []cats.Type) {
 	b.sink.withLock(func() {
 		if n := len(b.sink.watches); n > 0 {
@@ -65,7 +65,8 @@ func TestCachePolicy_ChangeAddsAndDropsKinds(t *testing.T) {
 	b.create(b.namespace, defaultKindManifests()["service"])
 	b.run()
 	b.eventually("kinds are live", func() bool { return b.sink.isLive("configMap", "service") })
-	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "service"}}) // says nothing new
+	// An identical policy has no effect.
+	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "service"}})
 	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"service", "secret"}, OnlySpinnakerManaged: true})
 	b.eventually("the new kind is live and the old one is dropped", func() bool {
 		return b.sink.isLive("service", "secret") && b.dropReason("configMap") != "" &&
@@ -81,7 +82,7 @@ func TestCachePolicy_ChangeAddsAndDropsKinds(t *testing.T) {
 			t.Errorf("services were listed %d times, want once for each policy", n)
 		}
 	})
-	// Namespaces are facts, whoever deployed them.
+	// Namespaces are facts, so onlySpinnakerManaged does not filter them.
 	later := b.namespace + "-later"
 	b.create("", fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, later))
 	t.Cleanup(func() {
@@ -158,7 +159,7 @@ func TestCachePolicy_AllIncludesBuiltInAndCustomKinds(t *testing.T) {
 	})
 }
 
-// Servers before 1.26 answer for each group and version by itself, later ones for all at once.
+// API servers before 1.26 serve discovery per group version. Later versions serve aggregated discovery.
 func TestDiscovery_SupportsLegacyAndAggregated(t *testing.T) {
 	for name, legacy := range map[string]bool{"legacy": true, "aggregated": false} {
 		t.Run(name, func(t *testing.T) {
@@ -173,7 +174,7 @@ func TestDiscovery_SupportsLegacyAndAggregated(t *testing.T) {
 	}
 }
 
-// Custom kinds that are called as kinds of Kubernetes are, with objects of the same names in the same namespace.
+// The custom kinds have the names of built-in kinds, and their resources have the same names and namespace.
 func TestDiscovery_SeparatesSameKindInDifferentGroups(t *testing.T) {
 	const group = "twin.example.com"
 	natives, customs := []cats.Type{"job", "ingress"}, []cats.Type{"Job." + group, "Ingress." + group}
@@ -234,8 +235,7 @@ func TestDiscovery_SeparatesSameKindInDifferentGroups(t *testing.T) {
 	}
 }
 
-// An aggregated API whose server does not answer: what it has is not known, which is another thing than that it has
-// nothing.
+// If an aggregated API server does not respond, its kinds are unknown rather than absent.
 func TestDiscovery_KeepsKindsOfUnavailableAPIService(t *testing.T) {
 	const kind = "Thing.stale.example.com"
 	service := `{"apiVersion":"apiregistration.k8s.io/v1","kind":"APIService","metadata":{"name":"v1.stale.example.com"},"spec":{"group":"stale.example.com","version":"v1",
@@ -263,7 +263,7 @@ func TestDiscovery_KeepsKindsOfUnavailableAPIService(t *testing.T) {
 	})
 }
 
-// Deployments are native: their type does not say that they belong to the group apps.
+// Deployment is a built-in kind, so its type does not include the group apps.
 func TestDiscovery_KeepsBuiltInKindsOfFailedGroup(t *testing.T) {
 	for name, policy := range map[string]*linkv1.CachePolicy{"explicit kinds": {Kinds: []string{"cm",
 		"deployment"}}, "all kinds": {All: true}} {
@@ -432,7 +432,7 @@ func TestEvents_ExpireAfterTwoHours(t *testing.T) {
 		return b.sink.object("event", b.namespace+"/soon") == nil
 	})
 	event("later", 2*time.Hour-2*time.Second)
-	event("sentinel", time.Minute) // comes after it
+	event("sentinel", time.Minute) // The watch delivers this Event after "later".
 	b.eventually("an event from the watch expires too", func() bool {
 		return b.sink.object("event", b.namespace+"/sentinel") != nil &&
 			b.sink.object("event", b.namespace+"/later") == nil

@@ -16,7 +16,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// apart makes accounts as New does, of API servers that nobody has to answer for.
+// newClustersFor returns one cluster per server URL, all with the same Shared. The servers need not exist.
 func newClustersFor(t *testing.T, servers ...string) (clusters []*Cluster) {
 	t.Helper()
 	shared := NewShared()
@@ -75,7 +75,7 @@ func TestSetLimits_SharesBudgetBetweenAccounts(t *testing.T) {
 	defer server.Close()
 	all := newClustersFor(t, server.URL, server.URL)
 	all[0].SetLimits(&linkv1.AccountSettings{RequestRate: 1, RequestBurst: 1, InventoryRate: 1, InventoryBurst: 1})
-	all[0].limits.operationLimiter.SetLimit(0.001) // nothing comes back while this runs
+	all[0].limits.operationLimiter.SetLimit(0.001) // No tokens are replenished during the test.
 	all[0].limits.inventoryLimiter.SetLimit(0.001)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 )
 
-// cramped is a recorder that has no room until room is closed, though it would take what is Put.
+// fullSink is a recordingSink whose WaitForCapacity blocks until hasCapacity is closed. Put does not block.
 type fullSink struct {
 	*recordingSink
 	hasCapacity chan struct{}

@@ -39,10 +39,10 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// recorder is a Sink that keeps what a real one would.
+// recordingSink is a Sink that keeps the state that a real sink would keep.
 type recordingSink struct {
 	mu sync.Mutex
-	// objects by type and key; listing while a Begin is open.
+	// objects is keyed by type and path. seen holds the paths that were passed to Put since an open Begin.
 	objects     map[cats.Type]map[string]map[string]any
 	seen        map[cats.Type]map[string]bool
 	live        map[cats.Type]bool
@@ -50,7 +50,7 @@ type recordingSink struct {
 	beginCounts map[cats.Type]int
 	watches     [][]cats.Type
 	facts       *linkv1.Facts
-	// hold, while not nil, blocks Put and Delete of a type until it is closed.
+	// blockers blocks Put and Delete for a type until the type's channel is closed.
 	blockers     map[cats.Type]chan struct{}
 	blockedCalls atomic.Int64
 	violations   []string
@@ -116,7 +116,7 @@ func (r *recordingSink) Put(ctx context.Context, object map[string]any) error {
 	if r.objects[key.Type] == nil {
 		r.objects[key.Type] = map[string]map[string]any{}
 	}
-	r.objects[key.Type][key.Path()] = runtime.DeepCopyJSON(object) // it ends with the call
+	r.objects[key.Type][key.Path()] = runtime.DeepCopyJSON(object) // object is valid only during the call.
 	if seen := r.seen[key.Type]; seen != nil {
 		seen[key.Path()] = true
 	}
@@ -162,7 +162,7 @@ func (r *recordingSink) Facts(f *linkv1.Facts) {
 	r.facts = f
 }
 
-// paths returns the keys of a type, those of a namespace only.
+// paths returns the sorted paths of type t in namespace.
 func (r *recordingSink) paths(t cats.Type, namespace string) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -193,20 +193,20 @@ func (r *recordingSink) isLive(types ...cats.Type) bool {
 	return true
 }
 
-// bench is one account of a control plane, watched by a recorder.
+// fixture is one account on a control plane, with a recordingSink.
 type fixture struct {
 	t       *testing.T
 	cluster *Cluster
 	sink    *recordingSink
 	admin   dynamic.Interface
-	// namespace is the test's own.
+	// namespace is unique to the test.
 	namespace string
 	logs      *logbuffer.Text
 }
 
 var fixtureCount atomic.Int64
 
-// on starts watching a control plane; change adapts the account and its kubeconfig.
+// startFixture creates a fixture and starts its watches. configure may modify the account and its kubeconfig.
 func startFixture(t *testing.T, kubeconfig string, configure func(*config.Account, *api.Config)) *fixture {
 	t.Helper()
 	b := newFixture(t, kubeconfig, configure)
@@ -240,7 +240,7 @@ func newFixture(t *testing.T, kubeconfig string, configure func(*config.Account,
 		t.Fatal(err)
 	}
 	t.Cleanup(b.cluster.Close)
-	// A test that names kinds is about these, whether they are cached by default or not.
+	// Cache the kinds that the test names, even if they are not cached by default.
 	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: account.Kinds})
 	// The short values are minimum waits, so a slow machine only makes them longer. The periodic fallbacks never fire
 	// during a test, which shows that the cluster reacts to events.
@@ -324,7 +324,7 @@ var resourcesByKind = map[string]schema.GroupVersionResource{
 	"CronTab":                  {Group: "watch.example.com", Version: "v1", Resource: "crontabs"},
 }
 
-// make creates an object; "" for namespace means cluster-scoped.
+// create creates a resource. namespace is "" for cluster-scoped resources.
 func (b *fixture) create(namespace, manifest string) {
 	b.t.Helper()
 	object := &unstructured.Unstructured{}
@@ -366,7 +366,7 @@ func configMap(name string) string {
 	return fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":%q},"data":{"k":"v"}}`, name)
 }
 
-// proxy stands between a cluster and its API server, and can cut.
+// tcpProxy forwards connections to an API server and can simulate an outage.
 type tcpProxy struct {
 	t            *testing.T
 	listener     net.Listener
@@ -429,7 +429,7 @@ func (p *tcpProxy) serve() {
 	}
 }
 
-// set cuts every connection and lets none through, or lets them through again.
+// setDisconnected(true) closes all connections and rejects new ones. setDisconnected(false) accepts connections again.
 func (p *tcpProxy) setDisconnected(disconnected bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// meddled is a bench with five config maps behind a meddler.
+// newFaultFixture returns a fixture with five ConfigMaps behind a faultProxy.
 func newFaultFixture(t *testing.T) (*fixture, *faultProxy) {
 	t.Helper()
 	m, useProxy := startFaultProxy(t, controlPlaneKubeconfig(t))
@@ -28,7 +28,7 @@ func (b *fixture) listCount() (n int) {
 	return n
 }
 
-// complete waits until the kind is live and has all its objects, and the account is called well.
+// waitForSync waits until ConfigMaps are live and complete, and the account has no problem.
 func (b *fixture) waitForSync() {
 	b.t.Helper()
 	b.eventually("the kind is live and complete", func() bool {
@@ -147,7 +147,7 @@ func TestDenial_DropsOnlyIndividuallyForbiddenKind(t *testing.T) {
 	for name, c := range map[string]struct {
 		refused func(path string) bool
 		body    string
-		// dropped is why the kind is not shown, problem what is said of the account whose objects stay.
+		// dropped is the expected drop reason. problem is the expected account problem if the resources stay cached.
 		dropped, problem string
 	}{
 		"one kind": {func(path string) bool {
@@ -205,7 +205,7 @@ func TestList_FailureDoesNotEmptyCache(t *testing.T) {
 			b, m := newFaultFixture(t)
 			b.run()
 			b.waitForSync()
-			// From now on lists fail, and a watch that expires asks for one.
+			// Fail all lists, and expire the watch to force a relist.
 			m.stubResponses(-1, func(q url.Values) bool {
 				return isFirstPage(q) || isWatch(q)
 			}, func(q url.Values) (int, string) {

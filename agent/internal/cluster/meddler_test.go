@@ -17,24 +17,26 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 )
 
-// meddler stands between a cluster and its API server and answers some requests itself: with faults that a real API
-// server does not give when a test wants them. Everything else is the real one's.
+// faultProxy is a reverse proxy to a real API server. It injects faults that the server cannot produce on demand, and
+// forwards all other requests.
 type faultProxy struct {
 	url    string
 	server *httptest.Server
-	// watches of config maps that are open.
+	// openWatches counts the open ConfigMap watches.
 	openWatches atomic.Int64
-	// old: discovery is that of servers before 1.26, one group and version after the other; reads counts those.
+	// legacyDiscovery forces discovery per group version, as before Kubernetes 1.26. discoveryReads counts those
+	// requests.
 	legacyDiscovery atomic.Bool
 	discoveryReads  atomic.Int64
 
-	// gate is asked first, whatever is requested, and tells whether it has answered.
+	// pathHandler sees every request first, and reports whether it wrote a response.
 	pathHandler atomic.Pointer[func(w http.ResponseWriter, path string) bool]
 
 	mu sync.Mutex
-	// answer tells whether it has answered; nil: the API server does.
+	// configMapHandler reports whether it wrote a response to a ConfigMap request. If it is nil, requests are
+	// forwarded.
 	configMapHandler func(w http.ResponseWriter, r *http.Request) bool
-	// asked are the queries of config maps, in order.
+	// configMapQueries holds the queries of ConfigMap requests, in order.
 	configMapQueries []url.Values
 }
 
@@ -62,7 +64,7 @@ func startFaultProxy(t *testing.T, kubeconfig string) (*faultProxy, func(*config
 				m.discoveryReads.Add(1)
 			}
 		}
-		// Every listing has pages.
+		// Force pagination for every list.
 		if q := r.Out.URL.Query(); q.Get("limit") == "500" {
 			q.Set("limit", "2")
 			r.Out.URL.RawQuery = q.Encode()
@@ -103,7 +105,7 @@ func startFaultProxy(t *testing.T, kubeconfig string) (*faultProxy, func(*config
 	}
 }
 
-// instead answers the first n requests that fit; n < 0: all.
+// stubResponses responds to the first n matching ConfigMap requests, or to all of them if n is negative.
 func (m *faultProxy) stubResponses(n int, matches func(url.Values) bool, respond func(url.Values) (status int,
 	body string)) {
 	var mu sync.Mutex
@@ -127,7 +129,7 @@ func (m *faultProxy) stubResponses(n int, matches func(url.Values) bool, respond
 	}
 }
 
-// refuse answers requests whose path fits, all others go on.
+// rejectPaths responds with status and body to requests whose path matches, and forwards the others.
 func (m *faultProxy) rejectPaths(matches func(path string) bool, status int, body string) {
 	pathHandler := func(w http.ResponseWriter, path string) bool {
 		if !matches(path) {
@@ -141,10 +143,10 @@ func (m *faultProxy) rejectPaths(matches func(path string) bool, status int, bod
 	m.pathHandler.Store(&pathHandler)
 }
 
-// cut ends every connection, and with them the watches.
+// closeConnections closes all client connections, which ends the watches.
 func (m *faultProxy) closeConnections() { m.server.CloseClientConnections() }
 
-// queries are those that were asked and fit.
+// queries returns the recorded ConfigMap queries that match.
 func (m *faultProxy) queries(matches func(url.Values) bool) (list []url.Values) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -26,8 +26,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/credentials"
 )
 
-// An API server looks at a client certificate's time with each request, and a connection keeps the certificate that it
-// was made with.
+// The API server checks a client certificate's validity on every request, but a connection keeps the certificate from
+// its handshake.
 func TestRoute_UsesRotatedExecCertificate(t *testing.T) {
 	var validSerial atomic.Int64
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -88,7 +88,7 @@ func TestRoute_UsesRotatedExecCertificate(t *testing.T) {
 	}
 }
 
-// credential is what a program prints that has a certificate.
+// newExecCredential returns the output of an exec plugin that provides a client certificate.
 func newExecCredential(t *testing.T, serial int64) *clientauthentication.ExecCredential {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

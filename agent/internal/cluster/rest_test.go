@@ -27,7 +27,7 @@ func TestSetStandby_StopsAndResumesWatches(t *testing.T) {
 	b.eventually("no kind is watched", func() bool {
 		return !slices.ContainsFunc(b.cluster.Status().Kinds, func(k KindStatus) bool { return !isSuspended(k) })
 	})
-	for _, kind := range kinds { // the sink is told after the state is set
+	for _, kind := range kinds { // The sink is notified after the state is set.
 		b.eventually(string(kind)+" does not count as complete", func() bool { return !b.sink.isLive(kind) })
 	}
 	b.remove(b.namespace, "Service", "each")
@@ -44,7 +44,7 @@ func TestSetStandby_StopsAndResumesWatches(t *testing.T) {
 	b.remove(b.namespace, "Job", "each")
 	b.eventually("the job is gone", func() bool { return b.sink.object("job", path) == nil })
 
-	// What is not wanted any more leaves, whoever watches it.
+	// A kind that is removed from the policy is dropped even during standby.
 	b.cluster.SetStandby(true)
 	b.eventually("the cluster is on standby again", func() bool { return !b.sink.isLive("pod") })
 	b.cluster.SetCachePolicy(&linkv1.CachePolicy{OmitKinds: []string{"job"}})

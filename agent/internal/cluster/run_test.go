@@ -26,7 +26,7 @@ func podTemplateWith(restart string) string {
 	return strings.ReplaceAll(podTemplate, "RESTART", restart)
 }
 
-// one of each kind that is watched by default.
+// defaultKindManifests returns one manifest for each kind that is watched by default.
 func defaultKindManifests() map[cats.Type]string {
 	selector := `"selector":{"matchLabels":{"app":"x"}},"template":` + podTemplateWith("Always")
 	return map[cats.Type]string{
@@ -119,7 +119,7 @@ func TestList_ReadsAllPagesAndSetsTypeMeta(t *testing.T) {
 	}
 	b.run()
 	b.eventually("config maps are live", func() bool { return b.sink.isLive("configMap") })
-	if n := len(b.sink.paths("configMap", b.namespace)); n != 1101 { // one is the cluster's own
+	if n := len(b.sink.paths("configMap", b.namespace)); n != 1101 { // The control plane creates one more ConfigMap.
 		t.Errorf("%d config maps", n)
 	}
 	if o := b.sink.object("configMap", b.namespace+"/many-0000"); o["kind"] != "ConfigMap" || o["apiVersion"] != "v1" {
@@ -233,7 +233,7 @@ func bindingManifest(kind, role, user string) string {
 }
 
 // awaitPermission waits until the API server lets user list ConfigMaps in namespace. The authorizer applies a binding
-// asynchronously, and on a slow machine that can take longer than timing.deniedFor.
+// asynchronously, and on a slow machine that can take longer than timing.denialGracePeriod.
 func (b *fixture) awaitPermission(user, namespace string) {
 	b.t.Helper()
 	reviews := b.admin.Resource(schema.GroupVersionResource{Group: "authorization.k8s.io", Version: "v1",
@@ -288,7 +288,7 @@ func TestDenial_DropsForbiddenKindUntilPermitted(t *testing.T) {
 		})
 		return healthy
 	})
-	// A permission that is taken away: a running watch stays open until it ends, the next request is refused.
+	// Revoking a permission does not close a running watch, so force a new request.
 	b.setRules(name, `"services","namespaces"`)
 	p.setDisconnected(true)
 	p.setDisconnected(false)

@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// turnstile is a Sink that takes no object before it is open, and counts those that wait: one of each listing.
+// blockingSink is a Sink whose Put blocks until unblock is closed. It counts the blocked calls, one per running list.
 type blockingSink struct {
 	unblock             chan struct{}
 	waiting, peak, live atomic.Int64
@@ -43,8 +43,8 @@ func (s *blockingSink) Delete(context.Context, cats.Key) error { return nil }
 func (s *blockingSink) Drop(cats.Type, string)                 {}
 func (s *blockingSink) Facts(*linkv1.Facts)                    {}
 
-// A listing holds streamWindow and an object, so all of them together hold what concurrentLists allows, however many
-// accounts start.
+// Each list holds streamWindowBytes and one resource, so maxConcurrentLists bounds the memory for any number of
+// accounts.
 func TestStartup_LimitsConcurrentLists(t *testing.T) {
 	const accounts = maxConcurrentLists + 20
 	fleet, shared, sink := fakekube.Start(t), NewShared(), &blockingSink{unblock: make(chan struct{})}

@@ -93,7 +93,7 @@ func TestRun_RecoversFromUnreachableServerAtStartup(t *testing.T) {
 	})
 }
 
-// The API server comes back with another history than before: what it says is 410 Gone, for real.
+// The restarted API server has lost its watch history, so it returns a real 410 Gone.
 func TestWatch_RecoversFromAPIServerRestart(t *testing.T) {
 	server := startSecondAPIServer(t)
 	b := startFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
@@ -143,7 +143,7 @@ func TestSource_ReportsExpiredVersion(t *testing.T) {
 		b.create(b.namespace, configMap(fmt.Sprintf("cm-%d", i)))
 	}
 	server.stop()
-	server.start() // its history begins here
+	server.start() // The server's watch history starts here.
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	mapping, err := b.cluster.catalogs.resolve(ctx, "cm", nil)

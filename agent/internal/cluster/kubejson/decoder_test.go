@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
-// documents are what a decoder may go wrong with.
+// edgeCaseDocuments holds valid and invalid JSON that a decoder might get wrong.
 var edgeCaseDocuments = []string{
 	`{}`, ` {"a" : [ ] , "b":{ } }` + "\n", `{"a":1,"a":{"b":2},"a":"last"}`,
 	`{"metadata":{"x":1},"metadata":{"managedFields":1,"y":2}}`,
@@ -31,7 +31,7 @@ var edgeCaseDocuments = []string{
 	`{"a":1 "b":2}`, `{"a":[1 2]}`,
 }
 
-// sameAsKubernetes compares the decoder with client-go's.
+// assertMatchesClientGo checks that text decodes as it does with client-go.
 func assertMatchesClientGo(t *testing.T, text string) {
 	t.Helper()
 	var want map[string]any
@@ -43,7 +43,7 @@ func assertMatchesClientGo(t *testing.T, text string) {
 	case err == nil && !reflect.DeepEqual(got, want):
 		t.Errorf("%.200q: %#v, client-go's %#v", text, got, want)
 	}
-	// The same text must have the same end, whatever pieces it comes in.
+	// The result must not depend on how the input is split into reads.
 	valid := json.Valid([]byte(text))
 	for name, source := range map[string]io.Reader{"whole": strings.NewReader(text),
 		"bytewise": iotest.OneByteReader(strings.NewReader(text)),
@@ -69,7 +69,7 @@ func TestDecoder_MatchesClientGo(t *testing.T) {
 	}
 }
 
-// What is remembered of one object must not show in another, and what is forgotten must not be missing.
+// Interned strings of one object must not appear in another, and eviction must not lose strings.
 func TestDecoder_DoesNotLeakStateBetweenObjects(t *testing.T) {
 	random := seed.Rand(t)
 	retained, wantRetained := map[string]any{}, map[string]any{}
@@ -82,7 +82,7 @@ func TestDecoder_DoesNotLeakStateBetweenObjects(t *testing.T) {
 		}
 		raw := []byte(text)
 		got, err := decodeObject(raw, false, false)
-		clear(raw) // the bytes are the reader's again
+		clear(raw) // The result must not alias the input.
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("%s: %v, %v", text, got, err)
 		}
@@ -101,8 +101,7 @@ func TestDecoder_DoesNotLeakStateBetweenObjects(t *testing.T) {
 	}
 }
 
-// A decoder that lends must do with maps and lists of any size, of objects that are broken off, and of one inside the
-// other.
+// Pooled decoding must handle maps and lists of any size, invalid input, and nested calls.
 func TestWithPooledObject_IsValidDuringCallback(t *testing.T) {
 	sizes := []int{0, 1, smallMapSize - 1, smallMapSize, smallMapSize + 1, 3, maxRetainedCapacity + 1, 2}
 	for _, members := range sizes {

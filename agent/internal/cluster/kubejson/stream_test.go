@@ -45,7 +45,7 @@ func TestReadList_AcceptsAnyFieldOrder(t *testing.T) {
 	}
 }
 
-// endless gives the beginning of an object that never ends.
+// endlessReader returns a JSON object that never ends.
 type endlessReader struct{ started bool }
 
 func (e *endlessReader) Read(p []byte) (int, error) {
@@ -141,7 +141,7 @@ func BenchmarkReadList(b *testing.B) {
 	}
 }
 
-// BenchmarkPod is what a pod of 4 KiB costs in a listing: kept, and lent for a look.
+// BenchmarkPod measures the decoding of a 4 KiB pod, with and without pooling.
 func BenchmarkPod(b *testing.B) {
 	var environment []string
 	for n := range 80 {

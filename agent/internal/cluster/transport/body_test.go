@@ -11,7 +11,7 @@ import (
 	"golang.org/x/time/rate"
 )
 
-// Faults of an API server: no real one has them when a test wants them.
+// This test uses a stub server, because a real API server cannot produce these faults on demand.
 func TestTransport_AbortsStalledOrOversizedResponse(t *testing.T) {
 	released := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -32,7 +32,7 @@ func TestTransport_AbortsStalledOrOversizedResponse(t *testing.T) {
 		{"/long?watch=true", nil}} {
 		b := &Transport{Context: t.Context(), Next: http.DefaultTransport, Limiter: rate.NewLimiter(rate.Inf, 1),
 			MaxBodyBytes: 1 << 10, StallTimeout: time.Minute}
-		if errors.Is(test.want, errStalled) { // on a busy machine any answer stands still for so long
+		if errors.Is(test.want, errStalled) { // On a busy machine, any response could hit the short timeout.
 			b.StallTimeout = 50 * time.Millisecond
 		}
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, server.URL+test.path, nil)

@@ -33,7 +33,7 @@ func TestGate_AdmitsInArrivalOrder(t *testing.T) {
 		if n := <-entered; n != 3 {
 			t.Errorf("%d entered after the first; want 3, because 2 was canceled", n)
 		}
-		g.SetLimit(2) // a change lets in at once
+		g.SetLimit(2) // A higher limit admits a waiter immediately.
 		if n := <-entered; n != 4 {
 			t.Errorf("%d entered", n)
 		}

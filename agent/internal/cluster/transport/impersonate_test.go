@@ -11,7 +11,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// sent keeps the headers of the last request.
+// headerRecorder records the headers of the last request.
 type headerRecorder struct{ headers http.Header }
 
 func (s *headerRecorder) RoundTrip(req *http.Request) (*http.Response, error) {

@@ -17,7 +17,8 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
-// crowded is a fake API server that answers so many requests at once, each after a while, and refuses all others.
+// throttlingServer is a fake API server that serves a limited number of concurrent requests with a delay, and responds
+// to all others with 429.
 type throttlingServer struct {
 	mu                   sync.Mutex
 	freeSlots, throttled int
@@ -79,8 +80,8 @@ func newResponse(code int, retryAfter string) *http.Response {
 	return resp
 }
 
-// Agents share an API server that takes fewer requests than they have: each request is answered, and none waits many
-// times as long as the others.
+// Several agents overload one API server. Every request must succeed, and none may wait many times longer than the
+// others.
 func TestTransport_IsFairUnderThrottling(t *testing.T) {
 	t.Run("fast responses", func(t *testing.T) {
 		if round, p99 := simulateLoad(t, &throttlingServer{freeSlots: 50, latency: 100 * time.Millisecond}, 20, 20,
@@ -88,10 +89,11 @@ func TestTransport_IsFairUnderThrottling(t *testing.T) {
 			t.Errorf("p99 is %s where a round takes %s", p99, round)
 		}
 	})
-	// A real one has a queue: what it takes waits for a second or two, and what it does not is refused at once.
+	// A real API server queues accepted requests for a second or two, and rejects the others immediately.
 	t.Run("slow responses and fast rejections", func(t *testing.T) {
 		const agents, callers, capacity, latency = 50, 40, 450, 1500 * time.Millisecond
-		const fairWait = agents * callers * latency / capacity // if all were served strictly in turn
+		// The wait if all requests were served strictly in order.
+		const fairWait = agents * callers * latency / capacity
 		if _, p99 := simulateLoad(t, &throttlingServer{freeSlots: capacity, latency: latency}, agents, callers,
 			6); p99 > fairWait*7/2 {
 			t.Errorf("p99 is %s where each could wait %s", p99, fairWait)
@@ -99,7 +101,8 @@ func TestTransport_IsFairUnderThrottling(t *testing.T) {
 	})
 }
 
-// share has each caller of each agent send its rounds, and tells how long a round took, and p99 of a request.
+// simulateLoad sends rounds requests from every caller of every agent. It returns the mean duration of a round and the
+// p99 request latency.
 func simulateLoad(t *testing.T, server *throttlingServer, agents, callers, rounds int) (mean, p99 time.Duration) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
