@@ -68,7 +68,7 @@ func (b *Bridge) scanOptions() scan.Options {
 		Intercept: !d.Scan.WithoutInterception,
 		Servers:   d.Servers,
 		Interval:  d.Scan.Interval,
-		Batch:     d.Scan.Batch,
+		BatchSize: d.Scan.Batch,
 		Log:       b.log,
 	}
 	if !d.Disabled {

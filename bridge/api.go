@@ -57,7 +57,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		Disabled: b.cfg.Accounts.Dynamic.Disabled,
 		Servers:  b.cfg.Accounts.Dynamic.Servers,
 		Sealer:   b.scan,
-		Found:    b.scan.Found,
+		Found:    b.scan.Results,
 		Audit:    audit,
 	}
 	connected := &agentsapi.Agents{
@@ -68,14 +68,14 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		Log:       b.log,
 	}
 	scaleAgent := &armory.API{
-		Database:   b.store,
-		Accounts:   b.registry,
-		Given:      b.dynamic,
-		Dynamic:    dynamics,
-		Original:   b.scan.Original,
-		Follows:    b.scan.Follows,
-		Disconnect: connected.Disconnect,
-		Audit:      audit,
+		Database:              b.store,
+		Accounts:              b.registry,
+		DynamicAccounts:       b.dynamic,
+		Dynamic:               dynamics,
+		GetClouddriverAccount: b.scan.GetAccount,
+		OriginOf:              b.scan.OriginOf,
+		Disconnect:            connected.Disconnect,
+		Audit:                 audit,
 	}
 	groups := &groupapi.Groups{Groups: b.groups, Brake: b.brake, Rules: b.groupRules}
 	freezing := &operationsapi.Freezing{
@@ -102,7 +102,7 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		},
 		Caching: &accountsapi.Caching{
 			Registry: b.registry,
-			Unseal:   b.scan.UnsealIfSealed,
+			Unseal:   b.scan.RestoreIfReferenced,
 			Compare:  b.sessions.Resync,
 			Log:      b.log,
 		},
@@ -200,18 +200,18 @@ func (b *Bridge) newStatusAPI() *statusapi.Status {
 // newWaves makes what moves accounts over, of the Armory Scale Agent and of Clouddriver itself.
 func (b *Bridge) newWaves() *migration.Service {
 	return migration.New(migration.Options{
-		Store:             b.store,
-		Registry:          b.registry,
-		Dynamic:           b.dynamic,
-		Key:               b.key,
-		Servers:           b.cfg.Accounts.Dynamic.Servers,
-		Follows:           b.scan.Follows,
-		Groups:            b.groupNames,
-		Survey:            b.scan.Survey,
-		Called:            b.pluginCallers.Connected,
-		Unseal:            b.scan.UnsealIfSealed,
-		ApplicationsTable: cats.TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
-		Log:               b.log,
+		Store:                   b.store,
+		Registry:                b.registry,
+		Dynamic:                 b.dynamic,
+		Key:                     b.key,
+		Servers:                 b.cfg.Accounts.Dynamic.Servers,
+		OriginOf:                b.scan.OriginOf,
+		Groups:                  b.groupNames,
+		ListClouddriverAccounts: b.scan.ListAccounts,
+		IsPluginActive:          b.pluginCallers.Connected,
+		RestoreKubeconfig:       b.scan.RestoreIfReferenced,
+		ApplicationsTable:       cats.TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
+		Log:                     b.log,
 	})
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 // shownAccount is an account of GET /armory/accounts.
-type shownAccount struct {
+type accountResponse struct {
 	Name              string          `json:"name"`
 	Type              string          `json:"type"`
 	Source            string          `json:"source"`
@@ -35,16 +35,16 @@ type servingAgent struct {
 }
 
 // all lists dynamic accounts and those of agents' files, by name.
-func (a *API) all() []shownAccount {
-	known, _, _ := a.Accounts.List()
+func (a *API) allAccounts() []accountResponse {
+	registered, _, _ := a.Accounts.List()
 	served := map[string]accounts.Account{}
-	for _, a := range known {
+	for _, a := range registered {
 		served[a.Declared.GetName()] = a
 	}
-	var list []shownAccount
-	rows, _ := a.Given.List()
+	var list []accountResponse
+	rows, _ := a.DynamicAccounts.List()
 	for _, row := range rows {
-		shown := shownAccount{
+		resp := accountResponse{
 			Name:              row.Name,
 			Type:              "kubernetes",
 			Source:            "clouddriver",
@@ -53,38 +53,38 @@ func (a *API) all() []shownAccount {
 			ZoneID:            zoneOf(row),
 			LastAssignmentMsg: row.Reason,
 		}
-		shown.Agents = serving(served[row.Name])
+		resp.Agents = servingAgents(served[row.Name])
 		delete(served, row.Name)
-		list = append(list, shown)
+		list = append(list, resp)
 	}
 	for name, a := range served {
 		config, err := protojson.Marshal(a.Declared)
 		if err != nil {
 			config = []byte("{}")
 		}
-		list = append(list, shownAccount{
+		list = append(list, accountResponse{
 			Name:              name,
 			Type:              "kubernetes",
 			Source:            "static-agent-config",
 			Status:            staticStatus(a),
 			Config:            config,
-			Agents:            serving(a),
+			Agents:            servingAgents(a),
 			LastAssignmentMsg: a.Facts.GetProblem(),
 		})
 	}
-	slices.SortFunc(list, func(a, b shownAccount) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(list, func(a, b accountResponse) int { return strings.Compare(a.Name, b.Name) })
 	return list
 }
 
 // zoneOf is the zone that an account was asked to be in, or is in.
 func zoneOf(row store.DynamicAccount) string {
-	if zone, is := strings.CutPrefix(row.Placement, "zone "); is && row.Zone == "" {
+	if zone, ok := strings.CutPrefix(row.Placement, "zone "); ok && row.Zone == "" {
 		return zone
 	}
 	return row.Zone
 }
 
-func serving(a accounts.Account) []servingAgent {
+func servingAgents(a accounts.Account) []servingAgent {
 	if a.Declared == nil || !a.Connected() {
 		return []servingAgent{}
 	}
@@ -110,15 +110,15 @@ func (a *API) listAccounts(w http.ResponseWriter, r *http.Request) {
 		respond.Error(w, err)
 		return
 	}
-	all := a.all()
+	all := a.allAccounts()
 	from := min((page-1)*limit, len(all))
-	respond.JSON(w, map[string]any{"items": append([]shownAccount{}, all[from:min(from+limit, len(all))]...), "page": page,
+	respond.JSON(w, map[string]any{"items": append([]accountResponse{}, all[from:min(from+limit, len(all))]...), "page": page,
 		"limit": limit, "total": len(all)})
 }
 
 func (a *API) getAccount(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
-	for _, a := range a.all() {
+	for _, a := range a.allAccounts() {
 		if a.Name == name {
 			respond.JSON(w, a)
 			return
@@ -132,59 +132,59 @@ func (a *API) getAccount(w http.ResponseWriter, r *http.Request) {
 }
 
 // getServed answers GET /agents/kubernetes/accounts/{name}, which scripts poll for the state; {} if there is none.
-func (a *API) getServed(w http.ResponseWriter, r *http.Request) {
+func (a *API) getAccountStatus(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
-	known, there := a.Accounts.Get(name)
-	row, given := a.Given.Get(name)
-	if err := a.Dynamic.Complete(); !there && !given && err != nil {
+	registered, isRegistered := a.Accounts.Get(name)
+	row, isDynamic := a.DynamicAccounts.Get(name)
+	if err := a.Dynamic.Complete(); !isRegistered && !isDynamic && err != nil {
 		respond.Error(w, err)
 		return
 	}
-	if !there && !given {
+	if !isRegistered && !isDynamic {
 		respond.JSON(w, struct{}{})
 		return
 	}
-	shown := map[string]any{"name": name, "dynamic": given, "connections": len(known.Sessions) +
-		len(known.OtherBridges),
-		"kubeVersion": known.Facts.GetServerVersion(), "permissions": permissions(known.Declared),
+	resp := map[string]any{"name": name, "dynamic": isDynamic, "connections": len(registered.Sessions) +
+		len(registered.OtherBridges),
+		"kubeVersion": registered.Facts.GetServerVersion(), "permissions": declaredPermissions(registered.Declared),
 		"certFingerprint": "", "kubeHost": ""}
-	for _, c := range known.Declared.GetCluster() {
-		if authority, is := strings.CutPrefix(c, "ca:"); is {
-			shown["certFingerprint"] = authority
-		} else if host, is := strings.CutPrefix(c, "host:"); is {
-			shown["kubeHost"] = host
+	for _, c := range registered.Declared.GetCluster() {
+		if authority, ok := strings.CutPrefix(c, "ca:"); ok {
+			resp["certFingerprint"] = authority
+		} else if host, ok := strings.CutPrefix(c, "host:"); ok {
+			resp["kubeHost"] = host
 		}
 	}
-	if given {
-		shown["status"], shown["zoneId"], shown["errorMessage"], shown["retryCount"] = row.State, zoneOf(row),
+	if isDynamic {
+		resp["status"], resp["zoneId"], resp["errorMessage"], resp["retryCount"] = row.State, zoneOf(row),
 			row.Reason, row.Failures
-		shown["definition"], shown["definitionAsString"], shown["lastUpdated"] = json.RawMessage(row.Definition),
+		resp["definition"], resp["definitionAsString"], resp["lastUpdated"] = json.RawMessage(row.Definition),
 			row.Definition, row.StateChangedAt
-		shown["permissions"] = restrictions(row.Definition)
+		resp["permissions"] = definitionPermissions(row.Definition)
 	} else {
-		shown["status"], shown["errorMessage"] = staticStatus(known), known.Facts.GetProblem()
+		resp["status"], resp["errorMessage"] = staticStatus(registered), registered.Facts.GetProblem()
 	}
-	respond.JSON(w, shown)
+	respond.JSON(w, resp)
 }
 
-func permissions(d *linkv1.Account) map[string][]string {
-	shown := map[string][]string{}
+func declaredPermissions(d *linkv1.Account) map[string][]string {
+	byAuthorization := map[string][]string{}
 	for authorization, roles := range d.GetPermissions() {
-		shown[authorization] = roles.GetRoles()
+		byAuthorization[authorization] = roles.GetRoles()
 	}
-	return shown
+	return byAuthorization
 }
 
 // restrictions are the permissions of a definition: an account that was never served has them as well.
-func restrictions(definition string) json.RawMessage {
-	var said struct{ Permissions json.RawMessage }
-	if json.Unmarshal([]byte(definition), &said) != nil || len(said.Permissions) == 0 {
+func definitionPermissions(definition string) json.RawMessage {
+	var fields struct{ Permissions json.RawMessage }
+	if json.Unmarshal([]byte(definition), &fields) != nil || len(fields.Permissions) == 0 {
 		return json.RawMessage("{}")
 	}
-	return said.Permissions
+	return fields.Permissions
 }
 
 func (a *API) listNamespaces(w http.ResponseWriter, r *http.Request) {
-	known, _ := a.Accounts.Get(r.PathValue("name"))
-	respond.JSON(w, append([]string{}, known.Facts.GetNamespaces()...))
+	registered, _ := a.Accounts.Get(r.PathValue("name"))
+	respond.JSON(w, append([]string{}, registered.Facts.GetNamespaces()...))
 }

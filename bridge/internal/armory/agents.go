@@ -12,7 +12,7 @@ import (
 )
 
 // shownAgent is an agent of GET /armory/agents.
-type shownAgent struct {
+type agentResponse struct {
 	AgentID        string    `json:"agentId"`
 	Type           string    `json:"type"`
 	ClouddriverID  string    `json:"clouddriverId"`
@@ -23,27 +23,27 @@ type shownAgent struct {
 	Accounts       []string  `json:"accounts"`
 }
 
-func (a *API) agents() []shownAgent {
-	known, _, _ := a.Accounts.List()
-	list := []shownAgent{}
-	for _, g := range a.Given.Agents() {
-		shown := shownAgent{
-			AgentID:        g.Agent,
+func (a *API) agents() []agentResponse {
+	registered, _, _ := a.Accounts.List()
+	list := []agentResponse{}
+	for _, agent := range a.DynamicAccounts.Agents() {
+		resp := agentResponse{
+			AgentID:        agent.Agent,
 			Type:           "kubernetes",
-			ClouddriverID:  g.Bridge,
-			LastConnection: time.UnixMilli(g.Since).UTC(),
-			ZoneID:         g.Zone,
-			Version:        g.Version,
+			ClouddriverID:  agent.Bridge,
+			LastConnection: time.UnixMilli(agent.Since).UTC(),
+			ZoneID:         agent.Zone,
+			Version:        agent.Version,
 			Accounts:       []string{},
 		}
-		for _, a := range known {
-			if a.Agent == g.Agent &&
-				(slices.Contains(a.Sessions, g.Session) || slices.Contains(a.OtherBridges, g.Bridge)) {
-				shown.Accounts = append(shown.Accounts, a.Declared.GetName())
+		for _, a := range registered {
+			if a.Agent == agent.Agent &&
+				(slices.Contains(a.Sessions, agent.Session) || slices.Contains(a.OtherBridges, agent.Bridge)) {
+				resp.Accounts = append(resp.Accounts, a.Declared.GetName())
 			}
 		}
-		shown.Caching = len(shown.Accounts) > 0
-		list = append(list, shown)
+		resp.Caching = len(resp.Accounts) > 0
+		list = append(list, resp)
 	}
 	return list
 }
@@ -53,9 +53,9 @@ func (a *API) listAgents(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (a *API) getAgent(w http.ResponseWriter, r *http.Request) {
-	for _, g := range a.agents() {
-		if g.AgentID == r.PathValue("agent") {
-			respond.JSON(w, g)
+	for _, agent := range a.agents() {
+		if agent.AgentID == r.PathValue("agent") {
+			respond.JSON(w, agent)
 			return
 		}
 	}
@@ -63,19 +63,19 @@ func (a *API) getAgent(w http.ResponseWriter, r *http.Request) {
 }
 
 // shownBridge is a bridge, where the Armory Scale Agent had a Clouddriver.
-type shownBridge struct {
+type bridgeResponse struct {
 	ID          string    `json:"id"`
 	BaseURL     string    `json:"baseUrl"`
 	Ready       bool      `json:"ready"`
 	LastUpdated time.Time `json:"lastUpdated"`
 }
 
-func (a *API) bridges(ctx context.Context) ([]shownBridge, error) {
+func (a *API) bridges(ctx context.Context) ([]bridgeResponse, error) {
 	bridges, err := a.Database.Bridges(ctx)
-	list := []shownBridge{}
+	list := []bridgeResponse{}
 	for _, b := range bridges {
 		age := time.Duration(b.Age) * time.Millisecond
-		list = append(list, shownBridge{
+		list = append(list, bridgeResponse{
 			ID:          b.Name,
 			Ready:       b.IsAlive(),
 			LastUpdated: time.Now().Add(-age).UTC(),

@@ -17,63 +17,63 @@ import (
 )
 
 // entry is one of POST and PATCH /armory/accounts.
-type entry struct {
+type accountRequest struct {
 	Name   string `json:"name"`
 	State  string `json:"state"`
 	ZoneID string `json:"zoneId"`
 	File   string `json:"kubeconfigFile"`
 }
 
-func readWishes(r *http.Request) ([]entry, error) {
-	content, list, err := dynamicapi.ReadDefinitions(r)
+func readAccountRequests(r *http.Request) ([]accountRequest, error) {
+	content, isList, err := dynamicapi.ReadDefinitions(r)
 	if err != nil {
 		return nil, err
 	}
-	if !list || len(content) == 0 {
+	if !isList || len(content) == 0 {
 		return nil, errors.New("expected a non-empty list of accounts: [{\"name\": …}]")
 	}
-	wishes := make([]entry, len(content))
+	requests := make([]accountRequest, len(content))
 	for i, c := range content {
-		if err := json.Unmarshal(c, &wishes[i]); err != nil || wishes[i].Name == "" {
+		if err := json.Unmarshal(c, &requests[i]); err != nil || requests[i].Name == "" {
 			return nil, fmt.Errorf("entry %d: expected an object with a name", i)
 		}
-		if wishes[i].File != "" {
+		if requests[i].File != "" {
 			return nil, fmt.Errorf("account %q: kubeconfigFile is not supported for dynamic accounts; "+
 				"omit it to use Clouddriver's kubeconfig for the account, or send a kubeconfig "+
-				"as kubeconfigContents with PUT /armory/accounts/dynamic", wishes[i].Name)
+				"as kubeconfigContents with PUT /armory/accounts/dynamic", requests[i].Name)
 		}
 	}
-	return wishes, nil
+	return requests, nil
 }
 
 // copyAccounts answers POST /armory/accounts: accounts that Clouddriver has become dynamic ones, INACTIVE.
 func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
-	wishes, err := readWishes(r)
+	requests, err := readAccountRequests(r)
 	if err != nil {
 		dynamicapi.Unread(w, err)
 		return
 	}
-	if err := a.Dynamic.MayChange(len(wishes)); err != nil {
+	if err := a.Dynamic.MayChange(len(requests)); err != nil {
 		respond.Error(w, err)
 		return
 	}
-	var results, absent []*adminv1.DynamicResult
+	var results, notFound []*adminv1.DynamicResult
 	seen := map[string]*adminv1.DynamicResult{}
-	for _, wish := range wishes {
-		if before := seen[wish.Name]; before != nil {
-			if !dynamicapi.Undone(before.GetCode()) {
+	for _, req := range requests {
+		if previous := seen[req.Name]; previous != nil {
+			if !dynamicapi.Undone(previous.GetCode()) {
 				results = append(results, &adminv1.DynamicResult{
-					Name:   wish.Name,
+					Name:   req.Name,
 					Code:   dynamicapi.CodeExists,
 					Reason: "the account appears twice in the request",
 				})
 			}
 			continue
 		}
-		result := a.copyAccount(r.Context(), wish)
-		seen[wish.Name] = result
+		result := a.copyAccount(r.Context(), req)
+		seen[req.Name] = result
 		if result.GetCode() == dynamicapi.CodeUnknown {
-			absent = append(absent, result)
+			notFound = append(notFound, result)
 			continue
 		}
 		results = append(results, result)
@@ -85,21 +85,21 @@ func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 		respond.Error(w, err)
 		return
 	}
-	answerResults(w, append(results, absent...))
+	writeResults(w, append(results, notFound...))
 }
 
 // copyAccount makes one account that Clouddriver has a dynamic one. Its definition, which may hold a kubeconfig,
 // is let go at once.
-func (a *API) copyAccount(ctx context.Context, wish entry) *adminv1.DynamicResult {
-	if denied := a.Dynamic.Denied(ctx, "dynamic.put", wish.Name); denied != nil {
+func (a *API) copyAccount(ctx context.Context, req accountRequest) *adminv1.DynamicResult {
+	if denied := a.Dynamic.Denied(ctx, "dynamic.put", req.Name); denied != nil {
 		return denied
 	}
-	result := &adminv1.DynamicResult{Name: wish.Name}
-	origin, err := a.Follows(ctx, wish.Name) // before it is read, so that no change falls between
+	result := &adminv1.DynamicResult{Name: req.Name}
+	origin, err := a.OriginOf(ctx, req.Name) // before it is read, so that no change falls between
 	if err != nil {
 		return dynamicapi.Failed(result, err)
 	}
-	original, err := a.Original(ctx, wish.Name)
+	original, err := a.GetClouddriverAccount(ctx, req.Name)
 	switch {
 	case err != nil:
 		return dynamicapi.Failed(result, err)
@@ -113,13 +113,13 @@ func (a *API) copyAccount(ctx context.Context, wish entry) *adminv1.DynamicResul
 		return result
 	}
 	source := "armory"
-	if original.Refers {
+	if original.HasExternalCredentials {
 		source, origin = scan.SourceCopy, original.Origin
 	}
-	result = a.Dynamic.Put(ctx, dynamic.WithZone(original.Definition, wish.ZoneID), dynamicapi.Putting{
+	result = a.Dynamic.Put(ctx, dynamic.WithZone(original.Definition, req.ZoneID), dynamicapi.Putting{
 		Source:     source,
 		CreateOnly: true,
-		Origins:    map[string]string{wish.Name: origin},
+		Origins:    map[string]string{req.Name: origin},
 	})
 	result.Account = nil // the answer does not show it
 	return result
@@ -128,7 +128,7 @@ func (a *API) copyAccount(ctx context.Context, wish entry) *adminv1.DynamicResul
 // answerResults is 202 with an empty list; 409 with the names that are there already, 403, 400 and 404 with the
 // reasons.
 // Whatever was right has been done.
-func answerResults(w http.ResponseWriter, results []*adminv1.DynamicResult) {
+func writeResults(w http.ResponseWriter, results []*adminv1.DynamicResult) {
 	exists, reasons, status := []string{}, []string{}, 0
 	for _, r := range results {
 		if !dynamicapi.Undone(r.GetCode()) {
@@ -145,7 +145,7 @@ func answerResults(w http.ResponseWriter, results []*adminv1.DynamicResult) {
 	}
 	switch {
 	case len(reasons) > 0:
-		respond.Reason(w, status, strings.Join(append(reasons, already(exists)...), "; "))
+		respond.Reason(w, status, strings.Join(append(reasons, alreadyExistsReasons(exists)...), "; "))
 	case len(exists) > 0:
 		respond.JSONWith(w, http.StatusConflict, exists)
 	default:
@@ -153,7 +153,7 @@ func answerResults(w http.ResponseWriter, results []*adminv1.DynamicResult) {
 	}
 }
 
-func already(names []string) (reasons []string) {
+func alreadyExistsReasons(names []string) (reasons []string) {
 	for _, name := range names {
 		reasons = append(reasons, name+": already exists")
 	}
@@ -162,11 +162,11 @@ func already(names []string) (reasons []string) {
 
 // patchAccounts answers PATCH /armory/accounts: ACTIVE and INACTIVE are what is wanted.
 func (a *API) patchAccounts(w http.ResponseWriter, r *http.Request) {
-	wishes, err := readWishes(r)
-	for _, wish := range wishes {
-		if wish.State != string(dynamic.Active) && wish.State != string(dynamic.Inactive) {
-			err = errors.Join(err, fmt.Errorf("account %q: invalid state %q: expected ACTIVE or INACTIVE", wish.Name,
-				wish.State))
+	requests, err := readAccountRequests(r)
+	for _, req := range requests {
+		if req.State != string(dynamic.Active) && req.State != string(dynamic.Inactive) {
+			err = errors.Join(err, fmt.Errorf("account %q: invalid state %q: expected ACTIVE or INACTIVE", req.Name,
+				req.State))
 		}
 	}
 	if err != nil {
@@ -174,25 +174,25 @@ func (a *API) patchAccounts(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var results []*adminv1.DynamicResult
-	for _, wish := range wishes {
+	for _, req := range requests {
 		kind := dynamic.Activate
-		if wish.State == string(dynamic.Inactive) {
+		if req.State == string(dynamic.Inactive) {
 			kind = dynamic.Deactivate
 		}
-		done, err := a.Dynamic.Change(r.Context(), []string{wish.Name}, kind, wish.ZoneID, false, 0)
+		done, err := a.Dynamic.Change(r.Context(), []string{req.Name}, kind, req.ZoneID, false, 0)
 		if err != nil {
 			respond.Error(w, err)
 			return
 		}
 		results = append(results, done...)
 	}
-	answerDone(w, results, http.StatusAccepted)
+	writeStatusOrErrors(w, results, http.StatusAccepted)
 }
 
 // answerDone answers without a body, or with the reasons why not.
-func answerDone(w http.ResponseWriter, results []*adminv1.DynamicResult, status int) {
+func writeStatusOrErrors(w http.ResponseWriter, results []*adminv1.DynamicResult, status int) {
 	if slices.ContainsFunc(results, func(r *adminv1.DynamicResult) bool { return dynamicapi.Undone(r.GetCode()) }) {
-		answerResults(w, results)
+		writeResults(w, results)
 		return
 	}
 	w.WriteHeader(status)
@@ -208,14 +208,14 @@ func (a *API) deleteAccounts(w http.ResponseWriter, r *http.Request) {
 		respond.Reason(w, http.StatusBadRequest, err.Error())
 		return
 	}
-	a.remove(w, r, names, http.StatusAccepted)
+	a.deleteByName(w, r, names, http.StatusAccepted)
 }
 
 func (a *API) deleteAccount(w http.ResponseWriter, r *http.Request) {
-	a.remove(w, r, []string{r.PathValue("name")}, http.StatusNoContent)
+	a.deleteByName(w, r, []string{r.PathValue("name")}, http.StatusNoContent)
 }
 
-func (a *API) remove(w http.ResponseWriter, r *http.Request, names []string, status int) {
+func (a *API) deleteByName(w http.ResponseWriter, r *http.Request, names []string, status int) {
 	if slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, "*") }) {
 		respond.Reason(w, http.StatusBadRequest, "account names must not contain *")
 		return
@@ -225,7 +225,7 @@ func (a *API) remove(w http.ResponseWriter, r *http.Request, names []string, sta
 		respond.Error(w, err)
 		return
 	}
-	answerDone(w, results, status)
+	writeStatusOrErrors(w, results, status)
 }
 
 // postAccounts answers POST /armory/accounts/dynamic: new accounts, INACTIVE.
@@ -240,13 +240,13 @@ func (a *API) postAccounts(w http.ResponseWriter, r *http.Request) {
 		respond.Error(w, err)
 		return
 	}
-	answerResults(w, results)
+	writeResults(w, results)
 }
 
 // putAccount answers PUT /armory/accounts/dynamic: one account, new or changed.
 func (a *API) putAccount(w http.ResponseWriter, r *http.Request) {
-	definitions, list, err := dynamicapi.ReadDefinitions(r)
-	if err == nil && list {
+	definitions, isList, err := dynamicapi.ReadDefinitions(r)
+	if err == nil && isList {
 		err = errors.New("expected a single account, not a list")
 	}
 	if err != nil {
@@ -258,5 +258,5 @@ func (a *API) putAccount(w http.ResponseWriter, r *http.Request) {
 		respond.Error(w, err)
 		return
 	}
-	answerResults(w, results)
+	writeResults(w, results)
 }

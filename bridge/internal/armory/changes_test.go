@@ -25,7 +25,7 @@ type clouddriver struct {
 	asked int
 }
 
-func (*clouddriver) Follows(context.Context, string) (string, error) { return "", nil }
+func (*clouddriver) OriginOf(context.Context, string) (string, error) { return "", nil }
 
 func (c *clouddriver) Original(context.Context, string) (*scan.Account, error) {
 	c.asked++
@@ -63,8 +63,8 @@ func TestStoredAccountsAreReadForThoseAloneWhoMayHaveThem(t *testing.T) {
 		audit := admin.NewAudit(noTrail{}, "bridge-0", log)
 		mux := http.NewServeMux()
 		given := &dynamicapi.Dynamic{Sealer: has, Audit: audit}
-		scaleAgent := &armory.API{Database: has, Dynamic: given, Original: has.Original, Follows: has.Follows,
-			Audit: audit}
+		scaleAgent := &armory.API{Database: has, Dynamic: given, GetClouddriverAccount: has.Original,
+			OriginOf: has.OriginOf, Audit: audit}
 		admin.Mount(mux, audit, append(given.Routes(), scaleAgent.Routes()...))
 		who := admin.Caller{Identity: identity.Identity{Name: "ada", Role: identity.RoleAccountManager,
 			Patterns: []string{"team-a-*"}}}

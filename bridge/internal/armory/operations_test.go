@@ -69,7 +69,7 @@ func TestHistoryHasTheReplacedProductsShape(t *testing.T) {
 	}
 	h.list = nil
 	if w := ask(h, "/armory/agent/operations"); strings.TrimSpace(w.Body.String()) != "[]" ||
-		h.asked.Limit != defaultOperations {
+		h.asked.Limit != defaultPageSize {
 		t.Errorf("%s, asked for %+v", w.Body, h.asked)
 	}
 	if w := ask(h, "/armory/agent/operations/none"); w.Code != http.StatusNotFound || h.asked.ID != "none" {

@@ -30,7 +30,7 @@ type Accounts interface {
 }
 
 // Given are the accounts that are given to agents at run time, and who may have them (dynamic.Service).
-type Given interface {
+type DynamicAccounts interface {
 	Get(name string) (store.DynamicAccount, bool)
 	List() (rows []store.DynamicAccount, complete bool)
 	Agents() []store.Agent
@@ -38,15 +38,15 @@ type Given interface {
 
 // API serves the REST API, and its part of the AdminService.
 type API struct {
-	Database Database
-	Accounts Accounts
-	Given    Given
+	Database        Database
+	Accounts        Accounts
+	DynamicAccounts DynamicAccounts
 	// Dynamic does what is asked for.
 	Dynamic *dynamicapi.Dynamic
 	// Original is an account that Clouddriver itself has, with its credentials; nil: there is none.
-	Original func(ctx context.Context, name string) (*scan.Account, error)
+	GetClouddriverAccount func(ctx context.Context, name string) (*scan.Account, error)
 	// Follows is the origin of an account that is copied from one that Clouddriver has stored.
-	Follows func(ctx context.Context, name string) (origin string, err error)
+	OriginOf func(ctx context.Context, name string) (origin string, err error)
 	// Disconnect ends the sessions of an agent.
 	Disconnect func(ctx context.Context, agent string) (sessions uint32, err error)
 	Audit      *admin.Audit
@@ -66,7 +66,7 @@ func (a *API) Routes() []admin.Route {
 		admin.Writes("POST /armory/accounts/dynamic", a.postAccounts),
 		admin.Writes("PUT /armory/accounts/dynamic", a.putAccount),
 		admin.Writes("PATCH /armory/accounts/dynamic", a.patchAccounts),
-		admin.Reads("GET /agents/kubernetes/accounts/{name}", a.getServed),
+		admin.Reads("GET /agents/kubernetes/accounts/{name}", a.getAccountStatus),
 		admin.Reads("GET /agents/kubernetes/accounts/{name}/namespaces", a.listNamespaces),
 		admin.Reads("GET /armory/agents", a.listAgents),
 		admin.Reads("GET /armory/agents/{agent}", a.getAgent),
@@ -79,15 +79,15 @@ func (a *API) Routes() []admin.Route {
 		admin.Writes("POST /armory/agent/{agent}/disconnect", a.disconnect),
 		admin.Reads("GET /armory/agent/operations", a.listOperations),
 		admin.Reads("GET /armory/agent/operations/{id}", a.getOperation),
-		admin.Writes("POST /armory/agent/operations", notServed),
-		admin.Writes("POST /armory/agent/operationresults", notServed),
-		admin.Writes("POST /armory/agent/operations/database", notServed),
-		admin.Writes("POST /armory/agent/assignments", notServed),
+		admin.Writes("POST /armory/agent/operations", notImplemented),
+		admin.Writes("POST /armory/agent/operationresults", notImplemented),
+		admin.Writes("POST /armory/agent/operations/database", notImplemented),
+		admin.Writes("POST /armory/agent/assignments", notImplemented),
 	}
 }
 
 // notServed answers what the Armory Scale Agent's instances called among themselves.
-func notServed(w http.ResponseWriter, _ *http.Request) {
+func notImplemented(w http.ResponseWriter, _ *http.Request) {
 	respond.Reason(w, http.StatusNotImplemented,
 		"this endpoint was internal to the Armory Scale Agent and is not implemented; Fairlead routes operations and assigns accounts automatically")
 }

@@ -130,7 +130,7 @@ func (m *accountMetrics) collectDynamic(out chan<- prometheus.Metric) {
 	}
 	for source, look := range m.Scan.Health() {
 		out <- prometheus.MustNewConstMetric(scanFailedDesc, prometheus.GaugeValue, oneIf(look.Failed), string(source))
-		out <- prometheus.MustNewConstMetric(scanRefusedDesc, prometheus.GaugeValue, float64(look.Refused),
+		out <- prometheus.MustNewConstMetric(scanRefusedDesc, prometheus.GaugeValue, float64(look.Rejected),
 			string(source))
 	}
 }

@@ -19,10 +19,10 @@ type AccountScanner interface {
 	// This method returns which accounts the plugin must capture. The boolean is false until that is known.
 	Capture() (c scan.Capture, known bool)
 	// This method registers a connected plugin until done is called.
-	Listens() (done func())
+	TrackPlugin() (done func())
 	// This method returns a channel that is closed when the capture settings change and must be sent immediately.
-	Asked() <-chan struct{}
-	Notice(ctx context.Context, name string, fresh bool) (taken bool, reason string, err error)
+	CaptureChanged() <-chan struct{}
+	HandleChange(ctx context.Context, name string, fresh bool) (taken bool, reason string, err error)
 	// This method processes a report and returns the files that are missing from it, by account.
 	Report(report scan.Report) (missing map[string][]string)
 }
@@ -31,7 +31,7 @@ type AccountScanner interface {
 func (s *Server) NoticeAccount(ctx context.Context,
 	r *connect.Request[clouddriverv1.NoticeAccountRequest]) (*connect.Response[clouddriverv1.NoticeAccountResponse],
 	error) {
-	taken, reason, err := s.opts.Scanner.Notice(ctx, r.Msg.GetName(), r.Msg.GetFresh())
+	taken, reason, err := s.opts.Scanner.HandleChange(ctx, r.Msg.GetName(), r.Msg.GetFresh())
 	if err != nil {
 		return nil, connect.NewError(connect.CodeUnavailable, err)
 	}

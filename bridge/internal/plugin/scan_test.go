@@ -30,11 +30,11 @@ func (c *fakeScanner) Report(r scan.Report) map[string][]string {
 	return map[string][]string{"a": {"ca.pem"}}
 }
 
-func (c *fakeScanner) Listens() func() { return func() {} }
+func (c *fakeScanner) TrackPlugin() func() { return func() {} }
 
-func (c *fakeScanner) Asked() <-chan struct{} { return nil }
+func (c *fakeScanner) CaptureChanged() <-chan struct{} { return nil }
 
-func (c *fakeScanner) Notice(_ context.Context, name string, fresh bool) (bool, string, error) {
+func (c *fakeScanner) HandleChange(_ context.Context, name string, fresh bool) (bool, string, error) {
 	if name == "refused" {
 		return false, "kubeconfigFile: is no inline kubeconfig", c.err
 	}

@@ -22,12 +22,12 @@ var errShuttingDown = errors.New("the bridge is shutting down")
 // least every keepAliveInterval.
 func (s *Server) WatchAccounts(ctx context.Context, request *connect.Request[clouddriverv1.WatchAccountsRequest],
 	stream *connect.ServerStream[clouddriverv1.WatchAccountsResponse]) error {
-	defer s.opts.Scanner.Listens()()
+	defer s.opts.Scanner.TrackPlugin()()
 	sentRevision := ""
 	var sentCapture *clouddriverv1.Capture
 	for accountsUnchanged := false; ; {
 		// Get the channels before reading the list, so that no change is missed.
-		changed, captureChanged := s.opts.Accounts.Changed(), s.opts.Scanner.Asked()
+		changed, captureChanged := s.opts.Accounts.Changed(), s.opts.Scanner.CaptureChanged()
 		list := &clouddriverv1.WatchAccountsResponse{Unchanged: true}
 		// With a thousand clusters the list takes megabytes, so do not build it only to find that it is unchanged.
 		if capture := s.captureSettings(); !accountsUnchanged || !request.Msg.GetUnchanged() ||

@@ -16,28 +16,28 @@ import (
 
 // leaveTime bounds how long taking back waits until accounts are out of Clouddriver. Beyond, the accounts leave by
 // themselves, and it is repeated.
-const leaveTime = 90 * time.Second
+const rollbackTimeout = 90 * time.Second
 
 // Back takes accounts back that waves moved: of one wave, and of names that patterns cover, where either is given. What
 // was changed since is left, unless force. It may be repeated.
-func (s *Service) Back(ctx context.Context, who Person, id uint64, patterns []string, force bool) ([]Result, error) {
-	if _, complete := s.o.Dynamic.List(); !complete {
+func (s *Service) Rollback(ctx context.Context, user User, id uint64, patterns []string, force bool) ([]Result, error) {
+	if _, complete := s.opts.Dynamic.List(); !complete {
 		return nil, dynamic.ErrNotLoaded // what is not known would look as if it had gone
 	}
-	list, err := s.o.Store.HeldWaveAccounts(ctx)
+	list, err := s.opts.Store.HeldWaveAccounts(ctx)
 	if err != nil {
 		return nil, err
 	}
 	list = slices.DeleteFunc(list, func(a store.WaveAccount) bool {
 		return id != 0 && a.Wave != id || len(patterns) > 0 && !glob.MatchAny(patterns, a.Account)
 	})
-	rows, err := s.rows(ctx, list)
+	rows, err := s.loadRows(ctx, list)
 	if err != nil {
 		return nil, err
 	}
 	results := make([]Result, len(list))
-	for _, part := range parts(list, rows) {
-		if err := s.backPart(ctx, who, list, part, rows, force, results); err != nil {
+	for _, batch := range rollbackBatches(list, rows) {
+		if err := s.rollbackBatch(ctx, user, list, batch, rows, force, results); err != nil {
 			return nil, err
 		}
 	}
@@ -47,10 +47,10 @@ func (s *Service) Back(ctx context.Context, who Person, id uint64, patterns []st
 // BackAtOnce is how many of its own accounts Clouddriver gets back at a time. It makes credentials for each, one after
 // the other, and until it has them its deploys go to the agents, which keep an account for dynamic.LingerTime. That
 // leaves a second for each.
-const BackAtOnce = int(dynamic.DrainPeriod / time.Second)
+const RollbackBatchSize = int(dynamic.DrainPeriod / time.Second)
 
 // parts are places in a list of accounts that are taken back together, part after part.
-func parts(list []store.WaveAccount, rows map[string]store.DynamicAccount) [][]int {
+func rollbackBatches(list []store.WaveAccount, rows map[string]store.DynamicAccount) [][]int {
 	var others, adopted []int
 	for i, a := range list {
 		if rows[a.Account].Source == scan.SourceAdoption {
@@ -59,51 +59,51 @@ func parts(list []store.WaveAccount, rows map[string]store.DynamicAccount) [][]i
 			others = append(others, i)
 		}
 	}
-	all := slices.Collect(slices.Chunk(adopted, BackAtOnce))
+	batches := slices.Collect(slices.Chunk(adopted, RollbackBatchSize))
 	if len(others) > 0 {
-		all = append(all, others)
+		batches = append(batches, others)
 	}
-	return all
+	return batches
 }
 
 // backPart takes back those accounts of a list that are at some places in it, and says there what became of them.
-func (s *Service) backPart(ctx context.Context, who Person, list []store.WaveAccount, part []int,
+func (s *Service) rollbackBatch(ctx context.Context, user User, list []store.WaveAccount, batch []int,
 	rows map[string]store.DynamicAccount, force bool, results []Result) (err error) {
-	var going []string
-	for _, i := range part {
+	var removing []string
+	for _, i := range batch {
 		a := list[i]
 		results[i].Name = a.Account
-		if !who.May(a.Account) {
+		if !user.CanChange(a.Account) {
 			results[i].Reason = "requires the operator role, or the account-manager role for this account"
 			continue
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		results[i].Reason, err = s.undo(ctx, who, a, rows, force)
+		results[i].Reason, err = s.startRollback(ctx, user, a, rows, force)
 		if err != nil {
 			return err
 		}
 		if results[i].Reason == "" {
-			going = append(going, a.Account)
+			removing = append(removing, a.Account)
 		}
 	}
-	waiting, cancel := context.WithTimeout(ctx, leaveTime)
-	s.o.Dynamic.WaitUntilSettled(waiting, going)
+	waitCtx, cancel := context.WithTimeout(ctx, rollbackTimeout)
+	s.opts.Dynamic.WaitUntilSettled(waitCtx, removing)
 	cancel()
-	var left []store.WaveAccount
-	for _, i := range part {
-		left = append(left, list[i])
+	var batchAccounts []store.WaveAccount
+	for _, i := range batch {
+		batchAccounts = append(batchAccounts, list[i])
 	}
-	now, err := s.rows(ctx, left)
+	current, err := s.loadRows(ctx, batchAccounts)
 	if err != nil {
 		return err
 	}
-	for _, i := range part {
+	for _, i := range batch {
 		if results[i].Reason != "" {
 			continue
 		}
-		if results[i], err = s.settled(ctx, who, list[i], now); err != nil {
+		if results[i], err = s.finishRollback(ctx, user, list[i], current); err != nil {
 			return err
 		}
 	}
@@ -112,12 +112,12 @@ func (s *Service) backPart(ctx context.Context, who Person, list []store.WaveAcc
 
 // rows are the dynamic accounts of waves' accounts as the database has them: another bridge may have changed them a
 // moment ago.
-func (s *Service) rows(ctx context.Context, list []store.WaveAccount) (map[string]store.DynamicAccount, error) {
+func (s *Service) loadRows(ctx context.Context, list []store.WaveAccount) (map[string]store.DynamicAccount, error) {
 	names := make([]string, 0, len(list))
 	for _, a := range list {
 		names = append(names, a.Account)
 	}
-	found, err := s.o.Store.DynamicAccounts(ctx, names)
+	found, err := s.opts.Store.DynamicAccounts(ctx, names)
 	if err != nil {
 		return nil, err
 	}
@@ -129,27 +129,27 @@ func (s *Service) rows(ctx context.Context, list []store.WaveAccount) (map[strin
 }
 
 // undo begins to undo what a wave did with an account, and says why not.
-func (s *Service) undo(ctx context.Context, who Person, a store.WaveAccount, rows map[string]store.DynamicAccount,
-	force bool) (reason string, err error) {
-	row, here := rows[a.Account]
+func (s *Service) startRollback(ctx context.Context, user User, a store.WaveAccount,
+	rows map[string]store.DynamicAccount, force bool) (reason string, err error) {
+	row, exists := rows[a.Account]
 	switch {
-	case !here:
+	case !exists:
 		return "", nil
-	case a.Revision == 0 && a.Intent != intentActivate && !byWave(row):
+	case a.Revision == 0 && a.Intent != intentActivate && !isCreatedByWave(row):
 		return "", nil // the wave never came to it; somebody else made one
 	case row.Source == scan.SourceAdoption:
 		// Its changes are Clouddriver's, a rotated secret for one, and Clouddriver keeps them.
 	case a.Revision != 0 && a.Revision != row.Revision && !force:
 		return fmt.Sprintf("the account was modified after the migration (source: %s); run \"fairlead audit list\" to see who changed it, or pass --force to roll back anyway", row.Source), nil
 	}
-	if err := s.o.Unseal(ctx, who.Name, a.Account); err != nil {
+	if err := s.opts.RestoreKubeconfig(ctx, user.Name, a.Account); err != nil {
 		return "cannot restore the kubeconfig that Clouddriver's stored account references: " + err.Error(), nil //nolint:nilerr // it is this account's result
 	}
 	kind := dynamic.Delete
 	if a.Intent == intentActivate {
 		kind = dynamic.Deactivate
 	}
-	switch _, err = s.o.Dynamic.Transition(ctx, dynamic.ChangeRequest{Actor: who.Name}, a.Account, kind, ""); {
+	switch _, err = s.opts.Dynamic.Transition(ctx, dynamic.ChangeRequest{Actor: user.Name}, a.Account, kind, ""); {
 	case errors.Is(err, dynamic.ErrNotFound):
 		return "", nil
 	case errors.Is(err, dynamic.ErrInvalidState):
@@ -159,58 +159,59 @@ func (s *Service) undo(ctx context.Context, who Person, a store.WaveAccount, row
 }
 
 // settled notes that an account is as it was before its wave, once it is.
-func (s *Service) settled(ctx context.Context, who Person, a store.WaveAccount, rows map[string]store.DynamicAccount) (
+func (s *Service) finishRollback(ctx context.Context, user User, a store.WaveAccount,
+	rows map[string]store.DynamicAccount) (
 	Result, error) {
-	row, here := rows[a.Account]
-	foreign := a.Revision == 0 && a.Intent != intentActivate && !byWave(row)
-	if here && !foreign && (a.Intent != intentActivate || row.State != string(dynamic.Inactive)) {
+	row, exists := rows[a.Account]
+	foreign := a.Revision == 0 && a.Intent != intentActivate && !isCreatedByWave(row)
+	if exists && !foreign && (a.Intent != intentActivate || row.State != string(dynamic.Inactive)) {
 		return Result{Name: a.Account, Reason: "the account is still being removed (" + row.State +
 			"); run the rollback again"}, nil
 	}
 	if a.Prepared {
-		if _, err := s.o.Registry.UnreleaseAccount(ctx, a.Account); err != nil {
+		if _, err := s.opts.Registry.UnreleaseAccount(ctx, a.Account); err != nil {
 			return Result{}, err
 		}
 	}
-	a.Held, a.Prepared, a.Note = false, false, "rolled back by "+who.Name
-	return Result{Name: a.Account, Done: true}, s.o.Store.PutWaveAccount(ctx, a)
+	a.Held, a.Prepared, a.Note = false, false, "rolled back by "+user.Name
+	return Result{Name: a.Account, Done: true}, s.opts.Store.PutWaveAccount(ctx, a)
 }
 
 // Shown is a wave with its accounts as they are now.
-type Shown struct {
+type WaveStatus struct {
 	store.Wave
 
-	Accounts []ShownAccount
+	Accounts []AccountStatus
 }
 
 // ShownAccount is an account of a wave. State, Reason and Place are the dynamic account's; empty: there is none.
-type ShownAccount struct {
+type AccountStatus struct {
 	store.WaveAccount
 
-	State, Reason, Place string
+	State, Reason, Placement string
 }
 
 // List shows waves, the latest first. ids empty: the latest limit ones.
-func (s *Service) List(ctx context.Context, ids []uint64, limit int) ([]Shown, error) {
-	waves, accounts, err := s.o.Store.Waves(ctx, ids, limit)
+func (s *Service) List(ctx context.Context, ids []uint64, limit int) ([]WaveStatus, error) {
+	waves, accounts, err := s.opts.Store.Waves(ctx, ids, limit)
 	if err != nil {
 		return nil, err
 	}
-	var list []Shown
-	rows, err := s.rows(ctx, slices.Concat(slices.Collect(maps.Values(accounts))...))
+	var list []WaveStatus
+	rows, err := s.loadRows(ctx, slices.Concat(slices.Collect(maps.Values(accounts))...))
 	if err != nil {
 		return nil, err
 	}
 	for _, w := range waves {
-		shown := Shown{Wave: w}
+		status := WaveStatus{Wave: w}
 		for _, a := range accounts[w.ID] {
-			one := ShownAccount{WaveAccount: a}
-			if row, here := rows[a.Account]; here && a.Held {
-				one.State, one.Reason, one.Place = row.State, row.Reason, row.Placement
+			account := AccountStatus{WaveAccount: a}
+			if row, exists := rows[a.Account]; exists && a.Held {
+				account.State, account.Reason, account.Placement = row.State, row.Reason, row.Placement
 			}
-			shown.Accounts = append(shown.Accounts, one)
+			status.Accounts = append(status.Accounts, account)
 		}
-		list = append(list, shown)
+		list = append(list, status)
 	}
 	return list, nil
 }

@@ -20,7 +20,7 @@ func TestClouddriverGetsItsOwnAccountsBackAFewAtATime(t *testing.T) {
 		}
 	}
 	seen := map[int]bool{}
-	for _, part := range parts(list, rows) {
+	for _, part := range rollbackBatches(list, rows) {
 		adopted := 0
 		for _, i := range part {
 			seen[i] = true

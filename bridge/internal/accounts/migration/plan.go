@@ -24,7 +24,7 @@ const (
 	// Ready: the wave moves it.
 	Ready Verdict = "ready"
 	// Here: there is nothing to do, it was moved or has always been here.
-	Here Verdict = "here"
+	NoChange Verdict = "here"
 	// Blocked: something has to be done first.
 	Blocked Verdict = "blocked"
 )
@@ -65,49 +65,49 @@ type Scope struct {
 	Zones map[string]string
 	// OldPluginOff: it is off, although its tables were written within the last ten minutes. Prepare: it may be on,
 	// and caching waits until Finish.
-	OldPluginOff, Prepare bool
+	ArmoryPluginOff, Prepare bool
 	// Clouddriver: the accounts that it has by itself are moved, and not those of the Armory Scale Agent.
-	Clouddriver bool
+	FromClouddriver bool
 	// Maximum bounds how many one call moves; 0: all.
-	Maximum int
+	MaxAccounts int
 }
 
 // OfClouddriver is the first of the patterns of a wave that moves Clouddriver's own accounts.
-const OfClouddriver = "of Clouddriver"
+const ClouddriverMarker = "of Clouddriver"
 
 // label is by what a wave is found again: the same patterns may be asked of both products.
-func (s Scope) label() []string {
-	if s.Clouddriver {
-		return append([]string{OfClouddriver}, s.Patterns...)
+func (s Scope) waveKey() []string {
+	if s.FromClouddriver {
+		return append([]string{ClouddriverMarker}, s.Patterns...)
 	}
 	return s.Patterns
 }
 
 // Existing is a dynamic account that is here already, with its kubeconfig.
-type Existing struct {
+type ExistingAccount struct {
 	Row        store.DynamicAccount
 	Kubeconfig []byte
 }
 
 // Facts is everything that a plan follows from.
 type Facts struct {
-	Scope Scope
-	Old   []store.ArmoryAccount
+	Scope          Scope
+	ArmoryAccounts []store.ArmoryAccount
 	// Running are tables that the Armory Scale Agent's plugin has just written.
-	Running []string
+	ActiveArmoryTables []string
 	// Dynamic are the dynamic accounts of that name; Names all accounts that are known here, agents' own among them,
 	// whose agents are Own.
-	Dynamic map[string]Existing
-	Own     map[string]string
-	Names   []string
+	Dynamic        map[string]ExistingAccount
+	StaticAccounts map[string]string
+	Names          []string
 	// Groups are the names of all groups.
 	Groups []string
 	// Cached have rows in Clouddriver's cache.
 	Cached []string
 	// Released were handed back to Clouddriver.
-	Released map[string]bool
-	Held     map[string]store.WaveAccount
-	Agents   []store.Agent
+	Released    map[string]bool
+	WaveRecords map[string]store.WaveAccount
+	Agents      []store.Agent
 	// Servers that kubeconfigs may name.
 	Servers []string
 }
@@ -118,9 +118,9 @@ type Step struct {
 	// Source is where it was found: kubesvc_accounts, or a file.
 	Source string
 	// Now and Becomes are in words.
-	Now, Becomes string
-	Zone         string
-	Verdict      Verdict
+	Current, Target string
+	Zone            string
+	Verdict         Verdict
 	// Problem and Fix say why it is blocked, and what to do.
 	Problem, Fix string
 	Notes        []string
@@ -132,8 +132,8 @@ type Step struct {
 	origin     string
 }
 
-func (s Step) blocked(problem, fix string) Step {
-	s.Verdict, s.Problem, s.Fix, s.Becomes = Blocked, problem, fix, ""
+func (s Step) block(problem, fix string) Step {
+	s.Verdict, s.Problem, s.Fix, s.Target = Blocked, problem, fix, ""
 	return s
 }
 
@@ -144,10 +144,10 @@ func Plan(f Facts) []Step {
 		entries[e.Name] = e
 	}
 	names := map[string]bool{}
-	old := map[string]store.ArmoryAccount{}
-	for _, o := range f.Old {
-		old[o.Name] = o
-		if !f.Scope.Clouddriver {
+	armoryAccounts := map[string]store.ArmoryAccount{}
+	for _, o := range f.ArmoryAccounts {
+		armoryAccounts[o.Name] = o
+		if !f.Scope.FromClouddriver {
 			names[o.Name] = true
 		}
 	}
@@ -156,9 +156,10 @@ func Plan(f Facts) []Step {
 	}
 	// Those that were prepared are to be finished, whatever has become of what they came from. Whoever prepares
 	// again is told of those that the Armory Scale Agent has no more.
-	for name, held := range f.Held {
-		e, here := f.Dynamic[name]
-		if here && !f.Scope.Clouddriver && (held.Prepared || f.Scope.Prepare && e.Row.Source == sourceMigration) {
+	for name, record := range f.WaveRecords {
+		e, exists := f.Dynamic[name]
+		if exists && !f.Scope.FromClouddriver && (record.Prepared || f.Scope.Prepare &&
+			e.Row.Source == sourceMigration) {
 			names[name] = true
 		}
 	}
@@ -174,232 +175,233 @@ func Plan(f Facts) []Step {
 		if !glob.MatchAny(f.Scope.Patterns, name) {
 			continue
 		}
-		o, inTable := old[name]
+		o, inTable := armoryAccounts[name]
 		e, inFile := entries[name]
-		s := f.begin(name, o, inTable, e, inFile)
+		s := f.newStep(name, o, inTable, e, inFile)
 		if others := slices.DeleteFunc(slices.Clone(folded[store.FoldName(name)]), func(other string) bool {
 			return other == name
 		}); len(others) > 0 {
 			slices.Sort(others)
 			steps = append(steps,
-				s.blocked(fmt.Sprintf(
+				s.block(fmt.Sprintf(
 					"the name differs only in case from account %q, and Clouddriver's tables are case-insensitive",
 					others[0]), "rename one of the two accounts first"))
 			continue
 		}
-		steps = append(steps, f.step(s, o, inTable, e))
+		steps = append(steps, f.planAccount(s, o, inTable, e))
 	}
 	return steps
 }
 
 // begin says where an account is.
-func (f Facts) begin(name string, old store.ArmoryAccount, inTable bool, e Entry, inFile bool) Step {
+func (f Facts) newStep(name string, armoryAccount store.ArmoryAccount, inTable bool, e Entry, inFile bool) Step {
 	s := Step{Name: name, Source: "kubesvc_accounts", Verdict: Ready}
-	var now []string
+	var current []string
 	switch {
 	case inTable:
-		now = append(now, definitions.Describe(old))
-		if old.SchemaMismatch != "" {
-			s.Notes = append(s.Notes, "kubesvc_accounts "+old.SchemaMismatch)
+		current = append(current, definitions.Describe(armoryAccount))
+		if armoryAccount.SchemaMismatch != "" {
+			s.Notes = append(s.Notes, "kubesvc_accounts "+armoryAccount.SchemaMismatch)
 		}
 	case inFile:
 		s.Source = e.File
-		now = append(now, "in "+e.File)
+		current = append(current, "in "+e.File)
 	default:
-		s.Source = fmt.Sprintf("wave %d", f.Held[name].Wave)
+		s.Source = fmt.Sprintf("wave %d", f.WaveRecords[name].Wave)
 	}
 	if slices.Contains(f.Scope.Configured, name) {
-		now = append(now, "in Clouddriver's configuration")
+		current = append(current, "in Clouddriver's configuration")
 		s.Notes = append(s.Notes,
 			"Clouddriver's own definition of the account is inactive while an agent serves the account, and is reactivated by a rollback; keep it until the migration is final")
 	} else if slices.Contains(f.Cached, name) && !slices.Contains(f.Names, name) {
-		now = append(now, "polled by Clouddriver")
+		current = append(current, "polled by Clouddriver")
 	}
-	s.Now = strings.Join(now, "; ")
+	s.Current = strings.Join(current, "; ")
 	return s
 }
 
 // step decides. old is only there where inTable says so.
-func (f Facts) step(s Step, old store.ArmoryAccount, inTable bool, e Entry) Step {
+func (f Facts) planAccount(s Step, armoryAccount store.ArmoryAccount, inTable bool, e Entry) Step {
 	if problem := accounts.CheckName(s.Name); problem != "" {
-		return s.blocked(problem,
+		return s.block(problem,
 			"add the account under a different name with \"fairlead account add\", and update references to it")
 	}
-	_, here := f.Dynamic[s.Name]
-	if held, is := f.Held[s.Name]; is && held.Revision != 0 && here { // it may have been deleted since
-		return f.moved(s, held, f.drift(held, old, inTable, e))
+	_, exists := f.Dynamic[s.Name]
+	if record, ok := f.WaveRecords[s.Name]; ok && record.Revision != 0 && exists { // it may have been deleted since
+		return f.planMigrated(s, record, f.describeDrift(record, armoryAccount, inTable, e))
 	}
-	if agent, is := f.Own[s.Name]; is {
-		s.Verdict, s.Becomes = Here, fmt.Sprintf("defined in the configuration of agent %s", agent)
+	if agent, ok := f.StaticAccounts[s.Name]; ok {
+		s.Verdict, s.Target = NoChange, fmt.Sprintf("defined in the configuration of agent %s", agent)
 		return s
 	}
-	if i := slices.IndexFunc(f.Groups, func(g string) bool { return strings.EqualFold(g, s.Name) }); i >= 0 && !here {
-		return s.blocked(fmt.Sprintf("the name is already used by group %q", f.Groups[i]),
+	if i := slices.IndexFunc(f.Groups, func(g string) bool { return strings.EqualFold(g, s.Name) }); i >= 0 && !exists {
+		return s.block(fmt.Sprintf("the name is already used by group %q", f.Groups[i]),
 			"rename the account or the group")
 	}
 	s.origin = e.Origin
 	switch {
-	case f.Scope.Clouddriver && inTable:
-		return s.blocked("the Armory Scale Agent also has this account, and its definition takes precedence over Clouddriver's",
+	case f.Scope.FromClouddriver && inTable:
+		return s.block("the Armory Scale Agent also has this account, and its definition takes precedence over Clouddriver's",
 			"run fairlead migrate armory --plan --accounts "+shell.Word(s.Name))
 	case f.Released[s.Name]:
-		return s.blocked("the account was released to the built-in Kubernetes provider",
+		return s.block("the account was released to the built-in Kubernetes provider",
 			"run fairlead account resume "+shell.Word(s.Name))
-	case inTable && definitions.IsDeleting(old.Status):
-		return s.blocked("the Armory Scale Agent is deleting the account ("+old.Status+")",
+	case inTable && definitions.IsDeleting(armoryAccount.Status):
+		return s.block("the Armory Scale Agent is deleting the account ("+armoryAccount.Status+")",
 			"to keep the account, add it with \"fairlead account add\"; otherwise no action is needed")
 	case e.Problem != "":
-		return s.blocked(e.Problem,
+		return s.block(e.Problem,
 			cmp.Or(e.Fix, "correct the file, or omit --inline and migrate the account together with its agent"))
-	case e.Definition == "" && (!inTable || !old.Dynamic):
-		return s.blocked("the account is defined in an Armory agent's configuration, and no Fairlead agent serves it yet",
+	case e.Definition == "" && (!inTable || !armoryAccount.Dynamic):
+		return s.block("the account is defined in an Armory agent's configuration, and no Fairlead agent serves it yet",
 			fmt.Sprintf("redeploy that agent with the Fairlead image, its existing armory-agent.yml, and an enrollment token (fairlead token create --accounts %s), or pass --agent-config FILE --inline to assign the account to other agents", shell.Word(s.Name)))
 	}
-	return f.give(s, old, e)
+	return f.planAssignment(s, armoryAccount, e)
 }
 
 // give has an account be given to agents, if it can be.
-func (f Facts) give(s Step, old store.ArmoryAccount, e Entry) Step {
+func (f Facts) planAssignment(s Step, armoryAccount store.ArmoryAccount, e Entry) Step {
 	var notes []string
 	var err error
 	if e.Definition != "" {
-		s.definition, err = f.parse(e)
-		s.Zone = cmp.Or(e.Zone, old.Zone)
+		s.definition, err = f.parseEntry(e)
+		s.Zone = cmp.Or(e.Zone, armoryAccount.Zone)
 	} else {
-		s.definition, notes, err = definitions.Parse(old, f.Scope.Kubeconfigs[s.Name], f.Servers)
-		s.Zone = old.Zone
+		s.definition, notes, err = definitions.Parse(armoryAccount, f.Scope.Kubeconfigs[s.Name], f.Servers)
+		s.Zone = armoryAccount.Zone
 	}
 	s.Notes = append(s.Notes, notes...)
-	if here, is := f.Dynamic[s.Name]; is && err != nil {
-		s.Verdict, s.Becomes = Here, "already a dynamic account ("+here.Row.State+")" // somebody did what is said below
+	if existing, ok := f.Dynamic[s.Name]; ok && err != nil {
+		// somebody did what is said below
+		s.Verdict, s.Target = NoChange, "already a dynamic account ("+existing.Row.State+")"
 		return s
 	}
 	if err != nil {
-		return f.unreadable(s, err, e.Definition == "" && mendable(old, f.Servers))
+		return f.blockInvalidDefinition(s, err, e.Definition == "" && lacksOnlyKubeconfig(armoryAccount, f.Servers))
 	}
-	if other, is := f.Scope.Zones[s.Zone]; is && s.Zone != "" {
-		s.Zone = other
+	if renamed, ok := f.Scope.Zones[s.Zone]; ok && s.Zone != "" {
+		s.Zone = renamed
 	}
 	s.definition.Zone = s.Zone
-	s.intent, s.Becomes = intentCreate, "dynamic, any zone"
+	s.intent, s.Target = intentCreate, "dynamic, any zone"
 	if s.Zone != "" {
-		s.Becomes = "dynamic, zone " + s.Zone
+		s.Target = "dynamic, zone " + s.Zone
 	}
-	if definitions.IsInactive(old.Status) {
+	if definitions.IsInactive(armoryAccount.Status) {
 		s.intent = intentStore
-		s.Becomes += ", stays INACTIVE"
+		s.Target += ", stays INACTIVE"
 	}
-	if s = f.exists(s); s.Verdict != Ready {
+	if s = f.planExisting(s); s.Verdict != Ready {
 		return s
 	}
 	if s.intent == intentStore {
 		return s
 	}
-	if none := dynamic.CheckPlacement(s.Name, s.Zone, f.Agents); none != "" {
+	if reason := dynamic.CheckPlacement(s.Name, s.Zone, f.Agents); reason != "" {
 		fix := "connect an agent, then try again"
 		if s.Zone != "" && dynamic.CheckPlacement(s.Name, "", f.Agents) == "" {
 			fix = fmt.Sprintf("set zoneId: %s in the agent configuration, or rename the zone with --zone %[1]s=NEW (--zone %[1]s= allows any zone)", s.Zone)
 		}
-		return s.blocked(none, fix)
+		return s.block(reason, fix)
 	}
 	if f.Scope.Prepare {
-		s.Becomes += ", caching deferred"
+		s.Target += ", caching deferred"
 		return s
 	}
-	return f.alone(s)
+	return f.blockIfArmoryActive(s)
 }
 
 // mendable tells whether an account lacks nothing but a kubeconfig that can be taken.
-func mendable(old store.ArmoryAccount, servers []string) bool {
-	_, _, err := definitions.Parse(old, store.KubeconfigPlaceholder(old.Name), servers)
+func lacksOnlyKubeconfig(armoryAccount store.ArmoryAccount, servers []string) bool {
+	_, _, err := definitions.Parse(armoryAccount, store.KubeconfigPlaceholder(armoryAccount.Name), servers)
 	return err == nil
 }
 
 // unreadable blocks an account whose definition cannot be taken. Where another kubeconfig is enough it does not advise
 // to add the account by hand, which would lose its permissions.
-func (f Facts) unreadable(s Step, err error, kubeconfigHelps bool) Step {
+func (f Facts) blockInvalidDefinition(s Step, err error, kubeconfigHelps bool) Step {
 	if !kubeconfigHelps {
-		other := "migrate the agent together with its configuration"
-		if f.Scope.Clouddriver {
-			other = "define the account in an agent configuration"
+		alternative := "migrate the agent together with its configuration"
+		if f.Scope.FromClouddriver {
+			alternative = "define the account in an agent configuration"
 		}
-		return s.blocked(err.Error(), "run \"fairlead account add "+shell.Word(s.Name)+
-			" --kubeconfig FILE\" with a kubeconfig that contains a token or a certificate, or "+other)
+		return s.block(err.Error(), "run \"fairlead account add "+shell.Word(s.Name)+
+			" --kubeconfig FILE\" with a kubeconfig that contains a token or a certificate, or "+alternative)
 	}
-	what := "a kubeconfig that contains a token or a certificate"
-	if elsewhere, is := errors.AsType[*definitions.KubeconfigReferenceError](err); is {
-		what = "that kubeconfig"
-		if s.Secret = elsewhere.Secret(); s.Secret != nil {
-			what = fmt.Sprintf("key %s of Secret %s", s.Secret.Key, s.Secret.Name)
+	needed := "a kubeconfig that contains a token or a certificate"
+	if refErr, ok := errors.AsType[*definitions.KubeconfigReferenceError](err); ok {
+		needed = "that kubeconfig"
+		if s.Secret = refErr.Secret(); s.Secret != nil {
+			needed = fmt.Sprintf("key %s of Secret %s", s.Secret.Key, s.Secret.Name)
 		}
 	}
-	return s.blocked(err.Error(), fmt.Sprintf("save %s as DIR/%s and pass --kubeconfigs DIR", what, s.Name))
+	return s.block(err.Error(), fmt.Sprintf("save %s as DIR/%s and pass --kubeconfigs DIR", needed, s.Name))
 }
 
 // parse reads the definition of an entry. Clouddriver's may have keys that only other releases of it know.
-func (f Facts) parse(e Entry) (dynamic.Definition, error) {
-	if f.Scope.Clouddriver {
+func (f Facts) parseEntry(e Entry) (dynamic.Definition, error) {
+	if f.Scope.FromClouddriver {
 		return dynamic.ParseStored([]byte(e.Definition), f.Servers)
 	}
 	return dynamic.Parse([]byte(e.Definition), f.Servers)
 }
 
 // alone blocks what would be cached twice.
-func (f Facts) alone(s Step) Step {
-	if len(f.Running) == 0 || f.Scope.OldPluginOff || f.Scope.Clouddriver {
+func (f Facts) blockIfArmoryActive(s Step) Step {
+	if len(f.ActiveArmoryTables) == 0 || f.Scope.ArmoryPluginOff || f.Scope.FromClouddriver {
 		return s
 	}
-	return s.blocked("the Armory Scale Agent plugin is still running (it wrote to "+strings.Join(f.Running, ", ")+
+	return s.block("the Armory Scale Agent plugin is still running (it wrote to "+strings.Join(f.ActiveArmoryTables, ", ")+
 		" in the last 10 minutes), so every resource would appear twice",
 		"pass --prepare to migrate now and defer caching, or disable the Armory plugin (see docs/migrate-from-armory.md); if you just disabled it, pass --old-plugin-off")
 }
 
 // moved is an account that a wave has. After the switch of the plugins, what is here counts, and drift is only told.
-func (f Facts) moved(s Step, held store.WaveAccount, drift string) Step {
+func (f Facts) planMigrated(s Step, record store.WaveAccount, drift string) Step {
 	if drift != "" && f.Scope.Prepare {
-		return s.blocked(fmt.Sprintf("migrated in wave %d, but %s", held.Wave, drift),
+		return s.block(fmt.Sprintf("migrated in wave %d, but %s", record.Wave, drift),
 			"run \"fairlead migrate armory --rollback --accounts "+shell.Word(s.Name)+" --yes\", then prepare again")
 	}
 	if drift != "" {
 		s.Notes = append(s.Notes, drift+"; Fairlead keeps the account as it was migrated")
 	}
-	s.Verdict, s.Becomes = Here, fmt.Sprintf("migrated in wave %d", held.Wave)
+	s.Verdict, s.Target = NoChange, fmt.Sprintf("migrated in wave %d", record.Wave)
 	switch {
-	case held.Prepared && f.Scope.Prepare:
-		s.Becomes += ", prepared"
-	case held.Prepared:
+	case record.Prepared && f.Scope.Prepare:
+		s.Target += ", prepared"
+	case record.Prepared:
 		s.Verdict, s.intent = Ready, intentFinish
-		s.Becomes += "; caching will start"
-		return f.alone(s)
+		s.Target += "; caching will start"
+		return f.blockIfArmoryActive(s)
 	}
 	return s
 }
 
 // exists compares with a dynamic account of that name that is here already.
-func (f Facts) exists(s Step) Step {
-	here, is := f.Dynamic[s.Name]
-	if !is {
+func (f Facts) planExisting(s Step) Step {
+	existing, ok := f.Dynamic[s.Name]
+	if !ok {
 		return s
 	}
-	if held, was := f.Held[s.Name]; was && held.Revision == 0 && held.Intent != intentActivate &&
-		byWave(here.Row) {
+	if record, inWave := f.WaveRecords[s.Name]; inWave && record.Revision == 0 && record.Intent != intentActivate &&
+		isCreatedByWave(existing.Row) {
 		return s // a wave that was interrupted made it
 	}
-	if here.Row.Definition != s.definition.JSON || string(here.Kubeconfig) != string(s.definition.Kubeconfig) {
-		return s.blocked(fmt.Sprintf("a dynamic account with this name already exists with a different definition (source: %s, state: %s)",
-			here.Row.Source, here.Row.State),
+	if existing.Row.Definition != s.definition.JSON || string(existing.Kubeconfig) != string(s.definition.Kubeconfig) {
+		return s.block(fmt.Sprintf("a dynamic account with this name already exists with a different definition (source: %s, state: %s)",
+			existing.Row.Source, existing.Row.State),
 			"if the existing account is correct, no action is needed; otherwise run \"fairlead account remove "+shell.Word(s.Name)+
 				" --yes\", then try again")
 	}
-	if here.Row.State == string(dynamic.Inactive) && s.intent == intentCreate {
-		s.intent, s.Becomes = intentActivate, "existing dynamic account, activated"
+	if existing.Row.State == string(dynamic.Inactive) && s.intent == intentCreate {
+		s.intent, s.Target = intentActivate, "existing dynamic account, activated"
 		return s
 	}
-	if !dynamic.State(here.Row.State).IsSettled() && here.Row.State != string(dynamic.Activating) &&
-		here.Row.State != string(dynamic.ToMigrate) || here.Row.State == string(dynamic.DeleteFailed) {
-		return s.blocked("a dynamic account with this name is being deactivated or removed ("+here.Row.State+")",
+	if !dynamic.State(existing.Row.State).IsSettled() && existing.Row.State != string(dynamic.Activating) &&
+		existing.Row.State != string(dynamic.ToMigrate) || existing.Row.State == string(dynamic.DeleteFailed) {
+		return s.block("a dynamic account with this name is being deactivated or removed ("+existing.Row.State+")",
 			"wait for that to finish, then try again")
 	}
-	s.Verdict, s.Becomes, s.intent = Here, "already a dynamic account ("+here.Row.State+")", ""
+	s.Verdict, s.Target, s.intent = NoChange, "already a dynamic account ("+existing.Row.State+")", ""
 	return s
 }

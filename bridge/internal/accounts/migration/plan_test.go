@@ -44,9 +44,9 @@ func old(name string, change ...func(*store.ArmoryAccount)) store.ArmoryAccount 
 
 // world is one in which account "a" of the Armory Scale Agent is ready.
 func world(change ...func(*Facts)) Facts {
-	f := Facts{Scope: Scope{Patterns: []string{"*"}}, Old: []store.ArmoryAccount{old("a")},
-		Dynamic: map[string]Existing{}, Own: map[string]string{}, Released: map[string]bool{},
-		Held: map[string]store.WaveAccount{},
+	f := Facts{Scope: Scope{Patterns: []string{"*"}}, ArmoryAccounts: []store.ArmoryAccount{old("a")},
+		Dynamic: map[string]ExistingAccount{}, StaticAccounts: map[string]string{}, Released: map[string]bool{},
+		WaveRecords: map[string]store.WaveAccount{},
 		Agents: []store.Agent{{Session: "s", Agent: "new", Zone: "eu", Placement: "zone eu",
 			Patterns: []string{"*"}}}}
 	for _, c := range change {
@@ -56,17 +56,17 @@ func world(change ...func(*Facts)) Facts {
 }
 
 func withOld(change func(*store.ArmoryAccount)) func(*Facts) {
-	return func(f *Facts) { change(&f.Old[0]) }
+	return func(f *Facts) { change(&f.ArmoryAccounts[0]) }
 }
 
 // here is the dynamic account that a wave would make, or another one.
-func here(state, source string, change func(*Existing)) func(*Facts) {
+func here(state, source string, change func(*ExistingAccount)) func(*Facts) {
 	return func(f *Facts) {
-		d, _, err := definitions.Parse(f.Old[0], "", nil)
+		d, _, err := definitions.Parse(f.ArmoryAccounts[0], "", nil)
 		if err != nil {
 			panic(err)
 		}
-		e := Existing{Row: store.DynamicAccount{Name: "a", State: state, Source: source, Definition: d.JSON,
+		e := ExistingAccount{Row: store.DynamicAccount{Name: "a", State: state, Source: source, Definition: d.JSON,
 			Revision: 7},
 			Kubeconfig: d.Kubeconfig}
 		if change != nil {
@@ -78,9 +78,9 @@ func here(state, source string, change func(*Existing)) func(*Facts) {
 }
 
 func TestWhatBecomesOfAnAccount(t *testing.T) {
-	running := func(f *Facts) { f.Running = []string{"kubesvc_cache"} }
+	running := func(f *Facts) { f.ActiveArmoryTables = []string{"kubesvc_cache"} }
 	again := func(f *Facts) {
-		f.Scope.Prepare, f.Held["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7}
+		f.Scope.Prepare, f.WaveRecords["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7}
 	}
 	rotated := withOld(func(o *store.ArmoryAccount) { o.Definition = definition(kubeconfig(`"token":"new"`), "") })
 	encoded := func(user string) string { return quoted(base64.StdEncoding.EncodeToString([]byte(kubeconfig(user)))) }
@@ -201,13 +201,13 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 		})), Blocked, "", "agent configuration|no Fairlead agent serves it yet|redeploy that agent"},
 		{"an agent's own whose agent has moved", world(withOld(func(o *store.ArmoryAccount) {
 			o.Dynamic = false
-		}), func(f *Facts) { f.Own["a"] = "new" }), Here, "", "in the configuration of agent new"},
+		}), func(f *Facts) { f.StaticAccounts["a"] = "new" }), NoChange, "", "in the configuration of agent new"},
 		{"dynamic there, and in a file of one of our agents", world(func(f *Facts) {
-			f.Own["a"] = "new"
-		}), Here, "", "in the configuration of agent new"},
+			f.StaticAccounts["a"] = "new"
+		}), NoChange, "", "in the configuration of agent new"},
 		{"the plugin runs", world(running), Blocked, "", "kubesvc_cache|--prepare"},
 		{"the plugin has just been switched off", world(running, func(f *Facts) {
-			f.Scope.OldPluginOff = true
+			f.Scope.ArmoryPluginOff = true
 		}), Ready, intentCreate, ""},
 		{"prepared while the plugin runs", world(running, func(f *Facts) {
 			f.Scope.Prepare = true
@@ -228,53 +228,53 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 		{"handed back", world(func(f *Facts) {
 			f.Released["a"] = true
 		}), Blocked, "", "was released|fairlead account resume a"},
-		{"here already", world(here("ACTIVE", "api", nil)), Here, "", "already a dynamic account (ACTIVE)"},
+		{"here already", world(here("ACTIVE", "api", nil)), NoChange, "", "already a dynamic account (ACTIVE)"},
 		{"here, and given to nobody", world(here("INACTIVE", "api", nil)), Ready, intentActivate, "activated"},
 		{"stored here as it is there", world(withOld(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
-		}), here("INACTIVE", "api", nil)), Here, "", ""},
-		{"here with another kubeconfig", world(here("ACTIVE", "api", func(e *Existing) {
+		}), here("INACTIVE", "api", nil)), NoChange, "", ""},
+		{"here with another kubeconfig", world(here("ACTIVE", "api", func(e *ExistingAccount) {
 			e.Kubeconfig = []byte("other")
 		})), Blocked, "", "different definition|fairlead account remove a --yes"},
-		{"here with other settings", world(here("ACTIVE", "scan", func(e *Existing) {
+		{"here with other settings", world(here("ACTIVE", "scan", func(e *ExistingAccount) {
 			e.Row.Definition = `{"namespaces":["x"]}`
 		})), Blocked, "", "source: scan, state: ACTIVE"},
 		{"on its way out", world(here("DELETING", "migration", nil)), Blocked, "", "wait for that to finish"},
 		{"a wave has it", world(here("ACTIVE", "migration", nil), func(f *Facts) {
-			f.Held["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7}
-		}), Here, "", "migrated in wave 3"},
+			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7}
+		}), NoChange, "", "migrated in wave 3"},
 		{"a wave that was interrupted has made it", world(here("ACTIVE", "migration", nil), func(f *Facts) {
-			f.Held["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
+			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
 		}), Ready, intentCreate, ""},
 		{"a wave that was interrupted, and somebody else made it", world(here("ACTIVE", "api", nil), func(f *Facts) {
-			f.Held["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
-		}), Here, "", ""},
+			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
+		}), NoChange, "", ""},
 		{"prepared, and the plugin runs", world(running, here("ACTIVE", "migration", nil), func(f *Facts) {
-			f.Held["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
+			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
 		}), Blocked, "", "is still running"},
 		{"prepared, and the plugin is off", world(here("ACTIVE", "migration", nil), func(f *Facts) {
-			f.Held["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
+			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
 		}), Ready, intentFinish, "caching will start"},
 		{"prepared again", world(here("ACTIVE", "migration", nil), func(f *Facts) {
-			f.Scope.Prepare, f.Held["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate,
+			f.Scope.Prepare, f.WaveRecords["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate,
 				Revision: 7, Prepared: true}
-		}), Here, "", "prepared"},
+		}), NoChange, "", "prepared"},
 		{"prepared again, with another kubeconfig there", world(here("ACTIVE", "migration", nil), again, rotated),
 			Blocked, "", "kubeconfig has changed|--rollback --accounts a --yes"},
-		{"prepared again, and changed here", world(here("ACTIVE", "migration", func(e *Existing) {
+		{"prepared again, and changed here", world(here("ACTIVE", "migration", func(e *ExistingAccount) {
 			e.Row.Revision++
-		}), again, rotated), Here, "", ""},
+		}), again, rotated), NoChange, "", ""},
 		{"changed there, after the switch", world(here("ACTIVE", "migration", nil), again, rotated, func(f *Facts) {
 			f.Scope.Prepare = false
-		}), Here, "", "migrated in wave 3"},
+		}), NoChange, "", "migrated in wave 3"},
 		{"prepared again, and deleted there", world(here("ACTIVE", "migration", nil), again, func(f *Facts) {
-			f.Old = nil
+			f.ArmoryAccounts = nil
 		}), Blocked, "", "is not in kubesvc_accounts"},
 		{"in a file alone", world(func(f *Facts) {
-			f.Old, f.Scope.Entries = nil, []Entry{{File: "armory-agent.yml", Name: "a"}}
+			f.ArmoryAccounts, f.Scope.Entries = nil, []Entry{{File: "armory-agent.yml", Name: "a"}}
 		}), Blocked, "", "in armory-agent.yml|redeploy that agent"},
 		{"in a file, with its kubeconfig", world(func(f *Facts) {
-			f.Old, f.Scope.Entries = nil,
+			f.ArmoryAccounts, f.Scope.Entries = nil,
 				[]Entry{{File: "armory-agent.yml", Name: "a", Zone: "eu",
 					Definition: `{"name":"a","kubeconfigContents":` + quoted(kubeconfig("")) + `}`}}
 		}), Ready, intentCreate, "dynamic, zone eu"},
@@ -285,7 +285,7 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 				Definition: `{"name":"a","kubeconfigContents":` + quoted(kubeconfig("")) + `}`}}
 		}), Ready, intentCreate, "dynamic, zone eu"},
 		{"in a file whose kubeconfig is not there", world(func(f *Facts) {
-			f.Old, f.Scope.Entries = nil,
+			f.ArmoryAccounts, f.Scope.Entries = nil,
 				[]Entry{{File: "armory-agent.yml", Name: "a", Problem: "kubeconfigFile: no such file"}}
 		}), Blocked, "", "no such file|--inline"},
 	} {
@@ -298,7 +298,7 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 			if s.Verdict != c.verdict || s.intent != c.intent && c.verdict == Ready {
 				t.Errorf("%s %q, want %s %q: %+v", s.Verdict, s.intent, c.verdict, c.intent, s)
 			}
-			all := strings.Join([]string{s.Now, s.Becomes, s.Problem, s.Fix}, "|")
+			all := strings.Join([]string{s.Current, s.Target, s.Problem, s.Fix}, "|")
 			for _, part := range strings.Split(c.says, "|") {
 				if !strings.Contains(all, part) {
 					t.Errorf("no %q in %s", part, all)
@@ -307,7 +307,7 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 			if strings.Contains(all, "s3cret") {
 				t.Errorf("quotes a secret: %s", all)
 			}
-			if s.Verdict == Blocked && (s.Problem == "" || s.Fix == "" || s.Becomes != "") {
+			if s.Verdict == Blocked && (s.Problem == "" || s.Fix == "" || s.Target != "") {
 				t.Errorf("blocked without why, or what to do: %+v", s)
 			}
 			if s.Verdict == Ready && s.intent != intentFinish &&
@@ -328,7 +328,7 @@ func quoted(s string) string {
 
 func TestOnlyWhatPatternsCoverIsPlannedInTheOrderOfNames(t *testing.T) {
 	f := world(func(f *Facts) {
-		f.Old = []store.ArmoryAccount{old("team-b-1"), old("team-a-2"), old("team-a-1"), old("other")}
+		f.ArmoryAccounts = []store.ArmoryAccount{old("team-b-1"), old("team-a-2"), old("team-a-1"), old("other")}
 		f.Scope.Patterns = []string{"team-a-*", "team-b-1"}
 		f.Scope.Entries = []Entry{{File: "f", Name: "team-a-0"}, {File: "f", Name: "elsewhere"}}
 	})

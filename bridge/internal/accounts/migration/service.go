@@ -22,7 +22,7 @@ import (
 const sourceMigration = "migration"
 
 // byWave tells whether a wave made a dynamic account.
-func byWave(row store.DynamicAccount) bool {
+func isCreatedByWave(row store.DynamicAccount) bool {
 	return row.Source == sourceMigration || row.Source == scan.SourceAdoption
 }
 
@@ -45,31 +45,31 @@ type Options struct {
 	ApplicationsTable string
 	// Follows is the origin (store.Dynamic) of an account that Clouddriver has stored as well, where a scan looks for
 	// it; "": it follows nothing.
-	Follows func(ctx context.Context, account string) (origin string, err error)
+	OriginOf func(ctx context.Context, account string) (origin string, err error)
 	// Groups returns the names of all groups. It may be nil.
 	Groups func() []string
 	// Survey lists the accounts that Clouddriver has by itself.
-	Survey func(ctx context.Context) ([]*scan.Account, error)
+	ListClouddriverAccounts func(ctx context.Context) ([]*scan.Account, error)
 	// Called tells whether a Clouddriver's plugin calls this bridge, as it does only where the Armory Scale Agent's is
 	// off.
-	Called func() bool
+	IsPluginActive func() bool
 	// Unseal puts a kubeconfig back into Clouddriver's storage, where a reference to the account's own stands.
-	Unseal func(ctx context.Context, who, account string) error
-	Log    *slog.Logger
+	RestoreKubeconfig func(ctx context.Context, user, account string) error
+	Log               *slog.Logger
 }
 
 // Service plans waves, moves accounts and takes them back. It keeps nothing in memory: every bridge's answers are the
 // same.
-type Service struct{ o Options }
+type Service struct{ opts Options }
 
 // New makes a service.
-func New(o Options) *Service { return &Service{o: o} }
+func New(opts Options) *Service { return &Service{opts: opts} }
 
 // Person is who asks.
-type Person struct {
+type User struct {
 	Name string
 	// May tells which accounts they may change.
-	May func(account string) bool
+	CanChange func(account string) bool
 }
 
 // Result is what became of one account. Done: it is as was wanted.
@@ -82,7 +82,7 @@ type Result struct {
 
 // Plan says what becomes of the accounts that the scope's patterns cover.
 func (s *Service) Plan(ctx context.Context, scope Scope) ([]Step, error) {
-	f, err := s.facts(ctx, scope)
+	f, err := s.loadFacts(ctx, scope)
 	if err != nil {
 		return nil, err
 	}
@@ -90,81 +90,81 @@ func (s *Service) Plan(ctx context.Context, scope Scope) ([]Step, error) {
 }
 
 // facts reads what a plan follows from.
-func (s *Service) facts(ctx context.Context, scope Scope) (f Facts, err error) {
+func (s *Service) loadFacts(ctx context.Context, scope Scope) (f Facts, err error) {
 	f = Facts{
-		Scope:    scope,
-		Agents:   s.o.Dynamic.Agents(),
-		Servers:  s.o.Servers,
-		Own:      map[string]string{},
-		Released: map[string]bool{},
-		Held:     map[string]store.WaveAccount{},
+		Scope:          scope,
+		Agents:         s.opts.Dynamic.Agents(),
+		Servers:        s.opts.Servers,
+		StaticAccounts: map[string]string{},
+		Released:       map[string]bool{},
+		WaveRecords:    map[string]store.WaveAccount{},
 	}
-	if s.o.Groups != nil {
-		f.Groups = s.o.Groups()
+	if s.opts.Groups != nil {
+		f.Groups = s.opts.Groups()
 	}
-	if scope.Clouddriver {
-		if f.Scope.Entries, err = s.clouddrivers(ctx); err != nil {
+	if scope.FromClouddriver {
+		if f.Scope.Entries, err = s.clouddriverEntries(ctx); err != nil {
 			return f, err
 		}
 	}
-	rows, complete := s.o.Dynamic.List()
-	known, _, read := s.o.Registry.List()
-	if !complete || !read {
+	rows, complete := s.opts.Dynamic.List()
+	registered, _, registryComplete := s.opts.Registry.List()
+	if !complete || !registryComplete {
 		return f, dynamic.ErrNotLoaded
 	}
-	if f.Old, err = s.o.Store.ArmoryAccounts(ctx); err != nil {
+	if f.ArmoryAccounts, err = s.opts.Store.ArmoryAccounts(ctx); err != nil {
 		return f, err
 	}
-	if !s.o.Called() {
-		if f.Running, err = s.o.Store.ActiveArmoryTables(ctx); err != nil {
+	if !s.opts.IsPluginActive() {
+		if f.ActiveArmoryTables, err = s.opts.Store.ActiveArmoryTables(ctx); err != nil {
 			return f, err
 		}
 	}
-	if f.Cached, err = s.o.Store.CachedAccounts(ctx, s.o.ApplicationsTable); err != nil {
+	if f.Cached, err = s.opts.Store.CachedAccounts(ctx, s.opts.ApplicationsTable); err != nil {
 		return f, err
 	}
-	held, err := s.o.Store.HeldWaveAccounts(ctx)
+	records, err := s.opts.Store.HeldWaveAccounts(ctx)
 	if err != nil {
 		return f, err
 	}
-	for _, a := range held {
-		f.Held[a.Account] = a
+	for _, a := range records {
+		f.WaveRecords[a.Account] = a
 	}
-	for _, a := range known {
+	for _, a := range registered {
 		name := a.Declared.GetName()
 		f.Names = append(f.Names, name)
 		if a.Declared.GetDynamic() == 0 {
-			f.Own[name] = a.Agent
+			f.StaticAccounts[name] = a.Agent
 		}
 	}
 	for _, row := range rows {
 		f.Names = append(f.Names, row.Name)
 	}
-	for name := range s.o.Registry.Released() {
+	for name := range s.opts.Registry.Released() {
 		f.Released[name] = true
 	}
-	f.Dynamic, err = s.existing(ctx, rows, scope.Patterns)
+	f.Dynamic, err = s.loadExisting(ctx, rows, scope.Patterns)
 	return f, err
 }
 
 // existing opens the kubeconfigs of the dynamic accounts that patterns cover.
-func (s *Service) existing(ctx context.Context, rows []store.DynamicAccount, patterns []string) (map[string]Existing,
-	error) {
-	found := map[string]Existing{}
+func (s *Service) loadExisting(ctx context.Context, rows []store.DynamicAccount,
+	patterns []string) (map[string]ExistingAccount, error) {
+	found := map[string]ExistingAccount{}
 	for _, row := range rows {
 		if glob.MatchAny(patterns, row.Name) {
-			found[row.Name] = Existing{Row: row}
+			found[row.Name] = ExistingAccount{Row: row}
 		}
 	}
-	sealed, _, err := s.o.Store.Kubeconfigs(ctx, slices.Collect(maps.Keys(found)))
+	encrypted, _, err := s.opts.Store.Kubeconfigs(ctx, slices.Collect(maps.Keys(found)))
 	if err != nil {
 		return nil, err
 	}
-	for name, content := range sealed {
+	for name, content := range encrypted {
 		e := found[name]
 		// One that cannot be opened differs from every other: the plan says that a person has to decide.
-		if e.Kubeconfig, err = s.o.Key.Decrypt(store.KubeconfigSecretPrefix+name, content); err != nil {
-			s.o.Log.Warn("cannot decrypt kubeconfig", "account", name, "error", err)
+		if e.Kubeconfig, err = s.opts.Key.Decrypt(store.KubeconfigSecretPrefix+name, content); err != nil {
+			s.opts.Log.Warn("cannot decrypt kubeconfig", "account", name, "error", err)
 		}
 		found[name] = e
 	}
@@ -174,36 +174,36 @@ func (s *Service) existing(ctx context.Context, rows []store.DynamicAccount, pat
 // Apply moves what is ready, as one wave: the one with these patterns that is not taken back, or a new one. It may be
 // repeated, and goes on where it was. What is blocked, and what the person may not change, is among the results. left
 // is how many accounts are ready and not moved because of the scope's maximum.
-func (s *Service) Apply(ctx context.Context, who Person, scope Scope) (id uint64, results []Result, left int,
+func (s *Service) Apply(ctx context.Context, user User, scope Scope) (id uint64, results []Result, remaining int,
 	err error) {
 	steps, err := s.Plan(ctx, scope)
 	if err != nil {
 		return 0, nil, 0, err
 	}
-	id, found, err := s.o.Store.FindOpenWave(ctx, scope.label())
+	id, found, err := s.opts.Store.FindOpenWave(ctx, scope.waveKey())
 	if err != nil {
 		return 0, nil, 0, err
 	}
-	moved := 0
+	migrated := 0
 	for _, step := range steps {
 		switch {
 		case step.Verdict == Blocked:
 			results = append(results, Result{Name: step.Name, Reason: step.Problem + ". Fix: " + step.Fix})
 			continue
-		case step.Verdict == Here:
-			results = append(results, Result{Name: step.Name, Done: true, Reason: step.Becomes})
+		case step.Verdict == NoChange:
+			results = append(results, Result{Name: step.Name, Done: true, Reason: step.Target})
 			continue
-		case !who.May(step.Name):
+		case !user.CanChange(step.Name):
 			results = append(results,
 				Result{Name: step.Name, Reason: "requires the operator role, or the account-manager role for this account"})
 			continue
 		}
-		if scope.Maximum > 0 && moved == scope.Maximum {
-			left++
+		if scope.MaxAccounts > 0 && migrated == scope.MaxAccounts {
+			remaining++
 			continue
 		}
 		if !found && step.intent != intentFinish {
-			if id, err = s.o.Store.CreateWave(ctx, who.Name, scope.label()); err != nil {
+			if id, err = s.opts.Store.CreateWave(ctx, user.Name, scope.waveKey()); err != nil {
 				return 0, results, 0, err
 			}
 			found = true
@@ -211,22 +211,22 @@ func (s *Service) Apply(ctx context.Context, who Person, scope Scope) (id uint64
 		if ctx.Err() != nil {
 			return id, results, 0, ctx.Err() // whoever asked has gone; what is done is written
 		}
-		result, err := s.move(ctx, who, id, step, scope.Prepare)
+		result, err := s.migrateAccount(ctx, user, id, step, scope.Prepare)
 		if err != nil {
 			return id, results, 0, err
 		}
-		moved++
+		migrated++
 		results = append(results, result)
 	}
-	return id, results, left, nil
+	return id, results, remaining, nil
 }
 
 // move does one step. Its errors are the database's.
-func (s *Service) move(ctx context.Context, who Person, id uint64, step Step, prepare bool) (Result, error) {
+func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step Step, prepare bool) (Result, error) {
 	if step.intent == intentFinish {
-		return s.finish(ctx, step)
+		return s.finishPrepared(ctx, step)
 	}
-	held, err := s.o.Store.ClaimWaveAccount(ctx, store.WaveAccount{
+	record, err := s.opts.Store.ClaimWaveAccount(ctx, store.WaveAccount{
 		Wave:     id,
 		Account:  step.Name,
 		Intent:   step.intent,
@@ -235,91 +235,91 @@ func (s *Service) move(ctx context.Context, who Person, id uint64, step Step, pr
 	if err != nil {
 		return Result{}, err
 	}
-	_, here := s.o.Dynamic.Get(step.Name)
-	if held.Wave != id {
+	_, exists := s.opts.Dynamic.Get(step.Name)
+	if record.Wave != id {
 		return Result{
 			Name:   step.Name,
-			Done:   held.Revision != 0 && here,
-			Reason: fmt.Sprintf("the account is already part of wave %d, which was started by another command", held.Wave),
+			Done:   record.Revision != 0 && exists,
+			Reason: fmt.Sprintf("the account is already part of wave %d, which was started by another command", record.Wave),
 		}, nil
 	}
-	if held.Revision != 0 && !here { // it was moved and deleted since: all begins anew
-		held.Intent, held.Prepared, held.Revision = step.intent, held.Prepared || prepare, 0
-		if err := s.o.Store.PutWaveAccount(ctx, held); err != nil {
+	if record.Revision != 0 && !exists { // it was moved and deleted since: all begins anew
+		record.Intent, record.Prepared, record.Revision = step.intent, record.Prepared || prepare, 0
+		if err := s.opts.Store.PutWaveAccount(ctx, record); err != nil {
 			return Result{}, err
 		}
 	}
-	if held.Prepared && !prepare { // by a call that was interrupted
-		if _, err := s.o.Registry.UnreleaseAccount(ctx, step.Name); err != nil {
+	if record.Prepared && !prepare { // by a call that was interrupted
+		if _, err := s.opts.Registry.UnreleaseAccount(ctx, step.Name); err != nil {
 			return Result{}, err
 		}
-		held.Prepared = false
+		record.Prepared = false
 	}
-	if held.Prepared {
-		if err := s.o.Store.SuspendCaching(ctx, step.Name); err != nil {
+	if record.Prepared {
+		if err := s.opts.Store.SuspendCaching(ctx, step.Name); err != nil {
 			return Result{}, err
 		}
 	}
-	row, err := s.do(ctx, who, held.Intent, step)
+	row, err := s.applyIntent(ctx, user, record.Intent, step)
 	if ctx.Err() != nil {
 		return Result{}, ctx.Err()
 	}
 	if err != nil {
 		// somebody else has brought it, and its caching shall not wait for this wave
-		if held.Prepared && errors.Is(err, dynamic.ErrExists) {
-			if _, err := s.o.Registry.UnreleaseAccount(ctx, step.Name); err != nil {
+		if record.Prepared && errors.Is(err, dynamic.ErrExists) {
+			if _, err := s.opts.Registry.UnreleaseAccount(ctx, step.Name); err != nil {
 				return Result{}, err
 			}
 		}
-		held.Note = err.Error()
-		return Result{Name: step.Name, Reason: err.Error()}, s.o.Store.PutWaveAccount(ctx, held)
+		record.Note = err.Error()
+		return Result{Name: step.Name, Reason: err.Error()}, s.opts.Store.PutWaveAccount(ctx, record)
 	}
-	held.Revision, held.Note = row.Revision, ""
-	return Result{Name: step.Name, Done: true}, s.o.Store.PutWaveAccount(ctx, held)
+	record.Revision, record.Note = row.Revision, ""
+	return Result{Name: step.Name, Done: true}, s.opts.Store.PutWaveAccount(ctx, record)
 }
 
-func (s *Service) do(ctx context.Context, who Person, intent string, step Step) (store.DynamicAccount, error) {
-	w := dynamic.ChangeRequest{Actor: who.Name, Source: sourceMigration, Origin: step.origin}
+func (s *Service) applyIntent(ctx context.Context, user User, intent string, step Step) (store.DynamicAccount, error) {
+	req := dynamic.ChangeRequest{Actor: user.Name, Source: sourceMigration, Origin: step.origin}
 	if intent == intentActivate {
-		return s.o.Dynamic.Transition(ctx, w, step.Name, dynamic.Activate, "")
+		return s.opts.Dynamic.Transition(ctx, req, step.Name, dynamic.Activate, "")
 	}
 	if step.origin != "" {
-		w.Source = scan.SourceAdoption
+		req.Source = scan.SourceAdoption
 	} else {
-		origin, err := s.o.Follows(ctx, step.Name)
+		origin, err := s.opts.OriginOf(ctx, step.Name)
 		if err != nil {
 			return store.DynamicAccount{}, err
 		}
-		w.Origin = origin
+		req.Origin = origin
 	}
-	row, err := s.o.Dynamic.Add(ctx, w, step.definition, intent == intentCreate)
+	row, err := s.opts.Dynamic.Add(ctx, req, step.definition, intent == intentCreate)
 	if errors.Is(err, dynamic.ErrExists) {
 		// An attempt that was interrupted may have come so far a moment ago, and what is in memory may not have it
 		// yet.
-		if here, failed := s.o.Store.DynamicAccounts(ctx, []string{step.Name}); failed == nil && len(here) == 1 &&
-			byWave(here[0]) {
-			return here[0], nil
+		if rows, readErr := s.opts.Store.DynamicAccounts(ctx, []string{step.Name}); readErr == nil && len(rows) == 1 &&
+			isCreatedByWave(rows[0]) {
+			return rows[0], nil
 		}
 	}
 	return row, err
 }
 
 // finish lets the caching of a prepared account begin.
-func (s *Service) finish(ctx context.Context, step Step) (Result, error) {
+func (s *Service) finishPrepared(ctx context.Context, step Step) (Result, error) {
 	name := step.Name
-	held, is, err := s.held(ctx, name)
-	if err != nil || !is {
+	record, ok, err := s.findWaveRecord(ctx, name)
+	if err != nil || !ok {
 		return Result{Name: name, Reason: "the account was rolled back concurrently"}, err
 	}
-	if _, err := s.o.Registry.UnreleaseAccount(ctx, name); err != nil {
+	if _, err := s.opts.Registry.UnreleaseAccount(ctx, name); err != nil {
 		return Result{}, err
 	}
-	held.Prepared = false
-	return Result{Name: name, Done: true, Reason: step.Becomes}, s.o.Store.PutWaveAccount(ctx, held)
+	record.Prepared = false
+	return Result{Name: name, Done: true, Reason: step.Target}, s.opts.Store.PutWaveAccount(ctx, record)
 }
 
-func (s *Service) held(ctx context.Context, name string) (store.WaveAccount, bool, error) {
-	list, err := s.o.Store.HeldWaveAccounts(ctx)
+func (s *Service) findWaveRecord(ctx context.Context, name string) (store.WaveAccount, bool, error) {
+	list, err := s.opts.Store.HeldWaveAccounts(ctx)
 	if err != nil {
 		return store.WaveAccount{}, false, err
 	}

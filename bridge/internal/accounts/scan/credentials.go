@@ -28,10 +28,10 @@ type Credentials struct {
 }
 
 // errUntold says that the plugin has not told yet what a definition refers to.
-var errUntold = errors.New("the plugin has not sent the kubeconfig to the bridge yet; if the plugin is older than the bridge, upgrade the plugin")
+var errNotReported = errors.New("the plugin has not sent the kubeconfig to the bridge yet; if the plugin is older than the bridge, upgrade the plugin")
 
 // reference names the key by which a definition refers to its credentials; "": it has them itself, or none.
-func reference(definition []byte) string {
+func credentialsRefKey(definition []byte) string {
 	var d struct {
 		KubeconfigFile, KubeconfigContents string
 		ServiceAccount                     bool
@@ -50,7 +50,7 @@ func reference(definition []byte) string {
 }
 
 // context is the part of the kubeconfig that the account needs.
-func (c Credentials) context() (*kubeconfig.Context, error) {
+func (c Credentials) selectedContext() (*kubeconfig.Context, error) {
 	if c.Problem != "" {
 		return nil, errors.New(c.Problem)
 	}
@@ -62,13 +62,13 @@ func (c Credentials) context() (*kubeconfig.Context, error) {
 }
 
 // missing are files that the kubeconfig names and that were not told.
-func (c Credentials) missing() (paths []string) {
-	context, err := c.context()
+func (c Credentials) missingFiles() (paths []string) {
+	context, err := c.selectedContext()
 	if err != nil {
 		return nil // whoever takes the account says so
 	}
 	for _, r := range context.References() {
-		if _, told := c.Files[r.Path]; !told {
+		if _, ok := c.Files[r.Path]; !ok {
 			paths = append(paths, r.Path)
 		}
 	}
@@ -76,42 +76,42 @@ func (c Credentials) missing() (paths []string) {
 }
 
 // errQuoted stands for a problem that may quote a secret.
-var errQuoted = errors.New("the kubeconfig cannot be read by Clouddriver (details are hidden because they may contain a secret). " +
+var errRedacted = errors.New("the kubeconfig cannot be read by Clouddriver (details are hidden because they may contain a secret). " +
 	"If you use an encrypted: or secret:// reference, set it in kubeconfigContents")
 
 // longestProblem is more than a reason with a path takes, and less than a kubeconfig in base64.
-const longestProblem = 400
+const maxProblemLength = 400
 
 // quotesSecret tells whether the problem may hold a secret. Where a reference in kubeconfigFile gives a text and no
 // file, Clouddriver takes that text for the file's name, and quotes it when it finds none.
-func (c Credentials) quotesSecret(definition []byte) bool {
+func (c Credentials) mayQuoteSecret(definition []byte) bool {
 	var d struct{ KubeconfigFile string }
 	if json.Unmarshal(definition, &d) != nil || d.KubeconfigFile == "" {
 		return false
 	}
-	return len(c.Problem) > longestProblem || strings.ContainsAny(c.Problem, "{\n") ||
+	return len(c.Problem) > maxProblemLength || strings.ContainsAny(c.Problem, "{\n") ||
 		dynamic.IsReference(d.KubeconfigFile) && strings.HasPrefix(c.Problem, `File "`)
 }
 
 // into puts the credentials into a definition, in place of what refers to them.
-func (c Credentials) into(definition []byte) ([]byte, error) {
-	if c.quotesSecret(definition) {
-		return nil, errQuoted
+func (c Credentials) inlineInto(definition []byte) ([]byte, error) {
+	if c.mayQuoteSecret(definition) {
+		return nil, errRedacted
 	}
-	context, err := c.context()
+	context, err := c.selectedContext()
 	if err != nil {
 		return nil, err
 	}
 	err = context.InlineFrom(func(path string) ([]byte, error) {
-		if content, told := c.Files[path]; told {
+		if content, ok := c.Files[path]; ok {
 			return content, nil
 		}
-		return nil, errUntold
+		return nil, errNotReported
 	})
 	if err != nil {
 		return nil, err
 	}
-	whole, err := context.Marshal()
+	inlined, err := context.Marshal()
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func (c Credentials) into(definition []byte) ([]byte, error) {
 	for _, key := range []string{"serviceAccount", "kubeconfigFile", "context"} {
 		delete(raw, key)
 	}
-	if raw["kubeconfigContents"], err = json.Marshal(string(whole)); err != nil {
+	if raw["kubeconfigContents"], err = json.Marshal(string(inlined)); err != nil {
 		return nil, err
 	}
 	return json.Marshal(raw)
@@ -139,33 +139,34 @@ func (c Credentials) digest() string {
 }
 
 // readBy stands in an origin before the digest of credentials that Clouddriver has read.
-const readBy = "+"
+const digestSeparator = "+"
 
 // unchanged tells whether an account is as it was when it was taken, by its origins then and now. Its credentials count
 // where the plugin has told them: after a start, and at bridges of other pods, it may not have done so yet.
-func unchanged(taken, now string) bool {
-	definition, _, read := strings.Cut(taken, readBy)
-	return taken == now || read && !strings.Contains(now, readBy) && definition == short(now)
+func isOriginUnchanged(imported, current string) bool {
+	definition, _, hasDigest := strings.Cut(imported, digestSeparator)
+	return imported == current || hasDigest && !strings.Contains(current, digestSeparator) &&
+		definition == shortenOrigin(current)
 }
 
 // untold tells whether a listing lacks the credentials of an account that was taken with some that Clouddriver had
 // read: whether they have changed cannot be seen from it.
-func untold(listing []Seen, ours []store.DynamicAccount) bool {
-	read := map[string]string{}
-	for _, row := range ours {
-		if strings.Contains(row.Origin, readBy) {
-			read[row.Name] = row.Origin
+func hasUnreportedCredentials(listing []ListedAccount, rows []store.DynamicAccount) bool {
+	origins := map[string]string{}
+	for _, row := range rows {
+		if strings.Contains(row.Origin, digestSeparator) {
+			origins[row.Name] = row.Origin
 		}
 	}
-	return slices.ContainsFunc(listing, func(seen Seen) bool {
-		taken, is := read[seen.Name]
-		return is && taken != seen.Origin && unchanged(taken, seen.Origin)
+	return slices.ContainsFunc(listing, func(entry ListedAccount) bool {
+		imported, ok := origins[entry.Name]
+		return ok && imported != entry.Origin && isOriginUnchanged(imported, entry.Origin)
 	})
 }
 
 // short is a definition's origin with room for what Clouddriver read beside it: the column has 80 characters.
-func short(origin string) string {
-	if Configured.From(origin) {
+func shortenOrigin(origin string) string {
+	if Configured.IsSourceOf(origin) {
 		return origin[:min(len(origin), 43)] // 16 of the digest's bytes
 	}
 	return origin

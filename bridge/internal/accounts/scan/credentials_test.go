@@ -12,19 +12,19 @@ const filed = `{"apiVersion":"v1","kind":"Config","current-context":"a","cluster
 
 func TestCredentialsTakeThePlaceOfWhatRefersToThem(t *testing.T) {
 	c := Credentials{Context: "b", Kubeconfig: []byte(filed)}
-	if missing := strings.Join(c.missing(), " "); missing != "ca.pem /run/token" {
+	if missing := strings.Join(c.missingFiles(), " "); missing != "ca.pem /run/token" {
 		t.Errorf("missing: %s", missing)
 	}
 	definition := []byte(`{"name":"x","kubeconfigFile":"/k","context":"b","serviceAccount":false,"namespaces":["shop"]}`)
-	if _, err := c.into(definition); !errors.Is(err, errUntold) {
+	if _, err := c.inlineInto(definition); !errors.Is(err, errNotReported) {
 		t.Errorf("without the files: %v", err)
 	}
 	before := c.digest()
 	c.Files = map[string][]byte{"ca.pem": []byte("an authority"), "/run/token": []byte("s3cret\n")}
-	if len(c.missing()) > 0 || c.digest() == before {
-		t.Errorf("missing %v, digest %s", c.missing(), c.digest())
+	if len(c.missingFiles()) > 0 || c.digest() == before {
+		t.Errorf("missing %v, digest %s", c.missingFiles(), c.digest())
 	}
-	whole, err := c.into(definition)
+	whole, err := c.inlineInto(definition)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,8 +37,8 @@ func TestCredentialsTakeThePlaceOfWhatRefersToThem(t *testing.T) {
 		t.Errorf("%v %s", err, whole)
 	}
 	c.Problem = "the vault is sealed"
-	if _, err := c.into(definition); err == nil || err.Error() != c.Problem || c.missing() != nil {
-		t.Errorf("%v, missing %v", err, c.missing())
+	if _, err := c.inlineInto(definition); err == nil || err.Error() != c.Problem || c.missingFiles() != nil {
+		t.Errorf("%v, missing %v", err, c.missingFiles())
 	}
 }
 
@@ -52,7 +52,7 @@ func TestADefinitionRefersByTheKeyThatClouddriverPrefers(t *testing.T) {
 		`{"kubeconfigFile":"/k","serviceAccount":true}`:                      "serviceAccount",
 		`no object`: "",
 	} {
-		if got := reference([]byte(definition)); got != want {
+		if got := credentialsRefKey([]byte(definition)); got != want {
 			t.Errorf("%s: %q, want %q", definition, got, want)
 		}
 	}
@@ -73,7 +73,7 @@ func TestASecretThatClouddriverTookForTheNameOfAFileIsNotShown(t *testing.T) {
 		{"/etc/k", missing(strings.Repeat("aHVudGVyMg", 50)), false},
 	} {
 		definition, _ := json.Marshal(map[string]string{"kubeconfigFile": c.file})
-		_, err := Credentials{Problem: c.problem}.into(definition)
+		_, err := Credentials{Problem: c.problem}.inlineInto(definition)
 		if err == nil || (err.Error() == c.problem) != c.shown || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v", c.file, err)
 		}

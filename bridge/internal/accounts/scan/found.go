@@ -13,7 +13,7 @@ import (
 type Health struct {
 	Failed bool
 	// Refused is how many accounts cannot be taken.
-	Refused int
+	Rejected int
 }
 
 // Health tells of both sources.
@@ -22,38 +22,38 @@ func (s *Scanner) Health() map[Source]Health {
 	defer s.mu.Unlock()
 	all := map[Source]Health{}
 	for _, source := range []Source{Stored, Configured} {
-		all[source] = Health{s.said[source] != "", len(s.refused[source])}
+		all[source] = Health{s.lastError[source] != "", len(s.rejected[source])}
 	}
 	return all
 }
 
 // found is what fairlead_scan holds of the last look.
-type found struct {
+type summary struct {
 	Seen, Matching, Taken, Deleted, Waiting int
-	Refused                                 []Refused
+	Refused                                 []RejectedAccount
 	Problem                                 string
 }
 
 // Found is a look at a source, by whichever bridge.
-type Found struct {
+type Result struct {
 	Source, Bridge string
 	At             time.Time
-	found
+	summary
 }
 
 // Found lists the last look at each source.
-func (s *Scanner) Found(ctx context.Context) ([]Found, error) {
-	rows, err := s.o.Store.Scans(ctx)
+func (s *Scanner) Results(ctx context.Context) ([]Result, error) {
+	rows, err := s.opts.Store.Scans(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var list []Found
+	var list []Result
 	for _, row := range rows {
-		f := Found{Source: row.Source, Bridge: row.Bridge, At: time.UnixMilli(row.ScannedAt).UTC()}
-		if !s.o.Rules.looks(Source(row.Source)) && time.Since(f.At) > forgotten {
+		f := Result{Source: row.Source, Bridge: row.Bridge, At: time.UnixMilli(row.ScannedAt).UTC()}
+		if !s.opts.Rules.shouldScan(Source(row.Source)) && time.Since(f.At) > staleResultTTL {
 			continue // accounts.dynamic.scan was taken out
 		}
-		if err := json.Unmarshal([]byte(row.Result), &f.found); err != nil {
+		if err := json.Unmarshal([]byte(row.Result), &f.summary); err != nil {
 			return nil, fmt.Errorf("cannot decode the scan results of source %q: %w", row.Source, err)
 		}
 		list = append(list, f)
@@ -62,16 +62,16 @@ func (s *Scanner) Found(ctx context.Context) ([]Found, error) {
 }
 
 // Refused is an account that could not be taken.
-type Refused struct{ Name, Reason string }
+type RejectedAccount struct{ Name, Reason string }
 
-func (s *Scanner) publish(ctx context.Context, source Source, f found) error {
+func (s *Scanner) storeSummary(ctx context.Context, source Source, f summary) error {
 	text, err := json.Marshal(f)
 	if err != nil {
 		return err
 	}
 	if f.Taken+f.Deleted > 0 {
-		s.o.Log.Info("account scan finished", "source", string(source), "seen", f.Seen, "matching", f.Matching,
+		s.opts.Log.Info("account scan finished", "source", string(source), "seen", f.Seen, "matching", f.Matching,
 			"taken", f.Taken, "deleted", f.Deleted, "waiting", f.Waiting, "refused", len(f.Refused))
 	}
-	return s.o.Store.PutScan(ctx, store.Scan{Source: string(source), Bridge: s.o.Bridge, Result: string(text)})
+	return s.opts.Store.PutScan(ctx, store.Scan{Source: string(source), Bridge: s.opts.Bridge, Result: string(text)})
 }

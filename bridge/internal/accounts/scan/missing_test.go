@@ -58,7 +58,7 @@ func following(t *testing.T, d *storetest.DB) *Scanner {
 	d.Exec(t, `CREATE TABLE accounts (id varchar(255) PRIMARY KEY, type varchar(50), body json, last_modified_at bigint)`)
 	d.Exec(t, `INSERT INTO accounts VALUES ('other', 'kubernetes', '{}', 1)`)
 	return New(Options{Store: db, Dynamic: service, Bridge: "one", Rules: Rules{Stored: []string{"gone"}},
-		Interval: time.Second, Batch: 1, Log: log})
+		Interval: time.Second, BatchSize: 1, Log: log})
 }
 
 // scans looks once.
@@ -74,10 +74,10 @@ func (s *Scanner) missedLongAgo(t *testing.T) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.missing[Stored]["gone"].IsZero() {
+	if s.missingSince[Stored]["gone"].IsZero() {
 		t.Fatal("the account is not missed")
 	}
-	s.missing[Stored]["gone"] = time.Now().Add(-time.Hour)
+	s.missingSince[Stored]["gone"] = time.Now().Add(-time.Hour)
 }
 
 func stays(t *testing.T, d *storetest.DB, when string) {
@@ -124,7 +124,7 @@ func TestAnAccountIsDeletedOnlyAfterOneBridgeHasMissedItAllTheTime(t *testing.T)
 	t.Run("a bridge that no plugin tells of credentials leaves its turn to one that it does", func(t *testing.T) {
 		d := server.Database(t)
 		s := following(t, d)
-		_, err := s.o.Dynamic.Add(t.Context(), dynamic.ChangeRequest{Actor: "x", Source: SourceAdoption,
+		_, err := s.opts.Dynamic.Add(t.Context(), dynamic.ChangeRequest{Actor: "x", Source: SourceAdoption,
 			Origin: "stored:1+00"},
 			dynamic.Definition{Name: "filed", JSON: "{}", Kubeconfig: []byte("{}")}, true)
 		must.NoError(t, err)

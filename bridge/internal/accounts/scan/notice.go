@@ -24,88 +24,89 @@ type Capture struct {
 }
 
 // Capture returns it as it is now; false: it is not known yet, and what was said before holds.
-func (s *Scanner) Capture() (c Capture, known bool) {
-	rows, complete := s.o.Dynamic.List()
+func (s *Scanner) Capture() (c Capture, ok bool) {
+	rows, complete := s.opts.Dynamic.List()
 	if !complete {
 		return c, false
 	}
-	rules := s.rules(rows)
-	c = Capture{Configured: slices.Concat(rules.Configured, rules.adopted(Configured)), Except: rules.Except}
-	if s.o.Intercept {
-		c.Stored = slices.Concat(rules.Stored, rules.adopted(Stored))
+	rules := s.effectiveRules(rows)
+	c = Capture{Configured: slices.Concat(rules.Configured, rules.adoptedFrom(Configured)), Except: rules.Except}
+	if s.opts.Intercept {
+		c.Stored = slices.Concat(rules.Stored, rules.adoptedFrom(Stored))
 	}
-	released := s.o.Released()
+	released := s.opts.Released()
 	for _, row := range rows {
-		if _, is := released[row.Name]; captured(row) && !is { // a released account is Clouddriver's again
+		// a released account is Clouddriver's again
+		if _, isReleased := released[row.Name]; isCaptured(row) && !isReleased {
 			c.Names = append(c.Names, row.Name)
 		}
-		if Stored.From(row.Origin) && strings.Contains(row.Origin, readBy) {
+		if Stored.IsSourceOf(row.Origin) && strings.Contains(row.Origin, digestSeparator) {
 			c.Referring = append(c.Referring, row.Name)
 		}
 	}
-	s.reports.wants(&c)
+	s.reports.addRequests(&c)
 	return c, true
 }
 
 // Follows is the origin (store.Dynamic) of an account that is about to be added otherwise: what is changed from now on
 // in Clouddriver's storage is changed here too, if patterns name it. "": it follows nothing.
-func (s *Scanner) Follows(ctx context.Context, name string) (origin string, err error) {
-	if !s.covers(Stored, name) {
+func (s *Scanner) OriginOf(ctx context.Context, name string) (origin string, err error) {
+	if !s.matches(Stored, name) {
 		return "", nil
 	}
-	stored, there, err := s.o.Store.ClouddriverAccount(ctx, name)
-	if err != nil || !there {
+	stored, found, err := s.opts.Store.ClouddriverAccount(ctx, name)
+	if err != nil || !found {
 		return "", err
 	}
-	return s.origin(name, storedOrigin(stored.ModifiedAt)), nil
+	return s.originWithCredentials(name, storedOrigin(stored.ModifiedAt)), nil
 }
 
 // captured tells whether an account was new when it was stored, so that it never was Clouddriver's own. One that is
 // INACTIVE was given back.
-func captured(row store.DynamicAccount) bool {
-	return row.Source == sourceCredentials && Stored.From(row.Origin) && dynamic.State(row.State) != dynamic.Inactive &&
-		!dynamic.State(row.State).IsLeaving()
+func isCaptured(row store.DynamicAccount) bool {
+	return row.Source == sourceCredentials && Stored.IsSourceOf(row.Origin) &&
+		dynamic.State(row.State) != dynamic.Inactive && !dynamic.State(row.State).IsLeaving()
 }
 
 // Notice looks at one stored account at once: somebody has just changed it. fresh: Clouddriver did not have it before.
 // taken: agents serve it, or will; otherwise reason says why not, if anything is wrong with it. An error says that
 // this cannot be told now.
-func (s *Scanner) Notice(ctx context.Context, name string, fresh bool) (taken bool, reason string, err error) {
-	if !s.o.Intercept || !s.covers(Stored, name) {
+func (s *Scanner) HandleChange(ctx context.Context, name string, isNew bool) (imported bool, reason string, err error) {
+	if !s.opts.Intercept || !s.matches(Stored, name) {
 		return false, "", nil
 	}
-	a, err := s.read(ctx, Stored, name)
+	a, err := s.readAccount(ctx, Stored, name)
 	switch {
 	case err != nil:
 		return false, "", err
 	case a == nil:
-		return false, "", s.forget(ctx, name)
-	case errors.Is(a.Problem, errUntold):
+		return false, "", s.deleteIfOriginDeleted(ctx, name)
+	case errors.Is(a.Problem, errNotReported):
 		return false, "", nil // the plugin tells its credentials next, and then it is taken
 	}
-	by := sourceScan
-	if fresh {
-		by = sourceCredentials
-	} else if _, here := s.o.Dynamic.Get(name); !here {
-		if names, err := s.o.Store.ArmoryNames(ctx); err != nil || slices.Contains(names, name) {
+	importSource := sourceScan
+	if isNew {
+		importSource = sourceCredentials
+	} else if _, exists := s.opts.Dynamic.Get(name); !exists {
+		if names, err := s.opts.Store.ArmoryNames(ctx); err != nil || slices.Contains(names, name) {
 			return false, "", err // it comes by a wave
 		}
 	}
-	reason, err = s.take(ctx, Stored, name, by)
+	reason, err = s.importAccount(ctx, Stored, name, importSource)
 	return err == nil && reason == "", reason, err
 }
 
 // forget deletes an account of ours that Clouddriver's history calls deleted.
-func (s *Scanner) forget(ctx context.Context, name string) error {
-	row, known := s.o.Dynamic.Get(name)
-	if !known || !s.rules([]store.DynamicAccount{row}).leavesWith(Stored, row) {
+func (s *Scanner) deleteIfOriginDeleted(ctx context.Context, name string) error {
+	row, ok := s.opts.Dynamic.Get(name)
+	if !ok || !s.effectiveRules([]store.DynamicAccount{row}).isDeletedWithOrigin(Stored, row) {
 		return nil
 	}
-	deleted, err := s.o.Store.IsClouddriverAccountDeleted(ctx, name)
+	deleted, err := s.opts.Store.IsClouddriverAccountDeleted(ctx, name)
 	if err != nil || !deleted {
 		return err
 	}
-	if _, err = s.o.Dynamic.Transition(ctx, dynamic.ChangeRequest{Actor: actor}, name, dynamic.Delete,
+	if _, err = s.opts.Dynamic.Transition(ctx, dynamic.ChangeRequest{Actor: auditActor}, name, dynamic.Delete,
 		""); errors.Is(err, dynamic.ErrNotFound) {
 		return nil
 	}

@@ -23,10 +23,10 @@ func TestAListingLeadsToWork(t *testing.T) {
 		}
 		return m
 	}
-	listing := func(text string) (list []scan.Seen) {
+	listing := func(text string) (list []scan.ListedAccount) {
 		for _, item := range strings.Fields(text) {
 			name, at, _ := strings.Cut(item, "@")
-			list = append(list, scan.Seen{Name: name, Origin: at})
+			list = append(list, scan.ListedAccount{Name: name, Origin: at})
 		}
 		return list
 	}
@@ -37,24 +37,24 @@ func TestAListingLeadsToWork(t *testing.T) {
 		refused map[string]string
 		adopted string
 		batch   int
-		want    scan.Work
+		want    scan.SyncPlan
 	}{
 		"what patterns name is taken, and nothing else": {
 			listing: "prod-a@stored:1 other@stored:1 prod-old-b@stored:1 x@stored:2 PROD-c@stored:1",
-			want:    scan.Work{Matching: 2, Take: listing("prod-a@stored:1 x@stored:2")},
+			want:    scan.SyncPlan{Matching: 2, Import: listing("prod-a@stored:1 x@stored:2")},
 		},
 		"what is as it was costs nothing": {
 			listing: "prod-a@stored:1", ours: rows(store.DynamicAccount{Name: "prod-a", Origin: "stored:1"}),
-			want: scan.Work{Matching: 1},
+			want: scan.SyncPlan{Matching: 1},
 		},
 		"what changed is taken anew, also backwards": {
 			listing: "prod-a@stored:1", ours: rows(store.DynamicAccount{Name: "prod-a", Origin: "stored:2"}),
-			want: scan.Work{Matching: 1, Take: listing("prod-a@stored:1")},
+			want: scan.SyncPlan{Matching: 1, Import: listing("prod-a@stored:1")},
 		},
 		"what was adopted by name is followed as if a pattern named it": {
 			listing: "other@stored:2", ours: rows(store.DynamicAccount{Name: "other", Origin: "stored:1",
 				Source: scan.SourceAdoption}), adopted: "other",
-			want: scan.Work{Matching: 1, Take: listing("other@stored:2")},
+			want: scan.SyncPlan{Matching: 1, Import: listing("other@stored:2")},
 		},
 		"credentials that Clouddriver reads count where they are told": {
 			listing: "prod-a@stored:1+new prod-b@stored:1 prod-c@stored:1+same x@stored:1+first",
@@ -62,32 +62,32 @@ func TestAListingLeadsToWork(t *testing.T) {
 				store.DynamicAccount{Name: "prod-b", Origin: "stored:1+old"},
 				store.DynamicAccount{Name: "prod-c", Origin: "stored:1+same"}, store.DynamicAccount{Name: "x",
 					Origin: "stored:1"}),
-			want: scan.Work{Matching: 4, Take: listing("prod-a@stored:1+new x@stored:1+first")},
+			want: scan.SyncPlan{Matching: 4, Import: listing("prod-a@stored:1+new x@stored:1+first")},
 		},
 		"what somebody added by a call is left alone": {
 			listing: "prod-a@stored:1", ours: rows(store.DynamicAccount{Name: "prod-a", Source: "api"},
-				store.DynamicAccount{Name: "prod-b", Source: "api"}), want: scan.Work{Matching: 1},
+				store.DynamicAccount{Name: "prod-b", Source: "api"}), want: scan.SyncPlan{Matching: 1},
 		},
 		"what follows another source is left alone": {
 			source: scan.Configured, listing: "prod-a@configured:77",
 			ours: rows(store.DynamicAccount{Name: "prod-a", Origin: "stored:1"},
 				store.DynamicAccount{Name: "prod-b", Origin: "stored:1"}),
-			want: scan.Work{Matching: 1},
+			want: scan.SyncPlan{Matching: 1},
 		},
 		"what was refused is not read again until it changes": {
 			listing: "prod-a@stored:1 prod-b@stored:2", refused: map[string]string{"prod-a": "stored:1",
 				"prod-b": "stored:1"},
-			want: scan.Work{Matching: 2, Take: listing("prod-b@stored:2")},
+			want: scan.SyncPlan{Matching: 2, Import: listing("prod-b@stored:2")},
 		},
 		"what was refused for another reason is tried again, and holds up nobody": {
 			listing: "prod-a@stored:1 prod-b@stored:1 prod-c@stored:1", refused: map[string]string{"prod-a": "",
 				"prod-b": ""}, batch: 1,
-			want: scan.Work{Matching: 3, Take: listing("prod-a@stored:1 prod-b@stored:1 prod-c@stored:1")},
+			want: scan.SyncPlan{Matching: 3, Import: listing("prod-a@stored:1 prod-b@stored:1 prod-c@stored:1")},
 		},
 		"new ones wait for the next batch, changed ones do not": {
 			listing: "prod-a@stored:1 prod-b@stored:1 prod-c@stored:1 prod-d@stored:2",
 			ours:    rows(store.DynamicAccount{Name: "prod-d", Origin: "stored:1"}), batch: 1,
-			want: scan.Work{Matching: 4, Take: listing("prod-a@stored:1 prod-d@stored:2"), Waiting: 2},
+			want: scan.SyncPlan{Matching: 4, Import: listing("prod-a@stored:1 prod-d@stored:2"), Waiting: 2},
 		},
 		"what the listing lacks is missing, unless it is leaving or not looked for": {
 			listing: "other@stored:1", ours: rows(store.DynamicAccount{Name: "prod-b", Origin: "stored:1"},
@@ -95,12 +95,12 @@ func TestAListingLeadsToWork(t *testing.T) {
 				store.DynamicAccount{Name: "prod-c", Origin: "stored:1", State: "DELETING"},
 				store.DynamicAccount{Name: "former", Origin: "stored:1"},
 				store.DynamicAccount{Name: "prod-d", Origin: "configured:1"}),
-			want: scan.Work{Missing: []string{"prod-a", "prod-b"}},
+			want: scan.SyncPlan{Missing: []string{"prod-a", "prod-b"}},
 		},
 		"what is being deleted is not taken": {
 			listing: "prod-a@stored:2",
 			ours:    rows(store.DynamicAccount{Name: "prod-a", Origin: "stored:1", State: "DELETE_FAILED"}),
-			want:    scan.Work{Matching: 1},
+			want:    scan.SyncPlan{Matching: 1},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -132,7 +132,7 @@ func TestOnlyProofOrAFullListingForAWhileDeletes(t *testing.T) {
 		{deleted: false, listed: 5, missing: time.Minute, want: false},
 		{deleted: false, listed: 5, missing: 10 * time.Minute, want: true},
 	} {
-		if got := scan.Vanished(c.deleted, c.listed, c.missing); got != c.want {
+		if got := scan.ShouldDelete(c.deleted, c.listed, c.missing); got != c.want {
 			t.Errorf("%+v: %t", c, got)
 		}
 	}

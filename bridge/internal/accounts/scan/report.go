@@ -13,14 +13,14 @@ import (
 
 const (
 	// reportAge is how old what the plugin reported may be; it reports each minute.
-	reportAge = 3 * time.Minute
+	reportTTL = 3 * time.Minute
 	// surveyFor is how long all accounts are wanted after somebody asked for them: a person looks, then acts.
-	surveyFor = 5 * time.Minute
+	surveyPeriod = 5 * time.Minute
 	// surveyTime is how long the plugin may take to answer. It reads files, and asks config servers and vaults.
-	surveyTime = 30 * time.Second
+	surveyTimeout = 30 * time.Second
 	// silenceTime is how long somebody waits who asks while no plugin is connected: one that was lost comes back within
 	// a second.
-	silenceTime = 3 * time.Second
+	pluginConnectTimeout = 3 * time.Second
 )
 
 // ErrNoPlugin says that nobody tells which accounts Clouddriver has.
@@ -39,30 +39,31 @@ type Report struct {
 }
 
 // reports are what the plugin said last, and what it is asked for.
-type reports struct {
-	mu     sync.Mutex
-	latest *Report
-	at     time.Time
+type reportTracker struct {
+	mu         sync.Mutex
+	latest     *Report
+	receivedAt time.Time
 	// referring are stored accounts whose credentials it shall tell.
 	referring map[string]bool
 	// listeners are plugins that are connected.
-	listeners int
+	connectedPlugins int
 	// survey numbers requests for everything at once, the last one of which was made at surveyed.
-	survey   uint64
-	surveyed time.Time
+	survey     uint64
+	surveyedAt time.Time
 	// asked and heard are closed, and others take their place, when something else is wanted, and when it reports.
-	asked, heard chan struct{}
+	captureChanged, reportReceived chan struct{}
 }
 
-func newReports() *reports {
-	return &reports{referring: map[string]bool{}, asked: make(chan struct{}), heard: make(chan struct{})}
+func newReportTracker() *reportTracker {
+	return &reportTracker{referring: map[string]bool{}, captureChanged: make(chan struct{}),
+		reportReceived: make(chan struct{})}
 }
 
 // take keeps a report. missing are files without which credentials are not whole; changed: it says something new.
-func (r *reports) take(report Report) (missing map[string][]string, changed bool) {
+func (r *reportTracker) record(report Report) (missing map[string][]string, changed bool) {
 	missing = map[string][]string{}
 	for name, c := range report.Credentials {
-		if paths := c.missing(); len(paths) > 0 {
+		if paths := c.missingFiles(); len(paths) > 0 {
 			missing[name] = paths
 		}
 	}
@@ -76,75 +77,75 @@ func (r *reports) take(report Report) (missing map[string][]string, changed bool
 	if len(missing) > 0 {
 		report.Survey = 0 // the next report answers
 	}
-	r.latest, r.at = &report, time.Now()
-	close(r.heard)
-	r.heard = make(chan struct{})
+	r.latest, r.receivedAt = &report, time.Now()
+	close(r.reportReceived)
+	r.reportReceived = make(chan struct{})
 	return missing, changed
 }
 
 // present is the last report; nil: there is none, or it is too old to count.
-func (r *reports) present() *Report {
+func (r *reportTracker) current() *Report {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Since(r.at) > reportAge {
+	if time.Since(r.receivedAt) > reportTTL {
 		return nil
 	}
 	return r.latest
 }
 
 // credentials are those of an account to which its definition refers.
-func (r *reports) credentials(name string) (c Credentials, told bool) {
-	report := r.present()
+func (r *reportTracker) credentials(name string) (c Credentials, ok bool) {
+	report := r.current()
 	if report == nil {
 		return c, false
 	}
-	c, told = report.Credentials[name]
-	return c, told
+	c, ok = report.Credentials[name]
+	return c, ok
 }
 
 // refers has the plugin tell the credentials of a stored account.
-func (r *reports) refers(names ...string) {
+func (r *reportTracker) requestCredentials(names ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	news := false
+	added := false
 	for _, name := range names {
-		news = news || !r.referring[name]
+		added = added || !r.referring[name]
 		r.referring[name] = true
 	}
-	if news {
-		r.ask()
+	if added {
+		r.notifyCaptureChanged()
 	}
 }
 
 // ask wakes whoever tells the plugin what is wanted. The lock is held.
-func (r *reports) ask() {
-	close(r.asked)
-	r.asked = make(chan struct{})
+func (r *reportTracker) notifyCaptureChanged() {
+	close(r.captureChanged)
+	r.captureChanged = make(chan struct{})
 }
 
 // now is a report that was gathered after this call.
-func (r *reports) now(ctx context.Context) (*Report, error) {
+func (r *reportTracker) requestReport(ctx context.Context) (*Report, error) {
 	r.mu.Lock()
-	patience := surveyTime
-	if r.listeners == 0 {
-		patience = silenceTime
+	timeout := surveyTimeout
+	if r.connectedPlugins == 0 {
+		timeout = pluginConnectTimeout
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, ErrNoPlugin)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, ErrNoPlugin)
 	defer cancel()
 	r.survey++
-	r.surveyed = time.Now()
+	r.surveyedAt = time.Now()
 	number := r.survey
-	r.ask()
+	r.notifyCaptureChanged()
 	r.mu.Unlock()
 	for {
 		r.mu.Lock()
-		latest, heard := r.latest, r.heard
+		latest, received := r.latest, r.reportReceived
 		r.mu.Unlock()
 		if latest != nil && latest.Survey >= number {
 			return latest, nil
 		}
 		select {
-		case <-heard:
+		case <-received:
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		}
@@ -152,23 +153,24 @@ func (r *reports) now(ctx context.Context) (*Report, error) {
 }
 
 // lately has a connected plugin report all accounts, unless it has just done so: one call may name a thousand.
-func (r *reports) lately(ctx context.Context) error {
+func (r *reportTracker) ensureRecentReport(ctx context.Context) error {
 	r.mu.Lock()
-	enough := r.listeners == 0 || r.latest != nil && r.latest.Survey == r.survey && time.Since(r.surveyed) < surveyTime
+	skip := r.connectedPlugins == 0 || r.latest != nil && r.latest.Survey == r.survey &&
+		time.Since(r.surveyedAt) < surveyTimeout
 	r.mu.Unlock()
-	if enough {
+	if skip {
 		return nil
 	}
-	_, err := r.now(ctx)
+	_, err := r.requestReport(ctx)
 	return err
 }
 
 // wants completes what the plugin has to know.
-func (r *reports) wants(c *Capture) {
+func (r *reportTracker) addRequests(c *Capture) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	c.Survey = r.survey
-	if time.Since(r.surveyed) < surveyFor {
+	if time.Since(r.surveyedAt) < surveyPeriod {
 		c.Configured, c.Except = []string{"*"}, nil
 	}
 	for name := range r.referring {
@@ -180,29 +182,29 @@ func (r *reports) wants(c *Capture) {
 }
 
 // Listens says that a plugin is connected, until done is called.
-func (s *Scanner) Listens() (done func()) {
+func (s *Scanner) TrackPlugin() (done func()) {
 	add := func(n int) {
 		s.reports.mu.Lock()
 		defer s.reports.mu.Unlock()
-		s.reports.listeners += n
+		s.reports.connectedPlugins += n
 	}
 	add(1)
 	return func() { add(-1) }
 }
 
 // Asked is closed when the plugin is to be told that something else is wanted.
-func (s *Scanner) Asked() <-chan struct{} {
+func (s *Scanner) CaptureChanged() <-chan struct{} {
 	s.reports.mu.Lock()
 	defer s.reports.mu.Unlock()
-	return s.reports.asked
+	return s.reports.captureChanged
 }
 
 // Report takes what the plugin says of the accounts that Capture asks for. missing are files that kubeconfigs name: the
 // next report shall have them, at once.
 func (s *Scanner) Report(report Report) (missing map[string][]string) {
-	missing, changed := s.reports.take(report)
+	missing, changed := s.reports.record(report)
 	if changed && len(missing) == 0 {
-		wake.Up(s.wake)
+		wake.Up(s.wakeup)
 	}
 	return missing
 }

@@ -30,7 +30,7 @@ type Account struct {
 	Definition []byte
 	Problem    error
 	// Refers: its credentials are in a file, a secret or the pod, and may change there.
-	Refers bool
+	HasExternalCredentials bool
 }
 
 // parse reads the definition. servers is as for dynamic.Parse.
@@ -42,19 +42,19 @@ func (a *Account) parse(servers []string) (dynamic.Definition, error) {
 }
 
 // resolved gives a definition the credentials to which it refers, as Clouddriver's plugin has told them.
-func (s *Scanner) resolved(source Source, name, origin string, definition []byte) *Account {
-	a := &Account{Name: name, Source: source, Origin: s.origin(name, origin), Definition: definition}
-	key := reference(definition)
+func (s *Scanner) resolveAccount(source Source, name, origin string, definition []byte) *Account {
+	a := &Account{Name: name, Source: source, Origin: s.originWithCredentials(name, origin), Definition: definition}
+	key := credentialsRefKey(definition)
 	if key == "" {
 		return a
 	}
-	a.Refers = true
+	a.HasExternalCredentials = true
 	if source == Stored {
-		s.reports.refers(name)
+		s.reports.requestCredentials(name)
 	}
-	err := errUntold
-	if c, told := s.reports.credentials(name); told {
-		a.Definition, err = c.into(definition)
+	err := errNotReported
+	if c, ok := s.reports.credentials(name); ok {
+		a.Definition, err = c.inlineInto(definition)
 	}
 	if err != nil {
 		a.Problem = fmt.Errorf("%s: %w", key, err)
@@ -63,12 +63,12 @@ func (s *Scanner) resolved(source Source, name, origin string, definition []byte
 }
 
 // rules are those of the configuration and of people who had accounts taken over by name.
-func (s *Scanner) rules(rows []store.DynamicAccount) Rules {
-	r := s.o.Rules
+func (s *Scanner) effectiveRules(rows []store.DynamicAccount) Rules {
+	r := s.opts.Rules
 	r.Adopted = map[string]Source{}
 	for _, row := range rows {
 		for _, source := range []Source{Stored, Configured} {
-			if (row.Source == SourceAdoption || row.Source == SourceCopy) && source.From(row.Origin) {
+			if (row.Source == SourceAdoption || row.Source == SourceCopy) && source.IsSourceOf(row.Origin) {
 				r.Adopted[row.Name] = source
 			}
 		}
@@ -76,51 +76,51 @@ func (s *Scanner) rules(rows []store.DynamicAccount) Rules {
 	return r
 }
 
-func (s *Scanner) covers(source Source, name string) bool {
-	row, known := s.o.Dynamic.Get(name)
-	if !known {
-		return s.o.Rules.covers(source, name)
+func (s *Scanner) matches(source Source, name string) bool {
+	row, exists := s.opts.Dynamic.Get(name)
+	if !exists {
+		return s.opts.Rules.matches(source, name)
 	}
-	return s.rules([]store.DynamicAccount{row}).covers(source, name)
+	return s.effectiveRules([]store.DynamicAccount{row}).matches(source, name)
 }
 
 // Survey lists all Kubernetes accounts that Clouddriver has, by name, as they are now. It asks the plugin of this
 // bridge's Clouddriver, and fails with ErrNoPlugin if that is silent.
-func (s *Scanner) Survey(ctx context.Context) ([]*Account, error) {
+func (s *Scanner) ListAccounts(ctx context.Context) ([]*Account, error) {
 	stored := map[string]store.ClouddriverAccount{}
 	for after := ""; ; {
-		part, err := s.o.Store.ClouddriverAccounts(ctx, after, page)
+		page, err := s.opts.Store.ClouddriverAccounts(ctx, after, pageSize)
 		if errors.Is(err, store.ErrNoAccountStorage) {
 			break
 		}
 		if err != nil {
 			return nil, err
 		}
-		for _, a := range part {
+		for _, a := range page {
 			stored[a.Name] = a
-			if reference(a.Body) != "" {
-				s.reports.refers(a.Name)
+			if credentialsRefKey(a.Body) != "" {
+				s.reports.requestCredentials(a.Name)
 			}
 		}
-		if len(part) < page {
+		if len(page) < pageSize {
 			break
 		}
-		after = part[len(part)-1].Name
+		after = page[len(page)-1].Name
 	}
-	report, err := s.reports.now(ctx)
+	report, err := s.reports.requestReport(ctx)
 	if err != nil {
 		return nil, err
 	}
 	all := map[string]*Account{}
 	for name, definition := range report.Definitions {
-		all[name] = s.resolved(Configured, name, configuredOrigin(definition), definition)
+		all[name] = s.resolveAccount(Configured, name, configuredOrigin(definition), definition)
 	}
 	for name, a := range stored { // Clouddriver prefers them
-		all[name] = s.resolved(Stored, name, storedOrigin(a.ModifiedAt), a.Body)
+		all[name] = s.resolveAccount(Stored, name, storedOrigin(a.ModifiedAt), a.Body)
 	}
 	var list []*Account
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if a := all[name]; s.o.Rules.excepts(name) {
+		if a := all[name]; s.opts.Rules.isExcluded(name) {
 			a.Problem = errors.New("excluded by accounts.dynamic.scan.except")
 		}
 		list = append(list, all[name])
@@ -130,20 +130,20 @@ func (s *Scanner) Survey(ctx context.Context) ([]*Account, error) {
 
 // Original is an account of Clouddriver's as it is now, with its credentials; nil: there is none. Those of its
 // configuration are known only while its plugin is connected.
-func (s *Scanner) Original(ctx context.Context, name string) (*Account, error) {
+func (s *Scanner) GetAccount(ctx context.Context, name string) (*Account, error) {
 	source := Stored
-	a, err := s.read(ctx, source, name)
+	a, err := s.readAccount(ctx, source, name)
 	switch {
-	case err != nil || a != nil && !errors.Is(a.Problem, errUntold):
+	case err != nil || a != nil && !errors.Is(a.Problem, errNotReported):
 		return a, err
 	case a == nil:
 		source = Configured
-		err = s.reports.lately(ctx)
+		err = s.reports.ensureRecentReport(ctx)
 	default:
-		_, err = s.reports.now(ctx)
+		_, err = s.reports.requestReport(ctx)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return s.read(ctx, source, name)
+	return s.readAccount(ctx, source, name)
 }

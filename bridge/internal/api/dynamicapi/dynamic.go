@@ -85,7 +85,7 @@ type Dynamic struct {
 	// Sealer replaces kubeconfigs that Clouddriver has stored.
 	Sealer Sealer
 	// Found is what was found when accounts of Clouddriver's were looked for.
-	Found func(context.Context) ([]scan.Found, error)
+	Found func(context.Context) ([]scan.Result, error)
 	Audit *admin.Audit
 }
 
@@ -170,7 +170,7 @@ func Failed(r *adminv1.DynamicResult, err error) *adminv1.DynamicResult {
 	case errors.Is(err, dynamic.ErrDanglingReference):
 		r.Code = CodeInvalid
 	case errors.Is(err, dynamic.ErrInvalidState), errors.Is(err, dynamic.ErrStaticAccount),
-		errors.Is(err, dynamic.ErrNoEligibleAgent), errors.Is(err, scan.ErrSeal):
+		errors.Is(err, dynamic.ErrNoEligibleAgent), errors.Is(err, scan.ErrNotReplaced):
 		r.Code = CodeConflict
 	default:
 		r.Code = CodeFailed

@@ -16,12 +16,12 @@ import (
 
 // Sealer replaces kubeconfigs that Clouddriver has stored by references to sealed ones, and back (scan.Scanner).
 type Sealer interface {
-	Seal(ctx context.Context, who, name string, history bool) error
-	Unseal(ctx context.Context, who, name string) error
-	UnsealIfSealed(ctx context.Context, who, name string) error
-	IsSealed(ctx context.Context, name string) (bool, error)
+	ReplaceWithReference(ctx context.Context, who, name string, history bool) error
+	RestoreKubeconfig(ctx context.Context, who, name string) error
+	RestoreIfReferenced(ctx context.Context, who, name string) error
+	HasReference(ctx context.Context, name string) (bool, error)
 	// Follows is the origin of an account that is copied from a stored one.
-	Follows(ctx context.Context, name string) (origin string, err error)
+	OriginOf(ctx context.Context, name string) (origin string, err error)
 }
 
 // Changes of what Clouddriver has stored.
@@ -52,9 +52,9 @@ func (d *Dynamic) sealAccounts(ctx context.Context, names []string, seal, histor
 			continue
 		}
 		if seal {
-			err = d.Sealer.Seal(ctx, admin.CallerOf(ctx).Name, name, history)
+			err = d.Sealer.ReplaceWithReference(ctx, admin.CallerOf(ctx).Name, name, history)
 		} else {
-			err = d.Sealer.Unseal(ctx, admin.CallerOf(ctx).Name, name)
+			err = d.Sealer.RestoreKubeconfig(ctx, admin.CallerOf(ctx).Name, name)
 		}
 		d.Audit.Note(ctx, c, err)
 		result := &adminv1.DynamicResult{Name: name, Code: CodeChanged}
@@ -70,7 +70,7 @@ func (d *Dynamic) sealAccounts(ctx context.Context, names []string, seal, histor
 
 // sealed says why an account must not be deleted: its kubeconfig is nowhere else. nil: it may be.
 func (d *Dynamic) sealed(ctx context.Context, name string) *adminv1.DynamicResult {
-	sealed, err := d.Sealer.IsSealed(ctx, name)
+	sealed, err := d.Sealer.HasReference(ctx, name)
 	if err != nil {
 		return Failed(&adminv1.DynamicResult{Name: name}, err)
 	}

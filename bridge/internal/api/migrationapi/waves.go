@@ -34,16 +34,16 @@ type Waves struct {
 // scopeOf checks a scope.
 func scopeOf(m *adminv1.MigrationScope) (migration.Scope, error) {
 	scope := migration.Scope{
-		Patterns:     m.GetAccounts(),
-		Configured:   m.GetConfigured(),
-		Zones:        m.GetZones(),
-		Kubeconfigs:  m.GetKubeconfigs(),
-		OldPluginOff: m.GetOldPluginOff(),
-		Prepare:      m.GetPrepare(),
-		Clouddriver:  m.GetClouddriver(),
-		Maximum:      int(m.GetMaximum()),
+		Patterns:        m.GetAccounts(),
+		Configured:      m.GetConfigured(),
+		Zones:           m.GetZones(),
+		Kubeconfigs:     m.GetKubeconfigs(),
+		ArmoryPluginOff: m.GetOldPluginOff(),
+		Prepare:         m.GetPrepare(),
+		FromClouddriver: m.GetClouddriver(),
+		MaxAccounts:     int(m.GetMaximum()),
 	}
-	if scope.Clouddriver && (len(m.GetEntries()) > 0 || scope.Prepare) {
+	if scope.FromClouddriver && (len(m.GetEntries()) > 0 || scope.Prepare) {
 		return scope, connect.NewError(connect.CodeInvalidArgument,
 			errors.New(`"clouddriver" cannot be set together with "entries" or "prepare"`))
 	}
@@ -94,8 +94,8 @@ func (a *Waves) PlanMigration(ctx context.Context,
 		response.Steps = append(response.Steps, &adminv1.MigrationStep{
 			Account: step.Name,
 			Source:  step.Source,
-			Now:     step.Now,
-			Becomes: step.Becomes,
+			Now:     step.Current,
+			Becomes: step.Target,
 			Zone:    step.Zone,
 			Verdict: string(step.Verdict),
 			Problem: step.Problem,
@@ -141,16 +141,16 @@ func (a *Waves) RollbackMigration(ctx context.Context,
 			return nil, connect.NewError(connect.CodeInvalidArgument, err)
 		}
 	}
-	results, err := a.Service.Back(ctx, mover(ctx), m.GetWave(), m.GetAccounts(), m.GetForce())
+	results, err := a.Service.Rollback(ctx, mover(ctx), m.GetWave(), m.GetAccounts(), m.GetForce())
 	if err != nil {
 		return nil, unmoved(err)
 	}
 	return connect.NewResponse(&adminv1.RollbackMigrationResponse{Results: shownResults(results)}), nil
 }
 
-func mover(ctx context.Context) migration.Person {
+func mover(ctx context.Context) migration.User {
 	p := admin.CallerOf(ctx)
-	return migration.Person{Name: p.Name, May: p.CanManage}
+	return migration.User{Name: p.Name, CanChange: p.CanManage}
 }
 
 func shownResults(list []migration.Result) (shown []*adminv1.MigrationResult) {
@@ -187,7 +187,7 @@ func (a *Waves) ListWaves(ctx context.Context,
 				Prepared:  a.Prepared,
 				State:     a.State,
 				Reason:    a.Reason,
-				Place:     a.Place,
+				Place:     a.Placement,
 				Note:      a.Note,
 				Changed:   respond.Time(a.UpdatedAt),
 			})

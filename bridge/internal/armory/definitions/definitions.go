@@ -25,37 +25,38 @@ import (
 
 // The Armory Scale Agent's states that say more than "it shall be served".
 var (
-	idle    = []string{"INACTIVE", "TO_DEACTIVATE", "DEACTIVATING"}
-	leaving = []string{"DELETING", "DELETE_FAILED"}
+	inactiveStatuses = []string{"INACTIVE", "TO_DEACTIVATE", "DEACTIVATING"}
+	deletingStatuses = []string{"DELETING", "DELETE_FAILED"}
 )
 
 // IsInactive reports whether status is that of an account that is inactive or being deactivated.
-func IsInactive(status string) bool { return slices.Contains(idle, status) }
+func IsInactive(status string) bool { return slices.Contains(inactiveStatuses, status) }
 
 // IsDeleting reports whether status is that of an account whose deletion has started.
-func IsDeleting(status string) bool { return slices.Contains(leaving, status) }
+func IsDeleting(status string) bool { return slices.Contains(deletingStatuses, status) }
 
 // Parse converts a stored account to a dynamic account definition, and returns notes for the user. If given is not
 // empty, it replaces the account's kubeconfig. servers has the same meaning as in dynamic.Parse.
-func Parse(old store.ArmoryAccount, given string, servers []string) (d dynamic.Definition, notes []string, err error) {
-	raw, err := object(old.Definition)
+func Parse(account store.ArmoryAccount, kubeconfigOverride string, servers []string) (d dynamic.Definition,
+	notes []string, err error) {
+	raw, err := decodeObject(account.Definition)
 	if err != nil {
 		return d, nil, fmt.Errorf("the account definition in kubesvc_accounts %w", err)
 	}
-	if notes, err = inline(raw, given); err != nil {
+	if notes, err = inlineKubeconfig(raw, kubeconfigOverride); err != nil {
 		return d, nil, err
 	}
 	// Permissions that got lost on the way would open the account.
 	if len(raw["permissions"]) == 0 {
-		if properties, err := object(old.Properties); err == nil && len(properties["permissions"]) > 0 {
+		if properties, err := decodeObject(account.Properties); err == nil && len(properties["permissions"]) > 0 {
 			raw["permissions"] = properties["permissions"]
 		}
 	}
-	if spaced(raw["permissions"]) {
+	if hasWhitespace(raw["permissions"]) {
 		notes = append(notes,
 			"a role name in the account's permissions contains whitespace; the Armory Scale Agent ignored such permissions and allowed all users, but Fairlead enforces them")
 	}
-	if raw["name"], err = json.Marshal(old.Name); err != nil {
+	if raw["name"], err = json.Marshal(account.Name); err != nil {
 		return d, notes, err
 	}
 	delete(raw, "zoneId") // the column is what counted
@@ -72,15 +73,15 @@ func Parse(old store.ArmoryAccount, given string, servers []string) (d dynamic.D
 }
 
 // deepest is how often a definition may be wrapped.
-const deepest = 4
+const maxEncodingDepth = 4
 
 // object reads a JSON object that may be wrapped as a JSON text, in base64 or by gzip: nobody has said how each release
 // writes it.
-func object(content []byte) (map[string]json.RawMessage, error) {
+func decodeObject(content []byte) (map[string]json.RawMessage, error) {
 	if len(bytes.TrimSpace(content)) == 0 {
 		return nil, errors.New("is empty")
 	}
-	for range deepest {
+	for range maxEncodingDepth {
 		var raw map[string]json.RawMessage
 		if json.Unmarshal(content, &raw) == nil && raw != nil {
 			return raw, nil
@@ -90,67 +91,67 @@ func object(content []byte) (map[string]json.RawMessage, error) {
 			content = []byte(inner)
 			continue
 		}
-		if packed, err := gzip.NewReader(bytes.NewReader(content)); err == nil {
-			if content, err = io.ReadAll(io.LimitReader(packed, limits.KubeconfigBytes*2)); err != nil {
+		if gzipReader, err := gzip.NewReader(bytes.NewReader(content)); err == nil {
+			if content, err = io.ReadAll(io.LimitReader(gzipReader, limits.KubeconfigBytes*2)); err != nil {
 				break
 			}
 			continue
 		}
-		plain, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(string(content)), ""))
+		decoded, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(string(content)), ""))
 		if err != nil {
 			break
 		}
-		content = plain
+		content = decoded
 	}
 	return nil, errors.New("is not a JSON object (plain, base64-encoded, or gzipped)")
 }
 
-func text(value json.RawMessage) (s string, is bool) {
+func decodeString(value json.RawMessage) (s string, ok bool) {
 	return s, len(value) > 0 && json.Unmarshal(value, &s) == nil
 }
 
 // spaced tells whether a role's name in permissions has white space at an end or in it.
-func spaced(permissions json.RawMessage) bool {
+func hasWhitespace(permissions json.RawMessage) bool {
 	var found bool
-	var look func(any)
-	look = func(v any) {
+	var visit func(any)
+	visit = func(v any) {
 		switch v := v.(type) {
 		case string:
 			found = found || strings.ContainsAny(v, " \t\n")
 		case []any:
 			for _, item := range v {
-				look(item)
+				visit(item)
 			}
 		case map[string]any:
 			for _, item := range v {
-				look(item)
+				visit(item)
 			}
 		}
 	}
 	var value any
 	if json.Unmarshal(permissions, &value) == nil {
-		look(value)
+		visit(value)
 	}
 	return found
 }
 
 // Describe returns a summary of an account's source, status, agents and zone.
-func Describe(old store.ArmoryAccount) string {
-	said := "agent configuration"
-	if old.Dynamic {
-		said = "dynamic"
+func Describe(account store.ArmoryAccount) string {
+	summary := "agent configuration"
+	if account.Dynamic {
+		summary = "dynamic"
 	}
-	if old.Status != "" && old.Status != "ACTIVE" {
-		said += ", " + old.Status
+	if account.Status != "" && account.Status != "ACTIVE" {
+		summary += ", " + account.Status
 	}
-	if len(old.Agents) > 0 {
-		said += ", agent " + old.Agents[0]
-		if more := len(old.Agents) - 1; more > 0 {
-			said += fmt.Sprintf(" and %d more", more)
+	if len(account.Agents) > 0 {
+		summary += ", agent " + account.Agents[0]
+		if more := len(account.Agents) - 1; more > 0 {
+			summary += fmt.Sprintf(" and %d more", more)
 		}
 	}
-	if old.Zone != "" {
-		said += ", zone " + old.Zone
+	if account.Zone != "" {
+		summary += ", zone " + account.Zone
 	}
-	return said
+	return summary
 }

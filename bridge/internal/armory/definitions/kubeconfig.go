@@ -31,27 +31,27 @@ func (e *KubeconfigReferenceError) Error() string {
 }
 
 // kubernetesName is narrow, because people put these names into commands.
-var kubernetesName = regexp.MustCompile(`^[A-Za-z0-9_.][A-Za-z0-9_.-]{0,252}$`)
+var kubernetesNamePattern = regexp.MustCompile(`^[A-Za-z0-9_.][A-Za-z0-9_.-]{0,252}$`)
 
 // Secret returns the referenced Kubernetes Secret. It returns nil for any other kind of reference.
 func (e *KubeconfigReferenceError) Secret() *Secret {
 	_, reference, _ := strings.Cut(e.value, ":")
-	parameters, is := strings.CutPrefix(reference, "k8s!")
-	if !is || !dynamic.IsReference(e.value) {
+	parameters, ok := strings.CutPrefix(reference, "k8s!")
+	if !ok || !dynamic.IsReference(e.value) {
 		return nil
 	}
-	named := map[string]string{}
+	params := map[string]string{}
 	for parameter := range strings.SplitSeq(parameters, "!") {
 		name, value, _ := strings.Cut(parameter, ":")
-		if !kubernetesName.MatchString(value) {
+		if !kubernetesNamePattern.MatchString(value) {
 			return nil
 		}
-		named[name] = value
+		params[name] = value
 	}
-	if named["n"] == "" || named["k"] == "" {
+	if params["n"] == "" || params["k"] == "" {
 		return nil
 	}
-	return &Secret{Namespace: named["ns"], Name: named["n"], Key: named["k"]}
+	return &Secret{Namespace: params["ns"], Name: params["n"], Key: params["k"]}
 }
 
 // kubeconfigKeys are where a definition has or names its kubeconfig. The first one that is set counts.
@@ -59,22 +59,22 @@ var kubeconfigKeys = []string{"kubeconfigAgent", "kubeconfigContents", "kubeconf
 
 // inline leaves a definition with its kubeconfig in kubeconfigContents alone. given, if there is one, is taken instead
 // of its own.
-func inline(raw map[string]json.RawMessage, given string) (notes []string, err error) {
-	if file, is := raw["kubeConfigFile"]; is { // its documentation has both spellings
+func inlineKubeconfig(raw map[string]json.RawMessage, override string) (notes []string, err error) {
+	if file, ok := raw["kubeConfigFile"]; ok { // its documentation has both spellings
 		delete(raw, "kubeConfigFile")
-		if other, _ := text(raw["kubeconfigFile"]); other == "" {
+		if other, _ := decodeString(raw["kubeconfigFile"]); other == "" {
 			raw["kubeconfigFile"] = file
 		}
 	}
-	content := given
+	content := override
 	for _, key := range kubeconfigKeys {
-		value, _ := text(raw[key])
+		value, _ := decodeString(raw[key])
 		switch {
 		case content != "" || value == "":
 		case key != "kubeconfigFile" && !dynamic.IsReference(value):
 			content = value
 		default:
-			if content = resolvedCopy(raw); content == "" {
+			if content = findResolvedKubeconfig(raw); content == "" {
 				return nil, &KubeconfigReferenceError{key, value}
 			}
 			notes = append(notes, "the kubeconfig is the Armory Scale Agent's copy of a secret or file; "+
@@ -96,14 +96,14 @@ func inline(raw map[string]json.RawMessage, given string) (notes []string, err e
 // resolvedCopy is what the Armory Scale Agent's plugin made of a reference. Its documentation ("Dynamic Accounts
 // Architecture and Features") says that it adds this to the account in base64 before it sends the account to an agent,
 // but not under which key. So it is known by its content. "": there is none, or there are several that differ.
-func resolvedCopy(raw map[string]json.RawMessage) (found string) {
+func findResolvedKubeconfig(raw map[string]json.RawMessage) (found string) {
 	for key, value := range raw {
-		encoded, _ := text(value)
-		plain, err := base64.StdEncoding.DecodeString(encoded)
+		encoded, _ := decodeString(value)
+		decoded, err := base64.StdEncoding.DecodeString(encoded)
 		if err != nil || key == "kubeconfigContents" { // beside kubeconfigAgent that one is Clouddriver's
 			continue
 		}
-		if _, err := kubeconfigs.Read(plain); err != nil || !strings.Contains(string(plain), "clusters") {
+		if _, err := kubeconfigs.Read(decoded); err != nil || !strings.Contains(string(decoded), "clusters") {
 			continue
 		}
 		if found != "" && found != encoded {

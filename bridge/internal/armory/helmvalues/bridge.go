@@ -11,26 +11,26 @@ import (
 // This file converts the values that say where the bridges are, and who the agent is.
 
 // armoryCloud is the host that Armory's earlier chart, agent-k8s, has by default.
-const armoryCloud = "agents.cloud.armory.io"
+const armoryCloudHost = "agents.cloud.armory.io"
 
-func (m *valuesMaker) bridge() {
-	address := cmp.Or(word(taken(m.config, "clouddriver", "grpc")), word(m.take("grpcUrl")))
+func (m *converter) convertBridge() {
+	address := cmp.Or(stringValue(popPath(m.config, "clouddriver", "grpc")), stringValue(m.pop("grpcUrl")))
 	comments := []string{"TODO: set caPin to the CA pin shown by `fairlead status`."}
-	cloud := strings.HasPrefix(address, armoryCloud+":")
+	cloud := strings.HasPrefix(address, armoryCloudHost+":")
 	if cloud {
 		address = ""
 	}
-	if hub := m.take("hub"); hub != nil || cloud {
-		m.leave("hub", "Armory Cloud has been shut down")
+	if hub := m.pop("hub"); hub != nil || cloud {
+		m.omit("hub", "Armory Cloud has been shut down")
 		if address == "" {
-			comments = append(comments, m.decide("bridge.address",
+			comments = append(comments, m.addTODO("bridge.address",
 				"set the HOST:PORT of the bridges; the Armory agent connected through Armory Cloud"))
 		}
 	} else if address == "" {
 		address = "spin-clouddriver-grpc:9091" // the former agent's default
 	}
-	if _, port, err := net.SplitHostPort(address); address != "" && (err != nil || !isNumber(port)) {
-		comments = append(comments, m.decide("bridge.address", fmt.Sprintf("set the HOST:PORT of the bridges, without a scheme; the previous value was %q",
+	if _, port, err := net.SplitHostPort(address); address != "" && (err != nil || !isValidPort(port)) {
+		comments = append(comments, m.addTODO("bridge.address", fmt.Sprintf("set the HOST:PORT of the bridges, without a scheme; the previous value was %q",
 			address)))
 		address = ""
 	}
@@ -40,50 +40,50 @@ func (m *valuesMaker) bridge() {
 			"use fairlead-grpc.spinnaker:9091 or its load balancer (see docs/migrate-from-armory.md).")
 	}
 	bridge := map[string]any{"address": address, "caPin": ""}
-	if name := word(taken(m.config, "clouddriver", "tls", "serverName")); name != "" {
+	if name := stringValue(popPath(m.config, "clouddriver", "tls", "serverName")); name != "" {
 		bridge["serverName"] = name
 	}
-	if file := word(taken(m.config, "clouddriver", "tls", "cacertFile")); file != "" {
-		comments = append(comments, "If the bridge certificates are signed by the CA in "+clean(file)+
+	if file := stringValue(popPath(m.config, "clouddriver", "tls", "cacertFile")); file != "" {
+		comments = append(comments, "If the bridge certificates are signed by the CA in "+sanitize(file)+
 			", you can instead set ca.secretName to a Secret that contains that CA.")
 	}
-	if word(taken(m.config, "clouddriver", "insecure")) == "true" {
-		m.leave("config.clouddriver.insecure", "agents use TLS; set bridge.plaintext only if another layer encrypts the connection")
+	if stringValue(popPath(m.config, "clouddriver", "insecure")) == "true" {
+		m.omit("config.clouddriver.insecure", "agents use TLS; set bridge.plaintext only if another layer encrypts the connection")
 	}
-	if word(taken(m.config, "clouddriver", "tls", "insecureSkipVerify")) == "true" {
-		m.leave("config.clouddriver.tls.insecureSkipVerify", "the bridge's certificate is always verified")
+	if stringValue(popPath(m.config, "clouddriver", "tls", "insecureSkipVerify")) == "true" {
+		m.omit("config.clouddriver.tls.insecureSkipVerify", "the bridge's certificate is always verified")
 	}
-	m.section("bridge", bridge, comments...)
+	m.writeSection("bridge", bridge, comments...)
 }
 
-func isNumber(port string) bool {
+func isValidPort(port string) bool {
 	n, err := strconv.Atoi(port)
 	return err == nil && n > 0 && n < 65536
 }
 
-func (m *valuesMaker) identity() {
-	if taken(m.config, "clouddriver", "auth", "token") != nil {
-		m.open = append(m.open, "config.clouddriver.auth.token: omitted because a ConfigMap must not contain secrets; "+
+func (m *converter) convertIdentity() {
+	if popPath(m.config, "clouddriver", "auth", "token") != nil {
+		m.todos = append(m.todos, "config.clouddriver.auth.token: omitted because a ConfigMap must not contain secrets; "+
 			"if a proxy between the agent and the bridges requires this token, use clouddriver.auth.tokenCommand")
-		m.leave("config.clouddriver.auth.token", "a ConfigMap must not contain secrets")
+		m.omit("config.clouddriver.auth.token", "a ConfigMap must not contain secrets")
 	}
 	certificate := false
 	for _, key := range []string{"clientCertFile", "clientKeyFile", "clientKeyFilePassword", "clientKeyPassword"} {
-		certificate = taken(m.config, "clouddriver", "tls", key) != nil || certificate
+		certificate = popPath(m.config, "clouddriver", "tls", key) != nil || certificate
 	}
 	if certificate {
-		m.section("clientCertificate", map[string]any{"secretName": ""},
+		m.writeSection("clientCertificate", map[string]any{"secretName": ""},
 			"TODO: either set secretName to a kubernetes.io/tls Secret with the existing client certificate,",
 			"or use the token below. Do not set both.")
 	}
-	m.section("token", map[string]any{"secretName": "fairlead-agent-token"},
+	m.writeSection("token", map[string]any{"secretName": "fairlead-agent-token"},
 		"TODO: create this Secret with an enrollment token. The token must cover the accounts in this file and any",
 		"dynamic accounts that the agent should serve: `fairlead token create --accounts NAME,PATTERN`.")
 }
 
 // zoneComment asks for the zone if the former agent made its own of its Deployment's name, which values do not tell.
-func (m *valuesMaker) zoneComment() {
-	if word(m.config["zoneId"]) == "" {
+func (m *converter) writeZoneComment() {
+	if stringValue(m.config["zoneId"]) == "" {
 		m.out.WriteString("\n# TODO: set config.zoneId if the Armory agent has dynamic accounts. " +
 			"Its zone was DEPLOYMENT_NAMESPACE.\n" +
 			"# Run `fairlead migrate armory --plan --prepare` to see the zone.\n")

@@ -15,64 +15,64 @@ import (
 
 // valuesMaker turns values of the chart agent-k8s-full into those of fairlead-agent. What it does not take from the
 // former is named: a value is never dropped in silence.
-type valuesMaker struct {
-	former map[string]any
+type converter struct {
+	source map[string]any
 	// config is the agent's configuration of former: agentyml with config laid over it.
 	config map[string]any
 	out    strings.Builder
 	// left are former values without a counterpart, each with the reason; open are problems for a person.
-	left, open []string
+	omitted, todos []string
 }
 
 // Convert returns the new values, and what a person has to decide.
-func Convert(file string, content []byte) (made []byte, open []string, err error) {
+func Convert(file string, content []byte) (converted []byte, todos []string, err error) {
 	if strings.TrimSpace(string(content)) == "" { // a command that failed before a pipe; Helm prints no values as null
 		return nil, nil, fmt.Errorf("%s is empty; if the chart was installed with default values, provide a values file that contains only {}", file)
 	}
-	m := &valuesMaker{}
-	if m.former, err = mapping(file, content); err != nil {
+	m := &converter{}
+	if m.source, err = parseMapping(file, content); err != nil {
 		return nil, nil, err
 	}
-	if kind := word(m.former["kind"]); kind != "" && m.former["apiVersion"] != nil {
+	if kind := stringValue(m.source["kind"]); kind != "" && m.source["apiVersion"] != nil {
 		return nil, nil, fmt.Errorf("%s is a Kubernetes manifest (%s), not a Helm values file; "+
-			"run `helm get values RELEASE -o yaml` to get the values", file, clean(kind))
+			"run `helm get values RELEASE -o yaml` to get the values", file, sanitize(kind))
 	}
-	if m.config, err = m.configuration(file); err != nil {
+	if m.config, err = m.mergeConfig(file); err != nil {
 		return nil, nil, err
 	}
 	m.out.WriteString("# Values for the fairlead-agent chart, converted from agent-k8s-full.\n")
-	m.bridge()
-	m.identity()
-	m.accounts()
-	m.image()
-	m.environment()
-	m.pod()
-	m.rest()
-	return []byte(m.out.String()), m.open, nil
+	m.convertBridge()
+	m.convertIdentity()
+	m.convertAccounts()
+	m.convertImage()
+	m.convertEnv()
+	m.convertPod()
+	m.convertRemaining()
+	return []byte(m.out.String()), m.todos, nil
 }
 
-func (m *valuesMaker) configuration(file string) (map[string]any, error) {
+func (m *converter) mergeConfig(file string) (map[string]any, error) {
 	config := map[string]any{}
-	if text, is := m.take("agentyml").(string); is {
+	if text, ok := m.pop("agentyml").(string); ok {
 		var err error
-		if config, err = mapping(file+": agentyml", []byte(text)); err != nil {
+		if config, err = parseMapping(file+": agentyml", []byte(text)); err != nil {
 			return nil, err
 		}
 	}
-	over := m.take("config")
-	section, is := over.(map[string]any)
-	if over != nil && !is {
+	overrides := m.pop("config")
+	section, ok := overrides.(map[string]any)
+	if overrides != nil && !ok {
 		return nil, fmt.Errorf("%s: config must be a mapping of armory-agent.yml settings", file)
 	}
-	lay(config, section)
+	mergeInto(config, section)
 	return config, nil
 }
 
 // take returns a former value, and notes that it was seen.
-func (m *valuesMaker) take(path ...string) any { return taken(m.former, path...) }
+func (m *converter) pop(path ...string) any { return popPath(m.source, path...) }
 
 // section writes a key with what is to be said of it.
-func (m *valuesMaker) section(name string, value any, comments ...string) {
+func (m *converter) writeSection(name string, value any, comments ...string) {
 	m.out.WriteString("\n")
 	for _, c := range comments {
 		if c != "" {
@@ -81,22 +81,22 @@ func (m *valuesMaker) section(name string, value any, comments ...string) {
 	}
 	text, err := yaml.Marshal(map[string]any{name: value})
 	if err != nil { // what came out of YAML goes into it
-		m.open = append(m.open, name+": "+err.Error())
+		m.todos = append(m.todos, name+": "+err.Error())
 		return
 	}
 	m.out.Write(text)
 }
 
-func (m *valuesMaker) leave(key, why string) { m.left = append(m.left, key+": "+why) }
+func (m *converter) omit(key, reason string) { m.omitted = append(m.omitted, key+": "+reason) }
 
 // decide leaves a value out, or to be filled in, and says so where a person looks first.
-func (m *valuesMaker) decide(key, what string) string {
-	m.open = append(m.open, key+": "+what)
-	return "TODO: " + what
+func (m *converter) addTODO(key, action string) string {
+	m.todos = append(m.todos, key+": "+action)
+	return "TODO: " + action
 }
 
 // unfit are keys of the agent's configuration that cannot work in the chart's pod.
-var unfit = []struct {
+var unsupportedSettings = []struct {
 	path []string
 	why  string
 }{
@@ -108,31 +108,31 @@ var unfit = []struct {
 }
 
 // rest writes what is left of the agent's configuration, and names what is left of the values.
-func (m *valuesMaker) rest() {
-	for _, u := range unfit {
-		if taken(m.config, u.path...) != nil {
-			m.leave("config."+strings.Join(u.path, "."), u.why)
+func (m *converter) convertRemaining() {
+	for _, u := range unsupportedSettings {
+		if popPath(m.config, u.path...) != nil {
+			m.omit("config."+strings.Join(u.path, "."), u.why)
 		}
 	}
-	m.zoneComment()
-	if prune(m.config); len(m.config) > 0 {
-		m.section("config", m.config,
+	m.writeZoneComment()
+	if pruneEmpty(m.config); len(m.config) > 0 {
+		m.writeSection("config", m.config,
 			"Copied from armory-agent.yml. Run `fairlead-agent config check` to find settings that behave differently.")
 	}
-	for _, key := range leafs("", m.former) {
-		m.leave(key, "no equivalent")
-		m.open = append(m.open, clean(key)+": no equivalent in the fairlead-agent chart")
+	for _, key := range leafPaths("", m.source) {
+		m.omit(key, "no equivalent")
+		m.todos = append(m.todos, sanitize(key)+": no equivalent in the fairlead-agent chart")
 	}
-	if len(m.left) > 0 {
+	if len(m.omitted) > 0 {
 		m.out.WriteString("\n# Omitted:\n")
 	}
-	for _, line := range m.left {
-		m.out.WriteString("#   " + clean(line) + "\n")
+	for _, line := range m.omitted {
+		m.out.WriteString("#   " + sanitize(line) + "\n")
 	}
 }
 
 // clean is a text of others' within a comment: on one line.
-func clean(text string) string {
+func sanitize(text string) string {
 	printable := strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) || unicode.IsPrint(r) {
 			return r

@@ -10,36 +10,36 @@ import (
 
 // This file converts the values of the agent's pod.
 
-func (m *valuesMaker) image() {
+func (m *converter) convertImage() {
 	image, comments := map[string]any{}, []string{}
 	const repository = "REGISTRY/fairlead-agent, the image that you pushed with `make push`"
-	if from := word(m.take("image", "repository")); from != "" && !strings.HasPrefix(from, "armory/") {
+	if from := stringValue(m.pop("image", "repository")); from != "" && !strings.HasPrefix(from, "armory/") {
 		comments = append(comments,
-			m.decide("image.repository", "set this to "+repository+"; the Armory agent used "+clean(from)))
+			m.addTODO("image.repository", "set this to "+repository+"; the Armory agent used "+sanitize(from)))
 	} else {
 		comments = append(comments, "TODO: set image.repository to "+repository)
 	}
-	if tag := word(m.take("image", "tag")); tag != "" {
-		m.leave("image.tag", tag+" is an Armory agent version")
+	if tag := stringValue(m.pop("image", "tag")); tag != "" {
+		m.omit("image.tag", tag+" is an Armory agent version")
 	}
-	switch policy := word(m.take("image", "imagePullPolicy")); policy {
+	switch policy := stringValue(m.pop("image", "imagePullPolicy")); policy {
 	case "":
 	case "Always", "IfNotPresent", "Never":
 		image["pullPolicy"] = policy
 	default:
-		m.leave("image.imagePullPolicy", fmt.Sprintf("%q is not a valid pull policy", clean(policy)))
+		m.omit("image.imagePullPolicy", fmt.Sprintf("%q is not a valid pull policy", sanitize(policy)))
 	}
 	secrets := []any{}
-	for _, given := range []any{m.take("image", "imagePullSecrets"), m.take("imagePullSecrets")} {
-		all, list := given.([]any)
-		if !list {
-			all = []any{given}
+	for _, value := range []any{m.pop("image", "imagePullSecrets"), m.pop("imagePullSecrets")} {
+		items, isList := value.([]any)
+		if !isList {
+			items = []any{value}
 		}
-		for _, one := range all {
-			if named, is := one.(map[string]any); is {
-				one = named["name"]
+		for _, item := range items {
+			if named, ok := item.(map[string]any); ok {
+				item = named["name"]
 			}
-			if name := word(one); name != "" {
+			if name := stringValue(item); name != "" {
 				secrets = append(secrets, map[string]any{"name": name})
 			}
 		}
@@ -47,68 +47,68 @@ func (m *valuesMaker) image() {
 	if len(secrets) > 0 {
 		image["pullSecrets"] = secrets
 	}
-	m.section("image", image, comments...)
+	m.writeSection("image", image, comments...)
 }
 
-func (m *valuesMaker) environment() {
+func (m *converter) convertEnv() {
 	proxy, others := map[string]any{}, []any{}
-	given, _ := m.take("env").([]any)
+	env, _ := m.pop("env").([]any)
 	names := map[string]string{"HTTP_PROXY": "http", "HTTPS_PROXY": "https", "NO_PROXY": "exclude"}
-	for _, item := range given {
+	for _, item := range env {
 		variable, _ := item.(map[string]any)
-		name := word(variable["name"])
-		at, is := names[strings.ToUpper(name)]
-		switch value, plain := variable["value"]; {
+		name := stringValue(variable["name"])
+		proxyKey, ok := names[strings.ToUpper(name)]
+		switch value, hasValue := variable["value"]; {
 		case name == "", name == "ARMORY_HUB":
-		case is && plain:
-			proxy[at] = word(value)
+		case ok && hasValue:
+			proxy[proxyKey] = stringValue(value)
 		default:
-			if plain {
+			if hasValue {
 				variable["value"] = fmt.Sprint(value)
 			}
 			others = append(others, variable)
 		}
 	}
 	if len(proxy) > 0 {
-		m.section("proxy", proxy)
+		m.writeSection("proxy", proxy)
 	}
 	if len(others) > 0 {
-		m.section("extraEnv", others)
+		m.writeSection("extraEnv", others)
 	}
 }
 
 // pod takes what both charts call the same.
-func (m *valuesMaker) pod() {
-	if given := m.take("replicas"); given != nil {
-		n, err := strconv.Atoi(word(given))
+func (m *converter) convertPod() {
+	if value := m.pop("replicas"); value != nil {
+		n, err := strconv.Atoi(stringValue(value))
 		if err != nil || n < 0 {
-			m.leave("replicas", fmt.Sprintf("%q is not a valid replica count", clean(word(given))))
+			m.omit("replicas", fmt.Sprintf("%q is not a valid replica count", sanitize(stringValue(value))))
 		} else {
-			m.section("replicas", n)
+			m.writeSection("replicas", n)
 		}
 	}
 	for _, key := range []string{"podLabels", "podAnnotations"} {
-		texts, _ := m.former[key].(map[string]any)
+		texts, _ := m.source[key].(map[string]any)
 		for _, name := range slices.Sorted(maps.Keys(texts)) {
 			texts[name] = fmt.Sprint(texts[name])
 			if strings.HasPrefix(name, "app.kubernetes.io/") {
 				delete(texts, name)
-				m.leave(key+"."+name, "reserved for the chart")
+				m.omit(key+"."+name, "reserved for the chart")
 			}
 		}
 	}
 	for _, key := range []string{"podLabels", "podAnnotations", "resources", "nodeSelector", "affinity"} {
-		if keys, is := m.former[key].(map[string]any); is {
-			if m.take(key); len(keys) > 0 {
-				m.section(key, keys)
+		if keys, ok := m.source[key].(map[string]any); ok {
+			if m.pop(key); len(keys) > 0 {
+				m.writeSection(key, keys)
 			}
 		}
 	}
-	if list, is := m.former["tolerations"].([]any); is {
-		m.take("tolerations")
-		m.section("tolerations", list)
+	if list, ok := m.source["tolerations"].([]any); ok {
+		m.pop("tolerations")
+		m.writeSection("tolerations", list)
 	}
-	if namespace := word(m.take("namespace")); namespace != "" {
-		m.leave("namespace", "pass it to Helm as --namespace "+clean(namespace))
+	if namespace := stringValue(m.pop("namespace")); namespace != "" {
+		m.omit("namespace", "pass it to Helm as --namespace "+sanitize(namespace))
 	}
 }

@@ -14,7 +14,7 @@ import (
 // This file reads and takes apart the nested keys of a chart's values.
 
 // mapping parses a file of keys; an empty one has none.
-func mapping(file string, content []byte) (map[string]any, error) {
+func parseMapping(file string, content []byte) (map[string]any, error) {
 	top, err := textfile.Document(file, content)
 	if err != nil || top == nil {
 		return map[string]any{}, err
@@ -26,13 +26,13 @@ func mapping(file string, content []byte) (map[string]any, error) {
 	if err := top.Decode(&keys); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	without(keys)
+	dropNulls(keys)
 	return keys, nil
 }
 
 // without takes keys without a value out: in a chart they would delete its defaults. Permissions stay as they are: ones
 // that hold nothing have the agent refuse their account, without them it would be open to everybody.
-func without(keys map[string]any) {
+func dropNulls(keys map[string]any) {
 	for name, value := range keys {
 		if strings.EqualFold(name, "permissions") || strings.EqualFold(name, "requiredGroupMembership") {
 			continue
@@ -41,11 +41,11 @@ func without(keys map[string]any) {
 		case nil:
 			delete(keys, name)
 		case map[string]any:
-			without(v)
+			dropNulls(v)
 		case []any:
 			for _, item := range v {
-				if inner, is := item.(map[string]any); is {
-					without(inner)
+				if inner, ok := item.(map[string]any); ok {
+					dropNulls(inner)
 				}
 			}
 		}
@@ -53,20 +53,20 @@ func without(keys map[string]any) {
 }
 
 // lay lays keys over others, as Helm does.
-func lay(under, over map[string]any) {
-	for name, value := range over {
-		a, inner := under[name].(map[string]any)
-		b, both := value.(map[string]any)
-		if inner && both {
-			lay(a, b)
+func mergeInto(dst, src map[string]any) {
+	for name, value := range src {
+		a, dstIsMap := dst[name].(map[string]any)
+		b, srcIsMap := value.(map[string]any)
+		if dstIsMap && srcIsMap {
+			mergeInto(a, b)
 			continue
 		}
-		under[name] = value
+		dst[name] = value
 	}
 }
 
 // taken takes a value out of nested keys. Keys are found without regard to case, as the former agent did.
-func taken(keys map[string]any, path ...string) any {
+func popPath(keys map[string]any, path ...string) any {
 	for name, value := range keys {
 		if !strings.EqualFold(name, path[0]) {
 			continue
@@ -75,11 +75,11 @@ func taken(keys map[string]any, path ...string) any {
 			delete(keys, name)
 			return value
 		}
-		inner, is := value.(map[string]any)
-		if !is {
+		inner, ok := value.(map[string]any)
+		if !ok {
 			return nil
 		}
-		found := taken(inner, path[1:]...)
+		found := popPath(inner, path[1:]...)
 		if len(inner) == 0 {
 			delete(keys, name)
 		}
@@ -88,7 +88,7 @@ func taken(keys map[string]any, path ...string) any {
 	return nil
 }
 
-func word(value any) string {
+func stringValue(value any) string {
 	if value == nil {
 		return ""
 	}
@@ -96,23 +96,23 @@ func word(value any) string {
 }
 
 // leafs are the paths of all values.
-func leafs(path string, value any) []string {
-	keys, is := value.(map[string]any)
-	if !is {
+func leafPaths(path string, value any) []string {
+	keys, ok := value.(map[string]any)
+	if !ok {
 		return []string{path}
 	}
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(keys)) {
-		all = append(all, leafs(strings.TrimPrefix(path+"."+name, "."), keys[name])...)
+		all = append(all, leafPaths(strings.TrimPrefix(path+"."+name, "."), keys[name])...)
 	}
 	return all
 }
 
 // prune takes out sections that have become empty.
-func prune(keys map[string]any) {
+func pruneEmpty(keys map[string]any) {
 	for name, value := range keys {
-		if inner, is := value.(map[string]any); is {
-			if prune(inner); len(inner) == 0 {
+		if inner, ok := value.(map[string]any); ok {
+			if pruneEmpty(inner); len(inner) == 0 {
 				delete(keys, name)
 			}
 		}

@@ -15,28 +15,28 @@ import (
 )
 
 // Fate is what becomes of a setting.
-type Fate string
+type Status string
 
 // The fates.
 const (
 	// Moved: there is a key for it in fairlead-bridge.yml.
-	Moved Fate = "moved"
+	Moved Status = "moved"
 	// Obsolete: it may stay, and does nothing.
-	Obsolete Fate = "obsolete"
+	Obsolete Status = "obsolete"
 	// Refused: it asks for something that there is not; a person has to decide.
-	Refused Fate = "refused"
+	Unsupported Status = "refused"
 	// Unknown: the Armory Scale Agent has no such setting.
-	Unknown Fate = "unknown"
+	Unknown Status = "unknown"
 )
 
 // Setting is one of a profile, and what becomes of it.
 type Setting struct {
 	// Path is below kubesvc: "cache.operationWaitMs".
-	Path string
-	Line int
-	Fate Fate
+	Path   string
+	Line   int
+	Status Status
 	// Text says where it moved, why it is obsolete, or what to do instead.
-	Text string
+	Advice string
 }
 
 // Check finds the settings of a profile, in its order. file is for messages. It takes what Profiles takes.
@@ -46,13 +46,13 @@ func Check(file string, profile []byte) ([]Setting, error) {
 		return nil, err
 	}
 	var found []Setting
-	left := maximumNodes
+	remainingNodes := maxNodes
 	for _, document := range documents {
-		walk(document, "", 0, &left, func(path string, line int, value *yaml.Node) {
+		walk(document, "", 0, &remainingNodes, func(path string, line int, value *yaml.Node) {
 			lower := strings.ToLower(path)
 			for _, root := range []string{"armory.kubesvc.", "kubesvc."} {
 				if strings.HasPrefix(lower, root) {
-					found = append(found, judge(path[len(root):], line, value))
+					found = append(found, classify(path[len(root):], line, value))
 					return
 				}
 			}
@@ -63,23 +63,24 @@ func Check(file string, profile []byte) ([]Setting, error) {
 
 // Aliases may hold themselves, and multiply: a profile is walked so deep, and so far.
 const (
-	maximumDeep  = 20
-	maximumNodes = 100_000
+	maxDepth = 20
+	maxNodes = 100_000
 )
 
 // walk visits the leaves; lists are leaves, and keys may be written with dots.
-func walk(n *yaml.Node, path string, depth int, left *int, leaf func(path string, line int, value *yaml.Node)) {
-	if depth > maximumDeep {
+func walk(n *yaml.Node, path string, depth int, remainingNodes *int, leaf func(path string, line int,
+	value *yaml.Node)) {
+	if depth > maxDepth {
 		return
 	}
-	keys, _ := yamltree.Keys(n, fold)
+	keys, _ := yamltree.Keys(n, normalizePath)
 	for _, k := range keys {
-		if *left--; *left < 0 {
+		if *remainingNodes--; *remainingNodes < 0 {
 			return
 		}
 		full := strings.TrimPrefix(path+"."+k.Name.Value, ".")
 		if k.Value.Kind == yaml.MappingNode && len(k.Value.Content) > 0 {
-			walk(k.Value, full, depth+1, left, leaf)
+			walk(k.Value, full, depth+1, remainingNodes, leaf)
 			continue
 		}
 		leaf(full, k.Name.Line, k.Value)
@@ -87,52 +88,52 @@ func walk(n *yaml.Node, path string, depth int, left *int, leaf func(path string
 }
 
 // judge finds a setting's entry: the longest one that is it, or that it is below of.
-func judge(path string, line int, value *yaml.Node) Setting {
-	s := Setting{Path: path, Line: line, Fate: Unknown, Text: "not an Armory Scale Agent setting"}
+func classify(path string, line int, value *yaml.Node) Setting {
+	s := Setting{Path: path, Line: line, Status: Unknown, Advice: "not an Armory Scale Agent setting"}
 	names := strings.Split(path, ".")
 	for n := len(names); n > 0; n-- {
 		known, ok := lookup(strings.Join(names[:n], "."))
-		if !ok || n < len(names) && !known.below {
+		if !ok || n < len(names) && !known.includesNested {
 			continue
 		}
-		s.Fate, s.Text = known.fate, known.text
-		if s.Fate == Refused && harmless(value) {
-			s.Fate, s.Text = Obsolete, "has no effect with this value"
+		s.Status, s.Advice = known.status, known.advice
+		if s.Status == Unsupported && isDisabledValue(value) {
+			s.Status, s.Advice = Obsolete, "has no effect with this value"
 		}
 		return s
 	}
-	if near := nearest(path); near != "" {
-		s.Text += "; did you mean " + near + "?"
+	if suggestion := closestSetting(path); suggestion != "" {
+		s.Advice += "; did you mean " + suggestion + "?"
 	}
 	return s
 }
 
-func harmless(value *yaml.Node) bool {
+func isDisabledValue(value *yaml.Node) bool {
 	return value.Kind == yaml.ScalarNode && (value.Value == "" || value.Value == "false" || value.Value == "NONE" ||
 		value.Value == "null") ||
 		value.Kind != yaml.ScalarNode && len(value.Content) == 0
 }
 
 // fold makes spellings equal, as Spring does: cluster-kubernetes, clusterKubernetes.
-func fold(path string) string {
+func normalizePath(path string) string {
 	return strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(path))
 }
 
-func lookup(path string) (entry, bool) {
-	for name, e := range settings() {
-		if fold(name) == fold(path) {
+func lookup(path string) (knownSetting, bool) {
+	for name, e := range knownSettings() {
+		if normalizePath(name) == normalizePath(path) {
 			return e, true
 		}
 	}
-	return entry{}, false
+	return knownSetting{}, false
 }
 
 // nearest is the known setting that differs least, if that may be a slip.
-func nearest(path string) string {
-	best, least := "", 4
-	for _, name := range slices.Sorted(maps.Keys(settings())) {
-		if d := spelling.Distance(fold(name), fold(path)); d < least {
-			best, least = name, d
+func closestSetting(path string) string {
+	best, minDistance := "", 4
+	for _, name := range slices.Sorted(maps.Keys(knownSettings())) {
+		if d := spelling.Distance(normalizePath(name), normalizePath(path)); d < minDistance {
+			best, minDistance = name, d
 		}
 	}
 	return best

@@ -35,7 +35,7 @@ func TestEveryDocumentedSettingHasAFate(t *testing.T) {
 	for path := range strings.FieldsSeq(documented) {
 		for _, root := range []string{"kubesvc", "armory.kubesvc"} {
 			found, err := Check("clouddriver.yml", []byte(root+"."+path+": x"))
-			if err != nil || len(found) != 1 || found[0].Fate == Unknown || found[0].Text == "" ||
+			if err != nil || len(found) != 1 || found[0].Status == Unknown || found[0].Advice == "" ||
 				found[0].Path != path {
 				t.Errorf("%s.%s: %+v %v", root, path, found, err)
 			}
@@ -67,7 +67,7 @@ kubesvc:
 	}
 	var lines []string
 	for _, s := range found {
-		lines = append(lines, fmt.Sprintf("%d %s %s", s.Line, s.Path, s.Fate))
+		lines = append(lines, fmt.Sprintf("%d %s %s", s.Line, s.Path, s.Status))
 	}
 	want := []string{"4 cluster obsolete", "5 clusterKubernetes.httpPortName obsolete", "7 cache.cacheKinds moved",
 		"8 cache.opertionWaitMs unknown",
@@ -77,7 +77,7 @@ kubesvc:
 	if diff := cmp.Diff(want, lines); diff != "" {
 		t.Error(diff)
 	}
-	if text := found[3].Text; !strings.Contains(text, "did you mean cache.operationWaitMs?") {
+	if text := found[3].Advice; !strings.Contains(text, "did you mean cache.operationWaitMs?") {
 		t.Error(text)
 	}
 }
@@ -88,7 +88,7 @@ func TestHostileProfilesEnd(t *testing.T) {
 		found, err := Check("clouddriver.yml", []byte(profile))
 		t.Logf("%.40q: %v %v", profile, found, err)
 		for _, s := range found {
-			if s.Fate != Unknown {
+			if s.Status != Unknown {
 				t.Errorf("%+v", s)
 			}
 		}
@@ -111,20 +111,20 @@ These settings have an equivalent in [` + "`fairlead-bridge.yml`" + `](bridge-co
 | Armory setting | Bridge setting |
 |---|---|
 `)
-	others := map[Fate][]string{}
-	for _, name := range slices.Sorted(maps.Keys(settings())) {
-		e := settings()[name]
-		if e.below {
+	others := map[Status][]string{}
+	for _, name := range slices.Sorted(maps.Keys(knownSettings())) {
+		e := knownSettings()[name]
+		if e.includesNested {
 			name += ".*"
 		}
-		if e.fate == Moved {
-			fmt.Fprintf(&page, "| `%s` | %s |\n", name, strings.ReplaceAll(e.text, "|", "\\|"))
+		if e.status == Moved {
+			fmt.Fprintf(&page, "| `%s` | %s |\n", name, strings.ReplaceAll(e.advice, "|", "\\|"))
 			continue
 		}
-		others[e.fate] = append(others[e.fate], "`"+name+"`")
+		others[e.status] = append(others[e.status], "`"+name+"`")
 	}
 	fmt.Fprintf(&page, "\nUnsupported: %s.\n\nObsolete, with no replacement needed: %s.\n",
-		strings.Join(others[Refused], ", "),
+		strings.Join(others[Unsupported], ", "),
 		strings.Join(others[Obsolete], ", "))
 	file := filepath.Join("..", "..", "..", "..", "docs", "kubesvc-settings.md")
 	if *update {

@@ -1,57 +1,59 @@
 package settings
 
 // entry is a known setting. below: whatever is below of it shares its fate.
-type entry struct {
-	fate  Fate
-	text  string
-	below bool
+type knownSetting struct {
+	status         Status
+	advice         string
+	includesNested bool
 }
 
-func moved(text string) entry         { return entry{fate: Moved, text: text} }
-func obsolete(text string) entry      { return entry{fate: Obsolete, text: text} }
-func obsoleteBelow(text string) entry { return entry{fate: Obsolete, text: text, below: true} }
-func refused(text string) entry       { return entry{fate: Refused, text: text} }
+func moved(text string) knownSetting    { return knownSetting{status: Moved, advice: text} }
+func obsolete(text string) knownSetting { return knownSetting{status: Obsolete, advice: text} }
+func obsoleteSection(text string) knownSetting {
+	return knownSetting{status: Obsolete, advice: text, includesNested: true}
+}
+func unsupported(text string) knownSetting { return knownSetting{status: Unsupported, advice: text} }
 
 const (
-	directory = "bridges discover each other through the database"
-	oneBeat   = "a single heartbeat (agents.heartbeat) detects disconnected agents"
-	ownTables = "agents remove old events automatically"
-	withAgent = "a disconnected account is kept until you run `fairlead account remove` or accounts.removeAfter expires"
-	bounded   = "queues are limited by size (cache.queueBytes), not by thread count (cache.workers)"
-	policies  = "(applies to the accounts that match the policy)"
+	adviceDiscovery      = "bridges discover each other through the database"
+	adviceHeartbeat      = "a single heartbeat (agents.heartbeat) detects disconnected agents"
+	adviceEventCleanup   = "agents remove old events automatically"
+	adviceAccountCleanup = "a disconnected account is kept until you run `fairlead account remove` or accounts.removeAfter expires"
+	adviceQueueLimits    = "queues are limited by size (cache.queueBytes), not by thread count (cache.workers)"
+	advicePolicyScope    = "(applies to the accounts that match the policy)"
 )
 
 // settings returns every documented one.
-func settings() map[string]entry {
-	return map[string]entry{
+func knownSettings() map[string]knownSetting {
+	return map[string]knownSetting{
 		"enabled": obsolete(
 			"spinnaker.extensibility.plugins.Fairlead.Bridge.enabled enables the plugin"),
-		"cluster":            obsolete(directory),
-		"cluster-kubernetes": obsoleteBelow(directory),
+		"cluster":            obsolete(adviceDiscovery),
+		"cluster-kubernetes": obsoleteSection(adviceDiscovery),
 		"loadBalancer": obsolete(
 			"any bridge can route an operation to any agent, and agents are balanced across bridges automatically"),
-		"disableV2Provider": refused(
+		"disableV2Provider": unsupported(
 			"Fairlead deploys through the built-in Kubernetes provider; remove the provider's accounts instead of disabling it"),
 		"localShortCircuit":                    obsolete("a bridge always routes directly to the agents that are connected to it"),
 		"credentials.poller.reloadFrequencyMs": obsolete("Clouddriver is notified of account changes immediately"),
 
-		"cache.accountCleanupFrequencySeconds": obsolete(withAgent),
-		"cache.agentCleanupFrequencySeconds":   obsolete(oneBeat),
-		"cache.cleanDataWithUnusedAccounts":    obsolete(withAgent),
-		"cache.eventsCleanupFrequencySeconds":  obsolete(ownTables),
+		"cache.accountCleanupFrequencySeconds": obsolete(adviceAccountCleanup),
+		"cache.agentCleanupFrequencySeconds":   obsolete(adviceHeartbeat),
+		"cache.cleanDataWithUnusedAccounts":    obsolete(adviceAccountCleanup),
+		"cache.eventsCleanupFrequencySeconds":  obsolete(adviceEventCleanup),
 		"cache.namespaceExpiryMinutes":         obsolete("namespaces are watched"),
 		"cache.onDemandQuickWaitMs":            obsolete("changes are cached continuously, without on-demand requests"),
 		"cache.operationWaitMs": moved(
 			"operations.absentWait (how long an operation waits for a disconnected agent)"),
 		"cache.cacheDefaults":              obsolete("internal to the Armory plugin"),
-		"cache.cacheKinds":                 moved("cache.policies[].kinds " + policies),
-		"cache.cacheOmitKinds":             moved("cache.policies[].omitKinds " + policies),
-		"cache.cacheAll":                   moved("cache.policies[].all " + policies),
-		"cache.cacheStreamingPoolCoreSize": obsolete(bounded),
-		"cache.cacheStreamingPoolMaxSize":  obsolete(bounded),
+		"cache.cacheKinds":                 moved("cache.policies[].kinds " + advicePolicyScope),
+		"cache.cacheOmitKinds":             moved("cache.policies[].omitKinds " + advicePolicyScope),
+		"cache.cacheAll":                   moved("cache.policies[].all " + advicePolicyScope),
+		"cache.cacheStreamingPoolCoreSize": obsolete(adviceQueueLimits),
+		"cache.cacheStreamingPoolMaxSize":  obsolete(adviceQueueLimits),
 
-		"grpc.server.address":              moved(besideArmory),
-		"grpc.server.port":                 moved(besideArmory),
+		"grpc.server.address":              moved(adviceAgentAddress),
+		"grpc.server.port":                 moved(adviceAgentAddress),
 		"grpc.server.healthServiceEnabled": obsolete("health checks are served at /readyz on admin.address"),
 		"grpc.server.maxInboundMessageSize": obsolete(
 			"cached resources are limited by cache.maximumBodyBytes, and manifests to about 16 MiB per operation; results have no size limit"),
@@ -65,30 +67,30 @@ func settings() map[string]entry {
 			"agents always authenticate, with agents.certificates, agents.serviceAccounts, or a token"),
 		"grpc.server.security.ciphers":                   obsolete("bridges use TLS 1.3, or TLS 1.2 with Go's default ciphers"),
 		"grpc.server.security.protocols":                 obsolete("bridges use TLS 1.3, or TLS 1.2 with Go's default ciphers"),
-		"grpc.server.security.keepAliveHeartbeatSeconds": obsolete(oneBeat),
-		"grpc.server.security.KeepAliveTimeOutSeconds":   obsolete(oneBeat),
+		"grpc.server.security.keepAliveHeartbeatSeconds": obsolete(adviceHeartbeat),
+		"grpc.server.security.KeepAliveTimeOutSeconds":   obsolete(adviceHeartbeat),
 		"grpc.auth.x509.enabled":                         moved("agents.certificates"),
 		"grpc.auth.x509.filters": moved(
 			"agents.certificates (each rule also lists the accounts that a certificate may serve)"),
 
-		"heartbeat": obsoleteBelow(oneBeat),
-		"locks": obsoleteBelow(
+		"heartbeat": obsoleteSection(adviceHeartbeat),
+		"locks": obsoleteSection(
 			"Fairlead does not use these locks"),
-		"operations.retry": obsoleteBelow(
+		"operations.retry": obsoleteSection(
 			"operations.absentWait sets how long an operation waits for a disconnected agent"),
-		"operations.database":                obsoleteBelow("operations are not routed through the database"),
+		"operations.database":                obsoleteSection("operations are not routed through the database"),
 		"jobs.operation-history.purge.weeks": moved("operations.retention"),
 		"jobs.operation-history.purge.cron":  obsolete("expired history is deleted continuously"),
-		"v2-cache-eviction": obsoleteBelow(
+		"v2-cache-eviction": obsoleteSection(
 			"rows left by Clouddriver's polling are deleted when an agent takes over the account"),
 		"ops.processTime.metric.result.maxLength": obsolete("metrics do not include result text"),
 
 		"runtime.defaults.onlySpinnakerManaged": moved("cache.policies[].onlySpinnakerManaged with accounts: [\"*\"]"),
 		"runtime.defaults.customResources":      moved("cache.policies[].customResources with accounts: [\"*\"]"),
 		"runtime.accounts": {
-			fate:  Moved,
-			below: true,
-			text:  "cache.policies[].onlySpinnakerManaged and customResources, in a policy for that account (the first matching policy applies)",
+			status:         Moved,
+			includesNested: true,
+			advice:         "cache.policies[].onlySpinnakerManaged and customResources, in a policy for that account (the first matching policy applies)",
 		},
 
 		"dynamicAccounts.enabled": obsolete(
@@ -111,4 +113,4 @@ func settings() map[string]entry {
 }
 
 // besideArmory is for the address that agents dial: two programs of one pod cannot listen on one port.
-const besideArmory = "agents.address (use a different port while the Armory plugin is listening on this one)"
+const adviceAgentAddress = "agents.address (use a different port while the Armory plugin is listening on this one)"

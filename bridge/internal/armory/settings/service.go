@@ -20,20 +20,20 @@ func Profiles(file string, content []byte) ([]*yaml.Node, error) {
 	var profiles []*yaml.Node
 	for _, document := range documents {
 		objects := []*yaml.Node{document}
-		if items := below(document, "items"); items.Kind == yaml.SequenceNode {
+		if items := nodeAt(document, "items"); items.Kind == yaml.SequenceNode {
 			objects = items.Content
 		}
-		service := false
+		isService := false
 		for _, object := range objects {
-			config := below(object, "spec", "spinnakerConfig")
-			service = service || config.Kind == yaml.MappingNode
+			config := nodeAt(object, "spec", "spinnakerConfig")
+			isService = isService || config.Kind == yaml.MappingNode
 			inner, err := profilesOfService(file, config)
 			if err != nil {
 				return nil, err
 			}
 			profiles = append(profiles, inner...)
 		}
-		if !service {
+		if !isService {
 			profiles = append(profiles, document)
 		}
 	}
@@ -42,11 +42,11 @@ func Profiles(file string, content []byte) ([]*yaml.Node, error) {
 
 // profilesOfService reads spec.spinnakerConfig, where a profile is a section or a text.
 func profilesOfService(file string, config *yaml.Node) (profiles []*yaml.Node, err error) {
-	for _, place := range [][2]string{{"profiles", ""}, {"files", "profiles__"}} {
-		keys, _ := yamltree.Keys(below(config, place[0]), yamltree.Exactly)
+	for _, location := range [][2]string{{"profiles", ""}, {"files", "profiles__"}} {
+		keys, _ := yamltree.Keys(nodeAt(config, location[0]), yamltree.Exactly)
 		for _, k := range keys {
-			name, is := strings.CutPrefix(k.Name.Value, place[1])
-			if !is || !strings.HasPrefix(name, "clouddriver") && !strings.HasPrefix(name, "spinnaker") {
+			name, ok := strings.CutPrefix(k.Name.Value, location[1])
+			if !ok || !strings.HasPrefix(name, "clouddriver") && !strings.HasPrefix(name, "spinnaker") {
 				continue
 			}
 			if k.Value.Kind != yaml.ScalarNode {
@@ -56,7 +56,7 @@ func profilesOfService(file string, config *yaml.Node) (profiles []*yaml.Node, e
 			// Empty lines in front make the lines of a block those of the file.
 			inner, err := textfile.Documents(file, []byte(strings.Repeat("\n", k.Value.Line)+k.Value.Value))
 			if err != nil {
-				return nil, fmt.Errorf("%s.%s: %w", place[0], k.Name.Value, err)
+				return nil, fmt.Errorf("%s.%s: %w", location[0], k.Name.Value, err)
 			}
 			profiles = append(profiles, inner...)
 		}
@@ -65,7 +65,7 @@ func profilesOfService(file string, config *yaml.Node) (profiles []*yaml.Node, e
 }
 
 // below is what stands in nested sections, or an empty node.
-func below(n *yaml.Node, names ...string) *yaml.Node {
+func nodeAt(n *yaml.Node, names ...string) *yaml.Node {
 	for _, name := range names {
 		keys, _ := yamltree.Keys(n, yamltree.Exactly)
 		n = &yaml.Node{}

@@ -88,10 +88,10 @@ func checkConfig(o *cmdutil.Options, c *cobra.Command, bridgeFile string, files 
 			cleanFiles = append(cleanFiles, file+"\tno Armory Scale Agent plugin settings found")
 		}
 		for _, s := range found {
-			if s.Fate == settings.Refused || s.Fate == settings.Unknown {
+			if s.Status == settings.Unsupported || s.Status == settings.Unknown {
 				problems++
 			}
-			add(fmt.Sprintf("%s:%d %s", file, s.Line, s.Path), string(s.Fate), s.Text)
+			add(fmt.Sprintf("%s:%d %s", file, s.Line, s.Path), string(s.Status), s.Advice)
 		}
 	}
 	err := o.Print(c.OutOrStdout(), response, func(w io.Writer) {
@@ -119,7 +119,7 @@ func SettingLabel(level string) string {
 		return "error"
 	case "doubtful":
 		return "warning"
-	case string(settings.Refused):
+	case string(settings.Unsupported):
 		return "unsupported"
 	}
 	return level

@@ -25,7 +25,7 @@ func (a *adoptFlags) runRollback(d *driver) error {
 	slices.Sort(names)
 	start, rolledBack := time.Now(), 0
 	all := &adminv1.RollbackMigrationResponse{}
-	for batch := range slices.Chunk(names, migration.BackAtOnce) {
+	for batch := range slices.Chunk(names, migration.RollbackBatchSize) {
 		d.opts.ProgressMessage = fmt.Sprintf("%d of %d rolled back, %d in progress", rolledBack, len(names), len(batch))
 		response, err := d.rollBack(&adminv1.RollbackMigrationRequest{Accounts: batch})
 		if err != nil {
@@ -37,7 +37,7 @@ func (a *adoptFlags) runRollback(d *driver) error {
 			}
 		}
 		all.Results = append(all.Results, response.GetResults()...)
-		if len(names) > migration.BackAtOnce {
+		if len(names) > migration.RollbackBatchSize {
 			fmt.Fprintf(d.opts.StatusWriter(d.cmd), "%d of %d rolled back after %s.\n", rolledBack, len(names),
 				time.Since(start).Round(time.Second))
 		}
@@ -56,7 +56,7 @@ func (a *adoptFlags) listAdopted(d *driver) ([]*adminv1.WaveAccount, error) {
 	}
 	var adopted []*adminv1.WaveAccount
 	for _, w := range waves {
-		if patterns := w.GetAccountsAsked(); len(patterns) == 0 || patterns[0] != migration.OfClouddriver {
+		if patterns := w.GetAccountsAsked(); len(patterns) == 0 || patterns[0] != migration.ClouddriverMarker {
 			continue
 		}
 		for _, account := range w.GetAccounts() {

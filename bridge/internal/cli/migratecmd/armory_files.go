@@ -121,8 +121,8 @@ func ReadProfile(file string) (names []string, findings []*adminv1.Finding, err 
 	for _, s := range found {
 		findings = append(findings, &adminv1.Finding{
 			Check: fmt.Sprintf("%s:%d %s", file, s.Line, s.Path),
-			Level: string(s.Fate),
-			Text:  s.Text,
+			Level: string(s.Status),
+			Text:  s.Advice,
 		})
 	}
 	documents, err := settings.Profiles(file, content)

@@ -57,7 +57,7 @@ func printWaves(w io.Writer, waves []*adminv1.Wave, now time.Time) {
 // wavePatterns returns the account patterns of a wave, and marks the waves of "fairlead adopt".
 func wavePatterns(w *adminv1.Wave) string {
 	patterns := w.GetAccountsAsked()
-	if len(patterns) > 0 && patterns[0] == migration.OfClouddriver {
+	if len(patterns) > 0 && patterns[0] == migration.ClouddriverMarker {
 		return strings.Join(patterns[1:], ",") + " (adopt)"
 	}
 	return strings.Join(patterns, ",")
