@@ -17,7 +17,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// shownAccount is an account of GET /armory/accounts.
+// accountResponse is an item in the response to GET /armory/accounts.
 type accountResponse struct {
 	Name              string          `json:"name"`
 	Type              string          `json:"type"`
@@ -34,7 +34,7 @@ type servingAgent struct {
 	Caching bool   `json:"caching"`
 }
 
-// all lists dynamic accounts and those of agents' files, by name.
+// allAccounts returns the dynamic accounts and the accounts in agent configurations, sorted by name.
 func (a *API) allAccounts() []accountResponse {
 	registered, _, _ := a.Accounts.List()
 	served := map[string]accounts.Account{}
@@ -76,7 +76,7 @@ func (a *API) allAccounts() []accountResponse {
 	return list
 }
 
-// zoneOf is the zone that an account was asked to be in, or is in.
+// zoneOf returns the requested zone of an account, or else the zone that it was placed in.
 func zoneOf(row store.DynamicAccount) string {
 	if zone, ok := strings.CutPrefix(row.Placement, "zone "); ok && row.Zone == "" {
 		return zone
@@ -98,7 +98,7 @@ func staticStatus(a accounts.Account) string {
 	return string(dynamic.Orphaned)
 }
 
-// listAccounts answers GET /armory/accounts?page=1&limit=100; pages begin with 1.
+// listAccounts handles GET /armory/accounts?page=1&limit=100. Pages start at 1.
 func (a *API) listAccounts(w http.ResponseWriter, r *http.Request) {
 	page, err := respond.Number(r, "page", 1, 1_000_000)
 	limit, err2 := respond.Number(r, "limit", 100, 10_000)
@@ -131,7 +131,8 @@ func (a *API) getAccount(w http.ResponseWriter, r *http.Request) {
 	respond.Reason(w, http.StatusNotFound, fmt.Sprintf("account %q not found", name))
 }
 
-// getServed answers GET /agents/kubernetes/accounts/{name}, which scripts poll for the state; {} if there is none.
+// getAccountStatus handles GET /agents/kubernetes/accounts/{name}, which scripts poll for the account's state. It
+// responds with {} if the account does not exist.
 func (a *API) getAccountStatus(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
 	registered, isRegistered := a.Accounts.Get(name)
@@ -175,7 +176,8 @@ func declaredPermissions(d *linkv1.Account) map[string][]string {
 	return byAuthorization
 }
 
-// restrictions are the permissions of a definition: an account that was never served has them as well.
+// definitionPermissions returns the permissions in a definition. Unlike declared permissions, they are available for an
+// account that was never served.
 func definitionPermissions(definition string) json.RawMessage {
 	var fields struct{ Permissions json.RawMessage }
 	if json.Unmarshal([]byte(definition), &fields) != nil || len(fields.Permissions) == 0 {

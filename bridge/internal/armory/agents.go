@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 )
 
-// shownAgent is an agent of GET /armory/agents.
+// agentResponse is an item in the response to GET /armory/agents.
 type agentResponse struct {
 	AgentID        string    `json:"agentId"`
 	Type           string    `json:"type"`
@@ -62,7 +62,7 @@ func (a *API) getAgent(w http.ResponseWriter, r *http.Request) {
 	respond.Reason(w, http.StatusNotFound, fmt.Sprintf("agent %q is not connected to any bridge", r.PathValue("agent")))
 }
 
-// shownBridge is a bridge, where the Armory Scale Agent had a Clouddriver.
+// bridgeResponse describes a bridge in the format that the Armory Scale Agent used for a Clouddriver instance.
 type bridgeResponse struct {
 	ID          string    `json:"id"`
 	BaseURL     string    `json:"baseUrl"`
@@ -108,8 +108,8 @@ func (a *API) getBridge(w http.ResponseWriter, r *http.Request) {
 	respond.Reason(w, http.StatusNotFound, fmt.Sprintf("bridge %q is not running", r.PathValue("id")))
 }
 
-// disconnect answers POST /armory/agent/{agent}/disconnect. The body, which the Armory Scale Agent's instances told
-// each other more by, is not needed.
+// disconnect handles POST /armory/agent/{agent}/disconnect. It ignores the body, which only instances of the Armory
+// plugin sent to each other.
 func (a *API) disconnect(w http.ResponseWriter, r *http.Request) {
 	c := &admin.Change{
 		Action: "agent.disconnect",

@@ -16,7 +16,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// entry is one of POST and PATCH /armory/accounts.
+// accountRequest is an item in the body of POST and PATCH /armory/accounts.
 type accountRequest struct {
 	Name   string `json:"name"`
 	State  string `json:"state"`
@@ -46,7 +46,7 @@ func readAccountRequests(r *http.Request) ([]accountRequest, error) {
 	return requests, nil
 }
 
-// copyAccounts answers POST /armory/accounts: accounts that Clouddriver has become dynamic ones, INACTIVE.
+// copyAccounts handles POST /armory/accounts. It copies Clouddriver accounts to inactive dynamic accounts.
 func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 	requests, err := readAccountRequests(r)
 	if err != nil {
@@ -78,7 +78,7 @@ func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 		}
 		results = append(results, result)
 		if result.GetCode() == dynamicapi.CodeFailed {
-			break // the database is away, and the others would wait for it too
+			break // The database is unavailable, so the others would time out too.
 		}
 	}
 	if err := a.Dynamic.Settle(r.Context(), results, 0, false); err != nil {
@@ -88,14 +88,14 @@ func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 	writeResults(w, append(results, notFound...))
 }
 
-// copyAccount makes one account that Clouddriver has a dynamic one. Its definition, which may hold a kubeconfig,
-// is let go at once.
+// copyAccount copies one Clouddriver account to a dynamic account. It does not retain the definition, which may contain
+// a kubeconfig.
 func (a *API) copyAccount(ctx context.Context, req accountRequest) *adminv1.DynamicResult {
 	if denied := a.Dynamic.Denied(ctx, "dynamic.put", req.Name); denied != nil {
 		return denied
 	}
 	result := &adminv1.DynamicResult{Name: req.Name}
-	origin, err := a.OriginOf(ctx, req.Name) // before it is read, so that no change falls between
+	origin, err := a.OriginOf(ctx, req.Name) // Get the origin first, so that no change is missed.
 	if err != nil {
 		return dynamicapi.Failed(result, err)
 	}
@@ -121,13 +121,13 @@ func (a *API) copyAccount(ctx context.Context, req accountRequest) *adminv1.Dyna
 		CreateOnly: true,
 		Origins:    map[string]string{req.Name: origin},
 	})
-	result.Account = nil // the answer does not show it
+	result.Account = nil // The response does not include the account.
 	return result
 }
 
-// answerResults is 202 with an empty list; 409 with the names that are there already, 403, 400 and 404 with the
-// reasons.
-// Whatever was right has been done.
+// writeResults responds with 202 and an empty list if all changes succeeded, or with 409 and the names if accounts
+// already exist. For other failures, it responds with a status such as 400, 403 or 404 and the reasons. The valid
+// changes have been applied in any case.
 func writeResults(w http.ResponseWriter, results []*adminv1.DynamicResult) {
 	exists, reasons, status := []string{}, []string{}, 0
 	for _, r := range results {
@@ -160,7 +160,7 @@ func alreadyExistsReasons(names []string) (reasons []string) {
 	return reasons
 }
 
-// patchAccounts answers PATCH /armory/accounts: ACTIVE and INACTIVE are what is wanted.
+// patchAccounts handles PATCH /armory/accounts, which sets the desired state to ACTIVE or INACTIVE.
 func (a *API) patchAccounts(w http.ResponseWriter, r *http.Request) {
 	requests, err := readAccountRequests(r)
 	for _, req := range requests {
@@ -189,7 +189,7 @@ func (a *API) patchAccounts(w http.ResponseWriter, r *http.Request) {
 	writeStatusOrErrors(w, results, http.StatusAccepted)
 }
 
-// answerDone answers without a body, or with the reasons why not.
+// writeStatusOrErrors responds with status and no body if all changes succeeded, and with the errors otherwise.
 func writeStatusOrErrors(w http.ResponseWriter, results []*adminv1.DynamicResult, status int) {
 	if slices.ContainsFunc(results, func(r *adminv1.DynamicResult) bool { return dynamicapi.Undone(r.GetCode()) }) {
 		writeResults(w, results)
@@ -198,7 +198,7 @@ func writeStatusOrErrors(w http.ResponseWriter, results []*adminv1.DynamicResult
 	w.WriteHeader(status)
 }
 
-// deleteAccounts answers DELETE /armory/accounts with a list of names.
+// deleteAccounts handles DELETE /armory/accounts, whose body is a list of names.
 func (a *API) deleteAccounts(w http.ResponseWriter, r *http.Request) {
 	names, err := dynamicapi.ReadList[string](r.Body)
 	if err != nil {
@@ -228,7 +228,7 @@ func (a *API) deleteByName(w http.ResponseWriter, r *http.Request, names []strin
 	writeStatusOrErrors(w, results, status)
 }
 
-// postAccounts answers POST /armory/accounts/dynamic: new accounts, INACTIVE.
+// postAccounts handles POST /armory/accounts/dynamic, which creates inactive accounts.
 func (a *API) postAccounts(w http.ResponseWriter, r *http.Request) {
 	definitions, _, err := dynamicapi.ReadDefinitions(r)
 	if err != nil {
@@ -243,7 +243,7 @@ func (a *API) postAccounts(w http.ResponseWriter, r *http.Request) {
 	writeResults(w, results)
 }
 
-// putAccount answers PUT /armory/accounts/dynamic: one account, new or changed.
+// putAccount handles PUT /armory/accounts/dynamic, which creates or updates one account.
 func (a *API) putAccount(w http.ResponseWriter, r *http.Request) {
 	definitions, isList, err := dynamicapi.ReadDefinitions(r)
 	if err == nil && isList {

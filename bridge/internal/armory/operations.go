@@ -13,12 +13,12 @@ import (
 const (
 	defaultPageSize = 100
 	maxPageSize     = 1000
-	// maximumOffset bounds how far a page may be: the database reads all before it.
+	// maxOffset limits the page offset, because the database reads all preceding rows.
 	maxOffset = 100_000
 )
 
-// record is an operation as the Armory Scale Agent's GET /armory/agent/operations shows it. Times are RFC 3339; a step
-// that was not reached is left out.
+// operationResponse is an operation in the format of the Armory Scale Agent's GET /armory/agent/operations. Times are
+// in RFC 3339 format. Steps that were not reached are omitted.
 type operationResponse struct {
 	OperationID                 string         `json:"operationId"`
 	OperationType               string         `json:"operationType"`
@@ -34,7 +34,7 @@ type operationResponse struct {
 	ResultReceivedByClouddriver *operationStep `json:"resultReceivedByClouddriver,omitempty"`
 }
 
-// step is one hop of it.
+// operationStep is one hop of an operation.
 type operationStep struct {
 	ClouddriverID string      `json:"clouddriverId,omitempty"`
 	AgentID       string      `json:"agentId,omitempty"`
@@ -85,7 +85,7 @@ func toOperationResponse(o *store.Operation) operationResponse {
 	return r
 }
 
-// listOperations answers GET /armory/agent/operations?items=&page=, pages from 0.
+// listOperations handles GET /armory/agent/operations?items=&page=. Pages start at 0.
 func (a *API) listOperations(w http.ResponseWriter, r *http.Request) {
 	items, err := respond.Number(r, "items", defaultPageSize, maxPageSize)
 	page, err2 := respond.Number(r, "page", 0, maxOffset/max(items, 1))
@@ -105,7 +105,7 @@ func (a *API) listOperations(w http.ResponseWriter, r *http.Request) {
 	respond.JSON(w, resp)
 }
 
-// getOperation answers GET /armory/agent/operations/{id}.
+// getOperation handles GET /armory/agent/operations/{id}.
 func (a *API) getOperation(w http.ResponseWriter, r *http.Request) {
 	list, err := a.Database.Operations(r.Context(), store.OperationFilter{ID: r.PathValue("id"), Limit: 1})
 	switch {

@@ -1,6 +1,7 @@
-// Package armory is all that Fairlead knows of the product that it replaces, the Armory Scale Agent: its REST API,
-// which scripts call, its settings and its account definitions. Package migration moves its accounts in waves, and
-// its SQL is in package store. The folder can be deleted once nobody runs the Armory Scale Agent.
+// Package armory provides compatibility with the Armory Scale Agent, which Fairlead replaces. It implements the REST
+// API that existing scripts call, and its subpackages read Armory's settings, Helm values and account definitions.
+// Package migration migrates the accounts, and package store has the SQL. The directory can be deleted once nobody runs
+// the Armory Scale Agent.
 package armory
 
 import (
@@ -15,46 +16,45 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// Database is what is read of the database (store.Store).
+// Database is the part of the store that the API reads.
 type Database interface {
 	Operations(ctx context.Context, f store.OperationFilter) ([]store.Operation, error)
 	Bridges(ctx context.Context) ([]store.Bridge, error)
-	// Pool is how the database is used.
+	// Pool returns the settings and usage of the connection pool.
 	PoolStats() map[string]any
 }
 
-// Accounts are the accounts that agents have declared (accounts.Registry).
+// Accounts provides the accounts that agents have declared.
 type Accounts interface {
 	Get(name string) (accounts.Account, bool)
 	List() (all []accounts.Account, revision string, complete bool)
 }
 
-// Given are the accounts that are given to agents at run time, and who may have them (dynamic.Service).
+// DynamicAccounts provides the dynamic accounts and the connected agents.
 type DynamicAccounts interface {
 	Get(name string) (store.DynamicAccount, bool)
 	List() (rows []store.DynamicAccount, complete bool)
 	Agents() []store.Agent
 }
 
-// API serves the REST API, and its part of the AdminService.
+// API serves the Armory Scale Agent's REST API.
 type API struct {
 	Database        Database
 	Accounts        Accounts
 	DynamicAccounts DynamicAccounts
-	// Dynamic does what is asked for.
+	// Dynamic applies changes to dynamic accounts.
 	Dynamic *dynamicapi.Dynamic
-	// Original is an account that Clouddriver itself has, with its credentials; nil: there is none.
+	// GetClouddriverAccount returns one of Clouddriver's own accounts with its credentials, or nil if there is none.
 	GetClouddriverAccount func(ctx context.Context, name string) (*scan.Account, error)
-	// Follows is the origin of an account that is copied from one that Clouddriver has stored.
+	// OriginOf returns the origin for an account that is copied from Clouddriver's storage.
 	OriginOf func(ctx context.Context, name string) (origin string, err error)
-	// Disconnect ends the sessions of an agent.
+	// Disconnect closes the sessions of an agent.
 	Disconnect func(ctx context.Context, agent string) (sessions uint32, err error)
 	Audit      *admin.Audit
 }
 
-// Routes are the public REST API of the Armory Scale Agent, which scripts found on Clouddriver's port 7002. Codes
-// and bodies are the documented ones; docs/api.md says what was decided where documents contradict each
-// other.
+// Routes returns the public REST API that the Armory Scale Agent served on Clouddriver's port 7002. Status codes and
+// bodies follow Armory's documentation. See docs/api.md for the cases in which that documentation contradicts itself.
 func (a *API) Routes() []admin.Route {
 	return []admin.Route{
 		admin.Reads("GET /armory/accounts", a.listAccounts),
@@ -86,7 +86,7 @@ func (a *API) Routes() []admin.Route {
 	}
 }
 
-// notServed answers what the Armory Scale Agent's instances called among themselves.
+// notImplemented handles the endpoints that only instances of the Armory plugin called.
 func notImplemented(w http.ResponseWriter, _ *http.Request) {
 	respond.Reason(w, http.StatusNotImplemented,
 		"this endpoint was internal to the Armory Scale Agent and is not implemented; Fairlead routes operations and assigns accounts automatically")

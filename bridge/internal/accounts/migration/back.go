@@ -14,15 +14,15 @@ import (
 	"github.com/fairlead/fairlead/internal/glob"
 )
 
-// leaveTime bounds how long taking back waits until accounts are out of Clouddriver. Beyond, the accounts leave by
-// themselves, and it is repeated.
+// rollbackTimeout limits how long a rollback waits for accounts to be removed from Clouddriver. After that, the removal
+// continues in the background, and the rollback must be run again.
 const rollbackTimeout = 90 * time.Second
 
-// Back takes accounts back that waves moved: of one wave, and of names that patterns cover, where either is given. What
-// was changed since is left, unless force. It may be repeated.
+// Rollback undoes the migration of accounts. A non-zero id limits it to one wave, and patterns limit it to matching
+// names. Accounts that were modified after their migration are skipped unless force is true. Rollback is idempotent.
 func (s *Service) Rollback(ctx context.Context, user User, id uint64, patterns []string, force bool) ([]Result, error) {
 	if _, complete := s.opts.Dynamic.List(); !complete {
-		return nil, dynamic.ErrNotLoaded // what is not known would look as if it had gone
+		return nil, dynamic.ErrNotLoaded // Accounts that are not loaded yet would look deleted.
 	}
 	list, err := s.opts.Store.HeldWaveAccounts(ctx)
 	if err != nil {
@@ -44,12 +44,12 @@ func (s *Service) Rollback(ctx context.Context, user User, id uint64, patterns [
 	return results, ctx.Err()
 }
 
-// BackAtOnce is how many of its own accounts Clouddriver gets back at a time. It makes credentials for each, one after
-// the other, and until it has them its deploys go to the agents, which keep an account for dynamic.LingerTime. That
-// leaves a second for each.
+// RollbackBatchSize is how many adopted accounts are returned to Clouddriver at a time. Clouddriver builds their
+// credentials sequentially, and until then sends their deployments to the agents, which keep an account for
+// dynamic.DrainPeriod. The batch size allows one second per account.
 const RollbackBatchSize = int(dynamic.DrainPeriod / time.Second)
 
-// parts are places in a list of accounts that are taken back together, part after part.
+// rollbackBatches splits list into batches that are rolled back one after another. Each batch holds indexes into list.
 func rollbackBatches(list []store.WaveAccount, rows map[string]store.DynamicAccount) [][]int {
 	var others, adopted []int
 	for i, a := range list {
@@ -66,7 +66,7 @@ func rollbackBatches(list []store.WaveAccount, rows map[string]store.DynamicAcco
 	return batches
 }
 
-// backPart takes back those accounts of a list that are at some places in it, and says there what became of them.
+// rollbackBatch rolls back the accounts at the indexes in batch, and stores each outcome at the same index in results.
 func (s *Service) rollbackBatch(ctx context.Context, user User, list []store.WaveAccount, batch []int,
 	rows map[string]store.DynamicAccount, force bool, results []Result) (err error) {
 	var removing []string
@@ -110,8 +110,7 @@ func (s *Service) rollbackBatch(ctx context.Context, user User, list []store.Wav
 	return nil
 }
 
-// rows are the dynamic accounts of waves' accounts as the database has them: another bridge may have changed them a
-// moment ago.
+// loadRows reads the dynamic accounts for list from the database, because another bridge may have just changed them.
 func (s *Service) loadRows(ctx context.Context, list []store.WaveAccount) (map[string]store.DynamicAccount, error) {
 	names := make([]string, 0, len(list))
 	for _, a := range list {
@@ -128,7 +127,7 @@ func (s *Service) loadRows(ctx context.Context, list []store.WaveAccount) (map[s
 	return rows, nil
 }
 
-// undo begins to undo what a wave did with an account, and says why not.
+// startRollback starts to undo the migration of an account. It returns the reason if the account cannot be rolled back.
 func (s *Service) startRollback(ctx context.Context, user User, a store.WaveAccount,
 	rows map[string]store.DynamicAccount, force bool) (reason string, err error) {
 	row, exists := rows[a.Account]
@@ -136,9 +135,9 @@ func (s *Service) startRollback(ctx context.Context, user User, a store.WaveAcco
 	case !exists:
 		return "", nil
 	case a.Revision == 0 && a.Intent != intentActivate && !isCreatedByWave(row):
-		return "", nil // the wave never came to it; somebody else made one
+		return "", nil // Someone else created the account before the wave reached it.
 	case row.Source == scan.SourceAdoption:
-		// Its changes are Clouddriver's, a rotated secret for one, and Clouddriver keeps them.
+		// Changes to an adopted account, such as a rotated secret, come from Clouddriver, so a rollback loses nothing.
 	case a.Revision != 0 && a.Revision != row.Revision && !force:
 		return fmt.Sprintf("the account was modified after the migration (source: %s); run \"fairlead audit list\" to see who changed it, or pass --force to roll back anyway", row.Source), nil
 	}
@@ -158,7 +157,7 @@ func (s *Service) startRollback(ctx context.Context, user User, a store.WaveAcco
 	return "", err
 }
 
-// settled notes that an account is as it was before its wave, once it is.
+// finishRollback records the rollback of an account, if the account is back in its state from before the wave.
 func (s *Service) finishRollback(ctx context.Context, user User, a store.WaveAccount,
 	rows map[string]store.DynamicAccount) (
 	Result, error) {
@@ -177,21 +176,22 @@ func (s *Service) finishRollback(ctx context.Context, user User, a store.WaveAcc
 	return Result{Name: a.Account, Done: true}, s.opts.Store.PutWaveAccount(ctx, a)
 }
 
-// Shown is a wave with its accounts as they are now.
+// WaveStatus is a wave with the current state of its accounts.
 type WaveStatus struct {
 	store.Wave
 
 	Accounts []AccountStatus
 }
 
-// ShownAccount is an account of a wave. State, Reason and Place are the dynamic account's; empty: there is none.
+// AccountStatus is an account in a wave. State, Reason and Placement come from the dynamic account, and are empty if
+// there is none.
 type AccountStatus struct {
 	store.WaveAccount
 
 	State, Reason, Placement string
 }
 
-// List shows waves, the latest first. ids empty: the latest limit ones.
+// List returns the waves with the given IDs, newest first. If ids is empty, it returns the latest limit waves.
 func (s *Service) List(ctx context.Context, ids []uint64, limit int) ([]WaveStatus, error) {
 	waves, accounts, err := s.opts.Store.Waves(ctx, ids, limit)
 	if err != nil {

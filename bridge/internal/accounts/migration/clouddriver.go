@@ -6,13 +6,13 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/scan"
 )
 
-// places says in words where Clouddriver has an account.
+// sourceDescriptions holds the display name of each account source in Clouddriver.
 var sourceDescriptions = map[scan.Source]string{
 	scan.Stored:     "Clouddriver's storage",
 	scan.Configured: "Clouddriver's configuration",
 }
 
-// clouddrivers are the accounts that Clouddriver has by itself, as entries of a plan.
+// clouddriverEntries returns Clouddriver's own accounts as input for a plan.
 func (s *Service) clouddriverEntries(ctx context.Context) ([]Entry, error) {
 	found, err := s.opts.ListClouddriverAccounts(ctx)
 	if err != nil {

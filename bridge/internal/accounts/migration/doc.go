@@ -1,15 +1,14 @@
-// Package migration moves accounts over, wave by wave, and back: those of the Armory Scale Agent, and those that
-// Clouddriver
-// serves by itself.
+// Package migration migrates accounts in waves, and rolls them back. It handles the accounts of the Armory Scale Agent
+// and those of Clouddriver's built-in provider.
 //
-// What an account is now and what it becomes is a Plan of Facts: pure. Service is the shell: it reads what is there
-// (the Armory Scale Agent's tables, which nothing here ever writes, what Clouddriver has, and our own), has package
-// dynamic do what a step says, and keeps a record of it in fairlead_wave.
+// Plan is a pure function that computes the step for each account from Facts. Service does the I/O. It reads the Armory
+// Scale Agent's tables, which it never writes, and the accounts of Clouddriver and Fairlead. It runs each step through
+// package dynamic and records it in fairlead_wave.
 //
 // Invariants:
-//   - an account is in one wave at a time, which the database decides: two people never move one account;
-//   - what is done is written before and after, so that a wave that was interrupted is continued, and a second time
-//     changes nothing;
-//   - taking a wave back undoes what that wave did and nothing else: what was changed since is left to a person,
-//     except of accounts that follow Clouddriver's own.
+//   - An account is in at most one wave. The database enforces this, so two users cannot migrate the same account.
+//   - Each step is recorded before and after it runs, so an interrupted wave can be resumed, and repeating a wave
+//     changes nothing.
+//   - A rollback undoes only what its wave did. An account that was modified later is left for a user to resolve,
+//     unless it is synced from Clouddriver.
 package migration

@@ -7,15 +7,16 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// drift says how the Armory Scale Agent's account has changed since a wave took it; "": not at all, as far as can be
-// told. Its plugin goes on taking changes while accounts are prepared, and nothing here follows them.
+// describeDrift describes how an account has changed in the Armory Scale Agent since its migration. It returns "" if it
+// detects no change. The Armory plugin still accepts changes while accounts are prepared, and those changes are not
+// synced.
 func (f Facts) describeDrift(record store.WaveAccount, armoryAccount store.ArmoryAccount, inTable bool,
 	e Entry) string {
 	existing := f.Dynamic[record.Account]
 	switch {
 	case f.Scope.FromClouddriver || existing.Row.Source != sourceMigration || e.Name != "" || inTable &&
 		!armoryAccount.Dynamic:
-		return "" // it has not come from kubesvc_accounts
+		return "" // The account did not come from kubesvc_accounts.
 	case !inTable:
 		return "the account is not in kubesvc_accounts (it was deleted there, " +
 			"or came from an --agent-config file that was not passed this time)"
@@ -23,10 +24,10 @@ func (f Facts) describeDrift(record store.WaveAccount, armoryAccount store.Armor
 		definitions.IsInactive(armoryAccount.Status) != (record.Intent == intentStore):
 		return "the account is now " + armoryAccount.Status + " in kubesvc_accounts"
 	case existing.Row.Revision != record.Revision:
-		return "" // somebody has changed it here, and that counts
+		return "" // A later change in Fairlead takes precedence.
 	}
 	d, _, err := definitions.Parse(armoryAccount, f.Scope.Kubeconfigs[armoryAccount.Name], f.Servers)
-	if err != nil { // its kubeconfig was given to the wave: the rest can still be compared
+	if err != nil { // The kubeconfig was supplied separately, so compare only the settings.
 		d, _, err = definitions.Parse(armoryAccount, store.KubeconfigPlaceholder(armoryAccount.Name), f.Servers)
 	}
 	switch {

@@ -16,66 +16,68 @@ import (
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
-// Verdict says what a wave has to do with an account.
+// Verdict classifies an account in a plan.
 type Verdict string
 
-// The verdicts.
+// These are the possible verdicts.
 const (
-	// Ready: the wave moves it.
+	// Ready means that the account can be migrated.
 	Ready Verdict = "ready"
-	// Here: there is nothing to do, it was moved or has always been here.
+	// NoChange means that the account was already migrated, or already belongs to Fairlead.
 	NoChange Verdict = "here"
-	// Blocked: something has to be done first.
+	// Blocked means that a problem must be fixed first.
 	Blocked Verdict = "blocked"
 )
 
-// What a wave does with an account. Taking back undoes just that.
+// An intent is the action that a wave takes for an account. A rollback undoes exactly that action.
 const (
-	// intentCreate stores it and gives it to agents; intentStore only stores it.
+	// intentCreate stores and activates the account. intentStore only stores it.
 	intentCreate = "create"
 	intentStore  = "store"
-	// intentActivate gives one to agents that is stored here, and was given to nobody.
+	// intentActivate activates an existing, inactive dynamic account.
 	intentActivate = "activate"
-	// intentFinish lets the caching begin of one that was prepared. It is kept nowhere.
+	// intentFinish starts caching for a prepared account. This intent is never stored.
 	intentFinish = "finish"
 )
 
-// Entry is an account of an agent's file, or what is to become of it.
+// Entry is an account from an agent configuration file or from Clouddriver.
 type Entry struct {
 	File, Name, Zone string
-	// Definition as JSON, with its kubeconfig, where the account shall be given to agents; "": its agent brings it.
+	// Definition is the JSON definition, including the kubeconfig, if the account is to become dynamic. It is "" if the
+	// account stays in its agent's configuration.
 	Definition string
-	// Problem says why it cannot be given to agents although that was asked for, Fix what to do.
+	// Problem explains why the account cannot become dynamic as requested, and Fix explains how to resolve that.
 	Problem, Fix string
-	// Origin is what the account follows (store.Dynamic), where it is one that Clouddriver has.
+	// Origin identifies the Clouddriver definition that the account is synced from, if there is one.
 	Origin string
 }
 
-// Scope is what somebody wants to move, and what only they know.
+// Scope selects the accounts to migrate, and holds the inputs that only the user can supply.
 type Scope struct {
-	// Patterns of accounts.
+	// Patterns are globs that select accounts by name.
 	Patterns []string
-	// Entries are accounts of agents' files.
+	// Entries holds the accounts from agent configuration files.
 	Entries []Entry
-	// Kubeconfigs, by account, are taken instead of those in kubesvc_accounts.
+	// Kubeconfigs overrides the kubeconfigs in kubesvc_accounts, by account name.
 	Kubeconfigs map[string]string
 	// Configured are the names of accounts in Clouddriver's own configuration.
 	Configured []string
-	// Zones gives zones of the Armory Scale Agent other names; "": none.
+	// Zones renames the Armory Scale Agent's zones. A zone that maps to "" becomes any zone.
 	Zones map[string]string
-	// OldPluginOff: it is off, although its tables were written within the last ten minutes. Prepare: it may be on,
-	// and caching waits until Finish.
+	// ArmoryPluginOff asserts that the Armory plugin is disabled, even if its tables were written in the last ten
+	// minutes. Prepare allows the plugin to be running, and defers caching until a later call without Prepare.
 	ArmoryPluginOff, Prepare bool
-	// Clouddriver: the accounts that it has by itself are moved, and not those of the Armory Scale Agent.
+	// FromClouddriver migrates Clouddriver's own accounts instead of those of the Armory Scale Agent.
 	FromClouddriver bool
-	// Maximum bounds how many one call moves; 0: all.
+	// MaxAccounts limits how many accounts one call migrates. Zero means no limit.
 	MaxAccounts int
 }
 
-// OfClouddriver is the first of the patterns of a wave that moves Clouddriver's own accounts.
+// ClouddriverMarker is stored as the first pattern of a wave that migrates Clouddriver's own accounts.
 const ClouddriverMarker = "of Clouddriver"
 
-// label is by what a wave is found again: the same patterns may be asked of both products.
+// waveKey returns the patterns that identify the scope's wave. The marker keeps the same patterns distinct for
+// Clouddriver and the Armory Scale Agent.
 func (s Scope) waveKey() []string {
 	if s.FromClouddriver {
 		return append([]string{ClouddriverMarker}, s.Patterns...)
@@ -83,48 +85,48 @@ func (s Scope) waveKey() []string {
 	return s.Patterns
 }
 
-// Existing is a dynamic account that is here already, with its kubeconfig.
+// ExistingAccount is an existing dynamic account with its decrypted kubeconfig.
 type ExistingAccount struct {
 	Row        store.DynamicAccount
 	Kubeconfig []byte
 }
 
-// Facts is everything that a plan follows from.
+// Facts holds all inputs of a plan.
 type Facts struct {
 	Scope          Scope
 	ArmoryAccounts []store.ArmoryAccount
-	// Running are tables that the Armory Scale Agent's plugin has just written.
+	// ActiveArmoryTables lists the tables that the Armory plugin has written recently.
 	ActiveArmoryTables []string
-	// Dynamic are the dynamic accounts of that name; Names all accounts that are known here, agents' own among them,
-	// whose agents are Own.
+	// Dynamic holds the dynamic accounts in scope. StaticAccounts maps the accounts in agent configurations to their
+	// agents. Names lists all of Fairlead's accounts.
 	Dynamic        map[string]ExistingAccount
 	StaticAccounts map[string]string
 	Names          []string
 	// Groups are the names of all groups.
 	Groups []string
-	// Cached have rows in Clouddriver's cache.
+	// Cached lists the accounts that have rows in Clouddriver's cache.
 	Cached []string
-	// Released were handed back to Clouddriver.
+	// Released holds the accounts that were returned to Clouddriver.
 	Released    map[string]bool
 	WaveRecords map[string]store.WaveAccount
 	Agents      []store.Agent
-	// Servers that kubeconfigs may name.
+	// Servers lists the API servers that kubeconfigs may use.
 	Servers []string
 }
 
-// Step is what becomes of one account.
+// Step is the plan for one account.
 type Step struct {
 	Name string
-	// Source is where it was found: kubesvc_accounts, or a file.
+	// Source is where the account was found, such as kubesvc_accounts or a file.
 	Source string
-	// Now and Becomes are in words.
+	// Current and Target describe the account before and after the step, for display.
 	Current, Target string
 	Zone            string
 	Verdict         Verdict
-	// Problem and Fix say why it is blocked, and what to do.
+	// Problem explains why the step is blocked, and Fix explains how to resolve that.
 	Problem, Fix string
 	Notes        []string
-	// Secret has the kubeconfig that a blocked account lacks, if that is known.
+	// Secret identifies the Secret with the kubeconfig that a blocked account needs, if it is known.
 	Secret *definitions.Secret
 
 	intent     string
@@ -137,7 +139,7 @@ func (s Step) block(problem, fix string) Step {
 	return s
 }
 
-// Plan says what becomes of every account that the scope's patterns cover, by name.
+// Plan returns a step for every account that matches the scope's patterns, sorted by name.
 func Plan(f Facts) []Step {
 	entries := map[string]Entry{}
 	for _, e := range f.Scope.Entries {
@@ -154,8 +156,8 @@ func Plan(f Facts) []Step {
 	for name := range entries {
 		names[name] = true
 	}
-	// Those that were prepared are to be finished, whatever has become of what they came from. Whoever prepares
-	// again is told of those that the Armory Scale Agent has no more.
+	// Prepared accounts must be finished even if their source is gone. A repeated prepare also reports the accounts
+	// that the Armory Scale Agent no longer has.
 	for name, record := range f.WaveRecords {
 		e, exists := f.Dynamic[name]
 		if exists && !f.Scope.FromClouddriver && (record.Prepared || f.Scope.Prepare &&
@@ -193,7 +195,7 @@ func Plan(f Facts) []Step {
 	return steps
 }
 
-// begin says where an account is.
+// newStep returns a step that describes the account's source and current state.
 func (f Facts) newStep(name string, armoryAccount store.ArmoryAccount, inTable bool, e Entry, inFile bool) Step {
 	s := Step{Name: name, Source: "kubesvc_accounts", Verdict: Ready}
 	var current []string
@@ -220,14 +222,15 @@ func (f Facts) newStep(name string, armoryAccount store.ArmoryAccount, inTable b
 	return s
 }
 
-// step decides. old is only there where inTable says so.
+// planAccount decides what to do with an account. armoryAccount is valid only if inTable is true.
 func (f Facts) planAccount(s Step, armoryAccount store.ArmoryAccount, inTable bool, e Entry) Step {
 	if problem := accounts.CheckName(s.Name); problem != "" {
 		return s.block(problem,
 			"add the account under a different name with \"fairlead account add\", and update references to it")
 	}
 	_, exists := f.Dynamic[s.Name]
-	if record, ok := f.WaveRecords[s.Name]; ok && record.Revision != 0 && exists { // it may have been deleted since
+	// The account may have been deleted since.
+	if record, ok := f.WaveRecords[s.Name]; ok && record.Revision != 0 && exists {
 		return f.planMigrated(s, record, f.describeDrift(record, armoryAccount, inTable, e))
 	}
 	if agent, ok := f.StaticAccounts[s.Name]; ok {
@@ -259,7 +262,7 @@ func (f Facts) planAccount(s Step, armoryAccount store.ArmoryAccount, inTable bo
 	return f.planAssignment(s, armoryAccount, e)
 }
 
-// give has an account be given to agents, if it can be.
+// planAssignment plans the creation of a dynamic account, or blocks the step if that is not possible.
 func (f Facts) planAssignment(s Step, armoryAccount store.ArmoryAccount, e Entry) Step {
 	var notes []string
 	var err error
@@ -272,7 +275,7 @@ func (f Facts) planAssignment(s Step, armoryAccount store.ArmoryAccount, e Entry
 	}
 	s.Notes = append(s.Notes, notes...)
 	if existing, ok := f.Dynamic[s.Name]; ok && err != nil {
-		// somebody did what is said below
+		// The user already added the account manually.
 		s.Verdict, s.Target = NoChange, "already a dynamic account ("+existing.Row.State+")"
 		return s
 	}
@@ -311,14 +314,14 @@ func (f Facts) planAssignment(s Step, armoryAccount store.ArmoryAccount, e Entry
 	return f.blockIfArmoryActive(s)
 }
 
-// mendable tells whether an account lacks nothing but a kubeconfig that can be taken.
+// lacksOnlyKubeconfig reports whether an account's definition would be valid with a usable kubeconfig.
 func lacksOnlyKubeconfig(armoryAccount store.ArmoryAccount, servers []string) bool {
 	_, _, err := definitions.Parse(armoryAccount, store.KubeconfigPlaceholder(armoryAccount.Name), servers)
 	return err == nil
 }
 
-// unreadable blocks an account whose definition cannot be taken. Where another kubeconfig is enough it does not advise
-// to add the account by hand, which would lose its permissions.
+// blockInvalidDefinition blocks an account whose definition cannot be parsed. If another kubeconfig is enough, it does
+// not suggest adding the account manually, which would lose its permissions.
 func (f Facts) blockInvalidDefinition(s Step, err error, kubeconfigHelps bool) Step {
 	if !kubeconfigHelps {
 		alternative := "migrate the agent together with its configuration"
@@ -338,7 +341,7 @@ func (f Facts) blockInvalidDefinition(s Step, err error, kubeconfigHelps bool) S
 	return s.block(err.Error(), fmt.Sprintf("save %s as DIR/%s and pass --kubeconfigs DIR", needed, s.Name))
 }
 
-// parse reads the definition of an entry. Clouddriver's may have keys that only other releases of it know.
+// parseEntry parses the definition of an entry. It tolerates unknown keys from Clouddriver, whose releases differ.
 func (f Facts) parseEntry(e Entry) (dynamic.Definition, error) {
 	if f.Scope.FromClouddriver {
 		return dynamic.ParseStored([]byte(e.Definition), f.Servers)
@@ -346,7 +349,7 @@ func (f Facts) parseEntry(e Entry) (dynamic.Definition, error) {
 	return dynamic.Parse([]byte(e.Definition), f.Servers)
 }
 
-// alone blocks what would be cached twice.
+// blockIfArmoryActive blocks the step if the Armory plugin is running, because the account would be cached twice.
 func (f Facts) blockIfArmoryActive(s Step) Step {
 	if len(f.ActiveArmoryTables) == 0 || f.Scope.ArmoryPluginOff || f.Scope.FromClouddriver {
 		return s
@@ -356,7 +359,8 @@ func (f Facts) blockIfArmoryActive(s Step) Step {
 		"pass --prepare to migrate now and defer caching, or disable the Armory plugin (see docs/migrate-from-armory.md); if you just disabled it, pass --old-plugin-off")
 }
 
-// moved is an account that a wave has. After the switch of the plugins, what is here counts, and drift is only told.
+// planMigrated plans an account that a wave already migrated. After the switch of plugins, Fairlead's definition takes
+// precedence, and drift is only reported.
 func (f Facts) planMigrated(s Step, record store.WaveAccount, drift string) Step {
 	if drift != "" && f.Scope.Prepare {
 		return s.block(fmt.Sprintf("migrated in wave %d, but %s", record.Wave, drift),
@@ -377,7 +381,7 @@ func (f Facts) planMigrated(s Step, record store.WaveAccount, drift string) Step
 	return s
 }
 
-// exists compares with a dynamic account of that name that is here already.
+// planExisting adjusts the step if a dynamic account with the same name already exists.
 func (f Facts) planExisting(s Step) Step {
 	existing, ok := f.Dynamic[s.Name]
 	if !ok {
@@ -385,7 +389,7 @@ func (f Facts) planExisting(s Step) Step {
 	}
 	if record, inWave := f.WaveRecords[s.Name]; inWave && record.Revision == 0 && record.Intent != intentActivate &&
 		isCreatedByWave(existing.Row) {
-		return s // a wave that was interrupted made it
+		return s // An interrupted wave created the account.
 	}
 	if existing.Row.Definition != s.definition.JSON || string(existing.Kubeconfig) != string(s.definition.Kubeconfig) {
 		return s.block(fmt.Sprintf("a dynamic account with this name already exists with a different definition (source: %s, state: %s)",

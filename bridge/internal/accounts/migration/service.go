@@ -17,70 +17,70 @@ import (
 	"github.com/fairlead/fairlead/internal/glob"
 )
 
-// sourceMigration is where dynamic accounts say that they come from if the Armory Scale Agent had them.
-// scan.SourceAdoption says that Clouddriver had.
+// sourceMigration is the source of dynamic accounts that were migrated from the Armory Scale Agent. Accounts from
+// Clouddriver have scan.SourceAdoption.
 const sourceMigration = "migration"
 
-// byWave tells whether a wave made a dynamic account.
+// isCreatedByWave reports whether a wave created the dynamic account.
 func isCreatedByWave(row store.DynamicAccount) bool {
 	return row.Source == sourceMigration || row.Source == scan.SourceAdoption
 }
 
-// Registry is what the service needs of accounts.Registry.
+// Registry is the part of accounts.Registry that a Service uses.
 type Registry interface {
 	List() (all []accounts.Account, revision string, complete bool)
 	Released() map[string]time.Time
 	UnreleaseAccount(ctx context.Context, name string) (found bool, err error)
 }
 
-// Options is what a Service is made of.
+// Options configures a Service.
 type Options struct {
 	Store    *store.Store
 	Registry Registry
 	Dynamic  *dynamic.Service
 	Key      *identity.Keyring
-	// Servers are the API servers that kubeconfigs may name, as for dynamic.Narrow.
+	// Servers lists the API servers that kubeconfigs may use. See dynamic.MinifyKubeconfig.
 	Servers []string
-	// ApplicationsTable is Clouddriver's table of applications, where the accounts show that it polls.
+	// ApplicationsTable is Clouddriver's application table, which is used to find the accounts that Clouddriver polls.
 	ApplicationsTable string
-	// Follows is the origin (store.Dynamic) of an account that Clouddriver has stored as well, where a scan looks for
-	// it; "": it follows nothing.
+	// OriginOf returns the origin to sync an account from, if Clouddriver also stores the account and a scan covers it.
+	// It returns "" otherwise.
 	OriginOf func(ctx context.Context, account string) (origin string, err error)
 	// Groups returns the names of all groups. It may be nil.
 	Groups func() []string
-	// Survey lists the accounts that Clouddriver has by itself.
+	// ListClouddriverAccounts lists Clouddriver's own accounts.
 	ListClouddriverAccounts func(ctx context.Context) ([]*scan.Account, error)
-	// Called tells whether a Clouddriver's plugin calls this bridge, as it does only where the Armory Scale Agent's is
-	// off.
+	// IsPluginActive reports whether the Clouddriver plugin calls this bridge, which it does only if the Armory Scale
+	// Agent plugin is disabled.
 	IsPluginActive func() bool
-	// Unseal puts a kubeconfig back into Clouddriver's storage, where a reference to the account's own stands.
+	// RestoreKubeconfig writes an account's kubeconfig back to Clouddriver's storage, if it was replaced by a
+	// reference.
 	RestoreKubeconfig func(ctx context.Context, user, account string) error
 	Log               *slog.Logger
 }
 
-// Service plans waves, moves accounts and takes them back. It keeps nothing in memory: every bridge's answers are the
-// same.
+// Service plans, applies and rolls back waves. It is stateless, so every bridge returns the same results.
 type Service struct{ opts Options }
 
-// New makes a service.
+// New returns a Service.
 func New(opts Options) *Service { return &Service{opts: opts} }
 
-// Person is who asks.
+// User is the caller of a migration or a rollback.
 type User struct {
 	Name string
-	// May tells which accounts they may change.
+	// CanChange reports whether the user has permission to change an account.
 	CanChange func(account string) bool
 }
 
-// Result is what became of one account. Done: it is as was wanted.
+// Result is the outcome for one account. Done is true if the account reached the requested state.
 type Result struct {
 	Name string
 	Done bool
-	// Reason says why not, or what else there is to know.
+	// Reason explains a failure, or adds detail to a success.
 	Reason string
 }
 
-// Plan says what becomes of the accounts that the scope's patterns cover.
+// Plan returns a step for every account that matches the scope's patterns.
 func (s *Service) Plan(ctx context.Context, scope Scope) ([]Step, error) {
 	f, err := s.loadFacts(ctx, scope)
 	if err != nil {
@@ -89,7 +89,7 @@ func (s *Service) Plan(ctx context.Context, scope Scope) ([]Step, error) {
 	return Plan(f), nil
 }
 
-// facts reads what a plan follows from.
+// loadFacts reads the inputs of a plan.
 func (s *Service) loadFacts(ctx context.Context, scope Scope) (f Facts, err error) {
 	f = Facts{
 		Scope:          scope,
@@ -147,7 +147,7 @@ func (s *Service) loadFacts(ctx context.Context, scope Scope) (f Facts, err erro
 	return f, err
 }
 
-// existing opens the kubeconfigs of the dynamic accounts that patterns cover.
+// loadExisting returns the dynamic accounts that match patterns, with their decrypted kubeconfigs.
 func (s *Service) loadExisting(ctx context.Context, rows []store.DynamicAccount,
 	patterns []string) (map[string]ExistingAccount, error) {
 	found := map[string]ExistingAccount{}
@@ -162,7 +162,7 @@ func (s *Service) loadExisting(ctx context.Context, rows []store.DynamicAccount,
 	}
 	for name, content := range encrypted {
 		e := found[name]
-		// One that cannot be opened differs from every other: the plan says that a person has to decide.
+		// A kubeconfig that cannot be decrypted matches no other, so the plan leaves the decision to the user.
 		if e.Kubeconfig, err = s.opts.Key.Decrypt(store.KubeconfigSecretPrefix+name, content); err != nil {
 			s.opts.Log.Warn("cannot decrypt kubeconfig", "account", name, "error", err)
 		}
@@ -171,9 +171,9 @@ func (s *Service) loadExisting(ctx context.Context, rows []store.DynamicAccount,
 	return found, nil
 }
 
-// Apply moves what is ready, as one wave: the one with these patterns that is not taken back, or a new one. It may be
-// repeated, and goes on where it was. What is blocked, and what the person may not change, is among the results. left
-// is how many accounts are ready and not moved because of the scope's maximum.
+// Apply migrates the ready accounts as one wave. It continues the open wave with the same patterns, or creates a new
+// one, so it is safe to repeat. The results include blocked accounts and those that the user may not change. remaining
+// is the number of ready accounts that were skipped because of Scope.MaxAccounts.
 func (s *Service) Apply(ctx context.Context, user User, scope Scope) (id uint64, results []Result, remaining int,
 	err error) {
 	steps, err := s.Plan(ctx, scope)
@@ -209,7 +209,7 @@ func (s *Service) Apply(ctx context.Context, user User, scope Scope) (id uint64,
 			found = true
 		}
 		if ctx.Err() != nil {
-			return id, results, 0, ctx.Err() // whoever asked has gone; what is done is written
+			return id, results, 0, ctx.Err() // The caller is gone. Progress is already recorded.
 		}
 		result, err := s.migrateAccount(ctx, user, id, step, scope.Prepare)
 		if err != nil {
@@ -221,7 +221,7 @@ func (s *Service) Apply(ctx context.Context, user User, scope Scope) (id uint64,
 	return id, results, remaining, nil
 }
 
-// move does one step. Its errors are the database's.
+// migrateAccount runs one step. It returns an error only if the database fails or ctx is done.
 func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step Step, prepare bool) (Result, error) {
 	if step.intent == intentFinish {
 		return s.finishPrepared(ctx, step)
@@ -243,13 +243,13 @@ func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step
 			Reason: fmt.Sprintf("the account is already part of wave %d, which was started by another command", record.Wave),
 		}, nil
 	}
-	if record.Revision != 0 && !exists { // it was moved and deleted since: all begins anew
+	if record.Revision != 0 && !exists { // Migrated and then deleted, so start over.
 		record.Intent, record.Prepared, record.Revision = step.intent, record.Prepared || prepare, 0
 		if err := s.opts.Store.PutWaveAccount(ctx, record); err != nil {
 			return Result{}, err
 		}
 	}
-	if record.Prepared && !prepare { // by a call that was interrupted
+	if record.Prepared && !prepare { // An interrupted call prepared the account.
 		if _, err := s.opts.Registry.UnreleaseAccount(ctx, step.Name); err != nil {
 			return Result{}, err
 		}
@@ -265,7 +265,7 @@ func (s *Service) migrateAccount(ctx context.Context, user User, id uint64, step
 		return Result{}, ctx.Err()
 	}
 	if err != nil {
-		// somebody else has brought it, and its caching shall not wait for this wave
+		// Someone else created the account, so its caching must not wait for this wave.
 		if record.Prepared && errors.Is(err, dynamic.ErrExists) {
 			if _, err := s.opts.Registry.UnreleaseAccount(ctx, step.Name); err != nil {
 				return Result{}, err
@@ -294,8 +294,7 @@ func (s *Service) applyIntent(ctx context.Context, user User, intent string, ste
 	}
 	row, err := s.opts.Dynamic.Add(ctx, req, step.definition, intent == intentCreate)
 	if errors.Is(err, dynamic.ErrExists) {
-		// An attempt that was interrupted may have come so far a moment ago, and what is in memory may not have it
-		// yet.
+		// An interrupted attempt may have just created the account, and the in-memory copy may not have it yet.
 		if rows, readErr := s.opts.Store.DynamicAccounts(ctx, []string{step.Name}); readErr == nil && len(rows) == 1 &&
 			isCreatedByWave(rows[0]) {
 			return rows[0], nil
@@ -304,7 +303,7 @@ func (s *Service) applyIntent(ctx context.Context, user User, intent string, ste
 	return row, err
 }
 
-// finish lets the caching of a prepared account begin.
+// finishPrepared starts caching for a prepared account.
 func (s *Service) finishPrepared(ctx context.Context, step Step) (Result, error) {
 	name := step.Name
 	record, ok, err := s.findWaveRecord(ctx, name)

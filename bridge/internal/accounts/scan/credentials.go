@@ -15,22 +15,23 @@ import (
 	"github.com/fairlead/fairlead/internal/kubeconfig"
 )
 
-// Credentials are what Clouddriver itself makes of credentials to which an account's definition only refers: a file, a
-// secret, the service account of its pod.
+// Credentials are the credentials that Clouddriver resolved for a definition that refers to a file, a secret or the
+// pod's service account.
 type Credentials struct {
-	// Context is the one that the definition names; "": the current one.
+	// Context is the kubeconfig context that the definition selects. An empty value selects the current context.
 	Context    string
 	Kubeconfig []byte
-	// Files that the kubeconfig names, by the paths that it has for them.
+	// Files holds the files that the kubeconfig references, by path.
 	Files map[string][]byte
-	// Problem says why they cannot be read.
+	// Problem explains why Clouddriver could not read the credentials.
 	Problem string
 }
 
-// errUntold says that the plugin has not told yet what a definition refers to.
+// errNotReported means that the plugin has not yet reported the credentials that a definition refers to.
 var errNotReported = errors.New("the plugin has not sent the kubeconfig to the bridge yet; if the plugin is older than the bridge, upgrade the plugin")
 
-// reference names the key by which a definition refers to its credentials; "": it has them itself, or none.
+// credentialsRefKey returns the key by which a definition refers to external credentials. It returns "" if the
+// credentials are inline or missing.
 func credentialsRefKey(definition []byte) string {
 	var d struct {
 		KubeconfigFile, KubeconfigContents string
@@ -38,8 +39,8 @@ func credentialsRefKey(definition []byte) string {
 	}
 	switch err := json.Unmarshal(definition, &d); {
 	case err != nil:
-		return "" // what is wrong with it, dynamic.ParseStored says
-	case d.ServiceAccount: // it wins over the others, as in Clouddriver
+		return "" // dynamic.ParseStored reports the error.
+	case d.ServiceAccount: // This takes precedence, as in Clouddriver.
 		return "serviceAccount"
 	case d.KubeconfigFile != "":
 		return "kubeconfigFile"
@@ -49,7 +50,7 @@ func credentialsRefKey(definition []byte) string {
 	return ""
 }
 
-// context is the part of the kubeconfig that the account needs.
+// selectedContext returns the part of the kubeconfig that the account needs.
 func (c Credentials) selectedContext() (*kubeconfig.Context, error) {
 	if c.Problem != "" {
 		return nil, errors.New(c.Problem)
@@ -61,11 +62,11 @@ func (c Credentials) selectedContext() (*kubeconfig.Context, error) {
 	return file.Context(c.Context)
 }
 
-// missing are files that the kubeconfig names and that were not told.
+// missingFiles returns the paths that the kubeconfig references and the plugin has not reported.
 func (c Credentials) missingFiles() (paths []string) {
 	context, err := c.selectedContext()
 	if err != nil {
-		return nil // whoever takes the account says so
+		return nil // The import reports the error.
 	}
 	for _, r := range context.References() {
 		if _, ok := c.Files[r.Path]; !ok {
@@ -75,15 +76,15 @@ func (c Credentials) missingFiles() (paths []string) {
 	return paths
 }
 
-// errQuoted stands for a problem that may quote a secret.
+// errRedacted replaces an error message that may contain a secret.
 var errRedacted = errors.New("the kubeconfig cannot be read by Clouddriver (details are hidden because they may contain a secret). " +
 	"If you use an encrypted: or secret:// reference, set it in kubeconfigContents")
 
-// longestProblem is more than a reason with a path takes, and less than a kubeconfig in base64.
+// maxProblemLength is longer than an error message with a path, and shorter than a base64-encoded kubeconfig.
 const maxProblemLength = 400
 
-// quotesSecret tells whether the problem may hold a secret. Where a reference in kubeconfigFile gives a text and no
-// file, Clouddriver takes that text for the file's name, and quotes it when it finds none.
+// mayQuoteSecret reports whether c.Problem may contain a secret. If a reference in kubeconfigFile resolves to text
+// instead of a file, Clouddriver uses that text as the file name and quotes it in its error.
 func (c Credentials) mayQuoteSecret(definition []byte) bool {
 	var d struct{ KubeconfigFile string }
 	if json.Unmarshal(definition, &d) != nil || d.KubeconfigFile == "" {
@@ -93,7 +94,7 @@ func (c Credentials) mayQuoteSecret(definition []byte) bool {
 		dynamic.IsReference(d.KubeconfigFile) && strings.HasPrefix(c.Problem, `File "`)
 }
 
-// into puts the credentials into a definition, in place of what refers to them.
+// inlineInto returns the definition with the credentials inlined in place of the reference.
 func (c Credentials) inlineInto(definition []byte) ([]byte, error) {
 	if c.mayQuoteSecret(definition) {
 		return nil, errRedacted
@@ -128,7 +129,7 @@ func (c Credentials) inlineInto(definition []byte) ([]byte, error) {
 	return json.Marshal(raw)
 }
 
-// digest changes with everything that the credentials are made of.
+// digest returns a hash of all fields of the credentials.
 func (c Credentials) digest() string {
 	sum := sha256.New()
 	_, _ = fmt.Fprintf(sum, "%q %q %q", c.Context, c.Problem, c.Kubeconfig)
@@ -138,19 +139,20 @@ func (c Credentials) digest() string {
 	return hex.EncodeToString(sum.Sum(nil)[:8])
 }
 
-// readBy stands in an origin before the digest of credentials that Clouddriver has read.
+// digestSeparator precedes the credentials digest in an origin.
 const digestSeparator = "+"
 
-// unchanged tells whether an account is as it was when it was taken, by its origins then and now. Its credentials count
-// where the plugin has told them: after a start, and at bridges of other pods, it may not have done so yet.
+// isOriginUnchanged reports whether an account is unchanged, given its origin at import and its current origin.
+// Credentials are compared only if the plugin has reported them, which it may not have done after a restart, or to
+// bridges in other pods.
 func isOriginUnchanged(imported, current string) bool {
 	definition, _, hasDigest := strings.Cut(imported, digestSeparator)
 	return imported == current || hasDigest && !strings.Contains(current, digestSeparator) &&
 		definition == shortenOrigin(current)
 }
 
-// untold tells whether a listing lacks the credentials of an account that was taken with some that Clouddriver had
-// read: whether they have changed cannot be seen from it.
+// hasUnreportedCredentials reports whether a listing lacks the credentials digest of an account that was imported with
+// one. Such a listing cannot show whether the credentials have changed.
 func hasUnreportedCredentials(listing []ListedAccount, rows []store.DynamicAccount) bool {
 	origins := map[string]string{}
 	for _, row := range rows {
@@ -164,10 +166,10 @@ func hasUnreportedCredentials(listing []ListedAccount, rows []store.DynamicAccou
 	})
 }
 
-// short is a definition's origin with room for what Clouddriver read beside it: the column has 80 characters.
+// shortenOrigin truncates an origin so that it fits into the 80-character column together with a credentials digest.
 func shortenOrigin(origin string) string {
 	if Configured.IsSourceOf(origin) {
-		return origin[:min(len(origin), 43)] // 16 of the digest's bytes
+		return origin[:min(len(origin), 43)] // Keeps 16 bytes of the hash.
 	}
 	return origin
 }

@@ -1,13 +1,14 @@
-// Package scan looks for Kubernetes accounts that Clouddriver has, stored in its database or in another source, and
-// keeps dynamic accounts like those that patterns name. What Clouddriver has is the truth, and a scan never changes it;
-// that its plugin tells of a change at once (Notice) only saves the wait for the next scan.
+// Package scan finds Kubernetes accounts in Clouddriver's database and its other account sources, and keeps a dynamic
+// account in sync with each one that matches the configured patterns. Clouddriver is the source of truth, and a scan
+// never changes its accounts. Change notifications from the plugin (HandleChange) only avoid the wait for the next
+// scan.
 //
 // Invariants:
-//   - only a listing that was read to its end says that an account is not there, and one without any account says it of
-//     none that Clouddriver's history does not call deleted;
-//   - accounts that somebody gave by the API are left alone, whatever their names;
-//   - one bridge at a time looks through a source, as far as the database knows: two that do harm nothing, since rows
-//     change by their versions.
+//   - Only a complete listing shows that an account is missing. An empty listing deletes only the accounts that
+//     Clouddriver's history marks as deleted.
+//   - Accounts that were created through the API are never modified, whatever their names.
+//   - A lease in the database lets one bridge at a time scan a source. Concurrent scans are harmless, because writes
+//     use optimistic locking.
 //
-// Plan and Vanished are pure. Scanner is the shell.
+// Plan and ShouldDelete are pure. Scanner does the I/O.
 package scan

@@ -9,14 +9,14 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// Health is how the last look of this bridge at a source ended.
+// Health is the outcome of this bridge's last scan of a source.
 type Health struct {
 	Failed bool
-	// Refused is how many accounts cannot be taken.
+	// Rejected is the number of accounts that could not be imported.
 	Rejected int
 }
 
-// Health tells of both sources.
+// Health returns the health of both sources.
 func (s *Scanner) Health() map[Source]Health {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -27,21 +27,21 @@ func (s *Scanner) Health() map[Source]Health {
 	return all
 }
 
-// found is what fairlead_scan holds of the last look.
+// summary is the outcome of a scan. It is stored as JSON in fairlead_scan, so its field names must not change.
 type summary struct {
 	Seen, Matching, Taken, Deleted, Waiting int
 	Refused                                 []RejectedAccount
 	Problem                                 string
 }
 
-// Found is a look at a source, by whichever bridge.
+// Result describes the last scan of a source by any bridge.
 type Result struct {
 	Source, Bridge string
 	At             time.Time
 	summary
 }
 
-// Found lists the last look at each source.
+// Results returns the last scan of each source.
 func (s *Scanner) Results(ctx context.Context) ([]Result, error) {
 	rows, err := s.opts.Store.Scans(ctx)
 	if err != nil {
@@ -51,7 +51,7 @@ func (s *Scanner) Results(ctx context.Context) ([]Result, error) {
 	for _, row := range rows {
 		f := Result{Source: row.Source, Bridge: row.Bridge, At: time.UnixMilli(row.ScannedAt).UTC()}
 		if !s.opts.Rules.shouldScan(Source(row.Source)) && time.Since(f.At) > staleResultTTL {
-			continue // accounts.dynamic.scan was taken out
+			continue // The source is no longer configured in accounts.dynamic.scan.
 		}
 		if err := json.Unmarshal([]byte(row.Result), &f.summary); err != nil {
 			return nil, fmt.Errorf("cannot decode the scan results of source %q: %w", row.Source, err)
@@ -61,7 +61,7 @@ func (s *Scanner) Results(ctx context.Context) ([]Result, error) {
 	return list, nil
 }
 
-// Refused is an account that could not be taken.
+// RejectedAccount is an account that could not be imported.
 type RejectedAccount struct{ Name, Reason string }
 
 func (s *Scanner) storeSummary(ctx context.Context, source Source, f summary) error {

@@ -10,20 +10,21 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// Capture is what Clouddriver's plugin has to know.
+// Capture specifies which accounts the Clouddriver plugin must intercept and report.
 type Capture struct {
-	// Stored are patterns of names whose changes in Clouddriver's storage are to be told at once, Configured of
-	// accounts in other sources that are to be reported; Except are of neither.
+	// Stored holds name patterns for stored accounts whose changes the plugin reports immediately. Configured holds
+	// patterns for the accounts to report from other sources. Except holds patterns that are excluded from both.
 	Stored, Configured, Except []string
-	// Names are of stored accounts that Clouddriver must not serve by itself, though no agent may serve them yet.
+	// Names lists stored accounts that Clouddriver must not serve itself, even if no agent serves them yet.
 	Names []string
-	// Referring are stored accounts whose credentials are to be reported, because their definitions only refer to them.
+	// Referring lists stored accounts with external credentials, which the plugin must resolve and report.
 	Referring []string
-	// Survey rises when a report is wanted at once, which repeats the number.
+	// Survey increases to request an immediate report. The report echoes the number.
 	Survey uint64
 }
 
-// Capture returns it as it is now; false: it is not known yet, and what was said before holds.
+// Capture returns the current Capture. It returns false until the dynamic accounts are loaded, in which case the
+// previous Capture still applies.
 func (s *Scanner) Capture() (c Capture, ok bool) {
 	rows, complete := s.opts.Dynamic.List()
 	if !complete {
@@ -36,7 +37,7 @@ func (s *Scanner) Capture() (c Capture, ok bool) {
 	}
 	released := s.opts.Released()
 	for _, row := range rows {
-		// a released account is Clouddriver's again
+		// A released account belongs to Clouddriver again.
 		if _, isReleased := released[row.Name]; isCaptured(row) && !isReleased {
 			c.Names = append(c.Names, row.Name)
 		}
@@ -48,8 +49,8 @@ func (s *Scanner) Capture() (c Capture, ok bool) {
 	return c, true
 }
 
-// Follows is the origin (store.Dynamic) of an account that is about to be added otherwise: what is changed from now on
-// in Clouddriver's storage is changed here too, if patterns name it. "": it follows nothing.
+// OriginOf returns the origin for an account that is about to be added outside a scan, so that later changes in
+// Clouddriver's storage are synced. It returns "" if the account is not stored there or no pattern matches it.
 func (s *Scanner) OriginOf(ctx context.Context, name string) (origin string, err error) {
 	if !s.matches(Stored, name) {
 		return "", nil
@@ -61,16 +62,16 @@ func (s *Scanner) OriginOf(ctx context.Context, name string) (origin string, err
 	return s.originWithCredentials(name, storedOrigin(stored.ModifiedAt)), nil
 }
 
-// captured tells whether an account was new when it was stored, so that it never was Clouddriver's own. One that is
-// INACTIVE was given back.
+// isCaptured reports whether an account was imported when it was first stored, so that Clouddriver never served it. An
+// inactive or leaving account has been returned to Clouddriver.
 func isCaptured(row store.DynamicAccount) bool {
 	return row.Source == sourceCredentials && Stored.IsSourceOf(row.Origin) &&
 		dynamic.State(row.State) != dynamic.Inactive && !dynamic.State(row.State).IsLeaving()
 }
 
-// Notice looks at one stored account at once: somebody has just changed it. fresh: Clouddriver did not have it before.
-// taken: agents serve it, or will; otherwise reason says why not, if anything is wrong with it. An error says that
-// this cannot be told now.
+// HandleChange syncs a stored account that was just changed. isNew is true if Clouddriver did not have the account
+// before. imported is true if agents serve the account or will serve it. Otherwise reason explains the problem with the
+// account, if there is one. An error means that the outcome is not known yet.
 func (s *Scanner) HandleChange(ctx context.Context, name string, isNew bool) (imported bool, reason string, err error) {
 	if !s.opts.Intercept || !s.matches(Stored, name) {
 		return false, "", nil
@@ -82,21 +83,21 @@ func (s *Scanner) HandleChange(ctx context.Context, name string, isNew bool) (im
 	case a == nil:
 		return false, "", s.deleteIfOriginDeleted(ctx, name)
 	case errors.Is(a.Problem, errNotReported):
-		return false, "", nil // the plugin tells its credentials next, and then it is taken
+		return false, "", nil // The import follows once the plugin reports the credentials.
 	}
 	importSource := sourceScan
 	if isNew {
 		importSource = sourceCredentials
 	} else if _, exists := s.opts.Dynamic.Get(name); !exists {
 		if names, err := s.opts.Store.ArmoryNames(ctx); err != nil || slices.Contains(names, name) {
-			return false, "", err // it comes by a wave
+			return false, "", err // Armory accounts are migrated by a wave.
 		}
 	}
 	reason, err = s.importAccount(ctx, Stored, name, importSource)
 	return err == nil && reason == "", reason, err
 }
 
-// forget deletes an account of ours that Clouddriver's history calls deleted.
+// deleteIfOriginDeleted deletes an imported account if Clouddriver's history marks the original as deleted.
 func (s *Scanner) deleteIfOriginDeleted(ctx context.Context, name string) error {
 	row, ok := s.opts.Dynamic.Get(name)
 	if !ok || !s.effectiveRules([]store.DynamicAccount{row}).isDeletedWithOrigin(Stored, row) {

@@ -10,25 +10,25 @@ import (
 	"github.com/fairlead/fairlead/internal/glob"
 )
 
-// Rules say which accounts are looked for, as patterns of names.
+// Rules selects the accounts to import by name pattern.
 type Rules struct {
-	// Stored are of accounts in Clouddriver's database, Configured of those in its other sources; Except are of
-	// neither.
+	// Stored applies to Clouddriver's database, and Configured to its other sources. Except excludes accounts from
+	// both.
 	Stored, Configured, Except []string
-	// Adopted are accounts that somebody had taken over by name, and where they are followed.
+	// Adopted maps the accounts that a user adopted by name to the source that they are synced from.
 	Adopted map[string]Source
 }
 
-// Source is where accounts are looked for.
+// Source is a location of accounts in Clouddriver.
 type Source string
 
-// The sources.
+// These are the sources: Clouddriver's database, and all of its other account sources.
 const (
 	Stored     Source = "stored"
 	Configured Source = "configured"
 )
 
-// covers tells whether accounts of a name are looked for in a source.
+// matches reports whether the rules select the named account in a source.
 func (r Rules) matches(source Source, name string) bool {
 	patterns := r.Stored
 	if source == Configured {
@@ -37,7 +37,7 @@ func (r Rules) matches(source Source, name string) bool {
 	return (glob.MatchAny(patterns, name) || r.Adopted[name] == source) && !r.isExcluded(name)
 }
 
-// leavesWith tells whether an account of ours is deleted when its original in a source is.
+// isDeletedWithOrigin reports whether an imported account must be deleted when its original in source is deleted.
 func (r Rules) isDeletedWithOrigin(source Source, row store.DynamicAccount) bool {
 	if row.Source == SourceCopy {
 		r.Adopted = nil
@@ -45,10 +45,10 @@ func (r Rules) isDeletedWithOrigin(source Source, row store.DynamicAccount) bool
 	return source.IsSourceOf(row.Origin) && r.matches(source, row.Name) && !isDeleting(row)
 }
 
-// excepts tells whether accounts of a name are taken from no source.
+// isExcluded reports whether the named account is excluded from all sources.
 func (r Rules) isExcluded(name string) bool { return glob.MatchAny(r.Except, name) }
 
-// adopted are the accounts that were taken over by name from a source.
+// adoptedFrom returns the sorted names of the accounts that were adopted from a source.
 func (r Rules) adoptedFrom(source Source) (names []string) {
 	for name, from := range r.Adopted {
 		if from == source {
@@ -59,32 +59,33 @@ func (r Rules) adoptedFrom(source Source) (names []string) {
 	return names
 }
 
-// looks tells whether accounts are looked for in a source at all.
+// shouldScan reports whether the rules select any accounts in a source.
 func (r Rules) shouldScan(source Source) bool {
 	return source == Stored && len(r.Stored) > 0 || source == Configured && len(r.Configured) > 0 ||
 		len(r.adoptedFrom(source)) > 0
 }
 
-// Seen is an account of a listing. Origin tells its source and changes with its definition.
+// ListedAccount is an entry in the listing of a source. Origin identifies the source, and changes with the definition.
 type ListedAccount struct{ Name, Origin string }
 
-// From tells whether an account follows one of the source.
+// IsSourceOf reports whether origin refers to this source.
 func (s Source) IsSourceOf(origin string) bool { return strings.HasPrefix(origin, string(s)+":") }
 
-// Work is what a listing leads to.
+// SyncPlan holds the changes that a listing requires.
 type SyncPlan struct {
-	// Matching is how many accounts of the listing are looked for.
+	// Matching is the number of listed accounts that the rules select.
 	Matching int
-	// Take are those to be taken over, or taken anew because they changed; Waiting is how many more there are.
+	// Import holds the new and changed accounts to import. Waiting is the number of accounts that are deferred to a
+	// later scan.
 	Import  []ListedAccount
 	Waiting int
-	// Missing are those of ours that the listing lacks.
+	// Missing holds the imported accounts that are not in the listing.
 	Missing []string
 }
 
-// Plan compares a complete listing with the accounts that there are. refused are those that could not be taken, by
-// name, as they were then; "": for another reason than what they are like. At most batch new ones are taken at a time;
-// changes, and those that are tried again, are not held back.
+// Plan compares a complete listing with the existing dynamic accounts. rejected maps each account that could not be
+// imported to its origin at that time, or to "" if the failure was not caused by its definition. At most batch new
+// accounts are imported at a time. Changes and retries do not count toward that limit.
 func Plan(source Source, rules Rules, listing []ListedAccount, existing map[string]store.DynamicAccount,
 	rejected map[string]string, batch int) SyncPlan {
 	var plan SyncPlan
@@ -124,13 +125,13 @@ func isDeleting(row store.DynamicAccount) bool {
 	return dynamic.State(row.State) == dynamic.Deleting || dynamic.State(row.State) == dynamic.DeleteFailed
 }
 
-// missingFor is how long an account must be missing from every listing before it is deleted without proof: while
-// Clouddriver is rolled out, its pods may be configured differently.
+// missingGracePeriod is how long an account must be missing from every listing before it is deleted without a record in
+// Clouddriver's history. During a rolling update, Clouddriver's pods can have different configurations.
 const missingGracePeriod = 10 * time.Minute
 
-// Vanished tells whether an account that a complete listing lacks is to be deleted. deleted: Clouddriver's history says
-// that somebody deleted it. listed is how many accounts the listing has, missing since when the account was missing
-// from each.
+// ShouldDelete reports whether to delete an account that is missing from a complete listing. deleted is true if
+// Clouddriver's history records the deletion. listed is the size of the listing, and missingDuration is how long the
+// account has been missing.
 func ShouldDelete(deleted bool, listed int, missingDuration time.Duration) bool {
 	return deleted || listed > 0 && missingDuration >= missingGracePeriod
 }

@@ -12,45 +12,49 @@ import (
 )
 
 const (
-	// reportAge is how old what the plugin reported may be; it reports each minute.
+	// reportTTL is how long a report from the plugin is valid. The plugin reports every minute.
 	reportTTL = 3 * time.Minute
-	// surveyFor is how long all accounts are wanted after somebody asked for them: a person looks, then acts.
+	// surveyPeriod is how long the plugin keeps reporting all accounts after a survey, because a user typically reviews
+	// the accounts and then acts on them.
 	surveyPeriod = 5 * time.Minute
-	// surveyTime is how long the plugin may take to answer. It reads files, and asks config servers and vaults.
+	// surveyTimeout is how long the plugin has to respond to a survey. It may have to read files and query config
+	// servers and vaults.
 	surveyTimeout = 30 * time.Second
-	// silenceTime is how long somebody waits who asks while no plugin is connected: one that was lost comes back within
-	// a second.
+	// pluginConnectTimeout is how long a survey waits if no plugin is connected. A disconnected plugin reconnects
+	// within a second.
 	pluginConnectTimeout = 3 * time.Second
 )
 
-// ErrNoPlugin says that nobody tells which accounts Clouddriver has.
+// ErrNoPlugin is returned if no plugin reports Clouddriver's accounts.
 var ErrNoPlugin = errors.New("the plugin has not reported Clouddriver's accounts to this bridge. " +
 	"Run \"fairlead doctor\" to check that the plugin is connected, and upgrade the plugin if it is older than the bridge. " +
 	"With standalone bridges, this feature requires a single bridge replica (docs/dynamic-accounts.md)")
 
-// Report is what Clouddriver's plugin says.
+// Report holds the accounts that the Clouddriver plugin reports.
 type Report struct {
-	// Definitions of accounts in Clouddriver's other sources than its storage, by name.
+	// Definitions holds the accounts from sources other than Clouddriver's database, by name.
 	Definitions map[string][]byte
-	// Credentials of these accounts, and of stored ones, whose definitions only refer to them.
+	// Credentials holds the resolved credentials of configured and stored accounts whose definitions refer to external
+	// credentials.
 	Credentials map[string]Credentials
-	// Survey is Capture.Survey as the plugin knew it when it gathered all this.
+	// Survey is the value of Capture.Survey at the time that the plugin built the report.
 	Survey uint64
 }
 
-// reports are what the plugin said last, and what it is asked for.
+// reportTracker holds the plugin's latest report and the pending requests to the plugin.
 type reportTracker struct {
 	mu         sync.Mutex
 	latest     *Report
 	receivedAt time.Time
-	// referring are stored accounts whose credentials it shall tell.
+	// referring holds the stored accounts whose credentials the plugin must report.
 	referring map[string]bool
-	// listeners are plugins that are connected.
+	// connectedPlugins is the number of connected plugins.
 	connectedPlugins int
-	// survey numbers requests for everything at once, the last one of which was made at surveyed.
+	// survey counts the requests for an immediate full report. surveyedAt is the time of the last request.
 	survey     uint64
 	surveyedAt time.Time
-	// asked and heard are closed, and others take their place, when something else is wanted, and when it reports.
+	// captureChanged is closed and replaced when the requests change. reportReceived is closed and replaced when a
+	// report arrives.
 	captureChanged, reportReceived chan struct{}
 }
 
@@ -59,7 +63,8 @@ func newReportTracker() *reportTracker {
 		reportReceived: make(chan struct{})}
 }
 
-// take keeps a report. missing are files without which credentials are not whole; changed: it says something new.
+// record stores a report. It returns the files that the credentials still need, by account, and whether the report
+// differs from the previous one.
 func (r *reportTracker) record(report Report) (missing map[string][]string, changed bool) {
 	missing = map[string][]string{}
 	for name, c := range report.Credentials {
@@ -75,7 +80,7 @@ func (r *reportTracker) record(report Report) (missing map[string][]string, chan
 		return a.digest() == b.digest()
 	})
 	if len(missing) > 0 {
-		report.Survey = 0 // the next report answers
+		report.Survey = 0 // The next report completes the survey.
 	}
 	r.latest, r.receivedAt = &report, time.Now()
 	close(r.reportReceived)
@@ -83,7 +88,7 @@ func (r *reportTracker) record(report Report) (missing map[string][]string, chan
 	return missing, changed
 }
 
-// present is the last report; nil: there is none, or it is too old to count.
+// current returns the latest report, or nil if there is none or it has expired.
 func (r *reportTracker) current() *Report {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,7 +98,7 @@ func (r *reportTracker) current() *Report {
 	return r.latest
 }
 
-// credentials are those of an account to which its definition refers.
+// credentials returns the reported credentials of an account, and whether there are any.
 func (r *reportTracker) credentials(name string) (c Credentials, ok bool) {
 	report := r.current()
 	if report == nil {
@@ -103,7 +108,7 @@ func (r *reportTracker) credentials(name string) (c Credentials, ok bool) {
 	return c, ok
 }
 
-// refers has the plugin tell the credentials of a stored account.
+// requestCredentials requests the credentials of stored accounts from the plugin.
 func (r *reportTracker) requestCredentials(names ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -117,13 +122,13 @@ func (r *reportTracker) requestCredentials(names ...string) {
 	}
 }
 
-// ask wakes whoever tells the plugin what is wanted. The lock is held.
+// notifyCaptureChanged wakes the goroutines that send the Capture to plugins. The caller must hold r.mu.
 func (r *reportTracker) notifyCaptureChanged() {
 	close(r.captureChanged)
 	r.captureChanged = make(chan struct{})
 }
 
-// now is a report that was gathered after this call.
+// requestReport requests a full report and waits for one that was built after the call.
 func (r *reportTracker) requestReport(ctx context.Context) (*Report, error) {
 	r.mu.Lock()
 	timeout := surveyTimeout
@@ -152,7 +157,8 @@ func (r *reportTracker) requestReport(ctx context.Context) (*Report, error) {
 	}
 }
 
-// lately has a connected plugin report all accounts, unless it has just done so: one call may name a thousand.
+// ensureRecentReport requests a full report from a connected plugin, unless there is a recent one. One API call can
+// name a thousand accounts.
 func (r *reportTracker) ensureRecentReport(ctx context.Context) error {
 	r.mu.Lock()
 	skip := r.connectedPlugins == 0 || r.latest != nil && r.latest.Survey == r.survey &&
@@ -165,7 +171,7 @@ func (r *reportTracker) ensureRecentReport(ctx context.Context) error {
 	return err
 }
 
-// wants completes what the plugin has to know.
+// addRequests adds the pending survey and credential requests to c.
 func (r *reportTracker) addRequests(c *Capture) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -178,10 +184,10 @@ func (r *reportTracker) addRequests(c *Capture) {
 			c.Referring = append(c.Referring, name)
 		}
 	}
-	slices.Sort(c.Referring) // it is compared with what was said before
+	slices.Sort(c.Referring) // Sorted for comparison with the previous Capture.
 }
 
-// Listens says that a plugin is connected, until done is called.
+// TrackPlugin counts a plugin as connected until done is called.
 func (s *Scanner) TrackPlugin() (done func()) {
 	add := func(n int) {
 		s.reports.mu.Lock()
@@ -192,15 +198,15 @@ func (s *Scanner) TrackPlugin() (done func()) {
 	return func() { add(-1) }
 }
 
-// Asked is closed when the plugin is to be told that something else is wanted.
+// CaptureChanged returns a channel that is closed when a new Capture must be sent to the plugin.
 func (s *Scanner) CaptureChanged() <-chan struct{} {
 	s.reports.mu.Lock()
 	defer s.reports.mu.Unlock()
 	return s.reports.captureChanged
 }
 
-// Report takes what the plugin says of the accounts that Capture asks for. missing are files that kubeconfigs name: the
-// next report shall have them, at once.
+// Report records the plugin's report of the accounts that Capture requested. It returns the files that the kubeconfigs
+// reference and the report lacks. The plugin must send them immediately in another report.
 func (s *Scanner) Report(report Report) (missing map[string][]string) {
 	missing, changed := s.reports.record(report)
 	if changed && len(missing) == 0 {

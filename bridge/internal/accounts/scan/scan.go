@@ -17,58 +17,59 @@ import (
 )
 
 const (
-	// page is how many stored accounts are listed at once, by name and time alone.
+	// pageSize is the number of stored accounts that one query lists.
 	pageSize = 1000
-	// attempt bounds one look through a source.
+	// scanTimeout limits one scan of a source.
 	scanTimeout = time.Minute
-	// forgotten is when a look is no news any more, if bridges do not look there by their configuration.
+	// staleResultTTL is how long the last result is still shown for a source that is no longer configured.
 	staleResultTTL = 10 * time.Minute
-	// maximumRefused bounds what is kept for people of accounts that could not be taken.
+	// maxReportedRejections limits the rejected accounts that are listed in a scan result.
 	maxReportedRejections = 200
-	// actor is who the audit trail names.
+	// auditActor is the actor in the audit log for changes by a scan.
 	auditActor = "fairlead scan"
 )
 
-// Options are what a Scanner is made of.
+// Options configures a Scanner.
 type Options struct {
 	Store   *store.Store
 	Dynamic *dynamic.Service
-	// Released are the accounts that were handed back to Clouddriver's polling, and since when (accounts.Registry).
+	// Released returns the accounts that were returned to Clouddriver's polling, and the time of each release.
 	Released func() map[string]time.Time
 	// Bridge is this bridge's name.
 	Bridge string
 	Rules  Rules
-	// Intercept: changes that Clouddriver's users make of stored accounts are taken at once.
+	// Intercept imports changes to stored accounts immediately, instead of at the next scan.
 	Intercept bool
-	// Servers are the API servers that kubeconfigs may name, as for dynamic.Parse.
+	// Servers lists the API servers that kubeconfigs may use. See dynamic.Parse.
 	Servers  []string
 	Interval time.Duration
-	// Batch is how many new accounts are taken at a time.
+	// BatchSize is the maximum number of new accounts that one scan imports.
 	BatchSize int
 	Log       *slog.Logger
 }
 
-// Scanner looks for accounts. Its methods may be called from any goroutine.
+// Scanner imports Clouddriver's accounts and keeps them in sync. It is safe for concurrent use.
 type Scanner struct {
 	opts    Options
 	wakeup  chan struct{}
 	reports *reportTracker
 
 	mu sync.Mutex
-	// refused are why accounts could not be taken, by source and name; missing is since when ours are missing from
-	// listings.
+	// rejected holds the failed imports, by source and account name. missingSince records when each imported account
+	// was first missing from a listing.
 	rejected     map[Source]map[string]rejection
 	missingSince map[Source]map[string]time.Time
-	// looked is when this bridge's last look began that saw all of a source; none: another bridge has looked since.
+	// lastScanStart is when this bridge's last complete scan of each source started. The entry is deleted when another
+	// bridge holds the lease.
 	lastScanStart map[Source]time.Time
 	lastError     map[Source]string
 }
 
-// refusal is why an account could not be taken. origin is what it was like, if that is the reason; "": something
-// passing is, and it is tried again.
+// rejection records why an account could not be imported. origin is the account's origin if its definition was at
+// fault. It is "" for a transient failure, which is retried.
 type rejection struct{ origin, reason string }
 
-// New makes a Scanner; Run makes it look.
+// New returns a Scanner. Run starts the scans.
 func New(opts Options) *Scanner {
 	return &Scanner{
 		opts:          opts,
@@ -81,7 +82,7 @@ func New(opts Options) *Scanner {
 	}
 }
 
-// Run looks for accounts until ctx ends.
+// Run scans both sources periodically until ctx is done.
 func (s *Scanner) Run(ctx context.Context) error {
 	ticker := time.NewTicker(s.opts.Interval)
 	defer ticker.Stop()
@@ -91,7 +92,7 @@ func (s *Scanner) Run(ctx context.Context) error {
 		}
 		select {
 		case <-ctx.Done():
-			// The database may be what ends: another bridge then waits until the turn is over.
+			// The database may be shutting down too. Other bridges then wait for the lease to expire.
 			releaseCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 			defer cancel()
 			if err := s.opts.Store.ReleaseScanLeases(releaseCtx, s.opts.Bridge); err != nil {
@@ -104,7 +105,7 @@ func (s *Scanner) Run(ctx context.Context) error {
 	}
 }
 
-// look looks through one source if it is this bridge's turn.
+// scanAndLog scans one source if this bridge gets the lease, and logs the error if it is new.
 func (s *Scanner) scanAndLog(parent context.Context, source Source) {
 	ctx, cancel := context.WithTimeout(parent, scanTimeout)
 	defer cancel()
@@ -126,19 +127,19 @@ func (s *Scanner) scanAndLog(parent context.Context, source Source) {
 	}
 }
 
-// errNotNow says that there is nothing to look through at this bridge.
+// errNoReport means that this bridge has no current report from a plugin to scan.
 var errNoReport = errors.New("this bridge has no account sources to scan")
 
 func (s *Scanner) scan(ctx context.Context, source Source) error {
 	rows, complete := s.opts.Dynamic.List()
 	if !complete {
-		return nil // it has just started
+		return nil // The bridge has just started.
 	}
 	if !s.effectiveRules(rows).shouldScan(source) {
 		return nil
 	}
 	if source == Configured && s.reports.current() == nil {
-		return nil // the plugin of another bridge may have told it
+		return nil // The plugin may be reporting to another bridge.
 	}
 	startedAt, leaseDuration := time.Now(), s.opts.Interval+scanTimeout
 	acquired, err := s.opts.Store.AcquireScanLease(ctx, string(source), s.opts.Bridge, leaseDuration.Milliseconds())
@@ -148,7 +149,7 @@ func (s *Scanner) scan(ctx context.Context, source Source) error {
 	acquiredAt := time.Now()
 	if !acquired {
 		s.mu.Lock()
-		s.rejected[source] = map[string]rejection{} // for the other bridge to say
+		s.rejected[source] = map[string]rejection{} // The lease holder reports the rejections.
 		delete(s.lastScanStart, source)
 		s.mu.Unlock()
 		return nil
@@ -162,19 +163,20 @@ func (s *Scanner) scan(ctx context.Context, source Source) error {
 	}
 	s.mu.Lock()
 	if acquiredAt.Sub(s.lastScanStart[source]) > leaseDuration {
-		s.missingSince[source] = nil // what was missing then may have been there since
+		s.missingSince[source] = nil // After a gap, a missing account may have reappeared unnoticed.
 	}
 	s.lastScanStart[source] = startedAt
 	s.mu.Unlock()
 	if err := s.syncListing(ctx, source, listing); err != nil || !hasUnreportedCredentials(listing, rows) {
 		return err
 	}
-	// Among bridges in a Deployment of their own, plugins report to some only. One of those shall have the next turn.
+	// With standalone bridges, plugins report to only some of them. Give up the lease, so that one of those can scan
+	// next.
 	_, err = s.opts.Store.AcquireScanLease(ctx, string(source), s.opts.Bridge, 0)
 	return err
 }
 
-// list reads a source to its end.
+// listSource returns the complete listing of a source.
 func (s *Scanner) listSource(ctx context.Context, source Source) ([]ListedAccount, error) {
 	var listing []ListedAccount
 	if source == Configured {
@@ -204,7 +206,8 @@ func (s *Scanner) listSource(ctx context.Context, source Source) ([]ListedAccoun
 	}
 }
 
-// origin is that of an account whose definition may refer to credentials.
+// originWithCredentials returns the origin of a definition, extended by the digest of the account's reported
+// credentials if there are any.
 func (s *Scanner) originWithCredentials(name, definition string) string {
 	if c, ok := s.reports.credentials(name); ok {
 		return shortenOrigin(definition) + digestSeparator + c.digest()
@@ -221,7 +224,7 @@ func configuredOrigin(definition []byte) string {
 	return string(Configured) + ":" + hex.EncodeToString(sum[:])
 }
 
-// follow takes what a complete listing has, and deletes what has vanished from it.
+// syncListing imports the accounts in a complete listing, and deletes the accounts that have disappeared from it.
 func (s *Scanner) syncListing(ctx context.Context, source Source, listing []ListedAccount) error {
 	rows, complete := s.opts.Dynamic.List()
 	if !complete {
@@ -242,7 +245,7 @@ func (s *Scanner) syncListing(ctx context.Context, source Source, listing []List
 		reason, err := s.importAccount(ctx, source, entry.Name, sourceScan)
 		switch {
 		case errors.Is(err, dynamic.ErrInvalidState):
-			result.Waiting++ // it is still being deleted
+			result.Waiting++ // The account is still being deleted.
 		case err != nil:
 			return err
 		case reason == "":
@@ -259,8 +262,8 @@ func (s *Scanner) syncListing(ctx context.Context, source Source, listing []List
 	return s.storeSummary(ctx, source, result)
 }
 
-// withoutReplaced leaves out accounts that the Armory Scale Agent has and that are to be looked for: they come by a
-// wave (package wave), which can be taken back.
+// excludeArmoryAccounts removes the matching accounts that the Armory Scale Agent also has and that are not imported
+// yet. Those are migrated by a wave, which can be rolled back.
 func (s *Scanner) excludeArmoryAccounts(ctx context.Context, source Source, listing []ListedAccount,
 	existing map[string]store.DynamicAccount) (remaining []ListedAccount, waiting int, err error) {
 	names, err := s.opts.Store.ArmoryNames(ctx)
@@ -292,7 +295,7 @@ func (s *Scanner) rejectedOrigins(source Source) map[string]string {
 	return origins
 }
 
-// keepRefusals forgets what was said of accounts that are gone, or not looked for any more.
+// pruneRejections drops the rejections of accounts that no longer exist or no longer match the rules.
 func (s *Scanner) pruneRejections(source Source, rules Rules, listing []ListedAccount) {
 	selected := map[string]bool{}
 	for _, entry := range listing {

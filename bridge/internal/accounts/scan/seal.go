@@ -10,12 +10,13 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// ErrSeal says that an account's stored kubeconfig cannot be replaced, as things are. What wraps it says why.
+// ErrNotReplaced means that an account's stored kubeconfig cannot be replaced in its current state. The wrapping error
+// gives the reason.
 var ErrNotReplaced = errors.New("nothing was replaced")
 
-// Seal replaces the kubeconfig that Clouddriver has stored of an account by a reference to the sealed one of its
-// dynamic account. history: in earlier revisions, which Clouddriver keeps, as well; what they had is lost. Only agents
-// can serve the account then, so they must have done so already.
+// ReplaceWithReference replaces the kubeconfig in Clouddriver's storage by a reference to the encrypted kubeconfig of
+// the dynamic account. If scrubHistory is true, it also irreversibly replaces the kubeconfig in Clouddriver's earlier
+// revisions. Only agents can serve the account afterward, so it must be active or orphaned.
 func (s *Scanner) ReplaceWithReference(ctx context.Context, actorName, name string, scrubHistory bool) error {
 	row, exists := s.opts.Dynamic.Get(name)
 	if state := dynamic.State(row.State); exists && Stored.IsSourceOf(row.Origin) && state != dynamic.Active &&
@@ -32,7 +33,8 @@ func (s *Scanner) ReplaceWithReference(ctx context.Context, actorName, name stri
 	})
 }
 
-// Unseal puts the kubeconfig back: what agents have, with the chosen context alone.
+// RestoreKubeconfig replaces the reference in Clouddriver's storage by the kubeconfig that agents use, which contains
+// only the selected context.
 func (s *Scanner) RestoreKubeconfig(ctx context.Context, actorName, name string) error {
 	return s.updateStoredKubeconfig(ctx, actorName, name, nil, func(current string) (string, error) {
 		if current != store.KubeconfigPlaceholder(name) {
@@ -42,7 +44,7 @@ func (s *Scanner) RestoreKubeconfig(ctx context.Context, actorName, name string)
 	})
 }
 
-// UnsealIfSealed is Unseal for accounts of which it is not known whether they are sealed.
+// RestoreIfReferenced calls RestoreKubeconfig if the stored kubeconfig is a reference, and does nothing otherwise.
 func (s *Scanner) RestoreIfReferenced(ctx context.Context, actorName, name string) error {
 	referenced, err := s.HasReference(ctx, name)
 	if err != nil || !referenced {
@@ -51,7 +53,8 @@ func (s *Scanner) RestoreIfReferenced(ctx context.Context, actorName, name strin
 	return s.RestoreKubeconfig(ctx, actorName, name)
 }
 
-// IsSealed tells whether Clouddriver's stored kubeconfig of an account is a reference to ours.
+// HasReference reports whether the kubeconfig in Clouddriver's storage is a reference to the dynamic account's
+// kubeconfig.
 func (s *Scanner) HasReference(ctx context.Context, name string) (bool, error) {
 	row, exists := s.opts.Dynamic.Get(name)
 	if !exists || !Stored.IsSourceOf(row.Origin) {
@@ -66,7 +69,7 @@ func (s *Scanner) HasReference(ctx context.Context, name string) (bool, error) {
 		nil
 }
 
-// replace gives a stored account another kubeconfig.
+// updateStoredKubeconfig replaces the kubeconfig in Clouddriver's storage by the result of update.
 func (s *Scanner) updateStoredKubeconfig(ctx context.Context, actorName, name string, scrubbed *string,
 	update func(current string) (string, error)) error {
 	row, exists := s.opts.Dynamic.Get(name)
@@ -107,7 +110,7 @@ func (s *Scanner) updateStoredKubeconfig(ctx context.Context, actorName, name st
 	if !done {
 		return fmt.Errorf("account %q was just changed in Clouddriver; retry the command: %w", name, ErrNotReplaced)
 	}
-	// Its time of change is another now; a scan would notice too.
+	// The modification time has changed, so import now instead of at the next scan.
 	_, err = s.importAccount(ctx, Stored, name, row.Source)
 	return err
 }

@@ -11,29 +11,30 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// SourceAdoption is the source (store.Dynamic) of accounts that somebody had taken over by name. They are followed as
-// those that patterns name.
+// SourceAdoption is the source of dynamic accounts that a user adopted by name. They are synced like accounts that
+// match a pattern.
 const SourceAdoption = "adoption"
 
-// SourceCopy is the source of accounts that POST /armory/accounts copied with credentials that Clouddriver had to read.
-// They follow its changes, or a rotated secret would end them. As in the Armory Scale Agent they outlive the original,
-// unless patterns name them.
+// SourceCopy is the source of accounts with external credentials that POST /armory/accounts copied. They are synced,
+// because they would otherwise break when a secret is rotated. As in the Armory Scale Agent, they outlive the original
+// unless they match a pattern.
 const SourceCopy = "armory-copy"
 
-// Account is one that Clouddriver serves by itself, or would.
+// Account is an account that is defined in Clouddriver.
 type Account struct {
 	Name   string
 	Source Source
-	// Origin is what a dynamic account follows that is made of it (store.Dynamic).
+	// Origin is the origin to store with a dynamic account that is imported from this account.
 	Origin string
-	// Definition is as Clouddriver has it, with its credentials. Problem says why it lacks them.
+	// Definition is Clouddriver's definition with the credentials inlined. Problem explains why the credentials are
+	// missing.
 	Definition []byte
 	Problem    error
-	// Refers: its credentials are in a file, a secret or the pod, and may change there.
+	// HasExternalCredentials is true if the credentials come from a file, a secret or the pod, where they can change.
 	HasExternalCredentials bool
 }
 
-// parse reads the definition. servers is as for dynamic.Parse.
+// parse parses the definition. See dynamic.Parse for servers.
 func (a *Account) parse(servers []string) (dynamic.Definition, error) {
 	if a.Problem != nil {
 		return dynamic.Definition{}, a.Problem
@@ -41,7 +42,7 @@ func (a *Account) parse(servers []string) (dynamic.Definition, error) {
 	return dynamic.ParseStored(a.Definition, servers)
 }
 
-// resolved gives a definition the credentials to which it refers, as Clouddriver's plugin has told them.
+// resolveAccount returns an Account whose definition includes the external credentials that the plugin reported.
 func (s *Scanner) resolveAccount(source Source, name, origin string, definition []byte) *Account {
 	a := &Account{Name: name, Source: source, Origin: s.originWithCredentials(name, origin), Definition: definition}
 	key := credentialsRefKey(definition)
@@ -62,7 +63,7 @@ func (s *Scanner) resolveAccount(source Source, name, origin string, definition 
 	return a
 }
 
-// rules are those of the configuration and of people who had accounts taken over by name.
+// effectiveRules returns the configured rules, extended by the accounts that users adopted or copied by name.
 func (s *Scanner) effectiveRules(rows []store.DynamicAccount) Rules {
 	r := s.opts.Rules
 	r.Adopted = map[string]Source{}
@@ -84,8 +85,8 @@ func (s *Scanner) matches(source Source, name string) bool {
 	return s.effectiveRules([]store.DynamicAccount{row}).matches(source, name)
 }
 
-// Survey lists all Kubernetes accounts that Clouddriver has, by name, as they are now. It asks the plugin of this
-// bridge's Clouddriver, and fails with ErrNoPlugin if that is silent.
+// ListAccounts returns the current state of all of Clouddriver's Kubernetes accounts, sorted by name. It requests a
+// report from the plugin, and returns ErrNoPlugin if none arrives.
 func (s *Scanner) ListAccounts(ctx context.Context) ([]*Account, error) {
 	stored := map[string]store.ClouddriverAccount{}
 	for after := ""; ; {
@@ -115,7 +116,7 @@ func (s *Scanner) ListAccounts(ctx context.Context) ([]*Account, error) {
 	for name, definition := range report.Definitions {
 		all[name] = s.resolveAccount(Configured, name, configuredOrigin(definition), definition)
 	}
-	for name, a := range stored { // Clouddriver prefers them
+	for name, a := range stored { // Stored accounts take precedence in Clouddriver.
 		all[name] = s.resolveAccount(Stored, name, storedOrigin(a.ModifiedAt), a.Body)
 	}
 	var list []*Account
@@ -128,8 +129,8 @@ func (s *Scanner) ListAccounts(ctx context.Context) ([]*Account, error) {
 	return list, nil
 }
 
-// Original is an account of Clouddriver's as it is now, with its credentials; nil: there is none. Those of its
-// configuration are known only while its plugin is connected.
+// GetAccount returns the current state of a Clouddriver account with its credentials, or nil if there is none. Accounts
+// in Clouddriver's configuration are available only while the plugin is connected.
 func (s *Scanner) GetAccount(ctx context.Context, name string) (*Account, error) {
 	source := Stored
 	a, err := s.readAccount(ctx, source, name)

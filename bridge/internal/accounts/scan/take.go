@@ -9,18 +9,20 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 )
 
-// How an account came to be taken, as fairlead_dynamic has it: by a scan, or because somebody stored it anew.
+// These are sources of dynamic accounts: sourceScan if a scan found the account, and sourceCredentials if it was
+// imported when a user first stored it in Clouddriver.
 const (
 	sourceScan        = "scan"
 	sourceCredentials = "credentials"
 )
 
-// take takes an account over. refused says why it cannot be, as it is; an error is of now.
+// importAccount creates or updates the dynamic account for a Clouddriver account. It returns the reason if the account
+// is rejected, and an error for a transient failure.
 func (s *Scanner) importAccount(ctx context.Context, source Source, name, importSource string) (reason string,
 	err error) {
 	a, err := s.readAccount(ctx, source, name)
 	if err != nil || a == nil {
-		return "", err // it has just been deleted
+		return "", err // The account was just deleted, or the read failed.
 	}
 	d, err := a.parse(s.opts.Servers)
 	if err == nil && d.Name != name {
@@ -39,7 +41,7 @@ func (s *Scanner) importAccount(ctx context.Context, source Source, name, import
 		case err != nil && !errors.Is(err, dynamic.ErrExists) && !errors.Is(err, dynamic.ErrNameInUse) &&
 			!errors.Is(err, dynamic.ErrStaticAccount) && !errors.Is(err, dynamic.ErrNoEligibleAgent) &&
 			!errors.Is(err, dynamic.ErrDanglingReference):
-			return "", err // the database's
+			return "", err // This is a database error.
 		}
 	}
 	if err == nil && d.Warning != "" {
@@ -66,7 +68,7 @@ func (s *Scanner) importAccount(ctx context.Context, source Source, name, import
 	return err.Error(), nil
 }
 
-// read is an account as its source has it now; nil: it has none.
+// readAccount returns the current state of an account in a source, or nil if the source does not have it.
 func (s *Scanner) readAccount(ctx context.Context, source Source, name string) (*Account, error) {
 	if source == Configured {
 		report := s.reports.current()
@@ -82,7 +84,7 @@ func (s *Scanner) readAccount(ctx context.Context, source Source, name string) (
 	return s.resolveAccount(source, name, storedOrigin(stored.ModifiedAt), stored.Body), nil
 }
 
-// leave deletes those of the missing accounts that have vanished.
+// deleteMissing deletes the missing accounts for which ShouldDelete returns true.
 func (s *Scanner) deleteMissing(ctx context.Context, source Source, missing []string, listed int) (deleted int,
 	err error) {
 	now := time.Now()
@@ -93,7 +95,7 @@ func (s *Scanner) deleteMissing(ctx context.Context, source Source, missing []st
 		if !wasMissing {
 			s.opts.Log.Warn("imported account no longer exists in its source", "account", name, "source", string(source))
 		}
-		if !wasMissing || listed == 0 { // an empty listing says nothing of it
+		if !wasMissing || listed == 0 { // An empty listing is no evidence of a deletion.
 			firstMissing = now
 		}
 		since[name] = firstMissing

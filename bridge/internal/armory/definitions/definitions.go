@@ -23,7 +23,7 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// The Armory Scale Agent's states that say more than "it shall be served".
+// These are the Armory Scale Agent's statuses for accounts that must not be served.
 var (
 	inactiveStatuses = []string{"INACTIVE", "TO_DEACTIVATE", "DEACTIVATING"}
 	deletingStatuses = []string{"DELETING", "DELETE_FAILED"}
@@ -35,8 +35,8 @@ func IsInactive(status string) bool { return slices.Contains(inactiveStatuses, s
 // IsDeleting reports whether status is that of an account whose deletion has started.
 func IsDeleting(status string) bool { return slices.Contains(deletingStatuses, status) }
 
-// Parse converts a stored account to a dynamic account definition, and returns notes for the user. If given is not
-// empty, it replaces the account's kubeconfig. servers has the same meaning as in dynamic.Parse.
+// Parse converts a stored account to a dynamic account definition, and returns notes for the user. A non-empty
+// kubeconfigOverride replaces the account's kubeconfig. servers has the same meaning as in dynamic.Parse.
 func Parse(account store.ArmoryAccount, kubeconfigOverride string, servers []string) (d dynamic.Definition,
 	notes []string, err error) {
 	raw, err := decodeObject(account.Definition)
@@ -46,7 +46,7 @@ func Parse(account store.ArmoryAccount, kubeconfigOverride string, servers []str
 	if notes, err = inlineKubeconfig(raw, kubeconfigOverride); err != nil {
 		return d, nil, err
 	}
-	// Permissions that got lost on the way would open the account.
+	// Losing the permissions would open the account to all users.
 	if len(raw["permissions"]) == 0 {
 		if properties, err := decodeObject(account.Properties); err == nil && len(properties["permissions"]) > 0 {
 			raw["permissions"] = properties["permissions"]
@@ -59,12 +59,12 @@ func Parse(account store.ArmoryAccount, kubeconfigOverride string, servers []str
 	if raw["name"], err = json.Marshal(account.Name); err != nil {
 		return d, notes, err
 	}
-	delete(raw, "zoneId") // the column is what counted
+	delete(raw, "zoneId") // The Armory Scale Agent used the column, not this key.
 	content, err := json.Marshal(raw)
 	if err != nil {
 		return d, notes, err
 	}
-	// Its releases differ in what else they write.
+	// Releases of the Armory Scale Agent write different extra keys.
 	d, err = dynamic.ParseStored(content, servers)
 	if d.Warning != "" {
 		notes = append(notes, "unsupported settings in the account definition are ignored: "+d.Warning)
@@ -72,11 +72,11 @@ func Parse(account store.ArmoryAccount, kubeconfigOverride string, servers []str
 	return d, notes, err
 }
 
-// deepest is how often a definition may be wrapped.
+// maxEncodingDepth limits the nested encodings of a definition.
 const maxEncodingDepth = 4
 
-// object reads a JSON object that may be wrapped as a JSON text, in base64 or by gzip: nobody has said how each release
-// writes it.
+// decodeObject decodes a JSON object that may be wrapped in a JSON string, base64 or gzip. The encoding that each
+// release uses is not documented.
 func decodeObject(content []byte) (map[string]json.RawMessage, error) {
 	if len(bytes.TrimSpace(content)) == 0 {
 		return nil, errors.New("is empty")
@@ -110,7 +110,7 @@ func decodeString(value json.RawMessage) (s string, ok bool) {
 	return s, len(value) > 0 && json.Unmarshal(value, &s) == nil
 }
 
-// spaced tells whether a role's name in permissions has white space at an end or in it.
+// hasWhitespace reports whether a role name in permissions contains whitespace.
 func hasWhitespace(permissions json.RawMessage) bool {
 	var found bool
 	var visit func(any)

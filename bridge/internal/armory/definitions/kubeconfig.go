@@ -11,8 +11,8 @@ import (
 	kubeconfigs "github.com/fairlead/fairlead/internal/kubeconfig"
 )
 
-// This file finds the kubeconfig in a definition of the Armory Scale Agent. Nothing here resolves a reference: whoever
-// could call its API could name any secret, and would have it sent to an agent.
+// This file finds the kubeconfig in a definition of the Armory Scale Agent. It never resolves a reference, because
+// anyone who could call the Armory API could otherwise have any secret sent to an agent.
 
 // Secret identifies a key of a Kubernetes Secret. An empty Namespace means Clouddriver's namespace.
 type Secret struct{ Namespace, Name, Key string }
@@ -22,7 +22,7 @@ type KubeconfigReferenceError struct {
 	key, value string
 }
 
-// Error does not quote the value: encrypted:noop! has the secret itself.
+// Error omits the value, because an encrypted:noop! reference contains the secret itself.
 func (e *KubeconfigReferenceError) Error() string {
 	if dynamic.IsReference(e.value) {
 		return e.key + " references a secret, and kubesvc_accounts has no copy of the kubeconfig"
@@ -30,7 +30,7 @@ func (e *KubeconfigReferenceError) Error() string {
 	return e.key + " references a file, and kubesvc_accounts has no copy of the kubeconfig"
 }
 
-// kubernetesName is narrow, because people put these names into commands.
+// kubernetesNamePattern is strict, because users paste these names into shell commands.
 var kubernetesNamePattern = regexp.MustCompile(`^[A-Za-z0-9_.][A-Za-z0-9_.-]{0,252}$`)
 
 // Secret returns the referenced Kubernetes Secret. It returns nil for any other kind of reference.
@@ -54,13 +54,13 @@ func (e *KubeconfigReferenceError) Secret() *Secret {
 	return &Secret{Namespace: params["ns"], Name: params["n"], Key: params["k"]}
 }
 
-// kubeconfigKeys are where a definition has or names its kubeconfig. The first one that is set counts.
+// kubeconfigKeys are the keys that can contain or reference a kubeconfig, in order of precedence.
 var kubeconfigKeys = []string{"kubeconfigAgent", "kubeconfigContents", "kubeconfigFile"}
 
-// inline leaves a definition with its kubeconfig in kubeconfigContents alone. given, if there is one, is taken instead
-// of its own.
+// inlineKubeconfig moves the kubeconfig of a definition to kubeconfigContents and removes the other kubeconfig keys. A
+// non-empty override replaces the kubeconfig.
 func inlineKubeconfig(raw map[string]json.RawMessage, override string) (notes []string, err error) {
-	if file, ok := raw["kubeConfigFile"]; ok { // its documentation has both spellings
+	if file, ok := raw["kubeConfigFile"]; ok { // Armory's documentation uses both spellings.
 		delete(raw, "kubeConfigFile")
 		if other, _ := decodeString(raw["kubeconfigFile"]); other == "" {
 			raw["kubeconfigFile"] = file
@@ -82,7 +82,7 @@ func inlineKubeconfig(raw map[string]json.RawMessage, override string) (notes []
 		}
 	}
 	if content == "" {
-		return nil, nil // dynamic.ParseStored says what is missing
+		return nil, nil // dynamic.ParseStored reports the missing kubeconfig.
 	}
 	for _, key := range kubeconfigKeys {
 		delete(raw, key)
@@ -93,14 +93,15 @@ func inlineKubeconfig(raw map[string]json.RawMessage, override string) (notes []
 	return notes, nil
 }
 
-// resolvedCopy is what the Armory Scale Agent's plugin made of a reference. Its documentation ("Dynamic Accounts
-// Architecture and Features") says that it adds this to the account in base64 before it sends the account to an agent,
-// but not under which key. So it is known by its content. "": there is none, or there are several that differ.
+// findResolvedKubeconfig returns the kubeconfig that the Armory plugin resolved from a reference. According to Armory's
+// "Dynamic Accounts Architecture and Features", the plugin adds it to the account in base64 before sending the account
+// to an agent. The key is not documented, so the value is recognized by its content. The result is "" if there is no
+// candidate, or several different ones.
 func findResolvedKubeconfig(raw map[string]json.RawMessage) (found string) {
 	for key, value := range raw {
 		encoded, _ := decodeString(value)
 		decoded, err := base64.StdEncoding.DecodeString(encoded)
-		if err != nil || key == "kubeconfigContents" { // beside kubeconfigAgent that one is Clouddriver's
+		if err != nil || key == "kubeconfigContents" { // Alongside kubeconfigAgent, this key is for Clouddriver.
 			continue
 		}
 		if _, err := kubeconfigs.Read(decoded); err != nil || !strings.Contains(string(decoded), "clusters") {

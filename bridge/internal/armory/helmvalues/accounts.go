@@ -22,7 +22,7 @@ func (m *converter) convertAccounts() {
 	}
 	accountName := stringValue(m.pop("accountName"))
 	if len(items) == 0 && !isList && len(secrets) == 0 {
-		items = []any{map[string]any{"name": cmp.Or(accountName, "account1")}} // the former chart's default
+		items = []any{map[string]any{"name": cmp.Or(accountName, "account1")}} // the Armory chart's default
 	} else if accountName != "" {
 		m.omit("accountName", "the accounts are already named")
 	}
@@ -54,7 +54,7 @@ func (m *converter) convertAccounts() {
 	}
 }
 
-// kubeconfigs are the Secrets with accounts' credentials, by account.
+// convertKubeconfigs returns the Secrets that hold the kubeconfigs, by account name.
 func (m *converter) convertKubeconfigs() (secrets map[string]any, comments []string) {
 	secrets = map[string]any{}
 	source, _ := m.pop("kubeconfigs").(map[string]any)
@@ -71,7 +71,7 @@ func (m *converter) convertKubeconfigs() (secrets map[string]any, comments []str
 	return secrets, comments
 }
 
-// credentials has an account say where its credentials are, in the new chart's way.
+// convertCredentials rewrites the credential settings of an account for the new chart.
 func (m *converter) convertCredentials(name string, account map[string]any, hasSecret bool) (comments []string) {
 	file := stringValue(popPath(account, "kubeconfigFile"))
 	contents := popPath(account, "kubeconfigContents") != nil
@@ -79,7 +79,7 @@ func (m *converter) convertCredentials(name string, account map[string]any, hasS
 		comments = append(comments, m.addTODO("accounts", name+": kubeconfigContents was omitted; store the kubeconfig "+
 			"in a Secret and reference the Secret in kubeconfigs."+name))
 	}
-	if value, ok := account["namespaces"].(string); ok { // as --set writes a list
+	if value, ok := account["namespaces"].(string); ok { // --set passes a list as a string.
 		account["namespaces"] = strings.FieldsFunc(value, func(r rune) bool { return strings.ContainsRune("[]{}, ", r) })
 	}
 	serviceAccount := popPath(account, "serviceAccount")
@@ -90,7 +90,7 @@ func (m *converter) convertCredentials(name string, account map[string]any, hasS
 	case file != "":
 		comments = append(comments, m.addTODO("accounts", fmt.Sprintf(
 			"%s: store the kubeconfig %s in a Secret and reference the Secret in kubeconfigs.%[1]s", name, sanitize(file))))
-	case serviceAccount == nil || stringValue(serviceAccount) == "true": // the former chart's default
+	case serviceAccount == nil || stringValue(serviceAccount) == "true": // the Armory chart's default
 		account["serviceAccount"] = true
 	}
 	return comments

@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// This file converts the values that say where the bridges are, and who the agent is.
+// This file converts the values for the bridge connection and the agent's identity.
 
-// armoryCloud is the host that Armory's earlier chart, agent-k8s, has by default.
+// armoryCloudHost is the default host in Armory's earlier chart, agent-k8s.
 const armoryCloudHost = "agents.cloud.armory.io"
 
 func (m *converter) convertBridge() {
@@ -27,7 +27,7 @@ func (m *converter) convertBridge() {
 				"set the HOST:PORT of the bridges; the Armory agent connected through Armory Cloud"))
 		}
 	} else if address == "" {
-		address = "spin-clouddriver-grpc:9091" // the former agent's default
+		address = "spin-clouddriver-grpc:9091" // the Armory agent's default
 	}
 	if _, port, err := net.SplitHostPort(address); address != "" && (err != nil || !isValidPort(port)) {
 		comments = append(comments, m.addTODO("bridge.address", fmt.Sprintf("set the HOST:PORT of the bridges, without a scheme; the previous value was %q",
@@ -81,7 +81,8 @@ func (m *converter) convertIdentity() {
 		"dynamic accounts that the agent should serve: `fairlead token create --accounts NAME,PATTERN`.")
 }
 
-// zoneComment asks for the zone if the former agent made its own of its Deployment's name, which values do not tell.
+// writeZoneComment adds a TODO if no zone is set. The Armory agent derived its default zone from its Deployment, which
+// is not in the values.
 func (m *converter) writeZoneComment() {
 	if stringValue(m.config["zoneId"]) == "" {
 		m.out.WriteString("\n# TODO: set config.zoneId if the Armory agent has dynamic accounts. " +

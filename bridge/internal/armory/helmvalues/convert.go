@@ -13,20 +13,21 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// valuesMaker turns values of the chart agent-k8s-full into those of fairlead-agent. What it does not take from the
-// former is named: a value is never dropped in silence.
+// converter converts values of the agent-k8s-full chart to values of fairlead-agent. It lists every value that it does
+// not convert, so that nothing is dropped silently.
 type converter struct {
 	source map[string]any
-	// config is the agent's configuration of former: agentyml with config laid over it.
+	// config is the agent configuration in source: agentyml, overridden by config.
 	config map[string]any
 	out    strings.Builder
-	// left are former values without a counterpart, each with the reason; open are problems for a person.
+	// omitted lists the values that have no equivalent, each with the reason. todos lists the problems that the user
+	// must resolve.
 	omitted, todos []string
 }
 
-// Convert returns the new values, and what a person has to decide.
+// Convert returns the new values and the problems that the user must resolve.
 func Convert(file string, content []byte) (converted []byte, todos []string, err error) {
-	if strings.TrimSpace(string(content)) == "" { // a command that failed before a pipe; Helm prints no values as null
+	if strings.TrimSpace(string(content)) == "" { // Probably a failed pipe: Helm prints null if there are no values.
 		return nil, nil, fmt.Errorf("%s is empty; if the chart was installed with default values, provide a values file that contains only {}", file)
 	}
 	m := &converter{}
@@ -68,10 +69,10 @@ func (m *converter) mergeConfig(file string) (map[string]any, error) {
 	return config, nil
 }
 
-// take returns a former value, and notes that it was seen.
+// pop removes a value from the source and returns it.
 func (m *converter) pop(path ...string) any { return popPath(m.source, path...) }
 
-// section writes a key with what is to be said of it.
+// writeSection writes a top-level key, preceded by comments.
 func (m *converter) writeSection(name string, value any, comments ...string) {
 	m.out.WriteString("\n")
 	for _, c := range comments {
@@ -80,7 +81,7 @@ func (m *converter) writeSection(name string, value any, comments ...string) {
 		}
 	}
 	text, err := yaml.Marshal(map[string]any{name: value})
-	if err != nil { // what came out of YAML goes into it
+	if err != nil { // Unlikely, because the value was decoded from YAML.
 		m.todos = append(m.todos, name+": "+err.Error())
 		return
 	}
@@ -89,13 +90,13 @@ func (m *converter) writeSection(name string, value any, comments ...string) {
 
 func (m *converter) omit(key, reason string) { m.omitted = append(m.omitted, key+": "+reason) }
 
-// decide leaves a value out, or to be filled in, and says so where a person looks first.
+// addTODO records a value that the user must supply or fix, and returns the comment to write next to it.
 func (m *converter) addTODO(key, action string) string {
 	m.todos = append(m.todos, key+": "+action)
 	return "TODO: " + action
 }
 
-// unfit are keys of the agent's configuration that cannot work in the chart's pod.
+// unsupportedSettings are the keys of the agent configuration that cannot work in the chart's pod.
 var unsupportedSettings = []struct {
 	path []string
 	why  string
@@ -107,7 +108,7 @@ var unsupportedSettings = []struct {
 	{[]string{"hub"}, "Armory Cloud has been shut down"},
 }
 
-// rest writes what is left of the agent's configuration, and names what is left of the values.
+// convertRemaining writes the rest of the agent configuration, and lists the values that were not converted.
 func (m *converter) convertRemaining() {
 	for _, u := range unsupportedSettings {
 		if popPath(m.config, u.path...) != nil {
@@ -131,7 +132,7 @@ func (m *converter) convertRemaining() {
 	}
 }
 
-// clean is a text of others' within a comment: on one line.
+// sanitize reduces untrusted text to one printable line for use in a comment.
 func sanitize(text string) string {
 	printable := strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) || unicode.IsPrint(r) {

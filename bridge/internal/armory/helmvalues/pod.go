@@ -77,7 +77,7 @@ func (m *converter) convertEnv() {
 	}
 }
 
-// pod takes what both charts call the same.
+// convertPod converts the values that have the same name in both charts.
 func (m *converter) convertPod() {
 	if value := m.pop("replicas"); value != nil {
 		n, err := strconv.Atoi(stringValue(value))

@@ -11,9 +11,9 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// This file reads and takes apart the nested keys of a chart's values.
+// This file has helpers for the nested maps of Helm values.
 
-// mapping parses a file of keys; an empty one has none.
+// parseMapping parses a YAML mapping. An empty file yields an empty map.
 func parseMapping(file string, content []byte) (map[string]any, error) {
 	top, err := textfile.Document(file, content)
 	if err != nil || top == nil {
@@ -30,8 +30,8 @@ func parseMapping(file string, content []byte) (map[string]any, error) {
 	return keys, nil
 }
 
-// without takes keys without a value out: in a chart they would delete its defaults. Permissions stay as they are: ones
-// that hold nothing have the agent refuse their account, without them it would be open to everybody.
+// dropNulls removes keys with a null value, which would delete the chart's defaults. It leaves permissions unchanged:
+// the agent rejects an account with empty permissions, whereas an account without permissions is open to all users.
 func dropNulls(keys map[string]any) {
 	for name, value := range keys {
 		if strings.EqualFold(name, "permissions") || strings.EqualFold(name, "requiredGroupMembership") {
@@ -52,7 +52,7 @@ func dropNulls(keys map[string]any) {
 	}
 }
 
-// lay lays keys over others, as Helm does.
+// mergeInto merges src into dst recursively, as Helm does.
 func mergeInto(dst, src map[string]any) {
 	for name, value := range src {
 		a, dstIsMap := dst[name].(map[string]any)
@@ -65,7 +65,8 @@ func mergeInto(dst, src map[string]any) {
 	}
 }
 
-// taken takes a value out of nested keys. Keys are found without regard to case, as the former agent did.
+// popPath removes the value at path from nested maps and returns it. Keys match case-insensitively, as in the Armory
+// agent.
 func popPath(keys map[string]any, path ...string) any {
 	for name, value := range keys {
 		if !strings.EqualFold(name, path[0]) {
@@ -95,7 +96,7 @@ func stringValue(value any) string {
 	return strings.TrimSpace(fmt.Sprint(value))
 }
 
-// leafs are the paths of all values.
+// leafPaths returns the dotted paths of all leaf values.
 func leafPaths(path string, value any) []string {
 	keys, ok := value.(map[string]any)
 	if !ok {
@@ -108,7 +109,7 @@ func leafPaths(path string, value any) []string {
 	return all
 }
 
-// prune takes out sections that have become empty.
+// pruneEmpty removes empty sections recursively.
 func pruneEmpty(keys map[string]any) {
 	for name, value := range keys {
 		if inner, ok := value.(map[string]any); ok {

@@ -1,6 +1,5 @@
-// Package settings knows the settings that the Armory Scale Agent's plugin had in Clouddriver's profile (kubesvc.*,
-// from its 2.38 on armory.kubesvc.*), and what becomes of each: nothing reads them there any more. Check says so for a
-// profile that people have.
+// Package settings checks a Clouddriver profile for settings of the Armory Scale Agent plugin (kubesvc.*, and
+// armory.kubesvc.* since its version 2.38). Fairlead reads none of them, so Check reports what replaces each one.
 package settings
 
 import (
@@ -14,32 +13,33 @@ import (
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-// Fate is what becomes of a setting.
+// Status describes how Fairlead handles an Armory setting.
 type Status string
 
-// The fates.
+// These are the possible statuses.
 const (
-	// Moved: there is a key for it in fairlead-bridge.yml.
+	// Moved means that fairlead-bridge.yml has an equivalent setting.
 	Moved Status = "moved"
-	// Obsolete: it may stay, and does nothing.
+	// Obsolete means that the setting has no effect and can stay.
 	Obsolete Status = "obsolete"
-	// Refused: it asks for something that there is not; a person has to decide.
+	// Unsupported means that the setting enables a feature that Fairlead lacks, so the user must decide what to do.
 	Unsupported Status = "refused"
-	// Unknown: the Armory Scale Agent has no such setting.
+	// Unknown means that the Armory Scale Agent has no such setting.
 	Unknown Status = "unknown"
 )
 
-// Setting is one of a profile, and what becomes of it.
+// Setting is an Armory setting that was found in a profile.
 type Setting struct {
-	// Path is below kubesvc: "cache.operationWaitMs".
+	// Path is relative to kubesvc, such as "cache.operationWaitMs".
 	Path   string
 	Line   int
 	Status Status
-	// Text says where it moved, why it is obsolete, or what to do instead.
+	// Advice names the replacement, or explains why the setting is obsolete or what to do instead.
 	Advice string
 }
 
-// Check finds the settings of a profile, in its order. file is for messages. It takes what Profiles takes.
+// Check returns the Armory settings in a profile, in document order. It accepts the same input as Profiles. file is
+// used only in error messages.
 func Check(file string, profile []byte) ([]Setting, error) {
 	documents, err := Profiles(file, profile)
 	if err != nil {
@@ -61,13 +61,13 @@ func Check(file string, profile []byte) ([]Setting, error) {
 	return found, nil
 }
 
-// Aliases may hold themselves, and multiply: a profile is walked so deep, and so far.
+// YAML aliases can be recursive or expand exponentially, so the depth and the number of visited nodes are limited.
 const (
 	maxDepth = 20
 	maxNodes = 100_000
 )
 
-// walk visits the leaves; lists are leaves, and keys may be written with dots.
+// walk calls leaf for each leaf value. Lists count as leaves, and keys may contain dots.
 func walk(n *yaml.Node, path string, depth int, remainingNodes *int, leaf func(path string, line int,
 	value *yaml.Node)) {
 	if depth > maxDepth {
@@ -87,7 +87,7 @@ func walk(n *yaml.Node, path string, depth int, remainingNodes *int, leaf func(p
 	}
 }
 
-// judge finds a setting's entry: the longest one that is it, or that it is below of.
+// classify looks up a setting by its path, or by the longest prefix whose entry includes nested settings.
 func classify(path string, line int, value *yaml.Node) Setting {
 	s := Setting{Path: path, Line: line, Status: Unknown, Advice: "not an Armory Scale Agent setting"}
 	names := strings.Split(path, ".")
@@ -114,7 +114,7 @@ func isDisabledValue(value *yaml.Node) bool {
 		value.Kind != yaml.ScalarNode && len(value.Content) == 0
 }
 
-// fold makes spellings equal, as Spring does: cluster-kubernetes, clusterKubernetes.
+// normalizePath applies Spring's relaxed binding, so that cluster-kubernetes equals clusterKubernetes.
 func normalizePath(path string) string {
 	return strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(path))
 }
@@ -128,7 +128,7 @@ func lookup(path string) (knownSetting, bool) {
 	return knownSetting{}, false
 }
 
-// nearest is the known setting that differs least, if that may be a slip.
+// closestSetting returns the known setting that path is most likely a typo of, or "" if none is close.
 func closestSetting(path string) string {
 	best, minDistance := "", 4
 	for _, name := range slices.Sorted(maps.Keys(knownSettings())) {

@@ -1,6 +1,7 @@
 package settings
 
-// entry is a known setting. below: whatever is below of it shares its fate.
+// knownSetting describes a documented Armory setting. If includesNested is true, it also applies to all settings below
+// it.
 type knownSetting struct {
 	status         Status
 	advice         string
@@ -23,7 +24,7 @@ const (
 	advicePolicyScope    = "(applies to the accounts that match the policy)"
 )
 
-// settings returns every documented one.
+// knownSettings returns every documented Armory setting, by path.
 func knownSettings() map[string]knownSetting {
 	return map[string]knownSetting{
 		"enabled": obsolete(
@@ -112,5 +113,6 @@ func knownSettings() map[string]knownSetting {
 	}
 }
 
-// besideArmory is for the address that agents dial: two programs of one pod cannot listen on one port.
+// adviceAgentAddress is for the address that agents connect to. Two containers in one pod cannot listen on the same
+// port.
 const adviceAgentAddress = "agents.address (use a different port while the Armory plugin is listening on this one)"

@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-// Profiles returns the documents of a profile of Clouddriver. Of a SpinnakerService, or of kubectl's list of them, it
-// returns those of the profiles in it that Clouddriver reads.
+// Profiles returns the YAML documents of a Clouddriver profile. For a SpinnakerService, or a kubectl list of them, it
+// returns the documents of the embedded profiles that Clouddriver reads.
 func Profiles(file string, content []byte) ([]*yaml.Node, error) {
 	documents, err := textfile.Documents(file, content)
 	if err != nil {
@@ -40,7 +40,7 @@ func Profiles(file string, content []byte) ([]*yaml.Node, error) {
 	return profiles, nil
 }
 
-// profilesOfService reads spec.spinnakerConfig, where a profile is a section or a text.
+// profilesOfService returns the profiles in spec.spinnakerConfig, each of which is a mapping or a string.
 func profilesOfService(file string, config *yaml.Node) (profiles []*yaml.Node, err error) {
 	for _, location := range [][2]string{{"profiles", ""}, {"files", "profiles__"}} {
 		keys, _ := yamltree.Keys(nodeAt(config, location[0]), yamltree.Exactly)
@@ -53,7 +53,7 @@ func profilesOfService(file string, config *yaml.Node) (profiles []*yaml.Node, e
 				profiles = append(profiles, k.Value)
 				continue
 			}
-			// Empty lines in front make the lines of a block those of the file.
+			// Pad with empty lines, so that line numbers in the block match those in the file.
 			inner, err := textfile.Documents(file, []byte(strings.Repeat("\n", k.Value.Line)+k.Value.Value))
 			if err != nil {
 				return nil, fmt.Errorf("%s.%s: %w", location[0], k.Name.Value, err)
@@ -64,7 +64,7 @@ func profilesOfService(file string, config *yaml.Node) (profiles []*yaml.Node, e
 	return profiles, nil
 }
 
-// below is what stands in nested sections, or an empty node.
+// nodeAt returns the node at a path of nested keys, or an empty node if there is none.
 func nodeAt(n *yaml.Node, names ...string) *yaml.Node {
 	for _, name := range names {
 		keys, _ := yamltree.Keys(n, yamltree.Exactly)
