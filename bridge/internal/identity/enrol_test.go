@@ -21,12 +21,12 @@ import (
 
 func TestEnrolmentOnARealServer(t *testing.T) {
 	server := storetest.Start(t)
-	t.Run("a token is exchanged for a certificate that proves what the token does",
+	t.Run("certificate has the permissions of its token",
 		func(t *testing.T) { enrolment(t, server.Database(t), server.Database(t)) })
-	t.Run("a token for one key is for that one", func(t *testing.T) { oneKey(t, server.Database(t)) })
-	t.Run("everything is sealed with the newest key once every bridge has it",
+	t.Run("single-use token is bound to one key", func(t *testing.T) { oneKey(t, server.Database(t)) })
+	t.Run("secrets are re-encrypted once every bridge has the new key",
 		func(t *testing.T) { rotation(t, server.Database(t)) })
-	t.Run("a lost key is replaced as the runbook says", func(t *testing.T) { lostKey(t, server.Database(t)) })
+	t.Run("runbook recovers from a lost key", func(t *testing.T) { lostKey(t, server.Database(t)) })
 }
 
 // agents is a bridge's knowledge of agents.
@@ -136,7 +136,8 @@ func enrolment(t *testing.T, d, anothers *storetest.DB) {
 			"missing, unknown"},
 		"a wrong token": {second(bridge.Enroll(ctx, identity.EnrollRequest{Token: "flt_wrong", CSR: csr(t, key)})),
 			"missing, unknown"},
-		"another's at a stop": {second(other.Identify(ctx, identity.AgentCredentials{Certificates: chain})),
+		"identify at another installation": {second(other.Identify(ctx,
+			identity.AgentCredentials{Certificates: chain})),
 			"issued by an untrusted CA"},
 	} {
 		if c.err == nil || !errors.Is(c.err, identity.ErrUnauthenticated) || !strings.Contains(c.err.Error(), c.want) {
@@ -147,7 +148,7 @@ func enrolment(t *testing.T, d, anothers *storetest.DB) {
 		t.Fatal(err)
 	}
 	if !over(who) {
-		t.Error("what the certificate opened goes on after the revocation of its token")
+		t.Error("the certificate's identity is still valid after its token was revoked")
 	}
 	for name, err := range map[string]error{
 		"identify": second(bridge.Identify(ctx, identity.AgentCredentials{Certificates: chain})),
@@ -171,12 +172,12 @@ func oneKey(t *testing.T, d *storetest.DB) {
 	}
 	if _, err := bridge.Identify(ctx, identity.AgentCredentials{Token: token}); err == nil ||
 		!strings.Contains(err.Error(), "must be exchanged") {
-		t.Errorf("shown by itself: %v", err)
+		t.Errorf("token without enrollment: %v", err)
 	}
 	first := csr(t, ecKey(t))
 	if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: first}); err == nil ||
 		!strings.Contains(err.Error(), "does not persist its certificate") {
-		t.Errorf("an agent that keeps nothing: %v", err)
+		t.Errorf("agent without a persistent certificate: %v", err)
 	}
 	for range 2 {
 		if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: first, Persistent: true,
@@ -202,7 +203,7 @@ func oneKey(t *testing.T, d *storetest.DB) {
 		t.Fatal(err)
 	}
 	if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: first, Persistent: true}); err == nil {
-		t.Error("a revoked token was taken")
+		t.Error("a revoked token was accepted")
 	}
 }
 

@@ -97,11 +97,11 @@ func TestARevokedCertificateOpensNothingAndWhatItOpenedEnds(t *testing.T) {
 		if _, err := agents.Identify(t.Context(), identity.AgentCredentials{Certificates: holder(2)}); !errors.Is(err,
 			identity.ErrUnauthenticated) ||
 			!strings.Contains(err.Error(), "serial number 2 was revoked by its CA (CN=CA) at ") {
-			t.Errorf("a revoked one: %v", err)
+			t.Errorf("revoked certificate: %v", err)
 		}
 		who, err := agents.Identify(t.Context(), identity.AgentCredentials{Certificates: holder(3)})
 		if err != nil || who.Recheck() != nil {
-			t.Fatalf("one that is not revoked: %v", err)
+			t.Fatalf("valid certificate: %v", err)
 		}
 		revoke(2, 4)
 		if err := who.Recheck(); err != nil {
@@ -121,7 +121,7 @@ func TestARevokedCertificateOpensNothingAndWhatItOpenedEnds(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		if err := who.Recheck(); !errors.Is(err, identity.ErrUnauthenticated) ||
 			!strings.Contains(err.Error(), "add the CA to agents.tls.clientCaFile") {
-			t.Errorf("its CA was taken out: %v", err)
+			t.Errorf("after its CA was removed: %v", err)
 		}
 		time.Sleep(2 * time.Minute)
 		if list := given.Problems("cas", "lists"); len(list) != 1 ||

@@ -157,10 +157,10 @@ func TestPatternsCoverNames(t *testing.T) {
 func TestIdentityOnARealServer(t *testing.T) {
 	server := storetest.Start(t)
 	t.Run("bridges that start together share one authority", func(t *testing.T) { together(t, server.Database(t)) })
-	t.Run("a key file that does not fit is told", func(t *testing.T) { wrongKey(t, server.Database(t)) })
+	t.Run("wrong key file is reported", func(t *testing.T) { wrongKey(t, server.Database(t)) })
 	t.Run("an agent that pins the authority trusts the server's certificate",
 		func(t *testing.T) { handshake(t, server.Database(t)) })
-	t.Run("tokens prove what they were made for until they end", func(t *testing.T) { tokens(t, server.Database(t)) })
+	t.Run("tokens grant their accounts until they expire or are revoked", func(t *testing.T) { tokens(t, server.Database(t)) })
 	t.Run("revocation at another bridge is noticed, and known tokens outlive the database",
 		func(t *testing.T) { elsewhere(t, server.Database(t)) })
 }
@@ -318,7 +318,7 @@ func tokens(t *testing.T, d *storetest.DB) {
 		t.Fatal(err)
 	}
 	if !over(who) {
-		t.Error("what the token opened goes on after its revocation")
+		t.Error("the token's identity is still valid after revocation")
 	}
 	if _, err := tokens.Authenticate(ctx, text); !errors.Is(err, identity.ErrUnauthenticated) {
 		t.Errorf("revoked: %v", err)
@@ -423,7 +423,7 @@ func TestGuessesAreSlowedDown(t *testing.T) {
 		}
 	}
 	if s.asked > 120 || unavailable < 380 {
-		t.Errorf("the database was asked %d times by 500 guesses, %d were told to wait", s.asked, unavailable)
+		t.Errorf("500 guesses caused %d database lookups, and %d were rate limited", s.asked, unavailable)
 	}
 }
 

@@ -30,7 +30,7 @@ func TestANewKeySealsOnceEveryBridgeCanOpenWhatItSeals(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := two.Decrypt("x", sealed); err != nil {
-			t.Errorf("%s: the other bridge cannot open it: %v", when, err)
+			t.Errorf("%s: the other bridge cannot decrypt: %v", when, err)
 		}
 	}
 	former := one.IDs()[0]
@@ -39,9 +39,9 @@ func TestANewKeySealsOnceEveryBridgeCanOpenWhatItSeals(t *testing.T) {
 		t.Fatal(err)
 	}
 	has := strings.Join(one.IDs(), ",") // it has read its file again
-	opens(one, "the other one has not got the file")
+	opens(one, "before the other bridge has the file")
 	one.SelectSharedKey(map[string]string{"one": has, "two": former})
-	opens(one, "the other one says which keys it has")
+	opens(one, "after the other bridge reported its keys")
 	restarted, err := identity.ReadKeyring(file)
 	if err != nil {
 		t.Fatal(err)
@@ -69,6 +69,6 @@ func TestANewKeySealsOnceEveryBridgeCanOpenWhatItSeals(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := alone.Decrypt("x", sealed); err != nil {
-		t.Errorf("key %s does not seal although both have it: %v", added, err)
+		t.Errorf("key %s is not used although both bridges have it: %v", added, err)
 	}
 }

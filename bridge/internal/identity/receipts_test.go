@@ -26,7 +26,7 @@ func TestAllBridgesSignReceiptsWithOneKeyThatIsSealed(t *testing.T) {
 	}
 	for name, sealed := range shared {
 		if bytes.Contains(sealed, first.Seed()) {
-			t.Errorf("%s is not sealed", name)
+			t.Errorf("%s is not encrypted", name)
 		}
 	}
 	other := filepath.Join(t.TempDir(), "key")

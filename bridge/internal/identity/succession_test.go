@@ -79,14 +79,14 @@ func TestAnotherAuthorityTakesThePlaceOfTheOneInUse(t *testing.T) {
 	prepared := step(StepPrepare, 0)
 	if again := step(StepPrepare, time.Second); !again.Equal(prepared) || again.Pin() != first.Pin() ||
 		again.NextPin() == "" {
-		t.Error("it is not prepared once, beside the one in use")
+		t.Error("prepare is not idempotent, or it changed the active CA")
 	}
 	tooEarly(StepReplace)
 	tooEarly(StepFinish) // else an operator takes the pin to come away from agents, and the next step locks them out
 	replaced := step(StepReplace, time.Minute)
 	if replaced.Pin() != prepared.NextPin() || replaced.NextPin() != "" ||
 		strings.Join(replaced.PreviousPins(), "") != first.Pin() {
-		t.Errorf("in use %s, to come %q, former %s", replaced.Pin(), replaced.NextPin(), replaced.PreviousPins())
+		t.Errorf("active %s, next %q, previous %s", replaced.Pin(), replaced.NextPin(), replaced.PreviousPins())
 	}
 	// Agents that know both pins see either, and their certificates count at each bridge.
 	for _, a := range []*Authority{prepared, replaced} {
@@ -120,17 +120,17 @@ func TestAnotherAuthorityTakesThePlaceOfTheOneInUse(t *testing.T) {
 		t.Errorf("an older bridge reads %v, %v", pair.Leaf, err)
 	}
 	if bytes.Count(text, []byte("PRIVATE KEY")) != 2 { // a begin and an end
-		t.Error("the key of the former one is kept")
+		t.Error("the key of the previous CA is still stored")
 	}
 	now = now.Add(time.Hour)
 	tooEarly(StepFinish)
 	finished := step(StepFinish, agentCertificateTTL)
 	if a, err := ReadAuthority(t.Context(), drawer{}, key); a != nil || err != nil {
-		t.Errorf("a bridge that runs makes another one where the row is gone: %v", err)
+		t.Errorf("ReadAuthority created a CA for a missing row: %v", err)
 	}
 	if _, err := finished.verifyClient(agent, agentURIHost, now); !errors.Is(err, errForeignIssuer) ||
 		len(finished.PreviousPins()) > 0 {
-		t.Errorf("the former one is believed still: %v", err)
+		t.Errorf("the previous CA is still trusted: %v", err)
 	}
 }
 

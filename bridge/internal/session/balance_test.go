@@ -19,7 +19,7 @@ func TestABridgeSendsAwayWhatItHasAboveItsShare(t *testing.T) {
 		{500, 500, 10, 20}, // in steps
 	} {
 		if got := excessSessions(c.mine, c.all, c.bridges); got != c.want {
-			t.Errorf("%d of %d sessions, %d bridges: %d sent away, want %d", c.mine, c.all, c.bridges, got, c.want)
+			t.Errorf("%d of %d sessions, %d bridges: %d drained, want %d", c.mine, c.all, c.bridges, got, c.want)
 		}
 	}
 	// From three bridges to four, as a balancer that takes turns spreads them: within a minute of rounds.
@@ -47,12 +47,12 @@ func TestBridgesToWhichNobodyGoesHaveNoShare(t *testing.T) {
 	// All 200 agents are at two of four bridges, and go from one to the other.
 	for round := range maxEmptyRounds {
 		if n := excessSessions(100, 200, f.eligibleBridges(loads)); n != 20 {
-			t.Errorf("round %d: %d sent away, want 20", round, n)
+			t.Errorf("round %d: %d drained, want 20", round, n)
 		}
 		now := f.recordRound(loads)
 		slices.Sort(now)
 		if last := round == maxEmptyRounds-1; last != slices.Equal(now, []string{"caching", "ro"}) {
-			t.Errorf("round %d: %v have no share from now on", round, now)
+			t.Errorf("round %d: excluded %v", round, now)
 		}
 	}
 	if n := excessSessions(100, 200, f.eligibleBridges(loads)); n != 0 {
@@ -61,13 +61,13 @@ func TestBridgesToWhichNobodyGoesHaveNoShare(t *testing.T) {
 	// One that is added has a share, and so has one to which somebody goes after all.
 	loads["rw-3"] = 0
 	if got := f.eligibleBridges(loads); got != 3 {
-		t.Errorf("%d bridges have a share, want 3", got)
+		t.Errorf("%d bridges are eligible, want 3", got)
 	}
 	loads["ro"] = 1
 	f.recordRound(loads)
 	loads["ro"] = 0
 	if got := f.eligibleBridges(loads); got != 4 {
-		t.Errorf("%d bridges have a share, want 4", got)
+		t.Errorf("%d bridges are eligible, want 4", got)
 	}
 	// A bridge that has gone is forgotten.
 	f.recordRound(map[string]int{})
@@ -94,7 +94,7 @@ func TestNobodyIsSentAwayWhileACrowdIsStillConnecting(t *testing.T) {
 		{"its agents come back", 2005, false, true},
 	} {
 		if got := c.observe(round.all, round.moving); got != round.want {
-			t.Errorf("%s: arriving is %t", round.what, got)
+			t.Errorf("%s: surge is %t", round.what, got)
 		}
 	}
 }

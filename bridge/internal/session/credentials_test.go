@@ -38,14 +38,14 @@ type credential struct {
 }
 
 var credentials = []credential{
-	{name: "enrolment token", shows: func(t *testing.T, w *world) { w.token = w.narrow(t) }},
+	{name: "enrollment token", shows: func(t *testing.T, w *world) { w.token = w.narrow(t) }},
 	{name: "certificate of a token", shows: func(t *testing.T, w *world) {
 		key, chain := w.enrolled(t, w.narrow(t))
 		w.opens = func() *agent { return w.proves(t, key, chain) }
 	}},
-	{name: "given certificate", shows: givenCertificate(0)},
+	{name: "external certificate", shows: givenCertificate(0)},
 	{name: "service-account token", shows: serviceAccountToken(0)},
-	{name: "given certificate with the other's subject", shows: givenCertificate(0), victim: givenCertificate(1)},
+	{name: "external certificate with the other's subject", shows: givenCertificate(0), victim: givenCertificate(1)},
 	{name: "service-account token with the other's subject", shows: serviceAccountToken(0),
 		victim: serviceAccountToken(1)},
 }

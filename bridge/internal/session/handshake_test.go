@@ -103,17 +103,17 @@ func TestABridgeTellsOfAgentsThatBreakOffBeforeTheySayWhoTheyAre(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, _, err := creds.ServerHandshake(conn); err == nil {
-			t.Errorf("%s: the handshake went well", name)
+			t.Errorf("%s: the handshake succeeded", name)
 		}
 		<-ended
 		_, _ = conn.Close(), listener.Close()
 		for _, part := range c.says {
 			if !strings.Contains(log.String(), part) {
-				t.Errorf("%s: does not say %q: %s", name, part, &log)
+				t.Errorf("%s: the log does not contain %q: %s", name, part, &log)
 			}
 		}
 		if c.says == nil && log.Len() > 0 {
-			t.Errorf("%s: it says %s", name, &log)
+			t.Errorf("%s: unexpected log: %s", name, &log)
 		}
 	}
 }

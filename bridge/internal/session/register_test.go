@@ -99,7 +99,7 @@ func TestACompressedEnrolmentIsRefusedBeforeItIsUnpacked(t *testing.T) {
 	}
 	runtime.ReadMemStats(&after)
 	if took := (after.TotalAlloc - before.TotalAlloc) / times; took > 256<<10 {
-		t.Errorf("the bridge took %d bytes for each", took)
+		t.Errorf("the bridge allocated %d bytes per request", took)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestAHundredProofsThatUnpackToMegabytesAtOnceAreRefusedBeforeTheyAreUnpacke
 	runtime.ReadMemStats(&after)
 	// Where many come at once, each has a decoder of its own, of some 600 KiB.
 	if took := (after.TotalAlloc - before.TotalAlloc) / times; took > 1<<20 {
-		t.Errorf("the bridge took %d bytes for each", took)
+		t.Errorf("the bridge allocated %d bytes per request", took)
 	}
 }
 

@@ -268,7 +268,7 @@ func rush(t *testing.T, d *storetest.DB) {
 	// Strangers have no turn, and take none from others.
 	comes("", 2000)
 	if codesOf[codes.Unauthenticated] != 2000 {
-		t.Errorf("of 2000 strangers: %v", codesOf)
+		t.Errorf("of 2000 unauthenticated sessions: %v", codesOf)
 	}
 	clear(codesOf)
 	w.connect("at once", "a").attached("a")

@@ -45,12 +45,12 @@ func TestStrangersCannotFillTheBridge(t *testing.T) {
 		}
 		s.markAuthenticated(peer.NewContext(context.Background(), &peer.Peer{Addr: agent.RemoteAddr()}))
 		if err := read(two, 100*maxUnauthenticatedBytes); err != nil {
-			t.Errorf("an agent that is known: %v", err)
+			t.Errorf("authenticated agent: %v", err)
 		}
 		began := time.Now()
 		err := read(one, 2*maxUnauthenticatedBytes)
 		if !errors.Is(err, errUnauthenticatedReadLimit) || time.Since(began) < authenticationTimeout/2 {
-			t.Errorf("a stranger that says too much: %v after %s", err, time.Since(began))
+			t.Errorf("unauthenticated connection over the limit: %v after %s", err, time.Since(began))
 		}
 		time.Sleep(time.Second)
 		slow := raw(3)
@@ -60,7 +60,7 @@ func TestStrangersCannotFillTheBridge(t *testing.T) {
 			s.markAuthenticated(peer.NewContext(context.Background(), &peer.Peer{Addr: slow.RemoteAddr()}))
 		}()
 		if err := read(three, 10*maxUnauthenticatedBytes); err != nil {
-			t.Errorf("an agent that is known late: %v", err)
+			t.Errorf("agent that authenticates late: %v", err)
 		}
 		if !unknown.closed.Load() || agent.closed.Load() {
 			t.Errorf("after a while: stranger closed %t, agent %t", unknown.closed.Load(), agent.closed.Load())
@@ -72,13 +72,13 @@ func TestStrangersCannotFillTheBridge(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		if !many[0].closed.Load() || many[1].closed.Load() || many[maxUnauthenticatedConns].closed.Load() {
-			t.Error("of too many, the oldest is not the one that goes")
+			t.Error("the connection limit did not close exactly the oldest connection")
 		}
 		time.Sleep(authenticationTimeout)
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if len(s.byRemote) != 0 {
-			t.Errorf("%d are remembered for ever", len(s.byRemote))
+			t.Errorf("%d connections are still tracked", len(s.byRemote))
 		}
 	})
 }
@@ -116,7 +116,7 @@ func TestManyStrangersTogetherCannotFillTheBridgeAndDoNotKeepAgentsOut(t *testin
 		time.Sleep(authenticationTimeout)
 		synctest.Wait()
 		if s.bytesRead != 0 {
-			t.Errorf("%d bytes count for ever", s.bytesRead)
+			t.Errorf("%d bytes are still counted", s.bytesRead)
 		}
 	})
 }

@@ -98,7 +98,7 @@ func TestWhatAnAgentMayNotSayIsLeftOut(t *testing.T) {
 	} {
 		s := agentmetrics.New(nil)
 		if err := s.Put(from("1", "agent"), []byte(text)); err == nil {
-			t.Errorf("%s: nobody said anything", name)
+			t.Errorf("%s: got no error", name)
 		}
 		if got := show(t, s); got != "" {
 			t.Errorf("%s: %.200s", name, got)
@@ -179,7 +179,7 @@ func TestAnIdentityOfManySessionsMakesRoomForOthers(t *testing.T) {
 	}
 	s.Drop("few0")
 	if err := s.Put(agentmetrics.Agent{Session: "more", Name: "more", Identity: "many"}, []byte(text)); err != nil {
-		t.Errorf("a place is free: %v", err)
+		t.Errorf("after a slot was freed: %v", err)
 	}
 }
 

@@ -131,10 +131,10 @@ func TestAfterAnOutageTheDirectoryIsFollowedAnew(t *testing.T) {
 	}
 	first := look()
 	if again := look(); first.IsZero() || !again.Equal(first) {
-		t.Errorf("the time begins anew with each look: %s, %s", first, again)
+		t.Errorf("the time was reset by a regular refresh: %s, %s", first, again)
 	}
 	d.refreshedAt = d.refreshedAt.Add(-time.Minute)
 	if after := look(); !after.After(first) {
-		t.Errorf("the time goes on over an outage: %s, %s", first, after)
+		t.Errorf("the time was not reset after an outage: %s, %s", first, after)
 	}
 }
