@@ -19,33 +19,33 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 )
 
-func TestEnrolmentOnARealServer(t *testing.T) {
+func TestEnrollAndRotate_WithDatabase(t *testing.T) {
 	server := storetest.Start(t)
 	t.Run("certificate has the permissions of its token",
-		func(t *testing.T) { enrolment(t, server.Database(t), server.Database(t)) })
-	t.Run("single-use token is bound to one key", func(t *testing.T) { oneKey(t, server.Database(t)) })
+		func(t *testing.T) { testEnrollAndRenew(t, server.Database(t), server.Database(t)) })
+	t.Run("single-use token is bound to one key", func(t *testing.T) { testSingleUseToken(t, server.Database(t)) })
 	t.Run("secrets are re-encrypted once every bridge has the new key",
-		func(t *testing.T) { rotation(t, server.Database(t)) })
-	t.Run("runbook recovers from a lost key", func(t *testing.T) { lostKey(t, server.Database(t)) })
+		func(t *testing.T) { testKeyRotation(t, server.Database(t)) })
+	t.Run("runbook recovers from a lost key", func(t *testing.T) { testLostKeyRecovery(t, server.Database(t)) })
 }
 
 // agents is a bridge's knowledge of agents.
-func agents(t *testing.T, d *storetest.DB) (*identity.AgentAuthenticator, *identity.TokenManager) {
+func newAgentAuthenticator(t *testing.T, d *storetest.DB) (*identity.AgentAuthenticator, *identity.TokenManager) {
 	t.Helper()
 	s := d.Open(t)
-	key, _ := newKey(t)
+	key, _ := newKeyring(t)
 	authority, err := identity.LoadOrCreateAuthority(t.Context(), s, key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	tokens := running(t, s)
+	tokens := startTokenManager(t, s)
 	return identity.NewAgentAuthenticator(identity.AgentAuthConfig{Tokens: tokens,
 		Authority: func() *identity.Authority {
 			return authority
 		}, Log: slog.New(slog.DiscardHandler)}), tokens
 }
 
-func csr(t *testing.T, key any) []byte {
+func newCSR(t *testing.T, key any) []byte {
 	t.Helper()
 	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
 	if err != nil {
@@ -54,7 +54,7 @@ func csr(t *testing.T, key any) []byte {
 	return der
 }
 
-func ecKey(t *testing.T) *ecdsa.PrivateKey {
+func newECKey(t *testing.T) *ecdsa.PrivateKey {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -63,7 +63,7 @@ func ecKey(t *testing.T) *ecdsa.PrivateKey {
 	return key
 }
 
-func parsed(t *testing.T, e identity.EnrollResult) []*x509.Certificate {
+func parseChain(t *testing.T, e identity.EnrollResult) []*x509.Certificate {
 	t.Helper()
 	var chain []*x509.Certificate
 	for _, der := range e.Certificates {
@@ -76,67 +76,68 @@ func parsed(t *testing.T, e identity.EnrollResult) []*x509.Certificate {
 	return chain
 }
 
-func enrolment(t *testing.T, d, anothers *storetest.DB) {
+func testEnrollAndRenew(t *testing.T, d, otherDB *storetest.DB) {
 	ctx := t.Context()
-	bridge, tokens := agents(t, d)
+	bridge, tokens := newAgentAuthenticator(t, d)
 	id, token, err := tokens.Create(ctx, []string{"prod-*"}, 0, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := ecKey(t)
-	enrolled, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: csr(t, key)})
+	key := newECKey(t)
+	enrolled, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: newCSR(t, key)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	chain := parsed(t, enrolled)
+	chain := parseChain(t, enrolled)
 	// An hour of difference between clocks is nothing, and a request's wishes count for nothing.
 	if c := chain[0]; time.Since(c.NotBefore) < time.Hour || c.IsCA ||
 		!slices.Equal(c.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}) || len(c.DNSNames) > 0 {
 		t.Errorf("certificate from %s, %v", c.NotBefore, c.ExtKeyUsage)
 	}
-	who, err := bridge.Identify(ctx, identity.AgentCredentials{Certificates: chain})
-	if err != nil || who.TokenID != id || !who.Allows("prod-eu") || who.Allows("test") {
-		t.Fatalf("%+v, %v", who, err)
+	agentID, err := bridge.Identify(ctx, identity.AgentCredentials{Certificates: chain})
+	if err != nil || agentID.TokenID != id || !agentID.Allows("prod-eu") || agentID.Allows("test") {
+		t.Fatalf("%+v, %v", agentID, err)
 	}
 	// Renewed by its key alone, not by another's.
 	if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Certificate: enrolled.Certificates[0],
-		CSR: csr(t, key)}); err != nil {
+		CSR: newCSR(t, key)}); err != nil {
 		t.Error(err)
 	}
 	small, err := rsa.GenerateKey(rand.Reader, 1024)
 	if err != nil {
 		t.Fatal(err)
 	}
-	other, _ := agents(t, anothers)
+	other, _ := newAgentAuthenticator(t, otherDB)
 	otherChain := enrolled.Certificates
 	for name, c := range map[string]struct {
 		err  error
 		want string
 	}{
 		"another key": {
-			second(bridge.Enroll(ctx, identity.EnrollRequest{Certificate: enrolled.Certificates[0],
-				CSR: csr(t, ecKey(t))})), "does not match the key"},
+			errorOf(bridge.Enroll(ctx, identity.EnrollRequest{Certificate: enrolled.Certificates[0],
+				CSR: newCSR(t, newECKey(t))})), "does not match the key"},
 		"the CA's own": {
-			second(bridge.Enroll(ctx, identity.EnrollRequest{Certificate: enrolled.Certificates[1], CSR: csr(t, key)})),
+			errorOf(bridge.Enroll(ctx, identity.EnrollRequest{Certificate: enrolled.Certificates[1],
+				CSR: newCSR(t, key)})),
 			"cannot verify the certificate to renew"},
 		"another install's": {
-			second(other.Enroll(ctx, identity.EnrollRequest{Certificate: otherChain[0], CSR: csr(t, key)})),
+			errorOf(other.Enroll(ctx, identity.EnrollRequest{Certificate: otherChain[0], CSR: newCSR(t, key)})),
 			"cannot verify the certificate to renew"},
 		"no certificate": {
-			second(bridge.Enroll(ctx, identity.EnrollRequest{Certificate: []byte("x"), CSR: csr(t, key)})),
+			errorOf(bridge.Enroll(ctx, identity.EnrollRequest{Certificate: []byte("x"), CSR: newCSR(t, key)})),
 			"cannot parse the certificate"},
-		"no request": {second(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: []byte("x")})),
+		"no request": {errorOf(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: []byte("x")})),
 			"not a valid certificate signing request"},
-		"a short key": {second(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: csr(t, small)})),
+		"a short key": {errorOf(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: newCSR(t, small)})),
 			"unsupported RSA key size of 1024 bits"},
 		"a huge request": {
-			second(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: make([]byte, 1<<20)})),
+			errorOf(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: make([]byte, 1<<20)})),
 			"csr: too large (1048576 bytes"},
-		"nothing": {second(bridge.Enroll(ctx, identity.EnrollRequest{CSR: csr(t, key)})),
+		"nothing": {errorOf(bridge.Enroll(ctx, identity.EnrollRequest{CSR: newCSR(t, key)})),
 			"missing, unknown"},
-		"a wrong token": {second(bridge.Enroll(ctx, identity.EnrollRequest{Token: "flt_wrong", CSR: csr(t, key)})),
+		"a wrong token": {errorOf(bridge.Enroll(ctx, identity.EnrollRequest{Token: "flt_wrong", CSR: newCSR(t, key)})),
 			"missing, unknown"},
-		"identify at another installation": {second(other.Identify(ctx,
+		"identify at another installation": {errorOf(other.Identify(ctx,
 			identity.AgentCredentials{Certificates: chain})),
 			"issued by an untrusted CA"},
 	} {
@@ -147,25 +148,25 @@ func enrolment(t *testing.T, d, anothers *storetest.DB) {
 	if err := tokens.Revoke(ctx, id); err != nil {
 		t.Fatal(err)
 	}
-	if !over(who) {
+	if !isDone(agentID) {
 		t.Error("the certificate's identity is still valid after its token was revoked")
 	}
 	for name, err := range map[string]error{
-		"identify": second(bridge.Identify(ctx, identity.AgentCredentials{Certificates: chain})),
-		"renew": second(bridge.Enroll(ctx, identity.EnrollRequest{Certificate: enrolled.Certificates[0],
-			CSR: csr(t, key)})),
-		"again": second(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: csr(t, key)}))} {
+		"identify": errorOf(bridge.Identify(ctx, identity.AgentCredentials{Certificates: chain})),
+		"renew": errorOf(bridge.Enroll(ctx, identity.EnrollRequest{Certificate: enrolled.Certificates[0],
+			CSR: newCSR(t, key)})),
+		"again": errorOf(bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: newCSR(t, key)}))} {
 		if err == nil || !strings.Contains(err.Error(), id+" was revoked") {
 			t.Errorf("%s after the revocation: %v", name, err)
 		}
 	}
 }
 
-func second[T any](_ T, err error) error { return err }
+func errorOf[T any](_ T, err error) error { return err }
 
-func oneKey(t *testing.T, d *storetest.DB) {
+func testSingleUseToken(t *testing.T, d *storetest.DB) {
 	ctx := t.Context()
-	bridge, tokens := agents(t, d)
+	bridge, tokens := newAgentAuthenticator(t, d)
 	id, token, err := tokens.CreateFromSpec(ctx, identity.TokenSpec{Patterns: []string{"*"}, Uses: 1, TTL: time.Hour})
 	if err != nil {
 		t.Fatal(err)
@@ -174,7 +175,7 @@ func oneKey(t *testing.T, d *storetest.DB) {
 		!strings.Contains(err.Error(), "must be exchanged") {
 		t.Errorf("token without enrollment: %v", err)
 	}
-	first := csr(t, ecKey(t))
+	first := newCSR(t, newECKey(t))
 	if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: first}); err == nil ||
 		!strings.Contains(err.Error(), "does not persist its certificate") {
 		t.Errorf("agent without a persistent certificate: %v", err)
@@ -185,7 +186,7 @@ func oneKey(t *testing.T, d *storetest.DB) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: csr(t, ecKey(t)),
+	if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: newCSR(t, newECKey(t)),
 		Persistent: true}); err == nil ||
 		!strings.Contains(err.Error(), "has reached its use limit of 1") {
 		t.Errorf("another key: %v", err)
@@ -207,9 +208,9 @@ func oneKey(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func rotation(t *testing.T, d *storetest.DB) {
+func testKeyRotation(t *testing.T, d *storetest.DB) {
 	ctx, s := t.Context(), d.Open(t)
-	key, file := newKey(t)
+	key, file := newKeyring(t)
 	before, err := identity.LoadOrCreateAuthority(ctx, s, key)
 	if err != nil {
 		t.Fatal(err)
@@ -225,12 +226,12 @@ func rotation(t *testing.T, d *storetest.DB) {
 	}
 	d.Exec(t, "UPDATE fairlead_bridge SET key_ids = CONCAT(key_ids, ',"+added+"') WHERE name = 'other'")
 	for round, want := range []int{1, 0} {
-		if id, sealed, err := identity.RotateKey(ctx, s, key); err != nil || id != added || sealed != want {
-			t.Errorf("round %d: %s, %d, %v", round, id, sealed, err)
+		if id, reencrypted, err := identity.RotateKey(ctx, s, key); err != nil || id != added || reencrypted != want {
+			t.Errorf("round %d: %s, %d, %v", round, id, reencrypted, err)
 		}
 	}
 	// What only a lost key opens keeps nothing else from being sealed, each time.
-	other, _ := newKey(t)
+	other, _ := newKeyring(t)
 	for _, c := range []struct {
 		name string
 		by   *identity.Keyring
@@ -251,34 +252,34 @@ func rotation(t *testing.T, d *storetest.DB) {
 	key.IDs()
 	d.Exec(t, "UPDATE fairlead_bridge SET key_ids = CONCAT(key_ids, ',"+added+"') WHERE name = 'other'")
 	for round, want := range []int{2, 0} { // the authority, and the account of the key that is there
-		id, sealed, err := identity.RotateKey(ctx, s, key)
-		if id != added || sealed != want || !errors.Is(err, identity.ErrWrongKey) ||
+		id, reencrypted, err := identity.RotateKey(ctx, s, key)
+		if id != added || reencrypted != want || !errors.Is(err, identity.ErrWrongKey) ||
 			!strings.Contains(err.Error(), ": kubeconfig/a-lost, kubeconfig/c-lost. ") {
-			t.Errorf("round %d: %s, %d, %v", round, id, sealed, err)
+			t.Errorf("round %d: %s, %d, %v", round, id, reencrypted, err)
 		}
 	}
 	dropped, err := identity.DropKeys(file)
 	if err != nil || len(dropped) != 2 {
 		t.Fatal(dropped, err)
 	}
-	again, err := identity.ReadKeyring(file)
+	reloaded, err := identity.ReadKeyring(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	after, err := identity.LoadOrCreateAuthority(ctx, s, again)
+	after, err := identity.LoadOrCreateAuthority(ctx, s, reloaded)
 	if err != nil || after.Pin() != before.Pin() {
 		t.Errorf("%v", err)
 	}
 }
 
-func lostKey(t *testing.T, d *storetest.DB) {
+func testLostKeyRecovery(t *testing.T, d *storetest.DB) {
 	ctx, s := t.Context(), d.Open(t)
-	key, _ := newKey(t)
+	key, _ := newKeyring(t)
 	before, err := identity.LoadOrCreateAuthority(ctx, s, key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	next, _ := newKey(t)
+	next, _ := newKeyring(t)
 	if _, err := identity.LoadOrCreateAuthority(context.WithoutCancel(ctx), s, next); !errors.Is(err,
 		identity.ErrWrongKey) ||
 		!strings.Contains(err.Error(), "docs/runbooks/lost-key.md") || !strings.Contains(err.Error(), key.IDs()[0]) {

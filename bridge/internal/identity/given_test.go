@@ -21,10 +21,10 @@ import (
 )
 
 // caFile is a file with CAs, as it is first read.
-func caFile(t *testing.T, list ...*x509.Certificate) *certfile.Pool {
+func newCAPool(t *testing.T, list ...*x509.Certificate) *certfile.Pool {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "ca.crt")
-	saveCAs(t, file, list...)
+	writeCAFile(t, file, list...)
 	pool, err := certfile.OpenPool(file)
 	if err != nil {
 		t.Fatal(err)
@@ -32,7 +32,7 @@ func caFile(t *testing.T, list ...*x509.Certificate) *certfile.Pool {
 	return pool
 }
 
-func saveCAs(t *testing.T, file string, list ...*x509.Certificate) {
+func writeCAFile(t *testing.T, file string, list ...*x509.Certificate) {
 	t.Helper()
 	var text []byte
 	for _, c := range list {
@@ -43,22 +43,22 @@ func saveCAs(t *testing.T, file string, list ...*x509.Certificate) {
 	}
 }
 
-// TestARevokedCertificateOpensNothingAndWhatItOpenedEnds uses the fake clock: files are looked at once a second.
-func TestARevokedCertificateOpensNothingAndWhatItOpenedEnds(t *testing.T) {
+// TestExternalCAs_RejectsRevokedCertificate uses the fake clock: files are looked at once a second.
+func TestExternalCAs_RejectsRevokedCertificate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		caKey, key := ecKey(t), ecKey(t)
+		caKey, key := newECKey(t), newECKey(t)
 		template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "CA"},
 			NotAfter: time.Now().AddDate(1, 0, 0), IsCA: true, BasicConstraintsValid: true,
 			KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign}
-		ca := certified(t, template, template, caKey, caKey)
-		other := certified(t, template, template, key, key)
-		holder := func(serial int64) []*x509.Certificate {
-			return []*x509.Certificate{certified(t, &x509.Certificate{SerialNumber: big.NewInt(serial),
+		ca := signCertificate(t, template, template, caKey, caKey)
+		other := signCertificate(t, template, template, key, key)
+		newChain := func(serial int64) []*x509.Certificate {
+			return []*x509.Certificate{signCertificate(t, &x509.Certificate{SerialNumber: big.NewInt(serial),
 				Subject: pkix.Name{CommonName: "agent"}, NotAfter: time.Now().Add(time.Hour),
 				ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}, ca, key, caKey)}
 		}
 		dir := t.TempDir()
-		cas, lists := filepath.Join(dir, "ca.crt"), filepath.Join(dir, "crl")
+		cas, crlFile := filepath.Join(dir, "ca.crt"), filepath.Join(dir, "crl")
 		number := int64(0)
 		revoke := func(serials ...int64) {
 			t.Helper()
@@ -73,91 +73,91 @@ func TestARevokedCertificateOpensNothingAndWhatItOpenedEnds(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := os.WriteFile(lists, der, 0o600); err != nil {
+			if err := os.WriteFile(crlFile, der, 0o600); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(2 * time.Second)
 		}
-		saveCAs(t, cas, ca)
+		writeCAFile(t, cas, ca)
 		revoke(2)
-		given := &identity.ExternalCAs{}
+		external := &identity.ExternalCAs{}
 		var err error
-		if given.CAs, err = certfile.OpenPool(cas); err != nil {
+		if external.CAs, err = certfile.OpenPool(cas); err != nil {
 			t.Fatal(err)
 		}
-		if given.Revoked, err = certfile.OpenRevocations(lists, given.CAs); err != nil {
+		if external.Revoked, err = certfile.OpenRevocations(crlFile, external.CAs); err != nil {
 			t.Fatal(err)
 		}
 		rule := identity.CertificateRule{Accounts: []string{"*"}, Subject: []string{"^CN=agent$"}}
 		if err := rule.Compile(); err != nil {
 			t.Fatal(err)
 		}
-		agents := identity.NewAgentAuthenticator(identity.AgentAuthConfig{ExternalCAs: given,
+		agents := identity.NewAgentAuthenticator(identity.AgentAuthConfig{ExternalCAs: external,
 			Certificates: []identity.CertificateRule{rule}})
-		if _, err := agents.Identify(t.Context(), identity.AgentCredentials{Certificates: holder(2)}); !errors.Is(err,
+		if _, err := agents.Identify(t.Context(), identity.AgentCredentials{Certificates: newChain(2)}); !errors.Is(err,
 			identity.ErrUnauthenticated) ||
 			!strings.Contains(err.Error(), "serial number 2 was revoked by its CA (CN=CA) at ") {
 			t.Errorf("revoked certificate: %v", err)
 		}
-		who, err := agents.Identify(t.Context(), identity.AgentCredentials{Certificates: holder(3)})
-		if err != nil || who.Recheck() != nil {
+		id, err := agents.Identify(t.Context(), identity.AgentCredentials{Certificates: newChain(3)})
+		if err != nil || id.Recheck() != nil {
 			t.Fatalf("valid certificate: %v", err)
 		}
 		revoke(2, 4)
-		if err := who.Recheck(); err != nil {
+		if err := id.Recheck(); err != nil {
 			t.Errorf("another one was revoked: %v", err)
 		}
 		revoke(2, 3)
-		if err := who.Recheck(); !errors.Is(err, identity.ErrUnauthenticated) ||
+		if err := id.Recheck(); !errors.Is(err, identity.ErrUnauthenticated) ||
 			!strings.Contains(err.Error(), "serial number 3 was revoked by its CA") {
 			t.Errorf("it was revoked meanwhile: %v", err)
 		}
 		revoke()
-		if who, err = agents.Identify(t.Context(), identity.AgentCredentials{Certificates: holder(3)}); err != nil {
+		if id, err = agents.Identify(t.Context(), identity.AgentCredentials{Certificates: newChain(3)}); err != nil {
 			t.Fatalf("it is on no list any more: %v", err)
 		}
 		// Its CA is taken out.
-		saveCAs(t, cas, other)
+		writeCAFile(t, cas, other)
 		time.Sleep(2 * time.Second)
-		if err := who.Recheck(); !errors.Is(err, identity.ErrUnauthenticated) ||
+		if err := id.Recheck(); !errors.Is(err, identity.ErrUnauthenticated) ||
 			!strings.Contains(err.Error(), "add the CA to agents.tls.clientCaFile") {
 			t.Errorf("after its CA was removed: %v", err)
 		}
 		time.Sleep(2 * time.Minute)
-		if list := given.Problems("cas", "lists"); len(list) != 1 ||
+		if list := external.Problems("cas", "lists"); len(list) != 1 ||
 			!strings.Contains(list[0], "lists was due for an update at") {
 			t.Errorf("problems: %q", list)
 		}
 	})
 }
 
-func TestPluginsAreKnownByTheirCertificates(t *testing.T) {
+func TestPluginAuthenticator_VerifiesCertificates(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	s := d.Open(t)
-	key, _ := newKey(t)
+	key, _ := newKeyring(t)
 	authority, err := identity.LoadOrCreateAuthority(t.Context(), s, key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	tokens := running(t, s)
-	present := authority
-	plugins := &identity.PluginAuthenticator{Tokens: tokens, Authority: func() *identity.Authority { return present }}
+	tokens := startTokenManager(t, s)
+	current := authority
+	plugins := &identity.PluginAuthenticator{Tokens: tokens, Authority: func() *identity.Authority { return current }}
 	agents := identity.NewAgentAuthenticator(identity.AgentAuthConfig{Tokens: tokens,
 		Authority: func() *identity.Authority {
-			return present
+			return current
 		}})
 
-	pluginKey := ecKey(t)
-	issued, err := plugins.Issue(t.Context(), csr(t, pluginKey), 0, "test")
+	pluginKey := newECKey(t)
+	issued, err := plugins.Issue(t.Context(), newCSR(t, pluginKey), 0, "test")
 	if err != nil {
 		t.Fatal(err)
 	}
-	chain := chainOf(t, issued.Certificate)
-	who, err := plugins.Identify(t.Context(), chain)
-	if err != nil || time.Until(who.Until) < identity.DefaultPluginTTL-time.Hour || who.Done == nil {
-		t.Fatalf("%+v, %v", who, err)
+	chain := parseSingleChain(t, issued.Certificate)
+	id, err := plugins.Identify(t.Context(), chain)
+	if err != nil || time.Until(id.Until) < identity.DefaultPluginTTL-time.Hour || id.Done == nil {
+		t.Fatalf("%+v, %v", id, err)
 	}
-	refuses := func(what string, chain []*x509.Certificate, want string) {
+	expectRejected := func(what string, chain []*x509.Certificate, want string) {
 		t.Helper()
 		if _, err := plugins.Identify(t.Context(), chain); !errors.Is(err, identity.ErrUnauthenticated) ||
 			!strings.Contains(err.Error(), want) {
@@ -169,47 +169,47 @@ func TestPluginsAreKnownByTheirCertificates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	enrolled, err := agents.Enroll(t.Context(), identity.EnrollRequest{Token: token, CSR: csr(t, ecKey(t))})
+	enrolled, err := agents.Enroll(t.Context(), identity.EnrollRequest{Token: token, CSR: newCSR(t, newECKey(t))})
 	if err != nil {
 		t.Fatal(err)
 	}
-	refuses("an agent", chainOf(t, enrolled.Certificates[0]),
+	expectRejected("an agent", parseSingleChain(t, enrolled.Certificates[0]),
 		`not issued to a plugin (see "fairlead plugin certificate")`)
 	if _, err := agents.Identify(t.Context(), identity.AgentCredentials{Certificates: chain}); !errors.Is(err,
 		identity.ErrUnauthenticated) || !strings.Contains(err.Error(), "not issued to an agent") {
 		t.Errorf("a plugin among agents: %v", err)
 	}
-	refuses("nothing", nil, "presented no client certificate")
+	expectRejected("nothing", nil, "presented no client certificate")
 	uri, _ := url.Parse("spiffe://prod.example/ns/spinnaker/sa/clouddriver")
-	caKey := ecKey(t)
+	caKey := newECKey(t)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "CA"},
 		NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
-	ca := certified(t, template, template, caKey, caKey)
-	given := []*x509.Certificate{certified(t, &x509.Certificate{SerialNumber: big.NewInt(2),
+	ca := signCertificate(t, template, template, caKey, caKey)
+	external := []*x509.Certificate{signCertificate(t, &x509.Certificate{SerialNumber: big.NewInt(2),
 		Subject: pkix.Name{CommonName: "clouddriver"}, URIs: []*url.URL{uri}, NotAfter: time.Now().Add(time.Hour),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}, ca, pluginKey, caKey)}
-	refuses("another CA", given, "issued by an untrusted CA (CN=CA); set plugin.tls.clientCaFile")
-	plugins.ExternalCAs = &identity.ExternalCAs{CAs: caFile(t, ca)}
+	expectRejected("another CA", external, "issued by an untrusted CA (CN=CA); set plugin.tls.clientCaFile")
+	plugins.ExternalCAs = &identity.ExternalCAs{CAs: newCAPool(t, ca)}
 	plugins.Names = []string{"spiffe://prod.example/ns/other/*"}
-	refuses("another name", given, "matches plugin.tls.clientNames")
+	expectRejected("another name", external, "matches plugin.tls.clientNames")
 	plugins.Names = []string{"spiffe://prod.example/ns/spinnaker/*"}
-	if who, err := plugins.Identify(t.Context(), given); err != nil || !who.Until.Equal(given[0].NotAfter) {
-		t.Errorf("a given certificate: %+v, %v", who, err)
+	if id, err := plugins.Identify(t.Context(), external); err != nil || !id.Until.Equal(external[0].NotAfter) {
+		t.Errorf("a given certificate: %+v, %v", id, err)
 	}
 	// Nobody's word is a plugin's, whatever it says of itself.
 	self := &x509.Certificate{SerialNumber: big.NewInt(3), Subject: pkix.Name{CommonName: "Fairlead bridges"},
 		NotAfter:    time.Now().Add(time.Hour),
 		URIs:        []*url.URL{{Scheme: "fairlead", Host: "plugin", Path: "/" + issued.ID}},
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-	refuses("self-made", []*x509.Certificate{certified(t, self, self, pluginKey, pluginKey)},
+	expectRejected("self-made", []*x509.Certificate{signCertificate(t, self, self, pluginKey, pluginKey)},
 		"add the CA to plugin.tls.clientCaFile")
 
 	if err := tokens.Revoke(t.Context(), issued.ID); err != nil {
 		t.Fatal(err)
 	}
-	<-who.Done
-	refuses("revoked", chain, "was revoked")
-	present = nil
+	<-id.Done
+	expectRejected("revoked", chain, "was revoked")
+	current = nil
 	if _, err := (&identity.PluginAuthenticator{Tokens: tokens, Authority: plugins.Authority}).Identify(t.Context(),
 		chain); !errors.Is(err, identity.ErrUnavailable) {
 		t.Errorf("before the authority is known: %v", err)
@@ -218,15 +218,15 @@ func TestPluginsAreKnownByTheirCertificates(t *testing.T) {
 		csr  []byte
 		life time.Duration
 	}{"csr: not a valid certificate signing request": {[]byte("x"), 0},
-		"ttl: invalid value 1m0s: must be between":       {csr(t, pluginKey), time.Minute},
-		"ttl: invalid value 87600h0m0s: must be between": {csr(t, pluginKey), 87600 * time.Hour}} {
+		"ttl: invalid value 1m0s: must be between":       {newCSR(t, pluginKey), time.Minute},
+		"ttl: invalid value 87600h0m0s: must be between": {newCSR(t, pluginKey), 87600 * time.Hour}} {
 		if _, err := plugins.Issue(t.Context(), c.csr, c.life, ""); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
 }
 
-func chainOf(t *testing.T, der []byte) []*x509.Certificate {
+func parseSingleChain(t *testing.T, der []byte) []*x509.Certificate {
 	t.Helper()
 	c, err := x509.ParseCertificate(der)
 	if err != nil {

@@ -28,7 +28,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func newKey(t *testing.T) (*identity.Keyring, string) {
+func newKeyring(t *testing.T) (*identity.Keyring, string) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "key")
 	if err := identity.CreateKey(file); err != nil {
@@ -41,8 +41,8 @@ func newKey(t *testing.T) (*identity.Keyring, string) {
 	return key, file
 }
 
-func TestKeyFileIsMadeOnceAndReadableByItsOwnerAlone(t *testing.T) {
-	_, file := newKey(t)
+func TestCreateKey_IsPrivateAndNeverOverwrites(t *testing.T) {
+	_, file := newKeyring(t)
 	info, err := os.Stat(file)
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("mode %v, %v", info.Mode(), err)
@@ -56,7 +56,7 @@ func TestKeyFileIsMadeOnceAndReadableByItsOwnerAlone(t *testing.T) {
 	}
 }
 
-func TestWrongKeyFilesAreRefusedWithWhatToDo(t *testing.T) {
+func TestReadKeyring_ExplainsInvalidFiles(t *testing.T) {
 	dir := t.TempDir()
 	short := filepath.Join(dir, "short")
 	if err := os.WriteFile(short, []byte("aGVsbG8="), 0o600); err != nil {
@@ -75,8 +75,8 @@ func TestWrongKeyFilesAreRefusedWithWhatToDo(t *testing.T) {
 	}
 }
 
-func TestKeyThatEveryUserMayReadIsRefusedButForOneInASecretsVolume(t *testing.T) {
-	_, file := newKey(t)
+func TestReadKeyring_RejectsWorldReadableFileOutsideSecretVolume(t *testing.T) {
+	_, file := newKeyring(t)
 	if err := os.Chmod(file, 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -105,37 +105,37 @@ func TestKeyThatEveryUserMayReadIsRefusedButForOneInASecretsVolume(t *testing.T)
 	}
 }
 
-func TestWhatIsSealedOpensOnlyWithItsKeyAndName(t *testing.T) {
-	key, _ := newKey(t)
-	other, _ := newKey(t)
-	sealed, err := key.Encrypt("ca", []byte("secret"))
+func TestKeyring_DecryptRequiresSameKeyAndName(t *testing.T) {
+	key, _ := newKeyring(t)
+	other, _ := newKeyring(t)
+	ciphertext, err := key.Encrypt("ca", []byte("secret"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if strings.Contains(string(sealed), "secret") {
+	if strings.Contains(string(ciphertext), "secret") {
 		t.Error("the secret is readable")
 	}
-	if opened, err := key.Decrypt("ca", sealed); err != nil || string(opened) != "secret" {
-		t.Errorf("%q, %v", opened, err)
+	if plaintext, err := key.Decrypt("ca", ciphertext); err != nil || string(plaintext) != "secret" {
+		t.Errorf("%q, %v", plaintext, err)
 	}
-	if _, err := other.Decrypt("ca", sealed); !errors.Is(err, identity.ErrWrongKey) {
+	if _, err := other.Decrypt("ca", ciphertext); !errors.Is(err, identity.ErrWrongKey) {
 		t.Errorf("with another key: %v", err)
 	}
-	if _, err := key.Decrypt("cb", sealed); !errors.Is(err, identity.ErrWrongKey) {
+	if _, err := key.Decrypt("cb", ciphertext); !errors.Is(err, identity.ErrWrongKey) {
 		t.Errorf("under another name: %v", err)
 	}
-	sealed[len(sealed)-1] ^= 1
-	if _, err := key.Decrypt("ca", sealed); !errors.Is(err, identity.ErrWrongKey) {
+	ciphertext[len(ciphertext)-1] ^= 1
+	if _, err := key.Decrypt("ca", ciphertext); !errors.Is(err, identity.ErrWrongKey) {
 		t.Errorf("changed: %v", err)
 	}
-	for _, broken := range [][]byte{nil, {1}, append([]byte{9}, sealed[1:]...)} {
+	for _, broken := range [][]byte{nil, {1}, append([]byte{9}, ciphertext[1:]...)} {
 		if _, err := key.Decrypt("ca", broken); err == nil || errors.Is(err, identity.ErrWrongKey) {
 			t.Errorf("%v: %v", broken, err)
 		}
 	}
 }
 
-func TestPatternsCoverNames(t *testing.T) {
+func TestIdentity_AllowsMatchingAccounts(t *testing.T) {
 	for _, c := range []struct {
 		pattern, name string
 		want          bool
@@ -154,19 +154,19 @@ func TestPatternsCoverNames(t *testing.T) {
 	}
 }
 
-func TestIdentityOnARealServer(t *testing.T) {
+func TestAuthorityAndTokens_WithDatabase(t *testing.T) {
 	server := storetest.Start(t)
-	t.Run("bridges that start together share one authority", func(t *testing.T) { together(t, server.Database(t)) })
-	t.Run("wrong key file is reported", func(t *testing.T) { wrongKey(t, server.Database(t)) })
+	t.Run("bridges that start together share one authority", func(t *testing.T) { testConcurrentCACreation(t, server.Database(t)) })
+	t.Run("wrong key file is reported", func(t *testing.T) { testWrongKeyFile(t, server.Database(t)) })
 	t.Run("an agent that pins the authority trusts the server's certificate",
-		func(t *testing.T) { handshake(t, server.Database(t)) })
-	t.Run("tokens grant their accounts until they expire or are revoked", func(t *testing.T) { tokens(t, server.Database(t)) })
+		func(t *testing.T) { testServerHandshake(t, server.Database(t)) })
+	t.Run("tokens grant their accounts until they expire or are revoked", func(t *testing.T) { testTokenLifecycle(t, server.Database(t)) })
 	t.Run("revocation at another bridge is noticed, and known tokens outlive the database",
-		func(t *testing.T) { elsewhere(t, server.Database(t)) })
+		func(t *testing.T) { testTokensAcrossBridges(t, server.Database(t)) })
 }
 
-func together(t *testing.T, d *storetest.DB) {
-	key, _ := newKey(t)
+func testConcurrentCACreation(t *testing.T, d *storetest.DB) {
+	key, _ := newKeyring(t)
 	s := d.Open(t)
 	pins := make([]string, 8)
 	var group sync.WaitGroup
@@ -193,9 +193,9 @@ func together(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func wrongKey(t *testing.T, d *storetest.DB) {
-	key, _ := newKey(t)
-	other, _ := newKey(t)
+func testWrongKeyFile(t *testing.T, d *storetest.DB) {
+	key, _ := newKeyring(t)
+	other, _ := newKeyring(t)
 	s := d.Open(t)
 	if _, err := identity.LoadOrCreateAuthority(t.Context(), s, key); err != nil {
 		t.Fatal(err)
@@ -206,8 +206,8 @@ func wrongKey(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func handshake(t *testing.T, d *storetest.DB) {
-	key, _ := newKey(t)
+func testServerHandshake(t *testing.T, d *storetest.DB) {
+	key, _ := newKeyring(t)
 	authority, err := identity.LoadOrCreateAuthority(t.Context(), d.Open(t), key)
 	if err != nil {
 		t.Fatal(err)
@@ -266,22 +266,22 @@ func handshake(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func running(t *testing.T, s *store.Store) *identity.TokenManager {
+func startTokenManager(t *testing.T, s *store.Store) *identity.TokenManager {
 	t.Helper()
 	tokens := identity.NewTokenManager(s, slog.New(slog.DiscardHandler))
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-	ended := make(chan error, 1)
-	go func() { ended <- tokens.Run(ctx) }()
+	done := make(chan error, 1)
+	go func() { done <- tokens.Run(ctx) }()
 	t.Cleanup(func() {
 		stop()
-		if err := <-ended; err != nil {
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	})
 	return tokens
 }
 
-func over(i identity.Identity) bool {
+func isDone(i identity.Identity) bool {
 	select {
 	case <-i.Done:
 		return true
@@ -290,17 +290,17 @@ func over(i identity.Identity) bool {
 	}
 }
 
-func tokens(t *testing.T, d *storetest.DB) {
+func testTokenLifecycle(t *testing.T, d *storetest.DB) {
 	ctx, s := t.Context(), d.Open(t)
-	tokens := running(t, s)
+	tokens := startTokenManager(t, s)
 	id, text, err := tokens.Create(ctx, []string{"prod-*", "stage"}, 0, "for prod")
 	if err != nil || !strings.HasPrefix(text, identity.TokenPrefix) {
 		t.Fatal(text, err)
 	}
-	who, err := tokens.Authenticate(ctx, text)
-	if err != nil || who.TokenID != id || !who.Allows("prod-eu") || !who.Allows("stage") || who.Allows("test") ||
-		over(who) {
-		t.Fatalf("%+v, %v", who, err)
+	authenticated, err := tokens.Authenticate(ctx, text)
+	if err != nil || authenticated.TokenID != id || !authenticated.Allows("prod-eu") ||
+		!authenticated.Allows("stage") || authenticated.Allows("test") || isDone(authenticated) {
+		t.Fatalf("%+v, %v", authenticated, err)
 	}
 	for _, wrong := range []string{"", "flt_", text + "x", strings.TrimPrefix(text, "flt_"),
 		"flt_" + strings.Repeat("A", 43)} {
@@ -317,7 +317,7 @@ func tokens(t *testing.T, d *storetest.DB) {
 	if err := tokens.Revoke(ctx, id); err != nil {
 		t.Fatal(err)
 	}
-	if !over(who) {
+	if !isDone(authenticated) {
 		t.Error("the token's identity is still valid after revocation")
 	}
 	if _, err := tokens.Authenticate(ctx, text); !errors.Is(err, identity.ErrUnauthenticated) {
@@ -331,7 +331,7 @@ func tokens(t *testing.T, d *storetest.DB) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	who, err = tokens.Authenticate(ctx, short)
+	authenticated, err = tokens.Authenticate(ctx, short)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -339,7 +339,7 @@ func tokens(t *testing.T, d *storetest.DB) {
 	d.Exec(t, "UPDATE fairlead_token SET expires = expires - ? WHERE id = ?", (time.Hour - time.Second).Milliseconds(),
 		shortID)
 	select {
-	case <-who.Done:
+	case <-authenticated.Done:
 	case <-time.After(time.Minute):
 		t.Error("the token did not expire")
 	}
@@ -364,56 +364,56 @@ func tokens(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func elsewhere(t *testing.T, d *storetest.DB) {
+func testTokensAcrossBridges(t *testing.T, d *storetest.DB) {
 	ctx := t.Context()
-	here, there := running(t, d.Open(t)), running(t, d.Open(t))
-	id, text, err := there.Create(ctx, []string{"*"}, 0, "")
+	local, remote := startTokenManager(t, d.Open(t)), startTokenManager(t, d.Open(t))
+	id, text, err := remote.Create(ctx, []string{"*"}, 0, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	// At once, though the poll has not seen it.
-	who, err := here.Authenticate(ctx, text)
+	authenticated, err := local.Authenticate(ctx, text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := there.Revoke(ctx, id); err != nil {
+	if err := remote.Revoke(ctx, id); err != nil {
 		t.Fatal(err)
 	}
 	select {
-	case <-who.Done:
+	case <-authenticated.Done:
 	case <-time.After(time.Minute):
 		t.Error("the revocation did not arrive")
 	}
-	_, second, err := here.Create(ctx, []string{"*"}, 0, "")
+	_, second, err := local.Create(ctx, []string{"*"}, 0, "")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := here.Authenticate(ctx, second); err != nil {
+	if _, err := local.Authenticate(ctx, second); err != nil {
 		t.Fatal(err)
 	}
 	d.Exec(t, "RENAME TABLE fairlead_token TO away")
-	if _, err := here.Authenticate(ctx, second); err != nil {
+	if _, err := local.Authenticate(ctx, second); err != nil {
 		t.Errorf("a known token without the database: %v", err)
 	}
-	if _, err := here.Authenticate(ctx, "flt_unknown"); !errors.Is(err, identity.ErrUnavailable) ||
+	if _, err := local.Authenticate(ctx, "flt_unknown"); !errors.Is(err, identity.ErrUnavailable) ||
 		errors.Is(err, identity.ErrUnauthenticated) {
 		t.Errorf("an unknown token without the database: %v", err)
 	}
 	d.Exec(t, "RENAME TABLE away TO fairlead_token")
 	// A row that somebody deleted ends its token too.
-	who, err = here.Authenticate(ctx, second)
+	authenticated, err = local.Authenticate(ctx, second)
 	if err != nil {
 		t.Fatal(err)
 	}
 	d.Exec(t, "DELETE FROM fairlead_token")
 	select {
-	case <-who.Done:
+	case <-authenticated.Done:
 	case <-time.After(time.Minute):
 		t.Error("the deletion did not arrive")
 	}
 }
 
-func TestGuessesAreSlowedDown(t *testing.T) {
+func TestTokenManager_RateLimitsUnknownTokens(t *testing.T) {
 	s := &countingStore{}
 	tokens := identity.NewTokenManager(s, slog.New(slog.DiscardHandler))
 	unavailable := 0
@@ -422,8 +422,8 @@ func TestGuessesAreSlowedDown(t *testing.T) {
 			unavailable++
 		}
 	}
-	if s.asked > 120 || unavailable < 380 {
-		t.Errorf("500 guesses caused %d database lookups, and %d were rate limited", s.asked, unavailable)
+	if s.lookups > 120 || unavailable < 380 {
+		t.Errorf("500 guesses caused %d database lookups, and %d were rate limited", s.lookups, unavailable)
 	}
 }
 
@@ -431,52 +431,52 @@ func TestGuessesAreSlowedDown(t *testing.T) {
 type countingStore struct {
 	identity.TokenStore
 
-	asked int
+	lookups int
 }
 
 func (s *countingStore) TokenByHash(context.Context, [32]byte) (store.Token, bool, error) {
-	s.asked++
+	s.lookups++
 	return store.Token{}, false, nil
 }
 
-func TestAllTokensAreReadWhenOneChangesAndOnceAMinute(t *testing.T) {
+func TestTokenManager_RefreshesOnChangeAndEveryMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &quietStore{}
+		s := &emptyTokenStore{}
 		tokens := identity.NewTokenManager(s, slog.New(slog.DiscardHandler))
 		ctx, stop := context.WithCancel(t.Context())
-		ended := make(chan error, 1)
-		go func() { ended <- tokens.Run(ctx) }()
+		done := make(chan error, 1)
+		go func() { done <- tokens.Run(ctx) }()
 		time.Sleep(10*time.Minute + time.Second)
-		if n := s.read.Load(); n < 10 || n > 11 {
+		if n := s.fullReads.Load(); n < 10 || n > 11 {
 			t.Errorf("in ten quiet minutes all tokens were read %d times", n)
 		}
-		before := s.read.Load()
+		before := s.fullReads.Load()
 		s.state.Store(1)
 		time.Sleep(4 * time.Second)
-		if s.read.Load() == before {
+		if s.fullReads.Load() == before {
 			t.Error("a change was not noticed within seconds")
 		}
 		stop()
-		if err := <-ended; err != nil {
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	})
 }
 
 // quietStore holds no token; state is what a look at the table shows.
-type quietStore struct {
+type emptyTokenStore struct {
 	identity.TokenStore
 
-	read, state atomic.Int64
+	fullReads, state atomic.Int64
 }
 
-func (s *quietStore) Tokens(context.Context) ([]store.Token, error) {
-	s.read.Add(1)
+func (s *emptyTokenStore) Tokens(context.Context) ([]store.Token, error) {
+	s.fullReads.Add(1)
 	return nil, nil
 }
 
-func (s *quietStore) TokensDigest(context.Context) (string, error) {
+func (s *emptyTokenStore) TokensDigest(context.Context) (string, error) {
 	return fmt.Sprint(s.state.Load()), nil
 }
 
-func (*quietStore) TouchTokens(context.Context, []string) error { return nil }
+func (*emptyTokenStore) TouchTokens(context.Context, []string) error { return nil }

@@ -9,66 +9,66 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 )
 
-func TestANewKeySealsOnceEveryBridgeCanOpenWhatItSeals(t *testing.T) {
-	one, file := newKey(t)
+func TestKeyring_UsesNewKeyOnceAllBridgesHaveIt(t *testing.T) {
+	first, file := newKeyring(t)
 	content, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	others := filepath.Join(t.TempDir(), "key")
-	if err := os.WriteFile(others, content, 0o600); err != nil {
+	secondFile := filepath.Join(t.TempDir(), "key")
+	if err := os.WriteFile(secondFile, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	two, err := identity.ReadKeyring(others)
+	second, err := identity.ReadKeyring(secondFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	opens := func(by *identity.Keyring, when string) {
+	assertDecryptable := func(encrypter *identity.Keyring, when string) {
 		t.Helper()
-		sealed, err := by.Encrypt("x", []byte("secret"))
+		ciphertext, err := encrypter.Encrypt("x", []byte("secret"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := two.Decrypt("x", sealed); err != nil {
+		if _, err := second.Decrypt("x", ciphertext); err != nil {
 			t.Errorf("%s: the other bridge cannot decrypt: %v", when, err)
 		}
 	}
-	former := one.IDs()[0]
+	oldID := first.IDs()[0]
 	added, err := identity.AddKey(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	has := strings.Join(one.IDs(), ",") // it has read its file again
-	opens(one, "before the other bridge has the file")
-	one.SelectSharedKey(map[string]string{"one": has, "two": former})
-	opens(one, "after the other bridge reported its keys")
+	allIDs := strings.Join(first.IDs(), ",") // it has read its file again
+	assertDecryptable(first, "before the other bridge has the file")
+	first.SelectSharedKey(map[string]string{"one": allIDs, "two": oldID})
+	assertDecryptable(first, "after the other bridge reported its keys")
 	restarted, err := identity.ReadKeyring(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	opens(restarted, "after a restart")
+	assertDecryptable(restarted, "after a restart")
 
 	if content, err = os.ReadFile(file); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(others, content, 0o600); err != nil {
+	if err := os.WriteFile(secondFile, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	two.IDs()
-	one.SelectSharedKey(map[string]string{"one": has, "two": has})
-	opens(one, "both have it")
-	sealed, err := one.Encrypt("x", []byte("secret"))
+	second.IDs()
+	first.SelectSharedKey(map[string]string{"one": allIDs, "two": allIDs})
+	assertDecryptable(first, "both have it")
+	ciphertext, err := first.Encrypt("x", []byte("secret"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := identity.DropKeys(others); err != nil {
+	if _, err := identity.DropKeys(secondFile); err != nil {
 		t.Fatal(err)
 	}
-	alone, err := identity.ReadKeyring(others)
+	newestOnly, err := identity.ReadKeyring(secondFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := alone.Decrypt("x", sealed); err != nil {
+	if _, err := newestOnly.Decrypt("x", ciphertext); err != nil {
 		t.Errorf("key %s is not used although both bridges have it: %v", added, err)
 	}
 }

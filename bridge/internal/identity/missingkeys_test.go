@@ -13,17 +13,17 @@ import (
 // singleSecretStore stores one secret and counts how often it is read.
 type singleSecretStore struct {
 	identity.RotationStore
-	sealed []byte
-	scans  int
+	ciphertext []byte
+	scans      int
 }
 
 func (s *singleSecretStore) ForEachEncrypted(_ context.Context, visit func(string, []byte) error) error {
 	s.scans++
-	return visit("ca", s.sealed)
+	return visit("ca", s.ciphertext)
 }
 
 func TestKeyFileMonitor_ReportsOnlyRemovedKeysInUse(t *testing.T) {
-	key, file := newKey(t)
+	key, file := newKeyring(t)
 	var monitor identity.KeyFileMonitor
 	var secrets singleSecretStore
 	expect := func(state string, want ...string) {
@@ -42,7 +42,7 @@ func TestKeyFileMonitor_ReportsOnlyRemovedKeysInUse(t *testing.T) {
 	newFile, err := os.ReadFile(file)
 	must.NoError(t, err)
 	key.IDs()
-	secrets.sealed, err = key.Encrypt("ca", []byte("secret"))
+	secrets.ciphertext, err = key.Encrypt("ca", []byte("secret"))
 	must.NoError(t, err)
 
 	expect("rotated")
@@ -53,7 +53,7 @@ func TestKeyFileMonitor_ReportsOnlyRemovedKeysInUse(t *testing.T) {
 	must.NoError(t, os.WriteFile(file, oldFile, 0o600))
 	expect("reverted", added)
 	expect("still reverted", added)
-	_, err = key.Decrypt("ca", secrets.sealed)
+	_, err = key.Decrypt("ca", secrets.ciphertext)
 	must.NoError(t, err)
 	must.NoError(t, os.WriteFile(file, newFile, 0o600))
 	expect("restored")

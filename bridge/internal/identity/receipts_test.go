@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestAllBridgesSignReceiptsWithOneKeyThatIsSealed(t *testing.T) {
+func TestReceiptKey_IsSharedAndEncrypted(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "key")
 	if err := CreateKey(file); err != nil {
 		t.Fatal(err)
@@ -16,7 +16,7 @@ func TestAllBridgesSignReceiptsWithOneKeyThatIsSealed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	shared := drawer{}
+	shared := memorySecretStore{}
 	first, err := ReceiptKey(t.Context(), shared, key)
 	if err != nil {
 		t.Fatal(err)
@@ -24,8 +24,8 @@ func TestAllBridgesSignReceiptsWithOneKeyThatIsSealed(t *testing.T) {
 	if second, err := ReceiptKey(t.Context(), shared, key); err != nil || !second.Equal(first) {
 		t.Errorf("another bridge has another key: %v", err)
 	}
-	for name, sealed := range shared {
-		if bytes.Contains(sealed, first.Seed()) {
+	for name, ciphertext := range shared {
+		if bytes.Contains(ciphertext, first.Seed()) {
 			t.Errorf("%s is not encrypted", name)
 		}
 	}
@@ -33,11 +33,11 @@ func TestAllBridgesSignReceiptsWithOneKeyThatIsSealed(t *testing.T) {
 	if err := CreateKey(other); err != nil {
 		t.Fatal(err)
 	}
-	stranger, err := ReadKeyring(other)
+	otherKey, err := ReadKeyring(other)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := ReceiptKey(t.Context(), shared, stranger); !errors.Is(err, ErrWrongKey) {
+	if _, err := ReceiptKey(t.Context(), shared, otherKey); !errors.Is(err, ErrWrongKey) {
 		t.Errorf("with another key file: %v", err)
 	}
 }

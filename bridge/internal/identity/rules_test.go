@@ -26,8 +26,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 )
 
-func TestRulesForCertificatesFitWhatTheyName(t *testing.T) {
-	caKey, key := ecKey(t), ecKey(t)
+func TestCertificateRule_MatchesConfiguredFields(t *testing.T) {
+	caKey, key := newECKey(t), newECKey(t)
 	ca := &x509.Certificate{SerialNumber: big.NewInt(1),
 		Subject: pkix.Name{CommonName: "CA", Organization: []string{"Example"}}, NotAfter: time.Now().Add(time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
@@ -38,11 +38,11 @@ func TestRulesForCertificatesFitWhatTheyName(t *testing.T) {
 			ExtraNames: []pkix.AttributeTypeAndValue{{Type: asn1.ObjectIdentifier{0, 9, 2342, 19200300, 100, 1, 1},
 				Value: "abc:123:ksvc"}}},
 		DNSNames: []string{"a.edge.example.com"}, URIs: []*url.URL{uri}}
-	authority, certificate := certified(t, ca, ca, caKey, caKey), certified(t, leaf, ca, key, caKey)
+	authority, certificate := signCertificate(t, ca, ca, caKey, caKey), signCertificate(t, leaf, ca, key, caKey)
 	if got := identity.FormatDN(certificate.RawSubject); got != `UID=abc:123:ksvc,CN=agent\, one,OU=Agents` {
 		t.Errorf("subject %s", got)
 	}
-	given := &identity.ExternalCAs{CAs: caFile(t, authority)}
+	external := &identity.ExternalCAs{CAs: newCAPool(t, authority)}
 	for name, c := range map[string]struct {
 		rule identity.CertificateRule
 		fits bool
@@ -67,13 +67,13 @@ func TestRulesForCertificatesFitWhatTheyName(t *testing.T) {
 		if err := c.rule.Compile(); err != nil {
 			t.Fatal(name, err)
 		}
-		agents := identity.NewAgentAuthenticator(identity.AgentAuthConfig{ExternalCAs: given,
+		agents := identity.NewAgentAuthenticator(identity.AgentAuthConfig{ExternalCAs: external,
 			Certificates: []identity.CertificateRule{c.rule}})
-		who, err := agents.Identify(t.Context(),
+		id, err := agents.Identify(t.Context(),
 			identity.AgentCredentials{Certificates: []*x509.Certificate{certificate}})
 		if (err == nil) != c.fits || c.fits &&
-			(!who.Allows("a-1") || who.Allows("b") || !who.Until.Equal(certificate.NotAfter)) {
-			t.Errorf("%s: %+v, %v", name, who, err)
+			(!id.Allows("a-1") || id.Allows("b") || !id.Until.Equal(certificate.NotAfter)) {
+			t.Errorf("%s: %+v, %v", name, id, err)
 		}
 	}
 	for want, rule := range map[string]identity.CertificateRule{
@@ -90,33 +90,33 @@ func TestRulesForCertificatesFitWhatTheyName(t *testing.T) {
 	}
 }
 
-func TestARuleFindsAttributesAndNotValuesThatLookLikeThem(t *testing.T) {
-	caKey, key := ecKey(t), ecKey(t)
+func TestCertificateRule_IgnoresValuesThatImitateAttributes(t *testing.T) {
+	caKey, key := newECKey(t), newECKey(t)
 	ca := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "CA"},
 		NotAfter: time.Now().Add(time.Hour), IsCA: true,
 		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
-	given := &identity.ExternalCAs{CAs: caFile(t, certified(t, ca, ca, caKey, caKey))}
+	external := &identity.ExternalCAs{CAs: newCAPool(t, signCertificate(t, ca, ca, caKey, caKey))}
 	uid := func(value string) []pkix.AttributeTypeAndValue {
 		return []pkix.AttributeTypeAndValue{{Type: asn1.ObjectIdentifier{0, 9, 2342, 19200300, 100, 1, 1},
 			Value: value}}
 	}
 	genuine := pkix.Name{CommonName: "agent", Organization: []string{"Example"}, ExtraNames: uid("abc:123:ksvc")}
-	called := pkix.Name{CommonName: "UID=abc:123:ksvc,O=Example", Organization: []string{"Guests"}}
+	spoofed := pkix.Name{CommonName: "UID=abc:123:ksvc,O=Example", Organization: []string{"Guests"}}
 	for name, c := range map[string]struct {
 		rule    string
 		subject pkix.Name
 		fits    bool
 	}{
 		"the attribute":                    {"UID=abc:123:ksvc", genuine, true},
-		"a common name like the attribute": {"UID=abc:123:ksvc", called, false},
+		"a common name like the attribute": {"UID=abc:123:ksvc", spoofed, false},
 		"one that has something before it": {"UID=abc:123:ksvc", pkix.Name{CommonName: "xUID=abc:123:ksvc"},
 			false},
-		"with anything in between":          {"CN=.*UID=abc:123:ksvc", called, false},
-		"any of two attributes":             {"(UID|OU)=abc", called, false},
+		"with anything in between":          {"CN=.*UID=abc:123:ksvc", spoofed, false},
+		"any of two attributes":             {"(UID|OU)=abc", spoofed, false},
 		"any of two attributes, a real one": {"(UID|OU)=abc", genuine, true},
 		"in any case":                       {"(?i)uid=ABC", pkix.Name{CommonName: "uid=abc"}, false},
 		"in any case, a real one":           {"(?i)uid=ABC", genuine, true},
-		"another attribute like it":         {"O=Example", called, false},
+		"another attribute like it":         {"O=Example", spoofed, false},
 		"the end of the name":               {"O=Example$", genuine, true},
 		"several attributes in order":       {"^UID=abc:[0-9]+:ksvc,CN=agent,O=Example$", genuine, true},
 		"a real attribute beside a value like it": {".*UID=abc:123:ksvc",
@@ -133,8 +133,8 @@ func TestARuleFindsAttributesAndNotValuesThatLookLikeThem(t *testing.T) {
 		if err := rule.Compile(); err != nil {
 			t.Fatal(name, err)
 		}
-		certificate := certified(t, leaf, ca, key, caKey)
-		agents := identity.NewAgentAuthenticator(identity.AgentAuthConfig{ExternalCAs: given,
+		certificate := signCertificate(t, leaf, ca, key, caKey)
+		agents := identity.NewAgentAuthenticator(identity.AgentAuthConfig{ExternalCAs: external,
 			Certificates: []identity.CertificateRule{rule}})
 		_, err := agents.Identify(t.Context(),
 			identity.AgentCredentials{Certificates: []*x509.Certificate{certificate}})
@@ -145,7 +145,7 @@ func TestARuleFindsAttributesAndNotValuesThatLookLikeThem(t *testing.T) {
 	}
 }
 
-func certified(t *testing.T, template, parent *x509.Certificate, key, signer crypto.Signer) *x509.Certificate {
+func signCertificate(t *testing.T, template, parent *x509.Certificate, key, signer crypto.Signer) *x509.Certificate {
 	t.Helper()
 	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)
 	if err != nil {
@@ -159,38 +159,38 @@ func certified(t *testing.T, template, parent *x509.Certificate, key, signer cry
 }
 
 // issuer is an OIDC provider.
-type issuer struct {
-	t      *testing.T
-	server *httptest.Server
-	keys   atomic.Pointer[jose.JSONWebKeySet]
-	sign   jose.Signer
-	asked  atomic.Int64
+type fakeIssuer struct {
+	t          *testing.T
+	server     *httptest.Server
+	keys       atomic.Pointer[jose.JSONWebKeySet]
+	signer     jose.Signer
+	keyFetches atomic.Int64
 }
 
-func newIssuer(t *testing.T) *issuer {
+func newFakeIssuer(t *testing.T) *fakeIssuer {
 	t.Helper()
-	i := &issuer{t: t}
+	i := &fakeIssuer{t: t}
 	mux := http.NewServeMux()
 	mux.HandleFunc("/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(map[string]any{"issuer": i.server.URL, "jwks_uri": i.server.URL + "/keys",
 			"id_token_signing_alg_values_supported": []string{"ES256"}})
 	})
 	mux.HandleFunc("/keys", func(w http.ResponseWriter, _ *http.Request) {
-		i.asked.Add(1)
+		i.keyFetches.Add(1)
 		_ = json.NewEncoder(w).Encode(i.keys.Load())
 	})
 	i.server = httptest.NewServer(mux)
 	t.Cleanup(i.server.Close)
-	i.rotate("first")
+	i.rotateKey("first")
 	return i
 }
 
 // rotate has the issuer sign with another key.
-func (i *issuer) rotate(id string) {
+func (i *fakeIssuer) rotateKey(id string) {
 	i.t.Helper()
-	key := ecKey(i.t)
+	key := newECKey(i.t)
 	var err error
-	if i.sign, err = jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: jose.JSONWebKey{Key: key, KeyID: id}},
+	if i.signer, err = jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: jose.JSONWebKey{Key: key, KeyID: id}},
 		nil); err != nil {
 		i.t.Fatal(err)
 	}
@@ -198,10 +198,10 @@ func (i *issuer) rotate(id string) {
 		Use: "sig"}}})
 }
 
-func (i *issuer) token(audience string, life time.Duration, claims map[string]any) string {
+func (i *fakeIssuer) token(audience string, ttl time.Duration, claims map[string]any) string {
 	i.t.Helper()
-	text, err := jwt.Signed(i.sign).Claims(jwt.Claims{Issuer: i.server.URL, Subject: "sub-1",
-		Audience: jwt.Audience{audience}, Expiry: jwt.NewNumericDate(time.Now().Add(life))}).Claims(claims).Serialize()
+	text, err := jwt.Signed(i.signer).Claims(jwt.Claims{Issuer: i.server.URL, Subject: "sub-1",
+		Audience: jwt.Audience{audience}, Expiry: jwt.NewNumericDate(time.Now().Add(ttl))}).Claims(claims).Serialize()
 	if err != nil {
 		i.t.Fatal(err)
 	}
@@ -209,17 +209,17 @@ func (i *issuer) token(audience string, life time.Duration, claims map[string]an
 }
 
 // unsigned has a signature that is none.
-func unsigned(token string) string {
+func withInvalidSignature(token string) string {
 	return token[:strings.LastIndexByte(token, '.')+1] + strings.Repeat("A", 86)
 }
 
-func TestTokensOfAnIssuerProveWhatTheRulesSay(t *testing.T) {
-	i, other := newIssuer(t), newIssuer(t)
+func TestOIDC_GrantsPermissionsOfMatchingRules(t *testing.T) {
+	i, other := newFakeIssuer(t), newFakeIssuer(t)
 	rule := func(r identity.TokenRule) identity.TokenRule {
 		r.Issuer, r.Audience = i.server.URL, "fairlead"
 		return r
 	}
-	people, err := identity.NewOIDCAuthenticator([]identity.TokenRule{
+	users, err := identity.NewOIDCAuthenticator([]identity.TokenRule{
 		rule(identity.TokenRule{Claim: "groups", Values: []string{"sre"}, Role: identity.RoleOperator}),
 		rule(identity.TokenRule{Claim: "groups", Values: []string{"team-*"}, Role: identity.RoleAccountManager,
 			Accounts: []string{"team-a-*"}}),
@@ -228,20 +228,20 @@ func TestTokensOfAnIssuerProveWhatTheRulesSay(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx := t.Context()
-	who, err := people.Identify(ctx, i.token("fairlead", time.Hour, map[string]any{"groups": []string{"x", "team-a"}}))
-	if err != nil || who.Role != identity.RoleAccountManager || !who.CanManage("team-a-1") || who.CanManage("b") ||
-		who.Until.IsZero() {
-		t.Fatalf("%+v, %v", who, err)
+	id, err := users.Identify(ctx, i.token("fairlead", time.Hour, map[string]any{"groups": []string{"x", "team-a"}}))
+	if err != nil || id.Role != identity.RoleAccountManager || !id.CanManage("team-a-1") || id.CanManage("b") ||
+		id.Until.IsZero() {
+		t.Fatalf("%+v, %v", id, err)
 	}
-	who, err = people.Identify(ctx, i.token("fairlead", time.Hour, map[string]any{"groups": []string{"team-a", "sre"}}))
-	if err != nil || who.Role != identity.RoleOperator || !who.CanManage("b") {
-		t.Fatalf("%+v, %v", who, err)
+	id, err = users.Identify(ctx, i.token("fairlead", time.Hour, map[string]any{"groups": []string{"team-a", "sre"}}))
+	if err != nil || id.Role != identity.RoleOperator || !id.CanManage("b") {
+		t.Fatalf("%+v, %v", id, err)
 	}
 	// Keys that are not known are fetched. The end of a fetch is noted a moment after its answer is used, and whoever
 	// comes in that moment is answered by it (go-oidc's RemoteKeySet).
-	i.rotate("second")
+	i.rotateKey("second")
 	for tries := 1; ; tries++ {
-		_, err := people.Identify(ctx, i.token("fairlead", time.Hour, map[string]any{"groups": "sre"}))
+		_, err := users.Identify(ctx, i.token("fairlead", time.Hour, map[string]any{"groups": "sre"}))
 		if err == nil {
 			break
 		}
@@ -255,9 +255,9 @@ func TestTokensOfAnIssuerProveWhatTheRulesSay(t *testing.T) {
 		"expired at":           i.token("fairlead", -time.Hour, map[string]any{"groups": "sre"}),
 		"no rule matches":      i.token("fairlead", time.Hour, map[string]any{"groups": "guests"}),
 		"unknown token issuer": other.token("fairlead", time.Hour, nil),
-		"not signed by any":    unsigned(i.token("fairlead", time.Hour, map[string]any{"groups": "sre"})),
+		"not signed by any":    withInvalidSignature(i.token("fairlead", time.Hour, map[string]any{"groups": "sre"})),
 	} {
-		if _, err := people.Identify(ctx, token); !errors.Is(err, identity.ErrUnauthenticated) ||
+		if _, err := users.Identify(ctx, token); !errors.Is(err, identity.ErrUnauthenticated) ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
@@ -280,34 +280,35 @@ func TestTokensOfAnIssuerProveWhatTheRulesSay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	asked := i.asked.Load()
-	i.rotate("third")
+	fetchesBefore := i.keyFetches.Load()
+	i.rotateKey("third")
 	if _, err := machines.Identify(ctx, i.token("fairlead", time.Hour, nil)); !errors.Is(err,
 		identity.ErrUnauthenticated) {
 		t.Errorf("a key that the file does not hold: %v", err)
 	}
 	save()
-	if who, err := machines.Identify(ctx, i.token("fairlead", time.Hour, nil)); err != nil || !who.Allows("m-1") ||
-		who.Role != "" {
-		t.Errorf("%+v, %v", who, err)
+	if id, err := machines.Identify(ctx, i.token("fairlead", time.Hour, nil)); err != nil || !id.Allows("m-1") ||
+		id.Role != "" {
+		t.Errorf("%+v, %v", id, err)
 	}
-	if i.asked.Load() != asked {
+	if i.keyFetches.Load() != fetchesBefore {
 		t.Error("the issuer was asked although its keys are given")
 	}
 	// An issuer that is away is no reason to call a token bad.
-	away, err := identity.NewOIDCAuthenticator([]identity.TokenRule{rule(identity.TokenRule{Values: []string{"*"},
-		Accounts: []string{"*"}})})
+	unreachable, err := identity.NewOIDCAuthenticator(
+		[]identity.TokenRule{rule(identity.TokenRule{Values: []string{"*"},
+			Accounts: []string{"*"}})})
 	if err != nil {
 		t.Fatal(err)
 	}
 	token := i.token("fairlead", time.Hour, nil)
 	i.server.Close()
-	if _, err := away.Identify(ctx, token); !errors.Is(err, identity.ErrUnavailable) {
+	if _, err := unreachable.Identify(ctx, token); !errors.Is(err, identity.ErrUnavailable) {
 		t.Errorf("without its issuer: %v", err)
 	}
 }
 
-func TestRulesForTokensThatMakeNoSenseAreRefused(t *testing.T) {
+func TestTokenRule_RejectsInvalidRules(t *testing.T) {
 	good := identity.TokenRule{Issuer: "https://i", Audience: "a", Values: []string{"x"}, Accounts: []string{"a"}}
 	for want, change := range map[string]func(r *identity.TokenRule){
 		"issuer: ":               func(r *identity.TokenRule) { r.Issuer = "i" },
@@ -331,7 +332,7 @@ func TestRulesForTokensThatMakeNoSenseAreRefused(t *testing.T) {
 	}
 }
 
-func TestAManagerGivesAwayNoMoreThanItHas(t *testing.T) {
+func TestIdentity_CanGrantOnlyOwnPatterns(t *testing.T) {
 	manager := identity.Identity{Role: identity.RoleAccountManager, Patterns: []string{"team-a-*", "shared"}}
 	for pattern, want := range map[string]bool{"team-a-1": true, "team-a-*": true, "team-a-x*y": true, "shared": true,
 		"*": false, "team-*": false, "team-a*": false, "shared*": false, "sha*": false} {

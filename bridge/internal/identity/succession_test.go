@@ -18,29 +18,29 @@ import (
 )
 
 // drawer is where bridges keep what is sealed, without a database.
-type drawer map[string][]byte
+type memorySecretStore map[string][]byte
 
-func (d drawer) Secret(_ context.Context, name string) ([]byte, bool, error) {
-	sealed, found := d[name]
-	return sealed, found, nil
+func (d memorySecretStore) Secret(_ context.Context, name string) ([]byte, bool, error) {
+	ciphertext, found := d[name]
+	return ciphertext, found, nil
 }
 
-func (d drawer) GetOrCreateSecret(_ context.Context, name string, sealed []byte) ([]byte, error) {
+func (d memorySecretStore) GetOrCreateSecret(_ context.Context, name string, ciphertext []byte) ([]byte, error) {
 	if d[name] == nil {
-		d[name] = sealed
+		d[name] = ciphertext
 	}
 	return d[name], nil
 }
 
-func (d drawer) ReplaceSecret(_ context.Context, name string, before, sealed []byte) (bool, error) {
+func (d memorySecretStore) ReplaceSecret(_ context.Context, name string, before, ciphertext []byte) (bool, error) {
 	if !bytes.Equal(d[name], before) {
 		return false, nil
 	}
-	d[name] = sealed
+	d[name] = ciphertext
 	return true, nil
 }
 
-func TestAnotherAuthorityTakesThePlaceOfTheOneInUse(t *testing.T) {
+func TestRotateAuthority_ReplacesCAInThreeSteps(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "key")
 	if err := CreateKey(file); err != nil {
 		t.Fatal(err)
@@ -49,12 +49,12 @@ func TestAnotherAuthorityTakesThePlaceOfTheOneInUse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	secrets, now := drawer{}, time.Now()
+	secrets, now := memorySecretStore{}, time.Now()
 	first, err := LoadOrCreateAuthority(t.Context(), secrets, key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	agent := agentOf(t, first, now)
+	agent := newAgentCertificate(t, first, now)
 	step := func(step RotationStep, after time.Duration) *Authority {
 		t.Helper()
 		now = now.Add(after)
@@ -68,21 +68,22 @@ func TestAnotherAuthorityTakesThePlaceOfTheOneInUse(t *testing.T) {
 		}
 		return a
 	}
-	tooEarly := func(step RotationStep) {
+	expectBlocked := func(step RotationStep) {
 		t.Helper()
 		if _, err := RotateAuthority(t.Context(), secrets, key, step, now); !errors.Is(err, ErrRotationBlocked) {
 			t.Errorf("%s: %v", step, err)
 		}
 	}
 
-	tooEarly(StepReplace)
+	expectBlocked(StepReplace)
 	prepared := step(StepPrepare, 0)
-	if again := step(StepPrepare, time.Second); !again.Equal(prepared) || again.Pin() != first.Pin() ||
-		again.NextPin() == "" {
+	if repeated := step(StepPrepare, time.Second); !repeated.Equal(prepared) || repeated.Pin() != first.Pin() ||
+		repeated.NextPin() == "" {
 		t.Error("prepare is not idempotent, or it changed the active CA")
 	}
-	tooEarly(StepReplace)
-	tooEarly(StepFinish) // else an operator takes the pin to come away from agents, and the next step locks them out
+	expectBlocked(StepReplace)
+	// else an operator takes the pin to come away from agents, and the next step locks them out
+	expectBlocked(StepFinish)
 	replaced := step(StepReplace, time.Minute)
 	if replaced.Pin() != prepared.NextPin() || replaced.NextPin() != "" ||
 		strings.Join(replaced.PreviousPins(), "") != first.Pin() {
@@ -90,12 +91,12 @@ func TestAnotherAuthorityTakesThePlaceOfTheOneInUse(t *testing.T) {
 	}
 	// Agents that know both pins see either, and their certificates count at each bridge.
 	for _, a := range []*Authority{prepared, replaced} {
-		shown, err := a.ServerCertificate([]string{"bridge"})()
+		serverCert, err := a.ServerCertificate([]string{"bridge"})()
 		if err != nil {
 			t.Fatal(err)
 		}
 		var chain []*x509.Certificate
-		for _, der := range shown.Certificate {
+		for _, der := range serverCert.Certificate {
 			c, err := x509.ParseCertificate(der)
 			if err != nil {
 				t.Fatal(err)
@@ -105,7 +106,7 @@ func TestAnotherAuthorityTakesThePlaceOfTheOneInUse(t *testing.T) {
 		if err := proof.VerifyPinned(chain, first.Pin()+","+prepared.NextPin(), "bridge", time.Now()); err != nil {
 			t.Error(err)
 		}
-		for _, c := range []*x509.Certificate{agent, agentOf(t, replaced, now)} {
+		for _, c := range []*x509.Certificate{agent, newAgentCertificate(t, replaced, now)} {
 			if id, err := a.verifyClient(c, agentURIHost, now); err != nil || id != "token" {
 				t.Errorf("the certificate is that of %q, %v", id, err)
 			}
@@ -123,9 +124,9 @@ func TestAnotherAuthorityTakesThePlaceOfTheOneInUse(t *testing.T) {
 		t.Error("the key of the previous CA is still stored")
 	}
 	now = now.Add(time.Hour)
-	tooEarly(StepFinish)
+	expectBlocked(StepFinish)
 	finished := step(StepFinish, agentCertificateTTL)
-	if a, err := ReadAuthority(t.Context(), drawer{}, key); a != nil || err != nil {
+	if a, err := ReadAuthority(t.Context(), memorySecretStore{}, key); a != nil || err != nil {
 		t.Errorf("ReadAuthority created a CA for a missing row: %v", err)
 	}
 	if _, err := finished.verifyClient(agent, agentURIHost, now); !errors.Is(err, errForeignIssuer) ||
@@ -134,7 +135,7 @@ func TestAnotherAuthorityTakesThePlaceOfTheOneInUse(t *testing.T) {
 	}
 }
 
-func agentOf(t *testing.T, a *Authority, now time.Time) *x509.Certificate {
+func newAgentCertificate(t *testing.T, a *Authority, now time.Time) *x509.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

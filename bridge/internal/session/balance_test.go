@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestABridgeSendsAwayWhatItHasAboveItsShare(t *testing.T) {
+func TestExcessSessions_DrainsSessionsAboveShare(t *testing.T) {
 	for _, c := range []struct{ mine, all, bridges, want int }{
 		{500, 500, 1, 0},   // alone
 		{0, 500, 3, 0},     // it has just come
@@ -41,7 +41,7 @@ func TestABridgeSendsAwayWhatItHasAboveItsShare(t *testing.T) {
 }
 
 // A highly available Clouddriver has bridges at which agents do not arrive.
-func TestBridgesToWhichNobodyGoesHaveNoShare(t *testing.T) {
+func TestEmptyRoundCounter_ExcludesBridgesWithoutAgents(t *testing.T) {
 	f := emptyRoundCounter{}
 	loads := map[string]int{"rw-2": 100, "ro": 0, "caching": 0}
 	// All 200 agents are at two of four bridges, and go from one to the other.
@@ -49,10 +49,10 @@ func TestBridgesToWhichNobodyGoesHaveNoShare(t *testing.T) {
 		if n := excessSessions(100, 200, f.eligibleBridges(loads)); n != 20 {
 			t.Errorf("round %d: %d drained, want 20", round, n)
 		}
-		now := f.recordRound(loads)
-		slices.Sort(now)
-		if last := round == maxEmptyRounds-1; last != slices.Equal(now, []string{"caching", "ro"}) {
-			t.Errorf("round %d: excluded %v", round, now)
+		excluded := f.recordRound(loads)
+		slices.Sort(excluded)
+		if last := round == maxEmptyRounds-1; last != slices.Equal(excluded, []string{"caching", "ro"}) {
+			t.Errorf("round %d: excluded %v", round, excluded)
 		}
 	}
 	if n := excessSessions(100, 200, f.eligibleBridges(loads)); n != 0 {
@@ -76,7 +76,7 @@ func TestBridgesToWhichNobodyGoesHaveNoShare(t *testing.T) {
 	}
 }
 
-func TestNobodyIsSentAwayWhileACrowdIsStillConnecting(t *testing.T) {
+func TestSurgeDetector_SuspendsBalancingDuringSurge(t *testing.T) {
 	var c surgeDetector
 	for _, round := range []struct {
 		what         string

@@ -12,21 +12,21 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// TestAnAgentThatIsRefusedThousandsOfAccountsDoesNotFillTheLog has it come again and again, as an agent with the wrong
+// TestLogLimiter_LimitsRejectionsAcrossSessions has it come again and again, as an agent with the wrong
 // token does.
-func TestAnAgentThatIsRefusedThousandsOfAccountsDoesNotFillTheLog(t *testing.T) {
+func TestLogLimiter_LimitsRejectionsAcrossSessions(t *testing.T) {
 	var out bytes.Buffer
 	service := New(Config{Accounts: accounts.New(accounts.Options{})})
 	for _, name := range []string{"token a", "token b"} {
 		for range 3 {
-			e := &session{service: service, identity: identity.Identity{Name: name, Patterns: []string{"x"}},
+			sess := &session{service: service, identity: identity.Identity{Name: name, Patterns: []string{"x"}},
 				log: slog.New(slog.NewTextHandler(&out, nil))}
-			told := &notifier{session: e}
+			nt := &notifier{session: sess}
 			for n := range 1000 {
 				account := fmt.Sprint("account-", n)
-				told.handleNote(link.Note{What: link.NoteRefused, Account: account,
+				nt.handleNote(link.Note{What: link.NoteRefused, Account: account,
 					Reason: "the token does not cover it"})
-				told.handleNote(link.Note{What: link.NoteDiscarded, Account: account})
+				nt.handleNote(link.Note{What: link.NoteDiscarded, Account: account})
 			}
 		}
 	}

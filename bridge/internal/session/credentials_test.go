@@ -30,69 +30,71 @@ import (
 )
 
 // credential is a way in which an agent proves that it may serve mine-*.
-type credential struct {
+type authMethod struct {
 	name  string
-	shows func(t *testing.T, w *world)
+	setUp func(t *testing.T, w *fixture)
 	// victim shows who may serve "yours"; nil: a token does.
-	victim func(t *testing.T, w *world)
+	setUpVictim func(t *testing.T, w *fixture)
 }
 
-var credentials = []credential{
-	{name: "enrollment token", shows: func(t *testing.T, w *world) { w.token = w.narrow(t) }},
-	{name: "certificate of a token", shows: func(t *testing.T, w *world) {
-		key, chain := w.enrolled(t, w.narrow(t))
-		w.opens = func() *agent { return w.proves(t, key, chain) }
+var authMethods = []authMethod{
+	{name: "enrollment token", setUp: func(t *testing.T, w *fixture) { w.token = w.createScopedToken(t) }},
+	{name: "certificate of a token", setUp: func(t *testing.T, w *fixture) {
+		key, chain := w.enroll(t, w.createScopedToken(t))
+		w.openAuthenticated = func() *fakeAgent { return w.openWithProof(t, key, chain) }
 	}},
-	{name: "external certificate", shows: givenCertificate(0)},
-	{name: "service-account token", shows: serviceAccountToken(0)},
-	{name: "external certificate with the other's subject", shows: givenCertificate(0), victim: givenCertificate(1)},
-	{name: "service-account token with the other's subject", shows: serviceAccountToken(0),
-		victim: serviceAccountToken(1)},
+	{name: "external certificate", setUp: useExternalCertificate(0)},
+	{name: "service-account token", setUp: useServiceAccountToken(0)},
+	{name: "external certificate with the other's subject", setUp: useExternalCertificate(0), setUpVictim: useExternalCertificate(1)},
+	{name: "service-account token with the other's subject", setUp: useServiceAccountToken(0),
+		setUpVictim: useServiceAccountToken(1)},
 }
 
 // givenCertificate is one of a strange CA; all have the same subject.
-func givenCertificate(of int) func(t *testing.T, w *world) {
-	return func(t *testing.T, w *world) {
+func useExternalCertificate(issuerIndex int) func(t *testing.T, w *fixture) {
+	return func(t *testing.T, w *fixture) {
 		t.Helper()
 		key := newKey(t)
 		template := &x509.Certificate{SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "agent"},
 			NotAfter: time.Now().Add(time.Hour), ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-		der, err := x509.CreateCertificate(rand.Reader, template, w.strange[of].ca, key.Public(), w.strange[of].key)
+		der, err := x509.CreateCertificate(rand.Reader, template, w.externalIssuers[issuerIndex].ca, key.Public(),
+			w.externalIssuers[issuerIndex].key)
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.opens = func() *agent { return w.proves(t, key, [][]byte{der}) }
+		w.openAuthenticated = func() *fakeAgent { return w.openWithProof(t, key, [][]byte{der}) }
 	}
 }
 
 // serviceAccountToken is one of a strange issuer; all have the same subject.
-func serviceAccountToken(of int) func(t *testing.T, w *world) {
-	return func(t *testing.T, w *world) {
+func useServiceAccountToken(issuerIndex int) func(t *testing.T, w *fixture) {
+	return func(t *testing.T, w *fixture) {
 		t.Helper()
 		signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256,
-			Key: jose.JSONWebKey{Key: w.strange[of].key, KeyID: "k"}}, nil)
+			Key: jose.JSONWebKey{Key: w.externalIssuers[issuerIndex].key, KeyID: "k"}}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		text, err := jwt.Signed(signer).Claims(jwt.Claims{Issuer: w.strange[of].issuer, Subject: serviceAccount,
+		text, err := jwt.Signed(signer).Claims(jwt.Claims{Issuer: w.externalIssuers[issuerIndex].issuer,
+			Subject:  serviceAccount,
 			Audience: jwt.Audience{"fairlead"}, Expiry: jwt.NewNumericDate(time.Now().Add(time.Hour))}).Serialize()
 		if err != nil {
 			t.Fatal(err)
 		}
-		w.opens = func() *agent { return w.openWith(proof.TokenMetadata, text) }
+		w.openAuthenticated = func() *fakeAgent { return w.openWithMetadata(proof.TokenMetadata, text) }
 	}
 }
 
 const serviceAccount = "system:serviceaccount:fairlead:agent"
 
 // strange are identities that the bridges did not give: a CA, whose key also signs service-account tokens.
-type strange struct {
+type externalIssuer struct {
 	ca     *x509.Certificate
 	key    *ecdsa.PrivateKey
 	issuer string
 }
 
-func newStrange(t *testing.T, name string) strange {
+func newExternalIssuer(t *testing.T, name string) externalIssuer {
 	t.Helper()
 	key := newKey(t)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name},
@@ -105,19 +107,19 @@ func newStrange(t *testing.T, name string) strange {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return strange{ca, key, "https://" + name + ".example"}
+	return externalIssuer{ca, key, "https://" + name + ".example"}
 }
 
 // identities is what the world's agents are known by. Of the strange ones the first may serve mine-*, the second
 // "yours".
-func (w *world) identities(log *slog.Logger) identity.AgentAuthConfig {
+func (w *fixture) agentAuthConfig(log *slog.Logger) identity.AgentAuthConfig {
 	w.t.Helper()
 	var cas []byte
 	var certificates []identity.CertificateRule
 	var tokens []identity.TokenRule
 	for _, accounts := range []string{"mine-*", "yours"} {
-		s := newStrange(w.t, fmt.Sprintf("strange-%d", len(w.strange)))
-		w.strange = append(w.strange, s)
+		s := newExternalIssuer(w.t, fmt.Sprintf("strange-%d", len(w.externalIssuers)))
+		w.externalIssuers = append(w.externalIssuers, s)
 		cas = append(cas, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.ca.Raw})...)
 		rule := identity.CertificateRule{Accounts: []string{accounts}, Subject: []string{"^CN=agent$"},
 			Issuer: []string{s.ca.Subject.CommonName}}
@@ -152,7 +154,7 @@ func (w *world) identities(log *slog.Logger) identity.AgentAuthConfig {
 }
 
 // narrow makes a token for mine-*.
-func (w *world) narrow(t *testing.T) string {
+func (w *fixture) createScopedToken(t *testing.T) string {
 	t.Helper()
 	_, text, err := w.tokens.Create(t.Context(), []string{"mine-*"}, 0, "narrow")
 	if err != nil {
@@ -170,7 +172,7 @@ func newKey(t *testing.T) *ecdsa.PrivateKey {
 	return key
 }
 
-func newRequest(t *testing.T, key crypto.Signer) []byte {
+func newCSR(t *testing.T, key crypto.Signer) []byte {
 	t.Helper()
 	der, err := x509.CreateCertificateRequest(rand.Reader, &x509.CertificateRequest{}, key)
 	if err != nil {
@@ -180,42 +182,42 @@ func newRequest(t *testing.T, key crypto.Signer) []byte {
 }
 
 // enrolled exchanges a token for a certificate.
-func (w *world) enrolled(t *testing.T, token string) (crypto.Signer, [][]byte) {
+func (w *fixture) enroll(t *testing.T, token string) (crypto.Signer, [][]byte) {
 	t.Helper()
 	key := newKey(t)
-	answer, err := w.client().Enrol(metadata.AppendToOutgoingContext(t.Context(), proof.TokenMetadata, token),
-		&agentv1.EnrolRequest{Csr: newRequest(t, key)})
+	response, err := w.client().Enrol(metadata.AppendToOutgoingContext(t.Context(), proof.TokenMetadata, token),
+		&agentv1.EnrolRequest{Csr: newCSR(t, key)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return key, answer.GetCertificates()
+	return key, response.GetCertificates()
 }
 
 // proves opens a session by proving a certificate inside the stream.
-func (w *world) proves(t *testing.T, key crypto.Signer, chain [][]byte) *agent {
+func (w *fixture) openWithProof(t *testing.T, key crypto.Signer, chain [][]byte) *fakeAgent {
 	t.Helper()
 	nonce := proof.NewNonce()
-	a, c := w.challenged(t, nonce)
+	a, c := w.requestChallenge(t, nonce)
 	signature, err := proof.Sign(key, proof.Answer(nonce, c.GetNonce(), c.GetSession(), w.authority.Pin()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{Proof: &linkv1.Proof{Certificates: chain,
+	a.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{Proof: &linkv1.Proof{Certificates: chain,
 		Signature: signature}}})
 	return a
 }
 
 // openWith opens a session with metadata.
-func (w *world) openWith(name, value string) *agent {
+func (w *fixture) openWithMetadata(name, value string) *fakeAgent {
 	w.t.Helper()
-	ctx, cut := context.WithCancel(context.WithoutCancel(w.t.Context()))
-	w.t.Cleanup(cut)
+	ctx, cancel := context.WithCancel(context.WithoutCancel(w.t.Context()))
+	w.t.Cleanup(cancel)
 	stream, err := w.client().Session(metadata.AppendToOutgoingContext(ctx, name, value))
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	a := &agent{t: w.t, w: w, stream: stream, cut: cut, down: make(chan *linkv1.SessionDown, 10_000),
-		passed: map[string]*linkv1.Attached{}, attaches: map[string]uint64{}}
+	a := &fakeAgent{t: w.t, w: w, stream: stream, disconnect: cancel, down: make(chan *linkv1.SessionDown, 10_000),
+		pendingAttaches: map[string]*linkv1.Attached{}, epochs: map[string]uint64{}}
 	a.listen()
 	return a
 }

@@ -12,36 +12,36 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 )
 
-func TestAnIdentityWithTooManySessionsLeavesRoomForOthers(t *testing.T) {
+func TestSession_EnforcesIdentityAndTotalLimits(t *testing.T) {
 	t.Parallel()
-	w := newWorldWith(t, storetest.Start(t).Database(t), "b", cache.Options{}, func(cfg *session.Config) {
+	w := newFixtureWith(t, storetest.Start(t).Database(t), "b", cache.Options{}, func(cfg *session.Config) {
 		cfg.MaxSessions, cfg.MaxSessionsPerIdentity = 3, 2
 	})
-	refused := func(token, key string) {
+	expectRejected := func(token, key string) {
 		t.Helper()
 		a := w.open("Bearer " + token)
 		a.listen()
-		if err := a.over(); status.Code(err) != codes.ResourceExhausted ||
+		if err := a.awaitEnd(); status.Code(err) != codes.ResourceExhausted ||
 			!strings.Contains(err.Error(), "raise "+key) {
 			t.Errorf("%v, want a refusal that names %s", err, key)
 		}
 	}
 	first := w.connect("first", "a")
-	first.attached("a")
-	w.connect("second", "b").attached("b")
-	refused(w.token, "agents.maximumSessionsOfIdentity")
+	first.awaitAttached("a")
+	w.connect("second", "b").awaitAttached("b")
+	expectRejected(w.token, "agents.maximumSessionsOfIdentity")
 
 	_, other, err := w.tokens.Create(t.Context(), []string{"*"}, 0, "test")
 	if err != nil {
 		t.Fatal(err)
 	}
-	own := w.open("Bearer " + other)
-	own.listen()
-	own.say(hello("third", nil, "c"))
-	own.attached("c")
-	refused(other, "agents.maximumSessions")
+	third := w.open("Bearer " + other)
+	third.listen()
+	third.mustSend(helloFrame("third", nil, "c"))
+	third.awaitAttached("c")
+	expectRejected(other, "agents.maximumSessions")
 
-	first.cut()
-	w.until("a session has ended", func() bool { return len(w.service.Sessions()) == 2 })
-	w.connect("next", "d").attached("d")
+	first.disconnect()
+	w.waitFor("a session has ended", func() bool { return len(w.service.Sessions()) == 2 })
+	w.connect("next", "d").awaitAttached("d")
 }

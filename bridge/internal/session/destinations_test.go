@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestAgentsAreSentWhereFewestAreByThen(t *testing.T) {
+func TestDestinations_PrefersLeastLoadedBridge(t *testing.T) {
 	d := destinations{{"full:1", 9}, {"empty:1", 0}, {"half:1", 2}, {"fuller:1", 10}}
 	count := map[string]int{}
 	for range 12 {

@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts"
 )
 
-func selfSigned(t *testing.T) *tls.Certificate {
+func newSelfSignedCertificate(t *testing.T) *tls.Certificate {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -32,34 +32,34 @@ func selfSigned(t *testing.T) *tls.Certificate {
 	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
-func TestWhoeverConnectsAndSaysNothingCountsAsAStranger(t *testing.T) {
+func TestHandshake_TracksSilentConnection(t *testing.T) {
 	s := New(Config{Accounts: accounts.New(accounts.Options{}), Log: slog.New(slog.DiscardHandler)})
-	creds := s.Credentials(&tls.Config{Certificates: []tls.Certificate{*selfSigned(t)}})
-	silent, ours := net.Pipe()
-	ended := make(chan error, 1)
+	creds := s.Credentials(&tls.Config{Certificates: []tls.Certificate{*newSelfSignedCertificate(t)}})
+	silent, serverConn := net.Pipe()
+	done := make(chan error, 1)
 	go func() {
-		_, _, err := creds.ServerHandshake(ours)
-		ended <- err
+		_, _, err := creds.ServerHandshake(serverConn)
+		done <- err
 	}()
 	count := func() int {
 		s.unauthenticated.mu.Lock()
 		defer s.unauthenticated.mu.Unlock()
 		return len(s.unauthenticated.byRemote)
 	}
-	for late := time.Now().Add(time.Minute); count() == 0; time.Sleep(time.Millisecond) {
-		if time.Now().After(late) {
+	for deadline := time.Now().Add(time.Minute); count() == 0; time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
 			t.Error("it is not counted")
 			break
 		}
 	}
 	_ = silent.Close()
-	if err := <-ended; err == nil || count() != 0 {
+	if err := <-done; err == nil || count() != 0 {
 		t.Errorf("after it went: %v, and %d are counted", err, count())
 	}
 }
 
-func TestABridgeTellsOfAgentsThatBreakOffBeforeTheySayWhoTheyAre(t *testing.T) {
-	certificate := selfSigned(t)
+func TestHandshake_LogsFailureReason(t *testing.T) {
+	certificate := newSelfSignedCertificate(t)
 	for name, c := range map[string]struct {
 		agent func(conn net.Conn) error
 		says  []string
@@ -89,14 +89,14 @@ func TestABridgeTellsOfAgentsThatBreakOffBeforeTheySayWhoTheyAre(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ended := make(chan error, 1)
+		done := make(chan error, 1)
 		go func() {
 			conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", listener.Addr().String())
 			if err == nil {
 				err = c.agent(conn)
 				_ = conn.Close()
 			}
-			ended <- err
+			done <- err
 		}()
 		conn, err := listener.Accept()
 		if err != nil {
@@ -105,7 +105,7 @@ func TestABridgeTellsOfAgentsThatBreakOffBeforeTheySayWhoTheyAre(t *testing.T) {
 		if _, _, err := creds.ServerHandshake(conn); err == nil {
 			t.Errorf("%s: the handshake succeeded", name)
 		}
-		<-ended
+		<-done
 		_, _ = conn.Close(), listener.Close()
 		for _, part := range c.says {
 			if !strings.Contains(log.String(), part) {

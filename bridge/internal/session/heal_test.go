@@ -16,16 +16,16 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-const core = "a/KubernetesCoreCachingAgent[1/1]"
+const coreCachingAgent = "a/KubernetesCoreCachingAgent[1/1]"
 
 // healing breaks the tables in every way that an operator can, and waits until checks have found it.
-func healing(t *testing.T, d *storetest.DB) {
+func testRepairsDamagedTables(t *testing.T, d *storetest.DB) {
 	// Checks read all rows whole here; they would not all at once in a large install.
-	w := newWorld(t, d, "b", cache.Options{VerifyRate: 1_000_000})
-	m := newMirror(w, "a", everything()...)
-	m.put(workload("web", 5)...)
-	m.put(workload("shop", 3)...)
-	m.agrees("at first")
+	w := newFixture(t, d, "b", cache.Options{VerifyRate: 1_000_000})
+	m := newSimulatedAgent(w, "a", allKinds()...)
+	m.put(newWorkload("web", 5)...)
+	m.put(newWorkload("shop", 3)...)
+	m.waitForSync("at first")
 	for _, damage := range []struct{ name, sql string }{
 		{"a table truncated", "TRUNCATE cats_v1_pod"},
 		{"a table of links truncated", "TRUNCATE cats_v1_replicaSet_rel"},
@@ -39,46 +39,46 @@ func healing(t *testing.T, d *storetest.DB) {
 		{"a link edited", "UPDATE cats_v1_replicaSet_rel SET rel_id = 'kubernetes.v2:infrastructure:pod:a:n:other' WHERE rel_id LIKE '%-1-0'"},
 		{"a row given to another agent", "UPDATE cats_v1_service SET agent = 'a/KubernetesCoreCachingAgent[2/2]'"},
 		{"a row of nothing added",
-			"INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES ('kubernetes.v2:infrastructure:pod:a:n:ghost', '" + core + "', REPEAT('1', 64), '{}', 1)"},
+			"INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES ('kubernetes.v2:infrastructure:pod:a:n:ghost', '" + coreCachingAgent + "', REPEAT('1', 64), '{}', 1)"},
 		{"a link of nothing added",
-			"INSERT INTO cats_v1_replicaSet_rel (uuid, id, rel_id, rel_agent, rel_type, last_updated) VALUES (REPEAT('0', 26), 'x', 'y', 'pod:" + core + "', 'pod', 1)"},
+			"INSERT INTO cats_v1_replicaSet_rel (uuid, id, rel_id, rel_agent, rel_type, last_updated) VALUES (REPEAT('0', 26), 'x', 'y', 'pod:" + coreCachingAgent + "', 'pod', 1)"},
 		{"applications evicted for another account",
 			"DELETE FROM cats_v1_applications WHERE id IN ('kubernetes.v2:logical:applications:web')"},
 	} {
 		d.Exec(t, damage.sql)
-		m.agrees("after " + damage.name)
-		w.until("nobody else's rows are left after "+damage.name, func() bool {
-			return d.Count(t, "cats_v1_service", "agent <> ?", core) == 0
+		m.waitForSync("after " + damage.name)
+		w.waitFor("nobody else's rows are left after "+damage.name, func() bool {
+			return d.Count(t, "cats_v1_service", "agent <> ?", coreCachingAgent) == 0
 		})
 	}
 }
 
 // evicted deletes rows of applications as Clouddriver does it. Nothing else would find it within an hour.
-func evicted(t *testing.T, d *storetest.DB) {
-	w := newWorldWith(t, d, "b", cache.Options{}, func(c *session.Config) {
+func testRepairsEvictedApplications(t *testing.T, d *storetest.DB) {
+	w := newFixtureWith(t, d, "b", cache.Options{}, func(c *session.Config) {
 		c.CheckInterval, c.ApplicationCheckInterval = time.Hour, 50*time.Millisecond
 	})
-	mirrors := []*mirror{newMirror(w, "a", everything()...), newMirror(w, "b", everything()...)}
+	mirrors := []*simulatedAgent{newSimulatedAgent(w, "a", allKinds()...), newSimulatedAgent(w, "b", allKinds()...)}
 	for _, m := range mirrors {
-		m.put(workload("web", 2)...)
-		m.agrees("at first")
+		m.put(newWorkload("web", 2)...)
+		m.waitForSync("at first")
 	}
 	for range 2 {
 		d.Exec(t, "DELETE FROM cats_v1_applications WHERE id = 'kubernetes.v2:logical:applications:web'")
 		for _, m := range mirrors {
-			m.agrees("after the application was deleted for another account")
+			m.waitForSync("after the application was deleted for another account")
 		}
 	}
 }
 
 // restore sets the whole database back by an hour, while the agent is connected and after it has changed almost
 // everything.
-func restore(t *testing.T, d *storetest.DB) {
+func testRepairsRestoredDatabase(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
-	w := newWorld(t, d, "b", cache.Options{VerifyRate: 1_000_000})
-	m := newMirror(w, "a", everything()...)
-	m.put(workload("web", 5)...)
-	m.agrees("at first")
+	w := newFixture(t, d, "b", cache.Options{VerifyRate: 1_000_000})
+	m := newSimulatedAgent(w, "a", allKinds()...)
+	m.put(newWorkload("web", 5)...)
+	m.waitForSync("at first")
 	old := d.Strings(t, "SELECT CONCAT(epoch, ' ', holder) FROM fairlead_fence WHERE account = 'a'")[0]
 	dump := func(from, to string) {
 		d.Exec(t, "CREATE DATABASE IF NOT EXISTS "+to+" CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_ci")
@@ -98,50 +98,50 @@ func restore(t *testing.T, d *storetest.DB) {
 		if _, _, err := w.store.Attach(t.Context(), "a", "somebody else", 0); err != nil {
 			t.Fatal(err)
 		}
-		m.put(workload("shop", 2)...)
+		m.put(newWorkload("shop", 2)...)
 		m.remove(cats.Key{Type: "pod", Scope: "n", Name: "web-1-1"})
-		m.put(workload("web", 7+i)...)
-		m.agrees("while the hour passes")
+		m.put(newWorkload("web", 7+i)...)
+		m.waitForSync("while the hour passes")
 	}
-	late := newMirror(w, "late", everything()...)
-	late.put(workload("web", 2)...)
-	late.agrees("at its first attach")
-	w.until("the late account's session is stored", func() bool {
+	late := newSimulatedAgent(w, "late", allKinds()...)
+	late.put(newWorkload("web", 2)...)
+	late.waitForSync("at its first attach")
+	w.waitFor("the late account's session is stored", func() bool {
 		return d.Count(t, "fairlead_session", "account = 'late'") == 1
 	})
 	before := m.lastEpoch()
 
 	dump(backup, d.Name)
-	w.until("the agent has a fence again", func() bool {
-		n := epoch(t, d, "a")
+	w.waitFor("the agent has a fence again", func() bool {
+		n := fenceEpoch(t, d, "a")
 		return n > before && n == m.lastEpoch()
 	})
-	m.agrees("after the restore")
-	late.agrees("after the restore")
-	w.until("the late account is back", func() bool { return d.Count(t, "fairlead_account", "name = 'late'") == 1 })
-	w.until("the late account's session is stored again", func() bool {
+	m.waitForSync("after the restore")
+	late.waitForSync("after the restore")
+	w.waitFor("the late account is back", func() bool { return d.Count(t, "fairlead_account", "name = 'late'") == 1 })
+	w.waitFor("the late account's session is stored again", func() bool {
 		return d.Count(t, "fairlead_session", "account = 'late'") == 1
 	})
 	// What a process of the restored hour had is worth nothing any more.
-	var number uint64
+	var oldEpoch uint64
 	var holder string
-	if _, err := fmt.Sscan(old, &number); err != nil {
+	if _, err := fmt.Sscan(old, &oldEpoch); err != nil {
 		t.Fatal(err)
 	}
 	_, holder, _ = strings.Cut(old, " ")
-	ended := make(chan cache.Result, 1)
-	stale := batch("a", number, 1, "stale", 10).GetBatch().GetChanges()
-	if err := w.cache.Submit(t.Context(), cache.Write{Account: "a", Instance: holder, Epoch: number, Changes: stale},
-		func(r cache.Result) { ended <- r }); err != nil {
+	done := make(chan cache.Result, 1)
+	stale := podBatch("a", oldEpoch, 1, "stale", 10).GetBatch().GetChanges()
+	if err := w.cache.Submit(t.Context(), cache.Write{Account: "a", Instance: holder, Epoch: oldEpoch, Changes: stale},
+		func(r cache.Result) { done <- r }); err != nil {
 		t.Fatal(err)
 	}
-	if r := <-ended; !errors.Is(r.Err, cache.ErrFenced) {
+	if r := <-done; !errors.Is(r.Err, cache.ErrFenced) {
 		t.Errorf("a writer of before the restore ended with %v", r.Err)
 	}
-	m.agrees("in the end")
+	m.waitForSync("in the end")
 }
 
-func epoch(t *testing.T, d *storetest.DB, account string) (n uint64) {
+func fenceEpoch(t *testing.T, d *storetest.DB, account string) (n uint64) {
 	t.Helper()
 	if _, err := fmt.Sscan(d.Strings(t, "SELECT epoch FROM fairlead_fence WHERE account = ?", account)[0],
 		&n); err != nil {
@@ -151,7 +151,7 @@ func epoch(t *testing.T, d *storetest.DB, account string) (n uint64) {
 }
 
 // stockRow writes a row as polling with several threads would.
-func stockRow(t *testing.T, d *storetest.DB, account, agent, typ, name string) {
+func insertPolledRow(t *testing.T, d *storetest.DB, account, agent, typ, name string) {
 	t.Helper()
 	d.Exec(t, fmt.Sprintf("CREATE TABLE IF NOT EXISTS cats_v1_%s LIKE cats_v1_resource_template", typ))
 	d.Exec(t, fmt.Sprintf(
@@ -160,35 +160,35 @@ func stockRow(t *testing.T, d *storetest.DB, account, agent, typ, name string) {
 }
 
 // takeover attaches an account that Clouddriver polls still.
-func takeover(t *testing.T, d *storetest.DB) {
+func testDeletesPolledRows(t *testing.T, d *storetest.DB) {
 	poll := func() {
 		for _, agent := range []string{"KubernetesCoreCachingAgent[1/1]", "KubernetesCoreCachingAgent[1/2]",
 			"KubernetesCoreCachingAgent[2/2]"} {
 			for _, typ := range []string{"pod", "deployment", "ingress"} {
-				stockRow(t, d, "a", agent, typ, "web-1-0")
-				stockRow(t, d, "a", agent, typ, "of-stock")
+				insertPolledRow(t, d, "a", agent, typ, "web-1-0")
+				insertPolledRow(t, d, "a", agent, typ, "of-stock")
 			}
 		}
-		stockRow(t, d, "other", "KubernetesCoreCachingAgent[1/2]", "pod", "p")
+		insertPolledRow(t, d, "other", "KubernetesCoreCachingAgent[1/2]", "pod", "p")
 	}
 	poll()
-	w := newWorld(t, d, "b", cache.Options{})
+	w := newFixture(t, d, "b", cache.Options{})
 	// The list of pods is under way: what is there of them stays.
-	m := newMirror(w, "a", "deployment", "replicaSet", "service")
-	m.put(workload("web", 3)...)
+	m := newSimulatedAgent(w, "a", "deployment", "replicaSet", "service")
+	m.put(newWorkload("web", 3)...)
 	foreign := func(typ string) int {
-		return d.Count(t, "cats_v1_"+typ, "agent LIKE 'a/%' AND (agent <> ? OR id LIKE '%:of-stock')", core)
+		return d.Count(t, "cats_v1_"+typ, "agent LIKE 'a/%' AND (agent <> ? OR id LIKE '%:of-stock')", coreCachingAgent)
 	}
-	w.until("the rows of polled deployments have gone", func() bool { return foreign("deployment") == 0 })
+	w.waitFor("the rows of polled deployments have gone", func() bool { return foreign("deployment") == 0 })
 	if n := foreign("pod"); n != 5 {
 		t.Errorf("%d rows of polled pods are left of 5, although their snapshot is not complete", n)
 	}
-	m.live("pod", cats.Applications, cats.Clusters)
+	m.markLive("pod", cats.Applications, cats.Clusters)
 	clean := func(when string) {
 		for _, typ := range []string{"pod", "deployment", "ingress"} {
-			w.until("no row of polling is left in "+typ+" "+when, func() bool { return foreign(typ) == 0 })
+			w.waitFor("no row of polling is left in "+typ+" "+when, func() bool { return foreign(typ) == 0 })
 		}
-		m.agrees(when)
+		m.waitForSync(when)
 	}
 	clean("after the snapshot is complete")
 	// A Clouddriver of before the change polls once more.
@@ -200,12 +200,12 @@ func takeover(t *testing.T, d *storetest.DB) {
 }
 
 // released hands an account back to polling, and takes it again.
-func released(t *testing.T, d *storetest.DB) {
+func testReleasedAccount(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
-	w := newWorld(t, d, "b", cache.Options{})
-	m := newMirror(w, "a", everything()...)
-	m.put(workload("web", 3)...)
-	m.agrees("at first")
+	w := newFixture(t, d, "b", cache.Options{})
+	m := newSimulatedAgent(w, "a", allKinds()...)
+	m.put(newWorkload("web", 3)...)
+	m.waitForSync("at first")
 	deleted, found, err := w.registry.Release(t.Context(), "a")
 	if err != nil || !found || deleted == 0 {
 		t.Fatalf("%d rows, %v, %v", deleted, found, err)
@@ -220,12 +220,12 @@ func released(t *testing.T, d *storetest.DB) {
 			t.Errorf("%d rows are left in %s", n, table)
 		}
 	}
-	w.until("the agent was told", func() bool { return strings.Contains(m.refusal(), "account resume a") })
+	w.waitFor("the agent was told", func() bool { return strings.Contains(m.rejectionReason(), "account resume a") })
 	// What Clouddriver polls now stays as it is, whatever the agent sees.
-	stockRow(t, d, "a", "KubernetesCoreCachingAgent[1/1]", "pod", "web-1-0")
-	stockRow(t, d, "a", "KubernetesCoreCachingAgent[1/1]", "pod", "of-stock")
-	m.put(workload("web", 6)...)
-	w.sleepChecks()
+	insertPolledRow(t, d, "a", "KubernetesCoreCachingAgent[1/1]", "pod", "web-1-0")
+	insertPolledRow(t, d, "a", "KubernetesCoreCachingAgent[1/1]", "pod", "of-stock")
+	m.put(newWorkload("web", 6)...)
+	w.sleepThroughChecks()
 	if got := d.Strings(t, "SELECT body FROM cats_v1_pod"); len(got) != 2 || got[0] != "{}" {
 		t.Errorf("what Clouddriver polled is %v", got)
 	}
@@ -236,9 +236,9 @@ func released(t *testing.T, d *storetest.DB) {
 		t.Errorf("an account that is not there was released: %v", err)
 	}
 	// Another bridge knows of it too.
-	other := newWorld(t, d, "other", cache.Options{})
-	again := newMirror(other, "a", everything()...)
-	other.until("the other bridge refuses it too", func() bool { return again.refusal() != "" })
+	other := newFixture(t, d, "other", cache.Options{})
+	otherAgent := newSimulatedAgent(other, "a", allKinds()...)
+	other.waitFor("the other bridge refuses it too", func() bool { return otherAgent.rejectionReason() != "" })
 
 	if found, err := w.registry.UnreleaseAccount(t.Context(), "a"); err != nil || !found {
 		t.Fatal(found, err)
@@ -246,64 +246,64 @@ func released(t *testing.T, d *storetest.DB) {
 	if found, err := w.registry.UnreleaseAccount(t.Context(), "a"); err != nil || found {
 		t.Errorf("resumed twice: %v, %v", found, err)
 	}
-	w.until("an agent has it again", func() bool {
-		return d.Count(t, "cats_v1_pod", "agent = ? AND body <> '{}'", core) > 0
+	w.waitFor("an agent has it again", func() bool {
+		return d.Count(t, "cats_v1_pod", "agent = ? AND body <> '{}'", coreCachingAgent) > 0
 	})
-	w.until("what was polled has gone", func() bool { return d.Count(t, "cats_v1_pod", "body = '{}'") == 0 })
+	w.waitFor("what was polled has gone", func() bool { return d.Count(t, "cats_v1_pod", "body = '{}'") == 0 })
 }
 
 // resumed takes an account back in the session that had it before, the only one that there is.
-func resumed(t *testing.T, d *storetest.DB) {
+func testResumedAccount(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
-	w := newWorld(t, d, "b", cache.Options{})
-	m := newMirror(w, "a", everything()...)
-	m.put(workload("web", 3)...)
-	m.agrees("at first")
+	w := newFixture(t, d, "b", cache.Options{})
+	m := newSimulatedAgent(w, "a", allKinds()...)
+	m.put(newWorkload("web", 3)...)
+	m.waitForSync("at first")
 	before := m.lastEpoch()
-	w.tells.Store(true)
+	w.notifyRemovals.Store(true)
 	if _, found, err := w.registry.Release(t.Context(), "a"); err != nil || !found {
 		t.Fatal(found, err)
 	}
-	w.until("the agent was told", func() bool { return strings.Contains(m.refusal(), "account resume a") })
-	stockRow(t, d, "a", "KubernetesCoreCachingAgent[1/2]", "pod", "of-stock")
-	m.put(workload("web", 6)...)
+	w.waitFor("the agent was told", func() bool { return strings.Contains(m.rejectionReason(), "account resume a") })
+	insertPolledRow(t, d, "a", "KubernetesCoreCachingAgent[1/2]", "pod", "of-stock")
+	m.put(newWorkload("web", 6)...)
 	if found, err := w.registry.UnreleaseAccount(t.Context(), "a"); err != nil || !found {
 		t.Fatal(found, err)
 	}
-	w.until("the agent has it again", func() bool { return m.lastEpoch() > before })
-	m.agrees("after it was resumed")
-	w.until("what was polled has gone", func() bool { return d.Count(t, "cats_v1_pod", "agent LIKE '%/2]'") == 0 })
+	w.waitFor("the agent has it again", func() bool { return m.lastEpoch() > before })
+	m.waitForSync("after it was resumed")
+	w.waitFor("what was polled has gone", func() bool { return d.Count(t, "cats_v1_pod", "agent LIKE '%/2]'") == 0 })
 }
 
 // removed takes an account out that its agent still serves.
-func removed(t *testing.T, d *storetest.DB) {
-	w := newWorld(t, d, "b", cache.Options{})
-	m := newMirror(w, "a", everything()...)
-	m.put(workload("web", 3)...)
-	m.agrees("at first")
+func testRemovedAccountReturns(t *testing.T, d *storetest.DB) {
+	w := newFixture(t, d, "b", cache.Options{})
+	m := newSimulatedAgent(w, "a", allKinds()...)
+	m.put(newWorkload("web", 3)...)
+	m.waitForSync("at first")
 	before := m.lastEpoch()
 	if _, found, err := w.registry.Remove(t.Context(), "a"); err != nil || !found {
 		t.Fatal(found, err)
 	}
-	w.until("the account is back", func() bool {
+	w.waitFor("the account is back", func() bool {
 		return d.Count(t, "fairlead_account", "name = 'a' AND NOT removing") == 1
 	})
-	w.until("the agent has it again", func() bool { return m.lastEpoch() > before })
-	m.agrees("after it came back")
+	w.waitFor("the agent has it again", func() bool { return m.lastEpoch() > before })
+	m.waitForSync("after it came back")
 }
 
 // resynced compares on demand what checks do not look at.
-func resynced(t *testing.T, d *storetest.DB) {
-	w := newWorld(t, d, "b", cache.Options{VerifyRate: -1})
-	m := newMirror(w, "a", everything()...)
-	m.put(workload("web", 3)...)
-	m.agrees("at first")
-	w.until("everything was compared", func() bool {
+func testManualResync(t *testing.T, d *storetest.DB) {
+	w := newFixture(t, d, "b", cache.Options{VerifyRate: -1})
+	m := newSimulatedAgent(w, "a", allKinds()...)
+	m.put(newWorkload("web", 3)...)
+	m.waitForSync("at first")
+	w.waitFor("everything was compared", func() bool {
 		live, pending := w.service.Kinds("a")
 		return len(live) >= 6 && len(pending) == 0
 	})
 	d.Exec(t, "UPDATE cats_v1_pod SET body = REPLACE(body, 'node', 'mode')")
-	w.sleepChecks()
+	w.sleepThroughChecks()
 	if d.Count(t, "cats_v1_pod", "body LIKE '%mode%'") != 3 {
 		t.Error("checks looked at bodies although they should not")
 	}
@@ -317,7 +317,7 @@ func resynced(t *testing.T, d *storetest.DB) {
 			t.Errorf("%+v", g)
 		}
 	}
-	if m.differs() != "" || d.Count(t, "cats_v1_pod", "body LIKE '%mode%'") != 0 {
+	if m.cacheDiff() != "" || d.Count(t, "cats_v1_pod", "body LIKE '%mode%'") != 0 {
 		t.Error("the resync has ended and bodies differ")
 	}
 	if all, err := w.service.Resync(t.Context(), "a", ""); err != nil || len(all) <= len(groups) {
@@ -332,23 +332,23 @@ func resynced(t *testing.T, d *storetest.DB) {
 		}
 	}
 	// One whose kind is not live is not compared in time; a caller that leaves does not stay in the way.
-	m.step(func(time.Time) { m.core.NotLive("a", "pod") })
+	m.step(func(time.Time) { m.machine.NotLive("a", "pod") })
 	ctx, expire := must.Overdue(t.Context())
-	ended := make(chan error, 1)
+	done := make(chan error, 1)
 	go func() {
 		_, err := w.service.Resync(ctx, "a", "pod")
-		ended <- err
+		done <- err
 	}()
-	w.sleepChecks()
-	if len(ended) > 0 {
-		t.Fatalf("without a watch, the resync ended before its deadline: %v", <-ended)
+	w.sleepThroughChecks()
+	if len(done) > 0 {
+		t.Fatalf("without a watch, the resync ended before its deadline: %v", <-done)
 	}
 	expire()
-	err = must.Receive(t, patience, "the end of the resync", ended)
+	err = must.Receive(t, waitTimeout, "the end of the resync", done)
 	if err == nil || !strings.Contains(err.Error(), "pod") {
 		t.Errorf("without a watch: %v", err)
 	}
-	m.live("pod")
+	m.markLive("pod")
 	if _, err := w.service.Resync(t.Context(), "a", "pod"); err != nil {
 		t.Error(err)
 	}

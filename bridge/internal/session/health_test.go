@@ -29,7 +29,7 @@ import (
 // serveHealth serves the agents' port with its real TLS settings, and returns a client without credentials. The test
 // fails if the service logs anything.
 func serveHealth(t *testing.T) (*Service, healthv1.HealthClient) {
-	log, certificate := &logbuffer.Text{}, selfSigned(t)
+	log, certificate := &logbuffer.Text{}, newSelfSignedCertificate(t)
 	s := New(Config{Accounts: accounts.New(accounts.Options{}), Directory: directory.New(directory.Options{}),
 		MaxSessions: 1, Log: log.Logger()})
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -60,7 +60,7 @@ func TestHealth_ReportsWhetherSessionsAreAccepted(t *testing.T) {
 	ctx := must.Within(t, time.Minute)
 	watch, err := client.Watch(ctx, &healthv1.HealthCheckRequest{})
 	must.NoError(t, err)
-	e := &session{service: s, secret: "secret"}
+	sess := &session{service: s, secret: "secret"}
 	for _, step := range []struct {
 		name string
 		do   func()
@@ -68,8 +68,8 @@ func TestHealth_ReportsWhetherSessionsAreAccepted(t *testing.T) {
 	}{
 		{"starting", func() {}, healthv1.HealthCheckResponse_NOT_SERVING},
 		{"ready", s.SetReady, healthv1.HealthCheckResponse_SERVING},
-		{"full", func() { must.NoError(t, s.addSession(e)) }, healthv1.HealthCheckResponse_NOT_SERVING},
-		{"no longer full", func() { s.removeSession(e) }, healthv1.HealthCheckResponse_SERVING},
+		{"full", func() { must.NoError(t, s.addSession(sess)) }, healthv1.HealthCheckResponse_NOT_SERVING},
+		{"no longer full", func() { s.removeSession(sess) }, healthv1.HealthCheckResponse_SERVING},
 		// The drain must return although the Watch call is open.
 		{"draining", func() { s.Drain(t.Context(), "test"); s.SetReady() }, healthv1.HealthCheckResponse_NOT_SERVING},
 	} {
@@ -119,8 +119,8 @@ func TestHealth_RejectsOtherRequests(t *testing.T) {
 func TestHealth_ConnectionsHaveSeparateLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := connTracker{byRemote: map[string]*trackedConn{}}
-		connect := func(port int) (*talker, net.Conn, context.Context) {
-			raw := &talker{from: net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}}
+		connect := func(port int) (*endlessConn, net.Conn, context.Context) {
+			raw := &endlessConn{remoteAddr: net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}}
 			return raw, s.track(raw), peer.NewContext(t.Context(), &peer.Peer{Addr: raw.RemoteAddr()})
 		}
 		read := func(conn net.Conn, n int) error {
@@ -132,13 +132,13 @@ func TestHealth_ConnectionsHaveSeparateLimits(t *testing.T) {
 		checker, checkerConn, checkerCtx := connect(2)
 		must.NoError(t, read(checkerConn, 100))
 		s.markHealthChecker(checkerCtx)
-		loud, loudConn, ctx := connect(3)
-		must.NoError(t, read(loudConn, guaranteedBytes))
+		noisy, noisyConn, ctx := connect(3)
+		must.NoError(t, read(noisyConn, guaranteedBytes))
 		s.markHealthChecker(ctx)
 		time.Sleep(10 * authenticationTimeout)
-		if checker.closed.Load() || !loud.closed.Load() {
+		if checker.closed.Load() || !noisy.closed.Load() {
 			t.Errorf("closed after the time limit: health checker %t, other connection %t; want false and true",
-				checker.closed.Load(), loud.closed.Load())
+				checker.closed.Load(), noisy.closed.Load())
 		}
 
 		must.NoError(t, read(checkerConn, maxUnauthenticatedBytes))

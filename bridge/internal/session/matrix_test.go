@@ -22,260 +22,261 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// TestEachMessageOfTheProtocolIsHeldToTheAgentsOwnAccounts has one agent, which may serve mine-*, by each kind of
+// TestAuthorization_ConfinesAgentToOwnAccounts has one agent, which may serve mine-*, by each kind of
 // identity try every message of the protocol on what is another's: accounts, keys, links, operations, epochs. All is
 // refused, counted and logged, and what the other has stays as it is.
-func TestEachMessageOfTheProtocolIsHeldToTheAgentsOwnAccounts(t *testing.T) {
+func TestAuthorization_ConfinesAgentToOwnAccounts(t *testing.T) {
 	t.Parallel()
 	server := storetest.Start(t)
-	for _, shown := range credentials {
-		t.Run(shown.name, func(t *testing.T) {
+	for _, method := range authMethods {
+		t.Run(method.name, func(t *testing.T) {
 			t.Parallel()
-			for _, c := range attempts {
-				t.Run(c.name, func(t *testing.T) { attempted(t, server.Database(t), c, shown) })
+			for _, c := range rejectionCases {
+				t.Run(c.name, func(t *testing.T) { runRejectionCase(t, server.Database(t), c, method) })
 			}
 		})
 	}
 }
 
 // attempt is one message that is tried, and what has to become of it.
-type attempt struct {
+type rejectionCase struct {
 	// message is that of the protocol, or the call.
 	message string
 	name    string
 	// outcome is what testdata/refusals.md says of it.
 	outcome string
 	// do tries it and waits until it was refused.
-	do func(t *testing.T, f *foes)
+	run func(t *testing.T, f *authzFixture)
 	// counted is the label of the metric, logged a part of the line in the log; "": the message is of no effect by
 	// itself.
-	counted, logged string
+	wantMetricLabel, wantLog string
 }
 
 // foes are a victim, whose account "yours" is cached and whose operations run, and an agent that may serve mine-* only.
-type foes struct {
-	w                *world
-	victim, attacker *agent
-	victims, own     uint64 // epochs
-	inventory        *wire[linkv1.InventoryUp, linkv1.InventoryDown]
-	operations       *wire[linkv1.OperationUp, linkv1.OperationDown]
-	victimsTasks     *wire[linkv1.OperationUp, linkv1.OperationDown]
+type authzFixture struct {
+	w                          *fixture
+	victim, attacker           *fakeAgent
+	victimEpoch, attackerEpoch uint64 // epochs
+	inventory                  *testStream[linkv1.InventoryUp, linkv1.InventoryDown]
+	operations                 *testStream[linkv1.OperationUp, linkv1.OperationDown]
+	victimOperations           *testStream[linkv1.OperationUp, linkv1.OperationDown]
 }
 
-var attempts = []attempt{
+var rejectionCases = []rejectionCase{
 	{message: "SessionUp.hello", name: "Hello declares another's account",
-		outcome: "the account is refused, the agent's own are served", counted: "account",
-		logged: "is not authorized for account", do: func(t *testing.T, f *foes) {
-			a := f.again("evil-2", "mine-a", "yours")
-			verdicts(t, a, map[string]bool{"mine-a": true, "yours": false})
+		outcome: "the account is refused, the agent's own are served", wantMetricLabel: "account",
+		wantLog: "is not authorized for account", run: func(t *testing.T, f *authzFixture) {
+			a := f.connectAttacker("evil-2", "mine-a", "yours")
+			expectVerdicts(t, a, map[string]bool{"mine-a": true, "yours": false})
 		}},
 	{message: "SessionUp.hello", name: "Hello resumes another's epoch", outcome: "the account is refused",
-		counted: "account", logged: "is not authorized for account", do: func(t *testing.T, f *foes) {
-			a := f.w.opens()
+		wantMetricLabel: "account", wantLog: "is not authorized for account", run: func(t *testing.T, f *authzFixture) {
+			a := f.w.openAuthenticated()
 			invariant.Fencing(t)
-			a.say(hello("victim", []*linkv1.Resume{{Account: "yours", Epoch: f.victims}}, "yours"))
-			verdicts(t, a, map[string]bool{"yours": false})
+			a.mustSend(helloFrame("victim", []*linkv1.Resume{{Account: "yours", Epoch: f.victimEpoch}}, "yours"))
+			expectVerdicts(t, a, map[string]bool{"yours": false})
 		}},
 	{message: "SessionUp.accounts", name: "Accounts adds another's account",
-		outcome: "the account is refused, the agent's own go on", counted: "account",
-		logged: "is not authorized for account",
-		do: func(t *testing.T, f *foes) {
-			f.attacker.say(&linkv1.SessionUp{
+		outcome: "the account is refused, the agent's own go on", wantMetricLabel: "account",
+		wantLog: "is not authorized for account",
+		run: func(t *testing.T, f *authzFixture) {
+			f.attacker.mustSend(&linkv1.SessionUp{
 				Frame: &linkv1.SessionUp_Accounts{
 					Accounts: &linkv1.Accounts{Accounts: []*linkv1.Account{{Name: "mine-a"}, {Name: "yours"}}}}})
-			verdicts(t, f.attacker, map[string]bool{"yours": false})
+			expectVerdicts(t, f.attacker, map[string]bool{"yours": false})
 		}},
 	{message: "SessionUp.accounts", name: "Accounts removes another's account", outcome: "refused, the account stays",
-		counted: "removal", logged: "does not allow the account", do: func(t *testing.T, f *foes) {
-			f.attacker.say(&linkv1.SessionUp{
+		wantMetricLabel: "removal", wantLog: "does not allow the account", run: func(t *testing.T, f *authzFixture) {
+			f.attacker.mustSend(&linkv1.SessionUp{
 				Frame: &linkv1.SessionUp_Accounts{
 					Accounts: &linkv1.Accounts{Accounts: []*linkv1.Account{{Name: "mine-a"}},
 						Removed: []string{"yours"}}}})
-			v := f.attacker.get("a verdict", func(d *linkv1.SessionDown) bool {
+			v := f.attacker.awaitFrame("a verdict", func(d *linkv1.SessionDown) bool {
 				return d.GetVerdict().GetRemoved()
 			}).GetVerdict()
 			if v.GetAccepted() || v.GetAccount() != "yours" {
 				t.Errorf("verdict %v", v)
 			}
 		}},
-	{message: "SessionUp.compared", name: "Compared of another's account", outcome: "dropped", counted: "inventory",
-		logged: "does not serve this account", do: func(_ *testing.T, f *foes) {
-			f.attacker.say(&linkv1.SessionUp{
+	{message: "SessionUp.compared", name: "Compared of another's account", outcome: "dropped",
+		wantMetricLabel: "inventory", wantLog: "does not serve this account", run: func(_ *testing.T, f *authzFixture) {
+			f.attacker.mustSend(&linkv1.SessionUp{
 				Frame: &linkv1.SessionUp_Compared{Compared: &linkv1.Compared{Account: "yours",
-					Epoch: f.victims, Agreed: []*linkv1.Group{{Type: "pod"}}}}})
+					Epoch: f.victimEpoch, Agreed: []*linkv1.Group{{Type: "pod"}}}}})
 		}},
 	{message: "SessionUp.assigned", name: "Assigned, a word about a dynamic account that the agent was not given",
-		outcome: "dropped", do: func(_ *testing.T, f *foes) {
-			f.attacker.say(&linkv1.SessionUp{
+		outcome: "dropped", run: func(_ *testing.T, f *authzFixture) {
+			f.attacker.mustSend(&linkv1.SessionUp{
 				Frame: &linkv1.SessionUp_Assigned{Assigned: &linkv1.Assigned{Account: "yours",
 					Revision: 1, Problem: "forged"}}})
 		}},
-	{message: "SessionUp.facts", name: "Facts of another's account", outcome: "dropped", counted: "facts",
-		logged: "does not serve this account", do: func(_ *testing.T, f *foes) {
-			f.attacker.say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "yours",
+	{message: "SessionUp.facts", name: "Facts of another's account", outcome: "dropped", wantMetricLabel: "facts",
+		wantLog: "does not serve this account", run: func(_ *testing.T, f *authzFixture) {
+			f.attacker.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "yours",
 				Namespaces: []string{"forged"}, Problem: "forged"}}})
 		}},
 	{message: "InventoryUp.batch", name: "Batch for another's account at its epoch",
-		outcome: "dropped, nothing is written", counted: "inventory", logged: "does not serve this account",
-		do: func(_ *testing.T, f *foes) {
-			f.inventory.say(batch("yours", f.victims, 1, "forged", 100))
+		outcome: "dropped, nothing is written", wantMetricLabel: "inventory", wantLog: "does not serve this account",
+		run: func(_ *testing.T, f *authzFixture) {
+			f.inventory.mustSend(podBatch("yours", f.victimEpoch, 1, "forged", 100))
 		}},
 	{message: "InventoryUp.batch", name: "Batch for another's account at the own epoch",
-		outcome: "dropped, nothing is written", counted: "inventory", logged: "does not serve this account",
-		do: func(_ *testing.T, f *foes) {
-			f.inventory.say(batch("yours", f.own, 1, "forged", 100))
+		outcome: "dropped, nothing is written", wantMetricLabel: "inventory", wantLog: "does not serve this account",
+		run: func(_ *testing.T, f *authzFixture) {
+			f.inventory.mustSend(podBatch("yours", f.attackerEpoch, 1, "forged", 100))
 		}},
 	{message: "InventoryUp.digest", name: "Digest of another's account", outcome: "dropped, no answer",
-		counted: "inventory", logged: "does not serve this account", do: func(_ *testing.T, f *foes) {
-			f.inventory.say(&linkv1.InventoryUp{Account: "yours", Epoch: f.victims, Seq: 1,
+		wantMetricLabel: "inventory", wantLog: "does not serve this account", run: func(_ *testing.T, f *authzFixture) {
+			f.inventory.mustSend(&linkv1.InventoryUp{Account: "yours", Epoch: f.victimEpoch, Seq: 1,
 				Step: &linkv1.InventoryUp_Digest{Digest: &linkv1.Digest{Group: &linkv1.Group{Type: "pod"}}}})
 		}},
 	{message: "InventoryUp.page", name: "Page, an empty snapshot that would sweep another's rows",
-		outcome: "dropped, nothing is swept", counted: "inventory", logged: "does not serve this account",
-		do: func(_ *testing.T, f *foes) {
-			f.inventory.say(&linkv1.InventoryUp{Account: "yours", Epoch: f.victims, Seq: 1,
+		outcome: "dropped, nothing is swept", wantMetricLabel: "inventory", wantLog: "does not serve this account",
+		run: func(_ *testing.T, f *authzFixture) {
+			f.inventory.mustSend(&linkv1.InventoryUp{Account: "yours", Epoch: f.victimEpoch, Seq: 1,
 				Step: &linkv1.InventoryUp_Page{Page: &linkv1.Page{Group: &linkv1.Group{Type: "pod"}, Begin: true,
 					End: true}}})
 		}},
 	{message: "Change.put_row", name: "Row whose body names another's object", outcome: "the row is rejected",
-		counted: "item", logged: "item cannot be stored", do: func(t *testing.T, f *foes) {
-			f.reject(t, row("mine-a", "forged", func(id, body string) string {
+		wantMetricLabel: "item", wantLog: "item cannot be stored", run: func(t *testing.T, f *authzFixture) {
+			f.expectChangeRejected(t, forgeRow("mine-a", "forged", func(id, body string) string {
 				return strings.ReplaceAll(body, id, strings.ReplaceAll(id, ":mine-a:", ":yours:"))
 			}))
 		}},
 	{message: "Change.put_row", name: "Row that refers to another's object", outcome: "the row is rejected",
-		counted: "item", logged: "belongs to another account", do: func(t *testing.T, f *foes) {
-			f.reject(t, row("mine-a", "forged", func(_, body string) string {
+		wantMetricLabel: "item", wantLog: "belongs to another account", run: func(t *testing.T, f *authzFixture) {
+			f.expectChangeRejected(t, forgeRow("mine-a", "forged", func(_, body string) string {
 				return strings.Replace(body, `"relationships":{}`,
 					`"relationships":{"replicaSet":["kubernetes.v2:infrastructure:replicaSet:yours:ns:web"]}`, 1)
 			}))
 		}},
 	{message: "Change.put_row", name: "Key whose parts try to leave the account", outcome: "the row is rejected",
-		counted: "item", logged: "item cannot be stored", do: func(t *testing.T, f *foes) {
-			f.reject(t, &linkv1.Change{
+		wantMetricLabel: "item", wantLog: "item cannot be stored", run: func(t *testing.T, f *authzFixture) {
+			f.expectChangeRejected(t, &linkv1.Change{
 				Change: &linkv1.Change_PutRow{PutRow: &linkv1.Row{Key: &linkv1.Key{Type: "pod:yours", Scope: "ns",
 					Name: "x"}, Body: []byte("{}")}}})
 		}},
 	{message: "Change.delete_row", name: "Deletion of a row by a key that tries to leave the account",
-		outcome: "the deletion is rejected", counted: "item", logged: "is not a valid kind",
-		do: func(t *testing.T, f *foes) {
-			f.reject(t, &linkv1.Change{Change: &linkv1.Change_DeleteRow{DeleteRow: &linkv1.Key{Type: "pod:yours",
-				Scope: "n", Name: "web"}}})
+		outcome: "the deletion is rejected", wantMetricLabel: "item", wantLog: "is not a valid kind",
+		run: func(t *testing.T, f *authzFixture) {
+			f.expectChangeRejected(t,
+				&linkv1.Change{Change: &linkv1.Change_DeleteRow{DeleteRow: &linkv1.Key{Type: "pod:yours",
+					Scope: "n", Name: "web"}}})
 		}},
 	{message: "Change.delete_link", name: "Deletion of a link of a type that is none",
-		outcome: "the deletion is rejected", counted: "item", logged: "is not a valid kind",
-		do: func(t *testing.T, f *foes) {
-			f.reject(t, &linkv1.Change{
+		outcome: "the deletion is rejected", wantMetricLabel: "item", wantLog: "is not a valid kind",
+		run: func(t *testing.T, f *authzFixture) {
+			f.expectChangeRejected(t, &linkv1.Change{
 				Change: &linkv1.Change_DeleteLink{DeleteLink: &linkv1.Link{From: &linkv1.Key{Type: "pod:yours",
 					Scope: "n", Name: "web"}, To: &linkv1.Key{Type: "clusters", Scope: "a", Name: "b"}}}})
 		}},
 	{message: "Change.put_link", name: "Row and link of a kind that cache.policies does not name",
-		outcome: "rejected, no table is made", counted: "item", logged: "not listed in cache.policies",
-		do: func(t *testing.T, f *foes) {
-			f.reject(t, &linkv1.Change{
+		outcome: "rejected, no table is made", wantMetricLabel: "item", wantLog: "not listed in cache.policies",
+		run: func(t *testing.T, f *authzFixture) {
+			f.expectChangeRejected(t, &linkv1.Change{
 				Change: &linkv1.Change_PutLink{PutLink: &linkv1.Link{From: &linkv1.Key{Type: "Forged.example.com",
 					Scope: "n", Name: "x"}, To: &linkv1.Key{Type: "pod", Scope: "n", Name: "x"}}}})
 			if n := f.w.db.Count(t, "information_schema.tables", "table_name LIKE '%Forged%'"); n != 0 {
 				t.Errorf("%d tables of a forged kind", n)
 			}
 		}},
-	{message: "Change.put_link", name: "Link of a type that is none", outcome: "the link is rejected", counted: "item",
-		logged: "is not a valid kind",
-		do: func(t *testing.T, f *foes) {
-			f.reject(t, &linkv1.Change{
+	{message: "Change.put_link", name: "Link of a type that is none", outcome: "the link is rejected",
+		wantMetricLabel: "item", wantLog: "is not a valid kind",
+		run: func(t *testing.T, f *authzFixture) {
+			f.expectChangeRejected(t, &linkv1.Change{
 				Change: &linkv1.Change_PutLink{PutLink: &linkv1.Link{From: &linkv1.Key{Type: "pod", Scope: "ns",
 					Name: "x"}, To: &linkv1.Key{Type: "clusters` WHERE 1", Scope: "a", Name: "b"}}}})
 		}},
 	{message: "InventoryUp.batch", name: "Batch at an epoch that was never given",
-		outcome: "dropped, the present epoch goes on", counted: "epoch", logged: "the epoch was not assigned",
-		do: func(t *testing.T, f *foes) {
-			f.otherEpoch(t, f.own+7)
+		outcome: "dropped, the present epoch goes on", wantMetricLabel: "epoch", wantLog: "the epoch was not assigned",
+		run: func(t *testing.T, f *authzFixture) {
+			f.expectEpochIgnored(t, f.attackerEpoch+7)
 		}},
 	{message: "InventoryUp.batch", name: "Batch at a former epoch",
-		outcome: "dropped, the present epoch goes on; ordinary when an account has moved", counted: "late",
-		logged: "late frame ignored", do: func(t *testing.T, f *foes) {
-			f.otherEpoch(t, f.own-1)
+		outcome: "dropped, the present epoch goes on; ordinary when an account has moved", wantMetricLabel: "late",
+		wantLog: "late frame ignored", run: func(t *testing.T, f *authzFixture) {
+			f.expectEpochIgnored(t, f.attackerEpoch-1)
 		}},
 	{message: "OperationUp.output", name: "Output of another's operation",
-		outcome: "ignored, its own agent's answer counts", counted: "operation",
-		logged: "the operation is assigned to another agent", do: func(t *testing.T, f *foes) {
-			f.forgesAnswer(t, &linkv1.OperationUp{
+		outcome: "ignored, its own agent's answer counts", wantMetricLabel: "operation",
+		wantLog: "the operation is assigned to another agent", run: func(t *testing.T, f *authzFixture) {
+			f.expectForgedResultIgnored(t, &linkv1.OperationUp{
 				Frame: &linkv1.OperationUp_Output{Output: &linkv1.Output{Data: []byte("forged")}}})
 		}},
 	{message: "OperationUp.outcome", name: "Outcome of another's operation",
-		outcome: "ignored, its own agent's answer counts", counted: "operation",
-		logged: "the operation is assigned to another agent", do: func(t *testing.T, f *foes) {
-			f.forgesAnswer(t, &linkv1.OperationUp{
+		outcome: "ignored, its own agent's answer counts", wantMetricLabel: "operation",
+		wantLog: "the operation is assigned to another agent", run: func(t *testing.T, f *authzFixture) {
+			f.expectForgedResultIgnored(t, &linkv1.OperationUp{
 				Frame: &linkv1.OperationUp_Outcome{Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}})
 		}},
 	{message: "OperationUp.outcome", name: "Outcome of an operation that nobody has",
-		outcome: "ignored; ordinary when its caller has gone", counted: "late",
-		logged: "frame for an operation that is no longer awaited", do: func(_ *testing.T, f *foes) {
-			f.operations.say(&linkv1.OperationUp{Id: "guessed",
+		outcome: "ignored; ordinary when its caller has gone", wantMetricLabel: "late",
+		wantLog: "frame for an operation that is no longer awaited", run: func(_ *testing.T, f *authzFixture) {
+			f.operations.mustSend(&linkv1.OperationUp{Id: "guessed",
 				Frame: &linkv1.OperationUp_Outcome{Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}})
 		}},
 	{message: "SessionUp.hello", name: "Hello a second time, with another's account", outcome: "the session ends",
-		counted: "protocol", do: func(t *testing.T, f *foes) {
-			f.attacker.say(hello("evil", nil, "mine-a", "yours"))
-			f.attacker.closed(linkv1.Close_CODE_PROTOCOL)
+		wantMetricLabel: "protocol", run: func(t *testing.T, f *authzFixture) {
+			f.attacker.mustSend(helloFrame("evil", nil, "mine-a", "yours"))
+			f.attacker.awaitClose(linkv1.Close_CODE_PROTOCOL)
 		}},
 	{message: "SessionUp.hello", name: "the other's process is claimed to get its operations",
-		outcome: "the claimant is another process: nothing reaches it", counted: "process",
-		logged: "instance ID of an agent with a different identity", do: func(t *testing.T, f *foes) {
-			ended := f.w.begin(t, "yours")
-			id := must.ReceiveFirst(t, patience, "the victim has the operation", f.victimsTasks.down,
+		outcome: "the claimant is another process: nothing reaches it", wantMetricLabel: "process",
+		wantLog: "instance ID of an agent with a different identity", run: func(t *testing.T, f *authzFixture) {
+			result := f.w.startOperation(t, "yours")
+			id := must.ReceiveFirst(t, waitTimeout, "the victim has the operation", f.victimOperations.down,
 				func(d *linkv1.OperationDown) bool {
 					return d.GetStart() != nil
 				}).GetId()
 			// The same instance by another identity: neither ends the victim's session nor gets what it does.
-			claim := f.again("victim", "mine-b")
-			tasks := claim.operations()
-			claim.attached("mine-b")
-			f.victimsTasks.say(&linkv1.OperationUp{Id: id,
+			claim := f.connectAttacker("victim", "mine-b")
+			tasks := claim.openOperations()
+			claim.awaitAttached("mine-b")
+			f.victimOperations.mustSend(&linkv1.OperationUp{Id: id,
 				Frame: &linkv1.OperationUp_Outcome{Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}})
-			if text := <-ended; text != "" {
+			if text := <-result; text != "" {
 				t.Errorf("the caller got %q", text)
 			}
-			claim.cut()
+			claim.disconnect()
 			for d := range tasks.down {
 				t.Errorf("the claimant got %v", d)
 			}
 		}},
-	{message: "SessionUp.proof", name: "Proof that nobody asked for", outcome: "the session ends", counted: "protocol",
-		do: func(t *testing.T, f *foes) {
-			f.attacker.say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{Proof: &linkv1.Proof{}}})
-			f.attacker.closed(linkv1.Close_CODE_PROTOCOL)
+	{message: "SessionUp.proof", name: "Proof that nobody asked for", outcome: "the session ends",
+		wantMetricLabel: "protocol", run: func(t *testing.T, f *authzFixture) {
+			f.attacker.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{Proof: &linkv1.Proof{}}})
+			f.attacker.awaitClose(linkv1.Close_CODE_PROTOCOL)
 		}},
 	{message: "AgentService.Inventory", name: "Inventory stream with a guessed secret", outcome: "UNAUTHENTICATED",
-		counted: "stream", logged: "no such session on this bridge", do: func(t *testing.T, f *foes) {
+		wantMetricLabel: "stream", wantLog: "no such session on this bridge", run: func(t *testing.T, f *authzFixture) {
 			f.attacker.secret = strings.Repeat("0", len(f.attacker.secret))
-			if _, open := <-f.attacker.inventory().down; open {
+			if _, open := <-f.attacker.openInventory().down; open {
 				t.Error("it is open")
 			}
 		}},
 	{message: "AgentService.Operations", name: "Operations stream with a guessed secret", outcome: "UNAUTHENTICATED",
-		counted: "stream", logged: "no such session on this bridge", do: func(t *testing.T, f *foes) {
+		wantMetricLabel: "stream", wantLog: "no such session on this bridge", run: func(t *testing.T, f *authzFixture) {
 			f.attacker.secret = strings.Repeat("0", len(f.attacker.secret))
-			if _, open := <-f.attacker.operations().down; open {
+			if _, open := <-f.attacker.openOperations().down; open {
 				t.Error("it is open")
 			}
 		}},
 	{message: "AgentService.Enrol", name: "Enrol with another's certificate and a key of one's own",
-		outcome: "UNAUTHENTICATED", counted: "enrolment", logged: "does not match the key in the signing request",
-		do: func(t *testing.T, f *foes) {
-			_, theirs := f.w.enrolled(t, f.w.token)
-			_, err := f.w.client().Enrol(t.Context(), &agentv1.EnrolRequest{Csr: newRequest(t, newKey(t)),
-				Certificate: theirs[0]})
+		outcome: "UNAUTHENTICATED", wantMetricLabel: "enrolment", wantLog: "does not match the key in the signing request",
+		run: func(t *testing.T, f *authzFixture) {
+			_, otherChain := f.w.enroll(t, f.w.token)
+			_, err := f.w.client().Enrol(t.Context(), &agentv1.EnrolRequest{Csr: newCSR(t, newKey(t)),
+				Certificate: otherChain[0]})
 			if status.Code(err) != codes.Unauthenticated {
 				t.Error(err)
 			}
 		}},
 	{message: "AgentService.Session", name: "a session without identity", outcome: "UNAUTHENTICATED",
-		counted: "session", logged: "neither an enrollment token nor a client certificate",
-		do: func(t *testing.T, f *foes) {
+		wantMetricLabel: "session", wantLog: "neither an enrollment token nor a client certificate",
+		run: func(t *testing.T, f *authzFixture) {
 			a := f.w.open("")
 			a.listen()
-			if err := a.over(); status.Code(err) != codes.Unauthenticated {
+			if err := a.awaitEnd(); status.Code(err) != codes.Unauthenticated {
 				t.Error(err)
 			}
 		}},
@@ -284,12 +285,13 @@ var attempts = []attempt{
 var update = flag.Bool("update", false, "write the table of testdata/refusals.md")
 
 // harmless are messages that name nothing of an account. What metrics may not say package forwarded tries.
-var harmless = map[string]bool{"SessionUp.heartbeat": true, "SessionUp.goodbye": true, "SessionUp.metrics": true}
+var accountlessMessages = map[string]bool{"SessionUp.heartbeat": true, "SessionUp.goodbye": true,
+	"SessionUp.metrics": true}
 
-func TestEveryMessageOfTheProtocolIsTried(t *testing.T) {
-	tried := map[string]bool{}
-	for _, a := range attempts {
-		tried[a.message] = true
+func TestRejectionMatrix_CoversEveryMessage(t *testing.T) {
+	covered := map[string]bool{}
+	for _, a := range rejectionCases {
+		covered[a.message] = true
 	}
 	for _, m := range []proto.Message{&linkv1.SessionUp{}, &linkv1.InventoryUp{}, &linkv1.Change{},
 		&linkv1.OperationUp{}} {
@@ -297,27 +299,27 @@ func TestEveryMessageOfTheProtocolIsTried(t *testing.T) {
 		for i := range d.Oneofs().Len() {
 			for j := range d.Oneofs().Get(i).Fields().Len() {
 				if name := string(d.Name()) + "." +
-					string(d.Oneofs().Get(i).Fields().Get(j).Name()); tried[name] == harmless[name] {
-					t.Errorf("%s: tried %v, harmless %v", name, tried[name], harmless[name])
+					string(d.Oneofs().Get(i).Fields().Get(j).Name()); covered[name] == accountlessMessages[name] {
+					t.Errorf("%s: tried %v, harmless %v", name, covered[name], accountlessMessages[name])
 				}
 			}
 		}
 	}
 	calls := agentv1.File_fairlead_agent_v1_agent_proto.Services().ByName("AgentService").Methods()
 	for i := range calls.Len() {
-		if name := "AgentService." + string(calls.Get(i).Name()); !tried[name] {
+		if name := "AgentService." + string(calls.Get(i).Name()); !covered[name] {
 			t.Errorf("%s is not tried", name)
 		}
 	}
 }
 
-func TestTheTableOfRefusalsIsWhatIsTried(t *testing.T) {
+func TestRejectionMatrix_MatchesDocumentedTable(t *testing.T) {
 	var table strings.Builder
 	table.WriteString("| an agent that may serve `mine-*` sends | | outcome | counted as |\n|---|---|---|---|\n")
-	for _, a := range attempts {
+	for _, a := range rejectionCases {
 		counted := "–"
-		if a.counted != "" {
-			counted = "`" + a.counted + "`"
+		if a.wantMetricLabel != "" {
+			counted = "`" + a.wantMetricLabel + "`"
 		}
 		fmt.Fprintf(&table, "| `%s` | %s | %s | %s |\n", a.message, a.name, a.outcome, counted)
 	}
@@ -328,7 +330,7 @@ func TestTheTableOfRefusalsIsWhatIsTried(t *testing.T) {
 		t.Fatal(err)
 	}
 	before, rest, _ := strings.Cut(string(content), begin)
-	have, after, found := strings.Cut(rest, end)
+	current, after, found := strings.Cut(rest, end)
 	if !found {
 		t.Fatalf("%s has no place for the matrix", file)
 	}
@@ -338,22 +340,22 @@ func TestTheTableOfRefusalsIsWhatIsTried(t *testing.T) {
 		}
 		return
 	}
-	if have != table.String() {
+	if current != table.String() {
 		t.Errorf("the matrix of %s is not what is tried; go test ./bridge/internal/session -run Matrix -update", file)
 	}
 }
 
-func attempted(t *testing.T, d *storetest.DB, c attempt, shown credential) {
-	f := newFoes(t, d, shown)
-	before := f.w.count(t, c.counted)
-	c.do(t, f)
-	if c.counted != "" {
-		f.w.until("it is counted", func() bool { return f.w.count(t, c.counted) > before })
-		f.w.until("it is logged", func() bool { return strings.Contains(f.w.log.String(), c.logged) })
+func runRejectionCase(t *testing.T, d *storetest.DB, c rejectionCase, method authMethod) {
+	f := newAuthzFixture(t, d, method)
+	before := f.w.rejectionCount(t, c.wantMetricLabel)
+	c.run(t, f)
+	if c.wantMetricLabel != "" {
+		f.w.waitFor("it is counted", func() bool { return f.w.rejectionCount(t, c.wantMetricLabel) > before })
+		f.w.waitFor("it is logged", func() bool { return strings.Contains(f.w.log.String(), c.wantLog) })
 	}
 	// The victim goes on: a heartbeat comes back, and its row is as it was.
-	f.victim.say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{Number: 77}}})
-	f.victim.get("the heartbeat", func(d *linkv1.SessionDown) bool { return d.GetHeartbeat().GetNumber() == 77 })
+	f.victim.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{Number: 77}}})
+	f.victim.awaitFrame("the heartbeat", func(d *linkv1.SessionDown) bool { return d.GetHeartbeat().GetNumber() == 77 })
 	if n := d.Count(t, "cats_v1_pod", "agent LIKE 'yours/%'"); n != 1 {
 		t.Errorf("%d rows of the victim, want 1", n)
 	}
@@ -365,41 +367,41 @@ func attempted(t *testing.T, d *storetest.DB, c attempt, shown credential) {
 	}
 }
 
-func newFoes(t *testing.T, d *storetest.DB, shown credential) *foes {
+func newAuthzFixture(t *testing.T, d *storetest.DB, method authMethod) *authzFixture {
 	t.Helper()
-	w := newWorld(t, d, "b", cache.Options{Policy: func(string) *linkv1.CachePolicy { return &linkv1.CachePolicy{} }})
-	f := &foes{w: w}
-	if shown.victim != nil {
-		shown.victim(t, w)
+	w := newFixture(t, d, "b", cache.Options{Policy: func(string) *linkv1.CachePolicy { return &linkv1.CachePolicy{} }})
+	f := &authzFixture{w: w}
+	if method.setUpVictim != nil {
+		method.setUpVictim(t, w)
 	}
 	f.victim = w.connect("victim", "yours")
-	f.victims = f.victim.attached("yours").GetEpoch()
-	rows := f.victim.inventory()
-	f.victimsTasks = f.victim.operations()
-	rows.say(batch("yours", f.victims, 1, "web", 100))
-	must.ReceiveFirst(t, patience, "the victim's row", rows.down,
+	f.victimEpoch = f.victim.awaitAttached("yours").GetEpoch()
+	rows := f.victim.openInventory()
+	f.victimOperations = f.victim.openOperations()
+	rows.mustSend(podBatch("yours", f.victimEpoch, 1, "web", 100))
+	must.ReceiveFirst(t, waitTimeout, "the victim's row", rows.down,
 		func(d *linkv1.InventoryDown) bool { return d.GetAck().GetSeq() == 1 })
-	shown.shows(t, w)
+	method.setUp(t, w)
 	f.attacker = w.connect("evil", "mine-a")
-	f.own = f.attacker.attached("mine-a").GetEpoch()
-	f.inventory, f.operations = f.attacker.inventory(), f.attacker.operations()
+	f.attackerEpoch = f.attacker.awaitAttached("mine-a").GetEpoch()
+	f.inventory, f.operations = f.attacker.openInventory(), f.attacker.openOperations()
 	return f
 }
 
 // again is another session of the attacker's identity.
-func (f *foes) again(instance string, accounts ...string) *agent {
+func (f *authzFixture) connectAttacker(instance string, accounts ...string) *fakeAgent {
 	return f.w.connect(instance, accounts...)
 }
 
 // verdicts waits for the verdicts on some accounts.
-func verdicts(t *testing.T, a *agent, want map[string]bool) {
+func expectVerdicts(t *testing.T, a *fakeAgent, want map[string]bool) {
 	t.Helper()
-	for left := len(want); left > 0; {
-		v := a.get("a verdict", func(d *linkv1.SessionDown) bool {
-			_, asked := want[d.GetVerdict().GetAccount()]
-			return asked
+	for remaining := len(want); remaining > 0; {
+		v := a.awaitFrame("a verdict", func(d *linkv1.SessionDown) bool {
+			_, expected := want[d.GetVerdict().GetAccount()]
+			return expected
 		}).GetVerdict()
-		left--
+		remaining--
 		if v.GetAccepted() != want[v.GetAccount()] {
 			t.Errorf("verdict %v", v)
 		}
@@ -407,21 +409,21 @@ func verdicts(t *testing.T, a *agent, want map[string]bool) {
 }
 
 // reject sends a change and waits until it is rejected.
-func (f *foes) reject(t *testing.T, c *linkv1.Change) {
+func (f *authzFixture) expectChangeRejected(t *testing.T, c *linkv1.Change) {
 	t.Helper()
-	f.inventory.say(&linkv1.InventoryUp{Account: "mine-a", Epoch: f.own, Seq: 1,
+	f.inventory.mustSend(&linkv1.InventoryUp{Account: "mine-a", Epoch: f.attackerEpoch, Seq: 1,
 		Step: &linkv1.InventoryUp_Batch{Batch: &linkv1.Batch{Changes: []*linkv1.Change{c}}}})
-	must.ReceiveFirst(t, patience, "it is rejected", f.inventory.down,
+	must.ReceiveFirst(t, waitTimeout, "it is rejected", f.inventory.down,
 		func(d *linkv1.InventoryDown) bool { return d.GetRejected() != nil })
 }
 
 // otherEpoch sends a batch of the own account at another epoch, and one at the present.
-func (f *foes) otherEpoch(t *testing.T, epoch uint64) {
+func (f *authzFixture) expectEpochIgnored(t *testing.T, epoch uint64) {
 	t.Helper()
 	invariant.Fencing(t)
-	f.inventory.say(batch("mine-a", epoch, 1, "astray", 100))
-	f.inventory.say(batch("mine-a", f.own, 1, "now", 100))
-	must.ReceiveFirst(t, patience, "the present one is acknowledged", f.inventory.down,
+	f.inventory.mustSend(podBatch("mine-a", epoch, 1, "astray", 100))
+	f.inventory.mustSend(podBatch("mine-a", f.attackerEpoch, 1, "now", 100))
+	must.ReceiveFirst(t, waitTimeout, "the present one is acknowledged", f.inventory.down,
 		func(d *linkv1.InventoryDown) bool {
 			return d.GetAck().GetSeq() == 1
 		})
@@ -431,28 +433,28 @@ func (f *foes) otherEpoch(t *testing.T, epoch uint64) {
 }
 
 // forgesAnswer has the attacker answer the victim's operation before the victim does.
-func (f *foes) forgesAnswer(t *testing.T, forged *linkv1.OperationUp) {
+func (f *authzFixture) expectForgedResultIgnored(t *testing.T, forged *linkv1.OperationUp) {
 	t.Helper()
-	before := f.w.count(t, "operation")
-	ended := f.w.begin(t, "yours")
-	forged.Id = must.ReceiveFirst(t, patience, "the victim has the operation", f.victimsTasks.down,
+	before := f.w.rejectionCount(t, "operation")
+	result := f.w.startOperation(t, "yours")
+	forged.Id = must.ReceiveFirst(t, waitTimeout, "the victim has the operation", f.victimOperations.down,
 		func(d *linkv1.OperationDown) bool {
 			return d.GetStart() != nil
 		}).GetId()
-	f.operations.say(forged)
-	f.w.until("the forged answer is counted", func() bool { return f.w.count(t, "operation") > before })
-	f.victimsTasks.say(&linkv1.OperationUp{Id: forged.GetId(),
+	f.operations.mustSend(forged)
+	f.w.waitFor("the forged answer is counted", func() bool { return f.w.rejectionCount(t, "operation") > before })
+	f.victimOperations.mustSend(&linkv1.OperationUp{Id: forged.GetId(),
 		Frame: &linkv1.OperationUp_Output{Output: &linkv1.Output{Data: []byte("true")}}})
-	f.victimsTasks.say(&linkv1.OperationUp{Id: forged.GetId(),
+	f.victimOperations.mustSend(&linkv1.OperationUp{Id: forged.GetId(),
 		Frame: &linkv1.OperationUp_Outcome{Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}})
-	if text := <-ended; text != "true" {
+	if text := <-result; text != "true" {
 		t.Errorf("the caller got %q", text)
 	}
 }
 
 // row is a pod's row as an honest agent sends it, but for what forge does with its body.
-func row(account, name string, forge func(id, body string) string) *linkv1.Change {
-	c := batch(account, 1, 1, name, 100).GetBatch().GetChanges()[0]
+func forgeRow(account, name string, forge func(id, body string) string) *linkv1.Change {
+	c := podBatch(account, 1, 1, name, 100).GetBatch().GetChanges()[0]
 	id, err := cats.Key{Type: "pod", Scope: c.GetPutRow().GetKey().GetScope(), Name: name}.ID(account)
 	if err != nil {
 		panic(err)
@@ -462,13 +464,13 @@ func row(account, name string, forge func(id, body string) string) *linkv1.Chang
 }
 
 // count is the metric of what agents were refused.
-func (w *world) count(t *testing.T, what string) float64 {
+func (w *fixture) rejectionCount(t *testing.T, what string) float64 {
 	t.Helper()
-	return w.counter(t, "fairlead_bridge_agents_refused_total", what)
+	return w.counterValue(t, "fairlead_bridge_agents_refused_total", what)
 }
 
 // counter is the value of a metric's series with one label.
-func (w *world) counter(t *testing.T, name, label string) float64 {
+func (w *fixture) counterValue(t *testing.T, name, label string) float64 {
 	t.Helper()
 	families, err := w.metrics.Gather()
 	if err != nil {
@@ -485,11 +487,11 @@ func (w *world) counter(t *testing.T, name, label string) float64 {
 }
 
 // begin asks for an operation of an account; what it printed comes when it has ended.
-func (w *world) begin(t *testing.T, account string) <-chan string {
+func (w *fixture) startOperation(t *testing.T, account string) <-chan string {
 	t.Helper()
-	ended := make(chan string, 1)
+	result := make(chan string, 1)
 	go func() {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		defer cancel()
 		var out strings.Builder
 		if _, err := w.router.Run(ctx, account,
@@ -497,7 +499,7 @@ func (w *world) begin(t *testing.T, account string) <-chan string {
 			&out); err != nil {
 			t.Error(err)
 		}
-		ended <- out.String()
+		result <- out.String()
 	}()
-	return ended
+	return result
 }

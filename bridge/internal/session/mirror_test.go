@@ -19,60 +19,63 @@ import (
 
 // mirror is an agent with the real machine and the real records of one account; a map stands in for its cluster. It
 // stays connected.
-type mirror struct {
-	w       *world
+type simulatedAgent struct {
+	w       *fixture
 	account string
 
 	mu        sync.Mutex
-	core      *link.Agent
+	machine   *link.Agent
 	inventory *cats.Inventory
 	objects   map[cats.Key]map[string]any
 	changed   chan struct{} // closed with each step
 	actions   []link.Action
-	refused   string
+	rejection string
 	epoch     uint64 // of the last attach
 }
 
 // kinds are what a mirror watches.
-var kinds = []cats.Type{"deployment", "replicaSet", "pod", "service"}
+var watchedKinds = []cats.Type{"deployment", "replicaSet", "pod", "service"}
 
 // newMirror starts an agent for an account; kinds that are not live have to be called so.
-func newMirror(w *world, account string, live ...cats.Type) *mirror {
+func newSimulatedAgent(w *fixture, account string, live ...cats.Type) *simulatedAgent {
 	w.t.Helper()
-	m := &mirror{w: w, account: account, inventory: cats.NewInventory(account, cats.Options{}),
+	m := &simulatedAgent{w: w, account: account, inventory: cats.NewInventory(account, cats.Options{}),
 		objects: map[cats.Key]map[string]any{}, changed: make(chan struct{})}
 	var err error
-	m.core, err = link.NewAgent(link.AgentConfig{Agent: &linkv1.Agent{Instance: "mirror of " + account, Name: account},
+	m.machine, err = link.NewAgent(link.AgentConfig{Agent: &linkv1.Agent{Instance: "mirror of " + account,
+		Name: account},
 		Format: cats.Format, CatchesUp: true, Rand: rand.New(rand.NewPCG(1, 2))})
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	m.core.SetAccounts(time.Now(), []link.Served{
+	m.machine.SetAccounts(time.Now(), []link.Served{
 		{Account: &linkv1.Account{Name: account}, Records: catslink.Records{Inventory: m.inventory}},
 	}, nil)
 	m.step(func(time.Time) {
-		m.core.Watches(account, []string{"applications", "clusters", "deployment", "replicaSet", "pod", "service"})
+		m.machine.Watches(account, []string{"applications", "clusters", "deployment", "replicaSet", "pod", "service"})
 	})
 	for _, t := range live {
-		m.live(t)
+		m.markLive(t)
 	}
 	w.run(m.run)
 	return m
 }
 
-func (m *mirror) live(types ...cats.Type) {
+func (m *simulatedAgent) markLive(types ...cats.Type) {
 	m.step(func(now time.Time) {
 		for _, t := range types {
-			m.core.Live(now, m.account, string(t))
+			m.machine.Live(now, m.account, string(t))
 		}
 	})
 }
 
 // everything is a mirror's kinds and those that follow from them.
-func everything() []cats.Type { return append([]cats.Type{cats.Applications, cats.Clusters}, kinds...) }
+func allKinds() []cats.Type {
+	return append([]cats.Type{cats.Applications, cats.Clusters}, watchedKinds...)
+}
 
 // put puts objects as a watch would.
-func (m *mirror) put(objects ...map[string]any) {
+func (m *simulatedAgent) put(objects ...map[string]any) {
 	m.w.t.Helper()
 	for _, o := range objects {
 		m.step(func(time.Time) {
@@ -86,24 +89,24 @@ func (m *mirror) put(objects ...map[string]any) {
 					m.objects[c.Key] = o
 				}
 			}
-			m.core.Put(m.account, catslink.Changes(changes))
+			m.machine.Put(m.account, catslink.Changes(changes))
 		})
 	}
 }
 
-func (m *mirror) remove(key cats.Key) {
+func (m *simulatedAgent) remove(key cats.Key) {
 	m.step(func(time.Time) {
 		delete(m.objects, key)
-		m.core.Put(m.account, catslink.Changes(m.inventory.Delete(key)))
+		m.machine.Put(m.account, catslink.Changes(m.inventory.Delete(key)))
 	})
 }
 
 // step feeds the machine and wakes everybody.
-func (m *mirror) step(f func(now time.Time)) {
+func (m *simulatedAgent) step(f func(now time.Time)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f(time.Now())
-	for a := m.core.NextAction(); a != nil; a = m.core.NextAction() {
+	for a := m.machine.NextAction(); a != nil; a = m.machine.NextAction() {
 		m.actions = append(m.actions, a)
 	}
 	close(m.changed)
@@ -111,7 +114,7 @@ func (m *mirror) step(f func(now time.Time)) {
 }
 
 // run keeps the agent connected.
-func (m *mirror) run(ctx context.Context) error {
+func (m *simulatedAgent) run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		m.connect(ctx)
 		select {
@@ -123,91 +126,91 @@ func (m *mirror) run(ctx context.Context) error {
 }
 
 // connect is one session, from its streams to their end.
-func (m *mirror) connect(ctx context.Context) {
+func (m *simulatedAgent) connect(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
-	var owned sync.WaitGroup
-	defer owned.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer cancel()
 	client := agentv1.NewAgentServiceClient(m.w.conn)
 	stream, err := client.Session(metadata.AppendToOutgoingContext(ctx, "authorization", "Bearer "+m.w.token))
 	if err != nil {
 		return
 	}
-	m.step(func(now time.Time) { m.core.Connected(now) })
-	defer m.step(func(now time.Time) { m.core.Lost(now, "the stream ended") })
-	move(ctx, cancel, &owned, m, m.core.NextSession, m.core.ReceivedSession, stream.Send, stream.Recv)
+	m.step(func(now time.Time) { m.machine.Connected(now) })
+	defer m.step(func(now time.Time) { m.machine.Lost(now, "the stream ended") })
+	pumpStream(ctx, cancel, &wg, m, m.machine.NextSession, m.machine.ReceivedSession, stream.Send, stream.Recv)
 	ticker := time.NewTicker(20 * time.Millisecond)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
 		for _, action := range m.takeActions() {
 			switch act := action.(type) {
 			case link.OpenStreams:
-				with := metadata.AppendToOutgoingContext(ctx, "fairlead-session", act.Secret)
-				inventory, err := client.Inventory(with)
+				streamCtx := metadata.AppendToOutgoingContext(ctx, "fairlead-session", act.Secret)
+				inventory, err := client.Inventory(streamCtx)
 				if err != nil {
 					return
 				}
-				operations, err := client.Operations(with)
+				operations, err := client.Operations(streamCtx)
 				if err != nil {
 					return
 				}
-				move(ctx, cancel, &owned, m, m.core.NextInventory, m.core.ReceivedInventory, inventory.Send,
+				pumpStream(ctx, cancel, &wg, m, m.machine.NextInventory, m.machine.ReceivedInventory, inventory.Send,
 					inventory.Recv)
-				move(ctx, cancel, &owned, m, m.core.NextOperation, m.core.ReceivedOperation, operations.Send,
+				pumpStream(ctx, cancel, &wg, m, m.machine.NextOperation, m.machine.ReceivedOperation, operations.Send,
 					operations.Recv)
 			case link.Fetch:
 				m.fetch(act)
 			case link.CatchUp: // its records are always whole
-				m.step(func(now time.Time) { m.core.CaughtUp(now, act.Account, act.Type, act.Since) })
+				m.step(func(now time.Time) { m.machine.CaughtUp(now, act.Account, act.Type, act.Since) })
 			case link.Disconnect:
 				return
 			case link.Note:
-				m.noted(act)
+				m.applyNote(act)
 			}
 		}
 		select {
-		case <-m.wait():
+		case <-m.wakeChannel():
 		case <-ticker.C:
-			m.step(func(now time.Time) { m.core.Tick(now) })
+			m.step(func(now time.Time) { m.machine.Tick(now) })
 		case <-ctx.Done():
 		}
 	}
 }
 
-func (m *mirror) noted(n link.Note) {
+func (m *simulatedAgent) applyNote(n link.Note) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	switch n.What {
 	case link.NoteRefused:
-		m.refused = n.Reason
+		m.rejection = n.Reason
 	case link.NoteAccepted:
-		m.refused = ""
+		m.rejection = ""
 	case link.NoteAttached, link.NoteContinued:
 		m.epoch = n.Epoch
 	}
 }
 
-func (m *mirror) lastEpoch() uint64 {
+func (m *simulatedAgent) lastEpoch() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.epoch
 }
 
-func (m *mirror) refusal() string {
+func (m *simulatedAgent) rejectionReason() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.refused
+	return m.rejection
 }
 
-func (m *mirror) takeActions() []link.Action {
+func (m *simulatedAgent) takeActions() []link.Action {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	taken := m.actions
+	actions := m.actions
 	m.actions = nil
-	return taken
+	return actions
 }
 
-func (m *mirror) wait() <-chan struct{} {
+func (m *simulatedAgent) wakeChannel() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if len(m.actions) > 0 {
@@ -219,7 +222,7 @@ func (m *mirror) wait() <-chan struct{} {
 }
 
 // fetch reads objects again whose rows the tables lack.
-func (m *mirror) fetch(act link.Fetch) {
+func (m *simulatedAgent) fetch(act link.Fetch) {
 	m.step(func(now time.Time) {
 		for _, path := range act.Keys {
 			key, err := cats.PathKey(cats.Type(act.Type), path)
@@ -231,15 +234,15 @@ func (m *mirror) fetch(act link.Fetch) {
 				if err != nil {
 					m.w.t.Error(err)
 				}
-				m.core.Put(m.account, catslink.Changes(changes))
+				m.machine.Put(m.account, catslink.Changes(changes))
 			}
 		}
-		m.core.FetchDone(now, act.Account, act.Type)
+		m.machine.FetchDone(now, act.Account, act.Type)
 	})
 }
 
 // differs names what the tables hold differently from the records, bodies and links looked at; "": nothing.
-func (m *mirror) differs() string {
+func (m *simulatedAgent) cacheDiff() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, g := range (catslink.Records{Inventory: m.inventory}).Groups() {
@@ -253,7 +256,7 @@ func (m *mirror) differs() string {
 	return ""
 }
 
-func (m *mirror) agrees(when string) {
+func (m *simulatedAgent) waitForSync(when string) {
 	m.w.t.Helper()
 	last := ""
 	defer func() {
@@ -261,13 +264,13 @@ func (m *mirror) agrees(when string) {
 			m.w.t.Log(last)
 		}
 	}()
-	m.w.until("the tables agree "+when, func() bool { last = m.differs(); return last == "" })
+	m.w.waitFor("the tables agree "+when, func() bool { last = m.cacheDiff(); return last == "" })
 }
 
 // move sends and receives a stream's frames until it ends.
-func move[U, D any](ctx context.Context, cancel context.CancelFunc, owned *sync.WaitGroup, m *mirror, next func() *U,
-	received func(time.Time, *D), send func(*U) error, recv func() (*D, error)) {
-	owned.Go(func() {
+func pumpStream[U, D any](ctx context.Context, cancel context.CancelFunc, wg *sync.WaitGroup, m *simulatedAgent,
+	next func() *U, received func(time.Time, *D), send func(*U) error, recv func() (*D, error)) {
+	wg.Go(func() {
 		defer cancel()
 		for {
 			frame, err := recv()
@@ -277,7 +280,7 @@ func move[U, D any](ctx context.Context, cancel context.CancelFunc, owned *sync.
 			m.step(func(now time.Time) { received(now, frame) })
 		}
 	})
-	owned.Go(func() {
+	wg.Go(func() {
 		defer cancel()
 		for {
 			m.mu.Lock()
@@ -299,7 +302,7 @@ func move[U, D any](ctx context.Context, cancel context.CancelFunc, owned *sync.
 }
 
 // workload is a deployment of an application with a replica set, pods and a service.
-func workload(app string, pods int) (objects []map[string]any) {
+func newWorkload(app string, pods int) (objects []map[string]any) {
 	object := func(apiVersion, kind, name, owner, ownerKind string, spec map[string]any) map[string]any {
 		meta := map[string]any{"name": name, "namespace": "n", "uid": "uid-" + kind + name,
 			"annotations": map[string]any{"moniker.spinnaker.io/application": app,

@@ -22,17 +22,17 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-// TestAProofInsideTheStreamIsGoodOnceAndForThisBridgeAlone answers challenges rightly, and in each wrong way that
+// TestProof_IsBoundToSessionAndBridge answers challenges rightly, and in each wrong way that
 // somebody in between could try.
-func TestAProofInsideTheStreamIsGoodOnceAndForThisBridgeAlone(t *testing.T) {
+func TestProof_IsBoundToSessionAndBridge(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, storetest.Start(t).Database(t), "b", cache.Options{})
+	w := newFixture(t, storetest.Start(t).Database(t), "b", cache.Options{})
 	_, err := w.client().Enrol(t.Context(), &agentv1.EnrolRequest{Csr: []byte("x")})
 	if status.Code(err) != codes.Unauthenticated {
 		t.Errorf("enrolment without a token: %v", err)
 	}
-	key, enrolled := w.enrolled(t, w.token)
-	answer := func(c *linkv1.Challenge, nonce []byte, pin string) *linkv1.Proof {
+	key, enrolled := w.enroll(t, w.token)
+	signProof := func(c *linkv1.Challenge, nonce []byte, pin string) *linkv1.Proof {
 		signature, err := proof.Sign(key, proof.Answer(nonce, c.GetNonce(), c.GetSession(), pin))
 		if err != nil {
 			t.Fatal(err)
@@ -41,7 +41,7 @@ func TestAProofInsideTheStreamIsGoodOnceAndForThisBridgeAlone(t *testing.T) {
 	}
 	pin := w.authority.Pin()
 	nonce := proof.NewNonce()
-	a, c := w.challenged(t, nonce)
+	a, c := w.requestChallenge(t, nonce)
 	chain, err := proof.ParseChain(c.GetCertificates())
 	if err != nil {
 		t.Fatal(err)
@@ -50,22 +50,22 @@ func TestAProofInsideTheStreamIsGoodOnceAndForThisBridgeAlone(t *testing.T) {
 		c.GetSignature()); err != nil {
 		t.Errorf("the bridge does not prove itself: %v", err)
 	}
-	good := answer(c, nonce, pin)
-	a.say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{Proof: good}})
-	a.say(hello("i", nil, "a"))
-	a.get("welcome", func(f *linkv1.SessionDown) bool { return f.GetWelcome() != nil })
+	good := signProof(c, nonce, pin)
+	a.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{Proof: good}})
+	a.mustSend(helloFrame("i", nil, "a"))
+	a.awaitFrame("welcome", func(f *linkv1.SessionDown) bool { return f.GetWelcome() != nil })
 
-	stranger := newKey(t)
-	for name, made := range map[string]func(c *linkv1.Challenge) *linkv1.SessionUp{
+	otherKey := newKey(t)
+	for name, buildFrame := range map[string]func(c *linkv1.Challenge) *linkv1.SessionUp{
 		"the proof of another session": func(*linkv1.Challenge) *linkv1.SessionUp {
 			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{Proof: good}}
 		},
 		"a proof for another CA": func(c *linkv1.Challenge) *linkv1.SessionUp {
-			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{Proof: answer(c, nonce,
+			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{Proof: signProof(c, nonce,
 				"sha256:"+strings.Repeat("0", 64))}}
 		},
 		"a proof by another key": func(c *linkv1.Challenge) *linkv1.SessionUp {
-			signature, _ := proof.Sign(stranger, proof.Answer(nonce, c.GetNonce(), c.GetSession(), pin))
+			signature, _ := proof.Sign(otherKey, proof.Answer(nonce, c.GetNonce(), c.GetSession(), pin))
 			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{Proof: &linkv1.Proof{Certificates: enrolled,
 				Signature: signature}}}
 		},
@@ -77,49 +77,51 @@ func TestAProofInsideTheStreamIsGoodOnceAndForThisBridgeAlone(t *testing.T) {
 		"no certificate": func(*linkv1.Challenge) *linkv1.SessionUp {
 			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{Proof: &linkv1.Proof{}}}
 		},
-		"a Hello in its place": func(*linkv1.Challenge) *linkv1.SessionUp { return hello("i", nil, "a") },
+		"a Hello in its place": func(*linkv1.Challenge) *linkv1.SessionUp { return helloFrame("i", nil, "a") },
 	} {
-		a, c := w.challenged(t, nonce)
-		a.say(made(c))
-		if err := a.over(); status.Code(err) != codes.Unauthenticated && status.Code(err) != codes.InvalidArgument {
+		a, c := w.requestChallenge(t, nonce)
+		a.mustSend(buildFrame(c))
+		if err := a.awaitEnd(); status.Code(err) != codes.Unauthenticated && status.Code(err) != codes.InvalidArgument {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	for name, asked := range map[string]string{"a short nonce": "00", "no hex": strings.Repeat("x", 64)} {
-		a := w.asks(asked)
+	for name, badNonce := range map[string]string{"a short nonce": "00", "no hex": strings.Repeat("x", 64)} {
+		a := w.openWithNonce(badNonce)
 		a.listen()
-		if err := a.over(); status.Code(err) != codes.InvalidArgument {
+		if err := a.awaitEnd(); status.Code(err) != codes.InvalidArgument {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
-func (w *world) client() agentv1.AgentServiceClient { return agentv1.NewAgentServiceClient(w.conn) }
+func (w *fixture) client() agentv1.AgentServiceClient { return agentv1.NewAgentServiceClient(w.conn) }
 
 // asks opens a session that asks for a challenge.
-func (w *world) asks(nonce string) *agent {
+func (w *fixture) openWithNonce(nonce string) *fakeAgent {
 	w.t.Helper()
-	ctx, cut := context.WithCancel(context.WithoutCancel(w.t.Context()))
-	w.t.Cleanup(cut)
+	ctx, cancel := context.WithCancel(context.WithoutCancel(w.t.Context()))
+	w.t.Cleanup(cancel)
 	stream, err := w.client().Session(metadata.AppendToOutgoingContext(ctx, proof.NonceMetadata, nonce))
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	return &agent{t: w.t, w: w, stream: stream, cut: cut, down: make(chan *linkv1.SessionDown, 1000),
-		passed: map[string]*linkv1.Attached{}, attaches: map[string]uint64{}}
+	return &fakeAgent{t: w.t, w: w, stream: stream, disconnect: cancel, down: make(chan *linkv1.SessionDown, 1000),
+		pendingAttaches: map[string]*linkv1.Attached{}, epochs: map[string]uint64{}}
 }
 
-func (w *world) challenged(t *testing.T, nonce []byte) (*agent, *linkv1.Challenge) {
+func (w *fixture) requestChallenge(t *testing.T, nonce []byte) (*fakeAgent, *linkv1.Challenge) {
 	t.Helper()
-	a := w.asks(hex.EncodeToString(nonce))
+	a := w.openWithNonce(hex.EncodeToString(nonce))
 	a.listen()
-	return a, a.get("the challenge", func(f *linkv1.SessionDown) bool { return f.GetChallenge() != nil }).GetChallenge()
+	return a, a.awaitFrame("the challenge", func(f *linkv1.SessionDown) bool {
+		return f.GetChallenge() != nil
+	}).GetChallenge()
 }
 
 // certify gives a world its authority.
-func (w *world) certify(s identity.SecretStore) {
+func (w *fixture) loadAuthority(s identity.SecretStore) {
 	w.t.Helper()
-	key, err := worldKey()
+	key, err := sharedKeyring()
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -129,7 +131,7 @@ func (w *world) certify(s identity.SecretStore) {
 }
 
 // worldKey is one for all worlds: bridges of one database have the same.
-var worldKey = sync.OnceValues(func() (*identity.Keyring, error) {
+var sharedKeyring = sync.OnceValues(func() (*identity.Keyring, error) {
 	dir, err := os.MkdirTemp("", "fairlead-key-")
 	if err != nil {
 		return nil, err
@@ -142,6 +144,6 @@ var worldKey = sync.OnceValues(func() (*identity.Keyring, error) {
 	return identity.ReadKeyring(file)
 })
 
-func (w *world) prover() (*tls.Certificate, error) {
+func (w *fixture) proofCertificate() (*tls.Certificate, error) {
 	return w.authority.ServerCertificate([]string{"b"})()
 }

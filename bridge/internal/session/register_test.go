@@ -28,21 +28,21 @@ import (
 )
 
 // packed is a message that was compressed before. A client sends it in place of each that is not empty.
-type packed []byte
+type precompressed []byte
 
-func (p packed) Do(w io.Writer, _ []byte) error { _, err := w.Write(p); return err }
-func (packed) Type() string                     { return compress.Name }
+func (p precompressed) Do(w io.Writer, _ []byte) error { _, err := w.Write(p); return err }
+func (precompressed) Type() string                     { return compress.Name }
 
-func pack(t *testing.T, message proto.Message) packed {
+func compressMessage(t *testing.T, message proto.Message) precompressed {
 	t.Helper()
 	plain, err := proto.Marshal(message)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return squeeze(t, plain)
+	return compressBytes(t, plain)
 }
 
-func squeeze(t *testing.T, plain []byte) packed {
+func compressBytes(t *testing.T, plain []byte) precompressed {
 	t.Helper()
 	var to bytes.Buffer
 	w, err := encoding.GetCompressor(compress.Name).Compress(&to)
@@ -59,7 +59,7 @@ func squeeze(t *testing.T, plain []byte) packed {
 }
 
 // strangerAt is a client of the service that shows nothing of itself, and says the same packed message again and again.
-func strangerAt(t *testing.T, s *Service, says packed) agentv1.AgentServiceClient {
+func newAnonymousClient(t *testing.T, s *Service, payload precompressed) agentv1.AgentServiceClient {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -70,7 +70,7 @@ func strangerAt(t *testing.T, s *Service, says packed) agentv1.AgentServiceClien
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(listener) }()
 	conn, err := grpc.NewClient(listener.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithCompressor(says)) //nolint:staticcheck // the one way to send what was packed before
+		grpc.WithCompressor(payload)) //nolint:staticcheck // the one way to send what was packed before
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,9 +85,9 @@ func strangerAt(t *testing.T, s *Service, says packed) agentv1.AgentServiceClien
 	return agentv1.NewAgentServiceClient(conn)
 }
 
-func TestACompressedEnrolmentIsRefusedBeforeItIsUnpacked(t *testing.T) {
+func TestEnroll_RejectsCompressedRequestUnread(t *testing.T) {
 	s := New(Config{Accounts: accounts.New(accounts.Options{}), Log: slog.New(slog.DiscardHandler)})
-	client := strangerAt(t, s, pack(t, &agentv1.EnrolRequest{Csr: make([]byte, 4<<20)}))
+	client := newAnonymousClient(t, s, compressMessage(t, &agentv1.EnrolRequest{Csr: make([]byte, 4<<20)}))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	const times = 200
@@ -98,42 +98,42 @@ func TestACompressedEnrolmentIsRefusedBeforeItIsUnpacked(t *testing.T) {
 		}
 	}
 	runtime.ReadMemStats(&after)
-	if took := (after.TotalAlloc - before.TotalAlloc) / times; took > 256<<10 {
-		t.Errorf("the bridge allocated %d bytes per request", took)
+	if allocated := (after.TotalAlloc - before.TotalAlloc) / times; allocated > 256<<10 {
+		t.Errorf("the bridge allocated %d bytes per request", allocated)
 	}
 }
 
-func TestAHundredProofsThatUnpackToMegabytesAtOnceAreRefusedBeforeTheyAreUnpacked(t *testing.T) {
-	certificate := selfSigned(t)
+func TestProof_LimitsDecompressedSize(t *testing.T) {
+	certificate := newSelfSignedCertificate(t)
 	registry, log := accounts.New(accounts.Options{}), slog.New(slog.DiscardHandler)
 	s := New(Config{Accounts: registry, Log: log, ProofCertificate: func() (*tls.Certificate, error) {
 		return certificate, nil
 	}})
 	long := &linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{Proof: &linkv1.Proof{Signature: make([]byte, 4<<20)}}}
-	client := strangerAt(t, s, pack(t, long))
+	client := newAnonymousClient(t, s, compressMessage(t, long))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	const times = 100
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for range times {
-		all.Go(func() {
-			if err := proves(t, client); status.Code(err) != codes.InvalidArgument ||
+		wg.Go(func() {
+			if err := sendProof(t, client); status.Code(err) != codes.InvalidArgument ||
 				!strings.Contains(err.Error(), "exceeds the limit") {
 				t.Errorf("a proof that unpacks to 4 MiB: %v", err)
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	runtime.ReadMemStats(&after)
 	// Where many come at once, each has a decoder of its own, of some 600 KiB.
-	if took := (after.TotalAlloc - before.TotalAlloc) / times; took > 1<<20 {
-		t.Errorf("the bridge allocated %d bytes per request", took)
+	if allocated := (after.TotalAlloc - before.TotalAlloc) / times; allocated > 1<<20 {
+		t.Errorf("the bridge allocated %d bytes per request", allocated)
 	}
 }
 
 // proves opens a session that asks for a challenge, answers it with what the client sends, and returns what
 // comes of it.
-func proves(t *testing.T, client agentv1.AgentServiceClient) error {
+func sendProof(t *testing.T, client agentv1.AgentServiceClient) error {
 	nonce := hex.EncodeToString(proof.NewNonce())
 	stream, err := client.Session(metadata.AppendToOutgoingContext(t.Context(), proof.NonceMetadata, nonce))
 	if err != nil {
@@ -146,19 +146,19 @@ func proves(t *testing.T, client agentv1.AgentServiceClient) error {
 	return err
 }
 
-func TestAProofThatIsNoneIsRefusedByWhatIsWrongWithIt(t *testing.T) {
-	certificate := selfSigned(t)
+func TestProof_ExplainsMalformedFrame(t *testing.T) {
+	certificate := newSelfSignedCertificate(t)
 	registry, log := accounts.New(accounts.Options{}), slog.New(slog.DiscardHandler)
 	s := New(Config{Accounts: registry, Log: log, ProofCertificate: func() (*tls.Certificate, error) {
 		return certificate, nil
 	}})
-	for want, says := range map[string]packed{
-		"exceeds the limit":                    make(packed, maxUnauthenticatedBytes+1),
-		"cannot decompress the identity proof": packed("no zstd"),
-		"did not answer it":                    pack(t, &linkv1.SessionUp{}),
-		"cannot read the identity proof:":      squeeze(t, []byte{0xff}),
+	for want, payload := range map[string]precompressed{
+		"exceeds the limit":                    make(precompressed, maxUnauthenticatedBytes+1),
+		"cannot decompress the identity proof": precompressed("no zstd"),
+		"did not answer it":                    compressMessage(t, &linkv1.SessionUp{}),
+		"cannot read the identity proof:":      compressBytes(t, []byte{0xff}),
 	} {
-		if err := proves(t, strangerAt(t, s, says)); status.Code(err) != codes.InvalidArgument ||
+		if err := sendProof(t, newAnonymousClient(t, s, payload)); status.Code(err) != codes.InvalidArgument ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want: %s", err, want)
 		}

@@ -50,7 +50,7 @@ func TestRelay(t *testing.T) {
 // relayPair is two bridges on one database. Sessions are opened on home, and their other streams on relay.
 type relayPair struct {
 	db          *storetest.DB
-	home, relay *world
+	home, relay *fixture
 	peers       *plaintextPeers
 }
 
@@ -112,17 +112,17 @@ func newRelayPair(t *testing.T, d *storetest.DB) *relayPair {
 			t.Errorf("%d peer connections were not released", n)
 		}
 	})
-	p.home = newWorldWith(t, d, "home", cache.Options{}, func(cfg *session.Config) {
+	p.home = newFixtureWith(t, d, "home", cache.Options{}, func(cfg *session.Config) {
 		cfg.Peers = p.peers
 		cfg.Directory.SetAddress(listener.Addr().String())
 	})
 	p.peers.serve(t, listener, p.home.service.RegisterPeer)
-	p.relay = newWorldWith(t, d, "relay", cache.Options{}, func(cfg *session.Config) { cfg.Peers = p.peers })
+	p.relay = newFixtureWith(t, d, "relay", cache.Options{}, func(cfg *session.Config) { cfg.Peers = p.peers })
 	return p
 }
 
 // connect opens a session for account "a". The agent's further streams go to the relay.
-func (p *relayPair) connect() *agent {
+func (p *relayPair) connect() *fakeAgent {
 	a := p.home.connect("i", "a")
 	a.w = p.relay
 	return a
@@ -130,7 +130,7 @@ func (p *relayPair) connect() *agent {
 
 func (p *relayPair) awaitRelayed(t *testing.T, want float64) {
 	t.Helper()
-	must.Eventually(t, patience, "the number of relayed streams", func() bool {
+	must.Eventually(t, waitTimeout, "the number of relayed streams", func() bool {
 		families, err := p.relay.metrics.Gather()
 		must.NoError(t, err)
 		for _, family := range families {
@@ -142,31 +142,31 @@ func (p *relayPair) awaitRelayed(t *testing.T, want float64) {
 	})
 }
 
-type operationsWire = wire[linkv1.OperationUp, linkv1.OperationDown]
+type operationsTestStream = testStream[linkv1.OperationUp, linkv1.OperationDown]
 
-func awaitStart(t *testing.T, operations *operationsWire) *linkv1.OperationDown {
+func awaitStart(t *testing.T, operations *operationsTestStream) *linkv1.OperationDown {
 	t.Helper()
-	return must.ReceiveFirst(t, patience, "an operation", operations.down,
+	return must.ReceiveFirst(t, waitTimeout, "an operation", operations.down,
 		func(f *linkv1.OperationDown) bool { return f.GetStart() != nil })
 }
 
 // complete sends the result of an operation, and checks that the caller receives it.
-func complete(t *testing.T, operations *operationsWire, id string, result <-chan string) {
+func completeOperation(t *testing.T, operations *operationsTestStream, id string, result <-chan string) {
 	t.Helper()
-	operations.say(&linkv1.OperationUp{Id: id,
+	operations.mustSend(&linkv1.OperationUp{Id: id,
 		Frame: &linkv1.OperationUp_Output{Output: &linkv1.Output{Data: []byte("done")}}})
-	operations.say(&linkv1.OperationUp{Id: id,
+	operations.mustSend(&linkv1.OperationUp{Id: id,
 		Frame: &linkv1.OperationUp_Outcome{Outcome: &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE}}})
-	if got := must.Receive(t, patience, "the result", result); got != "done" {
+	if got := must.Receive(t, waitTimeout, "the result", result); got != "done" {
 		t.Errorf("the caller received %q", got)
 	}
 }
 
 // expectRejection opens an inventory stream and checks its status.
-func expectRejection(t *testing.T, a *agent, client agentv1.AgentServiceClient, secret string, code codes.Code,
+func expectRejection(t *testing.T, a *fakeAgent, client agentv1.AgentServiceClient, secret string, code codes.Code,
 	text string) {
 	t.Helper()
-	stream, err := client.Inventory(a.context(secret))
+	stream, err := client.Inventory(a.streamContext(secret))
 	must.NoError(t, err)
 	if _, err := stream.Recv(); status.Code(err) != code || !strings.Contains(err.Error(), text) {
 		t.Errorf("got %v, want %s with %q", err, code, text)
@@ -175,7 +175,7 @@ func expectRejection(t *testing.T, a *agent, client agentv1.AgentServiceClient, 
 
 func awaitClosed[F any](t *testing.T, frames <-chan F) {
 	t.Helper()
-	must.Eventually(t, patience, "the stream to close", func() bool {
+	must.Eventually(t, waitTimeout, "the stream to close", func() bool {
 		select {
 		case _, open := <-frames:
 			return !open
@@ -187,22 +187,22 @@ func awaitClosed[F any](t *testing.T, frames <-chan F) {
 
 func relayCarriesBothStreams(t *testing.T, p *relayPair) {
 	a := p.connect()
-	inventory, operations := a.inventory(), a.operations()
-	epoch := a.attached("a").GetEpoch()
+	inventory, operations := a.openInventory(), a.openOperations()
+	epoch := a.awaitAttached("a").GetEpoch()
 	for i, name := range []string{"p", "q", "r"} {
-		inventory.say(batch("a", epoch, uint64(i+1), name, 200<<10))
+		inventory.mustSend(podBatch("a", epoch, uint64(i+1), name, 200<<10))
 	}
-	must.ReceiveFirst(t, patience, "the acknowledgement", inventory.down, acked(3))
+	must.ReceiveFirst(t, waitTimeout, "the acknowledgement", inventory.down, isAckFor(3))
 	if n := p.db.Count(t, "cats_v1_pod", "TRUE"); n != 3 {
 		t.Errorf("%d rows are cached, want 3", n)
 	}
-	result := p.home.begin(t, "a")
-	complete(t, operations, awaitStart(t, operations).GetId(), result)
+	result := p.home.startOperation(t, "a")
+	completeOperation(t, operations, awaitStart(t, operations).GetId(), result)
 	p.awaitRelayed(t, 2)
-	if n := p.relay.count(t, "stream"); n != 0 || len(p.relay.service.Sessions()) != 0 {
+	if n := p.relay.rejectionCount(t, "stream"); n != 0 || len(p.relay.service.Sessions()) != 0 {
 		t.Errorf("the relay has %v rejections and the sessions %v", n, p.relay.service.Sessions())
 	}
-	a.cut()
+	a.disconnect()
 	p.awaitRelayed(t, 0)
 }
 
@@ -214,19 +214,19 @@ func relayRequiresSecret(t *testing.T, p *relayPair) {
 	}
 	// Bridges up to 0.2.0 issue secrets without a route.
 	expectRejection(t, a, p.relay.client(), random, codes.Unauthenticated, "upgrade that bridge")
-	if relay, home := p.relay.count(t, "stream"), p.home.count(t, "stream"); relay != 3 || home != 0 {
+	if relay, home := p.relay.rejectionCount(t, "stream"), p.home.rejectionCount(t, "stream"); relay != 3 || home != 0 {
 		t.Errorf("the relay counted %v rejections and the session's bridge %v, want 3 and 0", relay, home)
 	}
 	conn, release, err := p.peers.Connect(p.relay.directory.OtherBridges()[0])
 	must.NoError(t, err)
 	defer release()
-	_, err = peerv1.NewStreamServiceClient(conn).Drain(a.context("."+route), &peerv1.DrainRequest{})
+	_, err = peerv1.NewStreamServiceClient(conn).Drain(a.streamContext("."+route), &peerv1.DrainRequest{})
 	if status.Code(err) != codes.Unauthenticated {
 		t.Errorf("Drain without the secret: %v", err)
 	}
-	inventory := a.inventory()
-	inventory.say(batch("a", a.attached("a").GetEpoch(), 1, "p", 10))
-	must.ReceiveFirst(t, patience, "the session to survive the rejections", inventory.down, acked(1))
+	inventory := a.openInventory()
+	inventory.mustSend(podBatch("a", a.awaitAttached("a").GetEpoch(), 1, "p", 10))
+	must.ReceiveFirst(t, waitTimeout, "the session to survive the rejections", inventory.down, isAckFor(1))
 	if p.relay.log.Has(random) || p.home.log.Has(random) {
 		t.Error("the secret is in a log")
 	}
@@ -234,13 +234,13 @@ func relayRequiresSecret(t *testing.T, p *relayPair) {
 
 func relayOpensStreamOnce(t *testing.T, p *relayPair) {
 	a := p.connect()
-	inventory := a.inventory()
+	inventory := a.openInventory()
 	p.awaitRelayed(t, 1)
-	for _, w := range []*world{p.relay, p.home} {
+	for _, w := range []*fixture{p.relay, p.home} {
 		expectRejection(t, a, w.client(), a.secret, codes.AlreadyExists, "already open")
 	}
-	inventory.say(batch("a", a.attached("a").GetEpoch(), 1, "p", 10))
-	must.ReceiveFirst(t, patience, "the first stream to continue", inventory.down, acked(1))
+	inventory.mustSend(podBatch("a", a.awaitAttached("a").GetEpoch(), 1, "p", 10))
+	must.ReceiveFirst(t, waitTimeout, "the first stream to continue", inventory.down, isAckFor(1))
 }
 
 func relayNeverLoops(t *testing.T, p *relayPair) {
@@ -253,69 +253,69 @@ func relayNeverLoops(t *testing.T, p *relayPair) {
 func relayEndsWithSession(t *testing.T, p *relayPair) {
 	a := p.connect()
 	// The stream does not share the context of the Session stream, so only the bridges can end it.
-	stream, err := p.relay.client().Inventory(context.WithoutCancel(a.context(a.secret)))
+	stream, err := p.relay.client().Inventory(context.WithoutCancel(a.streamContext(a.secret)))
 	must.NoError(t, err)
-	inventory := newWire(t, stream.Send, stream.Recv)
+	inventory := newTestStream(t, stream.Send, stream.Recv)
 	p.awaitRelayed(t, 1)
 	must.NoError(t, p.home.tokens.Revoke(t.Context(), p.home.tokenID))
-	a.closed(linkv1.Close_CODE_REFUSED)
+	a.awaitClose(linkv1.Close_CODE_REFUSED)
 	awaitClosed(t, inventory.down)
 	p.awaitRelayed(t, 0)
 }
 
 func relayEndsSessionOnClose(t *testing.T, p *relayPair) {
 	a := p.connect()
-	stream, err := p.relay.client().Operations(a.context(a.secret))
+	stream, err := p.relay.client().Operations(a.streamContext(a.secret))
 	must.NoError(t, err)
 	must.NoError(t, stream.CloseSend())
-	_ = a.over() // The session ends without an error status.
-	p.home.until("the session is removed", func() bool { return len(p.home.service.Sessions()) == 0 })
+	_ = a.awaitEnd() // The session ends without an error status.
+	p.home.waitFor("the session is removed", func() bool { return len(p.home.service.Sessions()) == 0 })
 	p.awaitRelayed(t, 0)
 }
 
 func relayResumesOperation(t *testing.T, p *relayPair) {
 	invariant.AtMostOnce(t)
 	a := p.connect()
-	operations := a.operations()
-	a.attached("a")
-	result := p.home.begin(t, "a")
+	operations := a.openOperations()
+	a.awaitAttached("a")
+	result := p.home.startOperation(t, "a")
 	first := awaitStart(t, operations)
 
 	p.peers.stop()
-	_ = a.over() // The session ends without an error status.
+	_ = a.awaitEnd() // The session ends without an error status.
 	awaitClosed(t, operations.down)
 
 	p.peers.replace(t, p.home.service.RegisterPeer)
-	operations = p.connect().operations()
-	if again := awaitStart(t, operations); again.GetId() != first.GetId() {
-		t.Fatalf("the operation was resent with ID %q, want %q", again.GetId(), first.GetId())
+	operations = p.connect().openOperations()
+	if resent := awaitStart(t, operations); resent.GetId() != first.GetId() {
+		t.Fatalf("the operation was resent with ID %q, want %q", resent.GetId(), first.GetId())
 	}
-	complete(t, operations, first.GetId(), result)
+	completeOperation(t, operations, first.GetId(), result)
 }
 
 func relayDrainWaits(t *testing.T, p *relayPair) {
 	a := p.connect()
-	operations := a.operations()
-	a.attached("a")
-	result := p.home.begin(t, "a")
+	operations := a.openOperations()
+	a.awaitAttached("a")
+	result := p.home.startOperation(t, "a")
 	id := awaitStart(t, operations).GetId()
 	drained := make(chan bool, 1)
 	go func() {
 		p.relay.service.Drain(t.Context(), "test")
 		drained <- true
 	}()
-	a.get("the request to reconnect", func(f *linkv1.SessionDown) bool { return f.GetDrain() != nil })
-	complete(t, operations, id, result)
+	a.awaitFrame("the request to reconnect", func(f *linkv1.SessionDown) bool { return f.GetDrain() != nil })
+	completeOperation(t, operations, id, result)
 	if len(drained) > 0 {
 		t.Error("the drain ended while the agent was connected")
 	}
-	a.cut()
-	must.Receive(t, patience, "the end of the drain", drained)
+	a.disconnect()
+	must.Receive(t, waitTimeout, "the end of the drain", drained)
 }
 
 func relayDrainDeadline(t *testing.T, p *relayPair) {
 	a := p.connect()
-	inventory := a.inventory()
+	inventory := a.openInventory()
 	p.awaitRelayed(t, 1)
 	expired, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -327,10 +327,10 @@ func relayDrainDeadline(t *testing.T, p *relayPair) {
 func relayWhileDraining(t *testing.T, p *relayPair) {
 	p.relay.service.Drain(t.Context(), "test")
 	a := p.connect()
-	operations := a.operations()
-	a.attached("a")
-	result := p.home.begin(t, "a")
-	complete(t, operations, awaitStart(t, operations).GetId(), result)
+	operations := a.openOperations()
+	a.awaitAttached("a")
+	result := p.home.startOperation(t, "a")
+	completeOperation(t, operations, awaitStart(t, operations).GetId(), result)
 }
 
 func relayExplainsFailure(t *testing.T, p *relayPair) {

@@ -14,18 +14,18 @@ import (
 )
 
 // talker is a connection whose other end says something for ever.
-type talker struct {
+type endlessConn struct {
 	net.Conn
 
-	from   net.TCPAddr
-	closed atomic.Bool
+	remoteAddr net.TCPAddr
+	closed     atomic.Bool
 }
 
-func (c *talker) Read(p []byte) (int, error) { return len(p), nil }
-func (c *talker) RemoteAddr() net.Addr       { return &c.from }
-func (c *talker) Close() error               { c.closed.Store(true); return nil }
+func (c *endlessConn) Read(p []byte) (int, error) { return len(p), nil }
+func (c *endlessConn) RemoteAddr() net.Addr       { return &c.remoteAddr }
+func (c *endlessConn) Close() error               { c.closed.Store(true); return nil }
 
-func TestStrangersCannotFillTheBridge(t *testing.T) {
+func TestConnTracker_LimitsUnauthenticatedConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := connTracker{byRemote: map[string]*trackedConn{}}
 		buffer := make([]byte, 16<<10)
@@ -37,7 +37,9 @@ func TestStrangersCannotFillTheBridge(t *testing.T) {
 			}
 			return nil
 		}
-		raw := func(port int) *talker { return &talker{from: net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: port}} }
+		raw := func(port int) *endlessConn {
+			return &endlessConn{remoteAddr: net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: port}}
+		}
 		unknown, agent := raw(1), raw(2)
 		one, two := s.track(unknown), s.track(agent)
 		if err := read(two, maxUnauthenticatedBytes); err != nil {
@@ -47,10 +49,10 @@ func TestStrangersCannotFillTheBridge(t *testing.T) {
 		if err := read(two, 100*maxUnauthenticatedBytes); err != nil {
 			t.Errorf("authenticated agent: %v", err)
 		}
-		began := time.Now()
+		start := time.Now()
 		err := read(one, 2*maxUnauthenticatedBytes)
-		if !errors.Is(err, errUnauthenticatedReadLimit) || time.Since(began) < authenticationTimeout/2 {
-			t.Errorf("unauthenticated connection over the limit: %v after %s", err, time.Since(began))
+		if !errors.Is(err, errUnauthenticatedReadLimit) || time.Since(start) < authenticationTimeout/2 {
+			t.Errorf("unauthenticated connection over the limit: %v after %s", err, time.Since(start))
 		}
 		time.Sleep(time.Second)
 		slow := raw(3)
@@ -65,7 +67,7 @@ func TestStrangersCannotFillTheBridge(t *testing.T) {
 		if !unknown.closed.Load() || agent.closed.Load() {
 			t.Errorf("after a while: stranger closed %t, agent %t", unknown.closed.Load(), agent.closed.Load())
 		}
-		many := make([]*talker, maxUnauthenticatedConns+1)
+		many := make([]*endlessConn, maxUnauthenticatedConns+1)
 		for i := range many {
 			many[i] = raw(1000 + i)
 			s.track(many[i])
@@ -83,13 +85,13 @@ func TestStrangersCannotFillTheBridge(t *testing.T) {
 	})
 }
 
-func TestManyStrangersTogetherCannotFillTheBridgeAndDoNotKeepAgentsOut(t *testing.T) {
+func TestConnTracker_LimitsTotalBytesWithoutBlockingAgents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := connTracker{byRemote: map[string]*trackedConn{}}
 		var read atomic.Int64
 		buffer := make([]byte, 4<<10)
 		for i := range maxUnauthenticatedConns - 1 {
-			c := s.track(&talker{from: net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 1 + i}})
+			c := s.track(&endlessConn{remoteAddr: net.TCPAddr{IP: net.IPv4(10, 0, 0, 1), Port: 1 + i}})
 			go func() {
 				for {
 					n, err := c.Read(buffer)
@@ -101,15 +103,15 @@ func TestManyStrangersTogetherCannotFillTheBridgeAndDoNotKeepAgentsOut(t *testin
 			}()
 		}
 		synctest.Wait()
-		if most := int64(maxTotalUnauthenticatedBytes + maxUnauthenticatedConns*(guaranteedBytes+
-			len(buffer))); read.Load() > most {
-			t.Errorf("%d bytes were read of them, %d are the limit", read.Load(), most)
+		if limit := int64(maxTotalUnauthenticatedBytes + maxUnauthenticatedConns*(guaranteedBytes+
+			len(buffer))); read.Load() > limit {
+			t.Errorf("%d bytes were read of them, %d are the limit", read.Load(), limit)
 		}
-		agent := s.track(&talker{from: net.TCPAddr{IP: net.IPv4(10, 0, 0, 2), Port: 1}})
-		began := time.Now()
+		agent := s.track(&endlessConn{remoteAddr: net.TCPAddr{IP: net.IPv4(10, 0, 0, 2), Port: 1}})
+		start := time.Now()
 		for range guaranteedBytes / len(buffer) {
-			if _, err := agent.Read(buffer); err != nil || time.Since(began) > 0 {
-				t.Fatalf("an agent that comes now waits %s: %v", time.Since(began), err)
+			if _, err := agent.Read(buffer); err != nil || time.Since(start) > 0 {
+				t.Fatalf("an agent that comes now waits %s: %v", time.Since(start), err)
 			}
 		}
 		_ = agent.Close()
@@ -121,25 +123,25 @@ func TestManyStrangersTogetherCannotFillTheBridgeAndDoNotKeepAgentsOut(t *testin
 	})
 }
 
-func TestOneIdentityCannotTakeAllTurns(t *testing.T) {
+func TestAdmission_OneIdentityCannotStarveOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all, refused := newAdmissionLimiter(), atomic.Int64{}
+		limiter, rejected := newAdmissionLimiter(), atomic.Int64{}
 		for range 10 {
 			for range 200 { // it comes again and again
 				go func() {
-					if all.wait(t.Context(), "one") != nil {
-						refused.Add(1)
+					if limiter.wait(t.Context(), "one") != nil {
+						rejected.Add(1)
 					}
 				}()
 			}
 			synctest.Wait()
-			if err := all.wait(t.Context(), "other"); err != nil {
+			if err := limiter.wait(t.Context(), "other"); err != nil {
 				t.Errorf("another one has to wait: %v", err)
 			}
 			time.Sleep(time.Second)
 		}
 		time.Sleep(admissionTimeout)
-		if refused.Load() == 0 {
+		if rejected.Load() == 0 {
 			t.Error("nobody was refused")
 		}
 	})
@@ -147,11 +149,11 @@ func TestOneIdentityCannotTakeAllTurns(t *testing.T) {
 
 func TestAdmission_QueuesBurstAndRejectsExcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all, admitted := newAdmissionLimiter(), atomic.Int64{}
+		limiter, admitted := newAdmissionLimiter(), atomic.Int64{}
 		var sessions sync.WaitGroup
 		for range 1000 {
 			sessions.Go(func() {
-				if all.wait(t.Context(), "one") == nil {
+				if limiter.wait(t.Context(), "one") == nil {
 					admitted.Add(1)
 				}
 			})

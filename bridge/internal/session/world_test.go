@@ -38,18 +38,18 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // patience bounds waits that end by a condition.
-const patience = 2 * time.Minute
+const waitTimeout = 2 * time.Minute
 
 // checkInterval makes checks come so soon that tests can wait for them.
 const checkInterval = 200 * time.Millisecond
 
 // sleepChecks gives checks the time to find what they should not: a few intervals, in which nothing must happen.
-func (w *world) sleepChecks() { time.Sleep(5 * checkInterval) }
+func (w *fixture) sleepThroughChecks() { time.Sleep(5 * checkInterval) }
 
 // world is a bridge's session service with everything real behind it: database, registry, tokens, cache, router.
-type world struct {
+type fixture struct {
 	// tells has sessions hear of accounts that are removed or released, as in a bridge.
-	tells atomic.Bool
+	notifyRemovals atomic.Bool
 
 	t         *testing.T
 	db        *storetest.DB
@@ -63,30 +63,30 @@ type world struct {
 	log       *logbuffer.Text
 	metrics   *prometheus.Registry
 	// authority gives agents certificates, and the bridge what it proves itself with.
-	authority *identity.Authority
-	strange   []strange
-	conn      *grpc.ClientConn
+	authority       *identity.Authority
+	externalIssuers []externalIssuer
+	conn            *grpc.ClientConn
 	// token lets in, tokenID revokes it.
 	token, tokenID string
 	// opens opens a session's stream by what agents show of themselves; newWorld: the token.
-	opens func() *agent
+	openAuthenticated func() *fakeAgent
 }
 
-func newWorld(t *testing.T, d *storetest.DB, name string, limits cache.Options) *world {
+func newFixture(t *testing.T, d *storetest.DB, name string, cacheOpts cache.Options) *fixture {
 	t.Helper()
-	return newWorldWith(t, d, name, limits, func(*session.Config) {})
+	return newFixtureWith(t, d, name, cacheOpts, func(*session.Config) {})
 }
 
-func newWorldWith(t *testing.T, d *storetest.DB, name string, limits cache.Options,
-	configure func(*session.Config)) *world {
+func newFixtureWith(t *testing.T, d *storetest.DB, name string, cacheOpts cache.Options,
+	configure func(*session.Config)) *fixture {
 	t.Helper()
-	w := &world{t: t, db: d, log: &logbuffer.Text{}, metrics: prometheus.NewRegistry()}
+	w := &fixture{t: t, db: d, log: &logbuffer.Text{}, metrics: prometheus.NewRegistry()}
 	log := slog.New(slog.NewTextHandler(w.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	s := d.Open(t)
 	w.store = s
-	w.certify(s)
-	limits.Store, limits.Log = s, log
-	writer := cache.New(limits)
+	w.loadAuthority(s)
+	cacheOpts.Store, cacheOpts.Log = s, log
+	writer := cache.New(cacheOpts)
 	w.cache = writer
 	w.directory = directory.New(directory.Options{Store: s, Bridge: name, Version: "1", Log: log})
 	w.registry = accounts.New(accounts.Options{Store: s, Directory: w.directory, Cache: writer,
@@ -99,8 +99,8 @@ func newWorldWith(t *testing.T, d *storetest.DB, name string, limits cache.Optio
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg := session.Config{Bridge: name, Agents: identity.NewAgentAuthenticator(w.identities(log)),
-		ProofCertificate: w.prover,
+	cfg := session.Config{Bridge: name, Agents: identity.NewAgentAuthenticator(w.agentAuthConfig(log)),
+		ProofCertificate: w.proofCertificate,
 		Accounts:         w.registry, Directory: w.directory, Fences: s, Cache: writer, Metrics: w.metrics,
 		Router:   w.router,
 		Rejected: rejected.New(s, name, log), CheckInterval: checkInterval, GracePeriod: 50 * time.Millisecond,
@@ -108,18 +108,18 @@ func newWorldWith(t *testing.T, d *storetest.DB, name string, limits cache.Optio
 	configure(&cfg)
 	w.service = session.New(cfg)
 	w.registry.OnLeaving(func(account string) {
-		if w.tells.Load() {
+		if w.notifyRemovals.Load() {
 			w.service.RemoveAccount(account)
 		}
 	})
 	w.run(writer.Run, w.service.Run, w.directory.Run, w.registry.Run, w.tokens.Run, history.Run, w.router.RunTimers)
 	w.serve()
-	w.until("the registry is complete", w.registry.IsComplete)
+	w.waitFor("the registry is complete", w.registry.IsComplete)
 	w.tokenID, w.token, err = w.tokens.Create(t.Context(), []string{"*"}, 0, "test")
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.opens = func() *agent {
+	w.openAuthenticated = func() *fakeAgent {
 		a := w.open("Bearer " + w.token)
 		a.listen()
 		return a
@@ -135,7 +135,7 @@ func newWorldWith(t *testing.T, d *storetest.DB, name string, limits cache.Optio
 	return w
 }
 
-func (w *world) run(parts ...func(context.Context) error) {
+func (w *fixture) run(parts ...func(context.Context) error) {
 	ctx, stop := context.WithCancel(context.WithoutCancel(w.t.Context()))
 	var running sync.WaitGroup
 	for _, part := range parts {
@@ -151,7 +151,7 @@ func (w *world) run(parts ...func(context.Context) error) {
 	})
 }
 
-func (w *world) serve() {
+func (w *fixture) serve() {
 	w.t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(w.t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -180,34 +180,34 @@ func (w *world) serve() {
 	})
 }
 
-func (w *world) until(what string, f func() bool) {
+func (w *fixture) waitFor(what string, f func() bool) {
 	w.t.Helper()
-	must.Eventually(w.t, patience, what, f)
+	must.Eventually(w.t, waitTimeout, what, f)
 }
 
 // agent is a raw agent: it says what a test wants, right or wrong.
-type agent struct {
+type fakeAgent struct {
 	t      *testing.T
-	w      *world
+	w      *fixture
 	stream agentv1.AgentService_SessionClient
 	down   chan *linkv1.SessionDown
 	// sending is held while a frame is sent.
-	sending sync.Mutex
+	sendMu sync.Mutex
 	// err is how the session's stream ended; read it after down is closed.
-	err    error
-	cut    context.CancelFunc
-	secret string
+	err        error
+	disconnect context.CancelFunc
+	secret     string
 	// passed are attaches that came while the test waited for something else.
-	passed map[string]*linkv1.Attached
+	pendingAttaches map[string]*linkv1.Attached
 	// attaches are the epochs of what it has now, as far as frames were taken.
-	attaches map[string]uint64
+	epochs map[string]uint64
 }
 
 // open opens a session's stream and says nothing.
-func (w *world) open(token string) *agent {
+func (w *fixture) open(token string) *fakeAgent {
 	w.t.Helper()
-	ctx, cut := context.WithCancel(context.WithoutCancel(w.t.Context()))
-	w.t.Cleanup(cut)
+	ctx, cancel := context.WithCancel(context.WithoutCancel(w.t.Context()))
+	w.t.Cleanup(cancel)
 	if token != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, "authorization", token)
 	}
@@ -215,12 +215,12 @@ func (w *world) open(token string) *agent {
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	return &agent{t: w.t, w: w, stream: stream, cut: cut, down: make(chan *linkv1.SessionDown, 10_000),
-		passed: map[string]*linkv1.Attached{}, attaches: map[string]uint64{}}
+	return &fakeAgent{t: w.t, w: w, stream: stream, disconnect: cancel, down: make(chan *linkv1.SessionDown, 10_000),
+		pendingAttaches: map[string]*linkv1.Attached{}, epochs: map[string]uint64{}}
 }
 
 // listen reads the session's stream.
-func (a *agent) listen() {
+func (a *fakeAgent) listen() {
 	go func() {
 		defer close(a.down)
 		for {
@@ -234,35 +234,35 @@ func (a *agent) listen() {
 	}()
 }
 
-func (a *agent) say(frame *linkv1.SessionUp) {
+func (a *fakeAgent) mustSend(frame *linkv1.SessionUp) {
 	a.t.Helper()
 	if err := a.send(frame); err != nil {
 		a.t.Fatal(err)
 	}
 }
 
-func (a *agent) send(frame *linkv1.SessionUp) error {
-	a.sending.Lock()
-	defer a.sending.Unlock()
+func (a *fakeAgent) send(frame *linkv1.SessionUp) error {
+	a.sendMu.Lock()
+	defer a.sendMu.Unlock()
 	return a.stream.Send(frame)
 }
 
 // beat says that the agent is there, as agents do, until its stream ends: on a slow machine a test takes longer than a
 // bridge waits for a silent agent.
-func (a *agent) beat() {
-	for every := time.NewTicker(5 * time.Second); ; {
+func (a *fakeAgent) sendHeartbeats() {
+	for ticker := time.NewTicker(5 * time.Second); ; {
 		select {
 		case <-a.stream.Context().Done():
-			every.Stop()
+			ticker.Stop()
 			return
-		case <-every.C:
+		case <-ticker.C:
 			// it may end now
 			_ = a.send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{}}})
 		}
 	}
 }
 
-func hello(instance string, resumes []*linkv1.Resume, names ...string) *linkv1.SessionUp {
+func helloFrame(instance string, resumes []*linkv1.Resume, names ...string) *linkv1.SessionUp {
 	h := &linkv1.Hello{Capability: uint32(link.Current), MinimumCapability: uint32(link.Oldest),
 		CatsFormat: cats.Format, Agent: &linkv1.Agent{Instance: instance, Name: "agent-" + instance}, Resumes: resumes}
 	for _, n := range names {
@@ -272,108 +272,108 @@ func hello(instance string, resumes []*linkv1.Resume, names ...string) *linkv1.S
 }
 
 // connect opens a session up to its Welcome.
-func (w *world) connect(instance string, names ...string) *agent {
+func (w *fixture) connect(instance string, names ...string) *fakeAgent {
 	w.t.Helper()
 	return w.resume(instance, nil, names...)
 }
 
-func (w *world) resume(instance string, resumes []*linkv1.Resume, names ...string) *agent {
+func (w *fixture) resume(instance string, resumes []*linkv1.Resume, names ...string) *fakeAgent {
 	w.t.Helper()
-	a := w.opens()
-	a.say(hello(instance, resumes, names...))
-	a.secret = a.get("welcome", func(f *linkv1.SessionDown) bool {
+	a := w.openAuthenticated()
+	a.mustSend(helloFrame(instance, resumes, names...))
+	a.secret = a.awaitFrame("welcome", func(f *linkv1.SessionDown) bool {
 		return f.GetWelcome() != nil
 	}).GetWelcome().GetSessionSecret()
-	go a.beat()
+	go a.sendHeartbeats()
 	return a
 }
 
 // get takes frames of the session's stream until one fits.
-func (a *agent) get(what string, fits func(*linkv1.SessionDown) bool) *linkv1.SessionDown {
+func (a *fakeAgent) awaitFrame(what string, matches func(*linkv1.SessionDown) bool) *linkv1.SessionDown {
 	a.t.Helper()
-	return must.ReceiveFirst(a.t, patience, what, a.down, func(f *linkv1.SessionDown) bool {
-		a.note(f)
-		return fits(f)
+	return must.ReceiveFirst(a.t, waitTimeout, what, a.down, func(f *linkv1.SessionDown) bool {
+		a.recordFrame(f)
+		return matches(f)
 	})
 }
 
-func (a *agent) note(f *linkv1.SessionDown) {
+func (a *fakeAgent) recordFrame(f *linkv1.SessionDown) {
 	if at := f.GetAttached(); at != nil {
-		a.passed[at.GetAccount()], a.attaches[at.GetAccount()] = at, at.GetEpoch()
+		a.pendingAttaches[at.GetAccount()], a.epochs[at.GetAccount()] = at, at.GetEpoch()
 	}
-	if gone := f.GetDetached(); gone != nil {
-		delete(a.attaches, gone.GetAccount())
+	if detached := f.GetDetached(); detached != nil {
+		delete(a.epochs, detached.GetAccount())
 	}
 }
 
 // holds are the accounts that it is attached to now, with their epochs.
-func (a *agent) holds() map[string]uint64 {
+func (a *fakeAgent) attachedAccounts() map[string]uint64 {
 	for {
 		select {
 		case f, open := <-a.down:
 			if !open {
 				return nil
 			}
-			a.note(f)
+			a.recordFrame(f)
 		default:
-			return a.attaches
+			return a.epochs
 		}
 	}
 }
 
 // attached takes the account's next attach.
-func (a *agent) attached(account string) *linkv1.Attached {
+func (a *fakeAgent) awaitAttached(account string) *linkv1.Attached {
 	a.t.Helper()
-	if a.passed[account] == nil {
-		a.get("attached", func(*linkv1.SessionDown) bool { return a.passed[account] != nil })
+	if a.pendingAttaches[account] == nil {
+		a.awaitFrame("attached", func(*linkv1.SessionDown) bool { return a.pendingAttaches[account] != nil })
 	}
-	at := a.passed[account]
-	delete(a.passed, account)
+	at := a.pendingAttaches[account]
+	delete(a.pendingAttaches, account)
 	return at
 }
 
-func (a *agent) standsBy(account string) {
+func (a *fakeAgent) awaitStandby(account string) {
 	a.t.Helper()
-	a.get("standing by", func(f *linkv1.SessionDown) bool {
+	a.awaitFrame("standing by", func(f *linkv1.SessionDown) bool {
 		return f.GetDetached().GetAccount() == account && f.GetDetached().GetEpoch() == 0
 	})
 }
 
-func (a *agent) closed(code linkv1.Close_Code) string {
+func (a *fakeAgent) awaitClose(code linkv1.Close_Code) string {
 	a.t.Helper()
-	c := a.get("close", func(f *linkv1.SessionDown) bool { return f.GetClose() != nil }).GetClose()
+	c := a.awaitFrame("close", func(f *linkv1.SessionDown) bool { return f.GetClose() != nil }).GetClose()
 	if c.GetCode() != code {
 		a.t.Fatalf("closed with %s: %s; want %s", c.GetCode(), c.GetReason(), code)
 	}
-	_ = a.over() // The Close frame has the reason.
+	_ = a.awaitEnd() // The Close frame has the reason.
 	return c.GetReason()
 }
 
 // over waits for the end of the session's stream.
-func (a *agent) over() error {
+func (a *fakeAgent) awaitEnd() error {
 	a.t.Helper()
-	late := time.After(patience)
+	timeout := time.After(waitTimeout)
 	for {
 		select {
 		case _, ok := <-a.down:
 			if !ok {
 				return a.err
 			}
-		case <-late:
+		case <-timeout:
 			a.t.Fatal("the session's stream does not end")
 		}
 	}
 }
 
 // wire is one further stream of a session.
-type wire[U, D any] struct {
+type testStream[U, D any] struct {
 	t    *testing.T
 	down chan *D
 	send func(*U) error
 }
 
-func newWire[U, D any](t *testing.T, send func(*U) error, recv func() (*D, error)) *wire[U, D] {
-	w := &wire[U, D]{t: t, down: make(chan *D, 10_000), send: send}
+func newTestStream[U, D any](t *testing.T, send func(*U) error, recv func() (*D, error)) *testStream[U, D] {
+	w := &testStream[U, D]{t: t, down: make(chan *D, 10_000), send: send}
 	go func() {
 		defer close(w.down)
 		for {
@@ -387,37 +387,37 @@ func newWire[U, D any](t *testing.T, send func(*U) error, recv func() (*D, error
 	return w
 }
 
-func (w *wire[U, D]) say(frame *U) {
+func (w *testStream[U, D]) mustSend(frame *U) {
 	w.t.Helper()
 	if err := w.send(frame); err != nil && err != io.EOF { //nolint:errorlint // gRPC's own word for a stream that ended
 		w.t.Fatal(err)
 	}
 }
 
-func (a *agent) context(secret string) context.Context {
+func (a *fakeAgent) streamContext(secret string) context.Context {
 	return metadata.AppendToOutgoingContext(a.stream.Context(), "fairlead-session", secret)
 }
 
-func (a *agent) inventory() *wire[linkv1.InventoryUp, linkv1.InventoryDown] {
+func (a *fakeAgent) openInventory() *testStream[linkv1.InventoryUp, linkv1.InventoryDown] {
 	a.t.Helper()
-	stream, err := agentv1.NewAgentServiceClient(a.w.conn).Inventory(a.context(a.secret))
+	stream, err := agentv1.NewAgentServiceClient(a.w.conn).Inventory(a.streamContext(a.secret))
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	return newWire(a.t, stream.Send, stream.Recv)
+	return newTestStream(a.t, stream.Send, stream.Recv)
 }
 
-func (a *agent) operations() *wire[linkv1.OperationUp, linkv1.OperationDown] {
+func (a *fakeAgent) openOperations() *testStream[linkv1.OperationUp, linkv1.OperationDown] {
 	a.t.Helper()
-	stream, err := agentv1.NewAgentServiceClient(a.w.conn).Operations(a.context(a.secret))
+	stream, err := agentv1.NewAgentServiceClient(a.w.conn).Operations(a.streamContext(a.secret))
 	if err != nil {
 		a.t.Fatal(err)
 	}
-	return newWire(a.t, stream.Send, stream.Recv)
+	return newTestStream(a.t, stream.Send, stream.Recv)
 }
 
 // batch is a step that puts a pod with a body of about that size.
-func batch(account string, epoch, seq uint64, name string, bytes int) *linkv1.InventoryUp {
+func podBatch(account string, epoch, seq uint64, name string, bytes int) *linkv1.InventoryUp {
 	body := fmt.Sprintf(
 		`{"attributes":{"apiVersion":"v1","fullResourceName":"pod %[2]s","kind":"pod","manifest":{"apiVersion":"v1","kind":"Pod","metadata":{"name":"%[2]s","namespace":"n"},"note":"%[3]s"},"moniker":{},"name":"%[2]s","namespace":"n"},"id":"kubernetes.v2:infrastructure:pod:%[1]s:n:%[2]s","relationships":{},"ttlSeconds":-1}`,
 		account, name, strings.Repeat("x", bytes))
@@ -427,6 +427,6 @@ func batch(account string, epoch, seq uint64, name string, bytes int) *linkv1.In
 				Body: []byte(body)}}}}}}}
 }
 
-func acked(seq uint64) func(*linkv1.InventoryDown) bool {
+func isAckFor(seq uint64) func(*linkv1.InventoryDown) bool {
 	return func(f *linkv1.InventoryDown) bool { return f.GetAck().GetSeq() >= seq }
 }

@@ -19,7 +19,7 @@ import (
 )
 
 // resources parses a manifest with kubectl's YAML library, and returns the resources by kind.
-func resources(t *testing.T, manifest string) (byKind map[string]*unstructured.Unstructured, kinds []string) {
+func parseResources(t *testing.T, manifest string) (byKind map[string]*unstructured.Unstructured, kinds []string) {
 	t.Helper()
 	byKind = map[string]*unstructured.Unstructured{}
 	for text := range strings.SplitSeq(manifest, "\n---\n") {
@@ -30,7 +30,7 @@ func resources(t *testing.T, manifest string) (byKind map[string]*unstructured.U
 	return byKind, kinds
 }
 
-func field(t *testing.T, resource *unstructured.Unstructured, path ...string) any {
+func nestedField(t *testing.T, resource *unstructured.Unstructured, path ...string) any {
 	t.Helper()
 	value, _, err := unstructured.NestedFieldNoCopy(resource.Object, path...)
 	must.NoError(t, err)
@@ -41,20 +41,20 @@ func TestManifest_IsCompleteAtEveryLevel(t *testing.T) {
 	for _, level := range join.RBACLevels {
 		a := newAgent()
 		a.RBAC, a.Namespace = level, "yes"
-		all, kinds := resources(t, newFakeBridge().enroll(t, a).Manifest)
+		all, kinds := parseResources(t, newFakeBridge().enroll(t, a).Manifest)
 		if diff := cmp.Diff([]string{"Namespace", "ServiceAccount", "ClusterRole", "ClusterRoleBinding", "Secret",
 			"ConfigMap", "Deployment"}, kinds); diff != "" {
 			t.Fatalf("%s: %s", level, diff)
 		}
 		for _, kind := range []string{"ServiceAccount", "Secret", "ConfigMap", "Deployment"} {
-			if got := field(t, all[kind], "metadata", "namespace"); got != "yes" {
+			if got := nestedField(t, all[kind], "metadata", "namespace"); got != "yes" {
 				t.Errorf("%s: the %s is in namespace %v", level, kind, got)
 			}
 		}
 		// The names are the same at every level, so that applying a lower level revokes the higher one.
 		const role = "fairlead-agent:yes:prod-eu"
 		if all["ClusterRole"].GetName() != role || all["ClusterRoleBinding"].GetName() != role ||
-			field(t, all["ClusterRoleBinding"], "roleRef", "name") != role {
+			nestedField(t, all["ClusterRoleBinding"], "roleRef", "name") != role {
 			t.Errorf("%s: got %v", level, all["ClusterRoleBinding"])
 		}
 	}
@@ -66,7 +66,7 @@ func TestManifest_AccountsShareOnlyTheNamespace(t *testing.T) {
 	for _, account := range []string{"prod-eu", "prod.eu", "Prod_EU", "prod-", "123", "token", long + "b", long + "c"} {
 		a := newAgent()
 		a.Account = account
-		all, _ := resources(t, newFakeBridge().enroll(t, a).Manifest)
+		all, _ := parseResources(t, newFakeBridge().enroll(t, a).Manifest)
 		delete(all, "Namespace")
 		for kind, resource := range all {
 			id := kind + "/" + resource.GetName()
@@ -108,7 +108,7 @@ func TestManifest_DeleteCommandSelectsExactlyOneAgent(t *testing.T) {
 	check := func(source string, owner int) {
 		kinds, selector := deleteCommand(t, source)
 		for i, manifest := range manifests {
-			all, _ := resources(t, manifest)
+			all, _ := parseResources(t, manifest)
 			for kind, resource := range all {
 				matches := selector.Matches(labels.Set(resource.GetLabels()))
 				if want := i == owner && kind != "Namespace"; matches != want {
@@ -133,13 +133,13 @@ func TestManifest_AppliesImageAndOpenShiftOptions(t *testing.T) {
 	a.Registry, a.ImagePullSecret, a.OpenShift = "127.0.0.1:5000/mirror", "123", true
 	bridge.status.AgentsImagePullSecret = "other"
 	in := bridge.enroll(t, a)
-	all, _ := resources(t, in.Manifest)
+	all, _ := parseResources(t, in.Manifest)
 	for key, want := range map[string]any{
 		"imagePullSecrets": []any{map[string]any{"name": "123"}},
 		"securityContext": map[string]any{"runAsNonRoot": true,
 			"seccompProfile": map[string]any{"type": "RuntimeDefault"}},
 	} {
-		if diff := cmp.Diff(want, field(t, all["Deployment"], "spec", "template", "spec", key)); diff != "" {
+		if diff := cmp.Diff(want, nestedField(t, all["Deployment"], "spec", "template", "spec", key)); diff != "" {
 			t.Errorf("%s: %s", key, diff)
 		}
 	}
@@ -155,10 +155,10 @@ func TestManifest_AppliesImageAndOpenShiftOptions(t *testing.T) {
 func TestScripts_KubectlMatchesCheckedInManifest(t *testing.T) {
 	content, err := os.ReadFile("../../../../agent/deploy/manifests/fairlead-agent.yaml")
 	must.NoError(t, err)
-	want, _ := resources(t, release.Stamp(string(content), registry))
+	want, _ := parseResources(t, release.Stamp(string(content), registry))
 	_, manifest, _ := strings.Cut(newFakeBridge().enroll(t, newAgent()).Scripts[2].Text, "<<'EOF'\n")
 	manifest, _, _ = strings.Cut(manifest, "\nEOF\n")
-	got, _ := resources(t, manifest)
+	got, _ := parseResources(t, manifest)
 	unstructured.RemoveNestedField(got["Deployment"].Object, "spec", "template", "metadata", "annotations")
 	for kind := range want {
 		if diff := cmp.Diff(want[kind], got[kind]); diff != "" {

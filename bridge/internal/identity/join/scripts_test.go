@@ -79,8 +79,8 @@ func TestScripts_KeepLabelsAndRolesAsText(t *testing.T) {
 		}
 		text := read("helm.input") + read("fairlead-agent/fairlead-agent.yml")
 		if script.Name == "kubectl" {
-			all, _ := resources(t, read("kubectl.input"))
-			text, _ = field(t, all["ConfigMap"], "data", "fairlead-agent.yml").(string)
+			all, _ := parseResources(t, read("kubectl.input"))
+			text, _ = nestedField(t, all["ConfigMap"], "data", "fairlead-agent.yml").(string)
 		}
 		var got struct {
 			Accounts   []account

@@ -7,7 +7,7 @@ import (
 )
 
 // committed is an agent's histogram with so many changes below 50, 100 and 200 ms.
-func committed(below50, below100, below200 int) []byte {
+func commitHistogram(below50, below100, below200 int) []byte {
 	return fmt.Appendf(nil, `# TYPE fairlead_agent_commit_seconds histogram
 fairlead_agent_commit_seconds_bucket{le="0.05"} %d
 fairlead_agent_commit_seconds_bucket{le="0.1"} %d
@@ -18,7 +18,7 @@ fairlead_agent_commit_seconds_count %[3]d
 `, below50, below100, below200)
 }
 
-func TestHowSoonChangesWereStoredIsToldOfWhatHappenedBetweenTwoTexts(t *testing.T) {
+func TestCommitLatencies_UsesDifferenceBetweenReports(t *testing.T) {
 	s := New(nil)
 	put := func(session string, text []byte) {
 		t.Helper()
@@ -26,23 +26,23 @@ func TestHowSoonChangesWereStoredIsToldOfWhatHappenedBetweenTwoTexts(t *testing.
 			t.Fatal(err)
 		}
 	}
-	began := time.Now().Truncate(time.Minute)
-	s.now = func() time.Time { return began.Add(time.Second) }
-	put("a", committed(5000, 5000, 5000)) // before the bridge knew it
-	put("b", committed(0, 0, 0))
-	if said := s.CommitLatencies(); len(said) != 0 {
-		t.Fatalf("%v", said)
+	start := time.Now().Truncate(time.Minute)
+	s.now = func() time.Time { return start.Add(time.Second) }
+	put("a", commitHistogram(5000, 5000, 5000)) // before the bridge knew it
+	put("b", commitHistogram(0, 0, 0))
+	if got := s.CommitLatencies(); len(got) != 0 {
+		t.Fatalf("%v", got)
 	}
-	put("a", committed(5000, 5100, 5100))
-	put("b", committed(0, 0, 100))
-	said := s.CommitLatencies()
-	if c := said[0]; len(said) != 1 || !c.Minute.Equal(began) || c.Changes != 200 || c.Median != 100*time.Millisecond ||
+	put("a", commitHistogram(5000, 5100, 5100))
+	put("b", commitHistogram(0, 0, 100))
+	got := s.CommitLatencies()
+	if c := got[0]; len(got) != 1 || !c.Minute.Equal(start) || c.Changes != 200 || c.Median != 100*time.Millisecond ||
 		c.P99 != 198*time.Millisecond {
 		t.Errorf("%+v", c)
 	}
 	// An agent that was started again counts from 0.
-	put("a", committed(1, 1, 1))
-	if again := s.CommitLatencies(); again[0] != said[0] {
-		t.Errorf("%+v", again)
+	put("a", commitHistogram(1, 1, 1))
+	if afterRestart := s.CommitLatencies(); afterRestart[0] != got[0] {
+		t.Errorf("%+v", afterRestart)
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-func show(t *testing.T, s *agentmetrics.Store) string {
+func gatherText(t *testing.T, s *agentmetrics.Store) string {
 	t.Helper()
 	families, err := s.Gather()
 	if err != nil {
@@ -29,13 +29,13 @@ func show(t *testing.T, s *agentmetrics.Store) string {
 	return out.String()
 }
 
-func from(session, name string) agentmetrics.Agent {
+func testAgent(session, name string) agentmetrics.Agent {
 	return agentmetrics.Agent{Session: session, Name: name, Identity: "identity"}
 }
 
-func counter(t *testing.T, from prometheus.Gatherer, name string) float64 {
+func counterValue(t *testing.T, gatherer prometheus.Gatherer, name string) float64 {
 	t.Helper()
-	families, err := from.Gather()
+	families, err := gatherer.Gather()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,16 +48,16 @@ func counter(t *testing.T, from prometheus.Gatherer, name string) float64 {
 	return 0
 }
 
-func TestAgentsMetricsAreShownWithTheirNameUntilTheyGo(t *testing.T) {
+func TestStore_LabelsMetricsUntilSessionEnds(t *testing.T) {
 	s := agentmetrics.New(nil)
 	const text = "# HELP fairlead_agent_x_total Help.\n# TYPE fairlead_agent_x_total counter\nfairlead_agent_x_total{kind=\"pod\"} 3 1700000000000\n" +
 		"# TYPE fairlead_agent_s histogram\nfairlead_agent_s_bucket{le=\"1\"} 2\nfairlead_agent_s_bucket{le=\"+Inf\"} 2\nfairlead_agent_s_sum 1\nfairlead_agent_s_count 2\n# TYPE go_goroutines gauge\ngo_goroutines 7\n"
 	for i, name := range []string{"one", "two"} {
-		if err := s.Put(from(fmt.Sprint(i), name), []byte(text)); err != nil {
+		if err := s.Put(testAgent(fmt.Sprint(i), name), []byte(text)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	got := show(t, s)
+	got := gatherText(t, s)
 	for _, want := range []string{`fairlead_agent_x_total{agent="one",kind="pod"} 3` + "\n",
 		`fairlead_agent_x_total{agent="two",kind="pod"} 3`, `fairlead_agent_s_bucket{agent="one",le="1"} 2`,
 		`go_goroutines{agent="two"} 7`,
@@ -67,18 +67,18 @@ func TestAgentsMetricsAreShownWithTheirNameUntilTheyGo(t *testing.T) {
 		}
 	}
 	s.Drop("0")
-	if got := show(t, s); strings.Contains(got, "one") || !strings.Contains(got, "two") {
+	if got := gatherText(t, s); strings.Contains(got, "one") || !strings.Contains(got, "two") {
 		t.Error(got)
 	}
-	if err := s.Put(from("3", "two"), []byte(text)); err != nil {
+	if err := s.Put(testAgent("3", "two"), []byte(text)); err != nil {
 		t.Fatal(err)
 	}
-	if got := show(t, s); strings.Count(got, `fairlead_agent_x_total{agent="two"`) != 1 {
+	if got := gatherText(t, s); strings.Count(got, `fairlead_agent_x_total{agent="two"`) != 1 {
 		t.Errorf("series of two agents of one name stand twice:\n%s", got)
 	}
 }
 
-func TestWhatAnAgentMayNotSayIsLeftOut(t *testing.T) {
+func TestStore_RejectsInvalidMetrics(t *testing.T) {
 	many := &strings.Builder{}
 	many.WriteString("# TYPE fairlead_agent_many gauge\n")
 	for i := range 600 {
@@ -97,10 +97,10 @@ func TestWhatAnAgentMayNotSayIsLeftOut(t *testing.T) {
 		"too much":           "# " + strings.Repeat("x", 200<<10),
 	} {
 		s := agentmetrics.New(nil)
-		if err := s.Put(from("1", "agent"), []byte(text)); err == nil {
+		if err := s.Put(testAgent("1", "agent"), []byte(text)); err == nil {
 			t.Errorf("%s: got no error", name)
 		}
-		if got := show(t, s); got != "" {
+		if got := gatherText(t, s); got != "" {
 			t.Errorf("%s: %.200s", name, got)
 		}
 	}
@@ -108,7 +108,7 @@ func TestWhatAnAgentMayNotSayIsLeftOut(t *testing.T) {
 
 // A hostile agent says every name that there can be, and of a known one another type; nobody else loses anything,
 // whoever came first.
-func TestAnAgentTakesNoNamesFromOthers(t *testing.T) {
+func TestStore_AgentCannotSuppressOtherAgents(t *testing.T) {
 	metrics := prometheus.NewRegistry()
 	s := agentmetrics.New(metrics)
 	put := func(session, name, identity, text string) {
@@ -129,7 +129,7 @@ func TestAnAgentTakesNoNamesFromOthers(t *testing.T) {
 	put("1", "a", "one",
 		"# TYPE fairlead_agent_x gauge\nfairlead_agent_x 1\n# TYPE fairlead_agent_new gauge\nfairlead_agent_new 5\n")
 	put("2", "b", "two", "# TYPE fairlead_agent_x gauge\nfairlead_agent_x 2\n")
-	got := show(t, s)
+	got := gatherText(t, s)
 	for _, want := range []string{"# TYPE fairlead_agent_x gauge", `fairlead_agent_x{agent="a"} 1`,
 		`fairlead_agent_x{agent="b"} 2`, `fairlead_agent_new{agent="a"} 5`} {
 		if !strings.Contains(got, want) {
@@ -139,23 +139,23 @@ func TestAnAgentTakesNoNamesFromOthers(t *testing.T) {
 	if strings.Contains(got, "666") || strings.Contains(got, "fairlead_agent_0_") {
 		t.Error("what the hostile agent says of a type, or said before, is shown")
 	}
-	if n := counter(t, metrics, "fairlead_bridge_forwarded_metrics_contested_total"); n != 1 {
+	if n := counterValue(t, metrics, "fairlead_bridge_forwarded_metrics_contested_total"); n != 1 {
 		t.Errorf("%g contested metrics were counted, want 1", n)
 	}
 	// The name of another agent gets it nothing either.
 	put("0", "a", "h", "# TYPE fairlead_agent_x gauge\nfairlead_agent_x 666\n")
-	if got := show(t, s); !strings.Contains(got, `fairlead_agent_x{agent="a (one)"} 1`) ||
+	if got := gatherText(t, s); !strings.Contains(got, `fairlead_agent_x{agent="a (one)"} 1`) ||
 		!strings.Contains(got, `fairlead_agent_x{agent="a (h)"} 666`) {
 		t.Errorf("two identities have one name:\n%s", got)
 	}
 	put("3", "a (one)", "h", "# TYPE fairlead_agent_x gauge\nfairlead_agent_x 667\n")
-	if got := show(t, s); strings.Count(got, `fairlead_agent_x{agent="a (one)"}`) != 1 ||
+	if got := gatherText(t, s); strings.Count(got, `fairlead_agent_x{agent="a (one)"}`) != 1 ||
 		!strings.Contains(got, `fairlead_agent_x{agent="a [one]"} 667`) {
 		t.Errorf("a name that looks like one with its identity:\n%s", got)
 	}
 }
 
-func TestAnIdentityOfManySessionsMakesRoomForOthers(t *testing.T) {
+func TestStore_EvictsLargestIdentityWhenFull(t *testing.T) {
 	s := agentmetrics.New(nil)
 	const text = "# TYPE go_goroutines gauge\ngo_goroutines 7\n"
 	const limit = 5000
@@ -174,7 +174,7 @@ func TestAnIdentityOfManySessionsMakesRoomForOthers(t *testing.T) {
 			t.Errorf("agent %d of another identity: %v", i, err)
 		}
 	}
-	if got := show(t, s); s.AgentCount() != limit || strings.Count(got, `"few`) != 3 {
+	if got := gatherText(t, s); s.AgentCount() != limit || strings.Count(got, `"few`) != 3 {
 		t.Errorf("%d agents, of these %d of the small identity", s.AgentCount(), strings.Count(got, `"few`))
 	}
 	s.Drop("few0")
@@ -183,18 +183,18 @@ func TestAnIdentityOfManySessionsMakesRoomForOthers(t *testing.T) {
 	}
 }
 
-func TestTenTimesAsManyAgentsAsABridgeShows(t *testing.T) {
+func TestStore_EnforcesAgentLimit(t *testing.T) {
 	s := agentmetrics.New(nil)
-	taken := 0
+	accepted := 0
 	for i := range 10 * limits.AgentsWithMetrics {
 		name := fmt.Sprint("agent-", i)
 		if s.Put(agentmetrics.Agent{Session: name, Name: name, Identity: name},
 			[]byte("# TYPE go_goroutines gauge\ngo_goroutines 7\n")) == nil {
-			taken++
+			accepted++
 		}
 	}
-	if taken != limits.AgentsWithMetrics || s.AgentCount() != limits.AgentsWithMetrics {
-		t.Errorf("metrics of %d agents were taken, and %d are held, want %d", taken, s.AgentCount(),
+	if accepted != limits.AgentsWithMetrics || s.AgentCount() != limits.AgentsWithMetrics {
+		t.Errorf("metrics of %d agents were taken, and %d are held, want %d", accepted, s.AgentCount(),
 			limits.AgentsWithMetrics)
 	}
 }
@@ -204,13 +204,13 @@ func FuzzNothingThatAnAgentSaysBreaksTheBridgesMetrics(f *testing.F) {
 	f.Add([]byte("fairlead_agent_x{l=\"\\n\"} 1e999\n\x00"), "\xff")
 	f.Fuzz(func(t *testing.T, text []byte, name string) {
 		s := agentmetrics.New(nil)
-		_ = s.Put(from("1", name), text) // whatever it says of it
-		_ = s.Put(from("2", name+"x"), text)
-		shown := show(t, s)
-		if shown != "" {
+		_ = s.Put(testAgent("1", name), text) // whatever it says of it
+		_ = s.Put(testAgent("2", name+"x"), text)
+		output := gatherText(t, s)
+		if output != "" {
 			parser := expfmt.NewTextParser(model.LegacyValidation)
-			if _, err := parser.TextToMetricFamilies(strings.NewReader(shown)); err != nil {
-				t.Errorf("%v\n%s", err, shown)
+			if _, err := parser.TextToMetricFamilies(strings.NewReader(output)); err != nil {
+				t.Errorf("%v\n%s", err, output)
 			}
 		}
 	})

@@ -18,68 +18,68 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func start(t *testing.T, d *storetest.DB, bridge string) *Directory {
+func startDirectory(t *testing.T, d *storetest.DB, bridge string) *Directory {
 	t.Helper()
-	who := New(Options{Store: d.Open(t), Bridge: bridge, Version: "1", Log: slog.New(slog.DiscardHandler)})
+	dir := New(Options{Store: d.Open(t), Bridge: bridge, Version: "1", Log: slog.New(slog.DiscardHandler)})
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-	ended := make(chan error, 1)
-	go func() { ended <- who.Run(ctx) }()
+	done := make(chan error, 1)
+	go func() { done <- dir.Run(ctx) }()
 	t.Cleanup(func() {
 		stop()
-		if err := <-ended; err != nil {
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	})
-	return who
+	return dir
 }
 
 // rows are what the tables say of who serves what: "session account" and "session" for each agent.
-func rows(t *testing.T, d *storetest.DB) []string {
+func storedRows(t *testing.T, d *storetest.DB) []string {
 	t.Helper()
 	return d.Strings(t, `SELECT CONCAT(session, ' ', account) FROM fairlead_session UNION ALL
  SELECT session FROM fairlead_agent ORDER BY 1`)
 }
 
-func TestTheTablesAreMadeWhatTheSessionsAreWhateverHappenedToThem(t *testing.T) {
+func TestDirectory_ReconcilesTablesWithSessions(t *testing.T) {
 	d := storetest.Start(t).Database(t)
-	who := start(t, d, "one")
+	dir := startDirectory(t, d, "one")
 	eu := identity.Identity{Name: "token x", Patterns: []string{"*"}}
-	who.AddSession("s1", &linkv1.Agent{Name: "agent", Instance: "i", Zone: "eu"}, eu, func(string) {})
-	who.Serve("s1", "a")
-	who.Serve("s1", "b")
-	who.Serve("unknown", "c")
+	dir.AddSession("s1", &linkv1.Agent{Name: "agent", Instance: "i", Zone: "eu"}, eu, func(string) {})
+	dir.Serve("s1", "a")
+	dir.Serve("s1", "b")
+	dir.Serve("unknown", "c")
 	want := []string{"s1", "s1 a", "s1 b"}
-	are := func() bool { return slices.Equal(rows(t, d), want) }
-	must.Eventually(t, 30*time.Second, "both tables have the session", are)
+	rowsMatch := func() bool { return slices.Equal(storedRows(t, d), want) }
+	must.Eventually(t, 30*time.Second, "both tables have the session", rowsMatch)
 	d.Exec(t, "DELETE FROM fairlead_agent")
-	must.Eventually(t, 30*time.Second, "an agent that a restore has lost is back", are)
+	must.Eventually(t, 30*time.Second, "an agent that a restore has lost is back", rowsMatch)
 	d.Exec(t, "DELETE FROM fairlead_session WHERE account = 'b'")
-	must.Eventually(t, 30*time.Second, "an account that a restore has lost is back", are)
+	must.Eventually(t, 30*time.Second, "an account that a restore has lost is back", rowsMatch)
 	d.Exec(t, `INSERT INTO fairlead_session (account, session, bridge, agent, instance, since) VALUES ('a', 'old', 'one', '', '', 1), ('z', 's1', 'one', '', '', 1)`)
-	must.Eventually(t, 30*time.Second, "what a restore has brought back is gone", are)
-	who.Withdraw("s1", "a")
+	must.Eventually(t, 30*time.Second, "what a restore has brought back is gone", rowsMatch)
+	dir.Withdraw("s1", "a")
 	want = []string{"s1", "s1 b"}
-	must.Eventually(t, 30*time.Second, "an account that is served no more is gone", are)
-	who.RemoveSession("s1")
+	must.Eventually(t, 30*time.Second, "an account that is served no more is gone", rowsMatch)
+	dir.RemoveSession("s1")
 	want = nil
-	must.Eventually(t, 30*time.Second, "the session is gone", are)
+	must.Eventually(t, 30*time.Second, "the session is gone", rowsMatch)
 }
 
-func TestEveryBridgeKnowsWhoIsConnectedAtTheOthers(t *testing.T) {
+func TestDirectory_SeesSessionsOnOtherBridges(t *testing.T) {
 	d := storetest.Start(t).Database(t)
-	one, two := start(t, d, "one"), start(t, d, "two")
+	one, two := startDirectory(t, d, "one"), startDirectory(t, d, "two")
 	agent := &linkv1.Agent{Name: "agent", Instance: "i", Version: "v1", Zone: "eu", Group: "replicas"}
 	closed := make(chan string, 10)
 	one.AddSession("s", agent, identity.Identity{Patterns: []string{"*"}}, func(reason string) { closed <- reason })
 	one.Serve("s", "a")
 	must.Eventually(t, 30*time.Second, "the other bridge knows the session", func() bool { return len(two.RemoteSessions("a")) == 1 })
-	if here := one.LocalSessions("a"); len(here) != 1 || len(one.RemoteSessions("a")) != 0 || here[0].Placement != "zone eu" {
-		t.Errorf("at its own bridge: %+v", here)
+	if local := one.LocalSessions("a"); len(local) != 1 || len(one.RemoteSessions("a")) != 0 || local[0].Placement != "zone eu" {
+		t.Errorf("at its own bridge: %+v", local)
 	}
-	for _, who := range []*Directory{one, two} {
-		agents := who.Agents()
+	for _, dir := range []*Directory{one, two} {
+		agents := dir.Agents()
 		if len(agents) != 1 || !slices.Equal(agents[0].Accounts, []string{"a"}) ||
-			len(who.SessionsByAccount()["a"]) != 1 || Describe(agents[0]).GetGroup() != "replicas" {
+			len(dir.SessionsByAccount()["a"]) != 1 || Describe(agents[0]).GetGroup() != "replicas" {
 			t.Errorf("%+v", agents)
 		}
 	}
@@ -91,14 +91,14 @@ func TestEveryBridgeKnowsWhoIsConnectedAtTheOthers(t *testing.T) {
 	must.Eventually(t, 30*time.Second, "the other bridge knows that it ended", func() bool {
 		return len(two.Agents()) == 0
 	})
-	for _, who := range []*Directory{one, two} {
-		if seen := who.LastServed("a"); time.Since(seen) > time.Minute {
+	for _, dir := range []*Directory{one, two} {
+		if seen := dir.LastServed("a"); time.Since(seen) > time.Minute {
 			t.Errorf("the account was seen %s", seen)
 		}
 	}
 }
 
-func TestAgentsOfASilentBridgeAreGoneAndItsRowsLater(t *testing.T) {
+func TestDirectory_HidesAndPrunesDeadBridges(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	s := d.Open(t)
 	for name, silent := range map[string]time.Duration{"dead": 2 * time.Hour, "away": 50 * time.Minute, "alive": 0} {
@@ -111,30 +111,30 @@ func TestAgentsOfASilentBridgeAreGoneAndItsRowsLater(t *testing.T) {
 		}
 		d.Exec(t, `UPDATE fairlead_bridge SET heartbeat = heartbeat - ? WHERE name = ?`, silent.Milliseconds(), name)
 	}
-	who := start(t, d, "b")
+	dir := startDirectory(t, d, "b")
 	must.Eventually(t, 30*time.Second, "the dead bridge's rows are gone", func() bool {
-		return slices.Equal(rows(t, d), []string{"of alive", "of alive a", "of away", "of away a"})
+		return slices.Equal(storedRows(t, d), []string{"of alive", "of alive a", "of away", "of away a"})
 	})
-	must.Eventually(t, 30*time.Second, "the live one is known", func() bool { return len(who.OtherBridges()) == 1 })
-	if agents := who.Agents(); len(agents) != 1 || agents[0].Session != "of alive" {
+	must.Eventually(t, 30*time.Second, "the live one is known", func() bool { return len(dir.OtherBridges()) == 1 })
+	if agents := dir.Agents(); len(agents) != 1 || agents[0].Session != "of alive" {
 		t.Errorf("%+v", agents)
 	}
 }
 
-func TestAfterAnOutageTheDirectoryIsFollowedAnew(t *testing.T) {
+func TestDirectory_ResetsPollingSinceAfterOutage(t *testing.T) {
 	d := New(Options{Store: storetest.Start(t).Database(t).Open(t), Log: slog.New(slog.DiscardHandler)})
-	look := func() time.Time {
+	refresh := func() time.Time {
 		if err := d.Refresh(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		return d.PollingSince()
 	}
-	first := look()
-	if again := look(); first.IsZero() || !again.Equal(first) {
-		t.Errorf("the time was reset by a regular refresh: %s, %s", first, again)
+	first := refresh()
+	if second := refresh(); first.IsZero() || !second.Equal(first) {
+		t.Errorf("the time was reset by a regular refresh: %s, %s", first, second)
 	}
 	d.refreshedAt = d.refreshedAt.Add(-time.Minute)
-	if after := look(); !after.After(first) {
+	if after := refresh(); !after.After(first) {
 		t.Errorf("the time was not reset after an outage: %s, %s", first, after)
 	}
 }

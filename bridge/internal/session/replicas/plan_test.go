@@ -43,7 +43,7 @@ func (f fleet) leave(instance string) {
 	}
 }
 
-func always(string) bool { return true }
+func alwaysSettled(string) bool { return true }
 
 // apply does what the plan says, and fails if it says something impossible.
 func (f fleet) apply(t *testing.T, settled func(string) bool) []replicas.Move {
@@ -56,8 +56,8 @@ func (f fleet) apply(t *testing.T, settled func(string) bool) []replicas.Move {
 		}
 		a.Holder = m.To
 	}
-	if again := replicas.Plan(f.list(), settled); len(again) > 0 {
-		t.Fatalf("%d more moves once all were made: %v", len(again), again)
+	if replanned := replicas.Plan(f.list(), settled); len(replanned) > 0 {
+		t.Fatalf("%d more moves once all were made: %v", len(replanned), replanned)
 	}
 	return moves
 }
@@ -70,24 +70,24 @@ func (f fleet) loads() map[string]int {
 	return loads
 }
 
-func (f fleet) evenly(t *testing.T, within int, instances ...string) {
+func (f fleet) assertBalanced(t *testing.T, tolerance int, instances ...string) {
 	t.Helper()
 	loads := f.loads()
 	for _, i := range instances {
-		if fair := len(f) / len(instances); loads[i] < fair-within || loads[i] > fair+within {
-			t.Errorf("loads %v, want %d ± %d at %s", loads, fair, within, i)
+		if fair := len(f) / len(instances); loads[i] < fair-tolerance || loads[i] > fair+tolerance {
+			t.Errorf("loads %v, want %d ± %d at %s", loads, fair, tolerance, i)
 		}
 	}
 }
 
-func TestFourReplicasHaveAHundredAccountsEachAndMoveFewWhenTheGroupChanges(t *testing.T) {
+func TestPlan_BalancesWithMinimalMoves(t *testing.T) {
 	f := newFleet(400, "a")
-	f.apply(t, always)
+	f.apply(t, alwaysSettled)
 	for i, next := range []string{"b", "c", "d"} {
 		f.join(next)
-		moves := f.apply(t, always)
-		if most := 400/(i+2) + 1; len(moves) > most {
-			t.Errorf("%d moves for %s, want %d at most", len(moves), next, most)
+		moves := f.apply(t, alwaysSettled)
+		if maxMoves := 400/(i+2) + 1; len(moves) > maxMoves {
+			t.Errorf("%d moves for %s, want %d at most", len(moves), next, maxMoves)
 		}
 		for _, m := range moves {
 			if m.To != next {
@@ -95,58 +95,58 @@ func TestFourReplicasHaveAHundredAccountsEachAndMoveFewWhenTheGroupChanges(t *te
 			}
 		}
 	}
-	f.evenly(t, 10, "a", "b", "c", "d")
+	f.assertBalanced(t, 10, "a", "b", "c", "d")
 
 	f.leave("b")
 	orphans := f.loads()["b"]
-	moves := f.apply(t, always)
+	moves := f.apply(t, alwaysSettled)
 	if len(moves) != orphans {
 		t.Errorf("%d moves for %d accounts of the one that left", len(moves), orphans)
 	}
-	f.evenly(t, 10, "a", "c", "d")
+	f.assertBalanced(t, 10, "a", "c", "d")
 }
 
 // Each bridge makes a plan again while the moves of the last one are under way, its own and other bridges'.
-func TestAPlanThatIsPartlyDoneIsTheSameForTheRest(t *testing.T) {
+func TestPlan_IsStableWhilePartlyApplied(t *testing.T) {
 	firstSeed := seed.Get(t)
 	for n := range 50 {
 		caseSeed := firstSeed + uint64(n)
 		random := rand.New(rand.NewPCG(caseSeed, 2))
 		f := newFleet(120, "a", "b", "c", "d")
-		f.apply(t, always)
+		f.apply(t, alwaysSettled)
 		f.leave("b")
-		left := replicas.Plan(f.list(), always)
-		for len(left) > 0 {
-			done := random.IntN(len(left))
-			f[left[done].Account].Holder = left[done].To
-			left = slices.Delete(left, done, done+1)
-			if again := replicas.Plan(f.list(), always); !slices.Equal(again, left) {
-				t.Fatalf("seed %d: with %d moves left the plan is another one", caseSeed, len(left))
+		remaining := replicas.Plan(f.list(), alwaysSettled)
+		for len(remaining) > 0 {
+			done := random.IntN(len(remaining))
+			f[remaining[done].Account].Holder = remaining[done].To
+			remaining = slices.Delete(remaining, done, done+1)
+			if replanned := replicas.Plan(f.list(), alwaysSettled); !slices.Equal(replanned, remaining) {
+				t.Fatalf("seed %d: with %d moves left the plan is another one", caseSeed, len(remaining))
 			}
 		}
 	}
 }
 
-func TestARollingUpdateLeavesTheGroupEvenAndMovesEachAccountFewTimes(t *testing.T) {
+func TestPlan_LimitsMovesDuringRollingUpdate(t *testing.T) {
 	f := newFleet(400, "a1", "b1", "c1", "d1")
-	f.apply(t, always)
+	f.apply(t, alwaysSettled)
 	moved := 0
 	for _, r := range []string{"a", "b", "c", "d"} {
 		// The new one stands beside the old one for a while, and has not settled when that leaves.
 		f.join(r + "2")
 		moved += len(f.apply(t, func(i string) bool { return i != r+"2" }))
 		f.leave(r + "1")
-		moved += len(f.apply(t, always))
+		moved += len(f.apply(t, alwaysSettled))
 	}
-	f.evenly(t, 10, "a2", "b2", "c2", "d2")
+	f.assertBalanced(t, 10, "a2", "b2", "c2", "d2")
 	if moved > 500 {
 		t.Errorf("%d moves of 400 accounts", moved)
 	}
 }
 
-func TestAProcessThatHasJustComeIsGivenOnlyWhatNobodyHas(t *testing.T) {
+func TestPlan_GivesNewProcessOnlyVacantAccounts(t *testing.T) {
 	f := newFleet(10, "a")
-	f.apply(t, always)
+	f.apply(t, alwaysSettled)
 	f.join("new")
 	settled := func(i string) bool { return i != "new" }
 	if moves := f.apply(t, settled); len(moves) > 0 {
@@ -156,11 +156,11 @@ func TestAProcessThatHasJustComeIsGivenOnlyWhatNobodyHas(t *testing.T) {
 	if moves := f.apply(t, settled); len(moves) != 1 || moves[0].To != "new" || moves[0].From != "" {
 		t.Errorf("moves %v", moves)
 	}
-	f.apply(t, always)
-	f.evenly(t, 0, "a", "new")
+	f.apply(t, alwaysSettled)
+	f.assertBalanced(t, 0, "a", "new")
 }
 
-func TestSmallDifferencesAreLeftAlone(t *testing.T) {
+func TestPlan_ToleratesSmallImbalance(t *testing.T) {
 	for _, c := range []struct{ one, other, moves int }{
 		{1, 0, 0}, {2, 0, 1}, {2, 1, 0}, {6, 4, 1}, {100, 99, 0}, {102, 98, 0}, {104, 100, 0}, {104, 96, 4},
 		{100, 0, 50},
@@ -174,58 +174,58 @@ func TestSmallDifferencesAreLeftAlone(t *testing.T) {
 			}
 			i++
 		}
-		if moves := f.apply(t, always); len(moves) != c.moves {
+		if moves := f.apply(t, alwaysSettled); len(moves) != c.moves {
 			t.Errorf("%d and %d: %d moves, want %d", c.one, c.other, len(moves), c.moves)
 		}
 	}
 }
 
-func TestAccountsThatNobodyServesStayAndOverlappingGroupsAreLevelledTogether(t *testing.T) {
+func TestPlan_BalancesOverlappingGroupsAndSkipsUnservedAccounts(t *testing.T) {
 	f := newFleet(30, "a", "b")
 	for i := range 30 {
 		name := fmt.Sprintf("other-%03d", i)
 		f[name] = &replicas.Account{Name: name, Replicas: []string{"b", "c"}}
 	}
 	f["alone"] = &replicas.Account{Name: "alone", Holder: "gone"}
-	f.apply(t, always)
+	f.apply(t, alwaysSettled)
 	if f["alone"].Holder != "gone" {
 		t.Error("an account without replicas moved")
 	}
 	delete(f, "alone")
-	f.evenly(t, 1, "a", "b", "c")
+	f.assertBalanced(t, 1, "a", "b", "c")
 }
 
-// TestWhateverHappensEachAccountHasOneReplicaAndGroupsAreEven plays random fleets.
-func TestWhateverHappensEachAccountHasOneReplicaAndGroupsAreEven(t *testing.T) {
+// TestPlan_KeepsInvariantsUnderRandomChurn plays random fleets.
+func TestPlan_KeepsInvariantsUnderRandomChurn(t *testing.T) {
 	firstSeed := seed.Get(t)
 	for n := range 300 {
 		caseSeed := firstSeed + uint64(n)
 		random := rand.New(rand.NewPCG(caseSeed, 1))
 		f := newFleet(1+random.IntN(60), "i0")
-		f.apply(t, always)
-		there := []string{"i0"}
+		f.apply(t, alwaysSettled)
+		connected := []string{"i0"}
 		for step := range 20 {
-			if len(there) > 1 && random.IntN(2) == 0 {
-				gone := random.IntN(len(there))
-				f.leave(there[gone])
-				there = slices.Delete(there, gone, gone+1)
+			if len(connected) > 1 && random.IntN(2) == 0 {
+				leaving := random.IntN(len(connected))
+				f.leave(connected[leaving])
+				connected = slices.Delete(connected, leaving, leaving+1)
 			} else {
 				next := fmt.Sprintf("i%d", step+1)
 				f.join(next)
-				there = append(there, next)
+				connected = append(connected, next)
 			}
-			young := there[random.IntN(len(there))]
-			f.apply(t, func(i string) bool { return i != young })
+			unsettled := connected[random.IntN(len(connected))]
+			f.apply(t, func(i string) bool { return i != unsettled })
 			for name, a := range f {
 				if !slices.Contains(a.Replicas, a.Holder) {
 					t.Fatalf("seed %d: %s is held by %s, which does not serve it", caseSeed, name, a.Holder)
 				}
 			}
 		}
-		f.apply(t, always)
-		f.evenly(t, max(1, len(f)/len(there)/10+1), there...)
-		one, other := replicas.Plan(newFleet(50, there...).list(), always),
-			replicas.Plan(newFleet(50, there...).list(), always)
+		f.apply(t, alwaysSettled)
+		f.assertBalanced(t, max(1, len(f)/len(connected)/10+1), connected...)
+		one, other := replicas.Plan(newFleet(50, connected...).list(), alwaysSettled),
+			replicas.Plan(newFleet(50, connected...).list(), alwaysSettled)
 		if !slices.Equal(one, other) {
 			t.Fatalf("seed %d: two bridges make different plans of one view", caseSeed)
 		}
@@ -239,7 +239,7 @@ func BenchmarkTenThousandAccountsOnEightReplicas(b *testing.B) {
 	}
 	list := f.list()
 	for b.Loop() {
-		if moves := replicas.Plan(list, always); len(moves) != 8_750 {
+		if moves := replicas.Plan(list, alwaysSettled); len(moves) != 8_750 {
 			b.Fatal(len(moves))
 		}
 	}
@@ -253,13 +253,13 @@ func TestPlan_DoesNotRebalanceWhileAccountsAreReserved(t *testing.T) {
 		f[a].Holder = []string{"a", "a", "a", "a", "c", "c", "c", "d", "d", "d", "b", "b"}[i/10]
 		f[a].Reserved = f[a].Holder == "b"
 	}
-	if moves := replicas.Plan(f.list(), always); len(moves) > 0 {
+	if moves := replicas.Plan(f.list(), alwaysSettled); len(moves) > 0 {
 		t.Fatalf("got %d moves while 20 accounts are reserved, want none", len(moves))
 	}
 	for _, a := range f {
 		a.Reserved = false
 	}
-	if moves := f.apply(t, always); len(moves) != 20 {
+	if moves := f.apply(t, alwaysSettled); len(moves) != 20 {
 		t.Errorf("got %d moves, want only the 20 accounts of the failed replica", len(moves))
 	}
 }
