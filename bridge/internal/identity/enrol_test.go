@@ -29,7 +29,7 @@ func TestEnrollAndRotate_WithDatabase(t *testing.T) {
 	t.Run("runbook recovers from a lost key", func(t *testing.T) { testLostKeyRecovery(t, server.Database(t)) })
 }
 
-// agents is a bridge's knowledge of agents.
+// newAgentAuthenticator returns an agent authenticator with a new CA, and its token manager.
 func newAgentAuthenticator(t *testing.T, d *storetest.DB) (*identity.AgentAuthenticator, *identity.TokenManager) {
 	t.Helper()
 	s := d.Open(t)
@@ -89,7 +89,7 @@ func testEnrollAndRenew(t *testing.T, d, otherDB *storetest.DB) {
 		t.Fatal(err)
 	}
 	chain := parseChain(t, enrolled)
-	// An hour of difference between clocks is nothing, and a request's wishes count for nothing.
+	// The certificate tolerates an hour of clock skew, and its contents do not depend on the request.
 	if c := chain[0]; time.Since(c.NotBefore) < time.Hour || c.IsCA ||
 		!slices.Equal(c.ExtKeyUsage, []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}) || len(c.DNSNames) > 0 {
 		t.Errorf("certificate from %s, %v", c.NotBefore, c.ExtKeyUsage)
@@ -98,7 +98,7 @@ func testEnrollAndRenew(t *testing.T, d, otherDB *storetest.DB) {
 	if err != nil || agentID.TokenID != id || !agentID.Allows("prod-eu") || agentID.Allows("test") {
 		t.Fatalf("%+v, %v", agentID, err)
 	}
-	// Renewed by its key alone, not by another's.
+	// Only the certificate's own key can renew it.
 	if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Certificate: enrolled.Certificates[0],
 		CSR: newCSR(t, key)}); err != nil {
 		t.Error(err)
@@ -191,7 +191,7 @@ func testSingleUseToken(t *testing.T, d *storetest.DB) {
 		!strings.Contains(err.Error(), "has reached its use limit of 1") {
 		t.Errorf("another key: %v", err)
 	}
-	// Its time was for the first coming: who has come stays.
+	// The TTL limits only the first enrollment, so an enrolled agent is still accepted.
 	d.Exec(t, "UPDATE fairlead_token SET expires = 1")
 	if _, err := bridge.Enroll(ctx, identity.EnrollRequest{Token: token, CSR: first, Persistent: true}); err != nil {
 		t.Error(err)
@@ -230,7 +230,7 @@ func testKeyRotation(t *testing.T, d *storetest.DB) {
 			t.Errorf("round %d: %s, %d, %v", round, id, reencrypted, err)
 		}
 	}
-	// What only a lost key opens keeps nothing else from being sealed, each time.
+	// Secrets that need a lost key must not block the re-encryption of others, in any round.
 	other, _ := newKeyring(t)
 	for _, c := range []struct {
 		name string
@@ -251,7 +251,7 @@ func testKeyRotation(t *testing.T, d *storetest.DB) {
 	}
 	key.IDs()
 	d.Exec(t, "UPDATE fairlead_bridge SET key_ids = CONCAT(key_ids, ',"+added+"') WHERE name = 'other'")
-	for round, want := range []int{2, 0} { // the authority, and the account of the key that is there
+	for round, want := range []int{2, 0} { // The CA, and the account whose key is available.
 		id, reencrypted, err := identity.RotateKey(ctx, s, key)
 		if id != added || reencrypted != want || !errors.Is(err, identity.ErrWrongKey) ||
 			!strings.Contains(err.Error(), ": kubeconfig/a-lost, kubeconfig/c-lost. ") {

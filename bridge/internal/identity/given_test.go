@@ -20,7 +20,7 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// caFile is a file with CAs, as it is first read.
+// newCAPool writes the CAs to a file and opens it as a pool.
 func newCAPool(t *testing.T, list ...*x509.Certificate) *certfile.Pool {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "ca.crt")
@@ -116,7 +116,7 @@ func TestExternalCAs_RejectsRevokedCertificate(t *testing.T) {
 		if id, err = agents.Identify(t.Context(), identity.AgentCredentials{Certificates: newChain(3)}); err != nil {
 			t.Fatalf("it is on no list any more: %v", err)
 		}
-		// Its CA is taken out.
+		// Remove the certificate's CA.
 		writeCAFile(t, cas, other)
 		time.Sleep(2 * time.Second)
 		if err := id.Recheck(); !errors.Is(err, identity.ErrUnauthenticated) ||
@@ -164,7 +164,7 @@ func TestPluginAuthenticator_VerifiesCertificates(t *testing.T) {
 			t.Errorf("%s: %v, want %q", what, err, want)
 		}
 	}
-	// An agent's certificate is none of a plugin, and the other way round.
+	// Agent and plugin certificates are not interchangeable.
 	_, token, err := tokens.Create(t.Context(), []string{"*"}, 0, "")
 	if err != nil {
 		t.Fatal(err)
@@ -196,7 +196,7 @@ func TestPluginAuthenticator_VerifiesCertificates(t *testing.T) {
 	if id, err := plugins.Identify(t.Context(), external); err != nil || !id.Until.Equal(external[0].NotAfter) {
 		t.Errorf("a given certificate: %+v, %v", id, err)
 	}
-	// Nobody's word is a plugin's, whatever it says of itself.
+	// A self-signed certificate is rejected even if it imitates a plugin certificate.
 	self := &x509.Certificate{SerialNumber: big.NewInt(3), Subject: pkix.Name{CommonName: "Fairlead bridges"},
 		NotAfter:    time.Now().Add(time.Hour),
 		URIs:        []*url.URL{{Scheme: "fairlead", Host: "plugin", Path: "/" + issued.ID}},

@@ -92,7 +92,7 @@ func TestReadKeyring_RejectsWorldReadableFileOutsideSecretVolume(t *testing.T) {
 		t.Error("a link to it is accepted")
 	}
 
-	// As a kubelet writes a Secret's volume.
+	// Recreate the layout of a Secret volume as the kubelet writes it.
 	volume := t.TempDir()
 	written := filepath.Join(volume, "..2026_12_18_03_00_00.1")
 	if err := errors.Join(os.Mkdir(written, 0o755), os.Rename(file, filepath.Join(written, "key")),
@@ -243,7 +243,7 @@ func testServerHandshake(t *testing.T, d *storetest.DB) {
 			continue
 		}
 		state := conn.(*tls.Conn).ConnectionState()
-		// The chain holds the authority, so that a pin is enough to trust it.
+		// The chain includes the CA, so that a pin is enough to verify it.
 		if n := len(state.PeerCertificates); n != 2 || state.NegotiatedProtocol != "h2" {
 			t.Errorf("%d certificates, protocol %q", n, state.NegotiatedProtocol)
 		}
@@ -308,7 +308,7 @@ func testTokenLifecycle(t *testing.T, d *storetest.DB) {
 			t.Errorf("%q: %v", wrong, err)
 		}
 	}
-	// The token is nowhere in the database.
+	// The token's secret must not be in the database.
 	if dump := strings.Join(d.Strings(t,
 		"SELECT CONCAT_WS('|', id, HEX(hash), patterns, description) FROM fairlead_token"),
 		"\n"); strings.Contains(dump, text) || strings.Contains(dump, hex.EncodeToString([]byte(text))) {
@@ -346,7 +346,7 @@ func testTokenLifecycle(t *testing.T, d *storetest.DB) {
 	if _, err := tokens.Authenticate(ctx, short); !errors.Is(err, identity.ErrUnauthenticated) {
 		t.Errorf("expired: %v", err)
 	}
-	// When a token was used is noted from time to time.
+	// The time of last use is written periodically.
 	var list []store.Token
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		if list, err = tokens.List(ctx); err != nil || len(list) > 0 && list[0].LastUsedAt != 0 {
@@ -371,7 +371,7 @@ func testTokensAcrossBridges(t *testing.T, d *storetest.DB) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// At once, though the poll has not seen it.
+	// The token works immediately, before the next poll.
 	authenticated, err := local.Authenticate(ctx, text)
 	if err != nil {
 		t.Fatal(err)
@@ -400,7 +400,7 @@ func testTokensAcrossBridges(t *testing.T, d *storetest.DB) {
 		t.Errorf("an unknown token without the database: %v", err)
 	}
 	d.Exec(t, "RENAME TABLE away TO fairlead_token")
-	// A row that somebody deleted ends its token too.
+	// Deleting the row also invalidates the token.
 	authenticated, err = local.Authenticate(ctx, second)
 	if err != nil {
 		t.Fatal(err)
@@ -427,7 +427,7 @@ func TestTokenManager_RateLimitsUnknownTokens(t *testing.T) {
 	}
 }
 
-// countingStore knows no token.
+// countingStore has no tokens and counts lookups.
 type countingStore struct {
 	identity.TokenStore
 
@@ -463,7 +463,7 @@ func TestTokenManager_RefreshesOnChangeAndEveryMinute(t *testing.T) {
 	})
 }
 
-// quietStore holds no token; state is what a look at the table shows.
+// emptyTokenStore has no tokens and counts full reads. state is the table version that it reports.
 type emptyTokenStore struct {
 	identity.TokenStore
 

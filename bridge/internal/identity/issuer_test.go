@@ -63,13 +63,13 @@ func TestOIDC_UnavailableIssuerDoesNotBlockOtherRules(t *testing.T) {
 	if id, err := agents.Identify(t.Context(), token); err != nil || !id.Allows("b") || id.Allows("a") {
 		t.Errorf("%+v, %v", id, err)
 	}
-	// What the rule that cannot be asked would say is not known.
+	// The result is unknown, because the rule with the unavailable issuer might have accepted the token.
 	if _, err := agents.Identify(t.Context(), withInvalidSignature(token)); !errors.Is(err, identity.ErrUnavailable) {
 		t.Error(err)
 	}
 }
 
-// cluster is an API server that signs tokens.
+// fakeCluster is an API server that signs tokens.
 type fakeCluster struct {
 	rule   identity.TokenRule
 	signer jose.Signer
@@ -120,7 +120,7 @@ func TestSubject_DistinguishesServiceAccountsOfDifferentClusters(t *testing.T) {
 		}
 		return id
 	}, len(clusters))
-	// However long a subject is.
+	// Long subjects stay distinct and within the size limit.
 	long := strings.Repeat("x", 1000)
 	a, _ := issuers.Identify(t.Context(), clusters[0].token(t, long+"a", time.Hour))
 	b, err := issuers.Identify(t.Context(), clusters[0].token(t, long+"b", time.Hour))
@@ -177,14 +177,15 @@ func TestSubject_DistinguishesCertificatesWithSameDN(t *testing.T) {
 	assertDistinctSubjects(t, func(t *testing.T, n int, ttl time.Duration) identity.Identity {
 		return identifyHolder(t, holders[n].by, holders[n].uri, holders[n].dns, ttl)
 	}, len(holders))
-	// A workload stays who it is when its next certificate is of another CA, and names another pod.
+	// A workload keeps its identity when its next certificate has another CA and another pod name.
 	if a, b := identifyHolder(t, one, "spiffe://prod/a", "pod-1", time.Hour), identifyHolder(t, other,
 		"spiffe://prod/a", "pod-2", time.Hour); a.Subject() != b.Subject() {
 		t.Errorf("%s became %s", a.Subject(), b.Subject())
 	}
 }
 
-// distinct tries that each of so many has a subject of its own, and the same one when its proof is renewed.
+// assertDistinctSubjects checks that count identities have distinct subjects, which stay the same when their
+// credentials are renewed.
 func assertDistinctSubjects(t *testing.T, identify func(t *testing.T, n int, ttl time.Duration) identity.Identity,
 	count int) {
 	t.Helper()
@@ -238,7 +239,7 @@ func TestOIDC_DiscoveryRespectsEachCallersDeadline(t *testing.T) {
 	if !errors.Is(err, identity.ErrUnavailable) || len(first) > 0 {
 		t.Errorf("the second caller got %v, want ErrUnavailable while the first caller is still waiting", err)
 	}
-	// That the first one gives up says nothing of the issuer: the next one asks it.
+	// The first caller's cancellation is not cached as an issuer failure, so the next caller retries discovery.
 	cancelFirst()
 	if err := <-first; !errors.Is(err, identity.ErrUnavailable) {
 		t.Error(err)

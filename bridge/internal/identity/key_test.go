@@ -38,7 +38,7 @@ func TestKeyring_UsesNewKeyOnceAllBridgesHaveIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	allIDs := strings.Join(first.IDs(), ",") // it has read its file again
+	allIDs := strings.Join(first.IDs(), ",") // IDs reloads the file.
 	assertDecryptable(first, "before the other bridge has the file")
 	first.SelectSharedKey(map[string]string{"one": allIDs, "two": oldID})
 	assertDecryptable(first, "after the other bridge reported its keys")

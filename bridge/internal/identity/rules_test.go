@@ -158,7 +158,7 @@ func signCertificate(t *testing.T, template, parent *x509.Certificate, key, sign
 	return c
 }
 
-// issuer is an OIDC provider.
+// fakeIssuer is an OIDC provider.
 type fakeIssuer struct {
 	t          *testing.T
 	server     *httptest.Server
@@ -185,7 +185,7 @@ func newFakeIssuer(t *testing.T) *fakeIssuer {
 	return i
 }
 
-// rotate has the issuer sign with another key.
+// rotateKey replaces the issuer's signing key.
 func (i *fakeIssuer) rotateKey(id string) {
 	i.t.Helper()
 	key := newECKey(i.t)
@@ -208,7 +208,7 @@ func (i *fakeIssuer) token(audience string, ttl time.Duration, claims map[string
 	return text
 }
 
-// unsigned has a signature that is none.
+// withInvalidSignature replaces a token's signature with an invalid one.
 func withInvalidSignature(token string) string {
 	return token[:strings.LastIndexByte(token, '.')+1] + strings.Repeat("A", 86)
 }
@@ -237,8 +237,8 @@ func TestOIDC_GrantsPermissionsOfMatchingRules(t *testing.T) {
 	if err != nil || id.Role != identity.RoleOperator || !id.CanManage("b") {
 		t.Fatalf("%+v, %v", id, err)
 	}
-	// Keys that are not known are fetched. The end of a fetch is noted a moment after its answer is used, and whoever
-	// comes in that moment is answered by it (go-oidc's RemoteKeySet).
+	// An unknown key triggers a fetch. go-oidc's RemoteKeySet marks a fetch as finished shortly after it delivers the
+	// result, and a caller in that window gets the stale result, so retry.
 	i.rotateKey("second")
 	for tries := 1; ; tries++ {
 		_, err := users.Identify(ctx, i.token("fairlead", time.Hour, map[string]any{"groups": "sre"}))
@@ -262,7 +262,7 @@ func TestOIDC_GrantsPermissionsOfMatchingRules(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
-	// Keys of a file are read anew when the file changes.
+	// Keys are reloaded when their file changes.
 	file := filepath.Join(t.TempDir(), "jwks.json")
 	save := func() {
 		text, _ := json.Marshal(i.keys.Load())
@@ -294,7 +294,7 @@ func TestOIDC_GrantsPermissionsOfMatchingRules(t *testing.T) {
 	if i.keyFetches.Load() != fetchesBefore {
 		t.Error("the issuer was asked although its keys are given")
 	}
-	// An issuer that is away is no reason to call a token bad.
+	// An unavailable issuer does not make a token invalid.
 	unreachable, err := identity.NewOIDCAuthenticator(
 		[]identity.TokenRule{rule(identity.TokenRule{Values: []string{"*"},
 			Accounts: []string{"*"}})})

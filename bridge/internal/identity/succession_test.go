@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-// drawer is where bridges keep what is sealed, without a database.
+// memorySecretStore is an in-memory SecretStore.
 type memorySecretStore map[string][]byte
 
 func (d memorySecretStore) Secret(_ context.Context, name string) ([]byte, bool, error) {
@@ -61,7 +61,7 @@ func TestRotateAuthority_ReplacesCAInThreeSteps(t *testing.T) {
 		if _, err := RotateAuthority(t.Context(), secrets, key, step, now); err != nil {
 			t.Fatalf("%s: %v", step, err)
 		}
-		// As every other bridge reads it.
+		// Load the CA as any other bridge would.
 		a, err := LoadOrCreateAuthority(t.Context(), secrets, key)
 		if err != nil {
 			t.Fatal(err)
@@ -82,14 +82,14 @@ func TestRotateAuthority_ReplacesCAInThreeSteps(t *testing.T) {
 		t.Error("prepare is not idempotent, or it changed the active CA")
 	}
 	expectBlocked(StepReplace)
-	// else an operator takes the pin to come away from agents, and the next step locks them out
+	// Otherwise an operator would remove the next pin from agents, and the next step would lock them out.
 	expectBlocked(StepFinish)
 	replaced := step(StepReplace, time.Minute)
 	if replaced.Pin() != prepared.NextPin() || replaced.NextPin() != "" ||
 		strings.Join(replaced.PreviousPins(), "") != first.Pin() {
 		t.Errorf("active %s, next %q, previous %s", replaced.Pin(), replaced.NextPin(), replaced.PreviousPins())
 	}
-	// Agents that know both pins see either, and their certificates count at each bridge.
+	// Agents with both pins accept either CA, and every bridge accepts agent certificates from either CA.
 	for _, a := range []*Authority{prepared, replaced} {
 		serverCert, err := a.ServerCertificate([]string{"bridge"})()
 		if err != nil {
@@ -112,7 +112,7 @@ func TestRotateAuthority_ReplacesCAInThreeSteps(t *testing.T) {
 			}
 		}
 	}
-	// A release that knows of no others reads the one in use.
+	// A release without rotation support reads the active CA.
 	text, err := key.Decrypt(authoritySecretName, secrets[authoritySecretName])
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +120,7 @@ func TestRotateAuthority_ReplacesCAInThreeSteps(t *testing.T) {
 	if pair, err := tls.X509KeyPair(text, text); err != nil || proof.Pin(pair.Leaf) != replaced.Pin() {
 		t.Errorf("an older bridge reads %v, %v", pair.Leaf, err)
 	}
-	if bytes.Count(text, []byte("PRIVATE KEY")) != 2 { // a begin and an end
+	if bytes.Count(text, []byte("PRIVATE KEY")) != 2 { // One BEGIN line and one END line.
 		t.Error("the key of the previous CA is still stored")
 	}
 	now = now.Add(time.Hour)

@@ -7,22 +7,22 @@ import (
 
 func TestExcessSessions_DrainsSessionsAboveShare(t *testing.T) {
 	for _, c := range []struct{ mine, all, bridges, want int }{
-		{500, 500, 1, 0},   // alone
-		{0, 500, 3, 0},     // it has just come
-		{167, 500, 3, 0},   // even
-		{167, 500, 4, 31},  // one was added
-		{135, 500, 4, 10},  // nearly there
-		{131, 500, 4, 0},   // near enough
+		{500, 500, 1, 0},   // only bridge
+		{0, 500, 3, 0},     // new bridge
+		{167, 500, 3, 0},   // balanced
+		{167, 500, 4, 31},  // a bridge was added
+		{135, 500, 4, 10},  // almost balanced
+		{131, 500, 4, 0},   // within the tolerance
 		{2, 2, 2, 0},       // too few to matter
 		{3, 3, 2, 0},       //
-		{6, 6, 2, 3},       // all here
-		{500, 500, 10, 20}, // in steps
+		{6, 6, 2, 3},       // all sessions are local
+		{500, 500, 10, 20}, // limited by the batch size
 	} {
 		if got := excessSessions(c.mine, c.all, c.bridges); got != c.want {
 			t.Errorf("%d of %d sessions, %d bridges: %d drained, want %d", c.mine, c.all, c.bridges, got, c.want)
 		}
 	}
-	// From three bridges to four, as a balancer that takes turns spreads them: within a minute of rounds.
+	// Scaling from three to four bridges behind a round-robin load balancer converges within a minute of rounds.
 	loads := []int{167, 167, 166, 0}
 	for range 12 {
 		out := 0
@@ -40,11 +40,11 @@ func TestExcessSessions_DrainsSessionsAboveShare(t *testing.T) {
 	}
 }
 
-// A highly available Clouddriver has bridges at which agents do not arrive.
+// A highly available Clouddriver has bridges that agents never connect to.
 func TestEmptyRoundCounter_ExcludesBridgesWithoutAgents(t *testing.T) {
 	f := emptyRoundCounter{}
 	loads := map[string]int{"rw-2": 100, "ro": 0, "caching": 0}
-	// All 200 agents are at two of four bridges, and go from one to the other.
+	// All 200 agents are on two of four bridges, and only move between those two.
 	for round := range maxEmptyRounds {
 		if n := excessSessions(100, 200, f.eligibleBridges(loads)); n != 20 {
 			t.Errorf("round %d: %d drained, want 20", round, n)
@@ -58,7 +58,7 @@ func TestEmptyRoundCounter_ExcludesBridgesWithoutAgents(t *testing.T) {
 	if n := excessSessions(100, 200, f.eligibleBridges(loads)); n != 0 {
 		t.Errorf("after %d rounds %d are still sent away", maxEmptyRounds, n)
 	}
-	// One that is added has a share, and so has one to which somebody goes after all.
+	// A new bridge is eligible, and so is an excluded bridge once an agent connects to it.
 	loads["rw-3"] = 0
 	if got := f.eligibleBridges(loads); got != 3 {
 		t.Errorf("%d bridges are eligible, want 3", got)
@@ -69,7 +69,7 @@ func TestEmptyRoundCounter_ExcludesBridgesWithoutAgents(t *testing.T) {
 	if got := f.eligibleBridges(loads); got != 4 {
 		t.Errorf("%d bridges are eligible, want 4", got)
 	}
-	// A bridge that has gone is forgotten.
+	// A bridge that has stopped is removed.
 	f.recordRound(map[string]int{})
 	if len(f) > 0 {
 		t.Errorf("remembered: %v", f)

@@ -31,7 +31,7 @@ func TestLogLimiter_LimitsRejectionsAcrossSessions(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"token a", "token b"} {
-		if n := strings.Count(out.String(), `identity="`+name+`"`); n < 10 || n > 2*maxRejectionLogLines { // two kinds
+		if n := strings.Count(out.String(), `identity="`+name+`"`); n < 10 || n > 2*maxRejectionLogLines { // Two rejection types.
 			t.Errorf("of %s the log has %d lines", name, n)
 		}
 	}

@@ -29,11 +29,11 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-// credential is a way in which an agent proves that it may serve mine-*.
+// authMethod is one way for an agent to authenticate for the accounts mine-*.
 type authMethod struct {
 	name  string
 	setUp func(t *testing.T, w *fixture)
-	// victim shows who may serve "yours"; nil: a token does.
+	// setUpVictim sets the credentials for the account "yours". If it is nil, the default token is used.
 	setUpVictim func(t *testing.T, w *fixture)
 }
 
@@ -50,7 +50,8 @@ var authMethods = []authMethod{
 		setUpVictim: useServiceAccountToken(1)},
 }
 
-// givenCertificate is one of a strange CA; all have the same subject.
+// useExternalCertificate authenticates with a certificate from an external CA. All of these certificates have the same
+// subject.
 func useExternalCertificate(issuerIndex int) func(t *testing.T, w *fixture) {
 	return func(t *testing.T, w *fixture) {
 		t.Helper()
@@ -66,7 +67,7 @@ func useExternalCertificate(issuerIndex int) func(t *testing.T, w *fixture) {
 	}
 }
 
-// serviceAccountToken is one of a strange issuer; all have the same subject.
+// useServiceAccountToken authenticates with a token from an external issuer. All of these tokens have the same subject.
 func useServiceAccountToken(issuerIndex int) func(t *testing.T, w *fixture) {
 	return func(t *testing.T, w *fixture) {
 		t.Helper()
@@ -87,7 +88,7 @@ func useServiceAccountToken(issuerIndex int) func(t *testing.T, w *fixture) {
 
 const serviceAccount = "system:serviceaccount:fairlead:agent"
 
-// strange are identities that the bridges did not give: a CA, whose key also signs service-account tokens.
+// externalIssuer is an external CA whose key also signs service account tokens.
 type externalIssuer struct {
 	ca     *x509.Certificate
 	key    *ecdsa.PrivateKey
@@ -110,8 +111,8 @@ func newExternalIssuer(t *testing.T, name string) externalIssuer {
 	return externalIssuer{ca, key, "https://" + name + ".example"}
 }
 
-// identities is what the world's agents are known by. Of the strange ones the first may serve mine-*, the second
-// "yours".
+// agentAuthConfig returns the fixture's authentication settings. The first external issuer grants mine-*, and the
+// second grants "yours".
 func (w *fixture) agentAuthConfig(log *slog.Logger) identity.AgentAuthConfig {
 	w.t.Helper()
 	var cas []byte
@@ -153,7 +154,7 @@ func (w *fixture) agentAuthConfig(log *slog.Logger) identity.AgentAuthConfig {
 		Certificates: certificates, ServiceAccounts: issuers, Log: log}
 }
 
-// narrow makes a token for mine-*.
+// createScopedToken creates a token for mine-*.
 func (w *fixture) createScopedToken(t *testing.T) string {
 	t.Helper()
 	_, text, err := w.tokens.Create(t.Context(), []string{"mine-*"}, 0, "narrow")
@@ -181,7 +182,7 @@ func newCSR(t *testing.T, key crypto.Signer) []byte {
 	return der
 }
 
-// enrolled exchanges a token for a certificate.
+// enroll exchanges a token for a certificate.
 func (w *fixture) enroll(t *testing.T, token string) (crypto.Signer, [][]byte) {
 	t.Helper()
 	key := newKey(t)
@@ -193,7 +194,7 @@ func (w *fixture) enroll(t *testing.T, token string) (crypto.Signer, [][]byte) {
 	return key, response.GetCertificates()
 }
 
-// proves opens a session by proving a certificate inside the stream.
+// openWithProof opens a session that authenticates with a certificate inside the stream.
 func (w *fixture) openWithProof(t *testing.T, key crypto.Signer, chain [][]byte) *fakeAgent {
 	t.Helper()
 	nonce := proof.NewNonce()
@@ -207,7 +208,7 @@ func (w *fixture) openWithProof(t *testing.T, key crypto.Signer, chain [][]byte)
 	return a
 }
 
-// openWith opens a session with metadata.
+// openWithMetadata opens a session with one metadata entry.
 func (w *fixture) openWithMetadata(name, value string) *fakeAgent {
 	w.t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(w.t.Context()))

@@ -18,9 +18,10 @@ import (
 
 const coreCachingAgent = "a/KubernetesCoreCachingAgent[1/1]"
 
-// healing breaks the tables in every way that an operator can, and waits until checks have found it.
+// testRepairsDamagedTables damages the tables in every way that an operator could, and waits for the periodic checks to
+// repair them.
 func testRepairsDamagedTables(t *testing.T, d *storetest.DB) {
-	// Checks read all rows whole here; they would not all at once in a large install.
+	// With this rate, every check verifies all rows. In a large installation, that would take several checks.
 	w := newFixture(t, d, "b", cache.Options{VerifyRate: 1_000_000})
 	m := newSimulatedAgent(w, "a", allKinds()...)
 	m.put(newWorkload("web", 5)...)
@@ -53,7 +54,8 @@ func testRepairsDamagedTables(t *testing.T, d *storetest.DB) {
 	}
 }
 
-// evicted deletes rows of applications as Clouddriver does it. Nothing else would find it within an hour.
+// testRepairsEvictedApplications deletes application rows as Clouddriver does. With an hourly check interval, only the
+// application check can detect that.
 func testRepairsEvictedApplications(t *testing.T, d *storetest.DB) {
 	w := newFixtureWith(t, d, "b", cache.Options{}, func(c *session.Config) {
 		c.CheckInterval, c.ApplicationCheckInterval = time.Hour, 50*time.Millisecond
@@ -71,8 +73,8 @@ func testRepairsEvictedApplications(t *testing.T, d *storetest.DB) {
 	}
 }
 
-// restore sets the whole database back by an hour, while the agent is connected and after it has changed almost
-// everything.
+// testRepairsRestoredDatabase restores an old backup of the whole database while the agent is connected and after
+// almost everything has changed.
 func testRepairsRestoredDatabase(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	w := newFixture(t, d, "b", cache.Options{VerifyRate: 1_000_000})
@@ -84,7 +86,7 @@ func testRepairsRestoredDatabase(t *testing.T, d *storetest.DB) {
 		d.Exec(t, "CREATE DATABASE IF NOT EXISTS "+to+" CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_ci")
 		for _, table := range d.Strings(t, "SELECT table_name FROM information_schema.tables WHERE table_schema = ?",
 			from) {
-			// The agent goes on writing: what it puts after the TRUNCATE gives way to the backup's.
+			// The agent keeps writing, so the backup must replace rows that were written after the TRUNCATE.
 			d.Exec(t, fmt.Sprintf(
 				"CREATE TABLE IF NOT EXISTS %[2]s.%[3]s LIKE %[1]s.%[3]s; TRUNCATE %[2]s.%[3]s; REPLACE INTO %[2]s.%[3]s SELECT * FROM %[1]s.%[3]s", from, to, table))
 		}
@@ -93,7 +95,7 @@ func testRepairsRestoredDatabase(t *testing.T, d *storetest.DB) {
 	t.Cleanup(func() { d.Exec(t, "DROP DATABASE IF EXISTS "+backup) })
 	dump(d.Name, backup)
 
-	// An hour passes: the account is attached again, objects come and go, another account comes.
+	// Simulate an hour: the account is reattached, resources change, and another account is added.
 	for i := range 3 {
 		if _, _, err := w.store.Attach(t.Context(), "a", "somebody else", 0); err != nil {
 			t.Fatal(err)
@@ -122,7 +124,7 @@ func testRepairsRestoredDatabase(t *testing.T, d *storetest.DB) {
 	w.waitFor("the late account's session is stored again", func() bool {
 		return d.Count(t, "fairlead_session", "account = 'late'") == 1
 	})
-	// What a process of the restored hour had is worth nothing any more.
+	// A writer with the epoch from the backup must be fenced.
 	var oldEpoch uint64
 	var holder string
 	if _, err := fmt.Sscan(old, &oldEpoch); err != nil {
@@ -150,7 +152,7 @@ func fenceEpoch(t *testing.T, d *storetest.DB, account string) (n uint64) {
 	return n
 }
 
-// stockRow writes a row as polling with several threads would.
+// insertPolledRow writes a row as Clouddriver's multithreaded polling would.
 func insertPolledRow(t *testing.T, d *storetest.DB, account, agent, typ, name string) {
 	t.Helper()
 	d.Exec(t, fmt.Sprintf("CREATE TABLE IF NOT EXISTS cats_v1_%s LIKE cats_v1_resource_template", typ))
@@ -159,7 +161,7 @@ func insertPolledRow(t *testing.T, d *storetest.DB, account, agent, typ, name st
 		fmt.Sprintf("kubernetes.v2:infrastructure:%s:%s:n:%s", typ, account, name), account+"/"+agent)
 }
 
-// takeover attaches an account that Clouddriver polls still.
+// testDeletesPolledRows attaches an account that Clouddriver is still polling.
 func testDeletesPolledRows(t *testing.T, d *storetest.DB) {
 	poll := func() {
 		for _, agent := range []string{"KubernetesCoreCachingAgent[1/1]", "KubernetesCoreCachingAgent[1/2]",
@@ -173,7 +175,7 @@ func testDeletesPolledRows(t *testing.T, d *storetest.DB) {
 	}
 	poll()
 	w := newFixture(t, d, "b", cache.Options{})
-	// The list of pods is under way: what is there of them stays.
+	// The pod list is still in progress, so the polled pod rows must stay.
 	m := newSimulatedAgent(w, "a", "deployment", "replicaSet", "service")
 	m.put(newWorkload("web", 3)...)
 	foreign := func(typ string) int {
@@ -191,7 +193,7 @@ func testDeletesPolledRows(t *testing.T, d *storetest.DB) {
 		m.waitForSync(when)
 	}
 	clean("after the snapshot is complete")
-	// A Clouddriver of before the change polls once more.
+	// An old Clouddriver polls once more.
 	poll()
 	clean("after a late poll")
 	if d.Count(t, "cats_v1_pod", "agent LIKE 'other/%'") != 1 {
@@ -199,7 +201,7 @@ func testDeletesPolledRows(t *testing.T, d *storetest.DB) {
 	}
 }
 
-// released hands an account back to polling, and takes it again.
+// testReleasedAccount hands an account back to polling and then resumes it.
 func testReleasedAccount(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	w := newFixture(t, d, "b", cache.Options{})
@@ -221,7 +223,7 @@ func testReleasedAccount(t *testing.T, d *storetest.DB) {
 		}
 	}
 	w.waitFor("the agent was told", func() bool { return strings.Contains(m.rejectionReason(), "account resume a") })
-	// What Clouddriver polls now stays as it is, whatever the agent sees.
+	// Polled rows must stay unchanged, regardless of what the agent observes.
 	insertPolledRow(t, d, "a", "KubernetesCoreCachingAgent[1/1]", "pod", "web-1-0")
 	insertPolledRow(t, d, "a", "KubernetesCoreCachingAgent[1/1]", "pod", "of-stock")
 	m.put(newWorkload("web", 6)...)
@@ -235,7 +237,7 @@ func testReleasedAccount(t *testing.T, d *storetest.DB) {
 	if _, found, err := w.registry.Release(t.Context(), "nobody"); found || err != nil {
 		t.Errorf("an account that is not there was released: %v", err)
 	}
-	// Another bridge knows of it too.
+	// Another bridge also treats the account as released.
 	other := newFixture(t, d, "other", cache.Options{})
 	otherAgent := newSimulatedAgent(other, "a", allKinds()...)
 	other.waitFor("the other bridge refuses it too", func() bool { return otherAgent.rejectionReason() != "" })
@@ -252,7 +254,7 @@ func testReleasedAccount(t *testing.T, d *storetest.DB) {
 	w.waitFor("what was polled has gone", func() bool { return d.Count(t, "cats_v1_pod", "body = '{}'") == 0 })
 }
 
-// resumed takes an account back in the session that had it before, the only one that there is.
+// testResumedAccount resumes an account in its previous session, which is the only session.
 func testResumedAccount(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	w := newFixture(t, d, "b", cache.Options{})
@@ -275,7 +277,7 @@ func testResumedAccount(t *testing.T, d *storetest.DB) {
 	w.waitFor("what was polled has gone", func() bool { return d.Count(t, "cats_v1_pod", "agent LIKE '%/2]'") == 0 })
 }
 
-// removed takes an account out that its agent still serves.
+// testRemovedAccountReturns removes an account that its agent still serves.
 func testRemovedAccountReturns(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, "b", cache.Options{})
 	m := newSimulatedAgent(w, "a", allKinds()...)
@@ -292,7 +294,7 @@ func testRemovedAccountReturns(t *testing.T, d *storetest.DB) {
 	m.waitForSync("after it came back")
 }
 
-// resynced compares on demand what checks do not look at.
+// testManualResync verifies that a requested resync finds differences that periodic checks skip.
 func testManualResync(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, "b", cache.Options{VerifyRate: -1})
 	m := newSimulatedAgent(w, "a", allKinds()...)
@@ -331,7 +333,7 @@ func testManualResync(t *testing.T, d *storetest.DB) {
 			t.Errorf("%s %s: %v", c.account, c.kind, err)
 		}
 	}
-	// One whose kind is not live is not compared in time; a caller that leaves does not stay in the way.
+	// The resync of a kind that is not live times out, and must not block the next resync.
 	m.step(func(time.Time) { m.machine.NotLive("a", "pod") })
 	ctx, expire := must.Overdue(t.Context())
 	done := make(chan error, 1)

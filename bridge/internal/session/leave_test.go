@@ -9,7 +9,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// gives has an agent say that its configuration has accounts no more, and waits for the answer.
+// removeAccount reports that an account was removed from the agent's configuration, and waits for the verdict.
 func (a *fakeAgent) removeAccount(account string, remaining ...string) {
 	a.t.Helper()
 	update := &linkv1.Accounts{Removed: []string{account}}
@@ -69,7 +69,8 @@ func TestRemoval_RemovesAccountDroppedByAllReplicas(t *testing.T) {
 	w.waitFor("the account has left", func() bool { return !w.hasAccount("a") })
 }
 
-// `fairlead-agent leave` speaks for a release whose pods still run. Another release may serve the same accounts.
+// `fairlead-agent leave` acts on behalf of a release whose pods are still running. Another release may serve the same
+// accounts.
 func TestUninstall_RemovesOnlyOwnAccounts(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, storetest.Start(t).Database(t), "b", cache.Options{})
@@ -91,11 +92,11 @@ func TestUninstall_RemovesOnlyOwnAccounts(t *testing.T) {
 	if w.hasAccount("old") || !w.hasAccount("moved") {
 		t.Error("known:", w.hasAccount("old"), w.hasAccount("moved"))
 	}
-	// Its pods are not deleted after all: they are asked for the account again.
+	// If the release's pods keep running after all, they are drained so that they declare the account again.
 	own.awaitFrame("a drain", func(f *linkv1.SessionDown) bool { return f.GetDrain() != nil })
 }
 
-// A bridge of 0.1.0 may tell which accounts an agent serves before it tells whose that agent is.
+// A 0.1.0 bridge may store an agent's accounts before it stores the agent's identity.
 func TestUninstall_KeepsRecentlyMovedAccount(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).Database(t)
@@ -141,8 +142,8 @@ func TestUninstall_KeepsRecentlyMovedAccount(t *testing.T) {
 	}
 }
 
-// A token that came to two clusters by mistake: who uninstalls the refused agent is not to lose the account of the
-// right one.
+// One token was installed in two clusters by mistake. Uninstalling the rejected agent must not remove the account of
+// the accepted agent.
 func TestUninstall_RejectedAgentRemovesNoAccount(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, storetest.Start(t).Database(t), "b", cache.Options{})

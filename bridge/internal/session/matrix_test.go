@@ -38,25 +38,25 @@ func TestAuthorization_ConfinesAgentToOwnAccounts(t *testing.T) {
 	}
 }
 
-// attempt is one message that is tried, and what has to become of it.
+// rejectionCase is one unauthorized message and its expected outcome.
 type rejectionCase struct {
-	// message is that of the protocol, or the call.
+	// message is the name of the protocol message or RPC.
 	message string
 	name    string
-	// outcome is what testdata/refusals.md says of it.
+	// outcome is the description in testdata/refusals.md.
 	outcome string
-	// do tries it and waits until it was refused.
+	// run sends the message and waits for its rejection.
 	run func(t *testing.T, f *authzFixture)
-	// counted is the label of the metric, logged a part of the line in the log; "": the message is of no effect by
-	// itself.
+	// wantMetricLabel is the label of the rejection counter, and wantLog is a substring of the log line. Both are empty
+	// if the message is silently ignored.
 	wantMetricLabel, wantLog string
 }
 
-// foes are a victim, whose account "yours" is cached and whose operations run, and an agent that may serve mine-* only.
+// authzFixture has a victim agent that serves the account "yours", and an attacker agent that may serve only mine-*.
 type authzFixture struct {
 	w                          *fixture
 	victim, attacker           *fakeAgent
-	victimEpoch, attackerEpoch uint64 // epochs
+	victimEpoch, attackerEpoch uint64
 	inventory                  *testStream[linkv1.InventoryUp, linkv1.InventoryDown]
 	operations                 *testStream[linkv1.OperationUp, linkv1.OperationDown]
 	victimOperations           *testStream[linkv1.OperationUp, linkv1.OperationDown]
@@ -228,7 +228,8 @@ var rejectionCases = []rejectionCase{
 				func(d *linkv1.OperationDown) bool {
 					return d.GetStart() != nil
 				}).GetId()
-			// The same instance by another identity: neither ends the victim's session nor gets what it does.
+			// Another identity uses the same instance ID. It must neither end the victim's session nor receive its
+			// operations.
 			claim := f.connectAttacker("victim", "mine-b")
 			tasks := claim.openOperations()
 			claim.awaitAttached("mine-b")
@@ -284,7 +285,7 @@ var rejectionCases = []rejectionCase{
 
 var update = flag.Bool("update", false, "write the table of testdata/refusals.md")
 
-// harmless are messages that name nothing of an account. What metrics may not say package forwarded tries.
+// accountlessMessages do not refer to an account. Package agentmetrics tests the restrictions on metrics.
 var accountlessMessages = map[string]bool{"SessionUp.heartbeat": true, "SessionUp.goodbye": true,
 	"SessionUp.metrics": true}
 
@@ -353,7 +354,7 @@ func runRejectionCase(t *testing.T, d *storetest.DB, c rejectionCase, method aut
 		f.w.waitFor("it is counted", func() bool { return f.w.rejectionCount(t, c.wantMetricLabel) > before })
 		f.w.waitFor("it is logged", func() bool { return strings.Contains(f.w.log.String(), c.wantLog) })
 	}
-	// The victim goes on: a heartbeat comes back, and its row is as it was.
+	// The victim is unaffected: its heartbeat is echoed, and its row is unchanged.
 	f.victim.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{Number: 77}}})
 	f.victim.awaitFrame("the heartbeat", func(d *linkv1.SessionDown) bool { return d.GetHeartbeat().GetNumber() == 77 })
 	if n := d.Count(t, "cats_v1_pod", "agent LIKE 'yours/%'"); n != 1 {
@@ -388,12 +389,12 @@ func newAuthzFixture(t *testing.T, d *storetest.DB, method authMethod) *authzFix
 	return f
 }
 
-// again is another session of the attacker's identity.
+// connectAttacker opens another session with the attacker's identity.
 func (f *authzFixture) connectAttacker(instance string, accounts ...string) *fakeAgent {
 	return f.w.connect(instance, accounts...)
 }
 
-// verdicts waits for the verdicts on some accounts.
+// expectVerdicts waits for the verdicts on the accounts in want, and checks them.
 func expectVerdicts(t *testing.T, a *fakeAgent, want map[string]bool) {
 	t.Helper()
 	for remaining := len(want); remaining > 0; {
@@ -408,7 +409,7 @@ func expectVerdicts(t *testing.T, a *fakeAgent, want map[string]bool) {
 	}
 }
 
-// reject sends a change and waits until it is rejected.
+// expectChangeRejected sends a change and waits for its rejection.
 func (f *authzFixture) expectChangeRejected(t *testing.T, c *linkv1.Change) {
 	t.Helper()
 	f.inventory.mustSend(&linkv1.InventoryUp{Account: "mine-a", Epoch: f.attackerEpoch, Seq: 1,
@@ -417,7 +418,8 @@ func (f *authzFixture) expectChangeRejected(t *testing.T, c *linkv1.Change) {
 		func(d *linkv1.InventoryDown) bool { return d.GetRejected() != nil })
 }
 
-// otherEpoch sends a batch of the own account at another epoch, and one at the present.
+// expectEpochIgnored sends one batch at the given epoch and one at the current epoch, and checks that the first is not
+// written.
 func (f *authzFixture) expectEpochIgnored(t *testing.T, epoch uint64) {
 	t.Helper()
 	invariant.Fencing(t)
@@ -432,7 +434,8 @@ func (f *authzFixture) expectEpochIgnored(t *testing.T, epoch uint64) {
 	}
 }
 
-// forgesAnswer has the attacker answer the victim's operation before the victim does.
+// expectForgedResultIgnored makes the attacker respond to the victim's operation first, and checks that the caller gets
+// the victim's result.
 func (f *authzFixture) expectForgedResultIgnored(t *testing.T, forged *linkv1.OperationUp) {
 	t.Helper()
 	before := f.w.rejectionCount(t, "operation")
@@ -452,7 +455,7 @@ func (f *authzFixture) expectForgedResultIgnored(t *testing.T, forged *linkv1.Op
 	}
 }
 
-// row is a pod's row as an honest agent sends it, but for what forge does with its body.
+// forgeRow returns a valid pod row whose body has been modified by forge.
 func forgeRow(account, name string, forge func(id, body string) string) *linkv1.Change {
 	c := podBatch(account, 1, 1, name, 100).GetBatch().GetChanges()[0]
 	id, err := cats.Key{Type: "pod", Scope: c.GetPutRow().GetKey().GetScope(), Name: name}.ID(account)
@@ -463,13 +466,13 @@ func forgeRow(account, name string, forge func(id, body string) string) *linkv1.
 	return c
 }
 
-// count is the metric of what agents were refused.
+// rejectionCount returns the number of rejections with the given label.
 func (w *fixture) rejectionCount(t *testing.T, what string) float64 {
 	t.Helper()
 	return w.counterValue(t, "fairlead_bridge_agents_refused_total", what)
 }
 
-// counter is the value of a metric's series with one label.
+// counterValue returns the value of a counter that has one label.
 func (w *fixture) counterValue(t *testing.T, name, label string) float64 {
 	t.Helper()
 	families, err := w.metrics.Gather()
@@ -486,7 +489,7 @@ func (w *fixture) counterValue(t *testing.T, name, label string) float64 {
 	return 0
 }
 
-// begin asks for an operation of an account; what it printed comes when it has ended.
+// startOperation starts an operation on an account. The returned channel receives its output when it ends.
 func (w *fixture) startOperation(t *testing.T, account string) <-chan string {
 	t.Helper()
 	result := make(chan string, 1)

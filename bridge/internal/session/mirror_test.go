@@ -17,8 +17,8 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// mirror is an agent with the real machine and the real records of one account; a map stands in for its cluster. It
-// stays connected.
+// simulatedAgent runs the real agent state machine and inventory for one account, with a map in place of a cluster. It
+// reconnects automatically.
 type simulatedAgent struct {
 	w       *fixture
 	account string
@@ -27,16 +27,16 @@ type simulatedAgent struct {
 	machine   *link.Agent
 	inventory *cats.Inventory
 	objects   map[cats.Key]map[string]any
-	changed   chan struct{} // closed with each step
+	changed   chan struct{} // Closed and replaced on each step.
 	actions   []link.Action
 	rejection string
-	epoch     uint64 // of the last attach
+	epoch     uint64 // The epoch of the last attach.
 }
 
-// kinds are what a mirror watches.
+// watchedKinds are the kinds that a simulatedAgent watches.
 var watchedKinds = []cats.Type{"deployment", "replicaSet", "pod", "service"}
 
-// newMirror starts an agent for an account; kinds that are not live have to be called so.
+// newSimulatedAgent starts an agent for an account. Kinds that are not in live must be enabled later with markLive.
 func newSimulatedAgent(w *fixture, account string, live ...cats.Type) *simulatedAgent {
 	w.t.Helper()
 	m := &simulatedAgent{w: w, account: account, inventory: cats.NewInventory(account, cats.Options{}),
@@ -69,12 +69,12 @@ func (m *simulatedAgent) markLive(types ...cats.Type) {
 	})
 }
 
-// everything is a mirror's kinds and those that follow from them.
+// allKinds returns the watched kinds and the types that are derived from them.
 func allKinds() []cats.Type {
 	return append([]cats.Type{cats.Applications, cats.Clusters}, watchedKinds...)
 }
 
-// put puts objects as a watch would.
+// put adds or updates resources as a watch would.
 func (m *simulatedAgent) put(objects ...map[string]any) {
 	m.w.t.Helper()
 	for _, o := range objects {
@@ -101,7 +101,7 @@ func (m *simulatedAgent) remove(key cats.Key) {
 	})
 }
 
-// step feeds the machine and wakes everybody.
+// step calls f under the lock, collects the state machine's actions and wakes all waiters.
 func (m *simulatedAgent) step(f func(now time.Time)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -125,7 +125,7 @@ func (m *simulatedAgent) run(ctx context.Context) error {
 	return nil
 }
 
-// connect is one session, from its streams to their end.
+// connect runs one session until its streams end.
 func (m *simulatedAgent) connect(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -160,7 +160,7 @@ func (m *simulatedAgent) connect(ctx context.Context) {
 					operations.Recv)
 			case link.Fetch:
 				m.fetch(act)
-			case link.CatchUp: // its records are always whole
+			case link.CatchUp: // The records are always up to date.
 				m.step(func(now time.Time) { m.machine.CaughtUp(now, act.Account, act.Type, act.Since) })
 			case link.Disconnect:
 				return
@@ -221,7 +221,7 @@ func (m *simulatedAgent) wakeChannel() <-chan struct{} {
 	return m.changed
 }
 
-// fetch reads objects again whose rows the tables lack.
+// fetch resends the resources whose rows are missing from the tables.
 func (m *simulatedAgent) fetch(act link.Fetch) {
 	m.step(func(now time.Time) {
 		for _, path := range act.Keys {
@@ -241,7 +241,8 @@ func (m *simulatedAgent) fetch(act link.Fetch) {
 	})
 }
 
-// differs names what the tables hold differently from the records, bodies and links looked at; "": nothing.
+// cacheDiff describes the first difference between the tables and the agent's records, including bodies and links. It
+// returns "" if they match.
 func (m *simulatedAgent) cacheDiff() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -267,7 +268,7 @@ func (m *simulatedAgent) waitForSync(when string) {
 	m.w.waitFor("the tables agree "+when, func() bool { last = m.cacheDiff(); return last == "" })
 }
 
-// move sends and receives a stream's frames until it ends.
+// pumpStream sends and receives a stream's frames until the stream ends.
 func pumpStream[U, D any](ctx context.Context, cancel context.CancelFunc, wg *sync.WaitGroup, m *simulatedAgent,
 	next func() *U, received func(time.Time, *D), send func(*U) error, recv func() (*D, error)) {
 	wg.Go(func() {
@@ -301,7 +302,7 @@ func pumpStream[U, D any](ctx context.Context, cancel context.CancelFunc, wg *sy
 	})
 }
 
-// workload is a deployment of an application with a replica set, pods and a service.
+// newWorkload returns an application's Deployment, ReplicaSet, Service and pods.
 func newWorkload(app string, pods int) (objects []map[string]any) {
 	object := func(apiVersion, kind, name, owner, ownerKind string, spec map[string]any) map[string]any {
 		meta := map[string]any{"name": name, "namespace": "n", "uid": "uid-" + kind + name,

@@ -96,7 +96,7 @@ func TestProof_IsBoundToSessionAndBridge(t *testing.T) {
 
 func (w *fixture) client() agentv1.AgentServiceClient { return agentv1.NewAgentServiceClient(w.conn) }
 
-// asks opens a session that asks for a challenge.
+// openWithNonce opens a session that requests a challenge.
 func (w *fixture) openWithNonce(nonce string) *fakeAgent {
 	w.t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(w.t.Context()))
@@ -118,7 +118,7 @@ func (w *fixture) requestChallenge(t *testing.T, nonce []byte) (*fakeAgent, *lin
 	}).GetChallenge()
 }
 
-// certify gives a world its authority.
+// loadAuthority loads or creates the fixture's CA.
 func (w *fixture) loadAuthority(s identity.SecretStore) {
 	w.t.Helper()
 	key, err := sharedKeyring()
@@ -130,7 +130,7 @@ func (w *fixture) loadAuthority(s identity.SecretStore) {
 	}
 }
 
-// worldKey is one for all worlds: bridges of one database have the same.
+// sharedKeyring is used by all fixtures, because bridges that share a database need the same key.
 var sharedKeyring = sync.OnceValues(func() (*identity.Keyring, error) {
 	dir, err := os.MkdirTemp("", "fairlead-key-")
 	if err != nil {

@@ -27,7 +27,7 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-// packed is a message that was compressed before. A client sends it in place of each that is not empty.
+// precompressed is a compressor that replaces every non-empty message with its own, already compressed bytes.
 type precompressed []byte
 
 func (p precompressed) Do(w io.Writer, _ []byte) error { _, err := w.Write(p); return err }
@@ -58,7 +58,7 @@ func compressBytes(t *testing.T, plain []byte) precompressed {
 	return to.Bytes()
 }
 
-// strangerAt is a client of the service that shows nothing of itself, and says the same packed message again and again.
+// newAnonymousClient returns a client without credentials that sends payload in place of every message.
 func newAnonymousClient(t *testing.T, s *Service, payload precompressed) agentv1.AgentServiceClient {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -125,14 +125,13 @@ func TestProof_LimitsDecompressedSize(t *testing.T) {
 	}
 	wg.Wait()
 	runtime.ReadMemStats(&after)
-	// Where many come at once, each has a decoder of its own, of some 600 KiB.
+	// Each concurrent call has its own decoder of about 600 KiB.
 	if allocated := (after.TotalAlloc - before.TotalAlloc) / times; allocated > 1<<20 {
 		t.Errorf("the bridge allocated %d bytes per request", allocated)
 	}
 }
 
-// proves opens a session that asks for a challenge, answers it with what the client sends, and returns what
-// comes of it.
+// sendProof requests a challenge, responds with the client's payload, and returns the stream's error.
 func sendProof(t *testing.T, client agentv1.AgentServiceClient) error {
 	nonce := hex.EncodeToString(proof.NewNonce())
 	stream, err := client.Session(metadata.AppendToOutgoingContext(t.Context(), proof.NonceMetadata, nonce))

@@ -150,7 +150,7 @@ func awaitStart(t *testing.T, operations *operationsTestStream) *linkv1.Operatio
 		func(f *linkv1.OperationDown) bool { return f.GetStart() != nil })
 }
 
-// complete sends the result of an operation, and checks that the caller receives it.
+// completeOperation sends the result of an operation, and checks that the caller receives it.
 func completeOperation(t *testing.T, operations *operationsTestStream, id string, result <-chan string) {
 	t.Helper()
 	operations.mustSend(&linkv1.OperationUp{Id: id,

@@ -193,7 +193,7 @@ func testClosesOnProtocolViolation(t *testing.T, d *storetest.DB) {
 	ops.mustSend(&linkv1.OperationUp{Id: started.GetId(),
 		Frame: &linkv1.OperationUp_Output{Output: &linkv1.Output{Offset: 5, Data: []byte("not the beginning")}}})
 	a.awaitClose(linkv1.Close_CODE_PROTOCOL)
-	// Another agent may have the read; whoever does it, it ends.
+	// The read can be retried on another agent, and must complete there.
 	other := w.connect("other", "a")
 	otherOps := other.openOperations()
 	started = must.ReceiveFirst(t, waitTimeout, "the operation at another agent", otherOps.down,
@@ -222,7 +222,7 @@ func testNewSessionReplacesOld(t *testing.T, d *storetest.DB) {
 	inv := second.openInventory()
 	inv.mustSend(podBatch("a", epoch+1, 1, "p", 10))
 	must.ReceiveFirst(t, waitTimeout, "the acknowledgement", inv.down, isAckFor(1))
-	// The end of the older one takes nothing from the newer.
+	// The cleanup of the older session must not affect the newer one.
 	w.waitFor("one session is left", func() bool {
 		entry, _ := w.registry.Get("a")
 		return len(w.service.Sessions()) == 1 && len(entry.Sessions) == 1
@@ -248,7 +248,7 @@ func testRevocationEndsSession(t *testing.T, d *storetest.DB) {
 
 func testDrain(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, "b", cache.Options{})
-	// Agents reach one of two other bridges by an address of its own.
+	// Only one of the two other bridges advertises its own address for agents.
 	for _, other := range []store.Bridge{{Name: "c", Agents: "c.example:9091"}, {Name: "d"}} {
 		if err := w.store.RegisterBridge(t.Context(), other); err != nil {
 			t.Fatal(err)
@@ -299,7 +299,7 @@ func closeCodeLabels(t *testing.T, d *storetest.DB) {
 	broken.disconnect()
 	want("lost")
 	m := newSimulatedAgent(w, "a", allKinds()...)
-	m.put(newWorkload("web", 1)...) // without anything to cache it would agree before it is connected
+	m.put(newWorkload("web", 1)...) // An empty cache would be in sync before the agent has connected.
 	m.waitForSync("at the start")
 	w.service.Drain(t.Context(), "the bridge stops")
 	want("drained")
@@ -349,7 +349,7 @@ func testAgentThatDoesNotRead(t *testing.T, d *storetest.DB) {
 		t.Fatal(err)
 	}
 	a := w.open("Bearer " + scopedToken)
-	// Each refusal has its text: more than the stream takes while nobody reads.
+	// The rejections exceed the stream's buffer while the agent is not reading.
 	names := make([]string, 4000)
 	for i := range names {
 		names[i] = fmt.Sprint("account-", i)
@@ -390,7 +390,7 @@ func testStalledDatabase(t *testing.T, d *storetest.DB, pid int) {
 		}
 	}
 	defer resume()
-	// The first fills the cache, the second waits for room; what follows waits behind it.
+	// The first batch fills the cache queue, the second blocks, and the rest wait behind it.
 	for seq := range uint64(4) {
 		inv.mustSend(podBatch("a", epoch, seq+1, fmt.Sprint("p", seq), 2000))
 	}

@@ -33,8 +33,8 @@ func testStandbyTakesOver(t *testing.T, d *storetest.DB) {
 		known, _ := w.registry.Get("a")
 		return len(known.Sessions) == 1
 	})
-	// The holder goes at any moment between the standby's question and its answer; so does the first of two that stand
-	// by.
+	// The holder and the first of two standbys may disconnect at any point between a standby's attach request and its
+	// result.
 	for i := range 40 {
 		first, second := w.connect(fmt.Sprint("first", i), "a"), w.connect(fmt.Sprint("second", i), "a")
 		if i%2 == 0 {
@@ -59,7 +59,7 @@ func testWithdrawnAccountHandover(t *testing.T, d *storetest.DB) {
 		Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Accounts: []*linkv1.Account{{Name: "b"}}}}})
 	next.awaitAttached("a")
 	w.waitFor("one session serves it", func() bool { known, _ := w.registry.Get("a"); return len(known.Sessions) == 1 })
-	// An account that comes and goes faster than it is attached is not kept from others.
+	// An account that is withdrawn before its attach completes must not stay blocked for other agents.
 	for i := range 20 {
 		for _, list := range [][]*linkv1.Account{{{Name: "b"}, {Name: fmt.Sprint("c", i)}}, {{Name: "b"}}} {
 			holder.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{
@@ -93,7 +93,7 @@ func testTakeoverAcrossBridges(t *testing.T, d *storetest.DB) {
 		firstInventory.mustSend(podBatch("a", epoch, seq+1, fmt.Sprint("p", seq), 10))
 		must.ReceiveFirst(t, waitTimeout, "the acknowledgement, as the account was not taken", firstInventory.down, isAckFor(seq+1))
 	}
-	// The holder's connection breaks: the other one attaches, and what the first one had in its hand is not written.
+	// The holder's connection breaks. The standby attaches, and the old holder's pending writes are not committed.
 	first.disconnect()
 	taken := second.awaitAttached("a")
 	if taken.GetEpoch() <= epoch || taken.GetContinues() {
@@ -109,14 +109,14 @@ func testTakeoverAcrossBridges(t *testing.T, d *storetest.DB) {
 	if n := d.Count(t, "cats_v1_pod", "id LIKE '%late'"); n != 0 {
 		t.Error("a write of the former holder was committed")
 	}
-	// One that says goodbye is not waited for.
+	// After a Goodbye, the standby does not wait for the grace period.
 	second.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{Reason: "stops"}}})
 	if got := reconnected.awaitAttached("a"); got.GetEpoch() <= taken.GetEpoch() {
 		t.Errorf("attached %v after epoch %d", got, taken.GetEpoch())
 	}
 }
 
-// shared is how many accounts each process holds, by the fences.
+// accountsPerHolder returns how many accounts each process holds according to the fences.
 func accountsPerHolder(t *testing.T, d *storetest.DB) map[string]int {
 	held := map[string]int{}
 	for _, holder := range d.Strings(t, "SELECT holder FROM fairlead_fence") {
@@ -138,7 +138,7 @@ func testReplicasShareAccounts(t *testing.T, d *storetest.DB) {
 		one.waitFor(fmt.Sprint("evenly by ", instances), func() bool {
 			held := accountsPerHolder(t, d)
 			counts := slices.Sorted(maps.Values(held))
-			// Smaller differences are left alone.
+			// Smaller differences are tolerated.
 			return slices.Equal(slices.Sorted(maps.Keys(held)), instances) &&
 				counts[len(counts)-1]-counts[0] <= numAccounts/len(instances)/20
 		})
@@ -156,7 +156,7 @@ func testReplicasShareAccounts(t *testing.T, d *storetest.DB) {
 	dd := two.connect("d", names...)
 	waitForBalance("a", "b", "c", "d")
 
-	// Each session knows what it has, and nobody has what another one has.
+	// Every account must be attached in exactly one session.
 	waitForUniqueHolders := func(agents ...*fakeAgent) {
 		t.Helper()
 		one.waitFor("each account is attached in one session", func() bool {
@@ -189,14 +189,14 @@ func testReplicasShareAccounts(t *testing.T, d *storetest.DB) {
 			unmoved++
 		}
 	}
-	// Those of the one that went, and what makes the rest even.
+	// Only the accounts of the disconnected replica and those needed for balance may move.
 	if unmoved < numAccounts*2/3 {
 		t.Errorf("%d accounts stayed where they were when a fourth of the group went, want about %d", unmoved, numAccounts*3/4)
 	}
 	dd.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{Reason: "stops"}}})
 	waitForBalance("a", "c")
 	waitForUniqueHolders(a, c)
-	// What is written, is written at the epochs of now.
+	// Writes at the current epochs succeed.
 	for _, x := range []*fakeAgent{a, c} {
 		inventory := x.openInventory()
 		for name, epoch := range x.attachedAccounts() {
@@ -220,7 +220,7 @@ func testProcessMovesToAnotherBridge(t *testing.T, d *storetest.DB) {
 	first.awaitAttached("b")
 	inventory := first.openInventory()
 	one.waitFor("the directory has the session", func() bool { return d.Count(t, "fairlead_session", "TRUE") == 2 })
-	// The process came to the other bridge, and the first has not noticed that the connection is dead.
+	// The process has reconnected to the second bridge, and the first has not yet detected the dead connection.
 	second := two.resume("same", []*linkv1.Resume{{Account: "a", Epoch: epoch}}, "a", "b")
 	got := second.awaitAttached("a")
 	if !got.GetContinues() || got.GetEpoch() <= epoch {
@@ -239,15 +239,14 @@ func testProcessMovesToAnotherBridge(t *testing.T, d *storetest.DB) {
 	if n := d.Count(t, "cats_v1_pod", "id LIKE '%late'"); n != 0 {
 		t.Error("a write of the old session was committed")
 	}
-	// The new session breaks, and the old one turns out to live.
+	// The new session breaks, and the old session turns out to be alive.
 	second.disconnect()
 	if back := first.awaitAttached("a"); back.GetEpoch() <= got.GetEpoch() {
 		t.Errorf("attached %v after epoch %d", back, got.GetEpoch())
 	}
 }
 
-// rush opens far more sessions than may begin in the time that one waits. What becomes of them afterwards is nothing to
-// it: they have no token.
+// testSessionRateLimit opens far more sessions than the rate limit admits within its timeout.
 func testSessionRateLimit(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, "b", cache.Options{})
 	remaining, resume := w.service.PauseAdmission() // The result must not depend on how fast sessions arrive.
@@ -259,7 +258,7 @@ func testSessionRateLimit(t *testing.T, d *storetest.DB) {
 			wg.Go(func() {
 				a := w.open(bearer)
 				a.listen()
-				_ = a.stream.CloseSend() // it says nothing
+				_ = a.stream.CloseSend() // End the stream without sending a frame.
 				err := a.awaitEnd()
 				mu.Lock()
 				defer mu.Unlock()
@@ -268,7 +267,7 @@ func testSessionRateLimit(t *testing.T, d *storetest.DB) {
 		}
 		wg.Wait()
 	}
-	// Strangers have no turn, and take none from others.
+	// Unauthenticated callers do not count toward the rate limit.
 	openSessions("", 2000)
 	if codeCounts[codes.Unauthenticated] != 2000 {
 		t.Errorf("of 2000 unauthenticated sessions: %v", codeCounts)

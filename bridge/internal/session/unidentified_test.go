@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/peer"
 )
 
-// talker is a connection whose other end says something for ever.
+// endlessConn is a connection whose peer never stops sending.
 type endlessConn struct {
 	net.Conn
 
@@ -127,7 +127,7 @@ func TestAdmission_OneIdentityCannotStarveOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limiter, rejected := newAdmissionLimiter(), atomic.Int64{}
 		for range 10 {
-			for range 200 { // it comes again and again
+			for range 200 { // One identity reconnects in a loop.
 				go func() {
 					if limiter.wait(t.Context(), "one") != nil {
 						rejected.Add(1)

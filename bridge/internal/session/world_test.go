@@ -37,18 +37,18 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds waits that end by a condition.
+// waitTimeout bounds every wait for a condition.
 const waitTimeout = 2 * time.Minute
 
-// checkInterval makes checks come so soon that tests can wait for them.
+// checkInterval is short, so that tests can wait for periodic checks.
 const checkInterval = 200 * time.Millisecond
 
-// sleepChecks gives checks the time to find what they should not: a few intervals, in which nothing must happen.
+// sleepThroughChecks sleeps for several check intervals, so that a test can verify that the checks change nothing.
 func (w *fixture) sleepThroughChecks() { time.Sleep(5 * checkInterval) }
 
-// world is a bridge's session service with everything real behind it: database, registry, tokens, cache, router.
+// fixture is a session service with a real database, registry, token manager, cache and router.
 type fixture struct {
-	// tells has sessions hear of accounts that are removed or released, as in a bridge.
+	// notifyRemovals notifies sessions of removed and released accounts, as a real bridge does.
 	notifyRemovals atomic.Bool
 
 	t         *testing.T
@@ -62,13 +62,13 @@ type fixture struct {
 	service   *session.Service
 	log       *logbuffer.Text
 	metrics   *prometheus.Registry
-	// authority gives agents certificates, and the bridge what it proves itself with.
+	// authority issues the certificates of agents and of the bridge.
 	authority       *identity.Authority
 	externalIssuers []externalIssuer
 	conn            *grpc.ClientConn
-	// token lets in, tokenID revokes it.
+	// token is an enrollment token for all accounts, and tokenID is its ID.
 	token, tokenID string
-	// opens opens a session's stream by what agents show of themselves; newWorld: the token.
+	// openAuthenticated opens a session stream with the current credentials, which default to token.
 	openAuthenticated func() *fakeAgent
 }
 
@@ -185,25 +185,25 @@ func (w *fixture) waitFor(what string, f func() bool) {
 	must.Eventually(w.t, waitTimeout, what, f)
 }
 
-// agent is a raw agent: it says what a test wants, right or wrong.
+// fakeAgent is a raw client that sends whatever frames a test needs, valid or not.
 type fakeAgent struct {
 	t      *testing.T
 	w      *fixture
 	stream agentv1.AgentService_SessionClient
 	down   chan *linkv1.SessionDown
-	// sending is held while a frame is sent.
+	// sendMu serializes sends.
 	sendMu sync.Mutex
-	// err is how the session's stream ended; read it after down is closed.
+	// err is the final error of the session stream. Read it only after down is closed.
 	err        error
 	disconnect context.CancelFunc
 	secret     string
-	// passed are attaches that came while the test waited for something else.
+	// pendingAttaches holds the attaches that arrived while the test was waiting for another frame.
 	pendingAttaches map[string]*linkv1.Attached
-	// attaches are the epochs of what it has now, as far as frames were taken.
+	// epochs holds the epoch of each attached account, according to the frames consumed so far.
 	epochs map[string]uint64
 }
 
-// open opens a session's stream and says nothing.
+// open opens a session stream without sending a frame.
 func (w *fixture) open(token string) *fakeAgent {
 	w.t.Helper()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(w.t.Context()))
@@ -219,7 +219,7 @@ func (w *fixture) open(token string) *fakeAgent {
 		pendingAttaches: map[string]*linkv1.Attached{}, epochs: map[string]uint64{}}
 }
 
-// listen reads the session's stream.
+// listen starts reading the session stream into a.down.
 func (a *fakeAgent) listen() {
 	go func() {
 		defer close(a.down)
@@ -247,8 +247,8 @@ func (a *fakeAgent) send(frame *linkv1.SessionUp) error {
 	return a.stream.Send(frame)
 }
 
-// beat says that the agent is there, as agents do, until its stream ends: on a slow machine a test takes longer than a
-// bridge waits for a silent agent.
+// sendHeartbeats sends heartbeats until the stream ends. On a slow machine, a test can take longer than the bridge's
+// heartbeat timeout.
 func (a *fakeAgent) sendHeartbeats() {
 	for ticker := time.NewTicker(5 * time.Second); ; {
 		select {
@@ -256,7 +256,7 @@ func (a *fakeAgent) sendHeartbeats() {
 			ticker.Stop()
 			return
 		case <-ticker.C:
-			// it may end now
+			// The stream may be closing.
 			_ = a.send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{}}})
 		}
 	}
@@ -271,7 +271,7 @@ func helloFrame(instance string, resumes []*linkv1.Resume, names ...string) *lin
 	return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: h}}
 }
 
-// connect opens a session up to its Welcome.
+// connect opens a session and waits for its Welcome.
 func (w *fixture) connect(instance string, names ...string) *fakeAgent {
 	w.t.Helper()
 	return w.resume(instance, nil, names...)
@@ -288,7 +288,7 @@ func (w *fixture) resume(instance string, resumes []*linkv1.Resume, names ...str
 	return a
 }
 
-// get takes frames of the session's stream until one fits.
+// awaitFrame consumes frames from the session stream until one matches, and returns that frame.
 func (a *fakeAgent) awaitFrame(what string, matches func(*linkv1.SessionDown) bool) *linkv1.SessionDown {
 	a.t.Helper()
 	return must.ReceiveFirst(a.t, waitTimeout, what, a.down, func(f *linkv1.SessionDown) bool {
@@ -306,7 +306,7 @@ func (a *fakeAgent) recordFrame(f *linkv1.SessionDown) {
 	}
 }
 
-// holds are the accounts that it is attached to now, with their epochs.
+// attachedAccounts returns the currently attached accounts and their epochs.
 func (a *fakeAgent) attachedAccounts() map[string]uint64 {
 	for {
 		select {
@@ -321,7 +321,7 @@ func (a *fakeAgent) attachedAccounts() map[string]uint64 {
 	}
 }
 
-// attached takes the account's next attach.
+// awaitAttached waits for the account's next attach and consumes it.
 func (a *fakeAgent) awaitAttached(account string) *linkv1.Attached {
 	a.t.Helper()
 	if a.pendingAttaches[account] == nil {
@@ -349,7 +349,7 @@ func (a *fakeAgent) awaitClose(code linkv1.Close_Code) string {
 	return c.GetReason()
 }
 
-// over waits for the end of the session's stream.
+// awaitEnd waits for the session stream to end and returns its error.
 func (a *fakeAgent) awaitEnd() error {
 	a.t.Helper()
 	timeout := time.After(waitTimeout)
@@ -365,7 +365,7 @@ func (a *fakeAgent) awaitEnd() error {
 	}
 }
 
-// wire is one further stream of a session.
+// testStream is the inventory or operations stream of a session.
 type testStream[U, D any] struct {
 	t    *testing.T
 	down chan *D
@@ -416,7 +416,7 @@ func (a *fakeAgent) openOperations() *testStream[linkv1.OperationUp, linkv1.Oper
 	return newTestStream(a.t, stream.Send, stream.Recv)
 }
 
-// batch is a step that puts a pod with a body of about that size.
+// podBatch returns a batch that stores one pod with a body of about the given size.
 func podBatch(account string, epoch, seq uint64, name string, bytes int) *linkv1.InventoryUp {
 	body := fmt.Sprintf(
 		`{"attributes":{"apiVersion":"v1","fullResourceName":"pod %[2]s","kind":"pod","manifest":{"apiVersion":"v1","kind":"Pod","metadata":{"name":"%[2]s","namespace":"n"},"note":"%[3]s"},"moniker":{},"name":"%[2]s","namespace":"n"},"id":"kubernetes.v2:infrastructure:pod:%[1]s:n:%[2]s","relationships":{},"ttlSeconds":-1}`,

@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// resources parses a manifest with kubectl's YAML library, and returns the resources by kind.
+// parseResources parses a manifest with kubectl's YAML library, and returns the resources by kind.
 func parseResources(t *testing.T, manifest string) (byKind map[string]*unstructured.Unstructured, kinds []string) {
 	t.Helper()
 	byKind = map[string]*unstructured.Unstructured{}

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// committed is an agent's histogram with so many changes below 50, 100 and 200 ms.
+// commitHistogram returns an agent's histogram with the given numbers of changes below 50, 100 and 200 ms.
 func commitHistogram(below50, below100, below200 int) []byte {
 	return fmt.Appendf(nil, `# TYPE fairlead_agent_commit_seconds histogram
 fairlead_agent_commit_seconds_bucket{le="0.05"} %d
@@ -28,7 +28,7 @@ func TestCommitLatencies_UsesDifferenceBetweenReports(t *testing.T) {
 	}
 	start := time.Now().Truncate(time.Minute)
 	s.now = func() time.Time { return start.Add(time.Second) }
-	put("a", commitHistogram(5000, 5000, 5000)) // before the bridge knew it
+	put("a", commitHistogram(5000, 5000, 5000)) // Changes before the first report are not counted.
 	put("b", commitHistogram(0, 0, 0))
 	if got := s.CommitLatencies(); len(got) != 0 {
 		t.Fatalf("%v", got)
@@ -40,7 +40,7 @@ func TestCommitLatencies_UsesDifferenceBetweenReports(t *testing.T) {
 		c.P99 != 198*time.Millisecond {
 		t.Errorf("%+v", c)
 	}
-	// An agent that was started again counts from 0.
+	// A restarted agent counts from 0 again.
 	put("a", commitHistogram(1, 1, 1))
 	if afterRestart := s.CommitLatencies(); afterRestart[0] != got[0] {
 		t.Errorf("%+v", afterRestart)

@@ -106,8 +106,8 @@ func TestStore_RejectsInvalidMetrics(t *testing.T) {
 	}
 }
 
-// A hostile agent says every name that there can be, and of a known one another type; nobody else loses anything,
-// whoever came first.
+// A hostile agent reports many metric names, and a conflicting type for a common one. Other agents must lose no
+// metrics, even though they report later.
 func TestStore_AgentCannotSuppressOtherAgents(t *testing.T) {
 	metrics := prometheus.NewRegistry()
 	s := agentmetrics.New(metrics)
@@ -142,7 +142,7 @@ func TestStore_AgentCannotSuppressOtherAgents(t *testing.T) {
 	if n := counterValue(t, metrics, "fairlead_bridge_forwarded_metrics_contested_total"); n != 1 {
 		t.Errorf("%g contested metrics were counted, want 1", n)
 	}
-	// The name of another agent gets it nothing either.
+	// Using another agent's name does not replace that agent's metrics.
 	put("0", "a", "h", "# TYPE fairlead_agent_x gauge\nfairlead_agent_x 666\n")
 	if got := gatherText(t, s); !strings.Contains(got, `fairlead_agent_x{agent="a (one)"} 1`) ||
 		!strings.Contains(got, `fairlead_agent_x{agent="a (h)"} 666`) {
@@ -204,7 +204,7 @@ func FuzzNothingThatAnAgentSaysBreaksTheBridgesMetrics(f *testing.F) {
 	f.Add([]byte("fairlead_agent_x{l=\"\\n\"} 1e999\n\x00"), "\xff")
 	f.Fuzz(func(t *testing.T, text []byte, name string) {
 		s := agentmetrics.New(nil)
-		_ = s.Put(testAgent("1", name), text) // whatever it says of it
+		_ = s.Put(testAgent("1", name), text) // Rejections are expected.
 		_ = s.Put(testAgent("2", name+"x"), text)
 		output := gatherText(t, s)
 		if output != "" {

@@ -33,7 +33,8 @@ func startDirectory(t *testing.T, d *storetest.DB, bridge string) *Directory {
 	return dir
 }
 
-// rows are what the tables say of who serves what: "session account" and "session" for each agent.
+// storedRows returns the content of both tables: "session" for each agent, and "session account" for each served
+// account.
 func storedRows(t *testing.T, d *storetest.DB) []string {
 	t.Helper()
 	return d.Strings(t, `SELECT CONCAT(session, ' ', account) FROM fairlead_session UNION ALL

@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
-// fleet is who serves and who holds what.
+// fleet holds the replicas and the holder of each account.
 type fleet map[string]*replicas.Account
 
 func newFleet(accounts int, instances ...string) fleet {
@@ -24,7 +24,7 @@ func newFleet(accounts int, instances ...string) fleet {
 }
 
 func (f fleet) list() []replicas.Account {
-	var list []replicas.Account // in the map's order, which must not matter
+	var list []replicas.Account // In map order, which must not affect the plan.
 	for _, a := range f {
 		list = append(list, *a)
 	}
@@ -45,7 +45,7 @@ func (f fleet) leave(instance string) {
 
 func alwaysSettled(string) bool { return true }
 
-// apply does what the plan says, and fails if it says something impossible.
+// apply computes and applies a plan. It fails the test if a move is invalid or the result is not stable.
 func (f fleet) apply(t *testing.T, settled func(string) bool) []replicas.Move {
 	t.Helper()
 	moves := replicas.Plan(f.list(), settled)
@@ -106,7 +106,7 @@ func TestPlan_BalancesWithMinimalMoves(t *testing.T) {
 	f.assertBalanced(t, 10, "a", "c", "d")
 }
 
-// Each bridge makes a plan again while the moves of the last one are under way, its own and other bridges'.
+// Each bridge computes a new plan while its own and other bridges' moves are still in progress.
 func TestPlan_IsStableWhilePartlyApplied(t *testing.T) {
 	firstSeed := seed.Get(t)
 	for n := range 50 {
@@ -132,7 +132,7 @@ func TestPlan_LimitsMovesDuringRollingUpdate(t *testing.T) {
 	f.apply(t, alwaysSettled)
 	moved := 0
 	for _, r := range []string{"a", "b", "c", "d"} {
-		// The new one stands beside the old one for a while, and has not settled when that leaves.
+		// The new process overlaps with the old one, and is not settled during the overlap.
 		f.join(r + "2")
 		moved += len(f.apply(t, func(i string) bool { return i != r+"2" }))
 		f.leave(r + "1")
