@@ -130,7 +130,7 @@ func TestAnAdoptionThatWasInterruptedGoesOnWithTheWaveThatItWasWatching(t *testi
 	const apply = "adopt --apply --accounts own-* --wave 50% --watch 0s --wait 0s"
 	said := a.interrupted(adminv1connect.AdminServiceListOperationsProcedure, apply)
 	if !strings.Contains(said, "2 accounts migrated but not yet verified: own-1, own-2.") {
-		t.Errorf("at Ctrl-C it says\n%s", said)
+		t.Errorf("unexpected output after Ctrl-C:\n%s", said)
 	}
 
 	// The wave went wrong while nobody watched: no other one follows it.

@@ -66,13 +66,13 @@ func TestConfigCheckTakesABridgesFileWithoutTheVariablesOfItsContainer(t *testin
 		content, fails string
 		lines          []string
 	}{
-		"as installs have it": {"cache: {policies: [{accounts: ['*'], kinds: [pods, cm, lease, Foo.example.com]}]}", "",
+		"valid": {"cache: {policies: [{accounts: ['*'], kinds: [pods, cm, lease, Foo.example.com]}]}", "",
 			[]string{"  ok", "FAIRLEAD_KEY_FILE, FAIRLEAD_DATABASE_DSN"}},
-		"a misspelt kind": {"cache: {policies: [{accounts: ['*'], kinds: [configMapp]}]}", "",
+		"misspelled kind": {"cache: {policies: [{accounts: ['*'], kinds: [configMapp]}]}", "",
 			[]string{"did you mean configMap?", "FAIRLEAD_KEY_FILE"}},
 		"two mistakes": {"log: {level: loud, format: xml}", "2 settings are unsupported, unknown, or invalid",
 			[]string{"log.level", "log.format", "FAIRLEAD_KEY_FILE"}},
-		"a misspelt key": {"cahce: {}", "1 setting is unsupported, unknown, or invalid", []string{"did you mean cache?"}},
+		"misspelled key": {"cahce: {}", "1 setting is unsupported, unknown, or invalid", []string{"did you mean cache?"}},
 	} {
 		file := filepath.Join(t.TempDir(), "fairlead-bridge.yml")
 		if err := os.WriteFile(file, []byte(c.content), 0o600); err != nil {
@@ -99,9 +99,9 @@ func TestTheProfileIsFoundInASpinnakerService(t *testing.T) {
 	for name, content := range map[string]string{
 		"as a section":      head + "    profiles:\n      clouddriver:\n" + text,
 		"as a text":         head + "    profiles:\n      clouddriver: |\n" + text,
-		"of a split one":    head + "    profiles:\n      clouddriver-rw:\n" + text,
-		"of all services":   head + "    profiles:\n      spinnaker:\n" + text,
-		"among the files":   head + "    files:\n      profiles__clouddriver-local.yml: |\n" + text,
+		"split Clouddriver": head + "    profiles:\n      clouddriver-rw:\n" + text,
+		"global profile":    head + "    profiles:\n      spinnaker:\n" + text,
+		"files section":     head + "    files:\n      profiles__clouddriver-local.yml: |\n" + text,
 		"in kubectl's list": "items:\n- spec:\n   spinnakerConfig:\n    profiles:\n      clouddriver:\n" + text,
 	} {
 		file := filepath.Join(t.TempDir(), "spinsvc.yml")

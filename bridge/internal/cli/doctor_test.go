@@ -257,7 +257,7 @@ func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
 				t.Errorf("exit code %d\n%s\nwant %q of %s, and %q", code, out, c.sentence, c.check, c.fix)
 			}
 			if n := strings.Count(out, "\nwhy "); n != 1 {
-				t.Errorf("%d findings for one fault:\n%s", n, out)
+				t.Errorf("got %d findings, want 1:\n%s", n, out)
 			}
 			warns := c.check == "database-packet" || c.check == "database-newer" || c.check == "clouddriver-fiat"
 			if !warns && code != cmdutil.ExitCheckFailed {
@@ -277,7 +277,7 @@ func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
 		}
 		if n := d.Count(t, "information_schema.tables",
 			"table_schema = DATABASE() AND table_name LIKE 'fairlead%'"); n != 0 {
-			t.Errorf("it left %d tables", n)
+			t.Errorf("doctor left %d tables behind", n)
 		}
 	})
 }
@@ -373,7 +373,7 @@ func TestTheDoctorAsksABridgeThatRuns(t *testing.T) {
 	call("0.9.1")
 	finds("--all", 0, "the plugin and bridge versions match")
 	b.Agent(bridgetest.Hello("agent-1", "prod"))
-	b.Until("the agent is there", func() bool {
+	b.Until("the agent is listed", func() bool {
 		out, _ := typed(t, "agent list")
 		return strings.Contains(out, "agent-1")
 	})
@@ -470,7 +470,7 @@ func TestTheDoctorDialsFromHereOnlyWhenAsked(t *testing.T) {
 	defer server.Close()
 	asks := "doctor --bridge " + server.URL + " --token-file " + write(t, "token", "fla_x")
 	if out, code := typed(t, asks); code != 0 {
-		t.Errorf("%d, though the bridge finds nothing:\n%s", code, out)
+		t.Errorf("exit code %d, but the bridge reported no error:\n%s", code, out)
 	}
 	if out, code := typed(t, asks+" --agents-address 127.0.0.1:1"); code != cmdutil.ExitCheckFailed ||
 		!strings.Contains(out, "agents-reach") {

@@ -45,7 +45,7 @@ func TestAccountsAreFrozenAndUnfrozenAtARealBridge(t *testing.T) {
 			}
 		}
 	}
-	b.Until("the refused change is in the history", func() bool {
+	b.Until("the rejected change is in the history", func() bool {
 		out, _ := typed(t, "operations --outcome refused -o wide")
 		return strings.Contains(out, "delete") && strings.Contains(out, "nothing was changed. Reason: <b>incident</b>")
 	})

@@ -80,7 +80,7 @@ func TestOperatorsTalkToARealBridge(t *testing.T) {
 		t.Helper()
 		out, stderr, err := fairlead(t, strings.Fields(args)...)
 		if err == nil {
-			t.Fatalf("fairlead %s went well:\n%s", args, out)
+			t.Fatalf("fairlead %s succeeded, want an error:\n%s", args, out)
 		}
 		for _, want := range wants {
 			if !strings.Contains(err.Error()+stderr, want) {
@@ -124,7 +124,7 @@ func TestOperatorsTalkToARealBridge(t *testing.T) {
 	fails("token create", `specify --accounts for an enrollment token`)
 
 	d.Exec(t, `INSERT INTO fairlead_account VALUES ('prod', 'prod', '{"name":"prod"}', '{"serverVersion":"v1.34.2","namespaces":["a","b"]}', 'agent-1', 1000, FALSE, 1)`)
-	b.Until("the bridge knows the account", func() bool {
+	b.Until("the account is listed", func() bool {
 		out, _, _ := fairlead(t, "accounts", "list")
 		return strings.Contains(out, "prod")
 	})

@@ -173,11 +173,11 @@ func TestAWaveIsPlannedMovedAndTakenBackAndTheOldTablesStayAsTheyAre(t *testing.
 	o.types(0, "migrate armory --apply --old-plugin-off --accounts team-a-1 --wait 1m", "Wave 3: 1 usable")
 
 	if after := o.checksums(); after != before {
-		t.Errorf("tables of the Armory Scale Agent are not as they were:\n%s\nbefore:\n%s", after, before)
+		t.Errorf("the Armory Scale Agent's tables were modified:\n%s\nbefore:\n%s", after, before)
 	}
 	o.types(0, "audit list", "migration.apply team-a-*", "migration.rollback", "dynamic.add team-a-1")
 	if n := o.d.Count(t, "fairlead_audit", "detail LIKE '%s3cret%' OR target LIKE '%s3cret%'"); n != 0 {
-		t.Error("the trail shows a credential")
+		t.Error("the audit log contains a credential")
 	}
 
 	// Nobody here has seen the real table: one of another shape gives a plan, which says what is not understood.
@@ -196,12 +196,12 @@ func TestWhatWasPreparedIsServedWithoutBeingCachedUntilItIsApplied(t *testing.T)
 	attached := func() int { return o.d.Count(t, "fairlead_fence", "account = 'prod' AND holder <> ''") }
 	o.types(0, "migrate armory --apply --prepare --accounts prod --wait 1m", "prod prepared zone eu")
 	if n := attached(); n != 0 {
-		t.Errorf("its caching is attached %d times", n)
+		t.Errorf("the account is attached %d times, want 0", n)
 	}
 	// kubesvc tables were written
 	o.types(cmdutil.ExitFailed, "migrate armory --apply --accounts prod", "prod prepared", "is still running")
 	o.types(0, "migrate armory --apply --old-plugin-off --accounts prod --wait 1m", "prod usable")
-	o.Until("its caching is attached", func() bool { return attached() == 1 })
+	o.Until("the account is attached", func() bool { return attached() == 1 })
 	o.types(0, "migrate armory --rollback --wave 1 --yes", "prod rolled back")
 	if n := o.d.Count(t, "fairlead_pause", "TRUE"); n != 0 {
 		t.Errorf("%d accounts are paused", n)
@@ -234,7 +234,7 @@ func TestTwoPeopleNeverMoveOneAccountAndManagersMoveTheirOwn(t *testing.T) {
 			`],"oldPluginOff":true}}`)
 	}
 	if code, said := apply(o.As(created.Token), "*"); code != 403 {
-		t.Errorf("a manager of others: %d %s", code, said)
+		t.Errorf("account manager, out of scope: %d %s", code, said)
 	}
 	type answer struct {
 		code int
@@ -258,7 +258,7 @@ func TestTwoPeopleNeverMoveOneAccountAndManagersMoveTheirOwn(t *testing.T) {
 	})
 	if rows, held := o.d.Count(t, "fairlead_dynamic", "TRUE"), o.d.Count(t, "fairlead_wave_account",
 		"held IS NOT NULL AND revision > 0"); rows != n || held != n {
-		t.Errorf("%d accounts in %d places of waves, want %d", rows, held, n)
+		t.Errorf("got %d accounts and %d wave entries, want %d", rows, held, n)
 	}
 	// A manager takes its own back, of whichever wave.
 	code, said := o.As(created.Token).Post("/fairlead.admin.v1.AdminService/RollbackMigration", `{"accounts":["a-0*"]}`)
@@ -267,7 +267,7 @@ func TestTwoPeopleNeverMoveOneAccountAndManagersMoveTheirOwn(t *testing.T) {
 	}
 	code, said = o.As(created.Token).Post("/fairlead.admin.v1.AdminService/RollbackMigration", `{"wave":"1"}`)
 	if code != 200 || strings.Contains(said, `"done":true`) {
-		t.Errorf("a manager took others' accounts back: %d %s", code, said)
+		t.Errorf("an account manager rolled back accounts out of scope: %d %s", code, said)
 	}
 }
 
@@ -296,7 +296,7 @@ func TestFilesTellOfAccountsThatTheDatabaseDoesNotHave(t *testing.T) {
 	o.types(0, "migrate armory --apply --inline --accounts filed --wait 1m --agent-config "+agent,
 		"filed usable zone eu")
 	if _, said := o.Get("/v1/accounts/filed"); !strings.Contains(said, "shop") {
-		t.Errorf("its settings are lost: %s", said)
+		t.Errorf("the account's settings were lost: %s", said)
 	}
 	o.types(cmdutil.ExitUsage, "migrate armory --plan --agent-config /nowhere", "--agent-config")
 	o.types(cmdutil.ExitUsage, "migrate armory --plan --profile "+agent, "is an agent configuration")

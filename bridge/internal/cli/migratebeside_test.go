@@ -60,11 +60,11 @@ func TestAccountsThatNameASecretMoveWithTheirSettings(t *testing.T) {
 	o.types(0, "migrate armory --apply --prepare --accounts * --wait 1m --kubeconfigs "+dir,
 		"copied prepared zone eu", "named prepared zone eu")
 	if _, said := o.Get("/v1/accounts/named"); !strings.Contains(said, "ops") {
-		t.Errorf("its permissions are lost: %s", said)
+		t.Errorf("the account's permissions were lost: %s", said)
 	}
 	o.types(0, "migrate armory --plan --prepare", "2 already migrated")
 	if n := o.d.Count(t, "fairlead_audit", "detail LIKE '%s3cret%' OR target LIKE '%s3cret%'"); n != 0 {
-		t.Error("the trail shows a credential")
+		t.Error("the audit log contains a credential")
 	}
 }
 
@@ -88,7 +88,7 @@ func TestPreparingAgainTellsWhatHasChangedInTheOldTable(t *testing.T) {
 	o.types(0, prepare+"*", "changed migrated - migrated in wave 2", "idle stored", "Wave 1") // not "rolled back"
 	o.types(0, "migrate armory --plan --prepare", "3 already migrated, 0 blocked")
 	if _, said := o.Get("/v1/accounts/changed"); !strings.Contains(said, "shop") {
-		t.Errorf("the change has not come: %s", said)
+		t.Errorf("the change was not migrated: %s", said)
 	}
 	o.types(0, "migrate armory --apply --old-plugin-off --wait 1m --accounts *", "changed migrated - migrated in wave 2",
 		"same usable")
@@ -104,10 +104,10 @@ func TestAnAccountThatIsAddedByHandWaitsWhileTheArmoryScaleAgentServesIt(t *test
 	}
 	o.types(0, "account add theirs --kubeconfig "+file, "ACTIVE")
 	o.types(0, "account add ours --kubeconfig "+file, "ACTIVE")
-	o.Until("the new one is cached", func() bool { return attached("ours") == 1 })
+	o.Until("the new account is cached", func() bool { return attached("ours") == 1 })
 	if attached("theirs") != 0 {
-		t.Error("it is cached beside the Armory Scale Agent")
+		t.Error("the account is cached while the Armory Scale Agent serves it")
 	}
 	o.types(0, "account resume theirs", "Resumed account theirs. Caching starts as soon as")
-	o.Until("it is cached", func() bool { return attached("theirs") == 1 })
+	o.Until("the account is cached", func() bool { return attached("theirs") == 1 })
 }

@@ -91,7 +91,7 @@ func TestWhatIsNoFileOfValuesIsRefusedWithItsLine(t *testing.T) {
 		}
 	}
 	if _, _, err := migrateValues(t, "", "/nonexistent/values.yaml"); err == nil {
-		t.Error("a file that is not there is read")
+		t.Error("want an error for a missing file")
 	}
 }
 

@@ -72,7 +72,7 @@ func TestAnAccountIsShownPausedAndEvictedAtARealBridge(t *testing.T) {
 	ill := time.Now()
 	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "ill",
 		Problem: `pods is forbidden: User "x" cannot list resource`}}})
-	b.Until("the bridge knows the problem", func() bool {
+	b.Until("the problem is listed", func() bool {
 		out, _ := typed(t, "account list")
 		return strings.Contains(out, "forbidden")
 	})
@@ -98,7 +98,7 @@ func TestAnAccountIsShownPausedAndEvictedAtARealBridge(t *testing.T) {
 	_, since, _ := strings.Cut(shown, "problem (since ")
 	since, _, _ = strings.Cut(since, " ago)")
 	if age, err := time.ParseDuration(since); err != nil || age > time.Since(ill) {
-		t.Errorf("the problem is %s old, %s after the agent told it: %v", since, time.Since(ill), err)
+		t.Errorf("the problem is %s old, %s after the agent reported it: %v", since, time.Since(ill), err)
 	}
 	expect("account show nobody", cmdutil.ExitNotFound, `account "nobody" not found`)
 	expect("account list -o wide", 0, "EPOCH", "test-bridge")
@@ -112,14 +112,14 @@ func TestAnAccountIsShownPausedAndEvictedAtARealBridge(t *testing.T) {
 
 	expect("account pause nobody", cmdutil.ExitNotFound)
 	expect("account pause prod", 0, "Paused cache updates for account prod")
-	agent.Hears("that prod is taken from it", func(f *linkv1.SessionDown) bool {
+	agent.Hears("the detach of prod", func(f *linkv1.SessionDown) bool {
 		return f.GetDetached().GetAccount() == "prod"
 	})
 	expect("account show prod", 0, "HEALTH         Paused", "Deployments still work", "fairlead account resume prod")
 	expect("account resync prod", cmdutil.ExitFailed, `account "prod" has been paused since`)
 	epoch := d.Count(t, "fairlead_fence", "account = 'prod' AND holder = ''")
 	if epoch != 1 {
-		t.Error("somebody holds the fence of a paused account")
+		t.Error("the fence of a paused account is still held")
 	}
 	expect("account resume none-*", cmdutil.ExitNotFound, "no paused or released account matches none-*")
 	expect("account resume pr*", 0, "Resumed account prod.")
@@ -148,7 +148,7 @@ func TestATooOldAgentIsToldAtBothEnds(t *testing.T) {
 	b, _ := begin(t, "test")
 	old := bridgetest.Hello("relic", "prod")
 	old.Capability = 0
-	told := b.Agent(old).Hears("the refusal", func(f *linkv1.SessionDown) bool {
+	told := b.Agent(old).Hears("the rejection", func(f *linkv1.SessionDown) bool {
 		return f.GetClose() != nil
 	}).GetClose()
 	if told.GetCode() != linkv1.Close_CODE_REFUSED ||
@@ -178,7 +178,7 @@ func TestATooOldAgentIsToldAtBothEnds(t *testing.T) {
 	}
 	if _, metrics := b.Get("http://" + b.Config.Metrics.Address + "/metrics"); !strings.Contains(metrics,
 		"\nfairlead_bridge_agents_outdated{served=\"no\"} 1\n") {
-		t.Error("no metric tells of it")
+		t.Error("the outdated agent is missing from the metrics")
 	}
 	again := bridgetest.Hello("relic", "prod")
 	b.Agent(again).Hears("the welcome of the upgraded agent", func(f *linkv1.SessionDown) bool {
@@ -486,6 +486,6 @@ func TestAgentsOfEveryReleasedCapabilityAreServed(t *testing.T) {
 	}
 	if _, metrics := b.Get("http://" + b.Config.Metrics.Address + "/metrics"); !strings.Contains(metrics,
 		fmt.Sprintf("\nfairlead_bridge_agents_outdated{served=\"yes\"} %d\n", outdated)) {
-		t.Errorf("no metric tells of %d agents that are served and older", outdated)
+		t.Errorf("want a metric with %d outdated agents that are served", outdated)
 	}
 }

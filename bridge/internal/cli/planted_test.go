@@ -33,7 +33,7 @@ func TestWhatAgentsSayStaysText(t *testing.T) {
 	agent := b.Agent(hello)
 	agent.Hears("the attach", func(f *linkv1.SessionDown) bool { return f.GetAttached().GetAccount() == "ill" })
 	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "ill", Problem: planted}}})
-	b.Until("the bridge knows the problem", func() bool {
+	b.Until("the problem is listed", func() bool {
 		out, _ := typed(t, "account list")
 		return strings.Contains(out, "alert(1)")
 	})
@@ -47,20 +47,20 @@ func TestWhatAgentsSayStaysText(t *testing.T) {
 				heard++
 			}
 			if i := strings.IndexFunc(out, steers); i >= 0 {
-				t.Errorf("fairlead %s%s steers the terminal: %q", command, output,
+				t.Errorf("fairlead %s%s prints control characters: %q", command, output,
 					out[max(0, i-40):min(len(out), i+40)])
 			}
 			if strings.Contains(out, "\nlevel=ERROR") {
-				t.Errorf("fairlead %s%s has a line of the agent's: %s", command, output, out)
+				t.Errorf("fairlead %s%s prints a line injected by the agent: %s", command, output, out)
 			}
 		}
 	}
 	if heard < 8 {
-		t.Errorf("only %d outputs have what the agent says", heard)
+		t.Errorf("only %d outputs contain the agent's text", heard)
 	}
 	for _, path := range []string{"/armory/agents", "/agents/kubernetes/accounts/ill", "/healthz"} {
 		if _, page := b.Get(path); !strings.Contains(page, "alert(1)") || strings.ContainsFunc(page, steers) {
-			t.Errorf("%s steers a terminal, or lacks what the agent says: %q", path, page)
+			t.Errorf("%s has control characters or omits the agent's text: %q", path, page)
 		}
 	}
 

@@ -56,7 +56,7 @@ func TestAPluginElsewhereIsSetUpByOneCommand(t *testing.T) {
 	}
 	if out, _, _ := fairlead(t, "status"); !strings.Contains(out, " expires at ") ||
 		!strings.Contains(out, `run "fairlead plugin certificate" to issue a new one`) {
-		t.Errorf("the status does not say that the certificate expires in ten days:\n%s", out)
+		t.Errorf("the status does not report that the certificate expires in ten days:\n%s", out)
 	}
 	out, _, _ = fairlead(t, "token", "list")
 	line, _, _ := strings.Cut(out[strings.Index(out, "\n")+1:], "\n")
@@ -66,7 +66,7 @@ func TestAPluginElsewhereIsSetUpByOneCommand(t *testing.T) {
 	}
 	if out, _, _ := fairlead(t, "audit", "list"); !strings.Contains(out, "plugin.certificate") ||
 		!strings.Contains(out, id) {
-		t.Errorf("the trail:\n%s", out)
+		t.Errorf("unexpected audit log:\n%s", out)
 	}
 	if _, _, err := fairlead(t, "token", "revoke", id); err != nil {
 		t.Fatal(err)

@@ -33,7 +33,7 @@ func TestAnAccountThatABridgeRefusesIsUnwellAtEveryBridgeAsLongAsItIsRefused(t *
 	token := one.Token("prod*")
 	agent := one.AgentWith(token, hello)
 	for _, b := range []*bridgetest.Bridge{one, two} {
-		b.Until("its metrics tell", func() bool { return refused(b) })
+		b.Until("the metrics report the rejection", func() bool { return refused(b) })
 		at := " --bridge " + b.URL + " --token-file " + b.Config.Admin.TokenFile
 		if out, _ := typed(t, "account list -o wide"+at); !strings.Contains(out, "Rejected") ||
 			!strings.Contains(out, "declared by agent agent-1 but rejected: ") {
@@ -45,7 +45,7 @@ func TestAnAccountThatABridgeRefusesIsUnwellAtEveryBridgeAsLongAsItIsRefused(t *
 		}
 	}
 	if out, _ := typed(t, "account list"); strings.Index(out, "stranger") > strings.Index(out, "prod") {
-		t.Errorf("problems come first:\n%s", out)
+		t.Errorf("want the rejected account first:\n%s", out)
 	}
 
 	// The agent is sent to the other bridge: it is the same refusal.
@@ -55,16 +55,16 @@ func TestAnAccountThatABridgeRefusesIsUnwellAtEveryBridgeAsLongAsItIsRefused(t *
 	before := since(one.Config.Name)
 	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
 	agent = two.AgentWith(token, hello)
-	one.Until("the other bridge tells of it", func() bool { return since("two") != "" })
+	one.Until("the second bridge records the rejection", func() bool { return since("two") != "" })
 	if after := since("two"); after != before {
-		t.Errorf("it is refused since %q, and before it moved since %q", after, before)
+		t.Errorf("rejected since %q, want %q as before the reconnect", after, before)
 	}
 
 	// Its file is corrected.
 	agent.Say(&linkv1.SessionUp{
 		Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Accounts: hello.GetAccounts()[:1]}}})
 	for _, b := range []*bridgetest.Bridge{one, two} {
-		b.Until("all is well", func() bool {
+		b.Until("the rejection is cleared", func() bool {
 			return strings.Contains(metrics(b), "fairlead_bridge_accounts_unwell{why=\"refused\"} 0\n")
 		})
 	}

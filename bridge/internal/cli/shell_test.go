@@ -30,7 +30,7 @@ func TestShellsAcceptTheCompletionScripts(t *testing.T) {
 		}
 		program, err := exec.LookPath(shell)
 		if err != nil {
-			t.Log(shell, "is not installed: its script is not read by it")
+			t.Log(shell, "is not installed; skipping the syntax check")
 			continue
 		}
 		read := exec.Command(program, "-n", "/dev/stdin")
@@ -69,7 +69,7 @@ func TestEveryListIsATableJSONAndYAML(t *testing.T) {
 			t.Errorf("fairlead %s: exit code %d: %s", path, code, table)
 		}
 		if out, code := typed(t, path+" -o table"); code != 0 || lines(out) != lines(table) {
-			t.Errorf("fairlead %s: exit code %d, not as without it:\n%s%s", path, code, out, table)
+			t.Errorf("fairlead %s: exit code %d, -o table differs from the default:\n%s%s", path, code, out, table)
 		}
 		wide, code := typed(t, path+" -o wide")
 		heading, _, _ := strings.Cut(table, "\n")

@@ -46,7 +46,7 @@ func TestUninstallHandsAccountsBackAndLeavesTheDatabaseAsItWas(t *testing.T) {
 	}
 	const row = `INSERT INTO fairlead_account VALUES (?, ?, '{}', '{}', 'agent-1', 1000, FALSE, 1)`
 	d.Exec(t, row, "prod", "prod")
-	b.Until("the bridge knows the account", func() bool {
+	b.Until("the account is listed", func() bool {
 		out, _, _ := fairlead(t, "accounts", "list")
 		return strings.Contains(out, "prod")
 	})

@@ -31,7 +31,7 @@ func TestEachPageKeepsTheRulesOfAccessibility(t *testing.T) {
 			"/console/nowhere", "/console/login"} {
 			b.open(path)
 			if n := says[int](b, `document.querySelectorAll("h1").length`); n != 1 {
-				t.Errorf("%s has %d headings of the first level", path, n)
+				t.Errorf("%s has %d h1 headings", path, n)
 			}
 			b.do(chromedp.Evaluate[chromedp.Void](string(rules) + "; void 0"))
 			broken, err := chromedp.Run(b, chromedp.Evaluate[[]string](`axe.run().then((r) => r.violations.flatMap(

@@ -90,10 +90,10 @@ func TestEachRoleIsOfferedAndMayDoWhatItsAPIAllows(t *testing.T) {
 		token    string
 		may, not []string
 	}{
-		"a viewer":          {w.token("viewer", ""), nil, []string{"team-a-1", "prod"}},
-		"a team's manager":  {w.token("account-manager", "team-a-*"), []string{"team-a-1"}, []string{"prod"}},
-		"an operator":       {w.token("operator", ""), []string{"team-a-1", "prod"}, nil},
-		"the bridge's file": {w.operator(), []string{"team-a-1", "prod"}, nil},
+		"a viewer":         {w.token("viewer", ""), nil, []string{"team-a-1", "prod"}},
+		"a team's manager": {w.token("account-manager", "team-a-*"), []string{"team-a-1"}, []string{"prod"}},
+		"an operator":      {w.token("operator", ""), []string{"team-a-1", "prod"}, nil},
+		"the admin token":  {w.operator(), []string{"team-a-1", "prod"}, nil},
 	} {
 		r := w.logIn(c.token)
 		for _, account := range c.may {
@@ -112,7 +112,7 @@ func TestEachRoleIsOfferedAndMayDoWhatItsAPIAllows(t *testing.T) {
 			} {
 				if code, text := r.get(path + "/" + step.verb); code != http.StatusOK ||
 					!strings.Contains(text, step.asks) {
-					t.Errorf("%s is not told what %s does: %d %s", who, step.verb, code, text)
+					t.Errorf("%s: unexpected confirmation page for %s: %d %s", who, step.verb, code, text)
 				}
 				if code, text := r.post(path+"/"+step.verb, nil); code != http.StatusOK ||
 					!strings.Contains(text, step.says) {
@@ -136,11 +136,11 @@ func TestEachRoleIsOfferedAndMayDoWhatItsAPIAllows(t *testing.T) {
 	for _, want := range []string{`"actor":"admin.tokenFile"`, `"role":"viewer"`, `"role":"account-manager"`,
 		`"action":"account.pause"`, "permission_denied"} {
 		if !strings.Contains(trail, want) {
-			t.Errorf("the trail lacks %s: %s", want, trail)
+			t.Errorf("the audit log is missing %s: %s", want, trail)
 		}
 	}
 	if strings.Contains(trail, "team-a-1") {
-		t.Errorf("the trail of an account tells of another one: %s", trail)
+		t.Errorf("the account's audit log includes another account: %s", trail)
 	}
 }
 
@@ -243,7 +243,7 @@ func TestAFrozenAccountSaysSoInTheWordsOfWhoFrozeIt(t *testing.T) {
 	}
 	r := w.logIn(w.operator())
 	var page string
-	w.Until("the account is there", func() bool {
+	w.Until("the account page exists", func() bool {
 		var code int
 		code, page = r.get("/console/accounts/prod")
 		return code == http.StatusOK

@@ -109,10 +109,10 @@ func TestWhatAgentsSayIsTextWhateverItHolds(t *testing.T) {
 		"/console/applications/shop"} {
 		b.open(path)
 		if text := says[string](b, "document.body.innerText"); !strings.Contains(text, "<img src=x onerror=") {
-			t.Errorf("%s does not say what the agent said: %s", path, text)
+			t.Errorf("%s does not show the agent's text: %s", path, text)
 		}
 		if says[bool](b, `document.title === "taken" || document.querySelector("img, main script") !== null`) {
-			t.Errorf("%s took what an agent said for markup", path)
+			t.Errorf("%s rendered the agent's text as HTML", path)
 		}
 	}
 }
@@ -127,7 +127,7 @@ func TestAnOpenPageOutlivesItsBridge(t *testing.T) {
 	}
 	b.until(`document.getElementById("lost").innerText.startsWith("Cannot reach the bridge. Showing data from")`)
 	if says[int](b, `document.querySelectorAll("#cards > li").length`) != 1 {
-		t.Error("what was known is not shown any more")
+		t.Error("the last known data disappeared")
 	}
 	again := bridgetest.Run(t, w.Config)
 	again.UntilReady()
@@ -136,7 +136,7 @@ func TestAnOpenPageOutlivesItsBridge(t *testing.T) {
 	b.do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, 300, 300))
 	b.until(`document.getElementById("news").innerText.includes("new entr")`)
 	if says[int](b, `document.querySelectorAll("#cards > li").length`) != 1 {
-		t.Error("a row came under the mouse")
+		t.Error("a row was inserted under the pointer")
 	}
 	b.do(chromedp.Click(chromedp.CSS("#news button")))
 	b.until(`document.querySelectorAll("#cards > li").length === 2 && !document.getElementById("news").innerText`)
@@ -156,7 +156,7 @@ func TestTheFirstPageCallsNothingWellThatIsWrongOrNotKnown(t *testing.T) {
 	w.agent("agent", "v0.1.0", nil, "prod")
 	r := w.logIn(w.operator())
 	d.Exec(t, "RENAME TABLE fairlead_audit TO elsewhere")
-	w.Until("the page says that the bridge needs somebody, and no more than it knows", func() bool {
+	w.Until("the page reports the unhealthy bridge and the failed section", func() bool {
 		_, page := r.get("/console/")
 		return strings.Contains(page, "<b>1 bridge</b> needs attention") && strings.Contains(page, "Failed to load") &&
 			!strings.Contains(page, "No issues.") && !strings.Contains(page, "No changes in the last")

@@ -75,7 +75,7 @@ func TestAGroupIsMadeChangedAndDeletedInTheBrowser(t *testing.T) {
 	if code, text := operator.post("/console/set-group", wrong); code != http.StatusBadRequest ||
 		!strings.Contains(text, "waves") || !strings.Contains(text, `value="shop-eu-*"`) ||
 		strings.Contains(text, "value:1:") {
-		t.Errorf("waves that are none: %d %s", code, text)
+		t.Errorf("invalid waves: %d %s", code, text)
 	}
 	code, text := operator.post("/console/set-group", form)
 	if code != http.StatusOK || !strings.Contains(text, "shop-eu-2") || strings.Contains(text, "bank") {

@@ -55,7 +55,7 @@ func TestWizard_ShowsManifestAndWaitsForAgent(t *testing.T) {
 	}
 	b.picture("joined")
 	if says[bool](b, `document.querySelector(".arrival.here") !== null`) {
-		t.Error("it is green before the agent is there")
+		t.Error("the page shows success before the agent connected")
 	}
 	token := regexp.MustCompile(`flt_[A-Za-z0-9_-]+`).FindString(script)
 	w.AgentWith(token, bridgetest.Hello("agent-eu", "prod-eu"))
@@ -178,11 +178,11 @@ func TestAKubeconfigIsShownAsItIsUnderstoodBeforeItIsStored(t *testing.T) {
 		says   string
 	}{
 		"no kubeconfig": {url.Values{"kubeconfig": {"kind: Pod"}}, http.StatusBadRequest, "not a valid kubeconfig"},
-		"too much": {url.Values{"kubeconfig": {strings.Repeat("x", 3<<20)}}, http.StatusBadRequest,
+		"too large": {url.Values{"kubeconfig": {strings.Repeat("x", 3<<20)}}, http.StatusBadRequest,
 			"larger than 2 MiB"},
 		"an unknown context":  {url.Values{"context": {"other"}}, http.StatusBadRequest, "other"},
 		"another team's name": {url.Values{"account": {"prod"}}, http.StatusForbidden, "requires the operator role"},
-		"a definition by hand": {url.Values{"definition": {"e30"}}, http.StatusBadRequest,
+		"unencrypted definition": {url.Values{"definition": {"e30"}}, http.StatusBadRequest,
 			"submit the kubeconfig again"},
 	} {
 		changed, path := url.Values{}, "/console/join/kubeconfig"
@@ -201,10 +201,10 @@ func TestAKubeconfigIsShownAsItIsUnderstoodBeforeItIsStored(t *testing.T) {
 	}
 	viewer := w.logIn(w.token("viewer", ""))
 	if code, text := viewer.get("/console/join"); code != http.StatusForbidden || strings.Contains(text, "Add a cluster") {
-		t.Errorf("a viewer is asked for a cluster: %d %s", code, text)
+		t.Errorf("a viewer can open the wizard: %d %s", code, text)
 	}
 	form = url.Values{"account": {"prod"}, "address": {"a:1"}}
 	if code, _ := viewer.post("/console/join", form); code != http.StatusForbidden {
-		t.Errorf("a viewer makes a token: %d", code)
+		t.Errorf("a viewer created a token: %d", code)
 	}
 }

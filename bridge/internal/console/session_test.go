@@ -77,9 +77,9 @@ func TestALoginIsGoodAtEveryBridgeAndAfterARestartUntilItEnds(t *testing.T) {
 		t.Fatalf("%d %s", code, said)
 	}
 	if opens(t, again, sessions["a viewer's"]) {
-		t.Error("a session goes on whose token was revoked")
+		t.Error("the session is still valid after its token was revoked")
 	}
-	again.Until("the other bridge knows it, too", func() bool { return !opens(t, beside, sessions["a viewer's"]) })
+	again.Until("the other bridge rejects the session", func() bool { return !opens(t, beside, sessions["a viewer's"]) })
 
 	key, err := identity.ReadKeyring(w.Config.KeyFile)
 	if err != nil {
@@ -96,7 +96,7 @@ func TestALoginIsGoodAtEveryBridgeAndAfterARestartUntilItEnds(t *testing.T) {
 		}
 	}
 	if opens(t, again, base64.RawURLEncoding.EncodeToString([]byte(`{"role":"operator"}`))) {
-		t.Error("a cookie that nobody sealed opens the console")
+		t.Error("an unencrypted cookie was accepted")
 	}
 }
 
@@ -116,7 +116,7 @@ func TestOnlyPagesOfTheConsoleLogInAndChangeAnything(t *testing.T) {
 	r := w.logIn(w.operator())
 	for _, from := range []http.Header{{"Sec-Fetch-Site": {"cross-site"}}, {"Origin": {"https://example.com"}}} {
 		if code, _ := r.ask(http.MethodPost, "/console/logout", "", from); code != http.StatusForbidden {
-			t.Errorf("a call of another site's page: %d", code)
+			t.Errorf("cross-origin request: %d", code)
 		}
 	}
 	if code, text := r.get("/console/"); code != http.StatusOK || !strings.Contains(text, "Log out") {
@@ -124,7 +124,7 @@ func TestOnlyPagesOfTheConsoleLogInAndChangeAnything(t *testing.T) {
 	}
 	if code, text := r.get("/console/nowhere"); code != http.StatusNotFound ||
 		!strings.Contains(text, "page does not exist") {
-		t.Errorf("a page that there is not: %d %s", code, text)
+		t.Errorf("unknown page: %d %s", code, text)
 	}
 	if _, text := r.post("/console/logout", nil); !strings.Contains(text, `id="token"`) {
 		t.Errorf("after logout: %s", text)
@@ -141,7 +141,7 @@ func TestOnlyPagesOfTheConsoleLogInAndChangeAnything(t *testing.T) {
 		`/\example.com`: "/console/", "/console/logout": "/console/", "javascript:alert(1)": "/console/"} {
 		if _, text := r.get("/console/login?to=" + url.QueryEscape(to)); !strings.Contains(text,
 			`name="to" value="`+want+`"`) {
-			t.Errorf("%s is not led to %s: %s", to, want, text)
+			t.Errorf("%s does not redirect to %s: %s", to, want, text)
 		}
 	}
 }

@@ -212,7 +212,7 @@ func (b *browser) fail(err error) {
 	b.t.Helper()
 	// It is for the message.
 	text, _ := chromedp.Run(b, chromedp.Evaluate[string]("location.href + document.body.innerText"))
-	b.t.Fatalf("%v; the page says %.3000s", err, text)
+	b.t.Fatalf("%v; page text: %.3000s", err, text)
 }
 
 // open goes to a page.

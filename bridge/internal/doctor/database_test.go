@@ -27,7 +27,7 @@ func TestADatabaseThatAnswersButHoldsUpChangesIsAFault(t *testing.T) {
 		level    Level
 		text     string
 	}{
-		"held up":        {new(95 * time.Second), fakeDatabase{}, Fault, "the database db:3306 are delayed by 1m35s"},
+		"delayed":        {new(95 * time.Second), fakeDatabase{}, Fault, "the database db:3306 are delayed by 1m35s"},
 		"busy":           {new(time.Second), fakeDatabase{}, OK, "within the limit"},
 		"a replica":      {new(time.Hour), fakeDatabase{ReadOnly: true}, Skipped, "not writable"},
 		"no bridge runs": {nil, fakeDatabase{}, Skipped, "requires a running bridge"},
@@ -58,7 +58,7 @@ func TestNobodyIsToldToRemoveTheArmoryScaleAgentBeforeItsAccountsAreMoved(t *tes
 		}
 		tables, loaded := findings["old-plugin-tables"], findings["plugin-loaded"]
 		if [2]Level{tables.Level, loaded.Level} != want || !strings.Contains(tables.Fix, "migrate-from-armory.md") {
-			t.Errorf("our plugin calls: %v\n%+v\n%+v", calling, tables, loaded)
+			t.Errorf("plugin connected: %v\n%+v\n%+v", calling, tables, loaded)
 		}
 	}
 }

@@ -47,7 +47,7 @@ func TestABridgeWithoutTheFileThatItsInstallMountsIsNoticed(t *testing.T) {
 		t.Errorf("with the file: %s", got)
 	}
 	if got := level(""); got != Skipped {
-		t.Errorf("of an install that has none: %s", got)
+		t.Errorf("without a configured file: %s", got)
 	}
 }
 
@@ -87,7 +87,7 @@ func TestFiatHearsOfAccountsWhereTheBridgeHasItsAddress(t *testing.T) {
 			return
 		}
 	}
-	t.Error("clouddriver-fiat is not fine")
+	t.Error("clouddriver-fiat did not pass")
 }
 
 func TestRetries_RejectsCurrentAndReleasedWordingOfUnknownOutcomes(t *testing.T) {
