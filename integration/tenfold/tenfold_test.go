@@ -47,7 +47,7 @@ var elsewhere = map[string]string{
 	"RSABits":             "proto/proof TestParseChain_RejectsTenTimesLimits",
 	"OperationTime":       "bridge/internal/plugin TestOperationTimeout_IsCapped",
 	"TokenBytes":          "agent/internal/identity TestCommand_CachesTokenAndRedactsErrors",
-	"FormBytes":           "bridge/internal/console TestAFormTenTimesAsLargeAsFormsMayBeIsRefused",
+	"FormBytes":           "bridge/internal/console TestForm_RejectsOversizedBody",
 	"GroupOutputBytes":    "bridge/internal/operations/group TestGroups_LimitAndReleaseBufferedOutput",
 	"SecretBytes":         "agent/internal/secrets TestVault_RejectsOversizedSecret",
 	"AccountNameBytes":    "bridge/internal/accounts TestTheNameOfAnAccountHasLimits",

@@ -11,7 +11,7 @@ import (
 // addInactiveAccount stores a dynamic account that no agent receives.
 func addInactiveAccount(t *testing.T, name string) {
 	t.Helper()
-	kubeconfig := write(t, "kubeconfig", `{"current-context": "c",
+	kubeconfig := writeTempFile(t, "kubeconfig", `{"current-context": "c",
 "contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
 "clusters": [{"name": "c", "cluster": {"server": "https://cluster.invalid"}}],
 "users": [{"name": "u", "user": {"token": "test"}}]}`)
@@ -19,7 +19,7 @@ func addInactiveAccount(t *testing.T, name string) {
 }
 
 func TestAccountRemove_HandlesEveryKindOfAccount(t *testing.T) {
-	b, d := begin(t, "test")
+	b, d := useBridge(t, "test")
 	b.Agent(bridgetest.Hello("agent-1", "a-live"))
 	for _, name := range []string{"a-gone", "b-gone"} {
 		d.Exec(t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
@@ -31,7 +31,7 @@ VALUES ('`+name+`', '`+name+`', '{"name":"`+name+`"}', '{}', 'agent-2', 1000, FA
 	awaitAccounts := func(want string) {
 		t.Helper()
 		b.Until("the accounts are "+want, func() bool {
-			out, _ := typed(t, "account list -o name")
+			out, _ := runCLI(t, "account list -o name")
 			return strings.Join(strings.Fields(out), " ") == want
 		})
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 func TestAccountWatch_SurvivesABridgeRestart(t *testing.T) {
-	b, _ := begin(t, "test")
+	b, _ := useBridge(t, "test")
 	b.Agent(bridgetest.Hello("agent-1", "prod"))
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()

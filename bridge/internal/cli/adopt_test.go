@@ -7,27 +7,27 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 )
 
-func TestAdoptSaysOfEachAccountOfClouddriverWhetherAgentsCanServeIt(t *testing.T) {
+func TestAdopt_PlansEachClouddriverAccount(t *testing.T) {
 	t.Parallel()
-	o := beginOld(t)
-	o.types(cmdutil.ExitUnreachable, "adopt", "has not reported Clouddriver's accounts", "fairlead doctor")
-	exec := strings.ReplaceAll(oldKubeconfig, `"token":"s3cret-of-a-cluster"`, `"exec":{"command":"tsh"}`)
+	f := newArmoryFixture(t)
+	f.expectOutput(cmdutil.ExitUnreachable, "adopt", "has not reported Clouddriver's accounts", "fairlead doctor")
+	exec := strings.ReplaceAll(testKubeconfig, `"token":"s3cret-of-a-cluster"`, `"exec":{"command":"tsh"}`)
 	account := func(name, kubeconfig string) map[string]any {
 		return map[string]any{"name": name, "kubeconfigContents": kubeconfig, "cacheThreads": 1.0}
 	}
-	o.Clouddriver(account("own-1", oldKubeconfig), account("own-2", oldKubeconfig), account("own-3", oldKubeconfig),
+	f.Clouddriver(account("own-1", testKubeconfig), account("own-2", testKubeconfig), account("own-3", testKubeconfig),
 		account("own-exec", exec), account("own-exec-2", exec),
 		map[string]any{"name": "own-file", "kubeconfigFile": "/etc/k"})
-	o.agent("eu")
+	f.connectAgent("eu")
 
-	o.types(cmdutil.ExitCheckFailed, "adopt", "own-1 ready in Clouddriver's configuration dynamic, any zone",
+	f.expectOutput(cmdutil.ExitCheckFailed, "adopt", "own-1 ready in Clouddriver's configuration dynamic, any zone",
 		"3 ready, 0 already migrated, 3 blocked.", "2 blocked (own-exec, own-exec-2):",
 		"1 blocked (own-file): kubeconfigFile:")
-	o.types(0, "adopt --accounts own-1 -o json", `"verdict": "ready"`)
-	o.types(0, "adopt --accounts nobody", "No matching accounts found")
+	f.expectOutput(0, "adopt --accounts own-1 -o json", `"verdict": "ready"`)
+	f.expectOutput(0, "adopt --accounts nobody", "No matching accounts found")
 }
 
-func TestAdoptRefusesFlagsThatItWouldNotFollow(t *testing.T) {
+func TestAdopt_RejectsInvalidFlags(t *testing.T) {
 	for args, want := range map[string]string{
 		"adopt --rollback --yes --wave 1":    "--wave can be used only with --apply",
 		"adopt --rollback":                   "--yes",
@@ -37,7 +37,7 @@ func TestAdoptRefusesFlagsThatItWouldNotFollow(t *testing.T) {
 		"adopt --accounts prod/eu":           `--accounts: pattern "prod/eu"`,
 		"adopt --apply prod-eu":              "--accounts prod-eu",
 	} {
-		if out, code := typed(t, args); code != cmdutil.ExitUsage || !strings.Contains(out, want) {
+		if out, code := runCLI(t, args); code != cmdutil.ExitUsage || !strings.Contains(out, want) {
 			t.Errorf("fairlead %s: exit code %d, want %q in\n%s", args, code, want, out)
 		}
 	}

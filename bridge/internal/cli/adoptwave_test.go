@@ -25,37 +25,37 @@ import (
 
 // adoption is a real bridge whose Clouddriver has the accounts own-1 to own-4. The agent is a fake that caches nothing,
 // so a proxy before the bridge says that connected accounts are live. It also presses Ctrl-C at a chosen call.
-type adoption struct {
-	*oldInstall
+type adoptFixture struct {
+	*armoryFixture
 
 	mu sync.Mutex
 	// behind is an account whose views do not become live; interrupt ends the command at a call of the procedure at.
-	behind    string
-	at        string
-	interrupt func()
+	uncachedAccount string
+	interruptAt     string
+	interrupt       func()
 }
 
-func beginAdoption(t *testing.T) *adoption {
+func newAdoptFixture(t *testing.T) *adoptFixture {
 	t.Helper()
-	a := &adoption{oldInstall: beginOld(t)}
+	a := &adoptFixture{armoryFixture: newArmoryFixture(t)}
 	var accounts []map[string]any
 	for n := range 4 {
 		accounts = append(accounts, map[string]any{"name": fmt.Sprint("own-", n+1),
-			"kubeconfigContents": oldKubeconfig})
+			"kubeconfigContents": testKubeconfig})
 	}
 	a.Clouddriver(accounts...)
-	a.agent("eu")
+	a.connectAgent("eu")
 	target, err := url.Parse(a.URL)
 	must.NoError(t, err)
 	proxy := httputil.NewSingleHostReverseProxy(target)
 	proxy.Transport = &http.Transport{DisableKeepAlives: true}
-	list := connect.NewUnaryHandler(adminv1connect.AdminServiceListAccountsProcedure, a.list)
+	list := connect.NewUnaryHandler(adminv1connect.AdminServiceListAccountsProcedure, a.listAccounts)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		a.mu.Lock()
-		at, interrupt := a.at, a.interrupt
+		interruptAt, interrupt := a.interruptAt, a.interrupt
 		a.mu.Unlock()
 		switch r.URL.Path {
-		case at:
+		case interruptAt:
 			interrupt()
 		case adminv1connect.AdminServiceListAccountsProcedure:
 			list.ServeHTTP(w, r)
@@ -73,7 +73,7 @@ func beginAdoption(t *testing.T) *adoption {
 }
 
 // list answers once no account is on its way, so that what a command says does not depend on the machine's speed.
-func (a *adoption) list(ctx context.Context,
+func (a *adoptFixture) listAccounts(ctx context.Context,
 	r *connect.Request[adminv1.ListAccountsRequest]) (*connect.Response[adminv1.ListAccountsResponse], error) {
 	request := connect.NewRequest(r.Msg)
 	request.Header().Set("Authorization", r.Header().Get("Authorization"))
@@ -91,7 +91,7 @@ func (a *adoption) list(ctx context.Context,
 		}
 		a.mu.Lock()
 		for _, account := range response.Msg.GetAccounts() {
-			if account.GetState() == "connected" && account.GetName() != a.behind {
+			if account.GetState() == "connected" && account.GetName() != a.uncachedAccount {
 				account.KindsLive = []string{"pod"}
 			}
 		}
@@ -100,19 +100,19 @@ func (a *adoption) list(ctx context.Context,
 	}
 }
 
-func (a *adoption) set(change func()) {
+func (a *adoptFixture) update(change func()) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	change()
 }
 
 // interrupted runs a command until its first call of a procedure, and returns what it has said.
-func (a *adoption) interrupted(procedure, args string) string {
+func (a *adoptFixture) runUntilInterrupt(procedure, args string) string {
 	a.t.Helper()
 	ctx, cancel := context.WithCancel(a.t.Context())
 	defer cancel()
-	a.set(func() { a.at, a.interrupt = procedure, cancel })
-	defer a.set(func() { a.at = "" })
+	a.update(func() { a.interruptAt, a.interrupt = procedure, cancel })
+	defer a.update(func() { a.interruptAt = "" })
 	o := &cmdutil.Options{ProgressDelay: time.Hour, IsTerminal: func(any) bool { return false }}
 	c := newRootCommand(o)
 	var out bytes.Buffer
@@ -125,32 +125,32 @@ func (a *adoption) interrupted(procedure, args string) string {
 	return out.String()
 }
 
-func TestAnAdoptionThatWasInterruptedGoesOnWithTheWaveThatItWasWatching(t *testing.T) {
-	a := beginAdoption(t)
+func TestAdopt_ResumesAfterInterrupt(t *testing.T) {
+	a := newAdoptFixture(t)
 	const apply = "adopt --apply --accounts own-* --wave 50% --watch 0s --wait 0s"
-	said := a.interrupted(adminv1connect.AdminServiceListOperationsProcedure, apply)
-	if !strings.Contains(said, "2 accounts migrated but not yet verified: own-1, own-2.") {
-		t.Errorf("unexpected output after Ctrl-C:\n%s", said)
+	interruptedOut := a.runUntilInterrupt(adminv1connect.AdminServiceListOperationsProcedure, apply)
+	if !strings.Contains(interruptedOut, "2 accounts migrated but not yet verified: own-1, own-2.") {
+		t.Errorf("unexpected output after Ctrl-C:\n%s", interruptedOut)
 	}
 
 	// The wave went wrong while nobody watched: no other one follows it.
-	a.set(func() { a.behind = "own-2" })
-	a.types(cmdutil.ExitFailed, apply, "0 of 2 accounts migrated", "1 of 2 accounts are not usable",
+	a.update(func() { a.uncachedAccount = "own-2" })
+	a.expectOutput(cmdutil.ExitFailed, apply, "0 of 2 accounts migrated", "1 of 2 accounts are not usable",
 		"own-2 is not fully cached yet",
 		"fairlead account deactivate own-2", "fairlead adopt --rollback --yes --accounts 'own-*'")
-	a.types(0, "adopt --accounts own-*", "own-1 migrated in Clouddriver's configuration migrated in wave 1",
+	a.expectOutput(0, "adopt --accounts own-*", "own-1 migrated in Clouddriver's configuration migrated in wave 1",
 		"2 ready, 2 already migrated", "fairlead adopt --apply --accounts 'own-*'")
 
 	// Its share is of all accounts, as before.
-	a.types(0, "account deactivate own-2 --wait 0s")
-	a.types(0, apply, "1 account already migrated and usable", "2 of 2 migrated: 2 accounts usable after",
+	a.expectOutput(0, "account deactivate own-2 --wait 0s")
+	a.expectOutput(0, apply, "1 account already migrated and usable", "2 of 2 migrated: 2 accounts usable after",
 		"2 of 2 accounts migrated", "1 account deactivated and served by Clouddriver: own-2.")
 
 	// Without anything left to move, the last wave is looked at all the same.
-	a.set(func() { a.behind = "own-4" })
-	a.types(cmdutil.ExitFailed, apply, "own-4 is not fully cached yet")
-	a.set(func() { a.behind = "" })
-	out, _, err := fairlead(t, strings.Fields(apply+" -o json")...)
+	a.update(func() { a.uncachedAccount = "own-4" })
+	a.expectOutput(cmdutil.ExitFailed, apply, "own-4 is not fully cached yet")
+	a.update(func() { a.uncachedAccount = "" })
+	out, _, err := executeCLI(t, strings.Fields(apply+" -o json")...)
 	var report struct{ Results []struct{ Done bool } }
 	if err != nil || json.Unmarshal([]byte(out), &report) != nil || len(report.Results) != 4 ||
 		!report.Results[3].Done {
@@ -158,11 +158,11 @@ func TestAnAdoptionThatWasInterruptedGoesOnWithTheWaveThatItWasWatching(t *testi
 	}
 
 	// Accounts follow Clouddriver, whose secrets rotate, and there are more waves than one listing has.
-	a.d.Exec(t, "UPDATE fairlead_dynamic SET revision = revision + 1 WHERE name = 'own-1'")
-	a.d.Exec(t, "INSERT INTO fairlead_wave (actor, patterns, created) VALUES "+
+	a.db.Exec(t, "UPDATE fairlead_dynamic SET revision = revision + 1 WHERE name = 'own-1'")
+	a.db.Exec(t, "INSERT INTO fairlead_wave (actor, patterns, created) VALUES "+
 		strings.Repeat(`,('somebody', '["x"]', 1)`, 250)[1:])
-	a.interrupted(adminv1connect.AdminServiceRollbackMigrationProcedure, "adopt --rollback --yes")
-	a.types(0, "adopt --rollback --yes", "own-1 rolled back", "4 of 4 accounts rolled back")
-	a.types(cmdutil.ExitNotFound, "adopt --rollback --yes", "nothing to roll back")
-	a.types(0, "adopt", "4 ready, 0 already migrated")
+	a.runUntilInterrupt(adminv1connect.AdminServiceRollbackMigrationProcedure, "adopt --rollback --yes")
+	a.expectOutput(0, "adopt --rollback --yes", "own-1 rolled back", "4 of 4 accounts rolled back")
+	a.expectOutput(cmdutil.ExitNotFound, "adopt --rollback --yes", "nothing to roll back")
+	a.expectOutput(0, "adopt", "4 ready, 0 already migrated")
 }

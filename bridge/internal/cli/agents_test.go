@@ -8,22 +8,22 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-func TestTheListOfAgentsWarnsWhileTheDatabaseCannotBeRead(t *testing.T) {
-	b, d := begin(t, "v1.0.0")
+func TestAgentList_WarnsIfDatabaseIsUnreadable(t *testing.T) {
+	b, d := useBridge(t, "v1.0.0")
 	b.Agent(bridgetest.Hello("agent-1", "prod"))
-	current := func() bool {
-		out, _ := typed(t, "agent list")
+	listedWithoutWarning := func() bool {
+		out, _ := runCLI(t, "agent list")
 		return strings.Contains(out, "agent-1") && !strings.Contains(out, "warning")
 	}
-	b.Until("the agent is listed", current)
+	b.Until("the agent is listed", listedWithoutWarning)
 	d.Exec(t, "RENAME TABLE fairlead_agent TO away")
-	out, code := typed(t, "agent list")
+	out, code := runCLI(t, "agent list")
 	if code != 0 || !strings.Contains(out, "agent-1") ||
 		!strings.Contains(out, "warning: cannot read the database") {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
 	d.Exec(t, "RENAME TABLE away TO fairlead_agent")
-	b.Until("the warning is gone", current)
+	b.Until("the warning is gone", listedWithoutWarning)
 }
 
 func TestAgents_AreSortedByName(t *testing.T) {

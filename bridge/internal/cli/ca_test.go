@@ -30,12 +30,12 @@ func TestCA_NewAndReleasedNamesRunTheSameStep(t *testing.T) {
 	_, handler := adminv1connect.NewAdminServiceHandler(stepEchoBridge{})
 	server := httptest.NewServer(handler)
 	defer server.Close()
-	flags := " --bridge " + server.URL + " --token-file " + write(t, "token", "fla_x")
+	flags := " --bridge " + server.URL + " --token-file " + writeTempFile(t, "token", "fla_x")
 	for name, step := range map[string]string{
 		"show": "", "generate": "prepare", "activate": "replace", "retire": "finish",
 		"prepare": "prepare", "replace": "replace", "finish": "finish",
 	} {
-		if out, code := typed(t, "ca "+name+flags); code != 0 || !strings.Contains(out, "step="+step+";") {
+		if out, code := runCLI(t, "ca "+name+flags); code != 0 || !strings.Contains(out, "step="+step+";") {
 			t.Errorf("fairlead ca %s: exit code %d, want step %q in\n%s", name, code, step, out)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 )
 
-func TestAccountsAreReleasedAndResumedAtARealBridge(t *testing.T) {
+func TestAccount_ReleaseAndResume(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	b.UntilReady()
@@ -18,7 +18,7 @@ func TestAccountsAreReleasedAndResumedAtARealBridge(t *testing.T) {
 	d.Exec(t, `CREATE TABLE cats_v1_pod LIKE cats_v1_resource_template`)
 	d.Exec(t, `INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES ('kubernetes.v2:infrastructure:pod:prod:n:p', 'prod/KubernetesCoreCachingAgent[1/1]', '', '{}', 1)`)
 	b.Until("the account is listed", func() bool {
-		out, _, _ := fairlead(t, "accounts", "list")
+		out, _, _ := executeCLI(t, "accounts", "list")
 		return strings.Contains(out, "Disconnected")
 	})
 	for _, c := range []struct{ args, want string }{
@@ -34,7 +34,7 @@ func TestAccountsAreReleasedAndResumedAtARealBridge(t *testing.T) {
 		{"account resume prod", ""},
 		{"account resume prod", "is not paused or released"},
 	} {
-		out, _, err := fairlead(t, strings.Fields(c.args)...)
+		out, _, err := executeCLI(t, strings.Fields(c.args)...)
 		switch {
 		case c.want == "" && err != nil:
 			t.Errorf("fairlead %s: %v", c.args, err)
@@ -51,7 +51,7 @@ func TestAccountsAreReleasedAndResumedAtARealBridge(t *testing.T) {
 				d.Count(t, "cats_v1_pod", "TRUE") != 0 {
 				t.Error(out)
 			}
-			if list, _, err := fairlead(t, "accounts", "list"); err != nil || !strings.Contains(list, "Released") {
+			if list, _, err := executeCLI(t, "accounts", "list"); err != nil || !strings.Contains(list, "Released") {
 				t.Errorf("%s %v", list, err)
 			}
 		}

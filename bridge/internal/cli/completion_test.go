@@ -14,7 +14,7 @@ import (
 // completions returns the candidates for the last word of a command line, without their descriptions.
 func completions(t *testing.T, line string) (names []string) {
 	t.Helper()
-	out, _, err := fairlead(t, append([]string{cobra.ShellCompRequestCmd}, strings.Split(line, " ")...)...)
+	out, _, err := executeCLI(t, append([]string{cobra.ShellCompRequestCmd}, strings.Split(line, " ")...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,7 +26,7 @@ func completions(t *testing.T, line string) (names []string) {
 	return names
 }
 
-func TestCompletion_KnowsEveryKindOfName(t *testing.T) {
+func TestCompletion_CompletesArgumentsAndFlags(t *testing.T) {
 	f := newGroupFixture(t)
 	f.connect("shop-1", "shop-2")
 	addInactiveAccount(t, "spare")
@@ -57,8 +57,8 @@ func TestCompletion_KnowsEveryKindOfName(t *testing.T) {
 	}
 }
 
-func TestCompletion_KnowsOperationIDs(t *testing.T) {
-	(&fakeBridge{operations: []*adminv1.Operation{{Id: "abc1", Target: planted}}}).start(t)
+func TestCompletion_CompletesOperationIDs(t *testing.T) {
+	(&fakeBridge{operations: []*adminv1.Operation{{Id: "abc1", Target: maliciousText}}}).start(t)
 	if got := completions(t, "operations show "); !slices.Equal(got, []string{"abc1"}) {
 		t.Errorf("got %q, want abc1", got)
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/migratecmd"
 )
 
-func TestConfigCheckGoesThroughAProfile(t *testing.T) {
+func TestConfigCheck_ReportsProfileSettings(t *testing.T) {
 	check := func(content string) (string, error) {
 		t.Helper()
 		file := filepath.Join(t.TempDir(), "clouddriver-local.yml")
@@ -43,8 +43,8 @@ func TestConfigCheckGoesThroughAProfile(t *testing.T) {
 	}
 }
 
-func TestConfigCheckTakesNoOtherFileForAProfile(t *testing.T) {
-	for name, way := range map[string]string{"armory-agent.yml": "fairlead-agent config check --config",
+func TestConfigCheck_RejectsNonProfileFiles(t *testing.T) {
+	for name, hint := range map[string]string{"armory-agent.yml": "fairlead-agent config check --config",
 		"fairlead-bridge.yml": "--bridge-config"} {
 		file := filepath.Join(t.TempDir(), name)
 		if err := os.WriteFile(file, []byte("kubernetes: {acounts: []}\n"), 0o600); err != nil {
@@ -54,14 +54,14 @@ func TestConfigCheckTakesNoOtherFileForAProfile(t *testing.T) {
 		c.SetOut(&bytes.Buffer{})
 		c.SetErr(&bytes.Buffer{})
 		c.SetArgs([]string{"config", "check", file})
-		if err := c.Execute(); err == nil || !strings.Contains(err.Error(), way) ||
+		if err := c.Execute(); err == nil || !strings.Contains(err.Error(), hint) ||
 			!strings.Contains(err.Error(), file) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 }
 
-func TestConfigCheckTakesABridgesFileWithoutTheVariablesOfItsContainer(t *testing.T) {
+func TestConfigCheck_ValidatesBridgeConfigWithoutEnv(t *testing.T) {
 	for name, c := range map[string]struct {
 		content, fails string
 		lines          []string
@@ -93,7 +93,7 @@ func TestConfigCheckTakesABridgesFileWithoutTheVariablesOfItsContainer(t *testin
 	}
 }
 
-func TestTheProfileIsFoundInASpinnakerService(t *testing.T) {
+func TestReadProfile_SupportsSpinnakerService(t *testing.T) {
 	const head = "kind: SpinnakerService\nspec:\n  spinnakerConfig:\n"
 	const text = "        kubernetes: {accounts: [{name: own}]}\n        kubesvc: {cache: {operationWaitMs: 1}}\n"
 	for name, content := range map[string]string{
@@ -112,7 +112,7 @@ func TestTheProfileIsFoundInASpinnakerService(t *testing.T) {
 		if err != nil || len(names) != 1 || len(found) != 1 || found[0].GetCheck() != file+":7 cache.operationWaitMs" {
 			t.Errorf("%s: %v, %v, %v", name, names, found, err)
 		}
-		if out, code := typed(t, "config check "+file); code != 0 || !strings.Contains(out, "operations.absentWait") {
+		if out, code := runCLI(t, "config check "+file); code != 0 || !strings.Contains(out, "operations.absentWait") {
 			t.Errorf("%s: exit code %d\n%s", name, code, out)
 		}
 	}

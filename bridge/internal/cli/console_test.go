@@ -67,10 +67,10 @@ func (b *httpBrowser) expect(status int, address, form string, headers ...string
 }
 
 func TestConsole_AdmitsOnlyTheBrowserThatUsedTheLink(t *testing.T) {
-	b, _ := begin(t, "v1.0.0")
+	b, _ := useBridge(t, "v1.0.0")
 	var user struct{ ID, Token string }
 	must.NoError(t, json.Unmarshal([]byte(expectOutput(t, "token create --role operator -o json", 0)), &user))
-	tokenFile := write(t, "token", user.Token)
+	tokenFile := writeTempFile(t, "token", user.Token)
 	tokenFlag := " --token-file " + tokenFile
 	console := startCommand(t, "console --no-browser"+tokenFlag)
 	match := loginLink.FindStringSubmatch(console.await("The console is at"))
@@ -154,7 +154,7 @@ func (f *clusterFixture) testConsole(t *testing.T) {
 	browser := startChromium(t)
 	pod := f.runPod(t, f.first, podOptions{namespace: "spinnaker", name: "clouddriver-1"})
 	// The fake browser command records its argument, which Chromium then opens.
-	launcher := write(t, "browser", "#!/bin/sh\necho \"$@\" >\"$0.args\"\n")
+	launcher := writeTempFile(t, "browser", "#!/bin/sh\necho \"$@\" >\"$0.args\"\n")
 	must.NoError(t, os.Chmod(launcher, 0o700))
 	t.Setenv("BROWSER", launcher)
 	console := startCommand(t, "console")

@@ -70,7 +70,8 @@ func (f *clusterFixture) runPod(t *testing.T, b *bridgetest.Bridge, o podOptions
 	if o.ports == nil {
 		o.ports = map[int32]int{8082: portOf(b.URL)}
 	}
-	files := map[string]string{podTokenFile: b.Config.Admin.TokenFile, podConfigFile: write(t, "config", o.config)}
+	files := map[string]string{podTokenFile: b.Config.Admin.TokenFile, podConfigFile: writeTempFile(t, "config",
+		o.config)}
 	return f.kubelet.Run(t, &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: o.namespace, Name: o.name},
 		Spec: corev1.PodSpec{Containers: []corev1.Container{
@@ -129,21 +130,21 @@ func (f *clusterFixture) grant(t *testing.T, user, namespace string, permissions
 	must.NoError(t, err)
 	f.useContext(t, user, "")
 	must.Eventually(t, time.Minute, "the role takes effect", func() bool {
-		out, _ := typed(t, "status --bridge-pod none -n "+namespace)
+		out, _ := runCLI(t, "status --bridge-pod none -n "+namespace)
 		return strings.Contains(out, "no bridge found")
 	})
 }
 
 // background is a command that runs until it is stopped.
-type background struct {
+type backgroundCommand struct {
 	t     *testing.T
 	lines lineWriter
 }
 
 // startCommand runs the CLI until the test ends, and then expects it to exit as interrupted.
-func startCommand(t *testing.T, args string) *background {
+func startCommand(t *testing.T, args string) *backgroundCommand {
 	o := &cmdutil.Options{IsTerminal: func(any) bool { return false }}
-	b, c, done := &background{t, make(lineWriter, 1000)}, newRootCommand(o), make(chan error, 1)
+	b, c, done := &backgroundCommand{t, make(lineWriter, 1000)}, newRootCommand(o), make(chan error, 1)
 	c.SetOut(b.lines)
 	c.SetErr(b.lines)
 	c.SetArgs(strings.Fields(args))
@@ -161,7 +162,7 @@ func startCommand(t *testing.T, args string) *background {
 }
 
 // await returns the next write that contains a text.
-func (b *background) await(want string) string {
+func (b *backgroundCommand) await(want string) string {
 	b.t.Helper()
 	for {
 		text := must.Receive(b.t, time.Minute, want, b.lines)
@@ -249,7 +250,7 @@ func (f *clusterFixture) testPermissions(t *testing.T) {
 	f.grant(t, "forwarder", "spinnaker", "list pods", "create pods/portforward")
 	expectOutput(t, "status", cmdutil.ExitDenied, `pod spinnaker/clouddriver-1 (context "prod")`, `"create" on "pods/exec"`)
 	expectOutput(t, withToken, 0, "BRIDGE test-bridge")
-	expectOutput(t, "status -n spinnaker --token-file "+write(t, "token", "fla_wrong"), cmdutil.ExitDenied,
+	expectOutput(t, "status -n spinnaker --token-file "+writeTempFile(t, "token", "fla_wrong"), cmdutil.ExitDenied,
 		`the bridge in pod spinnaker/clouddriver-1 (context "prod") rejected the token in`)
 
 	f.grant(t, "operator", "spinnaker", "list pods", "create pods/portforward", "create pods/exec")
@@ -303,7 +304,7 @@ func (f *clusterFixture) testAdminSettings(t *testing.T) {
 
 	_, ca := f.first.Get("/ca.crt")
 	expectOutput(t, "status --pin "+status.CaPin, 0, "test-bridge")
-	expectOutput(t, "status --ca-file "+write(t, "ca.crt", ca), 0, "test-bridge")
+	expectOutput(t, "status --ca-file "+writeTempFile(t, "ca.crt", ca), 0, "test-bridge")
 	expectOutput(t, "status --pin sha256:0", cmdutil.ExitUnreachable, "does not match the CA pin sha256:0")
 
 	fromFile.name, fromFile.config = "unset", "password: [s3cret"
@@ -322,7 +323,7 @@ func (f *clusterFixture) testAdminSettings(t *testing.T) {
 func (f *clusterFixture) testCommandFlags(t *testing.T) {
 	f.runPod(t, f.first, podOptions{namespace: "spinnaker", name: "clouddriver-1"})
 	const notice = `Using the bridge in pod spinnaker/clouddriver-1 (context "prod").` + "\n"
-	out, stderr, err := fairlead(t, strings.Fields(
+	out, stderr, err := executeCLI(t, strings.Fields(
 		"agent join --account a --address bridge.example.com:443 --namespace agents --bridge-namespace spinnaker")...)
 	if err != nil || strings.Count(stderr, notice) != 1 || strings.Contains(out, notice) ||
 		!strings.Contains(out, "namespace agents") {
@@ -336,10 +337,10 @@ func (f *clusterFixture) testCommandFlags(t *testing.T) {
 			return "{}", nil
 		})
 	f.first.Until("the account is connected", func() bool {
-		out, _ := typed(t, "account list --state healthy,degraded -o name")
+		out, _ := runCLI(t, "account list --state healthy,degraded -o name")
 		return strings.Contains(out, "prod-eu")
 	})
-	if out, _ := typed(t, "__complete account show prod"); !strings.HasPrefix(out, "prod-eu\t") {
+	if out, _ := runCLI(t, "__complete account show prod"); !strings.HasPrefix(out, "prod-eu\t") {
 		t.Errorf("got completions %q, want prod-eu", out)
 	}
 	expectOutput(t, "kubectl -n spinnaker prod-eu -- get pod web-1 -n shop", 0)

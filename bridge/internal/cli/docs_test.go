@@ -14,10 +14,10 @@ import (
 )
 
 // inDocs is a command as the docs show it: in a span, or on a line of a block.
-var inDocs = regexp.MustCompile("`(?:\\$ )?(fairlead [a-z][^`]*)`|^(?:    |)(?:\\$ )?(fairlead [a-z][^`\n]*)$")
+var docsCommandPattern = regexp.MustCompile("`(?:\\$ )?(fairlead [a-z][^`]*)`|^(?:    |)(?:\\$ )?(fairlead [a-z][^`\n]*)$")
 
-// TestCommandsThatTheDocsShowExist parses each with its flags: what a reader types is a command that there is.
-func TestCommandsThatTheDocsShowExist(t *testing.T) {
+// TestDocs_UseExistingCommandsAndFlags parses each with its flags: what a reader types is a command that there is.
+func TestDocs_UseExistingCommandsAndFlags(t *testing.T) {
 	n := 0
 	for _, root := range []string{"README.md", "docs", "halyard", "operator"} {
 		err := filepath.WalkDir(filepath.Join("../../..", root), func(path string, _ fs.DirEntry, err error) error {
@@ -29,9 +29,9 @@ func TestCommandsThatTheDocsShowExist(t *testing.T) {
 				return err
 			}
 			for number, line := range strings.Split(string(content), "\n") {
-				for _, match := range inDocs.FindAllStringSubmatch(line, -1) {
+				for _, match := range docsCommandPattern.FindAllStringSubmatch(line, -1) {
 					n++
-					if problem := understood(match[1] + match[2]); problem != "" {
+					if problem := validateCommandLine(match[1] + match[2]); problem != "" {
 						t.Errorf("%s:%d: %s: %s", path, number+1, match[1]+match[2], problem)
 					}
 				}
@@ -48,7 +48,7 @@ func TestCommandsThatTheDocsShowExist(t *testing.T) {
 }
 
 // understood says what the program does not know of a command line.
-func understood(line string) string {
+func validateCommandLine(line string) string {
 	line, _, _ = strings.Cut(line, " #")
 	line, _, _ = strings.Cut(line, "   ") // what it does stands beside it
 	line, _, _ = strings.Cut(line, " | ")
@@ -72,7 +72,7 @@ func understood(line string) string {
 			continue
 		}
 		name, _, _ := strings.Cut(strings.TrimLeft(word, "-"), "=")
-		if !known(command, name) {
+		if !hasFlag(command, name) {
 			flags = append(flags, word)
 		}
 	}
@@ -82,21 +82,21 @@ func understood(line string) string {
 	return ""
 }
 
-func known(c *cobra.Command, name string) bool {
+func hasFlag(c *cobra.Command, name string) bool {
 	if len(name) == 1 {
 		return c.Flags().ShorthandLookup(name) != nil || c.InheritedFlags().ShorthandLookup(name) != nil
 	}
 	return c.Flags().Lookup(name) != nil || c.InheritedFlags().Lookup(name) != nil
 }
 
-func TestCommandsThatThereAreNotAreFound(t *testing.T) {
+func TestValidateCommandLine_DetectsUnknownNames(t *testing.T) {
 	for line, want := range map[string]string{
 		"fairlead account shwo NAME":           "shwo",
 		"fairlead status --outdated":           "no flag --outdated",
 		"fairlead agent list -o wide":          "",
 		"fairlead token create --accounts a,b": "",
 	} {
-		if got := understood(line); want == "" && got != "" || !strings.Contains(got, want) {
+		if got := validateCommandLine(line); want == "" && got != "" || !strings.Contains(got, want) {
 			t.Errorf("%s: %q, want %q", line, got, want)
 		}
 	}

@@ -33,16 +33,16 @@ import (
 )
 
 // sick is a fault: how it is made, and what the doctor has to say.
-type sick struct {
+type doctorCase struct {
 	name string
 	// make breaks something and returns the arguments for the doctor.
-	make func(t *testing.T, d *storetest.DB) string
+	setup func(t *testing.T, d *storetest.DB) string
 	// check finds it, with a sentence and a fix.
-	check, sentence, fix string
+	check, text, fix string
 }
 
 // bridgeFile writes a bridge's file; more are further lines.
-func bridgeFile(t *testing.T, dsn string, more ...string) string {
+func bridgeConfigFlag(t *testing.T, dsn string, extraLines ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	key := filepath.Join(dir, "key")
@@ -50,11 +50,11 @@ func bridgeFile(t *testing.T, dsn string, more ...string) string {
 		t.Fatal(err)
 	}
 	return "--config " +
-		write(t, "bridge.yml",
-			fmt.Sprintf("keyFile: %s\ndatabase: {dsn: %q}\nplugin: {secretFile: %s/secret}\nadmin: {tokenFile: %[3]s/token}\n%s\n", key, dsn, dir, strings.Join(more, "\n")))
+		writeTempFile(t, "bridge.yml",
+			fmt.Sprintf("keyFile: %s\ndatabase: {dsn: %q}\nplugin: {secretFile: %s/secret}\nadmin: {tokenFile: %[3]s/token}\n%s\n", key, dsn, dir, strings.Join(extraLines, "\n")))
 }
 
-func write(t *testing.T, name, content string) string {
+func writeTempFile(t *testing.T, name, content string) string {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
@@ -64,7 +64,7 @@ func write(t *testing.T, name, content string) string {
 }
 
 // as changes a DSN.
-func as(t *testing.T, dsn string, change func(*mysql.Config)) string {
+func modifyDSN(t *testing.T, dsn string, change func(*mysql.Config)) string {
 	t.Helper()
 	c, err := mysql.ParseDSN(dsn)
 	if err != nil {
@@ -75,24 +75,24 @@ func as(t *testing.T, dsn string, change func(*mysql.Config)) string {
 }
 
 // limited is a user who may do only some things.
-func limited(t *testing.T, d *storetest.DB, rights string) string {
+func limitedUserDSN(t *testing.T, d *storetest.DB, privileges string) string {
 	t.Helper()
 	name := strings.ToLower("u" + rand.Text()[:10])
 	d.Exec(t, fmt.Sprintf("CREATE USER %s@'127.0.0.1' IDENTIFIED BY 'limited-password'", name))
-	d.Exec(t, fmt.Sprintf("GRANT %s ON %s.* TO %s@'127.0.0.1'", rights, d.Name, name))
+	d.Exec(t, fmt.Sprintf("GRANT %s ON %s.* TO %s@'127.0.0.1'", privileges, d.Name, name))
 	t.Cleanup(func() { d.Exec(t, fmt.Sprintf("DROP USER %s@'127.0.0.1'", name)) })
-	return as(t, d.DSN, func(c *mysql.Config) { c.User, c.Passwd = name, "limited-password" })
+	return modifyDSN(t, d.DSN, func(c *mysql.Config) { c.User, c.Passwd = name, "limited-password" })
 }
 
 // certificate writes one that ends at a time, with its key.
-func certificate(t *testing.T, ends time.Time) (cert, key string) {
+func writeCertificate(t *testing.T, notAfter time.Time) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "bridge"},
-		DNSNames: []string{"bridge"}, NotBefore: ends.Add(-48 * time.Hour), NotAfter: ends}
+		DNSNames: []string{"bridge"}, NotBefore: notAfter.Add(-48 * time.Hour), NotAfter: notAfter}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &private.PublicKey, private)
 	if err != nil {
 		t.Fatal(err)
@@ -101,89 +101,91 @@ func certificate(t *testing.T, ends time.Time) (cert, key string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return write(t, "tls.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))),
-		write(t, "tls.key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded})))
+	return writeTempFile(t, "tls.crt", string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))),
+		writeTempFile(t, "tls.key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encoded})))
 }
 
-const goodProfile = `
+const validProfile = `
 sql: {enabled: true, cache: {enabled: true}}
 redis: {enabled: true, cache: {enabled: false}}
 spinnaker: {extensibility: {plugins: {Fairlead.Bridge: {enabled: true}}}}
 `
 
 // profile is a good one with further lines.
-func profile(t *testing.T, more string) string {
-	return "--profile " + write(t, "clouddriver.yml", goodProfile) + " --profile " + write(t, "clouddriver-local.yml",
-		more)
+func profileFlags(t *testing.T, overrides string) string {
+	return "--profile " + writeTempFile(t, "clouddriver.yml", validProfile) + " --profile " + writeTempFile(t,
+		"clouddriver-local.yml", overrides)
 }
 
-func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
+func TestDoctor_DiagnosesOffline(t *testing.T) {
 	server := storetest.Start(t)
 	var transcripts transcripts
-	for _, c := range []sick{
+	for _, c := range []doctorCase{
 		{"unknown key", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, d.DSN, "cash: {}")
+			return bridgeConfigFlag(t, d.DSN, "cash: {}")
 		}, "configuration", "cash: unknown setting; did you mean cache?", "fairlead-bridge config keys"},
 		{"database is down", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, as(t, d.DSN, func(c *mysql.Config) { c.Addr = "127.0.0.1:1" }))
+			return bridgeConfigFlag(t, modifyDSN(t, d.DSN, func(c *mysql.Config) { c.Addr = "127.0.0.1:1" }))
 		}, "database-reachable", "the database 127.0.0.1:1/", "network policy"},
 		{"wrong password", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, as(t, limited(t, d, "ALL"), func(c *mysql.Config) { c.Passwd = "wrong" }))
+			return bridgeConfigFlag(t, modifyDSN(t, limitedUserDSN(t, d, "ALL"), func(c *mysql.Config) {
+				c.Passwd = "wrong"
+			}))
 		}, "database-reachable", "denied access to the bridge", "compare the user in database.dsn and the password"},
 		{"no password file", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, d.DSN) + replaceIn(t, "database: {", "database: {passwordFile: /absent, ")
+			return bridgeConfigFlag(t, d.DSN) + encodeEdit(t, "database: {", "database: {passwordFile: /absent, ")
 		}, "database-password", "database.passwordFile: open /absent", "mount the Secret"},
 		{"no CA file", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, d.DSN) + replaceIn(t, "database: {", "database: {caFile: /absent, ")
+			return bridgeConfigFlag(t, d.DSN) + encodeEdit(t, "database: {", "database: {caFile: /absent, ")
 		}, "database-ca", "stat /absent", "mount the database's CA bundle, in PEM format, at the path in database.caFile"},
 		{"reader's address", func(t *testing.T, d *storetest.DB) string {
 			d.Exec(t, "SET GLOBAL read_only = ON")
 			t.Cleanup(func() { d.Exec(t, "SET GLOBAL read_only = OFF") })
-			return bridgeFile(t, d.Restricted(t))
+			return bridgeConfigFlag(t, d.Restricted(t))
 		}, "database-writable", "is read-only; it is a replica or a reader endpoint",
 			"set database.dsn to the writer endpoint"},
 		{"rights", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, limited(t, d, "SELECT, INSERT, UPDATE, CREATE, DROP"))
+			return bridgeConfigFlag(t, limitedUserDSN(t, d, "SELECT, INSERT, UPDATE, CREATE, DROP"))
 		}, "database-rights", "is missing privileges on", "GRANT ALTER, INDEX, DELETE ON"},
 		{"no templates", func(t *testing.T, d *storetest.DB) string {
 			d.Exec(t, "DROP TABLE cats_v1_rel_template")
-			return bridgeFile(t, d.DSN)
+			return bridgeConfigFlag(t, d.DSN)
 		}, "database-templates", "template tables are missing from",
 			"start Clouddriver once with sql.enabled, sql.cache.enabled"},
 		{"small packets", func(t *testing.T, d *storetest.DB) string {
 			d.Exec(t, "SET GLOBAL max_allowed_packet = 1048576")
 			t.Cleanup(func() { d.Exec(t, "SET GLOBAL max_allowed_packet = 16777216") })
-			return bridgeFile(t, d.DSN)
+			return bridgeConfigFlag(t, d.DSN)
 		}, "database-packet", "the database's max_allowed_packet is 1048576",
 			"set max_allowed_packet to at least 2097152"},
 		{"another namespace", func(t *testing.T, d *storetest.DB) string {
 			d.Exec(t, "CREATE TABLE cats_v1_blue_applications LIKE cats_v1_resource_template")
-			return bridgeFile(t, d.DSN, "cache: {tableNamespace: green}")
+			return bridgeConfigFlag(t, d.DSN, "cache: {tableNamespace: green}")
 		}, "database-namespace", `cache.tableNamespace is "green", but Clouddriver's tables in`,
 			"the value of Clouddriver's sql.table-namespace"},
 		{"newer tables", func(t *testing.T, d *storetest.DB) string {
 			_ = d.Open(t)
 			d.Exec(t, "INSERT INTO fairlead_schema (version_id, is_applied) VALUES (99999, TRUE)")
-			return bridgeFile(t, d.DSN)
+			return bridgeConfigFlag(t, d.DSN)
 		}, "database-newer", "to schema version 99999, which this bridge does not recognize", "upgrade this bridge"},
 		{"old plugin writes", func(t *testing.T, d *storetest.DB) string {
 			d.Exec(t, "CREATE TABLE kubesvc_accounts (name varchar(90))")
 			d.Exec(t, "INSERT INTO kubesvc_accounts VALUES ('prod')")
-			return bridgeFile(t, d.DSN)
+			return bridgeConfigFlag(t, d.DSN)
 		}, "old-plugin-tables", "the Armory Scale Agent plugin is still writing to", "disable the Armory.Kubesvc plugin"},
 		{"clock", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, as(t, d.DSN, func(c *mysql.Config) {
+			return bridgeConfigFlag(t, modifyDSN(t, d.DSN, func(c *mysql.Config) {
 				c.Params = map[string]string{"timestamp": fmt.Sprint(time.Now().Add(-time.Hour).Unix())}
 			}))
 		}, "clock", "behind this host's", "run NTP or chrony"},
 		{"expired certificate", func(t *testing.T, d *storetest.DB) string {
-			cert, key := certificate(t, time.Now().Add(-time.Hour))
-			return bridgeFile(t, d.DSN, fmt.Sprintf("agents: {tls: {certFile: %s, keyFile: %s}}", cert, key))
+			cert, key := writeCertificate(t, time.Now().Add(-time.Hour))
+			return bridgeConfigFlag(t, d.DSN, fmt.Sprintf("agents: {tls: {certFile: %s, keyFile: %s}}", cert, key))
 		}, "certificate", "expired at", "replace the certificate and key files"},
 		{"key of another certificate", func(t *testing.T, d *storetest.DB) string {
-			cert, _ := certificate(t, time.Now().Add(time.Hour))
-			_, key := certificate(t, time.Now().Add(time.Hour))
-			return bridgeFile(t, d.DSN, fmt.Sprintf("agents: {tls: {certFile: %s, keyFile: %s}}", cert, key))
+			cert, _ := writeCertificate(t, time.Now().Add(time.Hour))
+			_, key := writeCertificate(t, time.Now().Add(time.Hour))
+			return bridgeConfigFlag(t, d.DSN, fmt.Sprintf("agents: {tls: {certFile: %s, keyFile: %s}}", cert, key))
 		}, "certificate", "cannot be used", "readable by the bridge's user"},
 		{"another key file", func(t *testing.T, d *storetest.DB) string {
 			file := filepath.Join(t.TempDir(), "key")
@@ -197,44 +199,44 @@ func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
 			if _, err := identity.LoadOrCreateAuthority(t.Context(), d.Open(t), key); err != nil {
 				t.Fatal(err)
 			}
-			return bridgeFile(t, d.DSN)
+			return bridgeConfigFlag(t, d.DSN)
 		}, "key-file", "cannot decrypt the secrets in database", "docs/runbooks/lost-key.md"},
 
 		{"no SQL cache", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, d.DSN) + " " + profile(t, "sql.cache.enabled: false")
+			return bridgeConfigFlag(t, d.DSN) + " " + profileFlags(t, "sql.cache.enabled: false")
 		}, "clouddriver-cache", "Clouddriver does not use the SQL cache", "set sql.enabled and sql.cache.enabled to true"},
 		{"Redis cache", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, d.DSN) + " --profile " + write(t, "clouddriver.yml",
-				strings.Replace(goodProfile, "redis:", "other:", 1))
+			return bridgeConfigFlag(t, d.DSN) + " --profile " + writeTempFile(t, "clouddriver.yml",
+				strings.Replace(validProfile, "redis:", "other:", 1))
 		}, "clouddriver-cache", "both the Redis cache and the SQL cache are enabled", "set redis.cache.enabled: false"},
 		{"old plugin is on", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, d.DSN) + " " + profile(t,
+			return bridgeConfigFlag(t, d.DSN) + " " + profileFlags(t,
 				"spinnaker.extensibility.plugins: {Armory.Kubesvc: {enabled: true}}")
 		}, "clouddriver-old-plugin", "the Armory Scale Agent plugin is still enabled", "set this setting to false"},
 		{"plugin is off", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, d.DSN) + " " + profile(t,
+			return bridgeConfigFlag(t, d.DSN) + " " + profileFlags(t,
 				"spinnaker.extensibility.plugins.Fairlead.Bridge.enabled: false")
 		}, "clouddriver-plugin", "Clouddriver does not load the plugin", "add the snippet"},
 		{"no account storage", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, d.DSN) + " " + profile(t,
+			return bridgeConfigFlag(t, d.DSN) + " " + profileFlags(t,
 				"kubesvc: {dynamicAccounts: {scan: CLOUDDRIVER}}\naccount.storage.enabled: false")
 		}, "clouddriver-account-storage", "there are no accounts to scan",
 			"account.storage.kubernetes.enabled to true"},
 		{"no account storage, and the bridge looks for stored accounts", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, d.DSN, `accounts: {dynamic: {scan: {stored: ["prod-*"]}}}`) + " " + profile(t,
+			return bridgeConfigFlag(t, d.DSN, `accounts: {dynamic: {scan: {stored: ["prod-*"]}}}`) + " " + profileFlags(t,
 				"account: {storage: {enabled: true, kubernetes: {enabled: false}}}")
 		}, "clouddriver-account-storage", "the bridge sets accounts.dynamic.scan.stored",
 			"account.storage.kubernetes.enabled to true"},
 		{"retries", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, d.DSN) + " " + profile(t,
+			return bridgeConfigFlag(t, d.DSN) + " " + profileFlags(t,
 				"kubernetes: {job-executor: {retries: {enabled: true, retryable-error-messages: [TLS handshake timeout, no result from account]}}}")
 		}, "clouddriver-retries", `retries commands whose error contains "no result from account"`,
 			"docs/at-most-once.md"},
 		{"Fiat that hears of nothing", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, d.DSN) + " " + profile(t, "services: {fiat: {enabled: true, baseUrl: 'http://spin-fiat:7003'}}")
+			return bridgeConfigFlag(t, d.DSN) + " " + profileFlags(t, "services: {fiat: {enabled: true, baseUrl: 'http://spin-fiat:7003'}}")
 		}, "clouddriver-fiat", "the bridge does not notify Fiat of new accounts", "set the bridge's fiat.url"},
 		{"two namespaces", func(t *testing.T, d *storetest.DB) string {
-			return bridgeFile(t, d.DSN) + " " + profile(t, "sql: {tableNamespace: blue}")
+			return bridgeConfigFlag(t, d.DSN) + " " + profileFlags(t, "sql: {tableNamespace: blue}")
 		}, "clouddriver-table-namespace", `sql.table-namespace in`, "set both to the same value"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -243,18 +245,18 @@ func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
 			if c.name == "another namespace" {
 				d.Exec(t, "DROP TABLE cats_v1_applications")
 			}
-			args := c.make(t, d)
-			if strings.Contains(args, replaced) {
-				args = apply(t, args)
+			args := c.setup(t, d)
+			if strings.Contains(args, editMarker) {
+				args = applyEdit(t, args)
 			}
-			out, code := typed(t, "doctor "+args)
+			out, code := runCLI(t, "doctor "+args)
 			want := cmdutil.ExitCheckFailed
 			if strings.Contains(out, "0 errors") {
 				want = 0 // a warning alone
 			}
-			if code != want || !strings.Contains(out, c.check) || !strings.Contains(out, c.sentence) ||
+			if code != want || !strings.Contains(out, c.check) || !strings.Contains(out, c.text) ||
 				!strings.Contains(out, c.fix) {
-				t.Errorf("exit code %d\n%s\nwant %q of %s, and %q", code, out, c.sentence, c.check, c.fix)
+				t.Errorf("exit code %d\n%s\nwant %q of %s, and %q", code, out, c.text, c.check, c.fix)
 			}
 			if n := strings.Count(out, "\nwhy "); n != 1 {
 				t.Errorf("got %d findings, want 1:\n%s", n, out)
@@ -270,7 +272,7 @@ func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
 	t.Run("nothing is wrong", func(t *testing.T) {
 		d := server.Database(t)
 		d.Exec(t, "CREATE TABLE cats_v1_applications LIKE cats_v1_resource_template")
-		out, code := typed(t, "doctor --all "+bridgeFile(t, d.Restricted(t))+" "+profile(t, ""))
+		out, code := runCLI(t, "doctor --all "+bridgeConfigFlag(t, d.Restricted(t))+" "+profileFlags(t, ""))
 		if code != 0 || strings.Contains(out, "warning ") ||
 			!strings.Contains(out, "the database user has the required privileges") {
 			t.Errorf("%d\n%s", code, out)
@@ -283,15 +285,15 @@ func TestTheDoctorFindsFaultsOfABridgeThatDoesNotStart(t *testing.T) {
 }
 
 // replaced marks an edit of the file that was just written; apply makes it.
-const replaced = " replace="
+const editMarker = " replace="
 
-func replaceIn(_ *testing.T, from, to string) string {
-	return replaced + strings.ReplaceAll(from, " ", "_") + "=" + strings.ReplaceAll(to, " ", "_")
+func encodeEdit(_ *testing.T, from, to string) string {
+	return editMarker + strings.ReplaceAll(from, " ", "_") + "=" + strings.ReplaceAll(to, " ", "_")
 }
 
-func apply(t *testing.T, args string) string {
+func applyEdit(t *testing.T, args string) string {
 	t.Helper()
-	args, edit, _ := strings.Cut(args, replaced)
+	args, edit, _ := strings.Cut(args, editMarker)
 	from, to, _ := strings.Cut(edit, "=")
 	file := strings.TrimPrefix(args, "--config ")
 	content, err := os.ReadFile(file)
@@ -305,7 +307,7 @@ func apply(t *testing.T, args string) string {
 	return args
 }
 
-func TestTheDoctorAsksABridgeThatRuns(t *testing.T) {
+func TestDoctor_DiagnosesRunningBridge(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	c := bridgetest.Configure(t, d.DSN)
 	c.Agents.Advertise = c.Agents.Address
@@ -314,9 +316,9 @@ func TestTheDoctorAsksABridgeThatRuns(t *testing.T) {
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
 	var transcripts transcripts
-	finds := func(args string, code int, wants ...string) {
+	expectDoctor := func(args string, code int, wants ...string) {
 		t.Helper()
-		out, got := typed(t, "doctor "+args)
+		out, got := runCLI(t, "doctor "+args)
 		if got != code {
 			t.Errorf("exit code %d, want %d\n%s", got, code, out)
 		}
@@ -330,19 +332,19 @@ func TestTheDoctorAsksABridgeThatRuns(t *testing.T) {
 		}
 	}
 	b.Until("the bridge listens for agents", func() bool {
-		out, _ := typed(t, "doctor")
+		out, _ := runCLI(t, "doctor")
 		return !strings.Contains(out, "agents-reach")
 	})
-	finds("", 0, "plugin-loaded", "has not connected yet", "Fairlead.Bridge.enabled")
-	finds("--agents-address 127.0.0.1:1", cmdutil.ExitCheckFailed, "agents-reach",
+	expectDoctor("", 0, "plugin-loaded", "has not connected yet", "Fairlead.Bridge.enabled")
+	expectDoctor("--agents-address 127.0.0.1:1", cmdutil.ExitCheckFailed, "agents-reach",
 		"the agent endpoint 127.0.0.1:1 is unreachable from this host", "publishNotReadyAddresses")
-	finds("--agents-address "+c.Admin.Address, cmdutil.ExitCheckFailed, "did not complete a TLS handshake as a bridge",
+	expectDoctor("--agents-address "+c.Admin.Address, cmdutil.ExitCheckFailed, "did not complete a TLS handshake as a bridge",
 		"not the admin or metrics port")
 	other := httptest.NewUnstartedServer(http.NotFoundHandler())
 	other.EnableHTTP2 = true
 	other.StartTLS()
 	defer other.Close()
-	finds("--agents-address "+other.Listener.Addr().String(), cmdutil.ExitCheckFailed, "not signed by this bridge's CA",
+	expectDoctor("--agents-address "+other.Listener.Addr().String(), cmdutil.ExitCheckFailed, "not signed by this bridge's CA",
 		"another installation's bridge")
 
 	// A plugin of another version, as it calls.
@@ -368,47 +370,47 @@ func TestTheDoctorAsksABridgeThatRuns(t *testing.T) {
 		_ = response.Body.Close()
 	}
 	call("0.8.3")
-	finds("", cmdutil.ExitCheckFailed, "plugin-version", "the plugin version 0.8.3 does not match the bridge version v0.9.0",
+	expectDoctor("", cmdutil.ExitCheckFailed, "plugin-version", "the plugin version 0.8.3 does not match the bridge version v0.9.0",
 		"install the plugin version that matches the bridge")
 	call("0.9.1")
-	finds("--all", 0, "the plugin and bridge versions match")
+	expectDoctor("--all", 0, "the plugin and bridge versions match")
 	b.Agent(bridgetest.Hello("agent-1", "prod"))
 	b.Until("the agent is listed", func() bool {
-		out, _ := typed(t, "agent list")
+		out, _ := runCLI(t, "agent list")
 		return strings.Contains(out, "agent-1")
 	})
-	finds("-o json", 0, `"findings"`)
-	relic := bridgetest.Hello("relic", "prod")
-	relic.Capability = 0
-	b.Agent(relic).Hears("the refusal", func(f *linkv1.SessionDown) bool { return f.GetClose() != nil })
-	finds("", cmdutil.ExitCheckFailed, "agents-current", "agent relic (version v1.0.0) is too old",
+	expectDoctor("-o json", 0, `"findings"`)
+	oldHello := bridgetest.Hello("relic", "prod")
+	oldHello.Capability = 0
+	b.Agent(oldHello).Hears("the refusal", func(f *linkv1.SessionDown) bool { return f.GetClose() != nil })
+	expectDoctor("", cmdutil.ExitCheckFailed, "agents-current", "agent relic (version v1.0.0) is too old",
 		"upgrade the agent to the bridge's version")
 	transcripts.compare(t, "bridges that run")
 }
 
 // diagnosis is a bridge's admin API that answers a doctor alone: nobody waits for minutes until a plugin counts as
 // silent.
-type diagnosis struct {
+type fakeDiagnoseServer struct {
 	adminv1connect.UnimplementedAdminServiceHandler
 
 	plugin doctor.Plugin
 	// accounts are as in doctor.Patient.
 	accounts map[string]string
 	// agents is where agents dial.
-	agents string
+	agentsAddress string
 }
 
-func (d *diagnosis) Diagnose(ctx context.Context,
+func (d *fakeDiagnoseServer) Diagnose(ctx context.Context,
 	_ *connect.Request[adminv1.DiagnoseRequest]) (*connect.Response[adminv1.DiagnoseResponse], error) {
-	answer := &adminv1.DiagnoseResponse{Now: timestamppb.Now(), AgentsAddress: d.agents}
+	response := &adminv1.DiagnoseResponse{Now: timestamppb.Now(), AgentsAddress: d.agentsAddress}
 	for _, f := range doctor.Run(ctx, &doctor.Target{Plugin: &d.plugin, Accounts: d.accounts, Now: time.Now()}) {
-		answer.Findings = append(answer.Findings, &adminv1.Finding{Check: f.Check, Level: string(f.Level), Text: f.Text,
-			Fix: f.Fix})
+		response.Findings = append(response.Findings, &adminv1.Finding{Check: f.Check, Level: string(f.Level),
+			Text: f.Text, Fix: f.Fix})
 	}
-	return connect.NewResponse(answer), nil
+	return connect.NewResponse(response), nil
 }
 
-func TestTheDoctorSaysThatAPluginDoesNotCallAfterAWhile(t *testing.T) {
+func TestDoctor_ReportsDisconnectedPlugin(t *testing.T) {
 	now := time.Now()
 	for name, c := range map[string]struct {
 		seen doctor.Plugin
@@ -421,9 +423,9 @@ func TestTheDoctorSaysThatAPluginDoesNotCallAfterAWhile(t *testing.T) {
 		"calling": {doctor.Plugin{ListeningSince: now.Add(-time.Hour), LastCallAt: now.Add(-time.Hour), Connected: true}, ""},
 		"restart": {doctor.Plugin{ListeningSince: now.Add(-time.Hour), LastCallAt: now.Add(-time.Minute)}, ""},
 	} {
-		_, handler := adminv1connect.NewAdminServiceHandler(&diagnosis{plugin: c.seen})
+		_, handler := adminv1connect.NewAdminServiceHandler(&fakeDiagnoseServer{plugin: c.seen})
 		server := httptest.NewServer(handler)
-		out, code := typed(t, "doctor --bridge "+server.URL+" --token-file "+write(t, "token", "fla_x"))
+		out, code := runCLI(t, "doctor --bridge "+server.URL+" --token-file "+writeTempFile(t, "token", "fla_x"))
 		server.Close()
 		switch {
 		case c.want == "" && (code != 0 || strings.Contains(out, "plugin-loaded") != c.seen.Remote):
@@ -441,16 +443,16 @@ func TestTheDoctorSaysThatAPluginDoesNotCallAfterAWhile(t *testing.T) {
 	}
 }
 
-func TestTheDoctorNamesAccountsThatDoNotWork(t *testing.T) {
+func TestDoctor_ListsUnhealthyAccounts(t *testing.T) {
 	accounts := map[string]string{"fine": ""}
 	for i := range 12 {
 		accounts[fmt.Sprintf("broken-%02d", i)] = "API server https://a does not take the account's credentials"
 	}
-	_, handler := adminv1connect.NewAdminServiceHandler(&diagnosis{plugin: doctor.Plugin{Connected: true},
+	_, handler := adminv1connect.NewAdminServiceHandler(&fakeDiagnoseServer{plugin: doctor.Plugin{Connected: true},
 		accounts: accounts})
 	server := httptest.NewServer(handler)
 	defer server.Close()
-	out, code := typed(t, "doctor --bridge "+server.URL+" --token-file "+write(t, "token", "fla_x"))
+	out, code := runCLI(t, "doctor --bridge "+server.URL+" --token-file "+writeTempFile(t, "token", "fla_x"))
 	for _, want := range []string{"error  accounts-work", "account broken-09: API server https://a does not take",
 		`"fairlead account show broken-09" for the cause and the fix`, "2 more accounts"} {
 		if !strings.Contains(out, want) {
@@ -462,23 +464,23 @@ func TestTheDoctorNamesAccountsThatDoNotWork(t *testing.T) {
 	}
 }
 
-func TestTheDoctorDialsFromHereOnlyWhenAsked(t *testing.T) {
+func TestDoctor_DialsLocallyOnlyWithAgentsAddress(t *testing.T) {
 	// In every install snippet the address is one of the cluster's, and the command runs elsewhere.
-	_, handler := adminv1connect.NewAdminServiceHandler(&diagnosis{plugin: doctor.Plugin{Connected: true},
-		agents: "127.0.0.1:1"})
+	_, handler := adminv1connect.NewAdminServiceHandler(&fakeDiagnoseServer{plugin: doctor.Plugin{Connected: true},
+		agentsAddress: "127.0.0.1:1"})
 	server := httptest.NewServer(handler)
 	defer server.Close()
-	asks := "doctor --bridge " + server.URL + " --token-file " + write(t, "token", "fla_x")
-	if out, code := typed(t, asks); code != 0 {
+	command := "doctor --bridge " + server.URL + " --token-file " + writeTempFile(t, "token", "fla_x")
+	if out, code := runCLI(t, command); code != 0 {
 		t.Errorf("exit code %d, but the bridge reported no error:\n%s", code, out)
 	}
-	if out, code := typed(t, asks+" --agents-address 127.0.0.1:1"); code != cmdutil.ExitCheckFailed ||
+	if out, code := runCLI(t, command+" --agents-address 127.0.0.1:1"); code != cmdutil.ExitCheckFailed ||
 		!strings.Contains(out, "agents-reach") {
 		t.Errorf("%d\n%s", code, out)
 	}
 }
 
-func TestTheDoctorTriesOnlyThePortWhereSomethingElseEndsTLS(t *testing.T) {
+func TestDoctor_SkipsTLSCheckForPlaintextEndpoint(t *testing.T) {
 	c := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
 	c.Agents.Plaintext, c.Agents.Advertise = true, c.Agents.Address
 	b := bridgetest.Run(t, c)
@@ -486,12 +488,12 @@ func TestTheDoctorTriesOnlyThePortWhereSomethingElseEndsTLS(t *testing.T) {
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
 	b.Until("the doctor finds nothing", func() bool {
-		_, code := typed(t, "doctor --agents-address "+c.Agents.Address)
+		_, code := runCLI(t, "doctor --agents-address "+c.Agents.Address)
 		return code == 0
 	})
 }
 
-func TestEveryCheckIsDocumented(t *testing.T) {
+func TestDoctor_ChecksAreDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/troubleshooting.md")
 	if err != nil {
 		t.Fatal(err)

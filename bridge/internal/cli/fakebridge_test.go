@@ -27,7 +27,7 @@ func (f *fakeBridge) start(t *testing.T) {
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
 	t.Setenv("FAIRLEAD_BRIDGE", server.URL)
-	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", write(t, "token", "token"))
+	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", writeTempFile(t, "token", "token"))
 }
 
 func (f *fakeBridge) GetStatus(context.Context,
@@ -61,7 +61,7 @@ func (f *fakeBridge) ListOperations(_ context.Context,
 // expectExactOutput fails the test unless the command succeeds and prints exactly want.
 func expectExactOutput(t *testing.T, args, want string) {
 	t.Helper()
-	if out, code := typed(t, args); code != 0 || out != want {
+	if out, code := runCLI(t, args); code != 0 || out != want {
 		t.Errorf("fairlead %s: exit code %d, output %q; want %q", args, code, out, want)
 	}
 }

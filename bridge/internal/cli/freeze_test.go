@@ -8,11 +8,11 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 )
 
-func TestAccountsAreFrozenAndUnfrozenAtARealBridge(t *testing.T) {
-	b, _ := begin(t, "test")
+func TestFreeze_BlocksChangesUntilUnfreeze(t *testing.T) {
+	b, _ := useBridge(t, "test")
 	b.Agent(bridgetest.Hello("agent-1", "prod-eu", "prod-us", "test"))
 	b.Until("the accounts are known", func() bool {
-		out, _ := typed(t, "account list")
+		out, _ := runCLI(t, "account list")
 		return strings.Count(out, "Connected") == 3
 	})
 	for _, c := range []struct {
@@ -38,7 +38,7 @@ func TestAccountsAreFrozenAndUnfrozenAtARealBridge(t *testing.T) {
 		{"freeze list -o name", 0, []string{"test\n"}},
 		{"audit list -o wide", 0, []string{"account.freeze", "account.unfreeze", "reason=<b>incident</b>"}},
 	} {
-		out, code := typed(t, c.args)
+		out, code := runCLI(t, c.args)
 		for _, want := range c.want {
 			if code != c.code || !strings.Contains(out, want) {
 				t.Errorf("fairlead %s: exit code %d, want %d and %q\n%s", c.args, code, c.code, want, out)
@@ -46,7 +46,7 @@ func TestAccountsAreFrozenAndUnfrozenAtARealBridge(t *testing.T) {
 		}
 	}
 	b.Until("the rejected change is in the history", func() bool {
-		out, _ := typed(t, "operations --outcome refused -o wide")
+		out, _ := runCLI(t, "operations --outcome refused -o wide")
 		return strings.Contains(out, "delete") && strings.Contains(out, "nothing was changed. Reason: <b>incident</b>")
 	})
 }

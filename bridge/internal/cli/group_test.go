@@ -17,7 +17,7 @@ func TestGroupSet_AcceptsNewAndReleasedNames(t *testing.T) {
 	} {
 		expectOutput(t, "group set "+name+" --accounts shop-* "+flags, 0, "Saved group "+name)
 		f.await("group list -o name", name+"\n")
-		out, _ := typed(t, "group show "+name+" -o json")
+		out, _ := runCLI(t, "group show "+name+" -o json")
 		for _, want := range []string{`settle\":\"24h`, `maximumFailures\":2`, `skipAbsent\":true`, `awaitAbsent\":\"5m`} {
 			if !strings.Contains(out, want) {
 				t.Errorf("%s: the definition lacks %s:\n%s", flags, want, out)
@@ -52,7 +52,7 @@ func TestGroupName_IsRecognizedWhereAnAccountIsExpected(t *testing.T) {
 }
 
 func TestGroupSet_ErrorsUseTheTermsOfTheCommand(t *testing.T) {
-	begin(t, "test")
+	useBridge(t, "test")
 	const set = "group set g --accounts a "
 	expectOutput(t, set+"--readiness-timeout foo", cmdutil.ExitUsage, `--readiness-timeout: invalid duration "foo"`)
 	expectOutput(t, set+"--wait-for-disconnected=-5m", cmdutil.ExitUsage, "--wait-for-disconnected must not be negative")

@@ -30,7 +30,7 @@ func TestHelp_FollowsTheConventions(t *testing.T) {
 		if verb, _, _ := strings.Cut(c.Short, " "); !slices.Contains(helpVerbs, strings.TrimSuffix(verb, ",")) {
 			t.Errorf("%s: the summary %q does not start with one of helpVerbs", path, c.Short)
 		}
-		help, _ := typed(t, "help"+strings.TrimPrefix(path, "fairlead"))
+		help, _ := runCLI(t, "help"+strings.TrimPrefix(path, "fairlead"))
 		for line := range strings.SplitSeq(help, "\n") {
 			if utf8.RuneCountInString(line) > output.MaxWidth {
 				t.Errorf("%s: a help line is wider than %d columns: %s", path, output.MaxWidth, line)

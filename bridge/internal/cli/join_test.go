@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func TestJoinWarnsOfAnAddressThatTheBridgesCertificateLacks(t *testing.T) {
+func TestAgentJoin_WarnsIfAddressIsNotInCertificate(t *testing.T) {
 	c := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
 	c.Agents.TLSNames = []string{"grpc.spinnaker.svc", "192.0.2.7"}
 	b := bridgetest.Run(t, c)
@@ -30,7 +30,7 @@ func TestJoinWarnsOfAnAddressThatTheBridgesCertificateLacks(t *testing.T) {
 		"192.0.2.7:9091":                     false,
 		"bridges.example.com:9091 --proxied": false, // the agent sees the proxy's certificate
 	} {
-		out, code := typed(t, "agent join --account prod --address "+address)
+		out, code := runCLI(t, "agent join --account prod --address "+address)
 		if code != 0 || !strings.Contains(out, "# --- Helm") ||
 			strings.Contains(out, "FAIRLEAD_AGENTS_TLS_NAMES") != warns {
 			t.Errorf("%s: exit code %d, want a warning: %t\n%s", address, code, warns, out)
@@ -39,7 +39,7 @@ func TestJoinWarnsOfAnAddressThatTheBridgesCertificateLacks(t *testing.T) {
 }
 
 func TestAgentJoin_SupportsRBACAndStructuredOutput(t *testing.T) {
-	begin(t, "test")
+	useBridge(t, "test")
 	const join = "agent join --account prod --address bridge.invalid:9091 "
 	expectOutput(t, join+"--rbac view -o json", 0, `"rbac": "view"`, `"token": "flt_`, "rbac.level=view")
 	expectOutput(t, join+"--rights admin -o yaml", 0, "rbac: admin", "name: Helm")
@@ -47,7 +47,7 @@ func TestAgentJoin_SupportsRBACAndStructuredOutput(t *testing.T) {
 }
 
 func TestAgentJoin_RejectsTTLThatWouldNeverExpire(t *testing.T) {
-	begin(t, "test")
+	useBridge(t, "test")
 	for _, ttl := range []string{"-1d", "500ms"} {
 		expectOutput(t, "agent join --account prod --address bridge.invalid:9091 --ttl="+ttl, cmdutil.ExitUsage,
 			"--ttl: must be at least 1s")
@@ -68,7 +68,7 @@ func runJoin(t *testing.T, args ...string) (stdout, stderr string) {
 }
 
 func TestAgentJoin_ExportsOnlyYAMLAndWarnsOnStandardError(t *testing.T) {
-	begin(t, "test")
+	useBridge(t, "test")
 	stdout, stderr := runJoin(t, "--export")
 	for document := range strings.SplitSeq(stdout, "\n---\n") {
 		var resource struct{ Kind string }
@@ -113,7 +113,7 @@ func TestAgentJoin_FlagsOverrideBridgeRegistry(t *testing.T) {
 }
 
 func TestAgentJoin_RejectsInvalidFlagsWithoutCreatingToken(t *testing.T) {
-	begin(t, "test")
+	useBridge(t, "test")
 	for flags, want := range map[string]string{
 		"--export -o json":               "--export cannot be combined with --output json",
 		"--write=":                       "--write: the value is empty",

@@ -43,7 +43,7 @@ func TestKeyRotate_NeverReportsSuccessForTheOldKey(t *testing.T) {
 	must.NoError(t, err)
 	newID, err := identity.AddKey(file)
 	must.NoError(t, err)
-	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", write(t, "token", "token"))
+	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", writeTempFile(t, "token", "token"))
 	start := func(b keyBridge) {
 		_, handler := adminv1connect.NewAdminServiceHandler(b)
 		server := httptest.NewServer(handler)
@@ -64,8 +64,8 @@ func TestKeyRotate_NeverReportsSuccessForTheOldKey(t *testing.T) {
 	expectOutput(t, command, 0, "All secrets are now encrypted with key "+newID)
 }
 
-func TestStatus_ReportsKeyThatLeftTheKeyFile(t *testing.T) {
-	b, _ := begin(t, "v1.0.0")
+func TestStatus_ReportsKeyMissingFromKeyFile(t *testing.T) {
+	b, _ := useBridge(t, "v1.0.0")
 	needed, err := keycmd.NewestKeyID(b.Config.KeyFile)
 	must.NoError(t, err)
 	other := filepath.Join(filepath.Dir(b.Config.KeyFile), "other-key")
@@ -74,7 +74,7 @@ func TestStatus_ReportsKeyThatLeftTheKeyFile(t *testing.T) {
 
 	want := "the database needs encryption key " + needed
 	must.Eventually(t, 2*time.Minute, "status to report the missing key", func() bool {
-		out, _ := typed(t, "status")
+		out, _ := runCLI(t, "status")
 		return strings.Contains(strings.Join(strings.Fields(out), " "), want)
 	})
 	expectOutput(t, "doctor", cmdutil.ExitCheckFailed, want, "before any bridge restarts")

@@ -24,7 +24,7 @@ func TestKubectl_CompletesAccountsAndGroups(t *testing.T) {
 	b.Agent(bridgetest.Hello("agent", "shop-1"))
 	var out string
 	b.Until("the account is completed", func() bool {
-		out, _, _ = fairlead(t, cobra.ShellCompRequestCmd, "kubectl", "")
+		out, _, _ = executeCLI(t, cobra.ShellCompRequestCmd, "kubectl", "")
 		return strings.Contains(out, "shop-1\t")
 	})
 	if !strings.Contains(out, "shops\tgroup") || strings.Contains(out, "hidden") {

@@ -39,15 +39,15 @@ func TestMain(m *testing.M) {
 }
 
 // fairlead runs the program.
-func fairlead(t *testing.T, args ...string) (stdout, stderr string, err error) {
+func executeCLI(t *testing.T, args ...string) (stdout, stderr string, err error) {
 	t.Helper()
 	c := newRootCommand(cmdutil.NewOptions())
-	var out, problems bytes.Buffer
+	var out, errOut bytes.Buffer
 	c.SetOut(&out)
-	c.SetErr(&problems)
+	c.SetErr(&errOut)
 	c.SetArgs(args)
 	err = c.ExecuteContext(t.Context())
-	return out.String(), problems.String(), err
+	return out.String(), errOut.String(), err
 }
 
 // stoppedServerURL returns the URL of a test server that no longer accepts connections.
@@ -57,15 +57,15 @@ func stoppedServerURL() string {
 	return server.URL
 }
 
-func TestOperatorsTalkToARealBridge(t *testing.T) {
+func TestCLI_ManagesRealBridge(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	b.UntilReady()
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", b.Config.Admin.TokenFile)
-	contains := func(args string, wants ...string) string {
+	expectSuccess := func(args string, wants ...string) string {
 		t.Helper()
-		out, _, err := fairlead(t, strings.Fields(args)...)
+		out, _, err := executeCLI(t, strings.Fields(args)...)
 		if err != nil {
 			t.Fatalf("fairlead %s: %v", args, err)
 		}
@@ -76,9 +76,9 @@ func TestOperatorsTalkToARealBridge(t *testing.T) {
 		}
 		return out
 	}
-	fails := func(args string, wants ...string) {
+	expectFailure := func(args string, wants ...string) {
 		t.Helper()
-		out, stderr, err := fairlead(t, strings.Fields(args)...)
+		out, stderr, err := executeCLI(t, strings.Fields(args)...)
 		if err == nil {
 			t.Fatalf("fairlead %s succeeded, want an error:\n%s", args, out)
 		}
@@ -89,64 +89,65 @@ func TestOperatorsTalkToARealBridge(t *testing.T) {
 		}
 	}
 
-	contains("status", "test-bridge", "sha256:", "PROBLEMS        none", "No agent is connected to this bridge")
+	expectSuccess("status", "test-bridge", "sha256:", "PROBLEMS        none", "No agent is connected to this bridge")
 	var status struct{ Bridge, CaPin string }
-	if err := json.Unmarshal([]byte(contains("status -o json")), &status); err != nil ||
+	if err := json.Unmarshal([]byte(expectSuccess("status -o json")), &status); err != nil ||
 		status.Bridge != "test-bridge" || status.CaPin == "" {
 		t.Errorf("%+v, %v", status, err)
 	}
 	// By TLS, as from another host.
 	secure := "status --bridge " + strings.Replace(b.URL, "http:", "https:", 1)
-	contains(secure+" --pin "+status.CaPin, "test-bridge")
+	expectSuccess(secure+" --pin "+status.CaPin, "test-bridge")
 	_, ca := b.Get("/ca.crt")
 	file := filepath.Join(t.TempDir(), "ca.crt")
 	if err := os.WriteFile(file, []byte(ca), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	contains(secure+" --ca-file "+file, "test-bridge")
-	contains("accounts list", "No accounts found")
-	contains("token list", "No tokens found")
+	expectSuccess(secure+" --ca-file "+file, "test-bridge")
+	expectSuccess("accounts list", "No accounts found")
+	expectSuccess("token list", "No tokens found")
 
 	var token struct{ ID, Token string }
-	if err := json.Unmarshal([]byte(contains(
+	if err := json.Unmarshal([]byte(expectSuccess(
 		"token create --accounts prod-*,stage --ttl 30d --description prod -o json")), &token); err != nil ||
 		!strings.HasPrefix(token.Token, "flt_") {
 		t.Fatalf("%+v, %v", token, err)
 	}
-	contains("token create --accounts *", "TOKEN", "flt_", "clouddriver.tls.pin")
-	if out := contains("token list", token.ID, "prod-*, stage", "in 30d", "never"); strings.Contains(out, token.Token) {
+	expectSuccess("token create --accounts *", "TOKEN", "flt_", "clouddriver.tls.pin")
+	if out := expectSuccess("token list", token.ID, "prod-*, stage", "in 30d", "never"); strings.Contains(out,
+		token.Token) {
 		t.Error("the list shows a token")
 	}
-	contains("token revoke "+token.ID, "Revoked token "+token.ID)
-	contains("token list", "revoked")
-	fails("token revoke nothing", `token "nothing": token not found`)
-	fails("token create --accounts a/b", `pattern "a/b"`)
-	fails("token create", `specify --accounts for an enrollment token`)
+	expectSuccess("token revoke "+token.ID, "Revoked token "+token.ID)
+	expectSuccess("token list", "revoked")
+	expectFailure("token revoke nothing", `token "nothing": token not found`)
+	expectFailure("token create --accounts a/b", `pattern "a/b"`)
+	expectFailure("token create", `specify --accounts for an enrollment token`)
 
 	d.Exec(t, `INSERT INTO fairlead_account VALUES ('prod', 'prod', '{"name":"prod"}', '{"serverVersion":"v1.34.2","namespaces":["a","b"]}', 'agent-1', 1000, FALSE, 1)`)
 	b.Until("the account is listed", func() bool {
-		out, _, _ := fairlead(t, "accounts", "list")
+		out, _, _ := executeCLI(t, "accounts", "list")
 		return strings.Contains(out, "prod")
 	})
-	contains("accounts list", "Disconnected", "the agent is not connected", "agent-1", "v1.34.2", "  2  ")
-	fails("kubectl nobody -- get pod", `account "nobody" not found`)
-	fails("kubectl prod get pod", "fairlead kubectl ACCOUNT -- COMMAND")
+	expectSuccess("accounts list", "Disconnected", "the agent is not connected", "agent-1", "v1.34.2", "  2  ")
+	expectFailure("kubectl nobody -- get pod", `account "nobody" not found`)
+	expectFailure("kubectl prod get pod", "fairlead kubectl ACCOUNT -- COMMAND")
 	// Nobody serves it: kubectl's form on standard error, and kubectl's exit code.
-	_, stderr, err := fairlead(t, "kubectl", "prod", "--", "-o", "json", "get", "pod", "x")
+	_, stderr, err := executeCLI(t, "kubectl", "prod", "--", "-o", "json", "get", "pod", "x")
 	var exit cmdutil.SilentExit
 	if !errors.As(err, &exit) || exit != 1 || !strings.Contains(stderr, `agent for account "prod" is not connected`) {
 		t.Errorf("%v, %q", err, stderr)
 	}
-	_, stderr, err = fairlead(t, "kubectl", "prod", "--", "drain", "node")
+	_, stderr, err = executeCLI(t, "kubectl", "prod", "--", "drain", "node")
 	if !errors.As(err, &exit) || exit != 1 || !strings.HasPrefix(stderr, "error: ") {
 		t.Errorf("%v, %q", err, stderr)
 	}
-	fails("accounts remove prod", "--yes")
-	contains("accounts remove prod --yes", "Removed account prod and deleted 0 cache rows")
-	fails("accounts remove prod --yes", `account "prod" not found`)
+	expectFailure("accounts remove prod", "--yes")
+	expectSuccess("accounts remove prod --yes", "Removed account prod and deleted 0 cache rows")
+	expectFailure("accounts remove prod --yes", `account "prod" not found`)
 }
 
-func TestMistakesAreAnsweredWithWhatToDo(t *testing.T) {
+func TestCLI_ErrorsSuggestFix(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	b.UntilReady()
@@ -188,7 +189,7 @@ func TestMistakesAreAnsweredWithWhatToDo(t *testing.T) {
 		{append([]string{"status", "--bridge", secure, "--ca-file", wrong}, token...), "contains no PEM certificate"},
 		{append([]string{"statos"}, token...), `unknown command "statos"`},
 	} {
-		if out, _, err := fairlead(t, c.args...); err == nil || !strings.Contains(err.Error(), c.want) {
+		if out, _, err := executeCLI(t, c.args...); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("fairlead %s: %v %s\nwant %q", strings.Join(c.args, " "), err, out, c.want)
 		}
 	}

@@ -15,20 +15,20 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-const oldKubeconfig = `{"apiVersion":"v1","kind":"Config","current-context":"c","clusters":[{"name":"c","cluster":{"server":"https://10.0.0.1:6443"}}],` +
+const testKubeconfig = `{"apiVersion":"v1","kind":"Config","current-context":"c","clusters":[{"name":"c","cluster":{"server":"https://10.0.0.1:6443"}}],` +
 	`"users":[{"name":"u","user":{"token":"s3cret-of-a-cluster"}}],"contexts":[{"name":"c","context":{"cluster":"c","user":"u"}}]}`
 
 // oldInstall is a bridge in whose database the Armory Scale Agent has accounts.
-type oldInstall struct {
+type armoryFixture struct {
 	*bridgetest.Bridge
 
-	t *testing.T
-	d *storetest.DB
+	t  *testing.T
+	db *storetest.DB
 	// address is the admin endpoint that run passes to the CLI.
 	address string
 }
 
-func beginOld(t *testing.T, accounts ...testenv.KubesvcAccount) *oldInstall {
+func newArmoryFixture(t *testing.T, accounts ...testenv.KubesvcAccount) *armoryFixture {
 	t.Helper()
 	b, d := startBridge(t, "test")
 	for _, table := range testenv.KubesvcTables() {
@@ -37,42 +37,42 @@ func beginOld(t *testing.T, accounts ...testenv.KubesvcAccount) *oldInstall {
 	if err := testenv.AddKubesvc(t.Context(), d.SQL, accounts...); err != nil {
 		t.Fatal(err)
 	}
-	o := &oldInstall{b, t, d, b.URL}
-	b.Until("the accounts are known", func() bool { _, code := o.run("account dynamic"); return code == 0 })
-	return o
+	f := &armoryFixture{b, t, d, b.URL}
+	b.Until("the accounts are known", func() bool { _, code := f.run("account dynamic"); return code == 0 })
+	return f
 }
 
 // run runs the CLI against the bridge, and returns its output and exit code.
-func (o *oldInstall) run(args string) (out string, code int) {
-	o.t.Helper()
-	return typed(o.t, "--bridge="+o.address+" --token-file="+o.Config.Admin.TokenFile+" "+args)
+func (f *armoryFixture) run(args string) (out string, code int) {
+	f.t.Helper()
+	return runCLI(f.t, "--bridge="+f.address+" --token-file="+f.Config.Admin.TokenFile+" "+args)
 }
 
-func (o *oldInstall) checksums() string {
-	o.t.Helper()
-	sums, err := testenv.KubesvcChecksums(o.t.Context(), o.d.SQL)
+func (f *armoryFixture) checksums() string {
+	f.t.Helper()
+	sums, err := testenv.KubesvcChecksums(f.t.Context(), f.db.SQL)
 	if err != nil {
-		o.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	return sums
 }
 
 // agent connects one of a zone that serves whatever it is given. The accounts in refuses it does not.
-func (o *oldInstall) agent(zone string, refuses ...string) {
+func (f *armoryFixture) connectAgent(zone string, rejected ...string) {
 	hello := bridgetest.Hello("new-" + zone)
 	hello.Agent.Zone = zone
-	a := o.Agent(hello)
+	a := f.Agent(hello)
 	go func() {
 		served := map[string]uint64{}
 		a.Each(func(f *linkv1.SessionDown) *linkv1.SessionUp {
-			given := f.GetAssign()
+			assignment := f.GetAssign()
 			switch {
-			case given != nil && strings.Contains(strings.Join(refuses, ","), given.GetAccount()):
+			case assignment != nil && strings.Contains(strings.Join(rejected, ","), assignment.GetAccount()):
 				return &linkv1.SessionUp{
-					Frame: &linkv1.SessionUp_Assigned{Assigned: &linkv1.Assigned{Account: given.GetAccount(),
-						Revision: given.GetRevision(), Problem: "Unauthorized"}}}
-			case given != nil:
-				served[given.GetAccount()] = given.GetRevision()
+					Frame: &linkv1.SessionUp_Assigned{Assigned: &linkv1.Assigned{Account: assignment.GetAccount(),
+						Revision: assignment.GetRevision(), Problem: "Unauthorized"}}}
+			case assignment != nil:
+				served[assignment.GetAccount()] = assignment.GetRevision()
 			case f.GetWithdraw() != nil:
 				delete(served, f.GetWithdraw().GetAccount())
 			default:
@@ -85,196 +85,196 @@ func (o *oldInstall) agent(zone string, refuses ...string) {
 			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: declared}}
 		})
 	}()
-	o.Until("the agent is known", func() bool {
-		_, out := o.Get("/armory/agents")
+	f.Until("the agent is known", func() bool {
+		_, out := f.Get("/armory/agents")
 		return strings.Contains(out, "new-"+zone)
 	})
 }
 
 // types runs the program and looks at what it says.
-func (o *oldInstall) types(code int, args string, wants ...string) string {
-	o.t.Helper()
-	out, got := o.run(args)
+func (f *armoryFixture) expectOutput(code int, args string, wants ...string) string {
+	f.t.Helper()
+	out, got := f.run(args)
 	if got != code {
-		o.t.Errorf("fairlead %s: exit code %d, want %d\n%s", args, got, code, out)
+		f.t.Errorf("fairlead %s: exit code %d, want %d\n%s", args, got, code, out)
 	}
 	for _, want := range wants {
 		if !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
-			o.t.Errorf("fairlead %s: no %q in\n%s", args, want, out)
+			f.t.Errorf("fairlead %s: no %q in\n%s", args, want, out)
 		}
 	}
 	if strings.Contains(out, "s3cret") {
-		o.t.Errorf("fairlead %s shows a credential:\n%s", args, out)
+		f.t.Errorf("fairlead %s shows a credential:\n%s", args, out)
 	}
 	return out
 }
 
-func TestAWaveIsPlannedMovedAndTakenBackAndTheOldTablesStayAsTheyAre(t *testing.T) {
+func TestMigrateArmory_PlanApplyRollback(t *testing.T) {
 	t.Parallel()
-	o := beginOld(t,
+	f := newArmoryFixture(t,
 		testenv.KubesvcAccount{Name: "team-a-1", Zone: "eu", Status: "ACTIVE", Agent: "old-1",
-			Kubeconfig: oldKubeconfig},
+			Kubeconfig: testKubeconfig},
 		testenv.KubesvcAccount{Name: "team-a-2", Zone: "eu", Status: "ORPHANED", Agent: "old-1",
-			Kubeconfig: oldKubeconfig},
+			Kubeconfig: testKubeconfig},
 		testenv.KubesvcAccount{Name: "team-a-3", Zone: "eu", Status: "INACTIVE", Agent: "old-1",
-			Kubeconfig: oldKubeconfig},
+			Kubeconfig: testKubeconfig},
 		testenv.KubesvcAccount{Name: "team-a-own", Zone: "eu", Status: "ACTIVE", Agent: "old-2"},
 		testenv.KubesvcAccount{Name: "team-a-exec", Zone: "eu", Status: "ACTIVE", Agent: "old-1",
-			Kubeconfig: strings.ReplaceAll(oldKubeconfig, `"token":"s3cret-of-a-cluster"`, `"exec":{"command":"aws"}`)},
+			Kubeconfig: strings.ReplaceAll(testKubeconfig, `"token":"s3cret-of-a-cluster"`, `"exec":{"command":"aws"}`)},
 		testenv.KubesvcAccount{Name: "team-b-1", Zone: "us", Status: "ACTIVE", Agent: "old-3",
-			Kubeconfig: oldKubeconfig},
+			Kubeconfig: testKubeconfig},
 		testenv.KubesvcAccount{Name: "team-b-sick", Zone: "us", Status: "ACTIVE", Agent: "old-3",
-			Kubeconfig: oldKubeconfig})
-	before := o.checksums()
+			Kubeconfig: testKubeconfig})
+	before := f.checksums()
 
 	// The tables have just been written: for all that is known the plugin runs.
-	o.types(cmdutil.ExitCheckFailed, "migrate armory --plan --accounts team-a-1", "no agent is connected")
-	o.agent("eu")
+	f.expectOutput(cmdutil.ExitCheckFailed, "migrate armory --plan --accounts team-a-1", "no agent is connected")
+	f.connectAgent("eu")
 	// team-a-3 was served by nobody
-	o.types(cmdutil.ExitCheckFailed, "migrate armory --plan --accounts team-a-*", "the Armory Scale Agent plugin is still running", "--prepare",
+	f.expectOutput(cmdutil.ExitCheckFailed, "migrate armory --plan --accounts team-a-*", "the Armory Scale Agent plugin is still running", "--prepare",
 		"1 ready, 0 already migrated, 4 blocked")
-	o.types(cmdutil.ExitCheckFailed, "migrate armory --plan --old-plugin-off",
+	f.expectOutput(cmdutil.ExitCheckFailed, "migrate armory --plan --old-plugin-off",
 		"team-a-1 ready dynamic, agent old-1, zone eu dynamic, zone eu", "team-a-own blocked agent configuration",
 		"exec: ",
 		"team-b-1 blocked", `--zone us=NEW`, "3 ready, 0 already migrated, 4 blocked")
-	o.types(0, "migrate armory --list", "No waves found")
+	f.expectOutput(0, "migrate armory --list", "No waves found")
 
 	// A wave with half failures.
-	o.types(cmdutil.ExitFailed, "migrate armory --apply --old-plugin-off --accounts team-a-* --wait 1m",
+	f.expectOutput(cmdutil.ExitFailed, "migrate armory --apply --old-plugin-off --accounts team-a-* --wait 1m",
 		"team-a-1 usable zone eu", "team-a-2 usable", "team-a-3 stored", "team-a-own blocked", "team-a-exec blocked",
 		"Wave 1: 2 usable, 1 stored, 0 failed")
-	o.types(0, "migrate armory --apply --old-plugin-off --accounts team-a-1", "team-a-1 migrated",
+	f.expectOutput(0, "migrate armory --apply --old-plugin-off --accounts team-a-1", "team-a-1 migrated",
 		"migrated in wave 1")
 	// again: nothing new
-	o.types(cmdutil.ExitFailed, "migrate armory --apply --old-plugin-off --accounts team-a-* --wait 1m", "Wave 1: 2 usable")
-	o.types(0, "account dynamic", "team-a-3 INACTIVE")
-	o.agent("us2", "team-b-sick")
-	o.types(cmdutil.ExitFailed, "migrate armory --apply --old-plugin-off --accounts team-b-* --zone us=us2 --wait 1m",
+	f.expectOutput(cmdutil.ExitFailed, "migrate armory --apply --old-plugin-off --accounts team-a-* --wait 1m", "Wave 1: 2 usable")
+	f.expectOutput(0, "account dynamic", "team-a-3 INACTIVE")
+	f.connectAgent("us2", "team-b-sick")
+	f.expectOutput(cmdutil.ExitFailed, "migrate armory --apply --old-plugin-off --accounts team-b-* --zone us=us2 --wait 1m",
 		"team-b-1 usable zone us2", "team-b-sick failed", "Unauthorized", "Wave 2: 1 usable, 0 stored, 1 failed")
-	o.types(0, "migrate armory --list", "2 ", "team-b-* 2 1 1 0", "team-a-* 3 3 0 0")
-	o.types(0, "migrate armory --list --wave 2", "team-b-sick failed FAILED")
-	o.types(cmdutil.ExitNotFound, "migrate armory --list --wave 9", "wave 9 not found")
+	f.expectOutput(0, "migrate armory --list", "2 ", "team-b-* 2 1 1 0", "team-a-* 3 3 0 0")
+	f.expectOutput(0, "migrate armory --list --wave 2", "team-b-sick failed FAILED")
+	f.expectOutput(cmdutil.ExitNotFound, "migrate armory --list --wave 9", "wave 9 not found")
 
 	// What was changed since is left to a person; what was deleted since is back already.
-	o.types(cmdutil.ExitUsage, "migrate armory --rollback --wave 1", "pass --yes")
-	if code, said := o.Ask("PUT", "/v1/accounts/team-a-2",
-		`{"name":"team-a-2","namespaces":["shop"],"kubeconfigContents":`+asJSON(t, oldKubeconfig)+`}`); code != 200 {
-		t.Fatal(code, said)
+	f.expectOutput(cmdutil.ExitUsage, "migrate armory --rollback --wave 1", "pass --yes")
+	if code, body := f.Ask("PUT", "/v1/accounts/team-a-2",
+		`{"name":"team-a-2","namespaces":["shop"],"kubeconfigContents":`+quoteJSON(t, testKubeconfig)+`}`); code != 200 {
+		t.Fatal(code, body)
 	}
-	o.types(0, "account delete team-a-3 --yes", "team-a-3 changed deleted")
-	o.types(cmdutil.ExitFailed, "migrate armory --rollback --wave 1 --yes", "team-a-1 rolled back",
+	f.expectOutput(0, "account delete team-a-3 --yes", "team-a-3 changed deleted")
+	f.expectOutput(cmdutil.ExitFailed, "migrate armory --rollback --wave 1 --yes", "team-a-1 rolled back",
 		"team-a-2 not rolled back the account was modified after the migration", "team-a-3 rolled back", "2 of 3 accounts")
-	o.types(0, "migrate armory --rollback --accounts team-a-* --force --yes", "team-a-2 rolled back", "1 of 1 accounts")
-	o.types(cmdutil.ExitNotFound, "migrate armory --rollback --wave 1 --yes", "no wave contains a matching account")
-	o.types(0, "migrate armory --rollback --wave 2 --yes", "2 of 2 accounts rolled back")
-	o.types(0, "account dynamic", "No dynamic accounts found")
-	o.types(0, "migrate armory --list", "team-a-* 3 0 0 3")
+	f.expectOutput(0, "migrate armory --rollback --accounts team-a-* --force --yes", "team-a-2 rolled back", "1 of 1 accounts")
+	f.expectOutput(cmdutil.ExitNotFound, "migrate armory --rollback --wave 1 --yes", "no wave contains a matching account")
+	f.expectOutput(0, "migrate armory --rollback --wave 2 --yes", "2 of 2 accounts rolled back")
+	f.expectOutput(0, "account dynamic", "No dynamic accounts found")
+	f.expectOutput(0, "migrate armory --list", "team-a-* 3 0 0 3")
 	// And forth again: a wave of its own.
-	o.types(0, "migrate armory --apply --old-plugin-off --accounts team-a-1 --wait 1m", "Wave 3: 1 usable")
+	f.expectOutput(0, "migrate armory --apply --old-plugin-off --accounts team-a-1 --wait 1m", "Wave 3: 1 usable")
 
-	if after := o.checksums(); after != before {
+	if after := f.checksums(); after != before {
 		t.Errorf("the Armory Scale Agent's tables were modified:\n%s\nbefore:\n%s", after, before)
 	}
-	o.types(0, "audit list", "migration.apply team-a-*", "migration.rollback", "dynamic.add team-a-1")
-	if n := o.d.Count(t, "fairlead_audit", "detail LIKE '%s3cret%' OR target LIKE '%s3cret%'"); n != 0 {
+	f.expectOutput(0, "audit list", "migration.apply team-a-*", "migration.rollback", "dynamic.add team-a-1")
+	if n := f.db.Count(t, "fairlead_audit", "detail LIKE '%s3cret%' OR target LIKE '%s3cret%'"); n != 0 {
 		t.Error("the audit log contains a credential")
 	}
 
 	// Nobody here has seen the real table: one of another shape gives a plan, which says what is not understood.
-	o.d.Exec(t, "ALTER TABLE kubesvc_accounts CHANGE definition def blob, MODIFY dynamic varchar(5), DROP zone_id")
-	o.d.Exec(t, "UPDATE kubesvc_accounts SET dynamic = 'true'")
-	o.d.Exec(t, "DROP TABLE kubesvc_assignments")
-	o.types(cmdutil.ExitCheckFailed, "migrate armory --plan --accounts team-a-exec", "the account definition in kubesvc_accounts is empty",
+	f.db.Exec(t, "ALTER TABLE kubesvc_accounts CHANGE definition def blob, MODIFY dynamic varchar(5), DROP zone_id")
+	f.db.Exec(t, "UPDATE kubesvc_accounts SET dynamic = 'true'")
+	f.db.Exec(t, "DROP TABLE kubesvc_assignments")
+	f.expectOutput(cmdutil.ExitCheckFailed, "migrate armory --plan --accounts team-a-exec", "the account definition in kubesvc_accounts is empty",
 		"kubesvc_accounts is missing the columns definition, zone_id; and has the unrecognized columns def")
 }
 
-func TestWhatWasPreparedIsServedWithoutBeingCachedUntilItIsApplied(t *testing.T) {
+func TestMigrateArmory_PrepareDefersCaching(t *testing.T) {
 	t.Parallel()
-	o := beginOld(t, testenv.KubesvcAccount{Name: "prod", Zone: "eu", Status: "ACTIVE", Agent: "old-1",
-		Kubeconfig: oldKubeconfig})
-	o.agent("eu")
-	attached := func() int { return o.d.Count(t, "fairlead_fence", "account = 'prod' AND holder <> ''") }
-	o.types(0, "migrate armory --apply --prepare --accounts prod --wait 1m", "prod prepared zone eu")
+	f := newArmoryFixture(t, testenv.KubesvcAccount{Name: "prod", Zone: "eu", Status: "ACTIVE", Agent: "old-1",
+		Kubeconfig: testKubeconfig})
+	f.connectAgent("eu")
+	attached := func() int { return f.db.Count(t, "fairlead_fence", "account = 'prod' AND holder <> ''") }
+	f.expectOutput(0, "migrate armory --apply --prepare --accounts prod --wait 1m", "prod prepared zone eu")
 	if n := attached(); n != 0 {
 		t.Errorf("the account is attached %d times, want 0", n)
 	}
 	// kubesvc tables were written
-	o.types(cmdutil.ExitFailed, "migrate armory --apply --accounts prod", "prod prepared", "is still running")
-	o.types(0, "migrate armory --apply --old-plugin-off --accounts prod --wait 1m", "prod usable")
-	o.Until("the account is attached", func() bool { return attached() == 1 })
-	o.types(0, "migrate armory --rollback --wave 1 --yes", "prod rolled back")
-	if n := o.d.Count(t, "fairlead_pause", "TRUE"); n != 0 {
+	f.expectOutput(cmdutil.ExitFailed, "migrate armory --apply --accounts prod", "prod prepared", "is still running")
+	f.expectOutput(0, "migrate armory --apply --old-plugin-off --accounts prod --wait 1m", "prod usable")
+	f.Until("the account is attached", func() bool { return attached() == 1 })
+	f.expectOutput(0, "migrate armory --rollback --wave 1 --yes", "prod rolled back")
+	if n := f.db.Count(t, "fairlead_pause", "TRUE"); n != 0 {
 		t.Errorf("%d accounts are paused", n)
 	}
 	// Taken back while it is prepared: nothing keeps its caching the next time.
-	o.types(0, "migrate armory --apply --prepare --accounts prod --wait 1m", "prod prepared")
-	o.types(0, "migrate armory --rollback --wave 2 --yes", "prod rolled back")
-	if n := o.d.Count(t, "fairlead_pause", "TRUE"); n != 0 {
+	f.expectOutput(0, "migrate armory --apply --prepare --accounts prod --wait 1m", "prod prepared")
+	f.expectOutput(0, "migrate armory --rollback --wave 2 --yes", "prod rolled back")
+	if n := f.db.Count(t, "fairlead_pause", "TRUE"); n != 0 {
 		t.Errorf("%d accounts are paused", n)
 	}
 }
 
-func TestTwoPeopleNeverMoveOneAccountAndManagersMoveTheirOwn(t *testing.T) {
+func TestMigrateArmory_ConcurrentAndScopedUsers(t *testing.T) {
 	t.Parallel()
 	const n = 20
 	var accounts []testenv.KubesvcAccount
 	for i := range n {
 		accounts = append(accounts, testenv.KubesvcAccount{Name: fmt.Sprintf("a-%02d", i), Status: "ACTIVE",
-			Agent: "old", Kubeconfig: oldKubeconfig})
+			Agent: "old", Kubeconfig: testKubeconfig})
 	}
-	o := beginOld(t, accounts...)
-	o.agent("any")
+	f := newArmoryFixture(t, accounts...)
+	f.connectAgent("any")
 	var created struct{ Token string }
-	_, said := o.Post("/fairlead.admin.v1.AdminService/CreateToken", `{"role":"account-manager","accounts":["a-0*"]}`)
-	if err := json.Unmarshal([]byte(said), &created); err != nil || created.Token == "" {
-		t.Fatal(err, said)
+	_, body := f.Post("/fairlead.admin.v1.AdminService/CreateToken", `{"role":"account-manager","accounts":["a-0*"]}`)
+	if err := json.Unmarshal([]byte(body), &created); err != nil || created.Token == "" {
+		t.Fatal(err, body)
 	}
 	apply := func(b *bridgetest.Bridge, pattern string) (int, string) {
-		return b.Post("/fairlead.admin.v1.AdminService/ApplyMigration", `{"scope":{"accounts":[`+asJSON(t, pattern)+
+		return b.Post("/fairlead.admin.v1.AdminService/ApplyMigration", `{"scope":{"accounts":[`+quoteJSON(t, pattern)+
 			`],"oldPluginOff":true}}`)
 	}
-	if code, said := apply(o.As(created.Token), "*"); code != 403 {
-		t.Errorf("account manager, out of scope: %d %s", code, said)
+	if code, body := apply(f.As(created.Token), "*"); code != 403 {
+		t.Errorf("account manager, out of scope: %d %s", code, body)
 	}
-	type answer struct {
+	type response struct {
 		code int
 		said string
 	}
-	answers := make(chan answer, 2)
+	responses := make(chan response, 2)
 	for _, pattern := range []string{"a-*", "*"} {
 		go func() {
-			code, said := apply(o.Bridge, pattern)
-			answers <- answer{code, said}
+			code, body := apply(f.Bridge, pattern)
+			responses <- response{code, body}
 		}()
 	}
 	for range 2 {
-		if a := <-answers; a.code != 200 {
+		if a := <-responses; a.code != 200 {
 			t.Errorf("%d %s", a.code, a.said)
 		}
 	}
-	o.Until("all are usable", func() bool {
-		out, _ := o.run("account dynamic")
+	f.Until("all are usable", func() bool {
+		out, _ := f.run("account dynamic")
 		return strings.Count(out, " ACTIVE ") == n
 	})
-	if rows, held := o.d.Count(t, "fairlead_dynamic", "TRUE"), o.d.Count(t, "fairlead_wave_account",
+	if rows, held := f.db.Count(t, "fairlead_dynamic", "TRUE"), f.db.Count(t, "fairlead_wave_account",
 		"held IS NOT NULL AND revision > 0"); rows != n || held != n {
 		t.Errorf("got %d accounts and %d wave entries, want %d", rows, held, n)
 	}
 	// A manager takes its own back, of whichever wave.
-	code, said := o.As(created.Token).Post("/fairlead.admin.v1.AdminService/RollbackMigration", `{"accounts":["a-0*"]}`)
-	if code != 200 || strings.Count(said, `"done":true`) != n/2 {
-		t.Errorf("%d %s", code, said)
+	code, body := f.As(created.Token).Post("/fairlead.admin.v1.AdminService/RollbackMigration", `{"accounts":["a-0*"]}`)
+	if code != 200 || strings.Count(body, `"done":true`) != n/2 {
+		t.Errorf("%d %s", code, body)
 	}
-	code, said = o.As(created.Token).Post("/fairlead.admin.v1.AdminService/RollbackMigration", `{"wave":"1"}`)
-	if code != 200 || strings.Contains(said, `"done":true`) {
-		t.Errorf("an account manager rolled back accounts out of scope: %d %s", code, said)
+	code, body = f.As(created.Token).Post("/fairlead.admin.v1.AdminService/RollbackMigration", `{"wave":"1"}`)
+	if code != 200 || strings.Contains(body, `"done":true`) {
+		t.Errorf("an account manager rolled back accounts out of scope: %d %s", code, body)
 	}
 }
 
-func TestFilesTellOfAccountsThatTheDatabaseDoesNotHave(t *testing.T) {
+func TestMigrateArmory_ReadsAccountsFromFiles(t *testing.T) {
 	t.Parallel()
-	o := beginOld(t)
-	o.agent("eu")
+	f := newArmoryFixture(t)
+	f.connectAgent("eu")
 	dir := t.TempDir()
 	write := func(name, content string) string {
 		file := filepath.Join(dir, name)
@@ -284,27 +284,27 @@ func TestFilesTellOfAccountsThatTheDatabaseDoesNotHave(t *testing.T) {
 		return file
 	}
 	agent := write("armory-agent.yml", "zoneId: eu\nkubernetes:\n  accounts:\n  - {name: filed, kubeconfigFile: "+
-		write("kubeconfig", oldKubeconfig)+
+		write("kubeconfig", testKubeconfig)+
 		", namespaces: [shop]}\n  - {name: own, serviceAccount: true}\n  - {name: lost, kubeconfigFile: /nowhere}\n")
 	profile := write("clouddriver-local.yml",
 		"kubernetes:\n  accounts:\n  - name: filed\nkubesvc:\n  cluster: kubernetes\n  cache: {operationWaitMs: 60000}\n")
-	o.types(cmdutil.ExitCheckFailed, "migrate armory --plan --agent-config "+agent+" --profile "+profile,
+	f.expectOutput(cmdutil.ExitCheckFailed, "migrate armory --plan --agent-config "+agent+" --profile "+profile,
 		"filed blocked", "in Clouddriver's configuration", "own blocked", "0 ready", "operationWaitMs moved",
 		"Clouddriver's own definition of the account is inactive")
-	o.types(cmdutil.ExitCheckFailed, "migrate armory --plan --inline --agent-config "+agent, "filed ready", "own blocked",
+	f.expectOutput(cmdutil.ExitCheckFailed, "migrate armory --plan --inline --agent-config "+agent, "filed ready", "own blocked",
 		"lost blocked", "no such file", "1 ready")
-	o.types(0, "migrate armory --apply --inline --accounts filed --wait 1m --agent-config "+agent,
+	f.expectOutput(0, "migrate armory --apply --inline --accounts filed --wait 1m --agent-config "+agent,
 		"filed usable zone eu")
-	if _, said := o.Get("/v1/accounts/filed"); !strings.Contains(said, "shop") {
-		t.Errorf("the account's settings were lost: %s", said)
+	if _, body := f.Get("/v1/accounts/filed"); !strings.Contains(body, "shop") {
+		t.Errorf("the account's settings were lost: %s", body)
 	}
-	o.types(cmdutil.ExitUsage, "migrate armory --plan --agent-config /nowhere", "--agent-config")
-	o.types(cmdutil.ExitUsage, "migrate armory --plan --profile "+agent, "is an agent configuration")
-	o.types(cmdutil.ExitUsage, "migrate armory --apply", "--accounts")
-	o.types(cmdutil.ExitUsage, "migrate armory --plan --accounts a,b!", "pattern")
+	f.expectOutput(cmdutil.ExitUsage, "migrate armory --plan --agent-config /nowhere", "--agent-config")
+	f.expectOutput(cmdutil.ExitUsage, "migrate armory --plan --profile "+agent, "is an agent configuration")
+	f.expectOutput(cmdutil.ExitUsage, "migrate armory --apply", "--accounts")
+	f.expectOutput(cmdutil.ExitUsage, "migrate armory --plan --accounts a,b!", "pattern")
 }
 
-func asJSON(t *testing.T, s string) string {
+func quoteJSON(t *testing.T, s string) string {
 	t.Helper()
 	text, err := json.Marshal(s)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 )
 
-func migrateValues(t *testing.T, stdin string, file string) (out, problems string, err error) {
+func runMigrateValues(t *testing.T, stdin string, file string) (out, problems string, err error) {
 	t.Helper()
 	c := newRootCommand(cmdutil.NewOptions())
 	var stdout, stderr bytes.Buffer
@@ -22,15 +22,15 @@ func migrateValues(t *testing.T, stdin string, file string) (out, problems strin
 	return stdout.String(), stderr.String(), err
 }
 
-// TestValuesOfTheArmoryScaleAgentsChartBecomeOurs makes testdata/values/NAME.out.yaml of NAME.yml (-update writes them
+// TestMigrateValues_MatchesGoldenFiles makes testdata/values/NAME.out.yaml of NAME.yml (-update writes them
 // anew). integration/install renders our chart with each.
-func TestValuesOfTheArmoryScaleAgentsChartBecomeOurs(t *testing.T) {
+func TestMigrateValues_MatchesGoldenFiles(t *testing.T) {
 	files, err := filepath.Glob("testdata/values/*.yml")
 	if err != nil || len(files) < 3 {
 		t.Fatal(files, err)
 	}
 	for _, file := range files {
-		out, problems, err := migrateValues(t, "", file)
+		out, problems, err := runMigrateValues(t, "", file)
 		if err != nil {
 			t.Errorf("%s: %v", file, err)
 		}
@@ -51,9 +51,9 @@ func TestValuesOfTheArmoryScaleAgentsChartBecomeOurs(t *testing.T) {
 	}
 }
 
-func TestValuesAreReadFromStandardInputAsPeopleSaveThem(t *testing.T) {
+func TestMigrateValues_DecodesStandardInput(t *testing.T) {
 	const text = "config: {clouddriver: {grpc: 'a:1'}}\n"
-	clean, _, err := migrateValues(t, text, "-")
+	clean, _, err := runMigrateValues(t, text, "-")
 	if err != nil || !strings.Contains(clean, "address: a:1") {
 		t.Fatal(clean, err)
 	}
@@ -61,22 +61,22 @@ func TestValuesAreReadFromStandardInputAsPeopleSaveThem(t *testing.T) {
 	for _, r := range strings.ReplaceAll(text, "\n", "\r\n") {
 		utf16 += string([]byte{byte(r), 0})
 	}
-	for name, same := range map[string]string{"with a byte-order mark": "\uFEFF" + text, "in UTF-16": utf16,
+	for name, variant := range map[string]string{"with a byte-order mark": "\uFEFF" + text, "in UTF-16": utf16,
 		"with a second document that is empty": "---\n" + text + "---\n"} {
-		if out, _, err := migrateValues(t, same, "-"); err != nil || out != clean {
+		if out, _, err := runMigrateValues(t, variant, "-"); err != nil || out != clean {
 			t.Errorf("%s: %v\n%s", name, err, out)
 		}
 	}
 }
 
-func TestNoAgentIsSentToArmoryCloud(t *testing.T) {
-	out, problems, err := migrateValues(t, "grpcUrl: agents.cloud.armory.io:443", "-")
+func TestMigrateValues_DropsArmoryCloudAddress(t *testing.T) {
+	out, problems, err := runMigrateValues(t, "grpcUrl: agents.cloud.armory.io:443", "-")
 	if err != nil || !strings.Contains(out, `address: ""`) || !strings.Contains(problems, "bridge.address: set the HOST:PORT") {
 		t.Error(err, out, problems)
 	}
 }
 
-func TestWhatIsNoFileOfValuesIsRefusedWithItsLine(t *testing.T) {
+func TestMigrateValues_RejectsInvalidInput(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                                "- is empty",
 		"- a":                             "-:1: expected a YAML mapping",
@@ -86,18 +86,19 @@ func TestWhatIsNoFileOfValuesIsRefusedWithItsLine(t *testing.T) {
 		"config: text":                    "config must be a mapping of armory-agent.yml settings",
 		"agentyml: '- a'":                 "agentyml:1: expected a YAML mapping",
 	} {
-		if out, _, err := migrateValues(t, text, "-"); err == nil || !strings.Contains(err.Error(), want) || out != "" {
+		if out, _, err := runMigrateValues(t, text, "-"); err == nil || !strings.Contains(err.Error(), want) || out != "" {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
 	}
-	if _, _, err := migrateValues(t, "", "/nonexistent/values.yaml"); err == nil {
+	if _, _, err := runMigrateValues(t, "", "/nonexistent/values.yaml"); err == nil {
 		t.Error("want an error for a missing file")
 	}
 }
 
-func TestValuesWithoutAZoneAskForIt(t *testing.T) {
-	for values, asks := range map[string]bool{"{}": true, "config: {zoneId: eu}": false} {
-		if out, _, err := migrateValues(t, values, "-"); err != nil || strings.Contains(out, "config.zoneId") != asks {
+func TestMigrateValues_ReportsMissingZone(t *testing.T) {
+	for values, wantHint := range map[string]bool{"{}": true, "config: {zoneId: eu}": false} {
+		if out, _, err := runMigrateValues(t, values, "-"); err != nil ||
+			strings.Contains(out, "config.zoneId") != wantHint {
 			t.Errorf("%s: %v\n%s", values, err, out)
 		}
 	}

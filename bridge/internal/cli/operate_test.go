@@ -28,7 +28,7 @@ import (
 )
 
 // typed runs the program as a shell would, and returns what it says and its exit code.
-func typed(t *testing.T, args string) (out string, code int) {
+func runCLI(t *testing.T, args string) (out string, code int) {
 	t.Helper()
 	o := &cmdutil.Options{ProgressDelay: time.Hour, IsTerminal: func(any) bool { return false }}
 	c := newRootCommand(o)
@@ -44,7 +44,7 @@ func typed(t *testing.T, args string) (out string, code int) {
 }
 
 // begin starts a bridge and has the program ask it.
-func begin(t *testing.T, version string) (*bridgetest.Bridge, *storetest.DB) {
+func useBridge(t *testing.T, version string) (*bridgetest.Bridge, *storetest.DB) {
 	t.Helper()
 	b, d := startBridge(t, version)
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
@@ -61,25 +61,25 @@ func startBridge(t *testing.T, version string) (*bridgetest.Bridge, *storetest.D
 	return b, d
 }
 
-func TestAnAccountIsShownPausedAndEvictedAtARealBridge(t *testing.T) {
-	b, d := begin(t, "v1.1.0")
+func TestAccount_ShowPauseAndEvict(t *testing.T) {
+	b, d := useBridge(t, "v1.1.0")
 	agent := b.Agent(bridgetest.Hello("agent-1", "prod", "ill"))
 	attached := map[string]bool{}
 	agent.Hears("the attach of both", func(f *linkv1.SessionDown) bool {
 		attached[f.GetAttached().GetAccount()] = true
 		return attached["prod"] && attached["ill"]
 	})
-	ill := time.Now()
+	reportedAt := time.Now()
 	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "ill",
 		Problem: `pods is forbidden: User "x" cannot list resource`}}})
 	b.Until("the problem is listed", func() bool {
-		out, _ := typed(t, "account list")
+		out, _ := runCLI(t, "account list")
 		return strings.Contains(out, "forbidden")
 	})
 
 	expect := func(args string, code int, wants ...string) string {
 		t.Helper()
-		out, got := typed(t, args)
+		out, got := runCLI(t, args)
 		if got != code {
 			t.Errorf("fairlead %s: exit code %d, want %d\n%s", args, got, code, out)
 		}
@@ -92,13 +92,13 @@ func TestAnAccountIsShownPausedAndEvictedAtARealBridge(t *testing.T) {
 	}
 	expect("account show prod", 0, "HEALTH         Healthy", "CONNECTION     Connected",
 		"BRIDGES        test-bridge", "PROBLEMS       none")
-	shown := expect("account show ill -o wide", 0, "HEALTH         Degraded", "CONNECTION     Connected",
+	details := expect("account show ill -o wide", 0, "HEALTH         Degraded", "CONNECTION     Connected",
 		"error  problem (since ", "cannot list resource",
 		"grant the agent the missing RBAC permission", `SETTINGS       {"name":"ill"}`)
-	_, since, _ := strings.Cut(shown, "problem (since ")
+	_, since, _ := strings.Cut(details, "problem (since ")
 	since, _, _ = strings.Cut(since, " ago)")
-	if age, err := time.ParseDuration(since); err != nil || age > time.Since(ill) {
-		t.Errorf("the problem is %s old, %s after the agent reported it: %v", since, time.Since(ill), err)
+	if age, err := time.ParseDuration(since); err != nil || age > time.Since(reportedAt) {
+		t.Errorf("the problem is %s old, %s after the agent reported it: %v", since, time.Since(reportedAt), err)
 	}
 	expect("account show nobody", cmdutil.ExitNotFound, `account "nobody" not found`)
 	expect("account list -o wide", 0, "EPOCH", "test-bridge")
@@ -144,34 +144,34 @@ func TestAnAccountIsShownPausedAndEvictedAtARealBridge(t *testing.T) {
 	expect("status -o wide", 0, "CAPABILITY", "agent-1")
 }
 
-func TestATooOldAgentIsToldAtBothEnds(t *testing.T) {
-	b, _ := begin(t, "test")
+func TestUnsupportedAgent_IsRejectedAndReported(t *testing.T) {
+	b, _ := useBridge(t, "test")
 	old := bridgetest.Hello("relic", "prod")
 	old.Capability = 0
-	told := b.Agent(old).Hears("the rejection", func(f *linkv1.SessionDown) bool {
+	closeFrame := b.Agent(old).Hears("the rejection", func(f *linkv1.SessionDown) bool {
 		return f.GetClose() != nil
 	}).GetClose()
-	if told.GetCode() != linkv1.Close_CODE_REFUSED ||
-		!strings.Contains(told.GetReason(),
+	if closeFrame.GetCode() != linkv1.Close_CODE_REFUSED ||
+		!strings.Contains(closeFrame.GetReason(),
 			`agent version "v1.0.0" has capability level 0, but this bridge requires at least 2; upgrade the agent`) {
-		t.Error(told)
+		t.Error(closeFrame)
 	}
 	b.Agent(bridgetest.Hello("fresh", "prod")).Hears("the welcome", func(f *linkv1.SessionDown) bool {
 		return f.GetWelcome() != nil
 	})
 	for args, want := range map[string]bool{"agent list --outdated": false, "agent list": true} {
 		b.Until("the agents are listed", func() bool {
-			out, _ := typed(t, "agent list")
+			out, _ := runCLI(t, "agent list")
 			return strings.Contains(out, "fresh")
 		})
-		out, code := typed(t, args)
+		out, code := runCLI(t, args)
 		if code != 0 || !strings.Contains(out, "relic") || !strings.Contains(out, "rejected") ||
 			!strings.Contains(out, "not supported: the agent has capability level 0") ||
 			strings.Contains(out, "fresh") != want {
 			t.Errorf("%s: %d\n%s", args, code, out)
 		}
 	}
-	if out, code := typed(t, "doctor"); code != cmdutil.ExitCheckFailed ||
+	if out, code := runCLI(t, "doctor"); code != cmdutil.ExitCheckFailed ||
 		!strings.Contains(out, "agent relic (version v1.0.0) is too old") ||
 		!strings.Contains(out, "upgrade the agent to the bridge's version") {
 		t.Errorf("%d\n%s", code, out)
@@ -180,28 +180,28 @@ func TestATooOldAgentIsToldAtBothEnds(t *testing.T) {
 		"\nfairlead_bridge_agents_outdated{served=\"no\"} 1\n") {
 		t.Error("the outdated agent is missing from the metrics")
 	}
-	again := bridgetest.Hello("relic", "prod")
-	b.Agent(again).Hears("the welcome of the upgraded agent", func(f *linkv1.SessionDown) bool {
+	upgraded := bridgetest.Hello("relic", "prod")
+	b.Agent(upgraded).Hears("the welcome of the upgraded agent", func(f *linkv1.SessionDown) bool {
 		return f.GetWelcome() != nil
 	})
-	if out, _ := typed(t, "agent list --outdated"); !strings.Contains(out, "No agent needs an upgrade") {
+	if out, _ := runCLI(t, "agent list --outdated"); !strings.Contains(out, "No agent needs an upgrade") {
 		t.Error(out)
 	}
 }
 
-func TestExitCodesAreThoseThatAreDocumented(t *testing.T) {
-	b, _ := begin(t, "test")
+func TestExitCodes_MatchDocumentation(t *testing.T) {
+	b, _ := useBridge(t, "test")
 	page, err := os.ReadFile("../../../docs/operate.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, _ := typed(t, "help exit-codes")
+	out, _ := runCLI(t, "help exit-codes")
 	for _, line := range regexp.MustCompile(`(?m)^  (\d+) +(.*)$`).FindAllStringSubmatch(exitCodesHelp, -1) {
 		if !strings.Contains(out, line[0]) || !bytes.Contains(page, []byte("| "+line[1]+" | "+line[2]+" |")) {
 			t.Errorf("exit code %s (%s) is not in the help, or not in docs/operate.md", line[1], line[2])
 		}
 	}
-	viewer, _ := typed(t, "token create --role viewer -o yaml")
+	viewer, _ := runCLI(t, "token create --role viewer -o yaml")
 	file := filepath.Join(t.TempDir(), "viewer")
 	token := regexp.MustCompile(`fla_\S+`).FindString(viewer)
 	if err := os.WriteFile(file, []byte(token), 0o600); err != nil || token == "" {
@@ -241,7 +241,7 @@ func TestExitCodesAreThoseThatAreDocumented(t *testing.T) {
 		{"config check --bridge-config " + file, cmdutil.ExitCheckFailed, "1 setting is unsupported, unknown, or invalid"},
 		{"completion bash", 0, "bash completion"},
 	} {
-		if out, code := typed(t, c.args); code != c.code || !strings.Contains(out, c.want) {
+		if out, code := runCLI(t, c.args); code != c.code || !strings.Contains(out, c.want) {
 			t.Errorf("fairlead %s: exit code %d, want %d and %q\n%s", c.args, code, c.code, c.want, out)
 		}
 	}
@@ -253,39 +253,39 @@ func TestExitCodesAreThoseThatAreDocumented(t *testing.T) {
 	if err := interrupted.ExecuteContext(ctx); o.ExitCode(err) != cmdutil.ExitInterrupted {
 		t.Error(err)
 	}
-	if out, _ := typed(t, cobra.ShellCompRequestCmd+" status --output "); !strings.Contains(out, "wide") {
+	if out, _ := runCLI(t, cobra.ShellCompRequestCmd+" status --output "); !strings.Contains(out, "wide") {
 		t.Error(out)
 	}
 	b.Agent(bridgetest.Hello("agent-1", "prod-eu"))
 	b.Until("accounts are completed", func() bool {
-		out, _ := typed(t, cobra.ShellCompRequestCmd+" account show p")
+		out, _ := runCLI(t, cobra.ShellCompRequestCmd+" account show p")
 		return strings.Contains(out, "prod-eu\tHealthy")
 	})
 }
 
 // screen is a terminal that a person reads.
-type screen struct {
-	mu    sync.Mutex
-	text  strings.Builder
-	lines chan struct{}
+type fakeTerminal struct {
+	mu      sync.Mutex
+	text    strings.Builder
+	written chan struct{}
 }
 
-func (s *screen) Write(p []byte) (int, error) {
+func (s *fakeTerminal) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.text.Write(p)
 	select {
-	case s.lines <- struct{}{}:
+	case s.written <- struct{}{}:
 	default:
 	}
 	return len(p), nil
 }
 
-func TestWhatTakesLongIsSaidOnATerminalAndNowhereElse(t *testing.T) {
-	s := &screen{lines: make(chan struct{}, 1)}
+func TestStartProgress_WritesOnlyToTerminal(t *testing.T) {
+	s := &fakeTerminal{written: make(chan struct{}, 1)}
 	o := &cmdutil.Options{ProgressDelay: 0, IsTerminal: func(w any) bool { return w == any(s) }}
 	done := o.StartProgress(s, "waiting for the bridge")
-	<-s.lines
+	<-s.written
 	done()
 	if text := s.text.String(); !strings.Contains(text, "waiting for the bridge… 0s") ||
 		!strings.HasSuffix(text, "\r\x1b[K") {
@@ -304,7 +304,7 @@ func TestWhatTakesLongIsSaidOnATerminalAndNowhereElse(t *testing.T) {
 	}
 }
 
-func TestColoursAreForTerminals(t *testing.T) {
+func TestColorize_ColorsOnlyTerminals(t *testing.T) {
 	const red, green, plain = "\x1b[31m", "\x1b[32m", "\x1b[0m"
 	table := "ACCOUNT  STATE      PROBLEM\nprod     connected  -\nold      error      connected to nothing\n"
 	for name, c := range map[string]struct {
@@ -327,7 +327,7 @@ func TestColoursAreForTerminals(t *testing.T) {
 	}
 }
 
-func TestASupportBundleHoldsWhatHelpsAndNoSecret(t *testing.T) {
+func TestSupportBundle_HasDiagnosticsAndNoSecrets(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	dsn := d.Restricted(t)
 	c := bridgetest.Configure(t, dsn)
@@ -348,35 +348,35 @@ func TestASupportBundleHoldsWhatHelpsAndNoSecret(t *testing.T) {
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
 	// Secrets where they may turn up: a description, an operation's reason and target, an account's problem, a refused
 	// call.
-	planted := []string{password, "plantedAdminToken", "plantedPluginSecret", "hunter2hunter2"}
+	secrets := []string{password, "plantedAdminToken", "plantedPluginSecret", "hunter2hunter2"}
 	for _, word := range strings.Fields(string(key)) {
 		if len(word) > 20 {
-			planted = append(planted, word)
+			secrets = append(secrets, word)
 		}
 	}
-	typed(t, "token create --accounts * --description password=hunter2hunter2")
+	runCLI(t, "token create --accounts * --description password=hunter2hunter2")
 	d.Exec(t, `INSERT INTO fairlead_operation (id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, duration_ms, server_ms, outcome, reason)
  VALUES ('op-1', 'prod', 'apply', 'secret default/x', TRUE, 'u', '', 'b', 'a', 1, 1, 1, 1, 'failed', 'Bearer hunter2hunter2 -----BEGIN PRIVATE KEY-----hunter2hunter2')`)
 	agent := b.Agent(bridgetest.Hello("agent-1", "prod"))
 	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "prod",
 		Problem: `Get "https://u:hunter2hunter2@10.0.0.1": no route; token=` + password}}})
 	b.Until("the problem is known", func() bool {
-		out, _ := typed(t, "account list")
+		out, _ := runCLI(t, "account list")
 		return strings.Contains(out, "no route")
 	})
 	b.As("flt_hunter2hunter2").Get("/debug/pprof/")
 
 	file := filepath.Join(t.TempDir(), "bundle.tar.gz")
-	if out, code := typed(t, "support-bundle -f "+file); code != 0 || !strings.Contains(out, "Review the contents") {
+	if out, code := runCLI(t, "support-bundle -f "+file); code != 0 || !strings.Contains(out, "Review the contents") {
 		t.Fatal(code, out)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Error(info, err)
 	}
-	if out, code := typed(t, "support-bundle -f "+file); code != cmdutil.ExitUsage {
+	if out, code := runCLI(t, "support-bundle -f "+file); code != cmdutil.ExitUsage {
 		t.Errorf("a file was replaced: %d %s", code, out)
 	}
-	files := unpack(t, file)
+	files := readArchive(t, file)
 	for name, want := range map[string]string{
 		"configuration.json": `"keyFile": "`, "log.txt": "bridge is ready", "metrics.txt": "fairlead_bridge_sessions 1",
 		"goroutines.txt": "goroutine profile", "operations.json": "op-1",
@@ -390,7 +390,7 @@ func TestASupportBundleHoldsWhatHelpsAndNoSecret(t *testing.T) {
 		}
 	}
 	for name, content := range files {
-		for _, secret := range planted {
+		for _, secret := range secrets {
 			if strings.Contains(content, secret) {
 				t.Errorf("%s holds %s", name, secret)
 			}
@@ -399,7 +399,7 @@ func TestASupportBundleHoldsWhatHelpsAndNoSecret(t *testing.T) {
 	if !strings.Contains(files["configuration.json"], "«hidden»") {
 		t.Error("the DSN's password was not replaced")
 	}
-	if streamed := unpack(t, streamed(t)); len(streamed) != len(files) ||
+	if streamed := readArchive(t, streamBundle(t)); len(streamed) != len(files) ||
 		!strings.Contains(streamed["log.txt"], "bridge is ready") {
 		t.Errorf("%d files on standard output, %d in the file", len(streamed), len(files))
 	}
@@ -407,26 +407,26 @@ func TestASupportBundleHoldsWhatHelpsAndNoSecret(t *testing.T) {
 
 // streamed has the bundle written to standard output, as through kubectl exec from a container in which nothing can be
 // written.
-func streamed(t *testing.T) (file string) {
+func streamBundle(t *testing.T) (file string) {
 	t.Helper()
-	read := false
-	o := &cmdutil.Options{ProgressDelay: time.Hour, IsTerminal: func(any) bool { return read }}
-	var out, said bytes.Buffer
+	isTerminal := false
+	o := &cmdutil.Options{ProgressDelay: time.Hour, IsTerminal: func(any) bool { return isTerminal }}
+	var out, errOut bytes.Buffer
 	run := func() error {
 		c := newRootCommand(o)
 		c.SetOut(&out)
-		c.SetErr(&said)
+		c.SetErr(&errOut)
 		c.SetArgs([]string{"support-bundle", "-f", "-"})
 		return c.ExecuteContext(t.Context())
 	}
-	if err := run(); err != nil || !strings.Contains(said.String(), "Review the contents") {
-		t.Fatal(err, said.String())
+	if err := run(); err != nil || !strings.Contains(errOut.String(), "Review the contents") {
+		t.Fatal(err, errOut.String())
 	}
 	file = filepath.Join(t.TempDir(), "bundle.tgz")
 	if err := os.WriteFile(file, out.Bytes(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	read = true
+	isTerminal = true
 	out.Reset()
 	if err := run(); o.ExitCode(err) != cmdutil.ExitUsage || out.Len() > 0 {
 		t.Errorf("a terminal gets %d bytes: %v", out.Len(), err)
@@ -434,7 +434,7 @@ func streamed(t *testing.T) (file string) {
 	return file
 }
 
-func unpack(t *testing.T, file string) map[string]string {
+func readArchive(t *testing.T, file string) map[string]string {
 	t.Helper()
 	content, err := os.ReadFile(file)
 	if err != nil {
@@ -463,23 +463,23 @@ func unpack(t *testing.T, file string) map[string]string {
 
 // Every capability that an agent of a release may have is served, over the wire: welcomed, and given its account to
 // cache.
-func TestAgentsOfEveryReleasedCapabilityAreServed(t *testing.T) {
-	b, _ := begin(t, "test")
+func TestAgents_AllSupportedCapabilitiesAreServed(t *testing.T) {
+	b, _ := useBridge(t, "test")
 	outdated := 0
-	for can := link.Oldest; can <= link.Current; can++ {
-		name, account := fmt.Sprintf("agent-%d", can), fmt.Sprintf("account-%d", can)
+	for capability := link.Oldest; capability <= link.Current; capability++ {
+		name, account := fmt.Sprintf("agent-%d", capability), fmt.Sprintf("account-%d", capability)
 		hello := bridgetest.Hello(name, account)
-		hello.Capability, hello.MinimumCapability = uint32(can), uint32(can)
+		hello.Capability, hello.MinimumCapability = uint32(capability), uint32(capability)
 		agent := b.Agent(hello)
 		agent.Hears("the welcome", func(f *linkv1.SessionDown) bool { return f.GetWelcome() != nil })
 		agent.Hears("the attach", func(f *linkv1.SessionDown) bool { return f.GetAttached().GetAccount() == account })
 		b.Until("the agent is listed", func() bool {
-			out, _ := typed(t, "agent list")
+			out, _ := runCLI(t, "agent list")
 			return strings.Contains(out, name)
 		})
-		out, _ := typed(t, "agent list --outdated")
-		if old := can < link.Current; old != strings.Contains(out, name) {
-			t.Errorf("capability %d, listed as outdated: %v\n%s", can, !old, out)
+		out, _ := runCLI(t, "agent list --outdated")
+		if old := capability < link.Current; old != strings.Contains(out, name) {
+			t.Errorf("capability %d, listed as outdated: %v\n%s", capability, !old, out)
 		} else if old {
 			outdated++
 		}

@@ -26,7 +26,7 @@ func TestOperationsShow_NamesTheAgentAndAcceptsAPrefix(t *testing.T) {
 }
 
 func TestOperations_RejectsUnknownOutcome(t *testing.T) {
-	begin(t, "test")
+	useBridge(t, "test")
 	expectOutput(t, "operations --outcome faild", cmdutil.ExitUsage, `unknown outcome "faild"`, "failed")
 	expectOutput(t, "operations --outcome failed", 0, "OUTCOME")
 }

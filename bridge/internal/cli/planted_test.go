@@ -17,36 +17,37 @@ import (
 
 // planted means something to whatever shows it: a terminal's title and colours, a line of its own in a log, a cell, a
 // label's end, an element, a command, a formula, text that reads backwards.
-const planted = "\x1b]0;owned\x07\x1b[31m\u0085\r\nlevel=ERROR msg=owned\t\"} 1\n<script>alert(1)</script>$(id)`id`;'=1+1\u202e"
+const maliciousText = "\x1b]0;owned\x07\x1b[31m\u0085\r\nlevel=ERROR msg=owned\t\"} 1\n<script>alert(1)</script>$(id)`id`;'=1+1\u202e"
 
 // steers tells what a terminal obeys, or turns around.
-func steers(r rune) bool {
+func isControlRune(r rune) bool {
 	return r != '\n' && unicode.IsControl(r) || !unicode.IsSpace(r) && !unicode.IsPrint(r)
 }
 
-// TestWhatAgentsSayStaysText has an agent say it wherever it can say anything.
-func TestWhatAgentsSayStaysText(t *testing.T) {
-	b, _ := begin(t, "v1.0.0")
+// TestOutput_SanitizesAgentText has an agent say it wherever it can say anything.
+func TestOutput_SanitizesAgentText(t *testing.T) {
+	b, _ := useBridge(t, "v1.0.0")
 	hello := bridgetest.Hello("agent-1", "prod", "ill")
-	hello.Agent.Version, hello.Agent.Zone, hello.Agent.Group = planted, planted, planted
-	hello.Accounts[0].Environment = planted
+	hello.Agent.Version, hello.Agent.Zone, hello.Agent.Group = maliciousText, maliciousText, maliciousText
+	hello.Accounts[0].Environment = maliciousText
 	agent := b.Agent(hello)
 	agent.Hears("the attach", func(f *linkv1.SessionDown) bool { return f.GetAttached().GetAccount() == "ill" })
-	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "ill", Problem: planted}}})
+	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "ill",
+		Problem: maliciousText}}})
 	b.Until("the problem is listed", func() bool {
-		out, _ := typed(t, "account list")
+		out, _ := runCLI(t, "account list")
 		return strings.Contains(out, "alert(1)")
 	})
 
-	heard := 0
-	for _, command := range append(listing(newRootCommand(&cmdutil.Options{})), "status", "doctor --all",
+	matches := 0
+	for _, command := range append(listCommandPaths(newRootCommand(&cmdutil.Options{})), "status", "doctor --all",
 		"account show ill", "account show prod") {
 		for _, output := range []string{"", " -o wide", " -o json", " -o yaml"} {
-			out, _ := typed(t, command+output)
+			out, _ := runCLI(t, command+output)
 			if strings.Contains(out, "alert(1)") {
-				heard++
+				matches++
 			}
-			if i := strings.IndexFunc(out, steers); i >= 0 {
+			if i := strings.IndexFunc(out, isControlRune); i >= 0 {
 				t.Errorf("fairlead %s%s prints control characters: %q", command, output,
 					out[max(0, i-40):min(len(out), i+40)])
 			}
@@ -55,21 +56,21 @@ func TestWhatAgentsSayStaysText(t *testing.T) {
 			}
 		}
 	}
-	if heard < 8 {
-		t.Errorf("only %d outputs contain the agent's text", heard)
+	if matches < 8 {
+		t.Errorf("only %d outputs contain the agent's text", matches)
 	}
 	for _, path := range []string{"/armory/agents", "/agents/kubernetes/accounts/ill", "/healthz"} {
-		if _, page := b.Get(path); !strings.Contains(page, "alert(1)") || strings.ContainsFunc(page, steers) {
+		if _, page := b.Get(path); !strings.Contains(page, "alert(1)") || strings.ContainsFunc(page, isControlRune) {
 			t.Errorf("%s has control characters or omits the agent's text: %q", path, page)
 		}
 	}
 
-	answer, err := http.Get("http://" + b.Config.Metrics.Address + "/metrics")
+	response, err := http.Get("http://" + b.Config.Metrics.Address + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer answer.Body.Close()
-	page, err := io.ReadAll(answer.Body)
+	defer response.Body.Close()
+	page, err := io.ReadAll(response.Body)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 )
 
-// TestAPluginElsewhereIsSetUpByOneCommand calls a real bridge as the plugin does, with what the command wrote.
-func TestAPluginElsewhereIsSetUpByOneCommand(t *testing.T) {
+// TestPluginCertificate_AuthenticatesPlugin calls a real bridge as the plugin does, with what the command wrote.
+func TestPluginCertificate_AuthenticatesPlugin(t *testing.T) {
 	config := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
 	_, port, _ := net.SplitHostPort(config.Plugin.Address)
 	config.Plugin.Address, config.Plugin.SecretFile, config.Plugin.MutualTLS, config.Plugin.TLS.Names = ":"+port,
@@ -30,7 +30,7 @@ func TestAPluginElsewhereIsSetUpByOneCommand(t *testing.T) {
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", b.Config.Admin.TokenFile)
 	dir := t.TempDir()
-	out, _, err := fairlead(t, "plugin", "certificate", "--dir", dir, "--ttl", "240h")
+	out, _, err := executeCLI(t, "plugin", "certificate", "--dir", dir, "--ttl", "240h")
 	if err != nil || !strings.Contains(out, "valid for 240h0m0s") {
 		t.Fatal(out, err)
 	}
@@ -47,35 +47,36 @@ func TestAPluginElsewhereIsSetUpByOneCommand(t *testing.T) {
 		t.Helper()
 		return callAsPlugin(t, "https://fairlead-bridge:"+port, config.Plugin.Address, dir, files)
 	}
-	if code, said := call(dir); code != http.StatusOK || !strings.Contains(said, `"version":"test"`) {
-		t.Errorf("%d %s", code, said)
+	if code, responseBody := call(dir); code != http.StatusOK || !strings.Contains(responseBody, `"version":"test"`) {
+		t.Errorf("%d %s", code, responseBody)
 	}
-	if code, said := call(""); code != http.StatusUnauthorized ||
-		!strings.Contains(said, "presented no client certificate") {
-		t.Errorf("without a certificate: %d %s", code, said)
+	if code, responseBody := call(""); code != http.StatusUnauthorized ||
+		!strings.Contains(responseBody, "presented no client certificate") {
+		t.Errorf("without a certificate: %d %s", code, responseBody)
 	}
-	if out, _, _ := fairlead(t, "status"); !strings.Contains(out, " expires at ") ||
+	if out, _, _ := executeCLI(t, "status"); !strings.Contains(out, " expires at ") ||
 		!strings.Contains(out, `run "fairlead plugin certificate" to issue a new one`) {
 		t.Errorf("the status does not report that the certificate expires in ten days:\n%s", out)
 	}
-	out, _, _ = fairlead(t, "token", "list")
+	out, _, _ = executeCLI(t, "token", "list")
 	line, _, _ := strings.Cut(out[strings.Index(out, "\n")+1:], "\n")
 	id := strings.Fields(line)[0]
 	if !strings.Contains(line, "plugin") || !strings.Contains(line, "in 10d") {
 		t.Errorf("the list of tokens:\n%s", out)
 	}
-	if out, _, _ := fairlead(t, "audit", "list"); !strings.Contains(out, "plugin.certificate") ||
+	if out, _, _ := executeCLI(t, "audit", "list"); !strings.Contains(out, "plugin.certificate") ||
 		!strings.Contains(out, id) {
 		t.Errorf("unexpected audit log:\n%s", out)
 	}
-	if _, _, err := fairlead(t, "token", "revoke", id); err != nil {
+	if _, _, err := executeCLI(t, "token", "revoke", id); err != nil {
 		t.Fatal(err)
 	}
-	if code, said := call(dir); code != http.StatusUnauthorized || !strings.Contains(said, "was revoked") {
-		t.Errorf("after the revocation: %d %s", code, said)
+	if code, responseBody := call(dir); code != http.StatusUnauthorized ||
+		!strings.Contains(responseBody, "was revoked") {
+		t.Errorf("after the revocation: %d %s", code, responseBody)
 	}
 	// As a Secret it is the same.
-	out, _, err = fairlead(t, "plugin", "certificate", "--secret", "fairlead-plugin")
+	out, _, err = executeCLI(t, "plugin", "certificate", "--secret", "fairlead-plugin")
 	var secret struct {
 		Kind     string
 		Metadata struct{ Name string }
@@ -95,8 +96,8 @@ func TestAPluginElsewhereIsSetUpByOneCommand(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if code, said := call(mounted); err != nil || code != http.StatusOK {
-		t.Errorf("from the Secret: %d %s %v", code, said, err)
+	if code, responseBody := call(mounted); err != nil || code != http.StatusOK {
+		t.Errorf("from the Secret: %d %s %v", code, responseBody, err)
 	}
 	for want, args := range map[string][]string{
 		"specify exactly one of --dir":               {},
@@ -106,7 +107,7 @@ func TestAPluginElsewhereIsSetUpByOneCommand(t *testing.T) {
 		"--ttl must be at least 1h, got 1m0s":        {"--secret", "x", "--ttl", "1m"},
 		"must be between 1h and":                     {"--secret", "x", "--ttl", "87600h"},
 	} {
-		if out, _, err := fairlead(t, append([]string{"plugin", "certificate"}, args...)...); err == nil ||
+		if out, _, err := executeCLI(t, append([]string{"plugin", "certificate"}, args...)...); err == nil ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v %s, want %q", args, err, out, want)
 		}
@@ -115,16 +116,16 @@ func TestAPluginElsewhereIsSetUpByOneCommand(t *testing.T) {
 
 // callAsPlugin asks for the status. The address is dialled whatever the URL's host is; the certificate is that of the
 // files, "" for none.
-func callAsPlugin(t *testing.T, url, address, trust, files string) (code int, said string) {
+func callAsPlugin(t *testing.T, url, address, caDir, certDir string) (code int, responseBody string) {
 	t.Helper()
-	ca, err := os.ReadFile(filepath.Join(trust, "ca.crt"))
+	ca, err := os.ReadFile(filepath.Join(caDir, "ca.crt"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	config := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
 	config.RootCAs.AppendCertsFromPEM(ca)
-	if files != "" {
-		pair, err := tls.LoadX509KeyPair(filepath.Join(files, "tls.crt"), filepath.Join(files, "tls.key"))
+	if certDir != "" {
+		pair, err := tls.LoadX509KeyPair(filepath.Join(certDir, "tls.crt"), filepath.Join(certDir, "tls.key"))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -10,16 +10,16 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 )
 
-func TestReceiptsOfARealBridgeAreExportedAndVerified(t *testing.T) {
-	b, _ := begin(t, "test")
+func TestReceipt_ExportAndVerify(t *testing.T) {
+	b, _ := useBridge(t, "test")
 	b.Agent(bridgetest.Hello("agent-1", "prod")).Operate("{}")
 	b.Until("the account can be changed", func() bool {
-		_, code := typed(t, "kubectl prod -- delete pod x")
+		_, code := runCLI(t, "kubectl prod -- delete pod x")
 		return code == 0
 	})
 	var receipts string
 	b.Until("the change is in the history", func() bool {
-		receipts, _ = typed(t, "receipt export --since 1h")
+		receipts, _ = runCLI(t, "receipt export --since 1h")
 		return strings.Contains(receipts, `"outcome":"succeeded"`)
 	})
 	for _, want := range []string{`"account":"prod","user":"admin.tokenFile"`, `"verb":"delete","target":"pod x","sha256":"`,
@@ -37,7 +37,7 @@ func TestReceiptsOfARealBridgeAreExportedAndVerified(t *testing.T) {
 		}
 		return path
 	}
-	pem, _ := typed(t, "receipt key")
+	pem, _ := runCLI(t, "receipt key")
 	key := file("key", pem)
 	good := file("good", "\ufeff"+strings.ReplaceAll(receipts, "\n", "\r\n"))
 	bad := file("bad", receipts+strings.Replace(receipts, "pod x", "pod y", 1))
@@ -56,7 +56,7 @@ func TestReceiptsOfARealBridgeAreExportedAndVerified(t *testing.T) {
 		{"verify", cmdutil.ExitUsage, "missing argument FILE; usage: fairlead receipt verify FILE"},
 		{"export --since -1h", cmdutil.ExitUsage, "positive duration such as 24h or 30d, got -1h0m0s"},
 	} {
-		if out, code := typed(t, "receipt "+c.args); code != c.code || !strings.Contains(out, c.want) {
+		if out, code := runCLI(t, "receipt "+c.args); code != c.code || !strings.Contains(out, c.want) {
 			t.Errorf("fairlead receipt %s: exit code %d, want %d and %q\n%s", c.args, code, c.code, c.want, out)
 		}
 	}

@@ -9,42 +9,42 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-var refusedSince = regexp.MustCompile(
+var rejectedSincePattern = regexp.MustCompile(
 	`fairlead_bridge_account_unwell_seconds\{account="stranger",why="refused"\} ([0-9.e-]+)`)
 
 // An account that a bridge refuses has no row among the accounts: agents' logs alone would tell of it.
-func TestAnAccountThatABridgeRefusesIsUnwellAtEveryBridgeAsLongAsItIsRefused(t *testing.T) {
-	one, d := begin(t, "test")
+func TestRejectedAccount_IsReportedByAllBridges(t *testing.T) {
+	first, d := useBridge(t, "test")
 	config := bridgetest.Configure(t, d.DSN)
-	config.KeyFile, config.Name = one.Config.KeyFile, "two"
-	two := bridgetest.Run(t, config)
-	two.UntilReady()
+	config.KeyFile, config.Name = first.Config.KeyFile, "two"
+	second := bridgetest.Run(t, config)
+	second.UntilReady()
 	metrics := func(b *bridgetest.Bridge) string {
 		_, text := b.Get("http://" + b.Config.Metrics.Address + "/metrics")
 		return text
 	}
-	refused := func(b *bridgetest.Bridge) bool {
+	isRejected := func(b *bridgetest.Bridge) bool {
 		text := metrics(b)
 		return strings.Contains(text, "fairlead_bridge_accounts_unwell{why=\"refused\"} 1\n") &&
-			refusedSince.MatchString(text)
+			rejectedSincePattern.MatchString(text)
 	}
 
 	hello := bridgetest.Hello("agent-1", "prod", "stranger")
-	token := one.Token("prod*")
-	agent := one.AgentWith(token, hello)
-	for _, b := range []*bridgetest.Bridge{one, two} {
-		b.Until("the metrics report the rejection", func() bool { return refused(b) })
-		at := " --bridge " + b.URL + " --token-file " + b.Config.Admin.TokenFile
-		if out, _ := typed(t, "account list -o wide"+at); !strings.Contains(out, "Rejected") ||
+	token := first.Token("prod*")
+	agent := first.AgentWith(token, hello)
+	for _, b := range []*bridgetest.Bridge{first, second} {
+		b.Until("the metrics report the rejection", func() bool { return isRejected(b) })
+		bridgeFlags := " --bridge " + b.URL + " --token-file " + b.Config.Admin.TokenFile
+		if out, _ := runCLI(t, "account list -o wide"+bridgeFlags); !strings.Contains(out, "Rejected") ||
 			!strings.Contains(out, "declared by agent agent-1 but rejected: ") {
 			t.Error(out)
 		}
-		if out, _ := typed(t, "account show stranger"+at); !strings.Contains(out, "error  refused (since ") ||
+		if out, _ := runCLI(t, "account show stranger"+bridgeFlags); !strings.Contains(out, "error  refused (since ") ||
 			!strings.Contains(out, "remove the account from kubernetes.accounts") {
 			t.Error(out)
 		}
 	}
-	if out, _ := typed(t, "account list"); strings.Index(out, "stranger") > strings.Index(out, "prod") {
+	if out, _ := runCLI(t, "account list"); strings.Index(out, "stranger") > strings.Index(out, "prod") {
 		t.Errorf("want the rejected account first:\n%s", out)
 	}
 
@@ -52,10 +52,10 @@ func TestAnAccountThatABridgeRefusesIsUnwellAtEveryBridgeAsLongAsItIsRefused(t *
 	since := func(bridge string) string {
 		return strings.Join(d.Strings(t, "SELECT since FROM fairlead_refused WHERE bridge = ?", bridge), " ")
 	}
-	before := since(one.Config.Name)
+	before := since(first.Config.Name)
 	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
-	agent = two.AgentWith(token, hello)
-	one.Until("the second bridge records the rejection", func() bool { return since("two") != "" })
+	agent = second.AgentWith(token, hello)
+	first.Until("the second bridge records the rejection", func() bool { return since("two") != "" })
 	if after := since("two"); after != before {
 		t.Errorf("rejected since %q, want %q as before the reconnect", after, before)
 	}
@@ -63,7 +63,7 @@ func TestAnAccountThatABridgeRefusesIsUnwellAtEveryBridgeAsLongAsItIsRefused(t *
 	// Its file is corrected.
 	agent.Say(&linkv1.SessionUp{
 		Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Accounts: hello.GetAccounts()[:1]}}})
-	for _, b := range []*bridgetest.Bridge{one, two} {
+	for _, b := range []*bridgetest.Bridge{first, second} {
 		b.Until("the rejection is cleared", func() bool {
 			return strings.Contains(metrics(b), "fairlead_bridge_accounts_unwell{why=\"refused\"} 0\n")
 		})

@@ -13,13 +13,13 @@ import (
 	"github.com/fairlead/fairlead/testenv/released"
 )
 
-func TestReleasedCommandsAreThere(t *testing.T) {
+func TestReleasedCommands_StillExist(t *testing.T) {
 	released.Check(t, "commands", released.Commands(newRootCommand(&cmdutil.Options{})))
 }
 
-func TestReleasedExitCodesMeanTheSame(t *testing.T) {
+func TestReleasedExitCodes_AreUnchanged(t *testing.T) {
 	lines := []string{fmt.Sprintf("something is left after an uninstall: %d", uninstallcmd.ExitDataRemains)}
-	for what, err := range map[string]error{
+	for name, err := range map[string]error{
 		"done": nil, "failed": errors.New("it failed"), "interrupted": context.Canceled,
 		"as kubectl":                   cmdutil.SilentExit(17),
 		"the bridge cannot be reached": connect.NewError(connect.CodeUnavailable, errors.New("refused")),
@@ -30,7 +30,7 @@ func TestReleasedExitCodesMeanTheSame(t *testing.T) {
 		"a fault was found":            &cmdutil.ExitError{Code: cmdutil.ExitCheckFailed},
 	} {
 		o := &cmdutil.Options{Validated: true}
-		lines = append(lines, fmt.Sprintf("%s: %d", what, o.ExitCode(o.ExplainError(err))))
+		lines = append(lines, fmt.Sprintf("%s: %d", name, o.ExitCode(o.ExplainError(err))))
 	}
 	lines = append(lines, fmt.Sprintf("wrong flags: %d", (&cmdutil.Options{}).ExitCode(errors.New("unknown flag"))))
 	released.Check(t, "exit-codes", lines)

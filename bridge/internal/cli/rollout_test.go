@@ -67,7 +67,7 @@ func (f *groupFixture) handle(start *linkv1.Start) (string, *linkv1.Failure) {
 	switch dryRun := op.GetRehearsal().GetOperation(); {
 	case dryRun != nil && f.rejects.Load():
 		return "", &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Forbidden", Code: 403,
-			Message: planted}
+			Message: maliciousText}
 	case dryRun != nil:
 		manifest = dryRun.GetApply().GetManifests()
 	case manifest != nil:
@@ -128,7 +128,7 @@ func (f *groupFixture) record(id, target string, state rollout.State) {
 func (f *groupFixture) await(args, want string) {
 	f.t.Helper()
 	f.bridge.Until(fmt.Sprintf("%q prints %q", args, want), func() bool {
-		out, _ := typed(f.t, args)
+		out, _ := runCLI(f.t, args)
 		return strings.Contains(out, want)
 	})
 }
@@ -136,12 +136,12 @@ func (f *groupFixture) await(args, want string) {
 // expectOutput runs a command and checks its exit code and its output, in which runs of spaces count as one.
 func expectOutput(t *testing.T, args string, code int, wants ...string) string {
 	t.Helper()
-	out, got := typed(t, args)
+	out, got := runCLI(t, args)
 	t.Logf("$ fairlead %s\n%s", args, out)
 	if got != code {
 		t.Errorf("fairlead %s: exit code %d, want %d", args, got, code)
 	}
-	if strings.ContainsFunc(out, steers) || strings.Contains(out, "\nlevel=ERROR") {
+	if strings.ContainsFunc(out, isControlRune) || strings.Contains(out, "\nlevel=ERROR") {
 		t.Errorf("fairlead %s prints a cluster's control characters: %q", args, out)
 	}
 	for _, want := range wants {
@@ -275,7 +275,7 @@ func TestGroupShow_FoldsWavesOfAllRunningRollouts(t *testing.T) {
 		large.Members = append(large.Members, m)
 	}
 	f.record("LARGE", "shop/Deployment web", large)
-	f.record("PAUSED", "shop/Deployment api", rollout.State{Outcome: rollout.Running, Reason: "paused: " + planted})
+	f.record("PAUSED", "shop/Deployment api", rollout.State{Outcome: rollout.Running, Reason: "paused: " + maliciousText})
 	f.record("LOST", "shop/Deployment cart", rollout.State{Outcome: "interrupted"})
 	expectOutput(t, "group show shops", 0, "ROLLOUT LARGE", "ROLLOUT PAUSED", "1 193 clusters healthy",
 		"shop-197 and 2 more failed yes quota exceeded", "-o wide", "PROBLEM no account matches")
@@ -300,7 +300,7 @@ func TestGroupShow_FoldsWavesOfAllRunningRollouts(t *testing.T) {
 		expectOutput(t, "group "+verb+" nothing", cmdutil.ExitNotFound, `group "nothing" not found`, "fairlead group list")
 		expectOutput(t, "group "+verb+" shops --rollout NONE", cmdutil.ExitNotFound, "no rollout",
 			"fairlead group show shops")
-		out, _, err := fairlead(t, cobra.ShellCompRequestCmd, "group", verb, "")
+		out, _, err := executeCLI(t, cobra.ShellCompRequestCmd, "group", verb, "")
 		if err != nil || !strings.Contains(out, "shops\n") || !strings.Contains(out, "empty\n") {
 			t.Errorf("group %s: got completions %q, %v; want both groups", verb, out, err)
 		}
@@ -318,7 +318,7 @@ func TestGroupCommands_ExplainOlderBridge(t *testing.T) {
 	older := httptest.NewServer(http.NotFoundHandler())
 	defer older.Close()
 	t.Setenv("FAIRLEAD_BRIDGE", older.URL)
-	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", write(t, "token", "token"))
+	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", writeTempFile(t, "token", "token"))
 	for _, verb := range []string{"show", "status --watch", "abort"} {
 		expectOutput(t, "group "+verb+" shops", cmdutil.ExitUnreachable, "does not support this command", "upgrade")
 	}

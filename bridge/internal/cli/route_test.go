@@ -15,7 +15,7 @@ import (
 // kubeconfigForServer returns a kubeconfig with the contexts "prod" (current) and "staging".
 func kubeconfigForServer(t *testing.T, server string) string {
 	t.Helper()
-	return write(t, "kubeconfig", fmt.Sprintf(`{"current-context": "prod",
+	return writeTempFile(t, "kubeconfig", fmt.Sprintf(`{"current-context": "prod",
 "clusters": [{"name": "c", "cluster": {"server": %q}}],
 "contexts": [{"name": "prod", "context": {"cluster": "c"}},
   {"name": "staging", "context": {"cluster": "c", "namespace": "team"}}]}`, server))
@@ -104,7 +104,8 @@ func TestLocalCommands_NeverContactTheCluster(t *testing.T) {
 	expectOutput(t, "help connecting", 0, "create pods/exec")
 	expectOutput(t, "__complete status --context=", 0, "prod staging")
 	expectOutput(t, "token create", cmdutil.ExitUsage, "specify --accounts")
-	expectOutput(t, "doctor --config "+write(t, "bridge.yml", "unknown: 1"), cmdutil.ExitCheckFailed, "configuration")
+	expectOutput(t, "doctor --config "+writeTempFile(t, "bridge.yml", "unknown: 1"), cmdutil.ExitCheckFailed,
+		"configuration")
 	if n := requests.Load(); n != 0 {
 		t.Errorf("the cluster received %d requests, want none", n)
 	}

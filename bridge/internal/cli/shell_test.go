@@ -22,9 +22,9 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 )
 
-func TestShellsAcceptTheCompletionScripts(t *testing.T) {
+func TestCompletion_ScriptsHaveValidSyntax(t *testing.T) {
 	for _, shell := range []string{"bash", "zsh", "fish"} {
-		script, code := typed(t, "completion "+shell)
+		script, code := runCLI(t, "completion "+shell)
 		if code != 0 || !strings.Contains(script, cobra.ShellCompRequestCmd) || !strings.Contains(script, "fairlead") {
 			t.Errorf("%s: exit code %d\n%s", shell, code, script)
 		}
@@ -33,18 +33,18 @@ func TestShellsAcceptTheCompletionScripts(t *testing.T) {
 			t.Log(shell, "is not installed; skipping the syntax check")
 			continue
 		}
-		read := exec.Command(program, "-n", "/dev/stdin")
-		read.Stdin = strings.NewReader(script)
-		if out, err := read.CombinedOutput(); err != nil {
+		syntaxCheck := exec.Command(program, "-n", "/dev/stdin")
+		syntaxCheck.Stdin = strings.NewReader(script)
+		if out, err := syntaxCheck.CombinedOutput(); err != nil {
 			t.Errorf("%s does not accept its script: %v\n%s", shell, err, out)
 		}
 	}
 }
 
 // listing are the commands that list something, found in the tree of commands.
-func listing(c *cobra.Command) (paths []string) {
+func listCommandPaths(c *cobra.Command) (paths []string) {
 	for _, child := range c.Commands() {
-		paths = append(paths, listing(child)...)
+		paths = append(paths, listCommandPaths(child)...)
 	}
 	if c.Name() == "list" {
 		paths = append(paths, strings.TrimPrefix(c.CommandPath(), "fairlead "))
@@ -52,26 +52,26 @@ func listing(c *cobra.Command) (paths []string) {
 	return paths
 }
 
-func TestEveryListIsATableJSONAndYAML(t *testing.T) {
-	b, _ := begin(t, "test")
+func TestListCommands_SupportAllOutputFormats(t *testing.T) {
+	b, _ := useBridge(t, "test")
 	b.Agent(bridgetest.Hello("agent-1", "prod"))
 	b.Until("the account is known", func() bool {
-		out, _ := typed(t, "account list")
+		out, _ := runCLI(t, "account list")
 		return strings.Contains(out, "prod")
 	})
-	lists := listing(newRootCommand(&cmdutil.Options{}))
+	lists := listCommandPaths(newRootCommand(&cmdutil.Options{}))
 	if len(lists) < 4 {
 		t.Fatal(lists)
 	}
 	for _, path := range append(lists, "status") {
-		table, code := typed(t, path)
+		table, code := runCLI(t, path)
 		if code != 0 || table == "" {
 			t.Errorf("fairlead %s: exit code %d: %s", path, code, table)
 		}
-		if out, code := typed(t, path+" -o table"); code != 0 || lines(out) != lines(table) {
+		if out, code := runCLI(t, path+" -o table"); code != 0 || countLines(out) != countLines(table) {
 			t.Errorf("fairlead %s: exit code %d, -o table differs from the default:\n%s%s", path, code, out, table)
 		}
-		wide, code := typed(t, path+" -o wide")
+		wide, code := runCLI(t, path+" -o wide")
 		heading, _, _ := strings.Cut(table, "\n")
 		wider, _, _ := strings.Cut(wide, "\n")
 		for _, column := range strings.Fields(heading) {
@@ -79,26 +79,26 @@ func TestEveryListIsATableJSONAndYAML(t *testing.T) {
 				t.Errorf("fairlead %s -o wide: exit code %d, no %s in\n%s", path, code, column, wide)
 			}
 		}
-		text, code := typed(t, path+" -o json")
+		text, code := runCLI(t, path+" -o json")
 		var fromJSON, fromYAML map[string]any
 		if err := json.Unmarshal([]byte(text), &fromJSON); err != nil || code != 0 || len(fromJSON) == 0 {
 			t.Errorf("fairlead %s -o json: exit code %d, %v: %s", path, code, err, text)
 		}
-		text, code = typed(t, path+" -o yaml")
+		text, code = runCLI(t, path+" -o yaml")
 		if err := yaml.Unmarshal([]byte(text), &fromYAML); err != nil || code != 0 {
 			t.Errorf("fairlead %s -o yaml: exit code %d, %v: %s", path, code, err, text)
 		}
 		for key := range fromJSON {
-			if _, there := fromYAML[key]; !there {
+			if _, ok := fromYAML[key]; !ok {
 				t.Errorf("fairlead %s: %s is in its JSON and not in its YAML", path, key)
 			}
 		}
 	}
 }
 
-func lines(text string) int { return strings.Count(text, "\n") }
+func countLines(text string) int { return strings.Count(text, "\n") }
 
-func TestCtrlCEndsACommandThatWaits(t *testing.T) {
+func TestInterrupt_StopsBlockedCommand(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "fairlead")
 	build := exec.Command("go", "build", "-tags", "kustomize_disable_go_plugin_support", "-o", program,
 		"../../cmd/fairlead")
@@ -108,11 +108,11 @@ func TestCtrlCEndsACommandThatWaits(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	// A bridge that takes a call and never answers it.
-	asked := make(chan struct{}, 1)
+	received := make(chan struct{}, 1)
 	bridge := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		// What is not read keeps the server from seeing that the caller has gone.
 		_, _ = new(bytes.Buffer).ReadFrom(r.Body)
-		asked <- struct{}{}
+		received <- struct{}{}
 		<-r.Context().Done()
 	}))
 	defer bridge.Close()
@@ -127,16 +127,16 @@ func TestCtrlCEndsACommandThatWaits(t *testing.T) {
 	}
 	defer database.Close()
 	go func() {
-		var taken []net.Conn
+		var conns []net.Conn
 		for {
 			c, err := database.Accept()
 			if err != nil {
 				break
 			}
-			taken = append(taken, c)
-			asked <- struct{}{}
+			conns = append(conns, c)
+			received <- struct{}{}
 		}
-		for _, c := range taken {
+		for _, c := range conns {
 			_ = c.Close()
 		}
 	}()
@@ -150,7 +150,7 @@ func TestCtrlCEndsACommandThatWaits(t *testing.T) {
 		if err := c.Start(); err != nil {
 			t.Fatal(err)
 		}
-		<-asked
+		<-received
 		if err := c.Process.Signal(os.Interrupt); err != nil {
 			t.Fatal(err)
 		}

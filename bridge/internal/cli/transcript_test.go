@@ -16,7 +16,7 @@ var update = flag.Bool("update", false, "write the transcripts of testdata/docto
 type transcripts struct{ text strings.Builder }
 
 // same are what differs from run to run, in the order in which it is replaced.
-var same = []struct {
+var normalizers = []struct {
 	what *regexp.Regexp
 	by   func(string) string
 }{
@@ -46,7 +46,7 @@ var same = []struct {
 // add notes what a command printed.
 func (n *transcripts) add(name, args, out string, code int) {
 	text := fmt.Sprintf("$ fairlead doctor %s\n%s", args, out)
-	for _, s := range same {
+	for _, s := range normalizers {
 		text = s.what.ReplaceAllStringFunc(text, s.by)
 	}
 	text = strings.ReplaceAll(strings.TrimRight(text, "\n"), "doctor \n", "doctor\n")
@@ -64,11 +64,11 @@ func (n *transcripts) compare(t *testing.T, section string) {
 	}
 	from, to := "<!-- "+section+": written by a test (-update) -->\n\n", "<!-- end of "+section+" -->"
 	before, rest, found := strings.Cut(string(content), from)
-	was, after, closed := strings.Cut(rest, to)
+	current, after, closed := strings.Cut(rest, to)
 	switch {
 	case !found || !closed:
 		t.Errorf("%s has no section %q", file, section)
-	case was == n.text.String():
+	case current == n.text.String():
 	case *update:
 		if err := os.WriteFile(file, []byte(before+from+n.text.String()+to+after), 0o644); err != nil {
 			t.Fatal(err)
@@ -79,7 +79,7 @@ func (n *transcripts) compare(t *testing.T, section string) {
 	}
 }
 
-func TestTheTranscriptOfTheManualIsOneOfTheDoctors(t *testing.T) {
+func TestDoctor_ManualExampleMatchesTranscript(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/troubleshooting.md")
 	if err != nil {
 		t.Fatal(err)
@@ -88,9 +88,9 @@ func TestTheTranscriptOfTheManualIsOneOfTheDoctors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, shown, _ := strings.Cut(string(page), "    $ fairlead doctor ")
-	shown, _, ended := strings.Cut(shown, "    $ echo $?\n    6\n")
-	if !ended || !strings.Contains(string(all), "    $ fairlead doctor "+shown+"    $ echo $?\n    6\n") {
-		t.Errorf("docs/troubleshooting.md shows output that fairlead doctor does not print:\n%s", shown)
+	_, example, _ := strings.Cut(string(page), "    $ fairlead doctor ")
+	example, _, ended := strings.Cut(example, "    $ echo $?\n    6\n")
+	if !ended || !strings.Contains(string(all), "    $ fairlead doctor "+example+"    $ echo $?\n    6\n") {
+		t.Errorf("docs/troubleshooting.md shows output that fairlead doctor does not print:\n%s", example)
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 )
 
-func TestUninstallHandsAccountsBackAndLeavesTheDatabaseAsItWas(t *testing.T) {
+func TestUninstall_ReleasesAccountsAndRestoresDatabase(t *testing.T) {
 	d := storetest.Start(t).Database(t)
 	for _, statement := range []string{
 		"CREATE TABLE cats_v1_pod LIKE cats_v1_resource_template",
@@ -28,7 +28,7 @@ func TestUninstallHandsAccountsBackAndLeavesTheDatabaseAsItWas(t *testing.T) {
 	t.Setenv("FAIRLEAD_DATABASE_DSN", d.DSN)
 	run := func(args string, code int, wants ...string) {
 		t.Helper()
-		out, stderr, err := fairlead(t, strings.Fields(args)...)
+		out, stderr, err := executeCLI(t, strings.Fields(args)...)
 		got := 0
 		if exit := cmdutil.SilentExit(0); errors.As(err, &exit) {
 			got = int(exit)
@@ -47,7 +47,7 @@ func TestUninstallHandsAccountsBackAndLeavesTheDatabaseAsItWas(t *testing.T) {
 	const row = `INSERT INTO fairlead_account VALUES (?, ?, '{}', '{}', 'agent-1', 1000, FALSE, 1)`
 	d.Exec(t, row, "prod", "prod")
 	b.Until("the account is listed", func() bool {
-		out, _, _ := fairlead(t, "accounts", "list")
+		out, _, _ := executeCLI(t, "accounts", "list")
 		return strings.Contains(out, "prod")
 	})
 

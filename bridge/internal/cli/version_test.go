@@ -8,7 +8,7 @@ import (
 )
 
 func TestVersion_ShowsTheBridgeIfItIsReachable(t *testing.T) {
-	begin(t, "v9.8.7")
+	useBridge(t, "v9.8.7")
 	client := "Client version: " + bridge.Version()
 	expectOutput(t, "version", 0, client, "Bridge version: v9.8.7")
 	expectOutput(t, "version -o json", 0, `"bridgeVersion": "v9.8.7"`, `"clientVersion":`)

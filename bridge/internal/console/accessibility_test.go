@@ -10,36 +10,36 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func TestEachPageKeepsTheRulesOfAccessibility(t *testing.T) {
+func TestPages_PassAccessibilityChecks(t *testing.T) {
 	rules, err := os.ReadFile(testenv.Axe(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := newWorld(t)
-	w.agent("agent", "v0.1.0", map[string]string{"prod": "Unauthorized"}, "prod")
-	w.away("edge-harbour", time.Hour)
-	w.db.Cache(t, "edge-harbour", storefront(5, 3)...)
-	w.operations()
-	w.group()
-	b := w.browser(w.operator())
+	f := newFixture(t)
+	f.connectAgent("agent", "v0.1.0", map[string]string{"prod": "Unauthorized"}, "prod")
+	f.addDisconnectedAccount("edge-harbour", time.Hour)
+	f.db.Cache(t, "edge-harbour", storefrontManifests(5, 3)...)
+	f.addOperations()
+	f.addGroup()
+	b := f.startBrowser(f.adminToken())
 	for _, scheme := range []string{"light", "dark"} {
-		b.scheme(scheme)
+		b.setColorScheme(scheme)
 		for _, path := range []string{"/console/", "/console/accounts", "/console/accounts/prod",
 			"/console/accounts/prod/release", "/console/applications", "/console/applications/storefront",
 			"/console/groups", "/console/groups/everywhere", "/console/set-group",
 			"/console/operations", "/console/operations/00000000", "/console/join", "/console/join/kubeconfig",
 			"/console/nowhere", "/console/login"} {
 			b.open(path)
-			if n := says[int](b, `document.querySelectorAll("h1").length`); n != 1 {
+			if n := evaluate[int](b, `document.querySelectorAll("h1").length`); n != 1 {
 				t.Errorf("%s has %d h1 headings", path, n)
 			}
 			b.do(chromedp.Evaluate[chromedp.Void](string(rules) + "; void 0"))
-			broken, err := chromedp.Run(b, chromedp.Evaluate[[]string](`axe.run().then((r) => r.violations.flatMap(
+			violations, err := chromedp.Run(b, chromedp.Evaluate[[]string](`axe.run().then((r) => r.violations.flatMap(
 				(v) => v.nodes.map((n) => v.id + ": " + n.html.slice(0, 200) + " " + n.failureSummary)))`, chromedp.EvalAwaitPromise))
 			if err != nil {
 				t.Fatal(err)
 			}
-			for _, rule := range broken {
+			for _, rule := range violations {
 				t.Errorf("%s, %s: %s", path, scheme, rule)
 			}
 		}

@@ -17,8 +17,8 @@ import (
 )
 
 // fleet is a world with some hundred accounts, most of them well.
-func fleetPage(t *testing.T) *world {
-	w := newWorld(t)
+func newFleetFixture(t *testing.T) *fixture {
+	f := newFixture(t)
 	regions := []string{"eu-west", "eu-north", "us-east", "us-west", "ap-south", "sa-east"}
 	for i, region := range regions {
 		var accounts []string
@@ -33,30 +33,31 @@ func fleetPage(t *testing.T) *world {
 			problems["prod-eu-north-21"] = `pods is forbidden: User "system:serviceaccount:fairlead:fairlead-agent" cannot list resource "pods"`
 			version = "v0.0.9"
 		}
-		a := w.agent("fairlead-agent-"+region, version, problems, accounts...)
+		a := f.connectAgent("fairlead-agent-"+region, version, problems, accounts...)
 		for n := range 3 { // how soon it sees what changes
-			a.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Metrics{Metrics: &linkv1.Metrics{Text: commits(100 * n)}}})
+			a.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Metrics{Metrics: &linkv1.Metrics{Text: commitMetrics(
+				100 * n)}}})
 			time.Sleep(550 * time.Millisecond)
 		}
 	}
-	w.away("edge-harbour", time.Hour)
-	w.operations()
-	return w
+	f.addDisconnectedAccount("edge-harbour", time.Hour)
+	f.addOperations()
+	return f
 }
 
 // away adds an account that no agent has served for some time.
-func (w *world) away(account string, since time.Duration) {
-	w.db.Exec(w.t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
+func (f *fixture) addDisconnectedAccount(account string, since time.Duration) {
+	f.db.Exec(f.t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
  VALUES (?, ?, ?, '{"serverVersion":"v1.33.1"}', 'fairlead-agent-edge', ?, FALSE, ?)`, account, account,
 		fmt.Sprintf(`{"name":%q}`, account), time.Now().Add(-since).UnixMilli(), time.Now().UnixMilli())
-	w.Until("the bridge has read the account", func() bool {
-		code, _ := w.Post("/fairlead.admin.v1.AdminService/GetAccount", fmt.Sprintf(`{"name":%q}`, account))
+	f.Until("the bridge has read the account", func() bool {
+		code, _ := f.Post("/fairlead.admin.v1.AdminService/GetAccount", fmt.Sprintf(`{"name":%q}`, account))
 		return code == http.StatusOK
 	})
 }
 
 // commits are an agent's words for how soon n changes were in the tables.
-func commits(n int) []byte {
+func commitMetrics(n int) []byte {
 	return fmt.Appendf(nil, `# TYPE fairlead_agent_commit_seconds histogram
 fairlead_agent_commit_seconds_bucket{le="0.025"} %d
 fairlead_agent_commit_seconds_bucket{le="0.05"} %d
@@ -69,94 +70,94 @@ fairlead_agent_commit_seconds_count %[4]d
 }
 
 // operations stores a history of an hour.
-func (w *world) operations() {
+func (f *fixture) addOperations() {
 	for n := range 900 {
 		outcome, reason := "succeeded", ""
 		if n%47 == 0 {
 			outcome, reason = "failed", "Error from server (Invalid): Deployment.apps \"web\" is invalid"
 		}
-		began := time.Now().Add(-time.Duration(n*n%3500) * time.Second)
-		w.db.Exec(w.t, `INSERT INTO fairlead_operation (id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, duration_ms, server_ms, outcome, reason, begun_ms, ended_ms,
+		start := time.Now().Add(-time.Duration(n*n%3500) * time.Second)
+		f.db.Exec(f.t, `INSERT INTO fairlead_operation (id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, duration_ms, server_ms, outcome, reason, begun_ms, ended_ms,
  secret_free)
  VALUES (?, ?, ?, ?, ?, ?, ?, 'test-bridge', 'fairlead-agent-eu-west-1', ?, 2, 61, 40, ?, ?, 8, 55, TRUE)`,
 			fmt.Sprintf("%08x", n*7919), fmt.Sprintf("prod-eu-west-%02d", n%40+1),
 			[]string{"apply", "get", "scale", "delete"}[n%4],
 			"shop/Deployment storefront", n%4 != 1, []string{"ada", "grace"}[n%2], fmt.Sprintf("01J%05d", n/9),
-			began.UnixMilli(), outcome, reason)
+			start.UnixMilli(), outcome, reason)
 	}
 }
 
-func TestTheFirstPageSaysWhoNeedsSomebodyWhyAndWhatToDo(t *testing.T) {
-	w := fleetPage(t)
-	b := w.browser(w.operator())
-	b.until(`document.querySelectorAll("#cards > li").length === 3`)
+func TestFleetPage_ShowsProblemsAndFixes(t *testing.T) {
+	f := newFleetFixture(t)
+	b := f.startBrowser(f.adminToken())
+	b.waitFor(`document.querySelectorAll("#cards > li").length === 3`)
 	b.do(chromedp.WaitVisible(
 		`//li[contains(., "prod-eu-west-07")]//p[contains(., "loads new credentials within seconds")]`))
-	b.picture("fleet")
+	b.saveScreenshots("fleet")
 	b.open("/console/accounts")
-	b.picture("accounts")
+	b.saveScreenshots("accounts")
 	b.open("/console/accounts/prod-eu-west-07")
-	b.picture("account")
+	b.saveScreenshots("account")
 }
 
-func TestWhatAgentsSayIsTextWhateverItHolds(t *testing.T) {
-	w := newWorld(t)
-	w.agent("agent-"+planted, planted, map[string]string{"prod": planted}, "prod")
-	w.db.Cache(t, "prod", fmt.Sprintf(
-		`{"apiVersion":"v1","kind":"Service","metadata":{"name":"shop","namespace":"shop"},"spec":{"type":%q}}`, planted))
-	b := w.browser(w.token("viewer", ""))
+func TestPages_EscapeAgentText(t *testing.T) {
+	f := newFixture(t)
+	f.connectAgent("agent-"+maliciousHTML, maliciousHTML, map[string]string{"prod": maliciousHTML}, "prod")
+	f.db.Cache(t, "prod", fmt.Sprintf(
+		`{"apiVersion":"v1","kind":"Service","metadata":{"name":"shop","namespace":"shop"},"spec":{"type":%q}}`, maliciousHTML))
+	b := f.startBrowser(f.createToken("viewer", ""))
 	for _, path := range []string{"/console/", "/console/accounts", "/console/accounts/prod",
 		"/console/applications/shop"} {
 		b.open(path)
-		if text := says[string](b, "document.body.innerText"); !strings.Contains(text, "<img src=x onerror=") {
+		if text := evaluate[string](b, "document.body.innerText"); !strings.Contains(text, "<img src=x onerror=") {
 			t.Errorf("%s does not show the agent's text: %s", path, text)
 		}
-		if says[bool](b, `document.title === "taken" || document.querySelector("img, main script") !== null`) {
+		if evaluate[bool](b, `document.title === "taken" || document.querySelector("img, main script") !== null`) {
 			t.Errorf("%s rendered the agent's text as HTML", path)
 		}
 	}
 }
 
-func TestAnOpenPageOutlivesItsBridge(t *testing.T) {
-	w := newWorld(t)
-	w.away("edge-harbour", time.Hour)
-	b := w.browser(w.operator())
-	b.until(`document.querySelectorAll("#cards > li").length === 1`)
-	if err := w.Stop(); err != nil {
+func TestFleetPage_SurvivesBridgeRestart(t *testing.T) {
+	f := newFixture(t)
+	f.addDisconnectedAccount("edge-harbour", time.Hour)
+	b := f.startBrowser(f.adminToken())
+	b.waitFor(`document.querySelectorAll("#cards > li").length === 1`)
+	if err := f.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	b.until(`document.getElementById("lost").innerText.startsWith("Cannot reach the bridge. Showing data from")`)
-	if says[int](b, `document.querySelectorAll("#cards > li").length`) != 1 {
+	b.waitFor(`document.getElementById("lost").innerText.startsWith("Cannot reach the bridge. Showing data from")`)
+	if evaluate[int](b, `document.querySelectorAll("#cards > li").length`) != 1 {
 		t.Error("the last known data disappeared")
 	}
-	again := bridgetest.Run(t, w.Config)
-	again.UntilReady()
-	b.until(`document.getElementById("lost").hidden`)
-	w.away("edge-pier", time.Minute)
+	restarted := bridgetest.Run(t, f.Config)
+	restarted.UntilReady()
+	b.waitFor(`document.getElementById("lost").hidden`)
+	f.addDisconnectedAccount("edge-pier", time.Minute)
 	b.do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, 300, 300))
-	b.until(`document.getElementById("news").innerText.includes("new entr")`)
-	if says[int](b, `document.querySelectorAll("#cards > li").length`) != 1 {
+	b.waitFor(`document.getElementById("news").innerText.includes("new entr")`)
+	if evaluate[int](b, `document.querySelectorAll("#cards > li").length`) != 1 {
 		t.Error("a row was inserted under the pointer")
 	}
 	b.do(chromedp.Click(chromedp.CSS("#news button")))
-	b.until(`document.querySelectorAll("#cards > li").length === 2 && !document.getElementById("news").innerText`)
+	b.waitFor(`document.querySelectorAll("#cards > li").length === 2 && !document.getElementById("news").innerText`)
 }
 
-func TestTheFirstPageCallsNothingWellThatIsWrongOrNotKnown(t *testing.T) {
-	taken, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+func TestFleetPage_NeverShowsUnknownAsHealthy(t *testing.T) {
+	occupied, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = taken.Close() }()
+	defer func() { _ = occupied.Close() }()
 	d := storetest.Start(t).Database(t)
 	c := bridgetest.Configure(t, d.DSN)
-	c.Metrics.Address = taken.Addr().String()
-	w := &world{t: t, db: d, Bridge: bridgetest.Run(t, c)}
-	w.UntilReady()
-	w.agent("agent", "v0.1.0", nil, "prod")
-	r := w.logIn(w.operator())
+	c.Metrics.Address = occupied.Addr().String()
+	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}
+	f.UntilReady()
+	f.connectAgent("agent", "v0.1.0", nil, "prod")
+	r := f.logIn(f.adminToken())
 	d.Exec(t, "RENAME TABLE fairlead_audit TO elsewhere")
-	w.Until("the page reports the unhealthy bridge and the failed section", func() bool {
+	f.Until("the page reports the unhealthy bridge and the failed section", func() bool {
 		_, page := r.get("/console/")
 		return strings.Contains(page, "<b>1 bridge</b> needs attention") && strings.Contains(page, "Failed to load") &&
 			!strings.Contains(page, "No issues.") && !strings.Contains(page, "No changes in the last")

@@ -8,28 +8,28 @@ import (
 )
 
 // group makes one of all accounts, with a change that one of them lacks.
-func (w *world) group() {
-	w.t.Helper()
-	if code, said := w.Post("/fairlead.admin.v1.AdminService/SetGroup",
+func (f *fixture) addGroup() {
+	f.t.Helper()
+	if code, body := f.Post("/fairlead.admin.v1.AdminService/SetGroup",
 		`{"definition":"{\"name\":\"everywhere\",\"accounts\":[\"*\"]}"}`); code != http.StatusOK {
-		w.t.Fatal(code, said)
+		f.t.Fatal(code, body)
 	}
-	w.db.Exec(w.t, `INSERT INTO fairlead_group_change (id, grp, verb, target, user, execution, bridge, owner, state,
+	f.db.Exec(f.t, `INSERT INTO fairlead_group_change (id, grp, verb, target, user, execution, bridge, owner, state,
  waves, plan, command, version, began, seen, redacted_by) VALUES ('1', 'everywhere', 'apply',
  'shop/ConfigMap settings', 'ada', '', 'b', 'o', 'partial', 1, '{"waves":[["prod","broken"]]}', '', 1,
  UNIX_TIMESTAMP() * 1000, UNIX_TIMESTAMP() * 1000, 'o')`)
-	w.db.Exec(w.t, `INSERT INTO fairlead_group_part VALUES ('1', 'prod', ''), ('1', 'broken', ?)`, planted)
+	f.db.Exec(f.t, `INSERT INTO fairlead_group_part VALUES ('1', 'prod', ''), ('1', 'broken', ?)`, maliciousHTML)
 }
 
-func TestAGroupShowsWhichAccountsHaveItsLastChangeAndWhatTheyLack(t *testing.T) {
-	w := newWorld(t)
-	w.agent("agent", "v0.1.0", nil, "prod", "broken", "late")
-	w.Until("the accounts are known", func() bool {
-		_, said := w.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
-		return strings.Contains(said, "late") && strings.Contains(said, "prod") && strings.Contains(said, "broken")
+func TestGroupPage_ShowsLastRolloutAndDrift(t *testing.T) {
+	f := newFixture(t)
+	f.connectAgent("agent", "v0.1.0", nil, "prod", "broken", "late")
+	f.Until("the accounts are known", func() bool {
+		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
+		return strings.Contains(body, "late") && strings.Contains(body, "prod") && strings.Contains(body, "broken")
 	})
-	w.group()
-	operator, viewer := w.logIn(w.operator()), w.logIn(w.token("viewer", ""))
+	f.addGroup()
+	operator, viewer := f.logIn(f.adminToken()), f.logIn(f.createToken("viewer", ""))
 	if _, text := viewer.get("/console/groups"); !strings.Contains(text, "everywhere") ||
 		!strings.Contains(text, "apply shop/ConfigMap settings") || !strings.Contains(text, "Partial") {
 		t.Error(text)
@@ -58,15 +58,15 @@ func TestAGroupShowsWhichAccountsHaveItsLastChangeAndWhatTheyLack(t *testing.T) 
 	}
 }
 
-func TestAGroupIsMadeChangedAndDeletedInTheBrowser(t *testing.T) {
-	w := newWorld(t)
-	w.agent("agent", "v0.1.0", nil, "shop-eu-1", "shop-eu-2", "bank")
-	w.Until("the accounts are known", func() bool {
-		_, said := w.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
-		return strings.Contains(said, "shop-eu-1") && strings.Contains(said, "shop-eu-2") &&
-			strings.Contains(said, "bank")
+func TestGroupForm_CreatesEditsAndDeletes(t *testing.T) {
+	f := newFixture(t)
+	f.connectAgent("agent", "v0.1.0", nil, "shop-eu-1", "shop-eu-2", "bank")
+	f.Until("the accounts are known", func() bool {
+		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
+		return strings.Contains(body, "shop-eu-1") && strings.Contains(body, "shop-eu-2") &&
+			strings.Contains(body, "bank")
 	})
-	operator, viewer := w.logIn(w.operator()), w.logIn(w.token("viewer", ""))
+	operator, viewer := f.logIn(f.adminToken()), f.logIn(f.createToken("viewer", ""))
 	form := url.Values{"name": {"eu-shops"}, "accounts": {"shop-eu-*"}, "waves": {"1, 10%"}, "labels": {""}}
 	if code, _ := viewer.post("/console/set-group", form); code != http.StatusForbidden {
 		t.Errorf("a viewer: %d", code)
@@ -98,9 +98,9 @@ func TestAGroupIsMadeChangedAndDeletedInTheBrowser(t *testing.T) {
 }
 
 func TestCreateGroup_RejectsExistingName(t *testing.T) {
-	w := newWorld(t)
-	w.group()
-	operator := w.logIn(w.operator())
+	f := newFixture(t)
+	f.addGroup()
+	operator := f.logIn(f.adminToken())
 	code, text := operator.post("/console/set-group", url.Values{"name": {"everywhere"}, "accounts": {"shop-1"}})
 	if code != http.StatusConflict || !strings.Contains(text, "already exists") ||
 		!strings.Contains(text, `value="shop-1"`) {

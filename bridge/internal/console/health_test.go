@@ -10,26 +10,27 @@ import (
 )
 
 // newMixedWorld has one account of each health value, and a second degraded account that is also frozen.
-func newMixedWorld(t *testing.T) (*world, *reader) {
+func newMixedHealthFixture(t *testing.T) (*fixture, *httpClient) {
 	t.Helper()
-	w := newWorld(t)
-	w.agent("agent", "v0.1.0", map[string]string{"b": "Unauthorized", "c": "Unauthorized"}, "b", "c", "d", "e", "f")
-	w.away("a", time.Hour)
+	f := newFixture(t)
+	f.connectAgent("agent", "v0.1.0", map[string]string{"b": "Unauthorized", "c": "Unauthorized"}, "b", "c", "d", "e",
+		"f")
+	f.addDisconnectedAccount("a", time.Hour)
 	for method, body := range map[string]string{
 		"PauseAccount": `{"name":"d"}`,
 		"FreezeAccounts": `{"patterns":["c","e"],"reason":"sale","until":"` +
 			time.Now().Add(time.Hour).Format(time.RFC3339) + `"}`,
 	} {
-		if code, response := w.Post("/fairlead.admin.v1.AdminService/"+method, body); code != http.StatusOK {
+		if code, response := f.Post("/fairlead.admin.v1.AdminService/"+method, body); code != http.StatusOK {
 			t.Fatal(method, code, response)
 		}
 	}
-	r := w.logIn(w.operator())
-	w.Until("the pause and the freeze are in effect", func() bool {
+	r := f.logIn(f.adminToken())
+	f.Until("the pause and the freeze are in effect", func() bool {
 		_, page := r.get("/console/")
 		return strings.Contains(page, "state=paused") && strings.Contains(page, "state=frozen")
 	})
-	return w, r
+	return f, r
 }
 
 // submatches returns the groups of each match, joined by spaces.
@@ -41,7 +42,7 @@ func submatches(pattern, text string) (list []string) {
 }
 
 func TestFleetPage_HealthCountsMatchAttentionCount(t *testing.T) {
-	_, r := newMixedWorld(t)
+	_, r := newMixedHealthFixture(t)
 	_, page := r.get("/console/")
 	got := submatches(`<b>(\d+)</b> <span class="dot (\w+)"></span>(\w+)`, page)
 	want := []string{"1 bad Disconnected", "2 bad Degraded", "1 fair Paused", "1 fair Frozen", "1 good Healthy"}
@@ -51,7 +52,7 @@ func TestFleetPage_HealthCountsMatchAttentionCount(t *testing.T) {
 }
 
 func TestAccountsPage_FiltersByHealthAndState(t *testing.T) {
-	_, r := newMixedWorld(t)
+	_, r := newMixedHealthFixture(t)
 	for query, want := range map[string]string{
 		"":                   "abcdef",
 		"state=unwell":       "abc",
@@ -75,24 +76,24 @@ func TestAccountsPage_FiltersByHealthAndState(t *testing.T) {
 }
 
 func TestAccountPage_SeparatesHealthFromConnection(t *testing.T) {
-	w, r := newMixedWorld(t)
-	_, account := w.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"b"}`)
+	f, r := newMixedHealthFixture(t)
+	_, account := f.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"b"}`)
 	_, page := r.get("/console/accounts/b")
 	reported := submatches(`"connectedSince": ?"([^"]+)"`, account)
-	shown := submatches(`id="connection">Connected <span class="soft">since <time datetime="([^"]+)"`, page)
-	if len(reported) != 1 || len(shown) != 1 || !strings.Contains(page, `class="pill bad">Degraded<`) {
+	displayed := submatches(`id="connection">Connected <span class="soft">since <time datetime="([^"]+)"`, page)
+	if len(reported) != 1 || len(displayed) != 1 || !strings.Contains(page, `class="pill bad">Degraded<`) {
 		t.Fatalf("want a degraded, connected account in\n%s\n%s", account, page)
 	}
 	want, _ := time.Parse(time.RFC3339, reported[0])
-	if got, err := time.Parse(time.RFC3339, shown[0]); err != nil || !got.Equal(want) {
-		t.Errorf("connected since %s, want %s", shown[0], reported[0])
+	if got, err := time.Parse(time.RFC3339, displayed[0]); err != nil || !got.Equal(want) {
+		t.Errorf("connected since %s, want %s", displayed[0], reported[0])
 	}
 }
 
 func TestPages_HideInternalNames(t *testing.T) {
-	w, r := newMixedWorld(t)
-	w.Post("/fairlead.admin.v1.AdminService/PauseAccount", `{"name":"nowhere"}`)
-	w.Post("/fairlead.admin.v1.AdminService/SetGroup", `{"definition":"{\"name\":\"g\",\"waves\":[\"few\"]}"}`)
+	f, r := newMixedHealthFixture(t)
+	f.Post("/fairlead.admin.v1.AdminService/PauseAccount", `{"name":"nowhere"}`)
+	f.Post("/fairlead.admin.v1.AdminService/SetGroup", `{"definition":"{\"name\":\"g\",\"waves\":[\"few\"]}"}`)
 	for _, path := range []string{"", "accounts", "accounts/d", "accounts/e"} {
 		_, page := r.get("/console/" + path)
 		for _, name := range []string{"admin.tokenFile", "account.pause", "not_found", "value:1:", "Epoch"} {

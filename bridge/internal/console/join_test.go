@@ -14,26 +14,26 @@ import (
 )
 
 func TestWizard_ShowsManifestAndWaitsForAgent(t *testing.T) {
-	w := newWorld(t)
-	b := w.browser(w.operator())
+	f := newFixture(t)
+	b := f.startBrowser(f.adminToken())
 	b.do(chromedp.Click(`//nav//a[text()="Add a cluster"]`), chromedp.WaitVisible(chromedp.ID("unrestricted")))
-	b.picture("join")
+	b.saveScreenshots("join")
 	b.do(chromedp.SendKeys(chromedp.ID("account"), "prod-eu"),
 		chromedp.SendKeys(chromedp.ID("address"), "bridges.example.com:9091"),
 		chromedp.SendKeys(chromedp.ID("registry"), "registry.example.com/fairlead"),
 		chromedp.SendKeys(chromedp.ID("read"), `Platform Team, "cn=dev,ou=groups"`),
-		chromedp.SendKeys(chromedp.ID("labels"), "env=prod\nnote=</pre>"+planted),
+		chromedp.SendKeys(chromedp.ID("labels"), "env=prod\nnote=</pre>"+maliciousHTML),
 		chromedp.SendKeys(chromedp.ID("ttl"), "In 90"))
-	b.until(`!document.getElementById("unrestricted").checkVisibility()`)
+	b.waitFor(`!document.getElementById("unrestricted").checkVisibility()`)
 	b.do(chromedp.Click(chromedp.CSS("[name=rights][value=view]")), chromedp.Click(chromedp.CSS(".form summary")),
 		chromedp.Click(chromedp.CSS("[name=openshift]")), chromedp.Click(chromedp.CSS(".form .button")),
 		chromedp.WaitVisible(chromedp.ID("arrival")))
 	// This is the text that the Copy button copies.
-	script := says[string](b,
+	script := evaluate[string](b,
 		`document.getElementById(document.querySelector("[data-copy]").dataset.copy).textContent`)
 	for _, want := range []string{"apiVersion: v1\nkind: Namespace", `grpc: "bridges.example.com:9091"`,
 		"image: registry.example.com/fairlead/fairlead-agent:", `READ: ["Platform Team", "cn=dev,ou=groups"]`,
-		`"env": "prod"`, strconv.Quote("</pre>" + planted)} {
+		`"env": "prod"`, strconv.Quote("</pre>" + maliciousHTML)} {
 		if !strings.Contains(script, want) {
 			t.Errorf("%s is not in %s", want, script)
 		}
@@ -43,31 +43,31 @@ func TestWizard_ShowsManifestAndWaitsForAgent(t *testing.T) {
 			t.Errorf("%s is in %s", unwanted, script)
 		}
 	}
-	if says[bool](b, `document.querySelector("main img") !== null || document.title === "taken"`) {
+	if evaluate[bool](b, `document.querySelector("main img") !== null || document.title === "taken"`) {
 		t.Error("a label was rendered as HTML")
 	}
-	if alert := says[string](b, `document.querySelector(".alert")?.innerText ?? ""`); !strings.Contains(alert,
+	if alert := evaluate[string](b, `document.querySelector(".alert")?.innerText ?? ""`); !strings.Contains(alert,
 		"the bridge certificate is not valid for bridges.example.com") {
 		t.Errorf("the warning is %q", alert)
 	}
-	if _, tokens := w.Post(listTokens, "{}"); !strings.Contains(tokens, `"expires":"`) {
+	if _, tokens := f.Post(listTokens, "{}"); !strings.Contains(tokens, `"expires":"`) {
 		t.Errorf("the token does not expire: %s", tokens)
 	}
-	b.picture("joined")
-	if says[bool](b, `document.querySelector(".arrival.here") !== null`) {
+	b.saveScreenshots("joined")
+	if evaluate[bool](b, `document.querySelector(".arrival.here") !== null`) {
 		t.Error("the page shows success before the agent connected")
 	}
 	token := regexp.MustCompile(`flt_[A-Za-z0-9_-]+`).FindString(script)
-	w.AgentWith(token, bridgetest.Hello("agent-eu", "prod-eu"))
-	b.until(`document.querySelector(".arrival.here")?.innerText.includes("prod-eu is connected through agent agent-eu")`)
-	b.picture("arrived")
+	f.AgentWith(token, bridgetest.Hello("agent-eu", "prod-eu"))
+	b.waitFor(`document.querySelector(".arrival.here")?.innerText.includes("prod-eu is connected through agent agent-eu")`)
+	b.saveScreenshots("arrived")
 }
 
 const listTokens = "/fairlead.admin.v1.AdminService/ListTokens"
 
 func TestWizard_ShowsSelectedMethodAtEveryLevel(t *testing.T) {
-	w := newWorld(t)
-	r := w.logIn(w.operator())
+	f := newFixture(t)
+	r := f.logIn(f.adminToken())
 	for _, level := range []string{"view", "deploy", "admin"} {
 		for _, method := range []string{"kubectl", "Helm", "kustomize"} {
 			code, text := r.post("/console/join",
@@ -83,9 +83,9 @@ func TestWizard_ShowsSelectedMethodAtEveryLevel(t *testing.T) {
 }
 
 func TestWizard_CreatesNoTokenUntilInputIsValidAndConfirmed(t *testing.T) {
-	w := newWorld(t)
-	w.agent("agent-eu", "v1", nil, "prod-eu")
-	r := w.logIn(w.operator())
+	f := newFixture(t)
+	f.connectAgent("agent-eu", "v1", nil, "prod-eu")
+	r := f.logIn(f.adminToken())
 	for _, test := range []struct {
 		field, value, want string
 		code               int
@@ -94,7 +94,7 @@ func TestWizard_CreatesNoTokenUntilInputIsValidAndConfirmed(t *testing.T) {
 		{"read", `a"b`, "invalid roles", http.StatusBadRequest},
 		{"ttl", "soon", "soon", http.StatusBadRequest},
 		{"way", "ftp", "invalid install method", http.StatusBadRequest},
-		{"registry", planted, "invalid registry", http.StatusBadRequest},
+		{"registry", maliciousHTML, "invalid registry", http.StatusBadRequest},
 		{"confirmed", "", "already exists", http.StatusConflict},
 		{"confirmed", "prod-us", "already exists", http.StatusConflict},
 		{"confirmed", "prod-eu", "flt_", http.StatusOK},
@@ -104,7 +104,7 @@ func TestWizard_CreatesNoTokenUntilInputIsValidAndConfirmed(t *testing.T) {
 		if code != test.code || !strings.Contains(text, test.want) || strings.Contains(text, "<img src=x") {
 			t.Errorf("%+v: %d %s", test, code, text)
 		}
-		if _, tokens := w.Post(listTokens, "{}"); strings.Contains(tokens, "agent join") != (code == http.StatusOK) {
+		if _, tokens := f.Post(listTokens, "{}"); strings.Contains(tokens, "agent join") != (code == http.StatusOK) {
 			t.Errorf("%+v: the tokens are %s", test, tokens)
 		}
 		// The previous agent is connected, so waiting for the account would report a false success.
@@ -115,8 +115,8 @@ func TestWizard_CreatesNoTokenUntilInputIsValidAndConfirmed(t *testing.T) {
 }
 
 func TestKubeconfigPreview_WarnsAboutMissingAgentAndOpenAccess(t *testing.T) {
-	w := newWorld(t)
-	r := w.logIn(w.operator())
+	f := newFixture(t)
+	r := f.logIn(f.adminToken())
 	form := url.Values{"account": {"edge"}, "kubeconfig": {kubeconfig}}
 	const noAgent, open = "No agent can serve this account", "Every Spinnaker user can deploy"
 	if _, text := r.post("/console/join/kubeconfig", form); !strings.Contains(text, noAgent) ||
@@ -125,9 +125,9 @@ func TestKubeconfigPreview_WarnsAboutMissingAgentAndOpenAccess(t *testing.T) {
 	}
 	hello := bridgetest.Hello("agent-edge")
 	hello.Agent.Zone = "eu"
-	w.Agent(hello)
+	f.Agent(hello)
 	form.Set("write", "Platform Team")
-	w.Until("the preview has no warning", func() bool {
+	f.Until("the preview has no warning", func() bool {
 		_, text := r.post("/console/join/kubeconfig", form)
 		return strings.Contains(text, "<code>Platform Team</code>") && !strings.Contains(text, `role="alert"`)
 	})
@@ -145,9 +145,9 @@ clusters: [{name: harbour, cluster: {server: "https://192.0.2.7:6443"}}]
 users: [{name: deployer, user: {token: planted-credential}}]
 `
 
-func TestAKubeconfigIsShownAsItIsUnderstoodBeforeItIsStored(t *testing.T) {
-	w := newWorld(t)
-	r := w.logIn(w.token("account-manager", "edge-*"))
+func TestKubeconfigForm_PreviewsBeforeStoring(t *testing.T) {
+	f := newFixture(t)
+	r := f.logIn(f.createToken("account-manager", "edge-*"))
 	form := url.Values{"account": {"edge-harbour"}, "kubeconfig": {kubeconfig}, "read": {"sre, harbour"}}
 	code, text := r.post("/console/join/kubeconfig", form)
 	for _, want := range []string{"Nothing has been saved yet", "https://192.0.2.7:6443", "harbour", "Bearer token",
@@ -159,8 +159,8 @@ func TestAKubeconfigIsShownAsItIsUnderstoodBeforeItIsStored(t *testing.T) {
 	if strings.Contains(text, "planted-credential") {
 		t.Error("the page holds the credential")
 	}
-	if _, known := w.Post("/fairlead.admin.v1.AdminService/ListDynamicAccounts", "{}"); strings.Contains(known, "harbour") {
-		t.Errorf("it was stored already: %s", known)
+	if _, stored := f.Post("/fairlead.admin.v1.AdminService/ListDynamicAccounts", "{}"); strings.Contains(stored, "harbour") {
+		t.Errorf("it was stored already: %s", stored)
 	}
 	definition := regexp.MustCompile(`name="definition" value="([^"]+)"`).FindStringSubmatch(text)[1]
 	code, text = r.post("/console/join/kubeconfig/store", url.Values{"definition": {definition}})
@@ -168,11 +168,11 @@ func TestAKubeconfigIsShownAsItIsUnderstoodBeforeItIsStored(t *testing.T) {
 		!strings.Contains(text, "<h1>edge-harbour</h1>") || !strings.Contains(text, "Dynamic account") {
 		t.Errorf("%d %s", code, text)
 	}
-	if _, known := w.Post("/fairlead.admin.v1.AdminService/ListDynamicAccounts", "{}"); !strings.Contains(known, `"sre"`) &&
-		!strings.Contains(known, `\"sre\"`) {
-		t.Errorf("its permissions were not stored: %s", known)
+	if _, stored := f.Post("/fairlead.admin.v1.AdminService/ListDynamicAccounts", "{}"); !strings.Contains(stored, `"sre"`) &&
+		!strings.Contains(stored, `\"sre\"`) {
+		t.Errorf("its permissions were not stored: %s", stored)
 	}
-	for what, c := range map[string]struct {
+	for name, c := range map[string]struct {
 		change url.Values
 		code   int
 		says   string
@@ -196,10 +196,10 @@ func TestAKubeconfigIsShownAsItIsUnderstoodBeforeItIsStored(t *testing.T) {
 			path += "/store"
 		}
 		if code, text := r.post(path, changed); code != c.code || !strings.Contains(text, c.says) {
-			t.Errorf("%s: %d %s", what, code, text)
+			t.Errorf("%s: %d %s", name, code, text)
 		}
 	}
-	viewer := w.logIn(w.token("viewer", ""))
+	viewer := f.logIn(f.createToken("viewer", ""))
 	if code, text := viewer.get("/console/join"); code != http.StatusForbidden || strings.Contains(text, "Add a cluster") {
 		t.Errorf("a viewer can open the wizard: %d %s", code, text)
 	}

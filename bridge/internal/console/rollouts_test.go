@@ -18,17 +18,17 @@ import (
 )
 
 func TestGroupPage_ShowsProgressingAndSkippedMembers(t *testing.T) {
-	w := newWorld(t)
-	w.agent("agent", "v0.1.0", nil, "prod", "late")
-	w.Until("the accounts are known", func() bool {
-		_, body := w.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
+	f := newFixture(t)
+	f.connectAgent("agent", "v0.1.0", nil, "prod", "late")
+	f.Until("the accounts are known", func() bool {
+		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
 		return strings.Contains(body, "late") && strings.Contains(body, "prod")
 	})
-	w.group()
-	w.db.Exec(t, `UPDATE fairlead_group_change SET state = 'running', plan = ?`, `{"rollout":{"members":[
+	f.addGroup()
+	f.db.Exec(t, `UPDATE fairlead_group_change SET state = 'running', plan = ?`, `{"rollout":{"members":[
  {"name":"prod","wave":1,"phase":"progressing","reason":"0 of 1 replicas are available"},
  {"name":"late","phase":"skipped","reason":"disconnected"}]}}`)
-	_, text := w.logIn(w.operator()).get("/console/groups/everywhere")
+	_, text := f.logIn(f.adminToken()).get("/console/groups/everywhere")
 	if strings.Contains(text, ">Updated<") || !strings.Contains(text, "Progressing: 0 of 1 replicas") ||
 		!strings.Contains(text, "Skipped: disconnected") {
 		t.Errorf("want a progressing and a skipped member in\n%s", text)
@@ -37,25 +37,25 @@ func TestGroupPage_ShowsProgressingAndSkippedMembers(t *testing.T) {
 
 // newSyncWorld has a group with a ConfigMap that its member "late" lacks. write answers that member's dry runs and
 // changes.
-func newSyncWorld(t *testing.T, write func() *linkv1.Failure) *world {
+func newSyncFixture(t *testing.T, write func() *linkv1.Failure) *fixture {
 	t.Helper()
 	const manifest = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"settings","namespace":"shop"}}`
-	w := newWorld(t)
+	f := newFixture(t)
 	addCluster := func(account string, handle func(*linkv1.Start) (string, *linkv1.Failure)) {
-		w.Agent(bridgetest.Hello("agent-"+account, account)).HandleOperations(handle)
-		w.Until("the account is connected", func() bool {
-			_, body := w.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"`+account+`"}`)
+		f.Agent(bridgetest.Hello("agent-"+account, account)).HandleOperations(handle)
+		f.Until("the account is connected", func() bool {
+			_, body := f.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"`+account+`"}`)
 			return strings.Contains(body, `"connected"`)
 		})
 	}
 	addCluster("prod", func(*linkv1.Start) (string, *linkv1.Failure) { return manifest, nil })
-	w.group()
+	f.addGroup()
 	transport := &http.Transport{DisableKeepAlives: true}
-	client := adminv1connect.NewAdminServiceClient(&http.Client{Transport: transport}, w.URL)
+	client := adminv1connect.NewAdminServiceClient(&http.Client{Transport: transport}, f.URL)
 	request := connect.NewRequest(&adminv1.ExecuteRequest{
 		Account: "everywhere", Arguments: strings.Fields("apply -o json -f -"), Stdin: []byte(manifest),
 	})
-	request.Header().Set("Authorization", "Bearer "+w.operator())
+	request.Header().Set("Authorization", "Bearer "+f.adminToken())
 	stream, err := client.Execute(t.Context(), request)
 	must.NoError(t, err)
 	for stream.Receive() {
@@ -69,14 +69,15 @@ func newSyncWorld(t *testing.T, write func() *linkv1.Failure) *world {
 		}
 		return manifest, write()
 	})
-	return w
+	return f
 }
 
 func TestGroupPage_ShowsSyncError(t *testing.T) {
-	w := newSyncWorld(t, func() *linkv1.Failure {
-		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Forbidden", Code: 403, Message: planted}
+	f := newSyncFixture(t, func() *linkv1.Failure {
+		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_SERVER, Reason: "Forbidden", Code: 403,
+			Message: maliciousHTML}
 	})
-	_, text := w.logIn(w.operator()).post("/console/groups/everywhere/sync", url.Values{})
+	_, text := f.logIn(f.adminToken()).post("/console/groups/everywhere/sync", url.Values{})
 	if !strings.Contains(text, "Sync failed: ") || !strings.Contains(text, "nothing was changed") ||
 		strings.Contains(text, "<script>document") {
 		t.Errorf("want the escaped error of the sync in\n%s", text)
@@ -86,18 +87,18 @@ func TestGroupPage_ShowsSyncError(t *testing.T) {
 func TestGroupPage_SyncOutlivesRequest(t *testing.T) {
 	ctx, disconnect := context.WithCancel(t.Context())
 	defer disconnect()
-	w := newSyncWorld(t, func() *linkv1.Failure {
+	f := newSyncFixture(t, func() *linkv1.Failure {
 		disconnect()
 		return nil
 	})
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL+"/console/groups/everywhere/sync", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, f.URL+"/console/groups/everywhere/sync", nil)
 	must.NoError(t, err)
-	if response, err := w.logIn(w.operator()).Do(request); err == nil {
+	if response, err := f.logIn(f.adminToken()).Do(request); err == nil {
 		must.NoError(t, response.Body.Close())
 	}
 	var states []string
-	w.Until("the sync has ended", func() bool {
-		states = w.db.Strings(t, `SELECT state FROM fairlead_group_change WHERE verb = 'sync' AND state <> 'running'`)
+	f.Until("the sync has ended", func() bool {
+		states = f.db.Strings(t, `SELECT state FROM fairlead_group_change WHERE verb = 'sync' AND state <> 'running'`)
 		return len(states) > 0
 	})
 	if states[0] != "complete" {

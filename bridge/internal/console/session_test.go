@@ -14,108 +14,110 @@ import (
 )
 
 // cookie logs in and returns what a browser is given.
-func (w *world) cookie(token string, header http.Header) *http.Cookie {
-	w.t.Helper()
-	r := w.reader()
+func (f *fixture) loginCookie(token string, header http.Header) *http.Cookie {
+	f.t.Helper()
+	r := f.newClient()
 	r.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	request, err := http.NewRequestWithContext(w.t.Context(), http.MethodPost, w.URL+"/console/login",
+	request, err := http.NewRequestWithContext(f.t.Context(), http.MethodPost, f.URL+"/console/login",
 		strings.NewReader(url.Values{"token": {token}}.Encode()))
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	request.Header = header.Clone()
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	response, err := r.Do(request)
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	defer response.Body.Close()
 	if len(response.Cookies()) != 1 {
-		w.t.Fatalf("%d, %d cookies", response.StatusCode, len(response.Cookies()))
+		f.t.Fatalf("%d, %d cookies", response.StatusCode, len(response.Cookies()))
 	}
 	return response.Cookies()[0]
 }
 
 // opens tells whether a cookie's value opens the first page of a bridge.
-func opens(t *testing.T, b *bridgetest.Bridge, value string) bool {
+func isValidSession(t *testing.T, b *bridgetest.Bridge, value string) bool {
 	t.Helper()
 	_, port, _ := strings.Cut(b.Config.Admin.Address, ":")
-	r := &reader{t: t, url: b.URL, Client: http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
-	_, text := r.ask(http.MethodGet, "/console/", "", http.Header{"Cookie": {"fairlead_console_" + port + "=" + value}})
+	r := &httpClient{t: t, url: b.URL, Client: http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
+	_, text := r.send(http.MethodGet, "/console/", "", http.Header{"Cookie": {"fairlead_console_" + port + "=" +
+		value}})
 	return strings.Contains(text, "Log out")
 }
 
-func TestALoginIsGoodAtEveryBridgeAndAfterARestartUntilItEnds(t *testing.T) {
-	w := newWorld(t)
-	viewer := w.token("viewer", "")
-	sessions := map[string]string{"the bridge's own token": w.cookie(w.operator(), http.Header{}).Value,
-		"a viewer's": w.cookie(viewer, http.Header{}).Value}
+func TestSession_IsValidOnAllBridgesUntilExpiry(t *testing.T) {
+	f := newFixture(t)
+	viewer := f.createToken("viewer", "")
+	sessions := map[string]string{"the bridge's own token": f.loginCookie(f.adminToken(), http.Header{}).Value,
+		"a viewer's": f.loginCookie(viewer, http.Header{}).Value}
 
-	other := bridgetest.Configure(t, w.db.DSN)
-	other.Name, other.KeyFile = "other-bridge", w.Config.KeyFile
-	beside := bridgetest.Run(t, other)
-	beside.UntilReady()
-	for whose, value := range sessions {
-		if !opens(t, w.Bridge, value) || !opens(t, beside, value) {
-			t.Errorf("a session of %s token does not open both bridges", whose)
+	other := bridgetest.Configure(t, f.db.DSN)
+	other.Name, other.KeyFile = "other-bridge", f.Config.KeyFile
+	second := bridgetest.Run(t, other)
+	second.UntilReady()
+	for owner, value := range sessions {
+		if !isValidSession(t, f.Bridge, value) || !isValidSession(t, second, value) {
+			t.Errorf("a session of %s token does not open both bridges", owner)
 		}
 	}
-	if err := w.Stop(); err != nil {
+	if err := f.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	again := bridgetest.Run(t, w.Config)
-	again.UntilReady()
-	for whose, value := range sessions {
-		if !opens(t, again, value) {
-			t.Errorf("a session of %s token does not outlive a restart", whose)
+	restarted := bridgetest.Run(t, f.Config)
+	restarted.UntilReady()
+	for owner, value := range sessions {
+		if !isValidSession(t, restarted, value) {
+			t.Errorf("a session of %s token does not outlive a restart", owner)
 		}
 	}
 
-	id, _, _ := strings.Cut(strings.Split(last(again.Post("/fairlead.admin.v1.AdminService/ListTokens", "{}")),
+	id, _, _ := strings.Cut(strings.Split(bodyOnly(restarted.Post("/fairlead.admin.v1.AdminService/ListTokens", "{}")),
 		`"id":"`)[1], `"`)
-	if code, said := again.Post("/fairlead.admin.v1.AdminService/RevokeToken", `{"id":"`+id+`"}`); code != http.StatusOK {
-		t.Fatalf("%d %s", code, said)
+	if code, body := restarted.Post("/fairlead.admin.v1.AdminService/RevokeToken", `{"id":"`+id+`"}`); code != http.StatusOK {
+		t.Fatalf("%d %s", code, body)
 	}
-	if opens(t, again, sessions["a viewer's"]) {
+	if isValidSession(t, restarted, sessions["a viewer's"]) {
 		t.Error("the session is still valid after its token was revoked")
 	}
-	again.Until("the other bridge rejects the session", func() bool { return !opens(t, beside, sessions["a viewer's"]) })
+	restarted.Until("the other bridge rejects the session", func() bool { return !isValidSession(t, second, sessions["a viewer's"]) })
 
-	key, err := identity.ReadKeyring(w.Config.KeyFile)
+	key, err := identity.ReadKeyring(f.Config.KeyFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for ends, want := range map[time.Time]bool{time.Now().Add(-time.Second): false, time.Now().Add(time.Hour): true} {
-		sealed, err := key.Encrypt("console session", []byte(`{"name":"ada","role":"viewer","ends":"`+
-			ends.Format(time.RFC3339)+`"}`))
+	for expiresAt, want := range map[time.Time]bool{time.Now().Add(-time.Second): false,
+		time.Now().Add(time.Hour): true} {
+		encrypted, err := key.Encrypt("console session", []byte(`{"name":"ada","role":"viewer","ends":"`+
+			expiresAt.Format(time.RFC3339)+`"}`))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if opens(t, again, base64.RawURLEncoding.EncodeToString(sealed)) != want {
-			t.Errorf("a session that ends at %s, now %s: want %v", ends, time.Now(), want)
+		if isValidSession(t, restarted, base64.RawURLEncoding.EncodeToString(encrypted)) != want {
+			t.Errorf("a session that ends at %s, now %s: want %v", expiresAt, time.Now(), want)
 		}
 	}
-	if opens(t, again, base64.RawURLEncoding.EncodeToString([]byte(`{"role":"operator"}`))) {
+	if isValidSession(t, restarted, base64.RawURLEncoding.EncodeToString([]byte(`{"role":"operator"}`))) {
 		t.Error("an unencrypted cookie was accepted")
 	}
 }
 
-func last(_ int, text string) string { return text }
+func bodyOnly(_ int, text string) string { return text }
 
-func TestOnlyPagesOfTheConsoleLogInAndChangeAnything(t *testing.T) {
-	w := newWorld(t)
-	for _, way := range []struct {
+func TestSession_RejectsCrossOriginRequestsAndRedirects(t *testing.T) {
+	f := newFixture(t)
+	for _, test := range []struct {
 		header http.Header
 		secure bool
 	}{{http.Header{}, false}, {http.Header{"X-Forwarded-Proto": {"https"}}, true}} {
-		if c := w.cookie(w.operator(), way.header); !c.HttpOnly || c.SameSite != http.SameSiteStrictMode ||
-			c.Secure != way.secure || c.Path != "/console/" || time.Until(c.Expires) > 12*time.Hour {
-			t.Errorf("%v: %+v", way.header, c)
+		if c := f.loginCookie(f.adminToken(), test.header); !c.HttpOnly || c.SameSite != http.SameSiteStrictMode ||
+			c.Secure != test.secure || c.Path != "/console/" || time.Until(c.Expires) > 12*time.Hour {
+			t.Errorf("%v: %+v", test.header, c)
 		}
 	}
-	r := w.logIn(w.operator())
+	r := f.logIn(f.adminToken())
 	for _, from := range []http.Header{{"Sec-Fetch-Site": {"cross-site"}}, {"Origin": {"https://example.com"}}} {
-		if code, _ := r.ask(http.MethodPost, "/console/logout", "", from); code != http.StatusForbidden {
+		if code, _ := r.send(http.MethodPost, "/console/logout", "", from); code != http.StatusForbidden {
 			t.Errorf("cross-origin request: %d", code)
 		}
 	}
@@ -146,9 +148,9 @@ func TestOnlyPagesOfTheConsoleLogInAndChangeAnything(t *testing.T) {
 	}
 }
 
-func TestAFormTenTimesAsLargeAsFormsMayBeIsRefused(t *testing.T) {
-	w := newWorld(t)
-	r := w.logIn(w.operator())
+func TestForm_RejectsOversizedBody(t *testing.T) {
+	f := newFixture(t)
+	r := f.logIn(f.adminToken())
 	code, text := r.post("/console/join/kubeconfig",
 		url.Values{"kubeconfig": {strings.Repeat("x", 10*limits.FormBytes)}})
 	if code != http.StatusBadRequest || !strings.Contains(text, "larger than 2 MiB") {
@@ -159,17 +161,17 @@ func TestAFormTenTimesAsLargeAsFormsMayBeIsRefused(t *testing.T) {
 	}
 }
 
-func TestBrowsersAreLedToTheConsoleAndOthersAreNot(t *testing.T) {
-	w := newWorld(t)
-	r := w.reader()
-	code, text := r.ask(http.MethodGet, "/", "", http.Header{"Accept": {"text/html,*/*;q=0.8"}})
+func TestRoot_RedirectsOnlyBrowsers(t *testing.T) {
+	f := newFixture(t)
+	r := f.newClient()
+	code, text := r.send(http.MethodGet, "/", "", http.Header{"Accept": {"text/html,*/*;q=0.8"}})
 	if code != http.StatusOK || !strings.Contains(text, "Log in") {
 		t.Errorf("a browser: %d %s", code, text)
 	}
-	if code, _ := r.ask(http.MethodGet, "/", "", http.Header{"Accept": {"*/*"}}); code != http.StatusUnauthorized {
+	if code, _ := r.send(http.MethodGet, "/", "", http.Header{"Accept": {"*/*"}}); code != http.StatusUnauthorized {
 		t.Errorf("another program: %d", code)
 	}
-	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, w.URL+"/console/login", nil)
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, f.URL+"/console/login", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

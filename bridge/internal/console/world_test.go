@@ -28,35 +28,35 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-var pictures = flag.String("pictures", "", "directory in which to save a screenshot of each page")
+var screenshotDir = flag.String("pictures", "", "directory in which to save a screenshot of each page")
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // planted is what an agent may say that means harm.
-const planted = `<img src=x onerror="document.title='taken'"><script>document.title='taken'</script>`
+const maliciousHTML = `<img src=x onerror="document.title='taken'"><script>document.title='taken'</script>`
 
 // world is a bridge with agents that say what they are told to.
-type world struct {
+type fixture struct {
 	*bridgetest.Bridge
 
 	t  *testing.T
 	db *storetest.DB
 }
 
-func newWorld(t *testing.T) *world {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	d := storetest.Start(t).Database(t)
-	w := &world{t: t, db: d, Bridge: bridgetest.Run(t, bridgetest.Configure(t, d.DSN))}
-	w.UntilReady()
-	return w
+	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, bridgetest.Configure(t, d.DSN))}
+	f.UntilReady()
+	return f
 }
 
 // agent connects one that serves accounts and has nothing to say of most. It returns when the bridge shows them.
-func (w *world) agent(name, version string, problems map[string]string, accounts ...string) *bridgetest.Agent {
-	w.t.Helper()
+func (f *fixture) connectAgent(name, version string, problems map[string]string, accounts ...string) *bridgetest.Agent {
+	f.t.Helper()
 	hello := bridgetest.Hello(name, accounts...)
 	hello.Agent.Version = version
-	a := w.Agent(hello)
+	a := f.Agent(hello)
 	for _, account := range accounts {
 		a.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{
 			Account:       account,
@@ -66,11 +66,11 @@ func (w *world) agent(name, version string, problems map[string]string, accounts
 		}}})
 	}
 	go a.Each(func(*linkv1.SessionDown) *linkv1.SessionUp { return nil })
-	w.Until("the agent's accounts are connected and have their facts", func() bool {
-		_, said := w.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
+	f.Until("the agent's accounts are connected and have their facts", func() bool {
+		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
 		type account struct{ Name, State, ServerVersion string }
 		var list struct{ Accounts []account }
-		return json.Unmarshal([]byte(said), &list) == nil && !slices.ContainsFunc(accounts, func(name string) bool {
+		return json.Unmarshal([]byte(body), &list) == nil && !slices.ContainsFunc(accounts, func(name string) bool {
 			return !slices.Contains(list.Accounts, account{name, "connected", "v1.34.2"})
 		})
 	})
@@ -78,67 +78,68 @@ func (w *world) agent(name, version string, problems map[string]string, accounts
 }
 
 // token makes a person's.
-func (w *world) token(role, accounts string) string {
-	w.t.Helper()
+func (f *fixture) createToken(role, accounts string) string {
+	f.t.Helper()
 	body := fmt.Sprintf(`{"role":%q}`, role)
 	if accounts != "" {
 		body = fmt.Sprintf(`{"role":%q,"accounts":[%q]}`, role, accounts)
 	}
-	_, said := w.Post("/fairlead.admin.v1.AdminService/CreateToken", body)
-	_, token, _ := strings.Cut(said, `"token":"`)
+	_, response := f.Post("/fairlead.admin.v1.AdminService/CreateToken", body)
+	_, token, _ := strings.Cut(response, `"token":"`)
 	token, _, found := strings.Cut(token, `"`)
 	if !found {
-		w.t.Fatalf("no token: %s", said)
+		f.t.Fatalf("no token: %s", response)
 	}
 	return token
 }
 
-func (w *world) operator() string {
-	w.t.Helper()
-	token, err := os.ReadFile(w.Config.Admin.TokenFile)
+func (f *fixture) adminToken() string {
+	f.t.Helper()
+	token, err := os.ReadFile(f.Config.Admin.TokenFile)
 	if err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	return strings.TrimSpace(string(token))
 }
 
 // reader is a browser without scripts.
-type reader struct {
+type httpClient struct {
 	http.Client
 
 	t   *testing.T
 	url string
 }
 
-func (w *world) reader() *reader {
+func (f *fixture) newClient() *httpClient {
 	jar, _ := cookiejar.New(nil) // it never fails
-	r := &reader{t: w.t, url: w.URL, Client: http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true}}}
+	r := &httpClient{t: f.t, url: f.URL, Client: http.Client{Jar: jar,
+		Transport: &http.Transport{DisableKeepAlives: true}}}
 	return r
 }
 
 // logIn logs somebody in who has a token.
-func (w *world) logIn(token string) *reader {
-	w.t.Helper()
-	r := w.reader()
-	if code, said := r.post("/console/login", url.Values{"token": {token}}); code != http.StatusOK ||
-		!strings.Contains(said, "Log out") {
-		w.t.Fatalf("login: %d %s", code, said)
+func (f *fixture) logIn(token string) *httpClient {
+	f.t.Helper()
+	r := f.newClient()
+	if code, body := r.post("/console/login", url.Values{"token": {token}}); code != http.StatusOK ||
+		!strings.Contains(body, "Log out") {
+		f.t.Fatalf("login: %d %s", code, body)
 	}
 	return r
 }
 
-func (r *reader) get(path string) (code int, text string) {
+func (r *httpClient) get(path string) (code int, text string) {
 	r.t.Helper()
-	return r.ask(http.MethodGet, path, "", nil)
+	return r.send(http.MethodGet, path, "", nil)
 }
 
-func (r *reader) post(path string, form url.Values) (code int, text string) {
+func (r *httpClient) post(path string, form url.Values) (code int, text string) {
 	r.t.Helper()
-	return r.ask(http.MethodPost, path, form.Encode(),
+	return r.send(http.MethodPost, path, form.Encode(),
 		http.Header{"Content-Type": {"application/x-www-form-urlencoded"}, "Sec-Fetch-Site": {"same-origin"}})
 }
 
-func (r *reader) ask(method, path, body string, header http.Header) (code int, text string) {
+func (r *httpClient) send(method, path, body string, header http.Header) (code int, text string) {
 	r.t.Helper()
 	request, err := http.NewRequestWithContext(r.t.Context(), method, r.url+path, strings.NewReader(body))
 	if err != nil {
@@ -152,11 +153,11 @@ func (r *reader) ask(method, path, body string, header http.Header) (code int, t
 		r.t.Fatal(err)
 	}
 	defer response.Body.Close()
-	said, err := io.ReadAll(response.Body)
+	content, err := io.ReadAll(response.Body)
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	return response.StatusCode, string(said)
+	return response.StatusCode, string(content)
 }
 
 // browser is a Chromium with a page of the console open.
@@ -168,9 +169,9 @@ type browser struct {
 }
 
 // browser starts one and logs somebody in.
-func (w *world) browser(token string) *browser {
-	w.t.Helper()
-	program, profile := testenv.Chromium(w.t), w.t.TempDir()
+func (f *fixture) startBrowser(token string) *browser {
+	f.t.Helper()
+	program, profile := testenv.Chromium(f.t), f.t.TempDir()
 	options := []chromedp.ExecAllocatorOption{chromedp.ExecPath(program), chromedp.UserDataDir(profile),
 		chromedp.WindowSize(1360, 900), chromedp.NoFirstRun}
 	for _, flag := range []string{"headless", "disable-gpu", "disable-quic", "disable-background-networking",
@@ -180,19 +181,19 @@ func (w *world) browser(token string) *browser {
 	if os.Getuid() == 0 {
 		options = append(options, chromedp.NoSandbox)
 	}
-	ctx, end := chromedp.NewExecAllocator(context.WithoutCancel(w.t.Context()), options...)
+	ctx, stopBrowser := chromedp.NewExecAllocator(context.WithoutCancel(f.t.Context()), options...)
 	ctx, _ = chromedp.NewContext(ctx) // Cancel ends it
-	w.t.Cleanup(func() {
+	f.t.Cleanup(func() {
 		if err := chromedp.Cancel(ctx); err != nil {
-			w.t.Log(err)
+			f.t.Log(err)
 		}
-		end()
+		stopBrowser()
 	})
 	if err := chromedp.Do(ctx); err != nil {
-		w.t.Fatal(err)
+		f.t.Fatal(err)
 	}
-	b := &browser{ctx, w.t, w.URL}
-	b.do(chromedp.Navigate(w.URL+"/"), chromedp.WaitVisible(chromedp.ID("token")),
+	b := &browser{ctx, f.t, f.URL}
+	b.do(chromedp.Navigate(f.URL+"/"), chromedp.WaitVisible(chromedp.ID("token")),
 		chromedp.SendKeys(chromedp.ID("token"), token), chromedp.Click(chromedp.CSS(".login button")),
 		chromedp.WaitVisible(chromedp.CSS(".who")))
 	return b
@@ -222,7 +223,7 @@ func (b *browser) open(path string) {
 }
 
 // says evaluates an expression of the page.
-func says[T any](b *browser, expression string) T {
+func evaluate[T any](b *browser, expression string) T {
 	b.t.Helper()
 	value, err := chromedp.Run(b, chromedp.Evaluate[T](expression))
 	if err != nil {
@@ -232,7 +233,7 @@ func says[T any](b *browser, expression string) T {
 }
 
 // until waits until an expression is true.
-func (b *browser) until(expression string) {
+func (b *browser) waitFor(expression string) {
 	b.t.Helper()
 	if _, err := chromedp.Run(b, chromedp.Poll[bool](expression, chromedp.WithPollingInterval(20*time.Millisecond),
 		chromedp.WithPollingTimeout(50*time.Second))); err != nil {
@@ -241,30 +242,31 @@ func (b *browser) until(expression string) {
 }
 
 // picture stores how the page looks, wide and narrow, light and dark, where somebody wants to see it.
-func (b *browser) picture(name string) {
+func (b *browser) saveScreenshots(name string) {
 	b.t.Helper()
-	if *pictures == "" {
+	if *screenshotDir == "" {
 		return
 	}
 	for _, width := range []int64{1360, 390} {
 		for _, scheme := range []string{"light", "dark"} {
-			b.shoot(filepath.Join(*pictures, fmt.Sprintf("%s-%d-%s.png", name, width, scheme)), width, 0, scheme, 1)
+			b.screenshot(filepath.Join(*screenshotDir, fmt.Sprintf("%s-%d-%s.png", name, width, scheme)), width, 0,
+				scheme, 1)
 		}
 	}
 	b.do(chromedp.ResetViewport())
 }
 
 // shoot writes a picture; height 0: the whole page.
-func (b *browser) shoot(file string, width, height int64, scheme string, scale float64) {
+func (b *browser) screenshot(file string, width, height int64, scheme string, scale float64) {
 	b.t.Helper()
-	b.scheme(scheme)
+	b.setColorScheme(scheme)
 	b.do(chromedp.EmulateViewport(width, cmp.Or(height, 860), chromedp.EmulateScale(scale)),
 		chromedp.Sleep(300*time.Millisecond))
-	take := chromedp.CaptureScreenshot()
+	capture := chromedp.CaptureScreenshot()
 	if height == 0 {
-		take = chromedp.FullScreenshot(100)
+		capture = chromedp.FullScreenshot(100)
 	}
-	content, err := chromedp.Run(b, take)
+	content, err := chromedp.Run(b, capture)
 	if err != nil {
 		b.t.Fatal(err)
 	}
@@ -274,7 +276,7 @@ func (b *browser) shoot(file string, width, height int64, scheme string, scale f
 }
 
 // scheme makes the browser one of somebody who likes it light or dark.
-func (b *browser) scheme(scheme string) {
+func (b *browser) setColorScheme(scheme string) {
 	b.t.Helper()
 	b.do(chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
 		_, err := cdp.Call(ctx, t, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{

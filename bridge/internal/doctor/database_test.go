@@ -20,7 +20,7 @@ func (d fakeDatabase) Diagnose(context.Context) (store.Diagnostics, error) {
 	return store.Diagnostics(d), nil
 }
 
-func TestADatabaseThatAnswersButHoldsUpChangesIsAFault(t *testing.T) {
+func TestCacheLag_FailsAboveMaxBacklog(t *testing.T) {
 	for name, c := range map[string]struct {
 		backlog  *time.Duration
 		database fakeDatabase
@@ -41,7 +41,7 @@ func TestADatabaseThatAnswersButHoldsUpChangesIsAFault(t *testing.T) {
 	}
 }
 
-func TestADatabaseOfAnotherAuthorityIsNotBlamedOnTheNetwork(t *testing.T) {
+func TestDatabaseReachable_ReportsUntrustedCA(t *testing.T) {
 	err := fmt.Errorf("examine: %w", &tls.CertificateVerificationError{Err: x509.UnknownAuthorityError{}})
 	findings := checkDatabaseReachable(t.Context(), &checkEnv{Target: &Target{DatabaseAddress: "db:3306"}, dbErr: err})
 	if len(findings) != 1 || !strings.Contains(findings[0].Fix, "database.caFile") {
@@ -49,16 +49,16 @@ func TestADatabaseOfAnotherAuthorityIsNotBlamedOnTheNetwork(t *testing.T) {
 	}
 }
 
-func TestNobodyIsToldToRemoveTheArmoryScaleAgentBeforeItsAccountsAreMoved(t *testing.T) {
-	for calling, want := range map[bool][2]Level{false: {Warning, Warning}, true: {Fault, OK}} {
+func TestArmoryTables_OnlyWarnsDuringMigration(t *testing.T) {
+	for connected, want := range map[bool][2]Level{false: {Warning, Warning}, true: {Fault, OK}} {
 		findings := map[string]Finding{}
 		for _, f := range Run(t.Context(), &Target{Database: fakeDatabase{OldPlugin: []string{"kubesvc_cache"}},
-			Now: time.Now(), Plugin: &Plugin{Connected: calling, ListeningSince: time.Now().Add(-time.Hour)}}) {
+			Now: time.Now(), Plugin: &Plugin{Connected: connected, ListeningSince: time.Now().Add(-time.Hour)}}) {
 			findings[f.Check] = f
 		}
 		tables, loaded := findings["old-plugin-tables"], findings["plugin-loaded"]
 		if [2]Level{tables.Level, loaded.Level} != want || !strings.Contains(tables.Fix, "migrate-from-armory.md") {
-			t.Errorf("plugin connected: %v\n%+v\n%+v", calling, tables, loaded)
+			t.Errorf("plugin connected: %v\n%+v\n%+v", connected, tables, loaded)
 		}
 	}
 }

@@ -44,15 +44,15 @@ func TestHeaderSize_ComparesAccountsWithLimit(t *testing.T) {
 		"profile, wrong unit":  {10, 0, "server.max-http-header-size: 256Ki", Skipped, "not a size such as 256KB"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			patient := &Target{AccountsHeader: NewAccountsHeader(accountNames(c.accounts), nil)}
-			patient.AccountsHeader.LimitBytes = c.reportedLimit
+			target := &Target{AccountsHeader: NewAccountsHeader(accountNames(c.accounts), nil)}
+			target.AccountsHeader.LimitBytes = c.reportedLimit
 			if c.profile != "" {
 				profile, err := ReadProfile("spinnaker-local.yml", []byte(c.profile))
 				must.NoError(t, err)
-				patient.Profiles = []Profile{profile}
+				target.Profiles = []Profile{profile}
 			}
 			var got Finding
-			for _, finding := range Run(t.Context(), patient) {
+			for _, finding := range Run(t.Context(), target) {
 				if finding.Check == "clouddriver-header-size" {
 					got = finding
 				}
@@ -65,7 +65,8 @@ func TestHeaderSize_ComparesAccountsWithLimit(t *testing.T) {
 }
 
 func TestHeaderSize_IsSkippedWithoutAccounts(t *testing.T) {
-	if got := found(t, "clouddriver-header-size", "server.max-http-header-size: 256KB"); got.Level != Skipped {
+	if got := runProfileCheck(t, "clouddriver-header-size",
+		"server.max-http-header-size: 256KB"); got.Level != Skipped {
 		t.Errorf("got %+v, want a skipped check", got)
 	}
 }

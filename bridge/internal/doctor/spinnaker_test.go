@@ -10,7 +10,7 @@ import (
 )
 
 // found is what a check finds in a profile of Clouddriver.
-func found(t *testing.T, check, profile string) Finding {
+func runProfileCheck(t *testing.T, check, profile string) Finding {
 	t.Helper()
 	p, err := ReadProfile("clouddriver.yml", []byte(profile))
 	if err != nil {
@@ -27,7 +27,7 @@ func found(t *testing.T, check, profile string) Finding {
 	return Finding{}
 }
 
-func TestABridgeWithoutTheFileThatItsInstallMountsIsNoticed(t *testing.T) {
+func TestConfigFile_WarnsIfMissing(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "fairlead-bridge.yml")
 	level := func(name string) Level {
 		for _, f := range Run(t.Context(), &Target{Config: &config.Config{File: name}}) {
@@ -51,7 +51,7 @@ func TestABridgeWithoutTheFileThatItsInstallMountsIsNoticed(t *testing.T) {
 	}
 }
 
-func TestSettingsOfClouddriverAreJudgedByWhatItsReleasesMakeOfThem(t *testing.T) {
+func TestProfileChecks_ApplyClouddriverDefaults(t *testing.T) {
 	for _, c := range []struct {
 		check, profile string
 		level          Level
@@ -73,13 +73,13 @@ func TestSettingsOfClouddriverAreJudgedByWhatItsReleasesMakeOfThem(t *testing.T)
 		{"clouddriver-name-lengths", "sql.constraints.maxAgentLength: 255\n---\nsql.constraints.maxAgentLength: 127",
 			OK, ""},
 	} {
-		if f := found(t, c.check, c.profile); f.Level != c.level || !strings.Contains(f.Text, c.text) {
+		if f := runProfileCheck(t, c.check, c.profile); f.Level != c.level || !strings.Contains(f.Text, c.text) {
 			t.Errorf("%s, %s: %+v", c.check, c.profile, f)
 		}
 	}
 }
 
-func TestFiatHearsOfAccountsWhereTheBridgeHasItsAddress(t *testing.T) {
+func TestFiat_PassesIfURLIsSet(t *testing.T) {
 	c := &config.Config{}
 	c.Fiat.URL = "http://spin-fiat:7003"
 	for _, f := range Run(t.Context(), &Target{Config: c, Profiles: []Profile{{Name: "clouddriver.yml"}}}) {
@@ -99,7 +99,7 @@ func TestRetries_RejectsCurrentAndReleasedWordingOfUnknownOutcomes(t *testing.T)
 		"TLS handshake timeout":               OK,
 	} {
 		profile := "kubernetes.jobExecutor.retries: {enabled: true, retryableErrorMessages: [" + message + "]}"
-		if f := found(t, "clouddriver-retries", profile); f.Level != want {
+		if f := runProfileCheck(t, "clouddriver-retries", profile); f.Level != want {
 			t.Errorf("%q: got %+v, want level %s", message, f, want)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-func TestResyncSaysWhatDiffered(t *testing.T) {
+func TestPrintResync_ShowsResultPerKind(t *testing.T) {
 	var out bytes.Buffer
 	printResync(&out, []*adminv1.ResyncedGroup{{Kind: "pod"}, {Kind: "pod", LinkedKind: "service", Differed: true},
 		{Kind: "job", Differed: true, GaveUp: true}})

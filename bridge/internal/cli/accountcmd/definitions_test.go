@@ -12,7 +12,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-func TestDefinitionsAreReadHoweverTheirFileWasSaved(t *testing.T) {
+func TestReadDefinitions_AcceptsFormatsAndEncodings(t *testing.T) {
 	const one, two = `{"kinds":["pod"],"name":"a"}`, `{"name":"b"}`
 	for content, want := range map[string][]string{
 		one:                           {one},
@@ -36,7 +36,7 @@ func TestDefinitionsAreReadHoweverTheirFileWasSaved(t *testing.T) {
 	}
 }
 
-func TestAFileWithoutDefinitionsIsRefusedWithItsNameAndTheCause(t *testing.T) {
+func TestReadDefinitions_RejectsInvalidFile(t *testing.T) {
 	for content, want := range map[string]string{
 		"":                       "accounts: contains no account definition",
 		"s3cret":                 "must contain an account definition or a list of definitions",
@@ -57,7 +57,7 @@ func TestAFileWithoutDefinitionsIsRefusedWithItsNameAndTheCause(t *testing.T) {
 	}
 }
 
-func TestAnAccountThatAgentsServeIsNotSaidToBeLeftToClouddriver(t *testing.T) {
+func TestPrintScans_DistinguishesRejectedUpdates(t *testing.T) {
 	var out strings.Builder
 	found := []*adminv1.FoundAccounts{
 		{

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestAKubeconfigIsSentWithTheFilesThatItNames(t *testing.T) {
+func TestInlineKubeconfig_EmbedsReferencedFiles(t *testing.T) {
 	dir := t.TempDir()
 	for name, content := range map[string]string{
 		"ca.pem": "ABC", "token": "\uFEFFs3cret\r\n",

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestWhenAFreezeEndsIsReadAsPeopleWriteIt(t *testing.T) {
+func TestParseEndTime_AcceptsTimesAndDurations(t *testing.T) {
 	cet := time.FixedZone("CET", 3600)
 	now := time.Date(2026, 12, 31, 17, 30, 0, 0, cet)
 	for _, c := range []struct{ end, span, want string }{
@@ -26,12 +26,12 @@ func TestWhenAFreezeEndsIsReadAsPeopleWriteIt(t *testing.T) {
 		{"", "-1h", `--for: invalid duration "-1h"`},
 	} {
 		got, err := parseEndTime(c.end, c.span, now)
-		said := got.Format(time.RFC3339)
+		result := got.Format(time.RFC3339)
 		if err != nil {
-			said = err.Error()
+			result = err.Error()
 		}
-		if !strings.HasPrefix(said, c.want) {
-			t.Errorf("--until %q --for %q: %s, want %s", c.end, c.span, said, c.want)
+		if !strings.HasPrefix(result, c.want) {
+			t.Errorf("--until %q --for %q: %s, want %s", c.end, c.span, result, c.want)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-func TestGroupsAreListedWithTheirWaves(t *testing.T) {
+func TestPrintGroups_ShowsWaves(t *testing.T) {
 	wave := func(accounts ...string) *adminv1.Group_Wave { return &adminv1.Group_Wave{Accounts: accounts} }
 	var out strings.Builder
 	printGroups(&out, []*adminv1.Group{
@@ -21,15 +21,15 @@ func TestGroupsAreListedWithTheirWaves(t *testing.T) {
 	}
 }
 
-func TestASyncSaysWhatAccountsLackedAndWhatTheyStillLack(t *testing.T) {
-	lacking := func(object string, missing bool, problem string) *adminv1.SyncGroupResponse_Lacking {
+func TestPrintSync_ShowsDriftAndResults(t *testing.T) {
+	drift := func(object string, missing bool, problem string) *adminv1.SyncGroupResponse_Lacking {
 		return &adminv1.SyncGroupResponse_Lacking{Object: object, Missing: missing, Problem: problem}
 	}
 	response := &adminv1.SyncGroupResponse{Objects: 3, Outdated: []string{"deployment/n/old"},
 		Accounts: []*adminv1.SyncGroupResponse_Account{{Name: "eu-1"},
-			{Name: "eu-2", Lacked: []*adminv1.SyncGroupResponse_Lacking{lacking("configmap/n/a", true, ""),
-				lacking("deployment/n/b", false, "")}},
-			{Name: "eu-3", Lacked: []*adminv1.SyncGroupResponse_Lacking{lacking("configmap/n/a", false, "its agent is away")}}}}
+			{Name: "eu-2", Lacked: []*adminv1.SyncGroupResponse_Lacking{drift("configmap/n/a", true, ""),
+				drift("deployment/n/b", false, "")}},
+			{Name: "eu-3", Lacked: []*adminv1.SyncGroupResponse_Lacking{drift("configmap/n/a", false, "its agent is away")}}}}
 	for _, c := range []struct {
 		dry  bool
 		want []string

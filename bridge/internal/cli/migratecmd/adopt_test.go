@@ -12,7 +12,7 @@ func TestWithPlaceholder_ReplacesOnlyArguments(t *testing.T) {
 	}
 }
 
-func TestHowManyAccountsAWaveHas(t *testing.T) {
+func TestParseWaveSize_AcceptsCountsAndPercentages(t *testing.T) {
 	for _, c := range []struct {
 		text string
 		all  int
@@ -22,9 +22,9 @@ func TestHowManyAccountsAWaveHas(t *testing.T) {
 			t.Errorf("%q of %d: %d, %v; want %d", c.text, c.all, got, err, c.want)
 		}
 	}
-	for _, wrong := range []string{"", "0", "0%", "101%", "-1", "ten", "%", "1.5%"} {
-		if got, err := parseWaveSize(wrong, 100); err == nil || !strings.Contains(err.Error(), "--wave") {
-			t.Errorf("%q: %d, %v", wrong, got, err)
+	for _, invalid := range []string{"", "0", "0%", "101%", "-1", "ten", "%", "1.5%"} {
+		if got, err := parseWaveSize(invalid, 100); err == nil || !strings.Contains(err.Error(), "--wave") {
+			t.Errorf("%q: %d, %v", invalid, got, err)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-func TestOperationsThatWarnedAreToldFromThoseThatDidNot(t *testing.T) {
+func TestPrintOperation_MarksWarnings(t *testing.T) {
 	for _, c := range []struct {
 		outcome, reason, want string
 	}{
@@ -23,7 +23,7 @@ func TestOperationsThatWarnedAreToldFromThoseThatDidNot(t *testing.T) {
 	}
 }
 
-func TestVerbOf_NamesDryRuns(t *testing.T) {
+func TestDisplayVerb_NamesDryRuns(t *testing.T) {
 	for verb, want := range map[string]string{"rehearsal": "dry run", "apply": "apply"} {
 		if got := displayVerb(&adminv1.Operation{Verb: verb}); got != want {
 			t.Errorf("%s: got %q, want %q", verb, got, want)
