@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 )
 
-// addInactiveAccount stores a dynamic account that no agent receives.
+// addInactiveAccount stores a dynamic account without assigning it to an agent.
 func addInactiveAccount(t *testing.T, name string) {
 	t.Helper()
 	kubeconfig := writeTempFile(t, "kubeconfig", `{"current-context": "c",

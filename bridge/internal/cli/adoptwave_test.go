@@ -23,13 +23,15 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-// adoption is a real bridge whose Clouddriver has the accounts own-1 to own-4. The agent is a fake that caches nothing,
-// so a proxy before the bridge says that connected accounts are live. It also presses Ctrl-C at a chosen call.
+// adoptFixture is a real bridge whose Clouddriver has the accounts own-1 to own-4. The fake agent caches nothing, so a
+// proxy in front of the bridge reports connected accounts as cached. The proxy can also simulate Ctrl-C at a chosen
+// call.
 type adoptFixture struct {
 	*armoryFixture
 
 	mu sync.Mutex
-	// behind is an account whose views do not become live; interrupt ends the command at a call of the procedure at.
+	// uncachedAccount is never reported as cached. interrupt cancels the command when it calls the procedure
+	// interruptAt.
 	uncachedAccount string
 	interruptAt     string
 	interrupt       func()
@@ -60,7 +62,7 @@ func newAdoptFixture(t *testing.T) *adoptFixture {
 		case adminv1connect.AdminServiceListAccountsProcedure:
 			list.ServeHTTP(w, r)
 		default:
-			// Otherwise an early answer closes the request's body while the proxy still reads it.
+			// Without this, an early response closes the request body while the proxy is still reading it.
 			_ = http.NewResponseController(w).EnableFullDuplex()
 			proxy.ServeHTTP(w, r)
 		}
@@ -72,7 +74,7 @@ func newAdoptFixture(t *testing.T) *adoptFixture {
 	return a
 }
 
-// list answers once no account is on its way, so that what a command says does not depend on the machine's speed.
+// listAccounts responds only when no account is pending, so that the output does not depend on timing.
 func (a *adoptFixture) listAccounts(ctx context.Context,
 	r *connect.Request[adminv1.ListAccountsRequest]) (*connect.Response[adminv1.ListAccountsResponse], error) {
 	request := connect.NewRequest(r.Msg)
@@ -106,7 +108,7 @@ func (a *adoptFixture) update(change func()) {
 	change()
 }
 
-// interrupted runs a command until its first call of a procedure, and returns what it has said.
+// runUntilInterrupt runs a command, interrupts it at its first call of a procedure, and returns its output.
 func (a *adoptFixture) runUntilInterrupt(procedure, args string) string {
 	a.t.Helper()
 	ctx, cancel := context.WithCancel(a.t.Context())
@@ -133,7 +135,7 @@ func TestAdopt_ResumesAfterInterrupt(t *testing.T) {
 		t.Errorf("unexpected output after Ctrl-C:\n%s", interruptedOut)
 	}
 
-	// The wave went wrong while nobody watched: no other one follows it.
+	// The wave became unhealthy during the interruption, so no further wave starts.
 	a.update(func() { a.uncachedAccount = "own-2" })
 	a.expectOutput(cmdutil.ExitFailed, apply, "0 of 2 accounts migrated", "1 of 2 accounts are not usable",
 		"own-2 is not fully cached yet",
@@ -141,12 +143,12 @@ func TestAdopt_ResumesAfterInterrupt(t *testing.T) {
 	a.expectOutput(0, "adopt --accounts own-*", "own-1 migrated in Clouddriver's configuration migrated in wave 1",
 		"2 ready, 2 already migrated", "fairlead adopt --apply --accounts 'own-*'")
 
-	// Its share is of all accounts, as before.
+	// The wave percentage still refers to all accounts.
 	a.expectOutput(0, "account deactivate own-2 --wait 0s")
 	a.expectOutput(0, apply, "1 account already migrated and usable", "2 of 2 migrated: 2 accounts usable after",
 		"2 of 2 accounts migrated", "1 account deactivated and served by Clouddriver: own-2.")
 
-	// Without anything left to move, the last wave is looked at all the same.
+	// The last wave is verified even if nothing remains to migrate.
 	a.update(func() { a.uncachedAccount = "own-4" })
 	a.expectOutput(cmdutil.ExitFailed, apply, "own-4 is not fully cached yet")
 	a.update(func() { a.uncachedAccount = "" })
@@ -157,7 +159,8 @@ func TestAdopt_ResumesAfterInterrupt(t *testing.T) {
 		t.Errorf("as JSON: %v\n%s", err, out)
 	}
 
-	// Accounts follow Clouddriver, whose secrets rotate, and there are more waves than one listing has.
+	// Rollback must handle accounts updated from Clouddriver, as after a secret rotation, and more than one page of
+	// waves.
 	a.db.Exec(t, "UPDATE fairlead_dynamic SET revision = revision + 1 WHERE name = 'own-1'")
 	a.db.Exec(t, "INSERT INTO fairlead_wave (actor, patterns, created) VALUES "+
 		strings.Repeat(`,('somebody', '["x"]', 1)`, 250)[1:])

@@ -135,7 +135,7 @@ func (f *clusterFixture) grant(t *testing.T, user, namespace string, permissions
 	})
 }
 
-// background is a command that runs until it is stopped.
+// backgroundCommand is a command that runs until it is interrupted.
 type backgroundCommand struct {
 	t     *testing.T
 	lines lineWriter

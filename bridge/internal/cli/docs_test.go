@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/cli/cmdutil"
 )
 
-// inDocs is a command as the docs show it: in a span, or on a line of a block.
+// docsCommandPattern matches a command in the docs, in a code span or on a line of a code block.
 var docsCommandPattern = regexp.MustCompile("`(?:\\$ )?(fairlead [a-z][^`]*)`|^(?:    |)(?:\\$ )?(fairlead [a-z][^`\n]*)$")
 
 // TestDocs_UseExistingCommandsAndFlags parses each with its flags: what a reader types is a command that there is.
@@ -47,10 +47,10 @@ func TestDocs_UseExistingCommandsAndFlags(t *testing.T) {
 	}
 }
 
-// understood says what the program does not know of a command line.
+// validateCommandLine describes the unknown command or flags in a command line. It returns "" if the line is valid.
 func validateCommandLine(line string) string {
 	line, _, _ = strings.Cut(line, " #")
-	line, _, _ = strings.Cut(line, "   ") // what it does stands beside it
+	line, _, _ = strings.Cut(line, "   ") // Drop a trailing description.
 	line, _, _ = strings.Cut(line, " | ")
 	line, _, _ = strings.Cut(line, " -- ")
 	line, _, _ = strings.Cut(line, " >")

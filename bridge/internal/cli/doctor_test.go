@@ -32,16 +32,16 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// sick is a fault: how it is made, and what the doctor has to say.
+// doctorCase is a misconfiguration and the finding that it must cause.
 type doctorCase struct {
 	name string
-	// make breaks something and returns the arguments for the doctor.
+	// setup creates the problem and returns the arguments for "fairlead doctor".
 	setup func(t *testing.T, d *storetest.DB) string
-	// check finds it, with a sentence and a fix.
+	// check is the name of the expected finding; text and fix are substrings of it.
 	check, text, fix string
 }
 
-// bridgeFile writes a bridge's file; more are further lines.
+// bridgeConfigFlag writes a bridge configuration and returns the --config flag for it.
 func bridgeConfigFlag(t *testing.T, dsn string, extraLines ...string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -63,7 +63,7 @@ func writeTempFile(t *testing.T, name, content string) string {
 	return file
 }
 
-// as changes a DSN.
+// modifyDSN returns dsn with change applied.
 func modifyDSN(t *testing.T, dsn string, change func(*mysql.Config)) string {
 	t.Helper()
 	c, err := mysql.ParseDSN(dsn)
@@ -74,7 +74,7 @@ func modifyDSN(t *testing.T, dsn string, change func(*mysql.Config)) string {
 	return c.FormatDSN()
 }
 
-// limited is a user who may do only some things.
+// limitedUserDSN creates a database user with the given privileges and returns its DSN.
 func limitedUserDSN(t *testing.T, d *storetest.DB, privileges string) string {
 	t.Helper()
 	name := strings.ToLower("u" + rand.Text()[:10])
@@ -84,7 +84,7 @@ func limitedUserDSN(t *testing.T, d *storetest.DB, privileges string) string {
 	return modifyDSN(t, d.DSN, func(c *mysql.Config) { c.User, c.Passwd = name, "limited-password" })
 }
 
-// certificate writes one that ends at a time, with its key.
+// writeCertificate writes a self-signed certificate that expires at notAfter, and its key.
 func writeCertificate(t *testing.T, notAfter time.Time) (cert, key string) {
 	t.Helper()
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -111,7 +111,7 @@ redis: {enabled: true, cache: {enabled: false}}
 spinnaker: {extensibility: {plugins: {Fairlead.Bridge: {enabled: true}}}}
 `
 
-// profile is a good one with further lines.
+// profileFlags returns the --profile flags for a valid profile and a second profile with overrides.
 func profileFlags(t *testing.T, overrides string) string {
 	return "--profile " + writeTempFile(t, "clouddriver.yml", validProfile) + " --profile " + writeTempFile(t,
 		"clouddriver-local.yml", overrides)
@@ -252,7 +252,7 @@ func TestDoctor_DiagnosesOffline(t *testing.T) {
 			out, code := runCLI(t, "doctor "+args)
 			want := cmdutil.ExitCheckFailed
 			if strings.Contains(out, "0 errors") {
-				want = 0 // a warning alone
+				want = 0 // Warnings do not fail the command.
 			}
 			if code != want || !strings.Contains(out, c.check) || !strings.Contains(out, c.text) ||
 				!strings.Contains(out, c.fix) {
@@ -284,7 +284,7 @@ func TestDoctor_DiagnosesOffline(t *testing.T) {
 	})
 }
 
-// replaced marks an edit of the file that was just written; apply makes it.
+// editMarker separates the arguments from an edit to the configuration file, which applyEdit performs.
 const editMarker = " replace="
 
 func encodeEdit(_ *testing.T, from, to string) string {
@@ -347,7 +347,7 @@ func TestDoctor_DiagnosesRunningBridge(t *testing.T) {
 	expectDoctor("--agents-address "+other.Listener.Addr().String(), cmdutil.ExitCheckFailed, "not signed by this bridge's CA",
 		"another installation's bridge")
 
-	// A plugin of another version, as it calls.
+	// Simulate calls from plugins of other versions.
 	secret, err := os.ReadFile(c.Plugin.SecretFile)
 	if err != nil {
 		t.Fatal(err)
@@ -388,15 +388,15 @@ func TestDoctor_DiagnosesRunningBridge(t *testing.T) {
 	transcripts.compare(t, "bridges that run")
 }
 
-// diagnosis is a bridge's admin API that answers a doctor alone: nobody waits for minutes until a plugin counts as
-// silent.
+// fakeDiagnoseServer is an admin API that implements only Diagnose, so that tests need not wait minutes for the plugin
+// timeout.
 type fakeDiagnoseServer struct {
 	adminv1connect.UnimplementedAdminServiceHandler
 
 	plugin doctor.Plugin
-	// accounts are as in doctor.Patient.
+	// accounts is the value of doctor.Target.Accounts.
 	accounts map[string]string
-	// agents is where agents dial.
+	// agentsAddress is the address that agents connect to.
 	agentsAddress string
 }
 
@@ -465,7 +465,7 @@ func TestDoctor_ListsUnhealthyAccounts(t *testing.T) {
 }
 
 func TestDoctor_DialsLocallyOnlyWithAgentsAddress(t *testing.T) {
-	// In every install snippet the address is one of the cluster's, and the command runs elsewhere.
+	// The advertised address is usually internal to the cluster, but the CLI runs outside it.
 	_, handler := adminv1connect.NewAdminServiceHandler(&fakeDiagnoseServer{plugin: doctor.Plugin{Connected: true},
 		agentsAddress: "127.0.0.1:1"})
 	server := httptest.NewServer(handler)

@@ -42,7 +42,8 @@ func TestHelp_FollowsTheConventions(t *testing.T) {
 		if c.HasParent() && !c.Parent().HasParent() && c.GroupID == "" {
 			t.Errorf("%s is not in a group of the root help", path)
 		}
-		hasExample := reflect.ValueOf(c.RunE).Pointer() == reflect.ValueOf(showHelp).Pointer() // It needs none.
+		// Parent commands need no example.
+		hasExample := reflect.ValueOf(c.RunE).Pointer() == reflect.ValueOf(showHelp).Pointer()
 		for _, words := range exampleCommands(c.Example) {
 			found, err := parseExample(words)
 			if err != nil {

@@ -28,7 +28,7 @@ func TestAgentJoin_WarnsIfAddressIsNotInCertificate(t *testing.T) {
 		"192.0.2.8:9091":                     true,
 		"GRPC.spinnaker.svc:443":             false,
 		"192.0.2.7:9091":                     false,
-		"bridges.example.com:9091 --proxied": false, // the agent sees the proxy's certificate
+		"bridges.example.com:9091 --proxied": false, // The agent verifies the proxy's certificate.
 	} {
 		out, code := runCLI(t, "agent join --account prod --address "+address)
 		if code != 0 || !strings.Contains(out, "# --- Helm") ||

@@ -28,7 +28,7 @@ func TestMain(m *testing.M) {
 			panic(err)
 		}
 	}
-	// The default transport, as the program uses it, keeps connections for the next call.
+	// The CLI uses the default transport, whose idle connections would be reported as leaks.
 	code := m.Run()
 	http.DefaultTransport.(*http.Transport).CloseIdleConnections()
 	if err := goleak.Find(); code == 0 && err != nil {
@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// fairlead runs the program.
+// executeCLI runs the CLI in this process, and returns standard output and standard error separately.
 func executeCLI(t *testing.T, args ...string) (stdout, stderr string, err error) {
 	t.Helper()
 	c := newRootCommand(cmdutil.NewOptions())
@@ -95,7 +95,7 @@ func TestCLI_ManagesRealBridge(t *testing.T) {
 		status.Bridge != "test-bridge" || status.CaPin == "" {
 		t.Errorf("%+v, %v", status, err)
 	}
-	// By TLS, as from another host.
+	// Connect with TLS, as a remote client does.
 	secure := "status --bridge " + strings.Replace(b.URL, "http:", "https:", 1)
 	expectSuccess(secure+" --pin "+status.CaPin, "test-bridge")
 	_, ca := b.Get("/ca.crt")
@@ -132,7 +132,7 @@ func TestCLI_ManagesRealBridge(t *testing.T) {
 	expectSuccess("accounts list", "Disconnected", "the agent is not connected", "agent-1", "v1.34.2", "  2  ")
 	expectFailure("kubectl nobody -- get pod", `account "nobody" not found`)
 	expectFailure("kubectl prod get pod", "fairlead kubectl ACCOUNT -- COMMAND")
-	// Nobody serves it: kubectl's form on standard error, and kubectl's exit code.
+	// Without an agent, the command fails like kubectl: with a message on standard error and exit code 1.
 	_, stderr, err := executeCLI(t, "kubectl", "prod", "--", "-o", "json", "get", "pod", "x")
 	var exit cmdutil.SilentExit
 	if !errors.As(err, &exit) || exit != 1 || !strings.Contains(stderr, `agent for account "prod" is not connected`) {

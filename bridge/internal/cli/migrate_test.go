@@ -18,7 +18,7 @@ import (
 const testKubeconfig = `{"apiVersion":"v1","kind":"Config","current-context":"c","clusters":[{"name":"c","cluster":{"server":"https://10.0.0.1:6443"}}],` +
 	`"users":[{"name":"u","user":{"token":"s3cret-of-a-cluster"}}],"contexts":[{"name":"c","context":{"cluster":"c","user":"u"}}]}`
 
-// oldInstall is a bridge in whose database the Armory Scale Agent has accounts.
+// armoryFixture is a bridge whose database has Armory Scale Agent tables.
 type armoryFixture struct {
 	*bridgetest.Bridge
 
@@ -57,7 +57,7 @@ func (f *armoryFixture) checksums() string {
 	return sums
 }
 
-// agent connects one of a zone that serves whatever it is given. The accounts in refuses it does not.
+// connectAgent connects an agent in a zone. The agent accepts every assigned account except those in rejected.
 func (f *armoryFixture) connectAgent(zone string, rejected ...string) {
 	hello := bridgetest.Hello("new-" + zone)
 	hello.Agent.Zone = zone
@@ -91,7 +91,7 @@ func (f *armoryFixture) connectAgent(zone string, rejected ...string) {
 	})
 }
 
-// types runs the program and looks at what it says.
+// expectOutput runs the CLI and checks its exit code and output. The output must not contain credentials.
 func (f *armoryFixture) expectOutput(code int, args string, wants ...string) string {
 	f.t.Helper()
 	out, got := f.run(args)
@@ -127,10 +127,10 @@ func TestMigrateArmory_PlanApplyRollback(t *testing.T) {
 			Kubeconfig: testKubeconfig})
 	before := f.checksums()
 
-	// The tables have just been written: for all that is known the plugin runs.
+	// The tables were just written, so the Armory plugin appears to be running.
 	f.expectOutput(cmdutil.ExitCheckFailed, "migrate armory --plan --accounts team-a-1", "no agent is connected")
 	f.connectAgent("eu")
-	// team-a-3 was served by nobody
+	// team-a-3 is ready because it was inactive.
 	f.expectOutput(cmdutil.ExitCheckFailed, "migrate armory --plan --accounts team-a-*", "the Armory Scale Agent plugin is still running", "--prepare",
 		"1 ready, 0 already migrated, 4 blocked")
 	f.expectOutput(cmdutil.ExitCheckFailed, "migrate armory --plan --old-plugin-off",
@@ -139,13 +139,13 @@ func TestMigrateArmory_PlanApplyRollback(t *testing.T) {
 		"team-b-1 blocked", `--zone us=NEW`, "3 ready, 0 already migrated, 4 blocked")
 	f.expectOutput(0, "migrate armory --list", "No waves found")
 
-	// A wave with half failures.
+	// Apply a wave in which some accounts are blocked.
 	f.expectOutput(cmdutil.ExitFailed, "migrate armory --apply --old-plugin-off --accounts team-a-* --wait 1m",
 		"team-a-1 usable zone eu", "team-a-2 usable", "team-a-3 stored", "team-a-own blocked", "team-a-exec blocked",
 		"Wave 1: 2 usable, 1 stored, 0 failed")
 	f.expectOutput(0, "migrate armory --apply --old-plugin-off --accounts team-a-1", "team-a-1 migrated",
 		"migrated in wave 1")
-	// again: nothing new
+	// Applying again creates no new wave.
 	f.expectOutput(cmdutil.ExitFailed, "migrate armory --apply --old-plugin-off --accounts team-a-* --wait 1m", "Wave 1: 2 usable")
 	f.expectOutput(0, "account dynamic", "team-a-3 INACTIVE")
 	f.connectAgent("us2", "team-b-sick")
@@ -155,7 +155,7 @@ func TestMigrateArmory_PlanApplyRollback(t *testing.T) {
 	f.expectOutput(0, "migrate armory --list --wave 2", "team-b-sick failed FAILED")
 	f.expectOutput(cmdutil.ExitNotFound, "migrate armory --list --wave 9", "wave 9 not found")
 
-	// What was changed since is left to a person; what was deleted since is back already.
+	// Rollback skips accounts modified since the migration, and counts deleted accounts as rolled back.
 	f.expectOutput(cmdutil.ExitUsage, "migrate armory --rollback --wave 1", "pass --yes")
 	if code, body := f.Ask("PUT", "/v1/accounts/team-a-2",
 		`{"name":"team-a-2","namespaces":["shop"],"kubeconfigContents":`+quoteJSON(t, testKubeconfig)+`}`); code != 200 {
@@ -169,7 +169,7 @@ func TestMigrateArmory_PlanApplyRollback(t *testing.T) {
 	f.expectOutput(0, "migrate armory --rollback --wave 2 --yes", "2 of 2 accounts rolled back")
 	f.expectOutput(0, "account dynamic", "No dynamic accounts found")
 	f.expectOutput(0, "migrate armory --list", "team-a-* 3 0 0 3")
-	// And forth again: a wave of its own.
+	// Migrating again creates a new wave.
 	f.expectOutput(0, "migrate armory --apply --old-plugin-off --accounts team-a-1 --wait 1m", "Wave 3: 1 usable")
 
 	if after := f.checksums(); after != before {
@@ -180,7 +180,7 @@ func TestMigrateArmory_PlanApplyRollback(t *testing.T) {
 		t.Error("the audit log contains a credential")
 	}
 
-	// Nobody here has seen the real table: one of another shape gives a plan, which says what is not understood.
+	// The real table's schema is unverified, so a different schema must still produce a plan that lists the mismatches.
 	f.db.Exec(t, "ALTER TABLE kubesvc_accounts CHANGE definition def blob, MODIFY dynamic varchar(5), DROP zone_id")
 	f.db.Exec(t, "UPDATE kubesvc_accounts SET dynamic = 'true'")
 	f.db.Exec(t, "DROP TABLE kubesvc_assignments")
@@ -198,7 +198,7 @@ func TestMigrateArmory_PrepareDefersCaching(t *testing.T) {
 	if n := attached(); n != 0 {
 		t.Errorf("the account is attached %d times, want 0", n)
 	}
-	// kubesvc tables were written
+	// The kubesvc tables were written recently.
 	f.expectOutput(cmdutil.ExitFailed, "migrate armory --apply --accounts prod", "prod prepared", "is still running")
 	f.expectOutput(0, "migrate armory --apply --old-plugin-off --accounts prod --wait 1m", "prod usable")
 	f.Until("the account is attached", func() bool { return attached() == 1 })
@@ -206,7 +206,7 @@ func TestMigrateArmory_PrepareDefersCaching(t *testing.T) {
 	if n := f.db.Count(t, "fairlead_pause", "TRUE"); n != 0 {
 		t.Errorf("%d accounts are paused", n)
 	}
-	// Taken back while it is prepared: nothing keeps its caching the next time.
+	// Rolling back a prepared account must not leave its caching paused.
 	f.expectOutput(0, "migrate armory --apply --prepare --accounts prod --wait 1m", "prod prepared")
 	f.expectOutput(0, "migrate armory --rollback --wave 2 --yes", "prod rolled back")
 	if n := f.db.Count(t, "fairlead_pause", "TRUE"); n != 0 {
@@ -260,7 +260,7 @@ func TestMigrateArmory_ConcurrentAndScopedUsers(t *testing.T) {
 		"held IS NOT NULL AND revision > 0"); rows != n || held != n {
 		t.Errorf("got %d accounts and %d wave entries, want %d", rows, held, n)
 	}
-	// A manager takes its own back, of whichever wave.
+	// An account manager can roll back its own accounts in any wave.
 	code, body := f.As(created.Token).Post("/fairlead.admin.v1.AdminService/RollbackMigration", `{"accounts":["a-0*"]}`)
 	if code != 200 || strings.Count(body, `"done":true`) != n/2 {
 		t.Errorf("%d %s", code, body)

@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// This file is about the time in which the Armory Scale Agent's plugin is still on.
+// These tests cover the period in which the Armory Scale Agent plugin is still enabled.
 
 func armoryDynamicAccount(name string, extra map[string]any) testenv.KubesvcAccount {
 	return testenv.KubesvcAccount{Name: name, Zone: "eu", Status: "ACTIVE", Agent: "old-1", Kubeconfig: testKubeconfig,
@@ -53,7 +53,7 @@ func TestMigrateArmory_MigratesSecretReferences(t *testing.T) {
 	dir := t.TempDir()
 	f.expectOutput(cmdutil.ExitUsage, "migrate armory --plan --kubeconfigs "+filepath.Join(dir, "nowhere"),
 		"--kubeconfigs")
-	if err := os.WriteFile(filepath.Join(dir, "named"), nil, 0o600); err != nil { // kubectl has failed before a ">"
+	if err := os.WriteFile(filepath.Join(dir, "named"), nil, 0o600); err != nil { // As left by a failed "kubectl ... >FILE".
 		t.Fatal(err)
 	}
 	f.expectOutput(cmdutil.ExitUsage, "migrate armory --plan --kubeconfigs "+dir, "named is empty")
@@ -86,7 +86,7 @@ func TestMigrateArmory_PrepareDetectsSourceChanges(t *testing.T) {
 
 	f.expectOutput(0, "migrate armory --rollback --accounts changed,deleted,idle --yes", "3 of 3")
 	f.expectOutput(0, prepare+"changed", "changed prepared", "Wave 2")
-	// not "rolled back"
+	// Not "rolled back".
 	f.expectOutput(0, prepare+"*", "changed migrated - migrated in wave 2", "idle stored", "Wave 1")
 	f.expectOutput(0, "migrate armory --plan --prepare", "3 already migrated, 0 blocked")
 	if _, body := f.Get("/v1/accounts/changed"); !strings.Contains(body, "shop") {

@@ -27,7 +27,7 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// typed runs the program as a shell would, and returns what it says and its exit code.
+// runCLI splits args at spaces, runs the CLI, and returns its combined output and exit code.
 func runCLI(t *testing.T, args string) (out string, code int) {
 	t.Helper()
 	o := &cmdutil.Options{ProgressDelay: time.Hour, IsTerminal: func(any) bool { return false }}
@@ -43,7 +43,7 @@ func runCLI(t *testing.T, args string) (out string, code int) {
 	return text.String(), o.ExitCode(err)
 }
 
-// begin starts a bridge and has the program ask it.
+// useBridge starts a bridge and points the CLI to it through the environment.
 func useBridge(t *testing.T, version string) (*bridgetest.Bridge, *storetest.DB) {
 	t.Helper()
 	b, d := startBridge(t, version)
@@ -135,7 +135,8 @@ func TestAccount_ShowPauseAndEvict(t *testing.T) {
 	expect("operations", 0, "OUTCOME")
 	expect("operation show none", cmdutil.ExitNotFound)
 	expect("account evict prod", cmdutil.ExitUsage, "--yes")
-	expect("account evict pr* --yes", cmdutil.ExitNotFound, "no disconnected account matches pr*") // its agent is there
+	// The agent is still connected.
+	expect("account evict pr* --yes", cmdutil.ExitNotFound, "no disconnected account matches pr*")
 	expect("account evict prod --yes", 0, "Removed account prod")
 	expect("log-level", 0, "debug")
 	expect("log-level warn", 0, "warn")
@@ -263,7 +264,7 @@ func TestExitCodes_MatchDocumentation(t *testing.T) {
 	})
 }
 
-// screen is a terminal that a person reads.
+// fakeTerminal records its output and signals each write.
 type fakeTerminal struct {
 	mu      sync.Mutex
 	text    strings.Builder
@@ -346,8 +347,8 @@ func TestSupportBundle_HasDiagnosticsAndNoSecrets(t *testing.T) {
 	b.UntilReady()
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
-	// Secrets where they may turn up: a description, an operation's reason and target, an account's problem, a refused
-	// call.
+	// Put secrets wherever they could leak: a description, an operation's reason, an account's problem and a rejected
+	// request.
 	secrets := []string{password, "plantedAdminToken", "plantedPluginSecret", "hunter2hunter2"}
 	for _, word := range strings.Fields(string(key)) {
 		if len(word) > 20 {
@@ -405,8 +406,8 @@ func TestSupportBundle_HasDiagnosticsAndNoSecrets(t *testing.T) {
 	}
 }
 
-// streamed has the bundle written to standard output, as through kubectl exec from a container in which nothing can be
-// written.
+// streamBundle writes the bundle to standard output, as users do with kubectl exec in a read-only container, and saves
+// it to a file.
 func streamBundle(t *testing.T) (file string) {
 	t.Helper()
 	isTerminal := false
@@ -461,8 +462,7 @@ func readArchive(t *testing.T, file string) map[string]string {
 	}
 }
 
-// Every capability that an agent of a release may have is served, over the wire: welcomed, and given its account to
-// cache.
+// An agent of any released capability level must be welcomed and attached to its account.
 func TestAgents_AllSupportedCapabilitiesAreServed(t *testing.T) {
 	b, _ := useBridge(t, "test")
 	outdated := 0

@@ -15,11 +15,11 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// planted means something to whatever shows it: a terminal's title and colours, a line of its own in a log, a cell, a
-// label's end, an element, a command, a formula, text that reads backwards.
+// maliciousText combines injection payloads: terminal title and color escapes, a forged log line, table and metric
+// label delimiters, HTML, shell commands, a spreadsheet formula and a right-to-left override.
 const maliciousText = "\x1b]0;owned\x07\x1b[31m\u0085\r\nlevel=ERROR msg=owned\t\"} 1\n<script>alert(1)</script>$(id)`id`;'=1+1\u202e"
 
-// steers tells what a terminal obeys, or turns around.
+// isControlRune reports whether r can control a terminal or reverse the text direction.
 func isControlRune(r rune) bool {
 	return r != '\n' && unicode.IsControl(r) || !unicode.IsSpace(r) && !unicode.IsPrint(r)
 }

@@ -75,7 +75,7 @@ func TestPluginCertificate_AuthenticatesPlugin(t *testing.T) {
 		!strings.Contains(responseBody, "was revoked") {
 		t.Errorf("after the revocation: %d %s", code, responseBody)
 	}
-	// As a Secret it is the same.
+	// The Secret has equivalent files.
 	out, _, err = executeCLI(t, "plugin", "certificate", "--secret", "fairlead-plugin")
 	var secret struct {
 		Kind     string
@@ -114,8 +114,8 @@ func TestPluginCertificate_AuthenticatesPlugin(t *testing.T) {
 	}
 }
 
-// callAsPlugin asks for the status. The address is dialled whatever the URL's host is; the certificate is that of the
-// files, "" for none.
+// callAsPlugin calls GetStatus. It dials address regardless of the URL's host, and presents the client certificate in
+// certDir unless certDir is empty.
 func callAsPlugin(t *testing.T, url, address, caDir, certDir string) (code int, responseBody string) {
 	t.Helper()
 	ca, err := os.ReadFile(filepath.Join(caDir, "ca.crt"))

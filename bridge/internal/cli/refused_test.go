@@ -12,7 +12,7 @@ import (
 var rejectedSincePattern = regexp.MustCompile(
 	`fairlead_bridge_account_unwell_seconds\{account="stranger",why="refused"\} ([0-9.e-]+)`)
 
-// An account that a bridge refuses has no row among the accounts: agents' logs alone would tell of it.
+// A rejected account has no row in the accounts table, so without this reporting only the agent's log would show it.
 func TestRejectedAccount_IsReportedByAllBridges(t *testing.T) {
 	first, d := useBridge(t, "test")
 	config := bridgetest.Configure(t, d.DSN)
@@ -48,7 +48,7 @@ func TestRejectedAccount_IsReportedByAllBridges(t *testing.T) {
 		t.Errorf("want the rejected account first:\n%s", out)
 	}
 
-	// The agent is sent to the other bridge: it is the same refusal.
+	// After the agent moves to the other bridge, the rejection keeps its start time.
 	since := func(bridge string) string {
 		return strings.Join(d.Strings(t, "SELECT since FROM fairlead_refused WHERE bridge = ?", bridge), " ")
 	}
@@ -60,7 +60,7 @@ func TestRejectedAccount_IsReportedByAllBridges(t *testing.T) {
 		t.Errorf("rejected since %q, want %q as before the reconnect", after, before)
 	}
 
-	// Its file is corrected.
+	// The agent's configuration is fixed.
 	agent.Say(&linkv1.SessionUp{
 		Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Accounts: hello.GetAccounts()[:1]}}})
 	for _, b := range []*bridgetest.Bridge{first, second} {

@@ -41,7 +41,7 @@ func TestCompletion_ScriptsHaveValidSyntax(t *testing.T) {
 	}
 }
 
-// listing are the commands that list something, found in the tree of commands.
+// listCommandPaths returns the paths of all "list" commands under c.
 func listCommandPaths(c *cobra.Command) (paths []string) {
 	for _, child := range c.Commands() {
 		paths = append(paths, listCommandPaths(child)...)
@@ -102,15 +102,15 @@ func TestInterrupt_StopsBlockedCommand(t *testing.T) {
 	program := filepath.Join(t.TempDir(), "fairlead")
 	build := exec.Command("go", "build", "-tags", "kustomize_disable_go_plugin_support", "-o", program,
 		"../../cmd/fairlead")
-	// The race detector's CGO_ENABLED=1 would have every package compiled once more.
+	// Inheriting CGO_ENABLED=1 from a race build would recompile every package.
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	// A bridge that takes a call and never answers it.
+	// This bridge accepts requests and never responds.
 	received := make(chan struct{}, 1)
 	bridge := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		// What is not read keeps the server from seeing that the caller has gone.
+		// The server detects a client disconnect only after the body has been read.
 		_, _ = new(bytes.Buffer).ReadFrom(r.Body)
 		received <- struct{}{}
 		<-r.Context().Done()
@@ -120,7 +120,7 @@ func TestInterrupt_StopsBlockedCommand(t *testing.T) {
 	if err := os.WriteFile(token, []byte("secret"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	// A database that takes a connection and never answers it.
+	// This database accepts connections and never responds.
 	database, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -154,7 +154,7 @@ func TestInterrupt_StopsBlockedCommand(t *testing.T) {
 		if err := c.Process.Signal(os.Interrupt); err != nil {
 			t.Fatal(err)
 		}
-		_ = c.Wait() // its state tells
+		_ = c.Wait() // ProcessState is checked below.
 		if status, ok := c.ProcessState.Sys().(syscall.WaitStatus); !ok ||
 			status.ExitStatus() != cmdutil.ExitInterrupted || out.String() != "fairlead: interrupted\n" {
 			t.Errorf("fairlead %s: %v, %q", args, c.ProcessState, out.String())

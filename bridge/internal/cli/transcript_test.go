@@ -12,10 +12,10 @@ import (
 
 var update = flag.Bool("update", false, "write the transcripts of testdata/doctor.md")
 
-// transcripts are what the program printed, for testdata/doctor.md.
+// transcripts collects CLI output for testdata/doctor.md.
 type transcripts struct{ text strings.Builder }
 
-// same are what differs from run to run, in the order in which it is replaced.
+// normalizers replace the values that vary between runs. They are applied in order.
 var normalizers = []struct {
 	what *regexp.Regexp
 	by   func(string) string
@@ -43,7 +43,7 @@ var normalizers = []struct {
 	{regexp.MustCompile(`sha256:[0-9a-f]{8,}`), func(string) string { return "sha256:…" }},
 }
 
-// add notes what a command printed.
+// add records a command and its output.
 func (n *transcripts) add(name, args, out string, code int) {
 	text := fmt.Sprintf("$ fairlead doctor %s\n%s", args, out)
 	for _, s := range normalizers {
@@ -54,7 +54,7 @@ func (n *transcripts) add(name, args, out string, code int) {
 		strings.ReplaceAll(strings.ReplaceAll(text, "\n", "\n    "), "    \n", "\n"), code)
 }
 
-// compare asserts that the page's section holds what was printed; with -update it writes it.
+// compare checks the recorded output against a section of the golden file. With -update, it rewrites the section.
 func (n *transcripts) compare(t *testing.T, section string) {
 	t.Helper()
 	const file = "testdata/doctor.md"

@@ -65,7 +65,7 @@ func TestUninstall_ReleasesAccountsAndRestoresDatabase(t *testing.T) {
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	// What an agent declared since, at a bridge that was killed.
+	// Simulate an account that an agent declared later, on a bridge that was then killed.
 	d.Exec(t, row, "late", "late")
 	run("uninstall --check", int(uninstallcmd.ExitDataRemains), "account late, in Clouddriver's cache: pod\n")
 	d.Exec(t, "CREATE TABLE accounts (id varchar(255) PRIMARY KEY, type varchar(50), body longtext)")

@@ -12,7 +12,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// many adds accounts that no agent serves.
+// addDisconnectedAccounts adds n accounts that no agent serves.
 func (f *fixture) addDisconnectedAccounts(n int) {
 	f.t.Helper()
 	for first := 0; first < n; first += 500 {
@@ -28,7 +28,7 @@ func (f *fixture) addDisconnectedAccounts(n int) {
 	}
 }
 
-// first is the first row of a table.
+// firstRowExpr is a JavaScript expression for the heading of a table's first row.
 const firstRowExpr = `document.querySelector("tbody th").innerText`
 
 func TestAccountsPage_SortsAndFilters5000Accounts(t *testing.T) {
@@ -46,7 +46,7 @@ func TestAccountsPage_SortsAndFilters5000Accounts(t *testing.T) {
 	if got := evaluate[string](b, firstRowExpr); got != "edge-00000" {
 		t.Errorf("the first row is %s", got)
 	}
-	// The time from a click until the rows are in their new order.
+	// Measure the time from a click until the rows are sorted.
 	b.do(chromedp.Evaluate[chromedp.Void](`void addEventListener("click", () => {
 		const began = performance.now(), rows = document.querySelector("tbody");
 		new MutationObserver((_, o) => {
@@ -131,7 +131,7 @@ func TestActions_FollowRolePermissions(t *testing.T) {
 			}
 		}
 	}
-	// The trail knows who it was, and who was refused.
+	// The audit log records the user of both allowed and denied actions.
 	_, auditLog := f.Post("/fairlead.admin.v1.AdminService/ListAudit", `{"target":"prod"}`)
 	for _, want := range []string{`"actor":"admin.tokenFile"`, `"role":"viewer"`, `"role":"account-manager"`,
 		`"action":"account.pause"`, "permission_denied"} {

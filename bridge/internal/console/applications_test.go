@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// storefront are the objects of a deployment with its former server group.
+// storefrontManifests returns a Deployment with its current and previous ReplicaSets, its pods and a Service.
 func storefrontManifests(pods, ready int) []string {
 	metadata := `"creationTimestamp":"2026-12-20T08:00:00Z","namespace":"shop"`
 	owner := func(kind, name string) string {

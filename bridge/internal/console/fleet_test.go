@@ -16,7 +16,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// fleet is a world with some hundred accounts, most of them well.
+// newFleetFixture returns a fixture with about 240 accounts, most of them healthy.
 func newFleetFixture(t *testing.T) *fixture {
 	f := newFixture(t)
 	regions := []string{"eu-west", "eu-north", "us-east", "us-west", "ap-south", "sa-east"}
@@ -34,7 +34,7 @@ func newFleetFixture(t *testing.T) *fixture {
 			version = "v0.0.9"
 		}
 		a := f.connectAgent("fairlead-agent-"+region, version, problems, accounts...)
-		for n := range 3 { // how soon it sees what changes
+		for n := range 3 { // Report cache lag samples.
 			a.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Metrics{Metrics: &linkv1.Metrics{Text: commitMetrics(
 				100 * n)}}})
 			time.Sleep(550 * time.Millisecond)
@@ -45,7 +45,7 @@ func newFleetFixture(t *testing.T) *fixture {
 	return f
 }
 
-// away adds an account that no agent has served for some time.
+// addDisconnectedAccount adds an account whose agent has been disconnected for the given duration.
 func (f *fixture) addDisconnectedAccount(account string, since time.Duration) {
 	f.db.Exec(f.t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
  VALUES (?, ?, ?, '{"serverVersion":"v1.33.1"}', 'fairlead-agent-edge', ?, FALSE, ?)`, account, account,
@@ -56,7 +56,7 @@ func (f *fixture) addDisconnectedAccount(account string, since time.Duration) {
 	})
 }
 
-// commits are an agent's words for how soon n changes were in the tables.
+// commitMetrics returns an agent's cache lag histogram for n changes.
 func commitMetrics(n int) []byte {
 	return fmt.Appendf(nil, `# TYPE fairlead_agent_commit_seconds histogram
 fairlead_agent_commit_seconds_bucket{le="0.025"} %d
@@ -69,7 +69,7 @@ fairlead_agent_commit_seconds_count %[4]d
 `, n*2/10, n*7/10, n*95/100, n)
 }
 
-// operations stores a history of an hour.
+// addOperations stores an hour of operation history.
 func (f *fixture) addOperations() {
 	for n := range 900 {
 		outcome, reason := "succeeded", ""

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// group makes one of all accounts, with a change that one of them lacks.
+// addGroup creates a group of all accounts, with a rollout that failed on one member.
 func (f *fixture) addGroup() {
 	f.t.Helper()
 	if code, body := f.Post("/fairlead.admin.v1.AdminService/SetGroup",

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// newMixedWorld has one account of each health value, and a second degraded account that is also frozen.
+// newMixedHealthFixture returns a fixture with one account of each health value, and a second degraded account that is
+// also frozen.
 func newMixedHealthFixture(t *testing.T) (*fixture, *httpClient) {
 	t.Helper()
 	f := newFixture(t)

@@ -35,8 +35,8 @@ func TestGroupPage_ShowsProgressingAndSkippedMembers(t *testing.T) {
 	}
 }
 
-// newSyncWorld has a group with a ConfigMap that its member "late" lacks. write answers that member's dry runs and
-// changes.
+// newSyncFixture returns a fixture with a group whose member "late" is missing a ConfigMap. write handles that member's
+// dry runs and changes.
 func newSyncFixture(t *testing.T, write func() *linkv1.Failure) *fixture {
 	t.Helper()
 	const manifest = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"settings","namespace":"shop"}}`

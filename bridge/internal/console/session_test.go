@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// cookie logs in and returns what a browser is given.
+// loginCookie logs in and returns the session cookie.
 func (f *fixture) loginCookie(token string, header http.Header) *http.Cookie {
 	f.t.Helper()
 	r := f.newClient()
@@ -36,7 +36,7 @@ func (f *fixture) loginCookie(token string, header http.Header) *http.Cookie {
 	return response.Cookies()[0]
 }
 
-// opens tells whether a cookie's value opens the first page of a bridge.
+// isValidSession reports whether a bridge accepts a session cookie value.
 func isValidSession(t *testing.T, b *bridgetest.Bridge, value string) bool {
 	t.Helper()
 	_, port, _ := strings.Cut(b.Config.Admin.Address, ":")

@@ -32,10 +32,10 @@ var screenshotDir = flag.String("pictures", "", "directory in which to save a sc
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// planted is what an agent may say that means harm.
+// maliciousHTML is a cross-site scripting payload that an agent could send.
 const maliciousHTML = `<img src=x onerror="document.title='taken'"><script>document.title='taken'</script>`
 
-// world is a bridge with agents that say what they are told to.
+// fixture is a real bridge and database, to which tests connect fake agents.
 type fixture struct {
 	*bridgetest.Bridge
 
@@ -51,7 +51,8 @@ func newFixture(t *testing.T) *fixture {
 	return f
 }
 
-// agent connects one that serves accounts and has nothing to say of most. It returns when the bridge shows them.
+// connectAgent connects a fake agent that serves the accounts and reports the given problems. It waits until the bridge
+// lists the accounts.
 func (f *fixture) connectAgent(name, version string, problems map[string]string, accounts ...string) *bridgetest.Agent {
 	f.t.Helper()
 	hello := bridgetest.Hello(name, accounts...)
@@ -77,7 +78,7 @@ func (f *fixture) connectAgent(name, version string, problems map[string]string,
 	return a
 }
 
-// token makes a person's.
+// createToken creates a user token.
 func (f *fixture) createToken(role, accounts string) string {
 	f.t.Helper()
 	body := fmt.Sprintf(`{"role":%q}`, role)
@@ -102,7 +103,7 @@ func (f *fixture) adminToken() string {
 	return strings.TrimSpace(string(token))
 }
 
-// reader is a browser without scripts.
+// httpClient is an HTTP client with cookies, like a browser without JavaScript.
 type httpClient struct {
 	http.Client
 
@@ -111,13 +112,13 @@ type httpClient struct {
 }
 
 func (f *fixture) newClient() *httpClient {
-	jar, _ := cookiejar.New(nil) // it never fails
+	jar, _ := cookiejar.New(nil) // cookiejar.New never fails.
 	r := &httpClient{t: f.t, url: f.URL, Client: http.Client{Jar: jar,
 		Transport: &http.Transport{DisableKeepAlives: true}}}
 	return r
 }
 
-// logIn logs somebody in who has a token.
+// logIn returns a client that is logged in with token.
 func (f *fixture) logIn(token string) *httpClient {
 	f.t.Helper()
 	r := f.newClient()
@@ -160,7 +161,7 @@ func (r *httpClient) send(method, path, body string, header http.Header) (code i
 	return response.StatusCode, string(content)
 }
 
-// browser is a Chromium with a page of the console open.
+// browser is a Chromium tab with the console open.
 type browser struct {
 	context.Context
 
@@ -168,7 +169,7 @@ type browser struct {
 	url string
 }
 
-// browser starts one and logs somebody in.
+// startBrowser starts Chromium and logs in with token.
 func (f *fixture) startBrowser(token string) *browser {
 	f.t.Helper()
 	program, profile := testenv.Chromium(f.t), f.t.TempDir()
@@ -182,7 +183,7 @@ func (f *fixture) startBrowser(token string) *browser {
 		options = append(options, chromedp.NoSandbox)
 	}
 	ctx, stopBrowser := chromedp.NewExecAllocator(context.WithoutCancel(f.t.Context()), options...)
-	ctx, _ = chromedp.NewContext(ctx) // Cancel ends it
+	ctx, _ = chromedp.NewContext(ctx) // chromedp.Cancel closes the context.
 	f.t.Cleanup(func() {
 		if err := chromedp.Cancel(ctx); err != nil {
 			f.t.Log(err)
@@ -208,21 +209,21 @@ func (b *browser) do(steps ...chromedp.Action[chromedp.Void]) {
 	}
 }
 
-// fail says what the page shows.
+// fail stops the test and prints the page's text.
 func (b *browser) fail(err error) {
 	b.t.Helper()
-	// It is for the message.
+	// The text is only for diagnostics, so errors are ignored.
 	text, _ := chromedp.Run(b, chromedp.Evaluate[string]("location.href + document.body.innerText"))
 	b.t.Fatalf("%v; page text: %.3000s", err, text)
 }
 
-// open goes to a page.
+// open navigates to a path and waits for the page's heading.
 func (b *browser) open(path string) {
 	b.t.Helper()
 	b.do(chromedp.Navigate(b.url+path), chromedp.WaitVisible("h1"))
 }
 
-// says evaluates an expression of the page.
+// evaluate returns the value of a JavaScript expression.
 func evaluate[T any](b *browser, expression string) T {
 	b.t.Helper()
 	value, err := chromedp.Run(b, chromedp.Evaluate[T](expression))
@@ -232,7 +233,7 @@ func evaluate[T any](b *browser, expression string) T {
 	return value
 }
 
-// until waits until an expression is true.
+// waitFor waits until a JavaScript expression is true.
 func (b *browser) waitFor(expression string) {
 	b.t.Helper()
 	if _, err := chromedp.Run(b, chromedp.Poll[bool](expression, chromedp.WithPollingInterval(20*time.Millisecond),
@@ -241,7 +242,7 @@ func (b *browser) waitFor(expression string) {
 	}
 }
 
-// picture stores how the page looks, wide and narrow, light and dark, where somebody wants to see it.
+// saveScreenshots saves wide and narrow screenshots in both color schemes, if -pictures is set.
 func (b *browser) saveScreenshots(name string) {
 	b.t.Helper()
 	if *screenshotDir == "" {
@@ -256,7 +257,7 @@ func (b *browser) saveScreenshots(name string) {
 	b.do(chromedp.ResetViewport())
 }
 
-// shoot writes a picture; height 0: the whole page.
+// screenshot writes a screenshot to file. A height of 0 captures the whole page.
 func (b *browser) screenshot(file string, width, height int64, scheme string, scale float64) {
 	b.t.Helper()
 	b.setColorScheme(scheme)
@@ -275,7 +276,7 @@ func (b *browser) screenshot(file string, width, height int64, scheme string, sc
 	}
 }
 
-// scheme makes the browser one of somebody who likes it light or dark.
+// setColorScheme emulates a preference for the "light" or "dark" color scheme.
 func (b *browser) setColorScheme(scheme string) {
 	b.t.Helper()
 	b.do(chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// fakeDatabase always looks the same.
+// fakeDatabase returns a fixed result.
 type fakeDatabase store.Diagnostics
 
 func (d fakeDatabase) Diagnose(context.Context) (store.Diagnostics, error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config"
 )
 
-// found is what a check finds in a profile of Clouddriver.
+// runProfileCheck returns the finding of one check for a Clouddriver profile.
 func runProfileCheck(t *testing.T, check, profile string) Finding {
 	t.Helper()
 	p, err := ReadProfile("clouddriver.yml", []byte(profile))
