@@ -39,8 +39,8 @@ type Cluster interface {
 	Status() cluster.Status
 	// Rest ends the watches until it is called with false; Listing is how long the API server took for the last
 	// listings.
-	SetStandby(rests bool)
-	ListDuration() (took time.Duration, known bool)
+	SetStandby(standby bool)
+	ListDuration() (duration time.Duration, ok bool)
 	// CatchUp returns once the sink has received the state of a kind as of the given time.
 	CatchUp(ctx context.Context, t cats.Type, since time.Time) error
 }
