@@ -31,7 +31,7 @@ func newFakeAssignments(initial []session.Account, log *slog.Logger) *fakeAssign
 	return f
 }
 
-// Take implements session.Assignments.
+// Assign implements session.Assignments.
 func (f *fakeAssignments) Assign(assign *linkv1.Assign) {
 	a := newIdleAccount(assign.GetAccount())
 	a.Declared.Dynamic = assign.GetRevision()

@@ -108,7 +108,7 @@ func (idleCluster) Run(ctx context.Context, sink cluster.Sink) error {
 	return nil
 }
 
-// CacheBy implements session.Cluster.
+// SetCachePolicy implements session.Cluster.
 func (idleCluster) SetCachePolicy(*linkv1.CachePolicy) {}
 
 // Fetch implements session.Cluster.
@@ -125,10 +125,10 @@ func (idleCluster) Fetch(_ context.Context, kind cats.Type, keys []cats.Key,
 // Status implements session.Cluster.
 func (idleCluster) Status() cluster.Status { return cluster.Status{} }
 
-// Rest implements session.Cluster.
+// SetStandby implements session.Cluster.
 func (idleCluster) SetStandby(bool) {}
 
-// Listing implements session.Cluster.
+// ListDuration implements session.Cluster.
 func (idleCluster) ListDuration() (time.Duration, bool) { return 0, false }
 
 // CatchUp implements session.Cluster.

@@ -8,10 +8,9 @@ import (
 	"testing"
 )
 
-// TestLoad_MatchesCorpus reads testdata/corpus: files shaped like those of installs of the Armory Scale Agent and of
-// ours, each with what becomes of it (-update writes that anew). Those that begin with "page-" have the keys and the
-// shape that a page of the Armory Scale Agent's documentation shows. DIR stands for the directory, in which
-// kubeconfigs, a certificate and a token lie.
+// TestLoad_MatchesCorpus loads the realistic Armory Scale Agent and Fairlead configurations in testdata/corpus, and
+// compares the results with golden files, which -update rewrites. Files named "page-*" mirror examples from the Armory
+// Scale Agent's documentation. DIR is replaced by a directory with kubeconfigs, a certificate and a token.
 func TestLoad_MatchesCorpus(t *testing.T) {
 	files, err := filepath.Glob("testdata/corpus/*.yml")
 	if err != nil {

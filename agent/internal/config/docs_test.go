@@ -36,7 +36,8 @@ var pageSections = []struct{ title, prefix, note string }{
 	{"Other settings", "", ""},
 }
 
-// TestConfigurationPage_IsUpToDate writes the page from the table of keys.
+// TestConfigurationPage_IsUpToDate generates the reference page from the known keys and compares it with the committed
+// page.
 func TestConfigurationPage_IsUpToDate(t *testing.T) {
 	tables, ignored := make([]strings.Builder, len(pageSections)), []string(nil)
 	docs := keyDocs()

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestLoad_AcceptsDocumentationSnippets loads every piece of configuration that the operators' pages show.
+// TestLoad_AcceptsDocumentationSnippets loads the configuration examples from the manual.
 func TestLoad_AcceptsDocumentationSnippets(t *testing.T) {
 	count := 0
 	for _, page := range []string{"accounts.md", "credentials.md"} {

@@ -171,7 +171,7 @@ func (f *Fleet) probe(ctx context.Context, account config.Account, s sharedSetti
 	return err
 }
 
-// Unassign implements session.Assignments.
+// Drop implements session.Assignments.
 func (f *Fleet) Drop(account string) {
 	f.mu.Lock()
 	_, served := f.dynamicAccounts[account]

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestFleet_ScalesToManyAccounts has 2,000 accounts, each with a kubeconfig of its own, and adds one.
+// TestFleet_ScalesToManyAccounts serves 2,000 accounts with separate kubeconfigs, and then adds one more.
 func TestFleet_ScalesToManyAccounts(t *testing.T) {
 	const count = 2000
 	p := newFixture(t)

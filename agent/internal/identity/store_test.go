@@ -19,7 +19,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// TestSecretStore_WorksWithDocumentedRBAC has a real API server decide about them.
+// TestSecretStore_WorksWithDocumentedRBAC checks the documented permissions against a real API server.
 func TestSecretStore_WorksWithDocumentedRBAC(t *testing.T) {
 	admin, err := clientcmd.BuildConfigFromFlags("", testenv.Kube(t).Kubeconfig)
 	if err != nil {

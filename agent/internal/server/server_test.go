@@ -141,7 +141,8 @@ func TestHandler_ServesStatusPages(t *testing.T) {
 	}
 }
 
-// TestHandler_EscapesControlCharacters plants in each text what a cluster may say, and asks for every page.
+// TestHandler_EscapesControlCharacters puts terminal control characters into every string that can come from a cluster,
+// and requests every page.
 func TestHandler_EscapesControlCharacters(t *testing.T) {
 	const nasty = "a\u202eb\x1b[2Jc\u009bd"
 	check := func() []Check { return []Check{{Name: "account " + nasty, Problem: nasty}} }

@@ -69,7 +69,7 @@ func (a *account) lockWhenOutboxHasSpace(ctx context.Context) error {
 
 var _ cluster.BoundedSink = (*account)(nil)
 
-// AwaitRoom implements cluster.BoundedSink.
+// WaitForCapacity implements cluster.BoundedSink.
 func (a *account) WaitForCapacity(ctx context.Context) error {
 	if err := a.lockWhenOutboxHasSpace(ctx); err != nil {
 		return err

@@ -33,12 +33,12 @@ type Account struct {
 // Cluster is the part of cluster.Cluster that a session uses.
 type Cluster interface {
 	Run(ctx context.Context, sink cluster.Sink) error
-	// CacheBy says what is to be cached; until then no kind is watched.
+	// SetCachePolicy sets what is cached. No kind is watched until it is called.
 	SetCachePolicy(policy *linkv1.CachePolicy)
 	Fetch(ctx context.Context, t cats.Type, keys []cats.Key, each func(cats.Key, map[string]any, error) error) error
 	Status() cluster.Status
-	// Rest ends the watches until it is called with false; Listing is how long the API server took for the last
-	// listings.
+	// SetStandby(true) stops the watches until SetStandby(false) is called. ListDuration returns how long the API
+	// server took to serve the last lists.
 	SetStandby(standby bool)
 	ListDuration() (duration time.Duration, ok bool)
 	// CatchUp returns once the sink has received the state of a kind as of the given time.

@@ -245,7 +245,7 @@ func TestShutdown_SkipsUnresponsiveBridge(t *testing.T) {
 	}
 }
 
-// TestSession_RendersAllOfferedFormats is for whoever makes the next format.
+// TestSession_RendersAllOfferedFormats fails when a new cache format is added without support for the previous one.
 func TestSession_RendersAllOfferedFormats(t *testing.T) {
 	newest, oldest := cats.Format, cats.OldestFormat
 	if newest > 1 && oldest > newest-1 {

@@ -217,8 +217,8 @@ func TestTrust_RejectsInvalidSettings(t *testing.T) {
 	}
 }
 
-// TestTrust_ReportsLargeClockSkew shakes hands over real TLS, with certificates as
-// bridges make them: good from two hours ago on, for thirty days.
+// TestTrust_ReportsLargeClockSkew uses a certificate like those that bridges issue, which is valid from two hours ago
+// for thirty days. A skew of one hour is tolerated.
 func TestTrust_ReportsLargeClockSkew(t *testing.T) {
 	a := newTestCA(t)
 	serverCert := a.issueLeaf(t, time.Now().AddDate(0, 0, 30), true, "127.0.0.1")
