@@ -80,7 +80,7 @@ func TestTheDatabaseIsKnownByTheAuthoritiesInAFileThatMayBeReplaced(t *testing.T
 	defer s.Close()
 	if err := s.Ping(t.Context()); err == nil || !strings.Contains(err.Error(), "certificate signed by unknown "+
 		"authority") {
-		t.Fatalf("a server of another authority: %v", err)
+		t.Fatalf("Ping with an untrusted CA: got %v, want a verification error", err)
 	}
 	write("ca.pem", append(former, ca...))
 	deadline := time.Now().Add(30 * time.Second)

@@ -33,38 +33,40 @@ func bids(t *testing.T, d *storetest.DB) {
 			t.Errorf("%s: %+v, %v; want %+v", what, got, err, want)
 		}
 	}
-	bid("of nobody", store.AttachRequest{Instance: "x", Bridge: "one"}, store.AttachResult{Epoch: 1})
-	bid("of a process that no bridge has", store.AttachRequest{Instance: "y", Bridge: "two"},
+	bid("no holder", store.AttachRequest{Instance: "x", Bridge: "one"}, store.AttachResult{Epoch: 1})
+	bid("holder without a session", store.AttachRequest{Instance: "y", Bridge: "two"},
 		store.AttachResult{Epoch: 2})
 	serve("two", "s", "y")
-	bid("of a live one", store.AttachRequest{Instance: "x", Bridge: "one"}, store.AttachResult{HolderBridge: "two"})
-	bid("of a live one, by the bridge that has it", store.AttachRequest{Instance: "x", Bridge: "two"}, store.AttachResult{Epoch: 3})
-	bid("of its own session elsewhere", store.AttachRequest{Instance: "y", Bridge: "one"}, store.AttachResult{Epoch: 4})
-	bid("by the same process, which knows the epoch", store.AttachRequest{Instance: "y", Bridge: "one", ResumeEpoch: 4,
+	bid("connected holder", store.AttachRequest{Instance: "x", Bridge: "one"}, store.AttachResult{HolderBridge: "two"})
+	bid("connected holder at the same bridge", store.AttachRequest{Instance: "x", Bridge: "two"},
+		store.AttachResult{Epoch: 3})
+	bid("own session at another bridge", store.AttachRequest{Instance: "y", Bridge: "one"},
+		store.AttachResult{Epoch: 4})
+	bid("reattach with the current epoch", store.AttachRequest{Instance: "y", Bridge: "one", ResumeEpoch: 4,
 		Reattach: true}, store.AttachResult{Epoch: 5, Resumed: true})
-	bid("by an older session of the same process", store.AttachRequest{Instance: "y", Bridge: "one", ResumeEpoch: 4,
+	bid("reattach with an old epoch", store.AttachRequest{Instance: "y", Bridge: "one", ResumeEpoch: 4,
 		Reattach: true},
 		store.AttachResult{HolderBridge: "two"})
-	bid("over an epoch that has passed", store.AttachRequest{Instance: "x", Bridge: "one", TakeoverEpoch: 4},
+	bid("takeover with an old epoch", store.AttachRequest{Instance: "x", Bridge: "one", TakeoverEpoch: 4},
 		store.AttachResult{HolderBridge: "two"})
-	bid("over the epoch that was seen", store.AttachRequest{Instance: "x", Bridge: "one", TakeoverEpoch: 5},
+	bid("takeover with the current epoch", store.AttachRequest{Instance: "x", Bridge: "one", TakeoverEpoch: 5},
 		store.AttachResult{Epoch: 6})
-	bid("back over the same", store.AttachRequest{Instance: "y", Bridge: "two", TakeoverEpoch: 5},
+	bid("reverse takeover", store.AttachRequest{Instance: "y", Bridge: "two", TakeoverEpoch: 5},
 		store.AttachResult{Epoch: 7})
 
 	// The bridge of the holder has been silent, by the database's clock alone.
 	d.Exec(t, "UPDATE fairlead_bridge SET heartbeat = heartbeat - ? WHERE name = 'two'",
 		(store.BridgeHeartbeatTimeout + time.Second).Milliseconds())
-	bid("of one whose bridge is gone", store.AttachRequest{Instance: "x", Bridge: "one"}, store.AttachResult{Epoch: 8})
+	bid("holder at a dead bridge", store.AttachRequest{Instance: "x", Bridge: "one"}, store.AttachResult{Epoch: 8})
 
 	serve("one", "t", "x")
 	if err := s.ReleaseFences(ctx, "nobody", []string{"a"}); err != nil {
 		t.Fatal(err)
 	}
-	bid("of one that still holds", store.AttachRequest{Instance: "y", Bridge: "two"},
+	bid("release by another instance", store.AttachRequest{Instance: "y", Bridge: "two"},
 		store.AttachResult{HolderBridge: "one"})
 	if err := s.ReleaseFences(ctx, "x", []string{"b", "a"}); err != nil {
 		t.Fatal(err)
 	}
-	bid("of one that gave it back", store.AttachRequest{Instance: "y", Bridge: "two"}, store.AttachResult{Epoch: 9})
+	bid("release by the holder", store.AttachRequest{Instance: "y", Bridge: "two"}, store.AttachResult{Epoch: 9})
 }

@@ -65,9 +65,9 @@ func TestStatementsAvoidWhatMySQLAndMariaDBDoNotShare(t *testing.T) {
 		check(file, string(content))
 	}
 	if seen < 30 || len(migrations) == 0 {
-		t.Errorf("only %d statements were looked at", seen)
+		t.Errorf("checked only %d statements", seen)
 	}
 	if differing.FindString("INSERT INTO t VALUES (1) AS new ON DUPLICATE KEY UPDATE a = new.a") == "" {
-		t.Error("the check finds nothing")
+		t.Error("the pattern does not match a non-portable statement")
 	}
 }

@@ -7,7 +7,7 @@ func TestAServerIsReadOnlyInTheWordsOfEachVersion(t *testing.T) {
 	for value, want := range map[string]bool{"0": false, "1": true, "OFF": false, "ON": true, "NO_LOCK": true,
 		"NO_LOCK_NO_ADMIN": true} {
 		if isOn(value) != want {
-			t.Errorf("read_only = %s is taken for %v", value, !want)
+			t.Errorf("isOn(%q) = %v", value, !want)
 		}
 	}
 }

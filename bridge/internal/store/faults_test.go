@@ -47,13 +47,13 @@ func faultCases() []faultCase {
 	const served = `SELECT CONCAT_WS(' ', 'bridge', name) FROM fairlead_bridge UNION ALL SELECT CONCAT_WS(' ', 'session', account) FROM fairlead_session UNION ALL
  SELECT CONCAT_WS(' ', 'account', name, last_seen > 0) FROM fairlead_account ORDER BY 1`
 	return []faultCase{
-		{"attach what nobody has", nothing, attach("i"), fencesSeen},
-		{"attach what another one has", attach("other"), attach("i"), fencesSeen},
+		{"attach a free account", nothing, attach("i"), fencesSeen},
+		{"attach a held account", attach("other"), attach("i"), fencesSeen},
 		{"attach unless it is held", attach("other"), func(ctx context.Context, s *store.Store) error {
 			_, err := s.AttachUnlessHeld(ctx, store.AttachRequest{Account: "a", Instance: "i", Bridge: "b"})
 			return err
 		}, fencesSeen},
-		{"attach again what it has lost", attach("i"), func(ctx context.Context, s *store.Store) error {
+		{"reattach", attach("i"), func(ctx context.Context, s *store.Store) error {
 			got, err := s.AttachUnlessHeld(ctx, store.AttachRequest{Account: "a", Instance: "i", Bridge: "b",
 				ResumeEpoch: 1, Reattach: true})
 			if err == nil && got.HolderBridge != "" {
@@ -61,7 +61,7 @@ func faultCases() []faultCase {
 			}
 			return err
 		}, fencesSeen},
-		{"vacate", attach("i"), func(ctx context.Context, s *store.Store) error {
+		{"release fences", attach("i"), func(ctx context.Context, s *store.Store) error {
 			return s.ReleaseFences(ctx, "i", []string{"a"})
 		}, fencesSeen},
 		{"pause", attach("i"), func(ctx context.Context, s *store.Store) error { return s.Pause(ctx, "a") },
@@ -81,11 +81,11 @@ func faultCases() []faultCase {
 			}
 			return s.DeleteAccount(ctx, "a")
 		}, `SELECT name FROM fairlead_account`},
-		{"note facts", put, func(ctx context.Context, s *store.Store) error {
+		{"store facts", put, func(ctx context.Context, s *store.Store) error {
 			_, err := s.PutFacts(ctx, "a", `{"f":1}`)
 			return err
 		}, `SELECT CONCAT_WS(' ', name, facts) FROM fairlead_account`},
-		{"a bridge starts over what it left", serve, func(ctx context.Context, s *store.Store) error {
+		{"a bridge restarts", serve, func(ctx context.Context, s *store.Store) error {
 			return s.RegisterBridge(ctx, store.Bridge{Name: "b", Version: "v"})
 		}, served},
 		{"a bridge stops", serve, func(ctx context.Context, s *store.Store) error {
@@ -94,7 +94,7 @@ func faultCases() []faultCase {
 		{"a session ends", serve, func(ctx context.Context, s *store.Store) error {
 			return s.DeleteSessionAccounts(ctx, "s", []string{"a"})
 		}, served},
-		{"a key redeems the last place of a token", func(ctx context.Context, s *store.Store) error {
+		{"a key redeems the last use of a token", func(ctx context.Context, s *store.Store) error {
 			return s.PutToken(ctx, store.Token{ID: "t", Patterns: []string{"*"}, MaxUses: 1}, 0)
 		}, func(ctx context.Context, s *store.Store) error {
 			got, err := s.RedeemToken(ctx, "t", [32]byte{1}, "agent")
@@ -146,21 +146,21 @@ func faultsEverywhere(t *testing.T, d *storetest.DB) {
 				}
 				if err != nil {
 					if !store.IsUnavailable(err) {
-						t.Errorf("%s: a caller cannot tell that this passes: %v", place, err)
+						t.Errorf("%s: error is not classified as unavailable: %v", place, err)
 					}
 					if err := c.run(ctx, s); err != nil {
-						t.Errorf("%s: the second time: %v", place, err)
+						t.Errorf("%s: retry failed: %v", place, err)
 					}
 				}
 				if got := strings.Join(d.Strings(t, c.seen), "\n"); got != want {
-					t.Errorf("%s: left\n%s\nwant\n%s", place, got, want)
+					t.Errorf("%s: got\n%s\nwant\n%s", place, got, want)
 				}
 				tried++
 			}
 		}
 	}
 	if tried < 300 {
-		t.Errorf("only %d faults were tried", tried)
+		t.Errorf("only %d faults were injected", tried)
 	}
 	t.Logf("%d faults", tried)
 }

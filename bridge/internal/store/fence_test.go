@@ -19,7 +19,7 @@ func attach(t *testing.T, d *storetest.DB) {
 		t.Helper()
 		epoch, continues, err := s.Attach(t.Context(), "prod", instance, resume)
 		if err != nil || epoch != wantEpoch || continues != wantContinues {
-			t.Errorf("attach %q with epoch %d: epoch %d, continues %v, %v; want %d, %v", instance, resume, epoch,
+			t.Errorf("attach %q with epoch %d: epoch %d, resumed %v, %v; want %d, %v", instance, resume, epoch,
 				continues, err, wantEpoch, wantContinues)
 		}
 	}
@@ -49,7 +49,7 @@ func attachTogether(t *testing.T, d *storetest.DB) {
 					return
 				}
 				if _, twice := seen.LoadOrStore(epoch, true); twice {
-					t.Errorf("epoch %d was given twice", epoch)
+					t.Errorf("epoch %d was issued twice", epoch)
 				}
 			}
 		})
@@ -152,7 +152,7 @@ func caseOfNames(t *testing.T, d *storetest.DB) {
 	}
 	if _, err := s.PutAccount(t.Context(), "prod", "{}", "agent", nil); !errors.Is(err, store.ErrNameConflict) ||
 		!strings.Contains(err.Error(), `"Prod"`) {
-		t.Errorf("prod beside Prod: %v", err)
+		t.Errorf("PutAccount with a case conflict: %v", err)
 	}
 	first, err := s.AccountRevisions(t.Context())
 	if err != nil {
@@ -174,11 +174,11 @@ func caseOfNames(t *testing.T, d *storetest.DB) {
 	}
 	if others, err := s.ConflictingCachedNames(t.Context(), "cats_v1_applications", "stage"); err != nil ||
 		len(others) != 1 || others[0] != "STAGE" {
-		t.Errorf("like stage: %v, %v", others, err)
+		t.Errorf("conflicts with stage: %v, %v", others, err)
 	}
 	if others, err := s.ConflictingCachedNames(t.Context(), "cats_v1_applications", "STAGE"); err != nil ||
 		len(others) != 0 {
-		t.Errorf("like STAGE: %v, %v", others, err)
+		t.Errorf("conflicts with STAGE: %v, %v", others, err)
 	}
 }
 

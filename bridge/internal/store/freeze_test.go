@@ -28,7 +28,7 @@ func freezes(t *testing.T, d *storetest.DB) {
 		t.Errorf("%+v, %v", list, err)
 	}
 	if n := d.Count(t, "fairlead_freeze", "TRUE"); n != 2 {
-		t.Errorf("%d rows: what is over stays", n)
+		t.Errorf("got %d rows, want 2: the expired freeze was not deleted", n)
 	}
 	if err := s.DeleteFreezes(ctx, []string{"a", "prod-eu"}); err != nil {
 		t.Fatal(err)

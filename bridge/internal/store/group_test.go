@@ -18,8 +18,8 @@ func failingAccounts(t *testing.T, d *storetest.DB) {
 		age              time.Duration
 		read             bool
 	}{
-		{account: "mended", outcome: "failed", age: 2 * time.Second},
-		{account: "mended", outcome: "succeeded", age: time.Second},
+		{account: "recovered", outcome: "failed", age: 2 * time.Second},
+		{account: "recovered", outcome: "succeeded", age: time.Second},
 		{account: "broken", outcome: "succeeded", age: 2 * time.Second},
 		{account: "broken", outcome: "unknown", age: time.Second},
 		{account: "busy", outcome: "running"},
@@ -42,7 +42,7 @@ func failingAccounts(t *testing.T, d *storetest.DB) {
 		}
 	}
 	if changed, failing, err := s.CountFailingAccounts(ctx, time.Minute); changed != 0 || failing != 0 || err != nil {
-		t.Errorf("after a release %d of %d, %v", failing, changed, err)
+		t.Errorf("after a reset: %d of %d, %v", failing, changed, err)
 	}
 }
 
@@ -65,7 +65,7 @@ func groupChanges(t *testing.T, d *storetest.DB) {
 		mine, err := s.SaveRollout(ctx, c)
 		is("saved", mine, true, err)
 		mine, err = s.HeartbeatRollout(ctx, "1", "first")
-		is("kept", mine, true, err)
+		is("heartbeat", mine, true, err)
 	}
 	late := c
 	c.Sequence++
@@ -83,9 +83,9 @@ func groupChanges(t *testing.T, d *storetest.DB) {
 	mine, err := s.TakeOverRollout(ctx, "1", "first", "second", "c", "running")
 	is("taken", mine, true, err)
 	mine, err = s.TakeOverRollout(ctx, "1", "first", "third", "d", "running")
-	is("taken by two", mine, false, err)
+	is("second takeover", mine, false, err)
 	mine, err = s.SaveRollout(ctx, c)
-	is("saved by the former owner", mine, false, err)
+	is("saved by the previous owner", mine, false, err)
 	if list, err := s.FindRollout(ctx, "1"); err != nil || len(list) != 1 || string(list[0].Output) != "\x02" {
 		t.Errorf("%+v, %v", list, err)
 	}
@@ -104,7 +104,7 @@ func groupChanges(t *testing.T, d *storetest.DB) {
 		t.Fatal(err)
 	}
 	if n := d.Count(t, "fairlead_group_change", "TRUE") + d.Count(t, "fairlead_group_part", "TRUE"); n != 0 {
-		t.Errorf("%d rows are kept for ever", n)
+		t.Errorf("%d rows were not pruned", n)
 	}
 }
 
@@ -143,11 +143,11 @@ func groupObjects(t *testing.T, d *storetest.DB) {
 		t.Errorf("%v, %v", all, err)
 	}
 	if done, err := s.ReplaceSecret(ctx, sealed, []byte{3}, []byte{9}); !done || err != nil {
-		t.Errorf("it was not sealed again: %v", err)
+		t.Errorf("the manifest was not replaced: %v", err)
 	}
 	must(s.PruneGroupObjects(ctx, -time.Second, 10))
 	if n := d.Count(t, "fairlead_group_object", "TRUE"); n != 0 {
-		t.Errorf("%d rows are kept for ever", n)
+		t.Errorf("%d rows were not pruned", n)
 	}
 }
 

@@ -15,13 +15,13 @@ import (
 func TestRolloutJournal_Queries(t *testing.T) {
 	server := storetest.Start(t)
 	for name, test := range map[string]func(*testing.T, *storetest.DB){
-		"begin can be repeated": beginIsRepeatable,
-		"concurrent rollouts":   concurrentRollouts,
-		"object and pipeline":   rolloutsOfObjectAndPipeline,
-		"stop requests":         stopRequests,
-		"task polls":            taskPolls,
-		"retention":             rolloutRetention,
-		"current objects":       currentObjects,
+		"create is idempotent": beginIsRepeatable,
+		"concurrent rollouts":  concurrentRollouts,
+		"object and pipeline":  rolloutsOfObjectAndPipeline,
+		"stop requests":        stopRequests,
+		"task polls":           taskPolls,
+		"retention":            rolloutRetention,
+		"current objects":      currentObjects,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, server.Database(t)) })
 	}

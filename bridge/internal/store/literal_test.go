@@ -61,11 +61,11 @@ func hostile(t *testing.T, d *storetest.DB) {
 		for _, r := range change.Put {
 			if n := d.Count(t, "cats_v1_pod", "HEX(id) = ? AND HEX(agent) = ? AND HEX(body) = ?", hexOf(r.ID),
 				hexOf(r.Agent), hexOf(r.Body)); n != 1 {
-				t.Fatalf("%q is not what is stored", r)
+				t.Fatalf("%q was not stored verbatim", r)
 			}
 			if n := d.Count(t, "cats_v1_pod_rel", "HEX(id) = ? AND HEX(rel_agent) = ?", hexOf(r.ID),
 				hexOf(r.Agent)); n != 1 {
-				t.Fatalf("the link of %q is not what is stored", r)
+				t.Fatalf("the link of %q was not stored verbatim", r)
 			}
 		}
 		gone := store.TableChange{RowTable: change.RowTable, LinkTable: change.LinkTable, Delete: change.Put}

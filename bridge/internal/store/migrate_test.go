@@ -42,13 +42,13 @@ func hopeless(t *testing.T, d *storetest.DB) {
 		files fstest.MapFS
 		want  string
 	}{
-		{"two of one number", fstest.MapFS{"00001_one.sql": one, "00001_other.sql": three},
+		{"duplicate version", fstest.MapFS{"00001_one.sql": one, "00001_other.sql": three},
 			"duplicate migration version 1"},
-		{"one that comes too late", fstest.MapFS{"00001_one.sql": one, "00002_two.sql": three,
+		{"out of order", fstest.MapFS{"00001_one.sql": one, "00002_two.sql": three,
 			"00003_three.sql": three}, "missing (out-of-order) migration"},
-		{"tables that are there", fstest.MapFS{"00001_one.sql": one, "00003_three.sql": three, "00004_four.sql": one,
+		{"table already exists", fstest.MapFS{"00001_one.sql": one, "00003_three.sql": three, "00004_four.sql": one,
 			"00005_five.sql": one}, "already exists"},
-		{"no SQL", fstest.MapFS{"00001_one.sql": one, "00003_three.sql": three, "00004_four.sql": one,
+		{"invalid SQL", fstest.MapFS{"00001_one.sql": one, "00003_three.sql": three, "00004_four.sql": one,
 			"00006_six.sql": migration("CREATE NOTHING")}, "syntax"},
 	} {
 		if err := prepare(time.Minute, c.files); err == nil || errors.Is(err, context.DeadlineExceeded) ||
@@ -59,7 +59,7 @@ func hopeless(t *testing.T, d *storetest.DB) {
 	passing := fstest.MapFS{"00001_one.sql": one, "00003_three.sql": three, "00004_four.sql": one,
 		"00007_seven.sql": migration("INSERT INTO fairlead_later VALUES (1)")}
 	if err := prepare(300*time.Millisecond, passing); !errors.Is(err, context.DeadlineExceeded) {
-		t.Fatalf("a table that is not there yet: %v", err)
+		t.Fatalf("missing table: got %v, want retries until the deadline", err)
 	}
 	d.Exec(t, "CREATE TABLE fairlead_later (a INT)")
 	if err := prepare(time.Minute, passing); err != nil {
@@ -128,7 +128,7 @@ func TestMigrationsThatWereBrokenOffAreCompleted(t *testing.T) {
 	other.Open(t)
 	const columns = `SELECT CONCAT(table_name, '.', column_name, ' ', column_type) FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead%' ORDER BY 1`
 	if got, want := d.Strings(t, columns), other.Strings(t, columns); !slices.Equal(got, want) {
-		t.Errorf("the tables are not those of an install that nobody disturbed:\n%s\nwant\n%s", strings.Join(got, "\n"),
+		t.Errorf("the schema differs from an uninterrupted migration:\n%s\nwant\n%s", strings.Join(got, "\n"),
 			strings.Join(want, "\n"))
 	}
 }

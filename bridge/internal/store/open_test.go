@@ -68,11 +68,11 @@ func classification(t *testing.T, d *storetest.DB) {
 	}
 	if err := write(store.TableChange{RowTable: "cats_v1_pod",
 		Put: []store.Row{{ID: "x", Agent: "a", Body: "\xff\xfe"}}}); !store.IsInvalidData(err) {
-		t.Errorf("a body that is no text: %v", err)
+		t.Errorf("a body with invalid UTF-8: %v", err)
 	}
 	if err := write(store.TableChange{RowTable: "cats_v1_gone", Put: []store.Row{{ID: "x"}}}); !store.IsNoTable(err) ||
 		store.IsInvalidData(err) {
-		t.Errorf("a table that is not there: %v", err)
+		t.Errorf("a missing table: %v", err)
 	}
 }
 
@@ -119,7 +119,7 @@ func examinations(t *testing.T, d *storetest.DB) {
 	}
 	all.Wait()
 	if n := made(proxy); n != 1 {
-		t.Errorf("five looks within a minute made %d tables", n)
+		t.Errorf("five calls created %d scratch tables, want 1", n)
 	}
 	// Whatever goes wrong meanwhile, the table goes.
 	for _, fault := range []storetest.Fault{{}, {Done: true}, {Number: 1235}} {
@@ -131,7 +131,7 @@ func examinations(t *testing.T, d *storetest.DB) {
 			proxy.Arm(at, fault)
 			_, err = s.Diagnose(t.Context())
 			if tables := d.Strings(t, left); len(tables) > 0 {
-				t.Errorf("statement %d failed (%v), and %v stays", at, err, tables)
+				t.Errorf("statement %d failed (%v), and %v was not dropped", at, err, tables)
 				d.Exec(t, "DROP TABLE "+tables[0])
 			}
 			_ = s.Close()
@@ -145,7 +145,7 @@ func examinations(t *testing.T, d *storetest.DB) {
 		want int
 	}{{time.Hour, 1}, {-time.Minute, 0}} {
 		if err := s.DropTrials(t.Context(), c.age); err != nil || len(d.Strings(t, left)) != c.want {
-			t.Errorf("older than %s: %v stay, %v", c.age, d.Strings(t, left), err)
+			t.Errorf("older than %s: %v remain, %v", c.age, d.Strings(t, left), err)
 		}
 	}
 }

@@ -94,7 +94,7 @@ func checkPlan(t *testing.T, d *storetest.DB, p store.Plan) {
 		t.Errorf("on %s: does not look keys up, plan is %v", p.Table, plan)
 	}
 	if covering := strings.Contains(strings.Join(plan, " "), "Using index"); p.Covering && !covering {
-		t.Errorf("on %s: the index alone should answer, plan is %v", p.Table, plan)
+		t.Errorf("on %s: want a covering index, plan is %v", p.Table, plan)
 	}
 }
 

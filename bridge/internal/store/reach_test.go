@@ -26,11 +26,11 @@ func TestADatabaseThatIsSilentIsNamedSoon(t *testing.T) {
 	defer s.Close()
 	err = s.ReachWithin(t.Context(), 20*time.Millisecond)
 	if err == nil || !strings.Contains(err.Error(), silent.Addr().String()+"/clouddriver did not respond within 20ms") {
-		t.Errorf("it says %v", err)
+		t.Errorf("got %v, want a timeout with the address", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := s.CheckConnection(ctx); !errors.Is(err, context.Canceled) {
-		t.Errorf("a caller who has gone is told %v", err)
+		t.Errorf("got %v, want context.Canceled", err)
 	}
 }

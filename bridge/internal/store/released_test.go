@@ -35,12 +35,12 @@ func TestReleasedMigrationsStayAsTheyAreAndNewOnesComeAfterThem(t *testing.T) {
 			t.Errorf("%s is new and would run before %s, which installs have run already: give it a higher number",
 				m.File, last)
 		case is && sum != fmt.Sprintf("%x", sha256.Sum256(m.Content)):
-			t.Errorf("%s was changed after its release: installs have run it as it was; write another one", m.File)
+			t.Errorf("%s was changed after its release: installations have already applied it; add a new migration instead", m.File)
 		case is:
 			found++
 		}
 	}
 	if found != len(released) || found == 0 {
-		t.Errorf("%d of %d released migrations are there and as they were", found, len(released))
+		t.Errorf("%d of %d released migrations exist unchanged", found, len(released))
 	}
 }

@@ -24,40 +24,40 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func TestStoreOnARealServer(t *testing.T) {
 	server := storetest.Start(t)
 	for name, test := range map[string]func(*testing.T, *storetest.DB){
-		"bridges that start together migrate once":                               migrateTogether,
-		"an attach raises the epoch and continues only for the same process":     attach,
-		"an account is taken from a live holder only at the epoch that was seen": bids,
-		"concurrent attaches give each epoch once":                               attachTogether,
-		"an attach waits for a write under way and keeps out the next":           attachDuringWrite,
-		"a bridge that vanishes in a write holds its accounts for half a minute": vanished,
-		"an epoch that came up again does not let an earlier process write":      restored,
-		"names that differ only in case are refused":                             caseOfNames,
-		"an account that is declared again while it is removed stays":            removeAndDeclare,
-		"a session that ends leaves when the account was seen last":              sessions,
-		"the first secret wins":                                                         secrets,
-		"tokens are found by hash and revoked once":                                     tokens,
-		"operations are kept, listed and forgotten":                                     history,
-		"a freeze holds until its time, and the last one of a pattern counts":           freezes,
-		"what groups were told is kept, sealed and forgotten":                           groupObjects,
-		"group objects are bounded by count":                                            groupObjectsBoundedByCount,
-		"group objects are replaced by primary key":                                     groupObjectReplacedByKey,
-		"group objects are streamed":                                                    groupObjectsStreamed,
-		"group writes detect conflicts":                                                 groupWritesDetectConflicts,
-		"a change of a group has one owner":                                             groupChanges,
-		"an account fails while its last change did":                                    failingAccounts,
-		"the plans of hot statements use the indexes that they name":                    plans,
-		"the plans are the same where the database has another collation":               plansInAnotherCollation,
-		"rows are written in the order of the server's collation":                       collated,
-		"a row makes room for one that is equal under the collation":                    makesRoom,
-		"migrations that can never succeed end the start":                               hopeless,
-		"whatever a text holds is stored as it is":                                      hostile,
-		"a wait for templates ends when Clouddriver makes them":                         awaitTemplates,
-		"whichever statement fails, in whatever way, the outcome is as if none had":     faultsEverywhere,
-		"a server that refuses what a row holds is told from one that may accept later": classification,
-		"what was there already is counted as skipped":                                  skipped,
-		"looks at the database share a trial of rights, which leaves nothing":           examinations,
-		"a password that changes is taken with the next connection":                     changedPassword,
-		"tokens that ended long ago are forgotten, unless agents live by them":          endedTokens,
+		"concurrent bridges migrate once":                                   migrateTogether,
+		"attach increments the epoch and resumes only for the same process": attach,
+		"takeover from a live holder requires the current epoch":            bids,
+		"concurrent attaches get unique epochs":                             attachTogether,
+		"attach waits for a running write and fences out the next":          attachDuringWrite,
+		"an abandoned transaction times out after 30 seconds":               vanished,
+		"a reissued epoch does not let the earlier process write":           restored,
+		"names that differ only in case are rejected":                       caseOfNames,
+		"a declaration cancels a removal":                                   removeAndDeclare,
+		"ending a session records the last-seen time":                       sessions,
+		"the first secret wins":                                             secrets,
+		"tokens are found by hash and revoked once":                         tokens,
+		"operations are stored, listed and pruned":                          history,
+		"freezes expire and replace each other":                             freezes,
+		"desired state is stored, re-encrypted and pruned":                  groupObjects,
+		"group objects are bounded by count":                                groupObjectsBoundedByCount,
+		"group objects are replaced by primary key":                         groupObjectReplacedByKey,
+		"group objects are streamed":                                        groupObjectsStreamed,
+		"group writes detect conflicts":                                     groupWritesDetectConflicts,
+		"a rollout has one owner":                                           groupChanges,
+		"an account is failing if its last change failed":                   failingAccounts,
+		"query plans use the declared indexes":                              plans,
+		"query plans are the same with another collation":                   plansInAnotherCollation,
+		"rows are written in the order of the server's collation":           collated,
+		"a row can be replaced by one that is equal under the collation":    makesRoom,
+		"permanent migration errors abort startup":                          hopeless,
+		"any string is stored verbatim":                                     hostile,
+		"WaitForTemplates returns once Clouddriver creates them":            awaitTemplates,
+		"a retry recovers from a fault in any statement":                    faultsEverywhere,
+		"data errors are distinguished from transient errors":               classification,
+		"unchanged rows are counted as skipped":                             skipped,
+		"the privilege check is cached and leaves no tables":                examinations,
+		"a rotated password applies to the next connection":                 changedPassword,
+		"old tokens are pruned unless agents enrolled with them":            endedTokens,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, server.Database(t)) })
 	}
@@ -78,11 +78,11 @@ func changedPassword(t *testing.T, d *storetest.DB) {
 	}
 	defer s.Close()
 	if err := s.Ping(t.Context()); err == nil || !strings.Contains(err.Error(), "Access denied") {
-		t.Errorf("the former password lets in: %v", err)
+		t.Errorf("old password: got %v, want access denied", err)
 	}
 	lost = errors.New("no such file")
 	if err := s.Ping(t.Context()); !store.IsUnavailable(err) || !strings.Contains(err.Error(), "no such file") {
-		t.Errorf("a file that is not there: %v", err)
+		t.Errorf("missing password file: %v", err)
 	}
 	password, lost = right, nil
 	if err := s.Ping(t.Context()); err != nil {
@@ -107,7 +107,7 @@ func migrateTogether(t *testing.T, d *storetest.DB) {
 	}
 	group.Wait()
 	if n := d.Count(t, "fairlead_schema", "version_id = 1"); n != 1 {
-		t.Errorf("migration 1 is noted %d times", n)
+		t.Errorf("migration 1 is recorded %d times", n)
 	}
 	if tables := d.Strings(t,
 		`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name NOT LIKE 'fairlead\_%' AND table_name NOT LIKE 'cats\_%'`); len(tables) > 0 {
@@ -172,7 +172,7 @@ func sessions(t *testing.T, d *storetest.DB) {
 	d.Exec(t, `UPDATE fairlead_bridge SET heartbeat = 123`)
 	d.Exec(t, `UPDATE fairlead_account SET last_seen = 5`)
 	if held, err := s.KeyIDs(ctx); err != nil || len(held) != 0 {
-		t.Errorf("a bridge that is gone keeps the key from being rotated: %v, %v", held, err)
+		t.Errorf("a dead bridge blocks key rotation: %v, %v", held, err)
 	}
 	if err := s.RegisterBridge(ctx, store.Bridge{Name: "b1", Version: "2", Address: "10.0.0.1:9093",
 		Agents: "10.0.0.1:9091"}); err != nil {
@@ -186,7 +186,7 @@ func sessions(t *testing.T, d *storetest.DB) {
 		t.Error(list, err)
 	}
 	if held, err := s.KeyIDs(ctx); err != nil || len(held) != 1 {
-		t.Errorf("a bridge that lives does not count: %v, %v", held, err)
+		t.Errorf("a live bridge is not listed: %v, %v", held, err)
 	}
 	if err := s.UnregisterBridge(ctx, "b1"); err != nil {
 		t.Fatal(err)
@@ -341,7 +341,7 @@ func changes(t *testing.T, s *store.Store) {
 	}
 	recent, err := s.Mutations(t.Context(), 30*time.Second, store.Cursor{}, 10)
 	if err != nil || len(recent) != 0 || ids != "34" {
-		t.Errorf("%s, and of the last moment %+v, %v", ids, recent, err)
+		t.Errorf("%s, recent mutations: %+v, %v", ids, recent, err)
 	}
 }
 
@@ -362,7 +362,7 @@ func awaitTemplates(t *testing.T, d *storetest.DB) {
 		t.Fatalf("while Clouddriver's migrations are under way: %v", err)
 	}
 	if err := s.EnsureTables(t.Context(), "cats_v1_early", "cats_v1_early_rel"); !errors.Is(err, store.ErrNoTable) {
-		t.Fatalf("a table is made like a template that is not finished: %v", err)
+		t.Fatalf("EnsureTables with an unfinished template: %v", err)
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- s.WaitForTemplates(t.Context()) }()
@@ -402,7 +402,7 @@ func makesRoom(t *testing.T, d *storetest.DB) {
 				}
 			}
 			if d.Count(t, "cats_v1_applications", "BINARY id = ?", now.ID) != 1 {
-				t.Errorf("shared %v: %s is not there after %s made room", shared, pair[1], pair[0])
+				t.Errorf("shared %v: %s is missing after it replaced %s", shared, pair[1], pair[0])
 			}
 			d.Exec(t, "DELETE FROM cats_v1_applications")
 		}
@@ -436,11 +436,11 @@ func endedTokens(t *testing.T, d *storetest.DB) {
 		}
 	}
 	if state() == before {
-		t.Error("new tokens are not seen")
+		t.Error("new tokens did not change the digest")
 	}
 	before = state()
 	if _, err := s.RevokeToken(ctx, "just revoked"); err != nil || state() == before {
-		t.Errorf("a revocation is not seen, %v", err)
+		t.Errorf("a revocation did not change the digest: %v", err)
 	}
 	d.Exec(t, "UPDATE fairlead_token SET revoked = created - 3600000 WHERE id = 'revoked'")
 	d.Exec(t, "UPDATE fairlead_token SET expires = created - 3600000 WHERE id IN ('expired', 'enrolled', 'nobody came')")
