@@ -41,7 +41,7 @@ func TestBridgeOnARealServer(t *testing.T) {
 		func(t *testing.T) { outage(t, server) })
 	t.Run("a part that cannot listen ends it, but for metrics", func(t *testing.T) { portTaken(t, server) })
 	t.Run("agents are told how large an object may be", func(t *testing.T) {
-		c := bridgetest.Configure(t, server.Database(t).DSN)
+		c := bridgetest.Configure(t, server.NewDatabase(t).DSN)
 		c.Cache.MaximumBodyBytes = 3 << 20
 		b := bridgetest.Run(t, c)
 		b.UntilReady()
@@ -53,7 +53,7 @@ func TestBridgeOnARealServer(t *testing.T) {
 		}
 	})
 	t.Run("an agent may declare more than 6 MiB of accounts", func(t *testing.T) {
-		b := bridgetest.Run(t, bridgetest.Configure(t, server.Database(t).DSN))
+		b := bridgetest.Run(t, bridgetest.Configure(t, server.NewDatabase(t).DSN))
 		b.UntilReady()
 		hello := bridgetest.Hello("agent")
 		for i := range 20 {
@@ -67,7 +67,7 @@ func TestBridgeOnARealServer(t *testing.T) {
 }
 
 func life(t *testing.T, server *storetest.Server) {
-	d := server.Database(t)
+	d := server.NewDatabase(t)
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	b.UntilReady()
 	for _, path := range []string{"/livez", "/healthz", "/debug/pprof/goroutine?debug=1"} {
@@ -202,7 +202,7 @@ func unknownAgent(t *testing.T, b *bridgetest.Bridge) {
 }
 
 func outage(t *testing.T, server *storetest.Server) {
-	d := server.Database(t)
+	d := server.NewDatabase(t)
 	d.Exec(t, "DROP TABLE cats_v1_rel_template")
 	stopped := func(signal syscall.Signal) {
 		t.Helper()
@@ -252,7 +252,7 @@ func outage(t *testing.T, server *storetest.Server) {
 }
 
 func portTaken(t *testing.T, server *storetest.Server) {
-	d := server.Database(t)
+	d := server.NewDatabase(t)
 	first := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	first.UntilReady()
 	for key, edit := range map[string]func(c *bridgetest.Bridge){
@@ -289,7 +289,7 @@ func portTaken(t *testing.T, server *storetest.Server) {
 }
 
 func otherKey(t *testing.T, server *storetest.Server) {
-	d := server.Database(t)
+	d := server.NewDatabase(t)
 	bridgetest.Run(t, bridgetest.Configure(t, d.DSN)).UntilReady()
 	b, err := bridge.New(bridgetest.Configure(t, d.DSN), "test", slog.New(slog.DiscardHandler))
 	if err != nil {

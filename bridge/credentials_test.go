@@ -68,7 +68,7 @@ func (r *readingPlugin) tells(credentials []*clouddriverv1.Credentials,
 
 func TestWhatOnlyClouddriverCanReadIsTakenAndFollowed(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	stored := newStorage(t, d)
 	stored.put("take-secret", `{"name":"take-secret","type":"kubernetes","kubeconfigContents":"encrypted:s3!r:us!f:k"}`, 1)
 	cfg := bridgetest.Configure(t, d.DSN)
@@ -93,7 +93,7 @@ func TestWhatOnlyClouddriverCanReadIsTakenAndFollowed(t *testing.T) {
 		t.Errorf("asked again for %v", again)
 	}
 	revision := func(name string) string {
-		return strings.Join(d.Strings(t, `SELECT CAST(revision AS CHAR) FROM fairlead_dynamic WHERE name = '`+name+`'`), "")
+		return strings.Join(d.QueryStrings(t, `SELECT CAST(revision AS CHAR) FROM fairlead_dynamic WHERE name = '`+name+`'`), "")
 	}
 	for _, name := range []string{"take-secret", "own-file"} {
 		b.Until(name+" is taken", func() bool { return revision(name) != "" })
@@ -118,7 +118,7 @@ func TestWhatOnlyClouddriverCanReadIsTakenAndFollowed(t *testing.T) {
 
 func TestACopyOfAnAccountWithAFileFollowsTheFileAndOutlivesItsOriginal(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	stored := newStorage(t, d)
 	stored.put("kept", `{"name":"kept","type":"kubernetes","kubeconfigFile":"encryptedFile:s3!r:us!f:k"}`, 1)
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
@@ -138,7 +138,7 @@ func TestACopyOfAnAccountWithAFileFollowsTheFileAndOutlivesItsOriginal(t *testin
 	if code, said := b.Ask(http.MethodPost, "/armory/accounts", `[{"name":"kept"}]`); code != http.StatusAccepted {
 		t.Fatal(code, said)
 	}
-	before := d.Strings(t, `SELECT CAST(MAX(revision) AS CHAR) FROM fairlead_dynamic`)[0]
+	before := d.QueryStrings(t, `SELECT CAST(MAX(revision) AS CHAR) FROM fairlead_dynamic`)[0]
 	r := &readingPlugin{t: t, b: b}
 	r.tells(read(strings.ReplaceAll(inline, `"token":"`, `"token":"another-`)), own)
 	b.Until("both follow", func() bool { return d.Count(t, "fairlead_dynamic", "revision > ?", before) == 2 })

@@ -143,7 +143,7 @@ func servedCases() []apiCase {
 
 func TestAPIOfServedAccountsAnswersAsDocumented(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	newStorage(t, d).put("stored", definition("stored"), 1)
 	cfg := bridgetest.Configure(t, d.DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"stored"}, time.Second
@@ -167,7 +167,7 @@ func TestAPIOfServedAccountsAnswersAsDocumented(t *testing.T) {
 
 func TestAccountsAPIAnswersAsDocumented(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	b.UntilReady()
 	// Clouddriver's own table, as its change sets make it.
@@ -212,7 +212,7 @@ func TestAccountsAPIAnswersAsDocumented(t *testing.T) {
 
 func TestAccountsAPICanBeSwitchedOff(t *testing.T) {
 	t.Parallel()
-	cfg := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	cfg := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
 	cfg.Accounts.Dynamic.Disabled = true
 	b := bridgetest.Run(t, cfg)
 	b.UntilReady()

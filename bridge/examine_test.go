@@ -11,7 +11,7 @@ import (
 
 func TestTheDoctorNamesAnAccountWhoseAgentHasGone(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).Database(t).DSN))
+	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.UntilReady()
 	named := func() bool {
 		_, findings := b.Post("/fairlead.admin.v1.AdminService/Diagnose", "{}")

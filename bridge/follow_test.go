@@ -13,7 +13,7 @@ import (
 
 func TestAFileThatIsRefusedWhileTheBridgeRunsIsAProblemUntilItIsMended(t *testing.T) {
 	t.Parallel()
-	c := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	c := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
 	c.File = filepath.Join(t.TempDir(), "fairlead-bridge.yml")
 	write := func(more string) {
 		t.Helper()

@@ -44,7 +44,7 @@ func kubectl(t *testing.T, b *bridgetest.Bridge, account, stdin string, argument
 func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testing.T) {
 	t.Parallel()
 	const pod = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"x"}}`
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	cfg, other := bridgetest.Configure(t, d.DSN), bridgetest.Configure(t, d.DSN)
 	other.Name, other.KeyFile = "second", cfg.KeyFile
 	first, second := bridgetest.Run(t, cfg), bridgetest.Run(t, other)
@@ -103,7 +103,7 @@ func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testin
 func TestAGroupIsNotChangedWhileItOrOneOfItsAccountsIsFrozen(t *testing.T) {
 	t.Parallel()
 	const pod = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"x"}}`
-	cfg := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	cfg := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
 	cfg.Accounts.Groups = config.Groups{{Name: "all", Accounts: []string{"prod-*"}}}
 	b := bridgetest.Run(t, cfg)
 	b.UntilReady()

@@ -53,7 +53,7 @@ func (p person) applySettings(account string) (exitCode int32, stderr string, er
 
 func TestGroupAccess_RequiresPermissionOnCurrentDefinition(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	b.UntilReady()
 	_, manager := operatorAndManager(t, b)
@@ -102,7 +102,7 @@ func TestGroupAccess_RequiresPermissionOnCurrentDefinition(t *testing.T) {
 
 func TestAdminExecute_RunsOnGroupsAsCaller(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	cfg := bridgetest.Configure(t, d.DSN)
 	cfg.Accounts.Groups = config.Groups{
 		{Name: "team-a-own", Accounts: []string{"team-a-*"}},

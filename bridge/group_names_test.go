@@ -31,7 +31,7 @@ func declareAccount(t *testing.T, b *bridgetest.Bridge, name string) string {
 
 func TestGroupNames_EarlierOwnerKeepsName(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	stored := newStorage(t, d)
 	cfg := bridgetest.Configure(t, d.DSN)
 	cfg.Accounts.Groups = config.Groups{
@@ -85,7 +85,7 @@ func TestGroupNames_EarlierOwnerKeepsName(t *testing.T) {
 
 func TestGroupNames_ExistingAccountHidesConfiguredGroup(t *testing.T) {
 	t.Parallel()
-	cfg := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	cfg := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
 	b := bridgetest.Run(t, cfg)
 	b.UntilReady()
 	for _, name := range []string{"shop-1", "shops"} {

@@ -24,7 +24,7 @@ const listGroups = "/fairlead.admin.v1.AdminService/ListGroups"
 
 func TestGroupsFindAccountsByWhatTheirAgentsDeclareWhileTheseAreAwayToo(t *testing.T) {
 	t.Parallel()
-	cfg := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	cfg := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
 	cfg.Accounts.Groups = config.Groups{{Name: "eu-prod", Accounts: []string{"*"}, Zones: []string{"eu"},
 		Labels: map[string]string{"env": "prod"}}}
 	b := bridgetest.Run(t, cfg)
@@ -60,7 +60,7 @@ func TestGroupsFindAccountsByWhatTheirAgentsDeclareWhileTheseAreAwayToo(t *testi
 
 func TestAGroupThatSomebodyMakesIsAtAllBridgesWithinItsMakersRights(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	cfg, other := bridgetest.Configure(t, d.DSN), bridgetest.Configure(t, d.DSN)
 	other.Name, other.KeyFile = "second", cfg.KeyFile
 	first, second := bridgetest.Run(t, cfg), bridgetest.Run(t, other)
@@ -101,7 +101,7 @@ func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
 	invariant.AtMostOnce(t)
 	const web = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web","generation":1},` +
 		`"spec":{"replicas":1}}`
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	cfg := bridgetest.Configure(t, d.DSN)
 	cfg.Accounts.Groups = config.Groups{{Name: "shops", Accounts: []string{"shop-*"},
 		Waves: []config.Wave{{Accounts: 1}}, Settle: time.Hour, MaximumFailures: 1}}

@@ -82,7 +82,7 @@ var typical = map[string]string{
 
 func TestMetricsOfABridgeAreDocumentedAndSound(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	b.UntilReady()
 	agent := b.Agent(bridgetest.Hello("agent-1", "prod", "ill"))

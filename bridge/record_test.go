@@ -24,7 +24,7 @@ func recordInstall(t *testing.T, folder string) {
 	if err := os.Mkdir(folder, 0o755); err != nil {
 		t.Fatal(err) // what a release left is not written twice
 	}
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	c := bridgetest.Configure(t, d.DSN)
 	b := bridgetest.Run(t, c)
 	b.UntilReady()
@@ -67,7 +67,7 @@ func recordInstall(t *testing.T, folder string) {
 	} {
 		write(t, filepath.Join(folder, file), call(method, "{}"))
 	}
-	write(t, filepath.Join(folder, clockFile), d.Strings(t, "SELECT UNIX_TIMESTAMP() + 1")[0]+"\n")
+	write(t, filepath.Join(folder, clockFile), d.QueryStrings(t, "SELECT UNIX_TIMESTAMP() + 1")[0]+"\n")
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +89,7 @@ func write(t *testing.T, file, content string) {
 // dump has our tables, in the way of mariadb-dump.
 func dump(t *testing.T, d *storetest.DB) string {
 	t.Helper()
-	tables := d.Strings(t,
+	tables := d.QueryStrings(t,
 		"SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead%' ORDER BY table_name")
 	var text strings.Builder
 	text.WriteString("SET FOREIGN_KEY_CHECKS=0;\n")

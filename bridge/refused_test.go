@@ -74,7 +74,7 @@ func activated(t *testing.T, b *bridgetest.Bridge, account string, more ...strin
 
 func TestAnAgentThatStartsAnewAndCannotReachAClusterAtOnceIsGivenTheAccountAgain(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).Database(t).DSN))
+	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.UntilReady()
 	agent := come(t, b, "agent-1", "eu")
 	activated(t, b, "prod", `,"zoneId":"eu"`)
@@ -97,7 +97,7 @@ func TestAnAgentThatStartsAnewAndCannotReachAClusterAtOnceIsGivenTheAccountAgain
 
 func TestAgentsAtDifferentBridgesRefuseAnAccountTogether(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	cfg, other := bridgetest.Configure(t, d.DSN), bridgetest.Configure(t, d.DSN)
 	other.Name, other.KeyFile = "second", cfg.KeyFile
 	first, second := bridgetest.Run(t, cfg), bridgetest.Run(t, other)
@@ -113,7 +113,7 @@ func TestAgentsAtDifferentBridgesRefuseAnAccountTogether(t *testing.T) {
 
 func TestADynamicAccountThatAnAgentNowHasInItsFileOutlivesItsDeletion(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).Database(t).DSN))
+	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.UntilReady()
 	agent := come(t, b, "agent-1", "eu")
 	activated(t, b, "prod", `,"zoneId":"eu"`)
@@ -131,7 +131,7 @@ func TestADynamicAccountThatAnAgentNowHasInItsFileOutlivesItsDeletion(t *testing
 
 func TestAnAgentThatStartsAnewServesWhatWasBeforeAChangeThatDoesNotWork(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).Database(t).DSN))
+	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.UntilReady()
 	agent := come(t, b, "agent-1", "eu")
 	activated(t, b, "prod", `,"zoneId":"eu","namespaces":["before"]`)
@@ -171,7 +171,7 @@ func TestAnAgentThatStartsAnewServesWhatWasBeforeAChangeThatDoesNotWork(t *testi
 
 func TestAServedAccountMovesToAnotherZoneAtOnceIfAnybodyIsThere(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).Database(t).DSN))
+	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.UntilReady()
 	eu, us := come(t, b, "agent-eu", "eu"), come(t, b, "agent-us", "us")
 	activated(t, b, "prod", `,"zoneId":"eu"`)

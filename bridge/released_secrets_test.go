@@ -47,7 +47,7 @@ func verifySecretScrubbed(t *testing.T, b *bridgetest.Bridge, d *storetest.DB, i
 			t.Errorf("%s failed or shows the Secret value: %d %s", method, code, body)
 		}
 	}
-	for _, name := range d.Strings(t, `SELECT CONCAT(table_name, '.', column_name) FROM information_schema.columns
+	for _, name := range d.QueryStrings(t, `SELECT CONCAT(table_name, '.', column_name) FROM information_schema.columns
  WHERE table_schema = DATABASE() AND data_type REGEXP 'char|text|json|blob|binary'`) {
 		table, column, _ := strings.Cut(name, ".")
 		b.Until(name+" does not hold the Secret value", func() bool {

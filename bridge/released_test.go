@@ -46,7 +46,7 @@ func TestWhatAReleaseStoredOpensWhole(t *testing.T) {
 }
 
 func opens(t *testing.T, install string) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	load(t, d, filepath.Join(install, "dump.sql"))
 	c := bridgetest.Configure(t, pinClock(t, d.DSN, install))
 	key, err := os.ReadFile(filepath.Join(install, "key"))

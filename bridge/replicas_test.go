@@ -12,7 +12,7 @@ import (
 
 func TestADynamicAccountIsGivenToANewReplicaAndStaysWhenItsAgentStartsAnew(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).Database(t).DSN))
+	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.UntilReady()
 	b.Until("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
 	come := func(name string) *bridgetest.Agent {

@@ -26,7 +26,7 @@ var reads = []string{"GetStatus", "ListAccounts", "ListTokens", "ListAudit", "Li
 
 func TestRolesMayWhatTheyMayAndEveryChangeIsAudited(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).Database(t).DSN))
+	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.UntilReady()
 	first, err := os.ReadFile(b.Config.Admin.TokenFile)
 	if err != nil {

@@ -45,7 +45,7 @@ func (s *storage) remove(name string) {
 
 func TestStoredAccountsAreFollowed(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	stored := newStorage(t, d)
 	stored.put("take-a", definition("take-a", `,"type":"kubernetes"`), 1)
 	stored.put("take-file", `{"name":"take-file","type":"kubernetes","kubeconfigFile":"/k"}`, 1)
@@ -101,7 +101,7 @@ func TestStoredAccountsAreFollowed(t *testing.T) {
 	stored.remove("take-a")
 	b.Until("what was deleted is deleted", func() bool { return !exists("take-a") })
 	d.Exec(t, `DELETE FROM accounts`)
-	looked := d.Strings(t, `SELECT CAST(at AS CHAR) FROM fairlead_scan`)[0]
+	looked := d.QueryStrings(t, `SELECT CAST(at AS CHAR) FROM fairlead_scan`)[0]
 	b.Until("an empty listing was read", func() bool {
 		return d.Count(t, "fairlead_scan", "at > ? + 1500 AND found LIKE '%\"Seen\":0%'", looked) == 1
 	})
@@ -117,7 +117,7 @@ func TestStoredAccountsAreFollowed(t *testing.T) {
 
 func TestThePluginSaysWhatClouddriverHas(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	stored := newStorage(t, d)
 	cfg := bridgetest.Configure(t, d.DSN)
 	scan := &cfg.Accounts.Dynamic.Scan
@@ -134,7 +134,7 @@ func TestThePluginSaysWhatClouddriverHas(t *testing.T) {
 		t.Errorf("%v", said)
 	}
 	revision := func() string {
-		return d.Strings(t, `SELECT CAST(revision AS CHAR) FROM fairlead_dynamic WHERE name = 'take-a'`)[0]
+		return d.QueryStrings(t, `SELECT CAST(revision AS CHAR) FROM fairlead_dynamic WHERE name = 'take-a'`)[0]
 	}
 	// a scan was first
 	d.Exec(t, `UPDATE fairlead_dynamic SET source = 'scan', version = version + 1 WHERE name = 'take-a'`)
@@ -220,7 +220,7 @@ func noticed(t *testing.T, b *bridgetest.Bridge, name string) (said *clouddriver
 
 func TestAccountsThatWereCopiedOrMovedFollowWhatClouddriverHasStored(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	stored := newStorage(t, d)
 	for _, table := range testenv.KubesvcTables() {
 		d.Exec(t, table)
@@ -250,7 +250,7 @@ func TestAccountsThatWereCopiedOrMovedFollowWhatClouddriverHasStored(t *testing.
 		`{"scope":{"accounts":["take-*"],"oldPluginOff":true}}`); code != http.StatusOK {
 		t.Fatal(code, said)
 	}
-	if got := strings.Join(d.Strings(t,
+	if got := strings.Join(d.QueryStrings(t,
 		`SELECT CONCAT(name, ' ', source, ' ', origin) FROM fairlead_dynamic ORDER BY name`),
 		", "); got != "other armory , take-copied armory stored:1, take-moved migration stored:1" {
 		t.Error(got)
@@ -272,7 +272,7 @@ func TestAccountsThatWereCopiedOrMovedFollowWhatClouddriverHasStored(t *testing.
 
 func TestTheScanLeavesAccountsOfTheReplacedProductToTheWaves(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	stored := newStorage(t, d)
 	for _, table := range testenv.KubesvcTables() {
 		d.Exec(t, table)
@@ -301,7 +301,7 @@ func TestTheScanLeavesAccountsOfTheReplacedProductToTheWaves(t *testing.T) {
 
 func TestAReleasedAccountIsClouddriversAgain(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	stored := newStorage(t, d)
 	cfg := bridgetest.Configure(t, d.DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"take-*"}, time.Hour
@@ -343,7 +343,7 @@ func TestAReleasedAccountIsClouddriversAgain(t *testing.T) {
 
 func TestANameThatBecomesFreeIsTakenByTheNextScan(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	cfg := bridgetest.Configure(t, d.DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"take-*"}, time.Second
 	b := bridgetest.Run(t, cfg)
@@ -365,7 +365,7 @@ func TestANameThatBecomesFreeIsTakenByTheNextScan(t *testing.T) {
 
 func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	stored := newStorage(t, d)
 	stored.put("take-a", definition("take-a", `,"type":"kubernetes","accountType":"x"`), 1)
 	stored.put("take-b", `{"name":"take-b","kubeconfigContents":"fairlead-sealed:take-b"}`, 1)
@@ -429,7 +429,7 @@ func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 
 func TestWithoutStoredAccountsAScanHasFailed(t *testing.T) {
 	t.Parallel()
-	cfg := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	cfg := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"*"}, time.Second
 	b := bridgetest.Run(t, cfg)
 	b.UntilReady()

@@ -28,7 +28,7 @@ func attached(agent *bridgetest.Agent, account string) {
 
 func TestAccountsWaitWhileTheArmoryScaleAgentServesThem(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	armoryServes(t, d, "moved-a", "moved-b", "moved-c")
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	b.UntilReady()
@@ -75,7 +75,7 @@ func TestAccountsWaitWhileTheArmoryScaleAgentServesThem(t *testing.T) {
 
 func TestAnAccountThatSomebodyTookOrPausedIsNotHeldOrLetGoBesideTheArmoryScaleAgent(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	armoryServes(t, d, "taken", "stopped")
 	cfg := bridgetest.Configure(t, d.DSN)
 	b := bridgetest.Run(t, cfg)
@@ -109,7 +109,7 @@ func TestAnAccountThatSomebodyTookOrPausedIsNotHeldOrLetGoBesideTheArmoryScaleAg
 // A wave's own tests are beside its command (internal/cli). This is about what ends by itself.
 func TestPreparedAccountsAreCachedOnceTheArmoryScaleAgentIsOff(t *testing.T) {
 	t.Parallel()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	for _, table := range testenv.KubesvcTables() {
 		d.Exec(t, table)
 	}

@@ -35,7 +35,7 @@ func TestRegistryOnARealServer(t *testing.T) {
 		"names of Clouddriver's own accounts are taken, whatever case":  stockNames,
 		"what a newer bridge stored does not stop an older one reading": unknownFields,
 	} {
-		t.Run(name, func(t *testing.T) { test(t, server.Database(t)) })
+		t.Run(name, func(t *testing.T) { test(t, server.NewDatabase(t)) })
 	}
 }
 
@@ -332,7 +332,7 @@ func resumedMeanwhile(t *testing.T, d *storetest.DB) {
 	r := start(t, d, "b", works)
 	declare(t, r, scope{""}, "a")
 	works.during = func() {
-		if found, err := r.UnreleaseAccount(t.Context(), "a"); !found || err != nil {
+		if found, err := r.Resume(t.Context(), "a"); !found || err != nil {
 			t.Errorf("%t, %v", found, err)
 		}
 	}

@@ -23,7 +23,7 @@ func asks(t *testing.T, r *accounts.Registry, who string, d *linkv1.Account) str
 }
 
 func TestANameIsBoundToItsClusterWhetherItsAgentIsThereOrNot(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	r := start(t, d, "b1", &remover{})
 	staging := func() *linkv1.Account { return &linkv1.Account{Cluster: []string{"ca:cc"}} }
 	if reason := asks(t, r, "prod", &linkv1.Account{Cluster: []string{"ca:aa", "ca:bb"}}); reason != "" {
@@ -66,7 +66,7 @@ func TestANameIsBoundToItsClusterWhetherItsAgentIsThereOrNot(t *testing.T) {
 }
 
 func TestAClusterIsKnownByItsUIDHoweverItIsReached(t *testing.T) {
-	r := start(t, storetest.Start(t).Database(t), "b1", &remover{})
+	r := start(t, storetest.Start(t).NewDatabase(t), "b1", &remover{})
 	for i, c := range []struct {
 		what            string
 		cluster, former []string

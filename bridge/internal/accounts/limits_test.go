@@ -24,7 +24,7 @@ func TestTheNameOfAnAccountHasLimits(t *testing.T) {
 }
 
 func TestAnIdentityThatBringsTooManyAccountsKeepsWhatItHasAndHindersNobody(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	metrics := prometheus.NewRegistry()
 	limits := accounts.Limits{MaxAccounts: 5, MaxAccountsPerIdentity: 3}
 	r := startWith(t, d, "one", accounts.Options{Limits: limits, Metrics: metrics})
@@ -76,7 +76,7 @@ func TestAnIdentityThatBringsTooManyAccountsKeepsWhatItHasAndHindersNobody(t *te
 }
 
 func TestDeclarationsHaveALimitInBytesAndThoseWithinItGoOn(t *testing.T) {
-	r := startWith(t, storetest.Start(t).Database(t),
+	r := startWith(t, storetest.Start(t).NewDatabase(t),
 		"one", accounts.Options{Limits: accounts.Limits{MaxBytes: 5000, MaxBytesPerIdentity: 3000}})
 	says := func(s scope, name string, kinds int) string {
 		t.Helper()

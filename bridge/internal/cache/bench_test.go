@@ -48,7 +48,7 @@ func BenchmarkCommit(b *testing.B) {
 	for _, workers := range []int{1, 4} {
 		for _, kind := range []string{"new", "changed", "same"} {
 			b.Run(fmt.Sprintf("%s/workers=%d", kind, workers), func(b *testing.B) {
-				bench := newBench(b, server.Database(b), cache.Options{Workers: workers})
+				bench := newBench(b, server.NewDatabase(b), cache.Options{Workers: workers})
 				for i := range benchAccounts {
 					bench.attach(fmt.Sprint("account-", i))
 				}
@@ -60,7 +60,7 @@ func BenchmarkCommit(b *testing.B) {
 				measure(b, server, n*benchAccounts, func() { bench.submitAll(b, rows) })
 			})
 			b.Run(fmt.Sprintf("%s/raw=%d", kind, workers), func(b *testing.B) {
-				bench := newBench(b, server.Database(b), cache.Options{})
+				bench := newBench(b, server.NewDatabase(b), cache.Options{})
 				if err := bench.store.EnsureTables(b.Context(), "cats_v1_pod", "cats_v1_replicaSet_rel"); err != nil {
 					b.Fatal(err)
 				}
@@ -180,7 +180,7 @@ func cpuTime(b *testing.B, process string) time.Duration {
 // BenchmarkDigest asks for the digests of all accounts of a table at once.
 func BenchmarkDigest(b *testing.B) {
 	const accounts, rows = 200, 100
-	bench := newBench(b, storetest.Start(b).Database(b), cache.Options{})
+	bench := newBench(b, storetest.Start(b).NewDatabase(b), cache.Options{})
 	var group sync.WaitGroup
 	for i := range accounts {
 		account := fmt.Sprint("account-", i)

@@ -216,7 +216,7 @@ func TestCacheOnARealServer(t *testing.T) {
 		"digests of many accounts are right":                                        manyDigests,
 		"a stopped writer ends what waits":                                          stopped,
 	} {
-		t.Run(name, func(t *testing.T) { test(t, server, server.Database(t)) })
+		t.Run(name, func(t *testing.T) { test(t, server, server.NewDatabase(t)) })
 	}
 }
 
@@ -225,7 +225,7 @@ func TestAccountsAreFoundAndRemovedOnAServerThatKeepsTableNamesInLowerCase(t *te
 	server := storetest.Start(t, "--lower-case-table-names=1")
 	for name, test := range map[string]func(*testing.T, *storetest.Server, *storetest.DB){"groups": types,
 		"removal": removal, "leftovers": leftovers} {
-		t.Run(name, func(t *testing.T) { test(t, server, server.Database(t)) })
+		t.Run(name, func(t *testing.T) { test(t, server, server.NewDatabase(t)) })
 	}
 }
 
@@ -245,7 +245,7 @@ func rowsAndLinks(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		`SELECT CONCAT_WS(' ', LENGTH(uuid), id, rel_id, rel_agent, rel_type) FROM cats_v1_replicaSet_rel`:                                                                   "26 kubernetes.v2:infrastructure:replicaSet:prod:web:r kubernetes.v2:infrastructure:pod:prod:web:p pod:prod/KubernetesCoreCachingAgent[1/1] pod",
 		`SELECT CONCAT_WS(' ', id, rel_type) FROM cats_v1_applications_rel`:                                                                                                  "kubernetes.v2:logical:applications:web replicaSet",
 	} {
-		if got := b.Strings(t, query); len(got) != 1 || got[0] != want {
+		if got := b.QueryStrings(t, query); len(got) != 1 || got[0] != want {
 			t.Errorf("%s:\n got %q\nwant %q", query, got, want)
 		}
 	}
@@ -266,20 +266,20 @@ func repeated(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	changes := []*linkv1.Change{put("a", pod("p"), "1"), put("a", set, "1"), connect(set, pod("p"))}
 	b.mustWrite("a", epoch, changes...)
 	b.Exec(t, "UPDATE cats_v1_pod SET last_updated = 7")
-	before := b.Changed(t)
+	before := b.RowsChanged(t)
 	b.mustWrite("a", epoch, changes...)
 	b.mustWrite("a", epoch, changes...)
-	if n := b.Changed(t) - before; n != 0 {
+	if n := b.RowsChanged(t) - before; n != 0 {
 		t.Errorf("%d rows changed", n)
 	}
-	if got := b.Strings(t, "SELECT last_updated FROM cats_v1_pod"); got[0] != "7" {
+	if got := b.QueryStrings(t, "SELECT last_updated FROM cats_v1_pod"); got[0] != "7" {
 		t.Errorf("last_updated is %v", got)
 	}
 	b.mustWrite("a", epoch, put("a", pod("p"), "2"))
-	if got := b.Strings(t, "SELECT last_updated FROM cats_v1_pod"); got[0] == "7" {
+	if got := b.QueryStrings(t, "SELECT last_updated FROM cats_v1_pod"); got[0] == "7" {
 		t.Error("last_updated stays although the body changed")
 	}
-	if n := b.Changed(t) - before; n != 1 {
+	if n := b.RowsChanged(t) - before; n != 1 {
 		t.Errorf("%d rows changed by one new body", n)
 	}
 }
@@ -372,12 +372,12 @@ func attachDuringLoad(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	after := make([]string, accounts)
 	for i := range accounts {
 		b.attach(fmt.Sprint("a", i))
-		after[i] = b.Strings(t, "SELECT body_hash FROM cats_v1_pod WHERE agent = ?",
+		after[i] = b.QueryStrings(t, "SELECT body_hash FROM cats_v1_pod WHERE agent = ?",
 			fmt.Sprintf("a%d/KubernetesCoreCachingAgent[1/1]", i))[0]
 	}
 	group.Wait()
 	for i := range accounts {
-		if now := b.Strings(t, "SELECT body_hash FROM cats_v1_pod WHERE agent = ?",
+		if now := b.QueryStrings(t, "SELECT body_hash FROM cats_v1_pod WHERE agent = ?",
 			fmt.Sprintf("a%d/KubernetesCoreCachingAgent[1/1]", i))[0]; now != after[i] {
 			t.Errorf("account a%d was written at its old epoch after the attach", i)
 		}
@@ -416,7 +416,7 @@ func order(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		t.Errorf("writes ended out of order: %v", ended)
 	}
 	// The last of each: 199 deletes pod 1, 198 wrote pod 0, 197 pod 2.
-	got := b.Strings(t, `SELECT CONCAT(SUBSTRING_INDEX(id, ':', -1), '=', JSON_VALUE(body, '$.attributes.manifest.x')) FROM cats_v1_pod ORDER BY id`)
+	got := b.QueryStrings(t, `SELECT CONCAT(SUBSTRING_INDEX(id, ':', -1), '=', JSON_VALUE(body, '$.attributes.manifest.x')) FROM cats_v1_pod ORDER BY id`)
 	if want := []string{"0=198", "2=197"}; !slices.Equal(got, want) {
 		t.Errorf("rows %v, want %v", got, want)
 	}

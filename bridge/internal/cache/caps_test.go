@@ -11,7 +11,7 @@ import (
 )
 
 func TestOneAccountCannotFillTheTables(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	b := newBench(t, d, cache.Options{MaxApplications: 5, MaxLinks: 5})
 	greedy, modest := b.attach("greedy"), b.attach("modest")
 	application := func(account string, n int) *linkv1.Change {
@@ -57,7 +57,7 @@ func TestOneAccountCannotFillTheTables(t *testing.T) {
 
 // TestManyWritesUnderWayHoldACapTogether has writes queued faster than they are committed.
 func TestManyWritesUnderWayHoldACapTogether(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	b := newBench(t, d, cache.Options{MaxApplications: 50, Workers: 1})
 	epoch := b.attach("greedy")
 	var under []<-chan cache.Result
@@ -79,7 +79,7 @@ func TestManyWritesUnderWayHoldACapTogether(t *testing.T) {
 
 // TestOnlyKindsOfThePolicyGetTables has an agent send rows, links and deletions of whatever it likes.
 func TestOnlyKindsOfThePolicyGetTables(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	policies := map[string]*linkv1.CachePolicy{
 		"plain":  {},
 		"named":  {Kinds: []string{"deployment", "rs", "CronTab.stable.example.com", "vs"}, OmitKinds: []string{"rs"}},

@@ -50,7 +50,7 @@ func failover(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 func readOnly(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	metrics := prometheus.NewRegistry()
 	all := *d
-	all.DSN = d.Restricted(t)
+	all.DSN = d.RestrictedDSN(t)
 	b := newBench(t, &all, cache.Options{Workers: 1, Metrics: metrics})
 	epoch := b.attach("a")
 	b.mustWrite("a", epoch, put("a", pod("p"), "0"))
@@ -62,7 +62,7 @@ func readOnly(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		})
 	}
 	connections := func() []string {
-		return d.Strings(t, "SELECT id FROM information_schema.processlist WHERE user = ? AND db = ?", d.Name, d.Name)
+		return d.QueryStrings(t, "SELECT id FROM information_schema.processlist WHERE user = ? AND db = ?", d.Name, d.Name)
 	}
 	before := connections()
 	d.Exec(t, "SET GLOBAL read_only = 1")
@@ -84,24 +84,24 @@ func readOnly(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 // everyStatement lets each statement of one transaction fail in each way; its COMMIT too, whose outcome the writer then
 // cannot know. The tables end as if nothing had gone wrong, and who wrote hears of nothing.
 func everyStatement(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	f := d.Faulty(t)
+	f := d.NewFaultProxy(t)
 	b := newBench(t, f.DB, cache.Options{Workers: 1})
 	epoch := b.attach("a")
 	app := func(name string) *linkv1.Key { return key("applications", "", name) }
 	// write writes the state before, and then what changes it, with a fault.
 	write := func(at int, fault storetest.Fault) (cache.Result, string) {
-		f.Arm(0, storetest.Fault{})
-		for _, table := range d.Strings(t,
+		f.InjectFault(0, storetest.Fault{})
+		for _, table := range d.QueryStrings(t,
 			`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'cats\_v1\_%' AND table_name NOT LIKE '%\_template'`) {
 			d.Exec(t, "DELETE FROM "+table)
 		}
 		b.mustWrite("a", epoch, put("a", pod("changes"), "1"), put("a", pod("goes"), "1"), put("a", pod("stays"), "1"),
 			put("a", app("old"), ""), connect(app("old"), pod("goes")))
-		f.Arm(at, fault)
+		f.InjectFault(at, fault)
 		r := b.write("a", epoch, put("a", pod("changes"), "2"), put("a", pod("comes"), "2"), remove(pod("goes")),
 			put("a", app("new"), ""), remove(app("old")),
 			connect(app("new"), pod("comes")), disconnect(app("old"), pod("goes")))
-		return r, strings.Join(d.Strings(t, `SELECT CONCAT_WS(' ', id, agent, body_hash) FROM cats_v1_pod UNION ALL SELECT CONCAT_WS(' ', id, agent, body_hash) FROM cats_v1_applications
+		return r, strings.Join(d.QueryStrings(t, `SELECT CONCAT_WS(' ', id, agent, body_hash) FROM cats_v1_pod UNION ALL SELECT CONCAT_WS(' ', id, agent, body_hash) FROM cats_v1_applications
  UNION ALL SELECT CONCAT_WS(' ', uuid, id, rel_id) FROM cats_v1_applications_rel ORDER BY 1`), "\n")
 	}
 	write(0, storetest.Fault{}) // tables are made

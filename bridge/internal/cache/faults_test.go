@@ -96,7 +96,7 @@ func kills(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	killed, random := 0, seed.Rand(t)
 	load(t, b, 6, 60, func(ctx context.Context) {
 		for ctx.Err() == nil {
-			ids := b.Strings(t, `SELECT id FROM information_schema.processlist WHERE db = ? AND id <> CONNECTION_ID() ORDER BY id`, b.Name)
+			ids := b.QueryStrings(t, `SELECT id FROM information_schema.processlist WHERE db = ? AND id <> CONNECTION_ID() ORDER BY id`, b.Name)
 			random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 			for _, id := range ids[:min(2, len(ids))] {
 				if _, err := b.SQL.ExecContext(t.Context(), "KILL "+id); err == nil {
@@ -118,7 +118,7 @@ func deadlocks(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	epoch := b.attach("a")
 	b.mustWrite("a", epoch, put("a", pod("x"), "0"), put("a", pod("y"), "0"))
 	b.Exec(t, "CREATE TABLE weight (n INT PRIMARY KEY)")
-	before := b.Deadlocks(t)
+	before := b.DeadlockCount(t)
 	const rounds = 3
 	for n := range rounds {
 		tx, err := b.SQL.BeginTx(t.Context(), nil)
@@ -151,7 +151,7 @@ func deadlocks(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if n := b.Count(t, "cats_v1_pod", "body LIKE ?", fmt.Sprintf(`%%"new%d"%%`, rounds-1)); n != 2 {
 		t.Errorf("%d rows have the last state, want 2", n)
 	}
-	if n := b.Deadlocks(t) - before; n != rounds {
+	if n := b.DeadlockCount(t) - before; n != rounds {
 		t.Errorf("%d deadlocks came about, want %d", n, rounds)
 	}
 	if n := value(t, metrics, "fairlead_bridge_cache_retries_total", "conflict"); n != rounds {

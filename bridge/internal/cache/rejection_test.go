@@ -84,7 +84,7 @@ func badBodies(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	// A colon in a name is a semicolon in its id, and either may be in the body.
 	role := key("clusterRole", "", "system:node")
 	b.mustWrite("a", epoch, put("a", role, "1"))
-	if got := b.Strings(t,
+	if got := b.QueryStrings(t,
 		"SELECT id FROM cats_v1_clusterRole"); got[0] != "kubernetes.v2:infrastructure:clusterRole:a::system;node" {
 		t.Errorf("id %v", got)
 	}
@@ -105,23 +105,23 @@ func folding(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if r.Err != nil || len(r.Rejected) != 2 {
 		t.Fatalf("%v, %s", r.Err, reasons(r))
 	}
-	if got := b.Strings(t,
+	if got := b.QueryStrings(t,
 		"SELECT JSON_VALUE(body, '$.attributes.name') FROM cats_v1_applications ORDER BY id"); !slices.Equal(got,
 		[]string{"else", "Web"}) {
 		t.Errorf("stored %v", got)
 	}
 	// One after the other: what is there stays as it is.
-	before := b.Changed(t)
+	before := b.RowsChanged(t)
 	if r := b.write("a", epoch, put("a", app("WEB"), "")); len(r.Rejected) != 1 || r.Rejected[0].GetKey() != "/WEB" {
 		t.Errorf("%v, %s", r.Err, reasons(r))
 	}
 	b.mustWrite("a", epoch, remove(app("web")))
-	if n := b.Changed(t) - before; n != 0 {
+	if n := b.RowsChanged(t) - before; n != 0 {
 		t.Errorf("%d rows changed", n)
 	}
 	// When the first goes, another one can come in the same write.
 	b.mustWrite("a", epoch, put("a", app("web"), ""), remove(app("Web")))
-	if got := b.Strings(t, "SELECT id FROM cats_v1_applications WHERE id LIKE '%web'"); !slices.Equal(got,
+	if got := b.QueryStrings(t, "SELECT id FROM cats_v1_applications WHERE id LIKE '%web'"); !slices.Equal(got,
 		[]string{"kubernetes.v2:logical:applications:web"}) {
 		t.Errorf("stored %v", got)
 	}

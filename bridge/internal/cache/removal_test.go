@@ -50,7 +50,7 @@ func leftovers(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		&linkv1.Group{Type: "replicaSet", RelType: "pod"}); err != nil || n != 2 {
 		t.Errorf("swept %d links, %v", n, err)
 	}
-	got := b.Strings(t, "SELECT agent FROM cats_v1_pod ORDER BY CAST(agent AS BINARY)")
+	got := b.QueryStrings(t, "SELECT agent FROM cats_v1_pod ORDER BY CAST(agent AS BINARY)")
 	if want := []string{"A/KubernetesCoreCachingAgent[1/3]", "a/KubernetesCoreCachingAgent[1/1]",
 		"ab/KubernetesCoreCachingAgent[1/3]"}; !slices.Equal(got, want) {
 		t.Errorf("left are %v, want %v", got, want)

@@ -27,7 +27,7 @@ type stock struct {
 
 func newStock(t *testing.T, d *storetest.DB, account string, stream uint64) *stock {
 	isolation := "transaction_isolation"
-	if d.MariaDB {
+	if d.IsMariaDB {
 		isolation = "tx_isolation"
 	}
 	db, err := sql.Open("mysql", d.DSN+"&"+isolation+"=%27READ-COMMITTED%27")
@@ -103,7 +103,7 @@ func stockBeside(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			connect(key("applications", "", "a"), pod("p")), put(fmt.Sprint("ours", i), key("applications", "", "a"),
 				""))
 	}
-	before := b.Deadlocks(t)
+	before := b.DeadlockCount(t)
 	var group sync.WaitGroup
 	// Stock accounts deadlock with each other where one puts unsorted rows that another evicts; that is not what is
 	// looked for.
@@ -162,7 +162,7 @@ func stockBeside(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	group.Wait()
 	// No statement failed, and none had to run again. With rows in another order than the server's there were more than
 	// forty.
-	if n := b.Deadlocks(t) - before; n > 1 || n == 1 && !purged(d.LatestDeadlock(t)) {
+	if n := b.DeadlockCount(t) - before; n > 1 || n == 1 && !purged(d.LatestDeadlock(t)) {
 		t.Errorf("the server broke %d deadlocks\n%s", n, d.LatestDeadlock(t))
 	}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 func TestAgentJoin_WarnsIfAddressIsNotInCertificate(t *testing.T) {
-	c := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	c := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
 	c.Agents.TLSNames = []string{"grpc.spinnaker.svc", "192.0.2.7"}
 	b := bridgetest.Run(t, c)
 	b.UntilReady()
@@ -87,7 +87,7 @@ func TestAgentJoin_ExportsOnlyYAMLAndWarnsOnStandardError(t *testing.T) {
 }
 
 func TestAgentJoin_FlagsOverrideBridgeRegistry(t *testing.T) {
-	c := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	c := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
 	c.Agents.Registry, c.Agents.ImagePullSecret = "registry.example.com/fairlead", "pull"
 	b := bridgetest.Run(t, c)
 	b.UntilReady()

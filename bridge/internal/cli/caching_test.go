@@ -9,7 +9,7 @@ import (
 )
 
 func TestAccount_ReleaseAndResume(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	b.UntilReady()
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)

@@ -55,7 +55,7 @@ func useBridge(t *testing.T, version string) (*bridgetest.Bridge, *storetest.DB)
 // startBridge starts a bridge without changing the environment, so parallel tests can use it.
 func startBridge(t *testing.T, version string) (*bridgetest.Bridge, *storetest.DB) {
 	t.Helper()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	b := bridgetest.RunVersion(t, bridgetest.Configure(t, d.DSN), version)
 	b.UntilReady()
 	return b, d
@@ -329,8 +329,8 @@ func TestColorize_ColorsOnlyTerminals(t *testing.T) {
 }
 
 func TestSupportBundle_HasDiagnosticsAndNoSecrets(t *testing.T) {
-	d := storetest.Start(t).Database(t)
-	dsn := d.Restricted(t)
+	d := storetest.Start(t).NewDatabase(t)
+	dsn := d.RestrictedDSN(t)
 	c := bridgetest.Configure(t, dsn)
 	password := regexp.MustCompile(`:([^@]+)@`).FindStringSubmatch(dsn)[1]
 	if err := os.WriteFile(c.Admin.TokenFile, []byte("fla_plantedAdminToken0123456789\n"), 0o600); err != nil {

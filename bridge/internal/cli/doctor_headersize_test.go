@@ -12,7 +12,7 @@ import (
 )
 
 func TestDoctor_ComparesStoredAccountsWithProfileHeaderLimit(t *testing.T) {
-	database := storetest.Start(t).Database(t)
+	database := storetest.Start(t).NewDatabase(t)
 	tables := database.Open(t)
 	_, err := tables.PutAccount(t.Context(), "prod", "{}", "agent", nil)
 	must.NoError(t, err)

@@ -141,7 +141,7 @@ func TestDoctor_DiagnosesOffline(t *testing.T) {
 		{"reader's address", func(t *testing.T, d *storetest.DB) string {
 			d.Exec(t, "SET GLOBAL read_only = ON")
 			t.Cleanup(func() { d.Exec(t, "SET GLOBAL read_only = OFF") })
-			return bridgeConfigFlag(t, d.Restricted(t))
+			return bridgeConfigFlag(t, d.RestrictedDSN(t))
 		}, "database-writable", "is read-only; it is a replica or a reader endpoint",
 			"set database.dsn to the writer endpoint"},
 		{"rights", func(t *testing.T, d *storetest.DB) string {
@@ -240,7 +240,7 @@ func TestDoctor_DiagnosesOffline(t *testing.T) {
 		}, "clouddriver-table-namespace", `sql.table-namespace in`, "set both to the same value"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			d := server.Database(t)
+			d := server.NewDatabase(t)
 			d.Exec(t, "CREATE TABLE cats_v1_applications LIKE cats_v1_resource_template")
 			if c.name == "another namespace" {
 				d.Exec(t, "DROP TABLE cats_v1_applications")
@@ -270,9 +270,9 @@ func TestDoctor_DiagnosesOffline(t *testing.T) {
 	}
 	transcripts.compare(t, "bridges that do not start")
 	t.Run("nothing is wrong", func(t *testing.T) {
-		d := server.Database(t)
+		d := server.NewDatabase(t)
 		d.Exec(t, "CREATE TABLE cats_v1_applications LIKE cats_v1_resource_template")
-		out, code := runCLI(t, "doctor --all "+bridgeConfigFlag(t, d.Restricted(t))+" "+profileFlags(t, ""))
+		out, code := runCLI(t, "doctor --all "+bridgeConfigFlag(t, d.RestrictedDSN(t))+" "+profileFlags(t, ""))
 		if code != 0 || strings.Contains(out, "warning ") ||
 			!strings.Contains(out, "the database user has the required privileges") {
 			t.Errorf("%d\n%s", code, out)
@@ -308,7 +308,7 @@ func applyEdit(t *testing.T, args string) string {
 }
 
 func TestDoctor_DiagnosesRunningBridge(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	c := bridgetest.Configure(t, d.DSN)
 	c.Agents.Advertise = c.Agents.Address
 	b := bridgetest.RunVersion(t, c, "v0.9.0")
@@ -481,7 +481,7 @@ func TestDoctor_DialsLocallyOnlyWithAgentsAddress(t *testing.T) {
 }
 
 func TestDoctor_SkipsTLSCheckForPlaintextEndpoint(t *testing.T) {
-	c := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	c := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
 	c.Agents.Plaintext, c.Agents.Advertise = true, c.Agents.Address
 	b := bridgetest.Run(t, c)
 	b.UntilReady()

@@ -12,7 +12,7 @@ import (
 )
 
 func TestKubectl_CompletesAccountsAndGroups(t *testing.T) {
-	cfg := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	cfg := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
 	cfg.Accounts.Groups = config.Groups{
 		{Name: "shops", Accounts: []string{"shop-*"}},
 		{Name: "hidden", Accounts: []string{"none-*"}},

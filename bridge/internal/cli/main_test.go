@@ -58,7 +58,7 @@ func stoppedServerURL() string {
 }
 
 func TestCLI_ManagesRealBridge(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	b.UntilReady()
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
@@ -148,7 +148,7 @@ func TestCLI_ManagesRealBridge(t *testing.T) {
 }
 
 func TestCLI_ErrorsSuggestFix(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
 	b.UntilReady()
 	wrong := filepath.Join(t.TempDir(), "wrong")

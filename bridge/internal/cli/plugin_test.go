@@ -21,7 +21,7 @@ import (
 
 // TestPluginCertificate_AuthenticatesPlugin calls a real bridge as the plugin does, with what the command wrote.
 func TestPluginCertificate_AuthenticatesPlugin(t *testing.T) {
-	config := bridgetest.Configure(t, storetest.Start(t).Database(t).DSN)
+	config := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
 	_, port, _ := net.SplitHostPort(config.Plugin.Address)
 	config.Plugin.Address, config.Plugin.SecretFile, config.Plugin.MutualTLS, config.Plugin.TLS.Names = ":"+port,
 		"", true, []string{"fairlead-bridge"}

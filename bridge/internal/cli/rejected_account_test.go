@@ -50,7 +50,7 @@ func TestRejectedAccount_IsReportedByAllBridges(t *testing.T) {
 
 	// After the agent moves to the other bridge, the rejection keeps its start time.
 	since := func(bridge string) string {
-		return strings.Join(d.Strings(t, "SELECT since FROM fairlead_refused WHERE bridge = ?", bridge), " ")
+		return strings.Join(d.QueryStrings(t, "SELECT since FROM fairlead_refused WHERE bridge = ?", bridge), " ")
 	}
 	before := since(first.Config.Name)
 	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})

@@ -40,7 +40,7 @@ type groupFixture struct {
 
 func newGroupFixture(t *testing.T) *groupFixture {
 	t.Helper()
-	f := &groupFixture{t: t, db: storetest.Start(t).Database(t)}
+	f := &groupFixture{t: t, db: storetest.Start(t).NewDatabase(t)}
 	cfg := bridgetest.Configure(t, f.db.DSN)
 	cfg.Accounts.Groups = config.Groups{
 		{Name: "shops", Accounts: []string{"shop-*"}, Waves: []config.Wave{{Accounts: 1}}, Settle: time.Hour},
@@ -196,7 +196,7 @@ func TestGroupAbort_StopsRolloutUntilRedeploy(t *testing.T) {
 	if err := must.Receive(t, time.Minute, "the watch", watched); !strings.Contains(fmt.Sprint(err), "aborted by") {
 		t.Errorf("the watch returned %v, want the abort", err)
 	}
-	id := f.db.Strings(t, `SELECT id FROM fairlead_group_change`)[0]
+	id := f.db.QueryStrings(t, `SELECT id FROM fairlead_group_change`)[0]
 	expectOutput(t, "group abort shops --rollout "+id, 0, "is not running (state: stopped)")
 	expectOutput(t, "group status shops -o json", cmdutil.ExitFailed, `"state": "stopped"`)
 	next := "fairlead group show shops --rollout " + id

@@ -12,7 +12,7 @@ import (
 )
 
 func TestUninstall_ReleasesAccountsAndRestoresDatabase(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	for _, statement := range []string{
 		"CREATE TABLE cats_v1_pod LIKE cats_v1_resource_template",
 		"CREATE TABLE cats_v1_pod_rel LIKE cats_v1_rel_template",
@@ -78,15 +78,15 @@ func TestUninstall_ReleasesAccountsAndRestoresDatabase(t *testing.T) {
 	run("uninstall --check", 0)
 	run("uninstall --check prod late", 0)
 	run("uninstall --check stock", int(uninstallcmd.ExitDataRemains), "account stock, in Clouddriver's cache: pod")
-	if left := d.Strings(t, "SELECT id FROM cats_v1_pod ORDER BY id"); strings.Join(left,
+	if left := d.QueryStrings(t, "SELECT id FROM cats_v1_pod ORDER BY id"); strings.Join(left,
 		" ") != "kubernetes.v2:infrastructure:pod:prod-2:shop:web kubernetes.v2:infrastructure:pod:stock:shop:web" {
 		t.Errorf("rows %v are left", left)
 	}
-	if left := d.Strings(t, "SELECT rel_agent FROM cats_v1_pod_rel"); strings.Join(left,
+	if left := d.QueryStrings(t, "SELECT rel_agent FROM cats_v1_pod_rel"); strings.Join(left,
 		" ") != "service:stock/KubernetesCoreCachingAgent[1/1]" {
 		t.Errorf("links of %v are left", left)
 	}
-	if left := d.Strings(t,
+	if left := d.QueryStrings(t,
 		"SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() ORDER BY table_name"); strings.Join(left, " ") != "cats_v1_pod cats_v1_pod_rel cats_v1_rel_template cats_v1_resource_template" {
 		t.Errorf("tables %v are left", left)
 	}

@@ -18,7 +18,7 @@ func TestPages_PassAccessibilityChecks(t *testing.T) {
 	f := newFixture(t)
 	f.connectAgent("agent", "v0.1.0", map[string]string{"prod": "Unauthorized"}, "prod")
 	f.addDisconnectedAccount("edge-harbour", time.Hour)
-	f.db.Cache(t, "edge-harbour", storefrontManifests(5, 3)...)
+	f.db.SeedCache(t, "edge-harbour", storefrontManifests(5, 3)...)
 	f.addOperations()
 	f.addGroup()
 	b := f.startBrowser(f.adminToken())

@@ -33,9 +33,9 @@ func TestApplicationPage_ShowsLastUpdateIfDisconnected(t *testing.T) {
 	f := newFixture(t)
 	f.connectAgent("agent", "v0.1.0", nil, "prod-eu")
 	f.addDisconnectedAccount("edge-harbour", time.Hour)
-	f.db.Cache(t, "prod-eu", storefrontManifests(12, 12)...)
-	f.db.Cache(t, "edge-harbour", storefrontManifests(5, 3)...)
-	f.db.Cache(t, "polled", storefrontManifests(2, 2)...)
+	f.db.SeedCache(t, "prod-eu", storefrontManifests(12, 12)...)
+	f.db.SeedCache(t, "edge-harbour", storefrontManifests(5, 3)...)
+	f.db.SeedCache(t, "polled", storefrontManifests(2, 2)...)
 	b := f.startBrowser(f.createToken("viewer", ""))
 	b.open("/console/applications?q=STORE")
 	if text := evaluate[string](b, `document.querySelector("tbody").innerText`); !strings.Contains(text, "storefront\t3") {
@@ -83,7 +83,7 @@ func TestApplicationPage_ColorsPodsByReadiness(t *testing.T) {
 			`{"apiVersion":"v1","kind":"Pod","metadata":{"name":%q,"namespace":"shop","ownerReferences":[%s]},"status":%s}`,
 			pod.name, owner, pod.status))
 	}
-	f.db.Cache(t, "prod", manifests...)
+	f.db.SeedCache(t, "prod", manifests...)
 	_, page := f.logIn(f.adminToken()).get("/console/applications/shop")
 	for _, pod := range pods {
 		if !strings.Contains(page, pod.want) {

@@ -45,7 +45,7 @@ type fixture struct {
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, bridgetest.Configure(t, d.DSN))}
 	f.UntilReady()
 	return f

@@ -103,7 +103,7 @@ func TestFleetPage_ShowsProblemsAndFixes(t *testing.T) {
 func TestPages_EscapeAgentText(t *testing.T) {
 	f := newFixture(t)
 	f.connectAgent("agent-"+maliciousHTML, maliciousHTML, map[string]string{"prod": maliciousHTML}, "prod")
-	f.db.Cache(t, "prod", fmt.Sprintf(
+	f.db.SeedCache(t, "prod", fmt.Sprintf(
 		`{"apiVersion":"v1","kind":"Service","metadata":{"name":"shop","namespace":"shop"},"spec":{"type":%q}}`, maliciousHTML))
 	b := f.startBrowser(f.createToken("viewer", ""))
 	for _, path := range []string{"/console/", "/console/accounts", "/console/accounts/prod",
@@ -149,7 +149,7 @@ func TestFleetPage_NeverShowsUnknownAsHealthy(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = occupied.Close() }()
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	c := bridgetest.Configure(t, d.DSN)
 	c.Metrics.Address = occupied.Addr().String()
 	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}

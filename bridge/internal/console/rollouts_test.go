@@ -98,7 +98,7 @@ func TestGroupPage_SyncOutlivesRequest(t *testing.T) {
 	}
 	var states []string
 	f.Until("the sync has ended", func() bool {
-		states = f.db.Strings(t, `SELECT state FROM fairlead_group_change WHERE verb = 'sync' AND state <> 'running'`)
+		states = f.db.QueryStrings(t, `SELECT state FROM fairlead_group_change WHERE verb = 'sync' AND state <> 'running'`)
 		return len(states) > 0
 	})
 	if states[0] != "complete" {

@@ -22,11 +22,11 @@ import (
 func TestEnrollAndRotate_WithDatabase(t *testing.T) {
 	server := storetest.Start(t)
 	t.Run("certificate has the permissions of its token",
-		func(t *testing.T) { testEnrollAndRenew(t, server.Database(t), server.Database(t)) })
-	t.Run("single-use token is bound to one key", func(t *testing.T) { testSingleUseToken(t, server.Database(t)) })
+		func(t *testing.T) { testEnrollAndRenew(t, server.NewDatabase(t), server.NewDatabase(t)) })
+	t.Run("single-use token is bound to one key", func(t *testing.T) { testSingleUseToken(t, server.NewDatabase(t)) })
 	t.Run("secrets are re-encrypted once every bridge has the new key",
-		func(t *testing.T) { testKeyRotation(t, server.Database(t)) })
-	t.Run("runbook recovers from a lost key", func(t *testing.T) { testLostKeyRecovery(t, server.Database(t)) })
+		func(t *testing.T) { testKeyRotation(t, server.NewDatabase(t)) })
+	t.Run("runbook recovers from a lost key", func(t *testing.T) { testLostKeyRecovery(t, server.NewDatabase(t)) })
 }
 
 // newAgentAuthenticator returns an agent authenticator with a new CA, and its token manager.

@@ -132,7 +132,7 @@ func TestExternalCAs_RejectsRevokedCertificate(t *testing.T) {
 }
 
 func TestPluginAuthenticator_VerifiesCertificates(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	s := d.Open(t)
 	key, _ := newKeyring(t)
 	authority, err := identity.LoadOrCreateAuthority(t.Context(), s, key)

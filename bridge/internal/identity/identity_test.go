@@ -156,13 +156,13 @@ func TestIdentity_AllowsMatchingAccounts(t *testing.T) {
 
 func TestAuthorityAndTokens_WithDatabase(t *testing.T) {
 	server := storetest.Start(t)
-	t.Run("bridges that start together share one authority", func(t *testing.T) { testConcurrentCACreation(t, server.Database(t)) })
-	t.Run("wrong key file is reported", func(t *testing.T) { testWrongKeyFile(t, server.Database(t)) })
+	t.Run("bridges that start together share one authority", func(t *testing.T) { testConcurrentCACreation(t, server.NewDatabase(t)) })
+	t.Run("wrong key file is reported", func(t *testing.T) { testWrongKeyFile(t, server.NewDatabase(t)) })
 	t.Run("an agent that pins the authority trusts the server's certificate",
-		func(t *testing.T) { testServerHandshake(t, server.Database(t)) })
-	t.Run("tokens grant their accounts until they expire or are revoked", func(t *testing.T) { testTokenLifecycle(t, server.Database(t)) })
+		func(t *testing.T) { testServerHandshake(t, server.NewDatabase(t)) })
+	t.Run("tokens grant their accounts until they expire or are revoked", func(t *testing.T) { testTokenLifecycle(t, server.NewDatabase(t)) })
 	t.Run("revocation at another bridge is noticed, and known tokens outlive the database",
-		func(t *testing.T) { testTokensAcrossBridges(t, server.Database(t)) })
+		func(t *testing.T) { testTokensAcrossBridges(t, server.NewDatabase(t)) })
 }
 
 func testConcurrentCACreation(t *testing.T, d *storetest.DB) {
@@ -309,7 +309,7 @@ func testTokenLifecycle(t *testing.T, d *storetest.DB) {
 		}
 	}
 	// The token's secret must not be in the database.
-	if dump := strings.Join(d.Strings(t,
+	if dump := strings.Join(d.QueryStrings(t,
 		"SELECT CONCAT_WS('|', id, HEX(hash), patterns, description) FROM fairlead_token"),
 		"\n"); strings.Contains(dump, text) || strings.Contains(dump, hex.EncodeToString([]byte(text))) {
 		t.Errorf("the database holds the token: %s", dump)

@@ -35,7 +35,7 @@ func TestRouter_WithDatabase(t *testing.T) {
 		{"frozen account rejects and records mutations but serves reads", testFrozenAccount},
 		{"invalid history row does not block other rows", testInvalidRow},
 	} {
-		t.Run(test.name, func(t *testing.T) { test.run(t, server.Database(t)) })
+		t.Run(test.name, func(t *testing.T) { test.run(t, server.NewDatabase(t)) })
 	}
 }
 

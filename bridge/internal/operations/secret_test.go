@@ -17,7 +17,7 @@ func newApply(manifests string) *linkv1.Operation {
 
 func TestHistory_StoresNoClusterMessageForSecrets(t *testing.T) {
 	const omitted = "(details omitted: may contain Secret data)"
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	w := newFixture(t, d, 0)
 	agent := w.connect("s", "i", "a")
 	failure := func(reason string) *linkv1.Outcome {
@@ -60,7 +60,7 @@ func TestHistory_StoresNoClusterMessageForSecrets(t *testing.T) {
 		listed = append(listed, row.Reason)
 	}
 	slices.Sort(want)
-	stored := d.Strings(t, "SELECT reason FROM fairlead_operation")
+	stored := d.QueryStrings(t, "SELECT reason FROM fairlead_operation")
 	for source, got := range map[string][]string{"stored": stored, "listed": listed} {
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Errorf("%s reasons are %q, want %q", source, got, want)

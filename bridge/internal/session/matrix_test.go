@@ -32,7 +32,7 @@ func TestAuthorization_ConfinesAgentToOwnAccounts(t *testing.T) {
 		t.Run(method.name, func(t *testing.T) {
 			t.Parallel()
 			for _, c := range rejectionCases {
-				t.Run(c.name, func(t *testing.T) { runRejectionCase(t, server.Database(t), c, method) })
+				t.Run(c.name, func(t *testing.T) { runRejectionCase(t, server.NewDatabase(t), c, method) })
 			}
 		})
 	}

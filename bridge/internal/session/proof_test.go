@@ -26,7 +26,7 @@ import (
 // somebody in between could try.
 func TestProof_IsBoundToSessionAndBridge(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, storetest.Start(t).Database(t), "b", cache.Options{})
+	w := newFixture(t, storetest.Start(t).NewDatabase(t), "b", cache.Options{})
 	_, err := w.client().Enrol(t.Context(), &agentv1.EnrolRequest{Csr: []byte("x")})
 	if status.Code(err) != codes.Unauthenticated {
 		t.Errorf("enrolment without a token: %v", err)

@@ -81,10 +81,10 @@ func testRepairsRestoredDatabase(t *testing.T, d *storetest.DB) {
 	m := newSimulatedAgent(w, "a", allKinds()...)
 	m.put(newWorkload("web", 5)...)
 	m.waitForSync("at first")
-	old := d.Strings(t, "SELECT CONCAT(epoch, ' ', holder) FROM fairlead_fence WHERE account = 'a'")[0]
+	old := d.QueryStrings(t, "SELECT CONCAT(epoch, ' ', holder) FROM fairlead_fence WHERE account = 'a'")[0]
 	dump := func(from, to string) {
 		d.Exec(t, "CREATE DATABASE IF NOT EXISTS "+to+" CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_ci")
-		for _, table := range d.Strings(t, "SELECT table_name FROM information_schema.tables WHERE table_schema = ?",
+		for _, table := range d.QueryStrings(t, "SELECT table_name FROM information_schema.tables WHERE table_schema = ?",
 			from) {
 			// The agent keeps writing, so the backup must replace rows that were written after the TRUNCATE.
 			d.Exec(t, fmt.Sprintf(
@@ -145,7 +145,7 @@ func testRepairsRestoredDatabase(t *testing.T, d *storetest.DB) {
 
 func fenceEpoch(t *testing.T, d *storetest.DB, account string) (n uint64) {
 	t.Helper()
-	if _, err := fmt.Sscan(d.Strings(t, "SELECT epoch FROM fairlead_fence WHERE account = ?", account)[0],
+	if _, err := fmt.Sscan(d.QueryStrings(t, "SELECT epoch FROM fairlead_fence WHERE account = ?", account)[0],
 		&n); err != nil {
 		t.Fatal(err)
 	}
@@ -215,7 +215,7 @@ func testReleasedAccount(t *testing.T, d *storetest.DB) {
 	if all, _, _ := w.registry.List(); len(all) != 0 {
 		t.Errorf("accounts %v are listed", all)
 	}
-	for _, table := range d.Strings(t,
+	for _, table := range d.QueryStrings(t,
 		"SELECT table_name FROM information_schema.tables WHERE table_schema = ? AND table_name LIKE 'cats\\_v1%'",
 		d.Name) {
 		if n := d.Count(t, table, "TRUE"); n != 0 {
@@ -228,7 +228,7 @@ func testReleasedAccount(t *testing.T, d *storetest.DB) {
 	insertPolledRow(t, d, "a", "KubernetesCoreCachingAgent[1/1]", "pod", "of-stock")
 	m.put(newWorkload("web", 6)...)
 	w.sleepThroughChecks()
-	if got := d.Strings(t, "SELECT body FROM cats_v1_pod"); len(got) != 2 || got[0] != "{}" {
+	if got := d.QueryStrings(t, "SELECT body FROM cats_v1_pod"); len(got) != 2 || got[0] != "{}" {
 		t.Errorf("what Clouddriver polled is %v", got)
 	}
 	if _, _, err := w.store.Attach(t.Context(), "a", "another process", 0); !errors.Is(err, store.ErrReleased) {
@@ -242,10 +242,10 @@ func testReleasedAccount(t *testing.T, d *storetest.DB) {
 	otherAgent := newSimulatedAgent(other, "a", allKinds()...)
 	other.waitFor("the other bridge refuses it too", func() bool { return otherAgent.rejectionReason() != "" })
 
-	if found, err := w.registry.UnreleaseAccount(t.Context(), "a"); err != nil || !found {
+	if found, err := w.registry.Resume(t.Context(), "a"); err != nil || !found {
 		t.Fatal(found, err)
 	}
-	if found, err := w.registry.UnreleaseAccount(t.Context(), "a"); err != nil || found {
+	if found, err := w.registry.Resume(t.Context(), "a"); err != nil || found {
 		t.Errorf("resumed twice: %v, %v", found, err)
 	}
 	w.waitFor("an agent has it again", func() bool {
@@ -269,7 +269,7 @@ func testResumedAccount(t *testing.T, d *storetest.DB) {
 	w.waitFor("the agent was told", func() bool { return strings.Contains(m.rejectionReason(), "account resume a") })
 	insertPolledRow(t, d, "a", "KubernetesCoreCachingAgent[1/2]", "pod", "of-stock")
 	m.put(newWorkload("web", 6)...)
-	if found, err := w.registry.UnreleaseAccount(t.Context(), "a"); err != nil || !found {
+	if found, err := w.registry.Resume(t.Context(), "a"); err != nil || !found {
 		t.Fatal(found, err)
 	}
 	w.waitFor("the agent has it again", func() bool { return m.lastEpoch() > before })

@@ -54,12 +54,12 @@ func TestSession_WithDatabase(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			test.run(t, server.Database(t))
+			test.run(t, server.NewDatabase(t))
 		})
 	}
 	// This test pauses the shared server, so it must not be parallel. It ends before the parallel tests start.
 	t.Run("a session ends and routing goes on while the cache is full and the database stands still",
-		func(t *testing.T) { testStalledDatabase(t, server.Database(t), server.PID) })
+		func(t *testing.T) { testStalledDatabase(t, server.NewDatabase(t), server.PID) })
 }
 
 func testRejectsInvalidTokens(t *testing.T, d *storetest.DB) {

@@ -119,7 +119,7 @@ func testTakeoverAcrossBridges(t *testing.T, d *storetest.DB) {
 // accountsPerHolder returns how many accounts each process holds according to the fences.
 func accountsPerHolder(t *testing.T, d *storetest.DB) map[string]int {
 	held := map[string]int{}
-	for _, holder := range d.Strings(t, "SELECT holder FROM fairlead_fence") {
+	for _, holder := range d.QueryStrings(t, "SELECT holder FROM fairlead_fence") {
 		held[holder]++
 	}
 	return held
@@ -144,7 +144,7 @@ func testReplicasShareAccounts(t *testing.T, d *storetest.DB) {
 		})
 	}
 	epochs := func() string {
-		return strings.Join(d.Strings(t, "SELECT CONCAT(account, holder, epoch) FROM fairlead_fence ORDER BY account"),
+		return strings.Join(d.QueryStrings(t, "SELECT CONCAT(account, holder, epoch) FROM fairlead_fence ORDER BY account"),
 			"\n")
 	}
 	a := one.connect("a", names...)
@@ -284,7 +284,7 @@ func testSessionRateLimit(t *testing.T, d *storetest.DB) {
 
 func TestStandby_ReportsPausedAccount(t *testing.T) {
 	t.Parallel()
-	w := newFixture(t, storetest.Start(t).Database(t), "b", cache.Options{})
+	w := newFixture(t, storetest.Start(t).NewDatabase(t), "b", cache.Options{})
 	w.connect("first", "a").awaitAttached("a")
 	if found, err := w.registry.Pause(t.Context(), "a"); !found || err != nil {
 		t.Fatal(found, err)

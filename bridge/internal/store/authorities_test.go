@@ -22,7 +22,7 @@ import (
 )
 
 // authority makes a CA and a certificate of it for 127.0.0.1, with its key, in PEM.
-func authority(t *testing.T) (ca, certificate, key []byte) {
+func newTestCA(t *testing.T) (ca, certificate, key []byte) {
 	t.Helper()
 	fatal := func(err error) {
 		t.Helper()
@@ -30,28 +30,28 @@ func authority(t *testing.T) (ca, certificate, key []byte) {
 			t.Fatal(err)
 		}
 	}
-	root, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	caKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	fatal(err)
 	issuer := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "ca"},
 		NotAfter: time.Now().Add(time.Hour),
 		IsCA:     true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}
-	caDER, err := x509.CreateCertificate(rand.Reader, issuer, issuer, root.Public(), root)
+	caDER, err := x509.CreateCertificate(rand.Reader, issuer, issuer, caKey.Public(), caKey)
 	fatal(err)
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	serverKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	fatal(err)
 	leaf := &x509.Certificate{SerialNumber: big.NewInt(2), Subject: pkix.Name{CommonName: "server"},
 		NotAfter:    time.Now().Add(time.Hour),
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
-	leafDER, err := x509.CreateCertificate(rand.Reader, leaf, issuer, private.Public(), root)
+	leafDER, err := x509.CreateCertificate(rand.Reader, leaf, issuer, serverKey.Public(), caKey)
 	fatal(err)
-	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
+	keyDER, err := x509.MarshalPKCS8PrivateKey(serverKey)
 	fatal(err)
 	encode := func(kind string, der []byte) []byte { return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}) }
 	return encode("CERTIFICATE", caDER), encode("CERTIFICATE", leafDER), encode("PRIVATE KEY", keyDER)
 }
 
 // RDS and Aurora have a CA of their own, which is replaced now and then.
-func TestTheDatabaseIsKnownByTheAuthoritiesInAFileThatMayBeReplaced(t *testing.T) {
+func TestOpen_ReloadsCAFile(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name string, content []byte) string {
 		t.Helper()
@@ -61,14 +61,14 @@ func TestTheDatabaseIsKnownByTheAuthoritiesInAFileThatMayBeReplaced(t *testing.T
 		}
 		return file
 	}
-	ca, certificate, key := authority(t)
-	former, _, _ := authority(t)
+	ca, certificate, key := newTestCA(t)
+	otherCA, _, _ := newTestCA(t)
 	d := storetest.Start(t, "--ssl-cert="+write("server.pem", certificate),
-		"--ssl-key="+write("server.key", key)).Database(t)
-	file := write("ca.pem", former)
+		"--ssl-key="+write("server.key", key)).NewDatabase(t)
+	file := write("ca.pem", otherCA)
 	cfg, err := config.LoadDatabase("", func(name string) (string, bool) {
-		value, given := map[string]string{"FAIRLEAD_DATABASE_DSN": d.DSN, "FAIRLEAD_DATABASE_CA_FILE": file}[name]
-		return value, given
+		value, ok := map[string]string{"FAIRLEAD_DATABASE_DSN": d.DSN, "FAIRLEAD_DATABASE_CA_FILE": file}[name]
+		return value, ok
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -82,7 +82,7 @@ func TestTheDatabaseIsKnownByTheAuthoritiesInAFileThatMayBeReplaced(t *testing.T
 		"authority") {
 		t.Fatalf("Ping with an untrusted CA: got %v, want a verification error", err)
 	}
-	write("ca.pem", append(former, ca...))
+	write("ca.pem", append(otherCA, ca...))
 	deadline := time.Now().Add(30 * time.Second)
 	for err = s.Ping(t.Context()); err != nil && time.Now().Before(deadline); err = s.Ping(t.Context()) {
 		time.Sleep(50 * time.Millisecond)

@@ -10,7 +10,7 @@ import (
 )
 
 // bids asks for an account that others hold or held.
-func bids(t *testing.T, d *storetest.DB) {
+func testAttachUnlessHeld(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	s, ctx := d.Open(t), t.Context()
 	for _, name := range []string{"one", "two"} {
@@ -25,48 +25,51 @@ func bids(t *testing.T, d *storetest.DB) {
 			t.Fatal(err)
 		}
 	}
-	bid := func(what string, b store.AttachRequest, want store.AttachResult) {
+	checkAttach := func(name string, req store.AttachRequest, want store.AttachResult) {
 		t.Helper()
-		b.Account = "a"
-		got, err := s.AttachUnlessHeld(ctx, b)
+		req.Account = "a"
+		got, err := s.AttachUnlessHeld(ctx, req)
 		if err != nil || got != want {
-			t.Errorf("%s: %+v, %v; want %+v", what, got, err, want)
+			t.Errorf("%s: %+v, %v; want %+v", name, got, err, want)
 		}
 	}
-	bid("no holder", store.AttachRequest{Instance: "x", Bridge: "one"}, store.AttachResult{Epoch: 1})
-	bid("holder without a session", store.AttachRequest{Instance: "y", Bridge: "two"},
+	checkAttach("no holder", store.AttachRequest{Instance: "x", Bridge: "one"}, store.AttachResult{Epoch: 1})
+	checkAttach("holder without a session", store.AttachRequest{Instance: "y", Bridge: "two"},
 		store.AttachResult{Epoch: 2})
 	serve("two", "s", "y")
-	bid("connected holder", store.AttachRequest{Instance: "x", Bridge: "one"}, store.AttachResult{HolderBridge: "two"})
-	bid("connected holder at the same bridge", store.AttachRequest{Instance: "x", Bridge: "two"},
+	checkAttach("connected holder", store.AttachRequest{Instance: "x", Bridge: "one"},
+		store.AttachResult{HolderBridge: "two"})
+	checkAttach("connected holder at the same bridge", store.AttachRequest{Instance: "x", Bridge: "two"},
 		store.AttachResult{Epoch: 3})
-	bid("own session at another bridge", store.AttachRequest{Instance: "y", Bridge: "one"},
+	checkAttach("own session at another bridge", store.AttachRequest{Instance: "y", Bridge: "one"},
 		store.AttachResult{Epoch: 4})
-	bid("reattach with the current epoch", store.AttachRequest{Instance: "y", Bridge: "one", ResumeEpoch: 4,
+	checkAttach("reattach with the current epoch", store.AttachRequest{Instance: "y", Bridge: "one", ResumeEpoch: 4,
 		Reattach: true}, store.AttachResult{Epoch: 5, Resumed: true})
-	bid("reattach with an old epoch", store.AttachRequest{Instance: "y", Bridge: "one", ResumeEpoch: 4,
+	checkAttach("reattach with an old epoch", store.AttachRequest{Instance: "y", Bridge: "one", ResumeEpoch: 4,
 		Reattach: true},
 		store.AttachResult{HolderBridge: "two"})
-	bid("takeover with an old epoch", store.AttachRequest{Instance: "x", Bridge: "one", TakeoverEpoch: 4},
+	checkAttach("takeover with an old epoch", store.AttachRequest{Instance: "x", Bridge: "one", TakeoverEpoch: 4},
 		store.AttachResult{HolderBridge: "two"})
-	bid("takeover with the current epoch", store.AttachRequest{Instance: "x", Bridge: "one", TakeoverEpoch: 5},
+	checkAttach("takeover with the current epoch", store.AttachRequest{Instance: "x", Bridge: "one", TakeoverEpoch: 5},
 		store.AttachResult{Epoch: 6})
-	bid("reverse takeover", store.AttachRequest{Instance: "y", Bridge: "two", TakeoverEpoch: 5},
+	checkAttach("reverse takeover", store.AttachRequest{Instance: "y", Bridge: "two", TakeoverEpoch: 5},
 		store.AttachResult{Epoch: 7})
 
 	// The bridge of the holder has been silent, by the database's clock alone.
 	d.Exec(t, "UPDATE fairlead_bridge SET heartbeat = heartbeat - ? WHERE name = 'two'",
 		(store.BridgeHeartbeatTimeout + time.Second).Milliseconds())
-	bid("holder at a dead bridge", store.AttachRequest{Instance: "x", Bridge: "one"}, store.AttachResult{Epoch: 8})
+	checkAttach("holder at a dead bridge", store.AttachRequest{Instance: "x", Bridge: "one"},
+		store.AttachResult{Epoch: 8})
 
 	serve("one", "t", "x")
 	if err := s.ReleaseFences(ctx, "nobody", []string{"a"}); err != nil {
 		t.Fatal(err)
 	}
-	bid("release by another instance", store.AttachRequest{Instance: "y", Bridge: "two"},
+	checkAttach("release by another instance", store.AttachRequest{Instance: "y", Bridge: "two"},
 		store.AttachResult{HolderBridge: "one"})
 	if err := s.ReleaseFences(ctx, "x", []string{"b", "a"}); err != nil {
 		t.Fatal(err)
 	}
-	bid("release by the holder", store.AttachRequest{Instance: "y", Bridge: "two"}, store.AttachResult{Epoch: 9})
+	checkAttach("release by the holder", store.AttachRequest{Instance: "y", Bridge: "two"},
+		store.AttachResult{Epoch: 9})
 }

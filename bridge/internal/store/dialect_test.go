@@ -13,19 +13,19 @@ import (
 )
 
 // differing is what MySQL and MariaDB do not understand alike, or one of them not at all.
-var differing = regexp.MustCompile(
+var nonPortableSQL = regexp.MustCompile(
 	`(?i)\bAS\s+new\b|\bRETURNING\b|\bINVISIBLE\b|\bSEQUENCE\b|\bNEXTVAL\b|->>?|\bJSON_\w+\(|\bFOR\s+SHARE\b|\bSKIP\s+LOCKED\b|` +
 		`\bNOWAIT\b|\bVALUES\s+ROW\b|\bINTERSECT\b|\bEXCEPT\b|\bMD5\(|\bPASSWORD\(|@@tx_|@@transaction_|\bLATERAL\b|\bOR\s+REPLACE\b|\butf8mb4_0900|\bIF\s+(NOT\s+)?EXISTS\s+\w+\s+(ADD|DROP)`)
 
 // What is run on both servers shows that the statements mean the same; this says it without a server.
-func TestStatementsAvoidWhatMySQLAndMariaDBDoNotShare(t *testing.T) {
+func TestStatements_ArePortable(t *testing.T) {
 	seen := 0
 	check := func(where, text string) {
 		if !regexp.MustCompile(`(?i)\b(SELECT|INSERT|UPDATE|DELETE|CREATE|ALTER|DROP)\b`).MatchString(text) {
 			return
 		}
 		seen++
-		if found := differing.FindString(text); found != "" {
+		if found := nonPortableSQL.FindString(text); found != "" {
 			t.Errorf("%s: %q is not the same on MySQL and MariaDB:\n%s", where, found, text)
 		}
 	}
@@ -67,7 +67,7 @@ func TestStatementsAvoidWhatMySQLAndMariaDBDoNotShare(t *testing.T) {
 	if seen < 30 || len(migrations) == 0 {
 		t.Errorf("checked only %d statements", seen)
 	}
-	if differing.FindString("INSERT INTO t VALUES (1) AS new ON DUPLICATE KEY UPDATE a = new.a") == "" {
+	if nonPortableSQL.FindString("INSERT INTO t VALUES (1) AS new ON DUPLICATE KEY UPDATE a = new.a") == "" {
 		t.Error("the pattern does not match a non-portable statement")
 	}
 }

@@ -22,7 +22,7 @@ func (s *Store) WaitTimeout(ctx context.Context) (seconds int, err error) {
 }
 
 // PrepareWith is Prepare with other migrations.
-func (s *Store) PrepareWith(ctx context.Context, files fs.FS) error {
+func (s *Store) MigrateWithFiles(ctx context.Context, files fs.FS) error {
 	return s.retryUntilReady(ctx, "database", func(ctx context.Context) error { return s.migrate(ctx, files) })
 }
 
@@ -44,15 +44,15 @@ func Migrations() (list []Migration) {
 }
 
 // Plan is a hot statement with values, for a test of its plan.
-type Plan struct {
+type PlanCase struct {
 	Name, Table, SQL, Index string
 	Args                    []any
 	Covering                bool
 }
 
 // Plans are the hot statements, as they run for two items.
-func Plans() []Plan {
-	var plans []Plan
+func PlanCases() []PlanCase {
+	var plans []PlanCase
 	for _, s := range statements {
 		table := "cats_v1_pod"
 		switch {
@@ -70,7 +70,7 @@ func Plans() []Plan {
 		case deleteLinksStmt.name:
 			item = "SELECT ?"
 		}
-		p := Plan{Name: s.name, Table: table, SQL: s.render(table, item, 2), Index: s.index, Covering: s.covering}
+		p := PlanCase{Name: s.name, Table: table, SQL: s.render(table, item, 2), Index: s.index, Covering: s.covering}
 		agent := "account-7/KubernetesCoreCachingAgent[1/1]"
 		prefix := likePrefix("account-7/")
 		if table == "cats_v1_pod_rel" {
@@ -100,13 +100,13 @@ func Plans() []Plan {
 }
 
 // DropTrials is dropTrials.
-func (s *Store) DropTrials(ctx context.Context, age time.Duration) error {
+func (s *Store) DropScratchTables(ctx context.Context, age time.Duration) error {
 	return s.dropScratchTables(ctx, age)
 }
 
 // ReachWithin is Reach with another patience.
-func (s *Store) ReachWithin(ctx context.Context, within time.Duration) error {
-	return s.checkConnection(ctx, within)
+func (s *Store) CheckConnectionWithTimeout(ctx context.Context, timeout time.Duration) error {
+	return s.checkConnection(ctx, timeout)
 }
 
 // RowsScanned limits the store to one connection, and returns how many rows that connection has read by scans.

@@ -15,15 +15,15 @@ import (
 type faultCase struct {
 	name string
 	// prepare makes what it starts from, run does it, and seen is what it leaves.
-	prepare func(ctx context.Context, s *store.Store) error
-	run     func(ctx context.Context, s *store.Store) error
-	seen    string
+	prepare    func(ctx context.Context, s *store.Store) error
+	run        func(ctx context.Context, s *store.Store) error
+	stateQuery string
 }
 
-const fencesSeen = `SELECT CONCAT_WS(' ', account, epoch > 0, holder) FROM fairlead_fence ORDER BY account`
+const fencesQuery = `SELECT CONCAT_WS(' ', account, epoch > 0, holder) FROM fairlead_fence ORDER BY account`
 
 func faultCases() []faultCase {
-	nothing := func(context.Context, *store.Store) error { return nil }
+	noop := func(context.Context, *store.Store) error { return nil }
 	attach := func(instance string) func(context.Context, *store.Store) error {
 		return func(ctx context.Context, s *store.Store) error {
 			_, _, err := s.Attach(ctx, "a", instance, 0)
@@ -44,15 +44,15 @@ func faultCases() []faultCase {
 		return s.PutAgents(ctx, []store.Agent{{Session: "s", Bridge: "b", Agent: "x", Instance: "i",
 			Accounts: []string{"a"}}})
 	}
-	const served = `SELECT CONCAT_WS(' ', 'bridge', name) FROM fairlead_bridge UNION ALL SELECT CONCAT_WS(' ', 'session', account) FROM fairlead_session UNION ALL
+	const sessionsQuery = `SELECT CONCAT_WS(' ', 'bridge', name) FROM fairlead_bridge UNION ALL SELECT CONCAT_WS(' ', 'session', account) FROM fairlead_session UNION ALL
  SELECT CONCAT_WS(' ', 'account', name, last_seen > 0) FROM fairlead_account ORDER BY 1`
 	return []faultCase{
-		{"attach a free account", nothing, attach("i"), fencesSeen},
-		{"attach a held account", attach("other"), attach("i"), fencesSeen},
+		{"attach a free account", noop, attach("i"), fencesQuery},
+		{"attach a held account", attach("other"), attach("i"), fencesQuery},
 		{"attach unless it is held", attach("other"), func(ctx context.Context, s *store.Store) error {
 			_, err := s.AttachUnlessHeld(ctx, store.AttachRequest{Account: "a", Instance: "i", Bridge: "b"})
 			return err
-		}, fencesSeen},
+		}, fencesQuery},
 		{"reattach", attach("i"), func(ctx context.Context, s *store.Store) error {
 			got, err := s.AttachUnlessHeld(ctx, store.AttachRequest{Account: "a", Instance: "i", Bridge: "b",
 				ResumeEpoch: 1, Reattach: true})
@@ -60,16 +60,16 @@ func faultCases() []faultCase {
 				return fmt.Errorf("held by %q", got.HolderBridge)
 			}
 			return err
-		}, fencesSeen},
+		}, fencesQuery},
 		{"release fences", attach("i"), func(ctx context.Context, s *store.Store) error {
 			return s.ReleaseFences(ctx, "i", []string{"a"})
-		}, fencesSeen},
+		}, fencesQuery},
 		{"pause", attach("i"), func(ctx context.Context, s *store.Store) error { return s.Pause(ctx, "a") },
 			`SELECT CONCAT_WS(' ', account, holder, (SELECT COUNT(*) FROM fairlead_pause)) FROM fairlead_fence`},
 		{"release", attach("i"), func(ctx context.Context, s *store.Store) error {
 			return s.ReleaseAccount(ctx, "a")
 		}, `SELECT account FROM fairlead_release`},
-		{"declare a new account", nothing, put,
+		{"declare a new account", noop, put,
 			`SELECT CONCAT_WS(' ', name, declaration, agent) FROM fairlead_account`},
 		{"declare a known account", func(ctx context.Context, s *store.Store) error {
 			_, err := s.PutAccount(ctx, "a", `{}`, "before", nil)
@@ -87,13 +87,13 @@ func faultCases() []faultCase {
 		}, `SELECT CONCAT_WS(' ', name, facts) FROM fairlead_account`},
 		{"a bridge restarts", serve, func(ctx context.Context, s *store.Store) error {
 			return s.RegisterBridge(ctx, store.Bridge{Name: "b", Version: "v"})
-		}, served},
+		}, sessionsQuery},
 		{"a bridge stops", serve, func(ctx context.Context, s *store.Store) error {
 			return s.UnregisterBridge(ctx, "b")
-		}, served},
+		}, sessionsQuery},
 		{"a session ends", serve, func(ctx context.Context, s *store.Store) error {
 			return s.DeleteSessionAccounts(ctx, "s", []string{"a"})
-		}, served},
+		}, sessionsQuery},
 		{"a key redeems the last use of a token", func(ctx context.Context, s *store.Store) error {
 			return s.PutToken(ctx, store.Token{ID: "t", Patterns: []string{"*"}, MaxUses: 1}, 0)
 		}, func(ctx context.Context, s *store.Store) error {
@@ -109,16 +109,16 @@ func faultCases() []faultCase {
 // faultsEverywhere lets each statement of each case fail in each way. What lost against another transaction comes
 // through by itself; of anything else the caller hears that the database is not to be had, and when it asks again the
 // outcome is as if nothing had gone wrong.
-func faultsEverywhere(t *testing.T, d *storetest.DB) {
+func testFaultInjection(t *testing.T, d *storetest.DB) {
 	invariant.AtMostOnce(t)
 	invariant.Fencing(t)
-	f := d.Faulty(t)
+	f := d.NewFaultProxy(t)
 	s, ctx := f.DB.Open(t), t.Context()
-	tables := d.Strings(t,
+	tables := d.QueryStrings(t,
 		`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead\_%' AND table_name <> 'fairlead_schema'`)
-	begin := func(c faultCase) {
+	reset := func(c faultCase) {
 		t.Helper()
-		f.Arm(0, storetest.Fault{})
+		f.InjectFault(0, storetest.Fault{})
 		for _, table := range tables {
 			d.Exec(t, "DELETE FROM "+table)
 		}
@@ -126,41 +126,41 @@ func faultsEverywhere(t *testing.T, d *storetest.DB) {
 			t.Fatalf("%s: %v", c.name, err)
 		}
 	}
-	tried := 0
+	injected := 0
 	for _, c := range faultCases() {
-		begin(c)
-		f.Arm(0, storetest.Fault{})
+		reset(c)
+		f.InjectFault(0, storetest.Fault{})
 		if err := c.run(ctx, s); err != nil {
 			t.Fatalf("%s: %v", c.name, err)
 		}
-		statements, want := f.Statements(), strings.Join(d.Strings(t, c.seen), "\n")
-		for at := range statements {
+		statements, want := f.Statements(), strings.Join(d.QueryStrings(t, c.stateQuery), "\n")
+		for i := range statements {
 			for _, fault := range storetest.Faults() {
-				begin(c)
-				f.Arm(at+1, fault)
+				reset(c)
+				f.InjectFault(i+1, fault)
 				err := c.run(ctx, s)
-				place := fmt.Sprintf("%s, %s of %.60q", c.name, fault.Name, statements[at])
-				if conflict := fault.Number == 1213 || fault.Number == 1205 || fault.Number == 3101; conflict &&
-					err != nil {
-					t.Errorf("%s: %v", place, err)
+				label := fmt.Sprintf("%s, %s of %.60q", c.name, fault.Name, statements[i])
+				if conflict := fault.ErrorNumber == 1213 || fault.ErrorNumber == 1205 ||
+					fault.ErrorNumber == 3101; conflict && err != nil {
+					t.Errorf("%s: %v", label, err)
 				}
 				if err != nil {
 					if !store.IsUnavailable(err) {
-						t.Errorf("%s: error is not classified as unavailable: %v", place, err)
+						t.Errorf("%s: error is not classified as unavailable: %v", label, err)
 					}
 					if err := c.run(ctx, s); err != nil {
-						t.Errorf("%s: retry failed: %v", place, err)
+						t.Errorf("%s: retry failed: %v", label, err)
 					}
 				}
-				if got := strings.Join(d.Strings(t, c.seen), "\n"); got != want {
-					t.Errorf("%s: got\n%s\nwant\n%s", place, got, want)
+				if got := strings.Join(d.QueryStrings(t, c.stateQuery), "\n"); got != want {
+					t.Errorf("%s: got\n%s\nwant\n%s", label, got, want)
 				}
-				tried++
+				injected++
 			}
 		}
 	}
-	if tried < 300 {
-		t.Errorf("only %d faults were injected", tried)
+	if injected < 300 {
+		t.Errorf("only %d faults were injected", injected)
 	}
-	t.Logf("%d faults", tried)
+	t.Logf("%d faults", injected)
 }

@@ -12,15 +12,15 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
-func attach(t *testing.T, d *storetest.DB) {
+func testAttachIncrementsEpoch(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	s := d.Open(t)
-	step := func(instance string, resume, wantEpoch uint64, wantContinues bool) {
+	step := func(instance string, resume, wantEpoch uint64, wantResumed bool) {
 		t.Helper()
-		epoch, continues, err := s.Attach(t.Context(), "prod", instance, resume)
-		if err != nil || epoch != wantEpoch || continues != wantContinues {
+		epoch, resumed, err := s.Attach(t.Context(), "prod", instance, resume)
+		if err != nil || epoch != wantEpoch || resumed != wantResumed {
 			t.Errorf("attach %q with epoch %d: epoch %d, resumed %v, %v; want %d, %v", instance, resume, epoch,
-				continues, err, wantEpoch, wantContinues)
+				resumed, err, wantEpoch, wantResumed)
 		}
 	}
 	step("a", 0, 1, false)
@@ -34,34 +34,34 @@ func attach(t *testing.T, d *storetest.DB) {
 	step("", 102, 103, false)
 }
 
-func attachTogether(t *testing.T, d *storetest.DB) {
+func testConcurrentAttaches(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	s := d.Open(t)
-	const each, workers = 20, 4
+	const attachesPerWorker, workers = 20, 4
 	seen := sync.Map{}
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	for range workers {
-		group.Go(func() {
-			for range each {
+		wg.Go(func() {
+			for range attachesPerWorker {
 				epoch, _, err := s.Attach(t.Context(), "prod", "a", 0)
 				if err != nil {
 					t.Error(err)
 					return
 				}
-				if _, twice := seen.LoadOrStore(epoch, true); twice {
+				if _, duplicate := seen.LoadOrStore(epoch, true); duplicate {
 					t.Errorf("epoch %d was issued twice", epoch)
 				}
 			}
 		})
 	}
-	group.Wait()
+	wg.Wait()
 	epochs, err := s.Epochs(t.Context())
-	if err != nil || epochs["prod"] != each*workers {
-		t.Errorf("epoch %d after %d attaches (%v)", epochs["prod"], each*workers, err)
+	if err != nil || epochs["prod"] != attachesPerWorker*workers {
+		t.Errorf("epoch %d after %d attaches (%v)", epochs["prod"], attachesPerWorker*workers, err)
 	}
 }
 
-func vanished(t *testing.T, d *storetest.DB) {
+func testAbandonedTransactionTimesOut(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	s := d.Open(t)
 	for range 2 { // the connection that migrated is among them
@@ -90,7 +90,7 @@ func vanished(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func attachDuringWrite(t *testing.T, d *storetest.DB) {
+func testAttachWaitsForWrite(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	s := d.Open(t)
 	ctx := t.Context()
@@ -99,20 +99,20 @@ func attachDuringWrite(t *testing.T, d *storetest.DB) {
 			t.Fatal(err)
 		}
 	}
-	inside, goOn, written := make(chan struct{}), make(chan struct{}), make(chan error, 1)
+	entered, proceed, written := make(chan struct{}), make(chan struct{}), make(chan error, 1)
 	go func() {
 		_, err := s.WriteCache(ctx, []store.Fence{{Account: "one", Holder: "a", Epoch: 1},
 			{Account: "two", Holder: "a", Epoch: 1}}, func(fenced map[string]bool) []store.TableChange {
 			if len(fenced) > 0 {
 				t.Errorf("fenced: %v", fenced)
 			}
-			close(inside)
-			<-goOn
+			close(entered)
+			<-proceed
 			return nil
 		})
 		written <- err
 	}()
-	<-inside
+	<-entered
 	attached := make(chan time.Time, 1)
 	go func() {
 		if _, _, err := s.Attach(ctx, "one", "b", 0); err != nil {
@@ -130,7 +130,7 @@ func attachDuringWrite(t *testing.T, d *storetest.DB) {
 		t.Error(err)
 	}
 	committed := time.Now()
-	close(goOn)
+	close(proceed)
 	if err := <-written; err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +145,7 @@ func attachDuringWrite(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func caseOfNames(t *testing.T, d *storetest.DB) {
+func testNameCaseConflicts(t *testing.T, d *storetest.DB) {
 	s := d.Open(t)
 	if _, err := s.PutAccount(t.Context(), "Prod", "{}", "agent", nil); err != nil {
 		t.Fatal(err)
@@ -182,16 +182,16 @@ func caseOfNames(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func removeAndDeclare(t *testing.T, d *storetest.DB) {
+func testDeclareDuringRemoval(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	if _, err := s.PutAccount(ctx, "a", "{}", "agent", nil); err != nil {
 		t.Fatal(err)
 	}
-	if there, err := s.MarkRemoving(ctx, "a"); err != nil || !there {
-		t.Fatal(there, err)
+	if existed, err := s.MarkRemoving(ctx, "a"); err != nil || !existed {
+		t.Fatal(existed, err)
 	}
-	if there, err := s.MarkRemoving(ctx, "b"); err != nil || there {
-		t.Fatal(there, err)
+	if existed, err := s.MarkRemoving(ctx, "b"); err != nil || existed {
+		t.Fatal(existed, err)
 	}
 	if revisions, err := s.AccountRevisions(ctx); err != nil || revisions["a"] != 0 {
 		t.Error(revisions, err)

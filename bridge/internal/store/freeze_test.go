@@ -8,14 +8,14 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 )
 
-func freezes(t *testing.T, d *storetest.DB) {
+func testFreezes(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
-	in := func(left time.Duration) int64 { return time.Now().Add(left).UnixMilli() }
+	millisFromNow := func(offset time.Duration) int64 { return time.Now().Add(offset).UnixMilli() }
 	for _, list := range [][]store.Freeze{
-		{{Pattern: "over", Until: in(-time.Second), Reason: "r", Actor: "ada"}},
-		{{Pattern: "prod-*", Until: in(time.Hour), Reason: "first", Actor: "ada"},
-			{Pattern: "a", Until: in(time.Hour), Reason: "größe", Actor: "ada"}},
-		{{Pattern: "prod-*", Until: in(2 * time.Hour), Reason: "second", Actor: "bob"}},
+		{{Pattern: "over", Until: millisFromNow(-time.Second), Reason: "r", Actor: "ada"}},
+		{{Pattern: "prod-*", Until: millisFromNow(time.Hour), Reason: "first", Actor: "ada"},
+			{Pattern: "a", Until: millisFromNow(time.Hour), Reason: "größe", Actor: "ada"}},
+		{{Pattern: "prod-*", Until: millisFromNow(2 * time.Hour), Reason: "second", Actor: "bob"}},
 	} {
 		if err := s.PutFreezes(ctx, list); err != nil {
 			t.Fatal(err)

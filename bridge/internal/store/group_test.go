@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
-func failingAccounts(t *testing.T, d *storetest.DB) {
+func testCountFailingAccounts(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	var list []store.Operation
 	for i, o := range []struct {
@@ -46,13 +46,13 @@ func failingAccounts(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func groupChanges(t *testing.T, d *storetest.DB) {
+func testRolloutOwnership(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	s, ctx := d.Open(t), t.Context()
-	is := func(what string, got, want bool, err error) {
+	check := func(name string, got, want bool, err error) {
 		t.Helper()
 		if got != want || err != nil {
-			t.Errorf("%s: %t, %v", what, got, err)
+			t.Errorf("%s: %t, %v", name, got, err)
 		}
 	}
 	c := store.Rollout{ID: "1", Group: "shops", Verb: "apply", Target: "n/ConfigMap größe", User: "ada",
@@ -62,30 +62,30 @@ func groupChanges(t *testing.T, d *storetest.DB) {
 	}
 	c.Waves, c.Output = 1, []byte{2}
 	for range 2 { // the same again is no other owner's
-		mine, err := s.SaveRollout(ctx, c)
-		is("saved", mine, true, err)
-		mine, err = s.HeartbeatRollout(ctx, "1", "first")
-		is("heartbeat", mine, true, err)
+		owned, err := s.SaveRollout(ctx, c)
+		check("saved", owned, true, err)
+		owned, err = s.HeartbeatRollout(ctx, "1", "first")
+		check("heartbeat", owned, true, err)
 	}
 	late := c
 	c.Sequence++
 	for _, save := range []store.Rollout{c, late} {
-		mine, err := s.SaveRollout(ctx, save)
-		is("only the save with the higher sequence is stored", mine, save.Sequence == c.Sequence, err)
+		owned, err := s.SaveRollout(ctx, save)
+		check("only the save with the higher sequence is stored", owned, save.Sequence == c.Sequence, err)
 	}
-	insertOldParts(t, d, "1", map[string]string{"a": "", "b": ""})
+	insertLegacyMemberResults(t, d, "1", map[string]string{"a": "", "b": ""})
 	if parts, err := s.LegacyMemberResults(ctx, "1"); err != nil || len(parts) != 2 || parts[0].Problem != "" {
 		t.Errorf("%+v, %v", parts, err)
 	}
-	if silent, err := s.AbandonedRollouts(ctx, time.Hour); err != nil || len(silent) != 0 {
-		t.Errorf("%+v, %v", silent, err)
+	if abandoned, err := s.AbandonedRollouts(ctx, time.Hour); err != nil || len(abandoned) != 0 {
+		t.Errorf("%+v, %v", abandoned, err)
 	}
-	mine, err := s.TakeOverRollout(ctx, "1", "first", "second", "c", "running")
-	is("taken", mine, true, err)
-	mine, err = s.TakeOverRollout(ctx, "1", "first", "third", "d", "running")
-	is("second takeover", mine, false, err)
-	mine, err = s.SaveRollout(ctx, c)
-	is("saved by the previous owner", mine, false, err)
+	owned, err := s.TakeOverRollout(ctx, "1", "first", "second", "c", "running")
+	check("taken", owned, true, err)
+	owned, err = s.TakeOverRollout(ctx, "1", "first", "third", "d", "running")
+	check("second takeover", owned, false, err)
+	owned, err = s.SaveRollout(ctx, c)
+	check("saved by the previous owner", owned, false, err)
 	if list, err := s.FindRollout(ctx, "1"); err != nil || len(list) != 1 || string(list[0].Output) != "\x02" {
 		t.Errorf("%+v, %v", list, err)
 	}
@@ -108,7 +108,7 @@ func groupChanges(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func groupObjects(t *testing.T, d *storetest.DB) {
+func testGroupObjects(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	must := func(err error) {
 		t.Helper()
@@ -133,16 +133,16 @@ func groupObjects(t *testing.T, d *storetest.DB) {
 	if list, err := s.GroupObjects(ctx, "shops", 1); err != nil || len(list) != 1 || list[0].Object != "service/n/c" {
 		t.Errorf("the last one: %+v, %v", list, err)
 	}
-	const sealed = store.GroupObjectPrefix + "shops/service/n/c"
+	const secretName = store.GroupObjectPrefix + "shops/service/n/c"
 	all := map[string][]byte{}
 	err = s.ForEachEncrypted(ctx, func(name string, content []byte) error {
 		all[name] = content
 		return nil
 	})
-	if err != nil || string(all[sealed]) != "\x03" {
+	if err != nil || string(all[secretName]) != "\x03" {
 		t.Errorf("%v, %v", all, err)
 	}
-	if done, err := s.ReplaceSecret(ctx, sealed, []byte{3}, []byte{9}); !done || err != nil {
+	if replaced, err := s.ReplaceSecret(ctx, secretName, []byte{3}, []byte{9}); !replaced || err != nil {
 		t.Errorf("the manifest was not replaced: %v", err)
 	}
 	must(s.PruneGroupObjects(ctx, -time.Second, 10))
@@ -151,12 +151,12 @@ func groupObjects(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func groupWritesDetectConflicts(t *testing.T, d *storetest.DB) {
+func testGroupWritesDetectConflicts(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
-	expect := func(what string, got, want error) {
+	expect := func(name string, got, want error) {
 		t.Helper()
 		if !errors.Is(got, want) {
-			t.Errorf("%s: got %v, want %v", what, got, want)
+			t.Errorf("%s: got %v, want %v", name, got, want)
 		}
 	}
 	first, second := store.Group{Name: "shops", Definition: "1"}, store.Group{Name: "shops", Definition: "2"}

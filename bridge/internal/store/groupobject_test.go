@@ -23,7 +23,7 @@ func insertGroupObjects(t *testing.T, d *storetest.DB, group string, count int) 
 		strings.Join(rows, ","))
 }
 
-func groupObjectsBoundedByCount(t *testing.T, d *storetest.DB) {
+func testGroupObjectsBoundedByCount(t *testing.T, d *storetest.DB) {
 	s := d.Open(t)
 	insertGroupObjects(t, d, "large", 1250)
 	insertGroupObjects(t, d, "full", 1000)
@@ -46,7 +46,7 @@ func groupObjectsBoundedByCount(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func groupObjectReplacedByKey(t *testing.T, d *storetest.DB) {
+func testGroupObjectReplacedByKey(t *testing.T, d *storetest.DB) {
 	s := d.Open(t)
 	const objects = 4000
 	insertGroupObjects(t, d, "shops", objects)
@@ -54,8 +54,8 @@ func groupObjectReplacedByKey(t *testing.T, d *storetest.DB) {
 	must.NoError(t, err)
 
 	const name = store.GroupObjectPrefix + "shops/secret/n/0010"
-	if done, err := s.ReplaceSecret(t.Context(), name, []byte("old"), []byte("new")); !done || err != nil {
-		t.Errorf("got %t, %v, want the row to be replaced", done, err)
+	if replaced, err := s.ReplaceSecret(t.Context(), name, []byte("old"), []byte("new")); !replaced || err != nil {
+		t.Errorf("got %t, %v, want the row to be replaced", replaced, err)
 	}
 	after, err := s.RowsScanned(t.Context())
 	must.NoError(t, err)
@@ -64,17 +64,17 @@ func groupObjectReplacedByKey(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func groupObjectsStreamed(t *testing.T, d *storetest.DB) {
+func testGroupObjectsStreamed(t *testing.T, d *storetest.DB) {
 	s := d.Open(t)
 	insertGroupObjects(t, d, "a", 510)
 	insertGroupObjects(t, d, "b", 20)
 	visits := map[string]int{}
-	must.NoError(t, s.ForEachEncrypted(t.Context(), func(name string, sealed []byte) error {
+	must.NoError(t, s.ForEachEncrypted(t.Context(), func(name string, encrypted []byte) error {
 		if len(visits) == 0 {
 			// The iteration sees these changes only if it did not load all manifests in advance.
 			d.Exec(t, "UPDATE fairlead_group_object SET sealed = 'new'")
 			d.Exec(t, "DELETE FROM fairlead_group_object WHERE grp = 'a' AND object = 'secret/n/0001'")
-		} else if string(sealed) != "new" {
+		} else if string(encrypted) != "new" {
 			return fmt.Errorf("%s was loaded in advance", name)
 		}
 		if visits[name]++; visits[name] > 1 {

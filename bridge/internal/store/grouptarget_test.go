@@ -15,15 +15,15 @@ import (
 func TestRolloutJournal_Queries(t *testing.T) {
 	server := storetest.Start(t)
 	for name, test := range map[string]func(*testing.T, *storetest.DB){
-		"create is idempotent": beginIsRepeatable,
-		"concurrent rollouts":  concurrentRollouts,
-		"object and pipeline":  rolloutsOfObjectAndPipeline,
-		"stop requests":        stopRequests,
-		"task polls":           taskPolls,
-		"retention":            rolloutRetention,
-		"current objects":      currentObjects,
+		"create is idempotent": testCreateRolloutIsIdempotent,
+		"concurrent rollouts":  testConcurrentRollouts,
+		"object and pipeline":  testRolloutsByObjectAndPipeline,
+		"stop requests":        testStopRequests,
+		"task polls":           testTaskPolls,
+		"retention":            testRolloutRetention,
+		"current objects":      testIsGroupObjectCurrent,
 	} {
-		t.Run(name, func(t *testing.T) { test(t, server.Database(t)) })
+		t.Run(name, func(t *testing.T) { test(t, server.NewDatabase(t)) })
 	}
 }
 
@@ -46,7 +46,7 @@ func rolloutIDs(t *testing.T) func([]store.Rollout, error) []string {
 	}
 }
 
-func beginIsRepeatable(t *testing.T, d *storetest.DB) {
+func testCreateRolloutIsIdempotent(t *testing.T, d *storetest.DB) {
 	s, ctx, c := d.Open(t), t.Context(), newRollout("1", "shops", "running", time.Hour)
 	var objects []string
 	for i := range 1200 { // More than one statement.
@@ -57,7 +57,7 @@ func beginIsRepeatable(t *testing.T, d *storetest.DB) {
 	other.Owner = "other"
 	must.NoError(t, s.CreateRollout(ctx, other, objects...))
 	for _, c.Output = range [][]byte{[]byte("output"), nil} {
-		if mine, err := s.SaveRollout(ctx, c); !mine || err != nil {
+		if owned, err := s.SaveRollout(ctx, c); !owned || err != nil {
 			t.Fatalf("the first owner cannot save: %v", err)
 		}
 	}
@@ -70,7 +70,7 @@ func beginIsRepeatable(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func concurrentRollouts(t *testing.T, d *storetest.DB) {
+func testConcurrentRollouts(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	for id, state := range map[string]string{
 		"running": "running", "stopping": "running", "interrupted": "interrupted", "superseded": "interrupted",
@@ -95,7 +95,7 @@ func concurrentRollouts(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func rolloutsOfObjectAndPipeline(t *testing.T, d *storetest.DB) {
+func testRolloutsByObjectAndPipeline(t *testing.T, d *storetest.DB) {
 	s, ctx, ids := d.Open(t), t.Context(), rolloutIDs(t)
 	for i, group := range []string{"shops", "shops", "banks", "shops"} {
 		c := newRollout(fmt.Sprint(i), group, "complete", time.Duration(9-i)*time.Hour)
@@ -118,7 +118,7 @@ func rolloutsOfObjectAndPipeline(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func stopRequests(t *testing.T, d *storetest.DB) {
+func testStopRequests(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	for state, want := range map[string]string{"running": "first", "interrupted": "first", "complete": ""} {
 		c := newRollout(state, "shops", state, 0)
@@ -136,7 +136,7 @@ func stopRequests(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func taskPolls(t *testing.T, d *storetest.DB) {
+func testTaskPolls(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	check := func(polled, recent bool) {
 		t.Helper()
@@ -157,7 +157,7 @@ func taskPolls(t *testing.T, d *storetest.DB) {
 	check(true, true)
 }
 
-func rolloutRetention(t *testing.T, d *storetest.DB) {
+func testRolloutRetention(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	must.NoError(t, s.CreateRollout(ctx, newRollout("old", "shops", "complete", 2*time.Hour), "a"))
 	must.NoError(t, s.CreateRollout(ctx, newRollout("new", "shops", "complete", 0), "a"))
@@ -168,13 +168,13 @@ func rolloutRetention(t *testing.T, d *storetest.DB) {
 	for _, query := range []string{
 		"id FROM fairlead_group_change", "id FROM fairlead_group_target", "task FROM fairlead_task_poll",
 	} {
-		if got := d.Strings(t, "SELECT "+query); !slices.Equal(got, []string{"new"}) {
+		if got := d.QueryStrings(t, "SELECT "+query); !slices.Equal(got, []string{"new"}) {
 			t.Errorf("%s: got %v, want [new]", query, got)
 		}
 	}
 }
 
-func currentObjects(t *testing.T, d *storetest.DB) {
+func testIsGroupObjectCurrent(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	for _, object := range []string{"current", "outdated"} {
 		must.NoError(t, s.PutGroupObject(ctx, store.GroupObject{Group: "shops", Object: object,

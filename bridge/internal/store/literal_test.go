@@ -14,8 +14,8 @@ import (
 )
 
 // hostile shows that no text leaves its quotes, whatever character set the DSN names.
-func hostile(t *testing.T, d *storetest.DB) {
-	texts := []string{
+func testLiteralEscaping(t *testing.T, d *storetest.DB) {
+	inputs := []string{
 		"", "'", "\\", "\\'", "'\\", `''\\''`, `\'); DROP TABLE cats_v1_pod; -- `, "a\x00b\n\r\x1a\t\"`?%_",
 		"größe 漢字 😀 \\ '", "\u00bf'", "誠'", "縗\\", "?", ":x", "/*", "#", strings.Repeat("'\\", 3000),
 	}
@@ -25,7 +25,7 @@ func hostile(t *testing.T, d *storetest.DB) {
 		for range random.IntN(40) {
 			text.WriteRune([]rune("'\\\"\x00\n縗誠é😀ab;-")[random.IntN(13)])
 		}
-		texts = append(texts, text.String())
+		inputs = append(inputs, text.String())
 	}
 	if _, _, err := d.Open(t).Attach(t.Context(), "a", "i", 0); err != nil {
 		t.Fatal(err)
@@ -43,9 +43,9 @@ func hostile(t *testing.T, d *storetest.DB) {
 		}
 		var change store.TableChange
 		change.RowTable, change.LinkTable = "cats_v1_pod", "cats_v1_pod_rel"
-		for i, text := range texts {
-			row := store.Row{ID: fmt.Sprint(i) + clipped(text, 100), Agent: "a'\\" + clipped(text, 50), Hash: "h",
-				Body: text}
+		for i, text := range inputs {
+			row := store.Row{ID: fmt.Sprint(i) + truncateUTF8(text, 100), Agent: "a'\\" + truncateUTF8(text, 50),
+				Hash: "h", Body: text}
 			change.Put = append(change.Put, row)
 			change.PutLinks = append(change.PutLinks, store.Link{UUID: fmt.Sprint(i), ID: row.ID, RelID: row.ID,
 				RelAgent: row.Agent, RelType: "t'\\"})
@@ -59,29 +59,29 @@ func hostile(t *testing.T, d *storetest.DB) {
 		}
 		write(change)
 		for _, r := range change.Put {
-			if n := d.Count(t, "cats_v1_pod", "HEX(id) = ? AND HEX(agent) = ? AND HEX(body) = ?", hexOf(r.ID),
-				hexOf(r.Agent), hexOf(r.Body)); n != 1 {
+			if n := d.Count(t, "cats_v1_pod", "HEX(id) = ? AND HEX(agent) = ? AND HEX(body) = ?", toHex(r.ID),
+				toHex(r.Agent), toHex(r.Body)); n != 1 {
 				t.Fatalf("%q was not stored verbatim", r)
 			}
-			if n := d.Count(t, "cats_v1_pod_rel", "HEX(id) = ? AND HEX(rel_agent) = ?", hexOf(r.ID),
-				hexOf(r.Agent)); n != 1 {
+			if n := d.Count(t, "cats_v1_pod_rel", "HEX(id) = ? AND HEX(rel_agent) = ?", toHex(r.ID),
+				toHex(r.Agent)); n != 1 {
 				t.Fatalf("the link of %q was not stored verbatim", r)
 			}
 		}
-		gone := store.TableChange{RowTable: change.RowTable, LinkTable: change.LinkTable, Delete: change.Put}
+		deletion := store.TableChange{RowTable: change.RowTable, LinkTable: change.LinkTable, Delete: change.Put}
 		for _, l := range change.PutLinks {
-			gone.DeleteLinks = append(gone.DeleteLinks, l.UUID)
+			deletion.DeleteLinks = append(deletion.DeleteLinks, l.UUID)
 		}
-		write(gone)
+		write(deletion)
 		if n := d.Count(t, "cats_v1_pod", "TRUE") + d.Count(t, "cats_v1_pod_rel", "TRUE"); n != 0 {
 			t.Errorf("%d rows and links are left", n)
 		}
 	}
 }
 
-func hexOf(text string) string { return strings.ToUpper(hex.EncodeToString([]byte(text))) }
+func toHex(text string) string { return strings.ToUpper(hex.EncodeToString([]byte(text))) }
 
-func clipped(text string, n int) string {
+func truncateUTF8(text string, n int) string {
 	if len(text) > n {
 		text = strings.ToValidUTF8(text[:n], "")
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // hopeless shows what ends a bridge that starts, and that what may pass does not.
-func hopeless(t *testing.T, d *storetest.DB) {
+func testPermanentMigrationErrors(t *testing.T, d *storetest.DB) {
 	s, err := store.Open(store.Options{DSN: d.DSN, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
@@ -26,14 +26,14 @@ func hopeless(t *testing.T, d *storetest.DB) {
 	migration := func(statement string) *fstest.MapFile {
 		return &fstest.MapFile{Data: []byte("-- +goose Up\n" + statement + ";\n-- +goose Down\nSELECT 1;\n")}
 	}
-	prepare := func(wait time.Duration, files fstest.MapFS) error {
-		ctx, cancel := context.WithTimeout(t.Context(), wait)
+	migrate := func(timeout time.Duration, files fstest.MapFS) error {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
-		return s.PrepareWith(ctx, files)
+		return s.MigrateWithFiles(ctx, files)
 	}
 	one := migration("CREATE TABLE fairlead_one (a INT)")
 	three := migration("CREATE TABLE fairlead_three (a INT)")
-	if err := prepare(time.Minute, fstest.MapFS{"00001_one.sql": one, "00003_three.sql": three}); err != nil {
+	if err := migrate(time.Minute, fstest.MapFS{"00001_one.sql": one, "00003_three.sql": three}); err != nil {
 		t.Fatal(err)
 	}
 	// In this order: what one leaves done is not done again by the next.
@@ -51,32 +51,32 @@ func hopeless(t *testing.T, d *storetest.DB) {
 		{"invalid SQL", fstest.MapFS{"00001_one.sql": one, "00003_three.sql": three, "00004_four.sql": one,
 			"00006_six.sql": migration("CREATE NOTHING")}, "syntax"},
 	} {
-		if err := prepare(time.Minute, c.files); err == nil || errors.Is(err, context.DeadlineExceeded) ||
+		if err := migrate(time.Minute, c.files); err == nil || errors.Is(err, context.DeadlineExceeded) ||
 			!strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}
 	}
-	passing := fstest.MapFS{"00001_one.sql": one, "00003_three.sql": three, "00004_four.sql": one,
+	transient := fstest.MapFS{"00001_one.sql": one, "00003_three.sql": three, "00004_four.sql": one,
 		"00007_seven.sql": migration("INSERT INTO fairlead_later VALUES (1)")}
-	if err := prepare(300*time.Millisecond, passing); !errors.Is(err, context.DeadlineExceeded) {
+	if err := migrate(300*time.Millisecond, transient); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("missing table: got %v, want retries until the deadline", err)
 	}
 	d.Exec(t, "CREATE TABLE fairlead_later (a INT)")
-	if err := prepare(time.Minute, passing); err != nil {
+	if err := migrate(time.Minute, transient); err != nil {
 		t.Error(err)
 	}
 }
 
 // A table of millions of rows is altered for minutes. The driver's deadline stands for the minute that other statements
 // have.
-func TestAMigrationMayTakeLongerThanAnyOtherStatement(t *testing.T) {
-	d := storetest.Start(t).Database(t)
-	hasty, err := mysql.ParseDSN(d.DSN)
+func TestMigrate_IgnoresReadTimeout(t *testing.T) {
+	d := storetest.Start(t).NewDatabase(t)
+	cfg, err := mysql.ParseDSN(d.DSN)
 	if err != nil {
 		t.Fatal(err)
 	}
-	hasty.ReadTimeout = time.Second
-	s, err := store.Open(store.Options{DSN: hasty.FormatDSN(), Log: slog.New(slog.DiscardHandler)})
+	cfg.ReadTimeout = time.Second
+	s, err := store.Open(store.Options{DSN: cfg.FormatDSN(), Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,34 +89,34 @@ func TestAMigrationMayTakeLongerThanAnyOtherStatement(t *testing.T) {
 	for _, m := range store.Migrations() {
 		files[m.File] = &fstest.MapFile{Data: m.Content}
 	}
-	began := time.Now()
-	if err := s.PrepareWith(ctx, files); err != nil {
+	start := time.Now()
+	if err := s.MigrateWithFiles(ctx, files); err != nil {
 		t.Fatal(err)
 	}
-	if rows := d.Count(t, "fairlead_slow", "TRUE"); rows != 1 || time.Since(began) < 3*time.Second {
-		t.Errorf("%d rows after %s", rows, time.Since(began))
+	if rows := d.Count(t, "fairlead_slow", "TRUE"); rows != 1 || time.Since(start) < 3*time.Second {
+		t.Errorf("%d rows after %s", rows, time.Since(start))
 	}
 }
 
 // What a bridge had done of each migration when it was killed or lost its connection is done by hand: all statements
 // but the last.
-func TestMigrationsThatWereBrokenOffAreCompleted(t *testing.T) {
+func TestMigrate_CompletesInterruptedMigrations(t *testing.T) {
 	server := storetest.Start(t)
-	d, other := server.Database(t), server.Database(t)
+	d, reference := server.NewDatabase(t), server.NewDatabase(t)
 	s, err := store.Open(store.Options{DSN: d.DSN, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
 	d.Exec(t, `CREATE TABLE fairlead_schema (id bigint(20) unsigned NOT NULL AUTO_INCREMENT, version_id bigint NOT NULL, is_applied boolean NOT NULL, tstamp datetime NULL default CURRENT_TIMESTAMP, PRIMARY KEY(id))`)
-	soFar := fstest.MapFS{}
+	applied := fstest.MapFS{}
 	for _, m := range store.Migrations() {
 		for _, statement := range m.Up[:max(1, len(m.Up)-1)] {
 			d.Exec(t, statement)
 		}
-		soFar[m.File] = &fstest.MapFile{Data: m.Content}
+		applied[m.File] = &fstest.MapFile{Data: m.Content}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		err := s.PrepareWith(ctx, soFar)
+		err := s.MigrateWithFiles(ctx, applied)
 		cancel()
 		if err != nil {
 			t.Fatalf("%s: %v", m.File, err)
@@ -125,9 +125,9 @@ func TestMigrationsThatWereBrokenOffAreCompleted(t *testing.T) {
 	if err := s.MigrateWithRetry(t.Context()); err != nil {
 		t.Error(err)
 	}
-	other.Open(t)
+	reference.Open(t)
 	const columns = `SELECT CONCAT(table_name, '.', column_name, ' ', column_type) FROM information_schema.columns WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead%' ORDER BY 1`
-	if got, want := d.Strings(t, columns), other.Strings(t, columns); !slices.Equal(got, want) {
+	if got, want := d.QueryStrings(t, columns), reference.QueryStrings(t, columns); !slices.Equal(got, want) {
 		t.Errorf("the schema differs from an uninterrupted migration:\n%s\nwant\n%s", strings.Join(got, "\n"),
 			strings.Join(want, "\n"))
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // skipped shows that what is there already is told from what is new or other, links too.
-func skipped(t *testing.T, d *storetest.DB) {
+func testUnchangedRowsAreSkipped(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	if err := s.EnsureTables(ctx, "cats_v1_pod", "cats_v1_pod_rel"); err != nil {
 		t.Fatal(err)
@@ -26,10 +26,10 @@ func skipped(t *testing.T, d *storetest.DB) {
 		return store.Link{UUID: uuid, ID: "x", RelID: "y", RelAgent: "a", RelType: "node"}
 	}
 	for _, step := range []struct {
-		what        string
-		rows        []store.Row
-		links       []store.Link
-		same, bonds int
+		name                string
+		rows                []store.Row
+		links               []store.Link
+		wantRows, wantLinks int
 	}{
 		{"new", []store.Row{row("x", "1"), row("y", "1"), row("z", "1")}, []store.Link{link("1"), link("2")}, 0, 0},
 		{"the same", []store.Row{row("x", "1"), row("y", "1"), row("z", "1")}, []store.Link{link("1"), link("2")}, 3,
@@ -42,14 +42,14 @@ func skipped(t *testing.T, d *storetest.DB) {
 				return []store.TableChange{{RowTable: "cats_v1_pod", LinkTable: "cats_v1_pod_rel", Put: step.rows,
 					PutLinks: step.links}}
 			})
-		if err != nil || result.SkippedRows != step.same || result.SkippedLinks != step.bonds {
-			t.Errorf("%s: %d rows and %d links skipped, want %d and %d; %v", step.what, result.SkippedRows,
-				result.SkippedLinks, step.same, step.bonds, err)
+		if err != nil || result.SkippedRows != step.wantRows || result.SkippedLinks != step.wantLinks {
+			t.Errorf("%s: %d rows and %d links skipped, want %d and %d; %v", step.name, result.SkippedRows,
+				result.SkippedLinks, step.wantRows, step.wantLinks, err)
 		}
 	}
 }
 
-func classification(t *testing.T, d *storetest.DB) {
+func testErrorClassification(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	if err := s.EnsureTables(ctx, "cats_v1_pod", "cats_v1_pod_rel"); err != nil {
 		t.Fatal(err)
@@ -77,7 +77,7 @@ func classification(t *testing.T, d *storetest.DB) {
 }
 
 // restored shows that an epoch that came up again for another process does not let the first one write.
-func restored(t *testing.T, d *storetest.DB) {
+func testFenceAfterRestore(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	s, ctx := d.Open(t), t.Context()
 	if _, _, err := s.Attach(ctx, "restored", "first", 0); err != nil {
@@ -96,9 +96,9 @@ func restored(t *testing.T, d *storetest.DB) {
 }
 
 // examinations is what people who may only look do to a database.
-func examinations(t *testing.T, d *storetest.DB) {
-	const left = `SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead\_doctor\_%'`
-	made := func(f *storetest.Faulty) (n int) {
+func testDiagnosePrivilegeCheck(t *testing.T, d *storetest.DB) {
+	const scratchTablesQuery = `SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead\_doctor\_%'`
+	countCreated := func(f *storetest.FaultProxy) (n int) {
 		for _, statement := range f.Statements() {
 			if strings.Contains(statement, "CREATE TABLE fairlead_doctor_") {
 				n++
@@ -106,46 +106,47 @@ func examinations(t *testing.T, d *storetest.DB) {
 		}
 		return n
 	}
-	proxy := d.Faulty(t)
+	proxy := d.NewFaultProxy(t)
 	s := proxy.DB.Open(t)
-	proxy.Arm(0, storetest.Fault{})
-	var all sync.WaitGroup
+	proxy.InjectFault(0, storetest.Fault{})
+	var wg sync.WaitGroup
 	for range 5 {
-		all.Go(func() {
+		wg.Go(func() {
 			if e, err := s.Diagnose(t.Context()); err != nil || len(e.Denied) > 0 {
 				t.Errorf("%+v, %v", e, err)
 			}
 		})
 	}
-	all.Wait()
-	if n := made(proxy); n != 1 {
+	wg.Wait()
+	if n := countCreated(proxy); n != 1 {
 		t.Errorf("five calls created %d scratch tables, want 1", n)
 	}
 	// Whatever goes wrong meanwhile, the table goes.
-	for _, fault := range []storetest.Fault{{}, {Done: true}, {Number: 1235}} {
-		for at := 1; at < 14; at++ {
+	for _, fault := range []storetest.Fault{{}, {AfterExecution: true}, {ErrorNumber: 1235}} {
+		for position := 1; position < 14; position++ {
 			s, err := store.Open(store.Options{DSN: proxy.DB.DSN, Log: slog.New(slog.DiscardHandler)})
 			if err != nil {
 				t.Fatal(err)
 			}
-			proxy.Arm(at, fault)
+			proxy.InjectFault(position, fault)
 			_, err = s.Diagnose(t.Context())
-			if tables := d.Strings(t, left); len(tables) > 0 {
-				t.Errorf("statement %d failed (%v), and %v was not dropped", at, err, tables)
+			if tables := d.QueryStrings(t, scratchTablesQuery); len(tables) > 0 {
+				t.Errorf("statement %d failed (%v), and %v was not dropped", position, err, tables)
 				d.Exec(t, "DROP TABLE "+tables[0])
 			}
 			_ = s.Close()
 		}
 	}
-	proxy.Arm(0, storetest.Fault{})
+	proxy.InjectFault(0, storetest.Fault{})
 	// One of a process that died is dropped later.
 	d.Exec(t, "CREATE TABLE fairlead_doctor_dead (id int)")
 	for _, c := range []struct {
 		age  time.Duration
 		want int
 	}{{time.Hour, 1}, {-time.Minute, 0}} {
-		if err := s.DropTrials(t.Context(), c.age); err != nil || len(d.Strings(t, left)) != c.want {
-			t.Errorf("older than %s: %v remain, %v", c.age, d.Strings(t, left), err)
+		if err := s.DropScratchTables(t.Context(), c.age); err != nil ||
+			len(d.QueryStrings(t, scratchTablesQuery)) != c.want {
+			t.Errorf("older than %s: %v remain, %v", c.age, d.QueryStrings(t, scratchTablesQuery), err)
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // plans asks the server for the plan of every hot statement, on tables with enough rows for the optimizer to care.
-func plans(t *testing.T, d *storetest.DB) {
+func testQueryPlans(t *testing.T, d *storetest.DB) {
 	s := d.Open(t)
 	if err := s.EnsureTables(t.Context(), "cats_v1_pod", "cats_v1_pod_rel"); err != nil {
 		t.Fatal(err)
@@ -42,7 +42,7 @@ func plans(t *testing.T, d *storetest.DB) {
 	d.Exec(t, "INSERT INTO cats_v1_small SELECT * FROM cats_v1_pod WHERE id LIKE 'id-7-1%'")
 	d.Exec(t, "INSERT INTO cats_v1_small_rel SELECT * FROM cats_v1_pod_rel WHERE id LIKE 'id-7-1%'")
 	d.Exec(t, "ANALYZE TABLE cats_v1_small, cats_v1_small_rel")
-	for _, p := range store.Plans() {
+	for _, p := range store.PlanCases() {
 		t.Run(p.Name, func(t *testing.T) { checkPlan(t, d, p) })
 		if strings.HasPrefix(p.Name, "delete") || strings.HasPrefix(p.Name, "lock") {
 			p.SQL, p.Table = strings.ReplaceAll(p.SQL, "cats_v1_pod", "cats_v1_small"), "a small table"
@@ -51,7 +51,7 @@ func plans(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func checkPlan(t *testing.T, d *storetest.DB, p store.Plan) {
+func checkPlan(t *testing.T, d *storetest.DB, p store.PlanCase) {
 	rows, err := d.SQL.QueryContext(t.Context(), "EXPLAIN FORMAT=TRADITIONAL "+p.SQL, p.Args...)
 	if err != nil {
 		t.Fatal(err)
@@ -64,11 +64,11 @@ func checkPlan(t *testing.T, d *storetest.DB, p store.Plan) {
 	var plan []string
 	for rows.Next() {
 		values := make([]*string, len(columns))
-		into := make([]any, len(columns))
+		dest := make([]any, len(columns))
 		for i := range values {
-			into[i] = &values[i]
+			dest[i] = &values[i]
 		}
-		if err := rows.Scan(into...); err != nil {
+		if err := rows.Scan(dest...); err != nil {
 			t.Fatal(err)
 		}
 		var step []string
@@ -100,27 +100,27 @@ func checkPlan(t *testing.T, d *storetest.DB, p store.Plan) {
 
 // plansInAnotherCollation is plans on tables that Clouddriver made in a database that is not utf8mb4_unicode_ci: MySQL
 // 8 makes such ones unless it is told.
-func plansInAnotherCollation(t *testing.T, d *storetest.DB) {
+func testQueryPlansWithOtherCollation(t *testing.T, d *storetest.DB) {
 	for _, template := range []string{"cats_v1_resource_template", "cats_v1_rel_template"} {
 		d.Exec(t, "ALTER TABLE "+template+" CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_520_ci")
 	}
-	plans(t, d)
+	testQueryPlans(t, d)
 }
 
 // collated compares the order in which rows are written with the server's.
-func collated(t *testing.T, d *storetest.DB) {
-	inOrder(t, d, "utf8mb4_unicode_ci", func(rune) bool { return true })
+func testCollationOrder(t *testing.T, d *storetest.DB) {
+	checkSortOrder(t, d, "utf8mb4_unicode_ci", func(rune) bool { return true })
 	// Later versions of Unicode have other places for what is in no name.
-	later := "utf8mb4_0900_ai_ci"
-	if d.MariaDB {
-		later = "utf8mb4_uca1400_ai_ci"
+	newerCollation := "utf8mb4_0900_ai_ci"
+	if d.IsMariaDB {
+		newerCollation = "utf8mb4_uca1400_ai_ci"
 	}
-	for _, collation := range []string{"utf8mb4_unicode_520_ci", later} {
-		inOrder(t, d, collation, func(c rune) bool { return c < 0x80 && c != '`' && c != '^' })
+	for _, collation := range []string{"utf8mb4_unicode_520_ci", newerCollation} {
+		checkSortOrder(t, d, collation, func(c rune) bool { return c < 0x80 && c != '`' && c != '^' })
 	}
 }
 
-func inOrder(t *testing.T, d *storetest.DB, collation string, has func(rune) bool) {
+func checkSortOrder(t *testing.T, d *storetest.DB, collation string, includeRune func(rune) bool) {
 	d.Exec(t, "DROP TABLE IF EXISTS ids")
 	d.Exec(t, "CREATE TABLE ids LIKE cats_v1_resource_template")
 	d.Exec(t, "ALTER TABLE ids CONVERT TO CHARACTER SET utf8mb4 COLLATE "+collation)
@@ -139,7 +139,7 @@ func inOrder(t *testing.T, d *storetest.DB, collation string, has func(rune) boo
 				id.WriteByte("aAbBz019-_.:;"[random.IntN(13)])
 			}
 		}
-		if strings.ContainsFunc(id.String(), func(c rune) bool { return !has(c) }) {
+		if strings.ContainsFunc(id.String(), func(c rune) bool { return !includeRune(c) }) {
 			continue
 		}
 		row := store.Row{ID: id.String() + "/" + strconv.Itoa(i%7), Agent: []string{"a-b/K[1/1]", "aB/K[1/1]",
@@ -147,19 +147,19 @@ func inOrder(t *testing.T, d *storetest.DB, collation string, has func(rune) boo
 		rows = append(rows, row)
 		d.Exec(t, "INSERT INTO ids (id, agent, body_hash, body, last_updated) VALUES (?, ?, '', '', 1) ON DUPLICATE KEY UPDATE body = ''", row.ID, row.Agent)
 	}
-	place := map[string]int{}
-	for i, id := range d.Strings(t, "SELECT CONCAT(id, '\n', agent) FROM ids ORDER BY ids.id, ids.agent") {
-		place[id] = i
+	positions := map[string]int{}
+	for i, id := range d.QueryStrings(t, "SELECT CONCAT(id, '\n', agent) FROM ids ORDER BY ids.id, ids.agent") {
+		positions[id] = i
 	}
 	store.SortRows(rows)
-	at, before := -1, ""
+	lastPosition, lastID := -1, ""
 	for _, r := range rows {
 		// One that the server takes for another has no place of its own.
-		if next, there := place[r.ID+"\n"+r.Agent]; there {
-			if next < at {
-				t.Fatalf("%s: %q comes before %q, which it should follow", collation, r.ID, before)
+		if next, ok := positions[r.ID+"\n"+r.Agent]; ok {
+			if next < lastPosition {
+				t.Fatalf("%s: %q comes before %q, which it should follow", collation, r.ID, lastID)
 			}
-			at, before = next, r.ID
+			lastPosition, lastID = next, r.ID
 		}
 	}
 }

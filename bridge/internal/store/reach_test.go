@@ -12,20 +12,20 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-func TestADatabaseThatIsSilentIsNamedSoon(t *testing.T) {
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // connections wait in the kernel: nobody takes them
+func TestCheckConnection_TimesOut(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0") // connections wait in the kernel: nobody takes them
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer silent.Close()
-	s, err := store.Open(store.Options{DSN: "u@tcp(" + silent.Addr().String() + ")/clouddriver",
+	defer listener.Close()
+	s, err := store.Open(store.Options{DSN: "u@tcp(" + listener.Addr().String() + ")/clouddriver",
 		Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	err = s.ReachWithin(t.Context(), 20*time.Millisecond)
-	if err == nil || !strings.Contains(err.Error(), silent.Addr().String()+"/clouddriver did not respond within 20ms") {
+	err = s.CheckConnectionWithTimeout(t.Context(), 20*time.Millisecond)
+	if err == nil || !strings.Contains(err.Error(), listener.Addr().String()+"/clouddriver did not respond within 20ms") {
 		t.Errorf("got %v, want a timeout with the address", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

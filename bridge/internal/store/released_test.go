@@ -12,7 +12,7 @@ import (
 
 // Installs have run the migrations of each release: a change of one reaches none of them, and one with a lower number
 // is refused by all. sha256sum writes the list when there is a new release.
-func TestReleasedMigrationsStayAsTheyAreAndNewOnesComeAfterThem(t *testing.T) {
+func TestReleasedMigrations_AreImmutable(t *testing.T) {
 	list, err := os.ReadFile("testdata/released-migrations.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -29,14 +29,14 @@ func TestReleasedMigrationsStayAsTheyAreAndNewOnesComeAfterThem(t *testing.T) {
 	}
 	found := 0
 	for _, m := range store.Migrations() {
-		sum, is := released[m.File]
+		sum, isReleased := released[m.File]
 		switch {
-		case !is && m.File <= last:
+		case !isReleased && m.File <= last:
 			t.Errorf("%s is new and would run before %s, which installs have run already: give it a higher number",
 				m.File, last)
-		case is && sum != fmt.Sprintf("%x", sha256.Sum256(m.Content)):
+		case isReleased && sum != fmt.Sprintf("%x", sha256.Sum256(m.Content)):
 			t.Errorf("%s was changed after its release: installations have already applied it; add a new migration instead", m.File)
-		case is:
+		case isReleased:
 			found++
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-const omitted = " (details omitted: may contain Secret data)"
+const omittedSuffix = " (details omitted: may contain Secret data)"
 
 // insertOldOperations writes rows with the columns of 0.1.0. Each tuple has id, verb, target, outcome, reason, started.
 func insertOldOperations(t *testing.T, d *storetest.DB, tuples ...string) {
@@ -23,7 +23,7 @@ func insertOldOperations(t *testing.T, d *storetest.DB, tuples ...string) {
 }
 
 // insertOldParts writes the problems of a rollout's members as release 0.2.0 did.
-func insertOldParts(t *testing.T, d *storetest.DB, id string, problems map[string]string) {
+func insertLegacyMemberResults(t *testing.T, d *storetest.DB, id string, problems map[string]string) {
 	t.Helper()
 	var args []any
 	for account, problem := range problems {
@@ -45,16 +45,16 @@ func checkScrubbed(t *testing.T, want int) func(int, error) {
 func TestScrub_RedactsRowsOfOlderBridges(t *testing.T) {
 	server := storetest.Start(t)
 	for name, test := range map[string]func(*testing.T, *storetest.DB){
-		"history":                   scrubHistory,
-		"batches and late rows":     scrubBatches,
-		"journal":                   scrubJournal,
-		"takeover by an old bridge": scrubTakeover,
+		"history":                   testScrubHistory,
+		"batches and late rows":     testScrubBatches,
+		"journal":                   testScrubJournal,
+		"takeover by an old bridge": testScrubTakeover,
 	} {
-		t.Run(name, func(t *testing.T) { test(t, server.Database(t)) })
+		t.Run(name, func(t *testing.T) { test(t, server.NewDatabase(t)) })
 	}
 }
 
-func scrubHistory(t *testing.T, d *storetest.DB) {
+func testScrubHistory(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	insertOldOperations(t, d,
 		`'secret', 'patch', 'n/secrets db', 'failed', 'Invalid hunter2', 1`,
@@ -65,8 +65,8 @@ func scrubHistory(t *testing.T, d *storetest.DB) {
 		`'scale', 'scale', 'n/deployment web', 'failed', 'NotFound no such name', 6`)
 	must.NoError(t, s.PutOperations(ctx, []store.Operation{{ID: "new", Verb: "apply", Target: "n/Pod a", Mutation: true,
 		Outcome: "failed", Reason: "Invalid no image", SecretFree: true}}))
-	want := map[string]string{"secret": "Invalid" + omitted, "several": "Error" + omitted,
-		"dry run": "Warning" + omitted, "quiet": "", "frozen": "frozen by ada", "scale": "NotFound no such name",
+	want := map[string]string{"secret": "Invalid" + omittedSuffix, "several": "Error" + omittedSuffix,
+		"dry run": "Warning" + omittedSuffix, "quiet": "", "frozen": "frozen by ada", "scale": "NotFound no such name",
 		"new": "Invalid no image"}
 	checkReasons := func(list []store.Operation, err error) {
 		t.Helper()
@@ -89,7 +89,7 @@ func scrubHistory(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func scrubBatches(t *testing.T, d *storetest.DB) {
+func testScrubBatches(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	row := func(id int, started time.Duration) string {
 		return fmt.Sprintf(`'%d', 'apply', 'Secret db', 'failed', 'Invalid hunter2', %d`, id, started.Milliseconds())
@@ -117,22 +117,22 @@ func checkProblems(t *testing.T, s *store.Store, id string, want map[string]stri
 	}
 }
 
-func scrubJournal(t *testing.T, d *storetest.DB) {
+func testScrubJournal(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	const changes = 120 // more than one batch
 	insert := func(id, verb, target string) {
 		d.Exec(t, `INSERT INTO fairlead_group_change (id, grp, verb, target, user, execution, bridge, owner, state,
  waves, plan, command, version, began, seen) VALUES (?, 'g', ?, ?, '', '', 'b', 'old', 'stopped', 1, ?, '', 1, 1, 1)`,
 			id, verb, target, `{"waves":[["a","b","c"]],"said":"stopped after wave 1:\n  b: hunter2"}`)
-		insertOldParts(t, d, id,
+		insertLegacyMemberResults(t, d, id,
 			map[string]string{"a": "", "b": "Error from server (Forbidden): hunter2", "c": "hunter2"})
 	}
 	for id := range changes {
 		insert(fmt.Sprint(id), "apply", "n/ConfigMap first")
 	}
 	insert("scale", "scale", "n/deployment web")
-	want := map[string]string{"a": "", "b": "Forbidden" + omitted,
-		"c": "Failed or unknown result, check the resource" + omitted}
+	want := map[string]string{"a": "", "b": "Forbidden" + omittedSuffix,
+		"c": "Failed or unknown result, check the resource" + omittedSuffix}
 	checkProblems(t, s, "0", want)
 	if found, err := s.FindRollout(ctx, "0"); err != nil || len(found) != 1 ||
 		strings.Contains(found[0].Plan, "hunter2") {
@@ -143,7 +143,7 @@ func scrubJournal(t *testing.T, d *storetest.DB) {
 	checkProblems(t, s, "0", want)
 	checkProblems(t, s, "scale",
 		map[string]string{"a": "", "b": "Error from server (Forbidden): hunter2", "c": "hunter2"})
-	plan := `{"said":"stopped after wave 1:\n ` + omitted + `","waves":[["a","b","c"]]}`
+	plan := `{"said":"stopped after wave 1:\n ` + omittedSuffix + `","waves":[["a","b","c"]]}`
 	if n := d.Count(t, "fairlead_group_change", "plan = ? AND version = 1 AND seen = 1", plan); n != changes {
 		t.Errorf("%d of %d changes have the plan %s", n, changes, plan)
 	}
@@ -152,23 +152,23 @@ func scrubJournal(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func scrubTakeover(t *testing.T, d *storetest.DB) {
+func testScrubTakeover(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	must.NoError(t, s.CreateRollout(ctx, store.Rollout{ID: "1", Verb: "apply", Target: "n/Pod a", Owner: "first",
 		State: "running", Plan: "{}", Command: []byte{1}}))
-	insertOldParts(t, d, "1", map[string]string{"a": "Error from server (Gone): x"})
-	take := func(from, to string) {
+	insertLegacyMemberResults(t, d, "1", map[string]string{"a": "Error from server (Gone): x"})
+	takeOver := func(from, to string) {
 		t.Helper()
-		if mine, err := s.TakeOverRollout(ctx, "1", from, to, "b", "running"); !mine || err != nil {
-			t.Fatalf("take over from %s: %t, %v", from, mine, err)
+		if owned, err := s.TakeOverRollout(ctx, "1", from, to, "b", "running"); !owned || err != nil {
+			t.Fatalf("take over from %s: %t, %v", from, owned, err)
 		}
 	}
-	take("first", "second")
+	takeOver("first", "second")
 	checkScrubbed(t, 0)(s.ScrubRollouts(ctx))
 	checkProblems(t, s, "1", map[string]string{"a": "Error from server (Gone): x"})
 
 	d.Exec(t, "UPDATE fairlead_group_change SET owner = 'old'")
-	take("old", "third")
-	checkProblems(t, s, "1", map[string]string{"a": "Gone" + omitted})
+	takeOver("old", "third")
+	checkProblems(t, s, "1", map[string]string{"a": "Gone" + omittedSuffix})
 	checkScrubbed(t, 1)(s.ScrubRollouts(ctx))
 }

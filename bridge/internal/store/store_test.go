@@ -20,58 +20,58 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// TestStoreOnARealServer shares one server among all tests that need one.
-func TestStoreOnARealServer(t *testing.T) {
+// TestStore_WithRealServer shares one server among all tests that need one.
+func TestStore_WithRealServer(t *testing.T) {
 	server := storetest.Start(t)
 	for name, test := range map[string]func(*testing.T, *storetest.DB){
-		"concurrent bridges migrate once":                                   migrateTogether,
-		"attach increments the epoch and resumes only for the same process": attach,
-		"takeover from a live holder requires the current epoch":            bids,
-		"concurrent attaches get unique epochs":                             attachTogether,
-		"attach waits for a running write and fences out the next":          attachDuringWrite,
-		"an abandoned transaction times out after 30 seconds":               vanished,
-		"a reissued epoch does not let the earlier process write":           restored,
-		"names that differ only in case are rejected":                       caseOfNames,
-		"a declaration cancels a removal":                                   removeAndDeclare,
-		"ending a session records the last-seen time":                       sessions,
-		"the first secret wins":                                             secrets,
-		"tokens are found by hash and revoked once":                         tokens,
-		"operations are stored, listed and pruned":                          history,
-		"freezes expire and replace each other":                             freezes,
-		"desired state is stored, re-encrypted and pruned":                  groupObjects,
-		"group objects are bounded by count":                                groupObjectsBoundedByCount,
-		"group objects are replaced by primary key":                         groupObjectReplacedByKey,
-		"group objects are streamed":                                        groupObjectsStreamed,
-		"group writes detect conflicts":                                     groupWritesDetectConflicts,
-		"a rollout has one owner":                                           groupChanges,
-		"an account is failing if its last change failed":                   failingAccounts,
-		"query plans use the declared indexes":                              plans,
-		"query plans are the same with another collation":                   plansInAnotherCollation,
-		"rows are written in the order of the server's collation":           collated,
-		"a row can be replaced by one that is equal under the collation":    makesRoom,
-		"permanent migration errors abort startup":                          hopeless,
-		"any string is stored verbatim":                                     hostile,
-		"WaitForTemplates returns once Clouddriver creates them":            awaitTemplates,
-		"a retry recovers from a fault in any statement":                    faultsEverywhere,
-		"data errors are distinguished from transient errors":               classification,
-		"unchanged rows are counted as skipped":                             skipped,
-		"the privilege check is cached and leaves no tables":                examinations,
-		"a rotated password applies to the next connection":                 changedPassword,
-		"old tokens are pruned unless agents enrolled with them":            endedTokens,
+		"concurrent bridges migrate once":                                   testConcurrentMigrations,
+		"attach increments the epoch and resumes only for the same process": testAttachIncrementsEpoch,
+		"takeover from a live holder requires the current epoch":            testAttachUnlessHeld,
+		"concurrent attaches get unique epochs":                             testConcurrentAttaches,
+		"attach waits for a running write and fences out the next":          testAttachWaitsForWrite,
+		"an abandoned transaction times out after 30 seconds":               testAbandonedTransactionTimesOut,
+		"a reissued epoch does not let the earlier process write":           testFenceAfterRestore,
+		"names that differ only in case are rejected":                       testNameCaseConflicts,
+		"a declaration cancels a removal":                                   testDeclareDuringRemoval,
+		"ending a session records the last-seen time":                       testSessions,
+		"the first secret wins":                                             testGetOrCreateSecret,
+		"tokens are found by hash and revoked once":                         testTokens,
+		"operations are stored, listed and pruned":                          testOperationHistory,
+		"freezes expire and replace each other":                             testFreezes,
+		"desired state is stored, re-encrypted and pruned":                  testGroupObjects,
+		"group objects are bounded by count":                                testGroupObjectsBoundedByCount,
+		"group objects are replaced by primary key":                         testGroupObjectReplacedByKey,
+		"group objects are streamed":                                        testGroupObjectsStreamed,
+		"group writes detect conflicts":                                     testGroupWritesDetectConflicts,
+		"a rollout has one owner":                                           testRolloutOwnership,
+		"an account is failing if its last change failed":                   testCountFailingAccounts,
+		"query plans use the declared indexes":                              testQueryPlans,
+		"query plans are the same with another collation":                   testQueryPlansWithOtherCollation,
+		"rows are written in the order of the server's collation":           testCollationOrder,
+		"a row can be replaced by one that is equal under the collation":    testReplaceCollidingRow,
+		"permanent migration errors abort startup":                          testPermanentMigrationErrors,
+		"any string is stored verbatim":                                     testLiteralEscaping,
+		"WaitForTemplates returns once Clouddriver creates them":            testWaitForTemplates,
+		"a retry recovers from a fault in any statement":                    testFaultInjection,
+		"data errors are distinguished from transient errors":               testErrorClassification,
+		"unchanged rows are counted as skipped":                             testUnchangedRowsAreSkipped,
+		"the privilege check is cached and leaves no tables":                testDiagnosePrivilegeCheck,
+		"a rotated password applies to the next connection":                 testPasswordRotation,
+		"old tokens are pruned unless agents enrolled with them":            testPruneTokens,
 	} {
-		t.Run(name, func(t *testing.T) { test(t, server.Database(t)) })
+		t.Run(name, func(t *testing.T) { test(t, server.NewDatabase(t)) })
 	}
 }
 
-func changedPassword(t *testing.T, d *storetest.DB) {
-	cfg, err := mysql.ParseDSN(d.Restricted(t))
+func testPasswordRotation(t *testing.T, d *storetest.DB) {
+	cfg, err := mysql.ParseDSN(d.RestrictedDSN(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	right, password, lost := cfg.Passwd, "former", error(nil)
+	validPassword, password, readErr := cfg.Passwd, "former", error(nil)
 	cfg.Passwd = ""
 	s, err := store.Open(store.Options{DSN: cfg.FormatDSN(), Password: func() (string, error) {
-		return password, lost
+		return password, readErr
 	}, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
@@ -80,20 +80,20 @@ func changedPassword(t *testing.T, d *storetest.DB) {
 	if err := s.Ping(t.Context()); err == nil || !strings.Contains(err.Error(), "Access denied") {
 		t.Errorf("old password: got %v, want access denied", err)
 	}
-	lost = errors.New("no such file")
+	readErr = errors.New("no such file")
 	if err := s.Ping(t.Context()); !store.IsUnavailable(err) || !strings.Contains(err.Error(), "no such file") {
 		t.Errorf("missing password file: %v", err)
 	}
-	password, lost = right, nil
+	password, readErr = validPassword, nil
 	if err := s.Ping(t.Context()); err != nil {
 		t.Error(err)
 	}
 }
 
-func migrateTogether(t *testing.T, d *storetest.DB) {
-	var group sync.WaitGroup
+func testConcurrentMigrations(t *testing.T, d *storetest.DB) {
+	var wg sync.WaitGroup
 	for range 6 {
-		group.Go(func() {
+		wg.Go(func() {
 			s, err := store.Open(store.Options{DSN: d.DSN, Log: slog.New(slog.DiscardHandler)})
 			if err != nil {
 				t.Error(err)
@@ -105,17 +105,17 @@ func migrateTogether(t *testing.T, d *storetest.DB) {
 			}
 		})
 	}
-	group.Wait()
+	wg.Wait()
 	if n := d.Count(t, "fairlead_schema", "version_id = 1"); n != 1 {
 		t.Errorf("migration 1 is recorded %d times", n)
 	}
-	if tables := d.Strings(t,
+	if tables := d.QueryStrings(t,
 		`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name NOT LIKE 'fairlead\_%' AND table_name NOT LIKE 'cats\_%'`); len(tables) > 0 {
 		t.Errorf("tables without our prefix: %v", tables)
 	}
 }
 
-func sessions(t *testing.T, d *storetest.DB) {
+func testSessions(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	if _, err := s.PutAccount(ctx, "a", "{}", "agent", nil); err != nil {
 		t.Fatal(err)
@@ -136,7 +136,7 @@ func sessions(t *testing.T, d *storetest.DB) {
 	if err := s.DeleteAgents(ctx, []string{"s1"}); err != nil {
 		t.Fatal(err)
 	}
-	known := func(want store.Agent) {
+	checkAgent := func(want store.Agent) {
 		t.Helper()
 		list, err := s.ConnectedAgents(ctx)
 		if err != nil || len(list) != 1 || time.Since(time.UnixMilli(list[0].Since)) > time.Minute {
@@ -149,21 +149,21 @@ func sessions(t *testing.T, d *storetest.DB) {
 	}
 	want := agent("s2")
 	want.Listed = true
-	known(want)
+	checkAgent(want)
 	if list, err := s.AgentsForAccounts(ctx, []string{"a", "b"}); err != nil || len(list) != 1 || list[0].Session != "s2" ||
 		list[0].BridgeDead || !list[0].Listed || list[0].Placement != "zone eu" || !slices.Equal(list[0].Accounts, []string{"a"}) {
 		t.Error(list, err)
 	}
 	// A bridge of 0.1.0 may write the accounts first, and describes nobody.
 	d.Exec(t, `DELETE FROM fairlead_agent`)
-	known(store.Agent{Session: "s2", Bridge: "b1", Agent: "x", Instance: "i", Accounts: []string{"a"}})
+	checkAgent(store.Agent{Session: "s2", Bridge: "b1", Agent: "x", Instance: "i", Accounts: []string{"a"}})
 	if list, err := s.AgentsForAccounts(ctx, []string{"a"}); err != nil || len(list) != 1 || list[0].Listed {
 		t.Error(list, err)
 	}
 	d.Exec(t, `INSERT INTO fairlead_agent (session, bridge, agent, instance, zone, place, version, dynamic, patterns, since, closing, capability)
  SELECT session, bridge, agent, instance, '', 'zone eu', '', FALSE, '["*"]', since, FALSE, 0 FROM fairlead_session`)
 	want.Description = ""
-	known(want)
+	checkAgent(want)
 	if list, err := s.Accounts(ctx, []string{"a"}); err != nil ||
 		time.Since(time.UnixMilli(list[0].LastSeen)) > time.Minute {
 		t.Error(list, err)
@@ -171,8 +171,8 @@ func sessions(t *testing.T, d *storetest.DB) {
 	// A bridge that comes again ends what it left behind, at its last heartbeat.
 	d.Exec(t, `UPDATE fairlead_bridge SET heartbeat = 123`)
 	d.Exec(t, `UPDATE fairlead_account SET last_seen = 5`)
-	if held, err := s.KeyIDs(ctx); err != nil || len(held) != 0 {
-		t.Errorf("a dead bridge blocks key rotation: %v, %v", held, err)
+	if keyIDs, err := s.KeyIDs(ctx); err != nil || len(keyIDs) != 0 {
+		t.Errorf("a dead bridge blocks key rotation: %v, %v", keyIDs, err)
 	}
 	if err := s.RegisterBridge(ctx, store.Bridge{Name: "b1", Version: "2", Address: "10.0.0.1:9093",
 		Agents: "10.0.0.1:9091"}); err != nil {
@@ -185,8 +185,8 @@ func sessions(t *testing.T, d *storetest.DB) {
 		list[0].Address != "10.0.0.1:9093" || list[0].Agents != "10.0.0.1:9091" || list[0].Age > 60_000 {
 		t.Error(list, err)
 	}
-	if held, err := s.KeyIDs(ctx); err != nil || len(held) != 1 {
-		t.Errorf("a live bridge is not listed: %v, %v", held, err)
+	if keyIDs, err := s.KeyIDs(ctx); err != nil || len(keyIDs) != 1 {
+		t.Errorf("a live bridge is not listed: %v, %v", keyIDs, err)
 	}
 	if err := s.UnregisterBridge(ctx, "b1"); err != nil {
 		t.Fatal(err)
@@ -196,19 +196,19 @@ func sessions(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func secrets(t *testing.T, d *storetest.DB) {
+func testGetOrCreateSecret(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	if _, found, err := s.Secret(ctx, "ca"); found || err != nil {
 		t.Fatal(found, err)
 	}
-	for _, offer := range []string{"first", "second"} {
-		if kept, err := s.GetOrCreateSecret(ctx, "ca", []byte(offer)); err != nil || string(kept) != "first" {
-			t.Errorf("offered %s: %q, %v", offer, kept, err)
+	for _, value := range []string{"first", "second"} {
+		if stored, err := s.GetOrCreateSecret(ctx, "ca", []byte(value)); err != nil || string(stored) != "first" {
+			t.Errorf("offered %s: %q, %v", value, stored, err)
 		}
 	}
 }
 
-func tokens(t *testing.T, d *storetest.DB) {
+func testTokens(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	for i, ttl := range []int64{0, 60_000} {
 		if err := s.PutToken(ctx, store.Token{ID: string(rune('a' + i)), Hash: [32]byte{byte(i), 255, 0, '\''},
@@ -241,7 +241,7 @@ func tokens(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func history(t *testing.T, d *storetest.DB) {
+func testOperationHistory(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	long := strings.Repeat("ä", 2000)
 	list := []store.Operation{{ID: "1", Account: "a", Verb: "apply", Target: long, Mutation: true, Reason: long,
@@ -265,7 +265,7 @@ func history(t *testing.T, d *storetest.DB) {
 	if err := s.PutOperations(ctx, list[:1]); err != nil {
 		t.Fatal(err)
 	}
-	one := func(f store.OperationFilter) (ids string) {
+	queryIDs := func(f store.OperationFilter) (ids string) {
 		f.Limit = 10
 		found, err := s.Operations(ctx, f)
 		if err != nil {
@@ -286,7 +286,7 @@ func history(t *testing.T, d *storetest.DB) {
 		{"1", store.OperationFilter{Outcome: "succeeded"}}, {"2", store.OperationFilter{MaxAge: time.Minute}},
 		{"", store.OperationFilter{User: "ada"}}, {"", store.OperationFilter{Execution: "x' OR '1'='1"}},
 	} {
-		if got := one(c.filter); got != c.want {
+		if got := queryIDs(c.filter); got != c.want {
 			t.Errorf("%+v: %q, want %q", c.filter, got, c.want)
 		}
 	}
@@ -295,7 +295,7 @@ func history(t *testing.T, d *storetest.DB) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	if n, err := s.PruneOperations(ctx, 30*time.Minute, 10); err != nil || n != 1 ||
-		one(store.OperationFilter{}) != "2" {
+		queryIDs(store.OperationFilter{}) != "2" {
 		t.Error(n, err)
 	}
 	for _, mode := range []string{"failover", "distributed", "distributed"} {
@@ -313,11 +313,11 @@ func history(t *testing.T, d *storetest.DB) {
 	if modes, err := s.OperationModes(ctx); err != nil || len(modes) != 0 {
 		t.Errorf("%+v, %v", modes, err)
 	}
-	changes(t, s)
+	checkMutationPaging(t, s)
 }
 
 // changes reads them one by one.
-func changes(t *testing.T, s *store.Store) {
+func checkMutationPaging(t *testing.T, s *store.Store) {
 	t.Helper()
 	digest := []byte(strings.Repeat("d", 32))
 	if err := s.PutOperations(t.Context(), []store.Operation{
@@ -345,29 +345,29 @@ func changes(t *testing.T, s *store.Store) {
 	}
 }
 
-func awaitTemplates(t *testing.T, d *storetest.DB) {
+func testWaitForTemplates(t *testing.T, d *storetest.DB) {
 	s := d.Open(t)
 	d.Exec(t, "RENAME TABLE cats_v1_rel_template TO elsewhere")
-	short, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
+	shortCtx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
 	defer cancel()
-	if err := s.WaitForTemplates(short); !errors.Is(err, context.DeadlineExceeded) {
+	if err := s.WaitForTemplates(shortCtx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("without a template: %v", err)
 	}
 	// Clouddriver makes the templates with their first columns, and adds the others one by one.
 	d.Exec(t, "RENAME TABLE elsewhere TO cats_v1_rel_template")
 	d.Exec(t, "ALTER TABLE cats_v1_resource_template DROP INDEX application_idx")
-	short, cancel = context.WithTimeout(t.Context(), 400*time.Millisecond)
+	shortCtx, cancel = context.WithTimeout(t.Context(), 400*time.Millisecond)
 	defer cancel()
-	if err := s.WaitForTemplates(short); !errors.Is(err, context.DeadlineExceeded) {
+	if err := s.WaitForTemplates(shortCtx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("while Clouddriver's migrations are under way: %v", err)
 	}
 	if err := s.EnsureTables(t.Context(), "cats_v1_early", "cats_v1_early_rel"); !errors.Is(err, store.ErrNoTable) {
 		t.Fatalf("EnsureTables with an unfinished template: %v", err)
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- s.WaitForTemplates(t.Context()) }()
+	done := make(chan error, 1)
+	go func() { done <- s.WaitForTemplates(t.Context()) }()
 	d.Exec(t, "CREATE INDEX application_idx ON cats_v1_resource_template (application)")
-	if err := <-ended; err != nil {
+	if err := <-done; err != nil {
 		t.Error(err)
 	}
 	if err := s.EnsureTables(t.Context(), "cats_v1_early", "cats_v1_early_rel"); err != nil {
@@ -375,7 +375,7 @@ func awaitTemplates(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func makesRoom(t *testing.T, d *storetest.DB) {
+func testReplaceCollidingRow(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	if err := s.EnsureTables(ctx, "cats_v1_applications", "cats_v1_applications_rel"); err != nil {
 		t.Fatal(err)
@@ -383,16 +383,16 @@ func makesRoom(t *testing.T, d *storetest.DB) {
 	if _, _, err := s.Attach(ctx, "a", "i", 0); err != nil {
 		t.Fatal(err)
 	}
-	for _, how := range []struct{ shared, mysql bool }{{false, false}, {true, false}, {true, true}} {
-		shared := how.shared
-		s.SetMySQL(how.mysql)
+	for _, mode := range []struct{ shared, mysql bool }{{false, false}, {true, false}, {true, true}} {
+		shared := mode.shared
+		s.SetMySQL(mode.mysql)
 		for _, pair := range [][2]string{{"admin", "Admin"}, {"Admin", "admin"}, {"straße", "STRASSE"}, {"жук", "Жук"},
 			{"Жук", "жук"}} {
-			old, now := store.Row{ID: pair[0], Agent: "a"}, store.Row{ID: pair[1], Agent: "a"}
+			oldRow, newRow := store.Row{ID: pair[0], Agent: "a"}, store.Row{ID: pair[1], Agent: "a"}
 			between := store.Row{ID: "b", Agent: "a"}
 			for _, change := range []store.TableChange{
-				{Put: []store.Row{old}},
-				{Delete: []store.Row{old}, Put: []store.Row{between, now}},
+				{Put: []store.Row{oldRow}},
+				{Delete: []store.Row{oldRow}, Put: []store.Row{between, newRow}},
 			} {
 				change.RowTable, change.MayCollide, change.Shared = "cats_v1_applications", true, shared
 				result, err := s.WriteCache(ctx, []store.Fence{{Account: "a", Holder: "i", Epoch: 1}},
@@ -401,7 +401,7 @@ func makesRoom(t *testing.T, d *storetest.DB) {
 					t.Errorf("shared %v, %v: %v, collided %v", shared, pair, err, result.Collided)
 				}
 			}
-			if d.Count(t, "cats_v1_applications", "BINARY id = ?", now.ID) != 1 {
+			if d.Count(t, "cats_v1_applications", "BINARY id = ?", newRow.ID) != 1 {
 				t.Errorf("shared %v: %s is missing after it replaced %s", shared, pair[1], pair[0])
 			}
 			d.Exec(t, "DELETE FROM cats_v1_applications")
@@ -410,9 +410,9 @@ func makesRoom(t *testing.T, d *storetest.DB) {
 }
 
 // endedTokens has tokens that ended an hour ago, and others.
-func endedTokens(t *testing.T, d *storetest.DB) {
+func testPruneTokens(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
-	state := func() string {
+	digest := func() string {
 		t.Helper()
 		text, err := s.TokensDigest(ctx)
 		if err != nil {
@@ -420,7 +420,7 @@ func endedTokens(t *testing.T, d *storetest.DB) {
 		}
 		return text
 	}
-	before := state()
+	before := digest()
 	for i, id := range []string{"revoked", "expired", "lives", "just revoked", "enrolled", "nobody came"} {
 		token := store.Token{ID: id, Hash: [32]byte{byte(i)}, Patterns: []string{"*"}}
 		if i == 0 || i >= 4 {
@@ -435,11 +435,11 @@ func endedTokens(t *testing.T, d *storetest.DB) {
 			t.Fatal(err)
 		}
 	}
-	if state() == before {
+	if digest() == before {
 		t.Error("new tokens did not change the digest")
 	}
-	before = state()
-	if _, err := s.RevokeToken(ctx, "just revoked"); err != nil || state() == before {
+	before = digest()
+	if _, err := s.RevokeToken(ctx, "just revoked"); err != nil || digest() == before {
 		t.Errorf("a revocation did not change the digest: %v", err)
 	}
 	d.Exec(t, "UPDATE fairlead_token SET revoked = created - 3600000 WHERE id = 'revoked'")
@@ -447,11 +447,12 @@ func endedTokens(t *testing.T, d *storetest.DB) {
 	if n, err := s.PruneTokens(ctx, time.Minute.Milliseconds(), 100); err != nil || n != 3 {
 		t.Errorf("%d tokens were deleted, %v", n, err)
 	}
-	if left := d.Strings(t, "SELECT id FROM fairlead_token ORDER BY id"); strings.Join(left,
+	if remaining := d.QueryStrings(t, "SELECT id FROM fairlead_token ORDER BY id"); strings.Join(remaining,
 		",") != "enrolled,just revoked,lives" {
-		t.Errorf("%q are left", left)
+		t.Errorf("%q are left", remaining)
 	}
-	if left := d.Strings(t, "SELECT token FROM fairlead_token_use"); strings.Join(left, ",") != "enrolled" {
-		t.Errorf("uses of %q are left", left)
+	if remaining := d.QueryStrings(t, "SELECT token FROM fairlead_token_use"); strings.Join(remaining,
+		",") != "enrolled" {
+		t.Errorf("uses of %q are left", remaining)
 	}
 }

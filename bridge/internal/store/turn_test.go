@@ -11,21 +11,21 @@ import (
 )
 
 // What clusters answer to GET_LOCK: Percona XtraDB Cluster in ENFORCING mode, and MariaDB with wsrep_on.
-var denials = []storetest.Fault{{Name: "1105 prohibited by pxc_strict_mode", Number: 1105},
-	{Name: "1235 not supported in a cluster", Number: 1235}}
+var getLockFaults = []storetest.Fault{{Name: "1105 prohibited by pxc_strict_mode", ErrorNumber: 1105},
+	{Name: "1235 not supported in a cluster", ErrorNumber: 1235}}
 
-func TestBridgesTakeTurnsWhereTheServerDeniesItsLocks(t *testing.T) {
+func TestMigrationLock_FallsBackToLease(t *testing.T) {
 	server := storetest.Start(t)
-	for _, denial := range denials {
-		t.Run(denial.Name, func(t *testing.T) {
-			proxy := server.Database(t).Faulty(t)
+	for _, fault := range getLockFaults {
+		t.Run(fault.Name, func(t *testing.T) {
+			proxy := server.NewDatabase(t).NewFaultProxy(t)
 			d := proxy.DB
 			s, err := store.Open(store.Options{DSN: d.DSN, Log: slog.New(slog.DiscardHandler)})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer s.Close()
-			proxy.Arm(1, denial) // the lock is the first thing that is asked for
+			proxy.InjectFault(1, fault) // the lock is the first thing that is asked for
 			if err := s.Migrate(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -39,17 +39,17 @@ func TestBridgesTakeTurnsWhereTheServerDeniesItsLocks(t *testing.T) {
 			}
 			const row = "INSERT INTO fairlead_turn VALUES (1, 'other', UNIX_TIMESTAMP() * 1000 + "
 			d.Exec(t, row+"60000)")
-			proxy.Arm(1, denial)
+			proxy.InjectFault(1, fault)
 			if err := s.Migrate(t.Context()); err == nil ||
 				!strings.Contains(err.Error(), "another bridge is migrating") {
 				t.Errorf("while another bridge migrates: %v", err)
 			}
 			d.Exec(t, "UPDATE fairlead_turn SET held_until = 1") // that one died
-			proxy.Arm(1, denial)
+			proxy.InjectFault(1, fault)
 			if err := s.Migrate(t.Context()); err != nil {
 				t.Errorf("after a bridge that died: %v", err)
 			}
-			proxy.Arm(1, denial)
+			proxy.InjectFault(1, fault)
 			if err := s.DropFairleadTables(t.Context()); err != nil {
 				t.Errorf("an uninstall: %v", err)
 			}

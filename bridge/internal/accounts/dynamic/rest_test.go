@@ -11,7 +11,7 @@ import (
 )
 
 func TestARestEndsWithEveryChangeAndByItself(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	s := idle(t, d)
 	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
 		false); err != nil {

@@ -42,14 +42,14 @@ func idle(t *testing.T, d *storetest.DB) *Service {
 }
 
 func TestAChangeOfWhatIsSaidOfAnAccountKeepsTheTimeOfItsState(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	s := idle(t, d)
 	if _, err := s.Add(t.Context(), ChangeRequest{Actor: "somebody", Source: "scan", Origin: "stored:1"},
 		Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)}, true); err != nil {
 		t.Fatal(err)
 	}
 	d.Exec(t, `UPDATE fairlead_dynamic SET state = 'ACTIVATING', due = due + 600000, version = version + 1`)
-	due := d.Strings(t, `SELECT CAST(due AS CHAR) FROM fairlead_dynamic`)[0]
+	due := d.QueryStrings(t, `SELECT CAST(due AS CHAR) FROM fairlead_dynamic`)[0]
 	if _, err := s.Transition(t.Context(), ChangeRequest{Actor: "somebody"}, "prod", Activate, "eu"); err != nil {
 		t.Fatal(err)
 	}
@@ -61,12 +61,12 @@ func TestAChangeOfWhatIsSaidOfAnAccountKeepsTheTimeOfItsState(t *testing.T) {
 	if n := d.Count(t, "fairlead_dynamic",
 		"zone = 'eu' AND source = 'credentials' AND ABS(CAST(due AS SIGNED) - ?) < 5000", due); n != 1 {
 		t.Errorf("it is due at %s, was at %s",
-			d.Strings(t, `SELECT CONCAT(due, ' ', zone, ' ', source) FROM fairlead_dynamic`), due)
+			d.QueryStrings(t, `SELECT CONCAT(due, ' ', zone, ' ', source) FROM fairlead_dynamic`), due)
 	}
 }
 
 func TestWhatAgentsServedBeforeAChangeIsSealedAndSealedAnewWithTheRest(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	s := idle(t, d)
 	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
 		true); err != nil {
@@ -103,7 +103,7 @@ func TestWhatAgentsServedBeforeAChangeIsSealedAndSealedAnewWithTheRest(t *testin
 }
 
 func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	s := idle(t, d)
 	for _, bridge := range []string{"b", "other"} {
 		if err := s.opts.Store.RegisterBridge(t.Context(), store.Bridge{Name: bridge}); err != nil {
@@ -192,7 +192,7 @@ func TestAnAccountThatLeavesIsGivenUpByClouddriverBeforeItsAgents(t *testing.T) 
 }
 
 func TestWhatAnotherBridgeDecidedAMomentAgoHoldsForAgentsThatComeNow(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	s := idle(t, d)
 	registry := accounts.New(accounts.Options{Store: s.opts.Store, Directory: s.opts.Directory,
 		ApplicationsTable: "cats_v1_applications", Log: slog.New(slog.DiscardHandler)})
@@ -219,13 +219,13 @@ func TestWhatAnotherBridgeDecidedAMomentAgoHoldsForAgentsThatComeNow(t *testing.
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
 	}
-	if listed := d.Strings(t, `SELECT name FROM fairlead_account`); len(listed) != 1 || listed[0] != "activated" {
+	if listed := d.QueryStrings(t, `SELECT name FROM fairlead_account`); len(listed) != 1 || listed[0] != "activated" {
 		t.Errorf("Clouddriver is given %v", listed)
 	}
 }
 
 func TestADatabaseThatWasSetBackIsBelieved(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	s := idle(t, d)
 	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
 		false); err != nil {

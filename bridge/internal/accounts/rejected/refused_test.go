@@ -33,7 +33,7 @@ func run(t *testing.T, s *store.Store, bridge string) (a *rejected.Tracker, stop
 }
 
 func TestWhatABridgeRefusedThatIsGoneIsForgottenAndBeganWhenItDid(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	s := d.Open(t)
 	one, kill := run(t, s, "one")
 	two, _ := run(t, s, "two")

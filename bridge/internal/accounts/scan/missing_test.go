@@ -90,7 +90,7 @@ func stays(t *testing.T, d *storetest.DB, when string) {
 func TestAnAccountIsDeletedOnlyAfterOneBridgeHasMissedItAllTheTime(t *testing.T) {
 	server := storetest.Start(t)
 	t.Run("another bridge has looked meanwhile", func(t *testing.T) {
-		d := server.Database(t)
+		d := server.NewDatabase(t)
 		s := following(t, d)
 		s.scans(t)
 		s.missedLongAgo(t)
@@ -101,7 +101,7 @@ func TestAnAccountIsDeletedOnlyAfterOneBridgeHasMissedItAllTheTime(t *testing.T)
 		stays(t, d, "although another bridge may have seen it a moment ago")
 	})
 	t.Run("nothing was listed meanwhile", func(t *testing.T) {
-		d := server.Database(t)
+		d := server.NewDatabase(t)
 		s := following(t, d)
 		s.scans(t)
 		s.missedLongAgo(t)
@@ -112,7 +112,7 @@ func TestAnAccountIsDeletedOnlyAfterOneBridgeHasMissedItAllTheTime(t *testing.T)
 		stays(t, d, "by the first account of a table that was empty")
 	})
 	t.Run("it was missing all the time", func(t *testing.T) {
-		d := server.Database(t)
+		d := server.NewDatabase(t)
 		s := following(t, d)
 		s.scans(t)
 		s.missedLongAgo(t)
@@ -122,7 +122,7 @@ func TestAnAccountIsDeletedOnlyAfterOneBridgeHasMissedItAllTheTime(t *testing.T)
 		}
 	})
 	t.Run("a bridge that no plugin tells of credentials leaves its turn to one that it does", func(t *testing.T) {
-		d := server.Database(t)
+		d := server.NewDatabase(t)
 		s := following(t, d)
 		_, err := s.opts.Dynamic.Add(t.Context(), dynamic.ChangeRequest{Actor: "x", Source: SourceAdoption,
 			Origin: "stored:1+00"},

@@ -29,7 +29,7 @@ type Cached interface {
 	Pause(ctx context.Context, name string) (found bool, err error)
 	// Release hands an account back to Clouddriver's own polling; Resume ends that, and a pause.
 	Release(ctx context.Context, name string) (deleted int, found bool, err error)
-	UnreleaseAccount(ctx context.Context, name string) (found bool, err error)
+	Resume(ctx context.Context, name string) (found bool, err error)
 }
 
 // Caching pauses, compares and gives up what is cached of accounts: its part of the AdminService.
@@ -88,7 +88,7 @@ func (c *Caching) PauseAccount(ctx context.Context,
 func (c *Caching) ResumeAccount(ctx context.Context,
 	r *connect.Request[adminv1.ResumeAccountRequest]) (*connect.Response[adminv1.ResumeAccountResponse], error) {
 	name := r.Msg.GetName()
-	found, err := c.Registry.UnreleaseAccount(ctx, name)
+	found, err := c.Registry.Resume(ctx, name)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}

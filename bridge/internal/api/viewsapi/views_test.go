@@ -27,7 +27,7 @@ func shop(app string) []string {
 }
 
 func TestApplicationsAreToldAsClouddriversTablesHaveThem(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	s, err := store.Open(store.Options{DSN: d.DSN, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
@@ -53,9 +53,9 @@ func TestApplicationsAreToldAsClouddriversTablesHaveThem(t *testing.T) {
 		t.Errorf("without tables: %s", got)
 	}
 	for _, app := range []string{"storefront", "billing", "storage"} {
-		d.Cache(t, "prod", shop(app)...)
+		d.SeedCache(t, "prod", shop(app)...)
 	}
-	d.Cache(t, "prod-eu", shop("storefront")...)
+	d.SeedCache(t, "prod-eu", shop("storefront")...)
 	for want, r := range map[string]*adminv1.ListApplicationsRequest{
 		"billing[prod] storage[prod] storefront[prod prod-eu] ": {},
 		"storefront[prod prod-eu] ":                             {Account: "prod-eu"},

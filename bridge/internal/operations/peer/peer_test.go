@@ -38,12 +38,12 @@ func TestRelay_BetweenBridges(t *testing.T) {
 		{"uses agents of all bridges only in distributed mode", testDistributedMode},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			d, k := server.Database(t), newKey(t)
+			d, k := server.NewDatabase(t), newKey(t)
 			test.run(t, newTestBridge(t, d, k, "here", time.Hour), newTestBridge(t, d, k, "there", time.Hour))
 		})
 	}
 	t.Run("an agent that moves while the database is away is found by asking its bridge", func(t *testing.T) {
-		d, k := server.Database(t), newKey(t)
+		d, k := server.NewDatabase(t), newKey(t)
 		testAgentMovesDuringDatabaseOutage(t, d, newTestBridge(t, d, k, "here", time.Hour), newTestBridge(t, d, k,
 			"there", time.Hour),
 			newTestBridge(t, d, k, "beyond", time.Hour))
@@ -405,7 +405,7 @@ func testRejectsForeignID(t *testing.T, _, remote *testBridge) {
 }
 
 func testMutualTLS(t *testing.T, server *storetest.Server) {
-	d := server.Database(t)
+	d := server.NewDatabase(t)
 	k := newKey(t)
 	remote := newTestBridge(t, d, k, "there", time.Second)
 	dial := func(config *tls.Config) error {
@@ -439,7 +439,7 @@ func testMutualTLS(t *testing.T, server *storetest.Server) {
 	if err := dial(notABridge); err == nil || !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("a caller with another certificate of the authority: %v", err)
 	}
-	other := newTestBridge(t, server.Database(t), newKey(t), "there", time.Second)
+	other := newTestBridge(t, server.NewDatabase(t), newKey(t), "there", time.Second)
 	if err := dial(other.authority.PeerClientConfig("here", "there")); err == nil {
 		t.Error("a bridge of another authority is trusted")
 	}

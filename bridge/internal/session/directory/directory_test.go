@@ -37,12 +37,12 @@ func startDirectory(t *testing.T, d *storetest.DB, bridge string) *Directory {
 // account.
 func storedRows(t *testing.T, d *storetest.DB) []string {
 	t.Helper()
-	return d.Strings(t, `SELECT CONCAT(session, ' ', account) FROM fairlead_session UNION ALL
+	return d.QueryStrings(t, `SELECT CONCAT(session, ' ', account) FROM fairlead_session UNION ALL
  SELECT session FROM fairlead_agent ORDER BY 1`)
 }
 
 func TestDirectory_ReconcilesTablesWithSessions(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	dir := startDirectory(t, d, "one")
 	eu := identity.Identity{Name: "token x", Patterns: []string{"*"}}
 	dir.AddSession("s1", &linkv1.Agent{Name: "agent", Instance: "i", Zone: "eu"}, eu, func(string) {})
@@ -67,7 +67,7 @@ func TestDirectory_ReconcilesTablesWithSessions(t *testing.T) {
 }
 
 func TestDirectory_SeesSessionsOnOtherBridges(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	one, two := startDirectory(t, d, "one"), startDirectory(t, d, "two")
 	agent := &linkv1.Agent{Name: "agent", Instance: "i", Version: "v1", Zone: "eu", Group: "replicas"}
 	closed := make(chan string, 10)
@@ -100,7 +100,7 @@ func TestDirectory_SeesSessionsOnOtherBridges(t *testing.T) {
 }
 
 func TestDirectory_HidesAndPrunesDeadBridges(t *testing.T) {
-	d := storetest.Start(t).Database(t)
+	d := storetest.Start(t).NewDatabase(t)
 	s := d.Open(t)
 	for name, silent := range map[string]time.Duration{"dead": 2 * time.Hour, "away": 50 * time.Minute, "alive": 0} {
 		if err := s.RegisterBridge(t.Context(), store.Bridge{Name: name, Version: "1"}); err != nil {
@@ -123,7 +123,7 @@ func TestDirectory_HidesAndPrunesDeadBridges(t *testing.T) {
 }
 
 func TestDirectory_ResetsPollingSinceAfterOutage(t *testing.T) {
-	d := New(Options{Store: storetest.Start(t).Database(t).Open(t), Log: slog.New(slog.DiscardHandler)})
+	d := New(Options{Store: storetest.Start(t).NewDatabase(t).Open(t), Log: slog.New(slog.DiscardHandler)})
 	refresh := func() time.Time {
 		if err := d.Refresh(t.Context()); err != nil {
 			t.Fatal(err)

@@ -10,18 +10,18 @@ import (
 )
 
 // Cache puts objects, given as JSON, into Clouddriver's tables as an account's.
-func (d *DB) Cache(t testing.TB, account string, objects ...string) {
+func (d *DB) SeedCache(t testing.TB, account string, objects ...string) {
 	t.Helper()
 	inventory, now := cats.NewInventory(account, cats.Options{}), time.Now().UnixMilli()
-	made := map[string]bool{}
+	created := map[string]bool{}
 	table := func(kind cats.Type, links bool) string {
 		name, template := cats.TableName("", kind, links), "cats_v1_resource_template"
 		if links {
 			template = "cats_v1_rel_template"
 		}
-		if !made[name] {
+		if !created[name] {
 			d.Exec(t, fmt.Sprintf("CREATE TABLE IF NOT EXISTS %s LIKE %s", name, template))
-			made[name] = true
+			created[name] = true
 		}
 		return name
 	}

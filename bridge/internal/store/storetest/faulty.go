@@ -15,11 +15,11 @@ import (
 type Fault struct {
 	Name string
 	// Number of the error that the server answers with; 0: the connection is lost.
-	Number uint16
+	ErrorNumber uint16
 	// RollsBack: the server has ended the transaction when it says that.
 	RollsBack bool
 	// Done: the connection is lost when the statement has been executed, and nobody hears of it.
-	Done bool
+	AfterExecution bool
 }
 
 // Faults are what a server says of a statement that is not to blame for it, and connections that are lost before and
@@ -27,39 +27,39 @@ type Fault struct {
 func Faults() []Fault {
 	return []Fault{
 		{
-			Name:      "1213 deadlock",
-			Number:    1213,
-			RollsBack: true,
-		}, {Name: "1205 lock wait timeout", Number: 1205}, {Name: "1290 read-only option", Number: 1290},
-		{Name: "1836 read-only mode", Number: 1836}, {Name: "1792 read-only transaction", Number: 1792}, {
-			Name:      "3101 group replication",
-			Number:    3101,
-			RollsBack: true,
+			Name:        "1213 deadlock",
+			ErrorNumber: 1213,
+			RollsBack:   true,
+		}, {Name: "1205 lock wait timeout", ErrorNumber: 1205}, {Name: "1290 read-only option", ErrorNumber: 1290},
+		{Name: "1836 read-only mode", ErrorNumber: 1836}, {Name: "1792 read-only transaction", ErrorNumber: 1792}, {
+			Name:        "3101 group replication",
+			ErrorNumber: 3101,
+			RollsBack:   true,
 		},
-		{Name: "connection lost before it"}, {Name: "connection lost after it", Done: true},
+		{Name: "connection lost before it"}, {Name: "connection lost after it", AfterExecution: true},
 	}
 }
 
 // Faulty stands before a real server, counts the statements that go to it, and lets one of them fail. Statements that
 // prepare a connection do not count. It reads MySQL's packets without TLS and compression, one statement at a time of
 // each connection.
-type Faulty struct {
+type FaultProxy struct {
 	// DB is the database as it is reached through it.
 	DB *DB
 
-	listener net.Listener
-	server   string
-	ended    sync.WaitGroup
+	listener   net.Listener
+	serverAddr string
+	wg         sync.WaitGroup
 
 	mu         sync.Mutex
-	open       map[net.Conn]bool
-	at         int // 0: nothing goes wrong
+	conns      map[net.Conn]bool
+	failAt     int // 0: nothing goes wrong
 	fault      Fault
 	statements []string
 }
 
 // Faulty starts one; it ends with the test.
-func (d *DB) Faulty(t testing.TB) *Faulty {
+func (d *DB) NewFaultProxy(t testing.TB) *FaultProxy {
 	t.Helper()
 	cfg, err := mysql.ParseDSN(d.DSN)
 	if err != nil {
@@ -69,117 +69,117 @@ func (d *DB) Faulty(t testing.TB) *Faulty {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &Faulty{listener: listener, server: cfg.Addr, open: map[net.Conn]bool{}}
+	f := &FaultProxy{listener: listener, serverAddr: cfg.Addr, conns: map[net.Conn]bool{}}
 	cfg.Addr = listener.Addr().String()
-	through := *d
-	through.DSN, f.DB = cfg.FormatDSN(), &through
-	f.ended.Go(f.accept)
+	proxied := *d
+	proxied.DSN, f.DB = cfg.FormatDSN(), &proxied
+	f.wg.Go(f.accept)
 	t.Cleanup(func() {
 		_ = listener.Close()
 		f.mu.Lock()
-		for c := range f.open {
+		for c := range f.conns {
 			_ = c.Close()
 		}
 		f.mu.Unlock()
-		f.ended.Wait()
+		f.wg.Wait()
 	})
 	return f
 }
 
 // Arm begins to count, and lets the at-th statement fail; 0: none.
-func (f *Faulty) Arm(at int, fault Fault) {
+func (f *FaultProxy) InjectFault(n int, fault Fault) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.at, f.fault, f.statements = at, fault, nil
+	f.failAt, f.fault, f.statements = n, fault, nil
 }
 
 // Statements are those since Arm.
-func (f *Faulty) Statements() []string {
+func (f *FaultProxy) Statements() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return append([]string{}, f.statements...)
 }
 
-func (f *Faulty) accept() {
+func (f *FaultProxy) accept() {
 	for {
 		client, err := f.listener.Accept()
 		if err != nil {
 			return
 		}
-		server, err := net.Dial("tcp", f.server)
+		server, err := net.Dial("tcp", f.serverAddr)
 		if err != nil {
 			_ = client.Close()
 			continue
 		}
 		f.mu.Lock()
-		f.open[client], f.open[server] = true, true
+		f.conns[client], f.conns[server] = true, true
 		f.mu.Unlock()
-		l := &leg{Faulty: f, client: client, server: server}
-		f.ended.Go(l.answers)
-		f.ended.Go(l.statementsOf)
+		c := &proxyConn{FaultProxy: f, client: client, server: server}
+		f.wg.Go(c.forwardResponses)
+		f.wg.Go(c.forwardRequests)
 	}
 }
 
 // leg is one connection through the proxy.
-type leg struct {
-	*Faulty
+type proxyConn struct {
+	*FaultProxy
 	client, server net.Conn
 
 	mu sync.Mutex
 	// next is what becomes of the server's next answer, if it is not passed on.
-	next func()
+	onResponse func()
 }
 
-func (l *leg) close() {
-	l.Faulty.mu.Lock()
-	delete(l.open, l.client)
-	delete(l.open, l.server)
-	l.Faulty.mu.Unlock()
-	_, _ = l.client.Close(), l.server.Close()
+func (c *proxyConn) close() {
+	c.FaultProxy.mu.Lock()
+	delete(c.conns, c.client)
+	delete(c.conns, c.server)
+	c.FaultProxy.mu.Unlock()
+	_, _ = c.client.Close(), c.server.Close()
 }
 
 // answers passes on what the server says.
-func (l *leg) answers() {
-	defer l.close()
+func (c *proxyConn) forwardResponses() {
+	defer c.close()
 	for {
-		p, err := readPacket(l.server)
+		p, err := readPacket(c.server)
 		if err != nil {
 			return
 		}
-		l.mu.Lock()
-		next := l.next
-		l.next = nil
-		l.mu.Unlock()
-		if next != nil {
-			next()
+		c.mu.Lock()
+		handler := c.onResponse
+		c.onResponse = nil
+		c.mu.Unlock()
+		if handler != nil {
+			handler()
 			continue
 		}
-		if _, err := l.client.Write(p); err != nil {
+		if _, err := c.client.Write(p); err != nil {
 			return
 		}
 	}
 }
 
 // statementsOf passes on what the client says, but for the statement that fails.
-func (l *leg) statementsOf() {
-	defer l.close()
+func (c *proxyConn) forwardRequests() {
+	defer c.close()
 	for {
-		p, err := readPacket(l.client)
+		p, err := readPacket(c.client)
 		if err != nil {
 			return
 		}
-		fault, fails := l.count(p)
+		fault, fails := c.recordStatement(p)
 		switch {
 		case !fails:
-			_, err = l.server.Write(p)
-		case fault.Done:
-			l.await(l.close)
-			_, err = l.server.Write(p)
+			_, err = c.server.Write(p)
+		case fault.AfterExecution:
+			c.interceptResponse(c.close)
+			_, err = c.server.Write(p)
 		case fault.RollsBack:
-			l.await(func() { _, _ = l.client.Write(refusal(fault.Number)) })
-			_, err = l.server.Write(packet(0, append([]byte{comQuery}, "ROLLBACK"...)))
-		case fault.Number != 0:
-			_, err = l.client.Write(refusal(fault.Number))
+			c.interceptResponse(func() { _, _ = c.client.Write(errorPacket(fault.ErrorNumber)) })
+			_, err = c.server.Write(encodePacket(0, append([]byte{comQuery}, "ROLLBACK"...)))
+		case fault.ErrorNumber != 0:
+			_, err = c.client.Write(errorPacket(fault.ErrorNumber))
 		default:
 			return
 		}
@@ -189,16 +189,16 @@ func (l *leg) statementsOf() {
 	}
 }
 
-func (l *leg) await(next func()) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.next = next
+func (c *proxyConn) interceptResponse(handler func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.onResponse = handler
 }
 
 const comQuery = 3
 
 // count tells whether a packet is the statement that fails.
-func (f *Faulty) count(p []byte) (Fault, bool) {
+func (f *FaultProxy) recordStatement(p []byte) (Fault, bool) {
 	const header = 4
 	if p[3] != 0 || len(p) <= header || p[header] != comQuery {
 		return Fault{}, false
@@ -210,7 +210,7 @@ func (f *Faulty) count(p []byte) (Fault, bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.statements = append(f.statements, text)
-	return f.fault, f.at > 0 && len(f.statements) == f.at
+	return f.fault, f.failAt > 0 && len(f.statements) == f.failAt
 }
 
 func readPacket(r io.Reader) ([]byte, error) {
@@ -225,12 +225,12 @@ func readPacket(r io.Reader) ([]byte, error) {
 	return p, err
 }
 
-func packet(sequence byte, body []byte) []byte {
+func encodePacket(sequence byte, body []byte) []byte {
 	return append([]byte{byte(len(body)), byte(len(body) >> 8), byte(len(body) >> 16), sequence}, body...)
 }
 
 // refusal is an ERR packet in answer to a statement.
-func refusal(number uint16) []byte {
+func errorPacket(number uint16) []byte {
 	body := binary.LittleEndian.AppendUint16([]byte{0xff}, number)
-	return packet(1, append(body, "#HY000said by the test"...))
+	return encodePacket(1, append(body, "#HY000said by the test"...))
 }

@@ -23,7 +23,7 @@ type Server struct {
 	// PID of the server's process.
 	PID int
 	// MariaDB tells the two kinds apart.
-	MariaDB bool
+	IsMariaDB bool
 
 	dsn string
 }
@@ -32,7 +32,7 @@ type Server struct {
 func Start(t testing.TB, arguments ...string) *Server {
 	t.Helper()
 	running := testenv.MySQL(t, arguments...)
-	return &Server{PID: running.PID, MariaDB: running.MariaDB, dsn: running.DSN}
+	return &Server{PID: running.PID, IsMariaDB: running.MariaDB, dsn: running.DSN}
 }
 
 // DB is one test's database.
@@ -41,12 +41,12 @@ type DB struct {
 	Name string
 	DSN  string
 	// SQL is for what a test wants to see or break behind the store's back.
-	SQL     *sql.DB
-	MariaDB bool
+	SQL       *sql.DB
+	IsMariaDB bool
 }
 
 // Database makes a database with the templates of Clouddriver's cache and nothing else.
-func (s *Server) Database(t testing.TB) *DB {
+func (s *Server) NewDatabase(t testing.TB) *DB {
 	t.Helper()
 	cfg, err := mysql.ParseDSN(s.dsn)
 	if err != nil {
@@ -58,7 +58,7 @@ func (s *Server) Database(t testing.TB) *DB {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = admin.Close() })
-	d := &DB{Name: "test_" + strings.ToLower(rand.Text()[:12]), MariaDB: s.MariaDB}
+	d := &DB{Name: "test_" + strings.ToLower(rand.Text()[:12]), IsMariaDB: s.IsMariaDB}
 	if _, err := admin.ExecContext(t.Context(),
 		fmt.Sprintf("CREATE DATABASE %s CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_ci", d.Name)); err != nil {
 		t.Fatal(err)
@@ -93,7 +93,7 @@ func (d *DB) Open(t testing.TB) *store.Store {
 }
 
 // Restricted is how a user reaches the database who may do everything in it and nothing else, as an install grants it.
-func (d *DB) Restricted(t testing.TB) (dsn string) {
+func (d *DB) RestrictedDSN(t testing.TB) (dsn string) {
 	t.Helper()
 	cfg, err := mysql.ParseDSN(d.DSN)
 	if err != nil {
@@ -115,7 +115,7 @@ func (d *DB) Exec(t testing.TB, query string, args ...any) {
 }
 
 // Strings reads one column.
-func (d *DB) Strings(t testing.TB, query string, args ...any) []string {
+func (d *DB) QueryStrings(t testing.TB, query string, args ...any) []string {
 	t.Helper()
 	rows, err := d.SQL.QueryContext(t.Context(), query, args...)
 	if err != nil {
@@ -149,11 +149,11 @@ func (d *DB) Count(t testing.TB, table, condition string, args ...any) int {
 
 // Changed returns how many rows were ever written in the database's cache tables. A MySQL server counts those of all
 // its tables.
-func (d *DB) Changed(t testing.TB) int {
+func (d *DB) RowsChanged(t testing.TB) int {
 	t.Helper()
 	query := `SELECT SUM(ROWS_CHANGED) FROM information_schema.TABLE_STATISTICS WHERE TABLE_SCHEMA = '` + d.Name +
 		`' AND TABLE_NAME LIKE 'cats\_v1%'`
-	if !d.MariaDB {
+	if !d.IsMariaDB {
 		query = `SELECT SUM(COUNT) FROM information_schema.INNODB_METRICS WHERE NAME IN ('dml_inserts', 'dml_updates', 'dml_deletes')`
 	}
 	var n sql.NullInt64
@@ -164,10 +164,10 @@ func (d *DB) Changed(t testing.TB) int {
 }
 
 // Deadlocks returns how many deadlocks the server has broken.
-func (d *DB) Deadlocks(t testing.TB) int {
+func (d *DB) DeadlockCount(t testing.TB) int {
 	t.Helper()
 	query := `SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'INNODB_DEADLOCKS'`
-	if !d.MariaDB {
+	if !d.IsMariaDB {
 		query = `SELECT COUNT FROM information_schema.INNODB_METRICS WHERE NAME = 'lock_deadlocks'`
 	}
 	var n int
