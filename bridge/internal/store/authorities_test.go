@@ -21,7 +21,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 )
 
-// authority makes a CA and a certificate of it for 127.0.0.1, with its key, in PEM.
+// newTestCA returns a CA certificate, and a server certificate for 127.0.0.1 with its key, in PEM format.
 func newTestCA(t *testing.T) (ca, certificate, key []byte) {
 	t.Helper()
 	fatal := func(err error) {
@@ -50,7 +50,7 @@ func newTestCA(t *testing.T) (ca, certificate, key []byte) {
 	return encode("CERTIFICATE", caDER), encode("CERTIFICATE", leafDER), encode("PRIVATE KEY", keyDER)
 }
 
-// RDS and Aurora have a CA of their own, which is replaced now and then.
+// RDS and Aurora use their own CA, which is rotated periodically.
 func TestOpen_ReloadsCAFile(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name string, content []byte) string {

@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
-// bids asks for an account that others hold or held.
+// testAttachUnlessHeld attaches an account that other instances hold or have held.
 func testAttachUnlessHeld(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	s, ctx := d.Open(t), t.Context()
@@ -55,7 +55,7 @@ func testAttachUnlessHeld(t *testing.T, d *storetest.DB) {
 	checkAttach("reverse takeover", store.AttachRequest{Instance: "y", Bridge: "two", TakeoverEpoch: 5},
 		store.AttachResult{Epoch: 7})
 
-	// The bridge of the holder has been silent, by the database's clock alone.
+	// Age the heartbeat of the holder's bridge beyond the timeout.
 	d.Exec(t, "UPDATE fairlead_bridge SET heartbeat = heartbeat - ? WHERE name = 'two'",
 		(store.BridgeHeartbeatTimeout + time.Second).Milliseconds())
 	checkAttach("holder at a dead bridge", store.AttachRequest{Instance: "x", Bridge: "one"},

@@ -12,12 +12,12 @@ import (
 	"testing"
 )
 
-// differing is what MySQL and MariaDB do not understand alike, or one of them not at all.
+// nonPortableSQL matches syntax that differs between MySQL and MariaDB, or that only one of them supports.
 var nonPortableSQL = regexp.MustCompile(
 	`(?i)\bAS\s+new\b|\bRETURNING\b|\bINVISIBLE\b|\bSEQUENCE\b|\bNEXTVAL\b|->>?|\bJSON_\w+\(|\bFOR\s+SHARE\b|\bSKIP\s+LOCKED\b|` +
 		`\bNOWAIT\b|\bVALUES\s+ROW\b|\bINTERSECT\b|\bEXCEPT\b|\bMD5\(|\bPASSWORD\(|@@tx_|@@transaction_|\bLATERAL\b|\bOR\s+REPLACE\b|\butf8mb4_0900|\bIF\s+(NOT\s+)?EXISTS\s+\w+\s+(ADD|DROP)`)
 
-// What is run on both servers shows that the statements mean the same; this says it without a server.
+// The tests on real servers verify portability too. This static check needs no server.
 func TestStatements_ArePortable(t *testing.T) {
 	seen := 0
 	check := func(where, text string) {

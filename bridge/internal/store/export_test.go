@@ -9,31 +9,31 @@ import (
 	"time"
 )
 
-// SortRows sorts as a write does.
+// SortRows sorts rows in the order in which they are written.
 func SortRows(rows []Row) { slices.SortFunc(rows, compareRows) }
 
-// SetMySQL has writes done as on a MySQL, or as on a MariaDB, whatever the server is.
+// SetMySQL selects the write strategy for MySQL or MariaDB, regardless of the actual server.
 func (s *Store) SetMySQL(mysql bool) { s.isMySQL.Store(mysql) }
 
-// WaitTimeout is how many seconds the server waits for the next statement of a connection.
+// WaitTimeout returns the session's wait_timeout in seconds.
 func (s *Store) WaitTimeout(ctx context.Context) (seconds int, err error) {
 	err = s.db.QueryRowContext(ctx, "SELECT @@SESSION.wait_timeout").Scan(&seconds)
 	return seconds, err
 }
 
-// PrepareWith is Prepare with other migrations.
+// MigrateWithFiles is like MigrateWithRetry, but uses the given migration files.
 func (s *Store) MigrateWithFiles(ctx context.Context, files fs.FS) error {
 	return s.retryUntilReady(ctx, "database", func(ctx context.Context) error { return s.migrate(ctx, files) })
 }
 
-// Migration is a file of migrations.
+// Migration is a migration file with its parsed Up statements.
 type Migration struct {
 	File    string
 	Content []byte
 	Up      []string
 }
 
-// Migrations are this program's, in their order.
+// Migrations returns the embedded migrations in order.
 func Migrations() (list []Migration) {
 	files, _ := fs.Glob(migrations, "migrations/*.sql")
 	for _, file := range files {
@@ -43,14 +43,14 @@ func Migrations() (list []Migration) {
 	return list
 }
 
-// Plan is a hot statement with values, for a test of its plan.
+// PlanCase is a statement with its arguments and the index that its query plan must use.
 type PlanCase struct {
 	Name, Table, SQL, Index string
 	Args                    []any
 	Covering                bool
 }
 
-// Plans are the hot statements, as they run for two items.
+// PlanCases returns the frequently run statements, each rendered with two list items.
 func PlanCases() []PlanCase {
 	var plans []PlanCase
 	for _, s := range statements {
@@ -99,12 +99,12 @@ func PlanCases() []PlanCase {
 	return plans
 }
 
-// DropTrials is dropTrials.
+// DropScratchTables exposes dropScratchTables.
 func (s *Store) DropScratchTables(ctx context.Context, age time.Duration) error {
 	return s.dropScratchTables(ctx, age)
 }
 
-// ReachWithin is Reach with another patience.
+// CheckConnectionWithTimeout is like CheckConnection, with a custom timeout.
 func (s *Store) CheckConnectionWithTimeout(ctx context.Context, timeout time.Duration) error {
 	return s.checkConnection(ctx, timeout)
 }

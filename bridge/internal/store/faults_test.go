@@ -11,10 +11,10 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
-// faultCase is something that the store does in several statements, or whose outcome a repetition could spoil.
+// faultCase is a store operation that has several statements, or whose result a retry could corrupt.
 type faultCase struct {
 	name string
-	// prepare makes what it starts from, run does it, and seen is what it leaves.
+	// prepare sets up the initial state, run performs the operation, and stateQuery selects the resulting state.
 	prepare    func(ctx context.Context, s *store.Store) error
 	run        func(ctx context.Context, s *store.Store) error
 	stateQuery string
@@ -106,9 +106,8 @@ func faultCases() []faultCase {
 	}
 }
 
-// faultsEverywhere lets each statement of each case fail in each way. What lost against another transaction comes
-// through by itself; of anything else the caller hears that the database is not to be had, and when it asks again the
-// outcome is as if nothing had gone wrong.
+// testFaultInjection injects every fault into every statement of every case. Conflicts must be retried automatically.
+// Any other error must satisfy IsUnavailable, and a retry must then produce the same state as a run without faults.
 func testFaultInjection(t *testing.T, d *storetest.DB) {
 	invariant.AtMostOnce(t)
 	invariant.Fencing(t)

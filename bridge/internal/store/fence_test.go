@@ -25,10 +25,10 @@ func testAttachIncrementsEpoch(t *testing.T, d *storetest.DB) {
 	}
 	step("a", 0, 1, false)
 	step("a", 1, 2, true)
-	step("a", 1, 3, false) // it does not know of its own second attach
+	step("a", 1, 3, false) // the instance missed the result of its second attach
 	step("b", 0, 4, false)
 	step("a", 3, 5, false)
-	step("a", 99, 100, false) // the database is older than the agent: restored
+	step("a", 99, 100, false) // the database was restored to a state older than the agent's
 	step("a", 100, 101, true)
 	step("", 0, 102, false)
 	step("", 102, 103, false)
@@ -64,12 +64,12 @@ func testConcurrentAttaches(t *testing.T, d *storetest.DB) {
 func testAbandonedTransactionTimesOut(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	s := d.Open(t)
-	for range 2 { // the connection that migrated is among them
+	for range 2 { // this includes the connection that ran the migrations
 		if seconds, err := s.WaitTimeout(t.Context()); err != nil || seconds != 30 {
 			t.Errorf("the server waits %d s for the next statement, want 30 (%v)", seconds, err)
 		}
 	}
-	// What the server makes of it, in a second.
+	// Verify the effect of the timeout, shortened to one second.
 	if _, _, err := s.Attach(t.Context(), "one", "a", 0); err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +125,7 @@ func testAttachWaitsForWrite(t *testing.T, d *storetest.DB) {
 		t.Error("the attach did not wait for the write")
 	case <-time.After(300 * time.Millisecond):
 	}
-	// Another account's attach that nobody holds up goes through at once.
+	// An attach of an unrelated account is not blocked.
 	if _, _, err := s.Attach(ctx, "three", "a", 0); err != nil {
 		t.Error(err)
 	}
@@ -165,7 +165,7 @@ func testNameCaseConflicts(t *testing.T, d *storetest.DB) {
 	if err != nil || second["Prod"] <= first["Prod"] {
 		t.Errorf("revision went from %d to %d (%v)", first["Prod"], second["Prod"], err)
 	}
-	// Stock accounts show by their rows.
+	// Accounts of the built-in provider are detected by their cached rows.
 	if err := s.EnsureTables(t.Context(), "cats_v1_applications"); err != nil {
 		t.Fatal(err)
 	}

@@ -61,7 +61,7 @@ func testRolloutOwnership(t *testing.T, d *storetest.DB) {
 		t.Fatal(err)
 	}
 	c.Waves, c.Output = 1, []byte{2}
-	for range 2 { // the same again is no other owner's
+	for range 2 { // an identical save must not look like lost ownership
 		owned, err := s.SaveRollout(ctx, c)
 		check("saved", owned, true, err)
 		owned, err = s.HeartbeatRollout(ctx, "1", "first")
@@ -118,7 +118,7 @@ func testGroupObjects(t *testing.T, d *storetest.DB) {
 	}
 	for i, object := range []string{"configmap/n/a", "deployment/n/b", "deployment/n/b", "service/n/c"} {
 		must(s.PutGroupObject(ctx, store.GroupObject{Group: "shops", Object: object, EncryptedManifest: []byte{byte(i)}, User: "ada"}))
-		time.Sleep(2 * time.Millisecond) // they are told one after the other
+		time.Sleep(2 * time.Millisecond) // give each object a distinct timestamp
 	}
 	must(s.MarkGroupObjectStale(ctx, "shops", "deployment/n/b"))
 	must(s.ScaleGroupObject(ctx, "shops", "deployment/n/b", 5))

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
-// hostile shows that no text leaves its quotes, whatever character set the DSN names.
+// testLiteralEscaping verifies that no value can escape its quotes, regardless of the character set in the DSN.
 func testLiteralEscaping(t *testing.T, d *storetest.DB) {
 	inputs := []string{
 		"", "'", "\\", "\\'", "'\\", `''\\''`, `\'); DROP TABLE cats_v1_pod; -- `, "a\x00b\n\r\x1a\t\"`?%_",

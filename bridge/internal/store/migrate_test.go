@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 )
 
-// hopeless shows what ends a bridge that starts, and that what may pass does not.
+// testPermanentMigrationErrors verifies that permanent errors abort startup, and that transient errors are retried.
 func testPermanentMigrationErrors(t *testing.T, d *storetest.DB) {
 	s, err := store.Open(store.Options{DSN: d.DSN, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -36,7 +36,7 @@ func testPermanentMigrationErrors(t *testing.T, d *storetest.DB) {
 	if err := migrate(time.Minute, fstest.MapFS{"00001_one.sql": one, "00003_three.sql": three}); err != nil {
 		t.Fatal(err)
 	}
-	// In this order: what one leaves done is not done again by the next.
+	// The order matters, because each case builds on the migrations that the previous cases applied.
 	for _, c := range []struct {
 		name  string
 		files fstest.MapFS
@@ -67,8 +67,8 @@ func testPermanentMigrationErrors(t *testing.T, d *storetest.DB) {
 	}
 }
 
-// A table of millions of rows is altered for minutes. The driver's deadline stands for the minute that other statements
-// have.
+// Altering a table with millions of rows takes minutes. The short read timeout stands in for the one-minute timeout of
+// other statements.
 func TestMigrate_IgnoresReadTimeout(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
 	cfg, err := mysql.ParseDSN(d.DSN)
@@ -98,8 +98,7 @@ func TestMigrate_IgnoresReadTimeout(t *testing.T) {
 	}
 }
 
-// What a bridge had done of each migration when it was killed or lost its connection is done by hand: all statements
-// but the last.
+// The test simulates a bridge that was interrupted during each migration by running all its statements except the last.
 func TestMigrate_CompletesInterruptedMigrations(t *testing.T) {
 	server := storetest.Start(t)
 	d, reference := server.NewDatabase(t), server.NewDatabase(t)

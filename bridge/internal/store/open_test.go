@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
-// skipped shows that what is there already is told from what is new or other, links too.
+// testUnchangedRowsAreSkipped verifies that unchanged rows and links are counted separately from new and updated ones.
 func testUnchangedRowsAreSkipped(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	if err := s.EnsureTables(ctx, "cats_v1_pod", "cats_v1_pod_rel"); err != nil {
@@ -76,14 +76,14 @@ func testErrorClassification(t *testing.T, d *storetest.DB) {
 	}
 }
 
-// restored shows that an epoch that came up again for another process does not let the first one write.
+// testFenceAfterRestore verifies that a process stays fenced out when its epoch is reissued to another process.
 func testFenceAfterRestore(t *testing.T, d *storetest.DB) {
 	invariant.Fencing(t)
 	s, ctx := d.Open(t), t.Context()
 	if _, _, err := s.Attach(ctx, "restored", "first", 0); err != nil {
 		t.Fatal(err)
 	}
-	// The database is restored to before that attach, and another process attaches: epoch 1 again.
+	// Restore the database to before that attach. The next process then gets epoch 1 again.
 	d.Exec(t, `DELETE FROM fairlead_fence WHERE account = 'restored'`)
 	if epoch, _, err := s.Attach(ctx, "restored", "second", 0); err != nil || epoch != 1 {
 		t.Fatalf("epoch %d, %v", epoch, err)
@@ -95,7 +95,8 @@ func testFenceAfterRestore(t *testing.T, d *storetest.DB) {
 	}
 }
 
-// examinations is what people who may only look do to a database.
+// testDiagnosePrivilegeCheck verifies that Diagnose, which read-only users may call, caches its privilege check and
+// leaves no tables behind.
 func testDiagnosePrivilegeCheck(t *testing.T, d *storetest.DB) {
 	const scratchTablesQuery = `SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead\_doctor\_%'`
 	countCreated := func(f *storetest.FaultProxy) (n int) {
@@ -121,7 +122,7 @@ func testDiagnosePrivilegeCheck(t *testing.T, d *storetest.DB) {
 	if n := countCreated(proxy); n != 1 {
 		t.Errorf("five calls created %d scratch tables, want 1", n)
 	}
-	// Whatever goes wrong meanwhile, the table goes.
+	// The scratch table is dropped regardless of which statement fails.
 	for _, fault := range []storetest.Fault{{}, {AfterExecution: true}, {ErrorNumber: 1235}} {
 		for position := 1; position < 14; position++ {
 			s, err := store.Open(store.Options{DSN: proxy.DB.DSN, Log: slog.New(slog.DiscardHandler)})
@@ -138,7 +139,7 @@ func testDiagnosePrivilegeCheck(t *testing.T, d *storetest.DB) {
 		}
 	}
 	proxy.InjectFault(0, storetest.Fault{})
-	// One of a process that died is dropped later.
+	// The scratch table of a crashed process is dropped once it is old enough.
 	d.Exec(t, "CREATE TABLE fairlead_doctor_dead (id int)")
 	for _, c := range []struct {
 		age  time.Duration

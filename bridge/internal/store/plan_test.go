@@ -12,7 +12,8 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/seed"
 )
 
-// plans asks the server for the plan of every hot statement, on tables with enough rows for the optimizer to care.
+// testQueryPlans checks the query plan of every frequently run statement, on tables that are large enough to matter to
+// the optimizer.
 func testQueryPlans(t *testing.T, d *storetest.DB) {
 	s := d.Open(t)
 	if err := s.EnsureTables(t.Context(), "cats_v1_pod", "cats_v1_pod_rel"); err != nil {
@@ -77,7 +78,7 @@ func checkPlan(t *testing.T, d *storetest.DB, p store.PlanCase) {
 				step = append(step, c+"="+*values[i])
 			}
 		}
-		// What a statement brings itself is read whole.
+		// A full scan of the statement's own derived table is expected.
 		if !strings.Contains(strings.Join(step, " "), "table=<derived") && slices.Contains(step, "type=ALL") {
 			t.Errorf("on %s: reads the whole table: %v", p.Table, step)
 		}
@@ -98,8 +99,8 @@ func checkPlan(t *testing.T, d *storetest.DB, p store.PlanCase) {
 	}
 }
 
-// plansInAnotherCollation is plans on tables that Clouddriver made in a database that is not utf8mb4_unicode_ci: MySQL
-// 8 makes such ones unless it is told.
+// testQueryPlansWithOtherCollation repeats testQueryPlans with a collation other than utf8mb4_unicode_ci, as MySQL 8
+// uses by default.
 func testQueryPlansWithOtherCollation(t *testing.T, d *storetest.DB) {
 	for _, template := range []string{"cats_v1_resource_template", "cats_v1_rel_template"} {
 		d.Exec(t, "ALTER TABLE "+template+" CONVERT TO CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_520_ci")
@@ -107,10 +108,10 @@ func testQueryPlansWithOtherCollation(t *testing.T, d *storetest.DB) {
 	testQueryPlans(t, d)
 }
 
-// collated compares the order in which rows are written with the server's.
+// testCollationOrder compares the order in which rows are written with the server's order.
 func testCollationOrder(t *testing.T, d *storetest.DB) {
 	checkSortOrder(t, d, "utf8mb4_unicode_ci", func(rune) bool { return true })
-	// Later versions of Unicode have other places for what is in no name.
+	// Later Unicode versions differ only in characters that do not occur in names.
 	newerCollation := "utf8mb4_0900_ai_ci"
 	if d.IsMariaDB {
 		newerCollation = "utf8mb4_uca1400_ai_ci"
@@ -129,7 +130,7 @@ func checkSortOrder(t *testing.T, d *storetest.DB, collation string, includeRune
 	for i := range 2000 {
 		var id strings.Builder
 		for range 1 + random.IntN(6) {
-			// Mostly what names are made of; everything else too, and letters with accents.
+			// Use mostly characters from names, plus other ASCII and accented letters.
 			switch random.IntN(8) {
 			case 0:
 				id.WriteByte(byte(' ' + random.IntN(95)))
@@ -154,7 +155,7 @@ func checkSortOrder(t *testing.T, d *storetest.DB, collation string, includeRune
 	store.SortRows(rows)
 	lastPosition, lastID := -1, ""
 	for _, r := range rows {
-		// One that the server takes for another has no place of its own.
+		// Skip rows that the server treated as duplicates.
 		if next, ok := positions[r.ID+"\n"+r.Agent]; ok {
 			if next < lastPosition {
 				t.Fatalf("%s: %q comes before %q, which it should follow", collation, r.ID, lastID)

@@ -13,7 +13,7 @@ import (
 )
 
 func TestCheckConnection_TimesOut(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0") // connections wait in the kernel: nobody takes them
+	listener, err := net.Listen("tcp", "127.0.0.1:0") // never accepts, so connections stay in the backlog
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// Installs have run the migrations of each release: a change of one reaches none of them, and one with a lower number
-// is refused by all. sha256sum writes the list when there is a new release.
+// Existing installations have already applied the released migrations. They would ignore an edit, and reject a new
+// migration with a lower number. Regenerate the list with sha256sum for each release.
 func TestReleasedMigrations_AreImmutable(t *testing.T) {
 	list, err := os.ReadFile("testdata/released-migrations.txt")
 	if err != nil {

@@ -154,7 +154,7 @@ func testSessions(t *testing.T, d *storetest.DB) {
 		list[0].BridgeDead || !list[0].Listed || list[0].Placement != "zone eu" || !slices.Equal(list[0].Accounts, []string{"a"}) {
 		t.Error(list, err)
 	}
-	// A bridge of 0.1.0 may write the accounts first, and describes nobody.
+	// A 0.1.0 bridge may write the accounts first, and stores no agent description.
 	d.Exec(t, `DELETE FROM fairlead_agent`)
 	checkAgent(store.Agent{Session: "s2", Bridge: "b1", Agent: "x", Instance: "i", Accounts: []string{"a"}})
 	if list, err := s.AgentsForAccounts(ctx, []string{"a"}); err != nil || len(list) != 1 || list[0].Listed {
@@ -168,7 +168,7 @@ func testSessions(t *testing.T, d *storetest.DB) {
 		time.Since(time.UnixMilli(list[0].LastSeen)) > time.Minute {
 		t.Error(list, err)
 	}
-	// A bridge that comes again ends what it left behind, at its last heartbeat.
+	// A restarted bridge ends its old sessions, with its last heartbeat as the last-seen time.
 	d.Exec(t, `UPDATE fairlead_bridge SET heartbeat = 123`)
 	d.Exec(t, `UPDATE fairlead_account SET last_seen = 5`)
 	if keyIDs, err := s.KeyIDs(ctx); err != nil || len(keyIDs) != 0 {
@@ -259,7 +259,7 @@ func testOperationHistory(t *testing.T, d *storetest.DB) {
 	if age := time.Since(time.UnixMilli(all[1].Started)); age < 59*time.Minute || age > 61*time.Minute {
 		t.Errorf("began %s ago", age)
 	}
-	// What ended replaces what was under way, but for when it began.
+	// A finished operation replaces the running one, except for the start time.
 	list[0] = store.Operation{ID: "1", Account: "a", Mutation: true, Outcome: "succeeded", Waited: 5 * time.Millisecond,
 		Begun: -1, Ended: -1}
 	if err := s.PutOperations(ctx, list[:1]); err != nil {
@@ -316,7 +316,7 @@ func testOperationHistory(t *testing.T, d *storetest.DB) {
 	checkMutationPaging(t, s)
 }
 
-// changes reads them one by one.
+// checkMutationPaging pages through the mutations one at a time.
 func checkMutationPaging(t *testing.T, s *store.Store) {
 	t.Helper()
 	digest := []byte(strings.Repeat("d", 32))
@@ -353,7 +353,7 @@ func testWaitForTemplates(t *testing.T, d *storetest.DB) {
 	if err := s.WaitForTemplates(shortCtx); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatalf("without a template: %v", err)
 	}
-	// Clouddriver makes the templates with their first columns, and adds the others one by one.
+	// Clouddriver creates the templates with their initial columns, and adds the others in later migrations.
 	d.Exec(t, "RENAME TABLE elsewhere TO cats_v1_rel_template")
 	d.Exec(t, "ALTER TABLE cats_v1_resource_template DROP INDEX application_idx")
 	shortCtx, cancel = context.WithTimeout(t.Context(), 400*time.Millisecond)
@@ -409,7 +409,7 @@ func testReplaceCollidingRow(t *testing.T, d *storetest.DB) {
 	}
 }
 
-// endedTokens has tokens that ended an hour ago, and others.
+// testPruneTokens verifies which revoked and expired tokens are deleted.
 func testPruneTokens(t *testing.T, d *storetest.DB) {
 	s, ctx := d.Open(t), t.Context()
 	digest := func() string {

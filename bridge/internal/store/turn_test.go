@@ -10,7 +10,8 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 )
 
-// What clusters answer to GET_LOCK: Percona XtraDB Cluster in ENFORCING mode, and MariaDB with wsrep_on.
+// getLockFaults are the errors that GET_LOCK returns on Percona XtraDB Cluster in ENFORCING mode, and on MariaDB with
+// wsrep_on.
 var getLockFaults = []storetest.Fault{{Name: "1105 prohibited by pxc_strict_mode", ErrorNumber: 1105},
 	{Name: "1235 not supported in a cluster", ErrorNumber: 1235}}
 
@@ -25,7 +26,7 @@ func TestMigrationLock_FallsBackToLease(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer s.Close()
-			proxy.InjectFault(1, fault) // the lock is the first thing that is asked for
+			proxy.InjectFault(1, fault) // GET_LOCK is the first statement
 			if err := s.Migrate(t.Context()); err != nil {
 				t.Fatal(err)
 			}
@@ -44,7 +45,7 @@ func TestMigrationLock_FallsBackToLease(t *testing.T) {
 				!strings.Contains(err.Error(), "another bridge is migrating") {
 				t.Errorf("while another bridge migrates: %v", err)
 			}
-			d.Exec(t, "UPDATE fairlead_turn SET held_until = 1") // that one died
+			d.Exec(t, "UPDATE fairlead_turn SET held_until = 1") // the other bridge died
 			proxy.InjectFault(1, fault)
 			if err := s.Migrate(t.Context()); err != nil {
 				t.Errorf("after a bridge that died: %v", err)

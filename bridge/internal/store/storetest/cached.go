@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// Cache puts objects, given as JSON, into Clouddriver's tables as an account's.
+// SeedCache writes JSON objects to Clouddriver's cache tables as resources of an account.
 func (d *DB) SeedCache(t testing.TB, account string, objects ...string) {
 	t.Helper()
 	inventory, now := cats.NewInventory(account, cats.Options{}), time.Now().UnixMilli()

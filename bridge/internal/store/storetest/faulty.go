@@ -11,19 +11,19 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-// Fault is what happens to one statement.
+// Fault describes how a statement fails.
 type Fault struct {
 	Name string
-	// Number of the error that the server answers with; 0: the connection is lost.
+	// ErrorNumber is the server error to return. If it is 0, the connection is closed instead.
 	ErrorNumber uint16
-	// RollsBack: the server has ended the transaction when it says that.
+	// RollsBack is true if the server rolls back the transaction with this error.
 	RollsBack bool
-	// Done: the connection is lost when the statement has been executed, and nobody hears of it.
+	// AfterExecution closes the connection after the server has executed the statement, so that the response is lost.
 	AfterExecution bool
 }
 
-// Faults are what a server says of a statement that is not to blame for it, and connections that are lost before and
-// after it took effect.
+// Faults returns the transient faults: server errors that the statement did not cause, and connections that are lost
+// before or after it takes effect.
 func Faults() []Fault {
 	return []Fault{
 		{
@@ -40,11 +40,11 @@ func Faults() []Fault {
 	}
 }
 
-// Faulty stands before a real server, counts the statements that go to it, and lets one of them fail. Statements that
-// prepare a connection do not count. It reads MySQL's packets without TLS and compression, one statement at a time of
+// FaultProxy is a proxy for a real server that records statements and makes one of them fail. It ignores statements
+// that set up a connection. It supports the MySQL protocol without TLS or compression, with one statement at a time on
 // each connection.
 type FaultProxy struct {
-	// DB is the database as it is reached through it.
+	// DB is the database, with a DSN that points to the proxy.
 	DB *DB
 
 	listener   net.Listener
@@ -53,12 +53,12 @@ type FaultProxy struct {
 
 	mu         sync.Mutex
 	conns      map[net.Conn]bool
-	failAt     int // 0: nothing goes wrong
+	failAt     int // 0 disables fault injection
 	fault      Fault
 	statements []string
 }
 
-// Faulty starts one; it ends with the test.
+// NewFaultProxy starts a proxy for the database, and stops it when the test ends.
 func (d *DB) NewFaultProxy(t testing.TB) *FaultProxy {
 	t.Helper()
 	cfg, err := mysql.ParseDSN(d.DSN)
@@ -86,14 +86,15 @@ func (d *DB) NewFaultProxy(t testing.TB) *FaultProxy {
 	return f
 }
 
-// Arm begins to count, and lets the at-th statement fail; 0: none.
+// InjectFault resets the recorded statements, and makes the nth statement fail with fault. If n is 0, no statement
+// fails.
 func (f *FaultProxy) InjectFault(n int, fault Fault) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.failAt, f.fault, f.statements = n, fault, nil
 }
 
-// Statements are those since Arm.
+// Statements returns the statements since the last call of InjectFault.
 func (f *FaultProxy) Statements() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -120,13 +121,13 @@ func (f *FaultProxy) accept() {
 	}
 }
 
-// leg is one connection through the proxy.
+// proxyConn is one connection through the proxy.
 type proxyConn struct {
 	*FaultProxy
 	client, server net.Conn
 
 	mu sync.Mutex
-	// next is what becomes of the server's next answer, if it is not passed on.
+	// onResponse, if set, is called instead of forwarding the server's next response.
 	onResponse func()
 }
 
@@ -138,7 +139,7 @@ func (c *proxyConn) close() {
 	_, _ = c.client.Close(), c.server.Close()
 }
 
-// answers passes on what the server says.
+// forwardResponses copies the server's packets to the client.
 func (c *proxyConn) forwardResponses() {
 	defer c.close()
 	for {
@@ -160,7 +161,7 @@ func (c *proxyConn) forwardResponses() {
 	}
 }
 
-// statementsOf passes on what the client says, but for the statement that fails.
+// forwardRequests copies the client's packets to the server, and injects the fault.
 func (c *proxyConn) forwardRequests() {
 	defer c.close()
 	for {
@@ -197,7 +198,7 @@ func (c *proxyConn) interceptResponse(handler func()) {
 
 const comQuery = 3
 
-// count tells whether a packet is the statement that fails.
+// recordStatement records a query packet, and reports whether it is the statement that must fail.
 func (f *FaultProxy) recordStatement(p []byte) (Fault, bool) {
 	const header = 4
 	if p[3] != 0 || len(p) <= header || p[header] != comQuery {
@@ -229,7 +230,7 @@ func encodePacket(sequence byte, body []byte) []byte {
 	return append([]byte{byte(len(body)), byte(len(body) >> 8), byte(len(body) >> 16), sequence}, body...)
 }
 
-// refusal is an ERR packet in answer to a statement.
+// errorPacket returns an ERR packet that responds to a statement.
 func errorPacket(number uint16) []byte {
 	body := binary.LittleEndian.AppendUint16([]byte{0xff}, number)
 	return encodePacket(1, append(body, "#HY000said by the test"...))

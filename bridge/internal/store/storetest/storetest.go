@@ -1,5 +1,5 @@
-// Package storetest gives tests of the bridge a database of their own on a real server that they start: a MariaDB or,
-// with FAIRLEAD_TEST_DATABASE=mysql, a MySQL 8.
+// Package storetest starts a real database server for bridge tests, and gives each test its own database. The server is
+// MariaDB, or MySQL 8 if FAIRLEAD_TEST_DATABASE=mysql.
 package storetest
 
 import (
@@ -18,17 +18,18 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// Server is a running server on which tests make databases.
+// Server is a running database server on which tests create databases.
 type Server struct {
-	// PID of the server's process.
+	// PID is the server's process ID.
 	PID int
-	// MariaDB tells the two kinds apart.
+	// IsMariaDB is true for MariaDB and false for MySQL.
 	IsMariaDB bool
 
 	dsn string
 }
 
-// Start starts a server that lives as long as the test; its subtests share it. arguments are more of the server's own.
+// Start starts a server that runs until the test ends, and that its subtests can share. arguments are extra server
+// flags.
 func Start(t testing.TB, arguments ...string) *Server {
 	t.Helper()
 	running := testenv.MySQL(t, arguments...)
@@ -37,15 +38,15 @@ func Start(t testing.TB, arguments ...string) *Server {
 
 // DB is one test's database.
 type DB struct {
-	// Name of the database, and how to reach it.
+	// Name and DSN identify the database.
 	Name string
 	DSN  string
-	// SQL is for what a test wants to see or break behind the store's back.
+	// SQL is a direct connection for inspecting or corrupting data without the store.
 	SQL       *sql.DB
 	IsMariaDB bool
 }
 
-// Database makes a database with the templates of Clouddriver's cache and nothing else.
+// NewDatabase creates a database that contains only the templates of Clouddriver's cache.
 func (s *Server) NewDatabase(t testing.TB) *DB {
 	t.Helper()
 	cfg, err := mysql.ParseDSN(s.dsn)
@@ -75,7 +76,7 @@ func (s *Server) NewDatabase(t testing.TB) *DB {
 	return d
 }
 
-// Open opens a store on the database; the tables are migrated.
+// Open opens a store on the database and migrates its tables.
 func (d *DB) Open(t testing.TB) *store.Store {
 	t.Helper()
 	s, err := store.Open(store.Options{DSN: d.DSN, Log: slog.New(slog.DiscardHandler), MaxConnections: 24})
@@ -83,7 +84,7 @@ func (d *DB) Open(t testing.TB) *store.Store {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = s.Close() })
-	// A server that is there migrates at once; what fails is tried again for ever otherwise.
+	// A healthy server migrates immediately. Without a timeout, a failure would be retried forever.
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	if err := s.MigrateWithRetry(ctx); err != nil {
@@ -92,7 +93,8 @@ func (d *DB) Open(t testing.TB) *store.Store {
 	return s
 }
 
-// Restricted is how a user reaches the database who may do everything in it and nothing else, as an install grants it.
+// RestrictedDSN creates a user with all privileges on only this database, as in a real installation, and returns its
+// DSN.
 func (d *DB) RestrictedDSN(t testing.TB) (dsn string) {
 	t.Helper()
 	cfg, err := mysql.ParseDSN(d.DSN)
@@ -106,7 +108,7 @@ func (d *DB) RestrictedDSN(t testing.TB) (dsn string) {
 	return cfg.FormatDSN()
 }
 
-// Exec runs a statement behind the store's back.
+// Exec runs a statement directly, without the store.
 func (d *DB) Exec(t testing.TB, query string, args ...any) {
 	t.Helper()
 	if _, err := d.SQL.ExecContext(context.WithoutCancel(t.Context()), query, args...); err != nil {
@@ -114,7 +116,7 @@ func (d *DB) Exec(t testing.TB, query string, args ...any) {
 	}
 }
 
-// Strings reads one column.
+// QueryStrings returns the result of a single-column query.
 func (d *DB) QueryStrings(t testing.TB, query string, args ...any) []string {
 	t.Helper()
 	rows, err := d.SQL.QueryContext(t.Context(), query, args...)
@@ -136,7 +138,7 @@ func (d *DB) QueryStrings(t testing.TB, query string, args ...any) []string {
 	return list
 }
 
-// Count counts the rows of a table that a condition selects.
+// Count returns the number of rows in a table that match condition.
 func (d *DB) Count(t testing.TB, table, condition string, args ...any) int {
 	t.Helper()
 	var n int
@@ -147,8 +149,8 @@ func (d *DB) Count(t testing.TB, table, condition string, args ...any) int {
 	return n
 }
 
-// Changed returns how many rows were ever written in the database's cache tables. A MySQL server counts those of all
-// its tables.
+// RowsChanged returns the total number of row writes to the database's cache tables. On MySQL, the count includes all
+// tables of the server.
 func (d *DB) RowsChanged(t testing.TB) int {
 	t.Helper()
 	query := `SELECT SUM(ROWS_CHANGED) FROM information_schema.TABLE_STATISTICS WHERE TABLE_SCHEMA = '` + d.Name +
@@ -163,7 +165,7 @@ func (d *DB) RowsChanged(t testing.TB) int {
 	return int(n.Int64)
 }
 
-// Deadlocks returns how many deadlocks the server has broken.
+// DeadlockCount returns how many deadlocks the server has detected.
 func (d *DB) DeadlockCount(t testing.TB) int {
 	t.Helper()
 	query := `SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'INNODB_DEADLOCKS'`
@@ -177,7 +179,7 @@ func (d *DB) DeadlockCount(t testing.TB) int {
 	return n
 }
 
-// LatestDeadlock is what the server knows of it.
+// LatestDeadlock returns InnoDB's report of the latest deadlock.
 func (d *DB) LatestDeadlock(t testing.TB) string {
 	t.Helper()
 	var kind, name, text string
