@@ -66,8 +66,8 @@ func TestAnAgentDeclaresWhatItsBridgeTakesAndSaysWhatItLeavesOut(t *testing.T) {
 			8_000, "exceed the bridge's message size limit of 16777216 bytes"},
 		"a bridge of 0.1.0": {4_000, 2_000, &linkv1.Welcome{MaximumBodyBytes: 1 << 20}, 5 << 20, 2_500,
 			"exceed the bridge's message size limit of 5242880 bytes"},
-		"one of small bodies": {4_000, 2_000, &linkv1.Welcome{MaximumBodyBytes: 64 << 10}, 4<<20 + 64<<10, 2_000,
-			"exceed the bridge's message size limit of 4259840 bytes"},
+		"a bridge with a small body limit": {4_000, 2_000, &linkv1.Welcome{MaximumBodyBytes: 64 << 10}, 4<<20 + 64<<10,
+			2_000, "exceed the bridge's message size limit of 4259840 bytes"},
 		"more accounts than a bridge takes": {limits.AccountsOfAgent + 1, 1, &linkv1.Welcome{}, 4 << 20,
 			limits.AccountsOfAgent, "exceeds the limit of 10000 accounts"},
 		"accounts that are too large": {3, limits.DeclarationBytes, &linkv1.Welcome{}, 4 << 20, 0,
@@ -134,7 +134,7 @@ func TestDynamicAccountsMakeRoomForThoseOfTheConfiguration(t *testing.T) {
 		})
 	}
 	if !refused(frames) {
-		t.Errorf("the bridge is not told why: %v", frames[1:])
+		t.Errorf("no rejection was sent to the bridge: %v", frames[1:])
 	}
 	given.GetAttached().Epoch = 2
 	a.ReceivedSession(epochStart, given) // was on its way
@@ -148,11 +148,11 @@ func TestDynamicAccountsMakeRoomForThoseOfTheConfiguration(t *testing.T) {
 	actionsOf(a)
 	assign(1)
 	if frames, _ = says(a); !refused(frames) || a.NextAction() != nil {
-		t.Error("given once more it is not refused")
+		t.Error("the same revision was not rejected again")
 	}
 	assign(2)
 	if taken := find[TakeAccount](actionsOf(a)); len(taken) != 1 {
-		t.Error("another revision may be smaller, and is not looked at")
+		t.Error("a new revision, which may be smaller, was not passed to the shell")
 	}
 
 	a.SetAccounts(epochStart, served[:16], nil)
@@ -160,7 +160,7 @@ func TestDynamicAccountsMakeRoomForThoseOfTheConfiguration(t *testing.T) {
 	if told := lists(frames)[0]; len(told) != 16 || !slices.ContainsFunc(frames, func(f *linkv1.SessionUp) bool {
 		return f.GetFacts().GetAccount() == "given-00001"
 	}) {
-		t.Errorf("there is room again: %d accounts are declared", len(told))
+		t.Errorf("after space was freed, %d accounts are declared", len(told))
 	}
 }
 
@@ -178,7 +178,7 @@ func TestABridgeWaitsForAccountsThatFollowHello(t *testing.T) {
 	}
 	b.Reconsider(epochStart)
 	if asked := find[Declare](bridgeActions(b)); len(asked) != 0 {
-		t.Error("the registry hears that the agent has no accounts")
+		t.Error("Declare was emitted before the accounts arrived")
 	}
 	declareFrame(b, "prod")
 	if asked := find[Declare](bridgeActions(b)); len(asked) != 1 || len(asked[0].Accounts) != 1 {

@@ -40,7 +40,7 @@ func endOf(t *testing.T, a *Agent) Disconnect {
 			return d
 		}
 	}
-	t.Fatal("the session goes on")
+	t.Fatal("the session did not end")
 	return Disconnect{}
 }
 
@@ -76,7 +76,7 @@ func TestTypesThatTheBridgeLooksAfterAreComparedAsSeldomAsOthers(t *testing.T) {
 		a.ReceivedSession(epochStart, welcomeFrame(&linkv1.Welcome{OverseenTypes: c.overseen}))
 		g := &group{key: groupKey{typ: appType}}
 		if next := g.nextCheckTime(a).Sub(a.now); next < c.least || next > c.most {
-			t.Errorf("the bridge looks after %q: compared again after %s", c.overseen, next)
+			t.Errorf("with monitored types %q, the next check is after %s", c.overseen, next)
 		}
 	}
 }
@@ -107,7 +107,7 @@ func TestAgentLeavesBridgesThatItCannotWorkWith(t *testing.T) {
 			t.Errorf("%+v", d)
 		}
 		if a.NextInventory() != nil || a.NextOperation() != nil {
-			t.Error("it still sends")
+			t.Error("the agent still sends frames")
 		}
 	}
 }
@@ -158,7 +158,7 @@ func TestBridgeThatDoesNotAnswerHelloIsLeft(t *testing.T) {
 	a.Connected(epochStart)
 	a.Tick(epochStart.Add(9 * time.Second))
 	if a.NextAction() != nil {
-		t.Fatal("it did not wait")
+		t.Fatal("the agent timed out too early")
 	}
 	a.Tick(epochStart.Add(10 * time.Second))
 	if d := endOf(t, a); d.Code != linkv1.Close_CODE_SILENCE {
@@ -231,10 +231,10 @@ func TestOneAccountsFullOutboxDoesNotStopAnother(t *testing.T) {
 		t.Fatalf("%d changes, %d bytes", changes, bytes)
 	}
 	if !a.Room("stage") {
-		t.Fatal("an account without changes has no room")
+		t.Fatal("an account with an empty outbox is blocked")
 	}
 	if a.Put("stage", []*linkv1.Change{putRow(podType, "a", make([]byte, 200))}) {
-		t.Fatal("it has room for a second set, above the agent's sum")
+		t.Fatal("Put reported space above the agent's total limit")
 	}
 	if changes, _ := a.Outbox("unknown"); changes != 0 || !a.Room("unknown") || !a.Put("unknown", nil) {
 		t.Fatal("an unknown account")

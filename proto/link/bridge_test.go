@@ -116,7 +116,7 @@ func TestAgentThatBreaksTheProtocolIsClosed(t *testing.T) {
 			t.Errorf("%s: %+v", what, h)
 		}
 		if b.NextInventory() != nil {
-			t.Errorf("%s: it still answers", what)
+			t.Errorf("%s: the bridge still sends frames", what)
 		}
 	}
 }
@@ -173,7 +173,7 @@ func TestWhatAnAgentSaysIsBounded(t *testing.T) {
 			Problem: strings.Repeat("a", 2<<20)}}})
 	if f := find[StoreFacts](bridgeActions(b)); len(f) != 1 ||
 		!strings.Contains(f[0].Facts.GetProblem(), "; restrict the account to specific namespaces") {
-		t.Errorf("facts without end: %v", f)
+		t.Errorf("oversized facts were not replaced: %v", f)
 	}
 }
 
@@ -292,7 +292,7 @@ func TestSnapshotForgetsTooManyChangesRatherThanGrow(t *testing.T) {
 		s.markChanged(fmt.Sprint(key, i))
 	}
 	if !s.invalid || s.changedKeys != nil || s.lastKey != "x" {
-		t.Fatal("it remembers everything")
+		t.Fatal("the snapshot was not invalidated")
 	}
 }
 
@@ -345,7 +345,7 @@ func TestDrainBeforeHelloCloses(t *testing.T) {
 	}
 	b.Lost(epochStart, "")
 	if b.NextSession() != nil {
-		t.Fatal("nobody can be told any more")
+		t.Fatal("the bridge sent a frame after the session was lost")
 	}
 }
 
@@ -406,7 +406,7 @@ func TestAccountThatWasRemovedElsewhereComesBackOnlyWhenItsAgentDeclaresAnew(t *
 		&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{
 			Accounts: &linkv1.Accounts{Accounts: []*linkv1.Account{{Name: "prod"}}}}})
 	if asked := find[Declare](bridgeActions(b)); len(asked) != 1 || len(asked[0].Accounts) != 1 {
-		t.Error("declared anew, the registry is asked for", asked)
+		t.Error("Declare actions after redeclaring:", asked)
 	}
 }
 
@@ -422,7 +422,7 @@ func TestOtherSettingsOfAnAccountAreToldWithoutAttachingAgain(t *testing.T) {
 		b.DeclareDone(epochStart, []*linkv1.AccountVerdict{v}, nil)
 		for f := b.NextSession(); f != nil; f = b.NextSession() {
 			if f.GetVerdict() == nil {
-				t.Errorf("the agent is told %v", f)
+				t.Errorf("unexpected frame %v", f)
 			}
 			told = f.GetVerdict()
 		}
@@ -435,14 +435,14 @@ func TestOtherSettingsOfAnAccountAreToldWithoutAttachingAgain(t *testing.T) {
 	}
 	settings := &linkv1.AccountSettings{LogLevel: "debug"}
 	if told := decide(&linkv1.AccountVerdict{Settings: settings}); told.GetSettings().GetLogLevel() != "debug" {
-		t.Errorf("told %v", told)
+		t.Errorf("sent verdict %v", told)
 	}
 	if told := decide(&linkv1.AccountVerdict{Settings: settings}); told != nil {
-		t.Errorf("told %v again", told)
+		t.Errorf("unchanged verdict was resent: %v", told)
 	}
 	if told := decide(&linkv1.AccountVerdict{Settings: settings,
 		Cache: &linkv1.CachePolicy{All: true}}); !told.GetCache().GetAll() {
-		t.Errorf("told %v", told)
+		t.Errorf("sent verdict %v", told)
 	}
 }
 
@@ -454,7 +454,7 @@ func TestAnAgentHasNoMoreOfTheWindowThanItsShare(t *testing.T) {
 		credit += int(f.GetWelcome().GetInventoryCredit())
 	}
 	if credit != share {
-		t.Fatalf("it begins with %d", credit)
+		t.Fatalf("initial credit is %d", credit)
 	}
 	attach(b)
 	most := 0
@@ -471,7 +471,7 @@ func TestAnAgentHasNoMoreOfTheWindowThanItsShare(t *testing.T) {
 			most = max(most, credit)
 		}
 		if bytes > 0 || b.ended {
-			t.Fatalf("it cannot go on: %d bytes left to send", bytes)
+			t.Fatalf("the agent is blocked with %d bytes left to send", bytes)
 		}
 	}
 	send(20 << 20)

@@ -60,7 +60,7 @@ func TestAccountWhoseAPIServerHangsDelaysNoOther(t *testing.T) {
 	order("prod", 4)
 	order("test", 2)
 	if counts := begun(a); counts["prod"] != 1 || counts["test"] != 1 {
-		t.Fatalf("%v began", counts)
+		t.Fatalf("started operations: %v", counts)
 	}
 }
 
@@ -69,14 +69,14 @@ func TestAccountWithTheFewestOperationsIsNext(t *testing.T) {
 	order("hangs", 30)
 	order("prod", 10)
 	if counts := begun(a); counts["hangs"] != 4 || counts["prod"] != 1 {
-		t.Fatalf("%v began", counts)
+		t.Fatalf("started operations: %v", counts)
 	}
 	// As those end that came in a flood, the other account gets its half.
 	for _, id := range []string{"hangs1", "hangs2", "hangs3"} {
 		a.Finish(now, id, &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE})
 	}
 	if counts := begun(a); counts["prod"] != 1 || counts["hangs"] != 1 {
-		t.Fatalf("%v began", counts)
+		t.Fatalf("started operations: %v", counts)
 	}
 }
 
@@ -90,19 +90,19 @@ func TestAnAccountMayBeHeldToFewerOperationsAtOnceWhileTheyRun(t *testing.T) {
 	order("prod", 5)
 	order("test", 5)
 	if counts := begun(a); counts["prod"] != 1 || counts["test"] != 4 {
-		t.Fatalf("%v began", counts)
+		t.Fatalf("started operations: %v", counts)
 	}
 	decide(3) // those that wait begin at once
 	if counts := begun(a); counts["prod"] != 2 {
-		t.Fatalf("%v began", counts)
+		t.Fatalf("started operations: %v", counts)
 	}
 	decide(1) // what runs goes on
 	a.Finish(now, "prod1", &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE})
 	if counts := begun(a); counts["prod"] != 0 {
-		t.Fatalf("%v began", counts)
+		t.Fatalf("started operations: %v", counts)
 	}
 	decide(0)
 	if counts := begun(a); counts["prod"] != 2 {
-		t.Fatalf("%v began", counts)
+		t.Fatalf("started operations: %v", counts)
 	}
 }

@@ -61,7 +61,7 @@ func TestOutputWaitsForCreditAndIsSentInChunks(t *testing.T) {
 	a, now := connectedAgent(t, LedgerConfig{})
 	a.ReceivedOperation(now, startFrame("r1", false, 0, 1<<20))
 	if n := a.OutputRoom("r1"); n != 1<<20 {
-		t.Fatalf("room for %d bytes", n)
+		t.Fatalf("OutputRoom = %d", n)
 	}
 	a.Output("r1", bytes.Repeat([]byte("x"), 1<<20))
 	if n := a.OutputRoom("r1"); n != 0 {
@@ -81,12 +81,12 @@ func TestOutputWaitsForCreditAndIsSentInChunks(t *testing.T) {
 		&linkv1.OperationDown{Id: "r1", Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: 1000}})
 	if n := a.OutputRoom("r1"); n != 0 {
 		// The first chunks are kept until the caller is known to have them whole.
-		t.Fatalf("room for %d bytes", n)
+		t.Fatalf("OutputRoom = %d", n)
 	}
 	a.ReceivedOperation(now,
 		&linkv1.OperationDown{Id: "r1", Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: maxChunkBytes}})
 	if n := a.OutputRoom("r1"); n < maxChunkBytes {
-		t.Fatalf("room for %d bytes", n)
+		t.Fatalf("OutputRoom = %d", n)
 	}
 }
 
@@ -98,7 +98,7 @@ func TestFinishedOutputMakesRoomForRunningOperations(t *testing.T) {
 	a.Output("m1", make([]byte, 150<<10))
 	a.Finish(now, "m1", &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE})
 	if n := a.OutputRoom("m2"); n != 150<<10 {
-		t.Fatalf("room for %d bytes", n)
+		t.Fatalf("OutputRoom = %d", n)
 	}
 	a.Output("m2", make([]byte, 150<<10))
 	if n := a.OutputRoom("r3"); n != minOutputBuffer {
@@ -106,7 +106,7 @@ func TestFinishedOutputMakesRoomForRunningOperations(t *testing.T) {
 	}
 	_, outcomes := operationFrames(a)
 	if len(outcomes) != 1 || outcomes[0].GetState() != linkv1.Outcome_STATE_RESULT_LOST {
-		t.Fatalf("the change whose output was dropped is told as %v", outcomes)
+		t.Fatalf("outcome of the mutation whose output was dropped: %v", outcomes)
 	}
 }
 
@@ -132,16 +132,16 @@ func TestReadWhoseOutputIsGoneIsStoppedAndChangeRunsOn(t *testing.T) {
 	}
 	if _, outcomes := operationFrames(a); len(outcomes) != 1 ||
 		outcomes[0].GetState() != linkv1.Outcome_STATE_RESULT_LOST {
-		t.Fatalf("the read is told as %v", outcomes)
+		t.Fatalf("outcome of the read: %v", outcomes)
 	}
 	if n := a.OutputRoom("m2"); n == 0 {
-		t.Fatal("a change whose output nobody can have must not wait")
+		t.Fatal("a mutation whose output is discarded must not block")
 	}
 	a.Output("m2", make([]byte, 10))
 	a.Finish(now, "m2", &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE})
 	if _, outcomes := operationFrames(a); len(outcomes) != 1 ||
 		outcomes[0].GetState() != linkv1.Outcome_STATE_RESULT_LOST {
-		t.Fatalf("the change is told as %v", outcomes)
+		t.Fatalf("outcome of the mutation: %v", outcomes)
 	}
 }
 
@@ -156,11 +156,11 @@ func TestMarksOfChangesEndAfterTheirTimeAndRefuseWhenTheyAreMany(t *testing.T) {
 	actionsOf(a)
 	a.ReceivedOperation(now, startFrame("m3", true, 0, 100))
 	if list := actionsOf(a); len(list) != 0 {
-		t.Fatalf("%v began", list)
+		t.Fatalf("started operations: %v", list)
 	}
 	a.ReceivedOperation(now, startFrame("r4", false, 0, 100))
 	if list := actionsOf(a); len(list) != 1 {
-		t.Fatalf("a read needs no mark, and %v began", list)
+		t.Fatalf("a read needs no tombstone; started operations: %v", list)
 	}
 	for range 13 {
 		now = now.Add(time.Minute)
@@ -170,7 +170,7 @@ func TestMarksOfChangesEndAfterTheirTimeAndRefuseWhenTheyAreMany(t *testing.T) {
 	actionsOf(a)
 	a.ReceivedOperation(now, startFrame("m5", true, 0, 100))
 	if list := actionsOf(a); len(list) != 1 {
-		t.Fatalf("%v began", list)
+		t.Fatalf("started operations: %v", list)
 	}
 }
 
@@ -188,7 +188,7 @@ func TestOperationsOfUnknownKindsAndAccountsDoNotBegin(t *testing.T) {
 		a.ReceivedOperation(now, f)
 	}
 	if list := actionsOf(a); len(list) != 0 {
-		t.Fatalf("%v began", list)
+		t.Fatalf("started operations: %v", list)
 	}
 	_, outcomes := operationFrames(a)
 	if len(outcomes) != 4 {
@@ -421,7 +421,7 @@ func TestWhatASessionReturnsIsAsItWasBeforeAndNeverGoesThereAgain(t *testing.T) 
 		t.Errorf("%+v", e)
 	}
 	if f := o.Next(now, "relay"); f != nil || o.Busy("relay") {
-		t.Errorf("a session that returns what it is given gets %v", f)
+		t.Errorf("a relay that returns operations received %v", f)
 	}
 	// Another process: what is new is its, what may have begun waits for the process that it was given to.
 	o.Open(now, "other", "j")
@@ -523,7 +523,7 @@ func TestWhatAProcessWasGivenIsAskedForThereThoughTheAccountHasLeftIt(t *testing
 	o.Tick(now)
 	for f := o.Next(now, "second"); f != nil; f = o.Next(now, "second") {
 		if f.GetStart() == nil || f.GetStart().GetOperation() != nil {
-			t.Errorf("%v: who does not serve the account is asked by the id alone", f)
+			t.Errorf("%v: want only the ID for a process that does not serve the account", f)
 		}
 		a.ReceivedOperation(now, f)
 	}
@@ -536,7 +536,7 @@ func TestWhatAProcessWasGivenIsAskedForThereThoughTheAccountHasLeftIt(t *testing
 		t.Errorf("%+v", e)
 	}
 	if f := o.Next(now, "other"); f.GetId() != "never arrived" || f.GetStart().GetOperation() == nil {
-		t.Errorf("what did not begin is for the other process, which gets %v", f)
+		t.Errorf("the other process got %v, want the unstarted operation", f)
 	}
 }
 

@@ -185,7 +185,7 @@ func TestSetLargerThanAFrameIsCut(t *testing.T) {
 		}
 	}
 	if frames < 2 {
-		t.Fatal("it was not cut")
+		t.Fatal("the set was not split")
 	}
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
-var update = flag.Bool("update", false, "write the results of the scripts in testdata anew")
+var update = flag.Bool("update", false, "rewrite the expected results of the scripts in testdata")
 
 // TestScripts runs testdata/*.txt: one behaviour each, a line for each step:
 //
@@ -91,7 +91,7 @@ func (s *script) do(words []string) (result string, err error) {
 	case who == "time":
 		return s.tickAll(rest)
 	case len(rest) == 0:
-		return "", fmt.Errorf("%s does what?", who)
+		return "", fmt.Errorf("missing action for %s", who)
 	case who == "cluster":
 		return s.clusterStep(rest)
 	case who == "db":
@@ -105,7 +105,7 @@ func (s *script) do(words []string) (result string, err error) {
 	case strings.HasPrefix(who, "bridge"):
 		return s.bridgeStep(s.bridge(who), rest)
 	}
-	return "", fmt.Errorf("nobody is called %q", who)
+	return "", fmt.Errorf("unknown actor %q", who)
 }
 
 // run lets everything move until nothing can, for some time if one is given.

@@ -50,7 +50,7 @@ func (s *simulation) calmly() {
 	for moved, turns := true, 0; moved && s.failed == ""; turns++ {
 		moved = false
 		if turns > 100_000 {
-			s.fail("frames go round for ever")
+			s.fail("frames are exchanged in an endless loop")
 		}
 		for _, n := range s.agents {
 			for _, a := range n.names {

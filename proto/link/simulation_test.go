@@ -79,10 +79,10 @@ const (
 	sound             mutant = ""
 	acksBeforeCommit  mutant = "the bridge acknowledges a batch before its commit"
 	sweepsPartly      mutant = "an agent calls a snapshot complete after its first page"
-	ignoresFence      mutant = "the database does not look at fences"
+	ignoresFence      mutant = "the database ignores fences"
 	forgetsOperations mutant = "an agent forgets its ledger with its session"
 	losesWants        mutant = "an agent ignores what the bridge wants"
-	trustsRecords     mutant = "an agent takes its records for present whatever its watch has read"
+	trustsRecords     mutant = "an agent skips catching up with its watch"
 )
 
 func newSimulation(t *testing.T, seed uint64, m mutant) *simulation {

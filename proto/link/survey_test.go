@@ -57,16 +57,16 @@ func TestARestartWithoutAChangeCostsDigestsWhateverTheNumberOfObjects(t *testing
 // first listing waits for the survey, and must not do so until SurveyWait is over; the clock stands still here.
 func TestAnAccountThatIsServedAnewIsSurveyedAtOnce(t *testing.T) {
 	for how, change := range map[string]func(n *agentNode, b *bridgeNode, anew func()) *connection{
-		"while it is linked": func(n *agentNode, _ *bridgeNode, anew func()) *connection {
+		"while connected": func(n *agentNode, _ *bridgeNode, anew func()) *connection {
 			anew()
 			return n.session
 		},
-		"before it comes back": func(n *agentNode, b *bridgeNode, anew func()) *connection {
+		"before reconnecting": func(n *agentNode, b *bridgeNode, anew func()) *connection {
 			n.lose("cut")
 			anew()
 			return n.connect(b)
 		},
-		"and its session ends at once": func(n *agentNode, b *bridgeNode, anew func()) *connection {
+		"just before disconnecting": func(n *agentNode, b *bridgeNode, anew func()) *connection {
 			anew()
 			n.lose("cut")
 			return n.connect(b)
@@ -98,7 +98,7 @@ func TestAnAccountThatIsServedAnewIsSurveyedAtOnce(t *testing.T) {
 		c.tap = func(_ int, _ bool, frame proto.Message) {
 			if down, is := frame.(*linkv1.SessionDown); is && down.GetAttached() != nil &&
 				!down.GetAttached().GetContinues() {
-				t.Errorf("%s: what it has kept since is compared all over when it comes back", how)
+				t.Errorf("%s: the attach after reconnecting did not continue", how)
 			}
 		}
 		w.settle()
@@ -143,13 +143,13 @@ func TestABridgeThatRestartedKnowsAtOnceWhatAgreed(t *testing.T) {
 	}
 	b.sessions[0].actions()
 	if len(agrees) != 0 {
-		t.Errorf("it believes %v", agrees)
+		t.Errorf("the bridge accepted stale results: %v", agrees)
 	}
 	core.ReceivedSession(w.now,
 		&linkv1.SessionUp{Frame: &linkv1.SessionUp_Compared{Compared: &linkv1.Compared{Account: "prod", Epoch: epoch,
 			Open: []*linkv1.Group{{}}}}})
 	if !core.ended {
-		t.Error("a group without a type is taken")
+		t.Error("a group without a type was accepted")
 	}
 }
 
