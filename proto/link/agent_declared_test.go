@@ -13,9 +13,9 @@ import (
 )
 
 // declaring makes an agent with accounts whose declarations have so many bytes each, dynamic ones of revision 1.
-func declaring(t *testing.T, accounts, dynamic, bytes int) (*Agent, []Served) {
+func newAgentWithAccounts(t *testing.T, accounts, dynamic, bytes int) (*Agent, []Served) {
 	t.Helper()
-	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: seeded(1)})
+	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -26,14 +26,14 @@ func declaring(t *testing.T, accounts, dynamic, bytes int) (*Agent, []Served) {
 		if i < dynamic {
 			acc.Name, acc.Dynamic = fmt.Sprintf("given-%05d", i), 1
 		}
-		served = append(served, Served{Account: acc, Records: newInventory(acc.GetName())})
+		served = append(served, Served{Account: acc, Records: newFakeRecords(acc.GetName())})
 	}
-	a.SetAccounts(epochStart, served, nil)
+	a.SetAccounts(startTime, served, nil)
 	return a, served
 }
 
 // says returns the frames of the session stream, and how large the largest is.
-func says(a *Agent) (frames []*linkv1.SessionUp, largest int) {
+func drainSessionFrames(a *Agent) (frames []*linkv1.SessionUp, largest int) {
 	for f := a.NextSession(); f != nil; f = a.NextSession() {
 		frames, largest = append(frames, f), max(largest, proto.Size(f))
 	}
@@ -41,7 +41,7 @@ func says(a *Agent) (frames []*linkv1.SessionUp, largest int) {
 }
 
 // lists returns the declared accounts of each frame that has some.
-func lists(frames []*linkv1.SessionUp) (all [][]*linkv1.Account) {
+func declaredAccountLists(frames []*linkv1.SessionUp) (all [][]*linkv1.Account) {
 	for _, f := range frames {
 		if f.GetAccounts() != nil {
 			all = append(all, f.GetAccounts().GetAccounts())
@@ -55,8 +55,8 @@ func welcomeFrame(w *linkv1.Welcome) *linkv1.SessionDown {
 	return &linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: w}}
 }
 
-func TestAnAgentDeclaresWhatItsBridgeTakesAndSaysWhatItLeavesOut(t *testing.T) {
-	for what, c := range map[string]struct {
+func TestAgent_ExcludesAccountsOverLimits(t *testing.T) {
+	for name, c := range map[string]struct {
 		accounts, bytes int
 		bridge          *linkv1.Welcome
 		takes, least    int
@@ -73,119 +73,120 @@ func TestAnAgentDeclaresWhatItsBridgeTakesAndSaysWhatItLeavesOut(t *testing.T) {
 		"accounts that are too large": {3, limits.DeclarationBytes, &linkv1.Welcome{}, 4 << 20, 0,
 			"account declaration exceeds the limit of 1048576 bytes"},
 	} {
-		a, _ := declaring(t, c.accounts, 0, c.bytes)
-		a.Connected(epochStart)
-		frames, largest := says(a)
+		a, _ := newAgentWithAccounts(t, c.accounts, 0, c.bytes)
+		a.Connected(startTime)
+		frames, largest := drainSessionFrames(a)
 		if hello := frames[0].GetHello(); largest > minFrameLimit {
-			t.Errorf("%s: a Hello of %d bytes", what, largest)
+			t.Errorf("%s: a Hello of %d bytes", name, largest)
 		} else if !hello.GetAccountsFollow() {
 			frames = append(frames, &linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{
 				Accounts: &linkv1.Accounts{Accounts: hello.GetAccounts()}}})
 		}
-		a.ReceivedSession(epochStart, welcomeFrame(c.bridge))
-		more, largest := says(a)
-		told := lists(append(frames, more...))
-		if largest > c.takes || len(told) != 1 || len(told[0]) < c.least || len(told[0]) == c.accounts {
-			t.Errorf("%s: lists of accounts: %d, the first of %d, in %d bytes", what, len(told), len(told[0]), largest)
+		a.ReceivedSession(startTime, welcomeFrame(c.bridge))
+		more, largest := drainSessionFrames(a)
+		declared := declaredAccountLists(append(frames, more...))
+		if largest > c.takes || len(declared) != 1 || len(declared[0]) < c.least || len(declared[0]) == c.accounts {
+			t.Errorf("%s: lists of accounts: %d, the first of %d, in %d bytes", name, len(declared), len(declared[0]), largest)
 			continue
 		}
-		left := 0
-		for _, n := range find[Note](actionsOf(a)) {
-			if left++; n.What != NoteRefused || !strings.Contains(n.Reason, c.says) {
-				t.Fatalf("%s: %+v", what, n)
+		excluded := 0
+		for _, n := range actionsOfType[Note](drainAgentActions(a)) {
+			if excluded++; n.What != NoteRefused || !strings.Contains(n.Reason, c.says) {
+				t.Fatalf("%s: %+v", name, n)
 			}
 		}
-		if left != c.accounts-len(told[0]) {
-			t.Errorf("%s: %d of %d accounts are declared, and %d left out", what, len(told[0]), c.accounts, left)
+		if excluded != c.accounts-len(declared[0]) {
+			t.Errorf("%s: %d of %d accounts are declared, and %d left out", name, len(declared[0]), c.accounts, excluded)
 		}
 	}
 }
 
-func TestDynamicAccountsMakeRoomForThoseOfTheConfiguration(t *testing.T) {
-	const each = 1_000_000 // 16 fit
-	a, served := declaring(t, 15, 2, each)
-	a.SetAccounts(epochStart, served[:16], nil) // one of the configuration is yet to come
-	a.Connected(epochStart)
-	says(a)
-	a.ReceivedSession(epochStart, welcomeFrame(&linkv1.Welcome{MaximumFrameBytes: MaxFrameBytes}))
-	frames, _ := says(a)
-	if told := lists(frames); len(told) != 1 || len(told[0]) != 16 {
-		t.Fatalf("%d lists", len(told))
+func TestAgent_ExcludesDynamicAccountsFirst(t *testing.T) {
+	const accountBytes = 1_000_000 // 16 fit
+	a, served := newAgentWithAccounts(t, 15, 2, accountBytes)
+	a.SetAccounts(startTime, served[:16], nil) // one of the configuration is yet to come
+	a.Connected(startTime)
+	drainSessionFrames(a)
+	a.ReceivedSession(startTime, welcomeFrame(&linkv1.Welcome{MaximumFrameBytes: MaxFrameBytes}))
+	frames, _ := drainSessionFrames(a)
+	if declared := declaredAccountLists(frames); len(declared) != 1 || len(declared[0]) != 16 {
+		t.Fatalf("%d lists", len(declared))
 	}
-	given := &linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{Attached: &linkv1.Attached{
+	attachedFrame := &linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{Attached: &linkv1.Attached{
 		Account: "given-00001", Epoch: 1}}}
-	a.ReceivedSession(epochStart, given)
+	a.ReceivedSession(startTime, attachedFrame)
 	a.SetFacts(&linkv1.Facts{Account: "given-00001"})
-	says(a)
-	actionsOf(a)
+	drainSessionFrames(a)
+	drainAgentActions(a)
 
-	a.SetAccounts(epochStart, served, nil)
-	frames, _ = says(a)
-	told := lists(frames)[0]
-	if len(told) != 16 || slices.ContainsFunc(told, func(acc *linkv1.Account) bool {
+	a.SetAccounts(startTime, served, nil)
+	frames, _ = drainSessionFrames(a)
+	declared := declaredAccountLists(frames)[0]
+	if len(declared) != 16 || slices.ContainsFunc(declared, func(acc *linkv1.Account) bool {
 		return acc.GetName() == "given-00001"
 	}) {
-		t.Fatalf("%d accounts are declared, the second dynamic one among them", len(told))
+		t.Fatalf("%d accounts are declared, the second dynamic one among them", len(declared))
 	}
-	refused := func(frames []*linkv1.SessionUp) bool {
+	isRejected := func(frames []*linkv1.SessionUp) bool {
 		return slices.ContainsFunc(frames, func(f *linkv1.SessionUp) bool {
 			return f.GetAssigned().GetAccount() == "given-00001" && f.GetAssigned().GetRevision() == 1 &&
 				strings.Contains(f.GetAssigned().GetProblem(), "16777216 bytes")
 		})
 	}
-	if !refused(frames) {
+	if !isRejected(frames) {
 		t.Errorf("no rejection was sent to the bridge: %v", frames[1:])
 	}
-	given.GetAttached().Epoch = 2
-	a.ReceivedSession(epochStart, given) // was on its way
+	attachedFrame.GetAttached().Epoch = 2
+	a.ReceivedSession(startTime, attachedFrame) // was on its way
 	if a.accounts["given-00001"].phase == phaseAttached {
 		t.Error("it is attached although it is not declared")
 	}
 	assign := func(revision uint64) {
-		a.ReceivedSession(epochStart, &linkv1.SessionDown{Frame: &linkv1.SessionDown_Assign{
+		a.ReceivedSession(startTime, &linkv1.SessionDown{Frame: &linkv1.SessionDown_Assign{
 			Assign: &linkv1.Assign{Account: "given-00001", Revision: revision}}})
 	}
-	actionsOf(a)
+	drainAgentActions(a)
 	assign(1)
-	if frames, _ = says(a); !refused(frames) || a.NextAction() != nil {
+	if frames, _ = drainSessionFrames(a); !isRejected(frames) || a.NextAction() != nil {
 		t.Error("the same revision was not rejected again")
 	}
 	assign(2)
-	if taken := find[TakeAccount](actionsOf(a)); len(taken) != 1 {
+	if taken := actionsOfType[TakeAccount](drainAgentActions(a)); len(taken) != 1 {
 		t.Error("a new revision, which may be smaller, was not passed to the shell")
 	}
 
-	a.SetAccounts(epochStart, served[:16], nil)
-	frames, _ = says(a)
-	if told := lists(frames)[0]; len(told) != 16 || !slices.ContainsFunc(frames, func(f *linkv1.SessionUp) bool {
-		return f.GetFacts().GetAccount() == "given-00001"
-	}) {
-		t.Errorf("after space was freed, %d accounts are declared", len(told))
+	a.SetAccounts(startTime, served[:16], nil)
+	frames, _ = drainSessionFrames(a)
+	if declared := declaredAccountLists(frames)[0]; len(declared) != 16 ||
+		!slices.ContainsFunc(frames, func(f *linkv1.SessionUp) bool {
+			return f.GetFacts().GetAccount() == "given-00001"
+		}) {
+		t.Errorf("after space was freed, %d accounts are declared", len(declared))
 	}
 }
 
-func TestABridgeWaitsForAccountsThatFollowHello(t *testing.T) {
-	b, err := NewBridge(epochStart, BridgeConfig{Session: "s", Secret: "x", Format: 1, Rand: seeded(1),
+func TestBridge_WaitsForAccountsAfterHello(t *testing.T) {
+	b, err := NewBridge(startTime, BridgeConfig{Session: "s", Secret: "x", Format: 1, Rand: newSeededRand(1),
 		LinkID: modelLinkID})
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.ReceivedSession(epochStart, &linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: &linkv1.Hello{
+	b.ReceivedSession(startTime, &linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: &linkv1.Hello{
 		Capability: uint32(Current), CatsFormat: 1, AccountsFollow: true, Agent: &linkv1.Agent{Instance: "i"},
 		Resumes: []*linkv1.Resume{{Account: "prod", Epoch: 7}}}}})
 	if w := b.NextSession().GetWelcome(); w.GetMaximumFrameBytes() != MaxFrameBytes {
 		t.Errorf("welcome %v", w)
 	}
-	b.Reconsider(epochStart)
-	if asked := find[Declare](bridgeActions(b)); len(asked) != 0 {
+	b.Reconsider(startTime)
+	if actions := actionsOfType[Declare](drainBridgeActions(b)); len(actions) != 0 {
 		t.Error("Declare was emitted before the accounts arrived")
 	}
-	declareFrame(b, "prod")
-	if asked := find[Declare](bridgeActions(b)); len(asked) != 1 || len(asked[0].Accounts) != 1 {
-		t.Errorf("the registry is asked for %v", asked)
+	declareAccounts(b, "prod")
+	if actions := actionsOfType[Declare](drainBridgeActions(b)); len(actions) != 1 || len(actions[0].Accounts) != 1 {
+		t.Errorf("the registry is asked for %v", actions)
 	}
-	b.DeclareDone(epochStart, []*linkv1.AccountVerdict{{Account: "prod", Accepted: true}}, nil)
-	if asked := find[Attach](bridgeActions(b)); len(asked) != 1 || asked[0].ResumeEpoch != 7 {
-		t.Errorf("it is attached by %v", asked)
+	b.DeclareDone(startTime, []*linkv1.AccountVerdict{{Account: "prod", Accepted: true}}, nil)
+	if actions := actionsOfType[Attach](drainBridgeActions(b)); len(actions) != 1 || actions[0].ResumeEpoch != 7 {
+		t.Errorf("it is attached by %v", actions)
 	}
 }

@@ -9,33 +9,33 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestConfigurationThatCannotWorkIsRefused(t *testing.T) {
-	sound := BridgeConfig{Session: "s", Secret: "x", Rand: seeded(1), LinkID: modelLinkID}
-	for what, breakIt := range map[string]func(*BridgeConfig){
+func TestConfig_RejectsInvalidValues(t *testing.T) {
+	valid := BridgeConfig{Session: "s", Secret: "x", Rand: newSeededRand(1), LinkID: modelLinkID}
+	for want, invalidate := range map[string]func(*BridgeConfig){
 		"Session": func(c *BridgeConfig) { c.Session = "" },
 		"Secret":  func(c *BridgeConfig) { c.Secret = "" },
 		"Rand":    func(c *BridgeConfig) { c.Rand = nil },
 		"LinkID":  func(c *BridgeConfig) { c.LinkID = nil },
 		"Silence": func(c *BridgeConfig) { c.Heartbeat, c.Silence = time.Minute, time.Second },
 	} {
-		cfg := sound
-		breakIt(&cfg)
-		if _, err := NewBridge(epochStart, cfg); err == nil || !strings.Contains(err.Error(), what) {
-			t.Errorf("%s: %v", what, err)
+		cfg := valid
+		invalidate(&cfg)
+		if _, err := NewBridge(startTime, cfg); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", want, err)
 		}
 	}
-	for what, cfg := range map[string]AgentConfig{"Instance": {Rand: seeded(1)},
+	for want, cfg := range map[string]AgentConfig{"Instance": {Rand: newSeededRand(1)},
 		"Rand": {Agent: &linkv1.Agent{Instance: "i"}}} {
-		if _, err := NewAgent(cfg); err == nil || !strings.Contains(err.Error(), what) {
-			t.Errorf("%s: %v", what, err)
+		if _, err := NewAgent(cfg); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v", want, err)
 		}
 	}
 }
 
 // endOf returns how the agent's session ended.
-func endOf(t *testing.T, a *Agent) Disconnect {
+func requireDisconnect(t *testing.T, a *Agent) Disconnect {
 	t.Helper()
-	for _, action := range actionsOf(a) {
+	for _, action := range drainAgentActions(a) {
 		if d, ok := action.(Disconnect); ok {
 			return d
 		}
@@ -44,8 +44,8 @@ func endOf(t *testing.T, a *Agent) Disconnect {
 	return Disconnect{}
 }
 
-func TestAnAgentThroughWhichManyAccountsPassSaysHelloAsBefore(t *testing.T) {
-	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: seeded(1)})
+func TestAgent_LimitsPreviousEpochsInHello(t *testing.T) {
+	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,13 +54,13 @@ func TestAnAgentThroughWhichManyAccountsPassSaysHelloAsBefore(t *testing.T) {
 		acc.name, acc.epoch = fmt.Sprintf("a%d", i), 1
 		acc.remove(a)
 	}
-	a.Connected(epochStart)
+	a.Connected(startTime)
 	if n := len(a.NextSession().GetHello().GetResumes()); n != maxPreviousEpochs {
 		t.Errorf("its Hello names %d accounts that left", n)
 	}
 }
 
-func TestTypesThatTheBridgeLooksAfterAreComparedAsSeldomAsOthers(t *testing.T) {
+func TestAgent_UsesDefaultIntervalForMonitoredTypes(t *testing.T) {
 	for _, c := range []struct {
 		overseen    []string
 		least, most time.Duration
@@ -68,12 +68,12 @@ func TestTypesThatTheBridgeLooksAfterAreComparedAsSeldomAsOthers(t *testing.T) {
 		{nil, 5 * time.Second, 15 * time.Second},
 		{[]string{appType}, 150 * time.Second, 450 * time.Second},
 	} {
-		a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: seeded(1)})
+		a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		a.Connected(epochStart)
-		a.ReceivedSession(epochStart, welcomeFrame(&linkv1.Welcome{OverseenTypes: c.overseen}))
+		a.Connected(startTime)
+		a.ReceivedSession(startTime, welcomeFrame(&linkv1.Welcome{OverseenTypes: c.overseen}))
 		g := &group{key: groupKey{typ: appType}}
 		if next := g.nextCheckTime(a).Sub(a.now); next < c.least || next > c.most {
 			t.Errorf("with monitored types %q, the next check is after %s", c.overseen, next)
@@ -81,7 +81,7 @@ func TestTypesThatTheBridgeLooksAfterAreComparedAsSeldomAsOthers(t *testing.T) {
 	}
 }
 
-func TestAgentLeavesBridgesThatItCannotWorkWith(t *testing.T) {
+func TestAgent_DisconnectsFromIncompatibleBridge(t *testing.T) {
 	for _, c := range []struct {
 		welcome *linkv1.Welcome
 		code    linkv1.Close_Code
@@ -93,17 +93,18 @@ func TestAgentLeavesBridgesThatItCannotWorkWith(t *testing.T) {
 			"cache format 2"},
 		{nil, linkv1.Close_CODE_PROTOCOL, false, "neither welcome nor close"},
 	} {
-		a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: seeded(1)})
+		a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		a.Connected(epochStart)
+		a.Connected(startTime)
 		frame := &linkv1.SessionDown{}
 		if c.welcome != nil {
 			frame.Frame = &linkv1.SessionDown_Welcome{Welcome: c.welcome}
 		}
-		a.ReceivedSession(epochStart, frame)
-		if d := endOf(t, a); d.Code != c.code || d.Final != c.final || !strings.Contains(d.Reason, c.reason) {
+		a.ReceivedSession(startTime, frame)
+		if d := requireDisconnect(t, a); d.Code != c.code || d.Final != c.final ||
+			!strings.Contains(d.Reason, c.reason) {
 			t.Errorf("%+v", d)
 		}
 		if a.NextInventory() != nil || a.NextOperation() != nil {
@@ -112,8 +113,8 @@ func TestAgentLeavesBridgesThatItCannotWorkWith(t *testing.T) {
 	}
 }
 
-// TestAnAgentServesBridgesOfTheFormatBeforeItsOwn has a next format that does not exist yet.
-func TestAnAgentServesBridgesOfTheFormatBeforeItsOwn(t *testing.T) {
+// TestAgent_SupportsPreviousFormat has a next format that does not exist yet.
+func TestAgent_SupportsPreviousFormat(t *testing.T) {
 	for _, c := range []struct {
 		format, oldest uint32 // the bridge's
 		agreed         uint32 // 0: refused
@@ -125,62 +126,62 @@ func TestAnAgentServesBridgesOfTheFormatBeforeItsOwn(t *testing.T) {
 		{format: 5, oldest: 4},
 	} {
 		a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 3, OldestFormat: 2,
-			Rand: seeded(1)})
+			Rand: newSeededRand(1)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := NewBridge(epochStart, BridgeConfig{Session: "s", Secret: "x", Format: c.format,
-			OldestFormat: c.oldest, Rand: seeded(1), LinkID: modelLinkID})
+		b, err := NewBridge(startTime, BridgeConfig{Session: "s", Secret: "x", Format: c.format,
+			OldestFormat: c.oldest, Rand: newSeededRand(1), LinkID: modelLinkID})
 		if err != nil {
 			t.Fatal(err)
 		}
-		a.Connected(epochStart)
+		a.Connected(startTime)
 		hello := a.NextSession()
 		if hello.GetHello().GetCatsFormat() != 2 {
 			t.Error("a bridge of 0.1.0, which takes its own format alone, would refuse the agent:", hello)
 		}
-		b.ReceivedSession(epochStart, hello)
-		answer := b.NextSession()
-		a.ReceivedSession(epochStart.Add(time.Second), answer)
-		open := len(find[OpenStreams](actionsOf(a))) == 1
-		if got := answer.GetWelcome().GetCatsFormat(); got != c.agreed || open != (c.agreed > 0) {
+		b.ReceivedSession(startTime, hello)
+		response := b.NextSession()
+		a.ReceivedSession(startTime.Add(time.Second), response)
+		open := len(actionsOfType[OpenStreams](drainAgentActions(a))) == 1
+		if got := response.GetWelcome().GetCatsFormat(); got != c.agreed || open != (c.agreed > 0) {
 			t.Errorf("with a bridge of %d to %d it renders %d, want %d; the session is open: %t", c.oldest, c.format,
 				got, c.agreed, open)
 		}
 	}
 }
 
-func TestBridgeThatDoesNotAnswerHelloIsLeft(t *testing.T) {
-	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: seeded(1)})
+func TestAgent_TimesOutWithoutWelcome(t *testing.T) {
+	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.Connected(epochStart)
-	a.Tick(epochStart.Add(9 * time.Second))
+	a.Connected(startTime)
+	a.Tick(startTime.Add(9 * time.Second))
 	if a.NextAction() != nil {
 		t.Fatal("the agent timed out too early")
 	}
-	a.Tick(epochStart.Add(10 * time.Second))
-	if d := endOf(t, a); d.Code != linkv1.Close_CODE_SILENCE {
+	a.Tick(startTime.Add(10 * time.Second))
+	if d := requireDisconnect(t, a); d.Code != linkv1.Close_CODE_SILENCE {
 		t.Fatalf("%+v", d)
 	}
 }
 
-func TestCloseTellsTheAgentWhatToDo(t *testing.T) {
-	a, now := connectedAgent(t, LedgerConfig{})
+func TestAgent_PassesCloseDetailsToShell(t *testing.T) {
+	a, now := newConnectedAgent(t, LedgerConfig{})
 	a.ReceivedSession(now,
 		&linkv1.SessionDown{Frame: &linkv1.SessionDown_Close{Close: &linkv1.Close{Code: linkv1.Close_CODE_RETRY,
 			Reason: "full", RetryAfterMs: 5_000}}})
-	if d := endOf(t, a); d.RetryAfter != 5*time.Second || d.Final || d.Reason != "full" {
+	if d := requireDisconnect(t, a); d.RetryAfter != 5*time.Second || d.Final || d.Reason != "full" {
 		t.Fatalf("%+v", d)
 	}
 }
 
-func TestBridgeThatBreaksTheProtocolIsLeft(t *testing.T) {
+func TestAgent_DisconnectsOnProtocolError(t *testing.T) {
 	attached := &linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{Attached: &linkv1.Attached{Account: "prod",
 		Epoch: 1}}}
 	keys := make([]string, maxWantedItems+1)
-	for what, feed := range map[string]func(a *Agent, now time.Time){
+	for want, feed := range map[string]func(a *Agent, now time.Time){
 		"second welcome": func(a *Agent, now time.Time) {
 			a.ReceivedSession(now, &linkv1.SessionDown{Frame: &linkv1.SessionDown_Welcome{Welcome: &linkv1.Welcome{}}})
 		},
@@ -200,29 +201,29 @@ func TestBridgeThatBreaksTheProtocolIsLeft(t *testing.T) {
 		},
 		"without an ID": func(a *Agent, now time.Time) { a.ReceivedOperation(now, &linkv1.OperationDown{}) },
 	} {
-		a, now := connectedAgent(t, LedgerConfig{})
+		a, now := newConnectedAgent(t, LedgerConfig{})
 		a.ReceivedSession(now, attached)
 		feed(a, now)
-		if d := endOf(t, a); d.Code != linkv1.Close_CODE_PROTOCOL || !strings.Contains(d.Reason, what) {
-			t.Errorf("%s: %+v", what, d)
+		if d := requireDisconnect(t, a); d.Code != linkv1.Close_CODE_PROTOCOL || !strings.Contains(d.Reason, want) {
+			t.Errorf("%s: %+v", want, d)
 		}
 	}
 }
 
-func TestOneAccountsFullOutboxDoesNotStopAnother(t *testing.T) {
-	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: seeded(1), TotalBytes: 3_000,
-		ShareBytes: 100})
+func TestAgent_FullOutboxDoesNotBlockOtherAccounts(t *testing.T) {
+	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1),
+		TotalBytes: 3_000, ShareBytes: 100})
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.SetAccounts(epochStart, []Served{{Account: &linkv1.Account{Name: "prod"}, Records: newInventory("prod")},
-		{Account: &linkv1.Account{Name: "stage"}, Records: newInventory("stage")}}, nil)
-	connectAgent(a, epochStart)
+	a.SetAccounts(startTime, []Served{{Account: &linkv1.Account{Name: "prod"}, Records: newFakeRecords("prod")},
+		{Account: &linkv1.Account{Name: "stage"}, Records: newFakeRecords("stage")}}, nil)
+	connectAgent(a, startTime)
 	for _, name := range []string{"prod", "stage"} {
-		a.ReceivedSession(epochStart,
+		a.ReceivedSession(startTime,
 			&linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{Attached: &linkv1.Attached{Account: name,
 				Epoch: 1}}})
-		a.Live(epochStart, name, podType)
+		a.Live(startTime, name, podType)
 	}
 	for i := 0; a.Room("prod"); i++ {
 		a.Put("prod", []*linkv1.Change{putRow(podType, string(rune('a'+i)), make([]byte, 200))})
@@ -241,17 +242,17 @@ func TestOneAccountsFullOutboxDoesNotStopAnother(t *testing.T) {
 	}
 }
 
-func TestSmallBatchesWaitForAnAcknowledgementWhileTheOutboxesAreHalfFull(t *testing.T) {
-	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: seeded(1), TotalBytes: 8_000,
-		BatchBytes: 1_000})
+func TestAgent_DelaysSmallBatchesWhenHalfFull(t *testing.T) {
+	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1),
+		TotalBytes: 8_000, BatchBytes: 1_000})
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.SetAccounts(epochStart, []Served{{Account: &linkv1.Account{Name: "prod"}, Records: newInventory("prod")}}, nil)
-	connectAgent(a, epochStart)
-	a.ReceivedSession(epochStart,
+	a.SetAccounts(startTime, []Served{{Account: &linkv1.Account{Name: "prod"}, Records: newFakeRecords("prod")}}, nil)
+	connectAgent(a, startTime)
+	a.ReceivedSession(startTime,
 		&linkv1.SessionDown{Frame: &linkv1.SessionDown_Attached{Attached: &linkv1.Attached{Account: "prod", Epoch: 1}}})
-	a.Live(epochStart, "prod", podType)
+	a.Live(startTime, "prod", podType)
 	var seq uint64
 	batch := func() (changes int) {
 		for f := a.NextInventory(); f != nil; f = a.NextInventory() {
@@ -268,10 +269,10 @@ func TestSmallBatchesWaitForAnAcknowledgementWhileTheOutboxesAreHalfFull(t *test
 	if batch(); seq == 0 {
 		t.Fatal("no digest at first")
 	}
-	a.ReceivedInventory(epochStart,
+	a.ReceivedInventory(startTime,
 		&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Verdict{Verdict: &linkv1.Verdict{Account: "prod", Epoch: 1,
 			Seq: seq, Equal: true}}})
-	a.ReceivedInventory(epochStart,
+	a.ReceivedInventory(startTime,
 		&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Ack{Ack: &linkv1.Ack{Account: "prod", Epoch: 1, Seq: seq}}})
 	for each, bytes := 0, 0; bytes+each <= 4_000; {
 		put()
@@ -295,7 +296,7 @@ func TestSmallBatchesWaitForAnAcknowledgementWhileTheOutboxesAreHalfFull(t *test
 	if got := batch(); got != 0 {
 		t.Fatalf("%d changes are sent too early", got)
 	}
-	a.ReceivedInventory(epochStart,
+	a.ReceivedInventory(startTime,
 		&linkv1.InventoryDown{Frame: &linkv1.InventoryDown_Ack{Ack: &linkv1.Ack{Account: "prod", Epoch: 1,
 			Seq: first}}})
 	if got := batch(); got != 1 {
@@ -305,12 +306,12 @@ func TestSmallBatchesWaitForAnAcknowledgementWhileTheOutboxesAreHalfFull(t *test
 
 // An account whose filters changed, or whose credentials are for another API server, is served anew in the same
 // session: the bridge has to attach it and to say again what is cached.
-func TestAnAccountWithOtherRecordsLeavesTheSessionAndComesBack(t *testing.T) {
-	a, now := connectedAgent(t, LedgerConfig{})
+func TestAgent_RedeclaresAccountWithNewRecords(t *testing.T) {
+	a, now := newConnectedAgent(t, LedgerConfig{})
 	serve := func(prod Records) {
 		a.SetAccounts(now, []Served{{Account: &linkv1.Account{Name: "prod"}, Records: prod}}, nil)
 	}
-	told := func() (lists []string) {
+	declarations := func() (lists []string) {
 		for f := a.NextSession(); f != nil; f = a.NextSession() {
 			if list := f.GetAccounts(); list != nil {
 				names := "-"
@@ -322,34 +323,34 @@ func TestAnAccountWithOtherRecordsLeavesTheSessionAndComesBack(t *testing.T) {
 		}
 		return lists
 	}
-	first := newInventory("prod")
+	first := newFakeRecords("prod")
 	serve(first)
-	told()
+	declarations()
 	serve(first)
-	if got := strings.Join(told(), " "); got != "-prod" {
+	if got := strings.Join(declarations(), " "); got != "-prod" {
 		t.Errorf("the same records: %s", got)
 	}
-	serve(newInventory("prod"))
-	if got := strings.Join(told(), " "); got != "- -prod" {
+	serve(newFakeRecords("prod"))
+	if got := strings.Join(declarations(), " "); got != "- -prod" {
 		t.Errorf("other records: %s", got)
 	}
 
-	b := testBridge(t, nil)
-	attach(b)
+	b := newTestBridge(t, nil)
+	attachProd(b)
 	for b.NextSession() != nil {
 	}
-	bridgeActions(b)
-	declareFrame(b)
-	declareFrame(b, "prod")
-	b.DeclareDone(epochStart, nil, nil)
-	accept(b)
+	drainBridgeActions(b)
+	declareAccounts(b)
+	declareAccounts(b, "prod")
+	b.DeclareDone(startTime, nil, nil)
+	acceptProd(b)
 	verdicts := 0
 	for f := b.NextSession(); f != nil; f = b.NextSession() {
 		if f.GetVerdict() != nil {
 			verdicts++
 		}
 	}
-	if attaches := find[Attach](bridgeActions(b)); verdicts != 1 || len(attaches) != 1 {
+	if attaches := actionsOfType[Attach](drainBridgeActions(b)); verdicts != 1 || len(attaches) != 1 {
 		t.Errorf("%d verdicts, %d attaches", verdicts, len(attaches))
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // prepared is change sets of one row and one link each, with bodies of a pod's size.
-func prepared(n int) [][]*linkv1.Change {
+func newChangeSets(n int) [][]*linkv1.Change {
 	sets := make([][]*linkv1.Change, n)
 	for i := range sets {
 		name := fmt.Sprintf("pod-%06d", i)
@@ -20,7 +20,7 @@ func prepared(n int) [][]*linkv1.Change {
 
 // BenchmarkOutbox is one change set through the outbox: put, taken, acknowledged.
 func BenchmarkOutbox(b *testing.B) {
-	sets := prepared(1024)
+	sets := newChangeSets(1024)
 	box, g := outbox{maxSetBytes: maxChangeSetBytes}, &group{}
 	groups := func(itemKey) *group { return g }
 	b.ReportAllocs()
@@ -40,8 +40,8 @@ func BenchmarkChange(b *testing.B) {
 	n := w.addAgent("agent", []string{"prod"}, nil)
 	w.clusters["prod"].put("x")
 	c := n.connect(bridge)
-	w.settle()
-	sets := prepared(1024)
+	w.runUntilIdle()
+	sets := newChangeSets(1024)
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		n.core.Put("prod", sets[i%len(sets)])
@@ -84,17 +84,17 @@ func BenchmarkSnapshot(b *testing.B) {
 
 // BenchmarkOperation is one operation: submitted, begun, ended, received, without wire and execution.
 func BenchmarkOperation(b *testing.B) {
-	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: seeded(1)})
+	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1)})
 	if err != nil {
 		b.Fatal(err)
 	}
-	a.SetAccounts(epochStart, []Served{{Account: &linkv1.Account{Name: "prod"}, Records: newInventory("prod")}}, nil)
-	connectAgent(a, epochStart)
+	a.SetAccounts(startTime, []Served{{Account: &linkv1.Account{Name: "prod"}, Records: newFakeRecords("prod")}}, nil)
+	connectAgent(a, startTime)
 	o, _ := NewOperations(OperationsConfig{})
-	o.Open(epochStart, "s", "i")
-	o.Serve(epochStart, "s", "prod", true)
+	o.Open(startTime, "s", "i")
+	o.Serve(startTime, "s", "prod", true)
 	op := &linkv1.Operation{}
-	now := epochStart
+	now := startTime
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		id := fmt.Sprint("r", i)
@@ -119,23 +119,24 @@ func BenchmarkOperation(b *testing.B) {
 
 // BenchmarkIdleTick is a second of an agent with 1,000 accounts of 30 groups in which nothing happens.
 func BenchmarkIdleTick(b *testing.B) {
-	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: seeded(1)})
+	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1)})
 	if err != nil {
 		b.Fatal(err)
 	}
 	var served []Served
 	for i := range 1000 {
-		served = append(served, Served{Account: &linkv1.Account{Name: fmt.Sprint("a", i)}, Records: newInventory("a")})
+		served = append(served, Served{Account: &linkv1.Account{Name: fmt.Sprint("a", i)},
+			Records: newFakeRecords("a")})
 	}
-	a.SetAccounts(epochStart, served, nil)
+	a.SetAccounts(startTime, served, nil)
 	for i := range 1000 {
 		for g := range 30 {
-			a.Live(epochStart, fmt.Sprint("a", i), fmt.Sprint("t", g))
+			a.Live(startTime, fmt.Sprint("a", i), fmt.Sprint("t", g))
 		}
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		a.Tick(epochStart)
+		a.Tick(startTime)
 		a.NextSession()
 		a.NextInventory()
 	}

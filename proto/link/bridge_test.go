@@ -15,17 +15,17 @@ import (
 )
 
 // testBridge is a session whose agent has said hello for "prod".
-func testBridge(t *testing.T, tune func(*BridgeConfig)) *Bridge {
+func newTestBridge(t *testing.T, configure func(*BridgeConfig)) *Bridge {
 	t.Helper()
-	cfg := BridgeConfig{Session: "s", Secret: "x", Format: 1, Rand: seeded(1), LinkID: modelLinkID}
-	if tune != nil {
-		tune(&cfg)
+	cfg := BridgeConfig{Session: "s", Secret: "x", Format: 1, Rand: newSeededRand(1), LinkID: modelLinkID}
+	if configure != nil {
+		configure(&cfg)
 	}
-	b, err := NewBridge(epochStart, cfg)
+	b, err := NewBridge(startTime, cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.ReceivedSession(epochStart, helloFrame("prod"))
+	b.ReceivedSession(startTime, helloFrame("prod"))
 	return b
 }
 
@@ -37,23 +37,23 @@ func helloFrame(accounts ...string) *linkv1.SessionUp {
 	return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: h}}
 }
 
-func accept(b *Bridge) {
-	b.DeclareDone(epochStart, []*linkv1.AccountVerdict{{Account: "prod", Accepted: true}}, nil)
+func acceptProd(b *Bridge) {
+	b.DeclareDone(startTime, []*linkv1.AccountVerdict{{Account: "prod", Accepted: true}}, nil)
 }
 
-func attach(b *Bridge) {
-	accept(b)
-	b.AttachDone(epochStart, AttachResult{Account: "prod", Epoch: 1})
+func attachProd(b *Bridge) {
+	acceptProd(b)
+	b.AttachDone(startTime, AttachResult{Account: "prod", Epoch: 1})
 }
 
-func bridgeActions(b *Bridge) (list []Action) {
+func drainBridgeActions(b *Bridge) (list []Action) {
 	for a := b.NextAction(); a != nil; a = b.NextAction() {
 		list = append(list, a)
 	}
 	return list
 }
 
-func find[T Action](list []Action) (found []T) {
+func actionsOfType[T Action](list []Action) (found []T) {
 	for _, a := range list {
 		if x, ok := a.(T); ok {
 			found = append(found, x)
@@ -75,81 +75,81 @@ func batchFrame(seq uint64, changes ...*linkv1.Change) *linkv1.InventoryUp {
 		Step: &linkv1.InventoryUp_Batch{Batch: &linkv1.Batch{Changes: changes}}}
 }
 
-func TestAgentThatBreaksTheProtocolIsClosed(t *testing.T) {
+func TestBridge_ClosesOnProtocolError(t *testing.T) {
 	invariant.Fencing(t)
-	for what, feed := range map[string]func(b *Bridge){
-		"second hello":                        func(b *Bridge) { b.ReceivedSession(epochStart, helloFrame()) },
-		`"a" with an empty or duplicate name`: func(b *Bridge) { declareFrame(b, "a", "a") },
-		`"" with an empty or duplicate name`:  func(b *Bridge) { declareFrame(b, "") },
-		"more than 3":                         func(b *Bridge) { declareFrame(b, "a", "b", "c", "d") },
-		"but step 1 was expected":             func(b *Bridge) { b.ReceivedInventory(epochStart, batchFrame(2)) },
+	for name, feed := range map[string]func(b *Bridge){
+		"second hello":                        func(b *Bridge) { b.ReceivedSession(startTime, helloFrame()) },
+		`"a" with an empty or duplicate name`: func(b *Bridge) { declareAccounts(b, "a", "a") },
+		`"" with an empty or duplicate name`:  func(b *Bridge) { declareAccounts(b, "") },
+		"more than 3":                         func(b *Bridge) { declareAccounts(b, "a", "b", "c", "d") },
+		"but step 1 was expected":             func(b *Bridge) { b.ReceivedInventory(startTime, batchFrame(2)) },
 		"does not support": func(b *Bridge) {
-			b.ReceivedInventory(epochStart, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: 1})
+			b.ReceivedInventory(startTime, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: 1})
 		},
-		"change that has no type": func(b *Bridge) { b.ReceivedInventory(epochStart, batchFrame(1, &linkv1.Change{})) },
+		"change that has no type": func(b *Bridge) { b.ReceivedInventory(startTime, batchFrame(1, &linkv1.Change{})) },
 		"without its first page": func(b *Bridge) {
-			b.ReceivedInventory(epochStart, pageFrame(1, false, true))
+			b.ReceivedInventory(startTime, pageFrame(1, false, true))
 		},
 		"not in key order": func(b *Bridge) {
-			b.ReceivedInventory(epochStart, pageFrame(1, true, true, "ns/b",
+			b.ReceivedInventory(startTime, pageFrame(1, true, true, "ns/b",
 				"ns/a"))
 		},
 		"or a group without a type": func(b *Bridge) {
-			b.ReceivedInventory(epochStart, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: 1,
+			b.ReceivedInventory(startTime, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: 1,
 				Step: &linkv1.InventoryUp_Digest{}})
 		},
 		"or of a group without a type": func(b *Bridge) {
-			b.ReceivedInventory(epochStart, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: 1,
+			b.ReceivedInventory(startTime, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: 1,
 				Step: &linkv1.InventoryUp_Page{Page: &linkv1.Page{Begin: true}}})
 		},
 		"than its flow control window": func(b *Bridge) {
 			for i := range uint64(10) {
-				b.ReceivedInventory(epochStart, batchFrame(i+1, putRow(podType, "a", make([]byte, 600))))
+				b.ReceivedInventory(startTime, batchFrame(i+1, putRow(podType, "a", make([]byte, 600))))
 			}
 		},
 	} {
-		b := testBridge(t, func(c *BridgeConfig) { c.Accounts, c.Window = 3, 1000 })
-		attach(b)
+		b := newTestBridge(t, func(c *BridgeConfig) { c.Accounts, c.Window = 3, 1000 })
+		attachProd(b)
 		feed(b)
-		h := find[Hangup](bridgeActions(b))
-		if len(h) != 1 || h[0].Code != linkv1.Close_CODE_PROTOCOL || !strings.Contains(h[0].Reason, what) {
-			t.Errorf("%s: %+v", what, h)
+		h := actionsOfType[Hangup](drainBridgeActions(b))
+		if len(h) != 1 || h[0].Code != linkv1.Close_CODE_PROTOCOL || !strings.Contains(h[0].Reason, name) {
+			t.Errorf("%s: %+v", name, h)
 		}
 		if b.NextInventory() != nil {
-			t.Errorf("%s: the bridge still sends frames", what)
+			t.Errorf("%s: the bridge still sends frames", name)
 		}
 	}
 }
 
-func declareFrame(b *Bridge, names ...string) {
+func declareAccounts(b *Bridge, names ...string) {
 	var list []*linkv1.Account
 	for _, n := range names {
 		list = append(list, &linkv1.Account{Name: n})
 	}
-	b.ReceivedSession(epochStart,
+	b.ReceivedSession(startTime,
 		&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Accounts: list}}})
 }
 
-func TestHelloMustComeFirstAndNameItsInstance(t *testing.T) {
+func TestBridge_RequiresHelloWithInstance(t *testing.T) {
 	anonymous := helloFrame()
 	anonymous.GetHello().Agent = nil
-	for what, frame := range map[string]*linkv1.SessionUp{"not hello": {}, "no instance": anonymous} {
-		b, err := NewBridge(epochStart, BridgeConfig{Session: "s", Secret: "x", Format: 1, Rand: seeded(1),
+	for name, frame := range map[string]*linkv1.SessionUp{"not hello": {}, "no instance": anonymous} {
+		b, err := NewBridge(startTime, BridgeConfig{Session: "s", Secret: "x", Format: 1, Rand: newSeededRand(1),
 			LinkID: modelLinkID})
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.ReceivedSession(epochStart, frame)
-		if h := find[Hangup](bridgeActions(b)); len(h) != 1 || !strings.Contains(h[0].Reason, what) {
-			t.Errorf("%s: %+v", what, h)
+		b.ReceivedSession(startTime, frame)
+		if h := actionsOfType[Hangup](drainBridgeActions(b)); len(h) != 1 || !strings.Contains(h[0].Reason, name) {
+			t.Errorf("%s: %+v", name, h)
 		}
 	}
 }
 
 // What an agent says is kept, by all bridges.
-func TestWhatAnAgentSaysIsBounded(t *testing.T) {
+func TestBridge_LimitsDeclarationsAndFacts(t *testing.T) {
 	long := strings.Repeat("a", 300)
-	for what, frame := range map[string]*linkv1.SessionUp{
+	for name, frame := range map[string]*linkv1.SessionUp{
 		"a name of 300": {
 			Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Accounts: []*linkv1.Account{{Name: long}}}}},
 		"removed an account with a name of 300": {
@@ -159,110 +159,110 @@ func TestWhatAnAgentSaysIsBounded(t *testing.T) {
 				Accounts: &linkv1.Accounts{
 					Accounts: []*linkv1.Account{{Name: "prod", Kinds: []string{strings.Repeat("a", 2<<20)}}}}}},
 	} {
-		b := testBridge(t, nil)
-		b.ReceivedSession(epochStart, frame)
-		if h := find[Hangup](bridgeActions(b)); len(h) != 1 || !strings.Contains(h[0].Reason, what) {
-			t.Errorf("%s: %+v", what, h)
+		b := newTestBridge(t, nil)
+		b.ReceivedSession(startTime, frame)
+		if h := actionsOfType[Hangup](drainBridgeActions(b)); len(h) != 1 || !strings.Contains(h[0].Reason, name) {
+			t.Errorf("%s: %+v", name, h)
 		}
 	}
-	b := testBridge(t, nil)
-	attach(b)
-	bridgeActions(b)
-	b.ReceivedSession(epochStart,
+	b := newTestBridge(t, nil)
+	attachProd(b)
+	drainBridgeActions(b)
+	b.ReceivedSession(startTime,
 		&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "prod",
 			Problem: strings.Repeat("a", 2<<20)}}})
-	if f := find[StoreFacts](bridgeActions(b)); len(f) != 1 ||
+	if f := actionsOfType[StoreFacts](drainBridgeActions(b)); len(f) != 1 ||
 		!strings.Contains(f[0].Facts.GetProblem(), "; restrict the account to specific namespaces") {
 		t.Errorf("oversized facts were not replaced: %v", f)
 	}
 }
 
-func TestRegistryThatCannotAnswerIsAskedAgain(t *testing.T) {
-	b := testBridge(t, nil)
-	if n := len(find[Declare](bridgeActions(b))); n != 1 {
+func TestBridge_RetriesFailedDeclare(t *testing.T) {
+	b := newTestBridge(t, nil)
+	if n := len(actionsOfType[Declare](drainBridgeActions(b))); n != 1 {
 		t.Fatalf("%d declarations", n)
 	}
-	b.DeclareDone(epochStart, nil, errors.New("away"))
-	b.Tick(epochStart.Add(10 * time.Second))
-	if n := len(find[Declare](bridgeActions(b))); n != 1 {
+	b.DeclareDone(startTime, nil, errors.New("away"))
+	b.Tick(startTime.Add(10 * time.Second))
+	if n := len(actionsOfType[Declare](drainBridgeActions(b))); n != 1 {
 		t.Fatalf("%d declarations", n)
 	}
 	// What changes while it is asked is declared after its answer.
-	declareFrame(b, "prod", "stage")
-	declareFrame(b, "stage")
-	if n := len(find[Declare](bridgeActions(b))); n != 0 {
+	declareAccounts(b, "prod", "stage")
+	declareAccounts(b, "stage")
+	if n := len(actionsOfType[Declare](drainBridgeActions(b))); n != 0 {
 		t.Fatalf("%d declarations at once", n)
 	}
-	accept(b)
-	if d := find[Declare](bridgeActions(b)); len(d) != 1 || d[0].Accounts[0].GetName() != "stage" {
+	acceptProd(b)
+	if d := actionsOfType[Declare](drainBridgeActions(b)); len(d) != 1 || d[0].Accounts[0].GetName() != "stage" {
 		t.Fatalf("%v", d)
 	}
 }
 
-func TestVerdictsMayChange(t *testing.T) {
-	b := testBridge(t, nil)
-	b.ReceivedSession(epochStart,
+func TestBridge_AppliesChangedVerdict(t *testing.T) {
+	b := newTestBridge(t, nil)
+	b.ReceivedSession(startTime,
 		&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "prod"}}})
-	if n := len(find[StoreFacts](bridgeActions(b))); n != 0 {
+	if n := len(actionsOfType[StoreFacts](drainBridgeActions(b))); n != 0 {
 		t.Fatal("facts of an account that is not accepted were stored")
 	}
-	attach(b)
-	list := bridgeActions(b)
-	if len(find[StoreFacts](list)) != 1 || len(find[ReadGroups](list)) != 1 {
+	attachProd(b)
+	list := drainBridgeActions(b)
+	if len(actionsOfType[StoreFacts](list)) != 1 || len(actionsOfType[ReadGroups](list)) != 1 {
 		t.Fatalf("%v", list)
 	}
-	declareFrame(b, "prod")
-	b.DeclareDone(epochStart, []*linkv1.AccountVerdict{{Account: "prod", Reason: "its token was revoked"}}, nil)
+	declareAccounts(b, "prod")
+	b.DeclareDone(startTime, []*linkv1.AccountVerdict{{Account: "prod", Reason: "its token was revoked"}}, nil)
 	var notes []string
-	for _, n := range find[Note](bridgeActions(b)) {
+	for _, n := range actionsOfType[Note](drainBridgeActions(b)) {
 		notes = append(notes, fmt.Sprint(n.What))
 	}
 	if got := strings.Join(notes, " "); got != fmt.Sprint(NoteDetached, NoteWithdrawn, NoteRefused) {
 		t.Fatal(got)
 	}
-	b.ReceivedInventory(epochStart, batchFrame(1, putRow(podType, "a", nil)))
-	if n := len(find[Write](bridgeActions(b))); n != 0 {
+	b.ReceivedInventory(startTime, batchFrame(1, putRow(podType, "a", nil)))
+	if n := len(actionsOfType[Write](drainBridgeActions(b))); n != 0 {
 		t.Fatal("a refused account was written")
 	}
 }
 
-func TestGroupsAreReadAgainWhenTheDatabaseWasAway(t *testing.T) {
-	b := testBridge(t, nil)
-	attach(b)
-	bridgeActions(b)
-	b.GroupsDone(epochStart, GroupsResult{Account: "prod", Epoch: 1, Err: errAway})
-	b.Tick(epochStart.Add(10 * time.Second))
-	if n := len(find[ReadGroups](bridgeActions(b))); n != 1 {
+func TestBridge_RetriesFailedReadGroups(t *testing.T) {
+	b := newTestBridge(t, nil)
+	attachProd(b)
+	drainBridgeActions(b)
+	b.GroupsDone(startTime, GroupsResult{Account: "prod", Epoch: 1, Err: errUnavailable})
+	b.Tick(startTime.Add(10 * time.Second))
+	if n := len(actionsOfType[ReadGroups](drainBridgeActions(b))); n != 1 {
 		t.Fatalf("%d reads", n)
 	}
 }
 
-func TestSnapshotThatNobodyAskedForSweepsNothing(t *testing.T) {
+func TestBridge_IgnoresSnapshotWithoutPermit(t *testing.T) {
 	invariant.Fencing(t)
-	b := testBridge(t, nil)
-	attach(b)
-	bridgeActions(b)
-	b.ReceivedInventory(epochStart, pageFrame(1, true, false, "ns/a"))
-	b.ReceivedInventory(epochStart, pageFrame(2, false, true, "ns/b"))
-	if list := bridgeActions(b); len(list) != 0 {
+	b := newTestBridge(t, nil)
+	attachProd(b)
+	drainBridgeActions(b)
+	b.ReceivedInventory(startTime, pageFrame(1, true, false, "ns/a"))
+	b.ReceivedInventory(startTime, pageFrame(2, false, true, "ns/b"))
+	if list := drainBridgeActions(b); len(list) != 0 {
 		t.Fatalf("%v", list)
 	}
-	if ack := b.handledOf("prod"); ack != 2 {
+	if ack := b.ackedSeqOf("prod"); ack != 2 {
 		t.Fatalf("%d steps were handled", ack)
 	}
 }
 
-func (b *Bridge) handledOf(account string) uint64 { return b.accounts[account].ackedSeq }
+func (b *Bridge) ackedSeqOf(account string) uint64 { return b.accounts[account].ackedSeq }
 
-func TestPermitThatIsNotUsedGoesToAnotherGroup(t *testing.T) {
-	b := testBridge(t, func(c *BridgeConfig) { c.Resyncs = 1 })
-	attach(b)
+func TestBridge_ReassignsExpiredPermit(t *testing.T) {
+	b := newTestBridge(t, func(c *BridgeConfig) { c.Resyncs = 1 })
+	attachProd(b)
 	for i, typ := range []string{"pod", "svc"} {
 		seq := uint64(i + 1)
-		b.ReceivedInventory(epochStart, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: seq,
+		b.ReceivedInventory(startTime, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: seq,
 			Step: &linkv1.InventoryUp_Digest{
 				Digest: &linkv1.Digest{Group: &linkv1.Group{Type: typ}, Count: 1}}})
-		b.DigestDone(epochStart, DigestResult{Account: "prod", Epoch: 1, Seq: seq})
+		b.DigestDone(startTime, DigestResult{Account: "prod", Epoch: 1, Seq: seq})
 	}
 	verdicts := func() (types []string) {
 		for f := b.NextInventory(); f != nil; f = b.NextInventory() {
@@ -276,7 +276,7 @@ func TestPermitThatIsNotUsedGoesToAnotherGroup(t *testing.T) {
 		t.Fatal(got)
 	}
 	for i := range 13 {
-		now := epochStart.Add(time.Duration(i) * 10 * time.Second)
+		now := startTime.Add(time.Duration(i) * 10 * time.Second)
 		b.Heard(now)
 		b.Tick(now)
 	}
@@ -285,7 +285,7 @@ func TestPermitThatIsNotUsedGoesToAnotherGroup(t *testing.T) {
 	}
 }
 
-func TestSnapshotForgetsTooManyChangesRatherThanGrow(t *testing.T) {
+func TestSnapshot_InvalidatedByTooManyChanges(t *testing.T) {
 	s := &snapshot{changedKeys: map[string]struct{}{}, lastKey: "x"}
 	key := strings.Repeat("k", 1<<20)
 	for i := range 20 {
@@ -296,7 +296,7 @@ func TestSnapshotForgetsTooManyChangesRatherThanGrow(t *testing.T) {
 	}
 }
 
-func TestRowsThatCameOutOfOrderAreSorted(t *testing.T) {
+func TestSnapshot_SortsLoadedRows(t *testing.T) {
 	s := &snapshot{changedKeys: map[string]struct{}{}}
 	s.load([]*linkv1.Entry{{Key: "ns/b"}, {Key: "ns/a"}})
 	if wanted := s.diffPage(&linkv1.Page{Entries: []*linkv1.Entry{{Key: "ns/a"}, {Key: "ns/b"}},
@@ -305,150 +305,150 @@ func TestRowsThatCameOutOfOrderAreSorted(t *testing.T) {
 	}
 }
 
-func TestReadsThatFailAttachAgain(t *testing.T) {
+func TestBridge_ReattachesAfterDatabaseError(t *testing.T) {
 	invariant.Fencing(t)
-	for what, fail := range map[string]func(b *Bridge){
+	for name, fail := range map[string]func(b *Bridge){
 		"digest": func(b *Bridge) {
-			b.ReceivedInventory(epochStart, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: 1,
+			b.ReceivedInventory(startTime, &linkv1.InventoryUp{Account: "prod", Epoch: 1, Seq: 1,
 				Step: &linkv1.InventoryUp_Digest{Digest: &linkv1.Digest{Group: podGroup.message()}}})
-			b.DigestDone(epochStart, DigestResult{Account: "prod", Epoch: 1, Seq: 1, Err: errAway})
+			b.DigestDone(startTime, DigestResult{Account: "prod", Epoch: 1, Seq: 1, Err: errUnavailable})
 		},
 		"write": func(b *Bridge) {
-			b.ReceivedInventory(epochStart, batchFrame(1, putRow(podType, "a", nil)))
-			b.WriteDone(epochStart, WriteResult{Account: "prod", Epoch: 1, Seq: 1, Err: errAway})
-			b.WriteDone(epochStart, WriteResult{Account: "prod", Epoch: 1, Seq: 1})
+			b.ReceivedInventory(startTime, batchFrame(1, putRow(podType, "a", nil)))
+			b.WriteDone(startTime, WriteResult{Account: "prod", Epoch: 1, Seq: 1, Err: errUnavailable})
+			b.WriteDone(startTime, WriteResult{Account: "prod", Epoch: 1, Seq: 1})
 		},
 	} {
-		b := testBridge(t, nil)
-		attach(b)
-		bridgeActions(b)
+		b := newTestBridge(t, nil)
+		attachProd(b)
+		drainBridgeActions(b)
 		fail(b)
-		b.Tick(epochStart.Add(10 * time.Second))
-		if a := find[Attach](bridgeActions(b)); len(a) != 1 || a[0].ResumeEpoch != 1 {
-			t.Errorf("%s: %v", what, a)
+		b.Tick(startTime.Add(10 * time.Second))
+		if a := actionsOfType[Attach](drainBridgeActions(b)); len(a) != 1 || a[0].ResumeEpoch != 1 {
+			t.Errorf("%s: %v", name, a)
 		}
 		if b.creditUsed != b.creditOwed {
-			t.Errorf("%s: %d bytes held, %d owed", what, b.creditUsed, b.creditOwed)
+			t.Errorf("%s: %d bytes held, %d owed", name, b.creditUsed, b.creditOwed)
 		}
 	}
 }
 
-func TestDrainBeforeHelloCloses(t *testing.T) {
-	b, err := NewBridge(epochStart, BridgeConfig{Session: "s", Secret: "x", Format: 1, Rand: seeded(1),
+func TestBridge_DrainBeforeHelloClosesSession(t *testing.T) {
+	b, err := NewBridge(startTime, BridgeConfig{Session: "s", Secret: "x", Format: 1, Rand: newSeededRand(1),
 		LinkID: modelLinkID})
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.Drain(epochStart, nil, "the bridge stops")
-	if h := find[Hangup](bridgeActions(b)); len(h) != 1 || h[0].Code != linkv1.Close_CODE_DRAINED {
+	b.Drain(startTime, nil, "the bridge stops")
+	if h := actionsOfType[Hangup](drainBridgeActions(b)); len(h) != 1 || h[0].Code != linkv1.Close_CODE_DRAINED {
 		t.Fatalf("%v", h)
 	}
-	b.Lost(epochStart, "")
+	b.Lost(startTime, "")
 	if b.NextSession() != nil {
 		t.Fatal("the bridge sent a frame after the session was lost")
 	}
 }
 
-func TestAVerdictOnAnEarlierDeclarationDoesNotAnswerARemoval(t *testing.T) {
-	b := testBridge(t, nil)
-	bridgeActions(b) // the registry is asked about prod, and has not answered when the agent removes it
-	b.ReceivedSession(epochStart,
+func TestBridge_StaleVerdictDoesNotConfirmRemoval(t *testing.T) {
+	b := newTestBridge(t, nil)
+	drainBridgeActions(b) // the registry is asked about prod, and has not answered when the agent removes it
+	b.ReceivedSession(startTime,
 		&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Removed: []string{"prod"}}}})
-	accept(b)
-	asked := find[Declare](bridgeActions(b))
-	if len(asked) != 1 || len(asked[0].Removed) != 1 || asked[0].Removed[0] != "prod" {
-		t.Fatalf("asked %v, want the removal", asked)
+	acceptProd(b)
+	declares := actionsOfType[Declare](drainBridgeActions(b))
+	if len(declares) != 1 || len(declares[0].Removed) != 1 || declares[0].Removed[0] != "prod" {
+		t.Fatalf("asked %v, want the removal", declares)
 	}
-	b.DeclareDone(epochStart, []*linkv1.AccountVerdict{{Account: "prod", Accepted: true, Removed: true}}, nil)
-	answered := 0
+	b.DeclareDone(startTime, []*linkv1.AccountVerdict{{Account: "prod", Accepted: true, Removed: true}}, nil)
+	confirmations := 0
 	for f := b.NextSession(); f != nil; f = b.NextSession() {
 		if f.GetVerdict().GetRemoved() {
-			answered++
+			confirmations++
 		}
 	}
-	if answered != 1 {
-		t.Errorf("the removal was answered %d times", answered)
+	if confirmations != 1 {
+		t.Errorf("the removal was answered %d times", confirmations)
 	}
 
 	// An account that comes back before the registry was asked is not removed.
-	declareFrame(b, "other")
-	b.ReceivedSession(epochStart,
+	declareAccounts(b, "other")
+	b.ReceivedSession(startTime,
 		&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Removed: []string{"other"}}}})
-	declareFrame(b, "other")
-	bridgeActions(b)
-	b.DeclareDone(epochStart, []*linkv1.AccountVerdict{{Account: "other", Accepted: true}}, nil)
-	if asked := find[Declare](bridgeActions(b)); len(asked) != 1 || len(asked[0].Removed) != 0 {
-		t.Errorf("asked %v, want no removal", asked)
+	declareAccounts(b, "other")
+	drainBridgeActions(b)
+	b.DeclareDone(startTime, []*linkv1.AccountVerdict{{Account: "other", Accepted: true}}, nil)
+	if declares := actionsOfType[Declare](drainBridgeActions(b)); len(declares) != 1 || len(declares[0].Removed) != 0 {
+		t.Errorf("asked %v, want no removal", declares)
 	}
 }
 
-func TestAccountThatWasRemovedElsewhereComesBackOnlyWhenItsAgentDeclaresAnew(t *testing.T) {
-	b := testBridge(t, nil)
-	attach(b)
-	bridgeActions(b)
-	b.Removed(epochStart, "other")
-	if found := find[Note](bridgeActions(b)); len(found) != 0 {
+func TestBridge_RemovedAccountReturnsOnlyWhenRedeclared(t *testing.T) {
+	b := newTestBridge(t, nil)
+	attachProd(b)
+	drainBridgeActions(b)
+	b.Removed(startTime, "other")
+	if found := actionsOfType[Note](drainBridgeActions(b)); len(found) != 0 {
 		t.Error("an account that the session does not have:", found)
 	}
-	b.Removed(epochStart, "prod")
-	if notes := find[Note](bridgeActions(b)); len(notes) != 2 || notes[0].What != NoteDetached ||
+	b.Removed(startTime, "prod")
+	if notes := actionsOfType[Note](drainBridgeActions(b)); len(notes) != 2 || notes[0].What != NoteDetached ||
 		notes[1].What != NoteWithdrawn || notes[1].Account != "prod" {
 		t.Error("notes:", notes)
 	}
-	b.Reconsider(epochStart)
-	for _, d := range find[Declare](bridgeActions(b)) {
+	b.Reconsider(startTime)
+	for _, d := range actionsOfType[Declare](drainBridgeActions(b)) {
 		if len(d.Accounts) != 0 {
 			t.Error("the registry is asked for", d.Accounts)
 		}
 	}
-	b.DeclareDone(epochStart, nil, nil)
-	b.ReceivedSession(epochStart,
+	b.DeclareDone(startTime, nil, nil)
+	b.ReceivedSession(startTime,
 		&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{
 			Accounts: &linkv1.Accounts{Accounts: []*linkv1.Account{{Name: "prod"}}}}})
-	if asked := find[Declare](bridgeActions(b)); len(asked) != 1 || len(asked[0].Accounts) != 1 {
-		t.Error("Declare actions after redeclaring:", asked)
+	if declares := actionsOfType[Declare](drainBridgeActions(b)); len(declares) != 1 || len(declares[0].Accounts) != 1 {
+		t.Error("Declare actions after redeclaring:", declares)
 	}
 }
 
-func TestOtherSettingsOfAnAccountAreToldWithoutAttachingAgain(t *testing.T) {
-	b := testBridge(t, nil)
-	attach(b)
+func TestBridge_SendsNewSettingsWithoutReattaching(t *testing.T) {
+	b := newTestBridge(t, nil)
+	attachProd(b)
 	for b.NextSession() != nil {
 	}
-	bridgeActions(b)
-	decide := func(v *linkv1.AccountVerdict) (told *linkv1.AccountVerdict) {
-		b.Reconsider(epochStart)
+	drainBridgeActions(b)
+	decide := func(v *linkv1.AccountVerdict) (sent *linkv1.AccountVerdict) {
+		b.Reconsider(startTime)
 		v.Account, v.Accepted = "prod", true
-		b.DeclareDone(epochStart, []*linkv1.AccountVerdict{v}, nil)
+		b.DeclareDone(startTime, []*linkv1.AccountVerdict{v}, nil)
 		for f := b.NextSession(); f != nil; f = b.NextSession() {
 			if f.GetVerdict() == nil {
 				t.Errorf("unexpected frame %v", f)
 			}
-			told = f.GetVerdict()
+			sent = f.GetVerdict()
 		}
-		for _, a := range bridgeActions(b) {
-			if _, asks := a.(Declare); !asks {
+		for _, a := range drainBridgeActions(b) {
+			if _, isDeclare := a.(Declare); !isDeclare {
 				t.Errorf("%T follows", a)
 			}
 		}
-		return told
+		return sent
 	}
 	settings := &linkv1.AccountSettings{LogLevel: "debug"}
-	if told := decide(&linkv1.AccountVerdict{Settings: settings}); told.GetSettings().GetLogLevel() != "debug" {
-		t.Errorf("sent verdict %v", told)
+	if sent := decide(&linkv1.AccountVerdict{Settings: settings}); sent.GetSettings().GetLogLevel() != "debug" {
+		t.Errorf("sent verdict %v", sent)
 	}
-	if told := decide(&linkv1.AccountVerdict{Settings: settings}); told != nil {
-		t.Errorf("unchanged verdict was resent: %v", told)
+	if sent := decide(&linkv1.AccountVerdict{Settings: settings}); sent != nil {
+		t.Errorf("unchanged verdict was resent: %v", sent)
 	}
-	if told := decide(&linkv1.AccountVerdict{Settings: settings,
-		Cache: &linkv1.CachePolicy{All: true}}); !told.GetCache().GetAll() {
-		t.Errorf("sent verdict %v", told)
+	if sent := decide(&linkv1.AccountVerdict{Settings: settings,
+		Cache: &linkv1.CachePolicy{All: true}}); !sent.GetCache().GetAll() {
+		t.Errorf("sent verdict %v", sent)
 	}
 }
 
-func TestAnAgentHasNoMoreOfTheWindowThanItsShare(t *testing.T) {
+func TestBridge_LimitsCreditToShare(t *testing.T) {
 	share := 1 << 20
-	b := testBridge(t, func(c *BridgeConfig) { c.Share = func() int { return share } })
+	b := newTestBridge(t, func(c *BridgeConfig) { c.Share = func() int { return share } })
 	credit := 0
 	for f := b.NextSession(); f != nil; f = b.NextSession() {
 		credit += int(f.GetWelcome().GetInventoryCredit())
@@ -456,40 +456,40 @@ func TestAnAgentHasNoMoreOfTheWindowThanItsShare(t *testing.T) {
 	if credit != share {
 		t.Fatalf("initial credit is %d", credit)
 	}
-	attach(b)
-	most := 0
+	attachProd(b)
+	maxCredit := 0
 	send := func(bytes int) {
 		for seq := b.accounts["prod"].nextSeq; bytes > 0 && credit > 0; seq++ {
 			frame := batchFrame(seq, putRow(podType, "a", make([]byte, 100<<10)))
-			b.ReceivedInventory(epochStart, frame)
+			b.ReceivedInventory(startTime, frame)
 			size := proto.Size(frame)
 			bytes, credit = bytes-size, credit-size
-			b.WriteDone(epochStart, WriteResult{Account: "prod", Epoch: 1, Seq: seq})
+			b.WriteDone(startTime, WriteResult{Account: "prod", Epoch: 1, Seq: seq})
 			for f := b.NextInventory(); f != nil; f = b.NextInventory() {
 				credit += int(f.GetCredit().GetBytes())
 			}
-			most = max(most, credit)
+			maxCredit = max(maxCredit, credit)
 		}
 		if bytes > 0 || b.ended {
 			t.Fatalf("the agent is blocked with %d bytes left to send", bytes)
 		}
 	}
 	send(20 << 20)
-	if most > share {
-		t.Errorf("it might have sent %d bytes at a time", most)
+	if maxCredit > share {
+		t.Errorf("it might have sent %d bytes at a time", maxCredit)
 	}
 	for _, now := range []int{512 << 10, 4 << 20, 300 << 10, 1 << 20} {
 		share = now
 		send(8 << 20)
-		most = 0
+		maxCredit = 0
 		send(8 << 20)
-		if most > min(share, 1<<20) || most < min(share, 1<<20)/2 {
-			t.Errorf("with a share of %d bytes it may send %d at a time", share, most)
+		if maxCredit > min(share, 1<<20) || maxCredit < min(share, 1<<20)/2 {
+			t.Errorf("with a share of %d bytes it may send %d at a time", share, maxCredit)
 		}
 	}
 }
 
-func TestABridgeServesAgentsOfTheFormatBeforeItsOwn(t *testing.T) {
+func TestBridge_SupportsPreviousFormat(t *testing.T) {
 	for _, c := range []struct {
 		renders, newest uint32
 		agreed          uint32 // 0: refused
@@ -503,12 +503,12 @@ func TestABridgeServesAgentsOfTheFormatBeforeItsOwn(t *testing.T) {
 		{renders: 3, newest: 5, agreed: 3},
 		{renders: 4, newest: 5, refusal: "upgrade the bridge"},
 	} {
-		b, err := NewBridge(epochStart, BridgeConfig{Session: "s", Secret: "x", Format: 3, OldestFormat: 2,
-			Rand: seeded(1), LinkID: modelLinkID})
+		b, err := NewBridge(startTime, BridgeConfig{Session: "s", Secret: "x", Format: 3, OldestFormat: 2,
+			Rand: newSeededRand(1), LinkID: modelLinkID})
 		if err != nil {
 			t.Fatal(err)
 		}
-		b.ReceivedSession(epochStart, &linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: &linkv1.Hello{
+		b.ReceivedSession(startTime, &linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: &linkv1.Hello{
 			Capability: uint32(Current), CatsFormat: c.renders, NewestCatsFormat: c.newest,
 			Agent: &linkv1.Agent{Instance: "i"},
 		}}})
@@ -521,11 +521,11 @@ func TestABridgeServesAgentsOfTheFormatBeforeItsOwn(t *testing.T) {
 	}
 }
 
-func TestAProgramMayStillNameTheAgentThatHasAnAccount(t *testing.T) {
-	b := testBridge(t, nil)
-	accept(b)
-	b.AttachDone(epochStart, AttachResult{Account: "prod", HeldBy: "other"})
-	notes := find[Note](bridgeActions(b))
+func TestAttachDone_SupportsDeprecatedHeldBy(t *testing.T) {
+	b := newTestBridge(t, nil)
+	acceptProd(b)
+	b.AttachDone(startTime, AttachResult{Account: "prod", HeldBy: "other"})
+	notes := actionsOfType[Note](drainBridgeActions(b))
 	if !slices.ContainsFunc(notes, func(n Note) bool {
 		return n.What == NoteStandby && n.Reason == "agent other is caching the account"
 	}) {

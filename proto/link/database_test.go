@@ -9,63 +9,66 @@ import (
 )
 
 // database is the model of MySQL: fences, rows and links of all accounts.
-type database struct {
-	accounts map[string]*tables
+type fakeDatabase struct {
+	accounts map[string]*accountTables
 	// away: every request fails.
-	away bool
+	unavailable bool
 	// restores counts how often it was set back; writes counts committed transactions.
 	restores, writes int
 	// maximumBody rejects larger bodies.
-	maximumBody int
+	maxBodyBytes int
 	// fenceless plants a bug: fences are not looked at.
-	fenceless bool
+	ignoreFences bool
 	// regressed is called when a put is older than what the same process wrote before.
-	regressed func(account, key string, before written, version int)
+	onVersionRegression func(account, key string, before rowVersion, version int)
 }
 
 // tables is one account's fence, rows and links.
-type tables struct {
+type accountTables struct {
 	epoch  uint64
 	holder string
-	groups map[groupKey]items
+	groups map[groupKey]entrySet
 	// versions holds, for each row, the version of its last put, or one more after a delete, and who wrote it.
-	versions map[string]written
+	versions map[string]rowVersion
 }
 
-type written struct {
+type rowVersion struct {
 	version  int
 	instance string
 }
 
-func newDatabase() *database { return &database{accounts: map[string]*tables{}, maximumBody: 1 << 20} }
+func newFakeDatabase() *fakeDatabase {
+	return &fakeDatabase{accounts: map[string]*accountTables{}, maxBodyBytes: 1 << 20}
+}
 
-func (d *database) tables(account string) *tables {
+func (d *fakeDatabase) ensureTables(account string) *accountTables {
 	if d.accounts[account] == nil {
-		d.accounts[account] = &tables{groups: map[groupKey]items{}, versions: map[string]written{}}
+		d.accounts[account] = &accountTables{groups: map[groupKey]entrySet{}, versions: map[string]rowVersion{}}
 	}
 	return d.accounts[account]
 }
 
-func (t *tables) group(key groupKey) items {
+func (t *accountTables) ensureGroup(key groupKey) entrySet {
 	if t.groups[key] == nil {
-		t.groups[key] = items{}
+		t.groups[key] = entrySet{}
 	}
 	return t.groups[key]
 }
 
 // gone remembers a delete. One of what another process wrote says nothing about versions: this one may be behind.
-func (t *tables) gone(key string) {
+func (t *accountTables) recordDelete(key string) {
 	version := 0
 	if t.versions[key].instance == t.holder {
 		version = t.versions[key].version + 1
 	}
-	t.versions[key] = written{version, t.holder}
+	t.versions[key] = rowVersion{version, t.holder}
 }
 
-func (t *tables) clone() *tables {
-	c := &tables{epoch: t.epoch, holder: t.holder, groups: map[groupKey]items{}, versions: map[string]written{}}
+func (t *accountTables) clone() *accountTables {
+	c := &accountTables{epoch: t.epoch, holder: t.holder, groups: map[groupKey]entrySet{},
+		versions: map[string]rowVersion{}}
 	for k, m := range t.groups {
-		c.groups[k] = items{}
+		c.groups[k] = entrySet{}
 		for key, hash := range m {
 			c.groups[k][key] = hash
 		}
@@ -76,15 +79,15 @@ func (t *tables) clone() *tables {
 	return c
 }
 
-var errAway = fmt.Errorf("the database is away")
+var errUnavailable = fmt.Errorf("the database is away")
 
 // attach moves the fence, unless another process holds the account and lives.
-func (d *database) attach(a Attach, live bool) AttachResult {
-	t := d.tables(a.Account)
+func (d *fakeDatabase) attach(a Attach, holderAlive bool) AttachResult {
+	t := d.ensureTables(a.Account)
 	switch {
-	case d.away:
-		return AttachResult{Account: a.Account, Err: errAway}
-	case live && t.holder != a.Instance:
+	case d.unavailable:
+		return AttachResult{Account: a.Account, Err: errUnavailable}
+	case holderAlive && t.holder != a.Instance:
 		return AttachResult{Account: a.Account, StandBy: "agent " + t.holder + " is caching the account"}
 	}
 	r := AttachResult{Account: a.Account, Continues: t.holder == a.Instance && t.epoch == a.ResumeEpoch && t.epoch > 0}
@@ -95,14 +98,14 @@ func (d *database) attach(a Attach, live bool) AttachResult {
 }
 
 // write commits one batch; observe sees each change and what was there before.
-func (d *database) write(w Write) WriteResult {
+func (d *fakeDatabase) write(w Write) WriteResult {
 	r := WriteResult{Account: w.Account, Epoch: w.Epoch, Seq: w.Seq}
-	t := d.tables(w.Account)
+	t := d.ensureTables(w.Account)
 	switch {
-	case d.away:
-		r.Err = errAway
+	case d.unavailable:
+		r.Err = errUnavailable
 		return r
-	case (t.epoch != w.Epoch || t.holder != w.Instance) && !d.fenceless:
+	case (t.epoch != w.Epoch || t.holder != w.Instance) && !d.ignoreFences:
 		r.Fenced = true
 		return r
 	}
@@ -115,25 +118,25 @@ func (d *database) write(w Write) WriteResult {
 	return r
 }
 
-func (d *database) apply(t *tables, account string, c *linkv1.Change) *linkv1.Rejected {
+func (d *fakeDatabase) apply(t *accountTables, account string, c *linkv1.Change) *linkv1.Rejected {
 	key, _ := itemOf(c)
-	group := t.group(key.group())
+	group := t.ensureGroup(key.group())
 	switch c := c.GetChange().(type) {
 	case *linkv1.Change_PutRow:
-		if b := c.PutRow.GetBody(); len(b) > d.maximumBody {
+		if b := c.PutRow.GetBody(); len(b) > d.maxBodyBytes {
 			return &linkv1.Rejected{Group: key.group().message(), Key: rowKey(key.from), Reason: "too large"}
 		}
 		group[rowKey(key.from)] = bodyHash(c.PutRow.GetBody())
 		if key.from.typ == podType {
 			version, before := versionOf(c.PutRow.GetBody()), t.versions[rowKey(key.from)]
-			if before.instance == t.holder && version < before.version && d.regressed != nil {
-				d.regressed(account, rowKey(key.from), before, version)
+			if before.instance == t.holder && version < before.version && d.onVersionRegression != nil {
+				d.onVersionRegression(account, rowKey(key.from), before, version)
 			}
-			t.versions[rowKey(key.from)] = written{version, t.holder}
+			t.versions[rowKey(key.from)] = rowVersion{version, t.holder}
 		}
 	case *linkv1.Change_DeleteRow:
 		if _, ok := group[rowKey(key.from)]; ok && key.from.typ == podType {
-			t.gone(rowKey(key.from))
+			t.recordDelete(rowKey(key.from))
 		}
 		delete(group, rowKey(key.from))
 	case *linkv1.Change_PutLink:
@@ -144,36 +147,36 @@ func (d *database) apply(t *tables, account string, c *linkv1.Change) *linkv1.Re
 	return nil
 }
 
-func (d *database) digest(q ReadDigest) DigestResult {
+func (d *fakeDatabase) readDigest(q ReadDigest) DigestResult {
 	r := DigestResult{Account: q.Account, Epoch: q.Epoch, Seq: q.Seq}
-	if d.away {
-		r.Err = errAway
+	if d.unavailable {
+		r.Err = errUnavailable
 		return r
 	}
-	r.Count, r.Xor = d.tables(q.Account).groups[groupOf(q.Group)].digest(q.Group.GetRelType() != "")
+	r.Count, r.Xor = d.ensureTables(q.Account).groups[groupOf(q.Group)].digest(q.Group.GetRelType() != "")
 	return r
 }
 
-func (d *database) entries(q ReadEntries) EntriesResult {
+func (d *fakeDatabase) readEntries(q ReadEntries) EntriesResult {
 	r := EntriesResult{Account: q.Account, Epoch: q.Epoch, Seq: q.Seq}
-	if d.away {
-		r.Err = errAway
+	if d.unavailable {
+		r.Err = errUnavailable
 		return r
 	}
-	m := d.tables(q.Account).groups[groupOf(q.Group)]
-	for _, k := range m.sorted() {
+	m := d.ensureTables(q.Account).groups[groupOf(q.Group)]
+	for _, k := range m.sortedKeys() {
 		r.Entries = append(r.Entries, &linkv1.Entry{Key: k, Hash: m[k]})
 	}
 	return r
 }
 
-func (d *database) groupsOf(q ReadGroups) GroupsResult {
+func (d *fakeDatabase) readGroups(q ReadGroups) GroupsResult {
 	r := GroupsResult{Account: q.Account, Epoch: q.Epoch}
-	if d.away {
-		r.Err = errAway
+	if d.unavailable {
+		r.Err = errUnavailable
 		return r
 	}
-	t := d.tables(q.Account)
+	t := d.ensureTables(q.Account)
 	for _, key := range []groupKey{podGroup, appGroup, linkGroup, {typ: "old"}} {
 		if len(t.groups[key]) > 0 {
 			r.Groups = append(r.Groups, key.message())
@@ -182,24 +185,24 @@ func (d *database) groupsOf(q ReadGroups) GroupsResult {
 	return r
 }
 
-func (d *database) sweep(s Sweep) SweepResult {
+func (d *fakeDatabase) sweep(s Sweep) SweepResult {
 	r := SweepResult{Account: s.Account, Epoch: s.Epoch, Seq: s.Seq}
-	t := d.tables(s.Account)
+	t := d.ensureTables(s.Account)
 	switch {
-	case d.away:
-		r.Err = errAway
+	case d.unavailable:
+		r.Err = errUnavailable
 		return r
-	case (t.epoch != s.Epoch || t.holder != s.Instance) && !d.fenceless:
+	case (t.epoch != s.Epoch || t.holder != s.Instance) && !d.ignoreFences:
 		r.Fenced = true
 		return r
 	}
-	group := t.group(groupOf(s.Group))
+	group := t.ensureGroup(groupOf(s.Group))
 	for _, k := range s.Keys {
 		if _, ok := group[k]; ok {
 			r.Deleted++
 			delete(group, k)
 			if groupOf(s.Group) == podGroup {
-				t.gone(k)
+				t.recordDelete(k)
 			}
 		}
 	}
@@ -207,33 +210,33 @@ func (d *database) sweep(s Sweep) SweepResult {
 }
 
 // differs tells what an account's tables lack or have too much against its cluster; empty: nothing.
-func (d *database) differs(c *cluster) string { return d.differsFrom(c, false) }
+func (d *fakeDatabase) diff(c *fakeCluster) string { return d.diffWithOptions(c, false) }
 
-func (d *database) differsFrom(c *cluster, bare bool) string {
-	want := newInventory(c.account)
-	want.bare = bare
+func (d *fakeDatabase) diffWithOptions(c *fakeCluster, podsOnly bool) string {
+	want := newFakeRecords(c.account)
+	want.podsOnly = podsOnly
 	for name, version := range c.objects {
 		want.put(name, version)
-		if len(body(podType, name, version)) > d.maximumBody {
+		if len(modelBody(podType, name, version)) > d.maxBodyBytes {
 			delete(want.groups[podGroup], rowKey(nameOf(modelKey(podType, name))))
 		}
 	}
-	t := d.tables(c.account)
-	var all []string
+	t := d.ensureTables(c.account)
+	var diffs []string
 	for _, key := range []groupKey{podGroup, appGroup, linkGroup, {typ: "old"}} {
 		for k, h := range want.groups[key] {
 			if got, ok := t.groups[key][k]; !ok {
-				all = append(all, fmt.Sprintf("%s %s is missing", key.typ+key.rel, k))
+				diffs = append(diffs, fmt.Sprintf("%s %s is missing", key.typ+key.rel, k))
 			} else if got != h {
-				all = append(all, fmt.Sprintf("%s %s is outdated", key.typ+key.rel, k))
+				diffs = append(diffs, fmt.Sprintf("%s %s is outdated", key.typ+key.rel, k))
 			}
 		}
 		for k := range t.groups[key] {
 			if _, ok := want.groups[key][k]; !ok {
-				all = append(all, fmt.Sprintf("%s %s should be gone", key.typ+key.rel, k))
+				diffs = append(diffs, fmt.Sprintf("%s %s should be gone", key.typ+key.rel, k))
 			}
 		}
 	}
-	slices.Sort(all)
-	return strings.Join(all, ", ")
+	slices.Sort(diffs)
+	return strings.Join(diffs, ", ")
 }

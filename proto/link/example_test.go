@@ -12,16 +12,16 @@ import (
 )
 
 // pod is the Records of an account that has one pod.
-type pod struct{ row *linkv1.Row }
+type singlePodRecords struct{ row *linkv1.Row }
 
-func (p pod) Groups() []*linkv1.Group { return []*linkv1.Group{{Type: "pod"}} }
+func (p singlePodRecords) Groups() []*linkv1.Group { return []*linkv1.Group{{Type: "pod"}} }
 
-func (p pod) Digest(*linkv1.Group) (count, xor uint64) {
+func (p singlePodRecords) Digest(*linkv1.Group) (count, xor uint64) {
 	sum := sha256.Sum256(p.row.GetBody())
 	return 1, binary.BigEndian.Uint64(sum[:8])
 }
 
-func (p pod) Page(g *linkv1.Group, after string, _ int) []*linkv1.Entry {
+func (p singlePodRecords) Page(g *linkv1.Group, after string, _ int) []*linkv1.Entry {
 	_, hash := p.Digest(g)
 	if key := p.row.GetKey().GetScope() + "/" + p.row.GetKey().GetName(); key > after {
 		return []*linkv1.Entry{{Key: key, Hash: hash}}
@@ -29,7 +29,7 @@ func (p pod) Page(g *linkv1.Group, after string, _ int) []*linkv1.Entry {
 	return nil
 }
 
-func (p pod) Change(*linkv1.Group, string) (*linkv1.Change, bool) {
+func (p singlePodRecords) Change(*linkv1.Group, string) (*linkv1.Change, bool) {
 	return &linkv1.Change{Change: &linkv1.Change_PutRow{PutRow: p.row}}, true
 }
 
@@ -57,7 +57,8 @@ func Example() {
 		return
 	}
 
-	records := pod{&linkv1.Row{Key: &linkv1.Key{Type: "pod", Scope: "default", Name: "web"}, Body: []byte("{}")}}
+	records := singlePodRecords{&linkv1.Row{Key: &linkv1.Key{Type: "pod", Scope: "default", Name: "web"},
+		Body: []byte("{}")}}
 	agent.SetAccounts(now, []link.Served{{Account: &linkv1.Account{Name: "prod"}, Records: records}}, nil)
 	agent.Watches("prod", []string{"pod"})
 	agent.Connected(now)
@@ -80,7 +81,7 @@ func Example() {
 }
 
 // exchange lets both ends talk until neither has anything to say.
-func exchange(now time.Time, agent *link.Agent, bridge *link.Bridge, records pod) {
+func exchange(now time.Time, agent *link.Agent, bridge *link.Bridge, records singlePodRecords) {
 	for moved := true; moved; {
 		moved = false
 		if frame := agent.NextSession(); frame != nil {
@@ -100,7 +101,7 @@ func exchange(now time.Time, agent *link.Agent, bridge *link.Bridge, records pod
 			moved = true
 		}
 		for action := agent.NextAction(); action != nil; action = agent.NextAction() {
-			if open, is := action.(link.OpenStreams); is {
+			if open, ok := action.(link.OpenStreams); ok {
 				fmt.Println("agent: open the other streams with", open.Secret)
 			}
 			moved = true

@@ -19,26 +19,26 @@ const (
 	inventoryStream
 	operationStream
 	// timePasses: the length is seconds, no frame follows.
-	timePasses
-	streams
+	timeRecord
+	numRecordKinds
 )
 
 // maximumInput keeps one execution short.
-const maximumInput = 64 << 10
+const maxFuzzInputBytes = 64 << 10
 
-func records(data []byte, feed func(kind int, frame []byte, length int)) {
-	for data = data[:min(len(data), maximumInput)]; len(data) >= 3; {
-		kind, length := int(data[0])%streams, int(binary.BigEndian.Uint16(data[1:]))
+func decodeFuzzRecords(data []byte, feed func(kind int, frame []byte, length int)) {
+	for data = data[:min(len(data), maxFuzzInputBytes)]; len(data) >= 3; {
+		kind, length := int(data[0])%numRecordKinds, int(binary.BigEndian.Uint16(data[1:]))
 		data = data[3:]
 		frame := data[:min(length, len(data))]
-		if kind != timePasses {
+		if kind != timeRecord {
 			data = data[len(frame):]
 		}
 		feed(kind, frame, length)
 	}
 }
 
-func record(kind int, frame proto.Message) []byte {
+func encodeFuzzRecord(kind int, frame proto.Message) []byte {
 	data, err := proto.Marshal(frame)
 	if err != nil {
 		panic(err)
@@ -48,31 +48,31 @@ func record(kind int, frame proto.Message) []byte {
 
 // FuzzBridge: an agent may send anything; the bridge's end never panics and keeps its bounds.
 func FuzzBridge(f *testing.F) {
-	for _, up := range recorded() {
+	for _, up := range recordSessions() {
 		f.Add(up.up)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		w := newWorld(1)
-		w.clusters["prod"] = newCluster("prod")
+		w.clusters["prod"] = newFakeCluster("prod")
 		b := w.addBridge("bridge", func(c *BridgeConfig) {
 			c.Window, c.Backlog, c.Accounts = 20_000, 16, 16
 		}, OperationsConfig{Window: 64})
-		core, err := NewBridge(w.now, BridgeConfig{Session: "s", Secret: "x", Format: 1, Rand: seeded(1),
+		core, err := NewBridge(w.now, BridgeConfig{Session: "s", Secret: "x", Format: 1, Rand: newSeededRand(1),
 			LinkID: modelLinkID,
 			Window: 20_000, Backlog: 16, Accounts: 16})
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &connection{id: "s", bridge: b, core: core, instance: "i", opened: true}
+		c := &connection{id: "s", bridge: b, core: core, instance: "i", streamsOpen: true}
 		b.sessions = append(b.sessions, c)
 		b.ops.Open(w.now, "s", "i")
 		for _, id := range []string{"m1", "r2"} {
 			_ = b.ops.Submit(w.now, Request{ID: id, Account: "prod", Mutation: id == "m1",
 				Operation: &linkv1.Operation{}, Deadline: w.now.Add(time.Minute), AbsentWait: time.Hour})
 		}
-		records(data, func(kind int, frame []byte, length int) {
+		decodeFuzzRecords(data, func(kind int, frame []byte, length int) {
 			feedBridge(c, kind, frame, length)
-			checkBridge(t, c)
+			checkBridgeInvariants(t, c)
 		})
 	})
 }
@@ -96,32 +96,32 @@ func feedBridge(c *connection, kind int, data []byte, length int) {
 			if err := b.ops.Received(b.clock(), c.id, frame); err != nil {
 				c.core.Close(b.clock(), linkv1.Close_CODE_PROTOCOL, err.Error(), 0)
 			}
-			b.events()
+			b.deliverEvents()
 		}
-	case timePasses:
+	case timeRecord:
 		b.w.now = b.w.now.Add(time.Duration(length%3600) * time.Second)
 		b.tick()
 	}
-	c.actions()
+	c.runActions()
 	// The database is a step behind, and the agent takes one frame of each stream.
-	if len(b.requests) > 2 || kind == timePasses {
+	if len(b.requests) > 2 || kind == timeRecord {
 		for len(b.requests) > 0 {
-			b.request(0)
+			b.executeRequest(0)
 		}
 	}
 	c.core.NextSession()
 	c.core.NextInventory()
-	c.actions()
+	c.runActions()
 	b.ops.Next(b.clock(), c.id)
-	b.events()
+	b.deliverEvents()
 }
 
-func checkBridge(t *testing.T, c *connection) {
+func checkBridgeInvariants(t *testing.T, c *connection) {
 	core := c.core
 	if core.creditUsed < 0 || core.creditOwed < 0 || core.creditOwed > core.creditUsed && !core.ended {
 		t.Fatalf("%d bytes held, %d owed", core.creditUsed, core.creditOwed)
 	}
-	if core.creditUsed > core.cfg.Window+maximumInput {
+	if core.creditUsed > core.cfg.Window+maxFuzzInputBytes {
 		t.Fatalf("%d bytes held, the window is %d", core.creditUsed, core.cfg.Window)
 	}
 	if core.activeResyncs < 0 || core.activeResyncs > core.cfg.Resyncs || len(core.accounts) > core.cfg.Accounts {
@@ -139,7 +139,7 @@ func checkBridge(t *testing.T, c *connection) {
 
 // FuzzAgent: a bridge may send anything; the agent's end never panics and keeps its bounds.
 func FuzzAgent(f *testing.F) {
-	for _, down := range recorded() {
+	for _, down := range recordSessions() {
 		f.Add(down.down)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -151,14 +151,14 @@ func FuzzAgent(f *testing.F) {
 		for _, name := range []string{"a1", "b2", "c3"} {
 			w.clusters["prod"].put(name)
 		}
-		for n.observe("prod") {
+		for n.readNextEvent("prod") {
 		}
 		c := &connection{id: "s", agent: n, instance: n.instance()}
 		n.session = c
 		n.core.Connected(w.now)
-		records(data, func(kind int, frame []byte, length int) {
+		decodeFuzzRecords(data, func(kind int, frame []byte, length int) {
 			feedAgent(n, kind, frame, length)
-			checkAgent(t, n)
+			checkAgentInvariants(t, n)
 		})
 	})
 }
@@ -180,30 +180,30 @@ func feedAgent(n *agentNode, kind int, data []byte, length int) {
 		if proto.Unmarshal(data, frame) == nil {
 			n.core.ReceivedOperation(n.clock(), frame)
 		}
-	case timePasses:
+	case timeRecord:
 		n.w.now = n.w.now.Add(time.Duration(length%3600) * time.Second)
 		n.core.Tick(n.clock())
 		n.w.clusters["prod"].put("a1")
 		for range 4 {
-			n.observe("prod")
+			n.readNextEvent("prod")
 		}
 	}
-	n.actions()
+	n.runActions()
 	n.catchUp()
 	n.fetch()
 	n.core.NextSession()
 	n.core.NextInventory()
 	n.core.NextOperation()
-	n.actions()
-	if len(n.order) > 0 {
-		n.execute(n.order[0])
+	n.runActions()
+	if len(n.runOrder) > 0 {
+		n.execute(n.runOrder[0])
 	}
 }
 
-func checkAgent(t *testing.T, n *agentNode) {
+func checkAgentInvariants(t *testing.T, n *agentNode) {
 	acc, l := n.core.accounts["prod"], &n.core.ledger
 	if acc.outbox.bytes != n.core.outboxBytes || acc.outbox.bytes < 0 || acc.outbox.bytes > n.core.cfg.OutboxBytes+
-		maximumInput {
+		maxFuzzInputBytes {
 		t.Fatalf("the outbox has %d bytes, the agent counts %d", acc.outbox.bytes, n.core.outboxBytes)
 	}
 	if acc.wantedCount < 0 || acc.wantedCount > maxWantedItems || len(acc.groupList) > maxGroups {
@@ -228,7 +228,7 @@ func checkAgent(t *testing.T, n *agentNode) {
 type recording struct{ up, down []byte }
 
 // recorded plays sessions and records their frames, as seeds.
-func recorded() (list []recording) {
+func recordSessions() (list []recording) {
 	for seed := range uint64(3) {
 		w := newWorld(seed + 1)
 		b := w.addBridge("bridge", nil, OperationsConfig{Window: 64})
@@ -240,23 +240,23 @@ func recorded() (list []recording) {
 		var r recording
 		c.tap = func(kind int, up bool, frame proto.Message) {
 			if up {
-				r.up = append(r.up, record(kind, frame)...)
+				r.up = append(r.up, encodeFuzzRecord(kind, frame)...)
 			} else {
-				r.down = append(r.down, record(kind, frame)...)
+				r.down = append(r.down, encodeFuzzRecord(kind, frame)...)
 			}
 		}
-		w.settle()
+		w.runUntilIdle()
 		_ = b.ops.Submit(w.now, Request{ID: "m1", Account: "prod", Mutation: true, Operation: &linkv1.Operation{},
 			Deadline: w.now.Add(time.Minute)})
 		_ = b.ops.Submit(w.now, Request{ID: "r2", Account: "prod", Operation: &linkv1.Operation{},
 			Deadline: w.now.Add(time.Minute)})
 		w.clusters["prod"].delete("a1")
-		w.settle()
-		w.pass(20 * time.Second)
-		clear(w.db.tables("prod").groups[linkGroup])
-		w.pass(10 * time.Minute)
+		w.runUntilIdle()
+		w.advanceTime(20 * time.Second)
+		clear(w.db.ensureTables("prod").groups[linkGroup])
+		w.advanceTime(10 * time.Minute)
 		c.core.Drain(w.now, []string{"other:9091"}, "a test")
-		w.settle()
+		w.runUntilIdle()
 		list = append(list, r)
 	}
 	return list

@@ -11,7 +11,7 @@ import (
 )
 
 // allowed is everything that this package may import: no network, no locks, no clock, no context.
-var allowed = map[string]bool{
+var allowedImports = map[string]bool{
 	"cmp": true, "crypto/sha256": true, "encoding/binary": true, "errors": true, "fmt": true, "math/rand/v2": true,
 	"slices": true, "sort": true, "strconv": true, "time": true,
 	"github.com/fairlead/fairlead/internal/limits":            true,
@@ -20,10 +20,10 @@ var allowed = map[string]bool{
 }
 
 // clocks of package time that would make the machines depend on when they run.
-var clocks = map[string]bool{"Now": true, "Since": true, "Until": true, "After": true, "AfterFunc": true, "Sleep": true,
-	"Tick": true, "NewTimer": true, "NewTicker": true}
+var clockFunctions = map[string]bool{"Now": true, "Since": true, "Until": true, "After": true, "AfterFunc": true,
+	"Sleep": true, "Tick": true, "NewTimer": true, "NewTicker": true}
 
-func TestThePackageIsPure(t *testing.T) {
+func TestPackage_IsPure(t *testing.T) {
 	files, err := os.ReadDir(".")
 	if err != nil {
 		t.Fatal(err)
@@ -38,7 +38,7 @@ func TestThePackageIsPure(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, imp := range f.Imports {
-			if path, _ := strconv.Unquote(imp.Path.Value); !allowed[path] {
+			if path, _ := strconv.Unquote(imp.Path.Value); !allowedImports[path] {
 				t.Errorf("%s imports %s", file.Name(), path)
 			}
 		}
@@ -49,7 +49,7 @@ func TestThePackageIsPure(t *testing.T) {
 			case *ast.ChanType, *ast.SelectStmt, *ast.SendStmt:
 				t.Errorf("%s uses a channel", set.Position(n.Pos()))
 			case *ast.SelectorExpr:
-				if x, ok := n.X.(*ast.Ident); ok && (x.Name == "time" && clocks[n.Sel.Name] || x.Name == "rand" &&
+				if x, ok := n.X.(*ast.Ident); ok && (x.Name == "time" && clockFunctions[n.Sel.Name] || x.Name == "rand" &&
 					n.Sel.Name != "Rand") {
 					t.Errorf("%s uses %s.%s: time and randomness are arguments", set.Position(n.Pos()), x.Name,
 						n.Sel.Name)

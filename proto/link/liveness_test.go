@@ -9,21 +9,21 @@ import (
 )
 
 // A shell tells the time once a second, and never exactly so.
-func TestAnAgentWhoseTicksAreUnevenMissesNoHeartbeat(t *testing.T) {
+func TestAgent_UnevenTicksMissNoHeartbeat(t *testing.T) {
 	for _, interval := range []time.Duration{time.Second, 2 * time.Second, 15 * time.Second} {
-		a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: seeded(1)})
+		a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		a.Connected(epochStart)
+		a.Connected(startTime)
 		welcome := welcomeFrame(&linkv1.Welcome{})
 		welcome.GetWelcome().HeartbeatIntervalMs = uint32(interval.Milliseconds())
 		welcome.GetWelcome().SilenceMs = uint32(2 * interval.Milliseconds())
-		a.ReceivedSession(epochStart, welcome)
-		late, beats := seed.Rand(t), 0
+		a.ReceivedSession(startTime, welcome)
+		random, beats := seed.Rand(t), 0
 		const seconds = 300
 		for second := range seconds {
-			now := epochStart.Add(time.Duration(second+1)*time.Second + time.Duration(late.IntN(20))*time.Millisecond)
+			now := startTime.Add(time.Duration(second+1)*time.Second + time.Duration(random.IntN(20))*time.Millisecond)
 			a.Tick(now)
 			for frame := a.NextSession(); frame != nil; frame = a.NextSession() {
 				if beat := frame.GetHeartbeat(); beat != nil {
@@ -35,7 +35,7 @@ func TestAnAgentWhoseTicksAreUnevenMissesNoHeartbeat(t *testing.T) {
 		if want := int(seconds * time.Second / interval); beats != want {
 			t.Errorf("heartbeat %s: %d beats in %d s, want %d", interval, beats, seconds, want)
 		}
-		for _, action := range actionsOf(a) {
+		for _, action := range drainAgentActions(a) {
 			if d, ended := action.(Disconnect); ended {
 				t.Errorf("heartbeat %s: the session ended: %s", interval, d.Reason)
 			}

@@ -11,35 +11,35 @@ import (
 // This file moves frames: each function makes one step and reports whether there was one to make.
 
 // sendUp moves what the agent has for its streams onto the connection, one frame of each at most.
-func (n *agentNode) sendUp() (moved bool) {
+func (n *agentNode) sendUp() (progressed bool) {
 	c := n.session
 	if c == nil {
 		return false
 	}
 	if f := n.core.NextSession(); f != nil {
-		moved = true
+		progressed = true
 		if !c.cutUp {
-			c.up = append(c.up, f)
+			c.sessionUp = append(c.sessionUp, f)
 		}
 	}
-	if !c.opened {
-		return moved
+	if !c.streamsOpen {
+		return progressed
 	}
-	return n.sendInventory() || n.sendOperation() || moved
+	return n.sendInventory() || n.sendOperation() || progressed
 }
 
 func (n *agentNode) sendInventory() bool {
 	c := n.session
 	f := n.core.NextInventory()
-	n.actions()
+	n.runActions()
 	if f == nil {
 		return false
 	}
-	if n.w.watch.sent != nil {
-		n.w.watch.sent(n, f)
+	if n.w.hooks.onSend != nil {
+		n.w.hooks.onSend(n, f)
 	}
 	if !c.cutUp {
-		c.invUp = append(c.invUp, f)
+		c.inventoryUp = append(c.inventoryUp, f)
 	}
 	return true
 }
@@ -54,84 +54,84 @@ func (n *agentNode) sendOperation() bool {
 		return false
 	}
 	if !c.cutUp {
-		c.opUp = append(c.opUp, f)
+		c.operationsUp = append(c.operationsUp, f)
 	}
 	return true
 }
 
 // sendDown moves what the bridge has for its streams onto the connection.
-func (c *connection) sendDown() (moved bool) {
-	if c.hung {
+func (c *connection) sendDown() (progressed bool) {
+	if c.bridgeClosed {
 		return false
 	}
 	if f := c.core.NextSession(); f != nil {
-		moved = true
+		progressed = true
 		if !c.cutDown {
-			c.down = append(c.down, f)
+			c.sessionDown = append(c.sessionDown, f)
 		}
 	}
 	if f := c.core.NextInventory(); f != nil {
-		moved = true
-		c.actions()
+		progressed = true
+		c.runActions()
 		if !c.cutDown {
-			c.invDn = append(c.invDn, f)
+			c.inventoryDown = append(c.inventoryDown, f)
 		}
 	}
-	if !c.opened {
-		return moved
+	if !c.streamsOpen {
+		return progressed
 	}
 	if f := c.bridge.ops.Next(c.bridge.clock(), c.id); f != nil {
-		moved = true
+		progressed = true
 		if !c.cutDown {
-			c.opDn = append(c.opDn, f)
+			c.operationsDown = append(c.operationsDown, f)
 		}
 	}
-	return moved
+	return progressed
 }
 
 // deliverUp hands the bridge the oldest frame of each stream.
-func (c *connection) deliverUp() (moved bool) {
+func (c *connection) deliverUp() (progressed bool) {
 	return c.deliverSessionUp() || c.deliverInventoryUp() || c.deliverOperationUp()
 }
 
 func (c *connection) deliverSessionUp() bool {
-	if c.hung || len(c.up) == 0 {
+	if c.bridgeClosed || len(c.sessionUp) == 0 {
 		return false
 	}
-	f := c.up[0]
-	c.up = c.up[1:]
-	c.tapped(sessionStream, true, f)
+	f := c.sessionUp[0]
+	c.sessionUp = c.sessionUp[1:]
+	c.callTap(sessionStream, true, f)
 	c.core.ReceivedSession(c.bridge.clock(), f)
-	c.actions()
+	c.runActions()
 	return true
 }
 
 func (c *connection) deliverInventoryUp() bool {
-	if c.hung || len(c.invUp) == 0 {
+	if c.bridgeClosed || len(c.inventoryUp) == 0 {
 		return false
 	}
-	f := c.invUp[0]
-	c.invUp = c.invUp[1:]
-	c.tapped(inventoryStream, true, f)
+	f := c.inventoryUp[0]
+	c.inventoryUp = c.inventoryUp[1:]
+	c.callTap(inventoryStream, true, f)
 	c.core.ReceivedInventory(c.bridge.clock(), f)
-	c.actions()
+	c.runActions()
 	return true
 }
 
 func (c *connection) deliverOperationUp() bool {
 	b := c.bridge
-	if c.hung || len(c.opUp) == 0 {
+	if c.bridgeClosed || len(c.operationsUp) == 0 {
 		return false
 	}
-	f := c.opUp[0]
-	c.opUp = c.opUp[1:]
-	c.tapped(operationStream, true, f)
+	f := c.operationsUp[0]
+	c.operationsUp = c.operationsUp[1:]
+	c.callTap(operationStream, true, f)
 	c.core.Heard(b.clock())
 	if err := b.ops.Received(b.clock(), c.id, f); err != nil {
 		c.core.Close(b.clock(), linkv1.Close_CODE_PROTOCOL, err.Error(), 0)
 	}
-	b.events()
-	c.actions()
+	b.deliverEvents()
+	c.runActions()
 	return true
 }
 
@@ -141,55 +141,56 @@ func (c *connection) deliverDown() bool {
 }
 
 func (c *connection) deliverSessionDown() bool {
-	if c.left || len(c.down) == 0 {
+	if c.agentClosed || len(c.sessionDown) == 0 {
 		return false
 	}
-	f := c.down[0]
-	c.down = c.down[1:]
-	c.tapped(sessionStream, false, f)
+	f := c.sessionDown[0]
+	c.sessionDown = c.sessionDown[1:]
+	c.callTap(sessionStream, false, f)
 	c.agent.core.ReceivedSession(c.agent.clock(), f)
-	c.agent.actions()
+	c.agent.runActions()
 	return true
 }
 
 func (c *connection) deliverInventoryDown() bool {
-	if c.left || len(c.invDn) == 0 {
+	if c.agentClosed || len(c.inventoryDown) == 0 {
 		return false
 	}
-	f := c.invDn[0]
-	c.invDn = c.invDn[1:]
-	c.tapped(inventoryStream, false, f)
-	if ack := f.GetAck(); ack != nil && c.agent.w.watch.ack != nil {
-		c.agent.w.watch.ack(c.agent, ack)
+	f := c.inventoryDown[0]
+	c.inventoryDown = c.inventoryDown[1:]
+	c.callTap(inventoryStream, false, f)
+	if ack := f.GetAck(); ack != nil && c.agent.w.hooks.onAck != nil {
+		c.agent.w.hooks.onAck(c.agent, ack)
 	}
 	c.agent.core.ReceivedInventory(c.agent.clock(), f)
-	c.agent.actions()
+	c.agent.runActions()
 	return true
 }
 
 func (c *connection) deliverOperationDown() bool {
-	if c.left || len(c.opDn) == 0 {
+	if c.agentClosed || len(c.operationsDown) == 0 {
 		return false
 	}
-	f := c.opDn[0]
-	c.opDn = c.opDn[1:]
-	c.tapped(operationStream, false, f)
+	f := c.operationsDown[0]
+	c.operationsDown = c.operationsDown[1:]
+	c.callTap(operationStream, false, f)
 	if f.GetStart() != nil {
-		c.started = f
+		c.lastStart = f
 	}
 	c.agent.core.ReceivedOperation(c.agent.clock(), f)
-	c.agent.actions()
+	c.agent.runActions()
 	return true
 }
 
 // deliverEnd tells one end that the other is gone, after everything that was on its way.
 func (c *connection) deliverEnd() bool {
 	switch {
-	case c.hung && !c.left && !c.cutDown && len(c.down)+len(c.invDn)+len(c.opDn) == 0 && c.agent.session == c:
-		c.agent.lose("the bridge hung up")
+	case c.bridgeClosed && !c.agentClosed && !c.cutDown && len(c.sessionDown)+len(c.inventoryDown)+
+		len(c.operationsDown) == 0 && c.agent.session == c:
+		c.agent.disconnect("the bridge hung up")
 		return true
-	case c.left && !c.hung && !c.cutUp && len(c.up)+len(c.invUp)+len(c.opUp) == 0:
-		c.hang()
+	case c.agentClosed && !c.bridgeClosed && !c.cutUp && len(c.sessionUp)+len(c.inventoryUp)+len(c.operationsUp) == 0:
+		c.closeBridgeSide()
 		return true
 	}
 	return false
@@ -197,43 +198,44 @@ func (c *connection) deliverEnd() bool {
 
 // openStreams tells the bridge that the operations stream is up, once.
 func (c *connection) openStreams() {
-	if c.opened && !c.hung && !c.left && c.bridge.ops.sessions[c.id] == nil || c.opened && !c.hung &&
-		!c.bridge.ops.ensureSession(c.id).streamOpen {
+	if c.streamsOpen && !c.bridgeClosed && !c.agentClosed && c.bridge.ops.sessions[c.id] == nil || c.streamsOpen &&
+		!c.bridgeClosed && !c.bridge.ops.ensureSession(c.id).streamOpen {
 		c.bridge.ops.Open(c.bridge.clock(), c.id, c.instance)
-		c.bridge.events()
+		c.bridge.deliverEvents()
 	}
 }
 
 // settle lets everything move until nothing can, without time.
-func (w *world) settle() {
-	for moved := true; moved; {
-		moved = false
+func (w *world) runUntilIdle() {
+	for progressed := true; progressed; {
+		progressed = false
 		for _, n := range w.agents {
-			for _, a := range n.names {
-				moved = n.observe(a) || moved
+			for _, a := range n.accountNames {
+				progressed = n.readNextEvent(a) || progressed
 			}
-			moved = n.catchUp() || n.fetch() || n.sendUp() || moved
-			for _, id := range append([]string(nil), n.order...) {
-				left := n.runs[id].left
+			progressed = n.catchUp() || n.fetch() || n.sendUp() || progressed
+			for _, id := range append([]string(nil), n.runOrder...) {
+				left := n.runs[id].chunksLeft
 				n.execute(id)
-				moved = moved || n.runs[id] == nil || n.runs[id].left < left || n.runs[id].effect && left == 3
+				progressed = progressed || n.runs[id] == nil || n.runs[id].chunksLeft < left || n.runs[id].applied &&
+					left == 3
 			}
 		}
 		for _, b := range w.bridges {
-			if b.stopped {
+			if b.paused {
 				continue
 			}
 			for len(b.requests) > 0 {
-				moved = true
-				b.request(0)
+				progressed = true
+				b.executeRequest(0)
 			}
 		}
 		for _, c := range w.connections() {
-			if !c.bridge.stopped {
+			if !c.bridge.paused {
 				c.openStreams()
-				moved = c.sendDown() || c.deliverUp() || moved
+				progressed = c.sendDown() || c.deliverUp() || progressed
 			}
-			moved = c.deliverDown() || moved
+			progressed = c.deliverDown() || progressed
 		}
 	}
 }
@@ -245,7 +247,7 @@ func (w *world) connections() []*connection {
 		list = append(list, b.sessions...)
 	}
 	for _, n := range w.agents {
-		if c := n.session; c != nil && c.hung {
+		if c := n.session; c != nil && c.bridgeClosed {
 			list = append(list, c)
 		}
 	}
@@ -253,22 +255,22 @@ func (w *world) connections() []*connection {
 }
 
 // pass lets time go by, with a tick each second.
-func (w *world) pass(d time.Duration) {
+func (w *world) advanceTime(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		w.now = w.now.Add(min(d, time.Second))
 		for _, n := range w.agents {
 			n.tick()
 		}
 		for _, b := range w.bridges {
-			if !b.stopped {
+			if !b.paused {
 				b.tick()
 			}
 		}
-		w.settle()
+		w.runUntilIdle()
 	}
 }
 
-func (c *connection) tapped(kind int, up bool, frame proto.Message) {
+func (c *connection) callTap(kind int, up bool, frame proto.Message) {
 	if c.tap != nil {
 		c.tap(kind, up, frame)
 	}

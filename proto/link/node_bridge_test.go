@@ -7,32 +7,32 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func (w *world) addBridge(name string, tune func(*BridgeConfig), limits OperationsConfig) *bridgeNode {
-	b := &bridgeNode{w: w, name: name, tune: tune, operations: limits}
+func (w *world) addBridge(name string, configure func(*BridgeConfig), limits OperationsConfig) *bridgeNode {
+	b := &bridgeNode{w: w, name: name, configure: configure, opsConfig: limits}
 	w.bridges = append(w.bridges, b)
 	b.start()
 	return b
 }
 
-func (b *bridgeNode) clock() time.Time { return b.w.now.Add(b.skew) }
+func (b *bridgeNode) clock() time.Time { return b.w.now.Add(b.clockSkew) }
 
 func (b *bridgeNode) start() {
-	b.ops, _ = NewOperations(b.operations)
+	b.ops, _ = NewOperations(b.opsConfig)
 	b.stalled = map[string]bool{}
-	b.outputs, b.ended = map[string]string{}, map[string]Finished{}
+	b.outputs, b.results = map[string]string{}, map[string]Finished{}
 	b.requests = nil
 	for _, c := range b.sessions {
-		c.hung = true
+		c.bridgeClosed = true
 	}
 	b.sessions = nil
 }
 
 func (c *connection) open() {
-	c.opened = true
+	c.streamsOpen = true
 }
 
 // actions does what a session's core asks for; what needs the database waits in requests.
-func (c *connection) actions() {
+func (c *connection) runActions() {
 	b := c.bridge
 	for action := c.core.NextAction(); action != nil; action = c.core.NextAction() {
 		switch a := action.(type) {
@@ -47,30 +47,30 @@ func (c *connection) actions() {
 			}
 			// An agent's newer session replaces its older one.
 			for _, other := range b.sessions {
-				if other != c && other.instance == c.instance && !other.hung {
+				if other != c && other.instance == c.instance && !other.bridgeClosed {
 					other.core.Close(b.clock(), linkv1.Close_CODE_REPLACED, "the agent has a newer session", 0)
-					other.actions()
+					other.runActions()
 				}
 			}
 			c.core.DeclareDone(b.clock(), verdicts, nil)
 		case Hangup:
 			c.flush()
-			c.hang()
+			c.closeBridgeSide()
 		case Note:
-			c.route(a)
-			if b.w.watch.note != nil {
-				b.w.watch.note(b.name, a)
+			c.routeNote(a)
+			if b.w.hooks.onNote != nil {
+				b.w.hooks.onNote(b.name, a)
 			}
 		case StoreFacts:
 		default:
-			b.requests = append(b.requests, request{conn: c, action: action})
+			b.requests = append(b.requests, databaseRequest{conn: c, action: action})
 		}
 	}
 }
 
-func (c *connection) route(n Note) {
+func (c *connection) routeNote(n Note) {
 	ops, now := c.bridge.ops, c.bridge.clock()
-	if c.hung {
+	if c.bridgeClosed {
 		return
 	}
 	switch n.What {
@@ -90,72 +90,72 @@ func (c *connection) route(n Note) {
 func (c *connection) flush() {
 	for f := c.core.NextSession(); f != nil; f = c.core.NextSession() {
 		if !c.cutDown {
-			c.down = append(c.down, f)
+			c.sessionDown = append(c.sessionDown, f)
 		}
 	}
 }
 
 // hang is the end of the session, seen by the bridge.
-func (c *connection) hang() {
-	if c.hung {
+func (c *connection) closeBridgeSide() {
+	if c.bridgeClosed {
 		return
 	}
-	c.hung = true
+	c.bridgeClosed = true
 	b := c.bridge
-	kept := b.sessions[:0]
+	remaining := b.sessions[:0]
 	for _, s := range b.sessions {
 		if s != c {
-			kept = append(kept, s)
+			remaining = append(remaining, s)
 		}
 	}
-	b.sessions = kept
+	b.sessions = remaining
 	b.ops.Lost(b.clock(), c.id)
 	c.core.Lost(b.clock(), "hung up")
-	b.events()
+	b.deliverEvents()
 }
 
 // request lets the database answer the bridge's request at i.
-func (b *bridgeNode) request(i int) {
+func (b *bridgeNode) executeRequest(i int) {
 	r := b.requests[i]
 	b.requests = append(b.requests[:i:i], b.requests[i+1:]...)
 	c, now, db := r.conn, b.clock(), b.w.db
-	b.last = ""
+	b.lastResult = ""
 	switch a := r.action.(type) {
 	case Attach:
-		result := db.attach(a, b.w.directory && b.w.live(a.Account))
-		if b.last = howEnded(false, result.Err); result.StandBy != "" {
-			b.last = ": held"
+		result := db.attach(a, b.w.useDirectory && b.w.isHolderAlive(a.Account))
+		if b.lastResult = resultSuffix(false, result.Err); result.StandBy != "" {
+			b.lastResult = ": held"
 		}
 		c.core.AttachDone(now, result)
 	case Write:
 		result := db.write(a)
-		b.last = howEnded(result.Fenced, result.Err)
-		if b.w.watch.write != nil {
-			b.w.watch.write(a, result)
+		b.lastResult = resultSuffix(result.Fenced, result.Err)
+		if b.w.hooks.onWrite != nil {
+			b.w.hooks.onWrite(a, result)
 		}
 		c.core.WriteDone(now, result)
 	case ReadDigest:
-		result := db.digest(a)
-		b.last = howEnded(false, result.Err)
+		result := db.readDigest(a)
+		b.lastResult = resultSuffix(false, result.Err)
 		c.core.DigestDone(now, result)
 	case ReadEntries:
-		c.core.EntriesDone(now, db.entries(a))
+		c.core.EntriesDone(now, db.readEntries(a))
 	case ReadGroups:
-		c.core.GroupsDone(now, db.groupsOf(a))
+		c.core.GroupsDone(now, db.readGroups(a))
 	case Sweep:
 		result := db.sweep(a)
-		b.last = howEnded(result.Fenced, result.Err)
-		if b.w.watch.sweep != nil {
-			b.w.watch.sweep(a, result)
+		b.lastResult = resultSuffix(result.Fenced, result.Err)
+		if b.w.hooks.onSweep != nil {
+			b.w.hooks.onSweep(a, result)
 		}
 		c.core.SweepDone(now, result)
 	}
-	c.actions()
+	c.runActions()
 }
 
 // live tells whether the fence's holder has a session that works, as a directory of sessions would.
-func (w *world) live(account string) bool {
-	t := w.db.tables(account)
+func (w *world) isHolderAlive(account string) bool {
+	t := w.db.ensureTables(account)
 	for _, b := range w.bridges {
 		for _, c := range b.sessions {
 			if acc := c.core.accounts[account]; c.instance == t.holder && acc != nil && acc.epoch == t.epoch {
@@ -166,7 +166,7 @@ func (w *world) live(account string) bool {
 	return false
 }
 
-func howEnded(fenced bool, err error) string {
+func resultSuffix(fenced bool, err error) string {
 	switch {
 	case fenced:
 		return ": fenced"
@@ -177,7 +177,7 @@ func howEnded(fenced bool, err error) string {
 }
 
 // events hands the callers what is for them.
-func (b *bridgeNode) events() {
+func (b *bridgeNode) deliverEvents() {
 	for e := b.ops.NextEvent(); e != nil; e = b.ops.NextEvent() {
 		switch e := e.(type) {
 		case Output:
@@ -186,9 +186,9 @@ func (b *bridgeNode) events() {
 				b.ops.Consumed(e.ID, len(e.Data))
 			}
 		case Finished:
-			b.ended[e.ID] = e
-			if b.w.watch.finished != nil {
-				b.w.watch.finished(b, e)
+			b.results[e.ID] = e
+			if b.w.hooks.onFinished != nil {
+				b.w.hooks.onFinished(b, e)
 			}
 		}
 	}
@@ -198,8 +198,8 @@ func (b *bridgeNode) tick() {
 	for _, c := range append([]*connection(nil), b.sessions...) {
 		c.core.Busy(b.clock(), b.ops.Busy(c.id))
 		c.core.Tick(b.clock())
-		c.actions()
+		c.runActions()
 	}
 	b.ops.Tick(b.clock())
-	b.events()
+	b.deliverEvents()
 }

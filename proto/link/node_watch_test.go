@@ -1,92 +1,92 @@
 package link
 
 // watchNode is an agent's list and watch of one account.
-type watchNode struct {
+type fakeWatch struct {
 	listed, listing bool
-	list            []event
+	list            []clusterEvent
 	// from is the next event to read; seen the newest version that was read of each object.
-	from int
-	seen map[string]int
+	nextEvent int
+	seen      map[string]int
 }
 
 // relist begins a list, as at the start and after a broken watch. It is a consistent snapshot, and the watch goes on
 // from it.
 func (n *agentNode) relist(account string) {
-	inv, c, wn := n.records[account], n.w.clusters[account], n.watches[account]
-	inv.listing = map[string]bool{}
+	inv, c, watch := n.records[account], n.w.clusters[account], n.watches[account]
+	inv.notYetListed = map[string]bool{}
 	for name := range inv.objects {
-		inv.listing[name] = true
+		inv.notYetListed[name] = true
 	}
-	*wn = watchNode{listed: true, listing: true, from: len(c.events), seen: map[string]int{}}
-	for _, name := range toItems(c.objects).sorted() {
-		wn.list = append(wn.list, event{name: name, version: c.objects[name]})
+	*watch = fakeWatch{listed: true, listing: true, nextEvent: len(c.events), seen: map[string]int{}}
+	for _, name := range intMapKeys(c.objects).sortedKeys() {
+		watch.list = append(watch.list, clusterEvent{name: name, version: c.objects[name]})
 	}
 	for _, typ := range n.types() {
 		n.core.NotLive(account, typ)
 	}
-	n.actions()
+	n.runActions()
 }
 
 // observe reads one object of a list or one event of a watch; false if there is none or no room.
-func (n *agentNode) observe(account string) bool {
-	inv, c, wn := n.records[account], n.w.clusters[account], n.watches[account]
+func (n *agentNode) readNextEvent(account string) bool {
+	inv, c, watch := n.records[account], n.w.clusters[account], n.watches[account]
 	switch {
-	case inv == nil || !n.core.Room(account) || n.patient && !n.policies[account]:
+	case inv == nil || !n.core.Room(account) || n.waitForPolicy && !n.hasPolicy[account]:
 		return false
-	case !wn.listed:
+	case !watch.listed:
 		n.relist(account)
-	case wn.listing && len(wn.list) > 0:
-		e := wn.list[0]
-		wn.list = wn.list[1:]
-		n.see(account, e)
-	case wn.listing:
-		for _, name := range boolItems(inv.listing).sorted() {
+	case watch.listing && len(watch.list) > 0:
+		e := watch.list[0]
+		watch.list = watch.list[1:]
+		n.applyEvent(account, e)
+	case watch.listing:
+		for _, name := range boolMapKeys(inv.notYetListed).sortedKeys() {
 			n.put(account, inv.delete(name))
 		}
-		wn.listing, inv.listing = false, nil
+		watch.listing, inv.notYetListed = false, nil
 		for _, typ := range n.types() {
-			if n.never == "" || typ != n.never && typ != appType {
+			if n.unlistableType == "" || typ != n.unlistableType && typ != appType {
 				n.core.Live(n.clock(), account, typ)
 			}
 		}
-	case wn.from < len(c.events):
-		wn.from++
-		n.see(account, c.events[wn.from-1])
+	case watch.nextEvent < len(c.events):
+		watch.nextEvent++
+		n.applyEvent(account, c.events[watch.nextEvent-1])
 	default:
 		return false
 	}
-	n.actions()
+	n.runActions()
 	return true
 }
 
 // see takes one state of an object, unless a newer one was seen.
-func (n *agentNode) see(account string, e event) {
-	inv, wn := n.records[account], n.watches[account]
-	if e.version < wn.seen[e.name] {
+func (n *agentNode) applyEvent(account string, e clusterEvent) {
+	inv, watch := n.records[account], n.watches[account]
+	if e.version < watch.seen[e.name] {
 		return
 	}
-	if wn.seen == nil {
+	if watch.seen == nil {
 		// A fetch of before the list.
-		wn.seen = map[string]int{}
+		watch.seen = map[string]int{}
 	}
-	wn.seen[e.name] = e.version
-	if e.gone {
+	watch.seen[e.name] = e.version
+	if e.deleted {
 		n.put(account, inv.delete(e.name))
 	} else {
 		n.put(account, inv.put(e.name, e.version))
 	}
 }
 
-func toItems(m map[string]int) items {
-	r := items{}
+func intMapKeys(m map[string]int) entrySet {
+	r := entrySet{}
 	for k := range m {
 		r[k] = 0
 	}
 	return r
 }
 
-func boolItems(m map[string]bool) items {
-	r := items{}
+func boolMapKeys(m map[string]bool) entrySet {
+	r := entrySet{}
 	for k := range m {
 		r[k] = 0
 	}

@@ -16,106 +16,106 @@ import (
 
 // world is everything there is.
 type world struct {
-	now      time.Time
-	random   *rand.Rand
-	db       *database
-	clusters map[string]*cluster
-	agents   []*agentNode
-	bridges  []*bridgeNode
-	instance int
-	session  int
+	now            time.Time
+	random         *rand.Rand
+	db             *fakeDatabase
+	clusters       map[string]*fakeCluster
+	agents         []*agentNode
+	bridges        []*bridgeNode
+	lastInstanceID int
+	lastSessionID  int
 	// directory tells bridges which agent has an account.
-	directory bool
+	useDirectory bool
 	// fetched counts objects that agents were to read a second time.
 	fetched int
 	// effects counts, for each operation id, how often a change took effect.
 	effects map[string]int
 	// seen is called for each thing that a check may want to look at.
-	watch watcher
+	hooks eventHooks
 }
 
 // watcher sees what happens, for invariants. All of it is optional.
-type watcher struct {
-	write    func(Write, WriteResult)
-	sweep    func(Sweep, SweepResult)
-	sent     func(*agentNode, *linkv1.InventoryUp)
-	ack      func(*agentNode, *linkv1.Ack)
-	finished func(*bridgeNode, Finished)
-	note     func(node string, n Note)
+type eventHooks struct {
+	onWrite    func(Write, WriteResult)
+	onSweep    func(Sweep, SweepResult)
+	onSend     func(*agentNode, *linkv1.InventoryUp)
+	onAck      func(*agentNode, *linkv1.Ack)
+	onFinished func(*bridgeNode, Finished)
+	onNote     func(node string, n Note)
 }
 
 func newWorld(seed uint64) *world {
-	return &world{now: epochStart, random: seeded(seed), db: newDatabase(), clusters: map[string]*cluster{},
-		effects: map[string]int{}}
+	return &world{now: startTime, random: newSeededRand(seed), db: newFakeDatabase(),
+		clusters: map[string]*fakeCluster{}, effects: map[string]int{}}
 }
 
 // agentNode is an agent process and its shell.
 type agentNode struct {
-	w    *world
-	name string
-	bare bool
+	w        *world
+	name     string
+	podsOnly bool
 	// never is a type that cannot be listed; logical types are not complete then.
-	never string
+	unlistableType string
 	// patient: no list begins before the agent was told what to cache; policies are the accounts of which it was.
-	patient  bool
-	policies map[string]bool
+	waitForPolicy bool
+	hasPolicy     map[string]bool
 	// hasty: it takes its records for present at once.
-	hasty bool
-	skew  time.Duration
-	names []string
-	tune  func(*AgentConfig)
+	skipCatchUp  bool
+	clockSkew    time.Duration
+	accountNames []string
+	configure    func(*AgentConfig)
 
-	core    *Agent
-	records map[string]*inventory
-	watches map[string]*watchNode
-	session *connection
-	fetches []Fetch
-	late    []late
+	core            *Agent
+	records         map[string]*fakeRecords
+	watches         map[string]*fakeWatch
+	session         *connection
+	fetches         []Fetch
+	pendingCatchUps []pendingCatchUp
 	// attached counts the events that there were of an account's cluster when it was attached and did not continue.
-	attached map[string]int
-	runs     map[string]*run
-	order    []string
-	retryAt  time.Time
-	final    bool
+	eventsAtAttach map[string]int
+	runs           map[string]*runningOperation
+	runOrder       []string
+	retryAt        time.Time
+	final          bool
 }
 
 // late is a type whose records may lack what was there until an event.
-type late struct {
+type pendingCatchUp struct {
 	CatchUp
 
-	records *inventory
-	until   int
+	records    *fakeRecords
+	eventCount int
 }
 
 // run is an operation that the agent's shell executes.
-type run struct {
-	start     StartOperation
-	cancelled string
-	effect    bool
-	left      int
+type runningOperation struct {
+	start        StartOperation
+	cancelReason string
+	applied      bool
+	chunksLeft   int
 }
 
 // bridgeNode is a bridge process and its shell.
 type bridgeNode struct {
-	w        *world
-	name     string
-	skew     time.Duration
-	tune     func(*BridgeConfig)
-	ops      *Operations
-	sessions []*connection
+	w         *world
+	name      string
+	clockSkew time.Duration
+	configure func(*BridgeConfig)
+	ops       *Operations
+	sessions  []*connection
 	// requests go to the database; they may stay there, in the hand of a bridge that is stopped.
-	requests []request
+	requests []databaseRequest
 	outputs  map[string]string
-	ended    map[string]Finished
-	stopped  bool
+	results  map[string]Finished
+	paused   bool
 	// operations limits the bridge's operations; stalled callers take no output.
-	operations OperationsConfig
-	stalled    map[string]bool
+	opsConfig OperationsConfig
+	stalled   map[string]bool
 	// last tells how the last request ended, for scripts.
-	last string
+	lastResult string
 }
 
-type request struct {
+type databaseRequest struct {
 	conn   *connection
 	action Action
 }
@@ -127,29 +127,29 @@ type connection struct {
 	bridge *bridgeNode
 	core   *Bridge
 
-	up     []*linkv1.SessionUp
-	down   []*linkv1.SessionDown
-	invUp  []*linkv1.InventoryUp
-	invDn  []*linkv1.InventoryDown
-	opUp   []*linkv1.OperationUp
-	opDn   []*linkv1.OperationDown
-	opened bool
+	sessionUp      []*linkv1.SessionUp
+	sessionDown    []*linkv1.SessionDown
+	inventoryUp    []*linkv1.InventoryUp
+	inventoryDown  []*linkv1.InventoryDown
+	operationsUp   []*linkv1.OperationUp
+	operationsDown []*linkv1.OperationDown
+	streamsOpen    bool
 	// cut streams deliver nothing any more, in one direction.
 	cutUp, cutDown bool
 	// tap sees each frame that is delivered.
 	tap func(kind int, up bool, frame proto.Message)
 	// started is the last order to start, for delivering it once more.
-	started *linkv1.OperationDown
+	lastStart *linkv1.OperationDown
 	// left: the agent's end is gone; hung: the bridge's end.
-	left, hung bool
-	instance   string
+	agentClosed, bridgeClosed bool
+	instance                  string
 }
 
-func (w *world) addAgent(name string, accounts []string, tune func(*AgentConfig)) *agentNode {
-	n := &agentNode{w: w, name: name, names: accounts, tune: tune}
+func (w *world) addAgent(name string, accounts []string, configure func(*AgentConfig)) *agentNode {
+	n := &agentNode{w: w, name: name, accountNames: accounts, configure: configure}
 	for _, a := range accounts {
 		if w.clusters[a] == nil {
-			w.clusters[a] = newCluster(a)
+			w.clusters[a] = newFakeCluster(a)
 		}
 	}
 	w.agents = append(w.agents, n)
@@ -160,60 +160,60 @@ func (w *world) addAgent(name string, accounts []string, tune func(*AgentConfig)
 func (n *agentNode) instance() string { return n.core.cfg.Agent.GetInstance() }
 
 func (n *agentNode) types() []string {
-	if n.bare {
+	if n.podsOnly {
 		return []string{podType}
 	}
 	return []string{podType, svcType, appType}
 }
 
-func (n *agentNode) clock() time.Time { return n.w.now.Add(n.skew) }
+func (n *agentNode) clock() time.Time { return n.w.now.Add(n.clockSkew) }
 
 // start makes a new process: nothing is left of an earlier one.
 func (n *agentNode) start() {
-	n.w.instance++
+	n.w.lastInstanceID++
 	cfg := AgentConfig{
-		Agent:  &linkv1.Agent{Instance: "i" + strconv.Itoa(n.w.instance), Name: n.name},
+		Agent:  &linkv1.Agent{Instance: "i" + strconv.Itoa(n.w.lastInstanceID), Name: n.name},
 		Format: 1,
-		Rand:   seeded(uint64(n.w.instance)),
+		Rand:   newSeededRand(uint64(n.w.lastInstanceID)),
 
 		CatchesUp: true,
 	}
-	if n.tune != nil {
-		n.tune(&cfg)
+	if n.configure != nil {
+		n.configure(&cfg)
 	}
 	core, err := NewAgent(cfg)
 	if err != nil {
 		panic(err)
 	}
 	n.core = core
-	n.records, n.watches, n.policies = map[string]*inventory{}, map[string]*watchNode{}, map[string]bool{}
-	n.fetches, n.late, n.runs, n.order, n.final = nil, nil, map[string]*run{}, nil, false
-	n.session, n.attached = nil, map[string]int{}
+	n.records, n.watches, n.hasPolicy = map[string]*fakeRecords{}, map[string]*fakeWatch{}, map[string]bool{}
+	n.fetches, n.pendingCatchUps, n.runs, n.runOrder, n.final = nil, nil, map[string]*runningOperation{}, nil, false
+	n.session, n.eventsAtAttach = nil, map[string]int{}
 	core.Tick(n.clock())
 	n.declare(nil)
 }
 
 func (n *agentNode) declare(removed []string) {
 	for a := range n.records {
-		if !slices.Contains(n.names, a) {
+		if !slices.Contains(n.accountNames, a) {
 			delete(n.records, a)
 			delete(n.watches, a)
 		}
 	}
 	var served []Served
-	for _, a := range n.names {
+	for _, a := range n.accountNames {
 		if n.records[a] == nil {
-			n.records[a], n.watches[a] = newInventory(a), &watchNode{}
-			n.records[a].bare = n.bare
+			n.records[a], n.watches[a] = newFakeRecords(a), &fakeWatch{}
+			n.records[a].podsOnly = n.podsOnly
 		}
 		served = append(served, Served{Account: &linkv1.Account{Name: a}, Records: n.records[a]})
 	}
 	n.core.SetAccounts(n.clock(), served, removed)
-	for _, a := range n.names {
+	for _, a := range n.accountNames {
 		n.core.Watches(a, n.types())
 		n.core.SetFacts(&linkv1.Facts{Account: a, ServerVersion: "v1"})
 	}
-	n.actions()
+	n.runActions()
 }
 
 func (n *agentNode) put(account string, changes []*linkv1.Change) {
@@ -223,7 +223,7 @@ func (n *agentNode) put(account string, changes []*linkv1.Change) {
 }
 
 // actions does what the core asks for.
-func (n *agentNode) actions() {
+func (n *agentNode) runActions() {
 	for action := n.core.NextAction(); action != nil; action = n.core.NextAction() {
 		switch a := action.(type) {
 		case OpenStreams:
@@ -235,28 +235,29 @@ func (n *agentNode) actions() {
 			n.retryAt = n.w.now.Add(a.RetryAfter)
 			if n.session != nil {
 				n.flush()
-				n.lose("asked to")
+				n.disconnect("asked to")
 			}
 		case CacheBy:
-			n.policies[a.Account] = true
+			n.hasPolicy[a.Account] = true
 		case Fetch:
 			n.fetches = append(n.fetches, a)
 			n.w.fetched += len(a.Keys)
 		case CatchUp:
-			n.late = append(n.late, late{a, n.records[a.Account], len(n.w.clusters[a.Account].events)})
+			n.pendingCatchUps = append(n.pendingCatchUps, pendingCatchUp{a, n.records[a.Account],
+				len(n.w.clusters[a.Account].events)})
 		case StartOperation:
-			n.runs[a.ID] = &run{start: a, left: 3}
-			n.order = append(n.order, a.ID)
+			n.runs[a.ID] = &runningOperation{start: a, chunksLeft: 3}
+			n.runOrder = append(n.runOrder, a.ID)
 		case CancelOperation:
 			if r := n.runs[a.ID]; r != nil {
-				r.cancelled = a.Reason
+				r.cancelReason = a.Reason
 			}
 		case Note:
 			if a.What == NoteAttached {
-				n.attached[a.Account] = len(n.w.clusters[a.Account].events)
+				n.eventsAtAttach[a.Account] = len(n.w.clusters[a.Account].events)
 			}
-			if n.w.watch.note != nil {
-				n.w.watch.note(n.name, a)
+			if n.w.hooks.onNote != nil {
+				n.w.hooks.onNote(n.name, a)
 			}
 		}
 	}
@@ -266,26 +267,26 @@ func (n *agentNode) actions() {
 func (n *agentNode) flush() {
 	for f := n.core.NextSession(); f != nil; f = n.core.NextSession() {
 		if !n.session.cutUp {
-			n.session.up = append(n.session.up, f)
+			n.session.sessionUp = append(n.session.sessionUp, f)
 		}
 	}
 }
 
 // catchUp answers each CatchUp whose events were read.
 func (n *agentNode) catchUp() (moved bool) {
-	waiting := n.late
-	n.late = nil
+	waiting := n.pendingCatchUps
+	n.pendingCatchUps = nil
 	for _, l := range waiting {
-		wn := n.watches[l.Account]
+		watch := n.watches[l.Account]
 		switch {
 		case n.records[l.Account] != l.records:
 			// Another account of that name, or none.
-		case n.hasty, wn.listed && !wn.listing && wn.from >= l.until:
+		case n.skipCatchUp, watch.listed && !watch.listing && watch.nextEvent >= l.eventCount:
 			moved = true
 			n.core.CaughtUp(n.clock(), l.Account, l.Type, l.Since)
-			n.actions()
+			n.runActions()
 		default:
-			n.late = append(n.late, l)
+			n.pendingCatchUps = append(n.pendingCatchUps, l)
 		}
 	}
 	return moved
@@ -304,32 +305,33 @@ func (n *agentNode) fetch() bool {
 	}
 	for _, key := range f.Keys {
 		name := strings.TrimPrefix(key, "ns/")
-		version, there := c.objects[name]
+		version, exists := c.objects[name]
 		old, known := inv.objects[name]
 		switch {
-		case !there:
-			n.see(f.Account, event{name: name, version: c.last[name], gone: true})
+		case !exists:
+			n.applyEvent(f.Account, clusterEvent{name: name, version: c.lastVersions[name], deleted: true})
 		case known && old == version:
 			n.put(f.Account, inv.render(name, version))
 		default:
-			n.see(f.Account, event{name: name, version: version})
+			n.applyEvent(f.Account, clusterEvent{name: name, version: version})
 		}
 	}
 	n.core.FetchDone(n.clock(), f.Account, f.Type)
-	n.actions()
+	n.runActions()
 	return true
 }
 
 // connect dials a bridge.
 func (n *agentNode) connect(b *bridgeNode) *connection {
-	n.w.session++
-	c := &connection{id: "s" + strconv.Itoa(n.w.session), agent: n, bridge: b, instance: n.core.cfg.Agent.GetInstance()}
+	n.w.lastSessionID++
+	c := &connection{id: "s" + strconv.Itoa(n.w.lastSessionID), agent: n, bridge: b,
+		instance: n.core.cfg.Agent.GetInstance()}
 	cfg := BridgeConfig{
 		Bridge: b.name, Session: c.id, Secret: "secret-" + c.id, Format: 1,
-		Rand: seeded(uint64(n.w.session)), LinkID: modelLinkID,
+		Rand: newSeededRand(uint64(n.w.lastSessionID)), LinkID: modelLinkID,
 	}
-	if b.tune != nil {
-		b.tune(&cfg)
+	if b.configure != nil {
+		b.configure(&cfg)
 	}
 	core, err := NewBridge(b.clock(), cfg)
 	if err != nil {
@@ -343,19 +345,19 @@ func (n *agentNode) connect(b *bridgeNode) *connection {
 }
 
 // lose is the end of the session, seen by the agent.
-func (n *agentNode) lose(reason string) {
+func (n *agentNode) disconnect(reason string) {
 	if n.session == nil {
 		return
 	}
-	n.session.left = true
+	n.session.agentClosed = true
 	n.session = nil
 	n.core.Lost(n.clock(), reason)
-	n.actions()
+	n.runActions()
 }
 
 func (n *agentNode) tick() {
 	n.core.Tick(n.clock())
-	n.actions()
+	n.runActions()
 }
 
 // execute lets the agent's shell go on with an operation.
@@ -366,25 +368,25 @@ func (n *agentNode) execute(id string) {
 	}
 	done := func(o *linkv1.Outcome) {
 		delete(n.runs, id)
-		for i := range n.order {
-			if n.order[i] == id {
-				n.order = append(n.order[:i:i], n.order[i+1:]...)
+		for i := range n.runOrder {
+			if n.runOrder[i] == id {
+				n.runOrder = append(n.runOrder[:i:i], n.runOrder[i+1:]...)
 				break
 			}
 		}
 		n.core.Finish(n.clock(), id, o)
-		n.actions()
+		n.runActions()
 	}
 	switch {
-	case r.cancelled != "":
-		done(&linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: r.cancelled})
-	case r.start.Mutation && !r.effect:
-		r.effect = true
+	case r.cancelReason != "":
+		done(&linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: r.cancelReason})
+	case r.start.Mutation && !r.applied:
+		r.applied = true
 		n.w.effects[id]++
-	case r.left > 0:
+	case r.chunksLeft > 0:
 		if n.core.OutputRoom(id) >= len("part1 ") {
-			r.left--
-			n.core.Output(id, []byte("part"+strconv.Itoa(3-r.left)+" "))
+			r.chunksLeft--
+			n.core.Output(id, []byte("part"+strconv.Itoa(3-r.chunksLeft)+" "))
 		}
 	default:
 		done(&linkv1.Outcome{State: linkv1.Outcome_STATE_DONE})

@@ -110,10 +110,10 @@ type operationSession struct {
 type frameKind int
 
 const (
-	startLine frameKind = iota
-	cancelFrame
-	creditFrame
-	receivedFrame
+	kindStart frameKind = iota
+	kindCancel
+	kindCredit
+	kindReceived
 )
 
 type queuedFrame struct {
@@ -175,7 +175,7 @@ func (o *Operations) Cancel(now time.Time, id, reason string) {
 		o.finish(op, notStartedOutcome("canceled before it started: "+reason), false)
 		o.compact()
 	case op.startSent:
-		o.enqueue(op.session, queuedFrame{kind: cancelFrame, op: op, wireID: op.wireID})
+		o.enqueue(op.session, queuedFrame{kind: kindCancel, op: op, wireID: op.wireID})
 	}
 }
 
@@ -195,7 +195,7 @@ func (o *Operations) Consumed(id string, bytes int) {
 	op.consumedBytes = min(op.consumedBytes+uint64(bytes), op.receivedBytes)
 	// Grant credit in quarters of the window, to avoid a frame for every chunk.
 	if op.startSent && op.consumedBytes+uint64(o.cfg.Window)-op.grantedBytes >= uint64(o.cfg.Window)/4 {
-		o.enqueue(op.session, queuedFrame{kind: creditFrame, op: op, wireID: op.wireID})
+		o.enqueue(op.session, queuedFrame{kind: kindCredit, op: op, wireID: op.wireID})
 	}
 }
 
@@ -236,7 +236,7 @@ func (o *Operations) Received(now time.Time, session string, frame *linkv1.Opera
 	case *linkv1.OperationUp_Outcome:
 		// Let the agent release the result, even if the operation is unknown here.
 		if s.sendQueue.len() < 4*o.cfg.Open {
-			o.enqueue(s, queuedFrame{kind: receivedFrame, wireID: frame.GetId()})
+			o.enqueue(s, queuedFrame{kind: kindReceived, wireID: frame.GetId()})
 		}
 		if owned {
 			o.handleOutcome(now, s, op, f.Outcome)
@@ -340,7 +340,7 @@ func (o *Operations) Next(now time.Time, session string) *linkv1.OperationDown {
 			return nil
 		}
 		frame := &linkv1.OperationDown{Id: l.wireID}
-		if l.kind == receivedFrame {
+		if l.kind == kindReceived {
 			frame.Frame = &linkv1.OperationDown_Received{Received: &linkv1.Received{}}
 			return frame
 		}
@@ -349,17 +349,17 @@ func (o *Operations) Next(now time.Time, session string) *linkv1.OperationDown {
 			continue
 		}
 		switch l.kind {
-		case startLine:
+		case kindStart:
 			if op.startSent || !now.Before(op.Deadline) {
 				continue
 			}
 			o.fillStart(now, op, frame)
-		case cancelFrame:
+		case kindCancel:
 			if !op.startSent {
 				continue
 			}
 			frame.Frame = &linkv1.OperationDown_Cancel{Cancel: &linkv1.Cancel{Reason: op.cancelReason}}
-		case creditFrame:
+		case kindCredit:
 			credit := op.consumedBytes + uint64(o.cfg.Window) - op.grantedBytes
 			if credit == 0 {
 				continue
@@ -394,7 +394,7 @@ func (o *Operations) fillStart(now time.Time, op *openOperation, frame *linkv1.O
 	}
 	frame.Frame = &linkv1.OperationDown_Start{Start: start}
 	if op.canceled {
-		o.enqueue(op.session, queuedFrame{kind: cancelFrame, op: op, wireID: op.wireID})
+		o.enqueue(op.session, queuedFrame{kind: kindCancel, op: op, wireID: op.wireID})
 	}
 }
 

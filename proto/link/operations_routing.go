@@ -207,7 +207,7 @@ func (o *Operations) assign(now time.Time, op *openOperation) {
 	}
 	op.session, op.startSent = s, false
 	s.load++
-	o.enqueue(s, queuedFrame{kind: startLine, op: op, wireID: op.wireID})
+	o.enqueue(s, queuedFrame{kind: kindStart, op: op, wireID: op.wireID})
 }
 
 // pickSession returns the best session for an operation, or nil. It prefers the process that started the operation, and

@@ -12,22 +12,23 @@ import (
 )
 
 // startFrame orders an operation of an account that the agent of a test serves.
-func startFrame(id string, mutation bool, offset, credit uint64) *linkv1.OperationDown {
+func newStartFrame(id string, mutation bool, offset, credit uint64) *linkv1.OperationDown {
 	return &linkv1.OperationDown{Id: id,
 		Frame: &linkv1.OperationDown_Start{Start: &linkv1.Start{Account: "prod", DeadlineMs: 60_000,
 			Mutation: mutation, Operation: &linkv1.Operation{}, OutputOffset: offset, OutputCredit: credit}}}
 }
 
 // connectedAgent is an agent whose session is open.
-func connectedAgent(t *testing.T, ledger LedgerConfig) (*Agent, time.Time) {
+func newConnectedAgent(t *testing.T, ledger LedgerConfig) (*Agent, time.Time) {
 	t.Helper()
-	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: seeded(1), Ledger: ledger})
+	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1),
+		Ledger: ledger})
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.SetAccounts(epochStart, []Served{{Account: &linkv1.Account{Name: "prod"}, Records: newInventory("prod")}}, nil)
-	connectAgent(a, epochStart)
-	return a, epochStart
+	a.SetAccounts(startTime, []Served{{Account: &linkv1.Account{Name: "prod"}, Records: newFakeRecords("prod")}}, nil)
+	connectAgent(a, startTime)
+	return a, startTime
 }
 
 func connectAgent(a *Agent, now time.Time) {
@@ -40,14 +41,14 @@ func connectAgent(a *Agent, now time.Time) {
 	}
 }
 
-func actionsOf(a *Agent) (list []Action) {
+func drainAgentActions(a *Agent) (list []Action) {
 	for action := a.NextAction(); action != nil; action = a.NextAction() {
 		list = append(list, action)
 	}
 	return list
 }
 
-func operationFrames(a *Agent) (output []byte, outcomes []*linkv1.Outcome) {
+func drainOperationFrames(a *Agent) (output []byte, outcomes []*linkv1.Outcome) {
 	for f := a.NextOperation(); f != nil; f = a.NextOperation() {
 		output = append(output, f.GetOutput().GetData()...)
 		if o := f.GetOutcome(); o != nil {
@@ -57,9 +58,9 @@ func operationFrames(a *Agent) (output []byte, outcomes []*linkv1.Outcome) {
 	return output, outcomes
 }
 
-func TestOutputWaitsForCreditAndIsSentInChunks(t *testing.T) {
-	a, now := connectedAgent(t, LedgerConfig{})
-	a.ReceivedOperation(now, startFrame("r1", false, 0, 1<<20))
+func TestLedger_SendsOutputInChunksWithinCredit(t *testing.T) {
+	a, now := newConnectedAgent(t, LedgerConfig{})
+	a.ReceivedOperation(now, newStartFrame("r1", false, 0, 1<<20))
 	if n := a.OutputRoom("r1"); n != 1<<20 {
 		t.Fatalf("OutputRoom = %d", n)
 	}
@@ -90,10 +91,10 @@ func TestOutputWaitsForCreditAndIsSentInChunks(t *testing.T) {
 	}
 }
 
-func TestFinishedOutputMakesRoomForRunningOperations(t *testing.T) {
-	a, now := connectedAgent(t, LedgerConfig{Bytes: 200 << 10})
+func TestLedger_EvictsFinishedOutputFirst(t *testing.T) {
+	a, now := newConnectedAgent(t, LedgerConfig{Bytes: 200 << 10})
 	for _, id := range []string{"m1", "m2", "r3"} {
-		a.ReceivedOperation(now, startFrame(id, id[0] == 'm', 0, 150<<10))
+		a.ReceivedOperation(now, newStartFrame(id, id[0] == 'm', 0, 150<<10))
 	}
 	a.Output("m1", make([]byte, 150<<10))
 	a.Finish(now, "m1", &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE})
@@ -104,20 +105,20 @@ func TestFinishedOutputMakesRoomForRunningOperations(t *testing.T) {
 	if n := a.OutputRoom("r3"); n != minOutputBuffer {
 		t.Fatalf("the third has room for %d bytes; the least is %d", n, minOutputBuffer)
 	}
-	_, outcomes := operationFrames(a)
+	_, outcomes := drainOperationFrames(a)
 	if len(outcomes) != 1 || outcomes[0].GetState() != linkv1.Outcome_STATE_RESULT_LOST {
 		t.Fatalf("outcome of the mutation whose output was dropped: %v", outcomes)
 	}
 }
 
-func TestReadWhoseOutputIsGoneIsStoppedAndChangeRunsOn(t *testing.T) {
+func TestLedger_LostOutputCancelsReadButNotMutation(t *testing.T) {
 	invariant.AtMostOnce(t)
-	a, now := connectedAgent(t, LedgerConfig{})
+	a, now := newConnectedAgent(t, LedgerConfig{})
 	for _, id := range []string{"r1", "m2"} {
-		a.ReceivedOperation(now, startFrame(id, id[0] == 'm', 0, minOutputBuffer))
+		a.ReceivedOperation(now, newStartFrame(id, id[0] == 'm', 0, minOutputBuffer))
 		a.Output(id, make([]byte, minOutputBuffer))
 	}
-	operationFrames(a)
+	drainOperationFrames(a)
 	for _, id := range []string{"r1", "m2"} {
 		a.ReceivedOperation(now,
 			&linkv1.OperationDown{Id: id, Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: minOutputBuffer}})
@@ -125,12 +126,12 @@ func TestReadWhoseOutputIsGoneIsStoppedAndChangeRunsOn(t *testing.T) {
 	a.Lost(now, "")
 	connectAgent(a, now)
 	// A bridge that was started anew knows nothing of the output that the former one had taken.
-	a.ReceivedOperation(now, startFrame("r1", false, 0, 1<<20))
-	a.ReceivedOperation(now, startFrame("m2", true, 0, 1<<20))
-	if list := actionsOf(a); len(list) != 1 || list[0].(CancelOperation).ID != "r1" {
+	a.ReceivedOperation(now, newStartFrame("r1", false, 0, 1<<20))
+	a.ReceivedOperation(now, newStartFrame("m2", true, 0, 1<<20))
+	if list := drainAgentActions(a); len(list) != 1 || list[0].(CancelOperation).ID != "r1" {
 		t.Fatalf("%v", list)
 	}
-	if _, outcomes := operationFrames(a); len(outcomes) != 1 ||
+	if _, outcomes := drainOperationFrames(a); len(outcomes) != 1 ||
 		outcomes[0].GetState() != linkv1.Outcome_STATE_RESULT_LOST {
 		t.Fatalf("outcome of the read: %v", outcomes)
 	}
@@ -139,27 +140,27 @@ func TestReadWhoseOutputIsGoneIsStoppedAndChangeRunsOn(t *testing.T) {
 	}
 	a.Output("m2", make([]byte, 10))
 	a.Finish(now, "m2", &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE})
-	if _, outcomes := operationFrames(a); len(outcomes) != 1 ||
+	if _, outcomes := drainOperationFrames(a); len(outcomes) != 1 ||
 		outcomes[0].GetState() != linkv1.Outcome_STATE_RESULT_LOST {
 		t.Fatalf("outcome of the mutation: %v", outcomes)
 	}
 }
 
-func TestMarksOfChangesEndAfterTheirTimeAndRefuseWhenTheyAreMany(t *testing.T) {
+func TestLedger_LimitsAndExpiresTombstones(t *testing.T) {
 	invariant.AtMostOnce(t)
-	a, now := connectedAgent(t, LedgerConfig{Marks: 2})
+	a, now := newConnectedAgent(t, LedgerConfig{Marks: 2})
 	for _, id := range []string{"m1", "m2"} {
-		a.ReceivedOperation(now, startFrame(id, true, 0, 100))
+		a.ReceivedOperation(now, newStartFrame(id, true, 0, 100))
 		a.Finish(now, id, nil)
 		a.ReceivedOperation(now, &linkv1.OperationDown{Id: id, Frame: &linkv1.OperationDown_Received{}})
 	}
-	actionsOf(a)
-	a.ReceivedOperation(now, startFrame("m3", true, 0, 100))
-	if list := actionsOf(a); len(list) != 0 {
+	drainAgentActions(a)
+	a.ReceivedOperation(now, newStartFrame("m3", true, 0, 100))
+	if list := drainAgentActions(a); len(list) != 0 {
 		t.Fatalf("started operations: %v", list)
 	}
-	a.ReceivedOperation(now, startFrame("r4", false, 0, 100))
-	if list := actionsOf(a); len(list) != 1 {
+	a.ReceivedOperation(now, newStartFrame("r4", false, 0, 100))
+	if list := drainAgentActions(a); len(list) != 1 {
 		t.Fatalf("a read needs no tombstone; started operations: %v", list)
 	}
 	for range 13 {
@@ -167,30 +168,30 @@ func TestMarksOfChangesEndAfterTheirTimeAndRefuseWhenTheyAreMany(t *testing.T) {
 		a.ReceivedSession(now, &linkv1.SessionDown{})
 		a.Tick(now)
 	}
-	actionsOf(a)
-	a.ReceivedOperation(now, startFrame("m5", true, 0, 100))
-	if list := actionsOf(a); len(list) != 1 {
+	drainAgentActions(a)
+	a.ReceivedOperation(now, newStartFrame("m5", true, 0, 100))
+	if list := drainAgentActions(a); len(list) != 1 {
 		t.Fatalf("started operations: %v", list)
 	}
 }
 
-func TestOperationsOfUnknownKindsAndAccountsDoNotBegin(t *testing.T) {
+func TestLedger_RejectsInvalidStarts(t *testing.T) {
 	invariant.AtMostOnce(t)
-	a, now := connectedAgent(t, LedgerConfig{})
-	unknown := startFrame("m1", true, 0, 100)
+	a, now := newConnectedAgent(t, LedgerConfig{})
+	unknown := newStartFrame("m1", true, 0, 100)
 	unknown.GetStart().Operation = nil
-	stranger := startFrame("m2", true, 0, 100)
-	stranger.GetStart().Account = "other"
-	late := startFrame("m3", true, 0, 100)
-	late.GetStart().DeadlineMs = 0
-	for _, f := range []*linkv1.OperationDown{unknown, stranger, late,
-		{Id: "m4", Frame: &linkv1.OperationDown_Cancel{}}, startFrame("m4", true, 0, 100)} {
+	otherAccount := newStartFrame("m2", true, 0, 100)
+	otherAccount.GetStart().Account = "other"
+	expired := newStartFrame("m3", true, 0, 100)
+	expired.GetStart().DeadlineMs = 0
+	for _, f := range []*linkv1.OperationDown{unknown, otherAccount, expired,
+		{Id: "m4", Frame: &linkv1.OperationDown_Cancel{}}, newStartFrame("m4", true, 0, 100)} {
 		a.ReceivedOperation(now, f)
 	}
-	if list := actionsOf(a); len(list) != 0 {
+	if list := drainAgentActions(a); len(list) != 0 {
 		t.Fatalf("started operations: %v", list)
 	}
-	_, outcomes := operationFrames(a)
+	_, outcomes := drainOperationFrames(a)
 	if len(outcomes) != 4 {
 		t.Fatalf("%v", outcomes)
 	}
@@ -201,9 +202,9 @@ func TestOperationsOfUnknownKindsAndAccountsDoNotBegin(t *testing.T) {
 	}
 }
 
-func TestBrokenOutputEndsTheSession(t *testing.T) {
+func TestOperations_RejectsInvalidOutput(t *testing.T) {
 	o, _ := NewOperations(OperationsConfig{Window: 10})
-	now := epochStart
+	now := startTime
 	o.Open(now, "s", "i")
 	o.Serve(now, "s", "prod", true)
 	if err := o.Submit(now, Request{ID: "r1", Account: "prod", Operation: &linkv1.Operation{},
@@ -243,10 +244,10 @@ func TestBrokenOutputEndsTheSession(t *testing.T) {
 	}
 }
 
-func TestReadWhoseResultWasLostRunsAgainUnderAnotherID(t *testing.T) {
+func TestOperations_RetriesLostReadWithNewID(t *testing.T) {
 	invariant.AtMostOnce(t)
 	o, _ := NewOperations(OperationsConfig{})
-	now := epochStart
+	now := startTime
 	o.Open(now, "s", "i")
 	o.Serve(now, "s", "prod", true)
 	_ = o.Submit(now, Request{ID: "r1", Account: "prod", Operation: &linkv1.Operation{},
@@ -269,9 +270,9 @@ func TestReadWhoseResultWasLostRunsAgainUnderAnotherID(t *testing.T) {
 	}
 }
 
-func TestOperationsAreBoundedAndSpread(t *testing.T) {
+func TestOperations_LimitsAndSpreadsLoad(t *testing.T) {
 	o, _ := NewOperations(OperationsConfig{Open: 4})
-	now := epochStart
+	now := startTime
 	for _, s := range []string{"s1", "s2"} {
 		o.Open(now, s, "i"+s)
 		o.Serve(now, s, "prod", s == "s1")
@@ -298,9 +299,9 @@ func TestOperationsAreBoundedAndSpread(t *testing.T) {
 	}
 }
 
-func TestOneAccountCannotTakeAllRoomOfABridge(t *testing.T) {
+func TestOperations_EnforcesAccountLimit(t *testing.T) {
 	o, _ := NewOperations(OperationsConfig{Open: 4, Each: 2})
-	now := epochStart
+	now := startTime
 	o.Open(now, "s", "i")
 	o.Serve(now, "s", "prod", true)
 	submit := func(id, account string) error {
@@ -329,17 +330,17 @@ func TestOneAccountCannotTakeAllRoomOfABridge(t *testing.T) {
 	}
 }
 
-func TestFinishedTellsWhenItWasSentAndToldAndAgentsHowLongTheyTook(t *testing.T) {
+func TestOperations_ReportsTimings(t *testing.T) {
 	o, _ := NewOperations(OperationsConfig{})
-	now := epochStart
+	now := startTime
 	_ = o.Submit(now, Request{ID: "m1", Account: "prod", Operation: &linkv1.Operation{}, Mutation: true,
 		Deadline: now.Add(time.Minute), AbsentWait: time.Minute})
 	o.Open(now, "s", "i")
 	o.Serve(now, "s", "prod", true)
 	start := o.Next(now.Add(2*time.Second), "s")
 
-	a, _ := connectedAgent(t, LedgerConfig{Each: 1})
-	a.ReceivedOperation(now, startFrame("m0", true, 0, 100))
+	a, _ := newConnectedAgent(t, LedgerConfig{Each: 1})
+	a.ReceivedOperation(now, newStartFrame("m0", true, 0, 100))
 	a.ReceivedOperation(now, start)
 	a.Finish(now.Add(time.Second), "m0", &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE})
 	a.Finish(now.Add(4*time.Second), "m1", &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE})
@@ -353,10 +354,10 @@ func TestFinishedTellsWhenItWasSentAndToldAndAgentsHowLongTheyTook(t *testing.T)
 	}
 }
 
-func TestCallerOfAChangeIsToldWhenItsProcessIsGoneAndAnotherServes(t *testing.T) {
+func TestOperations_ReportsUnknownWhenProcessIsReplaced(t *testing.T) {
 	invariant.AtMostOnce(t)
 	o, _ := NewOperations(OperationsConfig{Gone: 30 * time.Second})
-	now := epochStart
+	now := startTime
 	o.Open(now, "s", "i")
 	o.Serve(now, "s", "prod", true)
 	_ = o.Submit(now, Request{ID: "m1", Account: "prod", Operation: &linkv1.Operation{}, Mutation: true,
@@ -382,13 +383,13 @@ func TestCallerOfAChangeIsToldWhenItsProcessIsGoneAndAnotherServes(t *testing.T)
 	}
 }
 
-func TestWhatASessionReturnsIsAsItWasBeforeAndNeverGoesThereAgain(t *testing.T) {
+func TestOperations_ReassignsReturnedOperations(t *testing.T) {
 	invariant.AtMostOnce(t)
 	o, err := NewOperations(OperationsConfig{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	now := epochStart
+	now := startTime
 	o.Open(now, "relay", "i")
 	o.Serve(now, "relay", "prod", true)
 	submit := func(id string) {
@@ -436,14 +437,14 @@ func TestWhatASessionReturnsIsAsItWasBeforeAndNeverGoesThereAgain(t *testing.T) 
 	}
 }
 
-func TestWhatAProcessThatEndsDoesNotBeginWaitsForAnother(t *testing.T) {
+func TestOperations_WaitsForNewProcessAfterGoodbye(t *testing.T) {
 	invariant.AtMostOnce(t)
 	o, err := NewOperations(OperationsConfig{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	now := epochStart
-	a, _ := connectedAgent(t, LedgerConfig{})
+	now := startTime
+	a, _ := newConnectedAgent(t, LedgerConfig{})
 	a.Goodbye(now, "it stops")
 	o.Open(now, "old", "i")
 	o.Serve(now, "old", "prod", true)
@@ -486,14 +487,14 @@ func TestWhatAProcessThatEndsDoesNotBeginWaitsForAnother(t *testing.T) {
 	}
 }
 
-func TestWhatAProcessWasGivenIsAskedForThereThoughTheAccountHasLeftIt(t *testing.T) {
+func TestOperations_QueriesOriginalProcessAfterAccountMoves(t *testing.T) {
 	invariant.AtMostOnce(t)
 	o, err := NewOperations(OperationsConfig{Grace: 5 * time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
-	now := epochStart
-	a, _ := connectedAgent(t, LedgerConfig{})
+	now := startTime
+	a, _ := newConnectedAgent(t, LedgerConfig{})
 	o.Open(now, "first", "i")
 	o.Serve(now, "first", "prod", true)
 	for _, id := range []string{"begun", "never arrived"} {
@@ -540,13 +541,13 @@ func TestWhatAProcessWasGivenIsAskedForThereThoughTheAccountHasLeftIt(t *testing
 	}
 }
 
-func TestWhatBeganIsAskedForWhenItsProcessServesTheAccountAgain(t *testing.T) {
+func TestOperations_ResumesWhenAccountIsServedAgain(t *testing.T) {
 	invariant.AtMostOnce(t)
 	o, err := NewOperations(OperationsConfig{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	now := epochStart
+	now := startTime
 	o.Open(now, "first", "i")
 	for _, account := range []string{"prod", "test"} {
 		o.Serve(now, "first", account, true)

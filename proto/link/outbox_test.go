@@ -13,24 +13,24 @@ import (
 
 // Whatever is put, taken, acknowledged and sent again: what the other side applies, in order, ends in the latest
 // states, no set is ever seen in parts, and a state that was applied is never followed by an older one.
-func TestOutboxTellsTheLatestStatesAndKeepsSetsWhole(t *testing.T) {
+func TestOutbox_DeliversLatestStatesAtomically(t *testing.T) {
 	firstSeed := seed.Get(t)
 	for n := range 2_000 {
 		caseSeed := firstSeed + uint64(n)
-		r := seeded(caseSeed)
-		m := &outboxModel{t: t, seed: caseSeed, box: outbox{maxSetBytes: 500 + r.IntN(2_000)},
+		r := newSeededRand(caseSeed)
+		m := &outboxModel{t: t, seed: caseSeed, outbox: outbox{maxSetBytes: 500 + r.IntN(2_000)},
 			groups: map[groupKey]*group{}, latest: map[string]int{}, applied: map[string]int{},
-			members: map[string][]string{}}
+			itemsByPut: map[string][]string{}}
 		for range 60 {
 			m.step(r)
 		}
-		m.box.requeue()
+		m.outbox.requeue()
 		m.requeued = true
-		for m.box.unsentChanges > 0 {
+		for m.outbox.unsentChanges > 0 {
 			m.send(r)
 		}
-		m.box.ack(m.seq, func(time.Time) {})
-		m.finish()
+		m.outbox.ack(m.seq, func(time.Time) {})
+		m.checkFinalState()
 	}
 }
 
@@ -38,7 +38,7 @@ func TestOutboxTellsTheLatestStatesAndKeepsSetsWhole(t *testing.T) {
 type outboxModel struct {
 	t      *testing.T
 	seed   uint64
-	box    outbox
+	outbox outbox
 	groups map[groupKey]*group
 	seq    uint64
 
@@ -46,7 +46,7 @@ type outboxModel struct {
 	puts            int
 	latest, applied map[string]int
 	// members lists the items of each put; they must be applied together, or be overtaken by newer ones.
-	members map[string][]string
+	itemsByPut map[string][]string
 }
 
 func (m *outboxModel) group(key itemKey) *group {
@@ -64,14 +64,14 @@ func (m *outboxModel) step(r *rand.Rand) {
 	case 3:
 		m.send(r)
 	case 4:
-		m.box.ack(m.seq-min(m.seq, uint64(r.IntN(3))), func(time.Time) {})
+		m.outbox.ack(m.seq-min(m.seq, uint64(r.IntN(3))), func(time.Time) {})
 	case 5:
 		if r.IntN(3) == 0 {
-			m.box.requeue()
+			m.outbox.requeue()
 			m.requeued = true
 		}
 	}
-	m.check()
+	m.checkCounters()
 }
 
 func (m *outboxModel) put(r *rand.Rand) {
@@ -80,19 +80,19 @@ func (m *outboxModel) put(r *rand.Rand) {
 	for range 1 + r.IntN(4) {
 		name := string(rune('a' + r.IntN(7)))
 		m.latest[name] = m.puts
-		set = append(set, putRow("pod", name, body("pod", name, m.puts)))
-		m.members[fmt.Sprint(m.puts)] = append(m.members[fmt.Sprint(m.puts)], name)
+		set = append(set, putRow("pod", name, modelBody("pod", name, m.puts)))
+		m.itemsByPut[fmt.Sprint(m.puts)] = append(m.itemsByPut[fmt.Sprint(m.puts)], name)
 	}
-	m.box.put(set, time.Time{}, m.group)
+	m.outbox.put(set, time.Time{}, m.group)
 }
 
 func (m *outboxModel) send(r *rand.Rand) {
-	sets := m.box.takeBatch(50+r.IntN(400), 1+r.IntN(8))
+	sets := m.outbox.takeBatch(50+r.IntN(400), 1+r.IntN(8))
 	if len(sets) == 0 {
 		return
 	}
 	m.seq++
-	m.box.recordSent(m.seq, sets)
+	m.outbox.recordSent(m.seq, sets)
 	for _, set := range sets {
 		for _, it := range set.items {
 			name, version := it.key.from.name, versionOf(it.change.GetPutRow().GetBody())
@@ -103,15 +103,15 @@ func (m *outboxModel) send(r *rand.Rand) {
 			m.applied[name] = version
 		}
 	}
-	m.whole(sets)
+	m.checkAtomic(sets)
 }
 
 // whole: if a put's item is applied in its version, its other items are there in that version or a newer one.
-func (m *outboxModel) whole(sets []*changeSet) {
+func (m *outboxModel) checkAtomic(sets []*changeSet) {
 	for _, set := range sets {
 		for _, it := range set.items {
 			version := versionOf(it.change.GetPutRow().GetBody())
-			for _, other := range m.members[fmt.Sprint(version)] {
+			for _, other := range m.itemsByPut[fmt.Sprint(version)] {
 				if m.applied[other] < version {
 					m.t.Fatalf("seed %d: put %d was applied for %s and not for %s", m.seed, version, it.key.from.name,
 						other)
@@ -121,10 +121,10 @@ func (m *outboxModel) whole(sets []*changeSet) {
 	}
 }
 
-func (m *outboxModel) check() {
+func (m *outboxModel) checkCounters() {
 	pending, bytes := 0, 0
 	seen := map[*group]int{}
-	for set := m.box.head; set != nil; set = set.next {
+	for set := m.outbox.head; set != nil; set = set.next {
 		size := 0
 		for _, it := range set.items {
 			pending++
@@ -137,7 +137,7 @@ func (m *outboxModel) check() {
 		bytes += size
 	}
 	changes := pending
-	for _, f := range m.box.unacked {
+	for _, f := range m.outbox.unacked {
 		for _, set := range f.sets {
 			bytes += set.bytes
 			changes += len(set.items)
@@ -148,30 +148,30 @@ func (m *outboxModel) check() {
 			m.t.Fatalf("seed %d: a group counts %d unsent changes and has %d", m.seed, g.unsentChanges, seen[g])
 		}
 	}
-	if pending != m.box.unsentChanges || bytes != m.box.bytes || changes != m.box.changes {
-		m.t.Fatalf("seed %d: counts %d/%d/%d, has %d/%d/%d", m.seed, m.box.unsentChanges, m.box.bytes, m.box.changes,
-			pending, bytes, changes)
+	if pending != m.outbox.unsentChanges || bytes != m.outbox.bytes || changes != m.outbox.changes {
+		m.t.Fatalf("seed %d: counts %d/%d/%d, has %d/%d/%d", m.seed, m.outbox.unsentChanges, m.outbox.bytes,
+			m.outbox.changes, pending, bytes, changes)
 	}
 }
 
-func (m *outboxModel) finish() {
+func (m *outboxModel) checkFinalState() {
 	for name, version := range m.latest {
 		if m.applied[name] != version {
 			m.t.Fatalf("seed %d: %s ended at %d, its latest is %d", m.seed, name, m.applied[name], version)
 		}
 	}
-	m.check()
-	if m.box.bytes != 0 || m.box.changes != 0 {
-		m.t.Fatalf("seed %d: %d changes are left", m.seed, m.box.changes)
+	m.checkCounters()
+	if m.outbox.bytes != 0 || m.outbox.changes != 0 {
+		m.t.Fatalf("seed %d: %d changes are left", m.seed, m.outbox.changes)
 	}
 }
 
-func TestSetLargerThanAFrameIsCut(t *testing.T) {
+func TestOutbox_SplitsOversizedSet(t *testing.T) {
 	box := outbox{maxSetBytes: 300}
 	var set []*linkv1.Change
 	for i := range 20 {
 		name := fmt.Sprint(i)
-		set = append(set, putRow("pod", name, body("pod", name, 1)))
+		set = append(set, putRow("pod", name, modelBody("pod", name, 1)))
 	}
 	g := &group{}
 	box.put(set, time.Time{}, func(itemKey) *group { return g })
@@ -189,7 +189,7 @@ func TestSetLargerThanAFrameIsCut(t *testing.T) {
 	}
 }
 
-func TestALargeBodyTravelsWithItsLinksAndNewerStatesTakeItsPlace(t *testing.T) {
+func TestOutbox_KeepsLargeBodyWithItsLinks(t *testing.T) {
 	box := outbox{maxSetBytes: 300}
 	g := &group{}
 	put := func(body []byte) {
@@ -206,12 +206,14 @@ func TestALargeBodyTravelsWithItsLinksAndNewerStatesTakeItsPlace(t *testing.T) {
 	}
 }
 
-func TestACommitTellsSinceWhenTheOldestOfItsEventsWaits(t *testing.T) {
+func TestOutbox_ReportsOldestReadTime(t *testing.T) {
 	box := outbox{maxSetBytes: 100_000}
 	g := &group{}
 	at := func(second int) time.Time { return time.Date(2026, 1, 1, 0, 0, second, 0, time.UTC) }
 	put := func(name string, read time.Time) {
-		box.put([]*linkv1.Change{putRow("pod", name, body("pod", name, 1))}, read, func(itemKey) *group { return g })
+		box.put([]*linkv1.Change{putRow("pod", name, modelBody("pod", name, 1))}, read, func(itemKey) *group {
+			return g
+		})
 	}
 	put("a", at(1))
 	put("b", at(2))

@@ -11,11 +11,11 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-var errStep = errors.New("unknown step, see testdata/README.md")
+var errUnknownStep = errors.New("unknown step, see testdata/README.md")
 
 func (s *script) clusterStep(words []string) (string, error) {
 	if s.clusters["prod"] == nil {
-		s.clusters["prod"] = newCluster("prod")
+		s.clusters["prod"] = newFakeCluster("prod")
 	}
 	for _, name := range words[1:] {
 		switch words[0] {
@@ -24,17 +24,17 @@ func (s *script) clusterStep(words []string) (string, error) {
 		case "delete":
 			s.clusters["prod"].delete(name)
 		default:
-			return "", errStep
+			return "", errUnknownStep
 		}
 	}
 	return "", nil
 }
 
 func (s *script) databaseStep(words []string) (string, error) {
-	t := s.db.tables("prod")
+	t := s.db.ensureTables("prod")
 	switch words[0] {
 	case "rows":
-		return t.rows(), nil
+		return t.rowsText(), nil
 	case "writes":
 		return strconv.Itoa(s.db.writes), nil
 	case "fence":
@@ -45,39 +45,39 @@ func (s *script) databaseStep(words []string) (string, error) {
 		}
 		return fmt.Sprintf("epoch %d", t.epoch), nil
 	case "differs":
-		if d := s.db.differsFrom(s.clusters["prod"], !s.has("links")); d != "" {
+		if d := s.db.diffWithOptions(s.clusters["prod"], !s.hasOption("links")); d != "" {
 			return d, nil
 		}
 		return "nothing", nil
 	case "lose":
-		delete(t.group(podGroup), "ns/"+words[1])
+		delete(t.ensureGroup(podGroup), "ns/"+words[1])
 	case "lose-links":
-		clear(t.group(linkGroup))
-		clear(t.group(appGroup))
+		clear(t.ensureGroup(linkGroup))
+		clear(t.ensureGroup(appGroup))
 	case "add":
-		t.group(podGroup)["ns/"+words[1]] = 1
+		t.ensureGroup(podGroup)["ns/"+words[1]] = 1
 	case "add-kind":
-		t.group(groupKey{typ: "old"})["ns/"+words[1]] = 1
+		t.ensureGroup(groupKey{typ: "old"})["ns/"+words[1]] = 1
 	case "away", "back":
-		s.db.away = words[0] == "away"
+		s.db.unavailable = words[0] == "away"
 	case "limit":
 		n, err := strconv.Atoi(words[1])
-		s.db.maximumBody = n
+		s.db.maxBodyBytes = n
 		return "", err
 	case "backup":
 		s.backups["prod"] = t.clone()
 	case "restore":
 		s.db.accounts["prod"] = s.backups["prod"].clone()
 	default:
-		return "", errStep
+		return "", errUnknownStep
 	}
 	return "", nil
 }
 
 // rows lists the pods in the tables with their versions.
-func (t *tables) rows() string {
+func (t *accountTables) rowsText() string {
 	var list []string
-	for _, key := range t.group(podGroup).sorted() {
+	for _, key := range t.ensureGroup(podGroup).sortedKeys() {
 		list = append(list, fmt.Sprintf("%s@%d", strings.TrimPrefix(key, "ns/"), t.versions[key].version))
 	}
 	if len(list) == 0 {
@@ -99,34 +99,36 @@ func (s *script) netStep(words []string) (string, error) {
 	switch strings.Join(words, " ") {
 	case "cut":
 		// Both ends notice at once; what was on its way is lost.
-		s.lose(c)
-		n.lose("the connection broke")
-		c.hang()
+		s.cutConnection(c)
+		n.disconnect("the connection broke")
+		c.closeBridgeSide()
 	case "cut unnoticed":
-		s.lose(c)
+		s.cutConnection(c)
 	case "half-open up":
 		c.cutUp = true
-		c.up, c.invUp, c.opUp = nil, nil, nil
+		c.sessionUp, c.inventoryUp, c.operationsUp = nil, nil, nil
 	case "half-open down":
 		c.cutDown = true
-		c.down, c.invDn, c.opDn = nil, nil, nil
+		c.sessionDown, c.inventoryDown, c.operationsDown = nil, nil, nil
 	case "twice up":
-		c.invUp, c.opUp = twice(c.invUp), twice(c.opUp)
+		c.inventoryUp, c.operationsUp = duplicateFirst(c.inventoryUp), duplicateFirst(c.operationsUp)
 	case "twice down":
-		c.invDn, c.opDn, c.down = twice(c.invDn), twice(c.opDn), twice(c.down)
+		c.inventoryDown, c.operationsDown, c.sessionDown = duplicateFirst(c.inventoryDown),
+			duplicateFirst(c.operationsDown), duplicateFirst(c.sessionDown)
 	case "start again":
-		c.opDn = append(c.opDn, c.started)
+		c.operationsDown = append(c.operationsDown, c.lastStart)
 	case "swap up":
-		c.invUp = disordered(c.invUp, false)
+		c.inventoryUp = swapOrDropFirst(c.inventoryUp, false)
 	default:
-		return "", errStep
+		return "", errUnknownStep
 	}
 	return "", nil
 }
 
-func (s *script) lose(c *connection) {
+func (s *script) cutConnection(c *connection) {
 	c.cutUp, c.cutDown = true, true
-	c.up, c.down, c.invUp, c.invDn, c.opUp, c.opDn = nil, nil, nil, nil, nil, nil
+	c.sessionUp, c.sessionDown, c.inventoryUp, c.inventoryDown, c.operationsUp, c.operationsDown = nil, nil, nil, nil,
+		nil, nil
 }
 
 // callerStep is what stands behind the first bridge: "caller start op1 change|read [for 30s] [wait 5s]".
@@ -153,14 +155,14 @@ func (s *script) callerStep(words []string) (string, error) {
 		if err := b.ops.Submit(b.clock(), r); err != nil {
 			return "refused: " + err.Error(), nil //nolint:nilerr // the refusal is what the step shows
 		}
-		b.events()
-		return s.callerSees(b, r.ID), nil
+		b.deliverEvents()
+		return s.callerStatus(b, r.ID), nil
 	case "cancel":
 		b.ops.Cancel(b.clock(), words[1], "the caller went away")
-		b.events()
-		return s.callerSees(b, words[1]), nil
+		b.deliverEvents()
+		return s.callerStatus(b, words[1]), nil
 	case "sees":
-		return s.callerSees(b, words[1]), nil
+		return s.callerStatus(b, words[1]), nil
 	case "stalls":
 		b.stalled[words[1]] = true
 		return "", nil
@@ -171,15 +173,15 @@ func (s *script) callerStep(words []string) (string, error) {
 	case "effects":
 		return strconv.Itoa(s.effects[words[1]]), nil
 	}
-	return "", errStep
+	return "", errUnknownStep
 }
 
-func (s *script) callerSees(b *bridgeNode, id string) string {
+func (s *script) callerStatus(b *bridgeNode, id string) string {
 	text := strings.TrimSpace(b.outputs[id])
 	if text != "" {
 		text = fmt.Sprintf("%q ", text)
 	}
-	f, ended := b.ended[id]
+	f, ended := b.results[id]
 	if !ended {
 		return text + "open"
 	}
@@ -193,7 +195,7 @@ func (s *script) callerSees(b *bridgeNode, id string) string {
 func (s *script) agentStep(n *agentNode, words []string) (string, error) {
 	switch words[0] {
 	case "watch":
-		for n.observe("prod") {
+		for n.readNextEvent("prod") {
 		}
 	case "check":
 		// The time of the next comparison has come.
@@ -205,7 +207,7 @@ func (s *script) agentStep(n *agentNode, words []string) (string, error) {
 		n.relist("prod")
 	case "reads":
 		// One event of the watch, or one object of a list.
-		if !n.observe("prod") {
+		if !n.readNextEvent("prod") {
 			return "nothing", nil
 		}
 	case "fetch":
@@ -218,7 +220,7 @@ func (s *script) agentStep(n *agentNode, words []string) (string, error) {
 	case "receive":
 		return n.receiveAll(), nil
 	case "lost":
-		n.lose("the connection broke")
+		n.disconnect("the connection broke")
 	case "session":
 		if n.session == nil {
 			return "none", nil
@@ -240,28 +242,28 @@ func (s *script) agentStep(n *agentNode, words []string) (string, error) {
 		return fmt.Sprintf("%d groups, %d items", groups, items), nil
 	case "crash":
 		if n.session != nil {
-			n.session.left = true
+			n.session.agentClosed = true
 		}
 		n.start()
 	case "goodbye":
 		n.core.Goodbye(n.clock(), "the agent stops")
-		n.actions()
+		n.runActions()
 	case "drops":
-		for _, name := range toItems(n.records["prod"].objects).sorted() {
+		for _, name := range intMapKeys(n.records["prod"].objects).sortedKeys() {
 			n.put("prod", n.records["prod"].delete(name))
 		}
 		n.core.Dropped(n.clock(), "prod", podType)
-		n.actions()
+		n.runActions()
 	case "serves":
-		n.names = nil
+		n.accountNames = nil
 		if words[1] == "prod" {
-			n.names = []string{"prod"}
+			n.accountNames = []string{"prod"}
 		}
 		n.declare(words[2:])
 	case "runs":
 		return s.runStep(n, words[1:])
 	default:
-		return "", errStep
+		return "", errUnknownStep
 	}
 	return "", nil
 }
@@ -273,14 +275,14 @@ func (s *script) fetchStep(n *agentNode) string {
 		n.fetch()
 		list = append(list, strings.ReplaceAll(strings.Join(f.Keys, " "), "ns/", ""))
 	}
-	return orNothing(list)
+	return joinOrNothing(list)
 }
 
 // runStep lets the agent's shell go on with an operation: "runs op1" to its end, "runs op1 once" one step; without an
 // id it lists.
 func (s *script) runStep(n *agentNode, words []string) (string, error) {
 	if len(words) == 0 {
-		return orNothing(n.order), nil
+		return joinOrNothing(n.runOrder), nil
 	}
 	id := words[0]
 	if n.runs[id] == nil {
@@ -311,34 +313,34 @@ func (s *script) bridgeStep(b *bridgeNode, words []string) (string, error) {
 		for _, r := range b.requests {
 			list = append(list, requestText(r.action))
 		}
-		return orNothing(list), nil
+		return joinOrNothing(list), nil
 	case "pause", "resume":
-		b.stopped = words[0] == "pause"
+		b.paused = words[0] == "pause"
 	case "crash":
 		b.start()
 	case "lost":
 		for _, c := range slices.Clone(b.sessions) {
-			c.hang()
+			c.closeBridgeSide()
 		}
 	case "drain":
 		for _, c := range slices.Clone(b.sessions) {
 			c.core.Drain(b.clock(), words[1:], "the bridge stops")
-			c.actions()
+			c.runActions()
 		}
 	case "sessions":
 		return strconv.Itoa(len(b.sessions)), nil
 	case "recheck":
 		for _, c := range slices.Clone(b.sessions) {
 			c.core.Recheck(b.clock(), "prod", "")
-			c.actions()
+			c.runActions()
 		}
 	case "attach":
 		for _, c := range slices.Clone(b.sessions) {
 			c.core.AttachAgain(b.clock(), "prod")
-			c.actions()
+			c.runActions()
 		}
 	default:
-		return "", errStep
+		return "", errUnknownStep
 	}
 	return "", nil
 }
@@ -355,8 +357,8 @@ func (b *bridgeNode) commit(words []string) (string, error) {
 	var list []string
 	for ; n > 0 && len(b.requests) > 0; n-- {
 		text := requestText(b.requests[0].action)
-		b.request(0)
-		list = append(list, text+b.last)
+		b.executeRequest(0)
+		list = append(list, text+b.lastResult)
 	}
-	return orNothing(list), nil
+	return joinOrNothing(list), nil
 }

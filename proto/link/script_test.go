@@ -38,7 +38,7 @@ func runScript(t *testing.T, file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &script{t: t, world: newWorld(1), backups: map[string]*tables{}}
+	s := &script{t: t, world: newWorld(1), backups: map[string]*accountTables{}}
 	var out strings.Builder
 	for i, line := range strings.Split(strings.TrimRight(string(text), "\n"), "\n") {
 		step, want, compared := strings.Cut(line, "->")
@@ -47,7 +47,7 @@ func runScript(t *testing.T, file string) {
 			out.WriteString(strings.TrimRight(line, " ") + "\n")
 			continue
 		}
-		got, err := s.do(words)
+		got, err := s.executeStep(words)
 		if err != nil {
 			t.Fatalf("%s:%d: %s: %v", file, i+1, strings.TrimSpace(step), err)
 		}
@@ -75,48 +75,48 @@ type script struct {
 	*world
 	t       *testing.T
 	options []string
-	backups map[string]*tables
+	backups map[string]*accountTables
 }
 
 // do makes one step.
-func (s *script) do(words []string) (result string, err error) {
-	who, rest := words[0], words[1:]
+func (s *script) executeStep(words []string) (result string, err error) {
+	actor, rest := words[0], words[1:]
 	switch {
-	case who == "with":
+	case actor == "with":
 		s.options = append(s.options, strings.Join(rest, " "))
-		s.directory = s.has("directory")
+		s.useDirectory = s.hasOption("directory")
 		return "", nil
-	case who == "run":
+	case actor == "run":
 		return "", s.run(rest)
-	case who == "time":
+	case actor == "time":
 		return s.tickAll(rest)
 	case len(rest) == 0:
-		return "", fmt.Errorf("missing action for %s", who)
-	case who == "cluster":
+		return "", fmt.Errorf("missing action for %s", actor)
+	case actor == "cluster":
 		return s.clusterStep(rest)
-	case who == "db":
+	case actor == "db":
 		return s.databaseStep(rest)
-	case who == "net":
+	case actor == "net":
 		return s.netStep(rest)
-	case who == "caller":
+	case actor == "caller":
 		return s.callerStep(rest)
-	case strings.HasPrefix(who, "agent") || strings.HasPrefix(who, "replica"):
-		return s.agentStep(s.agent(who), rest)
-	case strings.HasPrefix(who, "bridge"):
-		return s.bridgeStep(s.bridge(who), rest)
+	case strings.HasPrefix(actor, "agent") || strings.HasPrefix(actor, "replica"):
+		return s.agentStep(s.agent(actor), rest)
+	case strings.HasPrefix(actor, "bridge"):
+		return s.bridgeStep(s.bridge(actor), rest)
 	}
-	return "", fmt.Errorf("unknown actor %q", who)
+	return "", fmt.Errorf("unknown actor %q", actor)
 }
 
 // run lets everything move until nothing can, for some time if one is given.
 func (s *script) run(words []string) error {
-	s.settle()
+	s.runUntilIdle()
 	if len(words) == 0 {
 		return nil
 	}
 	d, err := time.ParseDuration(words[0])
 	if err == nil {
-		s.pass(d)
+		s.advanceTime(d)
 	}
 	return err
 }
@@ -130,7 +130,7 @@ func (s *script) tickAll(words []string) (string, error) {
 			n.tick()
 		}
 		for _, b := range s.bridges {
-			if !b.stopped {
+			if !b.paused {
 				b.tick()
 			}
 		}
@@ -144,40 +144,40 @@ func (s *script) agent(name string) *agentNode {
 			return n
 		}
 	}
-	n := s.addAgentOptions(name)
+	n := s.addAgentWithOptions(name)
 	return n
 }
 
-func (s *script) addAgentOptions(name string) *agentNode {
-	n := &agentNode{w: s.world, name: name, names: []string{"prod"}, bare: !s.has("links")}
-	n.patient = s.has("lists after the policy")
-	if s.has("services forbidden") {
-		n.never = svcType
+func (s *script) addAgentWithOptions(name string) *agentNode {
+	n := &agentNode{w: s.world, name: name, accountNames: []string{"prod"}, podsOnly: !s.hasOption("links")}
+	n.waitForPolicy = s.hasOption("lists after the policy")
+	if s.hasOption("services forbidden") {
+		n.unlistableType = svcType
 	}
 	if s.clusters["prod"] == nil {
-		s.clusters["prod"] = newCluster("prod")
+		s.clusters["prod"] = newFakeCluster("prod")
 	}
-	n.tune = func(c *AgentConfig) {
+	n.configure = func(c *AgentConfig) {
 		c.CheckIntervals = map[string]time.Duration{}
-		c.PageEntries = s.number("pages of", 1000)
-		c.OutboxChanges = s.number("outbox of", 1000)
-		c.BatchChanges = s.number("batches of", 1000)
-		c.Ledger.Results = s.number("results", 100)
-		c.Ledger.Running = s.number("running", 100)
-		if c.Ledger.Waiting = 100; s.has("none waiting") {
+		c.PageEntries = s.intOption("pages of", 1000)
+		c.OutboxChanges = s.intOption("outbox of", 1000)
+		c.BatchChanges = s.intOption("batches of", 1000)
+		c.Ledger.Results = s.intOption("results", 100)
+		c.Ledger.Running = s.intOption("running", 100)
+		if c.Ledger.Waiting = 100; s.hasOption("none waiting") {
 			c.Ledger.Waiting = -1
 		}
-		c.Capability = Capability(s.number("agent capability", int(Current)))
-		c.MinimumCapability = Capability(s.number("agent minimum", int(Oldest)))
-		c.Format = uint32(s.number("agent format", 1))
-		c.CatchesUp = !s.has("a shell of 0.1.0")
-		if s.has("large accounts") {
+		c.Capability = Capability(s.intOption("agent capability", int(Current)))
+		c.MinimumCapability = Capability(s.intOption("agent minimum", int(Oldest)))
+		c.Format = uint32(s.intOption("agent format", 1))
+		c.CatchesUp = !s.hasOption("a shell of 0.1.0")
+		if s.hasOption("large accounts") {
 			c.HelloBytes = 1
 		}
-		if s.has("services logical") {
+		if s.hasOption("services logical") {
 			c.Logical = []string{appType, svcType}
 		}
-		if s.has("pods custom") {
+		if s.hasOption("pods custom") {
 			c.Native = func(typ string) bool { return typ != podType }
 		}
 	}
@@ -194,21 +194,21 @@ func (s *script) bridge(name string) *bridgeNode {
 	}
 	return s.addBridge(name, func(c *BridgeConfig) {
 		c.Age = -1
-		if s.has("age") {
+		if s.hasOption("age") {
 			c.Age = 30 * time.Minute
 		}
-		c.Window = s.number("credit", 8<<20)
-		c.MaximumBody = s.number("largest body", 1<<20)
-		c.Resyncs = s.number("resyncs", 8)
-		c.Capability = Capability(s.number("bridge capability", int(Current)))
-		c.MinimumCapability = Capability(s.number("bridge minimum", int(Oldest)))
-	}, OperationsConfig{Window: s.number("output window", 0)})
+		c.Window = s.intOption("credit", 8<<20)
+		c.MaximumBody = s.intOption("largest body", 1<<20)
+		c.Resyncs = s.intOption("resyncs", 8)
+		c.Capability = Capability(s.intOption("bridge capability", int(Current)))
+		c.MinimumCapability = Capability(s.intOption("bridge minimum", int(Oldest)))
+	}, OperationsConfig{Window: s.intOption("output window", 0)})
 }
 
-func (s *script) has(option string) bool { return slices.Contains(s.options, option) }
+func (s *script) hasOption(option string) bool { return slices.Contains(s.options, option) }
 
 // number is the value of an option "NAME N".
-func (s *script) number(name string, standard int) int {
+func (s *script) intOption(name string, defaultValue int) int {
 	for _, o := range s.options {
 		var n int
 		if rest, ok := strings.CutPrefix(o, name+" "); ok {
@@ -217,5 +217,5 @@ func (s *script) number(name string, standard int) int {
 			}
 		}
 	}
-	return standard
+	return defaultValue
 }

@@ -10,7 +10,7 @@ import (
 
 // This file writes frames, requests and states as the scripts show them.
 
-func orNothing(list []string) string {
+func joinOrNothing(list []string) string {
 	if len(list) == 0 {
 		return "nothing"
 	}
@@ -24,32 +24,32 @@ func (n *agentNode) sendAll(once bool) string {
 		if f := n.core.NextSession(); f != nil {
 			list = append(list, sessionUpText(f))
 			if !c.cutUp {
-				c.up = append(c.up, f)
+				c.sessionUp = append(c.sessionUp, f)
 			}
 			continue
 		}
-		if !c.opened {
+		if !c.streamsOpen {
 			break
 		}
 		if f := n.core.NextInventory(); f != nil {
-			n.actions()
+			n.runActions()
 			list = append(list, inventoryUpText(f))
 			if !c.cutUp {
-				c.invUp = append(c.invUp, f)
+				c.inventoryUp = append(c.inventoryUp, f)
 			}
 			continue
 		}
-		n.actions()
+		n.runActions()
 		f := n.core.NextOperation()
 		if f == nil {
 			break
 		}
 		list = append(list, operationUpText(f))
 		if !c.cutUp {
-			c.opUp = append(c.opUp, f)
+			c.operationsUp = append(c.operationsUp, f)
 		}
 	}
-	return orNothing(list)
+	return joinOrNothing(list)
 }
 
 // receiveAll takes what is on its way.
@@ -57,14 +57,14 @@ func (n *agentNode) receiveAll() string {
 	var list []string
 	for c := n.session; c != nil && n.session == c; {
 		switch {
-		case len(c.down) > 0:
-			list = append(list, sessionDownText(c.down[0]))
+		case len(c.sessionDown) > 0:
+			list = append(list, sessionDownText(c.sessionDown[0]))
 			c.deliverSessionDown()
-		case len(c.invDn) > 0:
-			list = append(list, inventoryDownText(c.invDn[0]))
+		case len(c.inventoryDown) > 0:
+			list = append(list, inventoryDownText(c.inventoryDown[0]))
 			c.deliverInventoryDown()
-		case len(c.opDn) > 0:
-			list = append(list, operationDownText(c.opDn[0]))
+		case len(c.operationsDown) > 0:
+			list = append(list, operationDownText(c.operationsDown[0]))
 			c.deliverOperationDown()
 		default:
 			if c.deliverEnd() {
@@ -73,25 +73,25 @@ func (n *agentNode) receiveAll() string {
 			c = nil
 		}
 	}
-	return orNothing(list)
+	return joinOrNothing(list)
 }
 
 func (b *bridgeNode) sendAll() string {
 	var list []string
 	for _, c := range slices.Clone(b.sessions) {
 		c.openStreams()
-		for moved := true; moved && !c.hung; {
-			up, inv, op := len(c.down), len(c.invDn), len(c.opDn)
+		for moved := true; moved && !c.bridgeClosed; {
+			up, inv, op := len(c.sessionDown), len(c.inventoryDown), len(c.operationsDown)
 			moved = c.sendDown()
-			list = append(list, texts(c.down, up, sessionDownText)...)
-			list = append(list, texts(c.invDn, inv, inventoryDownText)...)
-			list = append(list, texts(c.opDn, op, operationDownText)...)
+			list = append(list, formatFrames(c.sessionDown, up, sessionDownText)...)
+			list = append(list, formatFrames(c.inventoryDown, inv, inventoryDownText)...)
+			list = append(list, formatFrames(c.operationsDown, op, operationDownText)...)
 		}
 	}
-	return orNothing(list)
+	return joinOrNothing(list)
 }
 
-func texts[T any](frames []T, from int, text func(T) string) (list []string) {
+func formatFrames[T any](frames []T, from int, text func(T) string) (list []string) {
 	for _, f := range frames[min(from, len(frames)):] {
 		list = append(list, text(f))
 	}
@@ -102,16 +102,16 @@ func (b *bridgeNode) receiveAll() string {
 	var list []string
 	for _, c := range slices.Clone(b.sessions) {
 		c.openStreams()
-		for moved := true; moved && !c.hung; {
+		for moved := true; moved && !c.bridgeClosed; {
 			switch {
-			case len(c.up) > 0:
-				list = append(list, sessionUpText(c.up[0]))
+			case len(c.sessionUp) > 0:
+				list = append(list, sessionUpText(c.sessionUp[0]))
 				c.deliverSessionUp()
-			case len(c.invUp) > 0:
-				list = append(list, inventoryUpText(c.invUp[0]))
+			case len(c.inventoryUp) > 0:
+				list = append(list, inventoryUpText(c.inventoryUp[0]))
 				c.deliverInventoryUp()
-			case len(c.opUp) > 0:
-				list = append(list, operationUpText(c.opUp[0]))
+			case len(c.operationsUp) > 0:
+				list = append(list, operationUpText(c.operationsUp[0]))
 				c.deliverOperationUp()
 			default:
 				if c.deliverEnd() {
@@ -120,11 +120,11 @@ func (b *bridgeNode) receiveAll() string {
 				moved = false
 			}
 		}
-		if c.hung && len(c.down) > 0 {
-			list = append(list, "hangs up: "+sessionDownText(c.down[len(c.down)-1]))
+		if c.bridgeClosed && len(c.sessionDown) > 0 {
+			list = append(list, "hangs up: "+sessionDownText(c.sessionDown[len(c.sessionDown)-1]))
 		}
 	}
-	return orNothing(list)
+	return joinOrNothing(list)
 }
 
 func sessionUpText(f *linkv1.SessionUp) string {

@@ -8,26 +8,26 @@ import (
 
 // converge ends all faults: within an hour everything must agree.
 func (s *simulation) converge() {
-	s.calm, s.db.away = true, false
+	s.faultsStopped, s.db.unavailable = true, false
 	for _, b := range s.bridges {
-		b.stopped = false
+		b.paused = false
 	}
 	for _, n := range s.agents {
 		if n.core.shutdownReason != "" {
-			n.lose("it ended")
+			n.disconnect("it ended")
 			n.start()
 		}
 	}
-	s.agents[0].names = s.accounts
+	s.agents[0].accountNames = s.accounts
 	s.agents[0].declare(nil)
 	for range 360 {
 		for _, n := range s.agents {
 			if n.session == nil {
-				n.connect(s.bridge())
+				n.connect(s.randomBridge())
 			}
 		}
-		s.calmly()
-		if s.agrees() == "" {
+		s.runWithoutFaults()
+		if s.divergence() == "" {
 			return
 		}
 		s.now = s.now.Add(10 * time.Second)
@@ -38,62 +38,63 @@ func (s *simulation) converge() {
 			b.tick()
 			s.retryStandby(b)
 		}
-		if s.failed != "" {
+		if s.failure != "" {
 			return
 		}
 	}
-	s.fail("an hour after the last fault: %s", s.agrees())
+	s.fail("an hour after the last fault: %s", s.divergence())
 }
 
 // calmly lets everything move until nothing can.
-func (s *simulation) calmly() {
-	for moved, turns := true, 0; moved && s.failed == ""; turns++ {
-		moved = false
-		if turns > 100_000 {
+func (s *simulation) runWithoutFaults() {
+	for progressed, rounds := true, 0; progressed && s.failure == ""; rounds++ {
+		progressed = false
+		if rounds > 100_000 {
 			s.fail("frames are exchanged in an endless loop")
 		}
 		for _, n := range s.agents {
-			for _, a := range n.names {
-				moved = n.observe(a) || moved
+			for _, a := range n.accountNames {
+				progressed = n.readNextEvent(a) || progressed
 			}
-			moved = n.catchUp() || n.fetch() || moved
+			progressed = n.catchUp() || n.fetch() || progressed
 			if n.session != nil {
-				moved = n.sendUp() || moved
+				progressed = n.sendUp() || progressed
 			}
-			for _, id := range append([]string(nil), n.order...) {
+			for _, id := range append([]string(nil), n.runOrder...) {
 				before := n.runs[id]
 				if before == nil {
 					continue
 				}
-				was := *before
+				previous := *before
 				n.execute(id)
 				s.checkEffect(strings.SplitN(id, "~", 2)[0])
-				moved = moved || n.runs[id] == nil || *n.runs[id] != was
+				progressed = progressed || n.runs[id] == nil || *n.runs[id] != previous
 			}
 		}
 		for _, b := range s.bridges {
 			for len(b.requests) > 0 {
-				moved = true
-				s.request(b)
+				progressed = true
+				s.executeRandomRequest(b)
 			}
 		}
 		for _, c := range s.connections() {
 			c.openStreams()
-			moved = c.sendDown() || moved
-			moved = c.deliverUp() || moved
-			if s.mutant == losesWants && len(c.invDn) > 0 && len(c.invDn[0].GetWant().GetKeys()) > 0 {
-				c.invDn = c.invDn[1:]
+			progressed = c.sendDown() || progressed
+			progressed = c.deliverUp() || progressed
+			if s.mutant == dropsWantFrames && len(c.inventoryDown) > 0 &&
+				len(c.inventoryDown[0].GetWant().GetKeys()) > 0 {
+				c.inventoryDown = c.inventoryDown[1:]
 			}
-			moved = c.deliverDown() || moved
+			progressed = c.deliverDown() || progressed
 		}
-		s.bounds()
+		s.checkLimits()
 	}
 }
 
 // agrees tells what is not in agreement; empty: nothing.
-func (s *simulation) agrees() string {
+func (s *simulation) divergence() string {
 	for _, a := range s.accounts {
-		if d := s.db.differs(s.clusters[a]); d != "" {
+		if d := s.db.diff(s.clusters[a]); d != "" {
 			return a + ": " + d
 		}
 	}
@@ -113,18 +114,18 @@ func (s *simulation) agrees() string {
 			return b.name + " has open operations"
 		}
 		for _, c := range b.sessions {
-			least := c.core.cfg.Window
+			minCredit := c.core.cfg.Window
 			if c.core.cfg.Pipeline == 1 {
-				least /= 2
+				minCredit /= 2
 			}
-			if missing := least - (c.core.cfg.Window - c.core.creditUsed); missing > c.core.cfg.Window/64 && !c.left &&
-				c.core.agent != nil {
+			if missing := minCredit - (c.core.cfg.Window - c.core.creditUsed); missing > c.core.cfg.Window/64 &&
+				!c.agentClosed && c.core.agent != nil {
 				return fmt.Sprintf("%s: %d bytes of credit were not given back", c.id, missing)
 			}
 		}
 	}
-	if len(s.open) > 0 {
-		return fmt.Sprintf("%d callers still wait", len(s.open))
+	if len(s.openOperations) > 0 {
+		return fmt.Sprintf("%d callers still wait", len(s.openOperations))
 	}
 	return ""
 }

@@ -1,9 +1,9 @@
 package link
 
 // fault breaks something.
-func (s *simulation) fault() {
+func (s *simulation) injectFault() {
 	p := s.random.IntN(100)
-	switch c := s.connection(); {
+	switch c := s.randomConnection(); {
 	case p < 20 && c != nil:
 		s.log("%s breaks", c.id)
 		s.cut(c)
@@ -12,71 +12,71 @@ func (s *simulation) fault() {
 		up, down := s.random.IntN(2) == 0, s.random.IntN(2) == 0
 		c.cutUp, c.cutDown = c.cutUp || up, c.cutDown || down
 	case p < 40 && c != nil:
-		s.duplicate(c)
+		s.duplicateFrame(c)
 	case p < 44 && c != nil:
-		s.disorder(c)
+		s.reorderFrames(c)
 	case p < 52:
-		n := s.agent()
+		n := s.randomAgent()
 		s.log("%s crashes", n.name)
 		if n.session != nil {
-			n.session.left = true
+			n.session.agentClosed = true
 		}
 		n.start()
-		n.skew = s.skew()
+		n.clockSkew = s.randomSkew()
 	case p < 58:
-		s.crash(s.bridge())
+		s.crash(s.randomBridge())
 	case p < 66:
-		b := s.bridge()
-		b.stopped = !b.stopped
-		s.log("%s is stopped: %v", b.name, b.stopped)
+		b := s.randomBridge()
+		b.paused = !b.paused
+		s.log("%s is stopped: %v", b.name, b.paused)
 	case p < 74:
-		s.db.away = !s.db.away
-		s.log("the database is away: %v", s.db.away)
+		s.db.unavailable = !s.db.unavailable
+		s.log("the database is away: %v", s.db.unavailable)
 	case p < 78:
 		for _, a := range s.accounts {
-			s.backup[a] = s.db.tables(a).clone()
+			s.backup[a] = s.db.ensureTables(a).clone()
 		}
 	case p < 80:
 		s.restore()
 	case p < 88:
-		n := s.agent()
-		n.relist(n.names[s.random.IntN(len(n.names))])
-	case p < 92 && c != nil && !c.bridge.stopped:
+		n := s.randomAgent()
+		n.relist(n.accountNames[s.random.IntN(len(n.accountNames))])
+	case p < 92 && c != nil && !c.bridge.paused:
 		c.core.Drain(c.bridge.clock(), nil, "a test")
-		c.actions()
+		c.runActions()
 	case p < 94:
 		for _, a := range s.accounts {
-			s.db.tables(a).group(groupKey{typ: "old"})["ns/old"] = 1
+			s.db.ensureTables(a).ensureGroup(groupKey{typ: "old"})["ns/old"] = 1
 		}
 	case p < 97:
 		n := s.agents[0]
-		if n.names = []string{"prod"}; s.random.IntN(2) == 0 {
-			n.names = s.accounts
+		if n.accountNames = []string{"prod"}; s.random.IntN(2) == 0 {
+			n.accountNames = s.accounts
 		}
-		s.log("%s serves %v", n.name, n.names)
+		s.log("%s serves %v", n.name, n.accountNames)
 		n.declare(nil)
 	default:
-		n := s.agent()
+		n := s.randomAgent()
 		s.log("%s says goodbye", n.name)
 		n.core.Goodbye(n.clock(), "")
-		n.actions()
+		n.runActions()
 	}
 }
 
 // cut breaks a connection: of each stream some of the frames on their way arrive. The ends find out later.
 func (s *simulation) cut(c *connection) {
 	c.cutUp, c.cutDown = true, true
-	c.up = c.up[:s.random.IntN(len(c.up)+1)]
-	c.down = c.down[:s.random.IntN(len(c.down)+1)]
-	c.invUp = c.invUp[:s.random.IntN(len(c.invUp)+1)]
-	c.invDn = c.invDn[:s.random.IntN(len(c.invDn)+1)]
-	c.opUp = c.opUp[:s.random.IntN(len(c.opUp)+1)]
-	c.opDn = c.opDn[:s.random.IntN(len(c.opDn)+1)]
+	c.sessionUp = c.sessionUp[:s.random.IntN(len(c.sessionUp)+1)]
+	c.sessionDown = c.sessionDown[:s.random.IntN(len(c.sessionDown)+1)]
+	c.inventoryUp = c.inventoryUp[:s.random.IntN(len(c.inventoryUp)+1)]
+	c.inventoryDown = c.inventoryDown[:s.random.IntN(len(c.inventoryDown)+1)]
+	c.operationsUp = c.operationsUp[:s.random.IntN(len(c.operationsUp)+1)]
+	c.operationsDown = c.operationsDown[:s.random.IntN(len(c.operationsDown)+1)]
 	if s.random.IntN(2) == 0 && c.agent.session == c {
-		c.agent.lose("the connection broke")
+		c.agent.disconnect("the connection broke")
 	}
-	if s.random.IntN(2) == 0 && !c.bridge.stopped {
-		c.hang()
+	if s.random.IntN(2) == 0 && !c.bridge.paused {
+		c.closeBridgeSide()
 	}
 }
 
@@ -89,13 +89,13 @@ func (s *simulation) crash(b *bridgeNode) {
 			if s.random.IntN(2) == 0 {
 				break
 			}
-			s.wrote(a, s.db.write(a))
+			s.checkWrite(a, s.db.write(a))
 			continue
 		case Sweep:
 			if s.random.IntN(2) == 0 {
 				break
 			}
-			s.swept(a, s.db.sweep(a))
+			s.checkSweep(a, s.db.sweep(a))
 			continue
 		case Attach:
 			s.db.attach(a, false)
@@ -103,13 +103,13 @@ func (s *simulation) crash(b *bridgeNode) {
 		}
 		break
 	}
-	for id, at := range s.open {
-		if at == b {
-			delete(s.open, id)
+	for id, owner := range s.openOperations {
+		if owner == b {
+			delete(s.openOperations, id)
 		}
 	}
 	b.start()
-	b.skew, b.stopped = s.skew(), false
+	b.clockSkew, b.paused = s.randomSkew(), false
 }
 
 func (s *simulation) restore() {
@@ -121,24 +121,24 @@ func (s *simulation) restore() {
 }
 
 // duplicate delivers a frame twice, against the transport's promise.
-func (s *simulation) duplicate(c *connection) {
+func (s *simulation) duplicateFrame(c *connection) {
 	switch s.random.IntN(6) {
 	case 0:
-		c.up = twice(c.up)
+		c.sessionUp = duplicateFirst(c.sessionUp)
 	case 1:
-		c.down = twice(c.down)
+		c.sessionDown = duplicateFirst(c.sessionDown)
 	case 2:
-		c.invUp = twice(c.invUp)
+		c.inventoryUp = duplicateFirst(c.inventoryUp)
 	case 3:
-		c.invDn = twice(c.invDn)
+		c.inventoryDown = duplicateFirst(c.inventoryDown)
 	case 4:
-		c.opUp = twice(c.opUp)
+		c.operationsUp = duplicateFirst(c.operationsUp)
 	case 5:
-		c.opDn = twice(c.opDn)
+		c.operationsDown = duplicateFirst(c.operationsDown)
 	}
 }
 
-func twice[T any](q []T) []T {
+func duplicateFirst[T any](q []T) []T {
 	if len(q) == 0 {
 		return q
 	}
@@ -147,23 +147,23 @@ func twice[T any](q []T) []T {
 
 // disorder swaps or loses a frame, against the transport's promise. Output is left out: a missing end of it is not
 // noticed.
-func (s *simulation) disorder(c *connection) {
-	lose := s.random.IntN(2) == 0
+func (s *simulation) reorderFrames(c *connection) {
+	drop := s.random.IntN(2) == 0
 	switch s.random.IntN(3) {
 	case 0:
-		c.invUp = disordered(c.invUp, lose)
+		c.inventoryUp = swapOrDropFirst(c.inventoryUp, drop)
 	case 1:
-		c.invDn = disordered(c.invDn, lose)
+		c.inventoryDown = swapOrDropFirst(c.inventoryDown, drop)
 	case 2:
-		c.opDn = disordered(c.opDn, lose)
+		c.operationsDown = swapOrDropFirst(c.operationsDown, drop)
 	}
 }
 
-func disordered[T any](q []T, lose bool) []T {
+func swapOrDropFirst[T any](q []T, drop bool) []T {
 	if len(q) < 2 {
 		return q
 	}
-	if lose {
+	if drop {
 		return q[1:]
 	}
 	q[0], q[1] = q[1], q[0]

@@ -9,17 +9,17 @@ import (
 // This file holds what must be true after each step of the simulation.
 
 // wrote: no write at an old epoch.
-func (s *simulation) wrote(w Write, r WriteResult) {
+func (s *simulation) checkWrite(w Write, r WriteResult) {
 	if r.Err != nil || r.Fenced {
 		return
 	}
-	if t := s.db.tables(w.Account); t.epoch != w.Epoch || t.holder != w.Instance {
+	if t := s.db.ensureTables(w.Account); t.epoch != w.Epoch || t.holder != w.Instance {
 		s.fail("a write of %s at epoch %d was committed while the fence was at %d", w.Account, w.Epoch, t.epoch)
 	}
 	s.committed[stepKey{epochKey{w.Account, w.Instance, w.Epoch}, w.Seq}] = true
 }
 
-func (s *simulation) sentInventory(n *agentNode, f *linkv1.InventoryUp) {
+func (s *simulation) recordInventoryFrame(n *agentNode, f *linkv1.InventoryUp) {
 	if *simulationStory {
 		s.log("%s sends %s epoch %d: %s", n.name, f.GetAccount(), f.GetEpoch(), inventoryUpText(f))
 	}
@@ -29,44 +29,44 @@ func (s *simulation) sentInventory(n *agentNode, f *linkv1.InventoryUp) {
 		s.batches[k] = append(s.batches[k], f.GetSeq())
 	case f.GetPage() != nil:
 		if f.GetPage().GetEnd() {
-			s.ended[stepKey{epochKey{f.GetAccount(), n.instance(), f.GetEpoch()},
+			s.lastPages[stepKey{epochKey{f.GetAccount(), n.instance(), f.GetEpoch()},
 				f.GetSeq()}] = groupOf(f.GetPage().GetGroup())
-		} else if s.mutant == sweepsPartly {
+		} else if s.mutant == sweepsPartialSnapshot {
 			f.GetPage().End = true
 		}
 	}
 }
 
 // acknowledged: no acknowledged state is lost.
-func (s *simulation) acknowledged(n *agentNode, ack *linkv1.Ack) {
+func (s *simulation) checkAck(n *agentNode, ack *linkv1.Ack) {
 	acc := n.core.attachedAccount(ack.GetAccount(), ack.GetEpoch())
 	if acc == nil {
 		return
 	}
 	k := epochKey{ack.GetAccount(), n.instance(), ack.GetEpoch()}
-	left := s.batches[k][:0]
+	unacked := s.batches[k][:0]
 	for _, seq := range s.batches[k] {
 		if seq > ack.GetSeq() {
-			left = append(left, seq)
+			unacked = append(unacked, seq)
 		} else if !s.committed[stepKey{k, seq}] {
 			s.fail("step %d of %s at epoch %d was acknowledged and not committed", seq, k.account, k.epoch)
 		}
 	}
-	s.batches[k] = left
+	s.batches[k] = unacked
 }
 
 // swept: no sweep without a completed snapshot, and never of what the agent still has.
-func (s *simulation) swept(w Sweep, r SweepResult) {
+func (s *simulation) checkSweep(w Sweep, r SweepResult) {
 	if r.Err != nil || r.Fenced {
 		return
 	}
-	t := s.db.tables(w.Account)
+	t := s.db.ensureTables(w.Account)
 	if t.epoch != w.Epoch || t.holder != w.Instance {
 		s.fail("a sweep of %s at epoch %d was committed while the fence was at %d", w.Account, w.Epoch, t.epoch)
 		return
 	}
 	key := groupOf(w.Group)
-	if s.ended[stepKey{epochKey{w.Account, w.Instance, w.Epoch}, w.Seq}] != key {
+	if s.lastPages[stepKey{epochKey{w.Account, w.Instance, w.Epoch}, w.Seq}] != key {
 		s.fail("group %v of %s was swept by step %d, which did not end a complete snapshot", key, w.Account, w.Seq)
 	}
 	for _, n := range s.agents {
@@ -76,18 +76,19 @@ func (s *simulation) swept(w Sweep, r SweepResult) {
 			continue
 		}
 		for _, k := range w.Keys {
-			if g := acc.groups[key]; key == podGroup && s.clusters[w.Account].hadBefore(strings.TrimPrefix(k, "ns/"),
-				n.attached[w.Account]) && g.rejected[k] == 0 {
+			if g := acc.groups[key]; key == podGroup && s.clusters[w.Account].isUnchangedSince(strings.TrimPrefix(k,
+				"ns/"),
+				n.eventsAtAttach[w.Account]) && g.rejected[k] == 0 {
 				s.fail("%s of %s was swept, and its object has been there since before the attach", k, w.Account)
 			}
-			if _, has := n.records[w.Account].groups[key][k]; has && !s.onTheWay(n, acc, key, k) {
+			if _, has := n.records[w.Account].groups[key][k]; has && !s.isInFlightOrRejected(n, acc, key, k) {
 				s.fail("%s of group %v of %s was swept, and its agent has it", k, key, w.Account)
 			}
 		}
 	}
 }
 
-func (s *simulation) onTheWay(n *agentNode, acc *agentAccount, key groupKey, k string) bool {
+func (s *simulation) isInFlightOrRejected(n *agentNode, acc *agentAccount, key groupKey, k string) bool {
 	g, found := acc.groups[key], false
 	acc.outbox.forEachItem(g, func(it *outboxItem) {
 		entry := rowKey(it.key.from)
@@ -101,15 +102,15 @@ func (s *simulation) onTheWay(n *agentNode, acc *agentAccount, key groupKey, k s
 }
 
 // finished: at most one effect, and the caller is told the truth.
-func (s *simulation) finished(b *bridgeNode, f Finished) {
+func (s *simulation) checkFinished(b *bridgeNode, f Finished) {
 	mutation := strings.HasPrefix(f.ID, "m")
-	delete(s.open, f.ID)
+	delete(s.openOperations, f.ID)
 	switch f.Outcome.GetState() {
 	case linkv1.Outcome_STATE_NOT_STARTED:
 		if s.effects[f.ID] > 0 {
 			s.fail("operation %s took effect and its caller was told that it did not begin", f.ID)
 		}
-		s.never[f.ID] = true
+		s.reportedNotStarted[f.ID] = true
 	case linkv1.Outcome_STATE_DONE:
 		if mutation && s.effects[f.ID] != 1 {
 			s.fail("operation %s is done and took effect %d times", f.ID, s.effects[f.ID])
@@ -119,20 +120,20 @@ func (s *simulation) finished(b *bridgeNode, f Finished) {
 		}
 	}
 	delete(b.outputs, f.ID)
-	delete(b.ended, f.ID)
+	delete(b.results, f.ID)
 }
 
 func (s *simulation) checkEffect(id string) {
 	if s.effects[id] > 1 {
 		s.fail("operation %s took effect %d times", id, s.effects[id])
 	}
-	if s.effects[id] > 0 && s.never[id] {
+	if s.effects[id] > 0 && s.reportedNotStarted[id] {
 		s.fail("operation %s took effect after its caller was told that it did not begin", id)
 	}
 }
 
 // bounds: every queue keeps its limit.
-func (s *simulation) bounds() {
+func (s *simulation) checkLimits() {
 	const frame = 2_000 // larger than any frame of this world
 	for _, n := range s.agents {
 		sum := 0
@@ -144,8 +145,8 @@ func (s *simulation) bounds() {
 					acc.outbox.unsentChanges, acc.wantedCount)
 			}
 		}
-		if most := n.core.cfg.TotalBytes + len(n.core.accountList)*(n.core.cfg.ShareBytes+frame); sum > most {
-			s.fail("%s: its outboxes have %d bytes, %d at most", n.name, sum, most)
+		if maxBytes := n.core.cfg.TotalBytes + len(n.core.accountList)*(n.core.cfg.ShareBytes+frame); sum > maxBytes {
+			s.fail("%s: its outboxes have %d bytes, %d at most", n.name, sum, maxBytes)
 		}
 		if sum != n.core.outboxBytes {
 			s.fail("%s: its outboxes have %d bytes and it counts %d", n.name, sum, n.core.outboxBytes)

@@ -10,10 +10,10 @@ import (
 
 // This file holds what happens in the simulation.
 
-func (s *simulation) agent() *agentNode   { return s.agents[s.random.IntN(len(s.agents))] }
-func (s *simulation) bridge() *bridgeNode { return s.bridges[s.random.IntN(len(s.bridges))] }
+func (s *simulation) randomAgent() *agentNode   { return s.agents[s.random.IntN(len(s.agents))] }
+func (s *simulation) randomBridge() *bridgeNode { return s.bridges[s.random.IntN(len(s.bridges))] }
 
-func (s *simulation) connection() *connection {
+func (s *simulation) randomConnection() *connection {
 	list := s.connections()
 	if len(list) == 0 {
 		return nil
@@ -25,40 +25,40 @@ func (s *simulation) step() {
 	s.steps++
 	switch p := s.random.IntN(1000); {
 	case p < 40:
-		s.change()
+		s.changeCluster()
 	case p < 150:
-		n := s.agent()
-		n.observe(n.names[s.random.IntN(len(n.names))])
+		n := s.randomAgent()
+		n.readNextEvent(n.accountNames[s.random.IntN(len(n.accountNames))])
 	case p < 180:
-		n := s.agent()
+		n := s.randomAgent()
 		n.catchUp()
 		n.fetch()
 	case p < 350:
-		n := s.agent()
-		if c := n.session; c != nil && len(c.up)+len(c.invUp)+len(c.opUp) < 12 {
+		n := s.randomAgent()
+		if c := n.session; c != nil && len(c.sessionUp)+len(c.inventoryUp)+len(c.operationsUp) < 12 {
 			n.sendUp()
 		}
 	case p < 780:
-		s.move()
+		s.moveFrame()
 	case p < 900:
-		if b := s.bridge(); !b.stopped && len(b.requests) > 0 {
-			s.request(b)
+		if b := s.randomBridge(); !b.paused && len(b.requests) > 0 {
+			s.executeRandomRequest(b)
 		}
 	case p < 960:
-		s.operate()
+		s.operationStep()
 	case p < 980:
-		s.time()
+		s.advanceClock()
 	case p < 993:
 		s.connect()
 	case s.steps > 300:
-		s.fault()
+		s.injectFault()
 	}
-	s.bounds()
+	s.checkLimits()
 }
 
-func (s *simulation) change() {
+func (s *simulation) changeCluster() {
 	c := s.clusters[s.accounts[s.random.IntN(len(s.accounts))]]
-	name := s.names[s.random.IntN(len(s.names))]
+	name := s.objectNames[s.random.IntN(len(s.objectNames))]
 	if s.random.IntN(3) == 0 {
 		c.delete(name)
 	} else {
@@ -68,8 +68,8 @@ func (s *simulation) change() {
 }
 
 // move makes one step of one connection: what comes first is chance.
-func (s *simulation) move() {
-	c := s.connection()
+func (s *simulation) moveFrame() {
+	c := s.randomConnection()
 	if c == nil {
 		return
 	}
@@ -86,32 +86,32 @@ func (s *simulation) move() {
 }
 
 func (s *simulation) moveStream(c *connection, stream int) bool {
-	runs := !c.bridge.stopped
+	running := !c.bridge.paused
 	switch stream {
 	case 0:
 		return c.deliverSessionDown()
 	case 1:
-		if s.mutant == losesWants && len(c.invDn) > 0 && len(c.invDn[0].GetWant().GetKeys()) > 0 {
-			c.invDn = c.invDn[1:]
+		if s.mutant == dropsWantFrames && len(c.inventoryDown) > 0 && len(c.inventoryDown[0].GetWant().GetKeys()) > 0 {
+			c.inventoryDown = c.inventoryDown[1:]
 		}
 		return c.deliverInventoryDown()
 	case 2:
 		return c.deliverOperationDown()
 	case 3:
-		return runs && len(c.down)+len(c.invDn)+len(c.opDn) < 12 && c.sendDown()
+		return running && len(c.sessionDown)+len(c.inventoryDown)+len(c.operationsDown) < 12 && c.sendDown()
 	case 4:
-		return runs && c.deliverSessionUp()
+		return running && c.deliverSessionUp()
 	case 5:
-		return runs && c.deliverInventoryUp()
+		return running && c.deliverInventoryUp()
 	case 6:
-		return runs && c.deliverOperationUp()
+		return running && c.deliverOperationUp()
 	default:
-		return runs && c.deliverEnd()
+		return running && c.deliverEnd()
 	}
 }
 
 // request lets the database take one request: of one account and session in order, of different ones in any.
-func (s *simulation) request(b *bridgeNode) {
+func (s *simulation) executeRandomRequest(b *bridgeNode) {
 	i := s.random.IntN(len(b.requests))
 	account, conn := accountOf(b.requests[i].action), b.requests[i].conn
 	for j := range b.requests[:i] {
@@ -121,15 +121,15 @@ func (s *simulation) request(b *bridgeNode) {
 		}
 	}
 	// The directory tells who has an account; in chaos it is sometimes behind.
-	s.directory = s.calm || s.random.IntN(4) > 0
+	s.useDirectory = s.faultsStopped || s.random.IntN(4) > 0
 	if w, ok := b.requests[i].action.(Write); ok && s.mutant == acksBeforeCommit && s.random.IntN(20) == 0 {
 		conn.core.WriteDone(b.clock(), WriteResult{Account: w.Account, Epoch: w.Epoch, Seq: w.Seq})
-		conn.actions()
+		conn.runActions()
 		return
 	}
 	text := requestText(b.requests[i].action)
-	b.request(i)
-	s.log("%s: %s of %s%s", b.name, text, account, b.last)
+	b.executeRequest(i)
+	s.log("%s: %s of %s%s", b.name, text, account, b.lastResult)
 }
 
 func accountOf(a Action) string {
@@ -151,22 +151,22 @@ func accountOf(a Action) string {
 }
 
 // operate submits, cancels or executes operations.
-func (s *simulation) operate() {
+func (s *simulation) operationStep() {
 	switch s.random.IntN(6) {
 	case 0:
-		if b := s.bridge(); !b.stopped && len(s.open) < 8 {
+		if b := s.randomBridge(); !b.paused && len(s.openOperations) < 8 {
 			s.submit(b)
 		}
 	case 1:
-		if b := s.bridge(); !b.stopped && len(b.ops.operationList) > 0 && s.random.IntN(4) == 0 {
+		if b := s.randomBridge(); !b.paused && len(b.ops.operationList) > 0 && s.random.IntN(4) == 0 {
 			b.ops.Cancel(b.clock(), b.ops.operationList[s.random.IntN(len(b.ops.operationList))].ID,
 				"its caller went away")
-			b.events()
+			b.deliverEvents()
 		}
 	default:
-		n := s.agent()
-		if len(n.order) > 0 {
-			id := n.order[s.random.IntN(len(n.order))]
+		n := s.randomAgent()
+		if len(n.runOrder) > 0 {
+			id := n.runOrder[s.random.IntN(len(n.runOrder))]
 			n.execute(id)
 			s.checkEffect(strings.SplitN(id, "~", 2)[0])
 		}
@@ -174,22 +174,23 @@ func (s *simulation) operate() {
 }
 
 func (s *simulation) submit(b *bridgeNode) {
-	s.ops++
-	r := Request{ID: "m" + strconv.Itoa(s.ops), Account: s.accounts[s.random.IntN(len(s.accounts))], Mutation: true,
+	s.lastOperationID++
+	r := Request{ID: "m" + strconv.Itoa(s.lastOperationID), Account: s.accounts[s.random.IntN(len(s.accounts))],
+		Mutation:  true,
 		Operation: &linkv1.Operation{}, Deadline: b.clock().Add(time.Duration(5+s.random.IntN(120)) * time.Second),
 		AbsentWait: time.Duration(s.random.IntN(15)) * time.Second}
 	if s.random.IntN(2) == 0 {
-		r.ID, r.Mutation = "r"+strconv.Itoa(s.ops), false
+		r.ID, r.Mutation = "r"+strconv.Itoa(s.lastOperationID), false
 	}
-	s.open[r.ID] = b
+	s.openOperations[r.ID] = b
 	if err := b.ops.Submit(b.clock(), r); err != nil {
 		s.fail("operation %s was refused: %v", r.ID, err)
 	}
-	b.events()
+	b.deliverEvents()
 }
 
 // time lets some go by; processes see it at different moments.
-func (s *simulation) time() {
+func (s *simulation) advanceClock() {
 	s.now = s.now.Add(time.Duration(s.random.IntN(1500)) * time.Millisecond)
 	for _, n := range s.agents {
 		if s.random.IntN(3) > 0 {
@@ -197,7 +198,7 @@ func (s *simulation) time() {
 		}
 	}
 	for _, b := range s.bridges {
-		if !b.stopped && s.random.IntN(3) > 0 {
+		if !b.paused && s.random.IntN(3) > 0 {
 			b.tick()
 			s.retryStandby(b)
 		}
@@ -208,17 +209,17 @@ func (s *simulation) time() {
 func (s *simulation) retryStandby(b *bridgeNode) {
 	for _, c := range b.sessions {
 		for _, account := range s.accounts {
-			if acc := c.core.accounts[account]; acc != nil && acc.phase == phaseStandby && !s.live(account) {
+			if acc := c.core.accounts[account]; acc != nil && acc.phase == phaseStandby && !s.isHolderAlive(account) {
 				c.core.AttachAgain(b.clock(), account)
-				c.actions()
+				c.runActions()
 			}
 		}
 	}
 }
 
 func (s *simulation) connect() {
-	n, b := s.agent(), s.bridge()
-	if n.session == nil && !b.stopped && n.core.shutdownReason == "" {
+	n, b := s.randomAgent(), s.randomBridge()
+	if n.session == nil && !b.paused && n.core.shutdownReason == "" {
 		s.log("%s connects to %s", n.name, b.name)
 		n.connect(b)
 	}

@@ -40,23 +40,23 @@ const episodeSteps = 3_000
 // happens follows from the seed.
 type simulation struct {
 	*world
-	t      *testing.T
-	seed   uint64
-	steps  int
-	failed string
-	calm   bool
+	t             *testing.T
+	seed          uint64
+	steps         int
+	failure       string
+	faultsStopped bool
 
-	accounts []string
-	names    []string
-	backup   map[string]*tables
-	ops      int
-	open     map[string]*bridgeNode
+	accounts        []string
+	objectNames     []string
+	backup          map[string]*accountTables
+	lastOperationID int
+	openOperations  map[string]*bridgeNode
 	// committed and restored remember writes by account, epoch and number; ended the last pages that agents sent.
 	committed map[stepKey]bool
 	batches   map[epochKey][]uint64
-	ended     map[stepKey]groupKey
+	lastPages map[stepKey]groupKey
 	// never holds ids whose caller was told that they did not begin.
-	never map[string]bool
+	reportedNotStarted map[string]bool
 
 	mutant mutant
 	trace  []string
@@ -76,48 +76,49 @@ type stepKey struct {
 type mutant string
 
 const (
-	sound             mutant = ""
-	acksBeforeCommit  mutant = "the bridge acknowledges a batch before its commit"
-	sweepsPartly      mutant = "an agent calls a snapshot complete after its first page"
-	ignoresFence      mutant = "the database ignores fences"
-	forgetsOperations mutant = "an agent forgets its ledger with its session"
-	losesWants        mutant = "an agent ignores what the bridge wants"
-	trustsRecords     mutant = "an agent skips catching up with its watch"
+	noBug                 mutant = ""
+	acksBeforeCommit      mutant = "the bridge acknowledges a batch before its commit"
+	sweepsPartialSnapshot mutant = "an agent calls a snapshot complete after its first page"
+	ignoresFence          mutant = "the database ignores fences"
+	forgetsOperations     mutant = "an agent forgets its ledger with its session"
+	dropsWantFrames       mutant = "an agent ignores what the bridge wants"
+	skipsCatchUp          mutant = "an agent skips catching up with its watch"
 )
 
 func newSimulation(t *testing.T, seed uint64, m mutant) *simulation {
 	s := &simulation{world: newWorld(seed), t: t, seed: seed, mutant: m,
-		accounts: []string{"prod", "stage"}, open: map[string]*bridgeNode{}, committed: map[stepKey]bool{},
-		batches: map[epochKey][]uint64{}, ended: map[stepKey]groupKey{}, never: map[string]bool{},
-		backup: map[string]*tables{}}
-	s.random = seeded(seed)
+		accounts: []string{"prod", "stage"}, openOperations: map[string]*bridgeNode{}, committed: map[stepKey]bool{},
+		batches: map[epochKey][]uint64{}, lastPages: map[stepKey]groupKey{}, reportedNotStarted: map[string]bool{},
+		backup: map[string]*accountTables{}}
+	s.random = newSeededRand(seed)
 	for i := range 9 {
-		s.names = append(s.names, string(rune('a'+i%3))+strconv.Itoa(i))
+		s.objectNames = append(s.objectNames, string(rune('a'+i%3))+strconv.Itoa(i))
 	}
-	s.db.fenceless, s.db.maximumBody = m == ignoresFence, 100
-	s.db.regressed = func(account, key string, before written, version int) {
+	s.db.ignoreFences, s.db.maxBodyBytes = m == ignoresFence, 100
+	s.db.onVersionRegression = func(account, key string, before rowVersion, version int) {
 		s.fail("row %s of %s went from version %d back to %d by the same process", key, account, before.version,
 			version)
 	}
-	s.watch = watcher{write: s.wrote, sweep: s.swept, sent: s.sentInventory, ack: s.acknowledged, finished: s.finished}
+	s.hooks = eventHooks{onWrite: s.checkWrite, onSweep: s.checkSweep, onSend: s.recordInventoryFrame,
+		onAck: s.checkAck, onFinished: s.checkFinished}
 	for i := range 2 {
-		b := s.addBridge("bridge"+strconv.Itoa(i), s.tuneBridge(s.random),
+		b := s.addBridge("bridge"+strconv.Itoa(i), s.randomBridgeConfig(s.random),
 			OperationsConfig{Window: 8 + s.random.IntN(20)})
-		b.skew = s.skew()
+		b.clockSkew = s.randomSkew()
 	}
 	for i, accounts := range [][]string{{"prod", "stage"}, {"prod"}, {"stage"}} {
-		n := s.addAgent("agent"+strconv.Itoa(i), accounts, s.tuneAgent(s.random))
-		n.skew, n.patient, n.hasty = s.skew(), i != 1, m == trustsRecords
+		n := s.addAgent("agent"+strconv.Itoa(i), accounts, s.randomAgentConfig(s.random))
+		n.clockSkew, n.waitForPolicy, n.skipCatchUp = s.randomSkew(), i != 1, m == skipsCatchUp
 	}
 	return s
 }
 
-func (s *simulation) skew() time.Duration {
+func (s *simulation) randomSkew() time.Duration {
 	return time.Duration(s.random.IntN(20*60)-10*60) * time.Second
 }
 
 // tuneAgent makes everything small, so that limits are met.
-func (s *simulation) tuneAgent(r *rand.Rand) func(*AgentConfig) {
+func (s *simulation) randomAgentConfig(r *rand.Rand) func(*AgentConfig) {
 	outbox, batch, page, fetch := 200+r.IntN(2000), 60+r.IntN(400), 1+r.IntN(4), 1+r.IntN(3)
 	running, share := 1+r.IntN(3), 1+r.IntN(outbox)
 	return func(c *AgentConfig) {
@@ -131,13 +132,13 @@ func (s *simulation) tuneAgent(r *rand.Rand) func(*AgentConfig) {
 	}
 }
 
-func (s *simulation) tuneBridge(r *rand.Rand) func(*BridgeConfig) {
+func (s *simulation) randomBridgeConfig(r *rand.Rand) func(*BridgeConfig) {
 	window, pipeline, resyncs, backlog := 100+r.IntN(2000), 1+r.IntN(4), 1+r.IntN(2), 4+r.IntN(20)
 	return func(c *BridgeConfig) {
 		if pipeline == 1 { // what an agent may have changes all the time
-			asked := 0
+			calls := 0
 			c.Share = func() int {
-				if asked++; asked%3 == 0 {
+				if calls++; calls%3 == 0 {
 					return window/2 + 1
 				}
 				return 2 * window
@@ -146,15 +147,15 @@ func (s *simulation) tuneBridge(r *rand.Rand) func(*BridgeConfig) {
 		c.Window, c.Pipeline, c.Resyncs, c.Backlog = window, pipeline, resyncs, backlog
 		if pipeline > 2 {
 			// Otherwise only the database knows the limit.
-			c.MaximumBody = s.db.maximumBody
+			c.MaximumBody = s.db.maxBodyBytes
 		}
 		c.ResyncWait, c.Age, c.Grace = 20*time.Second, 10*time.Minute, 10*time.Second
 	}
 }
 
 func (s *simulation) fail(format string, args ...any) {
-	if s.failed == "" {
-		s.failed = fmt.Sprintf(format, args...)
+	if s.failure == "" {
+		s.failure = fmt.Sprintf(format, args...)
 	}
 }
 
@@ -167,7 +168,7 @@ func (s *simulation) log(format string, args ...any) {
 var simulationStory = flag.Bool("story", false, "print what the simulation did when it fails")
 
 // episode runs one world; it returns its steps and what failed.
-func episode(t *testing.T, seed uint64, m mutant) (steps int, failed string) {
+func runEpisode(t *testing.T, seed uint64, m mutant) (steps int, failure string) {
 	s := newSimulation(t, seed, m)
 	defer func() {
 		if r := recover(); r != nil {
@@ -175,16 +176,16 @@ func episode(t *testing.T, seed uint64, m mutant) (steps int, failed string) {
 			panic(r)
 		}
 	}()
-	for s.failed == "" && s.steps < episodeSteps {
+	for s.failure == "" && s.steps < episodeSteps {
 		s.step()
 	}
-	if s.failed == "" {
+	if s.failure == "" {
 		s.converge()
 	}
-	if s.failed != "" && *simulationStory {
+	if s.failure != "" && *simulationStory {
 		t.Log("\n" + strings.Join(s.trace, "\n"))
 	}
-	return s.steps, s.failed
+	return s.steps, s.failure
 }
 
 func TestSimulationUnderFaults(t *testing.T) {
@@ -193,39 +194,39 @@ func TestSimulationUnderFaults(t *testing.T) {
 	seed := firstSimulationSeed(t)
 	begin, steps := time.Now(), 0
 	for i := uint64(0); steps < *simulationSteps; i++ {
-		n, failed := episode(t, seed+i, sound)
+		n, failure := runEpisode(t, seed+i, noBug)
 		steps += n
-		if failed != "" {
+		if failure != "" {
 			t.Fatalf("after %d steps: %s\nreplay: go test ./proto/link -run Simulation -steps=%d -seed=%d -story",
-				steps, failed, episodeSteps, seed+i)
+				steps, failure, episodeSteps, seed+i)
 		}
 	}
 	t.Logf("%d steps from seed %d, %.0f steps/s", steps, seed, float64(steps)/time.Since(begin).Seconds())
 }
 
-// TestSimulationFindsPlantedBugs shows that the invariants are looked at: each has a bug that only it keeps out.
-func TestSimulationFindsPlantedBugs(t *testing.T) {
+// TestSimulation_DetectsInjectedBugs shows that the invariants are looked at: each has a bug that only it keeps out.
+func TestSimulation_DetectsInjectedBugs(t *testing.T) {
 	invariant.AtMostOnce(t)
 	invariant.Fencing(t)
-	for m, says := range map[mutant]string{
-		acksBeforeCommit:  "was acknowledged and not committed",
-		sweepsPartly:      "did not end a complete snapshot",
-		ignoresFence:      "was committed while the fence was at",
-		forgetsOperations: "took effect",
-		losesWants:        "after the last fault",
-		trustsRecords:     "has been there since before the attach",
+	for m, wantFailure := range map[mutant]string{
+		acksBeforeCommit:      "was acknowledged and not committed",
+		sweepsPartialSnapshot: "did not end a complete snapshot",
+		ignoresFence:          "was committed while the fence was at",
+		forgetsOperations:     "took effect",
+		dropsWantFrames:       "after the last fault",
+		skipsCatchUp:          "has been there since before the attach",
 	} {
 		t.Run(string(m), func(t *testing.T) {
 			total := 0
 			for seed := seed.Get(t); total < 2_000_000; seed++ {
-				steps, failed := episode(t, seed, m)
+				steps, failure := runEpisode(t, seed, m)
 				total += steps
-				if strings.Contains(failed, says) {
-					t.Logf("found after %d steps: %s", total, failed)
+				if strings.Contains(failure, wantFailure) {
+					t.Logf("found after %d steps: %s", total, failure)
 					return
 				}
-				if failed != "" {
-					t.Logf("seed %d: something else first: %s", seed, failed)
+				if failure != "" {
+					t.Logf("seed %d: something else first: %s", seed, failure)
 				}
 			}
 			t.Fatalf("not found in %d steps", total)

@@ -26,7 +26,7 @@ const (
 func appOf(name string) string { return name[:1] }
 
 // body is an object's; every fifth version of names that end in 8 is longer than a small database takes.
-func body(typ, name string, version int) []byte {
+func modelBody(typ, name string, version int) []byte {
 	b := typ + "/" + name + "#" + strconv.Itoa(version)
 	if strings.HasSuffix(name, "8") && version%5 == 0 && version > 0 {
 		b += "#" + strings.Repeat("x", 200)
@@ -73,52 +73,52 @@ func deleteLink(l *linkv1.Link) *linkv1.Change {
 }
 
 // cluster is the truth of one account: the objects that its API server holds, and what happened to them.
-type cluster struct {
-	account string
-	objects map[string]int
-	last    map[string]int
-	events  []event
+type fakeCluster struct {
+	account      string
+	objects      map[string]int
+	lastVersions map[string]int
+	events       []clusterEvent
 }
 
-type event struct {
+type clusterEvent struct {
 	name    string
 	version int
-	gone    bool
+	deleted bool
 }
 
-func newCluster(account string) *cluster {
-	return &cluster{account: account, objects: map[string]int{}, last: map[string]int{}}
+func newFakeCluster(account string) *fakeCluster {
+	return &fakeCluster{account: account, objects: map[string]int{}, lastVersions: map[string]int{}}
 }
 
-func (c *cluster) put(name string) {
-	c.last[name]++
-	c.objects[name] = c.last[name]
-	c.events = append(c.events, event{name: name, version: c.last[name]})
+func (c *fakeCluster) put(name string) {
+	c.lastVersions[name]++
+	c.objects[name] = c.lastVersions[name]
+	c.events = append(c.events, clusterEvent{name: name, version: c.lastVersions[name]})
 }
 
-func (c *cluster) delete(name string) {
+func (c *fakeCluster) delete(name string) {
 	if _, ok := c.objects[name]; !ok {
 		return
 	}
-	c.last[name]++
+	c.lastVersions[name]++
 	delete(c.objects, name)
-	c.events = append(c.events, event{name: name, version: c.last[name], gone: true})
+	c.events = append(c.events, clusterEvent{name: name, version: c.lastVersions[name], deleted: true})
 }
 
 // hadBefore tells whether an object is there, and was as it is now before the event of that number.
-func (c *cluster) hadBefore(name string, event int) bool {
-	_, there := c.objects[name]
+func (c *fakeCluster) isUnchangedSince(name string, event int) bool {
+	_, unchanged := c.objects[name]
 	for _, e := range c.events[event:] {
-		there = there && e.name != name
+		unchanged = unchanged && e.name != name
 	}
-	return there
+	return unchanged
 }
 
 // items is one group's content: entry key to hash.
-type items map[string]uint64
+type entrySet map[string]uint64
 
 // sorted lists the keys in order, for pages.
-func (m items) sorted() []string {
+func (m entrySet) sortedKeys() []string {
 	keys := make([]string, 0, len(m))
 	for k := range m {
 		keys = append(keys, k)
@@ -127,7 +127,7 @@ func (m items) sorted() []string {
 	return keys
 }
 
-func (m items) digest(links bool) (count, xor uint64) {
+func (m entrySet) digest(links bool) (count, xor uint64) {
 	for k, h := range m {
 		if links {
 			h, _ = linkHash(k)
@@ -138,26 +138,26 @@ func (m items) digest(links bool) (count, xor uint64) {
 }
 
 // inventory is an agent's records of one account, as cats.Inventory keeps them.
-type inventory struct {
+type fakeRecords struct {
 	account string
 	// bare objects have neither links nor applications.
-	bare    bool
-	objects map[string]int
-	groups  map[groupKey]items
-	links   map[string]*linkv1.Link
-	members map[string]int
+	podsOnly        bool
+	objects         map[string]int
+	groups          map[groupKey]entrySet
+	links           map[string]*linkv1.Link
+	appMemberCounts map[string]int
 	// listing holds the objects that a list under way has not shown yet.
-	listing map[string]bool
+	notYetListed map[string]bool
 }
 
-func newInventory(account string) *inventory {
-	return &inventory{account: account, objects: map[string]int{}, groups: map[groupKey]items{},
-		links: map[string]*linkv1.Link{}, members: map[string]int{}}
+func newFakeRecords(account string) *fakeRecords {
+	return &fakeRecords{account: account, objects: map[string]int{}, groups: map[groupKey]entrySet{},
+		links: map[string]*linkv1.Link{}, appMemberCounts: map[string]int{}}
 }
 
-func (v *inventory) group(key groupKey) items {
+func (v *fakeRecords) ensureGroup(key groupKey) entrySet {
 	if v.groups[key] == nil {
-		v.groups[key] = items{}
+		v.groups[key] = entrySet{}
 	}
 	return v.groups[key]
 }
@@ -169,27 +169,27 @@ var (
 )
 
 // put renders an object: nothing if it is known in this version.
-func (v *inventory) put(name string, version int) []*linkv1.Change {
-	delete(v.listing, name)
+func (v *fakeRecords) put(name string, version int) []*linkv1.Change {
+	delete(v.notYetListed, name)
 	old, known := v.objects[name]
 	if known && old == version {
 		return nil
 	}
 	changes := v.render(name, version)
-	if v.bare {
+	if v.podsOnly {
 		return changes
 	}
 	if known && old%3 != version%3 {
 		l := modelLink(name, old)
 		id := modelLinkID(v.account, l)
-		delete(v.group(linkGroup), id)
+		delete(v.ensureGroup(linkGroup), id)
 		delete(v.links, id)
 		changes = append(changes, deleteLink(l))
 	}
 	if app := appOf(name); !known {
-		if v.members[app]++; v.members[app] == 1 {
-			b := body(appType, app, 0)
-			v.group(appGroup)[rowKey(nameOf(modelKey(appType, app)))] = bodyHash(b)
+		if v.appMemberCounts[app]++; v.appMemberCounts[app] == 1 {
+			b := modelBody(appType, app, 0)
+			v.ensureGroup(appGroup)[rowKey(nameOf(modelKey(appType, app)))] = bodyHash(b)
 			changes = append(changes, putRow(appType, app, b))
 		}
 	}
@@ -197,45 +197,45 @@ func (v *inventory) put(name string, version int) []*linkv1.Change {
 }
 
 // render is the object's row and link, whatever is known.
-func (v *inventory) render(name string, version int) []*linkv1.Change {
+func (v *fakeRecords) render(name string, version int) []*linkv1.Change {
 	v.objects[name] = version
-	b := body(podType, name, version)
-	v.group(podGroup)[rowKey(nameOf(modelKey(podType, name)))] = bodyHash(b)
-	if v.bare {
+	b := modelBody(podType, name, version)
+	v.ensureGroup(podGroup)[rowKey(nameOf(modelKey(podType, name)))] = bodyHash(b)
+	if v.podsOnly {
 		return []*linkv1.Change{putRow(podType, name, b)}
 	}
 	l := modelLink(name, version)
 	id := modelLinkID(v.account, l)
-	v.group(linkGroup)[id] = 0
+	v.ensureGroup(linkGroup)[id] = 0
 	v.links[id] = l
 	return []*linkv1.Change{putRow(podType, name, b), putLink(l)}
 }
 
-func (v *inventory) delete(name string) []*linkv1.Change {
+func (v *fakeRecords) delete(name string) []*linkv1.Change {
 	version, known := v.objects[name]
 	if !known {
 		return nil
 	}
 	delete(v.objects, name)
-	delete(v.listing, name)
-	delete(v.group(podGroup), rowKey(nameOf(modelKey(podType, name))))
-	if v.bare {
+	delete(v.notYetListed, name)
+	delete(v.ensureGroup(podGroup), rowKey(nameOf(modelKey(podType, name))))
+	if v.podsOnly {
 		return []*linkv1.Change{deleteRow(podType, name)}
 	}
 	l := modelLink(name, version)
 	id := modelLinkID(v.account, l)
-	delete(v.group(linkGroup), id)
+	delete(v.ensureGroup(linkGroup), id)
 	delete(v.links, id)
 	changes := []*linkv1.Change{deleteRow(podType, name), deleteLink(l)}
 	app := appOf(name)
-	if v.members[app]--; v.members[app] == 0 {
-		delete(v.group(appGroup), rowKey(nameOf(modelKey(appType, app))))
+	if v.appMemberCounts[app]--; v.appMemberCounts[app] == 0 {
+		delete(v.ensureGroup(appGroup), rowKey(nameOf(modelKey(appType, app))))
 		changes = append(changes, deleteRow(appType, app))
 	}
 	return changes
 }
 
-func (v *inventory) Groups() []*linkv1.Group {
+func (v *fakeRecords) Groups() []*linkv1.Group {
 	var list []*linkv1.Group
 	for _, key := range []groupKey{podGroup, appGroup, linkGroup} {
 		if len(v.groups[key]) > 0 {
@@ -245,14 +245,14 @@ func (v *inventory) Groups() []*linkv1.Group {
 	return list
 }
 
-func (v *inventory) Digest(g *linkv1.Group) (count, xor uint64) {
+func (v *fakeRecords) Digest(g *linkv1.Group) (count, xor uint64) {
 	return v.groups[groupOf(g)].digest(g.GetRelType() != "")
 }
 
-func (v *inventory) Page(g *linkv1.Group, after string, limit int) []*linkv1.Entry {
+func (v *fakeRecords) Page(g *linkv1.Group, after string, limit int) []*linkv1.Entry {
 	m := v.groups[groupOf(g)]
 	var page []*linkv1.Entry
-	for _, k := range m.sorted() {
+	for _, k := range m.sortedKeys() {
 		if k > after && len(page) < limit {
 			page = append(page, &linkv1.Entry{Key: k, Hash: m[k]})
 		}
@@ -260,7 +260,7 @@ func (v *inventory) Page(g *linkv1.Group, after string, limit int) []*linkv1.Ent
 	return page
 }
 
-func (v *inventory) Change(g *linkv1.Group, key string) (*linkv1.Change, bool) {
+func (v *fakeRecords) Change(g *linkv1.Group, key string) (*linkv1.Change, bool) {
 	switch groupOf(g) {
 	case linkGroup:
 		l, ok := v.links[key]
@@ -268,15 +268,15 @@ func (v *inventory) Change(g *linkv1.Group, key string) (*linkv1.Change, bool) {
 	case appGroup:
 		_, ok := v.groups[appGroup][key]
 		name := strings.TrimPrefix(key, "ns/")
-		return putRow(appType, name, body(appType, name, 0)), ok
+		return putRow(appType, name, modelBody(appType, name, 0)), ok
 	}
 	return nil, false
 }
 
-func seeded(seed uint64) *rand.Rand {
+func newSeededRand(seed uint64) *rand.Rand {
 	var key [8]byte
 	binary.BigEndian.PutUint64(key[:], seed)
 	return rand.New(rand.NewPCG(seed, 7))
 }
 
-var epochStart = time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
+var startTime = time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
