@@ -12,7 +12,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// declaring makes an agent with accounts whose declarations have so many bytes each, dynamic ones of revision 1.
+// newAgentWithAccounts returns an agent with static and dynamic accounts whose declarations have about the given size.
+// The dynamic accounts have revision 1.
 func newAgentWithAccounts(t *testing.T, accounts, dynamic, bytes int) (*Agent, []Served) {
 	t.Helper()
 	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1)})
@@ -32,7 +33,7 @@ func newAgentWithAccounts(t *testing.T, accounts, dynamic, bytes int) (*Agent, [
 	return a, served
 }
 
-// says returns the frames of the session stream, and how large the largest is.
+// drainSessionFrames returns all pending session frames and the size of the largest.
 func drainSessionFrames(a *Agent) (frames []*linkv1.SessionUp, largest int) {
 	for f := a.NextSession(); f != nil; f = a.NextSession() {
 		frames, largest = append(frames, f), max(largest, proto.Size(f))
@@ -40,7 +41,7 @@ func drainSessionFrames(a *Agent) (frames []*linkv1.SessionUp, largest int) {
 	return frames, largest
 }
 
-// lists returns the declared accounts of each frame that has some.
+// declaredAccountLists returns the account list of each Accounts frame.
 func declaredAccountLists(frames []*linkv1.SessionUp) (all [][]*linkv1.Account) {
 	for _, f := range frames {
 		if f.GetAccounts() != nil {
@@ -102,9 +103,9 @@ func TestAgent_ExcludesAccountsOverLimits(t *testing.T) {
 }
 
 func TestAgent_ExcludesDynamicAccountsFirst(t *testing.T) {
-	const accountBytes = 1_000_000 // 16 fit
+	const accountBytes = 1_000_000 // 16 accounts fit in a frame
 	a, served := newAgentWithAccounts(t, 15, 2, accountBytes)
-	a.SetAccounts(startTime, served[:16], nil) // one of the configuration is yet to come
+	a.SetAccounts(startTime, served[:16], nil) // the last static account is added later
 	a.Connected(startTime)
 	drainSessionFrames(a)
 	a.ReceivedSession(startTime, welcomeFrame(&linkv1.Welcome{MaximumFrameBytes: MaxFrameBytes}))
@@ -137,7 +138,7 @@ func TestAgent_ExcludesDynamicAccountsFirst(t *testing.T) {
 		t.Errorf("no rejection was sent to the bridge: %v", frames[1:])
 	}
 	attachedFrame.GetAttached().Epoch = 2
-	a.ReceivedSession(startTime, attachedFrame) // was on its way
+	a.ReceivedSession(startTime, attachedFrame) // a frame that was already in flight
 	if a.accounts["given-00001"].phase == phaseAttached {
 		t.Error("it is attached although it is not declared")
 	}

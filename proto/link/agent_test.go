@@ -32,7 +32,7 @@ func TestConfig_RejectsInvalidValues(t *testing.T) {
 	}
 }
 
-// endOf returns how the agent's session ended.
+// requireDisconnect returns the agent's Disconnect action, and fails the test if there is none.
 func requireDisconnect(t *testing.T, a *Agent) Disconnect {
 	t.Helper()
 	for _, action := range drainAgentActions(a) {
@@ -116,8 +116,8 @@ func TestAgent_DisconnectsFromIncompatibleBridge(t *testing.T) {
 // TestAgent_SupportsPreviousFormat has a next format that does not exist yet.
 func TestAgent_SupportsPreviousFormat(t *testing.T) {
 	for _, c := range []struct {
-		format, oldest uint32 // the bridge's
-		agreed         uint32 // 0: refused
+		format, oldest uint32 // the bridge's formats
+		agreed         uint32 // 0 if the agent is rejected
 	}{
 		{format: 1, oldest: 1},
 		{format: 2, oldest: 1, agreed: 2},
@@ -304,8 +304,8 @@ func TestAgent_DelaysSmallBatchesWhenHalfFull(t *testing.T) {
 	}
 }
 
-// An account whose filters changed, or whose credentials are for another API server, is served anew in the same
-// session: the bridge has to attach it and to say again what is cached.
+// An account gets new records within a session when its filters or its API server change. The bridge must then reattach
+// it and resend the cache policy.
 func TestAgent_RedeclaresAccountWithNewRecords(t *testing.T) {
 	a, now := newConnectedAgent(t, LedgerConfig{})
 	serve := func(prod Records) {

@@ -8,7 +8,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// prepared is change sets of one row and one link each, with bodies of a pod's size.
+// newChangeSets returns n change sets, each with one pod-sized row and one link.
 func newChangeSets(n int) [][]*linkv1.Change {
 	sets := make([][]*linkv1.Change, n)
 	for i := range sets {
@@ -18,7 +18,7 @@ func newChangeSets(n int) [][]*linkv1.Change {
 	return sets
 }
 
-// BenchmarkOutbox is one change set through the outbox: put, taken, acknowledged.
+// BenchmarkOutbox measures putting, taking and acknowledging one change set.
 func BenchmarkOutbox(b *testing.B) {
 	sets := newChangeSets(1024)
 	box, g := outbox{maxSetBytes: maxChangeSetBytes}, &group{}
@@ -33,7 +33,7 @@ func BenchmarkOutbox(b *testing.B) {
 	}
 }
 
-// BenchmarkChange is one change set all the way: from Agent.Put to its acknowledgement, without wire and database.
+// BenchmarkChange measures one change set from Agent.Put to its acknowledgment, without network or database.
 func BenchmarkChange(b *testing.B) {
 	w := newWorld(1)
 	bridge := w.addBridge("bridge", func(c *BridgeConfig) { c.Age = -1 }, OperationsConfig{})
@@ -62,7 +62,7 @@ func BenchmarkChange(b *testing.B) {
 	}
 }
 
-// BenchmarkSnapshot is one entry of a snapshot of 100,000, compared with the tables.
+// BenchmarkSnapshot measures comparing one page of a 100,000-entry snapshot with the tables.
 func BenchmarkSnapshot(b *testing.B) {
 	const entries, page = 100_000, 1_000
 	list := make([]*linkv1.Entry, entries)
@@ -82,7 +82,7 @@ func BenchmarkSnapshot(b *testing.B) {
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/page, "ns/entry")
 }
 
-// BenchmarkOperation is one operation: submitted, begun, ended, received, without wire and execution.
+// BenchmarkOperation measures one operation from submission to the release of its result, without network or execution.
 func BenchmarkOperation(b *testing.B) {
 	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1)})
 	if err != nil {
@@ -117,7 +117,7 @@ func BenchmarkOperation(b *testing.B) {
 	}
 }
 
-// BenchmarkIdleTick is a second of an agent with 1,000 accounts of 30 groups in which nothing happens.
+// BenchmarkIdleTick measures one tick of an idle agent with 1,000 accounts of 30 groups each.
 func BenchmarkIdleTick(b *testing.B) {
 	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1)})
 	if err != nil {

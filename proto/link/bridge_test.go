@@ -14,7 +14,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// testBridge is a session whose agent has said hello for "prod".
+// newTestBridge returns a Bridge that has received a Hello declaring the account "prod".
 func newTestBridge(t *testing.T, configure func(*BridgeConfig)) *Bridge {
 	t.Helper()
 	cfg := BridgeConfig{Session: "s", Secret: "x", Format: 1, Rand: newSeededRand(1), LinkID: modelLinkID}
@@ -146,7 +146,7 @@ func TestBridge_RequiresHelloWithInstance(t *testing.T) {
 	}
 }
 
-// What an agent says is kept, by all bridges.
+// The limits matter because every bridge retains what an agent reports.
 func TestBridge_LimitsDeclarationsAndFacts(t *testing.T) {
 	long := strings.Repeat("a", 300)
 	for name, frame := range map[string]*linkv1.SessionUp{
@@ -187,7 +187,7 @@ func TestBridge_RetriesFailedDeclare(t *testing.T) {
 	if n := len(actionsOfType[Declare](drainBridgeActions(b))); n != 1 {
 		t.Fatalf("%d declarations", n)
 	}
-	// What changes while it is asked is declared after its answer.
+	// Changes that arrive during a Declare are declared after it completes.
 	declareAccounts(b, "prod", "stage")
 	declareAccounts(b, "stage")
 	if n := len(actionsOfType[Declare](drainBridgeActions(b))); n != 0 {
@@ -351,7 +351,7 @@ func TestBridge_DrainBeforeHelloClosesSession(t *testing.T) {
 
 func TestBridge_StaleVerdictDoesNotConfirmRemoval(t *testing.T) {
 	b := newTestBridge(t, nil)
-	drainBridgeActions(b) // the registry is asked about prod, and has not answered when the agent removes it
+	drainBridgeActions(b) // the agent removes prod while its Declare is still in progress
 	b.ReceivedSession(startTime,
 		&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Removed: []string{"prod"}}}})
 	acceptProd(b)
@@ -370,7 +370,7 @@ func TestBridge_StaleVerdictDoesNotConfirmRemoval(t *testing.T) {
 		t.Errorf("the removal was answered %d times", confirmations)
 	}
 
-	// An account that comes back before the registry was asked is not removed.
+	// An account that is declared again before the next Declare is not removed.
 	declareAccounts(b, "other")
 	b.ReceivedSession(startTime,
 		&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Removed: []string{"other"}}}})
@@ -492,7 +492,7 @@ func TestBridge_LimitsCreditToShare(t *testing.T) {
 func TestBridge_SupportsPreviousFormat(t *testing.T) {
 	for _, c := range []struct {
 		renders, newest uint32
-		agreed          uint32 // 0: refused
+		agreed          uint32 // 0 if the agent is rejected
 		refusal         string
 	}{
 		{renders: 3, agreed: 3},

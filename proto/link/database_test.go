@@ -8,27 +8,27 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// database is the model of MySQL: fences, rows and links of all accounts.
+// fakeDatabase models MySQL. It holds the fences, rows and links of all accounts.
 type fakeDatabase struct {
 	accounts map[string]*accountTables
-	// away: every request fails.
+	// unavailable makes every request fail.
 	unavailable bool
-	// restores counts how often it was set back; writes counts committed transactions.
+	// restores counts restores from a backup, and writes counts committed transactions.
 	restores, writes int
-	// maximumBody rejects larger bodies.
+	// maxBodyBytes is the size above which a body is rejected.
 	maxBodyBytes int
-	// fenceless plants a bug: fences are not looked at.
+	// ignoreFences injects a bug by skipping fence checks.
 	ignoreFences bool
-	// regressed is called when a put is older than what the same process wrote before.
+	// onVersionRegression is called when a process writes an older version of a row than it wrote before.
 	onVersionRegression func(account, key string, before rowVersion, version int)
 }
 
-// tables is one account's fence, rows and links.
+// accountTables holds one account's fence, rows and links.
 type accountTables struct {
 	epoch  uint64
 	holder string
 	groups map[groupKey]entrySet
-	// versions holds, for each row, the version of its last put, or one more after a delete, and who wrote it.
+	// versions holds each row's last written version and its writer. A delete increments the version.
 	versions map[string]rowVersion
 }
 
@@ -55,7 +55,8 @@ func (t *accountTables) ensureGroup(key groupKey) entrySet {
 	return t.groups[key]
 }
 
-// gone remembers a delete. One of what another process wrote says nothing about versions: this one may be behind.
+// recordDelete records the deletion of a row. If another process wrote the row, its version is reset, because this
+// process may be behind.
 func (t *accountTables) recordDelete(key string) {
 	version := 0
 	if t.versions[key].instance == t.holder {
@@ -81,7 +82,7 @@ func (t *accountTables) clone() *accountTables {
 
 var errUnavailable = fmt.Errorf("the database is away")
 
-// attach moves the fence, unless another process holds the account and lives.
+// attach moves the fence, unless another live process holds the account.
 func (d *fakeDatabase) attach(a Attach, holderAlive bool) AttachResult {
 	t := d.ensureTables(a.Account)
 	switch {
@@ -97,7 +98,7 @@ func (d *fakeDatabase) attach(a Attach, holderAlive bool) AttachResult {
 	return r
 }
 
-// write commits one batch; observe sees each change and what was there before.
+// write commits one batch if the fence matches.
 func (d *fakeDatabase) write(w Write) WriteResult {
 	r := WriteResult{Account: w.Account, Epoch: w.Epoch, Seq: w.Seq}
 	t := d.ensureTables(w.Account)
@@ -209,7 +210,7 @@ func (d *fakeDatabase) sweep(s Sweep) SweepResult {
 	return r
 }
 
-// differs tells what an account's tables lack or have too much against its cluster; empty: nothing.
+// diff describes how an account's tables differ from its cluster. It returns "" if they match.
 func (d *fakeDatabase) diff(c *fakeCluster) string { return d.diffWithOptions(c, false) }
 
 func (d *fakeDatabase) diffWithOptions(c *fakeCluster, podsOnly bool) string {

@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// pod is the Records of an account that has one pod.
+// singlePodRecords implements Records for an account with one pod.
 type singlePodRecords struct{ row *linkv1.Row }
 
 func (p singlePodRecords) Groups() []*linkv1.Group { return []*linkv1.Group{{Type: "pod"}} }
@@ -33,8 +33,8 @@ func (p singlePodRecords) Change(*linkv1.Group, string) (*linkv1.Change, bool) {
 	return &linkv1.Change{Change: &linkv1.Change_PutRow{PutRow: p.row}}, true
 }
 
-// An agent connects to a bridge whose tables are empty, and then lists the only pod of its cluster. Both ends are in
-// one process here: what each gives as its next frame is fed to the other, and each action is done or answered at once.
+// An agent connects to a bridge with empty tables, and then lists the only pod in its cluster. Both run in one process
+// here: each frame is passed directly to the other side, and each action is performed immediately.
 func Example() {
 	now := time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
 	agent, err := link.NewAgent(link.AgentConfig{
@@ -50,7 +50,7 @@ func Example() {
 		Bridge: "bridge", Session: "session-1", Secret: "secret",
 		Format: 1,
 		Rand:   rand.New(rand.NewPCG(2, 2)),
-		LinkID: func(string, *linkv1.Link) string { return "" }, // a pod alone has no links
+		LinkID: func(string, *linkv1.Link) string { return "" }, // a single pod has no links
 	})
 	if err != nil {
 		fmt.Println(err)
@@ -80,7 +80,7 @@ func Example() {
 	// agent: 0 changes are still to be acknowledged
 }
 
-// exchange lets both ends talk until neither has anything to say.
+// exchange passes frames and performs actions until neither side has any left.
 func exchange(now time.Time, agent *link.Agent, bridge *link.Bridge, records singlePodRecords) {
 	for moved := true; moved; {
 		moved = false
@@ -120,7 +120,7 @@ func exchange(now time.Time, agent *link.Agent, bridge *link.Bridge, records sin
 				fmt.Println("bridge: write", len(a.Changes), "change of", a.Account, "at epoch", a.Epoch)
 				bridge.WriteDone(now, link.WriteResult{Account: a.Account, Epoch: a.Epoch, Seq: a.Seq})
 			case link.ReadDigest:
-				count, xor := records.Digest(a.Group) // the tables hold what was written
+				count, xor := records.Digest(a.Group) // the tables match the records
 				bridge.DigestDone(now, link.DigestResult{Account: a.Account, Epoch: a.Epoch, Seq: a.Seq, Count: count,
 					Xor: xor})
 			}
@@ -129,7 +129,7 @@ func exchange(now time.Time, agent *link.Agent, bridge *link.Bridge, records sin
 	}
 }
 
-// A caller's operation goes to the session that serves its account, and its output comes back as events.
+// An operation is routed to the session that serves its account, and its output is returned as events.
 func ExampleOperations() {
 	now := time.Date(2026, 12, 1, 12, 0, 0, 0, time.UTC)
 	operations, err := link.NewOperations(link.OperationsConfig{})
@@ -145,7 +145,7 @@ func ExampleOperations() {
 		return
 	}
 
-	start := operations.Next(now, "session-1") // what the operations stream of that session sends next
+	start := operations.Next(now, "session-1") // the next frame for the session's operations stream
 	fmt.Println("to the agent: start an operation of", start.GetStart().GetAccount())
 
 	for _, frame := range []*linkv1.OperationUp{

@@ -10,20 +10,20 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// The fuzz targets feed one end with whatever a peer may send. The input is a list of records: one byte for the stream
-// (and for what happens besides), two for the length, a frame. Frames that do not parse never reach the machines; the
-// transport ends the session then.
+// The fuzz targets feed arbitrary frames to one side. The input is a list of records, each with a one-byte kind, a
+// two-byte length and a frame. Frames that do not parse are skipped, because a real transport would close the session
+// instead of delivering them.
 
 const (
 	sessionStream = iota
 	inventoryStream
 	operationStream
-	// timePasses: the length is seconds, no frame follows.
+	// timeRecord advances the clock. Its length is a number of seconds, and no frame follows.
 	timeRecord
 	numRecordKinds
 )
 
-// maximumInput keeps one execution short.
+// maxFuzzInputBytes keeps each execution short.
 const maxFuzzInputBytes = 64 << 10
 
 func decodeFuzzRecords(data []byte, feed func(kind int, frame []byte, length int)) {
@@ -46,7 +46,7 @@ func encodeFuzzRecord(kind int, frame proto.Message) []byte {
 	return append(binary.BigEndian.AppendUint16([]byte{byte(kind)}, uint16(len(data))), data...)
 }
 
-// FuzzBridge: an agent may send anything; the bridge's end never panics and keeps its bounds.
+// FuzzBridge checks that no input from an agent makes a Bridge panic or exceed its limits.
 func FuzzBridge(f *testing.F) {
 	for _, up := range recordSessions() {
 		f.Add(up.up)
@@ -103,7 +103,7 @@ func feedBridge(c *connection, kind int, data []byte, length int) {
 		b.tick()
 	}
 	c.runActions()
-	// The database is a step behind, and the agent takes one frame of each stream.
+	// The database lags behind, and the agent reads one frame from each stream.
 	if len(b.requests) > 2 || kind == timeRecord {
 		for len(b.requests) > 0 {
 			b.executeRequest(0)
@@ -137,7 +137,7 @@ func checkBridgeInvariants(t *testing.T, c *connection) {
 	}
 }
 
-// FuzzAgent: a bridge may send anything; the agent's end never panics and keeps its bounds.
+// FuzzAgent checks that no input from a bridge makes an Agent panic or exceed its limits.
 func FuzzAgent(f *testing.F) {
 	for _, down := range recordSessions() {
 		f.Add(down.down)
@@ -224,10 +224,10 @@ func checkAgentInvariants(t *testing.T, n *agentNode) {
 	}
 }
 
-// recording is what went up and down in one session.
+// recording holds the frames of one session in both directions.
 type recording struct{ up, down []byte }
 
-// recorded plays sessions and records their frames, as seeds.
+// recordSessions runs sample sessions and records their frames as fuzz seeds.
 func recordSessions() (list []recording) {
 	for seed := range uint64(3) {
 		w := newWorld(seed + 1)

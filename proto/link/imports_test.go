@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// allowed is everything that this package may import: no network, no locks, no clock, no context.
+// allowedImports lists everything that this package may import. It excludes networking, locks and contexts.
 var allowedImports = map[string]bool{
 	"cmp": true, "crypto/sha256": true, "encoding/binary": true, "errors": true, "fmt": true, "math/rand/v2": true,
 	"slices": true, "sort": true, "strconv": true, "time": true,
@@ -19,7 +19,7 @@ var allowedImports = map[string]bool{
 	"github.com/fairlead/fairlead/proto/gen/fairlead/link/v1": true,
 }
 
-// clocks of package time that would make the machines depend on when they run.
+// clockFunctions lists the functions in package time that read the real clock.
 var clockFunctions = map[string]bool{"Now": true, "Since": true, "Until": true, "After": true, "AfterFunc": true,
 	"Sleep": true, "Tick": true, "NewTimer": true, "NewTicker": true}
 

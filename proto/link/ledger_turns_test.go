@@ -9,7 +9,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// busyAgent serves three accounts; order starts an operation of one of them.
+// newMultiAccountAgent returns an agent with three accounts, and a function that submits n operations to an account.
 func newMultiAccountAgent(t *testing.T, cfg LedgerConfig) (a *Agent, now time.Time, submit func(account string,
 	n int)) {
 	t.Helper()
@@ -31,7 +31,7 @@ func newMultiAccountAgent(t *testing.T, cfg LedgerConfig) (a *Agent, now time.Ti
 	}
 }
 
-// begun counts the operations that began, by account.
+// countStarted counts the newly started operations by account.
 func countStarted(a *Agent) map[string]int {
 	counts := map[string]int{}
 	for _, action := range drainAgentActions(a) {
@@ -57,7 +57,7 @@ func TestLedger_HungAccountDoesNotBlockOthers(t *testing.T) {
 			t.Fatalf("%v", o)
 		}
 	}
-	// All room is taken, and yet each other account has one at once, and one that waits.
+	// Even at the global limits, each other account can run one operation and queue another.
 	submit("prod", 4)
 	submit("test", 2)
 	if counts := countStarted(a); counts["prod"] != 1 || counts["test"] != 1 {
@@ -72,7 +72,7 @@ func TestLedger_PrefersAccountWithFewestRunning(t *testing.T) {
 	if counts := countStarted(a); counts["hangs"] != 4 || counts["prod"] != 1 {
 		t.Fatalf("started operations: %v", counts)
 	}
-	// As those end that came in a flood, the other account gets its half.
+	// As the flood of operations finishes, the other account gets half of the slots.
 	for _, id := range []string{"hangs1", "hangs2", "hangs3"} {
 		a.Finish(now, id, &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE})
 	}
@@ -93,11 +93,11 @@ func TestLedger_AppliesAccountLimitChanges(t *testing.T) {
 	if counts := countStarted(a); counts["prod"] != 1 || counts["test"] != 4 {
 		t.Fatalf("started operations: %v", counts)
 	}
-	setLimit(3) // those that wait begin at once
+	setLimit(3) // waiting operations start immediately
 	if counts := countStarted(a); counts["prod"] != 2 {
 		t.Fatalf("started operations: %v", counts)
 	}
-	setLimit(1) // what runs goes on
+	setLimit(1) // running operations continue
 	a.Finish(now, "prod1", &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE})
 	if counts := countStarted(a); counts["prod"] != 0 {
 		t.Fatalf("started operations: %v", counts)

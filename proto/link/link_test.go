@@ -27,7 +27,7 @@ func TestLink_SyncsInventoryAndRunsOperation(t *testing.T) {
 	if d := w.db.diff(w.clusters["prod"]); d != "" {
 		t.Fatal(d)
 	}
-	// What is lost in the tables comes back with the next check.
+	// The next periodic check repairs the tables.
 	clear(w.db.ensureTables("prod").groups[podGroup])
 	w.db.ensureTables("prod").ensureGroup(linkGroup)["stale"] = 0
 	w.advanceTime(10 * time.Minute)

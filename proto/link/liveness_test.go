@@ -8,7 +8,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// A shell tells the time once a second, and never exactly so.
+// A shell calls Tick only approximately once a second.
 func TestAgent_UnevenTicksMissNoHeartbeat(t *testing.T) {
 	for _, interval := range []time.Duration{time.Second, 2 * time.Second, 15 * time.Second} {
 		a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1)})

@@ -8,9 +8,9 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file moves frames: each function makes one step and reports whether there was one to make.
+// This file moves frames over fake connections. Each function performs one step and reports whether it made progress.
 
-// sendUp moves what the agent has for its streams onto the connection, one frame of each at most.
+// sendUp moves at most one frame from each of the agent's streams onto the connection.
 func (n *agentNode) sendUp() (progressed bool) {
 	c := n.session
 	if c == nil {
@@ -59,7 +59,7 @@ func (n *agentNode) sendOperation() bool {
 	return true
 }
 
-// sendDown moves what the bridge has for its streams onto the connection.
+// sendDown moves at most one frame from each of the bridge's streams onto the connection.
 func (c *connection) sendDown() (progressed bool) {
 	if c.bridgeClosed {
 		return false
@@ -89,7 +89,7 @@ func (c *connection) sendDown() (progressed bool) {
 	return progressed
 }
 
-// deliverUp hands the bridge the oldest frame of each stream.
+// deliverUp delivers one in-flight frame to the bridge.
 func (c *connection) deliverUp() (progressed bool) {
 	return c.deliverSessionUp() || c.deliverInventoryUp() || c.deliverOperationUp()
 }
@@ -135,7 +135,7 @@ func (c *connection) deliverOperationUp() bool {
 	return true
 }
 
-// deliverDown hands the agent the oldest frame of each stream.
+// deliverDown delivers one in-flight frame to the agent, or else a pending disconnect.
 func (c *connection) deliverDown() bool {
 	return c.deliverSessionDown() || c.deliverInventoryDown() || c.deliverOperationDown() || c.deliverEnd()
 }
@@ -182,7 +182,7 @@ func (c *connection) deliverOperationDown() bool {
 	return true
 }
 
-// deliverEnd tells one end that the other is gone, after everything that was on its way.
+// deliverEnd notifies one side that the other has disconnected, once all in-flight frames have arrived.
 func (c *connection) deliverEnd() bool {
 	switch {
 	case c.bridgeClosed && !c.agentClosed && !c.cutDown && len(c.sessionDown)+len(c.inventoryDown)+
@@ -196,7 +196,7 @@ func (c *connection) deliverEnd() bool {
 	return false
 }
 
-// openStreams tells the bridge that the operations stream is up, once.
+// openStreams registers the operations stream with the bridge, once.
 func (c *connection) openStreams() {
 	if c.streamsOpen && !c.bridgeClosed && !c.agentClosed && c.bridge.ops.sessions[c.id] == nil || c.streamsOpen &&
 		!c.bridgeClosed && !c.bridge.ops.ensureSession(c.id).streamOpen {
@@ -205,7 +205,7 @@ func (c *connection) openStreams() {
 	}
 }
 
-// settle lets everything move until nothing can, without time.
+// runUntilIdle runs all nodes until none can make progress, without advancing the clock.
 func (w *world) runUntilIdle() {
 	for progressed := true; progressed; {
 		progressed = false
@@ -240,7 +240,7 @@ func (w *world) runUntilIdle() {
 	}
 }
 
-// connections lists all that have an end that lives.
+// connections returns the connections that are still open on at least one side.
 func (w *world) connections() []*connection {
 	var list []*connection
 	for _, b := range w.bridges {
@@ -254,7 +254,7 @@ func (w *world) connections() []*connection {
 	return list
 }
 
-// pass lets time go by, with a tick each second.
+// advanceTime advances the clock by d, with one tick per second.
 func (w *world) advanceTime(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		w.now = w.now.Add(min(d, time.Second))

@@ -31,7 +31,7 @@ func (c *connection) open() {
 	c.streamsOpen = true
 }
 
-// actions does what a session's core asks for; what needs the database waits in requests.
+// runActions performs the session's pending actions. Database actions are queued in the bridge's requests.
 func (c *connection) runActions() {
 	b := c.bridge
 	for action := c.core.NextAction(); action != nil; action = c.core.NextAction() {
@@ -45,7 +45,7 @@ func (c *connection) runActions() {
 			for _, name := range a.Removed {
 				verdicts = append(verdicts, &linkv1.AccountVerdict{Account: name, Removed: true, Reason: "removed"})
 			}
-			// An agent's newer session replaces its older one.
+			// An agent's new session replaces its old session.
 			for _, other := range b.sessions {
 				if other != c && other.instance == c.instance && !other.bridgeClosed {
 					other.core.Close(b.clock(), linkv1.Close_CODE_REPLACED, "the agent has a newer session", 0)
@@ -95,7 +95,7 @@ func (c *connection) flush() {
 	}
 }
 
-// hang is the end of the session, seen by the bridge.
+// closeBridgeSide ends the session on the bridge's side.
 func (c *connection) closeBridgeSide() {
 	if c.bridgeClosed {
 		return
@@ -114,7 +114,7 @@ func (c *connection) closeBridgeSide() {
 	b.deliverEvents()
 }
 
-// request lets the database answer the bridge's request at i.
+// executeRequest runs the bridge's i-th pending request against the database.
 func (b *bridgeNode) executeRequest(i int) {
 	r := b.requests[i]
 	b.requests = append(b.requests[:i:i], b.requests[i+1:]...)
@@ -153,7 +153,7 @@ func (b *bridgeNode) executeRequest(i int) {
 	c.runActions()
 }
 
-// live tells whether the fence's holder has a session that works, as a directory of sessions would.
+// isHolderAlive reports whether the fence's holder has an attached session, as the session directory would.
 func (w *world) isHolderAlive(account string) bool {
 	t := w.db.ensureTables(account)
 	for _, b := range w.bridges {
@@ -176,7 +176,7 @@ func resultSuffix(fenced bool, err error) string {
 	return ""
 }
 
-// events hands the callers what is for them.
+// deliverEvents passes pending events to the callers.
 func (b *bridgeNode) deliverEvents() {
 	for e := b.ops.NextEvent(); e != nil; e = b.ops.NextEvent() {
 		switch e := e.(type) {

@@ -1,16 +1,16 @@
 package link
 
-// watchNode is an agent's list and watch of one account.
+// fakeWatch is an agent's list and watch for one account.
 type fakeWatch struct {
 	listed, listing bool
 	list            []clusterEvent
-	// from is the next event to read; seen the newest version that was read of each object.
+	// nextEvent is the index of the next event to read. seen holds the newest version read of each object.
 	nextEvent int
 	seen      map[string]int
 }
 
-// relist begins a list, as at the start and after a broken watch. It is a consistent snapshot, and the watch goes on
-// from it.
+// relist starts a list, as on startup or after a broken watch. The list is a consistent snapshot, from which the watch
+// continues.
 func (n *agentNode) relist(account string) {
 	inv, c, watch := n.records[account], n.w.clusters[account], n.watches[account]
 	inv.notYetListed = map[string]bool{}
@@ -27,7 +27,7 @@ func (n *agentNode) relist(account string) {
 	n.runActions()
 }
 
-// observe reads one object of a list or one event of a watch; false if there is none or no room.
+// readNextEvent reads one listed object or one watch event. It returns false if there is none or the outbox is full.
 func (n *agentNode) readNextEvent(account string) bool {
 	inv, c, watch := n.records[account], n.w.clusters[account], n.watches[account]
 	switch {
@@ -59,14 +59,14 @@ func (n *agentNode) readNextEvent(account string) bool {
 	return true
 }
 
-// see takes one state of an object, unless a newer one was seen.
+// applyEvent applies one state of an object, unless a newer state was already seen.
 func (n *agentNode) applyEvent(account string, e clusterEvent) {
 	inv, watch := n.records[account], n.watches[account]
 	if e.version < watch.seen[e.name] {
 		return
 	}
 	if watch.seen == nil {
-		// A fetch of before the list.
+		// A fetch completed before the first list.
 		watch.seen = map[string]int{}
 	}
 	watch.seen[e.name] = e.version

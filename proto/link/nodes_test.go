@@ -12,9 +12,9 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file models the shells: agent and bridge processes, and the connections between them.
+// This file models the shells of agent and bridge processes, and the connections between them.
 
-// world is everything there is.
+// world holds all simulated clusters, agents and bridges, and the database.
 type world struct {
 	now            time.Time
 	random         *rand.Rand
@@ -24,17 +24,17 @@ type world struct {
 	bridges        []*bridgeNode
 	lastInstanceID int
 	lastSessionID  int
-	// directory tells bridges which agent has an account.
+	// useDirectory lets bridges see whether a live agent holds an account.
 	useDirectory bool
-	// fetched counts objects that agents were to read a second time.
+	// fetched counts the objects that agents were asked to fetch.
 	fetched int
-	// effects counts, for each operation id, how often a change took effect.
+	// effects counts how often each mutation was applied, by operation ID.
 	effects map[string]int
-	// seen is called for each thing that a check may want to look at.
+	// hooks lets tests observe events.
 	hooks eventHooks
 }
 
-// watcher sees what happens, for invariants. All of it is optional.
+// eventHooks holds optional callbacks for checking invariants.
 type eventHooks struct {
 	onWrite    func(Write, WriteResult)
 	onSweep    func(Sweep, SweepResult)
@@ -54,12 +54,13 @@ type agentNode struct {
 	w        *world
 	name     string
 	podsOnly bool
-	// never is a type that cannot be listed; logical types are not complete then.
+	// unlistableType is a type that cannot be listed, which keeps the logical types incomplete.
 	unlistableType string
-	// patient: no list begins before the agent was told what to cache; policies are the accounts of which it was.
+	// waitForPolicy delays an account's list until its cache policy arrives. hasPolicy holds the accounts whose policy
+	// has arrived.
 	waitForPolicy bool
 	hasPolicy     map[string]bool
-	// hasty: it takes its records for present at once.
+	// skipCatchUp injects a bug by completing each CatchUp immediately.
 	skipCatchUp  bool
 	clockSkew    time.Duration
 	accountNames []string
@@ -71,7 +72,7 @@ type agentNode struct {
 	session         *connection
 	fetches         []Fetch
 	pendingCatchUps []pendingCatchUp
-	// attached counts the events that there were of an account's cluster when it was attached and did not continue.
+	// eventsAtAttach holds each account's cluster event count at its last attach that did not continue.
 	eventsAtAttach map[string]int
 	runs           map[string]*runningOperation
 	runOrder       []string
@@ -79,7 +80,7 @@ type agentNode struct {
 	final          bool
 }
 
-// late is a type whose records may lack what was there until an event.
+// pendingCatchUp is a CatchUp that completes once the watch has read eventCount events.
 type pendingCatchUp struct {
 	CatchUp
 
@@ -87,7 +88,7 @@ type pendingCatchUp struct {
 	eventCount int
 }
 
-// run is an operation that the agent's shell executes.
+// runningOperation is an operation that the agent's shell is executing.
 type runningOperation struct {
 	start        StartOperation
 	cancelReason string
@@ -103,15 +104,15 @@ type bridgeNode struct {
 	configure func(*BridgeConfig)
 	ops       *Operations
 	sessions  []*connection
-	// requests go to the database; they may stay there, in the hand of a bridge that is stopped.
+	// requests holds the pending database requests. They stay queued while the bridge is paused.
 	requests []databaseRequest
 	outputs  map[string]string
 	results  map[string]Finished
 	paused   bool
-	// operations limits the bridge's operations; stalled callers take no output.
+	// opsConfig limits the bridge's operations. stalled holds the operations whose callers consume no output.
 	opsConfig OperationsConfig
 	stalled   map[string]bool
-	// last tells how the last request ended, for scripts.
+	// lastResult describes the result of the last request, for scripts.
 	lastResult string
 }
 
@@ -120,7 +121,7 @@ type databaseRequest struct {
 	action Action
 }
 
-// connection is one session: both ends' streams, each a queue of frames on their way.
+// connection is one session. Each stream has a queue of in-flight frames in each direction.
 type connection struct {
 	id     string
 	agent  *agentNode
@@ -134,13 +135,13 @@ type connection struct {
 	operationsUp   []*linkv1.OperationUp
 	operationsDown []*linkv1.OperationDown
 	streamsOpen    bool
-	// cut streams deliver nothing any more, in one direction.
+	// cutUp and cutDown drop all frames in one direction.
 	cutUp, cutDown bool
-	// tap sees each frame that is delivered.
+	// tap is called for each delivered frame.
 	tap func(kind int, up bool, frame proto.Message)
-	// started is the last order to start, for delivering it once more.
+	// lastStart is the last Start frame, so that scripts can deliver it again.
 	lastStart *linkv1.OperationDown
-	// left: the agent's end is gone; hung: the bridge's end.
+	// agentClosed and bridgeClosed record which sides have closed the connection.
 	agentClosed, bridgeClosed bool
 	instance                  string
 }
@@ -168,7 +169,7 @@ func (n *agentNode) types() []string {
 
 func (n *agentNode) clock() time.Time { return n.w.now.Add(n.clockSkew) }
 
-// start makes a new process: nothing is left of an earlier one.
+// start starts a new agent process, with no state from an earlier process.
 func (n *agentNode) start() {
 	n.w.lastInstanceID++
 	cfg := AgentConfig{
@@ -222,7 +223,7 @@ func (n *agentNode) put(account string, changes []*linkv1.Change) {
 	}
 }
 
-// actions does what the core asks for.
+// runActions performs the agent's pending actions.
 func (n *agentNode) runActions() {
 	for action := n.core.NextAction(); action != nil; action = n.core.NextAction() {
 		switch a := action.(type) {
@@ -263,7 +264,7 @@ func (n *agentNode) runActions() {
 	}
 }
 
-// flush sends what the session stream still has.
+// flush sends the remaining frames of the session stream.
 func (n *agentNode) flush() {
 	for f := n.core.NextSession(); f != nil; f = n.core.NextSession() {
 		if !n.session.cutUp {
@@ -272,7 +273,7 @@ func (n *agentNode) flush() {
 	}
 }
 
-// catchUp answers each CatchUp whose events were read.
+// catchUp completes each CatchUp whose events have been read.
 func (n *agentNode) catchUp() (moved bool) {
 	waiting := n.pendingCatchUps
 	n.pendingCatchUps = nil
@@ -280,7 +281,7 @@ func (n *agentNode) catchUp() (moved bool) {
 		watch := n.watches[l.Account]
 		switch {
 		case n.records[l.Account] != l.records:
-			// Another account of that name, or none.
+			// The account was replaced or removed.
 		case n.skipCatchUp, watch.listed && !watch.listing && watch.nextEvent >= l.eventCount:
 			moved = true
 			n.core.CaughtUp(n.clock(), l.Account, l.Type, l.Since)
@@ -292,7 +293,7 @@ func (n *agentNode) catchUp() (moved bool) {
 	return moved
 }
 
-// fetch answers the oldest Fetch, from what the API server holds now.
+// fetch completes the oldest Fetch from the cluster's current state.
 func (n *agentNode) fetch() bool {
 	if len(n.fetches) == 0 {
 		return false
@@ -344,7 +345,7 @@ func (n *agentNode) connect(b *bridgeNode) *connection {
 	return c
 }
 
-// lose is the end of the session, seen by the agent.
+// disconnect ends the session on the agent's side.
 func (n *agentNode) disconnect(reason string) {
 	if n.session == nil {
 		return
@@ -360,7 +361,7 @@ func (n *agentNode) tick() {
 	n.runActions()
 }
 
-// execute lets the agent's shell go on with an operation.
+// execute advances a running operation by one step.
 func (n *agentNode) execute(id string) {
 	r := n.runs[id]
 	if r == nil {

@@ -11,14 +11,14 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// startFrame orders an operation of an account that the agent of a test serves.
+// newStartFrame returns a Start frame for an operation on the account "prod".
 func newStartFrame(id string, mutation bool, offset, credit uint64) *linkv1.OperationDown {
 	return &linkv1.OperationDown{Id: id,
 		Frame: &linkv1.OperationDown_Start{Start: &linkv1.Start{Account: "prod", DeadlineMs: 60_000,
 			Mutation: mutation, Operation: &linkv1.Operation{}, OutputOffset: offset, OutputCredit: credit}}}
 }
 
-// connectedAgent is an agent whose session is open.
+// newConnectedAgent returns an agent with an open session.
 func newConnectedAgent(t *testing.T, ledger LedgerConfig) (*Agent, time.Time) {
 	t.Helper()
 	a, err := NewAgent(AgentConfig{Agent: &linkv1.Agent{Instance: "i"}, Format: 1, Rand: newSeededRand(1),
@@ -81,7 +81,7 @@ func TestLedger_SendsOutputInChunksWithinCredit(t *testing.T) {
 	a.ReceivedOperation(now,
 		&linkv1.OperationDown{Id: "r1", Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: 1000}})
 	if n := a.OutputRoom("r1"); n != 0 {
-		// The first chunks are kept until the caller is known to have them whole.
+		// A chunk is retained until the caller has consumed all of it.
 		t.Fatalf("OutputRoom = %d", n)
 	}
 	a.ReceivedOperation(now,
@@ -125,7 +125,7 @@ func TestLedger_LostOutputCancelsReadButNotMutation(t *testing.T) {
 	}
 	a.Lost(now, "")
 	connectAgent(a, now)
-	// A bridge that was started anew knows nothing of the output that the former one had taken.
+	// A restarted bridge has none of the output that its predecessor consumed.
 	a.ReceivedOperation(now, newStartFrame("r1", false, 0, 1<<20))
 	a.ReceivedOperation(now, newStartFrame("m2", true, 0, 1<<20))
 	if list := drainAgentActions(a); len(list) != 1 || list[0].(CancelOperation).ID != "r1" {
@@ -292,7 +292,7 @@ func TestOperations_LimitsAndSpreadsLoad(t *testing.T) {
 			t.Fatalf("%s has %d operations", s, n)
 		}
 	}
-	// A session that no longer serves the account gives back what was not handed out.
+	// When a session stops serving the account, its unsent operations are reassigned.
 	o.Withdraw(now, "s1", "prod")
 	if n := o.sessions["s2"].load; n != 4 {
 		t.Fatalf("%d operations", n)
@@ -319,7 +319,7 @@ func TestOperations_EnforcesAccountLimit(t *testing.T) {
 	if err := submit("d", "test"); err != nil {
 		t.Fatal(err)
 	}
-	// What ends makes room.
+	// A finished operation frees a slot.
 	if f := o.Next(now, "s"); f.GetStart() != nil {
 		_ = o.Received(now, "s",
 			&linkv1.OperationUp{Id: f.GetId(),
@@ -398,7 +398,7 @@ func TestOperations_ReassignsReturnedOperations(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// The process may have begun one; two others it was never given, and one of them is cancelled meanwhile.
+	// The process may have started the first operation. It never receives the other two, one of which is canceled.
 	for _, id := range []string{"begun", "new", "cancelled"} {
 		submit(id)
 		if f := o.Next(now, "relay"); f.GetStart() == nil || f.GetId() != id {
@@ -424,7 +424,7 @@ func TestOperations_ReassignsReturnedOperations(t *testing.T) {
 	if f := o.Next(now, "relay"); f != nil || o.Busy("relay") {
 		t.Errorf("a relay that returns operations received %v", f)
 	}
-	// Another process: what is new is its, what may have begun waits for the process that it was given to.
+	// Another process gets the new operation. The operation that may have started waits for its original process.
 	o.Open(now, "other", "j")
 	o.Serve(now, "other", "prod", true)
 	if f := o.Next(now, "other"); f.GetId() != "new" || o.Next(now, "other") != nil {
@@ -475,7 +475,7 @@ func TestOperations_WaitsForNewProcessAfterGoodbye(t *testing.T) {
 	if f := o.Next(now, "new"); f.GetId() != "taken" || f.GetStart() == nil {
 		t.Errorf("the next process gets %v", f)
 	}
-	// Without one it is as absent as if no session had been there.
+	// If no process serves the account in time, the operation finishes with Absent set.
 	o.Lost(now, "new")
 	if err := o.Submit(now, Request{ID: "last", Account: "prod", Operation: &linkv1.Operation{},
 		Deadline: now.Add(time.Minute), AbsentWait: time.Second}); err != nil {
@@ -510,7 +510,7 @@ func TestOperations_QueriesOriginalProcessAfterAccountMoves(t *testing.T) {
 	o.Lost(now, "first")
 	a.Lost(now, "")
 
-	// Its process comes back without the account; another one serves it.
+	// The process reconnects without the account, which another process serves.
 	a.SetAccounts(now, nil, nil)
 	connectAgent(a, now)
 	now = now.Add(time.Second)

@@ -11,8 +11,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Whatever is put, taken, acknowledged and sent again: what the other side applies, in order, ends in the latest
-// states, no set is ever seen in parts, and a state that was applied is never followed by an older one.
+// After any sequence of puts, sends, acknowledgments and requeues, the receiver must end with the latest states. It
+// must never see a partial set, or an older state after a newer one.
 func TestOutbox_DeliversLatestStatesAtomically(t *testing.T) {
 	firstSeed := seed.Get(t)
 	for n := range 2_000 {
@@ -34,7 +34,7 @@ func TestOutbox_DeliversLatestStatesAtomically(t *testing.T) {
 	}
 }
 
-// outboxModel applies what an outbox sends.
+// outboxModel is a receiver that applies what an outbox sends.
 type outboxModel struct {
 	t      *testing.T
 	seed   uint64
@@ -45,7 +45,7 @@ type outboxModel struct {
 	requeued        bool
 	puts            int
 	latest, applied map[string]int
-	// members lists the items of each put; they must be applied together, or be overtaken by newer ones.
+	// itemsByPut lists the items of each put. They must be applied together, unless newer states supersede them.
 	itemsByPut map[string][]string
 }
 
@@ -96,7 +96,7 @@ func (m *outboxModel) send(r *rand.Rand) {
 	for _, set := range sets {
 		for _, it := range set.items {
 			name, version := it.key.from.name, versionOf(it.change.GetPutRow().GetBody())
-			// What is sent again may be older than what was applied of the former sending; the newer follows.
+			// A resent state may be older than one that was already applied. The newer state is then resent too.
 			if m.applied[name] > version && !m.requeued {
 				m.t.Fatalf("seed %d: %s went from %d to %d", m.seed, name, m.applied[name], version)
 			}
@@ -106,7 +106,7 @@ func (m *outboxModel) send(r *rand.Rand) {
 	m.checkAtomic(sets)
 }
 
-// whole: if a put's item is applied in its version, its other items are there in that version or a newer one.
+// checkAtomic checks that when one item of a put is applied, its other items are at that version or newer.
 func (m *outboxModel) checkAtomic(sets []*changeSet) {
 	for _, set := range sets {
 		for _, it := range set.items {
@@ -217,7 +217,7 @@ func TestOutbox_ReportsOldestReadTime(t *testing.T) {
 	}
 	put("a", at(1))
 	put("b", at(2))
-	put("a", at(3)) // the state of 1 was never sent; whoever waits for it waits since then
+	put("a", at(3)) // replaces the unsent state from second 1, but keeps its read time
 	put("wanted", time.Time{})
 	box.recordSent(1, box.takeBatch(1<<20, 100))
 	box.requeue() // the session broke

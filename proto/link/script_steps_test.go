@@ -74,7 +74,7 @@ func (s *script) databaseStep(words []string) (string, error) {
 	return "", nil
 }
 
-// rows lists the pods in the tables with their versions.
+// rowsText lists the pods in the tables with their versions.
 func (t *accountTables) rowsText() string {
 	var list []string
 	for _, key := range t.ensureGroup(podGroup).sortedKeys() {
@@ -86,7 +86,7 @@ func (t *accountTables) rowsText() string {
 	return strings.Join(list, " ")
 }
 
-// netStep is about the connection of the agent that is named last, of the first one if none is.
+// netStep injects a fault into the connection of the agent named in the last word, or of the first agent by default.
 func (s *script) netStep(words []string) (string, error) {
 	n := s.agents[0]
 	if last := words[len(words)-1]; strings.HasPrefix(last, "replica") || strings.HasPrefix(last, "agent") {
@@ -98,7 +98,7 @@ func (s *script) netStep(words []string) (string, error) {
 	}
 	switch strings.Join(words, " ") {
 	case "cut":
-		// Both ends notice at once; what was on its way is lost.
+		// Both sides detect the break immediately, and in-flight frames are lost.
 		s.cutConnection(c)
 		n.disconnect("the connection broke")
 		c.closeBridgeSide()
@@ -131,7 +131,7 @@ func (s *script) cutConnection(c *connection) {
 		nil, nil
 }
 
-// callerStep is what stands behind the first bridge: "caller start op1 change|read [for 30s] [wait 5s]".
+// callerStep acts as a caller of a bridge, by default the first: "caller start op1 change|read [for 30s] [wait 5s]".
 func (s *script) callerStep(words []string) (string, error) {
 	b := s.bridge("bridge")
 	if words[0] == "at" {
@@ -198,7 +198,7 @@ func (s *script) agentStep(n *agentNode, words []string) (string, error) {
 		for n.readNextEvent("prod") {
 		}
 	case "check":
-		// The time of the next comparison has come.
+		// Make the next periodic check due now.
 		for _, g := range n.core.accounts["prod"].groupList {
 			g.nextCheckAt = n.clock()
 		}
@@ -206,7 +206,7 @@ func (s *script) agentStep(n *agentNode, words []string) (string, error) {
 	case "relist":
 		n.relist("prod")
 	case "reads":
-		// One event of the watch, or one object of a list.
+		// Read one watch event or one listed object.
 		if !n.readNextEvent("prod") {
 			return "nothing", nil
 		}
@@ -278,8 +278,8 @@ func (s *script) fetchStep(n *agentNode) string {
 	return joinOrNothing(list)
 }
 
-// runStep lets the agent's shell go on with an operation: "runs op1" to its end, "runs op1 once" one step; without an
-// id it lists.
+// runStep advances an operation on the agent. "runs op1" runs it to completion, and "runs op1 once" runs one step.
+// Without an ID, it lists the running operations.
 func (s *script) runStep(n *agentNode, words []string) (string, error) {
 	if len(words) == 0 {
 		return joinOrNothing(n.runOrder), nil
@@ -345,7 +345,7 @@ func (s *script) bridgeStep(b *bridgeNode, words []string) (string, error) {
 	return "", nil
 }
 
-// commit lets the database answer what the bridge asked of it: all, or the oldest N.
+// commit executes the bridge's pending database requests: all of them, or the oldest N.
 func (b *bridgeNode) commit(words []string) (string, error) {
 	n := 1 << 20
 	if len(words) > 0 {

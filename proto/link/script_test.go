@@ -15,12 +15,11 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the expected results of the scripts in testdata")
 
-// TestScripts runs testdata/*.txt: one behaviour each, a line for each step:
+// TestScripts runs testdata/*.txt. Each file tests one behavior, with one step per line:
 //
-//	WHO WHAT …        -> RESULT
+//	WHO WHAT … -> RESULT
 //
-// Nothing moves but by a step. What a step prints is compared with its result, if it has one. testdata/README.md lists
-// the steps.
+// State changes only through steps. If a step has a result, its output must match. testdata/README.md lists the steps.
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
@@ -70,7 +69,7 @@ func scriptLine(step, result string, compared bool) string {
 	return fmt.Sprintf("%-32s -> %s\n", step, result)
 }
 
-// script is the world of one script. Agents and bridges appear when they are first named.
+// script is the state of one script. Agents and bridges are created when they are first named.
 type script struct {
 	*world
 	t       *testing.T
@@ -78,7 +77,7 @@ type script struct {
 	backups map[string]*accountTables
 }
 
-// do makes one step.
+// executeStep runs one line of a script.
 func (s *script) executeStep(words []string) (result string, err error) {
 	actor, rest := words[0], words[1:]
 	switch {
@@ -108,7 +107,7 @@ func (s *script) executeStep(words []string) (result string, err error) {
 	return "", fmt.Errorf("unknown actor %q", actor)
 }
 
-// run lets everything move until nothing can, for some time if one is given.
+// run runs all nodes until they are idle, and then for the given duration, if any.
 func (s *script) run(words []string) error {
 	s.runUntilIdle()
 	if len(words) == 0 {
@@ -121,7 +120,7 @@ func (s *script) run(words []string) error {
 	return err
 }
 
-// tickAll lets time go by while nothing moves.
+// tickAll advances the clock without delivering any frames.
 func (s *script) tickAll(words []string) (string, error) {
 	d, err := time.ParseDuration(words[0])
 	for ; err == nil && d > 0; d -= time.Second {
@@ -207,7 +206,7 @@ func (s *script) bridge(name string) *bridgeNode {
 
 func (s *script) hasOption(option string) bool { return slices.Contains(s.options, option) }
 
-// number is the value of an option "NAME N".
+// intOption returns the value of the option "NAME N", or defaultValue if it is not set.
 func (s *script) intOption(name string, defaultValue int) int {
 	for _, o := range s.options {
 		var n int

@@ -8,7 +8,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file writes frames, requests and states as the scripts show them.
+// This file formats frames, requests and states for scripts.
 
 func joinOrNothing(list []string) string {
 	if len(list) == 0 {
@@ -17,7 +17,7 @@ func joinOrNothing(list []string) string {
 	return strings.Join(list, ", ")
 }
 
-// sendAll puts what the agent has onto the connection: everything, or one frame.
+// sendAll puts the agent's pending frames onto the connection, or only one frame if once is true.
 func (n *agentNode) sendAll(once bool) string {
 	var list []string
 	for c := n.session; c != nil && n.session == c && !(once && len(list) > 0); {
@@ -52,7 +52,7 @@ func (n *agentNode) sendAll(once bool) string {
 	return joinOrNothing(list)
 }
 
-// receiveAll takes what is on its way.
+// receiveAll delivers all in-flight frames to the agent.
 func (n *agentNode) receiveAll() string {
 	var list []string
 	for c := n.session; c != nil && n.session == c; {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// converge ends all faults: within an hour everything must agree.
+// converge stops all faults and checks that everything is in sync within an hour.
 func (s *simulation) converge() {
 	s.faultsStopped, s.db.unavailable = true, false
 	for _, b := range s.bridges {
@@ -45,7 +45,7 @@ func (s *simulation) converge() {
 	s.fail("an hour after the last fault: %s", s.divergence())
 }
 
-// calmly lets everything move until nothing can.
+// runWithoutFaults runs all nodes until none can make progress.
 func (s *simulation) runWithoutFaults() {
 	for progressed, rounds := true, 0; progressed && s.failure == ""; rounds++ {
 		progressed = false
@@ -91,7 +91,7 @@ func (s *simulation) runWithoutFaults() {
 	}
 }
 
-// agrees tells what is not in agreement; empty: nothing.
+// divergence describes the first thing that is out of sync. It returns "" if everything has converged.
 func (s *simulation) divergence() string {
 	for _, a := range s.accounts {
 		if d := s.db.diff(s.clusters[a]); d != "" {

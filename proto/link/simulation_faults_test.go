@@ -1,6 +1,6 @@
 package link
 
-// fault breaks something.
+// injectFault injects one random fault.
 func (s *simulation) injectFault() {
 	p := s.random.IntN(100)
 	switch c := s.randomConnection(); {
@@ -63,7 +63,8 @@ func (s *simulation) injectFault() {
 	}
 }
 
-// cut breaks a connection: of each stream some of the frames on their way arrive. The ends find out later.
+// cut breaks a connection. A random prefix of each stream's in-flight frames still arrives, and each side may detect
+// the break later.
 func (s *simulation) cut(c *connection) {
 	c.cutUp, c.cutDown = true, true
 	c.sessionUp = c.sessionUp[:s.random.IntN(len(c.sessionUp)+1)]
@@ -80,7 +81,8 @@ func (s *simulation) cut(c *connection) {
 	}
 }
 
-// crash ends a bridge process. What it had asked of the database may have been done or not; nobody learns.
+// crash restarts a bridge process. Its pending database requests may or may not be executed, and their results are
+// lost.
 func (s *simulation) crash(b *bridgeNode) {
 	s.log("%s crashes", b.name)
 	for _, r := range b.requests {
@@ -120,7 +122,7 @@ func (s *simulation) restore() {
 	}
 }
 
-// duplicate delivers a frame twice, against the transport's promise.
+// duplicateFrame delivers a frame twice, in violation of the transport's guarantee.
 func (s *simulation) duplicateFrame(c *connection) {
 	switch s.random.IntN(6) {
 	case 0:
@@ -145,8 +147,8 @@ func duplicateFirst[T any](q []T) []T {
 	return append([]T{q[0]}, q...)
 }
 
-// disorder swaps or loses a frame, against the transport's promise. Output is left out: a missing end of it is not
-// noticed.
+// reorderFrames swaps or drops a frame, in violation of the transport's guarantee. It skips operation output, because
+// the loss of the last chunk cannot be detected.
 func (s *simulation) reorderFrames(c *connection) {
 	drop := s.random.IntN(2) == 0
 	switch s.random.IntN(3) {

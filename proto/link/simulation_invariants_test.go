@@ -6,9 +6,9 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file holds what must be true after each step of the simulation.
+// This file checks the invariants that must hold after each step of the simulation.
 
-// wrote: no write at an old epoch.
+// checkWrite checks that no write commits at a stale epoch.
 func (s *simulation) checkWrite(w Write, r WriteResult) {
 	if r.Err != nil || r.Fenced {
 		return
@@ -37,7 +37,7 @@ func (s *simulation) recordInventoryFrame(n *agentNode, f *linkv1.InventoryUp) {
 	}
 }
 
-// acknowledged: no acknowledged state is lost.
+// checkAck checks that every acknowledged batch was committed.
 func (s *simulation) checkAck(n *agentNode, ack *linkv1.Ack) {
 	acc := n.core.attachedAccount(ack.GetAccount(), ack.GetEpoch())
 	if acc == nil {
@@ -55,7 +55,7 @@ func (s *simulation) checkAck(n *agentNode, ack *linkv1.Ack) {
 	s.batches[k] = unacked
 }
 
-// swept: no sweep without a completed snapshot, and never of what the agent still has.
+// checkSweep checks that a sweep follows a complete snapshot and deletes nothing that the agent still has.
 func (s *simulation) checkSweep(w Sweep, r SweepResult) {
 	if r.Err != nil || r.Fenced {
 		return
@@ -72,7 +72,7 @@ func (s *simulation) checkSweep(w Sweep, r SweepResult) {
 	for _, n := range s.agents {
 		acc := n.core.accounts[w.Account]
 		if n.instance() != t.holder || acc == nil || acc.epoch != w.Epoch || !acc.canResume {
-			// Not the one whose snapshot it was, or one that will compare everything with its next attach.
+			// Skip agents that did not send the snapshot, or that will compare everything on their next attach.
 			continue
 		}
 		for _, k := range w.Keys {
@@ -101,7 +101,7 @@ func (s *simulation) isInFlightOrRejected(n *agentNode, acc *agentAccount, key g
 	return found || rejected
 }
 
-// finished: at most one effect, and the caller is told the truth.
+// checkFinished checks that an operation was applied at most once and that its reported outcome is accurate.
 func (s *simulation) checkFinished(b *bridgeNode, f Finished) {
 	mutation := strings.HasPrefix(f.ID, "m")
 	delete(s.openOperations, f.ID)
@@ -132,9 +132,9 @@ func (s *simulation) checkEffect(id string) {
 	}
 }
 
-// bounds: every queue keeps its limit.
+// checkLimits checks that every queue is within its limit.
 func (s *simulation) checkLimits() {
-	const frame = 2_000 // larger than any frame of this world
+	const frame = 2_000 // larger than any frame in the simulation
 	for _, n := range s.agents {
 		sum := 0
 		for _, acc := range n.core.accountList {

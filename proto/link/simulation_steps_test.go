@@ -8,7 +8,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file holds what happens in the simulation.
+// This file implements the random steps of the simulation.
 
 func (s *simulation) randomAgent() *agentNode   { return s.agents[s.random.IntN(len(s.agents))] }
 func (s *simulation) randomBridge() *bridgeNode { return s.bridges[s.random.IntN(len(s.bridges))] }
@@ -67,7 +67,7 @@ func (s *simulation) changeCluster() {
 	s.log("cluster %s: %s is at %d", c.account, name, c.objects[name])
 }
 
-// move makes one step of one connection: what comes first is chance.
+// moveFrame moves one frame on a random connection, trying the streams from a random starting point.
 func (s *simulation) moveFrame() {
 	c := s.randomConnection()
 	if c == nil {
@@ -110,7 +110,8 @@ func (s *simulation) moveStream(c *connection, stream int) bool {
 	}
 }
 
-// request lets the database take one request: of one account and session in order, of different ones in any.
+// executeRandomRequest executes one database request. Requests for the same account and session run in order, and
+// others in any order.
 func (s *simulation) executeRandomRequest(b *bridgeNode) {
 	i := s.random.IntN(len(b.requests))
 	account, conn := accountOf(b.requests[i].action), b.requests[i].conn
@@ -120,7 +121,7 @@ func (s *simulation) executeRandomRequest(b *bridgeNode) {
 			break
 		}
 	}
-	// The directory tells who has an account; in chaos it is sometimes behind.
+	// The directory reports who holds an account. While faults are injected, it is sometimes stale.
 	s.useDirectory = s.faultsStopped || s.random.IntN(4) > 0
 	if w, ok := b.requests[i].action.(Write); ok && s.mutant == acksBeforeCommit && s.random.IntN(20) == 0 {
 		conn.core.WriteDone(b.clock(), WriteResult{Account: w.Account, Epoch: w.Epoch, Seq: w.Seq})
@@ -150,7 +151,7 @@ func accountOf(a Action) string {
 	return ""
 }
 
-// operate submits, cancels or executes operations.
+// operationStep submits, cancels or executes an operation.
 func (s *simulation) operationStep() {
 	switch s.random.IntN(6) {
 	case 0:
@@ -189,7 +190,7 @@ func (s *simulation) submit(b *bridgeNode) {
 	b.deliverEvents()
 }
 
-// time lets some go by; processes see it at different moments.
+// advanceClock advances the time by a random amount. Only some processes get a tick.
 func (s *simulation) advanceClock() {
 	s.now = s.now.Add(time.Duration(s.random.IntN(1500)) * time.Millisecond)
 	for _, n := range s.agents {
@@ -205,7 +206,7 @@ func (s *simulation) advanceClock() {
 	}
 }
 
-// retryStandby is the directory's part: a session that stands by attaches when the holder is gone.
+// retryStandby acts as the directory: it attaches standby accounts whose holder is gone.
 func (s *simulation) retryStandby(b *bridgeNode) {
 	for _, c := range b.sessions {
 		for _, account := range s.accounts {

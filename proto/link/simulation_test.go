@@ -33,11 +33,12 @@ func firstSimulationSeed(t *testing.T) uint64 {
 	return *simulationSeed
 }
 
-// episodeSteps of chaos, then calm until everything agrees: then the next world begins.
+// episodeSteps is the number of steps with faults in an episode. The world must then converge before the next episode
+// starts.
 const episodeSteps = 3_000
 
-// A simulation is one world under faults, with the invariants of the design checked after each step. Everything that
-// happens follows from the seed.
+// simulation runs one world with fault injection, and checks the design's invariants after each step. The seed
+// determines every step.
 type simulation struct {
 	*world
 	t             *testing.T
@@ -51,11 +52,12 @@ type simulation struct {
 	backup          map[string]*accountTables
 	lastOperationID int
 	openOperations  map[string]*bridgeNode
-	// committed and restored remember writes by account, epoch and number; ended the last pages that agents sent.
+	// committed holds the committed writes, batches the unacknowledged batches, and lastPages the final snapshot pages
+	// that agents sent.
 	committed map[stepKey]bool
 	batches   map[epochKey][]uint64
 	lastPages map[stepKey]groupKey
-	// never holds ids whose caller was told that they did not begin.
+	// reportedNotStarted holds the IDs of the operations whose caller received NOT_STARTED.
 	reportedNotStarted map[string]bool
 
 	mutant mutant
@@ -72,7 +74,7 @@ type stepKey struct {
 	seq uint64
 }
 
-// mutant plants one bug.
+// mutant is a deliberately injected bug.
 type mutant string
 
 const (
@@ -117,7 +119,7 @@ func (s *simulation) randomSkew() time.Duration {
 	return time.Duration(s.random.IntN(20*60)-10*60) * time.Second
 }
 
-// tuneAgent makes everything small, so that limits are met.
+// randomAgentConfig picks small random limits, so that the simulation reaches them.
 func (s *simulation) randomAgentConfig(r *rand.Rand) func(*AgentConfig) {
 	outbox, batch, page, fetch := 200+r.IntN(2000), 60+r.IntN(400), 1+r.IntN(4), 1+r.IntN(3)
 	running, share := 1+r.IntN(3), 1+r.IntN(outbox)
@@ -126,7 +128,7 @@ func (s *simulation) randomAgentConfig(r *rand.Rand) func(*AgentConfig) {
 		c.OutboxBytes, c.BatchBytes, c.BatchChanges, c.PageEntries, c.FetchKeys = outbox, batch, 1+batch/40, page, fetch
 		c.CheckInterval = time.Minute
 		if fetch == 1 {
-			c.HelloBytes = 1 // the accounts follow
+			c.HelloBytes = 1 // send the accounts after Hello
 		}
 		c.Ledger = LedgerConfig{Running: running, Waiting: 2, Results: 3}
 	}
@@ -135,7 +137,7 @@ func (s *simulation) randomAgentConfig(r *rand.Rand) func(*AgentConfig) {
 func (s *simulation) randomBridgeConfig(r *rand.Rand) func(*BridgeConfig) {
 	window, pipeline, resyncs, backlog := 100+r.IntN(2000), 1+r.IntN(4), 1+r.IntN(2), 4+r.IntN(20)
 	return func(c *BridgeConfig) {
-		if pipeline == 1 { // what an agent may have changes all the time
+		if pipeline == 1 { // vary the agent's share of the window
 			calls := 0
 			c.Share = func() int {
 				if calls++; calls%3 == 0 {
@@ -146,7 +148,7 @@ func (s *simulation) randomBridgeConfig(r *rand.Rand) func(*BridgeConfig) {
 		}
 		c.Window, c.Pipeline, c.Resyncs, c.Backlog = window, pipeline, resyncs, backlog
 		if pipeline > 2 {
-			// Otherwise only the database knows the limit.
+			// Otherwise only the database enforces the limit.
 			c.MaximumBody = s.db.maxBodyBytes
 		}
 		c.ResyncWait, c.Age, c.Grace = 20*time.Second, 10*time.Minute, 10*time.Second
@@ -167,7 +169,7 @@ func (s *simulation) log(format string, args ...any) {
 
 var simulationStory = flag.Bool("story", false, "print what the simulation did when it fails")
 
-// episode runs one world; it returns its steps and what failed.
+// runEpisode simulates one world. It returns the number of steps and the first failure, if any.
 func runEpisode(t *testing.T, seed uint64, m mutant) (steps int, failure string) {
 	s := newSimulation(t, seed, m)
 	defer func() {

@@ -9,7 +9,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// sessionBytes lets one agent connect and everything settle, and returns how many bytes of frames passed, both ways.
+// connectAndCountBytes connects an agent and runs until idle. It returns the total size of the frames in both
+// directions.
 func connectAndCountBytes(w *world, n *agentNode, b *bridgeNode) (bytes int) {
 	n.connect(b).tap = func(_ int, _ bool, frame proto.Message) { bytes += proto.Size(frame) }
 	w.runUntilIdle()
@@ -24,7 +25,7 @@ func TestAgent_UnchangedRestartSendsOnlyDigests(t *testing.T) {
 		n := w.addAgent("agent", []string{"prod"}, nil)
 		n.waitForPolicy = true
 		for i := range objects {
-			// Each has an application of its own.
+			// Each object has its own application.
 			w.clusters["prod"].put(string(rune(0x4e00+i)) + "1")
 		}
 		connectAndCountBytes(w, n, b)
@@ -47,14 +48,14 @@ func TestAgent_UnchangedRestartSendsOnlyDigests(t *testing.T) {
 			}
 		}
 	}
-	// The same frames; only the counts in digests may need a byte or two more.
+	// The frames are the same, except that the counts in digests may take a byte or two more.
 	if more := bytes[1000] - bytes[10]; more > 20 || bytes[1000] > 1024 {
 		t.Errorf("%d bytes with 1,000 objects, %d with 10", bytes[1000], bytes[10])
 	}
 }
 
-// Filters or an API server that changed: the process is the one that attached, and has nothing of it any more. Its
-// first listing waits for the survey, and must not do so until SurveyWait is over; the clock stands still here.
+// When an account's filters or API server change, the same process serves it with new records. Its initial list waits
+// for the survey, which must arrive without waiting for SurveyWait. The clock does not advance in this test.
 func TestBridge_SurveysAccountWithNewRecordsImmediately(t *testing.T) {
 	for name, change := range map[string]func(n *agentNode, b *bridgeNode, replaceRecords func()) *connection{
 		"while connected": func(n *agentNode, _ *bridgeNode, replaceRecords func()) *connection {
@@ -111,7 +112,7 @@ func TestBridge_LearnsSyncStateAfterRestart(t *testing.T) {
 	n := w.addAgent("agent", []string{"prod"}, nil)
 	w.clusters["prod"].put("a1")
 	connectAndCountBytes(w, n, b)
-	n.core.NotLive("prod", svcType) // says nothing about the rows
+	n.core.NotLive("prod", svcType) // does not affect the sync state
 	b.start()
 	n.disconnect("the bridge is gone")
 	inSync := map[groupKey]bool{}
@@ -130,11 +131,11 @@ func TestBridge_LearnsSyncStateAfterRestart(t *testing.T) {
 			t.Errorf("the bridge does not know that %v agreed", key)
 		}
 	}
-	// A person may ask for a comparison of all of it.
+	// A user can request a recheck of all groups.
 	if groups := b.sessions[0].core.Recheck(w.now, "prod", ""); len(groups) != len(inSync) {
 		t.Errorf("groups to compare are %v", groups)
 	}
-	// What was said of another attach, or of what was compared since, changes nothing.
+	// Results for another attach, or for groups compared since, are ignored.
 	core, epoch := b.sessions[0].core, b.sessions[0].core.accounts["prod"].epoch
 	clear(inSync)
 	for _, report := range []*linkv1.Compared{{Account: "prod", Epoch: epoch - 1, Open: []*linkv1.Group{{Type: "new"}}},
@@ -161,7 +162,7 @@ func TestAgent_FreesWantedItemsAfterResync(t *testing.T) {
 	for i := range objects {
 		w.clusters["prod"].put(fmt.Sprint("a", i))
 	}
-	for n.readNextEvent("prod") { // before the agent is connected: all of it has to be wanted
+	for n.readNextEvent("prod") { // list before connecting, so that every object must be fetched
 	}
 	connectAndCountBytes(w, n, b)
 	if w.fetched != objects {

@@ -13,9 +13,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// This file models what is around the cores: clusters, the records of an agent, and the database. Objects are written
-// "pod/a". An object of version v has the body "pod/a#v", a link to "svc/<v mod 3>", and keeps the row
-// "applications/<first letter>" alive.
+// This file models clusters and an agent's records. Version v of the object "pod/a" has the body "pod/a#v", a link to
+// "svc/<v mod 3>", and membership in "applications/<first letter>".
 
 const (
 	podType = "pod"
@@ -25,7 +24,8 @@ const (
 
 func appOf(name string) string { return name[:1] }
 
-// body is an object's; every fifth version of names that end in 8 is longer than a small database takes.
+// modelBody returns an object's body. Every fifth version of a name that ends in 8 exceeds the simulated database's
+// size limit.
 func modelBody(typ, name string, version int) []byte {
 	b := typ + "/" + name + "#" + strconv.Itoa(version)
 	if strings.HasSuffix(name, "8") && version%5 == 0 && version > 0 {
@@ -47,7 +47,7 @@ func modelLink(name string, version int) *linkv1.Link {
 	return &linkv1.Link{From: modelKey(podType, name), To: modelKey(svcType, strconv.Itoa(version%3))}
 }
 
-// modelLinkID has the shape of cats.Link.ID: ten digits of the account, sixteen of the link, to the base of 32.
+// modelLinkID has the format of cats.Link.ID: 10 base-32 digits for the account and 16 for the link.
 func modelLinkID(account string, l *linkv1.Link) string {
 	digits := func(text string, n int) string {
 		sum := sha256.Sum256([]byte(text))
@@ -72,7 +72,7 @@ func deleteLink(l *linkv1.Link) *linkv1.Change {
 	return &linkv1.Change{Change: &linkv1.Change_DeleteLink{DeleteLink: l}}
 }
 
-// cluster is the truth of one account: the objects that its API server holds, and what happened to them.
+// fakeCluster is the source of truth for one account: its current objects and their event history.
 type fakeCluster struct {
 	account      string
 	objects      map[string]int
@@ -105,7 +105,7 @@ func (c *fakeCluster) delete(name string) {
 	c.events = append(c.events, clusterEvent{name: name, version: c.lastVersions[name], deleted: true})
 }
 
-// hadBefore tells whether an object is there, and was as it is now before the event of that number.
+// isUnchangedSince reports whether an object exists and has not changed since the given event index.
 func (c *fakeCluster) isUnchangedSince(name string, event int) bool {
 	_, unchanged := c.objects[name]
 	for _, e := range c.events[event:] {
@@ -114,10 +114,10 @@ func (c *fakeCluster) isUnchangedSince(name string, event int) bool {
 	return unchanged
 }
 
-// items is one group's content: entry key to hash.
+// entrySet maps a group's entry keys to their hashes.
 type entrySet map[string]uint64
 
-// sorted lists the keys in order, for pages.
+// sortedKeys returns the keys in page order.
 func (m entrySet) sortedKeys() []string {
 	keys := make([]string, 0, len(m))
 	for k := range m {
@@ -137,16 +137,16 @@ func (m entrySet) digest(links bool) (count, xor uint64) {
 	return uint64(len(m)), xor
 }
 
-// inventory is an agent's records of one account, as cats.Inventory keeps them.
+// fakeRecords implements Records for one account, like cats.Inventory.
 type fakeRecords struct {
 	account string
-	// bare objects have neither links nor applications.
+	// podsOnly omits links and applications.
 	podsOnly        bool
 	objects         map[string]int
 	groups          map[groupKey]entrySet
 	links           map[string]*linkv1.Link
 	appMemberCounts map[string]int
-	// listing holds the objects that a list under way has not shown yet.
+	// notYetListed holds the known objects that the current list has not returned yet.
 	notYetListed map[string]bool
 }
 
@@ -168,7 +168,7 @@ var (
 	linkGroup = groupKey{typ: podType, rel: svcType}
 )
 
-// put renders an object: nothing if it is known in this version.
+// put records an object and returns its changes, or nil if this version is already known.
 func (v *fakeRecords) put(name string, version int) []*linkv1.Change {
 	delete(v.notYetListed, name)
 	old, known := v.objects[name]
@@ -196,7 +196,7 @@ func (v *fakeRecords) put(name string, version int) []*linkv1.Change {
 	return changes
 }
 
-// render is the object's row and link, whatever is known.
+// render returns the object's row and link, even if they are unchanged.
 func (v *fakeRecords) render(name string, version int) []*linkv1.Change {
 	v.objects[name] = version
 	b := modelBody(podType, name, version)
