@@ -311,15 +311,15 @@ func TestColorize_ColorsOnlyTerminals(t *testing.T) {
 	for name, c := range map[string]struct {
 		terminal bool
 		no, term string
-		colours  bool
+		colors   bool
 	}{"terminal": {true, "", "xterm", true}, "pipe": {false, "", "xterm", false},
 		"NO_COLOR": {true, "1", "xterm", false}, "dumb": {true, "", "dumb", false}} {
 		t.Setenv("NO_COLOR", c.no)
 		t.Setenv("TERM", c.term)
 		o := &cmdutil.Options{IsTerminal: func(any) bool { return c.terminal }}
 		got := o.Colorize(io.Discard, table)
-		if c.colours != strings.Contains(got, green+"connected"+plain) ||
-			c.colours != strings.Contains(got, red+"error"+plain) || strings.Contains(got, "connected"+plain+" to") {
+		if c.colors != strings.Contains(got, green+"connected"+plain) ||
+			c.colors != strings.Contains(got, red+"error"+plain) || strings.Contains(got, "connected"+plain+" to") {
 			t.Errorf("%s: %q", name, got)
 		}
 		if stripped := regexp.MustCompile(`\x1b\[[0-9]*m`).ReplaceAllString(got, ""); stripped != table {

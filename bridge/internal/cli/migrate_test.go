@@ -238,7 +238,7 @@ func TestMigrateArmory_ConcurrentAndScopedUsers(t *testing.T) {
 	}
 	type response struct {
 		code int
-		said string
+		body string
 	}
 	responses := make(chan response, 2)
 	for _, pattern := range []string{"a-*", "*"} {
@@ -249,7 +249,7 @@ func TestMigrateArmory_ConcurrentAndScopedUsers(t *testing.T) {
 	}
 	for range 2 {
 		if a := <-responses; a.code != 200 {
-			t.Errorf("%d %s", a.code, a.said)
+			t.Errorf("%d %s", a.code, a.body)
 		}
 	}
 	f.Until("all are usable", func() bool {

@@ -17,8 +17,8 @@ type transcripts struct{ text strings.Builder }
 
 // normalizers replace the values that vary between runs. They are applied in order.
 var normalizers = []struct {
-	what *regexp.Regexp
-	by   func(string) string
+	pattern *regexp.Regexp
+	replace func(string) string
 }{
 	{regexp.MustCompile(`/\S*/Test[^\s,:)"]*`), func(path string) string {
 		return strings.Replace(filepath.Base(path), "bridge.yml", "fairlead-bridge.yml", 1)
@@ -47,7 +47,7 @@ var normalizers = []struct {
 func (n *transcripts) add(name, args, out string, code int) {
 	text := fmt.Sprintf("$ fairlead doctor %s\n%s", args, out)
 	for _, s := range normalizers {
-		text = s.what.ReplaceAllStringFunc(text, s.by)
+		text = s.pattern.ReplaceAllStringFunc(text, s.replace)
 	}
 	text = strings.ReplaceAll(strings.TrimRight(text, "\n"), "doctor \n", "doctor\n")
 	fmt.Fprintf(&n.text, "**%s**\n\n    %s\n    $ echo $?\n    %d\n\n", name,

@@ -87,8 +87,8 @@ func TestActions_FollowRolePermissions(t *testing.T) {
 	f := newFixture(t)
 	f.connectAgent("agent", "v0.1.0", nil, "team-a-1", "prod")
 	for user, c := range map[string]struct {
-		token    string
-		may, not []string
+		token           string
+		allowed, denied []string
 	}{
 		"a viewer":         {f.createToken("viewer", ""), nil, []string{"team-a-1", "prod"}},
 		"a team's manager": {f.createToken("account-manager", "team-a-*"), []string{"team-a-1"}, []string{"prod"}},
@@ -96,7 +96,7 @@ func TestActions_FollowRolePermissions(t *testing.T) {
 		"the admin token":  {f.adminToken(), []string{"team-a-1", "prod"}, nil},
 	} {
 		r := f.logIn(c.token)
-		for _, account := range c.may {
+		for _, account := range c.allowed {
 			path := "/console/accounts/" + account
 			_, text := r.get(path)
 			for _, verb := range []string{"resync", "pause", "release", "remove", "distributed"} {
@@ -104,23 +104,23 @@ func TestActions_FollowRolePermissions(t *testing.T) {
 					t.Errorf("%s is not offered to %s %s", user, verb, account)
 				}
 			}
-			for _, step := range []struct{ verb, asks, says string }{
+			for _, step := range []struct{ verb, prompt, notice string }{
 				{"pause", "Pauses cache updates on all bridges", "Cache updates are paused."},
 				{"resume", "Resumes caching through the agent", "Caching resumes as soon as"},
 				{"distributed", "Distributes operations round-robin", "now load balanced across agents"},
 				{"default", "the operations.mode setting", "now use the default routing"},
 			} {
 				if code, text := r.get(path + "/" + step.verb); code != http.StatusOK ||
-					!strings.Contains(text, step.asks) {
+					!strings.Contains(text, step.prompt) {
 					t.Errorf("%s: unexpected confirmation page for %s: %d %s", user, step.verb, code, text)
 				}
 				if code, text := r.post(path+"/"+step.verb, nil); code != http.StatusOK ||
-					!strings.Contains(text, step.says) {
+					!strings.Contains(text, step.notice) {
 					t.Errorf("%s may not %s %s: %d %s", user, step.verb, account, code, text)
 				}
 			}
 		}
-		for _, account := range c.not {
+		for _, account := range c.denied {
 			path := "/console/accounts/" + account
 			if _, text := r.get(path); strings.Contains(text, path+"/") {
 				t.Errorf("%s is offered something for %s", user, account)
@@ -171,11 +171,11 @@ func TestActions_ResumeDisconnectedAccountShowsNotice(t *testing.T) {
 		code, _ := r.get("/console/accounts/edge-harbour")
 		return code == http.StatusOK
 	})
-	for _, step := range []struct{ verb, then string }{
+	for _, step := range []struct{ verb, notice string }{
 		{"release", "Account released"}, {"resume", "Caching resumes as soon as the agent is connected"},
 	} {
 		code, text := r.post("/console/accounts/edge-harbour/"+step.verb, nil)
-		if code != http.StatusOK || !strings.Contains(text, step.then) {
+		if code != http.StatusOK || !strings.Contains(text, step.notice) {
 			t.Errorf("%s: %d %s", step.verb, code, text)
 		}
 	}
@@ -189,13 +189,13 @@ func TestActions_ReleaseResumeAndRemove(t *testing.T) {
 	b := f.startBrowser(f.adminToken())
 	b.open("/console/accounts/prod")
 	b.saveScreenshots("account")
-	for _, step := range []struct{ link, then string }{
+	for _, step := range []struct{ link, notice string }{
 		{"Release", "released. Cache rows deleted: 0"}, {"Resume", "Caching resumes as soon as the agent is connected"},
 	} {
 		b.do(chromedp.Click(fmt.Sprintf(`//a[text()=%q]`, step.link)), chromedp.WaitVisible(chromedp.CSS("form.answer")))
 		b.saveScreenshots("confirm")
 		b.do(chromedp.Click(chromedp.CSS("form.answer button")), chromedp.WaitVisible(chromedp.CSS(".done")))
-		if text := evaluate[string](b, `document.querySelector(".done").innerText`); !strings.Contains(text, step.then) {
+		if text := evaluate[string](b, `document.querySelector(".done").innerText`); !strings.Contains(text, step.notice) {
 			t.Errorf("%s: %s", step.link, text)
 		}
 	}

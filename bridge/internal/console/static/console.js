@@ -1,16 +1,16 @@
-// The pages work without this script. It brings them up to date in place, sorts and filters without a new page, and says
-// times in the reader's zone.
+// The pages work without this script. It refreshes them in place, sorts and filters without a reload, and shows
+// times in the user's time zone.
 //
-// Nothing moves under a mouse that is in use: rows change where they are, rows that are gone fade, and new ones are
-// announced. When nobody has touched the page for a while it takes its order from the bridge again.
+// Rows do not move while the user is active: changed rows update in place, removed rows fade, and new rows are
+// announced. After a period of inactivity, the page adopts the bridge's order again.
 (() => {
   "use strict";
-  const pause = 5000; // between looks, in ms
-  const idle = 30000; // after which nobody is taken to be there, in ms
+  const pause = 5000; // refresh interval, in ms
+  const idle = 30000; // inactivity timeout, in ms
   const news = document.getElementById("news");
   const lost = document.getElementById("lost");
   let touched = Date.now();
-  let seen = new Date(); // when the bridge answered last
+  let seen = new Date(); // time of the last response from the bridge
 
   // Times.
   const exact = new Intl.DateTimeFormat(undefined, { dateStyle: "full", timeStyle: "long" });
@@ -36,7 +36,7 @@
     }
   };
 
-  // Bringing one tree to what another is. whole: somebody asked for it, so that rows may move.
+  // morph updates a DOM tree to match another. whole is true for updates that the user requested, which may move rows.
   const fields = "input, select, textarea";
   const morph = (old, next, whole) => {
     if (old.nodeType !== next.nodeType || old.nodeName !== next.nodeName) {
@@ -48,14 +48,14 @@
       return;
     }
     if (old.matches(fields)) {
-      // What somebody is typing is theirs.
+      // Preserve the user's input.
       if (!whole || old === document.activeElement) return;
       if (old.matches("select")) old.replaceChildren(...[...next.options].map((o) => new Option(o.text, o.value)));
       old.value = next.value;
       old.checked = next.checked;
       return;
     }
-    // Fields may read the same and hold something else.
+    // Fields with equal markup can have different values.
     if (old.isEqualNode(next) && !(whole && old.querySelector(fields))) return;
     for (const { name } of [...old.attributes]) {
       if (!next.hasAttribute(name) && name !== "open") old.removeAttribute(name);
@@ -128,10 +128,10 @@
     lost.hidden = false;
   };
 
-  // One look at the bridge at a time; a later question makes an earlier one void. To sort what is shown, the bridge need
-  // not ask everybody again.
+  // A newer refresh supersedes an older one. For a sort, the bridge may use its cached account list instead of
+  // querying the other bridges.
   let asked = 0;
-  let whole = false; // somebody has asked for another order and has not got it yet
+  let whole = false; // true while a requested reorder is pending
   const look = async (reorders, sorts) => {
     whole ||= reorders;
     const parts = [...document.querySelectorAll("[data-refresh]")];
@@ -207,7 +207,7 @@
       event.preventDefault();
       filter(event.target, 0);
     } else {
-      // What takes long is not begun twice.
+      // Prevent double submission.
       for (const button of event.target.querySelectorAll("button")) setTimeout(() => { button.disabled = true; });
     }
   });
@@ -216,7 +216,7 @@
   });
   addEventListener("popstate", () => look(true));
 
-  // Files that are dropped, or chosen, are read here: their text stands in the form and can be looked at.
+  // Dropped or selected files are read into the form, where the user can review them.
   const read = async (field, file) => { field.value = await file.text(); };
   for (const field of document.querySelectorAll("textarea[data-drop]")) {
     field.addEventListener("dragover", (event) => event.preventDefault());
