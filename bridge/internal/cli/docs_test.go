@@ -16,7 +16,7 @@ import (
 // docsCommandPattern matches a command in the docs, in a code span or on a line of a code block.
 var docsCommandPattern = regexp.MustCompile("`(?:\\$ )?(fairlead [a-z][^`]*)`|^(?:    |)(?:\\$ )?(fairlead [a-z][^`\n]*)$")
 
-// TestDocs_UseExistingCommandsAndFlags parses each with its flags: what a reader types is a command that there is.
+// TestDocs_UseExistingCommandsAndFlags checks that every command and flag in the documentation exists.
 func TestDocs_UseExistingCommandsAndFlags(t *testing.T) {
 	n := 0
 	for _, root := range []string{"README.md", "docs", "halyard", "operator"} {

@@ -22,8 +22,8 @@ func runMigrateValues(t *testing.T, stdin string, file string) (out, problems st
 	return stdout.String(), stderr.String(), err
 }
 
-// TestMigrateValues_MatchesGoldenFiles makes testdata/values/NAME.out.yaml of NAME.yml (-update writes them
-// anew). integration/install renders our chart with each.
+// TestMigrateValues_MatchesGoldenFiles converts each testdata/values/NAME.yml and compares the result with
+// NAME.out.yaml (-update rewrites it). integration/install renders the agent chart with each golden file.
 func TestMigrateValues_MatchesGoldenFiles(t *testing.T) {
 	files, err := filepath.Glob("testdata/values/*.yml")
 	if err != nil || len(files) < 3 {

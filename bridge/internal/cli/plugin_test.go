@@ -19,7 +19,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store/storetest"
 )
 
-// TestPluginCertificate_AuthenticatesPlugin calls a real bridge as the plugin does, with what the command wrote.
+// TestPluginCertificate_AuthenticatesPlugin uses the generated files to call a real bridge as the plugin does.
 func TestPluginCertificate_AuthenticatesPlugin(t *testing.T) {
 	config := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
 	_, port, _ := net.SplitHostPort(config.Plugin.Address)

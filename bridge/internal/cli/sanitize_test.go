@@ -24,7 +24,7 @@ func isControlRune(r rune) bool {
 	return r != '\n' && unicode.IsControl(r) || !unicode.IsSpace(r) && !unicode.IsPrint(r)
 }
 
-// TestOutput_SanitizesAgentText has an agent say it wherever it can say anything.
+// TestOutput_SanitizesAgentText sends maliciousText in the free-text fields of an agent.
 func TestOutput_SanitizesAgentText(t *testing.T) {
 	b, _ := useBridge(t, "v1.0.0")
 	hello := bridgetest.Hello("agent-1", "prod", "ill")
