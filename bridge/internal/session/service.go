@@ -83,7 +83,7 @@ type Config struct {
 type DynamicAccounts interface {
 	accounts.DynamicAccounts
 	Declared(session dynamic.Session, accounts []*linkv1.Account)
-	Unassigned(session string, said *linkv1.Assigned)
+	Unassigned(session string, result *linkv1.Assigned)
 	Rejected(session, account, reason string)
 	Left(session string)
 	// Leaves reports whether the account is being handed back to Clouddriver, so that agents must stop caching it.

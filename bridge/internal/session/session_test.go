@@ -39,7 +39,7 @@ func TestSession_WithDatabase(t *testing.T) {
 		{"an account that is withdrawn is handed over and no longer routed", testWithdrawnAccountHandover},
 		{"a revoked token ends its sessions", testRevocationEndsSession},
 		{"a draining bridge redirects agents and rejects new sessions", testDrain},
-		{"counts drained and lost sessions separately", closeCodeLabels},
+		{"counts drained and lost sessions separately", testCloseCodeMetrics},
 		{"sessions begin at a limited rate, and those beyond it are told to come later", testSessionRateLimit},
 		{"facts of an account do not overtake each other, and are stored later if the database is away", testStoresFactsInOrder},
 		{"an agent that does not read holds up nothing", testAgentThatDoesNotRead},
@@ -286,7 +286,7 @@ func testDrain(t *testing.T, d *storetest.DB) {
 	_ = unresponsive.awaitEnd()
 }
 
-func closeCodeLabels(t *testing.T, d *storetest.DB) {
+func testCloseCodeMetrics(t *testing.T, d *storetest.DB) {
 	w := newFixture(t, d, "b", cache.Options{})
 	want := func(code string) {
 		t.Helper()
