@@ -43,7 +43,7 @@ func writeCAFile(t *testing.T, file string, list ...*x509.Certificate) {
 	}
 }
 
-// TestExternalCAs_RejectsRevokedCertificate uses the fake clock: files are looked at once a second.
+// This test uses a fake clock, because the files are checked only once per second.
 func TestExternalCAs_RejectsRevokedCertificate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		caKey, key := newECKey(t), newECKey(t)

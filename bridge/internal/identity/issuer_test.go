@@ -202,7 +202,7 @@ func assertDistinctSubjects(t *testing.T, identify func(t *testing.T, n int, ttl
 	}
 }
 
-// TestOIDC_DiscoveryRespectsEachCallersDeadline has two callers: the first may take its time.
+// The first caller has no deadline, and the second has a short one.
 func TestOIDC_DiscoveryRespectsEachCallersDeadline(t *testing.T) {
 	requests, unblock := make(chan struct{}, 10), make(chan struct{})
 	slow := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

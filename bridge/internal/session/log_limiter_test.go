@@ -12,8 +12,7 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// TestLogLimiter_LimitsRejectionsAcrossSessions has it come again and again, as an agent with the wrong
-// token does.
+// An agent with the wrong token reconnects repeatedly and declares many accounts each time.
 func TestLogLimiter_LimitsRejectionsAcrossSessions(t *testing.T) {
 	var out bytes.Buffer
 	service := New(Config{Accounts: accounts.New(accounts.Options{})})

@@ -22,9 +22,9 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// TestAuthorization_ConfinesAgentToOwnAccounts has one agent, which may serve mine-*, by each kind of
-// identity try every message of the protocol on what is another's: accounts, keys, links, operations, epochs. All is
-// refused, counted and logged, and what the other has stays as it is.
+// With each authentication method, an agent that may serve mine-* sends every protocol message for another agent's
+// accounts, keys, links, operations and epochs. Each message must be rejected, counted and logged, and must leave the
+// other agent's data unchanged.
 func TestAuthorization_ConfinesAgentToOwnAccounts(t *testing.T) {
 	t.Parallel()
 	server := storetest.Start(t)

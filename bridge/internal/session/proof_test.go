@@ -22,8 +22,7 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-// TestProof_IsBoundToSessionAndBridge answers challenges rightly, and in each wrong way that
-// somebody in between could try.
+// This test responds to a challenge correctly, and then in each way that a man in the middle could.
 func TestProof_IsBoundToSessionAndBridge(t *testing.T) {
 	t.Parallel()
 	w := newFixture(t, storetest.Start(t).NewDatabase(t), "b", cache.Options{})

@@ -86,7 +86,7 @@ type DynamicAccounts interface {
 	Unassigned(session string, result *linkv1.Assigned)
 	Rejected(session, account, reason string)
 	Left(session string)
-	// Leaves reports whether the account is being handed back to Clouddriver, so that agents must stop caching it.
+	// IsLeaving reports whether the account is being handed back to Clouddriver, so that agents must stop caching it.
 	IsLeaving(account string) bool
 }
 

@@ -195,7 +195,6 @@ func TestPlan_BalancesOverlappingGroupsAndSkipsUnservedAccounts(t *testing.T) {
 	f.assertBalanced(t, 1, "a", "b", "c")
 }
 
-// TestPlan_KeepsInvariantsUnderRandomChurn plays random fleets.
 func TestPlan_KeepsInvariantsUnderRandomChurn(t *testing.T) {
 	firstSeed := seed.Get(t)
 	for n := range 300 {
