@@ -24,7 +24,7 @@ const (
 )
 
 // fleetPage is the template data for the home page.
-type newFleetFixture struct {
+type fleetPage struct {
 	Total, Unhealthy int
 	States           []healthCount
 	// Cards are the accounts that need attention, the most severe first.
@@ -40,7 +40,7 @@ type newFleetFixture struct {
 }
 
 // UnhealthyBridges returns the number of bridges that report a problem.
-func (f newFleetFixture) UnhealthyBridges() (n int) {
+func (f fleetPage) UnhealthyBridges() (n int) {
 	for _, b := range f.Bridges {
 		if len(b.GetProblems()) > 0 {
 			n++
@@ -99,7 +99,7 @@ func loadSections(ctx context.Context, loaders map[string]func(context.Context) 
 }
 
 func (c *Console) handleFleet(req *pageRequest) error {
-	var f newFleetFixture
+	var f fleetPage
 	var accounts []*adminv1.Account
 	f.LoadErrors = loadSections(req.Context(), map[string]func(context.Context) error{
 		"accounts": func(ctx context.Context) (err error) {
@@ -139,7 +139,7 @@ func (c *Console) handleFleet(req *pageRequest) error {
 	return c.render(req, http.StatusOK, "fleet", page{Title: "Fleet", Nav: "fleet", Body: f})
 }
 
-func (f *newFleetFixture) summarizeAccounts(all []*adminv1.Account) {
+func (f *fleetPage) summarizeAccounts(all []*adminv1.Account) {
 	f.Total = len(all)
 	counts := map[accounthealth.Health]int{}
 	for _, a := range all {
@@ -159,7 +159,7 @@ func (f *newFleetFixture) summarizeAccounts(all []*adminv1.Account) {
 	}
 }
 
-func (f *newFleetFixture) summarizeAgents(all []*adminv1.Agent) {
+func (f *fleetPage) summarizeAgents(all []*adminv1.Agent) {
 	f.Agents = len(all)
 	versions := map[string]int{}
 	for _, a := range all {
