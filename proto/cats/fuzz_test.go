@@ -186,7 +186,7 @@ func FuzzObject(f *testing.F) {
 			}
 		}
 		if again, _ := inv.Put(object); len(again) > 0 {
-			t.Errorf("again gives %v", again)
+			t.Errorf("a second Put returned %v", again)
 		}
 		inv.Delete(key)
 		if count, xor := inv.Digest(Group{Type: key.Type}); count != 0 || xor != 0 {
@@ -217,7 +217,7 @@ func checkBody(t *testing.T, key Key, object map[string]any, text []byte) {
 		t.Errorf("attributes %+v are not of %+v", a, key)
 	}
 	if body.Relationships["pod"] == nil || body.Relationships["service"] == nil || body.TTLSeconds != -1 {
-		t.Errorf("body lacks what is always there: %s", text)
+		t.Errorf("body lacks required fields: %s", text)
 	}
 	if metadata, _ := body.Attributes.Manifest["metadata"].(map[string]any); metadata["annotations"] == nil ||
 		metadata["managedFields"] != nil {

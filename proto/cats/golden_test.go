@@ -207,7 +207,7 @@ func TestBodiesEqualThoseOfStockClouddriver(t *testing.T) {
 		}
 		for id := range r.ours.bodies {
 			if r.stock.bodies[id] == nil && !foldedTwin(r, id) {
-				t.Errorf("row %s is not stock's", id)
+				t.Errorf("row %s is missing from Clouddriver's recording", id)
 			}
 		}
 		if restless > 10 {
@@ -256,13 +256,13 @@ func TestRelationshipsEqualThoseOfStockClouddriver(t *testing.T) {
 	forEachRecording(t, func(t *testing.T, r *recording) {
 		for rel := range r.stock.related {
 			if !r.ours.related[rel] && r.explain(rel, stockOnly) == "" {
-				t.Errorf("stock alone relates %s -> %s", rel.from, rel.to)
+				t.Errorf("only Clouddriver has the relationship %s -> %s", rel.from, rel.to)
 			}
 			compared++
 		}
 		for rel := range r.ours.related {
 			if !r.stock.related[rel] && r.explain(rel, oursOnly) == "" {
-				t.Errorf("we alone relate %s -> %s", rel.from, rel.to)
+				t.Errorf("only Fairlead has the relationship %s -> %s", rel.from, rel.to)
 			}
 		}
 	})

@@ -227,7 +227,7 @@ func TestRenderGivesTheRowThatTheRecordsKnow(t *testing.T) {
 	inv := NewInventory("a", Options{})
 	object := manifest(t, "v1", "Pod", "ns/p")
 	if changes, err := inv.Render(object); err != nil || len(changes) != 0 {
-		t.Errorf("Render of what the watch did not tell gives %v, %v", changes, err)
+		t.Errorf("Render of an unknown object returned %v, %v", changes, err)
 	}
 	mustPut(t, inv, object)
 	changes, err := inv.Render(object)
@@ -239,7 +239,7 @@ func TestRenderGivesTheRowThatTheRecordsKnow(t *testing.T) {
 		t.Errorf("Render of another state gives %v, %v", changes, err)
 	}
 	if _, err := inv.Render(map[string]any{}); err == nil {
-		t.Error("Render takes what is no object")
+		t.Error("Render accepted an invalid object")
 	}
 	if _, err := inv.Render(manifest(t, "v1", "Pod", "ns/p", `{"spec":7}`)); err != nil {
 		t.Error(err)
@@ -270,7 +270,7 @@ func TestGroupsThatAreUnknownAreEmpty(t *testing.T) {
 		t.Error("an application without members can be rebuilt")
 	}
 	if _, err := PathKey(pod, "x"); err == nil {
-		t.Error("a path without slash is one")
+		t.Error("PathKey accepted a path without a slash")
 	}
 }
 
@@ -315,7 +315,7 @@ func TestNumbersOfAllKindsAreExact(t *testing.T) {
 	}
 	var e encoder
 	if e.writeValue(json.Number("01")) == nil || e.writeValue(json.Number(`"x"`)) == nil {
-		t.Error("numbers that are none are written")
+		t.Error("the encoder accepted an invalid number")
 	}
 }
 
@@ -340,7 +340,7 @@ func TestOfNamesThatMySQLTakesForOneTheFirstIsWritten(t *testing.T) {
 	expect(t, mustPut(t, inv, role("admin", "1")), "put row role ns/admin")
 	changes := inv.Delete(Key{"role", "ns", "admin"})
 	if len(changes) == 2 && changes[0].Kind != DeleteRow {
-		t.Error("the row that goes does not go first")
+		t.Error("the deletion does not come first")
 	}
 	expect(t, lines(changes), "delete row role ns/admin", "put row role ns/ädmin")
 	for _, c := range changes {

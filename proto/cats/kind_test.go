@@ -37,7 +37,7 @@ func TestKindsAreSpelledAsClouddriverSpellsThem(t *testing.T) {
 		t.Errorf(`ParseType("deploy.apps") = %q`, got)
 	}
 	if !ParseType("crontab.stable.example.com").Equal("CronTab.stable.example.com") {
-		t.Error("case counts")
+		t.Error("Equal is case-sensitive")
 	}
 }
 
@@ -66,7 +66,7 @@ func TestSpinnakerKindsAreThoseOfTheGlobalMap(t *testing.T) {
 func TestKindsWithoutAHandlerAreNotAmongThoseThatCacheAllCaches(t *testing.T) {
 	for _, typ := range []Type{"csiDriver", "csiNode"} {
 		if slices.Contains(NativeTypes(), typ) {
-			t.Errorf("%s is among them", typ)
+			t.Errorf("NativeTypes includes %s", typ)
 		}
 		if !typ.Native() || typ.SpinnakerKind() != Unclassified {
 			t.Errorf("%s is not native and unclassified", typ)

@@ -122,22 +122,22 @@ func (out tables) apply(changes []Change) (wrong []string) {
 		switch c.Kind {
 		case PutRow:
 			if !json.Valid(c.Body) {
-				wrong = append(wrong, c.String()+": body is no JSON")
+				wrong = append(wrong, c.String()+": body is not valid JSON")
 			}
 			out.rows[c.Key] = string(c.Body)
 		case DeleteRow:
 			if _, ok := out.rows[c.Key]; !ok {
-				wrong = append(wrong, c.String()+": there was none")
+				wrong = append(wrong, c.String()+": does not exist")
 			}
 			delete(out.rows, c.Key)
 		case PutLink:
 			if out.links[c.Link] {
-				wrong = append(wrong, c.String()+": it was there")
+				wrong = append(wrong, c.String()+": already exists")
 			}
 			out.links[c.Link] = true
 		case DeleteLink:
 			if !out.links[c.Link] {
-				wrong = append(wrong, c.String()+": there was none")
+				wrong = append(wrong, c.String()+": does not exist")
 			}
 			delete(out.links, c.Link)
 		}
@@ -157,7 +157,7 @@ func (out tables) difference(want tables) []string {
 	}
 	for k := range out.rows {
 		if _, ok := want.rows[k]; !ok {
-			lines = append(lines, "row too many: "+k.String())
+			lines = append(lines, "unexpected row: "+k.String())
 		}
 	}
 	for l := range want.links {
@@ -167,7 +167,7 @@ func (out tables) difference(want tables) []string {
 	}
 	for l := range out.links {
 		if !want.links[l] {
-			lines = append(lines, "link too many: "+l.From.String()+" -> "+l.To.String())
+			lines = append(lines, "unexpected link: "+l.From.String()+" -> "+l.To.String())
 		}
 	}
 	slices.Sort(lines)

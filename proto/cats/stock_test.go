@@ -173,10 +173,10 @@ func TestStockMixesApplicationsThatDifferInCase(t *testing.T) {
 		}
 		upper, lower := "kubernetes.v2:logical:applications:Web", "kubernetes.v2:logical:applications:web"
 		if (r.stock.bodies[upper] == nil) == (r.stock.bodies[lower] == nil) {
-			t.Error("stock has not one row of the two")
+			t.Error("Clouddriver does not have exactly one of the two rows")
 		}
 		if r.ours.bodies[upper] == nil || r.ours.bodies[lower] != nil {
-			t.Error("we have not the first of the two")
+			t.Error("want only the row that sorts first")
 		}
 		if !slices.ContainsFunc(r.inventory.Problems(), func(p Problem) bool {
 			return p.Key == Key{Applications, "", "web"}
@@ -206,7 +206,7 @@ func TestStockRelatesApplicationsThatHaveNoRow(t *testing.T) {
 		r.id(Key{"Widget.golden-test.example.com", "", "narrow"})}
 	if !r.stock.related[app] || r.ours.related[app] || r.stock.bodies[app.from] != nil ||
 		r.ours.bodies[app.from] != nil {
-		t.Error("stock and ours are not as they were")
+		t.Error("the known difference from Clouddriver has changed")
 	}
 }
 
@@ -216,7 +216,7 @@ func TestStockKeepsASecretsDataInAnAnnotation(t *testing.T) {
 	id := r.id(Key{secret, "golden", "applied"})
 	const data = "Y29ycHVzLXBhc3N3b3Jk"
 	if !strings.Contains(asJSON(r.stock.bodies[id]), data) || strings.Contains(asJSON(r.ours.bodies[id]), data) {
-		t.Error("stock and ours are not as they were")
+		t.Error("the known difference from Clouddriver has changed")
 	}
 }
 
