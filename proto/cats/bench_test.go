@@ -10,18 +10,18 @@ import (
 )
 
 // typicalPod is a pod as a cluster with nodes has it (testdata/pod.json), with a name of its own.
-func typicalPod(t testing.TB, n int) map[string]any {
+func newTypicalPod(t testing.TB, n int) map[string]any {
 	t.Helper()
 	text, err := os.ReadFile("testdata/pod.json")
 	if err != nil {
 		t.Fatal(err)
 	}
 	pod := decodeObject(t, text)
-	rename(pod, n)
+	renamePod(pod, n)
 	return pod
 }
 
-func rename(object map[string]any, n int) {
+func renamePod(object map[string]any, n int) {
 	metadata, _ := object["metadata"].(map[string]any)
 	metadata["name"] = fmt.Sprintf("checkout-service-%d-%05d", n/10, n)
 	owners, _ := metadata["ownerReferences"].([]any)
@@ -32,7 +32,7 @@ func rename(object map[string]any, n int) {
 }
 
 func BenchmarkBody(b *testing.B) {
-	inv, pod := NewInventory("account", Options{}), typicalPod(b, 1)
+	inv, pod := NewInventory("account", Options{}), newTypicalPod(b, 1)
 	b.ReportAllocs()
 	for b.Loop() {
 		o, err := inv.parse(pod)
@@ -48,7 +48,7 @@ func BenchmarkBody(b *testing.B) {
 }
 
 func BenchmarkBodyByEncodingJSON(b *testing.B) {
-	pod := typicalPod(b, 1)
+	pod := newTypicalPod(b, 1)
 	b.ReportAllocs()
 	for b.Loop() {
 		body, _ := json.Marshal(pod)
@@ -57,7 +57,7 @@ func BenchmarkBodyByEncodingJSON(b *testing.B) {
 }
 
 func BenchmarkPutUnchanged(b *testing.B) {
-	inv, pod := NewInventory("account", Options{}), typicalPod(b, 1)
+	inv, pod := NewInventory("account", Options{}), newTypicalPod(b, 1)
 	_, _ = inv.Put(pod)
 	b.ReportAllocs()
 	for b.Loop() {
@@ -66,7 +66,7 @@ func BenchmarkPutUnchanged(b *testing.B) {
 }
 
 func BenchmarkPutChanged(b *testing.B) {
-	inv, pod := NewInventory("account", Options{}), typicalPod(b, 1)
+	inv, pod := NewInventory("account", Options{}), newTypicalPod(b, 1)
 	metadata, _ := pod["metadata"].(map[string]any)
 	n := 0
 	b.ReportAllocs()
@@ -79,8 +79,8 @@ func BenchmarkPutChanged(b *testing.B) {
 
 func BenchmarkPodComesAndGoes(b *testing.B) {
 	inv := NewInventory("account", Options{})
-	_, _ = inv.Put(replicaSetOf("ns", "checkout-service-0", map[string]any{"app": "checkout"}))
-	pod := typicalPod(b, 1)
+	_, _ = inv.Put(newReplicaSet("ns", "checkout-service-0", map[string]any{"app": "checkout"}))
+	pod := newTypicalPod(b, 1)
 	key, _ := KeyOf(pod)
 	b.ReportAllocs()
 	for b.Loop() {
@@ -101,7 +101,7 @@ func BenchmarkLinkID(b *testing.B) {
 }
 
 func BenchmarkDigest(b *testing.B) {
-	inv := filled(b, 10_000)
+	inv := newFilledInventory(b, 10_000)
 	groups := inv.Groups()
 	b.ReportAllocs()
 	for b.Loop() {
@@ -115,18 +115,18 @@ func BenchmarkDigest(b *testing.B) {
 func BenchmarkServiceChangesAmong5000ReplicaSets(b *testing.B) {
 	inv := NewInventory("account", Options{})
 	for n := range 5000 {
-		_, _ = inv.Put(replicaSetOf("ns", fmt.Sprint("rs-", n), map[string]any{"app": fmt.Sprint("app-", n),
+		_, _ = inv.Put(newReplicaSet("ns", fmt.Sprint("rs-", n), map[string]any{"app": fmt.Sprint("app-", n),
 			"tier": "back"}))
 	}
 	n := 0
 	b.ReportAllocs()
 	for b.Loop() {
 		n++
-		_, _ = inv.Put(serviceOf("ns", "s", map[string]any{"app": fmt.Sprint("app-", n%5000), "tier": "back"}))
+		_, _ = inv.Put(newService("ns", "s", map[string]any{"app": fmt.Sprint("app-", n%5000), "tier": "back"}))
 	}
 }
 
-func replicaSetOf(namespace, name string, labels map[string]any) map[string]any {
+func newReplicaSet(namespace, name string, labels map[string]any) map[string]any {
 	return map[string]any{
 		"apiVersion": "apps/v1", "kind": "ReplicaSet",
 		"metadata": map[string]any{"name": name, "namespace": namespace},
@@ -134,7 +134,7 @@ func replicaSetOf(namespace, name string, labels map[string]any) map[string]any 
 	}
 }
 
-func serviceOf(namespace, name string, selector map[string]any) map[string]any {
+func newService(namespace, name string, selector map[string]any) map[string]any {
 	return map[string]any{
 		"apiVersion": "v1", "kind": "Service",
 		"metadata": map[string]any{"name": name, "namespace": namespace},
@@ -143,17 +143,17 @@ func serviceOf(namespace, name string, selector map[string]any) map[string]any {
 }
 
 // filled returns an inventory of so many pods, with a replica set for each ten.
-func filled(t testing.TB, pods int) *Inventory {
+func newFilledInventory(t testing.TB, pods int) *Inventory {
 	t.Helper()
 	inv := NewInventory("account", Options{})
-	pod := typicalPod(t, 0)
+	pod := newTypicalPod(t, 0)
 	for n := range pods {
 		if n%10 == 0 {
-			_, _ = inv.Put(replicaSetOf("shop-production", fmt.Sprintf("checkout-service-%d", n/10), map[string]any{
+			_, _ = inv.Put(newReplicaSet("shop-production", fmt.Sprintf("checkout-service-%d", n/10), map[string]any{
 				"app": "checkout", "version": fmt.Sprint(n), "pod-template-hash": fmt.Sprint(n),
 			}))
 		}
-		rename(pod, n)
+		renamePod(pod, n)
 		if _, err := inv.Put(pod); err != nil {
 			t.Fatal(err)
 		}
@@ -161,12 +161,12 @@ func filled(t testing.TB, pods int) *Inventory {
 	return inv
 }
 
-func TestARecordOfATypicalPodIsSmall(t *testing.T) {
+func TestInventory_UsesLittleMemoryPerPod(t *testing.T) {
 	const pods, limit = 20_000, 600
 	runtime.GC()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	inv := filled(t, pods)
+	inv := newFilledInventory(t, pods)
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	size := (after.HeapAlloc - before.HeapAlloc) / pods
@@ -177,8 +177,8 @@ func TestARecordOfATypicalPodIsSmall(t *testing.T) {
 	runtime.KeepAlive(inv)
 }
 
-func TestDeletingANamespaceIsLinear(t *testing.T) {
-	inv := filled(t, 20_000)
+func TestInventory_DeletesManyPodsAtOnce(t *testing.T) {
+	inv := newFilledInventory(t, 20_000)
 	inv.Begin(pod)
 	changes := inv.End(pod)
 	rows := 0

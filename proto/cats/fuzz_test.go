@@ -26,9 +26,9 @@ func FuzzID(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again := string(appendID(nil, account, key))
-		if again != id {
-			t.Errorf("ParseID(%q) = %q, %+v, which is %q", id, account, key, again)
+		roundTripped := string(appendID(nil, account, key))
+		if roundTripped != id {
+			t.Errorf("ParseID(%q) = %q, %+v, which is %q", id, account, key, roundTripped)
 		}
 		checkKey(t, account, key)
 	})
@@ -57,15 +57,15 @@ func checkKey(t *testing.T, account string, key Key) {
 	if key.Type != Applications && parsedAccount != strings.ReplaceAll(account, ";", ":") {
 		t.Errorf("account of %q is %q, want %q", id, parsedAccount, account)
 	}
-	if again := string(appendID(nil, account, parsed)); again != id {
-		t.Errorf("%q parses to %+v, which is %q", id, parsed, again)
+	if roundTripped := string(appendID(nil, account, parsed)); roundTripped != id {
+		t.Errorf("%q parses to %+v, which is %q", id, parsed, roundTripped)
 	}
 	if parsed.Path() != key.Path() {
 		t.Errorf("path of %+v is %q, but that of its id %q", key, key.Path(), parsed.Path())
 	}
-	back, err := PathKey(parsed.Type, parsed.Path())
-	if err != nil || back != parsed {
-		t.Errorf("PathKey(%q) = %+v, %v; want %+v", parsed.Path(), back, err, parsed)
+	fromPath, err := PathKey(parsed.Type, parsed.Path())
+	if err != nil || fromPath != parsed {
+		t.Errorf("PathKey(%q) = %+v, %v; want %+v", parsed.Path(), fromPath, err, parsed)
 	}
 	if limited, err := key.ID(account); err == nil && (limited != id || utf8.RuneCountInString(id) > MaximumIDLength) {
 		t.Errorf("ID = %q, want %q", limited, id)
@@ -83,8 +83,8 @@ func FuzzType(f *testing.F) {
 	f.Fuzz(func(t *testing.T, apiVersion, kind string) {
 		typ := TypeOf(apiVersion, kind)
 		if !strings.Contains(kind, ".") {
-			if again := ParseType(string(typ)); again != typ {
-				t.Errorf("ParseType(%q) = %q", typ, again)
+			if roundTripped := ParseType(string(typ)); roundTripped != typ {
+				t.Errorf("ParseType(%q) = %q", typ, roundTripped)
 			}
 		}
 		if name := TableName("", typ, true); len(name) > maxTableNameLength {
@@ -185,8 +185,8 @@ func FuzzObject(f *testing.F) {
 				checkBody(t, key, object, c.Body)
 			}
 		}
-		if again, _ := inv.Put(object); len(again) > 0 {
-			t.Errorf("a second Put returned %v", again)
+		if roundTripped, _ := inv.Put(object); len(roundTripped) > 0 {
+			t.Errorf("a second Put returned %v", roundTripped)
 		}
 		inv.Delete(key)
 		if count, xor := inv.Digest(Group{Type: key.Type}); count != 0 || xor != 0 {

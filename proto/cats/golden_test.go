@@ -20,25 +20,25 @@ import (
 // at that moment. testdata/golden/first is an older recording of rows alone.
 
 // accounts are those of the recordings, with the options that say the same.
-var accounts = map[string]Options{
+var goldenAccounts = map[string]Options{
 	"demo-stock": {},
 	"everything": {AllApplicationRelationships: true},
 	"managed":    {OnlySpinnakerManaged: true},
 }
 
-var versions = []string{"1.38", "2026.2"}
+var goldenVersions = []string{"1.38", "2026.2"}
 
 type relation struct{ from, to string }
 
 // view is what Clouddriver reads of an account.
-type view struct {
+type cacheView struct {
 	bodies  map[string]map[string]any // by id
 	related map[relation]bool
 }
 
-func newView() *view { return &view{map[string]map[string]any{}, map[relation]bool{}} }
+func newCacheView() *cacheView { return &cacheView{map[string]map[string]any{}, map[relation]bool{}} }
 
-func (v *view) addBody(t *testing.T, id string, text []byte) {
+func (v *cacheView) addBody(t *testing.T, id string, text []byte) {
 	t.Helper()
 	var body map[string]any
 	if err := json.Unmarshal(text, &body); err != nil {
@@ -53,7 +53,7 @@ func (v *view) addBody(t *testing.T, id string, text []byte) {
 	}
 }
 
-func (v *view) removeBody(id string) {
+func (v *cacheView) removeBody(id string) {
 	relationships, _ := v.bodies[id]["relationships"].(map[string]any)
 	for _, ids := range relationships {
 		for _, to := range ids.([]any) {
@@ -99,18 +99,18 @@ func readLines[T any](t *testing.T, name string) []T {
 type recording struct {
 	version, account string
 	rows             []goldenRow
-	stock, ours      *view
-	live             map[string]map[string]any // objects by our id
+	stock, ours      *cacheView
+	objects          map[string]map[string]any // objects by our id
 	inventory        *Inventory
-	twins            []string // ids of applications that MySQL takes for another's
+	collidingAppIDs  []string // ids of applications that MySQL takes for another's
 }
 
 func loadRecording(t *testing.T, version, account string) *recording {
 	t.Helper()
 	r := &recording{
-		version: version, account: account, stock: newView(), ours: newView(), live: map[string]map[string]any{},
-		inventory: NewInventory(account, accounts[account]),
-		rows:      readLines[goldenRow](t, version+"/"+account+".jsonl"),
+		version: version, account: account, stock: newCacheView(), ours: newCacheView(),
+		objects: map[string]map[string]any{}, inventory: NewInventory(account, goldenAccounts[account]),
+		rows: readLines[goldenRow](t, version+"/"+account+".jsonl"),
 	}
 	kinds := map[Type]bool{}
 	for _, row := range r.rows {
@@ -135,7 +135,7 @@ func loadRecording(t *testing.T, version, account string) *recording {
 		if !kinds[key.Type] {
 			continue
 		}
-		r.live[string(appendID(nil, account, key))] = object
+		r.objects[string(appendID(nil, account, key))] = object
 		changes, err := r.inventory.Put(object)
 		if err != nil && !errors.Is(err, ErrTooLong) {
 			t.Errorf("put: %v", err)
@@ -144,7 +144,7 @@ func loadRecording(t *testing.T, version, account string) *recording {
 	}
 	for _, p := range r.inventory.Problems() {
 		if p.Key.Type == Applications {
-			r.twins = append(r.twins, r.id(p.Key))
+			r.collidingAppIDs = append(r.collidingAppIDs, r.id(p.Key))
 		}
 	}
 	return r
@@ -172,31 +172,31 @@ func (r *recording) apply(t *testing.T, changes []Change) {
 }
 
 func forEachRecording(t *testing.T, test func(t *testing.T, r *recording)) {
-	for _, version := range versions {
-		for _, account := range slices.Sorted(maps.Keys(accounts)) {
+	for _, version := range goldenVersions {
+		for _, account := range slices.Sorted(maps.Keys(goldenAccounts)) {
 			t.Run(version+"/"+account, func(t *testing.T) { test(t, loadRecording(t, version, account)) })
 		}
 	}
 }
 
-func TestBodiesEqualThoseOfStockClouddriver(t *testing.T) {
+func TestGolden_BodiesMatchClouddriver(t *testing.T) {
 	compared := 0
 	forEachRecording(t, func(t *testing.T, r *recording) {
-		restless := 0
+		changedDuringRecording := 0
 		for id, want := range r.stock.bodies {
 			got := r.ours.bodies[id]
-			if foldedTwin(r, id) {
+			if isCollidingApp(r, id) {
 				continue
 			}
 			if got == nil {
 				t.Errorf("no row %s", id)
 				continue
 			}
-			if version(want) != version(got) {
-				restless++
+			if resourceVersionOf(want) != resourceVersionOf(got) {
+				changedDuringRecording++
 				continue
 			}
-			normalise(id, want)
+			normalize(id, want)
 			if !reflect.DeepEqual(want["attributes"], got["attributes"]) {
 				t.Errorf("%s:\nstock %s\nours  %s", id, asJSON(want["attributes"]), asJSON(got["attributes"]))
 			}
@@ -206,19 +206,19 @@ func TestBodiesEqualThoseOfStockClouddriver(t *testing.T) {
 			compared++
 		}
 		for id := range r.ours.bodies {
-			if r.stock.bodies[id] == nil && !foldedTwin(r, id) {
+			if r.stock.bodies[id] == nil && !isCollidingApp(r, id) {
 				t.Errorf("row %s is missing from Clouddriver's recording", id)
 			}
 		}
-		if restless > 10 {
-			t.Errorf("%d rows changed while they were recorded", restless)
+		if changedDuringRecording > 10 {
+			t.Errorf("%d rows changed while they were recorded", changedDuringRecording)
 		}
 	})
 	t.Logf("%d rows compared", compared)
 }
 
 // normalise takes out of a body of stock's what is known to differ; stock_test.go has a test for each.
-func normalise(id string, stock map[string]any) {
+func normalize(id string, stock map[string]any) {
 	if attributes, ok := stock["attributes"].(map[string]any); ok {
 		delete(attributes, "cacheExpiry")
 	}
@@ -241,7 +241,7 @@ func annotationsOf(object map[string]any) map[string]any {
 	return annotations
 }
 
-func version(body map[string]any) any {
+func resourceVersionOf(body map[string]any) any {
 	metadata, _ := manifestOf(body)["metadata"].(map[string]any)
 	return metadata["resourceVersion"]
 }
@@ -251,17 +251,17 @@ func asJSON(v any) string {
 	return string(b)
 }
 
-func TestRelationshipsEqualThoseOfStockClouddriver(t *testing.T) {
+func TestGolden_RelationshipsMatchClouddriver(t *testing.T) {
 	compared := 0
 	forEachRecording(t, func(t *testing.T, r *recording) {
 		for rel := range r.stock.related {
-			if !r.ours.related[rel] && r.explain(rel, stockOnly) == "" {
+			if !r.ours.related[rel] && r.findDifference(rel, stockOnly) == "" {
 				t.Errorf("only Clouddriver has the relationship %s -> %s", rel.from, rel.to)
 			}
 			compared++
 		}
 		for rel := range r.ours.related {
-			if !r.stock.related[rel] && r.explain(rel, oursOnly) == "" {
+			if !r.stock.related[rel] && r.findDifference(rel, oursOnly) == "" {
 				t.Errorf("only Fairlead has the relationship %s -> %s", rel.from, rel.to)
 			}
 		}
@@ -269,7 +269,7 @@ func TestRelationshipsEqualThoseOfStockClouddriver(t *testing.T) {
 	t.Logf("%d relationships compared", compared)
 }
 
-func TestHashesOfRecordedRowsAreSHA256(t *testing.T) {
+func TestGolden_HashesAreSHA256(t *testing.T) {
 	for _, row := range readLines[goldenRow](t, "1.38/managed.jsonl") {
 		sum := sha256.Sum256([]byte(row.Body))
 		if hex.EncodeToString(sum[:]) != row.Hash {
@@ -279,12 +279,12 @@ func TestHashesOfRecordedRowsAreSHA256(t *testing.T) {
 }
 
 // The first recording has no objects: they are taken out of the rows, of which they are the manifests.
-func TestBodiesEqualThoseOfTheFirstRecording(t *testing.T) {
+func TestGolden_BodiesMatchFirstRecording(t *testing.T) {
 	files, err := filepath.Glob("testdata/golden/first/*.jsonl")
 	if err != nil || len(files) == 0 {
 		t.Fatal(err)
 	}
-	r := &recording{account: "stock", stock: newView(), ours: newView(), inventory: NewInventory("stock", Options{})}
+	r := &recording{account: "stock", stock: newCacheView(), ours: newCacheView(), inventory: NewInventory("stock", Options{})}
 	for _, file := range files {
 		for _, row := range readLines[goldenRow](t, "first/"+filepath.Base(file)) {
 			r.stock.addBody(t, row.ID, []byte(row.Body))
@@ -299,7 +299,7 @@ func TestBodiesEqualThoseOfTheFirstRecording(t *testing.T) {
 		}
 	}
 	for id, want := range r.stock.bodies {
-		normalise(id, want)
+		normalize(id, want)
 		if got := r.ours.bodies[id]; !reflect.DeepEqual(want["attributes"], got["attributes"]) ||
 			want["ttlSeconds"] != got["ttlSeconds"] {
 			t.Errorf("%s:\nstock %s\nours  %s", id, asJSON(want), asJSON(got))

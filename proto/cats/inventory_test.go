@@ -10,7 +10,7 @@ import (
 )
 
 // manifest writes an object in one line: manifest("apps/v1", "ReplicaSet", "ns/name", `{"spec":…}`).
-func manifest(t testing.TB, apiVersion, kind, path string, more ...string) map[string]any {
+func newManifest(t testing.TB, apiVersion, kind, path string, fragments ...string) map[string]any {
 	t.Helper()
 	namespace, name, _ := strings.Cut(path, "/")
 	metadata := map[string]any{"name": name}
@@ -18,7 +18,7 @@ func manifest(t testing.TB, apiVersion, kind, path string, more ...string) map[s
 		metadata["namespace"] = namespace
 	}
 	object := map[string]any{"apiVersion": apiVersion, "kind": kind, "metadata": metadata}
-	for _, m := range more {
+	for _, m := range fragments {
 		for k, v := range decodeObject(t, []byte(m)) {
 			if fields, ok := v.(map[string]any); ok && k == "metadata" {
 				for field, value := range fields {
@@ -38,11 +38,11 @@ func mustPut(t testing.TB, inv *Inventory, object map[string]any) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return lines(changes)
+	return describeChanges(changes)
 }
 
 // lines are changes in order, without bodies.
-func lines(changes []Change) []string {
+func describeChanges(changes []Change) []string {
 	var out []string
 	for _, c := range changes {
 		out = append(out, c.String())
@@ -51,7 +51,7 @@ func lines(changes []Change) []string {
 	return out
 }
 
-func expect(t testing.TB, got []string, want ...string) {
+func expectChanges(t testing.TB, got []string, want ...string) {
 	t.Helper()
 	slices.Sort(want)
 	if !slices.Equal(got, want) {
@@ -61,19 +61,19 @@ func expect(t testing.TB, got []string, want ...string) {
 
 const ownedByWeb = `{"metadata":{"ownerReferences":[{"apiVersion":"apps/v1","kind":"ReplicaSet","name":"web-7d"}]}}`
 
-func TestApplicationsAndClustersComeWithTheFirstMemberAndLeaveWithTheLast(t *testing.T) {
+func TestInventory_LogicalRowsFollowTheirMembers(t *testing.T) {
 	inv := NewInventory("a", Options{})
-	expect(t, mustPut(t, inv, manifest(t, "apps/v1", "Deployment", "ns/web")),
+	expectChanges(t, mustPut(t, inv, newManifest(t, "apps/v1", "Deployment", "ns/web")),
 		"put row applications web", "put row clusters web/web", "put row deployment ns/web",
 		"put link applications web -> clusters web/web", "put link applications web -> deployment ns/web",
 		"put link clusters web/web -> deployment ns/web")
-	expect(t, mustPut(t, inv, manifest(t, "apps/v1", "StatefulSet", "ns/web")),
+	expectChanges(t, mustPut(t, inv, newManifest(t, "apps/v1", "StatefulSet", "ns/web")),
 		"put row statefulSet ns/web",
 		"put link applications web -> statefulSet ns/web", "put link clusters web/web -> statefulSet ns/web")
-	expect(t, lines(inv.Delete(Key{deployment, "ns", "web"})),
+	expectChanges(t, describeChanges(inv.Delete(Key{deployment, "ns", "web"})),
 		"delete row deployment ns/web",
 		"delete link applications web -> deployment ns/web", "delete link clusters web/web -> deployment ns/web")
-	expect(t, mustPut(t, inv, manifest(t, "apps/v1", "StatefulSet", "ns/web",
+	expectChanges(t, mustPut(t, inv, newManifest(t, "apps/v1", "StatefulSet", "ns/web",
 		`{"metadata":{"annotations":{"moniker.spinnaker.io/application":"shop"}}}`)),
 		"put row applications shop", "put row clusters shop/web", "put row statefulSet ns/web",
 		"delete row applications web", "delete row clusters web/web",
@@ -81,60 +81,60 @@ func TestApplicationsAndClustersComeWithTheFirstMemberAndLeaveWithTheLast(t *tes
 		"put link clusters shop/web -> statefulSet ns/web",
 		"delete link applications web -> clusters web/web", "delete link applications web -> statefulSet ns/web",
 		"delete link clusters web/web -> statefulSet ns/web")
-	expect(t, lines(inv.Delete(Key{statefulSet, "ns", "web"})),
+	expectChanges(t, describeChanges(inv.Delete(Key{statefulSet, "ns", "web"})),
 		"delete row applications shop", "delete row clusters shop/web", "delete row statefulSet ns/web",
 		"delete link applications shop -> clusters shop/web", "delete link applications shop -> statefulSet ns/web",
 		"delete link clusters shop/web -> statefulSet ns/web")
 }
 
-func TestALinkFromAnOwnerExistsWhileBothDo(t *testing.T) {
+func TestInventory_OwnerLinkRequiresBothRows(t *testing.T) {
 	inv := NewInventory("a", Options{})
-	owned := manifest(t, "v1", "Pod", "ns/p", ownedByWeb)
-	expect(t, mustPut(t, inv, owned), "put row pod ns/p")
-	got := mustPut(t, inv, manifest(t, "apps/v1", "ReplicaSet", "ns/web-7d"))
+	owned := newManifest(t, "v1", "Pod", "ns/p", ownedByWeb)
+	expectChanges(t, mustPut(t, inv, owned), "put row pod ns/p")
+	got := mustPut(t, inv, newManifest(t, "apps/v1", "ReplicaSet", "ns/web-7d"))
 	if !slices.Contains(got, "put link replicaSet ns/web-7d -> pod ns/p") {
 		t.Errorf("the owner's arrival gives %v", got)
 	}
-	got = lines(inv.Delete(Key{replicaSet, "ns", "web-7d"}))
+	got = describeChanges(inv.Delete(Key{replicaSet, "ns", "web-7d"}))
 	if !slices.Contains(got, "delete link replicaSet ns/web-7d -> pod ns/p") {
 		t.Errorf("the owner's departure gives %v", got)
 	}
-	expect(t, lines(inv.Delete(Key{pod, "ns", "p"})), "delete row pod ns/p")
+	expectChanges(t, describeChanges(inv.Delete(Key{pod, "ns", "p"})), "delete row pod ns/p")
 }
 
-func TestAPodThatChangesCostsItsRowAlone(t *testing.T) {
+func TestPut_PodUpdateWritesOnlyItsRow(t *testing.T) {
 	inv := NewInventory("a", Options{})
-	mustPut(t, inv, manifest(t, "apps/v1", "ReplicaSet", "ns/web-7d"))
-	mustPut(t, inv, manifest(t, "v1", "Pod", "ns/p", ownedByWeb))
-	expect(t, mustPut(t, inv, manifest(t, "v1", "Pod", "ns/p", ownedByWeb, `{"status":{"phase":"Running"}}`)),
+	mustPut(t, inv, newManifest(t, "apps/v1", "ReplicaSet", "ns/web-7d"))
+	mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p", ownedByWeb))
+	expectChanges(t, mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p", ownedByWeb, `{"status":{"phase":"Running"}}`)),
 		"put row pod ns/p")
-	expect(t, mustPut(t, inv, manifest(t, "v1", "Pod", "ns/p", ownedByWeb, `{"status":{"phase":"Running"}}`)))
+	expectChanges(t, mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p", ownedByWeb, `{"status":{"phase":"Running"}}`)))
 }
 
-func TestAServiceIsLinkedWithTheReplicaSetsThatItSelects(t *testing.T) {
+func TestPut_LinksServiceToSelectedReplicaSets(t *testing.T) {
 	inv := NewInventory("a", Options{})
 	template := func(labels string) string { return `{"spec":{"template":{"metadata":{"labels":` + labels + `}}}}` }
-	mustPut(t, inv, manifest(t, "apps/v1", "ReplicaSet", "ns/x", template(`{"app":"x","tier":"back"}`)))
-	mustPut(t, inv, manifest(t, "apps/v1", "ReplicaSet", "ns/y", template(`{"app":"y","tier":"back"}`)))
-	mustPut(t, inv, manifest(t, "apps/v1", "ReplicaSet", "other/x", template(`{"app":"x","tier":"back"}`)))
+	mustPut(t, inv, newManifest(t, "apps/v1", "ReplicaSet", "ns/x", template(`{"app":"x","tier":"back"}`)))
+	mustPut(t, inv, newManifest(t, "apps/v1", "ReplicaSet", "ns/y", template(`{"app":"y","tier":"back"}`)))
+	mustPut(t, inv, newManifest(t, "apps/v1", "ReplicaSet", "other/x", template(`{"app":"x","tier":"back"}`)))
 	selecting := func(selector string) []string {
-		all := mustPut(t, inv, manifest(t, "v1", "Service", "ns/s", `{"spec":{"selector":`+selector+`}}`))
+		all := mustPut(t, inv, newManifest(t, "v1", "Service", "ns/s", `{"spec":{"selector":`+selector+`}}`))
 		return slices.DeleteFunc(all, func(l string) bool {
 			return strings.Contains(l, "row") || strings.Contains(l, "applications")
 		})
 	}
-	both := func(verb, rs string) []string {
+	bothDirections := func(verb, rs string) []string {
 		return []string{verb + " link service ns/s -> replicaSet " + rs, verb + " link replicaSet " + rs +
 			" -> service ns/s"}
 	}
-	expect(t, selecting(`{"app":"x"}`), both("put", "ns/x")...)
-	expect(t, selecting(`{"tier":"back"}`), both("put", "ns/y")...)
-	expect(t, selecting(`{"app":"y","tier":"back"}`), both("delete", "ns/x")...)
-	expect(t, selecting(`{"app":"y","tier":"front"}`), both("delete", "ns/y")...)
-	expect(t, selecting(`{}`))
+	expectChanges(t, selecting(`{"app":"x"}`), bothDirections("put", "ns/x")...)
+	expectChanges(t, selecting(`{"tier":"back"}`), bothDirections("put", "ns/y")...)
+	expectChanges(t, selecting(`{"app":"y","tier":"back"}`), bothDirections("delete", "ns/x")...)
+	expectChanges(t, selecting(`{"app":"y","tier":"front"}`), bothDirections("delete", "ns/y")...)
+	expectChanges(t, selecting(`{}`))
 }
 
-func TestEveryShapeOfIngressBackendIsRead(t *testing.T) {
+func TestParse_ReadsAllIngressBackendFormats(t *testing.T) {
 	for shape, want := range map[string]string{
 		`{"defaultBackend":{"service":{"name":"s"}}}`:                                                      "s",
 		`{"rules":[{"http":{"paths":[{"backend":{"service":{"name":"s"}}}]}},{"host":"empty"}]}`:           "s",
@@ -144,7 +144,7 @@ func TestEveryShapeOfIngressBackendIsRead(t *testing.T) {
 		`{"rules":[null,{"http":null},{"http":{"paths":[null]}}]}`:                                         "",
 	} {
 		inv := NewInventory("a", Options{})
-		o, err := inv.parse(manifest(t, "networking.k8s.io/v1", "Ingress", "ns/i", `{"spec":`+shape+`}`))
+		o, err := inv.parse(newManifest(t, "networking.k8s.io/v1", "Ingress", "ns/i", `{"spec":`+shape+`}`))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -154,9 +154,9 @@ func TestEveryShapeOfIngressBackendIsRead(t *testing.T) {
 	}
 }
 
-func TestABodyIsCanonical(t *testing.T) {
+func TestPut_EncodesCanonicalBody(t *testing.T) {
 	inv := NewInventory("a:b", Options{})
-	changes, err := inv.Put(manifest(t, "apps/V1", "ReplicaSet", "ns/web-v003", ownedByWeb,
+	changes, err := inv.Put(newManifest(t, "apps/V1", "ReplicaSet", "ns/web-v003", ownedByWeb,
 		`{"metadata":{"managedFields":[{}],"labels":{"z":"<ü>","a":"\t"}},"spec":{"big":9007199254740993,"float":0.10,"whole":3.0,"huge":1e30,"null":null,"list":[null,{"null":null}],"empty":{}}}`))
 	if err != nil {
 		t.Fatal(err)
@@ -176,9 +176,9 @@ func TestABodyIsCanonical(t *testing.T) {
 	}
 }
 
-func TestASecretsDataNeverReachesItsBody(t *testing.T) {
+func TestPut_OmitsSecretData(t *testing.T) {
 	inv := NewInventory("a", Options{})
-	changes, err := inv.Put(manifest(t, "v1", "Secret", "ns/s", `{"data":{"p":"aHVudGVyMg=="},"stringData":{"p":"hunter2"},"type":"Opaque",
+	changes, err := inv.Put(newManifest(t, "v1", "Secret", "ns/s", `{"data":{"p":"aHVudGVyMg=="},"stringData":{"p":"hunter2"},"type":"Opaque",
 		"metadata":{"annotations":{"kubectl.kubernetes.io/last-applied-configuration":"{\"data\":{\"p\":\"aHVudGVyMg==\"}}","keep":"this"}}}`))
 	if err != nil {
 		t.Fatal(err)
@@ -190,42 +190,42 @@ func TestASecretsDataNeverReachesItsBody(t *testing.T) {
 	}
 }
 
-func TestAnObjectThatAsksToBeIgnoredLeaves(t *testing.T) {
+func TestPut_DeletesIgnoredObject(t *testing.T) {
 	inv := NewInventory("a", Options{})
-	mustPut(t, inv, manifest(t, "v1", "Pod", "ns/p"))
-	expect(t, mustPut(t, inv, manifest(t, "v1", "Pod", "ns/p",
+	mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p"))
+	expectChanges(t, mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p",
 		`{"metadata":{"annotations":{"caching.spinnaker.io/ignore":"true"}}}`)), "delete row pod ns/p")
-	expect(t, mustPut(t, inv, manifest(t, "v1", "Pod", "ns/p")), "put row pod ns/p")
+	expectChanges(t, mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p")), "put row pod ns/p")
 }
 
-func TestOnlySpinnakerManagedLeavesOutWhatHasNoApplication(t *testing.T) {
+func TestOnlySpinnakerManaged_OmitsUnmanagedObjects(t *testing.T) {
 	inv := NewInventory("a", Options{OnlySpinnakerManaged: true})
-	expect(t, mustPut(t, inv, manifest(t, "v1", "Pod", "ns/p")))
-	expect(t, mustPut(t, inv, manifest(t, "v1", "Pod", "ns/p",
+	expectChanges(t, mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p")))
+	expectChanges(t, mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p",
 		`{"metadata":{"annotations":{"moniker.spinnaker.io/application":""}}}`)))
-	expect(t, mustPut(t, inv, manifest(t, "v1", "Pod", "ns/p",
+	expectChanges(t, mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p",
 		`{"metadata":{"annotations":{"moniker.spinnaker.io/application":"x"}}}`)), "put row pod ns/p")
 }
 
-func TestAListingDeletesWhatItDoesNotHold(t *testing.T) {
+func TestEnd_DeletesUnlistedObjects(t *testing.T) {
 	inv := NewInventory("a", Options{})
-	expect(t, lines(inv.End(pod)))
+	expectChanges(t, describeChanges(inv.End(pod)))
 	inv.Begin(pod)
 	for n := range 3 {
-		mustPut(t, inv, manifest(t, "v1", "Pod", fmt.Sprint("ns/p", n)))
+		mustPut(t, inv, newManifest(t, "v1", "Pod", fmt.Sprint("ns/p", n)))
 	}
-	expect(t, lines(inv.End(pod)))
+	expectChanges(t, describeChanges(inv.End(pod)))
 	inv.Begin(pod)
-	mustPut(t, inv, manifest(t, "v1", "Pod", "ns/p1"))
+	mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p1"))
 	inv.Begin(pod) // the listing began again
-	mustPut(t, inv, manifest(t, "v1", "Pod", "ns/p2"))
-	expect(t, lines(inv.End(pod)), "delete row pod ns/p0", "delete row pod ns/p1")
-	expect(t, lines(inv.Drop(pod)), "delete row pod ns/p2")
+	mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p2"))
+	expectChanges(t, describeChanges(inv.End(pod)), "delete row pod ns/p0", "delete row pod ns/p1")
+	expectChanges(t, describeChanges(inv.Drop(pod)), "delete row pod ns/p2")
 }
 
-func TestRenderGivesTheRowThatTheRecordsKnow(t *testing.T) {
+func TestRender_ReturnsOnlyMatchingRow(t *testing.T) {
 	inv := NewInventory("a", Options{})
-	object := manifest(t, "v1", "Pod", "ns/p")
+	object := newManifest(t, "v1", "Pod", "ns/p")
 	if changes, err := inv.Render(object); err != nil || len(changes) != 0 {
 		t.Errorf("Render of an unknown object returned %v, %v", changes, err)
 	}
@@ -234,27 +234,27 @@ func TestRenderGivesTheRowThatTheRecordsKnow(t *testing.T) {
 	if err != nil || len(changes) != 1 || len(changes[0].Body) == 0 {
 		t.Errorf("Render gives %v, %v", changes, err)
 	}
-	if changes, err := inv.Render(manifest(t, "v1", "Pod", "ns/p", `{"status":{"phase":"Running"}}`)); err != nil ||
+	if changes, err := inv.Render(newManifest(t, "v1", "Pod", "ns/p", `{"status":{"phase":"Running"}}`)); err != nil ||
 		len(changes) != 0 {
 		t.Errorf("Render of another state gives %v, %v", changes, err)
 	}
 	if _, err := inv.Render(map[string]any{}); err == nil {
 		t.Error("Render accepted an invalid object")
 	}
-	if _, err := inv.Render(manifest(t, "v1", "Pod", "ns/p", `{"spec":7}`)); err != nil {
+	if _, err := inv.Render(newManifest(t, "v1", "Pod", "ns/p", `{"spec":7}`)); err != nil {
 		t.Error(err)
 	}
-	if changes, err := inv.Render(manifest(t, "v1", "Pod", "ns/p",
+	if changes, err := inv.Render(newManifest(t, "v1", "Pod", "ns/p",
 		`{"metadata":{"annotations":{"caching.spinnaker.io/ignore":"true"}}}`)); err != nil || len(changes) != 0 {
 		t.Errorf("Render of an ignored object gives %v, %v", changes, err)
 	}
 }
 
-func TestGroupsThatAreUnknownAreEmpty(t *testing.T) {
+func TestInventory_UnknownGroupsAreEmpty(t *testing.T) {
 	inv := NewInventory("a", Options{})
 	inv.Begin(Applications)
-	expect(t, lines(inv.Drop(Applications)))
-	expect(t, lines(inv.Drop("pod")))
+	expectChanges(t, describeChanges(inv.Drop(Applications)))
+	expectChanges(t, describeChanges(inv.Drop("pod")))
 	for _, g := range []Group{{Type: "x"}, {"x", "y"}} {
 		if count, xor := inv.Digest(g); count != 0 || xor != 0 {
 			t.Errorf("digest of %v is %d, %x", g, count, xor)
@@ -274,15 +274,15 @@ func TestGroupsThatAreUnknownAreEmpty(t *testing.T) {
 	}
 }
 
-func TestItemsThatComeWhilePagesAreReadAreListed(t *testing.T) {
+func TestPage_IncludesItemsAddedWhilePaging(t *testing.T) {
 	inv := NewInventory("a", Options{})
 	for n := range 4 {
-		mustPut(t, inv, manifest(t, "v1", "Service", fmt.Sprintf("ns/s%d", n*2)))
+		mustPut(t, inv, newManifest(t, "v1", "Service", fmt.Sprintf("ns/s%d", n*2)))
 	}
 	rows, links := Group{Type: service}, Group{Applications, service}
 	first := inv.Page(rows, "", 2)
 	inv.Page(links, "", 2)
-	mustPut(t, inv, manifest(t, "v1", "Service", "ns/s5"))
+	mustPut(t, inv, newManifest(t, "v1", "Service", "ns/s5"))
 	inv.Delete(Key{service, "ns", "s4"})
 	var names []string
 	for _, e := range append(first, inv.Page(rows, first[1].Key, 10)...) {
@@ -300,7 +300,7 @@ func TestItemsThatComeWhilePagesAreReadAreListed(t *testing.T) {
 	}
 }
 
-func TestNumbersOfAllKindsAreExact(t *testing.T) {
+func TestEncoder_WritesExactNumbers(t *testing.T) {
 	for want, v := range map[string]any{
 		"-9223372036854775808": int64(-9223372036854775808), "18446744073709551615": uint64(18446744073709551615),
 		"7": 7, "-7": int32(-7),
@@ -319,30 +319,30 @@ func TestNumbersOfAllKindsAreExact(t *testing.T) {
 	}
 }
 
-func TestOfNamesThatMySQLTakesForOneTheFirstIsWritten(t *testing.T) {
+func TestInventory_WritesFirstOfCollidingIDs(t *testing.T) {
 	inv := NewInventory("a", Options{})
 	role := func(name, rule string) map[string]any {
-		return manifest(t, "rbac.authorization.k8s.io/v1", "Role", "ns/"+name, `{"rules":["`+rule+`"]}`)
+		return newManifest(t, "rbac.authorization.k8s.io/v1", "Role", "ns/"+name, `{"rules":["`+rule+`"]}`)
 	}
-	expect(t, mustPut(t, inv, role("admin", "1")), "put row role ns/admin")
-	expect(t, mustPut(t, inv, role("Admin", "1")), "put row role ns/Admin", "delete row role ns/admin")
-	expect(t, mustPut(t, inv, role("ädmin", "1")))
-	expect(t, mustPut(t, inv, role("ädmin", "2")))
+	expectChanges(t, mustPut(t, inv, role("admin", "1")), "put row role ns/admin")
+	expectChanges(t, mustPut(t, inv, role("Admin", "1")), "put row role ns/Admin", "delete row role ns/admin")
+	expectChanges(t, mustPut(t, inv, role("ädmin", "1")))
+	expectChanges(t, mustPut(t, inv, role("ädmin", "2")))
 	problems := inv.Problems()
 	if len(problems) != 2 || problems[0].Key.Name != "admin" ||
 		problems[1].Reason != "in MySQL, the ID collides with the ID of role ns/Admin" {
 		t.Errorf("problems are %v", problems)
 	}
-	expect(t, lines(inv.Delete(Key{"role", "ns", "Admin"})), "delete row role ns/Admin")
+	expectChanges(t, describeChanges(inv.Delete(Key{"role", "ns", "Admin"})), "delete row role ns/Admin")
 	if missing := inv.Missing(); len(missing) != 1 || missing[0].Name != "admin" {
 		t.Errorf("missing is %v", missing)
 	}
-	expect(t, mustPut(t, inv, role("admin", "1")), "put row role ns/admin")
+	expectChanges(t, mustPut(t, inv, role("admin", "1")), "put row role ns/admin")
 	changes := inv.Delete(Key{"role", "ns", "admin"})
 	if len(changes) == 2 && changes[0].Kind != DeleteRow {
 		t.Error("the deletion does not come first")
 	}
-	expect(t, lines(changes), "delete row role ns/admin", "put row role ns/ädmin")
+	expectChanges(t, describeChanges(changes), "delete row role ns/admin", "put row role ns/ädmin")
 	for _, c := range changes {
 		if c.Kind == PutRow && !strings.Contains(string(c.Body), `"2"`) {
 			t.Errorf("body is not the latest: %s", c.Body)
@@ -353,13 +353,13 @@ func TestOfNamesThatMySQLTakesForOneTheFirstIsWritten(t *testing.T) {
 	}
 }
 
-func TestWhatDoesNotFitIsReported(t *testing.T) {
+func TestProblems_ReportsOverlongNames(t *testing.T) {
 	inv := NewInventory("a", Options{})
-	changes, err := inv.Put(manifest(t, "v1", "Pod", "ns/"+strings.Repeat("x", 400)))
+	changes, err := inv.Put(newManifest(t, "v1", "Pod", "ns/"+strings.Repeat("x", 400)))
 	if !errors.Is(err, ErrTooLong) || len(changes) != 0 {
 		t.Errorf("a long name gives %v, %v", changes, err)
 	}
-	if _, err := inv.Put(manifest(t, "v1", "Service", "ns/s",
+	if _, err := inv.Put(newManifest(t, "v1", "Service", "ns/s",
 		`{"metadata":{"annotations":{"moniker.spinnaker.io/application":"`+strings.Repeat("x", 400)+
 			`"}}}`)); err != nil {
 		t.Errorf("a long application gives %v", err)
@@ -371,18 +371,18 @@ func TestWhatDoesNotFitIsReported(t *testing.T) {
 	if got := strings.Join(kinds, " "); got != "applications pod" {
 		t.Errorf("problems are of %s", got)
 	}
-	_, _ = inv.Put(manifest(t, "infrastructure.golden-cluster.x-example.com/v1", "ManagedControlPlaneTemplate", "ns/x"))
+	_, _ = inv.Put(newManifest(t, "infrastructure.golden-cluster.x-example.com/v1", "ManagedControlPlaneTemplate", "ns/x"))
 	if p := inv.Problems()[0]; !strings.Contains(p.Reason, "the limit is 64") {
 		t.Errorf("problem of a long kind is %v", p)
 	}
 }
 
-func TestObjectsThatAreNoneAreRefused(t *testing.T) {
+func TestPut_RejectsInvalidObjects(t *testing.T) {
 	deep := map[string]any{}
 	for range maxDepth {
 		deep = map[string]any{"x": deep}
 	}
-	pod := manifest(t, "v1", "Pod", "ns/p")
+	pod := newManifest(t, "v1", "Pod", "ns/p")
 	for want, object := range map[string]map[string]any{
 		"resource has no kind":                     {},
 		`resource of kind "Pod" has no apiVersion`: {"kind": "Pod"},
@@ -390,8 +390,8 @@ func TestObjectsThatAreNoneAreRefused(t *testing.T) {
 		"has no metadata.name":                     {"kind": "Pod", "apiVersion": "v1", "metadata": map[string]any{}},
 		"conflicts with the name of a Clouddriver table": {"kind": "clusters", "apiVersion": "v1",
 			"metadata": map[string]any{"name": "x"}},
-		"metadata.annotations is []interface {}": manifest(t, "v1", "Pod", "ns/p", `{"metadata":{"annotations":[]}}`),
-		"metadata.ownerReferences is string": manifest(t, "v1", "Pod", "ns/p",
+		"metadata.annotations is []interface {}": newManifest(t, "v1", "Pod", "ns/p", `{"metadata":{"annotations":[]}}`),
+		"metadata.ownerReferences is string": newManifest(t, "v1", "Pod", "ns/p",
 			`{"metadata":{"ownerReferences":"x"}}`),
 		"nested too deeply": {"kind": "Pod", "apiVersion": "v1", "metadata": pod["metadata"],
 			"spec": deep},
@@ -412,7 +412,7 @@ func TestObjectsThatAreNoneAreRefused(t *testing.T) {
 
 func nan() float64 { zero := 0.0; return zero / zero }
 
-func TestIDsEscapeColons(t *testing.T) {
+func TestKeyID_EscapesColons(t *testing.T) {
 	for _, c := range []struct {
 		key Key
 		id  string
@@ -433,7 +433,7 @@ func TestIDsEscapeColons(t *testing.T) {
 	}
 }
 
-func TestLinkIDsKeepAnAccountTogether(t *testing.T) {
+func TestLinkID_SharesAccountPrefix(t *testing.T) {
 	l := Link{Key{replicaSet, "ns", "r"}, Key{pod, "ns", "p"}}
 	id, other := l.ID("account"), Link{l.To, l.From}.ID("account")
 	if len(id) != 26 || id[:10] != other[:10] || id[10:] == other[10:] || l.ID("another")[:10] == id[:10] {

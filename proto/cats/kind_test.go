@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestKindsAreSpelledAsClouddriverSpellsThem(t *testing.T) {
+func TestTypeOf_MatchesClouddriverSpelling(t *testing.T) {
 	for _, c := range []struct {
 		apiVersion, kind string
 		want             Type
@@ -41,7 +41,7 @@ func TestKindsAreSpelledAsClouddriverSpellsThem(t *testing.T) {
 	}
 }
 
-func TestDefaultTypesAreTheTenOfTheUserInterface(t *testing.T) {
+func TestDefaultTypes_AreTheTenUIKinds(t *testing.T) {
 	want := []Type{"cronJob", "daemonSet", "deployment", "ingress", "job", "networkPolicy", "pod", "replicaSet",
 		"service", "statefulSet"}
 	if got := DefaultTypes(); !slices.Equal(got, want) {
@@ -49,7 +49,7 @@ func TestDefaultTypesAreTheTenOfTheUserInterface(t *testing.T) {
 	}
 }
 
-func TestSpinnakerKindsAreThoseOfTheGlobalMap(t *testing.T) {
+func TestSpinnakerKind_MatchesGlobalMap(t *testing.T) {
 	for typ, want := range map[Type]SpinnakerKind{
 		"deployment": ServerGroupManagers, "job": ServerGroups, "pod": Instances, "ingress": LoadBalancers,
 		"networkPolicy": SecurityGroups, "configMap": Configs, "role": Unclassified,
@@ -63,7 +63,7 @@ func TestSpinnakerKindsAreThoseOfTheGlobalMap(t *testing.T) {
 
 // Clouddriver has the names csiDriver and csiNode, and no handler for them, so that its cacheAll never asks for them
 // (seen on 1.38 and 2026.2: testenv/golden/corpus has a CSIDriver, and no recording has its row).
-func TestKindsWithoutAHandlerAreNotAmongThoseThatCacheAllCaches(t *testing.T) {
+func TestNativeTypes_ExcludesKindsWithoutHandler(t *testing.T) {
 	for _, typ := range []Type{"csiDriver", "csiNode"} {
 		if slices.Contains(NativeTypes(), typ) {
 			t.Errorf("NativeTypes includes %s", typ)

@@ -13,42 +13,43 @@ import (
 // growsWithItsSize fails if the steps of a job that is ten times as large take far more than ten times the work:
 // heartbeats wait for each. Work is the processor's time, of which a busy machine gives less but does not ask more; the
 // least of some runs counts, and there are more of them while it looks like too much.
-func growsWithItsSize(t *testing.T, size int, prepare func(size int) map[string]func()) {
+func checkScalesLinearly(t *testing.T, size int, prepare func(size int) map[string]func()) {
 	t.Helper()
-	const tries, atMost, tooMuch = 3, 20, 40 // a quadratic step takes a hundred times as much
+	const minAttempts, maxAttempts, maxRatio = 3, 20, 40 // a quadratic step takes a hundred times as much
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
-	one, ten := make(map[string]time.Duration), make(map[string]time.Duration)
-	var grown []string
-	for try := 1; try <= tries || len(grown) > 0 && try <= atMost; try++ {
-		leastWork(t, one, prepare(size/10))
-		leastWork(t, ten, prepare(size))
-		grown = nil
-		for what, work := range ten {
-			if work > tooMuch*max(one[what], 100*time.Microsecond) {
-				grown = append(grown, fmt.Sprintf("%s takes %s at %d, %s at %d", what, one[what], size/10, work, size))
+	small, large := make(map[string]time.Duration), make(map[string]time.Duration)
+	var failures []string
+	for attempt := 1; attempt <= minAttempts || len(failures) > 0 && attempt <= maxAttempts; attempt++ {
+		measureMinCPUTime(t, small, prepare(size/10))
+		measureMinCPUTime(t, large, prepare(size))
+		failures = nil
+		for name, cpuTime := range large {
+			if cpuTime > maxRatio*max(small[name], 100*time.Microsecond) {
+				failures = append(failures, fmt.Sprintf("%s takes %s at %d, %s at %d", name, small[name], size/10,
+					cpuTime, size))
 			}
 		}
 		runtime.GC()
 	}
-	for _, what := range grown {
-		t.Error(what)
+	for _, name := range failures {
+		t.Error(name)
 	}
 }
 
 // leastWork does each step, and keeps its processor time if that is the least yet.
-func leastWork(t *testing.T, least map[string]time.Duration, steps map[string]func()) {
+func measureMinCPUTime(t *testing.T, minTimes map[string]time.Duration, steps map[string]func()) {
 	t.Helper()
-	for what, step := range steps {
-		before := processorTime(t)
+	for name, step := range steps {
+		before := processCPUTime(t)
 		step()
-		if work := processorTime(t) - before; least[what] == 0 || work < least[what] {
-			least[what] = work
+		if cpuTime := processCPUTime(t) - before; minTimes[name] == 0 || cpuTime < minTimes[name] {
+			minTimes[name] = cpuTime
 		}
 	}
 }
 
 // processorTime is what this process has used so far.
-func processorTime(t *testing.T) time.Duration {
+func processCPUTime(t *testing.T) time.Duration {
 	t.Helper()
 	var used syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
@@ -58,15 +59,15 @@ func processorTime(t *testing.T) time.Duration {
 }
 
 // An object of the largest size that etcd takes can name so many others.
-const namedByOne = 25_000
+const referencesInLargestObject = 25_000
 
-func TestAnObjectThatNamesThousandsOfOthersHoldsNobodyUp(t *testing.T) {
+func TestPut_ScalesWithReferenceCount(t *testing.T) {
 	pod := func(names int) map[string]any {
 		owners := make([]any, names)
 		for i := range owners {
 			owners[i] = map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "name": fmt.Sprintf("x%d", i)}
 		}
-		object := manifest(t, "v1", "Pod", "ns/p")
+		object := newManifest(t, "v1", "Pod", "ns/p")
 		object["metadata"].(map[string]any)["ownerReferences"] = owners
 		return object
 	}
@@ -75,11 +76,11 @@ func TestAnObjectThatNamesThousandsOfOthersHoldsNobodyUp(t *testing.T) {
 		for i := range paths {
 			paths[i] = map[string]any{"backend": map[string]any{"serviceName": fmt.Sprintf("x%d", i)}}
 		}
-		object := manifest(t, "networking.k8s.io/v1", "Ingress", "ns/i")
+		object := newManifest(t, "networking.k8s.io/v1", "Ingress", "ns/i")
 		object["spec"] = map[string]any{"rules": []any{map[string]any{"http": map[string]any{"paths": paths}}}}
 		return object
 	}
-	growsWithItsSize(t, namedByOne, func(names int) map[string]func() {
+	checkScalesLinearly(t, referencesInLargestObject, func(names int) map[string]func() {
 		steps := make(map[string]func())
 		for kind, object := range map[string]map[string]any{"pod": pod(names), "ingress": ingress(names)} {
 			steps["a "+kind+" that is new, changes and ends"] = func() {
@@ -102,15 +103,15 @@ func TestAnObjectThatNamesThousandsOfOthersHoldsNobodyUp(t *testing.T) {
 	})
 }
 
-func TestAReplicaSetThatThousandsOfServicesSelectHoldsNobodyUp(t *testing.T) {
-	growsWithItsSize(t, 5_000, func(services int) map[string]func() {
+func TestPut_ScalesWithSelectingServices(t *testing.T) {
+	checkScalesLinearly(t, 5_000, func(services int) map[string]func() {
 		inv := NewInventory("a", Options{})
 		for i := range services {
-			mustPut(t, inv, manifest(t, "v1", "Service", fmt.Sprintf("ns/s%d", i), `{"spec":{"selector":{"app":"x"}}}`))
+			mustPut(t, inv, newManifest(t, "v1", "Service", fmt.Sprintf("ns/s%d", i), `{"spec":{"selector":{"app":"x"}}}`))
 		}
 		return map[string]func(){"a replica set that comes, is labelled anew and leaves them": func() {
 			for _, labels := range []string{`{"app":"x"}`, `{"app":"x","tier":"back"}`, `{"app":"y"}`} {
-				mustPut(t, inv, manifest(t, "apps/v1", "ReplicaSet", "ns/x",
+				mustPut(t, inv, newManifest(t, "apps/v1", "ReplicaSet", "ns/x",
 					`{"spec":{"template":{"metadata":{"labels":`+labels+`}}}}`))
 			}
 		}}

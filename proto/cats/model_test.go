@@ -8,20 +8,20 @@ import (
 )
 
 // model says what the rows and links of a set of objects are, the slow and obvious way: it looks at all pairs.
-type model struct {
+type referenceModel struct {
 	account string
 	options Options
 	objects map[Key]map[string]any
 }
 
 // tables is what Clouddriver's tables hold of an account.
-type tables struct {
+type tableState struct {
 	rows  map[Key]string
 	links map[Link]bool
 }
 
-func (m *model) tables() tables {
-	out := tables{map[Key]string{}, map[Link]bool{}}
+func (m *referenceModel) expectedTables() tableState {
+	out := tableState{map[Key]string{}, map[Link]bool{}}
 	parsed := map[Key]*object{}
 	bodies := map[Key]string{}
 	for key, obj := range m.objects {
@@ -37,7 +37,7 @@ func (m *model) tables() tables {
 		}
 		parsed[key], bodies[key] = o, string(body)
 	}
-	m.write(out.rows, bodies)
+	m.addRows(out.rows, bodies)
 	logical := map[Key]string{}
 	for key, o := range parsed {
 		if _, ok := out.rows[key]; ok && key.Type.Native() {
@@ -48,14 +48,14 @@ func (m *model) tables() tables {
 			}
 		}
 	}
-	m.write(out.rows, logical)
+	m.addRows(out.rows, logical)
 	for key := range out.rows {
 		if key.Type == Clusters {
-			out.link(Key{Type: Applications, Name: key.Scope}, key, true)
+			out.addLinkIf(Key{Type: Applications, Name: key.Scope}, key, true)
 		}
 	}
 	for key, o := range parsed {
-		m.links(out, parsed, key, o)
+		m.addLinks(out, parsed, key, o)
 	}
 	// What a body has inline needs no link.
 	for key, o := range parsed {
@@ -67,7 +67,7 @@ func (m *model) tables() tables {
 }
 
 // write adds rows whose id fits and of which no other is the first of the same folded id.
-func (m *model) write(rows map[Key]string, candidates map[Key]string) {
+func (m *referenceModel) addRows(rows map[Key]string, candidates map[Key]string) {
 	for key, body := range candidates {
 		if _, err := key.ID(m.account); err != nil {
 			continue
@@ -85,15 +85,15 @@ func (m *model) write(rows map[Key]string, candidates map[Key]string) {
 	}
 }
 
-func (m *model) links(out tables, parsed map[Key]*object, key Key, o *object) {
+func (m *referenceModel) addLinks(out tableState, parsed map[Key]*object, key Key, o *object) {
 	for _, owner := range o.owners {
-		out.link(owner, key, owner.Type.Native() == key.Type.Native())
+		out.addLinkIf(owner, key, owner.Type.Native() == key.Type.Native())
 	}
 	if o.involved.Type != "" {
-		out.link(o.involved, key, o.involved.Type.Native())
+		out.addLinkIf(o.involved, key, o.involved.Type.Native())
 	}
 	for _, group := range []Key{o.app, o.cluster} {
-		out.link(group, key, true)
+		out.addLinkIf(group, key, true)
 	}
 	for other, s := range parsed {
 		if other.Type != service || other.Scope != key.Scope {
@@ -102,51 +102,51 @@ func (m *model) links(out tables, parsed map[Key]*object, key Key, o *object) {
 		named := slices.Contains(o.services, other.Name)
 		selected := key.Type == replicaSet && len(s.selector) > 0 && isSubset(s.selector, o.labels)
 		if named || selected {
-			out.link(other, key, true)
-			out.link(key, other, true)
+			out.addLinkIf(other, key, true)
+			out.addLinkIf(key, other, true)
 		}
 	}
 }
 
-func (out tables) link(from, to Key, holds bool) {
+func (out tableState) addLinkIf(from, to Key, condition bool) {
 	_, a := out.rows[from]
 	_, b := out.rows[to]
-	if holds && a && b && len(to.Type) <= MaximumTypeLength {
+	if condition && a && b && len(to.Type) <= MaximumTypeLength {
 		out.links[Link{from, to}] = true
 	}
 }
 
 // apply plays changes and says what is wrong with them.
-func (out tables) apply(changes []Change) (wrong []string) {
+func (out tableState) apply(changes []Change) (problems []string) {
 	for _, c := range changes {
 		switch c.Kind {
 		case PutRow:
 			if !json.Valid(c.Body) {
-				wrong = append(wrong, c.String()+": body is not valid JSON")
+				problems = append(problems, c.String()+": body is not valid JSON")
 			}
 			out.rows[c.Key] = string(c.Body)
 		case DeleteRow:
 			if _, ok := out.rows[c.Key]; !ok {
-				wrong = append(wrong, c.String()+": does not exist")
+				problems = append(problems, c.String()+": does not exist")
 			}
 			delete(out.rows, c.Key)
 		case PutLink:
 			if out.links[c.Link] {
-				wrong = append(wrong, c.String()+": already exists")
+				problems = append(problems, c.String()+": already exists")
 			}
 			out.links[c.Link] = true
 		case DeleteLink:
 			if !out.links[c.Link] {
-				wrong = append(wrong, c.String()+": does not exist")
+				problems = append(problems, c.String()+": does not exist")
 			}
 			delete(out.links, c.Link)
 		}
 	}
-	return wrong
+	return problems
 }
 
 // difference says how two states differ.
-func (out tables) difference(want tables) []string {
+func (out tableState) diff(want tableState) []string {
 	var lines []string
 	for k, body := range want.rows {
 		if got, ok := out.rows[k]; !ok {
@@ -175,7 +175,7 @@ func (out tables) difference(want tables) []string {
 }
 
 // digests computes every group's digest and entries from the tables.
-func (out tables) digests(account string) map[Group]map[string]uint64 {
+func (out tableState) entriesByGroup(account string) map[Group]map[string]uint64 {
 	groups := map[Group]map[string]uint64{}
 	add := func(g Group, key string, hash uint64) {
 		if groups[g] == nil {

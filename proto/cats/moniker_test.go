@@ -13,7 +13,7 @@ func monikerJSON(t Type, name string, annotations map[string]any) string {
 }
 
 // Names as com.netflix.frigga.Names and KubernetesResourceAwareNames read them.
-func TestMonikersOfNames(t *testing.T) {
+func TestMoniker_FromName(t *testing.T) {
 	for name, want := range map[string]string{
 		"web":                           `{"app":"web","cluster":"web"}`,
 		"web-stack-detail-more":         `{"app":"web","cluster":"web-stack-detail-more"}`,
@@ -43,7 +43,7 @@ func TestMonikersOfNames(t *testing.T) {
 	}
 }
 
-func TestMonikersOfAnnotations(t *testing.T) {
+func TestMoniker_FromAnnotations(t *testing.T) {
 	type annotations = map[string]any
 	for _, c := range []struct {
 		t    Type
@@ -78,7 +78,7 @@ func TestMonikersOfAnnotations(t *testing.T) {
 }
 
 // What Jackson's ObjectMapper.readValue made of these (2.13 and 2.19 alike).
-func TestAnnotationsAreReadAsJacksonReadsThem(t *testing.T) {
+func TestAnnotations_ParsedLikeJackson(t *testing.T) {
 	for value, want := range map[string]string{
 		"12.9": "12", "-12.9": "-12", "1e2": "100", "1.5e3": "1500", "007": "", "00": "", "+3": "", "3 4": "3",
 		"3,": "",

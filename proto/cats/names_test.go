@@ -6,7 +6,7 @@ import (
 )
 
 // The expected names are those of Clouddriver's own SqlNamesTest.
-func TestTableNamesAreShortenedLikeClouddriver(t *testing.T) {
+func TestTableName_ShortenedLikeClouddriver(t *testing.T) {
 	ten := strings.Repeat("abcdefghij", 10)
 	for _, c := range []struct{ base, name, suffix, want string }{
 		{"cats_v1_", "hello", "", "cats_v1_hello"},
@@ -22,7 +22,7 @@ func TestTableNamesAreShortenedLikeClouddriver(t *testing.T) {
 	}
 }
 
-func TestTableNamesReplaceWhatSQLDoesNotTake(t *testing.T) {
+func TestTableName_ReplacesInvalidCharacters(t *testing.T) {
 	for _, c := range []struct {
 		namespace string
 		t         Type
@@ -44,7 +44,7 @@ func TestTableNamesReplaceWhatSQLDoesNotTake(t *testing.T) {
 	}
 }
 
-func TestTableNamesStayShortWhateverTheNamespace(t *testing.T) {
+func TestTableName_FitsWithAnyNamespace(t *testing.T) {
 	for n := range MaximumTableNamespace + 1 {
 		for _, rel := range []bool{false, true} {
 			name := TableName(strings.Repeat("n", n), "ManagedControlPlaneTemplate.infrastructure.cluster.x-k8s.io",
@@ -57,7 +57,7 @@ func TestTableNamesStayShortWhateverTheNamespace(t *testing.T) {
 }
 
 // The expected names are those of Clouddriver's own SqlNamesTest.
-func TestAgentNamesAreShortenedLikeClouddriver(t *testing.T) {
+func TestAgentName_ShortenedLikeClouddriver(t *testing.T) {
 	ten, twenty := strings.Repeat("abcdefghij", 10), strings.Repeat("abcdefghij", 20)
 	for _, c := range [][2]string{
 		{"myagent", "myagent"},
@@ -72,7 +72,7 @@ func TestAgentNamesAreShortenedLikeClouddriver(t *testing.T) {
 	}
 }
 
-func TestAgentNamesAreThoseOfStockAgentsWithOneThread(t *testing.T) {
+func TestAgentName_MatchesSingleThreadedClouddriver(t *testing.T) {
 	for _, c := range []struct {
 		t      Type
 		custom bool

@@ -19,13 +19,13 @@ func bodyHash(body string) uint64 {
 }
 
 // world makes random objects from few names, so that everything refers to everything.
-type world struct{ *rand.Rand }
+type objectGenerator struct{ *rand.Rand }
 
-func (w world) pick(from ...string) string { return from[w.IntN(len(from))] }
+func (w objectGenerator) pick(from ...string) string { return from[w.IntN(len(from))] }
 
-func (w world) chance(percent int) bool { return w.IntN(100) < percent }
+func (w objectGenerator) chance(percent int) bool { return w.IntN(100) < percent }
 
-var universe = []struct{ apiVersion, kind, names string }{
+var generatedKinds = []struct{ apiVersion, kind, names string }{
 	{"apps/v1", "Deployment", "web shop"},
 	{"apps/v1", "ReplicaSet", "web-1 web-2 shop-v001"},
 	{"apps/v1", "StatefulSet", "store web"},
@@ -40,8 +40,8 @@ var universe = []struct{ apiVersion, kind, names string }{
 	{"x.example.com/v1", "TooLong", "ok " + strings.Repeat("n", 350)},
 }
 
-func (w world) object() map[string]any {
-	kind := universe[w.IntN(len(universe))]
+func (w objectGenerator) randomObject() map[string]any {
+	kind := generatedKinds[w.IntN(len(generatedKinds))]
 	name := w.pick(strings.Fields(kind.names)...)
 	metadata := map[string]any{"name": name, "namespace": w.pick("n1", "n2"),
 		"resourceVersion": strconv.Itoa(w.IntN(3))}
@@ -61,7 +61,7 @@ func (w world) object() map[string]any {
 	}
 	var owners []any
 	for w.chance(40) {
-		owner := universe[w.IntN(len(universe))]
+		owner := generatedKinds[w.IntN(len(generatedKinds))]
 		owners = append(owners, map[string]any{"apiVersion": owner.apiVersion, "kind": owner.kind,
 			"name": w.pick(strings.Fields(owner.names)...)})
 	}
@@ -69,11 +69,11 @@ func (w world) object() map[string]any {
 		metadata["ownerReferences"] = owners
 	}
 	object := map[string]any{"apiVersion": kind.apiVersion, "kind": kind.kind, "metadata": metadata}
-	w.specify(object)
+	w.fillSpec(object)
 	return object
 }
 
-func (w world) labels(percent int) map[string]any {
+func (w objectGenerator) randomLabels(percent int) map[string]any {
 	labels := map[string]any{}
 	for _, key := range []string{"app", "tier", "track"} {
 		if w.chance(percent) {
@@ -83,15 +83,16 @@ func (w world) labels(percent int) map[string]any {
 	return labels
 }
 
-func (w world) specify(object map[string]any) {
+func (w objectGenerator) fillSpec(object map[string]any) {
 	backend := func() map[string]any {
 		return map[string]any{"service": map[string]any{"name": w.pick("web", "shop", "gone")}}
 	}
 	switch object["kind"] {
 	case "Service":
-		object["spec"] = map[string]any{"selector": w.labels(40)}
+		object["spec"] = map[string]any{"selector": w.randomLabels(40)}
 	case "ReplicaSet":
-		object["spec"] = map[string]any{"template": map[string]any{"metadata": map[string]any{"labels": w.labels(70)}}}
+		object["spec"] = map[string]any{"template": map[string]any{"metadata": map[string]any{"labels": w.randomLabels(
+			70)}}}
 	case "StatefulSet":
 		object["spec"] = map[string]any{"serviceName": w.pick("web", "store", "")}
 	case "Ingress":
@@ -99,7 +100,7 @@ func (w world) specify(object map[string]any) {
 			map[string]any{"http": map[string]any{"paths": []any{map[string]any{"backend": backend()}}}},
 		}}
 	case "Event":
-		involved := universe[w.IntN(len(universe))]
+		involved := generatedKinds[w.IntN(len(generatedKinds))]
 		object["involvedObject"] = map[string]any{
 			"apiVersion": involved.apiVersion, "kind": involved.kind, "name": w.pick(strings.Fields(involved.names)...),
 		}
@@ -108,33 +109,33 @@ func (w world) specify(object map[string]any) {
 
 // history plays random puts, deletes and listings against an inventory and the tables that its changes make.
 type history struct {
-	world
+	objectGenerator
 	*testing.T
 
 	inventory *Inventory
-	model     *model
-	tables    tables
+	model     *referenceModel
+	tables    tableState
 }
 
 func newHistory(t *testing.T, seed uint64, options Options) *history {
 	return &history{
-		world: world{rand.New(rand.NewPCG(seed, 0))}, T: t,
+		objectGenerator: objectGenerator{rand.New(rand.NewPCG(seed, 0))}, T: t,
 		inventory: NewInventory("a", options),
-		model:     &model{account: "a", options: options, objects: map[Key]map[string]any{}},
-		tables:    tables{map[Key]string{}, map[Link]bool{}},
+		model:     &referenceModel{account: "a", options: options, objects: map[Key]map[string]any{}},
+		tables:    tableState{map[Key]string{}, map[Link]bool{}},
 	}
 }
 
 func (h *history) apply(changes []Change) {
 	h.Helper()
-	for _, wrong := range h.tables.apply(changes) {
-		h.Errorf("change %s", wrong)
+	for _, problem := range h.tables.apply(changes) {
+		h.Errorf("change %s", problem)
 	}
 	// What the agent does: it reads again what was not kept.
 	for _, key := range h.inventory.Missing() {
 		changes, _ := h.inventory.Render(h.model.objects[key])
-		for _, wrong := range h.tables.apply(changes) {
-			h.Errorf("change after missing %s", wrong)
+		for _, problem := range h.tables.apply(changes) {
+			h.Errorf("change after missing %s", problem)
 		}
 	}
 	if missing := h.inventory.Missing(); len(missing) > 0 {
@@ -170,7 +171,7 @@ func (h *history) step() {
 	keys := h.keys()
 	switch n := h.IntN(100); {
 	case n < 60 || len(keys) == 0:
-		h.put(h.object())
+		h.put(h.randomObject())
 	case n < 90:
 		h.delete(keys[h.IntN(len(keys))])
 	case n < 97:
@@ -198,17 +199,17 @@ func (h *history) relist(t Type, keys []Key) {
 			delete(h.model.objects, k)
 		}
 	}
-	h.put(h.object())
+	h.put(h.randomObject())
 	h.apply(h.inventory.End(t))
 }
 
 // check compares with the model, and digests and pages with the tables.
 func (h *history) check() {
 	h.Helper()
-	for _, line := range h.tables.difference(h.model.tables()) {
+	for _, line := range h.tables.diff(h.model.expectedTables()) {
 		h.Error(line)
 	}
-	groups := h.tables.digests("a")
+	groups := h.tables.entriesByGroup("a")
 	for _, g := range h.inventory.Groups() {
 		entries := groups[g]
 		delete(groups, g)
@@ -262,7 +263,7 @@ func (h *history) checkPages(g Group, want map[string]uint64) {
 
 var optionSets = []Options{{}, {AllApplicationRelationships: true}, {OnlySpinnakerManaged: true}}
 
-func TestTablesAreThoseOfTheModelAfterAnyHistory(t *testing.T) {
+func TestInventory_MatchesModelAfterAnyHistory(t *testing.T) {
 	histories, steps := 400, 60
 	if testing.Short() {
 		histories = 60
@@ -283,14 +284,14 @@ func TestTablesAreThoseOfTheModelAfterAnyHistory(t *testing.T) {
 	}
 }
 
-func TestAnyOrderOfTheSameObjectsGivesTheSameTables(t *testing.T) {
+func TestInventory_IsOrderIndependent(t *testing.T) {
 	firstSeed := seed.Get(t)
 	for n := range 100 {
 		caseSeed := firstSeed + uint64(n)
-		w := world{rand.New(rand.NewPCG(caseSeed, 1))}
+		w := objectGenerator{rand.New(rand.NewPCG(caseSeed, 1))}
 		final := map[Key]map[string]any{}
 		for range 40 {
-			object := w.object()
+			object := w.randomObject()
 			key, _ := KeyOf(object)
 			final[key] = object
 		}
@@ -300,7 +301,7 @@ func TestAnyOrderOfTheSameObjectsGivesTheSameTables(t *testing.T) {
 			for range 20 * variant {
 				h.step()
 			}
-			h.become(final)
+			h.convergeTo(final)
 			h.check()
 			state := ""
 			for _, g := range h.inventory.Groups() {
@@ -319,7 +320,7 @@ func TestAnyOrderOfTheSameObjectsGivesTheSameTables(t *testing.T) {
 }
 
 // become reaches a set of objects from wherever the history is, in random order.
-func (h *history) become(final map[Key]map[string]any) {
+func (h *history) convergeTo(final map[Key]map[string]any) {
 	todo := h.keys()
 	for k := range final {
 		todo = append(todo, k)
@@ -335,7 +336,7 @@ func (h *history) become(final map[Key]map[string]any) {
 	}
 }
 
-func TestAnEqualObjectChangesNothing(t *testing.T) {
+func TestPut_IsIdempotent(t *testing.T) {
 	firstSeed := seed.Get(t)
 	for n := range 50 {
 		caseSeed := firstSeed + uint64(n)
@@ -351,7 +352,7 @@ func TestAnEqualObjectChangesNothing(t *testing.T) {
 	}
 }
 
-func TestNothingIsLeftWhenAllObjectsAreGone(t *testing.T) {
+func TestInventory_IsEmptyAfterDeletingAll(t *testing.T) {
 	firstSeed := seed.Get(t)
 	for n := range 50 {
 		caseSeed := firstSeed + uint64(n)
