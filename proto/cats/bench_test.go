@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// typicalPod is a pod as a cluster with nodes has it (testdata/pod.json), with a name of its own.
+// newTypicalPod returns a realistic scheduled pod (testdata/pod.json) with a unique name.
 func newTypicalPod(t testing.TB, n int) map[string]any {
 	t.Helper()
 	text, err := os.ReadFile("testdata/pod.json")
@@ -111,7 +111,7 @@ func BenchmarkDigest(b *testing.B) {
 	}
 }
 
-// A service that selects one of 5,000 replica sets must not look at the others.
+// Updating a Service that selects one of 5,000 ReplicaSets must not scan the others.
 func BenchmarkServiceChangesAmong5000ReplicaSets(b *testing.B) {
 	inv := NewInventory("account", Options{})
 	for n := range 5000 {
@@ -142,7 +142,7 @@ func newService(namespace, name string, selector map[string]any) map[string]any 
 	}
 }
 
-// filled returns an inventory of so many pods, with a replica set for each ten.
+// newFilledInventory returns an inventory with the given number of pods, and one ReplicaSet for every ten pods.
 func newFilledInventory(t testing.TB, pods int) *Inventory {
 	t.Helper()
 	inv := NewInventory("account", Options{})

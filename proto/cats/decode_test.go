@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// decodeObject reads an object as k8s.io/apimachinery does: integers as int64, other numbers as float64.
+// decodeObject decodes an object like k8s.io/apimachinery, with integers as int64 and other numbers as float64.
 func decodeObject(t testing.TB, text []byte) map[string]any {
 	t.Helper()
 	decoder := json.NewDecoder(bytes.NewReader(text))

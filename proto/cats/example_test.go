@@ -6,7 +6,7 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// An inventory takes the objects of one account as an API server shows them, and says what has to change in the tables.
+// An inventory converts one account's objects, as the API server returns them, into changes to the tables.
 func Example() {
 	inventory := cats.NewInventory("prod", cats.Options{})
 	pod := map[string]any{

@@ -145,7 +145,8 @@ func FuzzFold(f *testing.F) {
 	})
 }
 
-// FuzzObject: any JSON object gives an error or a body that is JSON, says what its key says, and has the object in it.
+// FuzzObject checks that any JSON object produces either an error or a valid JSON body that matches its key and
+// contains the object.
 func FuzzObject(f *testing.F) {
 	for _, seed := range []string{
 		`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"p","namespace":"n"}}`,

@@ -15,11 +15,11 @@ import (
 	"testing"
 )
 
-// The recordings in testdata/golden/VERSION are made by "bin/testenv golden": rows that the stock provider of a real
-// Clouddriver wrote for the objects of testenv/golden/corpus (and for what Kubernetes itself adds), and these objects
-// at that moment. testdata/golden/first is an older recording of rows alone.
+// "bin/testenv golden" creates the recordings in testdata/golden/VERSION. Each holds the objects from
+// testenv/golden/corpus, the objects that Kubernetes added, and the rows that a real Clouddriver's built-in provider
+// wrote for them. testdata/golden/first is an older recording that has only rows.
 
-// accounts are those of the recordings, with the options that say the same.
+// goldenAccounts maps the recorded accounts to their equivalent Options.
 var goldenAccounts = map[string]Options{
 	"demo-stock": {},
 	"everything": {AllApplicationRelationships: true},
@@ -30,9 +30,9 @@ var goldenVersions = []string{"1.38", "2026.2"}
 
 type relation struct{ from, to string }
 
-// view is what Clouddriver reads of an account.
+// cacheView holds the bodies and relationships that Clouddriver would read for an account.
 type cacheView struct {
-	bodies  map[string]map[string]any // by id
+	bodies  map[string]map[string]any // by ID
 	related map[relation]bool
 }
 
@@ -95,14 +95,14 @@ func readLines[T any](t *testing.T, name string) []T {
 	return items
 }
 
-// recording is one account of one Clouddriver.
+// recording is the golden data for one account and one Clouddriver version.
 type recording struct {
 	version, account string
 	rows             []goldenRow
 	stock, ours      *cacheView
-	objects          map[string]map[string]any // objects by our id
+	objects          map[string]map[string]any // by row ID
 	inventory        *Inventory
-	collidingAppIDs  []string // ids of applications that MySQL takes for another's
+	collidingAppIDs  []string // applications whose ID collides with another in MySQL
 }
 
 func loadRecording(t *testing.T, version, account string) *recording {
@@ -217,7 +217,7 @@ func TestGolden_BodiesMatchClouddriver(t *testing.T) {
 	t.Logf("%d rows compared", compared)
 }
 
-// normalise takes out of a body of stock's what is known to differ; stock_test.go has a test for each.
+// normalize removes the known differences from a body that Clouddriver wrote. stock_test.go tests each difference.
 func normalize(id string, stock map[string]any) {
 	if attributes, ok := stock["attributes"].(map[string]any); ok {
 		delete(attributes, "cacheExpiry")
@@ -278,7 +278,7 @@ func TestGolden_HashesAreSHA256(t *testing.T) {
 	}
 }
 
-// The first recording has no objects: they are taken out of the rows, of which they are the manifests.
+// The first recording has no objects, so they are extracted from the manifests in its rows.
 func TestGolden_BodiesMatchFirstRecording(t *testing.T) {
 	files, err := filepath.Glob("testdata/golden/first/*.jsonl")
 	if err != nil || len(files) == 0 {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// manifest writes an object in one line: manifest("apps/v1", "ReplicaSet", "ns/name", `{"spec":…}`).
+// newManifest builds an object from JSON fragments: newManifest(t, "apps/v1", "ReplicaSet", "ns/name", `{"spec":…}`).
 func newManifest(t testing.TB, apiVersion, kind, path string, fragments ...string) map[string]any {
 	t.Helper()
 	namespace, name, _ := strings.Cut(path, "/")
@@ -41,7 +41,7 @@ func mustPut(t testing.TB, inv *Inventory, object map[string]any) []string {
 	return describeChanges(changes)
 }
 
-// lines are changes in order, without bodies.
+// describeChanges returns the sorted descriptions of changes, without their bodies.
 func describeChanges(changes []Change) []string {
 	var out []string
 	for _, c := range changes {
@@ -217,7 +217,7 @@ func TestEnd_DeletesUnlistedObjects(t *testing.T) {
 	expectChanges(t, describeChanges(inv.End(pod)))
 	inv.Begin(pod)
 	mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p1"))
-	inv.Begin(pod) // the listing began again
+	inv.Begin(pod) // the list restarts
 	mustPut(t, inv, newManifest(t, "v1", "Pod", "ns/p2"))
 	expectChanges(t, describeChanges(inv.End(pod)), "delete row pod ns/p0", "delete row pod ns/p1")
 	expectChanges(t, describeChanges(inv.Drop(pod)), "delete row pod ns/p2")
@@ -439,7 +439,7 @@ func TestLinkID_SharesAccountPrefix(t *testing.T) {
 	if len(id) != 26 || id[:10] != other[:10] || id[10:] == other[10:] || l.ID("another")[:10] == id[:10] {
 		t.Errorf("ids are %s, %s", id, other)
 	}
-	// Another id for the same link needs another Format.
+	// Changing a link's ID requires a new Format.
 	if id != "JBP12CKR5VSBUFA5OUF4RJECT1" || Format != 1 {
 		t.Errorf("id is %s in format %d", id, Format)
 	}

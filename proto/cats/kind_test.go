@@ -61,8 +61,8 @@ func TestSpinnakerKind_MatchesGlobalMap(t *testing.T) {
 	}
 }
 
-// Clouddriver has the names csiDriver and csiNode, and no handler for them, so that its cacheAll never asks for them
-// (seen on 1.38 and 2026.2: testenv/golden/corpus has a CSIDriver, and no recording has its row).
+// Clouddriver recognizes csiDriver and csiNode but has no handler for them, so cacheAll never lists them. This was
+// observed on 1.38 and 2026.2: testenv/golden/corpus has a CSIDriver, but no recording has its row.
 func TestNativeTypes_ExcludesKindsWithoutHandler(t *testing.T) {
 	for _, typ := range []Type{"csiDriver", "csiNode"} {
 		if slices.Contains(NativeTypes(), typ) {

@@ -10,12 +10,12 @@ import (
 	"time"
 )
 
-// growsWithItsSize fails if the steps of a job that is ten times as large take far more than ten times the work:
-// heartbeats wait for each. Work is the processor's time, of which a busy machine gives less but does not ask more; the
-// least of some runs counts, and there are more of them while it looks like too much.
+// checkScalesLinearly fails the test if ten times the input takes far more than ten times the CPU time, because a slow
+// step delays heartbeats. It measures CPU time, which a busy machine does not inflate. It uses the minimum of several
+// runs, and adds runs while the ratio is too high.
 func checkScalesLinearly(t *testing.T, size int, prepare func(size int) map[string]func()) {
 	t.Helper()
-	const minAttempts, maxAttempts, maxRatio = 3, 20, 40 // a quadratic step takes a hundred times as much
+	const minAttempts, maxAttempts, maxRatio = 3, 20, 40 // a quadratic step has a ratio of 100
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	small, large := make(map[string]time.Duration), make(map[string]time.Duration)
 	var failures []string
@@ -36,7 +36,7 @@ func checkScalesLinearly(t *testing.T, size int, prepare func(size int) map[stri
 	}
 }
 
-// leastWork does each step, and keeps its processor time if that is the least yet.
+// measureMinCPUTime runs each step and updates its minimum CPU time.
 func measureMinCPUTime(t *testing.T, minTimes map[string]time.Duration, steps map[string]func()) {
 	t.Helper()
 	for name, step := range steps {
@@ -48,7 +48,7 @@ func measureMinCPUTime(t *testing.T, minTimes map[string]time.Duration, steps ma
 	}
 }
 
-// processorTime is what this process has used so far.
+// processCPUTime returns the CPU time that this process has used.
 func processCPUTime(t *testing.T) time.Duration {
 	t.Helper()
 	var used syscall.Rusage
@@ -58,7 +58,7 @@ func processCPUTime(t *testing.T) time.Duration {
 	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// An object of the largest size that etcd takes can name so many others.
+// referencesInLargestObject is how many references fit in an object of etcd's maximum size.
 const referencesInLargestObject = 25_000
 
 func TestPut_ScalesWithReferenceCount(t *testing.T) {

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// model says what the rows and links of a set of objects are, the slow and obvious way: it looks at all pairs.
+// referenceModel computes the rows and links for a set of objects by brute force, comparing all pairs.
 type referenceModel struct {
 	account string
 	options Options
 	objects map[Key]map[string]any
 }
 
-// tables is what Clouddriver's tables hold of an account.
+// tableState is the content of Clouddriver's tables for one account.
 type tableState struct {
 	rows  map[Key]string
 	links map[Link]bool
@@ -57,7 +57,7 @@ func (m *referenceModel) expectedTables() tableState {
 	for key, o := range parsed {
 		m.addLinks(out, parsed, key, o)
 	}
-	// What a body has inline needs no link.
+	// Inline relationships need no link.
 	for key, o := range parsed {
 		for _, k := range append(slices.Clone(o.owners), o.involved) {
 			delete(out.links, Link{key, k})
@@ -66,7 +66,7 @@ func (m *referenceModel) expectedTables() tableState {
 	return out
 }
 
-// write adds rows whose id fits and of which no other is the first of the same folded id.
+// addRows adds each candidate whose ID fits and sorts first among the IDs that it collides with.
 func (m *referenceModel) addRows(rows map[Key]string, candidates map[Key]string) {
 	for key, body := range candidates {
 		if _, err := key.ID(m.account); err != nil {
@@ -116,7 +116,7 @@ func (out tableState) addLinkIf(from, to Key, condition bool) {
 	}
 }
 
-// apply plays changes and says what is wrong with them.
+// apply applies changes and returns a description of each invalid change.
 func (out tableState) apply(changes []Change) (problems []string) {
 	for _, c := range changes {
 		switch c.Kind {
@@ -145,7 +145,7 @@ func (out tableState) apply(changes []Change) (problems []string) {
 	return problems
 }
 
-// difference says how two states differ.
+// diff describes the differences between two states.
 func (out tableState) diff(want tableState) []string {
 	var lines []string
 	for k, body := range want.rows {
@@ -174,7 +174,7 @@ func (out tableState) diff(want tableState) []string {
 	return lines
 }
 
-// digests computes every group's digest and entries from the tables.
+// entriesByGroup returns the entries of each group, as a map from key to hash.
 func (out tableState) entriesByGroup(account string) map[Group]map[string]uint64 {
 	groups := map[Group]map[string]uint64{}
 	add := func(g Group, key string, hash uint64) {

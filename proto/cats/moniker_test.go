@@ -12,7 +12,7 @@ func monikerJSON(t Type, name string, annotations map[string]any) string {
 	return string(e.out)
 }
 
-// Names as com.netflix.frigga.Names and KubernetesResourceAwareNames read them.
+// The expected values match com.netflix.frigga.Names and KubernetesResourceAwareNames.
 func TestMoniker_FromName(t *testing.T) {
 	for name, want := range map[string]string{
 		"web":                           `{"app":"web","cluster":"web"}`,
@@ -77,7 +77,7 @@ func TestMoniker_FromAnnotations(t *testing.T) {
 	}
 }
 
-// What Jackson's ObjectMapper.readValue made of these (2.13 and 2.19 alike).
+// The expected values come from Jackson's ObjectMapper.readValue, and are the same in 2.13 and 2.19.
 func TestAnnotations_ParsedLikeJackson(t *testing.T) {
 	for value, want := range map[string]string{
 		"12.9": "12", "-12.9": "-12", "1e2": "100", "1.5e3": "1500", "007": "", "00": "", "+3": "", "3 4": "3",

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The expected names are those of Clouddriver's own SqlNamesTest.
+// The expected names come from Clouddriver's SqlNamesTest.
 func TestTableName_ShortenedLikeClouddriver(t *testing.T) {
 	ten := strings.Repeat("abcdefghij", 10)
 	for _, c := range []struct{ base, name, suffix, want string }{
@@ -56,7 +56,7 @@ func TestTableName_FitsWithAnyNamespace(t *testing.T) {
 	}
 }
 
-// The expected names are those of Clouddriver's own SqlNamesTest.
+// The expected names come from Clouddriver's SqlNamesTest.
 func TestAgentName_ShortenedLikeClouddriver(t *testing.T) {
 	ten, twenty := strings.Repeat("abcdefghij", 10), strings.Repeat("abcdefghij", 20)
 	for _, c := range [][2]string{

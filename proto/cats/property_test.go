@@ -18,7 +18,7 @@ func bodyHash(body string) uint64 {
 	return binary.BigEndian.Uint64(sum[:8])
 }
 
-// world makes random objects from few names, so that everything refers to everything.
+// objectGenerator generates random objects from a small set of names, so that they often reference each other.
 type objectGenerator struct{ *rand.Rand }
 
 func (w objectGenerator) pick(from ...string) string { return from[w.IntN(len(from))] }
@@ -107,7 +107,7 @@ func (w objectGenerator) fillSpec(object map[string]any) {
 	}
 }
 
-// history plays random puts, deletes and listings against an inventory and the tables that its changes make.
+// history runs random puts, deletes and lists against an inventory, and applies the resulting changes to tables.
 type history struct {
 	objectGenerator
 	*testing.T
@@ -131,7 +131,7 @@ func (h *history) apply(changes []Change) {
 	for _, problem := range h.tables.apply(changes) {
 		h.Errorf("change %s", problem)
 	}
-	// What the agent does: it reads again what was not kept.
+	// Like the agent, fetch the objects whose bodies are missing.
 	for _, key := range h.inventory.Missing() {
 		changes, _ := h.inventory.Render(h.model.objects[key])
 		for _, problem := range h.tables.apply(changes) {
@@ -187,7 +187,7 @@ func (h *history) step() {
 	}
 }
 
-// relist lists a kind of which some objects went unnoticed, while others come.
+// relist lists a kind again, with some objects deleted without an event and one new object.
 func (h *history) relist(t Type, keys []Key) {
 	h.inventory.Begin(t)
 	for _, k := range keys {
@@ -203,7 +203,7 @@ func (h *history) relist(t Type, keys []Key) {
 	h.apply(h.inventory.End(t))
 }
 
-// check compares with the model, and digests and pages with the tables.
+// check compares the tables with the model, and the inventory's digests and pages with the tables.
 func (h *history) check() {
 	h.Helper()
 	for _, line := range h.tables.diff(h.model.expectedTables()) {
@@ -319,7 +319,7 @@ func TestInventory_IsOrderIndependent(t *testing.T) {
 	}
 }
 
-// become reaches a set of objects from wherever the history is, in random order.
+// convergeTo puts and deletes objects in random order until exactly the final objects remain.
 func (h *history) convergeTo(final map[Key]map[string]any) {
 	todo := h.keys()
 	for k := range final {

@@ -14,7 +14,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// The format must not depend on anything but its input.
+// The output must depend only on the input.
 func TestPackage_IsPure(t *testing.T) {
 	allowed := []string{
 		"bytes", "crypto/sha256", "encoding/binary", "encoding/hex", "encoding/json", "errors", "fmt", "math",

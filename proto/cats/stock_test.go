@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-// This file lists what differs between stock Clouddriver's rows and ours, and is meant to. TestBodies… and
-// TestRelationships… (golden_test.go) find no other difference in the recordings.
+// This file lists the intentional differences between our rows and those of Clouddriver's built-in ("stock") provider.
+// The tests in golden_test.go verify that the recordings have no other differences.
 
-// A difference of relationships. Each occurs in the recordings.
+// knownDifference is an expected difference in relationships. Each occurs in the recordings.
 type knownDifference struct {
 	name    string
 	side    side
@@ -19,8 +19,8 @@ type knownDifference struct {
 type side int
 
 const (
-	stockOnly side = iota // stock Clouddriver alone has the relationship
-	oursOnly              // we alone have it
+	stockOnly side = iota // only the built-in provider has the relationship
+	oursOnly              // only this package has the relationship
 )
 
 const (
@@ -70,7 +70,7 @@ func involvesCollidingApp(r *recording, rel relation) bool {
 	return isCollidingApp(r, rel.from) || isCollidingApp(r, rel.to)
 }
 
-// foldedTwin tells whether the id differs from another application's of the recording in case alone.
+// isCollidingApp reports whether id is an application whose ID differs only in case from another in the recording.
 func isCollidingApp(r *recording, id string) bool {
 	return strings.Contains(id, ":applications:") && slices.ContainsFunc(r.collidingAppIDs,
 		func(collidingID string) bool {
@@ -78,7 +78,7 @@ func isCollidingApp(r *recording, id string) bool {
 		})
 }
 
-// explain returns the name of the difference that a relationship shows, or "".
+// findDifference returns the name of the known difference that explains a relationship, or "".
 func (r *recording) findDifference(rel relation, onlyIn side) string {
 	for _, d := range knownDifferences {
 		if d.side == onlyIn && d.applies(r, rel) {
@@ -110,17 +110,17 @@ func TestKnownDifferences_AllOccur(t *testing.T) {
 	t.Log(seen)
 }
 
-// related tells whether two objects are related in both directions, in stock's rows and in ours.
+// areRelated reports whether two objects are related in both directions, in Clouddriver's rows and in ours.
 func (r *recording) areRelated(a, b Key) (stock, ours bool) {
 	forward, reverse := relation{r.id(a), r.id(b)}, relation{r.id(b), r.id(a)}
 	return r.stock.related[forward] && r.stock.related[reverse], r.ours.related[forward] && r.ours.related[reverse]
 }
 
-// Clouddriver adds an empty map of annotations to a manifest after it used the manifest as the key of a hash map
-// (KubernetesCachingAgent.buildCacheResult): the relations of a manifest without annotations are not found again.
+// Clouddriver adds an empty annotations map to a manifest after using the manifest as a hash map key
+// (KubernetesCachingAgent.buildCacheResult). It therefore cannot find the relationships of an unannotated manifest.
 func TestStock_LosesRelationshipsOfUnannotatedObjects(t *testing.T) {
 	forEachRecording(t, func(t *testing.T, r *recording) {
-		if r.account == "managed" { // it has no objects without annotations
+		if r.account == "managed" { // this account caches no unannotated objects
 			for _, k := range []Key{{service, "golden", "back-unannotated"}, {ingress, "golden", "unannotated"},
 				{statefulSet, "golden", "unannotated"}} {
 				if r.ours.bodies[r.id(k)] != nil || r.stock.bodies[r.id(k)] != nil {
@@ -145,7 +145,7 @@ func TestStock_LosesRelationshipsOfUnannotatedObjects(t *testing.T) {
 	})
 }
 
-// A backend without service is a null pointer to KubernetesIngressHandler.
+// A backend without a Service causes a null pointer exception in KubernetesIngressHandler.
 func TestStock_SkipsIngressWithResourceBackend(t *testing.T) {
 	forEachRecording(t, func(t *testing.T, r *recording) {
 		stock, ours := r.areRelated(Key{ingress, "golden", "resource-backend"}, Key{service, "golden", "web"})
@@ -155,7 +155,7 @@ func TestStock_SkipsIngressWithResourceBackend(t *testing.T) {
 	})
 }
 
-// KubernetesServiceHandler.intersectLabels removes from the set that it looked up under a selector's first label.
+// KubernetesServiceHandler.intersectLabels modifies the shared set that it looks up for a selector's first label.
 func TestStock_LosesMatchesOfOverlappingSelectors(t *testing.T) {
 	forEachRecording(t, func(t *testing.T, r *recording) {
 		stock, ours := r.areRelated(Key{service, "golden", "shop-all"}, Key{replicaSet, "golden", "shop-prod-eu-v013"})
@@ -165,8 +165,8 @@ func TestStock_LosesMatchesOfOverlappingSelectors(t *testing.T) {
 	})
 }
 
-// The ids of the two applications are one to MySQL: the row has the id of the first and the body of the last. We write
-// the first in byte order and report the other.
+// MySQL treats the two application IDs as equal, so Clouddriver's row has the ID of the first and the body of the last.
+// This package writes the first in byte order and reports the other.
 func TestStock_MergesApplicationsThatDifferInCase(t *testing.T) {
 	forEachRecording(t, func(t *testing.T, r *recording) {
 		if r.account == "managed" && len(r.collidingAppIDs) == 0 {
@@ -187,7 +187,7 @@ func TestStock_MergesApplicationsThatDifferInCase(t *testing.T) {
 	})
 }
 
-// The column rel_type has 64 characters. Stock Clouddriver does not need it where both ends are inline.
+// The rel_type column holds 64 characters. The built-in provider does not use it when both directions are inline.
 func TestProblems_ReportsLinksToLongTypes(t *testing.T) {
 	r := loadRecording(t, "1.38", "demo-stock")
 	owner := Key{"NetworkPolicy.crd.golden.example.com", "golden", "default.deny"}
@@ -200,7 +200,7 @@ func TestProblems_ReportsLinksToLongTypes(t *testing.T) {
 	}
 }
 
-// Custom resources do not make an application exist, in stock Clouddriver because their agent writes links alone.
+// Custom resources do not create an application, because Clouddriver's caching agent for them writes only links.
 func TestStock_LinksApplicationsWithoutRow(t *testing.T) {
 	r := loadRecording(t, "1.38", "everything")
 	app := relation{"kubernetes.v2:logical:applications:only-custom",
@@ -211,7 +211,7 @@ func TestStock_LinksApplicationsWithoutRow(t *testing.T) {
 	}
 }
 
-// The annotation that kubectl apply keeps holds a Secret's data once more.
+// The last-applied-configuration annotation from kubectl apply contains a copy of a Secret's data.
 func TestStock_KeepsSecretDataInAnnotation(t *testing.T) {
 	r := loadRecording(t, "1.38", "demo-stock")
 	id := r.id(Key{secret, "golden", "applied"})
@@ -221,7 +221,7 @@ func TestStock_KeepsSecretDataInAnnotation(t *testing.T) {
 	}
 }
 
-// The numbers that stock Clouddriver stores went through a double.
+// Clouddriver converts numbers to double before storing them.
 func TestStock_RoundsBigIntegers(t *testing.T) {
 	for _, row := range readLines[goldenRow](t, "1.38/demo-stock.jsonl") {
 		if strings.HasSuffix(row.ID, ":CronTab.stable.example.com:demo-stock:golden:my-crontab") &&
