@@ -171,7 +171,7 @@ func TestWhatIsTooLargeForAnAnnotationIsAppliedServerSide(t *testing.T) {
 	w := newWorld(t)
 	if out := w.kubectl(w.ours, bigMap(spinnaker, "a", "b"), "apply", "-f", "-"); !strings.Contains(out.stderr,
 		"metadata.annotations: Too long") {
-		t.Fatalf("kubectl can do it: %s", out.stderr)
+		t.Fatalf("kubectl did not reject the large manifest: %s", out.stderr)
 	}
 	for _, keys := range [][]string{{"a", "b"}, {"b", "c"}, nil, {"a"}, {"c", "d"}, {"d"}} {
 		o := w.outcome(t.Context(), apply(bigMap(spinnaker, keys...)).op(w.ours), &strings.Builder{})
@@ -352,6 +352,6 @@ func TestAnExportedManifestIsDeployedWhicheverWay(t *testing.T) {
 		t.Fatal(out.stderr)
 	}
 	if got := w.kubectl(w.ours, "", "get", "cm", "cm", "-o=jsonpath={.data}").stdout; got != `{"a":"value of a"}` {
-		t.Errorf("what went out of the manifest is still there: %s", got)
+		t.Errorf("a field that was removed from the manifest still exists: %s", got)
 	}
 }

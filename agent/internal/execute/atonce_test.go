@@ -54,9 +54,9 @@ func TestSomebodyWhoWasQuickerIsNoReasonToFail(t *testing.T) {
 		name, before, method string
 		change               step
 	}{
-		{"apply of what another one creates", "", http.MethodPost, apply(settings("", "a", "b"))},
-		{"apply of what another one changes", settings("", "x"), http.MethodPatch, apply(settings("", "a", "b"))},
-		{"replace of what another one changes", settings("", "x"), http.MethodPut, replace(settings("", "a", "b"))},
+		{"apply races with a create", "", http.MethodPost, apply(settings("", "a", "b"))},
+		{"apply races with an update", settings("", "x"), http.MethodPatch, apply(settings("", "a", "b"))},
+		{"replace races with an update", settings("", "x"), http.MethodPut, replace(settings("", "a", "b"))},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)

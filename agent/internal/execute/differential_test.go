@@ -197,7 +197,7 @@ var stories = map[string][]step{
 		apply(deployment("web", "i:2", 0, `,"env":[{"name":"B","value":"2"}]`)).checking("deploy/web"),
 		apply(secretOne).checking("secret/s"), apply(secretOne),
 	},
-	"apply what cannot be": {
+	"apply invalid manifests": {
 		apply(deployment("bad", "", 0, "")), apply(deployment("bad", "i", -1, `,"ports":[{"containerPort":0}]`)),
 		apply(deployment("bad", "i", 0, `,"nonsense":1`)),
 		apply(`{"apiVersion":"v1","kind":"Nonsense","metadata":{"name":"n"}}`),
@@ -219,7 +219,7 @@ var stories = map[string][]step{
 			secretOne + `]}`), apply(configMap+"\n---\n"+service, "-l=a=b"),
 		apply(configMap, "-l=a=z"), apply(configMap, "-l=a b"),
 	},
-	"apply over what was created": {
+	"apply after create": {
 		create(configMap, ""), apply(changed).checking("cm/cm"), create(deployment("made", "i", 0, ""), ""),
 		apply(deployment("made", "j", 0, "")).checking("deploy/made"),
 	},
@@ -327,7 +327,7 @@ func (w *world) compare(name string, s step) {
 	}
 	for _, object := range s.owners {
 		if diff := cmp.Diff(w.owners(w.stock, object), w.owners(w.ours, object)); diff != "" {
-			w.t.Errorf("%s: who manages %s (- kubectl, + ours):\n%s", name, object, diff)
+			w.t.Errorf("%s: managed fields of %s (- kubectl, + ours):\n%s", name, object, diff)
 		}
 	}
 }

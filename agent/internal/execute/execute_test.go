@@ -236,7 +236,7 @@ func TestCancelEndsAnOperationAtOnce(t *testing.T) {
 		}
 	}
 	if out := w.run(get("cm", "cm").op(w.ours)); !strings.Contains(out.stderr, "NotFound") {
-		t.Error("a cancelled operation had an effect: ", out)
+		t.Error("a canceled operation had an effect: ", out)
 	}
 }
 
@@ -265,7 +265,7 @@ func TestAListStreamsPageByPage(t *testing.T) {
 		t.Errorf("one write had %d bytes", writes.largest)
 	}
 	if all.Items[0]["kind"] != "ConfigMap" || all.Items[0]["apiVersion"] != "v1" {
-		t.Error("items do not say what they are: ", all.Items[0])
+		t.Error("items have no kind or apiVersion: ", all.Items[0])
 	}
 	effects := w.executor.Run(ctx, del("cm", "", "many=yes").op(w.ours), io.Discard)
 	if len(effects.GetFailures()) > 0 || len(effects.GetEffects()) != objects {

@@ -175,7 +175,7 @@ func TestLogsEndWithTheOperation(t *testing.T) {
 			t.Error(o)
 		}
 	case <-time.After(time.Minute):
-		t.Fatal("the log goes on")
+		t.Fatal("the log stream did not stop")
 	}
 }
 

@@ -88,7 +88,7 @@ func merged(t *testing.T, live, manifest string) map[string]any {
 		t.Errorf("last applied configuration (- manifest, + object):\n%s", diff)
 	}
 	if applied.GetManagedFields() != nil {
-		t.Error("the last applied configuration tells who owned the fields of something else")
+		t.Error("the last applied configuration contains managedFields")
 	}
 	spec, _ := object.Object["spec"].(map[string]any)
 	return spec

@@ -63,11 +63,11 @@ func TestANamespaceThatTheKubeconfigNamesAnewCountsFromTheNextOperationOn(t *tes
 		}
 		out := account.run(apply(settings("", "a")).op(""))
 		if out.exit != 0 || !strings.Contains(out.stdout, fmt.Sprintf(`"namespace":%q`, namespace)) {
-			t.Errorf("deployed to another one than %s: %s%s", namespace, out.stdout, out.stderr)
+			t.Errorf("deployed to a namespace other than %s: %s%s", namespace, out.stdout, out.stderr)
 		}
 		out = account.run(get("cm", "cm").op(""))
 		if !strings.Contains(out.stdout, fmt.Sprintf(`"namespace":%q`, namespace)) {
-			t.Errorf("read from another one than %s: %s%s", namespace, out.stdout, out.stderr)
+			t.Errorf("read from a namespace other than %s: %s%s", namespace, out.stdout, out.stderr)
 		}
 	}
 }

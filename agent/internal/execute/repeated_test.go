@@ -45,7 +45,7 @@ func helm(manifest string) step {
 }
 
 var repeatedStories = map[string][]step{
-	"fields that come and go": {
+	"added and removed fields": {
 		apply(settings("", "a")).checking("cm/cm"), apply(settings("", "a", "b")).checking("cm/cm"),
 		apply(settings("", "a")).checking("cm/cm"), get("cm", "cm"),
 		apply(settings(labelled, "a")).checking("cm/cm"), apply(settings(annotated, "a")).checking("cm/cm"),
@@ -79,7 +79,7 @@ var repeatedStories = map[string][]step{
 		apply(deployment("web", "j", 0, ""), "--server-side=true", "--force-conflicts=true").checking("deploy/web"),
 		get("deploy", "web"),
 	},
-	"objects that others made": {
+	"resources created by other clients": {
 		meanwhile(settings(labelled, "a", "b"), "create", "-f", "-"), apply(settings("", "a")).checking("cm/cm"),
 		apply(settings("", "a", "c")).checking("cm/cm"), apply(settings("", "a")).checking("cm/cm"),
 		get("cm", "cm"),
@@ -90,7 +90,7 @@ var repeatedStories = map[string][]step{
 		apply(service, "--server-side=true").checking("svc/web"), apply(serviceOnePort).checking("svc/web"),
 		get("svc", "web"),
 	},
-	"objects that others change": {
+	"resources changed by other clients": {
 		apply(deployment("web", "i", 1, variables)), meanwhile("", "scale", "deploy/web", "--replicas=3"),
 		apply(deployment("web", "i", 1, fewer)).checking("deploy/web"),
 		meanwhile("", "label", "deploy/web", "by=hand"), meanwhile("", "set", "env", "deploy/web", "C=3", "B=4"),
@@ -109,7 +109,7 @@ var repeatedStories = map[string][]step{
 		apply(settings(exported, "a")).checking("cm/cm"), get("cm", "cm"),
 		apply(settings(exported, "a"), "--server-side=true"),
 	},
-	"nulls and what is given twice": {
+	"nulls and duplicates": {
 		apply(`{"apiVersion":"v1","kind":"ConfigMap",
 "metadata":{"name":"cm","labels":null,"annotations":{"a":null}},"data":{"a":"b","c":null}}`).checking("cm/cm"),
 		apply(`{"apiVersion":"v1","kind":"ConfigMap",

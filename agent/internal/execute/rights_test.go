@@ -46,7 +46,7 @@ func (a *asked) await(t *testing.T, rights ...string) {
 		return !a.has(right)
 	}); {
 		if time.Now().After(end) {
-			t.Errorf("the agent does not ask for %q", rights)
+			t.Errorf("the agent does not use %q", rights)
 			return
 		}
 		time.Sleep(10 * time.Millisecond)
@@ -158,7 +158,7 @@ func TestTheRolesGiveWhatTheAgentAsksForAndNothingElse(t *testing.T) {
 	}
 	for right := range view {
 		if !a.has(right) && !unserved(right) {
-			t.Errorf("the role for views gives %q, which the agent never asks for", right)
+			t.Errorf("the view role grants %q, which the agent never uses", right)
 		}
 	}
 
@@ -167,16 +167,16 @@ func TestTheRolesGiveWhatTheAgentAsksForAndNothingElse(t *testing.T) {
 	}
 	for right := range deploy {
 		if !a.has(right) && !unserved(right) {
-			t.Errorf("the role for deploys gives %q, which the agent never asks for", right)
+			t.Errorf("the deploy role grants %q, which the agent never uses", right)
 		}
 	}
 	for _, right := range a.all() {
 		verb, resource, _ := strings.Cut(right, " ")
 		if written := deployable[strings.Replace(resource, "/scale", "", 1)] != ""; written && !deploy[right] {
-			t.Errorf("the agent asks for %q, which the role for deploys does not give", right)
+			t.Errorf("the agent uses %q, which the deploy role does not grant", right)
 		}
 		if !slices.Contains([]string{"get", "list", "watch"}, verb) && view[right] {
-			t.Errorf("the role for views gives %q", right)
+			t.Errorf("the view role grants %q", right)
 		}
 	}
 }

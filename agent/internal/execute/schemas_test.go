@@ -82,6 +82,6 @@ func TestOperationsAtTheSameTimeReadASchemaOnce(t *testing.T) {
 	v.executor.schemas.downloadLock <- struct{}{} // an operation reads, and nothing comes
 	if _, err := (schemaRoot{ctx: ctx, account: v.executor.schemas}).GVSpec(schema.GroupVersion{Group: "batch",
 		Version: "v1"}); !errors.Is(err, context.Canceled) {
-		t.Errorf("an operation that was cancelled while it waited: %v", err)
+		t.Errorf("an operation that was canceled while it waited: %v", err)
 	}
 }

@@ -28,16 +28,16 @@ func TestOperationsAreDoneInTheNamesOfTheirCallers(t *testing.T) {
 	}
 	w.executor = New(w.cluster, Options{Impersonation: config.Impersonation{Enabled: true, Prefix: "spinnaker:"}})
 	if out := w.run(op); !strings.Contains(out.stderr, `User "spinnaker:alice@example.com" cannot get resource`) {
-		t.Errorf("as the person: %s", out.stderr)
+		t.Errorf("as the user: %s", out.stderr)
 	}
 	w.executor = New(w.cluster, Options{Impersonation: config.Impersonation{Enabled: true,
 		Groups: []string{"system:masters"}}})
 	if out := w.run(op); out.exit != 0 {
-		t.Errorf("as a person with a group that may: %s", out.stderr)
+		t.Errorf("as a user in a permitted group: %s", out.stderr)
 	}
 	op.Caller.User = "system:admin"
 	if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "invalid user name") {
-		t.Errorf("as one of Kubernetes' own users: %s", out.stderr)
+		t.Errorf("as a system user: %s", out.stderr)
 	}
 	for _, op.Caller.User = range []string{"", "anonymous"} {
 		if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "no user to impersonate") {
@@ -46,6 +46,6 @@ func TestOperationsAreDoneInTheNamesOfTheirCallers(t *testing.T) {
 	}
 	op.Caller.User = "eve\nImpersonate-User: root"
 	if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "invalid user name") {
-		t.Errorf("as nobody: %s", out.stderr)
+		t.Errorf("as a user with a control character: %s", out.stderr)
 	}
 }

@@ -88,7 +88,7 @@ func (w *world) await(name string, until func(*world, string) bool) {
 	for _, ns := range []string{w.stock, w.ours} {
 		for until != nil && !until(w, ns) {
 			if time.Now().After(deadline) {
-				w.t.Fatalf("%s: what it waits for did not come about in %s", name, ns)
+				w.t.Fatalf("%s: timed out waiting for the condition in %s", name, ns)
 			}
 			time.Sleep(100 * time.Millisecond)
 		}

@@ -13,18 +13,18 @@ func TestOnlyACalmHeapWithMuchToGiveBackIsCollected(t *testing.T) {
 		before, now heapStats
 		want        bool
 	}{
-		"lists are over": {heapStats{allocated: 900 * mib},
+		"lists finished": {heapStats{allocated: 900 * mib},
 			heapStats{live: 40 * mib, resident: 90 * mib, allocated: 901 * mib}, true},
-		"lists are under way": {heapStats{allocated: 800 * mib},
+		"lists running": {heapStats{allocated: 800 * mib},
 			heapStats{live: 40 * mib, resident: 90 * mib, allocated: 901 * mib}, false},
-		"there is little": {heapStats{allocated: 901 * mib},
+		"small surplus": {heapStats{allocated: 901 * mib},
 			heapStats{live: 4 * mib, resident: 7 * mib, allocated: 901 * mib}, false},
-		"little of a large heap": {heapStats{allocated: 901 * mib},
+		"small surplus relative to the heap": {heapStats{allocated: 901 * mib},
 			heapStats{live: 400 * mib, resident: 430 * mib, allocated: 901 * mib}, false},
-		"it is needed again soon": {heapStats{allocated: 900 * mib},
+		"high allocation rate": {heapStats{allocated: 900 * mib},
 			heapStats{live: 10 * mib, resident: 20 * mib, allocated: 906 * mib}, false},
-		"no collection was so far": {heapStats{}, heapStats{live: 0, resident: 3 * mib, allocated: 3 * mib}, false},
-		"live is above resident":   {heapStats{}, heapStats{live: 9, resident: 3}, false},
+		"no collection yet":      {heapStats{}, heapStats{live: 0, resident: 3 * mib, allocated: 3 * mib}, false},
+		"live is above resident": {heapStats{}, heapStats{live: 9, resident: 3}, false},
 	} {
 		if got := shouldFreeMemory(c.before, c.now); got != c.want {
 			t.Errorf("%s: %v", what, got)
@@ -52,7 +52,7 @@ func TestTheHeapIsSeenAsItIs(t *testing.T) {
 		t.Errorf("live grew by %d", grown)
 	}
 	if after.surplus() < 60<<20 || !shouldFreeMemory(after, after) || given.surplus() > 10<<20 {
-		t.Errorf("surplus %d, given back: %d", after.surplus(), given.surplus())
+		t.Errorf("surplus %d, after freeing: %d", after.surplus(), given.surplus())
 	}
 }
 
