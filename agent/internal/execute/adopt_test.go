@@ -15,11 +15,11 @@ import (
 )
 
 // spinnaker is what Clouddriver writes into every manifest.
-const spinnaker = `"annotations":{"artifact.spinnaker.io/name":"web","moniker.spinnaker.io/application":"web"}`
+const spinnakerAnnotations = `"annotations":{"artifact.spinnaker.io/name":"web","moniker.spinnaker.io/application":"web"}`
 
-func sidecars(annotations string, with bool) string {
+func sidecarDeployment(annotations string, withSidecar bool) string {
 	container, env, volume := "", `{"name":"KEPT","value":"1"}`, ""
-	if with {
+	if withSidecar {
 		container = `,{"name":"sidecar","image":"s","volumeMounts":[{"name":"scratch","mountPath":"/x"}]}`
 		env += `,{"name":"GONE","value":"2"}`
 		volume = `,"volumes":[{"name":"scratch","emptyDir":{}}]`
@@ -29,12 +29,12 @@ func sidecars(annotations string, with bool) string {
 }
 
 // shape is what a deployment has in its pods, and who manages it server-side.
-type shape struct {
+type deploymentSummary struct {
 	Containers, Env, Volumes []string
 	Appliers                 []string
 }
 
-func (w *world) shape() shape {
+func (w *testEnv) summarizeDeployment() deploymentSummary {
 	w.t.Helper()
 	var o struct {
 		Metadata metav1.ObjectMeta
@@ -50,11 +50,11 @@ func (w *world) shape() shape {
 			}
 		}
 	}
-	if err := json.Unmarshal([]byte(w.kubectl(w.ours, "", "get", "-o", "json", "--show-managed-fields", "deploy",
+	if err := json.Unmarshal([]byte(w.kubectl(w.agentNS, "", "get", "-o", "json", "--show-managed-fields", "deploy",
 		"web").stdout), &o); err != nil {
 		w.t.Fatal(err)
 	}
-	var s shape
+	var s deploymentSummary
 	for _, c := range o.Spec.Template.Spec.Containers {
 		s.Containers = append(s.Containers, c.Name)
 		for _, e := range c.Env {
@@ -72,93 +72,96 @@ func (w *world) shape() shape {
 	return s
 }
 
-func TestWhatWasAppliedServerSideBeforeVanishesWithTheManifest(t *testing.T) {
-	for _, former := range []string{"kubectl", "old-agent"} {
+func TestAdopt_RemovesFieldsOfPreviousManager(t *testing.T) {
+	for _, previousManager := range []string{"kubectl", "old-agent"} {
 		for _, serverSide := range []bool{false, true} {
-			t.Run(fmt.Sprintf("%s, then server-side %v", former, serverSide), func(t *testing.T) {
+			t.Run(fmt.Sprintf("%s, then server-side %v", previousManager, serverSide), func(t *testing.T) {
 				t.Parallel()
-				w := newWorld(t)
-				w.must(w.ours, sidecars(spinnaker, true), "apply", "--server-side", "--field-manager="+former, "-f",
-					"-")
-				want := shape{Containers: []string{"c"}, Env: []string{"KEPT"}}
+				w := newTestEnv(t)
+				w.mustKubectl(w.agentNS, sidecarDeployment(spinnakerAnnotations, true), "apply", "--server-side",
+					"--field-manager="+previousManager, "-f", "-")
+				want := deploymentSummary{Containers: []string{"c"}, Env: []string{"KEPT"}}
 				var flags []string
 				if serverSide {
 					flags, want.Appliers = []string{"--server-side=true"}, []string{"kubectl"}
 				}
-				var warned []string
+				var warnings []string
 				for range 2 {
-					o := w.outcome(t.Context(), apply(sidecars(spinnaker, false), flags...).op(w.ours),
-						&strings.Builder{})
+					o := w.execute(t.Context(), apply(sidecarDeployment(spinnakerAnnotations, false), flags...).
+						op(w.agentNS), &strings.Builder{})
 					if len(o.GetFailures()) > 0 {
 						t.Fatal(o)
 					}
-					warned = append(warned, o.GetWarnings()...)
+					warnings = append(warnings, o.GetWarnings()...)
 				}
-				if diff := cmp.Diff(want, w.shape()); diff != "" {
+				if diff := cmp.Diff(want, w.summarizeDeployment()); diff != "" {
 					t.Error(diff)
 				}
-				adopted := slices.DeleteFunc(warned, func(s string) bool {
+				adopted := slices.DeleteFunc(warnings, func(s string) bool {
 					return !strings.Contains(s, "was previously applied server-side by a different field manager")
 				})
-				if want := map[bool]int{true: 0, false: 1}[serverSide && former == "kubectl"]; len(adopted) != want {
-					t.Errorf("%d adoptions: %q", len(adopted), warned)
+				if want := map[bool]int{true: 0, false: 1}[serverSide &&
+					previousManager == "kubectl"]; len(adopted) != want {
+					t.Errorf("%d adoptions: %q", len(adopted), warnings)
 				}
 			})
 		}
 	}
 }
 
-func TestWhatOthersOwnTooStays(t *testing.T) {
-	w := newWorld(t)
-	w.must(w.ours, strings.Replace(sidecars(spinnaker, true), `"replicas":0`, `"replicas":2`, 1), "apply",
+func TestAdopt_KeepsSharedFields(t *testing.T) {
+	w := newTestEnv(t)
+	w.mustKubectl(w.agentNS, strings.Replace(sidecarDeployment(spinnakerAnnotations, true), `"replicas":0`, `"replicas":2`, 1), "apply",
 		"--server-side", "--field-manager=old-agent", "-f", "-")
-	w.must(w.ours, `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"},"spec":{"replicas":2}}`,
+	w.mustKubectl(w.agentNS, `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"},"spec":{"replicas":2}}`,
 		"apply", "--server-side", "--field-manager=autoscaler", "-f", "-")
-	if out := w.run(apply(strings.Replace(sidecars(spinnaker, false), `"replicas":0,`,
-		"", 1)).op(w.ours)); out.exit != 0 {
+	if out := w.run(apply(strings.Replace(sidecarDeployment(spinnakerAnnotations, false), `"replicas":0,`,
+		"", 1)).op(w.agentNS)); out.exitCode != 0 {
 		t.Fatal(out.stderr)
 	}
-	if out := w.kubectl(w.ours, "", "get", "deploy", "web", "-o=jsonpath={.spec.replicas}"); out.stdout != "2" {
+	if out := w.kubectl(w.agentNS, "", "get", "deploy", "web", "-o=jsonpath={.spec.replicas}"); out.stdout != "2" {
 		t.Errorf("replicas: %s", out.stdout)
 	}
-	if diff := cmp.Diff(shape{Containers: []string{"c"}, Env: []string{"KEPT"}, Appliers: []string{"autoscaler"}},
-		w.shape()); diff != "" {
+	if diff := cmp.Diff(deploymentSummary{Containers: []string{"c"}, Env: []string{"KEPT"},
+		Appliers: []string{"autoscaler"}},
+		w.summarizeDeployment()); diff != "" {
 		t.Error(diff)
 	}
 }
 
-func TestWhatIsInsideOfSomethingThatOthersOwnTooStays(t *testing.T) {
-	w := newWorld(t)
-	w.must(w.ours, strings.Replace(sidecars(spinnaker, true), `"replicas":0`,
+func TestAdopt_KeepsNestedSharedFields(t *testing.T) {
+	w := newTestEnv(t)
+	w.mustKubectl(w.agentNS, strings.Replace(sidecarDeployment(spinnakerAnnotations, true), `"replicas":0`,
 		`"replicas":0,"strategy":{"type":"RollingUpdate","rollingUpdate":{"maxUnavailable":3,"maxSurge":4}}`, 1),
 		"apply", "--server-side", "--field-manager=old-agent", "-f", "-")
-	w.must(w.ours, `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"},"spec":{"strategy":{"rollingUpdate":{"maxSurge":4}}}}`, "apply", "--server-side", "--field-manager=other", "-f", "-")
-	if out := w.run(apply(sidecars(spinnaker, false)).op(w.ours)); out.exit != 0 {
+	w.mustKubectl(w.agentNS, `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"},"spec":{"strategy":{"rollingUpdate":{"maxSurge":4}}}}`, "apply", "--server-side", "--field-manager=other", "-f", "-")
+	if out := w.run(apply(sidecarDeployment(spinnakerAnnotations, false)).op(w.agentNS)); out.exitCode != 0 {
 		t.Fatal(out.stderr)
 	}
-	if out := w.kubectl(w.ours, "", "get", "deploy", "web",
+	if out := w.kubectl(w.agentNS, "", "get", "deploy", "web",
 		"-o=jsonpath={.spec.strategy.rollingUpdate.maxSurge} {.spec.strategy.rollingUpdate.maxUnavailable}"); out.stdout != "4 25%" {
 		t.Errorf("surge and unavailable: %s", out.stdout)
 	}
-	if diff := cmp.Diff(shape{Containers: []string{"c"}, Env: []string{"KEPT"}, Appliers: []string{"other"}},
-		w.shape()); diff != "" {
+	if diff := cmp.Diff(deploymentSummary{Containers: []string{"c"}, Env: []string{"KEPT"},
+		Appliers: []string{"other"}},
+		w.summarizeDeployment()); diff != "" {
 		t.Error(diff)
 	}
 }
 
 // kubectl adopts nothing in this direction, and where Spinnaker has no part nothing differs from it.
-func TestObjectsThatSpinnakerDidNotDeployAreLeftAsKubectlLeavesThem(t *testing.T) {
-	w := newWorld(t)
+func TestAdopt_IgnoresResourcesNotDeployedBySpinnaker(t *testing.T) {
+	w := newTestEnv(t)
 	for _, s := range []step{
-		apply(sidecars(`"labels":{}`, true), "--server-side=true", "--field-manager=other").checking("deploy/web"),
-		apply(sidecars(`"labels":{}`, false)).checking("deploy/web"),
-		apply(sidecars(`"labels":{}`, false), "--server-side=true", "--force-conflicts=true").checking("deploy/web"),
+		apply(sidecarDeployment(`"labels":{}`, true), "--server-side=true", "--field-manager=other").checkOwners("deploy/web"),
+		apply(sidecarDeployment(`"labels":{}`, false)).checkOwners("deploy/web"),
+		apply(sidecarDeployment(`"labels":{}`, false), "--server-side=true", "--force-conflicts=true").checkOwners("deploy/web"),
 	} {
 		w.compare(strings.Join(s.arguments, " "), s)
 	}
 }
 
-func bigMap(annotations string, keys ...string) string {
+func largeConfigMap(annotations string, keys ...string) string {
 	data := `"small":"x"`
 	for _, k := range keys {
 		data += fmt.Sprintf(`,%q:%q`, k, strings.Repeat("y", 200_000))
@@ -167,14 +170,15 @@ func bigMap(annotations string, keys ...string) string {
 		data)
 }
 
-func TestWhatIsTooLargeForAnAnnotationIsAppliedServerSide(t *testing.T) {
-	w := newWorld(t)
-	if out := w.kubectl(w.ours, bigMap(spinnaker, "a", "b"), "apply", "-f", "-"); !strings.Contains(out.stderr,
-		"metadata.annotations: Too long") {
+func TestApply_UsesServerSideForLargeResources(t *testing.T) {
+	w := newTestEnv(t)
+	if out := w.kubectl(w.agentNS, largeConfigMap(spinnakerAnnotations, "a", "b"), "apply", "-f",
+		"-"); !strings.Contains(out.stderr, "metadata.annotations: Too long") {
 		t.Fatalf("kubectl did not reject the large manifest: %s", out.stderr)
 	}
 	for _, keys := range [][]string{{"a", "b"}, {"b", "c"}, nil, {"a"}, {"c", "d"}, {"d"}} {
-		o := w.outcome(t.Context(), apply(bigMap(spinnaker, keys...)).op(w.ours), &strings.Builder{})
+		o := w.execute(t.Context(), apply(largeConfigMap(spinnakerAnnotations, keys...)).op(w.agentNS),
+			&strings.Builder{})
 		if len(o.GetFailures()) > 0 {
 			t.Fatalf("%v: %v", keys, o.GetFailures())
 		}
@@ -182,26 +186,27 @@ func TestWhatIsTooLargeForAnAnnotationIsAppliedServerSide(t *testing.T) {
 			"using server-side apply for configmaps/big because its last applied configuration exceeds the annotation size limit of 262144 bytes"); large != (len(keys) > 1) {
 			t.Errorf("%v: %q", keys, o.GetWarnings())
 		}
-		var now struct{ Data map[string]string }
-		if err := json.Unmarshal([]byte(w.kubectl(w.ours, "", "get", "cm", "big", "-o", "json").stdout),
-			&now); err != nil {
+		var live struct{ Data map[string]string }
+		if err := json.Unmarshal([]byte(w.kubectl(w.agentNS, "", "get", "cm", "big", "-o", "json").stdout),
+			&live); err != nil {
 			t.Fatal(err)
 		}
-		var has []string
-		for k := range now.Data {
-			has = append(has, k)
+		var gotKeys []string
+		for k := range live.Data {
+			gotKeys = append(gotKeys, k)
 		}
-		slices.Sort(has)
-		if want := append(slices.Clone(keys), "small"); !slices.Equal(has, want) {
-			t.Errorf("applied %v, there are %v", want, has)
+		slices.Sort(gotKeys)
+		if want := append(slices.Clone(keys), "small"); !slices.Equal(gotKeys, want) {
+			t.Errorf("applied %v, there are %v", want, gotKeys)
 		}
 	}
 }
 
-func TestSmallAndLargeObjectsAreAppliedTogetherInTheirOrder(t *testing.T) {
-	w := newWorld(t)
+func TestApply_KeepsOutputOrderWithMixedModes(t *testing.T) {
+	w := newTestEnv(t)
 	var out strings.Builder
-	o := w.outcome(t.Context(), apply(bigMap(spinnaker, "a", "b")+"\n---\n"+configMap).op(w.ours), &out)
+	o := w.execute(t.Context(), apply(largeConfigMap(spinnakerAnnotations, "a", "b")+"\n---\n"+configMap).op(w.agentNS),
+		&out)
 	if len(o.GetFailures()) > 0 || o.GetState() != linkv1.Outcome_STATE_DONE {
 		t.Fatal(o)
 	}
@@ -211,70 +216,73 @@ func TestSmallAndLargeObjectsAreAppliedTogetherInTheirOrder(t *testing.T) {
 	}
 }
 
-func TestConfigurationAndManifestsAskForServerSideApply(t *testing.T) {
-	w := newWorld(t)
+func TestApply_HonorsServerSidePolicyAndAnnotation(t *testing.T) {
+	w := newTestEnv(t)
 	managers := func(object string) string {
-		return w.kubectl(w.ours, "", "get", object, "-o",
+		return w.kubectl(w.agentNS, "", "get", object, "-o",
 			`jsonpath={range .metadata.managedFields[*]}{.manager} {.operation},{end}`, "--show-managed-fields").stdout
 	}
-	asking := strings.Replace(configMap, `"name":"cm"`, `"name":"cm","annotations":{"`+config.ServerSideAnnotation+
+	serverSideManifest := strings.Replace(configMap, `"name":"cm"`, `"name":"cm","annotations":{"`+config.ServerSideAnnotation+
 		`":"enabled"}`, 1)
 	for _, c := range []struct{ policy, manifest, want string }{
-		{"", asking, "kubectl Apply,"},
-		{"never", asking, "kubectl-client-side-apply Update,"},
+		{"", serverSideManifest, "kubectl Apply,"},
+		{"never", serverSideManifest, "kubectl-client-side-apply Update,"},
 		{"always", configMap, "kubectl Apply,"},
 		{"", configMap, "kubectl-client-side-apply Update,"},
 	} {
 		w.executor = New(w.cluster, Options{ServerSide: config.ServerSideApply{Enabled: c.policy}})
-		if out := w.run(apply(c.manifest).op(w.ours)); out.exit != 0 || out.stderr != "" {
+		if out := w.run(apply(c.manifest).op(w.agentNS)); out.exitCode != 0 || out.stderr != "" {
 			t.Fatal(out.stderr)
 		}
 		if got := managers("cm/cm"); got != c.want {
 			t.Errorf("%q: %s, want %s", c.policy, got, c.want)
 		}
-		w.must(w.ours, "", "delete", "cm", "cm")
+		w.mustKubectl(w.agentNS, "", "delete", "cm", "cm")
 	}
 }
 
 // same compares what kubectl and the executor made of an object, but for who owns its fields.
-func (w *world) same(name, object string) {
+func (w *testEnv) assertSameObject(name, object string) {
 	w.t.Helper()
 	read := func(namespace string) []any {
-		return documents(w.t, w.kubectl(namespace, "", "get", "-o", "json", object).stdout, namespace)
+		return decodeAndMask(w.t, w.kubectl(namespace, "", "get", "-o", "json", object).stdout, namespace)
 	}
-	if diff := cmp.Diff(read(w.stock), read(w.ours)); diff != "" {
+	if diff := cmp.Diff(read(w.kubectlNS), read(w.agentNS)); diff != "" {
 		w.t.Errorf("%s: %s (- kubectl, + ours):\n%s", name, object, diff)
 	}
 }
 
 // deployed is a ConfigMap with so many keys as Clouddriver deploys it.
-func deployed(keys ...string) string { return settings(","+spinnaker, keys...) }
+func spinnakerConfigMap(keys ...string) string {
+	return configMapWithKeys(","+spinnakerAnnotations, keys...)
+}
 
 // Clouddriver's deploy stage asks for server-side apply, then for none. Only the first step differs in who owns the
 // fields.
-func TestAFieldThatAManifestDroppedGoesAfterAServerSideDeploy(t *testing.T) {
+func TestApply_RemovesDroppedFieldAfterServerSideDeploy(t *testing.T) {
 	web := func(extra string) string {
-		return strings.Replace(deployment("web", "i", 0, extra), `"name":"web",`, `"name":"web",`+spinnaker+",", 1)
+		return strings.Replace(deployment("web", "i", 0, extra), `"name":"web",`, `"name":"web",`+spinnakerAnnotations+",", 1)
 	}
 	for name, c := range map[string]struct {
 		object string
 		steps  []string
 	}{
-		"ConfigMap":  {"cm/cm", []string{deployed("a"), deployed("a", "b"), deployed("a")}},
-		"Deployment": {"deploy/web", []string{web(fewer), web(variables), web(fewer), web("")}},
+		"ConfigMap": {"cm/cm", []string{spinnakerConfigMap("a"), spinnakerConfigMap("a", "b"),
+			spinnakerConfigMap("a")}},
+		"Deployment": {"deploy/web", []string{web(fewerEnvAndPorts), web(envAndPorts), web(fewerEnvAndPorts), web("")}},
 	} {
 		for _, manager := range []string{"kubectl", "old-agent"} {
 			t.Run(name+" of "+manager, func(t *testing.T) {
 				t.Parallel()
-				w := newWorld(t)
+				w := newTestEnv(t)
 				flags := []string{"--server-side=true", "--force-conflicts=true", "--field-manager=" + manager}
 				for i, manifest := range c.steps {
 					s := apply(manifest, flags...)
-					w.must(w.stock, manifest, s.arguments...)
-					if out := w.run(s.op(w.ours)); out.exit != 0 {
+					w.mustKubectl(w.kubectlNS, manifest, s.arguments...)
+					if out := w.run(s.op(w.agentNS)); out.exitCode != 0 {
 						t.Fatal(out.stderr)
 					}
-					w.same(fmt.Sprintf("deploy %d", i+1), c.object)
+					w.assertSameObject(fmt.Sprintf("deploy %d", i+1), c.object)
 					flags = nil
 				}
 			})
@@ -283,35 +291,36 @@ func TestAFieldThatAManifestDroppedGoesAfterAServerSideDeploy(t *testing.T) {
 }
 
 // Agents used to leave the annotation of the last applied configuration empty when they took an object over.
-func TestAnEmptyLastAppliedConfigurationKeepsNothing(t *testing.T) {
-	w := newWorld(t)
-	w.must(w.ours, deployed("a", "b"), "apply", "-f", "-")
-	w.must(w.ours, "", "annotate", "cm", "cm", "--overwrite", "--field-manager=kubectl-client-side-apply",
+func TestApply_RemovesFieldsDespiteEmptyLastApplied(t *testing.T) {
+	w := newTestEnv(t)
+	w.mustKubectl(w.agentNS, spinnakerConfigMap("a", "b"), "apply", "-f", "-")
+	w.mustKubectl(w.agentNS, "", "annotate", "cm", "cm", "--overwrite", "--field-manager=kubectl-client-side-apply",
 		"kubectl.kubernetes.io/last-applied-configuration=")
-	if out := w.run(apply(deployed("a")).op(w.ours)); out.exit != 0 {
+	if out := w.run(apply(spinnakerConfigMap("a")).op(w.agentNS)); out.exitCode != 0 {
 		t.Fatal(out.stderr)
 	}
-	if got := w.kubectl(w.ours, "", "get", "cm", "cm", "-o=jsonpath={.data}").stdout; got != `{"a":"value of a"}` {
+	if got := w.kubectl(w.agentNS, "", "get", "cm", "cm", "-o=jsonpath={.data}").stdout; got != `{"a":"value of a"}` {
 		t.Error(got)
 	}
 }
 
-func TestASidecarGoesWhateverTheManifestGivesTwice(t *testing.T) {
+func TestAdopt_RemovesSidecarDespiteDuplicateEntries(t *testing.T) {
 	for name, extra := range map[string]string{
-		"variable": twice,
+		"variable": duplicateEnv,
 		"port":     `,"ports":[{"containerPort":8080,"name":"http"},{"containerPort":8080,"name":"metrics"}]`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t)
-			w.must(w.ours, sidecars(spinnaker, true), "apply", "--server-side", "-f", "-")
-			manifest := strings.Replace(sidecars(spinnaker, false), `,"env":[{"name":"KEPT","value":"1"}]`, extra, 1)
+			w := newTestEnv(t)
+			w.mustKubectl(w.agentNS, sidecarDeployment(spinnakerAnnotations, true), "apply", "--server-side", "-f", "-")
+			manifest := strings.Replace(sidecarDeployment(spinnakerAnnotations, false), `,"env":[{"name":"KEPT","value":"1"}]`, extra, 1)
 			for range 2 {
-				out := w.run(apply(manifest).op(w.ours))
-				if out.exit != 0 || strings.Contains(out.stderr, "will retry this step") {
+				out := w.run(apply(manifest).op(w.agentNS))
+				if out.exitCode != 0 || strings.Contains(out.stderr, "will retry this step") {
 					t.Fatal(out.stderr)
 				}
-				if s := w.shape(); !slices.Equal(s.Containers, []string{"c"}) || len(s.Volumes)+len(s.Appliers) > 0 {
+				if s := w.summarizeDeployment(); !slices.Equal(s.Containers, []string{"c"}) ||
+					len(s.Volumes)+len(s.Appliers) > 0 {
 					t.Errorf("%+v", s)
 				}
 			}
@@ -320,38 +329,39 @@ func TestASidecarGoesWhateverTheManifestGivesTwice(t *testing.T) {
 }
 
 // A rollout for the new image and another one for the sidecar would be one too many.
-func TestATakeoverChangesTheObjectOnce(t *testing.T) {
-	w := newWorld(t)
-	w.must(w.ours, sidecars(spinnaker, true), "apply", "--server-side", "--field-manager=old-agent", "-f", "-")
-	manifest := strings.Replace(sidecars(spinnaker, false), `"image":"i"`, `"image":"j"`, 1)
-	if out := w.run(apply(manifest).op(w.ours)); out.exit != 0 {
+func TestAdopt_ChangesSpecOnce(t *testing.T) {
+	w := newTestEnv(t)
+	w.mustKubectl(w.agentNS, sidecarDeployment(spinnakerAnnotations, true), "apply", "--server-side",
+		"--field-manager=old-agent", "-f", "-")
+	manifest := strings.Replace(sidecarDeployment(spinnakerAnnotations, false), `"image":"i"`, `"image":"j"`, 1)
+	if out := w.run(apply(manifest).op(w.agentNS)); out.exitCode != 0 {
 		t.Fatal(out.stderr)
 	}
-	got := w.kubectl(w.ours, "", "get", "deploy", "web", "-o=jsonpath={.metadata.generation}").stdout
+	got := w.kubectl(w.agentNS, "", "get", "deploy", "web", "-o=jsonpath={.metadata.generation}").stdout
 	if got != "2" {
 		t.Errorf("generation %s", got)
 	}
 }
 
-func TestAnExportedManifestIsDeployedWhicheverWay(t *testing.T) {
+func TestApply_AcceptsExportedManifests(t *testing.T) {
 	const identity = `,"uid":"5c3ecf6b-0d9c-4b51-a0c2-0a1b9c6f2f55","resourceVersion":"7"`
-	asking := `,"annotations":{"` + config.ServerSideAnnotation + `":"enabled"}` + identity + exported
-	large := strings.Replace(bigMap(`"labels":{}`, "a", "b"), `"name":"big"`, `"name":"big"`+exported, 1)
-	for _, manifest := range []string{settings(asking, "a"), large} {
-		w := newWorld(t)
+	serverSideManifest := `,"annotations":{"` + config.ServerSideAnnotation + `":"enabled"}` + identity + exportedMetadata
+	large := strings.Replace(largeConfigMap(`"labels":{}`, "a", "b"), `"name":"big"`, `"name":"big"`+exportedMetadata, 1)
+	for _, manifest := range []string{configMapWithKeys(serverSideManifest, "a"), large} {
+		w := newTestEnv(t)
 		for range 2 {
-			if out := w.run(apply(manifest).op(w.ours)); out.exit != 0 {
+			if out := w.run(apply(manifest).op(w.agentNS)); out.exitCode != 0 {
 				t.Error(out.stderr)
 			}
 			manifest = strings.Replace(manifest, identity, "", 1) // kubectl changes neither
 		}
 	}
-	w := newWorld(t)
-	w.must(w.ours, deployed("a", "old"), "apply", "--server-side", "-f", "-")
-	if out := w.run(apply(settings(","+spinnaker+exported, "a")).op(w.ours)); out.exit != 0 {
+	w := newTestEnv(t)
+	w.mustKubectl(w.agentNS, spinnakerConfigMap("a", "old"), "apply", "--server-side", "-f", "-")
+	if out := w.run(apply(configMapWithKeys(","+spinnakerAnnotations+exportedMetadata, "a")).op(w.agentNS)); out.exitCode != 0 {
 		t.Fatal(out.stderr)
 	}
-	if got := w.kubectl(w.ours, "", "get", "cm", "cm", "-o=jsonpath={.data}").stdout; got != `{"a":"value of a"}` {
+	if got := w.kubectl(w.agentNS, "", "get", "cm", "cm", "-o=jsonpath={.data}").stdout; got != `{"a":"value of a"}` {
 		t.Errorf("a field that was removed from the manifest still exists: %s", got)
 	}
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // manifestOf is a ConfigMap as it is read from standard input.
-func manifestOf(t *testing.T, text string) *resource.Info {
+func configMapInfo(t *testing.T, text string) *resource.Info {
 	t.Helper()
 	object := &unstructured.Unstructured{}
 	if err := json.Unmarshal([]byte(text), &object.Object); err != nil {
@@ -26,10 +26,10 @@ func manifestOf(t *testing.T, text string) *resource.Info {
 
 // An annotation of the last applied configuration that is empty has kubectl keep, with the next deploy, what went out
 // of the manifest.
-func TestChoosingHowToApplyLeavesTheManifestAsItIs(t *testing.T) {
+func TestSplitByApplyMode_DoesNotModifyManifest(t *testing.T) {
 	for _, manifest := range []string{configMap,
 		`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"cm","annotations":{"a":"b"}}}`} {
-		info := manifestOf(t, manifest)
+		info := configMapInfo(t, manifest)
 		want := info.Object.DeepCopyObject()
 		if client, server := (&execution{}).splitByApplyMode([]*resource.Info{info}); len(client) != 1 ||
 			len(server) != 0 {

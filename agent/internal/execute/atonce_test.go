@@ -17,7 +17,7 @@ import (
 )
 
 // through is the same control plane behind a proxy, which lets somebody else act before it passes a request on.
-func (w *world) through(before func(*http.Request)) *world {
+func (w *testEnv) withRequestHook(before func(*http.Request)) *testEnv {
 	w.t.Helper()
 	config, err := clientcmd.BuildConfigFromFlags("", w.kubeconfig)
 	if err != nil {
@@ -37,7 +37,7 @@ func (w *world) through(before func(*http.Request)) *world {
 		before(r)
 		forward.ServeHTTP(rw, r)
 	}))
-	v := w.variant("behind-a-proxy", func(c *api.Config) {
+	v := w.withKubeconfig("behind-a-proxy", func(c *api.Config) {
 		*onlyCluster(c) = api.Cluster{Server: proxy.URL}
 		*onlyUser(c) = api.AuthInfo{}
 	})
@@ -49,53 +49,55 @@ func (w *world) through(before func(*http.Request)) *world {
 	return v
 }
 
-func TestSomebodyWhoWasQuickerIsNoReasonToFail(t *testing.T) {
+func TestWrite_RetriesAfterConcurrentChange(t *testing.T) {
 	for _, c := range []struct {
 		name, before, method string
 		change               step
 	}{
-		{"apply races with a create", "", http.MethodPost, apply(settings("", "a", "b"))},
-		{"apply races with an update", settings("", "x"), http.MethodPatch, apply(settings("", "a", "b"))},
-		{"replace races with an update", settings("", "x"), http.MethodPut, replace(settings("", "a", "b"))},
+		{"apply races with a create", "", http.MethodPost, apply(configMapWithKeys("", "a", "b"))},
+		{"apply races with an update", configMapWithKeys("", "x"), http.MethodPatch, apply(configMapWithKeys("", "a", "b"))},
+		{"replace races with an update", configMapWithKeys("", "x"), http.MethodPut, replace(configMapWithKeys("", "a", "b"))},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newTestEnv(t)
 			if c.before != "" {
-				w.must(w.ours, c.before, "apply", "-f", "-")
+				w.mustKubectl(w.agentNS, c.before, "apply", "-f", "-")
 			}
 			var once sync.Once
-			v := w.through(func(r *http.Request) {
+			v := w.withRequestHook(func(r *http.Request) {
 				if r.Method == c.method && strings.Contains(r.URL.Path, "/configmaps") {
-					once.Do(func() { w.must(w.ours, settings(labelled, "a"), "apply", "-f", "-") })
+					once.Do(func() {
+						w.mustKubectl(w.agentNS, configMapWithKeys(extraLabels, "a"), "apply", "-f", "-")
+					})
 				}
 			})
-			if out := v.run(c.change.op(w.ours)); out.exit != 0 {
+			if out := v.run(c.change.op(w.agentNS)); out.exitCode != 0 {
 				t.Fatal(out.stderr)
 			}
 			const want = `{"a":"value of a","b":"value of b"}`
-			if got := w.kubectl(w.ours, "", "get", "cm", "cm", "-o=jsonpath={.data}").stdout; got != want {
+			if got := w.kubectl(w.agentNS, "", "get", "cm", "cm", "-o=jsonpath={.data}").stdout; got != want {
 				t.Errorf("the object has %s", got)
 			}
 		})
 	}
 }
 
-func TestTwoDeploysAtOnceBothSucceed(t *testing.T) {
-	w := newWorld(t)
+func TestApply_ConcurrentDeploysSucceed(t *testing.T) {
+	w := newTestEnv(t)
 	const rounds, deploys = 10, 4
 	for round := range rounds {
-		manifest := strings.Replace(deployed("a"), `"cm"`, fmt.Sprintf(`"cm-%d"`, round), 1)
+		manifest := strings.Replace(spinnakerConfigMap("a"), `"cm"`, fmt.Sprintf(`"cm-%d"`, round), 1)
 		if round%2 == 1 { // all of them take over what another agent deployed
-			w.must(w.ours, manifest, "apply", "--server-side", "--field-manager=old-agent", "-f", "-")
+			w.mustKubectl(w.agentNS, manifest, "apply", "--server-side", "--field-manager=old-agent", "-f", "-")
 		}
-		said := make([]said, deploys)
-		var all sync.WaitGroup
+		results := make([]commandResult, deploys)
+		var wg sync.WaitGroup
 		for i := range deploys {
-			all.Go(func() { said[i] = w.run(apply(manifest).op(w.ours)) })
+			wg.Go(func() { results[i] = w.run(apply(manifest).op(w.agentNS)) })
 		}
-		all.Wait()
-		for _, s := range said {
-			if s.exit != 0 || strings.Contains(s.stderr, "will retry this step") {
+		wg.Wait()
+		for _, s := range results {
+			if s.exitCode != 0 || strings.Contains(s.stderr, "will retry this step") {
 				t.Errorf("round %d: %s", round, s.stderr)
 			}
 		}

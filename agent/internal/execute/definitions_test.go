@@ -7,16 +7,16 @@ import (
 )
 
 // A deploy sends a definition and an object of its kind one right after the other.
-func TestAnObjectMayFollowTheDefinitionOfItsKind(t *testing.T) {
-	w := newWorld(t)
+func TestApply_WaitsForCRD(t *testing.T) {
+	w := newTestEnv(t)
 	for i := range 5 {
-		group := fmt.Sprintf("g%d.%s.example.com", i, w.ours)
+		group := fmt.Sprintf("g%d.%s.example.com", i, w.agentNS)
 		for _, manifest := range []string{
 			`{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"quicks.` + group + `"},"spec":{"group":"` + group + `","scope":"Namespaced",
  "names":{"kind":"Quick","plural":"quicks"},"versions":[{"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}]}}`,
 			`{"apiVersion":"` + group + `/v1","kind":"Quick","metadata":{"name":"first"},"spec":{"a":1}}`,
 		} {
-			if got := w.run(apply(manifest).op(w.ours)); got.exit != 0 {
+			if got := w.run(apply(manifest).op(w.agentNS)); got.exitCode != 0 {
 				t.Fatalf("%d: %s", i, got.stderr)
 			}
 		}
@@ -24,20 +24,20 @@ func TestAnObjectMayFollowTheDefinitionOfItsKind(t *testing.T) {
 }
 
 // The API server takes two variables of one name from a client-side apply alone.
-func TestAnObjectIsDeployedThoughItsFieldsCannotBeTakenOver(t *testing.T) {
-	w := newWorld(t)
+func TestApply_SucceedsWhenAdoptionFails(t *testing.T) {
+	w := newTestEnv(t)
 	const before = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web","annotations":{"moniker.spinnaker.io/application":"web"}},"spec":{"selector":{"matchLabels":{"a":"b"}},"template":{"metadata":{"labels":{"a":"b"}},"spec":{"containers":[{"name":"c","image":"i:%s","env":[%s]}]}}}}`
 	if got := w.run(apply(fmt.Sprintf(before, "1", `{"name":"A","value":"1"}`),
-		"--server-side=true").op(w.ours)); got.exit != 0 {
+		"--server-side=true").op(w.agentNS)); got.exitCode != 0 {
 		t.Fatal(got.stderr)
 	}
 	for _, image := range []string{"2", "3"} {
 		if got := w.run(apply(fmt.Sprintf(before, image,
-			`{"name":"A","value":"1"},{"name":"A","value":"2"}`)).op(w.ours)); got.exit != 0 {
+			`{"name":"A","value":"1"},{"name":"A","value":"2"}`)).op(w.agentNS)); got.exitCode != 0 {
 			t.Errorf("image %s: %s", image, got.stderr)
 		}
 	}
-	if got := w.run(get("deployment", "web").op(w.ours)); got.exit != 0 || !strings.Contains(got.stdout, "i:3") {
+	if got := w.run(get("deployment", "web").op(w.agentNS)); got.exitCode != 0 || !strings.Contains(got.stdout, "i:3") {
 		t.Errorf("%+v", got)
 	}
 }

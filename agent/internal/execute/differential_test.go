@@ -20,13 +20,13 @@ type step struct {
 	// op is nil for what somebody else does with kubectl in both namespaces.
 	op func(namespace string) *linkv1.Operation
 	// global leaves --namespace out.
-	global bool
+	omitNamespace bool
 	// plain output is compared as text, not as JSON.
-	plain bool
+	plainText bool
 	// owners compares who manages the fields of an object afterwards.
-	owners []string
+	ownersOf []string
 	// until is asked of kubectl's namespace and of ours before the command, until both answer yes.
-	until func(w *world, namespace string) bool
+	precondition func(w *testEnv, namespace string) bool
 }
 
 func get(kind, name string) step {
@@ -76,7 +76,7 @@ func apply(manifest string, flags ...string) step {
 		}}
 }
 
-func (s step) checking(owners ...string) step { s.owners = owners; return s }
+func (s step) checkOwners(owners ...string) step { s.ownersOf = owners; return s }
 
 func create(manifest string, selector string) step {
 	arguments := []string{"create", "-o", "json", "-f", "-"}
@@ -117,7 +117,7 @@ func del(kind, name, labels string, flags ...string) step {
 			d.Wait = value == "true"
 		}
 	}
-	return step{plain: true, arguments: append(target, flags...), op: func(ns string) *linkv1.Operation {
+	return step{plainText: true, arguments: append(target, flags...), op: func(ns string) *linkv1.Operation {
 		c := &linkv1.Delete{Kind: d.Kind, Namespace: ns, Name: d.Name, LabelSelector: d.LabelSelector,
 			IgnoreNotFound: d.IgnoreNotFound,
 			Cascade:        d.Cascade, GracePeriodSeconds: d.GracePeriodSeconds, Wait: d.Wait}
@@ -125,13 +125,13 @@ func del(kind, name, labels string, flags ...string) step {
 	}}
 }
 
-func (s step) everywhere() step { s.global = true; return s }
+func (s step) withoutNamespace() step { s.omitNamespace = true; return s }
 
 const (
-	configMap = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"cm","labels":{"a":"b"}},"data":{"k":"v","html":"<a & b>"}}`
-	changed   = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"cm","labels":{"a":"b"}},"data":{"k":"w"}}`
-	secretOne = `{"apiVersion":"v1","kind":"Secret","metadata":{"name":"s"},"stringData":{"password":"hunter2"}}`
-	service   = `
+	configMap        = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"cm","labels":{"a":"b"}},"data":{"k":"v","html":"<a & b>"}}`
+	changedConfigMap = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"cm","labels":{"a":"b"}},"data":{"k":"w"}}`
+	secretManifest   = `{"apiVersion":"v1","kind":"Secret","metadata":{"name":"s"},"stringData":{"password":"hunter2"}}`
+	service          = `
 apiVersion: v1
 kind: Service
 metadata:
@@ -152,7 +152,7 @@ spec:
   ports:
   - {name: admin, port: 81}
 `
-	crontabDefinition = `{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"crontabs.diff.example.com"},
+	cronTabCRD = `{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"crontabs.diff.example.com"},
 "spec":{"group":"diff.example.com","scope":"Namespaced","names":{"plural":"crontabs","singular":"crontab","kind":"CronTab","shortNames":["dct"]},
 "versions":[{"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object","properties":{"spec":{"type":"object","properties":{"cron":{"type":"string"},"list":{"type":"array","items":{"type":"string"}}}}}}}}]}}`
 	crontab = `{"apiVersion":"diff.example.com/v1","kind":"CronTab","metadata":{"name":"ct"},"spec":{"cron":"* * *","list":["a","b"]}}`
@@ -169,7 +169,7 @@ func pod(name string) string {
 }
 
 // stories are sequences of commands. After each, kubectl and the executor must have said the same.
-var stories = map[string][]step{
+var scenarios = map[string][]step{
 	"get": {
 		get("configmap", "kube-root-ca.crt"), get("cm", "kube-root-ca.crt"), get("ConfigMap", "kube-root-ca.crt"),
 		get("configmaps.v1.", "kube-root-ca.crt"),
@@ -177,7 +177,7 @@ var stories = map[string][]step{
 			"x"),
 		get("namespace", "default"), get("ns", "missing"), get("deployments.apps", "x"), get("deployment.v1.apps", "x"),
 		get("DEPLOY", "x"),
-		get("namespace", "default").everywhere(), get("service", "kubernetes").everywhere(),
+		get("namespace", "default").withoutNamespace(), get("service", "kubernetes").withoutNamespace(),
 	},
 	"list": {
 		list("configmap", "", ""), list("pod", "", ""), list("pod,service", "", ""), list("service,configmap", "", ""),
@@ -190,12 +190,12 @@ var stories = map[string][]step{
 		list("all", "none=there", ""), list("selfsubjectreviews", "", ""),
 	},
 	"apply": {
-		apply(configMap).checking("cm/cm"), apply(configMap), apply(changed).checking("cm/cm"), get("cm", "cm"),
-		apply(service).checking("svc/web"), apply(serviceOnePort).checking("svc/web"),
-		apply(deployment("web", "i:1", 0, "")).checking("deploy/web"),
-		apply(deployment("web", "i:2", 1, `,"env":[{"name":"A","value":"1"}]`)).checking("deploy/web"),
-		apply(deployment("web", "i:2", 0, `,"env":[{"name":"B","value":"2"}]`)).checking("deploy/web"),
-		apply(secretOne).checking("secret/s"), apply(secretOne),
+		apply(configMap).checkOwners("cm/cm"), apply(configMap), apply(changedConfigMap).checkOwners("cm/cm"), get("cm", "cm"),
+		apply(service).checkOwners("svc/web"), apply(serviceOnePort).checkOwners("svc/web"),
+		apply(deployment("web", "i:1", 0, "")).checkOwners("deploy/web"),
+		apply(deployment("web", "i:2", 1, `,"env":[{"name":"A","value":"1"}]`)).checkOwners("deploy/web"),
+		apply(deployment("web", "i:2", 0, `,"env":[{"name":"B","value":"2"}]`)).checkOwners("deploy/web"),
+		apply(secretManifest).checkOwners("secret/s"), apply(secretManifest),
 	},
 	"apply invalid manifests": {
 		apply(deployment("bad", "", 0, "")), apply(deployment("bad", "i", -1, `,"ports":[{"containerPort":0}]`)),
@@ -216,32 +216,33 @@ var stories = map[string][]step{
 	},
 	"apply several": {
 		apply(configMap + "\n---\n" + service), apply(`{"apiVersion":"v1","kind":"List","items":[` + configMap + `,` +
-			secretOne + `]}`), apply(configMap+"\n---\n"+service, "-l=a=b"),
+			secretManifest + `]}`), apply(configMap+"\n---\n"+service, "-l=a=b"),
 		apply(configMap, "-l=a=z"), apply(configMap, "-l=a b"),
 	},
 	"apply after create": {
-		create(configMap, ""), apply(changed).checking("cm/cm"), create(deployment("made", "i", 0, ""), ""),
-		apply(deployment("made", "j", 0, "")).checking("deploy/made"),
+		create(configMap, ""), apply(changedConfigMap).checkOwners("cm/cm"), create(deployment("made", "i", 0, ""), ""),
+		apply(deployment("made", "j", 0, "")).checkOwners("deploy/made"),
 	},
 	"apply server-side": {
-		apply(configMap, "--server-side=true").checking("cm/cm"),
-		apply(changed, "--server-side=true").checking("cm/cm"),
+		apply(configMap, "--server-side=true").checkOwners("cm/cm"),
+		apply(changedConfigMap, "--server-side=true").checkOwners("cm/cm"),
 		apply(configMap, "--server-side=true", "--field-manager=other"), apply(configMap, "--server-side=true",
-			"--force-conflicts=true", "--field-manager=other").checking("cm/cm"),
+			"--force-conflicts=true", "--field-manager=other").checkOwners("cm/cm"),
 		apply(deployment("mig", "i:1", 0, `,"env":[{"name":"A","value":"1"}]`)), apply(deployment("mig", "i:2", 0, ""),
-			"--server-side=true").checking("deploy/mig"),
+			"--server-side=true").checkOwners("deploy/mig"),
 		apply(deployment("mig", "", 0, ""), "--server-side=true"),
 		apply(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"cm"},"nonsense":1}`, "--server-side=true"),
 	},
 	"create": {
 		create(configMap, ""), create(configMap, ""),
 		create(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"generateName":"made-"}}`, ""),
-		create(configMap, "a=z"), create(secretOne+"\n---\n"+service, ""), create(secretOne+"\n---\n"+configMap, ""),
+		create(configMap, "a=z"), create(secretManifest+"\n---\n"+service, ""), create(secretManifest+"\n---\n"+
+			configMap, ""),
 		create(deployment("bad", "", 0, ""), ""), create("", ""),
 		create(`{"apiVersion":"batch/v1","kind":"Job","metadata":{"generateName":"job-"},"spec":{"template":{"spec":{"restartPolicy":"Never","containers":[{"name":"c","image":"i"}]}}}}`, ""),
 	},
 	"replace": {
-		replace(configMap), create(configMap, ""), replace(changed).checking("cm/cm"),
+		replace(configMap), create(configMap, ""), replace(changedConfigMap).checkOwners("cm/cm"),
 		replace(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"cm","resourceVersion":"1"}}`),
 		replace(`{"apiVersion":"v1","kind":"Nonsense","metadata":{"name":"n"}}`), replace(""), create(service, ""),
 		replace(serviceOnePort), replace(deployment("absent", "i", 0, "")),
@@ -260,19 +261,19 @@ var stories = map[string][]step{
 		del("namespace", "missing-namespace", ""),
 	},
 	"custom resources": {
-		apply(crontabDefinition).everywhere(), list("crontabs.diff.example.com", "", ""),
-		apply(crontab).checking("dct/ct"), apply(strings.Replace(crontab, `["a","b"]`, `["c"]`, 1)).checking("dct/ct"),
+		apply(cronTabCRD).withoutNamespace(), list("crontabs.diff.example.com", "", ""),
+		apply(crontab).checkOwners("dct/ct"), apply(strings.Replace(crontab, `["a","b"]`, `["c"]`, 1)).checkOwners("dct/ct"),
 		get("CronTab.diff.example.com", "ct"), get("dct", "ct"), get("crontab", "ct"),
 		apply(strings.Replace(crontab, `"spec":{`, `"spec":{"nonsense":1,`, 1)),
 		del("CronTab.diff.example.com", "ct", ""),
 	},
 }
 
-func TestOperationsSayAndDoWhatKubectlDoes(t *testing.T) {
-	for name, steps := range stories {
+func TestOperations_MatchKubectl(t *testing.T) {
+	for name, steps := range scenarios {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t)
+			w := newTestEnv(t)
 			for i, s := range steps {
 				if name == "custom resources" && i == 1 {
 					w.awaitServed("dct")
@@ -283,9 +284,9 @@ func TestOperationsSayAndDoWhatKubectlDoes(t *testing.T) {
 	}
 }
 
-func (w *world) awaitServed(kind string) {
+func (w *testEnv) awaitServed(kind string) {
 	deadline := time.Now().Add(time.Minute)
-	for w.kubectl(w.stock, "", "get", kind).exit != 0 {
+	for w.kubectl(w.kubectlNS, "", "get", kind).exitCode != 0 {
 		if time.Now().After(deadline) {
 			w.t.Fatalf("%s is not served", kind)
 		}
@@ -293,47 +294,48 @@ func (w *world) awaitServed(kind string) {
 	}
 }
 
-func (w *world) compare(name string, s step) {
+func (w *testEnv) compare(name string, s step) {
 	w.t.Helper()
 	if s.op == nil {
-		for _, ns := range []string{w.stock, w.ours} {
-			w.must(ns, s.stdin, s.arguments...)
+		for _, ns := range []string{w.kubectlNS, w.agentNS} {
+			w.mustKubectl(ns, s.stdin, s.arguments...)
 		}
 		return
 	}
-	w.await(name, s.until)
-	stockNamespace, ourNamespace := w.stock, w.ours
-	if s.global {
-		stockNamespace, ourNamespace = "", ""
+	w.await(name, s.precondition)
+	kubectlNamespace, agentNamespace := w.kubectlNS, w.agentNS
+	if s.omitNamespace {
+		kubectlNamespace, agentNamespace = "", ""
 	}
-	stock := w.kubectl(stockNamespace, strings.ReplaceAll(s.stdin, "NAMESPACE", w.stock), s.arguments...)
-	ours := w.run(s.op(ourNamespace))
-	blankText := func(text, namespace string) string { return strings.ReplaceAll(text, namespace, "NAMESPACE") }
-	if stock.exit != ours.exit {
-		w.t.Errorf("%s: exit code %d, kubectl's is %d\nours: %s\nkubectl: %s", name, ours.exit, stock.exit, ours.stderr,
-			stock.stderr)
+	kubectlResult := w.kubectl(kubectlNamespace, strings.ReplaceAll(s.stdin, "NAMESPACE", w.kubectlNS), s.arguments...)
+	agentResult := w.run(s.op(agentNamespace))
+	maskNamespace := func(text, namespace string) string { return strings.ReplaceAll(text, namespace, "NAMESPACE") }
+	if kubectlResult.exitCode != agentResult.exitCode {
+		w.t.Errorf("%s: exit code %d, kubectl's is %d\nours: %s\nkubectl: %s", name, agentResult.exitCode, kubectlResult.exitCode, agentResult.stderr,
+			kubectlResult.stderr)
 	}
-	if diff := cmp.Diff(volatileText(blankText(stock.stderr, w.stock)),
-		volatileText(blankText(ours.stderr, w.ours))); diff != "" {
+	if diff := cmp.Diff(maskVolatileText(maskNamespace(kubectlResult.stderr, w.kubectlNS)),
+		maskVolatileText(maskNamespace(agentResult.stderr, w.agentNS))); diff != "" {
 		w.t.Errorf("%s: standard error (- kubectl, + ours):\n%s", name, diff)
 	}
-	if s.plain {
-		if diff := cmp.Diff(volatileText(blankText(stock.stdout, w.stock)),
-			volatileText(blankText(ours.stdout, w.ours))); diff != "" {
+	if s.plainText {
+		if diff := cmp.Diff(maskVolatileText(maskNamespace(kubectlResult.stdout, w.kubectlNS)),
+			maskVolatileText(maskNamespace(agentResult.stdout, w.agentNS))); diff != "" {
 			w.t.Errorf("%s: standard output (- kubectl, + ours):\n%s", name, diff)
 		}
-	} else if diff := cmp.Diff(documents(w.t, stock.stdout, w.stock), documents(w.t, ours.stdout, w.ours)); diff != "" {
+	} else if diff := cmp.Diff(decodeAndMask(w.t, kubectlResult.stdout, w.kubectlNS),
+		decodeAndMask(w.t, agentResult.stdout, w.agentNS)); diff != "" {
 		w.t.Errorf("%s: objects (- kubectl, + ours):\n%s", name, diff)
 	}
-	for _, object := range s.owners {
-		if diff := cmp.Diff(w.owners(w.stock, object), w.owners(w.ours, object)); diff != "" {
+	for _, object := range s.ownersOf {
+		if diff := cmp.Diff(w.managedFields(w.kubectlNS, object), w.managedFields(w.agentNS, object)); diff != "" {
 			w.t.Errorf("%s: managed fields of %s (- kubectl, + ours):\n%s", name, object, diff)
 		}
 	}
 }
 
 // owners returns who manages which fields.
-func (w *world) owners(namespace, object string) []any {
+func (w *testEnv) managedFields(namespace, object string) []any {
 	w.t.Helper()
 	out := w.kubectl(namespace, "", "get", "-o", "json", "--show-managed-fields", object)
 	var o struct {

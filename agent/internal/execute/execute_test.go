@@ -25,13 +25,13 @@ import (
 )
 
 // variant is another way to the same control plane.
-func (w *world) variant(name string, change func(*api.Config)) *world {
+func (w *testEnv) withKubeconfig(name string, configure func(*api.Config)) *testEnv {
 	w.t.Helper()
 	c, err := clientcmd.LoadFromFile(w.kubeconfig)
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	change(c)
+	configure(c)
 	file := filepath.Join(w.t.TempDir(), name)
 	if err := clientcmd.WriteToFile(*c, file); err != nil {
 		w.t.Fatal(err)
@@ -42,7 +42,7 @@ func (w *world) variant(name string, change func(*api.Config)) *world {
 	}
 	w.t.Cleanup(other.Close)
 	v := *w
-	v.kubeconfig, v.cluster, v.executor, v.cache = file, other, New(other, Options{}), w.t.TempDir()
+	v.kubeconfig, v.cluster, v.executor, v.cacheDir = file, other, New(other, Options{}), w.t.TempDir()
 	return &v
 }
 
@@ -60,43 +60,43 @@ func onlyCluster(c *api.Config) *api.Cluster {
 	return nil
 }
 
-func TestRefusalsSayWhatKubectlSays(t *testing.T) {
-	w := newWorld(t)
-	nobody := w.variant("nobody", func(c *api.Config) { onlyUser(c).Impersonate = "nobody" })
-	stranger := w.variant("stranger", func(c *api.Config) {
+func TestErrors_MatchKubectl(t *testing.T) {
+	w := newTestEnv(t)
+	forbidden := w.withKubeconfig("nobody", func(c *api.Config) { onlyUser(c).Impersonate = "nobody" })
+	unauthorized := w.withKubeconfig("stranger", func(c *api.Config) {
 		*onlyUser(c) = api.AuthInfo{Token: "wrong"}
 	})
-	absent := w.variant("absent", func(c *api.Config) { onlyCluster(c).Server = "https://localhost:1" })
-	untrusted := w.variant("untrusted", func(c *api.Config) {
+	unreachable := w.withKubeconfig("absent", func(c *api.Config) { onlyCluster(c).Server = "https://localhost:1" })
+	untrusted := w.withKubeconfig("untrusted", func(c *api.Config) {
 		onlyCluster(c).CertificateAuthorityData, onlyCluster(c).CertificateAuthority = nil, ""
 	})
-	lost := w.variant("lost", func(c *api.Config) { onlyCluster(c).Server = "https://no-such-host.invalid:6443" })
+	unresolvable := w.withKubeconfig("lost", func(c *api.Config) { onlyCluster(c).Server = "https://no-such-host.invalid:6443" })
 	all := []step{
 		get("cm", "x"), list("cm,pod", "", ""), del("cm", "cm", ""), del("cm", "", "a=b"),
 		apply(configMap), apply(configMap, "--server-side=true"), create(configMap, ""), replace(configMap),
 		scaleTo("deployment", "web", 1), patch("deployment", "web", "merge", "{}", false),
 		rolloutHistory("deployment", "web", 0), rolloutUndo("deployment", "web", 1),
-		rolloutDo("pause", "deployment", "web"), rolloutDo("restart", "statefulSet", "web"), logs("web", "-c=c"),
-		logs("job/web", "-c=c"), getAll([]string{"cm", "a", "b"}, "cm/a", "cm/b"), topOf("", "", "--containers"),
+		rolloutStep("pause", "deployment", "web"), rolloutStep("restart", "statefulSet", "web"), logs("web", "-c=c"),
+		logs("job/web", "-c=c"), getByNames([]string{"cm", "a", "b"}, "cm/a", "cm/b"), topPods("", "", "--containers"),
 	}
 	for _, s := range all {
-		nobody.compare("nobody "+strings.Join(s.arguments, " "), s)
+		forbidden.compare("nobody "+strings.Join(s.arguments, " "), s)
 	}
-	for name, v := range map[string]*world{"stranger": stranger, "absent": absent, "untrusted": untrusted,
-		"lost": lost} {
+	for name, v := range map[string]*testEnv{"stranger": unauthorized, "absent": unreachable, "untrusted": untrusted,
+		"lost": unresolvable} {
 		// kubectl logs each attempt at discovery; the last line is its error. With manifests it tells that it could not
 		// download a schema for validation; we always say what it says to a get.
-		lines := strings.Split(strings.TrimSpace(v.kubectl(v.stock, "", "get", "cm", "x").stderr), "\n")
+		lines := strings.Split(strings.TrimSpace(v.kubectl(v.kubectlNS, "", "get", "cm", "x").stderr), "\n")
 		want := lines[len(lines)-1]
 		for _, s := range all {
-			if got := v.run(s.op(v.ours)); got.exit != 1 || strings.TrimSpace(got.stderr) != want {
+			if got := v.run(s.op(v.agentNS)); got.exitCode != 1 || strings.TrimSpace(got.stderr) != want {
 				t.Errorf("%s %v:\n got  %s\n want %s", name, s.arguments, got.stderr, want)
 			}
 		}
 	}
 }
 
-func (w *world) outcome(ctx context.Context, op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
+func (w *testEnv) execute(ctx context.Context, op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
 	w.t.Helper()
 	done := make(chan *linkv1.Outcome, 1)
 	go func() { done <- w.executor.Run(ctx, op, output) }()
@@ -104,7 +104,7 @@ func (w *world) outcome(ctx context.Context, op *linkv1.Operation, output io.Wri
 }
 
 // watchReportingExecutor returns an executor, and a channel that receives a value when the executor has opened a watch.
-func (w *world) watchReportingExecutor() (*Executor, <-chan struct{}) {
+func (w *testEnv) watchReportingExecutor() (*Executor, <-chan struct{}) {
 	w.t.Helper()
 	restConfig, err := clientcmd.BuildConfigFromFlags("", w.kubeconfig)
 	must.NoError(w.t, err)
@@ -122,28 +122,28 @@ type watchReporter struct {
 	watching chan struct{}
 }
 
-func (w watchReporter) RoundTrip(r *http.Request) (*http.Response, error) {
-	response, err := w.next.RoundTrip(r)
+func (reporter watchReporter) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := reporter.next.RoundTrip(r)
 	if err == nil && r.URL.Query().Has("watch") {
-		wake.Up(w.watching)
+		wake.Up(reporter.watching)
 	}
 	return response, err
 }
 
-func TestFailuresKeepTheirStructure(t *testing.T) {
-	w := newWorld(t)
-	absent := w.variant("absent", func(c *api.Config) { onlyCluster(c).Server = "https://localhost:1" })
+func TestRun_ReturnsStructuredFailures(t *testing.T) {
+	w := newTestEnv(t)
+	unreachable := w.withKubeconfig("absent", func(c *api.Config) { onlyCluster(c).Server = "https://localhost:1" })
 	for _, c := range []struct {
-		world *world
+		world *testEnv
 		op    *linkv1.Operation
 		want  string
 	}{
-		{w, get("cm", "x").op(w.ours), `CAUSE_SERVER NotFound 404 configmaps "x" not found`},
-		{w, get("Foo.example.com", "x").op(w.ours), `CAUSE_UNKNOWN_KIND  0 Foo.example.com`},
-		{w, apply("").op(w.ours), `CAUSE_CLIENT  0 no objects passed to apply`},
-		{w, apply(deployment("bad", "", 0, "")).op(w.ours),
+		{w, get("cm", "x").op(w.agentNS), `CAUSE_SERVER NotFound 404 configmaps "x" not found`},
+		{w, get("Foo.example.com", "x").op(w.agentNS), `CAUSE_UNKNOWN_KIND  0 Foo.example.com`},
+		{w, apply("").op(w.agentNS), `CAUSE_CLIENT  0 no objects passed to apply`},
+		{w, apply(deployment("bad", "", 0, "")).op(w.agentNS),
 			`CAUSE_SERVER Invalid 422 The Deployment "bad" is invalid: spec.template.spec.containers[0].image: Required value`},
-		{absent, get("cm", "x").op(w.ours), `CAUSE_UNREACHABLE  0 dial tcp localhost:1: connect: connection refused`},
+		{unreachable, get("cm", "x").op(w.agentNS), `CAUSE_UNREACHABLE  0 dial tcp localhost:1: connect: connection refused`},
 		{w, &linkv1.Operation{},
 			`CAUSE_CLIENT  0 this agent does not support the operation <nil>; upgrade the agent to the bridge's version`},
 		{w, nil, `CAUSE_CLIENT  0 this agent does not support the operation <nil>; upgrade the agent to the bridge's version`},
@@ -155,7 +155,7 @@ func TestFailuresKeepTheirStructure(t *testing.T) {
 		{w, &linkv1.Operation{Operation: &linkv1.Operation_List{List: &linkv1.List{}}},
 			`CAUSE_CLIENT  0 you must specify the type of resource to get`},
 	} {
-		o := c.world.outcome(t.Context(), c.op, io.Discard)
+		o := c.world.execute(t.Context(), c.op, io.Discard)
 		if len(o.GetFailures()) != 1 || o.GetState() != linkv1.Outcome_STATE_DONE {
 			t.Errorf("%v: %v", c.op, o)
 			continue
@@ -167,49 +167,49 @@ func TestFailuresKeepTheirStructure(t *testing.T) {
 	}
 }
 
-func TestADeleteThatWaitsForAFinalizerEndsWithItsContext(t *testing.T) {
-	w := newWorld(t)
-	const held = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"held","finalizers":["example.com/hold"]}}`
-	if out := w.run(create(held, "").op(w.ours)); out.exit != 0 {
+func TestDelete_WaitsForFinalizerUntilDeadline(t *testing.T) {
+	w := newTestEnv(t)
+	const withFinalizer = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"held","finalizers":["example.com/hold"]}}`
+	if out := w.run(create(withFinalizer, "").op(w.agentNS)); out.exitCode != 0 {
 		t.Fatal(out.stderr)
 	}
-	ctx, pass := must.Overdue(t.Context())
-	ended := make(chan *linkv1.Outcome, 1)
-	go func() { ended <- w.executor.Run(ctx, del("cm", "held", "").op(w.ours), io.Discard) }()
+	ctx, expire := must.Overdue(t.Context())
+	outcomes := make(chan *linkv1.Outcome, 1)
+	go func() { outcomes <- w.executor.Run(ctx, del("cm", "held", "").op(w.agentNS), io.Discard) }()
 	must.Eventually(t, time.Minute, "its deletion has begun", func() bool {
-		return strings.Contains(w.kubectl(w.ours, "", "get", "cm", "held", "-o", "json").stdout, "deletionTimestamp")
+		return strings.Contains(w.kubectl(w.agentNS, "", "get", "cm", "held", "-o", "json").stdout, "deletionTimestamp")
 	})
-	pass()
-	o := must.Receive(t, time.Minute, "the end of the delete", ended)
+	expire()
+	o := must.Receive(t, time.Minute, "the end of the delete", outcomes)
 	if o.GetState() != linkv1.Outcome_STATE_CANCELLED || o.GetReason() != "the operation timed out" ||
 		len(o.GetEffects()) != 1 {
 		t.Fatal(o)
 	}
 	// A second delete waits until somebody takes the finalizer away.
 	executor, watching := w.watchReportingExecutor()
-	go func() { ended <- executor.Run(t.Context(), del("cm", "held", "").op(w.ours), io.Discard) }()
+	go func() { outcomes <- executor.Run(t.Context(), del("cm", "held", "").op(w.agentNS), io.Discard) }()
 	must.Receive(t, time.Minute, "the watch for the deletion", watching)
-	if w.kubectl(w.ours, "", "get", "cm", "held").exit != 0 || len(ended) > 0 {
+	if w.kubectl(w.agentNS, "", "get", "cm", "held").exitCode != 0 || len(outcomes) > 0 {
 		t.Fatal("the delete did not wait for the finalizer")
 	}
-	w.kubectl(w.ours, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
-	o = must.Receive(t, time.Minute, "the end of the second delete", ended)
+	w.kubectl(w.agentNS, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
+	o = must.Receive(t, time.Minute, "the end of the second delete", outcomes)
 	if o.GetState() != linkv1.Outcome_STATE_DONE || len(o.GetFailures()) > 0 {
 		t.Fatal(o)
 	}
 }
 
-func TestADeleteIsOverWhenAnotherObjectHasTheName(t *testing.T) {
-	w := newWorld(t)
-	const held = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"held","finalizers":["example.com/hold"]}}`
-	w.run(create(held, "").op(w.ours))
+func TestDelete_FinishesWhenResourceIsRecreated(t *testing.T) {
+	w := newTestEnv(t)
+	const withFinalizer = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"held","finalizers":["example.com/hold"]}}`
+	w.run(create(withFinalizer, "").op(w.agentNS))
 	done := make(chan *linkv1.Outcome)
-	go func() { done <- w.executor.Run(t.Context(), del("cm", "held", "").op(w.ours), io.Discard) }()
+	go func() { done <- w.executor.Run(t.Context(), del("cm", "held", "").op(w.agentNS), io.Discard) }()
 	must.Eventually(t, time.Minute, "its deletion has begun", func() bool {
-		return strings.Contains(w.kubectl(w.ours, "", "get", "cm", "held", "-o", "json").stdout, "deletionTimestamp")
+		return strings.Contains(w.kubectl(w.agentNS, "", "get", "cm", "held", "-o", "json").stdout, "deletionTimestamp")
 	})
-	w.kubectl(w.ours, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
-	w.kubectl(w.ours, held, "create", "-f", "-")
+	w.kubectl(w.agentNS, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
+	w.kubectl(w.agentNS, withFinalizer, "create", "-f", "-")
 	select {
 	case o := <-done:
 		if len(o.GetFailures()) > 0 {
@@ -218,30 +218,30 @@ func TestADeleteIsOverWhenAnotherObjectHasTheName(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("the delete waits for the new object")
 	}
-	w.kubectl(w.ours, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
+	w.kubectl(w.agentNS, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
 }
 
-func TestCancelEndsAnOperationAtOnce(t *testing.T) {
-	w := newWorld(t)
+func TestRun_StopsWhenCanceled(t *testing.T) {
+	w := newTestEnv(t)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("the caller went away"))
 	for _, s := range []step{get("cm", "x"), list("cm", "", ""), apply(configMap), create(configMap, ""),
 		replace(configMap), del("cm", "x", ""),
 		scaleTo("deploy", "x", 1), patch("cm", "x", "merge", "{}", false), rolloutHistory("deploy", "x", 0),
-		rolloutUndo("deploy", "x", 1), rolloutDo("restart", "deploy", "x"), logs("x"), topOf("x", "")} {
-		o := w.outcome(ctx, s.op(w.ours), io.Discard)
+		rolloutUndo("deploy", "x", 1), rolloutStep("restart", "deploy", "x"), logs("x"), topPods("x", "")} {
+		o := w.execute(ctx, s.op(w.agentNS), io.Discard)
 		if o.GetState() != linkv1.Outcome_STATE_CANCELLED || o.GetReason() != "the caller went away" ||
 			len(o.GetFailures()) > 0 {
 			t.Errorf("%v: %v", s.arguments, o)
 		}
 	}
-	if out := w.run(get("cm", "cm").op(w.ours)); !strings.Contains(out.stderr, "NotFound") {
+	if out := w.run(get("cm", "cm").op(w.agentNS)); !strings.Contains(out.stderr, "NotFound") {
 		t.Error("a canceled operation had an effect: ", out)
 	}
 }
 
-func TestAListStreamsPageByPage(t *testing.T) {
-	w := newWorld(t)
+func TestList_StreamsPages(t *testing.T) {
+	w := newTestEnv(t)
 	const objects = 520
 	var manifests strings.Builder
 	for i := range objects {
@@ -250,11 +250,11 @@ func TestAListStreamsPageByPage(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	if o := w.executor.Run(ctx, create(manifests.String(), "").op(w.ours), io.Discard); len(o.GetFailures()) > 0 {
+	if o := w.executor.Run(ctx, create(manifests.String(), "").op(w.agentNS), io.Discard); len(o.GetFailures()) > 0 {
 		t.Fatal(o)
 	}
 	writes := &countingWriter{}
-	if o := w.executor.Run(ctx, list("cm", "many=yes", "").op(w.ours), writes); len(o.GetFailures()) > 0 {
+	if o := w.executor.Run(ctx, list("cm", "many=yes", "").op(w.agentNS), writes); len(o.GetFailures()) > 0 {
 		t.Fatal(o)
 	}
 	var all struct{ Items []map[string]any }
@@ -267,7 +267,7 @@ func TestAListStreamsPageByPage(t *testing.T) {
 	if all.Items[0]["kind"] != "ConfigMap" || all.Items[0]["apiVersion"] != "v1" {
 		t.Error("items have no kind or apiVersion: ", all.Items[0])
 	}
-	effects := w.executor.Run(ctx, del("cm", "", "many=yes").op(w.ours), io.Discard)
+	effects := w.executor.Run(ctx, del("cm", "", "many=yes").op(w.agentNS), io.Discard)
 	if len(effects.GetFailures()) > 0 || len(effects.GetEffects()) != objects {
 		t.Error(effects.GetFailures(), len(effects.GetEffects()))
 	}
@@ -287,10 +287,10 @@ type brokenWriter struct{}
 
 func (brokenWriter) Write([]byte) (int, error) { return 0, errors.New("nobody listens") }
 
-func TestAWriterThatFailsEndsTheOperation(t *testing.T) {
-	w := newWorld(t)
+func TestRun_FailsOnOutputError(t *testing.T) {
+	w := newTestEnv(t)
 	for _, s := range []step{list("cm", "", ""), get("cm", "kube-root-ca.crt")} {
-		o := w.outcome(t.Context(), s.op(w.ours), brokenWriter{})
+		o := w.execute(t.Context(), s.op(w.agentNS), brokenWriter{})
 		if len(o.GetFailures()) != 1 || !strings.Contains(o.GetFailures()[0].GetMessage(), "nobody listens") {
 			t.Error(o)
 		}
@@ -301,35 +301,36 @@ type panickingWriter struct{}
 
 func (panickingWriter) Write([]byte) (int, error) { panic("secret-in-a-panic") }
 
-func TestAPanicIsAFailureThatDoesNotTellMore(t *testing.T) {
-	w := newWorld(t)
-	o := w.outcome(t.Context(), get("cm", "kube-root-ca.crt").op(w.ours), panickingWriter{})
+func TestRun_RecoversPanicWithoutLeakingDetails(t *testing.T) {
+	w := newTestEnv(t)
+	o := w.execute(t.Context(), get("cm", "kube-root-ca.crt").op(w.agentNS), panickingWriter{})
 	if len(o.GetFailures()) != 1 || strings.Contains(o.String(), "secret-in-a-panic") {
 		t.Error(o)
 	}
 }
 
-func TestWarningsOfTheAPIServerAreCollectedOnce(t *testing.T) {
-	w := newWorld(t)
-	w.compare("apply", apply(deployment("warned", "i", 0, twice)))
-	o := w.outcome(t.Context(),
-		apply(deployment("too", "i", 0, twice)+"\n---\n"+deployment("also", "i", 0, twice)).op(w.ours), io.Discard)
+func TestRun_DeduplicatesWarnings(t *testing.T) {
+	w := newTestEnv(t)
+	w.compare("apply", apply(deployment("warned", "i", 0, duplicateEnv)))
+	o := w.execute(t.Context(),
+		apply(deployment("too", "i", 0, duplicateEnv)+"\n---\n"+deployment("also", "i", 0, duplicateEnv)).op(w.agentNS),
+		io.Discard)
 	if len(o.GetWarnings()) != 1 || !strings.Contains(o.GetWarnings()[0], "hides previous definition") {
 		t.Error(o.GetWarnings())
 	}
 }
 
-func TestNoOperationWritesAFile(t *testing.T) {
-	w := newWorld(t)
+func TestRun_WritesNoFiles(t *testing.T) {
+	w := newTestEnv(t)
 	empty := t.TempDir()
 	t.Setenv("TMPDIR", empty)
 	t.Setenv("HOME", empty)
-	for _, s := range []step{apply(configMap), apply(changed), create(secretOne, ""), replace(changed), get("cm", "cm"),
-		del("cm", "cm", ""),
+	for _, s := range []step{apply(configMap), apply(changedConfigMap), create(secretManifest, ""),
+		replace(changedConfigMap), get("cm", "cm"), del("cm", "cm", ""),
 		create(deployment("web", "i", 0, ""), ""), scaleTo("deploy", "web", 0), patch("deploy", "web", "merge",
-			`{"metadata":{"labels":{"x":"y"}}}`, true), rolloutDo("restart", "deploy", "web"),
+			`{"metadata":{"labels":{"x":"y"}}}`, true), rolloutStep("restart", "deploy", "web"),
 		rolloutHistory("deploy", "web", 0)} {
-		if out := w.run(s.op(w.ours)); out.exit != 0 {
+		if out := w.run(s.op(w.agentNS)); out.exitCode != 0 {
 			t.Error(out.stderr)
 		}
 	}
@@ -338,13 +339,13 @@ func TestNoOperationWritesAFile(t *testing.T) {
 	}
 }
 
-func TestOneSchemaIsReadOnceForAllAccounts(t *testing.T) {
-	w := newWorld(t)
+func TestSchemas_AreSharedBetweenAccounts(t *testing.T) {
+	w := newTestEnv(t)
 	schemas := NewSchemas()
 	for range 2 {
 		e := New(w.cluster, Options{Schemas: schemas})
 		for _, image := range []string{"i:1", "i:2", "i:3"} {
-			if o := e.Run(t.Context(), apply(deployment("shared", image, 0, "")).op(w.ours),
+			if o := e.Run(t.Context(), apply(deployment("shared", image, 0, "")).op(w.agentNS),
 				io.Discard); len(o.GetFailures()) > 0 {
 				t.Fatal(o)
 			}

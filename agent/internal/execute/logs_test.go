@@ -16,7 +16,7 @@ import (
 // logs reads "POD" or "KIND/NAME" and kubectl's flags.
 func logs(target string, flags ...string) step {
 	o := &linkv1.Logs{Name: target}
-	if kind, name, is := strings.Cut(target, "/"); is {
+	if kind, name, ok := strings.Cut(target, "/"); ok {
 		o.Kind, o.Name = kind, name
 	}
 	for _, f := range flags {
@@ -42,7 +42,7 @@ func logs(target string, flags ...string) step {
 			o.SinceTime = value
 		}
 	}
-	return step{plain: true, arguments: append([]string{"logs", target}, flags...),
+	return step{plainText: true, arguments: append([]string{"logs", target}, flags...),
 		op: func(ns string) *linkv1.Operation {
 			return &linkv1.Operation{Operation: &linkv1.Operation_Logs{Logs: &linkv1.Logs{
 				Kind: o.Kind, Namespace: ns, Name: o.Name, Container: o.Container, AllContainers: o.AllContainers,
@@ -52,7 +52,7 @@ func logs(target string, flags ...string) step {
 		}}
 }
 
-func topOf(pod, labels string, flags ...string) step {
+func topPods(pod, labels string, flags ...string) step {
 	arguments := []string{"top", "po"}
 	if pod != "" {
 		arguments = append(arguments, pod)
@@ -61,14 +61,14 @@ func topOf(pod, labels string, flags ...string) step {
 		arguments = append(arguments, "-l="+labels)
 	}
 	containers := len(flags) > 0
-	return step{plain: true, arguments: append(arguments, flags...), op: func(ns string) *linkv1.Operation {
+	return step{plainText: true, arguments: append(arguments, flags...), op: func(ns string) *linkv1.Operation {
 		return &linkv1.Operation{Operation: &linkv1.Operation_Top{Top: &linkv1.Top{Namespace: ns, Pod: pod,
 			LabelSelector: labels, Containers: containers}}}
 	}}
 }
 
 // podOn is a pod that runs on a node.
-func podOn(node, name, annotations string, containers ...string) string {
+func podOnNode(node, name, annotations string, containers ...string) string {
 	all := ""
 	for _, c := range containers {
 		all += fmt.Sprintf(`,{"name":%q,"image":"i"}`, c)
@@ -76,35 +76,36 @@ func podOn(node, name, annotations string, containers ...string) string {
 	return fmt.Sprintf(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":%q,"annotations":{%s}},"spec":{"nodeName":%q,"initContainers":[],"containers":[%s]}}`, name, annotations, node, all[1:])
 }
 
-func jobOn(node, name string, pods int) string {
+func jobOnNode(node, name string, pods int) string {
 	return fmt.Sprintf(`{"apiVersion":"batch/v1","kind":"Job","metadata":{"name":%q},"spec":{"parallelism":%d,"template":{"spec":{"restartPolicy":"Never","nodeName":%q,
 "containers":[{"name":"main","image":"i"},{"name":"side","image":"i"}]}}}}`, name, pods, node)
 }
 
-func hasPods(count int) func(*world, string) bool {
-	return func(w *world, ns string) bool {
+func hasPods(count int) func(*testEnv, string) bool {
+	return func(w *testEnv, ns string) bool {
 		return strings.Count(w.kubectl(ns, "", "get", "pod", "-l=job-name", "-o=name").stdout, "\n") == count
 	}
 }
 
-func TestLogsAreThoseOfKubectl(t *testing.T) {
-	w := newWorld(t)
-	node := w.node()
-	chosen := `"kubectl.kubernetes.io/default-container":`
-	several := jobOn(node, "job", 2)
+func TestLogs_MatchKubectl(t *testing.T) {
+	w := newTestEnv(t)
+	node := w.addNode()
+	defaultContainer := `"kubectl.kubernetes.io/default-container":`
+	job := jobOnNode(node, "job", 2)
 	for i, s := range []step{
-		create(podOn(node, "one", "", "main"), ""), create(podOn(node, "two", "", "main", "silent", "side"), ""),
-		create(podOn(node, "bad", "", "broken", "waiting"), ""),
-		create(podOn(node, "chosen", chosen+`"side"`, "main", "side"), ""),
-		create(podOn(node, "wrong", chosen+`"absent"`, "main", "side"), ""), create(pod("unscheduled"), ""),
+		create(podOnNode(node, "one", "", "main"), ""), create(podOnNode(node, "two", "", "main", "silent", "side"),
+			""),
+		create(podOnNode(node, "bad", "", "broken", "waiting"), ""),
+		create(podOnNode(node, "chosen", defaultContainer+`"side"`, "main", "side"), ""),
+		create(podOnNode(node, "wrong", defaultContainer+`"absent"`, "main", "side"), ""), create(pod("unscheduled"), ""),
 		logs("one", "-c=main"), logs("one"), logs("pod/one"), logs("po/one", "-c=main"), logs("two", "-c=side"),
 		logs("two", "-c=silent"), logs("two"), logs("chosen"), logs("wrong"),
 		logs("one", "-c=absent"), logs("two", "-c=absent"), logs("missing"), logs("missing", "-c=main"),
 		logs("one", "--all-containers"), logs("bad", "-c=broken"), logs("bad", "-c=waiting"),
 		logs("one", "--tail=5"), logs("one", "--tail=0"), logs("one", "--since=90s"), logs("one", "--previous"),
 		logs("one", "--timestamps"), logs("one", "--limit-bytes=7"), logs("one", "--since-time=2026-01-02T03:04:05Z"),
-		logs("unscheduled"), create(several, ""),
-		{plain: true, until: hasPods(2), arguments: logs("job/job", "-c=main").arguments,
+		logs("unscheduled"), create(job, ""),
+		{plainText: true, precondition: hasPods(2), arguments: logs("job/job", "-c=main").arguments,
 			op: logs("job/job", "-c=main").op},
 		logs("job/job"), logs("Job.batch/job", "-c=side"), logs("job/job", "-c=absent"), logs("job/missing", "-c=main"),
 		logs("nonsense/x"), create(configMap, ""), logs("cm/cm"), logs("deployment/missing"),
@@ -112,20 +113,20 @@ func TestLogsAreThoseOfKubectl(t *testing.T) {
 		w.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
 	}
 	// kubectl takes the containers in any order.
-	out := w.run(logs("two", "--all-containers").op(w.ours))
+	out := w.run(logs("two", "--all-containers").op(w.agentNS))
 	if want := "main was asked for \"\"\nünïcode \x1b[31mred\x1b[0m\n<no> & line end" +
-		"side was asked for \"\"\nünïcode \x1b[31mred\x1b[0m\n<no> & line end"; out.stdout != want || out.exit != 0 {
+		"side was asked for \"\"\nünïcode \x1b[31mred\x1b[0m\n<no> & line end"; out.stdout != want || out.exitCode != 0 {
 		t.Errorf("%q, %s", out.stdout, out.stderr)
 	}
 }
 
 // slowReader is a caller that takes its time, and looks at the memory.
-type slowReader struct {
+type slowWriter struct {
 	bytes, writes, largest int
 	peak                   uint64
 }
 
-func (s *slowReader) Write(p []byte) (int, error) {
+func (s *slowWriter) Write(p []byte) (int, error) {
 	s.bytes += len(p)
 	s.largest = max(s.largest, len(p))
 	if s.writes++; s.writes%200 == 0 {
@@ -137,37 +138,39 @@ func (s *slowReader) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestAHundredMegabytesOfLogsDoNotRaiseMemory(t *testing.T) {
-	w := newWorld(t)
-	w.must(w.ours, podOn(w.node(), "one", "", "big"), "create", "-f", "-")
+func TestLogs_StreamWithBoundedMemory(t *testing.T) {
+	w := newTestEnv(t)
+	w.mustKubectl(w.agentNS, podOnNode(w.addNode(), "one", "", "big"), "create", "-f", "-")
 	var before runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
-	reader := &slowReader{}
+	writer := &slowWriter{}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	if o := w.executor.Run(ctx, logs("one", "-c=big").op(w.ours), reader); len(o.GetFailures()) > 0 ||
+	if o := w.executor.Run(ctx, logs("one", "-c=big").op(w.agentNS), writer); len(o.GetFailures()) > 0 ||
 		o.GetState() != linkv1.Outcome_STATE_DONE {
 		t.Fatal(o)
 	}
-	if reader.bytes != bigLog || reader.largest > logBufferSize {
-		t.Errorf("%d bytes, the largest piece %d", reader.bytes, reader.largest)
+	if writer.bytes != bigLogBytes || writer.largest > logBufferSize {
+		t.Errorf("%d bytes, the largest piece %d", writer.bytes, writer.largest)
 	}
-	grown := int64(reader.peak) - int64(before.HeapInuse)
+	grown := int64(writer.peak) - int64(before.HeapInuse)
 	t.Logf("memory grew by %d kB", grown>>10)
 	if grown > 24<<20 {
 		t.Errorf("memory grew by %d MB", grown>>20)
 	}
 }
 
-func TestLogsEndWithTheOperation(t *testing.T) {
-	w := newWorld(t)
-	w.must(w.ours, podOn(w.node(), "one", "", "endless"), "create", "-f", "-")
+func TestLogs_StopWhenCanceled(t *testing.T) {
+	w := newTestEnv(t)
+	w.mustKubectl(w.agentNS, podOnNode(w.addNode(), "one", "", "endless"), "create", "-f", "-")
 	ctx, cancel := context.WithCancelCause(t.Context())
-	began := make(chan struct{})
+	started := make(chan struct{})
 	done := make(chan *linkv1.Outcome)
-	go func() { done <- w.executor.Run(ctx, logs("one", "-c=endless").op(w.ours), &signalling{began: began}) }()
-	<-began
+	go func() {
+		done <- w.executor.Run(ctx, logs("one", "-c=endless").op(w.agentNS), &signalingWriter{started: started})
+	}()
+	<-started
 	cancel(errors.New("the caller went away"))
 	select {
 	case o := <-done:
@@ -179,14 +182,14 @@ func TestLogsEndWithTheOperation(t *testing.T) {
 	}
 }
 
-func TestWaitingForAPodOfAWorkloadEndsWithTheOperation(t *testing.T) {
-	w := newWorld(t)
-	w.must(w.ours, deployment("empty", "i", 0, ""), "create", "-f", "-")
+func TestLogs_StopWaitingForPodAtDeadline(t *testing.T) {
+	w := newTestEnv(t)
+	w.mustKubectl(w.agentNS, deployment("empty", "i", 0, ""), "create", "-f", "-")
 	executor, watching := w.watchReportingExecutor()
 	executor.podTimeout = time.Hour
 	ctx, expire := must.Overdue(t.Context())
 	done := make(chan *linkv1.Outcome, 1)
-	go func() { done <- executor.Run(ctx, logs("deployment/empty").op(w.ours), &slowReader{}) }()
+	go func() { done <- executor.Run(ctx, logs("deployment/empty").op(w.agentNS), &slowWriter{}) }()
 	must.Receive(t, time.Minute, "the watch for a pod", watching)
 	expire()
 	o := must.Receive(t, time.Minute, "the end of the operation", done)
@@ -195,28 +198,28 @@ func TestWaitingForAPodOfAWorkloadEndsWithTheOperation(t *testing.T) {
 	}
 }
 
-type signalling struct{ began chan struct{} }
+type signalingWriter struct{ started chan struct{} }
 
-func (s *signalling) Write(p []byte) (int, error) {
-	if s.began != nil {
-		close(s.began)
-		s.began = nil
+func (s *signalingWriter) Write(p []byte) (int, error) {
+	if s.started != nil {
+		close(s.started)
+		s.started = nil
 	}
 	return len(p), nil
 }
 
-func TestTopPrintsTheTableOfKubectl(t *testing.T) {
-	w := newWorld(t)
-	absent := []step{topOf("", "", "--containers"), topOf("web-1", "", "--containers")}
+func TestTop_MatchesKubectl(t *testing.T) {
+	w := newTestEnv(t)
+	absent := []step{topPods("", "", "--containers"), topPods("web-1", "", "--containers")}
 	for _, s := range absent {
 		w.compare("without a metrics API "+strings.Join(s.arguments, " "), s)
 	}
-	w.metricsAPI(w.stock, w.ours)
+	w.installMetricsAPI(w.kubectlNS, w.agentNS)
 	for i, s := range []step{
-		topOf("", "", "--containers"), topOf("web-1", "", "--containers"), topOf("", ""), topOf("web-1", ""),
-		topOf("missing", "", "--containers"), topOf("", "a=b", "--containers"),
-		create(pod("fresh"), ""), topOf("", "app=pods", "--containers"), topOf("", "a b", "--containers"),
-		topOf("missing", ""),
+		topPods("", "", "--containers"), topPods("web-1", "", "--containers"), topPods("", ""), topPods("web-1", ""),
+		topPods("missing", "", "--containers"), topPods("", "a=b", "--containers"),
+		create(pod("fresh"), ""), topPods("", "app=pods", "--containers"), topPods("", "a b", "--containers"),
+		topPods("missing", ""),
 	} {
 		w.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
 	}

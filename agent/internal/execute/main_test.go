@@ -23,45 +23,45 @@ import (
 )
 
 // kubectlProgram is the real kubectl, of the version whose libraries are in use.
-var kubectlProgram = sync.OnceValues(func() (string, error) {
-	return testenv.FindProgram(context.Background(), scratch, testenv.KubectlProgram)
+var kubectlPath = sync.OnceValues(func() (string, error) {
+	return testenv.FindProgram(context.Background(), scratchDir, testenv.KubectlProgram)
 })
 
 // scratch is removed when the tests have ended.
-var scratch string
+var scratchDir string
 
 func TestMain(m *testing.M) {
 	var err error
-	if scratch, err = os.MkdirTemp("", "fairlead-execute-"); err != nil {
+	if scratchDir, err = os.MkdirTemp("", "fairlead-execute-"); err != nil {
 		panic(err)
 	}
 	goleak.VerifyTestMain(m, goleak.Cleanup(func(code int) {
-		_ = os.RemoveAll(scratch)
+		_ = os.RemoveAll(scratchDir)
 		os.Exit(code)
 	}))
 }
 
 // world is a control plane with a real kubectl and an executor, each in a namespace of its own, so that both can do the
 // same.
-type world struct {
+type testEnv struct {
 	t          *testing.T
 	kubeconfig string
 	executor   *Executor
 	cluster    *cluster.Cluster
 	// stock is kubectl's namespace, ours the executor's. Both have the same length.
-	stock, ours string
-	cache       string
+	kubectlNS, agentNS string
+	cacheDir           string
 }
 
-var worlds atomic.Int64
+var envCount atomic.Int64
 
-func newWorld(t *testing.T) *world {
+func newTestEnv(t *testing.T) *testEnv {
 	t.Helper()
 	plane := testenv.Kube(t)
-	n := worlds.Add(1)
-	w := &world{
-		t: t, kubeconfig: plane.Kubeconfig, cache: t.TempDir(),
-		stock: fmt.Sprintf("stock-%d", n), ours: fmt.Sprintf("agent-%d", n),
+	n := envCount.Add(1)
+	w := &testEnv{
+		t: t, kubeconfig: plane.Kubeconfig, cacheDir: t.TempDir(),
+		kubectlNS: fmt.Sprintf("stock-%d", n), agentNS: fmt.Sprintf("agent-%d", n),
 	}
 	c, err := cluster.New(config.Account{Name: "test", KubeconfigFile: plane.Kubeconfig},
 		cluster.Options{UserAgent: "fairlead-test"})
@@ -70,41 +70,41 @@ func newWorld(t *testing.T) *world {
 	}
 	w.cluster = c
 	w.executor = New(c, Options{})
-	for _, ns := range []string{w.stock, w.ours} {
-		if out := w.kubectl("", "", "create", "namespace", ns); out.exit != 0 {
+	for _, ns := range []string{w.kubectlNS, w.agentNS} {
+		if out := w.kubectl("", "", "create", "namespace", ns); out.exitCode != 0 {
 			t.Fatal(out.stderr)
 		}
 	}
-	w.await("what controllers put into each namespace", func(w *world, ns string) bool {
-		return w.kubectl(ns, "", "get", "serviceaccount/default", "configmap/kube-root-ca.crt").exit == 0
+	w.await("what controllers put into each namespace", func(w *testEnv, ns string) bool {
+		return w.kubectl(ns, "", "get", "serviceaccount/default", "configmap/kube-root-ca.crt").exitCode == 0
 	})
 	t.Cleanup(func() {
-		w.kubectl("", "", "delete", "namespace", "--wait=false", w.stock, w.ours)
+		w.kubectl("", "", "delete", "namespace", "--wait=false", w.kubectlNS, w.agentNS)
 		c.Close()
 	})
 	return w
 }
 
 // said is what a command said.
-type said struct {
+type commandResult struct {
 	stdout, stderr string
-	exit           int
+	exitCode       int
 }
 
-func (w *world) kubectl(namespace, stdin string, arguments ...string) said {
+func (w *testEnv) kubectl(namespace, stdin string, arguments ...string) commandResult {
 	w.t.Helper()
-	all := []string{"--kubeconfig=" + w.kubeconfig, "--cache-dir=" + w.cache}
+	all := []string{"--kubeconfig=" + w.kubeconfig, "--cache-dir=" + w.cacheDir}
 	if namespace != "" {
 		all = append(all, "--namespace="+namespace)
 	}
-	program, err := kubectlProgram()
+	program, err := kubectlPath()
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // also used when the test's context has ended
 	defer cancel()
 	command := exec.CommandContext(ctx, program, append(all, arguments...)...)
-	command.Env = append(os.Environ(), "HOME="+w.cache)
+	command.Env = append(os.Environ(), "HOME="+w.cacheDir)
 	command.Stdin = strings.NewReader(stdin)
 	var stdout, stderr bytes.Buffer
 	command.Stdout, command.Stderr = &stdout, &stderr
@@ -113,23 +113,23 @@ func (w *world) kubectl(namespace, stdin string, arguments ...string) said {
 	if err != nil && !errors.As(err, &exit) {
 		w.t.Fatal(err)
 	}
-	return said{stdout.String(), stderr.String(), command.ProcessState.ExitCode()}
+	return commandResult{stdout.String(), stderr.String(), command.ProcessState.ExitCode()}
 }
 
 // run gives an operation to the executor and words its outcome as the bridge does.
-func (w *world) run(op *linkv1.Operation) said {
+func (w *testEnv) run(op *linkv1.Operation) commandResult {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
 	defer cancel()
 	var stdout bytes.Buffer
 	outcome := w.executor.Run(ctx, op, &stdout)
-	out := words(outcome)
+	out := renderOutcome(outcome)
 	causes := op.GetPatch().GetChangeCause() + op.GetScale().GetChangeCause() + op.GetApply().GetChangeCause()
 	if causes+op.GetCreate().GetChangeCause() != "" {
 		out.stderr = "Flag --record has been deprecated, --record will be removed in the future\n" + out.stderr
 	}
 	out.stdout = stdout.String() + out.stdout
-	if out.exit == 0 && op.GetDelete() != nil && op.GetDelete().GetName() == "" && len(outcome.GetEffects()) == 0 {
+	if out.exitCode == 0 && op.GetDelete() != nil && op.GetDelete().GetName() == "" && len(outcome.GetEffects()) == 0 {
 		out.stdout = "No resources found\n"
 	}
 	return out
@@ -137,10 +137,10 @@ func (w *world) run(op *linkv1.Operation) said {
 
 // words is the contract with whoever shows an outcome to Clouddriver: kubectl's text from failures, warnings and
 // effects.
-func words(o *linkv1.Outcome) said {
-	var out said
-	for _, w := range o.GetWarnings() {
-		out.stderr += "Warning: " + w + "\n"
+func renderOutcome(o *linkv1.Outcome) commandResult {
+	var out commandResult
+	for _, warning := range o.GetWarnings() {
+		out.stderr += "Warning: " + warning + "\n"
 	}
 	for _, n := range o.GetNotes() {
 		out.stderr += n + "\n"
@@ -153,13 +153,13 @@ func words(o *linkv1.Outcome) said {
 		out.stdout += "\n"
 	}
 	if o.GetState() != linkv1.Outcome_STATE_DONE {
-		return said{out.stdout, out.stderr + o.GetState().String() + ": " + o.GetReason() + "\n", 1}
+		return commandResult{out.stdout, out.stderr + o.GetState().String() + ": " + o.GetReason() + "\n", 1}
 	}
 	for _, f := range o.GetFailures() {
-		out.exit = 1
+		out.exitCode = 1
 		text := f.GetMessage()
-		switch alone := len(o.GetFailures()) == 1; {
-		case f.GetCause() == linkv1.Failure_CAUSE_SERVER && f.GetReason() == "Invalid" && alone:
+		switch single := len(o.GetFailures()) == 1; {
+		case f.GetCause() == linkv1.Failure_CAUSE_SERVER && f.GetReason() == "Invalid" && single:
 		case f.GetCause() == linkv1.Failure_CAUSE_SERVER && f.GetReason() == "Unauthorized":
 			text = "error: You must be logged in to the server (" + text + ")"
 		case f.GetCause() == linkv1.Failure_CAUSE_SERVER && f.GetReason() == "":
@@ -168,7 +168,7 @@ func words(o *linkv1.Outcome) said {
 			text = "Error from server (" + f.GetReason() + "): " + text
 		case f.GetCause() == linkv1.Failure_CAUSE_UNKNOWN_KIND:
 			text = (&cluster.UnknownKindError{Token: text}).Error()
-			if alone {
+			if single {
 				text = "error: " + text
 			}
 		case f.GetCause() == linkv1.Failure_CAUSE_UNREACHABLE:
@@ -178,7 +178,7 @@ func words(o *linkv1.Outcome) said {
 				text = "The connection to the server " + host[1] +
 					" was refused - did you specify the right host or port?"
 			}
-		case alone && !strings.HasPrefix(text, "error: "):
+		case single && !strings.HasPrefix(text, "error: "):
 			text = "error: " + text
 		}
 		out.stderr += strings.TrimSuffix(text, "\n") + "\n"
@@ -187,13 +187,13 @@ func words(o *linkv1.Outcome) said {
 }
 
 // volatile fields differ between any two objects, status is written by controllers at their own pace.
-var volatile = []string{"uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "managedFields", "status",
-	"clusterIP", "clusterIPs", "nodePort",
+var volatileFields = []string{"uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "managedFields",
+	"status", "clusterIP", "clusterIPs", "nodePort",
 	"deployment.kubernetes.io/revision"}
 
 // documents decodes a stream of JSON documents and blanks what must differ.
 // volatileTexts stand inside of texts, and differ from run to run.
-var volatileTexts = []struct {
+var volatilePatterns = []struct {
 	pattern *regexp.Regexp
 	with    string
 }{
@@ -204,31 +204,31 @@ var volatileTexts = []struct {
 	{regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`), "TIME"},
 }
 
-func volatileText(text string) string {
-	for _, v := range volatileTexts {
+func maskVolatileText(text string) string {
+	for _, v := range volatilePatterns {
 		text = v.pattern.ReplaceAllString(text, v.with)
 	}
 	return text
 }
 
-func documents(t *testing.T, text, namespace string) []any {
+func decodeAndMask(t *testing.T, text, namespace string) []any {
 	t.Helper()
-	decoder := json.NewDecoder(strings.NewReader(volatileText(strings.ReplaceAll(text, namespace, "NAMESPACE"))))
+	decoder := json.NewDecoder(strings.NewReader(maskVolatileText(strings.ReplaceAll(text, namespace, "NAMESPACE"))))
 	var all []any
 	for decoder.More() {
 		var v any
 		if err := decoder.Decode(&v); err != nil {
 			t.Fatalf("%v in %s", err, text)
 		}
-		all = append(all, blank(v))
+		all = append(all, maskVolatileFields(v))
 	}
 	return all
 }
 
-func blank(v any) any {
+func maskVolatileFields(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
-		for _, name := range volatile {
+		for _, name := range volatileFields {
 			if _, ok := v[name]; ok {
 				v[name] = "VOLATILE"
 			}
@@ -239,11 +239,11 @@ func blank(v any) any {
 			}
 		}
 		for name, inner := range v {
-			v[name] = blank(inner)
+			v[name] = maskVolatileFields(inner)
 		}
 	case []any:
 		for i := range v {
-			v[i] = blank(v[i])
+			v[i] = maskVolatileFields(v[i])
 		}
 	}
 	return v

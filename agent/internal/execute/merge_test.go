@@ -14,7 +14,7 @@ import (
 )
 
 // liveWeb is a Deployment as an API server shows it, with the fields that each manager has in it.
-const liveWeb = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web",
+const liveDeployment = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web",
 "annotations":{"moniker.spinnaker.io/application":"web"ANNOTATION},"managedFields":[
 {"manager":"old-agent","operation":"Apply","apiVersion":"apps/v1","fieldsType":"FieldsV1","fieldsV1":{
   "f:metadata":{"f:annotations":{"f:moniker.spinnaker.io/application":{}}},
@@ -48,7 +48,7 @@ const liveWeb = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":
     "volumes":[{"name":"scratch","emptyDir":{}}]}}}}`
 
 // merged is what kubectl's merge makes of an object and a manifest.
-func merged(t *testing.T, live, manifest string) map[string]any {
+func mergedSpec(t *testing.T, live, manifest string) map[string]any {
 	t.Helper()
 	read := func(text string) *unstructured.Unstructured {
 		u := &unstructured.Unstructured{}
@@ -94,19 +94,19 @@ func merged(t *testing.T, live, manifest string) map[string]any {
 	return spec
 }
 
-func TestAMergeRemovesWhatOnlyWhoeverDeployedHadSet(t *testing.T) {
+func TestPrepareMerge_RemovesOnlyUnsharedFields(t *testing.T) {
 	const empty = `,"kubectl.kubernetes.io/last-applied-configuration":""`
 	recorded := strings.Replace(empty, `""`, strconv.Quote(
 		`{"spec":{"template":{"spec":{"containers":[{"name":"c","env":[{"name":"KEPT"}]}]}}}}`), 1)
 	const web = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"MORE},"spec":{
 "selector":{"matchLabels":{"app":"web"}},"template":{"spec":{"containers":[{"name":"c","image":"j"ENV}]}}}}`
-	const kept = `,"env":[{"name":"KEPT","value":"1"}]`
+	const keptEnv = `,"env":[{"name":"KEPT","value":"1"}]`
 	for name, c := range map[string]struct{ annotation, metadata, env, want string }{
-		"once":                        {"", "", kept, kept},
-		"exported":                    {"", `,"managedFields":[{"manager":"x","operation":"Update"}]`, kept, kept},
+		"once":                        {"", "", keptEnv, keptEnv},
+		"exported":                    {"", `,"managedFields":[{"manager":"x","operation":"Update"}]`, keptEnv, keptEnv},
 		"with an older configuration": {recorded, "", "", ""},
-		"with an empty configuration": {empty, "", kept, kept},
-		"with a variable given twice": {"", "", strings.Replace(kept, "[", `[{"name":"KEPT","value":"1"},`, 1), kept},
+		"with an empty configuration": {empty, "", keptEnv, keptEnv},
+		"with a variable given twice": {"", "", strings.Replace(keptEnv, "[", `[{"name":"KEPT","value":"1"},`, 1), keptEnv},
 	} {
 		t.Run(name, func(t *testing.T) {
 			manifest := strings.NewReplacer("MORE", c.metadata, "ENV", c.env).Replace(web)
@@ -118,7 +118,8 @@ func TestAMergeRemovesWhatOnlyWhoeverDeployedHadSet(t *testing.T) {
 			if err := json.Unmarshal([]byte(text), &want); err != nil {
 				t.Fatal(err)
 			}
-			got, err := json.Marshal(merged(t, strings.Replace(liveWeb, "ANNOTATION", c.annotation, 1), manifest))
+			got, err := json.Marshal(mergedSpec(t, strings.Replace(liveDeployment, "ANNOTATION", c.annotation, 1),
+				manifest))
 			if err != nil {
 				t.Fatal(err)
 			}

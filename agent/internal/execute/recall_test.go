@@ -12,22 +12,22 @@ import (
 )
 
 // Clouddriver looks for a version whose last applied configuration equals the manifest, metadata left out.
-func TestAnUnchangedManifestIsFoundAmongTheVersionsHoweverItWasApplied(t *testing.T) {
+func TestRead_HasLastAppliedForEveryApplyMode(t *testing.T) {
 	const versioned = `"annotations":{"artifact.spinnaker.io/name":"big","artifact.spinnaker.io/version":"v000"}`
-	const asking = `{"` + config.ServerSideAnnotation + `":"enabled",`
+	const serverSideAnnotation = `{"` + config.ServerSideAnnotation + `":"enabled",`
 	for name, manifest := range map[string]string{
-		"client-side":            bigMap(versioned),
-		"server-side by request": bigMap(strings.Replace(versioned, "{", asking, 1)),
-		"too large":              bigMap(versioned, "a", "b"),
+		"client-side":            largeConfigMap(versioned),
+		"server-side by request": largeConfigMap(strings.Replace(versioned, "{", serverSideAnnotation, 1)),
+		"too large":              largeConfigMap(versioned, "a", "b"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newTestEnv(t)
 			for range 2 {
-				if out := w.run(apply(manifest).op(w.ours)); out.exit != 0 {
+				if out := w.run(apply(manifest).op(w.agentNS)); out.exitCode != 0 {
 					t.Fatal(out.stderr)
 				}
-				for _, s := range []step{get("cm", "big"), list("configMap", "", ""), getAll(nil, "cm/big")} {
-					last := lastAppliedOf(t, w.run(s.op(w.ours)).stdout)
+				for _, s := range []step{get("cm", "big"), list("configMap", "", ""), getByNames(nil, "cm/big")} {
+					last := lastAppliedOf(t, w.run(s.op(w.agentNS)).stdout)
 					if diff := cmp.Diff(withoutMetadata(t, manifest), last); diff != "" {
 						t.Errorf("%v (- manifest, + last applied configuration):\n%.2000s", s.arguments, diff)
 					}

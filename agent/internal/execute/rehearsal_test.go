@@ -8,45 +8,45 @@ import (
 )
 
 const (
-	rehearsedDeployment = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"},"spec":{"replicas":1,
+	dryRunDeployment = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"},"spec":{"replicas":1,
 "selector":{"matchLabels":{"app":"web"}},"template":{"metadata":{"labels":{"app":"web"}},
 "spec":{"containers":[{"name":"web","image":"web:1"}]}}}}`
-	rehearsedMap = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"%s"},"data":{"a":"%s"}}`
+	configMapTemplate = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"%s"},"data":{"a":"%s"}}`
 )
 
 // manifest is a ConfigMap.
-func manifest(name, value string) []byte {
-	return []byte(strings.Replace(strings.Replace(rehearsedMap, "%s", name, 1), "%s", value, 1))
+func configMapManifest(name, value string) []byte {
+	return []byte(strings.Replace(strings.Replace(configMapTemplate, "%s", name, 1), "%s", value, 1))
 }
 
-// TestRehearsalsChangeNothing has each operation that changes something rehearsed on a real API server.
-func TestRehearsalsChangeNothing(t *testing.T) {
-	w := newWorld(t)
-	for _, text := range []string{rehearsedDeployment, string(manifest("there", "1"))} {
-		if out := w.kubectl(w.ours, text, "apply", "-f", "-"); out.exit != 0 {
+// TestDryRun_ChangesNothing has each operation that changes something rehearsed on a real API server.
+func TestDryRun_ChangesNothing(t *testing.T) {
+	w := newTestEnv(t)
+	for _, text := range []string{dryRunDeployment, string(configMapManifest("there", "1"))} {
+		if out := w.kubectl(w.agentNS, text, "apply", "-f", "-"); out.exitCode != 0 {
 			t.Fatal(out.stderr)
 		}
 	}
 	state := func() string {
-		out := w.kubectl(w.ours, "", "get", "deployments,configmaps", "-o",
+		out := w.kubectl(w.agentNS, "", "get", "deployments,configmaps", "-o",
 			`jsonpath={range .items[*]}{.metadata.name}/{.metadata.generation}/{.data}/{.spec}{"\n"}{end}`)
 		if !strings.Contains(out.stdout, "there//") || !strings.Contains(out.stdout, "web/1/") {
 			t.Fatalf("%s%s", out.stdout, out.stderr)
 		}
 		return out.stdout
 	}
-	before, ns := state(), w.ours
+	before, ns := state(), w.agentNS
 	for name, op := range map[string]*linkv1.Operation{
 		"apply": {Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Namespace: ns,
-			Manifests: manifest("there", "2")}}},
+			Manifests: configMapManifest("there", "2")}}},
 		"apply of a new one": {Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Namespace: ns,
-			Manifests: manifest("new", "1")}}},
+			Manifests: configMapManifest("new", "1")}}},
 		"server-side apply": {Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Namespace: ns, ServerSide: true,
-			ForceConflicts: true, Manifests: manifest("there", "3")}}},
+			ForceConflicts: true, Manifests: configMapManifest("there", "3")}}},
 		"create": {Operation: &linkv1.Operation_Create{Create: &linkv1.Create{Namespace: ns,
-			Manifests: manifest("new", "1")}}},
+			Manifests: configMapManifest("new", "1")}}},
 		"replace": {Operation: &linkv1.Operation_Replace{Replace: &linkv1.Replace{Namespace: ns,
-			Manifests: manifest("there", "4")}}},
+			Manifests: configMapManifest("there", "4")}}},
 		"delete": {Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{Namespace: ns, Kind: "configmap",
 			Name: "there", GracePeriodSeconds: -1, Wait: true}}},
 		"scale": {Operation: &linkv1.Operation_Scale{Scale: &linkv1.Scale{Namespace: ns, Kind: "deployment",
@@ -60,22 +60,22 @@ func TestRehearsalsChangeNothing(t *testing.T) {
 	} {
 		out := w.run(&linkv1.Operation{Operation: &linkv1.Operation_Rehearsal{Rehearsal: &linkv1.Rehearsal{
 			Operation: op}}})
-		if out.exit != 0 {
+		if out.exitCode != 0 {
 			t.Errorf("%s: %s", name, out.stderr)
 		}
-		if now := state(); now != before {
-			t.Errorf("%s changed something:\n%s\nbefore:\n%s", name, now, before)
+		if after := state(); after != before {
+			t.Errorf("%s changed something:\n%s\nbefore:\n%s", name, after, before)
 		}
 	}
 }
 
-func TestRehearsalsSayWhatWouldBeRefused(t *testing.T) {
-	w := newWorld(t)
+func TestDryRun_ReportsRejection(t *testing.T) {
+	w := newTestEnv(t)
 	op := &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Namespace: "no-such-namespace",
-		Manifests: manifest("new", "1")}}}
+		Manifests: configMapManifest("new", "1")}}}
 	out := w.run(&linkv1.Operation{Operation: &linkv1.Operation_Rehearsal{Rehearsal: &linkv1.Rehearsal{
 		Operation: op}}})
-	if out.exit != 1 || !strings.Contains(out.stderr, `namespaces "no-such-namespace" not found`) {
-		t.Errorf("%d %s", out.exit, out.stderr)
+	if out.exitCode != 1 || !strings.Contains(out.stderr, `namespaces "no-such-namespace" not found`) {
+		t.Errorf("%d %s", out.exitCode, out.stderr)
 	}
 }

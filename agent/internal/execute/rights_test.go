@@ -29,43 +29,43 @@ import (
 )
 
 // asked is what an API server was asked for, as its authorizer sees it: "patch deployments.apps", "get pods/log".
-type asked struct {
+type permissionRecorder struct {
 	mu   sync.Mutex
-	what map[string]bool
+	used map[string]bool
 }
 
-func (a *asked) has(right string) bool {
+func (a *permissionRecorder) has(permission string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return a.what[right]
+	return a.used[permission]
 }
 
-func (a *asked) await(t *testing.T, rights ...string) {
+func (a *permissionRecorder) await(t *testing.T, permissions ...string) {
 	t.Helper()
-	for end := time.Now().Add(30 * time.Second); slices.ContainsFunc(rights, func(right string) bool {
-		return !a.has(right)
+	for end := time.Now().Add(30 * time.Second); slices.ContainsFunc(permissions, func(permission string) bool {
+		return !a.has(permission)
 	}); {
 		if time.Now().After(end) {
-			t.Errorf("the agent does not use %q", rights)
+			t.Errorf("the agent does not use %q", permissions)
 			return
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
 }
 
-func (a *asked) all() []string {
+func (a *permissionRecorder) all() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	var all []string
-	for right := range a.what {
-		all = append(all, right)
+	for permission := range a.used {
+		all = append(all, permission)
 	}
 	slices.Sort(all)
 	return all
 }
 
 // right names what a request needs; "": nothing that a role could give or refuse, as discovery.
-func right(r *http.Request) string {
+func requiredPermission(r *http.Request) string {
 	parts, group := strings.Split(strings.Trim(r.URL.Path, "/"), "/"), ""
 	switch {
 	case len(parts) >= 3 && parts[0] == "api":
@@ -100,18 +100,18 @@ func right(r *http.Request) string {
 }
 
 // nobody is a sink for which nothing is cached.
-type nobody struct{}
+type discardSink struct{}
 
-func (nobody) Watches([]cats.Type)                       {}
-func (nobody) Begin(cats.Type)                           {}
-func (nobody) Put(context.Context, map[string]any) error { return nil }
-func (nobody) Delete(context.Context, cats.Key) error    { return nil }
-func (nobody) Live(cats.Type)                            {}
-func (nobody) Drop(cats.Type, string)                    {}
-func (nobody) Facts(*linkv1.Facts)                       {}
+func (discardSink) Watches([]cats.Type)                       {}
+func (discardSink) Begin(cats.Type)                           {}
+func (discardSink) Put(context.Context, map[string]any) error { return nil }
+func (discardSink) Delete(context.Context, cats.Key) error    { return nil }
+func (discardSink) Live(cats.Type)                            {}
+func (discardSink) Drop(cats.Type, string)                    {}
+func (discardSink) Facts(*linkv1.Facts)                       {}
 
 // deployable has an object of each kind that the role for deploys may write, with what an update changes.
-var deployable = map[string]string{
+var deployableManifests = map[string]string{
 	"pods":                                 `{"apiVersion":"v1","kind":"Pod","spec":{"containers":[{"name":"c","image":"i"}]}}`,
 	"services":                             `{"apiVersion":"v1","kind":"Service","spec":{"ports":[{"port":80}]}}`,
 	"configmaps":                           `{"apiVersion":"v1","kind":"ConfigMap"}`,
@@ -131,13 +131,13 @@ var deployable = map[string]string{
 	"poddisruptionbudgets.policy":          `{"apiVersion":"policy/v1","kind":"PodDisruptionBudget","spec":{"minAvailable":1}}`,
 }
 
-// TestTheRolesGiveWhatTheAgentAsksForAndNothingElse caches every kind, does what Clouddriver does with each, and
+// TestRBAC_RolesMatchAgentRequests caches every kind, does what Clouddriver does with each, and
 // compares what the API server was asked for with the roles of the kustomization; the chart's and the single file's are
 // made of the same.
-func TestTheRolesGiveWhatTheAgentAsksForAndNothingElse(t *testing.T) {
-	view, deploy := granted(t, "rbac-view"), granted(t, "rbac-deploy")
-	a := &asked{what: make(map[string]bool)}
-	executor, c := recorded(t, a)
+func TestRBAC_RolesMatchAgentRequests(t *testing.T) {
+	view, deploy := rolePermissions(t, "rbac-view"), rolePermissions(t, "rbac-deploy")
+	a := &permissionRecorder{used: make(map[string]bool)}
+	executor, c := newRecordedExecutor(t, a)
 	do := func(s step) {
 		if o := executor.Run(t.Context(), s.op("default"), io.Discard); len(o.GetFailures()) > 0 {
 			t.Errorf("%s: %v", s.arguments, o.GetFailures())
@@ -145,8 +145,8 @@ func TestTheRolesGiveWhatTheAgentAsksForAndNothingElse(t *testing.T) {
 	}
 
 	var kinds []string
-	for right := range deploy {
-		if verb, resource, _ := strings.Cut(right, " "); verb == "watch" && !unserved(right) {
+	for permission := range deploy {
+		if verb, resource, _ := strings.Cut(permission, " "); verb == "watch" && !isUntestable(permission) {
 			kinds = append(kinds, resource)
 		}
 	}
@@ -156,33 +156,34 @@ func TestTheRolesGiveWhatTheAgentAsksForAndNothingElse(t *testing.T) {
 		// it is not found, after it was asked for
 		executor.Run(t.Context(), get(kind, "none").op("default"), io.Discard)
 	}
-	for right := range view {
-		if !a.has(right) && !unserved(right) {
-			t.Errorf("the view role grants %q, which the agent never uses", right)
+	for permission := range view {
+		if !a.has(permission) && !isUntestable(permission) {
+			t.Errorf("the view role grants %q, which the agent never uses", permission)
 		}
 	}
 
-	for resource, manifest := range deployable {
-		write(do, resource, manifest)
+	for resource, manifest := range deployableManifests {
+		exerciseWrites(do, resource, manifest)
 	}
-	for right := range deploy {
-		if !a.has(right) && !unserved(right) {
-			t.Errorf("the deploy role grants %q, which the agent never uses", right)
+	for permission := range deploy {
+		if !a.has(permission) && !isUntestable(permission) {
+			t.Errorf("the deploy role grants %q, which the agent never uses", permission)
 		}
 	}
-	for _, right := range a.all() {
-		verb, resource, _ := strings.Cut(right, " ")
-		if written := deployable[strings.Replace(resource, "/scale", "", 1)] != ""; written && !deploy[right] {
-			t.Errorf("the agent uses %q, which the deploy role does not grant", right)
+	for _, permission := range a.all() {
+		verb, resource, _ := strings.Cut(permission, " ")
+		if written := deployableManifests[strings.Replace(resource, "/scale", "", 1)] != ""; written &&
+			!deploy[permission] {
+			t.Errorf("the agent uses %q, which the deploy role does not grant", permission)
 		}
-		if !slices.Contains([]string{"get", "list", "watch"}, verb) && view[right] {
-			t.Errorf("the view role grants %q", right)
+		if !slices.Contains([]string{"get", "list", "watch"}, verb) && view[permission] {
+			t.Errorf("the view role grants %q", permission)
 		}
 	}
 }
 
 // write does what Clouddriver has done with objects of a kind.
-func write(do func(step), resource, manifest string) {
+func exerciseWrites(do func(step), resource, manifest string) {
 	const template = `{"metadata":{"labels":{"a":"b"}},"spec":{"containers":[{"name":"c","image":"i"}]}}`
 	manifest = strings.ReplaceAll(manifest, "TEMPLATE", template)
 	first := strings.Replace(manifest, `"kind"`, `"metadata":{"name":"x"},"kind"`, 1)
@@ -203,14 +204,14 @@ func write(do func(step), resource, manifest string) {
 
 // unserved tells what an embedded cluster does not have: the metrics API, endpoints, logs of pods that never run, and
 // the new group of events, whose objects are the old one's. Pods and jobs can only be replaced by what was read.
-func unserved(right string) bool {
-	return strings.HasSuffix(right, ".metrics.k8s.io") || strings.HasSuffix(right, ".events.k8s.io") ||
-		strings.HasSuffix(right, " endpoints") ||
-		slices.Contains([]string{"get pods/log", "update pods", "update jobs.batch"}, right)
+func isUntestable(permission string) bool {
+	return strings.HasSuffix(permission, ".metrics.k8s.io") || strings.HasSuffix(permission, ".events.k8s.io") ||
+		strings.HasSuffix(permission, " endpoints") ||
+		slices.Contains([]string{"get pods/log", "update pods", "update jobs.batch"}, permission)
 }
 
 // recorded is an account of an embedded cluster behind a proxy that notes what is asked for.
-func recorded(t *testing.T, a *asked) (*Executor, *cluster.Cluster) {
+func newRecordedExecutor(t *testing.T, a *permissionRecorder) (*Executor, *cluster.Cluster) {
 	t.Helper()
 	admin := embedded.Start(t)
 	transport, err := rest.TransportFor(admin)
@@ -224,9 +225,9 @@ func recorded(t *testing.T, a *asked) (*Executor, *cluster.Cluster) {
 	proxy := &httputil.ReverseProxy{Transport: transport, FlushInterval: -1,
 		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if right := right(r); right != "" {
+		if permission := requiredPermission(r); permission != "" {
 			a.mu.Lock()
-			a.what[right] = true
+			a.used[permission] = true
 			a.mu.Unlock()
 		}
 		proxy.ServeHTTP(w, r)
@@ -249,14 +250,14 @@ func recorded(t *testing.T, a *asked) (*Executor, *cluster.Cluster) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = c.Run(ctx, nobody{}) // ends with ctx
+		_ = c.Run(ctx, discardSink{}) // ends with ctx
 	}()
 	t.Cleanup(func() { cancel(); <-done; c.Close() })
 	return New(c, Options{}), c
 }
 
 // granted are the rights of the role that a component of the agent's kustomization has.
-func granted(t *testing.T, component string) map[string]bool {
+func rolePermissions(t *testing.T, component string) map[string]bool {
 	t.Helper()
 	text, err := os.ReadFile("../../deploy/kustomize/components/" + component + "/rbac.yaml")
 	if err != nil {

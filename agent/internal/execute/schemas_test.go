@@ -21,17 +21,17 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 )
 
-func TestOperationsAtTheSameTimeReadASchemaOnce(t *testing.T) {
-	w := newWorld(t)
-	there, err := clientcmd.BuildConfigFromFlags("", w.kubeconfig)
+func TestSchemas_AreDownloadedOnceForConcurrentOperations(t *testing.T) {
+	w := newTestEnv(t)
+	restConfig, err := clientcmd.BuildConfigFromFlags("", w.kubeconfig)
 	if err != nil {
 		t.Fatal(err)
 	}
-	transport, err := rest.TransportFor(there)
+	transport, err := rest.TransportFor(restConfig)
 	if err != nil {
 		t.Fatal(err)
 	}
-	server, err := url.Parse(there.Host)
+	server, err := url.Parse(restConfig.Host)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,28 +51,28 @@ func TestOperationsAtTheSameTimeReadASchemaOnce(t *testing.T) {
 		proxy.Close()
 		utilnet.CloseIdleConnectionsFor(transport)
 	}()
-	v := w.variant("counted", func(c *api.Config) {
+	v := w.withKubeconfig("counted", func(c *api.Config) {
 		for name := range c.Clusters {
 			c.Clusters[name] = &api.Cluster{Server: proxy.URL}
 		}
 		c.AuthInfos = nil
-		for _, each := range c.Contexts {
-			each.AuthInfo = ""
+		for _, kubeContext := range c.Contexts {
+			kubeContext.AuthInfo = ""
 		}
 	})
 	// Only an apply over something that is there needs the schema.
 	for round := range 2 {
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for i := range 8 {
-			all.Go(func() {
+			wg.Go(func() {
 				if o := v.executor.Run(t.Context(),
-					apply(deployment(fmt.Sprint("web-", i), fmt.Sprint("i:", round), 0, "")).op(w.ours),
+					apply(deployment(fmt.Sprint("web-", i), fmt.Sprint("i:", round), 0, "")).op(w.agentNS),
 					io.Discard); len(o.GetFailures()) > 0 {
 					t.Error(o)
 				}
 			})
 		}
-		all.Wait()
+		wg.Wait()
 	}
 	if indexes.Load() != 1 || documents.Load() != 1 {
 		t.Errorf("the index was read %d times, the document %d times", indexes.Load(), documents.Load())

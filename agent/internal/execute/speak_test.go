@@ -9,20 +9,21 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 )
 
-// TestOperationsAreDoneInTheNamesOfTheirCallers has a real API server tell who asked.
-func TestOperationsAreDoneInTheNamesOfTheirCallers(t *testing.T) {
-	w := newWorld(t)
+// TestRun_ImpersonatesCaller has a real API server tell who asked.
+func TestRun_ImpersonatesCaller(t *testing.T) {
+	w := newTestEnv(t)
 	op := &linkv1.Operation{
-		Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Namespace: w.ours, Manifests: manifest("a", "1")}},
-		Caller:    &linkv1.Caller{User: "alice@example.com", Execution: "01JF"},
+		Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Namespace: w.agentNS, Manifests: configMapManifest("a",
+			"1")}},
+		Caller: &linkv1.Caller{User: "alice@example.com", Execution: "01JF"},
 	}
-	if out := w.run(op); out.exit != 0 {
+	if out := w.run(op); out.exitCode != 0 {
 		t.Errorf("as the agent: %s", out.stderr)
 	}
 	// API servers name the manager of fields by what a user agent begins with.
 	w.run(&linkv1.Operation{Caller: op.Caller, Operation: &linkv1.Operation_Create{Create: &linkv1.Create{
-		Namespace: w.ours, Manifests: manifest("managed", "1")}}})
-	if out := w.kubectl(w.ours, "", "get", "configmap", "managed", "-o", "jsonpath={.metadata.managedFields[0].manager}",
+		Namespace: w.agentNS, Manifests: configMapManifest("managed", "1")}}})
+	if out := w.kubectl(w.agentNS, "", "get", "configmap", "managed", "-o", "jsonpath={.metadata.managedFields[0].manager}",
 		"--show-managed-fields"); out.stdout != "kubectl-create" {
 		t.Errorf("the manager of its fields is %q %s", out.stdout, out.stderr)
 	}
@@ -32,20 +33,20 @@ func TestOperationsAreDoneInTheNamesOfTheirCallers(t *testing.T) {
 	}
 	w.executor = New(w.cluster, Options{Impersonation: config.Impersonation{Enabled: true,
 		Groups: []string{"system:masters"}}})
-	if out := w.run(op); out.exit != 0 {
+	if out := w.run(op); out.exitCode != 0 {
 		t.Errorf("as a user in a permitted group: %s", out.stderr)
 	}
 	op.Caller.User = "system:admin"
-	if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "invalid user name") {
+	if out := w.run(op); out.exitCode != 1 || !strings.Contains(out.stderr, "invalid user name") {
 		t.Errorf("as a system user: %s", out.stderr)
 	}
 	for _, op.Caller.User = range []string{"", "anonymous"} {
-		if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "no user to impersonate") {
+		if out := w.run(op); out.exitCode != 1 || !strings.Contains(out.stderr, "no user to impersonate") {
 			t.Errorf("a change for user %q: %s", op.Caller.User, out.stderr)
 		}
 	}
 	op.Caller.User = "eve\nImpersonate-User: root"
-	if out := w.run(op); out.exit != 1 || !strings.Contains(out.stderr, "invalid user name") {
+	if out := w.run(op); out.exitCode != 1 || !strings.Contains(out.stderr, "invalid user name") {
 		t.Errorf("as a user with a control character: %s", out.stderr)
 	}
 }

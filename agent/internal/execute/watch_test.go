@@ -32,22 +32,22 @@ type watchInterceptor func(next http.RoundTripper, r *http.Request) (*http.Respo
 
 // getWaitFixture is one ConfigMap and an executor whose requests for it are observed.
 type getWaitFixture struct {
-	*world
+	*testEnv
 
 	name, version string
 	// original is the result of a normal Get of the unchanged ConfigMap.
-	original said
+	original commandResult
 	waiter   *Executor
 	// watches receives each watch request after its response has begun.
 	watches chan *http.Request
 	reads   atomic.Int64
 }
 
-func newGetWaitFixture(t *testing.T, shared *world, name string, intercept watchInterceptor) *getWaitFixture {
+func newGetWaitFixture(t *testing.T, shared *testEnv, name string, intercept watchInterceptor) *getWaitFixture {
 	t.Helper()
 	w := *shared
 	w.t = t
-	f := &getWaitFixture{world: &w, name: name, watches: make(chan *http.Request, 16)}
+	f := &getWaitFixture{testEnv: &w, name: name, watches: make(chan *http.Request, 16)}
 	f.mustRun(create(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"`+name+`"}}`, ""))
 	f.original = f.get()
 	var object metav1.PartialObjectMetadata
@@ -82,25 +82,25 @@ func newGetWaitFixture(t *testing.T, shared *world, name string, intercept watch
 
 func (f *getWaitFixture) mustRun(s step) {
 	f.t.Helper()
-	if out := f.run(s.op(f.ours)); out.exit != 0 {
+	if out := f.run(s.op(f.agentNS)); out.exitCode != 0 {
 		f.t.Fatal(out.stderr)
 	}
 }
 
-func (f *getWaitFixture) get() said { return f.run(get("cm", f.name).op(f.ours)) }
+func (f *getWaitFixture) get() commandResult { return f.run(get("cm", f.name).op(f.agentNS)) }
 
 func (f *getWaitFixture) change() {
 	f.mustRun(patch("cm", f.name, "merge", `{"data":{"changed":"<yes>"}}`, false))
 }
 
 // start runs a waiting Get in the background.
-func (f *getWaitFixture) start(ctx context.Context, waitMs uint32) <-chan said {
-	op := get("cm", f.name).op(f.ours)
+func (f *getWaitFixture) start(ctx context.Context, waitMs uint32) <-chan commandResult {
+	op := get("cm", f.name).op(f.agentNS)
 	op.GetGet().WaitAfterVersion, op.GetGet().WaitMs = f.version, waitMs
-	result := make(chan said, 1)
+	result := make(chan commandResult, 1)
 	go func() {
 		var stdout bytes.Buffer
-		out := words(f.waiter.Run(ctx, op, &stdout))
+		out := renderOutcome(f.waiter.Run(ctx, op, &stdout))
 		out.stdout = stdout.String()
 		result <- out
 	}()
@@ -113,7 +113,7 @@ func (f *getWaitFixture) awaitWatch() *http.Request {
 }
 
 // expect checks the result of a waiting Get, and how often it read the object.
-func (f *getWaitFixture) expect(result <-chan said, want said, reads int64) {
+func (f *getWaitFixture) expect(result <-chan commandResult, want commandResult, reads int64) {
 	f.t.Helper()
 	if got := must.Receive(f.t, time.Minute, "the result of the Get", result); got != want {
 		f.t.Errorf("got  %+v\nwant %+v", got, want)
@@ -131,7 +131,7 @@ func watchResponse(r *http.Request, body string) *http.Response {
 }
 
 func TestGet_WaitsForNextVersion(t *testing.T) {
-	w := newWorld(t)
+	w := newTestEnv(t)
 	const longWaitMs = math.MaxUint32
 
 	t.Run("returns the object of the first event", func(t *testing.T) {
@@ -180,7 +180,8 @@ func TestGet_WaitsForNextVersion(t *testing.T) {
 		result := f.start(ctx, longWaitMs)
 		f.awaitWatch()
 		cancel()
-		f.expect(result, words(&linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED, Reason: "context canceled"}), 1)
+		f.expect(result, renderOutcome(&linkv1.Outcome{State: linkv1.Outcome_STATE_CANCELLED,
+			Reason: "context canceled"}), 1)
 	})
 
 	t.Run("keeps watching when the version has expired", func(t *testing.T) {

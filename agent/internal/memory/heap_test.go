@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-func TestOnlyACalmHeapWithMuchToGiveBackIsCollected(t *testing.T) {
+func TestShouldFreeMemory_RequiresIdleHeapWithSurplus(t *testing.T) {
 	const mib = 1 << 20
-	for what, c := range map[string]struct {
+	for name, c := range map[string]struct {
 		before, now heapStats
 		want        bool
 	}{
@@ -27,36 +27,36 @@ func TestOnlyACalmHeapWithMuchToGiveBackIsCollected(t *testing.T) {
 		"live is above resident": {heapStats{}, heapStats{live: 9, resident: 3}, false},
 	} {
 		if got := shouldFreeMemory(c.before, c.now); got != c.want {
-			t.Errorf("%s: %v", what, got)
+			t.Errorf("%s: %v", name, got)
 		}
 	}
 }
 
-var kept []byte
+var retained []byte
 
-func TestTheHeapIsSeenAsItIs(t *testing.T) {
+func TestReadHeapStats_TracksAllocations(t *testing.T) {
 	debug.FreeOSMemory()
 	before := readHeapStats()
-	kept = make([]byte, 64<<20)
-	for i := range kept {
-		kept[i] = 1
+	retained = make([]byte, 64<<20)
+	for i := range retained {
+		retained[i] = 1
 	}
 	runtime.GC()
-	with := readHeapStats()
-	kept = nil
+	allocated := readHeapStats()
+	retained = nil
 	runtime.GC()
 	after := readHeapStats()
 	debug.FreeOSMemory()
-	given := readHeapStats()
-	if grown := with.live - before.live; grown < 60<<20 || with.allocated-before.allocated < 60<<20 {
+	freed := readHeapStats()
+	if grown := allocated.live - before.live; grown < 60<<20 || allocated.allocated-before.allocated < 60<<20 {
 		t.Errorf("live grew by %d", grown)
 	}
-	if after.surplus() < 60<<20 || !shouldFreeMemory(after, after) || given.surplus() > 10<<20 {
-		t.Errorf("surplus %d, after freeing: %d", after.surplus(), given.surplus())
+	if after.surplus() < 60<<20 || !shouldFreeMemory(after, after) || freed.surplus() > 10<<20 {
+		t.Errorf("surplus %d, after freeing: %d", after.surplus(), freed.surplus())
 	}
 }
 
-func TestTheHeapIsBoundMoreTightlyUntilTheLastListingEndsUnlessGOGCIsSet(t *testing.T) {
+func TestListTracker_LowersGCPercentUnlessGOGCIsSet(t *testing.T) {
 	const configured = 300
 	defer debug.SetGCPercent(debug.SetGCPercent(configured))
 	for gogc, want := range map[string][]uint64{

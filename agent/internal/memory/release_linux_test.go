@@ -14,39 +14,39 @@ import (
 )
 
 // mapped is an area as smaps has it; only the lines that matter, and one that does not.
-func mapped(first string, anonymous, swapped int) string {
+func smapsEntry(header string, anonymous, swapped int) string {
 	return fmt.Sprintf("%s\nSize:               1128 kB\nShared_Dirty:          0 kB\nPrivate_Dirty:         %d kB\nAnonymous:             %d kB\nSwap:                  %d kB\nVmFlags: rd ex mr mw me\n",
-		first, anonymous, anonymous, swapped)
+		header, anonymous, anonymous, swapped)
 }
 
-func TestOnlyWhatIsConstantOfTheProgramItselfIsGivenBack(t *testing.T) {
+func TestCleanReadOnlyRegions_SelectsOnlyUnmodifiedBinaryPages(t *testing.T) {
 	const program = "/usr/bin/fairlead agent"
-	sample := mapped("00400000-01dcc000 r-xp 00000000 fe:00 11356003                           "+program, 0, 0) +
-		mapped("01dcc000-03c74000 r--p 019cc000 fe:00 11356003                           "+program, 0, 0) +
+	sample := smapsEntry("00400000-01dcc000 r-xp 00000000 fe:00 11356003                           "+program, 0, 0) +
+		smapsEntry("01dcc000-03c74000 r--p 019cc000 fe:00 11356003                           "+program, 0, 0) +
 		// What the dynamic linker has written, and what it had and was swapped out since.
-		mapped("03c74000-03c75000 r--p 03874000 fe:00 11356003                           "+program, 4, 0) +
-		mapped("03c75000-03c76000 r--p 03875000 fe:00 11356003                           "+program, 0, 4) +
-		mapped("03c76000-03d8e000 rw-p 03876000 fe:00 11356003                           "+program, 0, 0) +
-		mapped("03d8e000-05dcc000 rw-p 00000000 00:00 0", 0, 0) +
-		mapped("7ff9a4000000-7ff9a4021000 r--p 00000000 fe:00 325835                     /usr/lib/libc.so.6", 0, 0) +
-		mapped("7ffa0b36e000-7ffa0b370000 r-xp 00000000 00:00 0                          [vdso]", 0, 0) +
+		smapsEntry("03c74000-03c75000 r--p 03874000 fe:00 11356003                           "+program, 4, 0) +
+		smapsEntry("03c75000-03c76000 r--p 03875000 fe:00 11356003                           "+program, 0, 4) +
+		smapsEntry("03c76000-03d8e000 rw-p 03876000 fe:00 11356003                           "+program, 0, 0) +
+		smapsEntry("03d8e000-05dcc000 rw-p 00000000 00:00 0", 0, 0) +
+		smapsEntry("7ff9a4000000-7ff9a4021000 r--p 00000000 fe:00 325835                     /usr/lib/libc.so.6", 0, 0) +
+		smapsEntry("7ffa0b36e000-7ffa0b370000 r-xp 00000000 00:00 0                          [vdso]", 0, 0) +
 		// A kernel that does not say enough.
 		"05000000-05001000 r--p 03875000 fe:00 11356003                           " + program +
 		"\nSize: 4 kB\nPrivate_Dirty: 0 kB\n"
-	areas, err := cleanReadOnlyRegions(strings.NewReader(sample), program)
+	regions, err := cleanReadOnlyRegions(strings.NewReader(sample), program)
 	if want := []memoryRegion{{0x400000, 0x19cc000}, {0x1dcc000, 0x1ea8000}}; err != nil ||
-		!reflect.DeepEqual(areas, want) {
-		t.Errorf("%x %v", areas, err)
+		!reflect.DeepEqual(regions, want) {
+		t.Errorf("%x %v", regions, err)
 	}
 	for _, bad := range []string{"x-2 r-xp 0 0 0 f", "2-1 r-xp 0 0 0 f", "1-y r--p 0 0 0 f"} {
-		if areas, err := cleanReadOnlyRegions(strings.NewReader(bad), "f"); err == nil {
-			t.Errorf("%q: %v", bad, areas)
+		if regions, err := cleanReadOnlyRegions(strings.NewReader(bad), "f"); err == nil {
+			t.Errorf("%q: %v", bad, regions)
 		}
 	}
 }
 
 // resident is how much of files is in memory, in KiB.
-func resident(t *testing.T) int {
+func residentFileKiB(t *testing.T) int {
 	t.Helper()
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {
@@ -60,23 +60,23 @@ func resident(t *testing.T) int {
 	return kib
 }
 
-func TestPagesThatAreGivenBackComeAgainWhenTheyAreNeeded(t *testing.T) {
+func TestRunPageReleaser_ReducesResidentMemory(t *testing.T) {
 	maps, err := os.ReadFile("/proc/self/maps") // warms what reading and formatting need
 	if err != nil || len(maps) == 0 {
 		t.Fatal(err)
 	}
-	before := resident(t)
-	ended, cancel := context.WithCancel(t.Context())
+	before := residentFileKiB(t)
+	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	RunPageReleaser(ended, slog.New(slog.DiscardHandler))
-	after := resident(t)
+	RunPageReleaser(ctx, slog.New(slog.DiscardHandler))
+	after := residentFileKiB(t)
 	if after >= before {
 		t.Errorf("%d KiB of files are resident, %d were", after, before)
 	}
 }
 
 // A program that is linked dynamically has pages that look constant and are not the file's.
-func TestAProgramThatIsLinkedDynamicallyGoesOn(t *testing.T) {
+func TestRelease_IsSafeForDynamicallyLinkedBinary(t *testing.T) {
 	const program = `package main
 
 import (
