@@ -14,7 +14,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// spinnaker is what Clouddriver writes into every manifest.
+// spinnakerAnnotations holds the annotations that Clouddriver adds to every manifest.
 const spinnakerAnnotations = `"annotations":{"artifact.spinnaker.io/name":"web","moniker.spinnaker.io/application":"web"}`
 
 func sidecarDeployment(annotations string, withSidecar bool) string {
@@ -28,7 +28,7 @@ func sidecarDeployment(annotations string, withSidecar bool) string {
 "template":{"metadata":{"labels":{"app":"web"}},"spec":{"containers":[{"name":"c","image":"i","env":[%s]}%s]%s}}}}`, annotations, env, container, volume)
 }
 
-// shape is what a deployment has in its pods, and who manages it server-side.
+// deploymentSummary lists the contents of a Deployment's pod template, and its server-side apply managers.
 type deploymentSummary struct {
 	Containers, Env, Volumes []string
 	Appliers                 []string
@@ -149,7 +149,8 @@ func TestAdopt_KeepsNestedSharedFields(t *testing.T) {
 	}
 }
 
-// kubectl adopts nothing in this direction, and where Spinnaker has no part nothing differs from it.
+// kubectl adopts nothing in this direction, and the agent must match kubectl for resources that Spinnaker did not
+// deploy.
 func TestAdopt_IgnoresResourcesNotDeployedBySpinnaker(t *testing.T) {
 	w := newTestEnv(t)
 	for _, s := range []step{
@@ -241,7 +242,7 @@ func TestApply_HonorsServerSidePolicyAndAnnotation(t *testing.T) {
 	}
 }
 
-// same compares what kubectl and the executor made of an object, but for who owns its fields.
+// assertSameObject checks that kubectl and the executor produced the same resource, ignoring field ownership.
 func (w *testEnv) assertSameObject(name, object string) {
 	w.t.Helper()
 	read := func(namespace string) []any {
@@ -252,13 +253,13 @@ func (w *testEnv) assertSameObject(name, object string) {
 	}
 }
 
-// deployed is a ConfigMap with so many keys as Clouddriver deploys it.
+// spinnakerConfigMap returns a ConfigMap manifest with keys and Clouddriver's annotations.
 func spinnakerConfigMap(keys ...string) string {
 	return configMapWithKeys(","+spinnakerAnnotations, keys...)
 }
 
-// Clouddriver's deploy stage asks for server-side apply, then for none. Only the first step differs in who owns the
-// fields.
+// The first deployment uses server-side apply, and later ones use client-side apply. Only field ownership may differ
+// from kubectl's result.
 func TestApply_RemovesDroppedFieldAfterServerSideDeploy(t *testing.T) {
 	web := func(extra string) string {
 		return strings.Replace(deployment("web", "i", 0, extra), `"name":"web",`, `"name":"web",`+spinnakerAnnotations+",", 1)
@@ -290,7 +291,7 @@ func TestApply_RemovesDroppedFieldAfterServerSideDeploy(t *testing.T) {
 	}
 }
 
-// Agents used to leave the annotation of the last applied configuration empty when they took an object over.
+// Older agents left the last-applied annotation empty when they adopted a resource.
 func TestApply_RemovesFieldsDespiteEmptyLastApplied(t *testing.T) {
 	w := newTestEnv(t)
 	w.mustKubectl(w.agentNS, spinnakerConfigMap("a", "b"), "apply", "-f", "-")
@@ -328,7 +329,7 @@ func TestAdopt_RemovesSidecarDespiteDuplicateEntries(t *testing.T) {
 	}
 }
 
-// A rollout for the new image and another one for the sidecar would be one too many.
+// The new image and the sidecar's removal must cause one rollout, not two.
 func TestAdopt_ChangesSpecOnce(t *testing.T) {
 	w := newTestEnv(t)
 	w.mustKubectl(w.agentNS, sidecarDeployment(spinnakerAnnotations, true), "apply", "--server-side",
@@ -353,7 +354,8 @@ func TestApply_AcceptsExportedManifests(t *testing.T) {
 			if out := w.run(apply(manifest).op(w.agentNS)); out.exitCode != 0 {
 				t.Error(out.stderr)
 			}
-			manifest = strings.Replace(manifest, identity, "", 1) // kubectl changes neither
+			// kubectl cannot change the UID or resourceVersion either.
+			manifest = strings.Replace(manifest, identity, "", 1)
 		}
 	}
 	w := newTestEnv(t)

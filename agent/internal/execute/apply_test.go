@@ -11,7 +11,7 @@ import (
 	"k8s.io/cli-runtime/pkg/resource"
 )
 
-// manifestOf is a ConfigMap as it is read from standard input.
+// configMapInfo parses a ConfigMap manifest into a resource.Info.
 func configMapInfo(t *testing.T, text string) *resource.Info {
 	t.Helper()
 	object := &unstructured.Unstructured{}
@@ -24,8 +24,7 @@ func configMapInfo(t *testing.T, text string) *resource.Info {
 	return &resource.Info{Object: object, Name: object.GetName(), Mapping: mapping}
 }
 
-// An annotation of the last applied configuration that is empty has kubectl keep, with the next deploy, what went out
-// of the manifest.
+// An empty last-applied annotation would make the next apply keep fields that were removed from the manifest.
 func TestSplitByApplyMode_DoesNotModifyManifest(t *testing.T) {
 	for _, manifest := range []string{configMap,
 		`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"cm","annotations":{"a":"b"}}}`} {

@@ -16,7 +16,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 )
 
-// through is the same control plane behind a proxy, which lets somebody else act before it passes a request on.
+// withRequestHook returns an environment whose requests pass through a proxy, which calls before and then forwards each
+// request.
 func (w *testEnv) withRequestHook(before func(*http.Request)) *testEnv {
 	w.t.Helper()
 	config, err := clientcmd.BuildConfigFromFlags("", w.kubeconfig)
@@ -87,7 +88,7 @@ func TestApply_ConcurrentDeploysSucceed(t *testing.T) {
 	const rounds, deploys = 10, 4
 	for round := range rounds {
 		manifest := strings.Replace(spinnakerConfigMap("a"), `"cm"`, fmt.Sprintf(`"cm-%d"`, round), 1)
-		if round%2 == 1 { // all of them take over what another agent deployed
+		if round%2 == 1 { // In odd rounds, all deployments adopt the fields of another agent.
 			w.mustKubectl(w.agentNS, manifest, "apply", "--server-side", "--field-manager=old-agent", "-f", "-")
 		}
 		results := make([]commandResult, deploys)

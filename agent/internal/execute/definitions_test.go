@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// A deploy sends a definition and an object of its kind one right after the other.
+// A deployment applies a custom resource immediately after its CRD.
 func TestApply_WaitsForCRD(t *testing.T) {
 	w := newTestEnv(t)
 	for i := range 5 {
@@ -23,7 +23,7 @@ func TestApply_WaitsForCRD(t *testing.T) {
 	}
 }
 
-// The API server takes two variables of one name from a client-side apply alone.
+// The API server accepts duplicate environment variable names only from client-side apply.
 func TestApply_SucceedsWhenAdoptionFails(t *testing.T) {
 	w := newTestEnv(t)
 	const before = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web","annotations":{"moniker.spinnaker.io/application":"web"}},"spec":{"selector":{"matchLabels":{"a":"b"}},"template":{"metadata":{"labels":{"a":"b"}},"spec":{"containers":[{"name":"c","image":"i:%s","env":[%s]}]}}}}`

@@ -13,19 +13,19 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// step is one command, as kubectl's command line and as an operation.
+// step is one command, both as kubectl arguments and as an operation.
 type step struct {
 	stdin     string
 	arguments []string
-	// op is nil for what somebody else does with kubectl in both namespaces.
+	// op is nil for an external change, which runs with kubectl in both namespaces.
 	op func(namespace string) *linkv1.Operation
-	// global leaves --namespace out.
+	// omitNamespace runs the command without --namespace.
 	omitNamespace bool
-	// plain output is compared as text, not as JSON.
+	// plainText compares the output as text instead of JSON.
 	plainText bool
-	// owners compares who manages the fields of an object afterwards.
+	// ownersOf lists the resources whose managed fields are compared after the command.
 	ownersOf []string
-	// until is asked of kubectl's namespace and of ours before the command, until both answer yes.
+	// precondition is polled in both namespaces before the command, until it is true in both.
 	precondition func(w *testEnv, namespace string) bool
 }
 
@@ -168,7 +168,7 @@ func pod(name string) string {
 	return fmt.Sprintf(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":%q,"labels":{"app":"pods"}},"spec":{"containers":[{"name":"c","image":"i"}]}}`, name)
 }
 
-// stories are sequences of commands. After each, kubectl and the executor must have said the same.
+// scenarios are sequences of commands. kubectl and the executor must produce the same output for every command.
 var scenarios = map[string][]step{
 	"get": {
 		get("configmap", "kube-root-ca.crt"), get("cm", "kube-root-ca.crt"), get("ConfigMap", "kube-root-ca.crt"),
@@ -334,7 +334,7 @@ func (w *testEnv) compare(name string, s step) {
 	}
 }
 
-// owners returns who manages which fields.
+// managedFields returns a resource's managedFields in a comparable form.
 func (w *testEnv) managedFields(namespace, object string) []any {
 	w.t.Helper()
 	out := w.kubectl(namespace, "", "get", "-o", "json", "--show-managed-fields", object)
@@ -348,15 +348,15 @@ func (w *testEnv) managedFields(namespace, object string) []any {
 	}
 	var all []any
 	for _, m := range o.Metadata.ManagedFields {
-		// What controllers report comes when it comes; no operation writes it. Their manager is the name of the control
-		// plane's program.
+		// Controllers write the status asynchronously, under the name of the control plane's binary. No operation
+		// writes it.
 		if m["subresource"] == "status" {
 			continue
 		}
 		delete(m, "time")
 		all = append(all, m)
 	}
-	// The API server sorts them by time, which has a resolution of a second.
+	// The API server sorts entries by time, which has a resolution of one second.
 	slices.SortFunc(all, func(a, b any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 	return all
 }

@@ -24,7 +24,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 )
 
-// variant is another way to the same control plane.
+// withKubeconfig returns an environment on the same control plane, with a kubeconfig modified by configure.
 func (w *testEnv) withKubeconfig(name string, configure func(*api.Config)) *testEnv {
 	w.t.Helper()
 	c, err := clientcmd.LoadFromFile(w.kubeconfig)
@@ -84,8 +84,8 @@ func TestErrors_MatchKubectl(t *testing.T) {
 	}
 	for name, v := range map[string]*testEnv{"stranger": unauthorized, "absent": unreachable, "untrusted": untrusted,
 		"lost": unresolvable} {
-		// kubectl logs each attempt at discovery; the last line is its error. With manifests it tells that it could not
-		// download a schema for validation; we always say what it says to a get.
+		// kubectl logs each discovery attempt, and the last line is its error. For manifests, it reports a failed
+		// schema download instead. The executor always returns the error that kubectl prints for a get.
 		lines := strings.Split(strings.TrimSpace(v.kubectl(v.kubectlNS, "", "get", "cm", "x").stderr), "\n")
 		want := lines[len(lines)-1]
 		for _, s := range all {
@@ -185,7 +185,7 @@ func TestDelete_WaitsForFinalizerUntilDeadline(t *testing.T) {
 		len(o.GetEffects()) != 1 {
 		t.Fatal(o)
 	}
-	// A second delete waits until somebody takes the finalizer away.
+	// A second delete waits until the finalizer is removed.
 	executor, watching := w.watchReportingExecutor()
 	go func() { outcomes <- executor.Run(t.Context(), del("cm", "held", "").op(w.agentNS), io.Discard) }()
 	must.Receive(t, time.Minute, "the watch for the deletion", watching)

@@ -13,10 +13,10 @@ import (
 	"time"
 )
 
-// bigLog is how many bytes the container "big" has logged.
+// bigLogBytes is the log size of the container "big".
 const bigLogBytes = 100 << 20
 
-// serve starts a TLS server of the test and returns its port.
+// startTLSServer starts a TLS server and returns its port.
 func startTLSServer(t *testing.T, h http.Handler) int {
 	t.Helper()
 	s := httptest.NewTLSServer(h)
@@ -24,11 +24,12 @@ func startTLSServer(t *testing.T, h http.Handler) int {
 	return s.Listener.Addr().(*net.TCPAddr).Port
 }
 
-// node adds a Node whose kubelet is the test. What a container has logged depends on its name alone.
+// addNode adds a Node with a fake kubelet and returns its name. A container's log depends only on the container's name.
 func (w *testEnv) addNode() string {
 	w.t.Helper()
 	port := startTLSServer(w.t, http.HandlerFunc(fakeKubeletHandler))
-	name := "kubelet-" + strings.TrimPrefix(w.agentNS, "agent-") // not the name of a namespace, which is blanked
+	// Avoid the namespace's name, which is masked in the output.
+	name := "kubelet-" + strings.TrimPrefix(w.agentNS, "agent-")
 	w.mustKubectl("", `{"apiVersion":"v1","kind":"Node","metadata":{"name":"`+name+`"}}`, "create", "-f", "-")
 	w.t.Cleanup(func() { w.kubectl("", "", "delete", "node", name) })
 	w.mustKubectl("", "", "patch", "node", name, "--subresource=status", "--type=merge", "--patch",
@@ -79,7 +80,7 @@ func fakeKubeletHandler(w http.ResponseWriter, request *http.Request) {
 	}
 }
 
-// metricsAPI puts a metrics API behind the API server, which is the test.
+// installMetricsAPI registers a fake metrics server as an aggregated API.
 func (w *testEnv) installMetricsAPI(namespaces ...string) {
 	w.t.Helper()
 	port := startTLSServer(w.t, fakeMetricsServer{namespaces})
@@ -92,7 +93,7 @@ func (w *testEnv) installMetricsAPI(namespaces ...string) {
 	})
 }
 
-// metrics answers like the metrics server, for pods "web-1" and "web-2".
+// fakeMetricsServer serves metrics for the pods "web-1" and "web-2".
 type fakeMetricsServer struct{ namespaces []string }
 
 func (m fakeMetricsServer) ServeHTTP(w http.ResponseWriter, request *http.Request) {

@@ -13,7 +13,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// logs reads "POD" or "KIND/NAME" and kubectl's flags.
+// logs returns a step for kubectl logs. target is "POD" or "KIND/NAME".
 func logs(target string, flags ...string) step {
 	o := &linkv1.Logs{Name: target}
 	if kind, name, ok := strings.Cut(target, "/"); ok {
@@ -67,7 +67,7 @@ func topPods(pod, labels string, flags ...string) step {
 	}}
 }
 
-// podOn is a pod that runs on a node.
+// podOnNode returns the manifest of a pod that is bound to node.
 func podOnNode(node, name, annotations string, containers ...string) string {
 	all := ""
 	for _, c := range containers {
@@ -112,7 +112,7 @@ func TestLogs_MatchKubectl(t *testing.T) {
 	} {
 		w.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
 	}
-	// kubectl takes the containers in any order.
+	// kubectl's container order is not deterministic, so compare with a fixed string.
 	out := w.run(logs("two", "--all-containers").op(w.agentNS))
 	if want := "main was asked for \"\"\nünïcode \x1b[31mred\x1b[0m\n<no> & line end" +
 		"side was asked for \"\"\nünïcode \x1b[31mred\x1b[0m\n<no> & line end"; out.stdout != want || out.exitCode != 0 {
@@ -120,7 +120,7 @@ func TestLogs_MatchKubectl(t *testing.T) {
 	}
 }
 
-// slowReader is a caller that takes its time, and looks at the memory.
+// slowWriter consumes output slowly and records the peak heap size.
 type slowWriter struct {
 	bytes, writes, largest int
 	peak                   uint64

@@ -22,12 +22,12 @@ import (
 	"go.uber.org/goleak"
 )
 
-// kubectlProgram is the real kubectl, of the version whose libraries are in use.
+// kubectlPath returns the path of a real kubectl that has the same version as the libraries in use.
 var kubectlPath = sync.OnceValues(func() (string, error) {
 	return testenv.FindProgram(context.Background(), scratchDir, testenv.KubectlProgram)
 })
 
-// scratch is removed when the tests have ended.
+// scratchDir is removed after all tests have run.
 var scratchDir string
 
 func TestMain(m *testing.M) {
@@ -41,14 +41,14 @@ func TestMain(m *testing.M) {
 	}))
 }
 
-// world is a control plane with a real kubectl and an executor, each in a namespace of its own, so that both can do the
-// same.
+// testEnv is a control plane with a real kubectl and an executor. Each has its own namespace, so that both can run the
+// same commands.
 type testEnv struct {
 	t          *testing.T
 	kubeconfig string
 	executor   *Executor
 	cluster    *cluster.Cluster
-	// stock is kubectl's namespace, ours the executor's. Both have the same length.
+	// kubectlNS is kubectl's namespace and agentNS is the executor's. The names have the same length.
 	kubectlNS, agentNS string
 	cacheDir           string
 }
@@ -85,7 +85,7 @@ func newTestEnv(t *testing.T) *testEnv {
 	return w
 }
 
-// said is what a command said.
+// commandResult holds a command's output and exit code.
 type commandResult struct {
 	stdout, stderr string
 	exitCode       int
@@ -101,7 +101,8 @@ func (w *testEnv) kubectl(namespace, stdin string, arguments ...string) commandR
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // also used when the test's context has ended
+	// Cleanup functions call this after the test's context is canceled.
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	command := exec.CommandContext(ctx, program, append(all, arguments...)...)
 	command.Env = append(os.Environ(), "HOME="+w.cacheDir)
@@ -116,7 +117,7 @@ func (w *testEnv) kubectl(namespace, stdin string, arguments ...string) commandR
 	return commandResult{stdout.String(), stderr.String(), command.ProcessState.ExitCode()}
 }
 
-// run gives an operation to the executor and words its outcome as the bridge does.
+// run executes op and formats its outcome as the bridge does.
 func (w *testEnv) run(op *linkv1.Operation) commandResult {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
@@ -135,8 +136,8 @@ func (w *testEnv) run(op *linkv1.Operation) commandResult {
 	return out
 }
 
-// words is the contract with whoever shows an outcome to Clouddriver: kubectl's text from failures, warnings and
-// effects.
+// renderOutcome builds kubectl's output from failures, warnings and effects. It defines how the bridge must present an
+// outcome to Clouddriver.
 func renderOutcome(o *linkv1.Outcome) commandResult {
 	var out commandResult
 	for _, warning := range o.GetWarnings() {
@@ -186,13 +187,12 @@ func renderOutcome(o *linkv1.Outcome) commandResult {
 	return out
 }
 
-// volatile fields differ between any two objects, status is written by controllers at their own pace.
+// volatileFields differ between any two resources. status is written asynchronously by controllers.
 var volatileFields = []string{"uid", "resourceVersion", "creationTimestamp", "deletionTimestamp", "managedFields",
 	"status", "clusterIP", "clusterIPs", "nodePort",
 	"deployment.kubernetes.io/revision"}
 
-// documents decodes a stream of JSON documents and blanks what must differ.
-// volatileTexts stand inside of texts, and differ from run to run.
+// volatilePatterns match text that differs between runs.
 var volatilePatterns = []struct {
 	pattern *regexp.Regexp
 	with    string
@@ -200,7 +200,7 @@ var volatilePatterns = []struct {
 	{regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`), "UID"},
 	{regexp.MustCompile(`(kube-api-access|job|made)-[a-z0-9]{5}`), "$1-RANDOM"},
 	{regexp.MustCompile(`(resourceVersion\\*":\\*")\d+`), "${1}0"},
-	{regexp.MustCompile(` --kubeconfig=\S+ --cache-dir=\S+`), ""}, // in what kubectl says of its own command line
+	{regexp.MustCompile(` --kubeconfig=\S+ --cache-dir=\S+`), ""}, // kubectl records its own command line.
 	{regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ`), "TIME"},
 }
 

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 )
 
-// liveWeb is a Deployment as an API server shows it, with the fields that each manager has in it.
+// liveDeployment is a Deployment as the API server returns it, with the managed fields of several managers.
 const liveDeployment = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web",
 "annotations":{"moniker.spinnaker.io/application":"web"ANNOTATION},"managedFields":[
 {"manager":"old-agent","operation":"Apply","apiVersion":"apps/v1","fieldsType":"FieldsV1","fieldsV1":{
@@ -47,7 +47,7 @@ const liveDeployment = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{
     {"name":"sidecar","image":"s","resources":{"limits":{"cpu":"1"}}}],
     "volumes":[{"name":"scratch","emptyDir":{}}]}}}}`
 
-// merged is what kubectl's merge makes of an object and a manifest.
+// mergedSpec returns the spec that kubectl's three-way merge produces from live and manifest.
 func mergedSpec(t *testing.T, live, manifest string) map[string]any {
 	t.Helper()
 	read := func(text string) *unstructured.Unstructured {

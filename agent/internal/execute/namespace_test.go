@@ -10,7 +10,8 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/credentials"
 )
 
-// homed is an account whose kubeconfig names a namespace: kubectl's one of its own, the executor's the other one.
+// withDefaultNamespaces returns an environment in which the kubeconfigs of kubectl and the executor each default to
+// their own namespace.
 func (w *testEnv) withDefaultNamespaces() *testEnv {
 	w.t.Helper()
 	setNamespace := func(namespace string) func(*api.Config) {

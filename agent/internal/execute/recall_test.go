@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 )
 
-// Clouddriver looks for a version whose last applied configuration equals the manifest, metadata left out.
+// Clouddriver looks for a version whose last applied configuration equals the manifest, ignoring metadata.
 func TestRead_HasLastAppliedForEveryApplyMode(t *testing.T) {
 	const versioned = `"annotations":{"artifact.spinnaker.io/name":"big","artifact.spinnaker.io/version":"v000"}`
 	const serverSideAnnotation = `{"` + config.ServerSideAnnotation + `":"enabled",`
@@ -47,7 +47,7 @@ func withoutMetadata(t *testing.T, manifest string) map[string]any {
 	return object
 }
 
-// lastAppliedOf finds it in an object, or in the one of a list that is called "big".
+// lastAppliedOf returns the last applied configuration of the resource "big" in output, which is a resource or a list.
 func lastAppliedOf(t *testing.T, output string) map[string]any {
 	t.Helper()
 	type object struct {

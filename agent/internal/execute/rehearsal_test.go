@@ -14,7 +14,7 @@ const (
 	configMapTemplate = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"%s"},"data":{"a":"%s"}}`
 )
 
-// manifest is a ConfigMap.
+// configMapManifest returns a ConfigMap whose key "a" has value.
 func configMapManifest(name, value string) []byte {
 	return []byte(strings.Replace(strings.Replace(configMapTemplate, "%s", name, 1), "%s", value, 1))
 }

@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// meanwhile is what somebody else does, in both namespaces.
+// externalChange returns a step in which another client runs kubectl in both namespaces.
 func externalChange(manifest string, arguments ...string) step {
 	return step{stdin: manifest, arguments: arguments}
 }
 
-// thrice is the same again and again: what a command leaves behind shows with the next one.
+// repeatThreeTimes repeats each step, because the state that a command leaves shows only in the next run.
 func repeatThreeTimes(steps ...step) []step {
 	var all []step
 	for _, s := range steps {
@@ -21,7 +21,7 @@ func repeatThreeTimes(steps ...step) []step {
 	return all
 }
 
-// settings is a ConfigMap with so many keys.
+// configMapWithKeys returns a ConfigMap manifest with keys. extra is appended to its metadata.
 func configMapWithKeys(extra string, keys ...string) string {
 	data := make([]string, 0, len(keys))
 	for _, k := range keys {
@@ -39,7 +39,7 @@ const (
 	fewerEnvAndPorts = `,"env":[{"name":"B","value":"3"}],"ports":[{"containerPort":81,"name":"admin"}]`
 )
 
-// helm is how a program that applies by itself, as Helm and controllers do, owns fields.
+// applyAsHelm returns a step that applies manifest server-side under another field manager, as Helm and controllers do.
 func applyAsHelm(manifest string) step {
 	return externalChange(manifest, "apply", "--server-side", "--force-conflicts", "--field-manager=helm", "-f", "-")
 }
@@ -127,7 +127,8 @@ var redeployScenarios = map[string][]step{
 }
 
 const (
-	// exported is what an older kubectl and the API's JSON say of an object beside what was asked for.
+	// exportedMetadata is the server-generated metadata in a manifest that was exported with an older kubectl or from
+	// the API.
 	exportedMetadata = `,"creationTimestamp":"2024-03-01T10:00:00Z","managedFields":[{"manager":"kubectl-create",
 "operation":"Update","apiVersion":"v1","time":"2024-03-01T10:00:00Z","fieldsType":"FieldsV1",
 "fieldsV1":{"f:data":{".":{},"f:a":{}}}}]`

@@ -28,7 +28,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/embedded"
 )
 
-// asked is what an API server was asked for, as its authorizer sees it: "patch deployments.apps", "get pods/log".
+// permissionRecorder records the permissions that requests need, such as "patch deployments.apps" or "get pods/log".
 type permissionRecorder struct {
 	mu   sync.Mutex
 	used map[string]bool
@@ -64,7 +64,7 @@ func (a *permissionRecorder) all() []string {
 	return all
 }
 
-// right names what a request needs; "": nothing that a role could give or refuse, as discovery.
+// requiredPermission returns the permission that r needs, or "" for non-resource requests such as discovery.
 func requiredPermission(r *http.Request) string {
 	parts, group := strings.Split(strings.Trim(r.URL.Path, "/"), "/"), ""
 	switch {
@@ -99,7 +99,7 @@ func requiredPermission(r *http.Request) string {
 	return verb + " " + resource + group
 }
 
-// nobody is a sink for which nothing is cached.
+// discardSink is a sink that discards everything.
 type discardSink struct{}
 
 func (discardSink) Watches([]cats.Type)                       {}
@@ -110,7 +110,7 @@ func (discardSink) Live(cats.Type)                            {}
 func (discardSink) Drop(cats.Type, string)                    {}
 func (discardSink) Facts(*linkv1.Facts)                       {}
 
-// deployable has an object of each kind that the role for deploys may write, with what an update changes.
+// deployableManifests has a manifest for each kind that the deploy role may write.
 var deployableManifests = map[string]string{
 	"pods":                                 `{"apiVersion":"v1","kind":"Pod","spec":{"containers":[{"name":"c","image":"i"}]}}`,
 	"services":                             `{"apiVersion":"v1","kind":"Service","spec":{"ports":[{"port":80}]}}`,
@@ -153,7 +153,7 @@ func TestRBAC_RolesMatchAgentRequests(t *testing.T) {
 	c.SetCachePolicy(&linkv1.CachePolicy{Kinds: kinds})
 	for _, kind := range kinds {
 		a.await(t, "list "+kind, "watch "+kind)
-		// it is not found, after it was asked for
+		// The get fails with NotFound, but its permission is recorded.
 		executor.Run(t.Context(), get(kind, "none").op("default"), io.Discard)
 	}
 	for permission := range view {
@@ -182,7 +182,7 @@ func TestRBAC_RolesMatchAgentRequests(t *testing.T) {
 	}
 }
 
-// write does what Clouddriver has done with objects of a kind.
+// exerciseWrites runs Clouddriver's write operations on one kind.
 func exerciseWrites(do func(step), resource, manifest string) {
 	const template = `{"metadata":{"labels":{"a":"b"}},"spec":{"containers":[{"name":"c","image":"i"}]}}`
 	manifest = strings.ReplaceAll(manifest, "TEMPLATE", template)
@@ -190,7 +190,7 @@ func exerciseWrites(do func(step), resource, manifest string) {
 	second := strings.Replace(manifest, `"kind"`, `"metadata":{"name":"x","labels":{"l":"m"}},"kind"`, 1)
 	do(apply(first))
 	do(apply(second))
-	if resource != "pods" && resource != "jobs.batch" { // they cannot be replaced by what was not filled in
+	if resource != "pods" && resource != "jobs.batch" { // Replacing these requires the server's defaults.
 		do(replace(first))
 	}
 	do(apply(second, "--server-side=true", "--force-conflicts=true"))
@@ -202,15 +202,15 @@ func exerciseWrites(do func(step), resource, manifest string) {
 	do(del(resource, "x", ""))
 }
 
-// unserved tells what an embedded cluster does not have: the metrics API, endpoints, logs of pods that never run, and
-// the new group of events, whose objects are the old one's. Pods and jobs can only be replaced by what was read.
+// isUntestable reports whether permission cannot be exercised on the embedded cluster. That cluster has no metrics API,
+// endpoints, pod logs or events.k8s.io group. Pods and jobs can be replaced only with a manifest that was read back.
 func isUntestable(permission string) bool {
 	return strings.HasSuffix(permission, ".metrics.k8s.io") || strings.HasSuffix(permission, ".events.k8s.io") ||
 		strings.HasSuffix(permission, " endpoints") ||
 		slices.Contains([]string{"get pods/log", "update pods", "update jobs.batch"}, permission)
 }
 
-// recorded is an account of an embedded cluster behind a proxy that notes what is asked for.
+// newRecordedExecutor returns an executor for an embedded cluster, behind a proxy that records the permissions used.
 func newRecordedExecutor(t *testing.T, a *permissionRecorder) (*Executor, *cluster.Cluster) {
 	t.Helper()
 	admin := embedded.Start(t)
@@ -250,13 +250,13 @@ func newRecordedExecutor(t *testing.T, a *permissionRecorder) (*Executor, *clust
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = c.Run(ctx, discardSink{}) // ends with ctx
+		_ = c.Run(ctx, discardSink{}) // Run returns when ctx is canceled.
 	}()
 	t.Cleanup(func() { cancel(); <-done; c.Close() })
 	return New(c, Options{}), c
 }
 
-// granted are the rights of the role that a component of the agent's kustomization has.
+// rolePermissions returns the permissions of the role in a component of the agent's kustomization.
 func rolePermissions(t *testing.T, component string) map[string]bool {
 	t.Helper()
 	text, err := os.ReadFile("../../deploy/kustomize/components/" + component + "/rbac.yaml")

@@ -60,7 +60,7 @@ func TestSchemas_AreDownloadedOnceForConcurrentOperations(t *testing.T) {
 			kubeContext.AuthInfo = ""
 		}
 	})
-	// Only an apply over something that is there needs the schema.
+	// Only an apply to an existing resource needs the schema.
 	for round := range 2 {
 		var wg sync.WaitGroup
 		for i := range 8 {
@@ -79,7 +79,7 @@ func TestSchemas_AreDownloadedOnceForConcurrentOperations(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	v.executor.schemas.downloadLock <- struct{}{} // an operation reads, and nothing comes
+	v.executor.schemas.downloadLock <- struct{}{} // Simulate a download that never finishes.
 	if _, err := (schemaRoot{ctx: ctx, account: v.executor.schemas}).GVSpec(schema.GroupVersion{Group: "batch",
 		Version: "v1"}); !errors.Is(err, context.Canceled) {
 		t.Errorf("an operation that was canceled while it waited: %v", err)

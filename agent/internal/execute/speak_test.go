@@ -20,7 +20,7 @@ func TestRun_ImpersonatesCaller(t *testing.T) {
 	if out := w.run(op); out.exitCode != 0 {
 		t.Errorf("as the agent: %s", out.stderr)
 	}
-	// API servers name the manager of fields by what a user agent begins with.
+	// The API server derives the field manager from the start of the user agent.
 	w.run(&linkv1.Operation{Caller: op.Caller, Operation: &linkv1.Operation_Create{Create: &linkv1.Create{
 		Namespace: w.agentNS, Manifests: configMapManifest("managed", "1")}}})
 	if out := w.kubectl(w.agentNS, "", "get", "configmap", "managed", "-o", "jsonpath={.metadata.managedFields[0].manager}",

@@ -28,7 +28,7 @@ func scaleTo(kind, name string, replicas int32, flags ...string) step {
 		}}
 }
 
-// patch has --record if recorded, as Clouddriver's option has it.
+// patch returns a step for kubectl patch. recorded adds --record, like Clouddriver's option of that name.
 func patch(kind, name, patchType, body string, recorded bool) step {
 	arguments := []string{"patch", kind, name}
 	if recorded {
@@ -81,7 +81,7 @@ func rolloutStep(action, kind, name string) step {
 		}}
 }
 
-// await waits until both namespaces answer yes.
+// await waits until condition is true in both namespaces.
 func (w *testEnv) await(name string, condition func(*testEnv, string) bool) {
 	w.t.Helper()
 	deadline := time.Now().Add(30 * time.Second)
@@ -95,7 +95,7 @@ func (w *testEnv) await(name string, condition func(*testEnv, string) bool) {
 	}
 }
 
-// once waits until the controllers have written down so many revisions of a workload.
+// afterRevisions delays the step until the workload has the given number of revisions.
 func (s step) afterRevisions(revisions int, object string) step {
 	s.precondition = func(w *testEnv, ns string) bool {
 		out := w.kubectl(ns, "", "rollout", "history", object)
@@ -184,7 +184,7 @@ var workloadScenarios = map[string][]step{
 	},
 }
 
-// getAll reads several objects by name; everywhere lists a kind of all namespaces.
+// getByNames returns a step that reads multiple resources by name.
 func getByNames(arguments []string, objects ...string) step {
 	return step{arguments: append([]string{"get", "-o", "json"}, arguments...), op: func(ns string) *linkv1.Operation {
 		return &linkv1.Operation{Operation: &linkv1.Operation_List{List: &linkv1.List{Objects: objects, Namespace: ns}}}

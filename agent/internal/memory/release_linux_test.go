@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// mapped is an area as smaps has it; only the lines that matter, and one that does not.
+// smapsEntry returns a shortened smaps entry, with the relevant lines and some irrelevant ones.
 func smapsEntry(header string, anonymous, swapped int) string {
 	return fmt.Sprintf("%s\nSize:               1128 kB\nShared_Dirty:          0 kB\nPrivate_Dirty:         %d kB\nAnonymous:             %d kB\nSwap:                  %d kB\nVmFlags: rd ex mr mw me\n",
 		header, anonymous, anonymous, swapped)
@@ -23,14 +23,14 @@ func TestCleanReadOnlyRegions_SelectsOnlyUnmodifiedBinaryPages(t *testing.T) {
 	const program = "/usr/bin/fairlead agent"
 	sample := smapsEntry("00400000-01dcc000 r-xp 00000000 fe:00 11356003                           "+program, 0, 0) +
 		smapsEntry("01dcc000-03c74000 r--p 019cc000 fe:00 11356003                           "+program, 0, 0) +
-		// What the dynamic linker has written, and what it had and was swapped out since.
+		// Pages that the dynamic linker modified: one resident and one swapped out.
 		smapsEntry("03c74000-03c75000 r--p 03874000 fe:00 11356003                           "+program, 4, 0) +
 		smapsEntry("03c75000-03c76000 r--p 03875000 fe:00 11356003                           "+program, 0, 4) +
 		smapsEntry("03c76000-03d8e000 rw-p 03876000 fe:00 11356003                           "+program, 0, 0) +
 		smapsEntry("03d8e000-05dcc000 rw-p 00000000 00:00 0", 0, 0) +
 		smapsEntry("7ff9a4000000-7ff9a4021000 r--p 00000000 fe:00 325835                     /usr/lib/libc.so.6", 0, 0) +
 		smapsEntry("7ffa0b36e000-7ffa0b370000 r-xp 00000000 00:00 0                          [vdso]", 0, 0) +
-		// A kernel that does not say enough.
+		// A kernel that omits the required fields.
 		"05000000-05001000 r--p 03875000 fe:00 11356003                           " + program +
 		"\nSize: 4 kB\nPrivate_Dirty: 0 kB\n"
 	regions, err := cleanReadOnlyRegions(strings.NewReader(sample), program)
@@ -45,7 +45,7 @@ func TestCleanReadOnlyRegions_SelectsOnlyUnmodifiedBinaryPages(t *testing.T) {
 	}
 }
 
-// resident is how much of files is in memory, in KiB.
+// residentFileKiB returns the process's resident file-backed memory in KiB.
 func residentFileKiB(t *testing.T) int {
 	t.Helper()
 	status, err := os.ReadFile("/proc/self/status")
@@ -61,7 +61,7 @@ func residentFileKiB(t *testing.T) int {
 }
 
 func TestRunPageReleaser_ReducesResidentMemory(t *testing.T) {
-	maps, err := os.ReadFile("/proc/self/maps") // warms what reading and formatting need
+	maps, err := os.ReadFile("/proc/self/maps") // Load the pages that reading and formatting need.
 	if err != nil || len(maps) == 0 {
 		t.Fatal(err)
 	}
@@ -75,7 +75,7 @@ func TestRunPageReleaser_ReducesResidentMemory(t *testing.T) {
 	}
 }
 
-// A program that is linked dynamically has pages that look constant and are not the file's.
+// A dynamically linked binary has read-only pages that differ from the file.
 func TestRelease_IsSafeForDynamicallyLinkedBinary(t *testing.T) {
 	const program = `package main
 
