@@ -31,63 +31,63 @@ func newFakeKubeFixture(t *testing.T) (*fixture, *fakekube.Cluster, *credentials
 	if err := os.WriteFile(file, kubeconfig, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	b := newFixture(t, file, nil)
-	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "pod"}})
+	f := newFixture(t, file, nil)
+	f.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "pod"}})
 	access, err := loadAccess(config.Account{KubeconfigFile: file})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return b, fake, access
+	return f, fake, access
 }
 
 // reportedProblem returns the problem in the last facts that the sink received.
-func (b *fixture) reportedProblem() (problem string) {
-	b.sink.withLock(func() { problem = b.sink.facts.GetProblem() })
+func (f *fixture) reportedProblem() (problem string) {
+	f.sink.withLock(func() { problem = f.sink.facts.GetProblem() })
 	return problem
 }
 
-func (b *fixture) useToken(access *credentials.Access, token string) {
-	b.t.Helper()
+func (f *fixture) useToken(access *credentials.Access, token string) {
+	f.t.Helper()
 	other := *access
 	copied := *access.Config
 	copied.BearerToken, other.Config = token, &copied
-	if err := b.cluster.UpdateCredentials(&other); err != nil {
-		b.t.Fatal(err)
+	if err := f.cluster.UpdateCredentials(&other); err != nil {
+		f.t.Fatal(err)
 	}
 }
 
 func TestAuthCheck_ReportsRejectedCredentials(t *testing.T) {
-	b, _, access := newFakeKubeFixture(t)
-	b.run()
-	b.eventually("the kinds are live", func() bool { return b.sink.isLive("configMap", "pod") })
-	b.useToken(access, "wrong-s3cret")
+	f, _, access := newFakeKubeFixture(t)
+	f.run()
+	f.eventually("the kinds are live", func() bool { return f.sink.isLive("configMap", "pod") })
+	f.useToken(access, "wrong-s3cret")
 	// No watch has ended, so only the auth check can detect the rejection.
-	b.eventually("the problem is reported", func() bool {
-		return strings.Contains(b.reportedProblem(), "rejected the account's credentials (401 Unauthorized)")
+	f.eventually("the problem is reported", func() bool {
+		return strings.Contains(f.reportedProblem(), "rejected the account's credentials (401 Unauthorized)")
 	})
-	status := b.cluster.Status()
+	status := f.cluster.Status()
 	if !status.Refused || !strings.Contains(status.Problem, "update the credentials in ") ||
-		strings.Contains(status.Problem+b.logs.String(), "s3cret") ||
+		strings.Contains(status.Problem+f.logs.String(), "s3cret") ||
 		strings.Contains(status.Problem, "is not responding") {
 		t.Errorf("%+v", status)
 	}
-	b.useToken(access, access.Config.BearerToken)
-	b.eventually("the problem is cleared", func() bool { return b.reportedProblem() == "" && !b.cluster.Status().Refused })
+	f.useToken(access, access.Config.BearerToken)
+	f.eventually("the problem is cleared", func() bool { return f.reportedProblem() == "" && !f.cluster.Status().Refused })
 }
 
 func TestUpdateCredentials_ClearsRejection(t *testing.T) {
-	b, _, access := newFakeKubeFixture(t)
-	b.cluster.timing.authCheckDelay, b.cluster.timing.maxAuthCheckDelay = time.Hour, time.Hour
-	b.run()
-	b.eventually("the kinds are live", func() bool { return b.sink.isLive("configMap", "pod") })
-	b.useToken(access, "revoked")
-	b.eventually("the credentials are rejected", func() bool { return b.cluster.Status().Refused })
-	b.useToken(access, access.Config.BearerToken)
-	if status := b.cluster.Status(); status.Refused || status.Problem != "" {
+	f, _, access := newFakeKubeFixture(t)
+	f.cluster.timing.authCheckDelay, f.cluster.timing.maxAuthCheckDelay = time.Hour, time.Hour
+	f.run()
+	f.eventually("the kinds are live", func() bool { return f.sink.isLive("configMap", "pod") })
+	f.useToken(access, "revoked")
+	f.eventually("the credentials are rejected", func() bool { return f.cluster.Status().Refused })
+	f.useToken(access, access.Config.BearerToken)
+	if status := f.cluster.Status(); status.Refused || status.Problem != "" {
 		t.Fatalf("valid credentials still have the previous problem: %s", status.Problem)
 	}
-	b.useToken(access, "wrong")
-	b.eventually("the next credentials are checked immediately", func() bool { return b.cluster.Status().Refused })
+	f.useToken(access, "wrong")
+	f.eventually("the next credentials are checked immediately", func() bool { return f.cluster.Status().Refused })
 }
 
 // blockingTransport signals the arrival of each auth check request and blocks it until the test lets it proceed.
@@ -108,81 +108,81 @@ func (h blockingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 func TestAuthCheck_IgnoresResultForPreviousCredentials(t *testing.T) {
-	b, _, access := newFakeKubeFixture(t)
-	b.run()
-	b.eventually("the kinds are live", func() bool { return b.sink.isLive("configMap", "pod") })
+	f, _, access := newFakeKubeFixture(t)
+	f.run()
+	f.eventually("the kinds are live", func() bool { return f.sink.isLive("configMap", "pod") })
 	arrived, proceed := make(chan struct{}, 10), make(chan struct{})
 	slow, copied := *access, *access.Config
 	copied.Wrap(func(next http.RoundTripper) http.RoundTripper { return blockingTransport{next, arrived, proceed} })
 	slow.Config = &copied
-	b.useToken(&slow, "revoked")
-	b.eventually("the previous credentials are being checked", func() bool { return len(arrived) == 1 })
-	b.useToken(&slow, access.Config.BearerToken)
+	f.useToken(&slow, "revoked")
+	f.eventually("the previous credentials are being checked", func() bool { return len(arrived) == 1 })
+	f.useToken(&slow, access.Config.BearerToken)
 	proceed <- struct{}{}
-	b.eventually("the current credentials are being checked", func() bool { return len(arrived) == 2 })
-	if status := b.cluster.Status(); status.Refused || strings.Contains(b.logs.String(), "API server rejected the account's credentials") {
-		t.Errorf("%s\n%s", status.Problem, b.logs)
+	f.eventually("the current credentials are being checked", func() bool { return len(arrived) == 2 })
+	if status := f.cluster.Status(); status.Refused || strings.Contains(f.logs.String(), "API server rejected the account's credentials") {
+		t.Errorf("%s\n%s", status.Problem, f.logs)
 	}
 }
 
 func TestAuthCheck_ReportsRejectionAtStartup(t *testing.T) {
-	b, _, access := newFakeKubeFixture(t)
-	b.useToken(access, "wrong")
-	b.run()
-	b.eventually("the problem is reported", func() bool { return strings.Contains(b.reportedProblem(), "401 Unauthorized") })
-	if problem := b.reportedProblem(); strings.Contains(problem, "is not responding") {
+	f, _, access := newFakeKubeFixture(t)
+	f.useToken(access, "wrong")
+	f.run()
+	f.eventually("the problem is reported", func() bool { return strings.Contains(f.reportedProblem(), "401 Unauthorized") })
+	if problem := f.reportedProblem(); strings.Contains(problem, "is not responding") {
 		t.Error(problem)
 	}
-	b.useToken(access, access.Config.BearerToken)
-	b.eventually("the kinds are live and nothing is wrong", func() bool {
-		return b.sink.isLive("configMap", "pod") &&
-			b.reportedProblem() == ""
+	f.useToken(access, access.Config.BearerToken)
+	f.eventually("the kinds are live and nothing is wrong", func() bool {
+		return f.sink.isLive("configMap", "pod") &&
+			f.reportedProblem() == ""
 	})
 }
 
 func TestAuthCheck_ReportsAllKindsForbidden(t *testing.T) {
-	b, fake, _ := newFakeKubeFixture(t)
-	b.run()
-	b.eventually("the kinds are live", func() bool { return b.sink.isLive("configMap", "pod") })
+	f, fake, _ := newFakeKubeFixture(t)
+	f.run()
+	f.eventually("the kinds are live", func() bool { return f.sink.isLive("configMap", "pod") })
 	// One missing permission is not an account problem.
 	clearFault := fake.Fault(fakekube.Fault{Resource: "configmaps", Status: http.StatusForbidden})
-	b.sendRequest()
-	if _, err := b.cluster.checkCredentials(t.Context()); err != nil || b.reportedProblem() != "" {
-		t.Errorf("%v %s", err, b.reportedProblem())
+	f.sendRequest()
+	if _, err := f.cluster.checkCredentials(t.Context()); err != nil || f.reportedProblem() != "" {
+		t.Errorf("%v %s", err, f.reportedProblem())
 	}
 	clearFault()
 	clearFault = fake.Fault(fakekube.Fault{Status: http.StatusForbidden})
-	b.sendRequest()
-	b.eventually("the problem is reported", func() bool { return strings.Contains(b.reportedProblem(), "now denies access to every cached kind") })
+	f.sendRequest()
+	f.eventually("the problem is reported", func() bool { return strings.Contains(f.reportedProblem(), "now denies access to every cached kind") })
 	clearFault()
-	b.eventually("the problem is cleared", func() bool { return b.reportedProblem() == "" })
+	f.eventually("the problem is cleared", func() bool { return f.reportedProblem() == "" })
 }
 
 // sendRequest sends a request as an operation would.
-func (b *fixture) sendRequest() {
-	b.t.Helper()
+func (f *fixture) sendRequest() {
+	f.t.Helper()
 	request, err := http.NewRequestWithContext(context.Background(), http.MethodGet,
-		b.cluster.Server()+"/api/v1/namespaces/default/configmaps", nil)
+		f.cluster.Server()+"/api/v1/namespaces/default/configmaps", nil)
 	if err != nil {
-		b.t.Fatal(err)
+		f.t.Fatal(err)
 	}
-	response, err := b.cluster.connection.routes.RoundTrip(request)
+	response, err := f.cluster.connection.routes.RoundTrip(request)
 	if err != nil {
-		b.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	_ = response.Body.Close()
 }
 
 func TestSetConfigProblem_ReportsToBridge(t *testing.T) {
-	b, _, _ := newFakeKubeFixture(t)
-	b.run()
-	b.cluster.SetConfigProblem("kubeconfigFile /k: not a valid kubeconfig: line 8")
-	b.eventually("the problem is reported", func() bool {
-		return strings.Contains(b.reportedProblem(), "the account keeps its previous settings because the new configuration cannot be used: kubeconfigFile /k")
+	f, _, _ := newFakeKubeFixture(t)
+	f.run()
+	f.cluster.SetConfigProblem("kubeconfigFile /k: not a valid kubeconfig: line 8")
+	f.eventually("the problem is reported", func() bool {
+		return strings.Contains(f.reportedProblem(), "the account keeps its previous settings because the new configuration cannot be used: kubeconfigFile /k")
 	})
-	if s := b.cluster.Status(); s.Problem != "" {
+	if s := f.cluster.Status(); s.Problem != "" {
 		t.Errorf("Status().Problem = %q, want no problem", s.Problem)
 	}
-	b.cluster.SetConfigProblem("")
-	b.eventually("the problem is cleared", func() bool { return b.reportedProblem() == "" })
+	f.cluster.SetConfigProblem("")
+	f.eventually("the problem is cleared", func() bool { return f.reportedProblem() == "" })
 }

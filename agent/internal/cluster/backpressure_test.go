@@ -29,27 +29,27 @@ func (c *fullSink) WaitForCapacity(ctx context.Context) error {
 }
 
 func TestList_WaitsForCapacityAndCountsAsActive(t *testing.T) {
-	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
+	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds, a.Namespaces = []string{"cm"}, []string{"NAMESPACE"}
 	})
-	b.createNamespace()
-	b.create(b.namespace, configMap("listed"))
+	f.createNamespace()
+	f.create(f.namespace, configMap("listed"))
 	var listings atomic.Int64
-	b.cluster.shared.AddActiveLists = func(delta int) { listings.Add(int64(delta)) }
-	sink := &fullSink{recordingSink: b.sink, hasCapacity: make(chan struct{})}
+	f.cluster.shared.AddActiveLists = func(delta int) { listings.Add(int64(delta)) }
+	sink := &fullSink{recordingSink: f.sink, hasCapacity: make(chan struct{})}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
-	running.Go(func() { _ = b.cluster.Run(ctx, sink) })
+	running.Go(func() { _ = f.cluster.Run(ctx, sink) })
 	defer running.Wait()
 	defer cancel()
 
-	b.eventually("the list waits for capacity", sink.waited.Load)
-	if put := b.sink.paths("configMap", b.namespace); len(put) > 0 || listings.Load() < 1 {
+	f.eventually("the list waits for capacity", sink.waited.Load)
+	if put := f.sink.paths("configMap", f.namespace); len(put) > 0 || listings.Load() < 1 {
 		t.Errorf("a full sink received %v, and %d lists are active", put, listings.Load())
 	}
 	close(sink.hasCapacity)
-	b.eventually("the listing is over", func() bool { return b.sink.isLive("configMap") && listings.Load() == 0 })
-	if b.sink.object("configMap", b.namespace+"/listed") == nil {
+	f.eventually("the listing is over", func() bool { return f.sink.isLive("configMap") && listings.Load() == 0 })
+	if f.sink.object("configMap", f.namespace+"/listed") == nil {
 		t.Error("the object that waited is lost")
 	}
 }

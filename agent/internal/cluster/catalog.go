@@ -261,90 +261,90 @@ func newCatalogCache(c *connection, s *Shared) *catalogCache {
 }
 
 // get returns the current catalog. It runs discovery if the catalog is missing or stale.
-func (h *catalogCache) get(ctx context.Context) (*catalog, error) {
-	h.mu.Lock()
-	current, stale := h.current, h.stale
-	h.mu.Unlock()
+func (cache *catalogCache) get(ctx context.Context) (*catalog, error) {
+	cache.mu.Lock()
+	current, stale := cache.current, cache.stale
+	cache.mu.Unlock()
 	if current != nil && !stale {
 		return current, nil
 	}
-	return h.refresh(ctx, time.Now())
+	return cache.refresh(ctx, time.Now())
 }
 
 // invalidate makes the next get run discovery again.
-func (h *catalogCache) invalidate() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.stale = true
+func (cache *catalogCache) invalidate() {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	cache.stale = true
 }
 
 // refreshAfterMiss refreshes the catalog because c lacks a kind, unless another caller just refreshed it. It returns
 // false if the refresh failed.
-func (h *catalogCache) refreshAfterMiss(ctx context.Context, c *catalog) (*catalog, bool) {
-	h.mu.Lock()
-	latest, stale := h.current, h.stale
-	h.mu.Unlock()
+func (cache *catalogCache) refreshAfterMiss(ctx context.Context, c *catalog) (*catalog, bool) {
+	cache.mu.Lock()
+	latest, stale := cache.current, cache.stale
+	cache.mu.Unlock()
 	if latest != c && !stale {
 		return latest, true
 	}
 	missedAt := time.Now()
 	select {
-	case h.missLock <- struct{}{}:
-		defer func() { <-h.missLock }()
+	case cache.missLock <- struct{}{}:
+		defer func() { <-cache.missLock }()
 	case <-ctx.Done():
 		return c, false
 	}
-	h.mu.Lock()
-	current, requestedAt := h.current, h.requestedAt
-	h.mu.Unlock()
+	cache.mu.Lock()
+	current, requestedAt := cache.current, cache.requestedAt
+	cache.mu.Unlock()
 	if requestedAt.After(missedAt) {
 		return current, true
 	}
-	if err := h.missLimiter.Wait(ctx); err != nil {
+	if err := cache.missLimiter.Wait(ctx); err != nil {
 		return c, false
 	}
-	fresh, err := h.refresh(ctx, missedAt)
+	fresh, err := cache.refresh(ctx, missedAt)
 	return fresh, err == nil
 }
 
 // refresh runs discovery, unless the current catalog was requested after since.
-func (h *catalogCache) refresh(ctx context.Context, since time.Time) (*catalog, error) {
+func (cache *catalogCache) refresh(ctx context.Context, since time.Time) (*catalog, error) {
 	select {
-	case h.refreshLock <- struct{}{}:
-		defer func() { <-h.refreshLock }()
+	case cache.refreshLock <- struct{}{}:
+		defer func() { <-cache.refreshLock }()
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	h.mu.Lock()
-	current, requestedAt := h.current, h.requestedAt
+	cache.mu.Lock()
+	current, requestedAt := cache.current, cache.requestedAt
 	if current != nil && requestedAt.After(since) {
-		h.mu.Unlock()
+		cache.mu.Unlock()
 		return current, nil
 	}
-	h.stale = false
-	h.mu.Unlock()
+	cache.stale = false
+	cache.mu.Unlock()
 	startedAt := time.Now()
-	fresh, err := discover(ctx, h.connection, h.shared)
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	fresh, err := discover(ctx, cache.connection, cache.shared)
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
 	if err != nil {
-		h.stale = true
+		cache.stale = true
 		return nil, err
 	}
-	h.requestedAt = startedAt
-	if fresh != h.current {
-		h.current = fresh
-		close(h.changed)
-		h.changed = make(chan struct{})
+	cache.requestedAt = startedAt
+	if fresh != cache.current {
+		cache.current = fresh
+		close(cache.changed)
+		cache.changed = make(chan struct{})
 	}
 	return fresh, nil
 }
 
 // changeSignal returns a channel that is closed when the catalog changes.
-func (h *catalogCache) changeSignal() <-chan struct{} {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.changed
+func (cache *catalogCache) changeSignal() <-chan struct{} {
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	return cache.changed
 }
 
 // cachedDiscovery adapts a catalog to the discovery interface that kubectl's libraries require. The optional client

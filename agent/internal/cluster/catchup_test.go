@@ -16,26 +16,26 @@ import (
 )
 
 // startCatchUp runs CatchUp in the background. The returned channel is closed when CatchUp returns.
-func (b *fixture) startCatchUp(t cats.Type) <-chan struct{} {
-	b.t.Helper()
+func (f *fixture) startCatchUp(t cats.Type) <-chan struct{} {
+	f.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	since, done := time.Now(), make(chan struct{})
 	go func() {
 		defer cancel()
 		defer close(done)
-		if err := b.cluster.CatchUp(ctx, t, since); err != nil {
-			b.t.Errorf("kind %s did not catch up: %v", t, err)
+		if err := f.cluster.CatchUp(ctx, t, since); err != nil {
+			f.t.Errorf("kind %s did not catch up: %v", t, err)
 		}
 	}()
-	b.t.Cleanup(func() { <-done })
+	f.t.Cleanup(func() { <-done })
 	return done
 }
 
-func (b *fixture) consistently(what string, condition func() bool) {
-	b.t.Helper()
+func (f *fixture) consistently(what string, condition func() bool) {
+	f.t.Helper()
 	for range 20 {
 		if !condition() {
-			b.t.Fatalf("condition became false: %s", what)
+			f.t.Fatalf("condition became false: %s", what)
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
@@ -51,25 +51,25 @@ func isOpen(done <-chan struct{}) bool {
 }
 
 func TestCatchUp_WaitsForLaggingWatch(t *testing.T) {
-	b, _ := newFaultFixture(t)
-	b.cluster.timing.catchUpTimeout = time.Hour
-	b.run()
-	b.waitForSync()
+	f, _ := newFaultFixture(t)
+	f.cluster.timing.catchUpTimeout = time.Hour
+	f.run()
+	f.waitForSync()
 	hold := make(chan struct{})
-	b.sink.withLock(func() { b.sink.blockers["configMap"] = hold })
-	b.create(b.namespace, configMap("late"))
-	done := b.startCatchUp("configMap")
-	b.consistently("CatchUp waits for the pending event", func() bool { return isOpen(done) })
+	f.sink.withLock(func() { f.sink.blockers["configMap"] = hold })
+	f.create(f.namespace, configMap("late"))
+	done := f.startCatchUp("configMap")
+	f.consistently("CatchUp waits for the pending event", func() bool { return isOpen(done) })
 	close(hold)
 	<-done
-	if b.sink.object("configMap", b.namespace+"/late") == nil || b.listCount() != 1 {
-		t.Errorf("the object is not known, or the kind was listed again (%d listings)", b.listCount())
+	if f.sink.object("configMap", f.namespace+"/late") == nil || f.listCount() != 1 {
+		t.Errorf("the object is not known, or the kind was listed again (%d listings)", f.listCount())
 	}
 }
 
 func TestCatchUp_RelistsWhenWatchIsSilent(t *testing.T) {
-	b, m := newFaultFixture(t)
-	b.cluster.timing.catchUpTimeout = 200 * time.Millisecond
+	f, m := newFaultFixture(t)
+	f.cluster.timing.catchUpTimeout = 200 * time.Millisecond
 	silence := make(chan struct{})
 	t.Cleanup(func() { close(silence) })
 	m.mu.Lock()
@@ -88,21 +88,21 @@ func TestCatchUp_RelistsWhenWatchIsSilent(t *testing.T) {
 		return true
 	}
 	m.mu.Unlock()
-	b.run()
-	b.waitForSync()
-	b.create(b.namespace, configMap("late"))
-	b.consistently("the watch delivers no events", func() bool {
-		return b.sink.object("configMap", b.namespace+"/late") == nil
+	f.run()
+	f.waitForSync()
+	f.create(f.namespace, configMap("late"))
+	f.consistently("the watch delivers no events", func() bool {
+		return f.sink.object("configMap", f.namespace+"/late") == nil
 	})
-	<-b.startCatchUp("configMap")
-	if b.sink.object("configMap", b.namespace+"/late") == nil || b.listCount() != 2 {
-		t.Errorf("the object is not known after %d listings", b.listCount())
+	<-f.startCatchUp("configMap")
+	if f.sink.object("configMap", f.namespace+"/late") == nil || f.listCount() != 2 {
+		t.Errorf("the object is not known after %d listings", f.listCount())
 	}
 	// A list that started after since needs no further requests.
 	all := func(url.Values) bool { return true }
 	requestsBefore := len(m.queries(all))
 	since := time.Now().Add(-time.Hour)
-	if err := b.cluster.CatchUp(t.Context(), "configMap", since); err != nil {
+	if err := f.cluster.CatchUp(t.Context(), "configMap", since); err != nil {
 		t.Error(err)
 	}
 	if requestsAfter := len(m.queries(all)); requestsAfter != requestsBefore {
@@ -113,22 +113,22 @@ func TestCatchUp_RelistsWhenWatchIsSilent(t *testing.T) {
 // The new kind's rows may already exist, because another replica can discover it first.
 func TestCatchUp_DiscoversNewKind(t *testing.T) {
 	const kind = "Gadget.late.example.com"
-	b := newFixtureWithPolicy(t, &linkv1.CachePolicy{All: true}, nil)
-	b.createNamespace()
-	b.run()
-	b.eventually("kinds are live", func() bool { return b.sink.isLive("configMap", "customResourceDefinition") })
-	b.create("", strings.NewReplacer("crontabs", "gadgets", "crontab", "gadget", "CronTab", "Gadget",
+	f := newFixtureWithPolicy(t, &linkv1.CachePolicy{All: true}, nil)
+	f.createNamespace()
+	f.run()
+	f.eventually("kinds are live", func() bool { return f.sink.isLive("configMap", "customResourceDefinition") })
+	f.create("", strings.NewReplacer("crontabs", "gadgets", "crontab", "gadget", "CronTab", "Gadget",
 		"watch.example.com", "late.example.com", "wct", "gdg").Replace(cronTabCRD()))
-	t.Cleanup(func() { b.remove("", "CustomResourceDefinition", "gadgets.late.example.com") })
-	gadgets := b.admin.Resource(schema.GroupVersionResource{Group: "late.example.com", Version: "v1",
+	t.Cleanup(func() { f.remove("", "CustomResourceDefinition", "gadgets.late.example.com") })
+	gadgets := f.admin.Resource(schema.GroupVersionResource{Group: "late.example.com", Version: "v1",
 		Resource: "gadgets"})
-	b.eventually("the API server has the kind", func() bool {
+	f.eventually("the API server has the kind", func() bool {
 		_, err := gadgets.List(context.Background(), metav1.ListOptions{})
 		return err == nil
 	})
-	<-b.startCatchUp(kind)
-	if !slices.Contains(b.watchedKinds(), kind) || !b.sink.isLive(kind) {
-		t.Errorf("it is not watched: %v", b.watchedKinds())
+	<-f.startCatchUp(kind)
+	if !slices.Contains(f.watchedKinds(), kind) || !f.sink.isLive(kind) {
+		t.Errorf("it is not watched: %v", f.watchedKinds())
 	}
-	<-b.startCatchUp("Unheard.of.example.com") // CatchUp returns for a kind that does not exist.
+	<-f.startCatchUp("Unheard.of.example.com") // CatchUp returns for a kind that does not exist.
 }

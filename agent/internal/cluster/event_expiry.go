@@ -34,70 +34,70 @@ func newEventExpiry(t cats.Type, ttl time.Duration) *eventExpiry {
 var eventType = cats.TypeOf("v1", "Event")
 
 // track records an Event's expiry time. It returns false if the Event has already expired.
-func (a *eventExpiry) track(path string, object map[string]any, now time.Time) bool {
-	if a == nil {
+func (e *eventExpiry) track(path string, object map[string]any, now time.Time) bool {
+	if e == nil {
 		return true
 	}
 	lastSeen := lastSeenTime(object)
 	if lastSeen.After(now) {
 		lastSeen = now // Clock skew.
 	}
-	expiresAt := lastSeen.Add(a.ttl)
-	a.mu.Lock()
-	defer a.mu.Unlock()
+	expiresAt := lastSeen.Add(e.ttl)
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	if !expiresAt.After(now) {
-		delete(a.expiresAt, path)
+		delete(e.expiresAt, path)
 		return false
 	}
-	_, tracked := a.expiresAt[path]
-	a.expiresAt[path] = expiresAt
+	_, tracked := e.expiresAt[path]
+	e.expiresAt[path] = expiresAt
 	if !tracked {
-		heap.Push(&a.queue, expiryItem{expiresAt, path})
-		if a.queue[0].path == path {
-			wake.Up(a.headChanged)
+		heap.Push(&e.queue, expiryItem{expiresAt, path})
+		if e.queue[0].path == path {
+			wake.Up(e.headChanged)
 		}
 	}
 	return true
 }
 
 // untrack stops tracking a removed Event.
-func (a *eventExpiry) untrack(path string) {
-	if a == nil {
+func (e *eventExpiry) untrack(path string) {
+	if e == nil {
 		return
 	}
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	delete(a.expiresAt, path)
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	delete(e.expiresAt, path)
 }
 
 // popExpired removes the expired Events, and returns their paths and the next expiry time.
-func (a *eventExpiry) popExpired(now time.Time) (paths []string, next time.Time) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	for len(a.queue) > 0 {
-		first := a.queue[0]
-		expiresAt, tracked := a.expiresAt[first.path]
+func (e *eventExpiry) popExpired(now time.Time) (paths []string, next time.Time) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for len(e.queue) > 0 {
+		first := e.queue[0]
+		expiresAt, tracked := e.expiresAt[first.path]
 		switch {
 		case !tracked:
-			heap.Pop(&a.queue)
+			heap.Pop(&e.queue)
 		case expiresAt.After(first.expiresAt):
-			a.queue[0].expiresAt = expiresAt
-			heap.Fix(&a.queue, 0)
+			e.queue[0].expiresAt = expiresAt
+			heap.Fix(&e.queue, 0)
 		case first.expiresAt.After(now):
 			return paths, first.expiresAt
 		default:
-			heap.Pop(&a.queue)
-			delete(a.expiresAt, first.path)
+			heap.Pop(&e.queue)
+			delete(e.expiresAt, first.path)
 			paths = append(paths, first.path)
 		}
 	}
-	return paths, now.Add(a.ttl)
+	return paths, now.Add(e.ttl)
 }
 
 // run calls remove for each Event that expires, until ctx is canceled.
-func (a *eventExpiry) run(ctx context.Context, remove func(path string) error) error {
+func (e *eventExpiry) run(ctx context.Context, remove func(path string) error) error {
 	for {
-		paths, next := a.popExpired(time.Now())
+		paths, next := e.popExpired(time.Now())
 		for _, path := range paths {
 			if err := remove(path); err != nil {
 				return err
@@ -107,7 +107,7 @@ func (a *eventExpiry) run(ctx context.Context, remove func(path string) error) e
 		select {
 		case <-ctx.Done():
 		case <-timer.C:
-		case <-a.headChanged:
+		case <-e.headChanged:
 		}
 		timer.Stop()
 		if ctx.Err() != nil {
@@ -149,12 +149,12 @@ type expiryItem struct {
 // expiryHeap is a min-heap ordered by expiry time.
 type expiryHeap []expiryItem
 
-func (d expiryHeap) Len() int           { return len(d) }
-func (d expiryHeap) Less(i, j int) bool { return d[i].expiresAt.Before(d[j].expiresAt) }
-func (d expiryHeap) Swap(i, j int)      { d[i], d[j] = d[j], d[i] }
-func (d *expiryHeap) Push(x any)        { *d = append(*d, x.(expiryItem)) }
-func (d *expiryHeap) Pop() any {
-	last := (*d)[len(*d)-1]
-	*d = (*d)[:len(*d)-1]
+func (h expiryHeap) Len() int           { return len(h) }
+func (h expiryHeap) Less(i, j int) bool { return h[i].expiresAt.Before(h[j].expiresAt) }
+func (h expiryHeap) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *expiryHeap) Push(x any)        { *h = append(*h, x.(expiryItem)) }
+func (h *expiryHeap) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
 	return last
 }

@@ -23,73 +23,73 @@ import (
 func newFixtureWithPolicy(t *testing.T, policy *linkv1.CachePolicy, configure func(*config.Account,
 	*api.Config)) *fixture {
 	t.Helper()
-	b := newFixture(t, controlPlaneKubeconfig(t), configure)
-	b.cluster.policy = policy
-	return b
+	f := newFixture(t, controlPlaneKubeconfig(t), configure)
+	f.cluster.policy = policy
+	return f
 }
 
 // watchedKinds returns the last list of kinds that the sink received, or nil if it received none.
-func (b *fixture) watchedKinds() (last []cats.Type) {
-	b.sink.withLock(func() {
-		if n := len(b.sink.watches); n > 0 {
-			last = b.sink.watches[n-1]
+func (f *fixture) watchedKinds() (last []cats.Type) {
+	f.sink.withLock(func() {
+		if n := len(f.sink.watches); n > 0 {
+			last = f.sink.watches[n-1]
 		}
 	})
 	return last
 }
 
 func TestCachePolicy_WatchesNothingUntilSet(t *testing.T) {
-	b := newFixtureWithPolicy(t, nil, nil)
-	b.run()
-	b.eventually("facts are known", func() bool {
+	f := newFixtureWithPolicy(t, nil, nil)
+	f.run()
+	f.eventually("facts are known", func() bool {
 		known := false
-		b.sink.withLock(func() {
-			known = b.sink.facts.GetServerVersion() != "" && len(b.sink.facts.GetNamespaces()) > 0
+		f.sink.withLock(func() {
+			known = f.sink.facts.GetServerVersion() != "" && len(f.sink.facts.GetNamespaces()) > 0
 		})
 		return known
 	})
-	if w := b.watchedKinds(); w != nil {
+	if w := f.watchedKinds(); w != nil {
 		t.Errorf("watches %v", w)
 	}
-	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"service"}})
-	b.eventually("the policy's kind is watched", func() bool { return b.sink.isLive("service") })
-	if w := b.watchedKinds(); !slices.Equal(w, []cats.Type{"service"}) {
+	f.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"service"}})
+	f.eventually("the policy's kind is watched", func() bool { return f.sink.isLive("service") })
+	if w := f.watchedKinds(); !slices.Equal(w, []cats.Type{"service"}) {
 		t.Error(w)
 	}
 }
 
 func TestCachePolicy_ChangeAddsAndDropsKinds(t *testing.T) {
-	b := newFixtureWithPolicy(t, &linkv1.CachePolicy{Kinds: []string{"cm", "service"}}, nil)
-	b.createNamespace()
-	b.create(b.namespace, configMap("cm"))
-	b.create(b.namespace, defaultKindManifests()["service"])
-	b.run()
-	b.eventually("kinds are live", func() bool { return b.sink.isLive("configMap", "service") })
+	f := newFixtureWithPolicy(t, &linkv1.CachePolicy{Kinds: []string{"cm", "service"}}, nil)
+	f.createNamespace()
+	f.create(f.namespace, configMap("cm"))
+	f.create(f.namespace, defaultKindManifests()["service"])
+	f.run()
+	f.eventually("kinds are live", func() bool { return f.sink.isLive("configMap", "service") })
 	// An identical policy has no effect.
-	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "service"}})
-	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"service", "secret"}, OnlySpinnakerManaged: true})
-	b.eventually("the new kind is live and the old one is dropped", func() bool {
-		return b.sink.isLive("service", "secret") && b.dropReason("configMap") != "" &&
-			len(b.sink.paths("configMap", b.namespace)) == 0
+	f.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "service"}})
+	f.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"service", "secret"}, OnlySpinnakerManaged: true})
+	f.eventually("the new kind is live and the old one is dropped", func() bool {
+		return f.sink.isLive("service", "secret") && f.dropReason("configMap") != "" &&
+			len(f.sink.paths("configMap", f.namespace)) == 0
 	})
-	b.eventually("unmanaged resources are removed", func() bool { return len(b.sink.paths("service", b.namespace)) == 0 })
-	if w := b.watchedKinds(); !slices.Equal(w, []cats.Type{"secret", "service"}) ||
-		b.dropReason("configMap") != "the kind is no longer configured for caching" {
-		t.Error(w, b.dropReason("configMap"))
+	f.eventually("unmanaged resources are removed", func() bool { return len(f.sink.paths("service", f.namespace)) == 0 })
+	if w := f.watchedKinds(); !slices.Equal(w, []cats.Type{"secret", "service"}) ||
+		f.dropReason("configMap") != "the kind is no longer configured for caching" {
+		t.Error(w, f.dropReason("configMap"))
 	}
-	b.sink.withLock(func() {
-		if n := b.sink.beginCounts["service"]; n != 2 {
+	f.sink.withLock(func() {
+		if n := f.sink.beginCounts["service"]; n != 2 {
 			t.Errorf("services were listed %d times, want once for each policy", n)
 		}
 	})
 	// Namespaces are facts, so onlySpinnakerManaged does not filter them.
-	later := b.namespace + "-later"
-	b.create("", fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, later))
+	later := f.namespace + "-later"
+	f.create("", fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, later))
 	t.Cleanup(func() {
-		_ = b.resourceClient("", "Namespace").Delete(context.Background(), later, metav1.DeleteOptions{})
+		_ = f.resourceClient("", "Namespace").Delete(context.Background(), later, metav1.DeleteOptions{})
 	})
-	b.eventually("an unmanaged namespace is reported", func() (reported bool) {
-		b.sink.withLock(func() { reported = slices.Contains(b.sink.facts.GetNamespaces(), later) })
+	f.eventually("an unmanaged namespace is reported", func() (reported bool) {
+		f.sink.withLock(func() { reported = slices.Contains(f.sink.facts.GetNamespaces(), later) })
 		return reported
 	})
 }
@@ -112,17 +112,17 @@ func TestCachePolicy_IsFilteredByAccount(t *testing.T) {
 		"nothing is left": {&linkv1.CachePolicy{}, []string{"cm"}, nil, []cats.Type{}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newFixtureWithPolicy(t, c.policy, func(a *config.Account, _ *api.Config) {
+			f := newFixtureWithPolicy(t, c.policy, func(a *config.Account, _ *api.Config) {
 				a.Kinds, a.OmitKinds = c.kinds, c.omitted
 			})
-			b.run()
-			b.eventually("the kinds are reported", func() bool { return b.watchedKinds() != nil })
-			if w := b.watchedKinds(); !slices.Equal(w, c.want) {
+			f.run()
+			f.eventually("the kinds are reported", func() bool { return f.watchedKinds() != nil })
+			if w := f.watchedKinds(); !slices.Equal(w, c.want) {
 				t.Errorf("%v, want %v", w, c.want)
 			}
-			b.sink.withLock(func() {
-				if len(b.sink.dropReasons) > 0 {
-					t.Errorf("dropped: %v", b.sink.dropReasons)
+			f.sink.withLock(func() {
+				if len(f.sink.dropReasons) > 0 {
+					t.Errorf("dropped: %v", f.sink.dropReasons)
 				}
 			})
 		})
@@ -133,29 +133,29 @@ func TestCachePolicy_AllIncludesBuiltInAndCustomKinds(t *testing.T) {
 	const kind = "Widget.all.example.com"
 	widgets := strings.NewReplacer("crontabs", "widgets", "crontab", "widget", "CronTab", "Widget", "watch.example.com",
 		"all.example.com", "wct", "wdg").Replace(cronTabCRD())
-	b := newFixtureWithPolicy(t, &linkv1.CachePolicy{All: true, OmitKinds: []string{"clusterRole"}}, nil)
-	b.createNamespace()
-	b.run()
-	b.eventually("kinds are live", func() bool {
-		return b.sink.isLive("pod", "configMap", "secret", "event", "namespace", "customResourceDefinition",
+	f := newFixtureWithPolicy(t, &linkv1.CachePolicy{All: true, OmitKinds: []string{"clusterRole"}}, nil)
+	f.createNamespace()
+	f.run()
+	f.eventually("kinds are live", func() bool {
+		return f.sink.isLive("pod", "configMap", "secret", "event", "namespace", "customResourceDefinition",
 			"serviceAccount")
 	})
 	for _, absent := range []cats.Type{"clusterRole", "podPreset", "Event.events.k8s.io", "Lease.coordination.k8s.io",
 		kind} {
-		if slices.Contains(b.watchedKinds(), absent) {
+		if slices.Contains(f.watchedKinds(), absent) {
 			t.Errorf("%s is watched", absent)
 		}
 	}
-	b.sink.withLock(func() {
-		if len(b.sink.dropReasons) > 0 {
-			t.Errorf("kinds that were not requested are reported: %v", b.sink.dropReasons)
+	f.sink.withLock(func() {
+		if len(f.sink.dropReasons) > 0 {
+			t.Errorf("kinds that were not requested are reported: %v", f.sink.dropReasons)
 		}
 	})
-	b.create("", widgets)
-	b.eventually("the new kind is live", func() bool { return b.sink.isLive(kind) })
-	b.remove("", "CustomResourceDefinition", "widgets.all.example.com")
-	b.eventually("the kind is dropped", func() bool {
-		return b.dropReason(kind) != "" && !slices.Contains(b.watchedKinds(), kind)
+	f.create("", widgets)
+	f.eventually("the new kind is live", func() bool { return f.sink.isLive(kind) })
+	f.remove("", "CustomResourceDefinition", "widgets.all.example.com")
+	f.eventually("the kind is dropped", func() bool {
+		return f.dropReason(kind) != "" && !slices.Contains(f.watchedKinds(), kind)
 	})
 }
 
@@ -163,10 +163,10 @@ func TestCachePolicy_AllIncludesBuiltInAndCustomKinds(t *testing.T) {
 func TestDiscovery_SupportsLegacyAndAggregated(t *testing.T) {
 	for name, legacy := range map[string]bool{"legacy": true, "aggregated": false} {
 		t.Run(name, func(t *testing.T) {
-			b, m := newFaultFixture(t)
+			f, m := newFaultFixture(t)
 			m.legacyDiscovery.Store(legacy)
-			b.run()
-			b.waitForSync()
+			f.run()
+			f.waitForSync()
 			if n := m.discoveryReads.Load(); (n >= 10) != legacy {
 				t.Errorf("%d groups were read individually", n)
 			}
@@ -178,27 +178,27 @@ func TestDiscovery_SupportsLegacyAndAggregated(t *testing.T) {
 func TestDiscovery_SeparatesSameKindInDifferentGroups(t *testing.T) {
 	const group = "twin.example.com"
 	natives, customs := []cats.Type{"job", "ingress"}, []cats.Type{"Job." + group, "Ingress." + group}
-	b := newFixtureWithPolicy(t, &linkv1.CachePolicy{Kinds: []string{"job", "ingress", "Job." + group, "Ingress." +
+	f := newFixtureWithPolicy(t, &linkv1.CachePolicy{Kinds: []string{"job", "ingress", "Job." + group, "Ingress." +
 		group}}, nil)
-	b.createNamespace()
+	f.createNamespace()
 	custom := func(kind string) dynamic.ResourceInterface {
-		return b.admin.Resource(schema.GroupVersionResource{Group: group, Version: "v1",
-			Resource: map[string]string{"Job": "jobs", "Ingress": "ingresses"}[kind]}).Namespace(b.namespace)
+		return f.admin.Resource(schema.GroupVersionResource{Group: group, Version: "v1",
+			Resource: map[string]string{"Job": "jobs", "Ingress": "ingresses"}[kind]}).Namespace(f.namespace)
 	}
 	for _, kind := range []string{"Job", "Ingress"} {
 		plural := map[string]string{"Job": "jobs", "Ingress": "ingresses"}[kind]
-		b.create("", strings.NewReplacer("crontabs", plural, "crontab", strings.ToLower(kind), "CronTab", kind,
+		f.create("", strings.NewReplacer("crontabs", plural, "crontab", strings.ToLower(kind), "CronTab", kind,
 			"watch.example.com", group, "wct", "t"+plural).Replace(cronTabCRD()))
 		t.Cleanup(func() {
-			_ = b.resourceClient("", "CustomResourceDefinition").Delete(context.Background(), plural+"."+group,
+			_ = f.resourceClient("", "CustomResourceDefinition").Delete(context.Background(), plural+"."+group,
 				metav1.DeleteOptions{})
 		})
 	}
 	manifests := defaultKindManifests()
-	b.create(b.namespace, manifests["job"])
-	b.run()
-	b.eventually("all four kinds are live", func() bool { return b.sink.isLive(append(natives, customs...)...) })
-	b.create(b.namespace, manifests["ingress"])
+	f.create(f.namespace, manifests["job"])
+	f.run()
+	f.eventually("all four kinds are live", func() bool { return f.sink.isLive(append(natives, customs...)...) })
+	f.create(f.namespace, manifests["ingress"])
 	for _, kind := range []string{"Job", "Ingress"} {
 		object := &unstructured.Unstructured{Object: map[string]any{"apiVersion": group + "/v1", "kind": kind,
 			"metadata": map[string]any{"name": "each"}, "spec": map[string]any{"mine": kind}}}
@@ -206,31 +206,31 @@ func TestDiscovery_SeparatesSameKindInDifferentGroups(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	path := b.namespace + "/each"
+	path := f.namespace + "/each"
 	has := func(kind cats.Type, apiVersion string) bool {
-		o := b.sink.object(kind, path)
+		o := f.sink.object(kind, path)
 		return o != nil && o["apiVersion"] == apiVersion
 	}
-	b.eventually("each kind has its object, of its own group", func() bool {
+	f.eventually("each kind has its object, of its own group", func() bool {
 		return has("job", "batch/v1") && has("ingress", "networking.k8s.io/v1") && has(customs[0], group+"/v1") &&
 			has(customs[1], group+"/v1")
 	})
 	if err := custom("Job").Delete(t.Context(), "each", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	b.remove(b.namespace, "Ingress", "each")
-	b.eventually("deleted resources are removed", func() bool {
-		return b.sink.object(customs[0], path) == nil && b.sink.object("ingress", path) == nil
+	f.remove(f.namespace, "Ingress", "each")
+	f.eventually("deleted resources are removed", func() bool {
+		return f.sink.object(customs[0], path) == nil && f.sink.object("ingress", path) == nil
 	})
 	if !has("job", "batch/v1") || !has(customs[1], group+"/v1") {
 		t.Error("a resource with the same kind and name in another group was removed too")
 	}
-	b.remove("", "CustomResourceDefinition", "ingresses."+group)
-	b.eventually("the custom kind is dropped", func() bool {
-		return b.dropReason(customs[1]) != "" && !slices.Contains(b.watchedKinds(), customs[1])
+	f.remove("", "CustomResourceDefinition", "ingresses."+group)
+	f.eventually("the custom kind is dropped", func() bool {
+		return f.dropReason(customs[1]) != "" && !slices.Contains(f.watchedKinds(), customs[1])
 	})
-	if w := b.watchedKinds(); !slices.Contains(w, "ingress") || !slices.Contains(w, "job") ||
-		b.dropReason("ingress") != "" || !has("job", "batch/v1") {
+	if w := f.watchedKinds(); !slices.Contains(w, "ingress") || !slices.Contains(w, "job") ||
+		f.dropReason("ingress") != "" || !has("job", "batch/v1") {
 		t.Errorf("built-in kinds were dropped with the custom kind: %v", w)
 	}
 }
@@ -240,26 +240,26 @@ func TestDiscovery_KeepsKindsOfUnavailableAPIService(t *testing.T) {
 	const kind = "Thing.stale.example.com"
 	service := `{"apiVersion":"apiregistration.k8s.io/v1","kind":"APIService","metadata":{"name":"v1.stale.example.com"},"spec":{"group":"stale.example.com","version":"v1",
 "groupPriorityMinimum":1000,"versionPriority":10,"insecureSkipTLSVerify":true,"service":{"namespace":"default","name":"nobody"}}}`
-	b := newFixtureWithPolicy(t, &linkv1.CachePolicy{Kinds: []string{"service", kind}}, nil)
-	b.cluster.timing.rediscoverInterval = 100 * time.Millisecond
-	b.create("", service)
+	f := newFixtureWithPolicy(t, &linkv1.CachePolicy{Kinds: []string{"service", kind}}, nil)
+	f.cluster.timing.rediscoverInterval = 100 * time.Millisecond
+	f.create("", service)
 	deleteAPIService := func() {
-		_ = b.resourceClient("", "APIService").Delete(context.Background(), "v1.stale.example.com",
+		_ = f.resourceClient("", "APIService").Delete(context.Background(), "v1.stale.example.com",
 			metav1.DeleteOptions{})
 	}
 	t.Cleanup(deleteAPIService)
-	b.eventually("the API server knows of the group", func() bool {
-		catalog, err := discover(t.Context(), b.cluster.connection, b.cluster.shared)
+	f.eventually("the API server knows of the group", func() bool {
+		catalog, err := discover(t.Context(), f.cluster.connection, f.cluster.shared)
 		return err == nil && catalog.failedGroups["stale.example.com"]
 	})
-	b.run()
-	b.eventually("services are live", func() bool { return b.sink.isLive("service") })
-	if w := b.watchedKinds(); !slices.Equal(w, []cats.Type{"service", kind}) || b.dropReason(kind) != "" {
-		t.Errorf("watches %v, dropped %q", w, b.dropReason(kind))
+	f.run()
+	f.eventually("services are live", func() bool { return f.sink.isLive("service") })
+	if w := f.watchedKinds(); !slices.Equal(w, []cats.Type{"service", kind}) || f.dropReason(kind) != "" {
+		t.Errorf("watches %v, dropped %q", w, f.dropReason(kind))
 	}
 	deleteAPIService()
-	b.eventually("the kind is dropped", func() bool {
-		return b.dropReason(kind) != "" && slices.Equal(b.watchedKinds(), []cats.Type{"service"})
+	f.eventually("the kind is dropped", func() bool {
+		return f.dropReason(kind) != "" && slices.Equal(f.watchedKinds(), []cats.Type{"service"})
 	})
 }
 
@@ -271,18 +271,18 @@ func TestDiscovery_KeepsBuiltInKindsOfFailedGroup(t *testing.T) {
 			m, useProxy := startFaultProxy(t, controlPlaneKubeconfig(t))
 			m.legacyDiscovery.Store(true)
 			m.rejectPaths(func(path string) bool { return path == "/apis/apps/v1" }, http.StatusServiceUnavailable, "")
-			b := newFixtureWithPolicy(t, policy, func(a *config.Account, k *api.Config) {
+			f := newFixtureWithPolicy(t, policy, func(a *config.Account, k *api.Config) {
 				useProxy(a, k)
 				a.Kinds = nil
 			})
-			b.run()
-			b.eventually("the kinds of other groups are live", func() bool { return b.sink.isLive("configMap") })
-			if w := b.watchedKinds(); !slices.Contains(w, "deployment") || b.dropReason("deployment") != "" {
-				t.Errorf("watches %v, deployments are dropped: %q", w, b.dropReason("deployment"))
+			f.run()
+			f.eventually("the kinds of other groups are live", func() bool { return f.sink.isLive("configMap") })
+			if w := f.watchedKinds(); !slices.Contains(w, "deployment") || f.dropReason("deployment") != "" {
+				t.Errorf("watches %v, deployments are dropped: %q", w, f.dropReason("deployment"))
 			}
 			m.pathHandler.Store(nil)
-			b.eventually("deployments are live when their group responds", func() bool {
-				return b.sink.isLive("deployment")
+			f.eventually("deployments are live when their group responds", func() bool {
+				return f.sink.isLive("deployment")
 			})
 		})
 	}
@@ -292,41 +292,41 @@ func TestDenial_DropsListOnlyKindUntilPermitted(t *testing.T) {
 	for scope, namespaces := range map[string][]string{"all namespaces": nil, "one namespace": {"NAMESPACE"}} {
 		t.Run(scope, func(t *testing.T) {
 			user := "lister-" + strings.ReplaceAll(scope, " ", "-")
-			b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
+			f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 				a.Kinds, a.Namespaces = []string{"cm"}, namespaces
 				impersonate(user)(a, k)
 			})
-			b.createNamespace()
-			b.create(b.namespace, configMap("cm"))
-			b.create("", clusterRoleManifest(b.namespace, `"list"`, "", `"configmaps"`))
-			b.create("", bindingManifest("ClusterRoleBinding", b.namespace, user))
-			b.awaitPermission(user, "")
+			f.createNamespace()
+			f.create(f.namespace, configMap("cm"))
+			f.create("", clusterRoleManifest(f.namespace, `"list"`, "", `"configmaps"`))
+			f.create("", bindingManifest("ClusterRoleBinding", f.namespace, user))
+			f.awaitPermission(user, "")
 			t.Cleanup(func() {
-				_ = b.resourceClient("", "ClusterRoleBinding").Delete(context.Background(), b.namespace,
+				_ = f.resourceClient("", "ClusterRoleBinding").Delete(context.Background(), f.namespace,
 					metav1.DeleteOptions{})
-				_ = b.resourceClient("", "ClusterRole").Delete(context.Background(), b.namespace,
+				_ = f.resourceClient("", "ClusterRole").Delete(context.Background(), f.namespace,
 					metav1.DeleteOptions{})
 			})
-			b.run()
-			b.eventually("config maps are dropped", func() bool { return b.dropReason("configMap") != "" })
-			if reason := b.dropReason("configMap"); !strings.Contains(reason, "the account can list this kind but cannot watch it") ||
+			f.run()
+			f.eventually("config maps are dropped", func() bool { return f.dropReason("configMap") != "" })
+			if reason := f.dropReason("configMap"); !strings.Contains(reason, "the account can list this kind but cannot watch it") ||
 				!strings.Contains(reason, `cannot watch resource "configmaps"`) {
 				t.Error(reason)
 			}
-			if n := len(b.sink.paths("configMap", b.namespace)); n > 0 {
+			if n := len(f.sink.paths("configMap", f.namespace)); n > 0 {
 				t.Errorf("%d objects of a dropped kind", n)
 			}
-			begins := b.listCount()
-			b.eventually("it is tried again", func() bool { return b.cluster.Status().Kinds[0].State == "forbidden" })
+			begins := f.listCount()
+			f.eventually("it is tried again", func() bool { return f.cluster.Status().Kinds[0].State == "forbidden" })
 			patch := `[{"op":"replace","path":"/rules/0/verbs","value":["list","watch"]}]`
-			if _, err := b.resourceClient("", "ClusterRole").Patch(t.Context(), b.namespace,
+			if _, err := f.resourceClient("", "ClusterRole").Patch(t.Context(), f.namespace,
 				"application/json-patch+json", []byte(patch), metav1.PatchOptions{}); err != nil {
 				t.Fatal(err)
 			}
-			b.eventually("config maps are live", func() bool {
-				return b.sink.isLive("configMap") && b.sink.object("configMap", b.namespace+"/cm") != nil
+			f.eventually("config maps are live", func() bool {
+				return f.sink.isLive("configMap") && f.sink.object("configMap", f.namespace+"/cm") != nil
 			})
-			if n := b.listCount(); n != begins+1 {
+			if n := f.listCount(); n != begins+1 {
 				t.Errorf("listed %d times while it was known that it may not be watched", n-begins-1)
 			}
 		})
@@ -334,36 +334,36 @@ func TestDenial_DropsListOnlyKindUntilPermitted(t *testing.T) {
 }
 
 func TestDenial_SkipsListOnlyNamespace(t *testing.T) {
-	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
+	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 		a.Kinds, a.Namespaces = []string{"cm"}, []string{"NAMESPACE", "NAMESPACE-b"}
 		impersonate("half")(a, k)
 	})
-	other := &fixture{t: t, admin: b.admin, namespace: b.namespace + "-b"}
-	b.createNamespace()
+	other := &fixture{t: t, admin: f.admin, namespace: f.namespace + "-b"}
+	f.createNamespace()
 	other.createNamespace()
-	lists, watches := b.namespace, b.namespace+"-both"
-	b.create("", clusterRoleManifest(lists, `"list"`, "", `"configmaps"`))
-	b.create("", clusterRoleManifest(watches, `"list","watch"`, "", `"configmaps"`))
+	lists, watches := f.namespace, f.namespace+"-both"
+	f.create("", clusterRoleManifest(lists, `"list"`, "", `"configmaps"`))
+	f.create("", clusterRoleManifest(watches, `"list","watch"`, "", `"configmaps"`))
 	t.Cleanup(func() {
 		for _, name := range []string{lists, watches} {
-			_ = b.resourceClient("", "ClusterRole").Delete(context.Background(), name, metav1.DeleteOptions{})
+			_ = f.resourceClient("", "ClusterRole").Delete(context.Background(), name, metav1.DeleteOptions{})
 		}
 	})
-	b.create(b.namespace, bindingManifest("RoleBinding", watches, "half"))
-	b.create(other.namespace, bindingManifest("RoleBinding", lists, "half"))
-	b.awaitPermission("half", b.namespace)
-	b.awaitPermission("half", other.namespace)
-	b.create(b.namespace, configMap("a"))
-	b.create(other.namespace, configMap("b"))
-	b.run()
-	b.eventually("the permitted namespace is live without the other", func() bool {
-		return b.sink.isLive("configMap") && b.sink.object("configMap", b.namespace+"/a") != nil &&
-			len(b.sink.paths("configMap", other.namespace)) == 0 &&
-			slices.Equal(b.cluster.Status().Kinds[0].DeniedNamespaces, []string{other.namespace})
+	f.create(f.namespace, bindingManifest("RoleBinding", watches, "half"))
+	f.create(other.namespace, bindingManifest("RoleBinding", lists, "half"))
+	f.awaitPermission("half", f.namespace)
+	f.awaitPermission("half", other.namespace)
+	f.create(f.namespace, configMap("a"))
+	f.create(other.namespace, configMap("b"))
+	f.run()
+	f.eventually("the permitted namespace is live without the other", func() bool {
+		return f.sink.isLive("configMap") && f.sink.object("configMap", f.namespace+"/a") != nil &&
+			len(f.sink.paths("configMap", other.namespace)) == 0 &&
+			slices.Equal(f.cluster.Status().Kinds[0].DeniedNamespaces, []string{other.namespace})
 	})
-	b.create(other.namespace, bindingManifest("RoleBinding", watches, "half"))
-	b.eventually("the other namespace is there when it may be watched", func() bool {
-		return b.sink.isLive("configMap") && b.sink.object("configMap", other.namespace+"/b") != nil
+	f.create(other.namespace, bindingManifest("RoleBinding", watches, "half"))
+	f.eventually("the other namespace is there when it may be watched", func() bool {
+		return f.sink.isLive("configMap") && f.sink.object("configMap", other.namespace+"/b") != nil
 	})
 }
 
@@ -375,8 +375,8 @@ func TestAcquireListSlot_SharesRatePerServer(t *testing.T) {
 			timing: defaultTiming()}
 		return c
 	}
-	a, b, otherServer := newCluster("https://one"), newCluster("https://one"), newCluster("https://two")
-	if a.limits != b.limits || a.limits == otherServer.limits {
+	a, f, otherServer := newCluster("https://one"), newCluster("https://one"), newCluster("https://two")
+	if a.limits != f.limits || a.limits == otherServer.limits {
 		t.Fatal("want limits to be shared only by accounts of the same API server")
 	}
 	a.limits.listLimiter.SetLimit(0.001)
@@ -387,7 +387,7 @@ func TestAcquireListSlot_SharesRatePerServer(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	waiting := make(chan error, 1)
 	go func() {
-		_, err := b.acquireListSlot(ctx)
+		_, err := f.acquireListSlot(ctx)
 		waiting <- err
 	}()
 	if _, err := otherServer.acquireListSlot(t.Context()); err != nil {
@@ -402,7 +402,7 @@ func TestAcquireListSlot_SharesRatePerServer(t *testing.T) {
 	if err := <-waiting; err == nil {
 		t.Error("a slot was acquired after cancellation")
 	}
-	if len(b.listSlots) != 0 {
+	if len(f.listSlots) != 0 {
 		t.Error("the account's slot was not released")
 	}
 }
@@ -412,60 +412,60 @@ func eventManifest(name, lastTimestamp string) string {
 }
 
 func TestEvents_ExpireAfterTwoHours(t *testing.T) {
-	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
+	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds, a.Namespaces = []string{"events"}, []string{"NAMESPACE"}
 	})
-	b.createNamespace()
+	f.createNamespace()
 	event := func(name string, age time.Duration) {
-		b.create(b.namespace, strings.ReplaceAll(eventManifest(name, time.Now().Add(-age).UTC().Format(time.RFC3339)),
-			"NAMESPACE", b.namespace))
+		f.create(f.namespace, strings.ReplaceAll(eventManifest(name, time.Now().Add(-age).UTC().Format(time.RFC3339)),
+			"NAMESPACE", f.namespace))
 	}
 	event("fresh", time.Minute)
 	event("old", 3*time.Hour)
 	event("soon", 2*time.Hour-3*time.Second)
-	b.run()
-	b.eventually("events are live", func() bool { return b.sink.isLive("event") })
-	if b.sink.object("event", b.namespace+"/fresh") == nil || b.sink.object("event", b.namespace+"/old") != nil {
-		t.Error(b.sink.paths("event", b.namespace))
+	f.run()
+	f.eventually("events are live", func() bool { return f.sink.isLive("event") })
+	if f.sink.object("event", f.namespace+"/fresh") == nil || f.sink.object("event", f.namespace+"/old") != nil {
+		t.Error(f.sink.paths("event", f.namespace))
 	}
-	b.eventually("an expired event is removed", func() bool {
-		return b.sink.object("event", b.namespace+"/soon") == nil
+	f.eventually("an expired event is removed", func() bool {
+		return f.sink.object("event", f.namespace+"/soon") == nil
 	})
 	event("later", 2*time.Hour-2*time.Second)
 	event("sentinel", time.Minute) // The watch delivers this Event after "later".
-	b.eventually("an event from the watch expires too", func() bool {
-		return b.sink.object("event", b.namespace+"/sentinel") != nil &&
-			b.sink.object("event", b.namespace+"/later") == nil
+	f.eventually("an event from the watch expires too", func() bool {
+		return f.sink.object("event", f.namespace+"/sentinel") != nil &&
+			f.sink.object("event", f.namespace+"/later") == nil
 	})
-	if b.sink.object("event", b.namespace+"/fresh") == nil {
+	if f.sink.object("event", f.namespace+"/fresh") == nil {
 		t.Error("a fresh event was removed")
 	}
 }
 
 func TestCachingPolicy_KeepsFirstResources(t *testing.T) {
-	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
+	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds, a.Namespaces = []string{"cm"}, []string{"NAMESPACE"}
 		a.CachingPolicies = []*linkv1.CachingPolicy{{KubernetesKind: "configMap", MaxEntriesPerAgent: 3}}
 	})
-	b.createNamespace()
+	f.createNamespace()
 	for _, name := range []string{"b", "c", "d", "e"} {
-		b.create(b.namespace, configMap(name))
+		f.create(f.namespace, configMap(name))
 	}
 	cacheEquals := func(names ...string) func() bool {
 		return func() bool {
 			var paths []string
 			for _, n := range names {
-				paths = append(paths, b.namespace+"/"+n)
+				paths = append(paths, f.namespace+"/"+n)
 			}
-			return slices.Equal(b.sink.paths("configMap", b.namespace), paths)
+			return slices.Equal(f.sink.paths("configMap", f.namespace), paths)
 		}
 	}
-	b.run()
-	b.eventually("the kind is live", func() bool { return b.sink.isLive("configMap") })
-	b.eventually("the first three are cached", cacheEquals("b", "c", "d"))
-	b.create(b.namespace, configMap("a"))
-	b.eventually("an earlier name evicts the last", cacheEquals("a", "b", "c"))
-	b.create(b.namespace, configMap("z"))
-	b.remove(b.namespace, "ConfigMap", "b")
-	b.eventually("a skipped resource fills the free slot", cacheEquals("a", "c", "d"))
+	f.run()
+	f.eventually("the kind is live", func() bool { return f.sink.isLive("configMap") })
+	f.eventually("the first three are cached", cacheEquals("b", "c", "d"))
+	f.create(f.namespace, configMap("a"))
+	f.eventually("an earlier name evicts the last", cacheEquals("a", "b", "c"))
+	f.create(f.namespace, configMap("z"))
+	f.remove(f.namespace, "ConfigMap", "b")
+	f.eventually("a skipped resource fills the free slot", cacheEquals("a", "c", "d"))
 }

@@ -209,72 +209,72 @@ var fixtureCount atomic.Int64
 // startFixture creates a fixture and starts its watches. configure may modify the account and its kubeconfig.
 func startFixture(t *testing.T, kubeconfig string, configure func(*config.Account, *api.Config)) *fixture {
 	t.Helper()
-	b := newFixture(t, kubeconfig, configure)
-	b.run()
-	return b
+	f := newFixture(t, kubeconfig, configure)
+	f.run()
+	return f
 }
 
 func newFixture(t *testing.T, kubeconfig string, configure func(*config.Account, *api.Config)) *fixture {
 	t.Helper()
-	b := &fixture{t: t, sink: newRecordingSink(), namespace: fmt.Sprintf("watch-%d-%d", os.Getpid()%1000,
+	f := &fixture{t: t, sink: newRecordingSink(), namespace: fmt.Sprintf("watch-%d-%d", os.Getpid()%1000,
 		fixtureCount.Add(1)),
 		logs: &logbuffer.Text{}}
 	loaded, err := clientcmd.LoadFromFile(kubeconfig)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.admin = newAdminClient(t, kubeconfig)
+	f.admin = newAdminClient(t, kubeconfig)
 	account := config.Account{Name: "acct", KubeconfigFile: filepath.Join(t.TempDir(), "kubeconfig")}
 	if configure != nil {
 		configure(&account, loaded)
 	}
 	for i, ns := range account.Namespaces {
-		account.Namespaces[i] = strings.ReplaceAll(ns, "NAMESPACE", b.namespace)
+		account.Namespaces[i] = strings.ReplaceAll(ns, "NAMESPACE", f.namespace)
 	}
 	if err := clientcmd.WriteToFile(*loaded, account.KubeconfigFile); err != nil {
 		t.Fatal(err)
 	}
-	log := slog.New(slog.NewTextHandler(io.MultiWriter(b.logs), &slog.HandlerOptions{Level: slog.LevelDebug}))
-	b.cluster, err = New(account, Options{Log: log, UserAgent: "fairlead-test"})
+	log := slog.New(slog.NewTextHandler(io.MultiWriter(f.logs), &slog.HandlerOptions{Level: slog.LevelDebug}))
+	f.cluster, err = New(account, Options{Log: log, UserAgent: "fairlead-test"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(b.cluster.Close)
+	t.Cleanup(f.cluster.Close)
 	// Cache the kinds that the test names, even if they are not cached by default.
-	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: account.Kinds})
+	f.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: account.Kinds})
 	// The short values are minimum waits, so a slow machine only makes them longer. The periodic fallbacks never fire
 	// during a test, which shows that the cluster reacts to events.
-	b.cluster.timing = timing{
+	f.cluster.timing = timing{
 		retryDelay: 20 * time.Millisecond, maxRetryDelay: 500 * time.Millisecond,
 		denialGracePeriod: 500 * time.Millisecond, denialRetryInterval: 300 * time.Millisecond,
 		debounceDelay: 20 * time.Millisecond, refillDelay: 50 * time.Millisecond, listSlotTimeout: time.Second,
 		authCheckDelay: 50 * time.Millisecond, maxAuthCheckDelay: 200 * time.Millisecond,
 		rediscoverInterval: time.Hour, identityCheckInterval: time.Hour, eventTTL: 2 * time.Hour,
 	}
-	return b
+	return f
 }
 
-func (b *fixture) run() {
+func (f *fixture) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
-	go func() { done <- b.cluster.Run(ctx, b.sink) }()
-	b.t.Cleanup(func() {
+	go func() { done <- f.cluster.Run(ctx, f.sink) }()
+	f.t.Cleanup(func() {
 		cancel()
 		select {
 		case err := <-done:
 			if err != nil {
-				b.t.Error(err)
+				f.t.Error(err)
 			}
 		case <-time.After(time.Minute):
-			b.t.Error("Run does not end")
+			f.t.Error("Run does not end")
 		}
-		for _, p := range b.sink.violations {
-			b.t.Error(p)
+		for _, p := range f.sink.violations {
+			f.t.Error(p)
 		}
-		if b.t.Failed() {
-			b.t.Log(b.logs.String())
-			status, _ := json.MarshalIndent(b.cluster.Status(), "", " ")
-			b.t.Log(string(status))
+		if f.t.Failed() {
+			f.t.Log(f.logs.String())
+			status, _ := json.MarshalIndent(f.cluster.Status(), "", " ")
+			f.t.Log(string(status))
 		}
 	})
 }
@@ -298,9 +298,9 @@ func newAdminClient(t *testing.T, kubeconfig string) dynamic.Interface {
 	return admin
 }
 
-func (b *fixture) eventually(what string, condition func() bool) {
-	b.t.Helper()
-	must.Eventually(b.t, time.Minute, what, condition)
+func (f *fixture) eventually(what string, condition func() bool) {
+	f.t.Helper()
+	must.Eventually(f.t, time.Minute, what, condition)
 }
 
 var resourcesByKind = map[string]schema.GroupVersionResource{
@@ -325,40 +325,40 @@ var resourcesByKind = map[string]schema.GroupVersionResource{
 }
 
 // create creates a resource. namespace is "" for cluster-scoped resources.
-func (b *fixture) create(namespace, manifest string) {
-	b.t.Helper()
+func (f *fixture) create(namespace, manifest string) {
+	f.t.Helper()
 	object := &unstructured.Unstructured{}
 	if err := json.Unmarshal([]byte(manifest), &object.Object); err != nil {
-		b.t.Fatal(err, manifest)
+		f.t.Fatal(err, manifest)
 	}
-	if _, err := b.resourceClient(namespace, object.GetKind()).Create(context.Background(), object,
+	if _, err := f.resourceClient(namespace, object.GetKind()).Create(context.Background(), object,
 		metav1.CreateOptions{}); err != nil {
-		b.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 }
 
-func (b *fixture) resourceClient(namespace, kind string) dynamic.ResourceInterface {
+func (f *fixture) resourceClient(namespace, kind string) dynamic.ResourceInterface {
 	if namespace == "" {
-		return b.admin.Resource(resourcesByKind[kind])
+		return f.admin.Resource(resourcesByKind[kind])
 	}
-	return b.admin.Resource(resourcesByKind[kind]).Namespace(namespace)
+	return f.admin.Resource(resourcesByKind[kind]).Namespace(namespace)
 }
 
-func (b *fixture) remove(namespace, kind, name string) {
-	b.t.Helper()
+func (f *fixture) remove(namespace, kind, name string) {
+	f.t.Helper()
 	zero := int64(0)
 	background := metav1.DeletePropagationBackground
 	options := metav1.DeleteOptions{GracePeriodSeconds: &zero, PropagationPolicy: &background}
-	if err := b.resourceClient(namespace, kind).Delete(context.Background(), name, options); err != nil {
-		b.t.Error(err)
+	if err := f.resourceClient(namespace, kind).Delete(context.Background(), name, options); err != nil {
+		f.t.Error(err)
 	}
 }
 
-func (b *fixture) createNamespace() {
-	b.t.Helper()
-	b.create("", fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, b.namespace))
-	b.t.Cleanup(func() {
-		_ = b.resourceClient("", "Namespace").Delete(context.Background(), b.namespace, metav1.DeleteOptions{})
+func (f *fixture) createNamespace() {
+	f.t.Helper()
+	f.create("", fmt.Sprintf(`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":%q}}`, f.namespace))
+	f.t.Cleanup(func() {
+		_ = f.resourceClient("", "Namespace").Delete(context.Background(), f.namespace, metav1.DeleteOptions{})
 	})
 }
 

@@ -26,44 +26,44 @@ type customResource = linkv1.CustomResource
 func TestWatch_ResumesAfterDisconnect(t *testing.T) {
 	kubeconfig := controlPlaneKubeconfig(t)
 	p, useProxy := startTCPProxy(t, kubeconfig)
-	b := startFixture(t, kubeconfig, func(a *config.Account, k *api.Config) {
+	f := startFixture(t, kubeconfig, func(a *config.Account, k *api.Config) {
 		a.Kinds = []string{"cm", "service"}
 		useProxy(a, k)
 	})
-	b.createNamespace()
-	b.eventually("kinds are live", func() bool { return b.sink.isLive("configMap", "service") })
-	b.create(b.namespace, configMap("goes"))
-	b.eventually("an object is there", func() bool { return b.sink.object("configMap", b.namespace+"/goes") != nil })
+	f.createNamespace()
+	f.eventually("kinds are live", func() bool { return f.sink.isLive("configMap", "service") })
+	f.create(f.namespace, configMap("goes"))
+	f.eventually("an object is there", func() bool { return f.sink.object("configMap", f.namespace+"/goes") != nil })
 	for round := range 3 {
 		p.setDisconnected(true)
-		b.eventually("the account reports that its API server is not responding", func() bool {
+		f.eventually("the account reports that its API server is not responding", func() bool {
 			var problem string
-			b.sink.withLock(func() { problem = b.sink.facts.GetProblem() })
+			f.sink.withLock(func() { problem = f.sink.facts.GetProblem() })
 			return strings.Contains(problem, "API server "+p.url()+" is not responding")
 		})
 		if round == 0 {
-			b.remove(b.namespace, "ConfigMap", "goes")
+			f.remove(f.namespace, "ConfigMap", "goes")
 		}
-		b.create(b.namespace, configMap(fmt.Sprintf("meanwhile-%d", round)))
-		b.sink.withLock(func() {
-			if !b.sink.live["configMap"] || len(b.sink.dropReasons) > 0 {
+		f.create(f.namespace, configMap(fmt.Sprintf("meanwhile-%d", round)))
+		f.sink.withLock(func() {
+			if !f.sink.live["configMap"] || len(f.sink.dropReasons) > 0 {
 				t.Error("an unreachable API server changed the kind's state")
 			}
 		})
 		p.setDisconnected(false)
-		b.eventually("what happened meanwhile is there", func() bool {
-			return b.sink.object("configMap", fmt.Sprintf("%s/meanwhile-%d", b.namespace, round)) != nil &&
-				b.sink.object("configMap", b.namespace+"/goes") == nil
+		f.eventually("what happened meanwhile is there", func() bool {
+			return f.sink.object("configMap", fmt.Sprintf("%s/meanwhile-%d", f.namespace, round)) != nil &&
+				f.sink.object("configMap", f.namespace+"/goes") == nil
 		})
-		b.eventually("the problem is over", func() bool {
+		f.eventually("the problem is over", func() bool {
 			var problem string
-			b.sink.withLock(func() { problem = b.sink.facts.GetProblem() })
+			f.sink.withLock(func() { problem = f.sink.facts.GetProblem() })
 			return problem == ""
 		})
 	}
-	b.sink.withLock(func() {
-		if b.sink.beginCounts["configMap"] != 1 || b.sink.beginCounts["service"] != 1 {
-			t.Errorf("kinds were listed again: %v", b.sink.beginCounts)
+	f.sink.withLock(func() {
+		if f.sink.beginCounts["configMap"] != 1 || f.sink.beginCounts["service"] != 1 {
+			t.Errorf("kinds were listed again: %v", f.sink.beginCounts)
 		}
 	})
 }
@@ -72,85 +72,85 @@ func TestRun_RecoversFromUnreachableServerAtStartup(t *testing.T) {
 	kubeconfig := controlPlaneKubeconfig(t)
 	p, useProxy := startTCPProxy(t, kubeconfig)
 	p.setDisconnected(true)
-	b := startFixture(t, kubeconfig, func(a *config.Account, k *api.Config) {
+	f := startFixture(t, kubeconfig, func(a *config.Account, k *api.Config) {
 		a.Kinds = []string{"cm"}
 		useProxy(a, k)
 	})
-	b.eventually("the problem is reported", func() bool {
+	f.eventually("the problem is reported", func() bool {
 		var problem string
-		b.sink.withLock(func() { problem = b.sink.facts.GetProblem() })
+		f.sink.withLock(func() { problem = f.sink.facts.GetProblem() })
 		return strings.Contains(problem, "is not responding")
 	})
-	b.sink.withLock(func() {
-		if len(b.sink.beginCounts) > 0 || len(b.sink.dropReasons) > 0 || len(b.sink.watches) > 0 {
-			t.Errorf("begins %v dropped %v watches %v of an API server that was never reached", b.sink.beginCounts,
-				b.sink.dropReasons, b.sink.watches)
+	f.sink.withLock(func() {
+		if len(f.sink.beginCounts) > 0 || len(f.sink.dropReasons) > 0 || len(f.sink.watches) > 0 {
+			t.Errorf("begins %v dropped %v watches %v of an API server that was never reached", f.sink.beginCounts,
+				f.sink.dropReasons, f.sink.watches)
 		}
 	})
 	p.setDisconnected(false)
-	b.eventually("the account recovers", func() bool {
-		return b.sink.isLive("configMap") && b.cluster.Status().Problem == ""
+	f.eventually("the account recovers", func() bool {
+		return f.sink.isLive("configMap") && f.cluster.Status().Problem == ""
 	})
 }
 
 // The restarted API server has lost its watch history, so it returns a real 410 Gone.
 func TestWatch_RecoversFromAPIServerRestart(t *testing.T) {
 	server := startSecondAPIServer(t)
-	b := startFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
+	f := startFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 		a.Kinds = []string{"cm", "networkPolicy"}
 		server.overrideServer(a, k)
 	})
-	b.createNamespace()
-	b.eventually("kinds are live", func() bool { return b.sink.isLive("configMap", "networkPolicy") })
-	b.create(b.namespace, configMap("goes"))
-	b.create(b.namespace, configMap("stays"))
-	b.eventually("objects are there", func() bool {
-		return b.sink.object("configMap", b.namespace+"/stays") != nil &&
-			b.sink.object("configMap", b.namespace+"/goes") != nil
+	f.createNamespace()
+	f.eventually("kinds are live", func() bool { return f.sink.isLive("configMap", "networkPolicy") })
+	f.create(f.namespace, configMap("goes"))
+	f.create(f.namespace, configMap("stays"))
+	f.eventually("objects are there", func() bool {
+		return f.sink.object("configMap", f.namespace+"/stays") != nil &&
+			f.sink.object("configMap", f.namespace+"/goes") != nil
 	})
 
 	server.stop()
-	b.remove(b.namespace, "ConfigMap", "goes")
-	b.create(b.namespace, configMap("comes"))
+	f.remove(f.namespace, "ConfigMap", "goes")
+	f.create(f.namespace, configMap("comes"))
 	server.start()
-	b.eventually("the kind is up to date", func() bool {
-		return b.sink.object("configMap", b.namespace+"/comes") != nil &&
-			b.sink.object("configMap", b.namespace+"/goes") == nil && b.sink.isLive("configMap")
+	f.eventually("the kind is up to date", func() bool {
+		return f.sink.object("configMap", f.namespace+"/comes") != nil &&
+			f.sink.object("configMap", f.namespace+"/goes") == nil && f.sink.isLive("configMap")
 	})
-	if b.sink.object("configMap", b.namespace+"/stays") == nil {
+	if f.sink.object("configMap", f.namespace+"/stays") == nil {
 		t.Error("an object that stayed is gone")
 	}
-	b.sink.withLock(func() {
-		if b.sink.beginCounts["configMap"] < 2 {
-			t.Errorf("config maps were listed %d times: the API server did not return 410", b.sink.beginCounts["configMap"])
+	f.sink.withLock(func() {
+		if f.sink.beginCounts["configMap"] < 2 {
+			t.Errorf("config maps were listed %d times: the API server did not return 410", f.sink.beginCounts["configMap"])
 		}
-		t.Logf("listed: %v", b.sink.beginCounts)
-		if len(b.sink.dropReasons) > 0 {
-			t.Error("dropped: ", b.sink.dropReasons)
+		t.Logf("listed: %v", f.sink.beginCounts)
+		if len(f.sink.dropReasons) > 0 {
+			t.Error("dropped: ", f.sink.dropReasons)
 		}
 	})
-	b.create(b.namespace, configMap("last"))
-	b.eventually("the watch delivers new resources again", func() bool {
-		return b.sink.object("configMap", b.namespace+"/last") != nil
+	f.create(f.namespace, configMap("last"))
+	f.eventually("the watch delivers new resources again", func() bool {
+		return f.sink.object("configMap", f.namespace+"/last") != nil
 	})
 }
 
 func TestSource_ReportsExpiredVersion(t *testing.T) {
 	server := startSecondAPIServer(t)
-	b := newFixture(t, controlPlaneKubeconfig(t), server.overrideServer)
-	b.createNamespace()
+	f := newFixture(t, controlPlaneKubeconfig(t), server.overrideServer)
+	f.createNamespace()
 	for i := range 3 {
-		b.create(b.namespace, configMap(fmt.Sprintf("cm-%d", i)))
+		f.create(f.namespace, configMap(fmt.Sprintf("cm-%d", i)))
 	}
 	server.stop()
 	server.start() // The server's watch history starts here.
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	mapping, err := b.cluster.catalogs.resolve(ctx, "cm", nil)
+	mapping, err := f.cluster.catalogs.resolve(ctx, "cm", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	client, err := newInventoryClient(ctx, b.cluster.connection)
+	client, err := newInventoryClient(ctx, f.cluster.connection)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -174,23 +174,23 @@ func TestSource_ReportsExpiredVersion(t *testing.T) {
 }
 
 func TestFetch_ReturnsResultForEveryKey(t *testing.T) {
-	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
+	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.OnlySpinnakerManaged = true
 	})
-	b.createNamespace()
+	f.createNamespace()
 	var keys []cats.Key
 	for i := range 30 {
 		name := fmt.Sprintf("cm-%02d", i)
-		b.create(b.namespace, strings.Replace(configMap(name), `"metadata":{`,
+		f.create(f.namespace, strings.Replace(configMap(name), `"metadata":{`,
 			`"metadata":{"annotations":{"moniker.spinnaker.io/application":"app"},`, 1))
-		keys = append(keys, cats.Key{Type: "configMap", Scope: b.namespace, Name: name})
+		keys = append(keys, cats.Key{Type: "configMap", Scope: f.namespace, Name: name})
 	}
-	b.create(b.namespace, configMap("hidden"))
-	hidden, absent := cats.Key{Type: "configMap", Scope: b.namespace, Name: "hidden"},
-		cats.Key{Type: "configMap", Scope: b.namespace, Name: "absent"}
+	f.create(f.namespace, configMap("hidden"))
+	hidden, absent := cats.Key{Type: "configMap", Scope: f.namespace, Name: "hidden"},
+		cats.Key{Type: "configMap", Scope: f.namespace, Name: "absent"}
 	for _, batch := range [][]cats.Key{{keys[0], hidden, absent}, append(slices.Clone(keys), hidden, absent)} {
 		got := map[cats.Key]error{}
-		err := b.cluster.Fetch(t.Context(), "configMap", batch,
+		err := f.cluster.Fetch(t.Context(), "configMap", batch,
 			func(k cats.Key, object map[string]any, err error) error {
 				if (object == nil) == (err == nil) {
 					t.Errorf("%s: %v, %v", k, object, err)
@@ -213,21 +213,21 @@ func TestFetch_ReturnsResultForEveryKey(t *testing.T) {
 		}
 	}
 	errStop := errors.New("enough")
-	if err := b.cluster.Fetch(t.Context(), "configMap", keys, func(cats.Key, map[string]any, error) error {
+	if err := f.cluster.Fetch(t.Context(), "configMap", keys, func(cats.Key, map[string]any, error) error {
 		return errStop
 	}); !errors.Is(err, errStop) {
 		t.Error(err)
 	}
 	var unknown *UnknownKindError
-	if err := b.cluster.Fetch(t.Context(), "Nonsense.example.com", keys, nil); !errors.As(err, &unknown) {
+	if err := f.cluster.Fetch(t.Context(), "Nonsense.example.com", keys, nil); !errors.As(err, &unknown) {
 		t.Error(err)
 	}
 }
 
 func TestCatalogCache_SharesRefreshForUnknownKinds(t *testing.T) {
-	b := newFixture(t, controlPlaneKubeconfig(t), nil)
+	f := newFixture(t, controlPlaneKubeconfig(t), nil)
 	ctx := t.Context()
-	kinds := b.cluster.catalogs
+	kinds := f.cluster.catalogs
 	if _, err := kinds.get(ctx); err != nil {
 		t.Fatal(err)
 	}
@@ -268,24 +268,24 @@ func TestCatalogCache_SharesRefreshForUnknownKinds(t *testing.T) {
 func TestCatalogCache_SharesIdenticalCatalogs(t *testing.T) {
 	kubeconfig := controlPlaneKubeconfig(t)
 	shared := NewShared()
-	a, b := newFixture(t, kubeconfig, nil), newFixture(t, kubeconfig, nil)
-	a.cluster.catalogs.shared, b.cluster.catalogs.shared = shared, shared
+	a, f := newFixture(t, kubeconfig, nil), newFixture(t, kubeconfig, nil)
+	a.cluster.catalogs.shared, f.cluster.catalogs.shared = shared, shared
 	first, err := a.cluster.catalogs.get(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	second, err := b.cluster.catalogs.get(t.Context())
+	second, err := f.cluster.catalogs.get(t.Context())
 	if err != nil || first != second {
 		t.Error("they do not share", err)
 	}
 }
 
 func TestStatus_IsLiveAfterWatchRecovers(t *testing.T) {
-	b, m := newFaultFixture(t)
-	b.run()
-	b.waitForSync()
+	f, m := newFaultFixture(t)
+	f.run()
+	f.waitForSync()
 	state := func() string {
-		for _, k := range b.cluster.Status().Kinds {
+		for _, k := range f.cluster.Status().Kinds {
 			if k.Kind == "configMap" {
 				return k.State
 			}
@@ -295,7 +295,7 @@ func TestStatus_IsLiveAfterWatchRecovers(t *testing.T) {
 	m.stubResponses(1, isWatch, fixedResponse(http.StatusTooManyRequests,
 		`{"kind":"Status","status":"Failure","code":429,"reason":"TooManyRequests","message":"later"}`))
 	m.closeConnections()
-	b.eventually("the failure shows", func() bool { return state() == "waiting" })
-	b.create(b.namespace, configMap("after"))
-	b.eventually("the watch is live again", func() bool { return state() == "live" })
+	f.eventually("the failure shows", func() bool { return state() == "waiting" })
+	f.create(f.namespace, configMap("after"))
+	f.eventually("the watch is live again", func() bool { return state() == "live" })
 }

@@ -24,40 +24,40 @@ import (
 func (m *faultProxy) openWatchCount() int { return int(m.openWatches.Load()) }
 
 func TestWatch_DoesNotLeakAfterDisconnectsAndChanges(t *testing.T) {
-	b, m := newFaultFixture(t)
-	b.run()
-	b.waitForSync()
+	f, m := newFaultFixture(t)
+	f.run()
+	f.waitForSync()
 	for round := range 12 {
 		switch round % 4 {
 		case 0:
 			m.closeConnections()
 		case 1:
-			b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "service"},
+			f.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm", "service"},
 				OnlySpinnakerManaged: round%8 == 1})
 		case 2:
-			b.cluster.catalogs.invalidate()
-			b.cluster.requestRediscovery()
+			f.cluster.catalogs.invalidate()
+			f.cluster.requestRediscovery()
 		case 3:
 			m.stubResponses(1, isWatch, fixedResponse(http.StatusOK, `{"type":"ERROR","object":`+expiredStatus+`}`))
 			m.closeConnections()
 		}
 		// Only some rounds wait, so that the others overlap with the next round.
 		if round%3 == 0 {
-			b.eventually("the kind is live", func() bool { return b.sink.isLive("configMap") })
+			f.eventually("the kind is live", func() bool { return f.sink.isLive("configMap") })
 		}
 	}
-	b.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm"}})
-	b.eventually("the kind is live and complete", func() bool {
-		return b.sink.isLive("configMap") && len(b.sink.paths("configMap", b.namespace)) >= 5 &&
-			slices.Contains(b.watchedKinds(), "configMap") && !slices.Contains(b.watchedKinds(), "service")
+	f.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: []string{"cm"}})
+	f.eventually("the kind is live and complete", func() bool {
+		return f.sink.isLive("configMap") && len(f.sink.paths("configMap", f.namespace)) >= 5 &&
+			slices.Contains(f.watchedKinds(), "configMap") && !slices.Contains(f.watchedKinds(), "service")
 	})
-	b.create(b.namespace, configMap("last"))
-	b.eventually("the watch delivers new resources", func() bool {
-		return b.sink.object("configMap", b.namespace+"/last") != nil
+	f.create(f.namespace, configMap("last"))
+	f.eventually("the watch delivers new resources", func() bool {
+		return f.sink.object("configMap", f.namespace+"/last") != nil
 	})
 	// The last fault may still be pending, and the server sees a closed watch with a delay. A leaked watch would stay
 	// open.
-	b.eventually("one watch is open", func() bool { return m.openWatchCount() == 1 })
+	f.eventually("one watch is open", func() bool { return m.openWatchCount() == 1 })
 }
 
 func TestAcquireListSlot_LimitsConcurrency(t *testing.T) {
@@ -90,19 +90,19 @@ func TestAcquireListSlot_LimitsConcurrency(t *testing.T) {
 }
 
 func TestAcquireListSlot_TimesOutWhenOtherAccountsHang(t *testing.T) {
-	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
+	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds = []string{"service"}
 	})
 	for range maxConcurrentLists {
-		b.cluster.shared.listSlots <- struct{}{}
+		f.cluster.shared.listSlots <- struct{}{}
 	}
-	b.run()
-	b.eventually("the kind is live", func() bool { return b.sink.isLive("service") })
+	f.run()
+	f.eventually("the kind is live", func() bool { return f.sink.isLive("service") })
 }
 
 func TestList_RetriesAfterHeaderTimeout(t *testing.T) {
-	b, m := newFaultFixture(t)
-	mapping, err := b.cluster.catalogs.resolve(t.Context(), "cm", nil)
+	f, m := newFaultFixture(t)
+	mapping, err := f.cluster.catalogs.resolve(t.Context(), "cm", nil)
 	must.NoError(t, err)
 
 	// Only the request that never gets a response has a short timeout, so no other request has to beat it.
@@ -114,7 +114,7 @@ func TestList_RetriesAfterHeaderTimeout(t *testing.T) {
 			<-release
 			return http.StatusOK, "{}"
 		})
-	short := *b.cluster.connection
+	short := *f.cluster.connection
 	short.headerTimeout = 200 * time.Millisecond
 	client, err := newInventoryClient(must.Within(t, time.Minute), &short)
 	must.NoError(t, err)
@@ -127,12 +127,12 @@ func TestList_RetriesAfterHeaderTimeout(t *testing.T) {
 	// The first two lists of the kind fail with the same error.
 	failing := &failingLists{err: timeout}
 	failing.remaining.Store(2)
-	access, err := loadAccess(b.cluster.account)
+	access, err := loadAccess(f.cluster.account)
 	must.NoError(t, err)
 	access.Config.Wrap(failing.wrap)
-	must.NoError(t, b.cluster.UpdateCredentials(access))
-	b.run()
-	b.waitForSync()
+	must.NoError(t, f.cluster.UpdateCredentials(access))
+	f.run()
+	f.waitForSync()
 	if n := failing.remaining.Load(); n >= 0 {
 		t.Errorf("the kind was listed %d times, want at least 3", 2-n)
 	}
@@ -159,18 +159,18 @@ func (f roundTripperFunc) RoundTrip(r *http.Request) (*http.Response, error) { r
 
 // This simulates a broken conversion webhook of a custom resource.
 func TestList_FailingKindDoesNotBlockOthers(t *testing.T) {
-	b, m := newFaultFixture(t)
-	b.cluster.policy = &linkv1.CachePolicy{Kinds: []string{"cm", "service"}}
-	b.cluster.account.Kinds = nil
+	f, m := newFaultFixture(t)
+	f.cluster.policy = &linkv1.CachePolicy{Kinds: []string{"cm", "service"}}
+	f.cluster.account.Kinds = nil
 	m.stubResponses(-1, isFirstPage, fixedResponse(http.StatusInternalServerError,
 		`{"kind":"Status","status":"Failure","code":500,"reason":"InternalError","message":"conversion webhook for example.com/v1, Kind=X failed: no endpoints available"}`))
-	b.create(b.namespace, defaultKindManifests()["service"])
-	b.run()
-	b.eventually("the other kind is live", func() bool {
-		return b.sink.isLive("service") && b.sink.object("service", b.namespace+"/each") != nil
+	f.create(f.namespace, defaultKindManifests()["service"])
+	f.run()
+	f.eventually("the other kind is live", func() bool {
+		return f.sink.isLive("service") && f.sink.object("service", f.namespace+"/each") != nil
 	})
-	b.eventually("the reason is shown", func() bool {
-		for _, k := range b.cluster.Status().Kinds {
+	f.eventually("the reason is shown", func() bool {
+		for _, k := range f.cluster.Status().Kinds {
 			if k.Kind == "configMap" {
 				return k.State == "waiting" && k.Error != ""
 			}
@@ -178,5 +178,5 @@ func TestList_FailingKindDoesNotBlockOthers(t *testing.T) {
 		return false
 	})
 	m.stubResponses(0, isFirstPage, nil)
-	b.waitForSync()
+	f.waitForSync()
 }

@@ -67,8 +67,8 @@ func (c *catalog) cachedMapping(token string) (*meta.RESTMapping, error) {
 
 // resolve looks up a kind, and reruns discovery once if it is not found. It returns an *UnknownKindError if the server
 // does not have the kind.
-func (h *catalogCache) resolve(ctx context.Context, token string, warn func(string)) (*meta.RESTMapping, error) {
-	c, err := h.get(ctx)
+func (cache *catalogCache) resolve(ctx context.Context, token string, warn func(string)) (*meta.RESTMapping, error) {
+	c, err := cache.get(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (h *catalogCache) resolve(ctx context.Context, token string, warn func(stri
 	if m != nil || err != nil {
 		return m, err
 	}
-	if fresh, ok := h.refreshAfterMiss(ctx, c); ok {
+	if fresh, ok := cache.refreshAfterMiss(ctx, c); ok {
 		m, err = fresh.findMapping(token, warn)
 	}
 	if m == nil && err == nil {
@@ -87,15 +87,15 @@ func (h *catalogCache) resolve(ctx context.Context, token string, warn func(stri
 
 // refreshMapping resolves a kind again after the server failed to serve the previous mapping. The CRD may have been
 // deleted or may have a different version.
-func (h *catalogCache) refreshMapping(ctx context.Context, token string, previous *meta.RESTMapping,
+func (cache *catalogCache) refreshMapping(ctx context.Context, token string, previous *meta.RESTMapping,
 	warn func(string)) (*meta.RESTMapping, error) {
-	c, err := h.get(ctx)
+	c, err := cache.get(ctx)
 	if err != nil {
 		return nil, err
 	}
 	m, err := c.findMapping(token, warn)
 	if err == nil && m != nil && m.Resource == previous.Resource {
-		fresh, ok := h.refreshAfterMiss(ctx, c)
+		fresh, ok := cache.refreshAfterMiss(ctx, c)
 		if !ok {
 			return previous, nil
 		}

@@ -248,16 +248,16 @@ func TestIdentity_UsesCAOrAddress(t *testing.T) {
 
 func TestIdentity_IncludesClusterUID(t *testing.T) {
 	for _, insecure := range []bool{false, true} {
-		b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) { a.Insecure = insecure })
-		first, err := b.admin.Resource(namespaceResource).Get(t.Context(), "kube-system", metav1.GetOptions{})
+		f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) { a.Insecure = insecure })
+		first, err := f.admin.Resource(namespaceResource).Get(t.Context(), "kube-system", metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		before, identified := b.cluster.Identity(), make(chan struct{}, 10)
-		b.cluster.onIdentified = func() { identified <- struct{}{} }
-		b.run()
+		before, identified := f.cluster.Identity(), make(chan struct{}, 10)
+		f.cluster.onIdentified = func() { identified <- struct{}{} }
+		f.run()
 		<-identified
-		if got := b.cluster.Identity(); !slices.Equal(got,
+		if got := f.cluster.Identity(); !slices.Equal(got,
 			append(slices.Clone(before), "uid:"+string(first.GetUID()))) || len(before) != 1 {
 			t.Errorf("before %v, then %v", before, got)
 		}

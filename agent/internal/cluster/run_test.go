@@ -341,10 +341,11 @@ func TestRun_WatchesOnlyConfiguredNamespaces(t *testing.T) {
 		t.Error(denied)
 	}
 	b.sink.withLock(func() {
-		f := b.sink.facts
-		if !slices.Equal(f.GetNamespaces(), []string{b.namespace, other.namespace}) ||
-			len(f.GetCustomResources()) != 1 || f.GetCustomResources()[0].GetKubernetesKind() != "Foo.example.com" {
-			t.Error(f)
+		facts := b.sink.facts
+		if !slices.Equal(facts.GetNamespaces(), []string{b.namespace, other.namespace}) ||
+			len(facts.GetCustomResources()) != 1 ||
+			facts.GetCustomResources()[0].GetKubernetesKind() != "Foo.example.com" {
+			t.Error(facts)
 		}
 	})
 	b.create(b.namespace, configMap("later"))

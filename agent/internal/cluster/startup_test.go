@@ -80,8 +80,8 @@ func TestStartup_LimitsConcurrentLists(t *testing.T) {
 		clusters = append(clusters, c)
 		group.Go(func() error { return c.Run(ctx, sink) })
 	}
-	b := &fixture{t: t}
-	b.eventually("all list slots are in use and the other accounts are waiting", func() bool {
+	f := &fixture{t: t}
+	f.eventually("all list slots are in use and the other accounts are waiting", func() bool {
 		for _, c := range clusters {
 			if len(c.listSlots) == 0 {
 				return false
@@ -90,7 +90,7 @@ func TestStartup_LimitsConcurrentLists(t *testing.T) {
 		return sink.waiting.Load() >= maxConcurrentLists
 	})
 	close(sink.unblock)
-	b.eventually("all accounts have listed", func() bool { return sink.live.Load() >= accounts })
+	f.eventually("all accounts have listed", func() bool { return sink.live.Load() >= accounts })
 	if n := sink.peak.Load(); n > maxConcurrentLists {
 		t.Errorf("%d listings ran at once, want %d at most", n, maxConcurrentLists)
 	}

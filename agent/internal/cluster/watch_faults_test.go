@@ -15,27 +15,27 @@ import (
 func newFaultFixture(t *testing.T) (*fixture, *faultProxy) {
 	t.Helper()
 	m, useProxy := startFaultProxy(t, controlPlaneKubeconfig(t))
-	b := newFixture(t, controlPlaneKubeconfig(t), useProxy)
-	b.createNamespace()
+	f := newFixture(t, controlPlaneKubeconfig(t), useProxy)
+	f.createNamespace()
 	for i := range 5 {
-		b.create(b.namespace, configMap(fmt.Sprintf("cm-%d", i)))
+		f.create(f.namespace, configMap(fmt.Sprintf("cm-%d", i)))
 	}
-	return b, m
+	return f, m
 }
 
-func (b *fixture) listCount() (n int) {
-	b.sink.withLock(func() { n = b.sink.beginCounts["configMap"] })
+func (f *fixture) listCount() (n int) {
+	f.sink.withLock(func() { n = f.sink.beginCounts["configMap"] })
 	return n
 }
 
 // waitForSync waits until ConfigMaps are live and complete, and the account has no problem.
-func (b *fixture) waitForSync() {
-	b.t.Helper()
-	b.eventually("the kind is live and complete", func() bool {
-		return b.sink.isLive("configMap") && len(b.sink.paths("configMap", b.namespace)) >= 5
+func (f *fixture) waitForSync() {
+	f.t.Helper()
+	f.eventually("the kind is live and complete", func() bool {
+		return f.sink.isLive("configMap") && len(f.sink.paths("configMap", f.namespace)) >= 5
 	})
-	b.eventually("no problem is left, and no kind was dropped", func() (healthy bool) {
-		b.sink.withLock(func() { healthy = b.sink.facts.GetProblem() == "" && len(b.sink.dropReasons) == 0 })
+	f.eventually("no problem is left, and no kind was dropped", func() (healthy bool) {
+		f.sink.withLock(func() { healthy = f.sink.facts.GetProblem() == "" && len(f.sink.dropReasons) == 0 })
 		return healthy
 	})
 }
@@ -43,11 +43,11 @@ func (b *fixture) waitForSync() {
 const expiredStatus = `{"kind":"Status","apiVersion":"v1","status":"Failure","message":"The provided continue parameter is too old","reason":"Expired","code":410}`
 
 func TestList_RestartsWhenContinueTokenExpires(t *testing.T) {
-	b, m := newFaultFixture(t)
+	f, m := newFaultFixture(t)
 	m.stubResponses(2, isContinuation, fixedResponse(http.StatusGone, expiredStatus))
-	b.run()
-	b.waitForSync()
-	if n := b.listCount(); n != 3 {
+	f.run()
+	f.waitForSync()
+	if n := f.listCount(); n != 3 {
 		t.Errorf("listed %d times, want two failed lists and one complete list", n)
 	}
 	if first := m.queries(isFirstPage); len(first) != 3 {
@@ -65,14 +65,14 @@ func TestWatch_RelistsWhenVersionExpires(t *testing.T) {
 		"as an event, by code": {http.StatusOK, `{"type":"ERROR","object":{"kind":"Status","code":410}}`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, m := newFaultFixture(t)
+			f, m := newFaultFixture(t)
 			m.stubResponses(1, isWatch, fixedResponse(response.status, response.body))
-			b.run()
-			b.eventually("it is listed twice", func() bool { return b.listCount() == 2 })
-			b.waitForSync()
-			b.create(b.namespace, configMap("later"))
-			b.eventually("the watch delivers new resources", func() bool {
-				return b.sink.object("configMap", b.namespace+"/later") != nil
+			f.run()
+			f.eventually("it is listed twice", func() bool { return f.listCount() == 2 })
+			f.waitForSync()
+			f.create(f.namespace, configMap("later"))
+			f.eventually("the watch delivers new resources", func() bool {
+				return f.sink.object("configMap", f.namespace+"/later") != nil
 			})
 		})
 	}
@@ -90,39 +90,39 @@ func TestWatch_ResumesAfterErrorsThenRelists(t *testing.T) {
 		"an object that isn't": `{"type":"ADDED","object":5}{"type":"MODIFIED","object":null}{"type":"DELETED","object":{"metadata":{}}}`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, m := newFaultFixture(t)
+			f, m := newFaultFixture(t)
 			m.stubResponses(2, isWatch, fixedResponse(http.StatusOK, body))
-			b.run()
-			b.eventually("the third watch runs", func() bool { return len(m.queries(isWatch)) >= 3 })
-			b.waitForSync()
-			b.create(b.namespace, configMap("later"))
-			b.eventually("the watch delivers new resources", func() bool {
-				return b.sink.object("configMap", b.namespace+"/later") != nil
+			f.run()
+			f.eventually("the third watch runs", func() bool { return len(m.queries(isWatch)) >= 3 })
+			f.waitForSync()
+			f.create(f.namespace, configMap("later"))
+			f.eventually("the watch delivers new resources", func() bool {
+				return f.sink.object("configMap", f.namespace+"/later") != nil
 			})
 			watches := m.queries(isWatch)
-			if b.listCount() != 1 || watches[0].Get("resourceVersion") != watches[2].Get("resourceVersion") {
-				t.Errorf("listed %d times, watches %v", b.listCount(), watches)
+			if f.listCount() != 1 || watches[0].Get("resourceVersion") != watches[2].Get("resourceVersion") {
+				t.Errorf("listed %d times, watches %v", f.listCount(), watches)
 			}
 			if strings.HasPrefix(name, "an object") {
-				if k := b.cluster.Status().Kinds; k[0].Skipped == 0 {
+				if k := f.cluster.Status().Kinds; k[0].Skipped == 0 {
 					t.Errorf("nothing was counted as skipped: %+v", k)
 				}
 			}
 		})
 	}
 	t.Run("persistent server errors", func(t *testing.T) {
-		b, m := newFaultFixture(t)
+		f, m := newFaultFixture(t)
 		m.stubResponses(maxServerErrors, isWatch,
 			fixedResponse(http.StatusOK, `{"type":"ERROR","object":{"kind":"Status","code":500,"reason":"InternalError"}}`))
-		b.run()
-		b.eventually("it is listed again", func() bool { return b.listCount() == 2 })
-		b.waitForSync()
+		f.run()
+		f.eventually("it is listed again", func() bool { return f.listCount() == 2 })
+		f.waitForSync()
 	})
 }
 
 func TestWatch_ResumesFromBookmark(t *testing.T) {
-	b, m := newFaultFixture(t)
-	list, err := b.resourceClient(b.namespace, "ConfigMap").List(t.Context(), metav1.ListOptions{})
+	f, m := newFaultFixture(t)
+	list, err := f.resourceClient(f.namespace, "ConfigMap").List(t.Context(), metav1.ListOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -131,13 +131,13 @@ func TestWatch_ResumesFromBookmark(t *testing.T) {
 		fixedResponse(http.StatusOK,
 			`{"type":"BOOKMARK","object":{"kind":"ConfigMap","apiVersion":"v1","metadata":{"resourceVersion":"`+
 				bookmark+`"}}}`))
-	b.run()
-	b.eventually("the next watch runs", func() bool { return len(m.queries(isWatch)) == 2 })
-	b.waitForSync()
+	f.run()
+	f.eventually("the next watch runs", func() bool { return len(m.queries(isWatch)) == 2 })
+	f.waitForSync()
 	watches := m.queries(isWatch)
 	if watches[0].Get("allowWatchBookmarks") != "true" || watches[1].Get("resourceVersion") != bookmark ||
-		b.listCount() != 1 {
-		t.Errorf("bookmark %s, listed %d times, watches %v", bookmark, b.listCount(), watches)
+		f.listCount() != 1 {
+		t.Errorf("bookmark %s, listed %d times, watches %v", bookmark, f.listCount(), watches)
 	}
 }
 
@@ -158,31 +158,31 @@ func TestDenial_DropsOnlyIndividuallyForbiddenKind(t *testing.T) {
 		"everything, by its own API": {matchAll, `{"error":"access_denied"}`, "", "is not responding"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, m := newFaultFixture(t)
-			b.run()
-			b.waitForSync()
-			b.eventually("namespaces are known", func() (known bool) {
-				b.sink.withLock(func() { known = len(b.sink.facts.GetNamespaces()) > 0 })
+			f, m := newFaultFixture(t)
+			f.run()
+			f.waitForSync()
+			f.eventually("namespaces are known", func() (known bool) {
+				f.sink.withLock(func() { known = len(f.sink.facts.GetNamespaces()) > 0 })
 				return known
 			})
 			m.rejectPaths(c.refused, http.StatusForbidden, c.body)
 			start := time.Now()
 			m.closeConnections()
 			if c.dropped != "" {
-				b.eventually("the kind is dropped", func() bool {
-					return strings.Contains(b.dropReason("configMap"), c.dropped)
+				f.eventually("the kind is dropped", func() bool {
+					return strings.Contains(f.dropReason("configMap"), c.dropped)
 				})
 				return
 			}
-			b.eventually("the account reports the problem past the grace period", func() (reported bool) {
-				b.sink.withLock(func() { reported = strings.Contains(b.sink.facts.GetProblem(), c.problem) })
-				return reported && time.Since(start) > 4*b.cluster.timing.denialGracePeriod
+			f.eventually("the account reports the problem past the grace period", func() (reported bool) {
+				f.sink.withLock(func() { reported = strings.Contains(f.sink.facts.GetProblem(), c.problem) })
+				return reported && time.Since(start) > 4*f.cluster.timing.denialGracePeriod
 			})
-			if n := len(b.sink.paths("configMap", b.namespace)); n < 5 || b.dropReason("configMap") != "" {
-				t.Errorf("%d objects are left, dropped: %q", n, b.dropReason("configMap"))
+			if n := len(f.sink.paths("configMap", f.namespace)); n < 5 || f.dropReason("configMap") != "" {
+				t.Errorf("%d objects are left, dropped: %q", n, f.dropReason("configMap"))
 			}
 			m.pathHandler.Store(nil)
-			b.waitForSync()
+			f.waitForSync()
 		})
 	}
 }
@@ -202,9 +202,9 @@ func TestList_FailureDoesNotEmptyCache(t *testing.T) {
 		"not a Kubernetes response": {http.StatusOK, `<html></html>`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, m := newFaultFixture(t)
-			b.run()
-			b.waitForSync()
+			f, m := newFaultFixture(t)
+			f.run()
+			f.waitForSync()
 			// Fail all lists, and expire the watch to force a relist.
 			m.stubResponses(-1, func(q url.Values) bool {
 				return isFirstPage(q) || isWatch(q)
@@ -215,17 +215,17 @@ func TestList_FailureDoesNotEmptyCache(t *testing.T) {
 				return response.status, response.body
 			})
 			m.closeConnections()
-			b.eventually("lists have failed", func() bool { return len(m.queries(isFirstPage)) >= 3 })
-			if n := len(b.sink.paths("configMap", b.namespace)); n < 5 {
+			f.eventually("lists have failed", func() bool { return len(m.queries(isFirstPage)) >= 3 })
+			if n := len(f.sink.paths("configMap", f.namespace)); n < 5 {
 				t.Errorf("%d objects are left", n)
 			}
-			b.sink.withLock(func() {
-				if len(b.sink.dropReasons) > 0 {
-					t.Error(b.sink.dropReasons)
+			f.sink.withLock(func() {
+				if len(f.sink.dropReasons) > 0 {
+					t.Error(f.sink.dropReasons)
 				}
 			})
 			m.stubResponses(0, isFirstPage, nil)
-			b.waitForSync()
+			f.waitForSync()
 		})
 	}
 }

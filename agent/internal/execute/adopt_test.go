@@ -34,8 +34,8 @@ type deploymentSummary struct {
 	Appliers                 []string
 }
 
-func (w *testEnv) summarizeDeployment() deploymentSummary {
-	w.t.Helper()
+func (env *testEnv) summarizeDeployment() deploymentSummary {
+	env.t.Helper()
 	var o struct {
 		Metadata metav1.ObjectMeta
 		Spec     struct {
@@ -50,9 +50,9 @@ func (w *testEnv) summarizeDeployment() deploymentSummary {
 			}
 		}
 	}
-	if err := json.Unmarshal([]byte(w.kubectl(w.agentNS, "", "get", "-o", "json", "--show-managed-fields", "deploy",
+	if err := json.Unmarshal([]byte(env.kubectl(env.agentNS, "", "get", "-o", "json", "--show-managed-fields", "deploy",
 		"web").stdout), &o); err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	var s deploymentSummary
 	for _, c := range o.Spec.Template.Spec.Containers {
@@ -77,8 +77,8 @@ func TestAdopt_RemovesFieldsOfPreviousManager(t *testing.T) {
 		for _, serverSide := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, then server-side %v", previousManager, serverSide), func(t *testing.T) {
 				t.Parallel()
-				w := newTestEnv(t)
-				w.mustKubectl(w.agentNS, sidecarDeployment(spinnakerAnnotations, true), "apply", "--server-side",
+				env := newTestEnv(t)
+				env.mustKubectl(env.agentNS, sidecarDeployment(spinnakerAnnotations, true), "apply", "--server-side",
 					"--field-manager="+previousManager, "-f", "-")
 				want := deploymentSummary{Containers: []string{"c"}, Env: []string{"KEPT"}}
 				var flags []string
@@ -87,14 +87,14 @@ func TestAdopt_RemovesFieldsOfPreviousManager(t *testing.T) {
 				}
 				var warnings []string
 				for range 2 {
-					o := w.execute(t.Context(), apply(sidecarDeployment(spinnakerAnnotations, false), flags...).
-						op(w.agentNS), &strings.Builder{})
+					o := env.execute(t.Context(), apply(sidecarDeployment(spinnakerAnnotations, false), flags...).
+						op(env.agentNS), &strings.Builder{})
 					if len(o.GetFailures()) > 0 {
 						t.Fatal(o)
 					}
 					warnings = append(warnings, o.GetWarnings()...)
 				}
-				if diff := cmp.Diff(want, w.summarizeDeployment()); diff != "" {
+				if diff := cmp.Diff(want, env.summarizeDeployment()); diff != "" {
 					t.Error(diff)
 				}
 				adopted := slices.DeleteFunc(warnings, func(s string) bool {
@@ -110,41 +110,41 @@ func TestAdopt_RemovesFieldsOfPreviousManager(t *testing.T) {
 }
 
 func TestAdopt_KeepsSharedFields(t *testing.T) {
-	w := newTestEnv(t)
-	w.mustKubectl(w.agentNS, strings.Replace(sidecarDeployment(spinnakerAnnotations, true), `"replicas":0`, `"replicas":2`, 1), "apply",
+	env := newTestEnv(t)
+	env.mustKubectl(env.agentNS, strings.Replace(sidecarDeployment(spinnakerAnnotations, true), `"replicas":0`, `"replicas":2`, 1), "apply",
 		"--server-side", "--field-manager=old-agent", "-f", "-")
-	w.mustKubectl(w.agentNS, `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"},"spec":{"replicas":2}}`,
+	env.mustKubectl(env.agentNS, `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"},"spec":{"replicas":2}}`,
 		"apply", "--server-side", "--field-manager=autoscaler", "-f", "-")
-	if out := w.run(apply(strings.Replace(sidecarDeployment(spinnakerAnnotations, false), `"replicas":0,`,
-		"", 1)).op(w.agentNS)); out.exitCode != 0 {
+	if out := env.run(apply(strings.Replace(sidecarDeployment(spinnakerAnnotations, false), `"replicas":0,`,
+		"", 1)).op(env.agentNS)); out.exitCode != 0 {
 		t.Fatal(out.stderr)
 	}
-	if out := w.kubectl(w.agentNS, "", "get", "deploy", "web", "-o=jsonpath={.spec.replicas}"); out.stdout != "2" {
+	if out := env.kubectl(env.agentNS, "", "get", "deploy", "web", "-o=jsonpath={.spec.replicas}"); out.stdout != "2" {
 		t.Errorf("replicas: %s", out.stdout)
 	}
 	if diff := cmp.Diff(deploymentSummary{Containers: []string{"c"}, Env: []string{"KEPT"},
 		Appliers: []string{"autoscaler"}},
-		w.summarizeDeployment()); diff != "" {
+		env.summarizeDeployment()); diff != "" {
 		t.Error(diff)
 	}
 }
 
 func TestAdopt_KeepsNestedSharedFields(t *testing.T) {
-	w := newTestEnv(t)
-	w.mustKubectl(w.agentNS, strings.Replace(sidecarDeployment(spinnakerAnnotations, true), `"replicas":0`,
+	env := newTestEnv(t)
+	env.mustKubectl(env.agentNS, strings.Replace(sidecarDeployment(spinnakerAnnotations, true), `"replicas":0`,
 		`"replicas":0,"strategy":{"type":"RollingUpdate","rollingUpdate":{"maxUnavailable":3,"maxSurge":4}}`, 1),
 		"apply", "--server-side", "--field-manager=old-agent", "-f", "-")
-	w.mustKubectl(w.agentNS, `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"},"spec":{"strategy":{"rollingUpdate":{"maxSurge":4}}}}`, "apply", "--server-side", "--field-manager=other", "-f", "-")
-	if out := w.run(apply(sidecarDeployment(spinnakerAnnotations, false)).op(w.agentNS)); out.exitCode != 0 {
+	env.mustKubectl(env.agentNS, `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"},"spec":{"strategy":{"rollingUpdate":{"maxSurge":4}}}}`, "apply", "--server-side", "--field-manager=other", "-f", "-")
+	if out := env.run(apply(sidecarDeployment(spinnakerAnnotations, false)).op(env.agentNS)); out.exitCode != 0 {
 		t.Fatal(out.stderr)
 	}
-	if out := w.kubectl(w.agentNS, "", "get", "deploy", "web",
+	if out := env.kubectl(env.agentNS, "", "get", "deploy", "web",
 		"-o=jsonpath={.spec.strategy.rollingUpdate.maxSurge} {.spec.strategy.rollingUpdate.maxUnavailable}"); out.stdout != "4 25%" {
 		t.Errorf("surge and unavailable: %s", out.stdout)
 	}
 	if diff := cmp.Diff(deploymentSummary{Containers: []string{"c"}, Env: []string{"KEPT"},
 		Appliers: []string{"other"}},
-		w.summarizeDeployment()); diff != "" {
+		env.summarizeDeployment()); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -152,13 +152,13 @@ func TestAdopt_KeepsNestedSharedFields(t *testing.T) {
 // kubectl adopts nothing in this direction, and the agent must match kubectl for resources that Spinnaker did not
 // deploy.
 func TestAdopt_IgnoresResourcesNotDeployedBySpinnaker(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	for _, s := range []step{
 		apply(sidecarDeployment(`"labels":{}`, true), "--server-side=true", "--field-manager=other").checkOwners("deploy/web"),
 		apply(sidecarDeployment(`"labels":{}`, false)).checkOwners("deploy/web"),
 		apply(sidecarDeployment(`"labels":{}`, false), "--server-side=true", "--force-conflicts=true").checkOwners("deploy/web"),
 	} {
-		w.compare(strings.Join(s.arguments, " "), s)
+		env.compare(strings.Join(s.arguments, " "), s)
 	}
 }
 
@@ -172,13 +172,13 @@ func largeConfigMap(annotations string, keys ...string) string {
 }
 
 func TestApply_UsesServerSideForLargeResources(t *testing.T) {
-	w := newTestEnv(t)
-	if out := w.kubectl(w.agentNS, largeConfigMap(spinnakerAnnotations, "a", "b"), "apply", "-f",
+	env := newTestEnv(t)
+	if out := env.kubectl(env.agentNS, largeConfigMap(spinnakerAnnotations, "a", "b"), "apply", "-f",
 		"-"); !strings.Contains(out.stderr, "metadata.annotations: Too long") {
 		t.Fatalf("kubectl did not reject the large manifest: %s", out.stderr)
 	}
 	for _, keys := range [][]string{{"a", "b"}, {"b", "c"}, nil, {"a"}, {"c", "d"}, {"d"}} {
-		o := w.execute(t.Context(), apply(largeConfigMap(spinnakerAnnotations, keys...)).op(w.agentNS),
+		o := env.execute(t.Context(), apply(largeConfigMap(spinnakerAnnotations, keys...)).op(env.agentNS),
 			&strings.Builder{})
 		if len(o.GetFailures()) > 0 {
 			t.Fatalf("%v: %v", keys, o.GetFailures())
@@ -188,7 +188,7 @@ func TestApply_UsesServerSideForLargeResources(t *testing.T) {
 			t.Errorf("%v: %q", keys, o.GetWarnings())
 		}
 		var live struct{ Data map[string]string }
-		if err := json.Unmarshal([]byte(w.kubectl(w.agentNS, "", "get", "cm", "big", "-o", "json").stdout),
+		if err := json.Unmarshal([]byte(env.kubectl(env.agentNS, "", "get", "cm", "big", "-o", "json").stdout),
 			&live); err != nil {
 			t.Fatal(err)
 		}
@@ -204,10 +204,10 @@ func TestApply_UsesServerSideForLargeResources(t *testing.T) {
 }
 
 func TestApply_KeepsOutputOrderWithMixedModes(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	var out strings.Builder
-	o := w.execute(t.Context(), apply(largeConfigMap(spinnakerAnnotations, "a", "b")+"\n---\n"+configMap).op(w.agentNS),
-		&out)
+	o := env.execute(t.Context(), apply(largeConfigMap(spinnakerAnnotations, "a", "b")+"\n---\n"+configMap).
+		op(env.agentNS), &out)
 	if len(o.GetFailures()) > 0 || o.GetState() != linkv1.Outcome_STATE_DONE {
 		t.Fatal(o)
 	}
@@ -218,9 +218,9 @@ func TestApply_KeepsOutputOrderWithMixedModes(t *testing.T) {
 }
 
 func TestApply_HonorsServerSidePolicyAndAnnotation(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	managers := func(object string) string {
-		return w.kubectl(w.agentNS, "", "get", object, "-o",
+		return env.kubectl(env.agentNS, "", "get", object, "-o",
 			`jsonpath={range .metadata.managedFields[*]}{.manager} {.operation},{end}`, "--show-managed-fields").stdout
 	}
 	serverSideManifest := strings.Replace(configMap, `"name":"cm"`, `"name":"cm","annotations":{"`+config.ServerSideAnnotation+
@@ -231,25 +231,25 @@ func TestApply_HonorsServerSidePolicyAndAnnotation(t *testing.T) {
 		{"always", configMap, "kubectl Apply,"},
 		{"", configMap, "kubectl-client-side-apply Update,"},
 	} {
-		w.executor = New(w.cluster, Options{ServerSide: config.ServerSideApply{Enabled: c.policy}})
-		if out := w.run(apply(c.manifest).op(w.agentNS)); out.exitCode != 0 || out.stderr != "" {
+		env.executor = New(env.cluster, Options{ServerSide: config.ServerSideApply{Enabled: c.policy}})
+		if out := env.run(apply(c.manifest).op(env.agentNS)); out.exitCode != 0 || out.stderr != "" {
 			t.Fatal(out.stderr)
 		}
 		if got := managers("cm/cm"); got != c.want {
 			t.Errorf("%q: %s, want %s", c.policy, got, c.want)
 		}
-		w.mustKubectl(w.agentNS, "", "delete", "cm", "cm")
+		env.mustKubectl(env.agentNS, "", "delete", "cm", "cm")
 	}
 }
 
 // assertSameObject checks that kubectl and the executor produced the same resource, ignoring field ownership.
-func (w *testEnv) assertSameObject(name, object string) {
-	w.t.Helper()
+func (env *testEnv) assertSameObject(name, object string) {
+	env.t.Helper()
 	read := func(namespace string) []any {
-		return decodeAndMask(w.t, w.kubectl(namespace, "", "get", "-o", "json", object).stdout, namespace)
+		return decodeAndMask(env.t, env.kubectl(namespace, "", "get", "-o", "json", object).stdout, namespace)
 	}
-	if diff := cmp.Diff(read(w.kubectlNS), read(w.agentNS)); diff != "" {
-		w.t.Errorf("%s: %s (- kubectl, + ours):\n%s", name, object, diff)
+	if diff := cmp.Diff(read(env.kubectlNS), read(env.agentNS)); diff != "" {
+		env.t.Errorf("%s: %s (- kubectl, + ours):\n%s", name, object, diff)
 	}
 }
 
@@ -275,15 +275,15 @@ func TestApply_RemovesDroppedFieldAfterServerSideDeploy(t *testing.T) {
 		for _, manager := range []string{"kubectl", "old-agent"} {
 			t.Run(name+" of "+manager, func(t *testing.T) {
 				t.Parallel()
-				w := newTestEnv(t)
+				env := newTestEnv(t)
 				flags := []string{"--server-side=true", "--force-conflicts=true", "--field-manager=" + manager}
 				for i, manifest := range c.steps {
 					s := apply(manifest, flags...)
-					w.mustKubectl(w.kubectlNS, manifest, s.arguments...)
-					if out := w.run(s.op(w.agentNS)); out.exitCode != 0 {
+					env.mustKubectl(env.kubectlNS, manifest, s.arguments...)
+					if out := env.run(s.op(env.agentNS)); out.exitCode != 0 {
 						t.Fatal(out.stderr)
 					}
-					w.assertSameObject(fmt.Sprintf("deploy %d", i+1), c.object)
+					env.assertSameObject(fmt.Sprintf("deploy %d", i+1), c.object)
 					flags = nil
 				}
 			})
@@ -293,14 +293,14 @@ func TestApply_RemovesDroppedFieldAfterServerSideDeploy(t *testing.T) {
 
 // Older agents left the last-applied annotation empty when they adopted a resource.
 func TestApply_RemovesFieldsDespiteEmptyLastApplied(t *testing.T) {
-	w := newTestEnv(t)
-	w.mustKubectl(w.agentNS, spinnakerConfigMap("a", "b"), "apply", "-f", "-")
-	w.mustKubectl(w.agentNS, "", "annotate", "cm", "cm", "--overwrite", "--field-manager=kubectl-client-side-apply",
+	env := newTestEnv(t)
+	env.mustKubectl(env.agentNS, spinnakerConfigMap("a", "b"), "apply", "-f", "-")
+	env.mustKubectl(env.agentNS, "", "annotate", "cm", "cm", "--overwrite", "--field-manager=kubectl-client-side-apply",
 		"kubectl.kubernetes.io/last-applied-configuration=")
-	if out := w.run(apply(spinnakerConfigMap("a")).op(w.agentNS)); out.exitCode != 0 {
+	if out := env.run(apply(spinnakerConfigMap("a")).op(env.agentNS)); out.exitCode != 0 {
 		t.Fatal(out.stderr)
 	}
-	if got := w.kubectl(w.agentNS, "", "get", "cm", "cm", "-o=jsonpath={.data}").stdout; got != `{"a":"value of a"}` {
+	if got := env.kubectl(env.agentNS, "", "get", "cm", "cm", "-o=jsonpath={.data}").stdout; got != `{"a":"value of a"}` {
 		t.Error(got)
 	}
 }
@@ -312,15 +312,16 @@ func TestAdopt_RemovesSidecarDespiteDuplicateEntries(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newTestEnv(t)
-			w.mustKubectl(w.agentNS, sidecarDeployment(spinnakerAnnotations, true), "apply", "--server-side", "-f", "-")
+			env := newTestEnv(t)
+			env.mustKubectl(env.agentNS, sidecarDeployment(spinnakerAnnotations, true), "apply", "--server-side", "-f",
+				"-")
 			manifest := strings.Replace(sidecarDeployment(spinnakerAnnotations, false), `,"env":[{"name":"KEPT","value":"1"}]`, extra, 1)
 			for range 2 {
-				out := w.run(apply(manifest).op(w.agentNS))
+				out := env.run(apply(manifest).op(env.agentNS))
 				if out.exitCode != 0 || strings.Contains(out.stderr, "will retry this step") {
 					t.Fatal(out.stderr)
 				}
-				if s := w.summarizeDeployment(); !slices.Equal(s.Containers, []string{"c"}) ||
+				if s := env.summarizeDeployment(); !slices.Equal(s.Containers, []string{"c"}) ||
 					len(s.Volumes)+len(s.Appliers) > 0 {
 					t.Errorf("%+v", s)
 				}
@@ -331,14 +332,14 @@ func TestAdopt_RemovesSidecarDespiteDuplicateEntries(t *testing.T) {
 
 // The new image and the sidecar's removal must cause one rollout, not two.
 func TestAdopt_ChangesSpecOnce(t *testing.T) {
-	w := newTestEnv(t)
-	w.mustKubectl(w.agentNS, sidecarDeployment(spinnakerAnnotations, true), "apply", "--server-side",
+	env := newTestEnv(t)
+	env.mustKubectl(env.agentNS, sidecarDeployment(spinnakerAnnotations, true), "apply", "--server-side",
 		"--field-manager=old-agent", "-f", "-")
 	manifest := strings.Replace(sidecarDeployment(spinnakerAnnotations, false), `"image":"i"`, `"image":"j"`, 1)
-	if out := w.run(apply(manifest).op(w.agentNS)); out.exitCode != 0 {
+	if out := env.run(apply(manifest).op(env.agentNS)); out.exitCode != 0 {
 		t.Fatal(out.stderr)
 	}
-	got := w.kubectl(w.agentNS, "", "get", "deploy", "web", "-o=jsonpath={.metadata.generation}").stdout
+	got := env.kubectl(env.agentNS, "", "get", "deploy", "web", "-o=jsonpath={.metadata.generation}").stdout
 	if got != "2" {
 		t.Errorf("generation %s", got)
 	}
@@ -349,21 +350,21 @@ func TestApply_AcceptsExportedManifests(t *testing.T) {
 	serverSideManifest := `,"annotations":{"` + config.ServerSideAnnotation + `":"enabled"}` + identity + exportedMetadata
 	large := strings.Replace(largeConfigMap(`"labels":{}`, "a", "b"), `"name":"big"`, `"name":"big"`+exportedMetadata, 1)
 	for _, manifest := range []string{configMapWithKeys(serverSideManifest, "a"), large} {
-		w := newTestEnv(t)
+		env := newTestEnv(t)
 		for range 2 {
-			if out := w.run(apply(manifest).op(w.agentNS)); out.exitCode != 0 {
+			if out := env.run(apply(manifest).op(env.agentNS)); out.exitCode != 0 {
 				t.Error(out.stderr)
 			}
 			// kubectl cannot change the UID or resourceVersion either.
 			manifest = strings.Replace(manifest, identity, "", 1)
 		}
 	}
-	w := newTestEnv(t)
-	w.mustKubectl(w.agentNS, spinnakerConfigMap("a", "old"), "apply", "--server-side", "-f", "-")
-	if out := w.run(apply(configMapWithKeys(","+spinnakerAnnotations+exportedMetadata, "a")).op(w.agentNS)); out.exitCode != 0 {
+	env := newTestEnv(t)
+	env.mustKubectl(env.agentNS, spinnakerConfigMap("a", "old"), "apply", "--server-side", "-f", "-")
+	if out := env.run(apply(configMapWithKeys(","+spinnakerAnnotations+exportedMetadata, "a")).op(env.agentNS)); out.exitCode != 0 {
 		t.Fatal(out.stderr)
 	}
-	if got := w.kubectl(w.agentNS, "", "get", "cm", "cm", "-o=jsonpath={.data}").stdout; got != `{"a":"value of a"}` {
+	if got := env.kubectl(env.agentNS, "", "get", "cm", "cm", "-o=jsonpath={.data}").stdout; got != `{"a":"value of a"}` {
 		t.Errorf("a field that was removed from the manifest still exists: %s", got)
 	}
 }

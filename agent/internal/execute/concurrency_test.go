@@ -18,19 +18,19 @@ import (
 
 // withRequestHook returns an environment whose requests pass through a proxy, which calls before and then forwards each
 // request.
-func (w *testEnv) withRequestHook(before func(*http.Request)) *testEnv {
-	w.t.Helper()
-	config, err := clientcmd.BuildConfigFromFlags("", w.kubeconfig)
+func (env *testEnv) withRequestHook(before func(*http.Request)) *testEnv {
+	env.t.Helper()
+	config, err := clientcmd.BuildConfigFromFlags("", env.kubeconfig)
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	transport, err := rest.TransportFor(config)
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	target, err := url.Parse(config.Host)
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	forward := &httputil.ReverseProxy{Transport: transport,
 		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }}
@@ -38,11 +38,11 @@ func (w *testEnv) withRequestHook(before func(*http.Request)) *testEnv {
 		before(r)
 		forward.ServeHTTP(rw, r)
 	}))
-	v := w.withKubeconfig("behind-a-proxy", func(c *api.Config) {
+	v := env.withKubeconfig("behind-a-proxy", func(c *api.Config) {
 		*onlyCluster(c) = api.Cluster{Server: proxy.URL}
 		*onlyUser(c) = api.AuthInfo{}
 	})
-	w.t.Cleanup(func() {
+	env.t.Cleanup(func() {
 		v.cluster.Close()
 		proxy.Close()
 		utilnet.CloseIdleConnectionsFor(transport)
@@ -60,23 +60,23 @@ func TestWrite_RetriesAfterConcurrentChange(t *testing.T) {
 		{"replace races with an update", configMapWithKeys("", "x"), http.MethodPut, replace(configMapWithKeys("", "a", "b"))},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := newTestEnv(t)
+			env := newTestEnv(t)
 			if c.before != "" {
-				w.mustKubectl(w.agentNS, c.before, "apply", "-f", "-")
+				env.mustKubectl(env.agentNS, c.before, "apply", "-f", "-")
 			}
 			var once sync.Once
-			v := w.withRequestHook(func(r *http.Request) {
+			v := env.withRequestHook(func(r *http.Request) {
 				if r.Method == c.method && strings.Contains(r.URL.Path, "/configmaps") {
 					once.Do(func() {
-						w.mustKubectl(w.agentNS, configMapWithKeys(extraLabels, "a"), "apply", "-f", "-")
+						env.mustKubectl(env.agentNS, configMapWithKeys(extraLabels, "a"), "apply", "-f", "-")
 					})
 				}
 			})
-			if out := v.run(c.change.op(w.agentNS)); out.exitCode != 0 {
+			if out := v.run(c.change.op(env.agentNS)); out.exitCode != 0 {
 				t.Fatal(out.stderr)
 			}
 			const want = `{"a":"value of a","b":"value of b"}`
-			if got := w.kubectl(w.agentNS, "", "get", "cm", "cm", "-o=jsonpath={.data}").stdout; got != want {
+			if got := env.kubectl(env.agentNS, "", "get", "cm", "cm", "-o=jsonpath={.data}").stdout; got != want {
 				t.Errorf("the object has %s", got)
 			}
 		})
@@ -84,17 +84,17 @@ func TestWrite_RetriesAfterConcurrentChange(t *testing.T) {
 }
 
 func TestApply_ConcurrentDeploysSucceed(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	const rounds, deploys = 10, 4
 	for round := range rounds {
 		manifest := strings.Replace(spinnakerConfigMap("a"), `"cm"`, fmt.Sprintf(`"cm-%d"`, round), 1)
 		if round%2 == 1 { // In odd rounds, all deployments adopt the fields of another agent.
-			w.mustKubectl(w.agentNS, manifest, "apply", "--server-side", "--field-manager=old-agent", "-f", "-")
+			env.mustKubectl(env.agentNS, manifest, "apply", "--server-side", "--field-manager=old-agent", "-f", "-")
 		}
 		results := make([]commandResult, deploys)
 		var wg sync.WaitGroup
 		for i := range deploys {
-			wg.Go(func() { results[i] = w.run(apply(manifest).op(w.agentNS)) })
+			wg.Go(func() { results[i] = env.run(apply(manifest).op(env.agentNS)) })
 		}
 		wg.Wait()
 		for _, s := range results {

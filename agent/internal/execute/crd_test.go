@@ -8,15 +8,15 @@ import (
 
 // A deployment applies a custom resource immediately after its CRD.
 func TestApply_WaitsForCRD(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	for i := range 5 {
-		group := fmt.Sprintf("g%d.%s.example.com", i, w.agentNS)
+		group := fmt.Sprintf("g%d.%s.example.com", i, env.agentNS)
 		for _, manifest := range []string{
 			`{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"quicks.` + group + `"},"spec":{"group":"` + group + `","scope":"Namespaced",
  "names":{"kind":"Quick","plural":"quicks"},"versions":[{"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}]}}`,
 			`{"apiVersion":"` + group + `/v1","kind":"Quick","metadata":{"name":"first"},"spec":{"a":1}}`,
 		} {
-			if got := w.run(apply(manifest).op(w.agentNS)); got.exitCode != 0 {
+			if got := env.run(apply(manifest).op(env.agentNS)); got.exitCode != 0 {
 				t.Fatalf("%d: %s", i, got.stderr)
 			}
 		}
@@ -25,19 +25,19 @@ func TestApply_WaitsForCRD(t *testing.T) {
 
 // The API server accepts duplicate environment variable names only from client-side apply.
 func TestApply_SucceedsWhenAdoptionFails(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	const before = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web","annotations":{"moniker.spinnaker.io/application":"web"}},"spec":{"selector":{"matchLabels":{"a":"b"}},"template":{"metadata":{"labels":{"a":"b"}},"spec":{"containers":[{"name":"c","image":"i:%s","env":[%s]}]}}}}`
-	if got := w.run(apply(fmt.Sprintf(before, "1", `{"name":"A","value":"1"}`),
-		"--server-side=true").op(w.agentNS)); got.exitCode != 0 {
+	if got := env.run(apply(fmt.Sprintf(before, "1", `{"name":"A","value":"1"}`),
+		"--server-side=true").op(env.agentNS)); got.exitCode != 0 {
 		t.Fatal(got.stderr)
 	}
 	for _, image := range []string{"2", "3"} {
-		if got := w.run(apply(fmt.Sprintf(before, image,
-			`{"name":"A","value":"1"},{"name":"A","value":"2"}`)).op(w.agentNS)); got.exitCode != 0 {
+		if got := env.run(apply(fmt.Sprintf(before, image,
+			`{"name":"A","value":"1"},{"name":"A","value":"2"}`)).op(env.agentNS)); got.exitCode != 0 {
 			t.Errorf("image %s: %s", image, got.stderr)
 		}
 	}
-	if got := w.run(get("deployment", "web").op(w.agentNS)); got.exitCode != 0 || !strings.Contains(got.stdout, "i:3") {
+	if got := env.run(get("deployment", "web").op(env.agentNS)); got.exitCode != 0 || !strings.Contains(got.stdout, "i:3") {
 		t.Errorf("%+v", got)
 	}
 }

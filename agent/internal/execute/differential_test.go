@@ -26,7 +26,7 @@ type step struct {
 	// ownersOf lists the resources whose managed fields are compared after the command.
 	ownersOf []string
 	// precondition is polled in both namespaces before the command, until it is true in both.
-	precondition func(w *testEnv, namespace string) bool
+	precondition func(env *testEnv, namespace string) bool
 }
 
 func get(kind, name string) step {
@@ -273,78 +273,80 @@ func TestOperations_MatchKubectl(t *testing.T) {
 	for name, steps := range scenarios {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newTestEnv(t)
+			env := newTestEnv(t)
 			for i, s := range steps {
 				if name == "custom resources" && i == 1 {
-					w.awaitServed("dct")
+					env.awaitServed("dct")
 				}
-				w.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
+				env.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
 			}
 		})
 	}
 }
 
-func (w *testEnv) awaitServed(kind string) {
+func (env *testEnv) awaitServed(kind string) {
 	deadline := time.Now().Add(time.Minute)
-	for w.kubectl(w.kubectlNS, "", "get", kind).exitCode != 0 {
+	for env.kubectl(env.kubectlNS, "", "get", kind).exitCode != 0 {
 		if time.Now().After(deadline) {
-			w.t.Fatalf("%s is not served", kind)
+			env.t.Fatalf("%s is not served", kind)
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
 }
 
-func (w *testEnv) compare(name string, s step) {
-	w.t.Helper()
+func (env *testEnv) compare(name string, s step) {
+	env.t.Helper()
 	if s.op == nil {
-		for _, ns := range []string{w.kubectlNS, w.agentNS} {
-			w.mustKubectl(ns, s.stdin, s.arguments...)
+		for _, ns := range []string{env.kubectlNS, env.agentNS} {
+			env.mustKubectl(ns, s.stdin, s.arguments...)
 		}
 		return
 	}
-	w.await(name, s.precondition)
-	kubectlNamespace, agentNamespace := w.kubectlNS, w.agentNS
+	env.await(name, s.precondition)
+	kubectlNamespace, agentNamespace := env.kubectlNS, env.agentNS
 	if s.omitNamespace {
 		kubectlNamespace, agentNamespace = "", ""
 	}
-	kubectlResult := w.kubectl(kubectlNamespace, strings.ReplaceAll(s.stdin, "NAMESPACE", w.kubectlNS), s.arguments...)
-	agentResult := w.run(s.op(agentNamespace))
+	kubectlResult := env.kubectl(kubectlNamespace, strings.ReplaceAll(s.stdin, "NAMESPACE", env.kubectlNS),
+		s.arguments...)
+	agentResult := env.run(s.op(agentNamespace))
 	maskNamespace := func(text, namespace string) string { return strings.ReplaceAll(text, namespace, "NAMESPACE") }
 	if kubectlResult.exitCode != agentResult.exitCode {
-		w.t.Errorf("%s: exit code %d, kubectl's is %d\nours: %s\nkubectl: %s", name, agentResult.exitCode, kubectlResult.exitCode, agentResult.stderr,
+		env.t.Errorf("%s: exit code %d, kubectl's is %d\nours: %s\nkubectl: %s", name, agentResult.exitCode, kubectlResult.exitCode, agentResult.stderr,
 			kubectlResult.stderr)
 	}
-	if diff := cmp.Diff(maskVolatileText(maskNamespace(kubectlResult.stderr, w.kubectlNS)),
-		maskVolatileText(maskNamespace(agentResult.stderr, w.agentNS))); diff != "" {
-		w.t.Errorf("%s: standard error (- kubectl, + ours):\n%s", name, diff)
+	if diff := cmp.Diff(maskVolatileText(maskNamespace(kubectlResult.stderr, env.kubectlNS)),
+		maskVolatileText(maskNamespace(agentResult.stderr, env.agentNS))); diff != "" {
+		env.t.Errorf("%s: standard error (- kubectl, + ours):\n%s", name, diff)
 	}
 	if s.plainText {
-		if diff := cmp.Diff(maskVolatileText(maskNamespace(kubectlResult.stdout, w.kubectlNS)),
-			maskVolatileText(maskNamespace(agentResult.stdout, w.agentNS))); diff != "" {
-			w.t.Errorf("%s: standard output (- kubectl, + ours):\n%s", name, diff)
+		if diff := cmp.Diff(maskVolatileText(maskNamespace(kubectlResult.stdout, env.kubectlNS)),
+			maskVolatileText(maskNamespace(agentResult.stdout, env.agentNS))); diff != "" {
+			env.t.Errorf("%s: standard output (- kubectl, + ours):\n%s", name, diff)
 		}
-	} else if diff := cmp.Diff(decodeAndMask(w.t, kubectlResult.stdout, w.kubectlNS),
-		decodeAndMask(w.t, agentResult.stdout, w.agentNS)); diff != "" {
-		w.t.Errorf("%s: objects (- kubectl, + ours):\n%s", name, diff)
+	} else if diff := cmp.Diff(decodeAndMask(env.t, kubectlResult.stdout, env.kubectlNS),
+		decodeAndMask(env.t, agentResult.stdout, env.agentNS)); diff != "" {
+		env.t.Errorf("%s: objects (- kubectl, + ours):\n%s", name, diff)
 	}
 	for _, object := range s.ownersOf {
-		if diff := cmp.Diff(w.managedFields(w.kubectlNS, object), w.managedFields(w.agentNS, object)); diff != "" {
-			w.t.Errorf("%s: managed fields of %s (- kubectl, + ours):\n%s", name, object, diff)
+		if diff := cmp.Diff(env.managedFields(env.kubectlNS, object), env.managedFields(env.agentNS,
+			object)); diff != "" {
+			env.t.Errorf("%s: managed fields of %s (- kubectl, + ours):\n%s", name, object, diff)
 		}
 	}
 }
 
 // managedFields returns a resource's managedFields in a comparable form.
-func (w *testEnv) managedFields(namespace, object string) []any {
-	w.t.Helper()
-	out := w.kubectl(namespace, "", "get", "-o", "json", "--show-managed-fields", object)
+func (env *testEnv) managedFields(namespace, object string) []any {
+	env.t.Helper()
+	out := env.kubectl(namespace, "", "get", "-o", "json", "--show-managed-fields", object)
 	var o struct {
 		Metadata struct {
 			ManagedFields []map[string]any `json:"managedFields"`
 		} `json:"metadata"`
 	}
 	if err := json.Unmarshal([]byte(out.stdout), &o); err != nil {
-		w.t.Fatalf("%v: %s", err, out.stderr)
+		env.t.Fatalf("%v: %s", err, out.stderr)
 	}
 	var all []any
 	for _, m := range o.Metadata.ManagedFields {

@@ -21,21 +21,21 @@ func configMapManifest(name, value string) []byte {
 
 // TestDryRun_ChangesNothing has each operation that changes something rehearsed on a real API server.
 func TestDryRun_ChangesNothing(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	for _, text := range []string{dryRunDeployment, string(configMapManifest("there", "1"))} {
-		if out := w.kubectl(w.agentNS, text, "apply", "-f", "-"); out.exitCode != 0 {
+		if out := env.kubectl(env.agentNS, text, "apply", "-f", "-"); out.exitCode != 0 {
 			t.Fatal(out.stderr)
 		}
 	}
 	state := func() string {
-		out := w.kubectl(w.agentNS, "", "get", "deployments,configmaps", "-o",
+		out := env.kubectl(env.agentNS, "", "get", "deployments,configmaps", "-o",
 			`jsonpath={range .items[*]}{.metadata.name}/{.metadata.generation}/{.data}/{.spec}{"\n"}{end}`)
 		if !strings.Contains(out.stdout, "there//") || !strings.Contains(out.stdout, "web/1/") {
 			t.Fatalf("%s%s", out.stdout, out.stderr)
 		}
 		return out.stdout
 	}
-	before, ns := state(), w.agentNS
+	before, ns := state(), env.agentNS
 	for name, op := range map[string]*linkv1.Operation{
 		"apply": {Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Namespace: ns,
 			Manifests: configMapManifest("there", "2")}}},
@@ -58,7 +58,7 @@ func TestDryRun_ChangesNothing(t *testing.T) {
 		"restart": {Operation: &linkv1.Operation_RolloutRestart{RolloutRestart: &linkv1.Rollout{Namespace: ns,
 			Kind: "deployment", Name: "web"}}},
 	} {
-		out := w.run(&linkv1.Operation{Operation: &linkv1.Operation_Rehearsal{Rehearsal: &linkv1.Rehearsal{
+		out := env.run(&linkv1.Operation{Operation: &linkv1.Operation_Rehearsal{Rehearsal: &linkv1.Rehearsal{
 			Operation: op}}})
 		if out.exitCode != 0 {
 			t.Errorf("%s: %s", name, out.stderr)
@@ -70,10 +70,10 @@ func TestDryRun_ChangesNothing(t *testing.T) {
 }
 
 func TestDryRun_ReportsRejection(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	op := &linkv1.Operation{Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Namespace: "no-such-namespace",
 		Manifests: configMapManifest("new", "1")}}}
-	out := w.run(&linkv1.Operation{Operation: &linkv1.Operation_Rehearsal{Rehearsal: &linkv1.Rehearsal{
+	out := env.run(&linkv1.Operation{Operation: &linkv1.Operation_Rehearsal{Rehearsal: &linkv1.Rehearsal{
 		Operation: op}}})
 	if out.exitCode != 1 || !strings.Contains(out.stderr, `namespaces "no-such-namespace" not found`) {
 		t.Errorf("%d %s", out.exitCode, out.stderr)

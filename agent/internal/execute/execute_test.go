@@ -25,24 +25,24 @@ import (
 )
 
 // withKubeconfig returns an environment on the same control plane, with a kubeconfig modified by configure.
-func (w *testEnv) withKubeconfig(name string, configure func(*api.Config)) *testEnv {
-	w.t.Helper()
-	c, err := clientcmd.LoadFromFile(w.kubeconfig)
+func (env *testEnv) withKubeconfig(name string, configure func(*api.Config)) *testEnv {
+	env.t.Helper()
+	c, err := clientcmd.LoadFromFile(env.kubeconfig)
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	configure(c)
-	file := filepath.Join(w.t.TempDir(), name)
+	file := filepath.Join(env.t.TempDir(), name)
 	if err := clientcmd.WriteToFile(*c, file); err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	other, err := cluster.New(config.Account{Name: name, KubeconfigFile: file}, cluster.Options{})
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
-	w.t.Cleanup(other.Close)
-	v := *w
-	v.kubeconfig, v.cluster, v.executor, v.cacheDir = file, other, New(other, Options{}), w.t.TempDir()
+	env.t.Cleanup(other.Close)
+	v := *env
+	v.kubeconfig, v.cluster, v.executor, v.cacheDir = file, other, New(other, Options{}), env.t.TempDir()
 	return &v
 }
 
@@ -61,16 +61,16 @@ func onlyCluster(c *api.Config) *api.Cluster {
 }
 
 func TestErrors_MatchKubectl(t *testing.T) {
-	w := newTestEnv(t)
-	forbidden := w.withKubeconfig("nobody", func(c *api.Config) { onlyUser(c).Impersonate = "nobody" })
-	unauthorized := w.withKubeconfig("stranger", func(c *api.Config) {
+	env := newTestEnv(t)
+	forbidden := env.withKubeconfig("nobody", func(c *api.Config) { onlyUser(c).Impersonate = "nobody" })
+	unauthorized := env.withKubeconfig("stranger", func(c *api.Config) {
 		*onlyUser(c) = api.AuthInfo{Token: "wrong"}
 	})
-	unreachable := w.withKubeconfig("absent", func(c *api.Config) { onlyCluster(c).Server = "https://localhost:1" })
-	untrusted := w.withKubeconfig("untrusted", func(c *api.Config) {
+	unreachable := env.withKubeconfig("absent", func(c *api.Config) { onlyCluster(c).Server = "https://localhost:1" })
+	untrusted := env.withKubeconfig("untrusted", func(c *api.Config) {
 		onlyCluster(c).CertificateAuthorityData, onlyCluster(c).CertificateAuthority = nil, ""
 	})
-	unresolvable := w.withKubeconfig("lost", func(c *api.Config) { onlyCluster(c).Server = "https://no-such-host.invalid:6443" })
+	unresolvable := env.withKubeconfig("lost", func(c *api.Config) { onlyCluster(c).Server = "https://no-such-host.invalid:6443" })
 	all := []step{
 		get("cm", "x"), list("cm,pod", "", ""), del("cm", "cm", ""), del("cm", "", "a=b"),
 		apply(configMap), apply(configMap, "--server-side=true"), create(configMap, ""), replace(configMap),
@@ -96,24 +96,24 @@ func TestErrors_MatchKubectl(t *testing.T) {
 	}
 }
 
-func (w *testEnv) execute(ctx context.Context, op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
-	w.t.Helper()
+func (env *testEnv) execute(ctx context.Context, op *linkv1.Operation, output io.Writer) *linkv1.Outcome {
+	env.t.Helper()
 	done := make(chan *linkv1.Outcome, 1)
-	go func() { done <- w.executor.Run(ctx, op, output) }()
-	return must.Receive(w.t, time.Minute, "the end of the operation", done)
+	go func() { done <- env.executor.Run(ctx, op, output) }()
+	return must.Receive(env.t, time.Minute, "the end of the operation", done)
 }
 
 // watchReportingExecutor returns an executor, and a channel that receives a value when the executor has opened a watch.
-func (w *testEnv) watchReportingExecutor() (*Executor, <-chan struct{}) {
-	w.t.Helper()
-	restConfig, err := clientcmd.BuildConfigFromFlags("", w.kubeconfig)
-	must.NoError(w.t, err)
+func (env *testEnv) watchReportingExecutor() (*Executor, <-chan struct{}) {
+	env.t.Helper()
+	restConfig, err := clientcmd.BuildConfigFromFlags("", env.kubeconfig)
+	must.NoError(env.t, err)
 	watching := make(chan struct{}, 1)
 	restConfig.Wrap(func(next http.RoundTripper) http.RoundTripper { return watchReporter{next, watching} })
 	c, err := cluster.New(config.Account{Name: "test"},
 		cluster.Options{Access: &credentials.Access{Config: restConfig, Namespace: "default"}})
-	must.NoError(w.t, err)
-	w.t.Cleanup(c.Close)
+	must.NoError(env.t, err)
+	env.t.Cleanup(c.Close)
 	return New(c, Options{}), watching
 }
 
@@ -131,28 +131,28 @@ func (reporter watchReporter) RoundTrip(r *http.Request) (*http.Response, error)
 }
 
 func TestRun_ReturnsStructuredFailures(t *testing.T) {
-	w := newTestEnv(t)
-	unreachable := w.withKubeconfig("absent", func(c *api.Config) { onlyCluster(c).Server = "https://localhost:1" })
+	env := newTestEnv(t)
+	unreachable := env.withKubeconfig("absent", func(c *api.Config) { onlyCluster(c).Server = "https://localhost:1" })
 	for _, c := range []struct {
 		world *testEnv
 		op    *linkv1.Operation
 		want  string
 	}{
-		{w, get("cm", "x").op(w.agentNS), `CAUSE_SERVER NotFound 404 configmaps "x" not found`},
-		{w, get("Foo.example.com", "x").op(w.agentNS), `CAUSE_UNKNOWN_KIND  0 Foo.example.com`},
-		{w, apply("").op(w.agentNS), `CAUSE_CLIENT  0 no objects passed to apply`},
-		{w, apply(deployment("bad", "", 0, "")).op(w.agentNS),
+		{env, get("cm", "x").op(env.agentNS), `CAUSE_SERVER NotFound 404 configmaps "x" not found`},
+		{env, get("Foo.example.com", "x").op(env.agentNS), `CAUSE_UNKNOWN_KIND  0 Foo.example.com`},
+		{env, apply("").op(env.agentNS), `CAUSE_CLIENT  0 no objects passed to apply`},
+		{env, apply(deployment("bad", "", 0, "")).op(env.agentNS),
 			`CAUSE_SERVER Invalid 422 The Deployment "bad" is invalid: spec.template.spec.containers[0].image: Required value`},
-		{unreachable, get("cm", "x").op(w.agentNS), `CAUSE_UNREACHABLE  0 dial tcp localhost:1: connect: connection refused`},
-		{w, &linkv1.Operation{},
+		{unreachable, get("cm", "x").op(env.agentNS), `CAUSE_UNREACHABLE  0 dial tcp localhost:1: connect: connection refused`},
+		{env, &linkv1.Operation{},
 			`CAUSE_CLIENT  0 this agent does not support the operation <nil>; upgrade the agent to the bridge's version`},
-		{w, nil, `CAUSE_CLIENT  0 this agent does not support the operation <nil>; upgrade the agent to the bridge's version`},
-		{w, &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{Kind: "cm", Name: "x",
+		{env, nil, `CAUSE_CLIENT  0 this agent does not support the operation <nil>; upgrade the agent to the bridge's version`},
+		{env, &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{Kind: "cm", Name: "x",
 			Cascade: "sideways"}}},
 			`CAUSE_CLIENT  0 invalid cascade value (sideways). Must be "background", "foreground", or "orphan"`},
-		{w, &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{Kind: "cm"}}},
+		{env, &linkv1.Operation{Operation: &linkv1.Operation_Delete{Delete: &linkv1.Delete{Kind: "cm"}}},
 			`CAUSE_CLIENT  0 resource(s) were provided, but no name was specified`},
-		{w, &linkv1.Operation{Operation: &linkv1.Operation_List{List: &linkv1.List{}}},
+		{env, &linkv1.Operation{Operation: &linkv1.Operation_List{List: &linkv1.List{}}},
 			`CAUSE_CLIENT  0 you must specify the type of resource to get`},
 	} {
 		o := c.world.execute(t.Context(), c.op, io.Discard)
@@ -168,16 +168,17 @@ func TestRun_ReturnsStructuredFailures(t *testing.T) {
 }
 
 func TestDelete_WaitsForFinalizerUntilDeadline(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	const withFinalizer = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"held","finalizers":["example.com/hold"]}}`
-	if out := w.run(create(withFinalizer, "").op(w.agentNS)); out.exitCode != 0 {
+	if out := env.run(create(withFinalizer, "").op(env.agentNS)); out.exitCode != 0 {
 		t.Fatal(out.stderr)
 	}
 	ctx, expire := must.Overdue(t.Context())
 	outcomes := make(chan *linkv1.Outcome, 1)
-	go func() { outcomes <- w.executor.Run(ctx, del("cm", "held", "").op(w.agentNS), io.Discard) }()
+	go func() { outcomes <- env.executor.Run(ctx, del("cm", "held", "").op(env.agentNS), io.Discard) }()
 	must.Eventually(t, time.Minute, "its deletion has begun", func() bool {
-		return strings.Contains(w.kubectl(w.agentNS, "", "get", "cm", "held", "-o", "json").stdout, "deletionTimestamp")
+		return strings.Contains(env.kubectl(env.agentNS, "", "get", "cm", "held", "-o", "json").stdout,
+			"deletionTimestamp")
 	})
 	expire()
 	o := must.Receive(t, time.Minute, "the end of the delete", outcomes)
@@ -186,13 +187,13 @@ func TestDelete_WaitsForFinalizerUntilDeadline(t *testing.T) {
 		t.Fatal(o)
 	}
 	// A second delete waits until the finalizer is removed.
-	executor, watching := w.watchReportingExecutor()
-	go func() { outcomes <- executor.Run(t.Context(), del("cm", "held", "").op(w.agentNS), io.Discard) }()
+	executor, watching := env.watchReportingExecutor()
+	go func() { outcomes <- executor.Run(t.Context(), del("cm", "held", "").op(env.agentNS), io.Discard) }()
 	must.Receive(t, time.Minute, "the watch for the deletion", watching)
-	if w.kubectl(w.agentNS, "", "get", "cm", "held").exitCode != 0 || len(outcomes) > 0 {
+	if env.kubectl(env.agentNS, "", "get", "cm", "held").exitCode != 0 || len(outcomes) > 0 {
 		t.Fatal("the delete did not wait for the finalizer")
 	}
-	w.kubectl(w.agentNS, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
+	env.kubectl(env.agentNS, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
 	o = must.Receive(t, time.Minute, "the end of the second delete", outcomes)
 	if o.GetState() != linkv1.Outcome_STATE_DONE || len(o.GetFailures()) > 0 {
 		t.Fatal(o)
@@ -200,16 +201,17 @@ func TestDelete_WaitsForFinalizerUntilDeadline(t *testing.T) {
 }
 
 func TestDelete_FinishesWhenResourceIsRecreated(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	const withFinalizer = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"held","finalizers":["example.com/hold"]}}`
-	w.run(create(withFinalizer, "").op(w.agentNS))
+	env.run(create(withFinalizer, "").op(env.agentNS))
 	done := make(chan *linkv1.Outcome)
-	go func() { done <- w.executor.Run(t.Context(), del("cm", "held", "").op(w.agentNS), io.Discard) }()
+	go func() { done <- env.executor.Run(t.Context(), del("cm", "held", "").op(env.agentNS), io.Discard) }()
 	must.Eventually(t, time.Minute, "its deletion has begun", func() bool {
-		return strings.Contains(w.kubectl(w.agentNS, "", "get", "cm", "held", "-o", "json").stdout, "deletionTimestamp")
+		return strings.Contains(env.kubectl(env.agentNS, "", "get", "cm", "held", "-o", "json").stdout,
+			"deletionTimestamp")
 	})
-	w.kubectl(w.agentNS, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
-	w.kubectl(w.agentNS, withFinalizer, "create", "-f", "-")
+	env.kubectl(env.agentNS, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
+	env.kubectl(env.agentNS, withFinalizer, "create", "-f", "-")
 	select {
 	case o := <-done:
 		if len(o.GetFailures()) > 0 {
@@ -218,30 +220,30 @@ func TestDelete_FinishesWhenResourceIsRecreated(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("the delete waits for the new object")
 	}
-	w.kubectl(w.agentNS, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
+	env.kubectl(env.agentNS, "", "patch", "cm", "held", "--type=merge", "-p", `{"metadata":{"finalizers":null}}`)
 }
 
 func TestRun_StopsWhenCanceled(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(errors.New("the caller went away"))
 	for _, s := range []step{get("cm", "x"), list("cm", "", ""), apply(configMap), create(configMap, ""),
 		replace(configMap), del("cm", "x", ""),
 		scaleTo("deploy", "x", 1), patch("cm", "x", "merge", "{}", false), rolloutHistory("deploy", "x", 0),
 		rolloutUndo("deploy", "x", 1), rolloutStep("restart", "deploy", "x"), logs("x"), topPods("x", "")} {
-		o := w.execute(ctx, s.op(w.agentNS), io.Discard)
+		o := env.execute(ctx, s.op(env.agentNS), io.Discard)
 		if o.GetState() != linkv1.Outcome_STATE_CANCELLED || o.GetReason() != "the caller went away" ||
 			len(o.GetFailures()) > 0 {
 			t.Errorf("%v: %v", s.arguments, o)
 		}
 	}
-	if out := w.run(get("cm", "cm").op(w.agentNS)); !strings.Contains(out.stderr, "NotFound") {
+	if out := env.run(get("cm", "cm").op(env.agentNS)); !strings.Contains(out.stderr, "NotFound") {
 		t.Error("a canceled operation had an effect: ", out)
 	}
 }
 
 func TestList_StreamsPages(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	const objects = 520
 	var manifests strings.Builder
 	for i := range objects {
@@ -250,11 +252,12 @@ func TestList_StreamsPages(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	if o := w.executor.Run(ctx, create(manifests.String(), "").op(w.agentNS), io.Discard); len(o.GetFailures()) > 0 {
+	if o := env.executor.Run(ctx, create(manifests.String(), "").op(env.agentNS),
+		io.Discard); len(o.GetFailures()) > 0 {
 		t.Fatal(o)
 	}
 	writes := &countingWriter{}
-	if o := w.executor.Run(ctx, list("cm", "many=yes", "").op(w.agentNS), writes); len(o.GetFailures()) > 0 {
+	if o := env.executor.Run(ctx, list("cm", "many=yes", "").op(env.agentNS), writes); len(o.GetFailures()) > 0 {
 		t.Fatal(o)
 	}
 	var all struct{ Items []map[string]any }
@@ -267,7 +270,7 @@ func TestList_StreamsPages(t *testing.T) {
 	if all.Items[0]["kind"] != "ConfigMap" || all.Items[0]["apiVersion"] != "v1" {
 		t.Error("items have no kind or apiVersion: ", all.Items[0])
 	}
-	effects := w.executor.Run(ctx, del("cm", "", "many=yes").op(w.agentNS), io.Discard)
+	effects := env.executor.Run(ctx, del("cm", "", "many=yes").op(env.agentNS), io.Discard)
 	if len(effects.GetFailures()) > 0 || len(effects.GetEffects()) != objects {
 		t.Error(effects.GetFailures(), len(effects.GetEffects()))
 	}
@@ -288,9 +291,9 @@ type brokenWriter struct{}
 func (brokenWriter) Write([]byte) (int, error) { return 0, errors.New("nobody listens") }
 
 func TestRun_FailsOnOutputError(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	for _, s := range []step{list("cm", "", ""), get("cm", "kube-root-ca.crt")} {
-		o := w.execute(t.Context(), s.op(w.agentNS), brokenWriter{})
+		o := env.execute(t.Context(), s.op(env.agentNS), brokenWriter{})
 		if len(o.GetFailures()) != 1 || !strings.Contains(o.GetFailures()[0].GetMessage(), "nobody listens") {
 			t.Error(o)
 		}
@@ -302,26 +305,26 @@ type panickingWriter struct{}
 func (panickingWriter) Write([]byte) (int, error) { panic("secret-in-a-panic") }
 
 func TestRun_RecoversPanicWithoutLeakingDetails(t *testing.T) {
-	w := newTestEnv(t)
-	o := w.execute(t.Context(), get("cm", "kube-root-ca.crt").op(w.agentNS), panickingWriter{})
+	env := newTestEnv(t)
+	o := env.execute(t.Context(), get("cm", "kube-root-ca.crt").op(env.agentNS), panickingWriter{})
 	if len(o.GetFailures()) != 1 || strings.Contains(o.String(), "secret-in-a-panic") {
 		t.Error(o)
 	}
 }
 
 func TestRun_DeduplicatesWarnings(t *testing.T) {
-	w := newTestEnv(t)
-	w.compare("apply", apply(deployment("warned", "i", 0, duplicateEnv)))
-	o := w.execute(t.Context(),
-		apply(deployment("too", "i", 0, duplicateEnv)+"\n---\n"+deployment("also", "i", 0, duplicateEnv)).op(w.agentNS),
-		io.Discard)
+	env := newTestEnv(t)
+	env.compare("apply", apply(deployment("warned", "i", 0, duplicateEnv)))
+	o := env.execute(t.Context(),
+		apply(deployment("too", "i", 0, duplicateEnv)+"\n---\n"+deployment("also", "i", 0, duplicateEnv)).
+			op(env.agentNS), io.Discard)
 	if len(o.GetWarnings()) != 1 || !strings.Contains(o.GetWarnings()[0], "hides previous definition") {
 		t.Error(o.GetWarnings())
 	}
 }
 
 func TestRun_WritesNoFiles(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	empty := t.TempDir()
 	t.Setenv("TMPDIR", empty)
 	t.Setenv("HOME", empty)
@@ -330,7 +333,7 @@ func TestRun_WritesNoFiles(t *testing.T) {
 		create(deployment("web", "i", 0, ""), ""), scaleTo("deploy", "web", 0), patch("deploy", "web", "merge",
 			`{"metadata":{"labels":{"x":"y"}}}`, true), rolloutStep("restart", "deploy", "web"),
 		rolloutHistory("deploy", "web", 0)} {
-		if out := w.run(s.op(w.agentNS)); out.exitCode != 0 {
+		if out := env.run(s.op(env.agentNS)); out.exitCode != 0 {
 			t.Error(out.stderr)
 		}
 	}
@@ -340,12 +343,12 @@ func TestRun_WritesNoFiles(t *testing.T) {
 }
 
 func TestSchemas_AreSharedBetweenAccounts(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	schemas := NewSchemas()
 	for range 2 {
-		e := New(w.cluster, Options{Schemas: schemas})
+		e := New(env.cluster, Options{Schemas: schemas})
 		for _, image := range []string{"i:1", "i:2", "i:3"} {
-			if o := e.Run(t.Context(), apply(deployment("shared", image, 0, "")).op(w.agentNS),
+			if o := e.Run(t.Context(), apply(deployment("shared", image, 0, "")).op(env.agentNS),
 				io.Discard); len(o.GetFailures()) > 0 {
 				t.Fatal(o)
 			}

@@ -11,42 +11,43 @@ import (
 
 // TestRun_ImpersonatesCaller has a real API server tell who asked.
 func TestRun_ImpersonatesCaller(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	op := &linkv1.Operation{
-		Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Namespace: w.agentNS, Manifests: configMapManifest("a",
-			"1")}},
+		Operation: &linkv1.Operation_Apply{Apply: &linkv1.Apply{Namespace: env.agentNS,
+			Manifests: configMapManifest("a",
+				"1")}},
 		Caller: &linkv1.Caller{User: "alice@example.com", Execution: "01JF"},
 	}
-	if out := w.run(op); out.exitCode != 0 {
+	if out := env.run(op); out.exitCode != 0 {
 		t.Errorf("as the agent: %s", out.stderr)
 	}
 	// The API server derives the field manager from the start of the user agent.
-	w.run(&linkv1.Operation{Caller: op.Caller, Operation: &linkv1.Operation_Create{Create: &linkv1.Create{
-		Namespace: w.agentNS, Manifests: configMapManifest("managed", "1")}}})
-	if out := w.kubectl(w.agentNS, "", "get", "configmap", "managed", "-o", "jsonpath={.metadata.managedFields[0].manager}",
+	env.run(&linkv1.Operation{Caller: op.Caller, Operation: &linkv1.Operation_Create{Create: &linkv1.Create{
+		Namespace: env.agentNS, Manifests: configMapManifest("managed", "1")}}})
+	if out := env.kubectl(env.agentNS, "", "get", "configmap", "managed", "-o", "jsonpath={.metadata.managedFields[0].manager}",
 		"--show-managed-fields"); out.stdout != "kubectl-create" {
 		t.Errorf("the manager of its fields is %q %s", out.stdout, out.stderr)
 	}
-	w.executor = New(w.cluster, Options{Impersonation: config.Impersonation{Enabled: true, Prefix: "spinnaker:"}})
-	if out := w.run(op); !strings.Contains(out.stderr, `User "spinnaker:alice@example.com" cannot get resource`) {
+	env.executor = New(env.cluster, Options{Impersonation: config.Impersonation{Enabled: true, Prefix: "spinnaker:"}})
+	if out := env.run(op); !strings.Contains(out.stderr, `User "spinnaker:alice@example.com" cannot get resource`) {
 		t.Errorf("as the user: %s", out.stderr)
 	}
-	w.executor = New(w.cluster, Options{Impersonation: config.Impersonation{Enabled: true,
+	env.executor = New(env.cluster, Options{Impersonation: config.Impersonation{Enabled: true,
 		Groups: []string{"system:masters"}}})
-	if out := w.run(op); out.exitCode != 0 {
+	if out := env.run(op); out.exitCode != 0 {
 		t.Errorf("as a user in a permitted group: %s", out.stderr)
 	}
 	op.Caller.User = "system:admin"
-	if out := w.run(op); out.exitCode != 1 || !strings.Contains(out.stderr, "invalid user name") {
+	if out := env.run(op); out.exitCode != 1 || !strings.Contains(out.stderr, "invalid user name") {
 		t.Errorf("as a system user: %s", out.stderr)
 	}
 	for _, op.Caller.User = range []string{"", "anonymous"} {
-		if out := w.run(op); out.exitCode != 1 || !strings.Contains(out.stderr, "no user to impersonate") {
+		if out := env.run(op); out.exitCode != 1 || !strings.Contains(out.stderr, "no user to impersonate") {
 			t.Errorf("a change for user %q: %s", op.Caller.User, out.stderr)
 		}
 	}
 	op.Caller.User = "eve\nImpersonate-User: root"
-	if out := w.run(op); out.exitCode != 1 || !strings.Contains(out.stderr, "invalid user name") {
+	if out := env.run(op); out.exitCode != 1 || !strings.Contains(out.stderr, "invalid user name") {
 		t.Errorf("as a user with a control character: %s", out.stderr)
 	}
 }

@@ -25,22 +25,22 @@ func startTLSServer(t *testing.T, h http.Handler) int {
 }
 
 // addNode adds a Node with a fake kubelet and returns its name. A container's log depends only on the container's name.
-func (w *testEnv) addNode() string {
-	w.t.Helper()
-	port := startTLSServer(w.t, http.HandlerFunc(fakeKubeletHandler))
+func (env *testEnv) addNode() string {
+	env.t.Helper()
+	port := startTLSServer(env.t, http.HandlerFunc(fakeKubeletHandler))
 	// Avoid the namespace's name, which is masked in the output.
-	name := "kubelet-" + strings.TrimPrefix(w.agentNS, "agent-")
-	w.mustKubectl("", `{"apiVersion":"v1","kind":"Node","metadata":{"name":"`+name+`"}}`, "create", "-f", "-")
-	w.t.Cleanup(func() { w.kubectl("", "", "delete", "node", name) })
-	w.mustKubectl("", "", "patch", "node", name, "--subresource=status", "--type=merge", "--patch",
+	name := "kubelet-" + strings.TrimPrefix(env.agentNS, "agent-")
+	env.mustKubectl("", `{"apiVersion":"v1","kind":"Node","metadata":{"name":"`+name+`"}}`, "create", "-f", "-")
+	env.t.Cleanup(func() { env.kubectl("", "", "delete", "node", name) })
+	env.mustKubectl("", "", "patch", "node", name, "--subresource=status", "--type=merge", "--patch",
 		fmt.Sprintf(`{"status":{"addresses":[{"type":"InternalIP","address":"127.0.0.1"}],"daemonEndpoints":{"kubeletEndpoint":{"Port":%d}},"conditions":[{"type":"Ready","status":"True"}]}}`, port))
 	return name
 }
 
-func (w *testEnv) mustKubectl(namespace, stdin string, arguments ...string) {
-	w.t.Helper()
-	if out := w.kubectl(namespace, stdin, arguments...); out.exitCode != 0 {
-		w.t.Fatalf("%v: %s", arguments, out.stderr)
+func (env *testEnv) mustKubectl(namespace, stdin string, arguments ...string) {
+	env.t.Helper()
+	if out := env.kubectl(namespace, stdin, arguments...); out.exitCode != 0 {
+		env.t.Fatalf("%v: %s", arguments, out.stderr)
 	}
 }
 
@@ -81,15 +81,15 @@ func fakeKubeletHandler(w http.ResponseWriter, request *http.Request) {
 }
 
 // installMetricsAPI registers a fake metrics server as an aggregated API.
-func (w *testEnv) installMetricsAPI(namespaces ...string) {
-	w.t.Helper()
-	port := startTLSServer(w.t, fakeMetricsServer{namespaces})
-	w.mustKubectl(w.kubectlNS, `{"apiVersion":"v1","kind":"Service","metadata":{"name":"metrics"},"spec":{"type":"ExternalName","externalName":"localhost"}}`, "create", "-f", "-")
-	w.mustKubectl("", fmt.Sprintf(`{"apiVersion":"apiregistration.k8s.io/v1","kind":"APIService","metadata":{"name":"v1beta1.metrics.k8s.io"},"spec":{"group":"metrics.k8s.io","version":"v1beta1",
-"insecureSkipTLSVerify":true,"groupPriorityMinimum":100,"versionPriority":100,"service":{"namespace":%q,"name":"metrics","port":%d}}}`, w.kubectlNS, port), "create", "-f", "-")
-	w.t.Cleanup(func() { w.kubectl("", "", "delete", "apiservice", "v1beta1.metrics.k8s.io") })
-	w.await("the metrics API", func(w *testEnv, _ string) bool {
-		return w.kubectl("", "", "get", "--raw", "/apis/metrics.k8s.io/v1beta1").exitCode == 0
+func (env *testEnv) installMetricsAPI(namespaces ...string) {
+	env.t.Helper()
+	port := startTLSServer(env.t, fakeMetricsServer{namespaces})
+	env.mustKubectl(env.kubectlNS, `{"apiVersion":"v1","kind":"Service","metadata":{"name":"metrics"},"spec":{"type":"ExternalName","externalName":"localhost"}}`, "create", "-f", "-")
+	env.mustKubectl("", fmt.Sprintf(`{"apiVersion":"apiregistration.k8s.io/v1","kind":"APIService","metadata":{"name":"v1beta1.metrics.k8s.io"},"spec":{"group":"metrics.k8s.io","version":"v1beta1",
+"insecureSkipTLSVerify":true,"groupPriorityMinimum":100,"versionPriority":100,"service":{"namespace":%q,"name":"metrics","port":%d}}}`, env.kubectlNS, port), "create", "-f", "-")
+	env.t.Cleanup(func() { env.kubectl("", "", "delete", "apiservice", "v1beta1.metrics.k8s.io") })
+	env.await("the metrics API", func(env *testEnv, _ string) bool {
+		return env.kubectl("", "", "get", "--raw", "/apis/metrics.k8s.io/v1beta1").exitCode == 0
 	})
 }
 

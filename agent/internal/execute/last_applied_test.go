@@ -21,13 +21,13 @@ func TestRead_HasLastAppliedForEveryApplyMode(t *testing.T) {
 		"too large":              largeConfigMap(versioned, "a", "b"),
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newTestEnv(t)
+			env := newTestEnv(t)
 			for range 2 {
-				if out := w.run(apply(manifest).op(w.agentNS)); out.exitCode != 0 {
+				if out := env.run(apply(manifest).op(env.agentNS)); out.exitCode != 0 {
 					t.Fatal(out.stderr)
 				}
 				for _, s := range []step{get("cm", "big"), list("configMap", "", ""), getByNames(nil, "cm/big")} {
-					last := lastAppliedOf(t, w.run(s.op(w.agentNS)).stdout)
+					last := lastAppliedOf(t, env.run(s.op(env.agentNS)).stdout)
 					if diff := cmp.Diff(withoutMetadata(t, manifest), last); diff != "" {
 						t.Errorf("%v (- manifest, + last applied configuration):\n%.2000s", s.arguments, diff)
 					}

@@ -82,14 +82,14 @@ func jobOnNode(node, name string, pods int) string {
 }
 
 func hasPods(count int) func(*testEnv, string) bool {
-	return func(w *testEnv, ns string) bool {
-		return strings.Count(w.kubectl(ns, "", "get", "pod", "-l=job-name", "-o=name").stdout, "\n") == count
+	return func(env *testEnv, ns string) bool {
+		return strings.Count(env.kubectl(ns, "", "get", "pod", "-l=job-name", "-o=name").stdout, "\n") == count
 	}
 }
 
 func TestLogs_MatchKubectl(t *testing.T) {
-	w := newTestEnv(t)
-	node := w.addNode()
+	env := newTestEnv(t)
+	node := env.addNode()
 	defaultContainer := `"kubectl.kubernetes.io/default-container":`
 	job := jobOnNode(node, "job", 2)
 	for i, s := range []step{
@@ -110,10 +110,10 @@ func TestLogs_MatchKubectl(t *testing.T) {
 		logs("job/job"), logs("Job.batch/job", "-c=side"), logs("job/job", "-c=absent"), logs("job/missing", "-c=main"),
 		logs("nonsense/x"), create(configMap, ""), logs("cm/cm"), logs("deployment/missing"),
 	} {
-		w.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
+		env.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
 	}
 	// kubectl's container order is not deterministic, so compare with a fixed string.
-	out := w.run(logs("two", "--all-containers").op(w.agentNS))
+	out := env.run(logs("two", "--all-containers").op(env.agentNS))
 	if want := "main was asked for \"\"\nünïcode \x1b[31mred\x1b[0m\n<no> & line end" +
 		"side was asked for \"\"\nünïcode \x1b[31mred\x1b[0m\n<no> & line end"; out.stdout != want || out.exitCode != 0 {
 		t.Errorf("%q, %s", out.stdout, out.stderr)
@@ -139,15 +139,15 @@ func (s *slowWriter) Write(p []byte) (int, error) {
 }
 
 func TestLogs_StreamWithBoundedMemory(t *testing.T) {
-	w := newTestEnv(t)
-	w.mustKubectl(w.agentNS, podOnNode(w.addNode(), "one", "", "big"), "create", "-f", "-")
+	env := newTestEnv(t)
+	env.mustKubectl(env.agentNS, podOnNode(env.addNode(), "one", "", "big"), "create", "-f", "-")
 	var before runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
 	writer := &slowWriter{}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	if o := w.executor.Run(ctx, logs("one", "-c=big").op(w.agentNS), writer); len(o.GetFailures()) > 0 ||
+	if o := env.executor.Run(ctx, logs("one", "-c=big").op(env.agentNS), writer); len(o.GetFailures()) > 0 ||
 		o.GetState() != linkv1.Outcome_STATE_DONE {
 		t.Fatal(o)
 	}
@@ -162,13 +162,13 @@ func TestLogs_StreamWithBoundedMemory(t *testing.T) {
 }
 
 func TestLogs_StopWhenCanceled(t *testing.T) {
-	w := newTestEnv(t)
-	w.mustKubectl(w.agentNS, podOnNode(w.addNode(), "one", "", "endless"), "create", "-f", "-")
+	env := newTestEnv(t)
+	env.mustKubectl(env.agentNS, podOnNode(env.addNode(), "one", "", "endless"), "create", "-f", "-")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	started := make(chan struct{})
 	done := make(chan *linkv1.Outcome)
 	go func() {
-		done <- w.executor.Run(ctx, logs("one", "-c=endless").op(w.agentNS), &signalingWriter{started: started})
+		done <- env.executor.Run(ctx, logs("one", "-c=endless").op(env.agentNS), &signalingWriter{started: started})
 	}()
 	<-started
 	cancel(errors.New("the caller went away"))
@@ -183,13 +183,13 @@ func TestLogs_StopWhenCanceled(t *testing.T) {
 }
 
 func TestLogs_StopWaitingForPodAtDeadline(t *testing.T) {
-	w := newTestEnv(t)
-	w.mustKubectl(w.agentNS, deployment("empty", "i", 0, ""), "create", "-f", "-")
-	executor, watching := w.watchReportingExecutor()
+	env := newTestEnv(t)
+	env.mustKubectl(env.agentNS, deployment("empty", "i", 0, ""), "create", "-f", "-")
+	executor, watching := env.watchReportingExecutor()
 	executor.podTimeout = time.Hour
 	ctx, expire := must.Overdue(t.Context())
 	done := make(chan *linkv1.Outcome, 1)
-	go func() { done <- executor.Run(ctx, logs("deployment/empty").op(w.agentNS), &slowWriter{}) }()
+	go func() { done <- executor.Run(ctx, logs("deployment/empty").op(env.agentNS), &slowWriter{}) }()
 	must.Receive(t, time.Minute, "the watch for a pod", watching)
 	expire()
 	o := must.Receive(t, time.Minute, "the end of the operation", done)
@@ -209,18 +209,18 @@ func (s *signalingWriter) Write(p []byte) (int, error) {
 }
 
 func TestTop_MatchesKubectl(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	absent := []step{topPods("", "", "--containers"), topPods("web-1", "", "--containers")}
 	for _, s := range absent {
-		w.compare("without a metrics API "+strings.Join(s.arguments, " "), s)
+		env.compare("without a metrics API "+strings.Join(s.arguments, " "), s)
 	}
-	w.installMetricsAPI(w.kubectlNS, w.agentNS)
+	env.installMetricsAPI(env.kubectlNS, env.agentNS)
 	for i, s := range []step{
 		topPods("", "", "--containers"), topPods("web-1", "", "--containers"), topPods("", ""), topPods("web-1", ""),
 		topPods("missing", "", "--containers"), topPods("", "a=b", "--containers"),
 		create(pod("fresh"), ""), topPods("", "app=pods", "--containers"), topPods("", "a b", "--containers"),
 		topPods("missing", ""),
 	} {
-		w.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
+		env.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
 	}
 }

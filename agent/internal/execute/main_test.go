@@ -59,7 +59,7 @@ func newTestEnv(t *testing.T) *testEnv {
 	t.Helper()
 	plane := testenv.Kube(t)
 	n := envCount.Add(1)
-	w := &testEnv{
+	env := &testEnv{
 		t: t, kubeconfig: plane.Kubeconfig, cacheDir: t.TempDir(),
 		kubectlNS: fmt.Sprintf("stock-%d", n), agentNS: fmt.Sprintf("agent-%d", n),
 	}
@@ -68,21 +68,21 @@ func newTestEnv(t *testing.T) *testEnv {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.cluster = c
-	w.executor = New(c, Options{})
-	for _, ns := range []string{w.kubectlNS, w.agentNS} {
-		if out := w.kubectl("", "", "create", "namespace", ns); out.exitCode != 0 {
+	env.cluster = c
+	env.executor = New(c, Options{})
+	for _, ns := range []string{env.kubectlNS, env.agentNS} {
+		if out := env.kubectl("", "", "create", "namespace", ns); out.exitCode != 0 {
 			t.Fatal(out.stderr)
 		}
 	}
-	w.await("what controllers put into each namespace", func(w *testEnv, ns string) bool {
-		return w.kubectl(ns, "", "get", "serviceaccount/default", "configmap/kube-root-ca.crt").exitCode == 0
+	env.await("what controllers put into each namespace", func(env *testEnv, ns string) bool {
+		return env.kubectl(ns, "", "get", "serviceaccount/default", "configmap/kube-root-ca.crt").exitCode == 0
 	})
 	t.Cleanup(func() {
-		w.kubectl("", "", "delete", "namespace", "--wait=false", w.kubectlNS, w.agentNS)
+		env.kubectl("", "", "delete", "namespace", "--wait=false", env.kubectlNS, env.agentNS)
 		c.Close()
 	})
-	return w
+	return env
 }
 
 // commandResult holds a command's output and exit code.
@@ -91,39 +91,39 @@ type commandResult struct {
 	exitCode       int
 }
 
-func (w *testEnv) kubectl(namespace, stdin string, arguments ...string) commandResult {
-	w.t.Helper()
-	all := []string{"--kubeconfig=" + w.kubeconfig, "--cache-dir=" + w.cacheDir}
+func (env *testEnv) kubectl(namespace, stdin string, arguments ...string) commandResult {
+	env.t.Helper()
+	all := []string{"--kubeconfig=" + env.kubeconfig, "--cache-dir=" + env.cacheDir}
 	if namespace != "" {
 		all = append(all, "--namespace="+namespace)
 	}
 	program, err := kubectlPath()
 	if err != nil {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	// Cleanup functions call this after the test's context is canceled.
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	command := exec.CommandContext(ctx, program, append(all, arguments...)...)
-	command.Env = append(os.Environ(), "HOME="+w.cacheDir)
+	command.Env = append(os.Environ(), "HOME="+env.cacheDir)
 	command.Stdin = strings.NewReader(stdin)
 	var stdout, stderr bytes.Buffer
 	command.Stdout, command.Stderr = &stdout, &stderr
 	err = command.Run()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
-		w.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	return commandResult{stdout.String(), stderr.String(), command.ProcessState.ExitCode()}
 }
 
 // run executes op and formats its outcome as the bridge does.
-func (w *testEnv) run(op *linkv1.Operation) commandResult {
-	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
+func (env *testEnv) run(op *linkv1.Operation) commandResult {
+	env.t.Helper()
+	ctx, cancel := context.WithTimeout(env.t.Context(), time.Minute)
 	defer cancel()
 	var stdout bytes.Buffer
-	outcome := w.executor.Run(ctx, op, &stdout)
+	outcome := env.executor.Run(ctx, op, &stdout)
 	out := renderOutcome(outcome)
 	causes := op.GetPatch().GetChangeCause() + op.GetScale().GetChangeCause() + op.GetApply().GetChangeCause()
 	if causes+op.GetCreate().GetChangeCause() != "" {

@@ -12,8 +12,8 @@ import (
 
 // withDefaultNamespaces returns an environment in which the kubeconfigs of kubectl and the executor each default to
 // their own namespace.
-func (w *testEnv) withDefaultNamespaces() *testEnv {
-	w.t.Helper()
+func (env *testEnv) withDefaultNamespaces() *testEnv {
+	env.t.Helper()
 	setNamespace := func(namespace string) func(*api.Config) {
 		return func(c *api.Config) {
 			for _, context := range c.Contexts {
@@ -21,13 +21,13 @@ func (w *testEnv) withDefaultNamespaces() *testEnv {
 			}
 		}
 	}
-	kubectlEnv, agentEnv := w.withKubeconfig("stock", setNamespace(w.kubectlNS)), w.withKubeconfig("ours", setNamespace(w.agentNS))
+	kubectlEnv, agentEnv := env.withKubeconfig("stock", setNamespace(env.kubectlNS)), env.withKubeconfig("ours", setNamespace(env.agentNS))
 	agentEnv.kubeconfig = kubectlEnv.kubeconfig
 	return agentEnv
 }
 
 func TestNamespace_DefaultsToKubeconfig(t *testing.T) {
-	w := newTestEnv(t).withDefaultNamespaces()
+	env := newTestEnv(t).withDefaultNamespaces()
 	for i, s := range []step{
 		apply(configMapWithKeys("", "a")).checkOwners("cm/cm"), apply(configMapWithKeys("", "a", "b")).
 			checkOwners("cm/cm"), apply(configMapWithKeys("", "a")).checkOwners("cm/cm"),
@@ -43,15 +43,15 @@ func TestNamespace_DefaultsToKubeconfig(t *testing.T) {
 		del("cm", "cm", ""), del("svc", "", "none=there"), del("deploy", "web", "", "--cascade=background"),
 		get("deploy", "web"),
 	} {
-		w.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s.withoutNamespace())
+		env.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s.withoutNamespace())
 	}
 }
 
 func TestNamespace_FollowsUpdatedKubeconfig(t *testing.T) {
-	w := newTestEnv(t)
-	account := w.withKubeconfig("moved", func(*api.Config) {})
-	for _, namespace := range []string{w.agentNS, w.kubectlNS, w.agentNS} {
-		file := w.withKubeconfig("kubeconfig", func(c *api.Config) {
+	env := newTestEnv(t)
+	account := env.withKubeconfig("moved", func(*api.Config) {})
+	for _, namespace := range []string{env.agentNS, env.kubectlNS, env.agentNS} {
+		file := env.withKubeconfig("kubeconfig", func(c *api.Config) {
 			for _, context := range c.Contexts {
 				context.Namespace = namespace
 			}

@@ -139,9 +139,9 @@ func TestRedeploy_MatchesKubectl(t *testing.T) {
 	for name, steps := range redeployScenarios {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newTestEnv(t)
+			env := newTestEnv(t)
 			for i, s := range steps {
-				w.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
+				env.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
 			}
 		})
 	}

@@ -22,8 +22,8 @@ import (
 )
 
 func TestSchemas_AreDownloadedOnceForConcurrentOperations(t *testing.T) {
-	w := newTestEnv(t)
-	restConfig, err := clientcmd.BuildConfigFromFlags("", w.kubeconfig)
+	env := newTestEnv(t)
+	restConfig, err := clientcmd.BuildConfigFromFlags("", env.kubeconfig)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,7 +51,7 @@ func TestSchemas_AreDownloadedOnceForConcurrentOperations(t *testing.T) {
 		proxy.Close()
 		utilnet.CloseIdleConnectionsFor(transport)
 	}()
-	v := w.withKubeconfig("counted", func(c *api.Config) {
+	v := env.withKubeconfig("counted", func(c *api.Config) {
 		for name := range c.Clusters {
 			c.Clusters[name] = &api.Cluster{Server: proxy.URL}
 		}
@@ -66,7 +66,7 @@ func TestSchemas_AreDownloadedOnceForConcurrentOperations(t *testing.T) {
 		for i := range 8 {
 			wg.Go(func() {
 				if o := v.executor.Run(t.Context(),
-					apply(deployment(fmt.Sprint("web-", i), fmt.Sprint("i:", round), 0, "")).op(w.agentNS),
+					apply(deployment(fmt.Sprint("web-", i), fmt.Sprint("i:", round), 0, "")).op(env.agentNS),
 					io.Discard); len(o.GetFailures()) > 0 {
 					t.Error(o)
 				}

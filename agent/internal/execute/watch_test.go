@@ -45,9 +45,9 @@ type getWaitFixture struct {
 
 func newGetWaitFixture(t *testing.T, shared *testEnv, name string, intercept watchInterceptor) *getWaitFixture {
 	t.Helper()
-	w := *shared
-	w.t = t
-	f := &getWaitFixture{testEnv: &w, name: name, watches: make(chan *http.Request, 16)}
+	env := *shared
+	env.t = t
+	f := &getWaitFixture{testEnv: &env, name: name, watches: make(chan *http.Request, 16)}
 	f.mustRun(create(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"`+name+`"}}`, ""))
 	f.original = f.get()
 	var object metav1.PartialObjectMetadata
@@ -57,7 +57,7 @@ func newGetWaitFixture(t *testing.T, shared *testEnv, name string, intercept wat
 	if intercept == nil {
 		intercept = http.RoundTripper.RoundTrip
 	}
-	restConfig, err := clientcmd.BuildConfigFromFlags("", w.kubeconfig)
+	restConfig, err := clientcmd.BuildConfigFromFlags("", env.kubeconfig)
 	must.NoError(t, err)
 	restConfig.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		return roundTripFunc(func(r *http.Request) (*http.Response, error) {
@@ -131,11 +131,11 @@ func watchResponse(r *http.Request, body string) *http.Response {
 }
 
 func TestGet_WaitsForNextVersion(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	const longWaitMs = math.MaxUint32
 
 	t.Run("returns the object of the first event", func(t *testing.T) {
-		f := newGetWaitFixture(t, w, "changed", nil)
+		f := newGetWaitFixture(t, env, "changed", nil)
 		result := f.start(t.Context(), longWaitMs)
 		query := f.awaitWatch().URL.Query()
 		if query.Get("resourceVersion") != f.version {
@@ -151,7 +151,7 @@ func TestGet_WaitsForNextVersion(t *testing.T) {
 	})
 
 	t.Run("returns NotFound after a deletion", func(t *testing.T) {
-		f := newGetWaitFixture(t, w, "deleted", nil)
+		f := newGetWaitFixture(t, env, "deleted", nil)
 		result := f.start(t.Context(), longWaitMs)
 		f.awaitWatch()
 		f.mustRun(del("cm", f.name, ""))
@@ -159,12 +159,12 @@ func TestGet_WaitsForNextVersion(t *testing.T) {
 	})
 
 	t.Run("returns the unchanged object on timeout", func(t *testing.T) {
-		f := newGetWaitFixture(t, w, "unchanged", nil)
+		f := newGetWaitFixture(t, env, "unchanged", nil)
 		f.expect(f.start(t.Context(), 100), f.original, 2)
 	})
 
 	t.Run("does not watch without a wait time or after a change", func(t *testing.T) {
-		f := newGetWaitFixture(t, w, "immediate", nil)
+		f := newGetWaitFixture(t, env, "immediate", nil)
 		f.expect(f.start(t.Context(), 0), f.original, 1)
 		f.change()
 		f.expect(f.start(t.Context(), longWaitMs), f.get(), 2)
@@ -174,7 +174,7 @@ func TestGet_WaitsForNextVersion(t *testing.T) {
 	})
 
 	t.Run("stops when the operation is canceled", func(t *testing.T) {
-		f := newGetWaitFixture(t, w, "canceled", nil)
+		f := newGetWaitFixture(t, env, "canceled", nil)
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		result := f.start(ctx, longWaitMs)
@@ -185,7 +185,8 @@ func TestGet_WaitsForNextVersion(t *testing.T) {
 	})
 
 	t.Run("keeps watching when the version has expired", func(t *testing.T) {
-		f := newGetWaitFixture(t, w, "expired", func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+		f := newGetWaitFixture(t, env, "expired", func(next http.RoundTripper, r *http.Request) (*http.Response,
+			error) {
 			if r.URL.Query().Get("resourceVersion") == "" {
 				return next.RoundTrip(r)
 			}
@@ -217,7 +218,7 @@ func TestGet_WaitsForNextVersion(t *testing.T) {
 	} {
 		t.Run("reads again when the watch is "+name, func(t *testing.T) {
 			requested, changed := make(chan struct{}, 1), make(chan struct{})
-			f := newGetWaitFixture(t, w, name, func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
+			f := newGetWaitFixture(t, env, name, func(next http.RoundTripper, r *http.Request) (*http.Response, error) {
 				requested <- struct{}{}
 				select {
 				case <-changed:

@@ -82,13 +82,13 @@ func rolloutStep(action, kind, name string) step {
 }
 
 // await waits until condition is true in both namespaces.
-func (w *testEnv) await(name string, condition func(*testEnv, string) bool) {
-	w.t.Helper()
+func (env *testEnv) await(name string, condition func(*testEnv, string) bool) {
+	env.t.Helper()
 	deadline := time.Now().Add(30 * time.Second)
-	for _, ns := range []string{w.kubectlNS, w.agentNS} {
-		for condition != nil && !condition(w, ns) {
+	for _, ns := range []string{env.kubectlNS, env.agentNS} {
+		for condition != nil && !condition(env, ns) {
 			if time.Now().After(deadline) {
-				w.t.Fatalf("%s: timed out waiting for the condition in %s", name, ns)
+				env.t.Fatalf("%s: timed out waiting for the condition in %s", name, ns)
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
@@ -97,8 +97,8 @@ func (w *testEnv) await(name string, condition func(*testEnv, string) bool) {
 
 // afterRevisions delays the step until the workload has the given number of revisions.
 func (s step) afterRevisions(revisions int, object string) step {
-	s.precondition = func(w *testEnv, ns string) bool {
-		out := w.kubectl(ns, "", "rollout", "history", object)
+	s.precondition = func(env *testEnv, ns string) bool {
+		out := env.kubectl(ns, "", "rollout", "history", object)
 		return out.exitCode == 0 && strings.Count(strings.TrimSpace(out.stdout), "\n") == revisions+1
 	}
 	return s
@@ -200,7 +200,7 @@ func listAllNamespaces(kind, labels string) step {
 }
 
 func TestGet_ByNamesAndAllNamespacesMatchesKubectl(t *testing.T) {
-	w := newTestEnv(t)
+	env := newTestEnv(t)
 	for i, s := range []step{
 		create(configMap, ""), create(service, ""), getByNames([]string{"cm", "cm", "kube-root-ca.crt"}, "cm/cm",
 			"cm/kube-root-ca.crt"), getByNames([]string{"cm/cm", "svc/web"}, "cm/cm", "svc/web"),
@@ -210,7 +210,7 @@ func TestGet_ByNamesAndAllNamespacesMatchesKubectl(t *testing.T) {
 		listAllNamespaces("ns", "kubernetes.io/metadata.name=default"), listAllNamespaces("svc", "component=apiserver"),
 		listAllNamespaces("cm", "none=there"),
 	} {
-		w.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
+		env.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
 	}
 }
 
@@ -218,9 +218,9 @@ func TestWorkloadOperations_MatchKubectl(t *testing.T) {
 	for name, steps := range workloadScenarios {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newTestEnv(t)
+			env := newTestEnv(t)
 			for i, s := range steps {
-				w.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
+				env.compare(fmt.Sprintf("%d: %s", i+1, strings.Join(s.arguments, " ")), s)
 			}
 		})
 	}
