@@ -19,7 +19,7 @@ func configMapManifest(name, value string) []byte {
 	return []byte(strings.Replace(strings.Replace(configMapTemplate, "%s", name, 1), "%s", value, 1))
 }
 
-// TestDryRun_ChangesNothing has each operation that changes something rehearsed on a real API server.
+// TestDryRun_ChangesNothing dry-runs each mutating operation against a real API server.
 func TestDryRun_ChangesNothing(t *testing.T) {
 	env := newTestEnv(t)
 	for _, text := range []string{dryRunDeployment, string(configMapManifest("there", "1"))} {

@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 )
 
-// TestRun_ImpersonatesCaller has a real API server tell who asked.
+// TestRun_ImpersonatesCaller checks which user a real API server sees.
 func TestRun_ImpersonatesCaller(t *testing.T) {
 	env := newTestEnv(t)
 	op := &linkv1.Operation{

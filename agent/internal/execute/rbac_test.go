@@ -131,9 +131,8 @@ var deployableManifests = map[string]string{
 	"poddisruptionbudgets.policy":          `{"apiVersion":"policy/v1","kind":"PodDisruptionBudget","spec":{"minAvailable":1}}`,
 }
 
-// TestRBAC_RolesMatchAgentRequests caches every kind, does what Clouddriver does with each, and
-// compares what the API server was asked for with the roles of the kustomization; the chart's and the single file's are
-// made of the same.
+// TestRBAC_RolesMatchAgentRequests caches every kind, runs Clouddriver's operations on each, and compares the
+// permissions used with the kustomization's roles. The Helm chart and the single-file manifest use the same roles.
 func TestRBAC_RolesMatchAgentRequests(t *testing.T) {
 	view, deploy := rolePermissions(t, "rbac-view"), rolePermissions(t, "rbac-deploy")
 	a := &permissionRecorder{used: make(map[string]bool)}
