@@ -47,61 +47,61 @@ func defaultKindManifests() map[cats.Type]string {
 }
 
 func TestRun_ListsAndWatchesDefaultKinds(t *testing.T) {
-	b := newFixture(t, controlPlaneKubeconfig(t), nil)
-	b.createNamespace()
+	f := newFixture(t, controlPlaneKubeconfig(t), nil)
+	f.createNamespace()
 	manifests := defaultKindManifests()
-	b.create(b.namespace, manifests["service"])
-	b.run()
-	b.eventually("all kinds are live", func() bool { return b.sink.isLive(cats.DefaultTypes()...) })
-	path := b.namespace + "/each"
-	if b.sink.object("service", path) == nil {
+	f.create(f.namespace, manifests["service"])
+	f.run()
+	f.eventually("all kinds are live", func() bool { return f.sink.isLive(cats.DefaultTypes()...) })
+	path := f.namespace + "/each"
+	if f.sink.object("service", path) == nil {
 		t.Error("what was there before the listing is missing")
 	}
 	for kind, manifest := range manifests {
 		if kind != "service" {
-			b.create(b.namespace, manifest)
+			f.create(f.namespace, manifest)
 		}
 	}
 	for kind := range manifests {
-		b.eventually(string(kind)+" is there", func() bool { return b.sink.object(kind, path) != nil })
-		object := b.sink.object(kind, path)
+		f.eventually(string(kind)+" is there", func() bool { return f.sink.object(kind, path) != nil })
+		object := f.sink.object(kind, path)
 		metadata := object["metadata"].(map[string]any)
 		if metadata["managedFields"] != nil || object["apiVersion"] == "" || object["kind"] == "" ||
 			metadata["resourceVersion"] == "" {
 			t.Errorf("%s: %v", kind, object)
 		}
 	}
-	if _, err := b.resourceClient(b.namespace, "Service").Patch(context.Background(), "each", types.MergePatchType,
+	if _, err := f.resourceClient(f.namespace, "Service").Patch(context.Background(), "each", types.MergePatchType,
 		[]byte(`{"metadata":{"labels":{"changed":"yes"}}}`), metav1.PatchOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	b.eventually("the change is there", func() bool {
-		labels, _ := b.sink.object("service", path)["metadata"].(map[string]any)["labels"].(map[string]any)
+	f.eventually("the change is there", func() bool {
+		labels, _ := f.sink.object("service", path)["metadata"].(map[string]any)["labels"].(map[string]any)
 		return labels["changed"] == "yes"
 	})
-	b.remove(b.namespace, "Service", "each")
-	b.eventually("the service is gone", func() bool { return b.sink.object("service", path) == nil })
-	b.eventually("facts are known", func() bool {
+	f.remove(f.namespace, "Service", "each")
+	f.eventually("the service is gone", func() bool { return f.sink.object("service", path) == nil })
+	f.eventually("facts are known", func() bool {
 		var known bool
-		b.sink.withLock(func() {
-			known = b.sink.facts.GetServerVersion() != "" &&
-				slices.Contains(b.sink.facts.GetNamespaces(), b.namespace) &&
-				slices.Contains(b.sink.facts.GetNamespaces(), "default")
+		f.sink.withLock(func() {
+			known = f.sink.facts.GetServerVersion() != "" &&
+				slices.Contains(f.sink.facts.GetNamespaces(), f.namespace) &&
+				slices.Contains(f.sink.facts.GetNamespaces(), "default")
 		})
 		return known
 	})
-	b.sink.withLock(func() {
-		if len(b.sink.watches) != 1 || len(b.sink.watches[0]) != 10 || len(b.sink.dropReasons) > 0 ||
-			b.sink.facts.GetProblem() != "" || b.sink.facts.GetAccount() != "acct" {
-			t.Errorf("watches %v, dropped %v, facts %v", b.sink.watches, b.sink.dropReasons, b.sink.facts)
+	f.sink.withLock(func() {
+		if len(f.sink.watches) != 1 || len(f.sink.watches[0]) != 10 || len(f.sink.dropReasons) > 0 ||
+			f.sink.facts.GetProblem() != "" || f.sink.facts.GetAccount() != "acct" {
+			t.Errorf("watches %v, dropped %v, facts %v", f.sink.watches, f.sink.dropReasons, f.sink.facts)
 		}
-		for kind, n := range b.sink.beginCounts {
+		for kind, n := range f.sink.beginCounts {
 			if n != 1 {
 				t.Errorf("%s was listed %d times", kind, n)
 			}
 		}
 	})
-	for _, k := range b.cluster.Status().Kinds {
+	for _, k := range f.cluster.Status().Kinds {
 		if k.State != "live" || k.Error != "" {
 			t.Errorf("%+v", k)
 		}
@@ -109,40 +109,40 @@ func TestRun_ListsAndWatchesDefaultKinds(t *testing.T) {
 }
 
 func TestList_ReadsAllPagesAndSetsTypeMeta(t *testing.T) {
-	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
+	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds = []string{"cm"}
 		a.Namespaces = []string{"NAMESPACE"}
 	})
-	b.createNamespace()
+	f.createNamespace()
 	for i := range 1100 {
-		b.create(b.namespace, configMap(fmt.Sprintf("many-%04d", i)))
+		f.create(f.namespace, configMap(fmt.Sprintf("many-%04d", i)))
 	}
-	b.run()
-	b.eventually("config maps are live", func() bool { return b.sink.isLive("configMap") })
-	if n := len(b.sink.paths("configMap", b.namespace)); n != 1101 { // The control plane creates one more ConfigMap.
+	f.run()
+	f.eventually("config maps are live", func() bool { return f.sink.isLive("configMap") })
+	if n := len(f.sink.paths("configMap", f.namespace)); n != 1101 { // The control plane creates one more ConfigMap.
 		t.Errorf("%d config maps", n)
 	}
-	if o := b.sink.object("configMap", b.namespace+"/many-0000"); o["kind"] != "ConfigMap" || o["apiVersion"] != "v1" {
+	if o := f.sink.object("configMap", f.namespace+"/many-0000"); o["kind"] != "ConfigMap" || o["apiVersion"] != "v1" {
 		t.Error(o)
 	}
 }
 
 func TestRun_StripsSecretData(t *testing.T) {
-	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
+	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds = []string{"Secret"}
 	})
-	b.createNamespace()
+	f.createNamespace()
 	secret := func(name string) string {
 		return fmt.Sprintf(`{"apiVersion":"v1","kind":"Secret","metadata":{"name":%q,"annotations":{"kubectl.kubernetes.io/last-applied-configuration":"{\"data\":{\"p\":\"aHVudGVyMg==\"}}","keep":"this"}},"data":{"p":"aHVudGVyMg=="}}`, name)
 	}
-	b.create(b.namespace, secret("before"))
-	b.run()
-	b.eventually("secrets are live", func() bool { return b.sink.isLive("secret") })
-	b.create(b.namespace, secret("after"))
+	f.create(f.namespace, secret("before"))
+	f.run()
+	f.eventually("secrets are live", func() bool { return f.sink.isLive("secret") })
+	f.create(f.namespace, secret("after"))
 	for _, name := range []string{"before", "after"} {
-		path := b.namespace + "/" + name
-		b.eventually(name, func() bool { return b.sink.object("secret", path) != nil })
-		text, err := json.Marshal(b.sink.object("secret", path))
+		path := f.namespace + "/" + name
+		f.eventually(name, func() bool { return f.sink.object("secret", path) != nil })
+		text, err := json.Marshal(f.sink.object("secret", path))
 		if err != nil || strings.Contains(string(text), "aHVudGVyMg") ||
 			!strings.Contains(string(text), `"keep":"this"`) || !strings.Contains(string(text), `"type":"Opaque"`) {
 			t.Errorf("%s %v", text, err)
@@ -157,60 +157,60 @@ func cronTabCRD() string {
 }
 
 func TestRun_WatchesCustomKindWhileCRDExists(t *testing.T) {
-	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
+	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds = []string{"service", "CronTab.watch.example.com"}
 	})
 	const kind = "CronTab.watch.example.com"
-	b.createNamespace()
-	b.run()
-	b.eventually("services are live", func() bool { return b.sink.isLive("service") })
-	b.sink.withLock(func() {
-		if b.sink.dropReasons[kind] == "" || len(b.sink.watches) != 1 ||
-			!slices.Equal(b.sink.watches[0], []cats.Type{"service"}) {
-			t.Errorf("a kind that is not there: dropped %v, watches %v", b.sink.dropReasons, b.sink.watches)
+	f.createNamespace()
+	f.run()
+	f.eventually("services are live", func() bool { return f.sink.isLive("service") })
+	f.sink.withLock(func() {
+		if f.sink.dropReasons[kind] == "" || len(f.sink.watches) != 1 ||
+			!slices.Equal(f.sink.watches[0], []cats.Type{"service"}) {
+			t.Errorf("a kind that is not there: dropped %v, watches %v", f.sink.dropReasons, f.sink.watches)
 		}
 	})
 	for round := range 2 {
 		start := time.Now()
-		b.create("", cronTabCRD())
-		b.eventually("the kind is live", func() bool { return b.sink.isLive(kind) })
+		f.create("", cronTabCRD())
+		f.eventually("the kind is live", func() bool { return f.sink.isLive(kind) })
 		t.Logf("live %s after its definition", time.Since(start).Round(time.Millisecond))
-		b.create(b.namespace, `{"apiVersion":"watch.example.com/v1","kind":"CronTab","metadata":{"name":"ct"},"spec":{"cron":"* * *"}}`)
-		b.eventually("its object is there", func() bool { return b.sink.object(kind, b.namespace+"/ct") != nil })
-		b.eventually("facts include the kind", func() bool {
+		f.create(f.namespace, `{"apiVersion":"watch.example.com/v1","kind":"CronTab","metadata":{"name":"ct"},"spec":{"cron":"* * *"}}`)
+		f.eventually("its object is there", func() bool { return f.sink.object(kind, f.namespace+"/ct") != nil })
+		f.eventually("facts include the kind", func() bool {
 			var found bool
-			b.sink.withLock(func() {
-				for _, c := range b.sink.facts.GetCustomResources() {
+			f.sink.withLock(func() {
+				for _, c := range f.sink.facts.GetCustomResources() {
 					found = found || c.GetKubernetesKind() == kind && c.GetNamespaced()
 				}
 			})
 			return found
 		})
-		b.remove("", "CustomResourceDefinition", "crontabs.watch.example.com")
-		b.eventually("the kind is dropped", func() bool {
+		f.remove("", "CustomResourceDefinition", "crontabs.watch.example.com")
+		f.eventually("the kind is dropped", func() bool {
 			var dropped bool
-			b.sink.withLock(func() { dropped = b.sink.dropReasons[kind] != "" })
+			f.sink.withLock(func() { dropped = f.sink.dropReasons[kind] != "" })
 			return dropped
 		})
-		b.eventually("the definition is gone", func() bool {
-			_, err := b.resourceClient("", "CustomResourceDefinition").Get(context.Background(),
+		f.eventually("the definition is gone", func() bool {
+			_, err := f.resourceClient("", "CustomResourceDefinition").Get(context.Background(),
 				"crontabs.watch.example.com", metav1.GetOptions{})
 			return err != nil
 		})
-		b.eventually("facts no longer include the kind", func() bool {
+		f.eventually("facts no longer include the kind", func() bool {
 			var removed bool
-			b.sink.withLock(func() {
-				removed = !slices.ContainsFunc(b.sink.facts.GetCustomResources(), func(c *customResource) bool {
+			f.sink.withLock(func() {
+				removed = !slices.ContainsFunc(f.sink.facts.GetCustomResources(), func(c *customResource) bool {
 					return c.GetKubernetesKind() == kind
 				})
 			})
 			return removed
 		})
-		b.sink.withLock(func() {
-			last := b.sink.watches[len(b.sink.watches)-1]
-			if len(b.sink.watches) != 3+2*round || !slices.Equal(last, []cats.Type{"service"}) ||
-				b.sink.beginCounts["service"] != 1 {
-				t.Errorf("watches %v, services listed %d times", b.sink.watches, b.sink.beginCounts["service"])
+		f.sink.withLock(func() {
+			last := f.sink.watches[len(f.sink.watches)-1]
+			if len(f.sink.watches) != 3+2*round || !slices.Equal(last, []cats.Type{"service"}) ||
+				f.sink.beginCounts["service"] != 1 {
+				t.Errorf("watches %v, services listed %d times", f.sink.watches, f.sink.beginCounts["service"])
 			}
 		})
 	}
@@ -234,17 +234,17 @@ func bindingManifest(kind, role, user string) string {
 
 // awaitPermission waits until the API server lets user list ConfigMaps in namespace. The authorizer applies a binding
 // asynchronously, and on a slow machine that can take longer than timing.denialGracePeriod.
-func (b *fixture) awaitPermission(user, namespace string) {
-	b.t.Helper()
-	reviews := b.admin.Resource(schema.GroupVersionResource{Group: "authorization.k8s.io", Version: "v1",
+func (f *fixture) awaitPermission(user, namespace string) {
+	f.t.Helper()
+	reviews := f.admin.Resource(schema.GroupVersionResource{Group: "authorization.k8s.io", Version: "v1",
 		Resource: "subjectaccessreviews"})
-	b.eventually("the binding of "+user+" is in effect", func() bool {
-		review, err := reviews.Create(b.t.Context(), &unstructured.Unstructured{Object: map[string]any{
+	f.eventually("the binding of "+user+" is in effect", func() bool {
+		review, err := reviews.Create(f.t.Context(), &unstructured.Unstructured{Object: map[string]any{
 			"apiVersion": "authorization.k8s.io/v1", "kind": "SubjectAccessReview",
 			"spec": map[string]any{"user": user, "resourceAttributes": map[string]any{
 				"verb": "list", "resource": "configmaps", "namespace": namespace}},
 		}}, metav1.CreateOptions{})
-		must.NoError(b.t, err)
+		must.NoError(f.t, err)
 		allowed, _, _ := unstructured.NestedBool(review.Object, "status", "allowed")
 		return allowed
 	})
@@ -252,181 +252,181 @@ func (b *fixture) awaitPermission(user, namespace string) {
 
 func TestDenial_DropsForbiddenKindUntilPermitted(t *testing.T) {
 	p, useProxy := startTCPProxy(t, controlPlaneKubeconfig(t))
-	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
+	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 		a.Kinds = []string{"cm", "service"}
 		impersonate("watcher")(a, k)
 		useProxy(a, k)
 	})
-	name := b.namespace
-	b.createNamespace()
-	b.create(b.namespace, configMap("cm"))
-	b.create("", clusterRoleManifest(name, `"list","watch"`, "", `"configmaps"`))
-	b.create("", bindingManifest("ClusterRoleBinding", name, "watcher"))
-	b.awaitPermission("watcher", "")
+	name := f.namespace
+	f.createNamespace()
+	f.create(f.namespace, configMap("cm"))
+	f.create("", clusterRoleManifest(name, `"list","watch"`, "", `"configmaps"`))
+	f.create("", bindingManifest("ClusterRoleBinding", name, "watcher"))
+	f.awaitPermission("watcher", "")
 	t.Cleanup(func() {
-		_ = b.resourceClient("", "ClusterRoleBinding").Delete(context.Background(), name, metav1.DeleteOptions{})
-		_ = b.resourceClient("", "ClusterRole").Delete(context.Background(), name, metav1.DeleteOptions{})
+		_ = f.resourceClient("", "ClusterRoleBinding").Delete(context.Background(), name, metav1.DeleteOptions{})
+		_ = f.resourceClient("", "ClusterRole").Delete(context.Background(), name, metav1.DeleteOptions{})
 	})
-	b.run()
-	b.eventually("config maps are live", func() bool { return b.sink.isLive("configMap") })
-	b.eventually("services are dropped", func() bool { return b.dropReason("service") != "" })
-	if reason := b.dropReason("service"); !strings.Contains(reason, `cannot list resource "services"`) {
+	f.run()
+	f.eventually("config maps are live", func() bool { return f.sink.isLive("configMap") })
+	f.eventually("services are dropped", func() bool { return f.dropReason("service") != "" })
+	if reason := f.dropReason("service"); !strings.Contains(reason, `cannot list resource "services"`) {
 		t.Error(reason)
 	}
-	b.eventually("the missing namespace permission is reported", func() bool {
+	f.eventually("the missing namespace permission is reported", func() bool {
 		var problem string
-		b.sink.withLock(func() { problem = b.sink.facts.GetProblem() })
+		f.sink.withLock(func() { problem = f.sink.facts.GetProblem() })
 		return strings.Contains(problem, "cannot list namespaces") &&
 			strings.Contains(problem, "specify the namespaces in the account's namespaces setting")
 	})
-	b.setRules(name, `"configmaps","services","namespaces"`)
-	b.eventually("services are live", func() bool { return b.sink.isLive("service") })
-	b.eventually("no problem is left", func() bool {
+	f.setRules(name, `"configmaps","services","namespaces"`)
+	f.eventually("services are live", func() bool { return f.sink.isLive("service") })
+	f.eventually("no problem is left", func() bool {
 		var healthy bool
-		b.sink.withLock(func() {
-			healthy = b.sink.facts.GetProblem() == "" && slices.Contains(b.sink.facts.GetNamespaces(), name)
+		f.sink.withLock(func() {
+			healthy = f.sink.facts.GetProblem() == "" && slices.Contains(f.sink.facts.GetNamespaces(), name)
 		})
 		return healthy
 	})
 	// Revoking a permission does not close a running watch, so force a new request.
-	b.setRules(name, `"services","namespaces"`)
+	f.setRules(name, `"services","namespaces"`)
 	p.setDisconnected(true)
 	p.setDisconnected(false)
-	b.eventually("config maps are dropped", func() bool {
-		return b.dropReason("configMap") != "" && len(b.sink.paths("configMap", b.namespace)) == 0
+	f.eventually("config maps are dropped", func() bool {
+		return f.dropReason("configMap") != "" && len(f.sink.paths("configMap", f.namespace)) == 0
 	})
 }
 
-func (b *fixture) dropReason(t cats.Type) string {
+func (f *fixture) dropReason(t cats.Type) string {
 	var reason string
-	b.sink.withLock(func() { reason = b.sink.dropReasons[t] })
+	f.sink.withLock(func() { reason = f.sink.dropReasons[t] })
 	return reason
 }
 
-func (b *fixture) setRules(name, resources string) {
-	b.t.Helper()
+func (f *fixture) setRules(name, resources string) {
+	f.t.Helper()
 	patch := fmt.Sprintf(`[{"op":"replace","path":"/rules/0/resources","value":[%s]}]`, resources)
-	if _, err := b.resourceClient("", "ClusterRole").Patch(context.Background(), name, types.JSONPatchType,
+	if _, err := f.resourceClient("", "ClusterRole").Patch(context.Background(), name, types.JSONPatchType,
 		[]byte(patch), metav1.PatchOptions{}); err != nil {
-		b.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 }
 
 func TestRun_WatchesOnlyConfiguredNamespaces(t *testing.T) {
-	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
+	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, k *api.Config) {
 		a.Kinds, a.Namespaces = []string{"cm"}, []string{"NAMESPACE", "NAMESPACE-b"}
 		a.OnlyNamespaced = true
 		a.CustomKinds = []config.CustomKind{{Kind: "Foo.example.com", Namespaced: true}}
 		impersonate("bound")(a, k)
 	})
-	other := &fixture{t: t, admin: b.admin, namespace: b.namespace + "-b"}
-	b.createNamespace()
+	other := &fixture{t: t, admin: f.admin, namespace: f.namespace + "-b"}
+	f.createNamespace()
 	other.createNamespace()
-	name := b.namespace
-	b.create("", clusterRoleManifest(name, `"list","watch"`, "", `"configmaps"`))
-	b.create(b.namespace, bindingManifest("RoleBinding", name, "bound"))
-	b.awaitPermission("bound", b.namespace)
+	name := f.namespace
+	f.create("", clusterRoleManifest(name, `"list","watch"`, "", `"configmaps"`))
+	f.create(f.namespace, bindingManifest("RoleBinding", name, "bound"))
+	f.awaitPermission("bound", f.namespace)
 	t.Cleanup(func() {
-		_ = b.resourceClient("", "ClusterRole").Delete(context.Background(), name, metav1.DeleteOptions{})
+		_ = f.resourceClient("", "ClusterRole").Delete(context.Background(), name, metav1.DeleteOptions{})
 	})
-	b.create(b.namespace, configMap("a"))
-	b.create(other.namespace, configMap("b"))
-	b.run()
-	b.eventually("the permitted namespace is live", func() bool { return b.sink.isLive("configMap") })
-	if b.sink.object("configMap", b.namespace+"/a") == nil || len(b.sink.paths("configMap", other.namespace)) > 0 {
-		t.Error(b.sink.objects["configMap"])
+	f.create(f.namespace, configMap("a"))
+	f.create(other.namespace, configMap("b"))
+	f.run()
+	f.eventually("the permitted namespace is live", func() bool { return f.sink.isLive("configMap") })
+	if f.sink.object("configMap", f.namespace+"/a") == nil || len(f.sink.paths("configMap", other.namespace)) > 0 {
+		t.Error(f.sink.objects["configMap"])
 	}
-	denied := b.cluster.Status().Kinds[0].DeniedNamespaces
+	denied := f.cluster.Status().Kinds[0].DeniedNamespaces
 	if !slices.Equal(denied, []string{other.namespace}) {
 		t.Error(denied)
 	}
-	b.sink.withLock(func() {
-		facts := b.sink.facts
-		if !slices.Equal(facts.GetNamespaces(), []string{b.namespace, other.namespace}) ||
+	f.sink.withLock(func() {
+		facts := f.sink.facts
+		if !slices.Equal(facts.GetNamespaces(), []string{f.namespace, other.namespace}) ||
 			len(facts.GetCustomResources()) != 1 ||
 			facts.GetCustomResources()[0].GetKubernetesKind() != "Foo.example.com" {
 			t.Error(facts)
 		}
 	})
-	b.create(b.namespace, configMap("later"))
-	b.eventually("a new resource is cached", func() bool {
-		return b.sink.object("configMap", b.namespace+"/later") != nil
+	f.create(f.namespace, configMap("later"))
+	f.eventually("a new resource is cached", func() bool {
+		return f.sink.object("configMap", f.namespace+"/later") != nil
 	})
-	b.create(other.namespace, bindingManifest("RoleBinding", name, "bound"))
-	b.eventually("the other namespace is there when it is permitted", func() bool {
-		return b.sink.object("configMap", other.namespace+"/b") != nil && b.sink.isLive("configMap")
+	f.create(other.namespace, bindingManifest("RoleBinding", name, "bound"))
+	f.eventually("the other namespace is there when it is permitted", func() bool {
+		return f.sink.object("configMap", other.namespace+"/b") != nil && f.sink.isLive("configMap")
 	})
-	b.create(other.namespace, configMap("later"))
-	b.eventually("the other namespace is watched", func() bool {
-		return b.sink.object("configMap", other.namespace+"/later") != nil
+	f.create(other.namespace, configMap("later"))
+	f.eventually("the other namespace is watched", func() bool {
+		return f.sink.object("configMap", other.namespace+"/later") != nil
 	})
 }
 
 func TestRun_AppliesBackpressureWithoutLoss(t *testing.T) {
-	b := startFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
+	f := startFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds = []string{"cm", "service"}
 	})
-	b.createNamespace()
-	b.eventually("kinds are live", func() bool { return b.sink.isLive("configMap", "service") })
+	f.createNamespace()
+	f.eventually("kinds are live", func() bool { return f.sink.isLive("configMap", "service") })
 	hold := make(chan struct{})
-	b.sink.withLock(func() { b.sink.blockers["configMap"] = hold })
+	f.sink.withLock(func() { f.sink.blockers["configMap"] = hold })
 	for i := range 300 {
-		b.create(b.namespace, configMap(fmt.Sprintf("held-%03d", i)))
+		f.create(f.namespace, configMap(fmt.Sprintf("held-%03d", i)))
 	}
-	b.eventually("the sink is blocked", func() bool { return b.sink.blockedCalls.Load() == 1 })
-	b.create(b.namespace, defaultKindManifests()["service"])
-	b.eventually("another kind is still updated", func() bool {
-		return b.sink.object("service", b.namespace+"/each") != nil
+	f.eventually("the sink is blocked", func() bool { return f.sink.blockedCalls.Load() == 1 })
+	f.create(f.namespace, defaultKindManifests()["service"])
+	f.eventually("another kind is still updated", func() bool {
+		return f.sink.object("service", f.namespace+"/each") != nil
 	})
-	if n := len(b.sink.paths("configMap", b.namespace)); n > 1 || b.sink.blockedCalls.Load() != 1 {
-		t.Errorf("%d config maps passed a full sink, %d wait", n, b.sink.blockedCalls.Load())
+	if n := len(f.sink.paths("configMap", f.namespace)); n > 1 || f.sink.blockedCalls.Load() != 1 {
+		t.Errorf("%d config maps passed a full sink, %d wait", n, f.sink.blockedCalls.Load())
 	}
-	b.sink.withLock(func() { delete(b.sink.blockers, "configMap") })
+	f.sink.withLock(func() { delete(f.sink.blockers, "configMap") })
 	close(hold)
-	b.eventually("everything is there", func() bool { return len(b.sink.paths("configMap", b.namespace)) == 301 })
-	b.sink.withLock(func() {
-		if b.sink.beginCounts["configMap"] != 1 {
-			t.Errorf("listed %d times", b.sink.beginCounts["configMap"])
+	f.eventually("everything is there", func() bool { return len(f.sink.paths("configMap", f.namespace)) == 301 })
+	f.sink.withLock(func() {
+		if f.sink.beginCounts["configMap"] != 1 {
+			t.Errorf("listed %d times", f.sink.beginCounts["configMap"])
 		}
 	})
 }
 
 func TestRun_ExcludesFilteredResources(t *testing.T) {
-	b := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
+	f := newFixture(t, controlPlaneKubeconfig(t), func(a *config.Account, _ *api.Config) {
 		a.Kinds, a.OnlySpinnakerManaged = []string{"cm"}, true
 		a.OmitNamespaces = []string{"default", "kube-system"}
 	})
-	b.createNamespace()
+	f.createNamespace()
 	managed := strings.Replace(configMap("managed"), `"metadata":{`,
 		`"metadata":{"annotations":{"moniker.spinnaker.io/application":"app"},`, 1)
-	b.create(b.namespace, managed)
-	b.create(b.namespace, configMap("other"))
-	b.create("default", strings.Replace(managed, `"managed"`, `"`+b.namespace+`"`, 1))
-	t.Cleanup(func() { b.remove("default", "ConfigMap", b.namespace) })
-	b.run()
-	b.eventually("config maps are live", func() bool { return b.sink.isLive("configMap") })
+	f.create(f.namespace, managed)
+	f.create(f.namespace, configMap("other"))
+	f.create("default", strings.Replace(managed, `"managed"`, `"`+f.namespace+`"`, 1))
+	t.Cleanup(func() { f.remove("default", "ConfigMap", f.namespace) })
+	f.run()
+	f.eventually("config maps are live", func() bool { return f.sink.isLive("configMap") })
 	annotate := func(name, value string) {
 		patch := fmt.Sprintf(`{"metadata":{"annotations":{"moniker.spinnaker.io/application":%s}}}`, value)
-		if _, err := b.resourceClient(b.namespace, "ConfigMap").Patch(context.Background(), name, types.MergePatchType,
+		if _, err := f.resourceClient(f.namespace, "ConfigMap").Patch(context.Background(), name, types.MergePatchType,
 			[]byte(patch), metav1.PatchOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if all := b.sink.paths("configMap", b.namespace); !slices.Equal(all, []string{b.namespace + "/managed"}) ||
-		len(b.sink.paths("configMap", "default")) > 0 {
+	if all := f.sink.paths("configMap", f.namespace); !slices.Equal(all, []string{f.namespace + "/managed"}) ||
+		len(f.sink.paths("configMap", "default")) > 0 {
 		t.Error(all)
 	}
 	annotate("other", `"app"`)
-	b.eventually("a newly managed resource is cached", func() bool {
-		return b.sink.object("configMap", b.namespace+"/other") != nil
+	f.eventually("a newly managed resource is cached", func() bool {
+		return f.sink.object("configMap", f.namespace+"/other") != nil
 	})
 	annotate("managed", "null")
-	b.eventually("a resource that is no longer managed is removed", func() bool {
-		return b.sink.object("configMap", b.namespace+"/managed") == nil
+	f.eventually("a resource that is no longer managed is removed", func() bool {
+		return f.sink.object("configMap", f.namespace+"/managed") == nil
 	})
-	b.eventually("facts leave out namespaces that are omitted", func() bool {
+	f.eventually("facts leave out namespaces that are omitted", func() bool {
 		var all []string
-		b.sink.withLock(func() { all = b.sink.facts.GetNamespaces() })
-		return slices.Contains(all, b.namespace) && !slices.Contains(all, "default")
+		f.sink.withLock(func() { all = f.sink.facts.GetNamespaces() })
+		return slices.Contains(all, f.namespace) && !slices.Contains(all, "default")
 	})
 }
