@@ -81,13 +81,13 @@ func FuzzReader(f *testing.F) {
 		valid := json.Valid(data) && utf8.Valid(data)
 		switch {
 		case err == nil && !valid:
-			t.Fatal("taken, and is no JSON in UTF-8")
+			t.Fatal("accepted invalid JSON or UTF-8")
 		case err == nil && halves(data):
-			t.Fatal("taken, and holds half a surrogate pair")
+			t.Fatal("accepted an unpaired surrogate")
 		case errors.Is(err, errUnpairedSurrogate) && valid && !halves(data):
-			t.Fatal("refused for a surrogate that is whole")
+			t.Fatal("rejected a valid surrogate pair")
 		case err != nil && valid && !halves(data) && len(data) < maxDepth:
-			t.Fatalf("refused: %v", err)
+			t.Fatalf("rejected valid JSON: %v", err)
 		case err != nil:
 			return
 		}
@@ -150,17 +150,17 @@ func TestTheLimitsOfClouddriversReaderHoldWhereverTheyAreMet(t *testing.T) {
 		body string
 		want error
 	}{
-		"as deep as may be": {strings.Repeat("[", maxDepth) + strings.Repeat("]", maxDepth), nil},
-		"deeper": {strings.Repeat(`{"a":`, maxDepth+1) + "1" + strings.Repeat("}", maxDepth+1),
+		"maximum depth": {strings.Repeat("[", maxDepth) + strings.Repeat("]", maxDepth), nil},
+		"too deep": {strings.Repeat(`{"a":`, maxDepth+1) + "1" + strings.Repeat("}", maxDepth+1),
 			errTooDeep},
-		"deeper than any":     {strings.Repeat("[", 1<<20), errTooDeep},
-		"side by side":        {"[" + strings.Repeat("[],", 2*maxDepth) + "{}]", nil},
-		"a long number":       {strings.Repeat("1", maxNumberLength), nil},
-		"a longer one":        {"[0." + strings.Repeat("1", maxNumberLength) + "]", errNumberTooLong},
-		"a long exponent":     {"1e" + strings.Repeat("0", maxNumberLength), errNumberTooLong},
-		"a long name":         {`{"` + strings.Repeat("n", maxNameBytes) + `":1}`, nil},
-		"a longer name":       {`{"a":[{"` + strings.Repeat("n", maxNameBytes+1) + `":1}]}`, errNameTooLong},
-		"a text of that size": {`"` + strings.Repeat("n", maxNameBytes+1) + `"`, nil},
+		"far too deep":      {strings.Repeat("[", 1<<20), errTooDeep},
+		"many siblings":     {"[" + strings.Repeat("[],", 2*maxDepth) + "{}]", nil},
+		"longest number":    {strings.Repeat("1", maxNumberLength), nil},
+		"number too long":   {"[0." + strings.Repeat("1", maxNumberLength) + "]", errNumberTooLong},
+		"a long exponent":   {"1e" + strings.Repeat("0", maxNumberLength), errNumberTooLong},
+		"longest name":      {`{"` + strings.Repeat("n", maxNameBytes) + `":1}`, nil},
+		"name too long":     {`{"a":[{"` + strings.Repeat("n", maxNameBytes+1) + `":1}]}`, errNameTooLong},
+		"long string value": {`"` + strings.Repeat("n", maxNameBytes+1) + `"`, nil},
 	} {
 		r := &jsonReader{data: []byte(c.body)}
 		if err := r.skipValue(); !errors.Is(err, c.want) {

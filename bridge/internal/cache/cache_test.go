@@ -188,24 +188,24 @@ var podRows = &linkv1.Group{Type: "pod"}
 func TestCacheOnARealServer(t *testing.T) {
 	server := storetest.Start(t)
 	for name, test := range map[string]func(*testing.T, *storetest.Server, *storetest.DB){
-		"rows and links look as Clouddriver's do":                                   rowsAndLinks,
+		"rows and links match Clouddriver's format":                                 rowsAndLinks,
 		"a repeated write changes no row and keeps last_updated":                    repeated,
 		"a write of an old epoch changes nothing, others in its transaction do":     fenced,
-		"an attach while writes flow lets none of the old epoch through after it":   attachDuringLoad,
+		"no write of the old epoch commits after an attach":                         attachDuringLoad,
 		"writes of an account take effect in order":                                 order,
 		"a row that the database refuses is rejected alone":                         poison,
 		"what is wrong with a body is said, and the rest stored":                    badBodies,
-		"names that MySQL takes for the same":                                       folding,
+		"names that collide under the collation":                                    folding,
 		"a snapshot is compared, listed and swept":                                  snapshot,
-		"leftovers of polling are swept when asked":                                 leftovers,
+		"leftovers of polling are swept on request":                                 leftovers,
 		"an account is removed from every table, and no other":                      removal,
-		"two bridges that remove one account do not take each other for its agent":  removalTwice,
-		"an account is removed whole while others write":                            removalAmongOthers,
+		"concurrent removals do not mistake each other for an attach":               removalTwice,
+		"an account is removed completely while others write":                       removalAmongOthers,
 		"a removed account that attaches again keeps what it writes":                removalOvertaken,
 		"an account's groups are found":                                             types,
 		"writes on killed connections are tried again":                              kills,
 		"writes that lose a deadlock are tried again":                               deadlocks,
-		"a row that somebody holds locked holds up its own account alone":           locked,
+		"a locked row blocks only its own account":                                  locked,
 		"a database at 300 ms gets larger batches, and lets an attach through":      farAway,
 		"stock accounts write and evict beside ours, and nobody's statement fails":  stockBeside,
 		"whatever the server says while it fails over, writes come through":         failover,
@@ -213,8 +213,8 @@ func TestCacheOnARealServer(t *testing.T) {
 		"connections to a server that became read-only are dropped":                 readOnly,
 		"a table that was dropped comes back":                                       dropped,
 		"a full queue blocks until there is room":                                   full,
-		"digests of many accounts are right":                                        manyDigests,
-		"a stopped writer ends what waits":                                          stopped,
+		"concurrent digests are correct":                                            manyDigests,
+		"a stopped writer fails pending writes":                                     stopped,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, server, server.NewDatabase(t)) })
 	}
@@ -252,7 +252,7 @@ func rowsAndLinks(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b.mustWrite("prod", epoch, remove(pod("p")), disconnect(set, pod("p")), remove(cron))
 	if b.Count(t, "cats_v1_pod", "TRUE")+b.Count(t, "cats_v1_replicaSet_rel", "TRUE")+b.Count(t,
 		"cats_v1_CronTab_stable_example_com", "TRUE") != 0 {
-		t.Error("what was deleted is still there")
+		t.Error("deleted rows still exist")
 	}
 	if rows, links := b.writer.Totals(); rows != 4 || links != 2 {
 		t.Errorf("totals: %d rows, %d links", rows, links)
@@ -277,7 +277,7 @@ func repeated(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 	b.mustWrite("a", epoch, put("a", pod("p"), "2"))
 	if got := b.QueryStrings(t, "SELECT last_updated FROM cats_v1_pod"); got[0] == "7" {
-		t.Error("last_updated stays although the body changed")
+		t.Error("last_updated is unchanged although the body changed")
 	}
 	if n := b.RowsChanged(t) - before; n != 1 {
 		t.Errorf("%d rows changed by one new body", n)
@@ -320,7 +320,7 @@ func fenced(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		}
 	}
 	if n := b.Count(t, "cats_v1_pod", "agent LIKE 'old/%' AND body LIKE '%\"x\":\"2\"%'"); n != 0 {
-		t.Errorf("%d rows of the old epoch are there", n)
+		t.Errorf("%d rows of the old epoch were written", n)
 	}
 	if n := b.Count(t, "cats_v1_pod", "agent LIKE 'other/%'"); n != 2 {
 		t.Errorf("%d rows of the other account, want 2", n)

@@ -116,7 +116,7 @@ func TestOnlyKindsOfThePolicyGetTables(t *testing.T) {
 	r := b.write("beyond", epoch, remove(of("Forged.example.com")), disconnect(of("Forged.example.com"), of("pod")),
 		put("beyond", of("pod"), "1"))
 	if r.Err != nil || len(r.Rejected) != 0 {
-		t.Errorf("deletions of what is not there: %v %v", r.Err, r.Rejected)
+		t.Errorf("deleting missing rows: %v %v", r.Err, r.Rejected)
 	}
 	// A policy that changes while the bridge runs holds from the next write on.
 	policies["beyond"] = &linkv1.CachePolicy{Kinds: []string{"service"}}
@@ -131,7 +131,7 @@ func TestOnlyKindsOfThePolicyGetTables(t *testing.T) {
 	for _, table := range rows {
 		for _, forged := range []string{"Forged", "Gateway", "event", "secret"} {
 			if strings.Contains(table, forged) {
-				t.Errorf("there is a table %s", table)
+				t.Errorf("unexpected table %s", table)
 			}
 		}
 	}

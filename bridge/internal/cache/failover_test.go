@@ -29,7 +29,7 @@ func failover(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		retries := func() float64 { return value(t, metrics, "fairlead_bridge_cache_retries_total", "") }
 		before := retries()
 		done := b.submit("a", epoch, put("a", pod("p"), fmt.Sprint(number)))
-		b.until("it was tried again", func() bool { return retries() >= before+2 })
+		b.until("the write is retried", func() bool { return retries() >= before+2 })
 		// Others go on meanwhile.
 		b.mustWrite("b", other, put("b", key("service", "web", "s"), fmt.Sprint(number)))
 		b.Exec(t, "DELETE FROM trouble")
@@ -69,10 +69,10 @@ func readOnly(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	writable := func() { d.Exec(t, "SET GLOBAL read_only = 0") }
 	defer writable()
 	done := b.submit("a", epoch, put("a", pod("p"), "1"))
-	b.until("the write was tried again", func() bool {
+	b.until("the write is retried", func() bool {
 		return value(t, metrics, "fairlead_bridge_cache_retries_total", "failure") >= 2
 	})
-	b.until("the connections from before are gone", func() bool {
+	b.until("the old connections are closed", func() bool {
 		return !slices.ContainsFunc(connections(), func(id string) bool { return slices.Contains(before, id) })
 	})
 	writable()

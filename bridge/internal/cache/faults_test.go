@@ -152,7 +152,7 @@ func deadlocks(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		t.Errorf("%d rows have the last state, want 2", n)
 	}
 	if n := b.DeadlockCount(t) - before; n != rounds {
-		t.Errorf("%d deadlocks came about, want %d", n, rounds)
+		t.Errorf("%d deadlocks occurred, want %d", n, rounds)
 	}
 	if n := value(t, metrics, "fairlead_bridge_cache_retries_total", "conflict"); n != rounds {
 		t.Errorf("%g retries were counted, want %d", n, rounds)
@@ -197,17 +197,17 @@ func locked(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	beside := b.submit("b", 1, put("b", pod("p"), "1"))
 	defer run()()
 	if r := b.await(beside); r.Err != nil || len(r.Rejected) > 0 {
-		t.Errorf("the write beside it: %v, %v", r.Err, r.Rejected)
+		t.Errorf("the other account's write: %v, %v", r.Err, r.Rejected)
 	}
 	third := b.submit("a", 1, put("a", pod("p"), "third"))
 	for n := range 3 {
 		if r := b.await(b.submit("c", 1, put("c", pod("p"), fmt.Sprint(n)))); r.Err != nil || len(r.Rejected) > 0 {
-			t.Errorf("a write after it: %v, %v", r.Err, r.Rejected)
+			t.Errorf("a later write: %v, %v", r.Err, r.Rejected)
 		}
 	}
 	select {
 	case r := <-second:
-		t.Errorf("the locked row was given up: %v", r.Err)
+		t.Errorf("the write finished while its row was locked: %v", r.Err)
 	default:
 	}
 	if err := tx.Rollback(); err != nil {
@@ -219,7 +219,7 @@ func locked(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		}
 	}
 	if b.Count(t, "cats_v1_pod", `id = ? AND body LIKE '%"third"%'`, bodyID("a", pod("p"))) != 1 {
-		t.Error("the account's last state is not the one that came last")
+		t.Error("the last write is not the stored state")
 	}
 }
 
@@ -233,7 +233,7 @@ func dropped(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 	b.mustWrite("a", epoch, put("a", pod("p"), "1"))
 	if b.Count(t, "cats_v1_pod", "TRUE") != 1 {
-		t.Error("the row did not come back")
+		t.Error("the row was not recreated")
 	}
 	// Without the templates nothing can be made: the write waits for Clouddriver.
 	b.Exec(t, "DROP TABLE cats_v1_pod, cats_v1_pod_rel")
@@ -269,7 +269,7 @@ func full(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	defer cancel()
 	err = b.writer.Submit(short, cache.Write{Account: "b", Instance: "instance", Epoch: 1,
 		Changes: []*linkv1.Change{put("b", pod("x"), "1")}},
-		func(cache.Result) { t.Error("done was called for a write that was not taken") })
+		func(cache.Result) { t.Error("done was called for a write that was not accepted") })
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("the eleventh change: %v", err)
 	}
@@ -315,16 +315,16 @@ func stopped(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 	for range 2 {
 		if r := <-ended; !errors.Is(r.Err, cache.ErrStopped) {
-			t.Errorf("what waited ended with %v", r.Err)
+			t.Errorf("queued write: got %v, want ErrStopped", r.Err)
 		}
 	}
 	if err := <-blocked; !errors.Is(err, cache.ErrStopped) {
-		t.Errorf("who waited for room got %v", err)
+		t.Errorf("blocked Submit: got %v, want ErrStopped", err)
 	}
 	if err := submit(); !errors.Is(err, cache.ErrStopped) {
-		t.Errorf("submit after the end: %v", err)
+		t.Errorf("submit after stop: %v", err)
 	}
 	if _, _, err := w.Digest(t.Context(), "a", podRows, cache.VerifyRateLimited); !errors.Is(err, cache.ErrStopped) {
-		t.Errorf("digest after the end: %v", err)
+		t.Errorf("digest after stop: %v", err)
 	}
 }

@@ -140,7 +140,7 @@ func farAway(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	for i := 1; i < accounts; i++ {
 		if n := b.Count(t, "cats_v1_pod", "agent LIKE ? AND body LIKE ?", fmt.Sprintf("a%d/%%", i),
 			`%"`+fmt.Sprint(writes-1)+`"%`); n != 1 {
-			t.Errorf("account a%d: its last state is there %d times", i, n)
+			t.Errorf("account a%d: its last state is stored %d times", i, n)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func TestOneTransactionTakesAllAccountsWhileItHoldsWhatWaits(t *testing.T) {
 	q := filledQueue(t, 1)
 	tasks, _ := q.takeBatch(1<<20, 1000)
 	if got := len(accountsOf(tasks)); got != 40 {
-		t.Errorf("the only worker that is needed took %d accounts of 40", got)
+		t.Errorf("the first worker took %d accounts of 40", got)
 	}
 }
 
@@ -72,9 +72,9 @@ func TestAnAccountsNextWriteBeginsOnceTheCallerKnowsHowTheLastOneEnded(t *testin
 	}
 	w.finishTasks(tasks, make([]outcome, len(tasks)))
 	if len(begun) > 0 {
-		t.Error("another worker took the account's next write before the end of the last one was told")
+		t.Error("another worker took the account's next write before the previous outcome was reported")
 	}
 	if next, _ := w.queue.takeBatch(1<<20, 1000); len(next) != 1 || next[0] != second {
-		t.Errorf("then a worker takes %d writes, not the next one", len(next))
+		t.Errorf("got %d writes, want the account's next write", len(next))
 	}
 }

@@ -74,7 +74,7 @@ func badBodies(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			t.Errorf("%.200s\nended with %v, rejected %q, want %q", c.change, r.Err, reasons(r), c.reason)
 		}
 		if b.Count(t, "cats_v1_pod", "id LIKE '%:good'") != 1 {
-			t.Fatal("what came with it was not stored")
+			t.Fatal("the valid row of the same write was not stored")
 		}
 		b.mustWrite("a", epoch, remove(pod("good")))
 	}

@@ -53,7 +53,7 @@ func leftovers(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	got := b.QueryStrings(t, "SELECT agent FROM cats_v1_pod ORDER BY CAST(agent AS BINARY)")
 	if want := []string{"A/KubernetesCoreCachingAgent[1/3]", "a/KubernetesCoreCachingAgent[1/1]",
 		"ab/KubernetesCoreCachingAgent[1/3]"}; !slices.Equal(got, want) {
-		t.Errorf("left are %v, want %v", got, want)
+		t.Errorf("remaining agents are %v, want %v", got, want)
 	}
 	if n := b.Count(t, "cats_v1_replicaSet_rel", "TRUE"); n != 3 {
 		t.Errorf("%d links are left, want ours and those of ab and A", n)
@@ -96,12 +96,12 @@ func removal(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	polls()
 	for range 2 {
 		if n, err := b.writer.Remove(t.Context(), "a_b"); err != nil || n != 0 {
-			t.Errorf("again: %d, %v; what Clouddriver has polled since is not ours", n, err)
+			t.Errorf("repeated removal: got %d, %v; want Clouddriver's polled rows to be kept", n, err)
 		}
 	}
 	b.attach("a_b")
 	if n, err := b.writer.Remove(t.Context(), "a_b"); err != nil || n != 1 {
-		t.Errorf("after an attach: %d, %v; all of it is ours again", n, err)
+		t.Errorf("removal after an attach: got %d, %v; want 1", n, err)
 	}
 }
 
@@ -123,7 +123,7 @@ func removalTwice(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 				if err == nil {
 					removed.Add(1)
 					if n := b.Count(t, "cats_v1_pod", "TRUE"); n != 0 {
-						t.Errorf("it counts as removed with %d rows", n)
+						t.Errorf("Remove succeeded with %d rows remaining", n)
 					}
 					return
 				}
@@ -137,7 +137,7 @@ func removalTwice(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 	both.Wait()
 	if removed.Load() == 0 {
-		t.Error("two removals never come to an end")
+		t.Error("neither removal finished")
 	}
 }
 
@@ -202,7 +202,7 @@ func removalOvertaken(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 	again, continues, err := b.store.Attach(t.Context(), "a", "instance", epoch)
 	if err != nil || continues {
-		t.Fatalf("attach during the removal: continues %v, %v", continues, err)
+		t.Fatalf("attach during the removal: resumed %v, %v", continues, err)
 	}
 	b.mustWrite("a", again, put("a", pod("new"), "2"))
 	group.Wait()

@@ -40,7 +40,7 @@ func newStock(t *testing.T, d *storetest.DB, account string, stream uint64) *sto
 
 func (s *stock) exec(query string, args ...any) {
 	if _, err := s.db.ExecContext(context.WithoutCancel(s.t.Context()), query, args...); err != nil {
-		s.t.Errorf("a statement of stock's failed: %v", err)
+		s.t.Errorf("a statement of the built-in provider failed: %v", err)
 	}
 }
 
@@ -127,7 +127,7 @@ func stockBeside(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 					changes = append(changes, put(account, pod(fmt.Sprint("p", p)), fmt.Sprint(n)))
 				}
 				if r := b.write(account, 1, changes...); r.Err != nil {
-					t.Errorf("a write of ours failed: %v", r.Err)
+					t.Errorf("an agent's write failed: %v", r.Err)
 				}
 			}
 		})
@@ -163,7 +163,7 @@ func stockBeside(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	// No statement failed, and none had to run again. With rows in another order than the server's there were more than
 	// forty.
 	if n := b.DeadlockCount(t) - before; n > 1 || n == 1 && !purged(d.LatestDeadlock(t)) {
-		t.Errorf("the server broke %d deadlocks\n%s", n, d.LatestDeadlock(t))
+		t.Errorf("the server detected %d deadlocks\n%s", n, d.LatestDeadlock(t))
 	}
 }
 

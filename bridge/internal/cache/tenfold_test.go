@@ -28,6 +28,6 @@ func TestTenTimesAsManyKindsAsThereAreTablesFor(t *testing.T) {
 		}
 	}
 	if len(tables.known) != limits.Tables {
-		t.Errorf("%d tables are made, want %d", len(tables.known), limits.Tables)
+		t.Errorf("%d tables were created, want %d", len(tables.known), limits.Tables)
 	}
 }

@@ -193,7 +193,7 @@ func TestAFileThatTheEnvironmentNamesMayBeMissingInItsVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	if c, err = load(file, file); err != nil || c.Absent() {
-		t.Errorf("with remarks alone: %+v, %v", c, err)
+		t.Errorf("with only comments: %+v, %v", c, err)
 	}
 	for what, names := range map[string][2]string{
 		"named by an argument":  {filepath.Join(volume, "slip.yml"), file},
@@ -205,7 +205,7 @@ func TestAFileThatTheEnvironmentNamesMayBeMissingInItsVolume(t *testing.T) {
 	}
 }
 
-// TestTheTableOfKeysIsComplete finds a field of Config that no key sets, and a key that sets what another one does.
+// TestTheTableOfKeysIsComplete verifies that exactly one key sets each field of Config.
 func TestTheTableOfKeysIsComplete(t *testing.T) {
 	fields := -2 // File is where all of it comes from, and Notes are about it
 	var count func(reflect.Type)
@@ -239,7 +239,7 @@ func TestTheTableOfKeysIsComplete(t *testing.T) {
 			t.Errorf("%s: its documentation %q is not a sentence", k.Path, k.Doc)
 		}
 		if variables[k.Environment()] {
-			t.Errorf("%s: variable %s is another key's too", k.Path, k.Environment())
+			t.Errorf("%s: variable %s is also used by another key", k.Path, k.Environment())
 		}
 		variables[k.Environment()] = true
 		value, known := values[k.Kind()]

@@ -79,7 +79,7 @@ type fieldDecoder = func(path string, value *yaml.Node)
 // fieldDecoders maps the valid keys of a mapping to their decoders.
 type fieldDecoders = map[string]fieldDecoder
 
-// field returns a decoder that stores a value in into. want describes the expected type in error messages.
+// fieldInto returns a decoder that stores a value in into. want describes the expected type in error messages.
 func (r *decoder) fieldInto(want string, into any) fieldDecoder {
 	return func(path string, n *yaml.Node) { r.decodeValue(n, path, want, into) }
 }

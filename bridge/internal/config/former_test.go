@@ -32,6 +32,6 @@ func TestKeysOfReleasesAreTakenWithANote(t *testing.T) {
 		}
 	}
 	if _, err := taken("log: {verbose: true}"); err == nil || !strings.Contains(err.Error(), "unknown setting") {
-		t.Errorf("a key that no release had: %v", err)
+		t.Errorf("unknown key: %v", err)
 	}
 }

@@ -73,7 +73,7 @@ func TestGroupsThatMakeNoSenseAreRefused(t *testing.T) {
 		"  - {name: eu, accounts: [a]}\n  - {name: EU, accounts: [b]}": `accounts.groups[1].name: duplicate group name "EU"`,
 	} {
 		if _, err := groupsOf(t, groups+"\n"); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s\nsays %v\nwant %s", groups, err, want)
+			t.Errorf("%s\ngot %v\nwant %s", groups, err, want)
 		}
 	}
 }

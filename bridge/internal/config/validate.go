@@ -48,7 +48,7 @@ func (c *Config) validateDatabase() (problems []error) {
 	return problems
 }
 
-// checkAgentImage validates the settings that generated agent manifests use.
+// validateAgentImage validates the settings that generated agent manifests use.
 func (c *Config) validateAgentImage() (problems []error) {
 	if registry := c.Agents.Registry; registry != "" {
 		if err := release.ValidateRegistry(registry); err != nil {

@@ -34,7 +34,7 @@ func (s *Store) ClouddriverAccount(ctx context.Context, name string) (a Clouddri
 	return a, true, nil
 }
 
-// SealedReference returns the placeholder that replaces an account's kubeconfig in Clouddriver's account storage.
+// KubeconfigPlaceholder returns the placeholder that replaces an account's kubeconfig in Clouddriver's account storage.
 func KubeconfigPlaceholder(name string) string { return "fairlead-sealed:" + name }
 
 // FindClouddriverAccountsContaining returns the names of the accounts in Clouddriver's account storage whose body

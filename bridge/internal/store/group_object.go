@@ -13,7 +13,7 @@ import (
 // GroupObjectPrefix plus "GROUP/OBJECT" is the secret name of a manifest in a group's desired state.
 const GroupObjectPrefix = "group-object/"
 
-// MaxGroupObjects is how many objects ForgetGroupObjects keeps for each group.
+// MaxGroupObjects is how many objects PruneGroupObjects keeps for each group.
 const MaxGroupObjects = 1000
 
 // GroupObject is a row of fairlead_group_object: one object of a group's desired state.
@@ -82,7 +82,7 @@ func (s *Store) GroupObjects(ctx context.Context, group string, limit int) (list
 	return list, nil
 }
 
-// ForgetGroupObjects deletes up to limit objects that are older than age, and all but the newest MaxGroupObjects of
+// PruneGroupObjects deletes up to limit objects that are older than age, and all but the newest MaxGroupObjects of
 // each group. No statement deletes more than limit rows.
 func (s *Store) PruneGroupObjects(ctx context.Context, age time.Duration, limit int) error {
 	_, err := s.db.ExecContext(ctx, `DELETE FROM fairlead_group_object WHERE told < `+nowExpression+` - ? LIMIT ?`,
@@ -131,7 +131,7 @@ func (s *Store) trimGroupObjects(ctx context.Context, group string, batchSize in
 	}
 }
 
-// eachSealedGroupObject calls visit for every stored manifest. It pages through the primary key and reads one manifest
+// eachEncryptedGroupObject calls visit for each stored manifest. It pages by primary key and reads one manifest
 // at a time, because all manifests together may not fit in memory. No query is open while visit runs.
 func (s *Store) eachEncryptedGroupObject(ctx context.Context, visit func(name string, encrypted []byte) error) error {
 	const pageSize = 500

@@ -148,14 +148,14 @@ func (s *Store) RecentRollouts(ctx context.Context, group string, limit int) ([]
 	return s.queryRollouts(ctx, withoutBlobs, `WHERE grp = ? ORDER BY began DESC, id LIMIT ?`, group, limit)
 }
 
-// PipelineGroupChanges returns the rollouts of one pipeline execution in a group, newest first. It uses
+// PipelineRollouts returns the rollouts of one pipeline execution in a group, newest first. It uses
 // pipeline_grp_idx.
 func (s *Store) PipelineRollouts(ctx context.Context, group, pipeline string) ([]Rollout, error) {
 	return s.queryRollouts(ctx, withoutBlobs, `WHERE pipeline = ? AND grp = ? ORDER BY began DESC, id`,
 		truncate.Text(pipeline, 64), group)
 }
 
-// RunningGroupChanges returns the running rollouts of a group. It uses state_seen_idx.
+// RunningRollouts returns the running rollouts of a group. It uses state_seen_idx.
 func (s *Store) RunningRollouts(ctx context.Context, group string) ([]Rollout, error) {
 	return s.queryRollouts(ctx, withoutBlobs, `WHERE state = 'running' AND grp = ? ORDER BY began DESC, id`, group)
 }

@@ -50,7 +50,7 @@ func (s *Store) ConcurrentRollouts(ctx context.Context, objects []string,
  AND id IN (SELECT id FROM {table} WHERE object IN ({list}))`}.render("fairlead_group_target", "?", len(objects)), args...)
 }
 
-// ObjectGroupChanges returns the newest rollouts of one object, newest first, in one group or, for "", in all groups.
+// ObjectRollouts returns the newest rollouts of one object, newest first, in one group or, for "", in all groups.
 // It includes Detail.
 func (s *Store) ObjectRollouts(ctx context.Context, group, object string, limit int) ([]Rollout, error) {
 	return s.queryRollouts(ctx, withDetail, `WHERE ? IN ('', grp) AND id IN

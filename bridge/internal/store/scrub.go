@@ -116,7 +116,7 @@ func (s *Store) ScrubRollouts(ctx context.Context) (changed int, err error) {
 	}
 }
 
-// scrubGroupChange updates only values that are unchanged since they were read, because the owner may still write.
+// scrubRollout updates only values that are unchanged since they were read, because the owner may still write.
 func (s *Store) scrubRollout(ctx context.Context, c Rollout) (changed int, err error) {
 	if !redact.MayHaveTouchedSecret(c.Verb, c.Target) {
 		return 0, nil

@@ -22,7 +22,7 @@ func insertOldOperations(t *testing.T, d *storetest.DB, tuples ...string) {
  execution, bridge, agent, waited_ms, duration_ms, server_ms) VALUES (`+strings.Join(tuples, rest+",(")+rest)
 }
 
-// insertOldParts writes the problems of a rollout's members as release 0.2.0 did.
+// insertLegacyMemberResults writes the problems of a rollout's members as release 0.2.0 did.
 func insertLegacyMemberResults(t *testing.T, d *storetest.DB, id string, problems map[string]string) {
 	t.Helper()
 	var args []any

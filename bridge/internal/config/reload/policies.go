@@ -31,7 +31,7 @@ func (p *Policies) Account(name string) accounts.Policy { return p.current.Load(
 // Groups returns the groups that the configuration defines.
 func (p *Policies) Groups() []groupspec.Spec { return p.current.Load().groups }
 
-// GroupBrake returns the percentage of accounts that may fail before group deployments stop.
+// CircuitBreakerPercent returns the percentage of accounts that may fail before group deployments stop.
 func (p *Policies) CircuitBreakerPercent() int { return p.current.Load().circuitBreakerPercent }
 
 // policySet holds the settings that are reloaded while the bridge runs.

@@ -29,7 +29,7 @@ func NewWatcher(cfg *config.Config, policies *Policies, onChange func(), log *sl
 	return &Watcher{cfg: cfg, policies: policies, onChange: onChange, log: log}
 }
 
-// Invalid reports whether the last reload rejected the file.
+// IsInvalid reports whether the last reload rejected the file.
 func (w *Watcher) IsInvalid() bool { return w.invalid.Load() }
 
 // Run polls the file and reloads the policies until ctx is done. All other settings require a restart.
