@@ -39,8 +39,8 @@ type attempt struct {
 // minutes.
 var elsewhere = map[string]string{
 	"AssignedAccounts":    "agent/internal/fleet TestFleet_EnforcesDynamicAccountLimit",
-	"Tables":              "bridge/internal/cache TestTenTimesAsManyKindsAsThereAreTablesFor",
-	"KindsOfAccount":      "bridge/internal/cache TestTenTimesAsManyKindsAsThereAreTablesFor",
+	"Tables":              "bridge/internal/cache TestKindAndTableLimits_HoldAtTenTimesTheLimit",
+	"KindsOfAccount":      "bridge/internal/cache TestKindAndTableLimits_HoldAtTenTimesTheLimit",
 	"AgentsWithMetrics":   "bridge/internal/session/agentmetrics TestStore_EnforcesAgentLimit",
 	"ChainCertificates":   "proto/proof TestParseChain_RejectsTenTimesLimits",
 	"CertificateBytes":    "proto/proof TestParseChain_RejectsTenTimesLimits",

@@ -21,20 +21,20 @@ import (
 )
 
 const (
-	benchAccounts = 40
-	perWrite      = 10
+	benchAccounts   = 40
+	objectsPerWrite = 10
 )
 
 // benchRows are bodies of 5 kB with a link each, as an agent would render them: made outside of what is measured.
-func benchRows(accounts, n, generation int) map[string][]*linkv1.Change {
+func generateRows(accounts, n, generation int) map[string][]*linkv1.Change {
 	filler := strings.Repeat("0123456789abcdef", 5000/16)
 	changes := map[string][]*linkv1.Change{}
 	for i := range accounts {
 		account := fmt.Sprint("account-", i)
 		for j := range n {
-			p := pod(fmt.Sprint("pod-", j))
-			changes[account] = append(changes[account], put(account, p, fmt.Sprint(generation)+filler),
-				connect(key("replicaSet", "web", "r"), p))
+			p := podKey(fmt.Sprint("pod-", j))
+			changes[account] = append(changes[account], putRowChange(account, p, fmt.Sprint(generation)+filler),
+				putLinkChange(newKey("replicaSet", "web", "r"), p))
 		}
 	}
 	return changes
@@ -48,28 +48,28 @@ func BenchmarkCommit(b *testing.B) {
 	for _, workers := range []int{1, 4} {
 		for _, kind := range []string{"new", "changed", "same"} {
 			b.Run(fmt.Sprintf("%s/workers=%d", kind, workers), func(b *testing.B) {
-				bench := newBench(b, server.NewDatabase(b), cache.Options{Workers: workers})
+				fx := newFixture(b, server.NewDatabase(b), cache.Options{Workers: workers})
 				for i := range benchAccounts {
-					bench.attach(fmt.Sprint("account-", i))
+					fx.attach(fmt.Sprint("account-", i))
 				}
 				n := max(b.N/benchAccounts, 1)
 				if kind != "new" {
-					bench.submitAll(b, benchRows(benchAccounts, n, 1))
+					fx.submitAll(b, generateRows(benchAccounts, n, 1))
 				}
-				rows := benchRows(benchAccounts, n, map[string]int{"new": 1, "same": 1, "changed": 2}[kind])
-				measure(b, server, n*benchAccounts, func() { bench.submitAll(b, rows) })
+				rows := generateRows(benchAccounts, n, map[string]int{"new": 1, "same": 1, "changed": 2}[kind])
+				measure(b, server, n*benchAccounts, func() { fx.submitAll(b, rows) })
 			})
 			b.Run(fmt.Sprintf("%s/raw=%d", kind, workers), func(b *testing.B) {
-				bench := newBench(b, server.NewDatabase(b), cache.Options{})
-				if err := bench.store.EnsureTables(b.Context(), "cats_v1_pod", "cats_v1_replicaSet_rel"); err != nil {
+				fx := newFixture(b, server.NewDatabase(b), cache.Options{})
+				if err := fx.store.EnsureTables(b.Context(), "cats_v1_pod", "cats_v1_replicaSet_rel"); err != nil {
 					b.Fatal(err)
 				}
 				n := max(b.N/benchAccounts, 1)
 				if kind != "new" {
-					bench.upsertAll(b, benchRows(benchAccounts, n, 1), workers)
+					fx.upsertAll(b, generateRows(benchAccounts, n, 1), workers)
 				}
-				rows := benchRows(benchAccounts, n, map[string]int{"new": 1, "same": 1, "changed": 2}[kind])
-				measure(b, server, n*benchAccounts, func() { bench.upsertAll(b, rows, workers) })
+				rows := generateRows(benchAccounts, n, map[string]int{"new": 1, "same": 1, "changed": 2}[kind])
+				measure(b, server, n*benchAccounts, func() { fx.upsertAll(b, rows, workers) })
 			})
 		}
 	}
@@ -78,45 +78,46 @@ func BenchmarkCommit(b *testing.B) {
 func measure(b *testing.B, server *storetest.Server, rows int, f func()) {
 	b.ReportAllocs()
 	b.ResetTimer()
-	ours, theirs := cpuTime(b, "self"), cpuTime(b, strconv.Itoa(server.PID))
+	bridgeCPU, serverCPU := cpuTime(b, "self"), cpuTime(b, strconv.Itoa(server.PID))
 	f()
 	b.ReportMetric(float64(rows)/b.Elapsed().Seconds(), "rows/s")
 	// What it costs does not depend on who else uses the machine.
-	b.ReportMetric(float64((cpuTime(b, "self")-ours).Microseconds())/float64(rows), "bridge-µs/row")
-	b.ReportMetric(float64((cpuTime(b, strconv.Itoa(server.PID))-theirs).Microseconds())/float64(rows), "server-µs/row")
+	b.ReportMetric(float64((cpuTime(b, "self")-bridgeCPU).Microseconds())/float64(rows), "bridge-µs/row")
+	b.ReportMetric(float64((cpuTime(b, strconv.Itoa(server.PID))-serverCPU).Microseconds())/float64(rows),
+		"server-µs/row")
 }
 
 // submitAll writes all accounts' changes, a few objects at a time.
-func (b *bench) submitAll(t *testing.B, rows map[string][]*linkv1.Change) {
-	var group sync.WaitGroup
+func (b *fixture) submitAll(t *testing.B, rows map[string][]*linkv1.Change) {
+	var wg sync.WaitGroup
 	var failed atomic.Int64
 	for account, changes := range rows {
-		for part := range slices.Chunk(changes, 2*perWrite) {
-			group.Add(1)
+		for part := range slices.Chunk(changes, 2*objectsPerWrite) {
+			wg.Add(1)
 			err := b.writer.Submit(context.Background(), cache.Write{Account: account, Instance: "instance", Epoch: 1,
 				Changes: part}, func(r cache.Result) {
 				if r.Err != nil || len(r.Rejected) > 0 {
 					failed.Add(1)
 				}
-				group.Done()
+				wg.Done()
 			})
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	group.Wait()
+	wg.Wait()
 	if failed.Load() > 0 {
 		t.Fatalf("%d writes failed", failed.Load())
 	}
 }
 
 // upsertAll writes the same rows and links with the plainest statements there are, 200 in each, sorted.
-func (b *bench) upsertAll(t *testing.B, rows map[string][]*linkv1.Change, connections int) {
+func (b *fixture) upsertAll(t *testing.B, rows map[string][]*linkv1.Change, connections int) {
 	accounts := slices.Sorted(maps.Keys(rows))
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	for part := range slices.Chunk(accounts, (len(accounts)+connections-1)/connections) {
-		group.Go(func() {
+		wg.Go(func() {
 			db, err := sql.Open("mysql", b.DSN+"&interpolateParams=true")
 			if err != nil {
 				t.Error(err)
@@ -127,14 +128,15 @@ func (b *bench) upsertAll(t *testing.B, rows map[string][]*linkv1.Change, connec
 			for _, account := range part {
 				for _, c := range rows[account] {
 					if row := c.GetPutRow(); row != nil {
-						bodies = append(bodies, bodyID(account, row.GetKey()),
-							account+"/KubernetesCoreCachingAgent[1/1]", hash(row.GetBody()), string(row.GetBody()), 1)
+						bodies = append(bodies, rowID(account, row.GetKey()),
+							account+"/KubernetesCoreCachingAgent[1/1]", hashHex(row.GetBody()), string(row.GetBody()),
+							1)
 						continue
 					}
 					l := c.GetPutLink()
 					link := cats.Link{From: cats.Key{Type: "replicaSet", Scope: "web", Name: "r"},
 						To: cats.Key{Type: "pod", Scope: "web", Name: l.GetTo().GetName()}}
-					links = append(links, link.ID(account), bodyID(account, l.GetFrom()), bodyID(account, l.GetTo()),
+					links = append(links, link.ID(account), rowID(account, l.GetFrom()), rowID(account, l.GetTo()),
 						"pod:"+account+"/KubernetesCoreCachingAgent[1/1]", "pod", 1)
 				}
 			}
@@ -154,7 +156,7 @@ func (b *bench) upsertAll(t *testing.B, rows map[string][]*linkv1.Change, connec
 				"last_updated = VALUES(last_updated)", links)
 		})
 	}
-	group.Wait()
+	wg.Wait()
 }
 
 // cpuTime is the processor time that a process has used.
@@ -180,28 +182,28 @@ func cpuTime(b *testing.B, process string) time.Duration {
 // BenchmarkDigest asks for the digests of all accounts of a table at once.
 func BenchmarkDigest(b *testing.B) {
 	const accounts, rows = 200, 100
-	bench := newBench(b, storetest.Start(b).NewDatabase(b), cache.Options{})
-	var group sync.WaitGroup
+	fx := newFixture(b, storetest.Start(b).NewDatabase(b), cache.Options{})
+	var wg sync.WaitGroup
 	for i := range accounts {
 		account := fmt.Sprint("account-", i)
-		bench.attach(account)
+		fx.attach(account)
 		var changes []*linkv1.Change
 		for j := range rows {
-			changes = append(changes, put(account, pod(fmt.Sprint("pod-", j)), "x"))
+			changes = append(changes, putRowChange(account, podKey(fmt.Sprint("pod-", j)), "x"))
 		}
-		bench.mustWrite(account, 1, changes...)
+		fx.mustWrite(account, 1, changes...)
 	}
 	b.ResetTimer()
 	for range b.N {
 		for i := range accounts {
-			group.Go(func() {
-				if count, _, err := bench.writer.Digest(b.Context(), fmt.Sprint("account-", i), podRows,
+			wg.Go(func() {
+				if count, _, err := fx.writer.Digest(b.Context(), fmt.Sprint("account-", i), podGroup,
 					cache.VerifyRateLimited); err != nil || count != rows {
 					b.Errorf("%d, %v", count, err)
 				}
 			})
 		}
-		group.Wait()
+		wg.Wait()
 	}
 	b.ReportMetric(float64(accounts*b.N)/b.Elapsed().Seconds(), "digests/s")
 }

@@ -12,18 +12,18 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-const goodBody = `{"attributes":{"apiVersion":"apps/v1","fullResourceName":"replicaSet r","kind":"replicaSet","manifest":{"apiVersion":"apps/v1","kind":"ReplicaSet","metadata":{"name":"r","namespace":"n","labels":{"a":"\ud83d\ude00"},"ownerReferences":[{"kind":"Deployment","name":"d"} , {}],"creationTimestamp":null},"a":["}",{"\"":1e3}]},"moniker":{},"name":"r","namespace":"n"},"id":"kubernetes.v2:infrastructure:replicaSet:a:n:r","relationships":{"pod":[],"deployment":["kubernetes.v2:infrastructure:deployment:a:n:d"]},"ttlSeconds":-1}`
+const validBody = `{"attributes":{"apiVersion":"apps/v1","fullResourceName":"replicaSet r","kind":"replicaSet","manifest":{"apiVersion":"apps/v1","kind":"ReplicaSet","metadata":{"name":"r","namespace":"n","labels":{"a":"\ud83d\ude00"},"ownerReferences":[{"kind":"Deployment","name":"d"} , {}],"creationTimestamp":null},"a":["}",{"\"":1e3}]},"moniker":{},"name":"r","namespace":"n"},"id":"kubernetes.v2:infrastructure:replicaSet:a:n:r","relationships":{"pod":[],"deployment":["kubernetes.v2:infrastructure:deployment:a:n:d"]},"ttlSeconds":-1}`
 
-var goodKey = cats.Key{Type: "replicaSet", Scope: "n", Name: "r"}
+var validKey = cats.Key{Type: "replicaSet", Scope: "n", Name: "r"}
 
-func TestABodyMayBeSpacedAndEscapedAsItLikes(t *testing.T) {
+func TestValidateBody_AcceptsWhitespaceAndEscapes(t *testing.T) {
 	var spaced bytes.Buffer
-	if err := json.Indent(&spaced, []byte(goodBody), "\t", "\r\n  "); err != nil {
+	if err := json.Indent(&spaced, []byte(validBody), "\t", "\r\n  "); err != nil {
 		t.Fatal(err)
 	}
-	for _, body := range []string{goodBody, " " + spaced.String() + "\n", strings.Replace(goodBody, `"id"`,
+	for _, body := range []string{validBody, " " + spaced.String() + "\n", strings.Replace(validBody, `"id"`,
 		`"\u0069d"`, 1)} {
-		if err := validateBody("a", goodKey, "kubernetes.v2:infrastructure:replicaSet:a:n:r", []byte(body)); err != nil {
+		if err := validateBody("a", validKey, "kubernetes.v2:infrastructure:replicaSet:a:n:r", []byte(body)); err != nil {
 			t.Errorf("%s: %v", body, err)
 		}
 	}
@@ -31,30 +31,30 @@ func TestABodyMayBeSpacedAndEscapedAsItLikes(t *testing.T) {
 
 // FuzzCheckBody looks for bodies that break the check, and for accepted ones that a JSON decoder reads differently.
 func FuzzCheckBody(f *testing.F) {
-	f.Add([]byte(goodBody))
+	f.Add([]byte(validBody))
 	f.Add([]byte(`{"attributes":{"name":"r"},"id":"x","relationships":{},"ttlSeconds":600}`))
 	f.Add([]byte(`{"a":{"b":[1,2,{"c":"\\\""}]},"d":null,"e":-1.5e+7}`))
 	f.Add([]byte("{}"))
 	f.Add([]byte(` { "" : [ ] } `))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		id, _ := goodKey.ID("a")
-		err := validateBody("a", goodKey, id, body)
+		id, _ := validKey.ID("a")
+		err := validateBody("a", validKey, id, body)
 		if err != nil {
 			return
 		}
-		var read struct {
+		var decoded struct {
 			Attributes struct {
 				Kind, Name, Namespace string
 			} `json:"attributes"`
 			ID            string              `json:"id"`
 			Relationships map[string][]string `json:"relationships"`
 		}
-		if err := json.Unmarshal(body, &read); err != nil {
+		if err := json.Unmarshal(body, &decoded); err != nil {
 			t.Fatalf("accepted, but: %v", err)
 		}
-		if read.ID != id || read.Attributes.Kind != "replicaSet" || read.Attributes.Name != "r" ||
-			read.Attributes.Namespace != "n" {
-			t.Errorf("accepted as another row: %+v", read)
+		if decoded.ID != id || decoded.Attributes.Kind != "replicaSet" || decoded.Attributes.Name != "r" ||
+			decoded.Attributes.Namespace != "n" {
+			t.Errorf("accepted as another row: %+v", decoded)
 		}
 	})
 }
@@ -63,7 +63,7 @@ func FuzzCheckBody(f *testing.F) {
 // what that reads.
 func FuzzReader(f *testing.F) {
 	for _, seed := range []string{
-		goodBody, `{"a":{"b":[1,2,{"c":"\\\""}]},"d":null,"e":-1.5e+7}`, ` { "\u0000" : [ ] , "x":true} `,
+		validBody, `{"a":{"b":[1,2,{"c":"\\\""}]},"d":null,"e":-1.5e+7}`, ` { "\u0000" : [ ] , "x":true} `,
 		`"\ud83d\ude00 \\ud800 \u00e9 größe 漢字 plain text of some length"`,
 		`"\ud83d\ud83d"`, `"\udc00"`, `[01]`, `[-]`, `[1.]`, `[1e]`, `[1E-07,0,-0.0]`, `{"a":1,}`, `[1,]`, `{"a"}`,
 		`{a:1}`, `nul`, `tru`, `falsee`, "\"\x7f\"", "\"\x1f\"", "\"\xff\"",
@@ -82,11 +82,11 @@ func FuzzReader(f *testing.F) {
 		switch {
 		case err == nil && !valid:
 			t.Fatal("accepted invalid JSON or UTF-8")
-		case err == nil && halves(data):
+		case err == nil && hasUnpairedSurrogate(data):
 			t.Fatal("accepted an unpaired surrogate")
-		case errors.Is(err, errUnpairedSurrogate) && valid && !halves(data):
+		case errors.Is(err, errUnpairedSurrogate) && valid && !hasUnpairedSurrogate(data):
 			t.Fatal("rejected a valid surrogate pair")
-		case err != nil && valid && !halves(data) && len(data) < maxDepth:
+		case err != nil && valid && !hasUnpairedSurrogate(data) && len(data) < maxDepth:
 			t.Fatalf("rejected valid JSON: %v", err)
 		case err != nil:
 			return
@@ -126,13 +126,13 @@ func compareMembers(t *testing.T, object []byte) {
 }
 
 // halves tells whether valid JSON holds half a surrogate pair: U+FFFD stands in its place when Go has read it.
-func halves(data []byte) bool {
-	return strings.Count(compact(data), "\uFFFD") > strings.Count(string(data),
+func hasUnpairedSurrogate(data []byte) bool {
+	return strings.Count(decodedStrings(data), "\uFFFD") > strings.Count(string(data),
 		"\uFFFD")+strings.Count(strings.ToLower(string(data)), `\ufffd`)
 }
 
 // compact is valid JSON without escapes of what needs none.
-func compact(data []byte) string {
+func decodedStrings(data []byte) string {
 	var text strings.Builder
 	for tokens := json.NewDecoder(bytes.NewReader(data)); ; {
 		token, err := tokens.Token()
@@ -145,7 +145,7 @@ func compact(data []byte) string {
 	}
 }
 
-func TestTheLimitsOfClouddriversReaderHoldWhereverTheyAreMet(t *testing.T) {
+func TestJSONReader_EnforcesLimits(t *testing.T) {
 	for name, c := range map[string]struct {
 		body string
 		want error
@@ -169,18 +169,18 @@ func TestTheLimitsOfClouddriversReaderHoldWhereverTheyAreMet(t *testing.T) {
 	}
 }
 
-func TestANameThatComesTwiceIsFoundAmongManyAndBehindAnEscape(t *testing.T) {
+func TestJSONReader_RejectsDuplicateFields(t *testing.T) {
 	for _, count := range []int{1, 12, 13, 500} {
 		object := "{"
 		for i := range count {
 			object += fmt.Sprintf(`"n%d":0,`, i)
 		}
-		for _, twice := range []string{`"n0"`, fmt.Sprintf(`"n%d"`, count-1), `"\u006e0"`} {
-			r := &jsonReader{data: []byte(object + twice + ":0}")}
+		for _, duplicate := range []string{`"n0"`, fmt.Sprintf(`"n%d"`, count-1), `"\u006e0"`} {
+			r := &jsonReader{data: []byte(object + duplicate + ":0}")}
 			if err := r.readObject(func([]byte) error {
 				return r.skipValue()
 			}); err == nil || !strings.Contains(err.Error(), "duplicate field") {
-				t.Errorf("%s after %d names: %v", twice, count, err)
+				t.Errorf("%s after %d names: %v", duplicate, count, err)
 			}
 		}
 	}
@@ -189,13 +189,13 @@ func TestANameThatComesTwiceIsFoundAmongManyAndBehindAnEscape(t *testing.T) {
 func BenchmarkCheckBody(b *testing.B) {
 	// A body of 4 KiB like that of a pod: names, short texts, and an annotation.
 	container := `,{"env":[{"name":"HOME","value":"/home/web"}],"image":"registry.example.com/team/web:1.2.3","imagePullPolicy":"IfNotPresent","ports":[{"containerPort":8080,"protocol":"TCP"}],"resources":{"limits":{"cpu":"1","memory":"512Mi"}}}`
-	body := []byte(strings.Replace(goodBody, `"a":["}",`, `"x":"`+strings.Repeat("abcdefgh", 100)+`","a":["}"`+
+	body := []byte(strings.Replace(validBody, `"a":["}",`, `"x":"`+strings.Repeat("abcdefgh", 100)+`","a":["}"`+
 		strings.Repeat(container, 10)+",", 1))
-	id, _ := goodKey.ID("a")
+	id, _ := validKey.ID("a")
 	b.SetBytes(int64(len(body)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if err := validateBody("a", goodKey, id, body); err != nil {
+		if err := validateBody("a", validKey, id, body); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -28,7 +28,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // bench is a writer that runs on a database of its own.
-type bench struct {
+type fixture struct {
 	*storetest.DB
 
 	t      testing.TB
@@ -36,24 +36,24 @@ type bench struct {
 	writer *cache.Writer
 }
 
-func newBench(t testing.TB, d *storetest.DB, o cache.Options) *bench {
+func newFixture(t testing.TB, d *storetest.DB, opts cache.Options) *fixture {
 	t.Helper()
-	b := &bench{DB: d, t: t, store: d.Open(t)}
-	o.Store = b.store
-	b.writer = cache.New(o)
+	b := &fixture{DB: d, t: t, store: d.Open(t)}
+	opts.Store = b.store
+	b.writer = cache.New(opts)
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-	ended := make(chan error, 1)
-	go func() { ended <- b.writer.Run(ctx) }()
+	runErr := make(chan error, 1)
+	go func() { runErr <- b.writer.Run(ctx) }()
 	t.Cleanup(func() {
 		stop()
-		if err := <-ended; err != nil {
+		if err := <-runErr; err != nil {
 			t.Error(err)
 		}
 	})
 	return b
 }
 
-func (b *bench) attach(account string) uint64 {
+func (b *fixture) attach(account string) uint64 {
 	b.t.Helper()
 	epoch, _, err := b.store.Attach(b.t.Context(), account, "instance", 0)
 	if err != nil {
@@ -63,12 +63,12 @@ func (b *bench) attach(account string) uint64 {
 }
 
 // write submits and waits.
-func (b *bench) write(account string, epoch uint64, changes ...*linkv1.Change) cache.Result {
+func (b *fixture) write(account string, epoch uint64, changes ...*linkv1.Change) cache.Result {
 	b.t.Helper()
 	return b.await(b.submit(account, epoch, changes...))
 }
 
-func (b *bench) submit(account string, epoch uint64, changes ...*linkv1.Change) <-chan cache.Result {
+func (b *fixture) submit(account string, epoch uint64, changes ...*linkv1.Change) <-chan cache.Result {
 	b.t.Helper()
 	done := make(chan cache.Result, 1)
 	if err := b.writer.Submit(b.t.Context(), cache.Write{Account: account, Instance: "instance", Epoch: epoch,
@@ -78,7 +78,7 @@ func (b *bench) submit(account string, epoch uint64, changes ...*linkv1.Change) 
 	return done
 }
 
-func (b *bench) await(done <-chan cache.Result) cache.Result {
+func (b *fixture) await(done <-chan cache.Result) cache.Result {
 	b.t.Helper()
 	select {
 	case r := <-done:
@@ -90,22 +90,22 @@ func (b *bench) await(done <-chan cache.Result) cache.Result {
 }
 
 // until waits for a condition.
-func (b *bench) until(what string, f func() bool) {
+func (b *fixture) waitFor(description string, f func() bool) {
 	b.t.Helper()
-	must.Eventually(b.t, 30*time.Second, what, f)
+	must.Eventually(b.t, 30*time.Second, description, f)
 }
 
 // awaitLockWait waits until a transaction is blocked on a row lock.
-func (b *bench) awaitLockWait() {
+func (b *fixture) awaitLockWait() {
 	b.t.Helper()
-	b.until("the writer waits for a lock", func() bool {
+	b.waitFor("the writer waits for a lock", func() bool {
 		time.Sleep(150 * time.Millisecond) // The server refreshes this table only after 100 ms without a read.
 		return b.Count(b.t, "information_schema.innodb_trx", "trx_state = 'LOCK WAIT'") > 0
 	})
 }
 
 // value reads a metric; label is the value of its only label, if it has one.
-func value(t *testing.T, metrics prometheus.Gatherer, name, label string) (sum float64) {
+func metricValue(t *testing.T, metrics prometheus.Gatherer, name, label string) (sum float64) {
 	t.Helper()
 	families, err := metrics.Gather()
 	if err != nil {
@@ -124,38 +124,38 @@ func value(t *testing.T, metrics prometheus.Gatherer, name, label string) (sum f
 	return sum
 }
 
-func (b *bench) mustWrite(account string, epoch uint64, changes ...*linkv1.Change) {
+func (b *fixture) mustWrite(account string, epoch uint64, changes ...*linkv1.Change) {
 	b.t.Helper()
 	if r := b.write(account, epoch, changes...); r.Err != nil || len(r.Rejected) > 0 {
 		b.t.Fatalf("write: %v, rejected %v", r.Err, r.Rejected)
 	}
 }
 
-func key(typ, scope, name string) *linkv1.Key {
+func newKey(typ, scope, name string) *linkv1.Key {
 	return &linkv1.Key{Type: typ, Scope: scope, Name: name}
 }
 
-func pod(name string) *linkv1.Key { return key("pod", "web", name) }
+func podKey(name string) *linkv1.Key { return newKey("pod", "web", name) }
 
 // body is what an agent would render, more or less.
-func body(account string, k *linkv1.Key, extra string) []byte {
-	id := bodyID(account, k)
+func renderBody(account string, k *linkv1.Key, extra string) []byte {
+	id := rowID(account, k)
 	if k.GetType() == "applications" || k.GetType() == "clusters" {
 		return fmt.Appendf(nil,
 			`{"attributes":{"name":%q},"id":%q,"relationships":{"pod":[],"service":[]},"ttlSeconds":600}`, k.GetName(),
 			id)
 	}
-	kind, group, custom := strings.Cut(k.GetType(), ".")
+	kind, wg, custom := strings.Cut(k.GetType(), ".")
 	apiVersion := "v1"
 	if custom {
-		apiVersion = group + "/v1"
+		apiVersion = wg + "/v1"
 	}
 	return fmt.Appendf(nil,
 		`{"attributes":{"apiVersion":"v1","fullResourceName":"%[1]s %[3]s","kind":"%[1]s","manifest":{"apiVersion":"%[6]s","kind":"%[7]s","metadata":{"name":"%[3]s","namespace":"%[2]s"},"x":%[4]q},"moniker":{"app":"web","cluster":"pod %[3]s","sequence":3},"name":"%[3]s","namespace":"%[2]s"},"id":"%[5]s","relationships":{"pod":[],"service":[]},"ttlSeconds":-1}`,
 		k.GetType(), k.GetScope(), k.GetName(), extra, id, apiVersion, kind)
 }
 
-func bodyID(account string, k *linkv1.Key) string {
+func rowID(account string, k *linkv1.Key) string {
 	id, err := cats.Key{Type: cats.Type(k.GetType()), Scope: k.GetScope(), Name: k.GetName()}.ID(account)
 	if err != nil {
 		panic(err)
@@ -163,81 +163,82 @@ func bodyID(account string, k *linkv1.Key) string {
 	return id
 }
 
-func put(account string, k *linkv1.Key, extra string) *linkv1.Change {
-	return &linkv1.Change{Change: &linkv1.Change_PutRow{PutRow: &linkv1.Row{Key: k, Body: body(account, k, extra)}}}
+func putRowChange(account string, k *linkv1.Key, extra string) *linkv1.Change {
+	return &linkv1.Change{Change: &linkv1.Change_PutRow{PutRow: &linkv1.Row{Key: k, Body: renderBody(account, k,
+		extra)}}}
 }
 
-func putBody(k *linkv1.Key, body string) *linkv1.Change {
+func putBodyChange(k *linkv1.Key, body string) *linkv1.Change {
 	return &linkv1.Change{Change: &linkv1.Change_PutRow{PutRow: &linkv1.Row{Key: k, Body: []byte(body)}}}
 }
 
-func remove(k *linkv1.Key) *linkv1.Change {
+func deleteRowChange(k *linkv1.Key) *linkv1.Change {
 	return &linkv1.Change{Change: &linkv1.Change_DeleteRow{DeleteRow: k}}
 }
 
-func connect(from, to *linkv1.Key) *linkv1.Change {
+func putLinkChange(from, to *linkv1.Key) *linkv1.Change {
 	return &linkv1.Change{Change: &linkv1.Change_PutLink{PutLink: &linkv1.Link{From: from, To: to}}}
 }
 
-func disconnect(from, to *linkv1.Key) *linkv1.Change {
+func deleteLinkChange(from, to *linkv1.Key) *linkv1.Change {
 	return &linkv1.Change{Change: &linkv1.Change_DeleteLink{DeleteLink: &linkv1.Link{From: from, To: to}}}
 }
 
-var podRows = &linkv1.Group{Type: "pod"}
+var podGroup = &linkv1.Group{Type: "pod"}
 
-func TestCacheOnARealServer(t *testing.T) {
+func TestWriter_WithRealServer(t *testing.T) {
 	server := storetest.Start(t)
 	for name, test := range map[string]func(*testing.T, *storetest.Server, *storetest.DB){
-		"rows and links match Clouddriver's format":                                 rowsAndLinks,
-		"a repeated write changes no row and keeps last_updated":                    repeated,
-		"a write of an old epoch changes nothing, others in its transaction do":     fenced,
-		"no write of the old epoch commits after an attach":                         attachDuringLoad,
-		"writes of an account take effect in order":                                 order,
-		"a row that the database refuses is rejected alone":                         poison,
-		"what is wrong with a body is said, and the rest stored":                    badBodies,
-		"names that collide under the collation":                                    folding,
-		"a snapshot is compared, listed and swept":                                  snapshot,
-		"leftovers of polling are swept on request":                                 leftovers,
-		"an account is removed from every table, and no other":                      removal,
-		"concurrent removals do not mistake each other for an attach":               removalTwice,
-		"an account is removed completely while others write":                       removalAmongOthers,
-		"a removed account that attaches again keeps what it writes":                removalOvertaken,
-		"an account's groups are found":                                             types,
-		"writes on killed connections are tried again":                              kills,
-		"writes that lose a deadlock are tried again":                               deadlocks,
-		"a locked row blocks only its own account":                                  locked,
-		"a database at 300 ms gets larger batches, and lets an attach through":      farAway,
-		"stock accounts write and evict beside ours, and nobody's statement fails":  stockBeside,
-		"whatever the server says while it fails over, writes come through":         failover,
-		"whichever statement of a transaction fails, the tables end as if none had": everyStatement,
-		"connections to a server that became read-only are dropped":                 readOnly,
-		"a table that was dropped comes back":                                       dropped,
-		"a full queue blocks until there is room":                                   full,
-		"concurrent digests are correct":                                            manyDigests,
-		"a stopped writer fails pending writes":                                     stopped,
+		"rows and links match Clouddriver's format":                                 testRowAndLinkFormat,
+		"a repeated write changes no row and keeps last_updated":                    testRepeatedWrite,
+		"a write of an old epoch changes nothing, others in its transaction do":     testFencedWrite,
+		"no write of the old epoch commits after an attach":                         testAttachUnderLoad,
+		"writes of an account take effect in order":                                 testWriteOrder,
+		"a row that the database refuses is rejected alone":                         testPoisonRow,
+		"what is wrong with a body is said, and the rest stored":                    testInvalidBodies,
+		"names that collide under the collation":                                    testCollationCollisions,
+		"a snapshot is compared, listed and swept":                                  testSnapshotResync,
+		"leftovers of polling are swept on request":                                 testSweepLeftovers,
+		"an account is removed from every table, and no other":                      testRemove,
+		"concurrent removals do not mistake each other for an attach":               testConcurrentRemovals,
+		"an account is removed completely while others write":                       testRemoveUnderLoad,
+		"a removed account that attaches again keeps what it writes":                testAttachDuringRemoval,
+		"an account's groups are found":                                             testStoredGroups,
+		"writes on killed connections are tried again":                              testKilledConnections,
+		"writes that lose a deadlock are tried again":                               testDeadlockRetry,
+		"a locked row blocks only its own account":                                  testLockedRow,
+		"a database at 300 ms gets larger batches, and lets an attach through":      testHighLatency,
+		"stock accounts write and evict beside ours, and nobody's statement fails":  testAlongsideBuiltinProvider,
+		"whatever the server says while it fails over, writes come through":         testFailoverErrors,
+		"whichever statement of a transaction fails, the tables end as if none had": testFaultInjection,
+		"connections to a server that became read-only are dropped":                 testReadOnlyServer,
+		"a table that was dropped comes back":                                       testDroppedTable,
+		"a full queue blocks until there is room":                                   testFullQueue,
+		"concurrent digests are correct":                                            testConcurrentDigests,
+		"a stopped writer fails pending writes":                                     testStoppedWriter,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, server, server.NewDatabase(t)) })
 	}
 }
 
 // Azure's servers are like this: a table is found by any case, and listed in lower case.
-func TestAccountsAreFoundAndRemovedOnAServerThatKeepsTableNamesInLowerCase(t *testing.T) {
+func TestWriter_SupportsLowercaseTableNames(t *testing.T) {
 	server := storetest.Start(t, "--lower-case-table-names=1")
-	for name, test := range map[string]func(*testing.T, *storetest.Server, *storetest.DB){"groups": types,
-		"removal": removal, "leftovers": leftovers} {
+	for name, test := range map[string]func(*testing.T, *storetest.Server, *storetest.DB){"groups": testStoredGroups,
+		"removal": testRemove, "leftovers": testSweepLeftovers} {
 		t.Run(name, func(t *testing.T) { test(t, server, server.NewDatabase(t)) })
 	}
 }
 
-func rowsAndLinks(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{})
+func testRowAndLinkFormat(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{})
 	b.writer.SetCustomResources("prod", []string{"CronTab.stable.example.com"})
 	epoch := b.attach("prod")
-	set, cron := key("replicaSet", "web", "r"), key("CronTab.stable.example.com", "web", "c")
-	app := key("applications", "", "web")
-	b.mustWrite("prod", epoch, put("prod", pod("p"), "1"), put("prod", set, "1"), put("prod", cron, "1"),
-		put("prod", app, ""),
-		connect(set, pod("p")), connect(app, set))
+	replicaSet, cron := newKey("replicaSet", "web", "r"), newKey("CronTab.stable.example.com", "web", "c")
+	app := newKey("applications", "", "web")
+	b.mustWrite("prod", epoch, putRowChange("prod", podKey("p"), "1"), putRowChange("prod", replicaSet, "1"),
+		putRowChange("prod", cron, "1"), putRowChange("prod", app, ""),
+		putLinkChange(replicaSet, podKey("p")), putLinkChange(app, replicaSet))
 	for query, want := range map[string]string{
 		`SELECT CONCAT_WS(' ', id, agent, COALESCE(application, 'NULL'), body_hash = SHA2(body, 256), ABS(last_updated - UNIX_TIMESTAMP() * 1000) < 60000) FROM cats_v1_pod`: "kubernetes.v2:infrastructure:pod:prod:web:p prod/KubernetesCoreCachingAgent[1/1] NULL 1 1",
 		`SELECT CONCAT_WS(' ', id, agent) FROM cats_v1_CronTab_stable_example_com`:                                                                                           "kubernetes.v2:infrastructure:CronTab.stable.example.com:prod:web:c prod/CustomKubernetes(CronTab.stable.example.com)[1/1]",
@@ -249,7 +250,7 @@ func rowsAndLinks(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			t.Errorf("%s:\n got %q\nwant %q", query, got, want)
 		}
 	}
-	b.mustWrite("prod", epoch, remove(pod("p")), disconnect(set, pod("p")), remove(cron))
+	b.mustWrite("prod", epoch, deleteRowChange(podKey("p")), deleteLinkChange(replicaSet, podKey("p")), deleteRowChange(cron))
 	if b.Count(t, "cats_v1_pod", "TRUE")+b.Count(t, "cats_v1_replicaSet_rel", "TRUE")+b.Count(t,
 		"cats_v1_CronTab_stable_example_com", "TRUE") != 0 {
 		t.Error("deleted rows still exist")
@@ -259,11 +260,12 @@ func rowsAndLinks(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-func repeated(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{})
+func testRepeatedWrite(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{})
 	epoch := b.attach("a")
-	set := key("replicaSet", "web", "r")
-	changes := []*linkv1.Change{put("a", pod("p"), "1"), put("a", set, "1"), connect(set, pod("p"))}
+	replicaSet := newKey("replicaSet", "web", "r")
+	changes := []*linkv1.Change{putRowChange("a", podKey("p"), "1"), putRowChange("a", replicaSet, "1"),
+		putLinkChange(replicaSet, podKey("p"))}
 	b.mustWrite("a", epoch, changes...)
 	b.Exec(t, "UPDATE cats_v1_pod SET last_updated = 7")
 	before := b.RowsChanged(t)
@@ -275,7 +277,7 @@ func repeated(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if got := b.QueryStrings(t, "SELECT last_updated FROM cats_v1_pod"); got[0] != "7" {
 		t.Errorf("last_updated is %v", got)
 	}
-	b.mustWrite("a", epoch, put("a", pod("p"), "2"))
+	b.mustWrite("a", epoch, putRowChange("a", podKey("p"), "2"))
 	if got := b.QueryStrings(t, "SELECT last_updated FROM cats_v1_pod"); got[0] == "7" {
 		t.Error("last_updated is unchanged although the body changed")
 	}
@@ -284,12 +286,12 @@ func repeated(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-func fenced(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+func testFencedWrite(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	invariant.Fencing(t)
 	// One worker that is busy: what comes meanwhile shares the next transaction.
-	b := newBench(t, d, cache.Options{Workers: 1})
+	b := newFixture(t, d, cache.Options{Workers: 1})
 	old, other := b.attach("old"), b.attach("other")
-	b.mustWrite("old", old, put("old", pod("p"), "1"))
+	b.mustWrite("old", old, putRowChange("old", podKey("p"), "1"))
 	b.attach("old")
 	conn, err := b.SQL.Conn(t.Context())
 	if err != nil {
@@ -301,11 +303,11 @@ func fenced(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			t.Fatal(err)
 		}
 	}
-	first := b.submit("other", other, put("other", pod("0"), "1"))
+	first := b.submit("other", other, putRowChange("other", podKey("0"), "1"))
 	b.awaitLockWait()
-	late := b.submit("old", old, put("old", pod("p"), "2"), put("old", pod("q"), "2"))
-	good := b.submit("other", other, put("other", pod("1"), "1"))
-	never := b.submit("nobody", 1, put("nobody", pod("1"), "1"))
+	late := b.submit("old", old, putRowChange("old", podKey("p"), "2"), putRowChange("old", podKey("q"), "2"))
+	good := b.submit("other", other, putRowChange("other", podKey("1"), "1"))
+	unattached := b.submit("nobody", 1, putRowChange("nobody", podKey("1"), "1"))
 	if _, err := conn.ExecContext(t.Context(), "COMMIT"); err != nil {
 		t.Fatal(err)
 	}
@@ -314,7 +316,7 @@ func fenced(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			t.Error(r.Err)
 		}
 	}
-	for _, done := range []<-chan cache.Result{late, never} {
+	for _, done := range []<-chan cache.Result{late, unattached} {
 		if r := b.await(done); !errors.Is(r.Err, cache.ErrFenced) {
 			t.Errorf("an old epoch's write ended with %v", r.Err)
 		}
@@ -325,27 +327,27 @@ func fenced(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if n := b.Count(t, "cats_v1_pod", "agent LIKE 'other/%'"); n != 2 {
 		t.Errorf("%d rows of the other account, want 2", n)
 	}
-	if _, err := b.writer.Sweep(t.Context(), store.Fence{Account: "old", Holder: "instance", Epoch: old}, podRows,
+	if _, err := b.writer.Sweep(t.Context(), store.Fence{Account: "old", Holder: "instance", Epoch: old}, podGroup,
 		[]string{"web/p"}); !errors.Is(err, cache.ErrFenced) {
 		t.Errorf("an old epoch's sweep ended with %v", err)
 	}
 }
 
-func attachDuringLoad(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+func testAttachUnderLoad(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	invariant.Fencing(t)
-	b := newBench(t, d, cache.Options{})
+	b := newFixture(t, d, cache.Options{})
 	const accounts = 8
 	epochs := make([]uint64, accounts)
 	for i := range epochs {
 		account := fmt.Sprint("a", i)
 		epochs[i] = b.attach(account)
-		b.mustWrite(account, epochs[i], put(account, pod("p"), "first"))
+		b.mustWrite(account, epochs[i], putRowChange(account, podKey("p"), "first"))
 	}
 	// Each writer runs until it is fenced.
 	writing := must.Within(t, time.Minute)
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range accounts {
-		group.Go(func() {
+		wg.Go(func() {
 			account := fmt.Sprint("a", i)
 			for n := 0; ; n++ {
 				if writing.Err() != nil {
@@ -354,7 +356,7 @@ func attachDuringLoad(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 				}
 				done := make(chan cache.Result, 1)
 				err := b.writer.Submit(t.Context(), cache.Write{Account: account, Instance: "instance",
-					Epoch: epochs[i], Changes: []*linkv1.Change{put(account, pod("p"), fmt.Sprint(n))}},
+					Epoch: epochs[i], Changes: []*linkv1.Change{putRowChange(account, podKey("p"), fmt.Sprint(n))}},
 					func(r cache.Result) { done <- r })
 				if err != nil {
 					t.Error(err)
@@ -375,7 +377,7 @@ func attachDuringLoad(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		after[i] = b.QueryStrings(t, "SELECT body_hash FROM cats_v1_pod WHERE agent = ?",
 			fmt.Sprintf("a%d/KubernetesCoreCachingAgent[1/1]", i))[0]
 	}
-	group.Wait()
+	wg.Wait()
 	for i := range accounts {
 		if now := b.QueryStrings(t, "SELECT body_hash FROM cats_v1_pod WHERE agent = ?",
 			fmt.Sprintf("a%d/KubernetesCoreCachingAgent[1/1]", i))[0]; now != after[i] {
@@ -384,36 +386,36 @@ func attachDuringLoad(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-func order(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{MaxTransactionChanges: 7})
+func testWriteOrder(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{MaxTransactionChanges: 7})
 	epoch := b.attach("a")
 	const writes = 200
 	var mu sync.Mutex
-	var ended []int
-	var group sync.WaitGroup
+	var completed []int
+	var wg sync.WaitGroup
 	for n := range writes {
-		group.Add(1)
-		change := put("a", pod(fmt.Sprint(n%3)), fmt.Sprint(n))
+		wg.Add(1)
+		change := putRowChange("a", podKey(fmt.Sprint(n%3)), fmt.Sprint(n))
 		if n%10 == 9 {
-			change = remove(pod(fmt.Sprint(n % 3)))
+			change = deleteRowChange(podKey(fmt.Sprint(n % 3)))
 		}
 		err := b.writer.Submit(t.Context(), cache.Write{Account: "a", Instance: "instance", Epoch: epoch,
 			Changes: []*linkv1.Change{change}}, func(r cache.Result) {
-			defer group.Done()
+			defer wg.Done()
 			mu.Lock()
 			defer mu.Unlock()
 			if r.Err != nil {
 				t.Error(r.Err)
 			}
-			ended = append(ended, n)
+			completed = append(completed, n)
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	group.Wait()
-	if !slices.IsSorted(ended) {
-		t.Errorf("writes ended out of order: %v", ended)
+	wg.Wait()
+	if !slices.IsSorted(completed) {
+		t.Errorf("writes ended out of order: %v", completed)
 	}
 	// The last of each: 199 deletes pod 1, 198 wrote pod 0, 197 pod 2.
 	got := b.QueryStrings(t, `SELECT CONCAT(SUBSTRING_INDEX(id, ':', -1), '=', JSON_VALUE(body, '$.attributes.manifest.x')) FROM cats_v1_pod ORDER BY id`)
@@ -423,7 +425,7 @@ func order(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 }
 
 // xor is what an agent computes of bodies.
-func xor(bodies ...[]byte) (x uint64) {
+func xorHashes(bodies ...[]byte) (x uint64) {
 	for _, body := range bodies {
 		sum := sha256.Sum256(body)
 		x ^= binary.BigEndian.Uint64(sum[:8])
@@ -431,12 +433,12 @@ func xor(bodies ...[]byte) (x uint64) {
 	return x
 }
 
-func hash(body []byte) string {
+func hashHex(body []byte) string {
 	sum := sha256.Sum256(body)
 	return hex.EncodeToString(sum[:])
 }
 
-func reasons(r cache.Result) string {
+func rejectionReasons(r cache.Result) string {
 	var list []string
 	for _, rejected := range r.Rejected {
 		list = append(list, fmt.Sprintf("%s %s: %s", rejected.GetGroup().GetType(), rejected.GetKey(),

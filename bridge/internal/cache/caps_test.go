@@ -10,15 +10,17 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestOneAccountCannotFillTheTables(t *testing.T) {
+func TestQuota_LimitsEachAccount(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
-	b := newBench(t, d, cache.Options{MaxApplications: 5, MaxLinks: 5})
+	b := newFixture(t, d, cache.Options{MaxApplications: 5, MaxLinks: 5})
 	greedy, modest := b.attach("greedy"), b.attach("modest")
 	application := func(account string, n int) *linkv1.Change {
-		return put(account, key("applications", "", fmt.Sprint("app-", n)), "")
+		return putRowChange(account, newKey("applications", "", fmt.Sprint("app-", n)), "")
 	}
-	link := func(n int) *linkv1.Change { return connect(key("applications", "", "app-0"), pod(fmt.Sprint("p-", n))) }
-	rejects := func(epoch uint64, account, reason string, changes ...*linkv1.Change) {
+	link := func(n int) *linkv1.Change {
+		return putLinkChange(newKey("applications", "", "app-0"), podKey(fmt.Sprint("p-", n)))
+	}
+	checkRejected := func(epoch uint64, account, reason string, changes ...*linkv1.Change) {
 		t.Helper()
 		r := b.write(account, epoch, changes...)
 		if r.Err != nil || len(r.Rejected) != len(changes) {
@@ -36,17 +38,18 @@ func TestOneAccountCannotFillTheTables(t *testing.T) {
 		b.mustWrite("modest", modest, application("modest", round))
 	}
 	// The cap holds in the write that meets it: what is there already goes through, and so does what there is room for.
-	partly := b.write("modest", modest, application("modest", 4), application("modest", 5), application("modest", 0),
+	partial := b.write("modest", modest, application("modest", 4), application("modest", 5), application("modest", 0),
 		application("modest", 6), application("modest", 4))
-	if partly.Err != nil || len(partly.Rejected) != 2 {
-		t.Errorf("%v, rejected %v", partly.Err, partly.Rejected)
+	if partial.Err != nil || len(partial.Rejected) != 2 {
+		t.Errorf("%v, rejected %v", partial.Err, partial.Rejected)
 	}
-	rejects(greedy, "greedy", "has reached its limit of 5 applications (cache.maximumApplications)", application("greedy", 6),
+	checkRejected(greedy, "greedy", "has reached its limit of 5 applications (cache.maximumApplications)", application("greedy", 6),
 		application("greedy", 7))
-	rejects(greedy, "greedy", "has reached its limit of 5 links (cache.maximumLinks)", link(6))
+	checkRejected(greedy, "greedy", "has reached its limit of 5 links (cache.maximumLinks)", link(6))
 	// Everything else goes on, and so do others.
-	b.mustWrite("greedy", greedy, put("greedy", pod("p"), "1"), remove(pod("p")))
-	b.mustWrite("modest", modest, application("modest", 3), connect(key("applications", "", "app-0"), pod("p")))
+	b.mustWrite("greedy", greedy, putRowChange("greedy", podKey("p"), "1"), deleteRowChange(podKey("p")))
+	b.mustWrite("modest", modest, application("modest", 3), putLinkChange(newKey("applications", "", "app-0"),
+		podKey("p")))
 	if n := d.Count(t, "cats_v1_applications", "agent LIKE 'greedy/%'"); n != 5 {
 		t.Errorf("%d applications of the greedy account", n)
 	}
@@ -55,21 +58,21 @@ func TestOneAccountCannotFillTheTables(t *testing.T) {
 	}
 }
 
-// TestManyWritesUnderWayHoldACapTogether has writes queued faster than they are committed.
-func TestManyWritesUnderWayHoldACapTogether(t *testing.T) {
+// TestQuota_CountsPendingWrites has writes queued faster than they are committed.
+func TestQuota_CountsPendingWrites(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
-	b := newBench(t, d, cache.Options{MaxApplications: 50, Workers: 1})
+	b := newFixture(t, d, cache.Options{MaxApplications: 50, Workers: 1})
 	epoch := b.attach("greedy")
-	var under []<-chan cache.Result
+	var pending []<-chan cache.Result
 	for n := range 40 {
 		var changes []*linkv1.Change
 		for m := range 5 {
-			changes = append(changes, put("greedy", key("applications", "", fmt.Sprint("app-", n*5+m)), ""))
+			changes = append(changes, putRowChange("greedy", newKey("applications", "", fmt.Sprint("app-", n*5+m)), ""))
 		}
-		under = append(under, b.submit("greedy", epoch, changes...))
+		pending = append(pending, b.submit("greedy", epoch, changes...))
 	}
 	rejected := 0
-	for _, r := range under {
+	for _, r := range pending {
 		rejected += len(b.await(r).Rejected)
 	}
 	if n := d.Count(t, "cats_v1_applications", "agent LIKE 'greedy/%'"); n != 50 || rejected != 150 {
@@ -77,8 +80,8 @@ func TestManyWritesUnderWayHoldACapTogether(t *testing.T) {
 	}
 }
 
-// TestOnlyKindsOfThePolicyGetTables has an agent send rows, links and deletions of whatever it likes.
-func TestOnlyKindsOfThePolicyGetTables(t *testing.T) {
+// TestKindFilter_RejectsKindsOutsidePolicy has an agent send rows, links and deletions of whatever it likes.
+func TestKindFilter_RejectsKindsOutsidePolicy(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
 	policies := map[string]*linkv1.CachePolicy{
 		"plain":  {},
@@ -86,8 +89,8 @@ func TestOnlyKindsOfThePolicyGetTables(t *testing.T) {
 		"all":    {All: true, OmitKinds: []string{"secret"}},
 		"beyond": {Kinds: []string{"pod"}},
 	}
-	b := newBench(t, d, cache.Options{Policy: func(account string) *linkv1.CachePolicy { return policies[account] }})
-	of := func(typ string) *linkv1.Key { return key(typ, "ns", "x") }
+	b := newFixture(t, d, cache.Options{Policy: func(account string) *linkv1.CachePolicy { return policies[account] }})
+	keyOfType := func(typ string) *linkv1.Key { return newKey(typ, "ns", "x") }
 	for account, c := range map[string]struct{ stored, rejected []string }{
 		"plain": {[]string{"pod", "applications", "clusters", "networkPolicy"},
 			[]string{"secret", "CronTab.stable.example.com", "event"}},
@@ -98,13 +101,15 @@ func TestOnlyKindsOfThePolicyGetTables(t *testing.T) {
 	} {
 		epoch := b.attach(account)
 		for _, typ := range c.stored {
-			if r := b.write(account, epoch, put(account, of(typ), "1")); r.Err != nil || len(r.Rejected) != 0 {
+			if r := b.write(account, epoch, putRowChange(account, keyOfType(typ), "1")); r.Err != nil ||
+				len(r.Rejected) != 0 {
 				t.Errorf("%s, %s: %v %v", account, typ, r.Err, r.Rejected)
 			}
 		}
 		for _, typ := range c.rejected {
-			r := b.write(account, epoch, put(account, of(typ), "1"), connect(of("deployment"), of(typ)),
-				connect(of(typ), of("deployment")))
+			r := b.write(account, epoch, putRowChange(account, keyOfType(typ), "1"),
+				putLinkChange(keyOfType("deployment"), keyOfType(typ)),
+				putLinkChange(keyOfType(typ), keyOfType("deployment")))
 			if r.Err != nil || len(r.Rejected) != 3 ||
 				!strings.Contains(r.Rejected[0].GetReason(), "is not cached for this account: ") ||
 				!strings.HasSuffix(r.Rejected[0].GetReason(), " cache.policies") {
@@ -113,14 +118,16 @@ func TestOnlyKindsOfThePolicyGetTables(t *testing.T) {
 		}
 	}
 	epoch := b.attach("beyond")
-	r := b.write("beyond", epoch, remove(of("Forged.example.com")), disconnect(of("Forged.example.com"), of("pod")),
-		put("beyond", of("pod"), "1"))
+	r := b.write("beyond", epoch, deleteRowChange(keyOfType("Forged.example.com")),
+		deleteLinkChange(keyOfType("Forged.example.com"), keyOfType("pod")),
+		putRowChange("beyond", keyOfType("pod"), "1"))
 	if r.Err != nil || len(r.Rejected) != 0 {
 		t.Errorf("deleting missing rows: %v %v", r.Err, r.Rejected)
 	}
 	// A policy that changes while the bridge runs holds from the next write on.
 	policies["beyond"] = &linkv1.CachePolicy{Kinds: []string{"service"}}
-	if r := b.write("beyond", epoch, put("beyond", of("service"), "1"), put("beyond", of("pod"), "2")); r.Err != nil ||
+	if r := b.write("beyond", epoch, putRowChange("beyond", keyOfType("service"), "1"), putRowChange("beyond",
+		keyOfType("pod"), "2")); r.Err != nil ||
 		len(r.Rejected) != 1 || r.Rejected[0].GetGroup().GetType() != "pod" {
 		t.Errorf("after a change of policy: %v %v", r.Err, r.Rejected)
 	}

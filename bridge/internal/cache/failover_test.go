@@ -15,23 +15,23 @@ import (
 
 // failover raises each error that a server answers with around a failover, as long as the trouble lasts. A trigger says
 // them in place of the servers that cannot be had here.
-func failover(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+func testFailoverErrors(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	metrics := prometheus.NewRegistry()
-	b := newBench(t, d, cache.Options{Metrics: metrics})
+	b := newFixture(t, d, cache.Options{Metrics: metrics})
 	epoch, other := b.attach("a"), b.attach("b")
-	b.mustWrite("a", epoch, put("a", pod("p"), "0"))
-	b.mustWrite("b", other, put("b", key("service", "web", "s"), "0"))
+	b.mustWrite("a", epoch, putRowChange("a", podKey("p"), "0"))
+	b.mustWrite("b", other, putRowChange("b", newKey("service", "web", "s"), "0"))
 	b.Exec(t, "CREATE TABLE trouble (n INT)")
 	for _, number := range []int{1205, 1213, 1290, 1792, 1836, 1040, 1047, 1053, 1203, 1317, 1927, 3101} {
 		b.Exec(t, fmt.Sprintf(`CREATE TRIGGER says BEFORE INSERT ON cats_v1_pod FOR EACH ROW
  IF EXISTS (SELECT 1 FROM trouble) THEN SIGNAL SQLSTATE 'HY000' SET MYSQL_ERRNO = %d, MESSAGE_TEXT = 'trouble'; END IF`, number))
 		b.Exec(t, "INSERT INTO trouble VALUES (1)")
-		retries := func() float64 { return value(t, metrics, "fairlead_bridge_cache_retries_total", "") }
+		retries := func() float64 { return metricValue(t, metrics, "fairlead_bridge_cache_retries_total", "") }
 		before := retries()
-		done := b.submit("a", epoch, put("a", pod("p"), fmt.Sprint(number)))
-		b.until("the write is retried", func() bool { return retries() >= before+2 })
+		done := b.submit("a", epoch, putRowChange("a", podKey("p"), fmt.Sprint(number)))
+		b.waitFor("the write is retried", func() bool { return retries() >= before+2 })
 		// Others go on meanwhile.
-		b.mustWrite("b", other, put("b", key("service", "web", "s"), fmt.Sprint(number)))
+		b.mustWrite("b", other, putRowChange("b", newKey("service", "web", "s"), fmt.Sprint(number)))
 		b.Exec(t, "DELETE FROM trouble")
 		if r := b.await(done); r.Err != nil || len(r.Rejected) > 0 {
 			t.Errorf("error %d: the write ended with %v, rejected %v", number, r.Err, r.Rejected)
@@ -41,23 +41,23 @@ func failover(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		}
 		b.Exec(t, "DROP TRIGGER says")
 	}
-	if n := value(t, metrics, "fairlead_bridge_cache_failed_total", ""); n != 0 {
+	if n := metricValue(t, metrics, "fairlead_bridge_cache_failed_total", ""); n != 0 {
 		t.Errorf("%g writes failed", n)
 	}
 }
 
 // readOnly makes the server a replica under the writer's connections, and a primary again.
-func readOnly(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+func testReadOnlyServer(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	metrics := prometheus.NewRegistry()
-	all := *d
-	all.DSN = d.RestrictedDSN(t)
-	b := newBench(t, &all, cache.Options{Workers: 1, Metrics: metrics})
+	restricted := *d
+	restricted.DSN = d.RestrictedDSN(t)
+	b := newFixture(t, &restricted, cache.Options{Workers: 1, Metrics: metrics})
 	epoch := b.attach("a")
-	b.mustWrite("a", epoch, put("a", pod("p"), "0"))
+	b.mustWrite("a", epoch, putRowChange("a", podKey("p"), "0"))
 	// Several connections that nobody uses at the moment.
 	for range 8 {
-		b.until("digests are read", func() bool {
-			_, _, err := b.writer.Digest(t.Context(), "a", podRows, cache.VerifyRateLimited)
+		b.waitFor("digests are read", func() bool {
+			_, _, err := b.writer.Digest(t.Context(), "a", podGroup, cache.VerifyRateLimited)
 			return err == nil
 		})
 	}
@@ -66,16 +66,16 @@ func readOnly(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 	before := connections()
 	d.Exec(t, "SET GLOBAL read_only = 1")
-	writable := func() { d.Exec(t, "SET GLOBAL read_only = 0") }
-	defer writable()
-	done := b.submit("a", epoch, put("a", pod("p"), "1"))
-	b.until("the write is retried", func() bool {
-		return value(t, metrics, "fairlead_bridge_cache_retries_total", "failure") >= 2
+	makeWritable := func() { d.Exec(t, "SET GLOBAL read_only = 0") }
+	defer makeWritable()
+	done := b.submit("a", epoch, putRowChange("a", podKey("p"), "1"))
+	b.waitFor("the write is retried", func() bool {
+		return metricValue(t, metrics, "fairlead_bridge_cache_retries_total", "failure") >= 2
 	})
-	b.until("the old connections are closed", func() bool {
+	b.waitFor("the old connections are closed", func() bool {
 		return !slices.ContainsFunc(connections(), func(id string) bool { return slices.Contains(before, id) })
 	})
-	writable()
+	makeWritable()
 	if r := b.await(done); r.Err != nil {
 		t.Error(r.Err)
 	}
@@ -83,24 +83,25 @@ func readOnly(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 
 // everyStatement lets each statement of one transaction fail in each way; its COMMIT too, whose outcome the writer then
 // cannot know. The tables end as if nothing had gone wrong, and who wrote hears of nothing.
-func everyStatement(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+func testFaultInjection(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	f := d.NewFaultProxy(t)
-	b := newBench(t, f.DB, cache.Options{Workers: 1})
+	b := newFixture(t, f.DB, cache.Options{Workers: 1})
 	epoch := b.attach("a")
-	app := func(name string) *linkv1.Key { return key("applications", "", name) }
+	app := func(name string) *linkv1.Key { return newKey("applications", "", name) }
 	// write writes the state before, and then what changes it, with a fault.
-	write := func(at int, fault storetest.Fault) (cache.Result, string) {
+	write := func(position int, fault storetest.Fault) (cache.Result, string) {
 		f.InjectFault(0, storetest.Fault{})
 		for _, table := range d.QueryStrings(t,
 			`SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'cats\_v1\_%' AND table_name NOT LIKE '%\_template'`) {
 			d.Exec(t, "DELETE FROM "+table)
 		}
-		b.mustWrite("a", epoch, put("a", pod("changes"), "1"), put("a", pod("goes"), "1"), put("a", pod("stays"), "1"),
-			put("a", app("old"), ""), connect(app("old"), pod("goes")))
-		f.InjectFault(at, fault)
-		r := b.write("a", epoch, put("a", pod("changes"), "2"), put("a", pod("comes"), "2"), remove(pod("goes")),
-			put("a", app("new"), ""), remove(app("old")),
-			connect(app("new"), pod("comes")), disconnect(app("old"), pod("goes")))
+		b.mustWrite("a", epoch, putRowChange("a", podKey("changes"), "1"), putRowChange("a", podKey("goes"), "1"),
+			putRowChange("a", podKey("stays"), "1"),
+			putRowChange("a", app("old"), ""), putLinkChange(app("old"), podKey("goes")))
+		f.InjectFault(position, fault)
+		r := b.write("a", epoch, putRowChange("a", podKey("changes"), "2"), putRowChange("a", podKey("comes"), "2"),
+			deleteRowChange(podKey("goes")), putRowChange("a", app("new"), ""), deleteRowChange(app("old")),
+			putLinkChange(app("new"), podKey("comes")), deleteLinkChange(app("old"), podKey("goes")))
 		return r, strings.Join(d.QueryStrings(t, `SELECT CONCAT_WS(' ', id, agent, body_hash) FROM cats_v1_pod UNION ALL SELECT CONCAT_WS(' ', id, agent, body_hash) FROM cats_v1_applications
  UNION ALL SELECT CONCAT_WS(' ', uuid, id, rel_id) FROM cats_v1_applications_rel ORDER BY 1`), "\n")
 	}
@@ -110,15 +111,15 @@ func everyStatement(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if n := len(statements); n < 9 || !strings.HasPrefix(statements[n-1], "COMMIT") || strings.Count(want, "\n") != 4 {
 		t.Fatalf("%d statements:\n%s\nleft\n%s", n, strings.Join(statements, "\n"), want)
 	}
-	for at := range statements {
+	for position := range statements {
 		for _, fault := range storetest.Faults() {
-			r, got := write(at+1, fault)
+			r, got := write(position+1, fault)
 			if r.Err != nil || len(r.Rejected) > 0 || got != want {
-				t.Errorf("%s of %.60q: %v, rejected %v, left\n%s\nwant\n%s", fault.Name, statements[at], r.Err,
+				t.Errorf("%s of %.60q: %v, rejected %v, left\n%s\nwant\n%s", fault.Name, statements[position], r.Err,
 					r.Rejected, got, want)
 			}
-			if n := len(f.Statements()); n <= at {
-				t.Errorf("%s of %.60q: there were only %d statements", fault.Name, statements[at], n)
+			if n := len(f.Statements()); n <= position {
+				t.Errorf("%s of %.60q: there were only %d statements", fault.Name, statements[position], n)
 			}
 		}
 	}

@@ -18,20 +18,20 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func poison(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{Workers: 1})
+func testPoisonRow(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{Workers: 1})
 	epoch, other := b.attach("a"), b.attach("b")
-	b.mustWrite("a", epoch, put("a", pod("0"), "1"))
+	b.mustWrite("a", epoch, putRowChange("a", podKey("0"), "1"))
 	// A row that passes our checks and not the database's.
 	b.Exec(t, "ALTER TABLE cats_v1_pod ADD CONSTRAINT picky CHECK (body NOT LIKE '%poison%')")
 	var changes []*linkv1.Change
 	for i := range 20 {
 		changes = append(changes,
-			put("a", pod(fmt.Sprint("p", i)), map[bool]string{true: "poison", false: "fine"}[i == 13]))
+			putRowChange("a", podKey(fmt.Sprint("p", i)), map[bool]string{true: "poison", false: "fine"}[i == 13]))
 	}
 	first := b.submit("a", epoch, changes...)
-	second := b.submit("a", epoch, put("a", pod("later"), "fine"))
-	third := b.submit("b", other, put("b", pod("p"), "fine"))
+	second := b.submit("a", epoch, putRowChange("a", podKey("later"), "fine"))
+	third := b.submit("b", other, putRowChange("b", podKey("p"), "fine"))
 	r := b.await(first)
 	if r.Err != nil || len(r.Rejected) != 1 || r.Rejected[0].GetKey() != "web/p13" ||
 		r.Rejected[0].GetEpoch() != epoch || !strings.Contains(r.Rejected[0].GetReason(), "picky") {
@@ -49,16 +49,17 @@ func poison(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 
 // load writes many states of two rows for each of some accounts while f makes trouble, and checks that the last ones
 // are there.
-func load(t *testing.T, b *bench, accounts, writes int, trouble func(ctx context.Context)) {
+func writeUnderDisruption(t *testing.T, b *fixture, accounts, writes int, disrupt func(ctx context.Context)) {
 	t.Helper()
 	for i := range accounts {
 		b.attach(fmt.Sprint("a", i))
-		b.mustWrite(fmt.Sprint("a", i), 1, put(fmt.Sprint("a", i), pod("x"), "0"), put(fmt.Sprint("a", i), pod("y"),
-			"0"))
+		b.mustWrite(fmt.Sprint("a", i), 1, putRowChange(fmt.Sprint("a", i), podKey("x"), "0"),
+			putRowChange(fmt.Sprint("a", i), podKey("y"),
+				"0"))
 	}
 	ctx, stop := context.WithCancel(t.Context())
-	var troubles, writers sync.WaitGroup
-	troubles.Go(func() { trouble(ctx) })
+	var disruptors, writers sync.WaitGroup
+	disruptors.Go(func() { disrupt(ctx) })
 	for i := range accounts {
 		account := fmt.Sprint("a", i)
 		writers.Go(func() {
@@ -66,8 +67,8 @@ func load(t *testing.T, b *bench, accounts, writes int, trouble func(ctx context
 				done := make(chan cache.Result, 1)
 				err := b.writer.Submit(t.Context(), cache.Write{Account: account, Instance: "instance", Epoch: 1,
 					Changes: []*linkv1.Change{
-						put(account, pod("x"), fmt.Sprint(n)), put(account, pod("y"), fmt.Sprint(n)),
-						connect(key("replicaSet", "web", fmt.Sprint(n)), pod("x")),
+						putRowChange(account, podKey("x"), fmt.Sprint(n)), putRowChange(account, podKey("y"), fmt.Sprint(n)),
+						putLinkChange(newKey("replicaSet", "web", fmt.Sprint(n)), podKey("x")),
 					}}, func(r cache.Result) { done <- r })
 				if err != nil {
 					t.Error(err)
@@ -81,7 +82,7 @@ func load(t *testing.T, b *bench, accounts, writes int, trouble func(ctx context
 	}
 	writers.Wait()
 	stop()
-	troubles.Wait()
+	disruptors.Wait()
 	if n := b.Count(t, "cats_v1_pod", `JSON_VALUE(body, '$.attributes.manifest.x') = ?`,
 		fmt.Sprint(writes-1)); n != 2*accounts {
 		t.Errorf("%d rows have the last state, want %d", n, 2*accounts)
@@ -91,10 +92,10 @@ func load(t *testing.T, b *bench, accounts, writes int, trouble func(ctx context
 	}
 }
 
-func kills(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{})
+func testKilledConnections(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{})
 	killed, random := 0, seed.Rand(t)
-	load(t, b, 6, 60, func(ctx context.Context) {
+	writeUnderDisruption(t, b, 6, 60, func(ctx context.Context) {
 		for ctx.Err() == nil {
 			ids := b.QueryStrings(t, `SELECT id FROM information_schema.processlist WHERE db = ? AND id <> CONNECTION_ID() ORDER BY id`, b.Name)
 			random.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
@@ -112,11 +113,11 @@ func kills(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-func deadlocks(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+func testDeadlockRetry(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	metrics := prometheus.NewRegistry()
-	b := newBench(t, d, cache.Options{Workers: 1, Metrics: metrics})
+	b := newFixture(t, d, cache.Options{Workers: 1, Metrics: metrics})
 	epoch := b.attach("a")
-	b.mustWrite("a", epoch, put("a", pod("x"), "0"), put("a", pod("y"), "0"))
+	b.mustWrite("a", epoch, putRowChange("a", podKey("x"), "0"), putRowChange("a", podKey("y"), "0"))
 	b.Exec(t, "CREATE TABLE weight (n INT PRIMARY KEY)")
 	before := b.DeadlockCount(t)
 	const rounds = 3
@@ -127,7 +128,7 @@ func deadlocks(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		}
 		touch := func(name string) {
 			if _, err := tx.ExecContext(t.Context(), `UPDATE cats_v1_pod SET application = ? WHERE id = ?`,
-				fmt.Sprint(n), bodyID("a", pod(name))); err != nil {
+				fmt.Sprint(n), rowID("a", podKey(name))); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -138,7 +139,8 @@ func deadlocks(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			}
 		}
 		touch("y")
-		done := b.submit("a", epoch, put("a", pod("x"), fmt.Sprint("new", n)), put("a", pod("y"), fmt.Sprint("new", n)))
+		done := b.submit("a", epoch, putRowChange("a", podKey("x"), fmt.Sprint("new", n)),
+			putRowChange("a", podKey("y"), fmt.Sprint("new", n)))
 		b.awaitLockWait()
 		touch("x")
 		if err := tx.Commit(); err != nil {
@@ -154,18 +156,18 @@ func deadlocks(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if n := b.DeadlockCount(t) - before; n != rounds {
 		t.Errorf("%d deadlocks occurred, want %d", n, rounds)
 	}
-	if n := value(t, metrics, "fairlead_bridge_cache_retries_total", "conflict"); n != rounds {
+	if n := metricValue(t, metrics, "fairlead_bridge_cache_retries_total", "conflict"); n != rounds {
 		t.Errorf("%g retries were counted, want %d", n, rounds)
 	}
 }
 
-func locked(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := &bench{DB: d, t: t, store: d.Open(t)}
+func testLockedRow(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := &fixture{DB: d, t: t, store: d.Open(t)}
 	b.writer = cache.New(cache.Options{Store: b.store, Workers: 1})
 	for _, account := range []string{"a", "b", "c"} {
 		b.attach(account)
 	}
-	done := b.submit("a", 1, put("a", pod("p"), "first"))
+	done := b.submit("a", 1, putRowChange("a", podKey("p"), "first"))
 	var running sync.WaitGroup
 	run := func() (stop func()) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -189,19 +191,20 @@ func locked(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 	defer func() { _ = tx.Rollback() }()
 	if _, err := tx.ExecContext(t.Context(), "UPDATE cats_v1_pod SET application = 'x' WHERE id = ?",
-		bodyID("a", pod("p"))); err != nil {
+		rowID("a", podKey("p"))); err != nil {
 		t.Fatal(err)
 	}
 	// Both wait when the writer starts, so that they share its first transaction.
-	second := b.submit("a", 1, put("a", pod("p"), "second"))
-	beside := b.submit("b", 1, put("b", pod("p"), "1"))
+	second := b.submit("a", 1, putRowChange("a", podKey("p"), "second"))
+	otherAccount := b.submit("b", 1, putRowChange("b", podKey("p"), "1"))
 	defer run()()
-	if r := b.await(beside); r.Err != nil || len(r.Rejected) > 0 {
+	if r := b.await(otherAccount); r.Err != nil || len(r.Rejected) > 0 {
 		t.Errorf("the other account's write: %v, %v", r.Err, r.Rejected)
 	}
-	third := b.submit("a", 1, put("a", pod("p"), "third"))
+	third := b.submit("a", 1, putRowChange("a", podKey("p"), "third"))
 	for n := range 3 {
-		if r := b.await(b.submit("c", 1, put("c", pod("p"), fmt.Sprint(n)))); r.Err != nil || len(r.Rejected) > 0 {
+		if r := b.await(b.submit("c", 1, putRowChange("c", podKey("p"), fmt.Sprint(n)))); r.Err != nil ||
+			len(r.Rejected) > 0 {
 			t.Errorf("a later write: %v, %v", r.Err, r.Rejected)
 		}
 	}
@@ -218,27 +221,27 @@ func locked(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			t.Errorf("once the row is free: %v, %v", r.Err, r.Rejected)
 		}
 	}
-	if b.Count(t, "cats_v1_pod", `id = ? AND body LIKE '%"third"%'`, bodyID("a", pod("p"))) != 1 {
+	if b.Count(t, "cats_v1_pod", `id = ? AND body LIKE '%"third"%'`, rowID("a", podKey("p"))) != 1 {
 		t.Error("the last write is not the stored state")
 	}
 }
 
-func dropped(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{})
+func testDroppedTable(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{})
 	epoch := b.attach("a")
-	b.mustWrite("a", epoch, put("a", pod("p"), "1"))
+	b.mustWrite("a", epoch, putRowChange("a", podKey("p"), "1"))
 	b.Exec(t, "DROP TABLE cats_v1_pod, cats_v1_pod_rel")
-	if count, _, err := b.writer.Digest(t.Context(), "a", podRows, cache.VerifyRateLimited); err != nil || count != 0 {
+	if count, _, err := b.writer.Digest(t.Context(), "a", podGroup, cache.VerifyRateLimited); err != nil || count != 0 {
 		t.Errorf("digest of a missing table: %d, %v", count, err)
 	}
-	b.mustWrite("a", epoch, put("a", pod("p"), "1"))
+	b.mustWrite("a", epoch, putRowChange("a", podKey("p"), "1"))
 	if b.Count(t, "cats_v1_pod", "TRUE") != 1 {
 		t.Error("the row was not recreated")
 	}
 	// Without the templates nothing can be made: the write waits for Clouddriver.
 	b.Exec(t, "DROP TABLE cats_v1_pod, cats_v1_pod_rel")
 	b.Exec(t, "RENAME TABLE cats_v1_resource_template TO away")
-	done := b.submit("a", epoch, put("a", pod("p"), "1"))
+	done := b.submit("a", epoch, putRowChange("a", podKey("p"), "1"))
 	select {
 	case r := <-done:
 		t.Errorf("ended without templates: %v", r.Err)
@@ -250,8 +253,8 @@ func dropped(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-func full(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{MaxQueueChanges: 10, Workers: 2})
+func testFullQueue(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{MaxQueueChanges: 10, Workers: 2})
 	epoch := b.attach("a")
 	tx, err := b.SQL.BeginTx(t.Context(), nil)
 	if err != nil {
@@ -263,12 +266,12 @@ func full(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 	var pending []<-chan cache.Result
 	for i := range 10 {
-		pending = append(pending, b.submit("a", epoch, put("a", pod(fmt.Sprint(i)), "1")))
+		pending = append(pending, b.submit("a", epoch, putRowChange("a", podKey(fmt.Sprint(i)), "1")))
 	}
-	short, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+	shortCtx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	err = b.writer.Submit(short, cache.Write{Account: "b", Instance: "instance", Epoch: 1,
-		Changes: []*linkv1.Change{put("b", pod("x"), "1")}},
+	err = b.writer.Submit(shortCtx, cache.Write{Account: "b", Instance: "instance", Epoch: 1,
+		Changes: []*linkv1.Change{putRowChange("b", podKey("x"), "1")}},
 		func(cache.Result) { t.Error("done was called for a write that was not accepted") })
 	if !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("the eleventh change: %v", err)
@@ -287,18 +290,18 @@ func full(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	// One that is larger than the whole queue gets through when it is alone.
 	var many []*linkv1.Change
 	for i := range 25 {
-		many = append(many, put("a", pod(fmt.Sprint(i)), "2"))
+		many = append(many, putRowChange("a", podKey(fmt.Sprint(i)), "2"))
 	}
 	b.mustWrite("a", epoch, many...)
 }
 
-func stopped(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+func testStoppedWriter(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	s := d.Open(t)
 	w := cache.New(cache.Options{Store: s, MaxQueueChanges: 2})
-	ended := make(chan cache.Result, 2)
+	results := make(chan cache.Result, 2)
 	submit := func() error {
 		return w.Submit(t.Context(), cache.Write{Account: "a", Instance: "instance", Epoch: 1,
-			Changes: []*linkv1.Change{put("a", pod("x"), "1")}}, func(r cache.Result) { ended <- r })
+			Changes: []*linkv1.Change{putRowChange("a", podKey("x"), "1")}}, func(r cache.Result) { results <- r })
 	}
 	for range 2 {
 		if err := submit(); err != nil {
@@ -314,7 +317,7 @@ func stopped(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if r := <-ended; !errors.Is(r.Err, cache.ErrStopped) {
+		if r := <-results; !errors.Is(r.Err, cache.ErrStopped) {
 			t.Errorf("queued write: got %v, want ErrStopped", r.Err)
 		}
 	}
@@ -324,7 +327,7 @@ func stopped(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if err := submit(); !errors.Is(err, cache.ErrStopped) {
 		t.Errorf("submit after stop: %v", err)
 	}
-	if _, _, err := w.Digest(t.Context(), "a", podRows, cache.VerifyRateLimited); !errors.Is(err, cache.ErrStopped) {
+	if _, _, err := w.Digest(t.Context(), "a", podGroup, cache.VerifyRateLimited); !errors.Is(err, cache.ErrStopped) {
 		t.Errorf("digest after stop: %v", err)
 	}
 }

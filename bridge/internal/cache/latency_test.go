@@ -19,64 +19,64 @@ import (
 
 // distance is a proxy to a database that is far away: each byte arrives a while after it was sent, however many are
 // under way.
-type distance struct {
-	listener net.Listener
-	server   string
-	oneWay   atomic.Int64 // time.Duration
-	ended    sync.WaitGroup
+type latencyProxy struct {
+	listener    net.Listener
+	serverAddr  string
+	oneWayDelay atomic.Int64 // time.Duration
+	wg          sync.WaitGroup
 }
 
-func newDistance(t *testing.T, server string) *distance {
+func newLatencyProxy(t *testing.T, server string) *latencyProxy {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &distance{listener: listener, server: server}
-	d.ended.Go(d.accept)
+	d := &latencyProxy{listener: listener, serverAddr: server}
+	d.wg.Go(d.accept)
 	t.Cleanup(func() {
 		_ = listener.Close()
-		d.ended.Wait()
+		d.wg.Wait()
 	})
 	return d
 }
 
-func (d *distance) accept() {
+func (d *latencyProxy) accept() {
 	for {
 		client, err := d.listener.Accept()
 		if err != nil {
 			return
 		}
-		server, err := net.Dial("tcp", d.server)
+		server, err := net.Dial("tcp", d.serverAddr)
 		if err != nil {
 			_ = client.Close()
 			continue
 		}
-		d.ended.Go(func() { d.carry(server, client) })
-		d.ended.Go(func() { d.carry(client, server) })
+		d.wg.Go(func() { d.forward(server, client) })
+		d.wg.Go(func() { d.forward(client, server) })
 	}
 }
 
 // carry brings bytes from one end to the other until one of them closes.
-func (d *distance) carry(to, from net.Conn) {
-	type piece struct {
+func (d *latencyProxy) forward(to, from net.Conn) {
+	type chunk struct {
 		bytes []byte
 		due   time.Time
 	}
-	road := make(chan piece, 4096)
-	d.ended.Go(func() {
+	inFlight := make(chan chunk, 4096)
+	d.wg.Go(func() {
 		defer func() { _ = to.Close() }()
-		for p := range road {
+		for p := range inFlight {
 			time.Sleep(time.Until(p.due))
 			_, _ = to.Write(p.bytes) // after an error nobody reads
 		}
 	})
-	defer close(road)
+	defer close(inFlight)
 	for {
 		buffer := make([]byte, 64<<10)
 		n, err := from.Read(buffer)
 		if n > 0 {
-			road <- piece{buffer[:n], time.Now().Add(time.Duration(d.oneWay.Load()))}
+			inFlight <- chunk{buffer[:n], time.Now().Add(time.Duration(d.oneWayDelay.Load()))}
 		}
 		if err != nil {
 			return
@@ -87,42 +87,43 @@ func (d *distance) carry(to, from net.Conn) {
 // farAway writes to a database at a round trip of 300 ms: what comes meanwhile shares the next transaction, so that the
 // writer keeps up and nothing waits for more than a few of them; an attach at another bridge, which needs the fence
 // that they hold, comes through.
-func farAway(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+func testHighLatency(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	invariant.Fencing(t)
 	cfg, err := mysql.ParseDSN(d.DSN)
 	if err != nil {
 		t.Fatal(err)
 	}
-	far := newDistance(t, cfg.Addr)
-	cfg.Addr = far.listener.Addr().String()
-	there := *d
-	there.DSN = cfg.FormatDSN()
+	proxy := newLatencyProxy(t, cfg.Addr)
+	cfg.Addr = proxy.listener.Addr().String()
+	proxied := *d
+	proxied.DSN = cfg.FormatDSN()
 	metrics := prometheus.NewRegistry()
-	b := newBench(t, &there, cache.Options{Metrics: metrics})
+	b := newFixture(t, &proxied, cache.Options{Metrics: metrics})
 	const accounts, writes = 20, 60
 	for i := range accounts {
 		account := fmt.Sprint("a", i)
 		b.attach(account)
-		b.mustWrite(account, 1, put(account, pod("p"), ""), connect(key("replicaSet", "web", "r"), pod("p")))
+		b.mustWrite(account, 1, putRowChange(account, podKey("p"), ""), putLinkChange(newKey("replicaSet", "web", "r"),
+			podKey("p")))
 	}
-	before, _ := transactions(t, metrics)
-	near := d.Open(t)
+	before, _ := transactionStats(t, metrics)
+	direct := d.Open(t)
 
-	far.oneWay.Store(int64(150 * time.Millisecond))
-	began := time.Now()
+	proxy.oneWayDelay.Store(int64(150 * time.Millisecond))
+	start := time.Now()
 	var last []<-chan cache.Result
 	for n := range writes {
 		for i := range accounts {
 			account := fmt.Sprint("a", i)
-			done := b.submit(account, 1, put(account, pod(fmt.Sprint("p", n%5)), fmt.Sprint(n)),
-				connect(key("replicaSet", "web", "r"), pod(fmt.Sprint("p", n%5))))
+			done := b.submit(account, 1, putRowChange(account, podKey(fmt.Sprint("p", n%5)), fmt.Sprint(n)),
+				putLinkChange(newKey("replicaSet", "web", "r"), podKey(fmt.Sprint("p", n%5))))
 			if n == writes-1 {
 				last = append(last, done)
 			}
 		}
 	}
 	// Another bridge takes an account while its writes are under way.
-	if epoch, _, err := near.Attach(t.Context(), "a0", "elsewhere", 0); err != nil || epoch != 2 {
+	if epoch, _, err := direct.Attach(t.Context(), "a0", "elsewhere", 0); err != nil || epoch != 2 {
 		t.Errorf("an attach during the writes: epoch %d, %v", epoch, err)
 	}
 	for i, done := range last {
@@ -130,9 +131,9 @@ func farAway(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			t.Errorf("account a%d: %v, rejected %v", i, r.Err, r.Rejected)
 		}
 	}
-	t.Logf("%d writes of 2 changes in %s", accounts*writes, time.Since(began).Round(time.Millisecond))
-	far.oneWay.Store(0)
-	count, sum := transactions(t, metrics)
+	t.Logf("%d writes of 2 changes in %s", accounts*writes, time.Since(start).Round(time.Millisecond))
+	proxy.oneWayDelay.Store(0)
+	count, sum := transactionStats(t, metrics)
 	if count -= before; count > accounts*writes/20 {
 		t.Errorf("%d transactions for %d writes", count, accounts*writes)
 	}
@@ -146,7 +147,7 @@ func farAway(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 }
 
 // transactions are how many there were, and how many writes they had.
-func transactions(t *testing.T, metrics prometheus.Gatherer) (count int, writes float64) {
+func transactionStats(t *testing.T, metrics prometheus.Gatherer) (count int, writes float64) {
 	t.Helper()
 	families, err := metrics.Gather()
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// TestWhatAnAgentRendersOfRealObjectsIsTaken reads the objects of two recorded clusters.
-func TestWhatAnAgentRendersOfRealObjectsIsTaken(t *testing.T) {
+// TestValidateBody_AcceptsRealObjects reads the objects of two recorded clusters.
+func TestValidateBody_AcceptsRealObjects(t *testing.T) {
 	files, err := filepath.Glob(
 		filepath.Join("..", "..", "..", "proto", "cats", "testdata", "golden", "*", "objects.jsonl"),
 	)
@@ -62,7 +62,7 @@ func TestWhatAnAgentRendersOfRealObjectsIsTaken(t *testing.T) {
 
 // KubernetesManifest.getSpecAsMap (Clouddriver 1.27 to 2026.3) takes a spec that is no map for none, and getStatus
 // returns any value.
-func TestACustomResourceMayHaveAnyValueAsSpecAndStatus(t *testing.T) {
+func TestReadManifest_AllowsAnySpecInCustomResources(t *testing.T) {
 	for _, c := range []struct {
 		apiVersion, kind, rest string
 		taken                  bool

@@ -6,11 +6,11 @@ import (
 )
 
 // Four workers and forty accounts, each with a few tasks of 10 changes.
-func filledQueue(t *testing.T, tasksOfEach int) *queue {
+func newFilledQueue(t *testing.T, tasksPerAccount int) *queue {
 	t.Helper()
 	q := newQueue(1<<20, 100_000, 4)
 	for i := range 40 {
-		for range tasksOfEach {
+		for range tasksPerAccount {
 			if err := q.push(t.Context(), &task{account: fmt.Sprint("account-", i), items: make([]item, 10),
 				bytes: 10}); err != nil {
 				t.Fatal(err)
@@ -20,7 +20,7 @@ func filledQueue(t *testing.T, tasksOfEach int) *queue {
 	return q
 }
 
-func accountsOf(tasks []*task) map[string]int {
+func countByAccount(tasks []*task) map[string]int {
 	accounts := map[string]int{}
 	for _, t := range tasks {
 		accounts[t.account]++
@@ -28,20 +28,20 @@ func accountsOf(tasks []*task) map[string]int {
 	return accounts
 }
 
-func TestOneTransactionTakesAllAccountsWhileItHoldsWhatWaits(t *testing.T) {
-	q := filledQueue(t, 1)
+func TestQueue_BatchesSmallBacklogIntoOneTransaction(t *testing.T) {
+	q := newFilledQueue(t, 1)
 	tasks, _ := q.takeBatch(1<<20, 1000)
-	if got := len(accountsOf(tasks)); got != 40 {
+	if got := len(countByAccount(tasks)); got != 40 {
 		t.Errorf("the first worker took %d accounts of 40", got)
 	}
 }
 
-func TestWorkersShareTheAccountsWhenMoreWaitsThanATransactionHolds(t *testing.T) {
-	q := filledQueue(t, 10)
+func TestQueue_SplitsLargeBacklogAcrossWorkers(t *testing.T) {
+	q := newFilledQueue(t, 10)
 	seen := map[string]bool{}
 	for worker := range 4 {
 		tasks, _ := q.takeBatch(1<<20, 1000)
-		accounts := accountsOf(tasks)
+		accounts := countByAccount(tasks)
 		if len(accounts) != 10 || len(tasks) != 100 {
 			t.Errorf("worker %d took %d tasks of %d accounts, not a full transaction of a quarter of them", worker,
 				len(tasks), len(accounts))
@@ -58,10 +58,10 @@ func TestWorkersShareTheAccountsWhenMoreWaitsThanATransactionHolds(t *testing.T)
 	}
 }
 
-func TestAnAccountsNextWriteBeginsOnceTheCallerKnowsHowTheLastOneEnded(t *testing.T) {
+func TestWriter_ReportsOutcomeBeforeNextWriteStarts(t *testing.T) {
 	w := New(Options{})
-	var begun []*task
-	first := &task{account: "a", onDone: func(outcome) { begun, _ = w.queue.takeBatch(1<<20, 1000) }}
+	var started []*task
+	first := &task{account: "a", onDone: func(outcome) { started, _ = w.queue.takeBatch(1<<20, 1000) }}
 	second := &task{account: "a"}
 	if err := w.queue.push(t.Context(), first); err != nil {
 		t.Fatal(err)
@@ -71,7 +71,7 @@ func TestAnAccountsNextWriteBeginsOnceTheCallerKnowsHowTheLastOneEnded(t *testin
 		t.Fatal(err)
 	}
 	w.finishTasks(tasks, make([]outcome, len(tasks)))
-	if len(begun) > 0 {
+	if len(started) > 0 {
 		t.Error("another worker took the account's next write before the previous outcome was reported")
 	}
 	if next, _ := w.queue.takeBatch(1<<20, 1000); len(next) != 1 || next[0] != second {

@@ -11,29 +11,29 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func badBodies(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{MaxBodyBytes: 64 << 10})
+func testInvalidBodies(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{MaxBodyBytes: 64 << 10})
 	epoch := b.attach("a")
-	good := string(body("a", pod("p"), "1"))
+	good := string(renderBody("a", podKey("p"), "1"))
 	edit := func(from, to string) *linkv1.Change {
 		if !strings.Contains(good, from) {
 			t.Fatalf("the body has no %s", from)
 		}
-		return putBody(pod("p"), strings.Replace(good, from, to, 1))
+		return putBodyChange(podKey("p"), strings.Replace(good, from, to, 1))
 	}
 	long := strings.Repeat("n", 340)
 	for _, c := range []struct {
 		change *linkv1.Change
 		reason string
 	}{
-		{putBody(pod("p"), ""), "not valid JSON"},
-		{putBody(pod("p"), "[]"), "expected a JSON object"},
-		{putBody(pod("p"), good+"x"), "not valid JSON"},
+		{putBodyChange(podKey("p"), ""), "not valid JSON"},
+		{putBodyChange(podKey("p"), "[]"), "expected a JSON object"},
+		{putBodyChange(podKey("p"), good+"x"), "not valid JSON"},
 		{edit("web", "w\xffb"), "not valid UTF-8"},
-		{putBody(pod("q"), good), `is "p", but the cache key has "q"`},
-		{putBody(key("pod", "other", "p"), good), `the cache key has "other"`},
-		{putBody(key("service", "web", "p"), good), `the cache key has "service"`},
-		{putBody(pod("p"), string(body("b", pod("p"), "1"))), "the cache key has"},
+		{putBodyChange(podKey("q"), good), `is "p", but the cache key has "q"`},
+		{putBodyChange(newKey("pod", "other", "p"), good), `the cache key has "other"`},
+		{putBodyChange(newKey("service", "web", "p"), good), `the cache key has "service"`},
+		{putBodyChange(podKey("p"), string(renderBody("b", podKey("p"), "1"))), "the cache key has"},
 		{edit(`"service":[]`, `"service":["kubernetes.v2:infrastructure:service:b:web:s"]`),
 			"belongs to another account"},
 		{edit(`"service":[]`, `"service":"x"`), "is not a list"},
@@ -60,30 +60,31 @@ func badBodies(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		{edit(`"x":"1"`, `"x":`+strings.Repeat("[", 600)+strings.Repeat("]", 600)), "nested deeper"},
 		{edit(`"x":"1"`, `"x":`+strings.Repeat("9", 600)), "number longer than"},
 		{edit(`"x":"1"`, `"x":"`+strings.Repeat("9", 70<<10)+`"`), "exceeds the limit of 65536 (cache.maximumBodyBytes)"},
-		{putBody(key("applications", "", "web"), strings.Replace(string(body("a", key("applications", "", "web"), "")),
-			`"name"`, `"kind"`, 1)), "is not valid for type applications"},
-		{putBody(key("", "web", "p"), good), "is not a valid kind"},
-		{putBody(key("pod; DROP", "web", "p"), good), "is not a valid kind"},
-		{remove(pod(long)), "too long"},
-		{connect(pod("p"), pod(long)), "too long"},
-		{connect(pod("p"), key(strings.Repeat("K", 65), "", "x")), "longer than 64"},
+		{putBodyChange(newKey("applications", "", "web"),
+			strings.Replace(string(renderBody("a", newKey("applications", "", "web"), "")),
+				`"name"`, `"kind"`, 1)), "is not valid for type applications"},
+		{putBodyChange(newKey("", "web", "p"), good), "is not a valid kind"},
+		{putBodyChange(newKey("pod; DROP", "web", "p"), good), "is not a valid kind"},
+		{deleteRowChange(podKey(long)), "too long"},
+		{putLinkChange(podKey("p"), podKey(long)), "too long"},
+		{putLinkChange(podKey("p"), newKey(strings.Repeat("K", 65), "", "x")), "longer than 64"},
 		{&linkv1.Change{}, "not supported by this bridge"},
 	} {
-		r := b.write("a", epoch, put("a", pod("good"), "1"), c.change)
+		r := b.write("a", epoch, putRowChange("a", podKey("good"), "1"), c.change)
 		if r.Err != nil || len(r.Rejected) != 1 || !strings.Contains(r.Rejected[0].GetReason(), c.reason) {
-			t.Errorf("%.200s\nended with %v, rejected %q, want %q", c.change, r.Err, reasons(r), c.reason)
+			t.Errorf("%.200s\nended with %v, rejected %q, want %q", c.change, r.Err, rejectionReasons(r), c.reason)
 		}
 		if b.Count(t, "cats_v1_pod", "id LIKE '%:good'") != 1 {
 			t.Fatal("the valid row of the same write was not stored")
 		}
-		b.mustWrite("a", epoch, remove(pod("good")))
+		b.mustWrite("a", epoch, deleteRowChange(podKey("good")))
 	}
 	if n := b.Count(t, "cats_v1_pod", "TRUE"); n != 0 {
 		t.Errorf("%d rows were stored that should not be", n)
 	}
 	// A colon in a name is a semicolon in its id, and either may be in the body.
-	role := key("clusterRole", "", "system:node")
-	b.mustWrite("a", epoch, put("a", role, "1"))
+	role := newKey("clusterRole", "", "system:node")
+	b.mustWrite("a", epoch, putRowChange("a", role, "1"))
 	if got := b.QueryStrings(t,
 		"SELECT id FROM cats_v1_clusterRole"); got[0] != "kubernetes.v2:infrastructure:clusterRole:a::system;node" {
 		t.Errorf("id %v", got)
@@ -95,15 +96,15 @@ func badBodies(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-func folding(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{})
+func testCollationCollisions(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{})
 	epoch := b.attach("a")
-	app := func(name string) *linkv1.Key { return key("applications", "", name) }
+	app := func(name string) *linkv1.Key { return newKey("applications", "", name) }
 	// Together: the first in byte order is stored, the others are reported.
-	r := b.write("a", epoch, put("a", app("web"), ""), put("a", app("Web"), ""), put("a", app("wéb"), ""),
-		put("a", app("else"), ""))
+	r := b.write("a", epoch, putRowChange("a", app("web"), ""), putRowChange("a", app("Web"), ""),
+		putRowChange("a", app("wéb"), ""), putRowChange("a", app("else"), ""))
 	if r.Err != nil || len(r.Rejected) != 2 {
-		t.Fatalf("%v, %s", r.Err, reasons(r))
+		t.Fatalf("%v, %s", r.Err, rejectionReasons(r))
 	}
 	if got := b.QueryStrings(t,
 		"SELECT JSON_VALUE(body, '$.attributes.name') FROM cats_v1_applications ORDER BY id"); !slices.Equal(got,
@@ -112,15 +113,15 @@ func folding(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 	// One after the other: what is there stays as it is.
 	before := b.RowsChanged(t)
-	if r := b.write("a", epoch, put("a", app("WEB"), "")); len(r.Rejected) != 1 || r.Rejected[0].GetKey() != "/WEB" {
-		t.Errorf("%v, %s", r.Err, reasons(r))
+	if r := b.write("a", epoch, putRowChange("a", app("WEB"), "")); len(r.Rejected) != 1 || r.Rejected[0].GetKey() != "/WEB" {
+		t.Errorf("%v, %s", r.Err, rejectionReasons(r))
 	}
-	b.mustWrite("a", epoch, remove(app("web")))
+	b.mustWrite("a", epoch, deleteRowChange(app("web")))
 	if n := b.RowsChanged(t) - before; n != 0 {
 		t.Errorf("%d rows changed", n)
 	}
 	// When the first goes, another one can come in the same write.
-	b.mustWrite("a", epoch, put("a", app("web"), ""), remove(app("Web")))
+	b.mustWrite("a", epoch, putRowChange("a", app("web"), ""), deleteRowChange(app("Web")))
 	if got := b.QueryStrings(t, "SELECT id FROM cats_v1_applications WHERE id LIKE '%web'"); !slices.Equal(got,
 		[]string{"kubernetes.v2:logical:applications:web"}) {
 		t.Errorf("stored %v", got)
@@ -135,11 +136,11 @@ func folding(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		cache.VerifyRateLimited); err != nil || count != 2 {
 		t.Errorf("digest counts %d, %v", count, err)
 	}
-	b.mustWrite("a", epoch, remove(app("x")))
+	b.mustWrite("a", epoch, deleteRowChange(app("x")))
 	if b.Count(t, "cats_v1_applications", "id LIKE '%:x'") != 1 {
 		t.Error("another account's row was deleted")
 	}
-	if r := b.write("a", epoch, put("a", app("x"), "")); len(r.Rejected) != 1 {
-		t.Errorf("written over another account's row: %v, %s", r.Err, reasons(r))
+	if r := b.write("a", epoch, putRowChange("a", app("x"), "")); len(r.Rejected) != 1 {
+		t.Errorf("written over another account's row: %v, %s", r.Err, rejectionReasons(r))
 	}
 }

@@ -19,11 +19,12 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func leftovers(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{})
+func testSweepLeftovers(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{})
 	epoch := b.attach("a")
-	set := key("replicaSet", "web", "r")
-	b.mustWrite("a", epoch, put("a", pod("p"), "1"), put("a", set, "1"), connect(set, pod("p")))
+	replicaSet := newKey("replicaSet", "web", "r")
+	b.mustWrite("a", epoch, putRowChange("a", podKey("p"), "1"), putRowChange("a", replicaSet, "1"),
+		putLinkChange(replicaSet, podKey("p")))
 	for _, agent := range []string{"a/KubernetesCoreCachingAgent[1/3]", "a/KubernetesCoreCachingAgent[2/3]",
 		"ab/KubernetesCoreCachingAgent[1/3]", "A/KubernetesCoreCachingAgent[1/3]"} {
 		account, _, _ := strings.Cut(agent, "/")
@@ -43,7 +44,7 @@ func leftovers(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		t.Errorf("found %v, %v", found, err)
 	}
 	if n, err := b.writer.SweepLeftovers(t.Context(), store.Fence{Account: "a", Holder: "instance", Epoch: epoch},
-		podRows); err != nil || n != 2 {
+		podGroup); err != nil || n != 2 {
 		t.Errorf("swept %d rows, %v", n, err)
 	}
 	if n, err := b.writer.SweepLeftovers(t.Context(), store.Fence{Account: "a", Holder: "instance", Epoch: epoch},
@@ -60,18 +61,18 @@ func leftovers(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-func removal(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{TableNamespace: ""})
+func testRemove(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{TableNamespace: ""})
 	epoch := b.attach("a_b")
 	b.attach("axb")
-	set, app := key("replicaSet", "web", "r"), key("applications", "", "web")
+	replicaSet, app := newKey("replicaSet", "web", "r"), newKey("applications", "", "web")
 	for _, account := range []string{"a_b", "axb"} {
 		var changes []*linkv1.Change
 		for i := range 700 {
-			changes = append(changes, put(account, pod(fmt.Sprint("p", i)), "1"), connect(set, pod(fmt.Sprint("p", i))))
+			changes = append(changes, putRowChange(account, podKey(fmt.Sprint("p", i)), "1"), putLinkChange(replicaSet, podKey(fmt.Sprint("p", i))))
 		}
-		b.mustWrite(account, 1, append(changes, put(account, set, "1"), put(account, app, ""), connect(app, set),
-			put(account, key("X.example.com", "", "x"), "1"))...)
+		b.mustWrite(account, 1, append(changes, putRowChange(account, replicaSet, "1"), putRowChange(account, app, ""),
+			putLinkChange(app, replicaSet), putRowChange(account, newKey("X.example.com", "", "x"), "1"))...)
 	}
 	b.Exec(t, `INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES ('kubernetes.v2:infrastructure:pod:a_b:web:p', 'a_b/KubernetesCoreCachingAgent[1/3]', '', '{}', 1)`)
 	// Another table namespace's table is not ours.
@@ -81,7 +82,7 @@ func removal(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if want := 700*2 + 2 + 1 + 1 + 1; err != nil || n != want {
 		t.Errorf("deleted %d, want %d (%v)", n, want, err)
 	}
-	if r := b.write("a_b", epoch, put("a_b", pod("late"), "1")); r.Err == nil {
+	if r := b.write("a_b", epoch, putRowChange("a_b", podKey("late"), "1")); r.Err == nil {
 		t.Error("the removed account's session could still write")
 	}
 	for table, want := range map[string]int{"cats_v1_pod": 700, "cats_v1_replicaSet": 1, "cats_v1_replicaSet_rel": 700,
@@ -90,10 +91,10 @@ func removal(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			t.Errorf("%s has %d rows, want %d", table, n, want)
 		}
 	}
-	polls := func() {
+	simulatePoll := func() {
 		b.Exec(t, `REPLACE INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES ('kubernetes.v2:infrastructure:pod:a_b:web:p', 'a_b/KubernetesCoreCachingAgent[1/1]', '', '{}', 1)`)
 	}
-	polls()
+	simulatePoll()
 	for range 2 {
 		if n, err := b.writer.Remove(t.Context(), "a_b"); err != nil || n != 0 {
 			t.Errorf("repeated removal: got %d, %v; want Clouddriver's polled rows to be kept", n, err)
@@ -106,18 +107,18 @@ func removal(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 }
 
 // removalTwice has two bridges remove one account. Whoever says that it is removed must be right.
-func removalTwice(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	one, two := newBench(t, d, cache.Options{}), newBench(t, d, cache.Options{})
+func testConcurrentRemovals(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	one, two := newFixture(t, d, cache.Options{}), newFixture(t, d, cache.Options{})
 	var changes []*linkv1.Change
 	for i := range 3000 {
-		changes = append(changes, put("a", pod(fmt.Sprint("p", i)), "1"))
+		changes = append(changes, putRowChange("a", podKey(fmt.Sprint("p", i)), "1"))
 	}
 	one.mustWrite("a", one.attach("a"), changes...)
-	var both sync.WaitGroup
+	var wg sync.WaitGroup
 	var removed atomic.Int64
-	for i, b := range []*bench{one, two} {
+	for i, b := range []*fixture{one, two} {
 		random := rand.New(rand.NewPCG(seed.Get(t), uint64(i)))
-		both.Go(func() {
+		wg.Go(func() {
 			for range 20 {
 				_, err := b.writer.Remove(t.Context(), "a")
 				if err == nil {
@@ -135,35 +136,35 @@ func removalTwice(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			}
 		})
 	}
-	both.Wait()
+	wg.Wait()
 	if removed.Load() == 0 {
 		t.Error("neither removal finished")
 	}
 }
 
 // removalAmongOthers has other accounts write all the time, so that deletions share their transactions.
-func removalAmongOthers(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{Workers: 1})
+func testRemoveUnderLoad(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{Workers: 1})
 	epoch := b.attach("a")
 	var changes []*linkv1.Change
 	for i := range 1700 {
-		changes = append(changes, put("a", pod(fmt.Sprint("p", i)), "1"))
+		changes = append(changes, putRowChange("a", podKey(fmt.Sprint("p", i)), "1"))
 	}
 	b.mustWrite("a", epoch, changes...)
 	const polled = 1100
 	b.Exec(t, `INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) SELECT id, 'a/KubernetesCoreCachingAgent[1/3]', '', '{}', 1 FROM cats_v1_pod LIMIT `+strconv.Itoa(polled))
 	var writers sync.WaitGroup
-	over := make(chan struct{})
+	stop := make(chan struct{})
 	for i := range 4 {
 		account := fmt.Sprint("busy", i)
 		epoch := b.attach(account)
 		writers.Go(func() {
 			for n := 0; ; n++ {
 				select {
-				case <-over:
+				case <-stop:
 					return
 				default:
-					if r := b.write(account, epoch, put(account, pod("p"), strconv.Itoa(n))); r.Err != nil {
+					if r := b.write(account, epoch, putRowChange(account, podKey("p"), strconv.Itoa(n))); r.Err != nil {
 						t.Error(r.Err)
 						return
 					}
@@ -171,41 +172,42 @@ func removalAmongOthers(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			}
 		})
 	}
-	n, err := b.writer.SweepLeftovers(t.Context(), store.Fence{Account: "a", Holder: "instance", Epoch: epoch}, podRows)
-	if left := b.Count(t, "cats_v1_pod", "agent LIKE 'a/%[1/3]'"); err != nil || left != 0 || n != polled {
-		t.Errorf("of the polled rows %d are left, %d deleted (%v)", left, n, err)
+	n, err := b.writer.SweepLeftovers(t.Context(), store.Fence{Account: "a", Holder: "instance", Epoch: epoch},
+		podGroup)
+	if remaining := b.Count(t, "cats_v1_pod", "agent LIKE 'a/%[1/3]'"); err != nil || remaining != 0 || n != polled {
+		t.Errorf("of the polled rows %d are left, %d deleted (%v)", remaining, n, err)
 	}
 	n, err = b.writer.Remove(t.Context(), "a")
-	close(over)
+	close(stop)
 	writers.Wait()
-	if left := b.Count(t, "cats_v1_pod", "agent LIKE 'a/%'"); err != nil || left != 0 || n != len(changes) {
-		t.Errorf("of the account's rows %d are left, %d deleted (%v)", left, n, err)
+	if remaining := b.Count(t, "cats_v1_pod", "agent LIKE 'a/%'"); err != nil || remaining != 0 || n != len(changes) {
+		t.Errorf("of the account's rows %d are left, %d deleted (%v)", remaining, n, err)
 	}
 }
 
-func removalOvertaken(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+func testAttachDuringRemoval(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	invariant.Fencing(t)
-	b := newBench(t, d, cache.Options{})
+	b := newFixture(t, d, cache.Options{})
 	epoch := b.attach("a")
 	var changes []*linkv1.Change
 	for i := range 3000 {
-		changes = append(changes, put("a", pod(fmt.Sprint("p", i)), "1"))
+		changes = append(changes, putRowChange("a", podKey(fmt.Sprint("p", i)), "1"))
 	}
 	b.mustWrite("a", epoch, changes...)
-	var group sync.WaitGroup
-	group.Go(func() {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		if _, err := b.writer.Remove(t.Context(), "a"); err != nil {
 			t.Error(err)
 		}
 	})
 	for b.Count(t, "cats_v1_pod", "TRUE") == 3000 {
 	}
-	again, continues, err := b.store.Attach(t.Context(), "a", "instance", epoch)
-	if err != nil || continues {
-		t.Fatalf("attach during the removal: resumed %v, %v", continues, err)
+	newEpoch, resumed, err := b.store.Attach(t.Context(), "a", "instance", epoch)
+	if err != nil || resumed {
+		t.Fatalf("attach during the removal: resumed %v, %v", resumed, err)
 	}
-	b.mustWrite("a", again, put("a", pod("new"), "2"))
-	group.Wait()
+	b.mustWrite("a", newEpoch, putRowChange("a", podKey("new"), "2"))
+	wg.Wait()
 	if b.Count(t, "cats_v1_pod", "id LIKE '%:new'") != 1 {
 		t.Error("the removal deleted what a later session wrote")
 	}

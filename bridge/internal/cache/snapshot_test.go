@@ -15,23 +15,23 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func snapshot(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{})
+func testSnapshotResync(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{})
 	epoch, other := b.attach("a"), b.attach("b")
 	ctx := t.Context()
-	set := key("replicaSet", "web", "r")
+	replicaSet := newKey("replicaSet", "web", "r")
 	var changes []*linkv1.Change
 	var bodies [][]byte
 	for i := range 1200 {
-		changes = append(changes, put("a", pod(fmt.Sprint("p", i)), "1"), connect(set, pod(fmt.Sprint("p", i))))
-		bodies = append(bodies, body("a", pod(fmt.Sprint("p", i)), "1"))
+		changes = append(changes, putRowChange("a", podKey(fmt.Sprint("p", i)), "1"), putLinkChange(replicaSet, podKey(fmt.Sprint("p", i))))
+		bodies = append(bodies, renderBody("a", podKey(fmt.Sprint("p", i)), "1"))
 	}
 	b.mustWrite("a", epoch, changes...)
-	b.mustWrite("b", other, put("b", pod("p"), "1"))
+	b.mustWrite("b", other, putRowChange("b", podKey("p"), "1"))
 	b.Exec(t, `INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES ('strange/id', 'a/KubernetesCoreCachingAgent[1/1]', REPEAT('0', 64), '{}', 1)`)
-	count, x, err := b.writer.Digest(ctx, "a", podRows, cache.VerifyRateLimited)
-	if err != nil || count != 1201 || x != xor(bodies...) {
-		t.Errorf("digest %d %x, want 1201 %x (%v)", count, x, xor(bodies...), err)
+	count, x, err := b.writer.Digest(ctx, "a", podGroup, cache.VerifyRateLimited)
+	if err != nil || count != 1201 || x != xorHashes(bodies...) {
+		t.Errorf("digest %d %x, want 1201 %x (%v)", count, x, xorHashes(bodies...), err)
 	}
 	links := &linkv1.Group{Type: "replicaSet", RelType: "pod"}
 	want := uint64(0)
@@ -48,7 +48,7 @@ func snapshot(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		x != want {
 		t.Errorf("digest of links %d %x, want 1200 %x (%v)", count, x, want, err)
 	}
-	entries, err := b.writer.Entries(ctx, "a", podRows)
+	entries, err := b.writer.Entries(ctx, "a", podGroup)
 	if err != nil || len(entries) != 1201 {
 		t.Fatal(len(entries), err)
 	}
@@ -58,7 +58,7 @@ func snapshot(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	keys := make([]string, 0, len(entries))
 	for _, e := range entries {
 		keys = append(keys, e.GetKey())
-		if e.GetKey() == "web/p7" && fmt.Sprintf("%016x", e.GetHash()) != hash(bodies[7])[:16] {
+		if e.GetKey() == "web/p7" && fmt.Sprintf("%016x", e.GetHash()) != hashHex(bodies[7])[:16] {
 			t.Errorf("hash of p7 is %x", e.GetHash())
 		}
 	}
@@ -70,7 +70,7 @@ func snapshot(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		[]string{linkEntries[3].GetKey(), linkEntries[4].GetKey()}); err != nil || n != 2 {
 		t.Errorf("swept %d links, %v", n, err)
 	}
-	if n, err := b.writer.Sweep(ctx, store.Fence{Account: "a", Holder: "instance", Epoch: epoch}, podRows,
+	if n, err := b.writer.Sweep(ctx, store.Fence{Account: "a", Holder: "instance", Epoch: epoch}, podGroup,
 		keys); err != nil || n != 1201 {
 		t.Errorf("swept %d rows, %v", n, err)
 	}
@@ -79,18 +79,20 @@ func snapshot(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-func types(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{})
+func testStoredGroups(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{})
 	if groups, err := b.writer.StoredGroups(t.Context(), "a"); err != nil || len(groups) != 0 {
 		t.Fatal(groups, err)
 	}
 	// The writer has now cached an empty layout, which its own writes must invalidate.
 	b.attach("a")
 	b.attach("b")
-	set, app := key("replicaSet", "web", "r"), key("applications", "", "web")
-	b.mustWrite("a", 1, put("a", pod("p"), "1"), connect(set, pod("p")), put("a", app, ""), connect(app, set),
-		connect(app, pod("p")), put("a", key("My-Kind.example.com", "", "x"), "1"))
-	b.mustWrite("b", 1, put("b", key("service", "web", "s"), "1"), connect(key("service", "web", "s"), set))
+	replicaSet, app := newKey("replicaSet", "web", "r"), newKey("applications", "", "web")
+	b.mustWrite("a", 1, putRowChange("a", podKey("p"), "1"), putLinkChange(replicaSet, podKey("p")),
+		putRowChange("a", app, ""), putLinkChange(app, replicaSet),
+		putLinkChange(app, podKey("p")), putRowChange("a", newKey("My-Kind.example.com", "", "x"), "1"))
+	b.mustWrite("b", 1, putRowChange("b", newKey("service", "web", "s"), "1"),
+		putLinkChange(newKey("service", "web", "s"), replicaSet))
 	groups, err := b.writer.StoredGroups(t.Context(), "a")
 	if err != nil {
 		t.Fatal(err)
@@ -106,31 +108,31 @@ func types(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-func manyDigests(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{})
+func testConcurrentDigests(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{})
 	const accounts = 60
 	for i := range accounts {
 		account := fmt.Sprint("a", i)
 		b.attach(account)
 		var changes []*linkv1.Change
 		for j := range i % 5 {
-			changes = append(changes, put(account, pod(fmt.Sprint(j)), "1"))
+			changes = append(changes, putRowChange(account, podKey(fmt.Sprint(j)), "1"))
 		}
 		b.mustWrite(account, 1, changes...)
 	}
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range accounts {
-		group.Go(func() {
+		wg.Go(func() {
 			account := fmt.Sprint("a", i)
 			want := uint64(0)
 			for j := range i % 5 {
-				want ^= xor(body(account, pod(fmt.Sprint(j)), "1"))
+				want ^= xorHashes(renderBody(account, podKey(fmt.Sprint(j)), "1"))
 			}
-			if count, x, err := b.writer.Digest(t.Context(), account, podRows, cache.VerifyRateLimited); err != nil ||
+			if count, x, err := b.writer.Digest(t.Context(), account, podGroup, cache.VerifyRateLimited); err != nil ||
 				count != uint64(i%5) || x != want {
 				t.Errorf("account %s: %d %x, want %d %x (%v)", account, count, x, i%5, want, err)
 			}
 		})
 	}
-	group.Wait()
+	wg.Wait()
 }

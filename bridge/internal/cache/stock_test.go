@@ -18,14 +18,14 @@ import (
 
 // stock writes as Clouddriver's SqlCache does for its own account: each statement is a transaction, READ COMMITTED,
 // rows in the order of a hash map, a hundred in a statement, and evictions by id across all agents.
-type stock struct {
+type fakeSQLCache struct {
 	t       *testing.T
 	db      *sql.DB
 	account string
 	random  *rand.Rand
 }
 
-func newStock(t *testing.T, d *storetest.DB, account string, stream uint64) *stock {
+func newFakeSQLCache(t *testing.T, d *storetest.DB, account string, stream uint64) *fakeSQLCache {
 	isolation := "transaction_isolation"
 	if d.IsMariaDB {
 		isolation = "tx_isolation"
@@ -35,22 +35,22 @@ func newStock(t *testing.T, d *storetest.DB, account string, stream uint64) *sto
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	return &stock{t: t, db: db, account: account, random: rand.New(rand.NewPCG(seed.Get(t), stream))}
+	return &fakeSQLCache{t: t, db: db, account: account, random: rand.New(rand.NewPCG(seed.Get(t), stream))}
 }
 
-func (s *stock) exec(query string, args ...any) {
+func (s *fakeSQLCache) exec(query string, args ...any) {
 	if _, err := s.db.ExecContext(context.WithoutCancel(s.t.Context()), query, args...); err != nil {
 		s.t.Errorf("a statement of the built-in provider failed: %v", err)
 	}
 }
 
 // put is SqlCache.storeAuthoritative's third step.
-func (s *stock) put(typ string, keys []*linkv1.Key, state string) {
+func (s *fakeSQLCache) putRows(typ string, keys []*linkv1.Key, state string) {
 	s.random.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
 	args := make([]any, 0, 5*len(keys))
 	for _, k := range keys {
-		b := body(s.account, k, state)
-		args = append(args, bodyID(s.account, k), s.account+"/KubernetesCoreCachingAgent[1/1]", hash(b), string(b), 1)
+		b := renderBody(s.account, k, state)
+		args = append(args, rowID(s.account, k), s.account+"/KubernetesCoreCachingAgent[1/1]", hashHex(b), string(b), 1)
 	}
 	s.exec(`INSERT INTO cats_v1_`+typ+` (id, agent, application, body_hash, body, last_updated) VALUES `+
 		strings.Repeat(",(?,?,NULL,?,?,?)", len(keys))[1:]+
@@ -58,73 +58,73 @@ func (s *stock) put(typ string, keys []*linkv1.Key, state string) {
 }
 
 // evict is SqlCache.evictAll: whose rows they are does not matter to it.
-func (s *stock) evict(typ string, keys []*linkv1.Key) {
+func (s *fakeSQLCache) evictRows(typ string, keys []*linkv1.Key) {
 	args := make([]any, len(keys))
 	for i, k := range keys {
-		args[i] = bodyID(s.account, k)
+		args[i] = rowID(s.account, k)
 	}
 	s.exec(`DELETE FROM cats_v1_`+typ+` WHERE id IN (`+strings.Repeat(",?", len(keys))[1:]+`)`, args...)
 }
 
 // link and unlink are SqlCache.storeInformative's writes.
-func (s *stock) link(uuids []string) {
+func (s *fakeSQLCache) putLinks(uuids []string) {
 	args := make([]any, 0, 4*len(uuids))
 	for i, u := range uuids {
-		args = append(args, u, bodyID(s.account, key("applications", "", fmt.Sprint("app", i))),
-			bodyID(s.account, pod(fmt.Sprint(i))), "pod:"+s.account+"/KubernetesCoreCachingAgent[1/1]")
+		args = append(args, u, rowID(s.account, newKey("applications", "", fmt.Sprint("app", i))),
+			rowID(s.account, podKey(fmt.Sprint(i))), "pod:"+s.account+"/KubernetesCoreCachingAgent[1/1]")
 	}
 	s.exec(`INSERT INTO cats_v1_applications_rel (uuid, id, rel_id, rel_agent, rel_type, last_updated) VALUES `+
 		strings.Repeat(",(?,?,?,?,'pod',1)", len(uuids))[1:]+
 		` ON DUPLICATE KEY UPDATE last_updated = VALUES(last_updated)`, args...)
 }
 
-func (s *stock) unlink(uuids []string) {
+func (s *fakeSQLCache) deleteLinks(uuids []string) {
 	for _, u := range uuids {
 		s.exec(`DELETE FROM cats_v1_applications_rel WHERE uuid IN (?)`, u)
 	}
 }
 
 // appNames order differently by bytes and by the tables' collation.
-func appNames(n int) []*linkv1.Key {
+func applicationKeys(n int) []*linkv1.Key {
 	keys := make([]*linkv1.Key, n)
 	for i := range keys {
-		keys[i] = key("applications", "", fmt.Sprintf("%c%c%c%d", "aBcD"[i%4], "_-.9xZ"[i%6], "éeE1"[i%4], i))
+		keys[i] = newKey("applications", "", fmt.Sprintf("%c%c%c%d", "aBcD"[i%4], "_-.9xZ"[i%6], "éeE1"[i%4], i))
 	}
 	return keys
 }
 
 // stockBeside runs stock accounts and agent accounts on the same tables, and on the same applications.
-func stockBeside(t *testing.T, _ *storetest.Server, d *storetest.DB) {
-	b := newBench(t, d, cache.Options{MaxTransactionChanges: 200})
-	const agents, stocks, rounds, apps, pods = 6, 3, 60, 24, 40
+func testAlongsideBuiltinProvider(t *testing.T, _ *storetest.Server, d *storetest.DB) {
+	b := newFixture(t, d, cache.Options{MaxTransactionChanges: 200})
+	const agents, builtinAccounts, rounds, apps, pods = 6, 3, 60, 24, 40
 	for i := range agents {
 		b.attach(fmt.Sprint("ours", i))
-		b.mustWrite(fmt.Sprint("ours", i), 1, put(fmt.Sprint("ours", i), pod("p"), "0"),
-			connect(key("applications", "", "a"), pod("p")), put(fmt.Sprint("ours", i), key("applications", "", "a"),
-				""))
+		b.mustWrite(fmt.Sprint("ours", i), 1, putRowChange(fmt.Sprint("ours", i), podKey("p"), "0"),
+			putLinkChange(newKey("applications", "", "a"), podKey("p")), putRowChange(fmt.Sprint("ours", i),
+				newKey("applications", "", "a"), ""))
 	}
 	before := b.DeadlockCount(t)
-	var group sync.WaitGroup
+	var wg sync.WaitGroup
 	// Stock accounts deadlock with each other where one puts unsorted rows that another evicts; that is not what is
 	// looked for.
-	var applications sync.Mutex
+	var applicationsMu sync.Mutex
 	seeds := seed.Rand(t)
 	for i := range agents {
 		random := rand.New(rand.NewPCG(seeds.Uint64(), 2))
-		group.Go(func() {
+		wg.Go(func() {
 			account := fmt.Sprint("ours", i)
 			for n := range rounds {
 				var changes []*linkv1.Change
-				for _, app := range appNames(apps) {
+				for _, app := range applicationKeys(apps) {
 					// In part new, in part gone: the first and the last member come and go.
 					if random.IntN(3) == 0 {
-						changes = append(changes, remove(app), disconnect(app, pod("p")))
+						changes = append(changes, deleteRowChange(app), deleteLinkChange(app, podKey("p")))
 					} else {
-						changes = append(changes, put(account, app, ""), connect(app, pod("p")))
+						changes = append(changes, putRowChange(account, app, ""), putLinkChange(app, podKey("p")))
 					}
 				}
 				for p := range pods {
-					changes = append(changes, put(account, pod(fmt.Sprint("p", p)), fmt.Sprint(n)))
+					changes = append(changes, putRowChange(account, podKey(fmt.Sprint("p", p)), fmt.Sprint(n)))
 				}
 				if r := b.write(account, 1, changes...); r.Err != nil {
 					t.Errorf("an agent's write failed: %v", r.Err)
@@ -132,37 +132,37 @@ func stockBeside(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			}
 		})
 	}
-	for i := range stocks {
-		group.Go(func() {
-			s := newStock(t, d, fmt.Sprint("stock", i), uint64(i))
+	for i := range builtinAccounts {
+		wg.Go(func() {
+			s := newFakeSQLCache(t, d, fmt.Sprint("stock", i), uint64(i))
 			var uuids []string
 			for range 20 {
 				uuids = append(uuids, fmt.Sprintf("%026X", s.random.Uint64()))
 			}
 			for n := range rounds {
-				names := appNames(apps)
-				applications.Lock()
-				s.put("applications", names, fmt.Sprint(n))
-				applications.Unlock()
+				names := applicationKeys(apps)
+				applicationsMu.Lock()
+				s.putRows("applications", names, fmt.Sprint(n))
+				applicationsMu.Unlock()
 				var list []*linkv1.Key
 				for p := range pods {
-					list = append(list, pod(fmt.Sprint("p", p)))
+					list = append(list, podKey(fmt.Sprint("p", p)))
 				}
-				s.put("pod", list, fmt.Sprint(n))
-				s.link(uuids)
+				s.putRows("pod", list, fmt.Sprint(n))
+				s.putLinks(uuids)
 				s.random.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
-				applications.Lock()
-				s.evict("applications", names[:apps/2])
-				applications.Unlock()
-				s.evict("pod", list[:pods/2])
-				s.unlink(uuids[:10])
+				applicationsMu.Lock()
+				s.evictRows("applications", names[:apps/2])
+				applicationsMu.Unlock()
+				s.evictRows("pod", list[:pods/2])
+				s.deleteLinks(uuids[:10])
 			}
 		})
 	}
-	group.Wait()
+	wg.Wait()
 	// No statement failed, and none had to run again. With rows in another order than the server's there were more than
 	// forty.
-	if n := b.DeadlockCount(t) - before; n > 1 || n == 1 && !purged(d.LatestDeadlock(t)) {
+	if n := b.DeadlockCount(t) - before; n > 1 || n == 1 && !isPurgeDeadlock(d.LatestDeadlock(t)) {
 		t.Errorf("the server detected %d deadlocks\n%s", n, d.LatestDeadlock(t))
 	}
 }
@@ -170,7 +170,7 @@ func stockBeside(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 // purged tells whether a deadlock is of the server's making: READ COMMITTED locks no gaps, but when a deleted row is
 // purged, those who wait for it get the gap in which it was, all of them, and none can insert there. It is seldom, no
 // order of rows helps, and the writer repeats what the server rolls back.
-func purged(deadlock string) bool {
+func isPurgeDeadlock(deadlock string) bool {
 	waits := strings.Split(deadlock, "WAITING FOR THIS LOCK TO BE GRANTED:")[1:]
 	return len(waits) > 0 && !slices.ContainsFunc(waits, func(wait string) bool {
 		lock, _, _ := strings.Cut(strings.TrimSpace(wait), "\n")

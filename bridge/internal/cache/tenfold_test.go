@@ -8,22 +8,22 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-func TestTenTimesAsManyKindsAsThereAreTablesFor(t *testing.T) {
-	all := newKindFilter(nil)
+func TestKindAndTableLimits_HoldAtTenTimesTheLimit(t *testing.T) {
+	filter := newKindFilter(nil)
 	admitted := 0
 	for i := range 10 * limits.KindsOfAccount {
-		if all.admit(cats.Type(fmt.Sprintf("Kind%d.example.com", i))) == nil {
+		if filter.admit(cats.Type(fmt.Sprintf("Kind%d.example.com", i))) == nil {
 			admitted++
 		}
 	}
-	if admitted != limits.KindsOfAccount || all.admit("pod") != nil {
-		t.Errorf("%d custom kinds have tables, want %d; pods: %v", admitted, limits.KindsOfAccount, all.admit("pod"))
+	if admitted != limits.KindsOfAccount || filter.admit("pod") != nil {
+		t.Errorf("%d custom kinds have tables, want %d; pods: %v", admitted, limits.KindsOfAccount, filter.admit("pod"))
 	}
 
 	var tables knownTables
 	for i := range 10 * limits.Tables {
 		name := fmt.Sprintf("cats_v1_kind%d", i)
-		if _, room := tables.lookup(name); room {
+		if _, canAdd := tables.lookup(name); canAdd {
 			tables.add(name)
 		}
 	}

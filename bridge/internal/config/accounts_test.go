@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/internal/glob"
 )
 
-func TestTheFirstAccountPolicyThatCoversAnAccountHolds(t *testing.T) {
-	c, err := parse(minimal+`
+func TestAccountPolicies_FirstMatchApplies(t *testing.T) {
+	c, err := parseWithEnv(minimalConfig+`
 accounts:
   policies:
   - {accounts: ["prod-*"], logLevel: debug, limits: {requestsPerSecond: 100, requestBurst: 7, requestsAtOnce: 20, operationsAtOnce: 8, inventoryRequestsPerSecond: 3, inventoryRequestBurst: 4}}
@@ -35,8 +35,8 @@ accounts:
 		got.LogLevel != "" {
 		t.Errorf("%+v", got)
 	}
-	c, err = parse(
-		minimal,
+	c, err = parseWithEnv(
+		minimalConfig,
 		map[string]string{"FAIRLEAD_ACCOUNTS_POLICIES": `[{"accounts": ["a"], "logLevel": "warn"}]`},
 	)
 	if err != nil || len(c.Accounts.Policies) != 1 || c.Accounts.Policies[0].LogLevel != "warn" {
@@ -44,7 +44,7 @@ accounts:
 	}
 }
 
-func TestAccountPoliciesThatAreWrongNameLineKeyAndFix(t *testing.T) {
+func TestAccountPolicies_RejectsInvalidSettings(t *testing.T) {
 	for policy, wants := range map[string][]string{
 		`{logLevel: info}`:    {"at least one pattern"},
 		`{accounts: ["a b"]}`: {`pattern "a b"`},
@@ -59,7 +59,7 @@ func TestAccountPoliciesThatAreWrongNameLineKeyAndFix(t *testing.T) {
 		`{accounts: ["*"], limits: {}}, {accounts: [], kinds: 1}`: {"policies[1].kinds: unknown setting",
 			"policies[1].accounts: at least one"},
 	} {
-		_, err := parse(minimal+"accounts:\n  policies:\n    [\n     "+policy+"]\n", nil)
+		_, err := parseWithEnv(minimalConfig+"accounts:\n  policies:\n    [\n     "+policy+"]\n", nil)
 		for _, want := range wants {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: %v, want %s", policy, err, want)

@@ -6,7 +6,7 @@ import (
 )
 
 func TestParse_ReadsAgentRegistryAndPullSecret(t *testing.T) {
-	c, err := parse(minimal+"agents: {imagePullSecret: registry-credentials}\n",
+	c, err := parseWithEnv(minimalConfig+"agents: {imagePullSecret: registry-credentials}\n",
 		map[string]string{"FAIRLEAD_AGENTS_REGISTRY": "registry.example.com/fairlead"})
 	if err != nil {
 		t.Fatal(err)
@@ -22,7 +22,7 @@ func TestParse_RejectsInvalidAgentRegistryAndPullSecret(t *testing.T) {
 		{"FAIRLEAD_AGENTS_REGISTRY", "me:hunter2@registry.example.com", "must not contain credentials"},
 		{"FAIRLEAD_AGENTS_IMAGE_PULL_SECRET", "me:hunter2", "agents.imagePullSecret: must be the name"},
 	} {
-		_, err := parse(minimal, map[string]string{test.variable: test.value})
+		_, err := parseWithEnv(minimalConfig, map[string]string{test.variable: test.value})
 		if err == nil || !strings.Contains(err.Error(), test.want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v, want an error with %q and no password", test.value, err, test.want)
 		}

@@ -35,7 +35,7 @@ func Check(file string, lookupEnv func(string) (string, bool)) (result CheckResu
 	if err != nil {
 		return CheckResult{Problems: []error{err}}
 	}
-	_, err = parse(file, content, lookupEnv, func(c *Config) []error {
+	_, err = parseWithEnv(file, content, lookupEnv, func(c *Config) []error {
 		result.Warnings = c.Doubts()
 		return slices.DeleteFunc(c.validate(), func(problem error) bool {
 			unset, ok := errors.AsType[missingSettingError](problem)

@@ -267,15 +267,15 @@ func LoadDatabase(file string, lookupEnv func(string) (string, bool)) (*Config, 
 	if err != nil {
 		return nil, err
 	}
-	return parse(file, content, lookupEnv, (*Config).validateDatabase)
+	return parseWithEnv(file, content, lookupEnv, (*Config).validateDatabase)
 }
 
 // Parse is like Load, but takes the content of the file. file is used in error messages.
 func Parse(file string, content []byte, lookupEnv func(string) (string, bool)) (*Config, error) {
-	return parse(file, content, lookupEnv, (*Config).validate)
+	return parseWithEnv(file, content, lookupEnv, (*Config).validate)
 }
 
-func parse(file string, content []byte, lookupEnv func(string) (string, bool),
+func parseWithEnv(file string, content []byte, lookupEnv func(string) (string, bool),
 	validate func(*Config) []error) (*Config, error) {
 	c := &Config{File: file}
 	var problems []error

@@ -13,7 +13,7 @@ import (
 )
 
 // minimal is the shortest configuration that is complete.
-const minimal = `
+const minimalConfig = `
 keyFile: /secrets/key
 database:
   dsn: clouddriver:geheim@tcp(mysql:3306)/clouddriver
@@ -23,15 +23,15 @@ admin:
   tokenFile: /secrets/admin
 `
 
-func parse(content string, environment map[string]string) (*config.Config, error) {
+func parseWithEnv(content string, environment map[string]string) (*config.Config, error) {
 	return config.Parse("fairlead-bridge.yml", []byte(content), func(name string) (string, bool) {
 		v, ok := environment[name]
 		return v, ok
 	})
 }
 
-func TestDefaultsAndGivenValues(t *testing.T) {
-	c, err := parse(minimal, nil)
+func TestParse_AppliesDefaultsAndFileValues(t *testing.T) {
+	c, err := parseWithEnv(minimalConfig, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func TestDefaultsAndGivenValues(t *testing.T) {
 		c.Cache.MaximumBodyBytes != 1<<20 {
 		t.Errorf("%+v", c)
 	}
-	c, err = parse(minimal+`
+	c, err = parseWithEnv(minimalConfig+`
 name: one
 agents:
   plaintext: true
@@ -60,8 +60,8 @@ metrics: {address: ""}
 	}
 }
 
-func TestTheEnvironmentWinsAndIsEnoughAlone(t *testing.T) {
-	c, err := parse("", map[string]string{
+func TestParse_EnvironmentOverridesFile(t *testing.T) {
+	c, err := parseWithEnv("", map[string]string{
 		"FAIRLEAD_KEY_FILE": "/k", "FAIRLEAD_DATABASE_DSN": "u@tcp(h)/d", "FAIRLEAD_PLUGIN_SECRET_FILE": "/s",
 		"FAIRLEAD_ADMIN_TOKEN_FILE": "/t",
 		"FAIRLEAD_AGENTS_TLS_NAMES": "a, b", "FAIRLEAD_AGENTS_PLAINTEXT": "true", "FAIRLEAD_CACHE_WORKERS": "7",
@@ -70,13 +70,13 @@ func TestTheEnvironmentWinsAndIsEnoughAlone(t *testing.T) {
 		c.Cache.Workers != 7 {
 		t.Errorf("%+v, %v", c, err)
 	}
-	c, err = parse(minimal+"name: file\n", map[string]string{"FAIRLEAD_NAME": "environment"})
+	c, err = parseWithEnv(minimalConfig+"name: file\n", map[string]string{"FAIRLEAD_NAME": "environment"})
 	if err != nil || c.Name != "environment" {
 		t.Errorf("%+v, %v", c, err)
 	}
 }
 
-func TestBadInputIsAnsweredWithPlaceValueAndFix(t *testing.T) {
+func TestParse_ExplainsInvalidInput(t *testing.T) {
 	for _, c := range []struct {
 		content     string
 		environment map[string]string
@@ -88,7 +88,7 @@ func TestBadInputIsAnsweredWithPlaceValueAndFix(t *testing.T) {
 			"fairlead-bridge.yml:2: agents.names: unknown setting; did you mean agents.tls.names?"},
 		{"databse: {}", nil, "fairlead-bridge.yml:1: databse: unknown setting; did you mean database?"},
 		{"tokenFile: x", nil, "did you mean admin.tokenFile?"},
-		{strings.Replace(minimal, "  dsn:", "  passwordFile: hunter2\n  dsn:", 1), nil,
+		{strings.Replace(minimalConfig, "  dsn:", "  passwordFile: hunter2\n  dsn:", 1), nil,
 			"database.passwordFile: must be a file path that exists or begins with / or ./"},
 		{"somethingElseEntirely: x", nil, "unknown setting; run \"fairlead-bridge config keys\" to list all settings"},
 		{"agents: 7", nil, "fairlead-bridge.yml:1: agents: expected a mapping"},
@@ -112,44 +112,44 @@ func TestBadInputIsAnsweredWithPlaceValueAndFix(t *testing.T) {
 		{"database: {dsn: 'u:geheim@tcp(h)/d?tls=skip-verify', caFile: /ca.pem}", nil,
 			"database.caFile: conflicts with tls=skip-verify in database.dsn"},
 		{"database: {dsn: 'u:geheim@tcp(h)/'}", nil, "database.dsn: invalid DSN or missing database name"},
-		{minimal + "agents: {address: 9091}", nil, `agents.address: "9091": invalid address; use HOST:PORT or :PORT`},
-		{minimal + "metrics: {address: ':99999'}", nil, "port must be between 0 and 65535"},
-		{minimal + "agents: {tls: {names: ['https://x']}}", nil,
+		{minimalConfig + "agents: {address: 9091}", nil, `agents.address: "9091": invalid address; use HOST:PORT or :PORT`},
+		{minimalConfig + "metrics: {address: ':99999'}", nil, "port must be between 0 and 65535"},
+		{minimalConfig + "agents: {tls: {names: ['https://x']}}", nil,
 			`agents.tls.names: invalid value "https://x": must be a DNS name or IP address`},
-		{minimal + "log: {level: loud}", nil, `log.level: invalid value "loud": must be one of debug, info, warn, error`},
-		{minimal + "log: {format: xml}", nil, `log.format: invalid value "xml": must be json or text`},
-		{minimal + "cache: {workers: 0}", nil, "cache.workers: invalid value 0: must be between"},
-		{minimal + "cache: {workers: 14}", nil, "leave at least 4 connections free (database.maxConnections is 16)"},
-		{minimal + "cache: {maximumBodyBytes: 10}", nil, "cache.maximumBodyBytes: invalid value 10: must be between"},
-		{minimal + "cache: {queueBytes: 1048576}", nil, "cache.queueBytes: invalid value 1048576: must be at least four times"},
-		{minimal + "cache: {tableNamespace: 'a;b'}", nil, "cache.tableNamespace"},
-		{minimal + "accounts: {maximumOfIdentity: -1}", nil,
+		{minimalConfig + "log: {level: loud}", nil, `log.level: invalid value "loud": must be one of debug, info, warn, error`},
+		{minimalConfig + "log: {format: xml}", nil, `log.format: invalid value "xml": must be json or text`},
+		{minimalConfig + "cache: {workers: 0}", nil, "cache.workers: invalid value 0: must be between"},
+		{minimalConfig + "cache: {workers: 14}", nil, "leave at least 4 connections free (database.maxConnections is 16)"},
+		{minimalConfig + "cache: {maximumBodyBytes: 10}", nil, "cache.maximumBodyBytes: invalid value 10: must be between"},
+		{minimalConfig + "cache: {queueBytes: 1048576}", nil, "cache.queueBytes: invalid value 1048576: must be at least four times"},
+		{minimalConfig + "cache: {tableNamespace: 'a;b'}", nil, "cache.tableNamespace"},
+		{minimalConfig + "accounts: {maximumOfIdentity: -1}", nil,
 			"accounts.maximumOfIdentity: invalid value -1: must not be negative; use 0 for no limit"},
-		{minimal + "operations: {absentWait: -1s}", nil, "operations.absentWait: invalid value -1s: must not be negative"},
-		{minimal + "operations: {retention: 0s}", nil, "operations.retention: invalid value 0s: must be greater than 0"},
-		{minimal + "agents: {tls: {clientCrlFile: /x}}", nil,
+		{minimalConfig + "operations: {absentWait: -1s}", nil, "operations.absentWait: invalid value -1s: must not be negative"},
+		{minimalConfig + "operations: {retention: 0s}", nil, "operations.retention: invalid value 0s: must be greater than 0"},
+		{minimalConfig + "agents: {tls: {clientCrlFile: /x}}", nil,
 			"agents.tls.clientCrlFile: requires agents.tls.clientCaFile"},
-		{strings.Replace(minimal, "plugin:", "plugin:\n  mutualTLS: true", 1), nil,
+		{strings.Replace(minimalConfig, "plugin:", "plugin:\n  mutualTLS: true", 1), nil,
 			"plugin.secretFile: conflicts with plugin.mutualTLS, which authenticates the plugin by certificate"},
-		{strings.Replace(minimal, "plugin:", "plugin:\n  tls: {names: [x]}", 1), nil,
+		{strings.Replace(minimalConfig, "plugin:", "plugin:\n  tls: {names: [x]}", 1), nil,
 			"plugin.tls: requires plugin.mutualTLS: true"},
-		{strings.Replace(minimal, "  secretFile: /shared/secret", "  mutualTLS: true\n  tls: {certFile: /x}", 1), nil,
+		{strings.Replace(minimalConfig, "  secretFile: /shared/secret", "  mutualTLS: true\n  tls: {certFile: /x}", 1), nil,
 			"plugin.tls.certFile and plugin.tls.keyFile: must be set together"},
-		{strings.Replace(minimal, "  secretFile: /shared/secret", "  mutualTLS: true\n  tls: {caFile: /x}", 1), nil,
-			"plugin.tls.keyPasswordFile and plugin.tls.caFile: require plugin.tls.certFile"},
-		{strings.Replace(minimal, "  secretFile: /shared/secret", "  mutualTLS: true\n  tls: {clientCaFile: /x}", 1),
+		{strings.Replace(minimalConfig, "  secretFile: /shared/secret", "  mutualTLS: true\n  tls: {caFile: /x}", 1),
+			nil, "plugin.tls.keyPasswordFile and plugin.tls.caFile: require plugin.tls.certFile"},
+		{strings.Replace(minimalConfig, "  secretFile: /shared/secret", "  mutualTLS: true\n  tls: {clientCaFile: /x}", 1),
 			nil, "plugin.tls.clientCaFile and plugin.tls.clientNames: must be set together"},
-		{strings.Replace(minimal, "  secretFile: /shared/secret", "  mutualTLS: true\n  tls: {clientCrlFile: /x}", 1),
+		{strings.Replace(minimalConfig, "  secretFile: /shared/secret", "  mutualTLS: true\n  tls: {clientCrlFile: /x}", 1),
 			nil, "plugin.tls.clientCrlFile: requires"},
-		{strings.Replace(minimal, "  secretFile: /shared/secret",
+		{strings.Replace(minimalConfig, "  secretFile: /shared/secret",
 			"  mutualTLS: true\n  tls: {clientCaFile: /x, clientNames: ['*']}", 1), nil,
 			`plugin.tls.clientNames: "*" matches every certificate`},
-		{strings.Replace(minimal, "  secretFile: /shared/secret", "  mutualTLS: true\n  tls: {names: ['https://x']}",
+		{strings.Replace(minimalConfig, "  secretFile: /shared/secret", "  mutualTLS: true\n  tls: {names: ['https://x']}",
 			1), nil, `plugin.tls.names: invalid value "https://x": must be a DNS name or IP address`},
-		{minimal, map[string]string{"FAIRLEAD_CACHE_WORKERS": "x"},
+		{minimalConfig, map[string]string{"FAIRLEAD_CACHE_WORKERS": "x"},
 			`FAIRLEAD_CACHE_WORKERS: invalid value "x"; expected an integer`},
 	} {
-		_, err := parse(c.content, c.environment)
+		_, err := parseWithEnv(c.content, c.environment)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%q: %v\nwant %q", c.content, err, c.want)
 		}
@@ -159,14 +159,14 @@ func TestBadInputIsAnsweredWithPlaceValueAndFix(t *testing.T) {
 	}
 }
 
-func TestEverythingThatIsWrongIsSaidAtOnce(t *testing.T) {
-	_, err := parse("nme: a\nlog: {lvl: x}", nil)
+func TestParse_ReportsAllErrors(t *testing.T) {
+	_, err := parseWithEnv("nme: a\nlog: {lvl: x}", nil)
 	if n := len(strings.Split(err.Error(), "\n")); n != 2 {
 		t.Errorf("%d lines: %v", n, err)
 	}
 }
 
-func TestAFileThatIsNotThereIsNamed(t *testing.T) {
+func TestLoad_ReportsMissingFile(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "absent.yml")
 	if _, err := config.Load(file, os.LookupEnv); err == nil || !strings.Contains(err.Error(), file) {
 		t.Error(err)
@@ -174,12 +174,12 @@ func TestAFileThatIsNotThereIsNamed(t *testing.T) {
 }
 
 // Install paths name a file in the volume of a ConfigMap that nobody has to make.
-func TestAFileThatTheEnvironmentNamesMayBeMissingInItsVolume(t *testing.T) {
+func TestLoad_AllowsMissingFileFromEnvironment(t *testing.T) {
 	volume := t.TempDir()
 	file := filepath.Join(volume, "fairlead-bridge.yml")
-	load := func(file, named string) (*config.Config, error) {
+	load := func(file, envFile string) (*config.Config, error) {
 		return config.Load(file, func(name string) (string, bool) {
-			value := map[string]string{"FAIRLEAD_CONFIG": named, "FAIRLEAD_KEY_FILE": "/k",
+			value := map[string]string{"FAIRLEAD_CONFIG": envFile, "FAIRLEAD_KEY_FILE": "/k",
 				"FAIRLEAD_DATABASE_DSN": "u@tcp(h)/d", "FAIRLEAD_PLUGIN_SECRET_FILE": "/s",
 				"FAIRLEAD_ADMIN_TOKEN_FILE": "/t"}[name]
 			return value, value != ""
@@ -195,18 +195,18 @@ func TestAFileThatTheEnvironmentNamesMayBeMissingInItsVolume(t *testing.T) {
 	if c, err = load(file, file); err != nil || c.Absent() {
 		t.Errorf("with only comments: %+v, %v", c, err)
 	}
-	for what, names := range map[string][2]string{
+	for description, names := range map[string][2]string{
 		"named by an argument":  {filepath.Join(volume, "slip.yml"), file},
 		"without its directory": {filepath.Join(volume, "slip", "a.yml"), filepath.Join(volume, "slip", "a.yml")},
 	} {
 		if _, err := load(names[0], names[1]); err == nil {
-			t.Errorf("%s: a missing file is accepted", what)
+			t.Errorf("%s: a missing file is accepted", description)
 		}
 	}
 }
 
-// TestTheTableOfKeysIsComplete verifies that exactly one key sets each field of Config.
-func TestTheTableOfKeysIsComplete(t *testing.T) {
+// TestKeys_CoverEveryField verifies that exactly one key sets each field of Config.
+func TestKeys_CoverEveryField(t *testing.T) {
 	fields := -2 // File is where all of it comes from, and Notes are about it
 	var count func(reflect.Type)
 	count = func(t reflect.Type) {
@@ -230,7 +230,7 @@ func TestTheTableOfKeysIsComplete(t *testing.T) {
 		"a list of service account token rules": "[{issuer: 'https://x', audience: x, subjects: [x], accounts: [x]}]",
 		"a list of OIDC token rules":            "[{issuer: 'https://x', audience: x, values: [x], role: viewer}]"}
 	seen, variables := map[string]string{}, map[string]bool{}
-	base, err := parse(minimal, nil)
+	base, err := parseWithEnv(minimalConfig, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -246,7 +246,7 @@ func TestTheTableOfKeysIsComplete(t *testing.T) {
 		if !known {
 			t.Errorf("%s: kind %q", k.Path, k.Kind())
 		}
-		changed := difference(base, k, value)
+		changed := changedField(base, k, value)
 		if other := seen[changed]; changed == "" || other != "" {
 			t.Errorf("%s sets field %q, as %q does", k.Path, changed, other)
 		}
@@ -255,7 +255,7 @@ func TestTheTableOfKeysIsComplete(t *testing.T) {
 }
 
 // difference names the field that a key sets.
-func difference(base *config.Config, k config.Key, value string) string {
+func changedField(base *config.Config, k config.Key, value string) string {
 	c := *base
 	config.SetForTest(&c, k, value)
 	var find func(path string, a, b reflect.Value) string
@@ -275,8 +275,8 @@ func difference(base *config.Config, k config.Key, value string) string {
 	return find("", reflect.ValueOf(*base), reflect.ValueOf(c))
 }
 
-func TestSectionsMayBeSharedByAnchors(t *testing.T) {
-	c, err := parse(minimal+`
+func TestParse_SupportsYAMLAnchors(t *testing.T) {
+	c, err := parseWithEnv(minimalConfig+`
 cache:
   policies:
   - &all {accounts: [prod-*], kinds: &kinds [pod, service], onlySpinnakerManaged: true}
@@ -294,8 +294,8 @@ cache:
 }
 
 func FuzzParse(f *testing.F) {
-	f.Add(minimal)
+	f.Add(minimalConfig)
 	f.Add("agents: {tls: {names: [a]}}\n")
 	f.Add("a: &a [*a]")
-	f.Fuzz(func(_ *testing.T, content string) { _, _ = parse(content, nil) })
+	f.Fuzz(func(_ *testing.T, content string) { _, _ = parseWithEnv(content, nil) })
 }

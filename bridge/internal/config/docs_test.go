@@ -12,7 +12,7 @@ import (
 var update = flag.Bool("update", false, "regenerate docs/bridge-configuration.md")
 
 // policies describes cache.policies, whose members are not in the table of keys. A ~ stands for a backtick.
-var policies = strings.ReplaceAll(`
+var policiesSection = strings.ReplaceAll(`
 ## Caching policies
 
 By default, Fairlead caches Deployments, ReplicaSets, StatefulSets, DaemonSets, Jobs, CronJobs, Pods, Services, Ingresses and NetworkPolicies.
@@ -70,7 +70,7 @@ The bridge checks its configuration file every few seconds. Changes to ~cache.po
 If the file is invalid, the bridge logs the error and keeps its previous configuration. Changes to other settings and to environment variables require a restart.
 `, "~", "`")
 
-func TestDocumentationListsEveryKeyAsItIs(t *testing.T) {
+func TestDocs_ListEveryKey(t *testing.T) {
 	var page strings.Builder
 	page.WriteString("# Bridge configuration\n\nStart the bridge with `fairlead-bridge --config fairlead-bridge.yml`. " +
 		"To validate the file without starting the bridge, run `fairlead-bridge config check --config fairlead-bridge.yml`. " +
@@ -84,18 +84,18 @@ func TestDocumentationListsEveryKeyAsItIs(t *testing.T) {
 		fmt.Fprintf(&page, "| `%s` | `%s` | %s | %s |\n", k.Path, k.Environment(), value, strings.ReplaceAll(k.Doc, "|",
 			"\\|"))
 	}
-	page.WriteString(policies)
+	page.WriteString(policiesSection)
 	file := filepath.Join("..", "..", "..", "docs", "bridge-configuration.md")
 	if *update {
 		if err := os.WriteFile(file, []byte(page.String()), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	have, err := os.ReadFile(file)
+	got, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if string(have) != page.String() {
+	if string(got) != page.String() {
 		t.Error("docs/bridge-configuration.md is out of date; run go test ./bridge/internal/config -update")
 	}
 }

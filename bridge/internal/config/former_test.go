@@ -6,18 +6,18 @@ import (
 )
 
 // taken is a configuration of which the rest is in the environment.
-func taken(text string) (*Config, error) {
-	rest := map[string]string{
+func parseWithRequiredEnv(text string) (*Config, error) {
+	env := map[string]string{
 		"FAIRLEAD_KEY_FILE": "/key", "FAIRLEAD_DATABASE_DSN": "u:p@tcp(mysql:3306)/c",
 		"FAIRLEAD_PLUGIN_SECRET_FILE": "/secret", "FAIRLEAD_ADMIN_TOKEN_FILE": "/token",
 	}
 	return Parse("fairlead-bridge.yml", []byte(text), func(name string) (string, bool) {
-		value, is := rest[name]
-		return value, is
+		value, ok := env[name]
+		return value, ok
 	})
 }
 
-func TestKeysOfReleasesAreTakenWithANote(t *testing.T) {
+func TestParse_AcceptsDeprecatedKeys(t *testing.T) {
 	defer func(r, g map[string]string) { renamedKeys, removedKeys = r, g }(renamedKeys, removedKeys)
 	renamedKeys = map[string]string{"log.verbosity": "log.level", "logs.level": "log.level"}
 	removedKeys = map[string]string{"cache.polling": "nothing is polled"}
@@ -26,12 +26,12 @@ func TestKeysOfReleasesAreTakenWithANote(t *testing.T) {
 		"logs: {level: debug}":                              "fairlead-bridge.yml:1: logs.level has been renamed to log.level",
 		"log: {level: debug}\ncache: {polling: {every: 5}}": "fairlead-bridge.yml:2: cache.polling no longer has any effect: nothing is polled",
 	} {
-		c, err := taken(text)
+		c, err := parseWithRequiredEnv(text)
 		if err != nil || c.Log.Level != "debug" || strings.Join(c.Notes, "") != note {
 			t.Errorf("%s: level %q, notes %q, %v", text, c.Log.Level, c.Notes, err)
 		}
 	}
-	if _, err := taken("log: {verbose: true}"); err == nil || !strings.Contains(err.Error(), "unknown setting") {
+	if _, err := parseWithRequiredEnv("log: {verbose: true}"); err == nil || !strings.Contains(err.Error(), "unknown setting") {
 		t.Errorf("unknown key: %v", err)
 	}
 }

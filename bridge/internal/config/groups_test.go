@@ -10,7 +10,7 @@ import (
 )
 
 // groupsOf reads a file with these groups.
-func groupsOf(t *testing.T, groups string) (Groups, error) {
+func loadGroups(t *testing.T, groups string) (Groups, error) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "bridge.yml")
 	content := "database: {dsn: u@tcp(h:3306)/c}\nkeyFile: /k\nplugin: {secretFile: /s}\nadmin: {tokenFile: /t}\n" +
@@ -25,8 +25,8 @@ func groupsOf(t *testing.T, groups string) (Groups, error) {
 	return c.Accounts.Groups, nil
 }
 
-func TestGroupsAreRead(t *testing.T) {
-	got, err := groupsOf(t, `  - {name: all, accounts: ["*"]}
+func TestLoad_ReadsGroups(t *testing.T) {
+	got, err := loadGroups(t, `  - {name: all, accounts: ["*"]}
   - {name: eu, accounts: [eu-*], except: [eu-test], waves: [2, 25%, all], maximumFailures: 3,
      skipAbsent: true, awaitAbsent: 2m, settle: 1m, zones: [eu-*], labels: {env: prod}}
 `)
@@ -43,7 +43,7 @@ func TestGroupsAreRead(t *testing.T) {
 	}
 }
 
-func TestAGroupThatSomebodyMakesIsWrittenAsInTheFile(t *testing.T) {
+func TestParseGroup_UsesFileFormat(t *testing.T) {
 	g, err := ParseGroup(`{"name":"eu","accounts":["eu-*"],"waves":["1","10%"],"settle":"1m"}`)
 	want := Group{Name: "eu", Accounts: []string{"eu-*"}, Waves: []Wave{{Accounts: 1}, {Share: 0.1}},
 		Settle: time.Minute}
@@ -61,7 +61,7 @@ func TestAGroupThatSomebodyMakesIsWrittenAsInTheFile(t *testing.T) {
 	}
 }
 
-func TestGroupsThatMakeNoSenseAreRefused(t *testing.T) {
+func TestLoad_RejectsInvalidGroups(t *testing.T) {
 	for groups, want := range map[string]string{
 		`  - {accounts: ["*"]}`:                                        `accounts.groups[0].name: "" is not a valid account name`,
 		`  - {name: "eu-*", accounts: ["*"]}`:                          `accounts.groups[0].name: "eu-*" is not a valid account name`,
@@ -72,7 +72,7 @@ func TestGroupsThatMakeNoSenseAreRefused(t *testing.T) {
 		`  - {name: eu, accounts: ["*"], wave: [1]}`:                   "did you mean waves?",
 		"  - {name: eu, accounts: [a]}\n  - {name: EU, accounts: [b]}": `accounts.groups[1].name: duplicate group name "EU"`,
 	} {
-		if _, err := groupsOf(t, groups+"\n"); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := loadGroups(t, groups+"\n"); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s\ngot %v\nwant %s", groups, err, want)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/internal/glob"
 )
 
-const policies = `
+const policiesSection = `
 cache:
   policies:
   - accounts: ["prod-*", other]
@@ -21,8 +21,8 @@ cache:
   - {accounts: ["*-eu"], all: true}
 `
 
-func TestTheFirstPolicyThatCoversAnAccountHolds(t *testing.T) {
-	c, err := parse(minimal+policies, nil)
+func TestCachePolicies_FirstMatchApplies(t *testing.T) {
+	c, err := parseWithEnv(minimalConfig+policiesSection, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,14 +44,14 @@ func TestTheFirstPolicyThatCoversAnAccountHolds(t *testing.T) {
 	if got := c.Cache.Policy("test", glob.Match); got != nil {
 		t.Errorf("%+v", got)
 	}
-	c, err = parse(minimal+policies,
+	c, err = parseWithEnv(minimalConfig+policiesSection,
 		map[string]string{"FAIRLEAD_CACHE_POLICIES": `[{"accounts": ["*"], "omitKinds": ["pod"]}]`})
 	if err != nil || len(c.Cache.Policies) != 1 || c.Cache.Policies[0].OmitKinds[0] != "pod" {
 		t.Errorf("%+v, %v", c, err)
 	}
 }
 
-func TestPoliciesThatMakeNoSenseAreRefusedWithPlaceAndFix(t *testing.T) {
+func TestCachePolicies_RejectsInvalidSettings(t *testing.T) {
 	for content, want := range map[string]string{
 		"x":                              "fairlead-bridge.yml:2: cache.policies: expected a list",
 		"[x]":                            "fairlead-bridge.yml:2: cache.policies[0]: expected a mapping",
@@ -67,11 +67,11 @@ func TestPoliciesThatMakeNoSenseAreRefusedWithPlaceAndFix(t *testing.T) {
 		"[{accounts: [a], accounts: [b]}]":                                                                "already defined",
 		"[{accounts: [a], cachingPolicies: [{kubernetesKind: pod, maxEntriesPerAgent: 1, nonsense: 2}]}]": "cachingPolicies[0].nonsense: unknown setting",
 	} {
-		_, err := parse("cache:\n  policies: "+content+"\n"+minimal, nil)
+		_, err := parseWithEnv("cache:\n  policies: "+content+"\n"+minimalConfig, nil)
 		if err == nil || !strings.Contains(err.Error(), want) && want != "already defined" {
 			t.Errorf("%s: %v\nwant %s", content, err, want)
 		}
-		if _, err := parse(minimal, map[string]string{"FAIRLEAD_CACHE_POLICIES": content}); err == nil ||
+		if _, err := parseWithEnv(minimalConfig, map[string]string{"FAIRLEAD_CACHE_POLICIES": content}); err == nil ||
 			!strings.Contains(err.Error(), "FAIRLEAD_CACHE_POLICIES") {
 			t.Errorf("environment %s: %v", content, err)
 		}
