@@ -25,7 +25,8 @@ const (
 	objectsPerWrite = 10
 )
 
-// benchRows are bodies of 5 kB with a link each, as an agent would render them: made outside of what is measured.
+// generateRows returns n rows for each account, each with a 5 kB body and one link, as an agent would render them. Call
+// it outside the timed section.
 func generateRows(accounts, n, generation int) map[string][]*linkv1.Change {
 	filler := strings.Repeat("0123456789abcdef", 5000/16)
 	changes := map[string][]*linkv1.Change{}
@@ -40,9 +41,8 @@ func generateRows(accounts, n, generation int) map[string][]*linkv1.Change {
 	return changes
 }
 
-// BenchmarkCommit writes rows as many accounts do at once: new ones, the same with other bodies, and the same again.
-// "raw" are plain upserts of as many rows and links, without fences or checks, by as many connections: what the server
-// can do.
+// BenchmarkCommit writes rows of many accounts concurrently: new rows, changed rows and unchanged rows. The "raw"
+// baseline upserts the same rows and links with the same number of connections, without fences or validation.
 func BenchmarkCommit(b *testing.B) {
 	server := storetest.Start(b)
 	for _, workers := range []int{1, 4} {
@@ -81,13 +81,13 @@ func measure(b *testing.B, server *storetest.Server, rows int, f func()) {
 	bridgeCPU, serverCPU := cpuTime(b, "self"), cpuTime(b, strconv.Itoa(server.PID))
 	f()
 	b.ReportMetric(float64(rows)/b.Elapsed().Seconds(), "rows/s")
-	// What it costs does not depend on who else uses the machine.
+	// CPU time does not depend on other load on the machine.
 	b.ReportMetric(float64((cpuTime(b, "self")-bridgeCPU).Microseconds())/float64(rows), "bridge-µs/row")
 	b.ReportMetric(float64((cpuTime(b, strconv.Itoa(server.PID))-serverCPU).Microseconds())/float64(rows),
 		"server-µs/row")
 }
 
-// submitAll writes all accounts' changes, a few objects at a time.
+// submitAll writes the changes of all accounts, objectsPerWrite objects at a time.
 func (b *fixture) submitAll(t *testing.B, rows map[string][]*linkv1.Change) {
 	var wg sync.WaitGroup
 	var failed atomic.Int64
@@ -112,7 +112,7 @@ func (b *fixture) submitAll(t *testing.B, rows map[string][]*linkv1.Change) {
 	}
 }
 
-// upsertAll writes the same rows and links with the plainest statements there are, 200 in each, sorted.
+// upsertAll writes the same rows and links with plain upserts of 200 rows each, sorted by account.
 func (b *fixture) upsertAll(t *testing.B, rows map[string][]*linkv1.Change, connections int) {
 	accounts := slices.Sorted(maps.Keys(rows))
 	var wg sync.WaitGroup
@@ -159,14 +159,14 @@ func (b *fixture) upsertAll(t *testing.B, rows map[string][]*linkv1.Change, conn
 	wg.Wait()
 }
 
-// cpuTime is the processor time that a process has used.
+// cpuTime returns the CPU time that a process has used.
 func cpuTime(b *testing.B, process string) time.Duration {
 	b.Helper()
 	content, err := os.ReadFile("/proc/" + process + "/stat")
 	if err != nil {
 		b.Skip("no /proc: ", err)
 	}
-	// After the name in parentheses come state, … and, as 12th and 13th, user and system time in ticks of 10 ms.
+	// The 12th and 13th fields after the parenthesized name are the user and system time, in ticks of 10 ms.
 	fields := strings.Fields(string(content[strings.LastIndexByte(string(content), ')')+1:]))
 	ticks := 0
 	for _, f := range fields[11:13] {
@@ -179,7 +179,7 @@ func cpuTime(b *testing.B, process string) time.Duration {
 	return time.Duration(ticks) * 10 * time.Millisecond
 }
 
-// BenchmarkDigest asks for the digests of all accounts of a table at once.
+// BenchmarkDigest requests the digests of all accounts in a table concurrently.
 func BenchmarkDigest(b *testing.B) {
 	const accounts, rows = 200, 100
 	fx := newFixture(b, storetest.Start(b).NewDatabase(b), cache.Options{})

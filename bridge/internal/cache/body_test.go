@@ -29,7 +29,8 @@ func TestValidateBody_AcceptsWhitespaceAndEscapes(t *testing.T) {
 	}
 }
 
-// FuzzCheckBody looks for bodies that break the check, and for accepted ones that a JSON decoder reads differently.
+// FuzzCheckBody searches for bodies that crash validateBody, and for accepted bodies that encoding/json reads
+// differently.
 func FuzzCheckBody(f *testing.F) {
 	f.Add([]byte(validBody))
 	f.Add([]byte(`{"attributes":{"name":"r"},"id":"x","relationships":{},"ttlSeconds":600}`))
@@ -59,8 +60,7 @@ func FuzzCheckBody(f *testing.F) {
 	})
 }
 
-// FuzzReader compares what the reader takes with what the standard library takes, and what it reads of an object with
-// what that reads.
+// FuzzReader verifies that jsonReader and encoding/json accept the same inputs, and read the same object members.
 func FuzzReader(f *testing.F) {
 	for _, seed := range []string{
 		validBody, `{"a":{"b":[1,2,{"c":"\\\""}]},"d":null,"e":-1.5e+7}`, ` { "\u0000" : [ ] , "x":true} `,
@@ -95,7 +95,7 @@ func FuzzReader(f *testing.F) {
 	})
 }
 
-// compareMembers reads an object in both ways.
+// compareMembers verifies that jsonReader and encoding/json read the same members from an object.
 func compareMembers(t *testing.T, object []byte) {
 	t.Helper()
 	got := map[string]json.RawMessage{}
@@ -109,7 +109,7 @@ func compareMembers(t *testing.T, object []byte) {
 		return err
 	})
 	if err != nil {
-		return // no object, or a name that duplicate field
+		return // not an object, or it has a duplicate field
 	}
 	want := map[string]json.RawMessage{}
 	if err := json.Unmarshal(object, &want); err != nil {
@@ -125,13 +125,13 @@ func compareMembers(t *testing.T, object []byte) {
 	}
 }
 
-// halves tells whether valid JSON holds half a surrogate pair: U+FFFD stands in its place when Go has read it.
+// hasUnpairedSurrogate reports whether valid JSON contains an unpaired surrogate, which Go decodes as U+FFFD.
 func hasUnpairedSurrogate(data []byte) bool {
 	return strings.Count(decodedStrings(data), "\uFFFD") > strings.Count(string(data),
 		"\uFFFD")+strings.Count(strings.ToLower(string(data)), `\ufffd`)
 }
 
-// compact is valid JSON without escapes of what needs none.
+// decodedStrings returns the concatenation of all decoded strings in valid JSON.
 func decodedStrings(data []byte) string {
 	var text strings.Builder
 	for tokens := json.NewDecoder(bytes.NewReader(data)); ; {
@@ -187,7 +187,7 @@ func TestJSONReader_RejectsDuplicateFields(t *testing.T) {
 }
 
 func BenchmarkCheckBody(b *testing.B) {
-	// A body of 4 KiB like that of a pod: names, short texts, and an annotation.
+	// The body resembles a pod of 4 KiB: field names, short strings and an annotation.
 	container := `,{"env":[{"name":"HOME","value":"/home/web"}],"image":"registry.example.com/team/web:1.2.3","imagePullPolicy":"IfNotPresent","ports":[{"containerPort":8080,"protocol":"TCP"}],"resources":{"limits":{"cpu":"1","memory":"512Mi"}}}`
 	body := []byte(strings.Replace(validBody, `"a":["}",`, `"x":"`+strings.Repeat("abcdefgh", 100)+`","a":["}"`+
 		strings.Repeat(container, 10)+",", 1))

@@ -27,7 +27,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// bench is a writer that runs on a database of its own.
+// fixture is a running writer with its own database.
 type fixture struct {
 	*storetest.DB
 
@@ -62,7 +62,7 @@ func (b *fixture) attach(account string) uint64 {
 	return epoch
 }
 
-// write submits and waits.
+// write submits changes and waits for the result.
 func (b *fixture) write(account string, epoch uint64, changes ...*linkv1.Change) cache.Result {
 	b.t.Helper()
 	return b.await(b.submit(account, epoch, changes...))
@@ -89,7 +89,7 @@ func (b *fixture) await(done <-chan cache.Result) cache.Result {
 	}
 }
 
-// until waits for a condition.
+// waitFor waits until f returns true.
 func (b *fixture) waitFor(description string, f func() bool) {
 	b.t.Helper()
 	must.Eventually(b.t, 30*time.Second, description, f)
@@ -104,7 +104,8 @@ func (b *fixture) awaitLockWait() {
 	})
 }
 
-// value reads a metric; label is the value of its only label, if it has one.
+// metricValue returns the sum of a metric's series. If label is not empty, it includes only series whose first label
+// has that value.
 func metricValue(t *testing.T, metrics prometheus.Gatherer, name, label string) (sum float64) {
 	t.Helper()
 	families, err := metrics.Gather()
@@ -137,7 +138,7 @@ func newKey(typ, scope, name string) *linkv1.Key {
 
 func podKey(name string) *linkv1.Key { return newKey("pod", "web", name) }
 
-// body is what an agent would render, more or less.
+// renderBody returns a body that resembles what an agent renders.
 func renderBody(account string, k *linkv1.Key, extra string) []byte {
 	id := rowID(account, k)
 	if k.GetType() == "applications" || k.GetType() == "clusters" {
@@ -221,7 +222,7 @@ func TestWriter_WithRealServer(t *testing.T) {
 	}
 }
 
-// Azure's servers are like this: a table is found by any case, and listed in lower case.
+// Azure's servers use this setting: table names are case-insensitive, and are listed in lowercase.
 func TestWriter_SupportsLowercaseTableNames(t *testing.T) {
 	server := storetest.Start(t, "--lower-case-table-names=1")
 	for name, test := range map[string]func(*testing.T, *storetest.Server, *storetest.DB){"groups": testStoredGroups,
@@ -288,7 +289,7 @@ func testRepeatedWrite(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 
 func testFencedWrite(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	invariant.Fencing(t)
-	// One worker that is busy: what comes meanwhile shares the next transaction.
+	// While the only worker is busy, all submitted writes share the next transaction.
 	b := newFixture(t, d, cache.Options{Workers: 1})
 	old, other := b.attach("old"), b.attach("other")
 	b.mustWrite("old", old, putRowChange("old", podKey("p"), "1"))
@@ -417,14 +418,14 @@ func testWriteOrder(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if !slices.IsSorted(completed) {
 		t.Errorf("writes ended out of order: %v", completed)
 	}
-	// The last of each: 199 deletes pod 1, 198 wrote pod 0, 197 pod 2.
+	// The last write for each pod wins: 199 deletes pod 1, 198 writes pod 0, and 197 writes pod 2.
 	got := b.QueryStrings(t, `SELECT CONCAT(SUBSTRING_INDEX(id, ':', -1), '=', JSON_VALUE(body, '$.attributes.manifest.x')) FROM cats_v1_pod ORDER BY id`)
 	if want := []string{"0=198", "2=197"}; !slices.Equal(got, want) {
 		t.Errorf("rows %v, want %v", got, want)
 	}
 }
 
-// xor is what an agent computes of bodies.
+// xorHashes returns the XOR of the body hashes, as an agent computes it.
 func xorHashes(bodies ...[]byte) (x uint64) {
 	for _, body := range bodies {
 		sum := sha256.Sum256(body)

@@ -31,13 +31,13 @@ func TestQuota_LimitsEachAccount(t *testing.T) {
 		}
 	}
 	for round := range 4 {
-		// What is put again is no more than before, however often.
+		// Writing the same items again does not count against the quota.
 		for n := range 5 {
 			b.mustWrite("greedy", greedy, application("greedy", n), link(n))
 		}
 		b.mustWrite("modest", modest, application("modest", round))
 	}
-	// The cap holds in the write that meets it: what is there already goes through, and so does what there is room for.
+	// A write that reaches the quota is split: existing items, and new items that still fit, are stored.
 	partial := b.write("modest", modest, application("modest", 4), application("modest", 5), application("modest", 0),
 		application("modest", 6), application("modest", 4))
 	if partial.Err != nil || len(partial.Rejected) != 2 {
@@ -46,7 +46,7 @@ func TestQuota_LimitsEachAccount(t *testing.T) {
 	checkRejected(greedy, "greedy", "has reached its limit of 5 applications (cache.maximumApplications)", application("greedy", 6),
 		application("greedy", 7))
 	checkRejected(greedy, "greedy", "has reached its limit of 5 links (cache.maximumLinks)", link(6))
-	// Everything else goes on, and so do others.
+	// Other types and other accounts are not affected.
 	b.mustWrite("greedy", greedy, putRowChange("greedy", podKey("p"), "1"), deleteRowChange(podKey("p")))
 	b.mustWrite("modest", modest, application("modest", 3), putLinkChange(newKey("applications", "", "app-0"),
 		podKey("p")))
@@ -94,7 +94,8 @@ func TestKindFilter_RejectsKindsOutsidePolicy(t *testing.T) {
 	for account, c := range map[string]struct{ stored, rejected []string }{
 		"plain": {[]string{"pod", "applications", "clusters", "networkPolicy"},
 			[]string{"secret", "CronTab.stable.example.com", "event"}},
-		// Two kinds of the policy may be spelt in ways that only an API server knows: two further types, and no more.
+		// Two kinds in the policy use short names that only an API server can resolve, so exactly two additional types
+		// are allowed.
 		"named": {[]string{"deployment", "CronTab.stable.example.com", "VirtualService.networking.istio.io",
 			"configMap"}, []string{"replicaSet", "pod", "Gateway.networking.istio.io", "service"}},
 		"all": {[]string{"configMap", "Widget.example.com"}, []string{"secret"}},
@@ -124,7 +125,7 @@ func TestKindFilter_RejectsKindsOutsidePolicy(t *testing.T) {
 	if r.Err != nil || len(r.Rejected) != 0 {
 		t.Errorf("deleting missing rows: %v %v", r.Err, r.Rejected)
 	}
-	// A policy that changes while the bridge runs holds from the next write on.
+	// A policy change applies to the next write.
 	policies["beyond"] = &linkv1.CachePolicy{Kinds: []string{"service"}}
 	if r := b.write("beyond", epoch, putRowChange("beyond", keyOfType("service"), "1"), putRowChange("beyond",
 		keyOfType("pod"), "2")); r.Err != nil ||

@@ -13,8 +13,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// failover raises each error that a server answers with around a failover, as long as the trouble lasts. A trigger says
-// them in place of the servers that cannot be had here.
+// testFailoverErrors injects each error that a server returns during a failover, until the write has been retried. A
+// trigger raises the errors in place of a real cluster.
 func testFailoverErrors(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	metrics := prometheus.NewRegistry()
 	b := newFixture(t, d, cache.Options{Metrics: metrics})
@@ -30,7 +30,7 @@ func testFailoverErrors(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		before := retries()
 		done := b.submit("a", epoch, putRowChange("a", podKey("p"), fmt.Sprint(number)))
 		b.waitFor("the write is retried", func() bool { return retries() >= before+2 })
-		// Others go on meanwhile.
+		// Other accounts are not blocked in the meantime.
 		b.mustWrite("b", other, putRowChange("b", newKey("service", "web", "s"), fmt.Sprint(number)))
 		b.Exec(t, "DELETE FROM trouble")
 		if r := b.await(done); r.Err != nil || len(r.Rejected) > 0 {
@@ -46,7 +46,7 @@ func testFailoverErrors(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-// readOnly makes the server a replica under the writer's connections, and a primary again.
+// testReadOnlyServer makes the server read-only while the writer is connected, and then writable again.
 func testReadOnlyServer(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	metrics := prometheus.NewRegistry()
 	restricted := *d
@@ -54,7 +54,7 @@ func testReadOnlyServer(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b := newFixture(t, &restricted, cache.Options{Workers: 1, Metrics: metrics})
 	epoch := b.attach("a")
 	b.mustWrite("a", epoch, putRowChange("a", podKey("p"), "0"))
-	// Several connections that nobody uses at the moment.
+	// Fill the pool with idle connections.
 	for range 8 {
 		b.waitFor("digests are read", func() bool {
 			_, _, err := b.writer.Digest(t.Context(), "a", podGroup, cache.VerifyRateLimited)
@@ -81,14 +81,15 @@ func testReadOnlyServer(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-// everyStatement lets each statement of one transaction fail in each way; its COMMIT too, whose outcome the writer then
-// cannot know. The tables end as if nothing had gone wrong, and who wrote hears of nothing.
+// testFaultInjection injects every fault into every statement of one transaction, including the COMMIT, whose outcome
+// is then unknown to the writer. The tables must end in the same state as without faults, and the caller must see no
+// error.
 func testFaultInjection(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	f := d.NewFaultProxy(t)
 	b := newFixture(t, f.DB, cache.Options{Workers: 1})
 	epoch := b.attach("a")
 	app := func(name string) *linkv1.Key { return newKey("applications", "", name) }
-	// write writes the state before, and then what changes it, with a fault.
+	// write resets the tables to the initial state, and then applies a change with a fault.
 	write := func(position int, fault storetest.Fault) (cache.Result, string) {
 		f.InjectFault(0, storetest.Fault{})
 		for _, table := range d.QueryStrings(t,
@@ -105,7 +106,7 @@ func testFaultInjection(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		return r, strings.Join(d.QueryStrings(t, `SELECT CONCAT_WS(' ', id, agent, body_hash) FROM cats_v1_pod UNION ALL SELECT CONCAT_WS(' ', id, agent, body_hash) FROM cats_v1_applications
  UNION ALL SELECT CONCAT_WS(' ', uuid, id, rel_id) FROM cats_v1_applications_rel ORDER BY 1`), "\n")
 	}
-	write(0, storetest.Fault{}) // tables are made
+	write(0, storetest.Fault{}) // creates the tables
 	_, want := write(0, storetest.Fault{})
 	statements := f.Statements()
 	if n := len(statements); n < 9 || !strings.HasPrefix(statements[n-1], "COMMIT") || strings.Count(want, "\n") != 4 {

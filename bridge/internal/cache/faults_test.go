@@ -22,7 +22,7 @@ func testPoisonRow(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b := newFixture(t, d, cache.Options{Workers: 1})
 	epoch, other := b.attach("a"), b.attach("b")
 	b.mustWrite("a", epoch, putRowChange("a", podKey("0"), "1"))
-	// A row that passes our checks and not the database's.
+	// Make the database reject a row that passes validation.
 	b.Exec(t, "ALTER TABLE cats_v1_pod ADD CONSTRAINT picky CHECK (body NOT LIKE '%poison%')")
 	var changes []*linkv1.Change
 	for i := range 20 {
@@ -47,8 +47,8 @@ func testPoisonRow(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-// load writes many states of two rows for each of some accounts while f makes trouble, and checks that the last ones
-// are there.
+// writeUnderDisruption repeatedly updates two rows of each account while disrupt runs, and verifies that the last
+// states are stored.
 func writeUnderDisruption(t *testing.T, b *fixture, accounts, writes int, disrupt func(ctx context.Context)) {
 	t.Helper()
 	for i := range accounts {
@@ -132,7 +132,7 @@ func testDeadlockRetry(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 				t.Fatal(err)
 			}
 		}
-		// The heavier transaction wins.
+		// InnoDB rolls back the smaller transaction, so make this one larger.
 		for i := range 300 {
 			if _, err := tx.ExecContext(t.Context(), "INSERT INTO weight VALUES (?)", 1000*(n+1)+i); err != nil {
 				t.Fatal(err)
@@ -185,7 +185,7 @@ func testLockedRow(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	stop()
 	b.writer = cache.New(cache.Options{Store: b.store, Workers: 1})
 
-	tx, err := b.SQL.BeginTx(t.Context(), &sql.TxOptions{Isolation: sql.LevelReadCommitted}) // no lock but the row's
+	tx, err := b.SQL.BeginTx(t.Context(), &sql.TxOptions{Isolation: sql.LevelReadCommitted}) // avoids gap locks
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -194,7 +194,7 @@ func testLockedRow(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		rowID("a", podKey("p"))); err != nil {
 		t.Fatal(err)
 	}
-	// Both wait when the writer starts, so that they share its first transaction.
+	// Both writes are queued before the writer starts, so they share its first transaction.
 	second := b.submit("a", 1, putRowChange("a", podKey("p"), "second"))
 	otherAccount := b.submit("b", 1, putRowChange("b", podKey("p"), "1"))
 	defer run()()
@@ -238,7 +238,7 @@ func testDroppedTable(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if b.Count(t, "cats_v1_pod", "TRUE") != 1 {
 		t.Error("the row was not recreated")
 	}
-	// Without the templates nothing can be made: the write waits for Clouddriver.
+	// Without the templates no table can be created, so the write waits for Clouddriver.
 	b.Exec(t, "DROP TABLE cats_v1_pod, cats_v1_pod_rel")
 	b.Exec(t, "RENAME TABLE cats_v1_resource_template TO away")
 	done := b.submit("a", epoch, putRowChange("a", podKey("p"), "1"))
@@ -287,7 +287,7 @@ func testFullQueue(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			t.Error(r.Err)
 		}
 	}
-	// One that is larger than the whole queue gets through when it is alone.
+	// A write that is larger than the whole queue is admitted once the queue is empty.
 	var many []*linkv1.Change
 	for i := range 25 {
 		many = append(many, putRowChange("a", podKey(fmt.Sprint(i)), "2"))

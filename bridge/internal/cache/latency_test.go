@@ -17,8 +17,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/invariant"
 )
 
-// distance is a proxy to a database that is far away: each byte arrives a while after it was sent, however many are
-// under way.
+// latencyProxy is a TCP proxy that adds a fixed delay in each direction, without limiting throughput.
 type latencyProxy struct {
 	listener    net.Listener
 	serverAddr  string
@@ -57,7 +56,7 @@ func (d *latencyProxy) accept() {
 	}
 }
 
-// carry brings bytes from one end to the other until one of them closes.
+// forward copies bytes from one connection to the other, with the delay, until the source closes.
 func (d *latencyProxy) forward(to, from net.Conn) {
 	type chunk struct {
 		bytes []byte
@@ -68,7 +67,7 @@ func (d *latencyProxy) forward(to, from net.Conn) {
 		defer func() { _ = to.Close() }()
 		for p := range inFlight {
 			time.Sleep(time.Until(p.due))
-			_, _ = to.Write(p.bytes) // after an error nobody reads
+			_, _ = to.Write(p.bytes) // a failed connection has no reader
 		}
 	})
 	defer close(inFlight)
@@ -84,9 +83,9 @@ func (d *latencyProxy) forward(to, from net.Conn) {
 	}
 }
 
-// farAway writes to a database at a round trip of 300 ms: what comes meanwhile shares the next transaction, so that the
-// writer keeps up and nothing waits for more than a few of them; an attach at another bridge, which needs the fence
-// that they hold, comes through.
+// testHighLatency writes to a database with a round-trip time of 300 ms. Writes that arrive during a transaction must
+// share the next one, so that the writer keeps up. An attach from another bridge must succeed, although those
+// transactions lock its fence.
 func testHighLatency(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	invariant.Fencing(t)
 	cfg, err := mysql.ParseDSN(d.DSN)
@@ -122,7 +121,7 @@ func testHighLatency(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			}
 		}
 	}
-	// Another bridge takes an account while its writes are under way.
+	// Another bridge attaches an account while its writes are in progress.
 	if epoch, _, err := direct.Attach(t.Context(), "a0", "elsewhere", 0); err != nil || epoch != 2 {
 		t.Errorf("an attach during the writes: epoch %d, %v", epoch, err)
 	}
@@ -146,7 +145,7 @@ func testHighLatency(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-// transactions are how many there were, and how many writes they had.
+// transactionStats returns the number of committed transactions, and the total number of writes in them.
 func transactionStats(t *testing.T, metrics prometheus.Gatherer) (count int, writes float64) {
 	t.Helper()
 	families, err := metrics.Gather()

@@ -34,7 +34,7 @@ func TestValidateBody_AcceptsRealObjects(t *testing.T) {
 			}
 			changes, err := inventory.Put(object)
 			if err != nil {
-				continue // an id that is too long
+				continue // the ID is too long
 			}
 			for _, c := range changes {
 				if c.Kind != cats.PutRow {
@@ -60,8 +60,8 @@ func TestValidateBody_AcceptsRealObjects(t *testing.T) {
 	}
 }
 
-// KubernetesManifest.getSpecAsMap (Clouddriver 1.27 to 2026.3) takes a spec that is no map for none, and getStatus
-// returns any value.
+// KubernetesManifest.getSpecAsMap (Clouddriver 1.27 to 2026.3) treats a spec that is not a map as missing, and
+// getStatus returns any value.
 func TestReadManifest_AllowsAnySpecInCustomResources(t *testing.T) {
 	for _, c := range []struct {
 		apiVersion, kind, rest string

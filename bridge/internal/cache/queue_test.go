@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Four workers and forty accounts, each with a few tasks of 10 changes.
+// newFilledQueue returns a queue for 4 workers with 40 accounts, whose tasks have 10 changes each.
 func newFilledQueue(t *testing.T, tasksPerAccount int) *queue {
 	t.Helper()
 	q := newQueue(1<<20, 100_000, 4)

@@ -82,7 +82,7 @@ func testInvalidBodies(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	if n := b.Count(t, "cats_v1_pod", "TRUE"); n != 0 {
 		t.Errorf("%d rows were stored that should not be", n)
 	}
-	// A colon in a name is a semicolon in its id, and either may be in the body.
+	// A colon in a name becomes a semicolon in the ID, and the body may contain either.
 	role := newKey("clusterRole", "", "system:node")
 	b.mustWrite("a", epoch, putRowChange("a", role, "1"))
 	if got := b.QueryStrings(t,
@@ -100,7 +100,7 @@ func testCollationCollisions(t *testing.T, _ *storetest.Server, d *storetest.DB)
 	b := newFixture(t, d, cache.Options{})
 	epoch := b.attach("a")
 	app := func(name string) *linkv1.Key { return newKey("applications", "", name) }
-	// Together: the first in byte order is stored, the others are reported.
+	// Within one write, the first name in byte order is stored and the others are rejected.
 	r := b.write("a", epoch, putRowChange("a", app("web"), ""), putRowChange("a", app("Web"), ""),
 		putRowChange("a", app("wéb"), ""), putRowChange("a", app("else"), ""))
 	if r.Err != nil || len(r.Rejected) != 2 {
@@ -111,7 +111,7 @@ func testCollationCollisions(t *testing.T, _ *storetest.Server, d *storetest.DB)
 		[]string{"else", "Web"}) {
 		t.Errorf("stored %v", got)
 	}
-	// One after the other: what is there stays as it is.
+	// In a later write, the existing row is kept.
 	before := b.RowsChanged(t)
 	if r := b.write("a", epoch, putRowChange("a", app("WEB"), "")); len(r.Rejected) != 1 || r.Rejected[0].GetKey() != "/WEB" {
 		t.Errorf("%v, %s", r.Err, rejectionReasons(r))
@@ -120,13 +120,13 @@ func testCollationCollisions(t *testing.T, _ *storetest.Server, d *storetest.DB)
 	if n := b.RowsChanged(t) - before; n != 0 {
 		t.Errorf("%d rows changed", n)
 	}
-	// When the first goes, another one can come in the same write.
+	// One write can delete the existing row and store a colliding row.
 	b.mustWrite("a", epoch, putRowChange("a", app("web"), ""), deleteRowChange(app("Web")))
 	if got := b.QueryStrings(t, "SELECT id FROM cats_v1_applications WHERE id LIKE '%web'"); !slices.Equal(got,
 		[]string{"kubernetes.v2:logical:applications:web"}) {
 		t.Errorf("stored %v", got)
 	}
-	// Agents whose names fold to ours are not ours.
+	// An agent name that is equal only under the collation belongs to another account.
 	b.Exec(t, `INSERT INTO cats_v1_applications (id, agent, body_hash, body, last_updated) VALUES ('kubernetes.v2:logical:applications:x', 'A/KubernetesCoreCachingAgent[1/1]', REPEAT('f', 64), '{}', 1)`)
 	if entries, err := b.writer.Entries(t.Context(), "a", &linkv1.Group{Type: "applications"}); err != nil ||
 		len(entries) != 2 {

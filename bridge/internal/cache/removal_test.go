@@ -75,7 +75,7 @@ func testRemove(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 			putLinkChange(app, replicaSet), putRowChange(account, newKey("X.example.com", "", "x"), "1"))...)
 	}
 	b.Exec(t, `INSERT INTO cats_v1_pod (id, agent, body_hash, body, last_updated) VALUES ('kubernetes.v2:infrastructure:pod:a_b:web:p', 'a_b/KubernetesCoreCachingAgent[1/3]', '', '{}', 1)`)
-	// Another table namespace's table is not ours.
+	// A table of another table namespace must not be touched.
 	b.Exec(t, "CREATE TABLE cats_v1_blue_pod LIKE cats_v1_pod")
 	b.Exec(t, `INSERT INTO cats_v1_blue_pod SELECT * FROM cats_v1_pod WHERE agent LIKE 'a\_b/%'`)
 	n, err := b.writer.Remove(t.Context(), "a_b")
@@ -106,7 +106,7 @@ func testRemove(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	}
 }
 
-// removalTwice has two bridges remove one account. Whoever says that it is removed must be right.
+// testConcurrentRemovals removes one account from two bridges. When either reports success, no rows may remain.
 func testConcurrentRemovals(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	one, two := newFixture(t, d, cache.Options{}), newFixture(t, d, cache.Options{})
 	var changes []*linkv1.Change
@@ -132,7 +132,8 @@ func testConcurrentRemovals(t *testing.T, _ *storetest.Server, d *storetest.DB) 
 					t.Error(err)
 					return
 				}
-				time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond) // as nobody tries again at once
+				// real callers also wait before they retry
+				time.Sleep(time.Duration(random.IntN(200)) * time.Millisecond)
 			}
 		})
 	}
@@ -142,7 +143,7 @@ func testConcurrentRemovals(t *testing.T, _ *storetest.Server, d *storetest.DB) 
 	}
 }
 
-// removalAmongOthers has other accounts write all the time, so that deletions share their transactions.
+// testRemoveUnderLoad keeps other accounts writing, so that the deletions share their transactions.
 func testRemoveUnderLoad(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b := newFixture(t, d, cache.Options{Workers: 1})
 	epoch := b.attach("a")

@@ -16,8 +16,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// stock writes as Clouddriver's SqlCache does for its own account: each statement is a transaction, READ COMMITTED,
-// rows in the order of a hash map, a hundred in a statement, and evictions by id across all agents.
+// fakeSQLCache writes like Clouddriver's SqlCache does for an account of the built-in provider. Each statement is a
+// READ COMMITTED transaction, with up to a hundred rows in hash map order. Evictions delete by ID across all agents.
 type fakeSQLCache struct {
 	t       *testing.T
 	db      *sql.DB
@@ -44,7 +44,7 @@ func (s *fakeSQLCache) exec(query string, args ...any) {
 	}
 }
 
-// put is SqlCache.storeAuthoritative's third step.
+// putRows mimics the third step of SqlCache.storeAuthoritative.
 func (s *fakeSQLCache) putRows(typ string, keys []*linkv1.Key, state string) {
 	s.random.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
 	args := make([]any, 0, 5*len(keys))
@@ -57,7 +57,7 @@ func (s *fakeSQLCache) putRows(typ string, keys []*linkv1.Key, state string) {
 		` ON DUPLICATE KEY UPDATE application = VALUES(application), body_hash = VALUES(body_hash), body = VALUES(body), last_updated = VALUES(last_updated)`, args...)
 }
 
-// evict is SqlCache.evictAll: whose rows they are does not matter to it.
+// evictRows mimics SqlCache.evictAll, which ignores the agent of a row.
 func (s *fakeSQLCache) evictRows(typ string, keys []*linkv1.Key) {
 	args := make([]any, len(keys))
 	for i, k := range keys {
@@ -66,7 +66,7 @@ func (s *fakeSQLCache) evictRows(typ string, keys []*linkv1.Key) {
 	s.exec(`DELETE FROM cats_v1_`+typ+` WHERE id IN (`+strings.Repeat(",?", len(keys))[1:]+`)`, args...)
 }
 
-// link and unlink are SqlCache.storeInformative's writes.
+// putLinks and deleteLinks mimic the writes of SqlCache.storeInformative.
 func (s *fakeSQLCache) putLinks(uuids []string) {
 	args := make([]any, 0, 4*len(uuids))
 	for i, u := range uuids {
@@ -84,7 +84,7 @@ func (s *fakeSQLCache) deleteLinks(uuids []string) {
 	}
 }
 
-// appNames order differently by bytes and by the tables' collation.
+// applicationKeys returns keys whose byte order differs from their order under the tables' collation.
 func applicationKeys(n int) []*linkv1.Key {
 	keys := make([]*linkv1.Key, n)
 	for i := range keys {
@@ -93,7 +93,8 @@ func applicationKeys(n int) []*linkv1.Key {
 	return keys
 }
 
-// stockBeside runs stock accounts and agent accounts on the same tables, and on the same applications.
+// testAlongsideBuiltinProvider writes accounts of the built-in provider and of agents concurrently, to the same tables
+// and applications.
 func testAlongsideBuiltinProvider(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 	b := newFixture(t, d, cache.Options{MaxTransactionChanges: 200})
 	const agents, builtinAccounts, rounds, apps, pods = 6, 3, 60, 24, 40
@@ -105,8 +106,8 @@ func testAlongsideBuiltinProvider(t *testing.T, _ *storetest.Server, d *storetes
 	}
 	before := b.DeadlockCount(t)
 	var wg sync.WaitGroup
-	// Stock accounts deadlock with each other where one puts unsorted rows that another evicts; that is not what is
-	// looked for.
+	// Built-in accounts deadlock with each other when one writes unsorted rows that another evicts. This test is not
+	// about those deadlocks, so the mutex prevents them.
 	var applicationsMu sync.Mutex
 	seeds := seed.Rand(t)
 	for i := range agents {
@@ -116,7 +117,8 @@ func testAlongsideBuiltinProvider(t *testing.T, _ *storetest.Server, d *storetes
 			for n := range rounds {
 				var changes []*linkv1.Change
 				for _, app := range applicationKeys(apps) {
-					// In part new, in part gone: the first and the last member come and go.
+					// Applications are created and deleted at random, as when their first resource appears or their
+					// last one disappears.
 					if random.IntN(3) == 0 {
 						changes = append(changes, deleteRowChange(app), deleteLinkChange(app, podKey("p")))
 					} else {
@@ -160,16 +162,15 @@ func testAlongsideBuiltinProvider(t *testing.T, _ *storetest.Server, d *storetes
 		})
 	}
 	wg.Wait()
-	// No statement failed, and none had to run again. With rows in another order than the server's there were more than
-	// forty.
+	// No statement may need a retry. If rows are not written in the server's order, more than forty deadlocks occur.
 	if n := b.DeadlockCount(t) - before; n > 1 || n == 1 && !isPurgeDeadlock(d.LatestDeadlock(t)) {
 		t.Errorf("the server detected %d deadlocks\n%s", n, d.LatestDeadlock(t))
 	}
 }
 
-// purged tells whether a deadlock is of the server's making: READ COMMITTED locks no gaps, but when a deleted row is
-// purged, those who wait for it get the gap in which it was, all of them, and none can insert there. It is seldom, no
-// order of rows helps, and the writer repeats what the server rolls back.
+// isPurgeDeadlock reports whether a deadlock was caused by InnoDB's purge. READ COMMITTED takes no gap locks, but when
+// a deleted row is purged, all transactions that wait for it inherit a gap lock and block each other's inserts. This is
+// rare, no row order prevents it, and the writer retries the transaction.
 func isPurgeDeadlock(deadlock string) bool {
 	waits := strings.Split(deadlock, "WAITING FOR THIS LOCK TO BE GRANTED:")[1:]
 	return len(waits) > 0 && !slices.ContainsFunc(waits, func(wait string) bool {

@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/config"
 )
 
-// minimal is the shortest configuration that is complete.
+// minimalConfig is the shortest valid configuration.
 const minimalConfig = `
 keyFile: /secrets/key
 database:
@@ -173,7 +173,7 @@ func TestLoad_ReportsMissingFile(t *testing.T) {
 	}
 }
 
-// Install paths name a file in the volume of a ConfigMap that nobody has to make.
+// The install manifests point to a file in the volume of an optional ConfigMap.
 func TestLoad_AllowsMissingFileFromEnvironment(t *testing.T) {
 	volume := t.TempDir()
 	file := filepath.Join(volume, "fairlead-bridge.yml")
@@ -207,7 +207,7 @@ func TestLoad_AllowsMissingFileFromEnvironment(t *testing.T) {
 
 // TestKeys_CoverEveryField verifies that exactly one key sets each field of Config.
 func TestKeys_CoverEveryField(t *testing.T) {
-	fields := -2 // File is where all of it comes from, and Notes are about it
+	fields := -2 // File and Notes are not settings
 	var count func(reflect.Type)
 	count = func(t reflect.Type) {
 		for i := range t.NumField() {
@@ -254,7 +254,7 @@ func TestKeys_CoverEveryField(t *testing.T) {
 	}
 }
 
-// difference names the field that a key sets.
+// changedField returns the name of the field that a key sets.
 func changedField(base *config.Config, k config.Key, value string) string {
 	c := *base
 	config.SetForTest(&c, k, value)

@@ -11,7 +11,8 @@ import (
 
 var update = flag.Bool("update", false, "regenerate docs/bridge-configuration.md")
 
-// policies describes cache.policies, whose members are not in the table of keys. A ~ stands for a backtick.
+// policiesSection documents the policy settings, whose fields are not in the key table. Each ~ is replaced by a
+// backtick.
 var policiesSection = strings.ReplaceAll(`
 ## Caching policies
 

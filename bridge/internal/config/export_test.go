@@ -1,4 +1,4 @@
 package config
 
-// SetForTest sets the field of a key without any check of the whole.
+// SetForTest sets the field of a key without validating the configuration.
 func SetForTest(c *Config, k Key, value string) { _ = setFromString(k.field(c), value) }

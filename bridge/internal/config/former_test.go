@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// taken is a configuration of which the rest is in the environment.
+// parseWithRequiredEnv parses text, with all required settings supplied by the environment.
 func parseWithRequiredEnv(text string) (*Config, error) {
 	env := map[string]string{
 		"FAIRLEAD_KEY_FILE": "/key", "FAIRLEAD_DATABASE_DSN": "u:p@tcp(mysql:3306)/c",

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// groupsOf reads a file with these groups.
+// loadGroups loads a configuration file that has the given accounts.groups.
 func loadGroups(t *testing.T, groups string) (Groups, error) {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "bridge.yml")
