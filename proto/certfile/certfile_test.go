@@ -111,7 +111,7 @@ func TestParse_RejectsInvalidInput(t *testing.T) {
 	}
 }
 
-// TestPair_ReloadsOnlyValidFiles uses the fake clock: files are looked at once a second.
+// TestPair_ReloadsOnlyValidFiles uses a fake clock, because files are polled at most once a second.
 func TestPair_ReloadsOnlyValidFiles(t *testing.T) {
 	dir := t.TempDir()
 	first, second := newECKey(t), newECKey(t)

@@ -53,7 +53,7 @@ func (a *testCA) leaf(serial int64) *x509.Certificate {
 	return &x509.Certificate{RawIssuer: a.certificate.RawSubject, SerialNumber: big.NewInt(serial)}
 }
 
-// TestRevocations_ReloadsOnlyTrustedLists uses the fake clock: files are looked at once a second.
+// TestRevocations_ReloadsOnlyTrustedLists uses a fake clock, because files are polled at most once a second.
 func TestRevocations_ReloadsOnlyTrustedLists(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()

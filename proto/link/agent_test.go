@@ -113,7 +113,7 @@ func TestAgent_DisconnectsFromIncompatibleBridge(t *testing.T) {
 	}
 }
 
-// TestAgent_SupportsPreviousFormat has a next format that does not exist yet.
+// TestAgent_SupportsPreviousFormat uses hypothetical future format versions.
 func TestAgent_SupportsPreviousFormat(t *testing.T) {
 	for _, c := range []struct {
 		format, oldest uint32 // the bridge's formats

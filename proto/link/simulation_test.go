@@ -206,7 +206,7 @@ func TestSimulationUnderFaults(t *testing.T) {
 	t.Logf("%d steps from seed %d, %.0f steps/s", steps, seed, float64(steps)/time.Since(begin).Seconds())
 }
 
-// TestSimulation_DetectsInjectedBugs shows that the invariants are looked at: each has a bug that only it keeps out.
+// TestSimulation_DetectsInjectedBugs verifies the invariant checks, by injecting one bug for each check to detect.
 func TestSimulation_DetectsInjectedBugs(t *testing.T) {
 	invariant.AtMostOnce(t)
 	invariant.Fencing(t)
