@@ -58,7 +58,7 @@ func TestQuota_LimitsEachAccount(t *testing.T) {
 	}
 }
 
-// TestQuota_CountsPendingWrites has writes queued faster than they are committed.
+// TestQuota_CountsPendingWrites submits writes faster than they are committed.
 func TestQuota_CountsPendingWrites(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
 	b := newFixture(t, d, cache.Options{MaxApplications: 50, Workers: 1})
@@ -80,7 +80,7 @@ func TestQuota_CountsPendingWrites(t *testing.T) {
 	}
 }
 
-// TestKindFilter_RejectsKindsOutsidePolicy has an agent send rows, links and deletions of whatever it likes.
+// TestKindFilter_RejectsKindsOutsidePolicy writes rows, links and deletions of arbitrary kinds.
 func TestKindFilter_RejectsKindsOutsidePolicy(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
 	policies := map[string]*linkv1.CachePolicy{

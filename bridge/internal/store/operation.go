@@ -210,7 +210,7 @@ func (s *Store) PruneOperations(ctx context.Context, age time.Duration, limit in
 	return n, nil
 }
 
-// Mode is a row of fairlead_mode.
+// OperationMode is a row of fairlead_mode.
 type OperationMode struct {
 	Pattern, Mode string
 	// Since is in Unix milliseconds.

@@ -7,7 +7,7 @@
 //
 // Invariants:
 //   - Local sessions are always current. Remote sessions are as of the last refresh.
-//   - A bridge and its agents count as disconnected after store.BridgeSilence without a heartbeat.
+//   - A bridge and its agents count as disconnected after store.BridgeHeartbeatTimeout without a heartbeat.
 //   - The tables are written only by reconciliation: each refresh compares this bridge's rows with its sessions, and
 //     the differences are written. This recreates rows after a database restore, and deletes those of an earlier
 //     process.

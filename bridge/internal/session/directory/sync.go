@@ -17,7 +17,7 @@ import (
 const (
 	// refreshInterval bounds how long a bridge takes to see the changes of other bridges.
 	refreshInterval = 2 * time.Second
-	// heartbeatInterval allows several heartbeats within store.BridgeSilence.
+	// heartbeatInterval allows several heartbeats within store.BridgeHeartbeatTimeout.
 	heartbeatInterval = 5 * time.Second
 	// attemptTimeout bounds one attempt to read or write the database.
 	attemptTimeout = 10 * time.Second
