@@ -64,8 +64,8 @@ func TestValidateBody_AcceptsRealObjects(t *testing.T) {
 // getStatus returns any value.
 func TestReadManifest_AllowsAnySpecInCustomResources(t *testing.T) {
 	for _, c := range []struct {
-		apiVersion, kind, rest string
-		taken                  bool
+		apiVersion, kind, fields string
+		valid                    bool
 	}{
 		{"example.com/v1", "Route", `"spec":[{"id":"home"}]`, true},
 		{"example.com/v1", "Route", `"spec":{"uri":"x"},"status":"Ready"`, true},
@@ -78,11 +78,11 @@ func TestReadManifest_AllowsAnySpecInCustomResources(t *testing.T) {
 		r := &jsonReader{
 			data: []byte(
 				`{"apiVersion":"` + c.apiVersion + `","kind":"` + c.kind +
-					`","metadata":{"name":"listed","namespace":"web"},` + c.rest + `}`,
+					`","metadata":{"name":"listed","namespace":"web"},` + c.fields + `}`,
 			),
 		}
-		if err := r.readManifest(key); (err == nil) != c.taken {
-			t.Errorf("%s %s: %v", c.kind, c.rest, err)
+		if err := r.readManifest(key); (err == nil) != c.valid {
+			t.Errorf("%s %s: %v", c.kind, c.fields, err)
 		}
 	}
 }
