@@ -34,14 +34,14 @@ type procedures struct {
 	*statusapi.Activity
 	*viewsapi.Views
 	*accountsapi.Accounts
-	*accountsapi.Caching
+	*accountsapi.CacheControl
 	*agentsapi.Agents
 	*dynamicapi.Dynamic
 	*armory.API
 	*migrationapi.Waves
 	*identityapi.Identities
 	*operationsapi.Operations
-	*operationsapi.Freezing
+	*operationsapi.FreezeControl
 	*operationsapi.Receipts
 	*groupapi.Groups
 }
@@ -52,13 +52,13 @@ var _ adminv1connect.AdminServiceHandler = procedures{}
 func (b *Bridge) newAdmin() (*admin.Server, error) {
 	audit := admin.NewAudit(b.store, b.cfg.Name, b.log)
 	dynamics := &dynamicapi.Dynamic{
-		Accounts: b.dynamic,
-		Agents:   b.registry,
-		Disabled: b.cfg.Accounts.Dynamic.Disabled,
-		Servers:  b.cfg.Accounts.Dynamic.Servers,
-		Sealer:   b.scan,
-		Found:    b.scan.Results,
-		Audit:    audit,
+		Accounts:    b.dynamic,
+		Registry:    b.registry,
+		Disabled:    b.cfg.Accounts.Dynamic.Disabled,
+		Servers:     b.cfg.Accounts.Dynamic.Servers,
+		Kubeconfigs: b.scan,
+		ScanResults: b.scan.Results,
+		Audit:       audit,
 	}
 	connected := &agentsapi.Agents{
 		Bridge:    b.cfg.Name,
@@ -77,8 +77,8 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		Disconnect:            connected.Disconnect,
 		Audit:                 audit,
 	}
-	groups := &groupapi.Groups{Groups: b.groups, Brake: b.brake, Rules: b.groupRules}
-	freezing := &operationsapi.Freezing{
+	groups := &groupapi.Groups{Groups: b.groups, Breaker: b.brake, Registry: b.groupRules}
+	freezing := &operationsapi.FreezeControl{
 		Freezes:        b.freezes,
 		Accounts:       catalog.WithGroups{Registry: b.registry, Groups: b.groups}.List,
 		AuthorizeGroup: groups.AuthorizeFreeze,
@@ -89,27 +89,27 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		Activity: &statusapi.Activity{Operations: b.store.OperationMinutes, Commits: b.agentMetrics.CommitLatencies},
 		Views:    &viewsapi.Views{Tables: b.store, TableNamespace: b.cfg.Cache.TableNamespace},
 		Accounts: &accountsapi.Accounts{
-			Bridge:        b.cfg.Name,
-			AgentsAddress: b.trust.AgentsAddress(),
-			Registry:      b.registry,
-			Given:         b.dynamic,
-			Refusals:      b.refusals,
-			Kinds:         b.sessions.Kinds,
-			KindsAtOthers: b.peers.Kinds,
-			Epochs:        b.store.Epochs,
-			Freeze:        freezing.Freeze,
-			Log:           b.log,
+			Bridge:          b.cfg.Name,
+			AgentsAddress:   b.trust.AgentsAddress(),
+			Registry:        b.registry,
+			DynamicAccounts: b.dynamic,
+			Rejections:      b.refusals,
+			Kinds:           b.sessions.Kinds,
+			KindsFromPeers:  b.peers.Kinds,
+			Epochs:          b.store.Epochs,
+			Freeze:          freezing.ActiveFreeze,
+			Log:             b.log,
 		},
-		Caching: &accountsapi.Caching{
-			Registry: b.registry,
-			Unseal:   b.scan.RestoreIfReferenced,
-			Compare:  b.sessions.Resync,
-			Log:      b.log,
+		CacheControl: &accountsapi.CacheControl{
+			Registry:          b.registry,
+			RestoreKubeconfig: b.scan.RestoreIfReferenced,
+			Resync:            b.sessions.Resync,
+			Log:               b.log,
 		},
 		Agents:  connected,
 		Dynamic: dynamics,
 		API:     scaleAgent,
-		Waves:   &migrationapi.Waves{Service: b.newWaves(), MayChange: dynamics.MayChange},
+		Waves:   &migrationapi.Waves{Service: b.newWaves(), ValidateBatch: dynamics.ValidateBatch},
 		Identities: &identityapi.Identities{
 			Tokens: b.trust.Tokens(),
 			Trust:  b.trust,
@@ -125,8 +125,8 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 			Audit:       audit,
 			Log:         b.log,
 		},
-		Freezing: freezing,
-		Groups:   groups,
+		FreezeControl: freezing,
+		Groups:        groups,
 		Receipts: &operationsapi.Receipts{
 			Changes: b.store.Mutations,
 			Key: func(ctx context.Context) (ed25519.PrivateKey, error) {
@@ -140,17 +140,17 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		Certificate: b.trust.Certificate,
 		Plaintext:   b.cfg.Admin.Plaintext,
 		Tokens:      b.trust.Tokens(),
-		People:      b.trust.UserIssuers(),
+		OIDC:        b.trust.UserIssuers(),
 		Audit:       audit,
 		Probes: admin.Probes{
-			Started:    b.started,
-			StartLimit: b.startLimit(),
-			Ready:      b.monitor.Readiness,
-			Problems:   b.monitor.Problems,
+			Started:        b.started,
+			StartupTimeout: b.startLimit(),
+			Ready:          b.monitor.Readiness,
+			Problems:       b.monitor.Problems,
 		},
 		Procedures: served,
 		Routes:     append(dynamics.Routes(), scaleAgent.Routes()...),
-		Pages: admin.Pages{Path: console.Path, Handler: func(door admin.Door) http.Handler {
+		Console: admin.Console{Path: console.Path, Handler: func(door admin.ConsoleBackend) http.Handler {
 			return console.New(console.Options{
 				Bridge:  b.cfg.Name,
 				Version: b.version,
@@ -190,7 +190,7 @@ func (b *Bridge) newStatusAPI() *statusapi.Status {
 		Sessions:      b.sessions,
 		Runner:        b.runner,
 		Groups:        b.groups,
-		GroupRules:    b.groupRules,
+		GroupRegistry: b.groupRules,
 		Plugin:        b.plugin,
 		PluginCallers: b.pluginCallers,
 		Log:           b.log,

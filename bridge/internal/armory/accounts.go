@@ -100,13 +100,13 @@ func staticStatus(a accounts.Account) string {
 
 // listAccounts handles GET /armory/accounts?page=1&limit=100. Pages start at 1.
 func (a *API) listAccounts(w http.ResponseWriter, r *http.Request) {
-	page, err := respond.Number(r, "page", 1, 1_000_000)
-	limit, err2 := respond.Number(r, "limit", 100, 10_000)
+	page, err := respond.QueryInt(r, "page", 1, 1_000_000)
+	limit, err2 := respond.QueryInt(r, "limit", 100, 10_000)
 	if err = errors.Join(err, err2); err != nil || page < 1 || limit < 1 {
-		respond.Reason(w, http.StatusBadRequest, "page and limit must be positive integers")
+		respond.ErrorMessage(w, http.StatusBadRequest, "page and limit must be positive integers")
 		return
 	}
-	if err := a.Dynamic.Complete(); err != nil {
+	if err := a.Dynamic.CheckLoaded(); err != nil {
 		respond.Error(w, err)
 		return
 	}
@@ -124,11 +124,11 @@ func (a *API) getAccount(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	if err := a.Dynamic.Complete(); err != nil {
+	if err := a.Dynamic.CheckLoaded(); err != nil {
 		respond.Error(w, err)
 		return
 	}
-	respond.Reason(w, http.StatusNotFound, fmt.Sprintf("account %q not found", name))
+	respond.ErrorMessage(w, http.StatusNotFound, fmt.Sprintf("account %q not found", name))
 }
 
 // getAccountStatus handles GET /agents/kubernetes/accounts/{name}, which scripts poll for the account's state. It
@@ -137,7 +137,7 @@ func (a *API) getAccountStatus(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("name")
 	registered, isRegistered := a.Accounts.Get(name)
 	row, isDynamic := a.DynamicAccounts.Get(name)
-	if err := a.Dynamic.Complete(); !isRegistered && !isDynamic && err != nil {
+	if err := a.Dynamic.CheckLoaded(); !isRegistered && !isDynamic && err != nil {
 		respond.Error(w, err)
 		return
 	}

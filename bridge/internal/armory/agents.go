@@ -59,7 +59,8 @@ func (a *API) getAgent(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	respond.Reason(w, http.StatusNotFound, fmt.Sprintf("agent %q is not connected to any bridge", r.PathValue("agent")))
+	respond.ErrorMessage(w, http.StatusNotFound, fmt.Sprintf("agent %q is not connected to any bridge",
+		r.PathValue("agent")))
 }
 
 // bridgeResponse describes a bridge in the format that the Armory Scale Agent used for a Clouddriver instance.
@@ -105,24 +106,24 @@ func (a *API) getBridge(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	respond.Reason(w, http.StatusNotFound, fmt.Sprintf("bridge %q is not running", r.PathValue("id")))
+	respond.ErrorMessage(w, http.StatusNotFound, fmt.Sprintf("bridge %q is not running", r.PathValue("id")))
 }
 
 // disconnect handles POST /armory/agent/{agent}/disconnect. It ignores the body, which only instances of the Armory
 // plugin sent to each other.
 func (a *API) disconnect(w http.ResponseWriter, r *http.Request) {
 	c := &admin.Change{
-		Action: "agent.disconnect",
-		Target: r.PathValue("agent"),
-		May:    admin.CallerOf(r.Context()).IsOperator(),
-		Right:  admin.OperatorOnly,
+		Action:      "agent.disconnect",
+		Target:      r.PathValue("agent"),
+		Allowed:     admin.CallerOf(r.Context()).IsOperator(),
+		Requirement: admin.RequiresOperator,
 	}
-	if err := a.Audit.Allow(r.Context(), c); err != nil {
+	if err := a.Audit.Authorize(r.Context(), c); err != nil {
 		respond.Error(w, err)
 		return
 	}
 	_, err := a.Disconnect(r.Context(), r.PathValue("agent"))
-	a.Audit.Note(r.Context(), c, err)
+	a.Audit.Record(r.Context(), c, err)
 	if err != nil {
 		respond.Error(w, err)
 		return

@@ -50,10 +50,10 @@ func readAccountRequests(r *http.Request) ([]accountRequest, error) {
 func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 	requests, err := readAccountRequests(r)
 	if err != nil {
-		dynamicapi.Unread(w, err)
+		dynamicapi.WriteRequestError(w, err)
 		return
 	}
-	if err := a.Dynamic.MayChange(len(requests)); err != nil {
+	if err := a.Dynamic.ValidateBatch(len(requests)); err != nil {
 		respond.Error(w, err)
 		return
 	}
@@ -61,7 +61,7 @@ func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 	seen := map[string]*adminv1.DynamicResult{}
 	for _, req := range requests {
 		if previous := seen[req.Name]; previous != nil {
-			if !dynamicapi.Undone(previous.GetCode()) {
+			if !dynamicapi.IsFailure(previous.GetCode()) {
 				results = append(results, &adminv1.DynamicResult{
 					Name:   req.Name,
 					Code:   dynamicapi.CodeExists,
@@ -81,7 +81,7 @@ func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 			break // The database is unavailable, so the others would time out too.
 		}
 	}
-	if err := a.Dynamic.Settle(r.Context(), results, 0, false); err != nil {
+	if err := a.Dynamic.AwaitResults(r.Context(), results, 0, false); err != nil {
 		respond.Error(w, err)
 		return
 	}
@@ -91,18 +91,18 @@ func (a *API) copyAccounts(w http.ResponseWriter, r *http.Request) {
 // copyAccount copies one Clouddriver account to a dynamic account. It does not retain the definition, which may contain
 // a kubeconfig.
 func (a *API) copyAccount(ctx context.Context, req accountRequest) *adminv1.DynamicResult {
-	if denied := a.Dynamic.Denied(ctx, "dynamic.put", req.Name); denied != nil {
+	if denied := a.Dynamic.CheckPermission(ctx, "dynamic.put", req.Name); denied != nil {
 		return denied
 	}
 	result := &adminv1.DynamicResult{Name: req.Name}
 	origin, err := a.OriginOf(ctx, req.Name) // Get the origin first, so that no change is missed.
 	if err != nil {
-		return dynamicapi.Failed(result, err)
+		return dynamicapi.WithError(result, err)
 	}
 	original, err := a.GetClouddriverAccount(ctx, req.Name)
 	switch {
 	case err != nil:
-		return dynamicapi.Failed(result, err)
+		return dynamicapi.WithError(result, err)
 	case original == nil:
 		result.Code, result.Reason = dynamicapi.CodeUnknown,
 			"account not found in Clouddriver's storage or configuration; "+
@@ -116,7 +116,7 @@ func (a *API) copyAccount(ctx context.Context, req accountRequest) *adminv1.Dyna
 	if original.HasExternalCredentials {
 		source, origin = scan.SourceCopy, original.Origin
 	}
-	result = a.Dynamic.Put(ctx, dynamic.WithZone(original.Definition, req.ZoneID), dynamicapi.Putting{
+	result = a.Dynamic.Put(ctx, dynamic.WithZone(original.Definition, req.ZoneID), dynamicapi.PutOptions{
 		Source:     source,
 		CreateOnly: true,
 		Origins:    map[string]string{req.Name: origin},
@@ -131,7 +131,7 @@ func (a *API) copyAccount(ctx context.Context, req accountRequest) *adminv1.Dyna
 func writeResults(w http.ResponseWriter, results []*adminv1.DynamicResult) {
 	exists, reasons, status := []string{}, []string{}, 0
 	for _, r := range results {
-		if !dynamicapi.Undone(r.GetCode()) {
+		if !dynamicapi.IsFailure(r.GetCode()) {
 			continue
 		}
 		if r.GetCode() == dynamicapi.CodeExists {
@@ -140,16 +140,16 @@ func writeResults(w http.ResponseWriter, results []*adminv1.DynamicResult) {
 		}
 		reasons = append(reasons, r.GetName()+": "+r.GetReason())
 		if status == 0 || r.GetCode() == dynamicapi.CodeDenied {
-			status = dynamicapi.Status(r.GetCode())
+			status = dynamicapi.HTTPStatus(r.GetCode())
 		}
 	}
 	switch {
 	case len(reasons) > 0:
-		respond.Reason(w, status, strings.Join(append(reasons, alreadyExistsReasons(exists)...), "; "))
+		respond.ErrorMessage(w, status, strings.Join(append(reasons, alreadyExistsReasons(exists)...), "; "))
 	case len(exists) > 0:
-		respond.JSONWith(w, http.StatusConflict, exists)
+		respond.JSONWithStatus(w, http.StatusConflict, exists)
 	default:
-		respond.JSONWith(w, http.StatusAccepted, []string{})
+		respond.JSONWithStatus(w, http.StatusAccepted, []string{})
 	}
 }
 
@@ -170,7 +170,7 @@ func (a *API) patchAccounts(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if err != nil {
-		respond.Reason(w, http.StatusBadRequest, err.Error())
+		respond.ErrorMessage(w, http.StatusBadRequest, err.Error())
 		return
 	}
 	var results []*adminv1.DynamicResult
@@ -191,7 +191,7 @@ func (a *API) patchAccounts(w http.ResponseWriter, r *http.Request) {
 
 // writeStatusOrErrors responds with status and no body if all changes succeeded, and with the errors otherwise.
 func writeStatusOrErrors(w http.ResponseWriter, results []*adminv1.DynamicResult, status int) {
-	if slices.ContainsFunc(results, func(r *adminv1.DynamicResult) bool { return dynamicapi.Undone(r.GetCode()) }) {
+	if slices.ContainsFunc(results, func(r *adminv1.DynamicResult) bool { return dynamicapi.IsFailure(r.GetCode()) }) {
 		writeResults(w, results)
 		return
 	}
@@ -202,10 +202,10 @@ func writeStatusOrErrors(w http.ResponseWriter, results []*adminv1.DynamicResult
 func (a *API) deleteAccounts(w http.ResponseWriter, r *http.Request) {
 	names, err := dynamicapi.ReadList[string](r.Body)
 	if err != nil {
-		if !errors.Is(err, dynamicapi.ErrTooMany) {
+		if !errors.Is(err, dynamicapi.ErrTooManyAccounts) {
 			err = errors.New("expected a list of account names: [\"prod-eu\"]")
 		}
-		respond.Reason(w, http.StatusBadRequest, err.Error())
+		respond.ErrorMessage(w, http.StatusBadRequest, err.Error())
 		return
 	}
 	a.deleteByName(w, r, names, http.StatusAccepted)
@@ -217,7 +217,7 @@ func (a *API) deleteAccount(w http.ResponseWriter, r *http.Request) {
 
 func (a *API) deleteByName(w http.ResponseWriter, r *http.Request, names []string, status int) {
 	if slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, "*") }) {
-		respond.Reason(w, http.StatusBadRequest, "account names must not contain *")
+		respond.ErrorMessage(w, http.StatusBadRequest, "account names must not contain *")
 		return
 	}
 	results, err := a.Dynamic.Change(r.Context(), names, dynamic.Delete, "", false, 0)
@@ -232,10 +232,11 @@ func (a *API) deleteByName(w http.ResponseWriter, r *http.Request, names []strin
 func (a *API) postAccounts(w http.ResponseWriter, r *http.Request) {
 	definitions, _, err := dynamicapi.ReadDefinitions(r)
 	if err != nil {
-		dynamicapi.Unread(w, err)
+		dynamicapi.WriteRequestError(w, err)
 		return
 	}
-	results, err := a.Dynamic.PutAll(r.Context(), definitions, dynamicapi.Putting{Source: "armory", CreateOnly: true})
+	results, err := a.Dynamic.PutAll(r.Context(), definitions, dynamicapi.PutOptions{Source: "armory",
+		CreateOnly: true})
 	if err != nil {
 		respond.Error(w, err)
 		return
@@ -250,10 +251,10 @@ func (a *API) putAccount(w http.ResponseWriter, r *http.Request) {
 		err = errors.New("expected a single account, not a list")
 	}
 	if err != nil {
-		dynamicapi.Unread(w, err)
+		dynamicapi.WriteRequestError(w, err)
 		return
 	}
-	results, err := a.Dynamic.PutAll(r.Context(), definitions, dynamicapi.Putting{Source: "armory"})
+	results, err := a.Dynamic.PutAll(r.Context(), definitions, dynamicapi.PutOptions{Source: "armory"})
 	if err != nil {
 		respond.Error(w, err)
 		return

@@ -19,7 +19,7 @@ import (
 
 // clouddriver has stored no account, and counts how often one was looked for.
 type clouddriver struct {
-	dynamicapi.Sealer
+	dynamicapi.StoredKubeconfigs
 	armory.Database
 
 	asked int
@@ -32,7 +32,7 @@ func (c *clouddriver) Original(context.Context, string) (*scan.Account, error) {
 	return nil, nil
 }
 
-type noTrail struct{ admin.Trail }
+type noTrail struct{ admin.AuditStore }
 
 func (noTrail) AddAuditEntry(context.Context, store.AuditEntry) error { return nil }
 
@@ -62,7 +62,7 @@ func TestStoredAccountsAreReadForThoseAloneWhoMayHaveThem(t *testing.T) {
 		log := slog.New(slog.DiscardHandler)
 		audit := admin.NewAudit(noTrail{}, "bridge-0", log)
 		mux := http.NewServeMux()
-		given := &dynamicapi.Dynamic{Sealer: has, Audit: audit}
+		given := &dynamicapi.Dynamic{Kubeconfigs: has, Audit: audit}
 		scaleAgent := &armory.API{Database: has, Dynamic: given, GetClouddriverAccount: has.Original,
 			OriginOf: has.OriginOf, Audit: audit}
 		admin.Mount(mux, audit, append(given.Routes(), scaleAgent.Routes()...))

@@ -87,8 +87,8 @@ func toOperationResponse(o *store.Operation) operationResponse {
 
 // listOperations handles GET /armory/agent/operations?items=&page=. Pages start at 0.
 func (a *API) listOperations(w http.ResponseWriter, r *http.Request) {
-	items, err := respond.Number(r, "items", defaultPageSize, maxPageSize)
-	page, err2 := respond.Number(r, "page", 0, maxOffset/max(items, 1))
+	items, err := respond.QueryInt(r, "items", defaultPageSize, maxPageSize)
+	page, err2 := respond.QueryInt(r, "page", 0, maxOffset/max(items, 1))
 	if err := errors.Join(err, err2); err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return

@@ -57,37 +57,37 @@ type API struct {
 // bodies follow Armory's documentation. See docs/api.md for the cases in which that documentation contradicts itself.
 func (a *API) Routes() []admin.Route {
 	return []admin.Route{
-		admin.Reads("GET /armory/accounts", a.listAccounts),
-		admin.Reads("GET /armory/accounts/{name}", a.getAccount),
-		admin.Writes("POST /armory/accounts", a.copyAccounts),
-		admin.Writes("PATCH /armory/accounts", a.patchAccounts),
-		admin.Writes("DELETE /armory/accounts", a.deleteAccounts),
-		admin.Writes("DELETE /armory/accounts/{name}", a.deleteAccount),
-		admin.Writes("POST /armory/accounts/dynamic", a.postAccounts),
-		admin.Writes("PUT /armory/accounts/dynamic", a.putAccount),
-		admin.Writes("PATCH /armory/accounts/dynamic", a.patchAccounts),
-		admin.Reads("GET /agents/kubernetes/accounts/{name}", a.getAccountStatus),
-		admin.Reads("GET /agents/kubernetes/accounts/{name}/namespaces", a.listNamespaces),
-		admin.Reads("GET /armory/agents", a.listAgents),
-		admin.Reads("GET /armory/agents/{agent}", a.getAgent),
-		admin.Reads("GET /armory/clouddrivers", a.listBridges),
-		admin.Reads("GET /armory/clouddrivers/{id}", a.getBridge),
-		admin.Reads("GET /armory/clouddrivers/sql/pool/settings",
+		admin.ReadRoute("GET /armory/accounts", a.listAccounts),
+		admin.ReadRoute("GET /armory/accounts/{name}", a.getAccount),
+		admin.WriteRoute("POST /armory/accounts", a.copyAccounts),
+		admin.WriteRoute("PATCH /armory/accounts", a.patchAccounts),
+		admin.WriteRoute("DELETE /armory/accounts", a.deleteAccounts),
+		admin.WriteRoute("DELETE /armory/accounts/{name}", a.deleteAccount),
+		admin.WriteRoute("POST /armory/accounts/dynamic", a.postAccounts),
+		admin.WriteRoute("PUT /armory/accounts/dynamic", a.putAccount),
+		admin.WriteRoute("PATCH /armory/accounts/dynamic", a.patchAccounts),
+		admin.ReadRoute("GET /agents/kubernetes/accounts/{name}", a.getAccountStatus),
+		admin.ReadRoute("GET /agents/kubernetes/accounts/{name}/namespaces", a.listNamespaces),
+		admin.ReadRoute("GET /armory/agents", a.listAgents),
+		admin.ReadRoute("GET /armory/agents/{agent}", a.getAgent),
+		admin.ReadRoute("GET /armory/clouddrivers", a.listBridges),
+		admin.ReadRoute("GET /armory/clouddrivers/{id}", a.getBridge),
+		admin.ReadRoute("GET /armory/clouddrivers/sql/pool/settings",
 			func(w http.ResponseWriter, _ *http.Request) {
 				respond.JSON(w, []map[string]any{a.Database.PoolStats()})
 			}),
-		admin.Writes("POST /armory/agent/{agent}/disconnect", a.disconnect),
-		admin.Reads("GET /armory/agent/operations", a.listOperations),
-		admin.Reads("GET /armory/agent/operations/{id}", a.getOperation),
-		admin.Writes("POST /armory/agent/operations", notImplemented),
-		admin.Writes("POST /armory/agent/operationresults", notImplemented),
-		admin.Writes("POST /armory/agent/operations/database", notImplemented),
-		admin.Writes("POST /armory/agent/assignments", notImplemented),
+		admin.WriteRoute("POST /armory/agent/{agent}/disconnect", a.disconnect),
+		admin.ReadRoute("GET /armory/agent/operations", a.listOperations),
+		admin.ReadRoute("GET /armory/agent/operations/{id}", a.getOperation),
+		admin.WriteRoute("POST /armory/agent/operations", notImplemented),
+		admin.WriteRoute("POST /armory/agent/operationresults", notImplemented),
+		admin.WriteRoute("POST /armory/agent/operations/database", notImplemented),
+		admin.WriteRoute("POST /armory/agent/assignments", notImplemented),
 	}
 }
 
 // notImplemented handles the endpoints that only instances of the Armory plugin called.
 func notImplemented(w http.ResponseWriter, _ *http.Request) {
-	respond.Reason(w, http.StatusNotImplemented,
+	respond.ErrorMessage(w, http.StatusNotImplemented,
 		"this endpoint was internal to the Armory Scale Agent and is not implemented; Fairlead routes operations and assigns accounts automatically")
 }

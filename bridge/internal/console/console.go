@@ -60,7 +60,7 @@ type Options struct {
 // Console renders and serves the pages.
 type Console struct {
 	opts    Options
-	backend admin.Door
+	backend admin.ConsoleBackend
 	api     adminv1connect.AdminServiceClient
 	pages   map[string]*template.Template
 	// assetsHash is a hash of the static files. It is part of their URLs, so browsers reload them after an upgrade.
@@ -70,7 +70,7 @@ type Console struct {
 }
 
 // New returns a Console that uses backend for authentication and API calls.
-func New(opts Options, backend admin.Door) *Console {
+func New(opts Options, backend admin.ConsoleBackend) *Console {
 	c := &Console{opts: opts, backend: backend, api: backend.API(), pages: map[string]*template.Template{}}
 	sum := sha256.New()
 	for _, name := range []string{"console.css", "console.js"} {
@@ -203,7 +203,7 @@ func (c *Console) requireLogin(handler func(*pageRequest) error) http.HandlerFun
 			c.redirectToLogin(w, r)
 			return
 		}
-		ctx, cancel := c.backend.Enter(r, user)
+		ctx, cancel := c.backend.RequestContext(r, user)
 		defer cancel()
 		req := &pageRequest{r.WithContext(ctx), w, user}
 		defer func() {

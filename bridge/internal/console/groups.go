@@ -62,7 +62,7 @@ func (c *Console) syncGroup(req *pageRequest, dryRun bool) error {
 		// A sync can take longer than a browser or a proxy waits, so cancel it only when the user's token is no longer
 		// valid.
 		var cancel func()
-		ctx, cancel = c.backend.Enter(req.WithContext(context.WithoutCancel(ctx)), req.user)
+		ctx, cancel = c.backend.RequestContext(req.WithContext(context.WithoutCancel(ctx)), req.user)
 		defer cancel()
 	}
 	r, err := c.api.SyncGroup(ctx, connect.NewRequest(&adminv1.SyncGroupRequest{Group: req.PathValue("name"),

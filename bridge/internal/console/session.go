@@ -63,7 +63,7 @@ func (c *Console) authenticate(r *http.Request) (identity.Identity, error) {
 		return identity.Identity{}, errNoSession
 	}
 	if s.Token != "" {
-		return c.backend.Know(r.Context(), s.Token)
+		return c.backend.Authenticate(r.Context(), s.Token)
 	}
 	return identity.Identity{Name: s.Name, Role: s.Role, Patterns: s.Patterns}, nil
 }
@@ -130,7 +130,7 @@ func (c *Console) renderLoginForm(w http.ResponseWriter, r *http.Request, status
 func (c *Console) handleLogin(w http.ResponseWriter, r *http.Request) {
 	form := loginPage{ReturnTo: safeRedirectURL(r.FormValue("to"))}
 	token := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(r.PostFormValue("token")), "Bearer "))
-	user, err := c.backend.Know(r.Context(), token)
+	user, err := c.backend.Authenticate(r.Context(), token)
 	if err != nil {
 		status := http.StatusUnauthorized
 		form.Problem = "Invalid token. It may have expired or been revoked."
@@ -171,7 +171,7 @@ func (c *Console) setCookie(w http.ResponseWriter, r *http.Request, value string
 		Path:     Path,
 		Expires:  expiresAt,
 		HttpOnly: true,
-		Secure:   c.backend.Encrypted(r),
+		Secure:   c.backend.IsTLS(r),
 		SameSite: http.SameSiteStrictMode,
 	})
 }

@@ -36,7 +36,7 @@ type Registry interface {
 }
 
 // Given are the accounts that are given to agents at run time (dynamic.Service).
-type Given interface {
+type DynamicAccounts interface {
 	Get(name string) (store.DynamicAccount, bool)
 	List() (rows []store.DynamicAccount, complete bool)
 }
@@ -44,16 +44,16 @@ type Given interface {
 // Accounts lists and removes accounts, and says what is wrong with them: its part of the AdminService.
 type Accounts struct {
 	// Bridge is this bridge's name; AgentsAddress is where agents dial, "" if the configuration does not tell.
-	Bridge        string
-	AgentsAddress string
-	Registry      Registry
-	Given         Given
+	Bridge          string
+	AgentsAddress   string
+	Registry        Registry
+	DynamicAccounts DynamicAccounts
 	// Refusals are accounts that agents declare and do not get.
-	Refusals func() []rejected.Account
+	Rejections func() []rejected.Account
 	// Kinds tells which kinds of an account agree with its cluster at this bridge, and which do not yet.
 	Kinds func(account string) (live, pending []string)
 	// KindsAtOthers asks the other bridges the same, and calls found for each account that one of them caches.
-	KindsAtOthers func(ctx context.Context, accounts []string, found func(account string, live, pending []string))
+	KindsFromPeers func(ctx context.Context, accounts []string, found func(account string, live, pending []string))
 	// Epochs asks the database for the epochs of all accounts.
 	Epochs func(context.Context) (map[string]uint64, error)
 	// Freeze tells why an account may not be changed now; nil: it may.
@@ -69,56 +69,56 @@ func (l *Accounts) ListAccounts(ctx context.Context,
 		return nil, connect.NewError(connect.CodeUnavailable,
 			errors.New("accounts are not loaded yet: the bridge is starting or cannot reach its database"))
 	}
-	ask, cancel := context.WithTimeout(ctx, 2*time.Second)
+	epochsCtx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	// An epoch of 0 says that it is not known: the list is worth more than its epochs.
-	epochs, err := l.Epochs(ask)
+	epochs, err := l.Epochs(epochsCtx)
 	if err != nil {
 		l.Log.Debug("failed to read account epochs", "error", err)
 	}
 	list := make([]*adminv1.Account, 0, len(all))
 	for _, a := range all {
-		account := l.account(a)
+		account := l.toProto(a)
 		account.Epoch = epochs[account.Name]
 		list = append(list, account)
 	}
-	l.askForKinds(ctx, list, r.Msg.GetKindsOf())
-	l.pauses(list)
-	for _, a := range l.released() {
+	l.fillKindsFromPeers(ctx, list, r.Msg.GetKindsOf())
+	l.markPaused(list)
+	for _, a := range l.releasedAccounts() {
 		if !slices.ContainsFunc(list, func(listed *adminv1.Account) bool { return listed.GetName() == a.GetName() }) {
 			list = append(list, a)
 		}
 	}
-	list = l.withRefused(l.withUnserved(list))
+	list = l.withRejected(l.withDynamicAccounts(list))
 	for _, a := range list {
 		a.Freeze = l.Freeze(a.GetName())
 		a.Health = string(accounthealth.Of(a))
 	}
 	slices.SortFunc(list, func(a, b *adminv1.Account) int { return strings.Compare(a.GetName(), b.GetName()) })
 	if r.Msg.GetFindings() {
-		refusals := l.refusalTexts()
+		rejections := l.rejectionProblems()
 		for _, a := range list {
-			a.Findings = findings(a, l.AgentsAddress, refusals[[2]string{a.GetName(), a.GetProblem()}])
+			a.Findings = accountFindings(a, l.AgentsAddress, rejections[[2]string{a.GetName(), a.GetProblem()}])
 		}
 	}
 	return connect.NewResponse(&adminv1.ListAccountsResponse{Accounts: list}), nil
 }
 
 // askForKinds gives the wanted accounts of a list their kinds, where another bridge caches them.
-func (l *Accounts) askForKinds(ctx context.Context, list []*adminv1.Account, wanted []string) {
-	wanted = slices.Sorted(slices.Values(wanted))
-	unknown := map[string]*adminv1.Account{}
+func (l *Accounts) fillKindsFromPeers(ctx context.Context, list []*adminv1.Account, names []string) {
+	names = slices.Sorted(slices.Values(names))
+	missing := map[string]*adminv1.Account{}
 	for _, a := range list {
-		if _, is := slices.BinarySearch(wanted, a.GetName()); is && a.GetState() == "connected" &&
+		if _, ok := slices.BinarySearch(names, a.GetName()); ok && a.GetState() == "connected" &&
 			len(a.GetKindsLive())+len(a.GetKindsPending()) == 0 {
-			unknown[a.GetName()] = a
+			missing[a.GetName()] = a
 		}
 	}
-	if len(unknown) == 0 {
+	if len(missing) == 0 {
 		return
 	}
-	l.KindsAtOthers(ctx, slices.Collect(maps.Keys(unknown)), func(account string, live, pending []string) {
-		if a := unknown[account]; a != nil {
+	l.KindsFromPeers(ctx, slices.Collect(maps.Keys(missing)), func(account string, live, pending []string) {
+		if a := missing[account]; a != nil {
 			a.KindsLive, a.KindsPending = live, pending
 		}
 	})
@@ -126,14 +126,14 @@ func (l *Accounts) askForKinds(ctx context.Context, list []*adminv1.Account, wan
 
 // withUnserved adds dynamic accounts that no agent has declared, and says of the others why their last change is not in
 // force.
-func (l *Accounts) withUnserved(list []*adminv1.Account) []*adminv1.Account {
-	known := make(map[string]*adminv1.Account, len(list))
+func (l *Accounts) withDynamicAccounts(list []*adminv1.Account) []*adminv1.Account {
+	byName := make(map[string]*adminv1.Account, len(list))
 	for _, a := range list {
-		known[a.GetName()] = a
+		byName[a.GetName()] = a
 	}
-	rows, _ := l.Given.List()
+	rows, _ := l.DynamicAccounts.List()
 	for _, row := range rows {
-		a := known[row.Name]
+		a := byName[row.Name]
 		if a == nil {
 			a = &adminv1.Account{Name: row.Name, State: strings.ToLower(row.State), Agent: row.Agent}
 			list = append(list, a)
@@ -148,13 +148,13 @@ func (l *Accounts) withUnserved(list []*adminv1.Account) []*adminv1.Account {
 
 // withRefused adds accounts that agents declare and do not get. One that another agent serves tells of it as its
 // problem, if it has none.
-func (l *Accounts) withRefused(list []*adminv1.Account) []*adminv1.Account {
-	known := make(map[string]*adminv1.Account, len(list))
+func (l *Accounts) withRejected(list []*adminv1.Account) []*adminv1.Account {
+	byName := make(map[string]*adminv1.Account, len(list))
 	for _, a := range list {
-		known[a.GetName()] = a
+		byName[a.GetName()] = a
 	}
-	for _, r := range l.Refusals() {
-		a := known[r.Name]
+	for _, r := range l.Rejections() {
+		a := byName[r.Name]
 		if a == nil {
 			a = &adminv1.Account{Name: r.Name, State: "refused", Agent: r.Agent, Bridges: []string{r.Bridge}}
 			list = append(list, a)
@@ -166,7 +166,7 @@ func (l *Accounts) withRefused(list []*adminv1.Account) []*adminv1.Account {
 	return list
 }
 
-func (l *Accounts) account(a accounts.Account) *adminv1.Account {
+func (l *Accounts) toProto(a accounts.Account) *adminv1.Account {
 	m := &adminv1.Account{
 		Name:          a.Declared.GetName(),
 		State:         "stale",
@@ -200,7 +200,7 @@ func (l *Accounts) account(a accounts.Account) *adminv1.Account {
 func (l *Accounts) RemoveAccount(ctx context.Context,
 	r *connect.Request[adminv1.RemoveAccountRequest]) (*connect.Response[adminv1.RemoveAccountResponse], error) {
 	name := r.Msg.GetName()
-	if _, given := l.Given.Get(name); given {
+	if _, isDynamic := l.DynamicAccounts.Get(name); isDynamic {
 		return nil, connect.NewError(connect.CodeFailedPrecondition,
 			fmt.Errorf("account %q is a dynamic account; delete its definition with \"fairlead account remove %s --yes\"",
 				name, shell.Word(name)))
@@ -210,38 +210,38 @@ func (l *Accounts) RemoveAccount(ctx context.Context,
 		return nil, respond.Unavailable(err)
 	}
 	if !found {
-		return nil, unknownAccount(name)
+		return nil, accountNotFoundError(name)
 	}
 	return connect.NewResponse(&adminv1.RemoveAccountResponse{RowsDeleted: uint64(deleted)}), nil
 }
 
 // besideArmory is the problem of an account that waits for the end of the Armory Scale Agent.
-const besideArmory = "the Armory Scale Agent still serves this account, so caching is paused to avoid duplicate resources in Spinnaker"
+const problemServedByArmory = "the Armory Scale Agent still serves this account, so caching is paused to avoid duplicate resources in Spinnaker"
 
 // pauses says of accounts that they are paused.
-func (l *Accounts) pauses(list []*adminv1.Account) {
+func (l *Accounts) markPaused(list []*adminv1.Account) {
 	paused, waiting := l.Registry.Paused(), l.Registry.WaitingForArmory()
 	for _, a := range list {
-		since, is := paused[a.GetName()]
-		if !is || a.GetState() != "connected" {
+		since, ok := paused[a.GetName()]
+		if !ok || a.GetState() != "connected" {
 			continue
 		}
 		a.State, a.Since = "paused", timestamppb.New(since)
-		if _, waits := waiting[a.GetName()]; waits && a.GetProblem() == "" {
-			a.Problem = besideArmory
+		if _, isWaiting := waiting[a.GetName()]; isWaiting && a.GetProblem() == "" {
+			a.Problem = problemServedByArmory
 		}
 	}
 }
 
 // released lists the released accounts as people see them.
-func (l *Accounts) released() (list []*adminv1.Account) {
+func (l *Accounts) releasedAccounts() (list []*adminv1.Account) {
 	for name, since := range l.Registry.Released() {
 		list = append(list, &adminv1.Account{Name: name, State: "released", LastSeen: timestamppb.New(since)})
 	}
 	return list
 }
 
-func unknownAccount(name string) error {
+func accountNotFoundError(name string) error {
 	return connect.NewError(connect.CodeNotFound,
 		fmt.Errorf("account %q not found; run \"fairlead account list\" to see all accounts", name))
 }

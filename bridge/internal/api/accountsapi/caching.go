@@ -19,10 +19,10 @@ import (
 )
 
 // resyncTime bounds a resync that somebody waits for; comparing goes on without them.
-const resyncTime = 2 * time.Minute
+const resyncTimeout = 2 * time.Minute
 
 // Cached are the accounts of the registry, as far as their caching goes (accounts.Registry).
-type Cached interface {
+type CachingRegistry interface {
 	Get(name string) (accounts.Account, bool)
 	Paused() map[string]time.Time
 	Released() map[string]time.Time
@@ -33,20 +33,20 @@ type Cached interface {
 }
 
 // Caching pauses, compares and gives up what is cached of accounts: its part of the AdminService.
-type Caching struct {
-	Registry Cached
+type CacheControl struct {
+	Registry CachingRegistry
 	// Unseal puts a kubeconfig back into Clouddriver's storage, where a reference to the account's own stands.
-	Unseal func(ctx context.Context, who, name string) error
+	RestoreKubeconfig func(ctx context.Context, who, name string) error
 	// Compare compares what is cached of an account with its agent's records (session.Service).
-	Compare func(ctx context.Context, account, kind string) ([]session.ResyncResult, error)
-	Log     *slog.Logger
+	Resync func(ctx context.Context, account, kind string) ([]session.ResyncResult, error)
+	Log    *slog.Logger
 }
 
 // ReleaseAccount implements the service.
-func (c *Caching) ReleaseAccount(ctx context.Context,
+func (c *CacheControl) ReleaseAccount(ctx context.Context,
 	r *connect.Request[adminv1.ReleaseAccountRequest]) (*connect.Response[adminv1.ReleaseAccountResponse], error) {
 	name := r.Msg.GetName()
-	if err := c.unsealForStock(ctx, name); err != nil {
+	if err := c.restoreKubeconfigForRelease(ctx, name); err != nil {
 		return nil, err
 	}
 	deleted, found, err := c.Registry.Release(ctx, name)
@@ -56,14 +56,14 @@ func (c *Caching) ReleaseAccount(ctx context.Context,
 			name, err))
 	}
 	if !found {
-		return nil, unknownAccount(name)
+		return nil, accountNotFoundError(name)
 	}
 	return connect.NewResponse(&adminv1.ReleaseAccountResponse{RowsDeleted: uint64(deleted)}), nil
 }
 
 // unsealForStock puts a kubeconfig back that Clouddriver needs when it serves the account by itself.
-func (c *Caching) unsealForStock(ctx context.Context, name string) error {
-	if err := c.Unseal(ctx, admin.CallerOf(ctx).Name, name); err != nil {
+func (c *CacheControl) restoreKubeconfigForRelease(ctx context.Context, name string) error {
+	if err := c.RestoreKubeconfig(ctx, admin.CallerOf(ctx).Name, name); err != nil {
 		return respond.Unavailable(fmt.Errorf(
 			"account %q was not released: failed to restore its kubeconfig in Clouddriver's database: %w", name, err))
 	}
@@ -71,7 +71,7 @@ func (c *Caching) unsealForStock(ctx context.Context, name string) error {
 }
 
 // PauseAccount implements the service.
-func (c *Caching) PauseAccount(ctx context.Context,
+func (c *CacheControl) PauseAccount(ctx context.Context,
 	r *connect.Request[adminv1.PauseAccountRequest]) (*connect.Response[adminv1.PauseAccountResponse], error) {
 	name := r.Msg.GetName()
 	found, err := c.Registry.Pause(ctx, name)
@@ -79,13 +79,13 @@ func (c *Caching) PauseAccount(ctx context.Context,
 		return nil, respond.Unavailable(err)
 	}
 	if !found {
-		return nil, unknownAccount(name)
+		return nil, accountNotFoundError(name)
 	}
 	return connect.NewResponse(&adminv1.PauseAccountResponse{}), nil
 }
 
 // ResumeAccount implements the service.
-func (c *Caching) ResumeAccount(ctx context.Context,
+func (c *CacheControl) ResumeAccount(ctx context.Context,
 	r *connect.Request[adminv1.ResumeAccountRequest]) (*connect.Response[adminv1.ResumeAccountResponse], error) {
 	name := r.Msg.GetName()
 	found, err := c.Registry.Resume(ctx, name)
@@ -101,23 +101,23 @@ func (c *Caching) ResumeAccount(ctx context.Context,
 }
 
 // ResyncAccount implements the service.
-func (c *Caching) ResyncAccount(ctx context.Context,
+func (c *CacheControl) ResyncAccount(ctx context.Context,
 	r *connect.Request[adminv1.ResyncAccountRequest]) (*connect.Response[adminv1.ResyncAccountResponse], error) {
 	name, kind := r.Msg.GetName(), r.Msg.GetKind()
-	if err := c.maySync(name, kind); err != nil {
+	if err := c.validateResync(name, kind); err != nil {
 		return nil, err
 	}
-	began := time.Now()
-	ctx, cancel := context.WithTimeout(ctx, resyncTime)
+	start := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, resyncTimeout)
 	defer cancel()
-	compared, err := c.Compare(ctx, name, kind)
-	c.Log.Info("resynced account", "account", name, "kind", kind, "groups", len(compared),
-		"took", time.Since(began).Round(time.Millisecond).String(), "error", message(err))
+	results, err := c.Resync(ctx, name, kind)
+	c.Log.Info("resynced account", "account", name, "kind", kind, "groups", len(results),
+		"took", time.Since(start).Round(time.Millisecond).String(), "error", errorMessage(err))
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("account %q: %w", name, err))
 	}
-	groups := make([]*adminv1.ResyncedGroup, len(compared))
-	for i, g := range compared {
+	groups := make([]*adminv1.ResyncedGroup, len(results))
+	for i, g := range results {
 		groups[i] = &adminv1.ResyncedGroup{
 			Kind:       string(g.Group.Type),
 			LinkedKind: string(g.Group.RelType),
@@ -132,7 +132,7 @@ func (c *Caching) ResyncAccount(ctx context.Context,
 }
 
 // maySync says why an account cannot be compared, in words that tell where it can.
-func (c *Caching) maySync(name, kind string) error {
+func (c *CacheControl) validateResync(name, kind string) error {
 	if strings.ContainsAny(kind, " /\t\n") {
 		return connect.NewError(connect.CodeInvalidArgument,
 			fmt.Errorf("invalid kind %q; use a Clouddriver kind such as pod, replicaSet or Kind.group, as listed by \"fairlead account show\"", kind))
@@ -146,10 +146,10 @@ func (c *Caching) maySync(name, kind string) error {
 			"account %q has been paused since %s; run \"fairlead account resume %s\" to resume caching", name,
 			since.UTC().Format(time.RFC3339), shell.Word(name)))
 	}
-	account, known := c.Registry.Get(name)
+	account, found := c.Registry.Get(name)
 	switch {
-	case !known:
-		return unknownAccount(name)
+	case !found:
+		return accountNotFoundError(name)
 	case len(account.Sessions) > 0:
 		return nil
 	case len(account.OtherBridges) > 0:
@@ -161,7 +161,7 @@ func (c *Caching) maySync(name, kind string) error {
 		fmt.Errorf("account %q is disconnected and cannot be resynced now; a resync starts automatically when its agent reconnects", name))
 }
 
-func message(err error) string {
+func errorMessage(err error) string {
 	if err == nil {
 		return ""
 	}

@@ -22,19 +22,19 @@ func (l *Accounts) GetAccount(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
-	at := slices.IndexFunc(list.Msg.GetAccounts(), func(a *adminv1.Account) bool { return a.GetName() == name })
-	if at < 0 {
-		return nil, unknownAccount(name)
+	index := slices.IndexFunc(list.Msg.GetAccounts(), func(a *adminv1.Account) bool { return a.GetName() == name })
+	if index < 0 {
+		return nil, accountNotFoundError(name)
 	}
-	response := &adminv1.GetAccountResponse{Account: list.Msg.GetAccounts()[at]}
-	response.Findings = findings(response.GetAccount(), l.AgentsAddress,
-		l.refusalTexts()[[2]string{name, response.GetAccount().GetProblem()}])
+	response := &adminv1.GetAccountResponse{Account: list.Msg.GetAccounts()[index]}
+	response.Findings = accountFindings(response.GetAccount(), l.AgentsAddress,
+		l.rejectionProblems()[[2]string{name, response.GetAccount().GetProblem()}])
 	if f := response.GetAccount().GetFreeze(); f != nil {
 		// Lists leave it out: somebody wants it so, and nobody has to attend to it.
-		response.Findings = append(response.Findings, frozen(f))
+		response.Findings = append(response.Findings, freezeFinding(f))
 	}
-	if known, ok := l.Registry.Get(name); ok {
-		text, err := protojson.MarshalOptions{Multiline: true}.Marshal(known.Declared)
+	if registered, ok := l.Registry.Get(name); ok {
+		text, err := protojson.MarshalOptions{Multiline: true}.Marshal(registered.Declared)
 		if err != nil {
 			return nil, connect.NewError(connect.CodeInternal, fmt.Errorf("failed to encode the settings of account %q: %w", name, err))
 		}
@@ -44,7 +44,7 @@ func (l *Accounts) GetAccount(ctx context.Context,
 }
 
 // frozen says that an account may not be changed now.
-func frozen(f *adminv1.Freeze) *adminv1.Finding {
+func freezeFinding(f *adminv1.Freeze) *adminv1.Finding {
 	return &adminv1.Finding{
 		Check: "frozen",
 		Level: "warning",
@@ -56,9 +56,9 @@ func frozen(f *adminv1.Freeze) *adminv1.Finding {
 }
 
 // refusalTexts are the names of accounts that agents do not get, each with how that reads as a problem.
-func (l *Accounts) refusalTexts() map[[2]string]bool {
+func (l *Accounts) rejectionProblems() map[[2]string]bool {
 	texts := map[[2]string]bool{}
-	for _, r := range l.Refusals() {
+	for _, r := range l.Rejections() {
 		texts[[2]string{r.Name, r.String()}] = true
 	}
 	return texts
@@ -66,53 +66,53 @@ func (l *Accounts) refusalTexts() map[[2]string]bool {
 
 // findings says what is not as it should be with an account, why and what to do; address is where agents dial.
 // isRefused: its problem is that an agent does not get it.
-func findings(a *adminv1.Account, address string, isRefused bool) (list []*adminv1.Finding) {
-	found := func(check, level, text, fix string) {
+func accountFindings(a *adminv1.Account, address string, isRejected bool) (list []*adminv1.Finding) {
+	add := func(check, level, text, fix string) {
 		list = append(list, &adminv1.Finding{Check: check, Level: level, Text: text, Fix: fix, Since: a.GetSince()})
 	}
 	name := a.GetName()
 	switch a.GetState() {
 	case "paused":
-		if a.GetProblem() == besideArmory {
-			found("beside-armory", "warning", besideArmory+". Pipelines still deploy through the Armory Scale Agent",
+		if a.GetProblem() == problemServedByArmory {
+			add("beside-armory", "warning", problemServedByArmory+". Pipelines still deploy through the Armory Scale Agent",
 				fmt.Sprintf("disable the Armory plugin, and caching starts automatically. To start caching now, run \"fairlead account resume %s\"",
 					shell.Word(name)))
 			return list
 		}
-		found("paused", "warning", "caching is paused, so Spinnaker shows outdated resources. Deployments still work",
+		add("paused", "warning", "caching is paused, so Spinnaker shows outdated resources. Deployments still work",
 			fmt.Sprintf("run \"fairlead account resume %s\" to resume caching", shell.Word(name)))
 	case "released":
-		found("released", "warning",
+		add("released", "warning",
 			"the account was released to Clouddriver's built-in provider, and agents that declare it are rejected",
 			fmt.Sprintf("run \"fairlead account resume %s\" to serve the account through its agent again", shell.Word(name)))
 		return list
 	case "stale":
-		who, reach := "no agent has connected for this account", "the bridges"
+		cause, target := "no agent has connected for this account", "the bridges"
 		if a.GetAgent() != "" {
-			who = "agent " + a.GetAgent() + " is not connected to any bridge"
+			cause = "agent " + a.GetAgent() + " is not connected to any bridge"
 		}
 		if address != "" {
-			reach = address
+			target = address
 		}
-		found("agent-away", "fault", who+". Deployments fail, and Spinnaker shows the last known state",
+		add("agent-away", "fault", cause+". Deployments fail, and Spinnaker shows the last known state",
 			fmt.Sprintf("check that the agent pod is running, that it can reach %s, and that its token is valid (\"fairlead token list\"). "+
 				"The agent's log and its /readyz endpoint show why it cannot connect. "+
-				"If the cluster was deleted, run \"fairlead account remove %s --yes\"", reach, shell.Word(name)))
+				"If the cluster was deleted, run \"fairlead account remove %s --yes\"", target, shell.Word(name)))
 	}
 	switch problem := a.GetProblem(); {
 	case problem == "":
-	case isRefused:
-		found("refused", "fault", problem,
+	case isRejected:
+		add("refused", "fault", problem,
 			"if this agent should not serve the account, remove the account from kubernetes.accounts in the agent configuration")
 	case a.GetState() == "failed" &&
 		(strings.HasPrefix(problem, "no agent ") || strings.HasPrefix(problem, "none of the ")):
-		found("problem", "fault", problem, "connect an agent that is authorized for this account and is in the account's zone. "+
+		add("problem", "fault", problem, "connect an agent that is authorized for this account and is in the account's zone. "+
 			"Run \"fairlead agent list\" to see the connected agents")
 	default:
-		found("problem", "fault", problem, remedy(problem))
+		add("problem", "fault", problem, suggestFix(problem))
 	}
 	if n := len(a.GetKindsPending()); n > 0 && a.GetState() == "connected" {
-		found("kinds-pending", "warning", fmt.Sprintf("%d of %d kinds are not synced with the cluster yet: %s", n,
+		add("kinds-pending", "warning", fmt.Sprintf("%d of %d kinds are not synced with the cluster yet: %s", n,
 			n+len(a.GetKindsLive()), strings.Join(a.GetKindsPending(), ", ")),
 			fmt.Sprintf("the initial sync can take a few minutes. If it does not finish, run \"fairlead account resync %s\" to see which kinds differ, "+
 				"and check the agent's /watches endpoint for failed watches", shell.Word(name)))
@@ -122,10 +122,10 @@ func findings(a *adminv1.Account, address string, isRefused bool) (list []*admin
 
 // remedy is what to do about an agent's words for what is wrong with a cluster. They are the API server's or
 // client-go's.
-func remedy(problem string) string {
-	said := strings.ToLower(problem)
+func suggestFix(problem string) string {
+	lower := strings.ToLower(problem)
 	has := func(words ...string) bool {
-		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(said, w) })
+		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(lower, w) })
 	}
 	switch {
 	// The second phrase comes from agents of 0.2.0 and earlier.

@@ -33,9 +33,12 @@ func CallerOf(ctx context.Context) Caller {
 func (c Caller) IsOperator() bool { return c.Role == identity.RoleOperator }
 
 // manages tells whether somebody may change accounts, if not all.
-func (c Caller) manages() bool { return c.IsOperator() || c.Role == identity.RoleAccountManager }
+func (c Caller) isOperatorOrManager() bool {
+	return c.IsOperator() || c.Role == identity.RoleAccountManager
+}
 
 // Lacks is the error of a caller who may not do something; right says what that needs.
-func (c Caller) Lacks(right string) error {
-	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf("%s; %s has the %s role", right, c.Name, c.Role))
+func (c Caller) PermissionError(requirement string) error {
+	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf("%s; %s has the %s role", requirement, c.Name,
+		c.Role))
 }

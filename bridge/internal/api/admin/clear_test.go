@@ -60,7 +60,7 @@ func TestOtherHostsReachTheAPIByTLSAloneAndProbesHowTheyLike(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			shown := &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 			s := &Server{token: "the token of an operator",
-				o: Options{Plaintext: c.permissive, Log: slog.New(slog.DiscardHandler),
+				opts: Options{Plaintext: c.permissive, Log: slog.New(slog.DiscardHandler),
 					Certificate: func() (*tls.Certificate, error) { return shown, nil },
 					Procedures:  adminv1connect.UnimplementedAdminServiceHandler{}}}
 			listener, err := net.Listen("tcp", "127.0.0.1:0")

@@ -34,8 +34,8 @@ func TestAStartThatIsNotCompleteKeepsASidecarsPodBackForSoLongOnly(t *testing.T)
 		{"a complete start whose database went away", time.Hour, time.Minute, true, away, http.StatusOK,
 			"ok\n[-] no database\n"},
 	} {
-		s := &Server{token: "the token of an operator", o: Options{Probes: Probes{
-			Started: time.Now().Add(-test.started), StartLimit: test.limit,
+		s := &Server{token: "the token of an operator", opts: Options{Probes: Probes{
+			Started: time.Now().Add(-test.started), StartupTimeout: test.limit,
 			Ready:    func() (bool, string) { return test.complete, "waits for its database" },
 			Problems: func() []string { return test.problems },
 		}}}
@@ -53,7 +53,7 @@ func TestAStartThatIsNotCompleteKeepsASidecarsPodBackForSoLongOnly(t *testing.T)
 func TestWhoShowsNoTokenLearnsHowManyProblemsThereAreAndNoMore(t *testing.T) {
 	const secret = "the database 10.1.2.3:3306 does not answer"
 	tokens := identity.NewTokenManager(away{}, slog.New(slog.DiscardHandler))
-	s := &Server{token: "the token of an operator", o: Options{
+	s := &Server{token: "the token of an operator", opts: Options{
 		Log: slog.New(slog.DiscardHandler), Tokens: tokens,
 		Probes: Probes{Started: time.Now(), Ready: func() (bool, string) { return true, "" },
 			Problems: func() []string { return []string{secret, "account prod: no route to host"} }},

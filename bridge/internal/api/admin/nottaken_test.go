@@ -8,10 +8,10 @@ import (
 
 func TestTheTrailSaysWhichAccountsWereNotTaken(t *testing.T) {
 	taken := &adminv1.DynamicResult{Name: "a", Code: "created"}
-	if err := notTaken([]*adminv1.DynamicResult{taken}); err != nil {
+	if err := joinResultErrors([]*adminv1.DynamicResult{taken}); err != nil {
 		t.Error(err)
 	}
-	err := notTaken(
+	err := joinResultErrors(
 		[]*adminv1.DynamicResult{taken, {Name: "b", Code: "invalid", Reason: "kubeconfigContents: missing"}},
 	)
 	if err == nil || err.Error() != "b: invalid: kubeconfigContents: missing" {

@@ -19,34 +19,34 @@ import (
 type Change struct {
 	// Action, Target and Detail are for the audit trail.
 	Action, Target, Detail string
-	May                    bool
+	Allowed                bool
 	// Right says what a caller lacks who may not.
-	Right string
+	Requirement string
 }
 
 // What calls need.
 const (
-	OperatorOnly = "this action requires the operator role"
-	managerOnly  = "this action requires the operator or account-manager role"
-	RevokesToken = "this action requires the operator role, or the account-manager role for all accounts of the enrollment token"
-	ManagesGroup = "this action requires the operator role, or the account-manager role for the group name and all member accounts"
+	RequiresOperator     = "this action requires the operator role"
+	requiresManager      = "this action requires the operator or account-manager role"
+	RequiresTokenManager = "this action requires the operator role, or the account-manager role for all accounts of the enrollment token"
+	RequiresGroupManager = "this action requires the operator role, or the account-manager role for the group name and all member accounts"
 )
 
 // changes tells what a request does; nil: it only reads, which every role may. A request that is not known here is
 // taken for a change that only an operator may do, so that no new one is open by mistake.
-func changes(p Caller, procedure string, message any) *Change {
+func classifyRequest(caller Caller, procedure string, message any) *Change {
 	account := func(action, name string) *Change {
 		return &Change{
-			Action: action,
-			Target: name,
-			May:    p.CanManage(name),
-			Right:  fmt.Sprintf("account %q: this action requires the operator role, or the account-manager role for the account", name),
+			Action:      action,
+			Target:      name,
+			Allowed:     caller.CanManage(name),
+			Requirement: fmt.Sprintf("account %q: this action requires the operator role, or the account-manager role for the account", name),
 		}
 	}
 	// The request does not include the group's current definition, so the handler must also check that
 	// (groupapi.Groups.Authorize).
 	group := func(action, name string) *Change {
-		return &Change{Action: action, Target: name, May: p.CanManage(name), Right: ManagesGroup}
+		return &Change{Action: action, Target: name, Allowed: caller.CanManage(name), Requirement: RequiresGroupManager}
 	}
 	switch m := message.(type) {
 	case *adminv1.GetStatusRequest, *adminv1.ListAccountsRequest, *adminv1.ListTokensRequest, *adminv1.ListAuditRequest,
@@ -71,43 +71,44 @@ func changes(p Caller, procedure string, message any) *Change {
 		return c
 	case *adminv1.CreateTokenRequest:
 		c := &Change{
-			Action: "token.create",
-			Target: strings.Join(m.GetAccounts(), ","),
-			May:    p.IsOperator(),
-			Right:  OperatorOnly,
+			Action:      "token.create",
+			Target:      strings.Join(m.GetAccounts(), ","),
+			Allowed:     caller.IsOperator(),
+			Requirement: RequiresOperator,
 			Detail: fmt.Sprintf("ttl=%s uses=%d role=%s description=%s", time.Duration(m.GetTtlSeconds())*time.Second,
 				m.GetUses(), m.GetRole(), m.GetDescription()),
 		}
 		if m.GetRole() == "" {
-			c.May, c.Right = p.CanGrant(m.GetAccounts()),
+			c.Allowed, c.Requirement = caller.CanGrant(m.GetAccounts()),
 				"this action requires the operator role, or the account-manager role for all selected accounts"
 		}
 		return c
 	case *adminv1.RevokeTokenRequest:
 		// Whose tokens a manager may revoke depends on the token: RevokeToken asks.
-		return &Change{Action: "token.revoke", Target: m.GetId(), May: p.manages(), Right: RevokesToken}
+		return &Change{Action: "token.revoke", Target: m.GetId(), Allowed: caller.isOperatorOrManager(),
+			Requirement: RequiresTokenManager}
 	case *adminv1.SetOperationsModeRequest:
 		return &Change{
-			Action: "operations.mode",
-			Target: m.GetPattern(),
-			Detail: "mode=" + m.GetMode(),
-			May:    p.CanGrant([]string{m.GetPattern()}),
-			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
+			Action:      "operations.mode",
+			Target:      m.GetPattern(),
+			Detail:      "mode=" + m.GetMode(),
+			Allowed:     caller.CanGrant([]string{m.GetPattern()}),
+			Requirement: "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.FreezeAccountsRequest:
 		return &Change{
-			Action: "account.freeze",
-			Target: strings.Join(m.GetPatterns(), ","),
-			Detail: fmt.Sprintf("until=%s reason=%s", m.GetUntil().AsTime().Format(time.RFC3339), m.GetReason()),
-			May:    p.CanGrant(m.GetPatterns()),
-			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
+			Action:      "account.freeze",
+			Target:      strings.Join(m.GetPatterns(), ","),
+			Detail:      fmt.Sprintf("until=%s reason=%s", m.GetUntil().AsTime().Format(time.RFC3339), m.GetReason()),
+			Allowed:     caller.CanGrant(m.GetPatterns()),
+			Requirement: "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.UnfreezeAccountsRequest:
 		return &Change{
-			Action: "account.unfreeze",
-			Target: strings.Join(m.GetPatterns(), ","),
-			May:    p.CanGrant(m.GetPatterns()),
-			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
+			Action:      "account.unfreeze",
+			Target:      strings.Join(m.GetPatterns(), ","),
+			Allowed:     caller.CanGrant(m.GetPatterns()),
+			Requirement: "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.SetGroupRequest:
 		var g struct {
@@ -116,11 +117,11 @@ func changes(p Caller, procedure string, message any) *Change {
 		}
 		_ = json.Unmarshal([]byte(m.GetDefinition()), &g) // one that cannot be read is refused later
 		return &Change{
-			Action: "group.set",
-			Target: g.Name,
-			Detail: m.GetDefinition(),
-			May:    p.IsOperator() || len(g.Accounts) > 0 && p.CanGrant(append(g.Accounts, g.Name)),
-			Right:  ManagesGroup,
+			Action:      "group.set",
+			Target:      g.Name,
+			Detail:      m.GetDefinition(),
+			Allowed:     caller.IsOperator() || len(g.Accounts) > 0 && caller.CanGrant(append(g.Accounts, g.Name)),
+			Requirement: RequiresGroupManager,
 		}
 	case *adminv1.DeleteGroupRequest:
 		return group("group.delete", m.GetName())
@@ -133,40 +134,40 @@ func changes(p Caller, procedure string, message any) *Change {
 		c.Detail = m.GetId()
 		return c
 	case *adminv1.ReleaseGroupsRequest:
-		return &Change{Action: "group.release", May: p.IsOperator(), Right: OperatorOnly}
+		return &Change{Action: "group.release", Allowed: caller.IsOperator(), Requirement: RequiresOperator}
 	case *adminv1.SetLogLevelRequest:
 		return &Change{
-			Action: "log.level",
-			Target: m.GetLevel(),
-			May:    p.IsOperator(),
-			Right:  OperatorOnly,
+			Action:      "log.level",
+			Target:      m.GetLevel(),
+			Allowed:     caller.IsOperator(),
+			Requirement: RequiresOperator,
 		}
 	case *adminv1.GetSupportRequest:
-		return &Change{Action: "support.bundle", May: p.IsOperator(), Right: OperatorOnly}
+		return &Change{Action: "support.bundle", Allowed: caller.IsOperator(), Requirement: RequiresOperator}
 	case *adminv1.PutDynamicAccountsRequest:
-		list := names(m.GetDefinitions())
+		list := definitionNames(m.GetDefinitions())
 		return &Change{
-			Action: "dynamic.put",
-			Target: strings.Join(list, ","),
-			May:    p.CanGrant(list),
-			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
+			Action:      "dynamic.put",
+			Target:      strings.Join(list, ","),
+			Allowed:     caller.CanGrant(list),
+			Requirement: "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.ChangeDynamicAccountsRequest:
 		return &Change{
-			Action: "dynamic.change",
-			Target: strings.Join(m.GetNames(), ","),
-			Detail: m.GetChange(),
-			May:    p.CanGrant(m.GetNames()),
-			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
+			Action:      "dynamic.change",
+			Target:      strings.Join(m.GetNames(), ","),
+			Detail:      m.GetChange(),
+			Allowed:     caller.CanGrant(m.GetNames()),
+			Requirement: "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.ApplyMigrationRequest:
 		patterns := m.GetScope().GetAccounts()
 		return &Change{
-			Action: "migration.apply",
-			Target: strings.Join(patterns, ","),
-			Detail: fmt.Sprintf("prepare=%t files=%d", m.GetScope().GetPrepare(), len(m.GetScope().GetEntries())),
-			May:    p.CanGrant(patterns),
-			Right:  "this action requires the operator role, or the account-manager role for all selected accounts",
+			Action:      "migration.apply",
+			Target:      strings.Join(patterns, ","),
+			Detail:      fmt.Sprintf("prepare=%t files=%d", m.GetScope().GetPrepare(), len(m.GetScope().GetEntries())),
+			Allowed:     caller.CanGrant(patterns),
+			Requirement: "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.RollbackMigrationRequest:
 		// A wave may hold accounts of several managers: which of them this one may change is asked for each.
@@ -174,74 +175,74 @@ func changes(p Caller, procedure string, message any) *Change {
 			Action: "migration.rollback",
 			Target: strings.Join(m.GetAccounts(), ","),
 			Detail: fmt.Sprintf("wave=%d force=%t", m.GetWave(), m.GetForce()),
-			May: p.IsOperator() || p.manages() && m.GetWave() != 0 && len(m.GetAccounts()) == 0 ||
-				p.CanGrant(m.GetAccounts()),
-			Right: "this action requires the operator role, or the account-manager role for all selected accounts",
+			Allowed: caller.IsOperator() || caller.isOperatorOrManager() && m.GetWave() != 0 &&
+				len(m.GetAccounts()) == 0 || caller.CanGrant(m.GetAccounts()),
+			Requirement: "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.DisconnectAgentRequest:
 		return &Change{
-			Action: "agent.disconnect",
-			Target: m.GetAgent(),
-			May:    p.IsOperator(),
-			Right:  OperatorOnly,
+			Action:      "agent.disconnect",
+			Target:      m.GetAgent(),
+			Allowed:     caller.IsOperator(),
+			Requirement: RequiresOperator,
 		}
 	case *adminv1.RotateKeyRequest:
-		return &Change{Action: "key.rotate", May: p.IsOperator(), Right: OperatorOnly}
+		return &Change{Action: "key.rotate", Allowed: caller.IsOperator(), Requirement: RequiresOperator}
 	case *adminv1.ReplaceAuthorityRequest:
 		return &Change{
-			Action: "authority." + cmp.Or(m.GetStep(), "show"),
-			May:    p.IsOperator(),
-			Right:  OperatorOnly,
+			Action:      "authority." + cmp.Or(m.GetStep(), "show"),
+			Allowed:     caller.IsOperator(),
+			Requirement: RequiresOperator,
 		}
 	case *adminv1.IssuePluginCertificateRequest:
 		return &Change{
-			Action: "plugin.certificate",
-			May:    p.IsOperator(),
-			Right:  OperatorOnly,
+			Action:      "plugin.certificate",
+			Allowed:     caller.IsOperator(),
+			Requirement: RequiresOperator,
 			Detail: fmt.Sprintf("ttl=%s description=%s", time.Duration(m.GetTtlSeconds())*time.Second,
 				m.GetDescription()),
 		}
 	case *adminv1.ExecuteRequest:
 		return account("account.execute", m.GetAccount())
 	}
-	return &Change{Action: procedure, May: p.IsOperator(), Right: OperatorOnly}
+	return &Change{Action: procedure, Allowed: caller.IsOperator(), Requirement: RequiresOperator}
 }
 
 // roles lets through what the caller may do, and keeps the audit trail.
-type roles struct{ audit *Audit }
+type authzInterceptor struct{ audit *Audit }
 
 // WrapUnary implements connect.Interceptor.
-func (i roles) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
+func (i authzInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
-		c, err := i.audit.Admit(ctx, r.Spec().Procedure, r.Any())
+		c, err := i.audit.AuthorizeRequest(ctx, r.Spec().Procedure, r.Any())
 		if err != nil {
 			return nil, err
 		}
 		response, err := next(ctx, r)
-		if made, ok := response.(*connect.Response[adminv1.CreateTokenResponse]); ok && err == nil {
-			c.Detail = "id=" + made.Msg.GetId() + " " + c.Detail
+		if created, ok := response.(*connect.Response[adminv1.CreateTokenResponse]); ok && err == nil {
+			c.Detail = "id=" + created.Msg.GetId() + " " + c.Detail
 		}
-		if made, ok := response.(*connect.Response[adminv1.IssuePluginCertificateResponse]); ok && err == nil {
-			c.Target = made.Msg.GetId()
+		if created, ok := response.(*connect.Response[adminv1.IssuePluginCertificateResponse]); ok && err == nil {
+			c.Target = created.Msg.GetId()
 		}
 		outcome := err
 		if put, ok := response.(*connect.Response[adminv1.PutDynamicAccountsResponse]); ok && err == nil {
-			outcome = notTaken(put.Msg.GetResults())
+			outcome = joinResultErrors(put.Msg.GetResults())
 		}
-		i.audit.Note(ctx, c, outcome)
+		i.audit.Record(ctx, c, outcome)
 		return response, err
 	}
 }
 
 // WrapStreamingHandler implements connect.Interceptor. The handler of a stream gets its request later and asks by
 // itself; there is one.
-func (i roles) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
+func (i authzInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
 		if conn.Spec().Procedure != adminv1connect.AdminServiceExecuteProcedure {
-			if err := i.audit.Allow(ctx, &Change{
-				Action: conn.Spec().Procedure,
-				May:    CallerOf(ctx).IsOperator(),
-				Right:  OperatorOnly,
+			if err := i.audit.Authorize(ctx, &Change{
+				Action:      conn.Spec().Procedure,
+				Allowed:     CallerOf(ctx).IsOperator(),
+				Requirement: RequiresOperator,
 			}); err != nil {
 				return err
 			}
@@ -251,7 +252,7 @@ func (i roles) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.S
 }
 
 // notTaken says which accounts of a call were not taken; nil: all were.
-func notTaken(results []*adminv1.DynamicResult) error {
+func joinResultErrors(results []*adminv1.DynamicResult) error {
 	var problems []error
 	for _, r := range results {
 		if r.GetReason() != "" {
@@ -262,12 +263,12 @@ func notTaken(results []*adminv1.DynamicResult) error {
 }
 
 // WrapStreamingClient implements connect.Interceptor.
-func (roles) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
+func (authzInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
 	return next
 }
 
 // names are those of definitions of accounts; "" for what has none.
-func names(definitions []string) (list []string) {
+func definitionNames(definitions []string) (list []string) {
 	for _, d := range definitions {
 		var named struct{ Name string }
 		if json.Unmarshal([]byte(d), &named) != nil {

@@ -20,12 +20,12 @@ func TestEachProcedureStandsInTheTableOfRoles(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := changes(viewer, strange, request.New().Interface())
-		if c != nil && (c.Action == strange || c.May || c.Right == "") {
+		c := classifyRequest(viewer, strange, request.New().Interface())
+		if c != nil && (c.Action == strange || c.Allowed || c.Requirement == "") {
 			t.Errorf("%s: %+v", methods.Get(i).Name(), *c)
 		}
 	}
-	if c := changes(viewer, strange, nil); c == nil || c.Action != strange || c.May {
+	if c := classifyRequest(viewer, strange, nil); c == nil || c.Action != strange || c.Allowed {
 		t.Errorf("an unknown call: %+v", c)
 	}
 }

@@ -27,10 +27,10 @@ import (
 )
 
 const (
-	maximumRequestBytes = limits.RequestBytes // a manifest on kubectl's standard input
-	shutdownWait        = 5 * time.Second
+	maxRequestBytes = limits.RequestBytes // a manifest on kubectl's standard input
+	shutdownTimeout = 5 * time.Second
 	// maximumConnections bounds the connections of a port: each command under way has one, and scripts keep theirs.
-	maximumConnections = limits.AdminConnections
+	maxConnections = limits.AdminConnections
 )
 
 // Options is what a Server is made of.
@@ -42,41 +42,42 @@ type Options struct {
 	Plaintext   bool
 	Tokens      *identity.TokenManager
 	// People knows tokens of an identity provider; nil: none is set up.
-	People *identity.OIDCAuthenticator
+	OIDC   *identity.OIDCAuthenticator
 	Audit  *Audit
 	Probes Probes
 	// Procedures and Routes are what the rooms of the bridge serve, by Connect and by REST.
 	Procedures adminv1connect.AdminServiceHandler
 	Routes     []Route
 	// Pages are for browsers; without a handler there are none.
-	Pages Pages
-	Log   *slog.Logger
+	Console Console
+	Log     *slog.Logger
 }
 
 // Server answers operators and probes.
 type Server struct {
-	o     Options
+	opts  Options
 	token string
 }
 
 // New checks the options and reads the token, which it makes if there is none.
-func New(o Options) (*Server, error) {
-	token, err := readToken(o.TokenFile)
+func New(opts Options) (*Server, error) {
+	token, err := readOrCreateToken(opts.TokenFile)
 	if err != nil {
 		return nil, fmt.Errorf("admin.tokenFile: %w", err)
 	}
-	return &Server{o: o, token: token}, nil
+	return &Server{opts: opts, token: token}, nil
 }
 
 // Run listens and serves until ctx ends.
 func (s *Server) Run(ctx context.Context) error {
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.o.Address)
+	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.opts.Address)
 	if err != nil {
 		return fmt.Errorf("admin.address: %w", err)
 	}
-	s.o.Log.Info("listening for admin API requests", "address", listener.Addr().String(), "tokenFile", s.o.TokenFile)
-	if s.o.Plaintext {
-		s.o.Log.Warn("admin.plaintext is set: user tokens and kubeconfigs may cross the network unencrypted",
+	s.opts.Log.Info("listening for admin API requests", "address", listener.Addr().String(), "tokenFile",
+		s.opts.TokenFile)
+	if s.opts.Plaintext {
+		s.opts.Log.Warn("admin.plaintext is set: user tokens and kubeconfigs may cross the network unencrypted",
 			"address", listener.Addr().String())
 	}
 	return s.serve(ctx, listener)
@@ -85,39 +86,39 @@ func (s *Server) Run(ctx context.Context) error {
 func (s *Server) serve(ctx context.Context, listener net.Listener) error {
 	// HTTP/1.1 where the caller leaves the choice: that is how "fairlead doctor" tells this port from the agents',
 	// which has the same certificate.
-	secure := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1", "h2"},
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.o.Certificate() }}
-	return Serve(ctx, either{listener, secure}, s.Handler(), s.o.Log)
+	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1", "h2"},
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.opts.Certificate() }}
+	return Serve(ctx, sniffingListener{listener, tlsConfig}, s.Handler(), s.opts.Log)
 }
 
 // Handler is the whole endpoint without a listener.
 func (s *Server) Handler() http.Handler {
-	guarded := http.NewServeMux()
-	path, api := adminv1connect.NewAdminServiceHandler(s.o.Procedures,
-		connect.WithReadMaxBytes(maximumRequestBytes),
-		connect.WithInterceptors(roles{s.o.Audit}),
+	authenticated := http.NewServeMux()
+	path, api := adminv1connect.NewAdminServiceHandler(s.opts.Procedures,
+		connect.WithReadMaxBytes(maxRequestBytes),
+		connect.WithInterceptors(authzInterceptor{s.opts.Audit}),
 		connect.WithRecover(func(_ context.Context, spec connect.Spec, _ http.Header, p any) error {
-			s.o.Log.Error("panic while handling a request", "procedure", spec.Procedure,
+			s.opts.Log.Error("panic while handling a request", "procedure", spec.Procedure,
 				"panic", p, "stack", string(debug.Stack()))
 			return connect.NewError(connect.CodeInternal, errors.New("internal error; see the bridge log"))
 		}))
-	guarded.Handle(path, api)
-	Mount(guarded, s.o.Audit, s.o.Routes)
-	guarded.HandleFunc("/debug/pprof/", operators(pprof.Index))
-	guarded.HandleFunc("/debug/pprof/cmdline", operators(pprof.Cmdline))
-	guarded.HandleFunc("/debug/pprof/profile", operators(pprof.Profile))
-	guarded.HandleFunc("/debug/pprof/symbol", operators(pprof.Symbol))
-	guarded.HandleFunc("/debug/pprof/trace", operators(pprof.Trace))
+	authenticated.Handle(path, api)
+	Mount(authenticated, s.opts.Audit, s.opts.Routes)
+	authenticated.HandleFunc("/debug/pprof/", requireOperator(pprof.Index))
+	authenticated.HandleFunc("/debug/pprof/cmdline", requireOperator(pprof.Cmdline))
+	authenticated.HandleFunc("/debug/pprof/profile", requireOperator(pprof.Profile))
+	authenticated.HandleFunc("/debug/pprof/symbol", requireOperator(pprof.Symbol))
+	authenticated.HandleFunc("/debug/pprof/trace", requireOperator(pprof.Trace))
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("/livez", s.livez)
 	mux.HandleFunc("/readyz", s.readyz)
 	mux.HandleFunc("/startupz", s.readyz)
 	mux.HandleFunc("/healthz", s.healthz)
-	mux.Handle("GET /ca.crt", s.shielded(http.HandlerFunc(s.ca)))
-	others := s.shielded(s.guard(guarded))
-	mux.Handle("/", others)
-	s.mountPages(mux, api, others)
+	mux.Handle("GET /ca.crt", s.requireTLS(http.HandlerFunc(s.serveCA)))
+	fallback := s.requireTLS(s.requireAuth(authenticated))
+	mux.Handle("/", fallback)
+	s.mountConsole(mux, api, fallback)
 	return mux
 }
 
@@ -135,7 +136,7 @@ func Serve(ctx context.Context, listener net.Listener, handler http.Handler, log
 		MaxHeaderBytes:    16 << 10,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
-	if err := httplimits.Serve(ctx, server, listener, maximumConnections, shutdownWait, nil); err != nil {
+	if err := httplimits.Serve(ctx, server, listener, maxConnections, shutdownTimeout, nil); err != nil {
 		return fmt.Errorf("cannot serve %s: %w", listener.Addr(), err)
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 )
 
 func TestACallerWhoseBodyDoesNotComeIsAnsweredAndLeaves(t *testing.T) {
-	s := &Server{o: Options{Log: slog.New(slog.DiscardHandler),
+	s := &Server{opts: Options{Log: slog.New(slog.DiscardHandler),
 		Procedures: adminv1connect.UnimplementedAdminServiceHandler{}}}
 	httplimitstest.HalfRequest(t, "403", s.serve)
 }

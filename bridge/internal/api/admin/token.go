@@ -23,16 +23,16 @@ import (
 )
 
 // tokenMinimum is the fewest characters that a token may have; ours have more.
-const tokenMinimum = 16
+const minTokenLength = 16
 
 // readToken reads the token of a file, which it makes, readable by its owner alone, if it is absent.
-func readToken(file string) (string, error) {
+func readOrCreateToken(file string) (string, error) {
 	if file == "" {
 		return "", errors.New("required setting is missing; specify a file path (the file is created if it does not exist)")
 	}
 	content, err := textfile.Secret(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = makeToken(file); err == nil {
+		if err = createTokenFile(file); err == nil {
 			content, err = textfile.Secret(file)
 		}
 	}
@@ -47,16 +47,16 @@ func readToken(file string) (string, error) {
 		return "", fmt.Errorf("%s is world-readable (mode %04o); restrict it with chmod 0600", file, info.Mode().Perm())
 	}
 	token := strings.TrimSpace(content)
-	if len(token) < tokenMinimum {
+	if len(token) < minTokenLength {
 		return "", fmt.Errorf(
-			"%s: token is too short (%d characters, minimum %d); delete the file and restart the bridge to generate a new token", file, len(token), tokenMinimum)
+			"%s: token is too short (%d characters, minimum %d); delete the file and restart the bridge to generate a new token", file, len(token), minTokenLength)
 	}
 	return token, nil
 }
 
 // makeToken writes a temporary file first: nobody must read half of it, and of two that make it at once only one may
 // win.
-func makeToken(file string) error {
+func createTokenFile(file string) error {
 	random := make([]byte, 32)
 	if _, err := rand.Read(random); err != nil {
 		return err
@@ -76,27 +76,27 @@ func makeToken(file string) error {
 	return nil
 }
 
-var errWrongToken = errors.New(
+var errInvalidToken = errors.New(
 	`the admin token is missing or invalid; send "Authorization: Bearer TOKEN" with the token in the bridge's admin.tokenFile, a user token from "fairlead token create --role ROLE", or a token from an identity provider in admin.oidc`)
 
 // EndedError is the cause of a context whose caller may do nothing any more.
-type EndedError struct{ who string }
+type TokenEndedError struct{ name string }
 
-func (e EndedError) Error() string {
-	return e.who + " was revoked or has expired, so the request was canceled"
+func (e TokenEndedError) Error() string {
+	return e.name + " was revoked or has expired, so the request was canceled"
 }
 
 // during is the context of a call, which ends when the caller's token does.
-func during(ctx context.Context, who identity.Identity) (context.Context, func()) {
-	if who.Done == nil {
+func withTokenLifetime(ctx context.Context, id identity.Identity) (context.Context, func()) {
+	if id.Done == nil {
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watch sync.WaitGroup
 	watch.Go(func() {
 		select {
-		case <-who.Done:
-			cancel(EndedError{who.Name})
+		case <-id.Done:
+			cancel(TokenEndedError{id.Name})
 		case <-ctx.Done():
 		}
 	})
@@ -106,29 +106,29 @@ func during(ctx context.Context, who identity.Identity) (context.Context, func()
 	}
 }
 
-var errNotChecked = errors.New("cannot verify the admin token right now; see the bridge log")
+var errCannotVerify = errors.New("cannot verify the admin token right now; see the bridge log")
 
 // guard lets calls of people through whose token is known, and notes who they are.
-func (s *Server) guard(next http.Handler) http.Handler {
-	refuse := connect.NewErrorWriter()
+func (s *Server) requireAuth(next http.Handler) http.Handler {
+	errorWriter := connect.NewErrorWriter()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		shown, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-		id, err := s.know(r.Context(), strings.TrimSpace(shown))
+		token, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+		id, err := s.authenticate(r.Context(), strings.TrimSpace(token))
 		if err == nil {
 			remote, _, _ := net.SplitHostPort(r.RemoteAddr)
-			ctx, end := during(r.Context(), id)
-			defer end()
+			ctx, cancel := withTokenLifetime(r.Context(), id)
+			defer cancel()
 			next.ServeHTTP(w, r.WithContext(WithCaller(ctx, Caller{id, remote})))
 			return
 		}
-		s.o.Log.Warn("request rejected", "path", r.URL.Path, "remote", r.RemoteAddr, "reason", err.Error())
+		s.opts.Log.Warn("request rejected", "path", r.URL.Path, "remote", r.RemoteAddr, "reason", err.Error())
 		code, status := connect.CodeUnauthenticated, http.StatusUnauthorized
 		if errors.Is(err, identity.ErrUnavailable) {
 			// Why is in the log: it may name the database or an issuer, and the caller may be anybody.
-			code, status, err = connect.CodeUnavailable, http.StatusServiceUnavailable, errNotChecked
+			code, status, err = connect.CodeUnavailable, http.StatusServiceUnavailable, errCannotVerify
 		}
-		if refuse.IsSupported(r) {
-			_ = refuse.Write(w, r, connect.NewError(code, err))
+		if errorWriter.IsSupported(r) {
+			_ = errorWriter.Write(w, r, connect.NewError(code, err))
 			return
 		}
 		http.Error(w, err.Error(), status)
@@ -137,17 +137,17 @@ func (s *Server) guard(next http.Handler) http.Handler {
 
 // trusts tells whether a request of a probe's path shows a token that is good. One that came in clear from another host
 // is not looked at.
-func (s *Server) trusts(r *http.Request) bool {
-	shown, bearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-	if !bearer || !s.o.Plaintext && !fromHere(r) && !encrypted(r) {
+func (s *Server) hasValidToken(r *http.Request) bool {
+	token, bearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	if !bearer || !s.opts.Plaintext && !isLoopback(r) && !isTLS(r) {
 		return false
 	}
-	_, err := s.know(r.Context(), strings.TrimSpace(shown))
+	_, err := s.authenticate(r.Context(), strings.TrimSpace(token))
 	return err == nil
 }
 
 // know tells whose token it is.
-func (s *Server) know(ctx context.Context, token string) (identity.Identity, error) {
+func (s *Server) authenticate(ctx context.Context, token string) (identity.Identity, error) {
 	// Digests are compared, so that the length is no hint either.
 	want, got := sha256.Sum256([]byte(s.token)), sha256.Sum256([]byte(token))
 	if subtle.ConstantTimeCompare(want[:], got[:]) == 1 {
@@ -157,28 +157,28 @@ func (s *Server) know(ctx context.Context, token string) (identity.Identity, err
 	var err error
 	switch {
 	case strings.HasPrefix(token, identity.UserTokenPrefix):
-		id, err = s.o.Tokens.AuthenticateUser(ctx, token)
-	case s.o.People != nil && identity.LooksLikeJWT(token):
-		id, err = s.o.People.Identify(ctx, token)
+		id, err = s.opts.Tokens.AuthenticateUser(ctx, token)
+	case s.opts.OIDC != nil && identity.LooksLikeJWT(token):
+		id, err = s.opts.OIDC.Identify(ctx, token)
 	default:
-		return id, errWrongToken
+		return id, errInvalidToken
 	}
 	if errors.Is(err, identity.ErrUnauthenticated) {
 		// What is wrong with it is said in the log; the caller may be anybody.
-		s.o.Log.Info("token rejected", "reason", err.Error())
-		return id, errWrongToken
+		s.opts.Log.Info("token rejected", "reason", err.Error())
+		return id, errInvalidToken
 	}
 	if err == nil && id.Role == "" {
-		err = errWrongToken
+		err = errInvalidToken
 	}
 	return id, err
 }
 
 // operators lets operators through alone: profiles show memory.
-func operators(next http.HandlerFunc) http.HandlerFunc {
+func requireOperator(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !CallerOf(r.Context()).IsOperator() {
-			http.Error(w, OperatorOnly, http.StatusForbidden)
+			http.Error(w, RequiresOperator, http.StatusForbidden)
 			return
 		}
 		next(w, r)

@@ -16,22 +16,22 @@ import (
 )
 
 // directoryTime is how long a list of agents waits for the database. Then it says what was known before.
-const directoryTime = 3 * time.Second
+const directoryTimeout = 3 * time.Second
 
 // listAgents lists the agents of all bridges by name, those that were turned away here first. The warning says why
 // the list may be out of date.
 func (s *Agents) listAgents(ctx context.Context) (list []*adminv1.Agent, warning string) {
-	look, cancel := context.WithTimeout(ctx, directoryTime)
+	refreshCtx, cancel := context.WithTimeout(ctx, directoryTimeout)
 	defer cancel()
-	if err := s.Directory.Refresh(look); err != nil {
+	if err := s.Directory.Refresh(refreshCtx); err != nil {
 		s.Log.Debug("cannot read the database; using the last known agents of other bridges", "error", err)
 		warning = `cannot read the database, so the list of agents on other bridges may be out of date; run "fairlead doctor" to find the cause`
 	}
-	list = s.turnedAway()
+	list = s.rejectedAgents()
 	for _, a := range s.Directory.Agents() {
-		shown := s.describe(directory.Describe(a), a.Bridge, time.UnixMilli(a.Since))
-		shown.Accounts = a.Accounts
-		list = append(list, shown)
+		msg := s.toProto(directory.Describe(a), a.Bridge, time.UnixMilli(a.Since))
+		msg.Accounts = a.Accounts
+		list = append(list, msg)
 	}
 	slices.SortStableFunc(list, func(a, c *adminv1.Agent) int {
 		if a.GetRefused() != c.GetRefused() {
@@ -46,7 +46,7 @@ func (s *Agents) listAgents(ctx context.Context) (list []*adminv1.Agent, warning
 }
 
 // describe is an agent as lists show it. One more fact that agents tell of themselves belongs here.
-func (s *Agents) describe(agent *linkv1.Agent, bridge string, since time.Time) *adminv1.Agent {
+func (s *Agents) toProto(agent *linkv1.Agent, bridge string, since time.Time) *adminv1.Agent {
 	return &adminv1.Agent{
 		Agent:      agent.GetName(),
 		Instance:   agent.GetInstance(),
@@ -59,11 +59,11 @@ func (s *Agents) describe(agent *linkv1.Agent, bridge string, since time.Time) *
 }
 
 // turnedAway lists the agents that this bridge does not serve at all.
-func (s *Agents) turnedAway() (list []*adminv1.Agent) {
+func (s *Agents) rejectedAgents() (list []*adminv1.Agent) {
 	for _, a := range s.Sessions.UnsupportedAgents() {
-		shown := s.describe(a.Agent, s.Bridge, a.LastSeen)
-		shown.Outdated, shown.Refused = a.Reason, true
-		list = append(list, shown)
+		msg := s.toProto(a.Agent, s.Bridge, a.LastSeen)
+		msg.Outdated, msg.Refused = a.Reason, true
+		list = append(list, msg)
 	}
 	return list
 }

@@ -27,9 +27,9 @@ import (
 
 const (
 	// maximumAccounts bounds one request.
-	maximumAccounts = limits.AccountsAtOnce
+	maxAccountsPerRequest = limits.AccountsAtOnce
 	// maximumWait bounds how long a request waits for what it began.
-	maximumWait = 2 * time.Minute
+	maxWait = 2 * time.Minute
 )
 
 // Codes of results.
@@ -46,20 +46,20 @@ const (
 )
 
 // Undone tells whether a result is none.
-func Undone(code string) bool {
+func IsFailure(code string) bool {
 	return code != CodeCreated && code != CodeUpdated && code != CodeChanged
 }
 
 // Putting is how accounts are to be stored.
-type Putting struct {
+type PutOptions struct {
 	// Source is where the accounts say that they come from.
 	Source                       string
 	CreateOnly, Activate, DryRun bool
 	// Origins are what accounts follow, by name.
 	Origins map[string]string
 	// Done: what was asked for is done, whatever goes on with the account.
-	Done bool
-	Wait time.Duration
+	Synchronous bool
+	Wait        time.Duration
 }
 
 // Accounts are the accounts themselves (dynamic.Service).
@@ -78,70 +78,70 @@ type Accounts interface {
 type Dynamic struct {
 	Accounts Accounts
 	// Agents are the accounts that agents have declared (accounts.Registry).
-	Agents interface{ IsComplete() bool }
+	Registry interface{ IsComplete() bool }
 	// Disabled: no account is added or changed. Servers are the API servers that accounts may name.
 	Disabled bool
 	Servers  []string
 	// Sealer replaces kubeconfigs that Clouddriver has stored.
-	Sealer Sealer
+	Kubeconfigs StoredKubeconfigs
 	// Found is what was found when accounts of Clouddriver's were looked for.
-	Found func(context.Context) ([]scan.Result, error)
-	Audit *admin.Audit
+	ScanResults func(context.Context) ([]scan.Result, error)
+	Audit       *admin.Audit
 }
 
 var errDisabled = errors.New("dynamic accounts cannot be added, changed or deleted because accounts.dynamic.disabled is set")
 
 // PutAll stores accounts, each for itself.
-func (d *Dynamic) PutAll(ctx context.Context, definitions []json.RawMessage, p Putting) ([]*adminv1.DynamicResult,
+func (d *Dynamic) PutAll(ctx context.Context, definitions []json.RawMessage, opts PutOptions) ([]*adminv1.DynamicResult,
 	error) {
-	if err := d.MayChange(len(definitions)); err != nil {
+	if err := d.ValidateBatch(len(definitions)); err != nil {
 		return nil, err
 	}
 	results := make([]*adminv1.DynamicResult, 0, len(definitions))
 	for _, content := range definitions {
-		results = append(results, d.Put(ctx, content, p))
+		results = append(results, d.Put(ctx, content, opts))
 	}
-	return results, d.Settle(ctx, results, p.Wait, p.DryRun)
+	return results, d.AwaitResults(ctx, results, opts.Wait, opts.DryRun)
 }
 
 // MayChange says why so many accounts cannot be changed at once.
-func (d *Dynamic) MayChange(n int) error {
+func (d *Dynamic) ValidateBatch(n int) error {
 	switch {
 	case d.Disabled:
 		return connect.NewError(connect.CodeFailedPrecondition, errDisabled)
 	case n == 0:
 		return connect.NewError(connect.CodeInvalidArgument, errors.New("the list is empty; specify at least one account"))
-	case n > maximumAccounts:
+	case n > maxAccountsPerRequest:
 		return connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("too many accounts in one request (%d, maximum %d)", n, maximumAccounts))
+			fmt.Errorf("too many accounts in one request (%d, maximum %d)", n, maxAccountsPerRequest))
 	}
 	return nil
 }
 
 // Put stores one account.
-func (d *Dynamic) Put(ctx context.Context, content []byte, p Putting) *adminv1.DynamicResult {
+func (d *Dynamic) Put(ctx context.Context, content []byte, opts PutOptions) *adminv1.DynamicResult {
 	definition, err := dynamic.Parse(content, d.Servers)
 	result := &adminv1.DynamicResult{Name: definition.Name}
-	if denied := d.Denied(ctx, "dynamic.put", definition.Name); denied != nil {
+	if denied := d.CheckPermission(ctx, "dynamic.put", definition.Name); denied != nil {
 		return denied
 	}
 	if err != nil {
 		result.Code, result.Reason = CodeInvalid, err.Error()
 		return result
 	}
-	w := dynamic.ChangeRequest{Actor: admin.CallerOf(ctx).Name, Source: p.Source, Origin: p.Origins[definition.Name],
-		DryRun: p.DryRun}
+	req := dynamic.ChangeRequest{Actor: admin.CallerOf(ctx).Name, Source: opts.Source,
+		Origin: opts.Origins[definition.Name], DryRun: opts.DryRun}
 	var row store.DynamicAccount
 	created := true
-	if p.CreateOnly {
-		row, err = d.Accounts.Add(ctx, w, definition, p.Activate)
+	if opts.CreateOnly {
+		row, err = d.Accounts.Add(ctx, req, definition, opts.Activate)
 	} else {
-		row, created, err = d.Accounts.Put(ctx, w, definition, p.Activate)
+		row, created, err = d.Accounts.Put(ctx, req, definition, opts.Activate)
 	}
 	if err != nil {
-		return Failed(result, err)
+		return WithError(result, err)
 	}
-	result.Code, result.Account = CodeUpdated, shownDynamic(row)
+	result.Code, result.Account = CodeUpdated, toProto(row)
 	if created {
 		result.Code = CodeCreated
 	}
@@ -150,17 +150,17 @@ func (d *Dynamic) Put(ctx context.Context, content []byte, p Putting) *adminv1.D
 
 // Denied is the result for an account of a call by REST that the caller may not change, which the trail notes; nil:
 // they may. Calls by Connect are refused as a whole before.
-func (d *Dynamic) Denied(ctx context.Context, action, name string) *adminv1.DynamicResult {
+func (d *Dynamic) CheckPermission(ctx context.Context, action, name string) *adminv1.DynamicResult {
 	if name == "" || admin.CallerOf(ctx).CanManage(name) {
 		return nil
 	}
 	err := fmt.Errorf("account %q: this action requires the operator role, or the account-manager role for the account", name)
-	d.Audit.Note(ctx, &admin.Change{Action: action, Target: name}, err)
+	d.Audit.Record(ctx, &admin.Change{Action: action, Target: name}, err)
 	return &adminv1.DynamicResult{Name: name, Code: CodeDenied, Reason: err.Error()}
 }
 
 // Failed words an error of the service as a result.
-func Failed(r *adminv1.DynamicResult, err error) *adminv1.DynamicResult {
+func WithError(r *adminv1.DynamicResult, err error) *adminv1.DynamicResult {
 	r.Reason = err.Error()
 	switch {
 	case errors.Is(err, dynamic.ErrExists), errors.Is(err, dynamic.ErrNameInUse):
@@ -181,20 +181,20 @@ func Failed(r *adminv1.DynamicResult, err error) *adminv1.DynamicResult {
 // Change lets something happen to accounts, each for itself. names may be patterns.
 func (d *Dynamic) Change(ctx context.Context, names []string, kind dynamic.EventKind, zone string, dryRun bool,
 	wait time.Duration) ([]*adminv1.DynamicResult, error) {
-	if err := d.MayChange(len(names)); err != nil {
+	if err := d.ValidateBatch(len(names)); err != nil {
 		return nil, err
 	}
-	names, results, err := d.matching(names)
+	names, results, err := d.expandPatterns(names)
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range names {
-		if denied := d.Denied(ctx, "dynamic."+string(kind), name); denied != nil {
+		if denied := d.CheckPermission(ctx, "dynamic."+string(kind), name); denied != nil {
 			results = append(results, denied)
 			continue
 		}
 		if kind == dynamic.Delete {
-			if result := d.sealed(ctx, name); result != nil {
+			if result := d.checkDeletable(ctx, name); result != nil {
 				results = append(results, result)
 				continue
 			}
@@ -203,17 +203,17 @@ func (d *Dynamic) Change(ctx context.Context, names []string, kind dynamic.Event
 			name, kind, zone)
 		result := &adminv1.DynamicResult{Name: name}
 		if err != nil {
-			results = append(results, Failed(result, err))
+			results = append(results, WithError(result, err))
 			continue
 		}
-		result.Code, result.Account = CodeChanged, shownDynamic(row)
+		result.Code, result.Account = CodeChanged, toProto(row)
 		results = append(results, result)
 	}
-	return results, d.Settle(ctx, results, wait, dryRun)
+	return results, d.AwaitResults(ctx, results, wait, dryRun)
 }
 
 // matching unfolds patterns, and says which of them match nothing.
-func (d *Dynamic) matching(names []string) (list []string, unknown []*adminv1.DynamicResult, err error) {
+func (d *Dynamic) expandPatterns(names []string) (list []string, unknown []*adminv1.DynamicResult, err error) {
 	rows, complete := d.Accounts.List()
 	if !complete {
 		return nil, nil, connect.NewError(connect.CodeUnavailable, dynamic.ErrNotLoaded)
@@ -248,31 +248,32 @@ func (d *Dynamic) matching(names []string) (list []string, unknown []*adminv1.Dy
 
 // Settle waits for what was begun and shows how the accounts are then. It fails if the database did not let anything be
 // done.
-func (d *Dynamic) Settle(ctx context.Context, results []*adminv1.DynamicResult, wait time.Duration, dryRun bool) error {
+func (d *Dynamic) AwaitResults(ctx context.Context, results []*adminv1.DynamicResult, wait time.Duration,
+	dryRun bool) error {
 	var names []string
-	broken := ""
+	dbFailure := ""
 	for _, r := range results {
-		if !Undone(r.GetCode()) {
+		if !IsFailure(r.GetCode()) {
 			names = append(names, r.GetName())
 		} else if r.GetCode() == CodeFailed {
-			broken = r.GetReason()
+			dbFailure = r.GetReason()
 		}
 	}
-	if broken != "" && len(names) == 0 {
-		return connect.NewError(connect.CodeUnavailable, errors.New(broken))
+	if dbFailure != "" && len(names) == 0 {
+		return connect.NewError(connect.CodeUnavailable, errors.New(dbFailure))
 	}
 	if wait <= 0 || dryRun {
 		return nil
 	}
-	waiting, cancel := context.WithTimeout(ctx, min(wait, maximumWait))
+	waitCtx, cancel := context.WithTimeout(ctx, min(wait, maxWait))
 	defer cancel()
-	d.Accounts.WaitUntilSettled(waiting, names)
+	d.Accounts.WaitUntilSettled(waitCtx, names)
 	for _, r := range results {
-		if Undone(r.GetCode()) {
+		if IsFailure(r.GetCode()) {
 			continue
 		}
-		if row, there := d.Accounts.Get(r.GetName()); there {
-			r.Account = shownDynamic(row)
+		if row, exists := d.Accounts.Get(r.GetName()); exists {
+			r.Account = toProto(row)
 		} else {
 			r.Account = nil // it is deleted
 		}
@@ -280,7 +281,7 @@ func (d *Dynamic) Settle(ctx context.Context, results []*adminv1.DynamicResult, 
 	return nil
 }
 
-func shownDynamic(row store.DynamicAccount) *adminv1.DynamicAccount {
+func toProto(row store.DynamicAccount) *adminv1.DynamicAccount {
 	return &adminv1.DynamicAccount{
 		Name:       row.Name,
 		State:      row.State,
@@ -302,11 +303,11 @@ func shownDynamic(row store.DynamicAccount) *adminv1.DynamicAccount {
 func (d *Dynamic) ListDynamicAccounts(ctx context.Context,
 	r *connect.Request[adminv1.ListDynamicAccountsRequest]) (*connect.Response[adminv1.ListDynamicAccountsResponse],
 	error) {
-	list, err := d.listDynamic(r.Msg)
+	list, err := d.listAccounts(r.Msg)
 	if err != nil {
 		return nil, err
 	}
-	found, err := d.found(ctx)
+	found, err := d.scanResults(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -314,15 +315,15 @@ func (d *Dynamic) ListDynamicAccounts(ctx context.Context,
 }
 
 // found is what was found when accounts of Clouddriver's were looked for.
-func (d *Dynamic) found(ctx context.Context) ([]*adminv1.FoundAccounts, error) {
-	looks, err := d.Found(ctx)
+func (d *Dynamic) scanResults(ctx context.Context) ([]*adminv1.FoundAccounts, error) {
+	scans, err := d.ScanResults(ctx)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
 	var list []*adminv1.FoundAccounts
-	for _, f := range looks {
+	for _, f := range scans {
 		count := func(n int) uint32 { return uint32(n) }
-		shown := &adminv1.FoundAccounts{
+		msg := &adminv1.FoundAccounts{
 			Source:   f.Source,
 			Bridge:   f.Bridge,
 			At:       timestamppb.New(f.At),
@@ -335,14 +336,14 @@ func (d *Dynamic) found(ctx context.Context) ([]*adminv1.FoundAccounts, error) {
 			Refused:  map[string]string{},
 		}
 		for _, r := range f.Refused {
-			shown.Refused[r.Name] = r.Reason
+			msg.Refused[r.Name] = r.Reason
 		}
-		list = append(list, shown)
+		list = append(list, msg)
 	}
 	return list, nil
 }
 
-func (d *Dynamic) listDynamic(m *adminv1.ListDynamicAccountsRequest) ([]*adminv1.DynamicAccount, error) {
+func (d *Dynamic) listAccounts(m *adminv1.ListDynamicAccountsRequest) ([]*adminv1.DynamicAccount, error) {
 	rows, complete := d.Accounts.List()
 	if !complete {
 		return nil, connect.NewError(connect.CodeUnavailable, dynamic.ErrNotLoaded)
@@ -354,10 +355,10 @@ func (d *Dynamic) listDynamic(m *adminv1.ListDynamicAccountsRequest) ([]*adminv1
 	}
 	var list []*adminv1.DynamicAccount
 	for _, row := range rows {
-		if row.Name <= m.GetAfter() || !filtered(row, m) {
+		if row.Name <= m.GetAfter() || !matchesFilter(row, m) {
 			continue
 		}
-		list = append(list, shownDynamic(row))
+		list = append(list, toProto(row))
 		if n := int(m.GetLimit()); n > 0 && len(list) == n {
 			break
 		}
@@ -365,7 +366,7 @@ func (d *Dynamic) listDynamic(m *adminv1.ListDynamicAccountsRequest) ([]*adminv1
 	return list, nil
 }
 
-func filtered(row store.DynamicAccount, m *adminv1.ListDynamicAccountsRequest) bool {
+func matchesFilter(row store.DynamicAccount, m *adminv1.ListDynamicAccountsRequest) bool {
 	if len(m.GetNames()) > 0 && !slices.ContainsFunc(m.GetNames(), func(p string) bool {
 		return glob.Match(p, row.Name)
 	}) {
@@ -389,7 +390,7 @@ func (d *Dynamic) PutDynamicAccounts(ctx context.Context,
 	for _, d := range m.GetDefinitions() {
 		definitions = append(definitions, json.RawMessage(d))
 	}
-	results, err := d.PutAll(ctx, definitions, Putting{
+	results, err := d.PutAll(ctx, definitions, PutOptions{
 		Source:     "api",
 		CreateOnly: m.GetCreateOnly(),
 		Activate:   m.GetActivate(),
@@ -411,7 +412,7 @@ func (d *Dynamic) ChangeDynamicAccounts(ctx context.Context,
 	m := r.Msg
 	if m.GetChange() == changeSeal || m.GetChange() == changeUnseal {
 		if m.GetDryRun() {
-			return nil, connect.NewError(connect.CodeInvalidArgument, errNoTrial)
+			return nil, connect.NewError(connect.CodeInvalidArgument, errDryRunUnsupported)
 		}
 		results, err := d.sealAccounts(ctx, m.GetNames(), m.GetChange() == changeSeal, m.GetHistory())
 		if err != nil {

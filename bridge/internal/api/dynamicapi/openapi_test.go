@@ -29,7 +29,7 @@ func TestTheOpenAPIDocumentDescribesEveryRoute(t *testing.T) {
 	}
 	for _, r := range (&Dynamic{}).Routes() {
 		served = append(served, r.Pattern)
-		if read := strings.HasPrefix(r.Pattern, http.MethodGet); read == r.Writes {
+		if read := strings.HasPrefix(r.Pattern, http.MethodGet); read == r.Mutating {
 			t.Errorf("%s: a GET reads, anything else writes", r.Pattern)
 		}
 	}

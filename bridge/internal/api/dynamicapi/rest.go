@@ -29,16 +29,16 @@ var openAPI []byte
 // Routes are the REST API for people's programs.
 func (d *Dynamic) Routes() []admin.Route {
 	return []admin.Route{
-		admin.Reads("GET /v1/accounts", d.restList),
-		admin.Reads("GET /v1/accounts/{name}", d.restGet),
-		admin.Writes("POST /v1/accounts", d.restPost),
-		admin.Writes("PUT /v1/accounts/{name}", d.restPut),
-		admin.Writes("POST /v1/accounts/{name}/activate", d.restWish(dynamic.Activate)),
-		admin.Writes("POST /v1/accounts/{name}/deactivate", d.restWish(dynamic.Deactivate)),
-		admin.Writes("POST /v1/accounts/{name}/seal", d.restSeal(true)),
-		admin.Writes("POST /v1/accounts/{name}/unseal", d.restSeal(false)),
-		admin.Writes("DELETE /v1/accounts/{name}", d.restWish(dynamic.Delete)),
-		admin.Reads("GET /v1/openapi.json", func(w http.ResponseWriter, _ *http.Request) {
+		admin.ReadRoute("GET /v1/accounts", d.restList),
+		admin.ReadRoute("GET /v1/accounts/{name}", d.restGet),
+		admin.WriteRoute("POST /v1/accounts", d.restPost),
+		admin.WriteRoute("PUT /v1/accounts/{name}", d.restPut),
+		admin.WriteRoute("POST /v1/accounts/{name}/activate", d.restTransition(dynamic.Activate)),
+		admin.WriteRoute("POST /v1/accounts/{name}/deactivate", d.restTransition(dynamic.Deactivate)),
+		admin.WriteRoute("POST /v1/accounts/{name}/seal", d.restSeal(true)),
+		admin.WriteRoute("POST /v1/accounts/{name}/unseal", d.restSeal(false)),
+		admin.WriteRoute("DELETE /v1/accounts/{name}", d.restTransition(dynamic.Delete)),
+		admin.ReadRoute("GET /v1/openapi.json", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			_, _ = w.Write(openAPI) // the caller is gone, if it fails
 		}),
@@ -48,9 +48,9 @@ func (d *Dynamic) Routes() []admin.Route {
 // restList answers GET /v1/accounts?name=&state=&zone=&label=NAME=VALUE&limit=&after=.
 func (d *Dynamic) restList(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
-	limit, err := respond.Number(r, "limit", 0, 100_000)
+	limit, err := respond.QueryInt(r, "limit", 0, 100_000)
 	if err != nil {
-		respond.Reason(w, http.StatusBadRequest, err.Error())
+		respond.ErrorMessage(w, http.StatusBadRequest, err.Error())
 		return
 	}
 	m := &adminv1.ListDynamicAccountsRequest{
@@ -64,17 +64,17 @@ func (d *Dynamic) restList(w http.ResponseWriter, r *http.Request) {
 	for _, label := range query["label"] {
 		name, value, found := strings.Cut(label, "=")
 		if !found {
-			respond.Reason(w, http.StatusBadRequest, fmt.Sprintf("label: invalid value %q; use label=NAME=VALUE", label))
+			respond.ErrorMessage(w, http.StatusBadRequest, fmt.Sprintf("label: invalid value %q; use label=NAME=VALUE", label))
 			return
 		}
 		m.Labels[name] = value
 	}
-	list, err := d.listDynamic(m)
+	list, err := d.listAccounts(m)
 	if err != nil {
 		respond.Error(w, err)
 		return
 	}
-	found, err := d.found(r.Context())
+	found, err := d.scanResults(r.Context())
 	if err != nil {
 		respond.Error(w, err)
 		return
@@ -83,46 +83,48 @@ func (d *Dynamic) restList(w http.ResponseWriter, r *http.Request) {
 }
 
 // Complete is an error while accounts that are there may be missing here.
-func (d *Dynamic) Complete() error {
-	_, dynamics := d.Accounts.List()
-	if !dynamics || !d.Agents.IsComplete() {
+func (d *Dynamic) CheckLoaded() error {
+	_, loaded := d.Accounts.List()
+	if !loaded || !d.Registry.IsComplete() {
 		return connect.NewError(connect.CodeUnavailable, dynamic.ErrNotLoaded)
 	}
 	return nil
 }
 
 func (d *Dynamic) restGet(w http.ResponseWriter, r *http.Request) {
-	row, known := d.Accounts.Get(r.PathValue("name"))
-	if err := d.Complete(); !known && err != nil {
+	row, exists := d.Accounts.Get(r.PathValue("name"))
+	if err := d.CheckLoaded(); !exists && err != nil {
 		respond.Error(w, err)
 		return
 	}
-	if !known {
-		respond.Reason(w, http.StatusNotFound, fmt.Sprintf("account %q: %v", r.PathValue("name"), dynamic.ErrNotFound))
+	if !exists {
+		respond.ErrorMessage(w, http.StatusNotFound, fmt.Sprintf("account %q: %v", r.PathValue("name"),
+			dynamic.ErrNotFound))
 		return
 	}
-	respond.Proto(w, http.StatusOK, shownDynamic(row))
+	respond.Proto(w, http.StatusOK, toProto(row))
 }
 
 // options are what calls that change something may say: ?dryRun=true&activate=true&createOnly=true&wait=10s&zone=.
-func options(r *http.Request) (Putting, error) {
-	p := Putting{Source: "api"}
+func parseOptions(r *http.Request) (PutOptions, error) {
+	opts := PutOptions{Source: "api"}
 	var errs []error
-	for name, to := range map[string]*bool{"dryRun": &p.DryRun, "activate": &p.Activate, "createOnly": &p.CreateOnly} {
+	for name, target := range map[string]*bool{"dryRun": &opts.DryRun, "activate": &opts.Activate,
+		"createOnly": &opts.CreateOnly} {
 		if text := r.URL.Query().Get(name); text != "" {
 			var err error
-			if *to, err = strconv.ParseBool(text); err != nil {
+			if *target, err = strconv.ParseBool(text); err != nil {
 				errs = append(errs, fmt.Errorf("%s: invalid value %q: must be true or false", name, text))
 			}
 		}
 	}
 	if text := r.URL.Query().Get("wait"); text != "" {
 		var err error
-		if p.Wait, err = time.ParseDuration(text); err != nil || p.Wait < 0 || p.Wait > maximumWait {
-			errs = append(errs, fmt.Errorf("wait: invalid value %q: must be a duration of at most %s, such as 10s", text, maximumWait))
+		if opts.Wait, err = time.ParseDuration(text); err != nil || opts.Wait < 0 || opts.Wait > maxWait {
+			errs = append(errs, fmt.Errorf("wait: invalid value %q: must be a duration of at most %s, such as 10s", text, maxWait))
 		}
 	}
-	return p, errors.Join(errs...)
+	return opts, errors.Join(errs...)
 }
 
 // restPost answers POST /v1/accounts with one account or a list.
@@ -148,57 +150,58 @@ func (d *Dynamic) restPut(w http.ResponseWriter, r *http.Request) {
 }
 
 func (d *Dynamic) restStore(w http.ResponseWriter, r *http.Request, definitions []json.RawMessage, err error) {
-	p, err2 := options(r)
+	opts, err2 := parseOptions(r)
 	if err = errors.Join(err, err2); err != nil {
-		Unread(w, err)
+		WriteRequestError(w, err)
 		return
 	}
-	results, err := d.PutAll(r.Context(), definitions, p)
-	d.answer(w, results, err, p)
+	results, err := d.PutAll(r.Context(), definitions, opts)
+	d.writeResults(w, results, err, opts)
 }
 
-func (d *Dynamic) restWish(kind dynamic.EventKind) func(http.ResponseWriter, *http.Request) {
+func (d *Dynamic) restTransition(kind dynamic.EventKind) func(http.ResponseWriter, *http.Request) {
 	return func(w http.ResponseWriter, r *http.Request) {
-		p, err := options(r)
+		opts, err := parseOptions(r)
 		if err != nil {
-			respond.Reason(w, http.StatusBadRequest, err.Error())
+			respond.ErrorMessage(w, http.StatusBadRequest, err.Error())
 			return
 		}
 		results, err := d.Change(r.Context(), []string{r.PathValue("name")}, kind, r.URL.Query().Get("zone"),
-			p.DryRun, p.Wait)
-		d.answer(w, results, err, p)
+			opts.DryRun, opts.Wait)
+		d.writeResults(w, results, err, opts)
 	}
 }
 
 // answer is 200 when everything is done, 202 when it goes on, 207 when some accounts failed, and a code of its own when
 // all did.
-func (d *Dynamic) answer(w http.ResponseWriter, results []*adminv1.DynamicResult, err error, p Putting) {
+func (d *Dynamic) writeResults(w http.ResponseWriter, results []*adminv1.DynamicResult, err error, opts PutOptions) {
 	if err != nil {
 		respond.Error(w, err)
 		return
 	}
-	status, bad := http.StatusOK, 0
+	status, failures := http.StatusOK, 0
 	for _, r := range results {
 		switch {
-		case Undone(r.GetCode()):
-			bad++
-		case !p.DryRun && !p.Done && r.GetAccount() != nil && !dynamic.State(r.GetAccount().GetState()).IsSettled():
+		case IsFailure(r.GetCode()):
+			failures++
+		case !opts.DryRun && !opts.Synchronous && r.GetAccount() != nil &&
+			!dynamic.State(r.GetAccount().GetState()).IsSettled():
 			status = http.StatusAccepted
 		}
 	}
 	switch {
-	case bad > 0 && bad < len(results):
+	case failures > 0 && failures < len(results):
 		status = http.StatusMultiStatus
-	case bad > 0:
-		status = Status(results[0].GetCode())
+	case failures > 0:
+		status = HTTPStatus(results[0].GetCode())
 	}
 	respond.Proto(w, status, &adminv1.PutDynamicAccountsResponse{Results: results})
 }
 
 // Status is the HTTP status of a result.
-func Status(code string) int { return statusOf[code] }
+func HTTPStatus(code string) int { return httpStatusByCode[code] }
 
-var statusOf = map[string]int{CodeInvalid: http.StatusBadRequest, CodeDenied: http.StatusForbidden,
+var httpStatusByCode = map[string]int{CodeInvalid: http.StatusBadRequest, CodeDenied: http.StatusForbidden,
 	CodeUnknown: http.StatusNotFound, CodeExists: http.StatusConflict,
 	CodeConflict: http.StatusConflict, CodeFailed: http.StatusServiceUnavailable}
 
@@ -206,7 +209,7 @@ var statusOf = map[string]int{CodeInvalid: http.StatusBadRequest, CodeDenied: ht
 func ReadDefinitions(r *http.Request) (definitions []json.RawMessage, list bool, err error) {
 	content, err := io.ReadAll(r.Body)
 	if errors.As(err, new(*http.MaxBytesError)) {
-		return nil, false, errLarge
+		return nil, false, errBodyTooLarge
 	}
 	if err != nil {
 		return nil, false, errors.New("cannot read the request body")
@@ -214,7 +217,7 @@ func ReadDefinitions(r *http.Request) (definitions []json.RawMessage, list bool,
 	content = bytes.TrimSpace(content)
 	if len(content) > 0 && content[0] == '[' {
 		definitions, err := ReadList[json.RawMessage](bytes.NewReader(content))
-		if err != nil && !errors.Is(err, ErrTooMany) {
+		if err != nil && !errors.Is(err, ErrTooManyAccounts) {
 			err = errors.New("the request body is not valid JSON") // its words may quote a credential
 		}
 		return definitions, true, err
@@ -225,19 +228,19 @@ func ReadDefinitions(r *http.Request) (definitions []json.RawMessage, list bool,
 	return []json.RawMessage{content}, false, nil
 }
 
-var errLarge = fmt.Errorf("the request body exceeds %d bytes", limits.RequestBytes)
+var errBodyTooLarge = fmt.Errorf("the request body exceeds %d bytes", limits.RequestBytes)
 
 // Unread answers a call whose body was not understood.
-func Unread(w http.ResponseWriter, err error) {
-	if errors.Is(err, errLarge) {
-		respond.Reason(w, http.StatusRequestEntityTooLarge, err.Error())
+func WriteRequestError(w http.ResponseWriter, err error) {
+	if errors.Is(err, errBodyTooLarge) {
+		respond.ErrorMessage(w, http.StatusRequestEntityTooLarge, err.Error())
 		return
 	}
-	respond.Reason(w, http.StatusBadRequest, err.Error())
+	respond.ErrorMessage(w, http.StatusBadRequest, err.Error())
 }
 
 // ErrTooMany says that a list has more accounts than one call takes.
-var ErrTooMany = fmt.Errorf("too many accounts in one request (maximum %d)", maximumAccounts)
+var ErrTooManyAccounts = fmt.Errorf("too many accounts in one request (maximum %d)", maxAccountsPerRequest)
 
 // ReadList reads a JSON list of accounts. It stops at the first one too many: in memory a list of small entries is many
 // times its text.
@@ -247,8 +250,8 @@ func ReadList[T any](r io.Reader) (list []T, err error) {
 		return nil, errors.Join(err, errors.New("expected a list"))
 	}
 	for decoder.More() {
-		if len(list) == maximumAccounts {
-			return nil, ErrTooMany
+		if len(list) == maxAccountsPerRequest {
+			return nil, ErrTooManyAccounts
 		}
 		var entry T
 		if err := decoder.Decode(&entry); err != nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // Sealer replaces kubeconfigs that Clouddriver has stored by references to sealed ones, and back (scan.Scanner).
-type Sealer interface {
+type StoredKubeconfigs interface {
 	ReplaceWithReference(ctx context.Context, who, name string, history bool) error
 	RestoreKubeconfig(ctx context.Context, who, name string) error
 	RestoreIfReferenced(ctx context.Context, who, name string) error
@@ -30,15 +30,15 @@ const (
 	changeUnseal = "unseal"
 )
 
-var errNoTrial = errors.New("dry_run: not supported for seal and unseal")
+var errDryRunUnsupported = errors.New("dry_run: not supported for seal and unseal")
 
 // sealAccounts seals or unseals what Clouddriver has stored of accounts, each for itself. names may be patterns.
 func (d *Dynamic) sealAccounts(ctx context.Context, names []string, seal, history bool) ([]*adminv1.DynamicResult,
 	error) {
-	if err := d.MayChange(len(names)); err != nil {
+	if err := d.ValidateBatch(len(names)); err != nil {
 		return nil, err
 	}
-	names, results, err := d.matching(names)
+	names, results, err := d.expandPatterns(names)
 	if err != nil {
 		return nil, err
 	}
@@ -47,34 +47,34 @@ func (d *Dynamic) sealAccounts(ctx context.Context, names []string, seal, histor
 		if seal {
 			c.Action = "dynamic." + changeSeal
 		}
-		if denied := d.Denied(ctx, c.Action, name); denied != nil {
+		if denied := d.CheckPermission(ctx, c.Action, name); denied != nil {
 			results = append(results, denied)
 			continue
 		}
 		if seal {
-			err = d.Sealer.ReplaceWithReference(ctx, admin.CallerOf(ctx).Name, name, history)
+			err = d.Kubeconfigs.ReplaceWithReference(ctx, admin.CallerOf(ctx).Name, name, history)
 		} else {
-			err = d.Sealer.RestoreKubeconfig(ctx, admin.CallerOf(ctx).Name, name)
+			err = d.Kubeconfigs.RestoreKubeconfig(ctx, admin.CallerOf(ctx).Name, name)
 		}
-		d.Audit.Note(ctx, c, err)
+		d.Audit.Record(ctx, c, err)
 		result := &adminv1.DynamicResult{Name: name, Code: CodeChanged}
 		if err != nil {
-			result = Failed(result, err)
-		} else if row, there := d.Accounts.Get(name); there {
-			result.Account = shownDynamic(row)
+			result = WithError(result, err)
+		} else if row, exists := d.Accounts.Get(name); exists {
+			result.Account = toProto(row)
 		}
 		results = append(results, result)
 	}
-	return results, d.Settle(ctx, results, 0, false)
+	return results, d.AwaitResults(ctx, results, 0, false)
 }
 
 // sealed says why an account must not be deleted: its kubeconfig is nowhere else. nil: it may be.
-func (d *Dynamic) sealed(ctx context.Context, name string) *adminv1.DynamicResult {
-	sealed, err := d.Sealer.HasReference(ctx, name)
+func (d *Dynamic) checkDeletable(ctx context.Context, name string) *adminv1.DynamicResult {
+	referenced, err := d.Kubeconfigs.HasReference(ctx, name)
 	if err != nil {
-		return Failed(&adminv1.DynamicResult{Name: name}, err)
+		return WithError(&adminv1.DynamicResult{Name: name}, err)
 	}
-	if !sealed {
+	if !referenced {
 		return nil
 	}
 	return &adminv1.DynamicResult{
@@ -91,15 +91,15 @@ func (d *Dynamic) restSeal(seal bool) func(http.ResponseWriter, *http.Request) {
 	return func(w http.ResponseWriter, r *http.Request) {
 		history, err := strconv.ParseBool(r.URL.Query().Get("history"))
 		if err != nil && r.URL.Query().Has("history") {
-			respond.Reason(w, http.StatusBadRequest, fmt.Sprintf("history: invalid value %q: must be true or false",
+			respond.ErrorMessage(w, http.StatusBadRequest, fmt.Sprintf("history: invalid value %q: must be true or false",
 				r.URL.Query().Get("history")))
 			return
 		}
 		if r.URL.Query().Has("dryRun") {
-			respond.Reason(w, http.StatusBadRequest, errNoTrial.Error())
+			respond.ErrorMessage(w, http.StatusBadRequest, errDryRunUnsupported.Error())
 			return
 		}
 		results, err := d.sealAccounts(r.Context(), []string{r.PathValue("name")}, seal, history)
-		d.answer(w, results, err, Putting{Done: true})
+		d.writeResults(w, results, err, PutOptions{Synchronous: true})
 	}
 }

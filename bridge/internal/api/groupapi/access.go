@@ -19,11 +19,11 @@ func (g *Groups) Authorize(ctx context.Context, name string) error {
 	if caller.IsOperator() {
 		return nil
 	}
-	rule, found := g.Rules.Find(name)
+	spec, found := g.Registry.Find(name)
 	if !found {
 		return connect.NewError(connect.CodeNotFound, fmt.Errorf("group %q not found", name))
 	}
-	return authorizer(ctx)(rule)
+	return authorizer(ctx)(spec)
 }
 
 // AuthorizeCommand reports whether name is a group. If it is, the error explains why the caller cannot run a kubectl
@@ -48,7 +48,7 @@ func (g *Groups) AuthorizeCommand(ctx context.Context, name string) (isGroup boo
 // AuthorizeFreeze returns an error if pattern is the name of a group that the caller may not manage. A pattern that
 // names an account or has a wildcard needs only the usual permission on the pattern.
 func (g *Groups) AuthorizeFreeze(ctx context.Context, pattern string) error {
-	if _, isGroup := g.Rules.Find(pattern); !isGroup {
+	if _, isGroup := g.Registry.Find(pattern); !isGroup {
 		return nil
 	}
 	if _, isAccount := g.Groups.Accounts.Find(ctx, pattern); isAccount {
@@ -61,10 +61,10 @@ func (g *Groups) AuthorizeFreeze(ctx context.Context, pattern string) error {
 // narrow a group, and which agents partly control.
 func authorizer(ctx context.Context) group.Authorizer {
 	caller := admin.CallerOf(ctx)
-	return func(rule groupspec.Spec) error {
-		if caller.CanManage(rule.Name) && caller.CanGrant(rule.Accounts) {
+	return func(spec groupspec.Spec) error {
+		if caller.CanManage(spec.Name) && caller.CanGrant(spec.Accounts) {
 			return nil
 		}
-		return caller.Lacks(fmt.Sprintf("group %q: %s", rule.Name, admin.ManagesGroup))
+		return caller.PermissionError(fmt.Sprintf("group %q: %s", spec.Name, admin.RequiresGroupManager))
 	}
 }

@@ -18,31 +18,31 @@ import (
 
 // Groups serves the procedures.
 type Groups struct {
-	Groups *group.Groups
-	Brake  *group.CircuitBreaker
-	Rules  *group.Registry
+	Groups   *group.Groups
+	Breaker  *group.CircuitBreaker
+	Registry *group.Registry
 }
 
 // ListGroups implements the service.
 func (g *Groups) ListGroups(ctx context.Context,
 	_ *connect.Request[adminv1.ListGroupsRequest]) (*connect.Response[adminv1.ListGroupsResponse], error) {
-	response := &adminv1.ListGroupsResponse{Stopped: g.Brake.Problem()}
+	response := &adminv1.ListGroupsResponse{Stopped: g.Breaker.Problem()}
 	databaseAvailable := true
 	for _, s := range g.Groups.States() {
-		shown := &adminv1.Group{Name: s.Name, Problem: s.Problem}
+		msg := &adminv1.Group{Name: s.Name, Problem: s.Problem}
 		for _, wave := range s.Waves {
-			shown.Waves = append(shown.Waves, &adminv1.Group_Wave{Accounts: wave})
+			msg.Waves = append(msg.Waves, &adminv1.Group_Wave{Accounts: wave})
 		}
-		if row, made := g.Rules.FindDynamic(s.Name); made {
-			shown.Definition, shown.Actor, shown.Since = row.Definition, row.Actor, respond.Time(row.Since)
+		if row, isDynamic := g.Registry.FindDynamic(s.Name); isDynamic {
+			msg.Definition, msg.Actor, msg.Since = row.Definition, row.Actor, respond.Time(row.Since)
 		}
 		// Groups are listed without their last rollout if the database is unavailable. Only one query waits for it.
 		if databaseAvailable {
 			var err error
-			shown.Last, err = g.last(ctx, s.Name)
+			msg.Last, err = g.lastRollout(ctx, s.Name)
 			databaseAvailable = err == nil || !errors.Is(err, context.DeadlineExceeded) && !store.IsUnavailable(err)
 		}
-		response.Groups = append(response.Groups, shown)
+		response.Groups = append(response.Groups, msg)
 	}
 	return connect.NewResponse(response), nil
 }
@@ -50,7 +50,7 @@ func (g *Groups) ListGroups(ctx context.Context,
 // ReleaseGroups implements the service.
 func (g *Groups) ReleaseGroups(ctx context.Context,
 	_ *connect.Request[adminv1.ReleaseGroupsRequest]) (*connect.Response[adminv1.ReleaseGroupsResponse], error) {
-	if err := g.Brake.Reset(ctx, truncate.Text(admin.CallerOf(ctx).Name, 255)); err != nil {
+	if err := g.Breaker.Reset(ctx, truncate.Text(admin.CallerOf(ctx).Name, 255)); err != nil {
 		return nil, respond.Unavailable(err)
 	}
 	return connect.NewResponse(&adminv1.ReleaseGroupsResponse{}), nil
@@ -75,12 +75,12 @@ func (g *Groups) SyncGroup(ctx context.Context,
 		Objects: uint32(result.Objects), Outdated: result.Outdated, Error: result.Error,
 	}
 	for _, s := range result.Accounts {
-		shown := &adminv1.SyncGroupResponse_Account{Name: s.Account}
+		msg := &adminv1.SyncGroupResponse_Account{Name: s.Account}
 		for _, l := range s.OutOfSync {
-			shown.Lacked = append(shown.Lacked, &adminv1.SyncGroupResponse_Lacking{Object: l.Object, Missing: l.Missing,
+			msg.Lacked = append(msg.Lacked, &adminv1.SyncGroupResponse_Lacking{Object: l.Object, Missing: l.Missing,
 				Problem: l.Problem})
 		}
-		response.Accounts = append(response.Accounts, shown)
+		response.Accounts = append(response.Accounts, msg)
 	}
 	return connect.NewResponse(response), nil
 }
@@ -89,7 +89,7 @@ func (g *Groups) SyncGroup(ctx context.Context,
 func (g *Groups) SetGroup(ctx context.Context,
 	r *connect.Request[adminv1.SetGroupRequest]) (*connect.Response[adminv1.SetGroupResponse], error) {
 	actor := admin.CallerOf(ctx).Name
-	if err := changed(g.Rules.Set(ctx, r.Msg.GetDefinition(), actor, authorizer(ctx))); err != nil {
+	if err := toConnectError(g.Registry.Set(ctx, r.Msg.GetDefinition(), actor, authorizer(ctx))); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&adminv1.SetGroupResponse{}), nil
@@ -98,14 +98,14 @@ func (g *Groups) SetGroup(ctx context.Context,
 // DeleteGroup implements the service.
 func (g *Groups) DeleteGroup(ctx context.Context,
 	r *connect.Request[adminv1.DeleteGroupRequest]) (*connect.Response[adminv1.DeleteGroupResponse], error) {
-	if err := changed(g.Rules.Delete(ctx, r.Msg.GetName(), authorizer(ctx))); err != nil {
+	if err := toConnectError(g.Registry.Delete(ctx, r.Msg.GetName(), authorizer(ctx))); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&adminv1.DeleteGroupResponse{}), nil
 }
 
 // changed words how a change of a group went.
-func changed(err error) error {
+func toConnectError(err error) error {
 	switch {
 	case err == nil:
 		return nil

@@ -17,15 +17,15 @@ import (
 )
 
 const (
-	defaultRollouts = 10
-	maxRollouts     = 100
+	defaultRolloutLimit = 10
+	maxRollouts         = 100
 )
 
 // ListRollouts implements the service.
 func (g *Groups) ListRollouts(ctx context.Context,
 	r *connect.Request[adminv1.ListRolloutsRequest]) (*connect.Response[adminv1.ListRolloutsResponse], error) {
 	m := r.Msg
-	list, err := g.Groups.Rollouts(ctx, m.GetGroup(), m.GetId(), int(min(cmp.Or(m.GetLimit(), defaultRollouts),
+	list, err := g.Groups.Rollouts(ctx, m.GetGroup(), m.GetId(), int(min(cmp.Or(m.GetLimit(), defaultRolloutLimit),
 		maxRollouts)))
 	if err != nil {
 		return nil, rolloutError(err)
@@ -81,7 +81,7 @@ func rolloutError(err error) error {
 }
 
 // last returns the newest rollout of a group, or nil if there is none.
-func (g *Groups) last(ctx context.Context, name string) (last *adminv1.Group_Last, err error) {
+func (g *Groups) lastRollout(ctx context.Context, name string) (last *adminv1.Group_Last, err error) {
 	list, err := g.Groups.Rollouts(ctx, name, "", 1)
 	for _, s := range list {
 		last = &adminv1.Group_Last{

@@ -45,8 +45,8 @@ func RolloutWarnings(ctx context.Context, groups *group.Groups, history History)
 		return nil, err
 	}
 	exists := map[string]bool{}
-	for _, rule := range groups.Specs() {
-		exists[rule.Name] = true
+	for _, spec := range groups.Specs() {
+		exists[spec.Name] = true
 	}
 	halted = slices.DeleteFunc(unresolved(halted, succeeded), func(r store.RolloutSummary) bool {
 		return !exists[r.Group]

@@ -24,12 +24,12 @@ type Trust interface {
 	// Pin is the pin of the certificate authority; "" while it is not known.
 	Pin() string
 	// Rotate seals everything with the newest key.
-	RotateKey(ctx context.Context) (id string, sealed int, err error)
+	RotateKey(ctx context.Context) (id string, encrypted int, err error)
 	// ReplaceAuthority does a step of the succession of certificate authorities; "": it tells how it is.
 	RotateAuthority(ctx context.Context, step identity.RotationStep) (*identity.Authority, error)
 	// IssueForPlugin makes a plugin's certificate for a certificate request, and returns the CA that the plugin has to
 	// trust.
-	IssueForPlugin(ctx context.Context, csr []byte, life time.Duration, description string) (id string,
+	IssueForPlugin(ctx context.Context, csr []byte, ttl time.Duration, description string) (id string,
 		certificate, ca []byte, err error)
 }
 
@@ -48,17 +48,17 @@ func (i *Identities) CreateToken(ctx context.Context,
 		return nil, connect.NewError(connect.CodeInvalidArgument,
 			fmt.Errorf("ttl_seconds: %d is too large", m.GetTtlSeconds()))
 	}
-	wanted := identity.TokenSpec{
+	spec := identity.TokenSpec{
 		Patterns:    m.GetAccounts(),
 		TTL:         time.Duration(m.GetTtlSeconds()) * time.Second,
 		Description: m.GetDescription(),
 		Uses:        int(m.GetUses()),
 		Role:        identity.Role(m.GetRole()),
 	}
-	if err := wanted.Validate(); err != nil {
+	if err := spec.Validate(); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	id, text, err := i.Tokens.CreateFromSpec(ctx, wanted)
+	id, text, err := i.Tokens.CreateFromSpec(ctx, spec)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
@@ -87,7 +87,7 @@ func (i *Identities) ListTokens(ctx context.Context,
 // RevokeToken implements the service.
 func (i *Identities) RevokeToken(ctx context.Context,
 	r *connect.Request[adminv1.RevokeTokenRequest]) (*connect.Response[adminv1.RevokeTokenResponse], error) {
-	if err := i.mayRevoke(ctx, r.Msg.GetId()); err != nil {
+	if err := i.authorizeRevoke(ctx, r.Msg.GetId()); err != nil {
 		return nil, err
 	}
 	err := i.Tokens.Revoke(ctx, r.Msg.GetId())
@@ -102,9 +102,9 @@ func (i *Identities) RevokeToken(ctx context.Context,
 }
 
 // mayRevoke refuses who may not revoke a token: an operator may, and who could have made it.
-func (i *Identities) mayRevoke(ctx context.Context, id string) error {
-	who := admin.CallerOf(ctx)
-	if who.IsOperator() {
+func (i *Identities) authorizeRevoke(ctx context.Context, id string) error {
+	caller := admin.CallerOf(ctx)
+	if caller.IsOperator() {
 		return nil
 	}
 	tokens, err := i.Tokens.List(ctx)
@@ -112,22 +112,22 @@ func (i *Identities) mayRevoke(ctx context.Context, id string) error {
 		return respond.Unavailable(err)
 	}
 	for _, t := range tokens {
-		if t.ID == id && t.Role == "" && who.CanGrant(t.Patterns) {
+		if t.ID == id && t.Role == "" && caller.CanGrant(t.Patterns) {
 			return nil
 		}
 	}
-	return who.Lacks(admin.RevokesToken)
+	return caller.PermissionError(admin.RequiresTokenManager)
 }
 
 // IssuePluginCertificate implements the service.
 func (i *Identities) IssuePluginCertificate(
 	ctx context.Context, r *connect.Request[adminv1.IssuePluginCertificateRequest],
 ) (*connect.Response[adminv1.IssuePluginCertificateResponse], error) {
-	life := r.Msg.GetTtlSeconds()
-	if life > math.MaxInt64/uint64(time.Second) {
-		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("ttl_seconds: %d is too large", life))
+	ttl := r.Msg.GetTtlSeconds()
+	if ttl > math.MaxInt64/uint64(time.Second) {
+		return nil, connect.NewError(connect.CodeInvalidArgument, fmt.Errorf("ttl_seconds: %d is too large", ttl))
 	}
-	id, certificate, ca, err := i.Trust.IssueForPlugin(ctx, r.Msg.GetCsr(), time.Duration(life)*time.Second,
+	id, certificate, ca, err := i.Trust.IssueForPlugin(ctx, r.Msg.GetCsr(), time.Duration(ttl)*time.Second,
 		r.Msg.GetDescription())
 	if errors.Is(err, identity.ErrUnauthenticated) {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
@@ -164,7 +164,7 @@ func (i *Identities) ReplaceAuthority(ctx context.Context,
 // RotateKey implements the service.
 func (i *Identities) RotateKey(ctx context.Context,
 	_ *connect.Request[adminv1.RotateKeyRequest]) (*connect.Response[adminv1.RotateKeyResponse], error) {
-	id, sealed, err := i.Trust.RotateKey(ctx)
+	id, encrypted, err := i.Trust.RotateKey(ctx)
 	switch {
 	case errors.Is(err, identity.ErrRotationBlocked):
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
@@ -173,6 +173,6 @@ func (i *Identities) RotateKey(ctx context.Context,
 	case err != nil:
 		return nil, respond.Unavailable(err)
 	}
-	i.Log.Info("re-encrypted all secrets with the newest key", "key", id, "secrets", strconv.Itoa(sealed))
-	return connect.NewResponse(&adminv1.RotateKeyResponse{KeyId: id, Sealed: uint32(sealed)}), nil
+	i.Log.Info("re-encrypted all secrets with the newest key", "key", id, "secrets", strconv.Itoa(encrypted))
+	return connect.NewResponse(&adminv1.RotateKeyResponse{KeyId: id, Sealed: uint32(encrypted)}), nil
 }

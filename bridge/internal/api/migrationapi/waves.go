@@ -20,19 +20,19 @@ import (
 
 const (
 	// maximumEntries bounds the accounts of files in one request, maximumWaves a list.
-	maximumEntries = limits.EntriesAtOnce
-	maximumWaves   = 200
+	maxEntries = limits.EntriesAtOnce
+	maxWaves   = 200
 )
 
 // Waves is a part of the AdminService.
 type Waves struct {
 	Service *migration.Service
 	// MayChange is an error where accounts may not be given to agents, or not so many.
-	MayChange func(count int) error
+	ValidateBatch func(count int) error
 }
 
 // scopeOf checks a scope.
-func scopeOf(m *adminv1.MigrationScope) (migration.Scope, error) {
+func parseScope(m *adminv1.MigrationScope) (migration.Scope, error) {
 	scope := migration.Scope{
 		Patterns:        m.GetAccounts(),
 		Configured:      m.GetConfigured(),
@@ -50,9 +50,9 @@ func scopeOf(m *adminv1.MigrationScope) (migration.Scope, error) {
 	if err := glob.ValidateAccountPatterns(scope.Patterns); err != nil {
 		return scope, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	if n := len(m.GetEntries()) + len(scope.Kubeconfigs); n > maximumEntries {
+	if n := len(m.GetEntries()) + len(scope.Kubeconfigs); n > maxEntries {
 		return scope, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("too many entries and kubeconfigs: got %d, the limit is %d", n, maximumEntries))
+			fmt.Errorf("too many entries and kubeconfigs: got %d, the limit is %d", n, maxEntries))
 	}
 	for _, e := range m.GetEntries() {
 		scope.Entries = append(scope.Entries, migration.Entry{
@@ -67,7 +67,7 @@ func scopeOf(m *adminv1.MigrationScope) (migration.Scope, error) {
 }
 
 // unmoved words an error of the service.
-func unmoved(err error) error {
+func toConnectError(err error) error {
 	if errors.Is(err, dynamic.ErrNotLoaded) || errors.Is(err, scan.ErrNoPlugin) {
 		return connect.NewError(connect.CodeUnavailable, err)
 	}
@@ -77,13 +77,13 @@ func unmoved(err error) error {
 // PlanMigration implements the service.
 func (a *Waves) PlanMigration(ctx context.Context,
 	r *connect.Request[adminv1.PlanMigrationRequest]) (*connect.Response[adminv1.PlanMigrationResponse], error) {
-	scope, err := scopeOf(r.Msg.GetScope())
+	scope, err := parseScope(r.Msg.GetScope())
 	if err != nil {
 		return nil, err
 	}
 	steps, err := a.Service.Plan(ctx, scope)
 	if err != nil {
-		return nil, unmoved(err)
+		return nil, toConnectError(err)
 	}
 	response := &adminv1.PlanMigrationResponse{}
 	for _, step := range steps {
@@ -110,21 +110,21 @@ func (a *Waves) PlanMigration(ctx context.Context,
 // ApplyMigration implements the service.
 func (a *Waves) ApplyMigration(ctx context.Context,
 	r *connect.Request[adminv1.ApplyMigrationRequest]) (*connect.Response[adminv1.ApplyMigrationResponse], error) {
-	if err := a.MayChange(1); err != nil {
+	if err := a.ValidateBatch(1); err != nil {
 		return nil, err
 	}
-	scope, err := scopeOf(r.Msg.GetScope())
+	scope, err := parseScope(r.Msg.GetScope())
 	if err != nil {
 		return nil, err
 	}
-	id, results, left, err := a.Service.Apply(ctx, mover(ctx), scope)
+	id, results, remaining, err := a.Service.Apply(ctx, userFromContext(ctx), scope)
 	if err != nil {
-		return nil, unmoved(err)
+		return nil, toConnectError(err)
 	}
 	return connect.NewResponse(&adminv1.ApplyMigrationResponse{
 		Wave:    id,
-		Results: shownResults(results),
-		Left:    uint32(left),
+		Results: resultsToProto(results),
+		Left:    uint32(remaining),
 	}), nil
 }
 
@@ -141,23 +141,23 @@ func (a *Waves) RollbackMigration(ctx context.Context,
 			return nil, connect.NewError(connect.CodeInvalidArgument, err)
 		}
 	}
-	results, err := a.Service.Rollback(ctx, mover(ctx), m.GetWave(), m.GetAccounts(), m.GetForce())
+	results, err := a.Service.Rollback(ctx, userFromContext(ctx), m.GetWave(), m.GetAccounts(), m.GetForce())
 	if err != nil {
-		return nil, unmoved(err)
+		return nil, toConnectError(err)
 	}
-	return connect.NewResponse(&adminv1.RollbackMigrationResponse{Results: shownResults(results)}), nil
+	return connect.NewResponse(&adminv1.RollbackMigrationResponse{Results: resultsToProto(results)}), nil
 }
 
-func mover(ctx context.Context) migration.User {
-	p := admin.CallerOf(ctx)
-	return migration.User{Name: p.Name, CanChange: p.CanManage}
+func userFromContext(ctx context.Context) migration.User {
+	caller := admin.CallerOf(ctx)
+	return migration.User{Name: caller.Name, CanChange: caller.CanManage}
 }
 
-func shownResults(list []migration.Result) (shown []*adminv1.MigrationResult) {
+func resultsToProto(list []migration.Result) (messages []*adminv1.MigrationResult) {
 	for _, r := range list {
-		shown = append(shown, &adminv1.MigrationResult{Account: r.Name, Done: r.Done, Reason: r.Reason})
+		messages = append(messages, &adminv1.MigrationResult{Account: r.Name, Done: r.Done, Reason: r.Reason})
 	}
-	return shown
+	return messages
 }
 
 // ListWaves implements the service.
@@ -167,20 +167,20 @@ func (a *Waves) ListWaves(ctx context.Context,
 	if limit == 0 {
 		limit = 20
 	}
-	if len(r.Msg.GetWaves()) > maximumWaves {
+	if len(r.Msg.GetWaves()) > maxWaves {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("too many waves requested: the limit is %d", maximumWaves))
+			fmt.Errorf("too many waves requested: the limit is %d", maxWaves))
 	}
-	list, err := a.Service.List(ctx, r.Msg.GetWaves(), min(limit, maximumWaves))
+	list, err := a.Service.List(ctx, r.Msg.GetWaves(), min(limit, maxWaves))
 	if err != nil {
-		return nil, unmoved(err)
+		return nil, toConnectError(err)
 	}
 	response := &adminv1.ListWavesResponse{}
 	for _, w := range list {
-		shown := &adminv1.Wave{Wave: w.ID, Actor: w.Actor, Created: respond.Time(w.CreatedAt),
+		wave := &adminv1.Wave{Wave: w.ID, Actor: w.Actor, Created: respond.Time(w.CreatedAt),
 			AccountsAsked: w.Patterns}
 		for _, a := range w.Accounts {
-			shown.Accounts = append(shown.Accounts, &adminv1.WaveAccount{
+			wave.Accounts = append(wave.Accounts, &adminv1.WaveAccount{
 				Account:   a.Account,
 				Intent:    a.Intent,
 				TakenBack: !a.Held,
@@ -192,7 +192,7 @@ func (a *Waves) ListWaves(ctx context.Context,
 				Changed:   respond.Time(a.UpdatedAt),
 			})
 		}
-		response.Waves = append(response.Waves, shown)
+		response.Waves = append(response.Waves, wave)
 	}
 	return connect.NewResponse(response), nil
 }

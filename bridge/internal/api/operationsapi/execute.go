@@ -20,16 +20,16 @@ import (
 )
 
 const (
-	frameBytes     = 64 << 10
+	maxFrameBytes  = 64 << 10
 	defaultTimeout = 10 * time.Minute
-	maximumTimeout = limits.OperationTime
+	maxTimeout     = limits.OperationTime
 )
 
 // Execute implements the service: kubectl's text and exit code, as Clouddriver would see them.
 func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.ExecuteRequest],
 	stream *connect.ServerStream[adminv1.ExecuteResponse]) error {
-	m, out := r.Msg, &frames{stream: stream}
-	c, err := o.Audit.Admit(ctx, r.Spec().Procedure, m)
+	m, out := r.Msg, &frameWriter{stream: stream}
+	c, err := o.Audit.AuthorizeRequest(ctx, r.Spec().Procedure, m)
 	if err != nil {
 		return err
 	}
@@ -38,15 +38,15 @@ func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.Exe
 	}
 	runner, err := o.selectRunner(ctx, m.GetAccount())
 	if err != nil {
-		o.Audit.Note(ctx, c, err)
+		o.Audit.Record(ctx, c, err)
 		return err
 	}
 	op, mutation, err := kubectl.Parse(m.GetArguments(), m.GetStdin())
 	if err != nil {
 		stdout, stderr, exit := kubectl.Render(op, nil, err)
 		c.Detail = "unsupported command line"
-		o.Audit.Note(ctx, c, failed(exit))
-		return out.end(stdout, stderr, exit)
+		o.Audit.Record(ctx, c, exitError(exit))
+		return out.finish(stdout, stderr, exit)
 	}
 	// The agent reads the caller from the operation, for impersonation. The history reads it from the context.
 	user := admin.CallerOf(ctx).Name
@@ -54,30 +54,30 @@ func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.Exe
 	ctx = call.WithCaller(ctx, call.Caller{User: user})
 	ctx, verb, target := operations.Describe(ctx, op)
 	c.Detail = strings.TrimSpace(verb + " " + target)
-	timeout := time.Duration(min(m.GetTimeoutMs(), uint64(maximumTimeout.Milliseconds()))) * time.Millisecond
+	timeout := time.Duration(min(m.GetTimeoutMs(), uint64(maxTimeout.Milliseconds()))) * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, defaultTimeout))
 	defer cancel()
-	began := time.Now()
+	start := time.Now()
 	outcome, err := runner.Run(ctx, m.GetAccount(), op, mutation, out)
-	cancelled := err != nil || outcome.GetState() == linkv1.Outcome_STATE_CANCELLED
-	if ended := (admin.EndedError{}); cancelled && errors.As(context.Cause(ctx), &ended) {
-		err = ended
+	canceled := err != nil || outcome.GetState() == linkv1.Outcome_STATE_CANCELLED
+	if tokenErr := (admin.TokenEndedError{}); canceled && errors.As(context.Cause(ctx), &tokenErr) {
+		err = tokenErr
 	}
 	stdout, stderr, exit := kubectl.Render(op, outcome, err)
-	o.Audit.Note(ctx, c, failed(exit))
+	o.Audit.Record(ctx, c, exitError(exit))
 	if out.err != nil {
 		return out.err // the caller is gone
 	}
 	o.Log.Info("operator command finished", "account", m.GetAccount(), "mutation", mutation, "exit", exit,
-		"duration", time.Since(began))
-	return out.end(stdout, stderr, exit)
+		"duration", time.Since(start))
+	return out.finish(stdout, stderr, exit)
 }
 
 // selectRunner returns the runner for an account or a group. An account takes precedence over a group of that name.
 // GroupRunner is returned only after authorization, so permission on a name alone never reaches a group's members.
 func (o *Operations) selectRunner(ctx context.Context, name string) (Runner, error) {
 	complete := o.Accounts.IsComplete()
-	if _, known := o.Accounts.Get(name); known {
+	if _, exists := o.Accounts.Get(name); exists {
 		return o.Runner, nil
 	}
 	switch isGroup, err := o.Groups.AuthorizeCommand(ctx, name); {
@@ -93,7 +93,7 @@ func (o *Operations) selectRunner(ctx context.Context, name string) (Runner, err
 }
 
 // failed is what the audit trail says of an exit code. kubectl's own words may quote what was sent.
-func failed(exit int) error {
+func exitError(exit int) error {
 	if exit == 0 {
 		return nil
 	}
@@ -101,22 +101,22 @@ func failed(exit int) error {
 }
 
 // frames writes output as frames. It is used by one goroutine at a time.
-type frames struct {
+type frameWriter struct {
 	stream *connect.ServerStream[adminv1.ExecuteResponse]
 	err    error
 }
 
 // Write sends standard output.
-func (f *frames) Write(p []byte) (int, error) {
+func (f *frameWriter) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0 && f.err == nil; {
-		n := min(len(rest), frameBytes)
+		n := min(len(rest), maxFrameBytes)
 		f.err = f.stream.Send(&adminv1.ExecuteResponse{Frame: &adminv1.ExecuteResponse_Stdout{Stdout: rest[:n]}})
 		rest = rest[n:]
 	}
 	return len(p), f.err
 }
 
-func (f *frames) end(stdout, stderr string, exit int) error {
+func (f *frameWriter) finish(stdout, stderr string, exit int) error {
 	if _, err := f.Write([]byte(stdout)); err != nil {
 		return err
 	}

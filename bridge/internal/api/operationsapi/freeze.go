@@ -23,22 +23,22 @@ import (
 
 const (
 	// longestFreeze finds years that were mistyped.
-	longestFreeze = 366 * 24 * time.Hour
+	maxFreezeDuration = 366 * 24 * time.Hour
 	// A pattern is as long as an account's name at most, and a reason fits on the page of a failed stage.
-	maximumPattern, maximumReason = 90, 500
-	maximumPatterns               = 100
+	maxPatternLength, maxReasonLength = 90, 500
+	maxPatterns                       = 100
 )
 
 // Freezes refuses changes of accounts (operations.Freezes).
 type Freezes interface {
-	Lookup(account string) (freeze store.Freeze, is bool)
+	Lookup(account string) (freeze store.Freeze, ok bool)
 	List(ctx context.Context) ([]store.Freeze, error)
 	Put(ctx context.Context, list []store.Freeze) error
 	Delete(ctx context.Context, patterns []string) error
 }
 
 // Freezing freezes accounts: its part of the AdminService.
-type Freezing struct {
+type FreezeControl struct {
 	Freezes Freezes
 	// Accounts are those that are known.
 	Accounts func() (all []accounts.Account, revision string, complete bool)
@@ -46,7 +46,7 @@ type Freezing struct {
 	AuthorizeGroup func(ctx context.Context, pattern string) error
 }
 
-func (f *Freezing) authorizeGroups(ctx context.Context, patterns []string) error {
+func (f *FreezeControl) authorizeGroups(ctx context.Context, patterns []string) error {
 	if f.AuthorizeGroup == nil {
 		return nil
 	}
@@ -59,35 +59,35 @@ func (f *Freezing) authorizeGroups(ctx context.Context, patterns []string) error
 }
 
 // ListFreezes implements the service.
-func (f *Freezing) ListFreezes(ctx context.Context,
+func (f *FreezeControl) ListFreezes(ctx context.Context,
 	_ *connect.Request[adminv1.ListFreezesRequest]) (*connect.Response[adminv1.ListFreezesResponse], error) {
 	list, err := f.Freezes.List(ctx)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
-	known, _, _ := f.Accounts()
+	all, _, _ := f.Accounts()
 	response := &adminv1.ListFreezesResponse{}
 	for _, freeze := range list {
-		shown := shownFreeze(freeze)
-		for _, a := range known {
+		msg := freezeToProto(freeze)
+		for _, a := range all {
 			if glob.Match(freeze.Pattern, a.Declared.GetName()) {
-				shown.Accounts++
+				msg.Accounts++
 			}
 		}
-		response.Freezes = append(response.Freezes, shown)
+		response.Freezes = append(response.Freezes, msg)
 	}
 	return connect.NewResponse(response), nil
 }
 
 // Freeze tells why an account may not be changed now; nil: it may.
-func (f *Freezing) Freeze(account string) *adminv1.Freeze {
-	if freeze, is := f.Freezes.Lookup(account); is {
-		return shownFreeze(freeze)
+func (f *FreezeControl) ActiveFreeze(account string) *adminv1.Freeze {
+	if freeze, ok := f.Freezes.Lookup(account); ok {
+		return freezeToProto(freeze)
 	}
 	return nil
 }
 
-func shownFreeze(f store.Freeze) *adminv1.Freeze {
+func freezeToProto(f store.Freeze) *adminv1.Freeze {
 	return &adminv1.Freeze{
 		Pattern: f.Pattern,
 		Until:   respond.Time(f.Until),
@@ -98,13 +98,13 @@ func shownFreeze(f store.Freeze) *adminv1.Freeze {
 }
 
 // FreezeAccounts implements the service.
-func (f *Freezing) FreezeAccounts(ctx context.Context,
+func (f *FreezeControl) FreezeAccounts(ctx context.Context,
 	r *connect.Request[adminv1.FreezeAccountsRequest]) (*connect.Response[adminv1.FreezeAccountsResponse], error) {
 	reason, until := strings.TrimSpace(r.Msg.GetReason()), r.Msg.GetUntil()
-	if err := errors.Join(checkPatterns(r.Msg.GetPatterns()), checkReason(reason)); err != nil {
+	if err := errors.Join(validatePatterns(r.Msg.GetPatterns()), validateReason(reason)); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	if left := time.Until(until.AsTime()); until == nil || left <= 0 || left > longestFreeze {
+	if remaining := time.Until(until.AsTime()); until == nil || remaining <= 0 || remaining > maxFreezeDuration {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
 			fmt.Errorf("until: invalid value %s: must be within the next 366 days",
 				until.AsTime().Format(time.RFC3339)))
@@ -128,10 +128,10 @@ func (f *Freezing) FreezeAccounts(ctx context.Context,
 }
 
 // UnfreezeAccounts implements the service.
-func (f *Freezing) UnfreezeAccounts(ctx context.Context,
+func (f *FreezeControl) UnfreezeAccounts(ctx context.Context,
 	r *connect.Request[adminv1.UnfreezeAccountsRequest]) (*connect.Response[adminv1.UnfreezeAccountsResponse], error) {
 	patterns := r.Msg.GetPatterns()
-	if err := checkPatterns(patterns); err != nil {
+	if err := validatePatterns(patterns); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	if err := f.authorizeGroups(ctx, patterns); err != nil {
@@ -142,9 +142,9 @@ func (f *Freezing) UnfreezeAccounts(ctx context.Context,
 		return nil, respond.Unavailable(err)
 	}
 	for _, pattern := range patterns {
-		if !slices.ContainsFunc(list, func(known store.Freeze) bool { return known.Pattern == pattern }) {
+		if !slices.ContainsFunc(list, func(existing store.Freeze) bool { return existing.Pattern == pattern }) {
 			return nil, connect.NewError(connect.CodeNotFound,
-				fmt.Errorf("pattern %q is not frozen; nothing was changed%s", pattern, covering(list, pattern)))
+				fmt.Errorf("pattern %q is not frozen; nothing was changed%s", pattern, coveringFreezesHint(list, pattern)))
 		}
 	}
 	if err := f.Freezes.Delete(ctx, patterns); err != nil {
@@ -154,7 +154,7 @@ func (f *Freezing) UnfreezeAccounts(ctx context.Context,
 }
 
 // covering names the freezes that somebody may have meant.
-func covering(list []store.Freeze, account string) string {
+func coveringFreezesHint(list []store.Freeze, account string) string {
 	var patterns []string
 	for _, freeze := range list {
 		if glob.Match(freeze.Pattern, account) {
@@ -167,29 +167,29 @@ func covering(list []store.Freeze, account string) string {
 	return ". The pattern is covered by the freeze on " + strings.Join(patterns, ", ")
 }
 
-func checkPatterns(patterns []string) error {
+func validatePatterns(patterns []string) error {
 	if err := glob.ValidateAccountPatterns(patterns); err != nil {
 		return err
 	}
-	if len(patterns) > maximumPatterns {
+	if len(patterns) > maxPatterns {
 		return fmt.Errorf("too many patterns (%d, limit %d); use * as a wildcard", len(patterns),
-			maximumPatterns)
+			maxPatterns)
 	}
 	for _, pattern := range patterns {
-		if len(pattern) > maximumPattern {
-			return fmt.Errorf("accounts: pattern %q is longer than %d characters", pattern, maximumPattern)
+		if len(pattern) > maxPatternLength {
+			return fmt.Errorf("accounts: pattern %q is longer than %d characters", pattern, maxPatternLength)
 		}
 	}
 	return nil
 }
 
 // checkReason lets through what is one line wherever it is shown.
-func checkReason(reason string) error {
+func validateReason(reason string) error {
 	switch n := utf8.RuneCountInString(reason); {
 	case reason == "":
 		return errors.New("reason is required; the reason is shown to users whose changes are rejected")
-	case n > maximumReason:
-		return fmt.Errorf("reason is too long (%d characters, limit %d)", n, maximumReason)
+	case n > maxReasonLength:
+		return fmt.Errorf("reason is too long (%d characters, limit %d)", n, maxReasonLength)
 	case strings.ContainsFunc(reason, func(r rune) bool { return !unicode.IsPrint(r) }):
 		return errors.New("reason must be a single line of printable characters")
 	}

@@ -24,10 +24,10 @@ import (
 )
 
 const (
-	defaultOperations = 100
-	maximumOperations = 1000
+	defaultPageSize = 100
+	maxPageSize     = 1000
 	// maximumOffset bounds how far a page may be: the database reads all before it.
-	maximumOffset = 100_000
+	maxOffset = 100_000
 )
 
 // History is the history of operations, and who has which (store.Store).
@@ -76,14 +76,14 @@ type Operations struct {
 func (o *Operations) ListOperations(ctx context.Context,
 	r *connect.Request[adminv1.ListOperationsRequest]) (*connect.Response[adminv1.ListOperationsResponse], error) {
 	m := r.Msg
-	if m.GetLimit() > maximumOperations || m.GetOffset() > maximumOffset {
+	if m.GetLimit() > maxPageSize || m.GetOffset() > maxOffset {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
 			fmt.Errorf("limit or offset is too large: got limit %d and offset %d, but the maximums are %d and %d; filter by account, user, execution, or time",
-				m.GetLimit(), m.GetOffset(), maximumOperations, maximumOffset))
+				m.GetLimit(), m.GetOffset(), maxPageSize, maxOffset))
 	}
 	limit := int(m.GetLimit())
 	if limit == 0 {
-		limit = defaultOperations
+		limit = defaultPageSize
 	}
 	list, err := o.History.Operations(ctx, store.OperationFilter{
 		ID:            m.GetId(),
@@ -94,7 +94,7 @@ func (o *Operations) ListOperations(ctx context.Context,
 		Execution:     m.GetExecution(),
 		Application:   m.GetApplication(),
 		MutationsOnly: m.GetMutations(),
-		MaxAge:        within(m.GetSinceSeconds()),
+		MaxAge:        secondsToDuration(m.GetSinceSeconds()),
 		Limit:         limit,
 		Offset:        int(m.GetOffset()),
 	})
@@ -103,18 +103,18 @@ func (o *Operations) ListOperations(ctx context.Context,
 	}
 	response := &adminv1.ListOperationsResponse{}
 	for i := range list {
-		response.Operations = append(response.Operations, shown(&list[i]))
+		response.Operations = append(response.Operations, operationToProto(&list[i]))
 	}
 	return connect.NewResponse(response), nil
 }
 
-func shown(op *store.Operation) *adminv1.Operation {
-	began := time.UnixMilli(op.Started)
-	at := func(after time.Duration) *timestamppb.Timestamp {
+func operationToProto(op *store.Operation) *adminv1.Operation {
+	startedAt := time.UnixMilli(op.Started)
+	timeAfter := func(after time.Duration) *timestamppb.Timestamp {
 		if after < 0 {
 			return nil
 		}
-		return timestamppb.New(began.Add(after))
+		return timestamppb.New(startedAt.Add(after))
 	}
 	return &adminv1.Operation{
 		Id:        op.ID,
@@ -129,11 +129,11 @@ func shown(op *store.Operation) *adminv1.Operation {
 		AgentName: op.AgentName,
 		Outcome:   op.Outcome,
 		Reason:    op.Reason,
-		Received:  at(0),
-		Sent:      at(op.Waited),
-		Started:   at(op.Begun),
-		Finished:  at(op.Ended),
-		Answered:  at(op.Duration),
+		Received:  timeAfter(0),
+		Sent:      timeAfter(op.Waited),
+		Started:   timeAfter(op.Begun),
+		Finished:  timeAfter(op.Ended),
+		Answered:  timeAfter(op.Duration),
 		ServerMs:  uint64(max(op.Server.Milliseconds(), 0)),
 		Sha256:    hex.EncodeToString(op.Digest),
 	}

@@ -56,12 +56,12 @@ func TestListedOperationLeavesOutTimesThatAreNotKnown(t *testing.T) {
 		second.GetAnswered() != nil {
 		t.Errorf("%v", second)
 	}
-	if h.asked.MaxAge <= 0 || h.asked.Offset != 5 || !h.asked.MutationsOnly || h.asked.Limit != defaultOperations {
+	if h.asked.MaxAge <= 0 || h.asked.Offset != 5 || !h.asked.MutationsOnly || h.asked.Limit != defaultPageSize {
 		t.Errorf("asked for %+v", h.asked)
 	}
 	if _, err := o.ListOperations(t.Context(),
 		connect.NewRequest(&adminv1.ListOperationsRequest{
-			Limit: maximumOperations + 1})); connect.CodeOf(err) != connect.CodeInvalidArgument {
+			Limit: maxPageSize + 1})); connect.CodeOf(err) != connect.CodeInvalidArgument {
 		t.Error(err)
 	}
 	for _, r := range []*adminv1.SetOperationsModeRequest{{Pattern: "prod-*", Mode: "sometimes"},

@@ -17,7 +17,7 @@ import (
 )
 
 // maximumReceipts is how many an answer has.
-const maximumReceipts = 1000
+const maxReceipts = 1000
 
 // Receipts signs what changed clusters: its part of the AdminService.
 type Receipts struct {
@@ -38,14 +38,14 @@ func (s *Receipts) ListReceipts(ctx context.Context,
 		}
 	}
 	limit := int(r.Msg.GetLimit())
-	if limit == 0 || limit > maximumReceipts {
-		limit = maximumReceipts
+	if limit == 0 || limit > maxReceipts {
+		limit = maxReceipts
 	}
-	key, err := s.key(ctx)
+	key, err := s.signingKey(ctx)
 	if err != nil {
 		return nil, err
 	}
-	list, err := s.Changes(ctx, within(r.Msg.GetSinceSeconds()), after, limit)
+	list, err := s.Changes(ctx, secondsToDuration(r.Msg.GetSinceSeconds()), after, limit)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
@@ -67,7 +67,7 @@ func (s *Receipts) ListReceipts(ctx context.Context,
 // GetReceiptKey implements the service.
 func (s *Receipts) GetReceiptKey(ctx context.Context,
 	_ *connect.Request[adminv1.GetReceiptKeyRequest]) (*connect.Response[adminv1.GetReceiptKeyResponse], error) {
-	key, err := s.key(ctx)
+	key, err := s.signingKey(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +78,7 @@ func (s *Receipts) GetReceiptKey(ctx context.Context,
 	return connect.NewResponse(&adminv1.GetReceiptKeyResponse{PublicKey: text}), nil
 }
 
-func (s *Receipts) key(ctx context.Context) (ed25519.PrivateKey, error) {
+func (s *Receipts) signingKey(ctx context.Context) (ed25519.PrivateKey, error) {
 	key, err := s.Key(ctx)
 	if errors.Is(err, identity.ErrWrongKey) {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
@@ -90,7 +90,7 @@ func (s *Receipts) key(ctx context.Context) (ed25519.PrivateKey, error) {
 }
 
 // within is a time that a request has in seconds.
-func within(seconds uint64) time.Duration {
+func secondsToDuration(seconds uint64) time.Duration {
 	const century = 100 * 365 * 24 * time.Hour
 	return time.Duration(min(seconds, uint64(century/time.Second))) * time.Second
 }

@@ -47,7 +47,7 @@ type noGroups struct{}
 
 func (noGroups) AuthorizeCommand(context.Context, string) (bool, error) { return false, nil }
 
-type noTrail struct{ admin.Trail }
+type noTrail struct{ admin.AuditStore }
 
 func (noTrail) AddAuditEntry(context.Context, store.AuditEntry) error { return nil }
 

@@ -36,19 +36,19 @@ func Time(milliseconds int64) *timestamppb.Timestamp {
 }
 
 // JSON answers 200 with a value.
-func JSON(w http.ResponseWriter, v any) { JSONWith(w, http.StatusOK, v) }
+func JSON(w http.ResponseWriter, v any) { JSONWithStatus(w, http.StatusOK, v) }
 
 // JSONWith answers with a status and a value.
-func JSONWith(w http.ResponseWriter, status int, v any) {
+func JSONWithStatus(w http.ResponseWriter, status int, v any) {
 	text, err := json.Marshal(v)
 	if err != nil { // nothing that is answered has what JSON lacks
 		status, text = http.StatusInternalServerError, []byte(`{"error":"failed to encode the response"}`)
 	}
-	write(w, status, append(text, '\n'))
+	writeJSON(w, status, append(text, '\n'))
 }
 
 // write answers with a document in which what clusters and people wrote steers no terminal: many look at it with curl.
-func write(w http.ResponseWriter, status int, document []byte) {
+func writeJSON(w http.ResponseWriter, status int, document []byte) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_, _ = w.Write(logs.JSON(document)) // the caller is gone, if it fails
@@ -58,15 +58,15 @@ func write(w http.ResponseWriter, status int, document []byte) {
 func Proto(w http.ResponseWriter, status int, m proto.Message) {
 	text, err := protojson.MarshalOptions{EmitUnpopulated: true}.Marshal(m)
 	if err != nil {
-		Reason(w, http.StatusInternalServerError, "failed to encode the response")
+		ErrorMessage(w, http.StatusInternalServerError, "failed to encode the response")
 		return
 	}
-	write(w, status, text)
+	writeJSON(w, status, text)
 }
 
 // Reason answers {"error": reason}.
-func Reason(w http.ResponseWriter, status int, reason string) {
-	JSONWith(w, status, map[string]string{"error": cmp.Or(reason, http.StatusText(status))})
+func ErrorMessage(w http.ResponseWriter, status int, reason string) {
+	JSONWithStatus(w, status, map[string]string{"error": cmp.Or(reason, http.StatusText(status))})
 }
 
 // Error answers with the words of an error, and the status of its Connect code.
@@ -76,10 +76,10 @@ func Error(w http.ResponseWriter, err error) {
 	if errors.As(err, &c) {
 		text = c.Message()
 	}
-	Reason(w, status(err), text)
+	ErrorMessage(w, httpStatus(err), text)
 }
 
-func status(err error) int {
+func httpStatus(err error) int {
 	switch connect.CodeOf(err) {
 	case connect.CodeInvalidArgument:
 		return http.StatusBadRequest
@@ -96,14 +96,14 @@ func status(err error) int {
 }
 
 // Number reads a number from 0 to maximum of a request's query; otherwise is what it is if the query lacks it.
-func Number(r *http.Request, name string, otherwise, maximum int) (int, error) {
+func QueryInt(r *http.Request, name string, defaultValue, maxValue int) (int, error) {
 	text := r.URL.Query().Get(name)
 	if text == "" {
-		return otherwise, nil
+		return defaultValue, nil
 	}
 	n, err := strconv.Atoi(text)
-	if err != nil || n < 0 || n > maximum {
-		return 0, fmt.Errorf("%s: invalid value %q: must be an integer between 0 and %d", name, text, maximum)
+	if err != nil || n < 0 || n > maxValue {
+		return 0, fmt.Errorf("%s: invalid value %q: must be an integer between 0 and %d", name, text, maxValue)
 	}
 	return n, nil
 }

@@ -16,61 +16,61 @@ import (
 
 const (
 	// activityTime is how far GetActivity goes back.
-	activityTime = time.Hour
+	activityPeriod = time.Hour
 	// activityAge is how old its answer may be: each open page asks again and again, and the database counts.
-	activityAge = 4 * time.Second
+	activityCacheTTL = 4 * time.Second
 )
 
 // Activity serves what happened in the last hour.
 type Activity struct {
 	Operations func(ctx context.Context, within time.Duration) ([]store.OperationMinute, error)
 	Commits    func() []agentmetrics.CommitLatency
-	last       atomic.Pointer[hour]
+	cached     atomic.Pointer[cachedActivity]
 }
 
 // hour is an answer with its time.
-type hour struct {
-	at      time.Time
-	minutes []*adminv1.Minute
+type cachedActivity struct {
+	computedAt time.Time
+	minutes    []*adminv1.Minute
 }
 
 // GetActivity implements the service.
 func (a *Activity) GetActivity(ctx context.Context,
 	_ *connect.Request[adminv1.GetActivityRequest]) (*connect.Response[adminv1.GetActivityResponse], error) {
 	now := time.Now()
-	if last := a.last.Load(); last != nil && now.Sub(last.at) < activityAge {
+	if last := a.cached.Load(); last != nil && now.Sub(last.computedAt) < activityCacheTTL {
 		return connect.NewResponse(&adminv1.GetActivityResponse{Minutes: last.minutes}), nil
 	}
-	operations, err := a.Operations(ctx, activityTime)
+	operations, err := a.Operations(ctx, activityPeriod)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
-	minutes := minutesOf(now, operations, a.Commits())
-	a.last.Store(&hour{now, minutes})
+	minutes := bucketByMinute(now, operations, a.Commits())
+	a.cached.Store(&cachedActivity{now, minutes})
 	return connect.NewResponse(&adminv1.GetActivityResponse{Minutes: minutes}), nil
 }
 
 // minutesOf puts both into the minutes of the last hour.
-func minutesOf(now time.Time, operations []store.OperationMinute,
+func bucketByMinute(now time.Time, operations []store.OperationMinute,
 	commits []agentmetrics.CommitLatency) []*adminv1.Minute {
-	const count = int(activityTime / time.Minute)
-	first := now.Truncate(time.Minute).Add(-activityTime + time.Minute)
+	const count = int(activityPeriod / time.Minute)
+	first := now.Truncate(time.Minute).Add(-activityPeriod + time.Minute)
 	minutes := make([]*adminv1.Minute, count)
 	for i := range minutes {
 		minutes[i] = &adminv1.Minute{Begins: timestamppb.New(first.Add(time.Duration(i) * time.Minute))}
 	}
-	at := func(begins time.Time) *adminv1.Minute {
-		if i := int(begins.Sub(first) / time.Minute); !begins.Before(first) && i < count {
+	bucketFor := func(start time.Time) *adminv1.Minute {
+		if i := int(start.Sub(first) / time.Minute); !start.Before(first) && i < count {
 			return minutes[i]
 		}
 		return &adminv1.Minute{} // out of the hour, or the database's clock is ahead
 	}
 	for _, o := range operations {
-		m := at(time.UnixMilli(o.StartTime))
+		m := bucketFor(time.UnixMilli(o.StartTime))
 		m.Operations, m.Failed = o.Total, o.Failed
 	}
 	for _, c := range commits {
-		m := at(c.Minute)
+		m := bucketFor(c.Minute)
 		m.Changes, m.MedianMs, m.P99Ms = c.Changes, uint64(c.Median.Milliseconds()), uint64(c.P99.Milliseconds())
 	}
 	return minutes

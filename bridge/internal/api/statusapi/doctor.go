@@ -15,7 +15,7 @@ import (
 
 // diagnose looks for known faults from where this bridge is.
 func (s *Status) diagnose(ctx context.Context) []doctor.Finding {
-	p := &doctor.Target{
+	target := &doctor.Target{
 		Config:          s.Config,
 		Database:        s.Store,
 		DatabaseAddress: s.Store.Address(),
@@ -25,54 +25,54 @@ func (s *Status) diagnose(ctx context.Context) []doctor.Finding {
 		Agents:          []doctor.Agent{},
 		Groups:          s.checkGroups(ctx),
 	}
-	p.AccountsHeader = s.accountsHeader()
-	seen := s.PluginCallers.Activity()
-	p.Plugin = &doctor.Plugin{
-		Version:        seen.Version,
-		Connected:      seen.Active,
+	target.AccountsHeader = s.accountsHeader()
+	activity := s.PluginCallers.Activity()
+	target.Plugin = &doctor.Plugin{
+		Version:        activity.Version,
+		Connected:      activity.Active,
 		ListeningSince: s.Started,
 		Remote:         s.Config.Plugin.MutualTLS,
 	}
-	if seen.EverActive {
-		p.Plugin.LastCallAt = seen.Since
+	if activity.EverActive {
+		target.Plugin.LastCallAt = activity.Since
 	}
 	for _, sess := range s.Sessions.Sessions() {
-		p.Agents = append(p.Agents, doctor.Agent{
+		target.Agents = append(target.Agents, doctor.Agent{
 			Name:           sess.Agent.GetName(),
 			Version:        sess.Agent.GetVersion(),
 			OutdatedReason: session.UpgradeReason(sess.Agent, s.Version),
 		})
 	}
 	for _, a := range s.Sessions.UnsupportedAgents() {
-		p.Agents = append(p.Agents, doctor.Agent{
+		target.Agents = append(target.Agents, doctor.Agent{
 			Name:           a.Agent.GetName(),
 			Version:        a.Agent.GetVersion(),
 			OutdatedReason: a.Reason,
 			Rejected:       true,
 		})
 	}
-	p.Accounts = map[string]string{}
-	known, _, _ := s.Registry.List()
-	for _, a := range known {
+	target.Accounts = map[string]string{}
+	registered, _, _ := s.Registry.List()
+	for _, a := range registered {
 		if a.Connected() {
-			p.Accounts[a.Declared.GetName()] = a.Facts.GetProblem()
+			target.Accounts[a.Declared.GetName()] = a.Facts.GetProblem()
 		} else {
-			p.Unserved = append(p.Unserved, a.Declared.GetName())
+			target.Unserved = append(target.Unserved, a.Declared.GetName())
 		}
 	}
 	if c, err := s.Trust.Certificate(); err == nil && c.Leaf != nil {
-		what := "the bridge"
+		description := "the bridge"
 		if s.Config.Agents.TLS.CertFile != "" {
-			what = fmt.Sprintf("agents.tls.certFile (%s)", s.Config.Agents.TLS.CertFile)
+			description = fmt.Sprintf("agents.tls.certFile (%s)", s.Config.Agents.TLS.CertFile)
 		}
-		p.Certificates = append(p.Certificates, doctor.Certificate{Description: what, Leaf: c.Leaf})
+		target.Certificates = append(target.Certificates, doctor.Certificate{Description: description, Leaf: c.Leaf})
 	}
 	if address := s.Trust.AgentsAddress(); address != "" {
-		p.Dial = &doctor.Endpoint{Address: address, Pin: s.Trust.PresentedPin()}
+		target.Dial = &doctor.Endpoint{Address: address, Pin: s.Trust.PresentedPin()}
 	}
-	findings := doctor.Run(ctx, p)
-	if fault := s.Trust.KeyFileProblem(); fault != nil {
-		keyFile := doctor.Finding{Check: "key-file", Level: doctor.Fault, Text: fault.Text, Fix: fault.Fix}
+	findings := doctor.Run(ctx, target)
+	if problem := s.Trust.KeyFileProblem(); problem != nil {
+		keyFile := doctor.Finding{Check: "key-file", Level: doctor.Fault, Text: problem.Text, Fix: problem.Fix}
 		findings = append([]doctor.Finding{keyFile}, findings...)
 	}
 	return findings
@@ -81,7 +81,7 @@ func (s *Status) diagnose(ctx context.Context) []doctor.Finding {
 // Diagnose implements the service.
 func (s *Status) Diagnose(ctx context.Context,
 	_ *connect.Request[adminv1.DiagnoseRequest]) (*connect.Response[adminv1.DiagnoseResponse], error) {
-	ctx, cancel := context.WithTimeout(ctx, diagnoseTime)
+	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
 	defer cancel()
 	response := &adminv1.DiagnoseResponse{AgentsAddress: s.Trust.AgentsAddress(), CaPin: s.Trust.PresentedPin()}
 	for _, f := range s.diagnose(ctx) {
@@ -97,7 +97,7 @@ func (s *Status) Diagnose(ctx context.Context,
 }
 
 // diagnoseTime bounds all checks together: each has a limit of its own.
-const diagnoseTime = time.Minute
+const diagnoseTimeout = time.Minute
 
 // accountsHeader returns the plugin's report, which covers all providers. Without a report, it returns the header for
 // the bridge's own accounts and groups.

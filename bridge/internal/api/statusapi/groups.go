@@ -19,7 +19,7 @@ var errDatabaseUnavailable = errors.New("the database is unavailable")
 
 // checkGroups returns the groups and rollouts that need attention, or nil if no groups are defined.
 func (s *Status) checkGroups(ctx context.Context) *doctor.Groups {
-	if len(s.GroupRules.All()) == 0 {
+	if len(s.GroupRegistry.All()) == 0 {
 		return nil
 	}
 	groups := &doctor.Groups{Hidden: s.Groups.Problems()}

@@ -46,7 +46,7 @@ type Status struct {
 	Sessions         *session.Service
 	Runner           *operations.CountingRunner
 	Groups           *group.Groups
-	GroupRules       *group.Registry
+	GroupRegistry    *group.Registry
 	Plugin           *plugin.Server
 	PluginCallers    *plugin.Callers
 	Log              *slog.Logger
@@ -57,24 +57,24 @@ func (s *Status) GetStatus(ctx context.Context,
 	_ *connect.Request[adminv1.GetStatusRequest]) (*connect.Response[adminv1.GetStatusResponse], error) {
 	keys := s.Key.IDs()
 	rows, links := s.Cache.Totals()
-	own, starting := s.Monitor.BridgeProblems(), []string(nil)
+	bridgeProblems, starting := s.Monitor.BridgeProblems(), []string(nil)
 	if ready, reason := s.Monitor.Readiness(); !ready {
 		starting = []string{reason}
 	}
 	return connect.NewResponse(&adminv1.GetStatusResponse{
 		Version: s.Version, Bridge: s.Config.Name, Started: timestamppb.New(s.Started), CaPin: s.Trust.Pin(),
-		Sessions: s.listSessions(), Problems: slices.Concat(own, s.Monitor.AccountProblems(), starting,
+		Sessions: s.listSessions(), Problems: slices.Concat(bridgeProblems, s.Monitor.AccountProblems(), starting,
 			s.groupProblems(ctx)),
 		RowsWritten: rows, LinksWritten: links, Operations: s.Runner.Count(),
 		AgentsAddress: s.Trust.AgentsAddress(), SealingKey: keys[len(keys)-1], FormerKeys: keys[:len(keys)-1],
-		Bridges: s.bridges(slices.Concat(own, starting)), AgentsTlsNames: s.Trust.CertificateNames(),
+		Bridges: s.listBridges(slices.Concat(bridgeProblems, starting)), AgentsTlsNames: s.Trust.CertificateNames(),
 		AgentsRegistry: s.Config.Agents.Registry, AgentsImagePullSecret: s.Config.Agents.ImagePullSecret,
 		Release: s.Release,
 	}), nil
 }
 
 // bridges are this one and, sorted, the others that live.
-func (s *Status) bridges(problems []string) []*adminv1.Bridge {
+func (s *Status) listBridges(problems []string) []*adminv1.Bridge {
 	list := []*adminv1.Bridge{{Name: s.Config.Name, Version: s.Version, Started: timestamppb.New(s.Started),
 		Problems: problems}}
 	for _, b := range s.Directory.OtherBridges() {
@@ -96,12 +96,12 @@ func (s *Status) SetLogLevel(_ context.Context,
 	if r.Msg.GetLevel() == "" {
 		return connect.NewResponse(&adminv1.SetLogLevelResponse{Level: control.Level(), Before: control.Level()}), nil
 	}
-	before, err := control.SetLevel(r.Msg.GetLevel())
+	previous, err := control.SetLevel(r.Msg.GetLevel())
 	if err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	s.Log.Warn("log level changed", "from", before, "to", control.Level())
-	return connect.NewResponse(&adminv1.SetLogLevelResponse{Level: control.Level(), Before: before}), nil
+	s.Log.Warn("log level changed", "from", previous, "to", control.Level())
+	return connect.NewResponse(&adminv1.SetLogLevelResponse{Level: control.Level(), Before: previous}), nil
 }
 
 func (s *Status) listSessions() []*adminv1.Session {

@@ -25,21 +25,21 @@ import (
 )
 
 const (
-	defaultApplications = 100
-	maximumApplications = 1000
+	defaultPageSize = 100
+	maxPageSize     = 1000
 	// maximumObjects bounds what is told of one application; their bodies are read.
-	maximumObjects = 2000
+	maxResources = 2000
 )
 
 // kinds are those that are told, in the order in which they fill the answer: pods are most, and come last. They have no
 // link from their application: Clouddriver finds them by their server groups.
 var (
-	kinds = []cats.Type{"deployment", "statefulSet", "daemonSet", "replicaSet", "cronJob", "job", "service", "ingress",
-		"networkPolicy", pod}
-	serverGroups = []cats.Type{"statefulSet", "daemonSet", "replicaSet", "job"}
+	listedKinds = []cats.Type{"deployment", "statefulSet", "daemonSet", "replicaSet", "cronJob", "job", "service",
+		"ingress", "networkPolicy", podKind}
+	serverGroupKinds = []cats.Type{"statefulSet", "daemonSet", "replicaSet", "job"}
 )
 
-const pod cats.Type = "pod"
+const podKind cats.Type = "pod"
 
 // Tables are Clouddriver's (store.Store).
 type Tables interface {
@@ -56,7 +56,7 @@ type Views struct {
 	TableNamespace string
 }
 
-func (v *Views) table(t cats.Type, links bool) string {
+func (v *Views) tableName(t cats.Type, links bool) string {
 	return cats.TableName(v.TableNamespace, t, links)
 }
 
@@ -70,28 +70,28 @@ func applicationID(name string) string {
 func (v *Views) ListApplications(ctx context.Context,
 	r *connect.Request[adminv1.ListApplicationsRequest]) (*connect.Response[adminv1.ListApplicationsResponse], error) {
 	m := r.Msg
-	if m.GetLimit() > maximumApplications {
+	if m.GetLimit() > maxPageSize {
 		return nil, connect.NewError(connect.CodeInvalidArgument,
-			fmt.Errorf("limit: %d exceeds the maximum of %d", m.GetLimit(), maximumApplications))
+			fmt.Errorf("limit: %d exceeds the maximum of %d", m.GetLimit(), maxPageSize))
 	}
-	limit := cmp.Or(int(m.GetLimit()), defaultApplications)
-	wanted := store.LogicalIDFilter{
-		Table:    v.table(cats.Applications, false),
+	limit := cmp.Or(int(m.GetLimit()), defaultPageSize)
+	filter := store.LogicalIDFilter{
+		Table:    v.tableName(cats.Applications, false),
 		Prefix:   applicationID(""),
 		Contains: m.GetContains(),
 		Account:  m.GetAccount(),
 		Limit:    limit + 1,
 	}
 	if m.GetAfter() != "" {
-		wanted.After = applicationID(m.GetAfter())
+		filter.After = applicationID(m.GetAfter())
 	}
-	ids, err := v.Tables.LogicalIDs(ctx, wanted)
+	ids, err := v.Tables.LogicalIDs(ctx, filter)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
 	response := &adminv1.ListApplicationsResponse{More: len(ids) > limit}
 	ids = ids[:min(len(ids), limit)]
-	writers, err := v.Tables.CachingAgentsByID(ctx, wanted.Table, ids)
+	writers, err := v.Tables.CachingAgentsByID(ctx, filter.Table, ids)
 	if err != nil {
 		return nil, respond.Unavailable(err)
 	}
@@ -102,16 +102,16 @@ func (v *Views) ListApplications(ctx context.Context,
 		}
 		response.Applications = append(response.Applications, &adminv1.Application{
 			Name:     key.Name,
-			Accounts: accountsOf(writers[id]),
+			Accounts: accountsFromAgents(writers[id]),
 		})
 	}
 	return connect.NewResponse(response), nil
 }
 
 // accountsOf are the accounts that agents write for, by the agents' names ("prod/KubernetesCoreCachingAgent[1/1]").
-func accountsOf(agents []string) (accounts []string) {
+func accountsFromAgents(agents []string) (accounts []string) {
 	for _, agent := range agents {
-		if account, _, is := strings.Cut(agent, "/"); is {
+		if account, _, ok := strings.Cut(agent, "/"); ok {
 			accounts = append(accounts, account)
 		}
 	}
@@ -127,41 +127,42 @@ func (v *Views) GetApplication(ctx context.Context,
 	}
 	response := &adminv1.GetApplicationResponse{}
 	members := map[cats.Type][]string{cats.Applications: {applicationID(r.Msg.GetName())}}
-	for _, kind := range kinds {
+	for _, kind := range listedKinds {
 		prefix := "kubernetes.v2:infrastructure:" + string(kind) + ":"
 		if r.Msg.GetAccount() != "" {
 			prefix += r.Msg.GetAccount() + ":"
 		}
-		room := maximumObjects - len(response.Objects)
+		remaining := maxResources - len(response.Objects)
 		owners := []cats.Type{cats.Applications}
-		if kind == pod {
-			owners = serverGroups
+		if kind == podKind {
+			owners = serverGroupKinds
 		}
 		var ids []string
 		for _, owner := range owners {
-			linked, err := v.Tables.LinkedIDs(ctx, v.table(owner, true), members[owner], string(kind), prefix, room)
+			linked, err := v.Tables.LinkedIDs(ctx, v.tableName(owner, true), members[owner], string(kind), prefix,
+				remaining)
 			if err != nil {
 				return nil, respond.Unavailable(err)
 			}
 			ids = append(ids, linked...)
 		}
-		if len(ids) > room {
-			response.More, ids = true, ids[:room]
+		if len(ids) > remaining {
+			response.More, ids = true, ids[:remaining]
 		}
 		members[kind] = ids
-		rows, err := v.Tables.RowBodies(ctx, v.table(kind, false), ids)
+		rows, err := v.Tables.RowBodies(ctx, v.tableName(kind, false), ids)
 		if err != nil {
 			return nil, respond.Unavailable(err)
 		}
 		for _, row := range rows {
-			if o := object(row); o != nil {
+			if o := decodeResource(row); o != nil {
 				response.Objects = append(response.Objects, o)
 			}
 		}
 	}
-	place := func(o *adminv1.CachedObject) int { return slices.Index(kinds, cats.Type(o.GetKind())) }
+	kindOrder := func(o *adminv1.CachedObject) int { return slices.Index(listedKinds, cats.Type(o.GetKind())) }
 	slices.SortFunc(response.Objects, func(a, b *adminv1.CachedObject) int {
-		return cmp.Or(strings.Compare(a.GetAccount(), b.GetAccount()), place(a)-place(b),
+		return cmp.Or(strings.Compare(a.GetAccount(), b.GetAccount()), kindOrder(a)-kindOrder(b),
 			strings.Compare(a.GetNamespace(), b.GetNamespace()), strings.Compare(a.GetName(), b.GetName()))
 	})
 	return connect.NewResponse(response), nil
@@ -171,7 +172,7 @@ func (v *Views) GetApplication(ctx context.Context,
 type condition struct{ Type, Status string }
 
 // body is what is told of a row's.
-type body struct {
+type rowBody struct {
 	Attributes struct {
 		Moniker  struct{ Cluster string }
 		Manifest struct {
@@ -197,7 +198,7 @@ type body struct {
 }
 
 // object reads a row; nil if it is no object's.
-func object(row store.RowBody) *adminv1.CachedObject {
+func decodeResource(row store.RowBody) *adminv1.CachedObject {
 	account, key, err := cats.ParseID(row.ID)
 	if err != nil {
 		return nil
@@ -210,40 +211,40 @@ func object(row store.RowBody) *adminv1.CachedObject {
 		Name:      key.Name,
 		Changed:   respond.Time(row.UpdatedAt),
 	}
-	var b body
+	var b rowBody
 	// What does not fit is shown without: the row is whatever somebody has written there.
 	if json.Unmarshal(row.Body, &b) != nil {
 		return o
 	}
 	manifest := b.Attributes.Manifest
 	o.Cluster = b.Attributes.Moniker.Cluster
-	if made := manifest.Metadata.CreationTimestamp; !made.IsZero() {
-		o.Created = timestamppb.New(made)
+	if created := manifest.Metadata.CreationTimestamp; !created.IsZero() {
+		o.Created = timestamppb.New(created)
 	}
 	for _, owner := range manifest.Metadata.OwnerReferences {
 		if owner.Controller {
 			o.Owner = string(cats.TypeOf(owner.APIVersion, owner.Kind)) + " " + owner.Name
 		}
 	}
-	count := func(wanted, ready uint32) { o.Counted, o.Wanted, o.Ready = true, wanted, ready }
+	count := func(desired, ready uint32) { o.Counted, o.Wanted, o.Ready = true, desired, ready }
 	switch key.Type {
 	case "deployment", "statefulSet", "replicaSet":
-		wanted := uint32(1)
+		desired := uint32(1)
 		if manifest.Spec.Replicas != nil {
-			wanted = *manifest.Spec.Replicas
+			desired = *manifest.Spec.Replicas
 		}
-		count(wanted, manifest.Status.ReadyReplicas)
+		count(desired, manifest.Status.ReadyReplicas)
 	case "daemonSet":
 		count(manifest.Status.DesiredNumberScheduled, manifest.Status.NumberReady)
 	case "job":
-		wanted := uint32(1)
+		desired := uint32(1)
 		if manifest.Spec.Completions != nil {
-			wanted = *manifest.Spec.Completions
+			desired = *manifest.Spec.Completions
 		}
-		count(wanted, manifest.Status.Succeeded)
+		count(desired, manifest.Status.Succeeded)
 	case "service":
 		o.Phase = manifest.Spec.Type
-	case pod:
+	case podKind:
 		// A pod counts as one replica. Like a job, it is also ready once it has succeeded.
 		o.Phase = manifest.Status.Phase
 		count(1, 0)
