@@ -1,5 +1,5 @@
-// Package accountsapi serves the procedures of the admin API that are about accounts: what is known of them, what is
-// wrong with them and what to do, and their caching.
+// Package accountsapi serves the admin API procedures for accounts: their state, their problems and suggested fixes,
+// and their caching.
 package accountsapi
 
 import (
@@ -24,44 +24,46 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// Registry are the accounts that agents have declared (accounts.Registry).
+// Registry provides the accounts that agents have declared.
 type Registry interface {
 	List() (all []accounts.Account, revision string, complete bool)
 	Get(name string) (accounts.Account, bool)
 	Paused() map[string]time.Time
-	// Waiting are those of the paused ones that wait for the end of the Armory Scale Agent.
+	// WaitingForArmory returns the accounts that are paused because the Armory Scale Agent serves them.
 	WaitingForArmory() map[string]time.Time
 	Released() map[string]time.Time
 	Remove(ctx context.Context, name string) (deleted int, found bool, err error)
 }
 
-// Given are the accounts that are given to agents at run time (dynamic.Service).
+// DynamicAccounts provides the dynamic accounts.
 type DynamicAccounts interface {
 	Get(name string) (store.DynamicAccount, bool)
 	List() (rows []store.DynamicAccount, complete bool)
 }
 
-// Accounts lists and removes accounts, and says what is wrong with them: its part of the AdminService.
+// Accounts serves the admin API procedures that list, diagnose and remove accounts.
 type Accounts struct {
-	// Bridge is this bridge's name; AgentsAddress is where agents dial, "" if the configuration does not tell.
+	// Bridge is the name of this bridge. AgentsAddress is the address that agents connect to, or "" if it is not
+	// configured.
 	Bridge          string
 	AgentsAddress   string
 	Registry        Registry
 	DynamicAccounts DynamicAccounts
-	// Refusals are accounts that agents declare and do not get.
+	// Rejections returns the accounts that agents declared and a bridge rejected.
 	Rejections func() []rejected.Account
-	// Kinds tells which kinds of an account agree with its cluster at this bridge, and which do not yet.
+	// Kinds returns the synced and the pending kinds of an account that this bridge caches.
 	Kinds func(account string) (live, pending []string)
-	// KindsAtOthers asks the other bridges the same, and calls found for each account that one of them caches.
+	// KindsFromPeers queries the other bridges for the same information, and calls found for each account that one of
+	// them caches.
 	KindsFromPeers func(ctx context.Context, accounts []string, found func(account string, live, pending []string))
-	// Epochs asks the database for the epochs of all accounts.
+	// Epochs reads the epochs of all accounts from the database.
 	Epochs func(context.Context) (map[string]uint64, error)
-	// Freeze tells why an account may not be changed now; nil: it may.
+	// Freeze returns the freeze that applies to an account, or nil if there is none.
 	Freeze func(account string) *adminv1.Freeze
 	Log    *slog.Logger
 }
 
-// ListAccounts implements the service.
+// ListAccounts returns all accounts, including released, rejected and unassigned ones, sorted by name.
 func (l *Accounts) ListAccounts(ctx context.Context,
 	r *connect.Request[adminv1.ListAccountsRequest]) (*connect.Response[adminv1.ListAccountsResponse], error) {
 	all, _, complete := l.Registry.List()
@@ -71,7 +73,7 @@ func (l *Accounts) ListAccounts(ctx context.Context,
 	}
 	epochsCtx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	// An epoch of 0 says that it is not known: the list is worth more than its epochs.
+	// If the query fails, list the accounts anyway. An epoch of 0 means unknown.
 	epochs, err := l.Epochs(epochsCtx)
 	if err != nil {
 		l.Log.Debug("failed to read account epochs", "error", err)
@@ -104,7 +106,7 @@ func (l *Accounts) ListAccounts(ctx context.Context,
 	return connect.NewResponse(&adminv1.ListAccountsResponse{Accounts: list}), nil
 }
 
-// askForKinds gives the wanted accounts of a list their kinds, where another bridge caches them.
+// fillKindsFromPeers sets the kinds of the named accounts in list that another bridge caches.
 func (l *Accounts) fillKindsFromPeers(ctx context.Context, list []*adminv1.Account, names []string) {
 	names = slices.Sorted(slices.Values(names))
 	missing := map[string]*adminv1.Account{}
@@ -124,8 +126,8 @@ func (l *Accounts) fillKindsFromPeers(ctx context.Context, list []*adminv1.Accou
 	})
 }
 
-// withUnserved adds dynamic accounts that no agent has declared, and says of the others why their last change is not in
-// force.
+// withDynamicAccounts adds the dynamic accounts that no agent has declared. It also sets the labels of all dynamic
+// accounts, and their problem if they have no other.
 func (l *Accounts) withDynamicAccounts(list []*adminv1.Account) []*adminv1.Account {
 	byName := make(map[string]*adminv1.Account, len(list))
 	for _, a := range list {
@@ -146,8 +148,8 @@ func (l *Accounts) withDynamicAccounts(list []*adminv1.Account) []*adminv1.Accou
 	return list
 }
 
-// withRefused adds accounts that agents declare and do not get. One that another agent serves tells of it as its
-// problem, if it has none.
+// withRejected adds the rejected accounts. If another agent serves such an account, the rejection becomes its problem,
+// unless it already has one.
 func (l *Accounts) withRejected(list []*adminv1.Account) []*adminv1.Account {
 	byName := make(map[string]*adminv1.Account, len(list))
 	for _, a := range list {
@@ -196,7 +198,7 @@ func (l *Accounts) toProto(a accounts.Account) *adminv1.Account {
 	return m
 }
 
-// RemoveAccount implements the service.
+// RemoveAccount removes an account and its cached rows. It rejects dynamic accounts.
 func (l *Accounts) RemoveAccount(ctx context.Context,
 	r *connect.Request[adminv1.RemoveAccountRequest]) (*connect.Response[adminv1.RemoveAccountResponse], error) {
 	name := r.Msg.GetName()
@@ -215,10 +217,10 @@ func (l *Accounts) RemoveAccount(ctx context.Context,
 	return connect.NewResponse(&adminv1.RemoveAccountResponse{RowsDeleted: uint64(deleted)}), nil
 }
 
-// besideArmory is the problem of an account that waits for the end of the Armory Scale Agent.
+// problemServedByArmory is the problem of an account that is paused because the Armory Scale Agent serves it.
 const problemServedByArmory = "the Armory Scale Agent still serves this account, so caching is paused to avoid duplicate resources in Spinnaker"
 
-// pauses says of accounts that they are paused.
+// markPaused sets the state of the connected accounts whose caching is paused.
 func (l *Accounts) markPaused(list []*adminv1.Account) {
 	paused, waiting := l.Registry.Paused(), l.Registry.WaitingForArmory()
 	for _, a := range list {
@@ -233,7 +235,7 @@ func (l *Accounts) markPaused(list []*adminv1.Account) {
 	}
 }
 
-// released lists the released accounts as people see them.
+// releasedAccounts returns the released accounts as API messages.
 func (l *Accounts) releasedAccounts() (list []*adminv1.Account) {
 	for name, since := range l.Registry.Released() {
 		list = append(list, &adminv1.Account{Name: name, State: "released", LastSeen: timestamppb.New(since)})

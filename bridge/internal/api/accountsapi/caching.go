@@ -18,31 +18,32 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// resyncTime bounds a resync that somebody waits for; comparing goes on without them.
+// resyncTimeout limits how long a caller waits for a resync. The resync continues afterward.
 const resyncTimeout = 2 * time.Minute
 
-// Cached are the accounts of the registry, as far as their caching goes (accounts.Registry).
+// CachingRegistry is the part of the account registry that controls caching.
 type CachingRegistry interface {
 	Get(name string) (accounts.Account, bool)
 	Paused() map[string]time.Time
 	Released() map[string]time.Time
 	Pause(ctx context.Context, name string) (found bool, err error)
-	// Release hands an account back to Clouddriver's own polling; Resume ends that, and a pause.
+	// Release returns an account to Clouddriver's own polling. Resume undoes a release or a pause.
 	Release(ctx context.Context, name string) (deleted int, found bool, err error)
 	Resume(ctx context.Context, name string) (found bool, err error)
 }
 
-// Caching pauses, compares and gives up what is cached of accounts: its part of the AdminService.
+// CacheControl serves the admin API procedures that pause, resume, resync and release accounts.
 type CacheControl struct {
 	Registry CachingRegistry
-	// Unseal puts a kubeconfig back into Clouddriver's storage, where a reference to the account's own stands.
+	// RestoreKubeconfig writes an account's kubeconfig back to Clouddriver's storage, if it was replaced by a
+	// reference.
 	RestoreKubeconfig func(ctx context.Context, who, name string) error
-	// Compare compares what is cached of an account with its agent's records (session.Service).
+	// Resync compares the cached rows of an account with its agent's records.
 	Resync func(ctx context.Context, account, kind string) ([]session.ResyncResult, error)
 	Log    *slog.Logger
 }
 
-// ReleaseAccount implements the service.
+// ReleaseAccount returns an account to Clouddriver's built-in provider.
 func (c *CacheControl) ReleaseAccount(ctx context.Context,
 	r *connect.Request[adminv1.ReleaseAccountRequest]) (*connect.Response[adminv1.ReleaseAccountResponse], error) {
 	name := r.Msg.GetName()
@@ -61,7 +62,7 @@ func (c *CacheControl) ReleaseAccount(ctx context.Context,
 	return connect.NewResponse(&adminv1.ReleaseAccountResponse{RowsDeleted: uint64(deleted)}), nil
 }
 
-// unsealForStock puts a kubeconfig back that Clouddriver needs when it serves the account by itself.
+// restoreKubeconfigForRelease restores the kubeconfig that Clouddriver needs to serve the account itself.
 func (c *CacheControl) restoreKubeconfigForRelease(ctx context.Context, name string) error {
 	if err := c.RestoreKubeconfig(ctx, admin.CallerOf(ctx).Name, name); err != nil {
 		return respond.Unavailable(fmt.Errorf(
@@ -70,7 +71,7 @@ func (c *CacheControl) restoreKubeconfigForRelease(ctx context.Context, name str
 	return nil
 }
 
-// PauseAccount implements the service.
+// PauseAccount pauses caching for an account.
 func (c *CacheControl) PauseAccount(ctx context.Context,
 	r *connect.Request[adminv1.PauseAccountRequest]) (*connect.Response[adminv1.PauseAccountResponse], error) {
 	name := r.Msg.GetName()
@@ -84,7 +85,7 @@ func (c *CacheControl) PauseAccount(ctx context.Context,
 	return connect.NewResponse(&adminv1.PauseAccountResponse{}), nil
 }
 
-// ResumeAccount implements the service.
+// ResumeAccount resumes a paused or released account.
 func (c *CacheControl) ResumeAccount(ctx context.Context,
 	r *connect.Request[adminv1.ResumeAccountRequest]) (*connect.Response[adminv1.ResumeAccountResponse], error) {
 	name := r.Msg.GetName()
@@ -100,7 +101,7 @@ func (c *CacheControl) ResumeAccount(ctx context.Context,
 	return connect.NewResponse(&adminv1.ResumeAccountResponse{}), nil
 }
 
-// ResyncAccount implements the service.
+// ResyncAccount resyncs an account's cache and reports which kinds differed.
 func (c *CacheControl) ResyncAccount(ctx context.Context,
 	r *connect.Request[adminv1.ResyncAccountRequest]) (*connect.Response[adminv1.ResyncAccountResponse], error) {
 	name, kind := r.Msg.GetName(), r.Msg.GetKind()
@@ -131,7 +132,7 @@ func (c *CacheControl) ResyncAccount(ctx context.Context,
 	return connect.NewResponse(&adminv1.ResyncAccountResponse{Groups: groups}), nil
 }
 
-// maySync says why an account cannot be compared, in words that tell where it can.
+// validateResync returns an error with a suggested fix if this bridge cannot resync the account.
 func (c *CacheControl) validateResync(name, kind string) error {
 	if strings.ContainsAny(kind, " /\t\n") {
 		return connect.NewError(connect.CodeInvalidArgument,

@@ -14,7 +14,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// GetAccount implements the service.
+// GetAccount returns one account with its findings and its declaration.
 func (l *Accounts) GetAccount(ctx context.Context,
 	r *connect.Request[adminv1.GetAccountRequest]) (*connect.Response[adminv1.GetAccountResponse], error) {
 	name := r.Msg.GetName()
@@ -30,7 +30,7 @@ func (l *Accounts) GetAccount(ctx context.Context,
 	response.Findings = accountFindings(response.GetAccount(), l.AgentsAddress,
 		l.rejectionProblems()[[2]string{name, response.GetAccount().GetProblem()}])
 	if f := response.GetAccount().GetFreeze(); f != nil {
-		// Lists leave it out: somebody wants it so, and nobody has to attend to it.
+		// Lists omit this finding, because a freeze is intentional and needs no attention.
 		response.Findings = append(response.Findings, freezeFinding(f))
 	}
 	if registered, ok := l.Registry.Get(name); ok {
@@ -43,7 +43,7 @@ func (l *Accounts) GetAccount(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// frozen says that an account may not be changed now.
+// freezeFinding returns the finding for a frozen account.
 func freezeFinding(f *adminv1.Freeze) *adminv1.Finding {
 	return &adminv1.Finding{
 		Check: "frozen",
@@ -55,7 +55,7 @@ func freezeFinding(f *adminv1.Freeze) *adminv1.Finding {
 	}
 }
 
-// refusalTexts are the names of accounts that agents do not get, each with how that reads as a problem.
+// rejectionProblems returns the set of account name and problem text pairs for all rejected accounts.
 func (l *Accounts) rejectionProblems() map[[2]string]bool {
 	texts := map[[2]string]bool{}
 	for _, r := range l.Rejections() {
@@ -64,8 +64,8 @@ func (l *Accounts) rejectionProblems() map[[2]string]bool {
 	return texts
 }
 
-// findings says what is not as it should be with an account, why and what to do; address is where agents dial.
-// isRefused: its problem is that an agent does not get it.
+// accountFindings returns the problems of an account, each with a suggested fix. address is the address that agents
+// connect to. isRejected is true if the account's problem is a rejected declaration.
 func accountFindings(a *adminv1.Account, address string, isRejected bool) (list []*adminv1.Finding) {
 	add := func(check, level, text, fix string) {
 		list = append(list, &adminv1.Finding{Check: check, Level: level, Text: text, Fix: fix, Since: a.GetSince()})
@@ -120,8 +120,8 @@ func accountFindings(a *adminv1.Account, address string, isRejected bool) (list 
 	return list
 }
 
-// remedy is what to do about an agent's words for what is wrong with a cluster. They are the API server's or
-// client-go's.
+// suggestFix returns a fix for a cluster problem that an agent reported. It matches error messages from the API server
+// and client-go.
 func suggestFix(problem string) string {
 	lower := strings.ToLower(problem)
 	has := func(words ...string) bool {

@@ -14,32 +14,33 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// Trail keeps what people changed (store.Store).
+// AuditStore persists the audit log.
 type AuditStore interface {
 	AddAuditEntry(ctx context.Context, a store.AuditEntry) error
 	AuditEntries(ctx context.Context, f store.AuditFilter) ([]store.AuditEntry, error)
 }
 
-// Audit says who may change what, and keeps the trail of it.
+// Audit authorizes changes and records them in the audit log.
 type Audit struct {
 	store  AuditStore
 	bridge string
 	log    *slog.Logger
 }
 
-// NewAudit makes an Audit. Its entries say that this bridge made them.
+// NewAudit returns an Audit whose entries name the given bridge.
 func NewAudit(auditStore AuditStore, bridge string, log *slog.Logger) *Audit {
 	return &Audit{store: auditStore, bridge: bridge, log: log}
 }
 
-// Admit tells what a request changes, nil if it only reads, and refuses what its caller may not do. Unary calls are
-// admitted before their procedure is called; one that streams does it by itself.
+// AuthorizeRequest returns the change that a request makes, or nil for a read, and an error if the caller lacks
+// permission. An interceptor calls it for unary procedures. Streaming handlers must call it themselves.
 func (a *Audit) AuthorizeRequest(ctx context.Context, procedure string, message any) (*Change, error) {
 	c := classifyRequest(CallerOf(ctx), procedure, message)
 	return c, a.Authorize(ctx, c)
 }
 
-// Allow refuses what the caller may not do; what only reads is let through.
+// Authorize returns an error, and records the denial, if the caller may not make the change. A nil change is a read,
+// which every authenticated caller may do.
 func (a *Audit) Authorize(ctx context.Context, c *Change) error {
 	caller := CallerOf(ctx)
 	if caller.Role == "" {
@@ -58,8 +59,8 @@ const (
 	maxAuditEntries = 1000
 )
 
-// Note writes a change to the log and to the trail. A trail that cannot be written does not undo what was done: the log
-// has it.
+// Record writes a change and its outcome to the log and to the audit log. If the audit log cannot be written, the
+// change is not undone, and the entry remains in the log.
 func (a *Audit) Record(ctx context.Context, c *Change, err error) {
 	if c == nil {
 		return
@@ -88,7 +89,7 @@ func (a *Audit) Record(ctx context.Context, c *Change, err error) {
 	}
 }
 
-// ListAudit implements the service.
+// ListAudit returns the audit log entries that match the request.
 func (a *Audit) ListAudit(ctx context.Context,
 	r *connect.Request[adminv1.ListAuditRequest]) (*connect.Response[adminv1.ListAuditResponse], error) {
 	limit := int(r.Msg.GetLimit())

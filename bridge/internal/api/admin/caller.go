@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/identity"
 )
 
-// Caller is the person or program that calls.
+// Caller is the authenticated user or program that makes a request.
 type Caller struct {
 	identity.Identity
 
@@ -18,26 +18,27 @@ type Caller struct {
 
 type callerKey struct{}
 
-// WithCaller is a context of a call of somebody.
+// WithCaller returns a copy of ctx that carries the caller.
 func WithCaller(ctx context.Context, c Caller) context.Context {
 	return context.WithValue(ctx, callerKey{}, c)
 }
 
-// CallerOf is who makes the call of a context. The guard has put it there; nobody may do anything without.
+// CallerOf returns the caller that authentication stored in ctx. Without one, it returns the zero Caller, which has no
+// permissions.
 func CallerOf(ctx context.Context) Caller {
 	c, _ := ctx.Value(callerKey{}).(Caller)
 	return c
 }
 
-// IsOperator tells whether somebody may do everything.
+// IsOperator reports whether the caller has the operator role, which allows everything.
 func (c Caller) IsOperator() bool { return c.Role == identity.RoleOperator }
 
-// manages tells whether somebody may change accounts, if not all.
+// isOperatorOrManager reports whether the caller has a role that can change at least some accounts.
 func (c Caller) isOperatorOrManager() bool {
 	return c.IsOperator() || c.Role == identity.RoleAccountManager
 }
 
-// Lacks is the error of a caller who may not do something; right says what that needs.
+// PermissionError returns a PermissionDenied error for the caller. requirement describes the permission that is needed.
 func (c Caller) PermissionError(requirement string) error {
 	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf("%s; %s has the %s role", requirement, c.Name,
 		c.Role))

@@ -13,13 +13,13 @@ import (
 	"connectrpc.com/connect"
 )
 
-// Probes come in clear, from the node; people's tokens and kubeconfigs must not cross a network so. One port answers
-// both: what a connection begins with tells which it is.
+// Probes from the node use plaintext, but user tokens and kubeconfigs must be encrypted on the network. One port serves
+// both, and the first byte of a connection selects the protocol.
 
-// handshake is the first byte of a TLS connection (RFC 8446 §5.1), and none of an HTTP request.
+// tlsHandshakeByte is the first byte of a TLS connection (RFC 8446 §5.1). No HTTP request starts with it.
 const tlsHandshakeByte = 0x16
 
-// either takes connections with TLS and without.
+// sniffingListener accepts both TLS and plaintext connections.
 type sniffingListener struct {
 	net.Listener
 
@@ -35,16 +35,16 @@ func (l sniffingListener) Accept() (net.Conn, error) {
 	return &sniffingConn{Conn: c, tlsConfig: l.tlsConfig}, nil
 }
 
-// conn finds out at its first read what it is, so that Accept waits for nobody.
+// sniffingConn detects the protocol on the first read, so that Accept never waits for a client.
 type sniffingConn struct {
 	net.Conn
 
 	tlsConfig *tls.Config
-	// spoken is what is read and written through; nil before the first read.
+	// inner is the TLS or plaintext connection that carries the data. It is nil until the first read.
 	inner atomic.Pointer[net.Conn]
 }
 
-// Read implements net.Conn. Nobody writes before the first read has returned: the caller of HTTP speaks first.
+// Read implements net.Conn. No write happens before the first read returns, because an HTTP client sends first.
 func (c *sniffingConn) Read(p []byte) (int, error) {
 	if c.inner.Load() == nil {
 		buffered := &bufferedConn{Conn: c.Conn, reader: bufio.NewReader(c.Conn)}
@@ -77,7 +77,7 @@ func (c *sniffingConn) Close() error {
 	return c.Conn.Close()
 }
 
-// begun is a connection whose first bytes have been read.
+// bufferedConn is a connection that reads through a buffer, which holds the peeked bytes.
 type bufferedConn struct {
 	net.Conn
 
@@ -93,7 +93,7 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// encrypted tells whether a request came by TLS.
+// isTLS reports whether a request arrived over TLS.
 func isTLS(r *http.Request) bool {
 	c, ok := r.Context().Value(connKey{}).(*sniffingConn)
 	if !ok {
@@ -103,8 +103,8 @@ func isTLS(r *http.Request) bool {
 	return usesTLS
 }
 
-// fromHere tells whether a request has not crossed a network: "kubectl port-forward" and "exec", and the containers of
-// the same pod.
+// isLoopback reports whether a request came from the same pod, which includes "kubectl port-forward" and "kubectl
+// exec".
 func isLoopback(r *http.Request) bool {
 	host, _, err := net.SplitHostPort(r.RemoteAddr)
 	return err == nil && net.ParseIP(host).IsLoopback()
@@ -118,7 +118,7 @@ var errTLSRequired = errors.New(
 		`For other clients, download /ca.crt through "kubectl port-forward". ` +
 		"To allow HTTP from any host, set admin.plaintext in the bridge configuration")
 
-// shielded refuses what comes from another host in clear.
+// requireTLS rejects plaintext requests from other hosts, unless Options.Plaintext is set.
 func (s *Server) requireTLS(next http.Handler) http.Handler {
 	errorWriter := connect.NewErrorWriter()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -129,7 +129,7 @@ func (s *Server) requireTLS(next http.Handler) http.Handler {
 		s.opts.Log.Warn("request rejected", "path", r.URL.Path, "remote", r.RemoteAddr, "reason",
 			"plaintext request from another host")
 		if errorWriter.IsSupported(r) {
-			// the caller may be gone
+			// The client may be gone.
 			_ = errorWriter.Write(w, r, connect.NewError(connect.CodePermissionDenied, errTLSRequired))
 			return
 		}
@@ -137,7 +137,7 @@ func (s *Server) requireTLS(next http.Handler) http.Handler {
 	})
 }
 
-// ca answers with the CA of this endpoint's certificate.
+// serveCA responds with the CA certificate of this endpoint.
 func (s *Server) serveCA(w http.ResponseWriter, _ *http.Request) {
 	cert, err := s.opts.Certificate()
 	if err != nil {
@@ -145,6 +145,6 @@ func (s *Server) serveCA(w http.ResponseWriter, _ *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "application/x-pem-file")
-	// the caller may be gone
+	// The write fails only if the client is gone.
 	_ = pem.Encode(w, &pem.Block{Type: "CERTIFICATE", Bytes: cert.Certificate[len(cert.Certificate)-1]})
 }

@@ -9,24 +9,24 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 )
 
-// Probes is what the health endpoints tell of.
+// Probes provides the state that the health endpoints report.
 type Probes struct {
 	Started time.Time
-	// StartLimit is how long after Started a start that is not complete keeps readyz from saying ready; 0: as long as
-	// it takes.
+	// StartupTimeout is the time after Started at which readyz reports ready even if startup is incomplete. Zero means
+	// no timeout.
 	StartupTimeout time.Duration
-	// Ready tells whether the bridge has started completely; why not, if it has not.
+	// Ready reports whether startup is complete, and the reason if it is not.
 	Ready func() (ready bool, reason string)
-	// Problems are what is wrong, in sentences.
+	// Problems returns a description of each current problem.
 	Problems func() []string
 }
 
-// livez: the process answers.
+// livez succeeds as long as the process responds.
 func (s *Server) livez(w http.ResponseWriter, _ *http.Request) { writeText(w, http.StatusOK, "ok\n") }
 
-// readyz is the readiness of the Clouddriver pod. It waits for the first complete start, up to a limit, and stays up
-// afterwards, whatever the database does: operations go on without it. What does not go well meanwhile it says all the
-// same. startupz is the same: a start is complete once.
+// readyz is the readiness probe of the Clouddriver pod. It fails until startup completes or StartupTimeout expires.
+// After that, it stays ready even if the database is unavailable, because operations do not need the database. The
+// response lists any problems. It also serves /startupz, because startup completes only once.
 func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	problems := s.visibleProblems(r)
 	if ready, reason := s.opts.Probes.Ready(); !ready {
@@ -44,8 +44,8 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 	writeText(w, http.StatusOK, text.String())
 }
 
-// healthz says what is wrong. It is for people and alerts; it does not fail, so that nothing restarts a bridge for what
-// a restart does not mend.
+// healthz reports problems for users and alerts. It always responds with 200, so that a bridge is not restarted for a
+// problem that a restart cannot fix.
 func (s *Server) healthz(w http.ResponseWriter, r *http.Request) {
 	health := struct {
 		Status   string   `json:"status"`
@@ -60,8 +60,8 @@ func (s *Server) healthz(w http.ResponseWriter, r *http.Request) {
 	respond.JSON(w, health)
 }
 
-// problems are what is wrong. They name addresses, and errors of accounts: who shows no token learns how many there
-// are.
+// visibleProblems returns the current problems. They can contain addresses and account errors, so unauthenticated
+// callers get only their number.
 func (s *Server) visibleProblems(r *http.Request) []string {
 	list := s.opts.Probes.Problems()
 	if len(list) == 0 || s.hasValidToken(r) {

@@ -15,22 +15,22 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-// Pages are what people see of the bridge in a browser, below Path. They let people in by themselves.
+// Console is the web console, which is served under Path. It handles its own login.
 type Console struct {
 	// Path ends with a slash.
 	Path string
-	// Handler makes them.
+	// Handler returns the console's HTTP handler.
 	Handler func(ConsoleBackend) http.Handler
 }
 
-// Door is where pages let people in: whoever has shown a token calls the admin API through it, with the roles, the
-// trail and the errors that its other callers have.
+// ConsoleBackend gives the console access to the admin API on behalf of a logged-in user. Roles, the audit log and
+// errors work as for any other client.
 type ConsoleBackend struct {
 	server *Server
 	api    http.Handler
 }
 
-// Know tells whose token it is.
+// Authenticate returns the identity for a token.
 func (d ConsoleBackend) Authenticate(ctx context.Context, token string) (identity.Identity, error) {
 	id, err := d.server.authenticate(ctx, strings.TrimSpace(token))
 	if err != nil {
@@ -39,26 +39,27 @@ func (d ConsoleBackend) Authenticate(ctx context.Context, token string) (identit
 	return id, err
 }
 
-// Enter is the context of what somebody does with a request. It ends when their token does; end must be called.
+// RequestContext returns the context for a request by the given user. The context is canceled when the user's token is
+// revoked or expires. The caller must call cancel.
 func (ConsoleBackend) RequestContext(r *http.Request, id identity.Identity) (ctx context.Context, cancel func()) {
 	remote, _, _ := net.SplitHostPort(r.RemoteAddr)
 	ctx, cancel = withTokenLifetime(r.Context(), id)
 	return WithCaller(ctx, Caller{id, remote}), cancel
 }
 
-// API calls the admin API in this process, as whoever a context is of (Enter).
+// API returns an in-process client for the admin API. Each call runs as the user in its context (see RequestContext).
 func (d ConsoleBackend) API() adminv1connect.AdminServiceClient {
-	// Nothing crosses a network: to compress would be for nothing.
+	// Compression is pointless within one process.
 	return adminv1connect.NewAdminServiceClient(&http.Client{Transport: inProcessTransport{d.api}}, "http://bridge",
 		connect.WithAcceptCompression("gzip", nil, nil))
 }
 
-// Encrypted tells whether a request came by TLS, to the bridge or to what stands before it.
+// IsTLS reports whether a request used TLS, either to the bridge or to a proxy in front of it.
 func (ConsoleBackend) IsTLS(r *http.Request) bool {
 	return isTLS(r) || r.Header.Get("X-Forwarded-Proto") == "https"
 }
 
-// inside carries requests to a handler of this process.
+// inProcessTransport sends requests directly to an http.Handler.
 type inProcessTransport struct{ handler http.Handler }
 
 // RoundTrip implements http.RoundTripper.
@@ -82,7 +83,7 @@ func (i inProcessTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-// written is an answer that is held whole.
+// bufferedResponse is an http.ResponseWriter that holds the whole response in memory.
 type bufferedResponse struct {
 	header http.Header
 	status int
@@ -98,7 +99,7 @@ func (w *bufferedResponse) WriteHeader(status int) { w.status = cmp.Or(w.status,
 // Write implements http.ResponseWriter.
 func (w *bufferedResponse) Write(p []byte) (int, error) { return w.body.Write(p) }
 
-// mountPages serves the pages, and leads browsers there that ask for nothing in particular.
+// mountConsole serves the console, and redirects browsers from the root path to it.
 func (s *Server) mountConsole(mux *http.ServeMux, api, fallback http.Handler) {
 	console := s.opts.Console
 	if console.Handler == nil {

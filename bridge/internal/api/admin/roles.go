@@ -15,16 +15,16 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-// Change is something that a call does, and who may do it.
+// Change describes a mutating request and whether the caller may make it.
 type Change struct {
-	// Action, Target and Detail are for the audit trail.
+	// Action, Target and Detail are recorded in the audit log.
 	Action, Target, Detail string
 	Allowed                bool
-	// Right says what a caller lacks who may not.
+	// Requirement describes the required permission, for the error message if Allowed is false.
 	Requirement string
 }
 
-// What calls need.
+// These messages describe the permissions that requests require.
 const (
 	RequiresOperator     = "this action requires the operator role"
 	requiresManager      = "this action requires the operator or account-manager role"
@@ -32,8 +32,8 @@ const (
 	RequiresGroupManager = "this action requires the operator role, or the account-manager role for the group name and all member accounts"
 )
 
-// changes tells what a request does; nil: it only reads, which every role may. A request that is not known here is
-// taken for a change that only an operator may do, so that no new one is open by mistake.
+// classifyRequest returns the change that a request makes, or nil for a read, which every role may do. An unknown
+// request counts as a change that requires the operator role, so that new procedures fail closed.
 func classifyRequest(caller Caller, procedure string, message any) *Change {
 	account := func(action, name string) *Change {
 		return &Change{
@@ -84,7 +84,7 @@ func classifyRequest(caller Caller, procedure string, message any) *Change {
 		}
 		return c
 	case *adminv1.RevokeTokenRequest:
-		// Whose tokens a manager may revoke depends on the token: RevokeToken asks.
+		// A manager's permission depends on the token, so the RevokeToken handler checks it too.
 		return &Change{Action: "token.revoke", Target: m.GetId(), Allowed: caller.isOperatorOrManager(),
 			Requirement: RequiresTokenManager}
 	case *adminv1.SetOperationsModeRequest:
@@ -115,7 +115,7 @@ func classifyRequest(caller Caller, procedure string, message any) *Change {
 			Name     string
 			Accounts []string
 		}
-		_ = json.Unmarshal([]byte(m.GetDefinition()), &g) // one that cannot be read is refused later
+		_ = json.Unmarshal([]byte(m.GetDefinition()), &g) // The handler rejects invalid JSON.
 		return &Change{
 			Action:      "group.set",
 			Target:      g.Name,
@@ -170,7 +170,7 @@ func classifyRequest(caller Caller, procedure string, message any) *Change {
 			Requirement: "this action requires the operator role, or the account-manager role for all selected accounts",
 		}
 	case *adminv1.RollbackMigrationRequest:
-		// A wave may hold accounts of several managers: which of them this one may change is asked for each.
+		// A wave can contain accounts of several managers, so the handler checks the permission for each account.
 		return &Change{
 			Action: "migration.rollback",
 			Target: strings.Join(m.GetAccounts(), ","),
@@ -208,7 +208,7 @@ func classifyRequest(caller Caller, procedure string, message any) *Change {
 	return &Change{Action: procedure, Allowed: caller.IsOperator(), Requirement: RequiresOperator}
 }
 
-// roles lets through what the caller may do, and keeps the audit trail.
+// authzInterceptor authorizes requests and records changes in the audit log.
 type authzInterceptor struct{ audit *Audit }
 
 // WrapUnary implements connect.Interceptor.
@@ -234,8 +234,8 @@ func (i authzInterceptor) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	}
 }
 
-// WrapStreamingHandler implements connect.Interceptor. The handler of a stream gets its request later and asks by
-// itself; there is one.
+// WrapStreamingHandler implements connect.Interceptor. The request of a stream is not available yet, so Execute, the
+// only streaming procedure, authorizes it itself. Any other stream requires the operator role.
 func (i authzInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
 		if conn.Spec().Procedure != adminv1connect.AdminServiceExecuteProcedure {
@@ -251,7 +251,7 @@ func (i authzInterceptor) WrapStreamingHandler(next connect.StreamingHandlerFunc
 	}
 }
 
-// notTaken says which accounts of a call were not taken; nil: all were.
+// joinResultErrors returns an error that lists the accounts that were not stored, or nil if all were stored.
 func joinResultErrors(results []*adminv1.DynamicResult) error {
 	var problems []error
 	for _, r := range results {
@@ -267,7 +267,7 @@ func (authzInterceptor) WrapStreamingClient(next connect.StreamingClientFunc) co
 	return next
 }
 
-// names are those of definitions of accounts; "" for what has none.
+// definitionNames returns the name in each account definition, or "" for a definition without one.
 func definitionNames(definitions []string) (list []string) {
 	for _, d := range definitions {
 		var named struct{ Name string }

@@ -6,26 +6,26 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/api/respond"
 )
 
-// Route is one method and path of a REST API for people's programs.
+// Route is one method and path of a REST API.
 type Route struct {
 	Pattern string
-	// Writes: it changes something. Such a route is for operators and account-managers, and its body is bounded; which
-	// accounts the caller may change it asks by itself.
+	// Mutating is true if the route makes changes. Such a route requires the operator or account-manager role, and its
+	// body size is limited. The handler must check the permission for each account.
 	Mutating bool
 	Handle   http.HandlerFunc
 }
 
-// Reads is a route that changes nothing.
+// ReadRoute returns a read-only route.
 func ReadRoute(pattern string, handle http.HandlerFunc) Route {
 	return Route{Pattern: pattern, Handle: handle}
 }
 
-// Writes is a route that changes something.
+// WriteRoute returns a mutating route.
 func WriteRoute(pattern string, handle http.HandlerFunc) Route {
 	return Route{Pattern: pattern, Mutating: true, Handle: handle}
 }
 
-// Mount adds routes to a mux whose callers are known.
+// Mount registers routes on a mux whose requests are already authenticated.
 func Mount(mux *http.ServeMux, audit *Audit, routes []Route) {
 	for _, r := range routes {
 		mux.HandleFunc(r.Pattern, func(w http.ResponseWriter, request *http.Request) {

@@ -1,9 +1,8 @@
-// Package admin is what operators, probes and the command line call on a bridge: the admin API (Connect), health
-// endpoints and profiles.
+// Package admin serves a bridge's admin endpoint: the admin API (Connect and REST), the health endpoints and pprof.
 //
-// Everything but the health endpoints comes by TLS or from this host, and needs a token: that of a file that the bridge
-// makes, one with a role, or an identity provider's. Answers come from what the bridge knows, so that they come while
-// the database is away; only what changes something, and lists of tokens, need it.
+// Except for the health endpoints, requests must use TLS or come from the same host, and must carry a token. The token
+// is the one in the bridge's token file, a user token with a role, or a token from an identity provider. Most reads are
+// served from memory, so they work while the database is unavailable. Changes and token lists require the database.
 package admin
 
 import (
@@ -27,39 +26,39 @@ import (
 )
 
 const (
-	maxRequestBytes = limits.RequestBytes // a manifest on kubectl's standard input
+	maxRequestBytes = limits.RequestBytes // large enough for a manifest on kubectl's standard input
 	shutdownTimeout = 5 * time.Second
-	// maximumConnections bounds the connections of a port: each command under way has one, and scripts keep theirs.
+	// maxConnections limits the connections to one port. Each running command uses one, and scripts keep theirs open.
 	maxConnections = limits.AdminConnections
 )
 
-// Options is what a Server is made of.
+// Options configures a Server.
 type Options struct {
 	Address   string
 	TokenFile string
-	// Certificate is what callers by TLS are shown. Plaintext: other hosts may do without.
+	// Certificate returns the TLS server certificate. Plaintext allows requests from other hosts without TLS.
 	Certificate func() (*tls.Certificate, error)
 	Plaintext   bool
 	Tokens      *identity.TokenManager
-	// People knows tokens of an identity provider; nil: none is set up.
+	// OIDC authenticates tokens from identity providers. It is nil if none is configured.
 	OIDC   *identity.OIDCAuthenticator
 	Audit  *Audit
 	Probes Probes
-	// Procedures and Routes are what the rooms of the bridge serve, by Connect and by REST.
+	// Procedures implements the Connect API, and Routes the REST API.
 	Procedures adminv1connect.AdminServiceHandler
 	Routes     []Route
-	// Pages are for browsers; without a handler there are none.
+	// Console is the web console. It is disabled if it has no handler.
 	Console Console
 	Log     *slog.Logger
 }
 
-// Server answers operators and probes.
+// Server serves the admin endpoint.
 type Server struct {
 	opts  Options
 	token string
 }
 
-// New checks the options and reads the token, which it makes if there is none.
+// New returns a Server. It reads the token file, and creates the file if it does not exist.
 func New(opts Options) (*Server, error) {
 	token, err := readOrCreateToken(opts.TokenFile)
 	if err != nil {
@@ -68,7 +67,7 @@ func New(opts Options) (*Server, error) {
 	return &Server{opts: opts, token: token}, nil
 }
 
-// Run listens and serves until ctx ends.
+// Run listens and serves until ctx is done.
 func (s *Server) Run(ctx context.Context) error {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.opts.Address)
 	if err != nil {
@@ -84,14 +83,14 @@ func (s *Server) Run(ctx context.Context) error {
 }
 
 func (s *Server) serve(ctx context.Context, listener net.Listener) error {
-	// HTTP/1.1 where the caller leaves the choice: that is how "fairlead doctor" tells this port from the agents',
-	// which has the same certificate.
+	// Prefer HTTP/1.1. "fairlead doctor" relies on that to distinguish this port from the agent port, which has the
+	// same certificate.
 	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1", "h2"},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.opts.Certificate() }}
 	return Serve(ctx, sniffingListener{listener, tlsConfig}, s.Handler(), s.opts.Log)
 }
 
-// Handler is the whole endpoint without a listener.
+// Handler returns the HTTP handler for the whole endpoint.
 func (s *Server) Handler() http.Handler {
 	authenticated := http.NewServeMux()
 	path, api := adminv1connect.NewAdminServiceHandler(s.opts.Procedures,
@@ -122,7 +121,7 @@ func (s *Server) Handler() http.Handler {
 	return mux
 }
 
-// Serve serves HTTP/1.1 and unencrypted HTTP/2 until ctx ends; it closes the listener.
+// Serve serves HTTP/1.1 and unencrypted HTTP/2 until ctx is done. It closes the listener.
 func Serve(ctx context.Context, listener net.Listener, handler http.Handler, log *slog.Logger) error {
 	protocols := &http.Protocols{}
 	protocols.SetHTTP1(true)

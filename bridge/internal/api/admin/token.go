@@ -22,10 +22,11 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// tokenMinimum is the fewest characters that a token may have; ours have more.
+// minTokenLength is the minimum length of the admin token. Generated tokens are longer.
 const minTokenLength = 16
 
-// readToken reads the token of a file, which it makes, readable by its owner alone, if it is absent.
+// readOrCreateToken reads the token from file. If the file does not exist, it is created with access for the owner
+// only.
 func readOrCreateToken(file string) (string, error) {
 	if file == "" {
 		return "", errors.New("required setting is missing; specify a file path (the file is created if it does not exist)")
@@ -54,8 +55,8 @@ func readOrCreateToken(file string) (string, error) {
 	return token, nil
 }
 
-// makeToken writes a temporary file first: nobody must read half of it, and of two that make it at once only one may
-// win.
+// createTokenFile generates a token and links it into place from a temporary file. Readers never see a partial token,
+// and only one of several concurrent writers wins.
 func createTokenFile(file string) error {
 	random := make([]byte, 32)
 	if _, err := rand.Read(random); err != nil {
@@ -79,14 +80,14 @@ func createTokenFile(file string) error {
 var errInvalidToken = errors.New(
 	`the admin token is missing or invalid; send "Authorization: Bearer TOKEN" with the token in the bridge's admin.tokenFile, a user token from "fairlead token create --role ROLE", or a token from an identity provider in admin.oidc`)
 
-// EndedError is the cause of a context whose caller may do nothing any more.
+// TokenEndedError is the cause of a context that was canceled because the caller's token was revoked or expired.
 type TokenEndedError struct{ name string }
 
 func (e TokenEndedError) Error() string {
 	return e.name + " was revoked or has expired, so the request was canceled"
 }
 
-// during is the context of a call, which ends when the caller's token does.
+// withTokenLifetime returns a context that is canceled when the caller's token is revoked or expires.
 func withTokenLifetime(ctx context.Context, id identity.Identity) (context.Context, func()) {
 	if id.Done == nil {
 		return ctx, func() {}
@@ -108,7 +109,7 @@ func withTokenLifetime(ctx context.Context, id identity.Identity) (context.Conte
 
 var errCannotVerify = errors.New("cannot verify the admin token right now; see the bridge log")
 
-// guard lets calls of people through whose token is known, and notes who they are.
+// requireAuth rejects requests without a valid token, and stores the caller in the context of all other requests.
 func (s *Server) requireAuth(next http.Handler) http.Handler {
 	errorWriter := connect.NewErrorWriter()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -124,7 +125,7 @@ func (s *Server) requireAuth(next http.Handler) http.Handler {
 		s.opts.Log.Warn("request rejected", "path", r.URL.Path, "remote", r.RemoteAddr, "reason", err.Error())
 		code, status := connect.CodeUnauthenticated, http.StatusUnauthorized
 		if errors.Is(err, identity.ErrUnavailable) {
-			// Why is in the log: it may name the database or an issuer, and the caller may be anybody.
+			// Only log the cause: it can name the database or an issuer, and the caller is unauthenticated.
 			code, status, err = connect.CodeUnavailable, http.StatusServiceUnavailable, errCannotVerify
 		}
 		if errorWriter.IsSupported(r) {
@@ -135,8 +136,8 @@ func (s *Server) requireAuth(next http.Handler) http.Handler {
 	})
 }
 
-// trusts tells whether a request of a probe's path shows a token that is good. One that came in clear from another host
-// is not looked at.
+// hasValidToken reports whether a request to a health endpoint carries a valid token. It ignores a token that was sent
+// in plaintext from another host, unless Options.Plaintext is set.
 func (s *Server) hasValidToken(r *http.Request) bool {
 	token, bearer := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if !bearer || !s.opts.Plaintext && !isLoopback(r) && !isTLS(r) {
@@ -146,9 +147,9 @@ func (s *Server) hasValidToken(r *http.Request) bool {
 	return err == nil
 }
 
-// know tells whose token it is.
+// authenticate returns the identity for a token.
 func (s *Server) authenticate(ctx context.Context, token string) (identity.Identity, error) {
-	// Digests are compared, so that the length is no hint either.
+	// Compare hashes, so that timing does not reveal the token's length.
 	want, got := sha256.Sum256([]byte(s.token)), sha256.Sum256([]byte(token))
 	if subtle.ConstantTimeCompare(want[:], got[:]) == 1 {
 		return identity.Identity{Name: "admin.tokenFile", Role: identity.RoleOperator}, nil
@@ -164,7 +165,7 @@ func (s *Server) authenticate(ctx context.Context, token string) (identity.Ident
 		return id, errInvalidToken
 	}
 	if errors.Is(err, identity.ErrUnauthenticated) {
-		// What is wrong with it is said in the log; the caller may be anybody.
+		// Only log the reason, because the caller is unauthenticated.
 		s.opts.Log.Info("token rejected", "reason", err.Error())
 		return id, errInvalidToken
 	}
@@ -174,7 +175,7 @@ func (s *Server) authenticate(ctx context.Context, token string) (identity.Ident
 	return id, err
 }
 
-// operators lets operators through alone: profiles show memory.
+// requireOperator restricts a handler to operators, because profiles expose memory contents.
 func requireOperator(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !CallerOf(r.Context()).IsOperator() {

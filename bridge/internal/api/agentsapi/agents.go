@@ -26,7 +26,7 @@ type Agents struct {
 	Log             *slog.Logger
 }
 
-// ListAgents implements the service.
+// ListAgents returns the agents of all bridges, or only the outdated ones.
 func (s *Agents) ListAgents(ctx context.Context,
 	r *connect.Request[adminv1.ListAgentsRequest]) (*connect.Response[adminv1.ListAgentsResponse], error) {
 	list, warning := s.listAgents(ctx)
@@ -42,7 +42,7 @@ func (s *Agents) ListAgents(ctx context.Context,
 	}), nil
 }
 
-// DisconnectAgent implements the service.
+// DisconnectAgent closes the sessions of an agent.
 func (s *Agents) DisconnectAgent(ctx context.Context,
 	r *connect.Request[adminv1.DisconnectAgentRequest]) (*connect.Response[adminv1.DisconnectAgentResponse], error) {
 	n, err := s.Disconnect(ctx, r.Msg.GetAgent())
@@ -52,7 +52,7 @@ func (s *Agents) DisconnectAgent(ctx context.Context,
 	return connect.NewResponse(&adminv1.DisconnectAgentResponse{Sessions: n}), nil
 }
 
-// Disconnect ends the sessions of an agent; an error if it has none.
+// Disconnect closes the sessions of an agent and returns their number. It returns NotFound if the agent has none.
 func (s *Agents) Disconnect(ctx context.Context, agent string) (uint32, error) {
 	n, err := s.Directory.Disconnect(ctx, agent)
 	if err != nil {

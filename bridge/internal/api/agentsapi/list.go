@@ -15,11 +15,11 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// directoryTime is how long a list of agents waits for the database. Then it says what was known before.
+// directoryTimeout is how long a request waits for the database before it returns the last known agents.
 const directoryTimeout = 3 * time.Second
 
-// listAgents lists the agents of all bridges by name, those that were turned away here first. The warning says why
-// the list may be out of date.
+// listAgents returns the agents of all bridges sorted by name, starting with those that this bridge rejected. The
+// warning is set if the list may be out of date.
 func (s *Agents) listAgents(ctx context.Context) (list []*adminv1.Agent, warning string) {
 	refreshCtx, cancel := context.WithTimeout(ctx, directoryTimeout)
 	defer cancel()
@@ -45,7 +45,7 @@ func (s *Agents) listAgents(ctx context.Context) (list []*adminv1.Agent, warning
 	return list, warning
 }
 
-// describe is an agent as lists show it. One more fact that agents tell of themselves belongs here.
+// toProto converts an agent to its API message. Add new fields that agents report here.
 func (s *Agents) toProto(agent *linkv1.Agent, bridge string, since time.Time) *adminv1.Agent {
 	return &adminv1.Agent{
 		Agent:      agent.GetName(),
@@ -58,7 +58,7 @@ func (s *Agents) toProto(agent *linkv1.Agent, bridge string, since time.Time) *a
 	}
 }
 
-// turnedAway lists the agents that this bridge does not serve at all.
+// rejectedAgents returns the agents that this bridge rejected as unsupported.
 func (s *Agents) rejectedAgents() (list []*adminv1.Agent) {
 	for _, a := range s.Sessions.UnsupportedAgents() {
 		msg := s.toProto(a.Agent, s.Bridge, a.LastSeen)

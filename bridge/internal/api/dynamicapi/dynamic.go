@@ -1,6 +1,6 @@
-// Package dynamicapi serves the accounts that are given to agents at run time, by Connect and by REST (/v1/accounts).
+// Package dynamicapi serves the API for dynamic accounts, over Connect and REST (/v1/accounts).
 //
-// A call about several accounts does each for itself: a result for each says what became of it.
+// A request for several accounts handles each account independently, and returns one result per account.
 package dynamicapi
 
 import (
@@ -26,13 +26,13 @@ import (
 )
 
 const (
-	// maximumAccounts bounds one request.
+	// maxAccountsPerRequest limits the number of accounts in one request.
 	maxAccountsPerRequest = limits.AccountsAtOnce
-	// maximumWait bounds how long a request waits for what it began.
+	// maxWait limits how long a request waits for its accounts to settle.
 	maxWait = 2 * time.Minute
 )
 
-// Codes of results.
+// These are the result codes.
 const (
 	CodeCreated  = "created"
 	CodeUpdated  = "updated"
@@ -45,24 +45,24 @@ const (
 	CodeFailed   = "failed"
 )
 
-// Undone tells whether a result is none.
+// IsFailure reports whether a result code means that the change was not applied.
 func IsFailure(code string) bool {
 	return code != CodeCreated && code != CodeUpdated && code != CodeChanged
 }
 
-// Putting is how accounts are to be stored.
+// PutOptions controls how accounts are stored.
 type PutOptions struct {
-	// Source is where the accounts say that they come from.
+	// Source is recorded as the source of new accounts.
 	Source                       string
 	CreateOnly, Activate, DryRun bool
-	// Origins are what accounts follow, by name.
+	// Origins maps account names to the Clouddriver definitions that they are synced from.
 	Origins map[string]string
-	// Done: what was asked for is done, whatever goes on with the account.
+	// Synchronous is true if the request is complete when it returns, regardless of the account's state.
 	Synchronous bool
 	Wait        time.Duration
 }
 
-// Accounts are the accounts themselves (dynamic.Service).
+// Accounts stores and changes dynamic accounts.
 type Accounts interface {
 	Get(name string) (store.DynamicAccount, bool)
 	List() (rows []store.DynamicAccount, complete bool)
@@ -74,24 +74,24 @@ type Accounts interface {
 	WaitUntilSettled(ctx context.Context, names []string)
 }
 
-// Dynamic implements its part of the AdminService.
+// Dynamic serves the admin API procedures and REST routes for dynamic accounts.
 type Dynamic struct {
 	Accounts Accounts
-	// Agents are the accounts that agents have declared (accounts.Registry).
+	// Registry holds the accounts that agents have declared.
 	Registry interface{ IsComplete() bool }
-	// Disabled: no account is added or changed. Servers are the API servers that accounts may name.
+	// Disabled rejects all changes. Servers lists the API servers that accounts may use.
 	Disabled bool
 	Servers  []string
-	// Sealer replaces kubeconfigs that Clouddriver has stored.
+	// Kubeconfigs replaces and restores kubeconfigs in Clouddriver's storage.
 	Kubeconfigs StoredKubeconfigs
-	// Found is what was found when accounts of Clouddriver's were looked for.
+	// ScanResults returns the last scan of each of Clouddriver's account sources.
 	ScanResults func(context.Context) ([]scan.Result, error)
 	Audit       *admin.Audit
 }
 
 var errDisabled = errors.New("dynamic accounts cannot be added, changed or deleted because accounts.dynamic.disabled is set")
 
-// PutAll stores accounts, each for itself.
+// PutAll stores accounts, each independently of the others.
 func (d *Dynamic) PutAll(ctx context.Context, definitions []json.RawMessage, opts PutOptions) ([]*adminv1.DynamicResult,
 	error) {
 	if err := d.ValidateBatch(len(definitions)); err != nil {
@@ -104,7 +104,8 @@ func (d *Dynamic) PutAll(ctx context.Context, definitions []json.RawMessage, opt
 	return results, d.AwaitResults(ctx, results, opts.Wait, opts.DryRun)
 }
 
-// MayChange says why so many accounts cannot be changed at once.
+// ValidateBatch returns an error if dynamic accounts are disabled, or if n is zero or exceeds the limit for one
+// request.
 func (d *Dynamic) ValidateBatch(n int) error {
 	switch {
 	case d.Disabled:
@@ -148,8 +149,9 @@ func (d *Dynamic) Put(ctx context.Context, content []byte, opts PutOptions) *adm
 	return result
 }
 
-// Denied is the result for an account of a call by REST that the caller may not change, which the trail notes; nil:
-// they may. Calls by Connect are refused as a whole before.
+// CheckPermission returns nil if the caller may change the account. Otherwise it records the denial in the audit log
+// and returns the result for the account. REST requests need this check. Connect requests are authorized as a whole
+// beforehand.
 func (d *Dynamic) CheckPermission(ctx context.Context, action, name string) *adminv1.DynamicResult {
 	if name == "" || admin.CallerOf(ctx).CanManage(name) {
 		return nil
@@ -159,7 +161,7 @@ func (d *Dynamic) CheckPermission(ctx context.Context, action, name string) *adm
 	return &adminv1.DynamicResult{Name: name, Code: CodeDenied, Reason: err.Error()}
 }
 
-// Failed words an error of the service as a result.
+// WithError sets the code and reason of r from a service error, and returns r.
 func WithError(r *adminv1.DynamicResult, err error) *adminv1.DynamicResult {
 	r.Reason = err.Error()
 	switch {
@@ -178,7 +180,7 @@ func WithError(r *adminv1.DynamicResult, err error) *adminv1.DynamicResult {
 	return r
 }
 
-// Change lets something happen to accounts, each for itself. names may be patterns.
+// Change applies an event to accounts, each independently of the others. names may contain patterns.
 func (d *Dynamic) Change(ctx context.Context, names []string, kind dynamic.EventKind, zone string, dryRun bool,
 	wait time.Duration) ([]*adminv1.DynamicResult, error) {
 	if err := d.ValidateBatch(len(names)); err != nil {
@@ -212,7 +214,8 @@ func (d *Dynamic) Change(ctx context.Context, names []string, kind dynamic.Event
 	return results, d.AwaitResults(ctx, results, wait, dryRun)
 }
 
-// matching unfolds patterns, and says which of them match nothing.
+// expandPatterns replaces patterns by the matching account names. It also returns a result for each pattern without a
+// match.
 func (d *Dynamic) expandPatterns(names []string) (list []string, unknown []*adminv1.DynamicResult, err error) {
 	rows, complete := d.Accounts.List()
 	if !complete {
@@ -246,8 +249,8 @@ func (d *Dynamic) expandPatterns(names []string) (list []string, unknown []*admi
 	return list, unknown, nil
 }
 
-// Settle waits for what was begun and shows how the accounts are then. It fails if the database did not let anything be
-// done.
+// AwaitResults waits up to wait for the changed accounts to settle, and updates results with their state. It returns
+// Unavailable if the database failed and no change was applied.
 func (d *Dynamic) AwaitResults(ctx context.Context, results []*adminv1.DynamicResult, wait time.Duration,
 	dryRun bool) error {
 	var names []string
@@ -275,7 +278,7 @@ func (d *Dynamic) AwaitResults(ctx context.Context, results []*adminv1.DynamicRe
 		if row, exists := d.Accounts.Get(r.GetName()); exists {
 			r.Account = toProto(row)
 		} else {
-			r.Account = nil // it is deleted
+			r.Account = nil // The account was deleted.
 		}
 	}
 	return nil
@@ -299,7 +302,7 @@ func toProto(row store.DynamicAccount) *adminv1.DynamicAccount {
 	}
 }
 
-// ListDynamicAccounts implements the service.
+// ListDynamicAccounts returns the matching dynamic accounts and the latest scan results.
 func (d *Dynamic) ListDynamicAccounts(ctx context.Context,
 	r *connect.Request[adminv1.ListDynamicAccountsRequest]) (*connect.Response[adminv1.ListDynamicAccountsResponse],
 	error) {
@@ -314,7 +317,7 @@ func (d *Dynamic) ListDynamicAccounts(ctx context.Context,
 	return connect.NewResponse(&adminv1.ListDynamicAccountsResponse{Accounts: list, Found: found}), nil
 }
 
-// found is what was found when accounts of Clouddriver's were looked for.
+// scanResults returns the last scan of each of Clouddriver's account sources as API messages.
 func (d *Dynamic) scanResults(ctx context.Context) ([]*adminv1.FoundAccounts, error) {
 	scans, err := d.ScanResults(ctx)
 	if err != nil {
@@ -381,7 +384,7 @@ func matchesFilter(row store.DynamicAccount, m *adminv1.ListDynamicAccountsReque
 		(m.GetZone() == "" || m.GetZone() == row.Zone)
 }
 
-// PutDynamicAccounts implements the service.
+// PutDynamicAccounts creates or updates dynamic accounts.
 func (d *Dynamic) PutDynamicAccounts(ctx context.Context,
 	r *connect.Request[adminv1.PutDynamicAccountsRequest]) (*connect.Response[adminv1.PutDynamicAccountsResponse],
 	error) {
@@ -405,7 +408,7 @@ func (d *Dynamic) PutDynamicAccounts(ctx context.Context,
 
 func milliseconds(ms uint32) time.Duration { return time.Duration(ms) * time.Millisecond }
 
-// ChangeDynamicAccounts implements the service.
+// ChangeDynamicAccounts activates, deactivates, deletes, seals or unseals dynamic accounts.
 func (d *Dynamic) ChangeDynamicAccounts(ctx context.Context,
 	r *connect.Request[adminv1.ChangeDynamicAccountsRequest]) (*connect.Response[adminv1.ChangeDynamicAccountsResponse],
 	error) {

@@ -26,7 +26,7 @@ import (
 //go:embed openapi.json
 var openAPI []byte
 
-// Routes are the REST API for people's programs.
+// Routes returns the REST API for dynamic accounts.
 func (d *Dynamic) Routes() []admin.Route {
 	return []admin.Route{
 		admin.ReadRoute("GET /v1/accounts", d.restList),
@@ -40,12 +40,12 @@ func (d *Dynamic) Routes() []admin.Route {
 		admin.WriteRoute("DELETE /v1/accounts/{name}", d.restTransition(dynamic.Delete)),
 		admin.ReadRoute("GET /v1/openapi.json", func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
-			_, _ = w.Write(openAPI) // the caller is gone, if it fails
+			_, _ = w.Write(openAPI) // The client may be gone.
 		}),
 	}
 }
 
-// restList answers GET /v1/accounts?name=&state=&zone=&label=NAME=VALUE&limit=&after=.
+// restList handles GET /v1/accounts?name=&state=&zone=&label=NAME=VALUE&limit=&after=.
 func (d *Dynamic) restList(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	limit, err := respond.QueryInt(r, "limit", 0, 100_000)
@@ -82,7 +82,7 @@ func (d *Dynamic) restList(w http.ResponseWriter, r *http.Request) {
 	respond.Proto(w, http.StatusOK, &adminv1.ListDynamicAccountsResponse{Accounts: list, Found: found})
 }
 
-// Complete is an error while accounts that are there may be missing here.
+// CheckLoaded returns Unavailable until all accounts are loaded.
 func (d *Dynamic) CheckLoaded() error {
 	_, loaded := d.Accounts.List()
 	if !loaded || !d.Registry.IsComplete() {
@@ -105,7 +105,7 @@ func (d *Dynamic) restGet(w http.ResponseWriter, r *http.Request) {
 	respond.Proto(w, http.StatusOK, toProto(row))
 }
 
-// options are what calls that change something may say: ?dryRun=true&activate=true&createOnly=true&wait=10s&zone=.
+// parseOptions parses the query parameters of a mutating request: ?dryRun=true&activate=true&createOnly=true&wait=10s.
 func parseOptions(r *http.Request) (PutOptions, error) {
 	opts := PutOptions{Source: "api"}
 	var errs []error
@@ -127,13 +127,13 @@ func parseOptions(r *http.Request) (PutOptions, error) {
 	return opts, errors.Join(errs...)
 }
 
-// restPost answers POST /v1/accounts with one account or a list.
+// restPost handles POST /v1/accounts, whose body is one account or a list.
 func (d *Dynamic) restPost(w http.ResponseWriter, r *http.Request) {
 	definitions, _, err := ReadDefinitions(r)
 	d.restStore(w, r, definitions, err)
 }
 
-// restPut answers PUT /v1/accounts/{name} with one account.
+// restPut handles PUT /v1/accounts/{name}, whose body is one account.
 func (d *Dynamic) restPut(w http.ResponseWriter, r *http.Request) {
 	definitions, list, err := ReadDefinitions(r)
 	if err == nil && (list || len(definitions) != 1) {
@@ -172,8 +172,8 @@ func (d *Dynamic) restTransition(kind dynamic.EventKind) func(http.ResponseWrite
 	}
 }
 
-// answer is 200 when everything is done, 202 when it goes on, 207 when some accounts failed, and a code of its own when
-// all did.
+// writeResults responds with 200 if all changes are complete, 202 if some are still in progress, and 207 if some
+// failed. If all failed, it uses the status of the first result.
 func (d *Dynamic) writeResults(w http.ResponseWriter, results []*adminv1.DynamicResult, err error, opts PutOptions) {
 	if err != nil {
 		respond.Error(w, err)
@@ -198,14 +198,14 @@ func (d *Dynamic) writeResults(w http.ResponseWriter, results []*adminv1.Dynamic
 	respond.Proto(w, status, &adminv1.PutDynamicAccountsResponse{Results: results})
 }
 
-// Status is the HTTP status of a result.
+// HTTPStatus returns the HTTP status for the code of a failed result.
 func HTTPStatus(code string) int { return httpStatusByCode[code] }
 
 var httpStatusByCode = map[string]int{CodeInvalid: http.StatusBadRequest, CodeDenied: http.StatusForbidden,
 	CodeUnknown: http.StatusNotFound, CodeExists: http.StatusConflict,
 	CodeConflict: http.StatusConflict, CodeFailed: http.StatusServiceUnavailable}
 
-// ReadDefinitions reads a JSON object or a list of them.
+// ReadDefinitions reads a JSON object, or a list of objects, from the request body.
 func ReadDefinitions(r *http.Request) (definitions []json.RawMessage, list bool, err error) {
 	content, err := io.ReadAll(r.Body)
 	if errors.As(err, new(*http.MaxBytesError)) {
@@ -218,7 +218,7 @@ func ReadDefinitions(r *http.Request) (definitions []json.RawMessage, list bool,
 	if len(content) > 0 && content[0] == '[' {
 		definitions, err := ReadList[json.RawMessage](bytes.NewReader(content))
 		if err != nil && !errors.Is(err, ErrTooManyAccounts) {
-			err = errors.New("the request body is not valid JSON") // its words may quote a credential
+			err = errors.New("the request body is not valid JSON") // The error may quote a credential.
 		}
 		return definitions, true, err
 	}
@@ -230,7 +230,7 @@ func ReadDefinitions(r *http.Request) (definitions []json.RawMessage, list bool,
 
 var errBodyTooLarge = fmt.Errorf("the request body exceeds %d bytes", limits.RequestBytes)
 
-// Unread answers a call whose body was not understood.
+// WriteRequestError responds with 413 if the request body was too large, and with 400 otherwise.
 func WriteRequestError(w http.ResponseWriter, err error) {
 	if errors.Is(err, errBodyTooLarge) {
 		respond.ErrorMessage(w, http.StatusRequestEntityTooLarge, err.Error())
@@ -239,11 +239,11 @@ func WriteRequestError(w http.ResponseWriter, err error) {
 	respond.ErrorMessage(w, http.StatusBadRequest, err.Error())
 }
 
-// ErrTooMany says that a list has more accounts than one call takes.
+// ErrTooManyAccounts means that a list exceeds the limit for one request.
 var ErrTooManyAccounts = fmt.Errorf("too many accounts in one request (maximum %d)", maxAccountsPerRequest)
 
-// ReadList reads a JSON list of accounts. It stops at the first one too many: in memory a list of small entries is many
-// times its text.
+// ReadList reads a JSON list of accounts. It stops as soon as the limit is exceeded, because many small entries take
+// far more memory than their text.
 func ReadList[T any](r io.Reader) (list []T, err error) {
 	decoder := json.NewDecoder(r)
 	if begin, err := decoder.Token(); err != nil || begin != json.Delim('[') {

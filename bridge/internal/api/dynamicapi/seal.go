@@ -14,17 +14,18 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// Sealer replaces kubeconfigs that Clouddriver has stored by references to sealed ones, and back (scan.Scanner).
+// StoredKubeconfigs replaces kubeconfigs in Clouddriver's storage by references to the bridge's encrypted copies, and
+// restores them. The API calls these operations seal and unseal.
 type StoredKubeconfigs interface {
 	ReplaceWithReference(ctx context.Context, who, name string, history bool) error
 	RestoreKubeconfig(ctx context.Context, who, name string) error
 	RestoreIfReferenced(ctx context.Context, who, name string) error
 	HasReference(ctx context.Context, name string) (bool, error)
-	// Follows is the origin of an account that is copied from a stored one.
+	// OriginOf returns the origin for an account that is copied from Clouddriver's storage.
 	OriginOf(ctx context.Context, name string) (origin string, err error)
 }
 
-// Changes of what Clouddriver has stored.
+// These values of the change field modify the kubeconfig in Clouddriver's storage.
 const (
 	changeSeal   = "seal"
 	changeUnseal = "unseal"
@@ -32,7 +33,8 @@ const (
 
 var errDryRunUnsupported = errors.New("dry_run: not supported for seal and unseal")
 
-// sealAccounts seals or unseals what Clouddriver has stored of accounts, each for itself. names may be patterns.
+// sealAccounts replaces the stored kubeconfigs of accounts by references if seal is true, and restores them otherwise.
+// Each account is handled independently. names may contain patterns.
 func (d *Dynamic) sealAccounts(ctx context.Context, names []string, seal, history bool) ([]*adminv1.DynamicResult,
 	error) {
 	if err := d.ValidateBatch(len(names)); err != nil {
@@ -68,7 +70,8 @@ func (d *Dynamic) sealAccounts(ctx context.Context, names []string, seal, histor
 	return results, d.AwaitResults(ctx, results, 0, false)
 }
 
-// sealed says why an account must not be deleted: its kubeconfig is nowhere else. nil: it may be.
+// checkDeletable returns a failed result if deleting the account would lose the only copy of its kubeconfig, and nil
+// otherwise.
 func (d *Dynamic) checkDeletable(ctx context.Context, name string) *adminv1.DynamicResult {
 	referenced, err := d.Kubeconfigs.HasReference(ctx, name)
 	if err != nil {
@@ -86,7 +89,7 @@ func (d *Dynamic) checkDeletable(ctx context.Context, name string) *adminv1.Dyna
 	}
 }
 
-// restSeal answers POST /v1/accounts/{name}/seal?history=true and …/unseal.
+// restSeal handles POST /v1/accounts/{name}/seal?history=true and POST /v1/accounts/{name}/unseal.
 func (d *Dynamic) restSeal(seal bool) func(http.ResponseWriter, *http.Request) {
 	return func(w http.ResponseWriter, r *http.Request) {
 		history, err := strconv.ParseBool(r.URL.Query().Get("history"))

@@ -1,4 +1,4 @@
-// Package groupapi is the part of the admin API that is about groups of accounts.
+// Package groupapi serves the admin API procedures for groups and their rollouts.
 package groupapi
 
 import (
@@ -16,14 +16,14 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// Groups serves the procedures.
+// Groups implements the group procedures.
 type Groups struct {
 	Groups   *group.Groups
 	Breaker  *group.CircuitBreaker
 	Registry *group.Registry
 }
 
-// ListGroups implements the service.
+// ListGroups returns all groups with their waves and their last rollout.
 func (g *Groups) ListGroups(ctx context.Context,
 	_ *connect.Request[adminv1.ListGroupsRequest]) (*connect.Response[adminv1.ListGroupsResponse], error) {
 	response := &adminv1.ListGroupsResponse{Stopped: g.Breaker.Problem()}
@@ -47,7 +47,7 @@ func (g *Groups) ListGroups(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// ReleaseGroups implements the service.
+// ReleaseGroups resets the circuit breaker.
 func (g *Groups) ReleaseGroups(ctx context.Context,
 	_ *connect.Request[adminv1.ReleaseGroupsRequest]) (*connect.Response[adminv1.ReleaseGroupsResponse], error) {
 	if err := g.Breaker.Reset(ctx, truncate.Text(admin.CallerOf(ctx).Name, 255)); err != nil {
@@ -56,7 +56,7 @@ func (g *Groups) ReleaseGroups(ctx context.Context,
 	return connect.NewResponse(&adminv1.ReleaseGroupsResponse{}), nil
 }
 
-// SyncGroup implements the service.
+// SyncGroup syncs members to the group's desired state, or only reports their drift in a dry run.
 func (g *Groups) SyncGroup(ctx context.Context,
 	r *connect.Request[adminv1.SyncGroupRequest]) (*connect.Response[adminv1.SyncGroupResponse], error) {
 	m := r.Msg
@@ -85,7 +85,7 @@ func (g *Groups) SyncGroup(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// SetGroup implements the service.
+// SetGroup creates or replaces a dynamic group.
 func (g *Groups) SetGroup(ctx context.Context,
 	r *connect.Request[adminv1.SetGroupRequest]) (*connect.Response[adminv1.SetGroupResponse], error) {
 	actor := admin.CallerOf(ctx).Name
@@ -95,7 +95,7 @@ func (g *Groups) SetGroup(ctx context.Context,
 	return connect.NewResponse(&adminv1.SetGroupResponse{}), nil
 }
 
-// DeleteGroup implements the service.
+// DeleteGroup deletes a dynamic group.
 func (g *Groups) DeleteGroup(ctx context.Context,
 	r *connect.Request[adminv1.DeleteGroupRequest]) (*connect.Response[adminv1.DeleteGroupResponse], error) {
 	if err := toConnectError(g.Registry.Delete(ctx, r.Msg.GetName(), authorizer(ctx))); err != nil {
@@ -104,7 +104,7 @@ func (g *Groups) DeleteGroup(ctx context.Context,
 	return connect.NewResponse(&adminv1.DeleteGroupResponse{}), nil
 }
 
-// changed words how a change of a group went.
+// toConnectError maps the error from a group change to a Connect error. It returns nil for nil.
 func toConnectError(err error) error {
 	switch {
 	case err == nil:

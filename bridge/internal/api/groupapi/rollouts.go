@@ -21,7 +21,7 @@ const (
 	maxRollouts         = 100
 )
 
-// ListRollouts implements the service.
+// ListRollouts returns the recent rollouts of a group, or the one with the requested ID.
 func (g *Groups) ListRollouts(ctx context.Context,
 	r *connect.Request[adminv1.ListRolloutsRequest]) (*connect.Response[adminv1.ListRolloutsResponse], error) {
 	m := r.Msg
@@ -60,7 +60,7 @@ func rolloutMessage(s group.RolloutStatus) *adminv1.Rollout {
 	return message
 }
 
-// AbortRollouts implements the service.
+// AbortRollouts aborts running rollouts of a group and returns their IDs.
 func (g *Groups) AbortRollouts(ctx context.Context,
 	r *connect.Request[adminv1.AbortRolloutsRequest]) (*connect.Response[adminv1.AbortRolloutsResponse], error) {
 	if err := g.Authorize(ctx, r.Msg.GetGroup()); err != nil {
@@ -80,7 +80,7 @@ func rolloutError(err error) error {
 	return respond.Unavailable(err)
 }
 
-// last returns the newest rollout of a group, or nil if there is none.
+// lastRollout returns the newest rollout of a group, or nil if there is none.
 func (g *Groups) lastRollout(ctx context.Context, name string) (last *adminv1.Group_Last, err error) {
 	list, err := g.Groups.Rollouts(ctx, name, "", 1)
 	for _, s := range list {

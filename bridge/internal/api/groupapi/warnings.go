@@ -24,7 +24,7 @@ const (
 	maxHalted, maxWarnings = 1000, 10
 )
 
-// History finds rollouts across all groups (store.Store).
+// History finds rollouts across all groups.
 type History interface {
 	HaltedRollouts(ctx context.Context, within time.Duration, limit int) ([]store.RolloutSummary, error)
 	SucceededRollouts(ctx context.Context, beganAfter int64) ([]store.RolloutSummary, error)

@@ -1,5 +1,5 @@
-// Package identityapi serves the procedures of the admin API that are about who somebody is: tokens, certificates, the
-// certificate authority and the key file.
+// Package identityapi serves the admin API procedures for tokens, certificates, the certificate authority and the
+// encryption key.
 package identityapi
 
 import (
@@ -19,28 +19,27 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// Trust are the bridges' certificates and keys.
+// Trust manages the certificates and keys of the bridges.
 type Trust interface {
-	// Pin is the pin of the certificate authority; "" while it is not known.
+	// Pin returns the pin of the certificate authority, or "" if it is not loaded yet.
 	Pin() string
-	// Rotate seals everything with the newest key.
+	// RotateKey re-encrypts all secrets with the newest key.
 	RotateKey(ctx context.Context) (id string, encrypted int, err error)
-	// ReplaceAuthority does a step of the succession of certificate authorities; "": it tells how it is.
+	// RotateAuthority runs one step of a CA rotation. With an empty step, it only returns the current state.
 	RotateAuthority(ctx context.Context, step identity.RotationStep) (*identity.Authority, error)
-	// IssueForPlugin makes a plugin's certificate for a certificate request, and returns the CA that the plugin has to
-	// trust.
+	// IssueForPlugin signs a plugin's certificate request, and also returns the CA that the plugin must trust.
 	IssueForPlugin(ctx context.Context, csr []byte, ttl time.Duration, description string) (id string,
 		certificate, ca []byte, err error)
 }
 
-// Identities implements its part of the AdminService.
+// Identities implements the identity procedures.
 type Identities struct {
 	Tokens *identity.TokenManager
 	Trust  Trust
 	Log    *slog.Logger
 }
 
-// CreateToken implements the service.
+// CreateToken creates an enrollment token or a user token.
 func (i *Identities) CreateToken(ctx context.Context,
 	r *connect.Request[adminv1.CreateTokenRequest]) (*connect.Response[adminv1.CreateTokenResponse], error) {
 	m := r.Msg
@@ -65,7 +64,7 @@ func (i *Identities) CreateToken(ctx context.Context,
 	return connect.NewResponse(&adminv1.CreateTokenResponse{Id: id, Token: text, CaPin: i.Trust.Pin()}), nil
 }
 
-// ListTokens implements the service.
+// ListTokens returns the metadata of all tokens.
 func (i *Identities) ListTokens(ctx context.Context,
 	_ *connect.Request[adminv1.ListTokensRequest]) (*connect.Response[adminv1.ListTokensResponse], error) {
 	tokens, err := i.Tokens.List(ctx)
@@ -84,7 +83,7 @@ func (i *Identities) ListTokens(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// RevokeToken implements the service.
+// RevokeToken revokes a token.
 func (i *Identities) RevokeToken(ctx context.Context,
 	r *connect.Request[adminv1.RevokeTokenRequest]) (*connect.Response[adminv1.RevokeTokenResponse], error) {
 	if err := i.authorizeRevoke(ctx, r.Msg.GetId()); err != nil {
@@ -101,7 +100,7 @@ func (i *Identities) RevokeToken(ctx context.Context,
 	return connect.NewResponse(&adminv1.RevokeTokenResponse{}), nil
 }
 
-// mayRevoke refuses who may not revoke a token: an operator may, and who could have made it.
+// authorizeRevoke returns an error unless the caller is an operator or could have created the token.
 func (i *Identities) authorizeRevoke(ctx context.Context, id string) error {
 	caller := admin.CallerOf(ctx)
 	if caller.IsOperator() {
@@ -119,7 +118,7 @@ func (i *Identities) authorizeRevoke(ctx context.Context, id string) error {
 	return caller.PermissionError(admin.RequiresTokenManager)
 }
 
-// IssuePluginCertificate implements the service.
+// IssuePluginCertificate issues a client certificate for the plugin.
 func (i *Identities) IssuePluginCertificate(
 	ctx context.Context, r *connect.Request[adminv1.IssuePluginCertificateRequest],
 ) (*connect.Response[adminv1.IssuePluginCertificateResponse], error) {
@@ -138,7 +137,7 @@ func (i *Identities) IssuePluginCertificate(
 	return connect.NewResponse(&adminv1.IssuePluginCertificateResponse{Id: id, Certificate: certificate, Ca: ca}), nil
 }
 
-// ReplaceAuthority implements the service.
+// ReplaceAuthority runs one step of a CA rotation and returns the CA pins.
 func (i *Identities) ReplaceAuthority(ctx context.Context,
 	r *connect.Request[adminv1.ReplaceAuthorityRequest]) (*connect.Response[adminv1.ReplaceAuthorityResponse], error) {
 	step := identity.RotationStep(r.Msg.GetStep())
@@ -161,7 +160,7 @@ func (i *Identities) ReplaceAuthority(ctx context.Context,
 	}), nil
 }
 
-// RotateKey implements the service.
+// RotateKey re-encrypts all secrets with the newest key.
 func (i *Identities) RotateKey(ctx context.Context,
 	_ *connect.Request[adminv1.RotateKeyRequest]) (*connect.Response[adminv1.RotateKeyResponse], error) {
 	id, encrypted, err := i.Trust.RotateKey(ctx)

@@ -1,4 +1,4 @@
-// Package migrationapi serves the procedures that move accounts over in waves, and back.
+// Package migrationapi serves the admin API procedures that migrate accounts in waves and roll them back.
 package migrationapi
 
 import (
@@ -19,19 +19,19 @@ import (
 )
 
 const (
-	// maximumEntries bounds the accounts of files in one request, maximumWaves a list.
+	// maxEntries limits the entries and kubeconfigs in one request. maxWaves limits the waves in one list.
 	maxEntries = limits.EntriesAtOnce
 	maxWaves   = 200
 )
 
-// Waves is a part of the AdminService.
+// Waves implements the migration procedures.
 type Waves struct {
 	Service *migration.Service
-	// MayChange is an error where accounts may not be given to agents, or not so many.
+	// ValidateBatch returns an error if dynamic accounts are disabled or count exceeds the limit.
 	ValidateBatch func(count int) error
 }
 
-// scopeOf checks a scope.
+// parseScope validates a scope and converts it from its API message.
 func parseScope(m *adminv1.MigrationScope) (migration.Scope, error) {
 	scope := migration.Scope{
 		Patterns:        m.GetAccounts(),
@@ -66,7 +66,7 @@ func parseScope(m *adminv1.MigrationScope) (migration.Scope, error) {
 	return scope, nil
 }
 
-// unmoved words an error of the service.
+// toConnectError maps an error from the migration service to a Connect error.
 func toConnectError(err error) error {
 	if errors.Is(err, dynamic.ErrNotLoaded) || errors.Is(err, scan.ErrNoPlugin) {
 		return connect.NewError(connect.CodeUnavailable, err)
@@ -74,7 +74,7 @@ func toConnectError(err error) error {
 	return respond.Unavailable(err)
 }
 
-// PlanMigration implements the service.
+// PlanMigration returns the planned step for each account in scope, without making changes.
 func (a *Waves) PlanMigration(ctx context.Context,
 	r *connect.Request[adminv1.PlanMigrationRequest]) (*connect.Response[adminv1.PlanMigrationResponse], error) {
 	scope, err := parseScope(r.Msg.GetScope())
@@ -107,7 +107,7 @@ func (a *Waves) PlanMigration(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// ApplyMigration implements the service.
+// ApplyMigration migrates the ready accounts in scope as one wave.
 func (a *Waves) ApplyMigration(ctx context.Context,
 	r *connect.Request[adminv1.ApplyMigrationRequest]) (*connect.Response[adminv1.ApplyMigrationResponse], error) {
 	if err := a.ValidateBatch(1); err != nil {
@@ -128,7 +128,7 @@ func (a *Waves) ApplyMigration(ctx context.Context,
 	}), nil
 }
 
-// RollbackMigration implements the service.
+// RollbackMigration rolls back a wave, or the accounts that match the patterns.
 func (a *Waves) RollbackMigration(ctx context.Context,
 	r *connect.Request[adminv1.RollbackMigrationRequest]) (*connect.Response[adminv1.RollbackMigrationResponse],
 	error) {
@@ -160,7 +160,7 @@ func resultsToProto(list []migration.Result) (messages []*adminv1.MigrationResul
 	return messages
 }
 
-// ListWaves implements the service.
+// ListWaves returns waves with the current state of their accounts.
 func (a *Waves) ListWaves(ctx context.Context,
 	r *connect.Request[adminv1.ListWavesRequest]) (*connect.Response[adminv1.ListWavesResponse], error) {
 	limit := int(r.Msg.GetLimit())

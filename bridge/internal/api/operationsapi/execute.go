@@ -25,7 +25,8 @@ const (
 	maxTimeout     = limits.OperationTime
 )
 
-// Execute implements the service: kubectl's text and exit code, as Clouddriver would see them.
+// Execute runs a kubectl command line on an account or a group, and streams the output and exit code that Clouddriver
+// would get.
 func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.ExecuteRequest],
 	stream *connect.ServerStream[adminv1.ExecuteResponse]) error {
 	m, out := r.Msg, &frameWriter{stream: stream}
@@ -66,7 +67,7 @@ func (o *Operations) Execute(ctx context.Context, r *connect.Request[adminv1.Exe
 	stdout, stderr, exit := kubectl.Render(op, outcome, err)
 	o.Audit.Record(ctx, c, exitError(exit))
 	if out.err != nil {
-		return out.err // the caller is gone
+		return out.err // The client is gone.
 	}
 	o.Log.Info("operator command finished", "account", m.GetAccount(), "mutation", mutation, "exit", exit,
 		"duration", time.Since(start))
@@ -92,7 +93,7 @@ func (o *Operations) selectRunner(ctx context.Context, name string) (Runner, err
 	return o.Runner, nil
 }
 
-// failed is what the audit trail says of an exit code. kubectl's own words may quote what was sent.
+// exitError returns the audit log outcome for an exit code. It omits kubectl's message, which can quote the input.
 func exitError(exit int) error {
 	if exit == 0 {
 		return nil
@@ -100,13 +101,13 @@ func exitError(exit int) error {
 	return fmt.Errorf("exit code %d", exit)
 }
 
-// frames writes output as frames. It is used by one goroutine at a time.
+// frameWriter sends output as stream frames. It is not safe for concurrent use.
 type frameWriter struct {
 	stream *connect.ServerStream[adminv1.ExecuteResponse]
 	err    error
 }
 
-// Write sends standard output.
+// Write sends p as standard output.
 func (f *frameWriter) Write(p []byte) (int, error) {
 	for rest := p; len(rest) > 0 && f.err == nil; {
 		n := min(len(rest), maxFrameBytes)

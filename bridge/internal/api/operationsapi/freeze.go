@@ -22,14 +22,14 @@ import (
 )
 
 const (
-	// longestFreeze finds years that were mistyped.
+	// maxFreezeDuration catches a mistyped year.
 	maxFreezeDuration = 366 * 24 * time.Hour
-	// A pattern is as long as an account's name at most, and a reason fits on the page of a failed stage.
+	// A pattern is at most as long as an account name, and a reason must fit on the page of a failed stage.
 	maxPatternLength, maxReasonLength = 90, 500
 	maxPatterns                       = 100
 )
 
-// Freezes refuses changes of accounts (operations.Freezes).
+// Freezes stores the freezes that block changes to accounts.
 type Freezes interface {
 	Lookup(account string) (freeze store.Freeze, ok bool)
 	List(ctx context.Context) ([]store.Freeze, error)
@@ -37,10 +37,10 @@ type Freezes interface {
 	Delete(ctx context.Context, patterns []string) error
 }
 
-// Freezing freezes accounts: its part of the AdminService.
+// FreezeControl serves the admin API procedures that freeze and unfreeze accounts.
 type FreezeControl struct {
 	Freezes Freezes
-	// Accounts are those that are known.
+	// Accounts lists all accounts.
 	Accounts func() (all []accounts.Account, revision string, complete bool)
 	// AuthorizeGroup returns an error if a pattern names a group that the caller may not manage. It may be nil.
 	AuthorizeGroup func(ctx context.Context, pattern string) error
@@ -58,7 +58,7 @@ func (f *FreezeControl) authorizeGroups(ctx context.Context, patterns []string) 
 	return nil
 }
 
-// ListFreezes implements the service.
+// ListFreezes returns the freezes, each with the number of accounts that it matches.
 func (f *FreezeControl) ListFreezes(ctx context.Context,
 	_ *connect.Request[adminv1.ListFreezesRequest]) (*connect.Response[adminv1.ListFreezesResponse], error) {
 	list, err := f.Freezes.List(ctx)
@@ -79,7 +79,7 @@ func (f *FreezeControl) ListFreezes(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// Freeze tells why an account may not be changed now; nil: it may.
+// ActiveFreeze returns the freeze that applies to an account, or nil if there is none.
 func (f *FreezeControl) ActiveFreeze(account string) *adminv1.Freeze {
 	if freeze, ok := f.Freezes.Lookup(account); ok {
 		return freezeToProto(freeze)
@@ -97,7 +97,7 @@ func freezeToProto(f store.Freeze) *adminv1.Freeze {
 	}
 }
 
-// FreezeAccounts implements the service.
+// FreezeAccounts blocks changes to the matching accounts until the requested time.
 func (f *FreezeControl) FreezeAccounts(ctx context.Context,
 	r *connect.Request[adminv1.FreezeAccountsRequest]) (*connect.Response[adminv1.FreezeAccountsResponse], error) {
 	reason, until := strings.TrimSpace(r.Msg.GetReason()), r.Msg.GetUntil()
@@ -127,7 +127,7 @@ func (f *FreezeControl) FreezeAccounts(ctx context.Context,
 	return connect.NewResponse(&adminv1.FreezeAccountsResponse{}), nil
 }
 
-// UnfreezeAccounts implements the service.
+// UnfreezeAccounts lifts freezes. It changes nothing if any of the patterns has no freeze.
 func (f *FreezeControl) UnfreezeAccounts(ctx context.Context,
 	r *connect.Request[adminv1.UnfreezeAccountsRequest]) (*connect.Response[adminv1.UnfreezeAccountsResponse], error) {
 	patterns := r.Msg.GetPatterns()
@@ -153,7 +153,7 @@ func (f *FreezeControl) UnfreezeAccounts(ctx context.Context,
 	return connect.NewResponse(&adminv1.UnfreezeAccountsResponse{}), nil
 }
 
-// covering names the freezes that somebody may have meant.
+// coveringFreezesHint returns a suffix for an error message that lists the freezes whose patterns match account.
 func coveringFreezesHint(list []store.Freeze, account string) string {
 	var patterns []string
 	for _, freeze := range list {
@@ -183,7 +183,7 @@ func validatePatterns(patterns []string) error {
 	return nil
 }
 
-// checkReason lets through what is one line wherever it is shown.
+// validateReason requires a short, single line of printable characters.
 func validateReason(reason string) error {
 	switch n := utf8.RuneCountInString(reason); {
 	case reason == "":

@@ -1,5 +1,5 @@
-// Package operationsapi serves the procedures of the admin API that are about operations: their history, which agents
-// have them, and kubectl command lines of operators.
+// Package operationsapi serves the admin API procedures for operations: their history, routing modes, freezes and
+// receipts, and kubectl commands from users.
 package operationsapi
 
 import (
@@ -26,41 +26,41 @@ import (
 const (
 	defaultPageSize = 100
 	maxPageSize     = 1000
-	// maximumOffset bounds how far a page may be: the database reads all before it.
+	// maxOffset limits the page offset, because the database reads all preceding rows.
 	maxOffset = 100_000
 )
 
-// History is the history of operations, and who has which (store.Store).
+// History reads the operation history and the stored routing modes.
 type History interface {
 	Operations(ctx context.Context, f store.OperationFilter) ([]store.Operation, error)
 	OperationModes(ctx context.Context) ([]store.OperationMode, error)
 }
 
-// Modes says which agents of an account have its operations (operations.Modes).
+// Modes controls how the operations of an account are routed among its agents.
 type Modes interface {
 	Default() string
 	Set(ctx context.Context, pattern, mode string) error
 }
 
-// Accounts are the accounts that are known (accounts.Registry).
+// Accounts provides the accounts that agents have declared.
 type Accounts interface {
 	Get(name string) (accounts.Account, bool)
 	IsComplete() bool
 }
 
-// Runner runs an operation on an account's agent (operations.Router).
+// Runner runs an operation on an account's agent.
 type Runner interface {
 	Run(ctx context.Context, account string, op *linkv1.Operation, mutation bool, output io.Writer) (*linkv1.Outcome,
 		error)
 }
 
-// Groups authorizes commands on groups (groupapi.Groups).
+// Groups authorizes commands on groups.
 type Groups interface {
 	// AuthorizeCommand reports whether name is a group, and returns an error if the caller cannot use that group.
 	AuthorizeCommand(ctx context.Context, name string) (isGroup bool, err error)
 }
 
-// Operations implements its part of the AdminService.
+// Operations implements the procedures that run, list and route operations.
 type Operations struct {
 	History  History
 	Modes    Modes
@@ -72,7 +72,7 @@ type Operations struct {
 	Log                 *slog.Logger
 }
 
-// ListOperations implements the service.
+// ListOperations returns a page of the operation history.
 func (o *Operations) ListOperations(ctx context.Context,
 	r *connect.Request[adminv1.ListOperationsRequest]) (*connect.Response[adminv1.ListOperationsResponse], error) {
 	m := r.Msg
@@ -139,7 +139,7 @@ func operationToProto(op *store.Operation) *adminv1.Operation {
 	}
 }
 
-// ListOperationsModes implements the service.
+// ListOperationsModes returns the default routing mode and its overrides.
 func (o *Operations) ListOperationsModes(ctx context.Context,
 	_ *connect.Request[adminv1.ListOperationsModesRequest]) (*connect.Response[adminv1.ListOperationsModesResponse],
 	error) {
@@ -158,7 +158,7 @@ func (o *Operations) ListOperationsModes(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// SetOperationsMode implements the service.
+// SetOperationsMode sets the routing mode for the accounts that match a pattern.
 func (o *Operations) SetOperationsMode(ctx context.Context,
 	r *connect.Request[adminv1.SetOperationsModeRequest]) (*connect.Response[adminv1.SetOperationsModeResponse],
 	error) {

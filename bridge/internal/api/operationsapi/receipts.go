@@ -16,18 +16,18 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// maximumReceipts is how many an answer has.
+// maxReceipts limits the receipts in one response.
 const maxReceipts = 1000
 
-// Receipts signs what changed clusters: its part of the AdminService.
+// Receipts serves the admin API procedures for receipts, which are signed records of changes to clusters.
 type Receipts struct {
-	// Changes lists changes of the history, the oldest first (store.Store).
+	// Changes lists the mutating operations in the history, oldest first.
 	Changes func(ctx context.Context, within time.Duration, after store.Cursor, limit int) ([]store.Operation, error)
-	// Key is the one that all bridges sign with.
+	// Key returns the signing key that all bridges share.
 	Key func(ctx context.Context) (ed25519.PrivateKey, error)
 }
 
-// ListReceipts implements the service.
+// ListReceipts returns a page of signed receipts.
 func (s *Receipts) ListReceipts(ctx context.Context,
 	r *connect.Request[adminv1.ListReceiptsRequest]) (*connect.Response[adminv1.ListReceiptsResponse], error) {
 	var after store.Cursor
@@ -64,7 +64,7 @@ func (s *Receipts) ListReceipts(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// GetReceiptKey implements the service.
+// GetReceiptKey returns the public key that verifies receipts.
 func (s *Receipts) GetReceiptKey(ctx context.Context,
 	_ *connect.Request[adminv1.GetReceiptKeyRequest]) (*connect.Response[adminv1.GetReceiptKeyResponse], error) {
 	key, err := s.signingKey(ctx)
@@ -89,7 +89,7 @@ func (s *Receipts) signingKey(ctx context.Context) (ed25519.PrivateKey, error) {
 	return key, nil
 }
 
-// within is a time that a request has in seconds.
+// secondsToDuration converts seconds to a duration. It caps the value at a century to avoid overflow.
 func secondsToDuration(seconds uint64) time.Duration {
 	const century = 100 * 365 * 24 * time.Hour
 	return time.Duration(min(seconds, uint64(century/time.Second))) * time.Second

@@ -1,4 +1,4 @@
-// Package respond is how the admin API words what it answers: errors by Connect, and results and errors by REST.
+// Package respond has helpers for admin API responses: Connect errors, and JSON results and errors for REST.
 package respond
 
 import (
@@ -19,7 +19,8 @@ import (
 	"github.com/fairlead/fairlead/proto/logs"
 )
 
-// Unavailable is how a failure of the database reads.
+// Unavailable wraps a database error as a Connect error with the code Unavailable, or Canceled if the request was
+// canceled.
 func Unavailable(err error) error {
 	if errors.Is(err, context.Canceled) {
 		return connect.NewError(connect.CodeCanceled, err)
@@ -27,7 +28,7 @@ func Unavailable(err error) error {
 	return connect.NewError(connect.CodeUnavailable, err)
 }
 
-// Time is a time of the database, in milliseconds since 1970; none if it is 0.
+// Time converts Unix milliseconds to a timestamp. It returns nil for 0.
 func Time(milliseconds int64) *timestamppb.Timestamp {
 	if milliseconds == 0 {
 		return nil
@@ -35,26 +36,27 @@ func Time(milliseconds int64) *timestamppb.Timestamp {
 	return timestamppb.New(time.UnixMilli(milliseconds))
 }
 
-// JSON answers 200 with a value.
+// JSON responds with status 200 and v as JSON.
 func JSON(w http.ResponseWriter, v any) { JSONWithStatus(w, http.StatusOK, v) }
 
-// JSONWith answers with a status and a value.
+// JSONWithStatus responds with the given status and v as JSON.
 func JSONWithStatus(w http.ResponseWriter, status int, v any) {
 	text, err := json.Marshal(v)
-	if err != nil { // nothing that is answered has what JSON lacks
+	if err != nil { // Not expected: all response types can be encoded.
 		status, text = http.StatusInternalServerError, []byte(`{"error":"failed to encode the response"}`)
 	}
 	writeJSON(w, status, append(text, '\n'))
 }
 
-// write answers with a document in which what clusters and people wrote steers no terminal: many look at it with curl.
+// writeJSON writes a JSON document with control characters escaped. Responses contain text from clusters and users, and
+// are often viewed in a terminal with curl.
 func writeJSON(w http.ResponseWriter, status int, document []byte) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_, _ = w.Write(logs.JSON(document)) // the caller is gone, if it fails
+	_, _ = w.Write(logs.JSON(document)) // The client may be gone.
 }
 
-// Proto answers with a message as JSON.
+// Proto responds with a protobuf message as JSON.
 func Proto(w http.ResponseWriter, status int, m proto.Message) {
 	text, err := protojson.MarshalOptions{EmitUnpopulated: true}.Marshal(m)
 	if err != nil {
@@ -64,12 +66,12 @@ func Proto(w http.ResponseWriter, status int, m proto.Message) {
 	writeJSON(w, status, text)
 }
 
-// Reason answers {"error": reason}.
+// ErrorMessage responds with the given status and {"error": reason}.
 func ErrorMessage(w http.ResponseWriter, status int, reason string) {
 	JSONWithStatus(w, status, map[string]string{"error": cmp.Or(reason, http.StatusText(status))})
 }
 
-// Error answers with the words of an error, and the status of its Connect code.
+// Error responds with the message of err and the HTTP status for its Connect code.
 func Error(w http.ResponseWriter, err error) {
 	var c *connect.Error
 	text := err.Error()
@@ -87,7 +89,7 @@ func httpStatus(err error) int {
 		return http.StatusNotFound
 	case connect.CodePermissionDenied:
 		return http.StatusForbidden
-	case connect.CodeUnimplemented, connect.CodeFailedPrecondition: // the configuration has switched it off
+	case connect.CodeUnimplemented, connect.CodeFailedPrecondition: // The feature is disabled.
 		return http.StatusNotImplemented
 	case connect.CodeUnavailable:
 		return http.StatusServiceUnavailable
@@ -95,7 +97,8 @@ func httpStatus(err error) int {
 	return http.StatusInternalServerError
 }
 
-// Number reads a number from 0 to maximum of a request's query; otherwise is what it is if the query lacks it.
+// QueryInt parses a query parameter as an integer from 0 to maxValue. It returns defaultValue if the parameter is
+// missing.
 func QueryInt(r *http.Request, name string, defaultValue, maxValue int) (int, error) {
 	text := r.URL.Query().Get(name)
 	if text == "" {

@@ -15,26 +15,27 @@ import (
 )
 
 const (
-	// activityTime is how far GetActivity goes back.
+	// activityPeriod is the period that GetActivity covers.
 	activityPeriod = time.Hour
-	// activityAge is how old its answer may be: each open page asks again and again, and the database counts.
+	// activityCacheTTL is how long a response is cached. Every open console page polls, and each query aggregates rows
+	// in the database.
 	activityCacheTTL = 4 * time.Second
 )
 
-// Activity serves what happened in the last hour.
+// Activity serves statistics for the last hour.
 type Activity struct {
 	Operations func(ctx context.Context, within time.Duration) ([]store.OperationMinute, error)
 	Commits    func() []agentmetrics.CommitLatency
 	cached     atomic.Pointer[cachedActivity]
 }
 
-// hour is an answer with its time.
+// cachedActivity is a cached response.
 type cachedActivity struct {
 	computedAt time.Time
 	minutes    []*adminv1.Minute
 }
 
-// GetActivity implements the service.
+// GetActivity returns per-minute operation counts and cache lag for the last hour.
 func (a *Activity) GetActivity(ctx context.Context,
 	_ *connect.Request[adminv1.GetActivityRequest]) (*connect.Response[adminv1.GetActivityResponse], error) {
 	now := time.Now()
@@ -50,7 +51,7 @@ func (a *Activity) GetActivity(ctx context.Context,
 	return connect.NewResponse(&adminv1.GetActivityResponse{Minutes: minutes}), nil
 }
 
-// minutesOf puts both into the minutes of the last hour.
+// bucketByMinute merges operation counts and commit latencies into one bucket for each minute of the last hour.
 func bucketByMinute(now time.Time, operations []store.OperationMinute,
 	commits []agentmetrics.CommitLatency) []*adminv1.Minute {
 	const count = int(activityPeriod / time.Minute)
@@ -63,7 +64,7 @@ func bucketByMinute(now time.Time, operations []store.OperationMinute,
 		if i := int(start.Sub(first) / time.Minute); !start.Before(first) && i < count {
 			return minutes[i]
 		}
-		return &adminv1.Minute{} // out of the hour, or the database's clock is ahead
+		return &adminv1.Minute{} // Too old, or the database clock is ahead.
 	}
 	for _, o := range operations {
 		m := bucketFor(time.UnixMilli(o.StartTime))

@@ -13,7 +13,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// diagnose looks for known faults from where this bridge is.
+// diagnose runs the doctor's checks from this bridge.
 func (s *Status) diagnose(ctx context.Context) []doctor.Finding {
 	target := &doctor.Target{
 		Config:          s.Config,
@@ -78,7 +78,7 @@ func (s *Status) diagnose(ctx context.Context) []doctor.Finding {
 	return findings
 }
 
-// Diagnose implements the service.
+// Diagnose runs the doctor's checks and returns their findings.
 func (s *Status) Diagnose(ctx context.Context,
 	_ *connect.Request[adminv1.DiagnoseRequest]) (*connect.Response[adminv1.DiagnoseResponse], error) {
 	ctx, cancel := context.WithTimeout(ctx, diagnoseTimeout)
@@ -96,7 +96,7 @@ func (s *Status) Diagnose(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// diagnoseTime bounds all checks together: each has a limit of its own.
+// diagnoseTimeout limits all checks together. Each check also has its own timeout.
 const diagnoseTimeout = time.Minute
 
 // accountsHeader returns the plugin's report, which covers all providers. Without a report, it returns the header for

@@ -52,7 +52,7 @@ type Status struct {
 	Log              *slog.Logger
 }
 
-// GetStatus implements the service.
+// GetStatus returns the state, sessions and problems of this bridge.
 func (s *Status) GetStatus(ctx context.Context,
 	_ *connect.Request[adminv1.GetStatusRequest]) (*connect.Response[adminv1.GetStatusResponse], error) {
 	keys := s.Key.IDs()
@@ -73,7 +73,7 @@ func (s *Status) GetStatus(ctx context.Context,
 	}), nil
 }
 
-// bridges are this one and, sorted, the others that live.
+// listBridges returns this bridge, followed by the other live bridges in sorted order.
 func (s *Status) listBridges(problems []string) []*adminv1.Bridge {
 	list := []*adminv1.Bridge{{Name: s.Config.Name, Version: s.Version, Started: timestamppb.New(s.Started),
 		Problems: problems}}
@@ -83,13 +83,13 @@ func (s *Status) listBridges(problems []string) []*adminv1.Bridge {
 	return list
 }
 
-// GetSupport implements the service.
+// GetSupport returns the files of a support bundle.
 func (s *Status) GetSupport(ctx context.Context,
 	_ *connect.Request[adminv1.GetSupportRequest]) (*connect.Response[adminv1.GetSupportResponse], error) {
 	return connect.NewResponse(&adminv1.GetSupportResponse{Files: s.Bundle.Collect(ctx)}), nil
 }
 
-// SetLogLevel implements the service.
+// SetLogLevel changes the log level. With an empty level, it only returns the current one.
 func (s *Status) SetLogLevel(_ context.Context,
 	r *connect.Request[adminv1.SetLogLevelRequest]) (*connect.Response[adminv1.SetLogLevelResponse], error) {
 	control := logs.Of(s.Log)

@@ -1,8 +1,8 @@
-// Package viewsapi tells what Clouddriver's tables have of applications: what its own views, and so Spinnaker, show. It
-// serves that part of the admin API.
+// Package viewsapi serves the admin API procedures that show applications as they are in Clouddriver's tables, and
+// therefore in Spinnaker.
 //
-// It reads as Clouddriver does: from the row of an application along its links. Nothing here asks a cluster, so that an
-// account whose agent is away shows what was known last.
+// Like Clouddriver, it starts at an application's row and follows the links. It never queries a cluster, so an account
+// with a disconnected agent shows its last known state.
 package viewsapi
 
 import (
@@ -27,12 +27,13 @@ import (
 const (
 	defaultPageSize = 100
 	maxPageSize     = 1000
-	// maximumObjects bounds what is told of one application; their bodies are read.
+	// maxResources limits the resources that are returned for one application, because each row body is read.
 	maxResources = 2000
 )
 
-// kinds are those that are told, in the order in which they fill the answer: pods are most, and come last. They have no
-// link from their application: Clouddriver finds them by their server groups.
+// listedKinds are the kinds to return, in the order in which they fill the response. Pods come last, because they are
+// the most numerous. They are not linked to their application, so they are found through their server groups, as in
+// Clouddriver.
 var (
 	listedKinds = []cats.Type{"deployment", "statefulSet", "daemonSet", "replicaSet", "cronJob", "job", "service",
 		"ingress", "networkPolicy", podKind}
@@ -41,7 +42,7 @@ var (
 
 const podKind cats.Type = "pod"
 
-// Tables are Clouddriver's (store.Store).
+// Tables reads Clouddriver's cache tables.
 type Tables interface {
 	LogicalIDs(ctx context.Context, rows store.LogicalIDFilter) ([]string, error)
 	CachingAgentsByID(ctx context.Context, table string, ids []string) (map[string][]string, error)
@@ -49,7 +50,7 @@ type Tables interface {
 	RowBodies(ctx context.Context, table string, ids []string) ([]store.RowBody, error)
 }
 
-// Views implements its part of the AdminService.
+// Views implements the application procedures.
 type Views struct {
 	Tables Tables
 	// TableNamespace is Clouddriver's sql.table-namespace.
@@ -60,13 +61,14 @@ func (v *Views) tableName(t cats.Type, links bool) string {
 	return cats.TableName(v.TableNamespace, t, links)
 }
 
-// applicationID is the id of an application's rows. It cannot be too long: what is, was never stored.
+// applicationID returns the ID of an application's rows. It ignores the error for an overlong ID, because such an
+// application was never stored.
 func applicationID(name string) string {
 	id, _ := cats.Key{Type: cats.Applications, Name: name}.ID("")
 	return id
 }
 
-// ListApplications implements the service.
+// ListApplications returns a page of applications, each with its accounts.
 func (v *Views) ListApplications(ctx context.Context,
 	r *connect.Request[adminv1.ListApplicationsRequest]) (*connect.Response[adminv1.ListApplicationsResponse], error) {
 	m := r.Msg
@@ -98,7 +100,7 @@ func (v *Views) ListApplications(ctx context.Context,
 	for _, id := range ids {
 		_, key, err := cats.ParseID(id)
 		if err != nil {
-			continue // another provider's
+			continue // The row belongs to another provider.
 		}
 		response.Applications = append(response.Applications, &adminv1.Application{
 			Name:     key.Name,
@@ -108,7 +110,7 @@ func (v *Views) ListApplications(ctx context.Context,
 	return connect.NewResponse(response), nil
 }
 
-// accountsOf are the accounts that agents write for, by the agents' names ("prod/KubernetesCoreCachingAgent[1/1]").
+// accountsFromAgents returns the sorted accounts in caching agent names such as "prod/KubernetesCoreCachingAgent[1/1]".
 func accountsFromAgents(agents []string) (accounts []string) {
 	for _, agent := range agents {
 		if account, _, ok := strings.Cut(agent, "/"); ok {
@@ -119,7 +121,7 @@ func accountsFromAgents(agents []string) (accounts []string) {
 	return slices.Compact(accounts)
 }
 
-// GetApplication implements the service.
+// GetApplication returns the cached resources of an application.
 func (v *Views) GetApplication(ctx context.Context,
 	r *connect.Request[adminv1.GetApplicationRequest]) (*connect.Response[adminv1.GetApplicationResponse], error) {
 	if r.Msg.GetName() == "" {
@@ -171,7 +173,7 @@ func (v *Views) GetApplication(ctx context.Context,
 // condition is an entry in the status.conditions of a resource.
 type condition struct{ Type, Status string }
 
-// body is what is told of a row's.
+// rowBody holds the fields of a row's body that the API returns.
 type rowBody struct {
 	Attributes struct {
 		Moniker  struct{ Cluster string }
@@ -197,7 +199,7 @@ type rowBody struct {
 	}
 }
 
-// object reads a row; nil if it is no object's.
+// decodeResource converts a row to its API message. It returns nil if the row's ID cannot be parsed.
 func decodeResource(row store.RowBody) *adminv1.CachedObject {
 	account, key, err := cats.ParseID(row.ID)
 	if err != nil {
@@ -212,7 +214,7 @@ func decodeResource(row store.RowBody) *adminv1.CachedObject {
 		Changed:   respond.Time(row.UpdatedAt),
 	}
 	var b rowBody
-	// What does not fit is shown without: the row is whatever somebody has written there.
+	// A row can contain anything. If its body cannot be decoded, return the resource without details.
 	if json.Unmarshal(row.Body, &b) != nil {
 		return o
 	}
