@@ -98,7 +98,7 @@ func TestWaitingForALockEndsWithTheContext(t *testing.T) {
 		t.Errorf("error %v", err)
 	}
 	if len(told) != 1 || !strings.Contains(told[0], "thing") {
-		t.Errorf("told %q, want once what it waits for", told)
+		t.Errorf("got messages %q, want one that names the lock", told)
 	}
 }
 

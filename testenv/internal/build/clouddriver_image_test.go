@@ -61,7 +61,7 @@ cp) test "$2" = box:/opt/clouddriver && cp -r %[2]s "$3" ;;`, pulled, home))
 		}
 	}
 	if !strings.Contains(strings.Join(told, "\n"), "pulling the image mirror.example:5000/clouddriver:2026.1.2") {
-		t.Errorf("nothing was said of the pull: %q", told)
+		t.Errorf("the pull was not reported: %q", told)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestAnImageThatCannotBeUsedIsNamedWithTheReason(t *testing.T) {
 			}
 			commands := read(t, asked)
 			if strings.Contains(commands, "create") != strings.Contains(commands, "rm --force box") {
-				t.Errorf("a container stays:\n%s", commands)
+				t.Errorf("a container was not removed:\n%s", commands)
 			}
 			if left, _ := filepath.Glob(filepath.Join(cache.Dir, "clouddriver-image", "*")); len(left) != 0 {
 				t.Errorf("the cache has %v", left)
@@ -121,7 +121,7 @@ func TestTheOfficialImageIsOneOfSeveralPlaces(t *testing.T) {
 		t.Errorf("with FAIRLEAD_INSTALL=no: %v", err)
 	}
 	if commands := read(t, asked); strings.Contains(commands, "pull") {
-		t.Errorf("FAIRLEAD_INSTALL=no keeps nothing from being pulled:\n%s", commands)
+		t.Errorf("FAIRLEAD_INSTALL=no did not prevent the pull:\n%s", commands)
 	}
 	t.Setenv("FAIRLEAD_INSTALL", "")
 	_, err = cache.Clouddriver(t.Context(), "1.36")
@@ -187,6 +187,6 @@ func TestClouddriverIsTakenFromARealImage(t *testing.T) {
 	}
 	left, err := Run(t.Context(), "/", nil, docker, "ps", "--all", "--quiet", "--filter", "ancestor="+image)
 	if err != nil || left != "" {
-		t.Errorf("a container stays: %q, %v", left, err)
+		t.Errorf("a container was not removed: %q, %v", left, err)
 	}
 }
