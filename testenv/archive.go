@@ -21,7 +21,7 @@ func ArchiveClasses(ctx context.Context, release string) error {
 	if err != nil {
 		return err
 	}
-	found, err := cache.ClouddriverLike(ctx, release)
+	found, err := cache.ClouddriverOrSameGeneration(ctx, release)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func keptArchive(cache *build.Cache, java string, found *build.Clouddriver) stri
 	if err != nil {
 		return ""
 	}
-	return cache.Kept(archives, key)
+	return cache.Lookup(archives, key)
 }
 
 // archive has Java write the archive at the end of a Clouddriver.

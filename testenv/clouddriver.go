@@ -133,7 +133,7 @@ func (c *clouddriverPart) arguments() string {
 		// Clouddriver also reads the working directory and ~/.spinnaker; both are empty.
 		"-Dspring.config.additional-location=file:" + c.file("config") + "/",
 	}
-	if c.found.ForJava11() {
+	if c.found.TargetsJava11() {
 		for _, name := range []string{"java.lang", "java.lang.invoke", "java.util", "java.util.concurrent", "sun.net"} {
 			arguments = append(arguments, "--add-opens=java.base/"+name+"=ALL-UNNAMED")
 		}

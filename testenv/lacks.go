@@ -40,7 +40,7 @@ func like(ctx context.Context, version string, progress io.Writer) (string, erro
 	if err != nil {
 		return "", err
 	}
-	found, err := cache.ClouddriverLike(ctx, version)
+	found, err := cache.ClouddriverOrSameGeneration(ctx, version)
 	if err != nil {
 		return "", err
 	}

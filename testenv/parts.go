@@ -49,7 +49,7 @@ func FindParts(ctx context.Context, version string, progress io.Writer) (*Parts,
 		{&parts.MariaDBInstall, func() (string, error) { return cache.Tool(ctx, build.MariaDBInstall()) }},
 		{&parts.Java, func() (string, error) { return cache.Tool(ctx, build.Java()) }},
 		{&parts.ClassPath, func() (string, error) {
-			found, err := cache.ClouddriverLike(ctx, version)
+			found, err := cache.ClouddriverOrSameGeneration(ctx, version)
 			if err != nil {
 				return "", err
 			}
@@ -76,7 +76,7 @@ func MakeNodes(ctx context.Context, kubeconfig string) error {
 func openFor(progress io.Writer) (*build.Cache, error) {
 	cache, err := build.Open()
 	if err == nil {
-		cache.Tell = func(text string) { _, _ = fmt.Fprintln(progress, text) }
+		cache.OnProgress = func(text string) { _, _ = fmt.Fprintln(progress, text) }
 	}
 	return cache, err
 }

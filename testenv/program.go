@@ -34,7 +34,7 @@ func Program(t testing.TB, name string) string {
 func FindProgram(ctx context.Context, directory, name string) (string, error) {
 	programs := map[string]build.Program{
 		BridgeProgram: build.Bridge(), AgentProgram: build.Agent(), CLIProgram: build.CLI(),
-		KubectlProgram: build.BriskKubectl(),
+		KubectlProgram: build.FastKubectl(),
 	}
 	wanted, known := programs[name]
 	if !known {

@@ -189,6 +189,6 @@ func openCache(t testing.TB) *build.Cache {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cache.Tell = func(text string) { t.Log(text) }
+	cache.OnProgress = func(text string) { t.Log(text) }
 	return cache
 }

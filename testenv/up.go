@@ -347,7 +347,7 @@ func (u *up) buildKubectl(ctx context.Context) error {
 	u.progress.Begin("kubectl", "locating or building")
 	wanted := build.Kubectl()
 	if u.options.forTest {
-		wanted = build.BriskKubectl()
+		wanted = build.FastKubectl()
 	}
 	program, err := u.cache.Go(ctx, wanted)
 	if err != nil {

@@ -173,7 +173,7 @@ func (u *up) startClouddriver(ctx context.Context, c *clouddriverPart) error {
 			return err
 		}
 	}
-	u.progress.Begin(name, "starting %s from %s (about 30 seconds on two cores)", c.found.Release, c.found.Place)
+	u.progress.Begin(name, "starting %s from %s (about 30 seconds on two cores)", c.found.Release, c.found.Source)
 	p, err := u.start(ctx, spec)
 	if err != nil {
 		return err

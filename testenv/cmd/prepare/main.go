@@ -48,7 +48,7 @@ func run(ctx context.Context, names []string) error {
 	board := progress.New(os.Stderr)
 	defer board.Close()
 	if len(names) == 2 && names[0] == "path" {
-		cache.Tell = func(text string) { board.Begin(names[1], "%s", text) }
+		cache.OnProgress = func(text string) { board.Begin(names[1], "%s", text) }
 		path, err := findPath(ctx, cache, names[1])
 		if err == nil {
 			_, err = fmt.Println(path)

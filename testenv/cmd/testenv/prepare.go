@@ -56,7 +56,7 @@ func toolsCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			cache.Tell = tell(command.ErrOrStderr())
+			cache.OnProgress = tell(command.ErrOrStderr())
 			directory, err := cache.Tools(command.Context())
 			if err != nil {
 				return err

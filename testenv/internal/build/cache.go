@@ -16,7 +16,7 @@ import (
 )
 
 // keepUnused is how long the older versions of a thing stay after a newer one was made.
-const keepUnused = 14 * 24 * time.Hour
+const unusedRetention = 14 * 24 * time.Hour
 
 // Cache makes things once.
 type Cache struct {
@@ -25,7 +25,7 @@ type Cache struct {
 	// Dir is where things are kept.
 	Dir string
 	// Tell, if set, is called when something that takes long begins.
-	Tell func(text string)
+	OnProgress func(text string)
 }
 
 // Open finds the repository and the cache.
@@ -73,9 +73,9 @@ func Root() (string, error) {
 		"cannot find the Fairlead repository; run this command from a clone")
 }
 
-func (c *Cache) tell(format string, arguments ...any) {
-	if c.Tell != nil {
-		c.Tell(fmt.Sprintf(format, arguments...))
+func (c *Cache) reportProgress(format string, arguments ...any) {
+	if c.OnProgress != nil {
+		c.OnProgress(fmt.Sprintf(format, arguments...))
 	}
 }
 
@@ -84,7 +84,7 @@ func (c *Cache) tell(format string, arguments ...any) {
 func (c *Cache) Once(ctx context.Context, name, key string, create func(path string) error) (string, error) {
 	directory := filepath.Join(c.Dir, name)
 	path := filepath.Join(directory, key)
-	if fresh(path) {
+	if touch(path) {
 		return path, nil
 	}
 	if err := os.MkdirAll(directory, 0o755); err != nil {
@@ -95,7 +95,7 @@ func (c *Cache) Once(ctx context.Context, name, key string, create func(path str
 		return "", err
 	}
 	defer unlock()
-	if fresh(path) {
+	if touch(path) {
 		return path, nil
 	}
 	part := path + ".part"
@@ -113,21 +113,21 @@ func (c *Cache) Once(ctx context.Context, name, key string, create func(path str
 }
 
 // Kept is the path of a thing that Once has made; empty if it has not.
-func (c *Cache) Kept(name, key string) string {
-	if path := filepath.Join(c.Dir, name, key); fresh(path) {
+func (c *Cache) Lookup(name, key string) string {
+	if path := filepath.Join(c.Dir, name, key); touch(path) {
 		return path
 	}
 	return ""
 }
 
 // fresh tells whether path is there, and marks it as used.
-func fresh(path string) bool {
+func touch(path string) bool {
 	now := time.Now()
 	return os.Chtimes(path, now, now) == nil
 }
 
 // prune removes what has not been used for long.
-func prune(directory, but string) error {
+func prune(directory, keep string) error {
 	entries, err := os.ReadDir(directory)
 	if err != nil {
 		return err
@@ -135,7 +135,7 @@ func prune(directory, but string) error {
 	for _, entry := range entries {
 		path := filepath.Join(directory, entry.Name())
 		info, err := entry.Info()
-		if err != nil || path == but || time.Since(info.ModTime()) < keepUnused {
+		if err != nil || path == keep || time.Since(info.ModTime()) < unusedRetention {
 			continue
 		}
 		if err := os.RemoveAll(path); err != nil {
@@ -151,9 +151,9 @@ func (c *Cache) lock(ctx context.Context, name string) (unlock func(), err error
 	if err != nil {
 		return nil, err
 	}
-	again := time.NewTicker(100 * time.Millisecond)
-	defer again.Stop()
-	for told := false; ; {
+	ticker := time.NewTicker(100 * time.Millisecond)
+	defer ticker.Stop()
+	for reported := false; ; {
 		err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 		if err == nil {
 			return func() { _ = file.Close() }, nil
@@ -162,15 +162,15 @@ func (c *Cache) lock(ctx context.Context, name string) (unlock func(), err error
 			_ = file.Close()
 			return nil, fmt.Errorf("lock %s: %w", file.Name(), err)
 		}
-		if !told {
-			c.tell("waiting for another process to build %s", name)
-			told = true
+		if !reported {
+			c.reportProgress("waiting for another process to build %s", name)
+			reported = true
 		}
 		select {
 		case <-ctx.Done():
 			_ = file.Close()
 			return nil, ctx.Err()
-		case <-again.C:
+		case <-ticker.C:
 		}
 	}
 }

@@ -14,14 +14,14 @@ import (
 	"time"
 )
 
-func TestAThingIsMadeOnceForAllWhoWantItAtTheSameTime(t *testing.T) {
+func TestOnce_CreatesOnceForConcurrentCallers(t *testing.T) {
 	cache := &Cache{Dir: t.TempDir()}
-	var made atomic.Int32
+	var calls atomic.Int32
 	var all sync.WaitGroup
 	for range 5 {
 		all.Go(func() {
 			path, err := cache.Once(t.Context(), "thing", "key", func(path string) error {
-				made.Add(1)
+				calls.Add(1)
 				time.Sleep(50 * time.Millisecond)
 				return os.WriteFile(path, []byte("made"), 0o644)
 			})
@@ -31,12 +31,12 @@ func TestAThingIsMadeOnceForAllWhoWantItAtTheSameTime(t *testing.T) {
 		})
 	}
 	all.Wait()
-	if made.Load() != 1 {
-		t.Errorf("made %d times", made.Load())
+	if calls.Load() != 1 {
+		t.Errorf("made %d times", calls.Load())
 	}
 }
 
-func TestWhatCouldNotBeMadeIsTriedAgain(t *testing.T) {
+func TestOnce_RetriesAfterFailure(t *testing.T) {
 	cache := &Cache{Dir: t.TempDir()}
 	broken := errors.New("broken")
 	_, err := cache.Once(t.Context(), "thing", "key", func(path string) error {
@@ -53,7 +53,7 @@ func TestWhatCouldNotBeMadeIsTriedAgain(t *testing.T) {
 	}
 }
 
-func TestWhatWasNotUsedForLongGoesWhenANewerOneIsMade(t *testing.T) {
+func TestOnce_PrunesUnusedVersions(t *testing.T) {
 	cache := &Cache{Dir: t.TempDir()}
 	create := func(path string) error { return os.WriteFile(path, nil, 0o644) }
 	var paths []string
@@ -64,9 +64,9 @@ func TestWhatWasNotUsedForLongGoesWhenANewerOneIsMade(t *testing.T) {
 		}
 		paths = append(paths, path)
 	}
-	long := time.Now().Add(-2 * keepUnused)
+	expired := time.Now().Add(-2 * unusedRetention)
 	for _, path := range paths {
-		if err := os.Chtimes(path, long, long); err != nil {
+		if err := os.Chtimes(path, expired, expired); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -83,26 +83,26 @@ func TestWhatWasNotUsedForLongGoesWhenANewerOneIsMade(t *testing.T) {
 	}
 }
 
-func TestWaitingForALockEndsWithTheContext(t *testing.T) {
+func TestLock_StopsWaitingWhenContextEnds(t *testing.T) {
 	cache := &Cache{Dir: t.TempDir()}
 	unlock, err := cache.lock(t.Context(), "thing")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer unlock()
-	var told []string
-	cache.Tell = func(text string) { told = append(told, text) }
+	var messages []string
+	cache.OnProgress = func(text string) { messages = append(messages, text) }
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
 	if _, err := cache.lock(ctx, "thing"); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("error %v", err)
 	}
-	if len(told) != 1 || !strings.Contains(told[0], "thing") {
-		t.Errorf("got messages %q, want one that names the lock", told)
+	if len(messages) != 1 || !strings.Contains(messages[0], "thing") {
+		t.Errorf("got messages %q, want one that names the lock", messages)
 	}
 }
 
-func TestADigestChangesWithSourcesButNotWithTests(t *testing.T) {
+func TestDigest_IgnoresTests(t *testing.T) {
 	dir := t.TempDir()
 	digest := func() string {
 		d, err := Digest([]string{dir}, "flags")
@@ -128,7 +128,7 @@ func TestADigestChangesWithSourcesButNotWithTests(t *testing.T) {
 	}
 }
 
-func TestCancellingACommandEndsWhatItStarted(t *testing.T) {
+func TestRun_CancelTerminatesChildren(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	dir := t.TempDir()
 	ended := make(chan error, 1)
@@ -155,7 +155,7 @@ func TestCancellingACommandEndsWhatItStarted(t *testing.T) {
 	t.Errorf("process %s is still there", pid)
 }
 
-func TestVersionsAreThoseOfTheModules(t *testing.T) {
+func TestKubernetesVersion_MatchesModules(t *testing.T) {
 	root, err := Root()
 	if err != nil {
 		t.Fatal(err)
@@ -175,10 +175,11 @@ func TestVersionsAreThoseOfTheModules(t *testing.T) {
 }
 
 // used is the version of each module whose packages are compiled for packages of a module.
-func used(t *testing.T, module string, packages ...string) map[string]string {
+func moduleVersions(t *testing.T, module string, packages ...string) map[string]string {
 	t.Helper()
 	format := "{{with .Module}}{{.Path}} {{with .Replace}}{{.Version}}{{else}}{{.Version}}{{end}}{{end}}"
-	out, err := Run(t.Context(), module, Flags(), "go", append([]string{"list", "-deps", "-tags=" + tags, "-f", format},
+	out, err := Run(t.Context(), module, Flags(), "go", append([]string{"list", "-deps", "-tags=" + buildTags, "-f",
+		format},
 		packages...)...)
 	if err != nil {
 		t.Fatal(err)
@@ -192,31 +193,31 @@ func used(t *testing.T, module string, packages ...string) map[string]string {
 	return versions
 }
 
-func TestTheControlPlaneSharesTheProjectsVersionsSoThatNothingIsCompiledTwice(t *testing.T) {
+func TestControlPlane_SharesDependencyVersions(t *testing.T) {
 	root, err := Root()
 	if err != nil {
 		t.Fatal(err)
 	}
-	ours := used(t, root, "./bridge/cmd/...", "./agent/cmd/...", "./testenv/...")
-	for name, version := range used(t, filepath.Join(root, "testenv", "kube"), ".", Kwok().Package) {
-		if ours[name] != "" && ours[name] != version {
-			t.Errorf("%s is %s in go.mod and %s in testenv/kube/go.mod: make both the newer one", name, ours[name],
+	rootVersions := moduleVersions(t, root, "./bridge/cmd/...", "./agent/cmd/...", "./testenv/...")
+	for name, version := range moduleVersions(t, filepath.Join(root, "testenv", "kube"), ".", Kwok().Package) {
+		if rootVersions[name] != "" && rootVersions[name] != version {
+			t.Errorf("%s is %s in go.mod and %s in testenv/kube/go.mod: make both the newer one", name, rootVersions[name],
 				version)
 		}
 	}
 }
 
 // A fresh machine has no modules, and other parts that are made at the same time fetch theirs.
-func TestKwoksStagesAreThereBeforeAnybodyHasFetchedItsModule(t *testing.T) {
+func TestKwokStages_DownloadsModule(t *testing.T) {
 	root, err := Root()
 	if err != nil {
 		t.Fatal(err)
 	}
-	kept, err := Run(t.Context(), root, nil, "go", "env", "GOMODCACHE", "GOPROXY")
+	goEnv, err := Run(t.Context(), root, nil, "go", "env", "GOMODCACHE", "GOPROXY")
 	if err != nil {
 		t.Fatal(err)
 	}
-	modules, proxy, _ := strings.Cut(strings.TrimSpace(kept), "\n")
+	modules, proxy, _ := strings.Cut(strings.TrimSpace(goEnv), "\n")
 	t.Setenv("GOPROXY", "file://"+filepath.Join(modules, "cache", "download")+","+proxy)
 	t.Setenv("GOMODCACHE", t.TempDir())
 	t.Setenv("GOFLAGS", "-modcacherw") // else nobody can remove it
@@ -231,12 +232,12 @@ func TestKwoksStagesAreThereBeforeAnybodyHasFetchedItsModule(t *testing.T) {
 	}
 }
 
-func TestTheProjectsProgramsAreThoseThatExist(t *testing.T) {
+func TestPrograms_SourcesExist(t *testing.T) {
 	root, err := Root()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, p := range []Program{Kube(), Kwok(), Kubectl(), BriskKubectl(), Vault(), Bridge(), Agent(), CLI(),
+	for _, p := range []Program{Kube(), Kwok(), Kubectl(), FastKubectl(), Vault(), Bridge(), Agent(), CLI(),
 		Embedded(), Testenv(), Demo()} {
 		for _, source := range p.Sources {
 			if _, err := os.Stat(filepath.Join(root, p.Module, source)); err != nil {
@@ -246,15 +247,15 @@ func TestTheProjectsProgramsAreThoseThatExist(t *testing.T) {
 	}
 }
 
-// TestAProgramIsBuiltAgainWhenOneOfItsPackagesChanges has the sources of each program hold all that is compiled for it:
+// TestPrograms_SourcesCoverAllPackages has the sources of each program hold all that is compiled for it:
 // suites would run an old one otherwise.
-func TestAProgramIsBuiltAgainWhenOneOfItsPackagesChanges(t *testing.T) {
+func TestPrograms_SourcesCoverAllPackages(t *testing.T) {
 	root, err := Root()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, p := range []Program{Kubectl(), Bridge(), Agent(), CLI(), Embedded(), Faultnet(), Testenv(), Demo()} {
-		out, err := Run(t.Context(), root, Flags(), "go", "list", "-deps", "-tags="+tags, "-f",
+		out, err := Run(t.Context(), root, Flags(), "go", "list", "-deps", "-tags="+buildTags, "-f",
 			"{{with .Module}}{{if .Main}}{{$.Dir}}{{end}}{{end}}", p.Package)
 		if err != nil {
 			t.Fatal(err)
@@ -273,14 +274,14 @@ func TestAProgramIsBuiltAgainWhenOneOfItsPackagesChanges(t *testing.T) {
 	}
 }
 
-func TestAReleaseWithoutOneOfTodaysFoldersCanBeBuilt(t *testing.T) {
+func TestHas_ToleratesMissingSourceDirectories(t *testing.T) {
 	release := &Cache{Root: t.TempDir(), Dir: t.TempDir()}
 	if _, err := release.Has(t.Context(), Bridge(), Agent(), CLI()); err != nil {
 		t.Error(err)
 	}
 }
 
-func TestAMissingToolIsNamedWithItsPackages(t *testing.T) {
+func TestTool_ErrorListsPackages(t *testing.T) {
 	t.Setenv("FAIRLEAD_INSTALL", "no")
 	cache := &Cache{Dir: t.TempDir()}
 	_, err := cache.Tool(t.Context(), Tool{

@@ -26,19 +26,19 @@ type Clouddriver struct {
 	// ClassPath has the Kubernetes provider and SQL; Main is the class to start.
 	ClassPath, Main string
 	// Place says where it was found.
-	Place string
+	Source string
 }
 
 // place is somewhere that may have Clouddrivers.
-type place struct {
+type clouddriverSource struct {
 	name string
 	// offers are those that it has. For an image's sake it is told which release is wanted; others ignore that. An
 	// error is absent if there is no such place, and otherwise says what is wrong with one that somebody named.
-	offers func(ctx context.Context, asked string) ([]offer, error)
+	candidates func(ctx context.Context, requested string) ([]candidate, error)
 }
 
 // offer is a Clouddriver that a place has.
-type offer struct {
+type candidate struct {
 	version version
 	// tag is a further name for it, which wins over the version.
 	tag        string
@@ -47,29 +47,32 @@ type offer struct {
 }
 
 // absent says why a place that nobody named has nothing.
-type absent string
+type unavailableError string
 
-func (a absent) Error() string { return string(a) }
+func (a unavailableError) Error() string { return string(a) }
 
 // places are where a Clouddriver is looked for, in this order.
-func (c *Cache) places() []place {
-	var all []place
-	if given := os.Getenv(repositoryVariable); given != "" {
-		all = append(all, place{repositoryVariable + "=" + given, func(context.Context, string) ([]offer, error) {
-			return c.namedRepository(given)
-		}})
+func (c *Cache) clouddriverSources() []clouddriverSource {
+	var all []clouddriverSource
+	if value := os.Getenv(repositoryVariable); value != "" {
+		all = append(all, clouddriverSource{repositoryVariable + "=" + value,
+			func(context.Context, string) ([]candidate, error) {
+				return c.configuredRepositoryCandidates(value)
+			}})
 	}
 	if local := localRepository(); local != "" {
-		all = append(all, place{"the local Maven repository " + local, func(context.Context, string) ([]offer, error) {
-			return c.repositoryOffers(local, local)
+		all = append(all, clouddriverSource{"the local Maven repository " + local,
+			func(context.Context, string) ([]candidate, error) {
+				return c.repositoryCandidates(local, local)
+			}})
+	}
+	if value := os.Getenv(homeVariable); value != "" {
+		all = append(all, clouddriverSource{homeVariable + "=" + value, func(context.Context, string) ([]candidate,
+			error) {
+			return homeCandidates(value)
 		}})
 	}
-	if given := os.Getenv(homeVariable); given != "" {
-		all = append(all, place{homeVariable + "=" + given, func(context.Context, string) ([]offer, error) {
-			return namedHome(given)
-		}})
-	}
-	return append(all, c.imagePlace(os.Getenv(imageVariable)))
+	return append(all, c.imageSource(os.Getenv(imageVariable)))
 }
 
 // Clouddriver finds a release (1.38, 2026.2, 2026.2.3, main-204), or the newest one if it is empty, in the first place
@@ -81,47 +84,49 @@ func (c *Cache) Clouddriver(ctx context.Context, release string) (*Clouddriver, 
 	if release == Host {
 		return c.pluginHost(ctx)
 	}
-	return c.find(ctx, release, func(o offer) bool { return o.tag == release || o.version.is(release) })
+	return c.find(ctx, release, func(o candidate) bool { return o.tag == release || o.version.matches(release) })
 }
 
 // ClouddriverLike finds a release or, where that is missing, the newest one of the same generation: tests that want
 // both generations do with any.
-func (c *Cache) ClouddriverLike(ctx context.Context, release string) (*Clouddriver, error) {
+func (c *Cache) ClouddriverOrSameGeneration(ctx context.Context, release string) (*Clouddriver, error) {
 	found, err := c.Clouddriver(ctx, release)
 	var missing *MissingError
 	if !errors.As(err, &missing) || missing.Part != "clouddriver" {
 		return found, err
 	}
-	like := versionOf(release).generation()
-	found, other := c.find(ctx, release, func(o offer) bool { return o.generation == like })
-	if other != nil {
+	generation := versionOf(release).generation()
+	found, fallbackErr := c.find(ctx, release, func(o candidate) bool { return o.generation == generation })
+	if fallbackErr != nil {
 		return nil, err
 	}
 	return found, nil
 }
 
-func (c *Cache) find(ctx context.Context, release string, wanted func(offer) bool) (*Clouddriver, error) {
-	var looked []string
-	for _, place := range c.places() {
-		offers, err := place.offers(ctx, release)
-		var none absent
-		if errors.As(err, &none) {
-			looked = append(looked, none.Error())
+func (c *Cache) find(ctx context.Context, release string, matches func(candidate) bool) (*Clouddriver, error) {
+	var searched []string
+	for _, source := range c.clouddriverSources() {
+		candidates, err := source.candidates(ctx, release)
+		var unavailable unavailableError
+		if errors.As(err, &unavailable) {
+			searched = append(searched, unavailable.Error())
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		looked = append(looked, place.name+" has "+listed(offers))
-		offers = slices.DeleteFunc(offers, func(o offer) bool { return !wanted(o) })
-		if len(offers) == 0 {
+		searched = append(searched, source.name+" has "+formatReleases(candidates))
+		candidates = slices.DeleteFunc(candidates, func(o candidate) bool { return !matches(o) })
+		if len(candidates) == 0 {
 			continue
 		}
-		return take(ctx, place, slices.MaxFunc(offers, func(a, b offer) int { return a.version.compare(b.version) }))
+		return resolveCandidate(ctx, source, slices.MaxFunc(candidates, func(a, b candidate) int {
+			return a.version.compare(b.version)
+		}))
 	}
 	return nil, &MissingError{
 		Part:  "clouddriver",
-		Cause: errors.New(strings.Join(looked, "; ")),
+		Cause: errors.New(strings.Join(searched, "; ")),
 		Text: strings.TrimSpace("Clouddriver "+release) + " was not found. Set " +
 			repositoryVariable + " to a Maven repository, " + homeVariable + " to an unpacked distribution or " +
 			imageVariable +
@@ -129,17 +134,17 @@ func (c *Cache) find(ctx context.Context, release string, wanted func(offer) boo
 	}
 }
 
-func listed(offers []offer) string {
+func formatReleases(candidates []candidate) string {
 	var all []string
-	for _, o := range offers {
+	for _, o := range candidates {
 		all = append(all, o.version.release())
 	}
 	return cmp.Or(strings.Join(all, ", "), "none")
 }
 
-func take(ctx context.Context, from place, o offer) (*Clouddriver, error) {
-	if o.version.compare(oldest) < 0 {
-		return nil, fmt.Errorf("%s has Clouddriver %s, which is %s", from.name, o.version, tooOld)
+func resolveCandidate(ctx context.Context, from clouddriverSource, o candidate) (*Clouddriver, error) {
+	if o.version.compare(minVersion) < 0 {
+		return nil, fmt.Errorf("%s has Clouddriver %s, which is %s", from.name, o.version, tooOldMessage)
 	}
 	classPath, err := o.classPath(ctx)
 	if err != nil {
@@ -150,12 +155,12 @@ func take(ctx context.Context, from place, o offer) (*Clouddriver, error) {
 		Generation: generationOf(filepath.SplitList(classPath), o.version),
 		ClassPath:  classPath,
 		Main:       "com.netflix.spinnaker.clouddriver.Main",
-		Place:      from.name,
+		Source:     from.name,
 	}, nil
 }
 
 // full makes a sentence of an error because of a full disk; remedy is what to do if no room can be made there.
-func full(err error, directory, remedy string) error {
+func explainDiskFull(err error, directory, remedy string) error {
 	if err == nil || !strings.Contains(strings.ToLower(err.Error()), "no space left on device") {
 		return err
 	}

@@ -16,11 +16,11 @@ const (
 	// clouddriverHome is where official images have Clouddriver.
 	clouddriverHome = "/opt/clouddriver"
 	// engineLimit is how long Docker's engine may take to say that it is there.
-	engineLimit = 5 * time.Second
+	engineTimeout = 5 * time.Second
 	// registryLimit is how long a registry may take to say that it has the image.
-	registryLimit = 20 * time.Second
+	registryTimeout = 20 * time.Second
 	// pullLimit and copyLimit are for an image of 1 to 2 GB.
-	pullLimit, copyLimit = 20 * time.Minute, 5 * time.Minute
+	pullTimeout, copyTimeout = 20 * time.Minute, 5 * time.Minute
 )
 
 // officialImage is Spinnaker's own image of a release.
@@ -38,36 +38,36 @@ func officialImage(release string) string {
 }
 
 // imagePlace is the image that somebody named, or else the official one of the release that is wanted.
-func (c *Cache) imagePlace(given string) place {
+func (c *Cache) imageSource(configured string) clouddriverSource {
 	name := "the official Docker image"
-	if given != "" {
-		name = imageVariable + "=" + given
+	if configured != "" {
+		name = imageVariable + "=" + configured
 	}
-	return place{name, func(ctx context.Context, asked string) ([]offer, error) {
-		image, tag := given, asked
-		if given == "" {
-			image = officialImage(asked)
-		} else if at := strings.LastIndex(path.Base(given), ":"); at >= 0 {
-			tag = path.Base(given)[at+1:]
+	return clouddriverSource{name, func(ctx context.Context, requested string) ([]candidate, error) {
+		image, tag := configured, requested
+		if configured == "" {
+			image = officialImage(requested)
+		} else if at := strings.LastIndex(path.Base(configured), ":"); at >= 0 {
+			tag = path.Base(configured)[at+1:]
 		}
 		home, err := c.unpackImage(ctx, imageService{
 			name: "Clouddriver", homeVariable: homeVariable,
-			validate: func(home string) error { _, err := unpacked(home); return err },
-		}, image, given != "")
+			validate: func(home string) error { _, err := readClouddriverHome(home); return err },
+		}, image, configured != "")
 		if err == nil {
-			var o offer
-			if o, err = unpacked(home); err == nil {
+			var o candidate
+			if o, err = readClouddriverHome(home); err == nil {
 				o.tag = tag
-				return []offer{o}, nil
+				return []candidate{o}, nil
 			}
 		}
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		if given == "" {
-			return nil, absent(fmt.Sprintf("no image %s: %v", image, err))
+		if configured == "" {
+			return nil, unavailableError(fmt.Sprintf("no image %s: %v", image, err))
 		}
-		return nil, fmt.Errorf("%s=%s: %w", imageVariable, given, err)
+		return nil, fmt.Errorf("%s=%s: %w", imageVariable, configured, err)
 	}}
 }
 
@@ -82,50 +82,50 @@ type imageService struct {
 }
 
 // unpackImage copies a service out of an image into the cache, once, and returns its directory.
-func (c *Cache) unpackImage(ctx context.Context, service imageService, image string, named bool) (string, error) {
+func (c *Cache) unpackImage(ctx context.Context, service imageService, image string, explicit bool) (string, error) {
 	entry, home := strings.ToLower(service.name)+"-image", "/opt/"+strings.ToLower(service.name)
 	docker, err := exec.LookPath("docker")
 	if err != nil {
 		return "", errors.New("docker not found in PATH: install Docker, or set " +
 			service.homeVariable)
 	}
-	run := func(limit time.Duration, arguments ...string) (string, error) {
-		limited, cancel := context.WithTimeout(ctx, limit)
+	run := func(timeout time.Duration, arguments ...string) (string, error) {
+		timeoutCtx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		out, err := Run(limited, "/", nil, docker, arguments...)
+		out, err := Run(timeoutCtx, "/", nil, docker, arguments...)
 		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-			err = fmt.Errorf("docker %s timed out after %v", arguments[0], limit)
+			err = fmt.Errorf("docker %s timed out after %v", arguments[0], timeout)
 		}
 		return strings.TrimSpace(out), err
 	}
-	if _, err := run(engineLimit, "version", "--format", "{{.Server.Version}}"); err != nil {
+	if _, err := run(engineTimeout, "version", "--format", "{{.Server.Version}}"); err != nil {
 		return "", fmt.Errorf("cannot connect to Docker: start it, or set %s (%s)",
 			service.homeVariable, lastLine(err))
 	}
-	id, err := run(engineLimit, "image", "inspect", "--format", "{{.Id}}", image)
+	id, err := run(engineTimeout, "image", "inspect", "--format", "{{.Id}}", image)
 	if err != nil {
-		if os.Getenv("FAIRLEAD_INSTALL") == "no" && !named {
+		if os.Getenv("FAIRLEAD_INSTALL") == "no" && !explicit {
 			return "", errors.New("the image is not present, and FAIRLEAD_INSTALL=no disables pulling")
 		}
 		if err := c.pull(ctx, docker, image); err != nil {
 			return "", err
 		}
-		if id, err = run(engineLimit, "image", "inspect", "--format", "{{.Id}}", image); err != nil {
+		if id, err = run(engineTimeout, "image", "inspect", "--format", "{{.Id}}", image); err != nil {
 			return "", err
 		}
 	}
 	return c.Once(ctx, entry, strings.ReplaceAll(id, ":", "-"), func(to string) error {
-		c.tell("copying %s from the image %s", service.name, image)
-		container, err := run(copyLimit, "create", image)
+		c.reportProgress("copying %s from the image %s", service.name, image)
+		container, err := run(copyTimeout, "create", image)
 		if err != nil {
 			return err
 		}
 		defer func() {
-			limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), copyLimit)
+			timeoutCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), copyTimeout)
 			defer cancel()
-			_, _ = Run(limited, "/", nil, docker, "rm", "--force", container)
+			_, _ = Run(timeoutCtx, "/", nil, docker, "rm", "--force", container)
 		}()
-		_, err = run(copyLimit, "cp", container+":"+home, to)
+		_, err = run(copyTimeout, "cp", container+":"+home, to)
 		if err == nil {
 			err = service.validate(to)
 		}
@@ -133,52 +133,52 @@ func (c *Cache) unpackImage(ctx context.Context, service imageService, image str
 			err = fmt.Errorf("the image has no %s in %s (%s); use an image with the official layout",
 				service.name, home, lastLine(err))
 		}
-		return full(err, c.Dir, "set FAIRLEAD_CACHE to another directory")
+		return explainDiskFull(err, c.Dir, "set FAIRLEAD_CACHE to another directory")
 	})
 }
 
 // pull fetches an image. A registry that says nothing at first, and one that stops in the middle, end it.
 func (c *Cache) pull(ctx context.Context, docker, image string) error {
-	c.tell("pulling the image %s (1 to 2 GB)", image)
-	limited, cancel := context.WithTimeout(ctx, pullLimit)
+	c.reportProgress("pulling the image %s (1 to 2 GB)", image)
+	timeoutCtx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
-	command := exec.CommandContext(limited, docker, "pull", image)
+	command := exec.CommandContext(timeoutCtx, docker, "pull", image)
 	command.WaitDelay = 10 * time.Second
 	out, err := command.StdoutPipe()
 	if err != nil {
 		return err
 	}
-	var problems strings.Builder
-	command.Stderr = &problems
+	var stderr strings.Builder
+	command.Stderr = &stderr
 	if err := command.Start(); err != nil {
 		return err
 	}
-	silent := time.AfterFunc(registryLimit, cancel)
-	layers, done, told := 0, 0, time.Now()
+	firstLineTimer := time.AfterFunc(registryTimeout, cancel)
+	layers, done, lastReport := 0, 0, time.Now()
 	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if silent.Stop(); strings.HasSuffix(lines.Text(), ": Pulling fs layer") {
+		if firstLineTimer.Stop(); strings.HasSuffix(lines.Text(), ": Pulling fs layer") {
 			layers++
 		}
 		if strings.HasSuffix(lines.Text(), ": Pull complete") {
 			done++
 		}
-		if time.Since(told) > 10*time.Second {
-			c.tell("pulled %d of %d layers", done, layers)
-			told = time.Now()
+		if time.Since(lastReport) > 10*time.Second {
+			c.reportProgress("pulled %d of %d layers", done, layers)
+			lastReport = time.Now()
 		}
 	}
 	err = command.Wait()
-	silent.Stop()
+	firstLineTimer.Stop()
 	switch {
 	case err == nil || ctx.Err() != nil:
 		return ctx.Err()
-	case errors.Is(limited.Err(), context.DeadlineExceeded):
-		return fmt.Errorf("the pull timed out after %v", pullLimit)
-	case limited.Err() != nil:
-		return fmt.Errorf("the registry did not respond within %v", registryLimit)
+	case errors.Is(timeoutCtx.Err(), context.DeadlineExceeded):
+		return fmt.Errorf("the pull timed out after %v", pullTimeout)
+	case timeoutCtx.Err() != nil:
+		return fmt.Errorf("the registry did not respond within %v", registryTimeout)
 	}
-	err = fmt.Errorf("the pull failed: %s", lastLine(errors.New(problems.String())))
-	return full(err, "Docker's data directory", "move it to a larger disk")
+	err = fmt.Errorf("the pull failed: %s", lastLine(errors.New(stderr.String())))
+	return explainDiskFull(err, "Docker's data directory", "move it to a larger disk")
 }
 
 // lastLine is what a program said in the end.

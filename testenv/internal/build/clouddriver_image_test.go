@@ -13,18 +13,18 @@ import (
 
 // fakeDocker puts a program called docker into PATH, which does what a shell script says; $1 is the command. Real
 // engines do not fail when a test wants them to. What it was asked for is in the file that is returned.
-func fakeDocker(t *testing.T, script string) (asked string) {
+func fakeDocker(t *testing.T, script string) (callLog string) {
 	t.Helper()
-	bin, asked := t.TempDir(), filepath.Join(t.TempDir(), "asked")
-	program := fmt.Sprintf("#!/bin/sh\nPATH=/bin:/usr/bin\necho \"$*\" >>'%s'\ncase $1 in\n%s\nesac\n", asked, script)
+	bin, callLog := t.TempDir(), filepath.Join(t.TempDir(), "asked")
+	program := fmt.Sprintf("#!/bin/sh\nPATH=/bin:/usr/bin\necho \"$*\" >>'%s'\ncase $1 in\n%s\nesac\n", callLog, script)
 	if err := os.WriteFile(filepath.Join(bin, "docker"), []byte(program), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", bin)
-	return asked
+	return callLog
 }
 
-func read(t *testing.T, path string) string {
+func readFile(t *testing.T, path string) string {
 	t.Helper()
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -33,12 +33,12 @@ func read(t *testing.T, path string) string {
 	return string(content)
 }
 
-func TestAnImageIsPulledOnceAndItsClouddriverKept(t *testing.T) {
-	cache := bare(t)
-	var told []string
-	cache.Tell = func(text string) { told = append(told, text) }
-	home, pulled := distribution(t, "2026.1-14", "3.1.12"), filepath.Join(t.TempDir(), "pulled")
-	asked := fakeDocker(t, fmt.Sprintf(`
+func TestImage_IsPulledAndUnpackedOnce(t *testing.T) {
+	cache := newIsolatedCache(t)
+	var messages []string
+	cache.OnProgress = func(text string) { messages = append(messages, text) }
+	home, pulled := fakeDistribution(t, "2026.1-14", "3.1.12"), filepath.Join(t.TempDir(), "pulled")
+	callLog := fakeDocker(t, fmt.Sprintf(`
 version) echo 28.0 ;;
 image) test -e %[1]s || exit 1; echo sha256:0815 ;;
 pull) echo "2026.1.2: Pulling from clouddriver"; echo "a: Pulling fs layer"; echo "a: Pull complete"; touch %[1]s ;;
@@ -50,23 +50,23 @@ cp) test "$2" = box:/opt/clouddriver && cp -r %[2]s "$3" ;;`, pulled, home))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if found.Release != "2026.1-14" || found.Generation != Jakarta || !complete(found.ClassPath) {
+		if found.Release != "2026.1-14" || found.Generation != Jakarta || !isClassPathComplete(found.ClassPath) {
 			t.Errorf("%q: %+v", release, found)
 		}
 	}
-	commands := read(t, asked)
+	commands := readFile(t, callLog)
 	for _, command := range []string{"pull mirror.example:5000/", "create ", "cp ", "rm --force box"} {
 		if got := strings.Count(commands, command); got != 1 {
 			t.Errorf("docker %s: %d times:\n%s", command, got, commands)
 		}
 	}
-	if !strings.Contains(strings.Join(told, "\n"), "pulling the image mirror.example:5000/clouddriver:2026.1.2") {
-		t.Errorf("the pull was not reported: %q", told)
+	if !strings.Contains(strings.Join(messages, "\n"), "pulling the image mirror.example:5000/clouddriver:2026.1.2") {
+		t.Errorf("the pull was not reported: %q", messages)
 	}
 }
 
-func TestAnImageThatCannotBeUsedIsNamedWithTheReason(t *testing.T) {
-	const there = "version) echo 28.0 ;;\nimage) echo sha256:4711 ;;\ncreate) echo box ;;\n"
+func TestImage_ReportsUnusableImage(t *testing.T) {
+	const imagePresent = "version) echo 28.0 ;;\nimage) echo sha256:4711 ;;\ncreate) echo box ;;\n"
 	for _, test := range []struct{ name, script, want string }{
 		{
 			"no engine", `version) echo "Cannot connect to the Docker daemon." >&2; exit 1 ;;`,
@@ -77,19 +77,19 @@ func TestAnImageThatCannotBeUsedIsNamedWithTheReason(t *testing.T) {
 			"the pull failed: manifest unknown",
 		},
 		{
-			"no Clouddriver", there +
+			"no Clouddriver", imagePresent +
 				`cp) echo "Could not find the file /opt/clouddriver in container box" >&2; exit 1 ;;`,
 			"use an image with the official layout",
 		},
-		{"other files", there + `cp) mkdir "$3" ;;`, "lib/clouddriver-web*.jar not found"},
+		{"other files", imagePresent + `cp) mkdir "$3" ;;`, "lib/clouddriver-web*.jar not found"},
 		{
-			"full disk", there + `cp) echo "write /lib/a.jar: no space left on device" >&2; exit 1 ;;`,
+			"full disk", imagePresent + `cp) echo "write /lib/a.jar: no space left on device" >&2; exit 1 ;;`,
 			"free some space, or set FAIRLEAD_CACHE to another directory",
 		},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			cache := bare(t)
-			asked := fakeDocker(t, test.script)
+			cache := newIsolatedCache(t)
+			callLog := fakeDocker(t, test.script)
 			t.Setenv(imageVariable, "clouddriver:mine")
 			_, err := cache.Clouddriver(t.Context(), "")
 			var missing *MissingError
@@ -101,7 +101,7 @@ func TestAnImageThatCannotBeUsedIsNamedWithTheReason(t *testing.T) {
 					t.Errorf("%q is not in: %v", part, err)
 				}
 			}
-			commands := read(t, asked)
+			commands := readFile(t, callLog)
 			if strings.Contains(commands, "create") != strings.Contains(commands, "rm --force box") {
 				t.Errorf("a container was not removed:\n%s", commands)
 			}
@@ -112,15 +112,15 @@ func TestAnImageThatCannotBeUsedIsNamedWithTheReason(t *testing.T) {
 	}
 }
 
-func TestTheOfficialImageIsOneOfSeveralPlaces(t *testing.T) {
-	cache := bare(t)
-	asked := fakeDocker(t, "version) echo 28.0 ;;\nimage) exit 1 ;;\npull) echo 'no route to host' >&2; exit 1 ;;")
+func TestImage_OfficialImageIsOptional(t *testing.T) {
+	cache := newIsolatedCache(t)
+	callLog := fakeDocker(t, "version) echo 28.0 ;;\nimage) exit 1 ;;\npull) echo 'no route to host' >&2; exit 1 ;;")
 	_, err := cache.Clouddriver(t.Context(), "1.36")
 	var missing *MissingError
 	if !errors.As(err, &missing) || !strings.Contains(err.Error(), "FAIRLEAD_INSTALL=no") {
 		t.Errorf("with FAIRLEAD_INSTALL=no: %v", err)
 	}
-	if commands := read(t, asked); strings.Contains(commands, "pull") {
+	if commands := readFile(t, callLog); strings.Contains(commands, "pull") {
 		t.Errorf("FAIRLEAD_INSTALL=no did not prevent the pull:\n%s", commands)
 	}
 	t.Setenv("FAIRLEAD_INSTALL", "")
@@ -145,9 +145,9 @@ func TestTheOfficialImageIsOneOfSeveralPlaces(t *testing.T) {
 	}
 }
 
-// TestClouddriverIsTakenFromARealImage has an engine make an image of the shape of official ones.
+// TestImage_UnpacksWithRealDocker has an engine make an image of the shape of official ones.
 // integration/install/with-docker starts an engine for a command.
-func TestClouddriverIsTakenFromARealImage(t *testing.T) {
+func TestImage_UnpacksWithRealDocker(t *testing.T) {
 	docker, err := exec.LookPath("docker")
 	if err == nil {
 		_, err = Run(t.Context(), "/", nil, docker, "version", "--format", "{{.Server.Version}}")
@@ -156,17 +156,17 @@ func TestClouddriverIsTakenFromARealImage(t *testing.T) {
 		t.Skipf("needs docker: %v", err)
 	}
 	const image = "fairlead-testenv/clouddriver:local"
-	shape := t.TempDir()
-	if err := os.CopyFS(filepath.Join(shape, "clouddriver"),
-		os.DirFS(distribution(t, "5.90.2", "2.7.18"))); err != nil {
+	buildDir := t.TempDir()
+	if err := os.CopyFS(filepath.Join(buildDir, "clouddriver"),
+		os.DirFS(fakeDistribution(t, "5.90.2", "2.7.18"))); err != nil {
 		t.Fatal(err)
 	}
 	dockerfile := "FROM scratch\nCOPY clouddriver /opt/clouddriver\nCMD [\"/opt/clouddriver/bin/clouddriver\"]\n"
-	if err := os.WriteFile(filepath.Join(shape, "Dockerfile"), []byte(dockerfile), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(buildDir, "Dockerfile"), []byte(dockerfile), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	noBuildKit := []string{"DOCKER_BUILDKIT=0"} // it is a program of its own
-	if _, err := Run(t.Context(), "/", noBuildKit, docker, "build", "--quiet", "--tag", image, shape); err != nil {
+	if _, err := Run(t.Context(), "/", noBuildKit, docker, "build", "--quiet", "--tag", image, buildDir); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -175,14 +175,14 @@ func TestClouddriverIsTakenFromARealImage(t *testing.T) {
 		}
 	})
 	path := os.Getenv("PATH")
-	cache := bare(t)
+	cache := newIsolatedCache(t)
 	t.Setenv("PATH", path)
 	t.Setenv(imageVariable, image)
 	found, err := cache.Clouddriver(t.Context(), "1.36")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if found.Release != "1.36" || found.Generation != Javax || !complete(found.ClassPath) {
+	if found.Release != "1.36" || found.Generation != Javax || !isClassPathComplete(found.ClassPath) {
 		t.Errorf("%+v", found)
 	}
 	left, err := Run(t.Context(), "/", nil, docker, "ps", "--all", "--quiet", "--filter", "ancestor="+image)

@@ -13,34 +13,34 @@ import (
 )
 
 const (
-	group = "io.spinnaker.clouddriver"
+	clouddriverGroupID = "io.spinnaker.clouddriver"
 	// fetchLimit is how long registries may take. The libraries of a Clouddriver are about 400 jars, 500 MB.
-	fetchLimit = 15 * time.Minute
+	mavenDownloadTimeout = 15 * time.Minute
 )
 
 // wanted are the artifacts that a class path starts from, if the repository has them; the first two it must have.
-var wanted = []string{"clouddriver-web", "clouddriver-kubernetes", "clouddriver-sql", "clouddriver-sql-mysql"}
+var rootArtifacts = []string{"clouddriver-web", "clouddriver-kubernetes", "clouddriver-sql", "clouddriver-sql-mysql"}
 
 // namedRepository are the Clouddrivers of a repository that somebody named.
-func (c *Cache) namedRepository(given string) ([]offer, error) {
-	repository, err := filepath.Abs(given)
+func (c *Cache) configuredRepositoryCandidates(value string) ([]candidate, error) {
+	repository, err := filepath.Abs(value)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := os.Stat(repository); errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s=%s: directory not found; set it to a directory with the Maven repository layout",
-			repositoryVariable, given)
+			repositoryVariable, value)
 	}
-	offers, err := c.repositoryOffers(repository, localRepository())
-	if err == nil && len(offers) == 0 {
+	candidates, err := c.repositoryCandidates(repository, localRepository())
+	if err == nil && len(candidates) == 0 {
 		err = fmt.Errorf("%s=%s: the repository has no Clouddriver with the Kubernetes provider (%s, %s)",
-			repositoryVariable, given, jarPath(wanted[0], "VERSION"), jarPath(wanted[1], "VERSION"))
+			repositoryVariable, value, jarPath(rootArtifacts[0], "VERSION"), jarPath(rootArtifacts[1], "VERSION"))
 	}
-	return offers, err
+	return candidates, err
 }
 
 func jarPath(artifact, version string) string {
-	return filepath.Join(artifactPath(group, artifact, version), artifact+"-"+version+".jar")
+	return filepath.Join(artifactPath(clouddriverGroupID, artifact, version), artifact+"-"+version+".jar")
 }
 
 func artifactPath(group, artifact, version string) string {
@@ -49,21 +49,24 @@ func artifactPath(group, artifact, version string) string {
 
 // repositoryOffers are the Clouddrivers of a repository. Nobody else is asked: registries that have none take minutes
 // to say so. What Clouddriver needs besides may come from them, into local.
-func (c *Cache) repositoryOffers(repository, local string) ([]offer, error) {
-	versions, err := os.ReadDir(filepath.Join(repository, artifactPath(group, "clouddriver-web", "")))
+func (c *Cache) repositoryCandidates(repository, local string) ([]candidate, error) {
+	versions, err := os.ReadDir(filepath.Join(repository, artifactPath(clouddriverGroupID, "clouddriver-web", "")))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	var offers []offer
+	var candidates []candidate
 	for _, entry := range versions {
 		v := entry.Name()
-		if !exists(repository, jarPath(wanted[0], v)) || !exists(repository, jarPath(wanted[1], v)) {
+		if !exists(repository, jarPath(rootArtifacts[0], v)) || !exists(repository, jarPath(rootArtifacts[1], v)) {
 			continue
 		}
-		take := func(ctx context.Context) (string, error) { return c.repositoryClassPath(ctx, repository, local, v) }
-		offers = append(offers, offer{version: version(v), generation: version(v).generation(), classPath: take})
+		getClassPath := func(ctx context.Context) (string, error) {
+			return c.repositoryClassPath(ctx, repository, local, v)
+		}
+		candidates = append(candidates, candidate{version: version(v), generation: version(v).generation(),
+			classPath: getClassPath})
 	}
-	return offers, nil
+	return candidates, nil
 }
 
 func exists(repository, path string) bool {
@@ -71,13 +74,13 @@ func exists(repository, path string) bool {
 	return err == nil
 }
 
-var localArgument = regexp.MustCompile(`-Dmaven\.repo\.local=(\S+)`)
-var localSetting = regexp.MustCompile(`<localRepository>\s*([^<]*?)\s*</localRepository>`)
+var localRepositoryFlag = regexp.MustCompile(`-Dmaven\.repo\.local=(\S+)`)
+var localRepositorySetting = regexp.MustCompile(`<localRepository>\s*([^<]*?)\s*</localRepository>`)
 
 // localRepository is where Maven keeps artifacts; empty for a user without a home.
 func localRepository() string {
 	for _, variable := range []string{"MAVEN_ARGS", "MAVEN_OPTS"} {
-		if found := localArgument.FindStringSubmatch(os.Getenv(variable)); found != nil {
+		if found := localRepositoryFlag.FindStringSubmatch(os.Getenv(variable)); found != nil {
 			return found[1]
 		}
 	}
@@ -86,7 +89,7 @@ func localRepository() string {
 		return ""
 	}
 	if settings, err := os.ReadFile(filepath.Join(home, ".m2", "settings.xml")); err == nil {
-		if found := localSetting.FindSubmatch(settings); found != nil && len(found[1]) > 0 {
+		if found := localRepositorySetting.FindSubmatch(settings); found != nil && len(found[1]) > 0 {
 			return strings.ReplaceAll(string(found[1]), "${user.home}", home)
 		}
 	}
@@ -94,7 +97,7 @@ func localRepository() string {
 }
 
 // pom is a project whose only purpose is the class path of a Clouddriver.
-func pom(repository, version string) string {
+func classPathPOM(repository, version string) string {
 	var b strings.Builder
 	line := func(format string, arguments ...any) { _, _ = fmt.Fprintf(&b, format+"\n", arguments...) }
 	line(`<project xmlns="http://maven.apache.org/POM/4.0.0">`)
@@ -106,7 +109,7 @@ func pom(repository, version string) string {
 	for _, bom := range [][2]string{
 		// The first one wins: Clouddriver's pins artifacts of kork that kork's own has in versions that were never
 		// published.
-		{group, "clouddriver-bom"}, {"io.spinnaker.kork", "kork-bom"},
+		{clouddriverGroupID, "clouddriver-bom"}, {"io.spinnaker.kork", "kork-bom"},
 	} {
 		if exists(repository, filepath.Join(artifactPath(bom[0], bom[1], version), bom[1]+"-"+version+".pom")) {
 			line(`<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version>`, bom[0], bom[1],
@@ -115,10 +118,10 @@ func pom(repository, version string) string {
 		}
 	}
 	line(`</dependencies></dependencyManagement><dependencies>`)
-	for _, artifact := range wanted {
+	for _, artifact := range rootArtifacts {
 		if exists(repository, jarPath(artifact, version)) {
 			// The old servlet API would shadow the one that Spring Boot's Tomcat brings.
-			line(`<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version>`, group, artifact,
+			line(`<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version>`, clouddriverGroupID, artifact,
 				version)
 			line(`<exclusions><exclusion><groupId>javax.servlet</groupId><artifactId>servlet-api</artifactId></exclusion>`)
 			line(`</exclusions></dependency>`)
@@ -130,15 +133,15 @@ func pom(repository, version string) string {
 
 // repositoryClassPath resolves the class path of a Clouddriver that a repository has.
 func (c *Cache) repositoryClassPath(ctx context.Context, repository, local, version string) (string, error) {
-	project := pom(repository, version)
+	project := classPathPOM(repository, version)
 	// What is built again under its old version may need other artifacts.
-	poms := filepath.Join(repository, artifactPath(group, "clouddriver-web", version),
+	poms := filepath.Join(repository, artifactPath(clouddriverGroupID, "clouddriver-web", version),
 		"clouddriver-web-"+version+".pom")
 	key, err := Digest([]string{poms}, project, local)
 	if err != nil {
 		return "", err
 	}
-	resolve := func(path string) error { return c.resolve(ctx, version, project, path) }
+	resolve := func(path string) error { return c.resolveClassPath(ctx, version, project, path) }
 	for range 2 {
 		path, err := c.Once(ctx, "class-path-"+version, key, resolve)
 		if err != nil {
@@ -148,7 +151,7 @@ func (c *Cache) repositoryClassPath(ctx context.Context, repository, local, vers
 		if err != nil {
 			return "", err
 		}
-		if classPath := strings.TrimSpace(string(content)); complete(classPath) {
+		if classPath := strings.TrimSpace(string(content)); isClassPathComplete(classPath) {
 			return classPath, nil
 		}
 		// Somebody emptied Maven's local repository.
@@ -159,7 +162,7 @@ func (c *Cache) repositoryClassPath(ctx context.Context, repository, local, vers
 	return "", fmt.Errorf("the class path of Clouddriver %s names files that Maven did not leave in %s", version, local)
 }
 
-func complete(classPath string) bool {
+func isClassPathComplete(classPath string) bool {
 	for _, jar := range filepath.SplitList(classPath) {
 		if _, err := os.Stat(jar); err != nil {
 			return false
@@ -169,7 +172,7 @@ func complete(classPath string) bool {
 }
 
 // resolve writes a project's class path to a file.
-func (c *Cache) resolve(ctx context.Context, version, project, path string) error {
+func (c *Cache) resolveClassPath(ctx context.Context, version, project, path string) error {
 	directory, err := os.MkdirTemp(c.Dir, "resolve-")
 	if err != nil {
 		return err
@@ -178,8 +181,8 @@ func (c *Cache) resolve(ctx context.Context, version, project, path string) erro
 	if err := os.WriteFile(filepath.Join(directory, "pom.xml"), []byte(project), 0o644); err != nil {
 		return err
 	}
-	c.tell("resolving the class path of Clouddriver %s with Maven (about 400 jars)", version)
-	if err := c.maven(ctx, directory, "dependency:build-classpath", "-Dmdep.outputFile="+path); err != nil {
+	c.reportProgress("resolving the class path of Clouddriver %s with Maven (about 400 jars)", version)
+	if err := c.runMaven(ctx, directory, "dependency:build-classpath", "-Dmdep.outputFile="+path); err != nil {
 		return fmt.Errorf("the libraries of Clouddriver %s: %w", version, err)
 	}
 	return nil
@@ -187,12 +190,12 @@ func (c *Cache) resolve(ctx context.Context, version, project, path string) erro
 
 // maven runs goals in a project: without the network if everything is there, and otherwise with deadlines, since a
 // registry may hang.
-func (c *Cache) maven(ctx context.Context, project string, goals ...string) error {
+func (c *Cache) runMaven(ctx context.Context, project string, goals ...string) error {
 	maven, err := c.Tool(ctx, Maven())
 	if err != nil {
 		return err
 	}
-	java, err := c.javaHome(ctx)
+	java, err := c.javaHomeEnv(ctx)
 	if err != nil {
 		return err
 	}
@@ -202,13 +205,13 @@ func (c *Cache) maven(ctx context.Context, project string, goals ...string) erro
 		"-Daether.offline.protocols=file")...); err == nil {
 		return nil
 	}
-	c.tell("downloading dependencies with Maven")
-	limited, cancel := context.WithTimeout(ctx, fetchLimit)
+	c.reportProgress("downloading dependencies with Maven")
+	timeoutCtx, cancel := context.WithTimeout(ctx, mavenDownloadTimeout)
 	defer cancel()
 	arguments = append(arguments, "-Daether.connector.connectTimeout=10000", "-Daether.connector.requestTimeout=60000")
-	_, err = Run(limited, project, java, maven, arguments...)
+	_, err = Run(timeoutCtx, project, java, maven, arguments...)
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		return fmt.Errorf("the Maven download timed out after %v", fetchLimit)
+		return fmt.Errorf("the Maven download timed out after %v", mavenDownloadTimeout)
 	}
-	return full(err, local, "use another local repository (MAVEN_OPTS=-Dmaven.repo.local=DIRECTORY)")
+	return explainDiskFull(err, local, "use another local repository (MAVEN_OPTS=-Dmaven.repo.local=DIRECTORY)")
 }

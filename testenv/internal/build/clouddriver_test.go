@@ -12,7 +12,7 @@ import (
 )
 
 // bare is a cache on a machine without any Clouddriver, Maven or Docker.
-func bare(t *testing.T) *Cache {
+func newIsolatedCache(t *testing.T) *Cache {
 	t.Helper()
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("PATH", t.TempDir())
@@ -24,7 +24,7 @@ func bare(t *testing.T) *Cache {
 }
 
 // files makes empty ones.
-func files(t *testing.T, dir string, names ...string) {
+func createFiles(t *testing.T, dir string, names ...string) {
 	t.Helper()
 	for _, name := range names {
 		path := filepath.Join(dir, name)
@@ -38,16 +38,16 @@ func files(t *testing.T, dir string, names ...string) {
 }
 
 // distribution is an unpacked Clouddriver as far as it is looked at: names of jars.
-func distribution(t *testing.T, version, springBoot string) string {
+func fakeDistribution(t *testing.T, version, springBoot string) string {
 	t.Helper()
 	home := t.TempDir()
-	files(t, home, "lib/clouddriver-kubernetes-"+version+".jar", "lib/clouddriver-web-"+version+".jar",
+	createFiles(t, home, "lib/clouddriver-kubernetes-"+version+".jar", "lib/clouddriver-web-"+version+".jar",
 		"lib/spring-boot-"+springBoot+".jar", "lib/spring-boot-actuator-9.9.9.jar")
 	return home
 }
 
-func TestAMachineWithoutAClouddriverKnowsThatAtOnceAndSaysHowToGiveOne(t *testing.T) {
-	cache := bare(t)
+func TestClouddriver_FailsImmediatelyWithAdviceIfMissing(t *testing.T) {
+	cache := newIsolatedCache(t)
 	var err error
 	synctest.Test(t, func(t *testing.T) {
 		started := time.Now()
@@ -70,7 +70,7 @@ func TestAMachineWithoutAClouddriverKnowsThatAtOnceAndSaysHowToGiveOne(t *testin
 	}
 }
 
-func TestAnUnpackedDistributionTellsItsReleaseAndGeneration(t *testing.T) {
+func TestClouddriver_DetectsReleaseAndGeneration(t *testing.T) {
 	for _, test := range []struct {
 		version, springBoot, release string
 		generation                   Generation
@@ -85,8 +85,8 @@ func TestAnUnpackedDistributionTellsItsReleaseAndGeneration(t *testing.T) {
 		{"main-7", "2.7.18", "main-7", Javax},
 		{"0.1.0-SNAPSHOT", "3.5.16", "0.1.0-SNAPSHOT", Jakarta},
 	} {
-		cache := bare(t)
-		home := distribution(t, test.version, test.springBoot)
+		cache := newIsolatedCache(t)
+		home := fakeDistribution(t, test.version, test.springBoot)
 		t.Setenv(homeVariable, home)
 		found, err := cache.Clouddriver(t.Context(), "")
 		if err != nil {
@@ -94,7 +94,7 @@ func TestAnUnpackedDistributionTellsItsReleaseAndGeneration(t *testing.T) {
 			continue
 		}
 		if found.Release != test.release || found.Generation != test.generation ||
-			found.Place != homeVariable+"="+home {
+			found.Source != homeVariable+"="+home {
 			t.Errorf("%s: %+v", test.version, found)
 		}
 		jars := filepath.SplitList(found.ClassPath)
@@ -104,11 +104,11 @@ func TestAnUnpackedDistributionTellsItsReleaseAndGeneration(t *testing.T) {
 	}
 }
 
-func TestTheClassPathHasTheOrderOfTheStartScript(t *testing.T) {
-	cache := bare(t)
-	home := distribution(t, "5.95.0", "2.7.18")
+func TestClouddriver_OrdersJarsLikeStartScript(t *testing.T) {
+	cache := newIsolatedCache(t)
+	home := fakeDistribution(t, "5.95.0", "2.7.18")
 	t.Setenv(homeVariable, home)
-	files(t, home, "bin/clouddriver")
+	createFiles(t, home, "bin/clouddriver")
 	script := "CLASSPATH=$APP_HOME/config:$APP_HOME/lib/clouddriver-web-5.95.0.jar:$APP_HOME/lib/spring-boot-2.7.18.jar" +
 		":$APP_HOME/lib/clouddriver-kubernetes-5.95.0.jar\n"
 	if err := os.WriteFile(filepath.Join(home, "bin", "clouddriver"), []byte(script), 0o755); err != nil {
@@ -131,55 +131,55 @@ func TestTheClassPathHasTheOrderOfTheStartScript(t *testing.T) {
 	}
 }
 
-func TestTheNewestReleaseIsTakenUnlessOneIsAskedFor(t *testing.T) {
-	cache := bare(t)
+func TestClouddriver_SelectsNewestMatchingRelease(t *testing.T) {
+	cache := newIsolatedCache(t)
 	home, err := os.UserHomeDir()
 	if err != nil {
 		t.Fatal(err)
 	}
 	repository := filepath.Join(home, ".m2", "repository")
 	for _, version := range []string{"5.95.0", "2026.2.3", "5.90.2", "2026.1.2", "2026.2.10"} {
-		files(t, repository, jarPath("clouddriver-web", version), jarPath("clouddriver-kubernetes", version))
+		createFiles(t, repository, jarPath("clouddriver-web", version), jarPath("clouddriver-kubernetes", version))
 	}
 	// What Maven Central has of newer ones is no Clouddriver.
-	files(t, repository, jarPath("clouddriver-web", "2027.0.0"), jarPath("clouddriver-core", "2027.1.0"))
-	offers, err := cache.repositoryOffers(repository, repository)
-	if err != nil || len(offers) != 5 {
-		t.Fatalf("%d offers: %v", len(offers), err)
+	createFiles(t, repository, jarPath("clouddriver-web", "2027.0.0"), jarPath("clouddriver-core", "2027.1.0"))
+	candidates, err := cache.repositoryCandidates(repository, repository)
+	if err != nil || len(candidates) != 5 {
+		t.Fatalf("%d offers: %v", len(candidates), err)
 	}
-	for asked, want := range map[string]version{
+	for requested, want := range map[string]version{
 		"": "2026.2.10", "2026.2": "2026.2.10", "2026.2.3": "2026.2.3", "2026.1": "2026.1.2",
 		"1.38": "5.95.0", "1.36.1": "5.90.2", "5.90": "5.90.2", "1.37": "none", "2026": "2026.2.10", "202": "none",
 	} {
 		newest := version("none")
-		for _, o := range offers {
-			if o.version.is(asked) && (newest == "none" || o.version.compare(newest) > 0) {
+		for _, o := range candidates {
+			if o.version.matches(requested) && (newest == "none" || o.version.compare(newest) > 0) {
 				newest = o.version
 			}
 		}
 		if newest != want {
-			t.Errorf("%q: %s, want %s", asked, newest, want)
+			t.Errorf("%q: %s, want %s", requested, newest, want)
 		}
 	}
 }
 
-func TestAReleaseThatIsMissingIsStoodInForByOneOfItsGeneration(t *testing.T) {
-	cache := bare(t)
-	t.Setenv(homeVariable, distribution(t, "5.90.2", "2.7.18"))
-	if found, err := cache.ClouddriverLike(t.Context(), "1.38"); err != nil || found.Release != "1.36" {
+func TestClouddriver_FallsBackToSameGeneration(t *testing.T) {
+	cache := newIsolatedCache(t)
+	t.Setenv(homeVariable, fakeDistribution(t, "5.90.2", "2.7.18"))
+	if found, err := cache.ClouddriverOrSameGeneration(t.Context(), "1.38"); err != nil || found.Release != "1.36" {
 		t.Errorf("for 1.38: %+v, %v", found, err)
 	}
-	_, err := cache.ClouddriverLike(t.Context(), "2026.2")
+	_, err := cache.ClouddriverOrSameGeneration(t.Context(), "2026.2")
 	var missing *MissingError
 	if !errors.As(err, &missing) || !strings.Contains(err.Error(), "has 1.36") {
 		t.Errorf("for 2026.2: %v", err)
 	}
 }
 
-func TestWhatCannotBeAClouddriverIsRefusedByTheVariableThatNamesIt(t *testing.T) {
+func TestClouddriver_ErrorNamesInvalidVariable(t *testing.T) {
 	empty := t.TempDir()
-	withoutKubernetes, old := t.TempDir(), distribution(t, "7.3.0", "2.2.13.RELEASE")
-	files(t, withoutKubernetes, "lib/clouddriver-web-5.95.0.jar")
+	withoutKubernetes, old := t.TempDir(), fakeDistribution(t, "7.3.0", "2.2.13.RELEASE")
+	createFiles(t, withoutKubernetes, "lib/clouddriver-web-5.95.0.jar")
 	for _, test := range []struct{ variable, value, want string }{
 		{repositoryVariable, "/no/such/place", "directory not found; set it to a directory with the Maven repository layout"},
 		{repositoryVariable, empty, "the repository has no Clouddriver with the Kubernetes provider (io/spinnaker/"},
@@ -191,7 +191,7 @@ func TestWhatCannotBeAClouddriverIsRefusedByTheVariableThatNamesIt(t *testing.T)
 		{imageVariable, "clouddriver:mine", "docker not found in PATH: install Docker, or set"},
 	} {
 		t.Run(test.variable+" "+test.want[:20], func(t *testing.T) {
-			cache := bare(t)
+			cache := newIsolatedCache(t)
 			t.Setenv(test.variable, test.value)
 			_, err := cache.Clouddriver(t.Context(), "")
 			var missing *MissingError
@@ -206,16 +206,16 @@ func TestWhatCannotBeAClouddriverIsRefusedByTheVariableThatNamesIt(t *testing.T)
 	}
 }
 
-func TestReleasesThatCannotBeAreRefused(t *testing.T) {
-	for asked, want := range map[string]string{
+func TestCheckRelease_RejectsInvalidAndOldReleases(t *testing.T) {
+	for requested, want := range map[string]string{
 		"": "", "1.28": "", "1.38.0": "", "2026.2": "", "2026.2-11": "", "main": "", "main-204": "", "5.76.0": "",
 		"5.95.0-acme": "", "1.27": "", "5.74.8": "", "1.26": "", "8.0.4": "",
 		"1.25": "too old", "1.9": "too old", "7.3.0": "too old", "5.6.0": "too old", "latest": "specify a release",
 		"2026.2 ": "specify a release", "../x": "specify a release",
 	} {
-		err := CheckRelease(asked)
+		err := CheckRelease(requested)
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%q: %v, want %q", asked, err, want)
+			t.Errorf("%q: %v, want %q", requested, err, want)
 		}
 	}
 }

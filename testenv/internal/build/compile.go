@@ -24,10 +24,10 @@ func Flags() []string {
 }
 
 // tags: kubectl's libraries can load plugins, which makes the linker keep whatever a plugin could call.
-const tags = "kustomize_disable_go_plugin_support"
+const buildTags = "kustomize_disable_go_plugin_support"
 
 // packageTime is what a package takes on two cores, linking included: the first estimate, until there is a pace.
-const packageTime = 250 * time.Millisecond
+const estimatedPackageDuration = 250 * time.Millisecond
 
 // Go builds a program unless the cache has it, and returns its path.
 func (c *Cache) Go(ctx context.Context, p Program) (string, error) {
@@ -39,7 +39,7 @@ func (c *Cache) Go(ctx context.Context, p Program) (string, error) {
 }
 
 // kept is a program and where the cache keeps it.
-type kept struct {
+type cachedProgram struct {
 	Program
 	path string
 }
@@ -47,15 +47,15 @@ type kept struct {
 // Programs builds those programs that the cache lacks and returns the paths of all. Programs of one module are one
 // build: Go compiles a package that several builds need at the same time once for each.
 func (c *Cache) Programs(ctx context.Context, programs ...Program) ([]string, error) {
-	all, err := c.keys(ctx, programs)
+	all, err := c.locatePrograms(ctx, programs)
 	if err != nil {
 		return nil, err
 	}
 	var paths, modules []string
-	missing := map[string][]kept{}
+	missing := map[string][]cachedProgram{}
 	for _, p := range all {
 		paths = append(paths, p.path)
-		if fresh(p.path) {
+		if touch(p.path) {
 			continue
 		}
 		if missing[p.Module] == nil {
@@ -73,16 +73,16 @@ func (c *Cache) Programs(ctx context.Context, programs ...Program) ([]string, er
 
 // Has tells whether the cache has all of these programs.
 func (c *Cache) Has(ctx context.Context, programs ...Program) (bool, error) {
-	all, err := c.keys(ctx, programs)
-	return err == nil && !slices.ContainsFunc(all, func(p kept) bool { return !fresh(p.path) }), err
+	all, err := c.locatePrograms(ctx, programs)
+	return err == nil && !slices.ContainsFunc(all, func(p cachedProgram) bool { return !touch(p.path) }), err
 }
 
-func (c *Cache) keys(ctx context.Context, programs []Program) ([]kept, error) {
+func (c *Cache) locatePrograms(ctx context.Context, programs []Program) ([]cachedProgram, error) {
 	version, err := Run(ctx, c.Root, nil, "go", "env", "GOVERSION")
 	if err != nil {
 		return nil, err
 	}
-	var all []kept
+	var all []cachedProgram
 	for _, p := range programs {
 		var sources []string
 		for _, source := range p.Sources {
@@ -92,17 +92,18 @@ func (c *Cache) keys(ctx context.Context, programs []Program) ([]kept, error) {
 			}
 			sources = append(sources, path)
 		}
-		key, err := Digest(sources, append(Flags(), p.Package, p.Flags, tags, version, runtime.GOOS, runtime.GOARCH)...)
+		key, err := Digest(sources, append(Flags(), p.Package, p.Flags, buildTags, version, runtime.GOOS,
+			runtime.GOARCH)...)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, kept{p, filepath.Join(c.Dir, p.Name, key)})
+		all = append(all, cachedProgram{p, filepath.Join(c.Dir, p.Name, key)})
 	}
 	return all, nil
 }
 
 // build builds programs of one module.
-func (c *Cache) build(ctx context.Context, module string, programs []kept) error {
+func (c *Cache) build(ctx context.Context, module string, programs []cachedProgram) error {
 	// One build of a module at a time, whoever asks: see Programs.
 	unlock, err := c.lock(ctx, "compile-"+cmp.Or(filepath.Base(module), "project"))
 	if err != nil {
@@ -110,18 +111,18 @@ func (c *Cache) build(ctx context.Context, module string, programs []kept) error
 	}
 	defer unlock()
 	// Another process may have built them while this one waited.
-	programs = slices.DeleteFunc(programs, func(p kept) bool { return fresh(p.path) })
+	programs = slices.DeleteFunc(programs, func(p cachedProgram) bool { return touch(p.path) })
 	for len(programs) > 0 {
 		// Go names a program after its package, and would write two of one package to the same file.
-		var first, others []kept
+		var first, others []cachedProgram
 		for _, p := range programs {
-			if slices.ContainsFunc(first, func(q kept) bool { return q.file() == p.file() }) {
+			if slices.ContainsFunc(first, func(q cachedProgram) bool { return q.binaryName() == p.binaryName() }) {
 				others = append(others, p)
 			} else {
 				first = append(first, p)
 			}
 		}
-		if err := c.buildOnce(ctx, module, first); err != nil {
+		if err := c.buildBatch(ctx, module, first); err != nil {
 			return err
 		}
 		programs = others
@@ -130,7 +131,7 @@ func (c *Cache) build(ctx context.Context, module string, programs []kept) error
 }
 
 // buildOnce builds programs of one module, each of another package.
-func (c *Cache) buildOnce(ctx context.Context, module string, programs []kept) error {
+func (c *Cache) buildBatch(ctx context.Context, module string, programs []cachedProgram) error {
 	directory, err := os.MkdirTemp(c.Dir, "build-")
 	if err != nil {
 		return err
@@ -147,7 +148,7 @@ func (c *Cache) buildOnce(ctx context.Context, module string, programs []kept) e
 		return err
 	}
 	for _, p := range programs {
-		built := filepath.Join(directory, p.file())
+		built := filepath.Join(directory, p.binaryName())
 		if _, err := c.Once(ctx, p.Name, filepath.Base(p.path), func(part string) error {
 			return os.Rename(built, part)
 		}); err != nil {
@@ -158,7 +159,7 @@ func (c *Cache) buildOnce(ctx context.Context, module string, programs []kept) e
 }
 
 // file is what `go build` calls the program.
-func (p Program) file() string {
+func (p Program) binaryName() string {
 	if p.Package == "." {
 		return filepath.Base(p.Module)
 	}
@@ -167,16 +168,16 @@ func (p Program) file() string {
 
 // compile runs `go build` for packages of a module into a directory, and tells how far it is with what names calls
 // them.
-func (c *Cache) compile(ctx context.Context, module, into, names string, flags, packages []string) error {
-	c.tell("downloading Go modules")
-	total, err := c.stale(ctx, module, packages)
+func (c *Cache) compile(ctx context.Context, module, outDir, names string, flags, packages []string) error {
+	c.reportProgress("downloading Go modules")
+	total, err := c.countStalePackages(ctx, module, packages)
 	if err != nil {
 		return err
 	}
-	told := &pace{total: total, started: time.Now(), tell: func(text string) {
-		c.tell("compiling %s: %s", names, text)
+	progress := &buildProgress{total: total, startedAt: time.Now(), onProgress: func(text string) {
+		c.reportProgress("compiling %s: %s", names, text)
 	}}
-	told.say()
+	progress.report()
 	reader, writer := io.Pipe()
 	counted := make(chan struct{})
 	go func() {
@@ -184,52 +185,52 @@ func (c *Cache) compile(ctx context.Context, module, into, names string, flags, 
 		lines := bufio.NewScanner(reader)
 		for lines.Scan() {
 			if !strings.Contains(lines.Text(), " ") { // else it is a remark, and no package
-				told.next()
+				progress.advance()
 			}
 		}
 		_, _ = io.Copy(io.Discard, reader)
 	}()
-	build := append([]string{"build", "-v", "-tags=" + tags, "-ldflags=-s -w", "-o", into + "/"},
+	build := append([]string{"build", "-v", "-tags=" + buildTags, "-ldflags=-s -w", "-o", outDir + "/"},
 		append(flags, packages...)...)
 	// The compiler is faster with fewer garbage collections.
-	_, err = runWatched(ctx, module, append(Flags(), "GOGC=400"), writer, "go", build...)
-	err = errors.Join(explain(err), writer.Close())
+	_, err = runWithStderr(ctx, module, append(Flags(), "GOGC=400"), writer, "go", build...)
+	err = errors.Join(explainBuildError(err), writer.Close())
 	<-counted
 	return err
 }
 
 // stale counts the packages that a build has to compile, apart from the programs' own: those always count as stale.
-func (c *Cache) stale(ctx context.Context, module string, packages []string) (int, error) {
-	list := append([]string{"list", "-deps", "-tags=" + tags, "-f",
+func (c *Cache) countStalePackages(ctx context.Context, module string, packages []string) (int, error) {
+	list := append([]string{"list", "-deps", "-tags=" + buildTags, "-f",
 		"{{if and .Stale (ne .Name \"main\")}}{{.ImportPath}}{{end}}"}, packages...)
-	out, err := runUnlessSilent(ctx, registryTime, module, Flags(), "go", list...)
-	return len(strings.Fields(out)), explain(err)
+	out, err := runWithIdleTimeout(ctx, moduleIdleTimeout, module, Flags(), "go", list...)
+	return len(strings.Fields(out)), explainBuildError(err)
 }
 
 // pace tells how far a build is.
-type pace struct {
+type buildProgress struct {
 	total, built int
-	started      time.Time
-	tell         func(text string)
+	startedAt    time.Time
+	onProgress   func(text string)
 }
 
-func (p *pace) next() {
+func (p *buildProgress) advance() {
 	p.built++
-	p.say()
+	p.report()
 }
 
-func (p *pace) say() {
-	p.tell(fmt.Sprintf("%d of %d packages%s", min(p.built, p.total), p.total,
-		remaining(p.built, p.total, time.Since(p.started))))
+func (p *buildProgress) report() {
+	p.onProgress(fmt.Sprintf("%d of %d packages%s", min(p.built, p.total), p.total,
+		formatRemainingTime(p.built, p.total, time.Since(p.startedAt))))
 }
 
 // remaining says how long the rest of a build takes, from its pace so far; nothing for the last half minute.
-func remaining(built, total int, since time.Duration) string {
-	each := packageTime
+func formatRemainingTime(built, total int, elapsed time.Duration) string {
+	perPackage := estimatedPackageDuration
 	if built*10 >= total && built > 0 {
-		each = since / time.Duration(built)
+		perPackage = elapsed / time.Duration(built)
 	}
-	left := time.Duration(total-built) * each
+	left := time.Duration(total-built) * perPackage
 	if left < 30*time.Second {
 		return ""
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // tiny is a repository with two programs.
-func tiny(t *testing.T) (*Cache, []Program) {
+func newTinyRepository(t *testing.T) (*Cache, []Program) {
 	t.Helper()
 	root := t.TempDir()
 	for path, content := range map[string]string{
@@ -35,33 +35,34 @@ func tiny(t *testing.T) (*Cache, []Program) {
 	}
 }
 
-func TestProgramsOfAModuleAreOneBuild(t *testing.T) {
-	cache, programs := tiny(t)
-	var told []string
-	cache.Tell = func(text string) { told = append(told, text) }
+func TestPrograms_BuildsModuleOnce(t *testing.T) {
+	cache, programs := newTinyRepository(t)
+	var messages []string
+	cache.OnProgress = func(text string) { messages = append(messages, text) }
 	paths, err := cache.Programs(t.Context(), programs...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i, want := range []string{"shared7", "shared"} {
-		said, err := exec.CommandContext(t.Context(), paths[i]).CombinedOutput()
-		if err != nil || string(said) != want {
-			t.Errorf("program %d says %q, want %q: %v", i, said, want, err)
+		output, err := exec.CommandContext(t.Context(), paths[i]).CombinedOutput()
+		if err != nil || string(output) != want {
+			t.Errorf("program %d says %q, want %q: %v", i, output, want, err)
 		}
 	}
-	if text := strings.Join(told, "\n"); strings.Count(text, "downloading Go modules") != 1 ||
+	if text := strings.Join(messages, "\n"); strings.Count(text, "downloading Go modules") != 1 ||
 		!strings.Contains(text, "compiling first, second: 1 of 1 packages") {
 		t.Errorf("told:\n%s", text)
 	}
-	told = nil
-	if again, err := cache.Programs(t.Context(), programs...); err != nil || again[0] != paths[0] || len(told) > 0 {
-		t.Errorf("again: %v, %v, told %q", again, err, told)
+	messages = nil
+	if cached, err := cache.Programs(t.Context(), programs...); err != nil || cached[0] != paths[0] ||
+		len(messages) > 0 {
+		t.Errorf("again: %v, %v, told %q", cached, err, messages)
 	}
 }
 
 // kubectl is built twice, with other flags for tests.
-func TestAPackageThatIsTwoProgramsIsBuiltAsBoth(t *testing.T) {
-	cache, programs := tiny(t)
+func TestPrograms_BuildsOnePackageWithDifferentFlags(t *testing.T) {
+	cache, programs := newTinyRepository(t)
 	other := programs[0]
 	other.Name, other.Flags = "other", "-X main.version=8"
 	paths, err := cache.Programs(t.Context(), append(programs, other)...)
@@ -69,15 +70,15 @@ func TestAPackageThatIsTwoProgramsIsBuiltAsBoth(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, want := range []string{"shared7", "shared", "shared8"} {
-		said, err := exec.CommandContext(t.Context(), paths[i]).CombinedOutput()
-		if err != nil || string(said) != want {
-			t.Errorf("program %d says %q, want %q: %v", i, said, want, err)
+		output, err := exec.CommandContext(t.Context(), paths[i]).CombinedOutput()
+		if err != nil || string(output) != want {
+			t.Errorf("program %d says %q, want %q: %v", i, output, want, err)
 		}
 	}
 }
 
-func TestABuildThatFailsSaysWhatTheCompilerSaid(t *testing.T) {
-	cache, programs := tiny(t)
+func TestPrograms_ReportsCompilerOutput(t *testing.T) {
+	cache, programs := newTinyRepository(t)
 	if err := os.WriteFile(filepath.Join(cache.Root, "shared", "s.go"), []byte("package shared\n\nvar Word = 1 +\n"),
 		0o644); err != nil {
 		t.Fatal(err)
@@ -90,7 +91,7 @@ func TestABuildThatFailsSaysWhatTheCompilerSaid(t *testing.T) {
 	}
 }
 
-func TestWhatIsLeftFollowsThePace(t *testing.T) {
+func TestFormatRemainingTime_UsesBuildRate(t *testing.T) {
 	for _, c := range []struct {
 		built, total int
 		since        time.Duration
@@ -101,32 +102,32 @@ func TestWhatIsLeftFollowsThePace(t *testing.T) {
 		{600, 1200, 4 * time.Minute, ", about 4 min left"},
 		{1190, 1200, 4 * time.Minute, ""},
 	} {
-		if got := remaining(c.built, c.total, c.since); got != c.want {
+		if got := formatRemainingTime(c.built, c.total, c.since); got != c.want {
 			t.Errorf("%d of %d after %s: %q, want %q", c.built, c.total, c.since, got, c.want)
 		}
 	}
 }
 
-func TestACommandThatIsSilentForTooLongIsEnded(t *testing.T) {
-	const silence, interval = 2 * time.Second, 500 * time.Millisecond
+func TestRunWithIdleTimeout_TerminatesIdleCommand(t *testing.T) {
+	const idleTimeout, interval = 2 * time.Second, 500 * time.Millisecond
 	dir, began := t.TempDir(), time.Now()
-	_, err := runUnlessSilent(t.Context(), silence, dir, nil, "/bin/sh", "-c",
+	_, err := runWithIdleTimeout(t.Context(), idleTimeout, dir, nil, "/bin/sh", "-c",
 		"for i in 1 2 3 4 5; do echo $i >&2; printf x >>lines; sleep 0.5; done; sleep 600")
 	took := time.Since(began)
 	// A stall can end the command early, so the minimum depends on how many lines it printed. Each line restarts the
 	// timeout, except that the last line may arrive together with it.
 	lines, _ := os.ReadFile(filepath.Join(dir, "lines"))
-	if !errors.Is(err, errSilent) || took < silence+time.Duration(len(lines)-2)*interval {
+	if !errors.Is(err, errIdleTimeout) || took < idleTimeout+time.Duration(len(lines)-2)*interval {
 		t.Errorf("after %s and %d lines: %v", took, len(lines), err)
 	}
-	if _, err := runUnlessSilent(t.Context(), time.Minute, "/", nil, "/bin/sh", "-c", "exit 3"); err == nil ||
-		errors.Is(err, errSilent) {
+	if _, err := runWithIdleTimeout(t.Context(), time.Minute, "/", nil, "/bin/sh", "-c", "exit 3"); err == nil ||
+		errors.Is(err, errIdleTimeout) {
 		t.Errorf("a command that fails by itself: %v", err)
 	}
 }
 
-func TestWhatIsNoFaultOfTheCodeIsExplained(t *testing.T) {
-	cache, programs := tiny(t)
+func TestPrograms_ExplainsEnvironmentErrors(t *testing.T) {
+	cache, programs := newTinyRepository(t)
 	module := filepath.Join(cache.Root, "go.mod")
 	if err := os.WriteFile(module,
 		[]byte("module example.com/tiny\n\ngo 1.26.0\n\nrequire example.com/absent v1.0.0\n"), 0o644); err != nil {
@@ -149,7 +150,7 @@ func TestWhatIsNoFaultOfTheCodeIsExplained(t *testing.T) {
 		!strings.Contains(err.Error(), "check the network") {
 		t.Errorf("without a network: %v", err)
 	}
-	full := explain(errors.New("go build: exit status 1\nwrite /x: no space left on device"))
+	full := explainBuildError(errors.New("go build: exit status 1\nwrite /x: no space left on device"))
 	if !strings.Contains(full.Error(), "GOCACHE") {
 		t.Errorf("a full disk: %v", full)
 	}

@@ -41,8 +41,8 @@ func (c *Cache) prebuiltComponents(ctx context.Context) (string, error) {
 	case "", "source":
 		return "", nil
 	case "prebuilt":
-		return c.findPrebuilt(ctx, prebuilt{
-			name: "kubernetes-server", version: "1.34.3", below: "1.38.0",
+		return c.findPrebuilt(ctx, prebuiltPackage{
+			name: "kubernetes-server", version: "1.34.3", versionLimit: "1.38.0",
 			programs: []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"},
 		})
 	default:

@@ -32,7 +32,7 @@ func (e *MissingError) Error() string { return e.Text + ": " + e.Cause.Error() }
 
 func (e *MissingError) Unwrap() error { return e.Cause }
 
-func (t Tool) missing(cause error) *MissingError {
+func (t Tool) missingError(cause error) *MissingError {
 	return &MissingError{
 		Part:  t.Part,
 		Cause: cause,
@@ -42,7 +42,7 @@ func (t Tool) missing(cause error) *MissingError {
 }
 
 // inPath finds a program in PATH or where Debian puts what only root runs.
-func inPath(name string) (string, error) {
+func lookPath(name string) (string, error) {
 	if path, err := exec.LookPath(name); err == nil {
 		return filepath.Abs(path)
 	}
@@ -59,14 +59,14 @@ func inPath(name string) (string, error) {
 func MariaDB() Tool {
 	return Tool{
 		Part: "mysql", Name: "MariaDB", Packages: []string{"mariadb-server-core", "mariadb-client-core"},
-		Find: func() (string, error) { return inPath("mariadbd") },
+		Find: func() (string, error) { return lookPath("mariadbd") },
 	}
 }
 
 // MariaDBInstall makes MariaDB's data directories.
 func MariaDBInstall() Tool {
 	tool := MariaDB()
-	tool.Find = func() (string, error) { return inPath("mariadb-install-db") }
+	tool.Find = func() (string, error) { return lookPath("mariadb-install-db") }
 	return tool
 }
 
@@ -75,7 +75,7 @@ func MariaDBInstall() Tool {
 func Redis() Tool {
 	return Tool{
 		Part: "redis", Name: "Redis' server", Packages: []string{"redis-tools"},
-		Find: func() (string, error) { return inPath("redis-check-rdb") },
+		Find: func() (string, error) { return lookPath("redis-check-rdb") },
 	}
 }
 
@@ -92,20 +92,20 @@ func Chromium() Tool {
 					return path, nil
 				}
 			}
-			return inPath("chromium")
+			return lookPath("chromium")
 		},
 	}
 }
 
 // C is the compiler that Go's race detector links with.
-func C() Tool {
+func CCompiler() Tool {
 	return Tool{
 		Part: "gcc", Name: "A C compiler", Packages: []string{"gcc", "libc6-dev"},
 		Find: func() (string, error) {
 			if _, err := os.Stat("/usr/include/stdlib.h"); err != nil {
 				return "", err
 			}
-			return inPath("gcc")
+			return lookPath("gcc")
 		},
 	}
 }
@@ -114,7 +114,7 @@ func C() Tool {
 func Maven() Tool {
 	return Tool{
 		Part: "maven", Name: "Maven", Packages: []string{"maven", "openjdk-17-jdk-headless"},
-		Find: func() (string, error) { return inPath("mvn") },
+		Find: func() (string, error) { return lookPath("mvn") },
 	}
 }
 
@@ -127,7 +127,7 @@ func Java() Tool {
 			if home := os.Getenv("JAVA_HOME"); home != "" {
 				candidates = append([]string{filepath.Join(home, "bin", "java")}, candidates...)
 			}
-			if path, err := inPath("java"); err == nil {
+			if path, err := lookPath("java"); err == nil {
 				candidates = append(candidates, path)
 			}
 			for _, candidate := range candidates {
@@ -151,7 +151,7 @@ func (c *Cache) Tool(ctx context.Context, tool Tool) (string, error) {
 	notFound := err
 	apt, aptErr := exec.LookPath("apt-get")
 	if aptErr != nil || os.Getuid() != 0 || os.Getenv("FAIRLEAD_INSTALL") == "no" {
-		return "", tool.missing(notFound)
+		return "", tool.missingError(notFound)
 	}
 	unlock, err := c.lock(ctx, "apt")
 	if err != nil {
@@ -161,7 +161,7 @@ func (c *Cache) Tool(ctx context.Context, tool Tool) (string, error) {
 	if path, err := tool.Find(); err == nil {
 		return path, nil
 	}
-	c.tell("installs %s", strings.Join(tool.Packages, " "))
+	c.reportProgress("installs %s", strings.Join(tool.Packages, " "))
 	quiet := []string{"DEBIAN_FRONTEND=noninteractive"}
 	// Nothing that the machine has may go for it, and an interrupt must not leave packages half installed.
 	install := append([]string{"install", "-y", "-qq", "--no-install-recommends", "--no-remove"}, tool.Packages...)
@@ -169,14 +169,14 @@ func (c *Cache) Tool(ctx context.Context, tool Tool) (string, error) {
 	if _, err := Run(ctx, "/", quiet, apt, install...); err != nil {
 		// Perhaps only the lists are old or were never fetched.
 		if _, err := Run(ctx, "/", quiet, apt, "update", "-qq"); err != nil {
-			return "", tool.missing(err)
+			return "", tool.missingError(err)
 		}
 		if _, err := Run(ctx, "/", quiet, apt, install...); err != nil {
-			return "", tool.missing(err)
+			return "", tool.missingError(err)
 		}
 	}
 	if path, err = tool.Find(); err != nil {
-		return "", tool.missing(err)
+		return "", tool.missingError(err)
 	}
 	return path, nil
 }

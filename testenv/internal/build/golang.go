@@ -23,7 +23,8 @@ type Program struct {
 }
 
 // kubernetesVersion is the release of the control plane, of kubectl and of the libraries that the agent uses. They are
-// one, so that a package that several of them need is compiled once; TestVersionsAreThoseOfTheModules holds them to it.
+// one, so that a package that several of them need is compiled once; TestKubernetesVersion_MatchesModules holds them to
+// it.
 const kubernetesVersion = "1.37.2"
 
 // Kube is the control plane.
@@ -89,7 +90,7 @@ func Kubectl() Program {
 }
 
 // BriskKubectl is the same for tests, which start it thousands of times: it starts in half the time.
-func BriskKubectl() Program {
+func FastKubectl() Program {
 	p := Kubectl()
 	p.Name = "kubectl-brisk"
 	p.Flags += " -X github.com/fairlead/fairlead/testenv/kubectl/brisk.wanted=yes"
@@ -97,10 +98,12 @@ func BriskKubectl() Program {
 }
 
 // Bridge is the bridge.
-func Bridge() Program { return project("fairlead-bridge", "bridge", "bridge/cmd/fairlead-bridge") }
+func Bridge() Program {
+	return productProgram("fairlead-bridge", "bridge", "bridge/cmd/fairlead-bridge")
+}
 
 // Agent is the agent.
-func Agent() Program { return project("fairlead-agent", "agent", "agent/cmd/fairlead-agent") }
+func Agent() Program { return productProgram("fairlead-agent", "agent", "agent/cmd/fairlead-agent") }
 
 // Faultnet is the network between agents and bridges that can go wrong.
 func Faultnet() Program {
@@ -112,9 +115,9 @@ func Faultnet() Program {
 }
 
 // CLI is what operators type.
-func CLI() Program { return project("fairlead", "bridge", "bridge/cmd/fairlead") }
+func CLI() Program { return productProgram("fairlead", "bridge", "bridge/cmd/fairlead") }
 
-func project(name, folder, pkg string) Program {
+func productProgram(name, folder, pkg string) Program {
 	sources := []string{folder, "internal", "proto", "go.mod", "go.sum"}
 	if folder == "bridge" {
 		// The bridge and the CLI embed manifests from these directories.
@@ -141,12 +144,12 @@ func (c *Cache) KwokStages(ctx context.Context) (string, error) {
 	}
 	return c.Once(ctx, "kwok-stages", key, func(path string) error {
 		// "go list" would name no directory where nobody has fetched the module yet.
-		answer, err := Run(ctx, module, []string{"GOWORK=off"}, "go", "mod", "download", "-json", "sigs.k8s.io/kwok")
+		output, err := Run(ctx, module, []string{"GOWORK=off"}, "go", "mod", "download", "-json", "sigs.k8s.io/kwok")
 		if err != nil {
 			return err
 		}
 		var fetched struct{ Dir string }
-		if err := json.Unmarshal([]byte(answer), &fetched); err != nil {
+		if err := json.Unmarshal([]byte(output), &fetched); err != nil {
 			return fmt.Errorf("go mod download: %w", err)
 		}
 		var stages []byte

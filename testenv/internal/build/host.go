@@ -33,13 +33,13 @@ func (c *Cache) pluginHost(ctx context.Context) (*Clouddriver, error) {
 		}
 		jar := filepath.Join(built, "host.jar")
 		classPath := jar + string(filepath.ListSeparator) + strings.TrimSpace(string(libraries))
-		if complete(classPath) {
+		if isClassPathComplete(classPath) {
 			return &Clouddriver{
 				Release:    Host,
 				Generation: Javax,
 				ClassPath:  classPath,
 				Main:       "io.fairlead.host.Host",
-				Place:      "this repository",
+				Source:     "this repository",
 			}, nil
 		}
 		// Somebody emptied Maven's local repository.
@@ -53,7 +53,7 @@ func (c *Cache) pluginHost(ctx context.Context) (*Clouddriver, error) {
 // buildHost makes a directory with the host's jar and the class path of its libraries. It builds a copy of the sources,
 // so that a build in the tree is not disturbed.
 func (c *Cache) buildHost(ctx context.Context, sources, path string) error {
-	c.tell("building the plugin host with Maven")
+	c.reportProgress("building the plugin host with Maven")
 	directory, err := os.MkdirTemp(c.Dir, "host-")
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (c *Cache) buildHost(ctx context.Context, sources, path string) error {
 		return err
 	}
 	classPath := filepath.Join(path, "class-path")
-	if err := c.maven(ctx, directory, "package", "dependency:build-classpath",
+	if err := c.runMaven(ctx, directory, "package", "dependency:build-classpath",
 		"-Dmdep.outputFile="+classPath); err != nil {
 		return fmt.Errorf("the host of the plugin: %w", err)
 	}

@@ -11,9 +11,9 @@ import (
 func TestSuiteModules_ShareDependencyVersions(t *testing.T) {
 	root, err := Root()
 	must.NoError(t, err)
-	ours := used(t, root, "-test", "./...")
+	ours := moduleVersions(t, root, "-test", "./...")
 	for _, suite := range []string{"integration/install", "integration/operate"} {
-		for name, version := range used(t, filepath.Join(root, suite), "-test", "./...") {
+		for name, version := range moduleVersions(t, filepath.Join(root, suite), "-test", "./...") {
 			if ours[name] != "" && ours[name] != version {
 				t.Errorf("%s is %s in go.mod and %s in %s/go.mod: use the same version",
 					name, ours[name], version, suite)

@@ -57,8 +57,8 @@ func (c *Cache) MySQL(ctx context.Context) (string, error) {
 		return "", err
 	}
 	dir, err := c.Once(ctx, "mysql8", key, func(path string) error {
-		c.tell("fetches MySQL 8 (80 MB)")
-		if err := fetchMembers(ctx, mysqlArchive, mysqlFiles, path); err != nil {
+		c.reportProgress("fetches MySQL 8 (80 MB)")
+		if err := downloadZipEntries(ctx, mysqlArchive, mysqlFiles, path); err != nil {
 			return &MissingError{Part: "mysql8", Text: "MySQL 8 is missing, and it could not be fetched", Cause: err}
 		}
 		// Debian's newer releases call it libaio.so.1t64.
@@ -68,21 +68,21 @@ func (c *Cache) MySQL(ctx context.Context) (string, error) {
 }
 
 // fetchMembers writes the members of a zip archive whose names match.
-func fetchMembers(ctx context.Context, url string, wanted *regexp.Regexp, into string) error {
-	r := &remote{ctx: ctx, url: url}
+func downloadZipEntries(ctx context.Context, url string, pattern *regexp.Regexp, dir string) error {
+	r := &remoteFile{ctx: ctx, url: url}
 	// Zip's list of members is at the end.
-	const list = 1 << 20
-	answer, err := r.get(fmt.Sprint("bytes=-", list))
+	const tailSize = 1 << 20
+	resp, err := r.getRange(fmt.Sprint("bytes=-", tailSize))
 	if err != nil {
 		return err
 	}
-	r.last, err = io.ReadAll(answer.Body)
-	_ = answer.Body.Close()
+	r.tail, err = io.ReadAll(resp.Body)
+	_ = resp.Body.Close()
 	if err != nil {
 		return err
 	}
 	var from, to int64
-	if _, err := fmt.Sscanf(answer.Header.Get("Content-Range"), "bytes %d-%d/%d", &from, &to, &r.size); err != nil {
+	if _, err := fmt.Sscanf(resp.Header.Get("Content-Range"), "bytes %d-%d/%d", &from, &to, &r.size); err != nil {
 		return fmt.Errorf("%s: Content-Range: %w", url, err)
 	}
 	archive, err := zip.NewReader(r, r.size)
@@ -91,64 +91,64 @@ func fetchMembers(ctx context.Context, url string, wanted *regexp.Regexp, into s
 	}
 	found := 0
 	for _, member := range archive.File {
-		if !wanted.MatchString(member.Name) || !filepath.IsLocal(member.Name) {
+		if !pattern.MatchString(member.Name) || !filepath.IsLocal(member.Name) {
 			continue
 		}
 		found++
-		if err := r.extract(member, filepath.Join(into, member.Name)); err != nil {
+		if err := r.extract(member, filepath.Join(dir, member.Name)); err != nil {
 			return fmt.Errorf("%s of %s: %w", member.Name, url, err)
 		}
 	}
 	if found == 0 {
-		return fmt.Errorf("%s has none of %s", url, wanted)
+		return fmt.Errorf("%s has none of %s", url, pattern)
 	}
 	return nil
 }
 
 // remote is a file that a server gives in parts.
-type remote struct {
+type remoteFile struct {
 	ctx  context.Context
 	url  string
 	size int64
-	last []byte // its end
+	tail []byte // its end
 }
 
-func (r *remote) get(bytes string) (*http.Response, error) {
+func (r *remoteFile) getRange(byteRange string) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(r.ctx, http.MethodGet, r.url, nil)
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set("Range", bytes)
-	answer, err := http.DefaultClient.Do(request)
+	request.Header.Set("Range", byteRange)
+	resp, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, err
 	}
-	if answer.StatusCode != http.StatusPartialContent {
-		_ = answer.Body.Close()
-		return nil, fmt.Errorf("%s: %s to a request for a part of it", r.url, answer.Status)
+	if resp.StatusCode != http.StatusPartialContent {
+		_ = resp.Body.Close()
+		return nil, fmt.Errorf("%s: %s to a request for a part of it", r.url, resp.Status)
 	}
-	return answer, nil
+	return resp, nil
 }
 
 // ReadAt implements io.ReaderAt.
-func (r *remote) ReadAt(p []byte, offset int64) (int, error) {
-	if at := offset - (r.size - int64(len(r.last))); at >= 0 {
-		n := copy(p, r.last[min(at, int64(len(r.last))):])
+func (r *remoteFile) ReadAt(p []byte, offset int64) (int, error) {
+	if at := offset - (r.size - int64(len(r.tail))); at >= 0 {
+		n := copy(p, r.tail[min(at, int64(len(r.tail))):])
 		if n < len(p) {
 			return n, io.EOF
 		}
 		return n, nil
 	}
-	answer, err := r.get(fmt.Sprintf("bytes=%d-%d", offset, offset+int64(len(p))-1))
+	resp, err := r.getRange(fmt.Sprintf("bytes=%d-%d", offset, offset+int64(len(p))-1))
 	if err != nil {
 		return 0, err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	return io.ReadFull(answer.Body, p)
+	defer func() { _ = resp.Body.Close() }()
+	return io.ReadFull(resp.Body, p)
 }
 
 // extract fetches a member in one request.
-func (r *remote) extract(member *zip.File, path string) error {
+func (r *remoteFile) extract(member *zip.File, path string) error {
 	if member.FileInfo().IsDir() || member.CompressedSize64 == 0 {
 		return nil
 	}
@@ -156,12 +156,12 @@ func (r *remote) extract(member *zip.File, path string) error {
 	if err != nil {
 		return err
 	}
-	answer, err := r.get(fmt.Sprintf("bytes=%d-%d", offset, offset+int64(member.CompressedSize64)-1))
+	resp, err := r.getRange(fmt.Sprintf("bytes=%d-%d", offset, offset+int64(member.CompressedSize64)-1))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	content := io.Reader(answer.Body)
+	defer func() { _ = resp.Body.Close() }()
+	content := io.Reader(resp.Body)
 	if member.Method == zip.Deflate {
 		content = flate.NewReader(content)
 	}

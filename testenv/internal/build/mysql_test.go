@@ -15,7 +15,7 @@ import (
 )
 
 // anArchive is larger than the part of its end that is fetched first.
-func anArchive(t *testing.T) []byte {
+func newTestArchive(t *testing.T) []byte {
 	t.Helper()
 	var buffer bytes.Buffer
 	w := zip.NewWriter(&buffer)
@@ -41,17 +41,17 @@ func anArchive(t *testing.T) []byte {
 	return buffer.Bytes()
 }
 
-func TestOnlyTheWantedMembersOfAnArchiveAreFetched(t *testing.T) {
-	archive := anArchive(t)
+func TestDownloadZipEntries_FetchesOnlyMatches(t *testing.T) {
+	archive := newTestArchive(t)
 	var sent atomic.Int64
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		counted := &counting{ResponseWriter: w}
+		counted := &countingResponseWriter{ResponseWriter: w}
 		http.ServeContent(counted, r, "", time.Time{}, bytes.NewReader(archive))
 		sent.Add(int64(counted.n))
 	}))
 	defer server.Close()
 	dir := t.TempDir()
-	if err := fetchMembers(t.Context(), server.URL, regexp.MustCompile(`^(bin/server|share/.*)$`), dir); err != nil {
+	if err := downloadZipEntries(t.Context(), server.URL, regexp.MustCompile(`^(bin/server|share/.*)$`), dir); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string]string{"bin/server": strings.Repeat("program", 1000),
@@ -63,30 +63,30 @@ func TestOnlyTheWantedMembersOfAnArchiveAreFetched(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, "bin/other")); err == nil || sent.Load() > int64(len(archive)*2/3) {
 		t.Errorf("%d bytes of %d were sent, and the third member is there: %v", sent.Load(), len(archive), err == nil)
 	}
-	if err := fetchMembers(t.Context(), server.URL, regexp.MustCompile(`^nothing$`), dir); err == nil ||
+	if err := downloadZipEntries(t.Context(), server.URL, regexp.MustCompile(`^nothing$`), dir); err == nil ||
 		!strings.Contains(err.Error(), "has none of") {
 		t.Errorf("an archive without any of them: %v", err)
 	}
 }
 
-func TestAServerThatGivesNoPartsIsNamed(t *testing.T) {
+func TestDownloadZipEntries_RequiresRangeSupport(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte("all of it"))
 	}))
 	defer server.Close()
-	err := fetchMembers(t.Context(), server.URL, regexp.MustCompile(`.`), t.TempDir())
+	err := downloadZipEntries(t.Context(), server.URL, regexp.MustCompile(`.`), t.TempDir())
 	if err == nil || !strings.Contains(err.Error(), server.URL+": 200 OK to a request for a part of it") {
 		t.Error(err)
 	}
 }
 
-type counting struct {
+type countingResponseWriter struct {
 	http.ResponseWriter
 
 	n int
 }
 
-func (c *counting) Write(p []byte) (int, error) {
+func (c *countingResponseWriter) Write(p []byte) (int, error) {
 	n, err := c.ResponseWriter.Write(p)
 	c.n += n
 	return n, err

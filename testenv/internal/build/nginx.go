@@ -9,9 +9,9 @@ import (
 
 // Nginx returns the path of an nginx that supports the configuration in docs/high-availability.md.
 func (c *Cache) Nginx(ctx context.Context) (string, error) {
-	nginx := prebuilt{name: "nginx", version: "1.31.1", below: "2.0.0", programs: []string{"nginx"}}
+	nginx := prebuiltPackage{name: "nginx", version: "1.31.1", versionLimit: "2.0.0", programs: []string{"nginx"}}
 	// nginx has no --version flag, so findPrebuilt never accepts the one on PATH.
-	if path, err := inPath("nginx"); err == nil {
+	if path, err := lookPath("nginx"); err == nil {
 		if output, err := exec.CommandContext(ctx, path, "-v").CombinedOutput(); err == nil &&
 			nginx.accepts(string(output)) {
 			return path, nil

@@ -65,7 +65,7 @@ func readDistribution(service, home string) (*Distribution, error) {
 	if err != nil {
 		return nil, err
 	}
-	jars, err := filepath.Glob(filepath.Join(escaped(home), "lib", "*.jar"))
+	jars, err := filepath.Glob(filepath.Join(escapeGlob(home), "lib", "*.jar"))
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ func readDistribution(service, home string) (*Distribution, error) {
 	return &Distribution{
 		Version:   cmp.Or(webJar.FindStringSubmatch(jars[web])[1], "main"),
 		Main:      "com.netflix.spinnaker." + service + ".Main",
-		ClassPath: strings.Join(inOrder(filepath.Join(home, "bin", service), jars), string(filepath.ListSeparator)),
+		ClassPath: strings.Join(sortJars(filepath.Join(home, "bin", service), jars), string(filepath.ListSeparator)),
 	}, nil
 }
 

@@ -13,7 +13,7 @@ import (
 // pinnedTool is a Go program that only some targets need. It is not in testenv/tools/go.mod, where its dependencies
 // would change those of the other tools.
 type pinnedTool struct {
-	prebuilt
+	prebuiltPackage
 	// source is the main package. If the prebuilt package has no name, the tool is always built from source.
 	source string
 }
@@ -21,18 +21,21 @@ type pinnedTool struct {
 func pinnedTools() []pinnedTool {
 	return []pinnedTool{
 		{
-			prebuilt{name: "actionlint", version: "1.7.12", below: "2.0.0", programs: []string{"actionlint"}},
+			prebuiltPackage{name: "actionlint", version: "1.7.12", versionLimit: "2.0.0",
+				programs: []string{"actionlint"}},
 			"github.com/rhysd/actionlint/cmd/actionlint",
 		},
 		// Other versions of cosign differ in the flags that keep signing and verification offline.
 		{
-			prebuilt{name: "cosign", version: "3.0.4", below: "3.0.5", programs: []string{"cosign"}, query: "version"},
+			prebuiltPackage{name: "cosign", version: "3.0.4", versionLimit: "3.0.5", programs: []string{"cosign"},
+				versionArg: "version"},
 			"github.com/sigstore/cosign/v3/cmd/cosign",
 		},
-		{prebuilt{version: "1.11.0", programs: []string{"govulncheck"}}, "golang.org/x/vuln/cmd/govulncheck"},
+		{prebuiltPackage{version: "1.11.0", programs: []string{"govulncheck"}}, "golang.org/x/vuln/cmd/govulncheck"},
 		{
-			prebuilt{
-				name: "kubernetes-helm", version: "4.2.0", below: "5.0.0", programs: []string{"helm"}, query: "version",
+			prebuiltPackage{
+				name: "kubernetes-helm", version: "4.2.0", versionLimit: "5.0.0", programs: []string{"helm"},
+				versionArg: "version",
 			},
 			"helm.sh/helm/v4/cmd/helm",
 		},
@@ -53,7 +56,7 @@ func (c *Cache) PinnedTool(ctx context.Context, name string) (string, error) {
 	}
 	tool := tools[i]
 	if tool.name != "" {
-		if dir, err := c.findPrebuilt(ctx, tool.prebuilt); err != nil {
+		if dir, err := c.findPrebuilt(ctx, tool.prebuiltPackage); err != nil {
 			return "", err
 		} else if dir != "" {
 			return filepath.Join(dir, name), nil
@@ -65,13 +68,13 @@ func (c *Cache) PinnedTool(ctx context.Context, name string) (string, error) {
 		return "", err
 	}
 	dir, err := c.Once(ctx, name, key, func(dir string) error {
-		c.tell("compiling %s %s", name, tool.version)
+		c.reportProgress("compiling %s %s", name, tool.version)
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			return err
 		}
 		env := append(Flags(), "GOBIN="+dir, "GOOS="+runtime.GOOS, "GOARCH="+runtime.GOARCH, "GOGC=400")
 		_, err := Run(ctx, c.Root, env, "go", "install", tool.source+"@v"+tool.version)
-		return explain(err)
+		return explainBuildError(err)
 	})
 	if err != nil {
 		return "", err

@@ -19,7 +19,7 @@ func (c *Cache) PluginJar(ctx context.Context) (string, error) {
 		return "", err
 	}
 	return c.Once(ctx, "plugin", key+".jar", func(path string) error {
-		c.tell("building the plugin with Maven")
+		c.reportProgress("building the plugin with Maven")
 		directory, err := os.MkdirTemp(c.Dir, "plugin-")
 		if err != nil {
 			return err
@@ -36,7 +36,7 @@ func (c *Cache) PluginJar(ctx context.Context) (string, error) {
 		if err := os.WriteFile(filepath.Join(directory, "pom.xml"), pom, 0o644); err != nil {
 			return err
 		}
-		if err := c.maven(ctx, directory, "-Dmaven.test.skip=true", "-Drevision="+release.Version,
+		if err := c.runMaven(ctx, directory, "-Dmaven.test.skip=true", "-Drevision="+release.Version,
 			"package"); err != nil {
 			return err
 		}
@@ -45,7 +45,7 @@ func (c *Cache) PluginJar(ctx context.Context) (string, error) {
 }
 
 // javaHome is the environment that makes Maven use Java 17.
-func (c *Cache) javaHome(ctx context.Context) ([]string, error) {
+func (c *Cache) javaHomeEnv(ctx context.Context) ([]string, error) {
 	java, err := c.Tool(ctx, Java())
 	if err != nil {
 		return nil, err

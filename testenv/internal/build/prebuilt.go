@@ -17,29 +17,31 @@ import (
 const condaTimeout = 10 * time.Minute
 
 // prebuilt describes a third-party package that takes minutes to compile and is also available as binaries.
-type prebuilt struct {
+type prebuiltPackage struct {
 	// name and version identify the package on conda-forge. version is also the oldest version accepted from PATH.
 	name, version string
 	// below is the first version that is not accepted from PATH.
-	below string
+	versionLimit string
 	// programs must all be in one directory. The first one prints the version when called with query.
 	programs []string
 	// query is the argument that prints the version. The default is --version.
-	query string
+	versionArg string
 }
 
 // versionNumber matches 1.2.3 and v1.2.3 at the start of a word, but not go1.26.2.
 var versionNumber = regexp.MustCompile(`\bv?\d+\.\d+\.\d+`)
 
 // accepts reports whether the output of --version shows a supported version. Output without a version is rejected.
-func (p prebuilt) accepts(output string) bool {
+func (p prebuiltPackage) accepts(output string) bool {
 	found := versionNumber.FindString(output)
-	compare := func(to string) int { return slices.Compare(parts(version(found)), parts(version(to))) }
-	return found != "" && compare(p.version) >= 0 && compare(p.below) < 0
+	compare := func(to string) int {
+		return slices.Compare(versionNumbers(version(found)), versionNumbers(version(to)))
+	}
+	return found != "" && compare(p.version) >= 0 && compare(p.versionLimit) < 0
 }
 
 // onPath returns the directory on PATH that contains the programs in a supported version, or "".
-func (p prebuilt) onPath(ctx context.Context) string {
+func (p prebuiltPackage) findOnPath(ctx context.Context) string {
 	first, err := exec.LookPath(p.programs[0])
 	if err != nil {
 		return ""
@@ -48,7 +50,7 @@ func (p prebuilt) onPath(ctx context.Context) string {
 	if slices.ContainsFunc(p.programs, func(program string) bool { return !exists(dir, program) }) {
 		return ""
 	}
-	if output, err := Run(ctx, "/", nil, first, cmp.Or(p.query, "--version")); err != nil || !p.accepts(output) {
+	if output, err := Run(ctx, "/", nil, first, cmp.Or(p.versionArg, "--version")); err != nil || !p.accepts(output) {
 		return ""
 	}
 	return dir
@@ -56,12 +58,12 @@ func (p prebuilt) onPath(ctx context.Context) string {
 
 // findPrebuilt returns the directory that contains the programs of p. It uses PATH if the version fits, and otherwise
 // installs the package into the cache if micromamba is available. It returns "" if the caller has to build from source.
-func (c *Cache) findPrebuilt(ctx context.Context, p prebuilt) (string, error) {
-	if dir := p.onPath(ctx); dir != "" {
+func (c *Cache) findPrebuilt(ctx context.Context, p prebuiltPackage) (string, error) {
+	if dir := p.findOnPath(ctx); dir != "" {
 		return dir, nil
 	}
 	name, key := "conda-"+p.name, p.version+"-"+runtime.GOARCH
-	if prefix := c.Kept(name, key); prefix != "" {
+	if prefix := c.Lookup(name, key); prefix != "" {
 		return filepath.Join(prefix, "bin"), nil
 	}
 	micromamba, err := exec.LookPath("micromamba")
@@ -76,14 +78,14 @@ func (c *Cache) findPrebuilt(ctx context.Context, p prebuilt) (string, error) {
 	return filepath.Join(prefix, "bin"), nil
 }
 
-func (c *Cache) installConda(ctx context.Context, micromamba string, p prebuilt, prefix string) error {
+func (c *Cache) installConda(ctx context.Context, micromamba string, p prebuiltPackage, prefix string) error {
 	// All installations share one package cache.
 	unlock, err := c.lock(ctx, "conda")
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	c.tell("installing %s %s from conda-forge", p.name, p.version)
+	c.reportProgress("installing %s %s from conda-forge", p.name, p.version)
 	ctx, cancel := context.WithTimeout(ctx, condaTimeout)
 	defer cancel()
 	_, err = Run(ctx, "/", nil, micromamba, "create", "--quiet", "--yes", "--override-channels",

@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func widget() prebuilt {
-	return prebuilt{name: "widget", version: "1.9.2", below: "2.0.0", programs: []string{"widget"}}
+func widgetPackage() prebuiltPackage {
+	return prebuiltPackage{name: "widget", version: "1.9.2", versionLimit: "2.0.0", programs: []string{"widget"}}
 }
 
 // fakePath replaces PATH with a directory of shell scripts and returns that directory.
@@ -31,7 +31,7 @@ func TestFindPrebuilt_UsesPathOnlyIfVersionFits(t *testing.T) {
 		"version (devel) built with go1.26.2": false,
 	} {
 		dir := fakePath(t, map[string]string{"widget": "echo '" + output + "'"})
-		found, err := (&Cache{Dir: t.TempDir()}).findPrebuilt(t.Context(), widget())
+		found, err := (&Cache{Dir: t.TempDir()}).findPrebuilt(t.Context(), widgetPackage())
 		must.NoError(t, err)
 		if (found == dir) != fits || (found == "") == fits {
 			t.Errorf("version %q: found %q, want fits=%t", output, found, fits)
@@ -45,7 +45,7 @@ func TestFindPrebuilt_InstallsPinnedVersionOnce(t *testing.T) {
 for arg; do case $arg in --prefix=*) /bin/mkdir -p "${arg#*=}/bin";; esac; done`})
 	cache := &Cache{Dir: t.TempDir()}
 	for range 2 {
-		dir, err := cache.findPrebuilt(t.Context(), widget())
+		dir, err := cache.findPrebuilt(t.Context(), widgetPackage())
 		must.NoError(t, err)
 		if !strings.HasPrefix(dir, cache.Dir) || !exists(dir, ".") {
 			t.Errorf("found %q, want a directory in the cache", dir)
@@ -61,13 +61,13 @@ for arg; do case $arg in --prefix=*) /bin/mkdir -p "${arg#*=}/bin";; esac; done`
 func TestFindPrebuilt_ReportsFailedInstall(t *testing.T) {
 	fakePath(t, map[string]string{"micromamba": "echo no network >&2; exit 1"})
 	cache := &Cache{Dir: t.TempDir()}
-	_, err := cache.findPrebuilt(t.Context(), widget())
+	_, err := cache.findPrebuilt(t.Context(), widgetPackage())
 	if err == nil || !strings.Contains(err.Error(), "no network") ||
 		!strings.Contains(err.Error(), "FAIRLEAD_INSTALL") {
 		t.Errorf("got %v, want the cause and the fix", err)
 	}
 	t.Setenv("FAIRLEAD_INSTALL", "no")
-	if dir, err := cache.findPrebuilt(t.Context(), widget()); dir != "" || err != nil {
+	if dir, err := cache.findPrebuilt(t.Context(), widgetPackage()); dir != "" || err != nil {
 		t.Errorf("with FAIRLEAD_INSTALL=no: got %q, %v; want a build from source", dir, err)
 	}
 }

@@ -25,7 +25,7 @@ type version string
 
 // numbered are the releases of Spinnaker whose Clouddriver had a number of its own, each with the last one. Since then
 // both have the same. Spinnaker 1.26 is the oldest whose types the plugin knows.
-var numbered = []struct {
+var legacyReleases = []struct {
 	release string
 	last    version
 }{
@@ -36,10 +36,10 @@ var numbered = []struct {
 }
 
 // oldest is the Clouddriver of Spinnaker 1.26.
-const oldest version = "8.0.0"
+const minVersion version = "8.0.0"
 
 // tooOld ends the refusal of an older one.
-const tooOld = "too old: Fairlead works with Spinnaker 1.26 and later"
+const tooOldMessage = "too old: Fairlead works with Spinnaker 1.26 and later"
 
 // DefaultClouddriver is the version that most tests run with, and whose image is taken where no Clouddriver is and none
 // is asked for.
@@ -54,12 +54,12 @@ func ClouddriverVersions() []string {
 	return []string{"1.38", DefaultClouddriver}
 }
 
-var numbers = regexp.MustCompile(`\d+`)
+var digitsPattern = regexp.MustCompile(`\d+`)
 
 // release is Spinnaker's number, or Clouddriver's own if no release has it.
 func (v version) release() string {
-	for _, n := range numbered {
-		if all := parts(v); len(all) > 1 && slices.Equal(all[:2], parts(n.last)[:2]) {
+	for _, n := range legacyReleases {
+		if all := versionNumbers(v); len(all) > 1 && slices.Equal(all[:2], versionNumbers(n.last)[:2]) {
 			return n.release
 		}
 	}
@@ -68,7 +68,7 @@ func (v version) release() string {
 
 // versionOf is Clouddriver's own number of a release of Spinnaker.
 func versionOf(release string) version {
-	for _, n := range numbered {
+	for _, n := range legacyReleases {
 		if release == n.release || strings.HasPrefix(release, n.release+".") {
 			return n.last
 		}
@@ -77,19 +77,19 @@ func versionOf(release string) version {
 }
 
 // is tells whether somebody who asks for a release, or for the newest one (""), means this one.
-func (v version) is(asked string) bool {
-	if strings.HasPrefix(asked, "1.") {
+func (v version) matches(requested string) bool {
+	if strings.HasPrefix(requested, "1.") {
 		// Clouddriver's number does not tell Spinnaker's patches apart.
-		return v.release() == strings.Join(strings.Split(asked, ".")[:2], ".")
+		return v.release() == strings.Join(strings.Split(requested, ".")[:2], ".")
 	}
-	rest, begins := strings.CutPrefix(string(v), asked)
-	return begins && (asked == "" || rest == "" || strings.ContainsAny(rest[:1], ".-"))
+	rest, hasPrefix := strings.CutPrefix(string(v), requested)
+	return hasPrefix && (requested == "" || rest == "" || strings.ContainsAny(rest[:1], ".-"))
 }
 
 // compare orders by age. Builds of main and those of one's own (0.1.0-SNAPSHOT) are the newest.
 func (v version) compare(w version) int {
 	rank := func(v version) []int {
-		all := parts(v)
+		all := versionNumbers(v)
 		if strings.HasPrefix(string(v), "main") || len(all) > 0 && all[0] == 0 {
 			return append([]int{1 << 30}, all...)
 		}
@@ -102,9 +102,9 @@ func (v version) compare(w version) int {
 	return cmp.Or(slices.Compare(rank(v), rank(w)), cmp.Compare(v, w))
 }
 
-func parts(v version) []int {
+func versionNumbers(v version) []int {
 	var all []int
-	for _, part := range numbers.FindAllString(string(v), -1) {
+	for _, part := range digitsPattern.FindAllString(string(v), -1) {
 		n, _ := strconv.Atoi(part)
 		all = append(all, n)
 	}
@@ -120,14 +120,14 @@ func (v version) generation() Generation {
 }
 
 var (
-	askable    = regexp.MustCompile(`^(\d+\.\d+([.+-]\w+)*|main(-\d+)?)$`)
-	springBoot = regexp.MustCompile(`/spring-boot-(\d+)\.[^/]*\.jar$`)
+	releasePattern = regexp.MustCompile(`^(\d+\.\d+([.+-]\w+)*|main(-\d+)?)$`)
+	springBootJar  = regexp.MustCompile(`/spring-boot-(\d+)\.[^/]*\.jar$`)
 )
 
 // generationOf is the generation of a Clouddriver with these jars.
 func generationOf(jars []string, v version) Generation {
 	for _, jar := range jars {
-		if found := springBoot.FindStringSubmatch(jar); found != nil {
+		if found := springBootJar.FindStringSubmatch(jar); found != nil {
 			if major, _ := strconv.Atoi(found[1]); major < 3 {
 				return Javax
 			}
@@ -139,24 +139,26 @@ func generationOf(jars []string, v version) Generation {
 
 // ForJava11 tells whether a Clouddriver was made for Java 11, in which libraries could still look into Java's own
 // packages. Spinnaker 1.38 is the oldest that is known to do without.
-func (c *Clouddriver) ForJava11() bool { return versionOf(c.Release).compare(versionOf("1.38")) < 0 }
+func (c *Clouddriver) TargetsJava11() bool {
+	return versionOf(c.Release).compare(versionOf("1.38")) < 0
+}
 
 // CheckRelease refuses what is no release of Clouddriver, or one that is too old. Empty means the newest that is
 // there.
-func CheckRelease(asked string) error {
-	if asked == "" || asked == Host {
+func CheckRelease(requested string) error {
+	if requested == "" || requested == Host {
 		return nil
 	}
-	if !askable.MatchString(asked) {
+	if !releasePattern.MatchString(requested) {
 		return fmt.Errorf("invalid Clouddriver version %q: specify a release (1.38, 2026.2, 2026.2.3) or a build (5.95.0, main-204)",
-			asked)
+			requested)
 	}
-	old := version(asked).compare(oldest) < 0
-	if minor := parts(version(asked)); strings.HasPrefix(asked, "1.") {
+	old := version(requested).compare(minVersion) < 0
+	if minor := versionNumbers(version(requested)); strings.HasPrefix(requested, "1.") {
 		old = minor[1] < 26
 	}
 	if old {
-		return fmt.Errorf("release %s of Clouddriver is %s", asked, tooOld)
+		return fmt.Errorf("release %s of Clouddriver is %s", requested, tooOldMessage)
 	}
 	return nil
 }

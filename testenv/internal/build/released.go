@@ -28,15 +28,15 @@ func (c *Cache) Released(ctx context.Context, commit string) (*Cache, error) {
 		if unpack.Stdin, err = archive.StdoutPipe(); err != nil {
 			return err
 		}
-		var said strings.Builder
-		archive.Stderr, unpack.Stderr = &said, &said
+		var stderr strings.Builder
+		archive.Stderr, unpack.Stderr = &stderr, &stderr
 		if err := archive.Start(); err != nil {
 			return err
 		}
 		if err := errors.Join(unpack.Run(), archive.Wait()); err != nil {
-			return fmt.Errorf("%w: %s", err, said.String())
+			return fmt.Errorf("%w: %s", err, stderr.String())
 		}
 		return nil
 	})
-	return &Cache{Root: sources, Dir: c.Dir, Tell: c.Tell}, err
+	return &Cache{Root: sources, Dir: c.Dir, OnProgress: c.OnProgress}, err
 }

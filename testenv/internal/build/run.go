@@ -18,11 +18,11 @@ const tailLines = 25
 // Run runs a command to its end; a failure shows the end of its output. Cancelling ends the whole process group, since
 // compilers and Maven start others.
 func Run(ctx context.Context, dir string, environment []string, program string, arguments ...string) (string, error) {
-	return runWatched(ctx, dir, environment, io.Discard, program, arguments...)
+	return runWithStderr(ctx, dir, environment, io.Discard, program, arguments...)
 }
 
 // runWatched is Run; what the command writes to standard error goes to watcher, too, as it comes.
-func runWatched(ctx context.Context, dir string, environment []string, watcher io.Writer, program string,
+func runWithStderr(ctx context.Context, dir string, environment []string, stderrCopy io.Writer, program string,
 	arguments ...string) (string, error) {
 	command := exec.CommandContext(ctx, program, arguments...)
 	command.Dir = dir
@@ -30,14 +30,14 @@ func runWatched(ctx context.Context, dir string, environment []string, watcher i
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	command.Cancel = func() error { return syscall.Kill(-command.Process.Pid, syscall.SIGTERM) }
 	command.WaitDelay = 10 * time.Second
-	var out, problems bytes.Buffer
-	command.Stdout, command.Stderr = &out, io.MultiWriter(&problems, watcher)
+	var out, stderr bytes.Buffer
+	command.Stdout, command.Stderr = &out, io.MultiWriter(&stderr, stderrCopy)
 	if err := command.Run(); err != nil {
 		if ctx.Err() != nil {
 			return "", ctx.Err()
 		}
 		return "", fmt.Errorf("%s %s: %w\n%s", program, strings.Join(arguments, " "), err,
-			Tail(out.String()+problems.String(), tailLines))
+			Tail(out.String()+stderr.String(), tailLines))
 	}
 	return out.String(), nil
 }

@@ -31,7 +31,7 @@ func (c *Cache) Tools(ctx context.Context) (string, error) {
 	} {
 		name := tool.source.Name
 		dir, err := c.findPrebuilt(ctx,
-			prebuilt{name: name, version: tool.version, below: tool.below, programs: []string{name}})
+			prebuiltPackage{name: name, version: tool.version, versionLimit: tool.below, programs: []string{name}})
 		switch {
 		case err != nil:
 			return "", err

@@ -14,8 +14,8 @@ type VaultProgram struct {
 
 // VaultProgram returns a released Vault binary if one is available, and otherwise builds testenv/vault.
 func (c *Cache) VaultProgram(ctx context.Context) (VaultProgram, error) {
-	dir, err := c.findPrebuilt(ctx, prebuilt{
-		name: "vault", version: "1.21.4", below: "2.0.0", programs: []string{"vault"},
+	dir, err := c.findPrebuilt(ctx, prebuiltPackage{
+		name: "vault", version: "1.21.4", versionLimit: "2.0.0", programs: []string{"vault"},
 	})
 	if err != nil {
 		return VaultProgram{}, err

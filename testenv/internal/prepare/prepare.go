@@ -41,12 +41,12 @@ func Gate() []Part {
 	versions := build.ClouddriverVersions()
 	return []Part{
 		{Name: "programs", Programs: []build.Program{build.Bridge(), build.Agent(), build.CLI(), build.Kubectl(),
-			build.BriskKubectl(), build.Embedded()}},
+			build.FastKubectl(), build.Embedded()}},
 		compiled("control-plane", (*build.Cache).ControlPlane),
 		compiled("vault", (*build.Cache).VaultProgram),
 		compiled("tools", (*build.Cache).Tools),
 		tool("mariadb", build.MariaDB()),
-		tool("gcc", build.C()),
+		tool("gcc", build.CCompiler()),
 		tool("chromium", build.Chromium()),
 		fetched("axe", (*build.Cache).Axe),
 		tool("java", build.Java()),
@@ -103,7 +103,7 @@ func Demo(cluster string) []Part {
 				return err
 			}
 			// Whatever keeps the image from arriving, the embedded cluster is there.
-			_ = Fetch(ctx, cache.Tell)
+			_ = Fetch(ctx, cache.OnProgress)
 			return ctx.Err()
 		}})
 	}
@@ -127,7 +127,7 @@ func Demo(cluster string) []Part {
 // clouddriver returns the class path of a Clouddriver release as a part.
 func clouddriver(version string) Part {
 	return Part{Name: "clouddriver " + version, Make: func(ctx context.Context, cache *build.Cache) error {
-		_, err := cache.ClouddriverLike(ctx, version)
+		_, err := cache.ClouddriverOrSameGeneration(ctx, version)
 		return err
 	}}
 }
@@ -183,7 +183,7 @@ func one(ctx context.Context, cache *build.Cache, board *progress.Board, name st
 	work func(context.Context, *build.Cache) error) error {
 	started := time.Now()
 	own := *cache
-	own.Tell = func(text string) { board.Begin(name, "%s", text) }
+	own.OnProgress = func(text string) { board.Begin(name, "%s", text) }
 	err := work(ctx, &own)
 	var missing *build.MissingError
 	switch {
