@@ -6,11 +6,11 @@ import (
 	"path/filepath"
 )
 
-// axe is the package whose rules pages are checked by. Its licence is not ours: it is fetched, and never part of the
-// work tree.
+// axePackage is the npm package with the accessibility rules for console pages. It has a different license, so it is
+// downloaded and never committed.
 const axePackage = "axe-core@4.10.3"
 
-// Axe returns the file of axe-core.
+// Axe returns the path of the axe-core script.
 func (c *Cache) Axe(ctx context.Context) (string, error) {
 	key, err := Digest(nil, axePackage)
 	if err != nil {

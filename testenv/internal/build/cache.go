@@ -15,16 +15,17 @@ import (
 	"time"
 )
 
-// keepUnused is how long the older versions of a thing stay after a newer one was made.
+// unusedRetention is how long an unused version of an entry is kept. Such versions are pruned when a new one is
+// created.
 const unusedRetention = 14 * 24 * time.Hour
 
-// Cache makes things once.
+// Cache builds each artifact once and stores it on disk.
 type Cache struct {
-	// Root is the repository.
+	// Root is the root directory of the repository.
 	Root string
-	// Dir is where things are kept.
+	// Dir is the cache directory.
 	Dir string
-	// Tell, if set, is called when something that takes long begins.
+	// OnProgress, if set, receives progress messages for slow steps.
 	OnProgress func(text string)
 }
 
@@ -38,7 +39,7 @@ func Open() (*Cache, error) {
 	if dir == "" {
 		user, err := os.UserCacheDir()
 		if err != nil {
-			// No HOME, as under some service managers.
+			// HOME is not set under some service managers.
 			user = filepath.Join(os.TempDir(), fmt.Sprintf("cache-%d", os.Getuid()))
 		}
 		dir = filepath.Join(user, "fairlead")
@@ -49,7 +50,8 @@ func Open() (*Cache, error) {
 	return &Cache{Root: root, Dir: dir}, os.MkdirAll(dir, 0o755)
 }
 
-// Root finds the repository: above the working directory, or above the program's own file (bin/testenv).
+// Root returns the repository root. It searches upward from the working directory, and then from the executable
+// (bin/testenv).
 func Root() (string, error) {
 	var starts []string
 	if directory, err := os.Getwd(); err == nil {
@@ -79,8 +81,8 @@ func (c *Cache) reportProgress(format string, arguments ...any) {
 	}
 }
 
-// Once returns the path of a thing called name made of what key is the digest of; if it is not there, it calls create
-// with a path to make it at, under a lock that other programs respect.
+// Once returns the path of the entry with the given name and key, where key is a digest of the entry's inputs. If the
+// entry does not exist, Once calls create with a temporary path while it holds a cross-process lock.
 func (c *Cache) Once(ctx context.Context, name, key string, create func(path string) error) (string, error) {
 	directory := filepath.Join(c.Dir, name)
 	path := filepath.Join(directory, key)
@@ -112,7 +114,7 @@ func (c *Cache) Once(ctx context.Context, name, key string, create func(path str
 	return path, prune(directory, path)
 }
 
-// Kept is the path of a thing that Once has made; empty if it has not.
+// Lookup returns the path of an entry that Once has created, or "" if there is none.
 func (c *Cache) Lookup(name, key string) string {
 	if path := filepath.Join(c.Dir, name, key); touch(path) {
 		return path
@@ -120,13 +122,13 @@ func (c *Cache) Lookup(name, key string) string {
 	return ""
 }
 
-// fresh tells whether path is there, and marks it as used.
+// touch marks path as used and reports whether it exists.
 func touch(path string) bool {
 	now := time.Now()
 	return os.Chtimes(path, now, now) == nil
 }
 
-// prune removes what has not been used for long.
+// prune removes the entries in directory that have not been used for unusedRetention, except keep.
 func prune(directory, keep string) error {
 	entries, err := os.ReadDir(directory)
 	if err != nil {
@@ -145,7 +147,7 @@ func prune(directory, keep string) error {
 	return nil
 }
 
-// lock takes the lock of that name; it says so if somebody else has it.
+// lock acquires the named file lock. It reports progress if it has to wait for another process.
 func (c *Cache) lock(ctx context.Context, name string) (unlock func(), err error) {
 	file, err := os.OpenFile(filepath.Join(c.Dir, name+".lock"), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
@@ -175,8 +177,8 @@ func (c *Cache) lock(ctx context.Context, name string) (unlock func(), err error
 	}
 }
 
-// Digest is a short digest of words and of the contents of all files at or below paths; testdata and tests do not
-// count.
+// Digest returns a short digest of words and of all files at or below paths. It ignores Go tests and the testdata and
+// target directories.
 func Digest(paths []string, words ...string) (string, error) {
 	sum := sha256.New()
 	for _, word := range words {

@@ -174,7 +174,7 @@ func TestKubernetesVersion_MatchesModules(t *testing.T) {
 	}
 }
 
-// used is the version of each module whose packages are compiled for packages of a module.
+// moduleVersions returns the version of each module that the given packages depend on.
 func moduleVersions(t *testing.T, module string, packages ...string) map[string]string {
 	t.Helper()
 	format := "{{with .Module}}{{.Path}} {{with .Replace}}{{.Version}}{{else}}{{.Version}}{{end}}{{end}}"
@@ -207,7 +207,7 @@ func TestControlPlane_SharesDependencyVersions(t *testing.T) {
 	}
 }
 
-// A fresh machine has no modules, and other parts that are made at the same time fetch theirs.
+// A fresh machine has no modules, so KwokStages cannot rely on a concurrent build to download them.
 func TestKwokStages_DownloadsModule(t *testing.T) {
 	root, err := Root()
 	if err != nil {
@@ -220,7 +220,7 @@ func TestKwokStages_DownloadsModule(t *testing.T) {
 	modules, proxy, _ := strings.Cut(strings.TrimSpace(goEnv), "\n")
 	t.Setenv("GOPROXY", "file://"+filepath.Join(modules, "cache", "download")+","+proxy)
 	t.Setenv("GOMODCACHE", t.TempDir())
-	t.Setenv("GOFLAGS", "-modcacherw") // else nobody can remove it
+	t.Setenv("GOFLAGS", "-modcacherw") // a read-only module cache could not be removed
 	cache := &Cache{Dir: t.TempDir(), Root: root}
 	file, err := cache.KwokStages(t.Context())
 	if err != nil {

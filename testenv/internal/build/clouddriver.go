@@ -11,47 +11,48 @@ import (
 	"strings"
 )
 
-// Where a Clouddriver can be named.
+// Environment variables that select a Clouddriver.
 const (
 	repositoryVariable = "FAIRLEAD_CLOUDDRIVER_REPOSITORY"
 	homeVariable       = "FAIRLEAD_CLOUDDRIVER_HOME"
 	imageVariable      = "FAIRLEAD_CLOUDDRIVER_IMAGE"
 )
 
-// Clouddriver is one that this machine has.
+// Clouddriver is a Clouddriver installation on this machine.
 type Clouddriver struct {
-	// Release is Spinnaker's number (1.38, 2026.2.3), or Clouddriver's own if no release has it (main-204).
+	// Release is the Spinnaker version (1.38, 2026.2.3), or Clouddriver's own version if it belongs to no release
+	// (main-204).
 	Release    string
 	Generation Generation
-	// ClassPath has the Kubernetes provider and SQL; Main is the class to start.
+	// ClassPath includes the Kubernetes provider and SQL support. Main is the class to start.
 	ClassPath, Main string
-	// Place says where it was found.
+	// Source describes where the Clouddriver was found.
 	Source string
 }
 
-// place is somewhere that may have Clouddrivers.
+// clouddriverSource is a location that may contain Clouddrivers.
 type clouddriverSource struct {
 	name string
-	// offers are those that it has. For an image's sake it is told which release is wanted; others ignore that. An
-	// error is absent if there is no such place, and otherwise says what is wrong with one that somebody named.
+	// candidates lists the Clouddrivers in the source. Only image sources use the requested release. It returns an
+	// unavailableError if a default source is unavailable; any other error means that a configured source is invalid.
 	candidates func(ctx context.Context, requested string) ([]candidate, error)
 }
 
-// offer is a Clouddriver that a place has.
+// candidate is a Clouddriver that a source can provide.
 type candidate struct {
 	version version
-	// tag is a further name for it, which wins over the version.
+	// tag is an alternative name that takes precedence over the version.
 	tag        string
 	generation Generation
 	classPath  func(ctx context.Context) (string, error)
 }
 
-// absent says why a place that nobody named has nothing.
+// unavailableError explains why a source that the user did not configure has no Clouddriver.
 type unavailableError string
 
 func (a unavailableError) Error() string { return string(a) }
 
-// places are where a Clouddriver is looked for, in this order.
+// clouddriverSources returns the sources in search order.
 func (c *Cache) clouddriverSources() []clouddriverSource {
 	var all []clouddriverSource
 	if value := os.Getenv(repositoryVariable); value != "" {
@@ -75,8 +76,8 @@ func (c *Cache) clouddriverSources() []clouddriverSource {
 	return append(all, c.imageSource(os.Getenv(imageVariable)))
 }
 
-// Clouddriver finds a release (1.38, 2026.2, 2026.2.3, main-204), or the newest one if it is empty, in the first place
-// that has it. It is a MissingError if none has.
+// Clouddriver returns a release (1.38, 2026.2, 2026.2.3, main-204) from the first source that has it. An empty release
+// selects the newest. It returns a MissingError if no source has the release.
 func (c *Cache) Clouddriver(ctx context.Context, release string) (*Clouddriver, error) {
 	if err := CheckRelease(release); err != nil {
 		return nil, err
@@ -87,8 +88,8 @@ func (c *Cache) Clouddriver(ctx context.Context, release string) (*Clouddriver, 
 	return c.find(ctx, release, func(o candidate) bool { return o.tag == release || o.version.matches(release) })
 }
 
-// ClouddriverLike finds a release or, where that is missing, the newest one of the same generation: tests that want
-// both generations do with any.
+// ClouddriverOrSameGeneration returns a release or, if it is missing, the newest release of the same generation. Tests
+// that cover both generations work with any release of each.
 func (c *Cache) ClouddriverOrSameGeneration(ctx context.Context, release string) (*Clouddriver, error) {
 	found, err := c.Clouddriver(ctx, release)
 	var missing *MissingError
@@ -159,7 +160,7 @@ func resolveCandidate(ctx context.Context, from clouddriverSource, o candidate) 
 	}, nil
 }
 
-// full makes a sentence of an error because of a full disk; remedy is what to do if no room can be made there.
+// explainDiskFull replaces a disk-full error with advice. remedy is the alternative to freeing space in directory.
 func explainDiskFull(err error, directory, remedy string) error {
 	if err == nil || !strings.Contains(strings.ToLower(err.Error()), "no space left on device") {
 		return err

@@ -18,7 +18,7 @@ var (
 	kubernetesJar = regexp.MustCompile(`/clouddriver-kubernetes[^/]*\.jar$`)
 )
 
-// namedHome is the Clouddriver of an unpacked distribution that somebody named.
+// homeCandidates returns the Clouddriver in the directory that homeVariable specifies.
 func homeCandidates(value string) ([]candidate, error) {
 	home, err := filepath.Abs(value)
 	if err != nil {
@@ -36,7 +36,7 @@ func homeCandidates(value string) ([]candidate, error) {
 	return []candidate{o}, nil
 }
 
-// unpacked is the Clouddriver of an unpacked distribution.
+// readClouddriverHome returns the Clouddriver in an unpacked distribution.
 func readClouddriverHome(home string) (candidate, error) {
 	jars, err := filepath.Glob(filepath.Join(escapeGlob(home), "lib", "*.jar"))
 	if err != nil {
@@ -56,11 +56,11 @@ func readClouddriverHome(home string) (candidate, error) {
 	return candidate{version: v, generation: generationOf(jars, v), classPath: getClassPath}, nil
 }
 
-// inOrder sorts jars as the distribution's start script does, where classes are in several of them.
+// sortJars sorts jars as the distribution's start script does. The order matters for classes that are in several jars.
 func sortJars(startScript string, jars []string) []string {
 	script, err := os.ReadFile(startScript)
 	if err != nil {
-		return jars // nobody starts it by that
+		return jars // without a start script there is no order to follow
 	}
 	position := func(jar string) int {
 		if at := strings.Index(string(script), "/lib/"+filepath.Base(jar)); at >= 0 {
@@ -72,7 +72,7 @@ func sortJars(startScript string, jars []string) []string {
 	return jars
 }
 
-// escaped is a path as filepath.Glob takes it literally.
+// escapeGlob escapes path so that filepath.Glob matches it literally.
 func escapeGlob(path string) string {
 	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(path)
 }

@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// clouddriverHome is where official images have Clouddriver.
+	// clouddriverHome is Clouddriver's directory in official images.
 	clouddriverHome = "/opt/clouddriver"
-	// engineLimit is how long Docker's engine may take to say that it is there.
+	// engineTimeout is how long the Docker engine may take to respond.
 	engineTimeout = 5 * time.Second
-	// registryLimit is how long a registry may take to say that it has the image.
+	// registryTimeout is how long a pull may take to print its first line.
 	registryTimeout = 20 * time.Second
-	// pullLimit and copyLimit are for an image of 1 to 2 GB.
+	// pullTimeout and copyTimeout allow for an image of 1 to 2 GB.
 	pullTimeout, copyTimeout = 20 * time.Minute, 5 * time.Minute
 )
 
-// officialImage is Spinnaker's own image of a release.
+// officialImage returns Spinnaker's Clouddriver image for a release.
 func officialImage(release string) string {
 	if release == "" {
 		release = DefaultClouddriver
@@ -37,7 +37,7 @@ func officialImage(release string) string {
 	return "ghcr.io/spinnaker/clouddriver:" + release
 }
 
-// imagePlace is the image that somebody named, or else the official one of the release that is wanted.
+// imageSource returns a source for the configured image, or else for the official image of the requested release.
 func (c *Cache) imageSource(configured string) clouddriverSource {
 	name := "the official Docker image"
 	if configured != "" {
@@ -137,7 +137,7 @@ func (c *Cache) unpackImage(ctx context.Context, service imageService, image str
 	})
 }
 
-// pull fetches an image. A registry that says nothing at first, and one that stops in the middle, end it.
+// pull pulls an image. It times out if the registry does not respond or the download stalls.
 func (c *Cache) pull(ctx context.Context, docker, image string) error {
 	c.reportProgress("pulling the image %s (1 to 2 GB)", image)
 	timeoutCtx, cancel := context.WithTimeout(ctx, pullTimeout)
@@ -181,7 +181,7 @@ func (c *Cache) pull(ctx context.Context, docker, image string) error {
 	return explainDiskFull(err, "Docker's data directory", "move it to a larger disk")
 }
 
-// lastLine is what a program said in the end.
+// lastLine returns the last line of an error message.
 func lastLine(err error) string {
 	return strings.TrimSpace(Tail(err.Error(), 1))
 }

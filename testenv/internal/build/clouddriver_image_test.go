@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// fakeDocker puts a program called docker into PATH, which does what a shell script says; $1 is the command. Real
-// engines do not fail when a test wants them to. What it was asked for is in the file that is returned.
+// fakeDocker puts a docker script on PATH, because a real engine cannot be made to fail on demand. script holds the
+// branches of a shell case statement on the subcommand. It returns the path of a file that logs each call.
 func fakeDocker(t *testing.T, script string) (callLog string) {
 	t.Helper()
 	bin, callLog := t.TempDir(), filepath.Join(t.TempDir(), "asked")
@@ -165,7 +165,7 @@ func TestImage_UnpacksWithRealDocker(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(buildDir, "Dockerfile"), []byte(dockerfile), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	noBuildKit := []string{"DOCKER_BUILDKIT=0"} // it is a program of its own
+	noBuildKit := []string{"DOCKER_BUILDKIT=0"} // BuildKit is a separate program
 	if _, err := Run(t.Context(), "/", noBuildKit, docker, "build", "--quiet", "--tag", image, buildDir); err != nil {
 		t.Fatal(err)
 	}

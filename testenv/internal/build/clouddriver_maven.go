@@ -14,14 +14,15 @@ import (
 
 const (
 	clouddriverGroupID = "io.spinnaker.clouddriver"
-	// fetchLimit is how long registries may take. The libraries of a Clouddriver are about 400 jars, 500 MB.
+	// mavenDownloadTimeout limits Maven's downloads. Clouddriver's libraries are about 400 jars, or 500 MB.
 	mavenDownloadTimeout = 15 * time.Minute
 )
 
-// wanted are the artifacts that a class path starts from, if the repository has them; the first two it must have.
+// rootArtifacts are the artifacts from which the class path is resolved. The first two are required; the others are
+// used if the repository has them.
 var rootArtifacts = []string{"clouddriver-web", "clouddriver-kubernetes", "clouddriver-sql", "clouddriver-sql-mysql"}
 
-// namedRepository are the Clouddrivers of a repository that somebody named.
+// configuredRepositoryCandidates returns the Clouddrivers in the repository that repositoryVariable specifies.
 func (c *Cache) configuredRepositoryCandidates(value string) ([]candidate, error) {
 	repository, err := filepath.Abs(value)
 	if err != nil {
@@ -47,8 +48,8 @@ func artifactPath(group, artifact, version string) string {
 	return filepath.Join(strings.ReplaceAll(group, ".", "/"), artifact, version)
 }
 
-// repositoryOffers are the Clouddrivers of a repository. Nobody else is asked: registries that have none take minutes
-// to say so. What Clouddriver needs besides may come from them, into local.
+// repositoryCandidates returns the Clouddrivers in a repository. Remote registries are not queried, because they take
+// minutes to report that they have none. Clouddriver's dependencies may still be downloaded from them into local.
 func (c *Cache) repositoryCandidates(repository, local string) ([]candidate, error) {
 	versions, err := os.ReadDir(filepath.Join(repository, artifactPath(clouddriverGroupID, "clouddriver-web", "")))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -77,7 +78,7 @@ func exists(repository, path string) bool {
 var localRepositoryFlag = regexp.MustCompile(`-Dmaven\.repo\.local=(\S+)`)
 var localRepositorySetting = regexp.MustCompile(`<localRepository>\s*([^<]*?)\s*</localRepository>`)
 
-// localRepository is where Maven keeps artifacts; empty for a user without a home.
+// localRepository returns Maven's local repository, or "" if the user has no home directory.
 func localRepository() string {
 	for _, variable := range []string{"MAVEN_ARGS", "MAVEN_OPTS"} {
 		if found := localRepositoryFlag.FindStringSubmatch(os.Getenv(variable)); found != nil {
@@ -96,7 +97,7 @@ func localRepository() string {
 	return filepath.Join(home, ".m2", "repository")
 }
 
-// pom is a project whose only purpose is the class path of a Clouddriver.
+// classPathPOM returns a Maven project whose only purpose is to resolve a Clouddriver's class path.
 func classPathPOM(repository, version string) string {
 	var b strings.Builder
 	line := func(format string, arguments ...any) { _, _ = fmt.Fprintf(&b, format+"\n", arguments...) }
@@ -107,7 +108,7 @@ func classPathPOM(repository, version string) string {
 	line(`<url>file://%s</url></repository></repositories>`, repository)
 	line(`<dependencyManagement><dependencies>`)
 	for _, bom := range [][2]string{
-		// The first one wins: Clouddriver's pins artifacts of kork that kork's own has in versions that were never
+		// The first BOM wins. Clouddriver's BOM pins kork artifacts for which kork's BOM lists versions that were never
 		// published.
 		{clouddriverGroupID, "clouddriver-bom"}, {"io.spinnaker.kork", "kork-bom"},
 	} {
@@ -134,7 +135,7 @@ func classPathPOM(repository, version string) string {
 // repositoryClassPath resolves the class path of a Clouddriver that a repository has.
 func (c *Cache) repositoryClassPath(ctx context.Context, repository, local, version string) (string, error) {
 	project := classPathPOM(repository, version)
-	// What is built again under its old version may need other artifacts.
+	// A Clouddriver that was rebuilt with the same version may have different dependencies.
 	poms := filepath.Join(repository, artifactPath(clouddriverGroupID, "clouddriver-web", version),
 		"clouddriver-web-"+version+".pom")
 	key, err := Digest([]string{poms}, project, local)
@@ -154,7 +155,7 @@ func (c *Cache) repositoryClassPath(ctx context.Context, repository, local, vers
 		if classPath := strings.TrimSpace(string(content)); isClassPathComplete(classPath) {
 			return classPath, nil
 		}
-		// Somebody emptied Maven's local repository.
+		// Maven's local repository was emptied.
 		if err := os.Remove(path); err != nil {
 			return "", err
 		}
@@ -171,7 +172,7 @@ func isClassPathComplete(classPath string) bool {
 	return classPath != ""
 }
 
-// resolve writes a project's class path to a file.
+// resolveClassPath writes a project's class path to a file.
 func (c *Cache) resolveClassPath(ctx context.Context, version, project, path string) error {
 	directory, err := os.MkdirTemp(c.Dir, "resolve-")
 	if err != nil {
@@ -188,8 +189,7 @@ func (c *Cache) resolveClassPath(ctx context.Context, version, project, path str
 	return nil
 }
 
-// maven runs goals in a project: without the network if everything is there, and otherwise with deadlines, since a
-// registry may hang.
+// runMaven runs goals in a project. It tries offline first, and then online with timeouts, because a registry may hang.
 func (c *Cache) runMaven(ctx context.Context, project string, goals ...string) error {
 	maven, err := c.Tool(ctx, Maven())
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// bare is a cache on a machine without any Clouddriver, Maven or Docker.
+// newIsolatedCache returns a cache in an environment without Clouddriver, Maven or Docker.
 func newIsolatedCache(t *testing.T) *Cache {
 	t.Helper()
 	t.Setenv("HOME", t.TempDir())
@@ -23,7 +23,7 @@ func newIsolatedCache(t *testing.T) *Cache {
 	return &Cache{Dir: t.TempDir()}
 }
 
-// files makes empty ones.
+// createFiles creates empty files.
 func createFiles(t *testing.T, dir string, names ...string) {
 	t.Helper()
 	for _, name := range names {
@@ -37,7 +37,7 @@ func createFiles(t *testing.T, dir string, names ...string) {
 	}
 }
 
-// distribution is an unpacked Clouddriver as far as it is looked at: names of jars.
+// fakeDistribution creates an unpacked Clouddriver with empty jars. Only their names are inspected.
 func fakeDistribution(t *testing.T, version, springBoot string) string {
 	t.Helper()
 	home := t.TempDir()
@@ -141,7 +141,7 @@ func TestClouddriver_SelectsNewestMatchingRelease(t *testing.T) {
 	for _, version := range []string{"5.95.0", "2026.2.3", "5.90.2", "2026.1.2", "2026.2.10"} {
 		createFiles(t, repository, jarPath("clouddriver-web", version), jarPath("clouddriver-kubernetes", version))
 	}
-	// What Maven Central has of newer ones is no Clouddriver.
+	// Maven Central has only some artifacts of newer releases, which do not make a complete Clouddriver.
 	createFiles(t, repository, jarPath("clouddriver-web", "2027.0.0"), jarPath("clouddriver-core", "2027.1.0"))
 	candidates, err := cache.repositoryCandidates(repository, repository)
 	if err != nil || len(candidates) != 5 {

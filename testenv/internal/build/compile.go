@@ -16,17 +16,19 @@ import (
 	"time"
 )
 
-// Flags are the environment of every build but those with the race detector: the Makefile exports the same. With one
-// set of them a package is compiled once for programs, tests and images. Tags do not count: only the packages whose
-// files they choose differ.
+// Flags returns the environment for all builds without the race detector. The Makefile exports the same values, so that
+// a package is compiled once for programs, tests and images. Build tags may differ: they only affect the packages whose
+// files they select.
 func Flags() []string {
 	return []string{"CGO_ENABLED=0", "GOFLAGS=-buildvcs=false -trimpath", "GOWORK=off"}
 }
 
-// tags: kubectl's libraries can load plugins, which makes the linker keep whatever a plugin could call.
+// buildTags disables plugin loading in kubectl's libraries, which would make the linker keep everything that a plugin
+// could call.
 const buildTags = "kustomize_disable_go_plugin_support"
 
-// packageTime is what a package takes on two cores, linking included: the first estimate, until there is a pace.
+// estimatedPackageDuration is the build time per package on two cores, including linking. It is used until the actual
+// rate is known.
 const estimatedPackageDuration = 250 * time.Millisecond
 
 // Go builds a program unless the cache has it, and returns its path.
@@ -38,14 +40,14 @@ func (c *Cache) Go(ctx context.Context, p Program) (string, error) {
 	return paths[0], nil
 }
 
-// kept is a program and where the cache keeps it.
+// cachedProgram is a program and its path in the cache.
 type cachedProgram struct {
 	Program
 	path string
 }
 
-// Programs builds those programs that the cache lacks and returns the paths of all. Programs of one module are one
-// build: Go compiles a package that several builds need at the same time once for each.
+// Programs builds the programs that are not cached and returns the paths of all programs. Programs of one module are
+// built together, because concurrent Go builds each compile the packages that they share.
 func (c *Cache) Programs(ctx context.Context, programs ...Program) ([]string, error) {
 	all, err := c.locatePrograms(ctx, programs)
 	if err != nil {
@@ -71,7 +73,7 @@ func (c *Cache) Programs(ctx context.Context, programs ...Program) ([]string, er
 	return paths, nil
 }
 
-// Has tells whether the cache has all of these programs.
+// Has reports whether all programs are cached.
 func (c *Cache) Has(ctx context.Context, programs ...Program) (bool, error) {
 	all, err := c.locatePrograms(ctx, programs)
 	return err == nil && !slices.ContainsFunc(all, func(p cachedProgram) bool { return !touch(p.path) }), err
@@ -88,7 +90,7 @@ func (c *Cache) locatePrograms(ctx context.Context, programs []Program) ([]cache
 		for _, source := range p.Sources {
 			path := filepath.Join(c.Root, p.Module, source)
 			if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
-				continue // a release has not all of today's folders
+				continue // older releases do not have every directory
 			}
 			sources = append(sources, path)
 		}
@@ -104,7 +106,7 @@ func (c *Cache) locatePrograms(ctx context.Context, programs []Program) ([]cache
 
 // build builds programs of one module.
 func (c *Cache) build(ctx context.Context, module string, programs []cachedProgram) error {
-	// One build of a module at a time, whoever asks: see Programs.
+	// Only one process builds a module at a time. See Programs.
 	unlock, err := c.lock(ctx, "compile-"+cmp.Or(filepath.Base(module), "project"))
 	if err != nil {
 		return err
@@ -113,7 +115,7 @@ func (c *Cache) build(ctx context.Context, module string, programs []cachedProgr
 	// Another process may have built them while this one waited.
 	programs = slices.DeleteFunc(programs, func(p cachedProgram) bool { return touch(p.path) })
 	for len(programs) > 0 {
-		// Go names a program after its package, and would write two of one package to the same file.
+		// Go names a binary after its package, so two programs of one package would be written to the same file.
 		var first, others []cachedProgram
 		for _, p := range programs {
 			if slices.ContainsFunc(first, func(q cachedProgram) bool { return q.binaryName() == p.binaryName() }) {
@@ -130,7 +132,7 @@ func (c *Cache) build(ctx context.Context, module string, programs []cachedProgr
 	return nil
 }
 
-// buildOnce builds programs of one module, each of another package.
+// buildBatch builds programs of one module with a single command. Their packages must be distinct.
 func (c *Cache) buildBatch(ctx context.Context, module string, programs []cachedProgram) error {
 	directory, err := os.MkdirTemp(c.Dir, "build-")
 	if err != nil {
@@ -158,7 +160,7 @@ func (c *Cache) buildBatch(ctx context.Context, module string, programs []cached
 	return nil
 }
 
-// file is what `go build` calls the program.
+// binaryName returns the file name that `go build` gives the program.
 func (p Program) binaryName() string {
 	if p.Package == "." {
 		return filepath.Base(p.Module)
@@ -166,8 +168,7 @@ func (p Program) binaryName() string {
 	return filepath.Base(p.Package)
 }
 
-// compile runs `go build` for packages of a module into a directory, and tells how far it is with what names calls
-// them.
+// compile builds packages of a module into outDir. names identifies the programs in progress messages.
 func (c *Cache) compile(ctx context.Context, module, outDir, names string, flags, packages []string) error {
 	c.reportProgress("downloading Go modules")
 	total, err := c.countStalePackages(ctx, module, packages)
@@ -184,7 +185,7 @@ func (c *Cache) compile(ctx context.Context, module, outDir, names string, flags
 		defer close(counted)
 		lines := bufio.NewScanner(reader)
 		for lines.Scan() {
-			if !strings.Contains(lines.Text(), " ") { // else it is a remark, and no package
+			if !strings.Contains(lines.Text(), " ") { // lines with spaces are messages, not package names
 				progress.advance()
 			}
 		}
@@ -199,7 +200,8 @@ func (c *Cache) compile(ctx context.Context, module, outDir, names string, flags
 	return err
 }
 
-// stale counts the packages that a build has to compile, apart from the programs' own: those always count as stale.
+// countStalePackages returns the number of packages that a build has to compile. It excludes main packages, which are
+// always stale.
 func (c *Cache) countStalePackages(ctx context.Context, module string, packages []string) (int, error) {
 	list := append([]string{"list", "-deps", "-tags=" + buildTags, "-f",
 		"{{if and .Stale (ne .Name \"main\")}}{{.ImportPath}}{{end}}"}, packages...)
@@ -207,7 +209,7 @@ func (c *Cache) countStalePackages(ctx context.Context, module string, packages 
 	return len(strings.Fields(out)), explainBuildError(err)
 }
 
-// pace tells how far a build is.
+// buildProgress reports the progress of a build.
 type buildProgress struct {
 	total, built int
 	startedAt    time.Time
@@ -224,7 +226,7 @@ func (p *buildProgress) report() {
 		formatRemainingTime(p.built, p.total, time.Since(p.startedAt))))
 }
 
-// remaining says how long the rest of a build takes, from its pace so far; nothing for the last half minute.
+// formatRemainingTime estimates the remaining build time from the rate so far. It returns "" for the last 30 seconds.
 func formatRemainingTime(built, total int, elapsed time.Duration) string {
 	perPackage := estimatedPackageDuration
 	if built*10 >= total && built > 0 {

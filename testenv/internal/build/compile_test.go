@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// tiny is a repository with two programs.
+// newTinyRepository creates a repository with two programs.
 func newTinyRepository(t *testing.T) (*Cache, []Program) {
 	t.Helper()
 	root := t.TempDir()
@@ -60,7 +60,7 @@ func TestPrograms_BuildsModuleOnce(t *testing.T) {
 	}
 }
 
-// kubectl is built twice, with other flags for tests.
+// kubectl is built twice, with different flags for tests.
 func TestPrograms_BuildsOnePackageWithDifferentFlags(t *testing.T) {
 	cache, programs := newTinyRepository(t)
 	other := programs[0]
@@ -142,7 +142,7 @@ func TestPrograms_ExplainsEnvironmentErrors(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(cache.Root, "shared", "s.go"), source, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	// A port of this machine at which nobody listens is a network that is not there.
+	// A closed local port simulates an unavailable network.
 	t.Setenv("GOPROXY", "http://127.0.0.1:1")
 	t.Setenv("GONOSUMDB", "*")
 	t.Setenv("GOMODCACHE", t.TempDir())

@@ -10,19 +10,19 @@ import (
 	"strings"
 )
 
-// Tool is a program that the machine has or that Debian packages bring.
+// Tool is a program that is already installed or that Debian packages provide.
 type Tool struct {
-	// Part is one word for it; Name is what it is called when it is missing.
+	// Part is a one-word identifier. Name is the display name for errors.
 	Part, Name string
-	// Find returns its path, or an error if it is not there.
+	// Find returns the tool's path, or an error if it is not installed.
 	Find func() (string, error)
-	// Packages bring it.
+	// Packages are the Debian packages that provide the tool.
 	Packages []string
 }
 
-// MissingError says what the machine lacks and how to get it.
+// MissingError describes a missing dependency and how to install it.
 type MissingError struct {
-	// Part is one word for it: mysql, java, maven, clouddriver.
+	// Part is a one-word identifier, such as mysql, java, maven or clouddriver.
 	Part  string
 	Text  string
 	Cause error
@@ -41,7 +41,7 @@ func (t Tool) missingError(cause error) *MissingError {
 	}
 }
 
-// inPath finds a program in PATH or where Debian puts what only root runs.
+// lookPath finds a program in PATH or in Debian's system directories.
 func lookPath(name string) (string, error) {
 	if path, err := exec.LookPath(name); err == nil {
 		return filepath.Abs(path)
@@ -55,7 +55,7 @@ func lookPath(name string) (string, error) {
 	return "", fmt.Errorf("no %s in PATH", name)
 }
 
-// MariaDB is the server. The core packages are enough and, unlike mariadb-server, start no service of their own.
+// MariaDB returns the MariaDB server. The core packages are sufficient and, unlike mariadb-server, start no service.
 func MariaDB() Tool {
 	return Tool{
 		Part: "mysql", Name: "MariaDB", Packages: []string{"mariadb-server-core", "mariadb-client-core"},
@@ -63,15 +63,15 @@ func MariaDB() Tool {
 	}
 }
 
-// MariaDBInstall makes MariaDB's data directories.
+// MariaDBInstall returns the tool that creates MariaDB data directories.
 func MariaDBInstall() Tool {
 	tool := MariaDB()
 	tool.Find = func() (string, error) { return lookPath("mariadb-install-db") }
 	return tool
 }
 
-// Redis is the server: the program of redis-tools, which is one when it is called redis-server. That package, unlike
-// redis-server, starts no service.
+// Redis returns the Redis server. The binary in redis-tools acts as a server when it is invoked as redis-server. That
+// package, unlike redis-server, starts no service.
 func Redis() Tool {
 	return Tool{
 		Part: "redis", Name: "Redis' server", Packages: []string{"redis-tools"},
@@ -79,7 +79,7 @@ func Redis() Tool {
 	}
 }
 
-// Chromium is the browser that tests of the console look with, and the typeface of the README's picture.
+// Chromium returns the browser for console tests. Its packages include the font of the README's screenshot.
 func Chromium() Tool {
 	return Tool{
 		Part: "chromium", Name: "Chromium", Packages: []string{"chromium", "fonts-inter"},
@@ -97,7 +97,7 @@ func Chromium() Tool {
 	}
 }
 
-// C is the compiler that Go's race detector links with.
+// CCompiler returns the C compiler that Go's race detector needs for linking.
 func CCompiler() Tool {
 	return Tool{
 		Part: "gcc", Name: "A C compiler", Packages: []string{"gcc", "libc6-dev"},
@@ -110,7 +110,7 @@ func CCompiler() Tool {
 	}
 }
 
-// Maven resolves class paths and builds the plugin.
+// Maven returns Maven, which resolves class paths and builds the plugin.
 func Maven() Tool {
 	return Tool{
 		Part: "maven", Name: "Maven", Packages: []string{"maven", "openjdk-17-jdk-headless"},
@@ -118,7 +118,7 @@ func Maven() Tool {
 	}
 }
 
-// Java is a Java 17 with its compiler: older ones cannot run Clouddriver 2026.2, newer ones not 1.38.
+// Java returns a Java 17 JDK. Older versions cannot run Clouddriver 2026.2, and newer versions cannot run 1.38.
 func Java() Tool {
 	return Tool{
 		Part: "java", Name: "Java 17", Packages: []string{"openjdk-17-jdk-headless"},
@@ -141,8 +141,7 @@ func Java() Tool {
 	}
 }
 
-// Tool finds a tool; if it is missing and this is root on a Debian system, it installs it (FAIRLEAD_INSTALL=no keeps it
-// from doing so).
+// Tool returns the path of a tool. When run as root on Debian, it installs a missing tool unless FAIRLEAD_INSTALL=no.
 func (c *Cache) Tool(ctx context.Context, tool Tool) (string, error) {
 	path, err := tool.Find()
 	if err == nil {
@@ -163,11 +162,11 @@ func (c *Cache) Tool(ctx context.Context, tool Tool) (string, error) {
 	}
 	c.reportProgress("installs %s", strings.Join(tool.Packages, " "))
 	quiet := []string{"DEBIAN_FRONTEND=noninteractive"}
-	// Nothing that the machine has may go for it, and an interrupt must not leave packages half installed.
+	// The installation must not remove any package, and an interrupt must not leave packages half installed.
 	install := append([]string{"install", "-y", "-qq", "--no-install-recommends", "--no-remove"}, tool.Packages...)
 	ctx = context.WithoutCancel(ctx)
 	if _, err := Run(ctx, "/", quiet, apt, install...); err != nil {
-		// Perhaps only the lists are old or were never fetched.
+		// The package lists may be outdated or missing.
 		if _, err := Run(ctx, "/", quiet, apt, "update", "-qq"); err != nil {
 			return "", tool.missingError(err)
 		}

@@ -1,7 +1,7 @@
-// Package build finds or makes the programs that a test environment runs: Go programs of this repository and of its own
-// heavy modules, Debian packages, Clouddriver's class path.
+// Package build finds or builds the programs that a test environment runs: Go programs from this repository and its
+// large separate modules, Debian packages, and Clouddriver's class path.
 //
-// What it makes lies in a cache outside the repository (FAIRLEAD_CACHE, else fairlead in the user's cache directory),
-// each thing under a name that holds a digest of everything that it is made of. So a second call costs the digest, a
-// change makes a new file, and two programs that need the same thing at the same time make it once: the second waits.
+// Artifacts are cached outside the repository, in FAIRLEAD_CACHE or else in fairlead under the user's cache directory.
+// Each is stored under a digest of all its inputs. A second call therefore only computes the digest, and a changed
+// input produces a new file. If two processes need the same artifact concurrently, one builds it and the other waits.
 package build

@@ -11,14 +11,14 @@ import (
 
 // Program is a Go program that is built into the cache.
 type Program struct {
-	// Name is its name in the cache.
+	// Name is the program's name in the cache.
 	Name string
-	// Module is the folder of its module, relative to the repository; Package the package to build, as that module says
-	// it.
+	// Module is the module's directory, relative to the repository. Package is the package to build, as specified from
+	// within that module.
 	Module, Package string
-	// Sources are the files and folders that it is made of, relative to the module.
+	// Sources are the program's source files and directories, relative to the module.
 	Sources []string
-	// Flags of the linker.
+	// Flags are linker flags.
 	Flags string
 }
 
@@ -27,7 +27,7 @@ type Program struct {
 // it.
 const kubernetesVersion = "1.37.2"
 
-// Kube is the control plane.
+// Kube returns the control plane program.
 func Kube() Program {
 	return Program{
 		Name: "kube", Module: "testenv/kube", Package: ".", Sources: []string{"."},
@@ -35,7 +35,7 @@ func Kube() Program {
 	}
 }
 
-// Kwok plays the nodes: it makes pods ready that are bound to one.
+// Kwok returns the node simulator, which marks scheduled pods as ready.
 func Kwok() Program {
 	return Program{
 		Name:    "kwok",
@@ -45,7 +45,7 @@ func Kwok() Program {
 	}
 }
 
-// Embedded is the embedded cluster: an API server with controllers, in memory.
+// Embedded returns the embedded cluster, an in-memory API server with controllers.
 func Embedded() Program {
 	return Program{
 		Name:    "embedded-cluster",
@@ -55,7 +55,7 @@ func Embedded() Program {
 	}
 }
 
-// Testenv is what people type to start and end environments, Demo the demonstration.
+// Testenv returns the CLI that starts and stops test environments.
 func Testenv() Program {
 	return Program{
 		Name:    "testenv",
@@ -64,7 +64,7 @@ func Testenv() Program {
 	}
 }
 
-// Demo tells the main job.
+// Demo returns the program that demonstrates the end-to-end scenario.
 func Demo() Program {
 	return Program{
 		Name:    "demo",
@@ -74,14 +74,14 @@ func Demo() Program {
 	}
 }
 
-// Vault is a small real Vault server.
+// Vault returns a minimal build of the real Vault server.
 func Vault() Program {
 	return Program{
 		Name: "vault", Module: "testenv/vault", Package: ".", Sources: []string{"."},
 	}
 }
 
-// Kubectl is what stock accounts run.
+// Kubectl returns the kubectl that accounts of the built-in provider run.
 func Kubectl() Program {
 	return Program{
 		Name: "kubectl", Package: "./testenv/kubectl", Sources: []string{"testenv/kubectl", "go.mod", "go.sum"},
@@ -89,7 +89,7 @@ func Kubectl() Program {
 	}
 }
 
-// BriskKubectl is the same for tests, which start it thousands of times: it starts in half the time.
+// FastKubectl returns a kubectl that starts in half the time, for tests that run it thousands of times.
 func FastKubectl() Program {
 	p := Kubectl()
 	p.Name = "kubectl-brisk"
@@ -97,15 +97,15 @@ func FastKubectl() Program {
 	return p
 }
 
-// Bridge is the bridge.
+// Bridge returns the bridge program.
 func Bridge() Program {
 	return productProgram("fairlead-bridge", "bridge", "bridge/cmd/fairlead-bridge")
 }
 
-// Agent is the agent.
+// Agent returns the agent program.
 func Agent() Program { return productProgram("fairlead-agent", "agent", "agent/cmd/fairlead-agent") }
 
-// Faultnet is the network between agents and bridges that can go wrong.
+// Faultnet returns the proxy that injects network faults between agents and bridges.
 func Faultnet() Program {
 	return Program{
 		Name:    "faultnet",
@@ -114,7 +114,7 @@ func Faultnet() Program {
 	}
 }
 
-// CLI is what operators type.
+// CLI returns the fairlead CLI.
 func CLI() Program { return productProgram("fairlead", "bridge", "bridge/cmd/fairlead") }
 
 func productProgram(name, folder, pkg string) Program {
@@ -126,7 +126,8 @@ func productProgram(name, folder, pkg string) Program {
 	return Program{Name: name, Package: "./" + pkg, Sources: sources}
 }
 
-// versionFlags sets what `kubectl version` shows and parses; without it the server reports an empty version.
+// versionFlags returns linker flags that set the version that `kubectl version` prints and parses. Without them, the
+// server reports an empty version.
 func versionFlags(version string) string {
 	parts := strings.SplitN(version, ".", 3)
 	const pkg = "k8s.io/component-base/version."
@@ -134,8 +135,8 @@ func versionFlags(version string) string {
 		parts[1]
 }
 
-// KwokStages returns the file of kwok's stages: nodes become ready and stay so, pods become ready, complete and go at
-// once. They come with kwok's module.
+// KwokStages returns the path of a file with stages from kwok's module. With these stages, nodes become and stay ready,
+// and pods become ready, complete and are deleted immediately.
 func (c *Cache) KwokStages(ctx context.Context) (string, error) {
 	module := filepath.Join(c.Root, "testenv/kube")
 	key, err := Digest([]string{filepath.Join(module, "go.mod")}, "stages")
@@ -143,7 +144,7 @@ func (c *Cache) KwokStages(ctx context.Context) (string, error) {
 		return "", err
 	}
 	return c.Once(ctx, "kwok-stages", key, func(path string) error {
-		// "go list" would name no directory where nobody has fetched the module yet.
+		// "go list" prints no directory if the module has not been downloaded yet.
 		output, err := Run(ctx, module, []string{"GOWORK=off"}, "go", "mod", "download", "-json", "sigs.k8s.io/kwok")
 		if err != nil {
 			return err

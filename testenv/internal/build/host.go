@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// Host is the release of the host that stands in for a Clouddriver: see testenv/host.
+// Host is the release name that selects the plugin host, a stand-in for Clouddriver. See testenv/host.
 const Host = "host"
 
-// pluginHost builds the host of what Maven Central has of Clouddriver.
+// pluginHost builds the plugin host from the Clouddriver artifacts on Maven Central.
 func (c *Cache) pluginHost(ctx context.Context) (*Clouddriver, error) {
 	sources := filepath.Join(c.Root, "testenv", "host")
 	local := localRepository()
@@ -42,7 +42,7 @@ func (c *Cache) pluginHost(ctx context.Context) (*Clouddriver, error) {
 				Source:     "this repository",
 			}, nil
 		}
-		// Somebody emptied Maven's local repository.
+		// Maven's local repository was emptied.
 		if err := os.RemoveAll(built); err != nil {
 			return nil, err
 		}
@@ -50,8 +50,8 @@ func (c *Cache) pluginHost(ctx context.Context) (*Clouddriver, error) {
 	return nil, errors.New("the host's class path names files that Maven did not leave in " + local)
 }
 
-// buildHost makes a directory with the host's jar and the class path of its libraries. It builds a copy of the sources,
-// so that a build in the tree is not disturbed.
+// buildHost creates a directory with the host's jar and the class path of its libraries. It builds a copy of the
+// sources, so that it does not interfere with a build in the work tree.
 func (c *Cache) buildHost(ctx context.Context, sources, path string) error {
 	c.reportProgress("building the plugin host with Maven")
 	directory, err := os.MkdirTemp(c.Dir, "host-")

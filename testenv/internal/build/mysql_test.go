@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// anArchive is larger than the part of its end that is fetched first.
+// newTestArchive returns a zip archive that is larger than the tail that is downloaded first.
 func newTestArchive(t *testing.T) []byte {
 	t.Helper()
 	var buffer bytes.Buffer

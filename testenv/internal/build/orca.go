@@ -81,7 +81,7 @@ func readDistribution(service, home string) (*Distribution, error) {
 	}, nil
 }
 
-// FakeFront50 is the fake of Front50 that Orca reads from.
+// FakeFront50 returns the fake Front50 that Orca reads from.
 func FakeFront50() Program {
 	return Program{
 		Name:    "fake-front50",

@@ -8,8 +8,8 @@ import (
 	"github.com/fairlead/fairlead/internal/release"
 )
 
-// PluginJar builds the plugin and returns its jar. It is built from a copy of the sources, so that a build in the tree
-// is not disturbed.
+// PluginJar builds the plugin and returns the path of its jar. It builds a copy of the sources, so that it does not
+// interfere with a build in the work tree.
 func (c *Cache) PluginJar(ctx context.Context) (string, error) {
 	const module, jar = "plugin-descriptor", "fairlead-clouddriver-plugin.jar"
 	sources := filepath.Join(c.Root, module)
@@ -44,7 +44,7 @@ func (c *Cache) PluginJar(ctx context.Context) (string, error) {
 	})
 }
 
-// javaHome is the environment that makes Maven use Java 17.
+// javaHomeEnv returns the environment variables that make Maven use Java 17.
 func (c *Cache) javaHomeEnv(ctx context.Context) ([]string, error) {
 	java, err := c.Tool(ctx, Java())
 	if err != nil {

@@ -16,15 +16,15 @@ import (
 // condaTimeout is how long micromamba may take to install one package.
 const condaTimeout = 10 * time.Minute
 
-// prebuilt describes a third-party package that takes minutes to compile and is also available as binaries.
+// prebuiltPackage describes a third-party package that takes minutes to compile and is also available as binaries.
 type prebuiltPackage struct {
 	// name and version identify the package on conda-forge. version is also the oldest version accepted from PATH.
 	name, version string
-	// below is the first version that is not accepted from PATH.
+	// versionLimit is the first version that is not accepted from PATH.
 	versionLimit string
-	// programs must all be in one directory. The first one prints the version when called with query.
+	// programs must all be in one directory. The first one prints the version when called with versionArg.
 	programs []string
-	// query is the argument that prints the version. The default is --version.
+	// versionArg is the argument that prints the version. The default is --version.
 	versionArg string
 }
 
@@ -40,7 +40,7 @@ func (p prebuiltPackage) accepts(output string) bool {
 	return found != "" && compare(p.version) >= 0 && compare(p.versionLimit) < 0
 }
 
-// onPath returns the directory on PATH that contains the programs in a supported version, or "".
+// findOnPath returns the directory on PATH that contains the programs in a supported version, or "".
 func (p prebuiltPackage) findOnPath(ctx context.Context) string {
 	first, err := exec.LookPath(p.programs[0])
 	if err != nil {

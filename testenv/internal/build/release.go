@@ -10,21 +10,23 @@ import (
 	"strings"
 )
 
-// Generation is what a Clouddriver is built on. Settings that differ between releases follow it.
+// Generation is the framework generation that a Clouddriver is built on. It determines the settings that differ between
+// releases.
 type Generation string
 
-// The generations: Spring Boot 2 up to Spinnaker 2025.3, Spring Boot 3 from 2025.4 on.
+// Javax is Spring Boot 2, used up to Spinnaker 2025.3. Jakarta is Spring Boot 3, used since 2025.4.
 const (
 	Javax   Generation = "javax"
 	Jakarta Generation = "jakarta"
 )
 
-// version is a Clouddriver's own, as its jars have it: 5.95.0, 2026.2.3, 2026.2-11 or main-204. Where jars have none
-// it is main.
+// version is Clouddriver's own version, from its jar names: 5.95.0, 2026.2.3, 2026.2-11 or main-204. It is "main" if
+// the jar names have no version.
 type version string
 
-// numbered are the releases of Spinnaker whose Clouddriver had a number of its own, each with the last one. Since then
-// both have the same. Spinnaker 1.26 is the oldest whose types the plugin knows.
+// legacyReleases lists the Spinnaker releases in which Clouddriver was versioned separately, each with its last
+// Clouddriver version. Later releases share one version. Spinnaker 1.26 is the oldest release whose types the plugin
+// supports.
 var legacyReleases = []struct {
 	release string
 	last    version
@@ -35,18 +37,18 @@ var legacyReleases = []struct {
 	{"1.38", "5.95.0"},
 }
 
-// oldest is the Clouddriver of Spinnaker 1.26.
+// minVersion is the Clouddriver version of Spinnaker 1.26.
 const minVersion version = "8.0.0"
 
-// tooOld ends the refusal of an older one.
+// tooOldMessage is the end of the error for a version before minVersion.
 const tooOldMessage = "too old: Fairlead works with Spinnaker 1.26 and later"
 
-// DefaultClouddriver is the version that most tests run with, and whose image is taken where no Clouddriver is and none
-// is asked for.
+// DefaultClouddriver is the version that most tests run with. Its image is used if no Clouddriver is installed and no
+// release is requested.
 const DefaultClouddriver = "2026.2"
 
-// ClouddriverVersions are those that tests run with, oldest first: the last with Spring Boot 2 and javax, and the
-// newest with Spring Boot 3 and jakarta. FAIRLEAD_TEST_CLOUDDRIVERS names others, with commas between them.
+// ClouddriverVersions returns the versions that tests run with, oldest first: the last with Spring Boot 2 and javax,
+// and the newest with Spring Boot 3 and jakarta. FAIRLEAD_TEST_CLOUDDRIVERS overrides them with a comma-separated list.
 func ClouddriverVersions() []string {
 	if named := strings.Fields(strings.ReplaceAll(os.Getenv("FAIRLEAD_TEST_CLOUDDRIVERS"), ",", " ")); len(named) > 0 {
 		return named
@@ -56,7 +58,7 @@ func ClouddriverVersions() []string {
 
 var digitsPattern = regexp.MustCompile(`\d+`)
 
-// release is Spinnaker's number, or Clouddriver's own if no release has it.
+// release returns the Spinnaker version, or v itself if v belongs to no legacy release.
 func (v version) release() string {
 	for _, n := range legacyReleases {
 		if all := versionNumbers(v); len(all) > 1 && slices.Equal(all[:2], versionNumbers(n.last)[:2]) {
@@ -66,7 +68,7 @@ func (v version) release() string {
 	return string(v)
 }
 
-// versionOf is Clouddriver's own number of a release of Spinnaker.
+// versionOf returns the Clouddriver version of a Spinnaker release.
 func versionOf(release string) version {
 	for _, n := range legacyReleases {
 		if release == n.release || strings.HasPrefix(release, n.release+".") {
@@ -76,17 +78,17 @@ func versionOf(release string) version {
 	return version(release)
 }
 
-// is tells whether somebody who asks for a release, or for the newest one (""), means this one.
+// matches reports whether v satisfies the requested release. An empty request matches every version.
 func (v version) matches(requested string) bool {
 	if strings.HasPrefix(requested, "1.") {
-		// Clouddriver's number does not tell Spinnaker's patches apart.
+		// The Clouddriver version does not distinguish Spinnaker patch releases.
 		return v.release() == strings.Join(strings.Split(requested, ".")[:2], ".")
 	}
 	rest, hasPrefix := strings.CutPrefix(string(v), requested)
 	return hasPrefix && (requested == "" || rest == "" || strings.ContainsAny(rest[:1], ".-"))
 }
 
-// compare orders by age. Builds of main and those of one's own (0.1.0-SNAPSHOT) are the newest.
+// compare orders versions from oldest to newest. Builds of main and local builds (0.1.0-SNAPSHOT) are the newest.
 func (v version) compare(w version) int {
 	rank := func(v version) []int {
 		all := versionNumbers(v)
@@ -94,7 +96,7 @@ func (v version) compare(w version) int {
 			return append([]int{1 << 30}, all...)
 		}
 		if len(all) > 0 && all[0] >= 6 && all[0] <= 8 {
-			// Releases up to Spinnaker 1.26 counted to 8.0. Then 1.27 went on with the numbers of builds, at 5.74.
+			// Versions reached 8.0 with Spinnaker 1.26. Spinnaker 1.27 switched to build numbers, starting at 5.74.
 			return append([]int{5, 73}, all...)
 		}
 		return all
@@ -111,7 +113,7 @@ func versionNumbers(v version) []int {
 	return all
 }
 
-// generation is that of the releases with this number. Jars know better: see generationOf.
+// generation infers the generation from the version alone. generationOf is more reliable if the jars are known.
 func (v version) generation() Generation {
 	if v.compare("2025.4") < 0 {
 		return Javax
@@ -124,7 +126,7 @@ var (
 	springBootJar  = regexp.MustCompile(`/spring-boot-(\d+)\.[^/]*\.jar$`)
 )
 
-// generationOf is the generation of a Clouddriver with these jars.
+// generationOf returns the generation of a Clouddriver with these jars.
 func generationOf(jars []string, v version) Generation {
 	for _, jar := range jars {
 		if found := springBootJar.FindStringSubmatch(jar); found != nil {
@@ -137,14 +139,14 @@ func generationOf(jars []string, v version) Generation {
 	return v.generation()
 }
 
-// ForJava11 tells whether a Clouddriver was made for Java 11, in which libraries could still look into Java's own
-// packages. Spinnaker 1.38 is the oldest that is known to do without.
+// TargetsJava11 reports whether the Clouddriver was built for Java 11, where libraries could access JDK internals.
+// Spinnaker 1.38 is the oldest release known not to need that access.
 func (c *Clouddriver) TargetsJava11() bool {
 	return versionOf(c.Release).compare(versionOf("1.38")) < 0
 }
 
-// CheckRelease refuses what is no release of Clouddriver, or one that is too old. Empty means the newest that is
-// there.
+// CheckRelease returns an error if requested is not a Clouddriver release or is too old. An empty string selects the
+// newest available release.
 func CheckRelease(requested string) error {
 	if requested == "" || requested == Host {
 		return nil

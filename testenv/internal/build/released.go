@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// ErrNoHistory says that the clone lacks the commit of a release.
+// ErrNoHistory means that the clone does not contain the commit of a release.
 var ErrNoHistory = errors.New("this clone has no history")
 
-// Released builds what a commit of this repository has, into the same cache.
+// Released returns a Cache that builds the sources at the given commit into the same cache directory.
 func (c *Cache) Released(ctx context.Context, commit string) (*Cache, error) {
 	sources, err := c.Once(ctx, "released", commit, func(path string) error {
 		if err := exec.CommandContext(ctx, "git", "-C", c.Root, "cat-file",

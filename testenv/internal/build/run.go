@@ -12,16 +12,16 @@ import (
 	"time"
 )
 
-// tailLines is how much of a failed command's output an error shows.
+// tailLines is the number of output lines in the error of a failed command.
 const tailLines = 25
 
-// Run runs a command to its end; a failure shows the end of its output. Cancelling ends the whole process group, since
-// compilers and Maven start others.
+// Run runs a command and returns its standard output. An error includes the last lines of output. Canceling ctx
+// terminates the whole process group, because compilers and Maven start child processes.
 func Run(ctx context.Context, dir string, environment []string, program string, arguments ...string) (string, error) {
 	return runWithStderr(ctx, dir, environment, io.Discard, program, arguments...)
 }
 
-// runWatched is Run; what the command writes to standard error goes to watcher, too, as it comes.
+// runWithStderr is like Run, but also streams standard error to stderrCopy.
 func runWithStderr(ctx context.Context, dir string, environment []string, stderrCopy io.Writer, program string,
 	arguments ...string) (string, error) {
 	command := exec.CommandContext(ctx, program, arguments...)
@@ -42,7 +42,7 @@ func runWithStderr(ctx context.Context, dir string, environment []string, stderr
 	return out.String(), nil
 }
 
-// Tail is the last lines of text.
+// Tail returns the last lines of text.
 func Tail(text string, lines int) string {
 	all := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	if len(all) > lines {

@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// registryTime is how long fetching modules may say nothing: Go itself waits for a registry for ever.
+// moduleIdleTimeout is how long a module download may print nothing. Go itself waits for a proxy indefinitely.
 const moduleIdleTimeout = 3 * time.Minute
 
-// errSilent ends a command that says nothing any more.
+// errIdleTimeout is the cause of canceling a command that has stopped printing output.
 var errIdleTimeout = errors.New("no output received")
 
-// runUnlessSilent is Run for a command that tells of each thing that it fetches. It ends the command when nothing was
-// told for that long.
+// runWithIdleTimeout is like Run, for a command that logs each download. It terminates the command if nothing is
+// written to standard error for idleTimeout.
 func runWithIdleTimeout(ctx context.Context, idleTimeout time.Duration, dir string, environment []string,
 	program string, arguments ...string) (string, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -31,7 +31,7 @@ func runWithIdleTimeout(ctx context.Context, idleTimeout time.Duration, dir stri
 	return out, err
 }
 
-// heard is told of each write.
+// notifyingWriter is an io.Writer that calls a function on each write.
 type notifyingWriter func()
 
 func (h notifyingWriter) Write(text []byte) (int, error) {
@@ -39,7 +39,7 @@ func (h notifyingWriter) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// explain says what to do about what keeps Go from building that is no fault of the code.
+// explainBuildError adds advice to build errors that are caused by the environment rather than the code.
 func explainBuildError(err error) error {
 	if err == nil {
 		return nil
