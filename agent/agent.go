@@ -97,7 +97,7 @@ func New(cfg *config.Config, opts Options) (*Agent, error) {
 // ErrConnectsAnew earlier. Run owns every goroutine of the agent.
 func (a *Agent) Run(ctx context.Context) error {
 	memory.ConfigureGC()
-	container.BoundMemory()
+	container.SetMemoryLimit()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return a.session.Run(ctx) })
 	g.Go(func() error { return a.server.Run(ctx) })

@@ -31,10 +31,10 @@ func TestAgent_SkipsAndReportsOversizedObjects(t *testing.T) {
 	has := func(name string) bool { return bridge.hasObject("acct", "deployment", p.namespace+"/"+name) }
 	reported := func(name string) func() bool {
 		return func() bool {
-			return log.Has(fmt.Sprintf(
+			return log.Contains(fmt.Sprintf(
 				`msg="cannot store resource" account=acct type=deployment key=%s/%s reason="body of 14`,
 				p.namespace, name)) &&
-				log.Has("exceeds the bridge's limit of 1048576")
+				log.Contains("exceeds the bridge's limit of 1048576")
 		}
 	}
 	must.Eventually(t, time.Minute, "the small object is sent", func() bool { return has("small-listed") })

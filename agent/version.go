@@ -6,4 +6,4 @@ import "github.com/fairlead/fairlead/internal/versions"
 var version string
 
 // Version returns the version of this build.
-func Version() string { return versions.Of(version) }
+func Version() string { return versions.Resolve(version) }

@@ -419,7 +419,7 @@ func newClusterFixture(t *testing.T, name string) (p *clusterFixture, kubeconfig
 
 // startAgent runs an agent with one account for the fixture's namespace, and connects it to bridge.
 func (p *clusterFixture) startAgent(t *testing.T, kubeconfig string, bridge *fakeBridge) (*recordingProxy,
-	*logbuffer.Text) {
+	*logbuffer.Buffer) {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -448,7 +448,7 @@ func (p *clusterFixture) startAgent(t *testing.T, kubeconfig string, bridge *fak
 	if err != nil {
 		t.Fatal(err)
 	}
-	log := &logbuffer.Text{}
+	log := &logbuffer.Buffer{}
 	a, err := agent.New(settings,
 		agent.Options{Source: source, Log: slog.New(slog.NewTextHandler(io.MultiWriter(t.Output(), log), nil))})
 	if err != nil {

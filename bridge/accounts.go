@@ -50,7 +50,7 @@ func (b *Bridge) newDynamic() *dynamic.Service {
 		Store:     b.store,
 		Registry:  b.registry,
 		Directory: b.directory,
-		Key:       b.key,
+		Key:       b.keyring,
 		Bridge:    b.cfg.Name,
 		Servers:   b.cfg.Accounts.Dynamic.Servers,
 		Log:       b.log,
@@ -60,7 +60,7 @@ func (b *Bridge) newDynamic() *dynamic.Service {
 // scanOptions are how accounts that Clouddriver has are looked for.
 func (b *Bridge) scanOptions() scan.Options {
 	d := b.cfg.Accounts.Dynamic
-	o := scan.Options{
+	opts := scan.Options{
 		Store:     b.store,
 		Dynamic:   b.dynamic,
 		Released:  b.registry.Released,
@@ -72,16 +72,16 @@ func (b *Bridge) scanOptions() scan.Options {
 		Log:       b.log,
 	}
 	if !d.Disabled {
-		o.Rules = scan.Rules{Stored: d.Scan.Stored, Configured: d.Scan.Configured, Except: d.Scan.Except}
+		opts.Rules = scan.Rules{Stored: d.Scan.Stored, Configured: d.Scan.Configured, Except: d.Scan.Except}
 	}
-	return o
+	return opts
 }
 
 // refusals are the accounts that agents declare and do not get, but for those that a person handed back to Clouddriver.
-func (b *Bridge) refusals() []rejected.Account {
+func (b *Bridge) rejectedAccounts() []rejected.Account {
 	released := b.registry.Released()
-	return slices.DeleteFunc(b.refused.List(), func(r rejected.Account) bool {
-		_, is := released[r.Name]
-		return is
+	return slices.DeleteFunc(b.rejected.List(), func(r rejected.Account) bool {
+		_, isReleased := released[r.Name]
+		return isReleased
 	})
 }

@@ -28,7 +28,7 @@ import (
 )
 
 // procedures are those of the admin API. Each room serves its own.
-type procedures struct {
+type adminHandlers struct {
 	*admin.Audit
 	*statusapi.Status
 	*statusapi.Activity
@@ -46,44 +46,44 @@ type procedures struct {
 	*groupapi.Groups
 }
 
-var _ adminv1connect.AdminServiceHandler = procedures{}
+var _ adminv1connect.AdminServiceHandler = adminHandlers{}
 
 // newAdmin makes the endpoint that operators, probes and the command line call.
 func (b *Bridge) newAdmin() (*admin.Server, error) {
 	audit := admin.NewAudit(b.store, b.cfg.Name, b.log)
-	dynamics := &dynamicapi.Dynamic{
+	dynamicAPI := &dynamicapi.Dynamic{
 		Accounts:    b.dynamic,
 		Registry:    b.registry,
 		Disabled:    b.cfg.Accounts.Dynamic.Disabled,
 		Servers:     b.cfg.Accounts.Dynamic.Servers,
-		Kubeconfigs: b.scan,
-		ScanResults: b.scan.Results,
+		Kubeconfigs: b.scanner,
+		ScanResults: b.scanner.Results,
 		Audit:       audit,
 	}
-	connected := &agentsapi.Agents{
+	agentsAPI := &agentsapi.Agents{
 		Bridge:    b.cfg.Name,
 		Version:   b.version,
 		Directory: b.directory,
 		Sessions:  b.sessions,
 		Log:       b.log,
 	}
-	scaleAgent := &armory.API{
+	armoryAPI := &armory.API{
 		Database:              b.store,
 		Accounts:              b.registry,
 		DynamicAccounts:       b.dynamic,
-		Dynamic:               dynamics,
-		GetClouddriverAccount: b.scan.GetAccount,
-		OriginOf:              b.scan.OriginOf,
-		Disconnect:            connected.Disconnect,
+		Dynamic:               dynamicAPI,
+		GetClouddriverAccount: b.scanner.GetAccount,
+		OriginOf:              b.scanner.OriginOf,
+		Disconnect:            agentsAPI.Disconnect,
 		Audit:                 audit,
 	}
-	groups := &groupapi.Groups{Groups: b.groups, Breaker: b.brake, Registry: b.groupRules}
-	freezing := &operationsapi.FreezeControl{
+	groups := &groupapi.Groups{Groups: b.groups, Breaker: b.circuitBreaker, Registry: b.groupSpecs}
+	freezeAPI := &operationsapi.FreezeControl{
 		Freezes:        b.freezes,
 		Accounts:       catalog.WithGroups{Registry: b.registry, Groups: b.groups}.List,
 		AuthorizeGroup: groups.AuthorizeFreeze,
 	}
-	served := procedures{
+	handlers := adminHandlers{
 		Audit:    audit,
 		Status:   b.newStatusAPI(),
 		Activity: &statusapi.Activity{Operations: b.store.OperationMinutes, Commits: b.agentMetrics.CommitLatencies},
@@ -93,23 +93,23 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 			AgentsAddress:   b.trust.AgentsAddress(),
 			Registry:        b.registry,
 			DynamicAccounts: b.dynamic,
-			Rejections:      b.refusals,
+			Rejections:      b.rejectedAccounts,
 			Kinds:           b.sessions.Kinds,
 			KindsFromPeers:  b.peers.Kinds,
 			Epochs:          b.store.Epochs,
-			Freeze:          freezing.ActiveFreeze,
+			Freeze:          freezeAPI.ActiveFreeze,
 			Log:             b.log,
 		},
 		CacheControl: &accountsapi.CacheControl{
 			Registry:          b.registry,
-			RestoreKubeconfig: b.scan.RestoreIfReferenced,
+			RestoreKubeconfig: b.scanner.RestoreIfReferenced,
 			Resync:            b.sessions.Resync,
 			Log:               b.log,
 		},
-		Agents:  connected,
-		Dynamic: dynamics,
-		API:     scaleAgent,
-		Waves:   &migrationapi.Waves{Service: b.newWaves(), ValidateBatch: dynamics.ValidateBatch},
+		Agents:  agentsAPI,
+		Dynamic: dynamicAPI,
+		API:     armoryAPI,
+		Waves:   &migrationapi.Waves{Service: b.newMigrationService(), ValidateBatch: dynamicAPI.ValidateBatch},
 		Identities: &identityapi.Identities{
 			Tokens: b.trust.Tokens(),
 			Trust:  b.trust,
@@ -125,12 +125,12 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 			Audit:       audit,
 			Log:         b.log,
 		},
-		FreezeControl: freezing,
+		FreezeControl: freezeAPI,
 		Groups:        groups,
 		Receipts: &operationsapi.Receipts{
 			Changes: b.store.Mutations,
 			Key: func(ctx context.Context) (ed25519.PrivateKey, error) {
-				return identity.ReceiptKey(ctx, b.store, b.key)
+				return identity.ReceiptKey(ctx, b.store, b.keyring)
 			},
 		},
 	}
@@ -143,23 +143,23 @@ func (b *Bridge) newAdmin() (*admin.Server, error) {
 		OIDC:        b.trust.UserIssuers(),
 		Audit:       audit,
 		Probes: admin.Probes{
-			Started:        b.started,
-			StartupTimeout: b.startLimit(),
+			Started:        b.startedAt,
+			StartupTimeout: b.startupTimeout(),
 			Ready:          b.monitor.Readiness,
 			Problems:       b.monitor.Problems,
 		},
-		Procedures: served,
-		Routes:     append(dynamics.Routes(), scaleAgent.Routes()...),
-		Console: admin.Console{Path: console.Path, Handler: func(door admin.ConsoleBackend) http.Handler {
+		Procedures: handlers,
+		Routes:     append(dynamicAPI.Routes(), armoryAPI.Routes()...),
+		Console: admin.Console{Path: console.Path, Handler: func(backend admin.ConsoleBackend) http.Handler {
 			return console.New(console.Options{
 				Bridge:  b.cfg.Name,
 				Version: b.version,
 				NoAgentReason: func(account, zone string) string {
 					return dynamic.CheckPlacement(account, zone, b.dynamic.Agents())
 				},
-				Key: b.key,
+				Key: b.keyring,
 				Log: b.log,
-			}, door).Handler()
+			}, backend).Handler()
 		}},
 		Log: b.log,
 	})
@@ -171,18 +171,18 @@ func (b *Bridge) newStatusAPI() *statusapi.Status {
 		Config:  b.cfg,
 		Version: b.version,
 		Release: Release,
-		Started: b.started,
+		Started: b.startedAt,
 		Monitor: b.monitor,
 		Bundle: &support.Collector{
 			Config:  b.cfg,
 			Version: b.version,
-			Started: b.started,
+			Started: b.startedAt,
 			Store:   b.store,
 			Metrics: b.metrics,
 			Log:     b.log,
 		},
 		Store:         b.store,
-		Key:           b.key,
+		Key:           b.keyring,
 		Trust:         b.trust,
 		Cache:         b.cache,
 		Registry:      b.registry,
@@ -190,7 +190,7 @@ func (b *Bridge) newStatusAPI() *statusapi.Status {
 		Sessions:      b.sessions,
 		Runner:        b.runner,
 		Groups:        b.groups,
-		GroupRegistry: b.groupRules,
+		GroupRegistry: b.groupSpecs,
 		Plugin:        b.plugin,
 		PluginCallers: b.pluginCallers,
 		Log:           b.log,
@@ -198,39 +198,39 @@ func (b *Bridge) newStatusAPI() *statusapi.Status {
 }
 
 // newWaves makes what moves accounts over, of the Armory Scale Agent and of Clouddriver itself.
-func (b *Bridge) newWaves() *migration.Service {
+func (b *Bridge) newMigrationService() *migration.Service {
 	return migration.New(migration.Options{
 		Store:                   b.store,
 		Registry:                b.registry,
 		Dynamic:                 b.dynamic,
-		Key:                     b.key,
+		Key:                     b.keyring,
 		Servers:                 b.cfg.Accounts.Dynamic.Servers,
-		OriginOf:                b.scan.OriginOf,
+		OriginOf:                b.scanner.OriginOf,
 		Groups:                  b.groupNames,
-		ListClouddriverAccounts: b.scan.ListAccounts,
+		ListClouddriverAccounts: b.scanner.ListAccounts,
 		IsPluginActive:          b.pluginCallers.Connected,
-		RestoreKubeconfig:       b.scan.RestoreIfReferenced,
+		RestoreKubeconfig:       b.scanner.RestoreIfReferenced,
 		ApplicationsTable:       cats.TableName(b.cfg.Cache.TableNamespace, cats.Applications, false),
 		Log:                     b.log,
 	})
 }
 
 func (b *Bridge) groupNames() (names []string) {
-	for _, rule := range b.groupRules.All() {
-		names = append(names, rule.Name)
+	for _, spec := range b.groupSpecs.All() {
+		names = append(names, spec.Name)
 	}
 	return names
 }
 
 // sidecarStartLimit is a little more than the plugin waits for its first accounts.
-const sidecarStartLimit = 90 * time.Second
+const sidecarStartupTimeout = 90 * time.Second
 
 // startLimit is how long a start that is not complete keeps the bridge from being ready. A sidecar would keep its
 // Clouddriver from working too, with accounts that are not ours; a bridge in a pod of its own has nothing to offer
 // before.
-func (b *Bridge) startLimit() time.Duration {
+func (b *Bridge) startupTimeout() time.Duration {
 	if b.cfg.Plugin.MutualTLS {
 		return 0
 	}
-	return sidecarStartLimit
+	return sidecarStartupTimeout
 }

@@ -53,8 +53,8 @@ var changes = map[string]struct {
 // TestEachChangeIsInTheTrailDoneOrRefused makes every call that changes something as an operator and as a viewer.
 func TestEachChangeIsInTheTrailDoneOrRefused(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
-	b.UntilReady()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
+	b.WaitForReady()
 	first, err := os.ReadFile(b.Config.Admin.TokenFile)
 	if err != nil {
 		t.Fatal(err)

@@ -53,29 +53,29 @@ import (
 
 // Bridge is one bridge process.
 type Bridge struct {
-	cfg     *config.Config
-	log     *slog.Logger
-	version string
-	started time.Time
+	cfg       *config.Config
+	log       *slog.Logger
+	version   string
+	startedAt time.Time
 
-	key      *identity.Keyring
+	keyring  *identity.Keyring
 	store    *store.Store
 	cache    *cache.Writer
 	registry *accounts.Registry
 	// directory knows who is connected.
-	directory *directory.Directory
-	dynamic   *dynamic.Service
-	refused   *rejected.Tracker
-	scan      *scan.Scanner
-	trust     *trust.Manager
-	history   *operations.History
-	modes     *operations.Modes
-	freezes   *operations.Freezes
-	runner    *operations.CountingRunner
-	groups    *group.Groups
-	brake     *group.CircuitBreaker
+	directory      *directory.Directory
+	dynamic        *dynamic.Service
+	rejected       *rejected.Tracker
+	scanner        *scan.Scanner
+	trust          *trust.Manager
+	history        *operations.History
+	modes          *operations.Modes
+	freezes        *operations.Freezes
+	runner         *operations.CountingRunner
+	groups         *group.Groups
+	circuitBreaker *group.CircuitBreaker
 	// groupRules are the groups as people defined them.
-	groupRules *group.Registry
+	groupSpecs *group.Registry
 	peers      *peer.Client
 	sessions   *session.Service
 	plugin     *plugin.Server
@@ -97,10 +97,10 @@ type Bridge struct {
 // New checks everything that can be checked without the database, and reads the key and secret files, which it makes
 // where they may be made. It connects to nothing and starts nothing.
 func New(cfg *config.Config, version string, log *slog.Logger) (*Bridge, error) {
-	b := &Bridge{cfg: cfg, log: log, version: version, started: time.Now(), metrics: prometheus.NewRegistry()}
+	b := &Bridge{cfg: cfg, log: log, version: version, startedAt: time.Now(), metrics: prometheus.NewRegistry()}
 	b.policies = reload.NewPolicies(cfg)
 	var err error
-	if b.key, err = identity.ReadKeyring(cfg.KeyFile); err != nil {
+	if b.keyring, err = identity.ReadKeyring(cfg.KeyFile); err != nil {
 		return nil, err
 	}
 	if _, err := cfg.Database.Password(); err != nil {
@@ -129,9 +129,9 @@ func (b *Bridge) build() (err error) {
 	b.cache = b.newCache()
 	b.registry = b.newRegistry()
 	b.dynamic = b.newDynamic()
-	b.refused = rejected.New(b.store, b.cfg.Name, b.log)
-	b.scan = scan.New(b.scanOptions())
-	if b.trust, err = trust.New(b.cfg, b.key, b.store, b.log, b.metrics); err != nil {
+	b.rejected = rejected.New(b.store, b.cfg.Name, b.log)
+	b.scanner = scan.New(b.scanOptions())
+	if b.trust, err = trust.New(b.cfg, b.keyring, b.store, b.log, b.metrics); err != nil {
 		return err
 	}
 	if err = b.buildOperations(); err != nil {
@@ -159,32 +159,32 @@ func (b *Bridge) Run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, b.store.Close()) }()
 	b.log.Info("starting bridge", "bridge", b.cfg.Name, "version", b.version, "database", b.store.Address())
 	// What runs outlives ctx: it is needed to drain. A part that fails ends all others.
-	group, running := errgroup.WithContext(context.WithoutCancel(ctx))
-	running, stop := context.WithCancel(running)
+	group, runCtx := errgroup.WithContext(context.WithoutCancel(ctx))
+	runCtx, stop := context.WithCancel(runCtx)
 	defer stop()
-	front, leave := context.WithCancel(running)
-	defer leave()
+	pluginCtx, stopPlugin := context.WithCancel(runCtx)
+	defer stopPlugin()
 	// The plugin and probes are answered while the database is still waited for.
-	answered := make(chan struct{})
+	pluginDone := make(chan struct{})
 	group.Go(func() error {
-		defer close(answered)
-		return b.plugin.Run(front)
+		defer close(pluginDone)
+		return b.plugin.Run(pluginCtx)
 	})
-	group.Go(func() error { return b.admin.Run(running) })
-	group.Go(func() error { return b.metricsServer.Run(running) })
-	group.Go(func() error { return b.monitor.WatchDatabase(running) })
+	group.Go(func() error { return b.admin.Run(runCtx) })
+	group.Go(func() error { return b.metricsServer.Run(runCtx) })
+	group.Go(func() error { return b.monitor.WatchDatabase(runCtx) })
 	group.Go(func() error {
 		defer stop()
-		defer leave()
+		defer stopPlugin()
 		// Until a signal, or until another part has failed.
-		asked, cancel := context.WithCancel(ctx)
+		serveCtx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		defer context.AfterFunc(running, cancel)()
-		return b.serve(asked, running, func() {
-			leave()
+		defer context.AfterFunc(runCtx, cancel)()
+		return b.serve(serveCtx, runCtx, func() {
+			stopPlugin()
 			// What Clouddriver had asked for before may have its agent at another bridge: all that leads there runs
 			// until it is answered.
-			<-answered
+			<-pluginDone
 		})
 	})
 	err = group.Wait()

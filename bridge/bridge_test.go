@@ -41,11 +41,11 @@ func TestBridgeOnARealServer(t *testing.T) {
 		func(t *testing.T) { outage(t, server) })
 	t.Run("a part that cannot listen ends it, but for metrics", func(t *testing.T) { portTaken(t, server) })
 	t.Run("agents are told how large an object may be", func(t *testing.T) {
-		c := bridgetest.Configure(t, server.NewDatabase(t).DSN)
+		c := bridgetest.NewConfig(t, server.NewDatabase(t).DSN)
 		c.Cache.MaximumBodyBytes = 3 << 20
 		b := bridgetest.Run(t, c)
-		b.UntilReady()
-		welcome := b.Agent(bridgetest.Hello("agent")).Hears("welcome", func(f *linkv1.SessionDown) bool {
+		b.WaitForReady()
+		welcome := b.ConnectAgent(bridgetest.Hello("agent")).WaitForFrame("welcome", func(f *linkv1.SessionDown) bool {
 			return f.GetWelcome() != nil
 		}).GetWelcome()
 		if welcome.GetMaximumBodyBytes() != 3<<20 {
@@ -53,23 +53,25 @@ func TestBridgeOnARealServer(t *testing.T) {
 		}
 	})
 	t.Run("an agent may declare more than 6 MiB of accounts", func(t *testing.T) {
-		b := bridgetest.Run(t, bridgetest.Configure(t, server.NewDatabase(t).DSN))
-		b.UntilReady()
+		b := bridgetest.Run(t, bridgetest.NewConfig(t, server.NewDatabase(t).DSN))
+		b.WaitForReady()
 		hello := bridgetest.Hello("agent")
 		for i := range 20 {
 			hello.Accounts = append(hello.Accounts,
 				&linkv1.Account{Name: fmt.Sprintf("a%d", i),
 					RequiredGroupMembership: []string{strings.Repeat("g", 350_000)}})
 		}
-		b.Agent(hello).Hears("a verdict", func(f *linkv1.SessionDown) bool { return f.GetVerdict().GetAccepted() })
+		b.ConnectAgent(hello).WaitForFrame("a verdict", func(f *linkv1.SessionDown) bool {
+			return f.GetVerdict().GetAccepted()
+		})
 	})
 	t.Run("another bridge's key file is refused", func(t *testing.T) { otherKey(t, server) })
 }
 
 func life(t *testing.T, server *storetest.Server) {
 	d := server.NewDatabase(t)
-	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
-	b.UntilReady()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
+	b.WaitForReady()
 	for _, path := range []string{"/livez", "/healthz", "/debug/pprof/goroutine?debug=1"} {
 		if code, body := b.Get(path); code != http.StatusOK {
 			t.Errorf("%s: %d %s", path, code, body)
@@ -217,25 +219,25 @@ func outage(t *testing.T, server *storetest.Server) {
 			stopped(syscall.SIGCONT)
 		}
 	}()
-	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
-	b.Until("it answers", func() bool { code, _ := b.Get("/livez"); return code == http.StatusOK })
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
+	b.WaitFor("it answers", func() bool { code, _ := b.Get("/livez"); return code == http.StatusOK })
 	if code, body := b.Get("/readyz"); code != http.StatusServiceUnavailable ||
 		!strings.Contains(body, "is waiting for the database") {
 		t.Errorf("readyz without a database: %d %s", code, body)
 	}
 	stopped(syscall.SIGCONT)
 	resumed = true
-	b.UntilReady()
-	b.Until("it says that templates are missing", func() bool {
+	b.WaitForReady()
+	b.WaitFor("it says that templates are missing", func() bool {
 		_, body := b.Get("/healthz")
 		return strings.Contains(body, "cats_v1 template tables")
 	})
 	d.Exec(t, `CREATE TABLE cats_v1_rel_template LIKE clouddriver.cats_v1_rel_template`)
-	b.Until("it is well", func() bool { _, body := b.Get("/healthz"); return strings.Contains(body, `"ok"`) })
+	b.WaitFor("it is well", func() bool { _, body := b.Get("/healthz"); return strings.Contains(body, `"ok"`) })
 
 	stopped(syscall.SIGSTOP)
 	resumed = false
-	b.Until("it says that the database is away", func() bool {
+	b.WaitFor("it says that the database is away", func() bool {
 		_, body := b.Get("/healthz")
 		return strings.Contains(body, "has been unavailable for")
 	})
@@ -248,19 +250,19 @@ func outage(t *testing.T, server *storetest.Server) {
 	}
 	stopped(syscall.SIGCONT)
 	resumed = true
-	b.Until("it is well again", func() bool { _, body := b.Get("/healthz"); return strings.Contains(body, `"ok"`) })
+	b.WaitFor("it is well again", func() bool { _, body := b.Get("/healthz"); return strings.Contains(body, `"ok"`) })
 }
 
 func portTaken(t *testing.T, server *storetest.Server) {
 	d := server.NewDatabase(t)
-	first := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
-	first.UntilReady()
+	first := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
+	first.WaitForReady()
 	for key, edit := range map[string]func(c *bridgetest.Bridge){
 		"agents.address": func(c *bridgetest.Bridge) { c.Config.Agents.Address = first.Config.Agents.Address },
 		"plugin.address": func(c *bridgetest.Bridge) { c.Config.Plugin.Address = first.Config.Plugin.Address },
 		"admin.address":  func(c *bridgetest.Bridge) { c.Config.Admin.Address = first.Config.Admin.Address },
 	} {
-		second := &bridgetest.Bridge{Config: bridgetest.Configure(t, d.DSN)}
+		second := &bridgetest.Bridge{Config: bridgetest.NewConfig(t, d.DSN)}
 		second.Config.KeyFile = first.Config.KeyFile
 		edit(second)
 		b, err := bridge.New(second.Config, "test", slog.New(slog.DiscardHandler))
@@ -271,18 +273,18 @@ func portTaken(t *testing.T, server *storetest.Server) {
 			t.Errorf("%s is taken: %v", key, err)
 		}
 	}
-	config := bridgetest.Configure(t, d.DSN)
+	config := bridgetest.NewConfig(t, d.DSN)
 	config.KeyFile, config.Metrics.Address = first.Config.KeyFile, first.Config.Metrics.Address
 	third := bridgetest.Run(t, config)
-	third.UntilReady()
-	third.Until("it says that nobody can scrape it", func() bool {
+	third.WaitForReady()
+	third.WaitFor("it says that nobody can scrape it", func() bool {
 		_, body := third.Get("/healthz")
 		return strings.Contains(body, "metrics.address: listen tcp")
 	})
 	if err := first.Stop(); err != nil {
 		t.Error(err)
 	}
-	third.Until("it is scraped, as the port is free", func() bool {
+	third.WaitFor("it is scraped, as the port is free", func() bool {
 		_, body := third.Get("/healthz")
 		return !strings.Contains(body, "metrics.address: listen tcp")
 	})
@@ -290,8 +292,8 @@ func portTaken(t *testing.T, server *storetest.Server) {
 
 func otherKey(t *testing.T, server *storetest.Server) {
 	d := server.NewDatabase(t)
-	bridgetest.Run(t, bridgetest.Configure(t, d.DSN)).UntilReady()
-	b, err := bridge.New(bridgetest.Configure(t, d.DSN), "test", slog.New(slog.DiscardHandler))
+	bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN)).WaitForReady()
+	b, err := bridge.New(bridgetest.NewConfig(t, d.DSN), "test", slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -302,19 +304,19 @@ func otherKey(t *testing.T, server *storetest.Server) {
 
 func TestWhatIsWrongWithFilesIsSaidBeforeAnythingStarts(t *testing.T) {
 	const dsn = "u@tcp(127.0.0.1:1)/d"
-	c := bridgetest.Configure(t, dsn)
+	c := bridgetest.NewConfig(t, dsn)
 	c.KeyFile += "-absent"
 	if _, err := bridge.New(c, "test", slog.New(slog.DiscardHandler)); err == nil ||
 		!strings.Contains(err.Error(), "fairlead-bridge key create") {
 		t.Error(err)
 	}
-	c = bridgetest.Configure(t, dsn)
+	c = bridgetest.NewConfig(t, dsn)
 	c.Database.PasswordFile = "/absent"
 	if _, err := bridge.New(c, "test", slog.New(slog.DiscardHandler)); err == nil ||
 		!strings.HasPrefix(err.Error(), "database.passwordFile: ") {
 		t.Error(err)
 	}
-	c = bridgetest.Configure(t, dsn)
+	c = bridgetest.NewConfig(t, dsn)
 	if err := os.WriteFile(c.Admin.TokenFile, []byte("short"), 0o600); err != nil {
 		t.Fatal(err)
 	}

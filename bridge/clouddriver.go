@@ -16,7 +16,7 @@ func (b *Bridge) newPlugin() (*plugin.Server, error) {
 		Accounts:   b.groups,
 		Runner:     b.groupRunner(),
 		Groups:     b.groups,
-		Scanner:    b.scan,
+		Scanner:    b.scanner,
 		Callers:    b.pluginCallers,
 		Status:     b.monitor.PluginStatus,
 		Metrics:    b.metrics,

@@ -71,11 +71,11 @@ func TestWhatOnlyClouddriverCanReadIsTakenAndFollowed(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
 	stored := newStorage(t, d)
 	stored.put("take-secret", `{"name":"take-secret","type":"kubernetes","kubeconfigContents":"encrypted:s3!r:us!f:k"}`, 1)
-	cfg := bridgetest.Configure(t, d.DSN)
+	cfg := bridgetest.NewConfig(t, d.DSN)
 	scan := &cfg.Accounts.Dynamic.Scan
 	scan.Stored, scan.Configured, scan.Interval = []string{"take-*"}, []string{"own-*"}, time.Second
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	r := &readingPlugin{t: t, b: b}
 	r.asked("the stored account's credentials", func(c *clouddriverv1.Capture) bool {
 		return slices.Equal(c.GetReferring(), []string{"take-secret"})
@@ -96,7 +96,7 @@ func TestWhatOnlyClouddriverCanReadIsTakenAndFollowed(t *testing.T) {
 		return strings.Join(d.QueryStrings(t, `SELECT CAST(revision AS CHAR) FROM fairlead_dynamic WHERE name = '`+name+`'`), "")
 	}
 	for _, name := range []string{"take-secret", "own-file"} {
-		b.Until(name+" is taken", func() bool { return revision(name) != "" })
+		b.WaitFor(name+" is taken", func() bool { return revision(name) != "" })
 	}
 	if n := d.Count(t, "fairlead_dynamic", "sealed LIKE '%of-a-file%' OR definition LIKE '%of-a-file%'"); n != 0 {
 		t.Error("a credential is in plaintext in our tables")
@@ -104,10 +104,10 @@ func TestWhatOnlyClouddriverCanReadIsTakenAndFollowed(t *testing.T) {
 	before := revision("take-secret")
 	secret.Kubeconfig = []byte(strings.ReplaceAll(inline, `"token":"`, `"token":"another-`))
 	r.tells([]*clouddriverv1.Credentials{secret, filed}, own)
-	b.Until("another secret is followed", func() bool { return revision("take-secret") != before })
+	b.WaitFor("another secret is followed", func() bool { return revision("take-secret") != before })
 	secret.Problem = "the vault is sealed"
 	r.tells([]*clouddriverv1.Credentials{secret, filed}, own)
-	b.Until("what cannot be read is said", func() bool {
+	b.WaitFor("what cannot be read is said", func() bool {
 		_, said := b.Get("/v1/accounts")
 		return strings.Contains(said, "the vault is sealed")
 	})
@@ -121,27 +121,27 @@ func TestACopyOfAnAccountWithAFileFollowsTheFileAndOutlivesItsOriginal(t *testin
 	d := storetest.Start(t).NewDatabase(t)
 	stored := newStorage(t, d)
 	stored.put("kept", `{"name":"kept","type":"kubernetes","kubeconfigFile":"encryptedFile:s3!r:us!f:k"}`, 1)
-	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
-	b.UntilReady()
-	b.Until("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
+	b.WaitForReady()
+	b.WaitFor("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
 	own := map[string]any{"name": "own", "kubeconfigFile": "configserver:k"}
 	read := func(kubeconfig string) []*clouddriverv1.Credentials {
 		return []*clouddriverv1.Credentials{{Account: "kept", Kubeconfig: []byte(kubeconfig)},
 			{Account: "own", Kubeconfig: []byte(kubeconfig)}}
 	}
-	b.ClouddriverThatReads(read(inline), own)
+	b.StartFakePluginWithCredentials(read(inline), own)
 	// The plugin connects meanwhile.
-	b.Until("a configured account is copied", func() bool {
-		code, _ := b.Ask(http.MethodPost, "/armory/accounts", `[{"name":"own"}]`)
+	b.WaitFor("a configured account is copied", func() bool {
+		code, _ := b.Do(http.MethodPost, "/armory/accounts", `[{"name":"own"}]`)
 		return code == http.StatusAccepted
 	})
-	if code, said := b.Ask(http.MethodPost, "/armory/accounts", `[{"name":"kept"}]`); code != http.StatusAccepted {
+	if code, said := b.Do(http.MethodPost, "/armory/accounts", `[{"name":"kept"}]`); code != http.StatusAccepted {
 		t.Fatal(code, said)
 	}
 	before := d.QueryStrings(t, `SELECT CAST(MAX(revision) AS CHAR) FROM fairlead_dynamic`)[0]
 	r := &readingPlugin{t: t, b: b}
 	r.tells(read(strings.ReplaceAll(inline, `"token":"`, `"token":"another-`)), own)
-	b.Until("both follow", func() bool { return d.Count(t, "fairlead_dynamic", "revision > ?", before) == 2 })
+	b.WaitFor("both follow", func() bool { return d.Count(t, "fairlead_dynamic", "revision > ?", before) == 2 })
 
 	stored.remove("kept")
 	noticed(t, b, "kept")

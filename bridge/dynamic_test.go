@@ -145,22 +145,22 @@ func TestAPIOfServedAccountsAnswersAsDocumented(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	newStorage(t, d).put("stored", definition("stored"), 1)
-	cfg := bridgetest.Configure(t, d.DSN)
+	cfg := bridgetest.NewConfig(t, d.DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"stored"}, time.Second
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	agent := come(t, b, "agent-1", "eu")
 	agent.serves(agent.given("stored"))
 	says(b, "stored", `"ACTIVE"`)
 	for _, c := range servedCases() {
 		method, path, _ := strings.Cut(c.call, " ")
 		// A scan may take the account at the same time.
-		b.Until(fmt.Sprintf("%s is answered by %d … %s", c.call, c.code, c.answer), func() bool {
-			code, answer := b.Ask(method, path, c.body)
+		b.WaitFor(fmt.Sprintf("%s is answered by %d … %s", c.call, c.code, c.answer), func() bool {
+			code, answer := b.Do(method, path, c.body)
 			return code == c.code && strings.Contains(strings.ReplaceAll(answer, `": `, `":`), c.answer)
 		})
 	}
-	agent.Hears("the end of the session", func(f *linkv1.SessionDown) bool {
+	agent.WaitForFrame("the end of the session", func(f *linkv1.SessionDown) bool {
 		return strings.Contains(f.GetClose().GetReason(), "requested by a user")
 	})
 }
@@ -168,8 +168,8 @@ func TestAPIOfServedAccountsAnswersAsDocumented(t *testing.T) {
 func TestAccountsAPIAnswersAsDocumented(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
-	b.UntilReady()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
+	b.WaitForReady()
 	// Clouddriver's own table, as its change sets make it.
 	d.Exec(t, `CREATE TABLE accounts (id varchar(255) PRIMARY KEY, type varchar(50), body json, created_at bigint, last_modified_at bigint, last_modified_by varchar(255))`)
 	d.Exec(t, `INSERT INTO accounts VALUES ('stored', 'kubernetes', '`+
@@ -184,10 +184,10 @@ func TestAccountsAPIAnswersAsDocumented(t *testing.T) {
 		"viewer": operator.makes(&adminv1.CreateTokenRequest{Role: "viewer"}).token,
 		"manager": operator.makes(&adminv1.CreateTokenRequest{Role: "account-manager",
 			Accounts: []string{"api-*"}}).token}
-	b.Until("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
+	b.WaitFor("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
 	for _, c := range apiCases() {
 		method, path, _ := strings.Cut(c.call, " ")
-		code, answer := b.As(tokens[c.who]).Ask(method, path, c.body)
+		code, answer := b.WithToken(tokens[c.who]).Do(method, path, c.body)
 		if code != c.code || !strings.Contains(strings.ReplaceAll(answer, `": `, `":`), c.answer) {
 			t.Errorf("%s: %s %s\n got %d %s\nwant %d … %s", c.who, c.call, c.body, code, answer, c.code, c.answer)
 		}
@@ -212,10 +212,10 @@ func TestAccountsAPIAnswersAsDocumented(t *testing.T) {
 
 func TestAccountsAPICanBeSwitchedOff(t *testing.T) {
 	t.Parallel()
-	cfg := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
+	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	cfg.Accounts.Dynamic.Disabled = true
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	for _, call := range []string{"POST /v1/accounts", "PUT /v1/accounts/a", "POST /armory/accounts/dynamic",
 		"PUT /armory/accounts/dynamic", "PATCH /armory/accounts", "DELETE /armory/accounts"} {
 		method, path, _ := strings.Cut(call, " ")
@@ -226,7 +226,7 @@ func TestAccountsAPICanBeSwitchedOff(t *testing.T) {
 		case method == http.MethodDelete:
 			body = `["a"]`
 		}
-		if code, answer := b.Ask(method, path, body); code != http.StatusNotImplemented {
+		if code, answer := b.Do(method, path, body); code != http.StatusNotImplemented {
 			t.Errorf("%s: %d %s", call, code, answer)
 		}
 	}

@@ -11,15 +11,15 @@ import (
 
 func TestTheDoctorNamesAnAccountWhoseAgentHasGone(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
-	b.UntilReady()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
+	b.WaitForReady()
 	named := func() bool {
 		_, findings := b.Post("/fairlead.admin.v1.AdminService/Diagnose", "{}")
 		return strings.Contains(findings, "no agent is connected for prod")
 	}
-	agent := b.Agent(bridgetest.Hello("agent-1", "prod"))
-	agent.Hears("the attach", func(f *linkv1.SessionDown) bool { return f.GetAttached() != nil })
-	b.Until("nothing is said of an account that is served", func() bool { return !named() })
-	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
-	b.Until("the account is named", named)
+	agent := b.ConnectAgent(bridgetest.Hello("agent-1", "prod"))
+	agent.WaitForFrame("the attach", func(f *linkv1.SessionDown) bool { return f.GetAttached() != nil })
+	b.WaitFor("nothing is said of an account that is served", func() bool { return !named() })
+	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
+	b.WaitFor("the account is named", named)
 }

@@ -32,8 +32,8 @@ func (f *fakeClusters) connect(t *testing.T, b *bridgetest.Bridge, accounts ...s
 	for _, account := range hello.GetAccounts() {
 		account.Labels = map[string]string{"env": "prod"}
 	}
-	b.Agent(hello).HandleOperations(f.handle)
-	b.Until("the accounts are connected", func() bool {
+	b.ConnectAgent(hello).HandleOperations(f.handle)
+	b.WaitFor("the accounts are connected", func() bool {
 		var list adminv1.ListAccountsResponse
 		callAdmin(t, b, "ListAccounts", "{}", &list)
 		connected := 0

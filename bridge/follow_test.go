@@ -13,7 +13,7 @@ import (
 
 func TestAFileThatIsRefusedWhileTheBridgeRunsIsAProblemUntilItIsMended(t *testing.T) {
 	t.Parallel()
-	c := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
+	c := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	c.File = filepath.Join(t.TempDir(), "fairlead-bridge.yml")
 	write := func(more string) {
 		t.Helper()
@@ -25,7 +25,7 @@ func TestAFileThatIsRefusedWhileTheBridgeRunsIsAProblemUntilItIsMended(t *testin
 	}
 	write("")
 	b := bridgetest.Run(t, c)
-	b.UntilReady()
+	b.WaitForReady()
 	says := func(problem bool, metric string) func() bool {
 		return func() bool {
 			_, status := b.Post("/fairlead.admin.v1.AdminService/GetStatus", "{}")
@@ -34,9 +34,9 @@ func TestAFileThatIsRefusedWhileTheBridgeRunsIsAProblemUntilItIsMended(t *testin
 				strings.Contains(metrics, "\nfairlead_bridge_config_valid "+metric)
 		}
 	}
-	b.Until("the file is fine", says(false, "1"))
+	b.WaitFor("the file is fine", says(false, "1"))
 	write("cahce: {}\n")
-	b.Until("the file is a problem", says(true, "0"))
+	b.WaitFor("the file is a problem", says(true, "0"))
 	write("")
-	b.Until("the file is fine again", says(false, "1"))
+	b.WaitFor("the file is fine again", says(false, "1"))
 }

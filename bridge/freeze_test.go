@@ -45,20 +45,20 @@ func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testin
 	t.Parallel()
 	const pod = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"x"}}`
 	d := storetest.Start(t).NewDatabase(t)
-	cfg, other := bridgetest.Configure(t, d.DSN), bridgetest.Configure(t, d.DSN)
+	cfg, other := bridgetest.NewConfig(t, d.DSN), bridgetest.NewConfig(t, d.DSN)
 	other.Name, other.KeyFile = "second", cfg.KeyFile
 	first, second := bridgetest.Run(t, cfg), bridgetest.Run(t, other)
-	first.UntilReady()
-	second.UntilReady()
+	first.WaitForReady()
+	second.WaitForReady()
 	agent := come(t, second, "agent-1", "")
-	agent.Operate(pod)
+	agent.SucceedOperations(pod)
 	agent.serves(&linkv1.Assign{Account: "prod-eu"})
 	apply := func(b *bridgetest.Bridge) (stderr string, exit *clouddriverv1.Exit) {
 		t.Helper()
 		_, stderr, exit = kubectl(t, b, "prod-eu", pod, "apply", "-o", "json", "-f", "-")
 		return stderr, exit
 	}
-	second.Until("the account can be changed", func() bool {
+	second.WaitFor("the account can be changed", func() bool {
 		_, exit := apply(second)
 		return exit.GetCode() == 0
 	})
@@ -75,7 +75,7 @@ func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testin
 		return exit.GetCode() == 1 && strings.HasPrefix(stderr, `error: account "prod-eu" is frozen until `) &&
 			strings.HasSuffix(stderr, " by admin.tokenFile; nothing was changed. Reason: database migration\n")
 	}
-	second.Until("the other bridge refuses changes", func() bool { return refused(second) })
+	second.WaitFor("the other bridge refuses changes", func() bool { return refused(second) })
 	stdout, stderr, exit := kubectl(t, second, "prod-eu", "", "-o", "json", "get", "pod", "x")
 	if exit.GetCode() != 0 || !strings.Contains(stdout, `"name":"x"`) {
 		t.Errorf("a read: %s%s", stdout, stderr)
@@ -86,8 +86,8 @@ func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testin
 		t.Fatal(err)
 	}
 	second = bridgetest.Run(t, other)
-	second.UntilReady()
-	second.Agent(bridgetest.Hello("agent-1", "prod-eu")).Operate(pod)
+	second.WaitForReady()
+	second.ConnectAgent(bridgetest.Hello("agent-1", "prod-eu")).SucceedOperations(pod)
 	if !refused(second) {
 		t.Error("a bridge that starts does not refuse the first change")
 	}
@@ -103,11 +103,11 @@ func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testin
 func TestAGroupIsNotChangedWhileItOrOneOfItsAccountsIsFrozen(t *testing.T) {
 	t.Parallel()
 	const pod = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"x"}}`
-	cfg := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
+	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	cfg.Accounts.Groups = config.Groups{{Name: "all", Accounts: []string{"prod-*"}}}
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
-	b.Agent(bridgetest.Hello("agent-1", "prod-eu", "prod-us")).Operate(pod)
+	b.WaitForReady()
+	b.ConnectAgent(bridgetest.Hello("agent-1", "prod-eu", "prod-us")).SucceedOperations(pod)
 	apply := func() string {
 		t.Helper()
 		_, stderr, exit := kubectl(t, b, "all", pod, "apply", "-o", "json", "-f", "-")
@@ -116,7 +116,7 @@ func TestAGroupIsNotChangedWhileItOrOneOfItsAccountsIsFrozen(t *testing.T) {
 		}
 		return stderr
 	}
-	b.Until("the group can be changed", func() bool { return apply() == "changed" })
+	b.WaitFor("the group can be changed", func() bool { return apply() == "changed" })
 	if _, said := b.Post("/fairlead.admin.v1.AdminService/ListGroups", "{}"); !strings.Contains(
 		strings.ReplaceAll(said, " ", ""), `{"name":"all","waves":[{"accounts":["prod-eu","prod-us"]}]`) {
 		t.Errorf("its members are not told: %s", said)

@@ -54,8 +54,8 @@ func (p person) applySettings(account string) (exitCode int32, stderr string, er
 func TestGroupAccess_RequiresPermissionOnCurrentDefinition(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
-	b.UntilReady()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
+	b.WaitForReady()
 	_, manager := operatorAndManager(t, b)
 	if reason := declareAccount(t, b, "team-a-1"); reason != "" {
 		t.Fatal(reason)
@@ -68,7 +68,7 @@ func TestGroupAccess_RequiresPermissionOnCurrentDefinition(t *testing.T) {
 			}
 		}
 	}
-	asManager := b.As(manager.token)
+	asManager := b.WithToken(manager.token)
 	expect("create as operator", http.StatusOK)(setGroup(b, "team-a-shared", "team-*"))
 	expect("create as operator", http.StatusOK)(setGroup(b, "other", "team-a-*"))
 	expect("sync with a foreign pattern", http.StatusForbidden)(
@@ -103,19 +103,19 @@ func TestGroupAccess_RequiresPermissionOnCurrentDefinition(t *testing.T) {
 func TestAdminExecute_RunsOnGroupsAsCaller(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	cfg := bridgetest.Configure(t, d.DSN)
+	cfg := bridgetest.NewConfig(t, d.DSN)
 	cfg.Accounts.Groups = config.Groups{
 		{Name: "team-a-own", Accounts: []string{"team-a-*"}},
 		{Name: "team-a-shared", Accounts: []string{"team-*"}},
 		{Name: "empty", Accounts: []string{"none-*"}},
 	}
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	operator, manager := operatorAndManager(t, b)
 	var mu sync.Mutex
 	appliedBy := map[string]string{}
 	for _, name := range []string{"team-a-1", "team-b-1"} {
-		agent := b.Agent(bridgetest.Hello("agent-"+name, name))
+		agent := b.ConnectAgent(bridgetest.Hello("agent-"+name, name))
 		agent.HandleOperations(func(start *linkv1.Start) (string, *linkv1.Failure) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -125,7 +125,7 @@ func TestAdminExecute_RunsOnGroupsAsCaller(t *testing.T) {
 			return settingsManifest, nil
 		})
 	}
-	b.Until("both accounts are connected", func() bool {
+	b.WaitFor("both accounts are connected", func() bool {
 		_, body := operator.post("ListAccounts", "{}")
 		return strings.Count(body, `"connected"`) == 2
 	})

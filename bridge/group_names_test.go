@@ -23,9 +23,10 @@ func setGroup(b *bridgetest.Bridge, name, pattern string) (code int, body string
 // declareAccount connects an agent with one account. It returns the reason for a rejection, or "".
 func declareAccount(t *testing.T, b *bridgetest.Bridge, name string) string {
 	t.Helper()
-	frame := b.Agent(bridgetest.Hello("agent-"+name, name)).Hears("the verdict", func(f *linkv1.SessionDown) bool {
-		return f.GetVerdict() != nil
-	})
+	frame := b.ConnectAgent(bridgetest.Hello("agent-"+name, name)).WaitForFrame("the verdict",
+		func(f *linkv1.SessionDown) bool {
+			return f.GetVerdict() != nil
+		})
 	return frame.GetVerdict().GetReason()
 }
 
@@ -33,7 +34,7 @@ func TestGroupNames_EarlierOwnerKeepsName(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	stored := newStorage(t, d)
-	cfg := bridgetest.Configure(t, d.DSN)
+	cfg := bridgetest.NewConfig(t, d.DSN)
 	cfg.Accounts.Groups = config.Groups{
 		{Name: "configured", Accounts: []string{"shop-*"}},
 		{Name: "scanned", Accounts: []string{"shop-*"}},
@@ -42,11 +43,11 @@ func TestGroupNames_EarlierOwnerKeepsName(t *testing.T) {
 	cfg.Accounts.Dynamic.Scan.Interval = time.Second
 	stored.put("scanned", definition("scanned", `,"type":"kubernetes"`), 1)
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	if reason := declareAccount(t, b, "shop-1"); reason != "" {
 		t.Fatal(reason)
 	}
-	b.Until("an inactive dynamic account exists", func() bool {
+	b.WaitFor("an inactive dynamic account exists", func() bool {
 		code, _ := b.Post("/v1/accounts", definition("inactive"))
 		return code == http.StatusOK
 	})
@@ -74,7 +75,7 @@ func TestGroupNames_EarlierOwnerKeepsName(t *testing.T) {
 	}
 
 	var body string
-	b.Until("the scan has processed the stored account", func() bool {
+	b.WaitFor("the scan has processed the stored account", func() bool {
 		_, body = b.Get("/v1/accounts")
 		return strings.Contains(body, "scanned")
 	})
@@ -85,9 +86,9 @@ func TestGroupNames_EarlierOwnerKeepsName(t *testing.T) {
 
 func TestGroupNames_ExistingAccountHidesConfiguredGroup(t *testing.T) {
 	t.Parallel()
-	cfg := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
+	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	for _, name := range []string{"shop-1", "shops"} {
 		if reason := declareAccount(t, b, name); reason != "" {
 			t.Fatal(reason)
@@ -97,7 +98,7 @@ func TestGroupNames_ExistingAccountHidesConfiguredGroup(t *testing.T) {
 
 	cfg.Accounts.Groups = config.Groups{{Name: "SHOPS", Accounts: []string{"shop-*"}}}
 	b = bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	if reason := declareAccount(t, b, "shops"); reason != "" {
 		t.Errorf("the existing account was rejected: %s", reason)
 	}

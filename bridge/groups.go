@@ -10,8 +10,8 @@ import (
 
 // buildGroups creates the circuit breaker, the group definitions and the group runner.
 func (b *Bridge) buildGroups() {
-	b.brake = group.NewCircuitBreaker(b.store, b.policies.CircuitBreakerPercent, b.metrics, b.log)
-	b.groupRules = group.NewRegistry(b.store, b.policies.Groups, config.ParseGroup, b.registry.NotifyChanged, b.log)
+	b.circuitBreaker = group.NewCircuitBreaker(b.store, b.policies.CircuitBreakerPercent, b.metrics, b.log)
+	b.groupSpecs = group.NewRegistry(b.store, b.policies.Groups, config.ParseGroup, b.registry.NotifyChanged, b.log)
 	b.groups = b.newGroups()
 }
 
@@ -20,12 +20,12 @@ func (b *Bridge) newGroups() *group.Groups {
 	return group.New(group.Options{
 		Accounts:       catalog.New(b.registry, b.policies.Account, b.dynamic),
 		Runner:         b.runner,
-		Specs:          b.groupRules.All,
-		Breaker:        b.brake,
+		Specs:          b.groupSpecs.All,
+		Breaker:        b.circuitBreaker,
 		Journal:        b.store,
 		DesiredState:   b.store,
 		DescribeFreeze: b.freezes.Describe,
-		Encrypter:      b.key,
+		Encrypter:      b.keyring,
 		AgentProcesses: func(account string) (processes []string) {
 			for _, s := range slices.Concat(b.directory.LocalSessions(account), b.directory.RemoteSessions(account)) {
 				processes = append(processes, s.Instance)

@@ -24,11 +24,11 @@ const listGroups = "/fairlead.admin.v1.AdminService/ListGroups"
 
 func TestGroupsFindAccountsByWhatTheirAgentsDeclareWhileTheseAreAwayToo(t *testing.T) {
 	t.Parallel()
-	cfg := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
+	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	cfg.Accounts.Groups = config.Groups{{Name: "eu-prod", Accounts: []string{"*"}, Zones: []string{"eu"},
 		Labels: map[string]string{"env": "prod"}}}
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	members := func() string {
 		_, said := b.Post(listGroups, "{}")
 		return strings.ReplaceAll(said, " ", "")
@@ -38,8 +38,8 @@ func TestGroupsFindAccountsByWhatTheirAgentsDeclareWhileTheseAreAwayToo(t *testi
 		hello := bridgetest.Hello("agent-"+c.account, c.account)
 		hello.Agent.Zone = c.zone
 		hello.Accounts[0].Labels = map[string]string{"env": c.env}
-		b.Agent(hello)
-		b.Until(c.account+" is known", func() bool {
+		b.ConnectAgent(hello)
+		b.WaitFor(c.account+" is known", func() bool {
 			_, said := b.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"`+c.account+`"}`)
 			return strings.Contains(said, `"agent-`+c.account)
 		})
@@ -52,7 +52,7 @@ func TestGroupsFindAccountsByWhatTheirAgentsDeclareWhileTheseAreAwayToo(t *testi
 		t.Fatal(err)
 	}
 	b = bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	if said := members(); !strings.Contains(said, want) {
 		t.Errorf("without agents %s, want %s", said, want)
 	}
@@ -61,19 +61,19 @@ func TestGroupsFindAccountsByWhatTheirAgentsDeclareWhileTheseAreAwayToo(t *testi
 func TestAGroupThatSomebodyMakesIsAtAllBridgesWithinItsMakersRights(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	cfg, other := bridgetest.Configure(t, d.DSN), bridgetest.Configure(t, d.DSN)
+	cfg, other := bridgetest.NewConfig(t, d.DSN), bridgetest.NewConfig(t, d.DSN)
 	other.Name, other.KeyFile = "second", cfg.KeyFile
 	first, second := bridgetest.Run(t, cfg), bridgetest.Run(t, other)
-	first.UntilReady()
-	second.UntilReady()
-	first.Agent(bridgetest.Hello("agent", "shop-eu-1", "bank-1"))
+	first.WaitForReady()
+	second.WaitForReady()
+	first.ConnectAgent(bridgetest.Hello("agent", "shop-eu-1", "bank-1"))
 	const service = "/fairlead.admin.v1.AdminService/"
 	_, said := first.Post(service+"CreateToken", `{"role":"account-manager","accounts":["shop-*"]}`)
 	var made struct{ Token string }
 	if err := json.Unmarshal([]byte(said), &made); err != nil || made.Token == "" {
 		t.Fatal(said, err)
 	}
-	manager := first.As(made.Token)
+	manager := first.WithToken(made.Token)
 	set := func(accounts string) (int, string) {
 		return manager.Post(service+"SetGroup", `{"definition":"{\"name\":\"shop-all\",\"accounts\":[\"`+accounts+
 			`\"]}"}`)
@@ -84,7 +84,7 @@ func TestAGroupThatSomebodyMakesIsAtAllBridgesWithinItsMakersRights(t *testing.T
 	if code, said := set("shop-*"); code != http.StatusOK {
 		t.Fatal(code, said)
 	}
-	second.Until("the other bridge has the group", func() bool {
+	second.WaitFor("the other bridge has the group", func() bool {
 		_, said := second.Post(listGroups, "{}")
 		return strings.Contains(strings.ReplaceAll(said, " ", ""), `"waves":[{"accounts":["shop-eu-1"]}]`)
 	})
@@ -102,16 +102,16 @@ func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
 	const web = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web","generation":1},` +
 		`"spec":{"replicas":1}}`
 	d := storetest.Start(t).NewDatabase(t)
-	cfg := bridgetest.Configure(t, d.DSN)
+	cfg := bridgetest.NewConfig(t, d.DSN)
 	cfg.Accounts.Groups = config.Groups{{Name: "shops", Accounts: []string{"shop-*"},
 		Waves: []config.Wave{{Accounts: 1}}, Settle: time.Hour, MaximumFailures: 1}}
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	// The rollout stays in the first wave until the test makes the Deployment ready.
 	var ready, reportedReady atomic.Bool
 	var applied atomic.Int32
 	for _, name := range []string{"shop-1", "shop-2"} {
-		agent := b.Agent(bridgetest.Hello("agent-"+name, name))
+		agent := b.ConnectAgent(bridgetest.Hello("agent-"+name, name))
 		agent.HandleOperations(func(start *linkv1.Start) (string, *linkv1.Failure) {
 			if start.GetOperation().GetGet() != nil && ready.Load() {
 				reportedReady.Store(true)
@@ -125,11 +125,11 @@ func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
 		})
 	}
 	// An account is in the group before it is connected, and a rehearsal does not wait for one that never was.
-	b.Until("both accounts are connected", func() bool {
+	b.WaitFor("both accounts are connected", func() bool {
 		_, said := b.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
 		return strings.Count(said, `"connected"`) == 2
 	})
-	b.Until("both accounts are in the group", func() bool {
+	b.WaitFor("both accounts are in the group", func() bool {
 		_, said := b.Post(listGroups, "{}")
 		return strings.Contains(said, "shop-1") && strings.Contains(said, "shop-2")
 	})
@@ -150,11 +150,11 @@ func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
 	for resume == "" && first.Receive() {
 		resume = first.Msg().GetResume()
 	}
-	b.Until("the first wave has the change",
+	b.WaitFor("the first wave has the change",
 		func() bool { return d.Count(t, "fairlead_group_change", "plan LIKE ?", `%"progressing"%`) == 1 })
 	breakOff()
 	_ = first.Close()
-	again, output, code := execute(must.Within(t, time.Minute), resume), "", int32(-1)
+	again, output, code := execute(must.Context(t, time.Minute), resume), "", int32(-1)
 	for again.Receive() {
 		if again.Msg().GetResume() != "" { // The second call now owns the change.
 			ready.Store(true)
@@ -170,7 +170,7 @@ func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
 	if n := d.Count(t, "fairlead_group_change", "state = 'complete' AND waves = 2"); n != 1 {
 		t.Errorf("%d changes ended", n)
 	}
-	b.Until("the history has each account's part", func() bool {
+	b.WaitFor("the history has each account's part", func() bool {
 		return d.Count(t, "fairlead_operation", "verb = 'apply' AND outcome = 'succeeded'") == 2
 	})
 	if n := d.Count(t, "fairlead_operation", "verb = 'apply'"); n != 2 || applied.Load() != 2 {

@@ -20,22 +20,22 @@ import (
 
 func TestHealth_NeedsNoClientCertificateAndReportsShutdown(t *testing.T) {
 	t.Parallel()
-	config := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
+	config := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	ca, _, err := cert.GenerateSelfSignedCertKey("agents", nil, nil)
 	must.NoError(t, err)
 	config.Agents.TLS.ClientCAFile = filepath.Join(t.TempDir(), "ca.crt")
 	must.NoError(t, os.WriteFile(config.Agents.TLS.ClientCAFile, ca, 0o600))
 	b := bridgetest.Run(t, config)
-	b.UntilReady()
+	b.WaitForReady()
 	// The agent keeps the bridge draining until the test has seen the status.
-	agent := b.Agent(bridgetest.Hello("agent"))
-	agent.Hears("the welcome", func(f *linkv1.SessionDown) bool { return f.GetWelcome() != nil })
+	agent := b.ConnectAgent(bridgetest.Hello("agent"))
+	agent.WaitForFrame("the welcome", func(f *linkv1.SessionDown) bool { return f.GetWelcome() != nil })
 
 	conn, err := grpc.NewClient(config.Agents.Address,
 		grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{InsecureSkipVerify: true})))
 	must.NoError(t, err)
 	defer func() { _ = conn.Close() }()
-	watch, err := healthv1.NewHealthClient(conn).Watch(must.Within(t, time.Minute), &healthv1.HealthCheckRequest{})
+	watch, err := healthv1.NewHealthClient(conn).Watch(must.Context(t, time.Minute), &healthv1.HealthCheckRequest{})
 	must.NoError(t, err)
 	expect := func(want healthv1.HealthCheckResponse_ServingStatus) {
 		t.Helper()
@@ -48,7 +48,7 @@ func TestHealth_NeedsNoClientCertificateAndReportsShutdown(t *testing.T) {
 	go func() { stopped <- b.Stop() }()
 	expect(healthv1.HealthCheckResponse_NOT_SERVING)
 
-	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
+	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
 	// The Watch call is still open, and must not keep the bridge running.
 	must.NoError(t, <-stopped)
 }

@@ -40,11 +40,11 @@ func (b *Bridge) newSessions() *session.Service {
 		Cache:                  b.cache,
 		Router:                 b.runner.Router,
 		Dynamic:                b.dynamic,
-		Rejected:               b.refused,
+		Rejected:               b.rejected,
 		MaxSessions:            b.cfg.Agents.MaximumSessions,
 		MaxSessionsPerIdentity: b.cfg.Agents.MaximumSessionsOfIdentity,
 		HeartbeatInterval:      b.cfg.Agents.Heartbeat,
-		MaxSessionAge:          ageOf(b.cfg.Agents.MaximumAge),
+		MaxSessionAge:          maxSessionAge(b.cfg.Agents.MaximumAge),
 		MaxBodyBytes:           b.cfg.Cache.MaximumBodyBytes,
 		AgentMetrics:           b.agentMetrics,
 		MetricsInterval:        b.cfg.Metrics.Agents,
@@ -55,7 +55,7 @@ func (b *Bridge) newSessions() *session.Service {
 }
 
 // ageOf is the age of sessions as the link takes it: there 0 is its default, and negative means that none is too old.
-func ageOf(configured time.Duration) time.Duration {
+func maxSessionAge(configured time.Duration) time.Duration {
 	if configured == 0 {
 		return -1
 	}

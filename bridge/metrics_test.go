@@ -83,20 +83,20 @@ var typical = map[string]string{
 func TestMetricsOfABridgeAreDocumentedAndSound(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
-	b.UntilReady()
-	agent := b.Agent(bridgetest.Hello("agent-1", "prod", "ill"))
-	agent.Hears("the attach of prod", func(f *linkv1.SessionDown) bool {
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
+	b.WaitForReady()
+	agent := b.ConnectAgent(bridgetest.Hello("agent-1", "prod", "ill"))
+	agent.WaitForFrame("the attach of prod", func(f *linkv1.SessionDown) bool {
 		return f.GetAttached().GetAccount() == "prod"
 	})
-	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "ill",
+	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "ill",
 		Problem: "no route"}}})
-	agent.Say(&linkv1.SessionUp{
+	agent.Send(&linkv1.SessionUp{
 		Frame: &linkv1.SessionUp_Metrics{
 			Metrics: &linkv1.Metrics{
 				Text: []byte("# HELP fairlead_agent_connected Help.\n# TYPE fairlead_agent_connected gauge\nfairlead_agent_connected 1\n")}}})
 	url := "http://" + b.Config.Metrics.Address + "/metrics"
-	b.Until("the unwell account shows", func() bool {
+	b.WaitFor("the unwell account shows", func() bool {
 		_, text := b.Get(url)
 		return strings.Contains(text, `fairlead_bridge_account_unwell_seconds{account="ill",why="problem"}`) &&
 			strings.Contains(text, "\nfairlead_bridge_forwarded_agents 1\n")

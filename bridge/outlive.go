@@ -7,7 +7,7 @@ import (
 
 // clouddriverGone is the silence after which Clouddriver counts as gone: longer than the pauses between the commands of
 // one of its tasks.
-const clouddriverGone = 10 * time.Second
+const clouddriverIdleTimeout = 10 * time.Second
 
 // Outliving returns the context to run with in a pod that Clouddriver shares: when ctx ends (the kubelet tells all
 // containers of a pod to stop at once), it goes on until Clouddriver has ended its tasks and is gone, for
@@ -16,13 +16,13 @@ func (b *Bridge) Outliving(ctx context.Context) context.Context {
 	if b.cfg.Plugin.Outlive <= 0 {
 		return ctx
 	}
-	outliving, end := context.WithCancel(context.WithoutCancel(ctx))
+	runCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	context.AfterFunc(ctx, func() {
-		defer end()
+		defer stop()
 		b.log.Info("shutdown requested; waiting for Clouddriver to finish its tasks", "within", b.cfg.Plugin.Outlive)
-		limited, cancel := context.WithTimeout(outliving, b.cfg.Plugin.Outlive)
+		waitCtx, cancel := context.WithTimeout(runCtx, b.cfg.Plugin.Outlive)
 		defer cancel()
-		b.plugin.WaitForIdle(limited, clouddriverGone)
+		b.plugin.WaitForIdle(waitCtx, clouddriverIdleTimeout)
 	})
-	return outliving
+	return runCtx
 }

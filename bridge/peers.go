@@ -27,7 +27,7 @@ func (b *Bridge) listenPeers(ctx context.Context) (net.Listener, error) {
 	}
 	address := b.cfg.Peers.Advertise
 	if address == "" {
-		address = b.reachable(ctx, listener.Addr().String())
+		address = b.advertiseAddress(ctx, listener.Addr().String())
 	}
 	b.log.Info("listening for other bridges", "address", listener.Addr().String(), "advertised", address)
 	b.directory.SetAddress(address)
@@ -36,10 +36,10 @@ func (b *Bridge) listenPeers(ctx context.Context) (net.Listener, error) {
 
 // reachable is a listener's address as others reach it: one that listens everywhere is reached at the interface towards
 // the database.
-func (b *Bridge) reachable(ctx context.Context, listening string) string {
-	host, port, err := net.SplitHostPort(listening)
+func (b *Bridge) advertiseAddress(ctx context.Context, listenAddress string) string {
+	host, port, err := net.SplitHostPort(listenAddress)
 	if err != nil || !net.ParseIP(host).IsUnspecified() {
-		return listening
+		return listenAddress
 	}
 	// No packet is sent: a datagram socket only asks for the route.
 	route, err := (&net.Dialer{}).DialContext(ctx, "udp", b.store.Host())
@@ -67,16 +67,16 @@ func (b *Bridge) servePeers(ctx context.Context, listener net.Listener) error {
 	relays := peer.NewServer(b.runner.Router, b.directory, b.sessions.Kinds)
 	peerv1.RegisterPeerServiceServer(server, relays)
 	b.sessions.RegisterPeer(server)
-	ended := make(chan error, 1)
-	go func() { ended <- server.Serve(listener) }()
+	serveErr := make(chan error, 1)
+	go func() { serveErr <- server.Serve(listener) }()
 	select {
-	case err := <-ended:
+	case err := <-serveErr:
 		return fmt.Errorf("peers endpoint: %w", err)
 	case <-ctx.Done():
 	}
 	server.Stop()
 	relays.Close()
-	if err := <-ended; err != nil && !errors.Is(err, grpc.ErrServerStopped) {
+	if err := <-serveErr; err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 		return err
 	}
 	return nil

@@ -108,7 +108,7 @@ func recordChanges(t *testing.T, b *bridgetest.Bridge, folder string) {
 	run(1, "shop-test", deployment, apply) // frozen
 	run(0, "shop-1", "", "--namespace=shop -o json get deployment web")
 	run(1, "shop-1", manifest("v1", "Secret", "x", invalid), apply)
-	b.Until("the history has the last operation", func() bool { // rows are written in order
+	b.WaitFor("the history has the last operation", func() bool { // rows are written in order
 		var list adminv1.ListOperationsResponse
 		callAdmin(t, b, "ListOperations", `{"account":"shop-1","outcome":"failed","mutations":true}`, &list)
 		return len(list.GetOperations()) == 1

@@ -25,9 +25,9 @@ func recordInstall(t *testing.T, folder string) {
 		t.Fatal(err) // what a release left is not written twice
 	}
 	d := storetest.Start(t).NewDatabase(t)
-	c := bridgetest.Configure(t, d.DSN)
+	c := bridgetest.NewConfig(t, d.DSN)
 	b := bridgetest.Run(t, c)
-	b.UntilReady()
+	b.WaitForReady()
 	call := func(method, request string) string {
 		t.Helper()
 		code, body := b.Post("/fairlead.admin.v1.AdminService/"+method, request)
@@ -36,13 +36,13 @@ func recordInstall(t *testing.T, folder string) {
 		}
 		return body
 	}
-	agent := b.AgentWith(b.Token("*"), bridgetest.Hello("agent-1", "prod", "edge", "former"))
+	agent := b.ConnectAgentWithToken(b.Token("*"), bridgetest.Hello("agent-1", "prod", "edge", "former"))
 	heard := map[string]bool{}
-	agent.Hears("the attach of all", func(f *linkv1.SessionDown) bool {
+	agent.WaitForFrame("the attach of all", func(f *linkv1.SessionDown) bool {
 		heard[f.GetAttached().GetAccount()] = true
 		return heard["prod"] && heard["edge"] && heard["former"]
 	})
-	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "prod",
+	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "prod",
 		Namespaces: []string{"shop", "größe"}}}})
 	var token struct{ ID string }
 	if err := json.Unmarshal([]byte(call("CreateToken", `{"accounts":["gone-*"],"description":"given to nobody"}`)),
@@ -60,7 +60,7 @@ func recordInstall(t *testing.T, folder string) {
 		}
 	}
 	recordChanges(t, b, folder)
-	b.Until("the pause is known", func() bool { return strings.Contains(call("ListAccounts", "{}"), `"paused"`) })
+	b.WaitFor("the pause is known", func() bool { return strings.Contains(call("ListAccounts", "{}"), `"paused"`) })
 	for file, method := range map[string]string{
 		"token-list.json": "ListTokens", "account-list.json": "ListAccounts",
 		"account-dynamic.json": "ListDynamicAccounts", "modes.json": "ListOperationsModes", "audit.json": "ListAudit",

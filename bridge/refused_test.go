@@ -20,20 +20,20 @@ type taker struct {
 func come(t *testing.T, b *bridgetest.Bridge, name, zone string) taker {
 	hello := bridgetest.Hello(name)
 	hello.Agent.Zone = zone
-	return taker{b.Agent(hello), t}
+	return taker{b.ConnectAgent(hello), t}
 }
 
 // given waits until the agent is given an account.
 func (a taker) given(account string) *linkv1.Assign {
 	a.t.Helper()
-	return a.Hears("account "+account, func(f *linkv1.SessionDown) bool {
+	return a.WaitForFrame("account "+account, func(f *linkv1.SessionDown) bool {
 		return f.GetAssign().GetAccount() == account
 	}).GetAssign()
 }
 
 func (a taker) serves(given *linkv1.Assign) {
 	a.t.Helper()
-	a.Say(&linkv1.SessionUp{
+	a.Send(&linkv1.SessionUp{
 		Frame: &linkv1.SessionUp_Accounts{
 			Accounts: &linkv1.Accounts{Accounts: []*linkv1.Account{{Name: given.GetAccount(),
 				Dynamic: given.GetRevision()}}}}})
@@ -41,18 +41,18 @@ func (a taker) serves(given *linkv1.Assign) {
 
 func (a taker) refuses(given *linkv1.Assign, why string) {
 	a.t.Helper()
-	a.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Assigned{Assigned: &linkv1.Assigned{Account: given.GetAccount(),
+	a.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Assigned{Assigned: &linkv1.Assigned{Account: given.GetAccount(),
 		Revision: given.GetRevision(), Problem: why}}})
 }
 
 func (a taker) leaves() {
 	a.t.Helper()
-	a.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
+	a.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
 }
 
 // says waits until an account's state and reason are so.
 func says(b *bridgetest.Bridge, account string, texts ...string) {
-	b.Until(account+" is "+strings.Join(texts, ", "), func() bool {
+	b.WaitFor(account+" is "+strings.Join(texts, ", "), func() bool {
 		_, said := b.Get("/v1/accounts/" + account)
 		for _, text := range texts {
 			if !strings.Contains(said, text) {
@@ -65,8 +65,8 @@ func says(b *bridgetest.Bridge, account string, texts ...string) {
 
 func activated(t *testing.T, b *bridgetest.Bridge, account string, more ...string) {
 	t.Helper()
-	b.Until("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
-	if code, said := b.Ask(http.MethodPut, "/v1/accounts/"+account+"?activate=true",
+	b.WaitFor("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
+	if code, said := b.Do(http.MethodPut, "/v1/accounts/"+account+"?activate=true",
 		definition(account, more...)); code != http.StatusOK && code != http.StatusAccepted {
 		t.Fatal(code, said)
 	}
@@ -74,8 +74,8 @@ func activated(t *testing.T, b *bridgetest.Bridge, account string, more ...strin
 
 func TestAnAgentThatStartsAnewAndCannotReachAClusterAtOnceIsGivenTheAccountAgain(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
-	b.UntilReady()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
+	b.WaitForReady()
 	agent := come(t, b, "agent-1", "eu")
 	activated(t, b, "prod", `,"zoneId":"eu"`)
 	agent.serves(agent.given("prod"))
@@ -98,13 +98,13 @@ func TestAnAgentThatStartsAnewAndCannotReachAClusterAtOnceIsGivenTheAccountAgain
 func TestAgentsAtDifferentBridgesRefuseAnAccountTogether(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	cfg, other := bridgetest.Configure(t, d.DSN), bridgetest.Configure(t, d.DSN)
+	cfg, other := bridgetest.NewConfig(t, d.DSN), bridgetest.NewConfig(t, d.DSN)
 	other.Name, other.KeyFile = "second", cfg.KeyFile
 	first, second := bridgetest.Run(t, cfg), bridgetest.Run(t, other)
-	first.UntilReady()
-	second.UntilReady()
+	first.WaitForReady()
+	second.WaitForReady()
 	one, two := come(t, first, "agent-1", "eu"), come(t, second, "agent-2", "eu")
-	first.Until("both are known", func() bool { return d.Count(t, "fairlead_agent", "TRUE") == 2 })
+	first.WaitFor("both are known", func() bool { return d.Count(t, "fairlead_agent", "TRUE") == 2 })
 	activated(t, first, "prod", `,"zoneId":"eu"`)
 	one.refuses(one.given("prod"), "Unauthorized here")
 	two.refuses(two.given("prod"), "Unauthorized there")
@@ -113,15 +113,15 @@ func TestAgentsAtDifferentBridgesRefuseAnAccountTogether(t *testing.T) {
 
 func TestADynamicAccountThatAnAgentNowHasInItsFileOutlivesItsDeletion(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
-	b.UntilReady()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
+	b.WaitForReady()
 	agent := come(t, b, "agent-1", "eu")
 	activated(t, b, "prod", `,"zoneId":"eu"`)
 	agent.serves(agent.given("prod"))
 	says(b, "prod", `"ACTIVE"`)
 	agent.serves(&linkv1.Assign{Account: "prod"}) // as the file has it
-	b.Until("the registry knows", func() bool { return !strings.Contains(declared(b, "prod"), "dynamic") })
-	if code, said := b.Ask(http.MethodDelete, "/v1/accounts/prod?wait=1m", ""); code != http.StatusOK {
+	b.WaitFor("the registry knows", func() bool { return !strings.Contains(declared(b, "prod"), "dynamic") })
+	if code, said := b.Do(http.MethodDelete, "/v1/accounts/prod?wait=1m", ""); code != http.StatusOK {
 		t.Fatal(code, said)
 	}
 	if !strings.Contains(declared(b, "prod"), "connected") {
@@ -131,14 +131,14 @@ func TestADynamicAccountThatAnAgentNowHasInItsFileOutlivesItsDeletion(t *testing
 
 func TestAnAgentThatStartsAnewServesWhatWasBeforeAChangeThatDoesNotWork(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
-	b.UntilReady()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
+	b.WaitForReady()
 	agent := come(t, b, "agent-1", "eu")
 	activated(t, b, "prod", `,"zoneId":"eu","namespaces":["before"]`)
 	good := agent.given("prod")
 	agent.serves(good)
 	says(b, "prod", `"ACTIVE"`)
-	if code, said := b.Ask(http.MethodPut, "/v1/accounts/prod",
+	if code, said := b.Do(http.MethodPut, "/v1/accounts/prod",
 		strings.ReplaceAll(definition("prod", `,"namespaces":["after"]`), "s3cret-of-a-cluster",
 			"revoked")); code != http.StatusOK {
 		t.Fatal(code, said)
@@ -156,13 +156,13 @@ func TestAnAgentThatStartsAnewServesWhatWasBeforeAChangeThatDoesNotWork(t *testi
 			again.GetDefinition())
 	}
 	agent.serves(again)
-	if code, said := b.Ask(http.MethodPut, "/v1/accounts/prod",
+	if code, said := b.Do(http.MethodPut, "/v1/accounts/prod",
 		definition("prod", `,"namespaces":["mended"]`)); code != http.StatusOK {
 		t.Fatal(code, said)
 	}
 	mended := agent.given("prod")
 	agent.serves(mended)
-	b.Until("the change is in force", func() bool {
+	b.WaitFor("the change is in force", func() bool {
 		_, said := b.Get("/v1/accounts/prod")
 		return strings.Contains(said, "mended") && !strings.Contains(said, "Unauthorized") &&
 			mended.GetRevision() > bad.GetRevision()
@@ -171,18 +171,18 @@ func TestAnAgentThatStartsAnewServesWhatWasBeforeAChangeThatDoesNotWork(t *testi
 
 func TestAServedAccountMovesToAnotherZoneAtOnceIfAnybodyIsThere(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
-	b.UntilReady()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
+	b.WaitForReady()
 	eu, us := come(t, b, "agent-eu", "eu"), come(t, b, "agent-us", "us")
 	activated(t, b, "prod", `,"zoneId":"eu"`)
 	eu.serves(eu.given("prod"))
 	says(b, "prod", `"ACTIVE"`)
-	if code, said := b.Ask(http.MethodPut, "/v1/accounts/prod",
+	if code, said := b.Do(http.MethodPut, "/v1/accounts/prod",
 		definition("prod", `,"zoneId":"su"`)); code != http.StatusConflict ||
 		!strings.Contains(said, "no agent is connected in zone") {
 		t.Errorf("a zone that nobody is in: %d %s", code, said)
 	}
-	if code, said := b.Ask(http.MethodPut, "/v1/accounts/prod",
+	if code, said := b.Do(http.MethodPut, "/v1/accounts/prod",
 		definition("prod", `,"zoneId":"us"`)); code != http.StatusOK {
 		t.Fatal(code, said)
 	}
@@ -191,7 +191,7 @@ func TestAServedAccountMovesToAnotherZoneAtOnceIfAnybodyIsThere(t *testing.T) {
 	if said := declared(b, "prod"); !strings.Contains(said, `"connected"`) || !strings.Contains(said, "agent-eu") {
 		t.Errorf("the account moved only after it was disconnected: %s", said)
 	}
-	eu.Hears("that it is taken back", func(f *linkv1.SessionDown) bool {
+	eu.WaitForFrame("that it is taken back", func(f *linkv1.SessionDown) bool {
 		return f.GetWithdraw().GetAccount() == "prod"
 	})
 	us.serves(given)

@@ -50,7 +50,7 @@ func verifySecretScrubbed(t *testing.T, b *bridgetest.Bridge, d *storetest.DB, i
 	for _, name := range d.QueryStrings(t, `SELECT CONCAT(table_name, '.', column_name) FROM information_schema.columns
  WHERE table_schema = DATABASE() AND data_type REGEXP 'char|text|json|blob|binary'`) {
 		table, column, _ := strings.Cut(name, ".")
-		b.Until(name+" does not hold the Secret value", func() bool {
+		b.WaitFor(name+" does not hold the Secret value", func() bool {
 			return d.Count(t, table, fmt.Sprintf("INSTR(CAST(`%s` AS BINARY), ?) > 0", column), plantedSecret) == 0
 		})
 	}

@@ -48,7 +48,7 @@ func TestWhatAReleaseStoredOpensWhole(t *testing.T) {
 func opens(t *testing.T, install string) {
 	d := storetest.Start(t).NewDatabase(t)
 	load(t, d, filepath.Join(install, "dump.sql"))
-	c := bridgetest.Configure(t, pinClock(t, d.DSN, install))
+	c := bridgetest.NewConfig(t, pinClock(t, d.DSN, install))
 	key, err := os.ReadFile(filepath.Join(install, "key"))
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +58,7 @@ func opens(t *testing.T, install string) {
 		t.Fatal(err)
 	}
 	b := bridgetest.Run(t, c)
-	b.UntilReady()
+	b.WaitForReady()
 	verifySecretScrubbed(t, b, d, install)
 
 	// said reads what the released bridge said, and what this one says now.
@@ -85,7 +85,7 @@ func opens(t *testing.T, install string) {
 	same(t, tokens.GetTokens(), tokensNow.GetTokens(), (*adminv1.Token).GetId, nil)
 
 	var accounts, accountsNow adminv1.ListAccountsResponse
-	b.Until("the accounts are known", func() bool {
+	b.WaitFor("the accounts are known", func() bool {
 		accounts.Reset()
 		said("account-list.json", "ListAccounts", "{}", &accounts, &accountsNow)
 		return len(accountsNow.GetAccounts()) == len(accounts.GetAccounts())
@@ -137,7 +137,7 @@ func opens(t *testing.T, install string) {
 	}
 
 	// It names each kubeconfig that its key does not open.
-	b.Until("everything that is sealed was opened and sealed anew", func() bool {
+	b.WaitFor("everything that is sealed was opened and sealed anew", func() bool {
 		code, body := b.Post("/fairlead.admin.v1.AdminService/RotateKey", "{}")
 		if code != 200 && !strings.Contains(body, "cannot be rotated yet") {
 			t.Fatalf("%d %s", code, body)

@@ -12,23 +12,23 @@ import (
 
 func TestADynamicAccountIsGivenToANewReplicaAndStaysWhenItsAgentStartsAnew(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
-	b.UntilReady()
-	b.Until("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
+	b.WaitForReady()
+	b.WaitFor("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
 	come := func(name string) *bridgetest.Agent {
 		hello := bridgetest.Hello(name)
 		hello.Agent.Zone = "eu"
-		return b.Agent(hello)
+		return b.ConnectAgent(hello)
 	}
 	declares := func(a *bridgetest.Agent) {
-		given := a.Hears("the account", func(f *linkv1.SessionDown) bool {
+		given := a.WaitForFrame("the account", func(f *linkv1.SessionDown) bool {
 			return f.GetAssign().GetAccount() == "prod"
 		}).GetAssign()
 		if !strings.Contains(string(given.GetKubeconfig()), "s3cret-of-a-cluster") ||
 			!strings.Contains(string(given.GetDefinition()), "shop") {
 			t.Errorf("given: %s", given.GetDefinition())
 		}
-		a.Say(&linkv1.SessionUp{
+		a.Send(&linkv1.SessionUp{
 			Frame: &linkv1.SessionUp_Accounts{
 				Accounts: &linkv1.Accounts{Accounts: []*linkv1.Account{{Name: "prod", Dynamic: given.GetRevision()}}}}})
 	}
@@ -39,17 +39,17 @@ func TestADynamicAccountIsGivenToANewReplicaAndStaysWhenItsAgentStartsAnew(t *te
 		}
 	}
 	first := come("agent-1")
-	if code, said := b.Ask(http.MethodPut, "/v1/accounts/prod?activate=true",
+	if code, said := b.Do(http.MethodPut, "/v1/accounts/prod?activate=true",
 		definition("prod", `,"zoneId":"eu","namespaces":["shop"]`)); code != http.StatusOK &&
 		code != http.StatusAccepted {
 		t.Fatal(code, said)
 	}
 	declares(first)
-	b.Until("it is served", is("ACTIVE"))
+	b.WaitFor("it is served", is("ACTIVE"))
 	second := come("agent-2")
 	declares(second)
 	// The first one ends, and starts anew at once: another process, which has nothing.
-	first.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
+	first.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
 	declares(come("agent-1"))
 	if !is("ACTIVE")() {
 		t.Error("it was not served meanwhile")

@@ -26,8 +26,8 @@ var reads = []string{"GetStatus", "ListAccounts", "ListTokens", "ListAudit", "Li
 
 func TestRolesMayWhatTheyMayAndEveryChangeIsAudited(t *testing.T) {
 	t.Parallel()
-	b := bridgetest.Run(t, bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN))
-	b.UntilReady()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
+	b.WaitForReady()
 	first, err := os.ReadFile(b.Config.Admin.TokenFile)
 	if err != nil {
 		t.Fatal(err)
@@ -73,7 +73,7 @@ func TestRolesMayWhatTheyMayAndEveryChangeIsAudited(t *testing.T) {
 	} {
 		method, _, _ := strings.Cut(strings.ReplaceAll(name, ",", " "), " ")
 		if method == "RotateKey" {
-			b.Until("the bridge has told which keys it has", func() bool {
+			b.WaitFor("the bridge has told which keys it has", func() bool {
 				code, _ := operator.post("RotateKey", "{}")
 				return code == http.StatusOK
 			})
@@ -99,7 +99,7 @@ func TestRolesMayWhatTheyMayAndEveryChangeIsAudited(t *testing.T) {
 	if code := keeper.execute("team-a-9"); code != connect.CodeNotFound {
 		t.Errorf("kubectl on the own account: %s", code)
 	}
-	if code, _ := b.As(viewer.token).Get("/debug/pprof/heap"); code != http.StatusForbidden {
+	if code, _ := b.WithToken(viewer.token).Get("/debug/pprof/heap"); code != http.StatusForbidden {
 		t.Errorf("a viewer may see the heap: %d", code)
 	}
 	// Each of them, done or refused, is in the trail with its actor.
@@ -132,7 +132,7 @@ type person struct {
 
 func (p person) post(method, body string) (int, string) {
 	p.t.Helper()
-	return p.b.As(p.token).Post("/fairlead.admin.v1.AdminService/"+method, body)
+	return p.b.WithToken(p.token).Post("/fairlead.admin.v1.AdminService/"+method, body)
 }
 
 // makes makes a token and returns its holder.

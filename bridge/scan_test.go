@@ -53,11 +53,11 @@ func TestStoredAccountsAreFollowed(t *testing.T) {
 		1)
 	stored.put("take-not-this", definition("take-not-this"), 1)
 	stored.put("other", definition("other"), 1)
-	cfg := bridgetest.Configure(t, d.DSN)
+	cfg := bridgetest.NewConfig(t, d.DSN)
 	scan := &cfg.Accounts.Dynamic.Scan
 	scan.Stored, scan.Except, scan.Interval = []string{"take-*"}, []string{"take-not-*"}, time.Second
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	shows := func(path string, texts ...string) func() bool {
 		return func() bool {
 			code, answer := b.Get(path)
@@ -71,8 +71,8 @@ func TestStoredAccountsAreFollowed(t *testing.T) {
 	}
 	exists := func(name string) bool { code, _ := b.Get("/v1/accounts/" + name); return code == http.StatusOK }
 
-	b.Until("it is taken and activated", shows("/v1/accounts/take-a", `"FAILED"`, "no agent is connected", `"scan"`))
-	b.Until("what only Clouddriver can read is said", shows("/v1/accounts", "take-file",
+	b.WaitFor("it is taken and activated", shows("/v1/accounts/take-a", `"FAILED"`, "no agent is connected", `"scan"`))
+	b.WaitFor("what only Clouddriver can read is said", shows("/v1/accounts", "take-file",
 		"kubeconfigFile: the plugin has not sent",
 		"take-secret", "kubeconfigContents: the plugin has not sent"))
 	for _, name := range []string{"other", "take-not-this", "take-file"} {
@@ -89,27 +89,27 @@ func TestStoredAccountsAreFollowed(t *testing.T) {
 	}
 
 	stored.put("take-a", definition("take-a", `,"type":"kubernetes","namespaces":["shop"]`), 2)
-	b.Until("its change is followed", shows("/v1/accounts/take-a", "shop"))
+	b.WaitFor("its change is followed", shows("/v1/accounts/take-a", "shop"))
 	stored.put("take-file", definition("take-file"), 2)
-	b.Until("what was mended is taken", func() bool { return exists("take-file") })
-	if code, answer := b.Ask(http.MethodPost, "/v1/accounts/take-file/deactivate?wait=1m", ""); code != http.StatusOK {
+	b.WaitFor("what was mended is taken", func() bool { return exists("take-file") })
+	if code, answer := b.Do(http.MethodPost, "/v1/accounts/take-file/deactivate?wait=1m", ""); code != http.StatusOK {
 		t.Fatalf("%d %s", code, answer)
 	}
 	stored.put("take-file", definition("take-file", `,"namespaces":["mail"]`), 3)
-	b.Until("what somebody deactivated stays so, as it is now", shows("/v1/accounts/take-file", `"INACTIVE"`, "mail"))
+	b.WaitFor("what somebody deactivated stays so, as it is now", shows("/v1/accounts/take-file", `"INACTIVE"`, "mail"))
 
 	stored.remove("take-a")
-	b.Until("what was deleted is deleted", func() bool { return !exists("take-a") })
+	b.WaitFor("what was deleted is deleted", func() bool { return !exists("take-a") })
 	d.Exec(t, `DELETE FROM accounts`)
 	looked := d.QueryStrings(t, `SELECT CAST(at AS CHAR) FROM fairlead_scan`)[0]
-	b.Until("an empty listing was read", func() bool {
+	b.WaitFor("an empty listing was read", func() bool {
 		return d.Count(t, "fairlead_scan", "at > ? + 1500 AND found LIKE '%\"Seen\":0%'", looked) == 1
 	})
 	if !exists("take-file") {
 		t.Error("an empty listing deleted an account")
 	}
 	d.Exec(t, `DROP TABLE accounts`)
-	b.Until("that there is no storage is said", shows("/v1/accounts", "account.storage.enabled"))
+	b.WaitFor("that there is no storage is said", shows("/v1/accounts", "account.storage.enabled"))
 	if !exists("take-file") {
 		t.Error("a table that is not there deleted an account")
 	}
@@ -119,12 +119,12 @@ func TestThePluginSaysWhatClouddriverHas(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	stored := newStorage(t, d)
-	cfg := bridgetest.Configure(t, d.DSN)
+	cfg := bridgetest.NewConfig(t, d.DSN)
 	scan := &cfg.Accounts.Dynamic.Scan
 	// Only what is said at once is taken within this test.
 	scan.Stored, scan.Configured, scan.Interval = []string{"take-*"}, []string{"own-*"}, time.Hour
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	plugin, secret := pluginOf(t, b)
 	notice := func(name string) *clouddriverv1.NoticeAccountResponse { t.Helper(); return noticed(t, b, name) }
 	exists := func(name string) bool { code, _ := b.Get("/v1/accounts/" + name); return code == http.StatusOK }
@@ -159,7 +159,7 @@ func TestThePluginSaysWhatClouddriverHas(t *testing.T) {
 	}
 	stored.remove("take-a")
 	notice("take-a")
-	b.Until("it is deleted", func() bool { return !exists("take-a") })
+	b.WaitFor("it is deleted", func() bool { return !exists("take-a") })
 
 	report := func(list ...map[string]any) {
 		t.Helper()
@@ -180,9 +180,9 @@ func TestThePluginSaysWhatClouddriverHas(t *testing.T) {
 	report(map[string]any{"name": "own-a", "kubeconfigContents": inline, "cacheThreads": 1.0, "kubeconfigFile": nil},
 		map[string]any{"name": "own-file", "kubeconfigFile": "/etc/k"}, map[string]any{"name": "foreign",
 			"kubeconfigContents": inline})
-	b.Until("what is configured is taken", func() bool { return exists("own-a") })
+	b.WaitFor("what is configured is taken", func() bool { return exists("own-a") })
 	report()
-	b.Until("an empty report was looked through", func() bool {
+	b.WaitFor("an empty report was looked through", func() bool {
 		return d.Count(t, "fairlead_scan", `source = 'configured' AND found LIKE '%"Seen":0%'`) == 1
 	})
 	if !exists("own-a") || exists("own-file") || exists("foreign") {
@@ -206,7 +206,7 @@ func pluginOf(t *testing.T, b *bridgetest.Bridge) (plugin clouddriverv1connect.C
 func noticed(t *testing.T, b *bridgetest.Bridge, name string) (said *clouddriverv1.NoticeAccountResponse) {
 	t.Helper()
 	plugin, secret := pluginOf(t, b)
-	b.Until("the bridge can tell", func() bool {
+	b.WaitFor("the bridge can tell", func() bool {
 		r := connect.NewRequest(&clouddriverv1.NoticeAccountRequest{Name: name, Fresh: true})
 		r.Header().Set("Authorization", "Bearer "+secret)
 		answer, err := plugin.NoticeAccount(t.Context(), r)
@@ -229,20 +229,20 @@ func TestAccountsThatWereCopiedOrMovedFollowWhatClouddriverHasStored(t *testing.
 		Agent: "old", Kubeconfig: inline}); err != nil {
 		t.Fatal(err)
 	}
-	cfg := bridgetest.Configure(t, d.DSN)
+	cfg := bridgetest.NewConfig(t, d.DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"take-*"}, time.Hour
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
-	b.Until("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
+	b.WaitForReady()
+	b.WaitFor("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
 	for _, name := range []string{"take-copied", "take-moved", "other"} {
 		stored.put(name, definition(name), 1)
 	}
-	if code, said := b.Ask(http.MethodPost, "/armory/accounts",
+	if code, said := b.Do(http.MethodPost, "/armory/accounts",
 		`[{"name":"take-copied"},{"name":"other"}]`); code != http.StatusAccepted {
 		t.Fatal(code, said)
 	}
 	come(t, b, "agent-1", "")
-	b.Until("the agent is known", func() bool {
+	b.WaitFor("the agent is known", func() bool {
 		_, said := b.Get("/armory/agents")
 		return strings.Contains(said, "agent-1")
 	})
@@ -263,7 +263,7 @@ func TestAccountsThatWereCopiedOrMovedFollowWhatClouddriverHasStored(t *testing.
 		says(b, name, "shop")
 		stored.remove(name)
 		noticed(t, b, name)
-		b.Until(name+" is deleted", func() bool {
+		b.WaitFor(name+" is deleted", func() bool {
 			code, _ := b.Get("/v1/accounts/" + name)
 			return code == http.StatusNotFound
 		})
@@ -283,12 +283,12 @@ func TestTheScanLeavesAccountsOfTheReplacedProductToTheWaves(t *testing.T) {
 	}
 	stored.put("take-old", definition("take-old"), 1)
 	stored.put("take-new", definition("take-new"), 1)
-	cfg := bridgetest.Configure(t, d.DSN)
+	cfg := bridgetest.NewConfig(t, d.DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"take-*"}, time.Second
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	exists := func(name string) bool { code, _ := b.Get("/v1/accounts/" + name); return code == http.StatusOK }
-	b.Until("the other one is taken", func() bool {
+	b.WaitFor("the other one is taken", func() bool {
 		return exists("take-new") &&
 			d.Count(t, "fairlead_scan", `found LIKE '%"Matching":2%' AND found LIKE '%"Waiting":1%'`) == 1
 	})
@@ -296,17 +296,17 @@ func TestTheScanLeavesAccountsOfTheReplacedProductToTheWaves(t *testing.T) {
 		t.Error("it came without a wave, which nobody can take back")
 	}
 	d.Exec(t, `DROP TABLE kubesvc_accounts`)
-	b.Until("it is taken once the Armory Scale Agent is gone", func() bool { return exists("take-old") })
+	b.WaitFor("it is taken once the Armory Scale Agent is gone", func() bool { return exists("take-old") })
 }
 
 func TestAReleasedAccountIsClouddriversAgain(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	stored := newStorage(t, d)
-	cfg := bridgetest.Configure(t, d.DSN)
+	cfg := bridgetest.NewConfig(t, d.DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"take-*"}, time.Hour
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	agent := come(t, b, "agent-1", "")
 	stored.put("take-a", definition("take-a"), 1)
 	if said := noticed(t, b, "take-a"); !said.GetTaken() {
@@ -338,21 +338,21 @@ func TestAReleasedAccountIsClouddriversAgain(t *testing.T) {
 		`{"name":"take-a"}`); code != http.StatusOK {
 		t.Fatal(code, said)
 	}
-	b.Until("nothing keeps Clouddriver from it", func() bool { return len(kept()) == 0 })
+	b.WaitFor("nothing keeps Clouddriver from it", func() bool { return len(kept()) == 0 })
 }
 
 func TestANameThatBecomesFreeIsTakenByTheNextScan(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	cfg := bridgetest.Configure(t, d.DSN)
+	cfg := bridgetest.NewConfig(t, d.DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"take-*"}, time.Second
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
-	b.Agent(bridgetest.Hello("agent-1",
-		"take-a")).Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
-	b.Until("an agent has it in its file", func() bool { return strings.Contains(declared(b, "take-a"), "agent-1") })
+	b.WaitForReady()
+	b.ConnectAgent(bridgetest.Hello("agent-1",
+		"take-a")).Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
+	b.WaitFor("an agent has it in its file", func() bool { return strings.Contains(declared(b, "take-a"), "agent-1") })
 	newStorage(t, d).put("take-a", definition("take-a"), 1)
-	b.Until("it is refused", func() bool {
+	b.WaitFor("it is refused", func() bool {
 		_, said := b.Get("/v1/accounts")
 		return strings.Contains(said, "already defined in an agent configuration")
 	})
@@ -369,20 +369,20 @@ func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 	stored := newStorage(t, d)
 	stored.put("take-a", definition("take-a", `,"type":"kubernetes","accountType":"x"`), 1)
 	stored.put("take-b", `{"name":"take-b","kubeconfigContents":"fairlead-sealed:take-b"}`, 1)
-	cfg := bridgetest.Configure(t, d.DSN)
+	cfg := bridgetest.NewConfig(t, d.DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"take-*"}, time.Second
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
-	b.Until("it is taken", func() bool { code, _ := b.Get("/v1/accounts/take-a"); return code == http.StatusOK })
-	b.Until("a reference to nothing is refused", func() bool {
+	b.WaitForReady()
+	b.WaitFor("it is taken", func() bool { code, _ := b.Get("/v1/accounts/take-a"); return code == http.StatusOK })
+	b.WaitFor("a reference to nothing is refused", func() bool {
 		_, answer := b.Get("/v1/accounts")
 		return strings.Contains(answer, "the referenced account does not exist")
 	})
-	b.Until("what is refused is measured", func() bool {
+	b.WaitFor("what is refused is measured", func() bool {
 		return measured(b, `scan_refused_accounts{source="stored"} 1`) && measured(b, `scan_failed{source="stored"} 0`)
 	})
 	says(b, "take-a", `"FAILED"`)
-	if code, answer := b.Ask(http.MethodPost, "/v1/accounts/take-a/seal", ""); code != http.StatusConflict ||
+	if code, answer := b.Do(http.MethodPost, "/v1/accounts/take-a/seal", ""); code != http.StatusConflict ||
 		!strings.Contains(answer, "is FAILED") {
 		t.Errorf("one that Clouddriver serves by itself: %d %s", code, answer)
 	}
@@ -393,7 +393,7 @@ func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 	call := func(method, path string, want int) {
 		t.Helper()
 		// A scan may take the account at the same time.
-		b.Until(path, func() bool { code, _ := b.Ask(method, path, ""); return code == want })
+		b.WaitFor(path, func() bool { code, _ := b.Do(method, path, ""); return code == want })
 	}
 
 	call(http.MethodPost, "/v1/accounts/take-a/seal", http.StatusOK)
@@ -408,7 +408,7 @@ func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 	}
 	call(http.MethodDelete, "/v1/accounts/take-a", http.StatusConflict)
 	stored.put("take-a", `{"name":"take-a","namespaces":["shop"],"kubeconfigContents":"fairlead-sealed:take-a"}`, 5)
-	b.Until("a change without the kubeconfig is followed", func() bool {
+	b.WaitFor("a change without the kubeconfig is followed", func() bool {
 		_, answer := b.Get("/v1/accounts/take-a")
 		return strings.Contains(answer, "shop")
 	})
@@ -417,7 +417,7 @@ func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 		t.Error("it was not put back")
 	}
 	call(http.MethodPost, "/v1/accounts/take-a/seal", http.StatusOK)
-	b.Until("it is handed back to Clouddriver", func() bool {
+	b.WaitFor("it is handed back to Clouddriver", func() bool {
 		code, _ := b.Post("/fairlead.admin.v1.AdminService/ReleaseAccount", `{"name":"take-a"}`)
 		return code == http.StatusOK
 	})
@@ -429,11 +429,11 @@ func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 
 func TestWithoutStoredAccountsAScanHasFailed(t *testing.T) {
 	t.Parallel()
-	cfg := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
+	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"*"}, time.Second
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
-	b.Until("the failure is measured", func() bool { return measured(b, `scan_failed{source="stored"} 1`) })
+	b.WaitForReady()
+	b.WaitFor("the failure is measured", func() bool { return measured(b, `scan_failed{source="stored"} 1`) })
 }
 
 func measured(b *bridgetest.Bridge, series string) bool {

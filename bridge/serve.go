@@ -23,34 +23,34 @@ import (
 const (
 	// drainTime is how long agents and operations may take to leave when the bridge stops: less than the 30 s that
 	// Kubernetes gives.
-	drainTime = 20 * time.Second
+	drainTimeout = 20 * time.Second
 	// groupsInterval is how soon a group that was made at another bridge is known here.
-	groupsInterval = 5 * time.Second
+	groupsPollInterval = 5 * time.Second
 	// streamsPerAgent is three, and one to spare while a broken one is replaced.
-	streamsPerAgent = 4
+	maxStreamsPerAgent = 4
 )
 
 // serve does what needs the database. asked ends when the bridge shall stop, running when it must. leave ends the
 // plugin's endpoint, and returns when all operations that it had accepted are answered.
-func (b *Bridge) serve(asked, running context.Context, leave func()) error {
-	authority, err := b.prepare(asked)
-	if asked.Err() != nil {
+func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) error {
+	authority, err := b.prepare(serveCtx)
+	if serveCtx.Err() != nil {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
 	b.trust.SetAuthority(authority)
-	peers, err := b.listenPeers(running)
+	peers, err := b.listenPeers(runCtx)
 	if err != nil {
 		return err
 	}
-	group, running := errgroup.WithContext(running)
-	parts, stop := context.WithCancel(running)
+	group, runCtx := errgroup.WithContext(runCtx)
+	componentCtx, stop := context.WithCancel(runCtx)
 	defer stop()
-	group.Go(func() error { return b.cache.Run(parts) })
-	group.Go(func() error { return b.directory.Run(parts) })
-	group.Go(func() error { return b.registry.Run(parts) })
+	group.Go(func() error { return b.cache.Run(componentCtx) })
+	group.Go(func() error { return b.directory.Run(componentCtx) })
+	group.Go(func() error { return b.registry.Run(componentCtx) })
 	if address := b.cfg.Fiat.URL; address != "" {
 		syncer := fiat.New(fiat.Options{
 			URL:      address,
@@ -59,35 +59,37 @@ func (b *Bridge) serve(asked, running context.Context, leave func()) error {
 			Accounts: catalog.WithGroups{Registry: b.registry, Groups: b.groups},
 			Log:      b.log,
 		})
-		group.Go(func() error { return syncer.Run(parts) })
+		group.Go(func() error { return syncer.Run(componentCtx) })
 	}
-	group.Go(func() error { return b.dynamic.Run(parts) })
-	group.Go(func() error { return b.refused.Run(parts) })
-	group.Go(func() error { return b.scan.Run(parts) })
-	group.Go(func() error { return b.trust.Tokens().Run(parts) })
-	group.Go(func() error { return b.history.Run(parts) })
-	group.Go(func() error { return scrub.Run(parts, b.store, b.log) })
-	group.Go(func() error { return b.modes.Run(parts) })
-	group.Go(func() error { return b.freezes.Run(parts) })
-	group.Go(func() error { return b.brake.Run(parts) })
-	group.Go(func() error { return b.groups.RunCleanup(parts) })
-	group.Go(func() error { return b.directory.Poll(parts, groupsInterval, "groups", b.groupRules.Refresh) })
-	group.Go(func() error { return b.runner.Router.RunTimers(parts) })
-	group.Go(func() error { return b.peers.Run(parts) })
+	group.Go(func() error { return b.dynamic.Run(componentCtx) })
+	group.Go(func() error { return b.rejected.Run(componentCtx) })
+	group.Go(func() error { return b.scanner.Run(componentCtx) })
+	group.Go(func() error { return b.trust.Tokens().Run(componentCtx) })
+	group.Go(func() error { return b.history.Run(componentCtx) })
+	group.Go(func() error { return scrub.Run(componentCtx, b.store, b.log) })
+	group.Go(func() error { return b.modes.Run(componentCtx) })
+	group.Go(func() error { return b.freezes.Run(componentCtx) })
+	group.Go(func() error { return b.circuitBreaker.Run(componentCtx) })
+	group.Go(func() error { return b.groups.RunCleanup(componentCtx) })
+	group.Go(func() error {
+		return b.directory.Poll(componentCtx, groupsPollInterval, "groups", b.groupSpecs.Refresh)
+	})
+	group.Go(func() error { return b.runner.Router.RunTimers(componentCtx) })
+	group.Go(func() error { return b.peers.Run(componentCtx) })
 	if peers != nil {
-		group.Go(func() error { return b.servePeers(parts, peers) })
+		group.Go(func() error { return b.servePeers(componentCtx, peers) })
 	}
-	group.Go(func() error { return b.trust.Run(parts) })
-	group.Go(func() error { return b.sessions.Run(parts) })
-	group.Go(func() error { return b.configWatcher.Run(parts) })
-	group.Go(func() error { return b.monitor.AwaitTemplates(parts) })
-	group.Go(func() error { return b.monitor.AwaitReady(parts) })
+	group.Go(func() error { return b.trust.Run(componentCtx) })
+	group.Go(func() error { return b.sessions.Run(componentCtx) })
+	group.Go(func() error { return b.configWatcher.Run(componentCtx) })
+	group.Go(func() error { return b.monitor.AwaitTemplates(componentCtx) })
+	group.Go(func() error { return b.monitor.AwaitReady(componentCtx) })
 	group.Go(func() error {
 		defer stop()
-		quit, cancel := context.WithCancel(asked)
+		agentsCtx, cancel := context.WithCancel(serveCtx)
 		defer cancel()
-		defer context.AfterFunc(running, cancel)()
-		return b.serveAgents(quit, leave)
+		defer context.AfterFunc(runCtx, cancel)()
+		return b.serveAgents(agentsCtx, drainPlugin)
 	})
 	return group.Wait()
 }
@@ -99,12 +101,12 @@ func (b *Bridge) prepare(ctx context.Context) (*identity.Authority, error) {
 		if err := b.store.MigrateWithRetry(ctx); err != nil {
 			return nil, err
 		}
-		authority, err := identity.LoadOrCreateAuthority(ctx, b.store, b.key)
+		authority, err := identity.LoadOrCreateAuthority(ctx, b.store, b.keyring)
 		if err == nil {
 			err = b.freezes.Refresh(ctx)
 		}
 		if err == nil {
-			err = b.groupRules.Refresh(ctx) // A complete list of accounts must include the stored groups.
+			err = b.groupSpecs.Refresh(ctx) // A complete list of accounts must include the stored groups.
 		}
 		if err == nil {
 			b.log.Info("certificate authority loaded", "pin", authority.Pin())
@@ -123,7 +125,7 @@ func (b *Bridge) prepare(ctx context.Context) (*identity.Authority, error) {
 }
 
 // serveAgents serves agents until ctx ends, then drains.
-func (b *Bridge) serveAgents(ctx context.Context, leave func()) error {
+func (b *Bridge) serveAgents(ctx context.Context, drainPlugin func()) error {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", b.cfg.Agents.Address)
 	if err != nil {
 		if ctx.Err() != nil {
@@ -138,22 +140,22 @@ func (b *Bridge) serveAgents(ctx context.Context, leave func()) error {
 	} else {
 		b.log.Info("listening for agents", "address", listener.Addr().String(), "pin", b.trust.Pin())
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- server.Serve(b.sessions.WrapListener(listener)) }()
+	serveErr := make(chan error, 1)
+	go func() { serveErr <- server.Serve(b.sessions.WrapListener(listener)) }()
 	select {
-	case err := <-ended:
+	case err := <-serveErr:
 		return fmt.Errorf("agents endpoint: %w", err)
 	case <-ctx.Done():
 	}
-	b.log.Info("draining: redirecting agents and waiting for running operations", "within", drainTime)
-	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTime)
+	b.log.Info("draining: redirecting agents and waiting for running operations", "within", drainTimeout)
+	drainCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drainTimeout)
 	defer cancel()
-	var answered sync.WaitGroup
-	answered.Go(leave)
-	b.sessions.Drain(drain, "the bridge is shutting down")
-	answered.Wait()
+	var pluginDrained sync.WaitGroup
+	pluginDrained.Go(drainPlugin)
+	b.sessions.Drain(drainCtx, "the bridge is shutting down")
+	pluginDrained.Wait()
 	server.Stop()
-	if err := <-ended; err != nil && !errors.Is(err, grpc.ErrServerStopped) {
+	if err := <-serveErr; err != nil && !errors.Is(err, grpc.ErrServerStopped) {
 		return err
 	}
 	b.sessions.Close()
@@ -161,16 +163,16 @@ func (b *Bridge) serveAgents(ctx context.Context, leave func()) error {
 }
 
 // agentWindow is the link's window (link.BridgeConfig).
-const agentWindow = 8 << 20
+const agentWindowBytes = 8 << 20
 
 func (b *Bridge) grpcOptions() []grpc.ServerOption {
 	options := []grpc.ServerOption{
 		// As much as agents send. All accounts of one are in a single frame.
 		grpc.MaxRecvMsgSize(link.MaxFrameBytes),
-		grpc.MaxConcurrentStreams(streamsPerAgent),
+		grpc.MaxConcurrentStreams(maxStreamsPerAgent),
 		// As much as an agent has credit for. Windows that find their size by themselves ping after each small frame
 		// that comes: more bytes than the digests of a restart.
-		grpc.StaticStreamWindowSize(agentWindow), grpc.StaticConnWindowSize(agentWindow),
+		grpc.StaticStreamWindowSize(agentWindowBytes), grpc.StaticConnWindowSize(agentWindowBytes),
 		// Each connection has a buffer. What does not fit is read past it.
 		grpc.ReadBufferSize(8 << 10),
 		grpc.ConnectionTimeout(15 * time.Second),

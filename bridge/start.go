@@ -33,16 +33,16 @@ func NewLog(cfg *config.Config, out io.Writer) *slog.Logger {
 	var level slog.Level
 	// The configuration has been checked; an unknown level stays at info.
 	_ = level.UnmarshalText([]byte(cfg.Log.Level))
-	changing := &slog.LevelVar{}
-	changing.Set(level)
-	return logs.New(out, logs.Options{Text: cfg.Log.Format == "text", Level: changing, Always: []string{"audit"}})
+	levelVar := &slog.LevelVar{}
+	levelVar.Set(level)
+	return logs.New(out, logs.Options{Text: cfg.Log.Format == "text", Level: levelVar, Always: []string{"audit"}})
 }
 
 // version is set by the linker: -X github.com/fairlead/fairlead/bridge.version=v1.2.3.
 var version string
 
 // Version of this build.
-func Version() string { return versions.Of(version) }
+func Version() string { return versions.Resolve(version) }
 
 // Examine looks for known faults with the configuration alone, for a bridge that does not start. The findings begin
 // with what keeps it from starting.

@@ -21,7 +21,7 @@ func armoryServes(t *testing.T, d *storetest.DB, accounts ...string) {
 
 // attached waits for the first attach of an account.
 func attached(agent *bridgetest.Agent, account string) {
-	agent.Hears("the attach of "+account, func(f *linkv1.SessionDown) bool {
+	agent.WaitForFrame("the attach of "+account, func(f *linkv1.SessionDown) bool {
 		return f.GetAttached().GetAccount() == account
 	})
 }
@@ -30,11 +30,11 @@ func TestAccountsWaitWhileTheArmoryScaleAgentServesThem(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	armoryServes(t, d, "moved-a", "moved-b", "moved-c")
-	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
-	b.UntilReady()
-	agent := b.Agent(bridgetest.Hello("agent-1", "new", "moved-a", "moved-b", "moved-c"))
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
+	b.WaitForReady()
+	agent := b.ConnectAgent(bridgetest.Hello("agent-1", "new", "moved-a", "moved-b", "moved-c"))
 	waits := map[string]string{}
-	agent.Hears("that three accounts wait, and the attach of the new one", func(f *linkv1.SessionDown) bool {
+	agent.WaitForFrame("that three accounts wait, and the attach of the new one", func(f *linkv1.SessionDown) bool {
 		if a := f.GetAttached().GetAccount(); a != "" && a != "new" {
 			t.Errorf("account %s is cached beside the Armory Scale Agent", a)
 		}
@@ -47,7 +47,7 @@ func TestAccountsWaitWhileTheArmoryScaleAgentServesThem(t *testing.T) {
 		t.Errorf("the agent is told %q", said)
 	}
 	var shown string
-	b.Until("its session is noted, too", func() bool { // agents are told first
+	b.WaitFor("its session is noted, too", func() bool { // agents are told first
 		_, shown = b.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"moved-a"}`)
 		return strings.Contains(shown, `"paused"`)
 	})
@@ -66,7 +66,7 @@ func TestAccountsWaitWhileTheArmoryScaleAgentServesThem(t *testing.T) {
 	if n := d.Count(t, "fairlead_pause", "account = 'moved-c'"); n != 1 {
 		t.Error("one that it still serves has not waited")
 	}
-	b.Clouddriver() // whose plugin does nothing beside the Armory Scale Agent's
+	b.StartFakePlugin() // whose plugin does nothing beside the Armory Scale Agent's
 	attached(agent, "moved-c")
 	if n := d.Count(t, "fairlead_pause", "TRUE"); n != 0 {
 		t.Errorf("%d accounts wait still", n)
@@ -77,12 +77,12 @@ func TestAnAccountThatSomebodyTookOrPausedIsNotHeldOrLetGoBesideTheArmoryScaleAg
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	armoryServes(t, d, "taken", "stopped")
-	cfg := bridgetest.Configure(t, d.DSN)
+	cfg := bridgetest.NewConfig(t, d.DSN)
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	hello := bridgetest.Hello("agent-1", "taken", "stopped")
-	first := b.Agent(hello)
-	first.Hears("that one waits", func(f *linkv1.SessionDown) bool { return f.GetDetached().GetAccount() == "taken" })
+	first := b.ConnectAgent(hello)
+	first.WaitForFrame("that one waits", func(f *linkv1.SessionDown) bool { return f.GetDetached().GetAccount() == "taken" })
 	for _, call := range []string{`ResumeAccount {"name":"taken"}`, `PauseAccount {"name":"stopped"}`} {
 		method, request, _ := strings.Cut(call, " ")
 		if code, body := b.Post("/fairlead.admin.v1.AdminService/"+method, request); code != 200 {
@@ -90,16 +90,16 @@ func TestAnAccountThatSomebodyTookOrPausedIsNotHeldOrLetGoBesideTheArmoryScaleAg
 		}
 	}
 	attached(first, "taken")
-	first.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
+	first.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	again := bridgetest.Configure(t, d.DSN)
+	again := bridgetest.NewConfig(t, d.DSN)
 	again.KeyFile = cfg.KeyFile
 	b = bridgetest.Run(t, again)
-	b.UntilReady()
-	b.Clouddriver()
-	second := b.Agent(bridgetest.Hello("agent-2", "taken", "stopped"))
+	b.WaitForReady()
+	b.StartFakePlugin()
+	second := b.ConnectAgent(bridgetest.Hello("agent-2", "taken", "stopped"))
 	attached(second, "taken")
 	if n := d.Count(t, "fairlead_pause", "account = 'stopped' AND why = ''"); n != 1 {
 		t.Error("the end of the Armory Scale Agent ends a pause that somebody wants")
@@ -117,8 +117,8 @@ func TestPreparedAccountsAreCachedOnceTheArmoryScaleAgentIsOff(t *testing.T) {
 		Agent: "old", Kubeconfig: inline}); err != nil {
 		t.Fatal(err)
 	}
-	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
-	b.UntilReady()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
+	b.WaitForReady()
 	agent := come(t, b, "agent-1", "")
 	apply := func(more string) string {
 		t.Helper()
@@ -128,15 +128,15 @@ func TestPreparedAccountsAreCachedOnceTheArmoryScaleAgentIsOff(t *testing.T) {
 		}
 		return body
 	}
-	b.Until("a wave is told that the Armory Scale Agent runs", func() bool {
+	b.WaitFor("a wave is told that the Armory Scale Agent runs", func() bool {
 		return strings.Contains(apply(""), "plugin is still running")
 	})
 	apply(`,"prepare":true`)
 	agent.serves(agent.given("given"))
-	agent.Hears("that it waits", func(f *linkv1.SessionDown) bool {
+	agent.WaitForFrame("that it waits", func(f *linkv1.SessionDown) bool {
 		return strings.Contains(f.GetDetached().GetReason(), "the Armory Scale Agent still serves the account")
 	})
-	b.Clouddriver()
+	b.StartFakePlugin()
 	attached(agent.Agent, "given")
 	if n := d.Count(t, "fairlead_wave_account", "account = 'given' AND NOT prepared"); n != 1 {
 		t.Error("its wave says still that it is prepared")

@@ -37,7 +37,7 @@ func TestAccountsFollowTheConfiguration(t *testing.T) {
 		"kubeconfigFile": "encryptedFile:vault!e:secret!p:clusters/second!k:kubeconfig"}
 
 	t.Run("an account whose kubeconfig is in Vault is added without a restart, and deploys", func(t *testing.T) {
-		ctx := must.Within(t, 2*time.Minute)
+		ctx := must.Context(t, 2*time.Minute)
 		began := time.Now()
 		s.write(file, vaulted)
 		must.NoError(t, s.listed(ctx, "vaulted", true))
@@ -50,7 +50,7 @@ func TestAccountsFollowTheConfiguration(t *testing.T) {
 	t.Run("its credentials are those of another cluster while it is linked, and its own again",
 		func(t *testing.T) { s.moved(t, "vaulted") })
 	t.Run("a broken file leaves in force what was, and says so", func(t *testing.T) {
-		ctx := must.Within(t, 2*time.Minute)
+		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, os.WriteFile(s.Agents[0].Config, []byte("kubernetes: {accounts: [{name: demo, kubeconfgFile: x"),
 			0o600))
 		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
@@ -70,7 +70,7 @@ func TestAccountsFollowTheConfiguration(t *testing.T) {
 	t.Run("defaults of the bridge reach an agent that is connected, and interrupt nothing but what they are about",
 		s.defaults)
 	t.Run("an agent that ends takes no account with it", func(t *testing.T) {
-		ctx := must.Within(t, 2*time.Minute)
+		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, s.Stop(ctx, "agent", 0, false))
 		// What the bridge does with a goodbye it has done when it shows the account as not connected.
 		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
@@ -85,7 +85,7 @@ func TestAccountsFollowTheConfiguration(t *testing.T) {
 		s.deploys(ctx, "vaulted", 1, "four")
 	})
 	t.Run("a removed entry takes the account out", func(t *testing.T) {
-		ctx := must.Within(t, 2*time.Minute)
+		ctx := must.Context(t, 2*time.Minute)
 		began := time.Now()
 		s.write(file)
 		must.NoError(t, s.listed(ctx, "vaulted", false))
@@ -98,7 +98,7 @@ func TestAccountsFollowTheConfiguration(t *testing.T) {
 }
 
 func (s *site) defaults(t *testing.T) {
-	ctx := must.Within(t, time.Minute)
+	ctx := must.Context(t, time.Minute)
 	file := filepath.Join(s.Dir(), "bridge-0", "fairlead-bridge.yml")
 	config := readConfig(t, file)
 	before := s.relists(ctx)
@@ -139,7 +139,7 @@ func (s *site) defaults(t *testing.T) {
 }
 
 func (s *site) anotherCluster(t *testing.T) {
-	ctx := must.Within(t, 2*time.Minute)
+	ctx := must.Context(t, 2*time.Minute)
 	config := readConfig(t, s.Agents[1].Config)
 	entry := config["kubernetes"].(map[string]any)["accounts"].([]any)[0].(map[string]any)
 	entry["name"] = "demo"

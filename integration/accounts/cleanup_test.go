@@ -36,7 +36,7 @@ func (s *site) watchDeletions() *sql.DB {
 	db, err := sql.Open("mysql", s.MySQL.DSN)
 	must.NoError(s.t, err)
 	s.t.Cleanup(func() { _ = db.Close() })
-	ctx := must.Within(s.t, time.Minute)
+	ctx := must.Context(s.t, time.Minute)
 	_, err = db.ExecContext(ctx, "CREATE TABLE deletions (cache varchar(200), agent varchar(500), who varchar(200))")
 	must.NoError(s.t, err)
 	for table, column := range cacheTables(ctx, s.t, db) {
@@ -66,7 +66,7 @@ func deletedByClouddriver(ctx context.Context, t *testing.T, db *sql.DB) {
 // cleanupWithoutBridge starts the first Clouddriver without a bridge, and without an agent, that could heal what is
 // deleted.
 func (s *site) cleanupWithoutBridge(t *testing.T, db *sql.DB) {
-	ctx := must.Within(t, 5*time.Minute)
+	ctx := must.Context(t, 5*time.Minute)
 	for n := range s.Agents {
 		must.NoError(t, s.Stop(ctx, "agent", n, false))
 	}

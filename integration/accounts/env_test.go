@@ -34,7 +34,7 @@ type site struct {
 func up(t *testing.T, options testenv.Options) *site {
 	t.Helper()
 	s := &site{t: t, Env: testenv.UpForTest(t, options)}
-	ctx := must.Within(t, time.Minute)
+	ctx := must.Context(t, time.Minute)
 	client, err := s.Bridges[0].AdminClient()
 	must.NoError(t, err)
 	for n, agent := range s.Agents {

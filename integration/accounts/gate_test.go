@@ -26,7 +26,7 @@ func TestGate_ServesAgentAccounts(t *testing.T) {
 				"dynamic": map[string]any{"scan": map[string]any{"stored": []string{"posted"}}}}
 		},
 	})
-	ctx, gate := must.Within(t, 15*time.Minute), s.Gate.REST("alice")
+	ctx, gate := must.Context(t, 15*time.Minute), s.Gate.REST("alice")
 	awaitAccount := func(name string, want bool) {
 		t.Helper()
 		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {

@@ -44,7 +44,7 @@ func awaitHeaderFinding(t *testing.T, env *testenv.Env, level string, texts ...s
 	t.Helper()
 	admin, err := env.Bridges[0].AdminClient()
 	must.NoError(t, err)
-	must.NoError(t, testenv.Wait(must.Within(t, 3*time.Minute), func(ctx context.Context) error {
+	must.NoError(t, testenv.Wait(must.Context(t, 3*time.Minute), func(ctx context.Context) error {
 		response, err := admin.Diagnose(ctx, connect.NewRequest(&adminv1.DiagnoseRequest{}))
 		if err != nil {
 			return err
@@ -90,7 +90,7 @@ func TestClouddriver_WithManyAccounts(t *testing.T) {
 				},
 			})
 			t.Run("lists namespaces without verifying accounts", func(t *testing.T) {
-				must.NoError(t, testenv.Wait(must.Within(t, 2*time.Minute), func(ctx context.Context) error {
+				must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), func(ctx context.Context) error {
 					var account struct{ Namespaces []string }
 					err := env.REST().Get(ctx, "/credentials/demo", &account)
 					if err == nil && !slices.Contains(account.Namespaces, "default") {

@@ -18,7 +18,7 @@ import (
 // filtered changes an account's filters while it is linked: what they leave out leaves the tables, what they let in
 // comes, and no other account is touched.
 func (s *site) filtered(t *testing.T, file any, account map[string]any) {
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	name := account["name"].(string)
 	db, err := sql.Open("mysql", s.MySQL.DSN)
 	must.NoError(t, err)
@@ -63,7 +63,7 @@ func (s *site) filtered(t *testing.T, file any, account map[string]any) {
 // moved has an account's secret hold credentials of another cluster while it is linked: what is cached is that
 // cluster's from then on.
 func (s *site) moved(t *testing.T, name string) {
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	db, err := sql.Open("mysql", s.MySQL.DSN)
 	must.NoError(t, err)
 	defer func() { _ = db.Close() }()

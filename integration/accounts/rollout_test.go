@@ -24,7 +24,7 @@ import (
 // rollout replaces a pod of Clouddriver and bridge by another one, as a Deployment does, while something is deployed
 // ten times a second: the new pod is in service once it is ready, then the old one is taken out and told to end.
 func (s *site) rollout(t *testing.T) {
-	ctx := must.Within(t, 5*time.Minute)
+	ctx := must.Context(t, 5*time.Minute)
 	const oldPod, newPod = 0, 2
 	// Until now the new pod was not there.
 	must.NoError(t, s.endPod(ctx, newPod))

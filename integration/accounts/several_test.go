@@ -38,7 +38,7 @@ func TestSeveralClouddriversHaveTheSameAccounts(t *testing.T) {
 	file := s.accounts()[0]
 
 	t.Run("an account that is added, or removed, is so in each of them, and stays so", func(t *testing.T) {
-		ctx := must.Within(t, 3*time.Minute)
+		ctx := must.Context(t, 3*time.Minute)
 		began := time.Now()
 		s.write(file, named(file, "late"))
 		must.NoError(t, s.everywhere(ctx, t, began, "late", true))
@@ -107,7 +107,7 @@ func has(ctx context.Context, rest *testenv.REST, account string, want bool) err
 // cleanupsWhileAccountsCome has the cleanup run as often as it can, in whichever Clouddriver takes it, while accounts
 // come with their rows.
 func (s *site) cleanupsWhileAccountsCome(t *testing.T, db *sql.DB, file any) {
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	s.deploys(ctx, "demo", 1, "rows") // what the accounts find in the cluster
 	cleaning, stop := context.WithCancel(ctx)
 	again := make(chan error, 1)

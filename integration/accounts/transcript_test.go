@@ -43,7 +43,7 @@ func (r *transcript) run(ctx context.Context, s *site, kubeconfig, shown, want s
 
 // rotated rotates the credentials of the account's cluster in Vault, and takes those away that were in use.
 func (s *site) rotated(t *testing.T) {
-	ctx := must.Within(t, 2*time.Minute)
+	ctx := must.Context(t, 2*time.Minute)
 	r := &transcript{}
 	before := s.relists(ctx)
 	said := len(logOf(t, s.Agents[0].Log))

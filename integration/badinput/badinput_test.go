@@ -34,7 +34,7 @@ func says(t *testing.T, parts []string, name string, arguments ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	said := &logbuffer.Text{}
+	said := &logbuffer.Buffer{}
 	command := exec.CommandContext(ctx, name, arguments...)
 	command.Stdout, command.Stderr = said, said
 	command.Cancel = func() error { return command.Process.Signal(os.Interrupt) }

@@ -40,7 +40,7 @@ func TestNginx_ClouddriverDeploysAndShowsResources(t *testing.T) {
 	env := testenv.UpForTest(t, testenv.Options{Cluster: testenv.EmbeddedCluster, Bridges: 2,
 		ConfigureBridge: behindProxy})
 	connectThroughNginx(t, nginx, env, nginxRecipe(t, env.Bridges[0], env.Bridges[1]))
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	must.NoError(t, env.Restart(ctx, "agent", 0, false))
 	kube, err := env.Kube(0)
 	must.NoError(t, err)
@@ -66,7 +66,7 @@ func TestNginx_ServesAgentsOfEveryRelease(t *testing.T) {
 	connectThroughNginx(t, nginx, env, nginxRecipe(t, env.Bridges[0], env.Bridges[1]))
 	// The agent does not persist its certificate, so it also enrolls through nginx after each restart.
 	deployWith := func(t *testing.T, program, name string) {
-		ctx := must.Within(t, 2*time.Minute)
+		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, testenv.Link(program, dir, testenv.AgentProgram))
 		must.NoError(t, env.Restart(ctx, "agent", 0, false))
 		must.NoError(t, createService(ctx, env, name))
@@ -84,7 +84,7 @@ func TestNginx_ServesAgentsOfEveryRelease(t *testing.T) {
 	}
 	t.Run("current", func(t *testing.T) { deployWith(t, current, "current") })
 	t.Run("leave", func(t *testing.T) {
-		ctx := must.Within(t, 2*time.Minute)
+		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, env.Stop(ctx, "agent", 0, false))
 		output, err := exec.CommandContext(ctx, current, "leave", "--config", env.Agents[0].Config).CombinedOutput()
 		if err != nil {
@@ -119,7 +119,7 @@ func TestNginx_WriteIsAppliedOnceWhenBridgeFails(t *testing.T) {
 	} {
 		name := test.fault + map[int]string{sessionBridge: "-session-bridge", relayBridge: "-relay"}[test.bridge]
 		ok := t.Run(name, func(t *testing.T) {
-			ctx := must.Within(t, 3*time.Minute)
+			ctx := must.Context(t, 3*time.Minute)
 			must.NoError(t, env.Restart(ctx, "agent", 0, false))
 			must.NoError(t, awaitRelayed(ctx, 2, env.Bridges[relayBridge]))
 			applied, respond := api.holdNextCreate(t)

@@ -34,7 +34,7 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 	must.NoError(t, s.MakeNamespace(t.Context()))
 
 	t.Run("a deploy is done and shows in the cached views", func(t *testing.T) {
-		ctx := must.Within(t, 2*time.Minute)
+		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, onlyAt(ctx, env, s.Account, 1))
 		took, err := s.Deploy(ctx, s.Manifests(2, "one")...)
 		must.NoError(t, err)
@@ -49,7 +49,7 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 		t.Logf("second deploy %s", took)
 	})
 	t.Run("a deploy waits for an agent whose bridge was killed, and is done when both are back", func(t *testing.T) {
-		ctx := must.Within(t, 3*time.Minute)
+		ctx := must.Context(t, 3*time.Minute)
 		must.NoError(t, env.Stop(ctx, "bridge", 1, true))
 		started := make(chan error, 1)
 		go func() { started <- env.Start(ctx, "bridge", 1) }()
@@ -60,7 +60,7 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 		must.NoError(t, err)
 	})
 	t.Run("an agent whose bridge is told to stop goes to the bridge that it is told", func(t *testing.T) {
-		ctx := must.Within(t, 3*time.Minute)
+		ctx := must.Context(t, 3*time.Minute)
 		must.NoError(t, onlyAt(ctx, env, s.Account, 1))
 		// It is configured with this bridge alone, which stays away.
 		must.NoError(t, env.Stop(ctx, "bridge", 1, false))
@@ -77,7 +77,7 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 
 // otherAuthority does what docs/identity.md says, and deploys after each step.
 func otherAuthority(t *testing.T, env *testenv.Env, s *scenario.Story) {
-	ctx := must.Within(t, 5*time.Minute)
+	ctx := must.Context(t, 5*time.Minute)
 	do := func(step string) *adminv1.ReplaceAuthorityResponse {
 		t.Helper()
 		client, err := env.Bridges[0].AdminClient()

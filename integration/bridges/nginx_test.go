@@ -81,7 +81,7 @@ func connectThroughNginx(t *testing.T, program string, env *testenv.Env, recipe 
 		must.NoError(t, nginx.Process.Kill())
 		_ = nginx.Wait() // The error reports the signal.
 	})
-	must.NoError(t, testenv.Wait(must.Within(t, time.Minute), func(ctx context.Context) error {
+	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(ctx context.Context) error {
 		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 		if err != nil {
 			return err

@@ -107,7 +107,7 @@ func (o *own) adopted(t *testing.T) {
 		return string(out), err
 	}
 	names := o.mixed(t, *adoptions)
-	ctx := must.Within(t, 5*time.Minute+time.Duration(len(names))*4*time.Second)
+	ctx := must.Context(t, 5*time.Minute+time.Duration(len(names))*4*time.Second)
 	for _, name := range names {
 		o.untilServed(ctx, t, name, "kubectl")
 	}

@@ -70,7 +70,7 @@ func TestAccountsOfCloudsAreGivenToAgentsAtRunTime(t *testing.T) {
 	t.Parallel()
 	s := &site{t: t, Env: testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,
 		Cluster: testenv.EmbeddedCluster, Clusters: 2, Bridges: 1, ConfigureAgent: named})}
-	ctx := must.Within(t, 2*time.Minute)
+	ctx := must.Context(t, 2*time.Minute)
 	s.give(ctx, 0, "*")
 	s.give(ctx, 1, "*")
 	add := func(name, zone, kubeconfig string) shown {

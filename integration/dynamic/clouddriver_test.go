@@ -37,7 +37,7 @@ func TestAccountsThatClouddriverHas(t *testing.T) {
 				Clouddriver: version, Cluster: testenv.EmbeddedCluster, Stock: true, Configure: stores,
 				ConfigureBridge: looks, Pod: testenv.MayMount(),
 			})}
-			s.give(must.Within(t, time.Minute), 0, "*")
+			s.give(must.Context(t, time.Minute), 0, "*")
 			o := &own{s, s.kubeconfig(0, "taken")}
 			t.Run("what is configured is taken, also where its kubeconfig is a file", o.configured)
 			t.Run("a new one is served by an agent, and never by kubectl", o.posted)
@@ -174,14 +174,14 @@ func (o *own) deploy(ctx context.Context, account string) error {
 }
 
 func (o *own) configured(t *testing.T) {
-	ctx := must.Within(t, 90*time.Second)
+	ctx := must.Context(t, 90*time.Second)
 	o.untilServed(ctx, t, "own-inline", "agent")
 	o.untilServed(ctx, t, "demo-stock", "agent")
 	o.deploys(ctx, t, "demo-stock")
 }
 
 func (o *own) posted(t *testing.T) {
-	ctx := must.Within(t, 2*time.Minute)
+	ctx := must.Context(t, 2*time.Minute)
 	var took []time.Duration
 	for n := range 10 {
 		name := fmt.Sprintf("taken-%d", n)
@@ -224,7 +224,7 @@ func runsProgram(t *testing.T, kubeconfig string) string {
 }
 
 func (o *own) others(t *testing.T) {
-	ctx := must.Within(t, time.Minute)
+	ctx := must.Context(t, time.Minute)
 	o.stores(ctx, t, "taken-not-this", nil)
 	o.stores(ctx, t, "plain", nil)
 	o.stores(ctx, t, "taken-exec", map[string]any{"kubeconfigContents": runsProgram(t, o.secret)})
@@ -237,7 +237,7 @@ func (o *own) others(t *testing.T) {
 }
 
 func (o *own) changed(t *testing.T) {
-	ctx := must.Within(t, time.Minute)
+	ctx := must.Context(t, time.Minute)
 	method, path := http.MethodPut, ""
 	if code := o.credentials(ctx, t, method, path,
 		o.definition("taken-1", map[string]any{"namespaces": []string{"default"}})); code != http.StatusOK {
@@ -255,7 +255,7 @@ func (o *own) changed(t *testing.T) {
 }
 
 func (o *own) scanned(t *testing.T) {
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	body, err := json.Marshal(o.definition("taken-late", nil))
 	must.NoError(t, err)
 	db, err := sql.Open("mysql", o.MySQL.DSN)
@@ -281,7 +281,7 @@ func (o *own) scanned(t *testing.T) {
 }
 
 func (o *own) sealed(t *testing.T) {
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	_, token := otherToken(t, o.secret, "")
 	holds := func() (tables, history int) {
 		db, err := sql.Open("mysql", o.MySQL.DSN)
@@ -341,7 +341,7 @@ func (o *own) sealed(t *testing.T) {
 }
 
 func (o *own) away(t *testing.T) {
-	ctx := must.Within(t, 2*time.Minute)
+	ctx := must.Context(t, 2*time.Minute)
 	must.NoError(t, o.Stop(ctx, "bridge", 0, true))
 	o.stores(ctx, t, "taken-meanwhile", nil)
 	if code := o.credentials(ctx, t, http.MethodDelete, "/taken-2", nil); code != http.StatusOK {
@@ -361,7 +361,7 @@ func (o *own) away(t *testing.T) {
 }
 
 func (o *own) deleted(t *testing.T) {
-	ctx := must.Within(t, time.Minute)
+	ctx := must.Context(t, time.Minute)
 	began := time.Now()
 	if code := o.credentials(ctx, t, http.MethodDelete, "/taken-3", nil); code != http.StatusOK {
 		t.Fatalf("DELETE: %d", code)
@@ -375,7 +375,7 @@ func (o *own) deleted(t *testing.T) {
 }
 
 func (o *own) withoutBridge(t *testing.T) {
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	must.NoError(t, o.Stop(ctx, "bridge", 0, false))
 	must.NoError(t, o.Restart(ctx, "clouddriver", 0, false))
 	o.untilServed(ctx, t, "plain", "kubectl")

@@ -18,7 +18,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 	t.Parallel()
 	s := &site{t: t, Env: testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,
 		Cluster: testenv.EmbeddedCluster, Clusters: 2, Bridges: 2, ConfigureAgent: zones})}
-	ctx := must.Within(t, 2*time.Minute)
+	ctx := must.Context(t, 2*time.Minute)
 	s.give(ctx, 0, "*")
 	s.give(ctx, 1, "demo-2", "two-*")
 	s.untilListed(ctx, "two-*")
@@ -32,7 +32,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 	}
 
 	t.Run("an account is usable when the call returns, at every bridge", func(t *testing.T) {
-		ctx := must.Within(t, time.Minute)
+		ctx := must.Context(t, time.Minute)
 		began := time.Now()
 		code, text := s.call(0, http.MethodPut, "/v1/accounts/two-a?activate=true&wait=30s",
 			definition("two-a", map[string]any{"zoneId": "two"}))
@@ -47,13 +47,13 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 		}
 	})
 	t.Run("every bridge tells that its views are live, as adopt asks it", func(t *testing.T) {
-		ctx := must.Within(t, time.Minute)
+		ctx := must.Context(t, time.Minute)
 		for bridge := range s.Bridges {
 			must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.live(ctx, bridge, "two-a") }))
 		}
 	})
 	t.Run("nobody gets an account that an identity does not allow", func(t *testing.T) {
-		ctx := must.Within(t, time.Minute)
+		ctx := must.Context(t, time.Minute)
 		s.call(0, http.MethodPut, "/v1/accounts/foreign?activate=true",
 			definition("foreign", map[string]any{"zoneId": "two"}))
 		a := s.until(ctx, 0, "foreign", "FAILED", in("FAILED"))
@@ -68,7 +68,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 		s.call(0, http.MethodDelete, "/v1/accounts/foreign?wait=20s", nil)
 	})
 	t.Run("it is given again to an agent that starts anew, whichever bridge it comes to", func(t *testing.T) {
-		ctx := must.Within(t, 2*time.Minute)
+		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, s.Restart(ctx, "agent", 1, true))
 		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.namespaces(ctx, 0, "two-a") }))
 		if a := s.account(0, "two-a"); a.State != "ACTIVE" {
@@ -76,7 +76,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 		}
 	})
 	t.Run("a kubeconfig that does not work leaves in force what was, and says so", func(t *testing.T) {
-		ctx := must.Within(t, time.Minute)
+		ctx := must.Context(t, time.Minute)
 		broken, _ := otherToken(t, secret, "a-token-of-nobody")
 		s.call(1, http.MethodPut, "/v1/accounts/two-a", map[string]any{"name": "two-a", "kubeconfigContents": broken})
 		a := s.until(ctx, 0, "two-a", "told why", func(a shown) bool { return a.Reason != "" })
@@ -91,7 +91,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 		s.until(ctx, 0, "two-a", "well", func(a shown) bool { return a.Reason == "" && a.State == "ACTIVE" })
 	})
 	t.Run("an account whose agents are gone is an orphan, and is served when they are back", func(t *testing.T) {
-		ctx := must.Within(t, 2*time.Minute)
+		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, s.Stop(ctx, "agent", 1, false))
 		s.until(ctx, 1, "two-a", "ORPHANED", in("ORPHANED"))
 		must.NoError(t, s.Start(ctx, "agent", 1))
@@ -99,7 +99,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.namespaces(ctx, 0, "two-a") }))
 	})
 	t.Run("without a zone, agents are tried place by place until one reaches the API server", func(t *testing.T) {
-		ctx := must.Within(t, time.Minute)
+		ctx := must.Context(t, time.Minute)
 		// Both reach it; the first place by name has it.
 		s.call(0, http.MethodPut, "/v1/accounts/two-b?activate=true", definition("two-b", nil))
 		if a := s.until(ctx, 0, "two-b", "ACTIVE", in("ACTIVE")); a.Place != "zone one" {
@@ -107,14 +107,14 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 		}
 	})
 	t.Run("a bridge that dies while it deletes leaves a deletion that another one ends", func(t *testing.T) {
-		ctx := must.Within(t, 2*time.Minute)
+		ctx := must.Context(t, 2*time.Minute)
 		s.call(1, http.MethodDelete, "/v1/accounts/two-a", nil)
 		must.NoError(t, s.Stop(ctx, "bridge", 1, true))
 		s.until(ctx, 0, "two-a", "gone", in(""))
 		must.NoError(t, s.Start(ctx, "bridge", 1))
 	})
 	t.Run("deactivated and activated again", func(t *testing.T) {
-		ctx := must.Within(t, time.Minute)
+		ctx := must.Context(t, time.Minute)
 		if code, text := s.call(0, http.MethodPost, "/v1/accounts/two-b/deactivate?wait=30s",
 			nil); code != http.StatusOK || !strings.Contains(text, `"INACTIVE"`) {
 			t.Fatalf("%d %s", code, text)
@@ -135,7 +135,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 		}
 	})
 	t.Run("a hundred accounts in one call", func(t *testing.T) {
-		ctx := must.Within(t, 3*time.Minute)
+		ctx := must.Context(t, 3*time.Minute)
 		var batch []map[string]any
 		for n := range 100 {
 			batch = append(batch, definition(fmt.Sprintf("two-batch-%02d", n), map[string]any{"zoneId": "two",

@@ -144,15 +144,15 @@ var faults = []fault{
 func TestWhateverGoesAwayNothingIsLostAndCallersAreToldTheTruth(t *testing.T) {
 	markInvariants(t)
 	i := newInstall(t)
-	ctx := must.Within(t, patience)
+	ctx := must.Context(t, patience)
 	must.NoError(t, i.shared(ctx))
 	must.NoError(t, testenv.Wait(ctx, i.agrees))
 	i.guard(ctx, t)
 	i.injectFaults(t, gracefulRestarts)
-	i.shortenTimeouts(must.Within(t, 4*time.Minute), t)
+	i.shortenTimeouts(must.Context(t, 4*time.Minute), t)
 	i.injectFaults(t, faults)
 	t.Run("replicas share the accounts again",
-		func(t *testing.T) { must.NoError(t, i.shared(must.Within(t, patience))) })
+		func(t *testing.T) { must.NoError(t, i.shared(must.Context(t, patience))) })
 	t.Run("the database is set back to an earlier state", func(t *testing.T) { i.setBack(t) })
 }
 
@@ -168,7 +168,7 @@ func (i *install) injectFaults(t *testing.T, faults []fault) {
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
 			markInvariants(t)
-			ctx := must.Within(t, 4*time.Minute) // Clouddriver alone may take one to start
+			ctx := must.Context(t, 4*time.Minute) // Clouddriver alone may take one to start
 			callers := f.callers
 			if callers == nil {
 				callers = []int{0, 1, 2}
@@ -220,7 +220,7 @@ func (i *install) lose(ctx context.Context, f faultnet.Faults) error {
 // setBack restores what the tables were a while ago, under load: epochs, sessions, accounts and rows.
 func (i *install) setBack(t *testing.T) {
 	markInvariants(t)
-	ctx := must.Within(t, 2*time.Minute)
+	ctx := must.Context(t, 2*time.Minute)
 	tables := []string{"fairlead_fence", "fairlead_session", "fairlead_account", "cats_v1_service",
 		"cats_v1_service_rel"}
 	for _, table := range tables {

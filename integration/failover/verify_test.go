@@ -28,7 +28,7 @@ type report struct {
 func (i *install) verify(t *testing.T, l *load, allowed ...outcome) report {
 	t.Helper()
 	operations := l.end()
-	ctx := must.Within(t, patience)
+	ctx := must.Context(t, patience)
 	r := report{told: map[outcome]int{}}
 	for _, o := range operations {
 		r.told[o.told]++

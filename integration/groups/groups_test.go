@@ -76,7 +76,7 @@ func up(t *testing.T, version string) *site {
 		one.Kube = kube
 		must.NoError(t, one.MakeNamespace(t.Context()))
 	}
-	ctx := must.Within(t, time.Minute)
+	ctx := must.Context(t, time.Minute)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		names, err := s.REST.Accounts(ctx)
 		if err == nil && !strings.Contains(strings.Join(names, " "), group) {
@@ -88,7 +88,7 @@ func up(t *testing.T, version string) *site {
 }
 
 func (s *site) deploys(t *testing.T) {
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	for n, setting := range []string{"one", "two"} {
 		if n == 1 {
 			// A version that one cluster has already is taken for all.
@@ -137,7 +137,7 @@ func (s *site) manifest(ctx context.Context) (m manifest, err error) {
 }
 
 func (s *site) waits(t *testing.T) {
-	ctx := must.Within(t, time.Minute)
+	ctx := must.Context(t, time.Minute)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		m, err := s.manifest(ctx)
 		if err == nil && !m.Status.Stable.State {
@@ -163,7 +163,7 @@ func (s *site) waits(t *testing.T) {
 }
 
 func (s *site) refused(t *testing.T) {
-	ctx := must.Within(t, time.Minute)
+	ctx := must.Context(t, time.Minute)
 	second := *s.Story
 	second.Namespace = "second"
 	for _, kube := range s.clusters[:2] {
@@ -225,7 +225,7 @@ func (s *site) labelNodes(ctx context.Context, t *testing.T, label string, clust
 }
 
 func (s *site) failed(t *testing.T) {
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	s.labelNodes(ctx, t, "fast", 0, 2)
 	one := *s.Story
 	one.App = "picky"
@@ -242,7 +242,7 @@ func (s *site) failed(t *testing.T) {
 
 func (s *site) killed(t *testing.T) {
 	invariant.AtMostOnce(t)
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	one := *s.Story
 	one.App = "steady"
 	// The first wave cannot become ready until its nodes get the label, which happens only after the bridge is killed.
@@ -272,7 +272,7 @@ func (s *site) killed(t *testing.T) {
 }
 
 func (s *site) synced(t *testing.T) {
-	ctx := must.Within(t, time.Minute)
+	ctx := must.Context(t, time.Minute)
 	admin, err := s.env.Bridges[0].AdminClient()
 	must.NoError(t, err)
 	// Two clusters are what a new one would be, and an old one that nobody deployed to.
@@ -332,7 +332,7 @@ func (s *site) history(ctx context.Context, t *testing.T, app string) {
 }
 
 func (s *site) scaledAndDeleted(t *testing.T) {
-	ctx := must.Within(t, 2*time.Minute)
+	ctx := must.Context(t, 2*time.Minute)
 	target := map[string]any{"account": group, "location": s.Namespace, "manifestName": "deployment " + s.App + "-web"}
 	do := func(name string, more map[string]any) {
 		t.Helper()

@@ -77,7 +77,7 @@ func (s *site) waitForRestrictedGroup(ctx context.Context, t *testing.T) {
 }
 
 func (s *site) enforcesRestrictions(t *testing.T) {
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	for _, kube := range s.clusters {
 		for _, namespace := range []string{"team", "staging"} {
 			must.NoError(t, (&scenario.Story{Kube: kube, Namespace: namespace}).MakeNamespace(ctx))

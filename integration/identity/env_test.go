@@ -71,7 +71,7 @@ type running struct {
 	dir     string
 	ended   chan struct{}
 
-	logbuffer.Text // what it has said
+	logbuffer.Buffer // what it has said
 }
 
 // says waits until the program has said all parts, in any order.

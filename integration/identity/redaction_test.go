@@ -110,7 +110,7 @@ func (p *place) runAsPipeline(config map[string]any, command *clouddriverv1.Exec
 		fmt.Sprint("http://", section(config, "plugin")["address"]), connect.WithProtoJSON())
 	request := connect.NewRequest(command)
 	request.Header().Set("Authorization", "Bearer "+strings.TrimSpace(string(secret)))
-	stream, err := client.Execute(must.Within(p.t, patience), request)
+	stream, err := client.Execute(must.Context(p.t, patience), request)
 	must.NoError(p.t, err)
 	defer func() { _ = stream.Close() }()
 	var stderr strings.Builder

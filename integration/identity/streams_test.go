@@ -55,14 +55,14 @@ func behindAnEndingProxy(p *place) {
 	for range 2 {
 		// Heartbeats go on the session's own stream: the other two are idle between operations.
 		from := len(a.String())
-		must.NoError(p.t, endStream(must.Within(p.t, patience), proxy, faultnet.StreamLimits{Idle: 2 * time.Second}))
+		must.NoError(p.t, endStream(must.Context(p.t, patience), proxy, faultnet.StreamLimits{Idle: 2 * time.Second}))
 		a.after(from, "connected to a bridge")
 		do()
 	}
 	for range 2 {
 		// Operations run back to back, so that the stream ends during one.
 		from := len(a.String())
-		ctx, ended := must.Within(p.t, patience), make(chan error, 1)
+		ctx, ended := must.Context(p.t, patience), make(chan error, 1)
 		go func() { ended <- endStream(ctx, proxy, faultnet.StreamLimits{Age: 3 * time.Second}) }()
 		for len(ended) == 0 {
 			do()

@@ -72,7 +72,7 @@ func TestMain(m *testing.M) {
 // enrol makes an enrolment token at a bridge.
 func enrol(t *testing.T, client adminv1connect.AdminServiceClient, accounts ...string) (token, pin string) {
 	t.Helper()
-	made, err := client.CreateToken(must.Within(t, time.Minute),
+	made, err := client.CreateToken(must.Context(t, time.Minute),
 		connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: accounts, Description: t.Name()}))
 	must.NoError(t, err)
 	return made.Msg.GetToken(), made.Msg.GetCaPin()
@@ -84,7 +84,7 @@ type agentPod struct {
 
 	t         *testing.T
 	container *corev1.Container
-	log       *logbuffer.Text
+	log       *logbuffer.Buffer
 	// mounted is what the process finds where pods have their service account's; "": nothing.
 	mounted string
 	// user is set if the process runs as another user, with the pod's directory as its root directory.
@@ -120,7 +120,7 @@ func newAgentPod(t *testing.T, env *testenv.Env, all []*object, template corev1.
 	must.NoError(t, err)
 	health, metrics := testenv.FreePort(t), testenv.FreePort(t)
 	dir := t.TempDir()
-	a := &agentPod{t: t, log: &logbuffer.Text{}, container: &template.Spec.Containers[0]}
+	a := &agentPod{t: t, log: &logbuffer.Buffer{}, container: &template.Spec.Containers[0]}
 	a.Pod = &Pod{Spec: template.Spec, Namespace: namespace, Objects: all, Dir: dir, Programs: built,
 		Ports: map[int32]int{8082: health, 8008: metrics}}
 	a.Token = func(audience string) ([]byte, error) {
@@ -206,7 +206,7 @@ func (a *agentPod) run() {
 			a.t.Logf("end of the agent's log:\n%s", tail(a.log.String()))
 		}
 	})
-	must.NoError(a.t, testenv.Wait(must.Within(a.t, time.Minute), func(ctx context.Context) error {
+	must.NoError(a.t, testenv.Wait(must.Context(a.t, time.Minute), func(ctx context.Context) error {
 		return a.Probe(ctx, a.container, a.container.ReadinessProbe)
 	}))
 	must.NoError(a.t, a.Probe(a.t.Context(), a.container, a.container.LivenessProbe))
@@ -215,7 +215,7 @@ func (a *agentPod) run() {
 // says waits until the agent has said something.
 func (a *agentPod) says(t *testing.T, text string) {
 	t.Helper()
-	must.NoError(t, testenv.Wait(must.Within(t, time.Minute), func(context.Context) error {
+	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(context.Context) error {
 		if !strings.Contains(a.log.String(), text) {
 			return fmt.Errorf("the agent does not say %q: %s", text, tail(a.log.String()))
 		}
@@ -238,7 +238,7 @@ func kubectl(t *testing.T, bridge testenv.Bridge, account string, stdin string, 
 	t.Helper()
 	built, err := programs()
 	must.NoError(t, err)
-	cmd := exec.CommandContext(must.Within(t, time.Minute), built["fairlead"][0],
+	cmd := exec.CommandContext(must.Context(t, time.Minute), built["fairlead"][0],
 		append([]string{"--bridge", bridge.Admin, "--token-file", bridge.AdminTokenFile, "kubectl", account, "--"},
 			arguments...)...)
 	var stdout, stderr strings.Builder
@@ -254,7 +254,7 @@ func kubectl(t *testing.T, bridge testenv.Bridge, account string, stdin string, 
 // accountNames are those that a bridge knows.
 func accountNames(t *testing.T, client adminv1connect.AdminServiceClient) []string {
 	t.Helper()
-	list, err := client.ListAccounts(must.Within(t, time.Minute), connect.NewRequest(&adminv1.ListAccountsRequest{}))
+	list, err := client.ListAccounts(must.Context(t, time.Minute), connect.NewRequest(&adminv1.ListAccountsRequest{}))
 	must.NoError(t, err)
 	var names []string
 	for _, a := range list.Msg.GetAccounts() {

@@ -143,7 +143,7 @@ const (
 func (x *agentWorld) expect(t *testing.T, account string, operations []operation) {
 	t.Helper()
 	// An agent is ready when it is connected; its accounts are accepted a moment later.
-	must.NoError(t, testenv.Wait(must.Within(t, time.Minute), func(context.Context) error {
+	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(context.Context) error {
 		if names := accountNames(t, x.admin); !slices.Contains(names, account) {
 			return fmt.Errorf("the bridge knows %v", names)
 		}
@@ -307,7 +307,7 @@ accounts: [{name: fewer-stays, serviceAccount: true}, {name: fewer-leaves, servi
 		a.Objects = all
 		must.NoError(t, a.Prepare())
 		began := time.Now()
-		must.NoError(t, testenv.Wait(must.Within(t, 2*time.Minute), func(context.Context) error {
+		must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), func(context.Context) error {
 			names := slices.DeleteFunc(accountNames(t, x.admin), func(name string) bool {
 				return !strings.HasPrefix(name, "fewer-")
 			})
@@ -341,7 +341,7 @@ func (x *agentWorld) leave(t *testing.T, made *release.Release, running *agentPo
 		t.Fatal("the account is not there before it leaves")
 	}
 	pod := newAgentPod(t, x.env, all, find[job](t, hooks, "Job", hooks[0].GetName()).Spec.Template, made.Namespace)
-	cmd, err := pod.Command(must.Within(t, time.Minute), pod.container, pod.log)
+	cmd, err := pod.Command(must.Context(t, time.Minute), pod.container, pod.log)
 	must.NoError(t, err)
 	if err := cmd.Run(); err != nil {
 		t.Fatalf("%v: %s", err, pod.log)

@@ -75,7 +75,7 @@ var builtImages = sync.OnceValues(func() (string, error) {
 		return "", nil
 	}
 	// Building the plugin first lets the test skip if Java or Maven is missing.
-	if _, err := testenv.PluginJar(context.Background(), &logbuffer.Text{}); err != nil {
+	if _, err := testenv.PluginJar(context.Background(), &logbuffer.Buffer{}); err != nil {
 		return "", err
 	}
 	build := exec.Command("make", "-s", "-C", "../..", "images", "PREFIX="+imagePrefix, "VERSION="+imageVersion(),
@@ -101,7 +101,7 @@ func buildImages(t *testing.T) {
 // start runs a container; it goes with the test.
 func (c *containers) start(name, image string, options ...testcontainers.ContainerCustomizer) testcontainers.Container {
 	c.t.Helper()
-	var output logbuffer.Text
+	var output logbuffer.Buffer
 	options = append(options, testcontainers.WithLogConsumers(&consumer{&output}),
 		testcontainers.WithLabels(runLabels()))
 	made, err := testcontainers.Run(c.t.Context(), image, options...)
@@ -166,7 +166,7 @@ func newContainers(t *testing.T, version string) *containers {
 	// registry.
 	t.Setenv("TESTCONTAINERS_HOST_OVERRIDE", "127.0.0.1")
 	t.Setenv("TESTCONTAINERS_RYUK_DISABLED", "true")
-	parts, err := testenv.FindParts(t.Context(), version, &logbuffer.Text{})
+	parts, err := testenv.FindParts(t.Context(), version, &logbuffer.Buffer{})
 	testenv.SkipMissing(t, "an environment in containers", err)
 	c := &containers{t: t, parts: parts, password: "a-password-of-the-test", version: version,
 		spinnakers: map[string]testcontainers.Container{}}
@@ -215,7 +215,7 @@ func (c *containers) startCluster() {
 	}
 	c.kubeconfig = filepath.Join(c.t.TempDir(), "kubeconfig")
 	must.NoError(c.t, clientcmd.WriteToFile(*config, c.kubeconfig))
-	must.NoError(c.t, testenv.MakeNodes(must.Within(c.t, 2*time.Minute), c.kubeconfig))
+	must.NoError(c.t, testenv.MakeNodes(must.Context(c.t, 2*time.Minute), c.kubeconfig))
 }
 
 // beside puts a container into another one's network namespace.
@@ -302,7 +302,7 @@ func (c *containers) serviceAccount(x *agentWorld, pod *Pod, spec *corev1.Contai
 func (c *containers) reaches(from testcontainers.Container, address string) error {
 	host, port, err := net.SplitHostPort(address)
 	must.NoError(c.t, err)
-	code, out, err := from.Exec(must.Within(c.t, time.Minute), []string{"/usr/bin/timeout", "3", "/bin/bash", "-c",
+	code, out, err := from.Exec(must.Context(c.t, time.Minute), []string{"/usr/bin/timeout", "3", "/bin/bash", "-c",
 		"</dev/tcp/" + host + "/" + port}, tcexec.Multiplexed())
 	must.NoError(c.t, err)
 	if code == 0 {
@@ -321,7 +321,7 @@ func inContainers(t *testing.T, path spinnakerPath, version string, add func(mod
 	must.NoError(t, err)
 	env := &testenv.Env{Clouddriver: &testenv.Clouddriver{URL: url, Version: version}, Kubectl: c.parts.Kubectl,
 		Clusters: []testenv.KubeCluster{{Name: "far", Kubeconfig: c.kubeconfig}}}
-	must.NoError(t, testenv.Wait(must.Within(t, 5*time.Minute), func(ctx context.Context) error {
+	must.NoError(t, testenv.Wait(must.Context(t, 5*time.Minute), func(ctx context.Context) error {
 		return env.REST().Get(ctx, "/health", nil)
 	}))
 	x := world(t, env, bridge)

@@ -121,8 +121,8 @@ func (c *containers) startBridges(d *appsv1.Deployment, all []*object) (first te
 			network.WithNetwork([]string{"fairlead-bridge", "fairlead-bridge-grpc"}, c.spinnaker), bridgeIsReady)
 		first = c.bridgeOf(last, pod, "fairlead-bridge-grpc:9091")
 	}
-	code, out, err := last.Exec(must.Within(c.t, time.Minute), []string{"fairlead", "plugin", "certificate", "--secret",
-		"fairlead-plugin-certificate"}, tcexec.Multiplexed())
+	code, out, err := last.Exec(must.Context(c.t, time.Minute), []string{"fairlead", "plugin", "certificate",
+		"--secret", "fairlead-plugin-certificate"}, tcexec.Multiplexed())
 	must.NoError(c.t, err)
 	text, err := io.ReadAll(out)
 	must.NoError(c.t, err)

@@ -96,7 +96,7 @@ func TestServicesOfAHighlyAvailableClouddriver(t *testing.T) {
 	t.Run("deployed by -rw, seen at -ro-deck", func(t *testing.T) {
 		s := x.story(t, "by-infrastructure")
 		s.REST = &testenv.REST{URL: env.Clouddrivers[3].URL}
-		_, _, err := s.AwaitViews(must.Within(t, 2*time.Minute), scenario.Running(2))
+		_, _, err := s.AwaitViews(must.Context(t, 2*time.Minute), scenario.Running(2))
 		must.NoError(t, err)
 	})
 	t.Run("agents are at the bridges of -rw, which lend them to the others",
@@ -165,7 +165,7 @@ func agentsAreAt(t *testing.T, pods []*spinnakerPod, agents *spinnakerPod) {
 	for _, p := range pods {
 		client, err := p.bridge.AdminClient()
 		must.NoError(t, err)
-		status, err := client.GetStatus(must.Within(t, time.Minute), connect.NewRequest(&adminv1.GetStatusRequest{}))
+		status, err := client.GetStatus(must.Context(t, time.Minute), connect.NewRequest(&adminv1.GetStatusRequest{}))
 		must.NoError(t, err)
 		want := 0
 		if p == agents {
@@ -191,7 +191,7 @@ func (x *agentWorld) cleansUp(t *testing.T, views *testenv.REST) {
 	db, err := sql.Open("mysql", x.env.MySQL.DSN)
 	must.NoError(t, err)
 	defer func() { _ = db.Close() }()
-	ctx := must.Within(t, 4*time.Minute)
+	ctx := must.Context(t, 4*time.Minute)
 	agents := func() (n int) {
 		must.NoError(t, db.QueryRowContext(ctx, "SELECT COUNT(*) FROM cats_v1_pod WHERE agent LIKE 'by-%'").Scan(&n))
 		return n
@@ -243,7 +243,7 @@ func (x *agentWorld) onPostgreSQL(t *testing.T, n int) {
 	go func() { ended <- x.env.Start(ctx, "clouddriver", n) }()
 	refusal := regexp.MustCompile(
 		`Fairlead is disabled: Clouddriver's database is not MySQL \(sql\.connectionPools\.default\.jdbcUrl begins with "jdbc:postgresql:"\); .*\(https://\S+#mysql\)`)
-	err := testenv.Wait(must.Within(t, 3*time.Minute), func(context.Context) error {
+	err := testenv.Wait(must.Context(t, 3*time.Minute), func(context.Context) error {
 		if !refusal.MatchString(said()) {
 			return fmt.Errorf("the plugin does not refuse:\n%s", tail(said()))
 		}

@@ -74,7 +74,7 @@ func (x *agentWorld) keptInASecret(t *testing.T) {
 		t.Skip("needs to mount a pod's service account where pods have it, as root")
 	}
 	const account, namespace = "kept", "fairlead-kept"
-	made, err := x.admin.CreateToken(must.Within(t, time.Minute),
+	made, err := x.admin.CreateToken(must.Context(t, time.Minute),
 		connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{account}, Uses: 1}))
 	must.NoError(t, err)
 	installed := x.install(t, namespace, values(t, fmt.Sprintf(`
@@ -191,7 +191,7 @@ func (x *agentWorld) secondBridge(t *testing.T, change func(agents map[string]an
 	must.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "fairlead-bridge.yml")
 	must.NoError(t, os.WriteFile(file, text, 0o600))
-	said := &logbuffer.Text{}
+	said := &logbuffer.Buffer{}
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 	cmd := exec.CommandContext(ctx, built["fairlead-bridge"][0], "--config", file)
 	cmd.Stdout, cmd.Stderr = said, said
@@ -204,7 +204,7 @@ func (x *agentWorld) secondBridge(t *testing.T, change func(agents map[string]an
 			t.Logf("end of the second bridge's log:\n%s", tail(said.String()))
 		}
 	})
-	must.NoError(t, testenv.Wait(must.Within(t, time.Minute), func(ctx context.Context) error {
+	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(ctx context.Context) error {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, b.Admin+"/readyz", nil)
 		if err != nil {
 			return err

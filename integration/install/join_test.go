@@ -43,7 +43,7 @@ func (x *agentWorld) shell(t *testing.T, script string) string {
 		must.NoError(t, os.Symlink(program, link))
 	}
 	home := t.TempDir()
-	cmd := exec.CommandContext(must.Within(t, 3*time.Minute), "bash", "-euo", "pipefail", "-c", script)
+	cmd := exec.CommandContext(must.Context(t, 3*time.Minute), "bash", "-euo", "pipefail", "-c", script)
 	cmd.Dir = home
 	cmd.Env = append(os.Environ(), "PATH="+tools+":"+os.Getenv("PATH"), "HOME="+home,
 		"KUBECONFIG="+x.env.Clusters[0].Kubeconfig,

@@ -72,7 +72,7 @@ type badRun struct {
 	cmd    *exec.Cmd
 	name   string
 	tmp    string
-	output logbuffer.Text
+	output logbuffer.Buffer
 	// volumes are those of the containers that were seen.
 	volumes []string
 }
@@ -110,7 +110,7 @@ func (r *badRun) start(t *testing.T) <-chan error {
 // a bridge; and temporary files.
 func (r *badRun) sawSomething(t *testing.T) {
 	t.Helper()
-	err := testenv.Wait(must.Within(t, 2*time.Minute), func(context.Context) error {
+	err := testenv.Wait(must.Context(t, 2*time.Minute), func(context.Context) error {
 		there := r.there(t)
 		missing := slices.DeleteFunc(map[string][]string{"process": {"processes", "files"},
 			"container": {"containers", "networks", "files"}}[*environment], func(what string) bool {
@@ -155,7 +155,7 @@ func (r *badRun) await(t *testing.T, ended <-chan error) {
 // left fails if anything stays; what was killed takes a moment to be gone.
 func (r *badRun) left(t *testing.T) {
 	t.Helper()
-	must.NoError(t, testenv.Wait(must.Within(t, 2*time.Minute), func(context.Context) (err error) {
+	must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), func(context.Context) (err error) {
 		for what, left := range r.there(t) {
 			if len(left) > 0 {
 				err = errors.Join(err, fmt.Errorf("%s are left: %v", what, left))

@@ -105,7 +105,7 @@ func TestMainJobOnEachInstallPathInEachMode(t *testing.T) {
 
 // acceptsLargeHeader sends Clouddriver the header that Gate sends for a user with 5,000 accounts.
 func (x *agentWorld) acceptsLargeHeader(t *testing.T) {
-	request, err := http.NewRequestWithContext(must.Within(t, time.Minute), http.MethodGet,
+	request, err := http.NewRequestWithContext(must.Context(t, time.Minute), http.MethodGet,
 		x.env.Clouddriver.URL+"/credentials", nil)
 	must.NoError(t, err)
 	request.Header.Set("X-SPINNAKER-ACCOUNTS", strings.Repeat("prod-eu-1234,", 5000))
@@ -131,7 +131,7 @@ func followsItsFile(t *testing.T, pod *spinnakerPod) {
 		return content, nil
 	}
 	must.NoError(t, p.Prepare())
-	must.NoError(t, testenv.Wait(must.Within(t, time.Minute), func(context.Context) error {
+	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(context.Context) error {
 		if !strings.Contains(pod.log.String(), "account policies reloaded") {
 			return errors.New("the bridge does not follow its file")
 		}
@@ -179,7 +179,7 @@ func (x *agentWorld) mainJob(t, outer *testing.T, mode string) measured {
 func (x *agentWorld) deploys(t *testing.T, account string) measured {
 	t.Helper()
 	s := x.story(t, account)
-	ctx := must.Within(t, 2*time.Minute)
+	ctx := must.Context(t, 2*time.Minute)
 	views := x.views
 	if views == nil {
 		views = s.REST
@@ -239,20 +239,20 @@ func (x *agentWorld) podLife(t *testing.T, pod *spinnakerPod) {
 	must.NoError(t, x.env.Start(t.Context(), "mysql", 0))
 	s := x.story(t, "by-agent")
 	// Clouddriver's pool finds out one by one which of its connections are gone.
-	must.NoError(t, testenv.Wait(must.Within(t, 2*time.Minute), func(ctx context.Context) error {
+	must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), func(ctx context.Context) error {
 		_, err := s.Deploy(ctx, s.Manifests(2, "two")...)
 		return err
 	}))
 
 	// The kubelet tells all containers at once to stop. Clouddriver's tasks go on, and the bridge with them.
 	pod.signal()
-	must.NoError(t, testenv.Wait(must.Within(t, time.Minute), func(context.Context) error {
+	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(context.Context) error {
 		if !strings.Contains(pod.log.String(), "waiting for Clouddriver to finish its tasks") {
 			return errors.New("the bridge has not heard that it is to stop")
 		}
 		return nil
 	}))
-	_, err = s.Deploy(must.Within(t, 2*time.Minute), s.Manifests(3, "three")...)
+	_, err = s.Deploy(must.Context(t, 2*time.Minute), s.Manifests(3, "three")...)
 	must.NoError(t, err)
 	ready("while it waits for Clouddriver")
 	select {

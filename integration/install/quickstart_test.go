@@ -140,7 +140,7 @@ func (q *quickstart) installAndDeploy(useImages func(*Pod)) {
 	useImages(agent.Pod)
 	agent.run()
 	healthy := regexp.MustCompile(`(?im)^` + guideAccount + ` .*healthy`)
-	must.NoError(t, testenv.Wait(must.Within(t, 3*time.Minute), func(ctx context.Context) error {
+	must.NoError(t, testenv.Wait(must.Context(t, 3*time.Minute), func(ctx context.Context) error {
 		names, err := env.REST().Accounts(ctx)
 		out := q.shell(q.steps[4])
 		if err == nil && (!healthy.MatchString(out) || !slices.Contains(names, guideAccount)) {
@@ -152,7 +152,7 @@ func (q *quickstart) installAndDeploy(useImages func(*Pod)) {
 
 	s := world(t, env, pod.bridge).story(t, guideAccount)
 	runPipeline(t, env, s)
-	_, _, err := s.AwaitViews(must.Within(t, 2*time.Minute), scenario.Running(2))
+	_, _, err := s.AwaitViews(must.Context(t, 2*time.Minute), scenario.Running(2))
 	must.NoError(t, err)
 }
 
@@ -204,7 +204,7 @@ func withoutDatabaseProfile(t *testing.T, all []*object) []*object {
 // runPipeline deploys the story's application with a Deploy (Manifest) stage.
 func runPipeline(t *testing.T, env *testenv.Env, s *scenario.Story) {
 	t.Helper()
-	ctx, orca := must.Within(t, 5*time.Minute), &testenv.REST{URL: env.Orca.URL}
+	ctx, orca := must.Context(t, 5*time.Minute), &testenv.REST{URL: env.Orca.URL}
 	// Gate sends these headers for a user who has one of the account's roles.
 	orca.Header = http.Header{"X-Spinnaker-User": {"alice"}, "X-Spinnaker-Accounts": {s.Account}}
 	var started struct{ Ref string }

@@ -44,9 +44,9 @@ func TestNewPodIsReadyOnlyWithTheAccounts(t *testing.T) {
 	must.NoError(t, err)
 
 	alive := func(ctx context.Context) error { return pod.Probe(ctx, bridge, bridge.LivenessProbe) }
-	must.NoError(t, testenv.Wait(must.Within(t, time.Minute), alive))
+	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), alive))
 	// It has tried, and failed.
-	must.NoError(t, testenv.Wait(must.Within(t, time.Minute), func(context.Context) error {
+	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(context.Context) error {
 		if !strings.Contains(pod.log.String(), `"msg":"waiting","for":"database"`) {
 			return errors.New("the bridge does not say that it waits for its database")
 		}
@@ -59,7 +59,7 @@ func TestNewPodIsReadyOnlyWithTheAccounts(t *testing.T) {
 
 	front := newBalancer(t, gate, server[1])
 	ready := func(ctx context.Context) error { return pod.Probe(ctx, bridge, bridge.ReadinessProbe) }
-	must.NoError(t, testenv.Wait(must.Within(t, time.Minute), ready))
+	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), ready))
 	followsItsFile(t, pod)
 	must.NoError(t, front.Close())
 	must.NoError(t, errors.Join(ready(t.Context()), alive(t.Context())))
@@ -72,7 +72,7 @@ func (x *agentWorld) readyWithoutAgents(t *testing.T, pod *spinnakerPod) {
 	}
 	// Some ten seconds after Clouddriver serves.
 	healthy := func(ctx context.Context) error { return x.env.REST().Get(ctx, "/health", nil) }
-	must.NoError(t, testenv.Wait(must.Within(t, time.Minute), healthy))
+	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), healthy))
 	bridge, err := pod.bridgePod.Container("fairlead-bridge")
 	must.NoError(t, err)
 	if bridge.ReadinessProbe == nil {

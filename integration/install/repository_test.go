@@ -93,7 +93,7 @@ func (x *agentWorld) expectStartFailure(t *testing.T, pod *spinnakerPod, reason 
 	}
 	log := x.afterwards(t, 0)
 	// After a failure late in the startup, the JVM does not exit, so also stop waiting when the reason is logged.
-	ctx, cancel := context.WithCancel(must.Within(t, 4*time.Minute))
+	ctx, cancel := context.WithCancel(must.Context(t, 4*time.Minute))
 	var startErr error
 	var starting sync.WaitGroup
 	starting.Go(func() {
@@ -133,7 +133,7 @@ func (x *agentWorld) besideTheReplacedProductOnRedis(t *testing.T) {
 		}}},
 	})
 	said := x.afterwards(t, 0)
-	must.NoError(t, x.env.Start(must.Within(t, 4*time.Minute), "clouddriver", 0))
+	must.NoError(t, x.env.Start(must.Context(t, 4*time.Minute), "clouddriver", 0))
 	for _, want := range []string{
 		`set spinnaker\.extensibility\.plugins\.Armory\.Kubesvc\.enabled to false \(https://\S+#armory\)`,
 		`set armory\.kubesvc\.enabled to false \(https://\S+#armory\)`,
@@ -143,14 +143,14 @@ func (x *agentWorld) besideTheReplacedProductOnRedis(t *testing.T) {
 			t.Errorf("the plugin does not say %s:\n%s", want, tail(said()))
 		}
 	}
-	names, err := x.env.REST().Accounts(must.Within(t, time.Minute))
+	names, err := x.env.REST().Accounts(must.Context(t, time.Minute))
 	must.NoError(t, err)
 	if !slices.Equal(names, []string{"polled"}) {
 		t.Errorf("Clouddriver has accounts %v, want its own alone", names)
 	}
 	// By its own kubectl, as before.
 	s := x.story(t, "polled")
-	_, err = s.Deploy(must.Within(t, time.Minute), s.Manifests(1, "one")...)
+	_, err = s.Deploy(must.Context(t, time.Minute), s.Manifests(1, "one")...)
 	must.NoError(t, err)
 }
 
@@ -191,7 +191,7 @@ func newRepository(t *testing.T) *repository {
 	t.Helper()
 	built, err := programs()
 	must.NoError(t, err)
-	jar, err := testenv.PluginJar(t.Context(), &logbuffer.Text{})
+	jar, err := testenv.PluginJar(t.Context(), &logbuffer.Buffer{})
 	testenv.SkipMissing(t, "the plugin", err)
 	r := &repository{directory: t.TempDir(), asked: make(chan string, 1000)}
 	files := http.StripPrefix("/files", http.FileServer(http.Dir(r.directory)))

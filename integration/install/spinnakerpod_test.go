@@ -37,7 +37,7 @@ type spinnakerPod struct {
 
 	t      *testing.T
 	bridge testenv.Bridge
-	log    *logbuffer.Text
+	log    *logbuffer.Buffer
 	// signal tells the bridge to stop, as the kubelet does; ended has its error when it has.
 	signal context.CancelFunc
 	ended  chan error
@@ -74,7 +74,7 @@ func newNamedPod(t *testing.T, path spinnakerPath, name string, keys *object) *s
 	t.Helper()
 	built, err := programs()
 	must.NoError(t, err)
-	jar, err := testenv.PluginJar(t.Context(), &logbuffer.Text{})
+	jar, err := testenv.PluginJar(t.Context(), &logbuffer.Buffer{})
 	testenv.SkipMissing(t, "the plugin", err)
 	image := t.TempDir()
 	content, err := os.ReadFile(jar)
@@ -85,7 +85,7 @@ func newNamedPod(t *testing.T, path spinnakerPath, name string, keys *object) *s
 	all = append(all, keys) // A key in the output of "fairlead install" comes first, and takes precedence.
 	agents, peers, plugin, admin, metrics := testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t),
 		testenv.FreePort(t), testenv.FreePort(t)
-	p := &spinnakerPod{t: t, log: &logbuffer.Text{}, ended: make(chan error, 1)}
+	p := &spinnakerPod{t: t, log: &logbuffer.Buffer{}, ended: make(chan error, 1)}
 	programsHere := maps.Clone(built)
 	p.Pod = &Pod{
 		Spec: d.Spec.Template.Spec, Namespace: "spinnaker", Objects: all, Dir: t.TempDir(), Programs: programsHere,

@@ -28,7 +28,7 @@ import (
 func (x *agentWorld) uninstall(t *testing.T, pod *spinnakerPod) {
 	<-pod.ended
 	must.NoError(t, pod.startBridge())
-	must.NoError(t, testenv.Wait(must.Within(t, time.Minute),
+	must.NoError(t, testenv.Wait(must.Context(t, time.Minute),
 		func(ctx context.Context) error { return pod.bridgeIsReady(ctx) }))
 
 	account := "by-agent"
@@ -52,7 +52,7 @@ func (x *agentWorld) uninstall(t *testing.T, pod *spinnakerPod) {
 	must.NoError(t, err)
 
 	job := pod.uninstallJob(t)
-	cmd, err := job.Command(must.Within(t, time.Minute), &job.Spec.Containers[0], pod.log)
+	cmd, err := job.Command(must.Context(t, time.Minute), &job.Spec.Containers[0], pod.log)
 	must.NoError(t, err)
 	if err := cmd.Run(); err != nil {
 		t.Fatalf("%v: %s", err, tail(pod.log.String()))
@@ -68,7 +68,7 @@ func (x *agentWorld) uninstall(t *testing.T, pod *spinnakerPod) {
 
 	x.stock(t, pod, account)
 	s := x.story(t, account)
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	_, _, err = s.AwaitViews(ctx, scenario.Running(3))
 	must.NoError(t, err)
 	_, err = s.Deploy(ctx, s.Manifests(1, "stock")...)
@@ -105,7 +105,7 @@ func (p *spinnakerPod) fairlead(t *testing.T, arguments ...string) (code int, ou
 	must.NoError(t, err)
 	like, err := p.Command(t.Context(), bridge, nil)
 	must.NoError(t, err)
-	cmd := exec.CommandContext(must.Within(t, time.Minute), p.Programs["fairlead"][0], arguments...)
+	cmd := exec.CommandContext(must.Context(t, time.Minute), p.Programs["fairlead"][0], arguments...)
 	cmd.Env = like.Env
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
@@ -176,7 +176,7 @@ func (x *agentWorld) stock(t *testing.T, pod *spinnakerPod, account string) {
 	must.NoError(t, err)
 	directory := filepath.Join(filepath.Dir(filepath.Dir(x.env.Clouddriver.Log)), "clouddriver", "config")
 	must.NoError(t, os.WriteFile(filepath.Join(directory, "clouddriver.yml"), content, 0o600))
-	must.NoError(t, x.env.Start(must.Within(t, 3*time.Minute), "clouddriver", 0))
+	must.NoError(t, x.env.Start(must.Context(t, 3*time.Minute), "clouddriver", 0))
 }
 
 func TestInstall_MountsTheDatabaseCAInTheBridgeAndTheJob(t *testing.T) {

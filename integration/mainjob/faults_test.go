@@ -17,20 +17,20 @@ import (
 
 func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Story) {
 	t.Run("deploy of an unknown kind says so", func(t *testing.T) {
-		ctx := must.Within(t, time.Minute)
+		ctx := must.Context(t, time.Minute)
 		err := c.deploy(ctx, s, map[string]any{"apiVersion": "example.com/v1", "kind": "Gizmo",
 			"metadata": map[string]any{"name": "g", "namespace": s.Namespace}})
 		wantTaskError(t, err, "no matches for kind", "Gizmo")
 	})
 	t.Run("deploy that the API server refuses says why", func(t *testing.T) {
-		ctx := must.Within(t, time.Minute)
+		ctx := must.Context(t, time.Minute)
 		bad := s.Manifests(1, "one")[1]
 		bad["metadata"].(map[string]any)["name"] = "Not_A_Name"
 		err := c.deploy(ctx, s, bad)
 		wantTaskError(t, err, "Not_A_Name", "invalid")
 	})
 	t.Run("deploy to an account that nobody serves", func(t *testing.T) {
-		ctx := must.Within(t, time.Minute)
+		ctx := must.Context(t, time.Minute)
 		other := *s
 		other.Account = "nobody"
 		err := c.deploy(ctx, &other, other.Manifests(1, "one")...)
@@ -40,7 +40,7 @@ func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Story) {
 	})
 	t.Run("deploy while the agent is away fails clearly and does nothing", func(t *testing.T) {
 		invariant.AtMostOnce(t)
-		ctx := must.Within(t, 2*time.Minute)
+		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, env.Stop(ctx, "agent", 0, true))
 		away := map[string]any{"apiVersion": "v1", "kind": "ServiceAccount",
 			"metadata": map[string]any{"name": "made-while-away", "namespace": s.Namespace}}
@@ -56,7 +56,7 @@ func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Story) {
 		works(ctx, t, c, s)
 	})
 	t.Run("database away: operations go on, inventory catches up", func(t *testing.T) {
-		ctx := must.Within(t, 3*time.Minute)
+		ctx := must.Context(t, 3*time.Minute)
 		must.NoError(t, env.Stop(ctx, "mysql", 0, true))
 		must.NoError(t, s.Label(ctx, "while-the-database-was-away"))
 		must.NoError(t, env.Start(ctx, "mysql", 0))
@@ -64,7 +64,7 @@ func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Story) {
 		attached(ctx, t, env, 0, 0)
 	})
 	t.Run("Clouddriver that starts without its bridge keeps its accounts and recovers", func(t *testing.T) {
-		ctx := must.Within(t, 4*time.Minute)
+		ctx := must.Context(t, 4*time.Minute)
 		must.NoError(t, env.Stop(ctx, "bridge", 0, true))
 		must.NoError(t, env.Restart(ctx, "clouddriver", 0, true))
 		names, err := env.REST().Accounts(ctx)

@@ -30,7 +30,7 @@ func TestMainJob_ThroughPluginHost(t *testing.T) {
 	})
 	c := hostClient{db: database(t, env)}
 	s := on(t, env, "storefront")
-	ctx := must.Within(t, 5*time.Minute)
+	ctx := must.Context(t, 5*time.Minute)
 	attached(ctx, t, env, 0, allKinds)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		names, err := s.REST.Accounts(ctx)
@@ -48,7 +48,7 @@ func TestMainJob_ThroughPluginHost(t *testing.T) {
 	awaitRollout(ctx, t, c, s, 5)
 
 	t.Run("second deploy updates the objects", func(t *testing.T) {
-		ctx := must.Within(t, 2*time.Minute)
+		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, c.deploy(ctx, s, s.Manifests(3, "two")...))
 		settings, err := s.Kube.CoreV1().ConfigMaps(s.Namespace).Get(ctx, s.App+"-settings", metav1.GetOptions{})
 		must.NoError(t, err)
@@ -58,7 +58,7 @@ func TestMainJob_ThroughPluginHost(t *testing.T) {
 		awaitRollout(ctx, t, c, s, 3)
 	})
 	t.Run("delete", func(t *testing.T) {
-		ctx := must.Within(t, 2*time.Minute)
+		ctx := must.Context(t, 2*time.Minute)
 		s := on(t, env, "shortlived")
 		must.NoError(t, c.deploy(ctx, s, s.Manifests(1, "one")...))
 		awaitRollout(ctx, t, c, s, 1)

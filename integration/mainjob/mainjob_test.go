@@ -27,7 +27,7 @@ func TestDeployReachesTheClusterAndShowsInCachedViews(t *testing.T) {
 		t.Run(version, func(t *testing.T) {
 			env := testenv.UpForTest(t, testenv.Options{Clouddriver: version})
 			s := on(t, env, "storefront")
-			ctx := must.Within(t, 2*time.Minute)
+			ctx := must.Context(t, 2*time.Minute)
 
 			_, err := s.Deploy(ctx, s.Manifests(3, "one")...)
 			must.NoError(t, err)
@@ -94,7 +94,7 @@ func checkRows(ctx context.Context, db *sql.DB, s *scenario.Story, pods int) err
 }
 
 func secondDeploy(t *testing.T, env *testenv.Env, s *scenario.Story) {
-	ctx := must.Within(t, 2*time.Minute)
+	ctx := must.Context(t, 2*time.Minute)
 	_, err := s.Deploy(ctx, s.Manifests(3, "two")...)
 	must.NoError(t, err)
 	for name, want := range map[string]string{"-settings-v000": "one", "-settings-v001": "two"} {
@@ -127,7 +127,7 @@ func secondDeploy(t *testing.T, env *testenv.Env, s *scenario.Story) {
 }
 
 func deleted(t *testing.T, env *testenv.Env, s *scenario.Story) {
-	ctx := must.Within(t, 2*time.Minute)
+	ctx := must.Context(t, 2*time.Minute)
 	_, err := s.Deploy(ctx, s.Manifests(1, "one")...)
 	must.NoError(t, err)
 	_, _, err = s.AwaitViews(ctx, scenario.Running(1))

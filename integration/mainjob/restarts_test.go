@@ -20,7 +20,7 @@ func restarts(t *testing.T, env *testenv.Env, c client, s *scenario.Story) {
 	for _, part := range []string{"agent", "bridge"} {
 		for _, kill := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, kill=%v, writes no row", part, kill), func(t *testing.T) {
-				ctx := must.Within(t, 2*time.Minute)
+				ctx := must.Context(t, 2*time.Minute)
 				// A new agent process compares every kind, one that comes back to its bridge continues.
 				kinds := map[string]int{"agent": allKinds, "bridge": 0}[part]
 				epoch := attached(ctx, t, env, 0, 0)

@@ -21,7 +21,7 @@ import (
 // secrets asserts that no credential of the cluster is in Clouddriver's or the bridge's configuration, environment,
 // arguments, files or tables, and that no secret of ours is in a log or an argument.
 func secrets(t *testing.T, env *testenv.Env) {
-	ctx := must.Within(t, time.Minute)
+	ctx := must.Context(t, time.Minute)
 	credentials := credentials(t, env)
 	if len(credentials) == 0 {
 		t.Fatal("found no credential in the agent's kubeconfig to look for")

@@ -38,7 +38,7 @@ func TestBothPluginsInOneDirectory(t *testing.T) {
 			s := newSite(t, testenv.Options{Clouddriver: version, Cluster: testenv.EmbeddedCluster})
 			// Keep this below ten minutes: after that long without a write to the Armory Scale Agent's tables, accounts
 			// stop waiting even if our plugin never calls.
-			ctx := must.Within(t, 8*time.Minute)
+			ctx := must.Context(t, 8*time.Minute)
 			s.admits(ctx)
 			served := s.Clusters[0].Account
 			s.addFake(ctx)

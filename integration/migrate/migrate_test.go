@@ -24,7 +24,7 @@ const untilUsable = " --wait 1h"
 func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 	s := newSite(t, testenv.Options{Cluster: testenv.EmbeddedCluster, Stock: true,
 		ConfigureAgent: func(config map[string]any) { config["zoneId"] = "eu" }})
-	ctx := must.Within(t, hangTimeout)
+	ctx := must.Context(t, hangTimeout)
 	served, polled := s.Clusters[0].Account, s.Clusters[0].StockAccount
 	kube, err := s.Kube(0)
 	must.NoError(t, err)
@@ -103,7 +103,7 @@ func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 	if diff := cmp.Diff(sums, now); diff != "" {
 		t.Errorf("tables of the Armory Scale Agent are not as they were: %s", diff)
 	}
-	s.hundred(must.Within(t, hangTimeout), string(content), served)
+	s.hundred(must.Context(t, hangTimeout), string(content), served)
 }
 
 // hundred moves as many accounts in one wave, and takes them back, while deploys go to another account.

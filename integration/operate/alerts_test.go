@@ -57,10 +57,10 @@ func TestAlertsAndDashboardsOnRealParts(t *testing.T) {
 // in each interval however busy the machine is.
 func (s *site) load(all ...*prometheus) {
 	s.t.Helper()
-	must.NoError(s.t, testenv.Wait(must.Within(s.t, patience), s.served))
+	must.NoError(s.t, testenv.Wait(must.Context(s.t, patience), s.served))
 	st := s.story("shortlived")
 	for n := range 8 {
-		ctx := must.Within(s.t, patience)
+		ctx := must.Context(s.t, patience)
 		for _, step := range []func() error{
 			func() error { _, err := st.Deploy(ctx, st.Manifests(3, fmt.Sprint(n))...); return err },
 			func() error { return st.ScaleBehind(ctx, 4) },
@@ -111,7 +111,7 @@ func (s *site) fires(p *prometheus, f fault) row {
 	if slices.Contains(before, f.alert) {
 		t.Fatalf("%s fires before its fault: %s", f.alert, f.what)
 	}
-	ctx := must.Within(t, patience)
+	ctx := must.Context(t, patience)
 	began := time.Now()
 	f.produce(ctx)
 	if err := testenv.Wait(ctx, func(context.Context) error {
@@ -148,7 +148,7 @@ func (s *site) fires(p *prometheus, f fault) row {
 // quiet waits until the alerts of faults that are over have ended.
 func (s *site) quiet(p *prometheus) {
 	s.t.Helper()
-	must.NoError(s.t, testenv.Wait(must.Within(s.t, patience), func(context.Context) error {
+	must.NoError(s.t, testenv.Wait(must.Context(s.t, patience), func(context.Context) error {
 		p.leap()
 		if len(p.alerts) > 0 {
 			return fmt.Errorf("alerts: %v", p.alerts)

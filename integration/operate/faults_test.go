@@ -121,7 +121,7 @@ func (s *site) lasting() []fault {
 // lostRow deletes a row by hand, and waits until it is noticed and made good: that is no alert.
 func (s *site) lostRow(p *prometheus) {
 	s.t.Helper()
-	ctx, db, agent := must.Within(s.t, patience), s.database(), s.Clusters[0].Account+"/%"
+	ctx, db, agent := must.Context(s.t, patience), s.database(), s.Clusters[0].Account+"/%"
 	differed := func() float64 {
 		p.scrape()
 		result, err := p.ask(`sum(fairlead_bridge_comparisons_total{result="differed"})`)

@@ -36,7 +36,7 @@ func (s *site) logs() {
 // level alone.
 func (s *site) changesLevel(agent int, account, done string, change func(level string)) {
 	s.t.Helper()
-	ctx := must.Within(s.t, patience)
+	ctx := must.Context(s.t, patience)
 	count := func(part string) int { return strings.Count(s.logged(agent), part) }
 	changed := func(level string) {
 		before := count(done)

@@ -190,7 +190,7 @@ func changes() []change {
 // objects.
 func (s *suite) churn(t *testing.T) {
 	t.Helper()
-	ctx := must.Within(t, 2*time.Minute)
+	ctx := must.Context(t, 2*time.Minute)
 	for _, c := range changes() {
 		if err := c.do(ctx, s); err != nil {
 			t.Fatalf("%s: %v", c.name, err)

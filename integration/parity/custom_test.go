@@ -18,7 +18,7 @@ import (
 // knows of the account does. The application has other members: as in stock Clouddriver, custom resources do not make
 // one exist.
 func customKinds(t *testing.T, s *suite) {
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	const kind, app = "Gadget.come.example.com", "canary"
 	definition := ref{"apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "gadgets.come.example.com"}
 	gadget := ref{"come.example.com/v1", "Gadget", "parity", "first"}

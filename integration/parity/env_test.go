@@ -82,7 +82,7 @@ func up(t testing.TB, version string, seed uint64) *suite {
 	s.db, err = sql.Open("mysql", env.MySQL.DSN)
 	must.NoError(t, err)
 	t.Cleanup(func() { _ = s.db.Close() })
-	must.NoError(t, testenv.Wait(must.Within(t, 2*time.Minute), s.accountsLoaded))
+	must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), s.accountsLoaded))
 	return s
 }
 

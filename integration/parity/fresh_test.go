@@ -41,10 +41,10 @@ func runOperations(t testing.TB, s *suite) []effectDelay {
 	kube, err := s.Kube(0)
 	must.NoError(t, err)
 	st := &scenario.Story{REST: s.REST(), Kube: kube, Account: s.pairs[0].agent, App: "fresh", Namespace: "fresh"}
-	must.NoError(t, st.MakeNamespace(must.Within(t, effectTimeout)))
+	must.NoError(t, st.MakeNamespace(must.Context(t, effectTimeout)))
 	var delays []effectDelay
 	for _, e := range append(effects(st), workloadEffects(st)...) {
-		ctx := must.Within(t, effectTimeout)
+		ctx := must.Context(t, effectTimeout)
 		if e.given != nil {
 			must.NoError(t, testenv.Wait(ctx, e.given))
 		}

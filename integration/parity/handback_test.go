@@ -19,7 +19,7 @@ import (
 // handBack gives an account of the agent to Clouddriver's own polling, and takes it again. Each time nothing is left of
 // the one that had it, and the views are those of an account that was always Clouddriver's.
 func handBack(t *testing.T, s *suite) {
-	ctx := must.Within(t, 5*time.Minute)
+	ctx := must.Context(t, 5*time.Minute)
 	admin, err := s.Bridges[0].AdminClient()
 	must.NoError(t, err)
 	beside := *s
@@ -144,7 +144,7 @@ func (s *suite) rowsOf(ctx context.Context, agents string) (map[string]int, erro
 // accounts does not have the application any more (SqlCache.evictAll goes by id). The agent's account has it still: by
 // a ConfigMap, which the other does not cache.
 func evicted(t *testing.T, s *suite) {
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	const app = "evictee"
 	object := func(version, kind string) *unstructured.Unstructured {
 		return &unstructured.Unstructured{Object: map[string]any{

@@ -33,7 +33,7 @@ type state map[cats.Key]string
 func (s *suite) settle(t *testing.T, strict bool) {
 	t.Helper()
 	began, cycles := time.Now(), 0
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	var why error // what kept it from settling last, whatever the end of ctx makes of the next try
 	err := testenv.Wait(ctx, func(ctx context.Context) (err error) {
 		defer func() {

@@ -39,7 +39,7 @@ type testCase struct {
 
 func (s *suite) newCase(t *testing.T, account string, members ...int) *testCase {
 	t.Helper()
-	c := &testCase{suite: s, t: t, ctx: must.Within(t, *caseTimeout), account: account, members: members}
+	c := &testCase{suite: s, t: t, ctx: must.Context(t, *caseTimeout), account: account, members: members}
 	c.useNewNamespace()
 	c.createNamespace(c.namespace, members...)
 	return c

@@ -109,7 +109,7 @@ func newSuite(t *testing.T) *suite {
 // createGroups creates the groups and waits until Clouddriver has them.
 func (s *suite) createGroups(t *testing.T) {
 	t.Helper()
-	ctx := must.Within(t, 3*time.Minute)
+	ctx := must.Context(t, 3*time.Minute)
 	groups := map[string]object{
 		defaultGroup:       {"settle": "9m"},
 		quickGroup:         {"settle": "20s"},

@@ -44,7 +44,7 @@ func TestRecord(t *testing.T) {
 		cases.Go(func() {
 			t.Run(name, func(t *testing.T) {
 				c := &recordedCase{testCase: &testCase{
-					suite: s, t: t, ctx: must.Within(t, *caseTimeout), account: defaultGroup, namespace: name,
+					suite: s, t: t, ctx: must.Context(t, *caseTimeout), account: defaultGroup, namespace: name,
 					members: []int{canary, second, third},
 				}}
 				c.createNamespace(name, c.members...)

@@ -108,7 +108,7 @@ func settings(value string) string {
 func operations(t *testing.T, env *testenv.Env) {
 	executable := "agent://" + env.Clusters[0].Account
 	for _, l := range lines {
-		result, err := env.REST().RunJob(must.Within(t, time.Minute), testenv.Job{
+		result, err := env.REST().RunJob(must.Context(t, time.Minute), testenv.Job{
 			Command: append([]string{executable}, strings.Fields(l.words)...), Stdin: l.stdin, Streamed: l.streamed,
 		})
 		if err != nil {
@@ -134,14 +134,14 @@ func operations(t *testing.T, env *testenv.Env) {
 }
 
 func others(t *testing.T, env *testenv.Env) {
-	result, err := env.REST().RunJob(must.Within(t, time.Minute),
+	result, err := env.REST().RunJob(must.Context(t, time.Minute),
 		testenv.Job{Command: []string{"/bin/cat"}, Stdin: "as before"})
 	must.NoError(t, err)
 	if result.Result != "SUCCESS" || result.Output != "as before" {
 		t.Errorf("%+v", result)
 	}
 	unserved := []string{"agent://nobody", "-o", "json", "get", "pod", "a"}
-	result, err = env.REST().RunJob(must.Within(t, time.Minute), testenv.Job{Command: unserved})
+	result, err = env.REST().RunJob(must.Context(t, time.Minute), testenv.Job{Command: unserved})
 	must.NoError(t, err)
 	if result.Result != "FAILURE" || !strings.Contains(result.Error, `"nobody"`) {
 		t.Errorf("an account that nobody serves: %+v", result)
@@ -194,7 +194,7 @@ func write(t *testing.T, env *testenv.Env, config map[string]any) {
 // awaitAccounts waits until the host has exactly these accounts, each with its environment.
 func awaitAccounts(t *testing.T, env *testenv.Env, want map[string]string) {
 	t.Helper()
-	must.NoError(t, testenv.Wait(must.Within(t, 30*time.Second), func(ctx context.Context) error {
+	must.NoError(t, testenv.Wait(must.Context(t, 30*time.Second), func(ctx context.Context) error {
 		var loaded []struct{ Name, Environment string }
 		if err := env.REST().Get(ctx, "/credentials", &loaded); err != nil {
 			return err

@@ -125,7 +125,7 @@ func (s *suite) newCase(t *testing.T, name string) *testCase {
 	t.Helper()
 	scenario, err := recording.Load(filepath.Join("testdata", name+".yaml"))
 	must.NoError(t, err)
-	c := &testCase{suite: s, t: t, ctx: must.Within(t, caseTimeout), scenario: scenario, namespace: scenario.Namespace}
+	c := &testCase{suite: s, t: t, ctx: must.Context(t, caseTimeout), scenario: scenario, namespace: scenario.Namespace}
 	for _, kube := range s.clusters {
 		_, err := kube.CoreV1().Namespaces().Create(c.ctx,
 			&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: c.namespace}}, metav1.CreateOptions{})

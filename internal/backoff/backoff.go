@@ -11,7 +11,7 @@ import (
 // from coming back at one moment. The zero value of its counter is ready to use.
 type Backoff struct {
 	// Base is the first pause at its longest, Maximum the longest of all.
-	Base, Maximum time.Duration
+	Base, Max time.Duration
 
 	failures int
 }
@@ -19,8 +19,8 @@ type Backoff struct {
 // Next returns the pause after one more failure: between half and all of Base·2ⁿ, and never more than Maximum.
 func (b *Backoff) Next() time.Duration {
 	d := b.Base << min(b.failures, 16)
-	if d > b.Maximum || d <= 0 {
-		d = b.Maximum
+	if d > b.Max || d <= 0 {
+		d = b.Max
 	}
 	b.failures++
 	return d/2 + rand.N(d/2+1)

@@ -11,7 +11,7 @@ import (
 )
 
 func TestPausesDoubleUpToTheMaximumUntilSomethingWorks(t *testing.T) {
-	b := backoff.Backoff{Base: time.Second, Maximum: 10 * time.Second}
+	b := backoff.Backoff{Base: time.Second, Max: 10 * time.Second}
 	for range 2 {
 		for _, longest := range []time.Duration{1, 2, 4, 8, 10, 10} {
 			if d := b.Next(); d < longest*time.Second/2 || d > longest*time.Second {
@@ -21,7 +21,7 @@ func TestPausesDoubleUpToTheMaximumUntilSomethingWorks(t *testing.T) {
 		b.Reset()
 	}
 	for range 100 { // never overflows
-		if d := b.Next(); d <= 0 || d > b.Maximum {
+		if d := b.Next(); d <= 0 || d > b.Max {
 			t.Fatal(d)
 		}
 	}

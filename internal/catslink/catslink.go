@@ -15,17 +15,19 @@ func (r Records) Groups() []*linkv1.Group {
 	groups := r.Inventory.Groups()
 	list := make([]*linkv1.Group, 0, len(groups))
 	for _, g := range groups {
-		list = append(list, Group(g))
+		list = append(list, GroupToProto(g))
 	}
 	return list
 }
 
 // Digest implements link.Records.
-func (r Records) Digest(g *linkv1.Group) (count, xor uint64) { return r.Inventory.Digest(CatsGroup(g)) }
+func (r Records) Digest(g *linkv1.Group) (count, xor uint64) {
+	return r.Inventory.Digest(GroupFromProto(g))
+}
 
 // Page implements link.Records.
 func (r Records) Page(g *linkv1.Group, after string, limit int) []*linkv1.Entry {
-	entries := r.Inventory.Page(CatsGroup(g), after, limit)
+	entries := r.Inventory.Page(GroupFromProto(g), after, limit)
 	list := make([]*linkv1.Entry, 0, len(entries))
 	for _, e := range entries {
 		list = append(list, &linkv1.Entry{Key: e.Key, Hash: e.Hash})
@@ -35,47 +37,47 @@ func (r Records) Page(g *linkv1.Group, after string, limit int) []*linkv1.Entry 
 
 // Change implements link.Records.
 func (r Records) Change(g *linkv1.Group, key string) (*linkv1.Change, bool) {
-	c, ok := r.Inventory.Change(CatsGroup(g), key)
+	c, ok := r.Inventory.Change(GroupFromProto(g), key)
 	if !ok {
 		return nil, false
 	}
-	return Changes([]cats.Change{c})[0], true
+	return ChangesToProto([]cats.Change{c})[0], true
 }
 
 // Group returns a group as a message.
-func Group(g cats.Group) *linkv1.Group {
+func GroupToProto(g cats.Group) *linkv1.Group {
 	return &linkv1.Group{Type: string(g.Type), RelType: string(g.RelType)}
 }
 
 // CatsGroup returns the group that a message names.
-func CatsGroup(g *linkv1.Group) cats.Group {
+func GroupFromProto(g *linkv1.Group) cats.Group {
 	return cats.Group{Type: cats.Type(g.GetType()), RelType: cats.Type(g.GetRelType())}
 }
 
 // CatsKey returns the key that a message names.
-func CatsKey(k *linkv1.Key) cats.Key {
+func KeyFromProto(k *linkv1.Key) cats.Key {
 	return cats.Key{Type: cats.Type(k.GetType()), Scope: k.GetScope(), Name: k.GetName()}
 }
 
 // CatsLink returns the link that a message names.
-func CatsLink(l *linkv1.Link) cats.Link {
-	return cats.Link{From: CatsKey(l.GetFrom()), To: CatsKey(l.GetTo())}
+func LinkFromProto(l *linkv1.Link) cats.Link {
+	return cats.Link{From: KeyFromProto(l.GetFrom()), To: KeyFromProto(l.GetTo())}
 }
 
 // Changes returns changes as messages, in their order.
-func Changes(changes []cats.Change) []*linkv1.Change {
+func ChangesToProto(changes []cats.Change) []*linkv1.Change {
 	list := make([]*linkv1.Change, 0, len(changes))
 	for _, c := range changes {
 		message := &linkv1.Change{}
 		switch c.Kind {
 		case cats.PutRow:
-			message.Change = &linkv1.Change_PutRow{PutRow: &linkv1.Row{Key: key(c.Key), Body: c.Body}}
+			message.Change = &linkv1.Change_PutRow{PutRow: &linkv1.Row{Key: keyToProto(c.Key), Body: c.Body}}
 		case cats.DeleteRow:
-			message.Change = &linkv1.Change_DeleteRow{DeleteRow: key(c.Key)}
+			message.Change = &linkv1.Change_DeleteRow{DeleteRow: keyToProto(c.Key)}
 		case cats.PutLink:
-			message.Change = &linkv1.Change_PutLink{PutLink: link(c.Link)}
+			message.Change = &linkv1.Change_PutLink{PutLink: linkToProto(c.Link)}
 		case cats.DeleteLink:
-			message.Change = &linkv1.Change_DeleteLink{DeleteLink: link(c.Link)}
+			message.Change = &linkv1.Change_DeleteLink{DeleteLink: linkToProto(c.Link)}
 		default:
 			continue
 		}
@@ -84,8 +86,10 @@ func Changes(changes []cats.Change) []*linkv1.Change {
 	return list
 }
 
-func key(k cats.Key) *linkv1.Key {
+func keyToProto(k cats.Key) *linkv1.Key {
 	return &linkv1.Key{Type: string(k.Type), Scope: k.Scope, Name: k.Name}
 }
 
-func link(l cats.Link) *linkv1.Link { return &linkv1.Link{From: key(l.From), To: key(l.To)} }
+func linkToProto(l cats.Link) *linkv1.Link {
+	return &linkv1.Link{From: keyToProto(l.From), To: keyToProto(l.To)}
+}

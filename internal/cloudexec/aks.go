@@ -13,7 +13,7 @@ type AKS struct {
 	// Login is workloadidentity, spn or msi.
 	Login string
 	// Server is the application that stands for the API server.
-	Server, Tenant, Client string
+	ServerID, TenantID, ClientID string
 	// Environment is AzurePublicCloud ("" too), AzureUSGovernmentCloud or AzureChinaCloud, or one of kubelogin's other
 	// names for them.
 	Environment string
@@ -24,7 +24,7 @@ type AKS struct {
 	// TokenFile proves a workload identity.
 	TokenFile string
 	// Resource names a managed identity that has no Client here.
-	Resource string
+	ResourceID string
 	// Legacy asks for a token whose audience begins with spn:.
 	Legacy bool
 	// Terraform reads ARM_ variables instead of AZURE_ and AAD_ ones; ArgumentsOnly reads none.
@@ -60,10 +60,10 @@ var azureAuthorities = map[string]string{
 // principal is an application and its proof, as one family of variables has them.
 type principal struct{ id, secret, certificate string }
 
-func (p principal) whole() bool { return p.id != "" && (p.secret != "" || p.certificate != "") }
+func (p principal) isComplete() bool { return p.id != "" && (p.secret != "" || p.certificate != "") }
 
 // families of variables that name a service principal, the stronger one first.
-var families = [][3]string{
+var principalVariables = [][3]string{
 	{"AZURE_CLIENT_ID", "AZURE_CLIENT_SECRET", "AZURE_CLIENT_CERTIFICATE_PATH"},
 	{"AAD_SERVICE_PRINCIPAL_CLIENT_ID", "AAD_SERVICE_PRINCIPAL_CLIENT_SECRET",
 		"AAD_SERVICE_PRINCIPAL_CLIENT_CERTIFICATE"},
@@ -72,56 +72,56 @@ var families = [][3]string{
 // Resolve lays the environment over the arguments, as kubelogin does (v0.2.22, pkg/internal/token/options.go,
 // UpdateFromEnv: "--client-id" counts only where no variable names a client), and says what is missing or not
 // understood.
-func (a AKS) Resolve(process Process) (AKS, error) {
+func (a AKS) Resolve(process EnvLookup) (AKS, error) {
 	if !a.ArgumentsOnly {
-		a = a.overArguments(process)
+		a = a.withEnvOverrides(process)
 	}
-	a.Server = strings.TrimSuffix(strings.TrimRight(a.Server, "/"), "/.default")
-	known := azureAuthorities[strings.ToLower(a.Environment)]
+	a.ServerID = strings.TrimSuffix(strings.TrimRight(a.ServerID, "/"), "/.default")
+	defaultAuthority := azureAuthorities[strings.ToLower(a.Environment)]
 	switch {
-	case a.Server == "":
+	case a.ServerID == "":
 		return a, errors.New("kubelogin requires --server-id")
 	case a.Login != LoginWorkloadIdentity && a.Login != LoginServicePrincipal && a.Login != LoginManagedIdentity:
 		return a, fmt.Errorf("kubelogin --login %q requires user interaction or an external program; use %s, %s or %s",
 			a.Login, LoginWorkloadIdentity, LoginServicePrincipal, LoginManagedIdentity)
-	case known == "" && a.Authority == "":
+	case defaultAuthority == "" && a.Authority == "":
 		return a, fmt.Errorf("kubelogin --environment %q is not a known environment", a.Environment)
 	}
-	a.Authority = strings.TrimSuffix(cmp.Or(a.Authority, known), "/")
+	a.Authority = strings.TrimSuffix(cmp.Or(a.Authority, defaultAuthority), "/")
 	return a, nil
 }
 
-func (a AKS) overArguments(process Process) AKS {
-	read := func(names ...string) string { return a.Variables.Variable(process, names...) }
+func (a AKS) withEnvOverrides(process EnvLookup) AKS {
+	read := func(names ...string) string { return a.Variables.Lookup(process, names...) }
 	a.Login = cmp.Or(read("AAD_LOGIN_METHOD"), a.Login)
 	if a.Terraform {
-		a.Tenant = cmp.Or(read("ARM_TENANT_ID"), a.Tenant)
-		a = a.as(a.principals(process,
+		a.TenantID = cmp.Or(read("ARM_TENANT_ID"), a.TenantID)
+		a = a.withPrincipal(a.principals(process,
 			[][3]string{{"ARM_CLIENT_ID", "ARM_CLIENT_SECRET", "ARM_CLIENT_CERTIFICATE_PATH"}}))
 	} else {
-		a.Tenant = cmp.Or(read("AZURE_TENANT_ID"), a.Tenant)
-		a = a.as(a.principals(process, families))
+		a.TenantID = cmp.Or(read("AZURE_TENANT_ID"), a.TenantID)
+		a = a.withPrincipal(a.principals(process, principalVariables))
 	}
 	host := read("AZURE_AUTHORITY_HOST")
 	if a.Login == LoginWorkloadIdentity {
-		a.Client = cmp.Or(read("AZURE_CLIENT_ID"), a.Client)
+		a.ClientID = cmp.Or(read("AZURE_CLIENT_ID"), a.ClientID)
 		a.TokenFile = cmp.Or(read("AZURE_FEDERATED_TOKEN_FILE"), a.TokenFile)
 		a.Authority = cmp.Or(host, a.Authority)
 		return a
 	}
 	// kubelogin reads this one for workload identities alone. Here it also moves the others to an address of one's own.
 	// In pods with a workload identity it names the cloud that they are in, and the cluster may be in another one.
-	ofACloud := slices.Contains([]string{azurePublic, azureGovernment, azureChina}, strings.TrimSuffix(host, "/"))
-	if a.Authority == "" && (!ofACloud || a.Environment == "") {
+	isStandardHost := slices.Contains([]string{azurePublic, azureGovernment, azureChina}, strings.TrimSuffix(host, "/"))
+	if a.Authority == "" && (!isStandardHost || a.Environment == "") {
 		a.Authority = host
 	}
 	return a
 }
 
 // principals lists who is named: by the variables, the kubeconfig's first, and by the arguments.
-func (a AKS) principals(process Process, families [][3]string) []principal {
-	families = slices.Clone(families)
-	slices.SortStableFunc(families, func(x, y [3]string) int {
+func (a AKS) principals(process EnvLookup, variableSets [][3]string) []principal {
+	variableSets = slices.Clone(variableSets)
+	slices.SortStableFunc(variableSets, func(x, y [3]string) int {
 		switch inX, inY := a.Variables.Has(x[:]...), a.Variables.Has(y[:]...); {
 		case inX && !inY:
 			return -1
@@ -131,19 +131,19 @@ func (a AKS) principals(process Process, families [][3]string) []principal {
 		return 0
 	})
 	var all []principal
-	for _, f := range families {
-		all = append(all, principal{a.Variables.Variable(process, f[0]), a.Variables.Variable(process, f[1]),
-			a.Variables.Variable(process, f[2])})
+	for _, f := range variableSets {
+		all = append(all, principal{a.Variables.Lookup(process, f[0]), a.Variables.Lookup(process, f[1]),
+			a.Variables.Lookup(process, f[2])})
 	}
-	return append(all, principal{a.Client, a.Secret, a.Certificate})
+	return append(all, principal{a.ClientID, a.Secret, a.Certificate})
 }
 
 // as logs in as the first principal that has its proof beside it. kubelogin takes each value for itself: where a pod
 // has a workload identity's AZURE_CLIENT_ID, it sends that with the secret of another application. Only where no
 // principal is whole is one put together in this way.
-func (a AKS) as(all []principal) AKS {
+func (a AKS) withPrincipal(all []principal) AKS {
 	var chosen principal
-	if i := slices.IndexFunc(all, principal.whole); i >= 0 && a.Login == LoginServicePrincipal {
+	if i := slices.IndexFunc(all, principal.isComplete); i >= 0 && a.Login == LoginServicePrincipal {
 		chosen = all[i]
 	} else {
 		for _, p := range all {
@@ -151,6 +151,6 @@ func (a AKS) as(all []principal) AKS {
 				cmp.Or(chosen.certificate, p.certificate)}
 		}
 	}
-	a.Client, a.Secret, a.Certificate = chosen.id, chosen.secret, chosen.certificate
+	a.ClientID, a.Secret, a.Certificate = chosen.id, chosen.secret, chosen.certificate
 	return a
 }

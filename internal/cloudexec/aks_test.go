@@ -12,7 +12,7 @@ func TestTheCloudOfAKubeconfigIsNotThePods(t *testing.T) {
 		{LoginServicePrincipal, "", azureGovernment, azureGovernment},
 	} {
 		process := func(name string) string { return map[string]string{"AZURE_AUTHORITY_HOST": c.host}[name] }
-		if got, err := (AKS{Login: c.login, Server: "s", Environment: c.environment}).Resolve(process); err != nil ||
+		if got, err := (AKS{Login: c.login, ServerID: "s", Environment: c.environment}).Resolve(process); err != nil ||
 			got.Authority != c.want {
 			t.Errorf("%+v: %q %v", c, got.Authority, err)
 		}

@@ -8,101 +8,105 @@ import (
 
 // awsVariables are those of the AWS SDK (aws-sdk-go-v2/config v1.33.16, env_config.go) and of aws-iam-authenticator
 // v0.7.17 (cmd/aws-iam-authenticator/token.go and root.go).
-var awsVariables = map[string]kind{
-	"AWS_ACCESS_KEY_ID": value, "AWS_ACCESS_KEY": value, "AWS_SECRET_ACCESS_KEY": value, "AWS_SECRET_KEY": value,
-	"AWS_SESSION_TOKEN": value, "AWS_SECURITY_TOKEN": value,
-	"AWS_REGION": value, "AWS_DEFAULT_REGION": value, "AWS_PROFILE": value, "AWS_DEFAULT_PROFILE": value,
-	"AWS_ROLE_ARN": value, "AWS_ROLE_SESSION_NAME": value, "AWS_WEB_IDENTITY_TOKEN_FILE": file,
-	"AWS_CONFIG_FILE": file, "AWS_SHARED_CREDENTIALS_FILE": file, "AWS_CA_BUNDLE": file, "REQUESTS_CA_BUNDLE": file,
-	"AWS_USE_FIPS_ENDPOINT": value, "AWS_USE_DUALSTACK_ENDPOINT": value, "AWS_EC2_METADATA_DISABLED": value,
-	"KUBERNETES_AWS_AUTHENTICATOR_CLUSTER_ID": value, "DEFAULT_ROLE": value,
+var awsVariables = map[string]valueKind{
+	"AWS_ACCESS_KEY_ID": plainValue, "AWS_ACCESS_KEY": plainValue, "AWS_SECRET_ACCESS_KEY": plainValue,
+	"AWS_SECRET_KEY": plainValue, "AWS_SESSION_TOKEN": plainValue, "AWS_SECURITY_TOKEN": plainValue,
+	"AWS_REGION": plainValue, "AWS_DEFAULT_REGION": plainValue, "AWS_PROFILE": plainValue,
+	"AWS_DEFAULT_PROFILE": plainValue,
+	"AWS_ROLE_ARN":        plainValue, "AWS_ROLE_SESSION_NAME": plainValue, "AWS_WEB_IDENTITY_TOKEN_FILE": fileValue,
+	"AWS_CONFIG_FILE": fileValue, "AWS_SHARED_CREDENTIALS_FILE": fileValue, "AWS_CA_BUNDLE": fileValue,
+	"REQUESTS_CA_BUNDLE":    fileValue,
+	"AWS_USE_FIPS_ENDPOINT": plainValue, "AWS_USE_DUALSTACK_ENDPOINT": plainValue,
+	"AWS_EC2_METADATA_DISABLED":               plainValue,
+	"KUBERNETES_AWS_AUTHENTICATOR_CLUSTER_ID": plainValue, "DEFAULT_ROLE": plainValue,
 }
 
-var awsRefused = []string{"AWS_CONTAINER_", "AWS_ENDPOINT_URL", "AWS_EC2_METADATA_SERVICE_ENDPOINT",
+var awsUnsupportedPrefixes = []string{"AWS_CONTAINER_", "AWS_ENDPOINT_URL", "AWS_EC2_METADATA_SERVICE_ENDPOINT",
 	"AWS_LOGIN_CACHE_DIRECTORY",
 	"AWS_CREDENTIAL_FILE", "SSL_CERT_DIR"}
 
 // cliSession is how the AWS CLI names its session of a role (awscli/customizations/eks/get_token.py).
-const cliSession = "EKSGetTokenAuth"
+const cliSessionName = "EKSGetTokenAuth"
 
 // awsCLI reads `aws eks get-token`.
-func awsCLI(c Command, process Process) (Request, error) {
-	a := newArguments()
-	name, id := a.text("cluster-name", "", value), a.text("cluster-id", "", value)
-	region, profile := a.text("region", "", value), a.text("profile", "", value)
+func parseAWSCLI(c Command, process EnvLookup) (Request, error) {
+	a := newFlagSet()
+	name, id := a.stringFlag("cluster-name", "", plainValue), a.stringFlag("cluster-id", "", plainValue)
+	region, profile := a.stringFlag("region", "", plainValue), a.stringFlag("profile", "", plainValue)
 	// `aws eks update-kubeconfig` writes --role, which the CLI takes for --role-arn.
-	role, short, external := a.text("role-arn", "", value), a.text("role", "", value), a.text("external-id", "", value)
-	authorities := a.text("ca-bundle", "", file)
-	a.idle("output", "color", "cli-read-timeout", "cli-connect-timeout", "cli-binary-format")
-	a.idleSwitches("no-cli-pager", "no-cli-auto-prompt", "no-paginate")
-	if err := a.read(c, "eks", "get-token"); err != nil {
+	role, roleAlias, externalID := a.stringFlag("role-arn", "", plainValue), a.stringFlag("role", "", plainValue),
+		a.stringFlag("external-id", "", plainValue)
+	caBundle := a.stringFlag("ca-bundle", "", fileValue)
+	a.ignoreStrings("output", "color", "cli-read-timeout", "cli-connect-timeout", "cli-binary-format")
+	a.ignoreBools("no-cli-pager", "no-cli-auto-prompt", "no-paginate")
+	if err := a.parseCommand(c, "eks", "get-token"); err != nil {
 		return Request{}, err
 	}
-	if *authorities != "" {
+	if *caBundle != "" {
 		c.Environment = maps.Clone(c.Environment)
 		if c.Environment == nil {
 			c.Environment = Environment{}
 		}
-		c.Environment["AWS_CA_BUNDLE"] = *authorities
+		c.Environment["AWS_CA_BUNDLE"] = *caBundle
 	}
-	who := AWS{Region: *region, Profile: *profile, Role: *role + *short, ExternalID: *external,
+	identity := AWS{Region: *region, Profile: *profile, Role: *role + *roleAlias, ExternalID: *externalID,
 		Environment: c.Environment}
-	if who.Role != "" {
-		who.SessionName = cliSession
+	if identity.Role != "" {
+		identity.SessionName = cliSessionName
 	}
 	if *name+*id == "" {
-		return Request{}, unnamed("--cluster-name")
+		return Request{}, missingClusterError("--cluster-name")
 	}
-	return eks(*name+*id, who)
+	return newEKSRequest(*name+*id, identity)
 }
 
 // awsAuthenticator reads `aws-iam-authenticator token`.
-func awsAuthenticator(c Command, process Process) (Request, error) {
-	a := newArguments()
-	cluster, region := a.text("cluster-id", "i", value), a.text("region", "", value)
-	role, external, session := a.text("role", "r", value), a.text("external-id", "e", value),
-		a.text("session-name", "s", value)
+func parseAWSAuthenticator(c Command, process EnvLookup) (Request, error) {
+	a := newFlagSet()
+	cluster, region := a.stringFlag("cluster-id", "i", plainValue), a.stringFlag("region", "", plainValue)
+	role, externalID, session := a.stringFlag("role", "r", plainValue), a.stringFlag("external-id", "e", plainValue),
+		a.stringFlag("session-name", "s", plainValue)
 	forward := a.Bool("forward-session-name", false, "")
-	a.idleSwitches("cache")
-	a.idle("feature-gates")
-	a.off("token-only") // that is not what a kubeconfig's program has to print
+	a.ignoreBools("cache")
+	a.ignoreStrings("feature-gates")
+	a.falseOnlyFlag("token-only") // that is not what a kubeconfig's program has to print
 	a.StringP("log-format", "l", "", "")
 	a.StringP("log-verbosity", "v", "", "")
-	if err := a.read(c, "token"); err != nil {
+	if err := a.parseCommand(c, "token"); err != nil {
 		return Request{}, err
 	}
 	if *forward && *session != "" {
 		return Request{}, errors.New("arguments --forward-session-name and --session-name are mutually exclusive")
 	}
 	if *cluster == "" {
-		*cluster = c.Environment.Variable(process, "KUBERNETES_AWS_AUTHENTICATOR_CLUSTER_ID")
+		*cluster = c.Environment.Lookup(process, "KUBERNETES_AWS_AUTHENTICATOR_CLUSTER_ID")
 	}
 	if *cluster == "" && process != nil {
-		return Request{}, unnamed("--cluster-id")
+		return Request{}, missingClusterError("--cluster-id")
 	}
 	if *role == "" {
-		*role = c.Environment.Variable(process, "DEFAULT_ROLE")
+		*role = c.Environment.Lookup(process, "DEFAULT_ROLE")
 	}
-	return eks(*cluster, AWS{Region: *region, Role: *role, ExternalID: *external, SessionName: *session,
+	return newEKSRequest(*cluster, AWS{Region: *region, Role: *role, ExternalID: *externalID, SessionName: *session,
 		ForwardSession: *forward, Environment: c.Environment})
 }
 
-func unnamed(argument string) error {
+func missingClusterError(argument string) error {
 	return errors.New("no cluster specified; add the argument " + argument)
 }
 
 // regions are parts of the host names by which AWS is asked: one must not lead elsewhere.
-var regions = regexp.MustCompile(`^(?i)[a-z0-9]+(-[a-z0-9]+)*$`)
+var regionPattern = regexp.MustCompile(`^(?i)[a-z0-9]+(-[a-z0-9]+)*$`)
 
-func eks(cluster string, who AWS) (Request, error) {
-	for _, given := range [][2]string{
-		{"argument --region", who.Region},
-		{"variable AWS_REGION in exec.env", who.Environment["AWS_REGION"]},
-		{"variable AWS_DEFAULT_REGION in exec.env", who.Environment["AWS_DEFAULT_REGION"]},
+func newEKSRequest(cluster string, identity AWS) (Request, error) {
+	for _, setting := range [][2]string{
+		{"argument --region", identity.Region},
+		{"variable AWS_REGION in exec.env", identity.Environment["AWS_REGION"]},
+		{"variable AWS_DEFAULT_REGION in exec.env", identity.Environment["AWS_DEFAULT_REGION"]},
 	} {
-		if given[1] != "" && !regions.MatchString(given[1]) {
-			return Request{}, errors.New(given[0] + " is not a valid AWS region")
+		if setting[1] != "" && !regionPattern.MatchString(setting[1]) {
+			return Request{}, errors.New(setting[0] + " is not a valid AWS region")
 		}
 	}
-	return Request{EKS: &EKS{Cluster: cluster, AWS: who}}, nil
+	return Request{EKS: &EKS{Cluster: cluster, AWS: identity}}, nil
 }

@@ -21,151 +21,151 @@ type Command struct {
 	Environment Environment
 	// Confined says which kubeconfig it is, if whoever wrote it may name no files and no addresses: they could have the
 	// agent's files, or its keys, sent to themselves. "": it may.
-	Confined string
+	UntrustedSource string
 }
 
 // Secret is what a kubeconfig is called that is a secret somewhere, for Command.Confined.
-const Secret = "a kubeconfig from a secret store"
+const SecretStoreSource = "a kubeconfig from a secret store"
 
 // program is one of those that are known.
 type program struct {
 	// usual is what is said to somebody whose arguments are not understood.
-	usual string
+	usage string
 	// variables that are understood.
-	variables map[string]kind
+	variables map[string]valueKind
 	// refused are beginnings of variables that would make another token, and are not understood. What is in neither
 	// list makes no difference to the token.
-	refused []string
-	read    func(Command, Process) (Request, error)
+	unsupportedPrefixes []string
+	parse               func(Command, EnvLookup) (Request, error)
 }
 
 // kind is what a variable or an argument names.
-type kind int
+type valueKind int
 
 const (
-	value kind = iota
-	file
-	address
+	plainValue valueKind = iota
+	fileValue
+	urlValue
 )
 
 var programs = map[string]program{
-	"aws":                    {"eks get-token --cluster-name NAME --region REGION", awsVariables, awsRefused, awsCLI},
-	"aws-iam-authenticator":  {"token -i NAME", awsVariables, awsRefused, awsAuthenticator},
-	"gke-gcloud-auth-plugin": {"no arguments", googleVariables, googleRefused, gke},
-	"kubelogin": {"get-token --login workloadidentity --server-id ID", azureVariables, azureRefused,
-		kubelogin},
+	"aws":                    {"eks get-token --cluster-name NAME --region REGION", awsVariables, awsUnsupportedPrefixes, parseAWSCLI},
+	"aws-iam-authenticator":  {"token -i NAME", awsVariables, awsUnsupportedPrefixes, parseAWSAuthenticator},
+	"gke-gcloud-auth-plugin": {"no arguments", googleVariables, googleUnsupportedPrefixes, parseGKEPlugin},
+	"kubelogin": {"get-token --login workloadidentity --server-id ID", azureVariables, azureUnsupportedPrefixes,
+		parseKubelogin},
 }
 
 // everywhere are the variables that Go's programs read, whichever they are.
-var everywhere = map[string]kind{
-	"HOME": file, "SSL_CERT_FILE": file, "HTTP_PROXY": address, "http_proxy": address,
-	"HTTPS_PROXY": value, "https_proxy": value, "NO_PROXY": value, "no_proxy": value,
+var commonVariables = map[string]valueKind{
+	"HOME": fileValue, "SSL_CERT_FILE": fileValue, "HTTP_PROXY": urlValue, "http_proxy": urlValue,
+	"HTTPS_PROXY": plainValue, "https_proxy": plainValue, "NO_PROXY": plainValue, "no_proxy": plainValue,
 }
 
 // Known tells whether the command is one of those that are known.
-func (c Command) Known() bool {
-	_, known := programs[c.program()]
-	return known
+func (c Command) IsSupported() bool {
+	_, ok := programs[c.programName()]
+	return ok
 }
 
 // program is the command's name without its place.
-func (c Command) program() string { return filepath.Base(strings.TrimSuffix(c.Name, ".exe")) }
+func (c Command) programName() string { return filepath.Base(strings.TrimSuffix(c.Name, ".exe")) }
 
 // Read returns what a command that is known would ask for. process has the variables that are not the kubeconfig's;
 // nil: nobody knows them here, and what they may say is not missed.
-func (c Command) Read(process Process) (Request, error) {
-	name := c.program()
-	known := programs[name]
-	err := c.check(known)
-	var asked Request
+func (c Command) Parse(process EnvLookup) (Request, error) {
+	name := c.programName()
+	prog := programs[name]
+	err := c.validateEnv(prog)
+	var request Request
 	if err == nil {
-		asked, err = known.read(c, process)
+		request, err = prog.parse(c, process)
 	}
-	var misread notUnderstood
-	if errors.As(err, &misread) {
-		return Request{}, &NotUnderstood{fmt.Sprintf("%s: %s; supported usage: %s", name, err, known.usual)}
+	var usageErr usageError
+	if errors.As(err, &usageErr) {
+		return Request{}, &UnsupportedError{fmt.Sprintf("%s: %s; supported usage: %s", name, err, prog.usage)}
 	}
-	return asked, err
+	return request, err
 }
 
 // NotUnderstood says what of a command is not understood, or not allowed. The program itself may understand it.
-type NotUnderstood struct{ reason string }
+type UnsupportedError struct{ reason string }
 
 // Error implements error.
-func (n *NotUnderstood) Error() string { return n.reason }
+func (n *UnsupportedError) Error() string { return n.reason }
 
 // notUnderstood says which argument or variable is not. It never has a value.
-type notUnderstood string
+type usageError string
 
 // Error implements error.
-func (n notUnderstood) Error() string { return string(n) }
+func (n usageError) Error() string { return string(n) }
 
 // check refuses variables that are not understood, or not allowed.
-func (c Command) check(known program) error {
+func (c Command) validateEnv(prog program) error {
 	for _, name := range slices.Sorted(maps.Keys(c.Environment)) {
 		if c.Environment[name] == "" {
 			continue
 		}
-		kind, understood := known.variables[name]
-		if !understood {
-			kind, understood = everywhere[name]
+		kind, supported := prog.variables[name]
+		if !supported {
+			kind, supported = commonVariables[name]
 		}
-		if !understood && slices.ContainsFunc(known.refused,
-			func(start string) bool { return strings.HasPrefix(name, start) }) {
-			return notUnderstood("variable " + name + " in exec.env is not supported")
+		if !supported && slices.ContainsFunc(prog.unsupportedPrefixes,
+			func(prefix string) bool { return strings.HasPrefix(name, prefix) }) {
+			return usageError("variable " + name + " in exec.env is not supported")
 		}
-		if err := c.confine("variable "+name+" in exec.env", kind); err != nil {
+		if err := c.checkAllowed("variable "+name+" in exec.env", kind); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c Command) confine(what string, k kind) error {
-	if c.Confined == "" || k == value {
+func (c Command) checkAllowed(what string, k valueKind) error {
+	if c.UntrustedSource == "" || k == plainValue {
 		return nil
 	}
-	return notUnderstood(what + ": " + c.Confined + " cannot reference files or URLs")
+	return usageError(what + ": " + c.UntrustedSource + " cannot reference files or URLs")
 }
 
 // arguments are a program's, as it defines them itself.
-type arguments struct {
+type flagSet struct {
 	*pflag.FlagSet
-	kinds map[string]kind
+	kinds map[string]valueKind
 }
 
-func newArguments() arguments {
+func newFlagSet() flagSet {
 	f := pflag.NewFlagSet("", pflag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	f.Usage = func() {}
-	return arguments{f, map[string]kind{}}
+	return flagSet{f, map[string]valueKind{}}
 }
 
 // text defines an argument with a value.
-func (a arguments) text(name, short string, k kind) *string {
+func (a flagSet) stringFlag(name, short string, k valueKind) *string {
 	a.kinds[name] = k
 	return a.StringP(name, short, "", "")
 }
 
 // idle defines arguments that make no difference to the token.
-func (a arguments) idle(names ...string) {
+func (a flagSet) ignoreStrings(names ...string) {
 	for _, name := range names {
 		a.String(name, "", "")
 	}
 }
 
 // idleSwitches are idle, and have no value.
-func (a arguments) idleSwitches(names ...string) {
+func (a flagSet) ignoreBools(names ...string) {
 	for _, name := range names {
 		a.Bool(name, false, "")
 	}
 }
 
 // off defines a switch that may only be off.
-func (a arguments) off(name string) { a.BoolFunc(name, "", onlyOff) }
+func (a flagSet) falseOnlyFlag(name string) { a.BoolFunc(name, "", requireFalse) }
 
-func onlyOff(given string) error {
-	if on, err := strconv.ParseBool(given); err != nil || on {
+func requireFalse(text string) error {
+	if on, err := strconv.ParseBool(text); err != nil || on {
 		return errors.New("only false is supported")
 	}
 	return nil
@@ -173,7 +173,7 @@ func onlyOff(given string) error {
 
 // read sorts a command's arguments. rest are those that have to be there beside flags. The parser's own errors quote
 // values.
-func (a arguments) read(c Command, rest ...string) error {
+func (a flagSet) parseCommand(c Command, positional ...string) error {
 	var (
 		unknown   *pflag.NotExistError
 		valueless *pflag.ValueRequiredError
@@ -181,23 +181,24 @@ func (a arguments) read(c Command, rest ...string) error {
 	)
 	switch err := a.Parse(c.Arguments); {
 	case errors.As(err, &unknown):
-		return notUnderstood("argument " + dashed(unknown.GetSpecifiedName(), unknown.GetSpecifiedShortnames()) +
+		return usageError("argument " + flagDisplayName(unknown.GetSpecifiedName(), unknown.GetSpecifiedShortnames()) +
 			" is not supported")
 	case errors.As(err, &valueless):
-		return notUnderstood("argument " + dashed(valueless.GetSpecifiedName(), valueless.GetSpecifiedShortnames()) +
+		return usageError("argument " + flagDisplayName(valueless.GetSpecifiedName(),
+			valueless.GetSpecifiedShortnames()) +
 			" requires a value")
 	case errors.As(err, &invalid):
-		return notUnderstood("argument --" + invalid.GetFlag().Name + " has an unsupported value")
-	case err != nil, !slices.Equal(a.Args(), rest):
-		return notUnderstood("these arguments are not supported")
+		return usageError("argument --" + invalid.GetFlag().Name + " has an unsupported value")
+	case err != nil, !slices.Equal(a.Args(), positional):
+		return usageError("these arguments are not supported")
 	}
 	var err error
-	a.Visit(func(f *pflag.Flag) { err = errors.Join(err, c.confine("argument --"+f.Name, a.kinds[f.Name])) })
+	a.Visit(func(f *pflag.Flag) { err = errors.Join(err, c.checkAllowed("argument --"+f.Name, a.kinds[f.Name])) })
 	return err
 }
 
 // dashed names an argument. group is what a short one stands in, with what may be its value.
-func dashed(name, group string) string {
+func flagDisplayName(name, group string) string {
 	if group != "" {
 		return "-" + name
 	}

@@ -24,9 +24,9 @@ func nowhere(string) string { return "" }
 func tokens(name string, arguments []string, environment Environment, confined bool) error {
 	c := Command{Name: name, Arguments: arguments, Environment: environment}
 	if confined {
-		c.Confined = Secret
+		c.UntrustedSource = SecretStoreSource
 	}
-	_, err := c.Read(nowhere)
+	_, err := c.Parse(nowhere)
 	return err
 }
 

@@ -11,63 +11,63 @@ import (
 )
 
 // dynamic is what a kubeconfig is called that an agent is given at run time.
-const dynamic = "a dynamic account's kubeconfig"
+const dynamicSource = "a dynamic account's kubeconfig"
 
 // WaysOut is what to do with a dynamic account whose kubeconfig has a command that no agent stands in for.
-const WaysOut = "use a token or a certificate in the kubeconfig, or define the account in the agent configuration"
+const UnsupportedHint = "use a token or a certificate in the kubeconfig, or define the account in the agent configuration"
 
 // Terms are on what an agent makes tokens for a dynamic account.
-type Terms struct {
+type TokenPolicy struct {
 	// Own: the kubeconfig brings the whole identity, and may send it anywhere. Otherwise it is the agent's own.
-	Own bool
+	SelfContained bool
 	// Named: the agent's owner has to have named the command (kubernetes.execPlugins), since the server's name does not
 	// prove whose server it is.
-	Named bool
+	RequiresAllowlist bool
 }
 
 // Dynamic says whether and on what terms an agent may make the tokens that the kubeconfig of a dynamic account has a
 // command for. Whoever may add an account must not get a token of the agent's own identity sent to a server of theirs.
 // Bridges and agents ask: an agent believes nobody.
-func Dynamic(c *kubeconfig.Context) (Terms, error) {
-	terms, err := terms(c)
+func CheckDynamic(c *kubeconfig.Context) (TokenPolicy, error) {
+	policy, err := tokenPolicy(c)
 	if err != nil {
-		return Terms{}, fmt.Errorf("exec: %w; %s", err, WaysOut)
+		return TokenPolicy{}, fmt.Errorf("exec: %w; %s", err, UnsupportedHint)
 	}
-	return terms, nil
+	return policy, nil
 }
 
 // Given is the command of a dynamic account's kubeconfig.
-func Given(e *kubeconfig.Exec) Command {
-	command := Command{Name: e.Command, Arguments: e.Args, Environment: Environment{}, Confined: dynamic}
+func DynamicCommand(e *kubeconfig.Exec) Command {
+	command := Command{Name: e.Command, Arguments: e.Args, Environment: Environment{}, UntrustedSource: dynamicSource}
 	for _, v := range e.Env {
 		command.Environment[v.Name] = v.Value
 	}
 	return command
 }
 
-func terms(c *kubeconfig.Context) (Terms, error) {
-	command := Given(c.User.Exec)
-	if !command.Known() {
-		return Terms{}, errors.New(dynamic + " cannot run exec plugins (only the built-in EKS, GKE and AKS authentication is supported)")
+func tokenPolicy(c *kubeconfig.Context) (TokenPolicy, error) {
+	command := DynamicCommand(c.User.Exec)
+	if !command.IsSupported() {
+		return TokenPolicy{}, errors.New(dynamicSource + " cannot run exec plugins (only the built-in EKS, GKE and AKS authentication is supported)")
 	}
 	// A proxy sees no token. But agents go only where accounts.dynamic.servers lets them.
 	for _, name := range []string{"HTTPS_PROXY", "https_proxy"} {
 		if command.Environment.Has(name) {
-			return Terms{}, fmt.Errorf("variable %s in exec.env is not allowed because %s cannot set a proxy", name, dynamic)
+			return TokenPolicy{}, fmt.Errorf("variable %s in exec.env is not allowed because %s cannot set a proxy", name, dynamicSource)
 		}
 	}
-	asked, err := command.Read(nil)
+	request, err := command.Parse(nil)
 	if err != nil {
-		return Terms{}, err
+		return TokenPolicy{}, err
 	}
-	if asked.Own() {
-		return Terms{Own: true}, nil
+	if request.IsSelfContained() {
+		return TokenPolicy{SelfContained: true}, nil
 	}
-	proven, err := asked.proven(&c.Cluster)
+	isProviderServer, err := request.isProviderServer(&c.Cluster)
 	if err != nil {
-		return Terms{}, fmt.Errorf("the kubeconfig does not include a complete identity, and %s cannot use the agent's cloud identity: %w", command.program(), err)
+		return TokenPolicy{}, fmt.Errorf("the kubeconfig does not include a complete identity, and %s cannot use the agent's cloud identity: %w", command.programName(), err)
 	}
-	return Terms{Named: !proven}, nil
+	return TokenPolicy{RequiresAllowlist: !isProviderServer}, nil
 }
 
 // provider is who has the API servers of a command's clusters.
@@ -75,37 +75,37 @@ type provider struct {
 	name string
 	// servers have names that nobody else can have. Other names of the same domains are customers' own: function URLs
 	// (on.aws), gateways (execute-api.REGION.api.aws).
-	servers *regexp.Regexp
+	serverPattern *regexp.Regexp
 	// shown is how people know these names.
-	shown string
+	serverDescription string
 }
 
 var (
 	// https://docs.aws.amazon.com/eks/latest/userguide/cluster-endpoint.html
-	amazon = provider{"EKS", regexp.MustCompile(`^[a-z0-9.-]+\.([a-z0-9-]+\.eks\.amazonaws\.com(\.cn)?|` +
+	eksProvider = provider{"EKS", regexp.MustCompile(`^[a-z0-9.-]+\.([a-z0-9-]+\.eks\.amazonaws\.com(\.cn)?|` +
 		`eks-cluster\.[a-z0-9-]+\.api\.(aws|amazonwebservices\.com\.cn))$`),
 		"*.REGION.eks.amazonaws.com, *.eks-cluster.REGION.api.aws, or the equivalents in China"}
 	// https://learn.microsoft.com/en-us/azure/aks/outbound-rules-control-egress
-	microsoft = provider{"AKS", regexp.MustCompile(`^[a-z0-9.-]+\.(azmk8s\.io|azmk8s\.us|` +
+	aksProvider = provider{"AKS", regexp.MustCompile(`^[a-z0-9.-]+\.(azmk8s\.io|azmk8s\.us|` +
 		`cx\.aks\.containerservice\.azure\.us|cx\.prod\.service\.azk8s\.cn)$`),
 		"*.azmk8s.io, or the equivalents in Azure Government and China"}
 	// https://cloud.google.com/kubernetes-engine/docs/concepts/network-isolation; other endpoints are IP addresses
-	gcloud = provider{"GKE", regexp.MustCompile(`^[a-z0-9.-]+\.gke\.goog$`), "*.gke.goog"}
+	gkeProvider = provider{"GKE", regexp.MustCompile(`^[a-z0-9.-]+\.gke\.goog$`), "*.gke.goog"}
 )
 
 func (r Request) provider() provider {
 	switch {
 	case r.EKS != nil:
-		return amazon
+		return eksProvider
 	case r.GKE != nil:
-		return gcloud
+		return gkeProvider
 	}
-	return microsoft
+	return aksProvider
 }
 
 // proven tells whether a server is the provider's own by its name; false: the name proves nothing. What makes sure that
 // nobody else gets the tokens may not be missing.
-func (r Request) proven(c *kubeconfig.Cluster) (bool, error) {
+func (r Request) isProviderServer(c *kubeconfig.Cluster) (bool, error) {
 	address, err := url.Parse(c.Server)
 	if err != nil || address.Host == "" {
 		return false, errors.New("server: invalid URL")
@@ -122,11 +122,11 @@ func (r Request) proven(c *kubeconfig.Cluster) (bool, error) {
 	}
 	owner := r.provider()
 	switch {
-	case address.User == nil && owner.servers.MatchString(strings.ToLower(address.Hostname())):
+	case address.User == nil && owner.serverPattern.MatchString(strings.ToLower(address.Hostname())):
 		return true, nil
 	case r.GKE != nil:
 		return false, nil
 	}
 	return false, fmt.Errorf("server %s is not allowed because it is not one of the %s API servers (%s)", address.Host,
-		owner.name, owner.shown)
+		owner.name, owner.serverDescription)
 }

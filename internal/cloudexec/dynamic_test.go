@@ -35,7 +35,7 @@ func TestAKubeconfigWithAWholeIdentityMayNameAnyServer(t *testing.T) {
 		given(elsewhere, azure+"spn", "AZURE_CLIENT_SECRET="+hidden, "AZURE_CLIENT_ID=c", "AZURE_TENANT_ID=t"),
 		given(elsewhere, azure+"devicecode", "AAD_LOGIN_METHOD=spn", "AAD_SERVICE_PRINCIPAL_CLIENT_SECRET="+hidden),
 	} {
-		if terms, err := Dynamic(c); err != nil || !terms.Own || terms.Named {
+		if terms, err := CheckDynamic(c); err != nil || !terms.SelfContained || terms.RequiresAllowlist {
 			t.Errorf("%q %v: %+v %v", c.User.Exec.Args, c.User.Exec.Env, terms, err)
 		}
 	}
@@ -75,9 +75,9 @@ func TestWhereAPartOfTheIdentityIsTheAgentsOnlyTheCloudsOwnServersMayBeNamed(t *
 		{"https://a.eu-west-1.eks.amazonaws.com", azure + "msi", nil},
 		{"https://azmk8s.io.example.com", azure + "msi", nil},
 	} {
-		terms, err := Dynamic(given(c.server, c.command, c.variables...))
+		terms, err := CheckDynamic(given(c.server, c.command, c.variables...))
 		if err == nil || !strings.Contains(err.Error(), "the agent's cloud identity") ||
-			!strings.Contains(err.Error(), WaysOut) || strings.Contains(err.Error(), hidden) {
+			!strings.Contains(err.Error(), UnsupportedHint) || strings.Contains(err.Error(), hidden) {
 			t.Errorf("%s %s %v: %+v %v", c.server, c.command, c.variables, terms, err)
 		}
 	}
@@ -98,13 +98,14 @@ func TestTheAgentsOwnIdentityIsForTheCloudsOwnServers(t *testing.T) {
 		google: {"https://gke-0123456789abcdef-123456789012.europe-west1.gke.goog"},
 	} {
 		for _, server := range servers {
-			if terms, err := Dynamic(given(server, command)); err != nil || terms != (Terms{}) {
+			if terms, err := CheckDynamic(given(server, command)); err != nil || terms != (TokenPolicy{}) {
 				t.Errorf("%s for %s: %+v %v", command, server, terms, err)
 			}
 		}
 	}
 	for _, server := range []string{"https://34.1.2.3", elsewhere, "https://gke.goog.example.com"} {
-		if terms, err := Dynamic(given(server, google)); err != nil || terms != (Terms{Named: true}) {
+		if terms, err := CheckDynamic(given(server, google)); err != nil ||
+			terms != (TokenPolicy{RequiresAllowlist: true}) {
 			t.Errorf("GKE at %s: %+v %v", server, terms, err)
 		}
 	}
@@ -121,8 +122,8 @@ func TestTheAgentsOwnIdentityIsShownToNobodyWhoHasNotProvenToBeTheServer(t *test
 			"https://a.azmk8s.io": azure + "msi", "https://34.1.2.3": google} {
 			c := given(server, command)
 			change(&c.Cluster)
-			if _, err := Dynamic(c); err == nil || !strings.Contains(err.Error(), field) ||
-				!strings.Contains(err.Error(), WaysOut) {
+			if _, err := CheckDynamic(c); err == nil || !strings.Contains(err.Error(), field) ||
+				!strings.Contains(err.Error(), UnsupportedHint) {
 				t.Errorf("%s with %s: %v", command, field, err)
 			}
 		}
@@ -144,8 +145,8 @@ func TestADynamicAccountsKubeconfigNamesNoProgramsFilesOrAddresses(t *testing.T)
 		"these arguments are not":           given(server, "aws s3 ls"),
 		"variable AWS_ENDPOINT_URL_STS in ": given(server, aws, "AWS_ENDPOINT_URL_STS=https://"+hidden),
 	} {
-		_, err := Dynamic(c)
-		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), WaysOut) ||
+		_, err := CheckDynamic(c)
+		if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), UnsupportedHint) ||
 			strings.Contains(err.Error(), hidden) || strings.Contains(err.Error(), "execPlugins") {
 			t.Errorf("%v, want %s", err, want)
 		}

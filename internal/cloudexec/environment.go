@@ -28,18 +28,18 @@ func (e Environment) Digest() [sha256.Size]byte {
 }
 
 // Process reads a variable of the process that stands for the command; "": it has none.
-type Process func(name string) string
+type EnvLookup func(name string) string
 
 // Variable returns the first of the variables that has a value: the kubeconfig's, else the process's. An empty one
 // in the kubeconfig hides the process's of the same name. process may be nil.
-func (e Environment) Variable(process Process, names ...string) string {
+func (e Environment) Lookup(process EnvLookup, names ...string) string {
 	for _, name := range names {
 		if e[name] != "" {
 			return e[name]
 		}
 	}
 	for _, name := range names {
-		if _, hidden := e[name]; hidden || process == nil {
+		if _, masked := e[name]; masked || process == nil {
 			continue
 		}
 		if value := process(name); value != "" {

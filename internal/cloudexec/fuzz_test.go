@@ -17,12 +17,12 @@ func FuzzACommandIsUnderstoodOrRefusedWithoutBeingQuoted(f *testing.F) {
 		given := append(strings.Split(arguments, "\n"), secret)
 		c := Command{Name: name, Arguments: given, Environment: Environment{variable: value + hidden}}
 		if confined {
-			c.Confined = Secret
+			c.UntrustedSource = SecretStoreSource
 		}
-		if !c.Known() {
+		if !c.IsSupported() {
 			return
 		}
-		_, err := c.Read(nowhere)
+		_, err := c.Parse(nowhere)
 		if err != nil && strings.Contains(err.Error(), hidden) && !strings.Contains(variable, hidden) {
 			t.Errorf("%q %q: %v", name, given, err)
 		}

@@ -33,24 +33,24 @@ type GKE struct {
 	// gcloud.
 	Impersonate string
 	// Default: the plugin was told to use application default credentials. It reads none of gcloud's variables then.
-	Default bool
+	UseDefaultCredentials bool
 	// Environment of the command that would get the tokens.
 	Environment Environment
 }
 
 // Own tells whether the kubeconfig brings the whole identity itself. Whoever asks for the tokens has to leave out what
 // the process says of identities: it could win.
-func (r Request) Own() bool {
+func (r Request) IsSelfContained() bool {
 	switch {
 	case r.EKS != nil:
 		e := r.EKS.Environment
 		return r.EKS.Profile == "" && !e.Has("AWS_PROFILE", "AWS_DEFAULT_PROFILE") &&
 			e.Has("AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY") && e.Has("AWS_SECRET_ACCESS_KEY", "AWS_SECRET_KEY")
 	case r.GKE != nil:
-		return !r.GKE.Default && r.GKE.Environment.Has("CLOUDSDK_AUTH_ACCESS_TOKEN")
+		return !r.GKE.UseDefaultCredentials && r.GKE.Environment.Has("CLOUDSDK_AUTH_ACCESS_TOKEN")
 	case r.AKS != nil:
 		a, err := r.AKS.Resolve(nil)
-		return err == nil && a.Login == LoginServicePrincipal && a.Tenant != "" && a.Client != "" && a.Secret != ""
+		return err == nil && a.Login == LoginServicePrincipal && a.TenantID != "" && a.ClientID != "" && a.Secret != ""
 	}
 	return false
 }

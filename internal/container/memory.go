@@ -9,20 +9,20 @@ import (
 )
 
 // files are where Linux says how much memory a container may have: cgroups version 2, and 1.
-var files = []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"}
+var cgroupLimitFiles = []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"}
 
 // BoundMemory has Go collect earlier when the container's limit comes near, unless GOMEMLIMIT says it.
-func BoundMemory() {
+func SetMemoryLimit() {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
-	if limit := limit(files); limit > 0 {
+	if limit := readMemoryLimit(cgroupLimitFiles); limit > 0 {
 		debug.SetMemoryLimit(limit / 10 * 8)
 	}
 }
 
 // limit is what the first of the files says, in bytes; 0: there is none.
-func limit(files []string) int64 {
+func readMemoryLimit(files []string) int64 {
 	for _, file := range files {
 		content, _ := os.ReadFile(file)
 		// "max" and a number near 2^63 say that there is none.

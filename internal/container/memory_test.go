@@ -29,7 +29,7 @@ func TestTheLimitOfEitherVersionOfCgroupsCounts(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := limit(files); got != c.want {
+		if got := readMemoryLimit(files); got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
 		}
 	}

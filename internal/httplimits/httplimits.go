@@ -20,62 +20,62 @@ import (
 
 const (
 	// unreadBody is how long a body may take that no handler reads: net/http reads it to its end before it answers.
-	unreadBody = limits.UnreadBodyTime
+	bodyDrainTimeout = limits.UnreadBodyTime
 	// silence is how long a caller may send or read nothing before it counts as gone.
-	silence = limits.CallerSilence
+	clientIdleTimeout = limits.CallerSilence
 	// wholeBody is how long a request may take to arrive, however steadily it comes.
-	wholeBody = limits.RequestTime
+	requestReadTimeout = limits.RequestTime
 	// writeBytes is how much a caller has to read within silence.
-	writeBytes = 64 << 10
+	writeChunkBytes = 64 << 10
 )
 
 // limit limits the callers of a server that does not serve yet. connections is how many there may be at a time.
-func limit(server *http.Server, connections int) *crowd {
-	callers := &crowd{most: connections, idle: map[net.Conn]time.Time{}}
-	server.Handler = callers.patient(server.Handler)
-	server.ConnState = callers.changed
-	return callers
+func applyLimits(server *http.Server, maxConns int) *connTracker {
+	tracker := &connTracker{maxConns: maxConns, idleSince: map[net.Conn]time.Time{}}
+	server.Handler = tracker.withDeadlines(server.Handler)
+	server.ConnState = tracker.onStateChange
+	return tracker
 }
 
-func (c *crowd) patient(next http.Handler) http.Handler {
+func (c *connTracker) withDeadlines(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		control := http.NewResponseController(w)
+		controller := http.NewResponseController(w)
 		if r.Body != http.NoBody {
 			original := r.Body
 			r = r.WithContext(r.Context()) // net/http looks at the body of its own copy when it ends the request
-			limited := &body{
-				ReadCloser: original,
-				control:    control,
-				end:        time.Now().Add(wholeBody),
-				whole:      r.ProtoMajor == 1,
+			limited := &deadlineBody{
+				ReadCloser:      original,
+				controller:      controller,
+				deadline:        time.Now().Add(requestReadTimeout),
+				drainedByServer: r.ProtoMajor == 1,
 			}
-			if limited.whole {
-				_ = control.SetReadDeadline(time.Now().Add(unreadBody))
+			if limited.drainedByServer {
+				_ = controller.SetReadDeadline(time.Now().Add(bodyDrainTimeout))
 			}
 			r.Body = limited
 		}
 		// What the handler has written last leaves after it has returned.
-		defer func() { _ = control.SetWriteDeadline(time.Now().Add(silence)) }()
-		if c.leaving.Load() && r.ProtoMajor == 1 {
+		defer func() { _ = controller.SetWriteDeadline(time.Now().Add(clientIdleTimeout)) }()
+		if c.draining.Load() && r.ProtoMajor == 1 {
 			w.Header().Set("Connection", "close") // so that the caller's next request goes elsewhere
 		}
-		next.ServeHTTP(&answer{ResponseWriter: w, control: control}, r)
+		next.ServeHTTP(&deadlineWriter{ResponseWriter: w, controller: controller}, r)
 	})
 }
 
 // answer ends writes that the caller does not take. Between them there is no deadline: HTTP/2 would end a quiet stream.
-type answer struct {
+type deadlineWriter struct {
 	http.ResponseWriter
 
-	control *http.ResponseController
+	controller *http.ResponseController
 }
 
 // Write implements http.ResponseWriter. A large answer is written in parts, so that a slow caller has time for each.
-func (a *answer) Write(b []byte) (written int, err error) {
-	defer func() { _ = a.control.SetWriteDeadline(time.Time{}) }()
+func (a *deadlineWriter) Write(b []byte) (written int, err error) {
+	defer func() { _ = a.controller.SetWriteDeadline(time.Time{}) }()
 	for {
-		_ = a.control.SetWriteDeadline(time.Now().Add(silence))
-		n, err := a.ResponseWriter.Write(b[:min(len(b), writeBytes)])
+		_ = a.controller.SetWriteDeadline(time.Now().Add(clientIdleTimeout))
+		n, err := a.ResponseWriter.Write(b[:min(len(b), writeChunkBytes)])
 		written += n
 		if b = b[n:]; err != nil || len(b) == 0 {
 			return written, err
@@ -84,36 +84,36 @@ func (a *answer) Write(b []byte) (written int, err error) {
 }
 
 // Flush implements http.Flusher.
-func (a *answer) Flush() {
-	_ = a.control.SetWriteDeadline(time.Now().Add(silence))
-	_ = a.control.Flush() // the next write says what is wrong
-	_ = a.control.SetWriteDeadline(time.Time{})
+func (a *deadlineWriter) Flush() {
+	_ = a.controller.SetWriteDeadline(time.Now().Add(clientIdleTimeout))
+	_ = a.controller.Flush() // the next write says what is wrong
+	_ = a.controller.SetWriteDeadline(time.Time{})
 }
 
 // Unwrap lets http.ResponseController find the connection.
-func (a *answer) Unwrap() http.ResponseWriter { return a.ResponseWriter }
+func (a *deadlineWriter) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
 // body ends the reading of a request that does not come.
-type body struct {
+type deadlineBody struct {
 	io.ReadCloser
 
-	control *http.ResponseController
-	end     time.Time
+	controller *http.ResponseController
+	deadline   time.Time
 	// whole: net/http reads what the handler leaves, as HTTP/1 needs it, and the deadline has to hold then too.
-	whole bool
+	drainedByServer bool
 }
 
 // Read implements io.Reader.
-func (b *body) Read(p []byte) (int, error) {
-	until := time.Now().Add(silence)
-	if until.After(b.end) {
-		until = b.end
+func (b *deadlineBody) Read(p []byte) (int, error) {
+	deadline := time.Now().Add(clientIdleTimeout)
+	if deadline.After(b.deadline) {
+		deadline = b.deadline
 	}
-	_ = b.control.SetReadDeadline(until)
+	_ = b.controller.SetReadDeadline(deadline)
 	n, err := b.ReadCloser.Read(p)
 	// After the request net/http reads on to see whether the caller leaves, and a deadline would look as if it had.
-	if errors.Is(err, io.EOF) || !b.whole {
-		_ = b.control.SetReadDeadline(time.Time{})
+	if errors.Is(err, io.EOF) || !b.drainedByServer {
+		_ = b.controller.SetReadDeadline(time.Time{})
 	}
 	return n, err
 }

@@ -34,7 +34,7 @@ func serve(t *testing.T, connections int, handler http.HandlerFunc) *pair {
 	protocols.SetUnencryptedHTTP2(true)
 	p := &pair{t: t, listener: bufconn.Listen(4 << 10), ended: make(chan error, 1),
 		server: &http.Server{Handler: handler, Protocols: protocols, IdleTimeout: time.Hour}}
-	limit(p.server, connections)
+	applyLimits(p.server, connections)
 	go func() { p.ended <- p.server.Serve(p.listener) }()
 	return p
 }
@@ -132,11 +132,11 @@ func TestABodyThatComesForEverIsCutOff(t *testing.T) {
 		})
 		defer p.stop()
 		c := p.dial(post)
-		for began := time.Now(); len(took) == 0 && time.Since(began) < 2*wholeBody; {
+		for began := time.Now(); len(took) == 0 && time.Since(began) < 2*requestReadTimeout; {
 			time.Sleep(45 * time.Second)
 			_, _ = io.WriteString(c, "x") // it fails once the connection is closed
 		}
-		if got := <-took; got != wholeBody {
+		if got := <-took; got != requestReadTimeout {
 			t.Errorf("the request was given up after %s", got)
 		}
 		_ = c.Close()
@@ -157,7 +157,7 @@ func TestWhoDoesNotReadTheAnswerLosesTheConnection(t *testing.T) {
 		})
 		defer p.stop()
 		c := p.dial("GET / HTTP/1.1\r\nHost: x\r\n\r\n")
-		if got := <-took; got != silence {
+		if got := <-took; got != clientIdleTimeout {
 			t.Errorf("the answer was given up after %s", got)
 		}
 		_ = c.Close()

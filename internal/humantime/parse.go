@@ -11,12 +11,12 @@ import (
 const day = 24 * time.Hour
 
 // withDays matches a sign, a number of days and the rest of a duration.
-var withDays = regexp.MustCompile(`^([-+]?)([0-9.]+)d([0-9.].*)?$`)
+var daysPattern = regexp.MustCompile(`^([-+]?)([0-9.]+)d([0-9.].*)?$`)
 
 // Parse is like time.ParseDuration, but also accepts days of 24 hours as the first unit: "7d", "1d12h".
 func Parse(text string) (time.Duration, error) {
 	invalid := fmt.Errorf("invalid duration %q; use a value such as 30s, 90m, 2h or 7d", text)
-	parts := withDays.FindStringSubmatch(text)
+	parts := daysPattern.FindStringSubmatch(text)
 	if parts == nil {
 		d, err := time.ParseDuration(text)
 		if err != nil {

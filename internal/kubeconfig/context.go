@@ -217,7 +217,7 @@ func (d decoder) extensions(n *yaml.Node, c *Cluster) error {
 	for _, item := range n.Content {
 		var name string
 		var body *yaml.Node
-		err := d.fill(yamltree.Value(item), fields{"name": &name,
+		err := d.fill(yamltree.Resolve(item), fields{"name": &name,
 			"extension": func(n *yaml.Node) error { body = n; return nil }})
 		if err != nil {
 			return err
@@ -275,7 +275,7 @@ func (d decoder) exec(n *yaml.Node, e *Exec) error {
 			}
 			for _, item := range n.Content {
 				var v Variable
-				if err := d.fill(yamltree.Value(item), fields{"name": &v.Name, "value": &v.Value}); err != nil {
+				if err := d.fill(yamltree.Resolve(item), fields{"name": &v.Name, "value": &v.Value}); err != nil {
 					return err
 				}
 				e.Env = append(e.Env, v)

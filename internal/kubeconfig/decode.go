@@ -24,14 +24,14 @@ type decoder struct{ file *File }
 
 // members returns the keys of a mapping with their values.
 func (d decoder) members(n *yaml.Node) ([]yamltree.Key, error) {
-	n = yamltree.Value(n)
+	n = yamltree.Resolve(n)
 	switch {
 	case yamltree.IsNull(n):
 		return nil, nil
 	case n.Kind != yaml.MappingNode:
 		return nil, errNoKeys
 	}
-	all, wrong := yamltree.Keys(n, yamltree.Exactly)
+	all, wrong := yamltree.Keys(n, yamltree.CaseSensitive)
 	if wrong != nil {
 		return nil, errNoKeys
 	}
@@ -96,7 +96,7 @@ func (d decoder) stray(m yamltree.Key, into fields) {
 }
 
 func (d decoder) set(n *yaml.Node, to any) error {
-	n = yamltree.Value(n)
+	n = yamltree.Resolve(n)
 	if yamltree.IsNull(n) {
 		return nil
 	}
@@ -168,7 +168,7 @@ func (d decoder) entries(to *[]entry, body string) func(*yaml.Node) error {
 			return errors.New("expected a list")
 		}
 		for _, item := range n.Content {
-			item = yamltree.Value(item)
+			item = yamltree.Resolve(item)
 			e := entry{line: item.Line}
 			err := d.fill(item, fields{"name": &e.name, body: func(n *yaml.Node) error { e.body = n; return nil }})
 			if err != nil {

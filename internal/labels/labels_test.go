@@ -8,11 +8,11 @@ import (
 )
 
 func TestLabelsThatCannotBeWrittenAsNameAndValueAreRefused(t *testing.T) {
-	if err := labels.Check(map[string]string{"team": "a", "env": ""}); err != nil {
+	if err := labels.Validate(map[string]string{"team": "a", "env": ""}); err != nil {
 		t.Error(err)
 	}
 	for name, value := range map[string]string{"": "a", "a=b": "c", "a b": "c", "long": strings.Repeat("x", 256)} {
-		if err := labels.Check(map[string]string{name: value}); err == nil {
+		if err := labels.Validate(map[string]string{name: value}); err == nil {
 			t.Errorf("%q is taken", name)
 		}
 	}

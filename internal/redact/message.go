@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	omitted = "(details omitted: may contain Secret data)"
+	omittedNotice = "(details omitted: may contain Secret data)"
 
 	// These reasons stand in where the API server gave no known status reason.
 	reasonError       = "Error"
@@ -16,7 +16,7 @@ const (
 	reasonUnreachable = "Unreachable"
 
 	// Warning replaces the warnings of an operation that succeeded.
-	Warning = "Warning " + omitted
+	Warning = "Warning " + omittedNotice
 )
 
 // fixedMessage is the allow list: it returns the only text that is stored for a failure with the given reason.
@@ -27,9 +27,9 @@ func fixedMessage(reason string) string {
 		"AlreadyExists", "BadRequest", "Conflict", "Expired", "Forbidden", "Gone", "InternalError", "Invalid",
 		"MethodNotAllowed", "NotAcceptable", "NotFound", "RequestEntityTooLarge", "ServerTimeout", "ServiceUnavailable",
 		"StorageReadError", "Timeout", "TooManyRequests", "Unauthorized", "UnsupportedMediaType":
-		return reason + " " + omitted
+		return reason + " " + omittedNotice
 	}
-	return reasonError + " " + omitted
+	return reasonError + " " + omittedNotice
 }
 
 // Failure returns the message to store for a failure of an operation that may touch a Secret.
@@ -47,9 +47,9 @@ func Failure(f *linkv1.Failure) string {
 // StoredReason redacts the reason in a history row of an operation that may have touched a Secret.
 func StoredReason(outcome, reason string) string {
 	// The reasons of these outcomes are written by the bridge or the agent and never quote the cluster.
-	own := []string{"absent", "caller gone", "cancelled", "not_started", "refused", "result_lost", "unknown"}
+	safeOutcomes := []string{"absent", "caller gone", "cancelled", "not_started", "refused", "result_lost", "unknown"}
 	switch {
-	case reason == "" || slices.Contains(own, outcome):
+	case reason == "" || slices.Contains(safeOutcomes, outcome):
 		return reason
 	case outcome == "succeeded":
 		return Warning
@@ -59,7 +59,7 @@ func StoredReason(outcome, reason string) string {
 }
 
 // unconfirmed replaces a member's problem that is not recognized, which includes an unknown result.
-const unconfirmed = "Failed or unknown result, check the resource " + omitted
+const unconfirmedMessage = "Failed or unknown result, check the resource " + omittedNotice
 
 // StoredProblem redacts a member's problem in the journal of a group change that may have touched a Secret.
 func StoredProblem(problem string) string {
@@ -71,14 +71,14 @@ func StoredProblem(problem string) string {
 		status, _, _ = strings.Cut(rest, ")")
 		return fixedMessage(status)
 	}
-	return unconfirmed
+	return unconfirmedMessage
 }
 
 // Summary redacts the error of a group change that may have touched a Secret. The first line is the bridge's own and
 // says how many clusters have the change. The lines after it quote the members.
 func Summary(message string) string {
 	if first, _, more := strings.Cut(message, "\n"); more {
-		return first + "\n  " + omitted
+		return first + "\n  " + omittedNotice
 	}
 	return message
 }

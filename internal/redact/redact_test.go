@@ -98,7 +98,7 @@ func TestFailure_SurvivesRedactionOnRead(t *testing.T) {
 		"Unreachable": {Cause: linkv1.Failure_CAUSE_UNREACHABLE, Message: "hunter2"},
 		"UnknownKind": {Cause: linkv1.Failure_CAUSE_UNKNOWN_KIND, Message: "hunter2"},
 	} {
-		want += " " + omitted
+		want += " " + omittedNotice
 		if got := Failure(f); got != want || StoredReason("failed", got) != want || StoredProblem(got) != want {
 			t.Errorf("Failure(%v) = %q, want %q before and after a read", f, got, want)
 		}

@@ -9,13 +9,13 @@ import (
 	"unicode"
 )
 
-var plain = regexp.MustCompile(`^[A-Za-z0-9_./:@%+,-]+$`)
+var safeWordPattern = regexp.MustCompile(`^[A-Za-z0-9_./:@%+,-]+$`)
 
 // Word is a text as one word of a command line: as it is where it means nothing to a shell, otherwise quoted. A text
 // with characters that a terminal does not show is quoted as Bash, Zsh and ksh read it.
 func Word(text string) string {
 	switch {
-	case plain.MatchString(text):
+	case safeWordPattern.MatchString(text):
 		return text
 	case strings.IndexFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }) < 0:
 		return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"

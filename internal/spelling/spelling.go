@@ -5,9 +5,9 @@ import "strings"
 
 // Nearest returns the name that takes the fewest edits, whatever its letters' case, if these are fewer than limit; ""
 // if none does. Of several that are as near, it is the first.
-func Nearest(name string, known []string, limit int) string {
+func Nearest(name string, candidates []string, limit int) string {
 	best := ""
-	for _, candidate := range known {
+	for _, candidate := range candidates {
 		if d := Distance(strings.ToLower(name), strings.ToLower(candidate)); d < limit {
 			best, limit = candidate, d
 		}
@@ -26,7 +26,7 @@ func Distance(a, b string) int {
 		rows[1][j] = j
 	}
 	for i := 1; i <= len(a); i++ {
-		before, previous, row := rows[0], rows[1], rows[2]
+		secondPrevious, previous, row := rows[0], rows[1], rows[2]
 		row[0] = i
 		for j := 1; j <= len(b); j++ {
 			replace := previous[j-1]
@@ -35,10 +35,10 @@ func Distance(a, b string) int {
 			}
 			row[j] = min(replace, previous[j]+1, row[j-1]+1)
 			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				row[j] = min(row[j], before[j-2]+1)
+				row[j] = min(row[j], secondPrevious[j-2]+1)
 			}
 		}
-		rows = [3][]int{previous, row, before}
+		rows = [3][]int{previous, row, secondPrevious}
 	}
 	return rows[1][len(b)]
 }

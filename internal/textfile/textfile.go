@@ -52,7 +52,7 @@ func Read(file string) ([]byte, error) {
 
 // Secret returns what a file with a password, a token or a key holds: its text without line ends behind it. What is
 // no text stays as it is; a password may hold any bytes.
-func Secret(file string) (string, error) {
+func ReadSecret(file string) (string, error) {
 	content, err := os.ReadFile(file)
 	if err != nil {
 		return "", err
@@ -66,13 +66,13 @@ func Secret(file string) (string, error) {
 // DecodeFile is Decode for content that was read from a file; errors name it.
 func DecodeFile(file string, content []byte) ([]byte, error) {
 	text, err := Decode(content)
-	if wrong, is := err.(*Error); is { //nolint:errorlint // Decode wraps nothing
-		wrong.File = file
+	if textErr, ok := err.(*Error); ok { //nolint:errorlint // Decode wraps nothing
+		textErr.File = file
 	}
 	return text, err
 }
 
-const codePage = "invalid UTF-8, possibly from a legacy encoding such as Windows-1252; save the file as UTF-8"
+const invalidUTF8Message = "invalid UTF-8, possibly from a legacy encoding such as Windows-1252; save the file as UTF-8"
 
 // Decode returns a text as UTF-8 without byte-order marks, its lines ending in "\n". Errors are *Error.
 func Decode(content []byte) ([]byte, error) {
@@ -80,13 +80,13 @@ func Decode(content []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text = lineEnds(text)
-	for at := 0; at < len(text); {
-		r, size := utf8.DecodeRune(text[at:])
+	text = normalizeLines(text)
+	for offset := 0; offset < len(text); {
+		r, size := utf8.DecodeRune(text[offset:])
 		if r == utf8.RuneError && size <= 1 {
-			return nil, &Error{Line: 1 + bytes.Count(text[:at], []byte("\n")), Cause: codePage}
+			return nil, &Error{Line: 1 + bytes.Count(text[:offset], []byte("\n")), Cause: invalidUTF8Message}
 		}
-		at += size
+		offset += size
 	}
 	return text, nil
 }
@@ -98,22 +98,22 @@ func toUTF8(content []byte) ([]byte, error) {
 	copy(first[:], content)
 	switch {
 	case first[0] == 0 && first[1] == 0 && (first[2] == 0 || first[2] == 0xFE && first[3] == 0xFF):
-		return wide(content, binary.BigEndian)
+		return decodeUTF32(content, binary.BigEndian)
 	case first[2] == 0 && first[3] == 0 && (first[1] == 0 || first[0] == 0xFF && first[1] == 0xFE):
-		return wide(content, binary.LittleEndian)
+		return decodeUTF32(content, binary.LittleEndian)
 	case first[0] == 0xFE && first[1] == 0xFF, first[0] == 0:
-		return sixteen(content, binary.BigEndian)
+		return decodeUTF16(content, binary.BigEndian)
 	case first[0] == 0xFF && first[1] == 0xFE, first[1] == 0:
-		return sixteen(content, binary.LittleEndian)
+		return decodeUTF16(content, binary.LittleEndian)
 	}
 	return content, nil
 }
 
-const cutOff = "the file ends in the middle of a character and appears to be truncated"
+const truncatedMessage = "the file ends in the middle of a character and appears to be truncated"
 
-func sixteen(content []byte, order binary.ByteOrder) ([]byte, error) {
+func decodeUTF16(content []byte, order binary.ByteOrder) ([]byte, error) {
 	if len(content)%2 != 0 {
-		return nil, &Error{Cause: cutOff}
+		return nil, &Error{Cause: truncatedMessage}
 	}
 	units := make([]uint16, 0, len(content)/2)
 	for ; len(content) > 0; content = content[2:] {
@@ -122,9 +122,9 @@ func sixteen(content []byte, order binary.ByteOrder) ([]byte, error) {
 	return []byte(string(utf16.Decode(units))), nil
 }
 
-func wide(content []byte, order binary.ByteOrder) ([]byte, error) {
+func decodeUTF32(content []byte, order binary.ByteOrder) ([]byte, error) {
 	if len(content)%4 != 0 {
-		return nil, &Error{Cause: cutOff}
+		return nil, &Error{Cause: truncatedMessage}
 	}
 	text := make([]byte, 0, len(content)/4)
 	for ; len(content) > 0; content = content[4:] {
@@ -136,27 +136,27 @@ func wide(content []byte, order binary.ByteOrder) ([]byte, error) {
 	return text, nil
 }
 
-var mark = []byte("\uFEFF")
+var byteOrderMark = []byte("\uFEFF")
 
 // lineEnds makes every line end "\n", and takes away byte-order marks: they begin the text, and the lines where files
 // were joined.
-func lineEnds(text []byte) []byte {
-	if !bytes.Contains(text, mark) && !bytes.ContainsRune(text, '\r') {
+func normalizeLines(text []byte) []byte {
+	if !bytes.Contains(text, byteOrderMark) && !bytes.ContainsRune(text, '\r') {
 		return text
 	}
 	clean := make([]byte, 0, len(text))
-	for begins := true; len(text) > 0; {
+	for atLineStart := true; len(text) > 0; {
 		switch {
-		case begins && bytes.HasPrefix(text, mark):
-			text = text[len(mark):]
+		case atLineStart && bytes.HasPrefix(text, byteOrderMark):
+			text = text[len(byteOrderMark):]
 			continue
 		case text[0] == '\r':
 			clean = append(clean, '\n')
 			text = bytes.TrimPrefix(text[1:], []byte("\n"))
-			begins = true
+			atLineStart = true
 			continue
 		}
-		begins = text[0] == '\n'
+		atLineStart = text[0] == '\n'
 		clean = append(clean, text[0])
 		text = text[1:]
 	}

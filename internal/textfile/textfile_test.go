@@ -95,11 +95,11 @@ func TestASecretIsTheSameHoweverItsFileWasSaved(t *testing.T) {
 		if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := Secret(file); err != nil || got != want {
+		if got, err := ReadSecret(file); err != nil || got != want {
 			t.Errorf("%q: %q, %v", content, got, err)
 		}
 	}
-	if _, err := Secret(filepath.Join(t.TempDir(), "none")); !os.IsNotExist(err) {
+	if _, err := ReadSecret(filepath.Join(t.TempDir(), "none")); !os.IsNotExist(err) {
 		t.Error(err)
 	}
 }

@@ -16,58 +16,58 @@ import (
 // Document returns what is at the top of a YAML file that holds one document; nil: it holds nothing. Empty documents,
 // as "---" at the end leaves one, do not count. file is for messages.
 func Document(file string, content []byte) (*yaml.Node, error) {
-	all, err := Documents(file, content)
+	documents, err := Documents(file, content)
 	switch {
-	case err != nil || len(all) == 0:
+	case err != nil || len(documents) == 0:
 		return nil, err
-	case len(all) > 1:
-		return nil, &Error{File: file, Line: all[1].Line, Cause: "multiple YAML documents are not supported; merge them into one"}
+	case len(documents) > 1:
+		return nil, &Error{File: file, Line: documents[1].Line, Cause: "multiple YAML documents are not supported; merge them into one"}
 	}
-	return all[0], nil
+	return documents[0], nil
 }
 
 // Documents returns what is at the top of each document that is not empty. Characters of an old code page may stand
 // in comments.
 func Documents(file string, content []byte) ([]*yaml.Node, error) {
 	text, err := toUTF8(content)
-	if wrong, is := err.(*Error); is { //nolint:errorlint // toUTF8 wraps nothing
-		wrong.File = file
-		return nil, wrong
+	if textErr, ok := err.(*Error); ok { //nolint:errorlint // toUTF8 wraps nothing
+		textErr.File = file
+		return nil, textErr
 	}
-	text = lineEnds(text)
-	damaged := !utf8.Valid(text)
-	if damaged {
+	text = normalizeLines(text)
+	hasInvalidUTF8 := !utf8.Valid(text)
+	if hasInvalidUTF8 {
 		text = bytes.ToValidUTF8(text, []byte(string(utf8.RuneError)))
 	}
-	text = spaces(text)
+	text = replaceNoBreakSpaces(text)
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	var all []*yaml.Node
+	var documents []*yaml.Node
 	for {
 		var document yaml.Node
 		err := decoder.Decode(&document)
 		if errors.Is(err, io.EOF) {
-			return all, nil
+			return documents, nil
 		}
 		if err != nil {
-			return nil, notYAML(file, text, err)
+			return nil, syntaxError(file, text, err)
 		}
-		top := document.Content[0]
-		if line := replaced(&document); damaged && line > 0 {
-			return nil, &Error{File: file, Line: line, Cause: codePage}
+		root := document.Content[0]
+		if line := firstInvalidLine(&document); hasInvalidUTF8 && line > 0 {
+			return nil, &Error{File: file, Line: line, Cause: invalidUTF8Message}
 		}
-		if top.Kind != yaml.ScalarNode || top.Tag != "!!null" {
-			all = append(all, top)
+		if root.Kind != yaml.ScalarNode || root.Tag != "!!null" {
+			documents = append(documents, root)
 		}
 	}
 }
 
 // replaced is the first line on which a key or a value holds what stands for an unreadable character; 0: none does.
-func replaced(n *yaml.Node) int {
+func firstInvalidLine(n *yaml.Node) int {
 	if strings.ContainsRune(n.Value+n.Anchor, utf8.RuneError) {
 		return n.Line
 	}
-	for _, inner := range n.Content {
-		if line := replaced(inner); line > 0 {
+	for _, child := range n.Content {
+		if line := firstInvalidLine(child); line > 0 {
 			return line
 		}
 	}
@@ -80,34 +80,34 @@ var keyWithNoBreakSpace = regexp.MustCompile(`^([\s\x{A0}]*(?:-[\s\x{A0}]+)*[\w.
 
 // spaces makes spaces of the no-break spaces that a web page left before a key and behind it. Others may belong to a
 // value.
-func spaces(text []byte) []byte {
+func replaceNoBreakSpaces(text []byte) []byte {
 	if !bytes.Contains(text, []byte(noBreakSpace)) {
 		return text
 	}
 	var clean strings.Builder
 	for line := range strings.Lines(string(text)) {
 		line = keyWithNoBreakSpace.ReplaceAllString(line, "$1 ")
-		begins := len(line) - len(strings.TrimLeft(line, " "+noBreakSpace))
-		clean.WriteString(strings.ReplaceAll(line[:begins], noBreakSpace, " "))
-		clean.WriteString(line[begins:])
+		indent := len(line) - len(strings.TrimLeft(line, " "+noBreakSpace))
+		clean.WriteString(strings.ReplaceAll(line[:indent], noBreakSpace, " "))
+		clean.WriteString(line[indent:])
 	}
 	return []byte(clean.String())
 }
 
-var reportedLine = regexp.MustCompile(`^yaml: line (\d+): `)
+var errorLinePattern = regexp.MustCompile(`^yaml: line (\d+): `)
 
 // notYAML words a parser's error. The parser is a line off at times, and does not say what people cannot see.
-func notYAML(file string, text []byte, err error) error {
+func syntaxError(file string, text []byte, err error) error {
 	line := 1
-	if at := reportedLine.FindStringSubmatch(err.Error()); at != nil {
-		line, _ = strconv.Atoi(at[1]) // digits
+	if match := errorLinePattern.FindStringSubmatch(err.Error()); match != nil {
+		line, _ = strconv.Atoi(match[1]) // digits
 	}
 	lines := strings.Split(string(text), "\n")
 	for _, near := range []int{line, line + 1, line - 1} {
 		if near < 1 || near > len(lines) {
 			continue
 		}
-		if cause := unseen(lines[near-1]); cause != "" {
+		if cause := diagnoseLine(lines[near-1]); cause != "" {
 			return &Error{File: file, Line: near, Cause: "invalid YAML: " + cause}
 		}
 	}
@@ -115,12 +115,12 @@ func notYAML(file string, text []byte, err error) error {
 }
 
 // unseen tells what is wrong with a line that looks right.
-func unseen(line string) string {
-	begins := line[:len(line)-len(strings.TrimLeft(line, " \t"))]
+func diagnoseLine(line string) string {
+	indent := line[:len(line)-len(strings.TrimLeft(line, " \t"))]
 	switch {
-	case strings.Contains(begins, "\t"):
+	case strings.Contains(indent, "\t"):
 		return "the line is indented with a tab; use spaces"
-	case strings.HasPrefix(line[len(begins):], "```"):
+	case strings.HasPrefix(line[len(indent):], "```"):
 		return "the line is a Markdown code fence; remove it"
 	case strings.Contains(line, noBreakSpace):
 		return "the line contains a no-break space, which is common in text copied from web pages; replace it with a regular space"

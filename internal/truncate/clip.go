@@ -8,27 +8,27 @@ import (
 
 // Text returns a text of at most so many characters. One that was longer ends in "…". What is not UTF-8 is replaced by
 // U+FFFD, which databases and protobuf take.
-func Text(text string, characters int) string {
+func Text(text string, maxRunes int) string {
 	text = strings.ToValidUTF8(text, string(utf8.RuneError))
-	if len(text) <= characters {
+	if len(text) <= maxRunes {
 		return text
 	}
 	runes := []rune(text)
-	if len(runes) <= characters {
+	if len(runes) <= maxRunes {
 		return text
 	}
-	return string(runes[:characters-1]) + "…"
+	return string(runes[:maxRunes-1]) + "…"
 }
 
 // Bytes returns the beginning of a text that has room in so many bytes, in whole characters. What is not UTF-8 is
 // replaced as by Text.
-func Bytes(text string, limit int) string {
+func Bytes(text string, maxBytes int) string {
 	text = strings.ToValidUTF8(text, string(utf8.RuneError))
-	if len(text) <= limit {
+	if len(text) <= maxBytes {
 		return text
 	}
-	for !utf8.RuneStart(text[limit]) {
-		limit--
+	for !utf8.RuneStart(text[maxBytes]) {
+		maxBytes--
 	}
-	return text[:limit]
+	return text[:maxBytes]
 }

@@ -4,9 +4,9 @@ package versions
 import "runtime/debug"
 
 // Of is what the linker said (-X), that of the module or, for a build from a work tree, its commit.
-func Of(linked string) string {
-	if linked != "" {
-		return linked
+func Resolve(linkerVersion string) string {
+	if linkerVersion != "" {
+		return linkerVersion
 	}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {

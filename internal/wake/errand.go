@@ -4,47 +4,47 @@ import "sync"
 
 // Errand is work that comes now and then: a goroutine does it and ends, so that whoever has nothing to do costs
 // nothing.
-type Errand struct {
+type Worker struct {
 	// Do does everything that there is to do.
 	Do func()
 
-	mu                   sync.Mutex
-	running, again, over bool
-	goroutine            sync.WaitGroup
+	mu                        sync.Mutex
+	running, pending, stopped bool
+	wg                        sync.WaitGroup
 }
 
 // Up has everything done that there is to do. It does not wait.
-func (e *Errand) Up() {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+func (w *Worker) Notify() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	switch {
-	case e.over:
-	case e.running:
-		e.again = true
+	case w.stopped:
+	case w.running:
+		w.pending = true
 	default:
-		e.running = true
-		e.goroutine.Go(e.run)
+		w.running = true
+		w.wg.Go(w.run)
 	}
 }
 
-func (e *Errand) run() {
+func (w *Worker) run() {
 	for {
-		e.Do()
-		e.mu.Lock()
-		if !e.again {
-			e.running = false
-			e.mu.Unlock()
+		w.Do()
+		w.mu.Lock()
+		if !w.pending {
+			w.running = false
+			w.mu.Unlock()
 			return
 		}
-		e.again = false
-		e.mu.Unlock()
+		w.pending = false
+		w.mu.Unlock()
 	}
 }
 
 // End waits until what was begun is done. Nothing is done from then on.
-func (e *Errand) End() {
-	e.mu.Lock()
-	e.over = true
-	e.mu.Unlock()
-	e.goroutine.Wait()
+func (w *Worker) Stop() {
+	w.mu.Lock()
+	w.stopped = true
+	w.mu.Unlock()
+	w.wg.Wait()
 }

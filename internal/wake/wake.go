@@ -6,7 +6,7 @@ package wake
 func New() chan struct{} { return make(chan struct{}, 1) }
 
 // Up has the goroutine look (again).
-func Up(c chan<- struct{}) {
+func Notify(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

@@ -13,7 +13,7 @@ import (
 func TestCallsBeforeAGoroutineLooksAreOne(t *testing.T) {
 	c := wake.New()
 	for range 3 {
-		wake.Up(c) // would wait forever if it waited
+		wake.Notify(c) // would wait forever if it waited
 	}
 	<-c
 	select {
@@ -21,14 +21,14 @@ func TestCallsBeforeAGoroutineLooksAreOne(t *testing.T) {
 		t.Error("it is woken a second time")
 	default:
 	}
-	wake.Up(c)
+	wake.Notify(c)
 	<-c
 }
 
 func TestAnErrandMissesNothingAndLeavesNobodyBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var todo, done atomic.Int64
-		e := &wake.Errand{Do: func() {
+		e := &wake.Worker{Do: func() {
 			n := todo.Swap(0)
 			time.Sleep(time.Millisecond) // more comes meanwhile
 			done.Add(n)
@@ -38,18 +38,18 @@ func TestAnErrandMissesNothingAndLeavesNobodyBehind(t *testing.T) {
 			all.Go(func() {
 				for range 10 {
 					todo.Add(1)
-					e.Up()
+					e.Notify()
 					time.Sleep(300 * time.Microsecond)
 				}
 			})
 		}
 		all.Wait()
-		e.End()
+		e.Stop()
 		if n := done.Load(); n != 1000 {
 			t.Errorf("%d of 1000 done", n)
 		}
 		todo.Add(1)
-		e.Up()
+		e.Notify()
 		synctest.Wait()
 		if todo.Load() != 1 {
 			t.Error("something is done after the end")

@@ -49,26 +49,26 @@ func TestKeysAreASectionsOwnAndThenThoseThatItMerges(t *testing.T) {
 
 func TestAPathIsFoundWhateverItsLettersCase(t *testing.T) {
 	root := parse(t, "kubernetes:\n  Accounts: [a]\n")
-	if k := yamltree.At(root, "kubernetes", "accounts"); k == nil || k.Name.Line != 2 || len(k.Value.Content) != 1 {
+	if k := yamltree.Lookup(root, "kubernetes", "accounts"); k == nil || k.Name.Line != 2 || len(k.Value.Content) != 1 {
 		t.Errorf("%+v", k)
 	}
-	if k := yamltree.At(root, "kubernetes", "accounts", "name"); k != nil {
+	if k := yamltree.Lookup(root, "kubernetes", "accounts", "name"); k != nil {
 		t.Errorf("%+v", k)
 	}
-	if k := yamltree.At(nil, "kubernetes"); k != nil {
+	if k := yamltree.Lookup(nil, "kubernetes"); k != nil {
 		t.Errorf("%+v", k)
 	}
 }
 
 func TestAliasesThatHoldThemselvesOrMultiplyAreAnError(t *testing.T) {
-	if err := yamltree.Bounded(parse(t, "[&a [1, 2], *a, *a]"), 20); err != nil {
+	if err := yamltree.CheckAliases(parse(t, "[&a [1, 2], *a, *a]"), 20); err != nil {
 		t.Error(err)
 	}
 	for text, want := range map[string]string{
 		"a: &a [*a]": "line 1: an alias refers to itself",
 		"[&a [1, 2, 3, 4], &b [*a, *a, *a, *a], [*b, *b, *b, *b]]": "more than 50 values after expanding aliases",
 	} {
-		if err := yamltree.Bounded(parse(t, text), 50); err == nil || err.Error() != want {
+		if err := yamltree.CheckAliases(parse(t, text), 50); err == nil || err.Error() != want {
 			t.Errorf("%s: %v, want %s", text, err, want)
 		}
 	}

@@ -16,7 +16,7 @@ type fakeAssignments struct {
 	log *slog.Logger
 	// session must be set before the session runs.
 	session  *session.Session
-	syncTask wake.Errand
+	syncTask wake.Worker
 
 	mu       sync.Mutex
 	accounts map[string]session.Account
@@ -38,7 +38,7 @@ func (f *fakeAssignments) Assign(assign *linkv1.Assign) {
 	f.mu.Lock()
 	f.accounts[assign.GetAccount()] = a
 	f.mu.Unlock()
-	f.syncTask.Up()
+	f.syncTask.Notify()
 }
 
 // Drop implements session.Assignments.
@@ -46,7 +46,7 @@ func (f *fakeAssignments) Drop(account string) {
 	f.mu.Lock()
 	delete(f.accounts, account)
 	f.mu.Unlock()
-	f.syncTask.Up()
+	f.syncTask.Notify()
 }
 
 func (f *fakeAssignments) syncAccounts() {

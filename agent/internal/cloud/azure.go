@@ -62,12 +62,13 @@ func (c *Cloud) azureRequest(ctx context.Context, a AKS) (*http.Request, error) 
 	if a.Login == cloudexec.LoginManagedIdentity {
 		return c.managedIdentityRequest(ctx, a)
 	}
-	address := a.Authority + "/" + url.PathEscape(a.Tenant) + "/oauth2/v2.0/token"
-	form := url.Values{"grant_type": {"client_credentials"}, "client_id": {a.Client}, "scope": {a.Server + "/.default"}}
+	address := a.Authority + "/" + url.PathEscape(a.TenantID) + "/oauth2/v2.0/token"
+	form := url.Values{"grant_type": {"client_credentials"}, "client_id": {a.ClientID},
+		"scope": {a.ServerID + "/.default"}}
 	if a.Legacy && a.Login == cloudexec.LoginServicePrincipal {
-		address = a.Authority + "/" + url.PathEscape(a.Tenant) + "/oauth2/token?api-version=1.0"
+		address = a.Authority + "/" + url.PathEscape(a.TenantID) + "/oauth2/token?api-version=1.0"
 		form.Del("scope")
-		form.Set("resource", a.Server)
+		form.Set("resource", a.ServerID)
 	}
 	var assertion string
 	switch {
@@ -77,9 +78,9 @@ func (c *Cloud) azureRequest(ctx context.Context, a AKS) (*http.Request, error) 
 				"add the label azure.workload.identity/use to the pod")
 	case a.Login == cloudexec.LoginServicePrincipal && a.Secret == "" && a.Certificate == "":
 		return nil, errors.New("login method spn requires --client-secret or the environment variable AZURE_CLIENT_SECRET")
-	case a.Tenant == "":
+	case a.TenantID == "":
 		return nil, errors.New("missing tenant ID; pass --tenant-id to kubelogin or set AZURE_TENANT_ID")
-	case a.Client == "":
+	case a.ClientID == "":
 		return nil, errors.New("missing client ID; pass --client-id to kubelogin or set AZURE_CLIENT_ID")
 	case a.Login == cloudexec.LoginWorkloadIdentity:
 		content, err := os.ReadFile(a.TokenFile) // Read the file each time, because Kubernetes rotates it.
@@ -89,7 +90,7 @@ func (c *Cloud) azureRequest(ctx context.Context, a AKS) (*http.Request, error) 
 		assertion = strings.TrimSpace(string(content))
 	case a.Certificate != "": // kubelogin also prefers a certificate to a secret.
 		var err error
-		if assertion, err = certificateAssertion(a.Certificate, a.Client, address, time.Now()); err != nil {
+		if assertion, err = certificateAssertion(a.Certificate, a.ClientID, address, time.Now()); err != nil {
 			return nil, err
 		}
 	default:
@@ -111,7 +112,7 @@ func (c *Cloud) azureRequest(ctx context.Context, a AKS) (*http.Request, error) 
 // Service or Container Apps.
 func (c *Cloud) managedIdentityRequest(ctx context.Context, a AKS) (*http.Request, error) {
 	read := func(name string) string { return c.LookupVariable(a.Variables, name) }
-	query := url.Values{"api-version": {"2018-02-01"}, "resource": {a.Server}}
+	query := url.Values{"api-version": {"2018-02-01"}, "resource": {a.ServerID}}
 	header, value, resource := "Metadata", "true", "msi_res_id"
 	base := strings.TrimSuffix(cmp.Or(read("AZURE_POD_IDENTITY_AUTHORITY_HOST"), "http://169.254.169.254"), "/") +
 		"/metadata/identity/oauth2/token"
@@ -123,10 +124,10 @@ func (c *Cloud) managedIdentityRequest(ctx context.Context, a AKS) (*http.Reques
 		query.Set("api-version", "2019-08-01")
 		base, header, value, resource = endpoint, "X-IDENTITY-HEADER", secret, "mi_res_id"
 	}
-	if a.Client != "" {
-		query.Set("client_id", a.Client)
-	} else if a.Resource != "" {
-		query.Set(resource, a.Resource)
+	if a.ClientID != "" {
+		query.Set("client_id", a.ClientID)
+	} else if a.ResourceID != "" {
+		query.Set(resource, a.ResourceID)
 	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"?"+query.Encode(), nil)
 	if err != nil {

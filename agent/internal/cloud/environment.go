@@ -15,7 +15,7 @@ import (
 // LookupVariable returns the first of the named variables that has a value. The kubeconfig's environment takes
 // precedence over the process's.
 func (c *Cloud) LookupVariable(e Environment, names ...string) string {
-	return e.Variable(c.getenv, names...)
+	return e.Lookup(c.getenv, names...)
 }
 
 // Variables that configure connections to a provider. Go programs accept proxy variables in upper and lower case.

@@ -39,7 +39,7 @@ func (c *Cloud) GKETokens(g GKE) TokenFunc {
 			return Token{}, fmt.Errorf("google: %w", err)
 		}
 		accounts := g.Impersonate
-		if accounts == "" && !g.Default {
+		if accounts == "" && !g.UseDefaultCredentials {
 			accounts = c.LookupVariable(g.Environment, "CLOUDSDK_AUTH_IMPERSONATE_SERVICE_ACCOUNT")
 		}
 		if accounts == "" {
@@ -53,7 +53,7 @@ func (c *Cloud) GKETokens(g GKE) TokenFunc {
 // process's.
 func (c *Cloud) googleToken(ctx context.Context, g GKE) (Token, error) {
 	files := []string{"GOOGLE_APPLICATION_CREDENTIALS"}
-	if !g.Default {
+	if !g.UseDefaultCredentials {
 		files = []string{"CLOUDSDK_AUTH_CREDENTIAL_FILE_OVERRIDE", "GOOGLE_APPLICATION_CREDENTIALS"}
 		tokenVariables := []string{"CLOUDSDK_AUTH_ACCESS_TOKEN", "CLOUDSDK_AUTH_ACCESS_TOKEN_FILE"}
 		if !g.Environment.Has(files...) || g.Environment.Has(tokenVariables...) {
@@ -154,7 +154,7 @@ func (c *Cloud) GCSObject(ctx context.Context, bucket, object string) ([]byte, e
 		return nil, err
 	}
 	if emulator == "" {
-		token, err := c.GKETokens(GKE{Default: true})(ctx)
+		token, err := c.GKETokens(GKE{UseDefaultCredentials: true})(ctx)
 		if err != nil {
 			return nil, err
 		}

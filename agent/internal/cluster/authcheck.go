@@ -29,13 +29,13 @@ func needsAuthCheck(r *http.Request, response *http.Response) bool {
 
 // requestAuthCheck schedules an auth check without blocking.
 func (r *routeSet) requestAuthCheck() {
-	wake.Up(r.authCheckRequests)
+	wake.Notify(r.authCheckRequests)
 }
 
 // runAuthChecks checks the credentials on request until ctx is canceled. While the credentials are rejected, it retries
 // with backoff.
 func (c *Cluster) runAuthChecks(ctx context.Context) {
-	retry := backoff.Backoff{Base: c.timing.authCheckDelay, Maximum: c.timing.maxAuthCheckDelay}
+	retry := backoff.Backoff{Base: c.timing.authCheckDelay, Max: c.timing.maxAuthCheckDelay}
 	lastProblem := ""
 	for {
 		var retryTimer <-chan time.Time

@@ -54,7 +54,7 @@ func (e *eventExpiry) track(path string, object map[string]any, now time.Time) b
 	if !tracked {
 		heap.Push(&e.queue, expiryItem{expiresAt, path})
 		if e.queue[0].path == path {
-			wake.Up(e.headChanged)
+			wake.Notify(e.headChanged)
 		}
 	}
 	return true

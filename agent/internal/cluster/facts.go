@@ -55,7 +55,7 @@ func (f *factCollector) update(change func()) {
 	f.mu.Lock()
 	change()
 	f.mu.Unlock()
-	wake.Up(f.dirty)
+	wake.Notify(f.dirty)
 }
 
 func (f *factCollector) setProblem(key, text string) {

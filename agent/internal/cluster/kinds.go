@@ -22,7 +22,7 @@ func (c *Cluster) SetCachePolicy(policy *linkv1.CachePolicy) {
 	if same {
 		return
 	}
-	wake.Up(c.configChanged)
+	wake.Notify(c.configChanged)
 }
 
 func (c *Cluster) cachePolicy() *linkv1.CachePolicy {

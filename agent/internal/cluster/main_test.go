@@ -201,7 +201,7 @@ type fixture struct {
 	admin   dynamic.Interface
 	// namespace is unique to the test.
 	namespace string
-	logs      *logbuffer.Text
+	logs      *logbuffer.Buffer
 }
 
 var fixtureCount atomic.Int64
@@ -218,7 +218,7 @@ func newFixture(t *testing.T, kubeconfig string, configure func(*config.Account,
 	t.Helper()
 	f := &fixture{t: t, sink: newRecordingSink(), namespace: fmt.Sprintf("watch-%d-%d", os.Getpid()%1000,
 		fixtureCount.Add(1)),
-		logs: &logbuffer.Text{}}
+		logs: &logbuffer.Buffer{}}
 	loaded, err := clientcmd.LoadFromFile(kubeconfig)
 	if err != nil {
 		t.Fatal(err)

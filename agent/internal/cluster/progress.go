@@ -56,7 +56,7 @@ func (p *progress) markDropped() { p.update(func() { p.listStartedAt, p.dropped 
 
 // requestRelist requests a new list without blocking.
 func (p *progress) requestRelist() {
-	wake.Up(p.relistRequests)
+	wake.Notify(p.relistRequests)
 }
 
 // check evaluates condition with the lock held.

@@ -81,5 +81,5 @@ func (q *quota) remove(path string) {
 	if !q.overflowed {
 		return
 	}
-	wake.Up(q.refillRequests)
+	wake.Notify(q.refillRequests)
 }

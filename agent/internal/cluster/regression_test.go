@@ -116,7 +116,7 @@ func TestList_RetriesAfterHeaderTimeout(t *testing.T) {
 		})
 	short := *f.cluster.connection
 	short.headerTimeout = 200 * time.Millisecond
-	client, err := newInventoryClient(must.Within(t, time.Minute), &short)
+	client, err := newInventoryClient(must.Context(t, time.Minute), &short)
 	must.NoError(t, err)
 	src := &source{client: client, mapping: mapping}
 	_, timeout := src.request(acceptMetadataList).Param("labelSelector", selector).Stream(t.Context())

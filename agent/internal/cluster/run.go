@@ -67,8 +67,8 @@ func (r *watchHandle) stop() {
 func (r *watchManager) loop(ctx context.Context) {
 	defer r.stopAll()
 	c := r.cluster
-	retry := backoff.Backoff{Base: c.timing.retryDelay, Maximum: c.timing.maxRetryDelay}
-	unservedRetry := backoff.Backoff{Base: c.timing.retryDelay, Maximum: time.Minute}
+	retry := backoff.Backoff{Base: c.timing.retryDelay, Max: c.timing.maxRetryDelay}
+	unservedRetry := backoff.Backoff{Base: c.timing.retryDelay, Max: time.Minute}
 	for {
 		startedAt, changed := time.Now(), c.catalogs.changeSignal()
 		catalog, err := c.catalogs.get(ctx)
@@ -138,7 +138,7 @@ func (r *watchManager) waitForChange(ctx context.Context, changed <-chan struct{
 
 // requestRediscovery signals that the API server's kinds may have changed.
 func (c *Cluster) requestRediscovery() {
-	wake.Up(c.rediscoverRequests)
+	wake.Notify(c.rediscoverRequests)
 }
 
 // reconcile starts watches for the configured kinds that the API server serves, and stops the others. It reports the

@@ -14,7 +14,7 @@ import (
 // them. The watches that provide facts keep running.
 func (c *Cluster) SetStandby(standby bool) {
 	if c.standby.Swap(standby) != standby {
-		wake.Up(c.configChanged)
+		wake.Notify(c.configChanged)
 	}
 }
 

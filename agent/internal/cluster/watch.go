@@ -90,7 +90,7 @@ type kindWatch struct {
 func (w *kindWatch) run(ctx context.Context) {
 	defer w.cluster.facts.setProblem(w.problemKey(), "")
 	w.denials, w.eventCounter = map[string]*denial{}, w.cluster.shared.metrics.eventCounter(w.kind)
-	retry := backoff.Backoff{Base: w.cluster.timing.retryDelay, Maximum: w.cluster.timing.maxRetryDelay}
+	retry := backoff.Backoff{Base: w.cluster.timing.retryDelay, Max: w.cluster.timing.maxRetryDelay}
 	for ctx.Err() == nil {
 		live, err := w.listAndWatch(ctx)
 		if ctx.Err() != nil {
@@ -299,7 +299,7 @@ const maxServerErrors = 3
 
 // watchLoop watches from version and resumes whenever the watch ends. It returns when a relist is needed.
 func (w *kindWatch) watchLoop(ctx context.Context, src *source, version string, onStart func()) error {
-	retry := backoff.Backoff{Base: w.cluster.timing.retryDelay, Maximum: w.cluster.timing.maxRetryDelay}
+	retry := backoff.Backoff{Base: w.cluster.timing.retryDelay, Max: w.cluster.timing.maxRetryDelay}
 	serverErrors := 0
 	onProgress := func(revision string) {
 		w.state.markRecovered()

@@ -127,7 +127,7 @@ func (a *Account) validate() error {
 			`is not a valid kind; use a form such as "deployment" or "CronTab.stable.example.com"`,
 		),
 		a.validateNamespaced(),
-		labels.Check(a.Labels),
+		labels.Validate(a.Labels),
 	)
 }
 

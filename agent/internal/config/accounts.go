@@ -155,13 +155,13 @@ func (b *builder) withPosition(account *yaml.Node, problem error) error {
 	line, n := account.Line, account
 	for name := range strings.SplitSeq(problemKeyPattern.FindString(problem.Error()), ".") {
 		name, index, indexed := strings.Cut(strings.TrimSuffix(name, "]"), "[")
-		key := yamltree.At(n, name)
+		key := yamltree.Lookup(n, name)
 		if key == nil {
 			break
 		}
 		line, n = key.Name.Line, key.Value
 		if i, err := strconv.Atoi(index); indexed && err == nil && n.Kind == yaml.SequenceNode && i < len(n.Content) {
-			n = yamltree.Value(n.Content[i])
+			n = yamltree.Resolve(n.Content[i])
 			line = n.Line
 		}
 	}
@@ -229,12 +229,12 @@ func parseRawResources(n *yaml.Node) *linkv1.RawResources {
 	result := &linkv1.RawResources{}
 	for name, target := range map[string]*[]string{"kindExpressions": &result.KindExpressions,
 		"omitKindExpressions": &result.OmitKindExpressions} {
-		key := yamltree.At(n, name)
+		key := yamltree.Lookup(n, name)
 		if key == nil {
 			continue
 		}
 		for _, item := range append(slices.Clone(key.Value.Content), key.Value) {
-			if item = yamltree.Value(item); item.Kind == yaml.ScalarNode && item.Value != "" {
+			if item = yamltree.Resolve(item); item.Kind == yaml.ScalarNode && item.Value != "" {
 				*target = append(*target, item.Value)
 			}
 		}

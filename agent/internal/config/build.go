@@ -93,7 +93,7 @@ func build(trees []*tree, opts Options) (c *Config, missing, buildErr error) {
 		root = overlay(root, t.root)
 	}
 	accounts := accountNodes(root)
-	b.config.AccountsGiven = yamltree.At(root, "kubernetes", "accounts") != nil
+	b.config.AccountsGiven = yamltree.Lookup(root, "kubernetes", "accounts") != nil
 	for _, t := range trees {
 		for _, n := range accountNodes(t.root) {
 			b.sourceFile[n] = t.file
@@ -109,7 +109,7 @@ func build(trees []*tree, opts Options) (c *Config, missing, buildErr error) {
 		}
 	}
 	for _, n := range accounts {
-		if name := yamltree.At(n, "name"); name != nil && accountNamePattern.MatchString(name.Value.Value) {
+		if name := yamltree.Lookup(n, "name"); name != nil && accountNamePattern.MatchString(name.Value.Value) {
 			b.accountNames = append(b.accountNames, name.Value.Value)
 		}
 	}
@@ -129,7 +129,7 @@ func build(trees []*tree, opts Options) (c *Config, missing, buildErr error) {
 
 // accountNodes returns the nodes under kubernetes.accounts in a validated tree.
 func accountNodes(root *yaml.Node) []*yaml.Node {
-	if accounts := yamltree.At(root, strings.Split(accountsPath, ".")...); accounts != nil {
+	if accounts := yamltree.Lookup(root, strings.Split(accountsPath, ".")...); accounts != nil {
 		return accounts.Value.Content
 	}
 	return nil
@@ -165,7 +165,7 @@ func (b *builder) buildNotes(trees []*tree, activeAccounts []*yaml.Node) {
 			}
 			n := &b.config.Notes[i]
 			name := "?"
-			if v := yamltree.At(seen.account, "name"); v != nil {
+			if v := yamltree.Lookup(seen.account, "name"); v != nil {
 				name = v.Value.Value
 			}
 			switch maxListed := 5; {

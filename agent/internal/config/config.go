@@ -235,7 +235,7 @@ func (t TokenSource) Token() (Secret, error) {
 	if t.file == "" {
 		return t.value, nil
 	}
-	content, err := textfile.Secret(t.file)
+	content, err := textfile.ReadSecret(t.file)
 	if err != nil {
 		return "", fmt.Errorf(
 			"clouddriver.auth.tokenFile: %w; create an enrollment token with `fairlead token create` and mount it at this path", err)

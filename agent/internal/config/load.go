@@ -76,7 +76,7 @@ func Inspect(o Options) (c *Config, missing, loadErr error) {
 		trees = append(trees, t)
 	}
 	hasAccounts := slices.ContainsFunc(trees, func(t *tree) bool {
-		return yamltree.At(t.root, "kubernetes", "accounts") != nil
+		return yamltree.Lookup(t.root, "kubernetes", "accounts") != nil
 	})
 	envTree, err := treeFromEnvironment(o.Getenv, hasAccounts)
 	if err != nil {

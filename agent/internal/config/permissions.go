@@ -26,12 +26,12 @@ const noRolesMessage = "must not be empty; list the roles, or remove the setting
 func parsePermissions(n *yaml.Node) (map[string][]string, error) {
 	permissions := map[string][]string{}
 	var maps []*yaml.Node
-	switch n = yamltree.Value(n); n.Kind {
+	switch n = yamltree.Resolve(n); n.Kind {
 	case yaml.MappingNode:
 		maps = []*yaml.Node{n}
 	case yaml.SequenceNode:
 		for _, item := range n.Content {
-			maps = append(maps, yamltree.Value(item))
+			maps = append(maps, yamltree.Resolve(item))
 		}
 	default:
 		return nil, fmt.Errorf("permissions: expected READ, WRITE or EXECUTE with lists of roles, got %s", describeValue(n))
@@ -91,7 +91,7 @@ func addPermission(permissions map[string][]string, name, value *yaml.Node) erro
 	}
 	roles := make([]string, 0, len(value.Content))
 	for _, item := range value.Content {
-		role, err := parseRole(yamltree.Value(item))
+		role, err := parseRole(yamltree.Resolve(item))
 		if err != nil {
 			return fmt.Errorf("permissions.%s: %w", authorization, err)
 		}

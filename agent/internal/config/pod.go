@@ -37,7 +37,7 @@ func (b *builder) defaultPin() string {
 	if file == "" {
 		return ""
 	}
-	pin, err := textfile.Secret(file)
+	pin, err := textfile.ReadSecret(file)
 	if err != nil {
 		b.fail("clouddriver.tls.pin: %w", err)
 	}

@@ -46,10 +46,10 @@ func parseTree(file string, content []byte) (*tree, error) {
 	if err != nil || top == nil {
 		return t, err
 	}
-	if err := yamltree.Bounded(top, maxNodes); err != nil {
+	if err := yamltree.CheckAliases(top, maxNodes); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	t.root = yamltree.Value(top)
+	t.root = yamltree.Resolve(top)
 	if t.root.Kind != yaml.MappingNode {
 		return nil, fmt.Errorf("%s:%d: expected a mapping at the top level, got %s", file, t.root.Line, describeKind(t.root))
 	}
@@ -116,7 +116,7 @@ func (g keyOccurrence) duplicateMessage(second *yaml.Node) string {
 
 // canonicalValue returns a comparable form of a value that ignores quoting, so 'true' equals true.
 func canonicalValue(n *yaml.Node) string {
-	n = yamltree.Value(n)
+	n = yamltree.Resolve(n)
 	if n.Kind == yaml.ScalarNode {
 		return strconv.Quote(n.Value)
 	}
@@ -188,7 +188,7 @@ func (t *tree) removeBlankEntries(v *yaml.Node, path string) bool {
 	}
 	kept := make([]*yaml.Node, 0, len(v.Content))
 	for _, item := range v.Content {
-		if !isBlank(yamltree.Value(item)) {
+		if !isBlank(yamltree.Resolve(item)) {
 			kept = append(kept, item)
 			continue
 		}
@@ -206,13 +206,13 @@ func isBlank(n *yaml.Node) bool {
 	switch n.Kind {
 	case yaml.MappingNode:
 		for i := 1; i < len(n.Content); i += 2 {
-			if inner := yamltree.Value(n.Content[i]); !isBlank(inner) {
+			if inner := yamltree.Resolve(n.Content[i]); !isBlank(inner) {
 				return false
 			}
 		}
 		return true
 	case yaml.SequenceNode:
-		return !slices.ContainsFunc(n.Content, func(item *yaml.Node) bool { return !isBlank(yamltree.Value(item)) })
+		return !slices.ContainsFunc(n.Content, func(item *yaml.Node) bool { return !isBlank(yamltree.Resolve(item)) })
 	default:
 		return n.Value == "" || n.Value == "..." || yamltree.IsNull(n)
 	}
@@ -310,7 +310,7 @@ func coerceList(v *yaml.Node, s valueType, mismatch string) string {
 		return mismatch
 	}
 	for i, item := range v.Content {
-		item = yamltree.Value(item)
+		item = yamltree.Resolve(item)
 		v.Content[i] = item
 		inner := typeString
 		if s == typeMappingList {
@@ -334,7 +334,7 @@ func isZero(n *yaml.Node) bool {
 
 // isDeepZero reports whether n is zero, or a mapping that contains only zero values.
 func isDeepZero(n *yaml.Node) bool {
-	if n = yamltree.Value(n); n.Kind != yaml.MappingNode {
+	if n = yamltree.Resolve(n); n.Kind != yaml.MappingNode {
 		return isZero(n)
 	}
 	for i := 1; i < len(n.Content); i += 2 {

@@ -62,24 +62,24 @@ func (p Policy) isAllowed(command string) bool {
 // dynamicAccountTokens returns the token source for the exec section of a dynamic account's kubeconfig. The server's
 // TLS verification settings have already been checked.
 func (p Policy) dynamicAccountTokens(kubeContext *kubeconfigs.Context) (cloud.TokenFunc, error) {
-	terms, err := cloudexec.Dynamic(kubeContext)
+	terms, err := cloudexec.CheckDynamic(kubeContext)
 	if err != nil {
 		return nil, err
 	}
 	name := kubeContext.User.Exec.Command
-	if terms.Named && !p.isAllowed(name) {
+	if terms.RequiresAllowlist && !p.isAllowed(name) {
 		return nil, fmt.Errorf("exec: a dynamic account's kubeconfig can use %s only if kubernetes.execPlugins lists it. "+
 			"The server address does not prove who owns the server, "+
 			"so anyone who can add accounts could send the agent's tokens to any server. "+
-			"Add %q to kubernetes.execPlugins if you trust those users, or %s", name, name, cloudexec.WaysOut)
+			"Add %q to kubernetes.execPlugins if you trust those users, or %s", name, name, cloudexec.UnsupportedHint)
 	}
 	clouds := p.Cloud
-	if terms.Own {
+	if terms.SelfContained {
 		clouds = clouds.WithoutAgentIdentity()
 	}
-	request, err := cloudexec.Given(kubeContext.User.Exec).Read(clouds.Getenv)
+	request, err := cloudexec.DynamicCommand(kubeContext.User.Exec).Parse(clouds.Getenv)
 	if err != nil {
-		return nil, fmt.Errorf("exec: %w; %s", err, cloudexec.WaysOut)
+		return nil, fmt.Errorf("exec: %w; %s", err, cloudexec.UnsupportedHint)
 	}
 	return clouds.TokensFor(request), nil
 }
@@ -93,16 +93,16 @@ func allowPlugin(program *clientcmdapi.ExecConfig) {
 func (p Policy) builtinTokens(exec *clientcmdapi.ExecConfig, fromSecret bool) (cloud.TokenFunc, error) {
 	command := cloudexec.Command{Name: exec.Command, Arguments: exec.Args, Environment: cloudexec.Environment{}}
 	if fromSecret {
-		command.Confined = cloudexec.Secret
+		command.UntrustedSource = cloudexec.SecretStoreSource
 	}
 	for _, v := range exec.Env {
 		command.Environment[v.Name] = v.Value
 	}
-	if !command.Known() {
+	if !command.IsSupported() {
 		return nil, nil
 	}
-	request, err := command.Read(p.Cloud.Getenv)
-	var parseErr *cloudexec.NotUnderstood
+	request, err := command.Parse(p.Cloud.Getenv)
+	var parseErr *cloudexec.UnsupportedError
 	switch {
 	case errors.As(err, &parseErr):
 		return nil, fmt.Errorf("%w. To run the exec plugin instead of the built-in implementation, add the plugin to kubernetes.execPlugins", err)

@@ -185,7 +185,7 @@ func (r *Refresher) wait(ctx context.Context, d time.Duration) bool {
 
 // RequestRefresh triggers an early refresh. It is called when the API server rejects the credentials.
 func (r *Refresher) RequestRefresh() {
-	wake.Up(r.refreshRequests)
+	wake.Notify(r.refreshRequests)
 }
 
 // Current returns the last good Access, or nil if there is none, and the current problem, if any.

@@ -125,7 +125,7 @@ type watchReporter struct {
 func (reporter watchReporter) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := reporter.next.RoundTrip(r)
 	if err == nil && r.URL.Query().Has("watch") {
-		wake.Up(reporter.watching)
+		wake.Notify(reporter.watching)
 	}
 	return response, err
 }
@@ -173,7 +173,7 @@ func TestDelete_WaitsForFinalizerUntilDeadline(t *testing.T) {
 	if out := env.run(create(withFinalizer, "").op(env.agentNS)); out.exitCode != 0 {
 		t.Fatal(out.stderr)
 	}
-	ctx, expire := must.Overdue(t.Context())
+	ctx, expire := must.WithManualDeadline(t.Context())
 	outcomes := make(chan *linkv1.Outcome, 1)
 	go func() { outcomes <- env.executor.Run(ctx, del("cm", "held", "").op(env.agentNS), io.Discard) }()
 	must.Eventually(t, time.Minute, "its deletion has begun", func() bool {

@@ -187,7 +187,7 @@ func TestLogs_StopWaitingForPodAtDeadline(t *testing.T) {
 	env.mustKubectl(env.agentNS, deployment("empty", "i", 0, ""), "create", "-f", "-")
 	executor, watching := env.watchReportingExecutor()
 	executor.podTimeout = time.Hour
-	ctx, expire := must.Overdue(t.Context())
+	ctx, expire := must.WithManualDeadline(t.Context())
 	done := make(chan *linkv1.Outcome, 1)
 	go func() { done <- executor.Run(ctx, logs("deployment/empty").op(env.agentNS), &slowWriter{}) }()
 	must.Receive(t, time.Minute, "the watch for a pod", watching)

@@ -230,7 +230,7 @@ func (f *Fleet) removeAccount(m *managedAccount) {
 }
 
 func (f *Fleet) notifyChanged() {
-	wake.Up(f.changed)
+	wake.Notify(f.changed)
 }
 
 // debounceDelay is how long changes are batched before the session is updated. When 2,000 accounts read their

@@ -19,7 +19,7 @@ func (c *SecretCache) KeyPassword(auth *config.Identity) func() ([]byte, error) 
 		return c.Password(auth.ClientKeyPassword)
 	}
 	return func() ([]byte, error) {
-		content, err := textfile.Secret(auth.ClientKeyPasswordFile)
+		content, err := textfile.ReadSecret(auth.ClientKeyPasswordFile)
 		return []byte(content), err
 	}
 }

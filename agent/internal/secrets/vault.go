@@ -335,7 +335,7 @@ func (c *vaultClient) storeToken(requestedAt time.Time, t vaultToken, seconds in
 	c.mu.Lock()
 	c.token = t
 	c.mu.Unlock()
-	wake.Up(c.tokenChanged)
+	wake.Notify(c.tokenChanged)
 	return t
 }
 

@@ -203,7 +203,7 @@ func TestRun_ServesAllPortsAndStops(t *testing.T) {
 
 func TestServe_ClosesIncompleteRequests(t *testing.T) {
 	s := New(Options{Log: slog.New(slog.DiscardHandler)}, testSources())
-	httplimitstest.HalfRequest(t, "405", func(ctx context.Context, listener net.Listener) error {
+	httplimitstest.CheckPartialRequest(t, "405", func(ctx context.Context, listener net.Listener) error {
 		return s.serve(ctx, listener, nil, s.Handler())
 	})
 }

@@ -87,13 +87,13 @@ func (a *account) updateRecords(ctx context.Context, readAt time.Time, change fu
 	s, start := a.session, time.Now()
 	changes, err := change()
 	if len(changes) > 0 {
-		s.machine.PutRead(a.name, catslink.Changes(changes), readAt)
+		s.machine.PutRead(a.name, catslink.ChangesToProto(changes), readAt)
 		s.collectActions()
 	}
 	s.mu.Unlock()
 	s.metrics.renderLoop.Since(start)
 	if len(changes) > 0 {
-		wake.Up(s.wakeInventory)
+		wake.Notify(s.wakeInventory)
 	}
 	return err
 }
@@ -112,7 +112,7 @@ func (a *account) step(feed func(now time.Time)) {
 func (a *account) updateRecordsNoWait(change func(now time.Time) []cats.Change, after func(now time.Time)) {
 	a.step(func(now time.Time) {
 		if changes := change(now); len(changes) > 0 {
-			a.session.machine.Put(a.name, catslink.Changes(changes))
+			a.session.machine.Put(a.name, catslink.ChangesToProto(changes))
 		}
 		after(now)
 	})

@@ -41,10 +41,10 @@ func (s *Session) SetAccounts(accounts []Account, removed []string) error {
 	s.collectActions()
 	s.broadcastChange()
 	s.mu.Unlock()
-	wake.Up(s.wakeSession)
-	wake.Up(s.wakeInventory)
-	wake.Up(s.wakeOperation)
-	wake.Up(s.wakeActionLoop)
+	wake.Notify(s.wakeSession)
+	wake.Notify(s.wakeInventory)
+	wake.Notify(s.wakeOperation)
+	wake.Notify(s.wakeActionLoop)
 	return nil
 }
 

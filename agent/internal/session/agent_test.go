@@ -71,14 +71,14 @@ type testAgent struct {
 	*fakeBackend
 
 	t    *testing.T
-	log  *logbuffer.Text
+	log  *logbuffer.Buffer
 	stop context.CancelFunc
 	done chan error
 }
 
 func startAgent(t *testing.T, address string, edit func(*Config, *fakeBackend)) *testAgent {
 	t.Helper()
-	a := &testAgent{t: t, log: &logbuffer.Text{}, done: make(chan error, 1),
+	a := &testAgent{t: t, log: &logbuffer.Buffer{}, done: make(chan error, 1),
 		fakeBackend: &fakeBackend{sink: make(chan cluster.Sink, 1)}}
 	cfg := Config{Address: address, Plaintext: true, NoProxy: true, Token: func() (string, error) {
 		return "flt_of_the_test", nil

@@ -51,7 +51,7 @@ func marshalBatch(tb testing.TB, pods int) []byte {
 		if err != nil {
 			tb.Fatal(err)
 		}
-		frame.Changes = append(frame.Changes, catslink.Changes(changes)...)
+		frame.Changes = append(frame.Changes, catslink.ChangesToProto(changes)...)
 	}
 	message, err := proto.Marshal(&linkv1.InventoryUp{Account: "production-eu", Epoch: 1, Seq: 1,
 		Step: &linkv1.InventoryUp_Batch{Batch: frame}})

@@ -161,7 +161,7 @@ func (c *connection) close(end link.Disconnect) {
 	c.mu.Lock()
 	c.closing, c.disconnect = true, end
 	c.mu.Unlock()
-	wake.Up(c.session.wakeSession)
+	wake.Notify(c.session.wakeSession)
 }
 
 // markAccepted records that the bridge accepted the session, and passes on the secret for opening the other streams.

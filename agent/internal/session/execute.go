@@ -58,7 +58,7 @@ func (o *outputWriter) Write(p []byte) (int, error) {
 		o.session.mu.Unlock()
 		if available > 0 {
 			written += available
-			wake.Up(o.session.wakeOperation)
+			wake.Notify(o.session.wakeOperation)
 			continue
 		}
 		select {

@@ -15,10 +15,10 @@ func (s *Session) step(feed func(now time.Time)) {
 	s.collectActions()
 	s.broadcastChange()
 	s.mu.Unlock()
-	wake.Up(s.wakeSession)
-	wake.Up(s.wakeInventory)
-	wake.Up(s.wakeOperation)
-	wake.Up(s.wakeActionLoop)
+	wake.Notify(s.wakeSession)
+	wake.Notify(s.wakeInventory)
+	wake.Notify(s.wakeOperation)
+	wake.Notify(s.wakeActionLoop)
 }
 
 // collectActions drains the state machine's actions. Actions for the connection are applied immediately, because the
@@ -58,7 +58,7 @@ func nextFrame[F any](s *Session, next func() *F) *F {
 	hasActions := len(s.actions) > 0
 	s.mu.Unlock()
 	if hasActions {
-		wake.Up(s.wakeActionLoop)
+		wake.Notify(s.wakeActionLoop)
 	}
 	return frame
 }

@@ -25,14 +25,14 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	defer stop()
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
-	if err := command().ExecuteContext(ctx); err != nil {
+	if err := newRootCommand().ExecuteContext(ctx); err != nil {
 		fmt.Fprintf(os.Stderr, "fairlead-bridge: %s\n",
 			strings.ReplaceAll(logs.Legible(err.Error()), "\n", "\n                 "))
 		os.Exit(1)
 	}
 }
 
-func command() *cobra.Command {
+func newRootCommand() *cobra.Command {
 	var file string
 	root := &cobra.Command{
 		Use:   "fairlead-bridge",
@@ -142,13 +142,13 @@ Use this command to back up the keys from a container that has no shell.`,
 				return err
 			},
 		},
-		dropCommand())
+		newKeyDropCommand())
 	root.AddCommand(config, key)
 	return root
 }
 
-func dropCommand() *cobra.Command {
-	var yes bool
+func newKeyDropCommand() *cobra.Command {
+	var confirmed bool
 	drop := &cobra.Command{
 		Use:   "drop FILE",
 		Short: "Remove all but the newest key from a key file",
@@ -159,7 +159,7 @@ Keep a copy of the original file, because older database backups require the old
 		Example: `  fairlead-bridge key drop bridge.key --yes`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			if !yes {
+			if !confirmed {
 				return fmt.Errorf("dropping the older keys from %s makes any secrets still encrypted with them unreadable; "+
 					`run "fairlead key rotate --key-file %s" first, save a copy of the file so that you can `+
 					"restore older backups, and then rerun with --yes", args[0], shell.Word(args[0]))
@@ -172,17 +172,17 @@ Keep a copy of the original file, because older database backups require the old
 			return err
 		},
 	}
-	drop.Flags().BoolVar(&yes, "yes", false, "confirm that the older keys should be removed")
+	drop.Flags().BoolVar(&confirmed, "yes", false, "confirm that the older keys should be removed")
 	return drop
 }
 
-func run(ctx context.Context, file string, errors io.Writer) error {
-	container.BoundMemory()
+func run(ctx context.Context, file string, stderr io.Writer) error {
+	container.SetMemoryLimit()
 	cfg, err := bridge.LoadConfig(file)
 	if err != nil {
 		return err
 	}
-	log := bridge.NewLog(cfg, errors)
+	log := bridge.NewLog(cfg, stderr)
 	slog.SetDefault(log)
 	if cfg.Absent() {
 		log.Warn("configuration file not found; using environment variables only, and loading policies once the file exists",
@@ -195,10 +195,10 @@ func run(ctx context.Context, file string, errors io.Writer) error {
 	if err != nil {
 		return err
 	}
-	following, stop := context.WithCancel(context.WithoutCancel(ctx))
-	var follower sync.WaitGroup
-	follower.Go(func() { logs.FollowSignal(following, log) })
-	defer follower.Wait()
+	signalCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	var wg sync.WaitGroup
+	wg.Go(func() { logs.FollowSignal(signalCtx, log) })
+	defer wg.Wait()
 	defer stop()
 	return b.Run(b.Outliving(ctx))
 }

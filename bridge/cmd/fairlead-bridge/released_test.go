@@ -7,5 +7,5 @@ import (
 )
 
 func TestReleasedCommandsAreThere(t *testing.T) {
-	released.Check(t, "commands", released.Commands(command()))
+	released.Check(t, "commands", released.Commands(newRootCommand()))
 }

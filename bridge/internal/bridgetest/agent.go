@@ -28,11 +28,11 @@ type Agent struct {
 	frames chan *linkv1.SessionDown
 	t      testing.TB
 	// sending: one frame at a time.
-	sending sync.Mutex
+	sendMu sync.Mutex
 }
 
 // beat is how often it says that it lives: often enough for the bridge's agents.heartbeat.
-const beat = 5 * time.Second
+const heartbeatInterval = 5 * time.Second
 
 // Hello is what a good agent of this build says that serves some accounts.
 func Hello(name string, accounts ...string) *linkv1.Hello {
@@ -49,9 +49,9 @@ func Hello(name string, accounts ...string) *linkv1.Hello {
 }
 
 // Agent connects one, with a token for all accounts; it goes with the test or by Leave.
-func (b *Bridge) Agent(hello *linkv1.Hello) *Agent {
+func (b *Bridge) ConnectAgent(hello *linkv1.Hello) *Agent {
 	b.t.Helper()
-	return b.AgentWith(b.Token("*"), hello)
+	return b.ConnectAgentWithToken(b.Token("*"), hello)
 }
 
 // Token makes one for an agent.
@@ -66,7 +66,7 @@ func (b *Bridge) Token(accounts string) string {
 }
 
 // AgentWith connects one with a token, which may be of another bridge of the same database.
-func (b *Bridge) AgentWith(token string, hello *linkv1.Hello) *Agent {
+func (b *Bridge) ConnectAgentWithToken(token string, hello *linkv1.Hello) *Agent {
 	b.t.Helper()
 	conn, err := grpc.NewClient(b.Config.Agents.Address,
 		grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{InsecureSkipVerify: true})))
@@ -75,22 +75,22 @@ func (b *Bridge) AgentWith(token string, hello *linkv1.Hello) *Agent {
 	}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(b.t.Context()))
 	a := &Agent{t: b.t, client: agentv1.NewAgentServiceClient(conn), frames: make(chan *linkv1.SessionDown, 100)}
-	ended := make(chan struct{})
-	var beating sync.WaitGroup
+	done := make(chan struct{})
+	var heartbeats sync.WaitGroup
 	b.t.Cleanup(func() {
 		cancel()
-		<-ended
-		beating.Wait()
+		<-done
+		heartbeats.Wait()
 		_ = conn.Close()
 	})
 	a.stream, err = a.client.Session(metadata.AppendToOutgoingContext(ctx, "fairlead-token",
 		token), grpc.WaitForReady(true))
 	if err != nil {
-		close(ended)
+		close(done)
 		b.t.Fatal(err)
 	}
 	go func() {
-		defer close(ended)
+		defer close(done)
 		defer close(a.frames)
 		for {
 			frame, err := a.stream.Recv()
@@ -104,9 +104,9 @@ func (b *Bridge) AgentWith(token string, hello *linkv1.Hello) *Agent {
 			}
 		}
 	}()
-	a.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: hello}})
-	beating.Go(func() {
-		for backoff.Sleep(ctx, beat) == nil {
+	a.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: hello}})
+	heartbeats.Go(func() {
+		for backoff.Sleep(ctx, heartbeatInterval) == nil {
 			if a.send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{}}}) != nil {
 				return // the session has ended
 			}
@@ -116,7 +116,7 @@ func (b *Bridge) AgentWith(token string, hello *linkv1.Hello) *Agent {
 }
 
 // Say sends a frame.
-func (a *Agent) Say(frame *linkv1.SessionUp) {
+func (a *Agent) Send(frame *linkv1.SessionUp) {
 	a.t.Helper()
 	if err := a.send(frame); err != nil {
 		a.t.Fatal(err)
@@ -124,36 +124,36 @@ func (a *Agent) Say(frame *linkv1.SessionUp) {
 }
 
 func (a *Agent) send(frame *linkv1.SessionUp) error {
-	a.sending.Lock()
-	defer a.sending.Unlock()
+	a.sendMu.Lock()
+	defer a.sendMu.Unlock()
 	return a.stream.Send(frame)
 }
 
 // Hears waits for a frame that fits.
-func (a *Agent) Hears(what string, fits func(*linkv1.SessionDown) bool) *linkv1.SessionDown {
+func (a *Agent) WaitForFrame(what string, matches func(*linkv1.SessionDown) bool) *linkv1.SessionDown {
 	a.t.Helper()
-	limit := time.NewTimer(time.Minute)
-	defer limit.Stop()
+	timeout := time.NewTimer(time.Minute)
+	defer timeout.Stop()
 	for {
 		select {
 		case frame, open := <-a.frames:
 			if !open {
 				a.t.Fatalf("the session ended before %s came", what)
 			}
-			if fits(frame) {
+			if matches(frame) {
 				return frame
 			}
-		case <-limit.C:
+		case <-timeout.C:
 			a.t.Fatalf("%s did not come", what)
 		}
 	}
 }
 
 // Each answers the frames that come, until the session ends. It may run beside the test.
-func (a *Agent) Each(answer func(*linkv1.SessionDown) *linkv1.SessionUp) {
+func (a *Agent) HandleFrames(handle func(*linkv1.SessionDown) *linkv1.SessionUp) {
 	for frame := range a.frames {
-		if said := answer(frame); said != nil {
-			if err := a.send(said); err != nil {
+		if reply := handle(frame); reply != nil {
+			if err := a.send(reply); err != nil {
 				return // the session has ended
 			}
 		}
@@ -162,7 +162,7 @@ func (a *Agent) Each(answer func(*linkv1.SessionDown) *linkv1.SessionUp) {
 
 // Operate does operations until the session ends: each succeeds with this output. It is called before anything else is
 // heard.
-func (a *Agent) Operate(output string) {
+func (a *Agent) SucceedOperations(output string) {
 	a.t.Helper()
 	a.HandleOperations(func(*linkv1.Start) (string, *linkv1.Failure) { return output, nil })
 }
@@ -170,19 +170,19 @@ func (a *Agent) Operate(output string) {
 // HandleOperations is like Operate, but calls handle for each operation, one at a time. A nil failure means success.
 func (a *Agent) HandleOperations(handle func(*linkv1.Start) (output string, failure *linkv1.Failure)) {
 	a.t.Helper()
-	secret := a.Hears("the welcome", func(f *linkv1.SessionDown) bool {
+	secret := a.WaitForFrame("the welcome", func(f *linkv1.SessionDown) bool {
 		return f.GetWelcome() != nil
 	}).GetWelcome().GetSessionSecret()
 	ctx, cancel := context.WithCancel(a.stream.Context())
-	ended := make(chan struct{})
-	a.t.Cleanup(func() { cancel(); <-ended })
+	done := make(chan struct{})
+	a.t.Cleanup(func() { cancel(); <-done })
 	stream, err := a.client.Operations(metadata.AppendToOutgoingContext(ctx, "fairlead-session", secret))
 	if err != nil {
-		close(ended)
+		close(done)
 		a.t.Fatal(err)
 	}
 	go func() {
-		defer close(ended)
+		defer close(done)
 		for {
 			frame, err := stream.Recv()
 			if err != nil {
@@ -196,11 +196,11 @@ func (a *Agent) HandleOperations(handle func(*linkv1.Start) (output string, fail
 			if failure != nil {
 				outcome.Failures = []*linkv1.Failure{failure}
 			}
-			for _, said := range []*linkv1.OperationUp{
+			for _, reply := range []*linkv1.OperationUp{
 				{Id: frame.GetId(), Frame: &linkv1.OperationUp_Output{Output: &linkv1.Output{Data: []byte(output)}}},
 				{Id: frame.GetId(), Frame: &linkv1.OperationUp_Outcome{Outcome: outcome}},
 			} {
-				if stream.Send(said) != nil {
+				if stream.Send(reply) != nil {
 					return
 				}
 			}

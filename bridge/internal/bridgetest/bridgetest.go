@@ -28,14 +28,14 @@ type Bridge struct {
 	// URL of the admin endpoint.
 	URL string
 
-	t     testing.TB
-	token string
-	stop  context.CancelFunc
-	ended chan error
+	t      testing.TB
+	token  string
+	stop   context.CancelFunc
+	runErr chan error
 }
 
 // Configure makes a configuration with free ports and fresh files.
-func Configure(t testing.TB, dsn string) *config.Config {
+func NewConfig(t testing.TB, dsn string) *config.Config {
 	t.Helper()
 	dir := t.TempDir()
 	key := filepath.Join(dir, "key")
@@ -44,8 +44,8 @@ func Configure(t testing.TB, dsn string) *config.Config {
 	}
 	c, err := config.Parse("",
 		fmt.Appendf(nil, `{name: test-bridge, keyFile: %q, database: {dsn: %q}, plugin: {secretFile: %q, address: %q}, admin: {tokenFile: %q, address: %q}, agents: {address: %q}, peers: {address: "127.0.0.1:0"}, metrics: {address: %q}}`,
-			key, dsn, filepath.Join(dir, "secret"), address(t), filepath.Join(dir, "token"), address(t), address(t),
-			address(t)), func(string) (string, bool) { return "", false })
+			key, dsn, filepath.Join(dir, "secret"), freeAddress(t), filepath.Join(dir, "token"), freeAddress(t),
+			freeAddress(t), freeAddress(t)), func(string) (string, bool) { return "", false })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func Configure(t testing.TB, dsn string) *config.Config {
 }
 
 // address is a loopback address that nobody listens at, and that stays so until the bridge does.
-func address(t testing.TB) string {
+func freeAddress(t testing.TB) string {
 	t.Helper()
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(testenv.FreePort(t)))
 }
@@ -69,7 +69,7 @@ func RunVersion(t testing.TB, c *config.Config, version string) *Bridge {
 	t.Helper()
 	level := &slog.LevelVar{}
 	level.Set(slog.LevelDebug)
-	made, err := bridge.New(c, version, logs.New(t.Output(), logs.Options{
+	instance, err := bridge.New(c, version, logs.New(t.Output(), logs.Options{
 		Text:   true,
 		Level:  level,
 		Always: []string{"audit"},
@@ -78,8 +78,8 @@ func RunVersion(t testing.TB, c *config.Config, version string) *Bridge {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-	b := &Bridge{Config: c, URL: "http://" + c.Admin.Address, t: t, stop: stop, ended: make(chan error, 1)}
-	go func() { b.ended <- made.Run(ctx) }()
+	b := &Bridge{Config: c, URL: "http://" + c.Admin.Address, t: t, stop: stop, runErr: make(chan error, 1)}
+	go func() { b.runErr <- instance.Run(ctx) }()
 	t.Cleanup(func() {
 		if err := b.Stop(); err != nil {
 			t.Error(err)
@@ -92,8 +92,8 @@ func RunVersion(t testing.TB, c *config.Config, version string) *Bridge {
 func (b *Bridge) Stop() error {
 	b.stop()
 	select {
-	case err := <-b.ended:
-		b.ended <- err
+	case err := <-b.runErr:
+		b.runErr <- err
 		return err
 	case <-time.After(40 * time.Second):
 		return fmt.Errorf("the bridge has not stopped")
@@ -101,31 +101,31 @@ func (b *Bridge) Stop() error {
 }
 
 // As is the bridge as the holder of a token calls it.
-func (b *Bridge) As(token string) *Bridge {
-	as := *b
-	as.token = token
-	return &as
+func (b *Bridge) WithToken(token string) *Bridge {
+	clone := *b
+	clone.token = token
+	return &clone
 }
 
 // Get asks the admin endpoint, or another URL; the token is shown.
 func (b *Bridge) Get(path string) (code int, body string) {
 	b.t.Helper()
-	return b.ask(http.MethodGet, path, nil)
+	return b.doRequest(http.MethodGet, path, nil)
 }
 
 // Post calls a procedure of the admin endpoint with JSON.
 func (b *Bridge) Post(path, content string) (code int, body string) {
 	b.t.Helper()
-	return b.ask(http.MethodPost, path, strings.NewReader(content))
+	return b.doRequest(http.MethodPost, path, strings.NewReader(content))
 }
 
 // Ask makes a call with a body.
-func (b *Bridge) Ask(method, path, content string) (code int, body string) {
+func (b *Bridge) Do(method, path, content string) (code int, body string) {
 	b.t.Helper()
-	return b.ask(method, path, strings.NewReader(content))
+	return b.doRequest(method, path, strings.NewReader(content))
 }
 
-func (b *Bridge) ask(method, path string, content io.Reader) (code int, body string) {
+func (b *Bridge) doRequest(method, path string, content io.Reader) (code int, body string) {
 	b.t.Helper()
 	url := path
 	if strings.HasPrefix(path, "/") {
@@ -147,15 +147,15 @@ func (b *Bridge) ask(method, path string, content io.Reader) (code int, body str
 		return 0, err.Error()
 	}
 	defer func() { _ = response.Body.Close() }()
-	answer, err := io.ReadAll(response.Body)
+	responseBody, err := io.ReadAll(response.Body)
 	if err != nil {
 		b.t.Fatal(err)
 	}
-	return response.StatusCode, string(answer)
+	return response.StatusCode, string(responseBody)
 }
 
 // Until waits until f is true.
-func (b *Bridge) Until(what string, f func() bool) {
+func (b *Bridge) WaitFor(what string, f func() bool) {
 	b.t.Helper()
 	for deadline := time.Now().Add(time.Minute); !f(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
@@ -165,7 +165,7 @@ func (b *Bridge) Until(what string, f func() bool) {
 }
 
 // UntilReady waits until the bridge has started completely.
-func (b *Bridge) UntilReady() {
+func (b *Bridge) WaitForReady() {
 	b.t.Helper()
-	b.Until("the bridge is ready", func() bool { code, _ := b.Get("/readyz"); return code == http.StatusOK })
+	b.WaitFor("the bridge is ready", func() bool { code, _ := b.Get("/readyz"); return code == http.StatusOK })
 }

@@ -15,13 +15,13 @@ import (
 
 // Clouddriver plays the plugin of a Clouddriver with these accounts in its configuration, until the test ends: it
 // answers whenever the bridge asks for all.
-func (b *Bridge) Clouddriver(accounts ...map[string]any) {
+func (b *Bridge) StartFakePlugin(accounts ...map[string]any) {
 	b.t.Helper()
-	b.ClouddriverThatReads(nil, accounts...)
+	b.StartFakePluginWithCredentials(nil, accounts...)
 }
 
 // ClouddriverThatReads is Clouddriver, with the credentials to which definitions refer.
-func (b *Bridge) ClouddriverThatReads(credentials []*clouddriverv1.Credentials, accounts ...map[string]any) {
+func (b *Bridge) StartFakePluginWithCredentials(credentials []*clouddriverv1.Credentials, accounts ...map[string]any) {
 	b.t.Helper()
 	content, err := os.ReadFile(b.Config.Plugin.SecretFile)
 	if err != nil {
@@ -39,9 +39,9 @@ func (b *Bridge) ClouddriverThatReads(credentials []*clouddriverv1.Credentials, 
 		connect.WithProtoJSON())
 	authorization := "Bearer " + strings.TrimSpace(string(content))
 	ctx, stop := context.WithCancel(context.WithoutCancel(b.t.Context()))
-	ended := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
-		defer close(ended)
+		defer close(done)
 		request := connect.NewRequest(&clouddriverv1.WatchAccountsRequest{})
 		request.Header().Set("Authorization", authorization)
 		stream, err := client.WatchAccounts(ctx, request)
@@ -58,5 +58,5 @@ func (b *Bridge) ClouddriverThatReads(credentials []*clouddriverv1.Credentials, 
 			}
 		}
 	}()
-	b.t.Cleanup(func() { stop(); <-ended })
+	b.t.Cleanup(func() { stop(); <-done })
 }

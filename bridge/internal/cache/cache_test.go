@@ -345,7 +345,7 @@ func testAttachUnderLoad(t *testing.T, _ *storetest.Server, d *storetest.DB) {
 		b.mustWrite(account, epochs[i], putRowChange(account, podKey("p"), "first"))
 	}
 	// Each writer runs until it is fenced.
-	writing := must.Within(t, time.Minute)
+	writing := must.Context(t, time.Minute)
 	var wg sync.WaitGroup
 	for i := range accounts {
 		wg.Go(func() {

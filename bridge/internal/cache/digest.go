@@ -52,7 +52,7 @@ func (d *digestBatcher) fetch(ctx context.Context, table string, links bool, age
 	if !d.enqueue(table, links, agent, result) {
 		return store.Digest{}, ErrStopped
 	}
-	wake.Up(d.wake)
+	wake.Notify(d.wake)
 	select {
 	case a := <-result:
 		return a.digest, a.err

@@ -49,7 +49,7 @@ func (w *Writer) newItem(account string, change *linkv1.Change) (item, error) {
 	case *linkv1.Change_PutRow:
 		return w.newPutRowItem(account, c.PutRow)
 	case *linkv1.Change_DeleteRow:
-		return w.newRowItem(account, catslink.CatsKey(c.DeleteRow))
+		return w.newRowItem(account, catslink.KeyFromProto(c.DeleteRow))
 	case *linkv1.Change_PutLink:
 		it, err := w.newLinkItem(account, c.PutLink)
 		if err == nil {
@@ -64,7 +64,7 @@ func (w *Writer) newItem(account string, change *linkv1.Change) (item, error) {
 }
 
 func (w *Writer) newPutRowItem(account string, row *linkv1.Row) (item, error) {
-	key := catslink.CatsKey(row.GetKey())
+	key := catslink.KeyFromProto(row.GetKey())
 	it, err := w.newRowItem(account, key)
 	if err != nil {
 		return it, err
@@ -99,7 +99,7 @@ func (w *Writer) newRowItem(account string, key cats.Key) (item, error) {
 }
 
 func (w *Writer) newLinkItem(account string, l *linkv1.Link) (item, error) {
-	link := catslink.CatsLink(l)
+	link := catslink.LinkFromProto(l)
 	it := item{typ: link.From.Type, relType: string(link.To.Type), entryKey: link.ID(account)}
 	for _, t := range []cats.Type{link.From.Type, link.To.Type} {
 		if err := w.validateType(t); err != nil {

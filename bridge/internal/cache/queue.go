@@ -150,7 +150,7 @@ func (q *queue) schedule(aq *accountQueue) {
 
 // wakeWorker wakes one worker. If the channel is full, all workers are already about to check the queue.
 func (q *queue) wakeWorker() {
-	wake.Up(q.wake)
+	wake.Notify(q.wake)
 }
 
 // isIdle reports whether the account has no queued or running tasks.

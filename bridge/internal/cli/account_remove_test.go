@@ -20,7 +20,7 @@ func addInactiveAccount(t *testing.T, name string) {
 
 func TestAccountRemove_HandlesEveryKindOfAccount(t *testing.T) {
 	b, d := useBridge(t, "test")
-	b.Agent(bridgetest.Hello("agent-1", "a-live"))
+	b.ConnectAgent(bridgetest.Hello("agent-1", "a-live"))
 	for _, name := range []string{"a-gone", "b-gone"} {
 		d.Exec(t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
 VALUES ('`+name+`', '`+name+`', '{"name":"`+name+`"}', '{}', 'agent-2', 1000, FALSE, 1)`)
@@ -30,7 +30,7 @@ VALUES ('`+name+`', '`+name+`', '{"name":"`+name+`"}', '{}', 'agent-2', 1000, FA
 	}
 	awaitAccounts := func(want string) {
 		t.Helper()
-		b.Until("the accounts are "+want, func() bool {
+		b.WaitFor("the accounts are "+want, func() bool {
 			out, _ := runCLI(t, "account list -o name")
 			return strings.Join(strings.Fields(out), " ") == want
 		})

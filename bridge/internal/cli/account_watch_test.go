@@ -12,7 +12,7 @@ import (
 
 func TestAccountWatch_SurvivesABridgeRestart(t *testing.T) {
 	b, _ := useBridge(t, "test")
-	b.Agent(bridgetest.Hello("agent-1", "prod"))
+	b.ConnectAgent(bridgetest.Hello("agent-1", "prod"))
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	o, writes, done := &cmdutil.Options{IsTerminal: func(any) bool {
@@ -42,7 +42,7 @@ func TestAccountWatch_SurvivesABridgeRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	await("Cannot list accounts; retrying")
-	bridgetest.Run(t, b.Config).UntilReady()
+	bridgetest.Run(t, b.Config).WaitForReady()
 	await("Reconnected.")
 	await("prod Disconnected")
 	expectOutput(t, "account remove prod --yes", 0)

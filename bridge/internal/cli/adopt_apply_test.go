@@ -45,7 +45,7 @@ func newAdoptFixture(t *testing.T) *adoptFixture {
 		accounts = append(accounts, map[string]any{"name": fmt.Sprint("own-", n+1),
 			"kubeconfigContents": testKubeconfig})
 	}
-	a.Clouddriver(accounts...)
+	a.StartFakePlugin(accounts...)
 	a.connectAgent("eu")
 	target, err := url.Parse(a.URL)
 	must.NoError(t, err)

@@ -15,8 +15,8 @@ func TestAdopt_PlansEachClouddriverAccount(t *testing.T) {
 	account := func(name, kubeconfig string) map[string]any {
 		return map[string]any{"name": name, "kubeconfigContents": kubeconfig, "cacheThreads": 1.0}
 	}
-	f.Clouddriver(account("own-1", testKubeconfig), account("own-2", testKubeconfig), account("own-3", testKubeconfig),
-		account("own-exec", exec), account("own-exec-2", exec),
+	f.StartFakePlugin(account("own-1", testKubeconfig), account("own-2", testKubeconfig),
+		account("own-3", testKubeconfig), account("own-exec", exec), account("own-exec-2", exec),
 		map[string]any{"name": "own-file", "kubeconfigFile": "/etc/k"})
 	f.connectAgent("eu")
 

@@ -17,10 +17,10 @@ import (
 )
 
 func TestAgentJoin_WarnsIfAddressIsNotInCertificate(t *testing.T) {
-	c := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
+	c := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	c.Agents.TLSNames = []string{"grpc.spinnaker.svc", "192.0.2.7"}
 	b := bridgetest.Run(t, c)
-	b.UntilReady()
+	b.WaitForReady()
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
 	for address, warns := range map[string]bool{
@@ -87,10 +87,10 @@ func TestAgentJoin_ExportsOnlyYAMLAndWarnsOnStandardError(t *testing.T) {
 }
 
 func TestAgentJoin_FlagsOverrideBridgeRegistry(t *testing.T) {
-	c := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
+	c := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	c.Agents.Registry, c.Agents.ImagePullSecret = "registry.example.com/fairlead", "pull"
 	b := bridgetest.Run(t, c)
-	b.UntilReady()
+	b.WaitForReady()
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
 	for _, test := range []struct{ flags, registry, secret string }{

@@ -10,12 +10,12 @@ import (
 
 func TestAgentList_WarnsIfDatabaseIsUnreadable(t *testing.T) {
 	b, d := useBridge(t, "v1.0.0")
-	b.Agent(bridgetest.Hello("agent-1", "prod"))
+	b.ConnectAgent(bridgetest.Hello("agent-1", "prod"))
 	listedWithoutWarning := func() bool {
 		out, _ := runCLI(t, "agent list")
 		return strings.Contains(out, "agent-1") && !strings.Contains(out, "warning")
 	}
-	b.Until("the agent is listed", listedWithoutWarning)
+	b.WaitFor("the agent is listed", listedWithoutWarning)
 	d.Exec(t, "RENAME TABLE fairlead_agent TO away")
 	out, code := runCLI(t, "agent list")
 	if code != 0 || !strings.Contains(out, "agent-1") ||
@@ -23,7 +23,7 @@ func TestAgentList_WarnsIfDatabaseIsUnreadable(t *testing.T) {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
 	d.Exec(t, "RENAME TABLE away TO fairlead_agent")
-	b.Until("the warning is gone", listedWithoutWarning)
+	b.WaitFor("the warning is gone", listedWithoutWarning)
 }
 
 func TestAgents_AreSortedByName(t *testing.T) {

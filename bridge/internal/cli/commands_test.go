@@ -56,23 +56,23 @@ func useBridge(t *testing.T, version string) (*bridgetest.Bridge, *storetest.DB)
 func startBridge(t *testing.T, version string) (*bridgetest.Bridge, *storetest.DB) {
 	t.Helper()
 	d := storetest.Start(t).NewDatabase(t)
-	b := bridgetest.RunVersion(t, bridgetest.Configure(t, d.DSN), version)
-	b.UntilReady()
+	b := bridgetest.RunVersion(t, bridgetest.NewConfig(t, d.DSN), version)
+	b.WaitForReady()
 	return b, d
 }
 
 func TestAccount_ShowPauseAndEvict(t *testing.T) {
 	b, d := useBridge(t, "v1.1.0")
-	agent := b.Agent(bridgetest.Hello("agent-1", "prod", "ill"))
+	agent := b.ConnectAgent(bridgetest.Hello("agent-1", "prod", "ill"))
 	attached := map[string]bool{}
-	agent.Hears("the attach of both", func(f *linkv1.SessionDown) bool {
+	agent.WaitForFrame("the attach of both", func(f *linkv1.SessionDown) bool {
 		attached[f.GetAttached().GetAccount()] = true
 		return attached["prod"] && attached["ill"]
 	})
 	reportedAt := time.Now()
-	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "ill",
+	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "ill",
 		Problem: `pods is forbidden: User "x" cannot list resource`}}})
-	b.Until("the problem is listed", func() bool {
+	b.WaitFor("the problem is listed", func() bool {
 		out, _ := runCLI(t, "account list")
 		return strings.Contains(out, "forbidden")
 	})
@@ -112,7 +112,7 @@ func TestAccount_ShowPauseAndEvict(t *testing.T) {
 
 	expect("account pause nobody", cmdutil.ExitNotFound)
 	expect("account pause prod", 0, "Paused cache updates for account prod")
-	agent.Hears("the detach of prod", func(f *linkv1.SessionDown) bool {
+	agent.WaitForFrame("the detach of prod", func(f *linkv1.SessionDown) bool {
 		return f.GetDetached().GetAccount() == "prod"
 	})
 	expect("account show prod", 0, "HEALTH         Paused", "Deployments still work", "fairlead account resume prod")
@@ -123,7 +123,7 @@ func TestAccount_ShowPauseAndEvict(t *testing.T) {
 	}
 	expect("account resume none-*", cmdutil.ExitNotFound, "no paused or released account matches none-*")
 	expect("account resume pr*", 0, "Resumed account prod.")
-	agent.Hears("the attach of prod after its pause", func(f *linkv1.SessionDown) bool {
+	agent.WaitForFrame("the attach of prod after its pause", func(f *linkv1.SessionDown) bool {
 		return f.GetAttached().GetAccount() == "prod"
 	})
 	expect("account list", 0, "Connected")
@@ -149,7 +149,7 @@ func TestUnsupportedAgent_IsRejectedAndReported(t *testing.T) {
 	b, _ := useBridge(t, "test")
 	old := bridgetest.Hello("relic", "prod")
 	old.Capability = 0
-	closeFrame := b.Agent(old).Hears("the rejection", func(f *linkv1.SessionDown) bool {
+	closeFrame := b.ConnectAgent(old).WaitForFrame("the rejection", func(f *linkv1.SessionDown) bool {
 		return f.GetClose() != nil
 	}).GetClose()
 	if closeFrame.GetCode() != linkv1.Close_CODE_REFUSED ||
@@ -157,11 +157,11 @@ func TestUnsupportedAgent_IsRejectedAndReported(t *testing.T) {
 			`agent version "v1.0.0" has capability level 0, but this bridge requires at least 2; upgrade the agent`) {
 		t.Error(closeFrame)
 	}
-	b.Agent(bridgetest.Hello("fresh", "prod")).Hears("the welcome", func(f *linkv1.SessionDown) bool {
+	b.ConnectAgent(bridgetest.Hello("fresh", "prod")).WaitForFrame("the welcome", func(f *linkv1.SessionDown) bool {
 		return f.GetWelcome() != nil
 	})
 	for args, want := range map[string]bool{"agent list --outdated": false, "agent list": true} {
-		b.Until("the agents are listed", func() bool {
+		b.WaitFor("the agents are listed", func() bool {
 			out, _ := runCLI(t, "agent list")
 			return strings.Contains(out, "fresh")
 		})
@@ -182,7 +182,7 @@ func TestUnsupportedAgent_IsRejectedAndReported(t *testing.T) {
 		t.Error("the outdated agent is missing from the metrics")
 	}
 	upgraded := bridgetest.Hello("relic", "prod")
-	b.Agent(upgraded).Hears("the welcome of the upgraded agent", func(f *linkv1.SessionDown) bool {
+	b.ConnectAgent(upgraded).WaitForFrame("the welcome of the upgraded agent", func(f *linkv1.SessionDown) bool {
 		return f.GetWelcome() != nil
 	})
 	if out, _ := runCLI(t, "agent list --outdated"); !strings.Contains(out, "No agent needs an upgrade") {
@@ -257,8 +257,8 @@ func TestExitCodes_MatchDocumentation(t *testing.T) {
 	if out, _ := runCLI(t, cobra.ShellCompRequestCmd+" status --output "); !strings.Contains(out, "wide") {
 		t.Error(out)
 	}
-	b.Agent(bridgetest.Hello("agent-1", "prod-eu"))
-	b.Until("accounts are completed", func() bool {
+	b.ConnectAgent(bridgetest.Hello("agent-1", "prod-eu"))
+	b.WaitFor("accounts are completed", func() bool {
 		out, _ := runCLI(t, cobra.ShellCompRequestCmd+" account show p")
 		return strings.Contains(out, "prod-eu\tHealthy")
 	})
@@ -331,7 +331,7 @@ func TestColorize_ColorsOnlyTerminals(t *testing.T) {
 func TestSupportBundle_HasDiagnosticsAndNoSecrets(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
 	dsn := d.RestrictedDSN(t)
-	c := bridgetest.Configure(t, dsn)
+	c := bridgetest.NewConfig(t, dsn)
 	password := regexp.MustCompile(`:([^@]+)@`).FindStringSubmatch(dsn)[1]
 	if err := os.WriteFile(c.Admin.TokenFile, []byte("fla_plantedAdminToken0123456789\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -344,7 +344,7 @@ func TestSupportBundle_HasDiagnosticsAndNoSecrets(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := bridgetest.Run(t, c)
-	b.UntilReady()
+	b.WaitForReady()
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
 	// Put secrets wherever they could leak: a description, an operation's reason, an account's problem and a rejected
@@ -358,14 +358,14 @@ func TestSupportBundle_HasDiagnosticsAndNoSecrets(t *testing.T) {
 	runCLI(t, "token create --accounts * --description password=hunter2hunter2")
 	d.Exec(t, `INSERT INTO fairlead_operation (id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, duration_ms, server_ms, outcome, reason)
  VALUES ('op-1', 'prod', 'apply', 'secret default/x', TRUE, 'u', '', 'b', 'a', 1, 1, 1, 1, 'failed', 'Bearer hunter2hunter2 -----BEGIN PRIVATE KEY-----hunter2hunter2')`)
-	agent := b.Agent(bridgetest.Hello("agent-1", "prod"))
-	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "prod",
+	agent := b.ConnectAgent(bridgetest.Hello("agent-1", "prod"))
+	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "prod",
 		Problem: `Get "https://u:hunter2hunter2@10.0.0.1": no route; token=` + password}}})
-	b.Until("the problem is known", func() bool {
+	b.WaitFor("the problem is known", func() bool {
 		out, _ := runCLI(t, "account list")
 		return strings.Contains(out, "no route")
 	})
-	b.As("flt_hunter2hunter2").Get("/debug/pprof/")
+	b.WithToken("flt_hunter2hunter2").Get("/debug/pprof/")
 
 	file := filepath.Join(t.TempDir(), "bundle.tar.gz")
 	if out, code := runCLI(t, "support-bundle -f "+file); code != 0 || !strings.Contains(out, "Review the contents") {
@@ -470,10 +470,12 @@ func TestAgents_AllSupportedCapabilitiesAreServed(t *testing.T) {
 		name, account := fmt.Sprintf("agent-%d", capability), fmt.Sprintf("account-%d", capability)
 		hello := bridgetest.Hello(name, account)
 		hello.Capability, hello.MinimumCapability = uint32(capability), uint32(capability)
-		agent := b.Agent(hello)
-		agent.Hears("the welcome", func(f *linkv1.SessionDown) bool { return f.GetWelcome() != nil })
-		agent.Hears("the attach", func(f *linkv1.SessionDown) bool { return f.GetAttached().GetAccount() == account })
-		b.Until("the agent is listed", func() bool {
+		agent := b.ConnectAgent(hello)
+		agent.WaitForFrame("the welcome", func(f *linkv1.SessionDown) bool { return f.GetWelcome() != nil })
+		agent.WaitForFrame("the attach", func(f *linkv1.SessionDown) bool {
+			return f.GetAttached().GetAccount() == account
+		})
+		b.WaitFor("the agent is listed", func() bool {
 			out, _ := runCLI(t, "agent list")
 			return strings.Contains(out, name)
 		})

@@ -188,10 +188,10 @@ func TestDiscovery_ThroughRealAPIServer(t *testing.T) {
 	f := &clusterFixture{admin: testenv.Kube(t).Kubeconfig}
 	f.kubelet = fakekubelet.Start(t, f.admin)
 	f.first, _ = startBridge(t, "v1.0.0")
-	config := bridgetest.Configure(t, f.first.Config.Database.DSN)
+	config := bridgetest.NewConfig(t, f.first.Config.Database.DSN)
 	config.Name, config.KeyFile = "second-bridge", f.first.Config.KeyFile
 	f.second = bridgetest.RunVersion(t, config, "v1.0.0")
-	f.second.UntilReady()
+	f.second.WaitForReady()
 
 	for _, test := range []struct {
 		name string
@@ -277,8 +277,8 @@ func (f *clusterFixture) testPodSelection(t *testing.T) {
 
 	// This bridge is really not ready, because its database is unreachable.
 	dsn := fmt.Sprintf("u@tcp(%s)/clouddriver", strings.TrimPrefix(stoppedServerURL(), "http://"))
-	starting := bridgetest.Run(t, bridgetest.Configure(t, dsn))
-	starting.Until("the bridge listens", func() bool { code, _ := starting.Get("/livez"); return code != 0 })
+	starting := bridgetest.Run(t, bridgetest.NewConfig(t, dsn))
+	starting.WaitFor("the bridge listens", func() bool { code, _ := starting.Get("/livez"); return code != 0 })
 	f.runPod(t, starting, podOptions{namespace: "spinnaker", name: "b"}).UpdateStatus(t,
 		func(s *corev1.PodStatus) { s.ContainerStatuses[1].Ready = false })
 	expectOutput(t, "status", 0, "POD spinnaker/b", "PROBLEM ")
@@ -331,12 +331,12 @@ func (f *clusterFixture) testCommandFlags(t *testing.T) {
 	}
 
 	started := make(chan string, 1)
-	f.first.Agent(bridgetest.Hello("agent-1", "prod-eu")).HandleOperations(
+	f.first.ConnectAgent(bridgetest.Hello("agent-1", "prod-eu")).HandleOperations(
 		func(start *linkv1.Start) (string, *linkv1.Failure) {
 			started <- start.String()
 			return "{}", nil
 		})
-	f.first.Until("the account is connected", func() bool {
+	f.first.WaitFor("the account is connected", func() bool {
 		out, _ := runCLI(t, "account list --state healthy,degraded -o name")
 		return strings.Contains(out, "prod-eu")
 	})
@@ -409,7 +409,7 @@ func (f *clusterFixture) testPolling(t *testing.T) {
 
 func (f *clusterFixture) testWatch(t *testing.T) {
 	pod := f.runPod(t, f.first, podOptions{namespace: "watched", name: "bridge-0"})
-	f.first.Agent(bridgetest.Hello("agent-2", "watched"))
+	f.first.ConnectAgent(bridgetest.Hello("agent-2", "watched"))
 	watch := startCommand(t, "account list --watch -o name")
 	watch.await("watched")
 	// The watch must not move to this installation, although the search order prefers it.

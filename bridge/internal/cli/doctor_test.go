@@ -309,10 +309,10 @@ func applyEdit(t *testing.T, args string) string {
 
 func TestDoctor_DiagnosesRunningBridge(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
-	c := bridgetest.Configure(t, d.DSN)
+	c := bridgetest.NewConfig(t, d.DSN)
 	c.Agents.Advertise = c.Agents.Address
 	b := bridgetest.RunVersion(t, c, "v0.9.0")
-	b.UntilReady()
+	b.WaitForReady()
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
 	var transcripts transcripts
@@ -331,7 +331,7 @@ func TestDoctor_DiagnosesRunningBridge(t *testing.T) {
 			transcripts.add(wants[0], args, out, got)
 		}
 	}
-	b.Until("the bridge listens for agents", func() bool {
+	b.WaitFor("the bridge listens for agents", func() bool {
 		out, _ := runCLI(t, "doctor")
 		return !strings.Contains(out, "agents-reach")
 	})
@@ -374,15 +374,17 @@ func TestDoctor_DiagnosesRunningBridge(t *testing.T) {
 		"install the plugin version that matches the bridge")
 	call("0.9.1")
 	expectDoctor("--all", 0, "the plugin and bridge versions match")
-	b.Agent(bridgetest.Hello("agent-1", "prod"))
-	b.Until("the agent is listed", func() bool {
+	b.ConnectAgent(bridgetest.Hello("agent-1", "prod"))
+	b.WaitFor("the agent is listed", func() bool {
 		out, _ := runCLI(t, "agent list")
 		return strings.Contains(out, "agent-1")
 	})
 	expectDoctor("-o json", 0, `"findings"`)
 	oldHello := bridgetest.Hello("relic", "prod")
 	oldHello.Capability = 0
-	b.Agent(oldHello).Hears("the refusal", func(f *linkv1.SessionDown) bool { return f.GetClose() != nil })
+	b.ConnectAgent(oldHello).WaitForFrame("the refusal", func(f *linkv1.SessionDown) bool {
+		return f.GetClose() != nil
+	})
 	expectDoctor("", cmdutil.ExitCheckFailed, "agents-current", "agent relic (version v1.0.0) is too old",
 		"upgrade the agent to the bridge's version")
 	transcripts.compare(t, "bridges that run")
@@ -481,13 +483,13 @@ func TestDoctor_DialsLocallyOnlyWithAgentsAddress(t *testing.T) {
 }
 
 func TestDoctor_SkipsTLSCheckForPlaintextEndpoint(t *testing.T) {
-	c := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
+	c := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	c.Agents.Plaintext, c.Agents.Advertise = true, c.Agents.Address
 	b := bridgetest.Run(t, c)
-	b.UntilReady()
+	b.WaitForReady()
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", c.Admin.TokenFile)
-	b.Until("the doctor finds nothing", func() bool {
+	b.WaitFor("the doctor finds nothing", func() bool {
 		_, code := runCLI(t, "doctor --agents-address "+c.Agents.Address)
 		return code == 0
 	})

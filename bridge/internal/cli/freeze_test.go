@@ -10,8 +10,8 @@ import (
 
 func TestFreeze_BlocksChangesUntilUnfreeze(t *testing.T) {
 	b, _ := useBridge(t, "test")
-	b.Agent(bridgetest.Hello("agent-1", "prod-eu", "prod-us", "test"))
-	b.Until("the accounts are known", func() bool {
+	b.ConnectAgent(bridgetest.Hello("agent-1", "prod-eu", "prod-us", "test"))
+	b.WaitFor("the accounts are known", func() bool {
 		out, _ := runCLI(t, "account list")
 		return strings.Count(out, "Connected") == 3
 	})
@@ -45,7 +45,7 @@ func TestFreeze_BlocksChangesUntilUnfreeze(t *testing.T) {
 			}
 		}
 	}
-	b.Until("the rejected change is in the history", func() bool {
+	b.WaitFor("the rejected change is in the history", func() bool {
 		out, _ := runCLI(t, "operations --outcome refused -o wide")
 		return strings.Contains(out, "delete") && strings.Contains(out, "nothing was changed. Reason: <b>incident</b>")
 	})

@@ -12,18 +12,18 @@ import (
 )
 
 func TestKubectl_CompletesAccountsAndGroups(t *testing.T) {
-	cfg := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
+	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	cfg.Accounts.Groups = config.Groups{
 		{Name: "shops", Accounts: []string{"shop-*"}},
 		{Name: "hidden", Accounts: []string{"none-*"}},
 	}
 	b := bridgetest.Run(t, cfg)
-	b.UntilReady()
+	b.WaitForReady()
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", b.Config.Admin.TokenFile)
-	b.Agent(bridgetest.Hello("agent", "shop-1"))
+	b.ConnectAgent(bridgetest.Hello("agent", "shop-1"))
 	var out string
-	b.Until("the account is completed", func() bool {
+	b.WaitFor("the account is completed", func() bool {
 		out, _, _ = executeCLI(t, cobra.ShellCompRequestCmd, "kubectl", "")
 		return strings.Contains(out, "shop-1\t")
 	})

@@ -59,8 +59,8 @@ func stoppedServerURL() string {
 
 func TestCLI_ManagesRealBridge(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
-	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
-	b.UntilReady()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
+	b.WaitForReady()
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", b.Config.Admin.TokenFile)
 	expectSuccess := func(args string, wants ...string) string {
@@ -125,7 +125,7 @@ func TestCLI_ManagesRealBridge(t *testing.T) {
 	expectFailure("token create", `specify --accounts for an enrollment token`)
 
 	d.Exec(t, `INSERT INTO fairlead_account VALUES ('prod', 'prod', '{"name":"prod"}', '{"serverVersion":"v1.34.2","namespaces":["a","b"]}', 'agent-1', 1000, FALSE, 1)`)
-	b.Until("the account is listed", func() bool {
+	b.WaitFor("the account is listed", func() bool {
 		out, _, _ := executeCLI(t, "accounts", "list")
 		return strings.Contains(out, "prod")
 	})
@@ -149,8 +149,8 @@ func TestCLI_ManagesRealBridge(t *testing.T) {
 
 func TestCLI_ErrorsSuggestFix(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
-	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
-	b.UntilReady()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
+	b.WaitForReady()
 	wrong := filepath.Join(t.TempDir(), "wrong")
 	if err := os.WriteFile(wrong, []byte("fla_wrong"), 0o600); err != nil {
 		t.Fatal(err)

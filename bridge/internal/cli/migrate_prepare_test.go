@@ -106,10 +106,10 @@ func TestAccountAdd_DefersCachingOfArmoryAccount(t *testing.T) {
 	}
 	f.expectOutput(0, "account add theirs --kubeconfig "+file, "ACTIVE")
 	f.expectOutput(0, "account add ours --kubeconfig "+file, "ACTIVE")
-	f.Until("the new account is cached", func() bool { return attached("ours") == 1 })
+	f.WaitFor("the new account is cached", func() bool { return attached("ours") == 1 })
 	if attached("theirs") != 0 {
 		t.Error("the account is cached while the Armory Scale Agent serves it")
 	}
 	f.expectOutput(0, "account resume theirs", "Resumed account theirs. Caching starts as soon as")
-	f.Until("the account is cached", func() bool { return attached("theirs") == 1 })
+	f.WaitFor("the account is cached", func() bool { return attached("theirs") == 1 })
 }

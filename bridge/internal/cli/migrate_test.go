@@ -38,7 +38,7 @@ func newArmoryFixture(t *testing.T, accounts ...testenv.KubesvcAccount) *armoryF
 		t.Fatal(err)
 	}
 	f := &armoryFixture{b, t, d, b.URL}
-	b.Until("the accounts are known", func() bool { _, code := f.run("account dynamic"); return code == 0 })
+	b.WaitFor("the accounts are known", func() bool { _, code := f.run("account dynamic"); return code == 0 })
 	return f
 }
 
@@ -61,10 +61,10 @@ func (f *armoryFixture) checksums() string {
 func (f *armoryFixture) connectAgent(zone string, rejected ...string) {
 	hello := bridgetest.Hello("new-" + zone)
 	hello.Agent.Zone = zone
-	a := f.Agent(hello)
+	a := f.ConnectAgent(hello)
 	go func() {
 		served := map[string]uint64{}
-		a.Each(func(f *linkv1.SessionDown) *linkv1.SessionUp {
+		a.HandleFrames(func(f *linkv1.SessionDown) *linkv1.SessionUp {
 			assignment := f.GetAssign()
 			switch {
 			case assignment != nil && strings.Contains(strings.Join(rejected, ","), assignment.GetAccount()):
@@ -85,7 +85,7 @@ func (f *armoryFixture) connectAgent(zone string, rejected ...string) {
 			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: declared}}
 		})
 	}()
-	f.Until("the agent is known", func() bool {
+	f.WaitFor("the agent is known", func() bool {
 		_, out := f.Get("/armory/agents")
 		return strings.Contains(out, "new-"+zone)
 	})
@@ -157,7 +157,7 @@ func TestMigrateArmory_PlanApplyRollback(t *testing.T) {
 
 	// Rollback skips accounts modified since the migration, and counts deleted accounts as rolled back.
 	f.expectOutput(cmdutil.ExitUsage, "migrate armory --rollback --wave 1", "pass --yes")
-	if code, body := f.Ask("PUT", "/v1/accounts/team-a-2",
+	if code, body := f.Do("PUT", "/v1/accounts/team-a-2",
 		`{"name":"team-a-2","namespaces":["shop"],"kubeconfigContents":`+quoteJSON(t, testKubeconfig)+`}`); code != 200 {
 		t.Fatal(code, body)
 	}
@@ -201,7 +201,7 @@ func TestMigrateArmory_PrepareDefersCaching(t *testing.T) {
 	// The kubesvc tables were written recently.
 	f.expectOutput(cmdutil.ExitFailed, "migrate armory --apply --accounts prod", "prod prepared", "is still running")
 	f.expectOutput(0, "migrate armory --apply --old-plugin-off --accounts prod --wait 1m", "prod usable")
-	f.Until("the account is attached", func() bool { return attached() == 1 })
+	f.WaitFor("the account is attached", func() bool { return attached() == 1 })
 	f.expectOutput(0, "migrate armory --rollback --wave 1 --yes", "prod rolled back")
 	if n := f.db.Count(t, "fairlead_pause", "TRUE"); n != 0 {
 		t.Errorf("%d accounts are paused", n)
@@ -233,7 +233,7 @@ func TestMigrateArmory_ConcurrentAndScopedUsers(t *testing.T) {
 		return b.Post("/fairlead.admin.v1.AdminService/ApplyMigration", `{"scope":{"accounts":[`+quoteJSON(t, pattern)+
 			`],"oldPluginOff":true}}`)
 	}
-	if code, body := apply(f.As(created.Token), "*"); code != 403 {
+	if code, body := apply(f.WithToken(created.Token), "*"); code != 403 {
 		t.Errorf("account manager, out of scope: %d %s", code, body)
 	}
 	type response struct {
@@ -252,7 +252,7 @@ func TestMigrateArmory_ConcurrentAndScopedUsers(t *testing.T) {
 			t.Errorf("%d %s", a.code, a.body)
 		}
 	}
-	f.Until("all are usable", func() bool {
+	f.WaitFor("all are usable", func() bool {
 		out, _ := f.run("account dynamic")
 		return strings.Count(out, " ACTIVE ") == n
 	})
@@ -261,11 +261,11 @@ func TestMigrateArmory_ConcurrentAndScopedUsers(t *testing.T) {
 		t.Errorf("got %d accounts and %d wave entries, want %d", rows, held, n)
 	}
 	// An account manager can roll back its own accounts in any wave.
-	code, body := f.As(created.Token).Post("/fairlead.admin.v1.AdminService/RollbackMigration", `{"accounts":["a-0*"]}`)
+	code, body := f.WithToken(created.Token).Post("/fairlead.admin.v1.AdminService/RollbackMigration", `{"accounts":["a-0*"]}`)
 	if code != 200 || strings.Count(body, `"done":true`) != n/2 {
 		t.Errorf("%d %s", code, body)
 	}
-	code, body = f.As(created.Token).Post("/fairlead.admin.v1.AdminService/RollbackMigration", `{"wave":"1"}`)
+	code, body = f.WithToken(created.Token).Post("/fairlead.admin.v1.AdminService/RollbackMigration", `{"wave":"1"}`)
 	if code != 200 || strings.Contains(body, `"done":true`) {
 		t.Errorf("an account manager rolled back accounts out of scope: %d %s", code, body)
 	}

@@ -21,12 +21,12 @@ import (
 
 // TestPluginCertificate_AuthenticatesPlugin uses the generated files to call a real bridge as the plugin does.
 func TestPluginCertificate_AuthenticatesPlugin(t *testing.T) {
-	config := bridgetest.Configure(t, storetest.Start(t).NewDatabase(t).DSN)
+	config := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	_, port, _ := net.SplitHostPort(config.Plugin.Address)
 	config.Plugin.Address, config.Plugin.SecretFile, config.Plugin.MutualTLS, config.Plugin.TLS.Names = ":"+port,
 		"", true, []string{"fairlead-bridge"}
 	b := bridgetest.Run(t, config)
-	b.UntilReady()
+	b.WaitForReady()
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", b.Config.Admin.TokenFile)
 	dir := t.TempDir()

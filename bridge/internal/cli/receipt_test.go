@@ -12,13 +12,13 @@ import (
 
 func TestReceipt_ExportAndVerify(t *testing.T) {
 	b, _ := useBridge(t, "test")
-	b.Agent(bridgetest.Hello("agent-1", "prod")).Operate("{}")
-	b.Until("the account can be changed", func() bool {
+	b.ConnectAgent(bridgetest.Hello("agent-1", "prod")).SucceedOperations("{}")
+	b.WaitFor("the account can be changed", func() bool {
 		_, code := runCLI(t, "kubectl prod -- delete pod x")
 		return code == 0
 	})
 	var receipts string
-	b.Until("the change is in the history", func() bool {
+	b.WaitFor("the change is in the history", func() bool {
 		receipts, _ = runCLI(t, "receipt export --since 1h")
 		return strings.Contains(receipts, `"outcome":"succeeded"`)
 	})

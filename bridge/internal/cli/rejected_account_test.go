@@ -15,10 +15,10 @@ var rejectedSincePattern = regexp.MustCompile(
 // A rejected account has no row in the accounts table, so without this reporting only the agent's log would show it.
 func TestRejectedAccount_IsReportedByAllBridges(t *testing.T) {
 	first, d := useBridge(t, "test")
-	config := bridgetest.Configure(t, d.DSN)
+	config := bridgetest.NewConfig(t, d.DSN)
 	config.KeyFile, config.Name = first.Config.KeyFile, "two"
 	second := bridgetest.Run(t, config)
-	second.UntilReady()
+	second.WaitForReady()
 	metrics := func(b *bridgetest.Bridge) string {
 		_, text := b.Get("http://" + b.Config.Metrics.Address + "/metrics")
 		return text
@@ -31,9 +31,9 @@ func TestRejectedAccount_IsReportedByAllBridges(t *testing.T) {
 
 	hello := bridgetest.Hello("agent-1", "prod", "stranger")
 	token := first.Token("prod*")
-	agent := first.AgentWith(token, hello)
+	agent := first.ConnectAgentWithToken(token, hello)
 	for _, b := range []*bridgetest.Bridge{first, second} {
-		b.Until("the metrics report the rejection", func() bool { return isRejected(b) })
+		b.WaitFor("the metrics report the rejection", func() bool { return isRejected(b) })
 		bridgeFlags := " --bridge " + b.URL + " --token-file " + b.Config.Admin.TokenFile
 		if out, _ := runCLI(t, "account list -o wide"+bridgeFlags); !strings.Contains(out, "Rejected") ||
 			!strings.Contains(out, "declared by agent agent-1 but rejected: ") {
@@ -53,18 +53,18 @@ func TestRejectedAccount_IsReportedByAllBridges(t *testing.T) {
 		return strings.Join(d.QueryStrings(t, "SELECT since FROM fairlead_refused WHERE bridge = ?", bridge), " ")
 	}
 	before := since(first.Config.Name)
-	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
-	agent = second.AgentWith(token, hello)
-	first.Until("the second bridge records the rejection", func() bool { return since("two") != "" })
+	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
+	agent = second.ConnectAgentWithToken(token, hello)
+	first.WaitFor("the second bridge records the rejection", func() bool { return since("two") != "" })
 	if after := since("two"); after != before {
 		t.Errorf("rejected since %q, want %q as before the reconnect", after, before)
 	}
 
 	// The agent's configuration is fixed.
-	agent.Say(&linkv1.SessionUp{
+	agent.Send(&linkv1.SessionUp{
 		Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{Accounts: hello.GetAccounts()[:1]}}})
 	for _, b := range []*bridgetest.Bridge{first, second} {
-		b.Until("the rejection is cleared", func() bool {
+		b.WaitFor("the rejection is cleared", func() bool {
 			return strings.Contains(metrics(b), "fairlead_bridge_accounts_unwell{why=\"refused\"} 0\n")
 		})
 	}

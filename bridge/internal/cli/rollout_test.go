@@ -41,13 +41,13 @@ type groupFixture struct {
 func newGroupFixture(t *testing.T) *groupFixture {
 	t.Helper()
 	f := &groupFixture{t: t, db: storetest.Start(t).NewDatabase(t)}
-	cfg := bridgetest.Configure(t, f.db.DSN)
+	cfg := bridgetest.NewConfig(t, f.db.DSN)
 	cfg.Accounts.Groups = config.Groups{
 		{Name: "shops", Accounts: []string{"shop-*"}, Waves: []config.Wave{{Accounts: 1}}, Settle: time.Hour},
 		{Name: "empty", Accounts: []string{"none-*"}},
 	}
 	f.bridge = bridgetest.Run(t, cfg)
-	f.bridge.UntilReady()
+	f.bridge.WaitForReady()
 	t.Setenv("FAIRLEAD_BRIDGE", f.bridge.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", cfg.Admin.TokenFile)
 	return f
@@ -55,7 +55,7 @@ func newGroupFixture(t *testing.T) *groupFixture {
 
 func (f *groupFixture) connect(accounts ...string) {
 	f.t.Helper()
-	f.bridge.Agent(bridgetest.Hello("agent-"+accounts[0], accounts...)).HandleOperations(f.handle)
+	f.bridge.ConnectAgent(bridgetest.Hello("agent-"+accounts[0], accounts...)).HandleOperations(f.handle)
 	for _, account := range accounts {
 		f.await("account show "+account, "CONNECTION     Connected")
 	}
@@ -127,7 +127,7 @@ func (f *groupFixture) record(id, target string, state rollout.State) {
 
 func (f *groupFixture) await(args, want string) {
 	f.t.Helper()
-	f.bridge.Until(fmt.Sprintf("%q prints %q", args, want), func() bool {
+	f.bridge.WaitFor(fmt.Sprintf("%q prints %q", args, want), func() bool {
 		out, _ := runCLI(f.t, args)
 		return strings.Contains(out, want)
 	})
@@ -209,7 +209,7 @@ func TestGroupAbort_StopsRolloutUntilRedeploy(t *testing.T) {
 	}
 	secret, err := os.ReadFile(f.bridge.Config.Plugin.SecretFile)
 	must.NoError(t, err)
-	_, health := f.bridge.As(strings.TrimSpace(string(secret))).Post(
+	_, health := f.bridge.WithToken(strings.TrimSpace(string(secret))).Post(
 		"http://"+f.bridge.Config.Plugin.Address+clouddriverv1connect.ClouddriverServiceGetStatusProcedure, "{}")
 	if !strings.Contains(health, "none-*") || strings.Contains(health, id) {
 		t.Errorf("Clouddriver's health is %s, want the hidden group and no rollout", health)

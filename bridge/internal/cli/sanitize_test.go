@@ -30,11 +30,11 @@ func TestOutput_SanitizesAgentText(t *testing.T) {
 	hello := bridgetest.Hello("agent-1", "prod", "ill")
 	hello.Agent.Version, hello.Agent.Zone, hello.Agent.Group = maliciousText, maliciousText, maliciousText
 	hello.Accounts[0].Environment = maliciousText
-	agent := b.Agent(hello)
-	agent.Hears("the attach", func(f *linkv1.SessionDown) bool { return f.GetAttached().GetAccount() == "ill" })
-	agent.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "ill",
+	agent := b.ConnectAgent(hello)
+	agent.WaitForFrame("the attach", func(f *linkv1.SessionDown) bool { return f.GetAttached().GetAccount() == "ill" })
+	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "ill",
 		Problem: maliciousText}}})
-	b.Until("the problem is listed", func() bool {
+	b.WaitFor("the problem is listed", func() bool {
 		out, _ := runCLI(t, "account list")
 		return strings.Contains(out, "alert(1)")
 	})

@@ -54,8 +54,8 @@ func listCommandPaths(c *cobra.Command) (paths []string) {
 
 func TestListCommands_SupportAllOutputFormats(t *testing.T) {
 	b, _ := useBridge(t, "test")
-	b.Agent(bridgetest.Hello("agent-1", "prod"))
-	b.Until("the account is known", func() bool {
+	b.ConnectAgent(bridgetest.Hello("agent-1", "prod"))
+	b.WaitFor("the account is known", func() bool {
 		out, _ := runCLI(t, "account list")
 		return strings.Contains(out, "prod")
 	})

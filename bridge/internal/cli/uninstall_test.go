@@ -21,8 +21,8 @@ func TestUninstall_ReleasesAccountsAndRestoresDatabase(t *testing.T) {
 	} {
 		d.Exec(t, statement)
 	}
-	b := bridgetest.Run(t, bridgetest.Configure(t, d.DSN))
-	b.UntilReady()
+	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
+	b.WaitForReady()
 	t.Setenv("FAIRLEAD_BRIDGE", b.URL)
 	t.Setenv("FAIRLEAD_ADMIN_TOKEN_FILE", b.Config.Admin.TokenFile)
 	t.Setenv("FAIRLEAD_DATABASE_DSN", d.DSN)
@@ -46,7 +46,7 @@ func TestUninstall_ReleasesAccountsAndRestoresDatabase(t *testing.T) {
 	}
 	const row = `INSERT INTO fairlead_account VALUES (?, ?, '{}', '{}', 'agent-1', 1000, FALSE, 1)`
 	d.Exec(t, row, "prod", "prod")
-	b.Until("the account is listed", func() bool {
+	b.WaitFor("the account is listed", func() bool {
 		out, _, _ := executeCLI(t, "accounts", "list")
 		return strings.Contains(out, "prod")
 	})

@@ -65,7 +65,7 @@ func (d Database) Password() (string, error) {
 	if d.PasswordFile == "" {
 		return "", nil
 	}
-	password, err := textfile.Secret(d.PasswordFile)
+	password, err := textfile.ReadSecret(d.PasswordFile)
 	if err != nil {
 		return "", fmt.Errorf("database.passwordFile: %w", err)
 	}

@@ -60,7 +60,7 @@ func (r *decoder) listItems(n *yaml.Node, path string) []*yaml.Node {
 	}
 	items := make([]*yaml.Node, len(n.Content))
 	for i, item := range n.Content {
-		items[i] = yamltree.Value(item)
+		items[i] = yamltree.Resolve(item)
 	}
 	return items
 }

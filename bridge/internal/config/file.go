@@ -59,7 +59,7 @@ func (r *decoder) decodeSetting(k *Key, n *yaml.Node) {
 	case isList && n.Kind == yaml.SequenceNode:
 		*list = nil
 		for _, item := range n.Content {
-			if item = yamltree.Value(item); item.Kind != yaml.ScalarNode || yamltree.IsNull(item) {
+			if item = yamltree.Resolve(item); item.Kind != yaml.ScalarNode || yamltree.IsNull(item) {
 				r.addProblem(item, "%s: expected a list of strings", k.Path)
 				return
 			}

@@ -35,7 +35,7 @@ func TestAccountsPage_SortsAndFilters5000Accounts(t *testing.T) {
 	f := newFixture(t)
 	f.addDisconnectedAccounts(5000)
 	b := f.startBrowser(f.createToken("viewer", ""))
-	f.Until("all accounts are known", func() bool {
+	f.WaitFor("all accounts are known", func() bool {
 		_, text := f.logIn(f.adminToken()).get("/console/accounts")
 		return strings.Contains(text, "5,000 accounts")
 	})
@@ -147,7 +147,7 @@ func TestActions_FollowRolePermissions(t *testing.T) {
 func TestAccountsPage_RefreshKeepsPendingSort(t *testing.T) {
 	f := newFixture(t)
 	f.addDisconnectedAccounts(3)
-	f.Until("all accounts are known", func() bool {
+	f.WaitFor("all accounts are known", func() bool {
 		_, text := f.logIn(f.adminToken()).get("/console/accounts")
 		return strings.Contains(text, "3 accounts")
 	})
@@ -167,7 +167,7 @@ func TestActions_ResumeDisconnectedAccountShowsNotice(t *testing.T) {
 	f := newFixture(t)
 	f.addDisconnectedAccount("edge-harbour", time.Hour)
 	r := f.logIn(f.adminToken())
-	f.Until("the account is known", func() bool {
+	f.WaitFor("the account is known", func() bool {
 		code, _ := r.get("/console/accounts/edge-harbour")
 		return code == http.StatusOK
 	})
@@ -243,7 +243,7 @@ func TestAccountPage_EscapesFreezeReason(t *testing.T) {
 	}
 	r := f.logIn(f.adminToken())
 	var page string
-	f.Until("the account page exists", func() bool {
+	f.WaitFor("the account page exists", func() bool {
 		var code int
 		code, page = r.get("/console/accounts/prod")
 		return code == http.StatusOK

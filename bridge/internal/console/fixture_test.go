@@ -46,8 +46,8 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	d := storetest.Start(t).NewDatabase(t)
-	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, bridgetest.Configure(t, d.DSN))}
-	f.UntilReady()
+	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))}
+	f.WaitForReady()
 	return f
 }
 
@@ -57,17 +57,17 @@ func (f *fixture) connectAgent(name, version string, problems map[string]string,
 	f.t.Helper()
 	hello := bridgetest.Hello(name, accounts...)
 	hello.Agent.Version = version
-	a := f.Agent(hello)
+	a := f.ConnectAgent(hello)
 	for _, account := range accounts {
-		a.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{
+		a.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{
 			Account:       account,
 			ServerVersion: "v1.34.2",
 			Namespaces:    []string{"default", "shop"},
 			Problem:       problems[account],
 		}}})
 	}
-	go a.Each(func(*linkv1.SessionDown) *linkv1.SessionUp { return nil })
-	f.Until("the agent's accounts are connected and have their facts", func() bool {
+	go a.HandleFrames(func(*linkv1.SessionDown) *linkv1.SessionUp { return nil })
+	f.WaitFor("the agent's accounts are connected and have their facts", func() bool {
 		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
 		type account struct{ Name, State, ServerVersion string }
 		var list struct{ Accounts []account }

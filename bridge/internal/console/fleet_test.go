@@ -35,7 +35,7 @@ func newFleetFixture(t *testing.T) *fixture {
 		}
 		a := f.connectAgent("fairlead-agent-"+region, version, problems, accounts...)
 		for n := range 3 { // Report cache lag samples.
-			a.Say(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Metrics{Metrics: &linkv1.Metrics{Text: commitMetrics(
+			a.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Metrics{Metrics: &linkv1.Metrics{Text: commitMetrics(
 				100 * n)}}})
 			time.Sleep(550 * time.Millisecond)
 		}
@@ -50,7 +50,7 @@ func (f *fixture) addDisconnectedAccount(account string, since time.Duration) {
 	f.db.Exec(f.t, `INSERT INTO fairlead_account (name, folded, declaration, facts, agent, last_seen, removing, revision)
  VALUES (?, ?, ?, '{"serverVersion":"v1.33.1"}', 'fairlead-agent-edge', ?, FALSE, ?)`, account, account,
 		fmt.Sprintf(`{"name":%q}`, account), time.Now().Add(-since).UnixMilli(), time.Now().UnixMilli())
-	f.Until("the bridge has read the account", func() bool {
+	f.WaitFor("the bridge has read the account", func() bool {
 		code, _ := f.Post("/fairlead.admin.v1.AdminService/GetAccount", fmt.Sprintf(`{"name":%q}`, account))
 		return code == http.StatusOK
 	})
@@ -131,7 +131,7 @@ func TestFleetPage_SurvivesBridgeRestart(t *testing.T) {
 		t.Error("the last known data disappeared")
 	}
 	restarted := bridgetest.Run(t, f.Config)
-	restarted.UntilReady()
+	restarted.WaitForReady()
 	b.waitFor(`document.getElementById("lost").hidden`)
 	f.addDisconnectedAccount("edge-pier", time.Minute)
 	b.do(chromedp.MouseEvent(input.DispatchMouseEventTypeMouseMoved, 300, 300))
@@ -150,14 +150,14 @@ func TestFleetPage_NeverShowsUnknownAsHealthy(t *testing.T) {
 	}
 	defer func() { _ = occupied.Close() }()
 	d := storetest.Start(t).NewDatabase(t)
-	c := bridgetest.Configure(t, d.DSN)
+	c := bridgetest.NewConfig(t, d.DSN)
 	c.Metrics.Address = occupied.Addr().String()
 	f := &fixture{t: t, db: d, Bridge: bridgetest.Run(t, c)}
-	f.UntilReady()
+	f.WaitForReady()
 	f.connectAgent("agent", "v0.1.0", nil, "prod")
 	r := f.logIn(f.adminToken())
 	d.Exec(t, "RENAME TABLE fairlead_audit TO elsewhere")
-	f.Until("the page reports the unhealthy bridge and the failed section", func() bool {
+	f.WaitFor("the page reports the unhealthy bridge and the failed section", func() bool {
 		_, page := r.get("/console/")
 		return strings.Contains(page, "<b>1 bridge</b> needs attention") && strings.Contains(page, "Failed to load") &&
 			!strings.Contains(page, "No issues.") && !strings.Contains(page, "No changes in the last")

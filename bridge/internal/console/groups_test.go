@@ -24,7 +24,7 @@ func (f *fixture) addGroup() {
 func TestGroupPage_ShowsLastRolloutAndDrift(t *testing.T) {
 	f := newFixture(t)
 	f.connectAgent("agent", "v0.1.0", nil, "prod", "broken", "late")
-	f.Until("the accounts are known", func() bool {
+	f.WaitFor("the accounts are known", func() bool {
 		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
 		return strings.Contains(body, "late") && strings.Contains(body, "prod") && strings.Contains(body, "broken")
 	})
@@ -61,7 +61,7 @@ func TestGroupPage_ShowsLastRolloutAndDrift(t *testing.T) {
 func TestGroupForm_CreatesEditsAndDeletes(t *testing.T) {
 	f := newFixture(t)
 	f.connectAgent("agent", "v0.1.0", nil, "shop-eu-1", "shop-eu-2", "bank")
-	f.Until("the accounts are known", func() bool {
+	f.WaitFor("the accounts are known", func() bool {
 		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
 		return strings.Contains(body, "shop-eu-1") && strings.Contains(body, "shop-eu-2") &&
 			strings.Contains(body, "bank")

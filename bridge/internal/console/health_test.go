@@ -27,7 +27,7 @@ func newMixedHealthFixture(t *testing.T) (*fixture, *httpClient) {
 		}
 	}
 	r := f.logIn(f.adminToken())
-	f.Until("the pause and the freeze are in effect", func() bool {
+	f.WaitFor("the pause and the freeze are in effect", func() bool {
 		_, page := r.get("/console/")
 		return strings.Contains(page, "state=paused") && strings.Contains(page, "state=frozen")
 	})

@@ -58,7 +58,7 @@ func TestWizard_ShowsManifestAndWaitsForAgent(t *testing.T) {
 		t.Error("the page shows success before the agent connected")
 	}
 	token := regexp.MustCompile(`flt_[A-Za-z0-9_-]+`).FindString(script)
-	f.AgentWith(token, bridgetest.Hello("agent-eu", "prod-eu"))
+	f.ConnectAgentWithToken(token, bridgetest.Hello("agent-eu", "prod-eu"))
 	b.waitFor(`document.querySelector(".arrival.here")?.innerText.includes("prod-eu is connected through agent agent-eu")`)
 	b.saveScreenshots("arrived")
 }
@@ -125,9 +125,9 @@ func TestKubeconfigPreview_WarnsAboutMissingAgentAndOpenAccess(t *testing.T) {
 	}
 	hello := bridgetest.Hello("agent-edge")
 	hello.Agent.Zone = "eu"
-	f.Agent(hello)
+	f.ConnectAgent(hello)
 	form.Set("write", "Platform Team")
-	f.Until("the preview has no warning", func() bool {
+	f.WaitFor("the preview has no warning", func() bool {
 		_, text := r.post("/console/join/kubeconfig", form)
 		return strings.Contains(text, "<code>Platform Team</code>") && !strings.Contains(text, `role="alert"`)
 	})

@@ -20,7 +20,7 @@ import (
 func TestGroupPage_ShowsProgressingAndSkippedMembers(t *testing.T) {
 	f := newFixture(t)
 	f.connectAgent("agent", "v0.1.0", nil, "prod", "late")
-	f.Until("the accounts are known", func() bool {
+	f.WaitFor("the accounts are known", func() bool {
 		_, body := f.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
 		return strings.Contains(body, "late") && strings.Contains(body, "prod")
 	})
@@ -42,8 +42,8 @@ func newSyncFixture(t *testing.T, write func() *linkv1.Failure) *fixture {
 	const manifest = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"settings","namespace":"shop"}}`
 	f := newFixture(t)
 	addCluster := func(account string, handle func(*linkv1.Start) (string, *linkv1.Failure)) {
-		f.Agent(bridgetest.Hello("agent-"+account, account)).HandleOperations(handle)
-		f.Until("the account is connected", func() bool {
+		f.ConnectAgent(bridgetest.Hello("agent-"+account, account)).HandleOperations(handle)
+		f.WaitFor("the account is connected", func() bool {
 			_, body := f.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"`+account+`"}`)
 			return strings.Contains(body, `"connected"`)
 		})
@@ -97,7 +97,7 @@ func TestGroupPage_SyncOutlivesRequest(t *testing.T) {
 		must.NoError(t, response.Body.Close())
 	}
 	var states []string
-	f.Until("the sync has ended", func() bool {
+	f.WaitFor("the sync has ended", func() bool {
 		states = f.db.QueryStrings(t, `SELECT state FROM fairlead_group_change WHERE verb = 'sync' AND state <> 'running'`)
 		return len(states) > 0
 	})

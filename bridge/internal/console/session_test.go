@@ -52,10 +52,10 @@ func TestSession_IsValidOnAllBridgesUntilExpiry(t *testing.T) {
 	sessions := map[string]string{"the bridge's own token": f.loginCookie(f.adminToken(), http.Header{}).Value,
 		"a viewer's": f.loginCookie(viewer, http.Header{}).Value}
 
-	other := bridgetest.Configure(t, f.db.DSN)
+	other := bridgetest.NewConfig(t, f.db.DSN)
 	other.Name, other.KeyFile = "other-bridge", f.Config.KeyFile
 	second := bridgetest.Run(t, other)
-	second.UntilReady()
+	second.WaitForReady()
 	for owner, value := range sessions {
 		if !isValidSession(t, f.Bridge, value) || !isValidSession(t, second, value) {
 			t.Errorf("a session of %s token does not open both bridges", owner)
@@ -65,7 +65,7 @@ func TestSession_IsValidOnAllBridgesUntilExpiry(t *testing.T) {
 		t.Fatal(err)
 	}
 	restarted := bridgetest.Run(t, f.Config)
-	restarted.UntilReady()
+	restarted.WaitForReady()
 	for owner, value := range sessions {
 		if !isValidSession(t, restarted, value) {
 			t.Errorf("a session of %s token does not outlive a restart", owner)
@@ -80,7 +80,7 @@ func TestSession_IsValidOnAllBridgesUntilExpiry(t *testing.T) {
 	if isValidSession(t, restarted, sessions["a viewer's"]) {
 		t.Error("the session is still valid after its token was revoked")
 	}
-	restarted.Until("the other bridge rejects the session", func() bool { return !isValidSession(t, second, sessions["a viewer's"]) })
+	restarted.WaitFor("the other bridge rejects the session", func() bool { return !isValidSession(t, second, sessions["a viewer's"]) })
 
 	key, err := identity.ReadKeyring(f.Config.KeyFile)
 	if err != nil {

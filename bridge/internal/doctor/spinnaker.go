@@ -49,7 +49,7 @@ func (p *Profile) add(path string, n *yaml.Node, depth int) {
 		}
 	case yaml.SequenceNode:
 		for i, item := range n.Content {
-			p.add(fmt.Sprintf("%s[%d]", path, i), yamltree.Value(item), depth+1)
+			p.add(fmt.Sprintf("%s[%d]", path, i), yamltree.Resolve(item), depth+1)
 		}
 	default:
 		p.values[normalizeKey(path)] = n.Value

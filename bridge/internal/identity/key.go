@@ -62,7 +62,7 @@ func ReadKeyring(file string) (*Keyring, error) {
 }
 
 func readKeys(file string) ([]encryptionKey, error) {
-	text, err := textfile.Secret(file)
+	text, err := textfile.ReadSecret(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf(
 			`%s does not exist; create it with "fairlead-bridge key create %s", or copy it from another bridge in this installation`, file, shell.Word(file))
@@ -158,7 +158,7 @@ func AddKey(file string) (id string, err error) {
 	if err != nil {
 		return "", err
 	}
-	text, err := textfile.Secret(file)
+	text, err := textfile.ReadSecret(file)
 	if err != nil {
 		return "", err
 	}
@@ -184,7 +184,7 @@ func DropKeys(file string) (dropped []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := textfile.Secret(file)
+	text, err := textfile.ReadSecret(file)
 	if err != nil {
 		return nil, err
 	}

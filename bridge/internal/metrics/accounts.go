@@ -12,111 +12,111 @@ import (
 )
 
 // accountMetrics shows accounts by state, and those that are unwell one by one.
-type accountMetrics struct{ Sources }
+type accountCollector struct{ Sources }
 
 // maximumUnwell bounds how many accounts are shown one by one: those that have been unwell for longest.
-const maximumUnwell = 100
+const maxUnhealthySeries = 100
 
 var (
 	accountsDesc = prometheus.NewDesc("fairlead_bridge_accounts",
 		"Accounts by state: connected, stale (disconnected), paused (caching is paused) or released (served by the built-in Kubernetes provider).", []string{"state"}, nil)
-	unwellDesc = prometheus.NewDesc("fairlead_bridge_account_unwell_seconds",
+	unhealthyDurationDesc = prometheus.NewDesc("fairlead_bridge_account_unwell_seconds",
 		"How long an account has been unhealthy, by reason: agent_away (disconnected), problem (cluster or credentials error) or refused (rejected by the bridge). Limited to the 100 longest durations.", []string{"account", "why"}, nil)
-	unwellCountDesc = prometheus.NewDesc("fairlead_bridge_accounts_unwell", "Unhealthy accounts, by reason.",
+	unhealthyCountDesc = prometheus.NewDesc("fairlead_bridge_accounts_unwell", "Unhealthy accounts, by reason.",
 		[]string{"why"}, nil)
 	dynamicDesc = prometheus.NewDesc("fairlead_bridge_dynamic_accounts",
 		"Dynamic accounts by state. Every bridge reports all dynamic accounts.", []string{"state"}, nil)
 	scanFailedDesc = prometheus.NewDesc("fairlead_bridge_scan_failed",
 		"Whether the scan of Clouddriver's accounts is failing (1) or not (0), by source. Reported by the bridge that runs the scan.",
 		[]string{"source"}, nil)
-	scanRefusedDesc = prometheus.NewDesc("fairlead_bridge_scan_refused_accounts",
+	scanRejectedDesc = prometheus.NewDesc("fairlead_bridge_scan_refused_accounts",
 		"Clouddriver accounts that match the scan patterns but cannot be imported, by source. Reported by the bridge that runs the scan.",
 		[]string{"source"}, nil)
 )
 
 // Describe implements prometheus.Collector.
-func (*accountMetrics) Describe(out chan<- *prometheus.Desc) {
+func (*accountCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- accountsDesc
-	out <- unwellDesc
-	out <- unwellCountDesc
+	out <- unhealthyDurationDesc
+	out <- unhealthyCountDesc
 	out <- dynamicDesc
 	out <- scanFailedDesc
-	out <- scanRefusedDesc
+	out <- scanRejectedDesc
 }
 
 // unwell is an account that is not as it should be.
-type unwell struct {
-	account, why string
-	since        time.Time
+type unhealthyAccount struct {
+	account, reason string
+	since           time.Time
 }
 
 // Collect implements prometheus.Collector.
-func (m *accountMetrics) Collect(out chan<- prometheus.Metric) {
+func (m *accountCollector) Collect(out chan<- prometheus.Metric) {
 	m.collectDynamic(out)
 	all, _, _ := m.Registry.List()
 	paused, released := m.Registry.Paused(), m.Registry.Released()
 	states := map[string]int{"connected": 0, "stale": 0, "paused": 0, "released": len(released)}
 	counts := map[string]int{"agent_away": 0, "problem": 0, "refused": 0}
-	var list []unwell
+	var list []unhealthyAccount
 	for _, r := range m.Rejected() {
 		counts["refused"]++
-		list = append(list, unwell{r.Name, "refused", r.Since})
+		list = append(list, unhealthyAccount{r.Name, "refused", r.Since})
 	}
 	for _, a := range all {
 		name := a.Declared.GetName()
-		_, stands := paused[name]
+		_, isPaused := paused[name]
 		switch {
 		case !a.Connected():
 			states["stale"]++
 			counts["agent_away"]++
-			list = append(list, unwell{name, "agent_away", a.LastSeen})
+			list = append(list, unhealthyAccount{name, "agent_away", a.LastSeen})
 			continue
-		case stands:
+		case isPaused:
 			states["paused"]++
 		default:
 			states["connected"]++
 		}
 		if a.Facts.GetProblem() != "" {
 			counts["problem"]++
-			list = append(list, unwell{name, "problem", a.ProblemSince})
+			list = append(list, unhealthyAccount{name, "problem", a.ProblemSince})
 		}
 	}
 	for state, n := range states {
 		out <- prometheus.MustNewConstMetric(accountsDesc, prometheus.GaugeValue, float64(n), state)
 	}
-	for why, n := range counts {
-		out <- prometheus.MustNewConstMetric(unwellCountDesc, prometheus.GaugeValue, float64(n), why)
+	for reason, n := range counts {
+		out <- prometheus.MustNewConstMetric(unhealthyCountDesc, prometheus.GaugeValue, float64(n), reason)
 	}
 	now := time.Now()
-	for _, u := range longestUnwell(list) {
+	for _, u := range longestUnhealthy(list) {
 		since := 0.0
 		if !u.since.IsZero() {
 			since = max(now.Sub(u.since), 0).Seconds()
 		}
-		out <- prometheus.MustNewConstMetric(unwellDesc, prometheus.GaugeValue, since, u.account, u.why)
+		out <- prometheus.MustNewConstMetric(unhealthyDurationDesc, prometheus.GaugeValue, since, u.account, u.reason)
 	}
 }
 
 // longestUnwell are the accounts that are shown one by one. An agent may declare any names and be refused, so that
 // these have half of the places while others need the rest.
-func longestUnwell(list []unwell) []unwell {
-	slices.SortFunc(list, func(a, b unwell) int {
+func longestUnhealthy(list []unhealthyAccount) []unhealthyAccount {
+	slices.SortFunc(list, func(a, b unhealthyAccount) int {
 		return cmp.Or(a.since.Compare(b.since), cmp.Compare(a.account, b.account))
 	})
-	var refusals, others []unwell
+	var rejected, others []unhealthyAccount
 	for _, u := range list {
-		if u.why == "refused" {
-			refusals = append(refusals, u)
+		if u.reason == "refused" {
+			rejected = append(rejected, u)
 		} else {
 			others = append(others, u)
 		}
 	}
-	refusals = refusals[:min(len(refusals), max(maximumUnwell/2, maximumUnwell-len(others)))]
-	return append(refusals, others[:min(len(others), maximumUnwell-len(refusals))]...)
+	rejected = rejected[:min(len(rejected), max(maxUnhealthySeries/2, maxUnhealthySeries-len(others)))]
+	return append(rejected, others[:min(len(others), maxUnhealthySeries-len(rejected))]...)
 }
 
 // collectDynamic tells of accounts that may be known to nobody else: one that failed is declared by no agent.
-func (m *accountMetrics) collectDynamic(out chan<- prometheus.Metric) {
+func (m *accountCollector) collectDynamic(out chan<- prometheus.Metric) {
 	states := map[string]int{}
 	for _, state := range dynamic.States() {
 		states[string(state)] = 0
@@ -128,9 +128,10 @@ func (m *accountMetrics) collectDynamic(out chan<- prometheus.Metric) {
 	for state, n := range states {
 		out <- prometheus.MustNewConstMetric(dynamicDesc, prometheus.GaugeValue, float64(n), strings.ToLower(state))
 	}
-	for source, look := range m.Scan.Health() {
-		out <- prometheus.MustNewConstMetric(scanFailedDesc, prometheus.GaugeValue, oneIf(look.Failed), string(source))
-		out <- prometheus.MustNewConstMetric(scanRefusedDesc, prometheus.GaugeValue, float64(look.Rejected),
+	for source, health := range m.Scan.Health() {
+		out <- prometheus.MustNewConstMetric(scanFailedDesc, prometheus.GaugeValue, boolToFloat(health.Failed),
+			string(source))
+		out <- prometheus.MustNewConstMetric(scanRejectedDesc, prometheus.GaugeValue, float64(health.Rejected),
 			string(source))
 	}
 }

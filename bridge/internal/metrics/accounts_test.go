@@ -10,16 +10,17 @@ func TestAccountsThatAgentsMayNotHaveDoNotHideOthersThatAreUnwell(t *testing.T) 
 	for _, c := range []struct{ refused, away, shownRefused, shownAway int }{
 		{500, 10, 90, 10}, {500, 500, 50, 50}, {10, 500, 10, 90}, {3, 4, 3, 4}, {0, 500, 0, 100}, {500, 0, 100, 0},
 	} {
-		var list []unwell
+		var list []unhealthyAccount
 		for n := range c.refused {
-			list = append(list, unwell{fmt.Sprint("declared-", n), "refused", time.Unix(int64(n), 0)})
+			list = append(list, unhealthyAccount{fmt.Sprint("declared-", n), "refused", time.Unix(int64(n), 0)})
 		}
 		for n := range c.away {
-			list = append(list, unwell{fmt.Sprint("account-", n), "agent_away", time.Unix(int64(10_000+n), 0)})
+			list = append(list, unhealthyAccount{fmt.Sprint("account-", n), "agent_away", time.Unix(int64(10_000+n),
+				0)})
 		}
 		shown := map[string]int{}
-		for _, u := range longestUnwell(list) {
-			shown[u.why]++
+		for _, u := range longestUnhealthy(list) {
+			shown[u.reason]++
 		}
 		if shown["refused"] != c.shownRefused || shown["agent_away"] != c.shownAway {
 			t.Errorf("%+v: %v are shown", c, shown)

@@ -58,26 +58,26 @@ func Register(registry prometheus.Registerer, src Sources) {
 			return 1
 		}),
 		gauge("ready", "Whether the bridge has finished starting (1) or not (0).", nil, func() float64 {
-			return oneIf(src.Ready())
+			return boolToFloat(src.Ready())
 		}),
 		gauge("database_up", "Whether the database is available (1) or not (0).", nil, func() float64 {
-			return oneIf(src.DatabaseUp())
+			return boolToFloat(src.DatabaseUp())
 		}),
 		gauge("config_valid", "Whether the configuration file is valid (1) or not (0). While it is invalid, the previous settings stay in effect.", nil,
-			func() float64 { return oneIf(!src.ConfigInvalid()) }),
+			func() float64 { return boolToFloat(!src.ConfigInvalid()) }),
 		gauge("sessions", "Agents connected to this bridge.", nil, func() float64 {
 			return float64(len(src.Sessions.Sessions()))
 		}),
 		gauge("agents_outdated",
 			"Agents that should be upgraded, by whether the bridge still accepts them.",
 			prometheus.Labels{"served": "yes"}, func() float64 {
-				old := 0
+				outdated := 0
 				for _, s := range src.Sessions.Sessions() {
 					if session.UpgradeReason(s.Agent, src.Version) != "" {
-						old++
+						outdated++
 					}
 				}
-				return float64(old)
+				return float64(outdated)
 			}),
 		gauge("agents_outdated",
 			"Agents that should be upgraded, by whether the bridge still accepts them.",
@@ -88,17 +88,17 @@ func Register(registry prometheus.Registerer, src Sources) {
 			return float64(src.AgentMetrics.AgentCount())
 		}),
 		gauge("plugin_calling",
-			"Whether a Clouddriver plugin is connected to this bridge (1) or not (0). A running plugin stays connected.", prometheus.Labels{"from": pluginFrom(src.Config)}, func() float64 { return oneIf(src.PluginCallers.Activity().Active) }),
+			"Whether a Clouddriver plugin is connected to this bridge (1) or not (0). A running plugin stays connected.", prometheus.Labels{"from": pluginOrigin(src.Config)}, func() float64 { return boolToFloat(src.PluginCallers.Activity().Active) }),
 		gauge("plugin_certificate_expiry_timestamp_seconds",
 			"Earliest expiry time of any plugin certificate, or 0 if there is none (as with a sidecar bridge).", nil, func() float64 {
-				if end := src.PluginCallers.CertificateExpiry(); !end.IsZero() {
-					return float64(end.Unix())
+				if expiry := src.PluginCallers.CertificateExpiry(); !expiry.IsZero() {
+					return float64(expiry.Unix())
 				}
 				return 0
 			}),
 		gauge("history_waiting", "Operation history rows queued for the database (at most 4,096).", nil,
 			func() float64 { return float64(src.History.QueueLen()) }),
-		&accountMetrics{src},
+		&accountCollector{src},
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "bridge",
@@ -116,15 +116,15 @@ func Register(registry prometheus.Registerer, src Sources) {
 }
 
 // pluginFrom is where plugins call from.
-func pluginFrom(cfg *config.Config) string {
+func pluginOrigin(cfg *config.Config) string {
 	if cfg.Plugin.MutualTLS {
 		return "network"
 	}
 	return "pod"
 }
 
-func oneIf(yes bool) float64 {
-	if yes {
+func boolToFloat(value bool) float64 {
+	if value {
 		return 1
 	}
 	return 0

@@ -54,12 +54,12 @@ func (s *Server) Run(ctx context.Context) error {
 }
 
 // metricsRetry is how often a port is tried that another process has.
-const metricsRetry = 10 * time.Second
+const listenRetryInterval = 10 * time.Second
 
 // listen opens the port, as soon as it can; nil: ctx ended. That it is taken, as by another container of the
 // pod, is no reason to lose agents.
 func (s *Server) listen(ctx context.Context) net.Listener {
-	ticker := time.NewTicker(metricsRetry)
+	ticker := time.NewTicker(listenRetryInterval)
 	defer ticker.Stop()
 	for {
 		listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", s.address)

@@ -34,7 +34,7 @@ type fixture struct {
 	store     *store.Store
 	registry  *accounts.Registry
 	directory *directory.Directory
-	log       *logbuffer.Text
+	log       *logbuffer.Buffer
 }
 
 type allowAll struct{}
@@ -46,7 +46,7 @@ func (allowAll) Subject() string { return "everyone" }
 // newFixture returns a fixture with the accounts "a" and "b".
 func newFixture(t *testing.T, d *storetest.DB, agentWaitTimeout time.Duration) *fixture {
 	t.Helper()
-	w := &fixture{t: t, db: d, store: d.Open(t), log: &logbuffer.Text{}}
+	w := &fixture{t: t, db: d, store: d.Open(t), log: &logbuffer.Buffer{}}
 	w.directory = directory.New(directory.Options{Store: w.store, Bridge: "bridge", Version: "1", Log: w.log.Logger()})
 	w.registry = accounts.New(accounts.Options{Store: w.store, Directory: w.directory,
 		ApplicationsTable: "cats_v1_applications", Log: w.log.Logger()})

@@ -48,7 +48,7 @@ func newFreeze(pattern string, remaining time.Duration) store.Freeze {
 func TestFreezes_SurviveDatabaseOutageAndExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		database := &fakeFreezeStore{}
-		f := NewFreezes(database, (&logbuffer.Text{}).Logger())
+		f := NewFreezes(database, (&logbuffer.Buffer{}).Logger())
 		database.unavailable = true
 		if _, err := f.List(t.Context()); err == nil {
 			t.Error("List succeeded although the database was never read")
@@ -108,7 +108,7 @@ func (s *sharedFreezeStore) PutFreezes(ctx context.Context, list []store.Freeze)
 
 func TestFreezes_ReachOtherBridgesWithinTenSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		database, log := &sharedFreezeStore{}, (&logbuffer.Text{}).Logger()
+		database, log := &sharedFreezeStore{}, (&logbuffer.Buffer{}).Logger()
 		first, second := NewFreezes(database, log), NewFreezes(database, log)
 		runInBackground(t, second.Run)
 		synctest.Wait() // The worst case: the second bridge has just polled.

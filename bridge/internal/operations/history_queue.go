@@ -21,7 +21,7 @@ func newRowQueue() *rowQueue { return &rowQueue{ready: wake.New()} }
 
 // push adds a row. It reports whether a row was dropped: either the new row, or the oldest read to make room for it.
 func (q *rowQueue) push(e queuedRow) (dropped bool) {
-	defer wake.Up(q.ready)
+	defer wake.Notify(q.ready)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.changes)+len(q.reads) >= maxQueuedRows {
@@ -48,7 +48,7 @@ func (q *rowQueue) fill(batch []queuedRow) []queuedRow {
 		*rows = dropFirst(*rows, n)
 	}
 	if len(q.changes)+len(q.reads) > 0 {
-		wake.Up(q.ready)
+		wake.Notify(q.ready)
 	}
 	return batch
 }

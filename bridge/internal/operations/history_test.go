@@ -89,7 +89,7 @@ func testHistoryRows(t *testing.T, d *storetest.DB) {
 }
 
 func testInvalidRow(t *testing.T, d *storetest.DB) {
-	log := &logbuffer.Text{}
+	log := &logbuffer.Buffer{}
 	h := NewHistory(d.Open(t), "bridge", time.Hour, log.Logger())
 	for i := range 5 {
 		id := fmt.Sprint("op", i)
@@ -146,7 +146,7 @@ func (a *fakeHistoryStore) count() int {
 }
 
 func TestHistory_BoundsQueueAndLogsDroppedRows(t *testing.T) {
-	log, database := &logbuffer.Text{}, &fakeHistoryStore{}
+	log, database := &logbuffer.Buffer{}, &fakeHistoryStore{}
 	h := NewHistory(database, "bridge", time.Hour, log.Logger())
 	runInBackground(t, h.Run)
 	const total = maxQueuedRows + maxBatchRows + 1000
@@ -173,7 +173,7 @@ func TestHistory_BoundsQueueAndLogsDroppedRows(t *testing.T) {
 }
 
 func TestHistory_LogsUnsavedRowsAtShutdown(t *testing.T) {
-	log := &logbuffer.Text{}
+	log := &logbuffer.Buffer{}
 	h := NewHistory(&fakeHistoryStore{}, "bridge", time.Hour, log.Logger())
 	stop := runInBackground(t, h.Run)
 	for i := range 3 {
@@ -189,7 +189,7 @@ func TestHistory_LogsUnsavedRowsAtShutdown(t *testing.T) {
 
 func TestHistory_FlushesAtShutdown(t *testing.T) {
 	database := &fakeHistoryStore{available: true}
-	h := NewHistory(database, "bridge", time.Hour, (&logbuffer.Text{}).Logger())
+	h := NewHistory(database, "bridge", time.Hour, (&logbuffer.Buffer{}).Logger())
 	for i := range 2*maxBatchRows + 1 {
 		h.recordEnd(operationRecord{id: fmt.Sprint(i), account: "a", verb: "get", outcome: doneOutcome(),
 			ctx: t.Context()})
@@ -206,7 +206,7 @@ func TestHistory_FlushesAtShutdown(t *testing.T) {
 
 func TestHistory_PrunesAllExpiredRows(t *testing.T) {
 	database := &fakeHistoryStore{expired: []int{3*maxPruneRows + 7}}
-	NewHistory(database, "bridge", time.Hour, (&logbuffer.Text{}).Logger()).prune(t.Context())
+	NewHistory(database, "bridge", time.Hour, (&logbuffer.Buffer{}).Logger()).prune(t.Context())
 	if database.pruned != 3*maxPruneRows+7 {
 		t.Errorf("%d rows were pruned", database.pruned)
 	}

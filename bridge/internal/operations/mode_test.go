@@ -33,7 +33,7 @@ func (r *fakeModeStore) SetOperationMode(_ context.Context, pattern, mode string
 func TestModes_LongestPatternWins(t *testing.T) {
 	database := &fakeModeStore{list: []store.OperationMode{{Pattern: "*", Mode: Failover},
 		{Pattern: "prod-*", Mode: Distributed}, {Pattern: "prod-eu", Mode: Failover}}}
-	m := NewModes(database, Distributed, (&logbuffer.Text{}).Logger())
+	m := NewModes(database, Distributed, (&logbuffer.Buffer{}).Logger())
 	if !m.IsDistributed("test") {
 		t.Error("want the default mode before the first refresh")
 	}

@@ -101,7 +101,7 @@ func (rl *Relay) HandleFrame(frame *linkv1.OperationDown) error {
 		delete(s.relayed, id)
 	}
 	s.downQueue = append(s.downQueue, frame)
-	wake.Up(s.Wake)
+	wake.Notify(s.Wake)
 	return nil
 }
 
@@ -138,7 +138,7 @@ func (rl *Relay) closeLocked(reason error) {
 			op.relay = nil
 		}
 	}
-	wake.Up(rl.Wake)
+	wake.Notify(rl.Wake)
 }
 
 // pushLocked queues a message for the peer bridge. Router.mu must be held.
@@ -148,7 +148,7 @@ func (rl *Relay) pushLocked(next RelayUp) {
 		rl.upQueue, rl.upQueueBytes = nil, 0
 		rl.closeLocked(ErrSlowPeer)
 	}
-	wake.Up(rl.Wake)
+	wake.Notify(rl.Wake)
 }
 
 // forwardToRelay reports whether an agent's frame belongs to a peer bridge's operation, and if so forwards the frame.

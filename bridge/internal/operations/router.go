@@ -149,7 +149,7 @@ func (r *Router) requestPeerLookup(account string, now time.Time) {
 	}
 	r.mu.Unlock()
 	if due {
-		wake.Up(r.lookupNeeded)
+		wake.Notify(r.lookupNeeded)
 	}
 }
 
@@ -167,19 +167,19 @@ func (r *Router) updateTracker(update func(now time.Time)) {
 		case link.Output:
 			if c := r.calls[e.ID]; c != nil {
 				c.output = append(c.output, e.Data)
-				wake.Up(c.wake)
+				wake.Notify(c.wake)
 			}
 		case link.Finished:
 			if c := r.calls[e.ID]; c != nil {
 				c.finished = &e
 				delete(r.calls, e.ID)
-				wake.Up(c.wake)
+				wake.Notify(c.wake)
 			}
 		}
 	}
 	for id, ok := r.tracker.NextReady(); ok; id, ok = r.tracker.NextReady() {
 		if s := r.streams[id]; s != nil {
-			wake.Up(s.Wake)
+			wake.Notify(s.Wake)
 		}
 	}
 }
@@ -254,7 +254,7 @@ func (r *Router) Run(ctx context.Context, account string, op *linkv1.Operation, 
 	}
 	switch {
 	case len(status.Sessions) == 0:
-		wake.Up(r.lookupNeeded)
+		wake.Notify(r.lookupNeeded)
 	case request.Spread && len(status.OtherBridges) > 0:
 		r.requestPeerLookup(account, start)
 	}

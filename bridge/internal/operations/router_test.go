@@ -206,7 +206,7 @@ func testDeadline(t *testing.T, d *storetest.DB) {
 	invariant.AtMostOnce(t)
 	w := newFixture(t, d, time.Hour)
 	a := w.connect("s", "i", "a")
-	deadlineCtx, expire := must.Overdue(t.Context())
+	deadlineCtx, expire := must.WithManualDeadline(t.Context())
 	ended := w.runAsync(deadlineCtx, "a", newGet("x"), true, io.Discard)
 	id, start := a.expectStart("the operation")
 	if remaining := time.Duration(start.GetDeadlineMs()) * time.Millisecond; remaining < time.Minute ||

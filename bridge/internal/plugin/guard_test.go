@@ -149,7 +149,7 @@ func TestNew_RejectsInvalidOptions(t *testing.T) {
 
 func TestServer_RejectsAndClosesIncompleteRequest(t *testing.T) {
 	secret := filepath.Join(t.TempDir(), "secret")
-	httplimitstest.HalfRequest(t, "415", func(ctx context.Context, listener net.Listener) error {
+	httplimitstest.CheckPartialRequest(t, "415", func(ctx context.Context, listener net.Listener) error {
 		return newTestServer(t, secret, newFakeRegistry(), nil).Serve(ctx, listener)
 	})
 }

@@ -78,7 +78,7 @@ func (s sharedSecret) read() (string, error) {
 		return "", fmt.Errorf("plugin.secretFile %s is accessible to all users (mode %04o); run chmod 0640 on the file", s.file,
 			info.Mode().Perm())
 	}
-	content, err := textfile.Secret(s.file)
+	content, err := textfile.ReadSecret(s.file)
 	if err != nil {
 		return "", fmt.Errorf("plugin.secretFile: %w", err)
 	}

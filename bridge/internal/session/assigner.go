@@ -231,5 +231,5 @@ func (sess *session) vacate(accounts []string) {
 	if err := sess.service.cfg.Fences.ReleaseFences(ctx, sess.instanceID(), accounts); err != nil {
 		sess.log.Debug("failed to release the accounts of a stopped agent", "error", err)
 	}
-	wake.Up(sess.service.wakeAssigner)
+	wake.Notify(sess.service.wakeAssigner)
 }

@@ -185,7 +185,7 @@ func (s *Service) sweepLeftovers(ctx context.Context) {
 		sess.step(func(now time.Time) {
 			for _, g := range groups {
 				epoch := sess.epochs[account]
-				if sess.groupsInSync[account][catslink.CatsGroup(g)] {
+				if sess.groupsInSync[account][catslink.GroupFromProto(g)] {
 					sess.actions = append(sess.actions, link.Note{What: link.NoteAgreed, Account: account, Epoch: epoch,
 						Group: g})
 				} else {

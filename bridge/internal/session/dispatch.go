@@ -26,10 +26,10 @@ func (sess *session) step(update func(now time.Time)) {
 		sess.cancel()
 	}
 	if session {
-		wake.Up(sess.wakeSession)
+		wake.Notify(sess.wakeSession)
 	}
 	if inventory {
-		wake.Up(sess.wakeInventory)
+		wake.Notify(sess.wakeInventory)
 	}
 	sess.wakeWorkers(hasActions, hasNotes)
 }
@@ -37,10 +37,10 @@ func (sess *session) step(update func(now time.Time)) {
 // wakeWorkers wakes the actor and the notifier if they have work.
 func (sess *session) wakeWorkers(hasActions, hasNotes bool) {
 	if hasActions {
-		sess.actorWorker.Up()
+		sess.actorWorker.Notify()
 	}
 	if hasNotes {
-		sess.notifierWorker.Up()
+		sess.notifierWorker.Notify()
 	}
 }
 
@@ -119,7 +119,7 @@ func (sess *session) applyNote(n link.Note) {
 		}
 		return
 	case link.NoteDiffers:
-		wasInSync := sess.groupsInSync[n.Account][catslink.CatsGroup(n.Group)]
+		wasInSync := sess.groupsInSync[n.Account][catslink.GroupFromProto(n.Group)]
 		sess.setGroupInSync(n.Account, n.Group, false)
 		if !wasInSync {
 			return // Not logged: most groups differ after an attach, and a fleet has tens of thousands of groups.
@@ -148,7 +148,7 @@ func (sess *session) setGroupInSync(account string, g *linkv1.Group, inSync bool
 		groups = map[cats.Group]bool{}
 		sess.groupsInSync[account] = groups
 	}
-	group := catslink.CatsGroup(g)
+	group := catslink.GroupFromProto(g)
 	before, known := groups[group]
 	groups[group] = inSync
 	return !known || before != inSync

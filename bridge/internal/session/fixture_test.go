@@ -60,7 +60,7 @@ type fixture struct {
 	store     *store.Store
 	cache     *cache.Writer
 	service   *session.Service
-	log       *logbuffer.Text
+	log       *logbuffer.Buffer
 	metrics   *prometheus.Registry
 	// authority issues the certificates of agents and of the bridge.
 	authority       *identity.Authority
@@ -80,7 +80,7 @@ func newFixture(t *testing.T, d *storetest.DB, name string, cacheOpts cache.Opti
 func newFixtureWith(t *testing.T, d *storetest.DB, name string, cacheOpts cache.Options,
 	configure func(*session.Config)) *fixture {
 	t.Helper()
-	w := &fixture{t: t, db: d, log: &logbuffer.Text{}, metrics: prometheus.NewRegistry()}
+	w := &fixture{t: t, db: d, log: &logbuffer.Buffer{}, metrics: prometheus.NewRegistry()}
 	log := slog.New(slog.NewTextHandler(w.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	s := d.Open(t)
 	w.store = s

@@ -29,7 +29,7 @@ import (
 // serveHealth serves the agents' port with its real TLS settings, and returns a client without credentials. The test
 // fails if the service logs anything.
 func serveHealth(t *testing.T) (*Service, healthv1.HealthClient) {
-	log, certificate := &logbuffer.Text{}, newSelfSignedCertificate(t)
+	log, certificate := &logbuffer.Buffer{}, newSelfSignedCertificate(t)
 	s := New(Config{Accounts: accounts.New(accounts.Options{}), Directory: directory.New(directory.Options{}),
 		MaxSessions: 1, Log: log.Logger()})
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -57,7 +57,7 @@ func serveHealth(t *testing.T) (*Service, healthv1.HealthClient) {
 
 func TestHealth_ReportsWhetherSessionsAreAccepted(t *testing.T) {
 	s, client := serveHealth(t)
-	ctx := must.Within(t, time.Minute)
+	ctx := must.Context(t, time.Minute)
 	watch, err := client.Watch(ctx, &healthv1.HealthCheckRequest{})
 	must.NoError(t, err)
 	sess := &session{service: s, secret: "secret"}
@@ -94,7 +94,7 @@ func TestHealth_ReportsWhetherSessionsAreAccepted(t *testing.T) {
 
 func TestHealth_RejectsOtherRequests(t *testing.T) {
 	_, client := serveHealth(t)
-	ctx, empty := must.Within(t, time.Minute), &healthv1.HealthCheckRequest{}
+	ctx, empty := must.Context(t, time.Minute), &healthv1.HealthCheckRequest{}
 	expect := func(name string, err error, want codes.Code) {
 		t.Helper()
 		if status.Code(err) != want {

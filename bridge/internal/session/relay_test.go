@@ -227,7 +227,7 @@ func relayRequiresSecret(t *testing.T, p *relayPair) {
 	inventory := a.openInventory()
 	inventory.mustSend(podBatch("a", a.awaitAttached("a").GetEpoch(), 1, "p", 10))
 	must.ReceiveFirst(t, waitTimeout, "the session to survive the rejections", inventory.down, isAckFor(1))
-	if p.relay.log.Has(random) || p.home.log.Has(random) {
+	if p.relay.log.Contains(random) || p.home.log.Contains(random) {
 		t.Error("the secret is in a log")
 	}
 }
@@ -350,7 +350,7 @@ func relayExplainsFailure(t *testing.T, p *relayPair) {
 		expectRejection(t, a, p.relay.client(), "0.unknown", codes.Unavailable, "is not running")
 	})
 	expectRejection(t, a, p.relay.client(), a.secret, codes.Unavailable, "allow traffic between bridges")
-	if !p.relay.log.Has("bridge=home address=127.0.0.1:") {
+	if !p.relay.log.Contains("bridge=home address=127.0.0.1:") {
 		t.Error("the log does not identify the unreachable bridge")
 	}
 }

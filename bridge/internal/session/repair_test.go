@@ -335,7 +335,7 @@ func testManualResync(t *testing.T, d *storetest.DB) {
 	}
 	// The resync of a kind that is not live times out, and must not block the next resync.
 	m.step(func(time.Time) { m.machine.NotLive("a", "pod") })
-	ctx, expire := must.Overdue(t.Context())
+	ctx, expire := must.WithManualDeadline(t.Context())
 	done := make(chan error, 1)
 	go func() {
 		_, err := w.service.Resync(ctx, "a", "pod")

@@ -72,7 +72,7 @@ func (s *Service) Resync(ctx context.Context, account, kind string) ([]ResyncRes
 func firstGroup(pending map[cats.Group]*ResyncResult) string {
 	names := make([]string, 0, len(pending))
 	for g := range pending {
-		names = append(names, groupName(catslink.Group(g)))
+		names = append(names, groupName(catslink.GroupToProto(g)))
 	}
 	slices.Sort(names)
 	return names[0]
@@ -95,7 +95,7 @@ func (sess *session) beginResync(account, kind string) (r *resyncRequest, err er
 		}
 		r = &resyncRequest{pending: map[cats.Group]*ResyncResult{}, done: make(chan struct{})}
 		for _, g := range groups {
-			key := catslink.CatsGroup(g)
+			key := catslink.GroupFromProto(g)
 			r.pending[key] = &ResyncResult{Group: key}
 		}
 		sess.resyncs[account] = r
@@ -126,7 +126,7 @@ func (sess *session) updateResync(n link.Note) {
 	if r == nil {
 		return
 	}
-	key := catslink.CatsGroup(n.Group)
+	key := catslink.GroupFromProto(n.Group)
 	g := r.pending[key]
 	switch {
 	case n.What == link.NoteDetached || n.What == link.NoteWithdrawn:
@@ -151,7 +151,7 @@ func (sess *session) digestDepth(act link.ReadDigest) cache.VerifyMode {
 	defer sess.mu.Unlock()
 	r := sess.resyncs[act.Account]
 	switch {
-	case r != nil && r.pending[catslink.CatsGroup(act.Group)] != nil:
+	case r != nil && r.pending[catslink.GroupFromProto(act.Group)] != nil:
 		return cache.VerifyAlways
 	case act.First:
 		return cache.VerifyNever

@@ -220,7 +220,7 @@ func (s *Service) Drain(ctx context.Context, reason string) {
 		sess.drain(to.next(), reason)
 	}
 	for _, r := range relays {
-		wake.Up(r.drain)
+		wake.Notify(r.drain)
 	}
 	for _, sess := range all {
 		select {

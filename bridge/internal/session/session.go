@@ -45,7 +45,7 @@ type session struct {
 	wakeSession, wakeInventory chan struct{}
 	// actorWorker runs the actor and notifierWorker runs the notifier. They start goroutines only on demand, because
 	// there are many sessions and most are idle.
-	actorWorker, notifierWorker *wake.Errand
+	actorWorker, notifierWorker *wake.Worker
 	actor                       *actor
 
 	mu      sync.Mutex
@@ -110,8 +110,8 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 		wakeInventory: make(chan struct{}, 1),
 	}
 	sess.actor = newActor(sess)
-	sess.actorWorker, sess.notifierWorker = &wake.Errand{Do: sess.actor.run},
-		&wake.Errand{Do: (&notifier{session: sess}).run}
+	sess.actorWorker, sess.notifierWorker = &wake.Worker{Do: sess.actor.run},
+		&wake.Worker{Do: (&notifier{session: sess}).run}
 	sess.log = s.cfg.Log.With("session", sess.id)
 	sess.ctx, sess.cancel = context.WithCancel(stream.Context())
 	core, err := link.NewBridge(sess.startedAt, link.BridgeConfig{
@@ -136,7 +136,7 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 
 // linkID returns the key of a link within its group, as defined by package cats.
 func linkID(account string, l *linkv1.Link) string {
-	return catslink.CatsLink(l).ID(account)
+	return catslink.LinkFromProto(l).ID(account)
 }
 
 // run serves the session until it ends, and then cleans up.
@@ -148,10 +148,10 @@ func (sess *session) run() error {
 	err := sess.writeLoop()
 	sess.cancel()
 	sess.service.clock.remove(sess)
-	sess.actorWorker.End()
+	sess.actorWorker.Stop()
 	sess.actor.wg.Wait()
 	sess.step(func(now time.Time) { sess.machine.Lost(now, "the session stream was closed") })
-	sess.notifierWorker.End()
+	sess.notifierWorker.Stop()
 	sess.cleanUp()
 	return err
 }

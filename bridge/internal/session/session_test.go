@@ -332,7 +332,7 @@ func testStoresFactsInOrder(t *testing.T, d *storetest.DB) {
 	sendFacts("lost")
 	sendFacts("kept")
 	w.waitFor("it is said that they could not be stored", func() bool {
-		return w.log.Has("failed to store cluster information")
+		return w.log.Contains("failed to store cluster information")
 	})
 	d.Exec(t, "RENAME TABLE away TO fairlead_account")
 	w.waitFor("they are stored", stored("kept"))

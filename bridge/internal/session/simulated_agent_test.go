@@ -89,7 +89,7 @@ func (m *simulatedAgent) put(objects ...map[string]any) {
 					m.objects[c.Key] = o
 				}
 			}
-			m.machine.Put(m.account, catslink.Changes(changes))
+			m.machine.Put(m.account, catslink.ChangesToProto(changes))
 		})
 	}
 }
@@ -97,7 +97,7 @@ func (m *simulatedAgent) put(objects ...map[string]any) {
 func (m *simulatedAgent) remove(key cats.Key) {
 	m.step(func(time.Time) {
 		delete(m.objects, key)
-		m.machine.Put(m.account, catslink.Changes(m.inventory.Delete(key)))
+		m.machine.Put(m.account, catslink.ChangesToProto(m.inventory.Delete(key)))
 	})
 }
 
@@ -234,7 +234,7 @@ func (m *simulatedAgent) fetch(act link.Fetch) {
 				if err != nil {
 					m.w.t.Error(err)
 				}
-				m.machine.Put(m.account, catslink.Changes(changes))
+				m.machine.Put(m.account, catslink.ChangesToProto(changes))
 			}
 		}
 		m.machine.FetchDone(now, act.Account, act.Type)

@@ -43,7 +43,7 @@ func (s *Service) release(sess *session, account string) (held bool) {
 // releaseToStandby releases an account, or all accounts if account is empty, so that standby sessions can attach.
 func (sess *session) releaseToStandby(account string) {
 	if sess.service.release(sess, account) {
-		wake.Up(sess.service.wakeAssigner)
+		wake.Notify(sess.service.wakeAssigner)
 	}
 }
 

@@ -69,7 +69,7 @@ func testWithdrawnAccountHandover(t *testing.T, d *storetest.DB) {
 		other.awaitAttached(fmt.Sprint("c", i))
 		other.disconnect()
 	}
-	if w.log.Has("failed to process the agent's accounts") {
+	if w.log.Contains("failed to process the agent's accounts") {
 		t.Error("agents that declare the same new account at one moment disturb each other")
 	}
 	holder.mustSend(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Accounts{Accounts: &linkv1.Accounts{

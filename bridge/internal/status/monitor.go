@@ -41,23 +41,23 @@ type Options struct {
 
 // Monitor tracks the readiness and the problems of a bridge. It is safe for concurrent use.
 type Monitor struct {
-	o Options
+	opts Options
 	// ready is set when startup is complete, and stays set.
 	ready atomic.Bool
 	// database is nil while the database is available.
-	database atomic.Pointer[outage]
+	databaseOutage atomic.Pointer[outage]
 	// templates is set when Clouddriver's template tables exist.
-	templates atomic.Bool
+	hasTemplates atomic.Bool
 }
 
 // NewMonitor returns the monitor of a bridge that has not started yet.
-func NewMonitor(o Options) *Monitor { return &Monitor{o: o} }
+func NewMonitor(opts Options) *Monitor { return &Monitor{opts: opts} }
 
 // Ready reports whether startup is complete.
 func (m *Monitor) Ready() bool { return m.ready.Load() }
 
 // DatabaseUp reports whether the last database ping succeeded. It is true before the first ping.
-func (m *Monitor) DatabaseUp() bool { return m.database.Load() == nil }
+func (m *Monitor) DatabaseUp() bool { return m.databaseOutage.Load() == nil }
 
 type outage struct {
 	since time.Time
@@ -69,7 +69,7 @@ const (
 	pingTimeout  = 3 * time.Second
 	// templatesPatience is how long after its start the bridge takes to look for Clouddriver's templates before it
 	// calls them missing.
-	templatesPatience = 5 * time.Second
+	templatesGracePeriod = 5 * time.Second
 )
 
 // WatchDatabase keeps the health of the database.
@@ -77,19 +77,19 @@ func (m *Monitor) WatchDatabase(ctx context.Context) error {
 	ticker := time.NewTicker(pingInterval)
 	defer ticker.Stop()
 	for {
-		ping, cancel := context.WithTimeout(ctx, pingTimeout)
-		err := m.o.Store.Ping(ping)
+		pingCtx, cancel := context.WithTimeout(ctx, pingTimeout)
+		err := m.opts.Store.Ping(pingCtx)
 		cancel()
-		before := m.database.Load()
+		previous := m.databaseOutage.Load()
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case err == nil && before != nil:
-			m.database.Store(nil)
-			m.o.Log.Info("database is available again", "downtime", time.Since(before.since).Round(time.Second))
-		case err != nil && before == nil:
-			m.database.Store(&outage{since: time.Now(), err: err})
-			m.o.Log.Warn("database is unavailable", "database", m.o.Store.Address(), "error", err)
+		case err == nil && previous != nil:
+			m.databaseOutage.Store(nil)
+			m.opts.Log.Info("database is available again", "downtime", time.Since(previous.since).Round(time.Second))
+		case err != nil && previous == nil:
+			m.databaseOutage.Store(&outage{since: time.Now(), err: err})
+			m.opts.Log.Warn("database is unavailable", "database", m.opts.Store.Address(), "error", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -104,7 +104,7 @@ func (m *Monitor) Readiness() (ready bool, reason string) {
 	switch {
 	case m.ready.Load():
 		return true, ""
-	case !m.o.Trust.HasAuthority():
+	case !m.opts.Trust.HasAuthority():
 		return false, "the bridge is waiting for the database"
 	}
 	return false, "the bridge has not loaded the accounts yet"
@@ -113,8 +113,8 @@ func (m *Monitor) Readiness() (ready bool, reason string) {
 // AwaitTemplates waits until Clouddriver has created its template tables, or until ctx ends.
 func (m *Monitor) AwaitTemplates(ctx context.Context) error {
 	// It fails only when ctx has ended.
-	if m.o.Store.WaitForTemplates(ctx) == nil {
-		m.templates.Store(true)
+	if m.opts.Store.WaitForTemplates(ctx) == nil {
+		m.hasTemplates.Store(true)
 	}
 	return nil
 }
@@ -122,11 +122,11 @@ func (m *Monitor) AwaitTemplates(ctx context.Context) error {
 // AwaitReady says that the bridge has started once it knows the accounts.
 func (m *Monitor) AwaitReady(ctx context.Context) error {
 	for {
-		changed := m.o.Registry.Changed()
-		if m.o.Registry.IsComplete() {
-			m.o.Sessions.SetReady()
+		changed := m.opts.Registry.Changed()
+		if m.opts.Registry.IsComplete() {
+			m.opts.Sessions.SetReady()
 			m.ready.Store(true)
-			m.o.Log.Info("bridge is ready", "took", time.Since(m.o.Started).Round(time.Millisecond))
+			m.opts.Log.Info("bridge is ready", "took", time.Since(m.opts.Started).Round(time.Millisecond))
 			return nil
 		}
 		select {

@@ -13,31 +13,31 @@ func (m *Monitor) Problems() []string { return append(m.BridgeProblems(), m.Acco
 
 // BridgeProblems are those of the bridge and of what it depends on.
 func (m *Monitor) BridgeProblems() (list []string) {
-	if o := m.database.Load(); o != nil {
-		list = append(list, fmt.Sprintf("the database %s has been unavailable for %s: %v", m.o.Store.Address(),
+	if o := m.databaseOutage.Load(); o != nil {
+		list = append(list, fmt.Sprintf("the database %s has been unavailable for %s: %v", m.opts.Store.Address(),
 			time.Since(o.since).Round(time.Second), o.err))
-	} else if m.o.Trust.HasAuthority() && !m.templates.Load() &&
-		time.Since(m.o.Started) > templatesPatience {
+	} else if m.opts.Trust.HasAuthority() && !m.hasTemplates.Load() &&
+		time.Since(m.opts.Started) > templatesGracePeriod {
 		list = append(list, "nothing can be cached because Clouddriver has not created its cats_v1 template tables; "+
 			"check that Clouddriver has started with sql.cache.enabled")
 	}
-	if err := m.o.MetricsErr(); err != nil {
+	if err := m.opts.MetricsErr(); err != nil {
 		list = append(list, fmt.Sprintf(
 			"cannot serve metrics on metrics.address: %v; free the port, or set another address and restart the bridge", err))
 	}
-	if m.o.ConfigInvalid() {
+	if m.opts.ConfigInvalid() {
 		// Not the error itself: it quotes the file, and Clouddriver's /health shows problems to everybody.
 		list = append(list, fmt.Sprintf("the configuration file is invalid; the bridge is using its previous settings and would fail to restart. "+
-			`For details, run "fairlead config check --bridge-config %s"`, m.o.Config.File))
+			`For details, run "fairlead config check --bridge-config %s"`, m.opts.Config.File))
 	}
-	if fault := m.o.Trust.KeyFileProblem(); fault != nil {
-		list = append(list, fault.Text+". To fix this, "+fault.Fix)
+	if finding := m.opts.Trust.KeyFileProblem(); finding != nil {
+		list = append(list, finding.Text+". To fix this, "+finding.Fix)
 	}
-	list = append(list, m.o.Trust.Problems()...)
-	if problem := m.o.PluginCallers.ExpiryWarning(); problem != "" {
+	list = append(list, m.opts.Trust.Problems()...)
+	if problem := m.opts.PluginCallers.ExpiryWarning(); problem != "" {
 		list = append(list, problem)
 	}
-	if age := m.o.Cache.OldestWriteAge(); age > doctor.MaxBacklog {
+	if age := m.opts.Cache.OldestWriteAge(); age > doctor.MaxBacklog {
 		list = append(list, fmt.Sprintf("cache updates have been waiting for the database for %s", age.Round(time.Second)))
 	}
 	return list
@@ -45,38 +45,38 @@ func (m *Monitor) BridgeProblems() (list []string) {
 
 // AccountProblems say in one sentence that accounts do not work.
 func (m *Monitor) AccountProblems() (list []string) {
-	broken, example := 0, ""
-	all, _, _ := m.o.Registry.List()
+	degraded, example := 0, ""
+	all, _, _ := m.opts.Registry.List()
 	for _, a := range all {
 		if problem := a.Facts.GetProblem(); problem != "" && a.Connected() {
-			if broken++; example == "" {
+			if degraded++; example == "" {
 				example = fmt.Sprintf("%s: %s", a.Declared.GetName(), problem)
 			}
 		}
 	}
 	switch {
-	case broken == 1:
+	case degraded == 1:
 		list = append(list, "account "+example)
-	case broken > 1:
-		list = append(list, fmt.Sprintf("%d accounts are degraded, including %s", broken, example))
+	case degraded > 1:
+		list = append(list, fmt.Sprintf("%d accounts are degraded, including %s", degraded, example))
 	}
 	return list
 }
 
 // PluginStatus returns the status that the plugin shows in Clouddriver's /health.
 func (m *Monitor) PluginStatus() plugin.Status {
-	all, connected := m.count()
+	all, connected := m.countAccounts()
 	return plugin.Status{
-		Version:           m.o.Version,
-		Agents:            len(m.o.Sessions.Sessions()),
+		Version:           m.opts.Version,
+		Agents:            len(m.opts.Sessions.Sessions()),
 		Accounts:          all,
 		AccountsConnected: connected,
-		Problems:          append(m.Problems(), m.o.Groups.Problems()...),
+		Problems:          append(m.Problems(), m.opts.Groups.Problems()...),
 	}
 }
 
-func (m *Monitor) count() (all, connected int) {
-	list, _, _ := m.o.Registry.List()
+func (m *Monitor) countAccounts() (all, connected int) {
+	list, _, _ := m.opts.Registry.List()
 	for _, a := range list {
 		if a.Connected() {
 			connected++

@@ -15,13 +15,13 @@ import (
 
 // HalfRequest has a caller stop in the middle of a request: it must be answered, with that status, and leave. Such
 // callers would fill a server otherwise, a connection each.
-func HalfRequest(t *testing.T, status string, serve func(ctx context.Context, listener net.Listener) error) {
+func CheckPartialRequest(t *testing.T, status string, serve func(ctx context.Context, listener net.Listener) error) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		listener := bufconn.Listen(4 << 10)
 		ctx, stop := context.WithCancel(t.Context())
-		ended := make(chan error, 1)
-		go func() { ended <- serve(ctx, listener) }()
+		serveErr := make(chan error, 1)
+		go func() { serveErr <- serve(ctx, listener) }()
 		c, err := listener.Dial()
 		if err != nil {
 			t.Fatal(err)
@@ -33,7 +33,7 @@ func HalfRequest(t *testing.T, status string, serve func(ctx context.Context, li
 			t.Errorf("%q %v", text, err)
 		}
 		stop()
-		if err := <-ended; err != nil {
+		if err := <-serveErr; err != nil {
 			t.Error(err)
 		}
 	})

@@ -8,27 +8,27 @@ import (
 )
 
 // Text is what was logged. Its zero value is ready, and any number of goroutines may use it.
-type Text struct {
+type Buffer struct {
 	mu   sync.Mutex
 	text strings.Builder
 }
 
 // Write adds text.
-func (j *Text) Write(p []byte) (int, error) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.text.Write(p)
+func (b *Buffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
 }
 
 // String returns all that was logged so far.
-func (j *Text) String() string {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.text.String()
+func (b *Buffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
 }
 
 // Has tells whether a text was logged.
-func (j *Text) Has(text string) bool { return strings.Contains(j.String(), text) }
+func (b *Buffer) Contains(text string) bool { return strings.Contains(b.String(), text) }
 
 // Logger returns a logger that writes here.
-func (j *Text) Logger() *slog.Logger { return slog.New(slog.NewTextHandler(j, nil)) }
+func (b *Buffer) Logger() *slog.Logger { return slog.New(slog.NewTextHandler(b, nil)) }

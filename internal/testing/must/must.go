@@ -17,19 +17,19 @@ func NoError(t testing.TB, err error) {
 }
 
 // Within returns a context for a step that may take so long. It ends with the test, too.
-func Within(t testing.TB, limit time.Duration) context.Context {
+func Context(t testing.TB, timeout time.Duration) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeoutCause(t.Context(), limit, fmt.Errorf("it took longer than %s", limit))
+	ctx, cancel := context.WithTimeoutCause(t.Context(), timeout, fmt.Errorf("it took longer than %s", timeout))
 	t.Cleanup(cancel)
 	return ctx
 }
 
 // Eventually waits until a condition holds. It asks often at first, because most conditions hold after milliseconds,
 // and then fifty times a second.
-func Eventually(t testing.TB, limit time.Duration, what string, holds func() bool) {
+func Eventually(t testing.TB, timeout time.Duration, what string, condition func() bool) {
 	t.Helper()
 	pause := time.Millisecond
-	for deadline := time.Now().Add(limit); !holds(); time.Sleep(pause) {
+	for deadline := time.Now().Add(timeout); !condition(); time.Sleep(pause) {
 		if time.Now().After(deadline) {
 			t.Fatalf("waited in vain until %s", what)
 		}
@@ -38,26 +38,26 @@ func Eventually(t testing.TB, limit time.Duration, what string, holds func() boo
 }
 
 // Receive returns the next value of a channel. A channel without values may be closed instead.
-func Receive[T any](t testing.TB, limit time.Duration, what string, from <-chan T) T {
+func Receive[T any](t testing.TB, timeout time.Duration, what string, ch <-chan T) T {
 	t.Helper()
-	return ReceiveFirst(t, limit, what, from, func(T) bool { return true })
+	return ReceiveFirst(t, timeout, what, ch, func(T) bool { return true })
 }
 
 // ReceiveFirst returns the first value of a channel that fits, and drops those before it.
-func ReceiveFirst[T any](t testing.TB, limit time.Duration, what string, from <-chan T, fits func(T) bool) T {
+func ReceiveFirst[T any](t testing.TB, timeout time.Duration, what string, ch <-chan T, matches func(T) bool) T {
 	t.Helper()
-	_, signal := any(from).(<-chan struct{})
-	late := time.After(limit)
+	_, isSignal := any(ch).(<-chan struct{})
+	timedOut := time.After(timeout)
 	for {
 		select {
-		case v, ok := <-from:
-			if !ok && !signal {
+		case v, ok := <-ch:
+			if !ok && !isSignal {
 				t.Fatalf("the channel was closed before %s", what)
 			}
-			if fits(v) {
+			if matches(v) {
 				return v
 			}
-		case <-late:
+		case <-timedOut:
 			t.Fatalf("waited in vain for %s", what)
 		}
 	}

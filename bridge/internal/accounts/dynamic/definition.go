@@ -177,7 +177,7 @@ func parse(content []byte, servers []string, onUnknown func(map[string]json.RawM
 	}
 	if kubeconfig == store.KubeconfigPlaceholder(d.Name) {
 		d.KeepKubeconfig = true
-		return d, errors.Join(d.setAgentKeys(raw), labels.Check(d.Labels))
+		return d, errors.Join(d.setAgentKeys(raw), labels.Validate(d.Labels))
 	}
 	if IsReference(kubeconfig) {
 		return d, errors.New(
@@ -191,7 +191,7 @@ func parse(content []byte, servers []string, onUnknown func(map[string]json.RawM
 	if d.Kubeconfig, err = MinifyKubeconfig([]byte(kubeconfig), context, servers); err != nil {
 		return d, fmt.Errorf("kubeconfigContents: %w", err)
 	}
-	return d, labels.Check(d.Labels)
+	return d, labels.Validate(d.Labels)
 }
 
 // IsReference reports whether value is a Spinnaker secret reference.

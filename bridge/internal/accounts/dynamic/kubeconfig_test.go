@@ -111,7 +111,7 @@ func TestAnAgentThatMakesNoTokensIsNotGivenTheKubeconfigOfACloud(t *testing.T) {
 		t.Errorf("given: %v", given)
 	}
 	if said := s.results["cloud"]["of-0.1.0"].Problem; !strings.Contains(said, "agent version v0.1.0") ||
-		!strings.Contains(said, "upgrade the agent") || !strings.Contains(said, cloudexec.WaysOut) {
+		!strings.Contains(said, "upgrade the agent") || !strings.Contains(said, cloudexec.UnsupportedHint) {
 		t.Errorf("it is said: %q", said)
 	}
 }

@@ -158,7 +158,7 @@ func (s *Service) reconcileUnlessIdle(runCtx context.Context, idle *idleState, t
 }
 
 func (s *Service) triggerReconcile() {
-	wake.Up(s.wakeup)
+	wake.Notify(s.wakeup)
 }
 
 // reconcile reads changes, applies pending events and sends assignments to agents. requeue is true if more work may be

@@ -126,7 +126,7 @@ func (a *Tracker) Left(session string) {
 }
 
 func (a *Tracker) notify() {
-	wake.Up(a.wakeup)
+	wake.Notify(a.wakeup)
 }
 
 // recordStart records a rejection in the history and returns its earliest start time. The caller must hold a.mu.

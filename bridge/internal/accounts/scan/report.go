@@ -210,7 +210,7 @@ func (s *Scanner) CaptureChanged() <-chan struct{} {
 func (s *Scanner) Report(report Report) (missing map[string][]string) {
 	missing, changed := s.reports.record(report)
 	if changed && len(missing) == 0 {
-		wake.Up(s.wakeup)
+		wake.Notify(s.wakeup)
 	}
 	return missing
 }

@@ -11,5 +11,5 @@ import (
 func TestACallerWhoseBodyDoesNotComeIsAnsweredAndLeaves(t *testing.T) {
 	s := &Server{opts: Options{Log: slog.New(slog.DiscardHandler),
 		Procedures: adminv1connect.UnimplementedAdminServiceHandler{}}}
-	httplimitstest.HalfRequest(t, "403", s.serve)
+	httplimitstest.CheckPartialRequest(t, "403", s.serve)
 }

@@ -31,10 +31,10 @@ func readOrCreateToken(file string) (string, error) {
 	if file == "" {
 		return "", errors.New("required setting is missing; specify a file path (the file is created if it does not exist)")
 	}
-	content, err := textfile.Secret(file)
+	content, err := textfile.ReadSecret(file)
 	if errors.Is(err, fs.ErrNotExist) {
 		if err = createTokenFile(file); err == nil {
-			content, err = textfile.Secret(file)
+			content, err = textfile.ReadSecret(file)
 		}
 	}
 	if err != nil {

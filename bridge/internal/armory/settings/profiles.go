@@ -43,7 +43,7 @@ func Profiles(file string, content []byte) ([]*yaml.Node, error) {
 // profilesOfService returns the profiles in spec.spinnakerConfig, each of which is a mapping or a string.
 func profilesOfService(file string, config *yaml.Node) (profiles []*yaml.Node, err error) {
 	for _, location := range [][2]string{{"profiles", ""}, {"files", "profiles__"}} {
-		keys, _ := yamltree.Keys(nodeAt(config, location[0]), yamltree.Exactly)
+		keys, _ := yamltree.Keys(nodeAt(config, location[0]), yamltree.CaseSensitive)
 		for _, k := range keys {
 			name, ok := strings.CutPrefix(k.Name.Value, location[1])
 			if !ok || !strings.HasPrefix(name, "clouddriver") && !strings.HasPrefix(name, "spinnaker") {
@@ -67,7 +67,7 @@ func profilesOfService(file string, config *yaml.Node) (profiles []*yaml.Node, e
 // nodeAt returns the node at a path of nested keys, or an empty node if there is none.
 func nodeAt(n *yaml.Node, names ...string) *yaml.Node {
 	for _, name := range names {
-		keys, _ := yamltree.Keys(n, yamltree.Exactly)
+		keys, _ := yamltree.Keys(n, yamltree.CaseSensitive)
 		n = &yaml.Node{}
 		for _, k := range keys {
 			if k.Name.Value == name {

@@ -111,7 +111,7 @@ func (o *Options) podClient() *discovery.Client {
 }
 
 func (o *Options) ReadTokenFile() (string, error) {
-	content, err := textfile.Secret(o.TokenFile)
+	content, err := textfile.ReadSecret(o.TokenFile)
 	if err != nil {
 		return "", UsageErrorf("--token-file: %v", err)
 	}

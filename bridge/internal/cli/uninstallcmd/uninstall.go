@@ -68,7 +68,7 @@ those, pass --config, or set both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PA
 			if err != nil {
 				return err
 			}
-			err = database.Reach(c.Context())
+			err = database.CheckConnection(c.Context())
 			if err == nil && tables {
 				err = database.Remove(c.Context(), func(step string) { fmt.Fprintln(c.OutOrStdout(), step) })
 			}
@@ -149,13 +149,13 @@ func releaseAllAccounts(ctx context.Context, o *cmdutil.Options, out io.Writer) 
 
 // printRemainingData prints the Fairlead data in the database, and returns ExitDataRemains if there is any.
 func printRemainingData(c *cobra.Command, database *uninstall.Database, accounts []string) error {
-	remaining, err := database.Find(c.Context(), accounts...)
+	remaining, err := database.FindLeftovers(c.Context(), accounts...)
 	if err != nil {
 		return fmt.Errorf("database %s: %w", database.Address(), err)
 	}
 	var out strings.Builder
 	defer func() { fmt.Fprint(c.OutOrStdout(), output.Sanitize(out.String())) }()
-	if remaining.None() {
+	if remaining.IsEmpty() {
 		fmt.Fprintf(&out, "No Fairlead data remains in %s.\n", database.Address())
 		return nil
 	}

@@ -41,7 +41,7 @@ both FAIRLEAD_DATABASE_DSN and FAIRLEAD_DATABASE_PASSWORD_FILE.`,
 }
 
 func checkUpgrade(o *cmdutil.Options, c *cobra.Command, file string) error {
-	findings, err := upgrade.Look(c.Context(), file)
+	findings, err := upgrade.Check(c.Context(), file)
 	if err != nil {
 		return err
 	}

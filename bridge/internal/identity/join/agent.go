@@ -142,7 +142,7 @@ func ParseLabels(pairs []string) (map[string]string, error) {
 }
 
 func validateLabels(all map[string]string) error {
-	if err := labels.Check(all); err != nil {
+	if err := labels.Validate(all); err != nil {
 		return newFieldError("label", "%s", strings.TrimPrefix(err.Error(), "labels: "))
 	}
 	for key, value := range all {

@@ -157,7 +157,7 @@ func CertificateFiles(t config.TLS) certfile.Files {
 	files := certfile.Files{Certificate: t.CertFile, Key: t.KeyFile, CA: t.CAFile}
 	if t.KeyPasswordFile != "" {
 		files.Password = func() ([]byte, error) {
-			content, err := textfile.Secret(t.KeyPasswordFile)
+			content, err := textfile.ReadSecret(t.KeyPasswordFile)
 			return []byte(content), err
 		}
 	}

@@ -176,7 +176,7 @@ func parseSecretKey(text string) (secretKey, bool) {
 }
 
 func readPasswordFile(file string) ([]byte, error) {
-	password, err := textfile.Secret(file)
+	password, err := textfile.ReadSecret(file)
 	if err != nil {
 		// The path is not quoted, because the user may have typed the password in its place.
 		return nil, invalidf("--database-password-file: cannot read the file; specify a file that contains the password")

@@ -113,7 +113,7 @@ func loadProfile(into map[string]property, file profileFile, profiles []string) 
 		return fmt.Errorf("cannot parse Clouddriver's configuration: %w", err)
 	}
 	for _, document := range documents {
-		if err := yamltree.Bounded(document, maxYAMLValues); err != nil {
+		if err := yamltree.CheckAliases(document, maxYAMLValues); err != nil {
 			return fmt.Errorf("cannot parse Clouddriver's configuration: %s: %w", file.origin, err)
 		}
 		values := map[string]property{}
@@ -148,14 +148,14 @@ func matchesProfiles(expression string, active []string) bool {
 func flatten(into map[string]property, key string, n *yaml.Node, origin string) {
 	switch n.Kind {
 	case yaml.MappingNode:
-		entries, _ := yamltree.Keys(n, yamltree.Exactly)
+		entries, _ := yamltree.Keys(n, yamltree.CaseSensitive)
 		for _, entry := range entries {
 			flatten(into, key+foldKey(entry.Name.Value), entry.Value, origin)
 		}
 	case yaml.SequenceNode:
 		var items []string
 		for _, item := range n.Content {
-			items = append(items, yamltree.Value(item).Value)
+			items = append(items, yamltree.Resolve(item).Value)
 		}
 		into[key] = property{text: strings.Join(items, ","), origin: origin}
 	default:

@@ -49,7 +49,7 @@ func parseUserYAML(name string, content []byte) ([]*yaml.Node, error) {
 		if root(document).Kind != yaml.MappingNode {
 			return nil, fmt.Errorf("%s:%d: expected a YAML mapping", name, root(document).Line)
 		}
-		if err := yamltree.Bounded(root(document), maxYAMLValues); err != nil {
+		if err := yamltree.CheckAliases(root(document), maxYAMLValues); err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -143,7 +143,7 @@ func entries(n *yaml.Node) iter.Seq2[string, *yaml.Node] {
 		if n == nil || n.Kind != yaml.MappingNode {
 			return
 		}
-		keys, _ := yamltree.Keys(n, yamltree.Exactly)
+		keys, _ := yamltree.Keys(n, yamltree.CaseSensitive)
 		for _, key := range keys {
 			if !yield(key.Name.Value, key.Value) {
 				return
@@ -170,7 +170,7 @@ func text(n *yaml.Node, path ...string) string {
 	if n = child(n, path...); n == nil || yamltree.IsNull(n) {
 		return ""
 	}
-	return yamltree.Value(n).Value
+	return yamltree.Resolve(n).Value
 }
 
 func items(n *yaml.Node) []*yaml.Node {
@@ -182,7 +182,7 @@ func items(n *yaml.Node) []*yaml.Node {
 
 // itemName returns the value that identifies an item of a list.
 func itemName(item *yaml.Node) string {
-	item = yamltree.Value(item)
+	item = yamltree.Resolve(item)
 	return text(item, "name") + text(item, "id") + text(item)
 }
 
@@ -190,7 +190,7 @@ func itemName(item *yaml.Node) string {
 func named(n *yaml.Node, name string) *yaml.Node {
 	for _, item := range items(n) {
 		if itemName(item) == name {
-			return yamltree.Value(item)
+			return yamltree.Resolve(item)
 		}
 	}
 	return nil
@@ -281,11 +281,11 @@ func walk(n *yaml.Node, visit func(*yaml.Node)) {
 
 // clone returns a deep copy in which aliases and merge keys are expanded, so that an edit affects only one place.
 func clone(n *yaml.Node) *yaml.Node {
-	copied := *yamltree.Value(n)
+	copied := *yamltree.Resolve(n)
 	original := copied
 	copied.Anchor, copied.Content = "", nil
 	if copied.Kind == yaml.MappingNode {
-		keys, _ := yamltree.Keys(&original, yamltree.Exactly)
+		keys, _ := yamltree.Keys(&original, yamltree.CaseSensitive)
 		for _, key := range keys {
 			copied.Content = append(copied.Content, clone(key.Name), clone(key.Value))
 		}

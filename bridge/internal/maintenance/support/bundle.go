@@ -33,7 +33,7 @@ type Collector struct {
 }
 
 // maximumFile bounds one file of a support bundle.
-const maximumFile = 8 << 20
+const maxFileBytes = 8 << 20
 
 // Collect makes what helps somebody else to understand this bridge, without secrets. It tells what it cannot.
 func (c *Collector) Collect(ctx context.Context) []*adminv1.SupportFile {
@@ -44,9 +44,9 @@ func (c *Collector) Collect(ctx context.Context) []*adminv1.SupportFile {
 			content = fmt.Appendf(nil, "failed to collect: %v\n", err)
 		}
 		content = redactor.Redact(content)
-		files = append(files, &adminv1.SupportFile{Name: name, Content: content[:min(len(content), maximumFile)]})
+		files = append(files, &adminv1.SupportFile{Name: name, Content: content[:min(len(content), maxFileBytes)]})
 	}
-	asJSON := func(name string, value any, err error) {
+	addJSON := func(name string, value any, err error) {
 		var content []byte
 		if err == nil {
 			content, err = json.MarshalIndent(value, "", "  ")
@@ -60,7 +60,7 @@ func (c *Collector) Collect(ctx context.Context) []*adminv1.SupportFile {
 	for _, s := range c.Config.Settings() {
 		settings[s.Path] = s.Value
 	}
-	asJSON("configuration.json", settings, nil)
+	addJSON("configuration.json", settings, nil)
 	add("log.txt", logs.Of(c.Log).Tail(), nil)
 	text, err := c.metricsText()
 	add("metrics.txt", text, err)
@@ -68,13 +68,13 @@ func (c *Collector) Collect(ctx context.Context) []*adminv1.SupportFile {
 	err = pprof.Lookup("goroutine").WriteTo(&stacks, 1)
 	add("goroutines.txt", stacks.Bytes(), err)
 	bridges, err := c.Store.Bridges(ctx)
-	asJSON("bridges.json", bridges, err)
+	addJSON("bridges.json", bridges, err)
 	operations, err := c.Store.Operations(ctx, store.OperationFilter{Limit: 500})
-	asJSON("operations.json", operations, err)
+	addJSON("operations.json", operations, err)
 	audit, err := c.Store.AuditEntries(ctx, store.AuditFilter{Limit: 200})
-	asJSON("audit.json", audit, err)
-	examination, err := c.Store.Diagnose(ctx)
-	asJSON("database.json", examination, err)
+	addJSON("audit.json", audit, err)
+	diagnosis, err := c.Store.Diagnose(ctx)
+	addJSON("database.json", diagnosis, err)
 	return files
 }
 

@@ -14,36 +14,36 @@ import (
 	"slices"
 )
 
-const hidden = "«hidden»"
+const placeholder = "«hidden»"
 
 // shortest is the length below which a known secret is not looked for: a word of three letters would be found
 // everywhere.
-const shortest = 6
+const minSecretLength = 6
 
 // Redactor takes secrets out of texts.
-type Redactor struct{ known [][]byte }
+type Redactor struct{ secrets [][]byte }
 
 // NewRedactor knows these secrets; empty ones and those that are shorter than six bytes are left to the patterns.
 func NewRedactor(secrets ...string) *Redactor {
 	r := &Redactor{}
 	for _, s := range secrets {
 		s := string(bytes.TrimSpace([]byte(s)))
-		if len(s) < shortest {
+		if len(s) < minSecretLength {
 			continue
 		}
 		forms := []string{s, base64.StdEncoding.EncodeToString([]byte(s)),
 			base64.RawURLEncoding.EncodeToString([]byte(s)), url.QueryEscape(s), url.PathEscape(s)}
 		for _, form := range forms {
-			r.known = append(r.known, []byte(form))
+			r.secrets = append(r.secrets, []byte(form))
 		}
 	}
 	// The longest first: one may hold another.
-	slices.SortFunc(r.known, func(a, b []byte) int { return len(b) - len(a) })
+	slices.SortFunc(r.secrets, func(a, b []byte) int { return len(b) - len(a) })
 	return r
 }
 
 // patterns find what looks like a secret; the first group, if there is one, stays.
-var patterns = []*regexp.Regexp{
+var secretPatterns = []*regexp.Regexp{
 	regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)`),
 	regexp.MustCompile(`\b(fl[ta]_)[A-Za-z0-9_-]{6,}`),
 	regexp.MustCompile(`\beyJ[A-Za-z0-9_-]{5,}\.[A-Za-z0-9_-]{5,}\.[A-Za-z0-9_-]*`),
@@ -58,13 +58,13 @@ var patterns = []*regexp.Regexp{
 
 // Redact returns a text without secrets.
 func (r *Redactor) Redact(text []byte) []byte {
-	for _, secret := range r.known {
-		text = bytes.ReplaceAll(text, secret, []byte(hidden))
+	for _, secret := range r.secrets {
+		text = bytes.ReplaceAll(text, secret, []byte(placeholder))
 	}
-	for _, p := range patterns {
-		text = p.ReplaceAllFunc(text, func(found []byte) []byte {
-			groups := p.FindSubmatch(found)
-			out := []byte(hidden)
+	for _, p := range secretPatterns {
+		text = p.ReplaceAllFunc(text, func(match []byte) []byte {
+			groups := p.FindSubmatch(match)
+			out := []byte(placeholder)
 			if len(groups) > 1 {
 				out = append(bytes.Clone(groups[1]), out...)
 			}

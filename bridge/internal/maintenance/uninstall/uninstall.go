@@ -55,13 +55,13 @@ func Open(file string, log *slog.Logger) (*Database, error) {
 func (d *Database) Close() error { return d.store.Close() }
 
 // Reach returns an error if the database does not answer soon.
-func (d *Database) Reach(ctx context.Context) error { return d.store.CheckConnection(ctx) }
+func (d *Database) CheckConnection(ctx context.Context) error { return d.store.CheckConnection(ctx) }
 
 // Address is where the database is, for people.
 func (d *Database) Address() string { return d.store.Address() }
 
 // Remains is what is left of Fairlead in a database.
-type Remains struct {
+type Leftovers struct {
 	// Bridges that run.
 	Bridges []string
 	// Accounts that were not handed back, with the types of which rows or links of theirs are there.
@@ -74,42 +74,42 @@ type Remains struct {
 }
 
 // None tells that nothing is left.
-func (r Remains) None() bool {
+func (r Leftovers) IsEmpty() bool {
 	return len(r.Bridges)+len(r.Accounts)+len(r.References)+len(r.Tables) == 0
 }
 
 // Find tells what is left. Of accounts that are named it tells whatever the cache holds, whoever wrote it; of others,
 // what our tables say of them.
-func (d *Database) Find(ctx context.Context, named ...string) (Remains, error) {
-	found := Remains{Accounts: map[string][]string{}}
+func (d *Database) FindLeftovers(ctx context.Context, extraAccounts ...string) (Leftovers, error) {
+	leftovers := Leftovers{Accounts: map[string][]string{}}
 	var err error
-	if found.Tables, err = d.store.FairleadTables(ctx); err != nil {
-		return found, err
+	if leftovers.Tables, err = d.store.FairleadTables(ctx); err != nil {
+		return leftovers, err
 	}
-	if found.Bridges, err = d.running(ctx); err != nil {
-		return found, err
+	if leftovers.Bridges, err = d.runningBridges(ctx); err != nil {
+		return leftovers, err
 	}
-	if found.References, err = d.references(ctx); err != nil {
-		return found, err
+	if leftovers.References, err = d.accountsWithReferences(ctx); err != nil {
+		return leftovers, err
 	}
-	declared, err := d.declared(ctx)
+	declared, err := d.declaredAccounts(ctx)
 	if err != nil {
-		return found, err
+		return leftovers, err
 	}
-	for _, account := range slices.Concat(declared, named) {
-		types, err := d.types(ctx, account)
+	for _, account := range slices.Concat(declared, extraAccounts) {
+		types, err := d.cachedTypes(ctx, account)
 		if err != nil {
-			return found, err
+			return leftovers, err
 		}
 		if len(types) > 0 || slices.Contains(declared, account) {
-			found.Accounts[account] = types
+			leftovers.Accounts[account] = types
 		}
 	}
-	return found, nil
+	return leftovers, nil
 }
 
 // running are the bridges that have told of themselves a moment ago.
-func (d *Database) running(ctx context.Context) ([]string, error) {
+func (d *Database) runningBridges(ctx context.Context) ([]string, error) {
 	bridges, err := d.store.Bridges(ctx)
 	if err != nil && !store.IsNoTable(err) {
 		return nil, err
@@ -123,12 +123,12 @@ func (d *Database) running(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-func (d *Database) references(ctx context.Context) ([]string, error) {
+func (d *Database) accountsWithReferences(ctx context.Context) ([]string, error) {
 	return d.store.FindClouddriverAccountsContaining(ctx, `"`+store.KubeconfigPlaceholder(""))
 }
 
 // declared are the accounts that agents declared and that nobody handed back.
-func (d *Database) declared(ctx context.Context) ([]string, error) {
+func (d *Database) declaredAccounts(ctx context.Context) ([]string, error) {
 	revisions, err := d.store.AccountRevisions(ctx)
 	if err != nil && !store.IsNoTable(err) {
 		return nil, err
@@ -137,7 +137,7 @@ func (d *Database) declared(ctx context.Context) ([]string, error) {
 }
 
 // types are the types of which the cache has rows or links of an account.
-func (d *Database) types(ctx context.Context, account string) ([]string, error) {
+func (d *Database) cachedTypes(ctx context.Context, account string) ([]string, error) {
 	groups, err := d.writer.StoredGroups(ctx, account)
 	if err != nil {
 		return nil, err
@@ -151,15 +151,15 @@ func (d *Database) types(ctx context.Context, account string) ([]string, error) 
 
 // Remove deletes rows and links of all accounts that were not handed back, then our tables. told hears of each step. It
 // refuses while a bridge runs, and while Clouddriver refers to what would be lost. It may be repeated.
-func (d *Database) Remove(ctx context.Context, told func(step string)) (err error) {
-	bridges, err := d.running(ctx)
+func (d *Database) Remove(ctx context.Context, progress func(step string)) (err error) {
+	bridges, err := d.runningBridges(ctx)
 	if err != nil {
 		return err
 	}
 	if len(bridges) > 0 {
 		return fmt.Errorf("bridges are still using this database (%s); remove them from the Clouddriver pods, wait 30 seconds, and try again", strings.Join(bridges, ", "))
 	}
-	references, err := d.references(ctx)
+	references, err := d.accountsWithReferences(ctx)
 	if err != nil {
 		return err
 	}
@@ -167,27 +167,27 @@ func (d *Database) Remove(ctx context.Context, told func(step string)) (err erro
 		return fmt.Errorf("cannot drop the tables because they hold the only copy of the kubeconfigs for %s; start a bridge and run \"fairlead account unseal\", or delete these accounts in Clouddriver",
 			strings.Join(references, ", "))
 	}
-	accounts, err := d.declared(ctx)
+	accounts, err := d.declaredAccounts(ctx)
 	if err != nil {
 		return err
 	}
-	running, stop := context.WithCancel(context.WithoutCancel(ctx))
-	ended := make(chan error, 1)
-	go func() { ended <- d.writer.Run(running) }()
+	writerCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
+	writerErr := make(chan error, 1)
+	go func() { writerErr <- d.writer.Run(writerCtx) }()
 	defer func() {
 		stop()
-		err = errors.Join(err, <-ended)
+		err = errors.Join(err, <-writerErr)
 	}()
 	for _, account := range accounts {
 		rows, err := d.writer.Remove(ctx, account)
 		if err != nil {
 			return err
 		}
-		told(fmt.Sprintf("account %s: deleted %d cache rows and relationships", account, rows))
+		progress(fmt.Sprintf("account %s: deleted %d cache rows and relationships", account, rows))
 	}
 	if err := d.store.DropFairleadTables(ctx); err != nil {
 		return err
 	}
-	told("dropped the fairlead_* tables")
+	progress("dropped the fairlead_* tables")
 	return nil
 }

@@ -17,11 +17,11 @@ import (
 )
 
 // Look reads a bridge's configuration, and the database that it names. It writes nothing.
-func Look(ctx context.Context, file string) ([]doctor.Finding, error) {
-	found := []doctor.Finding{configuration(file)}
+func Check(ctx context.Context, file string) ([]doctor.Finding, error) {
+	findings := []doctor.Finding{checkConfig(file)}
 	cfg, err := config.LoadDatabase(file, os.LookupEnv)
 	if err != nil {
-		return found, nil //nolint:nilerr // it is the fault that was found
+		return findings, nil //nolint:nilerr // it is the fault that was found
 	}
 	s, err := store.Open(store.Options{
 		DSN:            cfg.Database.DSN,
@@ -30,19 +30,19 @@ func Look(ctx context.Context, file string) ([]doctor.Finding, error) {
 		Log:            slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
-		return found, err
+		return findings, err
 	}
 	if err := s.CheckConnection(ctx); err != nil {
-		return found, errors.Join(err, s.Close())
+		return findings, errors.Join(err, s.Close())
 	}
-	more, err := database(ctx, s)
+	databaseFindings, err := checkDatabase(ctx, s)
 	if err != nil {
 		err = fmt.Errorf("database %s: %w", s.Address(), err)
 	}
-	return append(found, more...), errors.Join(err, s.Close())
+	return append(findings, databaseFindings...), errors.Join(err, s.Close())
 }
 
-func configuration(file string) doctor.Finding {
+func checkConfig(file string) doctor.Finding {
 	cfg, err := config.Load(file, os.LookupEnv)
 	if err != nil {
 		return doctor.Finding{
@@ -66,25 +66,25 @@ func configuration(file string) doctor.Finding {
 	}
 }
 
-func database(ctx context.Context, s *store.Store) (found []doctor.Finding, err error) {
+func checkDatabase(ctx context.Context, s *store.Store) (findings []doctor.Finding, err error) {
 	pending, newer, err := s.PendingMigrations(ctx)
 	if err != nil {
 		return nil, err
 	}
-	found = append(found, schema(pending, newer))
+	findings = append(findings, checkSchema(pending, newer))
 	bridges, err := s.RunningBridges(ctx)
 	if err != nil {
 		return nil, err
 	}
-	found = append(found, doctor.Finding{Check: "bridges", Level: doctor.OK, Text: versions("bridge", bridges)})
+	findings = append(findings, doctor.Finding{Check: "bridges", Level: doctor.OK, Text: summarizeVersions("bridge", bridges)})
 	agents, err := s.RunningAgents(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return append(found, served(agents)...), nil
+	return append(findings, checkAgents(agents)...), nil
 }
 
-func schema(pending []string, newer int64) doctor.Finding {
+func checkSchema(pending []string, newer int64) doctor.Finding {
 	f := doctor.Finding{Check: "tables", Level: doctor.OK, Text: "the database schema is up to date"}
 	switch {
 	case newer > 0:
@@ -100,14 +100,14 @@ func schema(pending []string, newer int64) doctor.Finding {
 }
 
 // served tells which agents this version's bridges would send away.
-func served(agents []store.RunningProcess) (found []doctor.Finding) {
-	var good []store.RunningProcess
+func checkAgents(agents []store.RunningProcess) (findings []doctor.Finding) {
+	var supported []store.RunningProcess
 	for _, a := range agents {
 		if link.Capability(a.Capability) >= link.Oldest {
-			good = append(good, a)
+			supported = append(supported, a)
 			continue
 		}
-		found = append(found, doctor.Finding{
+		findings = append(findings, doctor.Finding{
 			Check: "agents",
 			Level: doctor.Fault,
 			Fix:   "upgrade this agent before the bridges",
@@ -115,34 +115,34 @@ func served(agents []store.RunningProcess) (found []doctor.Finding) {
 				a.Name, a.Version),
 		})
 	}
-	text := versions("agent", good)
-	if len(good) > 0 {
+	text := summarizeVersions("agent", supported)
+	if len(supported) > 0 {
 		text += fmt.Sprintf("; supported by this version (cache formats %d to %d)", cats.OldestFormat,
 			cats.Format)
 	}
-	return append(found, doctor.Finding{Check: "agents", Level: doctor.OK, Text: text})
+	return append(findings, doctor.Finding{Check: "agents", Level: doctor.OK, Text: text})
 }
 
 // versions counts programs by their version: "3 agents are running: 2 on version 0.1.0, 1 on version 0.2.0".
-func versions(what string, all []store.RunningProcess) string {
+func summarizeVersions(noun string, processes []store.RunningProcess) string {
 	count, order := make(map[string]int), []string(nil)
-	for _, r := range all {
+	for _, r := range processes {
 		if count[r.Version] == 0 {
 			order = append(order, r.Version)
 		}
 		count[r.Version]++
 	}
 	switch {
-	case len(all) == 0:
-		return "no " + what + "s are running"
-	case len(all) == 1:
-		return fmt.Sprintf("1 %s is running version %s", what, order[0])
+	case len(processes) == 0:
+		return "no " + noun + "s are running"
+	case len(processes) == 1:
+		return fmt.Sprintf("1 %s is running version %s", noun, order[0])
 	case len(order) == 1:
-		return fmt.Sprintf("%d %ss are running version %s", len(all), what, order[0])
+		return fmt.Sprintf("%d %ss are running version %s", len(processes), noun, order[0])
 	}
 	parts := make([]string, len(order))
 	for i, version := range order {
 		parts[i] = fmt.Sprintf("%d on version %s", count[version], version)
 	}
-	return fmt.Sprintf("%d %ss are running: %s", len(all), what, strings.Join(parts, ", "))
+	return fmt.Sprintf("%d %ss are running: %s", len(processes), noun, strings.Join(parts, ", "))
 }

@@ -207,7 +207,7 @@ func (d *Directory) Generation() uint64 {
 func (d *Directory) markChanged() {
 	d.cachedAgents = nil
 	d.generation++
-	wake.Up(d.wakeWriter)
+	wake.Notify(d.wakeWriter)
 }
 
 // OtherBridges returns the other bridges that were alive at the last refresh.

@@ -205,7 +205,7 @@ func (d *Directory) applyRefresh(start time.Time, bridges []store.Bridge, agents
 		return closers
 	}
 	if put, stale := d.diffRows(); len(put)+len(stale) > 0 {
-		wake.Up(d.wakeWriter)
+		wake.Notify(d.wakeWriter)
 	} else {
 		d.syncedGeneration = d.generation
 	}
