@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// newDirectory makes what knows who is connected.
+// newDirectory creates the directory of connected bridges and agents.
 func (b *Bridge) newDirectory() *directory.Directory {
 	return directory.New(directory.Options{
 		Store:         b.store,
@@ -24,7 +24,7 @@ func (b *Bridge) newDirectory() *directory.Directory {
 	})
 }
 
-// newRegistry makes the registry of accounts.
+// newRegistry creates the account registry.
 func (b *Bridge) newRegistry() *accounts.Registry {
 	return accounts.New(accounts.Options{
 		Store:       b.store,
@@ -44,7 +44,7 @@ func (b *Bridge) newRegistry() *accounts.Registry {
 	})
 }
 
-// newDynamic makes what gives accounts to agents at run time.
+// newDynamic creates the service that assigns dynamic accounts to agents.
 func (b *Bridge) newDynamic() *dynamic.Service {
 	return dynamic.New(dynamic.Options{
 		Store:     b.store,
@@ -57,7 +57,7 @@ func (b *Bridge) newDynamic() *dynamic.Service {
 	})
 }
 
-// scanOptions are how accounts that Clouddriver has are looked for.
+// scanOptions returns the options for scanning Clouddriver's accounts.
 func (b *Bridge) scanOptions() scan.Options {
 	d := b.cfg.Accounts.Dynamic
 	opts := scan.Options{
@@ -77,7 +77,8 @@ func (b *Bridge) scanOptions() scan.Options {
 	return opts
 }
 
-// refusals are the accounts that agents declare and do not get, but for those that a person handed back to Clouddriver.
+// rejectedAccounts returns the accounts that agents declare but the bridge rejects. It omits accounts that a user
+// released to Clouddriver.
 func (b *Bridge) rejectedAccounts() []rejected.Account {
 	released := b.registry.Released()
 	return slices.DeleteFunc(b.rejected.List(), func(r rejected.Account) bool {

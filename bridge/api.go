@@ -27,7 +27,7 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-// procedures are those of the admin API. Each room serves its own.
+// adminHandlers implements the admin API by embedding the handler of each feature.
 type adminHandlers struct {
 	*admin.Audit
 	*statusapi.Status
@@ -48,7 +48,7 @@ type adminHandlers struct {
 
 var _ adminv1connect.AdminServiceHandler = adminHandlers{}
 
-// newAdmin makes the endpoint that operators, probes and the command line call.
+// newAdmin creates the admin server, which serves the CLI, the console and the health probes.
 func (b *Bridge) newAdmin() (*admin.Server, error) {
 	audit := admin.NewAudit(b.store, b.cfg.Name, b.log)
 	dynamicAPI := &dynamicapi.Dynamic{
@@ -197,7 +197,7 @@ func (b *Bridge) newStatusAPI() *statusapi.Status {
 	}
 }
 
-// newWaves makes what moves accounts over, of the Armory Scale Agent and of Clouddriver itself.
+// newMigrationService creates the service that migrates accounts from the Armory Scale Agent or from Clouddriver.
 func (b *Bridge) newMigrationService() *migration.Service {
 	return migration.New(migration.Options{
 		Store:                   b.store,
@@ -222,12 +222,12 @@ func (b *Bridge) groupNames() (names []string) {
 	return names
 }
 
-// sidecarStartLimit is a little more than the plugin waits for its first accounts.
+// sidecarStartupTimeout is slightly longer than the time that the plugin waits for its first account list.
 const sidecarStartupTimeout = 90 * time.Second
 
-// startLimit is how long a start that is not complete keeps the bridge from being ready. A sidecar would keep its
-// Clouddriver from working too, with accounts that are not ours; a bridge in a pod of its own has nothing to offer
-// before.
+// startupTimeout returns how long an incomplete startup may fail the readiness probe, or 0 for no limit. An unready
+// sidecar also blocks its Clouddriver, including accounts that Fairlead does not serve. A standalone bridge has nothing
+// to serve until startup is complete.
 func (b *Bridge) startupTimeout() time.Duration {
 	if b.cfg.Plugin.MutualTLS {
 		return 0

@@ -1,23 +1,24 @@
 // Package bridge is the sidecar that connects a Clouddriver to the agents in its clusters.
 //
-// A Bridge owns everything that runs in the process. Parts and what they depend on, from the bottom:
+// A Bridge owns everything that runs in the process. Its main components, lowest layer first:
 //
 //	store       the database
-//	cache       writes Clouddriver's tables              identity   authority and enrolment tokens
-//	directory   who is connected: bridges, agents, and the accounts that these serve
-//	accounts    the registry of accounts
-//	dynamic     accounts that are given to agents at run time
-//	scan        which of them follow accounts that Clouddriver has
-//	operations  gives operations to sessions
-//	group       accounts that stand for many
-//	peer        sessions of other bridges (gRPC, peers.address)
-//	session     agents' sessions (gRPC, agents.address)
+//	cache       writes Clouddriver's tables
+//	identity    the certificate authority and enrollment tokens
+//	directory   connected bridges and agents, and the accounts that they serve
+//	accounts    the account registry
+//	dynamic     assigns dynamic accounts to agents
+//	scan        syncs dynamic accounts with Clouddriver's accounts
+//	operations  routes operations to sessions
+//	group       groups and rollouts
+//	peer        sessions on other bridges (gRPC, peers.address)
+//	session     agent sessions (gRPC, agents.address)
 //	status      readiness and problems
-//	plugin      Clouddriver's calls (plugin.address)
-//	admin       operators' calls and probes (admin.address)
+//	plugin      the API for Clouddriver (plugin.address)
+//	admin       the admin API and health probes (admin.address)
 //
-// This package contains only the public API and the wiring. Bridge.build creates each component after its
-// dependencies, and Bridge.Run defines the startup and shutdown order. Features belong in the internal packages.
+// This package contains only the public API and the wiring. Bridge.build creates each component after its dependencies,
+// and Bridge.Run defines the startup and shutdown order. Features belong in the internal packages.
 package bridge
 
 import (
@@ -62,7 +63,7 @@ type Bridge struct {
 	store    *store.Store
 	cache    *cache.Writer
 	registry *accounts.Registry
-	// directory knows who is connected.
+	// directory tracks the connected bridges and agents.
 	directory      *directory.Directory
 	dynamic        *dynamic.Service
 	rejected       *rejected.Tracker
@@ -74,7 +75,7 @@ type Bridge struct {
 	runner         *operations.CountingRunner
 	groups         *group.Groups
 	circuitBreaker *group.CircuitBreaker
-	// groupRules are the groups as people defined them.
+	// groupSpecs holds the group definitions.
 	groupSpecs *group.Registry
 	peers      *peer.Client
 	sessions   *session.Service
@@ -83,10 +84,10 @@ type Bridge struct {
 	pluginCallers *plugin.Callers
 	admin         *admin.Server
 	metrics       *prometheus.Registry
-	// agentMetrics are those that agents have sent.
+	// agentMetrics holds the metrics that agents have sent.
 	agentMetrics *agentmetrics.Store
 
-	// What the configuration says about accounts; it changes with the file.
+	// policies holds the account settings from the configuration file, and is updated when the file changes.
 	policies      *reload.Policies
 	configWatcher *reload.Watcher
 
@@ -94,8 +95,8 @@ type Bridge struct {
 	metricsServer *metrics.Server
 }
 
-// New checks everything that can be checked without the database, and reads the key and secret files, which it makes
-// where they may be made. It connects to nothing and starts nothing.
+// New validates everything that does not need the database. It reads the key and secret files, and creates missing ones
+// where that is allowed. It opens no connections and starts no goroutines.
 func New(cfg *config.Config, version string, log *slog.Logger) (*Bridge, error) {
 	b := &Bridge{cfg: cfg, log: log, version: version, startedAt: time.Now(), metrics: prometheus.NewRegistry()}
 	b.policies = reload.NewPolicies(cfg)
@@ -121,7 +122,7 @@ func New(cfg *config.Config, version string, log *slog.Logger) (*Bridge, error) 
 	return b, nil
 }
 
-// build makes the parts, each after those that it depends on.
+// build creates the components in dependency order.
 func (b *Bridge) build() (err error) {
 	b.agentMetrics = agentmetrics.New(b.metrics)
 	b.pluginCallers = plugin.NewCallers()
@@ -154,17 +155,18 @@ func (b *Bridge) build() (err error) {
 	return nil
 }
 
-// Run serves until ctx ends, then drains: operations end, agents go elsewhere. It returns when everything has stopped.
+// Run serves until ctx ends, and then drains: running operations finish, and agents are redirected to other bridges. It
+// returns after all components have stopped.
 func (b *Bridge) Run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, b.store.Close()) }()
 	b.log.Info("starting bridge", "bridge", b.cfg.Name, "version", b.version, "database", b.store.Address())
-	// What runs outlives ctx: it is needed to drain. A part that fails ends all others.
+	// The components outlive ctx because draining needs them. If one component fails, all others stop.
 	group, runCtx := errgroup.WithContext(context.WithoutCancel(ctx))
 	runCtx, stop := context.WithCancel(runCtx)
 	defer stop()
 	pluginCtx, stopPlugin := context.WithCancel(runCtx)
 	defer stopPlugin()
-	// The plugin and probes are answered while the database is still waited for.
+	// Serve the plugin and the probes even while the bridge waits for the database.
 	pluginDone := make(chan struct{})
 	group.Go(func() error {
 		defer close(pluginDone)
@@ -176,14 +178,14 @@ func (b *Bridge) Run(ctx context.Context) (err error) {
 	group.Go(func() error {
 		defer stop()
 		defer stopPlugin()
-		// Until a signal, or until another part has failed.
+		// serveCtx ends on a shutdown request, or when another component fails.
 		serveCtx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(runCtx, cancel)()
 		return b.serve(serveCtx, runCtx, func() {
 			stopPlugin()
-			// What Clouddriver had asked for before may have its agent at another bridge: all that leads there runs
-			// until it is answered.
+			// An accepted operation may need an agent on another bridge, so the other components keep running until the
+			// plugin server has sent its last response.
 			<-pluginDone
 		})
 	})

@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 )
 
-// newPlugin makes the endpoint that Clouddriver calls.
+// newPlugin creates the server that Clouddriver's plugin calls.
 func (b *Bridge) newPlugin() (*plugin.Server, error) {
 	return plugin.New(plugin.Options{
 		Address:    b.cfg.Plugin.Address,

@@ -15,7 +15,7 @@ func (b *Bridge) buildGroups() {
 	b.groups = b.newGroups()
 }
 
-// newGroups puts the configured groups between Clouddriver and the accounts.
+// newGroups creates the group layer between Clouddriver and the accounts.
 func (b *Bridge) newGroups() *group.Groups {
 	return group.New(group.Options{
 		Accounts:       catalog.New(b.registry, b.policies.Account, b.dynamic),

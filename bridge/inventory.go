@@ -9,7 +9,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// newCache makes what writes Clouddriver's tables.
+// newCache creates the writer for Clouddriver's cache tables.
 func (b *Bridge) newCache() *cache.Writer {
 	return cache.New(cache.Options{
 		Store:           b.store,
@@ -27,7 +27,7 @@ func (b *Bridge) newCache() *cache.Writer {
 	})
 }
 
-// newSessions makes what serves agents.
+// newSessions creates the service that handles agent sessions.
 func (b *Bridge) newSessions() *session.Service {
 	return session.New(session.Config{
 		Bridge:                 b.cfg.Name,
@@ -54,7 +54,8 @@ func (b *Bridge) newSessions() *session.Service {
 	})
 }
 
-// ageOf is the age of sessions as the link takes it: there 0 is its default, and negative means that none is too old.
+// maxSessionAge converts the configured value, where 0 means no limit, for the link package, where 0 selects the
+// default and a negative value means no limit.
 func maxSessionAge(configured time.Duration) time.Duration {
 	if configured == 0 {
 		return -1

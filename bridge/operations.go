@@ -5,7 +5,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/operations/peer"
 )
 
-// buildOperations makes what gives operations to sessions, here and at other bridges.
+// buildOperations creates the components that route operations to sessions on this bridge and on other bridges.
 func (b *Bridge) buildOperations() error {
 	b.history = operations.NewHistory(b.store, b.cfg.Name, b.cfg.Operations.Retention, b.log)
 	b.modes = operations.NewModes(b.store, b.cfg.Operations.Mode, b.log)

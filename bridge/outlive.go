@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// clouddriverGone is the silence after which Clouddriver counts as gone: longer than the pauses between the commands of
-// one of its tasks.
+// clouddriverIdleTimeout is how long Clouddriver must be idle before it is considered stopped. It is longer than the
+// pauses between the commands of a task.
 const clouddriverIdleTimeout = 10 * time.Second
 
-// Outliving returns the context to run with in a pod that Clouddriver shares: when ctx ends (the kubelet tells all
-// containers of a pod to stop at once), it goes on until Clouddriver has ended its tasks and is gone, for
-// plugin.outlive at most.
+// Outliving returns the context for Run in a pod that is shared with Clouddriver. The kubelet signals all containers of
+// a pod at the same time, so after ctx ends, the returned context stays active until Clouddriver has finished its tasks
+// and stopped, or for at most plugin.outlive.
 func (b *Bridge) Outliving(ctx context.Context) context.Context {
 	if b.cfg.Plugin.Outlive <= 0 {
 		return ctx

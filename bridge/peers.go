@@ -16,7 +16,8 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// listenPeers opens the endpoint for other bridges and tells them where it is; nil: none is wanted.
+// listenPeers opens the endpoint for other bridges and advertises its address. It returns nil if the endpoint is
+// disabled.
 func (b *Bridge) listenPeers(ctx context.Context) (net.Listener, error) {
 	if b.cfg.Peers.Address == "" {
 		return nil, nil
@@ -34,14 +35,14 @@ func (b *Bridge) listenPeers(ctx context.Context) (net.Listener, error) {
 	return listener, nil
 }
 
-// reachable is a listener's address as others reach it: one that listens everywhere is reached at the interface towards
-// the database.
+// advertiseAddress returns the address at which other bridges can reach a listener. For a wildcard address, it uses the
+// interface that routes to the database.
 func (b *Bridge) advertiseAddress(ctx context.Context, listenAddress string) string {
 	host, port, err := net.SplitHostPort(listenAddress)
 	if err != nil || !net.ParseIP(host).IsUnspecified() {
 		return listenAddress
 	}
-	// No packet is sent: a datagram socket only asks for the route.
+	// Dialing UDP sends no packet. It only looks up the route.
 	route, err := (&net.Dialer{}).DialContext(ctx, "udp", b.store.Host())
 	if err != nil {
 		b.log.Warn("cannot determine this bridge's peer address, so other bridges cannot reach its agents; set peers.advertise",

@@ -21,17 +21,17 @@ import (
 )
 
 const (
-	// drainTime is how long agents and operations may take to leave when the bridge stops: less than the 30 s that
-	// Kubernetes gives.
+	// drainTimeout is how long a stopping bridge waits for agents to disconnect and operations to finish. It is less
+	// than the default termination grace period of Kubernetes (30 s).
 	drainTimeout = 20 * time.Second
-	// groupsInterval is how soon a group that was made at another bridge is known here.
+	// groupsPollInterval is how often the bridge reloads groups, which other bridges may have changed.
 	groupsPollInterval = 5 * time.Second
-	// streamsPerAgent is three, and one to spare while a broken one is replaced.
+	// maxStreamsPerAgent allows the three streams of a session, and a spare while a broken stream is replaced.
 	maxStreamsPerAgent = 4
 )
 
-// serve does what needs the database. asked ends when the bridge shall stop, running when it must. leave ends the
-// plugin's endpoint, and returns when all operations that it had accepted are answered.
+// serve runs the components that need the database. It drains when serveCtx ends, and stops immediately when runCtx
+// ends. drainPlugin stops the plugin endpoint, and returns after all accepted operations have a response.
 func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) error {
 	authority, err := b.prepare(serveCtx)
 	if serveCtx.Err() != nil {
@@ -94,8 +94,8 @@ func (b *Bridge) serve(serveCtx, runCtx context.Context, drainPlugin func()) err
 	return group.Wait()
 }
 
-// prepare waits for the database, brings our tables up to date and reads or makes the authority. It also reads which
-// accounts are frozen: as long as it has not returned, no account is known and so no operation begins.
+// prepare waits for the database, migrates Fairlead's tables, and loads or creates the CA. It also loads the freezes
+// and groups. No account is known until prepare returns, so no operation can bypass a freeze.
 func (b *Bridge) prepare(ctx context.Context) (*identity.Authority, error) {
 	for {
 		if err := b.store.MigrateWithRetry(ctx); err != nil {
@@ -162,23 +162,24 @@ func (b *Bridge) serveAgents(ctx context.Context, drainPlugin func()) error {
 	return nil
 }
 
-// agentWindow is the link's window (link.BridgeConfig).
+// agentWindowBytes matches the flow control window of the link protocol (link.BridgeConfig).
 const agentWindowBytes = 8 << 20
 
 func (b *Bridge) grpcOptions() []grpc.ServerOption {
 	options := []grpc.ServerOption{
-		// As much as agents send. All accounts of one are in a single frame.
+		// Accept the largest frame that an agent sends. One frame declares all of an agent's accounts.
 		grpc.MaxRecvMsgSize(link.MaxFrameBytes),
 		grpc.MaxConcurrentStreams(maxStreamsPerAgent),
-		// As much as an agent has credit for. Windows that find their size by themselves ping after each small frame
-		// that comes: more bytes than the digests of a restart.
+		// Match the agent's credit. Dynamic window sizing sends a ping after each small frame, which costs more bytes
+		// than the digests of a restart.
 		grpc.StaticStreamWindowSize(agentWindowBytes), grpc.StaticConnWindowSize(agentWindowBytes),
-		// Each connection has a buffer. What does not fit is read past it.
+		// Keep the per-connection buffer small. Larger reads bypass it.
 		grpc.ReadBufferSize(8 << 10),
 		grpc.ConnectionTimeout(15 * time.Second),
 		// Sessions use the database, which is closed after the server has stopped.
 		grpc.WaitForHandlers(true),
-		// Liveness is the protocol's heartbeat; this only finds connections on which no session was ever opened.
+		// The protocol's heartbeat checks liveness. Keepalive only detects dead connections that never opened a
+		// session.
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: time.Minute, Timeout: 20 * time.Second}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 10 * time.Second,
 			PermitWithoutStream: true}),

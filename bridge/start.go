@@ -13,25 +13,26 @@ import (
 	"github.com/fairlead/fairlead/proto/logs"
 )
 
-// LoadConfig reads a bridge's configuration: defaults, the file (none if it is ""), the environment.
+// LoadConfig loads the bridge configuration from the defaults, the file and the environment, in increasing order of
+// precedence. An empty file name skips the file.
 func LoadConfig(file string) (*config.Config, error) { return config.Load(file, os.LookupEnv) }
 
-// ConfigKeys lists the keys of the configuration.
+// ConfigKeys returns all configuration settings.
 func ConfigKeys() []config.Key { return config.Keys() }
 
-// CreateKey makes a key file; it never replaces one.
+// CreateKey creates an encryption key file. It never overwrites an existing file.
 func CreateKey(file string) error { return identity.CreateKey(file) }
 
-// AddKey adds a new key to a key file and returns its id.
+// AddKey adds a new key to a key file and returns its ID.
 func AddKey(file string) (string, error) { return identity.AddKey(file) }
 
-// DropKeys leaves the newest key alone in a key file and returns the ids of the others.
+// DropKeys removes all but the newest key from a key file, and returns the IDs of the removed keys.
 func DropKeys(file string) ([]string, error) { return identity.DropKeys(file) }
 
-// NewLog makes the log that the configuration asks for.
+// NewLog returns a logger with the configured level and format.
 func NewLog(cfg *config.Config, out io.Writer) *slog.Logger {
 	var level slog.Level
-	// The configuration has been checked; an unknown level stays at info.
+	// The configuration is already validated. An unknown level would default to info.
 	_ = level.UnmarshalText([]byte(cfg.Log.Level))
 	levelVar := &slog.LevelVar{}
 	levelVar.Set(level)
@@ -41,11 +42,11 @@ func NewLog(cfg *config.Config, out io.Writer) *slog.Logger {
 // version is set by the linker: -X github.com/fairlead/fairlead/bridge.version=v1.2.3.
 var version string
 
-// Version of this build.
+// Version returns the version of this build.
 func Version() string { return versions.Resolve(version) }
 
-// Examine looks for known faults with the configuration alone, for a bridge that does not start. The findings begin
-// with what keeps it from starting.
+// Examine diagnoses a bridge that does not start, using only its configuration. Findings that prevent startup come
+// first.
 func Examine(ctx context.Context, cfg *config.Config, profiles []doctor.Profile) []doctor.Finding {
 	return doctor.RunOffline(ctx, cfg, Version(), profiles)
 }

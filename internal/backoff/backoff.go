@@ -1,4 +1,4 @@
-// Package backoff pauses before something that failed is tried again.
+// Package backoff provides exponential backoff for retries.
 package backoff
 
 import (
@@ -7,16 +7,17 @@ import (
 	"time"
 )
 
-// Backoff is a pause that doubles with each failure. A random part of it keeps many callers that failed at one moment
-// from coming back at one moment. The zero value of its counter is ready to use.
+// Backoff is a delay that doubles with each failure. Jitter keeps callers that failed together from retrying together.
+// Only Base and Max need to be set.
 type Backoff struct {
-	// Base is the first pause at its longest, Maximum the longest of all.
+	// Base is the upper bound of the first delay, and Max is the upper bound of all delays.
 	Base, Max time.Duration
 
 	failures int
 }
 
-// Next returns the pause after one more failure: between half and all of Base·2ⁿ, and never more than Maximum.
+// Next records a failure and returns the delay before the next attempt: between half and all of Base·2ⁿ, and at most
+// Max.
 func (b *Backoff) Next() time.Duration {
 	d := b.Base << min(b.failures, 16)
 	if d > b.Max || d <= 0 {
@@ -26,10 +27,10 @@ func (b *Backoff) Next() time.Duration {
 	return d/2 + rand.N(d/2+1)
 }
 
-// Reset begins with the shortest pause again, because something has worked.
+// Reset restarts from the shortest delay. Call it after a success.
 func (b *Backoff) Reset() { b.failures = 0 }
 
-// Sleep waits for d, and returns the cause of ctx's end if that comes first.
+// Sleep waits for d. If ctx ends first, it returns the cause.
 func Sleep(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

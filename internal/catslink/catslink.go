@@ -1,5 +1,5 @@
-// Package catslink is between packages cats and link: it says in messages of link.v1 what an inventory holds. Neither
-// of the two knows the other.
+// Package catslink converts between the types of package cats and link.v1 messages, so that packages cats and link do
+// not depend on each other.
 package catslink
 
 import (
@@ -7,7 +7,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Records lets package link read an inventory: it implements link.Records.
+// Records adapts an inventory to the link.Records interface.
 type Records struct{ Inventory *cats.Inventory }
 
 // Groups implements link.Records.
@@ -44,27 +44,27 @@ func (r Records) Change(g *linkv1.Group, key string) (*linkv1.Change, bool) {
 	return ChangesToProto([]cats.Change{c})[0], true
 }
 
-// Group returns a group as a message.
+// GroupToProto converts a group to its message.
 func GroupToProto(g cats.Group) *linkv1.Group {
 	return &linkv1.Group{Type: string(g.Type), RelType: string(g.RelType)}
 }
 
-// CatsGroup returns the group that a message names.
+// GroupFromProto converts a message to a group.
 func GroupFromProto(g *linkv1.Group) cats.Group {
 	return cats.Group{Type: cats.Type(g.GetType()), RelType: cats.Type(g.GetRelType())}
 }
 
-// CatsKey returns the key that a message names.
+// KeyFromProto converts a message to a key.
 func KeyFromProto(k *linkv1.Key) cats.Key {
 	return cats.Key{Type: cats.Type(k.GetType()), Scope: k.GetScope(), Name: k.GetName()}
 }
 
-// CatsLink returns the link that a message names.
+// LinkFromProto converts a message to a link.
 func LinkFromProto(l *linkv1.Link) cats.Link {
 	return cats.Link{From: KeyFromProto(l.GetFrom()), To: KeyFromProto(l.GetTo())}
 }
 
-// Changes returns changes as messages, in their order.
+// ChangesToProto converts changes to messages, preserving their order.
 func ChangesToProto(changes []cats.Change) []*linkv1.Change {
 	list := make([]*linkv1.Change, 0, len(changes))
 	for _, c := range changes {

@@ -8,32 +8,33 @@ import (
 	"strings"
 )
 
-// AKS is a cluster at Azure, as kubelogin's arguments name it. Resolve lays the environment over it.
+// AKS holds the arguments of kubelogin for an Azure cluster. Resolve applies the environment overrides.
 type AKS struct {
 	// Login is workloadidentity, spn or msi.
 	Login string
-	// Server is the application that stands for the API server.
+	// ServerID is the application ID of the API server.
 	ServerID, TenantID, ClientID string
-	// Environment is AzurePublicCloud ("" too), AzureUSGovernmentCloud or AzureChinaCloud, or one of kubelogin's other
-	// names for them.
+	// Environment is AzurePublicCloud (the default), AzureUSGovernmentCloud, AzureChinaCloud, or one of kubelogin's
+	// aliases for them.
 	Environment string
-	// Authority is where one logs in; "": the Environment's.
+	// Authority is the login URL. If it is empty, Environment determines the URL.
 	Authority string
-	// Secret or Certificate (a PEM file with its key) proves a service principal.
+	// Secret or Certificate (a PEM file that includes the key) authenticates a service principal.
 	Secret, Certificate string
-	// TokenFile proves a workload identity.
+	// TokenFile authenticates a workload identity.
 	TokenFile string
-	// Resource names a managed identity that has no Client here.
+	// ResourceID identifies a managed identity if ClientID is empty.
 	ResourceID string
-	// Legacy asks for a token whose audience begins with spn:.
+	// Legacy requests a token whose audience begins with "spn:".
 	Legacy bool
-	// Terraform reads ARM_ variables instead of AZURE_ and AAD_ ones; ArgumentsOnly reads none.
+	// Terraform selects the ARM_ variables instead of the AZURE_ and AAD_ variables. ArgumentsOnly ignores all
+	// variables.
 	Terraform, ArgumentsOnly bool
-	// Variables of the command that would get the tokens.
+	// Variables is the exec.env of the command.
 	Variables Environment
 }
 
-// The ways in which kubelogin logs in without a person.
+// These are the non-interactive login methods of kubelogin.
 const (
 	LoginWorkloadIdentity = "workloadidentity"
 	LoginServicePrincipal = "spn"
@@ -46,7 +47,8 @@ const (
 	azureChina      = "https://login.chinacloudapi.cn"
 )
 
-// azureAuthorities has the names that kubelogin v0.2.22 knows (pkg/internal/token/options.go, GetCloudConfiguration).
+// azureAuthorities maps the environment names of kubelogin v0.2.22 to login URLs (pkg/internal/token/options.go,
+// GetCloudConfiguration).
 var azureAuthorities = map[string]string{
 	"":                       azurePublic,
 	"azurecloud":             azurePublic,
@@ -57,21 +59,21 @@ var azureAuthorities = map[string]string{
 	"azurechinacloud":        azureChina,
 }
 
-// principal is an application and its proof, as one family of variables has them.
+// principal is an application ID and its credentials, read from one set of variables.
 type principal struct{ id, secret, certificate string }
 
 func (p principal) isComplete() bool { return p.id != "" && (p.secret != "" || p.certificate != "") }
 
-// families of variables that name a service principal, the stronger one first.
+// principalVariables are the sets of variables that specify a service principal, in order of precedence.
 var principalVariables = [][3]string{
 	{"AZURE_CLIENT_ID", "AZURE_CLIENT_SECRET", "AZURE_CLIENT_CERTIFICATE_PATH"},
 	{"AAD_SERVICE_PRINCIPAL_CLIENT_ID", "AAD_SERVICE_PRINCIPAL_CLIENT_SECRET",
 		"AAD_SERVICE_PRINCIPAL_CLIENT_CERTIFICATE"},
 }
 
-// Resolve lays the environment over the arguments, as kubelogin does (v0.2.22, pkg/internal/token/options.go,
-// UpdateFromEnv: "--client-id" counts only where no variable names a client), and says what is missing or not
-// understood.
+// Resolve overrides the arguments with environment variables, as kubelogin does (v0.2.22,
+// pkg/internal/token/options.go, UpdateFromEnv). For example, --client-id applies only if no variable sets a client ID.
+// It returns an error if a value is missing or unsupported.
 func (a AKS) Resolve(process EnvLookup) (AKS, error) {
 	if !a.ArgumentsOnly {
 		a = a.withEnvOverrides(process)
@@ -109,8 +111,9 @@ func (a AKS) withEnvOverrides(process EnvLookup) AKS {
 		a.Authority = cmp.Or(host, a.Authority)
 		return a
 	}
-	// kubelogin reads this one for workload identities alone. Here it also moves the others to an address of one's own.
-	// In pods with a workload identity it names the cloud that they are in, and the cluster may be in another one.
+	// kubelogin reads AZURE_AUTHORITY_HOST only for workload identities. Here it also sets a custom host for the other
+	// login methods. A standard host does not override Environment: in a pod with a workload identity, the variable
+	// names the pod's cloud, and the cluster may be in another cloud.
 	isStandardHost := slices.Contains([]string{azurePublic, azureGovernment, azureChina}, strings.TrimSuffix(host, "/"))
 	if a.Authority == "" && (!isStandardHost || a.Environment == "") {
 		a.Authority = host
@@ -118,7 +121,8 @@ func (a AKS) withEnvOverrides(process EnvLookup) AKS {
 	return a
 }
 
-// principals lists who is named: by the variables, the kubeconfig's first, and by the arguments.
+// principals returns the candidate principals in order of precedence: from the kubeconfig's variables, from the
+// process's variables, and from the arguments.
 func (a AKS) principals(process EnvLookup, variableSets [][3]string) []principal {
 	variableSets = slices.Clone(variableSets)
 	slices.SortStableFunc(variableSets, func(x, y [3]string) int {
@@ -138,9 +142,9 @@ func (a AKS) principals(process EnvLookup, variableSets [][3]string) []principal
 	return append(all, principal{a.ClientID, a.Secret, a.Certificate})
 }
 
-// as logs in as the first principal that has its proof beside it. kubelogin takes each value for itself: where a pod
-// has a workload identity's AZURE_CLIENT_ID, it sends that with the secret of another application. Only where no
-// principal is whole is one put together in this way.
+// withPrincipal selects the first principal that has both an ID and credentials. kubelogin resolves each value
+// separately, so in a pod with a workload identity it sends that AZURE_CLIENT_ID with the secret of another
+// application. withPrincipal merges values that way only if no principal is complete, or for other login methods.
 func (a AKS) withPrincipal(all []principal) AKS {
 	var chosen principal
 	if i := slices.IndexFunc(all, principal.isComplete); i >= 0 && a.Login == LoginServicePrincipal {

@@ -6,8 +6,8 @@ import (
 	"regexp"
 )
 
-// awsVariables are those of the AWS SDK (aws-sdk-go-v2/config v1.33.16, env_config.go) and of aws-iam-authenticator
-// v0.7.17 (cmd/aws-iam-authenticator/token.go and root.go).
+// awsVariables are the variables of the AWS SDK (aws-sdk-go-v2/config v1.33.16, env_config.go) and of
+// aws-iam-authenticator v0.7.17 (cmd/aws-iam-authenticator/token.go and root.go).
 var awsVariables = map[string]valueKind{
 	"AWS_ACCESS_KEY_ID": plainValue, "AWS_ACCESS_KEY": plainValue, "AWS_SECRET_ACCESS_KEY": plainValue,
 	"AWS_SECRET_KEY": plainValue, "AWS_SESSION_TOKEN": plainValue, "AWS_SECURITY_TOKEN": plainValue,
@@ -25,15 +25,15 @@ var awsUnsupportedPrefixes = []string{"AWS_CONTAINER_", "AWS_ENDPOINT_URL", "AWS
 	"AWS_LOGIN_CACHE_DIRECTORY",
 	"AWS_CREDENTIAL_FILE", "SSL_CERT_DIR"}
 
-// cliSession is how the AWS CLI names its session of a role (awscli/customizations/eks/get_token.py).
+// cliSessionName is the role session name that the AWS CLI uses (awscli/customizations/eks/get_token.py).
 const cliSessionName = "EKSGetTokenAuth"
 
-// awsCLI reads `aws eks get-token`.
+// parseAWSCLI parses `aws eks get-token`.
 func parseAWSCLI(c Command, process EnvLookup) (Request, error) {
 	a := newFlagSet()
 	name, id := a.stringFlag("cluster-name", "", plainValue), a.stringFlag("cluster-id", "", plainValue)
 	region, profile := a.stringFlag("region", "", plainValue), a.stringFlag("profile", "", plainValue)
-	// `aws eks update-kubeconfig` writes --role, which the CLI takes for --role-arn.
+	// `aws eks update-kubeconfig` writes --role, which the CLI accepts as an abbreviation of --role-arn.
 	role, roleAlias, externalID := a.stringFlag("role-arn", "", plainValue), a.stringFlag("role", "", plainValue),
 		a.stringFlag("external-id", "", plainValue)
 	caBundle := a.stringFlag("ca-bundle", "", fileValue)
@@ -60,7 +60,7 @@ func parseAWSCLI(c Command, process EnvLookup) (Request, error) {
 	return newEKSRequest(*name+*id, identity)
 }
 
-// awsAuthenticator reads `aws-iam-authenticator token`.
+// parseAWSAuthenticator parses `aws-iam-authenticator token`.
 func parseAWSAuthenticator(c Command, process EnvLookup) (Request, error) {
 	a := newFlagSet()
 	cluster, region := a.stringFlag("cluster-id", "i", plainValue), a.stringFlag("region", "", plainValue)
@@ -69,7 +69,7 @@ func parseAWSAuthenticator(c Command, process EnvLookup) (Request, error) {
 	forward := a.Bool("forward-session-name", false, "")
 	a.ignoreBools("cache")
 	a.ignoreStrings("feature-gates")
-	a.falseOnlyFlag("token-only") // that is not what a kubeconfig's program has to print
+	a.falseOnlyFlag("token-only") // A bare token is not valid exec plugin output.
 	a.StringP("log-format", "l", "", "")
 	a.StringP("log-verbosity", "v", "", "")
 	if err := a.parseCommand(c, "token"); err != nil {
@@ -95,7 +95,7 @@ func missingClusterError(argument string) error {
 	return errors.New("no cluster specified; add the argument " + argument)
 }
 
-// regions are parts of the host names by which AWS is asked: one must not lead elsewhere.
+// regionPattern validates a region. Regions become part of AWS host names, so an invalid one could redirect requests.
 var regionPattern = regexp.MustCompile(`^(?i)[a-z0-9]+(-[a-z0-9]+)*$`)
 
 func newEKSRequest(cluster string, identity AWS) (Request, error) {

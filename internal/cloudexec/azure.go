@@ -1,7 +1,7 @@
 package cloudexec
 
-// azureVariables are those of kubelogin v0.2.22 (pkg/internal/env/variables.go) and of Microsoft's library for the
-// ways to log in that need no person.
+// azureVariables are the variables that kubelogin v0.2.22 (pkg/internal/env/variables.go) and Microsoft's library read
+// for non-interactive login.
 var azureVariables = map[string]valueKind{
 	"AAD_LOGIN_METHOD": plainValue, "AZURE_TENANT_ID": plainValue, "AZURE_AUTHORITY_HOST": urlValue,
 	"AZURE_FEDERATED_TOKEN_FILE": fileValue,
@@ -17,7 +17,7 @@ var azureVariables = map[string]valueKind{
 var azureUnsupportedPrefixes = []string{"MSI_ENDPOINT", "IMDS_ENDPOINT", "IDENTITY_SERVER_THUMBPRINT",
 	"ACTIONS_ID_TOKEN_REQUEST_", "SSL_CERT_DIR"}
 
-// kubelogin reads `kubelogin get-token`. Proof-of-possession tokens (--pop-enabled) are refused.
+// parseKubelogin parses `kubelogin get-token`. It rejects proof-of-possession tokens (--pop-enabled).
 func parseKubelogin(c Command, process EnvLookup) (Request, error) {
 	a := newFlagSet()
 	login, server := a.stringFlag("login", "l", plainValue), a.stringFlag("server-id", "", plainValue)
@@ -30,8 +30,8 @@ func parseKubelogin(c Command, process EnvLookup) (Request, error) {
 		plainValue)
 	legacy, terraform := a.Bool("legacy", false, ""), a.Bool("use-azurerm-env-vars", false, "")
 	argumentsOnly := a.Bool("disable-environment-override", false, "")
-	// The password is of PFX files, which are refused. The others are of ways to log in that are refused, and of what
-	// is kept on disk.
+	// The certificate password applies only to PFX files, which are unsupported. The other flags apply to unsupported
+	// login methods or to the disk cache.
 	a.ignoreStrings("client-certificate-password", "username", "password", "azure-pipelines-service-connection-id",
 		"token-cache-dir", "cache-dir",
 		"timeout", "redirect-url", "login-hint")

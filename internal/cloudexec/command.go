@@ -13,33 +13,33 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Command is what a kubeconfig would have started.
+// Command is the exec plugin command of a kubeconfig.
 type Command struct {
 	// Name may be a path.
 	Name        string
 	Arguments   []string
 	Environment Environment
-	// Confined says which kubeconfig it is, if whoever wrote it may name no files and no addresses: they could have the
-	// agent's files, or its keys, sent to themselves. "": it may.
+	// UntrustedSource describes the kubeconfig, for error messages, if its author may not reference files or URLs. Such
+	// references could send the agent's files or keys to the author. It is empty for a trusted kubeconfig.
 	UntrustedSource string
 }
 
-// Secret is what a kubeconfig is called that is a secret somewhere, for Command.Confined.
+// SecretStoreSource is the Command.UntrustedSource of a kubeconfig from a secret store.
 const SecretStoreSource = "a kubeconfig from a secret store"
 
-// program is one of those that are known.
+// program describes a supported exec plugin.
 type program struct {
-	// usual is what is said to somebody whose arguments are not understood.
+	// usage is shown in errors about unsupported arguments.
 	usage string
-	// variables that are understood.
+	// variables are the supported environment variables.
 	variables map[string]valueKind
-	// refused are beginnings of variables that would make another token, and are not understood. What is in neither
-	// list makes no difference to the token.
+	// unsupportedPrefixes match variables that would change the token but are not supported. Variables in neither list
+	// do not affect the token.
 	unsupportedPrefixes []string
 	parse               func(Command, EnvLookup) (Request, error)
 }
 
-// kind is what a variable or an argument names.
+// valueKind classifies the value of a variable or an argument.
 type valueKind int
 
 const (
@@ -56,23 +56,24 @@ var programs = map[string]program{
 		parseKubelogin},
 }
 
-// everywhere are the variables that Go's programs read, whichever they are.
+// commonVariables are the variables that every Go program reads.
 var commonVariables = map[string]valueKind{
 	"HOME": fileValue, "SSL_CERT_FILE": fileValue, "HTTP_PROXY": urlValue, "http_proxy": urlValue,
 	"HTTPS_PROXY": plainValue, "https_proxy": plainValue, "NO_PROXY": plainValue, "no_proxy": plainValue,
 }
 
-// Known tells whether the command is one of those that are known.
+// IsSupported reports whether the command is one of the supported exec plugins.
 func (c Command) IsSupported() bool {
 	_, ok := programs[c.programName()]
 	return ok
 }
 
-// program is the command's name without its place.
+// programName returns the command name without its directory and ".exe" suffix.
 func (c Command) programName() string { return filepath.Base(strings.TrimSuffix(c.Name, ".exe")) }
 
-// Read returns what a command that is known would ask for. process has the variables that are not the kubeconfig's;
-// nil: nobody knows them here, and what they may say is not missed.
+// Parse returns the token request that a supported command would make. process looks up the variables that the
+// kubeconfig does not set. If process is nil, those variables are unknown, and values that they could supply are not
+// required.
 func (c Command) Parse(process EnvLookup) (Request, error) {
 	name := c.programName()
 	prog := programs[name]
@@ -88,19 +89,19 @@ func (c Command) Parse(process EnvLookup) (Request, error) {
 	return request, err
 }
 
-// NotUnderstood says what of a command is not understood, or not allowed. The program itself may understand it.
+// UnsupportedError reports an argument or variable that is unsupported or not allowed. The real program may support it.
 type UnsupportedError struct{ reason string }
 
 // Error implements error.
 func (n *UnsupportedError) Error() string { return n.reason }
 
-// notUnderstood says which argument or variable is not. It never has a value.
+// usageError names an unsupported argument or variable. It never includes the value.
 type usageError string
 
 // Error implements error.
 func (n usageError) Error() string { return string(n) }
 
-// check refuses variables that are not understood, or not allowed.
+// validateEnv rejects variables that are unsupported or not allowed.
 func (c Command) validateEnv(prog program) error {
 	for _, name := range slices.Sorted(maps.Keys(c.Environment)) {
 		if c.Environment[name] == "" {
@@ -128,7 +129,7 @@ func (c Command) checkAllowed(what string, k valueKind) error {
 	return usageError(what + ": " + c.UntrustedSource + " cannot reference files or URLs")
 }
 
-// arguments are a program's, as it defines them itself.
+// flagSet mirrors the flag definitions of a program.
 type flagSet struct {
 	*pflag.FlagSet
 	kinds map[string]valueKind
@@ -141,27 +142,27 @@ func newFlagSet() flagSet {
 	return flagSet{f, map[string]valueKind{}}
 }
 
-// text defines an argument with a value.
+// stringFlag defines a flag that takes a value.
 func (a flagSet) stringFlag(name, short string, k valueKind) *string {
 	a.kinds[name] = k
 	return a.StringP(name, short, "", "")
 }
 
-// idle defines arguments that make no difference to the token.
+// ignoreStrings defines string flags that do not affect the token.
 func (a flagSet) ignoreStrings(names ...string) {
 	for _, name := range names {
 		a.String(name, "", "")
 	}
 }
 
-// idleSwitches are idle, and have no value.
+// ignoreBools defines boolean flags that do not affect the token.
 func (a flagSet) ignoreBools(names ...string) {
 	for _, name := range names {
 		a.Bool(name, false, "")
 	}
 }
 
-// off defines a switch that may only be off.
+// falseOnlyFlag defines a boolean flag that must be false.
 func (a flagSet) falseOnlyFlag(name string) { a.BoolFunc(name, "", requireFalse) }
 
 func requireFalse(text string) error {
@@ -171,8 +172,8 @@ func requireFalse(text string) error {
 	return nil
 }
 
-// read sorts a command's arguments. rest are those that have to be there beside flags. The parser's own errors quote
-// values.
+// parseCommand parses the arguments of c, and requires exactly the listed positional arguments. It replaces the
+// parser's errors, because they quote values.
 func (a flagSet) parseCommand(c Command, positional ...string) error {
 	var (
 		unknown   *pflag.NotExistError
@@ -197,7 +198,8 @@ func (a flagSet) parseCommand(c Command, positional ...string) error {
 	return err
 }
 
-// dashed names an argument. group is what a short one stands in, with what may be its value.
+// flagDisplayName returns name with its dashes. For a short flag, group is the argument that contains it, which may
+// include a value.
 func flagDisplayName(name, group string) string {
 	if group != "" {
 		return "-" + name

@@ -1,10 +1,10 @@
-// Package cloudexec knows the commands by which kubeconfigs get tokens for clusters of EKS, GKE and AKS
-// (users[].user.exec): what they would ask for, whose identity that is, and which servers may see it. Agents ask for
-// the tokens themselves; bridges look at kubeconfigs that agents are to be given.
+// Package cloudexec parses the exec plugin commands (users[].user.exec) that fetch tokens for EKS, GKE and AKS
+// clusters. It determines the token request, the identity that it uses, and the servers that may receive the token.
+// Agents fetch the tokens themselves, and bridges validate the kubeconfigs of dynamic accounts.
 //
 // Invariants:
-//   - arguments and variables count as they do for the program itself; one that would make another token, and is not
-//     understood, is refused by name;
-//   - errors name arguments and variables, never their values;
-//   - nothing is started, and nobody is asked.
+//   - Arguments and variables mean the same as in the real program. An unsupported one that would change the token is
+//     rejected by name.
+//   - Errors name arguments and variables, but never their values.
+//   - The package starts no processes and makes no network calls.
 package cloudexec

@@ -10,24 +10,26 @@ import (
 	"github.com/fairlead/fairlead/internal/kubeconfig"
 )
 
-// dynamic is what a kubeconfig is called that an agent is given at run time.
+// dynamicSource is the Command.UntrustedSource of a dynamic account's kubeconfig.
 const dynamicSource = "a dynamic account's kubeconfig"
 
-// WaysOut is what to do with a dynamic account whose kubeconfig has a command that no agent stands in for.
+// UnsupportedHint explains how to fix a dynamic account whose kubeconfig has a command that agents do not support.
 const UnsupportedHint = "use a token or a certificate in the kubeconfig, or define the account in the agent configuration"
 
-// Terms are on what an agent makes tokens for a dynamic account.
+// TokenPolicy holds the conditions under which an agent fetches tokens for a dynamic account.
 type TokenPolicy struct {
-	// Own: the kubeconfig brings the whole identity, and may send it anywhere. Otherwise it is the agent's own.
+	// SelfContained is set if the kubeconfig contains the complete identity, so its tokens may go to any server.
+	// Otherwise the agent's own identity is used.
 	SelfContained bool
-	// Named: the agent's owner has to have named the command (kubernetes.execPlugins), since the server's name does not
-	// prove whose server it is.
+	// RequiresAllowlist is set if the command must be listed in the agent's kubernetes.execPlugins, because the
+	// server's host name does not prove who owns the server.
 	RequiresAllowlist bool
 }
 
-// Dynamic says whether and on what terms an agent may make the tokens that the kubeconfig of a dynamic account has a
-// command for. Whoever may add an account must not get a token of the agent's own identity sent to a server of theirs.
-// Bridges and agents ask: an agent believes nobody.
+// CheckDynamic returns the conditions under which an agent may fetch tokens for the command in a dynamic account's
+// kubeconfig, or an error if it may not. A user who can add accounts must not be able to send a token for the agent's
+// identity to their own server. Both bridges and agents call CheckDynamic, because an agent does not trust the bridge's
+// check.
 func CheckDynamic(c *kubeconfig.Context) (TokenPolicy, error) {
 	policy, err := tokenPolicy(c)
 	if err != nil {
@@ -36,7 +38,7 @@ func CheckDynamic(c *kubeconfig.Context) (TokenPolicy, error) {
 	return policy, nil
 }
 
-// Given is the command of a dynamic account's kubeconfig.
+// DynamicCommand returns the command of a dynamic account's kubeconfig.
 func DynamicCommand(e *kubeconfig.Exec) Command {
 	command := Command{Name: e.Command, Arguments: e.Args, Environment: Environment{}, UntrustedSource: dynamicSource}
 	for _, v := range e.Env {
@@ -50,7 +52,7 @@ func tokenPolicy(c *kubeconfig.Context) (TokenPolicy, error) {
 	if !command.IsSupported() {
 		return TokenPolicy{}, errors.New(dynamicSource + " cannot run exec plugins (only the built-in EKS, GKE and AKS authentication is supported)")
 	}
-	// A proxy sees no token. But agents go only where accounts.dynamic.servers lets them.
+	// A proxy cannot see the token, but agents may connect only to the hosts that accounts.dynamic.servers allows.
 	for _, name := range []string{"HTTPS_PROXY", "https_proxy"} {
 		if command.Environment.Has(name) {
 			return TokenPolicy{}, fmt.Errorf("variable %s in exec.env is not allowed because %s cannot set a proxy", name, dynamicSource)
@@ -70,13 +72,13 @@ func tokenPolicy(c *kubeconfig.Context) (TokenPolicy, error) {
 	return TokenPolicy{RequiresAllowlist: !isProviderServer}, nil
 }
 
-// provider is who has the API servers of a command's clusters.
+// provider is the cloud provider that hosts the API servers for a command.
 type provider struct {
 	name string
-	// servers have names that nobody else can have. Other names of the same domains are customers' own: function URLs
-	// (on.aws), gateways (execute-api.REGION.api.aws).
+	// serverPattern matches host names that only the provider can own. Customers control other names in the same
+	// domains, such as function URLs (on.aws) and gateways (execute-api.REGION.api.aws).
 	serverPattern *regexp.Regexp
-	// shown is how people know these names.
+	// serverDescription describes serverPattern in error messages.
 	serverDescription string
 }
 
@@ -103,8 +105,9 @@ func (r Request) provider() provider {
 	return aksProvider
 }
 
-// proven tells whether a server is the provider's own by its name; false: the name proves nothing. What makes sure that
-// nobody else gets the tokens may not be missing.
+// isProviderServer reports whether the host name proves that the server belongs to the cloud provider. It returns an
+// error if the connection settings could expose tokens to someone else, or if an EKS or AKS server has another host
+// name.
 func (r Request) isProviderServer(c *kubeconfig.Cluster) (bool, error) {
 	address, err := url.Parse(c.Server)
 	if err != nil || address.Host == "" {

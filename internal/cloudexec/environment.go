@@ -7,18 +7,17 @@ import (
 	"slices"
 )
 
-// Environment holds the variables that a kubeconfig gives to the command that it names (exec.env).
-// They lie over the process's, as they do for the command. Where programs know one thing by several names
-// (AWS_REGION, AWS_DEFAULT_REGION), any of them in the kubeconfig wins over all of the process's: the
-// process's are the agent's own, and one agent has many clusters.
+// Environment holds the variables that a kubeconfig sets for its command (exec.env). They override the process's
+// variables, as they would for the real command. If a setting has several names (AWS_REGION, AWS_DEFAULT_REGION), any
+// of them in the kubeconfig overrides all of them in the process, because one agent process serves many clusters.
 type Environment map[string]string
 
-// Has tells whether one of the variables is set here, and not empty.
+// Has reports whether any of the variables has a non-empty value.
 func (e Environment) Has(names ...string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return e[name] != "" })
 }
 
-// Digest tells environments apart without keeping what is in them.
+// Digest returns a hash that identifies the environment without retaining its values.
 func (e Environment) Digest() [sha256.Size]byte {
 	var all []byte
 	for _, name := range slices.Sorted(maps.Keys(e)) {
@@ -27,11 +26,11 @@ func (e Environment) Digest() [sha256.Size]byte {
 	return sha256.Sum256(all)
 }
 
-// Process reads a variable of the process that stands for the command; "": it has none.
+// EnvLookup returns a variable of the process that acts for the command, or "" if the variable is not set.
 type EnvLookup func(name string) string
 
-// Variable returns the first of the variables that has a value: the kubeconfig's, else the process's. An empty one
-// in the kubeconfig hides the process's of the same name. process may be nil.
+// Lookup returns the first non-empty value of the variables, from the kubeconfig or else from the process. An empty
+// variable in the kubeconfig masks the process's variable of the same name. process may be nil.
 func (e Environment) Lookup(process EnvLookup, names ...string) string {
 	for _, name := range names {
 		if e[name] != "" {

@@ -1,45 +1,45 @@
 package cloudexec
 
-// Request is what a command asks its provider for. One of its members is set.
+// Request is the token request that a command sends to its cloud provider. Exactly one field is set.
 type Request struct {
 	EKS *EKS
 	GKE *GKE
 	AKS *AKS
 }
 
-// EKS is a cluster at AWS, and who asks for its tokens.
+// EKS is an AWS cluster and the identity that requests its tokens.
 type EKS struct {
 	Cluster string
 	AWS
 }
 
-// AWS is an identity at AWS, as kubeconfigs name it. What is empty is as the environment says.
+// AWS is an AWS identity as a kubeconfig specifies it. Empty fields default to values from the environment.
 type AWS struct {
-	// Region may be empty: then it is the environment's, the profile's, the machine's, or us-east-1.
+	// Region defaults to the region of the environment, the profile or the machine, and finally to us-east-1.
 	Region string
-	// Profile of the shared configuration; it wins over keys in the environment.
+	// Profile is a profile in the shared configuration. It takes precedence over keys in the environment.
 	Profile string
-	// Role is assumed, with the others here.
+	// Role is the role to assume, with SessionName and ExternalID.
 	Role, SessionName, ExternalID string
-	// ForwardSession names the role's session as the one that assumes it is named.
+	// ForwardSession reuses the caller's session name for the assumed role.
 	ForwardSession bool
-	// Environment of the command that would get the tokens.
+	// Environment is the exec.env of the command.
 	Environment Environment
 }
 
-// GKE says whose tokens GKE clusters get. All GKE clusters take them.
+// GKE is the identity that requests tokens for GKE. Every GKE cluster accepts the same tokens.
 type GKE struct {
-	// Impersonate is the service account that the tokens are of, after those that stand between, with commas, as for
-	// gcloud.
+	// Impersonate is the service account to impersonate. As in gcloud, it may be a comma-separated delegation chain
+	// that ends with the target.
 	Impersonate string
-	// Default: the plugin was told to use application default credentials. It reads none of gcloud's variables then.
+	// UseDefaultCredentials selects application default credentials. The plugin then ignores gcloud's variables.
 	UseDefaultCredentials bool
-	// Environment of the command that would get the tokens.
+	// Environment is the exec.env of the command.
 	Environment Environment
 }
 
-// Own tells whether the kubeconfig brings the whole identity itself. Whoever asks for the tokens has to leave out what
-// the process says of identities: it could win.
+// IsSelfContained reports whether the kubeconfig contains the complete identity. If so, the caller must ignore the
+// process's identity variables, which could otherwise take precedence.
 func (r Request) IsSelfContained() bool {
 	switch {
 	case r.EKS != nil:

@@ -1,4 +1,4 @@
-// Package container lets a program keep to what its container allows.
+// Package container adapts the Go runtime to the limits of its container.
 package container
 
 import (
@@ -8,10 +8,10 @@ import (
 	"strings"
 )
 
-// files are where Linux says how much memory a container may have: cgroups version 2, and 1.
+// cgroupLimitFiles hold the container's memory limit under cgroup v2 and cgroup v1.
 var cgroupLimitFiles = []string{"/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"}
 
-// BoundMemory has Go collect earlier when the container's limit comes near, unless GOMEMLIMIT says it.
+// SetMemoryLimit sets Go's soft memory limit to 80% of the container's limit, unless GOMEMLIMIT is set.
 func SetMemoryLimit() {
 	if os.Getenv("GOMEMLIMIT") != "" {
 		return
@@ -21,11 +21,11 @@ func SetMemoryLimit() {
 	}
 }
 
-// limit is what the first of the files says, in bytes; 0: there is none.
+// readMemoryLimit returns the first limit in the files, in bytes, or 0 if there is no limit.
 func readMemoryLimit(files []string) int64 {
 	for _, file := range files {
 		content, _ := os.ReadFile(file)
-		// "max" and a number near 2^63 say that there is none.
+		// Both "max" and a number near 2^63 mean unlimited.
 		n, err := strconv.ParseInt(strings.TrimSpace(string(content)), 10, 64)
 		if err == nil && n > 0 && n < 1<<50 {
 			return n

@@ -8,30 +8,31 @@ import (
 	"time"
 )
 
-// crowd is the connections of a server, at most so many.
+// connTracker tracks the connections of a server and limits their number.
 type connTracker struct {
 	maxConns int
-	// leaving: the server stops.
+	// draining is set when the server is shutting down.
 	draining atomic.Bool
 
 	mu sync.Mutex
-	// idle is since when a connection has waited for a request; zero: it has one.
+	// idleSince holds the time at which each connection became idle, or the zero time during a request.
 	idleSince map[net.Conn]time.Time
 }
 
-// changed follows the connections of a server (http.Server.ConnState).
+// onStateChange is the server's http.Server.ConnState hook.
 func (c *connTracker) onStateChange(conn net.Conn, state http.ConnState) {
 	switch evicted := c.recordState(conn, state); evicted {
 	case nil:
 	case conn:
-		_ = conn.Close() // nobody reads it yet
+		_ = conn.Close() // No goroutine is reading from the connection yet.
 	default:
-		// The goroutine that reads it closes it: that may take a while, and nobody else must wait.
+		// Expire the read, so that the connection's own goroutine closes it. Closing can be slow, and must not block
+		// other connections.
 		_ = evicted.SetReadDeadline(time.Unix(1, 0))
 	}
 }
 
-// note returns the connection that has to leave; nil: there is room for all.
+// recordState records a state change and returns the connection to evict, or nil if the server is within its limit.
 func (c *connTracker) recordState(conn net.Conn, state http.ConnState) net.Conn {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -1,11 +1,11 @@
-// Package httplimits keeps callers of an HTTP server from holding its connections for ever.
+// Package httplimits prevents clients from holding the connections of an HTTP server indefinitely.
 //
-//   - A caller that stops in the middle of a request, or does not read its answer, loses the connection.
-//   - The number of connections is bounded. A new one takes the place of the one that has waited longest for a request,
-//     so that probes get through while others keep connections open.
-//   - A server that stops answers the requests that reach it, and lets nobody else in.
+//   - A client that stalls during a request, or does not read the response, is disconnected.
+//   - The number of connections is limited. A new connection evicts the longest-idle one, so that probes succeed while
+//     other clients keep connections open.
+//   - A stopping server responds to the requests that reach it, and accepts no new connections.
 //
-// How long the server itself takes for an answer is not limited: streams and long operations go on.
+// Handler time is not limited, so streams and long operations are unaffected.
 package httplimits
 
 import (
@@ -19,17 +19,18 @@ import (
 )
 
 const (
-	// unreadBody is how long a body may take that no handler reads: net/http reads it to its end before it answers.
+	// bodyDrainTimeout limits the time to receive a body that no handler reads. net/http drains such a body before it
+	// responds.
 	bodyDrainTimeout = limits.UnreadBodyTime
-	// silence is how long a caller may send or read nothing before it counts as gone.
+	// clientIdleTimeout is how long a client may neither send nor read before it is disconnected.
 	clientIdleTimeout = limits.CallerSilence
-	// wholeBody is how long a request may take to arrive, however steadily it comes.
+	// requestReadTimeout limits the total time to receive a request, even if data arrives steadily.
 	requestReadTimeout = limits.RequestTime
-	// writeBytes is how much a caller has to read within silence.
+	// writeChunkBytes is how much a client must read within clientIdleTimeout.
 	writeChunkBytes = 64 << 10
 )
 
-// limit limits the callers of a server that does not serve yet. connections is how many there may be at a time.
+// applyLimits installs the timeouts and the connection limit. Call it before the server starts.
 func applyLimits(server *http.Server, maxConns int) *connTracker {
 	tracker := &connTracker{maxConns: maxConns, idleSince: map[net.Conn]time.Time{}}
 	server.Handler = tracker.withDeadlines(server.Handler)
@@ -42,7 +43,8 @@ func (c *connTracker) withDeadlines(next http.Handler) http.Handler {
 		controller := http.NewResponseController(w)
 		if r.Body != http.NoBody {
 			original := r.Body
-			r = r.WithContext(r.Context()) // net/http looks at the body of its own copy when it ends the request
+			// Copy the request, because net/http inspects the original's body when the request ends.
+			r = r.WithContext(r.Context())
 			limited := &deadlineBody{
 				ReadCloser:      original,
 				controller:      controller,
@@ -54,23 +56,25 @@ func (c *connTracker) withDeadlines(next http.Handler) http.Handler {
 			}
 			r.Body = limited
 		}
-		// What the handler has written last leaves after it has returned.
+		// The last buffered data is written after the handler returns.
 		defer func() { _ = controller.SetWriteDeadline(time.Now().Add(clientIdleTimeout)) }()
 		if c.draining.Load() && r.ProtoMajor == 1 {
-			w.Header().Set("Connection", "close") // so that the caller's next request goes elsewhere
+			w.Header().Set("Connection", "close") // This sends the client's next request to another server.
 		}
 		next.ServeHTTP(&deadlineWriter{ResponseWriter: w, controller: controller}, r)
 	})
 }
 
-// answer ends writes that the caller does not take. Between them there is no deadline: HTTP/2 would end a quiet stream.
+// deadlineWriter times out writes that the client does not read. It clears the deadline between writes, because HTTP/2
+// would otherwise reset an idle stream.
 type deadlineWriter struct {
 	http.ResponseWriter
 
 	controller *http.ResponseController
 }
 
-// Write implements http.ResponseWriter. A large answer is written in parts, so that a slow caller has time for each.
+// Write implements http.ResponseWriter. It writes a large response in chunks, each with its own deadline, to allow for
+// slow clients.
 func (a *deadlineWriter) Write(b []byte) (written int, err error) {
 	defer func() { _ = a.controller.SetWriteDeadline(time.Time{}) }()
 	for {
@@ -86,20 +90,21 @@ func (a *deadlineWriter) Write(b []byte) (written int, err error) {
 // Flush implements http.Flusher.
 func (a *deadlineWriter) Flush() {
 	_ = a.controller.SetWriteDeadline(time.Now().Add(clientIdleTimeout))
-	_ = a.controller.Flush() // the next write says what is wrong
+	_ = a.controller.Flush() // The next write returns the error.
 	_ = a.controller.SetWriteDeadline(time.Time{})
 }
 
 // Unwrap lets http.ResponseController find the connection.
 func (a *deadlineWriter) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
-// body ends the reading of a request that does not come.
+// deadlineBody times out reads of a stalled request body.
 type deadlineBody struct {
 	io.ReadCloser
 
 	controller *http.ResponseController
 	deadline   time.Time
-	// whole: net/http reads what the handler leaves, as HTTP/1 needs it, and the deadline has to hold then too.
+	// drainedByServer is set for HTTP/1, where net/http drains what the handler leaves unread. The deadline must also
+	// apply to those reads.
 	drainedByServer bool
 }
 
@@ -111,7 +116,7 @@ func (b *deadlineBody) Read(p []byte) (int, error) {
 	}
 	_ = b.controller.SetReadDeadline(deadline)
 	n, err := b.ReadCloser.Read(p)
-	// After the request net/http reads on to see whether the caller leaves, and a deadline would look as if it had.
+	// After the body, net/http keeps reading to detect a disconnect, and would mistake an expired deadline for one.
 	if errors.Is(err, io.EOF) || !b.drainedByServer {
 		_ = b.controller.SetReadDeadline(time.Time{})
 	}

@@ -9,17 +9,17 @@ import (
 )
 
 const (
-	// parting is how long a server that stops waits for the requests that are on their way to it. Without it, whoever
-	// uses a kept connection at that moment is not told whether the request was taken.
+	// shutdownGracePeriod is how long a stopping server waits for requests that are in transit. Without it, a client
+	// that reuses a keep-alive connection at that moment cannot tell whether its request was processed.
 	shutdownGracePeriod = 250 * time.Millisecond
-	// look is how often a server that stops looks whether everybody has left.
+	// idlePollInterval is how often a stopping server checks whether all connections are idle.
 	idlePollInterval = 10 * time.Millisecond
 )
 
-// Serve limits the callers of a server, connections at a time, and serves them until ctx ends. It closes the listener.
+// Serve runs server with timeouts and at most maxConns connections until ctx ends. It closes the listener.
 //
-// When ctx ends nobody else is let in, and whoever has asked is answered, for patience at most. Then late is called, if
-// there is one: it should end what handlers still do.
+// When ctx ends, Serve stops accepting connections and waits up to shutdownTimeout for running requests. If that
+// timeout expires, Serve calls onTimeout, which should cancel the remaining handlers. onTimeout may be nil.
 func Serve(ctx context.Context, server *http.Server, listener net.Listener, maxConns int, shutdownTimeout time.Duration,
 	onTimeout func()) error {
 	return serveWithGrace(ctx, server, listener, maxConns, shutdownTimeout, shutdownGracePeriod, onTimeout)
@@ -42,7 +42,8 @@ func serveWithGrace(ctx context.Context, server *http.Server, listener net.Liste
 	}
 	shutdownCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
-	// In this order: whoever is told to connect anew while the listener is open can be lost in its queue.
+	// Close the listener first. Otherwise a client that reconnects after "Connection: close" could be lost in the
+	// accept queue.
 	err := listener.Close()
 	tracker.draining.Store(true)
 	tracker.waitForIdle(shutdownCtx, gracePeriod)
@@ -52,11 +53,11 @@ func serveWithGrace(ctx context.Context, server *http.Server, listener net.Liste
 		}
 		err = errors.Join(err, server.Close())
 	}
-	<-done // it fails because its listener is closed
+	<-done // Serve fails because the listener is closed.
 	return err
 }
 
-// await returns when no connection has had a request for a while, or ctx ends.
+// waitForIdle waits until every connection has been idle for gracePeriod, or until ctx ends.
 func (c *connTracker) waitForIdle(ctx context.Context, gracePeriod time.Duration) {
 	start := time.Now()
 	tick := time.NewTicker(idlePollInterval)
@@ -70,7 +71,7 @@ func (c *connTracker) waitForIdle(ctx context.Context, gracePeriod time.Duration
 	}
 }
 
-// quiet tells whether each connection has had no request for a while since began.
+// isIdle reports whether every connection has been idle for gracePeriod, counting from start at the earliest.
 func (c *connTracker) isIdle(start time.Time, gracePeriod time.Duration) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

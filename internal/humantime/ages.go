@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Short is a duration for a table, in one unit. Two of the larger unit are needed before it is used, so that no more
-// than half of a duration is left out.
+// Short formats a duration in a single unit, for tables. It uses a larger unit only from two of that unit, so that
+// truncation drops less than half of the duration.
 func Short(d time.Duration) string {
 	switch {
 	case d < time.Second:
@@ -22,7 +22,7 @@ func Short(d time.Duration) string {
 	return fmt.Sprintf("%dd", int(d.Hours()/24))
 }
 
-// Ago is how long ago something was: "4m ago".
+// Ago formats the time from t to now, such as "4m ago".
 func Ago(t, now time.Time) string { return Short(now.Sub(t)) + " ago" }
 
 // Rounded is like Short, but rounds to the nearest unit. Use it for the time that remains, so that a deadline which was

@@ -10,7 +10,7 @@ import (
 
 const day = 24 * time.Hour
 
-// withDays matches a sign, a number of days and the rest of a duration.
+// daysPattern matches a sign, a number of days and the rest of a duration.
 var daysPattern = regexp.MustCompile(`^([-+]?)([0-9.]+)d([0-9.].*)?$`)
 
 // Parse is like time.ParseDuration, but also accepts days of 24 hours as the first unit: "7d", "1d12h".

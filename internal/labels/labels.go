@@ -1,4 +1,4 @@
-// Package labels has the rules for labels of accounts.
+// Package labels validates account labels.
 package labels
 
 import (
@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// maximum is how many labels an account may have.
+	// maxLabels is the maximum number of labels on an account.
 	maxLabels      = 32
 	maxNameLength  = 63
 	maxValueLength = 255
 )
 
-// Check says what is wrong with an account's labels.
+// Validate returns an error if an account's labels are invalid or exceed the limits.
 func Validate(labels map[string]string) error {
 	if len(labels) > maxLabels {
 		return fmt.Errorf("labels: too many labels (%d); the limit is %d", len(labels), maxLabels)

@@ -10,7 +10,7 @@ import (
 const (
 	omittedNotice = "(details omitted: may contain Secret data)"
 
-	// These reasons stand in where the API server gave no known status reason.
+	// These reasons are used if the API server returned no known status reason.
 	reasonError       = "Error"
 	reasonUnknownKind = "UnknownKind"
 	reasonUnreachable = "Unreachable"
@@ -58,7 +58,7 @@ func StoredReason(outcome, reason string) string {
 	return fixedMessage(status)
 }
 
-// unconfirmed replaces a member's problem that is not recognized, which includes an unknown result.
+// unconfirmedMessage replaces a member's problem that is not recognized, which includes an unknown result.
 const unconfirmedMessage = "Failed or unknown result, check the resource " + omittedNotice
 
 // StoredProblem redacts a member's problem in the journal of a group change that may have touched a Secret.

@@ -1,5 +1,5 @@
-// Package shell writes words into commands that people are given to paste. A name is its owner's: it may hold spaces,
-// quotes and what a shell would run.
+// Package shell quotes arguments in commands that users copy and paste. Names are user input, and may contain spaces,
+// quotes and shell metacharacters.
 package shell
 
 import (
@@ -11,8 +11,8 @@ import (
 
 var safeWordPattern = regexp.MustCompile(`^[A-Za-z0-9_./:@%+,-]+$`)
 
-// Word is a text as one word of a command line: as it is where it means nothing to a shell, otherwise quoted. A text
-// with characters that a terminal does not show is quoted as Bash, Zsh and ksh read it.
+// Word returns text as a single shell argument, quoted if necessary. Text with unprintable characters uses the $'...'
+// quoting of Bash, Zsh and ksh.
 func Word(text string) string {
 	switch {
 	case safeWordPattern.MatchString(text):

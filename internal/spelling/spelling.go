@@ -1,10 +1,10 @@
-// Package spelling finds what a misspelt name was meant to be.
+// Package spelling suggests corrections for misspelled names.
 package spelling
 
 import "strings"
 
-// Nearest returns the name that takes the fewest edits, whatever its letters' case, if these are fewer than limit; ""
-// if none does. Of several that are as near, it is the first.
+// Nearest returns the candidate with the smallest case-insensitive edit distance from name, or "" if no distance is
+// below limit. The first candidate wins a tie.
 func Nearest(name string, candidates []string, limit int) string {
 	best := ""
 	for _, candidate := range candidates {
@@ -15,9 +15,9 @@ func Nearest(name string, candidates []string, limit int) string {
 	return best
 }
 
-// Distance counts the bytes that have to be inserted, deleted, replaced or swapped with their neighbour to make b of a.
+// Distance returns the number of byte insertions, deletions, substitutions and adjacent swaps that turn a into b.
 func Distance(a, b string) int {
-	// Three rows of the table of distances between the beginnings of both: those of two bytes ago are for swaps.
+	// Keep three rows of the distance matrix. The oldest row is needed for swaps.
 	rows := [3][]int{}
 	for i := range rows {
 		rows[i] = make([]int, len(b)+1)

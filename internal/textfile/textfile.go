@@ -1,13 +1,12 @@
-// Package textfile reads text as people save it: what Windows PowerShell, Notepad, a spreadsheet or an old editor
-// makes of a configuration, a token or a manifest is the same text as the clean file.
+// Package textfile normalizes text files, so that a configuration, token or manifest reads the same whether it was
+// saved by Windows PowerShell, Notepad, a spreadsheet or an old editor.
 //
-// Decode takes away what belongs to the way of saving and not to the text: the encoding (UTF-8, UTF-16, UTF-32),
-// byte-order marks, and the kind of line end. What cannot be told for certain (an old code page) is an error with its
-// line, never a guess.
+// Decode normalizes the encoding (UTF-8, UTF-16 or UTF-32), byte-order marks and line endings. It never guesses: text
+// in a legacy code page is an error with a line number.
 //
-// Document and Documents do the same for YAML, and take away what can stand in a file without meaning anything.
+// Document and Documents do the same for YAML, and also skip empty documents and fix no-break spaces around keys.
 //
-// Errors name lines and causes. They quote nothing of the text, which may be a secret.
+// Errors include the line and the cause. They never quote the text, which may be a secret.
 package textfile
 
 import (
@@ -20,11 +19,11 @@ import (
 	"unicode/utf8"
 )
 
-// Error is what is wrong with a text. Read and other functions that know the file's name put it before the line.
+// Error describes invalid text. Functions that have the file name, such as Read, include it in the message.
 type Error struct {
-	// File is "" where only the content was given.
+	// File is empty if the file name is unknown.
 	File string
-	// Line counts from 1; 0: the text as a whole.
+	// Line starts at 1. It is 0 if the error applies to the whole text.
 	Line  int
 	Cause string
 }
@@ -41,7 +40,7 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s:%d: %s", e.File, e.Line, e.Cause)
 }
 
-// Read returns a file's text as Decode does.
+// Read reads a file and normalizes its content with Decode.
 func Read(file string) ([]byte, error) {
 	content, err := os.ReadFile(file)
 	if err != nil {
@@ -50,8 +49,8 @@ func Read(file string) ([]byte, error) {
 	return DecodeFile(file, content)
 }
 
-// Secret returns what a file with a password, a token or a key holds: its text without line ends behind it. What is
-// no text stays as it is; a password may hold any bytes.
+// ReadSecret returns the password, token or key in a file, without trailing line endings. Content that is not valid
+// text is not decoded, because a password may contain any bytes.
 func ReadSecret(file string) (string, error) {
 	content, err := os.ReadFile(file)
 	if err != nil {
@@ -63,7 +62,7 @@ func ReadSecret(file string) (string, error) {
 	return strings.TrimRight(string(content), "\r\n"), nil
 }
 
-// DecodeFile is Decode for content that was read from a file; errors name it.
+// DecodeFile is like Decode, but includes the file name in errors.
 func DecodeFile(file string, content []byte) ([]byte, error) {
 	text, err := Decode(content)
 	if textErr, ok := err.(*Error); ok { //nolint:errorlint // Decode wraps nothing
@@ -74,7 +73,7 @@ func DecodeFile(file string, content []byte) ([]byte, error) {
 
 const invalidUTF8Message = "invalid UTF-8, possibly from a legacy encoding such as Windows-1252; save the file as UTF-8"
 
-// Decode returns a text as UTF-8 without byte-order marks, its lines ending in "\n". Errors are *Error.
+// Decode converts content to UTF-8 with "\n" line endings and no byte-order marks. Errors have type *Error.
 func Decode(content []byte) ([]byte, error) {
 	text, err := toUTF8(content)
 	if err != nil {
@@ -91,8 +90,8 @@ func Decode(content []byte) ([]byte, error) {
 	return text, nil
 }
 
-// toUTF8 tells the encoding by the first bytes, as YAML does (YAML 1.2.2, 5.2): a text begins with a mark or with an
-// ASCII character.
+// toUTF8 detects the encoding from the first bytes and converts content. Like YAML 1.2.2 (section 5.2), it assumes that
+// the text begins with a byte-order mark or an ASCII character.
 func toUTF8(content []byte) ([]byte, error) {
 	first := [4]byte{1, 1, 1, 1}
 	copy(first[:], content)
@@ -138,8 +137,8 @@ func decodeUTF32(content []byte, order binary.ByteOrder) ([]byte, error) {
 
 var byteOrderMark = []byte("\uFEFF")
 
-// lineEnds makes every line end "\n", and takes away byte-order marks: they begin the text, and the lines where files
-// were joined.
+// normalizeLines converts line endings to "\n" and removes byte-order marks. A mark can begin any line where files were
+// concatenated.
 func normalizeLines(text []byte) []byte {
 	if !bytes.Contains(text, byteOrderMark) && !bytes.ContainsRune(text, '\r') {
 		return text

@@ -13,8 +13,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Document returns what is at the top of a YAML file that holds one document; nil: it holds nothing. Empty documents,
-// as "---" at the end leaves one, do not count. file is for messages.
+// Document returns the root node of a YAML file with one document, or nil if the file is empty. It ignores empty
+// documents, such as the one after a trailing "---". file is used only in errors.
 func Document(file string, content []byte) (*yaml.Node, error) {
 	documents, err := Documents(file, content)
 	switch {
@@ -26,8 +26,7 @@ func Document(file string, content []byte) (*yaml.Node, error) {
 	return documents[0], nil
 }
 
-// Documents returns what is at the top of each document that is not empty. Characters of an old code page may stand
-// in comments.
+// Documents returns the root node of each non-empty document. Comments may contain invalid UTF-8.
 func Documents(file string, content []byte) ([]*yaml.Node, error) {
 	text, err := toUTF8(content)
 	if textErr, ok := err.(*Error); ok { //nolint:errorlint // toUTF8 wraps nothing
@@ -61,7 +60,7 @@ func Documents(file string, content []byte) ([]*yaml.Node, error) {
 	}
 }
 
-// replaced is the first line on which a key or a value holds what stands for an unreadable character; 0: none does.
+// firstInvalidLine returns the first line on which a key or value contains U+FFFD, or 0 if there is none.
 func firstInvalidLine(n *yaml.Node) int {
 	if strings.ContainsRune(n.Value+n.Anchor, utf8.RuneError) {
 		return n.Line
@@ -78,8 +77,8 @@ const noBreakSpace = "\u00A0"
 
 var keyWithNoBreakSpace = regexp.MustCompile(`^([\s\x{A0}]*(?:-[\s\x{A0}]+)*[\w.-]+:)[ \x{A0}]*\x{A0}[ \x{A0}]*`)
 
-// spaces makes spaces of the no-break spaces that a web page left before a key and behind it. Others may belong to a
-// value.
+// replaceNoBreakSpaces replaces the no-break spaces before and after keys, which come from copying a web page. It keeps
+// other no-break spaces, because they may be part of a value.
 func replaceNoBreakSpaces(text []byte) []byte {
 	if !bytes.Contains(text, []byte(noBreakSpace)) {
 		return text
@@ -96,11 +95,12 @@ func replaceNoBreakSpaces(text []byte) []byte {
 
 var errorLinePattern = regexp.MustCompile(`^yaml: line (\d+): `)
 
-// notYAML words a parser's error. The parser is a line off at times, and does not say what people cannot see.
+// syntaxError improves a parser error. The parser's line number can be off by one, and its message does not mention
+// invisible characters.
 func syntaxError(file string, text []byte, err error) error {
 	line := 1
 	if match := errorLinePattern.FindStringSubmatch(err.Error()); match != nil {
-		line, _ = strconv.Atoi(match[1]) // digits
+		line, _ = strconv.Atoi(match[1]) // The pattern matches only digits.
 	}
 	lines := strings.Split(string(text), "\n")
 	for _, near := range []int{line, line + 1, line - 1} {
@@ -114,7 +114,7 @@ func syntaxError(file string, text []byte, err error) error {
 	return fmt.Errorf("%s: invalid YAML: %w", file, err)
 }
 
-// unseen tells what is wrong with a line that looks right.
+// diagnoseLine returns the reason why a line that looks correct is invalid, or "" if it finds none.
 func diagnoseLine(line string) string {
 	indent := line[:len(line)-len(strings.TrimLeft(line, " \t"))]
 	switch {

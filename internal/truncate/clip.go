@@ -1,4 +1,4 @@
-// Package truncate shortens texts that others said, for logs, errors and columns that hold only so much.
+// Package truncate shortens untrusted text for logs, errors and fixed-size columns.
 package truncate
 
 import (
@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 )
 
-// Text returns a text of at most so many characters. One that was longer ends in "…". What is not UTF-8 is replaced by
-// U+FFFD, which databases and protobuf take.
+// Text truncates text to at most maxRunes characters, and ends truncated text with "…". It replaces invalid UTF-8 with
+// U+FFFD, which databases and protobuf accept.
 func Text(text string, maxRunes int) string {
 	text = strings.ToValidUTF8(text, string(utf8.RuneError))
 	if len(text) <= maxRunes {
@@ -20,8 +20,7 @@ func Text(text string, maxRunes int) string {
 	return string(runes[:maxRunes-1]) + "…"
 }
 
-// Bytes returns the beginning of a text that has room in so many bytes, in whole characters. What is not UTF-8 is
-// replaced as by Text.
+// Bytes truncates text to at most maxBytes without splitting a character. It replaces invalid UTF-8 as Text does.
 func Bytes(text string, maxBytes int) string {
 	text = strings.ToValidUTF8(text, string(utf8.RuneError))
 	if len(text) <= maxBytes {

@@ -1,9 +1,10 @@
-// Package versions says which version of a program runs.
+// Package versions determines the version of the running binary.
 package versions
 
 import "runtime/debug"
 
-// Of is what the linker said (-X), that of the module or, for a build from a work tree, its commit.
+// Resolve returns linkerVersion (set with -X) if it is not empty. Otherwise it returns the module version, or the
+// commit for a build from a work tree.
 func Resolve(linkerVersion string) string {
 	if linkerVersion != "" {
 		return linkerVersion

@@ -2,10 +2,9 @@ package wake
 
 import "sync"
 
-// Errand is work that comes now and then: a goroutine does it and ends, so that whoever has nothing to do costs
-// nothing.
+// Worker runs occasional work on demand. Its goroutine exits when the work is done, so an idle Worker costs nothing.
 type Worker struct {
-	// Do does everything that there is to do.
+	// Do processes all pending work.
 	Do func()
 
 	mu                        sync.Mutex
@@ -13,7 +12,7 @@ type Worker struct {
 	wg                        sync.WaitGroup
 }
 
-// Up has everything done that there is to do. It does not wait.
+// Notify schedules a call of Do. It does not block.
 func (w *Worker) Notify() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -41,7 +40,7 @@ func (w *Worker) run() {
 	}
 }
 
-// End waits until what was begun is done. Nothing is done from then on.
+// Stop waits for scheduled work to finish. Later calls of Notify have no effect.
 func (w *Worker) Stop() {
 	w.mu.Lock()
 	w.stopped = true

@@ -1,11 +1,11 @@
-// Package wake tells a goroutine that there is something to do. The channel has room for one value, so that many calls
-// before the goroutine looks are one, and whoever calls never waits.
+// Package wake notifies a goroutine of pending work. The channel has a buffer of one, so repeated notifications are
+// coalesced and the sender never blocks.
 package wake
 
-// New makes a channel for Up. A goroutine that receives from it looks at everything that there is to do.
+// New returns a channel for Notify. After each receive, the receiver must process all pending work.
 func New() chan struct{} { return make(chan struct{}, 1) }
 
-// Up has the goroutine look (again).
+// Notify signals c without blocking.
 func Notify(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -1,4 +1,4 @@
-// Package yamltree goes through parsed YAML as people write it: with aliases, merged sections ("<<") and places.
+// Package yamltree traverses parsed YAML. It resolves aliases and merge keys ("<<"), and preserves source positions.
 package yamltree
 
 import (
@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Value follows aliases to the value that they stand for.
+// Resolve follows aliases and returns the node that they refer to.
 func Resolve(n *yaml.Node) *yaml.Node {
 	for n.Kind == yaml.AliasNode {
 		n = n.Alias
@@ -17,23 +17,23 @@ func Resolve(n *yaml.Node) *yaml.Node {
 	return n
 }
 
-// IsNull tells a key without a value.
+// IsNull reports whether n is null, such as the value of a key without a value.
 func IsNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
 
-// Key is one key of a section with its value, whose aliases are followed. Name has the key's place.
+// Key is an entry of a mapping, with aliases resolved. Name carries the source position of the key.
 type Key struct{ Name, Value *yaml.Node }
 
-// Exactly is for sections in which names that differ in their letters' case are different keys.
+// CaseSensitive is the fold function of Keys for mappings with case-sensitive keys.
 func CaseSensitive(name string) string { return name }
 
-// Keys returns the keys of a section: its own in their order, then those that it merges. Own keys win over merged ones,
-// and earlier merged ones over later ones. A key that the section itself has twice comes twice, because callers differ
-// in what they make of it. Names that fold makes equal are one key.
+// Keys returns the entries of a mapping: its own in order, and then the merged ones. Its own keys override merged keys,
+// and earlier merged keys override later ones. A duplicate key in the mapping itself is returned twice, because callers
+// handle duplicates differently. Names are compared after applying fold.
 //
-// It also returns the first merged value that is no section, or nil.
+// Keys also returns the first merged value that is not a mapping, or nil.
 func Keys(mapping *yaml.Node, fold func(name string) string) (keys []Key, invalid *yaml.Node) {
 	seen := map[string]bool{}
-	visited := map[*yaml.Node]bool{} // a section may merge itself, and what it merges may merge the same again
+	visited := map[*yaml.Node]bool{} // Merges can be cyclic or repeated.
 	var visit func(from *yaml.Node)
 	visit = func(from *yaml.Node) {
 		visited[from] = true
@@ -65,7 +65,7 @@ func Keys(mapping *yaml.Node, fold func(name string) string) (keys []Key, invali
 	return keys, invalid
 }
 
-// At returns the key at the end of a path, whatever its letters' case; nil: there is none.
+// Lookup returns the entry at a case-insensitive path, or nil if there is none.
 func Lookup(mapping *yaml.Node, path ...string) (found *Key) {
 	if mapping == nil {
 		return nil
@@ -83,7 +83,7 @@ func Lookup(mapping *yaml.Node, path ...string) (found *Key) {
 	return found
 }
 
-// Bounded returns an error if aliases hold themselves, or multiply to more than so many values.
+// CheckAliases returns an error if aliases are recursive, or expand to more than maxValues values.
 func CheckAliases(n *yaml.Node, maxValues int) error {
 	return checkAliases(n, map[*yaml.Node]bool{}, new(int), maxValues)
 }

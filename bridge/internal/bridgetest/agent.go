@@ -20,21 +20,22 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// Agent says what an agent says on its session stream, and nothing on the others: no inventory, and no operations
-// without Operate. It is for what a real one cannot be made to say; everything else has a real agent.
+// Agent is a fake agent that uses only the session stream. It sends no inventory, and handles operations only after
+// SucceedOperations or HandleOperations. Use it for frames that a real agent cannot be made to send, and use a real
+// agent otherwise.
 type Agent struct {
 	client agentv1.AgentServiceClient
 	stream agentv1.AgentService_SessionClient
 	frames chan *linkv1.SessionDown
 	t      testing.TB
-	// sending: one frame at a time.
+	// sendMu serializes sends on stream.
 	sendMu sync.Mutex
 }
 
-// beat is how often it says that it lives: often enough for the bridge's agents.heartbeat.
+// heartbeatInterval is short enough for the bridge's agents.heartbeat setting.
 const heartbeatInterval = 5 * time.Second
 
-// Hello is what a good agent of this build says that serves some accounts.
+// Hello returns a valid Hello of the current version that declares the accounts.
 func Hello(name string, accounts ...string) *linkv1.Hello {
 	h := &linkv1.Hello{
 		Capability:        uint32(link.Current),
@@ -48,13 +49,13 @@ func Hello(name string, accounts ...string) *linkv1.Hello {
 	return h
 }
 
-// Agent connects one, with a token for all accounts; it goes with the test or by Leave.
+// ConnectAgent connects a fake agent with a token for all accounts. The agent disconnects when the test ends.
 func (b *Bridge) ConnectAgent(hello *linkv1.Hello) *Agent {
 	b.t.Helper()
 	return b.ConnectAgentWithToken(b.Token("*"), hello)
 }
 
-// Token makes one for an agent.
+// CreateToken creates an agent token for an account pattern.
 func (b *Bridge) Token(accounts string) string {
 	b.t.Helper()
 	_, body := b.Post("/fairlead.admin.v1.AdminService/CreateToken", fmt.Sprintf(`{"accounts":[%q]}`, accounts))
@@ -65,7 +66,7 @@ func (b *Bridge) Token(accounts string) string {
 	return token.Token
 }
 
-// AgentWith connects one with a token, which may be of another bridge of the same database.
+// ConnectAgentWithToken connects a fake agent with token, which may come from another bridge on the same database.
 func (b *Bridge) ConnectAgentWithToken(token string, hello *linkv1.Hello) *Agent {
 	b.t.Helper()
 	conn, err := grpc.NewClient(b.Config.Agents.Address,
@@ -108,14 +109,14 @@ func (b *Bridge) ConnectAgentWithToken(token string, hello *linkv1.Hello) *Agent
 	heartbeats.Go(func() {
 		for backoff.Sleep(ctx, heartbeatInterval) == nil {
 			if a.send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Heartbeat{Heartbeat: &linkv1.Heartbeat{}}}) != nil {
-				return // the session has ended
+				return // The session has ended.
 			}
 		}
 	})
 	return a
 }
 
-// Say sends a frame.
+// Send sends a frame on the session stream.
 func (a *Agent) Send(frame *linkv1.SessionUp) {
 	a.t.Helper()
 	if err := a.send(frame); err != nil {
@@ -129,7 +130,7 @@ func (a *Agent) send(frame *linkv1.SessionUp) error {
 	return a.stream.Send(frame)
 }
 
-// Hears waits for a frame that fits.
+// WaitForFrame returns the first frame that matches, and discards the frames before it.
 func (a *Agent) WaitForFrame(what string, matches func(*linkv1.SessionDown) bool) *linkv1.SessionDown {
 	a.t.Helper()
 	timeout := time.NewTimer(time.Minute)
@@ -149,25 +150,26 @@ func (a *Agent) WaitForFrame(what string, matches func(*linkv1.SessionDown) bool
 	}
 }
 
-// Each answers the frames that come, until the session ends. It may run beside the test.
+// HandleFrames calls handle for each frame and sends its non-nil replies, until the session ends. It may run in its own
+// goroutine.
 func (a *Agent) HandleFrames(handle func(*linkv1.SessionDown) *linkv1.SessionUp) {
 	for frame := range a.frames {
 		if reply := handle(frame); reply != nil {
 			if err := a.send(reply); err != nil {
-				return // the session has ended
+				return // The session has ended.
 			}
 		}
 	}
 }
 
-// Operate does operations until the session ends: each succeeds with this output. It is called before anything else is
-// heard.
+// SucceedOperations makes every operation succeed with output until the session ends. Call it before any frame is read.
 func (a *Agent) SucceedOperations(output string) {
 	a.t.Helper()
 	a.HandleOperations(func(*linkv1.Start) (string, *linkv1.Failure) { return output, nil })
 }
 
-// HandleOperations is like Operate, but calls handle for each operation, one at a time. A nil failure means success.
+// HandleOperations is like SucceedOperations, but calls handle for each operation, one at a time. A nil failure means
+// success.
 func (a *Agent) HandleOperations(handle func(*linkv1.Start) (output string, failure *linkv1.Failure)) {
 	a.t.Helper()
 	secret := a.WaitForFrame("the welcome", func(f *linkv1.SessionDown) bool {

@@ -1,4 +1,4 @@
-// Package bridgetest runs a whole bridge inside a test.
+// Package bridgetest runs a complete bridge inside a test.
 package bridgetest
 
 import (
@@ -22,10 +22,10 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// Bridge is a bridge that runs.
+// Bridge is a running bridge.
 type Bridge struct {
 	Config *config.Config
-	// URL of the admin endpoint.
+	// URL is the base URL of the admin endpoint.
 	URL string
 
 	t      testing.TB
@@ -34,7 +34,7 @@ type Bridge struct {
 	runErr chan error
 }
 
-// Configure makes a configuration with free ports and fresh files.
+// NewConfig returns a configuration with free ports and temporary files.
 func NewConfig(t testing.TB, dsn string) *config.Config {
 	t.Helper()
 	dir := t.TempDir()
@@ -52,19 +52,19 @@ func NewConfig(t testing.TB, dsn string) *config.Config {
 	return c
 }
 
-// address is a loopback address that nobody listens at, and that stays so until the bridge does.
+// freeAddress returns a loopback address that stays unused until the bridge listens on it.
 func freeAddress(t testing.TB) string {
 	t.Helper()
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(testenv.FreePort(t)))
 }
 
-// Run starts a bridge; it ends with the test.
+// Run starts a bridge, which stops when the test ends.
 func Run(t testing.TB, c *config.Config) *Bridge {
 	t.Helper()
 	return RunVersion(t, c, "test")
 }
 
-// RunVersion is Run for a bridge that believes to be of a version.
+// RunVersion is like Run, but sets the version that the bridge reports.
 func RunVersion(t testing.TB, c *config.Config, version string) *Bridge {
 	t.Helper()
 	level := &slog.LevelVar{}
@@ -88,7 +88,7 @@ func RunVersion(t testing.TB, c *config.Config, version string) *Bridge {
 	return b
 }
 
-// Stop ends the bridge and returns what its Run did. It may be called again.
+// Stop stops the bridge and returns the result of its Run method. It may be called more than once.
 func (b *Bridge) Stop() error {
 	b.stop()
 	select {
@@ -100,26 +100,26 @@ func (b *Bridge) Stop() error {
 	}
 }
 
-// As is the bridge as the holder of a token calls it.
+// WithToken returns a copy of b that authenticates its requests with token.
 func (b *Bridge) WithToken(token string) *Bridge {
 	clone := *b
 	clone.token = token
 	return &clone
 }
 
-// Get asks the admin endpoint, or another URL; the token is shown.
+// Get sends an authenticated GET request to a path of the admin endpoint, or to a full URL.
 func (b *Bridge) Get(path string) (code int, body string) {
 	b.t.Helper()
 	return b.doRequest(http.MethodGet, path, nil)
 }
 
-// Post calls a procedure of the admin endpoint with JSON.
+// Post calls an admin procedure with a JSON body.
 func (b *Bridge) Post(path, content string) (code int, body string) {
 	b.t.Helper()
 	return b.doRequest(http.MethodPost, path, strings.NewReader(content))
 }
 
-// Ask makes a call with a body.
+// Do sends a request with any method and a body.
 func (b *Bridge) Do(method, path, content string) (code int, body string) {
 	b.t.Helper()
 	return b.doRequest(method, path, strings.NewReader(content))
@@ -154,7 +154,7 @@ func (b *Bridge) doRequest(method, path string, content io.Reader) (code int, bo
 	return response.StatusCode, string(responseBody)
 }
 
-// Until waits until f is true.
+// WaitFor polls f until it returns true, and fails the test after a minute.
 func (b *Bridge) WaitFor(what string, f func() bool) {
 	b.t.Helper()
 	for deadline := time.Now().Add(time.Minute); !f(); time.Sleep(50 * time.Millisecond) {
@@ -164,7 +164,7 @@ func (b *Bridge) WaitFor(what string, f func() bool) {
 	}
 }
 
-// UntilReady waits until the bridge has started completely.
+// WaitForReady waits until the bridge has finished starting.
 func (b *Bridge) WaitForReady() {
 	b.t.Helper()
 	b.WaitFor("the bridge is ready", func() bool { code, _ := b.Get("/readyz"); return code == http.StatusOK })

@@ -13,14 +13,15 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
 )
 
-// Clouddriver plays the plugin of a Clouddriver with these accounts in its configuration, until the test ends: it
-// answers whenever the bridge asks for all.
+// StartFakePlugin simulates the plugin of a Clouddriver that has these accounts in its configuration. It reports the
+// accounts whenever the bridge requests them, until the test ends.
 func (b *Bridge) StartFakePlugin(accounts ...map[string]any) {
 	b.t.Helper()
 	b.StartFakePluginWithCredentials(nil, accounts...)
 }
 
-// ClouddriverThatReads is Clouddriver, with the credentials to which definitions refer.
+// StartFakePluginWithCredentials is like StartFakePlugin, but also reports the credentials that the definitions
+// reference.
 func (b *Bridge) StartFakePluginWithCredentials(credentials []*clouddriverv1.Credentials, accounts ...map[string]any) {
 	b.t.Helper()
 	content, err := os.ReadFile(b.Config.Plugin.SecretFile)
@@ -54,7 +55,7 @@ func (b *Bridge) StartFakePluginWithCredentials(credentials []*clouddriverv1.Cre
 				report.Survey = number
 				request := connect.NewRequest(report)
 				request.Header().Set("Authorization", authorization)
-				_, _ = client.ReportAccounts(ctx, request) // whoever asked says that there is no answer
+				_, _ = client.ReportAccounts(ctx, request) // The requester reports a missing response.
 			}
 		}
 	}()

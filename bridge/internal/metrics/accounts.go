@@ -11,10 +11,10 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/accounts/dynamic"
 )
 
-// accountMetrics shows accounts by state, and those that are unwell one by one.
+// accountCollector exports the number of accounts in each state, and a series for each unhealthy account.
 type accountCollector struct{ Sources }
 
-// maximumUnwell bounds how many accounts are shown one by one: those that have been unwell for longest.
+// maxUnhealthySeries limits how many unhealthy accounts get their own series.
 const maxUnhealthySeries = 100
 
 var (
@@ -44,7 +44,7 @@ func (*accountCollector) Describe(out chan<- *prometheus.Desc) {
 	out <- scanRejectedDesc
 }
 
-// unwell is an account that is not as it should be.
+// unhealthyAccount is an account that is disconnected, rejected or has a problem.
 type unhealthyAccount struct {
 	account, reason string
 	since           time.Time
@@ -97,8 +97,9 @@ func (m *accountCollector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// longestUnwell are the accounts that are shown one by one. An agent may declare any names and be refused, so that
-// these have half of the places while others need the rest.
+// longestUnhealthy returns up to maxUnhealthySeries accounts that have been unhealthy for the longest time. An agent
+// can declare arbitrary names and have them rejected, so rejected accounts get only half of the series if other
+// accounts need the rest.
 func longestUnhealthy(list []unhealthyAccount) []unhealthyAccount {
 	slices.SortFunc(list, func(a, b unhealthyAccount) int {
 		return cmp.Or(a.since.Compare(b.since), cmp.Compare(a.account, b.account))
@@ -115,7 +116,8 @@ func longestUnhealthy(list []unhealthyAccount) []unhealthyAccount {
 	return append(rejected, others[:min(len(others), maxUnhealthySeries-len(rejected))]...)
 }
 
-// collectDynamic tells of accounts that may be known to nobody else: one that failed is declared by no agent.
+// collectDynamic exports the states of dynamic accounts and of the scan. A failed dynamic account appears in no other
+// metric, because no agent declares it.
 func (m *accountCollector) collectDynamic(out chan<- prometheus.Metric) {
 	states := map[string]int{}
 	for _, state := range dynamic.States() {

@@ -115,7 +115,7 @@ func Register(registry prometheus.Registerer, src Sources) {
 	)
 }
 
-// pluginFrom is where plugins call from.
+// pluginOrigin returns the value of the "from" label, which shows where plugins connect from.
 func pluginOrigin(cfg *config.Config) string {
 	if cfg.Plugin.MutualTLS {
 		return "network"

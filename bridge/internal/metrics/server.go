@@ -53,11 +53,11 @@ func (s *Server) Run(ctx context.Context) error {
 	return admin.Serve(ctx, listener, mux, s.log)
 }
 
-// metricsRetry is how often a port is tried that another process has.
+// listenRetryInterval is the time between attempts to open a port that is in use.
 const listenRetryInterval = 10 * time.Second
 
-// listen opens the port, as soon as it can; nil: ctx ended. That it is taken, as by another container of the
-// pod, is no reason to lose agents.
+// listen opens the port, and retries until it succeeds. It returns nil if ctx ends first. A port conflict, for example
+// with another container in the pod, must not stop the bridge from serving agents.
 func (s *Server) listen(ctx context.Context) net.Listener {
 	ticker := time.NewTicker(listenRetryInterval)
 	defer ticker.Stop()

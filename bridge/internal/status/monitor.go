@@ -44,9 +44,9 @@ type Monitor struct {
 	opts Options
 	// ready is set when startup is complete, and stays set.
 	ready atomic.Bool
-	// database is nil while the database is available.
+	// databaseOutage is nil while the database is available.
 	databaseOutage atomic.Pointer[outage]
-	// templates is set when Clouddriver's template tables exist.
+	// hasTemplates is set when Clouddriver's template tables exist.
 	hasTemplates atomic.Bool
 }
 
@@ -67,12 +67,12 @@ type outage struct {
 const (
 	pingInterval = 5 * time.Second
 	pingTimeout  = 3 * time.Second
-	// templatesPatience is how long after its start the bridge takes to look for Clouddriver's templates before it
-	// calls them missing.
+	// templatesGracePeriod is how long after startup the bridge waits before it reports Clouddriver's template tables
+	// as missing.
 	templatesGracePeriod = 5 * time.Second
 )
 
-// WatchDatabase keeps the health of the database.
+// WatchDatabase pings the database periodically and records outages, until ctx ends.
 func (m *Monitor) WatchDatabase(ctx context.Context) error {
 	ticker := time.NewTicker(pingInterval)
 	defer ticker.Stop()
@@ -99,7 +99,8 @@ func (m *Monitor) WatchDatabase(ctx context.Context) error {
 	}
 }
 
-// Readiness is the bridge's readiness: it stays up whatever happens after the first complete start.
+// Readiness reports whether the bridge is ready, and the reason if it is not. After startup is complete, the bridge
+// always stays ready.
 func (m *Monitor) Readiness() (ready bool, reason string) {
 	switch {
 	case m.ready.Load():
@@ -112,14 +113,14 @@ func (m *Monitor) Readiness() (ready bool, reason string) {
 
 // AwaitTemplates waits until Clouddriver has created its template tables, or until ctx ends.
 func (m *Monitor) AwaitTemplates(ctx context.Context) error {
-	// It fails only when ctx has ended.
+	// WaitForTemplates fails only when ctx ends.
 	if m.opts.Store.WaitForTemplates(ctx) == nil {
 		m.hasTemplates.Store(true)
 	}
 	return nil
 }
 
-// AwaitReady says that the bridge has started once it knows the accounts.
+// AwaitReady marks the bridge as ready once all accounts are loaded.
 func (m *Monitor) AwaitReady(ctx context.Context) error {
 	for {
 		changed := m.opts.Registry.Changed()

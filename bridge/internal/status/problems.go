@@ -8,10 +8,10 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/plugin"
 )
 
-// Problems says what is wrong, in sentences for a person.
+// Problems returns a human-readable sentence for each current problem.
 func (m *Monitor) Problems() []string { return append(m.BridgeProblems(), m.AccountProblems()...) }
 
-// BridgeProblems are those of the bridge and of what it depends on.
+// BridgeProblems returns the problems of the bridge and its dependencies.
 func (m *Monitor) BridgeProblems() (list []string) {
 	if o := m.databaseOutage.Load(); o != nil {
 		list = append(list, fmt.Sprintf("the database %s has been unavailable for %s: %v", m.opts.Store.Address(),
@@ -26,7 +26,7 @@ func (m *Monitor) BridgeProblems() (list []string) {
 			"cannot serve metrics on metrics.address: %v; free the port, or set another address and restart the bridge", err))
 	}
 	if m.opts.ConfigInvalid() {
-		// Not the error itself: it quotes the file, and Clouddriver's /health shows problems to everybody.
+		// Omit the error, because it quotes the file and Clouddriver's /health shows problems without authentication.
 		list = append(list, fmt.Sprintf("the configuration file is invalid; the bridge is using its previous settings and would fail to restart. "+
 			`For details, run "fairlead config check --bridge-config %s"`, m.opts.Config.File))
 	}
@@ -43,7 +43,7 @@ func (m *Monitor) BridgeProblems() (list []string) {
 	return list
 }
 
-// AccountProblems say in one sentence that accounts do not work.
+// AccountProblems returns at most one sentence, which summarizes the connected accounts that have a problem.
 func (m *Monitor) AccountProblems() (list []string) {
 	degraded, example := 0, ""
 	all, _, _ := m.opts.Registry.List()

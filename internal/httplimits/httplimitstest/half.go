@@ -1,4 +1,4 @@
-// Package httplimitstest tries servers that httplimits limits.
+// Package httplimitstest provides checks for servers that use httplimits.
 package httplimitstest
 
 import (
@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 )
 
-// HalfRequest has a caller stop in the middle of a request: it must be answered, with that status, and leave. Such
-// callers would fill a server otherwise, a connection each.
+// CheckPartialRequest sends a request that stalls in the middle of its body. It checks that the server responds with
+// status and closes the connection. Otherwise such clients could exhaust the server's connections.
 func CheckPartialRequest(t *testing.T, status string, serve func(ctx context.Context, listener net.Listener) error) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {

@@ -1,4 +1,4 @@
-// Package logbuffer keeps what a program logs while a test reads it.
+// Package logbuffer captures log output so that a test can read it concurrently.
 package logbuffer
 
 import (
@@ -7,28 +7,28 @@ import (
 	"sync"
 )
 
-// Text is what was logged. Its zero value is ready, and any number of goroutines may use it.
+// Buffer holds log output. The zero value is ready to use, and it is safe for concurrent use.
 type Buffer struct {
 	mu   sync.Mutex
 	text strings.Builder
 }
 
-// Write adds text.
+// Write implements io.Writer.
 func (b *Buffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.Write(p)
 }
 
-// String returns all that was logged so far.
+// String returns everything that was logged so far.
 func (b *Buffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.text.String()
 }
 
-// Has tells whether a text was logged.
+// Contains reports whether text was logged.
 func (b *Buffer) Contains(text string) bool { return strings.Contains(b.String(), text) }
 
-// Logger returns a logger that writes here.
+// Logger returns a logger that writes to the buffer.
 func (b *Buffer) Logger() *slog.Logger { return slog.New(slog.NewTextHandler(b, nil)) }

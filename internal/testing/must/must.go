@@ -1,4 +1,4 @@
-// Package must ends a test when something is not as the test needs it: an error, a wait that is too long.
+// Package must provides helpers that fail a test on an error or a timeout.
 package must
 
 import (
@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// NoError ends the test with an error.
+// NoError fails the test immediately if err is not nil.
 func NoError(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
@@ -16,7 +16,7 @@ func NoError(t testing.TB, err error) {
 	}
 }
 
-// Within returns a context for a step that may take so long. It ends with the test, too.
+// Context returns a context that ends after timeout, or when the test ends.
 func Context(t testing.TB, timeout time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeoutCause(t.Context(), timeout, fmt.Errorf("it took longer than %s", timeout))
@@ -24,8 +24,8 @@ func Context(t testing.TB, timeout time.Duration) context.Context {
 	return ctx
 }
 
-// Eventually waits until a condition holds. It asks often at first, because most conditions hold after milliseconds,
-// and then fifty times a second.
+// Eventually waits until condition returns true. It polls quickly at first, because most conditions hold within
+// milliseconds, and then every 20 ms.
 func Eventually(t testing.TB, timeout time.Duration, what string, condition func() bool) {
 	t.Helper()
 	pause := time.Millisecond
@@ -37,13 +37,13 @@ func Eventually(t testing.TB, timeout time.Duration, what string, condition func
 	}
 }
 
-// Receive returns the next value of a channel. A channel without values may be closed instead.
+// Receive returns the next value from ch. For a channel of struct{}, closing the channel counts as a value.
 func Receive[T any](t testing.TB, timeout time.Duration, what string, ch <-chan T) T {
 	t.Helper()
 	return ReceiveFirst(t, timeout, what, ch, func(T) bool { return true })
 }
 
-// ReceiveFirst returns the first value of a channel that fits, and drops those before it.
+// ReceiveFirst returns the first value from ch that matches, and discards the values before it.
 func ReceiveFirst[T any](t testing.TB, timeout time.Duration, what string, ch <-chan T, matches func(T) bool) T {
 	t.Helper()
 	_, isSignal := any(ch).(<-chan struct{})

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Overdue returns a context whose deadline passes when pass is called.
+// WithManualDeadline returns a context whose deadline is exceeded when expire is called.
 func WithManualDeadline(parent context.Context) (ctx context.Context, expire func()) {
 	o := manualDeadlineContext{parent, make(chan struct{})}
 	return o, sync.OnceFunc(func() { close(o.done) })

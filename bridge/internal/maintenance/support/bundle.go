@@ -32,10 +32,11 @@ type Collector struct {
 	Log     *slog.Logger
 }
 
-// maximumFile bounds one file of a support bundle.
+// maxFileBytes limits the size of each file in a support bundle.
 const maxFileBytes = 8 << 20
 
-// Collect makes what helps somebody else to understand this bridge, without secrets. It tells what it cannot.
+// Collect returns the files of a support bundle, with secrets redacted. A file that cannot be collected contains the
+// error instead.
 func (c *Collector) Collect(ctx context.Context) []*adminv1.SupportFile {
 	redactor := NewRedactor(c.secrets()...)
 	var files []*adminv1.SupportFile
@@ -78,7 +79,7 @@ func (c *Collector) Collect(ctx context.Context) []*adminv1.SupportFile {
 	return files
 }
 
-// secrets are the contents of the files that hold some.
+// secrets returns the contents of the configured secret files, and the password in the DSN.
 func (c *Collector) secrets() (list []string) {
 	for _, file := range []string{c.Config.KeyFile, c.Config.Database.PasswordFile, c.Config.Plugin.SecretFile,
 		c.Config.Admin.TokenFile, c.Config.Agents.TLS.KeyPasswordFile, c.Config.Agents.TLS.KeyFile,
@@ -87,7 +88,7 @@ func (c *Collector) secrets() (list []string) {
 			continue
 		}
 		if content, err := os.ReadFile(file); err == nil {
-			// A file may hold several, one a line.
+			// A file may contain several secrets, one per line.
 			list = append(append(list, string(content)), strings.Fields(string(content))...)
 		}
 	}

@@ -1,9 +1,8 @@
-// Package support makes what people send to somebody else who shall understand their install, and takes every secret
-// out of it.
+// Package support builds support bundles and redacts the secrets in them.
 //
-// Two nets hold secrets back. What the process knows to be one (the contents of its secret files) is replaced wherever
-// it stands, also as base64 or URL-encoded. What looks like one (tokens by their prefixes, JWTs, private keys,
-// passwords in URLs and DSNs, values of keys that are named for secrets) is replaced whoever's it is.
+// Redaction has two layers. Known secrets (the contents of the process's secret files) are replaced wherever they
+// occur, also when base64- or URL-encoded. Text that looks like a secret (tokens with known prefixes, JWTs, private
+// keys, passwords in URLs and DSNs, values of keys with sensitive names) is replaced regardless of its source.
 package support
 
 import (
@@ -16,14 +15,14 @@ import (
 
 const placeholder = "«hidden»"
 
-// shortest is the length below which a known secret is not looked for: a word of three letters would be found
-// everywhere.
+// minSecretLength is the minimum length of a known secret to search for. A shorter string would match ordinary text.
 const minSecretLength = 6
 
-// Redactor takes secrets out of texts.
+// Redactor removes secrets from text.
 type Redactor struct{ secrets [][]byte }
 
-// NewRedactor knows these secrets; empty ones and those that are shorter than six bytes are left to the patterns.
+// NewRedactor returns a Redactor for the known secrets. Secrets shorter than minSecretLength are redacted only if they
+// match a pattern.
 func NewRedactor(secrets ...string) *Redactor {
 	r := &Redactor{}
 	for _, s := range secrets {
@@ -37,12 +36,12 @@ func NewRedactor(secrets ...string) *Redactor {
 			r.secrets = append(r.secrets, []byte(form))
 		}
 	}
-	// The longest first: one may hold another.
+	// Replace the longest secret first, because one secret may contain another.
 	slices.SortFunc(r.secrets, func(a, b []byte) int { return len(b) - len(a) })
 	return r
 }
 
-// patterns find what looks like a secret; the first group, if there is one, stays.
+// secretPatterns match text that looks like a secret. Capture groups are preserved.
 var secretPatterns = []*regexp.Regexp{
 	regexp.MustCompile(`-----BEGIN [A-Z ]*PRIVATE KEY-----[\s\S]*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)`),
 	regexp.MustCompile(`\b(fl[ta]_)[A-Za-z0-9_-]{6,}`),
@@ -50,13 +49,13 @@ var secretPatterns = []*regexp.Regexp{
 	regexp.MustCompile(`\b(hvs\.|hvb\.|s\.)[A-Za-z0-9]{20,}`),
 	regexp.MustCompile(`\b(AKIA|ASIA)[A-Z0-9]{12,}`),
 	regexp.MustCompile(`(?i)(bearer|basic)\s+[A-Za-z0-9._~+/=-]{6,}`),
-	// user:password@tcp(…) and scheme://user:password@host; a password may hold @ itself.
+	// These match user:password@tcp(…) and scheme://user:password@host. A password may contain @.
 	regexp.MustCompile(`([A-Za-z0-9._-]+:)[^\s"'/]+(@(?:tcp|unix)\()`),
 	regexp.MustCompile(`(://[^\s:/@"']*:)[^\s"'/]+(@)`),
 	regexp.MustCompile(`(?i)((?:password|passwd|secret|secretkey|token|client-key-data|clientkeydata|private-?key|api-?key|access-?key)\\?"?\s*[:=]\s*\\?"?)[^\s"',;&}\\]{3,}`),
 }
 
-// Redact returns a text without secrets.
+// Redact returns text with all secrets replaced.
 func (r *Redactor) Redact(text []byte) []byte {
 	for _, secret := range r.secrets {
 		text = bytes.ReplaceAll(text, secret, []byte(placeholder))

@@ -1,8 +1,8 @@
-// Package uninstall takes out of Clouddriver's database what Fairlead put there, and tells what is left of it. It works
-// on the database alone, when no bridge runs any more.
+// Package uninstall removes Fairlead's data from Clouddriver's database, and reports what is left. It uses only the
+// database, after all bridges have stopped.
 //
-// Tables of Clouddriver's cache stay, empty: Clouddriver makes the same ones, and one that runs would never make again
-// what it has seen.
+// Clouddriver's cache tables are not dropped, even if empty. Clouddriver uses the same tables, and a running
+// Clouddriver never recreates a table that it has already seen.
 package uninstall
 
 import (
@@ -20,13 +20,13 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// Database is Clouddriver's, as bridges reach it.
+// Database is Clouddriver's database, accessed with a bridge's settings.
 type Database struct {
 	store  *store.Store
 	writer *cache.Writer
 }
 
-// Open reads a bridge's configuration, of which only the database counts. It connects to nothing.
+// Open reads the database settings from a bridge configuration. It does not connect to the database.
 func Open(file string, log *slog.Logger) (*Database, error) {
 	cfg, err := config.LoadDatabase(file, os.LookupEnv)
 	if err != nil {
@@ -54,32 +54,31 @@ func Open(file string, log *slog.Logger) (*Database, error) {
 // Close closes the connections.
 func (d *Database) Close() error { return d.store.Close() }
 
-// Reach returns an error if the database does not answer soon.
+// CheckConnection returns an error if the database does not respond promptly.
 func (d *Database) CheckConnection(ctx context.Context) error { return d.store.CheckConnection(ctx) }
 
-// Address is where the database is, for people.
+// Address returns the database address for display.
 func (d *Database) Address() string { return d.store.Address() }
 
-// Remains is what is left of Fairlead in a database.
+// Leftovers lists what is left of Fairlead in a database.
 type Leftovers struct {
-	// Bridges that run.
+	// Bridges are the names of the running bridges.
 	Bridges []string
-	// Accounts that were not handed back, with the types of which rows or links of theirs are there.
+	// Accounts maps each account that was not released to the types for which it has cached rows or links.
 	Accounts map[string][]string
-	// References are accounts that Clouddriver has stored with a reference to a kubeconfig that is in one of these
-	// tables.
+	// References are the accounts stored in Clouddriver that reference a kubeconfig in Fairlead's tables.
 	References []string
-	// Tables that are ours.
+	// Tables are the names of Fairlead's tables.
 	Tables []string
 }
 
-// None tells that nothing is left.
+// IsEmpty reports whether nothing is left.
 func (r Leftovers) IsEmpty() bool {
 	return len(r.Bridges)+len(r.Accounts)+len(r.References)+len(r.Tables) == 0
 }
 
-// Find tells what is left. Of accounts that are named it tells whatever the cache holds, whoever wrote it; of others,
-// what our tables say of them.
+// FindLeftovers returns what is left of Fairlead. It checks the accounts in Fairlead's tables, and also reports any
+// cached data of extraAccounts, regardless of who wrote it.
 func (d *Database) FindLeftovers(ctx context.Context, extraAccounts ...string) (Leftovers, error) {
 	leftovers := Leftovers{Accounts: map[string][]string{}}
 	var err error
@@ -108,7 +107,7 @@ func (d *Database) FindLeftovers(ctx context.Context, extraAccounts ...string) (
 	return leftovers, nil
 }
 
-// running are the bridges that have told of themselves a moment ago.
+// runningBridges returns the names of the bridges with a recent heartbeat.
 func (d *Database) runningBridges(ctx context.Context) ([]string, error) {
 	bridges, err := d.store.Bridges(ctx)
 	if err != nil && !store.IsNoTable(err) {
@@ -127,7 +126,7 @@ func (d *Database) accountsWithReferences(ctx context.Context) ([]string, error)
 	return d.store.FindClouddriverAccountsContaining(ctx, `"`+store.KubeconfigPlaceholder(""))
 }
 
-// declared are the accounts that agents declared and that nobody handed back.
+// declaredAccounts returns the accounts that agents declared and that were not released.
 func (d *Database) declaredAccounts(ctx context.Context) ([]string, error) {
 	revisions, err := d.store.AccountRevisions(ctx)
 	if err != nil && !store.IsNoTable(err) {
@@ -136,7 +135,7 @@ func (d *Database) declaredAccounts(ctx context.Context) ([]string, error) {
 	return slices.Sorted(maps.Keys(revisions)), nil
 }
 
-// types are the types of which the cache has rows or links of an account.
+// cachedTypes returns the types for which the cache has rows or links of account.
 func (d *Database) cachedTypes(ctx context.Context, account string) ([]string, error) {
 	groups, err := d.writer.StoredGroups(ctx, account)
 	if err != nil {
@@ -149,8 +148,9 @@ func (d *Database) cachedTypes(ctx context.Context, account string) ([]string, e
 	return slices.Sorted(maps.Keys(types)), nil
 }
 
-// Remove deletes rows and links of all accounts that were not handed back, then our tables. told hears of each step. It
-// refuses while a bridge runs, and while Clouddriver refers to what would be lost. It may be repeated.
+// Remove deletes the rows and links of all accounts that were not released, and then drops Fairlead's tables. It calls
+// progress after each step. It fails while a bridge is running, or while Clouddriver references a kubeconfig that would
+// be lost. It is safe to repeat.
 func (d *Database) Remove(ctx context.Context, progress func(step string)) (err error) {
 	bridges, err := d.runningBridges(ctx)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package upgrade tells what this version would do to an install of another one, before anything is touched.
+// Package upgrade checks how an upgrade to this version would affect an installation, without changing anything.
 package upgrade
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// Look reads a bridge's configuration, and the database that it names. It writes nothing.
+// Check inspects a bridge configuration and its database, and returns the findings. It writes nothing.
 func Check(ctx context.Context, file string) ([]doctor.Finding, error) {
 	findings := []doctor.Finding{checkConfig(file)}
 	cfg, err := config.LoadDatabase(file, os.LookupEnv)
@@ -99,7 +99,7 @@ func checkSchema(pending []string, newer int64) doctor.Finding {
 	return f
 }
 
-// served tells which agents this version's bridges would send away.
+// checkAgents reports the agents that bridges of this version would reject, and summarizes the others.
 func checkAgents(agents []store.RunningProcess) (findings []doctor.Finding) {
 	var supported []store.RunningProcess
 	for _, a := range agents {
@@ -123,7 +123,7 @@ func checkAgents(agents []store.RunningProcess) (findings []doctor.Finding) {
 	return append(findings, doctor.Finding{Check: "agents", Level: doctor.OK, Text: text})
 }
 
-// versions counts programs by their version: "3 agents are running: 2 on version 0.1.0, 1 on version 0.2.0".
+// summarizeVersions counts processes by version: "3 agents are running: 2 on version 0.1.0, 1 on version 0.2.0".
 func summarizeVersions(noun string, processes []store.RunningProcess) string {
 	count, order := make(map[string]int), []string(nil)
 	for _, r := range processes {
