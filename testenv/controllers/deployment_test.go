@@ -115,7 +115,7 @@ func TestRolloutKeepsToItsMargins(t *testing.T) {
 					ready += count(isActive(pod) && readySince(pod) != nil)
 				}
 				if there > 4+more || ready < 4-less {
-					t.Errorf("%d pods, %d ready; allowed are at most %d, and at least %d", there, ready, 4+more, 4-less)
+					t.Errorf("got %d pods, %d ready; want at most %d, at least %d ready", there, ready, 4+more, 4-less)
 				}
 			}
 			w.setImage("web:2")
@@ -149,7 +149,7 @@ func TestImageThatCannotBePulledStopsTheRolloutUntilItsDeadline(t *testing.T) {
 	next := w.settle()
 	expect(t, "replica sets", revisions(w), []string{"1 web:1 3", "2 web:missing 0"})
 	expect(t, "conditions", conditions(deploymentOf(w)), available+", Progressing=True ReplicaSetUpdated")
-	expect(t, "next look", next, time.Minute)
+	expect(t, "requeue delay", next, time.Minute)
 	w.wait(next)
 	expect(t, "conditions", conditions(deploymentOf(w)), available+", Progressing=False ProgressDeadlineExceeded")
 	w.setImage("web:1")
@@ -214,7 +214,7 @@ func TestRecreateEndsAllOldPodsFirst(t *testing.T) {
 			images[pod.Spec.Containers[0].Image] = true
 		}
 		if len(images) > 1 {
-			t.Error("old and new pods are there at the same time")
+			t.Error("old and new pods exist at the same time")
 		}
 	}
 	w.setImage("web:2")
@@ -243,7 +243,7 @@ func TestPodCountsAsAvailableOnlyAfterMinReadySeconds(t *testing.T) {
 	next := w.settle()
 	s := deploymentOf(w).Status
 	expect(t, "ready and available", []int32{s.ReadyReplicas, s.AvailableReplicas}, []int32{4, 0})
-	expect(t, "next look", next, 10*time.Second)
+	expect(t, "requeue delay", next, 10*time.Second)
 	w.wait(next)
 	expect(t, "available", deploymentOf(w).Status.AvailableReplicas, 4)
 }

@@ -66,7 +66,7 @@ func await[T any](
 		}
 	}
 	state, _ := json.MarshalIndent(last, "", " ")
-	t.Fatalf("%s does not become what it should; it is\n%s", name, state)
+	t.Fatalf("timed out waiting for %s; last state:\n%s", name, state)
 	return nil
 }
 
@@ -115,7 +115,7 @@ func TestNodesRunWhatTheyWereGivenAndGiveNothingThemselves(t *testing.T) {
 	await(t, pods.Watch, "two", func(p *corev1.Pod) bool { return p.Status.Phase == corev1.PodRunning })
 	waits, err := pods.Get(t.Context(), "one", metav1.GetOptions{})
 	if err != nil || waits.Spec.NodeName != "" {
-		t.Errorf("the pod that nobody scheduled is on %q: %v", waits.Spec.NodeName, err)
+		t.Errorf("the unscheduled pod is on node %q: %v", waits.Spec.NodeName, err)
 	}
 }
 

@@ -43,7 +43,7 @@ func TestStatefulSetMakesItsPodsInOrderEachWithItsVolume(t *testing.T) {
 		for _, pod := range w.pods.all() {
 			before := key{Namespace: "shop", Name: fmt.Sprintf("db-%d", ordinalOf(pod)-1)}
 			if ordinalOf(pod) > 0 && (w.pods.get(before) == nil || readySince(w.pods.get(before)) == nil) {
-				t.Errorf("%s is there before %s is ready", pod.Name, before.Name)
+				t.Errorf("%s exists before %s is ready", pod.Name, before.Name)
 			}
 		}
 	}
@@ -121,7 +121,7 @@ spec:
 			ready += int(count(isActive(pod) && readySince(pod) != nil))
 		}
 		if ready < 2 {
-			t.Errorf("%d daemons are ready; at most one may be away", ready)
+			t.Errorf("%d daemons are ready; at most one may be unavailable", ready)
 		}
 	}
 	set := w.daemonSets.all()[0].DeepCopy()
@@ -310,5 +310,5 @@ spec:
 	w.put(free)
 	w.settle()
 	expect(t, "pods", len(w.pods.all()), 3)
-	expect(t, "owners of the free one", len(w.pods.get(keyOf(free)).OwnerReferences), 0)
+	expect(t, "owners of the released pod", len(w.pods.get(keyOf(free)).OwnerReferences), 0)
 }

@@ -158,7 +158,7 @@ func (w *world) settle() (next time.Duration) {
 			return p.again
 		}
 	}
-	w.t.Fatalf("it never settles; the last changes were\n%s", strings.Join(w.log[max(0, len(w.log)-20):], "\n"))
+	w.t.Fatalf("the cluster does not converge; the last changes were\n%s", strings.Join(w.log[max(0, len(w.log)-20):], "\n"))
 	return 0
 }
 
