@@ -10,33 +10,33 @@ import (
 
 // claim tells which objects are the owner's by its selector: those that it has, and orphans that match, which it
 // takes. What it has and does not match any more, it lets go.
-func claim[T object](
+func claimObjects[T object](
 	p *plan, owner metav1.Object, kind schema.GroupVersionKind, selector *metav1.LabelSelector, owned, orphans []T,
 ) []T {
-	matches := selectorOf(selector)
+	parsed := selectorOf(selector)
 	if owner.GetDeletionTimestamp() != nil {
-		return slices.DeleteFunc(owned, func(o T) bool { return !matches.Matches(labels.Set(o.GetLabels())) })
+		return slices.DeleteFunc(owned, func(o T) bool { return !parsed.Matches(labels.Set(o.GetLabels())) })
 	}
-	mine := make([]T, 0, len(owned))
+	claimed := make([]T, 0, len(owned))
 	for _, o := range owned {
 		switch {
-		case matches.Matches(labels.Set(o.GetLabels())):
-			mine = append(mine, o)
+		case parsed.Matches(labels.Set(o.GetLabels())):
+			claimed = append(claimed, o)
 		case o.GetDeletionTimestamp() == nil:
-			free := o.DeepCopyObject().(T)
-			others := func(r metav1.OwnerReference) bool { return r.UID == owner.GetUID() }
-			free.SetOwnerReferences(slices.DeleteFunc(free.GetOwnerReferences(), others))
-			p.add(update, free)
+			released := o.DeepCopyObject().(T)
+			isOwnerRef := func(r metav1.OwnerReference) bool { return r.UID == owner.GetUID() }
+			released.SetOwnerReferences(slices.DeleteFunc(released.GetOwnerReferences(), isOwnerRef))
+			p.add(update, released)
 		}
 	}
 	for _, o := range orphans {
-		if o.GetDeletionTimestamp() == nil && matches.Matches(labels.Set(o.GetLabels())) {
-			taken := o.DeepCopyObject().(T)
-			taken.SetOwnerReferences(append(taken.GetOwnerReferences(), *metav1.NewControllerRef(owner, kind)))
-			p.add(update, taken)
+		if o.GetDeletionTimestamp() == nil && parsed.Matches(labels.Set(o.GetLabels())) {
+			adopted := o.DeepCopyObject().(T)
+			adopted.SetOwnerReferences(append(adopted.GetOwnerReferences(), *metav1.NewControllerRef(owner, kind)))
+			p.add(update, adopted)
 		}
 	}
-	return mine
+	return claimed
 }
 
 // selectorOf selects nothing where the API server would have refused the selector.

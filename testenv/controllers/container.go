@@ -19,14 +19,14 @@ const (
 
 // runsFor is how long a container runs that ends by itself: one of a pod that is not always started again. Its start
 // is known to the second, so it is one second at least.
-const runsFor = 2 * time.Second
+const containerRunDuration = 2 * time.Second
 
 // containers tells what a pod's containers do, given what they did before. Those after one that holds the others up
 // wait; goOn is false if the last ones did.
-func containers(
-	p *plan, pod *corev1.Pod, specs []corev1.Container, before []corev1.ContainerStatus, begun, inits bool,
+func containerStatuses(
+	p *plan, pod *corev1.Pod, specs []corev1.Container, before []corev1.ContainerStatus, canStart, isInit bool,
 	now time.Time,
-) (after []corev1.ContainerStatus, goOn bool) {
+) (after []corev1.ContainerStatus, canContinue bool) {
 	for _, spec := range specs {
 		var last corev1.ContainerStatus
 		for _, b := range before {
@@ -35,24 +35,24 @@ func containers(
 			}
 		}
 		c := corev1.ContainerStatus{Name: spec.Name, Image: spec.Image, Started: new(false)}
-		if !begun {
+		if !canStart {
 			c.State.Waiting = &corev1.ContainerStateWaiting{Reason: "PodInitializing"}
 			after = append(after, c)
 			continue
 		}
-		sidecar := inits && spec.RestartPolicy != nil && *spec.RestartPolicy == corev1.ContainerRestartPolicyAlways
-		runs(p, &c, &last, pod, inits && !sidecar, now)
-		if inits && !c.Ready {
-			begun = false
+		sidecar := isInit && spec.RestartPolicy != nil && *spec.RestartPolicy == corev1.ContainerRestartPolicyAlways
+		simulateContainer(p, &c, &last, pod, isInit && !sidecar, now)
+		if isInit && !c.Ready {
+			canStart = false
 		}
 		after = append(after, c)
 	}
-	return after, begun
+	return after, canStart
 }
 
 // runs tells what a container does that nothing holds up. One that only initializes has ended by the time that anyone
 // looks.
-func runs(p *plan, c, last *corev1.ContainerStatus, pod *corev1.Pod, initializes bool, now time.Time) {
+func simulateContainer(p *plan, c, last *corev1.ContainerStatus, pod *corev1.Pod, isInit bool, now time.Time) {
 	tag := tagOf(c.Image)
 	if tag == tagMissing {
 		c.State.Waiting = &corev1.ContainerStateWaiting{
@@ -71,34 +71,34 @@ func runs(p *plan, c, last *corev1.ContainerStatus, pod *corev1.Pod, initializes
 	case last.LastTerminationState.Terminated != nil:
 		started = last.LastTerminationState.Terminated.StartedAt
 	}
-	ended := &corev1.ContainerStateTerminated{
+	terminated := &corev1.ContainerStateTerminated{
 		Reason: "Completed", StartedAt: started, FinishedAt: started, ContainerID: c.ContainerID,
 	}
 	always := pod.Spec.RestartPolicy == corev1.RestartPolicyAlways || pod.Spec.RestartPolicy == ""
 	switch {
 	case tag == tagCrash:
-		ended.Reason, ended.ExitCode = "Error", 1
+		terminated.Reason, terminated.ExitCode = "Error", 1
 		if pod.Spec.RestartPolicy == corev1.RestartPolicyNever {
-			c.State.Terminated = ended
+			c.State.Terminated = terminated
 			return
 		}
-		c.LastTerminationState.Terminated, c.RestartCount = ended, 1
+		c.LastTerminationState.Terminated, c.RestartCount = terminated, 1
 		const message = "back-off 10s restarting failed container=%s pod=%s_%s(%s)"
 		c.State.Waiting = &corev1.ContainerStateWaiting{
 			Reason: "CrashLoopBackOff", Message: fmt.Sprintf(message, c.Name, pod.Name, pod.Namespace, pod.UID),
 		}
-	case initializes:
-		c.State.Terminated, c.Ready = ended, true
-	case !always && last.State.Running != nil && now.Sub(started.Time) >= runsFor:
-		ended.FinishedAt = metav1.NewTime(now)
-		c.State.Terminated = ended
+	case isInit:
+		c.State.Terminated, c.Ready = terminated, true
+	case !always && last.State.Running != nil && now.Sub(started.Time) >= containerRunDuration:
+		terminated.FinishedAt = metav1.NewTime(now)
+		c.State.Terminated = terminated
 	case !always && last.State.Terminated != nil:
 		c.State.Terminated = last.State.Terminated
 	default:
 		c.State.Running = &corev1.ContainerStateRunning{StartedAt: started}
 		c.Started, c.Ready = new(true), tag != tagUnready
 		if !always {
-			p.lookAgain(runsFor - now.Sub(started.Time))
+			p.requeueAfter(containerRunDuration - now.Sub(started.Time))
 		}
 	}
 }
@@ -106,7 +106,7 @@ func runs(p *plan, c, last *corev1.ContainerStatus, pod *corev1.Pod, initializes
 // tagOf returns an image's tag, latest if it has none.
 func tagOf(image string) string {
 	image, _, _ = strings.Cut(image, "@")
-	if _, tag, has := strings.Cut(image[strings.LastIndex(image, "/")+1:], ":"); has {
+	if _, tag, ok := strings.Cut(image[strings.LastIndex(image, "/")+1:], ":"); ok {
 		return tag
 	}
 	return "latest"

@@ -25,12 +25,12 @@ func planCronJob(cron *batchv1.CronJob, jobs []*batchv1.Job, now time.Time) (p p
 	}
 	after := cron.DeepCopy()
 	after.Status.Active = nil
-	ended := map[batchv1.JobConditionType][]*batchv1.Job{}
-	slices.SortFunc(jobs, byAge)
+	finishedJobs := map[batchv1.JobConditionType][]*batchv1.Job{}
+	slices.SortFunc(jobs, compareByAge)
 	for _, job := range jobs {
-		if over := finished(job); over != nil {
-			ended[over.Type] = append(ended[over.Type], job)
-			if over.Type == batchv1.JobComplete {
+		if condition := finishedCondition(job); condition != nil {
+			finishedJobs[condition.Type] = append(finishedJobs[condition.Type], job)
+			if condition.Type == batchv1.JobComplete {
 				after.Status.LastSuccessfulTime = job.Status.CompletionTime
 			}
 			continue
@@ -43,7 +43,7 @@ func planCronJob(cron *batchv1.CronJob, jobs []*batchv1.Job, now time.Time) (p p
 		batchv1.JobComplete: ptr.Deref(cron.Spec.SuccessfulJobsHistoryLimit, 3),
 		batchv1.JobFailed:   ptr.Deref(cron.Spec.FailedJobsHistoryLimit, 1),
 	} {
-		for _, job := range ended[kind][:max(0, len(ended[kind])-int(limit))] {
+		for _, job := range finishedJobs[kind][:max(0, len(finishedJobs[kind])-int(limit))] {
 			p.add(remove, job)
 		}
 	}
@@ -51,25 +51,25 @@ func planCronJob(cron *batchv1.CronJob, jobs []*batchv1.Job, now time.Time) (p p
 	if err == nil && !(cron.Spec.Suspend != nil && *cron.Spec.Suspend) {
 		minute := now.In(zone).Truncate(time.Minute)
 		last := cmp.Or(after.Status.LastScheduleTime, &cron.CreationTimestamp)
-		if due(cron.Spec.Schedule, minute) && last.Time.Before(minute) {
-			start(&p, after, jobs, minute)
+		if isDue(cron.Spec.Schedule, minute) && last.Time.Before(minute) {
+			startScheduledJob(&p, after, jobs, minute)
 		}
-		p.lookAgain(minute.Add(time.Minute).Sub(now))
+		p.requeueAfter(minute.Add(time.Minute).Sub(now))
 	}
-	if !same(after, cron) {
+	if !isEqual(after, cron) {
 		p.add(updateStatus, after)
 	}
 	return p
 }
 
 // start makes the job of a minute, unless one that is still active forbids it.
-func start(p *plan, cron *batchv1.CronJob, jobs []*batchv1.Job, minute time.Time) {
+func startScheduledJob(p *plan, cron *batchv1.CronJob, jobs []*batchv1.Job, minute time.Time) {
 	if len(cron.Status.Active) > 0 && cron.Spec.ConcurrencyPolicy == batchv1.ForbidConcurrent {
 		return
 	}
 	if cron.Spec.ConcurrencyPolicy == batchv1.ReplaceConcurrent {
 		for _, job := range jobs {
-			if finished(job) == nil {
+			if finishedCondition(job) == nil {
 				p.add(remove, job)
 			}
 		}
@@ -78,7 +78,7 @@ func start(p *plan, cron *batchv1.CronJob, jobs []*batchv1.Job, minute time.Time
 	p.add(create, &batchv1.Job{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: cron.Namespace, Name: fmt.Sprintf("%s-%d", cron.Name, minute.Unix()/60), Labels: template.Labels,
-			Annotations:     with(template.Annotations, scheduledAnnotation, minute.Format(time.RFC3339)),
+			Annotations:     withEntry(template.Annotations, scheduledAnnotation, minute.Format(time.RFC3339)),
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(cron, cronJobKind)},
 		},
 		Spec: template.Spec,
@@ -88,30 +88,31 @@ func start(p *plan, cron *batchv1.CronJob, jobs []*batchv1.Job, minute time.Time
 
 // due tells whether a schedule in cron's five fields, or one of the words that stand for them, has the minute. Names
 // of days and months are not known.
-func due(schedule string, minute time.Time) bool {
-	if words := map[string]string{
+func isDue(schedule string, minute time.Time) bool {
+	if macros := map[string]string{
 		"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *",
 		"@weekly": "0 0 * * 0", "@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *",
-	}; words[schedule] != "" {
-		schedule = words[schedule]
+	}; macros[schedule] != "" {
+		schedule = macros[schedule]
 	}
 	fields := strings.Fields(schedule)
 	if len(fields) != 5 {
 		return false
 	}
-	day := has(fields[2], minute.Day(), 1)
-	weekday := has(fields[4], int(minute.Weekday()), 0) || minute.Weekday() == time.Sunday && has(fields[4], 7, 0)
+	day := cronFieldMatches(fields[2], minute.Day(), 1)
+	weekday := cronFieldMatches(fields[4], int(minute.Weekday()), 0) || minute.Weekday() == time.Sunday &&
+		cronFieldMatches(fields[4], 7, 0)
 	days := day && weekday
 	if !strings.HasPrefix(fields[2], "*") && !strings.HasPrefix(fields[4], "*") {
 		days = day || weekday // cron's rule where both are given
 	}
-	return days && has(fields[3], int(minute.Month()), 1) &&
-		has(fields[0], minute.Minute(), 0) && has(fields[1], minute.Hour(), 0)
+	return days && cronFieldMatches(fields[3], int(minute.Month()), 1) &&
+		cronFieldMatches(fields[0], minute.Minute(), 0) && cronFieldMatches(fields[1], minute.Hour(), 0)
 }
 
 // has tells whether a field has a value: lists of numbers, ranges and *, each with a step if it has one. least is the
 // field's first value.
-func has(field string, value, least int) bool {
+func cronFieldMatches(field string, value, minValue int) bool {
 	return slices.ContainsFunc(strings.Split(field, ","), func(part string) bool {
 		span, step, stepped := strings.Cut(part, "/")
 		every, err := strconv.Atoi(cmp.Or(step, "1"))
@@ -119,7 +120,7 @@ func has(field string, value, least int) bool {
 			return false
 		}
 		if span == "*" || span == "?" {
-			return (value-least)%every == 0
+			return (value-minValue)%every == 0
 		}
 		from, to, ranged := strings.Cut(span, "-")
 		first, err := strconv.Atoi(from)

@@ -16,28 +16,28 @@ var daemonSetKind = appsv1.SchemeGroupVersion.WithKind("DaemonSet")
 
 // planDaemonSet keeps one pod on each node that the template fits, and updates them a few at a time.
 func planDaemonSet(
-	set *appsv1.DaemonSet, owned, orphans []*corev1.Pod, known []*appsv1.ControllerRevision, nodes []*corev1.Node,
+	set *appsv1.DaemonSet, owned, orphans []*corev1.Pod, revisions []*appsv1.ControllerRevision, nodes []*corev1.Node,
 	now time.Time,
 ) (p plan) {
-	pods := claim(&p, set, daemonSetKind, set.Spec.Selector, owned, orphans)
+	pods := claimObjects(&p, set, daemonSetKind, set.Spec.Selector, owned, orphans)
 	if len(p.changes) > 0 || set.DeletionTimestamp != nil {
 		return p
 	}
-	on, used := map[string][]*corev1.Pod{}, map[string]bool{}
-	slices.SortFunc(pods, byAge)
+	podsByNode, used := map[string][]*corev1.Pod{}, map[string]bool{}
+	slices.SortFunc(pods, compareByAge)
 	for _, pod := range pods {
-		on[nodeOf(pod)] = append(on[nodeOf(pod)], pod)
+		podsByNode[nodeOf(pod)] = append(podsByNode[nodeOf(pod)], pod)
 		used[set.Name+"-"+pod.Labels[appsv1.ControllerRevisionHashLabelKey]] = true
 	}
 	hash := templateHash(&set.Spec.Template, set.Status.CollisionCount)
-	revise(&p, revised{
-		object:    set,
-		kind:      daemonSetKind,
-		template:  &set.Spec.Template,
-		limit:     ptr.Deref(set.Spec.RevisionHistoryLimit, 10),
-		hash:      hash,
-		hashLabel: appsv1.ControllerRevisionHashLabelKey,
-	}, known, used)
+	syncRevisions(&p, revisionOwner{
+		object:       set,
+		kind:         daemonSetKind,
+		template:     &set.Spec.Template,
+		historyLimit: ptr.Deref(set.Spec.RevisionHistoryLimit, 10),
+		hash:         hash,
+		hashLabel:    appsv1.ControllerRevisionHashLabelKey,
+	}, revisions, used)
 
 	after := set.DeepCopy()
 	after.Status = appsv1.DaemonSetStatus{
@@ -47,64 +47,65 @@ func planDaemonSet(
 	}
 	var outdated []*corev1.Pod
 	for _, node := range nodes {
-		here := on[node.Name]
-		delete(on, node.Name)
-		fresh := daemonPod(set, node.Name, hash)
-		if !fits(fresh, node) {
-			after.Status.NumberMisscheduled += count(len(here) > 0)
-			removeAll(&p, here)
+		nodePods := podsByNode[node.Name]
+		delete(podsByNode, node.Name)
+		newPod := newDaemonPod(set, node.Name, hash)
+		if !fitsNode(newPod, node) {
+			after.Status.NumberMisscheduled += oneIf(len(nodePods) > 0)
+			deletePods(&p, nodePods)
 			continue
 		}
 		after.Status.DesiredNumberScheduled++
-		if len(here) == 0 {
-			p.add(create, fresh)
+		if len(nodePods) == 0 {
+			p.add(create, newPod)
 			continue
 		}
-		removeAll(&p, here[1:])
+		deletePods(&p, nodePods[1:])
 		after.Status.CurrentNumberScheduled++
-		leaving := here[0].DeletionTimestamp != nil
-		ready, available := readiness(&p, here[0], set.Spec.MinReadySeconds, now)
-		after.Status.NumberReady += count(ready && !leaving)
-		after.Status.NumberAvailable += count(available && !leaving)
-		updated := here[0].Labels[appsv1.ControllerRevisionHashLabelKey] == hash
-		after.Status.UpdatedNumberScheduled += count(updated)
-		if isOver(here[0]) {
-			removeAll(&p, here[:1])
+		deleting := nodePods[0].DeletionTimestamp != nil
+		ready, available := checkReadiness(&p, nodePods[0], set.Spec.MinReadySeconds, now)
+		after.Status.NumberReady += oneIf(ready && !deleting)
+		after.Status.NumberAvailable += oneIf(available && !deleting)
+		updated := nodePods[0].Labels[appsv1.ControllerRevisionHashLabelKey] == hash
+		after.Status.UpdatedNumberScheduled += oneIf(updated)
+		if isTerminated(nodePods[0]) {
+			deletePods(&p, nodePods[:1])
 		} else if !updated {
-			outdated = append(outdated, here[0])
+			outdated = append(outdated, nodePods[0])
 		}
 	}
-	for _, lost := range on { // whose nodes have gone
-		removeAll(&p, lost)
+	for _, stranded := range podsByNode { // whose nodes have gone
+		deletePods(&p, stranded)
 	}
 	after.Status.NumberUnavailable = after.Status.DesiredNumberScheduled - after.Status.NumberAvailable
 	if set.Spec.UpdateStrategy.Type != appsv1.OnDeleteDaemonSetStrategyType {
-		replaceDaemons(&p, set, outdated, after.Status)
+		replaceOutdatedPods(&p, set, outdated, after.Status)
 	}
-	if !same(after, set) {
+	if !isEqual(after, set) {
 		p.add(updateStatus, after)
 	}
 	return p
 }
 
 // replaceDaemons deletes outdated pods: those that are not ready, and of the others as many as may be unavailable.
-func replaceDaemons(p *plan, set *appsv1.DaemonSet, outdated []*corev1.Pod, status appsv1.DaemonSetStatus) {
-	most := intstr.FromInt32(1)
+func replaceOutdatedPods(p *plan, set *appsv1.DaemonSet, outdated []*corev1.Pod, status appsv1.DaemonSetStatus) {
+	maxUnavailable := intstr.FromInt32(1)
 	if rolling := set.Spec.UpdateStrategy.RollingUpdate; rolling != nil {
-		most = *cmp.Or(rolling.MaxUnavailable, &most)
+		maxUnavailable = *cmp.Or(rolling.MaxUnavailable, &maxUnavailable)
 	}
-	budget := max(1, scaled(&most, status.DesiredNumberScheduled, true)) - status.NumberUnavailable
+	budget := max(1, resolveIntOrPercent(&maxUnavailable, status.DesiredNumberScheduled,
+		true)) - status.NumberUnavailable
 	for _, pod := range outdated {
 		if readySince(pod) == nil {
-			removeAll(p, []*corev1.Pod{pod})
+			deletePods(p, []*corev1.Pod{pod})
 		} else if budget > 0 {
-			removeAll(p, []*corev1.Pod{pod})
+			deletePods(p, []*corev1.Pod{pod})
 			budget--
 		}
 	}
 }
 
-func removeAll(p *plan, pods []*corev1.Pod) {
+func deletePods(p *plan, pods []*corev1.Pod) {
 	for _, pod := range pods {
 		if pod.DeletionTimestamp == nil {
 			p.add(remove, pod)
@@ -113,9 +114,9 @@ func removeAll(p *plan, pods []*corev1.Pod) {
 }
 
 // daemonPod makes the pod for a node; the scheduler puts it there.
-func daemonPod(set *appsv1.DaemonSet, node, hash string) *corev1.Pod {
-	pod := podOf(set, daemonSetKind, &set.Spec.Template)
-	pod.Labels = with(pod.Labels, appsv1.ControllerRevisionHashLabelKey, hash)
+func newDaemonPod(set *appsv1.DaemonSet, node, hash string) *corev1.Pod {
+	pod := newPodFromTemplate(set, daemonSetKind, &set.Spec.Template)
+	pod.Labels = withEntry(pod.Labels, appsv1.ControllerRevisionHashLabelKey, hash)
 	if generation := set.Annotations[appsv1.DeprecatedTemplateGeneration]; generation != "" {
 		pod.Labels["pod-template-generation"] = generation
 	}
@@ -154,7 +155,7 @@ func daemonPod(set *appsv1.DaemonSet, node, hash string) *corev1.Pod {
 
 // nodeOf returns the node that a daemon's pod is on, or is for.
 func nodeOf(pod *corev1.Pod) string {
-	if required := requiredNodes(pod); pod.Spec.NodeName == "" && required != nil {
+	if required := requiredNodeSelector(pod); pod.Spec.NodeName == "" && required != nil {
 		for _, term := range required.NodeSelectorTerms {
 			for _, field := range term.MatchFields {
 				return field.Values[0]

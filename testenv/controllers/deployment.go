@@ -16,10 +16,10 @@ import (
 
 // Annotations of deployments and their replica sets, which kubectl and Clouddriver read.
 const (
-	revisionAnnotation  = "deployment.kubernetes.io/revision"
-	revisionsAnnotation = "deployment.kubernetes.io/revision-history"
-	desiredAnnotation   = "deployment.kubernetes.io/desired-replicas"
-	maximumAnnotation   = "deployment.kubernetes.io/max-replicas"
+	revisionAnnotation        = "deployment.kubernetes.io/revision"
+	revisionHistoryAnnotation = "deployment.kubernetes.io/revision-history"
+	desiredReplicasAnnotation = "deployment.kubernetes.io/desired-replicas"
+	maxReplicasAnnotation     = "deployment.kubernetes.io/max-replicas"
 )
 
 var deploymentKind = appsv1.SchemeGroupVersion.WithKind("Deployment")
@@ -28,7 +28,7 @@ var deploymentKind = appsv1.SchemeGroupVersion.WithKind("Deployment")
 type rollout struct {
 	*appsv1.Deployment
 
-	replicas, surge, unavailable int32
+	replicas, maxSurge, maxUnavailable int32
 	// current has the deployment's template; nil if there is none yet. old are the others, oldest first.
 	current *appsv1.ReplicaSet
 	old     []*appsv1.ReplicaSet
@@ -36,10 +36,10 @@ type rollout struct {
 
 func newRollout(d *appsv1.Deployment, sets []*appsv1.ReplicaSet) rollout {
 	r := rollout{Deployment: d, replicas: ptr.Deref(d.Spec.Replicas, 1)}
-	r.surge, r.unavailable = margins(&d.Spec.Strategy, r.replicas)
-	slices.SortFunc(sets, byAge)
+	r.maxSurge, r.maxUnavailable = rollingUpdateLimits(&d.Spec.Strategy, r.replicas)
+	slices.SortFunc(sets, compareByAge)
 	for _, set := range sets {
-		if r.current == nil && sameTemplate(&set.Spec.Template, &d.Spec.Template) {
+		if r.current == nil && isSameTemplate(&set.Spec.Template, &d.Spec.Template) {
 			r.current = set
 		} else {
 			r.old = append(r.old, set)
@@ -48,7 +48,7 @@ func newRollout(d *appsv1.Deployment, sets []*appsv1.ReplicaSet) rollout {
 	return r
 }
 
-func byAge[T metav1.Object](a, b T) int {
+func compareByAge[T metav1.Object](a, b T) int {
 	return cmp.Or(a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time),
 		cmp.Compare(a.GetName(), b.GetName()))
 }
@@ -56,73 +56,74 @@ func byAge[T metav1.Object](a, b T) int {
 // planDeployment brings a deployment one step nearer to what it asks for. sets are its replica sets, pods tells
 // whether pods of a replica set are there still.
 func planDeployment(
-	d *appsv1.Deployment, sets []*appsv1.ReplicaSet, pods func(*appsv1.ReplicaSet) bool, now time.Time,
+	d *appsv1.Deployment, sets []*appsv1.ReplicaSet, hasPods func(*appsv1.ReplicaSet) bool, now time.Time,
 ) (p plan) {
 	r := newRollout(d, sets)
 	status := r.status(now)
 	if d.DeletionTimestamp != nil {
-		r.conclude(&p, status, revisionOf(r.Deployment))
+		r.writeStatus(&p, status, revisionOf(r.Deployment))
 		return p
 	}
-	sizes := r.sizes(pods)
-	revision := strconv.FormatInt(r.newestOld()+1, 10)
+	sizes := r.desiredSizes(hasPods)
+	revision := strconv.FormatInt(r.maxOldRevision()+1, 10)
 	for _, set := range r.old {
-		if size := sizes[set.Name]; size != replicasOf(set) || r.resized(set) {
-			p.add(update, r.sized(set.DeepCopy(), size))
+		if size := sizes[set.Name]; size != replicasOf(set) || r.hasStaleSizeAnnotations(set) {
+			p.add(update, r.setSize(set.DeepCopy(), size))
 		}
 	}
-	for _, set := range r.all() {
-		r.tellSize(&p, set, replicasOf(set), sizes[set.Name], now)
+	for _, set := range r.allReplicaSets() {
+		r.addScalingEvent(&p, set, replicasOf(set), sizes[set.Name], now)
 	}
 	switch {
 	case r.current != nil:
 		set := r.current.DeepCopy()
-		changed := r.annotate(set, revision)
+		changed := r.syncAnnotations(set, revision)
 		revision = set.Annotations[revisionAnnotation]
-		if size := sizes[set.Name]; size != replicasOf(set) || r.resized(set) {
-			set, changed = r.sized(set, size), true
+		if size := sizes[set.Name]; size != replicasOf(set) || r.hasStaleSizeAnnotations(set) {
+			set, changed = r.setSize(set, size), true
 		}
 		if changed || set.Spec.MinReadySeconds != d.Spec.MinReadySeconds {
 			set.Spec.MinReadySeconds = d.Spec.MinReadySeconds
 			p.add(update, set)
 		}
-		r.progress(&status, now)
-	case d.Spec.Paused, r.wasScaled(), d.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType && r.oldPods(pods):
+		r.updateProgress(&status, now)
+	case d.Spec.Paused, r.wasScaled(), d.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType &&
+		r.hasOldPods(hasPods):
 		revision = revisionOf(d) // a new replica set has to wait
-		r.progress(&status, now)
+		r.updateProgress(&status, now)
 	default:
-		set := r.newSet(revision)
+		set := r.newReplicaSet(revision)
 		p.add(create, set)
-		r.tellSize(&p, set, 0, replicasOf(set), now)
+		r.addScalingEvent(&p, set, 0, replicasOf(set), now)
 		message := fmt.Sprintf("Created new replica set %q", set.Name)
 		r.setProgressing(&status, corev1.ConditionTrue, "NewReplicaSetCreated", message, now)
 	}
-	if d.Spec.Paused || r.complete(&status) {
-		r.forget(&p)
+	if d.Spec.Paused || r.isComplete(&status) {
+		r.pruneHistory(&p)
 	}
-	r.conclude(&p, status, revision)
-	r.watchDeadline(&p, &status, now)
+	r.writeStatus(&p, status, revision)
+	r.requeueAtDeadline(&p, &status, now)
 	return p
 }
 
-func (r rollout) tellSize(p *plan, set *appsv1.ReplicaSet, from, to int32, now time.Time) {
+func (r rollout) addScalingEvent(p *plan, set *appsv1.ReplicaSet, from, to int32, now time.Time) {
 	direction := "up"
 	if from > to {
 		direction = "down"
 	}
 	if from != to {
 		message := fmt.Sprintf("Scaled %s replica set %s from %d to %d", direction, set.Name, from, to)
-		p.tell(r.Deployment, deploymentKind, corev1.EventTypeNormal, "ScalingReplicaSet", message, now)
+		p.addEvent(r.Deployment, deploymentKind, corev1.EventTypeNormal, "ScalingReplicaSet", message, now)
 	}
 }
 
 // newSet makes the replica set for a template that is new.
-func (r rollout) newSet(revision string) *appsv1.ReplicaSet {
+func (r rollout) newReplicaSet(revision string) *appsv1.ReplicaSet {
 	template := r.Spec.Template.DeepCopy()
 	hash := templateHash(template, r.Status.CollisionCount)
-	template.Labels = with(template.Labels, appsv1.DefaultDeploymentUniqueLabelKey, hash)
+	template.Labels = withEntry(template.Labels, appsv1.DefaultDeploymentUniqueLabelKey, hash)
 	selector := r.Spec.Selector.DeepCopy()
-	selector.MatchLabels = with(selector.MatchLabels, appsv1.DefaultDeploymentUniqueLabelKey, hash)
+	selector.MatchLabels = withEntry(selector.MatchLabels, appsv1.DefaultDeploymentUniqueLabelKey, hash)
 	set := &appsv1.ReplicaSet{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: r.Namespace, Name: r.Name + "-" + hash, Labels: template.Labels,
@@ -130,23 +131,23 @@ func (r rollout) newSet(revision string) *appsv1.ReplicaSet {
 		},
 		Spec: appsv1.ReplicaSetSpec{MinReadySeconds: r.Spec.MinReadySeconds, Selector: selector, Template: *template},
 	}
-	r.annotate(set, revision)
-	return r.sized(set, r.room(0))
+	r.syncAnnotations(set, revision)
+	return r.setSize(set, r.maxCurrentSize(0))
 }
 
 // annotate copies the deployment's annotations to the current replica set and gives it a revision that is newer than
 // all others. It tells whether anything changed.
-func (r rollout) annotate(set *appsv1.ReplicaSet, revision string) (changed bool) {
+func (r rollout) syncAnnotations(set *appsv1.ReplicaSet, revision string) (changed bool) {
 	if set.Annotations == nil {
 		set.Annotations = map[string]string{}
 	}
 	for name, value := range r.Annotations {
 		switch name {
-		case revisionAnnotation, revisionsAnnotation, desiredAnnotation, maximumAnnotation,
+		case revisionAnnotation, revisionHistoryAnnotation, desiredReplicasAnnotation, maxReplicasAnnotation,
 			corev1.LastAppliedConfigAnnotation, appsv1.DeprecatedRollbackTo:
 			continue
 		}
-		if had, has := set.Annotations[name]; !has || had != value {
+		if current, ok := set.Annotations[name]; !ok || current != value {
 			set.Annotations[name], changed = value, true
 		}
 	}
@@ -156,19 +157,19 @@ func (r rollout) annotate(set *appsv1.ReplicaSet, revision string) (changed bool
 	}
 	set.Annotations[revisionAnnotation] = revision
 	if before != "" { // a rollback: the replica set was an older revision as well
-		if earlier := set.Annotations[revisionsAnnotation]; earlier != "" {
+		if earlier := set.Annotations[revisionHistoryAnnotation]; earlier != "" {
 			before = earlier + "," + before
 		}
-		set.Annotations[revisionsAnnotation] = before
+		set.Annotations[revisionHistoryAnnotation] = before
 	}
 	return true
 }
 
 // forget deletes old replica sets without pods beyond the history's limit.
-func (r rollout) forget(p *plan) {
+func (r rollout) pruneHistory(p *plan) {
 	limit := ptr.Deref(r.Spec.RevisionHistoryLimit, 10)
-	leaving := func(set *appsv1.ReplicaSet) bool { return set.DeletionTimestamp != nil }
-	old := slices.DeleteFunc(slices.Clone(r.old), leaving)
+	isDeleting := func(set *appsv1.ReplicaSet) bool { return set.DeletionTimestamp != nil }
+	old := slices.DeleteFunc(slices.Clone(r.old), isDeleting)
 	if limit == math.MaxInt32 || len(old) <= int(limit) {
 		return
 	}
@@ -177,25 +178,25 @@ func (r rollout) forget(p *plan) {
 	})
 	for _, set := range old[:len(old)-int(limit)] {
 		empty := replicasOf(set) == 0 && set.Status.Replicas == 0 && set.Status.ObservedGeneration >= set.Generation
-		if empty && !p.touches(set) {
+		if empty && !p.hasChangeFor(set) {
 			p.add(remove, set)
 		}
 	}
 }
 
 // conclude writes status and revision if they are new.
-func (r rollout) conclude(p *plan, status appsv1.DeploymentStatus, revision string) {
+func (r rollout) writeStatus(p *plan, status appsv1.DeploymentStatus, revision string) {
 	d := r.DeepCopy()
 	d.Status = status
 	if revision != "" {
-		d.Annotations = with(d.Annotations, revisionAnnotation, revision)
+		d.Annotations = withEntry(d.Annotations, revisionAnnotation, revision)
 	}
-	if !same(d, r.Deployment) {
+	if !isEqual(d, r.Deployment) {
 		p.add(updateStatus, d)
 	}
 }
 
-func (r rollout) newestOld() (newest int64) {
+func (r rollout) maxOldRevision() (newest int64) {
 	for _, set := range r.old {
 		newest = max(newest, revisionNumber(set))
 	}

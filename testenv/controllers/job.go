@@ -16,11 +16,11 @@ var jobKind = batchv1.SchemeGroupVersion.WithKind("Job")
 // planJob runs pods until enough of them have succeeded, or too many have failed. A pod that failed is followed by the
 // next one at once, without the pauses of a real cluster.
 func planJob(job *batchv1.Job, owned, orphans []*corev1.Pod, now time.Time) (p plan) {
-	if over := finished(job); over != nil {
-		expire(&p, job, over.LastTransitionTime.Time, now)
+	if condition := finishedCondition(job); condition != nil {
+		deleteAfterTTL(&p, job, condition.LastTransitionTime.Time, now)
 		return p
 	}
-	pods := claim(&p, job, jobKind, job.Spec.Selector, owned, orphans)
+	pods := claimObjects(&p, job, jobKind, job.Spec.Selector, owned, orphans)
 	if len(p.changes) > 0 || job.DeletionTimestamp != nil {
 		return p
 	}
@@ -39,45 +39,45 @@ func planJob(job *batchv1.Job, owned, orphans []*corev1.Pod, now time.Time) (p p
 			*status.Terminating++
 		default:
 			active = append(active, pod)
-			*status.Ready += count(readySince(pod) != nil)
+			*status.Ready += oneIf(readySince(pod) != nil)
 		}
 	}
 	if status.StartTime == nil && !isSuspended(job) {
 		status.StartTime = &metav1.Time{Time: now}
 	}
-	wanted := ptr.Deref(job.Spec.Parallelism, 1)
-	missing := int32(math.MaxInt32) // of a job that ends when one of its pods has done all work
+	desired := ptr.Deref(job.Spec.Parallelism, 1)
+	remaining := int32(math.MaxInt32) // of a job that ends when one of its pods has done all work
 	if job.Spec.Completions != nil {
-		missing = *job.Spec.Completions - status.Succeeded
+		remaining = *job.Spec.Completions - status.Succeeded
 	} else if status.Succeeded > 0 {
-		missing = 0
-		wanted = int32(len(active))
+		remaining = 0
+		desired = int32(len(active))
 	}
 	switch {
 	case isSuspended(job):
-		wanted = 0
+		desired = 0
 		setJobCondition(status, batchv1.JobSuspended, "JobSuspended", "Job suspended", now)
 	case status.Failed > ptr.Deref(job.Spec.BackoffLimit, 6):
-		wanted = 0
-		conclude(status, false, batchv1.JobReasonBackoffLimitExceeded, "Job has reached the specified backoff limit",
+		desired = 0
+		finishJob(status, false, batchv1.JobReasonBackoffLimitExceeded, "Job has reached the specified backoff limit",
 			now)
-	case isLate(&p, after, now):
-		wanted = 0
-		conclude(status, false, batchv1.JobReasonDeadlineExceeded, "Job was active longer than specified deadline", now)
-	case missing <= 0 && len(active) == 0:
-		wanted = 0
-		conclude(status, true, batchv1.JobReasonCompletionsReached, "Reached expected number of succeeded pods", now)
+	case isPastDeadline(&p, after, now):
+		desired = 0
+		finishJob(status, false, batchv1.JobReasonDeadlineExceeded, "Job was active longer than specified deadline", now)
+	case remaining <= 0 && len(active) == 0:
+		desired = 0
+		finishJob(status, true, batchv1.JobReasonCompletionsReached, "Reached expected number of succeeded pods", now)
 		status.CompletionTime = &metav1.Time{Time: now}
 	default:
-		wanted = min(wanted, max(missing, 0))
+		desired = min(desired, max(remaining, 0))
 	}
-	slices.SortFunc(active, leastMissed)
-	removeAll(&p, active[:max(0, len(active)-int(wanted))])
-	for range min(int(wanted)-len(active), burst) {
-		p.add(create, podOf(job, jobKind, &job.Spec.Template))
+	slices.SortFunc(active, compareDeletionOrder)
+	deletePods(&p, active[:max(0, len(active)-int(desired))])
+	for range min(int(desired)-len(active), maxBurst) {
+		p.add(create, newPodFromTemplate(job, jobKind, &job.Spec.Template))
 	}
-	status.Active = min(wanted, int32(len(active)))
-	if !same(after, job) {
+	status.Active = min(desired, int32(len(active)))
+	if !isEqual(after, job) {
 		p.add(updateStatus, after)
 	}
 	return p
@@ -86,7 +86,7 @@ func planJob(job *batchv1.Job, owned, orphans []*corev1.Pod, now time.Time) (p p
 func isSuspended(job *batchv1.Job) bool { return job.Spec.Suspend != nil && *job.Spec.Suspend }
 
 // finished returns the condition that ended a job; nil while it goes on.
-func finished(job *batchv1.Job) *batchv1.JobCondition {
+func finishedCondition(job *batchv1.Job) *batchv1.JobCondition {
 	for i, c := range job.Status.Conditions {
 		if c.Status == corev1.ConditionTrue && (c.Type == batchv1.JobComplete || c.Type == batchv1.JobFailed) {
 			return &job.Status.Conditions[i]
@@ -96,37 +96,37 @@ func finished(job *batchv1.Job) *batchv1.JobCondition {
 }
 
 // isLate tells whether a job has been active for longer than it may. If it will be, the plan looks again then.
-func isLate(p *plan, job *batchv1.Job, now time.Time) bool {
+func isPastDeadline(p *plan, job *batchv1.Job, now time.Time) bool {
 	if job.Spec.ActiveDeadlineSeconds == nil || job.Status.StartTime == nil {
 		return false
 	}
 	left := job.Status.StartTime.Add(time.Duration(*job.Spec.ActiveDeadlineSeconds) * time.Second).Sub(now)
 	if left > 0 {
-		p.lookAgain(left)
+		p.requeueAfter(left)
 	}
 	return left <= 0
 }
 
 // expire deletes a finished job when its time to live is over.
-func expire(p *plan, job *batchv1.Job, end, now time.Time) {
+func deleteAfterTTL(p *plan, job *batchv1.Job, end, now time.Time) {
 	if job.Spec.TTLSecondsAfterFinished == nil || job.DeletionTimestamp != nil {
 		return
 	}
 	if left := end.Add(time.Duration(*job.Spec.TTLSecondsAfterFinished) * time.Second).Sub(now); left > 0 {
-		p.lookAgain(left)
+		p.requeueAfter(left)
 		return
 	}
 	p.add(remove, job)
 }
 
 // conclude ends a job: Kubernetes says first that its end is certain, then that no pod is left.
-func conclude(status *batchv1.JobStatus, well bool, reason, message string, now time.Time) {
-	certain, over := batchv1.JobFailureTarget, batchv1.JobFailed
-	if well {
-		certain, over = batchv1.JobSuccessCriteriaMet, batchv1.JobComplete
+func finishJob(status *batchv1.JobStatus, succeeded bool, reason, message string, now time.Time) {
+	interim, terminal := batchv1.JobFailureTarget, batchv1.JobFailed
+	if succeeded {
+		interim, terminal = batchv1.JobSuccessCriteriaMet, batchv1.JobComplete
 	}
-	setJobCondition(status, certain, reason, message, now)
-	setJobCondition(status, over, reason, message, now)
+	setJobCondition(status, interim, reason, message, now)
+	setJobCondition(status, terminal, reason, message, now)
 }
 
 func setJobCondition(status *batchv1.JobStatus, kind batchv1.JobConditionType, reason, message string, now time.Time) {

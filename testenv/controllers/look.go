@@ -16,12 +16,12 @@ func (c *cluster) planDeployment(k key, now time.Time) plan {
 		return plan{}
 	}
 	var p plan
-	owned, orphans := c.replicaSets.ownedBy(d)
-	sets := claim(&p, d, deploymentKind, d.Spec.Selector, owned, orphans)
+	owned, orphans := c.replicaSets.ownedAndOrphans(d)
+	sets := claimObjects(&p, d, deploymentKind, d.Spec.Selector, owned, orphans)
 	if len(p.changes) > 0 {
 		return p // first whose is what
 	}
-	hasPods := func(set *appsv1.ReplicaSet) bool { return len(c.pods.list(group{owner: set.UID})) > 0 }
+	hasPods := func(set *appsv1.ReplicaSet) bool { return len(c.pods.list(indexKey{owner: set.UID})) > 0 }
 	return planDeployment(d, sets, hasPods, now)
 }
 
@@ -30,27 +30,28 @@ func (c *cluster) planReplicaSet(k key, now time.Time) plan {
 	if set == nil {
 		return plan{}
 	}
-	owned, orphans := c.pods.ownedBy(set)
+	owned, orphans := c.pods.ownedAndOrphans(set)
 	return planReplicaSet(set, owned, orphans, now)
 }
 
 func (c *cluster) planPod(k key, now time.Time) plan {
 	pod := c.pods.get(k)
-	if pod == nil || c.scheduled && pod.Spec.NodeName == "" {
+	if pod == nil || c.externalScheduler && pod.Spec.NodeName == "" {
 		return plan{}
 	}
-	turn := 0
+	nodeIndex := 0
 	if pod.Spec.NodeName == "" {
-		turn = int(c.turn.Add(1))
+		nodeIndex = int(c.nextNodeIndex.Add(1))
 	}
-	return planPod(pod, c.nodes.all(), turn, c.addresses.next, now)
+	return planPod(pod, c.nodes.all(), nodeIndex, c.podIPs.next, now)
 }
 
 func (c *cluster) planService(k key, _ time.Time) (p plan) {
 	service, endpoints := c.services.get(k), c.endpoints.get(k)
 	switch {
 	case service != nil:
-		return planService(service, c.pods.in(k.Namespace), endpoints, c.slices.list(group{owner: service.UID}))
+		return planService(service, c.pods.inNamespace(k.Namespace), endpoints,
+			c.slices.list(indexKey{owner: service.UID}))
 	case endpoints != nil && endpoints.Labels[managedByLabel] == endpointsManager:
 		p.add(remove, endpoints) // which has no owner that would take it along
 	}
@@ -62,9 +63,9 @@ func (c *cluster) planStatefulSet(k key, now time.Time) plan {
 	if set == nil {
 		return plan{}
 	}
-	owned, orphans := c.pods.ownedBy(set)
+	owned, orphans := c.pods.ownedAndOrphans(set)
 	hasClaim := func(name string) bool { return c.claims.get(key{Namespace: k.Namespace, Name: name}) != nil }
-	return planStatefulSet(set, owned, orphans, c.revisions.list(group{owner: set.UID}), hasClaim, now)
+	return planStatefulSet(set, owned, orphans, c.revisions.list(indexKey{owner: set.UID}), hasClaim, now)
 }
 
 func (c *cluster) planDaemonSet(k key, now time.Time) plan {
@@ -72,8 +73,8 @@ func (c *cluster) planDaemonSet(k key, now time.Time) plan {
 	if set == nil {
 		return plan{}
 	}
-	owned, orphans := c.pods.ownedBy(set)
-	return planDaemonSet(set, owned, orphans, c.revisions.list(group{owner: set.UID}), c.nodes.all(), now)
+	owned, orphans := c.pods.ownedAndOrphans(set)
+	return planDaemonSet(set, owned, orphans, c.revisions.list(indexKey{owner: set.UID}), c.nodes.all(), now)
 }
 
 func (c *cluster) planJob(k key, now time.Time) plan {
@@ -81,7 +82,7 @@ func (c *cluster) planJob(k key, now time.Time) plan {
 	if job == nil {
 		return plan{}
 	}
-	owned, orphans := c.pods.ownedBy(job)
+	owned, orphans := c.pods.ownedAndOrphans(job)
 	return planJob(job, owned, orphans, now)
 }
 
@@ -90,7 +91,7 @@ func (c *cluster) planCronJob(k key, now time.Time) plan {
 	if cron == nil {
 		return plan{}
 	}
-	return planCronJob(cron, c.jobs.list(group{owner: cron.UID}), now)
+	return planCronJob(cron, c.jobs.list(indexKey{owner: cron.UID}), now)
 }
 
 func (c *cluster) planClaim(k key, _ time.Time) plan {
@@ -117,7 +118,7 @@ func (c *cluster) planIngress(k key, _ time.Time) plan {
 }
 
 // selects tells whether a service leads to a pod.
-func selects(service *corev1.Service, pod *corev1.Pod) bool {
+func selectsPod(service *corev1.Service, pod *corev1.Pod) bool {
 	return pod != nil && len(service.Spec.Selector) > 0 &&
 		labels.SelectorFromSet(service.Spec.Selector).Matches(labels.Set(pod.Labels))
 }

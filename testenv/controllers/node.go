@@ -28,13 +28,13 @@ func newNodes(now time.Time) (nodes []*corev1.Node) {
 }
 
 func nodeStatus(name string, number int, now time.Time) corev1.NodeStatus {
-	room := corev1.ResourceList{
+	capacity := corev1.ResourceList{
 		corev1.ResourceCPU: resource.MustParse("32"), corev1.ResourceMemory: resource.MustParse("128Gi"),
 		corev1.ResourceEphemeralStorage: resource.MustParse("500Gi"), corev1.ResourcePods: resource.MustParse("10000"),
 	}
 	at := metav1.NewTime(now)
 	status := corev1.NodeStatus{
-		Capacity: room, Allocatable: room,
+		Capacity: capacity, Allocatable: capacity,
 		Addresses: []corev1.NodeAddress{
 			{Type: corev1.NodeInternalIP, Address: fmt.Sprintf("10.0.0.%d", 10+number)},
 			{Type: corev1.NodeHostName, Address: name},
@@ -67,7 +67,7 @@ func nodeStatus(name string, number int, now time.Time) corev1.NodeStatus {
 	return status
 }
 
-func addressOf(nodes []*corev1.Node, name string) string {
+func nodeAddress(nodes []*corev1.Node, name string) string {
 	for _, node := range nodes {
 		for _, a := range node.Status.Addresses {
 			if node.Name == name && a.Type == corev1.NodeInternalIP {
@@ -80,28 +80,28 @@ func addressOf(nodes []*corev1.Node, name string) string {
 
 // fits tells whether a pod may run on a node, by its selector and the affinity that it requires. Resources and taints
 // are not looked at.
-func fits(pod *corev1.Pod, node *corev1.Node) bool {
-	closed := node.Spec.Unschedulable && !isDaemon(pod) || node.DeletionTimestamp != nil
-	if closed || !labels.SelectorFromSet(pod.Spec.NodeSelector).Matches(labels.Set(node.Labels)) {
+func fitsNode(pod *corev1.Pod, node *corev1.Node) bool {
+	unschedulable := node.Spec.Unschedulable && !isDaemonSetPod(pod) || node.DeletionTimestamp != nil
+	if unschedulable || !labels.SelectorFromSet(pod.Spec.NodeSelector).Matches(labels.Set(node.Labels)) {
 		return false
 	}
-	required := requiredNodes(pod)
+	required := requiredNodeSelector(pod)
 	return required == nil || slices.ContainsFunc(required.NodeSelectorTerms, func(term corev1.NodeSelectorTerm) bool {
 		fields := map[string]string{metav1.ObjectNameField: node.Name}
 		return len(term.MatchExpressions)+len(term.MatchFields) > 0 &&
-			meets(term.MatchExpressions, node.Labels) && meets(term.MatchFields, fields)
+			matchesRequirements(term.MatchExpressions, node.Labels) && matchesRequirements(term.MatchFields, fields)
 	})
 }
 
 // requiredNodes returns nil if the pod's affinity requires nothing.
-func requiredNodes(pod *corev1.Pod) *corev1.NodeSelector {
+func requiredNodeSelector(pod *corev1.Pod) *corev1.NodeSelector {
 	if a := pod.Spec.Affinity; a != nil && a.NodeAffinity != nil {
 		return a.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
 	}
 	return nil
 }
 
-func meets(requirements []corev1.NodeSelectorRequirement, values map[string]string) bool {
+func matchesRequirements(requirements []corev1.NodeSelectorRequirement, values map[string]string) bool {
 	operators := map[corev1.NodeSelectorOperator]selection.Operator{
 		corev1.NodeSelectorOpIn: selection.In, corev1.NodeSelectorOpNotIn: selection.NotIn,
 		corev1.NodeSelectorOpExists: selection.Exists, corev1.NodeSelectorOpDoesNotExist: selection.DoesNotExist,
@@ -113,21 +113,21 @@ func meets(requirements []corev1.NodeSelectorRequirement, values map[string]stri
 	})
 }
 
-func isDaemon(pod *corev1.Pod) bool {
+func isDaemonSetPod(pod *corev1.Pod) bool {
 	owner := metav1.GetControllerOfNoCopy(pod)
 	return owner != nil && owner.Kind == "DaemonSet"
 }
 
 // addresses gives each pod its own, from 10.128.0.1 on.
-type addresses struct{ last atomic.Uint32 }
+type ipAllocator struct{ last atomic.Uint32 }
 
-func (a *addresses) next() string {
+func (a *ipAllocator) next() string {
 	n := a.last.Add(1)
 	return fmt.Sprintf("10.%d.%d.%d", 128+n/254/256%128, n/254%256, n%254+1)
 }
 
 // skip leaves out what a pod has already.
-func (a *addresses) skip(address string) {
+func (a *ipAllocator) reserve(address string) {
 	var parts [4]uint32
 	_, err := fmt.Sscanf(address, "%d.%d.%d.%d", &parts[0], &parts[1], &parts[2], &parts[3])
 	if err != nil || parts[0] != 10 || parts[1] < 128 {

@@ -15,8 +15,8 @@ import (
 // plan is what an object needs: changes, no two of them to one object, and when to look again although nothing has
 // happened (0: never).
 type plan struct {
-	changes []change
-	again   time.Duration
+	changes      []change
+	requeueDelay time.Duration
 }
 
 // change is one request to the API server.
@@ -33,7 +33,7 @@ const (
 	updateStatus verb = "update status of"
 	remove       verb = "delete"
 	// destroy deletes without grace: what a kubelet does when a pod's containers have ended.
-	destroy verb = "destroy"
+	forceDelete verb = "destroy"
 	// bind gives a pod the node that the object says.
 	bind verb = "bind"
 )
@@ -41,9 +41,9 @@ const (
 func (p *plan) add(v verb, o object) { p.changes = append(p.changes, change{v, o}) }
 
 // lookAgain asks for another look after the duration, or earlier if that was asked for.
-func (p *plan) lookAgain(after time.Duration) {
-	if p.again == 0 || after < p.again {
-		p.again = max(after, time.Millisecond)
+func (p *plan) requeueAfter(after time.Duration) {
+	if p.requeueDelay == 0 || after < p.requeueDelay {
+		p.requeueDelay = max(after, time.Millisecond)
 	}
 }
 
@@ -56,27 +56,28 @@ func (c change) String() string {
 }
 
 // touches tells whether the plan changes the object already.
-func (p *plan) touches(o object) bool {
+func (p *plan) hasChangeFor(o object) bool {
 	return slices.ContainsFunc(p.changes, func(c change) bool { return c.object.GetUID() == o.GetUID() })
 }
 
 // same tells whether writing one in place of the other would change nothing.
-func same(a, b any) bool { return equality.Semantic.DeepEqual(a, b) }
+func isEqual(a, b any) bool { return equality.Semantic.DeepEqual(a, b) }
 
 // tell adds an event about an object. One that says the same of the same generation is told once.
-func (p *plan) tell(about object, kind schema.GroupVersionKind, level, reason, message string, now time.Time) {
+func (p *plan) addEvent(involved object, kind schema.GroupVersionKind, eventType, reason, message string,
+	now time.Time) {
 	hash := fnv.New64a()
-	_, _ = fmt.Fprint(hash, about.GetUID(), about.GetGeneration(), reason, message)
+	_, _ = fmt.Fprint(hash, involved.GetUID(), involved.GetGeneration(), reason, message)
 	at := metav1.NewTime(now)
 	p.add(create, &corev1.Event{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: about.GetNamespace(), Name: fmt.Sprintf("%s.%x", about.GetName(), hash.Sum64()),
+			Namespace: involved.GetNamespace(), Name: fmt.Sprintf("%s.%x", involved.GetName(), hash.Sum64()),
 		},
 		InvolvedObject: corev1.ObjectReference{
 			APIVersion: kind.GroupVersion().String(), Kind: kind.Kind,
-			Namespace: about.GetNamespace(), Name: about.GetName(), UID: about.GetUID(),
+			Namespace: involved.GetNamespace(), Name: involved.GetName(), UID: involved.GetUID(),
 		},
-		Type: level, Reason: reason, Message: message, FirstTimestamp: at, LastTimestamp: at, Count: 1,
+		Type: eventType, Reason: reason, Message: message, FirstTimestamp: at, LastTimestamp: at, Count: 1,
 		Source: corev1.EventSource{Component: eventSource}, ReportingController: eventSource,
 	})
 }

@@ -12,31 +12,31 @@ import (
 
 // planPod does what a scheduler and a kubelet do for a pod: it gets a node, then an address and containers that run,
 // and when it is deleted it ends. turn spreads pods over the nodes; address makes a new one.
-func planPod(pod *corev1.Pod, nodes []*corev1.Node, turn int, address func() string, now time.Time) (p plan) {
+func planPod(pod *corev1.Pod, nodes []*corev1.Node, nodeIndex int, allocateIP func() string, now time.Time) (p plan) {
 	switch {
 	case pod.DeletionTimestamp != nil:
 		if ptr.Deref(pod.DeletionGracePeriodSeconds, 1) > 0 { // otherwise only finalizers keep it
-			p.add(destroy, pod)
+			p.add(forceDelete, pod)
 		}
-	case isOver(pod):
+	case isTerminated(pod):
 	case pod.Spec.NodeName == "":
-		schedule(&p, pod, nodes, turn, now)
+		schedulePod(&p, pod, nodes, nodeIndex, now)
 	default:
 		after := pod.DeepCopy()
-		host := addressOf(nodes, pod.Spec.NodeName)
+		host := nodeAddress(nodes, pod.Spec.NodeName)
 		if after.Status.PodIP == "" {
 			after.Status.StartTime = &metav1.Time{Time: now}
 			after.Status.HostIP, after.Status.HostIPs = host, []corev1.HostIP{{IP: host}}
-			own := host
+			podIP := host
 			if !pod.Spec.HostNetwork {
-				own = address()
+				podIP = allocateIP()
 			}
-			after.Status.PodIP, after.Status.PodIPs = own, []corev1.PodIP{{IP: own}}
+			after.Status.PodIP, after.Status.PodIPs = podIP, []corev1.PodIP{{IP: podIP}}
 		}
-		live(&p, after, now)
-		if !same(after, pod) {
+		updatePodStatus(&p, after, now)
+		if !isEqual(after, pod) {
 			p.add(updateStatus, after)
-			tellTrouble(&p, after, now)
+			addFailureEvents(&p, after, now)
 		}
 	}
 	return p
@@ -44,27 +44,27 @@ func planPod(pod *corev1.Pod, nodes []*corev1.Node, turn int, address func() str
 
 // tellTrouble tells events of containers that cannot go on. Of those that can nothing is told: thousands of pods would
 // fill the cluster with it.
-func tellTrouble(p *plan, pod *corev1.Pod, now time.Time) {
+func addFailureEvents(p *plan, pod *corev1.Pod, now time.Time) {
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		switch {
 		case c.State.Waiting == nil:
 		case c.State.Waiting.Reason == "ImagePullBackOff":
 			message := fmt.Sprintf("Failed to pull image %q: not found", c.Image)
-			p.tell(pod, podKind, corev1.EventTypeWarning, "Failed", message, now)
+			p.addEvent(pod, podKind, corev1.EventTypeWarning, "Failed", message, now)
 		case c.State.Waiting.Reason == "CrashLoopBackOff":
-			p.tell(pod, podKind, corev1.EventTypeWarning, "BackOff", c.State.Waiting.Message, now)
+			p.addEvent(pod, podKind, corev1.EventTypeWarning, "BackOff", c.State.Waiting.Message, now)
 		}
 	}
 }
 
 var podKind = corev1.SchemeGroupVersion.WithKind("Pod")
 
-func schedule(p *plan, pod *corev1.Pod, nodes []*corev1.Node, turn int, now time.Time) {
-	fitting := slices.DeleteFunc(slices.Clone(nodes), func(node *corev1.Node) bool { return !fits(pod, node) })
+func schedulePod(p *plan, pod *corev1.Pod, nodes []*corev1.Node, nodeIndex int, now time.Time) {
+	fitting := slices.DeleteFunc(slices.Clone(nodes), func(node *corev1.Node) bool { return !fitsNode(pod, node) })
 	after := pod.DeepCopy()
 	if len(fitting) > 0 {
-		slices.SortFunc(fitting, byAge)
-		after.Spec.NodeName = fitting[turn%len(fitting)].Name
+		slices.SortFunc(fitting, compareByAge)
+		after.Spec.NodeName = fitting[nodeIndex%len(fitting)].Name
 		p.add(bind, after)
 		return
 	}
@@ -76,19 +76,20 @@ func schedule(p *plan, pod *corev1.Pod, nodes []*corev1.Node, turn int, now time
 		Reason:  corev1.PodReasonUnschedulable,
 		Message: message,
 	}, now)
-	if !same(after, pod) {
+	if !isEqual(after, pod) {
 		p.add(updateStatus, after)
-		p.tell(pod, podKind, corev1.EventTypeWarning, "FailedScheduling", message, now)
+		p.addEvent(pod, podKind, corev1.EventTypeWarning, "FailedScheduling", message, now)
 	}
 }
 
 // live brings the status to what the containers do by now.
-func live(p *plan, pod *corev1.Pod, now time.Time) {
+func updatePodStatus(p *plan, pod *corev1.Pod, now time.Time) {
 	status := &pod.Status
-	inits, begun := containers(p, pod, pod.Spec.InitContainers, status.InitContainerStatuses, true, true, now)
+	inits, initDone := containerStatuses(p, pod, pod.Spec.InitContainers, status.InitContainerStatuses, true, true, now)
 	status.InitContainerStatuses = inits
-	status.ContainerStatuses, _ = containers(p, pod, pod.Spec.Containers, status.ContainerStatuses, begun, false, now)
-	status.Phase = phaseOf(pod, begun)
+	status.ContainerStatuses, _ = containerStatuses(p, pod, pod.Spec.Containers, status.ContainerStatuses, initDone,
+		false, now)
+	status.Phase = phaseOf(pod, initDone)
 	status.ObservedGeneration = pod.Generation
 
 	unready := ""
@@ -107,11 +108,11 @@ func live(p *plan, pod *corev1.Pod, now time.Time) {
 	}
 	ready := containersReady
 	ready.Type = corev1.PodReady
-	if ready.Status == corev1.ConditionTrue && !gatesOpen(pod) {
+	if ready.Status == corev1.ConditionTrue && !hasPassedReadinessGates(pod) {
 		ready.Status, ready.Reason = corev1.ConditionFalse, "ReadinessGatesNotReady"
 	}
 	initialized := corev1.PodCondition{Type: corev1.PodInitialized, Status: corev1.ConditionTrue}
-	if !begun {
+	if !initDone {
 		initialized.Status, initialized.Reason = corev1.ConditionFalse, "ContainersNotInitialized"
 	}
 	for _, c := range []corev1.PodCondition{
@@ -122,25 +123,25 @@ func live(p *plan, pod *corev1.Pod, now time.Time) {
 	}
 }
 
-func phaseOf(pod *corev1.Pod, begun bool) corev1.PodPhase {
-	over, failed := begun, false
+func phaseOf(pod *corev1.Pod, initDone bool) corev1.PodPhase {
+	terminated, failed := initDone, false
 	for _, c := range pod.Status.ContainerStatuses {
 		if c.State.Waiting != nil && c.LastTerminationState.Terminated == nil {
 			return corev1.PodPending
 		}
-		over = over && c.State.Terminated != nil
+		terminated = terminated && c.State.Terminated != nil
 		failed = failed || c.State.Terminated != nil && c.State.Terminated.ExitCode != 0
 	}
 	switch {
-	case over && failed:
+	case terminated && failed:
 		return corev1.PodFailed
-	case over:
+	case terminated:
 		return corev1.PodSucceeded
 	}
 	return corev1.PodRunning
 }
 
-func gatesOpen(pod *corev1.Pod) bool {
+func hasPassedReadinessGates(pod *corev1.Pod) bool {
 	return !slices.ContainsFunc(pod.Spec.ReadinessGates, func(gate corev1.PodReadinessGate) bool {
 		return !slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 			return c.Type == gate.ConditionType && c.Status == corev1.ConditionTrue

@@ -26,7 +26,7 @@ func (r rollout) status(now time.Time) appsv1.DeploymentStatus {
 		Replicas:            r.sum(func(set *appsv1.ReplicaSet) int32 { return set.Status.Replicas }),
 		ReadyReplicas:       r.sum(func(set *appsv1.ReplicaSet) int32 { return set.Status.ReadyReplicas }),
 		AvailableReplicas:   r.sum(func(set *appsv1.ReplicaSet) int32 { return set.Status.AvailableReplicas }),
-		TerminatingReplicas: new(r.sum(terminating)),
+		TerminatingReplicas: new(r.sum(terminatingReplicas)),
 		CollisionCount:      r.Status.CollisionCount,
 		Conditions:          slices.Clone(r.Status.Conditions),
 	}
@@ -38,7 +38,7 @@ func (r rollout) status(now time.Time) appsv1.DeploymentStatus {
 		Type: appsv1.DeploymentAvailable, Status: corev1.ConditionTrue,
 		Reason: "MinimumReplicasAvailable", Message: "Deployment has minimum availability.",
 	}
-	if status.AvailableReplicas < r.replicas-r.unavailable {
+	if status.AvailableReplicas < r.replicas-r.maxUnavailable {
 		available.Status, available.Reason = corev1.ConditionFalse, "MinimumReplicasUnavailable"
 		available.Message = "Deployment does not have minimum availability."
 	}
@@ -46,10 +46,12 @@ func (r rollout) status(now time.Time) appsv1.DeploymentStatus {
 	return status
 }
 
-func terminating(set *appsv1.ReplicaSet) int32 { return ptr.Deref(set.Status.TerminatingReplicas, 0) }
+func terminatingReplicas(set *appsv1.ReplicaSet) int32 {
+	return ptr.Deref(set.Status.TerminatingReplicas, 0)
+}
 
 // progress says how the rollout goes, compared with the status that was written last.
-func (r rollout) progress(status *appsv1.DeploymentStatus, now time.Time) {
+func (r rollout) updateProgress(status *appsv1.DeploymentStatus, now time.Time) {
 	last := conditionOf(status, appsv1.DeploymentProgressing)
 	subject := fmt.Sprintf("Deployment %q", r.Name)
 	if r.current != nil {
@@ -57,7 +59,7 @@ func (r rollout) progress(status *appsv1.DeploymentStatus, now time.Time) {
 	}
 	switch {
 	case !r.hasDeadline():
-		dropCondition(status, appsv1.DeploymentProgressing)
+		removeCondition(status, appsv1.DeploymentProgressing)
 	case r.Spec.Paused:
 		if last == nil || last.Reason != reasonTimedOut {
 			r.setProgressing(status, corev1.ConditionUnknown, reasonPaused, "Deployment is paused", now)
@@ -66,12 +68,12 @@ func (r rollout) progress(status *appsv1.DeploymentStatus, now time.Time) {
 		r.setProgressing(status, corev1.ConditionUnknown, "DeploymentResumed", "Deployment is resumed", now)
 	case last != nil && last.Reason == reasonAvailable && status.Replicas == status.UpdatedReplicas:
 		// Done before. What happens now is scaling, or a pod that was replaced.
-	case r.complete(status):
+	case r.isComplete(status):
 		r.setProgressing(status, corev1.ConditionTrue, reasonAvailable, subject+" has successfully progressed.", now)
 	case last == nil && r.current != nil:
 		message := fmt.Sprintf("Found new replica set %q", r.current.Name)
 		r.setProgressing(status, corev1.ConditionTrue, "FoundNewReplicaSet", message, now)
-	case r.moved(status):
+	case r.hasProgressed(status):
 		condition := appsv1.DeploymentCondition{
 			Type: appsv1.DeploymentProgressing, Status: corev1.ConditionTrue,
 			Reason: "ReplicaSetUpdated", Message: subject + " is progressing.",
@@ -81,19 +83,19 @@ func (r rollout) progress(status *appsv1.DeploymentStatus, now time.Time) {
 			condition.LastTransitionTime = last.LastTransitionTime
 		}
 		replaceCondition(status, condition) // also if it is as before: the deadline counts from the last progress
-	case r.late(last, now) <= 0:
+	case r.timeUntilDeadline(last, now) <= 0:
 		r.setProgressing(status, corev1.ConditionFalse, reasonTimedOut, subject+" has timed out progressing.", now)
 	}
 }
 
 // complete tells whether all pods have the current template and are available.
-func (r rollout) complete(status *appsv1.DeploymentStatus) bool {
+func (r rollout) isComplete(status *appsv1.DeploymentStatus) bool {
 	return status.UpdatedReplicas == r.replicas && status.Replicas == r.replicas &&
 		status.AvailableReplicas == r.replicas
 }
 
 // moved tells whether the status is nearer to complete than the one written last.
-func (r rollout) moved(status *appsv1.DeploymentStatus) bool {
+func (r rollout) hasProgressed(status *appsv1.DeploymentStatus) bool {
 	last := &r.Status
 	return status.UpdatedReplicas > last.UpdatedReplicas ||
 		status.Replicas-status.UpdatedReplicas < last.Replicas-last.UpdatedReplicas ||
@@ -105,7 +107,7 @@ func (r rollout) hasDeadline() bool {
 }
 
 // late is how long a rollout without progress has left. One that is over, or has not begun, has for ever.
-func (r rollout) late(progressing *appsv1.DeploymentCondition, now time.Time) time.Duration {
+func (r rollout) timeUntilDeadline(progressing *appsv1.DeploymentCondition, now time.Time) time.Duration {
 	if progressing == nil || !r.hasDeadline() {
 		return math.MaxInt64
 	}
@@ -118,18 +120,18 @@ func (r rollout) late(progressing *appsv1.DeploymentCondition, now time.Time) ti
 }
 
 // watchDeadline looks again when the rollout's deadline is over.
-func (r rollout) watchDeadline(p *plan, status *appsv1.DeploymentStatus, now time.Time) {
-	if left := r.late(conditionOf(status, appsv1.DeploymentProgressing), now); left != math.MaxInt64 {
-		p.lookAgain(left)
+func (r rollout) requeueAtDeadline(p *plan, status *appsv1.DeploymentStatus, now time.Time) {
+	if left := r.timeUntilDeadline(conditionOf(status, appsv1.DeploymentProgressing), now); left != math.MaxInt64 {
+		p.requeueAfter(left)
 	}
 }
 
 func (r rollout) setProgressing(
-	status *appsv1.DeploymentStatus, is corev1.ConditionStatus, reason, message string, now time.Time,
+	status *appsv1.DeploymentStatus, conditionStatus corev1.ConditionStatus, reason, message string, now time.Time,
 ) {
 	if r.hasDeadline() {
 		setCondition(status, appsv1.DeploymentCondition{
-			Type: appsv1.DeploymentProgressing, Status: is, Reason: reason, Message: message,
+			Type: appsv1.DeploymentProgressing, Status: conditionStatus, Reason: reason, Message: message,
 		}, now)
 	}
 }
@@ -159,11 +161,11 @@ func setCondition(status *appsv1.DeploymentStatus, condition appsv1.DeploymentCo
 
 // replaceCondition puts it last, where Kubernetes has what changed last.
 func replaceCondition(status *appsv1.DeploymentStatus, condition appsv1.DeploymentCondition) {
-	dropCondition(status, condition.Type)
+	removeCondition(status, condition.Type)
 	status.Conditions = append(status.Conditions, condition)
 }
 
-func dropCondition(status *appsv1.DeploymentStatus, kind appsv1.DeploymentConditionType) {
-	is := func(c appsv1.DeploymentCondition) bool { return c.Type == kind }
-	status.Conditions = slices.DeleteFunc(status.Conditions, is)
+func removeCondition(status *appsv1.DeploymentStatus, kind appsv1.DeploymentConditionType) {
+	hasType := func(c appsv1.DeploymentCondition) bool { return c.Type == kind }
+	status.Conditions = slices.DeleteFunc(status.Conditions, hasType)
 }

@@ -19,7 +19,7 @@ import (
 // its template back. kubectl rollout history and undo read them.
 
 // patched is the form of such a patch.
-type patched struct {
+type revisionPatch struct {
 	Spec struct {
 		Template json.RawMessage `json:"template"`
 	} `json:"spec"`
@@ -44,7 +44,7 @@ func templatePatch(template *corev1.PodTemplateSpec) []byte {
 
 // templateOf reads the template from a revision; nil if it has none.
 func templateOf(revision *appsv1.ControllerRevision) *corev1.PodTemplateSpec {
-	var patch patched
+	var patch revisionPatch
 	template := &corev1.PodTemplateSpec{}
 	if json.Unmarshal(revision.Data.Raw, &patch) != nil || json.Unmarshal(patch.Spec.Template, template) != nil {
 		return nil
@@ -61,25 +61,26 @@ func patchHash(patch []byte, collisions int32) string {
 }
 
 // revised is an object with a history.
-type revised struct {
+type revisionOwner struct {
 	object
 	kind     schema.GroupVersionKind
 	template *corev1.PodTemplateSpec
 	// hash is the template's, hashLabel the label that the revision has it in.
 	hash, hashLabel string
 	// limit is how many revisions are kept that no pod has.
-	limit int32
+	historyLimit int32
 }
 
 // revise makes the revision of the object's template the newest one, and forgets the oldest beyond the limit. used are
 // the names of revisions that pods have.
-func revise(p *plan, o revised, known []*appsv1.ControllerRevision, used map[string]bool) *appsv1.ControllerRevision {
+func syncRevisions(p *plan, o revisionOwner, revisions []*appsv1.ControllerRevision,
+	used map[string]bool) *appsv1.ControllerRevision {
 	name := o.GetName() + "-" + o.hash
-	slices.SortFunc(known, func(a, b *appsv1.ControllerRevision) int { return cmp.Compare(a.Revision, b.Revision) })
+	slices.SortFunc(revisions, func(a, b *appsv1.ControllerRevision) int { return cmp.Compare(a.Revision, b.Revision) })
 	newest := int64(0)
 	var current *appsv1.ControllerRevision
 	var unused []*appsv1.ControllerRevision
-	for _, r := range known {
+	for _, r := range revisions {
 		newest = max(newest, r.Revision)
 		if r.Name == name {
 			current = r
@@ -87,7 +88,7 @@ func revise(p *plan, o revised, known []*appsv1.ControllerRevision, used map[str
 			unused = append(unused, r)
 		}
 	}
-	for _, r := range unused[:max(0, len(unused)-int(o.limit))] {
+	for _, r := range unused[:max(0, len(unused)-int(o.historyLimit))] {
 		p.add(remove, r)
 	}
 	switch {
@@ -95,7 +96,7 @@ func revise(p *plan, o revised, known []*appsv1.ControllerRevision, used map[str
 		current = &appsv1.ControllerRevision{
 			ObjectMeta: metav1.ObjectMeta{
 				Namespace: o.GetNamespace(), Name: name, Annotations: o.GetAnnotations(),
-				Labels:          with(o.template.Labels, o.hashLabel, o.hash),
+				Labels:          withEntry(o.template.Labels, o.hashLabel, o.hash),
 				OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(o.object, o.kind)},
 			},
 			Data: runtime.RawExtension{Raw: templatePatch(o.template)}, Revision: newest + 1,

@@ -13,17 +13,18 @@ import (
 
 // margins are how many pods a rollout may have too many, and how many too few. Surge is rounded up and unavailability
 // down; if both were none, nothing could move.
-func margins(strategy *appsv1.DeploymentStrategy, replicas int32) (surge, unavailable int32) {
+func rollingUpdateLimits(strategy *appsv1.DeploymentStrategy, replicas int32) (surge, unavailable int32) {
 	if strategy.Type == appsv1.RecreateDeploymentStrategyType {
 		return 0, 0
 	}
 	quarter := intstr.FromString("25%")
-	maximumSurge, maximumUnavailable := &quarter, &quarter
+	maxSurge, maxUnavailable := &quarter, &quarter
 	if rolling := strategy.RollingUpdate; rolling != nil {
-		maximumSurge, maximumUnavailable = cmp.Or(rolling.MaxSurge, maximumSurge),
-			cmp.Or(rolling.MaxUnavailable, maximumUnavailable)
+		maxSurge, maxUnavailable = cmp.Or(rolling.MaxSurge, maxSurge),
+			cmp.Or(rolling.MaxUnavailable, maxUnavailable)
 	}
-	surge, unavailable = scaled(maximumSurge, replicas, true), scaled(maximumUnavailable, replicas, false)
+	surge, unavailable = resolveIntOrPercent(maxSurge, replicas, true), resolveIntOrPercent(maxUnavailable, replicas,
+		false)
 	if surge == 0 && unavailable == 0 {
 		unavailable = 1
 	}
@@ -31,15 +32,15 @@ func margins(strategy *appsv1.DeploymentStrategy, replicas int32) (surge, unavai
 }
 
 // scaled is a number or a share of whole; 0 for what the API server should have refused.
-func scaled(value *intstr.IntOrString, whole int32, up bool) int32 {
-	n, _ := intstr.GetScaledValueFromIntOrPercent(value, int(whole), up)
+func resolveIntOrPercent(value *intstr.IntOrString, total int32, roundUp bool) int32 {
+	n, _ := intstr.GetScaledValueFromIntOrPercent(value, int(total), roundUp)
 	return int32(n)
 }
 
 func replicasOf(set *appsv1.ReplicaSet) int32 { return ptr.Deref(set.Spec.Replicas, 1) }
 
 // all are all replica sets, the current one last. The caller may change the list.
-func (r rollout) all() []*appsv1.ReplicaSet {
+func (r rollout) allReplicaSets() []*appsv1.ReplicaSet {
 	all := slices.Clone(r.old)
 	if r.current != nil {
 		all = append(all, r.current)
@@ -47,60 +48,62 @@ func (r rollout) all() []*appsv1.ReplicaSet {
 	return all
 }
 
-func (r rollout) sum(of func(*appsv1.ReplicaSet) int32) (sum int32) {
-	for _, set := range r.all() {
-		sum += of(set)
+func (r rollout) sum(count func(*appsv1.ReplicaSet) int32) (sum int32) {
+	for _, set := range r.allReplicaSets() {
+		sum += count(set)
 	}
 	return sum
 }
 
 // sizes are how many replicas each replica set should have now, by its name.
-func (r rollout) sizes(pods func(*appsv1.ReplicaSet) bool) map[string]int32 {
+func (r rollout) desiredSizes(hasPods func(*appsv1.ReplicaSet) bool) map[string]int32 {
 	sizes := map[string]int32{}
-	for _, set := range r.all() {
+	for _, set := range r.allReplicaSets() {
 		sizes[set.Name] = replicasOf(set)
 	}
 	switch {
 	case r.Spec.Paused || r.wasScaled():
-		r.scale(sizes)
+		r.scaleProportionally(sizes)
 	case r.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType:
 		for _, set := range r.old {
 			sizes[set.Name] = 0
 		}
-		if r.current != nil && !r.oldPods(pods) {
+		if r.current != nil && !r.hasOldPods(hasPods) {
 			sizes[r.current.Name] = r.replicas
 		}
 	case r.current != nil:
-		r.roll(sizes)
+		r.stepRollingUpdate(sizes)
 	}
 	return sizes
 }
 
 // oldPods tells whether pods of an old template are there, be it on their way out.
-func (r rollout) oldPods(pods func(*appsv1.ReplicaSet) bool) bool {
-	return slices.ContainsFunc(r.old, func(set *appsv1.ReplicaSet) bool { return set.Status.Replicas > 0 || pods(set) })
+func (r rollout) hasOldPods(hasPods func(*appsv1.ReplicaSet) bool) bool {
+	return slices.ContainsFunc(r.old, func(set *appsv1.ReplicaSet) bool {
+		return set.Status.Replicas > 0 || hasPods(set)
+	})
 }
 
 // room is how many replicas the current replica set may have when it has size now.
-func (r rollout) room(size int32) int32 {
+func (r rollout) maxCurrentSize(size int32) int32 {
 	if r.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType {
 		return r.replicas
 	}
-	free := r.replicas + r.surge - r.sum(replicasOf)
+	free := r.replicas + r.maxSurge - r.sum(replicasOf)
 	return size + max(0, min(free, r.replicas-size))
 }
 
 // roll first makes the current replica set larger, as far as the surge allows, and else the old ones smaller, as far
 // as enough pods are available.
-func (r rollout) roll(sizes map[string]int32) {
+func (r rollout) stepRollingUpdate(sizes map[string]int32) {
 	size := replicasOf(r.current)
-	if wanted := min(r.replicas, r.room(size)); wanted != size {
-		sizes[r.current.Name] = wanted
+	if desired := min(r.replicas, r.maxCurrentSize(size)); desired != size {
+		sizes[r.current.Name] = desired
 		return
 	}
 	available := func(set *appsv1.ReplicaSet) int32 { return set.Status.AvailableReplicas }
-	least := r.replicas - r.unavailable
-	spare := r.sum(replicasOf) - least - (size - available(r.current))
+	minAvailable := r.replicas - r.maxUnavailable
+	spare := r.sum(replicasOf) - minAvailable - (size - available(r.current))
 	if spare <= 0 {
 		return
 	}
@@ -109,7 +112,7 @@ func (r rollout) roll(sizes map[string]int32) {
 		sizes[set.Name] -= down
 		spare -= down
 	}
-	spare = min(spare, r.sum(available)-least)
+	spare = min(spare, r.sum(available)-minAvailable)
 	for _, set := range r.old {
 		down := max(0, min(spare, sizes[set.Name]))
 		sizes[set.Name] -= down
@@ -119,16 +122,16 @@ func (r rollout) roll(sizes map[string]int32) {
 
 // wasScaled tells whether the deployment was given another number of replicas since its replica sets had theirs.
 func (r rollout) wasScaled() bool {
-	return slices.ContainsFunc(r.all(), func(set *appsv1.ReplicaSet) bool {
-		desired, err := strconv.Atoi(set.Annotations[desiredAnnotation])
+	return slices.ContainsFunc(r.allReplicaSets(), func(set *appsv1.ReplicaSet) bool {
+		desired, err := strconv.Atoi(set.Annotations[desiredReplicasAnnotation])
 		return replicasOf(set) > 0 && err == nil && int32(desired) != r.replicas
 	})
 }
 
 // scale spreads a new number of replicas over all replica sets that have some, so that a rollout under way is neither
 // hastened nor undone.
-func (r rollout) scale(sizes map[string]int32) {
-	active := slices.DeleteFunc(r.all(), func(set *appsv1.ReplicaSet) bool { return replicasOf(set) == 0 })
+func (r rollout) scaleProportionally(sizes map[string]int32) {
+	active := slices.DeleteFunc(r.allReplicaSets(), func(set *appsv1.ReplicaSet) bool { return replicasOf(set) == 0 })
 	switch {
 	case len(active) == 0 && r.current != nil:
 		sizes[r.current.Name] = r.replicas
@@ -142,11 +145,11 @@ func (r rollout) scale(sizes map[string]int32) {
 	case len(active) == 0 || r.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType:
 		return
 	}
-	most := int32(0)
+	maxReplicas := int32(0)
 	if r.replicas > 0 {
-		most = r.replicas + r.surge
+		maxReplicas = r.replicas + r.maxSurge
 	}
-	missing := most - r.sum(replicasOf)
+	missing := maxReplicas - r.sum(replicasOf)
 	if missing == 0 {
 		return
 	}
@@ -155,12 +158,12 @@ func (r rollout) scale(sizes map[string]int32) {
 	})
 	left := missing
 	for _, set := range active {
-		before, err := strconv.Atoi(set.Annotations[maximumAnnotation])
+		before, err := strconv.Atoi(set.Annotations[maxReplicasAnnotation])
 		if err != nil || before == 0 {
 			before = int(max(1, r.Status.Replicas))
 		}
 		size := replicasOf(set)
-		share := int32(math.Round(float64(size)*float64(most)/float64(before))) - size
+		share := int32(math.Round(float64(size)*float64(maxReplicas)/float64(before))) - size
 		if missing > 0 {
 			share = max(0, min(share, left))
 		} else {
@@ -173,17 +176,17 @@ func (r rollout) scale(sizes map[string]int32) {
 }
 
 // resized tells whether a replica set with pods was sized for another number of replicas of the deployment.
-func (r rollout) resized(set *appsv1.ReplicaSet) bool {
-	desired, maximum := set.Annotations[desiredAnnotation], set.Annotations[maximumAnnotation]
-	return replicasOf(set) > 0 && (desired != text(r.replicas) || maximum != text(r.replicas+r.surge))
+func (r rollout) hasStaleSizeAnnotations(set *appsv1.ReplicaSet) bool {
+	desired, maximum := set.Annotations[desiredReplicasAnnotation], set.Annotations[maxReplicasAnnotation]
+	return replicasOf(set) > 0 && (desired != formatInt32(r.replicas) || maximum != formatInt32(r.replicas+r.maxSurge))
 }
 
 // sized gives a replica set its size, and notes what it was made of.
-func (r rollout) sized(set *appsv1.ReplicaSet, size int32) *appsv1.ReplicaSet {
+func (r rollout) setSize(set *appsv1.ReplicaSet, size int32) *appsv1.ReplicaSet {
 	set.Spec.Replicas = &size
-	set.Annotations = with(set.Annotations, desiredAnnotation, text(r.replicas))
-	set.Annotations[maximumAnnotation] = text(r.replicas + r.surge)
+	set.Annotations = withEntry(set.Annotations, desiredReplicasAnnotation, formatInt32(r.replicas))
+	set.Annotations[maxReplicasAnnotation] = formatInt32(r.replicas + r.maxSurge)
 	return set
 }
 
-func text(n int32) string { return strconv.Itoa(int(n)) }
+func formatInt32(n int32) string { return strconv.Itoa(int(n)) }

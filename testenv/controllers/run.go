@@ -22,22 +22,22 @@ import (
 // Run is the controllers of the API server that the configuration leads to. It makes nodes where there are none, and
 // returns nil when the context has ended.
 func Run(ctx context.Context, config *rest.Config) error {
-	return control(ctx, config, func(c *cluster) {})
+	return runControllers(ctx, config, func(c *cluster) {})
 }
 
 // Nodes plays the nodes of an API server that has controllers and a scheduler of its own, and no nodes: it makes them,
 // and pods that were given one come alive there. It returns nil when the context has ended.
-func Nodes(ctx context.Context, config *rest.Config) error {
-	return control(ctx, config, func(c *cluster) {
-		c.scheduled = true
-		for name, loop := range c.loops {
-			loop.idle = name != podKind.Kind
+func RunNodes(ctx context.Context, config *rest.Config) error {
+	return runControllers(ctx, config, func(c *cluster) {
+		c.externalScheduler = true
+		for name, loop := range c.controllers {
+			loop.disabled = name != podKind.Kind
 		}
 	})
 }
 
 // control runs controllers after they were changed.
-func control(ctx context.Context, config *rest.Config, change func(*cluster)) error {
+func runControllers(ctx context.Context, config *rest.Config, configure func(*cluster)) error {
 	config = rest.CopyConfig(config)
 	config.QPS = -1 // the API server is ours alone
 	transport, err := rest.HTTPClientFor(config)
@@ -50,7 +50,7 @@ func control(ctx context.Context, config *rest.Config, change func(*cluster)) er
 		return fmt.Errorf("controllers: %w", err)
 	}
 	c := newCluster(clientset)
-	change(c)
+	configure(c)
 	return c.run(ctx)
 }
 
@@ -58,42 +58,42 @@ func control(ctx context.Context, config *rest.Config, change func(*cluster)) er
 type cluster struct {
 	clientset kubernetes.Interface
 
-	deployments  *kind[*appsv1.Deployment]
-	replicaSets  *kind[*appsv1.ReplicaSet]
-	statefulSets *kind[*appsv1.StatefulSet]
-	daemonSets   *kind[*appsv1.DaemonSet]
-	revisions    *kind[*appsv1.ControllerRevision]
-	jobs         *kind[*batchv1.Job]
-	cronJobs     *kind[*batchv1.CronJob]
-	pods         *kind[*corev1.Pod]
-	nodes        *kind[*corev1.Node]
-	claims       *kind[*corev1.PersistentVolumeClaim]
-	volumes      *kind[*corev1.PersistentVolume]
-	services     *kind[*corev1.Service]
-	endpoints    *kind[*corev1.Endpoints]
-	slices       *kind[*discoveryv1.EndpointSlice]
-	ingresses    *kind[*networkingv1.Ingress]
+	deployments  *informer[*appsv1.Deployment]
+	replicaSets  *informer[*appsv1.ReplicaSet]
+	statefulSets *informer[*appsv1.StatefulSet]
+	daemonSets   *informer[*appsv1.DaemonSet]
+	revisions    *informer[*appsv1.ControllerRevision]
+	jobs         *informer[*batchv1.Job]
+	cronJobs     *informer[*batchv1.CronJob]
+	pods         *informer[*corev1.Pod]
+	nodes        *informer[*corev1.Node]
+	claims       *informer[*corev1.PersistentVolumeClaim]
+	volumes      *informer[*corev1.PersistentVolume]
+	services     *informer[*corev1.Service]
+	endpoints    *informer[*corev1.Endpoints]
+	slices       *informer[*discoveryv1.EndpointSlice]
+	ingresses    *informer[*networkingv1.Ingress]
 
 	// scheduled: somebody else gives pods their nodes.
-	scheduled bool
+	externalScheduler bool
 
 	// loops by the kind whose objects they look after, in the singular.
-	loops map[string]*loop
+	controllers map[string]*controller
 
-	addresses addresses
+	podIPs ipAllocator
 	// turn counts pods that were given nodes.
-	turn atomic.Uint32
+	nextNodeIndex atomic.Uint32
 }
 
 // anyKind is what all kinds have in common, whatever their objects.
-type anyKind interface {
+type anyInformer interface {
 	run(context.Context)
-	isSynced() <-chan struct{}
+	syncedChan() <-chan struct{}
 	write(context.Context, change) (mine bool, err error)
 }
 
-func (c *cluster) kinds() []anyKind {
-	return []anyKind{
+func (c *cluster) informers() []anyInformer {
+	return []anyInformer{
 		c.pods, c.replicaSets, c.deployments, c.statefulSets, c.daemonSets, c.revisions, c.jobs, c.cronJobs,
 		c.nodes, c.claims, c.volumes, c.services, c.endpoints, c.slices, c.ingresses,
 	}
@@ -103,48 +103,48 @@ func newCluster(clientset kubernetes.Interface) *cluster {
 	apps, core, batch := clientset.AppsV1(), clientset.CoreV1(), clientset.BatchV1()
 	c := &cluster{
 		clientset:    clientset,
-		deployments:  newKind(apps.Deployments, clientset),
-		replicaSets:  newKind(apps.ReplicaSets, clientset),
-		statefulSets: newKind(apps.StatefulSets, clientset),
-		daemonSets:   newKind(apps.DaemonSets, clientset),
-		revisions:    newKind(apps.ControllerRevisions, clientset),
-		jobs:         newKind(batch.Jobs, clientset),
-		cronJobs:     newKind(batch.CronJobs, clientset),
-		pods:         newKind(core.Pods, clientset),
-		nodes:        newKind(withoutNamespace(core.Nodes), clientset),
-		claims:       newKind(core.PersistentVolumeClaims, clientset),
-		volumes:      newKind(withoutNamespace(core.PersistentVolumes), clientset),
-		services:     newKind(core.Services, clientset),
-		endpoints:    newKind(core.Endpoints, clientset),
-		slices:       newKind(clientset.DiscoveryV1().EndpointSlices, clientset),
-		ingresses:    newKind(clientset.NetworkingV1().Ingresses, clientset),
+		deployments:  newInformer(apps.Deployments, clientset),
+		replicaSets:  newInformer(apps.ReplicaSets, clientset),
+		statefulSets: newInformer(apps.StatefulSets, clientset),
+		daemonSets:   newInformer(apps.DaemonSets, clientset),
+		revisions:    newInformer(apps.ControllerRevisions, clientset),
+		jobs:         newInformer(batch.Jobs, clientset),
+		cronJobs:     newInformer(batch.CronJobs, clientset),
+		pods:         newInformer(core.Pods, clientset),
+		nodes:        newInformer(withoutNamespace(core.Nodes), clientset),
+		claims:       newInformer(core.PersistentVolumeClaims, clientset),
+		volumes:      newInformer(withoutNamespace(core.PersistentVolumes), clientset),
+		services:     newInformer(core.Services, clientset),
+		endpoints:    newInformer(core.Endpoints, clientset),
+		slices:       newInformer(clientset.DiscoveryV1().EndpointSlices, clientset),
+		ingresses:    newInformer(clientset.NetworkingV1().Ingresses, clientset),
 	}
-	bindPods(c.pods, func(namespace string) podBinder { return core.Pods(namespace) })
-	c.loops = map[string]*loop{}
+	enablePodBinding(c.pods, func(namespace string) podBinder { return core.Pods(namespace) })
+	c.controllers = map[string]*controller{}
 	for name, plan := range map[string]func(key, time.Time) plan{
 		"Deployment": c.planDeployment, "ReplicaSet": c.planReplicaSet,
 		"StatefulSet": c.planStatefulSet, "DaemonSet": c.planDaemonSet, "Job": c.planJob, "CronJob": c.planCronJob,
 		"Pod": c.planPod, "PersistentVolumeClaim": c.planClaim, "PersistentVolume": c.planVolume,
 		"Service": c.planService, "Ingress": c.planIngress,
 	} {
-		c.loops[name] = newLoop(name, c.write, plan)
+		c.controllers[name] = newController(name, c.write, plan)
 	}
-	c.listen()
+	c.registerHandlers()
 	return c
 }
 
 func withoutNamespace[C any](all func() C) func(string) C { return func(string) C { return all() } }
 
 func (c *cluster) write(ctx context.Context, change change) error {
-	if event, is := change.object.(*corev1.Event); is {
+	if event, ok := change.object.(*corev1.Event); ok {
 		_, err := c.clientset.CoreV1().Events(event.Namespace).Create(ctx, event, metav1.CreateOptions{})
 		if apierrors.IsAlreadyExists(err) {
 			return nil // told by a plan that failed in part
 		}
 		return err
 	}
-	for _, k := range c.kinds() {
-		if mine, err := k.write(ctx, change); mine {
+	for _, k := range c.informers() {
+		if handled, err := k.write(ctx, change); handled {
 			return err
 		}
 	}
@@ -153,20 +153,20 @@ func (c *cluster) write(ctx context.Context, change change) error {
 
 func (c *cluster) run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
-	for _, k := range c.kinds() {
+	for _, k := range c.informers() {
 		group.Go(func() error { k.run(ctx); return nil })
 	}
 	group.Go(func() error {
-		for _, k := range c.kinds() {
+		for _, k := range c.informers() {
 			select {
-			case <-k.isSynced():
+			case <-k.syncedChan():
 			case <-ctx.Done():
 			}
 		}
-		if err := c.makeNodes(ctx); err != nil && ctx.Err() == nil {
+		if err := c.ensureNodes(ctx); err != nil && ctx.Err() == nil {
 			return err
 		}
-		for _, l := range c.loops {
+		for _, l := range c.controllers {
 			group.Go(func() error { l.run(ctx); return nil })
 		}
 		return nil
@@ -174,15 +174,15 @@ func (c *cluster) run(ctx context.Context) error {
 	return group.Wait()
 }
 
-func (c *cluster) makeNodes(ctx context.Context) error {
+func (c *cluster) ensureNodes(ctx context.Context) error {
 	if len(c.nodes.all()) > 0 {
 		return nil
 	}
 	for _, node := range newNodes(time.Now()) {
-		made, err := c.clientset.CoreV1().Nodes().Create(ctx, node, metav1.CreateOptions{})
+		created, err := c.clientset.CoreV1().Nodes().Create(ctx, node, metav1.CreateOptions{})
 		if err == nil {
-			made.Status = node.Status // which a create does not take everywhere
-			_, err = c.clientset.CoreV1().Nodes().UpdateStatus(ctx, made, metav1.UpdateOptions{})
+			created.Status = node.Status // which a create does not take everywhere
+			_, err = c.clientset.CoreV1().Nodes().UpdateStatus(ctx, created, metav1.UpdateOptions{})
 		}
 		if err != nil && !apierrors.IsAlreadyExists(err) && !apierrors.IsConflict(err) {
 			return fmt.Errorf("make node %s: %w", node.Name, err)

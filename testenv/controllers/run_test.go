@@ -19,12 +19,13 @@ import (
 )
 
 // start runs controllers for a test, and makes sure that they end with it.
-func start(t *testing.T, config *rest.Config, run func(context.Context, *rest.Config) error) kubernetes.Interface {
+func startScheduledJob(t *testing.T, config *rest.Config, run func(context.Context,
+	*rest.Config) error) kubernetes.Interface {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	own := rest.CopyConfig(config)
-	go func() { ended <- run(ctx, own) }()
+	done := make(chan error, 1)
+	configCopy := rest.CopyConfig(config)
+	go func() { done <- run(ctx, configCopy) }()
 	config.QPS = -1
 	transport, err := rest.HTTPClientFor(config)
 	if err != nil {
@@ -32,7 +33,7 @@ func start(t *testing.T, config *rest.Config, run func(context.Context, *rest.Co
 	}
 	t.Cleanup(func() {
 		cancel()
-		if err := <-ended; err != nil {
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 		transport.CloseIdleConnections()
@@ -45,22 +46,22 @@ func start(t *testing.T, config *rest.Config, run func(context.Context, *rest.Co
 }
 
 // await follows an object until it is as wanted.
-func await[T any](
-	t *testing.T, follow func(context.Context, metav1.ListOptions) (watch.Interface, error), name string,
-	wanted func(*T) bool,
+func waitFor[T any](
+	t *testing.T, startWatch func(context.Context, metav1.ListOptions) (watch.Interface, error), name string,
+	condition func(*T) bool,
 ) *T {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	w, err := follow(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + name})
+	w, err := startWatch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=" + name})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer w.Stop()
 	var last *T
 	for event := range w.ResultChan() {
-		if o, is := event.Object.(any).(*T); is {
-			if last = o; wanted(o) {
+		if o, ok := event.Object.(any).(*T); ok {
+			if last = o; condition(o) {
 				return o
 			}
 		}
@@ -70,7 +71,7 @@ func await[T any](
 	return nil
 }
 
-func parse[T any](t *testing.T, manifest string) *T {
+func parseManifest[T any](t *testing.T, manifest string) *T {
 	t.Helper()
 	o := new(T)
 	if err := yaml.UnmarshalStrict([]byte(manifest), o); err != nil {
@@ -79,7 +80,7 @@ func parse[T any](t *testing.T, manifest string) *T {
 	return o
 }
 
-func rolledOut(d *appsv1.Deployment) bool {
+func isRolledOut(d *appsv1.Deployment) bool {
 	s := d.Status
 	done := func(c appsv1.DeploymentCondition) bool { return c.Reason == "NewReplicaSetAvailable" }
 	return s.ObservedGeneration == d.Generation && s.Replicas == *d.Spec.Replicas &&
@@ -87,39 +88,41 @@ func rolledOut(d *appsv1.Deployment) bool {
 		s.UpdatedReplicas == s.Replicas && *s.TerminatingReplicas == 0 && slices.ContainsFunc(s.Conditions, done)
 }
 
-func TestHundredsOfPodsBecomeReadyOnAnAPIServerWithoutNodes(t *testing.T) {
-	client := start(t, embedded.Start(t), controllers.Run)
-	d := parse[appsv1.Deployment](t, deployment)
+func TestRun_StartsHundredsOfPods(t *testing.T) {
+	client := startScheduledJob(t, embedded.Start(t), controllers.Run)
+	d := parseManifest[appsv1.Deployment](t, deploymentManifest)
 	d.Spec.Replicas = new(int32(300))
 	began := time.Now()
 	if _, err := client.AppsV1().Deployments("default").Create(t.Context(), d, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	await(t, client.AppsV1().Deployments("default").Watch, "web", rolledOut)
+	waitFor(t, client.AppsV1().Deployments("default").Watch, "web", isRolledOut)
 	t.Log("300 pods are ready after", time.Since(began))
 }
 
-func TestNodesRunWhatTheyWereGivenAndGiveNothingThemselves(t *testing.T) {
-	client := start(t, embedded.Start(t), controllers.Nodes)
-	await(t, client.CoreV1().Nodes().Watch, "node-1", func(n *corev1.Node) bool { return len(n.Status.Conditions) > 0 })
+func TestRunNodes_RunsOnlyBoundPods(t *testing.T) {
+	client := startScheduledJob(t, embedded.Start(t), controllers.RunNodes)
+	waitFor(t, client.CoreV1().Nodes().Watch, "node-1", func(n *corev1.Node) bool {
+		return len(n.Status.Conditions) > 0
+	})
 	pods := client.CoreV1().Pods("default")
-	pod := parse[corev1.Pod](t, "{metadata: {name: one}, spec: {containers: [{name: c, image: 'c:1'}]}}")
+	pod := parseManifest[corev1.Pod](t, "{metadata: {name: one}, spec: {containers: [{name: c, image: 'c:1'}]}}")
 	if _, err := pods.Create(t.Context(), pod, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	given := pod.DeepCopy()
-	given.Name, given.Spec.NodeName = "two", "node-1"
-	if _, err := pods.Create(t.Context(), given, metav1.CreateOptions{}); err != nil {
+	bound := pod.DeepCopy()
+	bound.Name, bound.Spec.NodeName = "two", "node-1"
+	if _, err := pods.Create(t.Context(), bound, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	await(t, pods.Watch, "two", func(p *corev1.Pod) bool { return p.Status.Phase == corev1.PodRunning })
-	waits, err := pods.Get(t.Context(), "one", metav1.GetOptions{})
-	if err != nil || waits.Spec.NodeName != "" {
-		t.Errorf("the unscheduled pod is on node %q: %v", waits.Spec.NodeName, err)
+	waitFor(t, pods.Watch, "two", func(p *corev1.Pod) bool { return p.Status.Phase == corev1.PodRunning })
+	pending, err := pods.Get(t.Context(), "one", metav1.GetOptions{})
+	if err != nil || pending.Spec.NodeName != "" {
+		t.Errorf("the unscheduled pod is on node %q: %v", pending.Spec.NodeName, err)
 	}
 }
 
-const deployment = `
+const deploymentManifest = `
 metadata: {name: web, annotations: {team: blue}}
 spec:
   replicas: 3

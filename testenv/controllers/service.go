@@ -19,18 +19,18 @@ import (
 const (
 	// sliceSize and endpointsSize are how many addresses Kubernetes puts into an endpoint slice and into an Endpoints
 	// object.
-	sliceSize, endpointsSize = 100, 1000
+	maxEndpointsPerSlice, maxEndpointsAddresses = 100, 1000
 
 	overCapacityAnnotation = "endpoints.kubernetes.io/over-capacity"
 	managedByLabel         = "endpoints.kubernetes.io/managed-by"
 	endpointsManager       = "endpoint-controller"
-	slicesManager          = "endpointslice-controller.k8s.io"
+	endpointSliceManager   = "endpointslice-controller.k8s.io"
 )
 
 var serviceKind = corev1.SchemeGroupVersion.WithKind("Service")
 
 // backends are pods that serve a service on the same ports.
-type backends struct {
+type backendGroup struct {
 	ports []discoveryv1.EndpointPort
 	pods  []*corev1.Pod
 }
@@ -38,7 +38,8 @@ type backends struct {
 // planService keeps a service's Endpoints and slices as its pods are. endpoints is nil if there are none, pods are all
 // of the namespace.
 func planService(
-	service *corev1.Service, pods []*corev1.Pod, endpoints *corev1.Endpoints, slicesNow []*discoveryv1.EndpointSlice,
+	service *corev1.Service, pods []*corev1.Pod, endpoints *corev1.Endpoints,
+	currentSlices []*discoveryv1.EndpointSlice,
 ) (p plan) {
 	if service.DeletionTimestamp != nil {
 		return p
@@ -46,23 +47,23 @@ func planService(
 	if service.Spec.Type == corev1.ServiceTypeLoadBalancer && len(service.Status.LoadBalancer.Ingress) == 0 {
 		after := service.DeepCopy()
 		after.Status.LoadBalancer.Ingress = []corev1.LoadBalancerIngress{
-			{IP: balancerAddress(service.UID), IPMode: new(corev1.LoadBalancerIPModeVIP)},
+			{IP: loadBalancerIP(service.UID), IPMode: new(corev1.LoadBalancerIPModeVIP)},
 		}
 		p.add(updateStatus, after)
 	}
 	if len(service.Spec.Selector) == 0 || service.Spec.Type == corev1.ServiceTypeExternalName {
 		return p // whoever made it says where it leads
 	}
-	groups := backendsOf(service, pods)
-	after := endpointsOf(service, groups)
+	groups := groupBackends(service, pods)
+	after := newEndpoints(service, groups)
 	switch {
 	case endpoints == nil:
 		p.add(create, after)
-	case !same(&after.Subsets, &endpoints.Subsets) || !same(after.Labels, endpoints.Labels):
+	case !isEqual(&after.Subsets, &endpoints.Subsets) || !isEqual(after.Labels, endpoints.Labels):
 		after.ResourceVersion, after.UID = endpoints.ResourceVersion, endpoints.UID
 		p.add(update, after)
 	}
-	planSlices(&p, service, groups, slicesNow)
+	planSlices(&p, service, groups, currentSlices)
 	return p
 }
 
@@ -70,7 +71,7 @@ func planService(
 func planIngress(ingress *networkingv1.Ingress) (p plan) {
 	if ingress.DeletionTimestamp == nil && len(ingress.Status.LoadBalancer.Ingress) == 0 {
 		after := ingress.DeepCopy()
-		address := networkingv1.IngressLoadBalancerIngress{IP: balancerAddress(ingress.UID)}
+		address := networkingv1.IngressLoadBalancerIngress{IP: loadBalancerIP(ingress.UID)}
 		after.Status.LoadBalancer.Ingress = []networkingv1.IngressLoadBalancerIngress{address}
 		p.add(updateStatus, after)
 	}
@@ -78,24 +79,24 @@ func planIngress(ingress *networkingv1.Ingress) (p plan) {
 }
 
 // balancerAddress is the address of a load balancer that is not there, from the range for benchmarks.
-func balancerAddress(of types.UID) string {
+func loadBalancerIP(uid types.UID) string {
 	hash := fnv.New32a()
-	_, _ = hash.Write([]byte(of))
+	_, _ = hash.Write([]byte(uid))
 	n := hash.Sum32()
 	return fmt.Sprintf("198.%d.%d.%d", 18+n>>16&1, n>>8&255, n&255)
 }
 
-func backendsOf(service *corev1.Service, pods []*corev1.Pod) (groups []backends) {
+func groupBackends(service *corev1.Service, pods []*corev1.Pod) (groups []backendGroup) {
 	selector := labels.SelectorFromSet(service.Spec.Selector)
 	pods = slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool {
-		return pod.Status.PodIP == "" || isOver(pod) || !selector.Matches(labels.Set(pod.Labels))
+		return pod.Status.PodIP == "" || isTerminated(pod) || !selector.Matches(labels.Set(pod.Labels))
 	})
 	slices.SortFunc(pods, func(a, b *corev1.Pod) int { return cmp.Compare(a.Name, b.Name) })
 	for _, pod := range pods {
 		ports := portsOf(service, pod)
-		i := slices.IndexFunc(groups, func(g backends) bool { return same(g.ports, ports) })
+		i := slices.IndexFunc(groups, func(g backendGroup) bool { return isEqual(g.ports, ports) })
 		if i < 0 {
-			i, groups = len(groups), append(groups, backends{ports: ports})
+			i, groups = len(groups), append(groups, backendGroup{ports: ports})
 		}
 		groups[i].pods = append(groups[i].pods, pod)
 	}
@@ -129,16 +130,16 @@ func portsOf(service *corev1.Service, pod *corev1.Pod) (ports []discoveryv1.Endp
 	return ports
 }
 
-func endpointsOf(service *corev1.Service, groups []backends) *corev1.Endpoints {
+func newEndpoints(service *corev1.Service, groups []backendGroup) *corev1.Endpoints {
 	e := &corev1.Endpoints{ObjectMeta: metav1.ObjectMeta{
 		Namespace: service.Namespace,
 		Name:      service.Name,
-		Labels:    with(service.Labels, managedByLabel, endpointsManager),
+		Labels:    withEntry(service.Labels, managedByLabel, endpointsManager),
 	}}
 	if service.Spec.ClusterIP == corev1.ClusterIPNone {
 		e.Labels[corev1.IsHeadlessService] = ""
 	}
-	room := endpointsSize
+	remaining := maxEndpointsAddresses
 	for _, g := range groups {
 		var subset corev1.EndpointSubset
 		for _, port := range g.ports {
@@ -150,12 +151,12 @@ func endpointsOf(service *corev1.Service, groups []backends) *corev1.Endpoints {
 			if pod.DeletionTimestamp != nil {
 				continue
 			}
-			if room--; room < 0 {
+			if remaining--; remaining < 0 {
 				e.Annotations = map[string]string{overCapacityAnnotation: "truncated"}
 				break
 			}
 			address := corev1.EndpointAddress{
-				IP: pod.Status.PodIP, NodeName: new(pod.Spec.NodeName), TargetRef: referenceTo(pod),
+				IP: pod.Status.PodIP, NodeName: new(pod.Spec.NodeName), TargetRef: podReference(pod),
 			}
 			if readySince(pod) != nil || service.Spec.PublishNotReadyAddresses {
 				subset.Addresses = append(subset.Addresses, address)
@@ -170,69 +171,70 @@ func endpointsOf(service *corev1.Service, groups []backends) *corev1.Endpoints {
 	return e
 }
 
-func referenceTo(pod *corev1.Pod) *corev1.ObjectReference {
+func podReference(pod *corev1.Pod) *corev1.ObjectReference {
 	return &corev1.ObjectReference{Kind: "Pod", Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID}
 }
 
 // planSlices writes the slices that differ and deletes those too many. A service without pods has one that is empty.
-func planSlices(p *plan, service *corev1.Service, groups []backends, before []*discoveryv1.EndpointSlice) {
+func planSlices(p *plan, service *corev1.Service, groups []backendGroup, before []*discoveryv1.EndpointSlice) {
 	if len(groups) == 0 {
-		groups = []backends{{}}
+		groups = []backendGroup{{}}
 	}
-	known := map[string]*discoveryv1.EndpointSlice{}
+	existing := map[string]*discoveryv1.EndpointSlice{}
 	for _, s := range before {
 		if s.Labels[discoveryv1.LabelServiceName] == service.Name &&
-			s.Labels[discoveryv1.LabelManagedBy] == slicesManager {
-			known[s.Name] = s
+			s.Labels[discoveryv1.LabelManagedBy] == endpointSliceManager {
+			existing[s.Name] = s
 		}
 	}
 	number := 0
 	for _, g := range groups {
-		for first := 0; first == 0 || first < len(g.pods); first += sliceSize {
-			after := sliceOf(service, backends{g.ports, g.pods[first:min(first+sliceSize, len(g.pods))]}, number)
+		for first := 0; first == 0 || first < len(g.pods); first += maxEndpointsPerSlice {
+			after := newEndpointSlice(service, backendGroup{g.ports, g.pods[first:min(first+maxEndpointsPerSlice,
+				len(g.pods))]}, number)
 			number++
-			now := known[after.Name]
-			delete(known, after.Name)
+			current := existing[after.Name]
+			delete(existing, after.Name)
 			switch {
-			case now == nil:
+			case current == nil:
 				p.add(create, after)
-			case !same(after.Endpoints, now.Endpoints) || !same(after.Ports, now.Ports) ||
-				!same(after.Labels, now.Labels):
-				after.ResourceVersion, after.UID = now.ResourceVersion, now.UID
+			case !isEqual(after.Endpoints, current.Endpoints) || !isEqual(after.Ports, current.Ports) ||
+				!isEqual(after.Labels, current.Labels):
+				after.ResourceVersion, after.UID = current.ResourceVersion, current.UID
 				p.add(update, after)
 			}
 		}
 	}
-	for _, s := range known {
+	for _, s := range existing {
 		p.add(remove, s)
 	}
 }
 
-func sliceOf(service *corev1.Service, g backends, number int) *discoveryv1.EndpointSlice {
+func newEndpointSlice(service *corev1.Service, g backendGroup, number int) *discoveryv1.EndpointSlice {
 	hash := fnv.New32a()
 	_, _ = fmt.Fprint(hash, service.UID, number)
-	begin := service.Name + "-"
+	prefix := service.Name + "-"
 	s := &discoveryv1.EndpointSlice{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: service.Namespace, GenerateName: begin,
-			Name:            begin + rand.SafeEncodeString(fmt.Sprintf("%05d", hash.Sum32()))[:5],
-			Labels:          with(service.Labels, discoveryv1.LabelServiceName, service.Name),
+			Namespace: service.Namespace, GenerateName: prefix,
+			Name:            prefix + rand.SafeEncodeString(fmt.Sprintf("%05d", hash.Sum32()))[:5],
+			Labels:          withEntry(service.Labels, discoveryv1.LabelServiceName, service.Name),
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(service, serviceKind)},
 		},
 		AddressType: discoveryv1.AddressTypeIPv4, Ports: g.ports, Endpoints: []discoveryv1.Endpoint{},
 	}
-	s.Labels[discoveryv1.LabelManagedBy] = slicesManager
+	s.Labels[discoveryv1.LabelManagedBy] = endpointSliceManager
 	if service.Spec.ClusterIP == corev1.ClusterIPNone {
 		s.Labels[corev1.IsHeadlessService] = ""
 	}
 	for _, pod := range g.pods {
-		serving, leaving := readySince(pod) != nil, pod.DeletionTimestamp != nil
+		serving, terminating := readySince(pod) != nil, pod.DeletionTimestamp != nil
 		s.Endpoints = append(s.Endpoints, discoveryv1.Endpoint{
-			Addresses: []string{pod.Status.PodIP}, NodeName: new(pod.Spec.NodeName), TargetRef: referenceTo(pod),
+			Addresses: []string{pod.Status.PodIP}, NodeName: new(pod.Spec.NodeName), TargetRef: podReference(pod),
 			Conditions: discoveryv1.EndpointConditions{
-				Ready:       new(service.Spec.PublishNotReadyAddresses || serving && !leaving),
+				Ready:       new(service.Spec.PublishNotReadyAddresses || serving && !terminating),
 				Serving:     &serving,
-				Terminating: &leaving,
+				Terminating: &terminating,
 			},
 		})
 	}

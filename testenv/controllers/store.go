@@ -30,22 +30,22 @@ func keyOf(o metav1.Object) key { return key{Namespace: o.GetNamespace(), Name: 
 type store[T object] struct {
 	// changed is told each change once, outside the lock; before or after is nil when the object was not there or is
 	// gone.
-	changed func(before, after T)
+	onChange func(before, after T)
 
 	mu      sync.RWMutex
 	objects map[key]T
 	// groups are the objects by owner and by namespace.
-	groups map[group]map[key]T
+	index map[indexKey]map[key]T
 	// leaving are objects that were deleted here; the watch has not told so yet.
-	leaving map[types.UID]bool
+	pendingDeletes map[types.UID]bool
 	// told is the newest version that the watch has told.
-	told   uint64
-	synced chan struct{}
+	watchVersion uint64
+	synced       chan struct{}
 }
 
 // group names objects with something in common: all of a namespace, those that one controller owns, or those of a
 // namespace that none owns.
-type group struct {
+type indexKey struct {
 	namespace string
 	owner     types.UID
 	orphans   bool
@@ -53,21 +53,21 @@ type group struct {
 
 func newStore[T object]() *store[T] {
 	return &store[T]{
-		changed: func(T, T) {}, objects: map[key]T{}, groups: map[group]map[key]T{}, leaving: map[types.UID]bool{},
-		synced: make(chan struct{}),
+		onChange: func(T, T) {}, objects: map[key]T{}, index: map[indexKey]map[key]T{},
+		pendingDeletes: map[types.UID]bool{}, synced: make(chan struct{}),
 	}
 }
 
-func groupsOf(o metav1.Object) [2]group {
-	in := group{namespace: o.GetNamespace()}
+func indexKeysOf(o metav1.Object) [2]indexKey {
+	byNamespace := indexKey{namespace: o.GetNamespace()}
 	if owner := metav1.GetControllerOfNoCopy(o); owner != nil {
-		return [2]group{in, {owner: owner.UID}}
+		return [2]indexKey{byNamespace, {owner: owner.UID}}
 	}
-	return [2]group{in, {namespace: o.GetNamespace(), orphans: true}}
+	return [2]indexKey{byNamespace, {namespace: o.GetNamespace(), orphans: true}}
 }
 
 // version orders the states of all objects of a kind; 0 means that it is not known.
-func version(o metav1.Object) uint64 {
+func versionOf(o metav1.Object) uint64 {
 	v, _ := strconv.ParseUint(o.GetResourceVersion(), 10, 64)
 	return v
 }
@@ -85,17 +85,17 @@ func (s *store[T]) all() []T {
 	return values(s.objects)
 }
 
-func (s *store[T]) in(namespace string) []T { return s.list(group{namespace: namespace}) }
+func (s *store[T]) inNamespace(namespace string) []T { return s.list(indexKey{namespace: namespace}) }
 
 // ownedBy returns what the object controls, and what nobody in its namespace does.
-func (s *store[T]) ownedBy(owner metav1.Object) (owned, orphans []T) {
-	return s.list(group{owner: owner.GetUID()}), s.list(group{namespace: owner.GetNamespace(), orphans: true})
+func (s *store[T]) ownedAndOrphans(owner metav1.Object) (owned, orphans []T) {
+	return s.list(indexKey{owner: owner.GetUID()}), s.list(indexKey{namespace: owner.GetNamespace(), orphans: true})
 }
 
-func (s *store[T]) list(g group) []T {
+func (s *store[T]) list(g indexKey) []T {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return values(s.groups[g])
+	return values(s.index[g])
 }
 
 func values[T any](objects map[key]T) []T {
@@ -107,70 +107,70 @@ func values[T any](objects map[key]T) []T {
 }
 
 // wrote takes the answer to a write. What the watch has told already is not news.
-func (s *store[T]) wrote(o T) {
+func (s *store[T]) recordWrite(o T) {
 	s.mu.Lock()
-	if version(o) <= s.told {
+	if versionOf(o) <= s.watchVersion {
 		s.mu.Unlock()
 		return
 	}
-	s.putAndTell(o)
+	s.putAndNotify(o)
 }
 
 // deleted takes note that an object was deleted here.
-func (s *store[T]) deleted(k key, uid types.UID) {
+func (s *store[T]) recordDelete(k key, uid types.UID) {
 	s.mu.Lock()
-	o, there := s.objects[k]
-	if !there || o.GetUID() != uid || o.GetDeletionTimestamp() != nil {
+	o, exists := s.objects[k]
+	if !exists || o.GetUID() != uid || o.GetDeletionTimestamp() != nil {
 		s.mu.Unlock()
 		return
 	}
-	s.leaving[uid] = true
-	s.putAndTell(o)
+	s.pendingDeletes[uid] = true
+	s.putAndNotify(o)
 }
 
 // putAndTell is called with the lock and gives it back.
-func (s *store[T]) putAndTell(o T) {
+func (s *store[T]) putAndNotify(o T) {
 	k := keyOf(o)
-	before, there := s.objects[k]
-	if there && version(before) > version(o) {
+	before, exists := s.objects[k]
+	if exists && versionOf(before) > versionOf(o) {
 		s.mu.Unlock()
 		return
 	}
-	if s.leaving[o.GetUID()] {
+	if s.pendingDeletes[o.GetUID()] {
 		if o.GetDeletionTimestamp() == nil {
 			o = o.DeepCopyObject().(T)
 			now := metav1.Now()
 			o.SetDeletionTimestamp(&now)
 		} else {
-			delete(s.leaving, o.GetUID())
+			delete(s.pendingDeletes, o.GetUID())
 		}
 	}
 	s.put(k, o)
 	s.mu.Unlock()
-	s.changed(before, o)
+	s.onChange(before, o)
 }
 
 func (s *store[T]) put(k key, o T) {
-	s.drop(k)
+	s.remove(k)
 	s.objects[k] = o
-	for _, g := range groupsOf(o) {
-		if s.groups[g] == nil {
-			s.groups[g] = map[key]T{}
+	for _, g := range indexKeysOf(o) {
+		if s.index[g] == nil {
+			s.index[g] = map[key]T{}
 		}
-		s.groups[g][k] = o
+		s.index[g][k] = o
 	}
 }
 
-func (s *store[T]) drop(k key) {
-	o, there := s.objects[k]
-	if !there {
+func (s *store[T]) remove(k key) {
+	o, exists := s.objects[k]
+	if !exists {
 		return
 	}
 	delete(s.objects, k)
-	for _, g := range groupsOf(o) {
-		delete(s.groups[g], k)
-		if len(s.groups[g]) == 0 {
-			delete(s.groups, g)
+	for _, g := range indexKeysOf(o) {
+		delete(s.index[g], k)
+		if len(s.index[g]) == 0 {
+			delete(s.index, g)
 		}
 	}
 }
@@ -182,13 +182,13 @@ func (s *store[T]) Add(o any) error { return s.Update(o) }
 func (s *store[T]) Update(o any) error {
 	after := o.(T)
 	s.mu.Lock()
-	s.told = max(s.told, version(after))
-	before, there := s.objects[keyOf(after)]
-	if there && version(before) == version(after) && version(after) > 0 {
+	s.watchVersion = max(s.watchVersion, versionOf(after))
+	before, exists := s.objects[keyOf(after)]
+	if exists && versionOf(before) == versionOf(after) && versionOf(after) > 0 {
 		s.mu.Unlock()
 		return nil // known from the write's answer
 	}
-	s.putAndTell(after)
+	s.putAndNotify(after)
 	return nil
 }
 
@@ -197,29 +197,29 @@ func (s *store[T]) Delete(o any) error {
 	last := o.(T)
 	k := keyOf(last)
 	s.mu.Lock()
-	s.told = max(s.told, version(last))
-	delete(s.leaving, last.GetUID())
-	before, there := s.objects[k]
-	if !there || before.GetUID() != last.GetUID() {
+	s.watchVersion = max(s.watchVersion, versionOf(last))
+	delete(s.pendingDeletes, last.GetUID())
+	before, exists := s.objects[k]
+	if !exists || before.GetUID() != last.GetUID() {
 		s.mu.Unlock()
 		return nil // another one has its name already
 	}
-	s.drop(k)
+	s.remove(k)
 	s.mu.Unlock()
 	var none T
-	s.changed(before, none)
+	s.onChange(before, none)
 	return nil
 }
 
 // Replace takes a list from the watch: when it begins, and when it has missed something.
 func (s *store[T]) Replace(list []any, resourceVersion string) error {
-	at, _ := strconv.ParseUint(resourceVersion, 10, 64)
+	listVersion, _ := strconv.ParseUint(resourceVersion, 10, 64)
 	listed := make(map[key]bool, len(list))
 	for _, o := range list {
 		listed[keyOf(o.(T))] = true
 	}
 	for _, o := range s.all() {
-		if !listed[keyOf(o)] && version(o) <= at {
+		if !listed[keyOf(o)] && versionOf(o) <= listVersion {
 			_ = s.Delete(o)
 		}
 	}
@@ -228,7 +228,7 @@ func (s *store[T]) Replace(list []any, resourceVersion string) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.told = max(s.told, at)
+	s.watchVersion = max(s.watchVersion, listVersion)
 	select {
 	case <-s.synced:
 	default:

@@ -27,7 +27,7 @@ func templateHash(template *corev1.PodTemplateSpec, collisions *int32) string {
 }
 
 // sameTemplate tells whether two templates are equal but for the hash.
-func sameTemplate(a, b *corev1.PodTemplateSpec) bool {
+func isSameTemplate(a, b *corev1.PodTemplateSpec) bool {
 	a, b = a.DeepCopy(), b.DeepCopy()
 	delete(a.Labels, appsv1.DefaultDeploymentUniqueLabelKey)
 	delete(b.Labels, appsv1.DefaultDeploymentUniqueLabelKey)
@@ -35,7 +35,8 @@ func sameTemplate(a, b *corev1.PodTemplateSpec) bool {
 }
 
 // podOf makes a pod of its owner's template; the API server completes the name.
-func podOf(owner metav1.Object, kind schema.GroupVersionKind, template *corev1.PodTemplateSpec) *corev1.Pod {
+func newPodFromTemplate(owner metav1.Object, kind schema.GroupVersionKind,
+	template *corev1.PodTemplateSpec) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace:       owner.GetNamespace(),
@@ -49,7 +50,7 @@ func podOf(owner metav1.Object, kind schema.GroupVersionKind, template *corev1.P
 	}
 }
 
-func with(labels map[string]string, name, value string) map[string]string {
+func withEntry(labels map[string]string, name, value string) map[string]string {
 	labels = maps.Clone(labels)
 	if labels == nil {
 		labels = map[string]string{}

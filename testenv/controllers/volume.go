@@ -38,9 +38,9 @@ func planClaim(c *corev1.PersistentVolumeClaim) (p plan) {
 
 // planVolume says that a volume has its claim, and deletes it when that has gone.
 func planVolume(v *corev1.PersistentVolume, claim *corev1.PersistentVolumeClaim) (p plan) {
-	ours := v.Spec.HostPath != nil && v.Spec.HostPath.Path == "/none/"+v.Name
+	managed := v.Spec.HostPath != nil && v.Spec.HostPath.Path == "/none/"+v.Name
 	switch {
-	case !ours || v.DeletionTimestamp != nil:
+	case !managed || v.DeletionTimestamp != nil:
 	case claim == nil || claim.UID != v.Spec.ClaimRef.UID:
 		p.add(remove, v)
 	case v.Status.Phase != corev1.VolumeBound:

@@ -21,42 +21,42 @@ import (
 
 // world is a cluster without an API server, a goroutine or a clock: plans are made and carried out one after another,
 // in rounds, on the stores themselves.
-type world struct {
+type fixture struct {
 	*cluster
 
 	t   *testing.T
 	now time.Time
 	// last is the newest version and the newest uid.
-	last int
+	lastID int
 	// each is called after each round.
-	each func()
+	afterRound func()
 	// log has the changes of the last settle.
 	log []string
 }
 
-func newWorld(t *testing.T) *world {
-	w := &world{cluster: newCluster(fake.NewClientset()), t: t, each: func() {}}
+func newFixture(t *testing.T) *fixture {
+	w := &fixture{cluster: newCluster(fake.NewClientset()), t: t, afterRound: func() {}}
 	w.now = time.Date(2026, 12, 1, 8, 0, 0, 0, time.UTC)
-	for _, l := range w.loops {
+	for _, l := range w.controllers {
 		t.Cleanup(l.queue.ShutDown)
 	}
-	serve(w, w.deployments)
-	serve(w, w.replicaSets)
-	serve(w, w.statefulSets)
-	serve(w, w.daemonSets)
-	serve(w, w.revisions)
-	serve(w, w.jobs)
-	serve(w, w.cronJobs)
-	serve(w, w.pods)
-	serve(w, w.nodes)
-	serve(w, w.claims)
-	serve(w, w.volumes)
-	serve(w, w.services)
-	serve(w, w.endpoints)
-	serve(w, w.slices)
-	serve(w, w.ingresses)
-	w.pods.writes[bind] = func(_ context.Context, pod *corev1.Pod) (*corev1.Pod, error) {
-		return keep(w, w.pods, pod), nil
+	stubWrites(w, w.deployments)
+	stubWrites(w, w.replicaSets)
+	stubWrites(w, w.statefulSets)
+	stubWrites(w, w.daemonSets)
+	stubWrites(w, w.revisions)
+	stubWrites(w, w.jobs)
+	stubWrites(w, w.cronJobs)
+	stubWrites(w, w.pods)
+	stubWrites(w, w.nodes)
+	stubWrites(w, w.claims)
+	stubWrites(w, w.volumes)
+	stubWrites(w, w.services)
+	stubWrites(w, w.endpoints)
+	stubWrites(w, w.slices)
+	stubWrites(w, w.ingresses)
+	w.pods.writeFuncs[bind] = func(_ context.Context, pod *corev1.Pod) (*corev1.Pod, error) {
+		return storeObject(w, w.pods, pod), nil
 	}
 	for _, node := range newNodes(w.now) {
 		w.put(node)
@@ -65,47 +65,47 @@ func newWorld(t *testing.T) *world {
 }
 
 // serve writes a kind's objects as an API server does, in so far as controllers see it.
-func serve[T object](w *world, k *kind[T]) {
-	k.writes = map[verb]func(context.Context, T) (T, error){
+func stubWrites[T object](w *fixture, k *informer[T]) {
+	k.writeFuncs = map[verb]func(context.Context, T) (T, error){
 		create: func(_ context.Context, o T) (T, error) {
 			o = o.DeepCopyObject().(T)
 			if o.GetName() == "" {
-				o.SetName(o.GetGenerateName() + rand.SafeEncodeString(strconv.Itoa(w.last)))
+				o.SetName(o.GetGenerateName() + rand.SafeEncodeString(strconv.Itoa(w.lastID)))
 			}
 			if any(k.get(keyOf(o))) != any(*new(T)) {
 				return o, apierrors.NewAlreadyExists(schema.GroupResource{}, o.GetName())
 			}
-			w.last++
-			o.SetUID(types.UID("uid-" + strconv.Itoa(w.last)))
+			w.lastID++
+			o.SetUID(types.UID("uid-" + strconv.Itoa(w.lastID)))
 			o.SetCreationTimestamp(metav1.NewTime(w.now))
 			o.SetGeneration(1)
-			return keep(w, k, o), nil
+			return storeObject(w, k, o), nil
 		},
 		update: func(_ context.Context, o T) (T, error) {
 			if before := k.get(keyOf(o)); specOf(before) != specOf(o) {
 				o = o.DeepCopyObject().(T)
 				o.SetGeneration(o.GetGeneration() + 1)
 			}
-			return keep(w, k, o), nil
+			return storeObject(w, k, o), nil
 		},
-		updateStatus: func(_ context.Context, o T) (T, error) { return keep(w, k, o), nil },
+		updateStatus: func(_ context.Context, o T) (T, error) { return storeObject(w, k, o), nil },
 		remove: func(_ context.Context, o T) (T, error) {
-			if pod, is := any(o).(*corev1.Pod); is && pod.Spec.NodeName != "" {
+			if pod, ok := any(o).(*corev1.Pod); ok && pod.Spec.NodeName != "" {
 				pod = pod.DeepCopy()
 				pod.DeletionTimestamp, pod.DeletionGracePeriodSeconds = &metav1.Time{Time: w.now}, new(int64(30))
-				keep(w, k, any(pod).(T))
+				storeObject(w, k, any(pod).(T))
 				return o, nil
 			}
 			return o, k.Delete(o)
 		},
-		destroy: func(_ context.Context, o T) (T, error) { return o, k.Delete(o) },
+		forceDelete: func(_ context.Context, o T) (T, error) { return o, k.Delete(o) },
 	}
 }
 
-func keep[T object](w *world, k *kind[T], o T) T {
+func storeObject[T object](w *fixture, k *informer[T], o T) T {
 	o = o.DeepCopyObject().(T)
-	w.last++
-	o.SetResourceVersion(strconv.Itoa(w.last))
+	w.lastID++
+	o.SetResourceVersion(strconv.Itoa(w.lastID))
 	if err := k.Update(o); err != nil {
 		w.t.Fatal(err)
 	}
@@ -123,7 +123,7 @@ func specOf(o object) string {
 }
 
 // put creates an object, or updates it if it is there.
-func (w *world) put(o object) {
+func (w *fixture) put(o object) {
 	w.t.Helper()
 	err := w.write(context.Background(), change{create, o})
 	if apierrors.IsAlreadyExists(err) {
@@ -136,26 +136,26 @@ func (w *world) put(o object) {
 
 // settle lets everybody act until nobody wants to any more, but those who wait for a time. It returns after how long
 // the first of them does, 0 if none.
-func (w *world) settle() (next time.Duration) {
+func (w *fixture) converge() (next time.Duration) {
 	w.t.Helper()
 	w.log = nil
 	for range 500 {
 		var p plan
-		for _, one := range w.round() {
-			for _, c := range one.changes {
-				if err := w.write(context.Background(), c); err != nil && !expected(err) {
+		for _, objectPlan := range w.planRound() {
+			for _, c := range objectPlan.changes {
+				if err := w.write(context.Background(), c); err != nil && !isRaceError(err) {
 					w.t.Fatal(err)
 				}
 				w.log = append(w.log, c.String())
 				p.changes = append(p.changes, c)
 			}
-			if one.again > 0 {
-				p.lookAgain(one.again)
+			if objectPlan.requeueDelay > 0 {
+				p.requeueAfter(objectPlan.requeueDelay)
 			}
 		}
-		w.each()
+		w.afterRound()
 		if len(p.changes) == 0 {
-			return p.again
+			return p.requeueDelay
 		}
 	}
 	w.t.Fatalf("the cluster does not converge; the last changes were\n%s", strings.Join(w.log[max(0, len(w.log)-20):], "\n"))
@@ -163,7 +163,7 @@ func (w *world) settle() (next time.Duration) {
 }
 
 // round makes one plan for each object, all from the same state.
-func (w *world) round() (plans []plan) {
+func (w *fixture) planRound() (plans []plan) {
 	plans = append(plans, plansOf(w, w.deployments, "Deployment")...)
 	plans = append(plans, plansOf(w, w.replicaSets, "ReplicaSet")...)
 	plans = append(plans, plansOf(w, w.statefulSets, "StatefulSet")...)
@@ -178,23 +178,23 @@ func (w *world) round() (plans []plan) {
 	return plans
 }
 
-func plansOf[T object](w *world, k *kind[T], name string) (plans []plan) {
+func plansOf[T object](w *fixture, k *informer[T], name string) (plans []plan) {
 	objects := k.all()
-	slices.SortFunc(objects, byAge)
+	slices.SortFunc(objects, compareByAge)
 	for _, o := range objects {
-		plans = append(plans, w.loops[name].plan(keyOf(o), w.now))
+		plans = append(plans, w.controllers[name].plan(keyOf(o), w.now))
 	}
 	return plans
 }
 
 // wait lets time pass, and everybody act.
-func (w *world) wait(d time.Duration) {
+func (w *fixture) advance(d time.Duration) {
 	w.t.Helper()
 	w.now = w.now.Add(d)
-	w.settle()
+	w.converge()
 }
 
-func read[T any](t *testing.T, manifest string) *T {
+func parseManifest[T any](t *testing.T, manifest string) *T {
 	t.Helper()
 	o := new(T)
 	if err := unmarshalStrict([]byte(manifest), o); err != nil {

@@ -63,7 +63,7 @@ func playNodes(kubeconfig string) error {
 	if err != nil {
 		return err
 	}
-	return controllers.Nodes(ctx, config)
+	return controllers.RunNodes(ctx, config)
 }
 
 func run(ctx context.Context, dir, address string) error {
