@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// claim tells which objects are the owner's by its selector: those that it has, and orphans that match, which it
-// takes. What it has and does not match any more, it lets go.
+// claimObjects returns the owned objects that match the owner's selector. It plans to adopt matching orphans and to
+// release owned objects that no longer match.
 func claimObjects[T object](
 	p *plan, owner metav1.Object, kind schema.GroupVersionKind, selector *metav1.LabelSelector, owned, orphans []T,
 ) []T {
@@ -39,7 +39,7 @@ func claimObjects[T object](
 	return claimed
 }
 
-// selectorOf selects nothing where the API server would have refused the selector.
+// selectorOf parses s. An empty or invalid selector, which the API server would reject, selects nothing.
 func selectorOf(s *metav1.LabelSelector) labels.Selector {
 	selector, err := metav1.LabelSelectorAsSelector(s)
 	if err != nil || selector.Empty() {

@@ -10,19 +10,19 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Tags of images that do not simply run.
+// Image tags that simulate a failure.
 const (
-	tagMissing = "missing" // cannot be pulled
-	tagCrash   = "crash"   // ends at once, with an error
-	tagUnready = "unready" // runs, and its readiness probe fails
+	tagMissing = "missing" // The image cannot be pulled.
+	tagCrash   = "crash"   // The container exits immediately with an error.
+	tagUnready = "unready" // The container runs, but its readiness probe fails.
 )
 
-// runsFor is how long a container runs that ends by itself: one of a pod that is not always started again. Its start
-// is known to the second, so it is one second at least.
+// containerRunDuration is how long a container runs if its pod's restart policy is not Always. Start times have a
+// precision of one second, so the container runs for at least one second.
 const containerRunDuration = 2 * time.Second
 
-// containers tells what a pod's containers do, given what they did before. Those after one that holds the others up
-// wait; goOn is false if the last ones did.
+// containerStatuses returns the next status of each container in specs, given the previous statuses. An init container
+// that is not ready blocks the containers after it. canContinue reports whether later containers may start.
 func containerStatuses(
 	p *plan, pod *corev1.Pod, specs []corev1.Container, before []corev1.ContainerStatus, canStart, isInit bool,
 	now time.Time,
@@ -50,8 +50,7 @@ func containerStatuses(
 	return after, canStart
 }
 
-// runs tells what a container does that nothing holds up. One that only initializes has ended by the time that anyone
-// looks.
+// simulateContainer sets the status c of a container that is not blocked. An init container completes immediately.
 func simulateContainer(p *plan, c, last *corev1.ContainerStatus, pod *corev1.Pod, isInit bool, now time.Time) {
 	tag := tagOf(c.Image)
 	if tag == tagMissing {
@@ -103,7 +102,7 @@ func simulateContainer(p *plan, c, last *corev1.ContainerStatus, pod *corev1.Pod
 	}
 }
 
-// tagOf returns an image's tag, latest if it has none.
+// tagOf returns the tag of image, or "latest" if the image has no tag.
 func tagOf(image string) string {
 	image, _, _ = strings.Cut(image, "@")
 	if _, tag, ok := strings.Cut(image[strings.LastIndex(image, "/")+1:], ":"); ok {

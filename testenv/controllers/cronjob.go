@@ -18,7 +18,7 @@ const scheduledAnnotation = batchv1.CronJobScheduledTimestampAnnotation
 
 var cronJobKind = batchv1.SchemeGroupVersion.WithKind("CronJob")
 
-// planCronJob makes a job in each minute of the schedule. Minutes at which nobody looked are not made up for.
+// planCronJob creates a job in each minute that matches the schedule. Missed minutes are skipped.
 func planCronJob(cron *batchv1.CronJob, jobs []*batchv1.Job, now time.Time) (p plan) {
 	if cron.DeletionTimestamp != nil {
 		return p
@@ -62,7 +62,7 @@ func planCronJob(cron *batchv1.CronJob, jobs []*batchv1.Job, now time.Time) (p p
 	return p
 }
 
-// start makes the job of a minute, unless one that is still active forbids it.
+// startScheduledJob creates the job for minute, unless the concurrency policy forbids it because a job is still active.
 func startScheduledJob(p *plan, cron *batchv1.CronJob, jobs []*batchv1.Job, minute time.Time) {
 	if len(cron.Status.Active) > 0 && cron.Spec.ConcurrencyPolicy == batchv1.ForbidConcurrent {
 		return
@@ -86,8 +86,8 @@ func startScheduledJob(p *plan, cron *batchv1.CronJob, jobs []*batchv1.Job, minu
 	cron.Status.LastScheduleTime = &metav1.Time{Time: minute}
 }
 
-// due tells whether a schedule in cron's five fields, or one of the words that stand for them, has the minute. Names
-// of days and months are not known.
+// isDue reports whether schedule matches minute. The schedule has the five cron fields or is a macro such as @hourly.
+// Names of days and months are not supported.
 func isDue(schedule string, minute time.Time) bool {
 	if macros := map[string]string{
 		"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *",
@@ -104,14 +104,14 @@ func isDue(schedule string, minute time.Time) bool {
 		cronFieldMatches(fields[4], 7, 0)
 	days := day && weekday
 	if !strings.HasPrefix(fields[2], "*") && !strings.HasPrefix(fields[4], "*") {
-		days = day || weekday // cron's rule where both are given
+		days = day || weekday // cron's rule if both day fields are restricted
 	}
 	return days && cronFieldMatches(fields[3], int(minute.Month()), 1) &&
 		cronFieldMatches(fields[0], minute.Minute(), 0) && cronFieldMatches(fields[1], minute.Hour(), 0)
 }
 
-// has tells whether a field has a value: lists of numbers, ranges and *, each with a step if it has one. least is the
-// field's first value.
+// cronFieldMatches reports whether a cron field matches value. The field is a list of numbers, ranges and *, each with
+// an optional step. minValue is the lowest value of the field.
 func cronFieldMatches(field string, value, minValue int) bool {
 	return slices.ContainsFunc(strings.Split(field, ","), func(part string) bool {
 		span, step, stepped := strings.Cut(part, "/")

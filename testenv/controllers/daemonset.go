@@ -14,7 +14,7 @@ import (
 
 var daemonSetKind = appsv1.SchemeGroupVersion.WithKind("DaemonSet")
 
-// planDaemonSet keeps one pod on each node that the template fits, and updates them a few at a time.
+// planDaemonSet keeps one pod on each node that the template fits, and updates the pods a few at a time.
 func planDaemonSet(
 	set *appsv1.DaemonSet, owned, orphans []*corev1.Pod, revisions []*appsv1.ControllerRevision, nodes []*corev1.Node,
 	now time.Time,
@@ -74,7 +74,7 @@ func planDaemonSet(
 			outdated = append(outdated, nodePods[0])
 		}
 	}
-	for _, stranded := range podsByNode { // whose nodes have gone
+	for _, stranded := range podsByNode { // pods on deleted nodes
 		deletePods(&p, stranded)
 	}
 	after.Status.NumberUnavailable = after.Status.DesiredNumberScheduled - after.Status.NumberAvailable
@@ -87,7 +87,7 @@ func planDaemonSet(
 	return p
 }
 
-// replaceDaemons deletes outdated pods: those that are not ready, and of the others as many as may be unavailable.
+// replaceOutdatedPods deletes all outdated pods that are not ready, and as many ready ones as maxUnavailable allows.
 func replaceOutdatedPods(p *plan, set *appsv1.DaemonSet, outdated []*corev1.Pod, status appsv1.DaemonSetStatus) {
 	maxUnavailable := intstr.FromInt32(1)
 	if rolling := set.Spec.UpdateStrategy.RollingUpdate; rolling != nil {
@@ -113,7 +113,7 @@ func deletePods(p *plan, pods []*corev1.Pod) {
 	}
 }
 
-// daemonPod makes the pod for a node; the scheduler puts it there.
+// newDaemonPod returns a pod whose affinity makes the scheduler place it on node.
 func newDaemonPod(set *appsv1.DaemonSet, node, hash string) *corev1.Pod {
 	pod := newPodFromTemplate(set, daemonSetKind, &set.Spec.Template)
 	pod.Labels = withEntry(pod.Labels, appsv1.ControllerRevisionHashLabelKey, hash)
@@ -153,7 +153,7 @@ func newDaemonPod(set *appsv1.DaemonSet, node, hash string) *corev1.Pod {
 	return pod
 }
 
-// nodeOf returns the node that a daemon's pod is on, or is for.
+// nodeOf returns the node that a DaemonSet pod runs on or is intended for.
 func nodeOf(pod *corev1.Pod) string {
 	if required := requiredNodeSelector(pod); pod.Spec.NodeName == "" && required != nil {
 		for _, term := range required.NodeSelectorTerms {

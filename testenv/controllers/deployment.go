@@ -14,7 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// Annotations of deployments and their replica sets, which kubectl and Clouddriver read.
+// Annotations on Deployments and their ReplicaSets. kubectl and Clouddriver read them.
 const (
 	revisionAnnotation        = "deployment.kubernetes.io/revision"
 	revisionHistoryAnnotation = "deployment.kubernetes.io/revision-history"
@@ -24,12 +24,13 @@ const (
 
 var deploymentKind = appsv1.SchemeGroupVersion.WithKind("Deployment")
 
-// rollout is a deployment with its replica sets, and what they are to become.
+// rollout is a Deployment with its ReplicaSets and its target replica counts.
 type rollout struct {
 	*appsv1.Deployment
 
 	replicas, maxSurge, maxUnavailable int32
-	// current has the deployment's template; nil if there is none yet. old are the others, oldest first.
+	// current is the ReplicaSet with the Deployment's template, or nil if it does not exist yet. old holds the other
+	// ReplicaSets, oldest first.
 	current *appsv1.ReplicaSet
 	old     []*appsv1.ReplicaSet
 }
@@ -53,8 +54,8 @@ func compareByAge[T metav1.Object](a, b T) int {
 		cmp.Compare(a.GetName(), b.GetName()))
 }
 
-// planDeployment brings a deployment one step nearer to what it asks for. sets are its replica sets, pods tells
-// whether pods of a replica set are there still.
+// planDeployment moves a Deployment one step toward its spec. sets are its ReplicaSets, and hasPods reports whether a
+// ReplicaSet still has pods.
 func planDeployment(
 	d *appsv1.Deployment, sets []*appsv1.ReplicaSet, hasPods func(*appsv1.ReplicaSet) bool, now time.Time,
 ) (p plan) {
@@ -89,7 +90,7 @@ func planDeployment(
 		r.updateProgress(&status, now)
 	case d.Spec.Paused, r.wasScaled(), d.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType &&
 		r.hasOldPods(hasPods):
-		revision = revisionOf(d) // a new replica set has to wait
+		revision = revisionOf(d) // The new ReplicaSet cannot be created yet.
 		r.updateProgress(&status, now)
 	default:
 		set := r.newReplicaSet(revision)
@@ -117,7 +118,7 @@ func (r rollout) addScalingEvent(p *plan, set *appsv1.ReplicaSet, from, to int32
 	}
 }
 
-// newSet makes the replica set for a template that is new.
+// newReplicaSet returns the ReplicaSet for a new template.
 func (r rollout) newReplicaSet(revision string) *appsv1.ReplicaSet {
 	template := r.Spec.Template.DeepCopy()
 	hash := templateHash(template, r.Status.CollisionCount)
@@ -135,8 +136,8 @@ func (r rollout) newReplicaSet(revision string) *appsv1.ReplicaSet {
 	return r.setSize(set, r.maxCurrentSize(0))
 }
 
-// annotate copies the deployment's annotations to the current replica set and gives it a revision that is newer than
-// all others. It tells whether anything changed.
+// syncAnnotations copies the Deployment's annotations to the current ReplicaSet and ensures that it has the newest
+// revision. It reports whether anything changed.
 func (r rollout) syncAnnotations(set *appsv1.ReplicaSet, revision string) (changed bool) {
 	if set.Annotations == nil {
 		set.Annotations = map[string]string{}
@@ -156,7 +157,7 @@ func (r rollout) syncAnnotations(set *appsv1.ReplicaSet, revision string) (chang
 		return changed
 	}
 	set.Annotations[revisionAnnotation] = revision
-	if before != "" { // a rollback: the replica set was an older revision as well
+	if before != "" { // A rollback reuses the ReplicaSet of an earlier revision.
 		if earlier := set.Annotations[revisionHistoryAnnotation]; earlier != "" {
 			before = earlier + "," + before
 		}
@@ -165,7 +166,7 @@ func (r rollout) syncAnnotations(set *appsv1.ReplicaSet, revision string) (chang
 	return true
 }
 
-// forget deletes old replica sets without pods beyond the history's limit.
+// pruneHistory deletes old, empty ReplicaSets that exceed the revision history limit.
 func (r rollout) pruneHistory(p *plan) {
 	limit := ptr.Deref(r.Spec.RevisionHistoryLimit, 10)
 	isDeleting := func(set *appsv1.ReplicaSet) bool { return set.DeletionTimestamp != nil }
@@ -184,7 +185,7 @@ func (r rollout) pruneHistory(p *plan) {
 	}
 }
 
-// conclude writes status and revision if they are new.
+// writeStatus plans an update if the status or the revision has changed.
 func (r rollout) writeStatus(p *plan, status appsv1.DeploymentStatus, revision string) {
 	d := r.DeepCopy()
 	d.Status = status
@@ -207,7 +208,7 @@ func revisionOf(o metav1.Object) string { return o.GetAnnotations()[revisionAnno
 
 func revisionNumber(o metav1.Object) int64 { return parseRevision(revisionOf(o)) }
 
-// parseRevision takes what is no number for the oldest revision.
+// parseRevision returns 0, the oldest revision, if text is not a number.
 func parseRevision(text string) int64 {
 	n, _ := strconv.ParseInt(text, 10, 64)
 	return n

@@ -25,7 +25,7 @@ spec:
     spec: {containers: [{name: web, image: "web:1"}]}
 `
 
-// Conditions as conditions writes them.
+// Expected results of formatConditions.
 const (
 	conditionAvailable = "Available=True MinimumReplicasAvailable"
 	conditionsComplete = conditionAvailable + ", Progressing=True NewReplicaSetAvailable"
@@ -41,7 +41,7 @@ func (w *fixture) setImage(image string) {
 	w.put(d)
 }
 
-// revisions are the deployment's replica sets: revision, image, pods that are ready, oldest first.
+// describeReplicaSets returns the revision, image and ready pod count of each ReplicaSet, oldest first.
 func describeReplicaSets(w *fixture) (lines []string) {
 	for _, set := range w.sortedReplicaSets() {
 		image := set.Spec.Template.Spec.Containers[0].Image
@@ -132,7 +132,7 @@ func TestDeployment_RollbackReusesReplicaSet(t *testing.T) {
 	w.converge()
 	w.setImage("web:2")
 	w.converge()
-	w.setImage("web:1") // as kubectl rollout undo does
+	w.setImage("web:1") // like kubectl rollout undo
 	w.converge()
 	assertEqual(t, "replica sets", describeReplicaSets(w), []string{"2 web:2 0", "3 web:1 4"})
 	assertEqual(t, "earlier revisions", w.sortedReplicaSets()[1].Annotations[revisionHistoryAnnotation], "1")

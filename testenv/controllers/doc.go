@@ -1,18 +1,17 @@
-// Package controllers makes an API server without controllers and nodes behave like a cluster: what is deployed there
-// comes alive.
+// Package controllers makes an API server that has no controllers or nodes behave like a cluster.
 //
-// It does what people and Spinnaker see of kube-controller-manager, the scheduler and kubelets: deployments roll out
-// over replica sets, pods get a node and an address and are ready within a moment, jobs complete, services have
-// endpoints. Nothing is run. What a pod does follows from the tags of its images, so that a failing deploy can be
-// shown as well: "missing" cannot be pulled, "crash" ends with an error, "unready" never gets ready; all others run.
+// It simulates what users and Spinnaker see of kube-controller-manager, the scheduler and kubelets: Deployments roll
+// out through ReplicaSets, pods get a node and an IP address and quickly become ready, Jobs complete, and Services get
+// endpoints. No container actually runs. Image tags determine how a pod behaves, so that tests can simulate a failed
+// deployment: "missing" cannot be pulled, "crash" exits with an error, and "unready" never becomes ready. All other
+// tags run normally.
 //
-// Each kind has one pure function: objects and the time in, a plan out, which is what to write and when to look again.
-// Around them is one shell for all kinds:
-//   - a store for each kind holds what its watch has told and what was written since, so that no plan is made from a
-//     state older than the plan before it;
-//   - a loop for each kind takes the names of objects for which something may have changed, asks for the plan and
-//     carries it out. A plan that fails, because someone else was faster for instance, is made again from the newer
-//     state.
+// Each kind has one pure function that takes objects and the current time and returns a plan: what to write and when to
+// requeue. All kinds share the code around these functions:
+//   - A store for each kind holds the state from the watch plus later writes, so that a plan never starts from an older
+//     state than the previous plan.
+//   - A controller for each kind dequeues the keys of objects that may have changed, computes a plan and applies it. If
+//     that fails, for example with a conflict, the plan is computed again from the newer state.
 //
-// The API server itself is expected to collect what has lost its owner and to end namespaces.
+// The API server is expected to collect garbage and to finalize namespaces.
 package controllers

@@ -13,8 +13,8 @@ import (
 
 var jobKind = batchv1.SchemeGroupVersion.WithKind("Job")
 
-// planJob runs pods until enough of them have succeeded, or too many have failed. A pod that failed is followed by the
-// next one at once, without the pauses of a real cluster.
+// planJob runs pods until enough have succeeded or too many have failed. A failed pod is replaced immediately, without
+// the backoff of a real cluster.
 func planJob(job *batchv1.Job, owned, orphans []*corev1.Pod, now time.Time) (p plan) {
 	if condition := finishedCondition(job); condition != nil {
 		deleteAfterTTL(&p, job, condition.LastTransitionTime.Time, now)
@@ -46,7 +46,7 @@ func planJob(job *batchv1.Job, owned, orphans []*corev1.Pod, now time.Time) (p p
 		status.StartTime = &metav1.Time{Time: now}
 	}
 	desired := ptr.Deref(job.Spec.Parallelism, 1)
-	remaining := int32(math.MaxInt32) // of a job that ends when one of its pods has done all work
+	remaining := int32(math.MaxInt32) // Without completions, the job ends once a pod succeeds.
 	if job.Spec.Completions != nil {
 		remaining = *job.Spec.Completions - status.Succeeded
 	} else if status.Succeeded > 0 {
@@ -85,7 +85,7 @@ func planJob(job *batchv1.Job, owned, orphans []*corev1.Pod, now time.Time) (p p
 
 func isSuspended(job *batchv1.Job) bool { return job.Spec.Suspend != nil && *job.Spec.Suspend }
 
-// finished returns the condition that ended a job; nil while it goes on.
+// finishedCondition returns the Complete or Failed condition of job, or nil if the job has not finished.
 func finishedCondition(job *batchv1.Job) *batchv1.JobCondition {
 	for i, c := range job.Status.Conditions {
 		if c.Status == corev1.ConditionTrue && (c.Type == batchv1.JobComplete || c.Type == batchv1.JobFailed) {
@@ -95,7 +95,8 @@ func finishedCondition(job *batchv1.Job) *batchv1.JobCondition {
 	return nil
 }
 
-// isLate tells whether a job has been active for longer than it may. If it will be, the plan looks again then.
+// isPastDeadline reports whether job has exceeded its active deadline. If the deadline is still ahead, it requeues the
+// job for that time.
 func isPastDeadline(p *plan, job *batchv1.Job, now time.Time) bool {
 	if job.Spec.ActiveDeadlineSeconds == nil || job.Status.StartTime == nil {
 		return false
@@ -107,7 +108,7 @@ func isPastDeadline(p *plan, job *batchv1.Job, now time.Time) bool {
 	return left <= 0
 }
 
-// expire deletes a finished job when its time to live is over.
+// deleteAfterTTL deletes a finished job once its TTL has expired.
 func deleteAfterTTL(p *plan, job *batchv1.Job, end, now time.Time) {
 	if job.Spec.TTLSecondsAfterFinished == nil || job.DeletionTimestamp != nil {
 		return
@@ -119,7 +120,7 @@ func deleteAfterTTL(p *plan, job *batchv1.Job, end, now time.Time) {
 	p.add(remove, job)
 }
 
-// conclude ends a job: Kubernetes says first that its end is certain, then that no pod is left.
+// finishJob sets two conditions, as Kubernetes does: first that the outcome is certain, then that no pods remain.
 func finishJob(status *batchv1.JobStatus, succeeded bool, reason, message string, now time.Time) {
 	interim, terminal := batchv1.JobFailureTarget, batchv1.JobFailed
 	if succeeded {

@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 )
 
-// client is what client-go has for each kind.
+// typedClient is the part of a typed client-go client that all kinds share.
 type typedClient[T object, L runtime.Object] interface {
 	Create(context.Context, T, metav1.CreateOptions) (T, error)
 	Update(context.Context, T, metav1.UpdateOptions) (T, error)
@@ -20,7 +20,7 @@ type typedClient[T object, L runtime.Object] interface {
 	Watch(context.Context, metav1.ListOptions) (watch.Interface, error)
 }
 
-// kind is what is known of a kind's objects and how they are written.
+// informer caches the objects of one kind and writes changes to them.
 type informer[T object] struct {
 	*store[T]
 
@@ -28,7 +28,8 @@ type informer[T object] struct {
 	writeFuncs map[verb]func(context.Context, T) (T, error)
 }
 
-// newKind makes a kind of client-go's client for it; clientset tells whether it is a fake one.
+// newInformer returns an informer that uses the typed clients from clientFor. clientset is used only to detect a fake
+// clientset.
 func newInformer[T object, L runtime.Object, C typedClient[T, L]](clientFor func(namespace string) C,
 	clientset any) *informer[T] {
 	k := &informer[T]{store: newStore[T]()}
@@ -72,7 +73,7 @@ func newInformer[T object, L runtime.Object, C typedClient[T, L]](clientFor func
 	return k
 }
 
-// bindPods lets pods be given nodes, which is no update.
+// enablePodBinding adds the bind verb, because an update cannot assign a pod to a node.
 func enablePodBinding(pods *informer[*corev1.Pod], clientFor func(namespace string) podBinder) {
 	pods.writeFuncs[bind] = func(ctx context.Context, pod *corev1.Pod) (*corev1.Pod, error) {
 		return pod, clientFor(pod.Namespace).Bind(ctx, &corev1.Binding{
@@ -86,7 +87,7 @@ type podBinder interface {
 	Bind(context.Context, *corev1.Binding, metav1.CreateOptions) error
 }
 
-// write carries out a change if it is one of this kind.
+// write applies c if its object is of this kind, and reports whether it was.
 func (k *informer[T]) write(ctx context.Context, c change) (handled bool, err error) {
 	o, handled := c.object.(T)
 	if !handled {
@@ -98,13 +99,13 @@ func (k *informer[T]) write(ctx context.Context, c change) (handled bool, err er
 		return true, fmt.Errorf("%v: %w", c, err)
 	case c.verb == remove || c.verb == forceDelete:
 		k.recordDelete(keyOf(o), o.GetUID())
-	case c.verb != bind: // whose answer is not the pod
+	case c.verb != bind: // A bind does not return the pod.
 		k.recordWrite(response)
 	}
 	return true, nil
 }
 
-// run follows the kind until the context ends.
+// run watches the kind until ctx is canceled.
 func (k *informer[T]) run(ctx context.Context) { k.reflector.RunWithContext(ctx) }
 
 func (k *informer[T]) syncedChan() <-chan struct{} { return k.synced }

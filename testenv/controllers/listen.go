@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// listen says which objects are looked at when one changes: itself, its owner, and who might want it.
+// registerHandlers defines what is enqueued when an object changes: the object, its owner and its potential adopters.
 func (c *cluster) registerHandlers() {
 	enqueueOnChange(c, c.deployments, "Deployment")
 	enqueueOnChange(c, c.statefulSets, "StatefulSet")
@@ -54,7 +54,7 @@ func (c *cluster) registerHandlers() {
 	}
 }
 
-// itself has an object of the kind looked at when it changes.
+// enqueueOnChange registers a handler that enqueues each changed object of the kind.
 func enqueueOnChange[T any, P objectPointer[T]](c *cluster, k *informer[P], name string) {
 	k.onChange = func(before, after P) { c.controllers[name].enqueue(keyOf(P(cmp.Or[*T](before, after)))) }
 }
@@ -83,7 +83,7 @@ func (c *cluster) onPodChange(before, pod *corev1.Pod) {
 	}
 }
 
-// nodeChanged looks at those who may want a node that is new or has changed, or miss one that has gone.
+// onNodeChange enqueues all DaemonSets and unscheduled pods when a node is added, updated or deleted.
 func (c *cluster) onNodeChange(_, _ *corev1.Node) {
 	for _, set := range c.daemonSets.all() {
 		c.controllers["DaemonSet"].enqueueDebounced(keyOf(set))
@@ -95,13 +95,13 @@ func (c *cluster) onNodeChange(_, _ *corev1.Node) {
 	}
 }
 
-// pointer is a pointer to an object, which may be nil.
+// objectPointer is a pointer to an object, and can be nil.
 type objectPointer[T any] interface {
 	*T
 	object
 }
 
-// lookAtOwners looks at the controllers that an object has or had.
+// enqueueOwners enqueues the previous and the current controller of an object.
 func enqueueOwners[T any, P objectPointer[T]](c *cluster, before, after P) {
 	for _, o := range []P{before, after} {
 		if o == nil {
@@ -117,7 +117,7 @@ func isOrphan[T any, P objectPointer[T]](o P) bool {
 	return o != nil && metav1.GetControllerOfNoCopy(o) == nil && o.GetDeletionTimestamp() == nil
 }
 
-// lookAtTakers looks at objects that would take an orphan, by their selectors.
+// enqueueAdopters enqueues the candidates whose selectors match orphan.
 func enqueueAdopters[T object](
 	c *cluster, candidates *informer[T], name string, orphan metav1.Object, selector func(T) *metav1.LabelSelector,
 ) {

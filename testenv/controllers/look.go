@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// These give each plan what it is made of.
+// The methods in this file read the inputs of each plan function from the stores.
 
 func (c *cluster) planDeployment(k key, now time.Time) plan {
 	d := c.deployments.get(k)
@@ -19,7 +19,7 @@ func (c *cluster) planDeployment(k key, now time.Time) plan {
 	owned, orphans := c.replicaSets.ownedAndOrphans(d)
 	sets := claimObjects(&p, d, deploymentKind, d.Spec.Selector, owned, orphans)
 	if len(p.changes) > 0 {
-		return p // first whose is what
+		return p // Resolve ownership first.
 	}
 	hasPods := func(set *appsv1.ReplicaSet) bool { return len(c.pods.list(indexKey{owner: set.UID})) > 0 }
 	return planDeployment(d, sets, hasPods, now)
@@ -53,7 +53,7 @@ func (c *cluster) planService(k key, _ time.Time) (p plan) {
 		return planService(service, c.pods.inNamespace(k.Namespace), endpoints,
 			c.slices.list(indexKey{owner: service.UID}))
 	case endpoints != nil && endpoints.Labels[managedByLabel] == endpointsManager:
-		p.add(remove, endpoints) // which has no owner that would take it along
+		p.add(remove, endpoints) // Endpoints have no owner, so they are not garbage collected.
 	}
 	return p
 }
@@ -117,7 +117,7 @@ func (c *cluster) planIngress(k key, _ time.Time) plan {
 	return plan{}
 }
 
-// selects tells whether a service leads to a pod.
+// selectsPod reports whether the selector of service matches pod.
 func selectsPod(service *corev1.Service, pod *corev1.Pod) bool {
 	return pod != nil && len(service.Spec.Selector) > 0 &&
 		labels.SelectorFromSet(service.Spec.Selector).Matches(labels.Set(pod.Labels))

@@ -13,25 +13,25 @@ import (
 )
 
 const (
-	// settle is how long a change of a part, a replica set's pod for instance, waits for others, so that a thousand
-	// pods do not write a thousand states.
+	// debounceDelay batches changes to dependents, such as the pods of a ReplicaSet, so that a thousand pods do not
+	// cause a thousand status updates.
 	debounceDelay = 5 * time.Millisecond
-	// parallel is how many of a plan's changes are under way at a time.
+	// maxConcurrentWrites limits how many changes of one plan are written concurrently.
 	maxConcurrentWrites = 16
-	// retryFirst and retryLast bound the pauses after which a plan that failed is made again.
+	// minRetryDelay and maxRetryDelay bound the backoff after a failed plan.
 	minRetryDelay, maxRetryDelay = 2 * time.Millisecond, 2 * time.Second
 )
 
-// workers is how many objects of a kind are looked at at a time.
+// workersPerKind is the number of objects of one kind that are reconciled concurrently.
 const workersPerKind = 8
 
-// loop looks after the objects of one kind.
+// controller reconciles the objects of one kind.
 type controller struct {
 	name string
-	// idle: somebody else looks after these objects.
+	// disabled is true if an external controller reconciles these objects.
 	disabled bool
 	queue    workqueue.TypedRateLimitingInterface[key]
-	// plan tells what the object with the name needs; nothing if there is none.
+	// plan returns the plan for the object with the key. The plan is empty if there is nothing to do.
 	plan  func(key, time.Time) plan
 	write func(context.Context, change) error
 }
@@ -41,13 +41,13 @@ func newController(name string, write func(context.Context, change) error, plan 
 	return &controller{name: name, plan: plan, write: write, queue: workqueue.NewTypedRateLimitingQueue(backoff)}
 }
 
-// look asks for a look at an object that has changed.
+// enqueue schedules a reconcile of an object that has changed.
 func (l *controller) enqueue(k key) { l.queue.Add(k) }
 
-// lookSoon asks for a look at an object of which a part has changed.
+// enqueueDebounced schedules a reconcile of an object whose dependent has changed.
 func (l *controller) enqueueDebounced(k key) { l.queue.AddAfter(k, debounceDelay) }
 
-// run returns when the context has ended and nothing is under way.
+// run processes the queue until ctx is canceled and all workers have stopped.
 func (l *controller) run(ctx context.Context) {
 	if l.disabled {
 		l.queue.ShutDown()
@@ -63,7 +63,7 @@ func (l *controller) run(ctx context.Context) {
 	}
 	<-ctx.Done()
 	l.queue.ShutDown()
-	_ = workers.Wait() // they return no errors
+	_ = workers.Wait() // The workers never return an error.
 }
 
 func (l *controller) processNext(ctx context.Context) bool {
@@ -103,7 +103,7 @@ func (l *controller) apply(ctx context.Context, p plan) error {
 	return writes.Wait()
 }
 
-// expected tells whether an error only says that someone else was faster: the next plan knows.
+// isRaceError reports whether err is the result of a concurrent change, which the next plan takes into account.
 func isRaceError(err error) bool {
 	return apierrors.IsConflict(err) || apierrors.IsNotFound(err) || apierrors.IsAlreadyExists(err) ||
 		apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/selection"
 )
 
-// newNodes are made where a cluster has none.
+// newNodes returns the nodes to create in a cluster that has none.
 func newNodes(now time.Time) (nodes []*corev1.Node) {
 	for i := 1; i <= 3; i++ {
 		name := fmt.Sprintf("node-%d", i)
@@ -75,11 +75,11 @@ func nodeAddress(nodes []*corev1.Node, name string) string {
 			}
 		}
 	}
-	return "10.0.0.10" // a node that nobody has told us of
+	return "10.0.0.10" // The node is unknown.
 }
 
-// fits tells whether a pod may run on a node, by its selector and the affinity that it requires. Resources and taints
-// are not looked at.
+// fitsNode reports whether the node selector and required affinity of pod allow it to run on node. It ignores resources
+// and taints.
 func fitsNode(pod *corev1.Pod, node *corev1.Node) bool {
 	unschedulable := node.Spec.Unschedulable && !isDaemonSetPod(pod) || node.DeletionTimestamp != nil
 	if unschedulable || !labels.SelectorFromSet(pod.Spec.NodeSelector).Matches(labels.Set(node.Labels)) {
@@ -93,7 +93,7 @@ func fitsNode(pod *corev1.Pod, node *corev1.Node) bool {
 	})
 }
 
-// requiredNodes returns nil if the pod's affinity requires nothing.
+// requiredNodeSelector returns the required node affinity of pod, or nil if there is none.
 func requiredNodeSelector(pod *corev1.Pod) *corev1.NodeSelector {
 	if a := pod.Spec.Affinity; a != nil && a.NodeAffinity != nil {
 		return a.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
@@ -118,7 +118,7 @@ func isDaemonSetPod(pod *corev1.Pod) bool {
 	return owner != nil && owner.Kind == "DaemonSet"
 }
 
-// addresses gives each pod its own, from 10.128.0.1 on.
+// ipAllocator allocates unique pod IP addresses, starting at 10.128.0.1.
 type ipAllocator struct{ last atomic.Uint32 }
 
 func (a *ipAllocator) next() string {
@@ -126,7 +126,7 @@ func (a *ipAllocator) next() string {
 	return fmt.Sprintf("10.%d.%d.%d", 128+n/254/256%128, n/254%256, n%254+1)
 }
 
-// skip leaves out what a pod has already.
+// reserve advances the allocator past an address that is already in use.
 func (a *ipAllocator) reserve(address string) {
 	var parts [4]uint32
 	_, err := fmt.Sscanf(address, "%d.%d.%d.%d", &parts[0], &parts[1], &parts[2], &parts[3])

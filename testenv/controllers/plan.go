@@ -12,8 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// plan is what an object needs: changes, no two of them to one object, and when to look again although nothing has
-// happened (0: never).
+// plan is the result of reconciling an object. It has at most one change per object. If requeueDelay is not zero, the
+// object is reconciled again after that delay even without an event.
 type plan struct {
 	changes      []change
 	requeueDelay time.Duration
@@ -32,15 +32,15 @@ const (
 	update       verb = "update"
 	updateStatus verb = "update status of"
 	remove       verb = "delete"
-	// destroy deletes without grace: what a kubelet does when a pod's containers have ended.
+	// forceDelete deletes without a grace period, as a kubelet does after the containers of a pod have exited.
 	forceDelete verb = "destroy"
-	// bind gives a pod the node that the object says.
+	// bind assigns a pod to the node in its spec.
 	bind verb = "bind"
 )
 
 func (p *plan) add(v verb, o object) { p.changes = append(p.changes, change{v, o}) }
 
-// lookAgain asks for another look after the duration, or earlier if that was asked for.
+// requeueAfter requests another reconcile after a delay. The earliest request wins.
 func (p *plan) requeueAfter(after time.Duration) {
 	if p.requeueDelay == 0 || after < p.requeueDelay {
 		p.requeueDelay = max(after, time.Millisecond)
@@ -55,15 +55,16 @@ func (c change) String() string {
 	return fmt.Sprintf("%s %T %s/%s", c.verb, c.object, c.object.GetNamespace(), name)
 }
 
-// touches tells whether the plan changes the object already.
+// hasChangeFor reports whether the plan already changes o.
 func (p *plan) hasChangeFor(o object) bool {
 	return slices.ContainsFunc(p.changes, func(c change) bool { return c.object.GetUID() == o.GetUID() })
 }
 
-// same tells whether writing one in place of the other would change nothing.
+// isEqual reports whether a and b are semantically equal.
 func isEqual(a, b any) bool { return equality.Semantic.DeepEqual(a, b) }
 
-// tell adds an event about an object. One that says the same of the same generation is told once.
+// addEvent plans an event about an object. Identical events for the same generation get the same name, so only one is
+// created.
 func (p *plan) addEvent(involved object, kind schema.GroupVersionKind, eventType, reason, message string,
 	now time.Time) {
 	hash := fnv.New64a()
@@ -82,5 +83,5 @@ func (p *plan) addEvent(involved object, kind schema.GroupVersionKind, eventType
 	})
 }
 
-// eventSource is who tells events.
+// eventSource is the component that events are attributed to.
 const eventSource = "testenv-controllers"

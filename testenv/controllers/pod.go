@@ -10,12 +10,13 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// planPod does what a scheduler and a kubelet do for a pod: it gets a node, then an address and containers that run,
-// and when it is deleted it ends. turn spreads pods over the nodes; address makes a new one.
+// planPod simulates the scheduler and the kubelet. It binds the pod to a node, assigns an IP address, starts the
+// containers, and completes a deletion. nodeIndex spreads pods over the nodes, and allocateIP returns an unused
+// address.
 func planPod(pod *corev1.Pod, nodes []*corev1.Node, nodeIndex int, allocateIP func() string, now time.Time) (p plan) {
 	switch {
 	case pod.DeletionTimestamp != nil:
-		if ptr.Deref(pod.DeletionGracePeriodSeconds, 1) > 0 { // otherwise only finalizers keep it
+		if ptr.Deref(pod.DeletionGracePeriodSeconds, 1) > 0 { // Otherwise only finalizers block the deletion.
 			p.add(forceDelete, pod)
 		}
 	case isTerminated(pod):
@@ -42,8 +43,8 @@ func planPod(pod *corev1.Pod, nodes []*corev1.Node, nodeIndex int, allocateIP fu
 	return p
 }
 
-// tellTrouble tells events of containers that cannot go on. Of those that can nothing is told: thousands of pods would
-// fill the cluster with it.
+// addFailureEvents plans events for failing containers. Healthy containers get no events, because thousands of pods
+// would flood the cluster with them.
 func addFailureEvents(p *plan, pod *corev1.Pod, now time.Time) {
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		switch {
@@ -82,7 +83,7 @@ func schedulePod(p *plan, pod *corev1.Pod, nodes []*corev1.Node, nodeIndex int, 
 	}
 }
 
-// live brings the status to what the containers do by now.
+// updatePodStatus sets the container statuses, phase and conditions of pod as of now.
 func updatePodStatus(p *plan, pod *corev1.Pod, now time.Time) {
 	status := &pod.Status
 	inits, initDone := containerStatuses(p, pod, pod.Spec.InitContainers, status.InitContainerStatuses, true, true, now)
@@ -149,7 +150,7 @@ func hasPassedReadinessGates(pod *corev1.Pod) bool {
 	})
 }
 
-// setPodCondition keeps the time of the last transition while the condition's status stays.
+// setPodCondition adds or replaces a condition. It keeps the last transition time if the status is unchanged.
 func setPodCondition(pod *corev1.Pod, condition corev1.PodCondition, now time.Time) {
 	condition.LastTransitionTime = metav1.NewTime(now)
 	condition.ObservedGeneration = pod.Generation

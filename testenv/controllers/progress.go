@@ -12,14 +12,14 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// Reasons of a deployment's condition Progressing, as kubectl rollout status and Clouddriver compare them.
+// Reasons of a Deployment's Progressing condition. kubectl rollout status and Clouddriver compare these values.
 const (
 	reasonAvailable = "NewReplicaSetAvailable"
 	reasonTimedOut  = "ProgressDeadlineExceeded"
 	reasonPaused    = "DeploymentPaused"
 )
 
-// status counts the pods of all replica sets and says whether enough are available.
+// status returns the pod counts of all ReplicaSets and the Available condition.
 func (r rollout) status(now time.Time) appsv1.DeploymentStatus {
 	status := appsv1.DeploymentStatus{
 		ObservedGeneration:  r.Generation,
@@ -50,7 +50,7 @@ func terminatingReplicas(set *appsv1.ReplicaSet) int32 {
 	return ptr.Deref(set.Status.TerminatingReplicas, 0)
 }
 
-// progress says how the rollout goes, compared with the status that was written last.
+// updateProgress sets the Progressing condition by comparing status with the stored status.
 func (r rollout) updateProgress(status *appsv1.DeploymentStatus, now time.Time) {
 	last := conditionOf(status, appsv1.DeploymentProgressing)
 	subject := fmt.Sprintf("Deployment %q", r.Name)
@@ -67,7 +67,7 @@ func (r rollout) updateProgress(status *appsv1.DeploymentStatus, now time.Time) 
 	case last != nil && last.Reason == reasonPaused:
 		r.setProgressing(status, corev1.ConditionUnknown, "DeploymentResumed", "Deployment is resumed", now)
 	case last != nil && last.Reason == reasonAvailable && status.Replicas == status.UpdatedReplicas:
-		// Done before. What happens now is scaling, or a pod that was replaced.
+		// The rollout is already complete. Any change is due to scaling or a replaced pod.
 	case r.isComplete(status):
 		r.setProgressing(status, corev1.ConditionTrue, reasonAvailable, subject+" has successfully progressed.", now)
 	case last == nil && r.current != nil:
@@ -82,19 +82,19 @@ func (r rollout) updateProgress(status *appsv1.DeploymentStatus, now time.Time) 
 		if last != nil && last.Status == corev1.ConditionTrue {
 			condition.LastTransitionTime = last.LastTransitionTime
 		}
-		replaceCondition(status, condition) // also if it is as before: the deadline counts from the last progress
+		replaceCondition(status, condition) // Always replace it: the deadline counts from the last progress.
 	case r.timeUntilDeadline(last, now) <= 0:
 		r.setProgressing(status, corev1.ConditionFalse, reasonTimedOut, subject+" has timed out progressing.", now)
 	}
 }
 
-// complete tells whether all pods have the current template and are available.
+// isComplete reports whether all pods have the current template and are available.
 func (r rollout) isComplete(status *appsv1.DeploymentStatus) bool {
 	return status.UpdatedReplicas == r.replicas && status.Replicas == r.replicas &&
 		status.AvailableReplicas == r.replicas
 }
 
-// moved tells whether the status is nearer to complete than the one written last.
+// hasProgressed reports whether status is closer to completion than the stored status.
 func (r rollout) hasProgressed(status *appsv1.DeploymentStatus) bool {
 	last := &r.Status
 	return status.UpdatedReplicas > last.UpdatedReplicas ||
@@ -106,7 +106,8 @@ func (r rollout) hasDeadline() bool {
 	return ptr.Deref(r.Spec.ProgressDeadlineSeconds, 600) != math.MaxInt32
 }
 
-// late is how long a rollout without progress has left. One that is over, or has not begun, has for ever.
+// timeUntilDeadline returns the time left until the progress deadline. It returns math.MaxInt64 if there is no deadline
+// or the rollout is not in progress.
 func (r rollout) timeUntilDeadline(progressing *appsv1.DeploymentCondition, now time.Time) time.Duration {
 	if progressing == nil || !r.hasDeadline() {
 		return math.MaxInt64
@@ -119,7 +120,7 @@ func (r rollout) timeUntilDeadline(progressing *appsv1.DeploymentCondition, now 
 	return progressing.LastUpdateTime.Add(deadline).Sub(now)
 }
 
-// watchDeadline looks again when the rollout's deadline is over.
+// requeueAtDeadline requeues the Deployment for the time when its progress deadline expires.
 func (r rollout) requeueAtDeadline(p *plan, status *appsv1.DeploymentStatus, now time.Time) {
 	if left := r.timeUntilDeadline(conditionOf(status, appsv1.DeploymentProgressing), now); left != math.MaxInt64 {
 		p.requeueAfter(left)
@@ -145,7 +146,7 @@ func conditionOf(status *appsv1.DeploymentStatus, kind appsv1.DeploymentConditio
 	return nil
 }
 
-// setCondition leaves a condition alone whose status and reason are as before.
+// setCondition adds or replaces a condition, unless its status and reason are unchanged.
 func setCondition(status *appsv1.DeploymentStatus, condition appsv1.DeploymentCondition, now time.Time) {
 	condition.LastUpdateTime, condition.LastTransitionTime = metav1.NewTime(now), metav1.NewTime(now)
 	if last := conditionOf(status, condition.Type); last != nil {
@@ -159,7 +160,7 @@ func setCondition(status *appsv1.DeploymentStatus, condition appsv1.DeploymentCo
 	replaceCondition(status, condition)
 }
 
-// replaceCondition puts it last, where Kubernetes has what changed last.
+// replaceCondition moves the condition to the end, where Kubernetes lists the most recently changed condition.
 func replaceCondition(status *appsv1.DeploymentStatus, condition appsv1.DeploymentCondition) {
 	removeCondition(status, condition.Type)
 	status.Conditions = append(status.Conditions, condition)

@@ -12,19 +12,19 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// burst is how many pods a plan makes or deletes at most, so that the status of a large one moves.
+// maxBurst limits how many pods one plan creates or deletes, so that the status of a large workload shows progress.
 const maxBurst = 250
 
 var replicaSetKind = appsv1.SchemeGroupVersion.WithKind("ReplicaSet")
 
-// planReplicaSet makes or deletes pods until there are as many as wanted, and counts them. owned are its pods, orphans
-// those of the namespace that nobody controls.
+// planReplicaSet creates or deletes pods to reach the desired replica count, and updates the status. owned are the pods
+// of the ReplicaSet, and orphans are the pods in its namespace that have no controller.
 func planReplicaSet(set *appsv1.ReplicaSet, owned, orphans []*corev1.Pod, now time.Time) (p plan) {
 	pods := claimObjects(&p, set, replicaSetKind, set.Spec.Selector, owned, orphans)
 	ownershipChanged := len(p.changes) > 0
 	active := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !isActive(pod) })
 	if surplus := len(active) - int(replicasOf(set)); set.DeletionTimestamp != nil || ownershipChanged {
-		// Nothing is made for one that is leaving, nor before it is known which pods it has.
+		// Do not scale while the ReplicaSet is being deleted or pod ownership is changing.
 	} else if surplus > 0 {
 		slices.SortFunc(active, compareDeletionOrder)
 		for _, pod := range active[:min(surplus, maxBurst)] {
@@ -71,7 +71,7 @@ func isTerminated(pod *corev1.Pod) bool {
 
 func isActive(pod *corev1.Pod) bool { return pod.DeletionTimestamp == nil && !isTerminated(pod) }
 
-// readySince returns nil if the pod is not ready.
+// readySince returns the time when pod became ready, or nil if it is not ready.
 func readySince(pod *corev1.Pod) *metav1.Time {
 	for i := range pod.Status.Conditions {
 		if c := &pod.Status.Conditions[i]; c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue {
@@ -81,8 +81,8 @@ func readySince(pod *corev1.Pod) *metav1.Time {
 	return nil
 }
 
-// readiness tells whether a pod is ready, and whether it has been for long enough. If it will be, the plan looks again
-// then.
+// checkReadiness reports whether pod is ready, and whether it has been ready for minReadySeconds. If the pod is ready
+// but not yet available, it requeues for the time when the pod becomes available.
 func checkReadiness(p *plan, pod *corev1.Pod, minReadySeconds int32, now time.Time) (ready, available bool) {
 	since := readySince(pod)
 	if since == nil {
@@ -95,8 +95,8 @@ func checkReadiness(p *plan, pod *corev1.Pod, minReadySeconds int32, now time.Ti
 	return true, true
 }
 
-// leastMissed orders pods as Kubernetes deletes them: those first that do least, that say so by their deletion cost,
-// or that are youngest.
+// compareDeletionOrder sorts pods in the order in which Kubernetes deletes them: unscheduled, not running and unready
+// pods first, then by deletion cost, then newest first.
 func compareDeletionOrder(a, b *corev1.Pod) int {
 	return cmp.Or(
 		cmp.Compare(oneIf(a.Spec.NodeName != ""), oneIf(b.Spec.NodeName != "")),

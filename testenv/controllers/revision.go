@@ -15,17 +15,17 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 )
 
-// A stateful set and a daemon set keep the templates that they had as ControllerRevisions, each a patch that brings
-// its template back. kubectl rollout history and undo read them.
+// StatefulSets and DaemonSets keep their template history in ControllerRevisions. Each revision is a patch that
+// restores its template. kubectl rollout history and kubectl rollout undo read them.
 
-// patched is the form of such a patch.
+// revisionPatch is the data of a ControllerRevision.
 type revisionPatch struct {
 	Spec struct {
 		Template json.RawMessage `json:"template"`
 	} `json:"spec"`
 }
 
-// templatePatch writes the same bytes as Kubernetes' controllers, which the names of revisions are hashes of.
+// templatePatch returns the same bytes as the Kubernetes controllers, because revision names contain a hash of them.
 func templatePatch(template *corev1.PodTemplateSpec) []byte {
 	raw, err := json.Marshal(template)
 	fields := map[string]any{}
@@ -42,7 +42,7 @@ func templatePatch(template *corev1.PodTemplateSpec) []byte {
 	return raw
 }
 
-// templateOf reads the template from a revision; nil if it has none.
+// templateOf returns the template in revision, or nil if there is none.
 func templateOf(revision *appsv1.ControllerRevision) *corev1.PodTemplateSpec {
 	var patch revisionPatch
 	template := &corev1.PodTemplateSpec{}
@@ -52,7 +52,7 @@ func templateOf(revision *appsv1.ControllerRevision) *corev1.PodTemplateSpec {
 	return template
 }
 
-// patchHash is the hash in the names of a stateful set's revisions; those of a daemon set have a template's.
+// patchHash returns the hash in the name of a StatefulSet revision. DaemonSet revisions use templateHash instead.
 func patchHash(patch []byte, collisions int32) string {
 	hash := fnv.New32()
 	_, _ = hash.Write(patch)
@@ -60,19 +60,19 @@ func patchHash(patch []byte, collisions int32) string {
 	return rand.SafeEncodeString(fmt.Sprint(hash.Sum32()))
 }
 
-// revised is an object with a history.
+// revisionOwner is a workload that has ControllerRevisions.
 type revisionOwner struct {
 	object
 	kind     schema.GroupVersionKind
 	template *corev1.PodTemplateSpec
-	// hash is the template's, hashLabel the label that the revision has it in.
+	// hash is the hash of the template, and hashLabel is the revision label that holds it.
 	hash, hashLabel string
-	// limit is how many revisions are kept that no pod has.
+	// historyLimit is the number of unused revisions to keep.
 	historyLimit int32
 }
 
-// revise makes the revision of the object's template the newest one, and forgets the oldest beyond the limit. used are
-// the names of revisions that pods have.
+// syncRevisions makes the revision of the current template the newest and returns it. It deletes the oldest unused
+// revisions that exceed the history limit. used holds the names of the revisions that pods use.
 func syncRevisions(p *plan, o revisionOwner, revisions []*appsv1.ControllerRevision,
 	used map[string]bool) *appsv1.ControllerRevision {
 	name := o.GetName() + "-" + o.hash

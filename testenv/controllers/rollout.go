@@ -11,8 +11,8 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// margins are how many pods a rollout may have too many, and how many too few. Surge is rounded up and unavailability
-// down; if both were none, nothing could move.
+// rollingUpdateLimits returns maxSurge, rounded up, and maxUnavailable, rounded down, as pod counts. If both are zero,
+// one pod may be unavailable, because the rollout could not progress otherwise.
 func rollingUpdateLimits(strategy *appsv1.DeploymentStrategy, replicas int32) (surge, unavailable int32) {
 	if strategy.Type == appsv1.RecreateDeploymentStrategyType {
 		return 0, 0
@@ -31,7 +31,7 @@ func rollingUpdateLimits(strategy *appsv1.DeploymentStrategy, replicas int32) (s
 	return surge, min(unavailable, replicas)
 }
 
-// scaled is a number or a share of whole; 0 for what the API server should have refused.
+// resolveIntOrPercent resolves a number or a percentage of total. It returns 0 for an invalid value.
 func resolveIntOrPercent(value *intstr.IntOrString, total int32, roundUp bool) int32 {
 	n, _ := intstr.GetScaledValueFromIntOrPercent(value, int(total), roundUp)
 	return int32(n)
@@ -39,7 +39,7 @@ func resolveIntOrPercent(value *intstr.IntOrString, total int32, roundUp bool) i
 
 func replicasOf(set *appsv1.ReplicaSet) int32 { return ptr.Deref(set.Spec.Replicas, 1) }
 
-// all are all replica sets, the current one last. The caller may change the list.
+// allReplicaSets returns all ReplicaSets, with the current one last. The caller may modify the slice.
 func (r rollout) allReplicaSets() []*appsv1.ReplicaSet {
 	all := slices.Clone(r.old)
 	if r.current != nil {
@@ -55,7 +55,7 @@ func (r rollout) sum(count func(*appsv1.ReplicaSet) int32) (sum int32) {
 	return sum
 }
 
-// sizes are how many replicas each replica set should have now, by its name.
+// desiredSizes returns the desired replica count of each ReplicaSet, by name.
 func (r rollout) desiredSizes(hasPods func(*appsv1.ReplicaSet) bool) map[string]int32 {
 	sizes := map[string]int32{}
 	for _, set := range r.allReplicaSets() {
@@ -77,14 +77,14 @@ func (r rollout) desiredSizes(hasPods func(*appsv1.ReplicaSet) bool) map[string]
 	return sizes
 }
 
-// oldPods tells whether pods of an old template are there, be it on their way out.
+// hasOldPods reports whether any pod of an old template exists, including terminating pods.
 func (r rollout) hasOldPods(hasPods func(*appsv1.ReplicaSet) bool) bool {
 	return slices.ContainsFunc(r.old, func(set *appsv1.ReplicaSet) bool {
 		return set.Status.Replicas > 0 || hasPods(set)
 	})
 }
 
-// room is how many replicas the current replica set may have when it has size now.
+// maxCurrentSize returns the replica count to which the current ReplicaSet may grow from size.
 func (r rollout) maxCurrentSize(size int32) int32 {
 	if r.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType {
 		return r.replicas
@@ -93,8 +93,8 @@ func (r rollout) maxCurrentSize(size int32) int32 {
 	return size + max(0, min(free, r.replicas-size))
 }
 
-// roll first makes the current replica set larger, as far as the surge allows, and else the old ones smaller, as far
-// as enough pods are available.
+// stepRollingUpdate scales up the current ReplicaSet as far as maxSurge allows. If that is not possible, it scales down
+// the old ReplicaSets as far as maxUnavailable allows.
 func (r rollout) stepRollingUpdate(sizes map[string]int32) {
 	size := replicasOf(r.current)
 	if desired := min(r.replicas, r.maxCurrentSize(size)); desired != size {
@@ -107,7 +107,7 @@ func (r rollout) stepRollingUpdate(sizes map[string]int32) {
 	if spare <= 0 {
 		return
 	}
-	for _, set := range r.old { // what is not available is no loss
+	for _, set := range r.old { // Removing unavailable pods does not reduce availability.
 		down := max(0, min(spare, sizes[set.Name]-available(set)))
 		sizes[set.Name] -= down
 		spare -= down
@@ -120,7 +120,7 @@ func (r rollout) stepRollingUpdate(sizes map[string]int32) {
 	}
 }
 
-// wasScaled tells whether the deployment was given another number of replicas since its replica sets had theirs.
+// wasScaled reports whether the Deployment's replica count has changed since its ReplicaSets were sized.
 func (r rollout) wasScaled() bool {
 	return slices.ContainsFunc(r.allReplicaSets(), func(set *appsv1.ReplicaSet) bool {
 		desired, err := strconv.Atoi(set.Annotations[desiredReplicasAnnotation])
@@ -128,8 +128,8 @@ func (r rollout) wasScaled() bool {
 	})
 }
 
-// scale spreads a new number of replicas over all replica sets that have some, so that a rollout under way is neither
-// hastened nor undone.
+// scaleProportionally distributes a new replica count over the non-empty ReplicaSets, so that scaling neither advances
+// nor reverses a rollout in progress.
 func (r rollout) scaleProportionally(sizes map[string]int32) {
 	active := slices.DeleteFunc(r.allReplicaSets(), func(set *appsv1.ReplicaSet) bool { return replicasOf(set) == 0 })
 	switch {
@@ -175,13 +175,13 @@ func (r rollout) scaleProportionally(sizes map[string]int32) {
 	sizes[active[0].Name] = max(0, sizes[active[0].Name]+left)
 }
 
-// resized tells whether a replica set with pods was sized for another number of replicas of the deployment.
+// hasStaleSizeAnnotations reports whether a non-empty ReplicaSet was sized for a different Deployment replica count.
 func (r rollout) hasStaleSizeAnnotations(set *appsv1.ReplicaSet) bool {
 	desired, maximum := set.Annotations[desiredReplicasAnnotation], set.Annotations[maxReplicasAnnotation]
 	return replicasOf(set) > 0 && (desired != formatInt32(r.replicas) || maximum != formatInt32(r.replicas+r.maxSurge))
 }
 
-// sized gives a replica set its size, and notes what it was made of.
+// setSize sets the replica count of set, and records the Deployment's desired and maximum counts in annotations.
 func (r rollout) setSize(set *appsv1.ReplicaSet, size int32) *appsv1.ReplicaSet {
 	set.Spec.Replicas = &size
 	set.Annotations = withEntry(set.Annotations, desiredReplicasAnnotation, formatInt32(r.replicas))

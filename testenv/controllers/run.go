@@ -19,14 +19,14 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Run is the controllers of the API server that the configuration leads to. It makes nodes where there are none, and
-// returns nil when the context has ended.
+// Run runs the controllers against the API server of config. It creates nodes if there are none, and returns nil when
+// ctx is canceled.
 func Run(ctx context.Context, config *rest.Config) error {
 	return runControllers(ctx, config, func(c *cluster) {})
 }
 
-// Nodes plays the nodes of an API server that has controllers and a scheduler of its own, and no nodes: it makes them,
-// and pods that were given one come alive there. It returns nil when the context has ended.
+// RunNodes simulates only the nodes, for an API server that has its own controllers and scheduler. It creates the nodes
+// and runs the pods that are bound to them. It returns nil when ctx is canceled.
 func RunNodes(ctx context.Context, config *rest.Config) error {
 	return runControllers(ctx, config, func(c *cluster) {
 		c.externalScheduler = true
@@ -36,10 +36,10 @@ func RunNodes(ctx context.Context, config *rest.Config) error {
 	})
 }
 
-// control runs controllers after they were changed.
+// runControllers creates the controllers, calls configure and runs them.
 func runControllers(ctx context.Context, config *rest.Config, configure func(*cluster)) error {
 	config = rest.CopyConfig(config)
-	config.QPS = -1 // the API server is ours alone
+	config.QPS = -1 // The API server is not shared, so disable rate limiting.
 	transport, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return fmt.Errorf("controllers: %w", err)
@@ -54,7 +54,7 @@ func runControllers(ctx context.Context, config *rest.Config, configure func(*cl
 	return c.run(ctx)
 }
 
-// cluster is what the controllers know, and their loops.
+// cluster holds the informers and controllers for one API server.
 type cluster struct {
 	clientset kubernetes.Interface
 
@@ -74,18 +74,18 @@ type cluster struct {
 	slices       *informer[*discoveryv1.EndpointSlice]
 	ingresses    *informer[*networkingv1.Ingress]
 
-	// scheduled: somebody else gives pods their nodes.
+	// externalScheduler is true if another scheduler binds pods to nodes.
 	externalScheduler bool
 
-	// loops by the kind whose objects they look after, in the singular.
+	// controllers is keyed by kind, such as "Pod".
 	controllers map[string]*controller
 
 	podIPs ipAllocator
-	// turn counts pods that were given nodes.
+	// nextNodeIndex counts scheduling attempts, to spread pods over the nodes.
 	nextNodeIndex atomic.Uint32
 }
 
-// anyKind is what all kinds have in common, whatever their objects.
+// anyInformer is an informer of any object type.
 type anyInformer interface {
 	run(context.Context)
 	syncedChan() <-chan struct{}
@@ -139,7 +139,7 @@ func (c *cluster) write(ctx context.Context, change change) error {
 	if event, ok := change.object.(*corev1.Event); ok {
 		_, err := c.clientset.CoreV1().Events(event.Namespace).Create(ctx, event, metav1.CreateOptions{})
 		if apierrors.IsAlreadyExists(err) {
-			return nil // told by a plan that failed in part
+			return nil // A partially failed plan already created the event.
 		}
 		return err
 	}
@@ -181,7 +181,7 @@ func (c *cluster) ensureNodes(ctx context.Context) error {
 	for _, node := range newNodes(time.Now()) {
 		created, err := c.clientset.CoreV1().Nodes().Create(ctx, node, metav1.CreateOptions{})
 		if err == nil {
-			created.Status = node.Status // which a create does not take everywhere
+			created.Status = node.Status // Some API servers ignore the status on create.
 			_, err = c.clientset.CoreV1().Nodes().UpdateStatus(ctx, created, metav1.UpdateOptions{})
 		}
 		if err != nil && !apierrors.IsAlreadyExists(err) && !apierrors.IsConflict(err) {

@@ -18,7 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// start runs controllers for a test, and makes sure that they end with it.
+// startControllers runs controllers until the test ends.
 func startScheduledJob(t *testing.T, config *rest.Config, run func(context.Context,
 	*rest.Config) error) kubernetes.Interface {
 	t.Helper()
@@ -45,7 +45,7 @@ func startScheduledJob(t *testing.T, config *rest.Config, run func(context.Conte
 	return clientset
 }
 
-// await follows an object until it is as wanted.
+// waitFor watches the named object until condition is true.
 func waitFor[T any](
 	t *testing.T, startWatch func(context.Context, metav1.ListOptions) (watch.Interface, error), name string,
 	condition func(*T) bool,

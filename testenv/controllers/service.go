@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// sliceSize and endpointsSize are how many addresses Kubernetes puts into an endpoint slice and into an Endpoints
-	// object.
+	// maxEndpointsPerSlice and maxEndpointsAddresses are the Kubernetes limits on the addresses in an EndpointSlice and
+	// in an Endpoints object.
 	maxEndpointsPerSlice, maxEndpointsAddresses = 100, 1000
 
 	overCapacityAnnotation = "endpoints.kubernetes.io/over-capacity"
@@ -29,14 +29,14 @@ const (
 
 var serviceKind = corev1.SchemeGroupVersion.WithKind("Service")
 
-// backends are pods that serve a service on the same ports.
+// backendGroup is a set of pods that serve a Service on the same ports.
 type backendGroup struct {
 	ports []discoveryv1.EndpointPort
 	pods  []*corev1.Pod
 }
 
-// planService keeps a service's Endpoints and slices as its pods are. endpoints is nil if there are none, pods are all
-// of the namespace.
+// planService syncs the Endpoints and EndpointSlices of a Service with its pods. pods are all pods in the namespace,
+// and endpoints is nil if the object does not exist.
 func planService(
 	service *corev1.Service, pods []*corev1.Pod, endpoints *corev1.Endpoints,
 	currentSlices []*discoveryv1.EndpointSlice,
@@ -52,7 +52,7 @@ func planService(
 		p.add(updateStatus, after)
 	}
 	if len(service.Spec.Selector) == 0 || service.Spec.Type == corev1.ServiceTypeExternalName {
-		return p // whoever made it says where it leads
+		return p // The user manages the endpoints.
 	}
 	groups := groupBackends(service, pods)
 	after := newEndpoints(service, groups)
@@ -67,7 +67,7 @@ func planService(
 	return p
 }
 
-// planIngress gives an ingress an address.
+// planIngress assigns an address to an Ingress.
 func planIngress(ingress *networkingv1.Ingress) (p plan) {
 	if ingress.DeletionTimestamp == nil && len(ingress.Status.LoadBalancer.Ingress) == 0 {
 		after := ingress.DeepCopy()
@@ -78,7 +78,7 @@ func planIngress(ingress *networkingv1.Ingress) (p plan) {
 	return p
 }
 
-// balancerAddress is the address of a load balancer that is not there, from the range for benchmarks.
+// loadBalancerIP returns the address of a simulated load balancer, from the range reserved for benchmarks.
 func loadBalancerIP(uid types.UID) string {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(uid))
@@ -103,7 +103,7 @@ func groupBackends(service *corev1.Service, pods []*corev1.Pod) (groups []backen
 	return groups
 }
 
-// portsOf are the service's ports as the pod has them: a port by name may differ from pod to pod, or be missing.
+// portsOf resolves the ports of service for pod. A named port can differ between pods or be missing.
 func portsOf(service *corev1.Service, pod *corev1.Pod) (ports []discoveryv1.EndpointPort) {
 	for _, port := range service.Spec.Ports {
 		number := port.TargetPort.IntVal
@@ -175,7 +175,7 @@ func podReference(pod *corev1.Pod) *corev1.ObjectReference {
 	return &corev1.ObjectReference{Kind: "Pod", Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID}
 }
 
-// planSlices writes the slices that differ and deletes those too many. A service without pods has one that is empty.
+// planSlices creates, updates and deletes EndpointSlices to match groups. A Service without pods has one empty slice.
 func planSlices(p *plan, service *corev1.Service, groups []backendGroup, before []*discoveryv1.EndpointSlice) {
 	if len(groups) == 0 {
 		groups = []backendGroup{{}}

@@ -15,21 +15,21 @@ import (
 
 var statefulSetKind = appsv1.SchemeGroupVersion.WithKind("StatefulSet")
 
-// ordinals are a stateful set with its pods by their numbers.
+// statefulSetState is a StatefulSet with its pods, keyed by ordinal.
 type statefulSetState struct {
 	*appsv1.StatefulSet
 
 	pods map[int]*corev1.Pod
-	// first and end are the numbers that it should have.
+	// The desired ordinals are [startOrdinal, endOrdinal).
 	startOrdinal, endOrdinal int
-	// current is the revision that pods had before the update, update that of the template.
+	// currentRevision is the revision that pods had before the update. updateRevision is the revision of the template.
 	currentRevision, updateRevision *appsv1.ControllerRevision
-	// ready and available are the pods that are.
+	// ready and available hold the readiness and availability of each pod.
 	ready, available map[*corev1.Pod]bool
 }
 
-// planStatefulSet makes, updates and deletes pods by their numbers: one at a time, when those before it are available,
-// unless it is told to do so in parallel. hasClaim tells whether there is a volume claim of that name.
+// planStatefulSet creates, updates and deletes pods in ordinal order. Unless the pod management policy is Parallel,
+// each pod waits until its predecessors are available. hasClaim reports whether the named volume claim exists.
 func planStatefulSet(
 	set *appsv1.StatefulSet, owned, orphans []*corev1.Pod, revisions []*appsv1.ControllerRevision,
 	hasClaim func(string) bool, now time.Time,
@@ -121,7 +121,7 @@ func (s statefulSetState) syncPods(p *plan, hasClaim func(string) bool) {
 	}
 }
 
-// surplus are the numbers of pods that are too many, highest first.
+// surplusOrdinals returns the ordinals of pods outside the desired range, highest first.
 func (s statefulSetState) surplusOrdinals() (numbers []int) {
 	for i := range s.pods {
 		if i < s.startOrdinal || i >= s.endOrdinal {
@@ -132,7 +132,7 @@ func (s statefulSetState) surplusOrdinals() (numbers []int) {
 	return numbers
 }
 
-// partition is how many pods keep the revision that they have.
+// partition returns the number of pods that keep their current revision.
 func (s statefulSetState) partition() int {
 	if rolling := s.Spec.UpdateStrategy.RollingUpdate; rolling != nil {
 		return int(ptr.Deref(rolling.Partition, 0))
@@ -140,7 +140,7 @@ func (s statefulSetState) partition() int {
 	return 0
 }
 
-// make makes a pod with its claims.
+// createPod plans the creation of a pod and its volume claims.
 func (s statefulSetState) createPod(p *plan, ordinal int, hasClaim func(string) bool) {
 	revision, template := s.updateRevision, &s.Spec.Template
 	if before := templateOf(s.currentRevision); ordinal < s.startOrdinal+s.partition() && before != nil {

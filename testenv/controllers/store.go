@@ -9,42 +9,40 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// object is any Kubernetes object. Objects from a store are shared: whoever changes one copies it first.
+// object is any Kubernetes object. Objects from a store are shared and must be copied before they are modified.
 type object interface {
 	metav1.Object
 	runtime.Object
 }
 
-// key names an object among those of its kind.
+// key identifies an object within its kind.
 type key = types.NamespacedName
 
 func keyOf(o metav1.Object) key { return key{Namespace: o.GetNamespace(), Name: o.GetName()} }
 
-// store holds all objects of a kind: what the watch has told, and what was written since. It is the
-// cache.ReflectorStore that the watch fills.
+// store caches all objects of a kind: the state from the watch plus later writes. It implements cache.ReflectorStore.
 //
 // Invariants:
-//   - an object never goes back to an older version;
-//   - an object that the watch has seen leave does not come back because a write's answer arrives late;
-//   - an object that was deleted here counts as leaving from then on.
+//   - An object never reverts to an older version.
+//   - A late write response does not restore an object whose deletion the watch has reported.
+//   - An object that a controller has deleted has a deletion timestamp from then on.
 type store[T object] struct {
-	// changed is told each change once, outside the lock; before or after is nil when the object was not there or is
-	// gone.
+	// onChange is called once for each change, without the lock. before is nil for a new object, and after is nil for a
+	// deleted object.
 	onChange func(before, after T)
 
 	mu      sync.RWMutex
 	objects map[key]T
-	// groups are the objects by owner and by namespace.
+	// index holds the objects by owner and by namespace.
 	index map[indexKey]map[key]T
-	// leaving are objects that were deleted here; the watch has not told so yet.
+	// pendingDeletes holds the objects that a controller has deleted, until the watch reports the deletion.
 	pendingDeletes map[types.UID]bool
-	// told is the newest version that the watch has told.
+	// watchVersion is the newest resource version received from the watch.
 	watchVersion uint64
 	synced       chan struct{}
 }
 
-// group names objects with something in common: all of a namespace, those that one controller owns, or those of a
-// namespace that none owns.
+// indexKey selects all objects in a namespace, the objects of one owner, or the orphans in a namespace.
 type indexKey struct {
 	namespace string
 	owner     types.UID
@@ -66,13 +64,13 @@ func indexKeysOf(o metav1.Object) [2]indexKey {
 	return [2]indexKey{byNamespace, {namespace: o.GetNamespace(), orphans: true}}
 }
 
-// version orders the states of all objects of a kind; 0 means that it is not known.
+// versionOf returns the resource version of o as a number that is ordered within the kind, or 0 if it is unknown.
 func versionOf(o metav1.Object) uint64 {
 	v, _ := strconv.ParseUint(o.GetResourceVersion(), 10, 64)
 	return v
 }
 
-// get returns nil if there is no such object.
+// get returns the object with key k, or nil if it does not exist.
 func (s *store[T]) get(k key) T {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -87,7 +85,7 @@ func (s *store[T]) all() []T {
 
 func (s *store[T]) inNamespace(namespace string) []T { return s.list(indexKey{namespace: namespace}) }
 
-// ownedBy returns what the object controls, and what nobody in its namespace does.
+// ownedAndOrphans returns the objects that owner controls, and the objects in its namespace that have no controller.
 func (s *store[T]) ownedAndOrphans(owner metav1.Object) (owned, orphans []T) {
 	return s.list(indexKey{owner: owner.GetUID()}), s.list(indexKey{namespace: owner.GetNamespace(), orphans: true})
 }
@@ -106,7 +104,7 @@ func values[T any](objects map[key]T) []T {
 	return list
 }
 
-// wrote takes the answer to a write. What the watch has told already is not news.
+// recordWrite stores the response to a write, unless the watch has already reached that version.
 func (s *store[T]) recordWrite(o T) {
 	s.mu.Lock()
 	if versionOf(o) <= s.watchVersion {
@@ -116,7 +114,7 @@ func (s *store[T]) recordWrite(o T) {
 	s.putAndNotify(o)
 }
 
-// deleted takes note that an object was deleted here.
+// recordDelete marks an object that a controller has deleted.
 func (s *store[T]) recordDelete(k key, uid types.UID) {
 	s.mu.Lock()
 	o, exists := s.objects[k]
@@ -128,7 +126,7 @@ func (s *store[T]) recordDelete(k key, uid types.UID) {
 	s.putAndNotify(o)
 }
 
-// putAndTell is called with the lock and gives it back.
+// putAndNotify stores o and calls onChange. The caller must hold s.mu, and putAndNotify releases it.
 func (s *store[T]) putAndNotify(o T) {
 	k := keyOf(o)
 	before, exists := s.objects[k]
@@ -175,10 +173,10 @@ func (s *store[T]) remove(k key) {
 	}
 }
 
-// Add takes an object from the watch.
+// Add stores a new object from the watch.
 func (s *store[T]) Add(o any) error { return s.Update(o) }
 
-// Update takes an object's new state from the watch.
+// Update stores the new state of an object from the watch.
 func (s *store[T]) Update(o any) error {
 	after := o.(T)
 	s.mu.Lock()
@@ -186,13 +184,13 @@ func (s *store[T]) Update(o any) error {
 	before, exists := s.objects[keyOf(after)]
 	if exists && versionOf(before) == versionOf(after) && versionOf(after) > 0 {
 		s.mu.Unlock()
-		return nil // known from the write's answer
+		return nil // recordWrite already stored this version.
 	}
 	s.putAndNotify(after)
 	return nil
 }
 
-// Delete takes the end of an object from the watch.
+// Delete removes an object whose deletion the watch has reported.
 func (s *store[T]) Delete(o any) error {
 	last := o.(T)
 	k := keyOf(last)
@@ -202,7 +200,7 @@ func (s *store[T]) Delete(o any) error {
 	before, exists := s.objects[k]
 	if !exists || before.GetUID() != last.GetUID() {
 		s.mu.Unlock()
-		return nil // another one has its name already
+		return nil // The object is absent, or a new object has the same name.
 	}
 	s.remove(k)
 	s.mu.Unlock()
@@ -211,7 +209,7 @@ func (s *store[T]) Delete(o any) error {
 	return nil
 }
 
-// Replace takes a list from the watch: when it begins, and when it has missed something.
+// Replace stores a complete list, at startup and after the watch has missed events.
 func (s *store[T]) Replace(list []any, resourceVersion string) error {
 	listVersion, _ := strconv.ParseUint(resourceVersion, 10, 64)
 	listed := make(map[key]bool, len(list))
@@ -237,5 +235,5 @@ func (s *store[T]) Replace(list []any, resourceVersion string) error {
 	return nil
 }
 
-// Resync is part of cache.ReflectorStore; nothing is ever told twice.
+// Resync implements cache.ReflectorStore. It does nothing, because no change is reported twice.
 func (s *store[T]) Resync() error { return nil }

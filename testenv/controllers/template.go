@@ -15,8 +15,8 @@ import (
 	"k8s.io/utils/dump"
 )
 
-// templateHash is the pod-template-hash of a pod template, by the rule of Kubernetes' own controllers, so that replica
-// sets have the names that they have there.
+// templateHash returns the pod-template-hash of template. It uses the Kubernetes algorithm, so that ReplicaSets get the
+// same names as in a real cluster.
 func templateHash(template *corev1.PodTemplateSpec, collisions *int32) string {
 	hash := fnv.New32a()
 	_, _ = fmt.Fprint(hash, dump.ForHash(*template))
@@ -26,7 +26,7 @@ func templateHash(template *corev1.PodTemplateSpec, collisions *int32) string {
 	return rand.SafeEncodeString(fmt.Sprint(hash.Sum32()))
 }
 
-// sameTemplate tells whether two templates are equal but for the hash.
+// isSameTemplate reports whether two templates are equal, ignoring the hash label.
 func isSameTemplate(a, b *corev1.PodTemplateSpec) bool {
 	a, b = a.DeepCopy(), b.DeepCopy()
 	delete(a.Labels, appsv1.DefaultDeploymentUniqueLabelKey)
@@ -34,7 +34,7 @@ func isSameTemplate(a, b *corev1.PodTemplateSpec) bool {
 	return equality.Semantic.DeepEqual(a, b)
 }
 
-// podOf makes a pod of its owner's template; the API server completes the name.
+// newPodFromTemplate returns a pod that owner controls. The API server generates the pod's name.
 func newPodFromTemplate(owner metav1.Object, kind schema.GroupVersionKind,
 	template *corev1.PodTemplateSpec) *corev1.Pod {
 	return &corev1.Pod{

@@ -5,7 +5,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// planClaim gives a volume claim a volume.
+// planClaim provisions a volume for a claim and binds the claim to it.
 func planClaim(c *corev1.PersistentVolumeClaim) (p plan) {
 	if c.DeletionTimestamp != nil || c.Status.Phase == corev1.ClaimBound {
 		return p
@@ -36,7 +36,7 @@ func planClaim(c *corev1.PersistentVolumeClaim) (p plan) {
 	return p
 }
 
-// planVolume says that a volume has its claim, and deletes it when that has gone.
+// planVolume marks a provisioned volume as bound, and deletes it after its claim is deleted.
 func planVolume(v *corev1.PersistentVolume, claim *corev1.PersistentVolumeClaim) (p plan) {
 	managed := v.Spec.HostPath != nil && v.Spec.HostPath.Path == "/none/"+v.Name
 	switch {

@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// pods are the names, images and phases of all pods, in order.
+// describePods returns the name, image and phase of each pod, sorted.
 func describePods(w *fixture) (lines []string) {
 	for _, pod := range w.pods.all() {
 		lines = append(lines, fmt.Sprintf("%s %s %s", pod.Name, pod.Spec.Containers[0].Image, pod.Status.Phase))

@@ -19,18 +19,18 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 )
 
-// world is a cluster without an API server, a goroutine or a clock: plans are made and carried out one after another,
-// in rounds, on the stores themselves.
+// fixture is a cluster without an API server, goroutines or a real clock. It computes plans in rounds and applies them
+// sequentially to the stores.
 type fixture struct {
 	*cluster
 
 	t   *testing.T
 	now time.Time
-	// last is the newest version and the newest uid.
+	// lastID is the counter for resource versions and UIDs.
 	lastID int
-	// each is called after each round.
+	// afterRound is called after each round.
 	afterRound func()
-	// log has the changes of the last settle.
+	// log holds the changes of the last call to converge.
 	log []string
 }
 
@@ -64,7 +64,7 @@ func newFixture(t *testing.T) *fixture {
 	return w
 }
 
-// serve writes a kind's objects as an API server does, in so far as controllers see it.
+// stubWrites replaces the write functions of k with a minimal simulation of an API server.
 func stubWrites[T object](w *fixture, k *informer[T]) {
 	k.writeFuncs = map[verb]func(context.Context, T) (T, error){
 		create: func(_ context.Context, o T) (T, error) {
@@ -122,7 +122,7 @@ func specOf(o object) string {
 	return string(fields.Spec)
 }
 
-// put creates an object, or updates it if it is there.
+// put creates or updates an object.
 func (w *fixture) put(o object) {
 	w.t.Helper()
 	err := w.write(context.Background(), change{create, o})
@@ -134,8 +134,7 @@ func (w *fixture) put(o object) {
 	}
 }
 
-// settle lets everybody act until nobody wants to any more, but those who wait for a time. It returns after how long
-// the first of them does, 0 if none.
+// converge runs rounds until no plan has changes. It returns the shortest requeue delay, or 0 if there is none.
 func (w *fixture) converge() (next time.Duration) {
 	w.t.Helper()
 	w.log = nil
@@ -162,7 +161,7 @@ func (w *fixture) converge() (next time.Duration) {
 	return 0
 }
 
-// round makes one plan for each object, all from the same state.
+// planRound computes one plan for each object, all from the same state.
 func (w *fixture) planRound() (plans []plan) {
 	plans = append(plans, plansOf(w, w.deployments, "Deployment")...)
 	plans = append(plans, plansOf(w, w.replicaSets, "ReplicaSet")...)
@@ -187,7 +186,7 @@ func plansOf[T object](w *fixture, k *informer[T], name string) (plans []plan) {
 	return plans
 }
 
-// wait lets time pass, and everybody act.
+// advance moves the clock forward by d and converges.
 func (w *fixture) advance(d time.Duration) {
 	w.t.Helper()
 	w.now = w.now.Add(d)
