@@ -45,11 +45,11 @@ func TestAccountsFollowTheConfiguration(t *testing.T) {
 		s.deploys(ctx, "vaulted", 1, "one")
 		t.Logf("deployed after %s", time.Since(began).Round(time.Millisecond))
 	})
-	t.Run("its credentials are rotated in Vault and deploys go on", s.rotated)
-	t.Run("its filters change while it is linked", func(t *testing.T) { s.filtered(t, file, vaulted) })
-	t.Run("its credentials are those of another cluster while it is linked, and its own again",
+	t.Run("deploys continue after credentials are rotated in Vault", s.rotated)
+	t.Run("filters change while the account is connected", func(t *testing.T) { s.filtered(t, file, vaulted) })
+	t.Run("credentials switch to another cluster and back",
 		func(t *testing.T) { s.moved(t, "vaulted") })
-	t.Run("a broken file leaves in force what was, and says so", func(t *testing.T) {
+	t.Run("an invalid file is reported and the previous config stays", func(t *testing.T) {
 		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, os.WriteFile(s.Agents[0].Config, []byte("kubernetes: {accounts: [{name: demo, kubeconfgFile: x"),
 			0o600))
@@ -67,9 +67,9 @@ func TestAccountsFollowTheConfiguration(t *testing.T) {
 		must.NoError(t, s.listed(ctx, "demo", true))
 		s.write(file, vaulted)
 	})
-	t.Run("defaults of the bridge reach an agent that is connected, and interrupt nothing but what they are about",
+	t.Run("bridge defaults reach a connected agent and restart only affected watches",
 		s.defaults)
-	t.Run("an agent that ends takes no account with it", func(t *testing.T) {
+	t.Run("accounts remain after their agent exits", func(t *testing.T) {
 		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, s.Stop(ctx, "agent", 0, false))
 		// What the bridge does with a goodbye it has done when it shows the account as not connected.
@@ -84,7 +84,7 @@ func TestAccountsFollowTheConfiguration(t *testing.T) {
 		must.NoError(t, s.Start(ctx, "agent", 0))
 		s.deploys(ctx, "vaulted", 1, "four")
 	})
-	t.Run("a removed entry takes the account out", func(t *testing.T) {
+	t.Run("removing an entry removes the account", func(t *testing.T) {
 		ctx := must.Context(t, 2*time.Minute)
 		began := time.Now()
 		s.write(file)
@@ -92,8 +92,8 @@ func TestAccountsFollowTheConfiguration(t *testing.T) {
 		t.Logf("out of Clouddriver's list after %s", time.Since(began).Round(time.Millisecond))
 		must.NoError(t, s.listed(ctx, "demo", true))
 	})
-	t.Run("the name of another cluster is refused, and both ends say so", s.anotherCluster)
-	t.Run("the cleanup of a Clouddriver that starts without its bridge leaves all rows",
+	t.Run("another cluster's account name is rejected and reported", s.anotherCluster)
+	t.Run("cleanup keeps all rows when Clouddriver starts without its bridge",
 		func(t *testing.T) { s.cleanupWithoutBridge(t, s.watchDeletions()) })
 }
 
@@ -113,7 +113,7 @@ func (s *site) defaults(t *testing.T) {
 		}
 		return nil
 	}))
-	t.Logf("an agent has other limits %s after the bridge's file was changed",
+	t.Logf("the agent applied new limits %s after the bridge config changed",
 		time.Since(began).Round(time.Millisecond))
 	s.deploys(ctx, "vaulted", 1, "limited")
 	for watch, n := range s.relists(ctx) {

@@ -37,7 +37,7 @@ func TestSeveralClouddriversHaveTheSameAccounts(t *testing.T) {
 	db := s.watchDeletions()
 	file := s.accounts()[0]
 
-	t.Run("an account that is added, or removed, is so in each of them, and stays so", func(t *testing.T) {
+	t.Run("every replica sees an added or removed account", func(t *testing.T) {
 		ctx := must.Context(t, 3*time.Minute)
 		began := time.Now()
 		s.write(file, named(file, "late"))
@@ -46,10 +46,10 @@ func TestSeveralClouddriversHaveTheSameAccounts(t *testing.T) {
 		s.write(file)
 		must.NoError(t, s.everywhere(ctx, t, began, "late", false))
 	})
-	t.Run("the cleanup beside a bridge that has not heard of an account yet leaves its rows",
+	t.Run("cleanup keeps rows of an account that its bridge has not loaded yet",
 		func(t *testing.T) { s.cleanupsWhileAccountsCome(t, db, file) })
-	t.Run("a rollout under ten deploys a second loses none", s.rollout)
-	t.Run("the cleanup of a Clouddriver that starts without its bridge leaves all rows",
+	t.Run("a rolling update under load loses no deploy", s.rollout)
+	t.Run("cleanup keeps all rows when Clouddriver starts without its bridge",
 		func(t *testing.T) { s.cleanupWithoutBridge(t, db) })
 }
 

@@ -28,11 +28,11 @@ func TestChangesHaveAtMostOneEffect(t *testing.T) {
 		{"the stream is cut after it was sent, before its effect", cutBeforeEffect},
 		{"the stream is cut after its effect, before its result", cutBeforeResult},
 		{"a scale whose result is late is not applied again", scaleOnce},
-		{"the caller goes away", callerGone},
+		{"the caller cancels", callerGone},
 		{"the deadline passes", deadline},
 		{"one API server hangs", hangingServer},
-		{"the agent is away: Clouddriver is told that nothing began, and retries", retriedWhenAbsent},
-		{"the agent is killed after the effect: Clouddriver is told what to look at, and does not retry", agentKilled},
+		{"Clouddriver retries while the agent is disconnected", retriedWhenAbsent},
+		{"Clouddriver does not retry when the agent is killed after the effect", agentKilled},
 		{"the bridge is killed in the middle", bridgeKilled},
 	} {
 		if !t.Run(c.name, func(t *testing.T) {
@@ -56,7 +56,7 @@ func (w *world) once(t *testing.T, prefix string, r result) {
 		t.Error(r)
 	}
 	if n := w.count(t, prefix); n != 1 {
-		t.Errorf("%d were made", n)
+		t.Errorf("%d resources were created", n)
 	}
 }
 
@@ -161,7 +161,7 @@ func callerGone(t *testing.T, w *world) {
 		t.Errorf("%v", row)
 	}
 	if n := w.count(t, "caller-gone"); n != 0 {
-		t.Errorf("%d were made", n)
+		t.Errorf("%d resources were created", n)
 	}
 }
 
@@ -270,7 +270,7 @@ func retriedWhenAbsent(t *testing.T, w *world) {
 	}))
 	if n := w.tries(t, "absent"); n != 3 || !strings.Contains(text, "nothing was changed") ||
 		w.serviceAccounts(t, "absent") != 0 {
-		t.Errorf("what did not begin was tried %d times, 3 are configured: %s", n, text)
+		t.Errorf("an unstarted operation had %d attempts, want 3: %s", n, text)
 	}
 }
 
@@ -306,7 +306,7 @@ func agentKilled(t *testing.T, w *world) {
 	}
 	tries := w.tries(t, "unknown") - unknownBefore
 	if n := w.serviceAccounts(t, "mid-effect"); n != 1 || tries != 1 {
-		t.Errorf("what may have had its effect was tried %d times, and %d were made", tries, n)
+		t.Errorf("unknown outcome: got %d attempts and %d resources, want 1 of each", tries, n)
 	}
 }
 
@@ -330,7 +330,7 @@ func bridgeKilled(t *testing.T, w *world) {
 		return nil
 	}))
 	if n := w.count(t, "bridge-killed"); n != 1 {
-		t.Errorf("%d were made", n)
+		t.Errorf("%d resources were created", n)
 	}
 	// It stays on record as what nobody saw end.
 	w.history(t, &adminv1.ListOperationsRequest{Verb: "create", Limit: 1}, "running")

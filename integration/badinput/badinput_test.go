@@ -46,7 +46,7 @@ func says(t *testing.T, parts []string, name string, arguments ...string) {
 	cancel()
 	_ = command.Wait() // it was told to end
 	if err != nil {
-		t.Errorf("%v\nit said:\n%s", err, said)
+		t.Errorf("%v\noutput:\n%s", err, said)
 	}
 }
 

@@ -83,14 +83,14 @@ func TestBridgeRefusesAConfigurationThatItCannotUse(t *testing.T) {
 		want(t, string(out), "keyFile", owned, "is not readable by user 65534",
 			"securityContext.fsGroup")
 	})
-	t.Run("a rule for identities that makes no sense", func(t *testing.T) {
+	t.Run("invalid identity rules", func(t *testing.T) {
 		text := ends(t, bridge,
 			"--config", write(t, strings.Replace(base, "agents: {",
 				"agents: {serviceAccounts: [{issuer: \"https://i\", subjects: [x], accounts: [a]}], certificates: [{accounts: [a], subject: [\"(\"]}], ", 1)))
 		want(t, text, "agents.serviceAccounts[0]: audience: required setting is missing",
 			"agents.certificates[0]: subject: \"(\" is not a valid regular expression")
 	})
-	t.Run("given certificates that are half there", func(t *testing.T) {
+	t.Run("certificate without a key", func(t *testing.T) {
 		text := ends(t, bridge,
 			"--config", write(t, strings.Replace(base, "agents: {", "agents: {tls: {certFile: /nowhere/tls.crt}, ", 1)))
 		want(t, text, "agents.tls.certFile and agents.tls.keyFile: must be set together",
@@ -99,7 +99,7 @@ func TestBridgeRefusesAConfigurationThatItCannotUse(t *testing.T) {
 	t.Run("unknown key", func(t *testing.T) {
 		want(t, ends(t, bridge, "--config", write(t, base+"databse: {}\n")), "config.yml:7", "databse", "database")
 	})
-	t.Run("plugin endpoint that is not loopback", func(t *testing.T) {
+	t.Run("negative duration", func(t *testing.T) {
 		text := ends(t, bridge, "--config", write(t, base+"operations: {absentWait: -3s}\n"))
 		want(t, text, "operations.absentWait", "-3s")
 	})

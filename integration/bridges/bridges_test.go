@@ -33,7 +33,7 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 		Namespace: "shop-afar"}
 	must.NoError(t, s.MakeNamespace(t.Context()))
 
-	t.Run("a deploy is done and shows in the cached views", func(t *testing.T) {
+	t.Run("a deploy succeeds and appears in the cached views", func(t *testing.T) {
 		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, onlyAt(ctx, env, s.Account, 1))
 		took, err := s.Deploy(ctx, s.Manifests(2, "one")...)
@@ -59,7 +59,7 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 		_, _, err = s.AwaitViews(ctx, scenario.Running(1))
 		must.NoError(t, err)
 	})
-	t.Run("an agent whose bridge is told to stop goes to the bridge that it is told", func(t *testing.T) {
+	t.Run("a stopping bridge redirects its agent", func(t *testing.T) {
 		ctx := must.Context(t, 3*time.Minute)
 		must.NoError(t, onlyAt(ctx, env, s.Account, 1))
 		// It is configured with this bridge alone, which stays away.
@@ -71,7 +71,7 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 		must.NoError(t, env.Start(ctx, "bridge", 1))
 		must.NoError(t, onlyAt(ctx, env, s.Account, 0))
 	})
-	t.Run("another certificate authority takes the place of the bridges' own",
+	t.Run("the CA is rotated",
 		func(t *testing.T) { otherAuthority(t, env, s) })
 }
 
@@ -115,7 +115,7 @@ func otherAuthority(t *testing.T, env *testenv.Env, s *scenario.Story) {
 	must.NoError(t, env.Restart(ctx, "agent", 1, false))
 	deploys(1)
 	if now := do(""); now.GetPin() != made.GetNextPin() || len(now.GetFormerPins()) != 1 {
-		t.Errorf("in use is %s, want %s; former are %s", now.GetPin(), made.GetNextPin(), now.GetFormerPins())
+		t.Errorf("active pin is %s, want %s; previous pins: %s", now.GetPin(), made.GetNextPin(), now.GetFormerPins())
 	}
 }
 

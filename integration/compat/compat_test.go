@@ -211,7 +211,7 @@ func (i *install) told(cli string) {
 	for _, part := range []string{"the configuration is valid for this version\n", "2 bridges are running version",
 		"2 agents are running version", "supported by this version"} {
 		if err != nil || !strings.Contains(string(out), part) {
-			i.t.Errorf("it ends with %v, and does not say %q", err, part)
+			i.t.Errorf("got error %v, want success and %q", err, part)
 		}
 	}
 }
@@ -258,7 +258,7 @@ func (i *install) once(ctx context.Context, run string, told map[string]bool) {
 			done++
 		}
 		if count[name] > 1 || told[name] && count[name] == 0 {
-			i.t.Errorf("%s was made %d times, and its caller was told %t", name, count[name], told[name])
+			i.t.Errorf("%s was created %d times; reported success: %t", name, count[name], told[name])
 		}
 	}
 	i.t.Logf("%d of %d operations were done meanwhile", done, len(told))
