@@ -16,22 +16,22 @@ import (
 )
 
 // ghost is a row of a caching agent that nobody has. When it goes, the cleanup has been there.
-const ghost = "kubernetes.v2:infrastructure:pod:ghost:nowhere:ghost"
+const orphanRowID = "kubernetes.v2:infrastructure:pod:ghost:nowhere:ghost"
 
 // cleanupEnabled gives Clouddriver its cleanup of rows whose caching agent it does not know.
-func cleanupEnabled(config map[string]any) {
+func enableCleanup(config map[string]any) {
 	config["sql"].(map[string]any)["unknown-agent-cleanup-agent"] = map[string]any{"enabled": true}
 }
 
 // cleanAgain takes the cleanup's lock out, so that it need not wait two minutes until it comes again. Before its first
 // run there is none.
-func cleanAgain(ctx context.Context, db *sql.DB) error {
+func triggerCleanup(ctx context.Context, db *sql.DB) error {
 	_, err := db.ExecContext(ctx, "DELETE FROM cats_agent_locks WHERE agent_name LIKE '%UnknownAgentCleanup%'")
 	return err
 }
 
 // watchDeletions has the database write down what is deleted from the cache's tables, and by whom.
-func (s *site) watchDeletions() *sql.DB {
+func (s *fixture) recordDeletions() *sql.DB {
 	s.t.Helper()
 	db, err := sql.Open("mysql", s.MySQL.DSN)
 	must.NoError(s.t, err)
@@ -48,7 +48,7 @@ func (s *site) watchDeletions() *sql.DB {
 }
 
 // deletedByClouddriver fails the test if Clouddriver deleted anything but the ghost's row.
-func deletedByClouddriver(ctx context.Context, t *testing.T, db *sql.DB) {
+func expectOnlyOrphanDeleted(ctx context.Context, t *testing.T, db *sql.DB) {
 	t.Helper()
 	found, err := db.QueryContext(ctx,
 		"SELECT cache, agent, COUNT(*) FROM deletions WHERE who LIKE 'clouddriver@%' AND agent NOT LIKE 'ghost/%' GROUP BY cache, agent")
@@ -65,40 +65,40 @@ func deletedByClouddriver(ctx context.Context, t *testing.T, db *sql.DB) {
 
 // cleanupWithoutBridge starts the first Clouddriver without a bridge, and without an agent, that could heal what is
 // deleted.
-func (s *site) cleanupWithoutBridge(t *testing.T, db *sql.DB) {
+func (s *fixture) testCleanupWithoutBridge(t *testing.T, db *sql.DB) {
 	ctx := must.Context(t, 5*time.Minute)
 	for n := range s.Agents {
 		must.NoError(t, s.Stop(ctx, "agent", n, false))
 	}
 	for n, b := range s.Bridges {
-		if alive(b.PID) {
+		if isRunning(b.PID) {
 			must.NoError(t, s.Stop(ctx, "bridge", n, true))
 		}
 	}
-	if alive(s.Clouddriver.PID) {
+	if isRunning(s.Clouddriver.PID) {
 		must.NoError(t, s.Stop(ctx, "clouddriver", 0, false))
 	}
 	_, err := db.ExecContext(ctx,
 		"INSERT INTO cats_v1_pod (id, agent, application, body_hash, body, last_updated) VALUES (?, 'ghost/KubernetesCoreCachingAgent[1/1]', 'ghost', 'x', '{}', ?)",
-		ghost, time.Now().Add(-time.Hour).UnixMilli())
+		orphanRowID, time.Now().Add(-time.Hour).UnixMilli())
 	must.NoError(t, err)
-	before := rows(ctx, t, db)
+	before := countRows(ctx, t, db)
 	if before["cats_v1_deployment"] < 1 {
 		t.Fatalf("rows before: %v", before)
 	}
-	said := len(logOf(t, s.Clouddriver.Log))
+	logOffset := len(readLog(t, s.Clouddriver.Log))
 	must.NoError(t, s.Start(ctx, "clouddriver", 0))
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		if strings.Contains(logOf(t, s.Clouddriver.Log)[said:],
+		if strings.Contains(readLog(t, s.Clouddriver.Log)[logOffset:],
 			"postponing the cleanup of unknown caching agents' rows") {
 			return nil
 		}
-		if err := cleanAgain(ctx, db); err != nil {
+		if err := triggerCleanup(ctx, db); err != nil {
 			return err
 		}
 		return fmt.Errorf("the cleanup has not come yet")
 	}))
-	same(t, "while the bridge is away", before, rows(ctx, t, db))
+	expectNoRowsLost(t, "while the bridge is away", before, countRows(ctx, t, db))
 	names, err := s.REST().Accounts(ctx)
 	must.NoError(t, err)
 	if len(names) == 0 {
@@ -106,30 +106,30 @@ func (s *site) cleanupWithoutBridge(t *testing.T, db *sql.DB) {
 	}
 
 	must.NoError(t, s.Start(ctx, "bridge", 0))
-	began := time.Now()
+	start := time.Now()
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		var n int
 		if err := db.QueryRowContext(ctx, "SELECT COUNT(*) FROM cats_v1_pod WHERE id = ?",
-			ghost).Scan(&n); err != nil || n == 0 {
+			orphanRowID).Scan(&n); err != nil || n == 0 {
 			return err
 		}
-		if err := cleanAgain(ctx, db); err != nil {
+		if err := triggerCleanup(ctx, db); err != nil {
 			return err
 		}
 		return fmt.Errorf("the ghost is still there")
 	}))
-	t.Logf("the cleanup came %s after the bridge", time.Since(began).Round(time.Second))
+	t.Logf("the cleanup came %s after the bridge", time.Since(start).Round(time.Second))
 	before["cats_v1_pod"]--
-	same(t, "after the cleanup", before, rows(ctx, t, db))
-	deletedByClouddriver(ctx, t, db)
+	expectNoRowsLost(t, "after the cleanup", before, countRows(ctx, t, db))
+	expectOnlyOrphanDeleted(ctx, t, db)
 }
 
-func alive(pid int) bool {
+func isRunning(pid int) bool {
 	_, err := os.Stat(fmt.Sprintf("/proc/%d", pid))
 	return err == nil
 }
 
-func logOf(t *testing.T, file string) string {
+func readLog(t *testing.T, file string) string {
 	t.Helper()
 	content, err := os.ReadFile(file)
 	must.NoError(t, err)
@@ -137,7 +137,7 @@ func logOf(t *testing.T, file string) string {
 }
 
 // rows counts the rows of every cache table that has any.
-func rows(ctx context.Context, t *testing.T, db *sql.DB) map[string]int {
+func countRows(ctx context.Context, t *testing.T, db *sql.DB) map[string]int {
 	t.Helper()
 	counts := map[string]int{}
 	for name := range cacheTables(ctx, t, db) {
@@ -167,7 +167,7 @@ func cacheTables(ctx context.Context, t *testing.T, db *sql.DB) map[string]strin
 	return tables
 }
 
-func same(t *testing.T, when string, want, got map[string]int) {
+func expectNoRowsLost(t *testing.T, when string, want, got map[string]int) {
 	t.Helper()
 	for table, n := range want {
 		if got[table] < n {

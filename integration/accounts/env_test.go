@@ -23,7 +23,7 @@ import (
 )
 
 // site is an environment whose first agent's configuration the tests change while it runs.
-type site struct {
+type fixture struct {
 	*testenv.Env
 
 	t      *testing.T
@@ -31,9 +31,9 @@ type site struct {
 }
 
 // up brings everything up, and gives all agents tokens for every account.
-func up(t *testing.T, options testenv.Options) *site {
+func newFixture(t *testing.T, options testenv.Options) *fixture {
 	t.Helper()
-	s := &site{t: t, Env: testenv.UpForTest(t, options)}
+	s := &fixture{t: t, Env: testenv.UpForTest(t, options)}
 	ctx := must.Context(t, time.Minute)
 	client, err := s.Bridges[0].AdminClient()
 	must.NoError(t, err)
@@ -57,10 +57,12 @@ func up(t *testing.T, options testenv.Options) *site {
 	return s
 }
 
-func (s *site) accounts() []any { return s.config["kubernetes"].(map[string]any)["accounts"].([]any) }
+func (s *fixture) accounts() []any {
+	return s.config["kubernetes"].(map[string]any)["accounts"].([]any)
+}
 
 // write gives the first agent these accounts.
-func (s *site) write(accounts ...any) {
+func (s *fixture) writeAccounts(accounts ...any) {
 	s.t.Helper()
 	s.config["kubernetes"].(map[string]any)["accounts"] = accounts
 	must.NoError(s.t, writeConfig(s.Agents[0].Config, s.config))
@@ -87,32 +89,32 @@ func writeConfig(file string, config map[string]any) error {
 }
 
 // putKubeconfigOf makes a service account in a cluster and puts its kubeconfig into Vault, as the given version.
-func (s *site) putKubeconfigOf(cluster int, user string) (version any) {
+func (s *fixture) storeKubeconfig(cluster int, user string) (version any) {
 	s.t.Helper()
 	content, err := testenv.ServiceAccountKubeconfig(s.t.Context(), s.Clusters[cluster].Kubeconfig, user)
 	must.NoError(s.t, err)
 	if _, err := clientcmd.Load(content); err != nil {
 		s.t.Fatal(err)
 	}
-	answer, err := s.Vault.Call(s.t.Context(), http.MethodPost, "secret/data/clusters/second",
+	response, err := s.Vault.Call(s.t.Context(), http.MethodPost, "secret/data/clusters/second",
 		map[string]any{"data": map[string]any{"kubeconfig": string(content)}})
 	must.NoError(s.t, err)
-	data, _ := answer["data"].(map[string]any)
+	data, _ := response["data"].(map[string]any)
 	return data["version"]
 }
 
 // kubeconfigInVault reads it back.
-func (s *site) kubeconfigInVault() []byte {
+func (s *fixture) kubeconfigInVault() []byte {
 	s.t.Helper()
-	answer, err := s.Vault.Call(s.t.Context(), http.MethodGet, "secret/data/clusters/second", nil)
+	response, err := s.Vault.Call(s.t.Context(), http.MethodGet, "secret/data/clusters/second", nil)
 	must.NoError(s.t, err)
-	data, _ := answer["data"].(map[string]any)
+	data, _ := response["data"].(map[string]any)
 	data, _ = data["data"].(map[string]any)
 	text, _ := data["kubeconfig"].(string)
 	return []byte(text)
 }
 
-func (s *site) listed(ctx context.Context, account string, want bool) error {
+func (s *fixture) awaitListed(ctx context.Context, account string, want bool) error {
 	return testenv.Wait(ctx, func(ctx context.Context) error {
 		names, err := s.REST().Accounts(ctx)
 		if err == nil && slices.Contains(names, account) != want {
@@ -123,25 +125,25 @@ func (s *site) listed(ctx context.Context, account string, want bool) error {
 }
 
 // state waits for nothing: it is an error unless the bridge shows the account in a state that fits.
-func (s *site) state(ctx context.Context, account string, fits func(string) bool) error {
+func (s *fixture) checkState(ctx context.Context, account string, matches func(string) bool) error {
 	client, err := s.Bridges[0].AdminClient()
 	if err != nil {
 		return err
 	}
-	answer, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+	response, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
 	if err != nil {
 		return err
 	}
-	for _, a := range answer.Msg.GetAccounts() {
-		if a.GetName() == account && fits(a.GetState()) {
+	for _, a := range response.Msg.GetAccounts() {
+		if a.GetName() == account && matches(a.GetState()) {
 			return nil
 		}
 	}
-	return fmt.Errorf("account %s: %v", account, answer.Msg.GetAccounts())
+	return fmt.Errorf("account %s: %v", account, response.Msg.GetAccounts())
 }
 
 // ask asks an agent's admin endpoint.
-func (s *site) ask(ctx context.Context, agent int, path string, answer any) error {
+func (s *fixture) getFromAgent(ctx context.Context, agent int, path string, response any) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.Agents[agent].Admin+path, nil)
 	if err != nil {
 		return err
@@ -155,24 +157,24 @@ func (s *site) ask(ctx context.Context, agent int, path string, answer any) erro
 	if err != nil {
 		return err
 	}
-	return json.Unmarshal(body, answer)
+	return json.Unmarshal(body, response)
 }
 
 // watch is what an agent shows of one.
-type watch struct {
+type watchStatus struct {
 	Kind    string
 	Relists int
 }
 
 // watches are the first agent's, by account and state.
-func (s *site) watches(ctx context.Context) (all map[string]map[string][]watch) {
+func (s *fixture) watches(ctx context.Context) (all map[string]map[string][]watchStatus) {
 	s.t.Helper()
-	must.NoError(s.t, s.ask(ctx, 0, "/watches", &all))
+	must.NoError(s.t, s.getFromAgent(ctx, 0, "/watches", &all))
 	return all
 }
 
 // relists counts how often each of the first agent's watches was listed anew, by "account kind".
-func (s *site) relists(ctx context.Context) map[string]int {
+func (s *fixture) relistCounts(ctx context.Context) map[string]int {
 	s.t.Helper()
 	counts := map[string]int{}
 	for account, states := range s.watches(ctx) {
@@ -185,7 +187,7 @@ func (s *site) relists(ctx context.Context) map[string]int {
 	return counts
 }
 
-func (s *site) story(ctx context.Context, account string) (*scenario.Story, error) {
+func (s *fixture) application(ctx context.Context, account string) (*scenario.Application, error) {
 	cluster := 0
 	if account != s.Clusters[0].Account {
 		cluster = 1
@@ -194,26 +196,26 @@ func (s *site) story(ctx context.Context, account string) (*scenario.Story, erro
 	if err != nil {
 		return nil, err
 	}
-	told := &scenario.Story{REST: s.REST(), Kube: kube, Account: account, App: "accounts", Namespace: "accounts-" +
+	app := &scenario.Application{REST: s.REST(), Kube: kube, Account: account, App: "accounts", Namespace: "accounts-" +
 		account}
-	return told, told.MakeNamespace(ctx)
+	return app, app.EnsureNamespace(ctx)
 }
 
-func (s *site) deploy(ctx context.Context, account string, replicas int, setting string) error {
-	told, err := s.story(ctx, account)
+func (s *fixture) deploy(ctx context.Context, account string, replicas int, setting string) error {
+	app, err := s.application(ctx, account)
 	if err != nil {
 		return err
 	}
-	_, err = told.Deploy(ctx, told.Manifests(replicas, setting)...)
+	_, err = app.Deploy(ctx, app.Manifests(replicas, setting)...)
 	return err
 }
 
 // deploys deploys and waits until the cached views show it.
-func (s *site) deploys(ctx context.Context, account string, replicas int, setting string) {
+func (s *fixture) deployAndWait(ctx context.Context, account string, replicas int, setting string) {
 	s.t.Helper()
 	must.NoError(s.t, s.deploy(ctx, account, replicas, setting))
-	told, err := s.story(ctx, account)
+	app, err := s.application(ctx, account)
 	must.NoError(s.t, err)
-	_, _, err = told.AwaitViews(ctx, scenario.Running(replicas))
+	_, _, err = app.AwaitViews(ctx, scenario.Running(replicas))
 	must.NoError(s.t, err)
 }

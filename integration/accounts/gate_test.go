@@ -16,7 +16,7 @@ import (
 
 func TestGate_ServesAgentAccounts(t *testing.T) {
 	t.Parallel()
-	s := up(t, testenv.Options{
+	s := newFixture(t, testenv.Options{
 		Cluster: testenv.EmbeddedCluster, WithoutKubectl: true, Gate: true,
 		Configure: func(config map[string]any) {
 			config["account"] = map[string]any{"storage.enabled": true, "storage.kubernetes.enabled": true}

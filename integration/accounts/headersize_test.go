@@ -53,8 +53,8 @@ func awaitHeaderFinding(t *testing.T, env *testenv.Env, level string, texts ...s
 			if finding.GetCheck() != "clouddriver-header-size" {
 				continue
 			}
-			lacks := func(text string) bool { return !strings.Contains(finding.GetText(), text) }
-			if finding.GetLevel() != level || slices.ContainsFunc(texts, lacks) {
+			isMissing := func(text string) bool { return !strings.Contains(finding.GetText(), text) }
+			if finding.GetLevel() != level || slices.ContainsFunc(texts, isMissing) {
 				return fmt.Errorf("got %v, want level %s with %q", finding, level, texts)
 			}
 			return nil

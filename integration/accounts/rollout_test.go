@@ -23,52 +23,52 @@ import (
 
 // rollout replaces a pod of Clouddriver and bridge by another one, as a Deployment does, while something is deployed
 // ten times a second: the new pod is in service once it is ready, then the old one is taken out and told to end.
-func (s *site) rollout(t *testing.T) {
+func (s *fixture) testRollingUpdate(t *testing.T) {
 	ctx := must.Context(t, 5*time.Minute)
 	const oldPod, newPod = 0, 2
 	// Until now the new pod was not there.
-	must.NoError(t, s.endPod(ctx, newPod))
-	service := newFront(t)
-	service.join(s.Clouddrivers[oldPod].URL)
-	service.join(s.Clouddrivers[1].URL)
+	must.NoError(t, s.stopPod(ctx, newPod))
+	service := newClouddriverService(t)
+	service.addPod(s.Clouddrivers[oldPod].URL)
+	service.addPod(s.Clouddrivers[1].URL)
 
-	group, starting := errgroup.WithContext(ctx)
-	group.Go(func() error { return s.Start(starting, "bridge", newPod) })
-	group.Go(func() error { return s.Start(starting, "clouddriver", newPod) })
+	group, startCtx := errgroup.WithContext(ctx)
+	group.Go(func() error { return s.Start(startCtx, "bridge", newPod) })
+	group.Go(func() error { return s.Start(startCtx, "clouddriver", newPod) })
 	// Until it answers at all, a Clouddriver that starts costs time and tells nothing: two cores have enough to do with
 	// it.
 	must.NoError(t, testenv.Wait(ctx,
-		func(ctx context.Context) error { return answering(ctx, s.Clouddrivers[newPod].URL) }))
+		func(ctx context.Context) error { return checkResponds(ctx, s.Clouddrivers[newPod].URL) }))
 	load := &load{rest: &testenv.REST{URL: service.URL}}
-	loading, stop := context.WithCancel(ctx)
-	ended := make(chan struct{})
-	go func() { defer close(ended); load.run(loading) }()
-	began := time.Now()
+	loadCtx, stop := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() { defer close(done); load.run(loadCtx) }()
+	start := time.Now()
 	err := group.Wait()
 	if err == nil {
-		service.join(s.Clouddrivers[newPod].URL)
-		service.leave(s.Clouddrivers[oldPod].URL)
-		err = s.endPod(ctx, oldPod)
+		service.addPod(s.Clouddrivers[newPod].URL)
+		service.removePod(s.Clouddrivers[oldPod].URL)
+		err = s.stopPod(ctx, oldPod)
 	}
-	more := load.count() + 30 // by the new pod
+	wantCount := load.count() + 30 // by the new pod
 	if err == nil {
 		err = testenv.Wait(ctx, func(context.Context) error {
-			if n := load.count(); n < more {
-				return fmt.Errorf("%d deploys of %d have ended", n, more)
+			if n := load.count(); n < wantCount {
+				return fmt.Errorf("%d deploys of %d have ended", n, wantCount)
 			}
 			return nil
 		})
 	}
 	stop()
-	<-ended
+	<-done
 	must.NoError(t, err)
-	t.Logf("%d deploys in %s, %d failed", load.count(), time.Since(began).Round(time.Second), len(load.failed))
-	for _, failure := range load.failed {
+	t.Logf("%d deploys in %s, %d failed", load.count(), time.Since(start).Round(time.Second), len(load.failures))
+	for _, failure := range load.failures {
 		t.Error(failure)
 	}
 }
 
-func answering(ctx context.Context, pod string) error {
+func checkResponds(ctx context.Context, pod string) error {
 	err := (&testenv.REST{URL: pod}).Get(ctx, "/health", nil)
 	var status *testenv.StatusError
 	if errors.As(err, &status) {
@@ -78,7 +78,7 @@ func answering(ctx context.Context, pod string) error {
 }
 
 // endPod has a bridge and its Clouddriver end at one time.
-func (s *site) endPod(ctx context.Context, n int) error {
+func (s *fixture) stopPod(ctx context.Context, n int) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return s.Stop(ctx, "clouddriver", n, false) })
 	group.Go(func() error { return s.Stop(ctx, "bridge", n, false) })
@@ -89,25 +89,25 @@ func (s *site) endPod(ctx context.Context, n int) error {
 type load struct {
 	rest *testenv.REST
 
-	mu     sync.Mutex
-	ended  int
-	failed []error
+	mu        sync.Mutex
+	completed int
+	failures  []error
 }
 
 func (l *load) count() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.ended
+	return l.completed
 }
 
 // run begins deploys until ctx ends, and waits for those that it began.
 func (l *load) run(ctx context.Context) {
-	deploys, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Minute)
+	deployCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Minute)
 	defer cancel()
-	var begun sync.WaitGroup
-	defer begun.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	// more than wait in four seconds: the machine is too slow for this rate, and more load would tell nothing
-	room := make(chan struct{}, 40)
+	slots := make(chan struct{}, 40)
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
 	for n := 0; ; n++ {
@@ -117,18 +117,18 @@ func (l *load) run(ctx context.Context) {
 		case <-ticker.C:
 		}
 		select {
-		case room <- struct{}{}:
+		case slots <- struct{}{}:
 		case <-ctx.Done():
 			return
 		}
-		begun.Go(func() {
-			defer func() { <-room }()
-			err := l.deploy(deploys, n)
+		wg.Go(func() {
+			defer func() { <-slots }()
+			err := l.deploy(deployCtx, n)
 			l.mu.Lock()
 			defer l.mu.Unlock()
-			l.ended++
+			l.completed++
 			if err != nil {
-				l.failed = append(l.failed, fmt.Errorf("deploy %d: %w", n, err))
+				l.failures = append(l.failures, fmt.Errorf("deploy %d: %w", n, err))
 			}
 		})
 	}
@@ -148,7 +148,7 @@ func (l *load) deploy(ctx context.Context, n int) error {
 }
 
 // front stands for Kubernetes' Service of Clouddriver: it gives requests in turns to the pods that are in service.
-type front struct {
+type clouddriverService struct {
 	URL string
 
 	mu   sync.Mutex
@@ -156,29 +156,31 @@ type front struct {
 	pods []string
 }
 
-func newFront(t *testing.T) *front {
-	f := &front{}
+func newClouddriverService(t *testing.T) *clouddriverService {
+	f := &clouddriverService{}
 	transport := &http.Transport{MaxIdleConnsPerHost: 100}
-	proxy := &httputil.ReverseProxy{Transport: transport, Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(f.pod()) }}
+	proxy := &httputil.ReverseProxy{Transport: transport, Rewrite: func(r *httputil.ProxyRequest) {
+		r.SetURL(f.nextPod())
+	}}
 	server := httptest.NewServer(proxy)
 	t.Cleanup(func() { server.Close(); transport.CloseIdleConnections() })
 	f.URL = server.URL
 	return f
 }
 
-func (f *front) join(pod string) {
+func (f *clouddriverService) addPod(pod string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.pods = append(f.pods, pod)
 }
 
-func (f *front) leave(pod string) {
+func (f *clouddriverService) removePod(pod string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.pods = slices.DeleteFunc(f.pods, func(p string) bool { return p == pod })
 }
 
-func (f *front) pod() *url.URL {
+func (f *clouddriverService) nextPod() *url.URL {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.next++
@@ -190,36 +192,36 @@ func (f *front) pod() *url.URL {
 }
 
 // service stands for Kubernetes' Service of the bridges: a connection goes to the first one that takes it.
-type service struct {
+type bridgeService struct {
 	listener net.Listener
 
 	mu      sync.Mutex
 	bridges []string
-	open    []net.Conn
-	all     sync.WaitGroup
+	conns   []net.Conn
+	wg      sync.WaitGroup
 }
 
-func newService(t *testing.T) *service {
+func newBridgeService(t *testing.T) *bridgeService {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	must.NoError(t, err)
-	s := &service{listener: listener}
-	s.all.Go(s.run)
+	s := &bridgeService{listener: listener}
+	s.wg.Go(s.run)
 	t.Cleanup(func() {
 		_ = listener.Close()
 		s.mu.Lock()
-		for _, c := range s.open {
+		for _, c := range s.conns {
 			_ = c.Close()
 		}
 		s.mu.Unlock()
-		s.all.Wait()
+		s.wg.Wait()
 	})
 	return s
 }
 
-func (s *service) address() string { return s.listener.Addr().String() }
+func (s *bridgeService) address() string { return s.listener.Addr().String() }
 
-func (s *service) add(bridge string) {
+func (s *bridgeService) add(bridge string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !slices.Contains(s.bridges, bridge) {
@@ -227,36 +229,36 @@ func (s *service) add(bridge string) {
 	}
 }
 
-func (s *service) run() {
+func (s *bridgeService) run() {
 	for {
-		near, err := s.listener.Accept()
+		client, err := s.listener.Accept()
 		if err != nil {
 			return
 		}
-		far, err := s.dial()
+		upstream, err := s.dial()
 		if err != nil {
-			_ = near.Close()
+			_ = client.Close()
 			continue
 		}
 		s.mu.Lock()
-		s.open = append(s.open, near, far)
+		s.conns = append(s.conns, client, upstream)
 		s.mu.Unlock()
-		for _, way := range [][2]net.Conn{{near, far}, {far, near}} {
-			s.all.Go(func() {
-				_, _ = io.Copy(way[0], way[1])
-				_ = way[0].Close()
+		for _, pair := range [][2]net.Conn{{client, upstream}, {upstream, client}} {
+			s.wg.Go(func() {
+				_, _ = io.Copy(pair[0], pair[1])
+				_ = pair[0].Close()
 			})
 		}
 	}
 }
 
-func (s *service) dial() (far net.Conn, err error) {
+func (s *bridgeService) dial() (upstream net.Conn, err error) {
 	s.mu.Lock()
 	bridges := slices.Clone(s.bridges)
 	s.mu.Unlock()
 	for _, b := range bridges {
-		if far, err = net.DialTimeout("tcp", b, 5*time.Second); err == nil {
-			return far, nil
+		if upstream, err = net.DialTimeout("tcp", b, 5*time.Second); err == nil {
+			return upstream, nil
 		}
 	}
 	return nil, err

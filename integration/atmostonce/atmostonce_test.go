@@ -17,27 +17,27 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func TestChangesHaveAtMostOneEffect(t *testing.T) {
+func TestWrites_ApplyAtMostOnce(t *testing.T) {
 	invariant.AtMostOnce(t)
-	w := newWorld(t)
+	w := newFixture(t)
 	for _, c := range []struct {
 		name string
-		run  func(*testing.T, *world)
+		run  func(*testing.T, *fixture)
 	}{
-		{"the stream is cut before the operation is sent", cutBeforeSend},
-		{"the stream is cut after it was sent, before its effect", cutBeforeEffect},
-		{"the stream is cut after its effect, before its result", cutBeforeResult},
-		{"a scale whose result is late is not applied again", scaleOnce},
-		{"the caller cancels", callerGone},
-		{"the deadline passes", deadline},
-		{"one API server hangs", hangingServer},
-		{"Clouddriver retries while the agent is disconnected", retriedWhenAbsent},
-		{"Clouddriver does not retry when the agent is killed after the effect", agentKilled},
-		{"the bridge is killed in the middle", bridgeKilled},
+		{"the stream is cut before the operation is sent", testDisconnectBeforeSend},
+		{"the stream is cut after it was sent, before its effect", testDisconnectBeforeEffect},
+		{"the stream is cut after its effect, before its result", testDisconnectBeforeResult},
+		{"a scale whose result is late is not applied again", testScaleAppliedOnce},
+		{"the caller cancels", testCallerCancels},
+		{"the deadline passes", testDeadlineExceeded},
+		{"one API server hangs", testHangingAPIServer},
+		{"Clouddriver retries while the agent is disconnected", testRetryWhileDisconnected},
+		{"Clouddriver does not retry when the agent is killed after the effect", testAgentKilled},
+		{"the bridge is killed in the middle", testBridgeKilled},
 	} {
 		if !t.Run(c.name, func(t *testing.T) {
 			invariant.AtMostOnce(t)
-			w.connected(t, true)
+			w.awaitConnected(t, true)
 			c.run(t, w)
 		}) {
 			return // what comes next would tell nothing
@@ -45,52 +45,53 @@ func TestChangesHaveAtMostOneEffect(t *testing.T) {
 	}
 }
 
-func (w *world) create(t *testing.T, prefix string) <-chan result {
-	return w.begin(t.Context(), w.account, 2*time.Minute, generated(prefix), "create", "-o", "json", "-f", "-")
+func (w *fixture) startCreate(t *testing.T, prefix string) <-chan result {
+	return w.startCommand(t.Context(), w.account, 2*time.Minute, generateNameConfigMap(prefix), "create", "-o", "json",
+		"-f", "-")
 }
 
 // once asserts that a create succeeded, named what it made, and made one.
-func (w *world) once(t *testing.T, prefix string, r result) {
+func (w *fixture) expectCreatedOnce(t *testing.T, prefix string, r result) {
 	t.Helper()
 	if r.err != nil || r.code != 0 || !strings.Contains(r.stdout, `"`+prefix+"-") {
 		t.Error(r)
 	}
-	if n := w.count(t, prefix); n != 1 {
+	if n := w.countConfigMaps(t, prefix); n != 1 {
 		t.Errorf("%d resources were created", n)
 	}
 }
 
-func cutBeforeSend(t *testing.T, w *world) {
-	w.wire.sever()
-	w.connected(t, false)
-	r := w.create(t, "before-send")
-	w.wire.join()
-	w.once(t, "before-send", ended(t, r))
+func testDisconnectBeforeSend(t *testing.T, w *fixture) {
+	w.bridgeProxy.disconnect()
+	w.awaitConnected(t, false)
+	r := w.startCreate(t, "before-send")
+	w.bridgeProxy.restore()
+	w.expectCreatedOnce(t, "before-send", awaitResult(t, r))
 }
 
-func cutBeforeEffect(t *testing.T, w *world) {
-	h := w.gate.hold(t, false, "POST", "/configmaps")
-	r := w.create(t, "before-effect")
-	arrived(t, h.arrived, "the request")
-	w.wire.sever()
-	w.connected(t, false)
-	w.wire.join()
-	w.connected(t, true)
+func testDisconnectBeforeEffect(t *testing.T, w *fixture) {
+	h := w.api.hold(t, false, "POST", "/configmaps")
+	r := w.startCreate(t, "before-effect")
+	awaitSignal(t, h.arrived, "the request")
+	w.bridgeProxy.disconnect()
+	w.awaitConnected(t, false)
+	w.bridgeProxy.restore()
+	w.awaitConnected(t, true)
 	h.release()
-	w.once(t, "before-effect", ended(t, r))
+	w.expectCreatedOnce(t, "before-effect", awaitResult(t, r))
 }
 
-func cutBeforeResult(t *testing.T, w *world) {
-	h := w.gate.hold(t, true, "POST", "/configmaps")
-	r := w.create(t, "before-result")
-	arrived(t, h.arrived, "the answer")
-	w.wire.sever()
-	w.connected(t, false)
+func testDisconnectBeforeResult(t *testing.T, w *fixture) {
+	h := w.api.hold(t, true, "POST", "/configmaps")
+	r := w.startCreate(t, "before-result")
+	awaitSignal(t, h.arrived, "the answer")
+	w.bridgeProxy.disconnect()
+	w.awaitConnected(t, false)
 	// The agent has the result while nobody is there to take it: it is kept, and answered when it is asked for again.
 	h.release()
-	w.wire.join()
-	w.once(t, "before-result", ended(t, r))
-	row := w.history(t, &adminv1.ListOperationsRequest{Verb: "create", Limit: 1}, "succeeded")
+	w.bridgeProxy.restore()
+	w.expectCreatedOnce(t, "before-result", awaitResult(t, r))
+	row := w.awaitOutcome(t, &adminv1.ListOperationsRequest{Verb: "create", Limit: 1}, "succeeded")
 	if row.GetUser() != "ada" || row.GetExecution() != "01TEST" || !strings.Contains(row.GetTarget(), "ConfigMap") ||
 		row.GetAgent() == "" {
 		t.Errorf("%v", row)
@@ -105,7 +106,7 @@ func cutBeforeResult(t *testing.T, w *world) {
 	}
 }
 
-func scaleOnce(t *testing.T, w *world) {
+func testScaleAppliedOnce(t *testing.T, w *fixture) {
 	r := w.run(t, w.account, time.Minute, "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: scaled, namespace: "+
 		namespace+"}\nspec: {replicas: 0, selector: {matchLabels: {a: b}}, "+
 		"template: {metadata: {labels: {a: b}}, spec: {containers: [{name: c, image: example.com/c}]}}}\n", "create",
@@ -113,18 +114,18 @@ func scaleOnce(t *testing.T, w *world) {
 	if r.code != 0 {
 		t.Fatal(r)
 	}
-	h := w.gate.hold(t, true, "PUT", "/deployments/scaled/scale")
-	hp := w.gate.hold(t, true, "PATCH", "/deployments/scaled/scale")
-	scaled := w.begin(t.Context(), w.account, time.Minute, "", "--namespace="+namespace, "scale", "deployment/scaled",
-		"--replicas=3")
+	h := w.api.hold(t, true, "PUT", "/deployments/scaled/scale")
+	hp := w.api.hold(t, true, "PATCH", "/deployments/scaled/scale")
+	scaled := w.startCommand(t.Context(), w.account, time.Minute, "", "--namespace="+namespace, "scale",
+		"deployment/scaled", "--replicas=3")
 	select {
 	case <-h.arrived:
 	case <-hp.arrived:
 	case r := <-scaled:
 		t.Fatal(r)
 	}
-	w.wire.sever()
-	w.connected(t, false)
+	w.bridgeProxy.disconnect()
+	w.awaitConnected(t, false)
 	// Somebody else changes it before the result is told: a second scale would undo that.
 	// By a patch: the controller writes the status meanwhile, and an update would collide with it.
 	_, err := w.kube.AppsV1().Deployments(namespace).Patch(t.Context(), "scaled", types.MergePatchType,
@@ -132,49 +133,50 @@ func scaleOnce(t *testing.T, w *world) {
 	must.NoError(t, err)
 	h.release()
 	hp.release()
-	w.wire.join()
-	if r := ended(t, scaled); r.err != nil || r.code != 0 {
+	w.bridgeProxy.restore()
+	if r := awaitResult(t, scaled); r.err != nil || r.code != 0 {
 		t.Error(r)
 	}
 	d, err := w.kube.AppsV1().Deployments(namespace).Get(t.Context(), "scaled", metav1.GetOptions{})
 	must.NoError(t, err)
-	if n := w.gate.changed("P", "/deployments/scaled/scale") + w.gate.changed("PUT",
-		"/deployments/scaled/scale") + w.gate.changed("PATCH", "/deployments/scaled/scale"); n != 1 ||
+	if n := w.api.countWrites("P", "/deployments/scaled/scale") + w.api.countWrites("PUT",
+		"/deployments/scaled/scale") + w.api.countWrites("PATCH", "/deployments/scaled/scale"); n != 1 ||
 		*d.Spec.Replicas != 1 {
 		t.Errorf("%d requests to scale it, %d replicas; one that somebody else set to 1 afterwards", n,
 			*d.Spec.Replicas)
 	}
 }
 
-func callerGone(t *testing.T, w *world) {
-	h := w.gate.hold(t, false, "POST", "/configmaps")
-	ctx, leave := context.WithCancel(t.Context())
-	r := w.begin(ctx, w.account, 2*time.Minute, generated("caller-gone"), "create", "-o", "json", "-f", "-")
-	arrived(t, h.arrived, "the request")
-	leave()
-	arrived(t, h.cancelled, "the cancellation at the API server")
-	if r := ended(t, r); r.err == nil {
+func testCallerCancels(t *testing.T, w *fixture) {
+	h := w.api.hold(t, false, "POST", "/configmaps")
+	ctx, cancel := context.WithCancel(t.Context())
+	r := w.startCommand(ctx, w.account, 2*time.Minute, generateNameConfigMap("caller-gone"), "create", "-o", "json",
+		"-f", "-")
+	awaitSignal(t, h.arrived, "the request")
+	cancel()
+	awaitSignal(t, h.canceled, "the cancellation at the API server")
+	if r := awaitResult(t, r); r.err == nil {
 		t.Error(r)
 	}
-	row := w.history(t, &adminv1.ListOperationsRequest{Verb: "create", Limit: 1}, "cancelled")
+	row := w.awaitOutcome(t, &adminv1.ListOperationsRequest{Verb: "create", Limit: 1}, "cancelled")
 	if !strings.Contains(row.GetReason(), "caller") {
 		t.Errorf("%v", row)
 	}
-	if n := w.count(t, "caller-gone"); n != 0 {
+	if n := w.countConfigMaps(t, "caller-gone"); n != 0 {
 		t.Errorf("%d resources were created", n)
 	}
 }
 
-func deadline(t *testing.T, w *world) {
-	h := w.gate.hold(t, false, "POST", "/configmaps")
-	r := w.timeOutAt(t, h, generated("deadline"), "create", "-o", "json", "-f", "-")
-	arrived(t, h.cancelled, "the cancellation of the change at the API server")
+func testDeadlineExceeded(t *testing.T, w *fixture) {
+	h := w.api.hold(t, false, "POST", "/configmaps")
+	r := w.runUntilTimeout(t, h, generateNameConfigMap("deadline"), "create", "-o", "json", "-f", "-")
+	awaitSignal(t, h.canceled, "the cancellation of the change at the API server")
 	if r.code == 0 || r.killed || !strings.Contains(r.stderr, "check the resource") {
 		t.Errorf("a change that may have had its effect: %v", r)
 	}
-	read := w.gate.hold(t, false, "GET", "/configmaps/deadline")
-	r = w.timeOutAt(t, read, "", "--namespace="+namespace, "-o", "json", "get", "configmap", "deadline")
-	arrived(t, read.cancelled, "the cancellation of the read at the API server")
+	read := w.api.hold(t, false, "GET", "/configmaps/deadline")
+	r = w.runUntilTimeout(t, read, "", "--namespace="+namespace, "-o", "json", "get", "configmap", "deadline")
+	awaitSignal(t, read.canceled, "the cancellation of the read at the API server")
 	if r.code == 0 || !r.killed {
 		t.Errorf("a read may be repeated: %v", r)
 	}
@@ -182,10 +184,10 @@ func deadline(t *testing.T, w *world) {
 
 // timeOutAt runs a command whose deadline passes while h holds its request. On a slow machine the deadline can pass
 // before the request reaches the gate. That attempt has no effect and is repeated with twice the timeout.
-func (w *world) timeOutAt(t *testing.T, h *hold, stdin string, argv ...string) result {
+func (w *fixture) runUntilTimeout(t *testing.T, h *hold, stdin string, argv ...string) result {
 	t.Helper()
 	var r result
-	for timeout := 2 * time.Second; timeout < patience; timeout *= 2 {
+	for timeout := 2 * time.Second; timeout < waitTimeout; timeout *= 2 {
 		if r = w.run(t, w.account, timeout, stdin, argv...); len(h.arrived) > 0 {
 			return r
 		}
@@ -195,28 +197,28 @@ func (w *world) timeOutAt(t *testing.T, h *hold, stdin string, argv ...string) r
 	return r
 }
 
-func hangingServer(t *testing.T, w *world) {
-	h := w.gate.hold(t, false, "GET", "/configmaps/hangs")
-	ctx, leave := context.WithCancel(t.Context())
-	defer leave()
-	const many = 400 // more than may run and wait of one account
+func testHangingAPIServer(t *testing.T, w *fixture) {
+	h := w.api.hold(t, false, "GET", "/configmaps/hangs")
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	const count = 400 // more than may run and wait of one account
 	var hanging []<-chan result
-	for range many {
-		hanging = append(hanging, w.begin(ctx, w.account, time.Minute, "", "--namespace="+namespace, "-o", "json",
-			"get", "configmap", "hangs"))
+	for range count {
+		hanging = append(hanging, w.startCommand(ctx, w.account, time.Minute, "", "--namespace="+namespace, "-o",
+			"json", "get", "configmap", "hangs"))
 	}
 	for range 32 {
-		arrived(t, h.arrived, "the operations that hang")
+		awaitSignal(t, h.arrived, "the operations that hang")
 	}
 	for range 20 {
-		if r := w.run(t, other, 30*time.Second, "", "--namespace="+namespace, "-o", "json", "get", "deployment",
+		if r := w.run(t, otherAccount, 30*time.Second, "", "--namespace="+namespace, "-o", "json", "get", "deployment",
 			"scaled"); r.err != nil || r.code != 0 {
 			t.Fatalf("an operation of another account: %v", r)
 		}
 	}
-	leave()
+	cancel()
 	for _, r := range hanging {
-		if r := ended(t, r); r.err == nil && r.code == 0 {
+		if r := awaitResult(t, r); r.err == nil && r.code == 0 {
 			t.Error(r)
 		}
 	}
@@ -224,7 +226,7 @@ func hangingServer(t *testing.T, w *world) {
 
 // deploy has Clouddriver, whose kubernetes.jobExecutor.retries is on, create a ServiceAccount with a generated name,
 // and returns what it says of the failure.
-func (w *world) deploy(ctx context.Context, name string) (string, error) {
+func (w *fixture) deployExpectingFailure(ctx context.Context, name string) (string, error) {
 	task, _, err := w.env.REST().Run(ctx, testenv.Deploy(w.account, "retried", map[string]any{
 		"apiVersion": "v1", "kind": "ServiceAccount", "metadata": map[string]any{"generateName": name + "-",
 			"namespace": namespace}}))
@@ -241,7 +243,7 @@ func (w *world) deploy(ctx context.Context, name string) (string, error) {
 	return text, nil
 }
 
-func (w *world) serviceAccounts(t *testing.T, prefix string) (n int) {
+func (w *fixture) countServiceAccounts(t *testing.T, prefix string) (n int) {
 	t.Helper()
 	list, err := w.kube.CoreV1().ServiceAccounts(namespace).List(t.Context(), metav1.ListOptions{})
 	must.NoError(t, err)
@@ -253,40 +255,40 @@ func (w *world) serviceAccounts(t *testing.T, prefix string) (n int) {
 	return n
 }
 
-func retriedWhenAbsent(t *testing.T, w *world) {
-	w.wire.sever()
-	w.connected(t, false)
-	text, err := w.deploy(t.Context(), "absent")
-	w.wire.join()
+func testRetryWhileDisconnected(t *testing.T, w *fixture) {
+	w.bridgeProxy.disconnect()
+	w.awaitConnected(t, false)
+	text, err := w.deployExpectingFailure(t.Context(), "absent")
+	w.bridgeProxy.restore()
 	must.NoError(t, err)
-	w.connected(t, true)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	w.awaitConnected(t, true)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	must.NoError(t, testenv.Wait(ctx, func(context.Context) error {
-		if n := w.tries(t, "absent"); n < 3 {
+		if n := w.countAttempts(t, "absent"); n < 3 {
 			return fmt.Errorf("%d tries are on record", n)
 		}
 		return nil
 	}))
-	if n := w.tries(t, "absent"); n != 3 || !strings.Contains(text, "nothing was changed") ||
-		w.serviceAccounts(t, "absent") != 0 {
+	if n := w.countAttempts(t, "absent"); n != 3 || !strings.Contains(text, "nothing was changed") ||
+		w.countServiceAccounts(t, "absent") != 0 {
 		t.Errorf("an unstarted operation had %d attempts, want 3: %s", n, text)
 	}
 }
 
-func agentKilled(t *testing.T, w *world) {
-	unknownBefore := w.tries(t, "unknown") // An attempt of timeOutAt can end with an unknown outcome.
-	h := w.gate.hold(t, true, "POST", "/serviceaccounts")
+func testAgentKilled(t *testing.T, w *fixture) {
+	unknownBefore := w.countAttempts(t, "unknown") // An attempt of timeOutAt can end with an unknown outcome.
+	h := w.api.hold(t, true, "POST", "/serviceaccounts")
 	type failure struct {
 		text string
 		err  error
 	}
 	failed := make(chan failure, 1)
 	go func() {
-		text, err := w.deploy(t.Context(), "mid-effect")
+		text, err := w.deployExpectingFailure(t.Context(), "mid-effect")
 		failed <- failure{text, err}
 	}()
-	arrived(t, h.arrived, "the answer")
+	awaitSignal(t, h.arrived, "the answer")
 	must.NoError(t, w.env.Restart(t.Context(), "agent", 0, true))
 	h.release()
 	select {
@@ -297,41 +299,41 @@ func agentKilled(t *testing.T, w *world) {
 				t.Errorf("%q lacks %q", f.text, text)
 			}
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("the task does not end")
 	}
-	row := w.history(t, &adminv1.ListOperationsRequest{Account: w.account, Verb: "create", Limit: 1}, "unknown")
+	row := w.awaitOutcome(t, &adminv1.ListOperationsRequest{Account: w.account, Verb: "create", Limit: 1}, "unknown")
 	if !strings.Contains(row.GetReason(), "the agent process that started the operation disconnected") {
 		t.Errorf("%v", row)
 	}
-	tries := w.tries(t, "unknown") - unknownBefore
-	if n := w.serviceAccounts(t, "mid-effect"); n != 1 || tries != 1 {
+	tries := w.countAttempts(t, "unknown") - unknownBefore
+	if n := w.countServiceAccounts(t, "mid-effect"); n != 1 || tries != 1 {
 		t.Errorf("unknown outcome: got %d attempts and %d resources, want 1 of each", tries, n)
 	}
 }
 
-func bridgeKilled(t *testing.T, w *world) {
-	h := w.gate.hold(t, false, "POST", "/configmaps")
-	r := w.create(t, "bridge-killed")
-	arrived(t, h.arrived, "the request")
-	w.history(t, &adminv1.ListOperationsRequest{Verb: "create", Limit: 1}, "running")
+func testBridgeKilled(t *testing.T, w *fixture) {
+	h := w.api.hold(t, false, "POST", "/configmaps")
+	r := w.startCreate(t, "bridge-killed")
+	awaitSignal(t, h.arrived, "the request")
+	w.awaitOutcome(t, &adminv1.ListOperationsRequest{Verb: "create", Limit: 1}, "running")
 	must.NoError(t, w.env.Restart(t.Context(), "bridge", 0, true))
-	if r := ended(t, r); r.err == nil || r.killed {
+	if r := awaitResult(t, r); r.err == nil || r.killed {
 		t.Error(r)
 	}
-	w.connected(t, true)
+	w.awaitConnected(t, true)
 	h.release()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	must.NoError(t, testenv.Wait(ctx, func(context.Context) error {
-		if w.count(t, "bridge-killed") == 0 {
+		if w.countConfigMaps(t, "bridge-killed") == 0 {
 			return errors.New("the operation under way does not end")
 		}
 		return nil
 	}))
-	if n := w.count(t, "bridge-killed"); n != 1 {
+	if n := w.countConfigMaps(t, "bridge-killed"); n != 1 {
 		t.Errorf("%d resources were created", n)
 	}
 	// It stays on record as what nobody saw end.
-	w.history(t, &adminv1.ListOperationsRequest{Verb: "create", Limit: 1}, "running")
+	w.awaitOutcome(t, &adminv1.ListOperationsRequest{Verb: "create", Limit: 1}, "running")
 }

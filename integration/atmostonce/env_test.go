@@ -31,44 +31,44 @@ import (
 const (
 	namespace = "once"
 	// other is a second account of the same agent, by a gate of its own.
-	other = "other"
+	otherAccount = "other"
 )
 
 // world is an environment with its faults.
-type world struct {
-	env         *testenv.Env
-	wire        *wire
-	gate, aside *gate
-	kube        kubernetes.Interface
-	account     string
+type fixture struct {
+	env           *testenv.Env
+	bridgeProxy   *tcpProxy
+	api, otherAPI *apiProxy
+	kube          kubernetes.Interface
+	account       string
 }
 
-func newWorld(t *testing.T) *world {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	w := &world{wire: newWire(t), gate: newGate(t), aside: newGate(t)}
+	w := &fixture{bridgeProxy: newTCPProxy(t), api: newAPIProxy(t), otherAPI: newAPIProxy(t)}
 	dir := t.TempDir()
 	w.env = testenv.UpForTest(t, testenv.Options{
 		Cluster: testenv.EmbeddedCluster,
 		Configure: func(config map[string]any) {
-			config["kubernetes"] = merged(config["kubernetes"],
+			config["kubernetes"] = mergeMaps(config["kubernetes"],
 				map[string]any{"jobExecutor": map[string]any{"retries": map[string]any{"enabled": true,
 					"maxAttempts": 3, "backOffInMs": 200}}})
 		},
 		ConfigureBridge: func(config map[string]any) {
-			config["operations"] = merged(config["operations"], map[string]any{"absentWait": "10s"})
+			config["operations"] = mergeMaps(config["operations"], map[string]any{"absentWait": "10s"})
 		},
 		ConfigureAgent: func(config map[string]any) {
 			c := config["clouddriver"].(map[string]any)
-			c["grpc"] = w.wire.through(c["grpc"].(string))
+			c["grpc"] = w.bridgeProxy.forwardTo(c["grpc"].(string))
 			k := config["kubernetes"].(map[string]any)
 			accounts := k["accounts"].([]any)
-			accounts[0].(map[string]any)["kubeconfigFile"] = w.gate.kubeconfig(t, dir)
+			accounts[0].(map[string]any)["kubeconfigFile"] = w.api.writeKubeconfig(t, dir)
 			k["accounts"] = append(accounts[:1],
-				map[string]any{"name": other, "kubeconfigFile": w.aside.kubeconfig(t, dir)})
+				map[string]any{"name": otherAccount, "kubeconfigFile": w.otherAPI.writeKubeconfig(t, dir)})
 			k["reconnectTimeoutMs"] = 300
 		},
 		Populate: func(_ context.Context, kubeconfig string) error {
-			return errors.Join(w.gate.open(kubeconfig), w.aside.open(kubeconfig))
+			return errors.Join(w.api.connect(kubeconfig), w.otherAPI.connect(kubeconfig))
 		},
 	})
 	var err error
@@ -83,12 +83,12 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-func merged(there any, more map[string]any) map[string]any {
-	m, _ := there.(map[string]any)
+func mergeMaps(base any, overrides map[string]any) map[string]any {
+	m, _ := base.(map[string]any)
 	if m == nil {
-		return more
+		return overrides
 	}
-	for k, v := range more {
+	for k, v := range overrides {
 		m[k] = v
 	}
 	return m
@@ -103,14 +103,14 @@ type result struct {
 }
 
 // begin runs a command as Clouddriver's plugin does.
-func (w *world) begin(ctx context.Context, account string, timeout time.Duration, stdin string,
+func (w *fixture) startCommand(ctx context.Context, account string, timeout time.Duration, stdin string,
 	argv ...string) <-chan result {
-	ended := make(chan result, 1)
-	go func() { ended <- w.command(ctx, account, timeout, stdin, argv) }()
-	return ended
+	done := make(chan result, 1)
+	go func() { done <- w.execute(ctx, account, timeout, stdin, argv) }()
+	return done
 }
 
-func (w *world) command(ctx context.Context, account string, timeout time.Duration, stdin string,
+func (w *fixture) execute(ctx context.Context, account string, timeout time.Duration, stdin string,
 	argv []string) (r result) {
 	b := w.env.Bridges[0]
 	secret, err := os.ReadFile(b.PluginSecretFile)
@@ -143,40 +143,40 @@ func (w *world) command(ctx context.Context, account string, timeout time.Durati
 	return r
 }
 
-func (w *world) run(t *testing.T, account string, timeout time.Duration, stdin string, argv ...string) result {
+func (w *fixture) run(t *testing.T, account string, timeout time.Duration, stdin string, argv ...string) result {
 	t.Helper()
-	return ended(t, w.begin(t.Context(), account, timeout, stdin, argv...))
+	return awaitResult(t, w.startCommand(t.Context(), account, timeout, stdin, argv...))
 }
 
-const patience = 90 * time.Second
+const waitTimeout = 90 * time.Second
 
-func ended(t *testing.T, r <-chan result) result {
+func awaitResult(t *testing.T, r <-chan result) result {
 	t.Helper()
 	select {
 	case r := <-r:
 		return r
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("the command does not end")
 		return result{}
 	}
 }
 
-func arrived(t *testing.T, c <-chan struct{}, what string) {
+func awaitSignal(t *testing.T, c <-chan struct{}, what string) {
 	t.Helper()
 	select {
 	case <-c:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatalf("timed out waiting for %s", what)
 	}
 }
 
 // generated is a ConfigMap whose name the API server makes: each create makes one more.
-func generated(prefix string) string {
+func generateNameConfigMap(prefix string) string {
 	return "apiVersion: v1\nkind: ConfigMap\nmetadata: {generateName: " + prefix + "-, namespace: " + namespace + "}\n"
 }
 
 // count counts the ConfigMaps that a create made.
-func (w *world) count(t *testing.T, prefix string) (n int) {
+func (w *fixture) countConfigMaps(t *testing.T, prefix string) (n int) {
 	t.Helper()
 	list, err := w.kube.CoreV1().ConfigMaps(namespace).List(t.Context(), metav1.ListOptions{})
 	must.NoError(t, err)
@@ -189,9 +189,9 @@ func (w *world) count(t *testing.T, prefix string) (n int) {
 }
 
 // connected waits until the bridge has the agent.
-func (w *world) connected(t *testing.T, want bool) {
+func (w *fixture) awaitConnected(t *testing.T, want bool) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		client, err := w.env.Bridges[0].AdminClient()
@@ -214,9 +214,9 @@ func (w *world) connected(t *testing.T, want bool) {
 }
 
 // history waits until the latest operation with a verb has an outcome.
-func (w *world) history(t *testing.T, filter *adminv1.ListOperationsRequest, outcome string) *adminv1.Operation {
+func (w *fixture) awaitOutcome(t *testing.T, filter *adminv1.ListOperationsRequest, outcome string) *adminv1.Operation {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	var found *adminv1.Operation
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
@@ -239,7 +239,7 @@ func (w *world) history(t *testing.T, filter *adminv1.ListOperationsRequest, out
 
 // tries counts the creations on record with an outcome. Reads are left out: those of a case before that the agent had
 // no time to end are "unknown" too.
-func (w *world) tries(t *testing.T, outcome string) int {
+func (w *fixture) countAttempts(t *testing.T, outcome string) int {
 	t.Helper()
 	client, err := w.env.Bridges[0].AdminClient()
 	must.NoError(t, err)

@@ -23,28 +23,28 @@ import (
 
 // gate stands between an agent and a real API server. It can keep a request before the server gets it, or its answer
 // before the agent does: the moments between which an effect happens. It is the fault; the server behind it is real.
-type gate struct {
+type apiProxy struct {
 	server *httptest.Server
 
-	mu      sync.Mutex
-	proxy   *httputil.ReverseProxy
-	holds   []*hold
-	changes []string // "METHOD path" of each request that may change something
+	mu     sync.Mutex
+	proxy  *httputil.ReverseProxy
+	holds  []*hold
+	writes []string // "METHOD path" of each request that may change something
 }
 
 // hold is what is kept.
 type hold struct {
-	match  func(*http.Request) bool
-	answer bool // the answer, not the request
+	match      func(*http.Request) bool
+	onResponse bool // the answer, not the request
 	// arrived gets a value for each request that is kept; cancelled for each that its sender gave up; released lets all
 	// go.
-	arrived, cancelled chan struct{}
-	released           chan struct{}
-	once               sync.Once
+	arrived, canceled chan struct{}
+	released          chan struct{}
+	once              sync.Once
 }
 
-func newGate(t *testing.T) *gate {
-	g := &gate{}
+func newAPIProxy(t *testing.T) *apiProxy {
+	g := &apiProxy{}
 	g.server = httptest.NewServer(http.HandlerFunc(g.serve))
 	t.Cleanup(func() {
 		g.mu.Lock()
@@ -60,7 +60,7 @@ func newGate(t *testing.T) *gate {
 }
 
 // open lets requests through to the API server of an administrator's kubeconfig.
-func (g *gate) open(kubeconfig string) error {
+func (g *apiProxy) connect(kubeconfig string) error {
 	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 	if err != nil {
 		return err
@@ -77,8 +77,8 @@ func (g *gate) open(kubeconfig string) error {
 		Transport: transport, FlushInterval: -1,
 		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) },
 		ModifyResponse: func(r *http.Response) error {
-			if h := g.find(r.Request, true); h != nil {
-				h.keep(r.Request.Context())
+			if h := g.findHold(r.Request, true); h != nil {
+				h.wait(r.Request.Context())
 			}
 			return nil
 		},
@@ -91,7 +91,7 @@ func (g *gate) open(kubeconfig string) error {
 }
 
 // kubeconfig is a file for the agent. The gate speaks to the API server for it.
-func (g *gate) kubeconfig(t *testing.T, dir string) string {
+func (g *apiProxy) writeKubeconfig(t *testing.T, dir string) string {
 	t.Helper()
 	file := filepath.Join(dir, strings.ReplaceAll(strings.TrimPrefix(g.server.URL, "http://"), ":", "-")+".kubeconfig")
 	content := "apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{name: c, context: {cluster: c, user: u}}]\nusers: [{name: u, user: {token: none}}]\n" +
@@ -100,7 +100,7 @@ func (g *gate) kubeconfig(t *testing.T, dir string) string {
 	return file
 }
 
-func (g *gate) serve(w http.ResponseWriter, r *http.Request) {
+func (g *apiProxy) serve(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(r.Body) // once all of it is read, the end of the connection is noticed
 	if err != nil {
 		return
@@ -113,22 +113,22 @@ func (g *gate) serve(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 		return
 	}
-	if h := g.find(r, false); h != nil && !h.keep(r.Context()) {
+	if h := g.findHold(r, false); h != nil && !h.wait(r.Context()) {
 		return
 	}
 	if r.Method != http.MethodGet && !strings.Contains(r.URL.Path, "selfsubject") {
 		g.mu.Lock()
-		g.changes = append(g.changes, r.Method+" "+r.URL.Path)
+		g.writes = append(g.writes, r.Method+" "+r.URL.Path)
 		g.mu.Unlock()
 	}
 	proxy.ServeHTTP(w, r)
 }
 
-func (g *gate) find(r *http.Request, answer bool) *hold {
+func (g *apiProxy) findHold(r *http.Request, onResponse bool) *hold {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, h := range g.holds {
-		if h.answer == answer && h.match(r) {
+		if h.onResponse == onResponse && h.match(r) {
 			return h
 		}
 	}
@@ -136,7 +136,7 @@ func (g *gate) find(r *http.Request, answer bool) *hold {
 }
 
 // keep waits until the hold is released; false when the sender gave up before.
-func (h *hold) keep(ctx context.Context) bool {
+func (h *hold) wait(ctx context.Context) bool {
 	select {
 	case h.arrived <- struct{}{}:
 	default:
@@ -146,7 +146,7 @@ func (h *hold) keep(ctx context.Context) bool {
 		return true
 	case <-ctx.Done():
 		select {
-		case h.cancelled <- struct{}{}:
+		case h.canceled <- struct{}{}:
 		default:
 		}
 		return false
@@ -156,8 +156,8 @@ func (h *hold) keep(ctx context.Context) bool {
 func (h *hold) release() { h.once.Do(func() { close(h.released) }) }
 
 // hold keeps requests of a method whose path contains a text, or their answers.
-func (g *gate) hold(t *testing.T, answer bool, method, path string) *hold {
-	h := &hold{answer: answer, arrived: make(chan struct{}, 1000), cancelled: make(chan struct{}, 1000),
+func (g *apiProxy) hold(t *testing.T, onResponse bool, method, path string) *hold {
+	h := &hold{onResponse: onResponse, arrived: make(chan struct{}, 1000), canceled: make(chan struct{}, 1000),
 		released: make(chan struct{}),
 		match:    func(r *http.Request) bool { return r.Method == method && strings.Contains(r.URL.Path, path) }}
 	g.mu.Lock()
@@ -174,10 +174,10 @@ func (g *gate) hold(t *testing.T, answer bool, method, path string) *hold {
 
 // changed counts the requests that reached the API server and may have changed something, by method and a part of their
 // path.
-func (g *gate) changed(method, path string) (n int) {
+func (g *apiProxy) countWrites(method, path string) (n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, c := range g.changes {
+	for _, c := range g.writes {
 		if strings.HasPrefix(c, method+" ") && strings.Contains(c, path) {
 			n++
 		}

@@ -17,43 +17,43 @@ import (
 )
 
 // replicas is a cluster whose account two agents serve.
-type replicas struct {
-	*world
+type replicaFixture struct {
+	*fixture
 	batch int
 }
 
-func TestWhichReplicaHasOperations(t *testing.T) {
+func TestOperationsMode_SelectsReplicas(t *testing.T) {
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster,
 		AgentsPerCluster: 2})
 	kube, err := env.Kube(0)
 	must.NoError(t, err)
-	w := &replicas{world: &world{env: env, kube: kube, account: env.Clusters[0].Account}}
-	w.connected(t, 2)
+	w := &replicaFixture{fixture: &fixture{env: env, kube: kube, account: env.Clusters[0].Account}}
+	w.awaitAgents(t, 2)
 
-	one := w.mode(t, "", 1) // failover, the default; until one of them caches the account, any has operations
-	w.mode(t, "distributed", 2)
-	if again := w.mode(t, "", 1); !slices.Equal(again, one) {
-		t.Errorf("the one that caches has operations again: %v, and before it was %v", again, one)
+	primary := w.setMode(t, "", 1) // failover, the default; until one of them caches the account, any has operations
+	w.setMode(t, "distributed", 2)
+	if got := w.setMode(t, "", 1); !slices.Equal(got, primary) {
+		t.Errorf("the one that caches has operations again: %v, and before it was %v", got, primary)
 	}
-	w.mode(t, "distributed", 2)
-	w.mode(t, "failover", 1)
+	w.setMode(t, "distributed", 2)
+	w.setMode(t, "failover", 1)
 
 	// The one that has the operations dies: the other one has them then.
 	must.NoError(t, env.Stop(t.Context(), "agent", 0, true))
-	left := w.connected(t, 1)
-	if slices.Equal(left, one) {
+	remaining := w.awaitAgents(t, 1)
+	if slices.Equal(remaining, primary) {
 		must.NoError(t, env.Start(t.Context(), "agent", 0))
-		w.connected(t, 2)
+		w.awaitAgents(t, 2)
 		must.NoError(t, env.Stop(t.Context(), "agent", 1, true))
-		left = w.connected(t, 1)
+		remaining = w.awaitAgents(t, 1)
 	}
-	if next := w.agents(t); !slices.Equal(next, left) || slices.Equal(next, one) {
-		t.Errorf("%v had operations after %v was killed, and only %v is there", next, one, left)
+	if next := w.activeAgents(t); !slices.Equal(next, remaining) || slices.Equal(next, primary) {
+		t.Errorf("%v had operations after %v was killed, and only %v is there", next, primary, remaining)
 	}
 }
 
 // connected waits until so many agents are, and returns their processes.
-func (w *replicas) connected(t *testing.T, want int) (instances []string) {
+func (w *replicaFixture) awaitAgents(t *testing.T, want int) (instances []string) {
 	t.Helper()
 	w.await(t, func(ctx context.Context) error {
 		client, err := w.env.Bridges[0].AdminClient()
@@ -77,24 +77,24 @@ func (w *replicas) connected(t *testing.T, want int) (instances []string) {
 }
 
 // agents has twenty ConfigMaps made at the same time and returns which agent processes did it.
-func (w *replicas) agents(t *testing.T) []string {
+func (w *replicaFixture) activeAgents(t *testing.T) []string {
 	t.Helper()
 	w.batch++
-	const many = 20
+	const count = 20
 	name := fmt.Sprintf("batch-%d-", w.batch)
 	var results []<-chan result
-	for i := range many {
+	for i := range count {
 		results = append(results,
-			w.begin(t.Context(), w.account, time.Minute,
+			w.startCommand(t.Context(), w.account, time.Minute,
 				fmt.Sprintf("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: %s%d, namespace: default}\n", name, i),
 				"create", "-o", "json", "-f", "-"))
 	}
 	for _, r := range results {
-		if r := ended(t, r); r.err != nil || r.code != 0 {
+		if r := awaitResult(t, r); r.err != nil || r.code != 0 {
 			t.Fatal(r)
 		}
 	}
-	var by map[string]bool
+	var instances map[string]bool
 	w.await(t, func(ctx context.Context) error {
 		client, err := w.env.Bridges[0].AdminClient()
 		if err != nil {
@@ -107,24 +107,24 @@ func (w *replicas) agents(t *testing.T) []string {
 			return err
 		}
 		n := 0
-		by = map[string]bool{}
+		instances = map[string]bool{}
 		for _, o := range list.Msg.GetOperations() {
 			if strings.Contains(o.GetTarget(), name) {
 				n++
 				instance, _, _ := strings.Cut(o.GetAgent(), ".")
-				by[instance] = true
+				instances[instance] = true
 			}
 		}
-		if n != many {
-			return fmt.Errorf("%d of %d operations are on record", n, many)
+		if n != count {
+			return fmt.Errorf("%d of %d operations are on record", n, count)
 		}
 		return nil
 	})
-	return slices.Sorted(maps.Keys(by))
+	return slices.Sorted(maps.Keys(instances))
 }
 
 // mode changes the account's mode at run time, waits until so many agents have operations, and returns which.
-func (w *replicas) mode(t *testing.T, mode string, want int) (by []string) {
+func (w *replicaFixture) setMode(t *testing.T, mode string, want int) (instances []string) {
 	t.Helper()
 	client, err := w.env.Bridges[0].AdminClient()
 	must.NoError(t, err)
@@ -132,17 +132,17 @@ func (w *replicas) mode(t *testing.T, mode string, want int) (by []string) {
 		connect.NewRequest(&adminv1.SetOperationsModeRequest{Pattern: w.account, Mode: mode}))
 	must.NoError(t, err)
 	w.await(t, func(context.Context) error {
-		if by = w.agents(t); len(by) != want {
-			return fmt.Errorf("%s: %d agents have operations, not %d", mode, len(by), want)
+		if instances = w.activeAgents(t); len(instances) != want {
+			return fmt.Errorf("%s: %d agents have operations, not %d", mode, len(instances), want)
 		}
 		return nil
 	})
-	return by
+	return instances
 }
 
-func (w *replicas) await(t *testing.T, condition func(context.Context) error) {
+func (w *replicaFixture) await(t *testing.T, condition func(context.Context) error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	must.NoError(t, testenv.Wait(ctx, condition))
 }

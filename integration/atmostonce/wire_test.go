@@ -10,32 +10,32 @@ import (
 )
 
 // wire is the connection between an agent and its bridge, which a test can cut and join again.
-type wire struct {
+type tcpProxy struct {
 	listener net.Listener
 
-	mu     sync.Mutex
-	target string
-	cut    bool
-	conns  map[net.Conn]bool
-	ends   sync.WaitGroup
+	mu      sync.Mutex
+	target  string
+	blocked bool
+	conns   map[net.Conn]bool
+	wg      sync.WaitGroup
 }
 
-func newWire(t *testing.T) *wire {
+func newTCPProxy(t *testing.T) *tcpProxy {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must.NoError(t, err)
-	w := &wire{listener: listener, conns: map[net.Conn]bool{}}
-	w.ends.Go(w.accept)
+	w := &tcpProxy{listener: listener, conns: map[net.Conn]bool{}}
+	w.wg.Go(w.accept)
 	t.Cleanup(func() {
 		_ = listener.Close()
-		w.sever()
-		w.ends.Wait()
+		w.disconnect()
+		w.wg.Wait()
 	})
 	return w
 }
 
 // through says where the wire goes, and returns where it begins.
-func (w *wire) through(target string) string {
+func (w *tcpProxy) forwardTo(target string) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if target != w.listener.Addr().String() {
@@ -44,25 +44,25 @@ func (w *wire) through(target string) string {
 	return w.listener.Addr().String()
 }
 
-func (w *wire) accept() {
+func (w *tcpProxy) accept() {
 	for {
-		near, err := w.listener.Accept()
+		client, err := w.listener.Accept()
 		if err != nil {
 			return
 		}
 		w.mu.Lock()
-		target, cut := w.target, w.cut
+		target, blocked := w.target, w.blocked
 		w.mu.Unlock()
-		far, err := net.Dial("tcp", target)
-		if cut || err != nil || !w.keep(near, far) {
-			_ = near.Close()
-			if far != nil {
-				_ = far.Close()
+		upstream, err := net.Dial("tcp", target)
+		if blocked || err != nil || !w.track(client, upstream) {
+			_ = client.Close()
+			if upstream != nil {
+				_ = upstream.Close()
 			}
 			continue
 		}
-		for _, pair := range [][2]net.Conn{{near, far}, {far, near}} {
-			w.ends.Go(func() {
+		for _, pair := range [][2]net.Conn{{client, upstream}, {upstream, client}} {
+			w.wg.Go(func() {
 				_, _ = io.Copy(pair[0], pair[1]) // until either side ends
 				_, _ = pair[0].Close(), pair[1].Close()
 			})
@@ -70,28 +70,28 @@ func (w *wire) accept() {
 	}
 }
 
-func (w *wire) keep(conns ...net.Conn) bool {
+func (w *tcpProxy) track(conns ...net.Conn) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, c := range conns {
 		w.conns[c] = true
 	}
-	return !w.cut
+	return !w.blocked
 }
 
 // sever ends all connections and lets no new ones through until join.
-func (w *wire) sever() {
+func (w *tcpProxy) disconnect() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.cut = true
+	w.blocked = true
 	for c := range w.conns {
 		_ = c.Close()
 	}
 	clear(w.conns)
 }
 
-func (w *wire) join() {
+func (w *tcpProxy) restore() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.cut = false
+	w.blocked = false
 }

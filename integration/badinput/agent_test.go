@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func TestAgentRefusesAConfigurationThatItCannotUse(t *testing.T) {
+func TestAgent_RejectsInvalidConfig(t *testing.T) {
 	agent := testenv.Program(t, testenv.AgentProgram)
 	for name, c := range map[string]struct {
 		config string
@@ -22,15 +22,16 @@ func TestAgentRefusesAConfigurationThatItCannotUse(t *testing.T) {
 			[]string{"clouddriver.grpc", "host:port"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			want(t, ends(t, agent, "--config", write(t, c.config)), c.parts...)
+			expectContains(t, runExpectingFailure(t, agent, "--config", writeConfig(t, c.config)), c.parts...)
 		})
 	}
 	t.Run("missing file", func(t *testing.T) {
-		want(t, ends(t, agent, "--config", "/nowhere/agent.yml"), "/nowhere/agent.yml", "--config")
+		expectContains(t, runExpectingFailure(t, agent, "--config", "/nowhere/agent.yml"), "/nowhere/agent.yml",
+			"--config")
 	})
 }
 
-func TestAgentRefusesAccountsThatItCannotServeAndServesTheOthers(t *testing.T) {
+func TestAgent_RejectsInvalidAccountsAndServesOthers(t *testing.T) {
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster})
 	agent := testenv.Program(t, testenv.AgentProgram)
 	good, err := os.ReadFile(env.Agents[0].Config)
@@ -45,44 +46,44 @@ func TestAgentRefusesAccountsThatItCannotServeAndServesTheOthers(t *testing.T) {
 	}
 
 	t.Run("missing kubeconfig, duplicate and bad names", func(t *testing.T) {
-		more := accounts(t, text, `
+		extra := addAccounts(t, text, `
     - {name: gone, kubeconfigFile: /nowhere/kubeconfig}
     - {name: "bad name", kubeconfigFile: `+kubeconfig+`}
     - {name: twice, kubeconfigFile: `+kubeconfig+`}
     - {name: twice, kubeconfigFile: `+kubeconfig+`}
 `)
-		says(t, []string{`gone`, `/nowhere/kubeconfig`, `bad name`, `twice`, "connected to a bridge", "attached"},
-			agent, "--config", write(t, more))
+		runUntilOutput(t, []string{`gone`, `/nowhere/kubeconfig`, `bad name`, `twice`, "connected to a bridge", "attached"},
+			agent, "--config", writeConfig(t, extra))
 	})
 	t.Run("wrong token", func(t *testing.T) {
-		says(t, []string{"not connected to a bridge", "enrollment token", "fairlead token create"}, agent,
-			"--config", write(t, replaceToken(t, text, "flt_wrong")))
+		runUntilOutput(t, []string{"not connected to a bridge", "enrollment token", "fairlead token create"}, agent,
+			"--config", writeConfig(t, replaceToken(t, text, "flt_wrong")))
 	})
 	t.Run("wrong pin", func(t *testing.T) {
-		says(t, []string{"not connected to a bridge", "does not match the pin", "sha256:" + strings.Repeat("0", 64),
-			"fairlead status"}, agent,
-			"--config", write(t, replacePin(t, text)))
+		runUntilOutput(t, []string{"not connected to a bridge", "does not match the pin", "sha256:" +
+			strings.Repeat("0", 64), "fairlead status"}, agent,
+			"--config", writeConfig(t, replacePin(t, text)))
 	})
 	t.Run("token whose patterns do not cover the account", func(t *testing.T) {
-		token := otherToken(t, env)
-		says(t, []string{"bridge rejected the account", env.Clusters[0].Account}, agent,
-			"--config", write(t, replaceToken(t, text, token)))
+		token := createUnrelatedToken(t, env)
+		runUntilOutput(t, []string{"bridge rejected the account", env.Clusters[0].Account}, agent,
+			"--config", writeConfig(t, replaceToken(t, text, token)))
 	})
 }
 
 // accounts adds lines below kubernetes.accounts.
-func accounts(t *testing.T, config, more string) string {
+func addAccounts(t *testing.T, config, extra string) string {
 	t.Helper()
 	const list = "    accounts:\n"
 	if !strings.Contains(config, list) {
 		t.Fatalf("no %q in the agent's configuration:\n%s", list, config)
 	}
-	indented := strings.ReplaceAll(strings.Trim(more, "\n"), "\n    ", "\n        ")
+	indented := strings.ReplaceAll(strings.Trim(extra, "\n"), "\n    ", "\n        ")
 	return strings.Replace(config, list, list+"    "+indented+"\n", 1)
 }
 
 // field replaces the value of a key that stands once.
-func field(t *testing.T, config, key, value string) string {
+func setField(t *testing.T, config, key, value string) string {
 	t.Helper()
 	lines := strings.Split(config, "\n")
 	for i, line := range lines {
@@ -102,7 +103,7 @@ func field(t *testing.T, config, key, value string) string {
 
 func replacePin(t *testing.T, config string) string {
 	t.Helper()
-	return field(t, config, "pin", "sha256:"+strings.Repeat("0", 64))
+	return setField(t, config, "pin", "sha256:"+strings.Repeat("0", 64))
 }
 
 func replaceToken(t *testing.T, config, token string) string {
@@ -111,5 +112,5 @@ func replaceToken(t *testing.T, config, token string) string {
 	if err := os.WriteFile(path, []byte(token), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return field(t, config, "tokenFile", path)
+	return setField(t, config, "tokenFile", path)
 }

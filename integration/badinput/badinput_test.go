@@ -17,7 +17,7 @@ import (
 )
 
 // ends runs a program that must end by itself with exit code 1, and returns what it said.
-func ends(t *testing.T, name string, arguments ...string) string {
+func runExpectingFailure(t *testing.T, name string, arguments ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -30,27 +30,27 @@ func ends(t *testing.T, name string, arguments ...string) string {
 }
 
 // says runs a program that goes on, until it has said all parts, then ends it.
-func says(t *testing.T, parts []string, name string, arguments ...string) {
+func runUntilOutput(t *testing.T, parts []string, name string, arguments ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	said := &logbuffer.Buffer{}
+	output := &logbuffer.Buffer{}
 	command := exec.CommandContext(ctx, name, arguments...)
-	command.Stdout, command.Stderr = said, said
+	command.Stdout, command.Stderr = output, output
 	command.Cancel = func() error { return command.Process.Signal(os.Interrupt) }
 	command.WaitDelay = 10 * time.Second
 	if err := command.Start(); err != nil {
 		t.Fatal(err)
 	}
-	err := testenv.Wait(ctx, func(context.Context) error { return missing(said.String(), parts) })
+	err := testenv.Wait(ctx, func(context.Context) error { return checkContains(output.String(), parts) })
 	cancel()
 	_ = command.Wait() // it was told to end
 	if err != nil {
-		t.Errorf("%v\noutput:\n%s", err, said)
+		t.Errorf("%v\noutput:\n%s", err, output)
 	}
 }
 
-func missing(text string, parts []string) error {
+func checkContains(text string, parts []string) error {
 	for _, part := range parts {
 		if !strings.Contains(text, part) {
 			return errors.New("does not say " + part)
@@ -59,14 +59,14 @@ func missing(text string, parts []string) error {
 	return nil
 }
 
-func want(t *testing.T, text string, parts ...string) {
+func expectContains(t *testing.T, text string, parts ...string) {
 	t.Helper()
-	if err := missing(text, parts); err != nil {
+	if err := checkContains(text, parts); err != nil {
 		t.Errorf("%v:\n%s", err, text)
 	}
 }
 
-func write(t *testing.T, content string) string {
+func writeConfig(t *testing.T, content string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "config.yml")
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {

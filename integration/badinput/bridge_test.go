@@ -17,20 +17,21 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func TestBridgeRefusesAConfigurationThatItCannotUse(t *testing.T) {
+func TestBridge_RejectsInvalidConfig(t *testing.T) {
 	bridge := testenv.Program(t, testenv.BridgeProgram)
 	dir := t.TempDir()
 	base := fmt.Sprintf(
 		"keyFile: %s/key\ndatabase: {dsn: \"u:p@tcp(127.0.0.1:1)/clouddriver\"}\nagents: {address: \"127.0.0.1:0\"}\nplugin: {address: \"127.0.0.1:0\", secretFile: %s/secret}\nadmin: {address: \"127.0.0.1:0\", tokenFile: %s/token}\nmetrics: {address: \"127.0.0.1:0\"}\n", dir, dir, dir)
 	t.Run("missing key file", func(t *testing.T) {
-		want(t, ends(t, bridge, "--config", write(t, base)), "keyFile", dir+"/key", "fairlead-bridge key create")
+		expectContains(t, runExpectingFailure(t, bridge, "--config", writeConfig(t, base)), "keyFile", dir+"/key",
+			"fairlead-bridge key create")
 	})
 	key := filepath.Join(dir, "key")
 	if err := os.WriteFile(key, []byte("too short\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	t.Run("bad key file", func(t *testing.T) {
-		want(t, ends(t, bridge, "--config", write(t, base)), key, "32")
+		expectContains(t, runExpectingFailure(t, bridge, "--config", writeConfig(t, base)), key, "32")
 	})
 	if err := os.WriteFile(key, []byte("AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -39,8 +40,8 @@ func TestBridgeRefusesAConfigurationThatItCannotUse(t *testing.T) {
 		if err := os.Chmod(key, 0o644); err != nil {
 			t.Fatal(err)
 		}
-		want(t, ends(t, bridge, "--config", write(t, base)), "keyFile", key, "is world-readable (mode 0644)",
-			"chmod 0600", "defaultMode: 0440")
+		expectContains(t, runExpectingFailure(t, bridge, "--config", writeConfig(t, base)), "keyFile", key,
+			"is world-readable (mode 0644)", "chmod 0600", "defaultMode: 0440")
 		if err := os.Chmod(key, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -50,23 +51,24 @@ func TestBridgeRefusesAConfigurationThatItCannotUse(t *testing.T) {
 			t.Skip("needs to run a program as another user, as root")
 		}
 		// Everything but the key is the other user's.
-		theirs, err := os.MkdirTemp("", "unreadable-") // a test's own directory lies in one that is its user's alone
+		publicDir, err := os.MkdirTemp("", "unreadable-") // a test's own directory lies in one that is its user's alone
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer func() { _ = os.RemoveAll(theirs) }()
-		if err := os.Chmod(theirs, 0o755); err != nil {
+		defer func() { _ = os.RemoveAll(publicDir) }()
+		if err := os.Chmod(publicDir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		program, config, owned := filepath.Join(theirs, "fairlead-bridge"), filepath.Join(theirs, "config.yml"),
-			filepath.Join(theirs, "key")
+		program, config, privateKey := filepath.Join(publicDir, "fairlead-bridge"), filepath.Join(publicDir,
+			"config.yml"),
+			filepath.Join(publicDir, "key")
 		if out, err := exec.CommandContext(t.Context(), "cp", bridge, program).CombinedOutput(); err != nil {
 			t.Fatalf("%v: %s", err, out)
 		}
-		for file, content := range map[string]string{config: strings.ReplaceAll(base, dir+"/key", owned),
-			owned: "AAAA\n"} {
+		for file, content := range map[string]string{config: strings.ReplaceAll(base, dir+"/key", privateKey),
+			privateKey: "AAAA\n"} {
 			mode := os.FileMode(0o644)
-			if file == owned {
+			if file == privateKey {
 				mode = 0o600
 			}
 			if err := os.WriteFile(file, []byte(content), mode); err != nil {
@@ -80,37 +82,39 @@ func TestBridgeRefusesAConfigurationThatItCannotUse(t *testing.T) {
 		if err == nil {
 			t.Error("it started")
 		}
-		want(t, string(out), "keyFile", owned, "is not readable by user 65534",
+		expectContains(t, string(out), "keyFile", privateKey, "is not readable by user 65534",
 			"securityContext.fsGroup")
 	})
 	t.Run("invalid identity rules", func(t *testing.T) {
-		text := ends(t, bridge,
-			"--config", write(t, strings.Replace(base, "agents: {",
+		text := runExpectingFailure(t, bridge,
+			"--config", writeConfig(t, strings.Replace(base, "agents: {",
 				"agents: {serviceAccounts: [{issuer: \"https://i\", subjects: [x], accounts: [a]}], certificates: [{accounts: [a], subject: [\"(\"]}], ", 1)))
-		want(t, text, "agents.serviceAccounts[0]: audience: required setting is missing",
+		expectContains(t, text, "agents.serviceAccounts[0]: audience: required setting is missing",
 			"agents.certificates[0]: subject: \"(\" is not a valid regular expression")
 	})
 	t.Run("certificate without a key", func(t *testing.T) {
-		text := ends(t, bridge,
-			"--config", write(t, strings.Replace(base, "agents: {", "agents: {tls: {certFile: /nowhere/tls.crt}, ", 1)))
-		want(t, text, "agents.tls.certFile and agents.tls.keyFile: must be set together",
+		text := runExpectingFailure(t, bridge,
+			"--config", writeConfig(t, strings.Replace(base, "agents: {", "agents: {tls: {certFile: /nowhere/tls.crt}, ", 1)))
+		expectContains(t, text, "agents.tls.certFile and agents.tls.keyFile: must be set together",
 			"/nowhere/tls.crt: no such file")
 	})
 	t.Run("unknown key", func(t *testing.T) {
-		want(t, ends(t, bridge, "--config", write(t, base+"databse: {}\n")), "config.yml:7", "databse", "database")
+		expectContains(t, runExpectingFailure(t, bridge, "--config", writeConfig(t, base+"databse: {}\n")),
+			"config.yml:7", "databse", "database")
 	})
 	t.Run("negative duration", func(t *testing.T) {
-		text := ends(t, bridge, "--config", write(t, base+"operations: {absentWait: -3s}\n"))
-		want(t, text, "operations.absentWait", "-3s")
+		text := runExpectingFailure(t, bridge, "--config", writeConfig(t, base+"operations: {absentWait: -3s}\n"))
+		expectContains(t, text, "operations.absentWait", "-3s")
 	})
 	t.Run("database that is down", func(t *testing.T) {
-		says(t, []string{"127.0.0.1:1/clouddriver", "connection refused"}, bridge, "--config", write(t, base))
+		runUntilOutput(t, []string{"127.0.0.1:1/clouddriver", "connection refused"}, bridge, "--config",
+			writeConfig(t, base))
 	})
 }
 
-func TestBridgeWithoutTemplatesServesAccountsAndSaysWhatItWaitsFor(t *testing.T) {
+func TestBridge_ServesAccountsAndReportsMissingTemplates(t *testing.T) {
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster})
-	db := open(t, env)
+	db := openDB(t, env)
 	// As before Clouddriver's first start.
 	for _, table := range []string{"cats_v1_resource_template", "cats_v1_rel_template"} {
 		if _, err := db.ExecContext(t.Context(), "RENAME TABLE "+table+" TO hidden_"+table); err != nil {
@@ -138,7 +142,7 @@ func TestBridgeWithoutTemplatesServesAccountsAndSaysWhatItWaitsFor(t *testing.T)
 		if err != nil {
 			return err
 		}
-		return missing(fmt.Sprint(status.Msg.GetProblems()), []string{"cats_v1"})
+		return checkContains(fmt.Sprint(status.Msg.GetProblems()), []string{"cats_v1"})
 	}); err != nil {
 		t.Fatal(err)
 	}

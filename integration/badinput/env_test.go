@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func open(t *testing.T, env *testenv.Env) *sql.DB {
+func openDB(t *testing.T, env *testenv.Env) *sql.DB {
 	t.Helper()
 	db, err := sql.Open("mysql", env.MySQL.DSN)
 	if err != nil {
@@ -29,16 +29,16 @@ func stopAgent(t *testing.T, env *testenv.Env) {
 }
 
 // otherToken makes a token for accounts that nobody has.
-func otherToken(t *testing.T, env *testenv.Env) string {
+func createUnrelatedToken(t *testing.T, env *testenv.Env) string {
 	t.Helper()
 	client, err := env.Bridges[0].AdminClient()
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer, err := client.CreateToken(t.Context(),
+	response, err := client.CreateToken(t.Context(),
 		connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{"somebody-elses-*"}}))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return answer.Msg.GetToken()
+	return response.Msg.GetToken()
 }

@@ -44,14 +44,15 @@ func TestNginx_ClouddriverDeploysAndShowsResources(t *testing.T) {
 	must.NoError(t, env.Restart(ctx, "agent", 0, false))
 	kube, err := env.Kube(0)
 	must.NoError(t, err)
-	s := &scenario.Story{REST: env.REST(), Kube: kube, Account: env.Clusters[0].Account, App: "shop", Namespace: "shop"}
-	must.NoError(t, s.MakeNamespace(ctx))
+	s := &scenario.Application{REST: env.REST(), Kube: kube, Account: env.Clusters[0].Account, App: "shop",
+		Namespace: "shop"}
+	must.NoError(t, s.EnsureNamespace(ctx))
 
 	_, err = s.Deploy(ctx, s.Manifests(2, "one")...)
 	must.NoError(t, err)
 	_, _, err = s.AwaitViews(ctx, scenario.Running(2))
 	must.NoError(t, err)
-	must.NoError(t, s.ScaleBehind(ctx, 3))
+	must.NoError(t, s.ScaleDirectly(ctx, 3))
 	_, _, err = s.AwaitViews(ctx, scenario.Running(3))
 	must.NoError(t, err)
 	must.NoError(t, awaitRelayed(ctx, 1, env.Bridges...))

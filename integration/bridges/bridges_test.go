@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
+func TestClouddriver_ReachesAgentOnAnotherBridge(t *testing.T) {
 	env := testenv.UpForTest(t, testenv.Options{Cluster: testenv.EmbeddedCluster, Clusters: 2, Bridges: 2,
 		ConfigureBridge: func(config map[string]any) {
 			agents := config["agents"].(map[string]any)
@@ -29,18 +29,18 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 	kube, err := env.Kube(1)
 	must.NoError(t, err)
 	// The second cluster's agent dials the second bridge; Clouddriver has the first.
-	s := &scenario.Story{REST: env.REST(), Kube: kube, Account: env.Clusters[1].Account, App: "afar",
+	s := &scenario.Application{REST: env.REST(), Kube: kube, Account: env.Clusters[1].Account, App: "afar",
 		Namespace: "shop-afar"}
-	must.NoError(t, s.MakeNamespace(t.Context()))
+	must.NoError(t, s.EnsureNamespace(t.Context()))
 
 	t.Run("a deploy succeeds and appears in the cached views", func(t *testing.T) {
 		ctx := must.Context(t, 2*time.Minute)
-		must.NoError(t, onlyAt(ctx, env, s.Account, 1))
+		must.NoError(t, awaitConnectedOnlyTo(ctx, env, s.Account, 1))
 		took, err := s.Deploy(ctx, s.Manifests(2, "one")...)
 		must.NoError(t, err)
-		_, shown, err := s.AwaitViews(ctx, scenario.Running(2))
+		_, cacheLag, err := s.AwaitViews(ctx, scenario.Running(2))
 		must.NoError(t, err)
-		t.Logf("deploy %s, shown %s later", took, shown)
+		t.Logf("deploy %s, shown %s later", took, cacheLag)
 		// A second one finds the relay open.
 		took, err = s.Deploy(ctx, s.Manifests(3, "two")...)
 		must.NoError(t, err)
@@ -61,7 +61,7 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 	})
 	t.Run("a stopping bridge redirects its agent", func(t *testing.T) {
 		ctx := must.Context(t, 3*time.Minute)
-		must.NoError(t, onlyAt(ctx, env, s.Account, 1))
+		must.NoError(t, awaitConnectedOnlyTo(ctx, env, s.Account, 1))
 		// It is configured with this bridge alone, which stays away.
 		must.NoError(t, env.Stop(ctx, "bridge", 1, false))
 		_, err := s.Deploy(ctx, s.Manifests(2, "four")...)
@@ -69,39 +69,39 @@ func TestClouddriverReachesAnAgentOfAnotherBridge(t *testing.T) {
 		_, _, err = s.AwaitViews(ctx, scenario.Running(2))
 		must.NoError(t, err)
 		must.NoError(t, env.Start(ctx, "bridge", 1))
-		must.NoError(t, onlyAt(ctx, env, s.Account, 0))
+		must.NoError(t, awaitConnectedOnlyTo(ctx, env, s.Account, 0))
 	})
 	t.Run("the CA is rotated",
-		func(t *testing.T) { otherAuthority(t, env, s) })
+		func(t *testing.T) { testCARotation(t, env, s) })
 }
 
 // otherAuthority does what docs/identity.md says, and deploys after each step.
-func otherAuthority(t *testing.T, env *testenv.Env, s *scenario.Story) {
+func testCARotation(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	ctx := must.Context(t, 5*time.Minute)
-	do := func(step string) *adminv1.ReplaceAuthorityResponse {
+	runStep := func(step string) *adminv1.ReplaceAuthorityResponse {
 		t.Helper()
 		client, err := env.Bridges[0].AdminClient()
 		must.NoError(t, err)
-		answer, err := client.ReplaceAuthority(ctx, connect.NewRequest(&adminv1.ReplaceAuthorityRequest{Step: step}))
+		response, err := client.ReplaceAuthority(ctx, connect.NewRequest(&adminv1.ReplaceAuthorityRequest{Step: step}))
 		must.NoError(t, err)
-		return answer.Msg
+		return response.Msg
 	}
-	deploys := func(replicas int) {
+	deployAndWait := func(replicas int) {
 		t.Helper()
 		_, err := s.Deploy(ctx, s.Manifests(replicas, fmt.Sprint(replicas))...)
 		must.NoError(t, err)
 		_, _, err = s.AwaitViews(ctx, scenario.Running(replicas))
 		must.NoError(t, err)
 	}
-	made := do("prepare")
+	prepared := runStep("prepare")
 	for n, agent := range env.Agents {
 		content, err := os.ReadFile(agent.Config)
 		must.NoError(t, err)
-		both := strings.Replace(string(content), made.GetPin(), made.GetPin()+","+made.GetNextPin(), 1)
+		both := strings.Replace(string(content), prepared.GetPin(), prepared.GetPin()+","+prepared.GetNextPin(), 1)
 		must.NoError(t, os.WriteFile(agent.Config, []byte(both), 0o600))
 		must.NoError(t, env.Restart(ctx, "agent", n, false))
 	}
-	deploys(3)
+	deployAndWait(3)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		client, err := env.Bridges[1].AdminClient()
 		if err == nil { // it is refused until all bridges have read what comes
@@ -110,17 +110,17 @@ func otherAuthority(t *testing.T, env *testenv.Env, s *scenario.Story) {
 		return err
 	}))
 	// Bridges that have read it, and one that starts anew, know each other and the agents.
-	deploys(2)
+	deployAndWait(2)
 	must.NoError(t, env.Restart(ctx, "bridge", 1, false))
 	must.NoError(t, env.Restart(ctx, "agent", 1, false))
-	deploys(1)
-	if now := do(""); now.GetPin() != made.GetNextPin() || len(now.GetFormerPins()) != 1 {
-		t.Errorf("active pin is %s, want %s; previous pins: %s", now.GetPin(), made.GetNextPin(), now.GetFormerPins())
+	deployAndWait(1)
+	if current := runStep(""); current.GetPin() != prepared.GetNextPin() || len(current.GetFormerPins()) != 1 {
+		t.Errorf("active pin is %s, want %s; previous pins: %s", current.GetPin(), prepared.GetNextPin(), current.GetFormerPins())
 	}
 }
 
 // onlyAt waits until the account is connected at one bridge, and makes sure that it is at no other.
-func onlyAt(ctx context.Context, env *testenv.Env, account string, bridge int) error {
+func awaitConnectedOnlyTo(ctx context.Context, env *testenv.Env, account string, bridge int) error {
 	return testenv.Wait(ctx, func(ctx context.Context) error {
 		for n := range env.Bridges {
 			client, err := env.Bridges[n].AdminClient()
@@ -131,11 +131,11 @@ func onlyAt(ctx context.Context, env *testenv.Env, account string, bridge int) e
 			if err != nil {
 				return err
 			}
-			has := slices.ContainsFunc(status.Msg.GetSessions(), func(s *adminv1.Session) bool {
+			connected := slices.ContainsFunc(status.Msg.GetSessions(), func(s *adminv1.Session) bool {
 				return slices.Contains(s.GetAccounts(), account)
 			})
-			if has != (n == bridge) {
-				return fmt.Errorf("account %s at bridge %d: %v", account, n, has)
+			if connected != (n == bridge) {
+				return fmt.Errorf("account %s at bridge %d: %v", account, n, connected)
 			}
 		}
 		return nil

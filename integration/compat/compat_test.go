@@ -29,13 +29,13 @@ import (
 
 // step replaces one part of an install by another version's.
 type step struct {
-	part string
-	n    int
-	now  bool // today's version; false: the release's
+	component string
+	index     int
+	toCurrent bool // today's version; false: the release's
 }
 
 // upgrade begins with everything as released, and ends so. Whoever upgrades has both versions of a part for a while.
-var upgrade = []step{
+var upgradeSteps = []step{
 	{"bridge", 1, true}, {"bridge", 0, true}, {"agent", 0, true}, {"agent", 1, true},
 	{"bridge", 1, false}, {"bridge", 0, false}, {"agent", 0, false}, {"agent", 1, false},
 }
@@ -98,27 +98,27 @@ func upgradeAndRollBack(t *testing.T, commit, clouddriver string) {
 	i := &install{t: t, clis: clis, Env: testenv.UpForTest(t, options)}
 	kube, err := i.Kube(0)
 	must.NoError(t, err)
-	i.story = &scenario.Story{Kube: kube, Account: i.Clusters[0].Account, App: "compat", Namespace: "compat"}
+	i.app = &scenario.Application{Kube: kube, Account: i.Clusters[0].Account, App: "compat", Namespace: "compat"}
 	if i.Clouddriver != nil {
-		i.story.REST = i.REST()
+		i.app.REST = i.REST()
 	}
-	must.NoError(t, i.story.MakeNamespace(t.Context()))
+	must.NoError(t, i.app.EnsureNamespace(t.Context()))
 	i.awaitAgents()
-	i.works("released")
-	i.told(current[testenv.CLIProgram])
-	for _, s := range upgrade {
+	i.expectWorking("released")
+	i.runUpgradeCheck(current[testenv.CLIProgram])
+	for _, s := range upgradeSteps {
 		action, files := "rollback", released
-		if s.now {
+		if s.toCurrent {
 			action, files = "upgrade", current
 		}
-		name := fmt.Sprintf("%s-%s-%d", action, s.part, s.n)
+		name := fmt.Sprintf("%s-%s-%d", action, s.component, s.index)
 		passed := t.Run(name, func(t *testing.T) {
 			i.t = t
-			program := map[string]string{"bridge": testenv.BridgeProgram, "agent": testenv.AgentProgram}[s.part]
+			program := map[string]string{"bridge": testenv.BridgeProgram, "agent": testenv.AgentProgram}[s.component]
 			must.NoError(t, testenv.Link(files[program], dir, program))
-			i.replace(name, s.part, s.n)
-			i.runs(s.part, s.n, files[program])
-			i.works(name)
+			i.restartUnderLoad(name, s.component, s.index)
+			i.requireBinary(s.component, s.index, files[program])
+			i.expectWorking(name)
 		})
 		if !passed {
 			return // later steps depend on this one and would only wait for their timeouts
@@ -133,7 +133,7 @@ type install struct {
 	t *testing.T
 	// clis maps the CLI of each version to the word that it prints for a connected account.
 	clis     map[string]string
-	story    *scenario.Story
+	app      *scenario.Application
 	replicas int
 }
 
@@ -162,21 +162,21 @@ func (i *install) awaitAgents() {
 
 // replace starts a part anew, whose program is another one now, while operations go on. None has two effects, and no
 // row is written.
-func (i *install) replace(run, part string, n int) {
+func (i *install) restartUnderLoad(run, component string, n int) {
 	i.t.Helper()
 	ctx, cancel := context.WithTimeout(i.t.Context(), 3*time.Minute)
 	defer cancel()
-	must.NoError(i.t, testenv.Wait(ctx, i.rolledOut))
+	must.NoError(i.t, testenv.Wait(ctx, i.checkRolledOut))
 	before, err := i.CacheAtRest(ctx)
 	must.NoError(i.t, err)
-	load, done := context.WithCancel(ctx)
-	ended := make(chan map[string]bool, 1)
-	go func() { ended <- i.creates(load, run) }()
-	err = i.Restart(ctx, part, n, false)
-	done()
-	said := <-ended
+	load, stopLoad := context.WithCancel(ctx)
+	results := make(chan map[string]bool, 1)
+	go func() { results <- i.createConfigMaps(load, run) }()
+	err = i.Restart(ctx, component, n, false)
+	stopLoad()
+	succeeded := <-results
 	must.NoError(i.t, err)
-	i.once(ctx, run, said)
+	i.expectAtMostOnce(ctx, run, succeeded)
 	after, err := i.CacheRowsChanged(ctx)
 	must.NoError(i.t, err)
 	for table, count := range after {
@@ -189,8 +189,8 @@ func (i *install) replace(run, part string, n int) {
 
 // rolledOut tells whether the last deploy's rollout has ended. The views can show the right number of pods while old
 // ones are still being replaced, and on a busy machine a pause in that looks like rest.
-func (i *install) rolledOut(ctx context.Context) error {
-	d, err := i.story.Kube.AppsV1().Deployments(i.story.Namespace).Get(ctx, i.story.App+"-web", metav1.GetOptions{})
+func (i *install) checkRolledOut(ctx context.Context) error {
+	d, err := i.app.Kube.AppsV1().Deployments(i.app.Namespace).Get(ctx, i.app.App+"-web", metav1.GetOptions{})
 	if err != nil {
 		return err
 	}
@@ -202,7 +202,7 @@ func (i *install) rolledOut(ctx context.Context) error {
 }
 
 // told asks today's command line what it would do to the install.
-func (i *install) told(cli string) {
+func (i *install) runUpgradeCheck(cli string) {
 	i.t.Helper()
 	check := exec.CommandContext(i.t.Context(), cli, "upgrade", "check",
 		"--config", filepath.Join(filepath.Dir(i.Bridges[0].AdminTokenFile), "fairlead-bridge.yml"))
@@ -217,51 +217,51 @@ func (i *install) told(cli string) {
 }
 
 // runs fails the test unless a part's program is that file.
-func (i *install) runs(part string, n int, file string) {
+func (i *install) requireBinary(component string, n int, file string) {
 	i.t.Helper()
-	pid := map[string]int{"bridge": i.Bridges[n].PID, "agent": i.Agents[n].PID}[part]
+	pid := map[string]int{"bridge": i.Bridges[n].PID, "agent": i.Agents[n].PID}[component]
 	running, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
 	must.NoError(i.t, err)
-	if wanted, err := filepath.EvalSymlinks(file); err != nil || running != wanted {
-		i.t.Fatalf("%s %d runs %s, want %s (%v)", part, n, running, wanted, err)
+	if want, err := filepath.EvalSymlinks(file); err != nil || running != want {
+		i.t.Fatalf("%s %d runs %s, want %s (%v)", component, n, running, want, err)
 	}
 }
 
 // creates makes ConfigMaps, whose names the API server chooses, by both bridges in turn, and returns which it was told
 // were made.
-func (i *install) creates(ctx context.Context, run string) map[string]bool {
-	made := make(map[string]bool)
+func (i *install) createConfigMaps(ctx context.Context, run string) map[string]bool {
+	succeeded := make(map[string]bool)
 	for n := 0; ctx.Err() == nil; n++ {
 		name := fmt.Sprintf("%s-%d", run, n)
 		manifest := fmt.Sprintf(
 			`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"generateName":"made-","labels":{"run":%q,"name":%q}}}`,
 			run, name)
-		made[name] = i.execute(context.WithoutCancel(ctx), n%2, manifest, "--namespace=compat", "create", "-o", "json",
-			"-f", "-") == nil
+		succeeded[name] = i.execute(context.WithoutCancel(ctx), n%2, manifest, "--namespace=compat", "create", "-o",
+			"json", "-f", "-") == nil
 	}
-	return made
+	return succeeded
 }
 
 // once compares what callers were told with what is in the cluster.
-func (i *install) once(ctx context.Context, run string, told map[string]bool) {
+func (i *install) expectAtMostOnce(ctx context.Context, run string, succeeded map[string]bool) {
 	i.t.Helper()
 	invariant.AtMostOnce(i.t)
-	list, err := i.story.Kube.CoreV1().ConfigMaps("compat").List(ctx, metav1.ListOptions{LabelSelector: "run=" + run})
+	list, err := i.app.Kube.CoreV1().ConfigMaps("compat").List(ctx, metav1.ListOptions{LabelSelector: "run=" + run})
 	must.NoError(i.t, err)
 	count := make(map[string]int)
 	for _, c := range list.Items {
 		count[c.Labels["name"]]++
 	}
 	done := 0
-	for _, name := range slices.Sorted(maps.Keys(told)) {
-		if told[name] {
+	for _, name := range slices.Sorted(maps.Keys(succeeded)) {
+		if succeeded[name] {
 			done++
 		}
-		if count[name] > 1 || told[name] && count[name] == 0 {
-			i.t.Errorf("%s was created %d times; reported success: %t", name, count[name], told[name])
+		if count[name] > 1 || succeeded[name] && count[name] == 0 {
+			i.t.Errorf("%s was created %d times; reported success: %t", name, count[name], succeeded[name])
 		}
 	}
-	i.t.Logf("%d of %d operations were done meanwhile", done, len(told))
+	i.t.Logf("%d of %d operations were done meanwhile", done, len(succeeded))
 	if done == 0 {
 		i.t.Error("no operation was done meanwhile")
 	}
@@ -291,7 +291,7 @@ func (i *install) execute(ctx context.Context, bridge int, stdin string, argumen
 	exit := int32(-1)
 	for stream.Receive() {
 		stderr.Write(stream.Msg().GetStderr())
-		if code, is := stream.Msg().GetFrame().(*adminv1.ExecuteResponse_ExitCode); is {
+		if code, ok := stream.Msg().GetFrame().(*adminv1.ExecuteResponse_ExitCode); ok {
 			exit = code.ExitCode
 		}
 	}
@@ -302,29 +302,29 @@ func (i *install) execute(ctx context.Context, bridge int, stdin string, argumen
 }
 
 // works checks that a deploy reaches Clouddriver's cache, and that both bridges serve reads and both CLIs.
-func (i *install) works(what string) {
+func (i *install) expectWorking(revision string) {
 	i.t.Helper()
 	ctx, cancel := context.WithTimeout(i.t.Context(), 2*time.Minute)
 	defer cancel()
 	i.replicas = i.replicas%3 + 1
-	if i.story.REST == nil {
-		must.NoError(i.t, i.deployThroughBridge(ctx, what))
-		must.NoError(i.t, i.awaitTables(ctx, what))
+	if i.app.REST == nil {
+		must.NoError(i.t, i.deployThroughBridge(ctx, revision))
+		must.NoError(i.t, i.awaitTables(ctx, revision))
 	} else {
-		_, err := i.story.Deploy(ctx, i.story.Manifests(i.replicas, what)...)
+		_, err := i.app.Deploy(ctx, i.app.Manifests(i.replicas, revision)...)
 		must.NoError(i.t, err)
-		_, _, err = i.story.AwaitViews(ctx, scenario.Running(i.replicas))
+		_, _, err = i.app.AwaitViews(ctx, scenario.Running(i.replicas))
 		must.NoError(i.t, err)
 	}
 	for n := range i.Bridges {
 		if err := i.execute(ctx, n, "", "-o", "json", "--namespace=compat", "get", "configMap", "-l=a=b"); err != nil {
-			i.t.Errorf("%s: by bridge %d: %v", what, n, err)
+			i.t.Errorf("%s: by bridge %d: %v", revision, n, err)
 		}
 		for cli, connected := range i.clis {
 			list := exec.CommandContext(ctx, cli, "accounts", "list", "--bridge", i.Bridges[n].Admin, "--token-file",
 				i.Bridges[n].AdminTokenFile)
 			if out, err := list.CombinedOutput(); err != nil || !strings.Contains(string(out), connected) {
-				i.t.Errorf("%s: %s at bridge %d: %v: %s", what, cli, n, err, out)
+				i.t.Errorf("%s: %s at bridge %d: %v: %s", revision, cli, n, err, out)
 			}
 		}
 	}

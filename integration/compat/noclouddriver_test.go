@@ -19,7 +19,7 @@ import (
 
 // deployThroughBridge applies the story's manifests as the plugin of the first Clouddriver would.
 func (i *install) deployThroughBridge(ctx context.Context, revision string) error {
-	for _, manifest := range i.story.Manifests(i.replicas, revision) {
+	for _, manifest := range i.app.Manifests(i.replicas, revision) {
 		if manifest["kind"] == "Deployment" {
 			// Clouddriver versions the ConfigMap, which changes the pod template. This also starts a rollout.
 			template := manifest["spec"].(map[string]any)["template"].(map[string]any)
@@ -42,7 +42,7 @@ func (i *install) apply(ctx context.Context, manifest map[string]any) error {
 	if err != nil {
 		return err
 	}
-	request := connect.NewRequest(&clouddriverv1.ExecuteRequest{Account: i.story.Account, Stdin: stdin,
+	request := connect.NewRequest(&clouddriverv1.ExecuteRequest{Account: i.app.Account, Stdin: stdin,
 		Arguments: []string{"apply", "-o", "json", "-f", "-"}})
 	request.Header().Set("Authorization", "Bearer "+secret)
 	// Bridges restart during the test, so connections are not reused.
@@ -93,7 +93,7 @@ func (i *install) awaitTables(ctx context.Context, revision string) error {
 		{"replicaSet_rel", "rel_type = 'pod' AND " + replicaSet, i.replicas},
 		{"replicaSet_rel", "rel_type = 'service' AND " + replicaSet, 1},
 	}
-	ids := fmt.Sprintf("kubernetes.v2:infrastructure:%%:%s:%s:%%", i.story.Account, i.story.Namespace)
+	ids := fmt.Sprintf("kubernetes.v2:infrastructure:%%:%s:%s:%%", i.app.Account, i.app.Namespace)
 	return testenv.Wait(ctx, func(ctx context.Context) error {
 		for _, c := range checks {
 			query := "SELECT COUNT(*) FROM cats_v1_" + c.table + " WHERE id LIKE ? AND " + c.condition

@@ -28,7 +28,7 @@ const group = "all-shops"
 
 // site is an environment of three clusters, each with an agent, that are one group.
 type site struct {
-	*scenario.Story
+	*scenario.Application
 
 	env *testenv.Env
 	// accounts are those of the clusters.
@@ -66,15 +66,15 @@ func up(t *testing.T, version string) *site {
 		},
 		ConfigureAgent: addRestrictedAccount,
 	})
-	s := &site{env: env, Story: &scenario.Story{REST: env.REST(), Account: group, App: "storefront",
+	s := &site{env: env, Application: &scenario.Application{REST: env.REST(), Account: group, App: "storefront",
 		Namespace: "shop"}}
 	for n := range env.Clusters {
 		kube, err := env.Kube(n)
 		must.NoError(t, err)
 		s.clusters, s.accounts = append(s.clusters, kube), append(s.accounts, env.Clusters[n].Account)
-		one := *s.Story
+		one := *s.Application
 		one.Kube = kube
-		must.NoError(t, one.MakeNamespace(t.Context()))
+		must.NoError(t, one.EnsureNamespace(t.Context()))
 	}
 	ctx := must.Context(t, time.Minute)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
@@ -92,7 +92,7 @@ func (s *site) deploys(t *testing.T) {
 	for n, setting := range []string{"one", "two"} {
 		if n == 1 {
 			// A version that one cluster has already is taken for all.
-			last := *s.Story
+			last := *s.Application
 			last.Account = s.accounts[2]
 			_, err := last.Deploy(ctx, last.Manifests(2, "its own")...)
 			must.NoError(t, err)
@@ -112,7 +112,7 @@ func (s *site) deploys(t *testing.T) {
 		}
 	}
 	for _, account := range s.accounts {
-		one := *s.Story
+		one := *s.Application
 		one.Account = account
 		_, _, err := one.AwaitViews(ctx, func(v scenario.Views) error {
 			if v.Up != 2 {
@@ -164,11 +164,11 @@ func (s *site) waits(t *testing.T) {
 
 func (s *site) refused(t *testing.T) {
 	ctx := must.Context(t, time.Minute)
-	second := *s.Story
+	second := *s.Application
 	second.Namespace = "second"
 	for _, kube := range s.clusters[:2] {
 		second.Kube = kube
-		must.NoError(t, second.MakeNamespace(ctx))
+		must.NoError(t, second.EnsureNamespace(ctx))
 	}
 	_, err := second.Deploy(ctx, second.Manifests(1, "one")...)
 	if err == nil || !strings.Contains(err.Error(), "1 of 3 clusters rejected the change; nothing was changed") ||
@@ -185,7 +185,7 @@ func (s *site) refused(t *testing.T) {
 
 // web is the deployment of an application, which needs a node with a label.
 func (s *site) web(app, label string) map[string]any {
-	one := *s.Story
+	one := *s.Application
 	one.App = app
 	d := one.Manifests(1, "")[2]
 	pod := d["spec"].(map[string]any)["template"].(map[string]any)["spec"].(map[string]any)
@@ -227,7 +227,7 @@ func (s *site) labelNodes(ctx context.Context, t *testing.T, label string, clust
 func (s *site) failed(t *testing.T) {
 	ctx := must.Context(t, 3*time.Minute)
 	s.labelNodes(ctx, t, "fast", 0, 2)
-	one := *s.Story
+	one := *s.Application
 	one.App = "picky"
 	_, err := one.Deploy(ctx, s.web(one.App, "fast"))
 	if err == nil || !strings.Contains(err.Error(),
@@ -243,7 +243,7 @@ func (s *site) failed(t *testing.T) {
 func (s *site) killed(t *testing.T) {
 	invariant.AtMostOnce(t)
 	ctx := must.Context(t, 3*time.Minute)
-	one := *s.Story
+	one := *s.Application
 	one.App = "steady"
 	// The first wave cannot become ready until its nodes get the label, which happens only after the bridge is killed.
 	const label = "unblocked"
@@ -277,7 +277,7 @@ func (s *site) synced(t *testing.T) {
 	must.NoError(t, err)
 	// Two clusters are what a new one would be, and an old one that nobody deployed to.
 	must.NoError(t, s.clusters[2].AppsV1().Deployments(s.Namespace).Delete(ctx, "steady-web", metav1.DeleteOptions{}))
-	last := *s.Story
+	last := *s.Application
 	last.App, last.Account = "steady", s.accounts[1]
 	_, err = last.Deploy(ctx, s.web(last.App, "fast"))
 	must.NoError(t, err)

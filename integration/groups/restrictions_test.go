@@ -80,11 +80,11 @@ func (s *site) enforcesRestrictions(t *testing.T) {
 	ctx := must.Context(t, 3*time.Minute)
 	for _, kube := range s.clusters {
 		for _, namespace := range []string{"team", "staging"} {
-			must.NoError(t, (&scenario.Story{Kube: kube, Namespace: namespace}).MakeNamespace(ctx))
+			must.NoError(t, (&scenario.Application{Kube: kube, Namespace: namespace}).EnsureNamespace(ctx))
 		}
 	}
 	s.waitForRestrictedGroup(ctx, t)
-	tenant := &scenario.Story{REST: s.REST, Account: restrictedGroup, App: "tenant"}
+	tenant := &scenario.Application{REST: s.REST, Account: restrictedGroup, App: "tenant"}
 	for _, c := range []struct{ kind, namespace, wantError string }{
 		{"ConfigMap", "kube-system", "wrongNamespace"},
 		{"ConfigMap", "staging", "wrongNamespace"},

@@ -62,16 +62,16 @@ func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
 	r.env = env
 	kube, err := env.Kube(0)
 	must.NoError(t, err)
-	s := &scenario.Story{REST: env.REST(), Kube: kube, Account: env.Clusters[0].Account, App: "remote",
+	s := &scenario.Application{REST: env.REST(), Kube: kube, Account: env.Clusters[0].Account, App: "remote",
 		Namespace: "shop-remote"}
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	must.NoError(t, s.MakeNamespace(ctx))
+	must.NoError(t, s.EnsureNamespace(ctx))
 	_, err = s.Deploy(ctx, s.Manifests(2, "one")...)
 	must.NoError(t, err)
 	_, _, err = s.AwaitViews(ctx, scenario.Running(2))
 	must.NoError(t, err)
-	must.NoError(t, s.ScaleBehind(ctx, 3))
+	must.NoError(t, s.ScaleDirectly(ctx, 3))
 	_, _, err = s.AwaitViews(ctx, scenario.Running(3))
 	must.NoError(t, err)
 
@@ -193,17 +193,17 @@ func (r *remote) save(files map[string][]byte) {
 }
 
 // read is a live read through bridge and agent.
-func (r *remote) read(ctx context.Context, s *scenario.Story) error {
+func (r *remote) read(ctx context.Context, s *scenario.Application) error {
 	return s.REST.Get(ctx, "/manifests/"+s.Account+"/"+s.Namespace+"/deployment%20"+s.App+"-web", nil)
 }
 
-func (r *remote) works(ctx context.Context, s *scenario.Story) {
+func (r *remote) works(ctx context.Context, s *scenario.Application) {
 	r.t.Helper()
 	must.NoError(r.t, testenv.Wait(ctx, func(ctx context.Context) error { return r.read(ctx, s) }))
 }
 
 // refuses waits until Clouddriver's log has told why a command failed.
-func (r *remote) refuses(ctx context.Context, s *scenario.Story, why string) {
+func (r *remote) refuses(ctx context.Context, s *scenario.Application, why string) {
 	r.t.Helper()
 	info, err := os.Stat(r.env.Clouddriver.Log)
 	must.NoError(r.t, err)

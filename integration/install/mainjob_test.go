@@ -202,11 +202,11 @@ func (x *agentWorld) deploys(t *testing.T, account string) measured {
 	return measured{deployed: deployed, shown: viewed}
 }
 
-func (x *agentWorld) story(t *testing.T, account string) *scenario.Story {
+func (x *agentWorld) story(t *testing.T, account string) *scenario.Application {
 	t.Helper()
 	app := strings.ReplaceAll(account, "-", "")
-	s := &scenario.Story{REST: x.env.REST(), Kube: x.kube, Account: account, App: app, Namespace: "shop-" + app}
-	must.NoError(t, s.MakeNamespace(t.Context()))
+	s := &scenario.Application{REST: x.env.REST(), Kube: x.kube, Account: account, App: app, Namespace: "shop-" + app}
+	must.NoError(t, s.EnsureNamespace(t.Context()))
 	return s
 }
 

@@ -202,7 +202,7 @@ func withoutDatabaseProfile(t *testing.T, all []*object) []*object {
 }
 
 // runPipeline deploys the story's application with a Deploy (Manifest) stage.
-func runPipeline(t *testing.T, env *testenv.Env, s *scenario.Story) {
+func runPipeline(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	t.Helper()
 	ctx, orca := must.Context(t, 5*time.Minute), &testenv.REST{URL: env.Orca.URL}
 	// Gate sends these headers for a user who has one of the account's roles.

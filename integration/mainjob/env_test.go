@@ -15,13 +15,13 @@ import (
 )
 
 // on is a story on the account of the environment's first cluster.
-func on(t *testing.T, env *testenv.Env, app string) *scenario.Story {
+func on(t *testing.T, env *testenv.Env, app string) *scenario.Application {
 	t.Helper()
-	s := &scenario.Story{Kube: kube(t, env), Account: env.Clusters[0].Account, App: app, Namespace: "shop-" + app}
+	s := &scenario.Application{Kube: kube(t, env), Account: env.Clusters[0].Account, App: app, Namespace: "shop-" + app}
 	if env.Clouddriver != nil {
 		s.REST = env.REST()
 	}
-	if err := s.MakeNamespace(t.Context()); err != nil {
+	if err := s.EnsureNamespace(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return s

@@ -15,7 +15,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Story) {
+func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
 	t.Run("deploy of an unknown kind says so", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
 		err := c.deploy(ctx, s, map[string]any{"apiVersion": "example.com/v1", "kind": "Gizmo",
@@ -58,7 +58,7 @@ func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Story) {
 	t.Run("database away: operations go on, inventory catches up", func(t *testing.T) {
 		ctx := must.Context(t, 3*time.Minute)
 		must.NoError(t, env.Stop(ctx, "mysql", 0, true))
-		must.NoError(t, s.Label(ctx, "while-the-database-was-away"))
+		must.NoError(t, s.SetLabel(ctx, "while-the-database-was-away"))
 		must.NoError(t, env.Start(ctx, "mysql", 0))
 		must.NoError(t, c.awaitLabel(ctx, s, "while-the-database-was-away"))
 		attached(ctx, t, env, 0, 0)

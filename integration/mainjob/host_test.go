@@ -44,7 +44,7 @@ func TestMainJob_ThroughPluginHost(t *testing.T) {
 	awaitRollout(ctx, t, c, s, 3)
 	liveObjects(ctx, t, s, s.App+"-settings")
 
-	must.NoError(t, s.ScaleBehind(ctx, 5))
+	must.NoError(t, s.ScaleDirectly(ctx, 5))
 	awaitRollout(ctx, t, c, s, 5)
 
 	t.Run("second deploy updates the objects", func(t *testing.T) {
@@ -75,7 +75,7 @@ func TestMainJob_ThroughPluginHost(t *testing.T) {
 
 // awaitRollout waits until the Deployment has exactly that many available replicas, and Clouddriver's tables have its
 // current version and all rows and links of the application.
-func awaitRollout(ctx context.Context, t *testing.T, c hostClient, s *scenario.Story, replicas int) {
+func awaitRollout(ctx context.Context, t *testing.T, c hostClient, s *scenario.Application, replicas int) {
 	t.Helper()
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		live, err := s.Kube.AppsV1().Deployments(s.Namespace).Get(ctx, s.App+"-web", metav1.GetOptions{})

@@ -19,7 +19,7 @@ import (
 type hostClient struct{ db *sql.DB }
 
 // run runs one command for the story's account and returns its output.
-func (hostClient) run(ctx context.Context, s *scenario.Story, stdin string, args ...string) (string, error) {
+func (hostClient) run(ctx context.Context, s *scenario.Application, stdin string, args ...string) (string, error) {
 	result, err := s.REST.RunJob(ctx,
 		testenv.Job{Command: append([]string{"agent://" + s.Account}, args...), Stdin: stdin})
 	if err != nil {
@@ -33,7 +33,7 @@ func (hostClient) run(ctx context.Context, s *scenario.Story, stdin string, args
 }
 
 // deploy adds the annotations that assign each manifest to an application and a cluster, as Clouddriver does.
-func (c hostClient) deploy(ctx context.Context, s *scenario.Story, manifests ...map[string]any) error {
+func (c hostClient) deploy(ctx context.Context, s *scenario.Application, manifests ...map[string]any) error {
 	for _, manifest := range manifests {
 		metadata := maps.Clone(manifest["metadata"].(map[string]any))
 		kind := manifest["kind"].(string)
@@ -55,7 +55,7 @@ func (c hostClient) deploy(ctx context.Context, s *scenario.Story, manifests ...
 	return nil
 }
 
-func (c hostClient) getDeployment(ctx context.Context, s *scenario.Story) (map[string]any, error) {
+func (c hostClient) getDeployment(ctx context.Context, s *scenario.Application) (map[string]any, error) {
 	output, err := c.run(ctx, s, "", "--namespace="+s.Namespace, "-o", "json", "get", "deployment", s.App+"-web")
 	if err != nil {
 		return nil, err
@@ -65,12 +65,12 @@ func (c hostClient) getDeployment(ctx context.Context, s *scenario.Story) (map[s
 	return manifest, err
 }
 
-func (c hostClient) readCache(ctx context.Context, s *scenario.Story) error {
+func (c hostClient) readCache(ctx context.Context, s *scenario.Application) error {
 	_, err := c.cachedMetadata(ctx, s, "deployment", s.App+"-web")
 	return err
 }
 
-func (c hostClient) awaitLabel(ctx context.Context, s *scenario.Story, value string) error {
+func (c hostClient) awaitLabel(ctx context.Context, s *scenario.Application, value string) error {
 	return testenv.Wait(ctx, func(ctx context.Context) error {
 		metadata, err := c.cachedMetadata(ctx, s, "service", s.App+"-front")
 		if err == nil && metadata.Labels["freshness"] != value {
@@ -81,7 +81,7 @@ func (c hostClient) awaitLabel(ctx context.Context, s *scenario.Story, value str
 }
 
 // cachedMetadata returns the metadata of an object in the story's namespace, as stored in Clouddriver's tables.
-func (c hostClient) cachedMetadata(ctx context.Context, s *scenario.Story, kind, name string) (metav1.ObjectMeta,
+func (c hostClient) cachedMetadata(ctx context.Context, s *scenario.Application, kind, name string) (metav1.ObjectMeta,
 	error) {
 	id := fmt.Sprintf("kubernetes.v2:infrastructure:%s:%s:%s:%s", kind, s.Account, s.Namespace, name)
 	var body []byte

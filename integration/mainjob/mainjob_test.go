@@ -36,7 +36,7 @@ func TestDeployReachesTheClusterAndShowsInCachedViews(t *testing.T) {
 			liveObjects(ctx, t, s, s.App+"-settings-v000")
 			must.NoError(t, checkRows(ctx, database(t, env), s, 3))
 
-			must.NoError(t, s.ScaleBehind(ctx, 5))
+			must.NoError(t, s.ScaleDirectly(ctx, 5))
 			_, _, err = s.AwaitViews(ctx, scenario.Running(5))
 			must.NoError(t, err)
 
@@ -53,7 +53,7 @@ func TestDeployReachesTheClusterAndShowsInCachedViews(t *testing.T) {
 }
 
 // liveObjects asserts what is in the cluster, and that the Deployment mounts configMap.
-func liveObjects(ctx context.Context, t *testing.T, s *scenario.Story, configMap string) {
+func liveObjects(ctx context.Context, t *testing.T, s *scenario.Application, configMap string) {
 	t.Helper()
 	d, err := s.Kube.AppsV1().Deployments(s.Namespace).Get(ctx, s.App+"-web", metav1.GetOptions{})
 	must.NoError(t, err)
@@ -72,7 +72,7 @@ func liveObjects(ctx context.Context, t *testing.T, s *scenario.Story, configMap
 
 // checkRows verifies Clouddriver's tables for a Deployment with that many pods: rows under the agent name that stock
 // Clouddriver would use, and links in the _rel tables.
-func checkRows(ctx context.Context, db *sql.DB, s *scenario.Story, pods int) error {
+func checkRows(ctx context.Context, db *sql.DB, s *scenario.Application, pods int) error {
 	var errs []error
 	count := func(want int, kind, tableSuffix, column, value string) {
 		query := fmt.Sprintf("SELECT COUNT(*) FROM cats_v1_%s%s WHERE id LIKE ? AND %s = ?", kind, tableSuffix, column)
@@ -93,7 +93,7 @@ func checkRows(ctx context.Context, db *sql.DB, s *scenario.Story, pods int) err
 	return errors.Join(errs...)
 }
 
-func secondDeploy(t *testing.T, env *testenv.Env, s *scenario.Story) {
+func secondDeploy(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	ctx := must.Context(t, 2*time.Minute)
 	_, err := s.Deploy(ctx, s.Manifests(3, "two")...)
 	must.NoError(t, err)
@@ -126,7 +126,7 @@ func secondDeploy(t *testing.T, env *testenv.Env, s *scenario.Story) {
 	}))
 }
 
-func deleted(t *testing.T, env *testenv.Env, s *scenario.Story) {
+func deleted(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	ctx := must.Context(t, 2*time.Minute)
 	_, err := s.Deploy(ctx, s.Manifests(1, "one")...)
 	must.NoError(t, err)
@@ -134,13 +134,13 @@ func deleted(t *testing.T, env *testenv.Env, s *scenario.Story) {
 	must.NoError(t, err)
 	_, err = s.Delete(ctx)
 	must.NoError(t, err)
-	_, _, err = s.AwaitViews(ctx, scenario.Gone)
+	_, _, err = s.AwaitViews(ctx, scenario.Deleted)
 	must.NoError(t, err)
 	awaitRowsDeleted(ctx, t, env, s)
 }
 
 // awaitRowsDeleted waits until Clouddriver's tables have no row or link of the story's application.
-func awaitRowsDeleted(ctx context.Context, t *testing.T, env *testenv.Env, s *scenario.Story) {
+func awaitRowsDeleted(ctx context.Context, t *testing.T, env *testenv.Env, s *scenario.Application) {
 	t.Helper()
 	db := database(t, env)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {

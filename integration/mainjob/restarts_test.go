@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func restarts(t *testing.T, env *testenv.Env, c client, s *scenario.Story) {
+func restarts(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
 	for _, part := range []string{"agent", "bridge"} {
 		for _, kill := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, kill=%v, writes no row", part, kill), func(t *testing.T) {
@@ -73,7 +73,7 @@ func attached(ctx context.Context, t *testing.T, env *testenv.Env, epoch uint64,
 }
 
 // works shows that operations and caching go on: a read through the agent, and a change that becomes visible.
-func works(ctx context.Context, t *testing.T, c client, s *scenario.Story) {
+func works(ctx context.Context, t *testing.T, c client, s *scenario.Application) {
 	t.Helper()
 	var manifest map[string]any
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) (err error) {
@@ -84,7 +84,7 @@ func works(ctx context.Context, t *testing.T, c client, s *scenario.Story) {
 		t.Errorf("reading the Deployment returned %v", manifest)
 	}
 	value := fmt.Sprint(time.Now().UnixNano())
-	must.NoError(t, s.Label(ctx, value))
+	must.NoError(t, s.SetLabel(ctx, value))
 	must.NoError(t, c.awaitLabel(ctx, s, value))
 }
 

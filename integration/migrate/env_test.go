@@ -146,7 +146,7 @@ func (s *site) checkTranscript() {
 }
 
 // views are what Clouddriver's cached views say of an application, in an order of its own.
-func (s *site) views(ctx context.Context, of *scenario.Story) map[string]any {
+func (s *site) views(ctx context.Context, of *scenario.Application) map[string]any {
 	s.t.Helper()
 	all := map[string]any{}
 	for _, path := range []string{

@@ -28,8 +28,8 @@ func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 	served, polled := s.Clusters[0].Account, s.Clusters[0].StockAccount
 	kube, err := s.Kube(0)
 	must.NoError(t, err)
-	shop := &scenario.Story{REST: s.REST(), Kube: kube, Account: polled, App: "storefront", Namespace: "shop"}
-	must.NoError(t, shop.MakeNamespace(ctx))
+	shop := &scenario.Application{REST: s.REST(), Kube: kube, Account: polled, App: "storefront", Namespace: "shop"}
+	must.NoError(t, shop.EnsureNamespace(ctx))
 	s.admits(ctx)
 
 	// The Armory Scale Agent has the account that Clouddriver polls now, others, and one that cannot be moved.
@@ -58,7 +58,7 @@ func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 	s.firstDeploy(ctx, polled)
 	load := &scenario.Load{REST: s.REST(), Accounts: []string{served, served, served, served, polled},
 		Namespace: "shop",
-		Every:     200 * time.Millisecond}
+		Interval:  200 * time.Millisecond}
 	load.Start(ctx)
 	s.deployed(ctx, load, polled, 2) // Clouddriver's own deploys to the account are under way when it moves
 	wave := "--accounts '" + polled + "*'"
@@ -117,7 +117,8 @@ func (s *site) hundred(ctx context.Context, kubeconfig, served string) {
 			More: map[string]any{"kinds": []string{"configMap"}}})
 	}
 	must.NoError(s.t, testenv.AddKubesvc(ctx, s.db, accounts...))
-	load := &scenario.Load{REST: s.REST(), Accounts: []string{served}, Namespace: "shop", Every: 200 * time.Millisecond}
+	load := &scenario.Load{REST: s.REST(), Accounts: []string{served}, Namespace: "shop",
+		Interval: 200 * time.Millisecond}
 	load.Start(ctx)
 	s.deployed(ctx, load, served, 2)
 	began := time.Now()
@@ -146,7 +147,7 @@ func (s *site) hundred(ctx context.Context, kubeconfig, served string) {
 // kubectl processes both find it missing, one of them fails with AlreadyExists.
 func (s *site) firstDeploy(ctx context.Context, account string) {
 	s.t.Helper()
-	load := &scenario.Story{REST: s.REST(), Account: account, App: "load"}
+	load := &scenario.Application{REST: s.REST(), Account: account, App: "load"}
 	_, err := load.Deploy(ctx, map[string]any{"apiVersion": "v1", "kind": "ConfigMap",
 		"metadata": map[string]any{"name": "load-" + account, "namespace": "shop",
 			"annotations": map[string]any{"strategy.spinnaker.io/versioned": "false"}},
@@ -157,9 +158,9 @@ func (s *site) firstDeploy(ctx context.Context, account string) {
 // deployed waits until so many more deploys to an account have gone well.
 func (s *site) deployed(ctx context.Context, load *scenario.Load, account string, more int) {
 	s.t.Helper()
-	began := load.Done(account)
+	began := load.Succeeded(account)
 	must.NoError(s.t, testenv.Wait(ctx, func(context.Context) error {
-		if n := load.Done(account) - began; n < more {
+		if n := load.Succeeded(account) - began; n < more {
 			return fmt.Errorf("%d of %d deploys to %s", n, more, account)
 		}
 		return nil
@@ -167,7 +168,7 @@ func (s *site) deployed(ctx context.Context, load *scenario.Load, account string
 }
 
 // same waits until the cached views say what they said.
-func (s *site) same(ctx context.Context, of *scenario.Story, before map[string]any, when string) {
+func (s *site) same(ctx context.Context, of *scenario.Application, before map[string]any, when string) {
 	s.t.Helper()
 	began := time.Now()
 	must.NoError(s.t, testenv.Wait(ctx, func(ctx context.Context) error {

@@ -63,7 +63,7 @@ func (s *site) load(all ...*prometheus) {
 		ctx := must.Context(s.t, patience)
 		for _, step := range []func() error{
 			func() error { _, err := st.Deploy(ctx, st.Manifests(3, fmt.Sprint(n))...); return err },
-			func() error { return st.ScaleBehind(ctx, 4) },
+			func() error { return st.ScaleDirectly(ctx, 4) },
 			func() error { _, _, err := st.AwaitViews(ctx, scenario.Running(4)); return err },
 			func() error { _, err := st.Delete(ctx); return err },
 		} {
@@ -72,7 +72,7 @@ func (s *site) load(all ...*prometheus) {
 				p.leap()
 			}
 		}
-		_, _, err := st.AwaitViews(ctx, scenario.Gone)
+		_, _, err := st.AwaitViews(ctx, scenario.Deleted)
 		must.NoError(s.t, err)
 	}
 }

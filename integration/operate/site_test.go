@@ -119,11 +119,12 @@ func (s *site) kube() kubernetes.Interface {
 	return k
 }
 
-func (s *site) story(app string) *scenario.Story {
+func (s *site) story(app string) *scenario.Application {
 	s.t.Helper()
-	st := &scenario.Story{REST: s.REST(), Kube: s.kube(), Account: s.Clusters[0].Account, App: app, Namespace: "shop-" +
-		app}
-	must.NoError(s.t, st.MakeNamespace(s.t.Context()))
+	st := &scenario.Application{REST: s.REST(), Kube: s.kube(), Account: s.Clusters[0].Account, App: app,
+		Namespace: "shop-" +
+			app}
+	must.NoError(s.t, st.EnsureNamespace(s.t.Context()))
 	return st
 }
 

@@ -40,8 +40,8 @@ type effectDelay struct{ view, rows time.Duration }
 func runOperations(t testing.TB, s *suite) []effectDelay {
 	kube, err := s.Kube(0)
 	must.NoError(t, err)
-	st := &scenario.Story{REST: s.REST(), Kube: kube, Account: s.pairs[0].agent, App: "fresh", Namespace: "fresh"}
-	must.NoError(t, st.MakeNamespace(must.Context(t, effectTimeout)))
+	st := &scenario.Application{REST: s.REST(), Kube: kube, Account: s.pairs[0].agent, App: "fresh", Namespace: "fresh"}
+	must.NoError(t, st.EnsureNamespace(must.Context(t, effectTimeout)))
 	var delays []effectDelay
 	for _, e := range append(effects(st), workloadEffects(st)...) {
 		ctx := must.Context(t, effectTimeout)
@@ -91,7 +91,7 @@ func (s *suite) asInTheCluster(ctx context.Context, p pair) error {
 }
 
 // effects are operations one after the other.
-func effects(st *scenario.Story) []effect {
+func effects(st *scenario.Application) []effect {
 	manifests := st.Manifests(2, "one")
 	account, namespace := st.Account, st.Namespace
 	balancer := "/kubernetes/loadBalancers/" + account + "/" + namespace + "/service%20fresh-front"
@@ -145,7 +145,7 @@ func effects(st *scenario.Story) []effect {
 	}
 }
 
-func operationOn(st *scenario.Story, operation, name string, more map[string]any) testenv.Op {
+func operationOn(st *scenario.Application, operation, name string, more map[string]any) testenv.Op {
 	description := map[string]any{"account": st.Account, "cloudProvider": "kubernetes", "location": st.Namespace,
 		"manifestName": name}
 	maps.Copy(description, more)
@@ -153,7 +153,7 @@ func operationOn(st *scenario.Story, operation, name string, more map[string]any
 }
 
 // workloadEffects are the operations on workloads and traffic, and the ways in which a manifest asks to be deployed.
-func workloadEffects(st *scenario.Story) []effect {
+func workloadEffects(st *scenario.Application) []effect {
 	const deployment, replicaSet = "deployment rolled", "replicaSet traffic-v000"
 	manifests := st.Manifests(1, "two")
 	web := func(image string) testenv.Op {

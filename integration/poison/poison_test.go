@@ -42,11 +42,12 @@ func TestOneAccountsPoisonLeavesTheViewsOfAnotherIntact(t *testing.T) {
 func poisonsAll(t *testing.T, env *testenv.Env) {
 	kube, err := env.Kube(0)
 	must.NoError(t, err)
-	s := &scenario.Story{REST: env.REST(), Kube: kube, Account: env.Clusters[0].Account, App: app, Namespace: "shop-" +
-		app}
+	s := &scenario.Application{REST: env.REST(), Kube: kube, Account: env.Clusters[0].Account, App: app,
+		Namespace: "shop-" +
+			app}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
-	must.NoError(t, s.MakeNamespace(ctx))
+	must.NoError(t, s.EnsureNamespace(ctx))
 	_, err = s.Deploy(ctx, s.Manifests(2, "one")...)
 	must.NoError(t, err)
 	_, _, err = s.AwaitViews(ctx, scenario.Running(2))
@@ -105,8 +106,8 @@ func join(ctx context.Context, t *testing.T, bridge testenv.Bridge, token string
 	t.Helper()
 	session, err := rawagent.Open(ctx, bridge, token)
 	must.NoError(t, err)
-	must.NoError(t, session.Hello("poisoner", &linkv1.Account{Name: poisoner}))
-	must.NoError(t, session.Facts(&linkv1.Facts{Account: poisoner, Namespaces: []string{"shop-shared"},
+	must.NoError(t, session.SendHello("poisoner", &linkv1.Account{Name: poisoner}))
+	must.NoError(t, session.SendFacts(&linkv1.Facts{Account: poisoner, Namespaces: []string{"shop-shared"},
 		ServerVersion: "v1.34.0"}))
 	inventory, err := session.Attach(poisoner)
 	must.NoError(t, err)

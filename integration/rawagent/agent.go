@@ -29,8 +29,9 @@ type Session struct {
 }
 
 // Dial connects to a bridge's port for agents. Who the bridge is, is not asked. The connection lasts as long as ctx.
-func Dial(ctx context.Context, bridge testenv.Bridge, more ...tls.Certificate) (agentv1.AgentServiceClient, error) {
-	config := &tls.Config{InsecureSkipVerify: true, Certificates: more}
+func Dial(ctx context.Context, bridge testenv.Bridge, certificates ...tls.Certificate) (agentv1.AgentServiceClient,
+	error) {
+	config := &tls.Config{InsecureSkipVerify: true, Certificates: certificates}
 	conn, err := grpc.NewClient(bridge.Agents, grpc.WithTransportCredentials(credentials.NewTLS(config)))
 	if err != nil {
 		return nil, err
@@ -50,7 +51,7 @@ func Open(ctx context.Context, bridge testenv.Bridge, token string) (*Session, e
 }
 
 // Hello says who the agent is, and what it serves.
-func (s *Session) Hello(instance string, accounts ...*linkv1.Account) error {
+func (s *Session) SendHello(instance string, accounts ...*linkv1.Account) error {
 	return s.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: &linkv1.Hello{
 		Capability: uint32(link.Current), MinimumCapability: uint32(link.Oldest), CatsFormat: cats.Format,
 		Agent: &linkv1.Agent{Instance: instance, Name: "by-hand"}, Accounts: accounts,
@@ -58,7 +59,7 @@ func (s *Session) Hello(instance string, accounts ...*linkv1.Account) error {
 }
 
 // Facts says what the agent knows of an account's cluster.
-func (s *Session) Facts(f *linkv1.Facts) error {
+func (s *Session) SendFacts(f *linkv1.Facts) error {
 	return s.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: f}})
 }
 
@@ -69,7 +70,7 @@ type Inventory struct {
 	epoch   uint64
 	seq     uint64
 	// ended has room for why the session did.
-	ended chan error
+	sessionErr chan error
 }
 
 // Attach goes on until an account is the session's, and opens the other two streams. The session lives on by itself.
@@ -82,10 +83,10 @@ func (s *Session) Attach(account string) (*Inventory, error) {
 		}
 		if w := frame.GetWelcome(); w != nil {
 			secret = w.GetSessionSecret()
-			go s.beat()
+			go s.sendHeartbeats()
 		}
-		if at := frame.GetAttached(); at.GetAccount() == account {
-			epoch = at.GetEpoch()
+		if attached := frame.GetAttached(); attached.GetAccount() == account {
+			epoch = attached.GetEpoch()
 		}
 		if v := frame.GetVerdict(); v != nil && !v.GetAccepted() {
 			return nil, errors.New(v.GetReason())
@@ -94,19 +95,19 @@ func (s *Session) Attach(account string) (*Inventory, error) {
 			return nil, errors.New(c.GetReason())
 		}
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- s.End() }()
-	with := metadata.AppendToOutgoingContext(s.ctx, "fairlead-session", secret)
-	stream, err := s.client.Inventory(with)
+	sessionErr := make(chan error, 1)
+	go func() { sessionErr <- s.WaitForClose() }()
+	streamCtx := metadata.AppendToOutgoingContext(s.ctx, "fairlead-session", secret)
+	stream, err := s.client.Inventory(streamCtx)
 	if err != nil {
 		return nil, err
 	}
-	_, err = s.client.Operations(with)
-	return &Inventory{stream: stream, account: account, epoch: epoch, ended: ended}, err
+	_, err = s.client.Operations(streamCtx)
+	return &Inventory{stream: stream, account: account, epoch: epoch, sessionErr: sessionErr}, err
 }
 
 // End reads the session to its end, and returns why that was.
-func (s *Session) End() error {
+func (s *Session) WaitForClose() error {
 	for {
 		frame, err := s.Recv()
 		if err != nil {
@@ -118,7 +119,7 @@ func (s *Session) End() error {
 	}
 }
 
-func (s *Session) beat() {
+func (s *Session) sendHeartbeats() {
 	for n := uint64(1); ; n++ {
 		select {
 		case <-s.ctx.Done():
@@ -137,7 +138,7 @@ func (i *Inventory) Send(changes []cats.Change) (rejected map[string]string, err
 	i.seq++
 	batch := &linkv1.Batch{}
 	for _, c := range changes {
-		batch.Changes = append(batch.Changes, wire(c))
+		batch.Changes = append(batch.Changes, changeToProto(c))
 	}
 	step := &linkv1.InventoryUp{
 		Account: i.account,
@@ -146,13 +147,13 @@ func (i *Inventory) Send(changes []cats.Change) (rejected map[string]string, err
 		Step:    &linkv1.InventoryUp_Batch{Batch: batch},
 	}
 	if err := i.stream.Send(step); err != nil {
-		return nil, <-i.ended
+		return nil, <-i.sessionErr
 	}
 	rejected = make(map[string]string)
 	for {
 		frame, err := i.stream.Recv()
 		if err != nil {
-			return nil, <-i.ended
+			return nil, <-i.sessionErr
 		}
 		if r := frame.GetRejected(); r != nil {
 			rejected[r.GetKey()] = r.GetReason()
@@ -163,7 +164,7 @@ func (i *Inventory) Send(changes []cats.Change) (rejected map[string]string, err
 	}
 }
 
-func wire(c cats.Change) *linkv1.Change {
+func changeToProto(c cats.Change) *linkv1.Change {
 	key := func(k cats.Key) *linkv1.Key { return &linkv1.Key{Type: string(k.Type), Scope: k.Scope, Name: k.Name} }
 	link := &linkv1.Link{From: key(c.Link.From), To: key(c.Link.To)}
 	switch c.Kind {

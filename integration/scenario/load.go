@@ -17,27 +17,27 @@ type Load struct {
 	Accounts  []string
 	Namespace string
 	// Every is the time between two deploys.
-	Every time.Duration
+	Interval time.Duration
 
-	stop  chan struct{}
-	ended sync.WaitGroup
+	stop chan struct{}
+	wg   sync.WaitGroup
 
-	mu       sync.Mutex
-	took     map[string][]time.Duration
-	failures []string
+	mu        sync.Mutex
+	durations map[string][]time.Duration
+	failures  []string
 }
 
 // deployTime is how long a deploy may take.
-const deployTime = 2 * time.Minute
+const deployTimeout = 2 * time.Minute
 
 // maxInFlight limits the number of concurrent deploys.
 const maxInFlight = 10
 
 // Start begins. Each account has a ConfigMap of its own, without versions, so that deploys leave nothing behind.
 func (l *Load) Start(ctx context.Context) {
-	l.stop, l.took = make(chan struct{}), map[string][]time.Duration{}
-	l.ended.Go(func() {
-		ticker := time.NewTicker(l.Every)
+	l.stop, l.durations = make(chan struct{}), map[string][]time.Duration{}
+	l.wg.Go(func() {
+		ticker := time.NewTicker(l.Interval)
 		defer ticker.Stop()
 		slots := make(chan struct{}, maxInFlight)
 		for n := 0; ; n++ {
@@ -53,7 +53,7 @@ func (l *Load) Start(ctx context.Context) {
 				return
 			case slots <- struct{}{}: // Every deploy ends with ctx, and frees its slot.
 			}
-			l.ended.Go(func() {
+			l.wg.Go(func() {
 				defer func() { <-slots }()
 				l.deploy(ctx, l.Accounts[n%len(l.Accounts)], n)
 			})
@@ -62,7 +62,7 @@ func (l *Load) Start(ctx context.Context) {
 }
 
 func (l *Load) deploy(ctx context.Context, account string, n int) {
-	ctx, cancel := context.WithTimeout(ctx, deployTime)
+	ctx, cancel := context.WithTimeout(ctx, deployTimeout)
 	defer cancel()
 	task, took, err := l.REST.Run(ctx,
 		testenv.Deploy(account, "load", map[string]any{"apiVersion": "v1", "kind": "ConfigMap",
@@ -78,23 +78,23 @@ func (l *Load) deploy(ctx context.Context, account string, n int) {
 		l.failures = append(l.failures, fmt.Sprintf("deploy %d to %s: %v", n, account, err))
 		return
 	}
-	l.took[account] = append(l.took[account], took)
+	l.durations[account] = append(l.durations[account], took)
 }
 
 // Stop ends the load once all deploys have ended. It returns how long those took that went well, by account, sorted,
 // and what the others said.
-func (l *Load) Stop() (took map[string][]time.Duration, failures []string) {
+func (l *Load) Stop() (durations map[string][]time.Duration, failures []string) {
 	close(l.stop)
-	l.ended.Wait()
-	for _, list := range l.took {
+	l.wg.Wait()
+	for _, list := range l.durations {
 		slices.Sort(list)
 	}
-	return l.took, l.failures
+	return l.durations, l.failures
 }
 
 // Done is how many deploys have gone well so far.
-func (l *Load) Done(account string) int {
+func (l *Load) Succeeded(account string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.took[account])
+	return len(l.durations[account])
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // Memory is a process's resident memory, for people.
-func Memory(pid int) string {
+func ResidentMemory(pid int) string {
 	var total, resident int
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 )
 
 // Story is one application on one account.
-type Story struct {
+type Application struct {
 	REST      *testenv.REST
 	Kube      kubernetes.Interface
 	Account   string
@@ -30,7 +30,7 @@ type Story struct {
 
 // Manifests are a Deployment, a Service that selects it, and a ConfigMap that it mounts, as a pipeline would deploy
 // them.
-func (s *Story) Manifests(replicas int, setting string) []map[string]any {
+func (s *Application) Manifests(replicas int, setting string) []map[string]any {
 	labels := map[string]any{"app": s.App}
 	meta := func(name string) map[string]any {
 		return map[string]any{"name": name, "namespace": s.Namespace}
@@ -57,7 +57,7 @@ func (s *Story) Manifests(replicas int, setting string) []map[string]any {
 }
 
 // MakeNamespace makes the story's namespace where it is not there yet.
-func (s *Story) MakeNamespace(ctx context.Context) error {
+func (s *Application) EnsureNamespace(ctx context.Context) error {
 	_, err := s.Kube.CoreV1().Namespaces().Create(ctx,
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.Namespace}}, metav1.CreateOptions{})
 	if apierrors.IsAlreadyExists(err) {
@@ -67,7 +67,7 @@ func (s *Story) MakeNamespace(ctx context.Context) error {
 }
 
 // Deploy deploys through POST /kubernetes/ops and returns how long the task took.
-func (s *Story) Deploy(ctx context.Context, manifests ...map[string]any) (time.Duration, error) {
+func (s *Application) Deploy(ctx context.Context, manifests ...map[string]any) (time.Duration, error) {
 	task, took, err := s.REST.Run(ctx, testenv.Deploy(s.Account, s.App, manifests...))
 	if err != nil {
 		return took, err
@@ -100,7 +100,7 @@ type Views struct {
 }
 
 // Views asks the cached views for this account's part of the application.
-func (s *Story) Views(ctx context.Context) (Views, error) {
+func (s *Application) Views(ctx context.Context) (Views, error) {
 	var v Views
 	app := url.PathEscape(s.App)
 	var managers, groups, balancers []struct {
@@ -141,8 +141,8 @@ func (s *Story) Views(ctx context.Context) (Views, error) {
 }
 
 // AwaitViews waits until the views satisfy want and returns how long that took.
-func (s *Story) AwaitViews(ctx context.Context, want func(Views) error) (Views, time.Duration, error) {
-	began := time.Now()
+func (s *Application) AwaitViews(ctx context.Context, want func(Views) error) (Views, time.Duration, error) {
+	start := time.Now()
 	var last Views
 	err := testenv.Wait(ctx, func(ctx context.Context) error {
 		v, err := s.Views(ctx)
@@ -152,7 +152,7 @@ func (s *Story) AwaitViews(ctx context.Context, want func(Views) error) (Views, 
 		last = v
 		return want(v)
 	})
-	return last, time.Since(began), err
+	return last, time.Since(start), err
 }
 
 // Running is satisfied by one manager, one balanced server group with n instances, all up, and one load balancer.
@@ -166,7 +166,7 @@ func Running(n int) func(Views) error {
 }
 
 // Gone is satisfied by empty views.
-func Gone(v Views) error {
+func Deleted(v Views) error {
 	if len(v.Managers)+len(v.ServerGroups)+len(v.LoadBalancers) > 0 {
 		return fmt.Errorf("views still show %+v", v)
 	}
@@ -174,7 +174,7 @@ func Gone(v Views) error {
 }
 
 // ScaleBehind changes the replicas of the deployment directly at the API server, behind Spinnaker's back.
-func (s *Story) ScaleBehind(ctx context.Context, replicas int) error {
+func (s *Application) ScaleDirectly(ctx context.Context, replicas int) error {
 	patch := fmt.Sprintf(`{"spec":{"replicas":%d}}`, replicas)
 	_, err := s.Kube.AppsV1().Deployments(s.Namespace).Patch(ctx, s.App+"-web", types.MergePatchType, []byte(patch),
 		metav1.PatchOptions{})
@@ -183,7 +183,7 @@ func (s *Story) ScaleBehind(ctx context.Context, replicas int) error {
 
 // Label sets a label of the service behind Spinnaker's back, and AwaitLabel waits until the cached load balancer has
 // it: the freshness of one object, without what controllers and the scheduler add.
-func (s *Story) Label(ctx context.Context, value string) error {
+func (s *Application) SetLabel(ctx context.Context, value string) error {
 	patch := fmt.Sprintf(`{"metadata":{"labels":{"freshness":%q}}}`, value)
 	_, err := s.Kube.CoreV1().Services(s.Namespace).Patch(ctx, s.App+"-front", types.MergePatchType, []byte(patch),
 		metav1.PatchOptions{})
@@ -191,8 +191,8 @@ func (s *Story) Label(ctx context.Context, value string) error {
 }
 
 // AwaitLabel waits until the cached view has the label, and returns how long that took.
-func (s *Story) AwaitLabel(ctx context.Context, value string) (time.Duration, error) {
-	began := time.Now()
+func (s *Application) AwaitLabel(ctx context.Context, value string) (time.Duration, error) {
+	start := time.Now()
 	err := testenv.Wait(ctx, func(ctx context.Context) error {
 		var balancers []struct {
 			Account string
@@ -208,23 +208,23 @@ func (s *Story) AwaitLabel(ctx context.Context, value string) (time.Duration, er
 		}
 		return fmt.Errorf("the cached load balancer of %s does not have label freshness=%s yet", s.Account, value)
 	})
-	return time.Since(began), err
+	return time.Since(start), err
 }
 
 // Delete deletes the story's deployment and service through POST /kubernetes/ops.
-func (s *Story) Delete(ctx context.Context) (time.Duration, error) {
-	began := time.Now()
+func (s *Application) Delete(ctx context.Context) (time.Duration, error) {
+	start := time.Now()
 	for _, name := range []string{"deployment " + s.App + "-web", "service " + s.App + "-front"} {
 		task, _, err := s.REST.Run(ctx, testenv.Op{"deleteManifest": map[string]any{
 			"account": s.Account, "cloudProvider": "kubernetes", "location": s.Namespace, "manifestName": name,
 			"options": map[string]any{"cascading": true},
 		}})
 		if err != nil {
-			return time.Since(began), err
+			return time.Since(start), err
 		}
 		if task.Status.Failed {
-			return time.Since(began), &TaskError{Task: task}
+			return time.Since(start), &TaskError{Task: task}
 		}
 	}
-	return time.Since(began), nil
+	return time.Since(start), nil
 }

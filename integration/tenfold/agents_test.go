@@ -46,10 +46,10 @@ func (p *place) hello(instance string, accounts ...*linkv1.Account) func(context
 		if err != nil {
 			return "", err
 		}
-		if err := s.Hello(instance, accounts...); err != nil && !errors.Is(err, io.EOF) { // Recv says why
+		if err := s.SendHello(instance, accounts...); err != nil && !errors.Is(err, io.EOF) { // Recv says why
 			return "", err
 		}
-		return s.End().Error(), nil
+		return s.WaitForClose().Error(), nil
 	}
 }
 
@@ -90,8 +90,8 @@ func (p *place) facts(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	err = errors.Join(s.Hello("facts", &linkv1.Account{Name: "by-hand-facts"}),
-		s.Facts(&linkv1.Facts{Account: "by-hand-facts",
+	err = errors.Join(s.SendHello("facts", &linkv1.Account{Name: "by-hand-facts"}),
+		s.SendFacts(&linkv1.Facts{Account: "by-hand-facts",
 			Namespaces: []string{strings.Repeat("n", 10*limits.FactsBytes)}}))
 	if err != nil {
 		return "", err
@@ -110,13 +110,13 @@ func (p *place) allFacts(ctx context.Context) (string, error) {
 	for i := range count {
 		accounts = append(accounts, &linkv1.Account{Name: fmt.Sprintf("by-hand-all-%d", i)})
 	}
-	if err := s.Hello("all", accounts...); err != nil {
+	if err := s.SendHello("all", accounts...); err != nil {
 		return "", err
 	}
-	go func() { _ = s.End() }()
+	go func() { _ = s.WaitForClose() }()
 	known := []string{strings.Repeat("n", limits.FactsBytes-100)}
 	for _, a := range accounts {
-		if err := s.Facts(&linkv1.Facts{Account: a.GetName(), Namespaces: known}); err != nil {
+		if err := s.SendFacts(&linkv1.Facts{Account: a.GetName(), Namespaces: known}); err != nil {
 			return "", err
 		}
 	}
@@ -129,7 +129,7 @@ func (p *place) attach(ctx context.Context, account string) (*rawagent.Inventory
 	if err != nil {
 		return nil, err
 	}
-	if err := s.Hello(account, &linkv1.Account{Name: account}); err != nil {
+	if err := s.SendHello(account, &linkv1.Account{Name: account}); err != nil {
 		return nil, err
 	}
 	return s.Attach(account)
@@ -176,7 +176,7 @@ func (p *place) metrics(text string) func(context.Context) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		err = errors.Join(s.Hello("metrics", &linkv1.Account{Name: "by-hand-metrics"}),
+		err = errors.Join(s.SendHello("metrics", &linkv1.Account{Name: "by-hand-metrics"}),
 			s.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Metrics{Metrics: &linkv1.Metrics{Text: []byte(text)}}}))
 		if err != nil {
 			return "", err

@@ -32,8 +32,8 @@ func tell(ctx context.Context, env *testenv.Env) error {
 	fmt.Println()
 	say("account", fmt.Sprintf("Clouddriver %s has the account %q. Only the agent has credentials for the cluster.",
 		env.Clouddriver.Version, cluster.Account))
-	about := func(account, app string) *scenario.Story {
-		return &scenario.Story{REST: env.REST(), Kube: kube, Account: account, App: app, Namespace: namespace}
+	about := func(account, app string) *scenario.Application {
+		return &scenario.Application{REST: env.REST(), Kube: kube, Account: account, App: app, Namespace: namespace}
 	}
 	if _, err := chapter(ctx, about(cluster.Account, "storefront"), true); err != nil {
 		return err
@@ -95,7 +95,7 @@ const replicas = 3
 // times are how long the steps took.
 type times struct{ task, views, change time.Duration }
 
-func chapter(ctx context.Context, s *scenario.Story, aloud bool) (times, error) {
+func chapter(ctx context.Context, s *scenario.Application, aloud bool) (times, error) {
 	var t times
 	var err error
 	tell := func(heading, text string) {
@@ -103,7 +103,7 @@ func chapter(ctx context.Context, s *scenario.Story, aloud bool) (times, error) 
 			say(heading, text)
 		}
 	}
-	if err = s.MakeNamespace(ctx); err != nil {
+	if err = s.EnsureNamespace(ctx); err != nil {
 		return t, err
 	}
 	tell("deploy", fmt.Sprintf("Deploying %q (Deployment, Service, ConfigMap) with POST /kubernetes/ops", s.App))
@@ -118,7 +118,7 @@ func chapter(ctx context.Context, s *scenario.Story, aloud bool) (times, error) 
 	t.views = after
 	tell("cache", fmt.Sprintf("After %s, Spinnaker shows %s, %s and %d healthy instances", ms(after), v.ServerGroups[0],
 		v.LoadBalancers[0], v.Up))
-	if err = s.Label(ctx, "changed"); err != nil {
+	if err = s.SetLabel(ctx, "changed"); err != nil {
 		return t, err
 	}
 	if t.change, err = s.AwaitLabel(ctx, "changed"); err != nil {
@@ -141,10 +141,10 @@ func ratio(a, b time.Duration) float64 { return float64(a) / float64(max(b, time
 func processes(env *testenv.Env) {
 	for _, b := range env.Bridges {
 		say("bridge", fmt.Sprintf("PID %d, %s, listening for agents on %s and for the plugin on %s", b.PID,
-			scenario.Memory(b.PID), b.Agents, b.Plugin))
+			scenario.ResidentMemory(b.PID), b.Agents, b.Plugin))
 	}
 	for _, a := range env.Agents {
-		say("agent", fmt.Sprintf("PID %d, %s, one outbound connection", a.PID, scenario.Memory(a.PID)))
+		say("agent", fmt.Sprintf("PID %d, %s, one outbound connection", a.PID, scenario.ResidentMemory(a.PID)))
 	}
 }
 
@@ -157,8 +157,8 @@ func tellWithoutClouddriver(ctx context.Context, env *testenv.Env) error {
 	if err != nil {
 		return err
 	}
-	s := &scenario.Story{Kube: kube, Account: cluster.Account, App: "storefront", Namespace: namespace}
-	if err := s.MakeNamespace(ctx); err != nil {
+	s := &scenario.Application{Kube: kube, Account: cluster.Account, App: "storefront", Namespace: namespace}
+	if err := s.EnsureNamespace(ctx); err != nil {
 		return err
 	}
 	fmt.Println()
@@ -183,7 +183,7 @@ func tellWithoutClouddriver(ctx context.Context, env *testenv.Env) error {
 }
 
 // look shows what Clouddriver's tables have of the application, and how soon a change is there.
-func look(ctx context.Context, env *testenv.Env, s *scenario.Story) error {
+func look(ctx context.Context, env *testenv.Env, s *scenario.Application) error {
 	tables, err := openRows(env, s.Account, s.App)
 	if err != nil {
 		return err
@@ -205,7 +205,7 @@ func look(ctx context.Context, env *testenv.Env, s *scenario.Story) error {
 	for _, line := range seen.lines {
 		say("", "  "+line)
 	}
-	if err := s.Label(ctx, "changed"); err != nil {
+	if err := s.SetLabel(ctx, "changed"); err != nil {
 		return err
 	}
 	_, took, err = tables.await(ctx, func(p *picture) error {

@@ -27,7 +27,7 @@ import (
 
 // liveReads compares live reads through Clouddriver: their time, and the processor time that they cost outside of the
 // JVM.
-func liveReads(ctx context.Context, env *testenv.Env, stories []*scenario.Story, rounds int) error {
+func liveReads(ctx context.Context, env *testenv.Env, stories []*scenario.Application, rounds int) error {
 	samples, cost := make([][]time.Duration, 2), make([]time.Duration, 2)
 	for n, s := range stories {
 		path := "/manifests/" + s.Account + "/" + s.Namespace + "/deployment%20" + s.App + "-web"
@@ -72,7 +72,7 @@ func outside(env *testenv.Env) (time.Duration, error) {
 
 // added compares a read through the plugin's endpoint, bridge and agent with the same read by client-go, and with a
 // bare gRPC call.
-func added(ctx context.Context, env *testenv.Env, s *scenario.Story, rounds int) error {
+func added(ctx context.Context, env *testenv.Env, s *scenario.Application, rounds int) error {
 	secret, err := os.ReadFile(env.Bridges[0].PluginSecretFile)
 	if err != nil {
 		return err

@@ -62,13 +62,13 @@ func run(ctx context.Context, version string, rounds int) (err error) {
 		return err
 	}
 	c := env.Clusters[0]
-	stories := []*scenario.Story{
+	stories := []*scenario.Application{
 		{REST: env.REST(), Kube: kube, Account: c.Account, App: "agentapp", Namespace: "bench-agent"},
 		{REST: env.REST(), Kube: kube, Account: c.StockAccount, App: "stockapp", Namespace: "bench-stock"},
 	}
 	deploys, reads, changes := make([][]time.Duration, 2), make([][]time.Duration, 2), make([][]time.Duration, 2)
 	for _, s := range stories {
-		if err := s.MakeNamespace(ctx); err != nil {
+		if err := s.EnsureNamespace(ctx); err != nil {
 			return err
 		}
 		for i := range 3 { // the JVM and both caches of API schemas warm up
@@ -114,7 +114,7 @@ func run(ctx context.Context, version string, rounds int) (err error) {
 		for n, s := range stories {
 			g.Go(func() error {
 				value := fmt.Sprint("value", i)
-				if err := s.Label(ctx, value); err != nil {
+				if err := s.SetLabel(ctx, value); err != nil {
 					return err
 				}
 				took, err := s.AwaitLabel(ctx, value)
@@ -139,10 +139,10 @@ func run(ctx context.Context, version string, rounds int) (err error) {
 		return err
 	}
 	for _, b := range env.Bridges {
-		fmt.Printf("\nbridge: %s resident\n", scenario.Memory(b.PID))
+		fmt.Printf("\nbridge: %s resident\n", scenario.ResidentMemory(b.PID))
 	}
 	for _, a := range env.Agents {
-		fmt.Printf("agent: %s resident\n", scenario.Memory(a.PID))
+		fmt.Printf("agent: %s resident\n", scenario.ResidentMemory(a.PID))
 	}
 	return nil
 }

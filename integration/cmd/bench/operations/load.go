@@ -157,7 +157,7 @@ func (b *bench) load(ctx context.Context, dir string) error {
 		even := float64(callers) / rate // what each would wait if all were served strictly in turn (Little's law)
 		fmt.Printf("| %s | %d | 0 | %.0f | %.1f× | %s | %s | %.1f× | %s | %s |\n", what, len(took), rate, rate/stock,
 			quantile(took, .5), quantile(took, .99), quantile(took, .99).Seconds()/even,
-			scenario.Memory(b.env.Bridges[0].PID), scenario.Memory(agent))
+			scenario.ResidentMemory(b.env.Bridges[0].PID), scenario.ResidentMemory(agent))
 		return nil
 	}
 	if err := row("200 on one agent", []string{b.env.Clusters[0].Account}, 200, b.env.Agents[0].PID); err != nil {
