@@ -1,5 +1,5 @@
-// Package accounts asserts on a real Clouddriver, with real clusters and a real Vault, how accounts come by an agent's
-// configuration, how their credentials change, and what takes them out again.
+// Package accounts tests how accounts are added through an agent's configuration, how their credentials change, and how
+// they are removed. It uses a real Clouddriver, real clusters and a real Vault.
 package accounts
 
 import (
@@ -30,7 +30,7 @@ func TestAccounts_FollowAgentConfig(t *testing.T) {
 			addBrokenBuiltInAccounts(config)
 			enableCleanup(config)
 		}})
-	// In Vault: the second cluster's kubeconfig, with credentials of its own.
+	// Store a kubeconfig with dedicated credentials for the second cluster in Vault.
 	s.storeKubeconfig(1, "vaulted-one")
 	file := s.accounts()[0]
 	vaulted := map[string]any{"name": "vaulted",
@@ -72,7 +72,7 @@ func TestAccounts_FollowAgentConfig(t *testing.T) {
 	t.Run("accounts remain after their agent exits", func(t *testing.T) {
 		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, s.Stop(ctx, "agent", 0, false))
-		// What the bridge does with a goodbye it has done when it shows the account as not connected.
+		// Once the account is no longer connected, the bridge has processed the agent's shutdown.
 		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 			return s.checkState(ctx, "vaulted", func(state string) bool { return state != "connected" })
 		}))
@@ -169,7 +169,7 @@ func (s *fixture) testNameConflict(t *testing.T) {
 		}
 		return err
 	}))
-	// The name still is the first cluster.
+	// The name still refers to the first cluster.
 	s.deployAndWait(ctx, "demo", 1, "first")
 	kube, err := s.Kube(0)
 	must.NoError(t, err)
@@ -178,8 +178,8 @@ func (s *fixture) testNameConflict(t *testing.T) {
 	}
 }
 
-// brokenStock gives Clouddriver two accounts of its own that do not work: one without a kubectl, one whose kubeconfig
-// is not there.
+// addBrokenBuiltInAccounts adds two built-in accounts that do not work: one has no kubectl and the other has no
+// kubeconfig.
 func addBrokenBuiltInAccounts(config map[string]any) {
 	kubernetes := config["kubernetes"].(map[string]any)
 	accounts, _ := kubernetes["accounts"].([]any)

@@ -15,22 +15,22 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// ghost is a row of a caching agent that nobody has. When it goes, the cleanup has been there.
+// orphanRowID is a row of a nonexistent caching agent. Its deletion shows that the cleanup has run.
 const orphanRowID = "kubernetes.v2:infrastructure:pod:ghost:nowhere:ghost"
 
-// cleanupEnabled gives Clouddriver its cleanup of rows whose caching agent it does not know.
+// enableCleanup enables Clouddriver's cleanup of rows from unknown caching agents.
 func enableCleanup(config map[string]any) {
 	config["sql"].(map[string]any)["unknown-agent-cleanup-agent"] = map[string]any{"enabled": true}
 }
 
-// cleanAgain takes the cleanup's lock out, so that it need not wait two minutes until it comes again. Before its first
-// run there is none.
+// triggerCleanup deletes the cleanup's lock, so that the next run does not wait two minutes. The lock does not exist
+// before the first run.
 func triggerCleanup(ctx context.Context, db *sql.DB) error {
 	_, err := db.ExecContext(ctx, "DELETE FROM cats_agent_locks WHERE agent_name LIKE '%UnknownAgentCleanup%'")
 	return err
 }
 
-// watchDeletions has the database write down what is deleted from the cache's tables, and by whom.
+// recordDeletions creates triggers that record each deletion from the cache tables, with the database user.
 func (s *fixture) recordDeletions() *sql.DB {
 	s.t.Helper()
 	db, err := sql.Open("mysql", s.MySQL.DSN)
@@ -47,7 +47,7 @@ func (s *fixture) recordDeletions() *sql.DB {
 	return db
 }
 
-// deletedByClouddriver fails the test if Clouddriver deleted anything but the ghost's row.
+// expectOnlyOrphanDeleted fails the test if Clouddriver deleted anything except the orphan row.
 func expectOnlyOrphanDeleted(ctx context.Context, t *testing.T, db *sql.DB) {
 	t.Helper()
 	found, err := db.QueryContext(ctx,
@@ -63,8 +63,7 @@ func expectOnlyOrphanDeleted(ctx context.Context, t *testing.T, db *sql.DB) {
 	must.NoError(t, found.Err())
 }
 
-// cleanupWithoutBridge starts the first Clouddriver without a bridge, and without an agent, that could heal what is
-// deleted.
+// testCleanupWithoutBridge starts the first Clouddriver with no bridge or agent that could restore deleted rows.
 func (s *fixture) testCleanupWithoutBridge(t *testing.T, db *sql.DB) {
 	ctx := must.Context(t, 5*time.Minute)
 	for n := range s.Agents {
@@ -136,7 +135,7 @@ func readLog(t *testing.T, file string) string {
 	return string(content)
 }
 
-// rows counts the rows of every cache table that has any.
+// countRows returns the row count of every non-empty cache table.
 func countRows(ctx context.Context, t *testing.T, db *sql.DB) map[string]int {
 	t.Helper()
 	counts := map[string]int{}
@@ -150,7 +149,7 @@ func countRows(ctx context.Context, t *testing.T, db *sql.DB) map[string]int {
 	return counts
 }
 
-// cacheTables are those whose rows have a caching agent, and the column that names it.
+// cacheTables maps each table whose rows have a caching agent to the column that names the agent.
 func cacheTables(ctx context.Context, t *testing.T, db *sql.DB) map[string]string {
 	t.Helper()
 	columns, err := db.QueryContext(ctx,

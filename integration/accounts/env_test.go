@@ -22,15 +22,15 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// site is an environment whose first agent's configuration the tests change while it runs.
+// fixture is an environment in which tests change the first agent's configuration at run time.
 type fixture struct {
 	*testenv.Env
 
 	t      *testing.T
-	config map[string]any // of the first agent
+	config map[string]any // the first agent's configuration
 }
 
-// up brings everything up, and gives all agents tokens for every account.
+// newFixture starts the environment and gives each agent a token for all accounts.
 func newFixture(t *testing.T, options testenv.Options) *fixture {
 	t.Helper()
 	s := &fixture{t: t, Env: testenv.UpForTest(t, options)}
@@ -61,7 +61,7 @@ func (s *fixture) accounts() []any {
 	return s.config["kubernetes"].(map[string]any)["accounts"].([]any)
 }
 
-// write gives the first agent these accounts.
+// writeAccounts replaces the accounts in the first agent's configuration.
 func (s *fixture) writeAccounts(accounts ...any) {
 	s.t.Helper()
 	s.config["kubernetes"].(map[string]any)["accounts"] = accounts
@@ -88,7 +88,8 @@ func writeConfig(file string, config map[string]any) error {
 	return os.Rename(file+".part", file)
 }
 
-// putKubeconfigOf makes a service account in a cluster and puts its kubeconfig into Vault, as the given version.
+// storeKubeconfig creates a service account in a cluster and stores its kubeconfig in Vault. It returns the version of
+// the secret.
 func (s *fixture) storeKubeconfig(cluster int, user string) (version any) {
 	s.t.Helper()
 	content, err := testenv.ServiceAccountKubeconfig(s.t.Context(), s.Clusters[cluster].Kubeconfig, user)
@@ -103,7 +104,7 @@ func (s *fixture) storeKubeconfig(cluster int, user string) (version any) {
 	return data["version"]
 }
 
-// kubeconfigInVault reads it back.
+// kubeconfigInVault returns the kubeconfig that is stored in Vault.
 func (s *fixture) kubeconfigInVault() []byte {
 	s.t.Helper()
 	response, err := s.Vault.Call(s.t.Context(), http.MethodGet, "secret/data/clusters/second", nil)
@@ -124,7 +125,7 @@ func (s *fixture) awaitListed(ctx context.Context, account string, want bool) er
 	})
 }
 
-// state waits for nothing: it is an error unless the bridge shows the account in a state that fits.
+// checkState returns an error unless the bridge lists the account in a matching state. It does not wait.
 func (s *fixture) checkState(ctx context.Context, account string, matches func(string) bool) error {
 	client, err := s.Bridges[0].AdminClient()
 	if err != nil {
@@ -142,7 +143,7 @@ func (s *fixture) checkState(ctx context.Context, account string, matches func(s
 	return fmt.Errorf("account %s: %v", account, response.Msg.GetAccounts())
 }
 
-// ask asks an agent's admin endpoint.
+// getFromAgent decodes the JSON response of an agent's admin endpoint.
 func (s *fixture) getFromAgent(ctx context.Context, agent int, path string, response any) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.Agents[agent].Admin+path, nil)
 	if err != nil {
@@ -160,20 +161,20 @@ func (s *fixture) getFromAgent(ctx context.Context, agent int, path string, resp
 	return json.Unmarshal(body, response)
 }
 
-// watch is what an agent shows of one.
+// watchStatus is an entry of an agent's /watches endpoint.
 type watchStatus struct {
 	Kind    string
 	Relists int
 }
 
-// watches are the first agent's, by account and state.
+// watches returns the first agent's watches, by account and state.
 func (s *fixture) watches(ctx context.Context) (all map[string]map[string][]watchStatus) {
 	s.t.Helper()
 	must.NoError(s.t, s.getFromAgent(ctx, 0, "/watches", &all))
 	return all
 }
 
-// relists counts how often each of the first agent's watches was listed anew, by "account kind".
+// relistCounts returns how often each of the first agent's watches has relisted, keyed by "account kind".
 func (s *fixture) relistCounts(ctx context.Context) map[string]int {
 	s.t.Helper()
 	counts := map[string]int{}
@@ -210,7 +211,7 @@ func (s *fixture) deploy(ctx context.Context, account string, replicas int, sett
 	return err
 }
 
-// deploys deploys and waits until the cached views show it.
+// deployAndWait deploys the application and waits until the cached views show it.
 func (s *fixture) deployAndWait(ctx context.Context, account string, replicas int, setting string) {
 	s.t.Helper()
 	must.NoError(s.t, s.deploy(ctx, account, replicas, setting))

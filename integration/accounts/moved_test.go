@@ -15,8 +15,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// filtered changes an account's filters while it is linked: what they leave out leaves the tables, what they let in
-// comes, and no other account is touched.
+// testFilterChange changes the filters of a connected account. Excluded kinds must leave the tables, included kinds
+// must appear, and other accounts must be unaffected.
 func (s *fixture) testFilterChange(t *testing.T, file any, account map[string]any) {
 	ctx := must.Context(t, 3*time.Minute)
 	name := account["name"].(string)
@@ -60,14 +60,14 @@ func (s *fixture) testFilterChange(t *testing.T, file any, account map[string]an
 	s.expectNoRelists(ctx, t, "demo", before)
 }
 
-// moved has an account's secret hold credentials of another cluster while it is linked: what is cached is that
-// cluster's from then on.
+// testClusterChange points the secret of a connected account at another cluster. The cache must then hold that
+// cluster's resources.
 func (s *fixture) testClusterChange(t *testing.T, name string) {
 	ctx := must.Context(t, 3*time.Minute)
 	db, err := sql.Open("mysql", s.MySQL.DSN)
 	must.NoError(t, err)
 	defer func() { _ = db.Close() }()
-	// Both clusters have the namespace, and one of them a deployment that the other has not.
+	// Each cluster has a Deployment that the other cluster does not have.
 	ownNamespace, otherNamespace := "accounts-"+name, "accounts-demo"
 	if n := countAccountRows(ctx, t, db, "deployment", name, ownNamespace); n != 1 {
 		t.Fatalf("%d deployments of %s are cached to begin with", n, ownNamespace)
@@ -85,7 +85,7 @@ func (s *fixture) testClusterChange(t *testing.T, name string) {
 	}))
 	t.Logf("the other cluster is cached %s after its credentials were written to Vault",
 		time.Since(start).Round(time.Millisecond))
-	// Operations go there, too.
+	// Operations also go to the new cluster.
 	first, err := s.Kube(0)
 	must.NoError(t, err)
 	app, err := s.application(ctx, "demo")
@@ -108,13 +108,13 @@ func (s *fixture) testClusterChange(t *testing.T, name string) {
 	s.expectNoRelists(ctx, t, "demo", before)
 }
 
-// watched waits until an account's kinds are all live and as wanted.
+// awaitLiveKinds waits until all of an account's watches are live and their kinds match.
 func (s *fixture) awaitLiveKinds(ctx context.Context, account string, matches func(kinds []string) bool) error {
 	return testenv.Wait(ctx, func(ctx context.Context) error {
 		states := s.watches(ctx)[account]
 		var live []string
 		for _, w := range states["live"] {
-			// namespaces and definitions are watched whatever the filters say
+			// Namespaces and CRDs are watched regardless of the filters.
 			if !strings.HasSuffix(w.Kind, " (names)") {
 				live = append(live, w.Kind)
 			}
@@ -127,7 +127,7 @@ func (s *fixture) awaitLiveKinds(ctx context.Context, account string, matches fu
 	})
 }
 
-// untouched fails the test if any of an account's watches was listed anew.
+// expectNoRelists fails the test if any of an account's watches has relisted.
 func (s *fixture) expectNoRelists(ctx context.Context, t *testing.T, account string, before map[string]int) {
 	t.Helper()
 	for watch, n := range s.relistCounts(ctx) {
@@ -137,7 +137,7 @@ func (s *fixture) expectNoRelists(ctx context.Context, t *testing.T, account str
 	}
 }
 
-// rowsOf counts an account's rows of a kind, in all namespaces or in one.
+// countAccountRows counts an account's rows of a kind, in all namespaces or in one namespace.
 func countAccountRows(ctx context.Context, t *testing.T, db *sql.DB, kind, account string,
 	namespace ...string) (n int) {
 	t.Helper()

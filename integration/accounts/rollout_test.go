@@ -21,12 +21,12 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// rollout replaces a pod of Clouddriver and bridge by another one, as a Deployment does, while something is deployed
-// ten times a second: the new pod is in service once it is ready, then the old one is taken out and told to end.
+// testRollingUpdate replaces a Clouddriver and bridge pod as a Deployment does, under ten deploys per second. The new
+// pod receives traffic once it is ready, and then the old pod is removed from the Service and stopped.
 func (s *fixture) testRollingUpdate(t *testing.T) {
 	ctx := must.Context(t, 5*time.Minute)
 	const oldPod, newPod = 0, 2
-	// Until now the new pod was not there.
+	// The new pod does not exist before the update.
 	must.NoError(t, s.stopPod(ctx, newPod))
 	service := newClouddriverService(t)
 	service.addPod(s.Clouddrivers[oldPod].URL)
@@ -35,8 +35,8 @@ func (s *fixture) testRollingUpdate(t *testing.T) {
 	group, startCtx := errgroup.WithContext(ctx)
 	group.Go(func() error { return s.Start(startCtx, "bridge", newPod) })
 	group.Go(func() error { return s.Start(startCtx, "clouddriver", newPod) })
-	// Until it answers at all, a Clouddriver that starts costs time and tells nothing: two cores have enough to do with
-	// it.
+	// Start the load only once the new Clouddriver responds. Earlier load would prove nothing, and startup keeps two
+	// cores busy.
 	must.NoError(t, testenv.Wait(ctx,
 		func(ctx context.Context) error { return checkResponds(ctx, s.Clouddrivers[newPod].URL) }))
 	load := &load{rest: &testenv.REST{URL: service.URL}}
@@ -50,7 +50,7 @@ func (s *fixture) testRollingUpdate(t *testing.T) {
 		service.removePod(s.Clouddrivers[oldPod].URL)
 		err = s.stopPod(ctx, oldPod)
 	}
-	wantCount := load.count() + 30 // by the new pod
+	wantCount := load.count() + 30 // deploys after the new pod is in service
 	if err == nil {
 		err = testenv.Wait(ctx, func(context.Context) error {
 			if n := load.count(); n < wantCount {
@@ -77,7 +77,7 @@ func checkResponds(ctx context.Context, pod string) error {
 	return err
 }
 
-// endPod has a bridge and its Clouddriver end at one time.
+// stopPod stops a bridge and its Clouddriver concurrently.
 func (s *fixture) stopPod(ctx context.Context, n int) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return s.Stop(ctx, "clouddriver", n, false) })
@@ -85,7 +85,7 @@ func (s *fixture) stopPod(ctx context.Context, n int) error {
 	return group.Wait()
 }
 
-// load deploys ten times a second, as far as there is room for it.
+// load deploys ten times per second, with limited concurrency.
 type load struct {
 	rest *testenv.REST
 
@@ -100,13 +100,14 @@ func (l *load) count() int {
 	return l.completed
 }
 
-// run begins deploys until ctx ends, and waits for those that it began.
+// run starts deploys until ctx ends, and then waits for the running deploys.
 func (l *load) run(ctx context.Context) {
 	deployCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Minute)
 	defer cancel()
 	var wg sync.WaitGroup
 	defer wg.Wait()
-	// more than wait in four seconds: the machine is too slow for this rate, and more load would tell nothing
+	// If four seconds' worth of deploys are pending, the machine is too slow for this rate and more load would prove
+	// nothing.
 	slots := make(chan struct{}, 40)
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
@@ -134,8 +135,8 @@ func (l *load) run(ctx context.Context) {
 	}
 }
 
-// deploy makes an object of its own: two deploys of one name at once find the same next version, with stock Clouddriver
-// too, and one of them fails.
+// deploy deploys a uniquely named ConfigMap. Concurrent deploys of one name choose the same next version and one of
+// them fails, even without Fairlead.
 func (l *load) deploy(ctx context.Context, n int) error {
 	task, _, err := l.rest.Run(ctx, testenv.Deploy("demo", "rollout", map[string]any{
 		"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]any{"name": fmt.Sprintf("rollout-%d", n),
@@ -147,7 +148,7 @@ func (l *load) deploy(ctx context.Context, n int) error {
 	return err
 }
 
-// front stands for Kubernetes' Service of Clouddriver: it gives requests in turns to the pods that are in service.
+// clouddriverService simulates Clouddriver's Kubernetes Service. It sends requests to its pods round-robin.
 type clouddriverService struct {
 	URL string
 
@@ -191,7 +192,8 @@ func (f *clouddriverService) nextPod() *url.URL {
 	return pod
 }
 
-// service stands for Kubernetes' Service of the bridges: a connection goes to the first one that takes it.
+// bridgeService simulates the bridges' Kubernetes Service. It forwards each connection to the first bridge that accepts
+// it.
 type bridgeService struct {
 	listener net.Listener
 

@@ -15,16 +15,16 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// several is the version of which there are three, with one database: the one whose cleanup of unknown agents' rows
-// deletes whatever their age.
+// replicatedVersion is the Clouddriver version that runs as three replicas on one database. Its cleanup deletes the
+// rows of unknown agents regardless of their age.
 const replicatedVersion = "1.38"
 
 func TestClouddriverReplicas_ListSameAccounts(t *testing.T) {
-	t.Parallel() // much of it is waiting
+	t.Parallel() // most of the time is spent waiting
 	service := newBridgeService(t)
 	s := newFixture(t, testenv.Options{Clouddriver: replicatedVersion, Cluster: testenv.EmbeddedCluster,
 		Clouddrivers: 3, Bridges: 3, Configure: enableCleanup,
-		// As in a pod with Clouddriver: the bridge stays while Clouddriver ends.
+		// As a sidecar, the bridge keeps running while Clouddriver shuts down.
 		ConfigureBridge: func(config map[string]any) { config["plugin"].(map[string]any)["outlive"] = "1m" },
 		ConfigureAgent: func(config map[string]any) {
 			link := config["clouddriver"].(map[string]any)
@@ -53,7 +53,7 @@ func TestClouddriverReplicas_ListSameAccounts(t *testing.T) {
 		func(t *testing.T) { s.testCleanupWithoutBridge(t, db) })
 }
 
-// named is an account's entry under another name.
+// withName returns a copy of an account entry with another name.
 func withName(entry any, name string) any {
 	other := map[string]any{}
 	for key, value := range entry.(map[string]any) {
@@ -63,11 +63,11 @@ func withName(entry any, name string) any {
 	return other
 }
 
-// settledFor is how long answers are looked at after the first right one.
+// stabilityPeriod is how long responses are checked after the first correct response.
 const stabilityPeriod = 5 * time.Second
 
-// everywhere asks all Clouddrivers again and again, until each has answered rightly for a while; one wrong answer after
-// a right one is an error.
+// awaitListedEverywhere polls each Clouddriver until it has responded correctly for stabilityPeriod. A wrong response
+// after a correct response is an error.
 func (s *fixture) awaitListedEverywhere(ctx context.Context, t *testing.T, start time.Time, account string,
 	want bool) error {
 	group, ctx := errgroup.WithContext(ctx)
@@ -105,11 +105,11 @@ func checkListed(ctx context.Context, rest *testenv.REST, account string, want b
 	return err
 }
 
-// cleanupsWhileAccountsCome has the cleanup run as often as it can, in whichever Clouddriver takes it, while accounts
-// come with their rows.
+// testCleanupWhileAddingAccounts runs the cleanup as often as possible, on any replica, while accounts and their rows
+// are added.
 func (s *fixture) testCleanupWhileAddingAccounts(t *testing.T, db *sql.DB, file any) {
 	ctx := must.Context(t, 3*time.Minute)
-	s.deployAndWait(ctx, "demo", 1, "rows") // what the accounts find in the cluster
+	s.deployAndWait(ctx, "demo", 1, "rows") // resources for the new accounts to cache
 	cleanupCtx, stop := context.WithCancel(ctx)
 	done := make(chan error, 1)
 	go func() {
@@ -138,7 +138,7 @@ func (s *fixture) testCleanupWhileAddingAccounts(t *testing.T, db *sql.DB, file 
 	must.NoError(t, s.awaitListed(ctx, "comer-3", false))
 }
 
-// cleanups counts how often the cleanup came to its end, in any Clouddriver.
+// countCleanups returns the number of finished cleanups across all Clouddrivers.
 func (s *fixture) countCleanups(t *testing.T) (n int) {
 	for _, c := range s.Clouddrivers {
 		n += strings.Count(readLog(t, c.Log), "Finished cleanup (")

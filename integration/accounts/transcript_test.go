@@ -18,14 +18,14 @@ import (
 
 var update = flag.Bool("update", false, "write the transcript in testdata/rotation.md again")
 
-// transcript is what was done and what was answered, word for word but for what differs each time.
+// transcript records commands and responses verbatim, except for the parts that vary between runs.
 type transcript struct{ lines []string }
 
 func (r *transcript) addf(format string, arguments ...any) {
 	r.lines = append(r.lines, fmt.Sprintf(format, arguments...))
 }
 
-// run runs kubectl, and writes down its command line and its answer once it is as wanted.
+// runKubectl retries a kubectl command until its output contains want, and records the command and the output.
 func (r *transcript) runKubectl(ctx context.Context, s *fixture, kubeconfig, displayFlags, want string,
 	arguments ...string) {
 	s.t.Helper()
@@ -42,7 +42,7 @@ func (r *transcript) runKubectl(ctx context.Context, s *fixture, kubeconfig, dis
 	r.addf("%s", output)
 }
 
-// rotated rotates the credentials of the account's cluster in Vault, and takes those away that were in use.
+// testCredentialRotation rotates the account's credentials in Vault and revokes the previous credentials.
 func (s *fixture) testCredentialRotation(t *testing.T) {
 	ctx := must.Context(t, 2*time.Minute)
 	r := &transcript{}
@@ -88,7 +88,7 @@ func (s *fixture) testCredentialRotation(t *testing.T) {
 	r.compareGolden(t, filepath.Join("testdata", "rotation.md"))
 }
 
-// isDocumented compares the transcript with the one on a page, or writes it there.
+// compareGolden compares the transcript with the copy in a file. With -update, it rewrites that copy.
 func (r *transcript) compareGolden(t *testing.T, file string) {
 	t.Helper()
 	page, err := os.ReadFile(file)

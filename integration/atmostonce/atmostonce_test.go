@@ -40,7 +40,7 @@ func TestWrites_ApplyAtMostOnce(t *testing.T) {
 			w.awaitConnected(t, true)
 			c.run(t, w)
 		}) {
-			return // what comes next would tell nothing
+			return // Later cases depend on this one.
 		}
 	}
 }
@@ -50,7 +50,7 @@ func (w *fixture) startCreate(t *testing.T, prefix string) <-chan result {
 		"-f", "-")
 }
 
-// once asserts that a create succeeded, named what it made, and made one.
+// expectCreatedOnce checks that a create succeeded, printed the resource's name, and created exactly one resource.
 func (w *fixture) expectCreatedOnce(t *testing.T, prefix string, r result) {
 	t.Helper()
 	if r.err != nil || r.code != 0 || !strings.Contains(r.stdout, `"`+prefix+"-") {
@@ -87,7 +87,7 @@ func testDisconnectBeforeResult(t *testing.T, w *fixture) {
 	awaitSignal(t, h.arrived, "the answer")
 	w.bridgeProxy.disconnect()
 	w.awaitConnected(t, false)
-	// The agent has the result while nobody is there to take it: it is kept, and answered when it is asked for again.
+	// The agent gets the result while it is disconnected. It keeps the result and returns it when the bridge retries.
 	h.release()
 	w.bridgeProxy.restore()
 	w.expectCreatedOnce(t, "before-result", awaitResult(t, r))
@@ -126,8 +126,8 @@ func testScaleAppliedOnce(t *testing.T, w *fixture) {
 	}
 	w.bridgeProxy.disconnect()
 	w.awaitConnected(t, false)
-	// Somebody else changes it before the result is told: a second scale would undo that.
-	// By a patch: the controller writes the status meanwhile, and an update would collide with it.
+	// Another client changes the replicas before the result is delivered, so a second scale would undo that change. Use
+	// a patch, because an update would conflict with the controller's status writes.
 	_, err := w.kube.AppsV1().Deployments(namespace).Patch(t.Context(), "scaled", types.MergePatchType,
 		[]byte(`{"spec":{"replicas":1}}`), metav1.PatchOptions{})
 	must.NoError(t, err)
@@ -182,8 +182,8 @@ func testDeadlineExceeded(t *testing.T, w *fixture) {
 	}
 }
 
-// timeOutAt runs a command whose deadline passes while h holds its request. On a slow machine the deadline can pass
-// before the request reaches the gate. That attempt has no effect and is repeated with twice the timeout.
+// runUntilTimeout runs a command whose deadline passes while h holds its request. On a slow machine the deadline can
+// pass before the request reaches the proxy. That attempt has no effect and is repeated with twice the timeout.
 func (w *fixture) runUntilTimeout(t *testing.T, h *hold, stdin string, argv ...string) result {
 	t.Helper()
 	var r result
@@ -201,7 +201,7 @@ func testHangingAPIServer(t *testing.T, w *fixture) {
 	h := w.api.hold(t, false, "GET", "/configmaps/hangs")
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	const count = 400 // more than may run and wait of one account
+	const count = 400 // more than one account may run and queue
 	var hanging []<-chan result
 	for range count {
 		hanging = append(hanging, w.startCommand(ctx, w.account, time.Minute, "", "--namespace="+namespace, "-o",
@@ -224,8 +224,8 @@ func testHangingAPIServer(t *testing.T, w *fixture) {
 	}
 }
 
-// deploy has Clouddriver, whose kubernetes.jobExecutor.retries is on, create a ServiceAccount with a generated name,
-// and returns what it says of the failure.
+// deployExpectingFailure deploys a ServiceAccount with a generated name through Clouddriver, which has
+// kubernetes.jobExecutor.retries enabled. It returns the messages of the failed task.
 func (w *fixture) deployExpectingFailure(ctx context.Context, name string) (string, error) {
 	task, _, err := w.env.REST().Run(ctx, testenv.Deploy(w.account, "retried", map[string]any{
 		"apiVersion": "v1", "kind": "ServiceAccount", "metadata": map[string]any{"generateName": name + "-",
@@ -277,7 +277,7 @@ func testRetryWhileDisconnected(t *testing.T, w *fixture) {
 }
 
 func testAgentKilled(t *testing.T, w *fixture) {
-	unknownBefore := w.countAttempts(t, "unknown") // An attempt of timeOutAt can end with an unknown outcome.
+	unknownBefore := w.countAttempts(t, "unknown") // An attempt of runUntilTimeout can end with an unknown outcome.
 	h := w.api.hold(t, true, "POST", "/serviceaccounts")
 	type failure struct {
 		text string
@@ -334,6 +334,6 @@ func testBridgeKilled(t *testing.T, w *fixture) {
 	if n := w.countConfigMaps(t, "bridge-killed"); n != 1 {
 		t.Errorf("%d resources were created", n)
 	}
-	// It stays on record as what nobody saw end.
+	// The history still shows the operation as running, because no bridge saw its result.
 	w.awaitOutcome(t, &adminv1.ListOperationsRequest{Verb: "create", Limit: 1}, "running")
 }

@@ -1,8 +1,8 @@
-// Package atmostonce breaks everything that can break around an operation, at each of the moments when it matters, and
-// asserts that a change has at most one effect and that what Clouddriver is told of it is true.
+// Package atmostonce injects faults at each critical point of an operation. It checks that a write is applied at most
+// once and that Clouddriver gets the true outcome.
 //
-// Bridge, agent, API server, database and Clouddriver are real. Between them stand a wire that can be cut (agent to
-// bridge) and a gate that can keep requests and answers (agent to API server).
+// The bridge, agent, API server, database and Clouddriver are real. A TCP proxy between agent and bridge can drop
+// connections, and an HTTP proxy between agent and API server can hold requests and responses.
 package atmostonce
 
 import (
@@ -30,11 +30,11 @@ import (
 
 const (
 	namespace = "once"
-	// other is a second account of the same agent, by a gate of its own.
+	// otherAccount is a second account of the same agent, with a separate API proxy.
 	otherAccount = "other"
 )
 
-// world is an environment with its faults.
+// fixture is an environment with proxies for fault injection.
 type fixture struct {
 	env           *testenv.Env
 	bridgeProxy   *tcpProxy
@@ -94,7 +94,7 @@ func mergeMaps(base any, overrides map[string]any) map[string]any {
 	return m
 }
 
-// result is what Clouddriver would get of a command.
+// result is the outcome of a command as Clouddriver would receive it.
 type result struct {
 	stdout, stderr string
 	code           int32
@@ -102,7 +102,7 @@ type result struct {
 	err            error
 }
 
-// begin runs a command as Clouddriver's plugin does.
+// startCommand runs a command in the background, as Clouddriver's plugin would.
 func (w *fixture) startCommand(ctx context.Context, account string, timeout time.Duration, stdin string,
 	argv ...string) <-chan result {
 	done := make(chan result, 1)
@@ -170,12 +170,12 @@ func awaitSignal(t *testing.T, c <-chan struct{}, what string) {
 	}
 }
 
-// generated is a ConfigMap whose name the API server makes: each create makes one more.
+// generateNameConfigMap returns a ConfigMap manifest with generateName, so that each create adds a resource.
 func generateNameConfigMap(prefix string) string {
 	return "apiVersion: v1\nkind: ConfigMap\nmetadata: {generateName: " + prefix + "-, namespace: " + namespace + "}\n"
 }
 
-// count counts the ConfigMaps that a create made.
+// countConfigMaps counts the ConfigMaps with a generated name prefix.
 func (w *fixture) countConfigMaps(t *testing.T, prefix string) (n int) {
 	t.Helper()
 	list, err := w.kube.CoreV1().ConfigMaps(namespace).List(t.Context(), metav1.ListOptions{})
@@ -188,7 +188,7 @@ func (w *fixture) countConfigMaps(t *testing.T, prefix string) (n int) {
 	return n
 }
 
-// connected waits until the bridge has the agent.
+// awaitConnected waits until the agent is connected to the bridge, or disconnected if want is false.
 func (w *fixture) awaitConnected(t *testing.T, want bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
@@ -213,7 +213,7 @@ func (w *fixture) awaitConnected(t *testing.T, want bool) {
 	}))
 }
 
-// history waits until the latest operation with a verb has an outcome.
+// awaitOutcome waits until the latest operation that matches the filter has the outcome, and returns that operation.
 func (w *fixture) awaitOutcome(t *testing.T, filter *adminv1.ListOperationsRequest, outcome string) *adminv1.Operation {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
@@ -237,8 +237,8 @@ func (w *fixture) awaitOutcome(t *testing.T, filter *adminv1.ListOperationsReque
 	return found
 }
 
-// tries counts the creations on record with an outcome. Reads are left out: those of a case before that the agent had
-// no time to end are "unknown" too.
+// countAttempts counts the recorded creates with an outcome. Reads are excluded, because unfinished reads of an earlier
+// case also have the outcome "unknown".
 func (w *fixture) countAttempts(t *testing.T, outcome string) int {
 	t.Helper()
 	client, err := w.env.Bridges[0].AdminClient()
@@ -250,7 +250,7 @@ func (w *fixture) countAttempts(t *testing.T, outcome string) int {
 	return len(response.Msg.GetOperations())
 }
 
-// String shows the error's text too.
+// String formats the result, including the error message.
 func (r result) String() string {
 	return fmt.Sprintf("stdout %q, stderr %q, exit %d, killed %v, error %v", r.stdout, r.stderr, r.code, r.killed,
 		r.err)

@@ -21,23 +21,23 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// gate stands between an agent and a real API server. It can keep a request before the server gets it, or its answer
-// before the agent does: the moments between which an effect happens. It is the fault; the server behind it is real.
+// apiProxy sits between an agent and a real API server. It can hold a request before the server receives it, or a
+// response before the agent receives it. A write takes effect between these two points.
 type apiProxy struct {
 	server *httptest.Server
 
 	mu     sync.Mutex
 	proxy  *httputil.ReverseProxy
 	holds  []*hold
-	writes []string // "METHOD path" of each request that may change something
+	writes []string // "METHOD path" of each mutating request
 }
 
-// hold is what is kept.
+// hold delays matching requests or responses until it is released.
 type hold struct {
 	match      func(*http.Request) bool
-	onResponse bool // the answer, not the request
-	// arrived gets a value for each request that is kept; cancelled for each that its sender gave up; released lets all
-	// go.
+	onResponse bool // hold the response instead of the request
+	// arrived receives a value for each held request, and canceled for each request that its sender abandons. Closing
+	// released lets all requests continue.
 	arrived, canceled chan struct{}
 	released          chan struct{}
 	once              sync.Once
@@ -59,7 +59,7 @@ func newAPIProxy(t *testing.T) *apiProxy {
 	return g
 }
 
-// open lets requests through to the API server of an administrator's kubeconfig.
+// connect forwards requests to the API server of an admin kubeconfig.
 func (g *apiProxy) connect(kubeconfig string) error {
 	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 	if err != nil {
@@ -90,7 +90,8 @@ func (g *apiProxy) connect(kubeconfig string) error {
 	return nil
 }
 
-// kubeconfig is a file for the agent. The gate speaks to the API server for it.
+// writeKubeconfig writes a kubeconfig that points the agent at the proxy, and returns its path. The proxy authenticates
+// to the API server.
 func (g *apiProxy) writeKubeconfig(t *testing.T, dir string) string {
 	t.Helper()
 	file := filepath.Join(dir, strings.ReplaceAll(strings.TrimPrefix(g.server.URL, "http://"), ":", "-")+".kubeconfig")
@@ -101,7 +102,7 @@ func (g *apiProxy) writeKubeconfig(t *testing.T, dir string) string {
 }
 
 func (g *apiProxy) serve(w http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(r.Body) // once all of it is read, the end of the connection is noticed
+	body, err := io.ReadAll(r.Body) // The server detects a closed connection only after the body is read.
 	if err != nil {
 		return
 	}
@@ -135,7 +136,7 @@ func (g *apiProxy) findHold(r *http.Request, onResponse bool) *hold {
 	return nil
 }
 
-// keep waits until the hold is released; false when the sender gave up before.
+// wait blocks until the hold is released. It returns false if the sender cancels first.
 func (h *hold) wait(ctx context.Context) bool {
 	select {
 	case h.arrived <- struct{}{}:
@@ -155,7 +156,7 @@ func (h *hold) wait(ctx context.Context) bool {
 
 func (h *hold) release() { h.once.Do(func() { close(h.released) }) }
 
-// hold keeps requests of a method whose path contains a text, or their answers.
+// hold holds the requests with a method and a path substring, or their responses.
 func (g *apiProxy) hold(t *testing.T, onResponse bool, method, path string) *hold {
 	h := &hold{onResponse: onResponse, arrived: make(chan struct{}, 1000), canceled: make(chan struct{}, 1000),
 		released: make(chan struct{}),
@@ -172,8 +173,7 @@ func (g *apiProxy) hold(t *testing.T, onResponse bool, method, path string) *hol
 	return h
 }
 
-// changed counts the requests that reached the API server and may have changed something, by method and a part of their
-// path.
+// countWrites counts the mutating requests with a method and a path substring that reached the API server.
 func (g *apiProxy) countWrites(method, path string) (n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// replicas is a cluster whose account two agents serve.
+// replicaFixture is an environment in which two agents serve one account.
 type replicaFixture struct {
 	*fixture
 	batch int
@@ -30,7 +30,8 @@ func TestOperationsMode_SelectsReplicas(t *testing.T) {
 	w := &replicaFixture{fixture: &fixture{env: env, kube: kube, account: env.Clusters[0].Account}}
 	w.awaitAgents(t, 2)
 
-	primary := w.setMode(t, "", 1) // failover, the default; until one of them caches the account, any has operations
+	// Failover is the default. Until an agent caches the account, any agent runs operations.
+	primary := w.setMode(t, "", 1)
 	w.setMode(t, "distributed", 2)
 	if got := w.setMode(t, "", 1); !slices.Equal(got, primary) {
 		t.Errorf("the one that caches has operations again: %v, and before it was %v", got, primary)
@@ -38,7 +39,7 @@ func TestOperationsMode_SelectsReplicas(t *testing.T) {
 	w.setMode(t, "distributed", 2)
 	w.setMode(t, "failover", 1)
 
-	// The one that has the operations dies: the other one has them then.
+	// Kill the agent that runs the operations. The other agent must take over.
 	must.NoError(t, env.Stop(t.Context(), "agent", 0, true))
 	remaining := w.awaitAgents(t, 1)
 	if slices.Equal(remaining, primary) {
@@ -52,7 +53,7 @@ func TestOperationsMode_SelectsReplicas(t *testing.T) {
 	}
 }
 
-// connected waits until so many agents are, and returns their processes.
+// awaitAgents waits until want agents are connected, and returns their instance IDs.
 func (w *replicaFixture) awaitAgents(t *testing.T, want int) (instances []string) {
 	t.Helper()
 	w.await(t, func(ctx context.Context) error {
@@ -76,7 +77,7 @@ func (w *replicaFixture) awaitAgents(t *testing.T, want int) (instances []string
 	return instances
 }
 
-// agents has twenty ConfigMaps made at the same time and returns which agent processes did it.
+// activeAgents creates twenty ConfigMaps concurrently and returns the agent instances that ran the operations.
 func (w *replicaFixture) activeAgents(t *testing.T) []string {
 	t.Helper()
 	w.batch++
@@ -123,7 +124,8 @@ func (w *replicaFixture) activeAgents(t *testing.T) []string {
 	return slices.Sorted(maps.Keys(instances))
 }
 
-// mode changes the account's mode at run time, waits until so many agents have operations, and returns which.
+// setMode changes the account's operations mode at run time, waits until want agents run operations, and returns those
+// agents.
 func (w *replicaFixture) setMode(t *testing.T, mode string, want int) (instances []string) {
 	t.Helper()
 	client, err := w.env.Bridges[0].AdminClient()

@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// wire is the connection between an agent and its bridge, which a test can cut and join again.
+// tcpProxy sits between an agent and its bridge, so that a test can break and restore their connection.
 type tcpProxy struct {
 	listener net.Listener
 
@@ -34,7 +34,7 @@ func newTCPProxy(t *testing.T) *tcpProxy {
 	return w
 }
 
-// through says where the wire goes, and returns where it begins.
+// forwardTo sets the proxy's target and returns its listen address.
 func (w *tcpProxy) forwardTo(target string) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -63,7 +63,7 @@ func (w *tcpProxy) accept() {
 		}
 		for _, pair := range [][2]net.Conn{{client, upstream}, {upstream, client}} {
 			w.wg.Go(func() {
-				_, _ = io.Copy(pair[0], pair[1]) // until either side ends
+				_, _ = io.Copy(pair[0], pair[1]) // until either side closes
 				_, _ = pair[0].Close(), pair[1].Close()
 			})
 		}
@@ -79,7 +79,7 @@ func (w *tcpProxy) track(conns ...net.Conn) bool {
 	return !w.blocked
 }
 
-// sever ends all connections and lets no new ones through until join.
+// disconnect closes all connections and rejects new connections until restore is called.
 func (w *tcpProxy) disconnect() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -71,7 +71,7 @@ func TestAgent_RejectsInvalidAccountsAndServesOthers(t *testing.T) {
 	})
 }
 
-// accounts adds lines below kubernetes.accounts.
+// addAccounts adds lines under kubernetes.accounts.
 func addAccounts(t *testing.T, config, extra string) string {
 	t.Helper()
 	const list = "    accounts:\n"
@@ -82,7 +82,7 @@ func addAccounts(t *testing.T, config, extra string) string {
 	return strings.Replace(config, list, list+"    "+indented+"\n", 1)
 }
 
-// field replaces the value of a key that stands once.
+// setField replaces the value of a key that occurs once.
 func setField(t *testing.T, config, key, value string) string {
 	t.Helper()
 	lines := strings.Split(config, "\n")

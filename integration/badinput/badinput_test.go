@@ -1,5 +1,5 @@
-// Package badinput gives the programs what they cannot use, and asserts that they say which field, which value and what
-// to do, and that everything else goes on.
+// Package badinput gives the programs invalid input. It checks that they report the field, the value and the fix, and
+// that everything else keeps working.
 package badinput
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// ends runs a program that must end by itself with exit code 1, and returns what it said.
+// runExpectingFailure runs a program that must exit with code 1, and returns its output.
 func runExpectingFailure(t *testing.T, name string, arguments ...string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -29,7 +29,7 @@ func runExpectingFailure(t *testing.T, name string, arguments ...string) string 
 	return string(out)
 }
 
-// says runs a program that goes on, until it has said all parts, then ends it.
+// runUntilOutput runs a long-running program until its output contains all parts, and then stops it.
 func runUntilOutput(t *testing.T, parts []string, name string, arguments ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
@@ -44,7 +44,7 @@ func runUntilOutput(t *testing.T, parts []string, name string, arguments ...stri
 	}
 	err := testenv.Wait(ctx, func(context.Context) error { return checkContains(output.String(), parts) })
 	cancel()
-	_ = command.Wait() // it was told to end
+	_ = command.Wait() // The error reports the interrupt.
 	if err != nil {
 		t.Errorf("%v\noutput:\n%s", err, output)
 	}

@@ -50,8 +50,8 @@ func TestBridge_RejectsInvalidConfig(t *testing.T) {
 		if os.Getuid() != 0 {
 			t.Skip("needs to run a program as another user, as root")
 		}
-		// Everything but the key is the other user's.
-		publicDir, err := os.MkdirTemp("", "unreadable-") // a test's own directory lies in one that is its user's alone
+		// The other user can read everything except the key.
+		publicDir, err := os.MkdirTemp("", "unreadable-") // t.TempDir is accessible only to its owner.
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -115,7 +115,7 @@ func TestBridge_RejectsInvalidConfig(t *testing.T) {
 func TestBridge_ServesAccountsAndReportsMissingTemplates(t *testing.T) {
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster})
 	db := openDB(t, env)
-	// As before Clouddriver's first start.
+	// The template tables do not exist before Clouddriver's first start.
 	for _, table := range []string{"cats_v1_resource_template", "cats_v1_rel_template"} {
 		if _, err := db.ExecContext(t.Context(), "RENAME TABLE "+table+" TO hidden_"+table); err != nil {
 			t.Fatal(err)

@@ -28,7 +28,7 @@ func stopAgent(t *testing.T, env *testenv.Env) {
 	}
 }
 
-// otherToken makes a token for accounts that nobody has.
+// createUnrelatedToken creates a token whose pattern matches no account.
 func createUnrelatedToken(t *testing.T, env *testenv.Env) string {
 	t.Helper()
 	client, err := env.Bridges[0].AdminClient()

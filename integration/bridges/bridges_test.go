@@ -1,4 +1,4 @@
-// Package bridges asserts the main job where the agent is connected to another bridge than Clouddriver's own.
+// Package bridges runs the end-to-end test with an agent that is connected to a different bridge than Clouddriver is.
 package bridges
 
 import (
@@ -23,12 +23,12 @@ func TestClouddriver_ReachesAgentOnAnotherBridge(t *testing.T) {
 		ConfigureBridge: func(config map[string]any) {
 			agents := config["agents"].(map[string]any)
 			agents["own"] = agents["address"]
-			// A bridge that was killed takes its time on a busy machine, and then its agent finds it.
+			// On a busy machine, a killed bridge takes a while to restart before its agent can reconnect.
 			config["operations"] = map[string]any{"absentWait": "1m"}
 		}})
 	kube, err := env.Kube(1)
 	must.NoError(t, err)
-	// The second cluster's agent dials the second bridge; Clouddriver has the first.
+	// The second cluster's agent connects to the second bridge, and Clouddriver uses the first bridge.
 	s := &scenario.Application{REST: env.REST(), Kube: kube, Account: env.Clusters[1].Account, App: "afar",
 		Namespace: "shop-afar"}
 	must.NoError(t, s.EnsureNamespace(t.Context()))
@@ -41,7 +41,7 @@ func TestClouddriver_ReachesAgentOnAnotherBridge(t *testing.T) {
 		_, cacheLag, err := s.AwaitViews(ctx, scenario.Running(2))
 		must.NoError(t, err)
 		t.Logf("deploy %s, shown %s later", took, cacheLag)
-		// A second one finds the relay open.
+		// The second deploy reuses the open relay.
 		took, err = s.Deploy(ctx, s.Manifests(3, "two")...)
 		must.NoError(t, err)
 		_, _, err = s.AwaitViews(ctx, scenario.Running(3))
@@ -62,7 +62,7 @@ func TestClouddriver_ReachesAgentOnAnotherBridge(t *testing.T) {
 	t.Run("a stopping bridge redirects its agent", func(t *testing.T) {
 		ctx := must.Context(t, 3*time.Minute)
 		must.NoError(t, awaitConnectedOnlyTo(ctx, env, s.Account, 1))
-		// It is configured with this bridge alone, which stays away.
+		// The agent is configured with only this bridge, which stays down.
 		must.NoError(t, env.Stop(ctx, "bridge", 1, false))
 		_, err := s.Deploy(ctx, s.Manifests(2, "four")...)
 		must.NoError(t, err)
@@ -75,7 +75,7 @@ func TestClouddriver_ReachesAgentOnAnotherBridge(t *testing.T) {
 		func(t *testing.T) { testCARotation(t, env, s) })
 }
 
-// otherAuthority does what docs/identity.md says, and deploys after each step.
+// testCARotation follows the procedure in docs/identity.md and deploys after each step.
 func testCARotation(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	ctx := must.Context(t, 5*time.Minute)
 	runStep := func(step string) *adminv1.ReplaceAuthorityResponse {
@@ -104,12 +104,12 @@ func testCARotation(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	deployAndWait(3)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		client, err := env.Bridges[1].AdminClient()
-		if err == nil { // it is refused until all bridges have read what comes
+		if err == nil { // The step is rejected until all bridges have loaded the next CA.
 			_, err = client.ReplaceAuthority(ctx, connect.NewRequest(&adminv1.ReplaceAuthorityRequest{Step: "replace"}))
 		}
 		return err
 	}))
-	// Bridges that have read it, and one that starts anew, know each other and the agents.
+	// Running and restarted bridges must trust each other and the agents.
 	deployAndWait(2)
 	must.NoError(t, env.Restart(ctx, "bridge", 1, false))
 	must.NoError(t, env.Restart(ctx, "agent", 1, false))
@@ -119,7 +119,7 @@ func testCARotation(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	}
 }
 
-// onlyAt waits until the account is connected at one bridge, and makes sure that it is at no other.
+// awaitConnectedOnlyTo waits until the account is connected to the given bridge and to no other bridge.
 func awaitConnectedOnlyTo(ctx context.Context, env *testenv.Env, account string, bridge int) error {
 	return testenv.Wait(ctx, func(ctx context.Context) error {
 		for n := range env.Bridges {

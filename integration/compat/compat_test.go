@@ -1,5 +1,5 @@
-// Package compat has programs of released versions work with today's, as they do while an install is upgraded, and
-// taken back.
+// Package compat tests that released binaries work with the current ones, as they must during an upgrade and a
+// rollback.
 package compat
 
 import (
@@ -27,14 +27,15 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// step replaces one part of an install by another version's.
+// step replaces one component of an install with another version.
 type step struct {
 	component string
 	index     int
-	toCurrent bool // today's version; false: the release's
+	toCurrent bool // true for the current version, false for the released version
 }
 
-// upgrade begins with everything as released, and ends so. Whoever upgrades has both versions of a part for a while.
+// upgradeSteps starts and ends with the released version everywhere. As in a real upgrade, both versions of a component
+// run together for a while.
 var upgradeSteps = []step{
 	{"bridge", 1, true}, {"bridge", 0, true}, {"agent", 0, true}, {"agent", 1, true},
 	{"bridge", 1, false}, {"bridge", 0, false}, {"agent", 0, false}, {"agent", 1, false},
@@ -126,7 +127,7 @@ func upgradeAndRollBack(t *testing.T, commit, clouddriver string) {
 	}
 }
 
-// install is one that is upgraded while it works.
+// install is an installation that is upgraded under load.
 type install struct {
 	*testenv.Env
 
@@ -160,8 +161,8 @@ func (i *install) awaitAgents() {
 	}
 }
 
-// replace starts a part anew, whose program is another one now, while operations go on. None has two effects, and no
-// row is written.
+// restartUnderLoad restarts a component with its new binary while operations run. No operation may be applied twice,
+// and no row may be written.
 func (i *install) restartUnderLoad(run, component string, n int) {
 	i.t.Helper()
 	ctx, cancel := context.WithTimeout(i.t.Context(), 3*time.Minute)
@@ -187,8 +188,8 @@ func (i *install) restartUnderLoad(run, component string, n int) {
 	}
 }
 
-// rolledOut tells whether the last deploy's rollout has ended. The views can show the right number of pods while old
-// ones are still being replaced, and on a busy machine a pause in that looks like rest.
+// checkRolledOut returns an error until the last deploy's rollout has finished. The views can show the right number of
+// pods while old pods are still being replaced, and on a busy machine a pause in the rollout looks like an idle cache.
 func (i *install) checkRolledOut(ctx context.Context) error {
 	d, err := i.app.Kube.AppsV1().Deployments(i.app.Namespace).Get(ctx, i.app.App+"-web", metav1.GetOptions{})
 	if err != nil {
@@ -201,7 +202,7 @@ func (i *install) checkRolledOut(ctx context.Context) error {
 	return nil
 }
 
-// told asks today's command line what it would do to the install.
+// runUpgradeCheck runs "upgrade check" of the current CLI against the install and checks the output.
 func (i *install) runUpgradeCheck(cli string) {
 	i.t.Helper()
 	check := exec.CommandContext(i.t.Context(), cli, "upgrade", "check",
@@ -216,7 +217,7 @@ func (i *install) runUpgradeCheck(cli string) {
 	}
 }
 
-// runs fails the test unless a part's program is that file.
+// requireBinary fails the test unless a component runs the given executable.
 func (i *install) requireBinary(component string, n int, file string) {
 	i.t.Helper()
 	pid := map[string]int{"bridge": i.Bridges[n].PID, "agent": i.Agents[n].PID}[component]
@@ -227,8 +228,8 @@ func (i *install) requireBinary(component string, n int, file string) {
 	}
 }
 
-// creates makes ConfigMaps, whose names the API server chooses, by both bridges in turn, and returns which it was told
-// were made.
+// createConfigMaps creates ConfigMaps with generated names until ctx ends, alternating between the bridges. It returns
+// whether each create reported success.
 func (i *install) createConfigMaps(ctx context.Context, run string) map[string]bool {
 	succeeded := make(map[string]bool)
 	for n := 0; ctx.Err() == nil; n++ {
@@ -242,7 +243,7 @@ func (i *install) createConfigMaps(ctx context.Context, run string) map[string]b
 	return succeeded
 }
 
-// once compares what callers were told with what is in the cluster.
+// expectAtMostOnce compares the reported outcomes with the resources in the cluster.
 func (i *install) expectAtMostOnce(ctx context.Context, run string, succeeded map[string]bool) {
 	i.t.Helper()
 	invariant.AtMostOnce(i.t)
@@ -267,7 +268,7 @@ func (i *install) expectAtMostOnce(ctx context.Context, run string, succeeded ma
 	}
 }
 
-// execute runs a command of kubectl through a bridge.
+// execute runs a kubectl command through a bridge.
 func (i *install) execute(ctx context.Context, bridge int, stdin string, arguments ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -301,7 +302,7 @@ func (i *install) execute(ctx context.Context, bridge int, stdin string, argumen
 	return nil
 }
 
-// works checks that a deploy reaches Clouddriver's cache, and that both bridges serve reads and both CLIs.
+// expectWorking checks that a deploy reaches Clouddriver's cache, and that both bridges serve reads and both CLIs.
 func (i *install) expectWorking(revision string) {
 	i.t.Helper()
 	ctx, cancel := context.WithTimeout(i.t.Context(), 2*time.Minute)

@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// deployThroughBridge applies the story's manifests as the plugin of the first Clouddriver would.
+// deployThroughBridge applies the application's manifests as the plugin of the first Clouddriver would.
 func (i *install) deployThroughBridge(ctx context.Context, revision string) error {
 	for _, manifest := range i.app.Manifests(i.replicas, revision) {
 		if manifest["kind"] == "Deployment" {

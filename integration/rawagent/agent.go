@@ -1,4 +1,4 @@
-// Package rawagent speaks an agent's protocol by hand, for tests that say what no agent would.
+// Package rawagent is a low-level client of the agent protocol, for tests that send frames that a real agent would not.
 package rawagent
 
 import (
@@ -19,16 +19,17 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// Session is the first stream of a session, with nothing said on it yet.
+// Session is the first stream of a session. The caller sends every frame, including Hello.
 type Session struct {
 	agentv1.AgentService_SessionClient
 
 	client agentv1.AgentServiceClient
-	// ctx lasts as long as the session.
+	// ctx ends when the session ends.
 	ctx context.Context
 }
 
-// Dial connects to a bridge's port for agents. Who the bridge is, is not asked. The connection lasts as long as ctx.
+// Dial connects to a bridge's agent port without verifying the bridge's certificate. The connection closes when ctx
+// ends.
 func Dial(ctx context.Context, bridge testenv.Bridge, certificates ...tls.Certificate) (agentv1.AgentServiceClient,
 	error) {
 	config := &tls.Config{InsecureSkipVerify: true, Certificates: certificates}
@@ -40,7 +41,7 @@ func Dial(ctx context.Context, bridge testenv.Bridge, certificates ...tls.Certif
 	return agentv1.NewAgentServiceClient(conn), nil
 }
 
-// Open opens a session with an enrolment token; it lasts as long as ctx.
+// Open opens a session with an enrollment token. The session lasts until ctx ends.
 func Open(ctx context.Context, bridge testenv.Bridge, token string) (*Session, error) {
 	client, err := Dial(ctx, bridge)
 	if err != nil {
@@ -50,7 +51,7 @@ func Open(ctx context.Context, bridge testenv.Bridge, token string) (*Session, e
 	return &Session{AgentService_SessionClient: stream, client: client, ctx: ctx}, err
 }
 
-// Hello says who the agent is, and what it serves.
+// SendHello sends the agent's instance name and accounts.
 func (s *Session) SendHello(instance string, accounts ...*linkv1.Account) error {
 	return s.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Hello{Hello: &linkv1.Hello{
 		Capability: uint32(link.Current), MinimumCapability: uint32(link.Oldest), CatsFormat: cats.Format,
@@ -58,7 +59,7 @@ func (s *Session) SendHello(instance string, accounts ...*linkv1.Account) error 
 	}}})
 }
 
-// Facts says what the agent knows of an account's cluster.
+// SendFacts sends the facts about an account's cluster.
 func (s *Session) SendFacts(f *linkv1.Facts) error {
 	return s.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: f}})
 }
@@ -69,11 +70,12 @@ type Inventory struct {
 	account string
 	epoch   uint64
 	seq     uint64
-	// ended has room for why the session did.
+	// sessionErr receives the error that ended the session.
 	sessionErr chan error
 }
 
-// Attach goes on until an account is the session's, and opens the other two streams. The session lives on by itself.
+// Attach waits until the account is attached to the session, and opens the other two streams. Background goroutines
+// then send heartbeats and read the session.
 func (s *Session) Attach(account string) (*Inventory, error) {
 	epoch, secret := uint64(0), ""
 	for epoch == 0 || secret == "" {
@@ -106,7 +108,7 @@ func (s *Session) Attach(account string) (*Inventory, error) {
 	return &Inventory{stream: stream, account: account, epoch: epoch, sessionErr: sessionErr}, err
 }
 
-// End reads the session to its end, and returns why that was.
+// WaitForClose reads the session until it closes, and returns the reason.
 func (s *Session) WaitForClose() error {
 	for {
 		frame, err := s.Recv()
@@ -133,7 +135,8 @@ func (s *Session) sendHeartbeats() {
 	}
 }
 
-// Send sends changes and returns why each that was not stored was rejected, when all have been answered.
+// Send sends a batch of changes and waits for its acknowledgment. It returns the reason for each rejected change, by
+// key.
 func (i *Inventory) Send(changes []cats.Change) (rejected map[string]string, err error) {
 	i.seq++
 	batch := &linkv1.Batch{}

@@ -10,13 +10,13 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// Load deploys at a steady rate to each of some accounts in turn. Deploys overlap, but at most maxInFlight run at
-// once: on a slow machine the rate drops, instead of a backlog growing until deploys time out.
+// Load deploys at a steady rate, round-robin across accounts. Deploys overlap, but at most maxInFlight run
+// concurrently: on a slow machine the rate drops, instead of a backlog growing until deploys time out.
 type Load struct {
 	REST      *testenv.REST
 	Accounts  []string
 	Namespace string
-	// Every is the time between two deploys.
+	// Interval is the time between two deploys.
 	Interval time.Duration
 
 	stop chan struct{}
@@ -27,13 +27,13 @@ type Load struct {
 	failures  []string
 }
 
-// deployTime is how long a deploy may take.
+// deployTimeout limits the duration of one deploy.
 const deployTimeout = 2 * time.Minute
 
 // maxInFlight limits the number of concurrent deploys.
 const maxInFlight = 10
 
-// Start begins. Each account has a ConfigMap of its own, without versions, so that deploys leave nothing behind.
+// Start starts the load. Each account has a separate, unversioned ConfigMap, so that resources do not accumulate.
 func (l *Load) Start(ctx context.Context) {
 	l.stop, l.durations = make(chan struct{}), map[string][]time.Duration{}
 	l.wg.Go(func() {
@@ -81,8 +81,8 @@ func (l *Load) deploy(ctx context.Context, account string, n int) {
 	l.durations[account] = append(l.durations[account], took)
 }
 
-// Stop ends the load once all deploys have ended. It returns how long those took that went well, by account, sorted,
-// and what the others said.
+// Stop stops the load and waits for running deploys. It returns the sorted durations of the successful deploys by
+// account, and the errors of the failed deploys.
 func (l *Load) Stop() (durations map[string][]time.Duration, failures []string) {
 	close(l.stop)
 	l.wg.Wait()
@@ -92,7 +92,7 @@ func (l *Load) Stop() (durations map[string][]time.Duration, failures []string) 
 	return l.durations, l.failures
 }
 
-// Done is how many deploys have gone well so far.
+// Succeeded returns the number of successful deploys to an account so far.
 func (l *Load) Succeeded(account string) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

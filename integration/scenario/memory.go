@@ -5,7 +5,7 @@ import (
 	"os"
 )
 
-// Memory is a process's resident memory, for people.
+// ResidentMemory returns the resident memory of a process in human-readable form.
 func ResidentMemory(pid int) string {
 	var total, resident int
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))

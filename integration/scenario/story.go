@@ -1,5 +1,6 @@
-// Package scenario is the main job, step by step: something is deployed through Clouddriver's REST API, shows in its
-// cached views, is changed behind Spinnaker's back, shows again. `make demo` tells it; the suites assert it.
+// Package scenario provides the steps of the end-to-end test: deploy an application through Clouddriver's REST API,
+// wait for it in the cached views, change it directly in the cluster, and wait for the change. `make demo` and the
+// integration suites both use these steps.
 package scenario
 
 import (
@@ -19,7 +20,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// Story is one application on one account.
+// Application is a sample application in one account.
 type Application struct {
 	REST      *testenv.REST
 	Kube      kubernetes.Interface
@@ -28,7 +29,7 @@ type Application struct {
 	Namespace string
 }
 
-// Manifests are a Deployment, a Service that selects it, and a ConfigMap that it mounts, as a pipeline would deploy
+// Manifests returns a Deployment, a Service that selects it, and a ConfigMap that it mounts, as a pipeline would deploy
 // them.
 func (s *Application) Manifests(replicas int, setting string) []map[string]any {
 	labels := map[string]any{"app": s.App}
@@ -56,7 +57,7 @@ func (s *Application) Manifests(replicas int, setting string) []map[string]any {
 	}
 }
 
-// MakeNamespace makes the story's namespace where it is not there yet.
+// EnsureNamespace creates the application's namespace if it does not exist.
 func (s *Application) EnsureNamespace(ctx context.Context) error {
 	_, err := s.Kube.CoreV1().Namespaces().Create(ctx,
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: s.Namespace}}, metav1.CreateOptions{})
@@ -78,7 +79,7 @@ func (s *Application) Deploy(ctx context.Context, manifests ...map[string]any) (
 	return took, nil
 }
 
-// TaskError says that a task of Clouddriver failed.
+// TaskError is the error for a failed Clouddriver task.
 type TaskError struct{ Task *testenv.Task }
 
 func (e *TaskError) Error() string {
@@ -89,17 +90,17 @@ func (e *TaskError) Error() string {
 	return "task failed: " + strings.Join(lines, "; ")
 }
 
-// Views is what Clouddriver's cached views say of the application.
+// Views summarizes the application in Clouddriver's cached views.
 type Views struct {
 	// Managers, ServerGroups and LoadBalancers are names ("deployment NAME").
 	Managers, ServerGroups, LoadBalancers []string
-	// Instances of all server groups, and those that are up.
+	// Instances counts the instances of all server groups, and Up counts the healthy instances.
 	Instances, Up int
 	// Balanced counts server groups behind the load balancers.
 	Balanced int
 }
 
-// Views asks the cached views for this account's part of the application.
+// Views returns the cached views of the application in its account.
 func (s *Application) Views(ctx context.Context) (Views, error) {
 	var v Views
 	app := url.PathEscape(s.App)
@@ -114,7 +115,7 @@ func (s *Application) Views(ctx context.Context) (Views, error) {
 		if err := s.REST.Get(ctx, "/applications/"+app+"/"+path, into); err != nil {
 			var status *testenv.StatusError
 			if errors.As(err, &status) && status.Code == 404 {
-				continue // Clouddriver does not know the application (yet)
+				continue // The application is not in the cache.
 			}
 			return v, err
 		}
@@ -155,7 +156,8 @@ func (s *Application) AwaitViews(ctx context.Context, want func(Views) error) (V
 	return last, time.Since(start), err
 }
 
-// Running is satisfied by one manager, one balanced server group with n instances, all up, and one load balancer.
+// Running returns a condition that requires one manager, one load balancer with a server group behind it, and n
+// instances that are all up.
 func Running(n int) func(Views) error {
 	return func(v Views) error {
 		if len(v.Managers) != 1 || len(v.LoadBalancers) != 1 || v.Balanced < 1 || v.Instances != n || v.Up != n {
@@ -165,7 +167,7 @@ func Running(n int) func(Views) error {
 	}
 }
 
-// Gone is satisfied by empty views.
+// Deleted is a condition that requires empty views.
 func Deleted(v Views) error {
 	if len(v.Managers)+len(v.ServerGroups)+len(v.LoadBalancers) > 0 {
 		return fmt.Errorf("views still show %+v", v)
@@ -173,7 +175,7 @@ func Deleted(v Views) error {
 	return nil
 }
 
-// ScaleBehind changes the replicas of the deployment directly at the API server, behind Spinnaker's back.
+// ScaleDirectly sets the Deployment's replicas through the API server, bypassing Spinnaker.
 func (s *Application) ScaleDirectly(ctx context.Context, replicas int) error {
 	patch := fmt.Sprintf(`{"spec":{"replicas":%d}}`, replicas)
 	_, err := s.Kube.AppsV1().Deployments(s.Namespace).Patch(ctx, s.App+"-web", types.MergePatchType, []byte(patch),
@@ -181,8 +183,8 @@ func (s *Application) ScaleDirectly(ctx context.Context, replicas int) error {
 	return err
 }
 
-// Label sets a label of the service behind Spinnaker's back, and AwaitLabel waits until the cached load balancer has
-// it: the freshness of one object, without what controllers and the scheduler add.
+// SetLabel sets a label on the Service, bypassing Spinnaker. With AwaitLabel, it measures the cache lag of one resource
+// without the delays of controllers and the scheduler.
 func (s *Application) SetLabel(ctx context.Context, value string) error {
 	patch := fmt.Sprintf(`{"metadata":{"labels":{"freshness":%q}}}`, value)
 	_, err := s.Kube.CoreV1().Services(s.Namespace).Patch(ctx, s.App+"-front", types.MergePatchType, []byte(patch),
@@ -211,7 +213,7 @@ func (s *Application) AwaitLabel(ctx context.Context, value string) (time.Durati
 	return time.Since(start), err
 }
 
-// Delete deletes the story's deployment and service through POST /kubernetes/ops.
+// Delete deletes the application's Deployment and Service through POST /kubernetes/ops.
 func (s *Application) Delete(ctx context.Context) (time.Duration, error) {
 	start := time.Now()
 	for _, name := range []string{"deployment " + s.App + "-web", "service " + s.App + "-front"} {
