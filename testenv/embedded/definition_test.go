@@ -48,7 +48,7 @@ func TestADefinedKindIsServedAtOnceWithItsDefaultsAndWithoutWhatItDoesNotKnow(t 
 		t.Fatal(err)
 	}
 	if text := string(marshal(defined["status"])); !strings.Contains(text, `"type":"Established"`) {
-		t.Errorf("its status: %s", text)
+		t.Errorf("CRD status: %s", text)
 	}
 	const all = "/apis/example.com/v1/namespaces/default/widgets"
 	made, err := talk(
@@ -65,7 +65,7 @@ func TestADefinedKindIsServedAtOnceWithItsDefaultsAndWithoutWhatItDoesNotKnow(t 
 		t, client, http.MethodPost, all,
 		`{"apiVersion":"example.com/v1","kind":"Widget","metadata":{"name":"two"},"spec":{"size":"big"}}`,
 	); !apierrors.IsInvalid(err) {
-		t.Errorf("an object against the schema: %v", err)
+		t.Errorf("create that violates the schema: %v", err)
 	}
 	scaled, err := talk(t, client, http.MethodPatch, all+"/one/scale", `{"spec":{"replicas":5}}`)
 	if err != nil || string(marshal(scaled["spec"])) != `{"replicas":5}` {
@@ -102,7 +102,7 @@ func TestAKindGoesWithItsDefinitionAndTakesItsObjectsAlong(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := talk(t, client, http.MethodGet, all, ""); !apierrors.IsNotFound(err) {
-			t.Errorf("without its definition: %v", err)
+			t.Errorf("list after deleting the CRD: %v", err)
 		}
 	}
 }

@@ -51,7 +51,7 @@ func TestWhatIsOwnedGoesWithItsOwner(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, name := range []string{"mother", "daughter", "granddaughter"} {
-				must.Eventually(t, 30*time.Second, name+" has gone", gone(t, maps, name))
+				must.Eventually(t, 30*time.Second, name+" is deleted", gone(t, maps, name))
 			}
 		})
 	}
@@ -68,19 +68,19 @@ func TestAnOwnerWaitsForItsDependentsWhenItIsDeletedInTheForeground(t *testing.T
 	if err := maps.Delete(t.Context(), "mother", metav1.DeleteOptions{PropagationPolicy: &policy}); err != nil {
 		t.Fatal(err)
 	}
-	must.Eventually(t, 30*time.Second, "the granddaughter is to be deleted", func() bool {
+	must.Eventually(t, 30*time.Second, "the granddaughter is terminating", func() bool {
 		held, err := maps.Get(t.Context(), "granddaughter", metav1.GetOptions{})
 		return err == nil && held.DeletionTimestamp != nil
 	})
 	if gone(t, maps, "mother")() {
-		t.Error("the mother has gone before her granddaughter")
+		t.Error("the mother was deleted before the granddaughter")
 	}
 	if _, err := maps.Patch(t.Context(), "granddaughter", types.MergePatchType, []byte(
 		`{"metadata":{"finalizers":null}}`,
 	), metav1.PatchOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	must.Eventually(t, 30*time.Second, "the mother has gone", gone(t, maps, "mother"))
+	must.Eventually(t, 30*time.Second, "the mother is deleted", gone(t, maps, "mother"))
 }
 
 func TestOrphansStayWithoutTheirOwner(t *testing.T) {
@@ -89,7 +89,7 @@ func TestOrphansStayWithoutTheirOwner(t *testing.T) {
 	if err := maps.Delete(t.Context(), "mother", metav1.DeleteOptions{PropagationPolicy: &policy}); err != nil {
 		t.Fatal(err)
 	}
-	must.Eventually(t, 30*time.Second, "the mother has gone", gone(t, maps, "mother"))
+	must.Eventually(t, 30*time.Second, "the mother is deleted", gone(t, maps, "mother"))
 	daughter, err := maps.Get(t.Context(), "daughter", metav1.GetOptions{})
 	if err != nil || len(daughter.OwnerReferences) > 0 || daughter.DeletionTimestamp != nil {
 		t.Errorf("the daughter: %v, %+v", err, daughter)
@@ -102,7 +102,7 @@ func TestADeleteSaysWhichObjectItMeans(t *testing.T) {
 	if err := maps.Delete(
 		t.Context(), "mother", metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &other}},
 	); !apierrors.IsConflict(err) {
-		t.Errorf("a delete of another object of that name: %v", err)
+		t.Errorf("delete with the wrong UID: %v", err)
 	}
 }
 
@@ -128,14 +128,14 @@ func TestANamespaceEmptiesItselfAndGoes(t *testing.T) {
 		t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "late"}}, metav1.CreateOptions{},
 	)
 	if !apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause) {
-		t.Errorf("an object for a namespace that is to go: %v", err)
+		t.Errorf("create in a terminating namespace: %v", err)
 	}
 	if _, err := maps.Patch(
 		t.Context(), "held", types.MergePatchType, []byte(`{"metadata":{"finalizers":null}}`), metav1.PatchOptions{},
 	); err != nil {
 		t.Fatal(err)
 	}
-	must.Eventually(t, 30*time.Second, "the namespace has gone", func() bool {
+	must.Eventually(t, 30*time.Second, "the namespace is deleted", func() bool {
 		_, err := namespaces.Get(t.Context(), "team", metav1.GetOptions{})
 		return apierrors.IsNotFound(err)
 	})
@@ -155,7 +155,7 @@ func TestANamespaceThatWasWrittenWithoutFinalizersStillEmptiesItself(t *testing.
 	if err := namespaces.Delete(t.Context(), "team", metav1.DeleteOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	must.Eventually(t, 30*time.Second, "its content has gone", func() bool {
+	must.Eventually(t, 30*time.Second, "the namespace is empty", func() bool {
 		list, err := client.CoreV1().ConfigMaps("team").List(t.Context(), metav1.ListOptions{})
 		return err == nil && len(list.Items) == 0
 	})

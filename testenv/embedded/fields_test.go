@@ -48,7 +48,7 @@ func TestAnAppliedFieldBelongsToWhoeverAppliedItUntilAnotherForcesIt(t *testing.
 	_, err = apply("bob", 3, false)
 	if want := `Apply failed with 1 conflict: conflict with "alice": .spec.replicas`; !apierrors.IsConflict(err) ||
 		err.Error() != want {
-		t.Errorf("another's field: %v", err)
+		t.Errorf("apply to a field of another manager: %v", err)
 	}
 	forced, err := apply("bob", 3, true)
 	if err != nil {

@@ -96,7 +96,7 @@ func TestAWriteWithoutChangeMakesNoVersionAndAChangedWishMakesAGeneration(t *tes
 	}
 	same, err := client.Update(t.Context(), made, metav1.UpdateOptions{})
 	if err != nil || same.ResourceVersion != made.ResourceVersion {
-		t.Errorf("written as it was: %v, version %s after %s", err, same.ResourceVersion, made.ResourceVersion)
+		t.Errorf("no-op update: %v, version %s after %s", err, same.ResourceVersion, made.ResourceVersion)
 	}
 	same.Status.Replicas = 7 // not by this way
 	replicas := int32(3)
@@ -111,7 +111,7 @@ func TestAWriteWithoutChangeMakesNoVersionAndAChangedWishMakesAGeneration(t *tes
 		t.Errorf("with a status: %v, generation %d, status %+v", err, shown.Generation, shown.Status)
 	}
 	if _, err := client.Update(t.Context(), made, metav1.UpdateOptions{}); !apierrors.IsConflict(err) {
-		t.Errorf("an old version is written over a newer one: %v", err)
+		t.Errorf("update with a stale resource version: %v", err)
 	}
 }
 
@@ -130,13 +130,13 @@ func TestMistakesAreRefusedInTheAPIServersWords(t *testing.T) {
 	if !apierrors.IsInvalid(err) || !strings.Contains(
 		err.Error(), "metadata.name: Invalid value: \"A_b\": a lowercase RFC 1123 subdomain must consist of",
 	) {
-		t.Errorf("a name that cannot be: %v", err)
+		t.Errorf("invalid name: %v", err)
 	}
 	_, err = client.CoreV1().ConfigMaps("not-there").Create(
 		t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a"}}, metav1.CreateOptions{},
 	)
 	if err == nil || err.Error() != `namespaces "not-there" not found` {
-		t.Errorf("a namespace that is not there: %v", err)
+		t.Errorf("missing namespace: %v", err)
 	}
 	raw := []byte(`{"data":{"a":"b"},"dtaa":{}}`)
 	_, err = client.CoreV1().ConfigMaps("default").Patch(
@@ -145,7 +145,7 @@ func TestMistakesAreRefusedInTheAPIServersWords(t *testing.T) {
 		},
 	)
 	if err == nil || !strings.Contains(err.Error(), `strict decoding error: unknown field "dtaa"`) {
-		t.Errorf("a field that nobody knows: %v", err)
+		t.Errorf("unknown field: %v", err)
 	}
 }
 
