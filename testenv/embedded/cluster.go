@@ -19,57 +19,57 @@ import (
 type Cluster struct {
 	identity *identity
 	store    *fakekube.Cluster
-	kinds    kinds
+	kinds    kindRegistry
 	// Kinds that are looked into for others.
-	namespaces, services, accounts, configMaps *kind
+	namespaces, services, serviceAccounts, configMaps *kind
 	// scales is what subresources named scale show; there are no such objects.
 	scales *kind
 
 	// mu is held by whoever writes: there is one write at a time, and nobody waits for anything under it.
 	mu sync.Mutex
 	// owned says whose dependents are whose.
-	owned owned
+	ownerGraph ownerGraph
 	// leaving are the namespaces that are to be emptied.
-	leaving sets.Set[string]
+	terminatingNamespaces sets.Set[string]
 	// address and ports are what services were given last.
-	address netip.Addr
-	ports   int32
+	lastClusterIP netip.Addr
+	nodePortCount int32
 	// due is filled when there is something to tidy up.
-	due chan struct{}
+	cleanupNeeded chan struct{}
 }
 
 // kinds are those that are served, by group and plural.
-type kinds struct {
-	mu   sync.RWMutex
-	list map[[2]string]*kind
+type kindRegistry struct {
+	mu         sync.RWMutex
+	byResource map[[2]string]*kind
 }
 
-func (k *kinds) find(group, plural string) *kind {
+func (k *kindRegistry) find(group, plural string) *kind {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
-	return k.list[[2]string{group, plural}]
+	return k.byResource[[2]string{group, plural}]
 }
 
-func (k *kinds) put(one *kind) {
+func (k *kindRegistry) put(item *kind) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.list[[2]string{one.Group, one.Plural}] = one
+	k.byResource[[2]string{item.Group, item.Plural}] = item
 }
 
-func (k *kinds) remove(group, plural string) {
+func (k *kindRegistry) remove(group, plural string) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	delete(k.list, [2]string{group, plural})
+	delete(k.byResource, [2]string{group, plural})
 }
 
 // all returns the kinds that have objects, in a fixed order.
-func (k *kinds) all() []*kind {
+func (k *kindRegistry) listable() []*kind {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	var list []*kind
-	for _, one := range k.list {
-		if slices.Contains(one.Verbs, "list") {
-			list = append(list, one)
+	for _, item := range k.byResource {
+		if slices.Contains(item.Verbs, "list") {
+			list = append(list, item)
 		}
 	}
 	slices.SortFunc(list, func(a, b *kind) int { return strings.Compare(a.Group+"/"+a.Plural, b.Group+"/"+b.Plural) })
@@ -82,73 +82,77 @@ func New(address string) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	resources := builtIn()
+	resources := builtinResources()
 	c := &Cluster{
-		identity: id, store: fakekube.NewCluster("embedded", resources), kinds: kinds{list: map[[2]string]*kind{}},
-		owned: newOwned(), leaving: sets.New[string](), address: firstAddress, due: make(chan struct{}, 1),
+		identity: id, store: fakekube.NewCluster("embedded", resources),
+		kinds:      kindRegistry{byResource: map[[2]string]*kind{}},
+		ownerGraph: newOwnerGraph(), terminatingNamespaces: sets.New[string](), lastClusterIP: clusterIPBase,
+		cleanupNeeded: make(chan struct{}, 1),
 	}
 	for _, r := range resources {
-		one := &kind{
-			Resource: r, store: c.store.Store(r.Group, r.Plural), managers: map[[2]string]*managedfields.FieldManager{},
+		item := &kind{
+			Resource: r, store: c.store.Store(r.Group, r.Plural),
+			fieldManagers: map[[2]string]*managedfields.FieldManager{},
 		}
-		if one.Verbs == nil {
-			one.Verbs = writable
+		if item.Verbs == nil {
+			item.Verbs = allVerbs
 		}
-		if one.types = (clientTypes{}); !one.typed() {
-			one.types = managedfields.NewDeducedTypeConverter()
+		if item.typeConverter = (lazyTypeConverter{}); !item.isTyped() {
+			item.typeConverter = managedfields.NewDeducedTypeConverter()
 		}
-		c.kinds.put(one)
+		c.kinds.put(item)
 	}
 	c.namespaces, c.services = c.kinds.find("", "namespaces"), c.kinds.find("", "services")
-	c.accounts, c.configMaps = c.kinds.find("", "serviceaccounts"), c.kinds.find("", "configmaps")
+	c.serviceAccounts, c.configMaps = c.kinds.find("", "serviceaccounts"), c.kinds.find("", "configmaps")
 	c.scales = &kind{
-		Resource: scaleResource,
-		types:    scaleTypes(),
-		managers: map[[2]string]*managedfields.FieldManager{},
+		Resource:      scaleResource,
+		typeConverter: newScaleTypeConverter(),
+		fieldManagers: map[[2]string]*managedfields.FieldManager{},
 	}
-	c.begin()
+	c.bootstrap()
 	return c, nil
 }
 
 // noticed keeps up with a write: next took the place of was; nil: there is or was nothing.
-func (c *Cluster) noticed(k *kind, was, next object) {
-	c.owned.noticed(k, was, next)
+func (c *Cluster) afterWrite(k *kind, old, next object) {
+	c.ownerGraph.recordWrite(k, old, next)
 	switch {
 	case k == c.namespaces && next != nil && next.GetDeletionTimestamp() != nil:
-		c.leaving.Insert(next.GetName())
+		c.terminatingNamespaces.Insert(next.GetName())
 	case k == c.namespaces && next == nil:
-		c.leaving.Delete(was.GetName())
-	case k == c.namespaces && was == nil:
-		c.furnish(next.GetName())
-	case k.Plural == definitions:
-		c.define(was, next)
-	case next == nil && (k == c.accounts || k == c.configMaps):
-		if c.admit(k, was.GetNamespace()) == nil {
-			c.furnish(was.GetNamespace())
+		c.terminatingNamespaces.Delete(old.GetName())
+	case k == c.namespaces && old == nil:
+		c.ensureNamespaceDefaults(next.GetName())
+	case k.Plural == crdPlural:
+		c.syncDefinition(old, next)
+	case next == nil && (k == c.serviceAccounts || k == c.configMaps):
+		if c.checkNamespaceActive(k, old.GetNamespace()) == nil {
+			c.ensureNamespaceDefaults(old.GetNamespace())
 		}
 	}
-	c.wake()
+	c.triggerCleanup()
 }
 
-func (c *Cluster) wake() {
+func (c *Cluster) triggerCleanup() {
 	select {
-	case c.due <- struct{}{}:
+	case c.cleanupNeeded <- struct{}{}:
 	default: // it is known already
 	}
 }
 
 // clientTypes are what client-go knows of k8s.io/api's types. It takes a while to read them: this is done when the
 // first object is written.
-type clientTypes struct{}
+type lazyTypeConverter struct{}
 
-var readClientTypes = sync.OnceValue(func() managedfields.TypeConverter {
+var loadTypeConverter = sync.OnceValue(func() managedfields.TypeConverter {
 	return applyconfigurations.NewTypeConverter(scheme.Scheme)
 })
 
-func (clientTypes) ObjectToTyped(o runtime.Object, options ...typed.ValidationOptions) (*typed.TypedValue, error) {
-	return readClientTypes().ObjectToTyped(o, options...)
+func (lazyTypeConverter) ObjectToTyped(o runtime.Object, options ...typed.ValidationOptions) (*typed.TypedValue,
+	error) {
+	return loadTypeConverter().ObjectToTyped(o, options...)
 }
 
-func (clientTypes) TypedToObject(value *typed.TypedValue) (runtime.Object, error) {
-	return readClientTypes().TypedToObject(value)
+func (lazyTypeConverter) TypedToObject(value *typed.TypedValue) (runtime.Object, error) {
+	return loadTypeConverter().TypedToObject(value)
 }

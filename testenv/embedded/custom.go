@@ -16,12 +16,12 @@ import (
 	openapi "k8s.io/kube-openapi/pkg/validation/errors"
 )
 
-func lower(text string) string { return strings.ToLower(text) }
+func toLower(text string) string { return strings.ToLower(text) }
 
 // plain is a value as JSON has it, of its own.
-func plain(value any) any {
+func toJSONValue(value any) any {
 	var copied any
-	_ = json.Unmarshal(marshal(value), &copied)
+	_ = json.Unmarshal(mustMarshal(value), &copied)
 	if number, ok := copied.(float64); ok && number == float64(int64(number)) {
 		return int64(number) // as objects that are read have it
 	}
@@ -29,25 +29,25 @@ func plain(value any) any {
 }
 
 // wordCustom says what is wrong with a custom resource as the API server does.
-func wordCustom(err error) *field.Error {
-	var found *openapi.Validation
-	if !errors.As(err, &found) {
+func toFieldError(err error) *field.Error {
+	var validationErr *openapi.Validation
+	if !errors.As(err, &validationErr) {
 		return field.Invalid(nil, "", err.Error())
 	}
-	path := field.NewPath(strings.TrimPrefix(found.Name, "."))
-	value := found.Value
+	path := field.NewPath(strings.TrimPrefix(validationErr.Name, "."))
+	value := validationErr.Value
 	if value == nil {
 		value = ""
 	}
-	switch found.Code() {
+	switch validationErr.Code() {
 	case openapi.RequiredFailCode:
 		return field.Required(path, "")
 	case openapi.EnumFailCode:
-		allowed := make([]string, 0, len(found.Values))
-		for _, one := range found.Values {
-			allowed = append(allowed, fmt.Sprint(one))
+		allowed := make([]string, 0, len(validationErr.Values))
+		for _, item := range validationErr.Values {
+			allowed = append(allowed, fmt.Sprint(item))
 		}
-		return field.NotSupported(path, found.Value, allowed)
+		return field.NotSupported(path, validationErr.Value, allowed)
 	case openapi.InvalidTypeCode:
 		return field.TypeInvalid(path, value, err.Error())
 	}
@@ -59,7 +59,7 @@ func (d *definition) resource() (fakekube.Resource, bool) {
 	r := fakekube.Resource{
 		Group: d.Group, Kind: d.Names.Kind, Plural: d.Names.Plural, Singular: d.Names.Singular,
 		ShortNames: d.Names.ShortNames, Categories: d.Names.Categories,
-		ClusterScoped: d.Scope == "Cluster", Custom: true, Verbs: writable,
+		ClusterScoped: d.Scope == "Cluster", Custom: true, Verbs: allVerbs,
 	}
 	for _, version := range d.Versions {
 		switch {
@@ -67,13 +67,13 @@ func (d *definition) resource() (fakekube.Resource, bool) {
 			continue
 		case r.Version == "":
 			r.Version = version.Name
-			r.Table = customTable(version.AdditionalPrinterColumns)
+			r.Table = newCustomTable(version.AdditionalPrinterColumns)
 			for _, selectable := range version.SelectableFields {
 				r.Fields = append(r.Fields, strings.TrimPrefix(selectable.JSONPath, "."))
 			}
 			if version.Subresources.Status != nil {
 				r.Subresources = append(r.Subresources, fakekube.Subresource{
-					Name: "status", Group: d.Group, Version: version.Name, Kind: d.Names.Kind, Verbs: changed,
+					Name: "status", Group: d.Group, Version: version.Name, Kind: d.Names.Kind, Verbs: subresourceVerbs,
 				})
 			}
 			if version.Subresources.Scale != nil {
@@ -87,12 +87,12 @@ func (d *definition) resource() (fakekube.Resource, bool) {
 }
 
 // define serves the kind of a definition that was written, or no more that of one that has gone (next is nil).
-func (c *Cluster) define(was, next object) {
-	of := next
-	if of == nil {
-		of = was
+func (c *Cluster) syncDefinition(old, next object) {
+	crd := next
+	if crd == nil {
+		crd = old
 	}
-	d, err := readDefinition(of)
+	d, err := parseDefinition(crd)
 	if err != nil {
 		return // it was validated before
 	}
@@ -102,24 +102,24 @@ func (c *Cluster) define(was, next object) {
 		c.kinds.remove(d.Group, d.Names.Plural)
 		return
 	}
-	known := c.kinds.find(d.Group, d.Names.Plural)
-	if known == nil {
+	existing := c.kinds.find(d.Group, d.Names.Plural)
+	if existing == nil {
 		c.store.Define(r)
 	} else {
 		c.store.Redefine(r)
 	}
 	c.kinds.put(&kind{
-		Resource: r, store: c.store.Store(d.Group, d.Names.Plural), definition: d, types: d.types(),
-		managers: map[[2]string]*managedfields.FieldManager{},
+		Resource: r, store: c.store.Store(d.Group, d.Names.Plural), definition: d, typeConverter: d.newTypeConverter(),
+		fieldManagers: map[[2]string]*managedfields.FieldManager{},
 	})
 }
 
 // customTable is what a definition wants people to see.
-func customTable(columns []printedColumn) *fakekube.Table {
+func newCustomTable(columns []printerColumn) *fakekube.Table {
 	definitions := []metav1.TableColumnDefinition{{Name: "Name", Type: "string", Format: "name"}}
 	paths := []*jsonpath.JSONPath{}
 	if len(columns) == 0 {
-		columns = []printedColumn{{Name: "Age", Type: "date", JSONPath: ".metadata.creationTimestamp"}}
+		columns = []printerColumn{{Name: "Age", Type: "date", JSONPath: ".metadata.creationTimestamp"}}
 	}
 	for _, column := range columns {
 		path := jsonpath.New(column.Name).AllowMissingKeys(true)
@@ -146,7 +146,7 @@ func customTable(columns []printedColumn) *fakekube.Table {
 			}
 			cell := text.String()
 			if at, err := time.Parse(time.RFC3339, cell); err == nil && definitions[i+1].Type == "date" {
-				cell = age(metav1.Time{Time: at})
+				cell = formatAge(metav1.Time{Time: at})
 			}
 			cells = append(cells, cell)
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 // definitions is the plural of the kind that defines others.
-const definitions = "customresourcedefinitions"
+const crdPlural = "customresourcedefinitions"
 
 // definition is what a CustomResourceDefinition says that matters here.
 type definition struct {
@@ -25,10 +25,10 @@ type definition struct {
 		Kind, ListKind, Plural, Singular string
 		ShortNames, Categories           []string
 	}
-	Versions []definedVersion
+	Versions []definitionVersion
 }
 
-type definedVersion struct {
+type definitionVersion struct {
 	Name            string
 	Served, Storage bool
 	Schema          struct{ OpenAPIV3Schema *spec.Schema }
@@ -36,24 +36,24 @@ type definedVersion struct {
 		Status *struct{}
 		Scale  *scalePaths
 	}
-	AdditionalPrinterColumns []printedColumn
+	AdditionalPrinterColumns []printerColumn
 	SelectableFields         []struct{ JSONPath string }
 }
 
-type printedColumn struct {
+type printerColumn struct {
 	Name, Type, Format, Description, JSONPath string
 	Priority                                  int32
 }
 
-func readDefinition(o object) (*definition, error) {
-	var read struct{ Spec definition }
-	if err := json.Unmarshal(marshal(o.(*unstructured.Unstructured).Object), &read); err != nil {
+func parseDefinition(o object) (*definition, error) {
+	var crd struct{ Spec definition }
+	if err := json.Unmarshal(mustMarshal(o.(*unstructured.Unstructured).Object), &crd); err != nil {
 		return nil, fmt.Errorf("custom resource definition %s: %w", o.GetName(), err)
 	}
-	return &read.Spec, nil
+	return &crd.Spec, nil
 }
 
-func (d *definition) version(name string) *definedVersion {
+func (d *definition) version(name string) *definitionVersion {
 	for i := range d.Versions {
 		if d.Versions[i].Name == name {
 			return &d.Versions[i]
@@ -71,17 +71,17 @@ func (d *definition) schema(version string) *spec.Schema {
 }
 
 // establish gives a definition its defaults and the status of one whose kind is served, which it is at once.
-func establish(o *unstructured.Unstructured) {
+func establishDefinition(o *unstructured.Unstructured) {
 	names, _, _ := unstructured.NestedMap(o.Object, "spec", "names")
 	kind, _ := names["kind"].(string)
 	if names["listKind"] == nil {
 		names["listKind"] = kind + "List"
 	}
 	if names["singular"] == nil {
-		names["singular"] = lower(kind)
+		names["singular"] = toLower(kind)
 	}
 	_ = unstructured.SetNestedMap(o.Object, names, "spec", "names")
-	if _, said, _ := unstructured.NestedMap(o.Object, "spec", "conversion"); !said {
+	if _, ok, _ := unstructured.NestedMap(o.Object, "spec", "conversion"); !ok {
 		_ = unstructured.SetNestedMap(o.Object, map[string]any{"strategy": "None"}, "spec", "conversion")
 	}
 	status, _, _ := unstructured.NestedMap(o.Object, "status")
@@ -95,11 +95,11 @@ func establish(o *unstructured.Unstructured) {
 			stored = version["name"]
 		}
 	}
-	before, _ := status["storedVersions"].([]any)
-	if !slices.Contains(before, stored) {
-		before = append(before, stored)
+	storedVersions, _ := status["storedVersions"].([]any)
+	if !slices.Contains(storedVersions, stored) {
+		storedVersions = append(storedVersions, stored)
 	}
-	status["storedVersions"], status["acceptedNames"] = before, names
+	status["storedVersions"], status["acceptedNames"] = storedVersions, names
 	if status["conditions"] == nil {
 		now := time.Now().UTC().Format(time.RFC3339)
 		status["conditions"] = []any{
@@ -127,7 +127,7 @@ func (d *definition) prune(content map[string]any, version string) (unknown []er
 			continue
 		}
 		property, known := root.Properties[name]
-		if !known && !preserves(root) {
+		if !known && !shouldPreserveUnknownFields(root) {
 			unknown = append(unknown, fmt.Errorf("unknown field %q", name))
 			delete(content, name)
 		} else if known {
@@ -138,9 +138,9 @@ func (d *definition) prune(content map[string]any, version string) (unknown []er
 	return unknown
 }
 
-func preserves(schema *spec.Schema) bool {
-	keeps, _ := schema.Extensions.GetBool("x-kubernetes-preserve-unknown-fields")
-	return keeps
+func shouldPreserveUnknownFields(schema *spec.Schema) bool {
+	preserve, _ := schema.Extensions.GetBool("x-kubernetes-preserve-unknown-fields")
+	return preserve
 }
 
 func pruneValue(value any, schema *spec.Schema, path string) (unknown []error) {
@@ -149,20 +149,20 @@ func pruneValue(value any, schema *spec.Schema, path string) (unknown []error) {
 		if schema.Items == nil || schema.Items.Schema == nil {
 			return nil
 		}
-		for i, one := range value {
-			unknown = append(unknown, pruneValue(one, schema.Items.Schema, fmt.Sprintf("%s[%d]", path, i))...)
+		for i, item := range value {
+			unknown = append(unknown, pruneValue(item, schema.Items.Schema, fmt.Sprintf("%s[%d]", path, i))...)
 		}
 	case map[string]any:
 		for _, name := range slices.Sorted(maps.Keys(value)) {
 			property, known := schema.Properties[name]
 			embedded, _ := schema.Extensions.GetBool("x-kubernetes-embedded-resource")
-			switch others := schema.AdditionalProperties; {
+			switch additional := schema.AdditionalProperties; {
 			case known:
 				unknown = append(unknown, pruneValue(value[name], &property, path+"."+name)...)
 			case embedded && (name == "apiVersion" || name == "kind" || name == "metadata"):
-			case others != nil && others.Schema != nil:
-				unknown = append(unknown, pruneValue(value[name], others.Schema, path+"."+name)...)
-			case others != nil && others.Allows, preserves(schema):
+			case additional != nil && additional.Schema != nil:
+				unknown = append(unknown, pruneValue(value[name], additional.Schema, path+"."+name)...)
+			case additional != nil && additional.Allows, shouldPreserveUnknownFields(schema):
 			default:
 				unknown = append(unknown, fmt.Errorf("unknown field %q", path+"."+name))
 				delete(value, name)
@@ -176,22 +176,22 @@ func fillDefaults(value any, schema *spec.Schema) {
 	switch value := value.(type) {
 	case []any:
 		if schema.Items != nil && schema.Items.Schema != nil {
-			for _, one := range value {
-				fillDefaults(one, schema.Items.Schema)
+			for _, item := range value {
+				fillDefaults(item, schema.Items.Schema)
 			}
 		}
 	case map[string]any:
 		for name, property := range schema.Properties {
-			if _, said := value[name]; !said && property.Default != nil {
-				value[name] = plain(property.Default)
+			if _, ok := value[name]; !ok && property.Default != nil {
+				value[name] = toJSONValue(property.Default)
 			}
-			if one, ok := value[name]; ok {
-				fillDefaults(one, &property)
+			if item, ok := value[name]; ok {
+				fillDefaults(item, &property)
 			}
 		}
 		if schema.AdditionalProperties != nil && schema.AdditionalProperties.Schema != nil {
-			for _, one := range value {
-				fillDefaults(one, schema.AdditionalProperties.Schema)
+			for _, item := range value {
+				fillDefaults(item, schema.AdditionalProperties.Schema)
 			}
 		}
 	}
@@ -205,7 +205,7 @@ func (k *kind) validateCustom(o *unstructured.Unstructured) (errs field.ErrorLis
 	}
 	result := validate.NewSchemaValidator(schema, nil, "", strfmt.Default).Validate(o.Object)
 	for _, err := range result.Errors {
-		errs = append(errs, wordCustom(err))
+		errs = append(errs, toFieldError(err))
 	}
 	return errs
 }

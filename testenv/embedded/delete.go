@@ -14,56 +14,57 @@ import (
 
 // delete removes an object, or marks it as to be deleted while something holds it: a grace period, finalizers, what
 // is in a namespace. gone tells which. The object returned is its last state.
-func (w *write) delete(options *metav1.DeleteOptions) (o object, gone bool, err error) {
+func (w *write) delete(options *metav1.DeleteOptions) (o object, removed bool, err error) {
 	o, err = w.read()
 	if err != nil {
 		return nil, false, err
 	}
-	if err := w.expected(o, options.Preconditions); err != nil {
+	if err := w.checkPreconditions(o, options.Preconditions); err != nil {
 		return nil, false, err
 	}
-	was := o.DeepCopyObject().(object)
-	grace := graceFor(o, options)
-	if o.GetDeletionTimestamp() != nil && (grace >= graceOf(o) && graceOf(o) > 0 || holdsContent(o)) {
+	old := o.DeepCopyObject().(object)
+	grace := gracePeriodForDelete(o, options)
+	if o.GetDeletionTimestamp() != nil && (grace >= deletionGracePeriod(o) && deletionGracePeriod(o) > 0 ||
+		hasNamespaceFinalizers(o)) {
 		return o, false, nil // that is under way already
 	}
 	if o.GetDeletionTimestamp() == nil {
-		o.SetFinalizers(w.kind.finalizersFor(o, options))
+		o.SetFinalizers(w.kind.finalizersForDelete(o, options))
 	}
-	if grace == 0 && len(o.GetFinalizers()) == 0 && !holdsContent(o) {
-		w.drop(o)
+	if grace == 0 && len(o.GetFinalizers()) == 0 && !hasNamespaceFinalizers(o) {
+		w.remove(o)
 		return o, true, nil
 	}
 	if o.GetDeletionTimestamp() == nil && o.GetGeneration() > 0 {
 		o.SetGeneration(o.GetGeneration() + 1)
 	}
-	at := metav1.Time{Time: time.Now().UTC().Truncate(time.Second).Add(time.Duration(grace) * time.Second)}
-	o.SetDeletionTimestamp(&at)
-	if o.SetDeletionGracePeriodSeconds(&grace); holdsContent(o) {
+	deletionTime := metav1.Time{Time: time.Now().UTC().Truncate(time.Second).Add(time.Duration(grace) * time.Second)}
+	o.SetDeletionTimestamp(&deletionTime)
+	if o.SetDeletionGracePeriodSeconds(&grace); hasNamespaceFinalizers(o) {
 		o.SetDeletionGracePeriodSeconds(nil)
 		o.(*corev1.Namespace).Status.Phase = corev1.NamespaceTerminating
 	}
-	w.store(was, o)
+	w.store(old, o)
 	return o, false, nil
 }
 
 // expected checks what the client says of the object that it means.
-func (w *write) expected(o object, p *metav1.Preconditions) error {
-	of := schema.GroupResource{Group: w.kind.Group, Resource: w.kind.Kind}
+func (w *write) checkPreconditions(o object, p *metav1.Preconditions) error {
+	resource := schema.GroupResource{Group: w.kind.Group, Resource: w.kind.Kind}
 	switch {
 	case p == nil:
 	case p.UID != nil && *p.UID != o.GetUID():
-		return apierrors.NewConflict(of, w.name, fmt.Errorf(
+		return apierrors.NewConflict(resource, w.name, fmt.Errorf(
 			"the UID in the precondition (%s) does not match the UID in record (%s). The object might have been deleted and then recreated", *p.UID, o.GetUID()))
 	case p.ResourceVersion != nil && *p.ResourceVersion != o.GetResourceVersion():
-		return apierrors.NewConflict(of, w.name, fmt.Errorf(
+		return apierrors.NewConflict(resource, w.name, fmt.Errorf(
 			"the ResourceVersion in the precondition (%s) does not match the ResourceVersion in record (%s). The object might have been modified", *p.ResourceVersion, o.GetResourceVersion()))
 	}
 	return nil
 }
 
 // graceFor is how many seconds an object has to end. Only pods that run on a node have any.
-func graceFor(o object, options *metav1.DeleteOptions) int64 {
+func gracePeriodForDelete(o object, options *metav1.DeleteOptions) int64 {
 	pod, ok := o.(*corev1.Pod)
 	if !ok || pod.Spec.NodeName == "" || pod.Status.Phase == corev1.PodSucceeded ||
 		pod.Status.Phase == corev1.PodFailed {
@@ -73,7 +74,7 @@ func graceFor(o object, options *metav1.DeleteOptions) int64 {
 	case options.GracePeriodSeconds != nil:
 		return max(*options.GracePeriodSeconds, 0)
 	case pod.DeletionTimestamp != nil:
-		return graceOf(pod)
+		return deletionGracePeriod(pod)
 	case pod.Spec.TerminationGracePeriodSeconds != nil:
 		return *pod.Spec.TerminationGracePeriodSeconds
 	}
@@ -81,13 +82,13 @@ func graceFor(o object, options *metav1.DeleteOptions) int64 {
 }
 
 // holdsContent tells whether the object is a namespace that is not known to be empty.
-func holdsContent(o object) bool {
+func hasNamespaceFinalizers(o object) bool {
 	namespace, ok := o.(*corev1.Namespace)
 	return ok && len(namespace.Spec.Finalizers) > 0
 }
 
 // finalizersFor adds to an object's finalizers what the garbage collector has to do before it goes.
-func (k *kind) finalizersFor(o object, options *metav1.DeleteOptions) []string {
+func (k *kind) finalizersForDelete(o object, options *metav1.DeleteOptions) []string {
 	policy := metav1.DeletePropagationBackground
 	if k.Group == batchv1.GroupName || k.Plural == "replicationcontrollers" {
 		policy = metav1.DeletePropagationOrphan // for clients from before there was a policy

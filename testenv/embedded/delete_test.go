@@ -15,12 +15,12 @@ import (
 )
 
 // family makes a config map that owns another, which owns a third.
-func family(t *testing.T, client *kubernetes.Clientset) typedcorev1.ConfigMapInterface {
+func createOwnerChain(t *testing.T, client *kubernetes.Clientset) typedcorev1.ConfigMapInterface {
 	t.Helper()
 	maps := client.CoreV1().ConfigMaps("default")
 	var owner []metav1.OwnerReference
 	for _, name := range []string{"mother", "daughter", "granddaughter"} {
-		made, err := maps.Create(t.Context(), &corev1.ConfigMap{
+		created, err := maps.Create(t.Context(), &corev1.ConfigMap{
 			ObjectMeta: metav1.ObjectMeta{Name: name, OwnerReferences: owner},
 		}, metav1.CreateOptions{})
 		if err != nil {
@@ -28,37 +28,37 @@ func family(t *testing.T, client *kubernetes.Clientset) typedcorev1.ConfigMapInt
 		}
 		blocks := true
 		owner = []metav1.OwnerReference{
-			{APIVersion: "v1", Kind: "ConfigMap", Name: name, UID: made.UID, BlockOwnerDeletion: &blocks},
+			{APIVersion: "v1", Kind: "ConfigMap", Name: name, UID: created.UID, BlockOwnerDeletion: &blocks},
 		}
 	}
 	return maps
 }
 
-func gone(t *testing.T, maps typedcorev1.ConfigMapInterface, name string) func() bool {
+func isDeleted(t *testing.T, maps typedcorev1.ConfigMapInterface, name string) func() bool {
 	return func() bool {
 		_, err := maps.Get(t.Context(), name, metav1.GetOptions{})
 		return apierrors.IsNotFound(err)
 	}
 }
 
-func TestWhatIsOwnedGoesWithItsOwner(t *testing.T) {
+func TestDelete_CascadesToDependents(t *testing.T) {
 	for _, policy := range []metav1.DeletionPropagation{
 		metav1.DeletePropagationBackground, metav1.DeletePropagationForeground,
 	} {
 		t.Run(string(policy), func(t *testing.T) {
-			maps := family(t, connect(t, Start(t)))
+			maps := createOwnerChain(t, newClientset(t, Start(t)))
 			if err := maps.Delete(t.Context(), "mother", metav1.DeleteOptions{PropagationPolicy: &policy}); err != nil {
 				t.Fatal(err)
 			}
 			for _, name := range []string{"mother", "daughter", "granddaughter"} {
-				must.Eventually(t, 30*time.Second, name+" is deleted", gone(t, maps, name))
+				must.Eventually(t, 30*time.Second, name+" is deleted", isDeleted(t, maps, name))
 			}
 		})
 	}
 }
 
-func TestAnOwnerWaitsForItsDependentsWhenItIsDeletedInTheForeground(t *testing.T) {
-	maps := family(t, connect(t, Start(t)))
+func TestDelete_ForegroundWaitsForDependents(t *testing.T) {
+	maps := createOwnerChain(t, newClientset(t, Start(t)))
 	hold := []byte(`{"metadata":{"finalizers":["example.com/hold"]}}`)
 	if _, err := maps.Patch(t.Context(), "granddaughter", types.MergePatchType, hold,
 		metav1.PatchOptions{}); err != nil {
@@ -72,7 +72,7 @@ func TestAnOwnerWaitsForItsDependentsWhenItIsDeletedInTheForeground(t *testing.T
 		held, err := maps.Get(t.Context(), "granddaughter", metav1.GetOptions{})
 		return err == nil && held.DeletionTimestamp != nil
 	})
-	if gone(t, maps, "mother")() {
+	if isDeleted(t, maps, "mother")() {
 		t.Error("the mother was deleted before the granddaughter")
 	}
 	if _, err := maps.Patch(t.Context(), "granddaughter", types.MergePatchType, []byte(
@@ -80,24 +80,24 @@ func TestAnOwnerWaitsForItsDependentsWhenItIsDeletedInTheForeground(t *testing.T
 	), metav1.PatchOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	must.Eventually(t, 30*time.Second, "the mother is deleted", gone(t, maps, "mother"))
+	must.Eventually(t, 30*time.Second, "the mother is deleted", isDeleted(t, maps, "mother"))
 }
 
-func TestOrphansStayWithoutTheirOwner(t *testing.T) {
-	maps := family(t, connect(t, Start(t)))
+func TestDelete_OrphanKeepsDependents(t *testing.T) {
+	maps := createOwnerChain(t, newClientset(t, Start(t)))
 	policy := metav1.DeletePropagationOrphan
 	if err := maps.Delete(t.Context(), "mother", metav1.DeleteOptions{PropagationPolicy: &policy}); err != nil {
 		t.Fatal(err)
 	}
-	must.Eventually(t, 30*time.Second, "the mother is deleted", gone(t, maps, "mother"))
+	must.Eventually(t, 30*time.Second, "the mother is deleted", isDeleted(t, maps, "mother"))
 	daughter, err := maps.Get(t.Context(), "daughter", metav1.GetOptions{})
 	if err != nil || len(daughter.OwnerReferences) > 0 || daughter.DeletionTimestamp != nil {
 		t.Errorf("the daughter: %v, %+v", err, daughter)
 	}
 }
 
-func TestADeleteSaysWhichObjectItMeans(t *testing.T) {
-	maps := family(t, connect(t, Start(t)))
+func TestDelete_ChecksUIDPrecondition(t *testing.T) {
+	maps := createOwnerChain(t, newClientset(t, Start(t)))
 	other := types.UID("another")
 	if err := maps.Delete(
 		t.Context(), "mother", metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &other}},
@@ -106,8 +106,8 @@ func TestADeleteSaysWhichObjectItMeans(t *testing.T) {
 	}
 }
 
-func TestANamespaceEmptiesItselfAndGoes(t *testing.T) {
-	client := connect(t, Start(t))
+func TestNamespace_DeletesContentBeforeRemoval(t *testing.T) {
+	client := newClientset(t, Start(t))
 	namespaces, maps := client.CoreV1().Namespaces(), client.CoreV1().ConfigMaps("team")
 	if _, err := namespaces.Create(
 		t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "team"}}, metav1.CreateOptions{},
@@ -141,8 +141,8 @@ func TestANamespaceEmptiesItselfAndGoes(t *testing.T) {
 	})
 }
 
-func TestANamespaceThatWasWrittenWithoutFinalizersStillEmptiesItself(t *testing.T) {
-	client := connect(t, Start(t))
+func TestNamespace_UpdateKeepsFinalizers(t *testing.T) {
+	client := newClientset(t, Start(t))
 	namespaces := client.CoreV1().Namespaces()
 	bare := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "team"}}
 	if _, err := namespaces.Create(t.Context(), bare, metav1.CreateOptions{}); err != nil {

@@ -13,26 +13,28 @@ import (
 )
 
 // manager keeps managedFields for writes in a version of the kind, or of a subresource.
-func (k *kind) manager(version, subresource string) *managedfields.FieldManager {
+func (k *kind) fieldManager(version, subresource string) *managedfields.FieldManager {
 	key := [2]string{version, subresource}
-	if k.managers[key] == nil {
-		k.managers[key] = k.newManager(version, subresource)
+	if k.fieldManagers[key] == nil {
+		k.fieldManagers[key] = k.newFieldManager(version, subresource)
 	}
-	return k.managers[key]
+	return k.fieldManagers[key]
 }
 
-func (k *kind) newManager(version, subresource string) *managedfields.FieldManager {
-	gvk := k.in(version)
-	untouched := k.untouched(version, subresource)
+func (k *kind) newFieldManager(version, subresource string) *managedfields.FieldManager {
+	gvk := k.gvk(version)
+	resetFields := k.resetFields(version, subresource)
 	var m *managedfields.FieldManager
 	var err error
-	if k.typed() {
+	if k.isTyped() {
 		m, err = managedfields.NewDefaultFieldManager(
-			k.types, scheme.Scheme, defaulter{}, scheme.Scheme, gvk, gvk.GroupVersion(), subresource, untouched,
+			k.typeConverter, scheme.Scheme, defaulter{}, scheme.Scheme, gvk, gvk.GroupVersion(), subresource,
+			resetFields,
 		)
 	} else {
 		m, err = managedfields.NewDefaultCRDFieldManager(
-			k.types, untyped{}, defaulter{k.definition}, untyped{}, gvk, gvk.GroupVersion(), subresource, untouched,
+			k.typeConverter, unstructuredConverter{}, defaulter{k.definition}, unstructuredConverter{}, gvk,
+			gvk.GroupVersion(), subresource, resetFields,
 		)
 	}
 	if err != nil {
@@ -43,14 +45,14 @@ func (k *kind) newManager(version, subresource string) *managedfields.FieldManag
 
 // untouched are the fields that a write cannot change, so that nobody owns them by it: the status, or all but the
 // status.
-func (k *kind) untouched(version, subresource string) map[fieldpath.APIVersion]fieldpath.Filter {
+func (k *kind) resetFields(version, subresource string) map[fieldpath.APIVersion]fieldpath.Filter {
 	var paths []fieldpath.Path
 	switch {
-	case subresource == "status" && k.typed():
+	case subresource == "status" && k.isTyped():
 		paths = []fieldpath.Path{fieldpath.MakePathOrDie("spec"), fieldpath.MakePathOrDie("metadata", "labels")}
 	case subresource == "status":
 		paths = []fieldpath.Path{fieldpath.MakePathOrDie("spec"), fieldpath.MakePathOrDie("metadata")}
-	case k.has("status"):
+	case k.hasSubresource("status"):
 		paths = []fieldpath.Path{fieldpath.MakePathOrDie("status")}
 	default:
 		return nil
@@ -62,7 +64,7 @@ func (k *kind) untouched(version, subresource string) map[fieldpath.APIVersion]f
 }
 
 // has tells whether the kind has a subresource.
-func (k *kind) has(subresource string) bool {
+func (k *kind) hasSubresource(subresource string) bool {
 	for _, s := range k.Subresources {
 		if s.Name == subresource {
 			return true
@@ -73,13 +75,13 @@ func (k *kind) has(subresource string) bool {
 
 // keepTimes takes back new times in managedFields if nothing else has changed, so that a write without effect makes
 // no new version.
-func keepTimes(was, next object) {
-	before, after := was.GetManagedFields(), next.GetManagedFields()
+func restoreManagedFieldTimes(old, next object) {
+	before, after := old.GetManagedFields(), next.GetManagedFields()
 	if len(before) != len(after) {
 		return
 	}
 	next.SetManagedFields(before)
-	same := equality.Semantic.DeepEqual(was, next)
+	same := equality.Semantic.DeepEqual(old, next)
 	next.SetManagedFields(after)
 	if !same {
 		return
@@ -110,19 +112,19 @@ func (d defaulter) Default(o runtime.Object) {
 }
 
 // untyped makes and converts custom resources, whose versions differ in name only.
-type untyped struct{}
+type unstructuredConverter struct{}
 
-func (untyped) New(gvk schema.GroupVersionKind) (runtime.Object, error) {
+func (unstructuredConverter) New(gvk schema.GroupVersionKind) (runtime.Object, error) {
 	o := &unstructured.Unstructured{Object: map[string]any{}}
 	o.SetGroupVersionKind(gvk)
 	return o, nil
 }
 
-func (untyped) Convert(_, _, _ any) error {
+func (unstructuredConverter) Convert(_, _, _ any) error {
 	return fmt.Errorf("custom resources are not converted into each other")
 }
 
-func (untyped) ConvertToVersion(in runtime.Object, to runtime.GroupVersioner) (runtime.Object, error) {
+func (unstructuredConverter) ConvertToVersion(in runtime.Object, to runtime.GroupVersioner) (runtime.Object, error) {
 	gvk, ok := to.KindForGroupVersionKinds([]schema.GroupVersionKind{in.GetObjectKind().GroupVersionKind()})
 	if !ok {
 		return nil, fmt.Errorf("%s is not of %v", in.GetObjectKind().GroupVersionKind(), to)
@@ -132,6 +134,6 @@ func (untyped) ConvertToVersion(in runtime.Object, to runtime.GroupVersioner) (r
 	return out, nil
 }
 
-func (untyped) ConvertFieldLabel(_ schema.GroupVersionKind, label, value string) (string, string, error) {
+func (unstructuredConverter) ConvertFieldLabel(_ schema.GroupVersionKind, label, value string) (string, string, error) {
 	return label, value, nil
 }

@@ -13,9 +13,9 @@ import (
 )
 
 // owners are who owns a field, each as manager, operation and subresource.
-func owners(t *testing.T, of metav1.Object, path ...any) (list []string) {
+func fieldOwners(t *testing.T, o metav1.Object, path ...any) (list []string) {
 	t.Helper()
-	for _, entry := range of.GetManagedFields() {
+	for _, entry := range o.GetManagedFields() {
 		var set fieldpath.Set
 		if err := set.FromJSON(entry.FieldsV1.GetRawReader()); err != nil {
 			t.Fatal(err)
@@ -28,8 +28,8 @@ func owners(t *testing.T, of metav1.Object, path ...any) (list []string) {
 	return list
 }
 
-func TestAnAppliedFieldBelongsToWhoeverAppliedItUntilAnotherForcesIt(t *testing.T) {
-	client := connect(t, Start(t)).AppsV1().Deployments("default")
+func TestApply_ConflictsUnlessForced(t *testing.T) {
+	client := newClientset(t, Start(t)).AppsV1().Deployments("default")
 	apply := func(manager string, replicas int, force bool) (*appsv1.Deployment, error) {
 		body := fmt.Appendf(nil, `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web"},"spec":{"replicas":%d,"selector":{"matchLabels":{"app":"web"}},
 			"template":{"metadata":{"labels":{"app":"web"}},"spec":{"containers":[{"name":"main","image":"web:1"}]}}}}`, replicas)
@@ -37,13 +37,13 @@ func TestAnAppliedFieldBelongsToWhoeverAppliedItUntilAnotherForcesIt(t *testing.
 			t.Context(), "web", types.ApplyPatchType, body, metav1.PatchOptions{FieldManager: manager, Force: &force},
 		)
 	}
-	made, err := apply("alice", 2, false)
-	if err != nil || made.Spec.Template.Spec.DNSPolicy == "" {
-		t.Fatalf("an apply does not create a deployment with its defaults: %v, %+v", err, made)
+	created, err := apply("alice", 2, false)
+	if err != nil || created.Spec.Template.Spec.DNSPolicy == "" {
+		t.Fatalf("an apply does not create a deployment with its defaults: %v, %+v", err, created)
 	}
-	again, err := apply("alice", 2, false)
-	if err != nil || again.ResourceVersion != made.ResourceVersion {
-		t.Errorf("applied again: %v, version %s after %s", err, again.ResourceVersion, made.ResourceVersion)
+	reapplied, err := apply("alice", 2, false)
+	if err != nil || reapplied.ResourceVersion != created.ResourceVersion {
+		t.Errorf("applied again: %v, version %s after %s", err, reapplied.ResourceVersion, created.ResourceVersion)
 	}
 	_, err = apply("bob", 3, false)
 	if want := `Apply failed with 1 conflict: conflict with "alice": .spec.replicas`; !apierrors.IsConflict(err) ||
@@ -54,17 +54,18 @@ func TestAnAppliedFieldBelongsToWhoeverAppliedItUntilAnotherForcesIt(t *testing.
 	if err != nil {
 		t.Fatal(err)
 	}
-	if who := owners(t, forced, "spec", "replicas"); !slices.Equal(who, []string{"bob Apply "}) {
-		t.Errorf("a forced field belongs to %v", who)
+	if owners := fieldOwners(t, forced, "spec", "replicas"); !slices.Equal(owners, []string{"bob Apply "}) {
+		t.Errorf("a forced field belongs to %v", owners)
 	}
-	if who := owners(t, forced, "spec", "selector"); !slices.Equal(who, []string{"alice Apply ", "bob Apply "}) {
-		t.Errorf("a field that both apply belongs to %v", who)
+	if owners := fieldOwners(t, forced, "spec", "selector"); !slices.Equal(owners, []string{"alice Apply ",
+		"bob Apply "}) {
+		t.Errorf("a field that both apply belongs to %v", owners)
 	}
 }
 
-func TestReplicasBelongToWhoeverScaled(t *testing.T) {
-	client := connect(t, Start(t)).AppsV1().Deployments("default")
-	if _, err := client.Create(t.Context(), deployment("web"),
+func TestScale_TakesOwnershipOfReplicas(t *testing.T) {
+	client := newClientset(t, Start(t)).AppsV1().Deployments("default")
+	if _, err := client.Create(t.Context(), newDeployment("web"),
 		metav1.CreateOptions{FieldManager: "alice"}); err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +81,7 @@ func TestReplicasBelongToWhoeverScaled(t *testing.T) {
 	if err != nil || *scaled.Spec.Replicas != 4 || scaled.Generation != 2 {
 		t.Fatalf("scaled: %v, %+v", err, scaled)
 	}
-	if who := owners(t, scaled, "spec", "replicas"); !slices.Equal(who, []string{"bob Update scale"}) {
-		t.Errorf("the replicas belong to %v", who)
+	if owners := fieldOwners(t, scaled, "spec", "replicas"); !slices.Equal(owners, []string{"bob Update scale"}) {
+		t.Errorf("the replicas belong to %v", owners)
 	}
 }

@@ -9,54 +9,54 @@ import (
 )
 
 // place is where an object is.
-type place struct {
+type objectRef struct {
 	kind            *kind
 	namespace, name string
 }
 
 // owned says which objects there are, by uid, and which belong to which. suspects are those that may have lost their
 // owner, or may finish being deleted. The cluster's lock guards it.
-type owned struct {
-	places     map[types.UID]place
+type ownerGraph struct {
+	refs       map[types.UID]objectRef
 	owners     map[types.UID][]types.UID
 	dependents map[types.UID]sets.Set[types.UID]
-	suspects   sets.Set[types.UID]
+	dirty      sets.Set[types.UID]
 }
 
-func newOwned() owned {
-	return owned{
-		places:     map[types.UID]place{},
+func newOwnerGraph() ownerGraph {
+	return ownerGraph{
+		refs:       map[types.UID]objectRef{},
 		owners:     map[types.UID][]types.UID{},
 		dependents: map[types.UID]sets.Set[types.UID]{},
-		suspects:   sets.New[types.UID](),
+		dirty:      sets.New[types.UID](),
 	}
 }
 
-func (g *owned) noticed(k *kind, was, next object) {
+func (g *ownerGraph) recordWrite(k *kind, old, next object) {
 	if next == nil {
-		uid := was.GetUID()
-		g.suspects.Insert(g.dependents[uid].UnsortedList()...)
-		g.suspects.Insert(g.owners[uid]...) // one that is deleted in the foreground waits for this
-		g.belongs(uid, nil)
-		delete(g.places, uid)
+		uid := old.GetUID()
+		g.dirty.Insert(g.dependents[uid].UnsortedList()...)
+		g.dirty.Insert(g.owners[uid]...) // one that is deleted in the foreground waits for this
+		g.setOwners(uid, nil)
+		delete(g.refs, uid)
 		delete(g.dependents, uid)
 		return
 	}
 	uid := next.GetUID()
-	g.places[uid] = place{kind: k, namespace: next.GetNamespace(), name: next.GetName()}
+	g.refs[uid] = objectRef{kind: k, namespace: next.GetNamespace(), name: next.GetName()}
 	var owners []types.UID
 	for _, reference := range next.GetOwnerReferences() {
 		owners = append(owners, reference.UID)
 	}
-	g.belongs(uid, owners)
+	g.setOwners(uid, owners)
 	if len(owners) > 0 || next.GetDeletionTimestamp() != nil {
-		g.suspects.Insert(uid)
-		g.suspects.Insert(owners...)
+		g.dirty.Insert(uid)
+		g.dirty.Insert(owners...)
 	}
 }
 
 // belongs changes whose dependent an object is.
-func (g *owned) belongs(uid types.UID, owners []types.UID) {
+func (g *ownerGraph) setOwners(uid types.UID, owners []types.UID) {
 	for _, owner := range g.owners[uid] {
 		if g.dependents[owner].Delete(uid); g.dependents[owner].Len() == 0 {
 			delete(g.dependents, owner)
@@ -74,13 +74,13 @@ func (g *owned) belongs(uid types.UID, owners []types.UID) {
 }
 
 // find returns an object and the write that can change it; nil: it has gone.
-func (c *Cluster) find(uid types.UID) (object, *write) {
-	at, known := c.owned.places[uid]
+func (c *Cluster) findByUID(uid types.UID) (object, *write) {
+	ref, known := c.ownerGraph.refs[uid]
 	if !known {
 		return nil, nil
 	}
 	w := &write{
-		cluster: c, kind: at.kind, version: at.kind.Version, namespace: at.namespace, name: at.name,
+		cluster: c, kind: ref.kind, version: ref.kind.Version, namespace: ref.namespace, name: ref.name,
 		manager: "kube-controller-manager",
 	}
 	o, err := w.read()
@@ -91,56 +91,56 @@ func (c *Cluster) find(uid types.UID) (object, *write) {
 }
 
 // collect does what a real cluster's garbage collector does with the suspects, until there are none left.
-func (c *Cluster) collect() {
-	for c.owned.suspects.Len() > 0 {
-		suspects := c.owned.suspects
-		c.owned.suspects = sets.New[types.UID]()
-		for _, uid := range sets.List(suspects) {
-			if o, w := c.find(uid); o != nil {
-				c.judge(o, w)
+func (c *Cluster) collectGarbage() {
+	for c.ownerGraph.dirty.Len() > 0 {
+		dirty := c.ownerGraph.dirty
+		c.ownerGraph.dirty = sets.New[types.UID]()
+		for _, uid := range sets.List(dirty) {
+			if o, w := c.findByUID(uid); o != nil {
+				c.collectObject(o, w)
 			}
 		}
 	}
 }
 
-func (c *Cluster) judge(o object, w *write) {
+func (c *Cluster) collectObject(o object, w *write) {
 	if o.GetDeletionTimestamp() != nil {
 		switch {
 		case slices.Contains(o.GetFinalizers(), metav1.FinalizerOrphanDependents):
-			c.orphan(o, w)
+			c.orphanDependents(o, w)
 		case slices.Contains(o.GetFinalizers(), metav1.FinalizerDeleteDependents):
 			c.deleteDependents(o, w)
 		}
 		return
 	}
-	solid, waiting := []metav1.OwnerReference{}, false
+	liveOwners, waiting := []metav1.OwnerReference{}, false
 	for _, reference := range o.GetOwnerReferences() {
-		owner, of := c.find(reference.UID)
+		owner, ownerWrite := c.findByUID(reference.UID)
 		switch {
-		case owner == nil || of.namespace != "" && of.namespace != w.namespace:
+		case owner == nil || ownerWrite.namespace != "" && ownerWrite.namespace != w.namespace:
 		case owner.GetDeletionTimestamp() != nil &&
 			slices.Contains(owner.GetFinalizers(), metav1.FinalizerDeleteDependents):
 			waiting = true
 		default:
-			solid = append(solid, reference)
+			liveOwners = append(liveOwners, reference)
 		}
 	}
 	switch {
-	case len(solid) == len(o.GetOwnerReferences()):
-	case len(solid) > 0:
-		w.edit(func(o object) { o.SetOwnerReferences(solid) })
-	case waiting && c.owned.dependents[o.GetUID()].Len() > 0:
-		w.end(metav1.DeletePropagationForeground)
+	case len(liveOwners) == len(o.GetOwnerReferences()):
+	case len(liveOwners) > 0:
+		w.editMetadata(func(o object) { o.SetOwnerReferences(liveOwners) })
+	case waiting && c.ownerGraph.dependents[o.GetUID()].Len() > 0:
+		w.deleteWithPolicy(metav1.DeletePropagationForeground)
 	default:
-		w.end(metav1.DeletePropagationBackground)
+		w.deleteWithPolicy(metav1.DeletePropagationBackground)
 	}
 }
 
 // orphan lets dependents go, and then the object.
-func (c *Cluster) orphan(o object, w *write) {
-	for _, uid := range sets.List(c.owned.dependents[o.GetUID()]) {
-		if dependent, of := c.find(uid); dependent != nil {
-			of.edit(func(dependent object) {
+func (c *Cluster) orphanDependents(o object, w *write) {
+	for _, uid := range sets.List(c.ownerGraph.dependents[o.GetUID()]) {
+		if dependent, dependentWrite := c.findByUID(uid); dependent != nil {
+			dependentWrite.editMetadata(func(dependent object) {
 				dependent.SetOwnerReferences(slices.DeleteFunc(dependent.GetOwnerReferences(),
 					func(r metav1.OwnerReference) bool {
 						return r.UID == o.GetUID()
@@ -148,43 +148,43 @@ func (c *Cluster) orphan(o object, w *write) {
 			})
 		}
 	}
-	w.unfinalize(metav1.FinalizerOrphanDependents)
+	w.removeFinalizer(metav1.FinalizerOrphanDependents)
 }
 
 // deleteDependents deletes what the object waits for, and then the object.
 func (c *Cluster) deleteDependents(o object, w *write) {
-	waits := false
-	for _, uid := range sets.List(c.owned.dependents[o.GetUID()]) {
-		dependent, of := c.find(uid)
+	blocked := false
+	for _, uid := range sets.List(c.ownerGraph.dependents[o.GetUID()]) {
+		dependent, dependentWrite := c.findByUID(uid)
 		if dependent == nil {
 			continue
 		}
 		if dependent.GetDeletionTimestamp() == nil {
-			c.judge(dependent, of)
+			c.collectObject(dependent, dependentWrite)
 		}
-		if dependent, _ = c.find(uid); dependent == nil {
+		if dependent, _ = c.findByUID(uid); dependent == nil {
 			continue
 		}
-		waits = waits || slices.ContainsFunc(dependent.GetOwnerReferences(), func(r metav1.OwnerReference) bool {
+		blocked = blocked || slices.ContainsFunc(dependent.GetOwnerReferences(), func(r metav1.OwnerReference) bool {
 			return r.UID == o.GetUID() && r.BlockOwnerDeletion != nil && *r.BlockOwnerDeletion
 		})
 	}
-	if !waits {
-		w.unfinalize(metav1.FinalizerDeleteDependents)
+	if !blocked {
+		w.removeFinalizer(metav1.FinalizerDeleteDependents)
 	}
 }
 
 // edit changes metadata. What others did to the object meanwhile cannot be: there is one write at a time.
-func (w *write) edit(change func(o object)) {
-	_, _ = w.update(func(was object) (object, error) {
-		next := was.DeepCopyObject().(object)
+func (w *write) editMetadata(change func(o object)) {
+	_, _ = w.update(func(old object) (object, error) {
+		next := old.DeepCopyObject().(object)
 		change(next)
-		return w.kind.manager(w.version, "").UpdateNoErrors(was, next, w.manager).(object), nil
+		return w.kind.fieldManager(w.version, "").UpdateNoErrors(old, next, w.manager).(object), nil
 	})
 }
 
-func (w *write) unfinalize(finalizer string) {
-	w.edit(func(o object) {
+func (w *write) removeFinalizer(finalizer string) {
+	w.editMetadata(func(o object) {
 		o.SetFinalizers(slices.DeleteFunc(slices.Clone(o.GetFinalizers()), func(f string) bool {
 			return f == finalizer
 		}))
@@ -192,6 +192,6 @@ func (w *write) unfinalize(finalizer string) {
 }
 
 // end deletes the object.
-func (w *write) end(policy metav1.DeletionPropagation) {
+func (w *write) deleteWithPolicy(policy metav1.DeletionPropagation) {
 	_, _, _ = w.delete(&metav1.DeleteOptions{PropagationPolicy: &policy})
 }

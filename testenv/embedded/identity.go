@@ -24,24 +24,24 @@ import (
 // identity is how the cluster proves who it is, and knows who others are.
 type identity struct {
 	address     string
-	authority   []byte
+	caPEM       []byte
 	certificate tls.Certificate
 	// token of the administrator, and the key that signs those of service accounts.
-	token string
-	key   *ecdsa.PrivateKey
+	adminToken string
+	signingKey *ecdsa.PrivateKey
 }
 
 const (
-	issuer        = "https://kubernetes.default.svc"
-	administrator = "admin"
-	keyID         = "embedded"
-	lifetime      = 365 * 24 * time.Hour
+	issuer         = "https://kubernetes.default.svc"
+	adminUser      = "admin"
+	keyID          = "embedded"
+	certificateTTL = 365 * 24 * time.Hour
 )
 
 func newIdentity(address string) (*identity, error) {
-	id := &identity{address: address, token: rand.Text()}
+	id := &identity{address: address, adminToken: rand.Text()}
 	var err error
-	if id.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
+	if id.signingKey, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
 		return nil, err
 	}
 	authorityKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -51,14 +51,14 @@ func newIdentity(address string) (*identity, error) {
 	now := time.Now()
 	authority := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "embedded cluster CA"},
-		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(lifetime),
+		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(certificateTTL),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, authority, authority, &authorityKey.PublicKey, authorityKey)
 	if err != nil {
 		return nil, err
 	}
-	id.authority = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
+	id.caPEM = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 	server := &x509.Certificate{
 		SerialNumber: big.NewInt(
 			2,
@@ -74,10 +74,11 @@ func newIdentity(address string) (*identity, error) {
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
-	if der, err = x509.CreateCertificate(rand.Reader, server, authority, &id.key.PublicKey, authorityKey); err != nil {
+	if der, err = x509.CreateCertificate(rand.Reader, server, authority, &id.signingKey.PublicKey,
+		authorityKey); err != nil {
 		return nil, err
 	}
-	id.certificate = tls.Certificate{Certificate: [][]byte{der}, PrivateKey: id.key}
+	id.certificate = tls.Certificate{Certificate: [][]byte{der}, PrivateKey: id.signingKey}
 	return id, nil
 }
 
@@ -85,84 +86,88 @@ func newIdentity(address string) (*identity, error) {
 func (id *identity) kubeconfig() ([]byte, error) {
 	return clientcmd.Write(api.Config{
 		Clusters: map[string]*api.Cluster{
-			"embedded": {Server: "https://" + id.address, CertificateAuthorityData: id.authority},
+			"embedded": {Server: "https://" + id.address, CertificateAuthorityData: id.caPEM},
 		},
-		AuthInfos:      map[string]*api.AuthInfo{administrator: {Token: id.token}},
-		Contexts:       map[string]*api.Context{"embedded": {Cluster: "embedded", AuthInfo: administrator}},
+		AuthInfos:      map[string]*api.AuthInfo{adminUser: {Token: id.adminToken}},
+		Contexts:       map[string]*api.Context{"embedded": {Cluster: "embedded", AuthInfo: adminUser}},
 		CurrentContext: "embedded",
 	})
 }
 
 // claims are what a service account's token says, as the real ones do.
-type claims struct {
+type tokenClaims struct {
 	jwt.Claims
 
 	Kubernetes struct {
-		Namespace      string  `json:"namespace"`
-		ServiceAccount account `json:"serviceaccount"`
+		Namespace      string            `json:"namespace"`
+		ServiceAccount serviceAccountRef `json:"serviceaccount"`
 	} `json:"kubernetes.io"`
 }
 
-type account struct {
+type serviceAccountRef struct {
 	Name string `json:"name"`
 	UID  string `json:"uid"`
 }
 
 // sign makes a token of a service account.
-func (id *identity) sign(namespace string, of account, audiences []string, expires time.Time) (string, error) {
+func (id *identity) signToken(namespace string, account serviceAccountRef, audiences []string,
+	expires time.Time) (string, error) {
 	signer, err := jose.NewSigner(
-		jose.SigningKey{Algorithm: jose.ES256, Key: jose.JSONWebKey{Key: id.key, KeyID: keyID}}, nil,
+		jose.SigningKey{Algorithm: jose.ES256, Key: jose.JSONWebKey{Key: id.signingKey, KeyID: keyID}}, nil,
 	)
 	if err != nil {
 		return "", err
 	}
 	now := time.Now()
-	said := claims{Claims: jwt.Claims{
-		Issuer: issuer, Subject: accountName(namespace, of.Name), Audience: audiences,
+	claims := tokenClaims{Claims: jwt.Claims{
+		Issuer: issuer, Subject: serviceAccountUsername(namespace, account.Name), Audience: audiences,
 		Expiry: jwt.NewNumericDate(
 			expires,
 		), IssuedAt: jwt.NewNumericDate(now), NotBefore: jwt.NewNumericDate(now), ID: rand.Text(),
 	}}
-	said.Kubernetes.Namespace, said.Kubernetes.ServiceAccount = namespace, of
-	return jwt.Signed(signer).Claims(said).Serialize()
+	claims.Kubernetes.Namespace, claims.Kubernetes.ServiceAccount = namespace, account
+	return jwt.Signed(signer).Claims(claims).Serialize()
 }
 
-func accountName(namespace, name string) string {
+func serviceAccountUsername(namespace, name string) string {
 	return "system:serviceaccount:" + namespace + ":" + name
 }
 
 // user is who makes a request; false: nobody that the cluster knows. exists tells whether there still is a service
 // account.
-func (id *identity) user(r *http.Request, exists func(namespace string, of account) bool) (string, bool) {
+func (id *identity) authenticateRequest(r *http.Request, exists func(namespace string,
+	account serviceAccountRef) bool) (string, bool) {
 	token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if !ok {
 		return "", false
 	}
-	return id.owner(token, exists)
+	return id.authenticateToken(token, exists)
 }
 
 // owner is whom a token belongs to.
-func (id *identity) owner(token string, exists func(namespace string, of account) bool) (string, bool) {
-	if subtle.ConstantTimeCompare([]byte(token), []byte(id.token)) == 1 {
-		return administrator, true
+func (id *identity) authenticateToken(token string, exists func(namespace string, account serviceAccountRef) bool) (
+	string, bool) {
+	if subtle.ConstantTimeCompare([]byte(token), []byte(id.adminToken)) == 1 {
+		return adminUser, true
 	}
 	parsed, err := jwt.ParseSigned(token, []jose.SignatureAlgorithm{jose.ES256})
 	if err != nil {
 		return "", false
 	}
-	var said claims
-	if err := parsed.Claims(&id.key.PublicKey, &said); err != nil {
+	var claims tokenClaims
+	if err := parsed.Claims(&id.signingKey.PublicKey, &claims); err != nil {
 		return "", false
 	}
-	if said.ValidateWithLeeway(jwt.Expected{Issuer: issuer, Time: time.Now()}, 0) != nil {
+	if claims.ValidateWithLeeway(jwt.Expected{Issuer: issuer, Time: time.Now()}, 0) != nil {
 		return "", false
 	}
-	return said.Subject, exists(said.Kubernetes.Namespace, said.Kubernetes.ServiceAccount)
+	return claims.Subject, exists(claims.Kubernetes.Namespace, claims.Kubernetes.ServiceAccount)
 }
 
 // keys are what others check service accounts' tokens with.
-func (id *identity) keys() jose.JSONWebKeySet {
+func (id *identity) publicKeys() jose.JSONWebKeySet {
 	return jose.JSONWebKeySet{
-		Keys: []jose.JSONWebKey{{Key: &id.key.PublicKey, KeyID: keyID, Algorithm: string(jose.ES256), Use: "sig"}},
+		Keys: []jose.JSONWebKey{{Key: &id.signingKey.PublicKey, KeyID: keyID, Algorithm: string(jose.ES256),
+			Use: "sig"}},
 	}
 }

@@ -32,25 +32,25 @@ type kind struct {
 	// definition of a custom resource; nil: the kind is built in.
 	definition *definition
 	// types tell which fields managedFields are about; managers use them, one for each version and subresource.
-	types    managedfields.TypeConverter
-	managers map[[2]string]*managedfields.FieldManager
+	typeConverter managedfields.TypeConverter
+	fieldManagers map[[2]string]*managedfields.FieldManager
 }
 
 func (k *kind) groupResource() schema.GroupResource {
 	return schema.GroupResource{Group: k.Group, Resource: k.Plural}
 }
 
-func (k *kind) in(version string) schema.GroupVersionKind {
+func (k *kind) gvk(version string) schema.GroupVersionKind {
 	return schema.GroupVersionKind{Group: k.Group, Version: version, Kind: k.Kind}
 }
 
 // typed tells whether k8s.io/api has a type for the kind.
-func (k *kind) typed() bool { return scheme.Scheme.Recognizes(k.in(k.Version)) }
+func (k *kind) isTyped() bool { return scheme.Scheme.Recognizes(k.gvk(k.Version)) }
 
 // make returns an empty object.
-func (k *kind) make(version string) object {
-	gvk := k.in(version)
-	if !k.typed() {
+func (k *kind) newObject(version string) object {
+	gvk := k.gvk(version)
+	if !k.isTyped() {
 		o := &unstructured.Unstructured{Object: map[string]any{}}
 		o.SetGroupVersionKind(gvk)
 		return o
@@ -63,14 +63,14 @@ func (k *kind) make(version string) object {
 	return o.(object)
 }
 
-var strictly = serializer.NewSerializerWithOptions(
+var strictSerializer = serializer.NewSerializerWithOptions(
 	serializer.DefaultMetaFactory, scheme.Scheme, scheme.Scheme, serializer.SerializerOptions{Strict: true},
 )
 
 // decode reads what a client wrote: an object with its defaults. strict are fields that it has twice or should not
 // have; they are left out.
 func (k *kind) decode(raw []byte, version string) (o object, strict []error, err error) {
-	if k.typed() {
+	if k.isTyped() {
 		o, strict, err = k.decodeTyped(raw, version)
 	} else {
 		o, strict, err = k.decodeCustom(raw, version)
@@ -82,14 +82,14 @@ func (k *kind) decode(raw []byte, version string) (o object, strict []error, err
 }
 
 func (k *kind) decodeTyped(raw []byte, version string) (object, []error, error) {
-	gvk := k.in(version)
-	decoded, found, err := strictly.Decode(raw, &gvk, k.make(version))
+	gvk := k.gvk(version)
+	decoded, found, err := strictSerializer.Decode(raw, &gvk, k.newObject(version))
 	strict, isStrict := runtime.AsStrictDecodingError(err)
 	switch {
 	case err != nil && !isStrict:
-		return nil, nil, k.undecodable(found, raw, err)
+		return nil, nil, k.decodeError(found, raw, err)
 	case *found != gvk:
-		return nil, nil, k.otherVersion(*found, gvk)
+		return nil, nil, k.gvkMismatchError(*found, gvk)
 	}
 	o := decoded.(object)
 	o.GetObjectKind().SetGroupVersionKind(gvk)
@@ -100,61 +100,61 @@ func (k *kind) decodeTyped(raw []byte, version string) (object, []error, error) 
 }
 
 func (k *kind) decodeCustom(raw []byte, version string) (object, []error, error) {
-	gvk := k.in(version)
+	gvk := k.gvk(version)
 	o := &unstructured.Unstructured{}
 	strict, err := kjson.UnmarshalStrict(raw, &o.Object)
 	if err != nil || o.Object == nil {
-		return nil, nil, k.undecodable(nil, raw, err)
+		return nil, nil, k.decodeError(nil, raw, err)
 	}
 	if o.GetKind() == "" && o.GetAPIVersion() == "" {
 		o.SetGroupVersionKind(gvk)
 	}
 	if found := o.GroupVersionKind(); found != gvk {
-		return nil, nil, k.otherVersion(found, gvk)
+		return nil, nil, k.gvkMismatchError(found, gvk)
 	}
 	return o, append(strict, k.definition.prune(o.Object, version)...), nil
 }
 
 // undecodable and otherVersion word what clients see as the API server does.
-func (k *kind) undecodable(found *schema.GroupVersionKind, raw []byte, err error) error {
+func (k *kind) decodeError(found *schema.GroupVersionKind, raw []byte, err error) error {
 	if found != nil && found.Kind != "" {
 		return apierrors.NewBadRequest(
 			fmt.Sprintf("%s in version %q cannot be handled as a %s: %v", found.Kind, found.Version, k.Kind, err),
 		)
 	}
 	return apierrors.NewBadRequest(
-		fmt.Sprintf("the object provided is unrecognized (must be of type %s): %v (%s)", k.Kind, err, beginning(raw)),
+		fmt.Sprintf("the object provided is unrecognized (must be of type %s): %v (%s)", k.Kind, err, hexPrefix(raw)),
 	)
 }
 
-func beginning(raw []byte) string {
-	const shown = 30
-	if len(raw) > shown {
-		return fmt.Sprintf("%x ...", raw[:shown])
+func hexPrefix(raw []byte) string {
+	const maxBytes = 30
+	if len(raw) > maxBytes {
+		return fmt.Sprintf("%x ...", raw[:maxBytes])
 	}
 	return fmt.Sprintf("%x", raw)
 }
 
-func (k *kind) otherVersion(found, wanted schema.GroupVersionKind) error {
-	if found.GroupVersion() != wanted.GroupVersion() {
+func (k *kind) gvkMismatchError(found, expected schema.GroupVersionKind) error {
+	if found.GroupVersion() != expected.GroupVersion() {
 		return apierrors.NewBadRequest(
 			fmt.Sprintf(
 				"the API version in the data (%s) does not match the expected API version (%s)", found.GroupVersion(),
-				wanted.GroupVersion(),
+				expected.GroupVersion(),
 			),
 		)
 	}
 	return apierrors.NewBadRequest(
 		fmt.Sprintf(
 			"%s in version %q cannot be handled as a %s: converting (%s.%s) to (%s.%s): unknown conversion", found.Kind,
-			found.Version, k.Kind, found.Version, found.Kind, internalPackage(wanted.Group), wanted.Kind,
+			found.Version, k.Kind, found.Version, found.Kind, internalPackage(expected.Group), expected.Kind,
 		),
 	)
 }
 
 // load reads what is stored.
 func (k *kind) load(stored fakekube.Stored, version string) object {
-	o := k.make(version)
+	o := k.newObject(version)
 	into := any(o)
 	custom, isCustom := o.(*unstructured.Unstructured)
 	if isCustom {
@@ -163,7 +163,7 @@ func (k *kind) load(stored fakekube.Stored, version string) object {
 	if err := kjson.UnmarshalCaseSensitivePreserveInts(stored.JSON, into); err != nil {
 		panic(fmt.Sprintf("%s %s/%s that was stored cannot be read: %v", k.Kind, stored.Namespace, stored.Name, err))
 	}
-	o.GetObjectKind().SetGroupVersionKind(k.in(version))
+	o.GetObjectKind().SetGroupVersionKind(k.gvk(version))
 	return o
 }
 
@@ -182,11 +182,11 @@ func encode(o object, version int64) []byte {
 		defer o.GetObjectKind().SetGroupVersionKind(gvk)
 		content = o
 	}
-	return marshal(content)
+	return mustMarshal(content)
 }
 
 // marshal writes what is known to be writable.
-func marshal(content any) []byte {
+func mustMarshal(content any) []byte {
 	raw, err := json.Marshal(content)
 	if err != nil {
 		panic(fmt.Sprintf("%T cannot be written as JSON: %v", content, err))

@@ -8,28 +8,28 @@ import (
 )
 
 var (
-	writable = []string{"create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"}
-	asked    = []string{"create"}
-	changed  = []string{"get", "patch", "update"}
+	allVerbs         = []string{"create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"}
+	createOnlyVerbs  = []string{"create"}
+	subresourceVerbs = []string{"get", "patch", "update"}
 )
 
 // builtIn are the kinds that the cluster has from the start: those of a real API server's stable versions that do
 // something without a node, a network or a cloud, and those that manifests name all the same.
-func builtIn() []fakekube.Resource {
+func builtinResources() []fakekube.Resource {
 	list := []fakekube.Resource{
 		{
 			Kind: "Namespace", Plural: "namespaces", ShortNames: []string{"ns"}, ClusterScoped: true,
 			Fields: []string{"status.phase"},
-			Verbs:  slices.DeleteFunc(slices.Clone(writable), func(v string) bool { return v == "deletecollection" }),
+			Verbs:  slices.DeleteFunc(slices.Clone(allVerbs), func(v string) bool { return v == "deletecollection" }),
 		},
 		{
-			Kind: "Pod", Plural: "pods", ShortNames: []string{"po"}, Categories: all, Fields: []string{
+			Kind: "Pod", Plural: "pods", ShortNames: []string{"po"}, Categories: categoryAll, Fields: []string{
 				"spec.nodeName", "spec.restartPolicy", "spec.schedulerName", "spec.serviceAccountName", "status.phase",
 				"status.podIP",
 			},
 		},
 		{
-			Kind: "Service", Plural: "services", ShortNames: []string{"svc"}, Categories: all,
+			Kind: "Service", Plural: "services", ShortNames: []string{"svc"}, Categories: categoryAll,
 			Fields: []string{"spec.clusterIP", "spec.type"},
 		},
 		{Kind: "ConfigMap", Plural: "configmaps", ShortNames: []string{"cm"}},
@@ -48,22 +48,25 @@ func builtIn() []fakekube.Resource {
 		{Kind: "PersistentVolume", Plural: "persistentvolumes", ShortNames: []string{"pv"}, ClusterScoped: true},
 		{Kind: "PersistentVolumeClaim", Plural: "persistentvolumeclaims", ShortNames: []string{"pvc"}},
 		{Kind: "PodTemplate", Plural: "podtemplates"},
-		{Kind: "ReplicationController", Plural: "replicationcontrollers", ShortNames: []string{"rc"}, Categories: all},
+		{Kind: "ReplicationController", Plural: "replicationcontrollers", ShortNames: []string{"rc"},
+			Categories: categoryAll},
 		{Kind: "ResourceQuota", Plural: "resourcequotas", ShortNames: []string{"quota"}},
 		{
-			Group: "apiextensions.k8s.io", Kind: "CustomResourceDefinition", Plural: definitions,
+			Group: "apiextensions.k8s.io", Kind: "CustomResourceDefinition", Plural: crdPlural,
 			ShortNames: []string{"crd", "crds"}, ClusterScoped: true,
 		},
-		{Group: "apps", Kind: "Deployment", Plural: "deployments", ShortNames: []string{"deploy"}, Categories: all},
-		{Group: "apps", Kind: "ReplicaSet", Plural: "replicasets", ShortNames: []string{"rs"}, Categories: all},
-		{Group: "apps", Kind: "StatefulSet", Plural: "statefulsets", ShortNames: []string{"sts"}, Categories: all},
-		{Group: "apps", Kind: "DaemonSet", Plural: "daemonsets", ShortNames: []string{"ds"}, Categories: all},
+		{Group: "apps", Kind: "Deployment", Plural: "deployments", ShortNames: []string{"deploy"},
+			Categories: categoryAll},
+		{Group: "apps", Kind: "ReplicaSet", Plural: "replicasets", ShortNames: []string{"rs"}, Categories: categoryAll},
+		{Group: "apps", Kind: "StatefulSet", Plural: "statefulsets", ShortNames: []string{"sts"},
+			Categories: categoryAll},
+		{Group: "apps", Kind: "DaemonSet", Plural: "daemonsets", ShortNames: []string{"ds"}, Categories: categoryAll},
 		{Group: "apps", Kind: "ControllerRevision", Plural: "controllerrevisions"},
-		{Group: "batch", Kind: "Job", Plural: "jobs", Categories: all, Fields: []string{"status.successful"}},
-		{Group: "batch", Kind: "CronJob", Plural: "cronjobs", ShortNames: []string{"cj"}, Categories: all},
+		{Group: "batch", Kind: "Job", Plural: "jobs", Categories: categoryAll, Fields: []string{"status.successful"}},
+		{Group: "batch", Kind: "CronJob", Plural: "cronjobs", ShortNames: []string{"cj"}, Categories: categoryAll},
 		{
 			Group: "autoscaling", Version: "v2", Kind: "HorizontalPodAutoscaler", Plural: "horizontalpodautoscalers",
-			ShortNames: []string{"hpa"}, Categories: all,
+			ShortNames: []string{"hpa"}, Categories: categoryAll,
 		},
 		{Group: "networking.k8s.io", Kind: "Ingress", Plural: "ingresses", ShortNames: []string{"ing"}},
 		{Group: "networking.k8s.io", Kind: "IngressClass", Plural: "ingressclasses", ClusterScoped: true},
@@ -101,35 +104,35 @@ func builtIn() []fakekube.Resource {
 			Kind:          "SelfSubjectReview",
 			Plural:        "selfsubjectreviews",
 			ClusterScoped: true,
-			Verbs:         asked,
+			Verbs:         createOnlyVerbs,
 		},
 		{
 			Group:         "authentication.k8s.io",
 			Kind:          "TokenReview",
 			Plural:        "tokenreviews",
 			ClusterScoped: true,
-			Verbs:         asked,
+			Verbs:         createOnlyVerbs,
 		},
 		{
 			Group:  "authorization.k8s.io",
 			Kind:   "LocalSubjectAccessReview",
 			Plural: "localsubjectaccessreviews",
-			Verbs:  asked,
+			Verbs:  createOnlyVerbs,
 		},
 		{
 			Group: "authorization.k8s.io", Kind: "SelfSubjectAccessReview", Plural: "selfsubjectaccessreviews",
-			ClusterScoped: true, Verbs: asked,
+			ClusterScoped: true, Verbs: createOnlyVerbs,
 		},
 		{
 			Group: "authorization.k8s.io", Kind: "SelfSubjectRulesReview", Plural: "selfsubjectrulesreviews",
-			ClusterScoped: true, Verbs: asked,
+			ClusterScoped: true, Verbs: createOnlyVerbs,
 		},
 		{
 			Group:         "authorization.k8s.io",
 			Kind:          "SubjectAccessReview",
 			Plural:        "subjectaccessreviews",
 			ClusterScoped: true,
-			Verbs:         asked,
+			Verbs:         createOnlyVerbs,
 		},
 	}
 	for i := range list {
@@ -137,36 +140,37 @@ func builtIn() []fakekube.Resource {
 		if r.Version == "" {
 			r.Version = "v1"
 		}
-		r.Subresources = subresources(r)
+		r.Subresources = subresourcesOf(r)
 		r.Table = tables[r.Plural]
 	}
 	return list
 }
 
 // all is what kubectl get all shows.
-var all = []string{"all"}
+var categoryAll = []string{"all"}
 
 // scaled are the built-in kinds that have a scale.
-var scaled = []string{"deployments", "replicasets", "replicationcontrollers", "statefulsets"}
+var scalableResources = []string{"deployments", "replicasets", "replicationcontrollers", "statefulsets"}
 
-func subresources(r *fakekube.Resource) []fakekube.Subresource {
+func subresourcesOf(r *fakekube.Resource) []fakekube.Subresource {
 	var list []fakekube.Subresource
 	switch r.Plural {
 	case "pods":
 		list = append(list,
-			fakekube.Subresource{Name: "binding", Version: "v1", Kind: "Binding", Verbs: asked},
-			fakekube.Subresource{Name: "eviction", Group: "policy", Version: "v1", Kind: "Eviction", Verbs: asked},
+			fakekube.Subresource{Name: "binding", Version: "v1", Kind: "Binding", Verbs: createOnlyVerbs},
+			fakekube.Subresource{Name: "eviction", Group: "policy", Version: "v1", Kind: "Eviction",
+				Verbs: createOnlyVerbs},
 			fakekube.Subresource{Name: "log", Version: "v1", Kind: "Pod", Verbs: []string{"get"}})
 	case "serviceaccounts":
 		list = append(list, fakekube.Subresource{
-			Name: "token", Group: "authentication.k8s.io", Version: "v1", Kind: "TokenRequest", Verbs: asked,
+			Name: "token", Group: "authentication.k8s.io", Version: "v1", Kind: "TokenRequest", Verbs: createOnlyVerbs,
 		})
 	case "namespaces":
 		list = append(
 			list, fakekube.Subresource{Name: "finalize", Version: "v1", Kind: "Namespace", Verbs: []string{"update"}},
 		)
 	}
-	if slices.Contains(scaled, r.Plural) {
+	if slices.Contains(scalableResources, r.Plural) {
 		list = append(list, scaleSubresource)
 	}
 	if hasStatus(r) {
@@ -176,7 +180,7 @@ func subresources(r *fakekube.Resource) []fakekube.Subresource {
 				Group:   r.Group,
 				Version: r.Version,
 				Kind:    r.Kind,
-				Verbs:   changed,
+				Verbs:   subresourceVerbs,
 			},
 		)
 	}
@@ -186,7 +190,7 @@ func subresources(r *fakekube.Resource) []fakekube.Subresource {
 var (
 	scaleResource    = fakekube.Resource{Group: "autoscaling", Version: "v1", Kind: "Scale"}
 	scaleSubresource = fakekube.Subresource{
-		Name: "scale", Group: "autoscaling", Version: "v1", Kind: "Scale", Verbs: changed,
+		Name: "scale", Group: "autoscaling", Version: "v1", Kind: "Scale", Verbs: subresourceVerbs,
 	}
 )
 

@@ -13,14 +13,14 @@ import (
 )
 
 // log answers with a few lines, since no container runs: when it started, and what it would serve.
-func (c *Cluster) log(r *request) error {
+func (c *Cluster) handleLog(r *request) error {
 	w := &write{cluster: c, kind: r.kind, version: r.version, namespace: r.namespace, name: r.name}
 	o, err := w.read()
 	if err != nil {
 		return err
 	}
-	pod, query := o.(*corev1.Pod), r.http.URL.Query()
-	container, err := containerOf(pod, query.Get("container"))
+	pod, query := o.(*corev1.Pod), r.httpRequest.URL.Query()
+	container, err := findContainer(pod, query.Get("container"))
 	if err != nil {
 		return err
 	}
@@ -56,38 +56,38 @@ func (c *Cluster) log(r *request) error {
 	if limit, err := strconv.Atoi(query.Get("limitBytes")); err == nil {
 		text = text[:min(limit, len(text))]
 	}
-	r.answer.Header().Set("Content-Type", "text/plain")
-	r.answer.WriteHeader(http.StatusOK)
-	_, _ = r.answer.Write([]byte(text))
+	r.response.Header().Set("Content-Type", "text/plain")
+	r.response.WriteHeader(http.StatusOK)
+	_, _ = r.response.Write([]byte(text))
 	if follow, _ := strconv.ParseBool(query.Get("follow")); follow {
-		_ = http.NewResponseController(r.answer).Flush()
-		c.untilGone(r, pod)
+		_ = http.NewResponseController(r.response).Flush()
+		c.waitForPodDeletion(r, pod)
 	}
 	return nil
 }
 
 // followed is how often a log that is followed looks whether its pod still is there.
-const followed = time.Second
+const followPollInterval = time.Second
 
 // untilGone waits as long as the pod is there and somebody listens.
-func (c *Cluster) untilGone(r *request, pod *corev1.Pod) {
-	again := time.NewTicker(followed)
-	defer again.Stop()
+func (c *Cluster) waitForPodDeletion(r *request, pod *corev1.Pod) {
+	ticker := time.NewTicker(followPollInterval)
+	defer ticker.Stop()
 	for {
 		stored, ok := r.kind.store.Get(pod.Namespace, pod.Name)
 		if !ok || stored.UID != string(pod.UID) {
 			return
 		}
 		select {
-		case <-again.C:
-		case <-r.http.Context().Done():
+		case <-ticker.C:
+		case <-r.httpRequest.Context().Done():
 			return
 		}
 	}
 }
 
 // containerOf finds the container that is asked for; a pod of one need not say it.
-func containerOf(pod *corev1.Pod, name string) (*corev1.Container, error) {
+func findContainer(pod *corev1.Pod, name string) (*corev1.Container, error) {
 	containers := slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers)
 	names := make([]string, 0, len(containers))
 	for i := range containers {

@@ -11,55 +11,55 @@ import (
 )
 
 // dict is a part of an OpenAPI document, which nobody here reads.
-type dict = map[string]any
+type jsonObject = map[string]any
 
 // describe answers with documents: OpenAPI, one for each group and version as version 3 has it, and what checks
 // service accounts' tokens. False: it is something else.
-func (c *Cluster) describe(w http.ResponseWriter, r *http.Request) bool {
+func (c *Cluster) serveDocument(w http.ResponseWriter, r *http.Request) bool {
 	var content any
 	switch path := strings.Trim(r.URL.Path, "/"); path {
 	case "openapi/v2":
-		c.swagger(w)
+		c.serveSwagger(w)
 		return true
 	case "openapi/v3":
-		content = dict{"paths": c.documents()}
+		content = jsonObject{"paths": c.openAPIIndex()}
 	case ".well-known/openid-configuration":
-		content = dict{
+		content = jsonObject{
 			"issuer": issuer, "jwks_uri": "https://" + c.identity.address + "/openid/v1/jwks",
 			"response_types_supported": []string{"id_token"},
 			"subject_types_supported":  []string{"public"}, "id_token_signing_alg_values_supported": []string{"ES256"},
 		}
 	case "openid/v1/jwks":
-		content = c.identity.keys()
+		content = c.identity.publicKeys()
 	default:
-		of, ok := strings.CutPrefix(path, "openapi/v3/")
+		groupVersion, ok := strings.CutPrefix(path, "openapi/v3/")
 		if !ok {
 			return false
 		}
-		group, version, found := strings.Cut(strings.TrimPrefix(of, "apis/"), "/")
-		if of == "api/v1" {
+		group, version, found := strings.Cut(strings.TrimPrefix(groupVersion, "apis/"), "/")
+		if groupVersion == "api/v1" {
 			group, version, found = "", "v1", true
 		}
-		if content = c.document(schema.GroupVersion{Group: group, Version: version}); !found || content == nil {
+		if content = c.openAPIDocument(schema.GroupVersion{Group: group, Version: version}); !found || content == nil {
 			http.NotFound(w, r)
 			return true
 		}
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(marshal(content))
+	_, _ = w.Write(mustMarshal(content))
 	return true
 }
 
 // documents says where each group's and version's document is.
-func (c *Cluster) documents() dict {
-	list := dict{}
-	for _, k := range c.kinds.all() {
+func (c *Cluster) openAPIIndex() jsonObject {
+	list := jsonObject{}
+	for _, k := range c.kinds.listable() {
 		for _, version := range k.versions() {
 			path := "apis/" + k.Group + "/" + version
 			if k.Group == "" {
 				path = "api/" + version
 			}
-			list[path] = dict{"serverRelativeURL": "/openapi/v3/" + path}
+			list[path] = jsonObject{"serverRelativeURL": "/openapi/v3/" + path}
 		}
 	}
 	return list
@@ -68,9 +68,9 @@ func (c *Cluster) documents() dict {
 func (k *kind) versions() []string { return append([]string{k.Version}, k.Versions...) }
 
 // document describes the kinds of a group's version; nil: there are none.
-func (c *Cluster) document(gv schema.GroupVersion) any {
-	paths, schemas := dict{}, schemas{}
-	for _, k := range c.kinds.all() {
+func (c *Cluster) openAPIDocument(gv schema.GroupVersion) any {
+	paths, schemas := jsonObject{}, schemaSet{}
+	for _, k := range c.kinds.listable() {
 		if k.Group != gv.Group || !slices.Contains(k.versions(), gv.Version) {
 			continue
 		}
@@ -80,21 +80,21 @@ func (c *Cluster) document(gv schema.GroupVersion) any {
 	if len(paths) == 0 {
 		return nil
 	}
-	return dict{
-		"openapi": "3.0.0", "info": dict{"title": "Kubernetes", "version": "embedded"},
-		"paths": paths, "components": dict{"schemas": schemas},
+	return jsonObject{
+		"openapi": "3.0.0", "info": jsonObject{"title": "Kubernetes", "version": "embedded"},
+		"paths": paths, "components": jsonObject{"schemas": schemas},
 	}
 }
 
 const kindExtension = "x-kubernetes-group-version-kind"
 
-func (k *kind) said(version string) dict {
-	return dict{"group": k.Group, "version": version, "kind": k.Kind}
+func (k *kind) gvkExtension(version string) jsonObject {
+	return jsonObject{"group": k.Group, "version": version, "kind": k.Kind}
 }
 
 // addPaths says which requests there are, as far as kubectl wants to know: which parameters a PATCH has, and which
 // patches it takes.
-func (k *kind) addPaths(paths dict, version string) {
+func (k *kind) addPaths(paths jsonObject, version string) {
 	path := "/apis/" + k.Group + "/" + version
 	if k.Group == "" {
 		path = "/api/" + version
@@ -103,53 +103,53 @@ func (k *kind) addPaths(paths dict, version string) {
 		path += "/namespaces/{namespace}"
 	}
 	path += "/" + k.Plural
-	operation := func(action string, parameters ...string) dict {
+	operation := func(action string, parameters ...string) jsonObject {
 		list := []any{}
 		for _, name := range parameters {
-			list = append(list, dict{"name": name, "in": "query",
-				"schema": dict{"type": "string", "uniqueItems": true}})
+			list = append(list, jsonObject{"name": name, "in": "query",
+				"schema": jsonObject{"type": "string", "uniqueItems": true}})
 		}
-		return dict{"x-kubernetes-action": action, kindExtension: k.said(version), "parameters": list,
-			"responses": dict{
-				"200": dict{"description": "OK"},
+		return jsonObject{"x-kubernetes-action": action, kindExtension: k.gvkExtension(version), "parameters": list,
+			"responses": jsonObject{
+				"200": jsonObject{"description": "OK"},
 			}}
 	}
-	written := []string{"dryRun", "fieldManager", "fieldValidation"}
-	patches := dict{}
-	for _, one := range patchTypes {
-		if one != types.StrategicMergePatchType || k.typed() {
-			patches[string(one)] = dict{"schema": dict{"type": "object"}}
+	writeParams := []string{"dryRun", "fieldManager", "fieldValidation"}
+	patches := jsonObject{}
+	for _, item := range patchTypes {
+		if item != types.StrategicMergePatchType || k.isTyped() {
+			patches[string(item)] = jsonObject{"schema": jsonObject{"type": "object"}}
 		}
 	}
-	patch := operation("patch", append([]string{"force"}, written...)...)
-	patch["requestBody"] = dict{"content": patches}
-	paths[path] = dict{"get": operation("list", "labelSelector", "fieldSelector"),
-		"post": operation("post", written...)}
-	paths[path+"/{name}"] = dict{
-		"get": operation("get"), "put": operation("put", written...), "patch": patch,
+	patch := operation("patch", append([]string{"force"}, writeParams...)...)
+	patch["requestBody"] = jsonObject{"content": patches}
+	paths[path] = jsonObject{"get": operation("list", "labelSelector", "fieldSelector"),
+		"post": operation("post", writeParams...)}
+	paths[path+"/{name}"] = jsonObject{
+		"get": operation("get"), "put": operation("put", writeParams...), "patch": patch,
 		"delete": operation("delete", "dryRun", "propagationPolicy"),
 	}
 }
 
-func (k *kind) addSchema(to schemas, version string) {
-	if k.typed() {
-		known := scheme.Scheme.KnownTypes(schema.GroupVersion{Group: k.Group, Version: version})
-		name := to.add(known[k.Kind])
-		to[name].(dict)[kindExtension] = []any{k.said(version)}
+func (k *kind) addSchema(dst schemaSet, version string) {
+	if k.isTyped() {
+		knownTypes := scheme.Scheme.KnownTypes(schema.GroupVersion{Group: k.Group, Version: version})
+		name := dst.add(knownTypes[k.Kind])
+		dst[name].(jsonObject)[kindExtension] = []any{k.gvkExtension(version)}
 		return
 	}
-	described := dict{"type": "object", "x-kubernetes-preserve-unknown-fields": true}
-	if of := k.definition.schema(version); of != nil {
-		described = plain(of).(dict)
+	model := jsonObject{"type": "object", "x-kubernetes-preserve-unknown-fields": true}
+	if crdSchema := k.definition.schema(version); crdSchema != nil {
+		model = toJSONValue(crdSchema).(jsonObject)
 	}
-	properties, _ := described["properties"].(dict)
+	properties, _ := model["properties"].(jsonObject)
 	if properties == nil {
-		properties = dict{}
+		properties = jsonObject{}
 	}
-	properties["apiVersion"], properties["kind"] = dict{"type": "string"}, dict{"type": "string"}
-	properties["metadata"] = reference(to.add(metadataType))
-	described["properties"], described[kindExtension] = properties, []any{k.said(version)}
-	to[modelName(k, version)] = described
+	properties["apiVersion"], properties["kind"] = jsonObject{"type": "string"}, jsonObject{"type": "string"}
+	properties["metadata"] = schemaRef(dst.add(metadataType))
+	model["properties"], model[kindExtension] = properties, []any{k.gvkExtension(version)}
+	dst[modelName(k, version)] = model
 }
 
 // modelName is a schema's name: the group backwards, then version and kind.

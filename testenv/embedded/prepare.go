@@ -18,10 +18,10 @@ import (
 )
 
 // counted tells whether an object's generation counts the changes of what is wished for.
-func (k *kind) counted(o object) bool { return o.GetGeneration() > 0 }
+func (k *kind) isGenerationTracked(o object) bool { return o.GetGeneration() > 0 }
 
 // generations are the groups whose kinds all have a generation; of others, some have.
-var generations = []string{
+var groupsWithGeneration = []string{
 	"apps", "batch", "policy", "networking.k8s.io", "apiextensions.k8s.io", "autoscaling", "discovery.k8s.io",
 	"scheduling.k8s.io", "admissionregistration.k8s.io",
 }
@@ -30,12 +30,12 @@ func (k *kind) hasGeneration() bool {
 	if k.Group == "" {
 		return slices.Contains([]string{"pods", "podtemplates", "replicationcontrollers"}, k.Plural)
 	}
-	return k.definition != nil || slices.Contains(generations, k.Group) && k.Plural != "controllerrevisions"
+	return k.definition != nil || slices.Contains(groupsWithGeneration, k.Group) && k.Plural != "controllerrevisions"
 }
 
 // prepare gives a new object what only the cluster may say.
-func (c *Cluster) prepare(k *kind, o object) {
-	if k.has("status") {
+func (c *Cluster) prepareForCreate(k *kind, o object) {
+	if k.hasSubresource("status") {
 		setStatus(o, nil)
 	}
 	if o.SetGeneration(0); k.hasGeneration() {
@@ -57,68 +57,69 @@ func (c *Cluster) prepare(k *kind, o object) {
 	case *corev1.PersistentVolumeClaim:
 		o.Status.Phase = corev1.ClaimPending
 	case *corev1.Service:
-		c.addresses(o)
+		c.allocateAddresses(o)
 	case *appsv1.DaemonSet:
 		metav1.SetMetaDataAnnotation(&o.ObjectMeta, appsv1.DeprecatedTemplateGeneration, "1")
 	case *batchv1.Job:
-		selectPods(o)
+		generateJobSelector(o)
 	case *unstructured.Unstructured:
-		if k.Plural == definitions {
-			establish(o)
+		if k.Plural == crdPlural {
+			establishDefinition(o)
 		}
 	}
 }
 
 // renew gives a changed object what only the cluster may say.
-func (c *Cluster) renew(k *kind, was, next object) {
+func (c *Cluster) prepareForUpdate(k *kind, before, next object) {
 	switch next := next.(type) {
 	case *corev1.Service:
-		if old := was.(*corev1.Service); next.Spec.Type != corev1.ServiceTypeExternalName && next.Spec.ClusterIP == "" {
+		if old := before.(*corev1.Service); next.Spec.Type != corev1.ServiceTypeExternalName &&
+			next.Spec.ClusterIP == "" {
 			next.Spec.ClusterIP, next.Spec.ClusterIPs = old.Spec.ClusterIP, old.Spec.ClusterIPs
 		}
-		c.addresses(next)
+		c.allocateAddresses(next)
 	case *appsv1.DaemonSet:
-		old := was.(*appsv1.DaemonSet)
+		old := before.(*appsv1.DaemonSet)
 		count, _ := strconv.Atoi(old.Annotations[appsv1.DeprecatedTemplateGeneration])
 		if !equality.Semantic.DeepEqual(old.Spec.Template, next.Spec.Template) {
 			count++
 		}
 		metav1.SetMetaDataAnnotation(&next.ObjectMeta, appsv1.DeprecatedTemplateGeneration, strconv.Itoa(count))
 	case *unstructured.Unstructured:
-		if k.Plural == definitions {
-			establish(next)
+		if k.Plural == crdPlural {
+			establishDefinition(next)
 		}
 	}
 }
 
 // keep takes over from the state before what a write to a subresource, or to all but the status, must not change.
-func (k *kind) keep(was, next object, subresource string) {
+func (k *kind) restoreProtectedFields(old, next object, subresource string) {
 	switch {
 	case subresource == "status":
 		status := statusOf(next)
 		managed, annotations, finalizers := next.GetManagedFields(), next.GetAnnotations(), next.GetFinalizers()
-		replaceContent(next, was)
+		replaceContent(next, old)
 		setStatus(next, status)
 		next.SetManagedFields(managed)
-		if k.typed() {
+		if k.isTyped() {
 			next.SetAnnotations(annotations)
 			next.SetFinalizers(finalizers)
 		}
-	case k.has("status"):
-		setStatus(next, statusOf(was))
+	case k.hasSubresource("status"):
+		setStatus(next, statusOf(old))
 	}
 	if namespace, ok := next.(*corev1.Namespace); ok && subresource != "finalize" {
-		namespace.Spec.Finalizers = was.(*corev1.Namespace).Spec.Finalizers
+		namespace.Spec.Finalizers = old.(*corev1.Namespace).Spec.Finalizers
 	}
 }
 
-func replaceContent(o, by object) {
-	by = by.DeepCopyObject().(object)
+func replaceContent(o, src object) {
+	src = src.DeepCopyObject().(object)
 	if custom, ok := o.(*unstructured.Unstructured); ok {
-		custom.Object = by.(*unstructured.Unstructured).Object
+		custom.Object = src.(*unstructured.Unstructured).Object
 		return
 	}
-	reflect.ValueOf(o).Elem().Set(reflect.ValueOf(by).Elem())
+	reflect.ValueOf(o).Elem().Set(reflect.ValueOf(src).Elem())
 }
 
 // statusOf returns an object's status, for setStatus; nil: it has none.
@@ -151,10 +152,10 @@ func setStatus(o object, status any) {
 }
 
 // sameWish tells that two states differ at most in metadata and status.
-func sameWish(a, b object, butStatus bool) bool {
+func isSameSpec(a, b object, ignoreStatus bool) bool {
 	a, b = a.DeepCopyObject().(object), b.DeepCopyObject().(object)
 	for _, o := range []object{a, b} {
-		if butStatus {
+		if ignoreStatus {
 			setStatus(o, nil)
 		}
 		if custom, ok := o.(*unstructured.Unstructured); ok {
@@ -167,7 +168,7 @@ func sameWish(a, b object, butStatus bool) bool {
 }
 
 // admit tells whether a namespace takes new objects.
-func (c *Cluster) admit(k *kind, namespace string) error {
+func (c *Cluster) checkNamespaceActive(k *kind, namespace string) error {
 	if namespace == "" {
 		return nil
 	}
@@ -189,19 +190,19 @@ func (c *Cluster) admit(k *kind, namespace string) error {
 }
 
 // firstAddress and firstPort begin what services get.
-var firstAddress = netip.AddrFrom4([4]byte{10, 96, 0, 10})
+var clusterIPBase = netip.AddrFrom4([4]byte{10, 96, 0, 10})
 
-const firstPort = 30000
+const nodePortBase = 30000
 
 // addresses gives a service its cluster IP and its node ports, if it has any and does not say them.
-func (c *Cluster) addresses(s *corev1.Service) {
+func (c *Cluster) allocateAddresses(s *corev1.Service) {
 	single, ipv4 := corev1.IPFamilyPolicySingleStack, []corev1.IPFamily{corev1.IPv4Protocol}
 	if s.Spec.Type == corev1.ServiceTypeExternalName {
 		s.Spec.ClusterIP, s.Spec.ClusterIPs, s.Spec.IPFamilies, s.Spec.IPFamilyPolicy = "", nil, nil, nil
 		return
 	}
 	if s.Spec.ClusterIP == "" {
-		s.Spec.ClusterIP = c.freeAddress()
+		s.Spec.ClusterIP = c.allocateClusterIP()
 	}
 	s.Spec.ClusterIPs = []string{s.Spec.ClusterIP}
 	if s.Spec.IPFamilyPolicy == nil {
@@ -212,30 +213,31 @@ func (c *Cluster) addresses(s *corev1.Service) {
 	}
 	for i := range s.Spec.Ports {
 		port := &s.Spec.Ports[i]
-		switch outside := s.Spec.Type == corev1.ServiceTypeNodePort || s.Spec.Type == corev1.ServiceTypeLoadBalancer; {
-		case !outside:
+		switch needsNodePort := s.Spec.Type == corev1.ServiceTypeNodePort ||
+			s.Spec.Type == corev1.ServiceTypeLoadBalancer; {
+		case !needsNodePort:
 			port.NodePort = 0
 		case port.NodePort == 0:
-			c.ports++
-			port.NodePort = firstPort + c.ports
+			c.nodePortCount++
+			port.NodePort = nodePortBase + c.nodePortCount
 		}
 	}
 }
 
-func (c *Cluster) freeAddress() string {
+func (c *Cluster) allocateClusterIP() string {
 	taken := map[string]bool{}
 	for _, stored := range c.services.store.List("") {
 		taken[c.services.load(stored, "v1").(*corev1.Service).Spec.ClusterIP] = true
 	}
 	for {
-		if c.address = c.address.Next(); !taken[c.address.String()] {
-			return c.address.String()
+		if c.lastClusterIP = c.lastClusterIP.Next(); !taken[c.lastClusterIP.String()] {
+			return c.lastClusterIP.String()
 		}
 	}
 }
 
 // selectPods gives a job its selector: the job's pods are those that have its uid.
-func selectPods(job *batchv1.Job) {
+func generateJobSelector(job *batchv1.Job) {
 	if job.Spec.ManualSelector != nil && *job.Spec.ManualSelector {
 		return
 	}

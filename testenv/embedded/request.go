@@ -24,122 +24,122 @@ import (
 
 // request is what is asked of a kind's objects, apart from lists, watches and reads of whole objects.
 type request struct {
-	http                         *http.Request
-	answer                       http.ResponseWriter
+	httpRequest                  *http.Request
+	response                     http.ResponseWriter
 	kind                         *kind
 	version                      string
 	namespace, name, subresource string
 	// validation says what becomes of fields that nobody knows: Ignore, Warn or Strict.
-	validation string
+	fieldValidation string
 }
 
 // parse reads a path: /api/v1/… or /apis/GROUP/VERSION/…; nil: it is not about a kind that the cluster has.
-func (c *Cluster) parse(w http.ResponseWriter, r *http.Request) *request {
+func (c *Cluster) parseRequest(w http.ResponseWriter, r *http.Request) *request {
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
-	ask, group := &request{http: r, answer: w}, ""
+	req, group := &request{httpRequest: r, response: w}, ""
 	switch {
 	case len(parts) >= 3 && parts[0] == "api":
-		ask.version, parts = parts[1], parts[2:]
+		req.version, parts = parts[1], parts[2:]
 	case len(parts) >= 4 && parts[0] == "apis":
-		group, ask.version, parts = parts[1], parts[2], parts[3:]
+		group, req.version, parts = parts[1], parts[2], parts[3:]
 	default:
 		return nil
 	}
 	if parts[0] == "namespaces" && len(parts) > 2 && parts[2] != "status" && parts[2] != "finalize" {
-		ask.namespace, parts = parts[1], parts[2:]
+		req.namespace, parts = parts[1], parts[2:]
 	}
-	ask.kind = c.kinds.find(group, parts[0])
-	if ask.kind == nil || len(parts) > 3 || ask.version != ask.kind.Version &&
-		!slices.Contains(ask.kind.Versions, ask.version) {
+	req.kind = c.kinds.find(group, parts[0])
+	if req.kind == nil || len(parts) > 3 || req.version != req.kind.Version &&
+		!slices.Contains(req.kind.Versions, req.version) {
 		return nil
 	}
 	if len(parts) > 1 {
-		ask.name = parts[1]
+		req.name = parts[1]
 	}
 	if len(parts) > 2 {
-		ask.subresource = parts[2]
+		req.subresource = parts[2]
 	}
-	return ask
+	return req
 }
 
 // ServeHTTP implements http.Handler for whoever has a token of the cluster.
 func (c *Cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	user, known := c.identity.user(r, c.accountExists)
-	if !known && !public(r.URL.Path) {
-		refuse(w, apierrors.NewUnauthorized("Unauthorized"))
+	user, authenticated := c.identity.authenticateRequest(r, c.hasServiceAccount)
+	if !authenticated && !isPublicPath(r.URL.Path) {
+		writeError(w, apierrors.NewUnauthorized("Unauthorized"))
 		return
 	}
-	if c.describe(w, r) {
+	if c.serveDocument(w, r) {
 		return
 	}
-	ask := c.parse(w, r)
-	if ask == nil || ask.subresource == "" && r.Method == http.MethodGet {
+	req := c.parseRequest(w, r)
+	if req == nil || req.subresource == "" && r.Method == http.MethodGet {
 		c.store.ServeHTTP(w, r)
 		return
 	}
-	if err := c.do(ask, user); err != nil {
-		refuse(w, err)
+	if err := c.dispatch(req, user); err != nil {
+		writeError(w, err)
 	}
 }
 
 // public are the paths that a real cluster shows to everyone.
-func public(path string) bool {
+func isPublicPath(path string) bool {
 	return path == "/version" || path == "/healthz" || path == "/livez" || path == "/readyz"
 }
 
-func (c *Cluster) do(ask *request, user string) error {
+func (c *Cluster) dispatch(req *request, user string) error {
 	switch {
-	case ask.kind.Group == "authorization.k8s.io" || ask.kind.Group == "authentication.k8s.io":
-		return c.review(ask, user)
-	case ask.subresource != "" && !ask.kind.has(ask.subresource):
+	case req.kind.Group == "authorization.k8s.io" || req.kind.Group == "authentication.k8s.io":
+		return c.handleReview(req, user)
+	case req.subresource != "" && !req.kind.hasSubresource(req.subresource):
 		return apierrors.NewGenericServerResponse(
 			http.StatusNotFound, "get", schema.GroupResource{}, "", "404 page not found", 0, true,
 		)
 	}
-	switch ask.subresource {
+	switch req.subresource {
 	case "log":
-		return c.log(ask)
+		return c.handleLog(req)
 	case "token":
-		return c.token(ask)
+		return c.handleTokenRequest(req)
 	case "scale":
-		return c.scale(ask)
+		return c.handleScale(req)
 	case "binding", "eviction":
-		return c.podAction(ask)
+		return c.handleBindOrEvict(req)
 	}
-	switch ask.http.Method {
+	switch req.httpRequest.Method {
 	case http.MethodGet:
-		w := &write{cluster: c, kind: ask.kind, version: ask.version, namespace: ask.namespace, name: ask.name}
+		w := &write{cluster: c, kind: req.kind, version: req.version, namespace: req.namespace, name: req.name}
 		o, err := w.read()
-		return ask.reply(http.StatusOK, o, err)
+		return req.writeObject(http.StatusOK, o, err)
 	case http.MethodPost:
-		return c.create(ask)
+		return c.handleCreate(req)
 	case http.MethodPut:
-		return c.replace(ask)
+		return c.handleUpdate(req)
 	case http.MethodPatch:
-		return c.patch(ask)
+		return c.handlePatch(req)
 	case http.MethodDelete:
-		return c.delete(ask)
+		return c.handleDelete(req)
 	}
-	return apierrors.NewMethodNotSupported(ask.kind.groupResource(), strings.ToLower(ask.http.Method))
+	return apierrors.NewMethodNotSupported(req.kind.groupResource(), strings.ToLower(req.httpRequest.Method))
 }
 
 // reply answers with an object.
-func (r *request) reply(status int, o object, err error) error {
+func (r *request) writeObject(status int, o object, err error) error {
 	if err != nil {
 		return err
 	}
-	return r.say(status, o)
+	return r.writeJSON(status, o)
 }
 
-func (r *request) say(status int, content any) error {
-	r.answer.Header().Set("Content-Type", "application/json")
-	r.answer.WriteHeader(status)
-	_, _ = r.answer.Write(append(marshal(content), '\n'))
+func (r *request) writeJSON(status int, content any) error {
+	r.response.Header().Set("Content-Type", "application/json")
+	r.response.WriteHeader(status)
+	_, _ = r.response.Write(append(mustMarshal(content), '\n'))
 	return nil
 }
 
 // refuse answers with an error as Kubernetes says it.
-func refuse(w http.ResponseWriter, err error) {
+func writeError(w http.ResponseWriter, err error) {
 	status, ok := err.(apierrors.APIStatus)
 	if !ok {
 		status = apierrors.NewInternalError(err)
@@ -148,22 +148,22 @@ func refuse(w http.ResponseWriter, err error) {
 	s.TypeMeta = metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(int(s.Code))
-	_, _ = w.Write(append(marshal(s), '\n'))
+	_, _ = w.Write(append(mustMarshal(s), '\n'))
 }
 
 // maximumBody is how large an object may be that is written, as etcd's limit makes it.
-const maximumBody = 3 << 20
+const maxBodyBytes = 3 << 20
 
 // body reads what was sent, as JSON.
-func (r *request) body() ([]byte, error) {
-	raw, err := io.ReadAll(io.LimitReader(r.http.Body, maximumBody+1))
+func (r *request) readBody() ([]byte, error) {
+	raw, err := io.ReadAll(io.LimitReader(r.httpRequest.Body, maxBodyBytes+1))
 	switch {
 	case err != nil:
 		return nil, apierrors.NewBadRequest(err.Error())
-	case len(raw) > maximumBody:
+	case len(raw) > maxBodyBytes:
 		return nil, apierrors.NewRequestEntityTooLargeError("limit is 3145728")
 	}
-	switch media, _, _ := mime.ParseMediaType(r.http.Header.Get("Content-Type")); media {
+	switch media, _, _ := mime.ParseMediaType(r.httpRequest.Header.Get("Content-Type")); media {
 	case "application/yaml":
 		if raw, err = yaml.YAMLToJSON(raw); err != nil {
 			return nil, apierrors.NewBadRequest(err.Error())
@@ -173,20 +173,20 @@ func (r *request) body() ([]byte, error) {
 		if err != nil {
 			return nil, apierrors.NewBadRequest(err.Error())
 		}
-		return marshal(o), nil
+		return mustMarshal(o), nil
 	}
 	return raw, nil
 }
 
 // options reads the query into one of meta/v1's options and checks it.
-func options[T any](
-	r *request, into *T, read func(*url.Values, *T, conversion.Scope) error, check func(*T) field.ErrorList,
+func parseOptions[T any](
+	r *request, into *T, convert func(*url.Values, *T, conversion.Scope) error, validate func(*T) field.ErrorList,
 ) error {
-	query := r.http.URL.Query()
-	if err := read(&query, into, nil); err != nil {
+	query := r.httpRequest.URL.Query()
+	if err := convert(&query, into, nil); err != nil {
 		return apierrors.NewBadRequest(err.Error())
 	}
-	if errs := check(into); len(errs) > 0 {
+	if errs := validate(into); len(errs) > 0 {
 		return apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: reflect.TypeFor[T]().Name()},
 			"", errs)
 	}
@@ -194,29 +194,29 @@ func options[T any](
 }
 
 // writes begins a write of the request. managed is the field manager that it names; "": the user agent's first word.
-func (r *request) writes(c *Cluster, managed string, dry []string) *write {
-	if managed == "" {
-		managed, _, _ = strings.Cut(r.http.UserAgent(), "/")
-		managed = managed[:min(len(managed), metavalidation.FieldManagerMaxLength)]
+func (r *request) newWrite(c *Cluster, manager string, dryRun []string) *write {
+	if manager == "" {
+		manager, _, _ = strings.Cut(r.httpRequest.UserAgent(), "/")
+		manager = manager[:min(len(manager), metavalidation.FieldManagerMaxLength)]
 	}
 	return &write{
 		cluster: c, kind: r.kind, version: r.version, namespace: r.namespace, name: r.name, subresource: r.subresource,
-		manager: managed, dry: len(dry) > 0,
+		manager: manager, dryRun: len(dryRun) > 0,
 	}
 }
 
 // unknown answers to fields that an object has twice or should not have: with an error, a warning or nothing.
-func (r *request) unknown(strict []error) error {
+func (r *request) handleStrictErrors(strict []error) error {
 	if len(strict) == 0 {
 		return nil
 	}
-	switch r.validation {
+	switch r.fieldValidation {
 	case metav1.FieldValidationIgnore:
 	case metav1.FieldValidationStrict:
 		return runtime.NewStrictDecodingError(strict)
 	default:
-		for _, one := range strict {
-			r.warn(one.Error())
+		for _, item := range strict {
+			r.warn(item.Error())
 		}
 	}
 	return nil
@@ -224,18 +224,18 @@ func (r *request) unknown(strict []error) error {
 
 func (r *request) warn(text string) {
 	if header, err := utilnet.NewWarningHeader(299, "-", text); err == nil {
-		r.answer.Header().Add("Warning", header)
+		r.response.Header().Add("Warning", header)
 	}
 }
 
 // written answers with an object that was written.
-func (r *request) written(w *write, status int, o object, err error) error {
+func (r *request) writeResult(w *write, status int, o object, err error) error {
 	if err == nil {
 		for _, text := range w.warnings {
 			r.warn(text)
 		}
 	}
-	return r.reply(status, o, err)
+	return r.writeObject(status, o, err)
 }
 
 // patchTypes are the bodies that a PATCH may have.

@@ -15,17 +15,17 @@ import (
 )
 
 // accountExists tells whether a service account is the one that a token was made for.
-func (c *Cluster) accountExists(namespace string, of account) bool {
-	stored, ok := c.accounts.store.Get(namespace, of.Name)
-	return ok && stored.UID == of.UID
+func (c *Cluster) hasServiceAccount(namespace string, account serviceAccountRef) bool {
+	stored, ok := c.serviceAccounts.store.Get(namespace, account.Name)
+	return ok && stored.UID == account.UID
 }
 
 // review answers who somebody is and what they may do: whoever is known may do everything.
-func (c *Cluster) review(r *request, user string) error {
-	if r.http.Method != http.MethodPost {
-		return apierrors.NewMethodNotSupported(r.kind.groupResource(), r.http.Method)
+func (c *Cluster) handleReview(r *request, user string) error {
+	if r.httpRequest.Method != http.MethodPost {
+		return apierrors.NewMethodNotSupported(r.kind.groupResource(), r.httpRequest.Method)
 	}
-	o, err := r.read()
+	o, err := r.readObject()
 	if err != nil {
 		return err
 	}
@@ -48,19 +48,19 @@ func (c *Cluster) review(r *request, user string) error {
 	case *authenticationv1.SelfSubjectReview:
 		o.Status.UserInfo = userInfo(user)
 	case *authenticationv1.TokenReview:
-		name, known := c.identity.owner(o.Spec.Token, c.accountExists)
-		if o.Status.Authenticated = known; known {
+		name, authenticated := c.identity.authenticateToken(o.Spec.Token, c.hasServiceAccount)
+		if o.Status.Authenticated = authenticated; authenticated {
 			o.Status.User, o.Status.Audiences = userInfo(name), o.Spec.Audiences
 		} else {
 			o.Status.Error = "the embedded cluster does not know the token"
 		}
 	}
-	return r.reply(http.StatusCreated, o, nil)
+	return r.writeObject(http.StatusCreated, o, nil)
 }
 
 func userInfo(name string) authenticationv1.UserInfo {
 	groups := []string{"system:authenticated"}
-	if name == administrator {
+	if name == adminUser {
 		groups = append(groups, "system:masters")
 	}
 	return authenticationv1.UserInfo{Username: name, Groups: groups}
@@ -68,7 +68,7 @@ func userInfo(name string) authenticationv1.UserInfo {
 
 // decodeInto reads the body of a subresource that is no kind of the cluster's.
 func (r *request) decodeInto(o any) error {
-	raw, err := r.body()
+	raw, err := r.readBody()
 	if err != nil {
 		return err
 	}
@@ -79,49 +79,51 @@ func (r *request) decodeInto(o any) error {
 }
 
 // token makes one for a service account.
-func (c *Cluster) token(r *request) error {
-	const standard = 3600
-	asked := &authenticationv1.TokenRequest{}
-	if err := r.decodeInto(asked); err != nil {
+func (c *Cluster) handleTokenRequest(r *request) error {
+	const defaultExpirationSeconds = 3600
+	tokenRequest := &authenticationv1.TokenRequest{}
+	if err := r.decodeInto(tokenRequest); err != nil {
 		return err
 	}
-	stored, ok := c.accounts.store.Get(r.namespace, r.name)
+	stored, ok := c.serviceAccounts.store.Get(r.namespace, r.name)
 	if !ok {
 		return apierrors.NewNotFound(r.kind.groupResource(), r.name)
 	}
-	if setPointer(&asked.Spec.ExpirationSeconds, standard); len(asked.Spec.Audiences) == 0 {
-		asked.Spec.Audiences = []string{issuer}
+	if setIfNil(&tokenRequest.Spec.ExpirationSeconds, defaultExpirationSeconds); len(tokenRequest.Spec.Audiences) == 0 {
+		tokenRequest.Spec.Audiences = []string{issuer}
 	}
-	expires := time.Now().Add(time.Duration(*asked.Spec.ExpirationSeconds) * time.Second)
-	token, err := c.identity.sign(r.namespace, account{Name: stored.Name, UID: stored.UID}, asked.Spec.Audiences,
-		expires)
+	expires := time.Now().Add(time.Duration(*tokenRequest.Spec.ExpirationSeconds) * time.Second)
+	token, err := c.identity.signToken(r.namespace, serviceAccountRef{Name: stored.Name, UID: stored.UID},
+		tokenRequest.Spec.Audiences, expires)
 	if err != nil {
 		return err
 	}
-	asked.TypeMeta = metav1.TypeMeta{Kind: "TokenRequest", APIVersion: authenticationv1.SchemeGroupVersion.String()}
-	asked.Name, asked.Namespace = r.name, r.namespace
-	asked.Status = authenticationv1.TokenRequestStatus{Token: token, ExpirationTimestamp: metav1.Time{Time: expires}}
-	return r.say(http.StatusCreated, asked)
+	tokenRequest.TypeMeta = metav1.TypeMeta{Kind: "TokenRequest",
+		APIVersion: authenticationv1.SchemeGroupVersion.String()}
+	tokenRequest.Name, tokenRequest.Namespace = r.name, r.namespace
+	tokenRequest.Status = authenticationv1.TokenRequestStatus{Token: token,
+		ExpirationTimestamp: metav1.Time{Time: expires}}
+	return r.writeJSON(http.StatusCreated, tokenRequest)
 }
 
 // podAction binds a pod to a node, or evicts it.
-func (c *Cluster) podAction(r *request) error {
+func (c *Cluster) handleBindOrEvict(r *request) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	w := r.writes(c, "", nil)
+	w := r.newWrite(c, "", nil)
 	if w.subresource = ""; r.subresource == "eviction" {
 		var eviction policyv1.Eviction
 		if err := r.decodeInto(&eviction); err != nil {
 			return err
 		}
-		sent := eviction.DeleteOptions
-		if sent == nil {
-			sent = &metav1.DeleteOptions{}
+		opts := eviction.DeleteOptions
+		if opts == nil {
+			opts = &metav1.DeleteOptions{}
 		}
-		if _, _, err := w.delete(sent); err != nil {
+		if _, _, err := w.delete(opts); err != nil {
 			return err
 		}
-		return r.say(http.StatusCreated, metav1.Status{
+		return r.writeJSON(http.StatusCreated, metav1.Status{
 			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
 			Status:   metav1.StatusSuccess,
 			Code:     http.StatusCreated,
@@ -131,11 +133,11 @@ func (c *Cluster) podAction(r *request) error {
 	if err := r.decodeInto(&binding); err != nil {
 		return err
 	}
-	was, err := w.read()
+	old, err := w.read()
 	if err != nil {
 		return err
 	}
-	pod := was.DeepCopyObject().(*corev1.Pod)
+	pod := old.DeepCopyObject().(*corev1.Pod)
 	if pod.Spec.NodeName != "" {
 		return apierrors.NewConflict(
 			r.kind.groupResource(), r.name, fmt.Errorf("pod %s is already assigned to node %q", r.name,
@@ -146,8 +148,8 @@ func (c *Cluster) podAction(r *request) error {
 	pod.Status.Conditions = append(pod.Status.Conditions, corev1.PodCondition{
 		Type: corev1.PodScheduled, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now(),
 	})
-	w.store(was, pod)
-	return r.say(http.StatusCreated, metav1.Status{
+	w.store(old, pod)
+	return r.writeJSON(http.StatusCreated, metav1.Status{
 		TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
 		Status:   metav1.StatusSuccess,
 		Code:     http.StatusCreated,

@@ -37,7 +37,7 @@ func (c *Cluster) Run(ctx context.Context, listener net.Listener) error {
 		}
 		return nil
 	})
-	g.Go(func() error { return c.tidying(ctx) })
+	g.Go(func() error { return c.runCleanup(ctx) })
 	g.Go(func() error {
 		<-ctx.Done()
 		return server.Close()
@@ -57,11 +57,11 @@ func Start(t testing.TB) *rest.Config {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- c.Run(ctx, listener) }()
+	done := make(chan error, 1)
+	go func() { done <- c.Run(ctx, listener) }()
 	t.Cleanup(func() {
 		cancel()
-		if err := <-ended; err != nil {
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	})

@@ -30,7 +30,7 @@ func (k *kind) scalePaths(version string) scalePaths {
 	}
 }
 
-func steps(path string) []string { return strings.Split(strings.TrimPrefix(path, "."), ".") }
+func splitPath(path string) []string { return strings.Split(strings.TrimPrefix(path, "."), ".") }
 
 // scaleOf shows an object as what can be scaled.
 func (k *kind) scaleOf(o object) (*autoscalingv1.Scale, error) {
@@ -39,87 +39,88 @@ func (k *kind) scaleOf(o object) (*autoscalingv1.Scale, error) {
 		return nil, err
 	}
 	paths := k.scalePaths(o.GetObjectKind().GroupVersionKind().Version)
-	wanted, _, _ := unstructured.NestedInt64(content, steps(paths.SpecReplicasPath)...)
-	present, _, _ := unstructured.NestedInt64(content, steps(paths.StatusReplicasPath)...)
+	desired, _, _ := unstructured.NestedInt64(content, splitPath(paths.SpecReplicasPath)...)
+	current, _, _ := unstructured.NestedInt64(content, splitPath(paths.StatusReplicasPath)...)
 	scale := &autoscalingv1.Scale{
 		TypeMeta: metav1.TypeMeta{Kind: "Scale", APIVersion: "autoscaling/v1"},
 		ObjectMeta: metav1.ObjectMeta{
 			Name: o.GetName(), Namespace: o.GetNamespace(), UID: o.GetUID(), ResourceVersion: o.GetResourceVersion(),
 			CreationTimestamp: o.GetCreationTimestamp(),
 		},
-		Spec:   autoscalingv1.ScaleSpec{Replicas: int32(wanted)},
-		Status: autoscalingv1.ScaleStatus{Replicas: int32(present)},
+		Spec:   autoscalingv1.ScaleSpec{Replicas: int32(desired)},
+		Status: autoscalingv1.ScaleStatus{Replicas: int32(current)},
 	}
 	if paths.LabelSelectorPath != "" {
-		selector, _, _ := unstructured.NestedFieldNoCopy(content, steps(paths.LabelSelectorPath)...)
-		scale.Status.Selector = selectorText(selector)
+		selector, _, _ := unstructured.NestedFieldNoCopy(content, splitPath(paths.LabelSelectorPath)...)
+		scale.Status.Selector = formatSelector(selector)
 	}
 	return scale, nil
 }
 
 // selectorText writes a selector as text, whichever of its forms an object has it in.
-func selectorText(selector any) string {
+func formatSelector(selector any) string {
 	switch selector := selector.(type) {
 	case string:
 		return selector
 	case map[string]any:
-		var read metav1.LabelSelector
-		if json.Unmarshal(marshal(selector), &read) == nil && len(read.MatchLabels)+len(read.MatchExpressions) > 0 {
-			return metav1.FormatLabelSelector(&read)
+		var parsed metav1.LabelSelector
+		if json.Unmarshal(mustMarshal(selector), &parsed) == nil &&
+			len(parsed.MatchLabels)+len(parsed.MatchExpressions) > 0 {
+			return metav1.FormatLabelSelector(&parsed)
 		}
 		simple := map[string]string{}
-		_ = json.Unmarshal(marshal(selector), &simple)
+		_ = json.Unmarshal(mustMarshal(selector), &simple)
 		return labelSet(simple).String()
 	}
 	return ""
 }
 
 // scale reads or writes how many replicas an object is to have.
-func (c *Cluster) scale(r *request) error {
+func (c *Cluster) handleScale(r *request) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	w := r.writes(c, r.http.URL.Query().Get("fieldManager"), r.http.URL.Query()["dryRun"])
-	if r.http.Method == http.MethodGet {
+	w := r.newWrite(c, r.httpRequest.URL.Query().Get("fieldManager"), r.httpRequest.URL.Query()["dryRun"])
+	if r.httpRequest.Method == http.MethodGet {
 		o, err := w.read()
 		if err != nil {
 			return err
 		}
 		scale, err := r.kind.scaleOf(o)
-		return r.reply(http.StatusOK, scale, err)
+		return r.writeObject(http.StatusOK, scale, err)
 	}
-	body, err := r.body()
+	body, err := r.readBody()
 	if err != nil {
 		return err
 	}
-	o, err := w.update(func(was object) (object, error) { return c.rescaled(r, w, was, body) })
+	o, err := w.update(func(old object) (object, error) { return c.applyScale(r, w, old, body) })
 	if err != nil {
 		return err
 	}
 	scale, err := r.kind.scaleOf(o)
-	return r.reply(http.StatusOK, scale, err)
+	return r.writeObject(http.StatusOK, scale, err)
 }
 
 // rescaled is an object with the replicas of the scale that was sent. The field belongs to whoever sent it.
-func (c *Cluster) rescaled(r *request, w *write, was object, body []byte) (object, error) {
-	before, err := r.kind.scaleOf(was)
+func (c *Cluster) applyScale(r *request, w *write, old object, body []byte) (object, error) {
+	before, err := r.kind.scaleOf(old)
 	if err != nil {
 		return nil, err
 	}
-	gv, path := r.kind.in(r.version).GroupVersion().String(), steps(r.kind.scalePaths(r.version).SpecReplicasPath)
+	gv, path := r.kind.gvk(r.version).GroupVersion().String(), splitPath(r.kind.scalePaths(r.version).SpecReplicasPath)
 	parts := make([]any, len(path))
 	for i, part := range path {
 		parts[i] = part
 	}
 	fields := managedfields.NewScaleHandler(
-		was.GetManagedFields(), r.kind.in(r.version).GroupVersion(),
+		old.GetManagedFields(), r.kind.gvk(r.version).GroupVersion(),
 		managedfields.ResourcePathMappings{gv: fieldpath.MakePathOrDie(parts...)},
 	)
 	if before.ManagedFields, err = fields.ToSubresource(); err != nil {
 		return nil, err
 	}
-	if r.http.Method == http.MethodPatch {
-		media, _, _ := strings.Cut(r.http.Header.Get("Content-Type"), ";")
-		if body, err = c.scales.patched(before, types.PatchType(media), body); err != nil {
+	if r.httpRequest.Method == http.MethodPatch {
+		media, _, _ := strings.Cut(r.httpRequest.Header.Get("Content-Type"), ";")
+		if body, err = c.scales.applyPatch(before, types.PatchType(media), body); err != nil {
 			return nil, err
 		}
 	}
@@ -127,26 +128,27 @@ func (c *Cluster) rescaled(r *request, w *write, was object, body []byte) (objec
 	if err != nil {
 		return nil, err
 	}
-	after := c.scales.manager("v1", "scale").UpdateNoErrors(before, decoded, w.manager).(*autoscalingv1.Scale)
+	after := c.scales.fieldManager("v1", "scale").UpdateNoErrors(before, decoded, w.manager).(*autoscalingv1.Scale)
 	if after.Spec.Replicas < 0 {
-		of := schema.GroupResource{Group: "autoscaling", Resource: "Scale"}
-		return nil, invalid(of, r.name, "spec.replicas", after.Spec.Replicas, "must be greater than or equal to 0")
+		resource := schema.GroupResource{Group: "autoscaling", Resource: "Scale"}
+		return nil, invalidFieldError(resource, r.name, "spec.replicas", after.Spec.Replicas,
+			"must be greater than or equal to 0")
 	}
-	if after.ResourceVersion != "" && after.ResourceVersion != was.GetResourceVersion() {
+	if after.ResourceVersion != "" && after.ResourceVersion != old.GetResourceVersion() {
 		return nil, apierrors.NewConflict(r.kind.groupResource(), r.name, errModified)
 	}
 	entries, err := fields.ToParent(after.ManagedFields)
 	if err != nil {
 		return nil, err
 	}
-	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(was)
+	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(old)
 	if err != nil {
 		return nil, err
 	}
 	if err := unstructured.SetNestedField(content, int64(after.Spec.Replicas), path...); err != nil {
 		return nil, apierrors.NewBadRequest(err.Error())
 	}
-	next := r.kind.make(r.version)
+	next := r.kind.newObject(r.version)
 	if custom, ok := next.(*unstructured.Unstructured); ok {
 		custom.Object = content
 	} else if err := runtime.DefaultUnstructuredConverter.FromUnstructured(content, next); err != nil {

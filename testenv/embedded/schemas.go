@@ -12,51 +12,52 @@ import (
 
 // schemas are OpenAPI's schemas by name, made from the Go types of k8s.io/api: they say their names, their
 // documentation, and how their lists are merged.
-type schemas dict
+type schemaSet jsonObject
 
 var metadataType = reflect.TypeFor[metav1.ObjectMeta]()
 
 // schemaPlace is where a document has its schemas.
-const schemaPlace = "#/components/schemas/"
+const schemaRefPrefix = "#/components/schemas/"
 
-func reference(name string) dict {
-	return dict{"allOf": []any{dict{"$ref": schemaPlace + name}}}
+func schemaRef(name string) jsonObject {
+	return jsonObject{"allOf": []any{jsonObject{"$ref": schemaRefPrefix + name}}}
 }
 
 // add describes a structure and whatever it refers to, and returns its name.
-func (s schemas) add(of reflect.Type) string {
-	value := reflect.New(of).Interface()
-	name := strings.ReplaceAll(of.PkgPath(), "/", ".") + "." + of.Name()
+func (s schemaSet) add(typ reflect.Type) string {
+	value := reflect.New(typ).Interface()
+	name := strings.ReplaceAll(typ.PkgPath(), "/", ".") + "." + typ.Name()
 	if named, ok := value.(interface{ OpenAPIModelName() string }); ok {
 		name = named.OpenAPIModelName()
 	}
 	if s[name] != nil {
 		return name
 	}
-	described := dict{"type": "object"}
-	s[name] = described // before its fields, which may refer to it
+	model := jsonObject{"type": "object"}
+	s[name] = model // before its fields, which may refer to it
 	documentation := map[string]string{}
 	if documented, ok := value.(interface{ SwaggerDoc() map[string]string }); ok {
 		documentation = documented.SwaggerDoc()
 	}
 	if text := documentation[""]; text != "" {
-		described["description"] = text
+		model["description"] = text
 	}
-	properties, required := dict{}, []string{}
-	s.addFields(of, documentation, properties, &required)
+	properties, required := jsonObject{}, []string{}
+	s.addFields(typ, documentation, properties, &required)
 	if len(properties) > 0 {
-		described["properties"] = properties
+		model["properties"] = properties
 	}
 	if len(required) > 0 {
-		described["required"] = required
+		model["required"] = required
 	}
 	return name
 }
 
-func (s schemas) addFields(of reflect.Type, documentation map[string]string, properties dict, required *[]string) {
-	for i := range of.NumField() {
-		field := of.Field(i)
-		name, settings, _ := strings.Cut(field.Tag.Get("json"), ",")
+func (s schemaSet) addFields(typ reflect.Type, documentation map[string]string, properties jsonObject,
+	required *[]string) {
+	for i := range typ.NumField() {
+		field := typ.Field(i)
+		name, tagOptions, _ := strings.Cut(field.Tag.Get("json"), ",")
 		switch {
 		case name == "-" || !field.IsExported():
 			continue
@@ -68,17 +69,17 @@ func (s schemas) addFields(of reflect.Type, documentation map[string]string, pro
 			s.addFields(field.Type, inner, properties, required)
 			continue
 		}
-		described := s.value(field.Type)
+		model := s.schemaOf(field.Type)
 		if text := documentation[name]; text != "" {
-			described["description"] = text
+			model["description"] = text
 		}
 		if strategy := field.Tag.Get("patchStrategy"); strategy != "" {
-			described["x-kubernetes-patch-strategy"] = strategy
+			model["x-kubernetes-patch-strategy"] = strategy
 		}
 		if key := field.Tag.Get("patchMergeKey"); key != "" {
-			described["x-kubernetes-patch-merge-key"] = key
+			model["x-kubernetes-patch-merge-key"] = key
 		}
-		if properties[name] = described; !strings.Contains(settings, "omitempty") &&
+		if properties[name] = model; !strings.Contains(tagOptions, "omitempty") &&
 			field.Type.Kind() != reflect.Pointer {
 			*required = append(*required, name)
 		}
@@ -86,67 +87,67 @@ func (s schemas) addFields(of reflect.Type, documentation map[string]string, pro
 }
 
 // value describes a field's type.
-func (s schemas) value(of reflect.Type) dict {
-	if of.Kind() == reflect.Pointer {
-		return s.value(of.Elem())
+func (s schemaSet) schemaOf(typ reflect.Type) jsonObject {
+	if typ.Kind() == reflect.Pointer {
+		return s.schemaOf(typ.Elem())
 	}
-	if described := special(of); described != nil {
-		return described
+	if model := specialSchemaOf(typ); model != nil {
+		return model
 	}
-	switch of.Kind() {
+	switch typ.Kind() {
 	case reflect.String:
-		return dict{"type": "string"}
+		return jsonObject{"type": "string"}
 	case reflect.Bool:
-		return dict{"type": "boolean"}
+		return jsonObject{"type": "boolean"}
 	case reflect.Int32, reflect.Int64, reflect.Int:
-		return dict{"type": "integer", "format": of.Kind().String()}
+		return jsonObject{"type": "integer", "format": typ.Kind().String()}
 	case reflect.Float32, reflect.Float64:
-		return dict{"type": "number", "format": "double"}
+		return jsonObject{"type": "number", "format": "double"}
 	case reflect.Slice:
-		if of.Elem().Kind() == reflect.Uint8 {
-			return dict{"type": "string", "format": "byte"}
+		if typ.Elem().Kind() == reflect.Uint8 {
+			return jsonObject{"type": "string", "format": "byte"}
 		}
-		return dict{"type": "array", "items": s.value(of.Elem())}
+		return jsonObject{"type": "array", "items": s.schemaOf(typ.Elem())}
 	case reflect.Map:
-		return dict{"type": "object", "additionalProperties": s.value(of.Elem())}
+		return jsonObject{"type": "object", "additionalProperties": s.schemaOf(typ.Elem())}
 	case reflect.Struct:
-		return reference(s.add(of))
+		return schemaRef(s.add(typ))
 	}
-	return dict{}
+	return jsonObject{}
 }
 
 // special describes types that are written otherwise than they look; nil: it is none.
-func special(of reflect.Type) dict {
-	switch value := reflect.New(of).Elem().Interface().(type) {
+func specialSchemaOf(typ reflect.Type) jsonObject {
+	switch value := reflect.New(typ).Elem().Interface().(type) {
 	case interface{ OpenAPIV3OneOfTypes() []string }:
 		var list []any
-		for _, one := range value.OpenAPIV3OneOfTypes() {
-			list = append(list, dict{"type": one})
+		for _, item := range value.OpenAPIV3OneOfTypes() {
+			list = append(list, jsonObject{"type": item})
 		}
-		described := dict{"oneOf": list}
+		model := jsonObject{"oneOf": list}
 		if formatted, ok := value.(interface{ OpenAPISchemaFormat() string }); ok &&
 			formatted.OpenAPISchemaFormat() != "" {
-			described["format"] = formatted.OpenAPISchemaFormat()
+			model["format"] = formatted.OpenAPISchemaFormat()
 		}
-		return described
+		return model
 	case interface {
 		OpenAPISchemaType() []string
 		OpenAPISchemaFormat() string
 	}:
-		described := dict{"type": value.OpenAPISchemaType()[0]}
+		model := jsonObject{"type": value.OpenAPISchemaType()[0]}
 		if format := value.OpenAPISchemaFormat(); format != "" {
-			described["format"] = format
+			model["format"] = format
 		}
-		return described
+		return model
 	case runtime.RawExtension, metav1.FieldsV1:
-		return dict{"type": "object"}
+		return jsonObject{"type": "object"}
 	}
 	return nil
 }
 
 // types tell which fields managedFields are about, for custom resources; without a schema, lists are whole fields.
-func (d *definition) types() managedfields.TypeConverter {
-	all := schemas{}
+func (d *definition) newTypeConverter() managedfields.TypeConverter {
+	all := schemaSet{}
 	for _, version := range d.Versions {
 		if d.schema(version.Name) == nil {
 			return managedfields.NewDeducedTypeConverter()
@@ -155,19 +156,19 @@ func (d *definition) types() managedfields.TypeConverter {
 		k.Group, k.Kind = d.Group, d.Names.Kind
 		k.addSchema(all, version.Name)
 	}
-	return all.types()
+	return all.newTypeConverter()
 }
 
-func (s schemas) types() managedfields.TypeConverter {
-	described := map[string]*spec.Schema{}
-	for name, one := range s {
-		read := &spec.Schema{}
-		if err := read.UnmarshalJSON(marshal(one)); err != nil {
+func (s schemaSet) newTypeConverter() managedfields.TypeConverter {
+	model := map[string]*spec.Schema{}
+	for name, item := range s {
+		parsed := &spec.Schema{}
+		if err := parsed.UnmarshalJSON(mustMarshal(item)); err != nil {
 			return managedfields.NewDeducedTypeConverter()
 		}
-		described[name] = read
+		model[name] = parsed
 	}
-	converter, err := managedfields.NewTypeConverter(described, false)
+	converter, err := managedfields.NewTypeConverter(model, false)
 	if err != nil {
 		return managedfields.NewDeducedTypeConverter()
 	}
@@ -175,8 +176,8 @@ func (s schemas) types() managedfields.TypeConverter {
 }
 
 // scaleTypes are those of Scale, which client-go does not know.
-func scaleTypes() managedfields.TypeConverter {
-	all := schemas{}
+func newScaleTypeConverter() managedfields.TypeConverter {
+	all := schemaSet{}
 	(&kind{Resource: scaleResource}).addSchema(all, scaleResource.Version)
-	return all.types()
+	return all.newTypeConverter()
 }

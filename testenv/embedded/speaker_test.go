@@ -21,15 +21,15 @@ import (
 
 // speaker asks one API server and masks in its answers what differs between any two: uids, times, versions,
 // addresses, and what controllers have done meanwhile.
-type speaker struct {
+type maskingClient struct {
 	t         testing.TB
 	client    *http.Client
-	base      string
-	agent     string
+	baseURL   string
+	userAgent string
 	namespace string
 }
 
-func newSpeaker(t testing.TB, config *rest.Config) *speaker {
+func newMaskingClient(t testing.TB, config *rest.Config) *maskingClient {
 	t.Helper()
 	config.Dial = (&net.Dialer{}).DialContext
 	client, err := rest.HTTPClientFor(config)
@@ -37,33 +37,34 @@ func newSpeaker(t testing.TB, config *rest.Config) *speaker {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { utilnet.CloseIdleConnectionsFor(client.Transport) })
-	return &speaker{
-		t: t, client: client, base: config.Host, agent: config.UserAgent, namespace: "speak-" + strconv.FormatInt(
-			time.Now().UnixNano()%1e9, 36,
-		),
+	return &maskingClient{
+		t: t, client: client, baseURL: config.Host, userAgent: config.UserAgent, namespace: "speak-" +
+			strconv.FormatInt(
+				time.Now().UnixNano()%1e9, 36,
+			),
 	}
 }
 
 // ask makes a request and returns what was answered: status, warnings, content.
-func (s *speaker) ask(method, path, media, body string) string {
+func (s *maskingClient) do(method, path, media, body string) string {
 	s.t.Helper()
-	place := strings.NewReplacer("NAMESPACE", s.namespace)
+	replacer := strings.NewReplacer("NAMESPACE", s.namespace)
 	// Not the test's context: clean-up asks as well.
 	request, err := http.NewRequestWithContext(
-		context.Background(), method, s.base+place.Replace(path), strings.NewReader(place.Replace(body)),
+		context.Background(), method, s.baseURL+replacer.Replace(path), strings.NewReader(replacer.Replace(body)),
 	)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if request.Header.Set("User-Agent", s.agent); media != "" {
+	if request.Header.Set("User-Agent", s.userAgent); media != "" {
 		request.Header.Set("Content-Type", media)
 	}
-	answer, err := s.client.Do(request)
+	response, err := s.client.Do(request)
 	if err != nil {
 		s.t.Fatalf("%s %s: %v", method, path, err)
 	}
-	defer func() { _ = answer.Body.Close() }()
-	raw, err := io.ReadAll(answer.Body)
+	defer func() { _ = response.Body.Close() }()
+	raw, err := io.ReadAll(response.Body)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -78,22 +79,22 @@ func (s *speaker) ask(method, path, media, body string) string {
 		_ = encoder.Encode(content)
 		text = b.String()
 	}
-	text = changing.ReplaceAllString(text, "MASKED")
+	text = volatilePattern.ReplaceAllString(text, "MASKED")
 	return strings.ReplaceAll(
-		fmt.Sprint(answer.StatusCode, " ", answer.Header.Values("Warning"), "\n", text), s.namespace, "NAMESPACE",
+		fmt.Sprint(response.StatusCode, " ", response.Header.Values("Warning"), "\n", text), s.namespace, "NAMESPACE",
 	)
 }
 
 // changing are uids, versions, times and addresses inside of texts.
-var changing = regexp.MustCompile(
+var volatilePattern = regexp.MustCompile(
 	`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|resourceVersion[\\":]+\d+|\d{4}-\d\d-\d\dT[\d:]+Z|10\.96\.\d+\.\d+`,
 )
 
 func mask(value any) {
 	switch value := value.(type) {
 	case []any:
-		for _, one := range value {
-			mask(one)
+		for _, item := range value {
+			mask(item)
 		}
 	case map[string]any:
 		for _, name := range []string{
@@ -114,16 +115,16 @@ func mask(value any) {
 		}
 		delete(value, "deployment.kubernetes.io/revision")
 		if entries, ok := value["managedFields"].([]any); ok {
-			value["managedFields"] = others(entries)
+			value["managedFields"] = scriptManagedFields(entries)
 		}
-		for _, one := range value {
-			mask(one)
+		for _, item := range value {
+			mask(item)
 		}
 	}
 }
 
 // others are the entries of managedFields that the script made: controllers write as well.
-func others(entries []any) []any {
+func scriptManagedFields(entries []any) []any {
 	list := []any{}
 	for _, entry := range entries {
 		if entry, ok := entry.(map[string]any); ok &&

@@ -11,20 +11,20 @@ import (
 )
 
 // swaggerMedia is the one form in which kubectl reads version 2.
-const swaggerMedia = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
+const swaggerMediaType = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
 // swagger answers with version 2 of OpenAPI: one document of all kinds, which kubectl reads when version 3 does not
 // have the kind of a manifest.
-func (c *Cluster) swagger(w http.ResponseWriter) {
-	paths, all := dict{}, schemas{}
-	for _, k := range c.kinds.all() {
+func (c *Cluster) serveSwagger(w http.ResponseWriter) {
+	paths, all := jsonObject{}, schemaSet{}
+	for _, k := range c.kinds.listable() {
 		for _, version := range k.versions() {
 			k.addPaths(paths, version)
 			k.addSchema(all, version)
 		}
 	}
-	text := marshal(older(plain(dict{
-		"swagger": "2.0", "info": dict{"title": "Kubernetes", "version": "embedded"}, "paths": paths,
+	text := mustMarshal(toV2(toJSONValue(jsonObject{
+		"swagger": "2.0", "info": jsonObject{"title": "Kubernetes", "version": "embedded"}, "paths": paths,
 		"definitions": all,
 	})))
 	document, err := openapi.ParseDocument(text)
@@ -37,39 +37,39 @@ func (c *Cluster) swagger(w http.ResponseWriter) {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	w.Header().Set("Content-Type", swaggerMedia)
+	w.Header().Set("Content-Type", swaggerMediaType)
 	_, _ = w.Write(raw)
 }
 
 // older says in version 2 what a part of a document of version 3 says, as far as that can be said.
-func older(value any) any {
+func toV2(value any) any {
 	switch value := value.(type) {
 	case []any:
 		for i := range value {
-			value[i] = older(value[i])
+			value[i] = toV2(value[i])
 		}
-	case dict:
-		return olderPart(value)
+	case jsonObject:
+		return objectToV2(value)
 	case string:
-		return olderReference(value)
+		return referenceToV2(value)
 	}
 	return value
 }
 
-func olderPart(part dict) any {
-	if of, ok := part["allOf"].([]any); ok && len(of) == 1 {
-		return older(of[0])
+func objectToV2(part jsonObject) any {
+	if allOf, ok := part["allOf"].([]any); ok && len(allOf) == 1 {
+		return toV2(allOf[0])
 	}
-	if _, either := part["oneOf"]; either {
+	if _, hasOneOf := part["oneOf"]; hasOneOf {
 		part["type"] = "string"
 	}
-	if body, ok := part["requestBody"].(dict); ok {
+	if body, ok := part["requestBody"].(jsonObject); ok {
 		part["consumes"] = []any{}
-		for _, media := range slices.Sorted(maps.Keys(body["content"].(dict))) {
+		for _, media := range slices.Sorted(maps.Keys(body["content"].(jsonObject))) {
 			part["consumes"] = append(part["consumes"].([]any), media)
 		}
 	}
-	if schema, ok := part["schema"].(dict); ok && part["in"] == "query" {
+	if schema, ok := part["schema"].(jsonObject); ok && part["in"] == "query" {
 		part["type"] = schema["type"]
 		delete(part, "schema")
 	}
@@ -77,13 +77,13 @@ func olderPart(part dict) any {
 		delete(part, name)
 	}
 	for name, inner := range part {
-		part[name] = older(inner)
+		part[name] = toV2(inner)
 	}
 	return part
 }
 
-func olderReference(text string) string {
-	if name, ok := strings.CutPrefix(text, schemaPlace); ok {
+func referenceToV2(text string) string {
+	if name, ok := strings.CutPrefix(text, schemaRefPrefix); ok {
 		return "#/definitions/" + name
 	}
 	return text

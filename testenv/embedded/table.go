@@ -18,40 +18,40 @@ import (
 
 // tables are the columns that kubectl shows people, by plural. Other kinds show name and age.
 var tables = map[string]*fakekube.Table{
-	"deployments": table("Ready Up-to-date Available", func(o *appsv1.Deployment) []any {
-		return []any{ratio(o.Status.ReadyReplicas, o.Spec.Replicas), o.Status.UpdatedReplicas,
+	"deployments": newTable("Ready Up-to-date Available", func(o *appsv1.Deployment) []any {
+		return []any{formatRatio(o.Status.ReadyReplicas, o.Spec.Replicas), o.Status.UpdatedReplicas,
 			o.Status.AvailableReplicas}
 	}),
-	"replicasets": table("Desired Current Ready", func(o *appsv1.ReplicaSet) []any {
+	"replicasets": newTable("Desired Current Ready", func(o *appsv1.ReplicaSet) []any {
 		return []any{ptr.Deref(o.Spec.Replicas, 0), o.Status.Replicas, o.Status.ReadyReplicas}
 	}),
-	"statefulsets": table("Ready", func(o *appsv1.StatefulSet) []any {
-		return []any{ratio(o.Status.ReadyReplicas, o.Spec.Replicas)}
+	"statefulsets": newTable("Ready", func(o *appsv1.StatefulSet) []any {
+		return []any{formatRatio(o.Status.ReadyReplicas, o.Spec.Replicas)}
 	}),
-	"daemonsets": table("Desired Current Ready Up-to-date Available", func(o *appsv1.DaemonSet) []any {
+	"daemonsets": newTable("Desired Current Ready Up-to-date Available", func(o *appsv1.DaemonSet) []any {
 		s := o.Status
 		return []any{
 			s.DesiredNumberScheduled, s.CurrentNumberScheduled, s.NumberReady, s.UpdatedNumberScheduled,
 			s.NumberAvailable,
 		}
 	}),
-	"jobs": table("Status Completions Duration", jobCells),
-	"cronjobs": table("Schedule Suspend Active Last_Schedule", func(o *batchv1.CronJob) []any {
+	"jobs": newTable("Status Completions Duration", jobCells),
+	"cronjobs": newTable("Schedule Suspend Active Last_Schedule", func(o *batchv1.CronJob) []any {
 		last := "<none>"
 		if o.Status.LastScheduleTime != nil {
-			last = age(*o.Status.LastScheduleTime)
+			last = formatAge(*o.Status.LastScheduleTime)
 		}
 		return []any{o.Spec.Schedule, fmt.Sprint(o.Spec.Suspend != nil && *o.Spec.Suspend), len(o.Status.Active), last}
 	}),
-	"pods":     table("Ready Status Restarts", podCells),
-	"services": table("Type Cluster-IP External-IP Port(s)", serviceCells),
-	"configmaps": table("Data", func(o *corev1.ConfigMap) []any {
+	"pods":     newTable("Ready Status Restarts", podCells),
+	"services": newTable("Type Cluster-IP External-IP Port(s)", serviceCells),
+	"configmaps": newTable("Data", func(o *corev1.ConfigMap) []any {
 		return []any{len(o.Data) + len(o.BinaryData)}
 	}),
-	"secrets":    table("Type Data", func(o *corev1.Secret) []any { return []any{string(o.Type), len(o.Data)} }),
-	"namespaces": table("Status", func(o *corev1.Namespace) []any { return []any{string(o.Status.Phase)} }),
-	"nodes":      table("Status Version", nodeCells),
-	"ingresses": table("Class Hosts Address Ports", func(o *networkingv1.Ingress) []any {
+	"secrets":    newTable("Type Data", func(o *corev1.Secret) []any { return []any{string(o.Type), len(o.Data)} }),
+	"namespaces": newTable("Status", func(o *corev1.Namespace) []any { return []any{string(o.Status.Phase)} }),
+	"nodes":      newTable("Status Version", nodeCells),
+	"ingresses": newTable("Class Hosts Address Ports", func(o *networkingv1.Ingress) []any {
 		class, hosts := "<none>", []string{}
 		if o.Spec.IngressClassName != nil {
 			class = *o.Spec.IngressClassName
@@ -65,20 +65,20 @@ var tables = map[string]*fakekube.Table{
 		}
 		return []any{class, strings.Join(hosts, ","), "", ports}
 	}),
-	"events": table("Last_Seen Type Reason Object Message", func(o *corev1.Event) []any {
+	"events": newTable("Last_Seen Type Reason Object Message", func(o *corev1.Event) []any {
 		seen := o.LastTimestamp
 		if seen.IsZero() {
 			seen = o.CreationTimestamp
 		}
 		return []any{
-			age(seen), o.Type, o.Reason, strings.ToLower(o.InvolvedObject.Kind) + "/" + o.InvolvedObject.Name,
+			formatAge(seen), o.Type, o.Reason, strings.ToLower(o.InvolvedObject.Kind) + "/" + o.InvolvedObject.Name,
 			o.Message,
 		}
 	}),
 }
 
 // table makes the columns of a type: its name, what columns says, its age. An underscore stands for a space.
-func table[T any](columns string, cells func(*T) []any) *fakekube.Table {
+func newTable[T any](columns string, cells func(*T) []any) *fakekube.Table {
 	definitions := []metav1.TableColumnDefinition{{Name: "Name", Type: "string", Format: "name"}}
 	for _, name := range append(strings.Fields(columns), "Age") {
 		definitions = append(
@@ -86,24 +86,26 @@ func table[T any](columns string, cells func(*T) []any) *fakekube.Table {
 		)
 	}
 	return &fakekube.Table{Columns: definitions, Cells: func(raw []byte) []any {
-		o, of := new(T), metav1.PartialObjectMetadata{}
+		o, metadata := new(T), metav1.PartialObjectMetadata{}
 		_ = kjson.UnmarshalCaseSensitivePreserveInts(raw, o)
-		_ = kjson.UnmarshalCaseSensitivePreserveInts(raw, &of)
-		return append(append([]any{of.Name}, cells(o)...), age(of.CreationTimestamp))
+		_ = kjson.UnmarshalCaseSensitivePreserveInts(raw, &metadata)
+		return append(append([]any{metadata.Name}, cells(o)...), formatAge(metadata.CreationTimestamp))
 	}}
 }
 
-func age(since metav1.Time) string {
+func formatAge(since metav1.Time) string {
 	if since.IsZero() {
 		return "<unknown>"
 	}
 	return duration.HumanDuration(time.Since(since.Time))
 }
 
-func ratio(ready int32, of *int32) string { return fmt.Sprintf("%d/%d", ready, ptr.Deref(of, 0)) }
+func formatRatio(ready int32, total *int32) string {
+	return fmt.Sprintf("%d/%d", ready, ptr.Deref(total, 0))
+}
 
 func jobCells(o *batchv1.Job) []any {
-	status, took := "Running", ""
+	status, elapsed := "Running", ""
 	for _, condition := range o.Status.Conditions {
 		if condition.Status == corev1.ConditionTrue {
 			status = string(condition.Type)
@@ -112,11 +114,11 @@ func jobCells(o *batchv1.Job) []any {
 	switch {
 	case o.Status.StartTime == nil:
 	case o.Status.CompletionTime == nil:
-		took = age(*o.Status.StartTime)
+		elapsed = formatAge(*o.Status.StartTime)
 	default:
-		took = duration.HumanDuration(o.Status.CompletionTime.Sub(o.Status.StartTime.Time))
+		elapsed = duration.HumanDuration(o.Status.CompletionTime.Sub(o.Status.StartTime.Time))
 	}
-	return []any{status, ratio(o.Status.Succeeded, o.Spec.Completions), took}
+	return []any{status, formatRatio(o.Status.Succeeded, o.Spec.Completions), elapsed}
 }
 
 func podCells(o *corev1.Pod) []any {
@@ -139,7 +141,7 @@ func podCells(o *corev1.Pod) []any {
 }
 
 func serviceCells(o *corev1.Service) []any {
-	ports, outside := []string{}, "<none>"
+	ports, externalIP := []string{}, "<none>"
 	for _, port := range o.Spec.Ports {
 		if port.NodePort > 0 {
 			ports = append(ports, fmt.Sprintf("%d:%d/%s", port.Port, port.NodePort, port.Protocol))
@@ -148,12 +150,12 @@ func serviceCells(o *corev1.Service) []any {
 		ports = append(ports, fmt.Sprintf("%d/%s", port.Port, port.Protocol))
 	}
 	if o.Spec.Type == corev1.ServiceTypeLoadBalancer {
-		outside = "<pending>"
+		externalIP = "<pending>"
 		for _, ingress := range o.Status.LoadBalancer.Ingress {
-			outside = ingress.IP + ingress.Hostname
+			externalIP = ingress.IP + ingress.Hostname
 		}
 	}
-	return []any{string(o.Spec.Type), o.Spec.ClusterIP, outside, strings.Join(ports, ",")}
+	return []any{string(o.Spec.Type), o.Spec.ClusterIP, externalIP, strings.Join(ports, ",")}
 }
 
 func nodeCells(o *corev1.Node) []any {

@@ -9,32 +9,32 @@ import (
 )
 
 // tidying does beside requests what writes have left to do.
-func (c *Cluster) tidying(ctx context.Context) error {
+func (c *Cluster) runCleanup(ctx context.Context) error {
 	for {
 		select {
-		case <-c.due:
+		case <-c.cleanupNeeded:
 		case <-ctx.Done():
 			return nil
 		}
 		c.mu.Lock()
-		c.tidy()
+		c.cleanUp()
 		c.mu.Unlock()
 	}
 }
 
 // tidy deletes dependents without owner, and namespaces that are to go with what is in them.
-func (c *Cluster) tidy() {
-	c.collect()
-	for _, namespace := range sets.List(c.leaving) {
-		c.empty(namespace)
+func (c *Cluster) cleanUp() {
+	c.collectGarbage()
+	for _, namespace := range sets.List(c.terminatingNamespaces) {
+		c.finalizeNamespace(namespace)
 	}
-	c.collect()
+	c.collectGarbage()
 }
 
 // empty deletes what is in a namespace, and the namespace when nothing is.
-func (c *Cluster) empty(namespace string) {
-	left := false
-	for _, k := range c.kinds.all() {
+func (c *Cluster) finalizeNamespace(namespace string) {
+	remaining := false
+	for _, k := range c.kinds.listable() {
 		if k.ClusterScoped {
 			continue
 		}
@@ -43,35 +43,35 @@ func (c *Cluster) empty(namespace string) {
 				cluster: c, kind: k, version: k.Version, namespace: namespace, name: stored.Name,
 				manager: "kube-controller-manager",
 			}
-			_, gone, _ := w.delete(&metav1.DeleteOptions{PropagationPolicy: background()})
-			left = left || !gone
+			_, removed, _ := w.delete(&metav1.DeleteOptions{PropagationPolicy: backgroundPropagation()})
+			remaining = remaining || !removed
 		}
 	}
-	if left {
+	if remaining {
 		return // the end of what is left wakes the cluster again
 	}
 	w := &write{cluster: c, kind: c.namespaces, version: "v1", name: namespace, manager: "kube-controller-manager"}
 	if o, err := w.read(); err == nil {
 		o.(*corev1.Namespace).Spec.Finalizers = nil
 		if len(o.GetFinalizers()) == 0 {
-			w.drop(o)
+			w.remove(o)
 		}
 	}
 }
 
-func background() *metav1.DeletionPropagation {
+func backgroundPropagation() *metav1.DeletionPropagation {
 	policy := metav1.DeletePropagationBackground
 	return &policy
 }
 
 // begin makes what every cluster has.
-func (c *Cluster) begin() {
+func (c *Cluster) bootstrap() {
 	for _, name := range []string{
 		metav1.NamespaceSystem, metav1.NamespacePublic, corev1.NamespaceNodeLease, metav1.NamespaceDefault,
 	} {
-		c.must(c.namespaces, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}})
+		c.mustCreate(c.namespaces, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}})
 	}
-	c.must(c.services, &corev1.Service{
+	c.mustCreate(c.services, &corev1.Service{
 		ObjectMeta: metav1.ObjectMeta{Name: "kubernetes", Namespace: metav1.NamespaceDefault, Labels: map[string]string{
 			"component": "apiserver", "provider": "kubernetes",
 		}},
@@ -80,31 +80,32 @@ func (c *Cluster) begin() {
 }
 
 // authority is the config map with the cluster's certificate authority.
-const authority = "kube-root-ca.crt"
+const rootCAConfigMap = "kube-root-ca.crt"
 
 // furnish makes what every namespace has, as far as it is not there.
-func (c *Cluster) furnish(namespace string) {
-	if _, there := c.accounts.store.Get(namespace, "default"); !there {
-		c.must(c.accounts, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default", Namespace: namespace}})
+func (c *Cluster) ensureNamespaceDefaults(namespace string) {
+	if _, exists := c.serviceAccounts.store.Get(namespace, "default"); !exists {
+		c.mustCreate(c.serviceAccounts, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default",
+			Namespace: namespace}})
 	}
-	if _, there := c.configMaps.store.Get(namespace, authority); there {
+	if _, exists := c.configMaps.store.Get(namespace, rootCAConfigMap); exists {
 		return
 	}
-	c.must(c.configMaps, &corev1.ConfigMap{
+	c.mustCreate(c.configMaps, &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
-			Name:      authority,
+			Name:      rootCAConfigMap,
 			Namespace: namespace,
 			Annotations: map[string]string{
 				"kubernetes.io/description": "Contains a CA bundle that can be used to verify the kube-apiserver when using internal endpoints such as the internal service IP or " +
 					"kubernetes.default.svc. No other usage is guaranteed across distributions of Kubernetes clusters."},
 		},
-		Data: map[string]string{"ca.crt": string(c.identity.authority)},
+		Data: map[string]string{"ca.crt": string(c.identity.caPEM)},
 	})
 }
 
 // must creates an object of the cluster's own, which cannot fail.
-func (c *Cluster) must(k *kind, o object) {
-	o.GetObjectKind().SetGroupVersionKind(k.in(k.Version))
+func (c *Cluster) mustCreate(k *kind, o object) {
+	o.GetObjectKind().SetGroupVersionKind(k.gvk(k.Version))
 	setDefaults(o)
 	w := &write{
 		cluster:   c,

@@ -17,24 +17,24 @@ import (
 )
 
 // invalid is the error of one field.
-func invalid(resource schema.GroupResource, name, path string, value any, detail string) error {
+func invalidFieldError(resource schema.GroupResource, name, path string, value any, detail string) error {
 	kind := schema.GroupKind{Group: resource.Group, Kind: resource.Resource}
 	return apierrors.NewInvalid(kind, name, field.ErrorList{field.Invalid(field.NewPath(path), value, detail)})
 }
 
 // validate refuses what people get wrong most, in the API server's words. was is the state before; nil: there was
 // none.
-func (k *kind) validate(o, was object) error {
+func (k *kind) validate(o, old object) error {
 	metadata := field.NewPath("metadata")
-	errs := validation.ValidateObjectMetaAccessor(o, !k.ClusterScoped, k.validName(), metadata)
-	if was != nil {
-		errs = append(errs, validation.ValidateObjectMetaAccessorUpdate(o, was, metadata)...)
+	errs := validation.ValidateObjectMetaAccessor(o, !k.ClusterScoped, k.nameValidator(), metadata)
+	if old != nil {
+		errs = append(errs, validation.ValidateObjectMetaAccessorUpdate(o, old, metadata)...)
 	}
 	if custom, ok := o.(*unstructured.Unstructured); ok {
 		errs = append(errs, k.validateCustom(custom)...)
 	} else {
 		errs = append(errs, validateContent(o)...)
-		errs = append(errs, validateKept(o, was)...)
+		errs = append(errs, validateUpdate(o, old)...)
 	}
 	if len(errs) == 0 {
 		return nil
@@ -42,7 +42,7 @@ func (k *kind) validate(o, was object) error {
 	return apierrors.NewInvalid(schema.GroupKind{Group: k.Group, Kind: k.Kind}, o.GetName(), errs)
 }
 
-func (k *kind) validName() validation.ValidateNameFunc {
+func (k *kind) nameValidator() validation.ValidateNameFunc {
 	switch {
 	case k.Group == rbacv1.GroupName:
 		return func(name string, _ bool) []string { return content.IsPathSegmentName(name) }
@@ -102,7 +102,7 @@ func validateKeys[T any](data map[string]T, path *field.Path) (errs field.ErrorL
 
 // validateWorkload checks what keeps pods running.
 func validateWorkload(
-	what string, replicas *int32, selector *metav1.LabelSelector, template *corev1.PodTemplateSpec,
+	kindName string, replicas *int32, selector *metav1.LabelSelector, template *corev1.PodTemplateSpec,
 ) field.ErrorList {
 	spec := field.NewPath("spec")
 	var errs field.ErrorList
@@ -113,9 +113,9 @@ func validateWorkload(
 	case selector == nil:
 		errs = append(errs, field.Required(spec.Child("selector"), ""))
 	case len(selector.MatchLabels)+len(selector.MatchExpressions) == 0:
-		errs = append(errs, field.Invalid(spec.Child("selector"), selector, "empty selector is invalid for "+what))
+		errs = append(errs, field.Invalid(spec.Child("selector"), selector, "empty selector is invalid for "+kindName))
 	}
-	errs = append(errs, validateSelected(selector, template, spec)...)
+	errs = append(errs, validateSelectorMatchesTemplate(selector, template, spec)...)
 	errs = append(errs, validatePod(&template.Spec, spec.Child("template", "spec"))...)
 	if policy := template.Spec.RestartPolicy; policy != corev1.RestartPolicyAlways {
 		errs = append(errs, field.NotSupported(
@@ -125,7 +125,7 @@ func validateWorkload(
 	return errs
 }
 
-func validateSelected(
+func validateSelectorMatchesTemplate(
 	selector *metav1.LabelSelector, template *corev1.PodTemplateSpec, spec *field.Path,
 ) field.ErrorList {
 	parsed, err := metav1.LabelSelectorAsSelector(selector)
@@ -182,7 +182,7 @@ func validateContainer(container *corev1.Container, names, volumes map[string]bo
 	if container.Name == "" {
 		errs = append(errs, field.Required(path.Child("name"), ""))
 	} else {
-		errs = append(errs, messages(utilvalidation.IsDNS1123Label(container.Name), container.Name,
+		errs = append(errs, toInvalidErrors(utilvalidation.IsDNS1123Label(container.Name), container.Name,
 			path.Child("name"))...)
 	}
 	if container.Image == "" {
@@ -193,7 +193,7 @@ func validateContainer(container *corev1.Container, names, volumes map[string]bo
 		if port.ContainerPort == 0 {
 			errs = append(errs, field.Required(at.Child("containerPort"), ""))
 		} else {
-			errs = append(errs, messages(
+			errs = append(errs, toInvalidErrors(
 				utilvalidation.IsValidPortNum(int(port.ContainerPort)), port.ContainerPort, at.Child("containerPort"),
 			)...)
 		}
@@ -210,7 +210,7 @@ func validateContainer(container *corev1.Container, names, volumes map[string]bo
 	return errs
 }
 
-func messages(list []string, value any, path *field.Path) (errs field.ErrorList) {
+func toInvalidErrors(list []string, value any, path *field.Path) (errs field.ErrorList) {
 	for _, message := range list {
 		errs = append(errs, field.Invalid(path, value, message))
 	}
@@ -230,13 +230,15 @@ func validateService(service *corev1.ServiceSpec, spec *field.Path) field.ErrorL
 		case port.Name == "" && len(service.Ports) > 1:
 			errs = append(errs, field.Required(path.Child("name"), ""))
 		case port.Name != "":
-			errs = append(errs, messages(utilvalidation.IsDNS1123Label(port.Name), port.Name, path.Child("name"))...)
+			errs = append(errs, toInvalidErrors(utilvalidation.IsDNS1123Label(port.Name), port.Name,
+				path.Child("name"))...)
 			if names[port.Name] {
 				errs = append(errs, field.Duplicate(path.Child("name"), port.Name))
 			}
 		}
 		names[port.Name] = true
-		errs = append(errs, messages(utilvalidation.IsValidPortNum(int(port.Port)), port.Port, path.Child("port"))...)
+		errs = append(errs, toInvalidErrors(utilvalidation.IsValidPortNum(int(port.Port)), port.Port,
+			path.Child("port"))...)
 	}
 	return errs
 }

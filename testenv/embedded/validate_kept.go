@@ -11,117 +11,118 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-func labelSet(of map[string]string) labels.Set { return of }
+func labelSet(m map[string]string) labels.Set { return m }
 
 // validateKept refuses changes of what stays as it was when the object was created.
-func validateKept(o, before object) field.ErrorList {
+func validateUpdate(o, before object) field.ErrorList {
 	spec := field.NewPath("spec")
-	switch was := before.(type) {
+	switch old := before.(type) {
 	case *appsv1.Deployment:
 		return validation.ValidateImmutableField(
-			o.(*appsv1.Deployment).Spec.Selector, was.Spec.Selector, spec.Child("selector"),
+			o.(*appsv1.Deployment).Spec.Selector, old.Spec.Selector, spec.Child("selector"),
 		)
 	case *appsv1.ReplicaSet:
 		return validation.ValidateImmutableField(
-			o.(*appsv1.ReplicaSet).Spec.Selector, was.Spec.Selector, spec.Child("selector"),
+			o.(*appsv1.ReplicaSet).Spec.Selector, old.Spec.Selector, spec.Child("selector"),
 		)
 	case *appsv1.DaemonSet:
 		return validation.ValidateImmutableField(
-			o.(*appsv1.DaemonSet).Spec.Selector, was.Spec.Selector, spec.Child("selector"),
+			o.(*appsv1.DaemonSet).Spec.Selector, old.Spec.Selector, spec.Child("selector"),
 		)
 	case *appsv1.StatefulSet:
 		next := o.(*appsv1.StatefulSet).Spec
-		errs := validation.ValidateImmutableField(next.Selector, was.Spec.Selector, spec.Child("selector"))
+		errs := validation.ValidateImmutableField(next.Selector, old.Spec.Selector, spec.Child("selector"))
 		errs = append(errs, validation.ValidateImmutableField(
-			next.VolumeClaimTemplates, was.Spec.VolumeClaimTemplates, spec.Child("volumeClaimTemplates"),
+			next.VolumeClaimTemplates, old.Spec.VolumeClaimTemplates, spec.Child("volumeClaimTemplates"),
 		)...)
 		errs = append(
-			errs, validation.ValidateImmutableField(next.ServiceName, was.Spec.ServiceName,
+			errs, validation.ValidateImmutableField(next.ServiceName, old.Spec.ServiceName,
 				spec.Child("serviceName"))...,
 		)
 		return append(errs, validation.ValidateImmutableField(
-			next.PodManagementPolicy, was.Spec.PodManagementPolicy, spec.Child("podManagementPolicy"),
+			next.PodManagementPolicy, old.Spec.PodManagementPolicy, spec.Child("podManagementPolicy"),
 		)...)
 	case *batchv1.Job:
 		next := o.(*batchv1.Job).Spec
-		errs := validation.ValidateImmutableField(next.Selector, was.Spec.Selector, spec.Child("selector"))
-		if was.Spec.Suspend != nil && *was.Spec.Suspend && was.Status.StartTime == nil {
+		errs := validation.ValidateImmutableField(next.Selector, old.Spec.Selector, spec.Child("selector"))
+		if old.Spec.Suspend != nil && *old.Spec.Suspend && old.Status.StartTime == nil {
 			return errs
 		}
-		return append(errs, validation.ValidateImmutableField(next.Template, was.Spec.Template,
+		return append(errs, validation.ValidateImmutableField(next.Template, old.Spec.Template,
 			spec.Child("template"))...)
 	case *corev1.Pod:
-		return validatePodKept(&o.(*corev1.Pod).Spec, &was.Spec, spec)
+		return validatePodUpdate(&o.(*corev1.Pod).Spec, &old.Spec, spec)
 	case *corev1.Service:
 		next := o.(*corev1.Service).Spec
-		if was.Spec.Type != corev1.ServiceTypeExternalName && next.Type != corev1.ServiceTypeExternalName &&
-			next.ClusterIP != was.Spec.ClusterIP {
+		if old.Spec.Type != corev1.ServiceTypeExternalName && next.Type != corev1.ServiceTypeExternalName &&
+			next.ClusterIP != old.Spec.ClusterIP {
 			return field.ErrorList{field.Invalid(spec.Child("clusterIPs").Index(0), next.ClusterIPs,
 				"may not change once set")}
 		}
 	case *corev1.ConfigMap:
 		next := o.(*corev1.ConfigMap)
-		same := equality.Semantic.DeepEqual(was.Data, next.Data) &&
-			equality.Semantic.DeepEqual(was.BinaryData, next.BinaryData)
-		return validateSealed(was.Immutable, next.Immutable, same)
+		dataUnchanged := equality.Semantic.DeepEqual(old.Data, next.Data) &&
+			equality.Semantic.DeepEqual(old.BinaryData, next.BinaryData)
+		return validateImmutableData(old.Immutable, next.Immutable, dataUnchanged)
 	case *corev1.Secret:
 		next := o.(*corev1.Secret)
-		errs := validation.ValidateImmutableField(next.Type, was.Type, field.NewPath("type"))
+		errs := validation.ValidateImmutableField(next.Type, old.Type, field.NewPath("type"))
 		return append(
-			errs, validateSealed(was.Immutable, next.Immutable, equality.Semantic.DeepEqual(was.Data, next.Data))...,
+			errs, validateImmutableData(old.Immutable, next.Immutable, equality.Semantic.DeepEqual(old.Data,
+				next.Data))...,
 		)
 	case *rbacv1.ClusterRoleBinding:
-		return validateRole(o.(*rbacv1.ClusterRoleBinding).RoleRef, was.RoleRef)
+		return validateRoleRefUpdate(o.(*rbacv1.ClusterRoleBinding).RoleRef, old.RoleRef)
 	case *rbacv1.RoleBinding:
-		return validateRole(o.(*rbacv1.RoleBinding).RoleRef, was.RoleRef)
+		return validateRoleRefUpdate(o.(*rbacv1.RoleBinding).RoleRef, old.RoleRef)
 	}
 	return nil
 }
 
-func validateRole(next, was rbacv1.RoleRef) field.ErrorList {
-	if next != was {
+func validateRoleRefUpdate(next, old rbacv1.RoleRef) field.ErrorList {
+	if next != old {
 		return field.ErrorList{field.Invalid(field.NewPath("roleRef"), next, "cannot change roleRef")}
 	}
 	return nil
 }
 
 // validateSealed checks config maps and secrets that say that they are immutable.
-func validateSealed(was, next *bool, same bool) (errs field.ErrorList) {
-	if was == nil || !*was {
+func validateImmutableData(old, next *bool, dataUnchanged bool) (errs field.ErrorList) {
+	if old == nil || !*old {
 		return nil
 	}
 	if next == nil || !*next {
 		errs = append(errs, field.Forbidden(field.NewPath("immutable"), "field is immutable when `immutable` is set"))
 	}
-	if !same {
+	if !dataUnchanged {
 		errs = append(errs, field.Forbidden(field.NewPath("data"), "field is immutable when `immutable` is set"))
 	}
 	return errs
 }
 
-const podKept = "pod updates may not change fields other than " +
+const podUpdateForbiddenMessage = "pod updates may not change fields other than " +
 	"`spec.containers[*].image`,`spec.initContainers[*].image`," +
 	"`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations)," +
 	"`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)"
 
-func validatePodKept(next, was *corev1.PodSpec, spec *field.Path) field.ErrorList {
-	if len(next.Containers) != len(was.Containers) || len(next.InitContainers) != len(was.InitContainers) {
+func validatePodUpdate(next, old *corev1.PodSpec, spec *field.Path) field.ErrorList {
+	if len(next.Containers) != len(old.Containers) || len(next.InitContainers) != len(old.InitContainers) {
 		return field.ErrorList{field.Forbidden(spec.Child("containers"),
 			"pod updates may not add or remove containers")}
 	}
-	same := next.DeepCopy()
-	for i := range same.Containers {
-		same.Containers[i].Image = was.Containers[i].Image
+	normalized := next.DeepCopy()
+	for i := range normalized.Containers {
+		normalized.Containers[i].Image = old.Containers[i].Image
 	}
-	for i := range same.InitContainers {
-		same.InitContainers[i].Image = was.InitContainers[i].Image
+	for i := range normalized.InitContainers {
+		normalized.InitContainers[i].Image = old.InitContainers[i].Image
 	}
-	same.ActiveDeadlineSeconds, same.Tolerations = was.ActiveDeadlineSeconds, was.Tolerations
-	if was.NodeName == "" {
-		same.NodeName = was.NodeName // a scheduler that does not bind
+	normalized.ActiveDeadlineSeconds, normalized.Tolerations = old.ActiveDeadlineSeconds, old.Tolerations
+	if old.NodeName == "" {
+		normalized.NodeName = old.NodeName // a scheduler that does not bind
 	}
-	if !equality.Semantic.DeepEqual(same, was) {
-		return field.ErrorList{field.Forbidden(spec, podKept)}
+	if !equality.Semantic.DeepEqual(normalized, old) {
+		return field.ErrorList{field.Forbidden(spec, podUpdateForbiddenMessage)}
 	}
 	return nil
 }

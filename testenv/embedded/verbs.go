@@ -20,8 +20,8 @@ import (
 )
 
 // read decodes the object that was sent.
-func (r *request) read() (object, error) {
-	raw, err := r.body()
+func (r *request) readObject() (object, error) {
+	raw, err := r.readBody()
 	if err != nil {
 		return nil, err
 	}
@@ -29,81 +29,81 @@ func (r *request) read() (object, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := r.unknown(strict); err != nil {
-		gvk := r.kind.in(r.version)
-		return nil, r.kind.undecodable(&gvk, raw, err)
+	if err := r.handleStrictErrors(strict); err != nil {
+		gvk := r.kind.gvk(r.version)
+		return nil, r.kind.decodeError(&gvk, raw, err)
 	}
 	return o, nil
 }
 
-func (c *Cluster) create(r *request) error {
-	var sent metav1.CreateOptions
-	if err := options(
-		r, &sent, metav1.Convert_url_Values_To_v1_CreateOptions, metavalidation.ValidateCreateOptions,
+func (c *Cluster) handleCreate(r *request) error {
+	var opts metav1.CreateOptions
+	if err := parseOptions(
+		r, &opts, metav1.Convert_url_Values_To_v1_CreateOptions, metavalidation.ValidateCreateOptions,
 	); err != nil {
 		return err
 	}
-	r.validation = sent.FieldValidation
-	o, err := r.read()
+	r.fieldValidation = opts.FieldValidation
+	o, err := r.readObject()
 	if err != nil {
 		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	w := r.writes(c, sent.FieldManager, sent.DryRun)
+	w := r.newWrite(c, opts.FieldManager, opts.DryRun)
 	o, err = w.create(o)
-	return r.written(w, http.StatusCreated, o, err)
+	return r.writeResult(w, http.StatusCreated, o, err)
 }
 
-func (c *Cluster) replace(r *request) error {
-	var sent metav1.UpdateOptions
-	if err := options(
-		r, &sent, metav1.Convert_url_Values_To_v1_UpdateOptions, metavalidation.ValidateUpdateOptions,
+func (c *Cluster) handleUpdate(r *request) error {
+	var opts metav1.UpdateOptions
+	if err := parseOptions(
+		r, &opts, metav1.Convert_url_Values_To_v1_UpdateOptions, metavalidation.ValidateUpdateOptions,
 	); err != nil {
 		return err
 	}
-	r.validation = sent.FieldValidation
-	o, err := r.read()
+	r.fieldValidation = opts.FieldValidation
+	o, err := r.readObject()
 	if err != nil {
 		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	w := r.writes(c, sent.FieldManager, sent.DryRun)
+	w := r.newWrite(c, opts.FieldManager, opts.DryRun)
 	o, err = w.replace(o)
-	return r.written(w, http.StatusOK, o, err)
+	return r.writeResult(w, http.StatusOK, o, err)
 }
 
-func (c *Cluster) patch(r *request) error {
-	media, _, _ := mime.ParseMediaType(r.http.Header.Get("Content-Type"))
+func (c *Cluster) handlePatch(r *request) error {
+	media, _, _ := mime.ParseMediaType(r.httpRequest.Header.Get("Content-Type"))
 	patchType := types.PatchType(media)
-	if !slices.Contains(patchTypes, patchType) || patchType == types.StrategicMergePatchType && !r.kind.typed() {
-		return r.kind.unsupportedMedia()
+	if !slices.Contains(patchTypes, patchType) || patchType == types.StrategicMergePatchType && !r.kind.isTyped() {
+		return r.kind.unsupportedMediaTypeError()
 	}
-	var sent metav1.PatchOptions
+	var opts metav1.PatchOptions
 	check := func(o *metav1.PatchOptions) field.ErrorList { return metavalidation.ValidatePatchOptions(o, patchType) }
-	if err := options(r, &sent, metav1.Convert_url_Values_To_v1_PatchOptions, check); err != nil {
+	if err := parseOptions(r, &opts, metav1.Convert_url_Values_To_v1_PatchOptions, check); err != nil {
 		return err
 	}
-	r.validation = sent.FieldValidation
-	body, err := r.body()
+	r.fieldValidation = opts.FieldValidation
+	body, err := r.readBody()
 	if err != nil {
 		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	w := r.writes(c, sent.FieldManager, sent.DryRun)
+	w := r.newWrite(c, opts.FieldManager, opts.DryRun)
 	if patchType == types.ApplyYAMLPatchType {
-		return r.apply(w, body, sent.Force != nil && *sent.Force)
+		return r.serverSideApply(w, body, opts.Force != nil && *opts.Force)
 	}
-	o, err := w.update(func(was object) (object, error) {
-		patched, err := r.kind.patched(was, patchType, body)
+	o, err := w.update(func(old object) (object, error) {
+		patched, err := r.kind.applyPatch(old, patchType, body)
 		if err != nil {
 			return nil, err
 		}
 		next, strict, err := r.kind.decode(patched, r.version)
 		if err == nil {
-			err = r.unknown(strict)
+			err = r.handleStrictErrors(strict)
 		}
 		if err != nil {
 			return nil, apierrors.NewInvalid(
@@ -111,15 +111,15 @@ func (c *Cluster) patch(r *request) error {
 				field.ErrorList{field.Invalid(field.NewPath("patch"), string(patched), err.Error())},
 			)
 		}
-		return r.kind.manager(r.version, r.subresource).UpdateNoErrors(was, next, w.manager).(object), nil
+		return r.kind.fieldManager(r.version, r.subresource).UpdateNoErrors(old, next, w.manager).(object), nil
 	})
-	return r.written(w, http.StatusOK, o, err)
+	return r.writeResult(w, http.StatusOK, o, err)
 }
 
 // patched is an object's JSON after a patch.
-func (k *kind) patched(was object, as types.PatchType, patch []byte) ([]byte, error) {
-	raw := marshal(was)
-	switch as {
+func (k *kind) applyPatch(old object, patchType types.PatchType, patch []byte) ([]byte, error) {
+	raw := mustMarshal(old)
+	switch patchType {
 	case types.JSONPatchType:
 		steps, err := jsonpatch.DecodePatch(patch)
 		if err != nil {
@@ -138,7 +138,7 @@ func (k *kind) patched(was object, as types.PatchType, patch []byte) ([]byte, er
 		}
 		return raw, nil
 	}
-	raw, err := strategicpatch.StrategicMergePatch(raw, patch, k.make(k.Version))
+	raw, err := strategicpatch.StrategicMergePatch(raw, patch, k.newObject(k.Version))
 	if err != nil {
 		return nil, apierrors.NewBadRequest(err.Error())
 	}
@@ -146,7 +146,7 @@ func (k *kind) patched(was object, as types.PatchType, patch []byte) ([]byte, er
 }
 
 // apply is a server-side apply; it creates what is not there.
-func (r *request) apply(w *write, body []byte, force bool) error {
+func (r *request) serverSideApply(w *write, body []byte, force bool) error {
 	applied := &unstructured.Unstructured{Object: map[string]any{}}
 	raw, err := yaml.YAMLToJSON(body)
 	if err == nil {
@@ -155,8 +155,9 @@ func (r *request) apply(w *write, body []byte, force bool) error {
 	if err != nil {
 		return apierrors.NewBadRequest("error decoding patch: " + err.Error())
 	}
-	if r.validation != metav1.FieldValidationIgnore {
-		if err := yaml.UnmarshalStrict(body, &map[string]any{}); err != nil && r.unknown([]error{err}) != nil {
+	if r.fieldValidation != metav1.FieldValidationIgnore {
+		if err := yaml.UnmarshalStrict(body, &map[string]any{}); err != nil &&
+			r.handleStrictErrors([]error{err}) != nil {
 			return apierrors.NewBadRequest("error strict decoding patch: " + err.Error())
 		}
 	}
@@ -165,7 +166,7 @@ func (r *request) apply(w *write, body []byte, force bool) error {
 			fmt.Sprintf("the name of the object (%s) does not match the name on the URL (%s)", name, w.name),
 		)
 	}
-	manager := r.kind.manager(r.version, r.subresource)
+	manager := r.kind.fieldManager(r.version, r.subresource)
 	merge := func(live object) (object, error) {
 		merged, err := manager.Apply(live, applied, w.manager, force)
 		if err != nil {
@@ -174,7 +175,7 @@ func (r *request) apply(w *write, body []byte, force bool) error {
 		return merged.(object), nil
 	}
 	if _, exists := w.kind.store.Get(w.namespace, w.name); !exists && w.subresource == "" {
-		o, err := merge(w.kind.make(w.version))
+		o, err := merge(w.kind.newObject(w.version))
 		if err != nil {
 			return err
 		}
@@ -184,51 +185,51 @@ func (r *request) apply(w *write, body []byte, force bool) error {
 			))
 		}
 		o.SetName(w.name)
-		o, err = w.add(o)
-		return r.written(w, http.StatusCreated, o, err)
+		o, err = w.insert(o)
+		return r.writeResult(w, http.StatusCreated, o, err)
 	}
 	o, err := w.update(merge)
-	return r.written(w, http.StatusOK, o, err)
+	return r.writeResult(w, http.StatusOK, o, err)
 }
 
-func (c *Cluster) delete(r *request) error {
-	var sent metav1.DeleteOptions
-	if err := options(
-		r, &sent, metav1.Convert_url_Values_To_v1_DeleteOptions, func(*metav1.DeleteOptions) field.ErrorList {
+func (c *Cluster) handleDelete(r *request) error {
+	var opts metav1.DeleteOptions
+	if err := parseOptions(
+		r, &opts, metav1.Convert_url_Values_To_v1_DeleteOptions, func(*metav1.DeleteOptions) field.ErrorList {
 			return nil
 		},
 	); err != nil {
 		return err
 	}
-	raw, err := r.body()
+	raw, err := r.readBody()
 	if err != nil {
 		return err
 	}
 	if len(raw) > 0 {
-		if err := json.Unmarshal(raw, &sent); err != nil {
+		if err := json.Unmarshal(raw, &opts); err != nil {
 			return apierrors.NewBadRequest(err.Error())
 		}
 	}
-	if errs := metavalidation.ValidateDeleteOptions(&sent); len(errs) > 0 {
+	if errs := metavalidation.ValidateDeleteOptions(&opts); len(errs) > 0 {
 		return apierrors.NewInvalid(schema.GroupKind{Group: metav1.GroupName, Kind: "DeleteOptions"}, "", errs)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.name == "" {
-		return c.deleteAll(r, &sent)
+		return c.handleDeleteCollection(r, &opts)
 	}
-	o, gone, err := r.writes(c, "", sent.DryRun).delete(&sent)
-	if err != nil || !gone || r.kind.showsDeleted() {
-		return r.reply(http.StatusOK, o, err)
+	o, removed, err := r.newWrite(c, "", opts.DryRun).delete(&opts)
+	if err != nil || !removed || r.kind.shouldReturnDeletedObject() {
+		return r.writeObject(http.StatusOK, o, err)
 	}
-	return r.say(http.StatusOK, metav1.Status{
+	return r.writeJSON(http.StatusOK, metav1.Status{
 		TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"}, Status: metav1.StatusSuccess,
 		Details: &metav1.StatusDetails{Name: o.GetName(), Group: r.kind.Group, Kind: r.kind.Plural, UID: o.GetUID()},
 	})
 }
 
 // showsDeleted tells whether a delete is answered with the object that has gone.
-func (k *kind) showsDeleted() bool {
+func (k *kind) shouldReturnDeletedObject() bool {
 	switch k.Group {
 	case "":
 		return slices.Contains(
@@ -244,28 +245,28 @@ func (k *kind) showsDeleted() bool {
 }
 
 // deleteAll deletes the objects that the request selects.
-func (c *Cluster) deleteAll(r *request, sent *metav1.DeleteOptions) error {
+func (c *Cluster) handleDeleteCollection(r *request, opts *metav1.DeleteOptions) error {
 	if !slices.Contains(r.kind.Verbs, "deletecollection") {
 		return apierrors.NewMethodNotSupported(r.kind.groupResource(), "delete")
 	}
-	selected, err := r.kind.store.Select(r.http, r.namespace)
+	selected, err := r.kind.store.Select(r.httpRequest, r.namespace)
 	if err != nil {
 		return err
 	}
 	items := []json.RawMessage{}
-	for _, one := range selected {
-		w := r.writes(c, "", sent.DryRun)
-		w.namespace, w.name = one.Namespace, one.Name
-		o, _, err := w.delete(sent.DeepCopy())
+	for _, item := range selected {
+		w := r.newWrite(c, "", opts.DryRun)
+		w.namespace, w.name = item.Namespace, item.Name
+		o, _, err := w.delete(opts.DeepCopy())
 		if err != nil && !apierrors.IsNotFound(err) {
 			return err
 		}
 		if err == nil {
-			items = append(items, marshal(o))
+			items = append(items, mustMarshal(o))
 		}
 	}
-	return r.say(http.StatusOK, map[string]any{
-		"kind": r.kind.Kind + "List", "apiVersion": r.kind.in(r.version).GroupVersion().String(),
+	return r.writeJSON(http.StatusOK, map[string]any{
+		"kind": r.kind.Kind + "List", "apiVersion": r.kind.gvk(r.version).GroupVersion().String(),
 		"metadata": map[string]any{"resourceVersion": fmt.Sprint(c.store.Version())}, "items": items,
 	})
 }

@@ -21,16 +21,16 @@ func warningsOf(o object) (warnings []string) {
 		{spec.Child("jobTemplate", "spec", "template", "spec"), []string{"Spec", "JobTemplate", "Spec", "Template",
 			"Spec"}},
 	} {
-		if pod, ok := within(reflect.ValueOf(o).Elem(), path.fields).(corev1.PodSpec); ok {
-			warnings = append(warnings, repeated(pod.InitContainers, path.at.Child("initContainers"))...)
-			warnings = append(warnings, repeated(pod.Containers, path.at.Child("containers"))...)
+		if pod, ok := nestedField(reflect.ValueOf(o).Elem(), path.fields).(corev1.PodSpec); ok {
+			warnings = append(warnings, duplicateEnvWarnings(pod.InitContainers, path.at.Child("initContainers"))...)
+			warnings = append(warnings, duplicateEnvWarnings(pod.Containers, path.at.Child("containers"))...)
 		}
 	}
 	return warnings
 }
 
 // within follows fields into a structure; nil: it does not have them.
-func within(value reflect.Value, fields []string) any {
+func nestedField(value reflect.Value, fields []string) any {
 	for _, name := range fields {
 		if value.Kind() != reflect.Struct {
 			return nil
@@ -42,7 +42,7 @@ func within(value reflect.Value, fields []string) any {
 	return value.Interface()
 }
 
-func repeated(containers []corev1.Container, path *field.Path) (warnings []string) {
+func duplicateEnvWarnings(containers []corev1.Container, path *field.Path) (warnings []string) {
 	for i, container := range containers {
 		seen := map[string]bool{}
 		for j, variable := range container.Env {

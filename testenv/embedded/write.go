@@ -22,7 +22,7 @@ type write struct {
 	// manager is whom the written fields belong to afterwards.
 	manager string
 	// dry: everything happens but the write.
-	dry bool
+	dryRun bool
 	// warnings are what the client is told of an object that is accepted.
 	warnings []string
 }
@@ -37,14 +37,14 @@ func (w *write) read() (object, error) {
 }
 
 // store keeps the next state of an object, in place of what was there; nil: nothing.
-func (w *write) store(was, next object) {
-	if w.dry {
+func (w *write) store(old, next object) {
+	if w.dryRun {
 		return
 	}
 	w.kind.store.Set(next.GetNamespace(), next.GetName(), string(next.GetUID()), func(version int64) []byte {
 		return encode(next, version)
 	})
-	w.cluster.noticed(w.kind, was, next)
+	w.cluster.afterWrite(w.kind, old, next)
 }
 
 // create stores a new object.
@@ -53,27 +53,28 @@ func (w *write) create(o object) (object, error) {
 		return nil, statusError(http.StatusInternalServerError, "",
 			"resourceVersion should not be set on objects to be created")
 	}
-	return w.add(w.kind.manager(w.version, w.subresource).UpdateNoErrors(w.kind.make(w.version), o, w.manager).(object))
+	return w.insert(w.kind.fieldManager(w.version, w.subresource).UpdateNoErrors(w.kind.newObject(w.version), o,
+		w.manager).(object))
 }
 
 // add stores a new object whose managedFields are known.
-func (w *write) add(o object) (object, error) {
-	if err := w.place(o); err != nil {
+func (w *write) insert(o object) (object, error) {
+	if err := w.ensureNamespaceMatches(o); err != nil {
 		return nil, err
 	}
 	generated := o.GetName() == "" && o.GetGenerateName() != ""
 	if generated {
-		o.SetName(w.freeName(o.GetGenerateName()))
+		o.SetName(w.generateUnusedName(o.GetGenerateName()))
 	}
 	w.name = o.GetName()
-	if err := w.cluster.admit(w.kind, w.namespace); err != nil {
+	if err := w.cluster.checkNamespaceActive(w.kind, w.namespace); err != nil {
 		return nil, err
 	}
 	o.SetUID(uuid.NewUUID())
 	o.SetCreationTimestamp(metav1.Time{Time: time.Now().UTC().Truncate(time.Second)})
 	o.SetDeletionTimestamp(nil)
 	o.SetDeletionGracePeriodSeconds(nil)
-	w.cluster.prepare(w.kind, o)
+	w.cluster.prepareForCreate(w.kind, o)
 	if err := w.kind.validate(o, nil); err != nil {
 		return nil, err
 	}
@@ -89,7 +90,7 @@ func (w *write) add(o object) (object, error) {
 }
 
 // place makes sure that the object is of the namespace that the request names.
-func (w *write) place(o object) error {
+func (w *write) ensureNamespaceMatches(o object) error {
 	if o.GetNamespace() == "" {
 		o.SetNamespace(w.namespace)
 	}
@@ -102,9 +103,9 @@ func (w *write) place(o object) error {
 }
 
 // freeName makes a name that nothing has yet, if one of as many as an API server tries is free.
-func (w *write) freeName(beginning string) (name string) {
+func (w *write) generateUnusedName(prefix string) (name string) {
 	for range 8 {
-		name = generatedName(beginning)
+		name = generateName(prefix)
 		if _, exists := w.kind.store.Get(w.namespace, name); !exists {
 			break
 		}
@@ -113,56 +114,56 @@ func (w *write) freeName(beginning string) (name string) {
 }
 
 // generatedName makes a name of a beginning, no longer than a label may be.
-func generatedName(beginning string) string {
-	const longest, random = 63, 5
-	return beginning[:min(len(beginning), longest-random)] + rand.String(random)
+func generateName(prefix string) string {
+	const maxLength, suffixLength = 63, 5
+	return prefix[:min(len(prefix), maxLength-suffixLength)] + rand.String(suffixLength)
 }
 
 // update stores what change makes of an object. change owns what it is given, and keeps managedFields.
-func (w *write) update(change func(was object) (object, error)) (object, error) {
-	was, err := w.read()
+func (w *write) update(change func(old object) (object, error)) (object, error) {
+	old, err := w.read()
 	if err != nil {
 		return nil, err
 	}
-	next, err := change(was.DeepCopyObject().(object))
+	next, err := change(old.DeepCopyObject().(object))
 	if err != nil {
 		return nil, err
 	}
-	if err := w.fits(was, next); err != nil {
+	if err := w.checkUpdate(old, next); err != nil {
 		return nil, err
 	}
-	next.SetResourceVersion(was.GetResourceVersion())
-	next.SetUID(was.GetUID())
-	next.SetCreationTimestamp(was.GetCreationTimestamp())
-	next.SetGeneration(was.GetGeneration())
-	next.SetDeletionTimestamp(was.GetDeletionTimestamp())
-	next.SetDeletionGracePeriodSeconds(was.GetDeletionGracePeriodSeconds())
-	w.kind.keep(was, next, w.subresource)
-	if w.kind.counted(was) && !sameWish(was, next, w.kind.has("status")) {
-		next.SetGeneration(was.GetGeneration() + 1)
+	next.SetResourceVersion(old.GetResourceVersion())
+	next.SetUID(old.GetUID())
+	next.SetCreationTimestamp(old.GetCreationTimestamp())
+	next.SetGeneration(old.GetGeneration())
+	next.SetDeletionTimestamp(old.GetDeletionTimestamp())
+	next.SetDeletionGracePeriodSeconds(old.GetDeletionGracePeriodSeconds())
+	w.kind.restoreProtectedFields(old, next, w.subresource)
+	if w.kind.isGenerationTracked(old) && !isSameSpec(old, next, w.kind.hasSubresource("status")) {
+		next.SetGeneration(old.GetGeneration() + 1)
 	}
-	w.cluster.renew(w.kind, was, next)
-	if err := w.kind.validate(next, was); err != nil {
+	w.cluster.prepareForUpdate(w.kind, old, next)
+	if err := w.kind.validate(next, old); err != nil {
 		return nil, err
 	}
-	keepTimes(was, next)
-	if string(marshal(was)) == string(marshal(next)) {
-		return was, nil
+	restoreManagedFieldTimes(old, next)
+	if string(mustMarshal(old)) == string(mustMarshal(next)) {
+		return old, nil
 	}
-	if released(was, next) {
-		w.drop(next)
+	if isFinalized(old, next) {
+		w.remove(next)
 		return next, nil
 	}
-	if next.GetGeneration() != was.GetGeneration() {
+	if next.GetGeneration() != old.GetGeneration() {
 		w.warnings = warningsOf(next)
 	}
-	w.store(was, next)
+	w.store(old, next)
 	return next, nil
 }
 
 // fits tells whether what is to be written is a later state of what is there.
-func (w *write) fits(was, next object) error {
-	if err := w.place(next); err != nil {
+func (w *write) checkUpdate(old, next object) error {
+	if err := w.ensureNamespaceMatches(next); err != nil {
 		return err
 	}
 	if next.GetName() != w.name {
@@ -170,18 +171,19 @@ func (w *write) fits(was, next object) error {
 			fmt.Sprintf("the name of the object (%s) does not match the name on the URL (%s)", next.GetName(), w.name),
 		)
 	}
-	if uid := next.GetUID(); uid != "" && uid != was.GetUID() {
+	if uid := next.GetUID(); uid != "" && uid != old.GetUID() {
 		return apierrors.NewConflict(w.kind.groupResource(), w.name, fmt.Errorf(
 			"StorageError: invalid object, Code: 4, Key: /registry/%s/%s/%s, ResourceVersion: 0, AdditionalErrorMsg: "+
 				"Precondition failed: UID in precondition: %s, UID in object meta: %s",
-			w.kind.Plural, w.namespace, w.name, uid, was.GetUID(),
+			w.kind.Plural, w.namespace, w.name, uid, old.GetUID(),
 		))
 	}
-	if version := next.GetResourceVersion(); version != "" && version != was.GetResourceVersion() {
+	if version := next.GetResourceVersion(); version != "" && version != old.GetResourceVersion() {
 		return apierrors.NewConflict(w.kind.groupResource(), w.name, errModified)
 	}
-	if next.GetResourceVersion() == "" && !w.kind.typed() && w.subresource == "" {
-		return invalid(w.kind.groupResource(), w.name, "metadata.resourceVersion", 0, "must be specified for an update")
+	if next.GetResourceVersion() == "" && !w.kind.isTyped() && w.subresource == "" {
+		return invalidFieldError(w.kind.groupResource(), w.name, "metadata.resourceVersion", 0,
+			"must be specified for an update")
 	}
 	return nil
 }
@@ -192,20 +194,21 @@ var errModified = errors.New(
 
 // replace is an update by a whole object.
 func (w *write) replace(o object) (object, error) {
-	return w.update(func(was object) (object, error) {
-		return w.kind.manager(w.version, w.subresource).UpdateNoErrors(was, o, w.manager).(object), nil
+	return w.update(func(old object) (object, error) {
+		return w.kind.fieldManager(w.version, w.subresource).UpdateNoErrors(old, o, w.manager).(object), nil
 	})
 }
 
 // released tells that nothing holds an object any more that is to be deleted: its last finalizer has gone.
-func released(was, next object) bool {
-	if next.GetDeletionTimestamp() == nil || len(next.GetFinalizers()) > 0 || graceOf(next) > 0 || holdsContent(next) {
+func isFinalized(old, next object) bool {
+	if next.GetDeletionTimestamp() == nil || len(next.GetFinalizers()) > 0 || deletionGracePeriod(next) > 0 ||
+		hasNamespaceFinalizers(next) {
 		return false
 	}
-	return len(was.GetFinalizers()) > 0 || holdsContent(was)
+	return len(old.GetFinalizers()) > 0 || hasNamespaceFinalizers(old)
 }
 
-func graceOf(o object) int64 {
+func deletionGracePeriod(o object) int64 {
 	if seconds := o.GetDeletionGracePeriodSeconds(); seconds != nil {
 		return *seconds
 	}
@@ -213,12 +216,12 @@ func graceOf(o object) int64 {
 }
 
 // drop removes an object.
-func (w *write) drop(last object) {
-	if w.dry {
+func (w *write) remove(last object) {
+	if w.dryRun {
 		return
 	}
 	if _, ok := w.kind.store.Remove(last.GetNamespace(), last.GetName()); ok {
-		w.cluster.noticed(w.kind, last, nil)
+		w.cluster.afterWrite(w.kind, last, nil)
 	}
 }
 
@@ -230,8 +233,8 @@ func statusError(code int, reason metav1.StatusReason, message string) *apierror
 }
 
 // unsupportedMedia is said of a patch of a type that the kind does not take.
-func (k *kind) unsupportedMedia() error {
-	if k.typed() {
+func (k *kind) unsupportedMediaTypeError() error {
+	if k.isTyped() {
 		err := statusError(http.StatusUnsupportedMediaType, metav1.StatusReasonUnsupportedMediaType,
 			"415: Unsupported Media Type")
 		err.ErrStatus.Details = &metav1.StatusDetails{}

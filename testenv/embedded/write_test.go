@@ -17,24 +17,24 @@ import (
 )
 
 // connect returns a client whose connections end with the test.
-func connect(t *testing.T, config *rest.Config) *kubernetes.Clientset {
+func newClientset(t *testing.T, config *rest.Config) *kubernetes.Clientset {
 	t.Helper()
 	config = rest.CopyConfig(config)
 	config.Dial = (&net.Dialer{}).DialContext // or client-go shares connections between those that trust the same
 	config.QPS = -1
-	web, err := rest.HTTPClientFor(config)
+	httpClient, err := rest.HTTPClientFor(config)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { utilnet.CloseIdleConnectionsFor(web.Transport) })
-	client, err := kubernetes.NewForConfigAndClient(config, web)
+	t.Cleanup(func() { utilnet.CloseIdleConnectionsFor(httpClient.Transport) })
+	client, err := kubernetes.NewForConfigAndClient(config, httpClient)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return client
 }
 
-func deployment(name string) *appsv1.Deployment {
+func newDeployment(name string) *appsv1.Deployment {
 	labels := map[string]string{"app": name}
 	return &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
@@ -51,30 +51,30 @@ func deployment(name string) *appsv1.Deployment {
 	}
 }
 
-func TestAGeneratedNameThatIsTakenIsMadeAgain(t *testing.T) {
-	client := connect(t, Start(t)).CoreV1().ConfigMaps("default")
+func TestCreate_RetriesGeneratedNameCollision(t *testing.T) {
+	client := newClientset(t, Start(t)).CoreV1().ConfigMaps("default")
 	names := map[string]bool{}
 	for range 3 {
 		rand.Seed(1) // the same first name each time
-		made, err := client.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "made-"}},
-			metav1.CreateOptions{})
+		created, err := client.Create(t.Context(),
+			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "made-"}}, metav1.CreateOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		names[made.Name] = true
+		names[created.Name] = true
 	}
 	if len(names) != 3 {
 		t.Errorf("three objects have the names %v", names)
 	}
 }
 
-func TestAWorkloadHasTheDefaultsThatViewsShow(t *testing.T) {
-	client := connect(t, Start(t)).AppsV1().Deployments("default")
-	made, err := client.Create(t.Context(), deployment("web"), metav1.CreateOptions{})
+func TestCreate_SetsWorkloadDefaults(t *testing.T) {
+	client := newClientset(t, Start(t)).AppsV1().Deployments("default")
+	created, err := client.Create(t.Context(), newDeployment("web"), metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	spec, container := made.Spec, made.Spec.Template.Spec.Containers[0]
+	spec, container := created.Spec, created.Spec.Template.Spec.Containers[0]
 	if *spec.Replicas != 1 || *spec.RevisionHistoryLimit != 10 || *spec.ProgressDeadlineSeconds != 600 ||
 		spec.Strategy.RollingUpdate.MaxSurge.String() != "25%" {
 		t.Errorf("the deployment: %+v", spec)
@@ -83,20 +83,20 @@ func TestAWorkloadHasTheDefaultsThatViewsShow(t *testing.T) {
 		container.Ports[0].Protocol != corev1.ProtocolTCP {
 		t.Errorf("its container: %+v", container)
 	}
-	if made.Generation != 1 || made.UID == "" || made.CreationTimestamp.IsZero() {
-		t.Errorf("its metadata: %+v", made.ObjectMeta)
+	if created.Generation != 1 || created.UID == "" || created.CreationTimestamp.IsZero() {
+		t.Errorf("its metadata: %+v", created.ObjectMeta)
 	}
 }
 
-func TestAWriteWithoutChangeMakesNoVersionAndAChangedWishMakesAGeneration(t *testing.T) {
-	client := connect(t, Start(t)).AppsV1().Deployments("default")
-	made, err := client.Create(t.Context(), deployment("web"), metav1.CreateOptions{})
+func TestUpdate_TracksVersionAndGeneration(t *testing.T) {
+	client := newClientset(t, Start(t)).AppsV1().Deployments("default")
+	created, err := client.Create(t.Context(), newDeployment("web"), metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	same, err := client.Update(t.Context(), made, metav1.UpdateOptions{})
-	if err != nil || same.ResourceVersion != made.ResourceVersion {
-		t.Errorf("no-op update: %v, version %s after %s", err, same.ResourceVersion, made.ResourceVersion)
+	same, err := client.Update(t.Context(), created, metav1.UpdateOptions{})
+	if err != nil || same.ResourceVersion != created.ResourceVersion {
+		t.Errorf("no-op update: %v, version %s after %s", err, same.ResourceVersion, created.ResourceVersion)
 	}
 	same.Status.Replicas = 7 // not by this way
 	replicas := int32(3)
@@ -106,18 +106,18 @@ func TestAWriteWithoutChangeMakesNoVersionAndAChangedWishMakesAGeneration(t *tes
 		t.Errorf("scaled: %v, generation %d, status %+v", err, next.Generation, next.Status)
 	}
 	next.Status.Replicas = 3
-	shown, err := client.UpdateStatus(t.Context(), next, metav1.UpdateOptions{})
-	if err != nil || shown.Generation != 2 || shown.Status.Replicas != 3 {
-		t.Errorf("with a status: %v, generation %d, status %+v", err, shown.Generation, shown.Status)
+	updated, err := client.UpdateStatus(t.Context(), next, metav1.UpdateOptions{})
+	if err != nil || updated.Generation != 2 || updated.Status.Replicas != 3 {
+		t.Errorf("with a status: %v, generation %d, status %+v", err, updated.Generation, updated.Status)
 	}
-	if _, err := client.Update(t.Context(), made, metav1.UpdateOptions{}); !apierrors.IsConflict(err) {
+	if _, err := client.Update(t.Context(), created, metav1.UpdateOptions{}); !apierrors.IsConflict(err) {
 		t.Errorf("update with a stale resource version: %v", err)
 	}
 }
 
-func TestMistakesAreRefusedInTheAPIServersWords(t *testing.T) {
-	client := connect(t, Start(t))
-	other := deployment("web")
+func TestValidation_UsesAPIServerMessages(t *testing.T) {
+	client := newClientset(t, Start(t))
+	other := newDeployment("web")
 	other.Spec.Template.Labels = map[string]string{"app": "other"}
 	_, err := client.AppsV1().Deployments("default").Create(t.Context(), other, metav1.CreateOptions{})
 	want := "Deployment.apps \"web\" is invalid: spec.template.metadata.labels: Invalid value: {\"app\":\"other\"}: `selector` does not match template `labels`"
@@ -140,7 +140,7 @@ func TestMistakesAreRefusedInTheAPIServersWords(t *testing.T) {
 	}
 	raw := []byte(`{"data":{"a":"b"},"dtaa":{}}`)
 	_, err = client.CoreV1().ConfigMaps("default").Patch(
-		t.Context(), authority, types.MergePatchType, raw, metav1.PatchOptions{
+		t.Context(), rootCAConfigMap, types.MergePatchType, raw, metav1.PatchOptions{
 			FieldValidation: metav1.FieldValidationStrict,
 		},
 	)
@@ -149,21 +149,22 @@ func TestMistakesAreRefusedInTheAPIServersWords(t *testing.T) {
 	}
 }
 
-func TestADryRunWritesNothing(t *testing.T) {
-	client := connect(t, Start(t)).AppsV1().Deployments("default")
-	made, err := client.Create(t.Context(), deployment("web"), metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
-	if err != nil || *made.Spec.Replicas != 1 {
-		t.Fatal(made, err)
+func TestDryRun_WritesNothing(t *testing.T) {
+	client := newClientset(t, Start(t)).AppsV1().Deployments("default")
+	created, err := client.Create(t.Context(), newDeployment("web"),
+		metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	if err != nil || *created.Spec.Replicas != 1 {
+		t.Fatal(created, err)
 	}
 	if _, err := client.Get(t.Context(), "web", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
 		t.Errorf("after a dry run: %v", err)
 	}
 }
 
-func TestAWrongTokenIsRefused(t *testing.T) {
+func TestAuthentication_RejectsWrongToken(t *testing.T) {
 	config := Start(t)
 	config.BearerToken = "guessed"
-	if _, err := connect(t, config).CoreV1().Namespaces().List(
+	if _, err := newClientset(t, config).CoreV1().Namespaces().List(
 		t.Context(), metav1.ListOptions{},
 	); !apierrors.IsUnauthorized(err) {
 		t.Errorf("a guessed token: %v", err)
