@@ -15,30 +15,30 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/typed"
 )
 
-// Cluster is an API server with its objects.
+// Cluster is an in-memory API server.
 type Cluster struct {
 	identity *identity
 	store    *fakekube.Cluster
 	kinds    kindRegistry
-	// Kinds that are looked into for others.
+	// Kinds that the server itself reads or writes.
 	namespaces, services, serviceAccounts, configMaps *kind
-	// scales is what subresources named scale show; there are no such objects.
+	// scales is the kind of the scale subresource. It has no stored objects.
 	scales *kind
 
-	// mu is held by whoever writes: there is one write at a time, and nobody waits for anything under it.
+	// mu serializes all writes. Code that holds it must not block.
 	mu sync.Mutex
-	// owned says whose dependents are whose.
+	// ownerGraph tracks owner references for garbage collection.
 	ownerGraph ownerGraph
-	// leaving are the namespaces that are to be emptied.
+	// terminatingNamespaces holds the namespaces whose content must be deleted.
 	terminatingNamespaces sets.Set[string]
-	// address and ports are what services were given last.
+	// lastClusterIP and nodePortCount track the cluster IPs and node ports allocated to Services.
 	lastClusterIP netip.Addr
 	nodePortCount int32
-	// due is filled when there is something to tidy up.
+	// cleanupNeeded notifies the cleanup loop of pending work.
 	cleanupNeeded chan struct{}
 }
 
-// kinds are those that are served, by group and plural.
+// kindRegistry holds the served kinds, keyed by group and plural name.
 type kindRegistry struct {
 	mu         sync.RWMutex
 	byResource map[[2]string]*kind
@@ -62,7 +62,7 @@ func (k *kindRegistry) remove(group, plural string) {
 	delete(k.byResource, [2]string{group, plural})
 }
 
-// all returns the kinds that have objects, in a fixed order.
+// listable returns the kinds that have stored objects, in a stable order.
 func (k *kindRegistry) listable() []*kind {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
@@ -76,7 +76,8 @@ func (k *kindRegistry) listable() []*kind {
 	return list
 }
 
-// New makes a cluster with what each one has from the start. It is served by Run; kubeconfigs say the address.
+// New returns a cluster with the default namespaces and objects. address is the server address for kubeconfig files.
+// Call Run to serve the cluster.
 func New(address string) (*Cluster, error) {
 	id, err := newIdentity(address)
 	if err != nil {
@@ -113,7 +114,8 @@ func New(address string) (*Cluster, error) {
 	return c, nil
 }
 
-// noticed keeps up with a write: next took the place of was; nil: there is or was nothing.
+// afterWrite updates derived state after next has replaced old. old is nil after a create, and next is nil after a
+// delete.
 func (c *Cluster) afterWrite(k *kind, old, next object) {
 	c.ownerGraph.recordWrite(k, old, next)
 	switch {
@@ -136,12 +138,12 @@ func (c *Cluster) afterWrite(k *kind, old, next object) {
 func (c *Cluster) triggerCleanup() {
 	select {
 	case c.cleanupNeeded <- struct{}{}:
-	default: // it is known already
+	default: // A cleanup is already pending.
 	}
 }
 
-// clientTypes are what client-go knows of k8s.io/api's types. It takes a while to read them: this is done when the
-// first object is written.
+// lazyTypeConverter is client-go's type converter for the types in k8s.io/api. The converter is slow to load, so it is
+// loaded on the first write.
 type lazyTypeConverter struct{}
 
 var loadTypeConverter = sync.OnceValue(func() managedfields.TypeConverter {

@@ -18,17 +18,17 @@ import (
 
 func toLower(text string) string { return strings.ToLower(text) }
 
-// plain is a value as JSON has it, of its own.
+// toJSONValue returns a deep copy of value that consists of generic JSON types.
 func toJSONValue(value any) any {
 	var copied any
 	_ = json.Unmarshal(mustMarshal(value), &copied)
 	if number, ok := copied.(float64); ok && number == float64(int64(number)) {
-		return int64(number) // as objects that are read have it
+		return int64(number) // as in decoded objects
 	}
 	return copied
 }
 
-// wordCustom says what is wrong with a custom resource as the API server does.
+// toFieldError converts a schema validation error to the field error that the real API server returns.
 func toFieldError(err error) *field.Error {
 	var validationErr *openapi.Validation
 	if !errors.As(err, &validationErr) {
@@ -54,7 +54,7 @@ func toFieldError(err error) *field.Error {
 	return field.Invalid(path, value, err.Error())
 }
 
-// resource is what the cluster serves of a definition; false: nothing.
+// resource returns the resource that d defines. It returns false if no version is served.
 func (d *definition) resource() (fakekube.Resource, bool) {
 	r := fakekube.Resource{
 		Group: d.Group, Kind: d.Names.Kind, Plural: d.Names.Plural, Singular: d.Names.Singular,
@@ -86,7 +86,7 @@ func (d *definition) resource() (fakekube.Resource, bool) {
 	return r, r.Version != ""
 }
 
-// define serves the kind of a definition that was written, or no more that of one that has gone (next is nil).
+// syncDefinition starts or continues serving the kind of a written CRD. If next is nil, it stops serving the kind.
 func (c *Cluster) syncDefinition(old, next object) {
 	crd := next
 	if crd == nil {
@@ -94,7 +94,7 @@ func (c *Cluster) syncDefinition(old, next object) {
 	}
 	d, err := parseDefinition(crd)
 	if err != nil {
-		return // it was validated before
+		return // The definition was already validated.
 	}
 	r, served := d.resource()
 	if next == nil || !served {
@@ -114,7 +114,7 @@ func (c *Cluster) syncDefinition(old, next object) {
 	})
 }
 
-// customTable is what a definition wants people to see.
+// newCustomTable returns the table for the additional printer columns of a CRD.
 func newCustomTable(columns []printerColumn) *fakekube.Table {
 	definitions := []metav1.TableColumnDefinition{{Name: "Name", Type: "string", Format: "name"}}
 	paths := []*jsonpath.JSONPath{}
@@ -124,7 +124,7 @@ func newCustomTable(columns []printerColumn) *fakekube.Table {
 	for _, column := range columns {
 		path := jsonpath.New(column.Name).AllowMissingKeys(true)
 		if path.Parse("{"+column.JSONPath+"}") != nil {
-			continue // validated by nobody, shown by nobody
+			continue // Column paths are not validated, so skip invalid ones.
 		}
 		paths = append(paths, path)
 		definitions = append(

@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// setDefaults fills in what an object does not say, as the API server does when it reads one.
+// setDefaults fills in the unset fields of o, as the API server does when it decodes an object.
 func setDefaults(o object) {
 	if value := reflect.ValueOf(o); value.Elem().Type().PkgPath() != unstructuredPackage {
 		walkStructs(value, setStructDefaults)
@@ -25,7 +25,7 @@ func setDefaults(o object) {
 
 const unstructuredPackage = "k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-// eachPart calls do with a pointer to each structure that k8s.io/api defines in a value, the inner ones first.
+// walkStructs calls visit with a pointer to each k8s.io/api struct in value, innermost first.
 func walkStructs(value reflect.Value, visit func(part any)) {
 	switch value.Kind() {
 	case reflect.Pointer:
@@ -52,7 +52,7 @@ func walkStructs(value reflect.Value, visit func(part any)) {
 	}
 }
 
-// set gives a field that says nothing a value.
+// setIfZero sets field to value if field has the zero value.
 func setIfZero[T comparable](field *T, value T) {
 	var zero T
 	if *field == zero {

@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// readable is the mode of files in volumes that do not say it.
+// defaultFileMode is the default mode of files in volumes.
 const defaultFileMode int32 = 0o644
 
 func setPodStructDefaults(part any) {
@@ -70,7 +70,7 @@ func setPodSpecDefaults(spec *corev1.PodSpec) {
 	}
 }
 
-// defaultPod has what holds for pods, and not for templates of them.
+// setPodDefaults sets the defaults that apply to pods but not to pod templates.
 func setPodDefaults(pod *corev1.Pod) {
 	setIfNil(&pod.Spec.EnableServiceLinks, corev1.DefaultEnableServiceLinks)
 	for _, containers := range [][]corev1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
@@ -99,7 +99,7 @@ func setContainerDefaults(container *corev1.Container) {
 	}
 }
 
-// isLatest tells whether an image's reference says the tag latest, or neither tag nor digest.
+// isLatest reports whether image has the tag "latest", or has neither a tag nor a digest.
 func isLatest(image string) bool {
 	if strings.Contains(image, "@") {
 		return false
@@ -109,8 +109,8 @@ func isLatest(image string) bool {
 	return !tagged || tag == "latest"
 }
 
-// admitPod does what admission does to a new pod: its service account, its priority, and how long it stays on a node
-// that is lost.
+// admitPod simulates admission of a new pod. It sets the service account, the priority, and the tolerations for unready
+// and unreachable nodes.
 func admitPod(pod *corev1.Pod) {
 	setIfZero(&pod.Spec.ServiceAccountName, "default")
 	pod.Spec.DeprecatedServiceAccount = pod.Spec.ServiceAccountName

@@ -14,10 +14,10 @@ import (
 	"k8s.io/kube-openapi/pkg/validation/validate"
 )
 
-// definitions is the plural of the kind that defines others.
+// crdPlural is the resource name of CustomResourceDefinitions.
 const crdPlural = "customresourcedefinitions"
 
-// definition is what a CustomResourceDefinition says that matters here.
+// definition is the part of a CustomResourceDefinition spec that this package uses.
 type definition struct {
 	Group string
 	Scope string
@@ -62,7 +62,7 @@ func (d *definition) version(name string) *definitionVersion {
 	return nil
 }
 
-// schema of a version; nil: anything goes.
+// schema returns the schema of a version. It returns nil if there is none, in which case any content is valid.
 func (d *definition) schema(version string) *spec.Schema {
 	if d == nil || d.version(version) == nil {
 		return nil
@@ -70,7 +70,7 @@ func (d *definition) schema(version string) *spec.Schema {
 	return d.version(version).Schema.OpenAPIV3Schema
 }
 
-// establish gives a definition its defaults and the status of one whose kind is served, which it is at once.
+// establishDefinition sets the defaults of a CRD and marks it as established, because its kind is served immediately.
 func establishDefinition(o *unstructured.Unstructured) {
 	names, _, _ := unstructured.NestedMap(o.Object, "spec", "names")
 	kind, _ := names["kind"].(string)
@@ -116,7 +116,8 @@ func establishDefinition(o *unstructured.Unstructured) {
 	o.Object["status"] = status
 }
 
-// prune removes fields that the schema does not have, sets its defaults, and says what it removed.
+// prune removes fields that are not in the schema and applies the schema's defaults. It returns an error for each
+// removed field.
 func (d *definition) prune(content map[string]any, version string) (unknown []error) {
 	root := d.schema(version)
 	if root == nil {
@@ -197,7 +198,7 @@ func fillDefaults(value any, schema *spec.Schema) {
 	}
 }
 
-// validateCustom checks a custom resource against its schema, with the library that the API server has for it.
+// validateCustom validates a custom resource against its schema, with the same library as the real API server.
 func (k *kind) validateCustom(o *unstructured.Unstructured) (errs field.ErrorList) {
 	schema := k.definition.schema(o.GroupVersionKind().Version)
 	if schema == nil {

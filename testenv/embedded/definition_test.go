@@ -18,7 +18,7 @@ const widgetCRD = `{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourc
 		"status":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}}},
 	{"name":"v1beta1","served":true,"storage":false,"schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}]}}`
 
-// talk makes a request of JSON and returns the answer's content.
+// doJSON sends a JSON request and returns the decoded response.
 func doJSON(t *testing.T, client *kubernetes.Clientset, verb, path, body string) (map[string]any, error) {
 	t.Helper()
 	request := client.RESTClient().Verb(verb).AbsPath(strings.Split(path, "?")[0])

@@ -12,8 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// delete removes an object, or marks it as to be deleted while something holds it: a grace period, finalizers, what
-// is in a namespace. gone tells which. The object returned is its last state.
+// delete removes an object, or marks it for deletion if a grace period, finalizers or namespace content block the
+// removal. It returns the last state of the object and reports whether the object was removed.
 func (w *write) delete(options *metav1.DeleteOptions) (o object, removed bool, err error) {
 	o, err = w.read()
 	if err != nil {
@@ -26,7 +26,7 @@ func (w *write) delete(options *metav1.DeleteOptions) (o object, removed bool, e
 	grace := gracePeriodForDelete(o, options)
 	if o.GetDeletionTimestamp() != nil && (grace >= deletionGracePeriod(o) && deletionGracePeriod(o) > 0 ||
 		hasNamespaceFinalizers(o)) {
-		return o, false, nil // that is under way already
+		return o, false, nil // The deletion is already in progress.
 	}
 	if o.GetDeletionTimestamp() == nil {
 		o.SetFinalizers(w.kind.finalizersForDelete(o, options))
@@ -48,7 +48,7 @@ func (w *write) delete(options *metav1.DeleteOptions) (o object, removed bool, e
 	return o, false, nil
 }
 
-// expected checks what the client says of the object that it means.
+// checkPreconditions returns a conflict error if o does not satisfy p.
 func (w *write) checkPreconditions(o object, p *metav1.Preconditions) error {
 	resource := schema.GroupResource{Group: w.kind.Group, Resource: w.kind.Kind}
 	switch {
@@ -63,7 +63,7 @@ func (w *write) checkPreconditions(o object, p *metav1.Preconditions) error {
 	return nil
 }
 
-// graceFor is how many seconds an object has to end. Only pods that run on a node have any.
+// gracePeriodForDelete returns the grace period in seconds. Only scheduled pods that have not terminated get one.
 func gracePeriodForDelete(o object, options *metav1.DeleteOptions) int64 {
 	pod, ok := o.(*corev1.Pod)
 	if !ok || pod.Spec.NodeName == "" || pod.Status.Phase == corev1.PodSucceeded ||
@@ -81,17 +81,17 @@ func gracePeriodForDelete(o object, options *metav1.DeleteOptions) int64 {
 	return 0
 }
 
-// holdsContent tells whether the object is a namespace that is not known to be empty.
+// hasNamespaceFinalizers reports whether o is a namespace whose content has not been confirmed as deleted.
 func hasNamespaceFinalizers(o object) bool {
 	namespace, ok := o.(*corev1.Namespace)
 	return ok && len(namespace.Spec.Finalizers) > 0
 }
 
-// finalizersFor adds to an object's finalizers what the garbage collector has to do before it goes.
+// finalizersForDelete returns the finalizers of o, with the garbage collector's finalizer for the propagation policy.
 func (k *kind) finalizersForDelete(o object, options *metav1.DeleteOptions) []string {
 	policy := metav1.DeletePropagationBackground
 	if k.Group == batchv1.GroupName || k.Plural == "replicationcontrollers" {
-		policy = metav1.DeletePropagationOrphan // for clients from before there was a policy
+		policy = metav1.DeletePropagationOrphan // the default for legacy clients
 	}
 	for _, finalizer := range o.GetFinalizers() {
 		switch finalizer {

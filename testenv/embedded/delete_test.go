@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// family makes a config map that owns another, which owns a third.
+// createOwnerChain creates three ConfigMaps, each of which owns the next.
 func createOwnerChain(t *testing.T, client *kubernetes.Clientset) typedcorev1.ConfigMapInterface {
 	t.Helper()
 	maps := client.CoreV1().ConfigMaps("default")

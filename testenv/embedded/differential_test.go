@@ -32,8 +32,8 @@ const (
 		"ports":[{"containerPort":80}],"env":[{"name":"A","value":"1"}],"readinessProbe":{"httpGet":{"port":80}}}],"volumes":[{"name":"v"}]}}}}`
 )
 
-// script is what both API servers are asked: a name, then requests as "VERB PATH TYPE BODY"; the type is missing
-// where there is no body.
+// script holds the requests that are sent to both API servers. Each step is a method, path, content type and body. The
+// content type is empty if there is no body.
 var script = []struct {
 	name  string
 	steps [][4]string
@@ -169,7 +169,7 @@ var script = []struct {
 	}},
 }
 
-// The embedded cluster answers to writes as the real API server does: the same script, the same answers.
+// The same script must produce the same responses from the embedded cluster and from a real API server.
 func TestWrites_MatchRealAPIServer(t *testing.T) {
 	plane := testenv.Kube(t)
 	file, err := os.ReadFile(plane.Kubeconfig)

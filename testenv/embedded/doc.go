@@ -1,19 +1,19 @@
-// Package embedded is an embedded cluster: a Kubernetes API server in this process that takes writes, for the demo
-// and for suites that need no full control plane. It stands on testenv/fakekube, which keeps objects and serves lists
-// and watches; here are the rules of writes.
+// Package embedded provides an in-process Kubernetes API server that accepts writes, for the demo and for suites that
+// do not need a full control plane. It builds on testenv/fakekube, which stores objects and serves lists and watches,
+// and adds the semantics of writes.
 //
-// What the API server gets from apimachinery comes from there as well: patches, managed fields and their conflicts,
-// validation of metadata, schemas of custom resources. Defaults and validations of built-in kinds are those that
-// people meet, in the API server's words. One client script runs on it and on a real API server, and the answers are
-// compared (testenv/fakekube).
+// Like the real API server, it uses apimachinery for patches, managed fields and their conflicts, metadata validation,
+// and custom resource schemas. For built-in kinds it implements the common defaults and validations, with the API
+// server's error messages. A differential test runs one script against this server and a real one, and compares the
+// responses.
 //
 // Invariants:
-//   - there is one write at a time, and what it leads to (an owner's dependents, a namespace's content) follows by
-//     itself;
-//   - an object that is written without change keeps its version;
-//   - everything is in memory and ends with the process.
+//   - Writes are serialized. Their consequences, such as the deletion of dependents or of namespace content, follow
+//     automatically.
+//   - A write that changes nothing keeps the resource version.
+//   - All state is in memory and is lost when the process exits.
 //
-// Whoever has a token of the cluster may do everything. There is no admission by webhooks and no quota. What
-// kube-controller-manager and kubelets do, garbage collection and namespaces apart, is left to testenv/controllers; a
-// pod's log is a few lines that say what it is.
+// Any valid token has full permissions. There are no admission webhooks and no quotas. Apart from garbage collection
+// and namespace deletion, the work of kube-controller-manager and kubelets is left to testenv/controllers. A pod's log
+// is a few lines that describe the pod.
 package embedded

@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// manager keeps managedFields for writes in a version of the kind, or of a subresource.
+// fieldManager returns the field manager for writes to a version and subresource of the kind.
 func (k *kind) fieldManager(version, subresource string) *managedfields.FieldManager {
 	key := [2]string{version, subresource}
 	if k.fieldManagers[key] == nil {
@@ -38,13 +38,13 @@ func (k *kind) newFieldManager(version, subresource string) *managedfields.Field
 		)
 	}
 	if err != nil {
-		panic(fmt.Sprintf("managed fields of %s: %v", gvk, err)) // only without a type converter
+		panic(fmt.Sprintf("managed fields of %s: %v", gvk, err)) // only if the type converter is nil
 	}
 	return m
 }
 
-// untouched are the fields that a write cannot change, so that nobody owns them by it: the status, or all but the
-// status.
+// resetFields returns the fields that a write cannot change and therefore cannot own: the status or, for the status
+// subresource, the other fields.
 func (k *kind) resetFields(version, subresource string) map[fieldpath.APIVersion]fieldpath.Filter {
 	var paths []fieldpath.Path
 	switch {
@@ -63,7 +63,7 @@ func (k *kind) resetFields(version, subresource string) map[fieldpath.APIVersion
 	}
 }
 
-// has tells whether the kind has a subresource.
+// hasSubresource reports whether the kind has the named subresource.
 func (k *kind) hasSubresource(subresource string) bool {
 	for _, s := range k.Subresources {
 		if s.Name == subresource {
@@ -73,8 +73,8 @@ func (k *kind) hasSubresource(subresource string) bool {
 	return false
 }
 
-// keepTimes takes back new times in managedFields if nothing else has changed, so that a write without effect makes
-// no new version.
+// restoreManagedFieldTimes restores the timestamps in managedFields if nothing else has changed, so that a no-op write
+// keeps the resource version.
 func restoreManagedFieldTimes(old, next object) {
 	before, after := old.GetManagedFields(), next.GetManagedFields()
 	if len(before) != len(after) {
@@ -96,7 +96,7 @@ func restoreManagedFieldTimes(old, next object) {
 	next.SetManagedFields(before)
 }
 
-// defaulter sets defaults for what an apply has merged.
+// defaulter sets defaults on the result of a server-side apply.
 type defaulter struct{ definition *definition }
 
 func (d defaulter) Default(o runtime.Object) {
@@ -111,7 +111,7 @@ func (d defaulter) Default(o runtime.Object) {
 	}
 }
 
-// untyped makes and converts custom resources, whose versions differ in name only.
+// unstructuredConverter creates and converts custom resources, whose versions differ only in name.
 type unstructuredConverter struct{}
 
 func (unstructuredConverter) New(gvk schema.GroupVersionKind) (runtime.Object, error) {

@@ -12,7 +12,7 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// owners are who owns a field, each as manager, operation and subresource.
+// fieldOwners returns the manager, operation and subresource of each owner of a field.
 func fieldOwners(t *testing.T, o metav1.Object, path ...any) (list []string) {
 	t.Helper()
 	for _, entry := range o.GetManagedFields() {

@@ -8,14 +8,14 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 )
 
-// place is where an object is.
+// objectRef identifies a stored object.
 type objectRef struct {
 	kind            *kind
 	namespace, name string
 }
 
-// owned says which objects there are, by uid, and which belong to which. suspects are those that may have lost their
-// owner, or may finish being deleted. The cluster's lock guards it.
+// ownerGraph indexes objects and their owner references by UID. dirty holds the objects that may have lost their owner
+// or whose deletion may be able to finish. Cluster.mu guards the graph.
 type ownerGraph struct {
 	refs       map[types.UID]objectRef
 	owners     map[types.UID][]types.UID
@@ -36,7 +36,7 @@ func (g *ownerGraph) recordWrite(k *kind, old, next object) {
 	if next == nil {
 		uid := old.GetUID()
 		g.dirty.Insert(g.dependents[uid].UnsortedList()...)
-		g.dirty.Insert(g.owners[uid]...) // one that is deleted in the foreground waits for this
+		g.dirty.Insert(g.owners[uid]...) // A foreground deletion may be waiting for this object.
 		g.setOwners(uid, nil)
 		delete(g.refs, uid)
 		delete(g.dependents, uid)
@@ -55,7 +55,7 @@ func (g *ownerGraph) recordWrite(k *kind, old, next object) {
 	}
 }
 
-// belongs changes whose dependent an object is.
+// setOwners replaces the owners of an object.
 func (g *ownerGraph) setOwners(uid types.UID, owners []types.UID) {
 	for _, owner := range g.owners[uid] {
 		if g.dependents[owner].Delete(uid); g.dependents[owner].Len() == 0 {
@@ -73,7 +73,7 @@ func (g *ownerGraph) setOwners(uid types.UID, owners []types.UID) {
 	}
 }
 
-// find returns an object and the write that can change it; nil: it has gone.
+// findByUID returns an object and a write that can change it. It returns nil if the object does not exist.
 func (c *Cluster) findByUID(uid types.UID) (object, *write) {
 	ref, known := c.ownerGraph.refs[uid]
 	if !known {
@@ -90,7 +90,7 @@ func (c *Cluster) findByUID(uid types.UID) (object, *write) {
 	return o, w
 }
 
-// collect does what a real cluster's garbage collector does with the suspects, until there are none left.
+// collectGarbage processes dirty objects like the Kubernetes garbage collector, until none remain.
 func (c *Cluster) collectGarbage() {
 	for c.ownerGraph.dirty.Len() > 0 {
 		dirty := c.ownerGraph.dirty
@@ -136,7 +136,7 @@ func (c *Cluster) collectObject(o object, w *write) {
 	}
 }
 
-// orphan lets dependents go, and then the object.
+// orphanDependents removes the references to o from its dependents, and then removes the orphan finalizer.
 func (c *Cluster) orphanDependents(o object, w *write) {
 	for _, uid := range sets.List(c.ownerGraph.dependents[o.GetUID()]) {
 		if dependent, dependentWrite := c.findByUID(uid); dependent != nil {
@@ -151,7 +151,8 @@ func (c *Cluster) orphanDependents(o object, w *write) {
 	w.removeFinalizer(metav1.FinalizerOrphanDependents)
 }
 
-// deleteDependents deletes what the object waits for, and then the object.
+// deleteDependents deletes the dependents of o, and removes the foreground finalizer once no dependent blocks the
+// deletion.
 func (c *Cluster) deleteDependents(o object, w *write) {
 	blocked := false
 	for _, uid := range sets.List(c.ownerGraph.dependents[o.GetUID()]) {
@@ -174,7 +175,7 @@ func (c *Cluster) deleteDependents(o object, w *write) {
 	}
 }
 
-// edit changes metadata. What others did to the object meanwhile cannot be: there is one write at a time.
+// editMetadata updates the metadata of the object. It cannot conflict, because writes are serialized.
 func (w *write) editMetadata(change func(o object)) {
 	_, _ = w.update(func(old object) (object, error) {
 		next := old.DeepCopyObject().(object)
@@ -191,7 +192,7 @@ func (w *write) removeFinalizer(finalizer string) {
 	})
 }
 
-// end deletes the object.
+// deleteWithPolicy deletes the object and ignores errors.
 func (w *write) deleteWithPolicy(policy metav1.DeletionPropagation) {
 	_, _, _ = w.delete(&metav1.DeleteOptions{PropagationPolicy: &policy})
 }

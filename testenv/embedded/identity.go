@@ -21,12 +21,12 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 )
 
-// identity is how the cluster proves who it is, and knows who others are.
+// identity holds the credentials with which the cluster identifies itself and authenticates clients.
 type identity struct {
 	address     string
 	caPEM       []byte
 	certificate tls.Certificate
-	// token of the administrator, and the key that signs those of service accounts.
+	// adminToken is the administrator's bearer token. signingKey signs service account tokens.
 	adminToken string
 	signingKey *ecdsa.PrivateKey
 }
@@ -82,7 +82,7 @@ func newIdentity(address string) (*identity, error) {
 	return id, nil
 }
 
-// kubeconfig is a file of the administrator.
+// kubeconfig returns a kubeconfig file for the administrator.
 func (id *identity) kubeconfig() ([]byte, error) {
 	return clientcmd.Write(api.Config{
 		Clusters: map[string]*api.Cluster{
@@ -94,7 +94,7 @@ func (id *identity) kubeconfig() ([]byte, error) {
 	})
 }
 
-// claims are what a service account's token says, as the real ones do.
+// tokenClaims holds the claims of a service account token, in the Kubernetes format.
 type tokenClaims struct {
 	jwt.Claims
 
@@ -109,7 +109,7 @@ type serviceAccountRef struct {
 	UID  string `json:"uid"`
 }
 
-// sign makes a token of a service account.
+// signToken issues a service account token.
 func (id *identity) signToken(namespace string, account serviceAccountRef, audiences []string,
 	expires time.Time) (string, error) {
 	signer, err := jose.NewSigner(
@@ -133,8 +133,8 @@ func serviceAccountUsername(namespace, name string) string {
 	return "system:serviceaccount:" + namespace + ":" + name
 }
 
-// user is who makes a request; false: nobody that the cluster knows. exists tells whether there still is a service
-// account.
+// authenticateRequest returns the user who sent r, and reports whether the request has a valid token. exists reports
+// whether a service account still exists.
 func (id *identity) authenticateRequest(r *http.Request, exists func(namespace string,
 	account serviceAccountRef) bool) (string, bool) {
 	token, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
@@ -144,7 +144,7 @@ func (id *identity) authenticateRequest(r *http.Request, exists func(namespace s
 	return id.authenticateToken(token, exists)
 }
 
-// owner is whom a token belongs to.
+// authenticateToken returns the user of token and reports whether the token is valid.
 func (id *identity) authenticateToken(token string, exists func(namespace string, account serviceAccountRef) bool) (
 	string, bool) {
 	if subtle.ConstantTimeCompare([]byte(token), []byte(id.adminToken)) == 1 {
@@ -164,7 +164,7 @@ func (id *identity) authenticateToken(token string, exists func(namespace string
 	return claims.Subject, exists(claims.Kubernetes.Namespace, claims.Kubernetes.ServiceAccount)
 }
 
-// keys are what others check service accounts' tokens with.
+// publicKeys returns the keys for verifying service account tokens.
 func (id *identity) publicKeys() jose.JSONWebKeySet {
 	return jose.JSONWebKeySet{
 		Keys: []jose.JSONWebKey{{Key: &id.signingKey.PublicKey, KeyID: keyID, Algorithm: string(jose.ES256),

@@ -19,19 +19,19 @@ import (
 	kjson "sigs.k8s.io/json"
 )
 
-// object is a Kubernetes object: one of k8s.io/api's types, or Unstructured.
+// object is a Kubernetes object: either a type from k8s.io/api or Unstructured.
 type object interface {
 	runtime.Object
 	metav1.Object
 }
 
-// kind is a kind that the cluster serves. The cluster's lock guards managers.
+// kind is a kind that the cluster serves. Cluster.mu guards fieldManagers.
 type kind struct {
 	fakekube.Resource
 	store *fakekube.Store
-	// definition of a custom resource; nil: the kind is built in.
+	// definition is the CRD of a custom resource, or nil for a built-in kind.
 	definition *definition
-	// types tell which fields managedFields are about; managers use them, one for each version and subresource.
+	// typeConverter provides the schema for managedFields. There is one field manager for each version and subresource.
 	typeConverter managedfields.TypeConverter
 	fieldManagers map[[2]string]*managedfields.FieldManager
 }
@@ -44,10 +44,10 @@ func (k *kind) gvk(version string) schema.GroupVersionKind {
 	return schema.GroupVersionKind{Group: k.Group, Version: version, Kind: k.Kind}
 }
 
-// typed tells whether k8s.io/api has a type for the kind.
+// isTyped reports whether k8s.io/api has a Go type for the kind.
 func (k *kind) isTyped() bool { return scheme.Scheme.Recognizes(k.gvk(k.Version)) }
 
-// make returns an empty object.
+// newObject returns an empty object of the given version.
 func (k *kind) newObject(version string) object {
 	gvk := k.gvk(version)
 	if !k.isTyped() {
@@ -57,7 +57,7 @@ func (k *kind) newObject(version string) object {
 	}
 	o, err := scheme.Scheme.New(gvk)
 	if err != nil {
-		panic(err) // the scheme has just recognised it
+		panic(err) // isTyped has just found the type in the scheme.
 	}
 	o.GetObjectKind().SetGroupVersionKind(gvk)
 	return o.(object)
@@ -67,8 +67,8 @@ var strictSerializer = serializer.NewSerializerWithOptions(
 	serializer.DefaultMetaFactory, scheme.Scheme, scheme.Scheme, serializer.SerializerOptions{Strict: true},
 )
 
-// decode reads what a client wrote: an object with its defaults. strict are fields that it has twice or should not
-// have; they are left out.
+// decode parses an object from a client and sets its defaults. strict has an error for each duplicate or unknown field;
+// those fields are dropped.
 func (k *kind) decode(raw []byte, version string) (o object, strict []error, err error) {
 	if k.isTyped() {
 		o, strict, err = k.decodeTyped(raw, version)
@@ -115,7 +115,7 @@ func (k *kind) decodeCustom(raw []byte, version string) (object, []error, error)
 	return o, append(strict, k.definition.prune(o.Object, version)...), nil
 }
 
-// undecodable and otherVersion word what clients see as the API server does.
+// decodeError and gvkMismatchError return the same messages as the real API server.
 func (k *kind) decodeError(found *schema.GroupVersionKind, raw []byte, err error) error {
 	if found != nil && found.Kind != "" {
 		return apierrors.NewBadRequest(
@@ -152,7 +152,7 @@ func (k *kind) gvkMismatchError(found, expected schema.GroupVersionKind) error {
 	)
 }
 
-// load reads what is stored.
+// load decodes a stored object as the given version.
 func (k *kind) load(stored fakekube.Stored, version string) object {
 	o := k.newObject(version)
 	into := any(o)
@@ -167,7 +167,7 @@ func (k *kind) load(stored fakekube.Stored, version string) object {
 	return o
 }
 
-// encode writes an object as it is stored: without saying what it is.
+// encode sets the resource version of o and returns its storage form, which has no apiVersion or kind.
 func encode(o object, version int64) []byte {
 	o.SetResourceVersion(strconv.FormatInt(version, 10))
 	var content any
@@ -185,7 +185,7 @@ func encode(o object, version int64) []byte {
 	return mustMarshal(content)
 }
 
-// marshal writes what is known to be writable.
+// mustMarshal returns content as JSON, and panics on error.
 func mustMarshal(content any) []byte {
 	raw, err := json.Marshal(content)
 	if err != nil {
@@ -194,7 +194,7 @@ func mustMarshal(content any) []byte {
 	return raw
 }
 
-// internalPackage is the word that the API server has for a group in its messages.
+// internalPackage returns the name that the API server's error messages use for group.
 func internalPackage(group string) string {
 	if group == "" {
 		return "core"

@@ -13,8 +13,8 @@ var (
 	subresourceVerbs = []string{"get", "patch", "update"}
 )
 
-// builtIn are the kinds that the cluster has from the start: those of a real API server's stable versions that do
-// something without a node, a network or a cloud, and those that manifests name all the same.
+// builtinResources returns the resources that a new cluster serves: the stable Kubernetes resources that work without a
+// node, network or cloud, and others that manifests commonly contain.
 func builtinResources() []fakekube.Resource {
 	list := []fakekube.Resource{
 		{
@@ -146,10 +146,10 @@ func builtinResources() []fakekube.Resource {
 	return list
 }
 
-// all is what kubectl get all shows.
+// categoryAll is the category that "kubectl get all" lists.
 var categoryAll = []string{"all"}
 
-// scaled are the built-in kinds that have a scale.
+// scalableResources lists the built-in resources that have a scale subresource.
 var scalableResources = []string{"deployments", "replicasets", "replicationcontrollers", "statefulsets"}
 
 func subresourcesOf(r *fakekube.Resource) []fakekube.Subresource {
@@ -194,7 +194,7 @@ var (
 	}
 )
 
-// hasStatus tells whether a built-in kind's status is written by itself.
+// hasStatus reports whether a built-in resource has a status subresource.
 func hasStatus(r *fakekube.Resource) bool {
 	switch r.Group {
 	case "apps":

@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
-// log answers with a few lines, since no container runs: when it started, and what it would serve.
+// handleLog responds with a few synthetic log lines, because no container actually runs.
 func (c *Cluster) handleLog(r *request) error {
 	w := &write{cluster: c, kind: r.kind, version: r.version, namespace: r.namespace, name: r.name}
 	o, err := w.read()
@@ -66,10 +66,10 @@ func (c *Cluster) handleLog(r *request) error {
 	return nil
 }
 
-// followed is how often a log that is followed looks whether its pod still is there.
+// followPollInterval is how often a followed log checks that its pod still exists.
 const followPollInterval = time.Second
 
-// untilGone waits as long as the pod is there and somebody listens.
+// waitForPodDeletion blocks until the pod is deleted or the client disconnects.
 func (c *Cluster) waitForPodDeletion(r *request, pod *corev1.Pod) {
 	ticker := time.NewTicker(followPollInterval)
 	defer ticker.Stop()
@@ -86,7 +86,7 @@ func (c *Cluster) waitForPodDeletion(r *request, pod *corev1.Pod) {
 	}
 }
 
-// containerOf finds the container that is asked for; a pod of one need not say it.
+// findContainer returns the named container. The name may be empty if the pod has only one container.
 func findContainer(pod *corev1.Pod, name string) (*corev1.Container, error) {
 	containers := slices.Concat(pod.Spec.Containers, pod.Spec.InitContainers)
 	names := make([]string, 0, len(containers))

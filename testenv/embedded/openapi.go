@@ -10,11 +10,11 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 )
 
-// dict is a part of an OpenAPI document, which nobody here reads.
+// jsonObject is a part of an OpenAPI document. This package only generates such documents, so they need no Go types.
 type jsonObject = map[string]any
 
-// describe answers with documents: OpenAPI, one for each group and version as version 3 has it, and what checks
-// service accounts' tokens. False: it is something else.
+// serveDocument serves the OpenAPI documents, and the OIDC documents for verifying service account tokens. It returns
+// false if the request is for another path.
 func (c *Cluster) serveDocument(w http.ResponseWriter, r *http.Request) bool {
 	var content any
 	switch path := strings.Trim(r.URL.Path, "/"); path {
@@ -50,7 +50,7 @@ func (c *Cluster) serveDocument(w http.ResponseWriter, r *http.Request) bool {
 	return true
 }
 
-// documents says where each group's and version's document is.
+// openAPIIndex returns the URL of the OpenAPI v3 document of each group version.
 func (c *Cluster) openAPIIndex() jsonObject {
 	list := jsonObject{}
 	for _, k := range c.kinds.listable() {
@@ -67,7 +67,7 @@ func (c *Cluster) openAPIIndex() jsonObject {
 
 func (k *kind) versions() []string { return append([]string{k.Version}, k.Versions...) }
 
-// document describes the kinds of a group's version; nil: there are none.
+// openAPIDocument returns the OpenAPI v3 document of gv, or nil if gv has no kinds.
 func (c *Cluster) openAPIDocument(gv schema.GroupVersion) any {
 	paths, schemas := jsonObject{}, schemaSet{}
 	for _, k := range c.kinds.listable() {
@@ -92,8 +92,8 @@ func (k *kind) gvkExtension(version string) jsonObject {
 	return jsonObject{"group": k.Group, "version": version, "kind": k.Kind}
 }
 
-// addPaths says which requests there are, as far as kubectl wants to know: which parameters a PATCH has, and which
-// patches it takes.
+// addPaths adds the operations of the kind in as much detail as kubectl needs: the parameters of PATCH and the
+// supported patch types.
 func (k *kind) addPaths(paths jsonObject, version string) {
 	path := "/apis/" + k.Group + "/" + version
 	if k.Group == "" {
@@ -152,7 +152,7 @@ func (k *kind) addSchema(dst schemaSet, version string) {
 	dst[modelName(k, version)] = model
 }
 
-// modelName is a schema's name: the group backwards, then version and kind.
+// modelName returns the name of a schema: the reversed group, the version and the kind.
 func modelName(k *kind, version string) string {
 	parts := strings.Split(k.Group, ".")
 	slices.Reverse(parts)

@@ -17,10 +17,10 @@ import (
 	"k8s.io/kubectl/pkg/util/qos"
 )
 
-// counted tells whether an object's generation counts the changes of what is wished for.
+// isGenerationTracked reports whether spec changes increment the generation of o.
 func (k *kind) isGenerationTracked(o object) bool { return o.GetGeneration() > 0 }
 
-// generations are the groups whose kinds all have a generation; of others, some have.
+// groupsWithGeneration lists the API groups whose kinds have a generation. hasGeneration handles the exceptions.
 var groupsWithGeneration = []string{
 	"apps", "batch", "policy", "networking.k8s.io", "apiextensions.k8s.io", "autoscaling", "discovery.k8s.io",
 	"scheduling.k8s.io", "admissionregistration.k8s.io",
@@ -33,7 +33,7 @@ func (k *kind) hasGeneration() bool {
 	return k.definition != nil || slices.Contains(groupsWithGeneration, k.Group) && k.Plural != "controllerrevisions"
 }
 
-// prepare gives a new object what only the cluster may say.
+// prepareForCreate sets the server-controlled fields of a new object.
 func (c *Cluster) prepareForCreate(k *kind, o object) {
 	if k.hasSubresource("status") {
 		setStatus(o, nil)
@@ -51,7 +51,7 @@ func (c *Cluster) prepareForCreate(k *kind, o object) {
 		if !slices.Contains(o.Spec.Finalizers, corev1.FinalizerKubernetes) {
 			o.Spec.Finalizers = append(o.Spec.Finalizers, corev1.FinalizerKubernetes)
 		}
-		setDefaults(o) // its label says its name, which may just have been generated
+		setDefaults(o) // The name label needs the name, which may have just been generated.
 	case *corev1.PersistentVolume:
 		o.Status.Phase = corev1.VolumePending
 	case *corev1.PersistentVolumeClaim:
@@ -69,7 +69,7 @@ func (c *Cluster) prepareForCreate(k *kind, o object) {
 	}
 }
 
-// renew gives a changed object what only the cluster may say.
+// prepareForUpdate sets the server-controlled fields of an updated object.
 func (c *Cluster) prepareForUpdate(k *kind, before, next object) {
 	switch next := next.(type) {
 	case *corev1.Service:
@@ -92,7 +92,8 @@ func (c *Cluster) prepareForUpdate(k *kind, before, next object) {
 	}
 }
 
-// keep takes over from the state before what a write to a subresource, or to all but the status, must not change.
+// restoreProtectedFields copies from old to next the fields that a write to this subresource, or to the main resource,
+// must not change.
 func (k *kind) restoreProtectedFields(old, next object, subresource string) {
 	switch {
 	case subresource == "status":
@@ -122,7 +123,7 @@ func replaceContent(o, src object) {
 	reflect.ValueOf(o).Elem().Set(reflect.ValueOf(src).Elem())
 }
 
-// statusOf returns an object's status, for setStatus; nil: it has none.
+// statusOf returns the status of o for use with setStatus, or nil if o has none.
 func statusOf(o object) any {
 	if custom, ok := o.(*unstructured.Unstructured); ok {
 		return custom.Object["status"]
@@ -133,7 +134,7 @@ func statusOf(o object) any {
 	return nil
 }
 
-// setStatus sets an object's status; nil empties it.
+// setStatus sets the status of o. A nil status clears it.
 func setStatus(o object, status any) {
 	if custom, ok := o.(*unstructured.Unstructured); ok {
 		if custom.Object["status"] = status; status == nil {
@@ -151,7 +152,7 @@ func setStatus(o object, status any) {
 	}
 }
 
-// sameWish tells that two states differ at most in metadata and status.
+// isSameSpec reports whether a and b are equal apart from their metadata and, if ignoreStatus is set, their status.
 func isSameSpec(a, b object, ignoreStatus bool) bool {
 	a, b = a.DeepCopyObject().(object), b.DeepCopyObject().(object)
 	for _, o := range []object{a, b} {
@@ -167,7 +168,7 @@ func isSameSpec(a, b object, ignoreStatus bool) bool {
 	return equality.Semantic.DeepEqual(a, b)
 }
 
-// admit tells whether a namespace takes new objects.
+// checkNamespaceActive returns an error if the namespace does not exist or is terminating.
 func (c *Cluster) checkNamespaceActive(k *kind, namespace string) error {
 	if namespace == "" {
 		return nil
@@ -189,12 +190,12 @@ func (c *Cluster) checkNamespaceActive(k *kind, namespace string) error {
 	return err
 }
 
-// firstAddress and firstPort begin what services get.
+// Services get cluster IPs and node ports above clusterIPBase and nodePortBase.
 var clusterIPBase = netip.AddrFrom4([4]byte{10, 96, 0, 10})
 
 const nodePortBase = 30000
 
-// addresses gives a service its cluster IP and its node ports, if it has any and does not say them.
+// allocateAddresses assigns the cluster IP and node ports that a Service needs and does not specify.
 func (c *Cluster) allocateAddresses(s *corev1.Service) {
 	single, ipv4 := corev1.IPFamilyPolicySingleStack, []corev1.IPFamily{corev1.IPv4Protocol}
 	if s.Spec.Type == corev1.ServiceTypeExternalName {
@@ -236,7 +237,8 @@ func (c *Cluster) allocateClusterIP() string {
 	}
 }
 
-// selectPods gives a job its selector: the job's pods are those that have its uid.
+// generateJobSelector labels the pod template with the job's UID and selects that label, unless the job has a manual
+// selector.
 func generateJobSelector(job *batchv1.Job) {
 	if job.Spec.ManualSelector != nil && *job.Spec.ManualSelector {
 		return

@@ -22,18 +22,19 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// request is what is asked of a kind's objects, apart from lists, watches and reads of whole objects.
+// request is a parsed request for a resource. Lists, watches and gets of whole objects are delegated to fakekube.
 type request struct {
 	httpRequest                  *http.Request
 	response                     http.ResponseWriter
 	kind                         *kind
 	version                      string
 	namespace, name, subresource string
-	// validation says what becomes of fields that nobody knows: Ignore, Warn or Strict.
+	// fieldValidation determines how unknown fields are handled: Ignore, Warn or Strict.
 	fieldValidation string
 }
 
-// parse reads a path: /api/v1/… or /apis/GROUP/VERSION/…; nil: it is not about a kind that the cluster has.
+// parseRequest parses a path under /api/v1 or /apis/GROUP/VERSION. It returns nil if the cluster does not serve the
+// resource.
 func (c *Cluster) parseRequest(w http.ResponseWriter, r *http.Request) *request {
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
 	req, group := &request{httpRequest: r, response: w}, ""
@@ -62,7 +63,7 @@ func (c *Cluster) parseRequest(w http.ResponseWriter, r *http.Request) *request 
 	return req
 }
 
-// ServeHTTP implements http.Handler for whoever has a token of the cluster.
+// ServeHTTP implements http.Handler. All paths except the public ones require a valid token.
 func (c *Cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	user, authenticated := c.identity.authenticateRequest(r, c.hasServiceAccount)
 	if !authenticated && !isPublicPath(r.URL.Path) {
@@ -82,7 +83,7 @@ func (c *Cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// public are the paths that a real cluster shows to everyone.
+// isPublicPath reports whether a real cluster serves path without authentication.
 func isPublicPath(path string) bool {
 	return path == "/version" || path == "/healthz" || path == "/livez" || path == "/readyz"
 }
@@ -123,7 +124,7 @@ func (c *Cluster) dispatch(req *request, user string) error {
 	return apierrors.NewMethodNotSupported(req.kind.groupResource(), strings.ToLower(req.httpRequest.Method))
 }
 
-// reply answers with an object.
+// writeObject responds with o. If err is not nil, it returns err instead.
 func (r *request) writeObject(status int, o object, err error) error {
 	if err != nil {
 		return err
@@ -138,7 +139,7 @@ func (r *request) writeJSON(status int, content any) error {
 	return nil
 }
 
-// refuse answers with an error as Kubernetes says it.
+// writeError responds with err as a Kubernetes Status.
 func writeError(w http.ResponseWriter, err error) {
 	status, ok := err.(apierrors.APIStatus)
 	if !ok {
@@ -151,10 +152,10 @@ func writeError(w http.ResponseWriter, err error) {
 	_, _ = w.Write(append(mustMarshal(s), '\n'))
 }
 
-// maximumBody is how large an object may be that is written, as etcd's limit makes it.
+// maxBodyBytes is the maximum size of a written object. In a real cluster it follows from etcd's limit.
 const maxBodyBytes = 3 << 20
 
-// body reads what was sent, as JSON.
+// readBody returns the request body, converted to JSON.
 func (r *request) readBody() ([]byte, error) {
 	raw, err := io.ReadAll(io.LimitReader(r.httpRequest.Body, maxBodyBytes+1))
 	switch {
@@ -178,7 +179,7 @@ func (r *request) readBody() ([]byte, error) {
 	return raw, nil
 }
 
-// options reads the query into one of meta/v1's options and checks it.
+// parseOptions converts the query to a meta/v1 options struct and validates it.
 func parseOptions[T any](
 	r *request, into *T, convert func(*url.Values, *T, conversion.Scope) error, validate func(*T) field.ErrorList,
 ) error {
@@ -193,7 +194,8 @@ func parseOptions[T any](
 	return nil
 }
 
-// writes begins a write of the request. managed is the field manager that it names; "": the user agent's first word.
+// newWrite returns a write for the request. If manager is empty, the field manager is the product name in the
+// User-Agent header.
 func (r *request) newWrite(c *Cluster, manager string, dryRun []string) *write {
 	if manager == "" {
 		manager, _, _ = strings.Cut(r.httpRequest.UserAgent(), "/")
@@ -205,7 +207,8 @@ func (r *request) newWrite(c *Cluster, manager string, dryRun []string) *write {
 	}
 }
 
-// unknown answers to fields that an object has twice or should not have: with an error, a warning or nothing.
+// handleStrictErrors handles duplicate and unknown fields according to fieldValidation: it fails, warns or ignores
+// them.
 func (r *request) handleStrictErrors(strict []error) error {
 	if len(strict) == 0 {
 		return nil
@@ -228,7 +231,7 @@ func (r *request) warn(text string) {
 	}
 }
 
-// written answers with an object that was written.
+// writeResult responds with a written object and the warnings of the write.
 func (r *request) writeResult(w *write, status int, o object, err error) error {
 	if err == nil {
 		for _, text := range w.warnings {
@@ -238,7 +241,7 @@ func (r *request) writeResult(w *write, status int, o object, err error) error {
 	return r.writeObject(status, o, err)
 }
 
-// patchTypes are the bodies that a PATCH may have.
+// patchTypes lists the supported content types of a PATCH request.
 var patchTypes = []types.PatchType{
 	types.JSONPatchType, types.MergePatchType, types.StrategicMergePatchType, types.ApplyYAMLPatchType,
 }

@@ -14,13 +14,13 @@ import (
 	kjson "sigs.k8s.io/json"
 )
 
-// accountExists tells whether a service account is the one that a token was made for.
+// hasServiceAccount reports whether the service account that a token was issued for still exists with the same UID.
 func (c *Cluster) hasServiceAccount(namespace string, account serviceAccountRef) bool {
 	stored, ok := c.serviceAccounts.store.Get(namespace, account.Name)
 	return ok && stored.UID == account.UID
 }
 
-// review answers who somebody is and what they may do: whoever is known may do everything.
+// handleReview handles authentication and authorization reviews. Every authenticated user has full permissions.
 func (c *Cluster) handleReview(r *request, user string) error {
 	if r.httpRequest.Method != http.MethodPost {
 		return apierrors.NewMethodNotSupported(r.kind.groupResource(), r.httpRequest.Method)
@@ -66,7 +66,7 @@ func userInfo(name string) authenticationv1.UserInfo {
 	return authenticationv1.UserInfo{Username: name, Groups: groups}
 }
 
-// decodeInto reads the body of a subresource that is no kind of the cluster's.
+// decodeInto decodes the body of a subresource request whose type is not a served kind.
 func (r *request) decodeInto(o any) error {
 	raw, err := r.readBody()
 	if err != nil {
@@ -78,7 +78,7 @@ func (r *request) decodeInto(o any) error {
 	return nil
 }
 
-// token makes one for a service account.
+// handleTokenRequest issues a token for a service account.
 func (c *Cluster) handleTokenRequest(r *request) error {
 	const defaultExpirationSeconds = 3600
 	tokenRequest := &authenticationv1.TokenRequest{}
@@ -106,7 +106,7 @@ func (c *Cluster) handleTokenRequest(r *request) error {
 	return r.writeJSON(http.StatusCreated, tokenRequest)
 }
 
-// podAction binds a pod to a node, or evicts it.
+// handleBindOrEvict binds a pod to a node or evicts it.
 func (c *Cluster) handleBindOrEvict(r *request) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

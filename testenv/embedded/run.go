@@ -16,10 +16,10 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// Kubeconfig is a file with which everything may be done in the cluster.
+// Kubeconfig returns a kubeconfig file with full permissions in the cluster.
 func (c *Cluster) Kubeconfig() ([]byte, error) { return c.identity.kubeconfig() }
 
-// Run serves the cluster on a listener at its address until ctx ends.
+// Run serves the cluster until ctx is canceled. listener must be reachable at the address passed to New.
 func (c *Cluster) Run(ctx context.Context, listener net.Listener) error {
 	g, ctx := errgroup.WithContext(ctx)
 	server := &http.Server{
@@ -28,7 +28,7 @@ func (c *Cluster) Run(ctx context.Context, listener net.Listener) error {
 			Certificates: []tls.Certificate{c.identity.certificate}, MinVersion: tls.VersionTLS12,
 		},
 		ReadHeaderTimeout: 30 * time.Second,
-		ErrorLog:          log.New(io.Discard, "", 0), // clients that go away in the middle are what it is for
+		ErrorLog:          log.New(io.Discard, "", 0), // Clients are expected to disconnect mid-request.
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 	}
 	g.Go(func() error {
@@ -45,7 +45,7 @@ func (c *Cluster) Run(ctx context.Context, listener net.Listener) error {
 	return g.Wait()
 }
 
-// Start runs a cluster for a test and returns what its administrator connects with.
+// Start runs a cluster until the test ends, and returns the administrator's client configuration.
 func Start(t testing.TB) *rest.Config {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

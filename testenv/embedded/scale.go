@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v6/fieldpath"
 )
 
-// scalePaths say where an object keeps what a Scale shows, each as ".spec.replicas".
+// scalePaths holds the paths of the fields that a Scale exposes, such as ".spec.replicas".
 type scalePaths struct {
 	SpecReplicasPath, StatusReplicasPath, LabelSelectorPath string
 }
@@ -32,7 +32,7 @@ func (k *kind) scalePaths(version string) scalePaths {
 
 func splitPath(path string) []string { return strings.Split(strings.TrimPrefix(path, "."), ".") }
 
-// scaleOf shows an object as what can be scaled.
+// scaleOf returns the Scale subresource of o.
 func (k *kind) scaleOf(o object) (*autoscalingv1.Scale, error) {
 	content, err := runtime.DefaultUnstructuredConverter.ToUnstructured(o)
 	if err != nil {
@@ -57,7 +57,7 @@ func (k *kind) scaleOf(o object) (*autoscalingv1.Scale, error) {
 	return scale, nil
 }
 
-// selectorText writes a selector as text, whichever of its forms an object has it in.
+// formatSelector formats a selector that is a string, a LabelSelector or a map of labels.
 func formatSelector(selector any) string {
 	switch selector := selector.(type) {
 	case string:
@@ -75,7 +75,7 @@ func formatSelector(selector any) string {
 	return ""
 }
 
-// scale reads or writes how many replicas an object is to have.
+// handleScale reads or updates the desired replica count of an object.
 func (c *Cluster) handleScale(r *request) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,7 +100,8 @@ func (c *Cluster) handleScale(r *request) error {
 	return r.writeObject(http.StatusOK, scale, err)
 }
 
-// rescaled is an object with the replicas of the scale that was sent. The field belongs to whoever sent it.
+// applyScale returns old with the replica count from the request. The request's field manager becomes the owner of that
+// field.
 func (c *Cluster) applyScale(r *request, w *write, old object, body []byte) (object, error) {
 	before, err := r.kind.scaleOf(old)
 	if err != nil {

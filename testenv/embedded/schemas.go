@@ -10,20 +10,20 @@ import (
 	"k8s.io/kube-openapi/pkg/validation/spec"
 )
 
-// schemas are OpenAPI's schemas by name, made from the Go types of k8s.io/api: they say their names, their
-// documentation, and how their lists are merged.
+// schemaSet holds OpenAPI schemas by name. They are generated from the Go types in k8s.io/api, which provide model
+// names, documentation and list merge strategies.
 type schemaSet jsonObject
 
 var metadataType = reflect.TypeFor[metav1.ObjectMeta]()
 
-// schemaPlace is where a document has its schemas.
+// schemaRefPrefix is the prefix of schema references in an OpenAPI v3 document.
 const schemaRefPrefix = "#/components/schemas/"
 
 func schemaRef(name string) jsonObject {
 	return jsonObject{"allOf": []any{jsonObject{"$ref": schemaRefPrefix + name}}}
 }
 
-// add describes a structure and whatever it refers to, and returns its name.
+// add adds the schemas of a struct type and of all types that it references. It returns the schema name.
 func (s schemaSet) add(typ reflect.Type) string {
 	value := reflect.New(typ).Interface()
 	name := strings.ReplaceAll(typ.PkgPath(), "/", ".") + "." + typ.Name()
@@ -34,7 +34,7 @@ func (s schemaSet) add(typ reflect.Type) string {
 		return name
 	}
 	model := jsonObject{"type": "object"}
-	s[name] = model // before its fields, which may refer to it
+	s[name] = model // Register it first, because its fields may refer to it.
 	documentation := map[string]string{}
 	if documented, ok := value.(interface{ SwaggerDoc() map[string]string }); ok {
 		documentation = documented.SwaggerDoc()
@@ -86,7 +86,7 @@ func (s schemaSet) addFields(typ reflect.Type, documentation map[string]string, 
 	}
 }
 
-// value describes a field's type.
+// schemaOf returns the schema of a field's type.
 func (s schemaSet) schemaOf(typ reflect.Type) jsonObject {
 	if typ.Kind() == reflect.Pointer {
 		return s.schemaOf(typ.Elem())
@@ -116,7 +116,7 @@ func (s schemaSet) schemaOf(typ reflect.Type) jsonObject {
 	return jsonObject{}
 }
 
-// special describes types that are written otherwise than they look; nil: it is none.
+// specialSchemaOf returns the schema of a type with a custom JSON encoding, or nil for other types.
 func specialSchemaOf(typ reflect.Type) jsonObject {
 	switch value := reflect.New(typ).Elem().Interface().(type) {
 	case interface{ OpenAPIV3OneOfTypes() []string }:
@@ -145,7 +145,8 @@ func specialSchemaOf(typ reflect.Type) jsonObject {
 	return nil
 }
 
-// types tell which fields managedFields are about, for custom resources; without a schema, lists are whole fields.
+// newTypeConverter returns the type converter for the managedFields of a custom resource. Without a schema, lists are
+// atomic.
 func (d *definition) newTypeConverter() managedfields.TypeConverter {
 	all := schemaSet{}
 	for _, version := range d.Versions {
@@ -175,7 +176,7 @@ func (s schemaSet) newTypeConverter() managedfields.TypeConverter {
 	return converter
 }
 
-// scaleTypes are those of Scale, which client-go does not know.
+// newScaleTypeConverter returns a type converter for Scale, which client-go's converter does not cover.
 func newScaleTypeConverter() managedfields.TypeConverter {
 	all := schemaSet{}
 	(&kind{Resource: scaleResource}).addSchema(all, scaleResource.Version)

@@ -19,8 +19,8 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// speaker asks one API server and masks in its answers what differs between any two: uids, times, versions,
-// addresses, and what controllers have done meanwhile.
+// maskingClient sends requests to one API server. It masks the parts of the responses that always differ between
+// servers: UIDs, times, resource versions, addresses and changes by controllers.
 type maskingClient struct {
 	t         testing.TB
 	client    *http.Client
@@ -45,11 +45,11 @@ func newMaskingClient(t testing.TB, config *rest.Config) *maskingClient {
 	}
 }
 
-// ask makes a request and returns what was answered: status, warnings, content.
+// do sends a request and returns the status, warnings and masked body of the response.
 func (s *maskingClient) do(method, path, media, body string) string {
 	s.t.Helper()
 	replacer := strings.NewReplacer("NAMESPACE", s.namespace)
-	// Not the test's context: clean-up asks as well.
+	// Cleanup functions also send requests, so the test's context cannot be used.
 	request, err := http.NewRequestWithContext(
 		context.Background(), method, s.baseURL+replacer.Replace(path), strings.NewReader(replacer.Replace(body)),
 	)
@@ -85,7 +85,7 @@ func (s *maskingClient) do(method, path, media, body string) string {
 	)
 }
 
-// changing are uids, versions, times and addresses inside of texts.
+// volatilePattern matches UIDs, resource versions, times and addresses in text.
 var volatilePattern = regexp.MustCompile(
 	`[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|resourceVersion[\\":]+\d+|\d{4}-\d\d-\d\dT[\d:]+Z|10\.96\.\d+\.\d+`,
 )
@@ -111,7 +111,7 @@ func mask(value any) {
 			}
 		}
 		if value["kind"] == "Deployment" {
-			delete(value, "status") // its controller's
+			delete(value, "status") // written by the controller
 		}
 		delete(value, "deployment.kubernetes.io/revision")
 		if entries, ok := value["managedFields"].([]any); ok {
@@ -123,7 +123,7 @@ func mask(value any) {
 	}
 }
 
-// others are the entries of managedFields that the script made: controllers write as well.
+// scriptManagedFields returns the managedFields entries that the script created, without those of controllers.
 func scriptManagedFields(entries []any) []any {
 	list := []any{}
 	for _, entry := range entries {

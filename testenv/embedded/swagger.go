@@ -10,11 +10,11 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// swaggerMedia is the one form in which kubectl reads version 2.
+// swaggerMediaType is the only format in which kubectl reads OpenAPI v2.
 const swaggerMediaType = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
-// swagger answers with version 2 of OpenAPI: one document of all kinds, which kubectl reads when version 3 does not
-// have the kind of a manifest.
+// serveSwagger serves one OpenAPI v2 document for all kinds. kubectl reads it if the kind of a manifest is missing from
+// OpenAPI v3.
 func (c *Cluster) serveSwagger(w http.ResponseWriter) {
 	paths, all := jsonObject{}, schemaSet{}
 	for _, k := range c.kinds.listable() {
@@ -41,7 +41,7 @@ func (c *Cluster) serveSwagger(w http.ResponseWriter) {
 	_, _ = w.Write(raw)
 }
 
-// older says in version 2 what a part of a document of version 3 says, as far as that can be said.
+// toV2 converts a part of an OpenAPI v3 document to v2, and drops what v2 cannot express.
 func toV2(value any) any {
 	switch value := value.(type) {
 	case []any:

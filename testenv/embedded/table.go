@@ -16,7 +16,7 @@ import (
 	kjson "sigs.k8s.io/json"
 )
 
-// tables are the columns that kubectl shows people, by plural. Other kinds show name and age.
+// tables holds the columns that kubectl prints, keyed by resource. Other resources have only Name and Age.
 var tables = map[string]*fakekube.Table{
 	"deployments": newTable("Ready Up-to-date Available", func(o *appsv1.Deployment) []any {
 		return []any{formatRatio(o.Status.ReadyReplicas, o.Spec.Replicas), o.Status.UpdatedReplicas,
@@ -77,7 +77,8 @@ var tables = map[string]*fakekube.Table{
 	}),
 }
 
-// table makes the columns of a type: its name, what columns says, its age. An underscore stands for a space.
+// newTable returns a table with Name, the space-separated columns, and Age. An underscore in a column name becomes a
+// space.
 func newTable[T any](columns string, cells func(*T) []any) *fakekube.Table {
 	definitions := []metav1.TableColumnDefinition{{Name: "Name", Type: "string", Format: "name"}}
 	for _, name := range append(strings.Fields(columns), "Age") {

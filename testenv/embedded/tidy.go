@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 )
 
-// tidying does beside requests what writes have left to do.
+// runCleanup calls cleanUp after writes, until ctx is canceled.
 func (c *Cluster) runCleanup(ctx context.Context) error {
 	for {
 		select {
@@ -22,7 +22,7 @@ func (c *Cluster) runCleanup(ctx context.Context) error {
 	}
 }
 
-// tidy deletes dependents without owner, and namespaces that are to go with what is in them.
+// cleanUp deletes dependents whose owners no longer exist, and terminating namespaces with their content.
 func (c *Cluster) cleanUp() {
 	c.collectGarbage()
 	for _, namespace := range sets.List(c.terminatingNamespaces) {
@@ -31,7 +31,7 @@ func (c *Cluster) cleanUp() {
 	c.collectGarbage()
 }
 
-// empty deletes what is in a namespace, and the namespace when nothing is.
+// finalizeNamespace deletes the content of a namespace, and then the namespace once it is empty.
 func (c *Cluster) finalizeNamespace(namespace string) {
 	remaining := false
 	for _, k := range c.kinds.listable() {
@@ -48,7 +48,7 @@ func (c *Cluster) finalizeNamespace(namespace string) {
 		}
 	}
 	if remaining {
-		return // the end of what is left wakes the cluster again
+		return // Removing the remaining objects triggers another cleanup.
 	}
 	w := &write{cluster: c, kind: c.namespaces, version: "v1", name: namespace, manager: "kube-controller-manager"}
 	if o, err := w.read(); err == nil {
@@ -64,7 +64,7 @@ func backgroundPropagation() *metav1.DeletionPropagation {
 	return &policy
 }
 
-// begin makes what every cluster has.
+// bootstrap creates the default namespaces and the kubernetes Service.
 func (c *Cluster) bootstrap() {
 	for _, name := range []string{
 		metav1.NamespaceSystem, metav1.NamespacePublic, corev1.NamespaceNodeLease, metav1.NamespaceDefault,
@@ -79,10 +79,10 @@ func (c *Cluster) bootstrap() {
 	})
 }
 
-// authority is the config map with the cluster's certificate authority.
+// rootCAConfigMap is the name of the ConfigMap with the cluster's CA certificate.
 const rootCAConfigMap = "kube-root-ca.crt"
 
-// furnish makes what every namespace has, as far as it is not there.
+// ensureNamespaceDefaults creates the default service account and the root CA ConfigMap if they are missing.
 func (c *Cluster) ensureNamespaceDefaults(namespace string) {
 	if _, exists := c.serviceAccounts.store.Get(namespace, "default"); !exists {
 		c.mustCreate(c.serviceAccounts, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "default",
@@ -103,7 +103,7 @@ func (c *Cluster) ensureNamespaceDefaults(namespace string) {
 	})
 }
 
-// must creates an object of the cluster's own, which cannot fail.
+// mustCreate creates a system object, and panics on error.
 func (c *Cluster) mustCreate(k *kind, o object) {
 	o.GetObjectKind().SetGroupVersionKind(k.gvk(k.Version))
 	setDefaults(o)

@@ -16,14 +16,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// invalid is the error of one field.
+// invalidFieldError returns an Invalid error for a single field.
 func invalidFieldError(resource schema.GroupResource, name, path string, value any, detail string) error {
 	kind := schema.GroupKind{Group: resource.Group, Kind: resource.Resource}
 	return apierrors.NewInvalid(kind, name, field.ErrorList{field.Invalid(field.NewPath(path), value, detail)})
 }
 
-// validate refuses what people get wrong most, in the API server's words. was is the state before; nil: there was
-// none.
+// validate rejects the most common mistakes, with the API server's error messages. old is nil on create.
 func (k *kind) validate(o, old object) error {
 	metadata := field.NewPath("metadata")
 	errs := validation.ValidateObjectMetaAccessor(o, !k.ClusterScoped, k.nameValidator(), metadata)
@@ -100,7 +99,7 @@ func validateKeys[T any](data map[string]T, path *field.Path) (errs field.ErrorL
 	return errs
 }
 
-// validateWorkload checks what keeps pods running.
+// validateWorkload validates the replicas, selector and pod template of a long-running workload.
 func validateWorkload(
 	kindName string, replicas *int32, selector *metav1.LabelSelector, template *corev1.PodTemplateSpec,
 ) field.ErrorList {

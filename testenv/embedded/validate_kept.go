@@ -13,7 +13,7 @@ import (
 
 func labelSet(m map[string]string) labels.Set { return m }
 
-// validateKept refuses changes of what stays as it was when the object was created.
+// validateUpdate rejects changes to immutable fields.
 func validateUpdate(o, before object) field.ErrorList {
 	spec := field.NewPath("spec")
 	switch old := before.(type) {
@@ -86,7 +86,7 @@ func validateRoleRefUpdate(next, old rbacv1.RoleRef) field.ErrorList {
 	return nil
 }
 
-// validateSealed checks config maps and secrets that say that they are immutable.
+// validateImmutableData validates an update to a ConfigMap or Secret that is marked as immutable.
 func validateImmutableData(old, next *bool, dataUnchanged bool) (errs field.ErrorList) {
 	if old == nil || !*old {
 		return nil
@@ -119,7 +119,7 @@ func validatePodUpdate(next, old *corev1.PodSpec, spec *field.Path) field.ErrorL
 	}
 	normalized.ActiveDeadlineSeconds, normalized.Tolerations = old.ActiveDeadlineSeconds, old.Tolerations
 	if old.NodeName == "" {
-		normalized.NodeName = old.NodeName // a scheduler that does not bind
+		normalized.NodeName = old.NodeName // Allow a scheduler to set the node without a binding.
 	}
 	if !equality.Semantic.DeepEqual(normalized, old) {
 		return field.ErrorList{field.Forbidden(spec, podUpdateForbiddenMessage)}

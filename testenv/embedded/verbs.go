@@ -19,7 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// read decodes the object that was sent.
+// readObject decodes the object in the request body.
 func (r *request) readObject() (object, error) {
 	raw, err := r.readBody()
 	if err != nil {
@@ -116,7 +116,7 @@ func (c *Cluster) handlePatch(r *request) error {
 	return r.writeResult(w, http.StatusOK, o, err)
 }
 
-// patched is an object's JSON after a patch.
+// applyPatch returns the JSON of old with patch applied.
 func (k *kind) applyPatch(old object, patchType types.PatchType, patch []byte) ([]byte, error) {
 	raw := mustMarshal(old)
 	switch patchType {
@@ -145,7 +145,7 @@ func (k *kind) applyPatch(old object, patchType types.PatchType, patch []byte) (
 	return raw, nil
 }
 
-// apply is a server-side apply; it creates what is not there.
+// serverSideApply handles an apply patch. It creates the object if it does not exist.
 func (r *request) serverSideApply(w *write, body []byte, force bool) error {
 	applied := &unstructured.Unstructured{Object: map[string]any{}}
 	raw, err := yaml.YAMLToJSON(body)
@@ -228,7 +228,7 @@ func (c *Cluster) handleDelete(r *request) error {
 	})
 }
 
-// showsDeleted tells whether a delete is answered with the object that has gone.
+// shouldReturnDeletedObject reports whether the response to a delete is the object instead of a Status.
 func (k *kind) shouldReturnDeletedObject() bool {
 	switch k.Group {
 	case "":
@@ -244,7 +244,7 @@ func (k *kind) shouldReturnDeletedObject() bool {
 	return false
 }
 
-// deleteAll deletes the objects that the request selects.
+// handleDeleteCollection deletes the objects that match the request's selectors.
 func (c *Cluster) handleDeleteCollection(r *request, opts *metav1.DeleteOptions) error {
 	if !slices.Contains(r.kind.Verbs, "deletecollection") {
 		return apierrors.NewMethodNotSupported(r.kind.groupResource(), "delete")

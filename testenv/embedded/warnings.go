@@ -8,8 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// warningsOf are what the API server says of pods that it takes, and that may not do what is meant: variables that are
-// there twice.
+// warningsOf returns the API server's warnings for the pod spec in o. Only duplicate environment variables are
+// detected.
 func warningsOf(o object) (warnings []string) {
 	spec := field.NewPath("spec")
 	for _, path := range []struct {
@@ -29,7 +29,7 @@ func warningsOf(o object) (warnings []string) {
 	return warnings
 }
 
-// within follows fields into a structure; nil: it does not have them.
+// nestedField returns the struct field at the path fields, or nil if it does not exist.
 func nestedField(value reflect.Value, fields []string) any {
 	for _, name := range fields {
 		if value.Kind() != reflect.Struct {

@@ -12,22 +12,22 @@ import (
 	"k8s.io/apimachinery/pkg/util/uuid"
 )
 
-// write is one write of an object. It runs under the cluster's lock.
+// write is a single write to an object. The caller must hold Cluster.mu.
 type write struct {
 	cluster *Cluster
 	kind    *kind
-	// version of the kind's group in which the client speaks.
+	// version is the API version that the client uses.
 	version                      string
 	namespace, name, subresource string
-	// manager is whom the written fields belong to afterwards.
+	// manager is the field manager that owns the written fields.
 	manager string
-	// dry: everything happens but the write.
+	// dryRun performs every step except storing the result.
 	dryRun bool
-	// warnings are what the client is told of an object that is accepted.
+	// warnings are returned to the client if the write succeeds.
 	warnings []string
 }
 
-// read returns the object that the write is about.
+// read returns the current state of the object.
 func (w *write) read() (object, error) {
 	stored, ok := w.kind.store.Get(w.namespace, w.name)
 	if !ok {
@@ -36,7 +36,7 @@ func (w *write) read() (object, error) {
 	return w.kind.load(stored, w.version), nil
 }
 
-// store keeps the next state of an object, in place of what was there; nil: nothing.
+// store replaces old with next. old is nil for a new object.
 func (w *write) store(old, next object) {
 	if w.dryRun {
 		return
@@ -57,7 +57,7 @@ func (w *write) create(o object) (object, error) {
 		w.manager).(object))
 }
 
-// add stores a new object whose managedFields are known.
+// insert stores a new object whose managedFields are already set.
 func (w *write) insert(o object) (object, error) {
 	if err := w.ensureNamespaceMatches(o); err != nil {
 		return nil, err
@@ -89,7 +89,7 @@ func (w *write) insert(o object) (object, error) {
 	return o, nil
 }
 
-// place makes sure that the object is of the namespace that the request names.
+// ensureNamespaceMatches defaults the namespace of o to that of the request, and returns an error if they differ.
 func (w *write) ensureNamespaceMatches(o object) error {
 	if o.GetNamespace() == "" {
 		o.SetNamespace(w.namespace)
@@ -102,7 +102,8 @@ func (w *write) ensureNamespaceMatches(o object) error {
 	return nil
 }
 
-// freeName makes a name that nothing has yet, if one of as many as an API server tries is free.
+// generateUnusedName returns a generated name. It retries collisions as many times as the real API server, and then
+// returns the last candidate.
 func (w *write) generateUnusedName(prefix string) (name string) {
 	for range 8 {
 		name = generateName(prefix)
@@ -113,13 +114,13 @@ func (w *write) generateUnusedName(prefix string) (name string) {
 	return name
 }
 
-// generatedName makes a name of a beginning, no longer than a label may be.
+// generateName appends a random suffix to prefix. The result is no longer than a label value.
 func generateName(prefix string) string {
 	const maxLength, suffixLength = 63, 5
 	return prefix[:min(len(prefix), maxLength-suffixLength)] + rand.String(suffixLength)
 }
 
-// update stores what change makes of an object. change owns what it is given, and keeps managedFields.
+// update stores the result of change. change receives a copy that it may modify, and must update managedFields.
 func (w *write) update(change func(old object) (object, error)) (object, error) {
 	old, err := w.read()
 	if err != nil {
@@ -161,7 +162,8 @@ func (w *write) update(change func(old object) (object, error)) (object, error) 
 	return next, nil
 }
 
-// fits tells whether what is to be written is a later state of what is there.
+// checkUpdate returns an error unless the namespace, name, UID and resource version of next identify it as an update of
+// old.
 func (w *write) checkUpdate(old, next object) error {
 	if err := w.ensureNamespaceMatches(next); err != nil {
 		return err
@@ -192,14 +194,14 @@ var errModified = errors.New(
 	"the object has been modified; please apply your changes to the latest version and try again",
 )
 
-// replace is an update by a whole object.
+// replace updates the object with the complete content of o.
 func (w *write) replace(o object) (object, error) {
 	return w.update(func(old object) (object, error) {
 		return w.kind.fieldManager(w.version, w.subresource).UpdateNoErrors(old, o, w.manager).(object), nil
 	})
 }
 
-// released tells that nothing holds an object any more that is to be deleted: its last finalizer has gone.
+// isFinalized reports whether this update removes the last finalizer of an object that is being deleted.
 func isFinalized(old, next object) bool {
 	if next.GetDeletionTimestamp() == nil || len(next.GetFinalizers()) > 0 || deletionGracePeriod(next) > 0 ||
 		hasNamespaceFinalizers(next) {
@@ -215,7 +217,7 @@ func deletionGracePeriod(o object) int64 {
 	return 0
 }
 
-// drop removes an object.
+// remove deletes the object from the store.
 func (w *write) remove(last object) {
 	if w.dryRun {
 		return
@@ -225,14 +227,14 @@ func (w *write) remove(last object) {
 	}
 }
 
-// statusError is what a client is told that apimachinery has no function for.
+// statusError builds an API error for which apimachinery has no constructor.
 func statusError(code int, reason metav1.StatusReason, message string) *apierrors.StatusError {
 	return &apierrors.StatusError{
 		ErrStatus: metav1.Status{Status: metav1.StatusFailure, Code: int32(code), Reason: reason, Message: message},
 	}
 }
 
-// unsupportedMedia is said of a patch of a type that the kind does not take.
+// unsupportedMediaTypeError returns the error for a patch type that the kind does not support.
 func (k *kind) unsupportedMediaTypeError() error {
 	if k.isTyped() {
 		err := statusError(http.StatusUnsupportedMediaType, metav1.StatusReasonUnsupportedMediaType,

@@ -16,11 +16,12 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// connect returns a client whose connections end with the test.
+// newClientset returns a clientset whose connections are closed when the test ends.
 func newClientset(t *testing.T, config *rest.Config) *kubernetes.Clientset {
 	t.Helper()
 	config = rest.CopyConfig(config)
-	config.Dial = (&net.Dialer{}).DialContext // or client-go shares connections between those that trust the same
+	// Otherwise client-go shares connections between clients with the same TLS settings.
+	config.Dial = (&net.Dialer{}).DialContext
 	config.QPS = -1
 	httpClient, err := rest.HTTPClientFor(config)
 	if err != nil {
@@ -55,7 +56,7 @@ func TestCreate_RetriesGeneratedNameCollision(t *testing.T) {
 	client := newClientset(t, Start(t)).CoreV1().ConfigMaps("default")
 	names := map[string]bool{}
 	for range 3 {
-		rand.Seed(1) // the same first name each time
+		rand.Seed(1) // Force the same first name each time.
 		created, err := client.Create(t.Context(),
 			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "made-"}}, metav1.CreateOptions{})
 		if err != nil {
@@ -98,7 +99,7 @@ func TestUpdate_TracksVersionAndGeneration(t *testing.T) {
 	if err != nil || same.ResourceVersion != created.ResourceVersion {
 		t.Errorf("no-op update: %v, version %s after %s", err, same.ResourceVersion, created.ResourceVersion)
 	}
-	same.Status.Replicas = 7 // not by this way
+	same.Status.Replicas = 7 // Update must ignore this.
 	replicas := int32(3)
 	same.Spec.Replicas = &replicas
 	next, err := client.Update(t.Context(), same, metav1.UpdateOptions{})
