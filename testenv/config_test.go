@@ -63,7 +63,7 @@ func TestClouddriversConfigurationTellsThePluginItsBridge(t *testing.T) {
 		t.Errorf("accounts: %v", accounts)
 	}
 	if c.jar = ""; c.config()["spinnaker"].(map[string]any)["extensibility"].(map[string]any)["plugins"] != nil {
-		t.Error("without a jar there is a plugin")
+		t.Error("the plugin is configured without a jar")
 	}
 }
 
@@ -115,7 +115,7 @@ func TestAnAgentIsGivenPinTokenAndItsOwnKubeconfig(t *testing.T) {
 	}
 	if strings.Contains(string(content), "secret-token") ||
 		strings.Contains(strings.Join(spec.Args, " "), "secret-token") {
-		t.Error("the token stands in the configuration or the command line")
+		t.Error("the token appears in the configuration or the command line")
 	}
 	for _, path := range []string{config.Clouddriver.Auth.TokenFile, config.Kubernetes.Accounts[0].KubeconfigFile} {
 		info, err := os.Stat(path)
@@ -175,7 +175,7 @@ func TestADirectoryOfSomethingElseIsNotTouched(t *testing.T) {
 		t.Errorf("%q: %v", content, err)
 	}
 	if err := Down(t.Context(), dir); err == nil {
-		t.Error("down in it is no error")
+		t.Error("Down succeeded in an unrelated directory")
 	}
 }
 
@@ -204,7 +204,7 @@ func TestWaitSaysWhatItWaitedFor(t *testing.T) {
 		err := Wait(ctx, func(context.Context) error { asked++; return errors.New("the tide is out") })
 		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "the tide is out") ||
 			asked < 2 {
-			t.Errorf("asked %d times: %v", asked, err)
+			t.Errorf("called %d times: %v", asked, err)
 		}
 	})
 }

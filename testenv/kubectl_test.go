@@ -28,7 +28,7 @@ func TestKubectlOfTestsSaysWhatKubectlSays(t *testing.T) {
 			}
 		}
 		if said[0] != said[1] || said[0] == "" {
-			t.Errorf("kubectl %s says\n%s\nand that of tests\n%s", line, said[0], said[1])
+			t.Errorf("kubectl %s printed\n%s\nbut the fast kubectl printed\n%s", line, said[0], said[1])
 		}
 	}
 }
