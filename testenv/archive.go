@@ -12,7 +12,7 @@ import (
 )
 
 // archiveLimit is how long Java may take to write an archive.
-const archiveLimit = 5 * time.Minute
+const archiveTimeout = 5 * time.Minute
 
 // ArchiveClasses starts a Clouddriver once and keeps, in the cache, what Java made of its classes: each later start
 // takes half the time. It does nothing if that is there.
@@ -21,7 +21,7 @@ func ArchiveClasses(ctx context.Context, release string) error {
 	if err != nil {
 		return err
 	}
-	found, err := cache.ClouddriverOrSameGeneration(ctx, release)
+	clouddriver, err := cache.ClouddriverOrSameGeneration(ctx, release)
 	if err != nil {
 		return err
 	}
@@ -29,19 +29,21 @@ func ArchiveClasses(ctx context.Context, release string) error {
 	if err != nil {
 		return err
 	}
-	key, err := archiveKey(java, found)
+	key, err := archiveKey(java, clouddriver)
 	if err != nil {
 		return err
 	}
-	_, err = cache.Once(ctx, archives, key, func(path string) error { return archive(ctx, found.Release, path) })
+	_, err = cache.Once(ctx, archiveCacheName, key, func(path string) error {
+		return createArchive(ctx, clouddriver.Release, path)
+	})
 	return err
 }
 
 // archives is the name of Java's archives in the cache.
-const archives = "class-archive"
+const archiveCacheName = "class-archive"
 
 // archiveKey is another one for whatever Java would refuse an archive for.
-func archiveKey(java string, found *build.Clouddriver) (string, error) {
+func archiveKey(java string, clouddriver *build.Clouddriver) (string, error) {
 	program, err := filepath.EvalSymlinks(java)
 	if err != nil {
 		return "", err
@@ -50,20 +52,20 @@ func archiveKey(java string, found *build.Clouddriver) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return build.Digest(nil, program, info.ModTime().String(), found.ClassPath)
+	return build.Digest(nil, program, info.ModTime().String(), clouddriver.ClassPath)
 }
 
 // keptArchive is the archive of a Clouddriver's classes, if there is one.
-func keptArchive(cache *build.Cache, java string, found *build.Clouddriver) string {
-	key, err := archiveKey(java, found)
+func cachedArchive(cache *build.Cache, java string, clouddriver *build.Clouddriver) string {
+	key, err := archiveKey(java, clouddriver)
 	if err != nil {
 		return ""
 	}
-	return cache.Lookup(archives, key)
+	return cache.Lookup(archiveCacheName, key)
 }
 
 // archive has Java write the archive at the end of a Clouddriver.
-func archive(ctx context.Context, release, path string) (err error) {
+func createArchive(ctx context.Context, release, path string) (err error) {
 	dir, err := os.MkdirTemp("", "fairlead-archive-")
 	if err != nil {
 		return err
@@ -71,7 +73,7 @@ func archive(ctx context.Context, release, path string) (err error) {
 	defer func() { _ = os.RemoveAll(dir) }()
 	env, err := Up(ctx, Options{
 		Dir: dir, Clouddriver: release, Cluster: EmbeddedCluster, DiesWithParent: true, WithoutKubectl: true,
-		Java: []string{"-XX:ArchiveClassesAtExit=" + path},
+		JavaArgs: []string{"-XX:ArchiveClassesAtExit=" + path},
 	})
 	if err != nil {
 		return err
@@ -81,11 +83,11 @@ func archive(ctx context.Context, release, path string) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := p.Stop(ctx, archiveLimit); err != nil {
+	if err := p.Stop(ctx, archiveTimeout); err != nil {
 		return err
 	}
 	if _, err := os.Stat(path); err != nil {
-		return fmt.Errorf("java wrote no archive of Clouddriver's classes: %w; end of its log:\n%s", err, tailOf(p.Log))
+		return fmt.Errorf("java wrote no archive of Clouddriver's classes: %w; end of its log:\n%s", err, tailLog(p.Log))
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 func Axe(t testing.TB) string {
 	t.Helper()
 	file, err := openCache(t).Axe(t.Context())
-	SkipMissing(t, "axe-core", err)
+	SkipIfMissing(t, "axe-core", err)
 	return file
 }
 
@@ -19,6 +19,6 @@ func Axe(t testing.TB) string {
 func Chromium(t testing.TB) string {
 	t.Helper()
 	program, err := openCache(t).Tool(t.Context(), build.Chromium())
-	SkipMissing(t, "a browser", err)
+	SkipIfMissing(t, "a browser", err)
 	return program
 }

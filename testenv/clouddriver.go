@@ -19,38 +19,38 @@ type stockAccount struct {
 }
 
 // clouddriverPart is what a Clouddriver is started with.
-type clouddriverPart struct {
-	n        int
-	name     string
-	dir, log string
-	port     int
-	database *database
-	stock    []stockAccount
+type clouddriverComponent struct {
+	index         int
+	name          string
+	dir, log      string
+	port          int
+	database      *database
+	stockAccounts []stockAccount
 	// jar is the plugin, bridge the base URL and secretFile the secret of its endpoint; without a jar there is no
 	// plugin.
-	jar, bridge, secretFile string
-	java                    string
-	found                   *build.Clouddriver
+	pluginJar, bridgeURL, secretFile string
+	java                             string
+	distribution                     *build.Clouddriver
 	// archive has its classes as Java loads them fast; may be empty.
-	archive string
+	classArchive string
 	// configure has the last word on the configuration; may be nil.
 	configure func(config map[string]any)
 	// javaArguments are further ones, which win over ours.
 	javaArguments []string
 	// pod is whose service account it has; nil: it runs in none.
-	pod *pod
+	pod *podSimulator
 	// answers: its database has all tables, and its port answers.
-	answers *later[struct{}]
+	listening *future[struct{}]
 }
 
-func (c *clouddriverPart) file(elements ...string) string {
+func (c *clouddriverComponent) file(elements ...string) string {
 	return filepath.Join(append([]string{c.dir}, elements...)...)
 }
 
-func (c *clouddriverPart) url() string { return "http://" + loopback(c.port) }
+func (c *clouddriverComponent) url() string { return "http://" + loopback(c.port) }
 
 // answering is an error until Clouddriver answers at all.
-func (c *clouddriverPart) answering(ctx context.Context) error {
+func (c *clouddriverComponent) checkListening(ctx context.Context) error {
 	err := (&REST{URL: c.url()}).Get(ctx, "/health", nil)
 	var status *StatusError
 	if errors.As(err, &status) {
@@ -60,24 +60,24 @@ func (c *clouddriverPart) answering(ctx context.Context) error {
 }
 
 // config is clouddriver.yml: the Kubernetes provider on SQL and as little else as Clouddriver starts with.
-func (c *clouddriverPart) config() map[string]any {
-	pool := func(more map[string]any) map[string]any {
+func (c *clouddriverComponent) config() map[string]any {
+	pool := func(overrides map[string]any) map[string]any {
 		settings := map[string]any{
 			"jdbcUrl": "jdbc:mysql://" + loopback(c.database.port) + "/" + databaseName,
 			"user":    clouddriverUser, "password": c.database.password,
 		}
-		if c.found.Generation == build.Jakarta && !isMySQL() {
+		if c.distribution.Generation == build.Jakarta && !isMySQL() {
 			// Without it, the newer generation sends MariaDB statements that only MySQL knows: health says UP, but no
 			// row is written.
 			settings["dialect"] = "MARIADB"
 		}
-		for key, value := range more {
+		for key, value := range overrides {
 			settings[key] = value
 		}
 		return settings
 	}
 	accounts := []any{}
-	for _, account := range c.stock {
+	for _, account := range c.stockAccounts {
 		accounts = append(accounts, map[string]any{
 			"name": account.name, "kubeconfigFile": account.kubeconfig, "kubectlExecutable": account.kubectl,
 			// Both cost kubectl calls at the start and tell nothing here: the account may do everything, and there is
@@ -111,10 +111,10 @@ func (c *clouddriverPart) config() map[string]any {
 		},
 	}
 	extensibility := map[string]any{"plugins-root-path": c.file("plugins"), "enable-default-repositories": false}
-	if c.jar != "" {
+	if c.pluginJar != "" {
 		extensibility["plugins"] = map[string]any{"Fairlead.Bridge": map[string]any{
 			"enabled": true,
-			"config": map[string]any{"bridge": c.bridge, "secretFile": c.secretFile,
+			"config": map[string]any{"bridge": c.bridgeURL, "secretFile": c.secretFile,
 				"stateDir": c.file("plugin-state")},
 		}}
 	}
@@ -123,7 +123,7 @@ func (c *clouddriverPart) config() map[string]any {
 }
 
 // arguments are Java's, one a line, as its @file has them.
-func (c *clouddriverPart) arguments() string {
+func (c *clouddriverComponent) arguments() string {
 	arguments := []string{
 		"-Xmx768m", "-XX:+UseSerialGC",
 		// The optimising compiler pays off after minutes of load; without it the start takes a third less.
@@ -133,16 +133,16 @@ func (c *clouddriverPart) arguments() string {
 		// Clouddriver also reads the working directory and ~/.spinnaker; both are empty.
 		"-Dspring.config.additional-location=file:" + c.file("config") + "/",
 	}
-	if c.found.TargetsJava11() {
+	if c.distribution.TargetsJava11() {
 		for _, name := range []string{"java.lang", "java.lang.invoke", "java.util", "java.util.concurrent", "sun.net"} {
 			arguments = append(arguments, "--add-opens=java.base/"+name+"=ALL-UNNAMED")
 		}
 	}
-	if c.archive != "" {
-		arguments = append(arguments, "-XX:SharedArchiveFile="+c.archive)
+	if c.classArchive != "" {
+		arguments = append(arguments, "-XX:SharedArchiveFile="+c.classArchive)
 	}
 	arguments = append(arguments, c.javaArguments...)
-	arguments = append(arguments, "-cp", c.found.ClassPath, c.found.Main)
+	arguments = append(arguments, "-cp", c.distribution.ClassPath, c.distribution.Main)
 	return javaArgumentFile(arguments)
 }
 
@@ -156,7 +156,7 @@ func javaArgumentFile(arguments []string) string {
 }
 
 // install writes everything that the process reads.
-func (c *clouddriverPart) install() (process.Spec, error) {
+func (c *clouddriverComponent) install() (process.Spec, error) {
 	for _, directory := range []string{"config", "plugins", "plugin-state", "tmp", "work"} {
 		if err := os.MkdirAll(c.file(directory), 0o700); err != nil {
 			return process.Spec{}, err
@@ -178,8 +178,8 @@ func (c *clouddriverPart) install() (process.Spec, error) {
 			return process.Spec{}, err
 		}
 	}
-	if c.jar != "" {
-		jar, err := os.ReadFile(c.jar)
+	if c.pluginJar != "" {
+		jar, err := os.ReadFile(c.pluginJar)
 		if err != nil {
 			return process.Spec{}, err
 		}
@@ -194,7 +194,7 @@ func (c *clouddriverPart) install() (process.Spec, error) {
 		Health: c.url() + "/credentials",
 	}
 	if c.pod != nil {
-		return c.pod.run(spec)
+		return c.pod.wrap(spec)
 	}
 	return spec, nil
 }

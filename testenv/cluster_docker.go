@@ -13,7 +13,7 @@ import (
 
 // dockerSpec is the control plane of k3s in a container. Its nodes are played, as those of the full cluster are: images
 // of what is deployed need not exist, and the container needs no privileges.
-func (k *kube) dockerSpec(log string) (process.Spec, error) {
+func (k *controlPlane) dockerSpec(log string) (process.Spec, error) {
 	docker, err := exec.LookPath("docker")
 	if err != nil {
 		return process.Spec{}, err
@@ -45,10 +45,10 @@ func dockerEnvironment() []string {
 }
 
 // nodesSpec plays the nodes of a cluster.
-func nodesSpec(name, program, kubeconfig, dir, log string) process.Spec {
+func nodeSimulatorSpec(name, program, kubeconfig, dir, log string) process.Spec {
 	return process.Spec{
 		Name: name, Dir: dir, Log: log, Args: []string{program, "--nodes-of=" + kubeconfig},
 		// It has nothing to say but by what it does; the nodes are awaited.
-		Health: fmt.Sprintf("%s%s", kubeHealth, kubeconfig),
+		Health: fmt.Sprintf("%s%s", kubeProbePrefix, kubeconfig),
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // fakeDocker is a fake: it answers as Docker's client does that has the image, and runs an embedded cluster where k3s
 // would listen.
-const fakeDocker = `#!/bin/sh
+const fakeDockerScript = `#!/bin/sh
 [ "$1" = run ] || exit 0
 for argument; do
 	case "$argument" in
@@ -23,13 +23,13 @@ done
 exec PROGRAM --dir "$dir" --port "$port"
 `
 
-func TestAClusterInDockerIsFoundAndStarted(t *testing.T) {
+func TestUp_StartsDockerCluster(t *testing.T) {
 	program, err := openCache(t).Go(t.Context(), build.Embedded())
 	if err != nil {
 		t.Fatal(err)
 	}
 	bin := t.TempDir()
-	script := strings.Replace(fakeDocker, "PROGRAM", program, 1)
+	script := strings.Replace(fakeDockerScript, "PROGRAM", program, 1)
 	if err := os.WriteFile(filepath.Join(bin, "docker"), []byte(script), 0o755); err != nil {
 		t.Fatal(err)
 	}

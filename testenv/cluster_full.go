@@ -14,20 +14,20 @@ import (
 )
 
 // kube is one control plane (testenv/kube).
-type kube struct {
+type controlPlane struct {
 	dir                          string
 	port, etcdPort, etcdPeerPort int
 }
 
-func newKube(dir string) (*kube, error) {
+func newControlPlane(dir string) (*controlPlane, error) {
 	ports, err := freePorts(3)
 	if err != nil {
 		return nil, err
 	}
-	return &kube{dir: dir, port: ports[0], etcdPort: ports[1], etcdPeerPort: ports[2]}, os.MkdirAll(dir, 0o700)
+	return &controlPlane{dir: dir, port: ports[0], etcdPort: ports[1], etcdPeerPort: ports[2]}, os.MkdirAll(dir, 0o700)
 }
 
-func (k *kube) spec(plane build.ControlPlane, log string) process.Spec {
+func (k *controlPlane) spec(plane build.ControlPlane, log string) process.Spec {
 	return process.Spec{
 		Name: "kube", Dir: k.dir, Log: log,
 		// It lives for minutes: memory is spared less than the processor.
@@ -40,7 +40,7 @@ func (k *kube) spec(plane build.ControlPlane, log string) process.Spec {
 }
 
 // embeddedSpec is an embedded cluster in the place of it.
-func (k *kube) embeddedSpec(program, log string) process.Spec {
+func (k *controlPlane) embeddedSpec(program, log string) process.Spec {
 	return process.Spec{
 		Name: "kube",
 		Dir:  k.dir,
@@ -50,10 +50,10 @@ func (k *kube) embeddedSpec(program, log string) process.Spec {
 }
 
 // kubeconfig is the file of an administrator; it appears when the cluster is ready.
-func (k *kube) kubeconfig() string { return filepath.Join(k.dir, "kubeconfig") }
+func (k *controlPlane) kubeconfig() string { return filepath.Join(k.dir, "kubeconfig") }
 
-func (k *kube) ready(ctx context.Context, p *process.Process) error {
-	return awaitPart(ctx, p, 3*time.Minute, func(context.Context) error {
+func (k *controlPlane) awaitReady(ctx context.Context, p *process.Process) error {
+	return awaitProcess(ctx, p, 3*time.Minute, func(context.Context) error {
 		if _, err := os.Stat(k.kubeconfig()); err != nil {
 			return fmt.Errorf("the API server and its controllers are starting: %w", err)
 		}

@@ -28,7 +28,7 @@ func kwokSpec(name, program, stages, kubeconfig, dir, log string, port int) proc
 }
 
 // makeNodes makes the nodes and waits until pods can be bound to them.
-func makeNodes(ctx context.Context, client kubernetes.Interface) error {
+func createNodes(ctx context.Context, client kubernetes.Interface) error {
 	for _, name := range nodeNames {
 		_, err := client.CoreV1().Nodes().Create(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{
 			Name: name,
@@ -40,17 +40,17 @@ func makeNodes(ctx context.Context, client kubernetes.Interface) error {
 			return err
 		}
 	}
-	return Wait(ctx, func(ctx context.Context) error { return nodesReady(ctx, client) })
+	return Wait(ctx, func(ctx context.Context) error { return checkNodesReady(ctx, client) })
 }
 
 // nodesReady is an error while a node is missing or not ready.
-func nodesReady(ctx context.Context, client kubernetes.Interface) error {
+func checkNodesReady(ctx context.Context, client kubernetes.Interface) error {
 	for _, name := range nodeNames {
 		node, err := client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
-		if !nodeReady(node) {
+		if !isNodeReady(node) {
 			return fmt.Errorf("node %s is not ready", name)
 		}
 	}
@@ -58,7 +58,7 @@ func nodesReady(ctx context.Context, client kubernetes.Interface) error {
 }
 
 // nodeReady tells whether the scheduler binds pods to the node.
-func nodeReady(node *corev1.Node) bool {
+func isNodeReady(node *corev1.Node) bool {
 	for _, taint := range node.Spec.Taints {
 		if taint.Effect == corev1.TaintEffectNoSchedule {
 			return false

@@ -17,14 +17,14 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-func TestClouddriversConfigurationNamesMariaDBOnlyWhereItIsUnderstood(t *testing.T) {
+func TestClouddriverConfig_SetsMariaDBDialectOnlyForJakarta(t *testing.T) {
 	for _, test := range []struct {
 		generation build.Generation
 		server     string
 		want       bool
 	}{{build.Javax, "", false}, {build.Jakarta, "", true}, {build.Jakarta, "mysql", false}} {
-		t.Setenv(variable, test.server)
-		c := &clouddriverPart{dir: "/d", found: &build.Clouddriver{Generation: test.generation}, port: 7002,
+		t.Setenv(databaseVariable, test.server)
+		c := &clouddriverComponent{dir: "/d", distribution: &build.Clouddriver{Generation: test.generation}, port: 7002,
 			database: &database{port: 3306, password: "p"}}
 		text, err := yaml.Marshal(c.config())
 		if err != nil {
@@ -36,14 +36,14 @@ func TestClouddriversConfigurationNamesMariaDBOnlyWhereItIsUnderstood(t *testing
 	}
 }
 
-func TestClouddriversConfigurationTellsThePluginItsBridge(t *testing.T) {
-	c := &clouddriverPart{
-		dir: "/d", found: &build.Clouddriver{}, port: 7002, database: &database{port: 3306, password: "p"},
-		jar: "/j.jar", bridge: "http://127.0.0.1:9092", secretFile: "/b/secret",
-		stock: []stockAccount{{name: "demo-stock", kubeconfig: "/k", kubectl: "/kubectl"}},
+func TestClouddriverConfig_PointsPluginAtBridge(t *testing.T) {
+	c := &clouddriverComponent{
+		dir: "/d", distribution: &build.Clouddriver{}, port: 7002, database: &database{port: 3306, password: "p"},
+		pluginJar: "/j.jar", bridgeURL: "http://127.0.0.1:9092", secretFile: "/b/secret",
+		stockAccounts: []stockAccount{{name: "demo-stock", kubeconfig: "/k", kubectl: "/kubectl"}},
 	}
 	config := c.config()
-	dig := func(path ...string) any {
+	lookup := func(path ...string) any {
 		var at any = config
 		for _, key := range path {
 			at = at.(map[string]any)[key]
@@ -55,20 +55,20 @@ func TestClouddriversConfigurationTellsThePluginItsBridge(t *testing.T) {
 		"config": map[string]any{"bridge": "http://127.0.0.1:9092", "secretFile": "/b/secret",
 			"stateDir": "/d/plugin-state"},
 	}
-	if got := dig("spinnaker", "extensibility", "plugins", "Fairlead.Bridge"); !reflect.DeepEqual(got, want) {
+	if got := lookup("spinnaker", "extensibility", "plugins", "Fairlead.Bridge"); !reflect.DeepEqual(got, want) {
 		t.Errorf("plugin: %v", got)
 	}
-	accounts := dig("kubernetes", "accounts").([]any)
+	accounts := lookup("kubernetes", "accounts").([]any)
 	if len(accounts) != 1 || accounts[0].(map[string]any)["kubectlExecutable"] != "/kubectl" {
 		t.Errorf("accounts: %v", accounts)
 	}
-	if c.jar = ""; c.config()["spinnaker"].(map[string]any)["extensibility"].(map[string]any)["plugins"] != nil {
+	if c.pluginJar = ""; c.config()["spinnaker"].(map[string]any)["extensibility"].(map[string]any)["plugins"] != nil {
 		t.Error("the plugin is configured without a jar")
 	}
 }
 
-func TestJavasArgumentsSurviveSpacesAndQuotes(t *testing.T) {
-	c := &clouddriverPart{dir: `/a "b" c\d`, found: &build.Clouddriver{ClassPath: "/x y.jar:/z.jar"},
+func TestJavaArguments_EscapeSpacesAndQuotes(t *testing.T) {
+	c := &clouddriverComponent{dir: `/a "b" c\d`, distribution: &build.Clouddriver{ClassPath: "/x y.jar:/z.jar"},
 		javaArguments: []string{"-Xmx3g"}}
 	lines := strings.Split(strings.TrimSpace(c.arguments()), "\n")
 	if got, want := lines[len(lines)-2], `"/x y.jar:/z.jar"`; got != want {
@@ -79,9 +79,9 @@ func TestJavasArgumentsSurviveSpacesAndQuotes(t *testing.T) {
 	}
 }
 
-func TestAnAgentIsGivenPinTokenAndItsOwnKubeconfig(t *testing.T) {
-	a := &agentPart{name: "agent-0", dir: filepath.Join(t.TempDir(), "agent-0"), port: 1, metric: 2,
-		bridge: "127.0.0.1:9091", account: "demo"}
+func TestAgentInstall_WritesPinTokenAndKubeconfig(t *testing.T) {
+	a := &agentComponent{name: "agent-0", dir: filepath.Join(t.TempDir(), "agent-0"), port: 1, metricsPort: 2,
+		bridgeAddress: "127.0.0.1:9091", account: "demo"}
 	spec, err := a.install("/bin/agent", "secret-token", "sha256:ab", []byte("kubeconfig of the agent"))
 	if err != nil {
 		t.Fatal(err)
@@ -125,7 +125,7 @@ func TestAnAgentIsGivenPinTokenAndItsOwnKubeconfig(t *testing.T) {
 	}
 }
 
-func TestEnvJSONHasTheDocumentedShape(t *testing.T) {
+func TestEnvJSON_HasDocumentedKeys(t *testing.T) {
 	env := &Env{
 		Clouddriver: &Clouddriver{}, Clouddrivers: []Clouddriver{{}}, Clusters: []KubeCluster{{}},
 		Bridges: []Bridge{{}}, Agents: []Agent{{}},
@@ -138,7 +138,7 @@ func TestEnvJSONHasTheDocumentedShape(t *testing.T) {
 	if err := json.Unmarshal(content, &got); err != nil {
 		t.Fatal(err)
 	}
-	if shape, want := keys(got),
+	if shape, want := formatKeys(got),
 		"agents[admin cluster config log metrics pid] bridges[admin adminTokenFile agents caFile log metrics pid plugin pluginSecretFile] "+
 			"clouddrivers[log pid url version] clouddriver{log pid url version} clusters[account kubeconfig name stockAccount] kubectl mysql{dsn pid}"; shape != want {
 		t.Errorf("shape\n%s, want\n%s", shape, want)
@@ -146,14 +146,14 @@ func TestEnvJSONHasTheDocumentedShape(t *testing.T) {
 }
 
 // keys renders the keys of JSON, sorted, as it is nested.
-func keys(value map[string]any) string {
+func formatKeys(value map[string]any) string {
 	var words []string
 	for key, inner := range value {
 		switch inner := inner.(type) {
 		case map[string]any:
-			key += "{" + keys(inner) + "}"
+			key += "{" + formatKeys(inner) + "}"
 		case []any:
-			key += "[" + keys(inner[0].(map[string]any)) + "]"
+			key += "[" + formatKeys(inner[0].(map[string]any)) + "]"
 		}
 		words = append(words, key)
 	}
@@ -161,17 +161,17 @@ func keys(value map[string]any) string {
 	return strings.Join(words, " ")
 }
 
-func TestADirectoryOfSomethingElseIsNotTouched(t *testing.T) {
+func TestUp_RejectsUnrelatedDirectory(t *testing.T) {
 	dir := t.TempDir()
-	mine := filepath.Join(dir, "mysql")
-	if err := os.WriteFile(mine, []byte("thesis"), 0o600); err != nil {
+	userFile := filepath.Join(dir, "mysql")
+	if err := os.WriteFile(userFile, []byte("thesis"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Up(t.Context(), Options{Dir: dir, Clouddriver: NoClouddriver}); err == nil ||
 		!strings.Contains(err.Error(), "choose another") {
 		t.Errorf("error %v", err)
 	}
-	if content, err := os.ReadFile(mine); err != nil || string(content) != "thesis" {
+	if content, err := os.ReadFile(userFile); err != nil || string(content) != "thesis" {
 		t.Errorf("%q: %v", content, err)
 	}
 	if err := Down(t.Context(), dir); err == nil {
@@ -179,7 +179,7 @@ func TestADirectoryOfSomethingElseIsNotTouched(t *testing.T) {
 	}
 }
 
-func TestOptionsThatCannotBeAreRefusedByName(t *testing.T) {
+func TestOptions_RejectsInvalidValues(t *testing.T) {
 	for name, test := range map[string]struct {
 		options Options
 		want    string
@@ -190,33 +190,33 @@ func TestOptionsThatCannotBeAreRefusedByName(t *testing.T) {
 		"stock":    {Options{Dir: "d", Clouddriver: NoClouddriver, Stock: true}, "needs a Clouddriver"},
 		"dir":      {Options{}, "no directory"},
 	} {
-		if err := test.options.check(); err == nil || !strings.Contains(err.Error(), test.want) {
+		if err := test.options.validate(); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: %v, want %s", name, err, test.want)
 		}
 	}
 }
 
-func TestWaitSaysWhatItWaitedFor(t *testing.T) {
+func TestWait_ReportsLastError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
-		asked := 0
-		err := Wait(ctx, func(context.Context) error { asked++; return errors.New("the tide is out") })
+		calls := 0
+		err := Wait(ctx, func(context.Context) error { calls++; return errors.New("the tide is out") })
 		if !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "the tide is out") ||
-			asked < 2 {
-			t.Errorf("called %d times: %v", asked, err)
+			calls < 2 {
+			t.Errorf("called %d times: %v", calls, err)
 		}
 	})
 }
 
-func TestPortsAreHandedOutOnce(t *testing.T) {
+func TestFreePorts_AreUnique(t *testing.T) {
 	seen := map[int]bool{}
 	ports, err := freePorts(200)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, port := range ports {
-		if seen[port] || port < lowestPort || port >= highestPort {
+		if seen[port] || port < minPort || port >= maxPort {
 			t.Errorf("port %d", port)
 		}
 		seen[port] = true

@@ -12,7 +12,7 @@ import (
 )
 
 // DockerMissing says why there is no Docker; nil: it answers.
-func DockerMissing(ctx context.Context) error {
+func CheckDocker(ctx context.Context) error {
 	if out, err := exec.CommandContext(ctx, "docker", "info").CombinedOutput(); err != nil {
 		return fmt.Errorf("docker info: %w: %s", err, strings.TrimSpace(string(out)))
 	}
@@ -21,7 +21,7 @@ func DockerMissing(ctx context.Context) error {
 
 // inContainer is a static program as a container: an image of nothing else, on the host's network and with the
 // process's directory, so that it is reached as the process would be. Docker's client passes signals on.
-func inContainer(ctx context.Context, spec process.Spec) (process.Spec, error) {
+func containerize(ctx context.Context, spec process.Spec) (process.Spec, error) {
 	docker, err := exec.LookPath("docker")
 	if err != nil {
 		return spec, err

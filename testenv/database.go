@@ -24,8 +24,8 @@ type database struct {
 	port     int
 	password string // of the three users below
 	// templates makes the tables that Clouddriver's migrations would have made, for environments without one.
-	templates bool
-	arguments []string
+	createTemplates bool
+	arguments       []string
 }
 
 // The users of the server. All have the same random password: the server listens on the loopback address and is thrown
@@ -34,7 +34,7 @@ const (
 	databaseName    = "clouddriver"
 	clouddriverUser = "clouddriver" // Clouddriver: everything in its own database
 	bridgeUser      = "fairlead"    // the bridge: the same database, as an install grants it
-	allUser         = "testenv"     // tests and people: everything
+	adminUser       = "testenv"     // tests and people: everything
 )
 
 func newDatabase(dir string, templates bool, arguments []string) (*database, error) {
@@ -47,59 +47,59 @@ func newDatabase(dir string, templates bool, arguments []string) (*database, err
 		return nil, err
 	}
 	return &database{
-		dir:       dir,
-		port:      port,
-		password:  hex.EncodeToString(random),
-		templates: templates,
-		arguments: arguments,
+		dir:             dir,
+		port:            port,
+		password:        hex.EncodeToString(random),
+		createTemplates: templates,
+		arguments:       arguments,
 	}, nil
 }
 
 // dsn is how that user reaches the server, as go-sql-driver writes it.
-func (d *database) dsn(name string) string {
+func (d *database) dsn(user string) string {
 	cfg := mysql.NewConfig()
-	cfg.User, cfg.Passwd, cfg.Net, cfg.Addr, cfg.DBName = name, d.password, "tcp", loopback(d.port), databaseName
+	cfg.User, cfg.Passwd, cfg.Net, cfg.Addr, cfg.DBName = user, d.password, "tcp", loopback(d.port), databaseName
 	return cfg.FormatDSN()
 }
 
 // variable chooses the server of all environments and tests: mysql for a MySQL 8; anything else, MariaDB.
-const variable = "FAIRLEAD_TEST_DATABASE"
+const databaseVariable = "FAIRLEAD_TEST_DATABASE"
 
 // kind is one of the servers that Clouddriver's tables may be in.
-type kind struct {
+type databaseFlavor struct {
 	server string
 	// install makes a data directory; arguments are those of the server that the other kind does not know.
-	install, arguments []string
+	installCommand, arguments []string
 }
 
 // isMySQL tells whether environments and tests have a MySQL.
-func isMySQL() bool { return os.Getenv(variable) == "mysql" }
+func isMySQL() bool { return os.Getenv(databaseVariable) == "mysql" }
 
-func findKind(ctx context.Context, cache *build.Cache, arguments []string) (kind, error) {
-	switch chosen := os.Getenv(variable); chosen {
+func findFlavor(ctx context.Context, cache *build.Cache, arguments []string) (databaseFlavor, error) {
+	switch chosen := os.Getenv(databaseVariable); chosen {
 	case "mysql":
 		server, err := cache.MySQL(ctx)
-		return kind{
+		return databaseFlavor{
 			server: server,
 			// Some of its arguments hold for the data directory's life.
-			install: slices.Concat([]string{server, "--no-defaults", "--initialize-insecure"}, arguments),
+			installCommand: slices.Concat([]string{server, "--no-defaults", "--initialize-insecure"}, arguments),
 			// The counts of rows changed per table are in the performance schema.
 			arguments: []string{"--mysqlx=0", "--innodb-redo-log-capacity=64M"},
 		}, err
 	case "", "mariadb":
 		server, err := cache.Tool(ctx, build.MariaDB())
 		if err != nil {
-			return kind{}, err
+			return databaseFlavor{}, err
 		}
 		installer, err := cache.Tool(ctx, build.MariaDBInstall())
-		return kind{
+		return databaseFlavor{
 			server: server,
-			install: []string{installer, "--no-defaults", "--skip-test-db",
+			installCommand: []string{installer, "--no-defaults", "--skip-test-db",
 				"--auth-root-authentication-method=normal", "--innodb-log-file-size=32M"},
 			arguments: []string{"--userstat=1", "--performance-schema=off", "--innodb-log-file-size=32M"},
 		}, err
 	default:
-		return kind{}, fmt.Errorf("%s=%q: choose mysql or mariadb", variable, chosen)
+		return databaseFlavor{}, fmt.Errorf("%s=%q: choose mysql or mariadb", databaseVariable, chosen)
 	}
 }
 
@@ -114,31 +114,32 @@ func serverArguments(data string) []string {
 }
 
 // makeData makes a data directory: a copy of one that is made once for each server, since that takes seconds.
-func (k kind) makeData(ctx context.Context, cache *build.Cache, data string) error {
+func (k databaseFlavor) createDataDir(ctx context.Context, cache *build.Cache, data string) error {
 	program, err := os.Stat(k.server)
 	if err != nil {
 		return err
 	}
-	key, err := build.Digest(nil, append(k.install, k.server, program.ModTime().String())...)
+	key, err := build.Digest(nil, append(k.installCommand, k.server, program.ModTime().String())...)
 	if err != nil {
 		return err
 	}
-	made, err := cache.Once(ctx, "database", key, func(path string) error {
+	templateDir, err := cache.Once(ctx, "database", key, func(path string) error {
 		if err := os.MkdirAll(path, 0o700); err != nil {
 			return err
 		}
-		_, err := build.Run(ctx, path, nil, k.install[0], slices.Concat(k.install[1:], serverArguments(path))...)
+		_, err := build.Run(ctx, path, nil, k.installCommand[0], slices.Concat(k.installCommand[1:],
+			serverArguments(path))...)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	return os.CopyFS(data, os.DirFS(made))
+	return os.CopyFS(data, os.DirFS(templateDir))
 }
 
 // install makes the data directory and says how the server is started.
 func (d *database) install(ctx context.Context, cache *build.Cache) (process.Spec, error) {
-	k, err := findKind(ctx, cache, d.arguments)
+	k, err := findFlavor(ctx, cache, d.arguments)
 	if err != nil {
 		return process.Spec{}, err
 	}
@@ -147,15 +148,15 @@ func (d *database) install(ctx context.Context, cache *build.Cache) (process.Spe
 		return process.Spec{}, err
 	}
 	common := serverArguments(data)
-	if err := k.makeData(ctx, cache, data); err != nil {
+	if err := k.createDataDir(ctx, cache, data); err != nil {
 		return process.Spec{}, err
 	}
-	first := filepath.Join(d.dir, "first.sql")
-	if err := os.WriteFile(first, []byte(strings.Join(d.firstStatements(), ";\n")+";\n"), 0o600); err != nil {
+	initFile := filepath.Join(d.dir, "first.sql")
+	if err := os.WriteFile(initFile, []byte(strings.Join(d.initStatements(), ";\n")+";\n"), 0o600); err != nil {
 		return process.Spec{}, err
 	}
 	arguments := slices.Concat([]string{k.server, "--no-defaults"}, common, []string{
-		"--init-file=" + first, "--bind-address=127.0.0.1", "--port=" + strconv.Itoa(d.port), "--skip-name-resolve",
+		"--init-file=" + initFile, "--bind-address=127.0.0.1", "--port=" + strconv.Itoa(d.port), "--skip-name-resolve",
 		// Relative to the data directory: an absolute path of a socket may have 107 bytes at most.
 		"--socket=server.sock", "--pid-file=server.pid",
 		"--character-set-server=utf8mb4", "--collation-server=utf8mb4_unicode_ci",
@@ -171,20 +172,20 @@ func (d *database) install(ctx context.Context, cache *build.Cache) (process.Spe
 }
 
 // firstStatements run before the server accepts connections, at each start; each stands on one line.
-func (d *database) firstStatements() []string {
+func (d *database) initStatements() []string {
 	statements := []string{"CREATE DATABASE IF NOT EXISTS " + databaseName +
 		" CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_ci"}
-	for name, rights := range map[string]string{
+	for name, privileges := range map[string]string{
 		clouddriverUser: "ALL ON " + databaseName + ".*",
 		bridgeUser:      "ALL ON " + databaseName + ".*",
-		allUser:         "ALL ON *.*",
+		adminUser:       "ALL ON *.*",
 	} {
 		statements = append(statements,
 			fmt.Sprintf("CREATE USER IF NOT EXISTS %s@'127.0.0.1' IDENTIFIED BY '%s'", name, d.password),
-			fmt.Sprintf("GRANT %s TO %s@'127.0.0.1'%s", rights, name,
-				map[bool]string{true: " WITH GRANT OPTION"}[name == allUser]))
+			fmt.Sprintf("GRANT %s TO %s@'127.0.0.1'%s", privileges, name,
+				map[bool]string{true: " WITH GRANT OPTION"}[name == adminUser]))
 	}
-	if d.templates {
+	if d.createTemplates {
 		statements = append(statements, "USE "+databaseName)
 		for _, table := range catsTemplates {
 			statements = append(statements, strings.Join(strings.Fields(table), " "))
@@ -212,13 +213,13 @@ var catsTemplates = []string{
 }
 
 // ready blocks until the server answers queries.
-func (d *database) ready(ctx context.Context, p *process.Process) error {
-	db, err := sql.Open("mysql", d.dsn(allUser))
+func (d *database) awaitReady(ctx context.Context, p *process.Process) error {
+	db, err := sql.Open("mysql", d.dsn(adminUser))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = db.Close() }()
-	return awaitPart(ctx, p, time.Minute, func(ctx context.Context) error {
+	return awaitProcess(ctx, p, time.Minute, func(ctx context.Context) error {
 		var one int
 		return db.QueryRowContext(ctx, "SELECT 1").Scan(&one)
 	})

@@ -134,7 +134,7 @@ func (e *Env) write() error {
 }
 
 // lock keeps two programs from changing one environment at the same time.
-func lock(dir string) (unlock func(), err error) {
+func lockDir(dir string) (unlock func(), err error) {
 	file, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err

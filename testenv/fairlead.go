@@ -25,44 +25,45 @@ import (
 )
 
 // bridgePart is what a bridge is started with.
-type bridgePart struct {
-	n                             int
-	name, dir, log, keyFile       string
-	agents, plugin, admin, metric int // ports
-	database                      *database
-	configure                     func(config map[string]any) // has the last word on the configuration; may be nil
-	up                            *later[Bridge]              // its process runs
-	ok                            *later[Bridge]              // it is ready
+type bridgeComponent struct {
+	index                                         int
+	name, dir, log, keyFile                       string
+	agentPort, pluginPort, adminPort, metricsPort int // ports
+	database                                      *database
+	// has the last word on the configuration; may be nil
+	configure func(config map[string]any)
+	started   *future[Bridge] // its process runs
+	ready     *future[Bridge] // it is ready
 }
 
-func newBridgePart(name, dir, log string, database *database) (*bridgePart, error) {
+func newBridgeComponent(name, dir, log string, database *database) (*bridgeComponent, error) {
 	ports, err := freePorts(4)
 	if err != nil {
 		return nil, err
 	}
-	return &bridgePart{
-		name:     name,
-		dir:      dir,
-		log:      log,
-		keyFile:  filepath.Join(dir, "key"),
-		database: database,
-		up:       newLater[Bridge](),
-		ok:       newLater[Bridge](),
-		agents:   ports[0],
-		plugin:   ports[1],
-		admin:    ports[2],
-		metric:   ports[3],
+	return &bridgeComponent{
+		name:        name,
+		dir:         dir,
+		log:         log,
+		keyFile:     filepath.Join(dir, "key"),
+		database:    database,
+		started:     newFuture[Bridge](),
+		ready:       newFuture[Bridge](),
+		agentPort:   ports[0],
+		pluginPort:  ports[1],
+		adminPort:   ports[2],
+		metricsPort: ports[3],
 	}, nil
 }
 
-func (b *bridgePart) file(name string) string { return filepath.Join(b.dir, name) }
+func (b *bridgeComponent) file(name string) string { return filepath.Join(b.dir, name) }
 
-func (b *bridgePart) info() Bridge {
+func (b *bridgeComponent) info() Bridge {
 	return Bridge{
-		Admin:            "http://" + loopback(b.admin),
-		Agents:           loopback(b.agents),
-		Plugin:           "http://" + loopback(b.plugin),
-		Metrics:          "http://" + loopback(b.metric) + "/metrics",
+		Admin:            "http://" + loopback(b.adminPort),
+		Agents:           loopback(b.agentPort),
+		Plugin:           "http://" + loopback(b.pluginPort),
+		Metrics:          "http://" + loopback(b.metricsPort) + "/metrics",
 		PluginSecretFile: b.file("plugin-secret"),
 		AdminTokenFile:   b.file("admin-token"),
 		CAFile:           b.file("ca.pem"),
@@ -71,22 +72,22 @@ func (b *bridgePart) info() Bridge {
 }
 
 // config is fairlead-bridge.yml.
-func (b *bridgePart) config() map[string]any {
+func (b *bridgeComponent) config() map[string]any {
 	return map[string]any{
 		"name":     b.name,
 		"keyFile":  b.keyFile,
 		"database": map[string]any{"dsn": b.database.dsn(bridgeUser)},
-		"agents":   map[string]any{"address": loopback(b.agents)},
+		"agents":   map[string]any{"address": loopback(b.agentPort)},
 		"peers":    map[string]any{"address": "127.0.0.1:0"},
-		"plugin":   map[string]any{"address": loopback(b.plugin), "secretFile": b.file("plugin-secret")},
-		"admin":    map[string]any{"address": loopback(b.admin), "tokenFile": b.file("admin-token")},
-		"metrics":  map[string]any{"address": loopback(b.metric)},
+		"plugin":   map[string]any{"address": loopback(b.pluginPort), "secretFile": b.file("plugin-secret")},
+		"admin":    map[string]any{"address": loopback(b.adminPort), "tokenFile": b.file("admin-token")},
+		"metrics":  map[string]any{"address": loopback(b.metricsPort)},
 		"log":      map[string]any{"level": "info", "format": "text"},
 	}
 }
 
 // install writes the configuration and the secrets that an install path would have made.
-func (b *bridgePart) install(program string) (process.Spec, error) {
+func (b *bridgeComponent) install(program string) (process.Spec, error) {
 	if err := os.MkdirAll(b.dir, 0o700); err != nil {
 		return process.Spec{}, err
 	}
@@ -147,23 +148,23 @@ func (b Bridge) AdminClient() (adminv1connect.AdminServiceClient, error) {
 
 // enrol makes an enrolment token for an agent's accounts and writes the CA to the bridge's caFile; it returns token and
 // pin.
-func enrol(ctx context.Context, bridge Bridge, accounts []string) (token, pin string, err error) {
+func createEnrollmentToken(ctx context.Context, bridge Bridge, accounts []string) (token, pin string, err error) {
 	client, err := bridge.AdminClient()
 	if err != nil {
 		return "", "", err
 	}
-	answer, err := client.CreateToken(ctx, connect.NewRequest(&adminv1.CreateTokenRequest{
+	resp, err := client.CreateToken(ctx, connect.NewRequest(&adminv1.CreateTokenRequest{
 		Accounts: accounts, Description: fmt.Sprintf("test environment, %d accounts from %s on", len(accounts),
 			accounts[0]),
 	}))
 	if err != nil {
 		return "", "", fmt.Errorf("bridge at %s: make an enrolment token: %w", bridge.Admin, err)
 	}
-	ca, err := fetchCA(ctx, bridge.Agents, answer.Msg.GetCaPin())
+	ca, err := fetchCA(ctx, bridge.Agents, resp.Msg.GetCaPin())
 	if err != nil {
 		return "", "", fmt.Errorf("bridge's endpoint for agents: %w", err)
 	}
-	return answer.Msg.GetToken(), answer.Msg.GetCaPin(), os.WriteFile(bridge.CAFile, ca, 0o644)
+	return resp.Msg.GetToken(), resp.Msg.GetCaPin(), os.WriteFile(bridge.CAFile, ca, 0o644)
 }
 
 // fetchCA asks a TLS endpoint for its certificates and returns, as PEM, the one whose public key has the given pin
@@ -193,23 +194,23 @@ func fetchCA(ctx context.Context, address, pin string) ([]byte, error) {
 }
 
 // agentPart is what an agent is started with.
-type agentPart struct {
-	name, dir, log string
-	port, metric   int
-	bridge         string // HOST:PORT
-	account        string
-	configure      func(config map[string]any) // has the last word on the configuration; may be nil
+type agentComponent struct {
+	name, dir, log    string
+	port, metricsPort int
+	bridgeAddress     string // HOST:PORT
+	account           string
+	configure         func(config map[string]any) // has the last word on the configuration; may be nil
 }
 
-func (a *agentPart) file(name string) string { return filepath.Join(a.dir, name) }
+func (a *agentComponent) file(name string) string { return filepath.Join(a.dir, name) }
 
-func (a *agentPart) admin() string { return "http://" + loopback(a.port) }
+func (a *agentComponent) adminURL() string { return "http://" + loopback(a.port) }
 
 // config is armory-agent.yml.
-func (a *agentPart) config(pin string) map[string]any {
+func (a *agentComponent) config(pin string) map[string]any {
 	config := map[string]any{
 		"clouddriver": map[string]any{
-			"grpc": a.bridge, "insecure": false,
+			"grpc": a.bridgeAddress, "insecure": false,
 			"auth": map[string]any{"tokenFile": a.file("token")},
 			"tls":  map[string]any{"pin": pin},
 			// A bridge that was away for minutes is not looked for once in two minutes only.
@@ -219,7 +220,7 @@ func (a *agentPart) config(pin string) map[string]any {
 			map[string]any{"name": a.account, "kubeconfigFile": a.file("kubeconfig")},
 		}},
 		"server":     map[string]any{"host": "127.0.0.1", "port": a.port},
-		"prometheus": map[string]any{"enabled": true, "port": a.metric},
+		"prometheus": map[string]any{"enabled": true, "port": a.metricsPort},
 		"logging":    map[string]any{"level": "info", "format": "text"},
 	}
 	if a.configure != nil {
@@ -229,7 +230,7 @@ func (a *agentPart) config(pin string) map[string]any {
 }
 
 // accounts are the names of the accounts in the configuration.
-func (a *agentPart) accounts() []string {
+func (a *agentComponent) accountNames() []string {
 	var names []string
 	for _, account := range a.config("")["kubernetes"].(map[string]any)["accounts"].([]any) {
 		names = append(names, account.(map[string]any)["name"].(string))
@@ -238,7 +239,7 @@ func (a *agentPart) accounts() []string {
 }
 
 // install writes the configuration, the enrolment token and the kubeconfig, all of them in the agent's own directory.
-func (a *agentPart) install(program, token, pin string, kubeconfig []byte) (process.Spec, error) {
+func (a *agentComponent) install(program, token, pin string, kubeconfig []byte) (process.Spec, error) {
 	if err := os.MkdirAll(a.dir, 0o700); err != nil {
 		return process.Spec{}, err
 	}
@@ -256,6 +257,6 @@ func (a *agentPart) install(program, token, pin string, kubeconfig []byte) (proc
 	return process.Spec{
 		Name: a.name, Dir: a.dir, Log: a.log,
 		Args:   []string{program, "--config", a.file("armory-agent.yml")},
-		Health: a.admin() + "/readyz",
+		Health: a.adminURL() + "/readyz",
 	}, nil
 }

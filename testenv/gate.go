@@ -21,18 +21,18 @@ func (g *Gate) REST(user string) *REST {
 }
 
 // gatePart is a Gate that shares Orca's Redis server and fake Front50.
-type gatePart struct {
-	dir, log string
-	port     int
-	orca     *orcaPart
-	found    *build.Distribution
+type gateComponent struct {
+	dir, log     string
+	port         int
+	orca         *orcaComponent
+	distribution *build.Distribution
 }
 
-func (g *gatePart) url() string { return "http://" + loopback(g.port) }
+func (g *gateComponent) url() string { return "http://" + loopback(g.port) }
 
 // config returns gate.yml. Like OAuth and SAML, header authentication looks up the user's accounts, which Gate then
 // sends in X-SPINNAKER-ACCOUNTS. Basic authentication does not.
-func (g *gatePart) config() map[string]any {
+func (g *gateComponent) config() map[string]any {
 	// Gate requires the addresses of some disabled services. Nothing listens on port 1.
 	disabled := map[string]any{"enabled": false, "baseUrl": "http://" + loopback(1)}
 	return map[string]any{
@@ -57,14 +57,14 @@ func (g *gatePart) config() map[string]any {
 }
 
 // startGate starts Gate. Redis and Clouddriver must be running, because Gate connects to both when it starts.
-func (u *up) startGate(ctx context.Context) error {
+func (u *launcher) startGate(ctx context.Context) error {
 	g := u.gate
 	u.progress.Begin("gate", "starting")
 	java, err := u.cache.Tool(ctx, build.Java())
 	if err != nil {
 		return err
 	}
-	spec, err := installService("gate", g.dir, java, g.found, g.config())
+	spec, err := installService("gate", g.dir, java, g.distribution, g.config())
 	if err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (u *up) startGate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := awaitHealth(ctx, p); err != nil {
+	if err := awaitHealthy(ctx, p); err != nil {
 		return err
 	}
 	u.progress.Ready("gate", "ready on %s", g.url())

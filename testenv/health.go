@@ -18,19 +18,19 @@ import (
 // Ways in which parts tell that they are ready, before the colon of process.Spec.Health; anything else is a URL that
 // answers 200.
 const (
-	mysqlHealth = "mysql:"      // a DSN that answers a query
-	kubeHealth  = "kubeconfig:" // a kubeconfig whose server's /readyz is ok
-	redisHealth = "redis:"      // HOST:PORT of a server that answers PING
+	mysqlProbePrefix = "mysql:"      // a DSN that answers a query
+	kubeProbePrefix  = "kubeconfig:" // a kubeconfig whose server's /readyz is ok
+	redisProbePrefix = "redis:"      // HOST:PORT of a server that answers PING
 )
 
 // probeLimit is how long one question may take.
-const probeLimit = 5 * time.Second
+const probeTimeout = 5 * time.Second
 
 // probe asks a part whether it is ready.
 func probe(ctx context.Context, health string) error {
-	ctx, cancel := context.WithTimeout(ctx, probeLimit)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if dsn, is := strings.CutPrefix(health, mysqlHealth); is {
+	if dsn, ok := strings.CutPrefix(health, mysqlProbePrefix); ok {
 		db, err := sql.Open("mysql", dsn)
 		if err != nil {
 			return err
@@ -39,10 +39,10 @@ func probe(ctx context.Context, health string) error {
 		var one int
 		return db.QueryRowContext(ctx, "SELECT 1").Scan(&one)
 	}
-	if address, is := strings.CutPrefix(health, redisHealth); is {
+	if address, ok := strings.CutPrefix(health, redisProbePrefix); ok {
 		return pingRedis(ctx, address)
 	}
-	if kubeconfig, is := strings.CutPrefix(health, kubeHealth); is {
+	if kubeconfig, ok := strings.CutPrefix(health, kubeProbePrefix); ok {
 		config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 		if err != nil {
 			return err
@@ -57,33 +57,33 @@ func probe(ctx context.Context, health string) error {
 	if err != nil {
 		return err
 	}
-	answer, err := http.DefaultClient.Do(request)
+	resp, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	if answer.StatusCode != http.StatusOK {
-		body, _ := io.ReadAll(io.LimitReader(answer.Body, 2<<10))
-		return fmt.Errorf("%s answers %s: %s", health, answer.Status, build.Tail(strings.TrimSpace(string(body)), 3))
+	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode != http.StatusOK {
+		body, _ := io.ReadAll(io.LimitReader(resp.Body, 2<<10))
+		return fmt.Errorf("%s answers %s: %s", health, resp.Status, build.Tail(strings.TrimSpace(string(body)), 3))
 	}
 	return nil
 }
 
 // healthLimit is how long a part may take to become ready. Clouddriver needs a minute on a busy machine.
-func healthLimit(part string) time.Duration {
-	if strings.HasPrefix(part, "clouddriver") || part == "orca" || part == "gate" {
+func startupTimeout(component string) time.Duration {
+	if strings.HasPrefix(component, "clouddriver") || component == "orca" || component == "gate" {
 		return 5 * time.Minute
 	}
 	return 2 * time.Minute
 }
 
 // awaitHealth waits until a started part is ready.
-func awaitHealth(ctx context.Context, p *process.Process) error {
-	return awaitPart(ctx, p, healthLimit(p.Name), func(ctx context.Context) error { return probe(ctx, p.Health) })
+func awaitHealthy(ctx context.Context, p *process.Process) error {
+	return awaitProcess(ctx, p, startupTimeout(p.Name), func(ctx context.Context) error { return probe(ctx, p.Health) })
 }
 
 // PartStatus is how one part is.
-type PartStatus struct {
+type ComponentStatus struct {
 	Name string
 	PID  int
 	// Problem is empty when the part runs and is ready.
@@ -92,20 +92,20 @@ type PartStatus struct {
 }
 
 // Status asks every part.
-func (e *Env) Status(ctx context.Context) ([]PartStatus, error) {
+func (e *Env) Status(ctx context.Context) ([]ComponentStatus, error) {
 	all, err := e.table.List()
 	if err != nil {
 		return nil, err
 	}
-	var parts []PartStatus
+	var statuses []ComponentStatus
 	for _, p := range all {
-		status := PartStatus{Name: p.Name, PID: p.PID, Log: p.Log}
+		status := ComponentStatus{Name: p.Name, PID: p.PID, Log: p.Log}
 		if !p.Alive() {
 			status.Problem = "has ended"
 		} else if err := probe(ctx, p.Health); err != nil {
 			status.Problem = "is not ready: " + err.Error()
 		}
-		parts = append(parts, status)
+		statuses = append(statuses, status)
 	}
-	return parts, nil
+	return statuses, nil
 }

@@ -8,27 +8,27 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/build"
 )
 
-// TestKubectlOfTestsSaysWhatKubectlSays compares the texts that kubectl looks translations up for.
-func TestKubectlOfTestsSaysWhatKubectlSays(t *testing.T) {
+// TestFastKubectl_MatchesKubectlOutput compares the texts that kubectl looks translations up for.
+func TestFastKubectl_MatchesKubectlOutput(t *testing.T) {
 	released, err := openCache(t).Go(t.Context(), build.Kubectl())
 	if err != nil {
 		t.Fatal(err)
 	}
-	ours, home := Program(t, KubectlProgram), t.TempDir()
+	fast, home := Program(t, KubectlProgram), t.TempDir()
 	for _, line := range []string{"--help", "options", "apply --help", "delete --help", "rollout undo --help",
 		"scale --replicas=2", "get", "logs", "patch x", "create deployment", "no-such-command", "version --client"} {
-		var said [2]string
-		for i, program := range []string{released, ours} {
+		var outputs [2]string
+		for i, program := range []string{released, fast} {
 			command := exec.CommandContext(t.Context(), program, strings.Fields(line)...)
 			command.Env = []string{"HOME=" + home, "LANG=C.UTF-8"}
 			out, err := command.CombinedOutput()
-			said[i] = strings.ReplaceAll(string(out), program, "kubectl")
+			outputs[i] = strings.ReplaceAll(string(out), program, "kubectl")
 			if err != nil {
-				said[i] += err.Error()
+				outputs[i] += err.Error()
 			}
 		}
-		if said[0] != said[1] || said[0] == "" {
-			t.Errorf("kubectl %s printed\n%s\nbut the fast kubectl printed\n%s", line, said[0], said[1])
+		if outputs[0] != outputs[1] || outputs[0] == "" {
+			t.Errorf("kubectl %s printed\n%s\nbut the fast kubectl printed\n%s", line, outputs[0], outputs[1])
 		}
 	}
 }

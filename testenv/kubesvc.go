@@ -35,8 +35,8 @@ var kubesvcTables = []string{
 type KubesvcAccount struct {
 	Name, Zone, Status, Agent string
 	// Kubeconfig makes it a dynamic one; More are further keys of its definition.
-	Kubeconfig string
-	More       map[string]any
+	Kubeconfig  string
+	ExtraFields map[string]any
 }
 
 // AddKubesvc writes accounts into the Armory Scale Agent's tables, each with an object that it has cached.
@@ -46,7 +46,7 @@ func AddKubesvc(ctx context.Context, db *sql.DB, accounts ...KubesvcAccount) err
 		if a.Kubeconfig != "" {
 			keys := map[string]any{"name": a.Name, "type": "kubernetes", "cacheThreads": 1,
 				"kubeconfigContents": base64.StdEncoding.EncodeToString([]byte(a.Kubeconfig))}
-			for key, value := range a.More {
+			for key, value := range a.ExtraFields {
 				keys[key] = value
 			}
 			text, err := json.Marshal(keys)
@@ -83,13 +83,13 @@ func KubesvcChecksums(ctx context.Context, db *sql.DB) (string, error) {
 	var all strings.Builder
 	for _, statement := range kubesvcTables {
 		table, _, _ := strings.Cut(strings.TrimPrefix(statement, "CREATE TABLE "), " ")
-		var name, made string
+		var name, ddl string
 		var sum sql.NullInt64
 		if err := errors.Join(db.QueryRowContext(ctx, "CHECKSUM TABLE "+table).Scan(&name, &sum),
-			db.QueryRowContext(ctx, "SHOW CREATE TABLE "+table).Scan(&name, &made)); err != nil {
+			db.QueryRowContext(ctx, "SHOW CREATE TABLE "+table).Scan(&name, &ddl)); err != nil {
 			return "", err
 		}
-		fmt.Fprintf(&all, "%s %d\n%s\n", table, sum.Int64, made)
+		fmt.Fprintf(&all, "%s %d\n%s\n", table, sum.Int64, ddl)
 	}
 	return all.String(), nil
 }

@@ -11,11 +11,11 @@ import (
 
 // LookForClouddriver finds a version; empty means the newest that is there. The error is one for LacksClouddriver if it
 // is nowhere to be had.
-func LookForClouddriver(ctx context.Context, version string, progress io.Writer) error {
+func CheckClouddriver(ctx context.Context, version string, progress io.Writer) error {
 	if version == NoClouddriver {
 		return nil
 	}
-	cache, err := openFor(progress)
+	cache, err := openCacheWithProgress(progress)
 	if err != nil {
 		return err
 	}
@@ -25,18 +25,18 @@ func LookForClouddriver(ctx context.Context, version string, progress io.Writer)
 
 // LacksClouddriver reports whether Up failed because Clouddriver's artifacts are nowhere to be had: NoClouddriver still
 // works then.
-func LacksClouddriver(err error) bool {
+func IsClouddriverMissing(err error) bool {
 	var missing *build.MissingError
 	return errors.As(err, &missing) && missing.Part == "clouddriver"
 }
 
 // like is the release with which a test runs that wants version: that one, or another one of its generation if the
 // machine has only that.
-func like(ctx context.Context, version string, progress io.Writer) (string, error) {
+func resolveRelease(ctx context.Context, version string, progress io.Writer) (string, error) {
 	if version == "" || version == NoClouddriver {
 		return version, nil
 	}
-	cache, err := openFor(progress)
+	cache, err := openCacheWithProgress(progress)
 	if err != nil {
 		return "", err
 	}
@@ -50,39 +50,39 @@ func like(ctx context.Context, version string, progress io.Writer) (string, erro
 // RequireClouddriver skips the test if UpForTest would find no Clouddriver for version. Call it before expensive setup.
 func RequireClouddriver(t testing.TB, version string) {
 	t.Helper()
-	_, err := like(t.Context(), version, testLog{t})
-	SkipMissing(t, "Clouddriver "+version, err)
+	_, err := resolveRelease(t.Context(), version, testLogWriter{t})
+	SkipIfMissing(t, "Clouddriver "+version, err)
 }
 
 // VersionsHere are those of Versions that the machine has, so that a suite that needs one of them is not left out for
 // the lack of another. It is all of them where there is none: the suite then says what it needs.
-func VersionsHere(t testing.TB) []string {
+func AvailableVersions(t testing.TB) []string {
 	t.Helper()
-	var here []string
+	var available []string
 	for _, version := range Versions() {
-		switch _, err := like(t.Context(), version, testLog{t}); {
+		switch _, err := resolveRelease(t.Context(), version, testLogWriter{t}); {
 		case err == nil:
-			here = append(here, version)
-		case !LacksClouddriver(err):
+			available = append(available, version)
+		case !IsClouddriverMissing(err):
 			t.Fatalf("Clouddriver %s: %v", version, err)
 		}
 	}
-	if here == nil {
+	if available == nil {
 		return Versions()
 	}
-	return here
+	return available
 }
 
 // SkipMissing skips the test if err says that the machine lacks a part, and fails it for every other error; what says
 // what the test wanted. The reason begins with "needs PART": .ci/allowed-skips lists those that a machine may lack.
-func SkipMissing(t testing.TB, what string, err error) {
+func SkipIfMissing(t testing.TB, requirement string, err error) {
 	t.Helper()
 	var missing *build.MissingError
 	switch {
 	case err == nil:
 	case errors.As(err, &missing):
-		t.Skipf("needs %s: %s: %v", missing.Part, what, missing)
+		t.Skipf("needs %s: %s: %v", missing.Part, requirement, missing)
 	default:
-		t.Fatalf("%s: %v", what, err)
+		t.Fatalf("%s: %v", requirement, err)
 	}
 }

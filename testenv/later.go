@@ -3,26 +3,26 @@ package testenv
 import "context"
 
 // later is a value that one part of Up makes and others wait for.
-type later[T any] struct {
-	made  chan struct{}
+type future[T any] struct {
+	done  chan struct{}
 	value T
 }
 
-func newLater[T any]() *later[T] { return &later[T]{made: make(chan struct{})} }
+func newFuture[T any]() *future[T] { return &future[T]{done: make(chan struct{})} }
 
 // set makes the value; once.
-func (l *later[T]) set(value T) {
+func (l *future[T]) set(value T) {
 	l.value = value
-	close(l.made)
+	close(l.done)
 }
 
 // get waits for the value. If it never comes, because making it failed, ctx ends.
-func (l *later[T]) get(ctx context.Context) (T, error) {
+func (l *future[T]) get(ctx context.Context) (T, error) {
 	select {
-	case <-l.made:
+	case <-l.done:
 		return l.value, nil
 	case <-ctx.Done():
-		var none T
-		return none, context.Cause(ctx)
+		var zero T
+		return zero, context.Cause(ctx)
 	}
 }

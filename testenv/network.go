@@ -29,9 +29,9 @@ type NetworkState struct {
 	// Open connections by bridge (HOST:PORT).
 	Open map[string]int `json:"open"`
 	// Accepted is how many there ever were; Up and Down are bytes to and from the bridges.
-	Accepted int   `json:"accepted"`
-	Up       int64 `json:"up"`
-	Down     int64 `json:"down"`
+	Accepted  int   `json:"accepted"`
+	BytesUp   int64 `json:"up"`
+	BytesDown int64 `json:"down"`
 }
 
 func newNetwork(log string) (*Network, error) {
@@ -43,7 +43,7 @@ func newNetwork(log string) (*Network, error) {
 }
 
 // startNetwork starts it before the bridges: it passes connections on to those that answer.
-func (u *up) startNetwork(ctx context.Context) error {
+func (u *launcher) startNetwork(ctx context.Context) error {
 	const name = "network"
 	u.progress.Begin(name, "locating or building")
 	program, err := u.cache.Go(ctx, build.Faultnet())
@@ -67,7 +67,7 @@ func (u *up) startNetwork(ctx context.Context) error {
 		return err
 	}
 	n.PID = p.PID
-	if err := awaitHealth(ctx, p); err != nil {
+	if err := awaitHealthy(ctx, p); err != nil {
 		return err
 	}
 	u.progress.Ready(name, "agents connect to %s", n.Address)
@@ -80,20 +80,20 @@ func (e *Env) SetNetwork(ctx context.Context, f faultnet.Faults) error {
 	if err != nil {
 		return err
 	}
-	return e.network(ctx, http.MethodPut, "/faults", body, nil)
+	return e.callNetwork(ctx, http.MethodPut, "/faults", body, nil)
 }
 
 // ResetNetwork resets all connections between agents and bridges.
 func (e *Env) ResetNetwork(ctx context.Context) error {
-	return e.network(ctx, http.MethodPost, "/reset", nil, nil)
+	return e.callNetwork(ctx, http.MethodPost, "/reset", nil, nil)
 }
 
 // NetworkState tells what passes between agents and bridges.
 func (e *Env) NetworkState(ctx context.Context) (state NetworkState, err error) {
-	return state, e.network(ctx, http.MethodGet, "/state", nil, &state)
+	return state, e.callNetwork(ctx, http.MethodGet, "/state", nil, &state)
 }
 
-func (e *Env) network(ctx context.Context, method, path string, body []byte, into any) error {
+func (e *Env) callNetwork(ctx context.Context, method, path string, body []byte, out any) error {
 	if e.Network == nil {
 		return errors.New("this environment has no fault injection; start it with --network")
 	}
@@ -101,20 +101,20 @@ func (e *Env) network(ctx context.Context, method, path string, body []byte, int
 	if err != nil {
 		return err
 	}
-	answer, err := http.DefaultClient.Do(request)
+	resp, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	content, err := io.ReadAll(io.LimitReader(answer.Body, 1<<20))
+	defer func() { _ = resp.Body.Close() }()
+	content, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	if err != nil {
 		return err
 	}
-	if answer.StatusCode != http.StatusOK {
-		return fmt.Errorf("network: %s: %s", answer.Status, strings.TrimSpace(string(content)))
+	if resp.StatusCode != http.StatusOK {
+		return fmt.Errorf("network: %s: %s", resp.Status, strings.TrimSpace(string(content)))
 	}
-	if into == nil {
+	if out == nil {
 		return nil
 	}
-	return json.Unmarshal(content, into)
+	return json.Unmarshal(content, out)
 }

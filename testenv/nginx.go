@@ -6,6 +6,6 @@ import "testing"
 func Nginx(t testing.TB) string {
 	t.Helper()
 	program, err := openCache(t).Nginx(t.Context())
-	SkipMissing(t, "a load balancer", err)
+	SkipIfMissing(t, "a load balancer", err)
 	return program
 }

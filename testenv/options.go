@@ -72,7 +72,7 @@ type Options struct {
 	Programs map[string]string `json:"-"`
 	// Memory is what the containers of bridges and agents would have, in bytes, by the program's name: they keep to it
 	// as they do there, but nobody ends one that has more.
-	Memory map[string]int `json:"-"`
+	MemoryLimits map[string]int `json:"-"`
 	// DiesWithParent ends all processes with the one that starts them, however that ends.
 	DiesWithParent bool `json:"-"`
 	// Configure changes Clouddriver's configuration, as clouddriver.yml has it, before it is written; nil means no
@@ -86,10 +86,10 @@ type Options struct {
 	Pod bool `json:"pod,omitempty"`
 	// Java are further arguments for Clouddriver's Java. By default it has a small heap and starts quickly, at the
 	// price of slow requests.
-	Java []string `json:"java,omitempty"`
+	JavaArgs []string `json:"java,omitempty"`
 	// Database are further arguments for MariaDB. By default it has a small buffer pool and a short log, and starts
 	// quickly, at the price of writing pages of the tables again and again where much is written.
-	Database []string `json:"database,omitempty"`
+	DatabaseArgs []string `json:"database,omitempty"`
 	// ConfigureBridge and ConfigureAgent do the same with each fairlead-bridge.yml and armory-agent.yml. An agent's
 	// enrolment token covers the accounts that its configuration has then.
 	ConfigureBridge, ConfigureAgent func(config map[string]any) `json:"-"`
@@ -107,7 +107,7 @@ type Options struct {
 func Versions() []string { return build.ClouddriverVersions() }
 
 // check completes the options and refuses what cannot be.
-func (o *Options) check() error {
+func (o *Options) validate() error {
 	if o.Dir == "" {
 		return errors.New("no directory given")
 	}
@@ -155,7 +155,7 @@ func (o *Options) check() error {
 	if !slices.Contains(ClusterKinds(), o.Cluster) {
 		return fmt.Errorf("no cluster %q: choose %s", o.Cluster, strings.Join(ClusterKinds(), ", "))
 	}
-	if o.Cluster == GivenCluster && o.Kubeconfig == "" {
+	if o.Cluster == ExistingCluster && o.Kubeconfig == "" {
 		if o.Kubeconfig = os.Getenv("KUBECONFIG"); o.Kubeconfig == "" {
 			return errors.New("cluster type kubeconfig requires KUBECONFIG to be set")
 		}
@@ -192,7 +192,7 @@ func (o *Options) check() error {
 }
 
 // ours are the entries of an environment's directory.
-func ours(name string) bool {
+func isEnvEntry(name string) bool {
 	switch name {
 	case envFile, processesDir, "mysql", "vault", "clouddriver", "orca", "gate", "logs", "kubectl", lockFile:
 		return true
@@ -202,7 +202,7 @@ func ours(name string) bool {
 }
 
 // clear removes what an earlier environment left in dir; it refuses to touch a directory that is something else.
-func clear(dir string) error {
+func cleanDir(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return os.MkdirAll(dir, 0o755)
@@ -217,7 +217,7 @@ func clear(dir string) error {
 		return fmt.Errorf("%s is not empty and not the directory of an earlier environment: choose another one", dir)
 	}
 	for _, entry := range entries {
-		if ours(entry.Name()) {
+		if isEnvEntry(entry.Name()) {
 			if err := os.RemoveAll(filepath.Join(dir, entry.Name())); err != nil {
 				return err
 			}

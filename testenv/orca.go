@@ -18,28 +18,28 @@ type Orca struct {
 
 // orcaPart is an Orca with the Redis server and the fake Front50 that it depends on. Redis is a separate process, so
 // running pipelines survive a restart of Orca.
-type orcaPart struct {
+type orcaComponent struct {
 	dir, log                     string
 	port, redisPort, front50Port int
 	clouddriverURL               string
-	found                        *build.Distribution
+	distribution                 *build.Distribution
 }
 
-func newOrcaPart(dir, log, clouddriverURL string) (*orcaPart, error) {
+func newOrcaComponent(dir, log, clouddriverURL string) (*orcaComponent, error) {
 	ports, err := freePorts(3)
 	if err != nil {
 		return nil, err
 	}
-	return &orcaPart{
+	return &orcaComponent{
 		dir: dir, log: log, clouddriverURL: clouddriverURL,
 		port: ports[0], redisPort: ports[1], front50Port: ports[2],
 	}, nil
 }
 
-func (o *orcaPart) url() string { return "http://" + loopback(o.port) }
+func (o *orcaComponent) url() string { return "http://" + loopback(o.port) }
 
 // config returns orca.yml. Polling intervals and timeouts keep their defaults, because tests depend on them.
-func (o *orcaPart) config() map[string]any {
+func (o *orcaComponent) config() map[string]any {
 	// Orca requires the addresses of disabled services too.
 	disabled := func(name string) map[string]any {
 		return map[string]any{"enabled": false, "baseUrl": "http://" + name + ".invalid"}
@@ -65,19 +65,19 @@ func (o *orcaPart) config() map[string]any {
 }
 
 // startOrca starts Redis, the fake Front50 and Orca. Orca does not need Clouddriver until a pipeline runs.
-func (u *up) startOrca(ctx context.Context) error {
+func (u *launcher) startOrca(ctx context.Context) error {
 	o := u.orca
 	u.progress.Begin("orca", "starting Redis and the fake Front50")
 	java, err := u.cache.Tool(ctx, build.Java())
 	if err != nil {
 		return err
 	}
-	orca, err := installService("orca", o.dir, java, o.found, o.config())
+	orca, err := installService("orca", o.dir, java, o.distribution, o.config())
 	if err != nil {
 		return err
 	}
 	orca.Log, orca.Health = o.log, o.url()+"/health"
-	redis, err := redisSpec(ctx, u.cache, o.dir, u.log("redis"), o.redisPort)
+	redis, err := redisSpec(ctx, u.cache, o.dir, u.logPath("redis"), o.redisPort)
 	if err != nil {
 		return err
 	}
@@ -86,7 +86,7 @@ func (u *up) startOrca(ctx context.Context) error {
 		return err
 	}
 	front50 := process.Spec{
-		Name: "fake-front50", Dir: o.dir, Log: u.log("fake-front50"),
+		Name: "fake-front50", Dir: o.dir, Log: u.logPath("fake-front50"),
 		Args:   []string{program, "--listen", loopback(o.front50Port)},
 		Health: "http://" + loopback(o.front50Port) + "/health",
 	}
@@ -96,7 +96,7 @@ func (u *up) startOrca(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := awaitHealth(ctx, p); err != nil {
+		if err := awaitHealthy(ctx, p); err != nil {
 			return err
 		}
 		if spec.Name == orca.Name {

@@ -10,7 +10,7 @@ import (
 
 // PluginJar builds the plugin, or finds it built, and returns its jar.
 func PluginJar(ctx context.Context, progress io.Writer) (string, error) {
-	cache, err := openFor(progress)
+	cache, err := openCacheWithProgress(progress)
 	if err != nil {
 		return "", err
 	}
@@ -19,7 +19,7 @@ func PluginJar(ctx context.Context, progress io.Writer) (string, error) {
 
 // Parts are the programs and files that an environment is made of, for whoever starts them in another way than Up does:
 // in containers.
-type Parts struct {
+type Artifacts struct {
 	Kube, Kwok, KwokStages, Kubectl string
 	MariaDB, MariaDBInstall         string
 	Java                            string
@@ -31,29 +31,29 @@ type Parts struct {
 
 // FindParts builds or finds the parts for a version of Clouddriver, or for another one of its generation if that is
 // missing.
-func FindParts(ctx context.Context, version string, progress io.Writer) (*Parts, error) {
-	cache, err := openFor(progress)
+func FindArtifacts(ctx context.Context, version string, progress io.Writer) (*Artifacts, error) {
+	cache, err := openCacheWithProgress(progress)
 	if err != nil {
 		return nil, err
 	}
-	parts := &Parts{}
+	artifacts := &Artifacts{}
 	for _, step := range []struct {
 		into *string
 		find func() (string, error)
 	}{
-		{&parts.Kube, func() (string, error) { return cache.Go(ctx, build.Kube()) }},
-		{&parts.Kwok, func() (string, error) { return cache.Go(ctx, build.Kwok()) }},
-		{&parts.KwokStages, func() (string, error) { return cache.KwokStages(ctx) }},
-		{&parts.Kubectl, func() (string, error) { return cache.Go(ctx, build.Kubectl()) }},
-		{&parts.MariaDB, func() (string, error) { return cache.Tool(ctx, build.MariaDB()) }},
-		{&parts.MariaDBInstall, func() (string, error) { return cache.Tool(ctx, build.MariaDBInstall()) }},
-		{&parts.Java, func() (string, error) { return cache.Tool(ctx, build.Java()) }},
-		{&parts.ClassPath, func() (string, error) {
+		{&artifacts.Kube, func() (string, error) { return cache.Go(ctx, build.Kube()) }},
+		{&artifacts.Kwok, func() (string, error) { return cache.Go(ctx, build.Kwok()) }},
+		{&artifacts.KwokStages, func() (string, error) { return cache.KwokStages(ctx) }},
+		{&artifacts.Kubectl, func() (string, error) { return cache.Go(ctx, build.Kubectl()) }},
+		{&artifacts.MariaDB, func() (string, error) { return cache.Tool(ctx, build.MariaDB()) }},
+		{&artifacts.MariaDBInstall, func() (string, error) { return cache.Tool(ctx, build.MariaDBInstall()) }},
+		{&artifacts.Java, func() (string, error) { return cache.Tool(ctx, build.Java()) }},
+		{&artifacts.ClassPath, func() (string, error) {
 			found, err := cache.ClouddriverOrSameGeneration(ctx, version)
 			if err != nil {
 				return "", err
 			}
-			parts.Jakarta, parts.ClouddriverMain = found.Generation == build.Jakarta, found.Main
+			artifacts.Jakarta, artifacts.ClouddriverMain = found.Generation == build.Jakarta, found.Main
 			return found.ClassPath, nil
 		}},
 	} {
@@ -61,19 +61,19 @@ func FindParts(ctx context.Context, version string, progress io.Writer) (*Parts,
 			return nil, err
 		}
 	}
-	return parts, nil
+	return artifacts, nil
 }
 
 // MakeNodes makes the nodes that a kwok plays, and waits until pods can be bound to them.
-func MakeNodes(ctx context.Context, kubeconfig string) error {
+func CreateNodes(ctx context.Context, kubeconfig string) error {
 	client, err := newKubeClient(kubeconfig)
 	if err != nil {
 		return err
 	}
-	return makeNodes(ctx, client)
+	return createNodes(ctx, client)
 }
 
-func openFor(progress io.Writer) (*build.Cache, error) {
+func openCacheWithProgress(progress io.Writer) (*build.Cache, error) {
 	cache, err := build.Open()
 	if err == nil {
 		cache.OnProgress = func(text string) { _, _ = fmt.Fprintln(progress, text) }

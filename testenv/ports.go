@@ -17,11 +17,11 @@ import (
 
 // Ports come from below the range that Linux gives to outgoing connections (32768 and up), so that a part that is
 // restarted finds its port as free as it left it.
-const lowestPort, highestPort = 15000, 32000
+const minPort, maxPort = 15000, 32000
 
 // handedOut keeps a port from being given twice: some are bound half a minute later, and those of a part that is
 // started again are free meanwhile.
-var handedOut = struct {
+var allocatedPorts = struct {
 	sync.Mutex
 
 	ports map[int]bool
@@ -30,18 +30,18 @@ var handedOut = struct {
 }{ports: map[int]bool{}}
 
 // claim takes a port; false: another process has it. The lock is held.
-func claim(port int) (bool, error) {
-	if handedOut.file == nil {
+func reservePort(port int) (bool, error) {
+	if allocatedPorts.file == nil {
 		cache, err := build.Open()
 		if err != nil {
 			return false, err
 		}
-		if handedOut.file, err = os.OpenFile(filepath.Join(cache.Dir, "ports"), os.O_RDWR|os.O_CREATE,
+		if allocatedPorts.file, err = os.OpenFile(filepath.Join(cache.Dir, "ports"), os.O_RDWR|os.O_CREATE,
 			0o600); err != nil {
 			return false, err
 		}
 	}
-	err := unix.FcntlFlock(handedOut.file.Fd(), unix.F_OFD_SETLK,
+	err := unix.FcntlFlock(allocatedPorts.file.Fd(), unix.F_OFD_SETLK,
 		&unix.Flock_t{Type: unix.F_WRLCK, Start: int64(port), Len: 1})
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {
 		return false, nil
@@ -51,16 +51,16 @@ func claim(port int) (bool, error) {
 
 // freePort returns a port of 127.0.0.1 on which nobody listens.
 func freePort() (int, error) {
-	handedOut.Lock()
-	defer handedOut.Unlock()
+	allocatedPorts.Lock()
+	defer allocatedPorts.Unlock()
 	for range 1000 {
-		port := lowestPort + rand.IntN(highestPort-lowestPort)
-		if handedOut.ports[port] {
+		port := minPort + rand.IntN(maxPort-minPort)
+		if allocatedPorts.ports[port] {
 			continue
 		}
-		if ours, err := claim(port); err != nil {
+		if reserved, err := reservePort(port); err != nil {
 			return 0, err
-		} else if !ours {
+		} else if !reserved {
 			continue
 		}
 		listener, err := net.Listen("tcp", loopback(port))
@@ -70,11 +70,11 @@ func freePort() (int, error) {
 		if err := listener.Close(); err != nil {
 			return 0, err
 		}
-		handedOut.ports[port] = true
+		allocatedPorts.ports[port] = true
 		return port, nil
 	}
-	return 0, errors.New("no free port on 127.0.0.1 between " + strconv.Itoa(lowestPort) + " and " +
-		strconv.Itoa(highestPort))
+	return 0, errors.New("no free port on 127.0.0.1 between " + strconv.Itoa(minPort) + " and " +
+		strconv.Itoa(maxPort))
 }
 
 // FreePort returns a port of 127.0.0.1 for something that the test starts: nobody listens there, and outgoing

@@ -36,15 +36,15 @@ func FindProgram(ctx context.Context, directory, name string) (string, error) {
 		BridgeProgram: build.Bridge(), AgentProgram: build.Agent(), CLIProgram: build.CLI(),
 		KubectlProgram: build.FastKubectl(),
 	}
-	wanted, known := programs[name]
-	if !known {
+	source, ok := programs[name]
+	if !ok {
 		return "", fmt.Errorf("no program %q", name)
 	}
 	cache, err := build.Open()
 	if err != nil {
 		return "", err
 	}
-	program, err := cache.Go(ctx, wanted)
+	program, err := cache.Go(ctx, source)
 	if err != nil {
 		return "", err
 	}

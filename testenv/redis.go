@@ -21,7 +21,7 @@ func Redis(t testing.TB) string {
 	t.Helper()
 	dir, port := t.TempDir(), FreePort(t)
 	spec, err := redisSpec(t.Context(), openCache(t), dir, filepath.Join(dir, "redis.log"), port)
-	SkipMissing(t, "Redis", err)
+	SkipIfMissing(t, "Redis", err)
 	startForTest(t, filepath.Join(dir, "processes"), spec)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -40,7 +40,7 @@ func redisSpec(ctx context.Context, cache *build.Cache, dir, log string, port in
 	// What it does depends on the name that it is called by.
 	server := filepath.Join(dir, "redis-server")
 	return process.Spec{
-		Name: "redis", Dir: dir, Log: log, Health: redisHealth + loopback(port),
+		Name: "redis", Dir: dir, Log: log, Health: redisProbePrefix + loopback(port),
 		Args: []string{server, "--bind", "127.0.0.1", "--port", strconv.Itoa(port), "--save", "", "--appendonly", "no",
 			// The process table recognizes a process by its environment, which a new title would overwrite.
 			"--set-proc-title", "no"},
@@ -53,7 +53,7 @@ func pingRedis(ctx context.Context, address string) error {
 		return err
 	}
 	defer func() { _ = connection.Close() }()
-	if deadline, has := ctx.Deadline(); has {
+	if deadline, ok := ctx.Deadline(); ok {
 		if err := connection.SetDeadline(deadline); err != nil {
 			return err
 		}

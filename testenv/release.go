@@ -60,7 +60,7 @@ func Programs(t testing.TB) map[string]string {
 }
 
 // Link puts a file under a name into a directory, in the place of what has that name.
-func Link(file, directory, name string) error {
+func ReplaceSymlink(file, directory, name string) error {
 	path := filepath.Join(directory, name)
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

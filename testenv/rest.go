@@ -41,7 +41,7 @@ func (e *StatusError) Error() string {
 }
 
 // Do sends a request with body (nil for none) as JSON and decodes the answer into answer (nil to drop it).
-func (r *REST) Do(ctx context.Context, method, path string, body, answer any) error {
+func (r *REST) Do(ctx context.Context, method, path string, body, out any) error {
 	var content io.Reader
 	if body != nil {
 		encoded, err := json.Marshal(body)
@@ -72,18 +72,18 @@ func (r *REST) Do(ctx context.Context, method, path string, body, answer any) er
 	if response.StatusCode != http.StatusOK {
 		return &StatusError{Method: method, Path: path, Code: response.StatusCode, Body: string(text)}
 	}
-	if answer == nil {
+	if out == nil {
 		return nil
 	}
-	if err := json.Unmarshal(text, answer); err != nil {
+	if err := json.Unmarshal(text, out); err != nil {
 		return fmt.Errorf("%s %s: %w in %.200s", method, path, err, text)
 	}
 	return nil
 }
 
 // Get asks for path; elements of the path are the caller's to escape.
-func (r *REST) Get(ctx context.Context, path string, answer any) error {
-	return r.Do(ctx, http.MethodGet, path, nil, answer)
+func (r *REST) Get(ctx context.Context, path string, out any) error {
+	return r.Do(ctx, http.MethodGet, path, nil, out)
 }
 
 // Accounts returns the names of the accounts that Clouddriver has.
@@ -106,16 +106,16 @@ type Op map[string]any
 
 // PostOps asks for operations on the Kubernetes provider and returns the id of the task that does them.
 func (r *REST) PostOps(ctx context.Context, ops ...Op) (string, error) {
-	var answer struct {
+	var out struct {
 		ID string `json:"id"`
 	}
-	if err := r.Do(ctx, http.MethodPost, "/kubernetes/ops", ops, &answer); err != nil {
+	if err := r.Do(ctx, http.MethodPost, "/kubernetes/ops", ops, &out); err != nil {
 		return "", err
 	}
-	if answer.ID == "" {
+	if out.ID == "" {
 		return "", errors.New("POST /kubernetes/ops: the answer names no task")
 	}
-	return answer.ID, nil
+	return out.ID, nil
 }
 
 // Task is a task of Clouddriver.
@@ -201,7 +201,7 @@ func (e *Env) RowsChanged(ctx context.Context) (map[string]int64, error) {
 
 // CacheAtRest waits until controllers have nothing more to say of what was deployed, and returns how many rows were
 // written in each table of Clouddriver's cache by then.
-func (e *Env) CacheAtRest(ctx context.Context) (rows map[string]int64, err error) {
+func (e *Env) WaitForIdleCache(ctx context.Context) (rows map[string]int64, err error) {
 	return rows, Wait(ctx, func(ctx context.Context) error {
 		before, err := e.CacheRowsChanged(ctx)
 		if err != nil {

@@ -11,7 +11,8 @@ import (
 
 // installService writes the files that a Spinnaker service reads to dir. It returns the service's process, without
 // its log file and health check.
-func installService(name, dir, java string, found *build.Distribution, settings map[string]any) (process.Spec, error) {
+func installService(name, dir, java string, distribution *build.Distribution, settings map[string]any) (process.Spec,
+	error) {
 	for _, directory := range []string{"config", "plugins", "tmp", "work"} {
 		if err := os.MkdirAll(filepath.Join(dir, directory), 0o700); err != nil {
 			return process.Spec{}, err
@@ -33,7 +34,7 @@ func installService(name, dir, java string, found *build.Distribution, settings 
 		// The AWS SDKs on the class path must not query the instance metadata service.
 		"-Dcom.amazonaws.sdk.disableEc2Metadata=true", "-Daws.disableEc2Metadata=true",
 		"-Dspring.config.additional-location=file:" + filepath.Join(dir, "config") + "/",
-		"-cp", found.ClassPath, found.Main,
+		"-cp", distribution.ClassPath, distribution.Main,
 	})), 0o600)
 	return process.Spec{Name: name, Dir: filepath.Join(dir, "work"), Args: []string{java, "@" + arguments}}, err
 }

@@ -29,7 +29,7 @@ type SharedEnv struct {
 func (s *SharedEnv) Get(t testing.TB) *Env {
 	t.Helper()
 	s.once.Do(func() { s.env, s.err = s.start(t) })
-	SkipMissing(t, "an environment", s.err)
+	SkipIfMissing(t, "an environment", s.err)
 	return s.env
 }
 
@@ -38,9 +38,9 @@ func (s *SharedEnv) start(t testing.TB) (*Env, error) {
 		return Open(dir)
 	}
 	options := s.Options
-	options.DiesWithParent, options.forTest, options.Progress = true, true, testLog{t}
+	options.DiesWithParent, options.forTest, options.Progress = true, true, testLogWriter{t}
 	var err error
-	if options.Clouddriver, err = like(t.Context(), options.Clouddriver, options.Progress); err != nil {
+	if options.Clouddriver, err = resolveRelease(t.Context(), options.Clouddriver, options.Progress); err != nil {
 		return nil, err
 	}
 	if s.dir, err = os.MkdirTemp("", "testenv"); err != nil {
@@ -52,12 +52,12 @@ func (s *SharedEnv) start(t testing.TB) (*Env, error) {
 
 // Close stops the environment if this process started it. With keepLogs, it leaves the directory in place and returns
 // it.
-func (s *SharedEnv) Close(keepLogs bool) (kept string, err error) {
+func (s *SharedEnv) Close(keepLogs bool) (logDir string, err error) {
 	if s.dir == "" {
 		return "", nil
 	}
 	if s.env != nil {
-		err = end(context.Background(), s.dir, graceOf(s.Options))
+		err = stopAll(context.Background(), s.dir, gracePeriodFor(s.Options))
 	}
 	if keepLogs {
 		return s.dir, err

@@ -38,12 +38,12 @@ func MySQL(t testing.TB, arguments ...string) *Database {
 		t.Fatal(err)
 	}
 	spec, err := server.install(ctx, cache)
-	SkipMissing(t, "a database", err)
+	SkipIfMissing(t, "a database", err)
 	p := startForTest(t, filepath.Join(dir, "processes"), spec)
-	if err := server.ready(ctx, p); err != nil {
+	if err := server.awaitReady(ctx, p); err != nil {
 		t.Fatal(err)
 	}
-	return &Database{DSN: server.dsn(allUser), MariaDB: !isMySQL(), PID: p.PID, Log: p.Log}
+	return &Database{DSN: server.dsn(adminUser), MariaDB: !isMySQL(), PID: p.PID, Log: p.Log}
 }
 
 // RowsChanged returns how many rows were written (inserted, updated to something else, or deleted) in each table of the
@@ -111,7 +111,7 @@ func Kube(t testing.TB) *Cluster {
 	if sharedCluster.cluster == nil && sharedCluster.err == nil {
 		sharedCluster.cluster, sharedCluster.err = startSharedCluster(t)
 	}
-	SkipMissing(t, "a cluster", sharedCluster.err)
+	SkipIfMissing(t, "a cluster", sharedCluster.err)
 	return sharedCluster.cluster
 }
 
@@ -135,7 +135,7 @@ func startSharedCluster(t testing.TB) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	plane, err := newKube(filepath.Join(dir, "kube"))
+	plane, err := newControlPlane(filepath.Join(dir, "kube"))
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +151,7 @@ func startSharedCluster(t testing.TB) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := plane.ready(ctx, p); err != nil {
+	if err := plane.awaitReady(ctx, p); err != nil {
 		return nil, errors.Join(err, p.Kill(ctx))
 	}
 	return &Cluster{

@@ -9,7 +9,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-func TestMySQLHasTheTemplatesAndCountsRowsPerTable(t *testing.T) {
+func TestMySQL_HasTemplatesAndCountsRows(t *testing.T) {
 	database := MySQL(t)
 	db, err := sql.Open("mysql", database.DSN)
 	if err != nil {
@@ -39,7 +39,7 @@ func TestMySQLHasTheTemplatesAndCountsRowsPerTable(t *testing.T) {
 	}
 }
 
-func TestKubeServesTheDefaultNamespace(t *testing.T) {
+func TestKube_ServesDefaultNamespace(t *testing.T) {
 	cluster := Kube(t)
 	config, err := clientcmd.BuildConfigFromFlags("", cluster.Kubeconfig)
 	if err != nil {
@@ -53,12 +53,12 @@ func TestKubeServesTheDefaultNamespace(t *testing.T) {
 		"default", metav1.GetOptions{}); err != nil {
 		t.Fatal(err)
 	}
-	if again := Kube(t); again != cluster {
+	if second := Kube(t); second != cluster {
 		t.Error("a second call started a second control plane")
 	}
 }
 
-func TestVaultServesBothWaysAndTakesMethods(t *testing.T) {
+func TestVault_ServesTLSAndEnablesAuthMethods(t *testing.T) {
 	server := Vault(t)
 	if _, err := server.Call(t.Context(), "POST", "secret/data/a/b",
 		map[string]any{"data": map[string]any{"k": "v"}}); err != nil {

@@ -16,18 +16,18 @@ func UpForTest(t testing.TB, options Options) *Env {
 	}
 	options.DiesWithParent, options.forTest = true, true
 	if options.Progress == nil {
-		options.Progress = testLog{t}
+		options.Progress = testLogWriter{t}
 	}
 	var err error
-	options.Clouddriver, err = like(t.Context(), options.Clouddriver, options.Progress)
-	SkipMissing(t, "an environment", err)
+	options.Clouddriver, err = resolveRelease(t.Context(), options.Clouddriver, options.Progress)
+	SkipIfMissing(t, "an environment", err)
 	env, err := Up(t.Context(), options)
-	SkipMissing(t, "an environment", err)
+	SkipIfMissing(t, "an environment", err)
 	t.Cleanup(func() {
 		if t.Failed() {
 			env.showLogs(t)
 		}
-		if err := end(context.Background(), env.dir, graceOf(options)); err != nil {
+		if err := stopAll(context.Background(), env.dir, gracePeriodFor(options)); err != nil {
 			t.Error(err)
 		}
 	})
@@ -36,9 +36,9 @@ func UpForTest(t testing.TB, options Options) *Env {
 
 // graceOf is how long the parts of a test's environment have to end. Nobody needs what they leave, and they would wait
 // for each other; but a container ends only when its client is asked to.
-func graceOf(options Options) time.Duration {
+func gracePeriodFor(options Options) time.Duration {
 	if options.VaultContainer || options.Cluster == DockerCluster {
-		return graceToEnd
+		return shutdownGracePeriod
 	}
 	return 0
 }
@@ -63,14 +63,14 @@ func (e *Env) showLogs(t testing.TB) {
 		logs = append(logs, e.Gate.Log)
 	}
 	for _, log := range logs {
-		t.Logf("end of %s:\n%s", log, tailOf(log))
+		t.Logf("end of %s:\n%s", log, tailLog(log))
 	}
 }
 
 // testLog writes to a test's log.
-type testLog struct{ t testing.TB }
+type testLogWriter struct{ t testing.TB }
 
-func (l testLog) Write(text []byte) (int, error) {
+func (l testLogWriter) Write(text []byte) (int, error) {
 	l.t.Log(strings.TrimRight(string(text), "\n"))
 	return len(text), nil
 }

@@ -16,7 +16,7 @@ import (
 // Up brings an environment up and returns when everything in it is healthy. If something fails or ctx ends, it leaves
 // nothing running.
 func Up(ctx context.Context, options Options) (*Env, error) {
-	if err := options.check(); err != nil {
+	if err := options.validate(); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(options.Dir, 0o755); err != nil {
@@ -27,14 +27,14 @@ func Up(ctx context.Context, options Options) (*Env, error) {
 			return nil, fmt.Errorf("an environment is already running in %s; stop it with testenv down", options.Dir)
 		}
 	}
-	if err := clear(options.Dir); err != nil {
+	if err := cleanDir(options.Dir); err != nil {
 		return nil, err
 	}
-	u, err := newUp(options)
+	u, err := newLauncher(options)
 	if err != nil {
 		return nil, err
 	}
-	unlock, err := lock(options.Dir)
+	unlock, err := lockDir(options.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -49,43 +49,43 @@ func Up(ctx context.Context, options Options) (*Env, error) {
 
 // up is an environment on its way. Each part has a method that does everything about it and waits for what it needs of
 // the others.
-type up struct {
+type launcher struct {
 	options  Options
 	env      *Env
 	cache    *build.Cache
 	progress *progress.Board
-	clusters []*clusterPart
+	clusters []*clusterComponent
 
-	database  *database
-	vault     *vaultPart // nil: not wanted
-	orca      *orcaPart  // nil: not wanted
-	gate      *gatePart  // nil: not wanted
-	mysqlUp   *later[struct{}]
-	kubectl   *later[string]
-	bridges   []*bridgePart
-	clouddriv []*clouddriverPart
+	database     *database
+	vault        *vaultComponent // nil: not wanted
+	orca         *orcaComponent  // nil: not wanted
+	gate         *gateComponent  // nil: not wanted
+	mysqlReady   *future[struct{}]
+	kubectl      *future[string]
+	bridges      []*bridgeComponent
+	clouddrivers []*clouddriverComponent
 }
 
 // clusterPart is a cluster with its agent.
-type clusterPart struct {
-	n          int
+type clusterComponent struct {
+	index      int
 	name       string
-	kube       *kube
+	plane      *controlPlane
 	kubeconfig string
 	kwokPort   int
 	// prebuilt reports whether the control plane consists of released binaries.
-	prebuilt   bool
-	agentPorts []int            // two for each agent: its own, its metrics'
-	admin      *later[struct{}] // the kubeconfig is there
-	stock      *later[string]   // the stock account's kubeconfig
+	prebuilt        bool
+	agentPorts      []int             // two for each agent: its own, its metrics'
+	apiReady        *future[struct{}] // the kubeconfig is there
+	stockKubeconfig *future[string]   // the stock account's kubeconfig
 }
 
-func newUp(options Options) (*up, error) {
-	u := &up{
-		options:  options,
-		progress: progress.New(options.Progress),
-		mysqlUp:  newLater[struct{}](),
-		kubectl:  newLater[string](),
+func newLauncher(options Options) (*launcher, error) {
+	u := &launcher{
+		options:    options,
+		progress:   progress.New(options.Progress),
+		mysqlReady: newFuture[struct{}](),
+		kubectl:    newFuture[string](),
 		env: &Env{
 			dir:            options.Dir,
 			diesWithParent: options.DiesWithParent,
@@ -105,12 +105,12 @@ func newUp(options Options) (*up, error) {
 		return nil, err
 	}
 	if u.database, err = newDatabase(u.file("mysql"), options.Clouddriver == NoClouddriver ||
-		options.Clouddriver == PluginHost, options.Database); err != nil {
+		options.Clouddriver == PluginHost, options.DatabaseArgs); err != nil {
 		return nil, err
 	}
-	u.env.MySQL.DSN = u.database.dsn(allUser)
+	u.env.MySQL.DSN = u.database.dsn(adminUser)
 	if options.Vault {
-		if u.vault, err = newVaultPart(u.file("vault"), u.log("vault"), options.VaultContainer); err != nil {
+		if u.vault, err = newVaultComponent(u.file("vault"), u.logPath("vault"), options.VaultContainer); err != nil {
 			return nil, err
 		}
 		info := u.vault.info()
@@ -118,18 +118,18 @@ func newUp(options Options) (*up, error) {
 	}
 	if !options.WithoutFairlead {
 		for n := range options.Bridges {
-			name := partName("bridge", n)
-			bridge, err := newBridgePart(name, u.file(name), u.log(name), u.database)
+			name := processName("bridge", n)
+			bridge, err := newBridgeComponent(name, u.file(name), u.logPath(name), u.database)
 			if err != nil {
 				return nil, err
 			}
-			bridge.n, bridge.configure = n, options.ConfigureBridge
+			bridge.index, bridge.configure = n, options.ConfigureBridge
 			u.bridges = append(u.bridges, bridge)
 			u.env.Bridges = append(u.env.Bridges, bridge.info())
 		}
 	}
 	if options.Network && u.bridges != nil {
-		if u.env.Network, err = newNetwork(u.log("network")); err != nil {
+		if u.env.Network, err = newNetwork(u.logPath("network")); err != nil {
 			return nil, err
 		}
 	}
@@ -146,16 +146,16 @@ func newUp(options Options) (*up, error) {
 		if err != nil {
 			return nil, err
 		}
-		name := partName("clouddriver", n)
-		c := &clouddriverPart{
-			n:             n,
+		name := processName("clouddriver", n)
+		c := &clouddriverComponent{
+			index:         n,
 			name:          name,
 			dir:           u.file(name),
-			log:           u.log(name),
+			log:           u.logPath(name),
 			port:          port,
 			database:      u.database,
-			javaArguments: options.Java,
-			answers:       newLater[struct{}](),
+			javaArguments: options.JavaArgs,
+			listening:     newFuture[struct{}](),
 		}
 		c.configure = func(config map[string]any) {
 			if options.Configure != nil {
@@ -165,40 +165,42 @@ func newUp(options Options) (*up, error) {
 				options.ConfigureEach(n, config)
 			}
 		}
-		u.clouddriv = append(u.clouddriv, c)
+		u.clouddrivers = append(u.clouddrivers, c)
 		u.env.Clouddrivers = append(u.env.Clouddrivers, Clouddriver{URL: c.url(), Log: c.log})
 	}
 	u.env.Clouddriver = &u.env.Clouddrivers[0]
 	if options.Orca {
-		if u.orca, err = newOrcaPart(u.file("orca"), u.log("orca"), u.env.Clouddriver.URL); err != nil {
+		if u.orca, err = newOrcaComponent(u.file("orca"), u.logPath("orca"), u.env.Clouddriver.URL); err != nil {
 			return nil, err
 		}
 	}
 	if options.Gate {
-		u.gate = &gatePart{dir: u.file("gate"), log: u.log("gate"), orca: u.orca}
+		u.gate = &gateComponent{dir: u.file("gate"), log: u.logPath("gate"), orca: u.orca}
 		if u.gate.port, err = freePort(); err != nil {
 			return nil, err
 		}
-		if u.gate.found, err = build.Gate(); err != nil {
+		if u.gate.distribution, err = build.Gate(); err != nil {
 			return nil, err
 		}
-		u.env.Gate = &Gate{URL: u.gate.url(), Version: u.gate.found.Version, Log: u.gate.log}
+		u.env.Gate = &Gate{URL: u.gate.url(), Version: u.gate.distribution.Version, Log: u.gate.log}
 	}
 	return u, nil
 }
 
-func (u *up) file(name string) string { return filepath.Join(u.options.Dir, name) }
+func (u *launcher) file(name string) string { return filepath.Join(u.options.Dir, name) }
 
-func (u *up) log(name string) string { return filepath.Join(u.options.Dir, "logs", name+".log") }
+func (u *launcher) logPath(name string) string {
+	return filepath.Join(u.options.Dir, "logs", name+".log")
+}
 
 // addCluster lays out cluster n: demo, demo-2, demo-3, …
-func (u *up) addCluster(n int) error {
+func (u *launcher) addCluster(n int) error {
 	name := "demo"
 	if n > 0 {
 		name = fmt.Sprintf("demo-%d", n+1)
 	}
 	dir := u.file("cluster-" + name)
-	plane, err := newKube(filepath.Join(dir, "kube"))
+	plane, err := newControlPlane(filepath.Join(dir, "kube"))
 	if err != nil {
 		return err
 	}
@@ -207,13 +209,13 @@ func (u *up) addCluster(n int) error {
 	if err != nil {
 		return err
 	}
-	c := &clusterPart{
-		n: n, name: name, kube: plane, kubeconfig: plane.kubeconfig(),
+	c := &clusterComponent{
+		index: n, name: name, plane: plane, kubeconfig: plane.kubeconfig(),
 		kwokPort: ports[0], agentPorts: ports[1:],
-		admin: newLater[struct{}](), stock: newLater[string](),
+		apiReady: newFuture[struct{}](), stockKubeconfig: newFuture[string](),
 	}
 	if u.options.Kubeconfig != "" {
-		c.kube, c.kubeconfig = nil, u.options.Kubeconfig
+		c.plane, c.kubeconfig = nil, u.options.Kubeconfig
 	}
 	u.clusters = append(u.clusters, c)
 	info := KubeCluster{Name: name, Kubeconfig: c.kubeconfig}
@@ -233,20 +235,20 @@ func (u *up) addCluster(n int) error {
 }
 
 // run makes all parts at once and writes env.json when all are there.
-func (u *up) run(outer context.Context) error {
+func (u *launcher) run(outer context.Context) error {
 	if u.orca != nil {
 		// A missing Orca is reported before anything is built or started.
 		var err error
-		if u.orca.found, err = u.cache.Orca(outer); err != nil {
+		if u.orca.distribution, err = u.cache.Orca(outer); err != nil {
 			return err
 		}
-		u.env.Orca = &Orca{URL: u.orca.url(), Version: u.orca.found.Version, Log: u.orca.log}
+		u.env.Orca = &Orca{URL: u.orca.url(), Version: u.orca.distribution.Version, Log: u.orca.log}
 	}
 	if err := u.chooseCluster(outer); err != nil {
 		return err
 	}
 	group, ctx := errgroup.WithContext(outer)
-	part := func(name string, work func(context.Context) error) {
+	launch := func(name string, work func(context.Context) error) {
 		group.Go(func() error {
 			if err := work(ctx); err != nil {
 				return fmt.Errorf("%s: %w", name, err)
@@ -254,37 +256,37 @@ func (u *up) run(outer context.Context) error {
 			return nil
 		})
 	}
-	part("mysql", u.startMySQL)
+	launch("mysql", u.startMySQL)
 	if !u.options.WithoutKubectl {
-		part("kubectl", u.buildKubectl)
+		launch("kubectl", u.buildKubectl)
 	}
 	if u.vault != nil {
-		part("vault", u.startVault)
+		launch("vault", u.startVault)
 	}
 	for _, c := range u.clusters {
 		if !u.options.WithoutCluster {
-			part("kube", func(ctx context.Context) error { return u.startCluster(ctx, c) })
+			launch("kube", func(ctx context.Context) error { return u.startCluster(ctx, c) })
 		}
 		if u.options.Populate != nil {
-			part("populate", func(ctx context.Context) error { return u.populate(ctx, c) })
+			launch("populate", func(ctx context.Context) error { return u.populate(ctx, c) })
 		}
 		if u.bridges != nil {
 			for i := range u.options.AgentsPerCluster {
-				part("agent", func(ctx context.Context) error { return u.startAgent(ctx, c, i) })
+				launch("agent", func(ctx context.Context) error { return u.startAgent(ctx, c, i) })
 			}
 		}
 	}
 	if u.env.Network != nil {
-		part("network", u.startNetwork)
+		launch("network", u.startNetwork)
 	}
 	for _, b := range u.bridges {
-		part("bridge", func(ctx context.Context) error { return u.startBridge(ctx, b) })
+		launch("bridge", func(ctx context.Context) error { return u.startBridge(ctx, b) })
 	}
-	for _, c := range u.clouddriv {
-		part("clouddriver", func(ctx context.Context) error { return u.startClouddriver(ctx, c) })
+	for _, c := range u.clouddrivers {
+		launch("clouddriver", func(ctx context.Context) error { return u.startClouddriver(ctx, c) })
 	}
 	if u.orca != nil {
-		part("orca", u.startOrca)
+		launch("orca", u.startOrca)
 	}
 	if err := group.Wait(); err != nil {
 		return err
@@ -298,14 +300,14 @@ func (u *up) run(outer context.Context) error {
 }
 
 // finish makes sure that no part ended while others were starting.
-func (u *up) finish(ctx context.Context) error {
-	parts, err := u.env.table.List()
+func (u *launcher) finish(ctx context.Context) error {
+	processes, err := u.env.table.List()
 	if err != nil {
 		return err
 	}
-	for _, p := range parts {
+	for _, p := range processes {
 		if !p.Alive() {
-			return fmt.Errorf("%s ended while the rest was starting; end of %s:\n%s", p.Name, p.Log, tailOf(p.Log))
+			return fmt.Errorf("%s ended while the rest was starting; end of %s:\n%s", p.Name, p.Log, tailLog(p.Log))
 		}
 	}
 	if err := ctx.Err(); err != nil {
@@ -315,7 +317,7 @@ func (u *up) finish(ctx context.Context) error {
 }
 
 // start starts a part.
-func (u *up) start(ctx context.Context, spec process.Spec) (*process.Process, error) {
+func (u *launcher) start(ctx context.Context, spec process.Spec) (*process.Process, error) {
 	spec.DiesWithParent = u.options.DiesWithParent
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -323,33 +325,33 @@ func (u *up) start(ctx context.Context, spec process.Spec) (*process.Process, er
 	return u.env.table.Start(spec)
 }
 
-func (u *up) startMySQL(ctx context.Context) error {
+func (u *launcher) startMySQL(ctx context.Context) error {
 	u.progress.Begin("mysql", "initializing the data directory")
 	spec, err := u.database.install(ctx, u.cache)
 	if err != nil {
 		return err
 	}
-	spec.Log, spec.Health = u.log("mysql"), mysqlHealth+u.database.dsn(allUser)
+	spec.Log, spec.Health = u.logPath("mysql"), mysqlProbePrefix+u.database.dsn(adminUser)
 	p, err := u.start(ctx, spec)
 	if err != nil {
 		return err
 	}
 	u.env.MySQL.PID = p.PID
-	if err := awaitHealth(ctx, p); err != nil {
+	if err := awaitHealthy(ctx, p); err != nil {
 		return err
 	}
 	u.progress.Ready("mysql", "ready on %s", loopback(u.database.port))
-	u.mysqlUp.set(struct{}{})
+	u.mysqlReady.set(struct{}{})
 	return nil
 }
 
-func (u *up) buildKubectl(ctx context.Context) error {
+func (u *launcher) buildKubectl(ctx context.Context) error {
 	u.progress.Begin("kubectl", "locating or building")
-	wanted := build.Kubectl()
+	kubectl := build.Kubectl()
 	if u.options.forTest {
-		wanted = build.FastKubectl()
+		kubectl = build.FastKubectl()
 	}
-	program, err := u.cache.Go(ctx, wanted)
+	program, err := u.cache.Go(ctx, kubectl)
 	if err != nil {
 		return err
 	}
@@ -363,14 +365,14 @@ func (u *up) buildKubectl(ctx context.Context) error {
 	return nil
 }
 
-func (u *up) populate(ctx context.Context, c *clusterPart) error {
-	if _, err := c.admin.get(ctx); err != nil {
+func (u *launcher) populate(ctx context.Context, c *clusterComponent) error {
+	if _, err := c.apiReady.get(ctx); err != nil {
 		return err
 	}
 	return u.options.Populate(ctx, c.kubeconfig)
 }
 
-func (u *up) makeStockAccess(ctx context.Context, c *clusterPart) error {
+func (u *launcher) createStockKubeconfig(ctx context.Context, c *clusterComponent) error {
 	kubeconfig, err := serviceAccountKubeconfig(ctx, c.kubeconfig, "spinnaker-stock")
 	if err != nil {
 		return err
@@ -379,6 +381,6 @@ func (u *up) makeStockAccess(ctx context.Context, c *clusterPart) error {
 	if err := os.WriteFile(path, kubeconfig, 0o600); err != nil {
 		return err
 	}
-	c.stock.set(path)
+	c.stockKubeconfig.set(path)
 	return nil
 }

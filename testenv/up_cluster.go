@@ -21,14 +21,14 @@ const (
 	// DockerCluster is the control plane of k3s in a container, with nodes that we play.
 	DockerCluster = prepare.Docker
 	// GivenCluster is the one of KUBECONFIG.
-	GivenCluster = prepare.Given
+	ExistingCluster = prepare.Given
 )
 
 // ClusterKinds are the words for Options.Cluster.
 func ClusterKinds() []string { return prepare.Kinds() }
 
 // chooseCluster settles which kind of cluster there will be.
-func (u *up) chooseCluster(ctx context.Context) error {
+func (u *launcher) chooseCluster(ctx context.Context) error {
 	if u.options.WithoutCluster || u.options.Kubeconfig != "" {
 		return nil
 	}
@@ -37,40 +37,40 @@ func (u *up) chooseCluster(ctx context.Context) error {
 	return err
 }
 
-func (u *up) startCluster(ctx context.Context, c *clusterPart) error {
-	name := partName("kube", c.n)
-	if c.kube == nil {
+func (u *launcher) startCluster(ctx context.Context, c *clusterComponent) error {
+	name := processName("kube", c.index)
+	if c.plane == nil {
 		u.progress.Begin(name, "checking the cluster")
-		if err := probe(ctx, kubeHealth+c.kubeconfig); err != nil {
+		if err := probe(ctx, kubeProbePrefix+c.kubeconfig); err != nil {
 			return fmt.Errorf("the cluster of %s: %w", c.kubeconfig, err)
 		}
 		u.progress.Ready(name, "using the cluster in %s", c.kubeconfig)
-	} else if err := u.startPlane(ctx, name, c); err != nil {
+	} else if err := u.startControlPlane(ctx, name, c); err != nil {
 		return err
 	}
-	c.admin.set(struct{}{})
+	c.apiReady.set(struct{}{})
 	if u.options.Stock {
-		if err := u.makeStockAccess(ctx, c); err != nil {
+		if err := u.createStockKubeconfig(ctx, c); err != nil {
 			return err
 		}
 	}
 	switch {
-	case c.kube == nil || u.options.Cluster == EmbeddedCluster:
+	case c.plane == nil || u.options.Cluster == EmbeddedCluster:
 		return nil // it has nodes of its own
 	case u.options.Cluster == DockerCluster || c.prebuilt:
-		return u.startNodes(ctx, c)
+		return u.startNodeSimulator(ctx, c)
 	}
 	return u.startKwok(ctx, c)
 }
 
 // startNodes plays nodes without kwok, which would have to be compiled.
-func (u *up) startNodes(ctx context.Context, c *clusterPart) error {
-	name := partName("nodes", c.n)
+func (u *launcher) startNodeSimulator(ctx context.Context, c *clusterComponent) error {
+	name := processName("nodes", c.index)
 	program, err := u.cache.Go(ctx, build.Embedded())
 	if err != nil {
 		return err
 	}
-	p, err := u.start(ctx, nodesSpec(name, program, c.kubeconfig, u.file("cluster-"+c.name), u.log(name)))
+	p, err := u.start(ctx, nodeSimulatorSpec(name, program, c.kubeconfig, u.file("cluster-"+c.name), u.logPath(name)))
 	if err != nil {
 		return err
 	}
@@ -78,8 +78,8 @@ func (u *up) startNodes(ctx context.Context, c *clusterPart) error {
 	if err != nil {
 		return err
 	}
-	if err := awaitPart(ctx, p, time.Minute, func(ctx context.Context) error {
-		return nodesReady(ctx, client)
+	if err := awaitProcess(ctx, p, time.Minute, func(ctx context.Context) error {
+		return checkNodesReady(ctx, client)
 	}); err != nil {
 		return err
 	}
@@ -88,40 +88,40 @@ func (u *up) startNodes(ctx context.Context, c *clusterPart) error {
 }
 
 // startPlane starts an API server with its controllers.
-func (u *up) startPlane(ctx context.Context, name string, c *clusterPart) error {
+func (u *launcher) startControlPlane(ctx context.Context, name string, c *clusterComponent) error {
 	u.progress.Begin(name, "locating or building")
-	spec, err := u.planeSpec(ctx, c, u.log(name))
+	spec, err := u.controlPlaneSpec(ctx, c, u.logPath(name))
 	if err != nil {
 		return err
 	}
 	u.progress.Begin(name, "starting the %s cluster", u.options.Cluster)
-	spec.Name, spec.Health = name, kubeHealth+c.kubeconfig
+	spec.Name, spec.Health = name, kubeProbePrefix+c.kubeconfig
 	p, err := u.start(ctx, spec)
 	if err != nil {
 		return err
 	}
-	if err := c.kube.ready(ctx, p); err != nil {
+	if err := c.plane.awaitReady(ctx, p); err != nil {
 		return err
 	}
-	u.progress.Ready(name, "cluster %s ready on %s", c.name, loopback(c.kube.port))
+	u.progress.Ready(name, "cluster %s ready on %s", c.name, loopback(c.plane.port))
 	return nil
 }
 
-func (u *up) planeSpec(ctx context.Context, c *clusterPart, log string) (process.Spec, error) {
+func (u *launcher) controlPlaneSpec(ctx context.Context, c *clusterComponent, log string) (process.Spec, error) {
 	switch u.options.Cluster {
 	case EmbeddedCluster:
 		program, err := u.cache.Go(ctx, build.Embedded())
-		return c.kube.embeddedSpec(program, log), err
+		return c.plane.embeddedSpec(program, log), err
 	case DockerCluster:
-		return c.kube.dockerSpec(log)
+		return c.plane.dockerSpec(log)
 	}
 	plane, err := u.cache.ControlPlane(ctx)
 	c.prebuilt = plane.Prebuilt
-	return c.kube.spec(plane, log), err
+	return c.plane.spec(plane, log), err
 }
 
-func (u *up) startKwok(ctx context.Context, c *clusterPart) error {
-	name := partName("kwok", c.n)
+func (u *launcher) startKwok(ctx context.Context, c *clusterComponent) error {
+	name := processName("kwok", c.index)
 	u.progress.Begin(name, "locating or building")
 	program, err := u.cache.Go(ctx, build.Kwok())
 	if err != nil {
@@ -132,20 +132,20 @@ func (u *up) startKwok(ctx context.Context, c *clusterPart) error {
 		return err
 	}
 	u.progress.Begin(name, "starting the nodes of cluster %s", c.name)
-	p, err := u.start(ctx, kwokSpec(name, program, stages, c.kubeconfig, u.file("cluster-"+c.name), u.log(name),
+	p, err := u.start(ctx, kwokSpec(name, program, stages, c.kubeconfig, u.file("cluster-"+c.name), u.logPath(name),
 		c.kwokPort))
 	if err != nil {
 		return err
 	}
-	if err := awaitHealth(ctx, p); err != nil {
+	if err := awaitHealthy(ctx, p); err != nil {
 		return err
 	}
 	client, err := newKubeClient(c.kubeconfig)
 	if err != nil {
 		return err
 	}
-	if err := awaitPart(ctx, p, time.Minute, func(ctx context.Context) error {
-		return makeNodes(ctx, client)
+	if err := awaitProcess(ctx, p, time.Minute, func(ctx context.Context) error {
+		return createNodes(ctx, client)
 	}); err != nil {
 		return err
 	}

@@ -31,18 +31,18 @@ type VaultServer struct {
 }
 
 // vaultPart is what a Vault is started with.
-type vaultPart struct {
+type vaultComponent struct {
 	dir, log      string
 	port, tlsPort int
 	container     bool
 }
 
-func newVaultPart(dir, log string, container bool) (*vaultPart, error) {
+func newVaultComponent(dir, log string, container bool) (*vaultComponent, error) {
 	ports, err := freePorts(2)
 	if err != nil {
 		return nil, err
 	}
-	return &vaultPart{
+	return &vaultComponent{
 		dir:       dir,
 		log:       log,
 		port:      ports[0],
@@ -51,7 +51,7 @@ func newVaultPart(dir, log string, container bool) (*vaultPart, error) {
 	}, os.MkdirAll(dir, 0o700)
 }
 
-func (v *vaultPart) info() VaultServer {
+func (v *vaultComponent) info() VaultServer {
 	return VaultServer{
 		URL: "http://" + loopback(v.port), TLSURL: "https://" + loopback(v.tlsPort),
 		CAFile: filepath.Join(v.dir, "vault-ca.pem"), TokenFile: filepath.Join(v.dir, ".vault-token"), Log: v.log,
@@ -60,7 +60,7 @@ func (v *vaultPart) info() VaultServer {
 
 // spec returns the process of a released Vault binary if one is available, and otherwise of testenv/vault. A container
 // always runs testenv/vault, which is statically linked.
-func (v *vaultPart) spec(ctx context.Context, cache *build.Cache) (process.Spec, error) {
+func (v *vaultComponent) spec(ctx context.Context, cache *build.Cache) (process.Spec, error) {
 	spec := process.Spec{Name: "vault", Dir: v.dir, Log: v.log, Health: v.info().URL + "/v1/sys/health"}
 	if !v.container {
 		program, err := cache.VaultProgram(ctx)
@@ -79,7 +79,7 @@ func (v *vaultPart) spec(ctx context.Context, cache *build.Cache) (process.Spec,
 }
 
 // devServer returns the command that runs a released Vault in dev mode, with the ports and files of testenv/vault.
-func (v *vaultPart) devServer(program string) ([]string, error) {
+func (v *vaultComponent) devServer(program string) ([]string, error) {
 	config := filepath.Join(v.dir, "listener.hcl")
 	// Clustering would open two more ports that are not reserved.
 	listener := fmt.Sprintf(`disable_clustering = true
@@ -95,8 +95,8 @@ listener "tcp" {
 }
 
 // awaitReady waits until the root token can use the secrets engine. Dev mode reports healthy before it mounts it.
-func (v *vaultPart) awaitReady(ctx context.Context, p *process.Process) error {
-	return awaitPart(ctx, p, healthLimit(p.Name), func(ctx context.Context) error {
+func (v *vaultComponent) awaitReady(ctx context.Context, p *process.Process) error {
+	return awaitProcess(ctx, p, startupTimeout(p.Name), func(ctx context.Context) error {
 		_, err := v.info().Call(ctx, http.MethodGet, "secret/config", nil)
 		return err
 	})
@@ -118,45 +118,45 @@ func (v VaultServer) Call(ctx context.Context, method, path string, body any) (m
 		return nil, err
 	}
 	request.Header.Set("X-Vault-Token", strings.TrimSpace(string(token)))
-	answer, err := http.DefaultClient.Do(request)
+	resp, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	text, err := io.ReadAll(io.LimitReader(answer.Body, 1<<20))
+	defer func() { _ = resp.Body.Close() }()
+	text, err := io.ReadAll(io.LimitReader(resp.Body, 1<<20))
 	if err != nil {
 		return nil, err
 	}
-	if answer.StatusCode >= 300 {
-		return nil, fmt.Errorf("vault: %s %s: %s: %s", method, path, answer.Status, text)
+	if resp.StatusCode >= 300 {
+		return nil, fmt.Errorf("vault: %s %s: %s: %s", method, path, resp.Status, text)
 	}
-	var said map[string]any
+	var result map[string]any
 	if len(text) > 0 {
-		err = json.Unmarshal(text, &said)
+		err = json.Unmarshal(text, &result)
 	}
-	return said, err
+	return result, err
 }
 
 // Vault starts a Vault for one test, which takes a second. The test is skipped where it cannot be had.
 func Vault(t testing.TB) *VaultServer {
 	t.Helper()
 	dir := t.TempDir()
-	part, err := newVaultPart(filepath.Join(dir, "vault"), filepath.Join(dir, "vault.log"), false)
+	component, err := newVaultComponent(filepath.Join(dir, "vault"), filepath.Join(dir, "vault.log"), false)
 	if err != nil {
 		t.Fatal(err)
 	}
-	spec, err := part.spec(t.Context(), openCache(t))
-	SkipMissing(t, "a Vault", err)
+	spec, err := component.spec(t.Context(), openCache(t))
+	SkipIfMissing(t, "a Vault", err)
 	p := startForTest(t, filepath.Join(dir, "processes"), spec)
-	if err := part.awaitReady(t.Context(), p); err != nil {
+	if err := component.awaitReady(t.Context(), p); err != nil {
 		t.Fatal(err)
 	}
-	server := part.info()
+	server := component.info()
 	server.PID = p.PID
 	return &server
 }
 
-func (u *up) startVault(ctx context.Context) error {
+func (u *launcher) startVault(ctx context.Context) error {
 	u.progress.Begin("vault", "locating or building")
 	spec, err := u.vault.spec(ctx, u.cache)
 	if err != nil {
@@ -164,7 +164,7 @@ func (u *up) startVault(ctx context.Context) error {
 	}
 	if u.vault.container {
 		u.progress.Begin("vault", "building the image")
-		if spec, err = inContainer(ctx, spec); err != nil {
+		if spec, err = containerize(ctx, spec); err != nil {
 			return err
 		}
 	}

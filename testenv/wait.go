@@ -15,20 +15,20 @@ import (
 // WaitInterval is how often Wait looks in the first second. What takes longer is looked for less often, up to
 // slowInterval: on two cores the looks themselves would delay it.
 const (
-	WaitInterval = 25 * time.Millisecond
-	slowInterval = 500 * time.Millisecond
+	WaitInterval    = 25 * time.Millisecond
+	maxWaitInterval = 500 * time.Millisecond
 )
 
 // nextLook is the pause after so much time of waiting: a twentieth of it.
-func nextLook(waited time.Duration) time.Duration {
-	return min(max(WaitInterval, waited/20), slowInterval)
+func pollDelay(waited time.Duration) time.Duration {
+	return min(max(WaitInterval, waited/20), maxWaitInterval)
 }
 
 // Wait calls condition until it returns nil. When ctx is done first, the error says so and holds what condition said
 // last.
 func Wait(ctx context.Context, condition func(context.Context) error) error {
 	began := time.Now()
-	last := errors.New("never asked")
+	lastErr := errors.New("never asked")
 	for {
 		err := condition(ctx)
 		if err == nil {
@@ -36,42 +36,43 @@ func Wait(ctx context.Context, condition func(context.Context) error) error {
 		}
 		// What a condition says because ctx ended says nothing about the thing waited for.
 		if ctx.Err() == nil {
-			last = err
+			lastErr = err
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", ctx.Err(), last)
-		case <-time.After(nextLook(time.Since(began))):
+			return fmt.Errorf("%w: %w", ctx.Err(), lastErr)
+		case <-time.After(pollDelay(time.Since(began))):
 		}
 	}
 }
 
 // errEnded marks the end of a process that was waited for.
-var errEnded = errors.New("the process ended")
+var errProcessExited = errors.New("the process ended")
 
 // awaitPart waits until a started process is ready; it gives up when the process ends. The error holds the end of its
 // log.
-func awaitPart(ctx context.Context, p *process.Process, limit time.Duration, ready func(context.Context) error) error {
-	limited, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("not ready after %s", limit))
+func awaitProcess(ctx context.Context, p *process.Process, timeout time.Duration,
+	ready func(context.Context) error) error {
+	waitCtx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("not ready after %s", timeout))
 	defer cancel()
-	limited, end := context.WithCancelCause(limited)
-	defer end(nil)
-	err := Wait(limited, func(ctx context.Context) error {
+	waitCtx, abort := context.WithCancelCause(waitCtx)
+	defer abort(nil)
+	err := Wait(waitCtx, func(ctx context.Context) error {
 		if !p.Alive() {
-			end(errEnded)
-			return errEnded
+			abort(errProcessExited)
+			return errProcessExited
 		}
 		return ready(ctx)
 	})
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
-	return fmt.Errorf("%s: %w (%w); end of %s:\n%s", p.Name, context.Cause(limited), err, p.Log, tailOf(p.Log))
+	return fmt.Errorf("%s: %w (%w); end of %s:\n%s", p.Name, context.Cause(waitCtx), err, p.Log, tailLog(p.Log))
 }
 
 // tailOf returns the last lines of a log.
-func tailOf(path string) string {
-	const most = 64 << 10
+func tailLog(path string) string {
+	const maxBytes = 64 << 10
 	file, err := os.Open(path)
 	if err != nil {
 		if errors.Is(err, fs.ErrNotExist) {
@@ -80,10 +81,10 @@ func tailOf(path string) string {
 		return err.Error()
 	}
 	defer func() { _ = file.Close() }()
-	if info, err := file.Stat(); err == nil && info.Size() > most {
-		_, _ = file.Seek(-most, 2)
+	if info, err := file.Stat(); err == nil && info.Size() > maxBytes {
+		_, _ = file.Seek(-maxBytes, 2)
 	}
-	content := make([]byte, most)
+	content := make([]byte, maxBytes)
 	n, _ := file.Read(content)
 	return build.Tail(string(content[:n]), 30)
 }

@@ -21,7 +21,7 @@ import (
 
 func TestAccounts_FollowAgentConfig(t *testing.T) {
 	t.Parallel()
-	missing := testenv.DockerMissing(t.Context())
+	missing := testenv.CheckDocker(t.Context())
 	if missing != nil {
 		t.Logf("Vault is a process, not a container: %v", missing)
 	}

@@ -73,7 +73,7 @@ func requireStatus(t *testing.T, err error, want int) {
 
 func TestClouddriver_WithManyAccounts(t *testing.T) {
 	t.Parallel()
-	for _, version := range matrix.Select(t, testenv.VersionsHere(t)) {
+	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
 			env := testenv.UpForTest(t, testenv.Options{
 				Clouddriver: version, Cluster: testenv.EmbeddedCluster, WithoutKubectl: true,

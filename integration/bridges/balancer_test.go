@@ -61,14 +61,14 @@ func TestNginx_ClouddriverDeploysAndShowsResources(t *testing.T) {
 func TestNginx_ServesAgentsOfEveryRelease(t *testing.T) {
 	nginx, dir := testenv.Nginx(t), t.TempDir()
 	current, agent := testenv.Program(t, testenv.AgentProgram), filepath.Join(dir, testenv.AgentProgram)
-	must.NoError(t, testenv.Link(current, dir, testenv.AgentProgram))
+	must.NoError(t, testenv.ReplaceSymlink(current, dir, testenv.AgentProgram))
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster,
 		Bridges: 2, ConfigureBridge: behindProxy, Programs: map[string]string{testenv.AgentProgram: agent}})
 	connectThroughNginx(t, nginx, env, nginxRecipe(t, env.Bridges[0], env.Bridges[1]))
 	// The agent does not persist its certificate, so it also enrolls through nginx after each restart.
 	deployWith := func(t *testing.T, program, name string) {
 		ctx := must.Context(t, 2*time.Minute)
-		must.NoError(t, testenv.Link(program, dir, testenv.AgentProgram))
+		must.NoError(t, testenv.ReplaceSymlink(program, dir, testenv.AgentProgram))
 		must.NoError(t, env.Restart(ctx, "agent", 0, false))
 		must.NoError(t, createService(ctx, env, name))
 		must.NoError(t, awaitCached(ctx, env, name))

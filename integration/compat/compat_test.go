@@ -53,7 +53,7 @@ func TestUpgrade_WithoutClouddriver(t *testing.T) {
 
 // TestUpgrade_WithClouddriver deploys through a Clouddriver that runs the released plugin, and reads its views.
 func TestUpgrade_WithClouddriver(t *testing.T) {
-	for _, clouddriver := range matrix.Select(t, testenv.VersionsHere(t)) {
+	for _, clouddriver := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run("clouddriver-"+clouddriver, func(t *testing.T) {
 			testenv.RequireClouddriver(t, clouddriver)
 			for _, r := range readReleases(t) {
@@ -89,7 +89,7 @@ func upgradeAndRollBack(t *testing.T, commit, clouddriver string) {
 		Cluster: testenv.EmbeddedCluster, Bridges: 2, AgentsPerCluster: 2, Programs: map[string]string{},
 	}
 	for _, program := range []string{testenv.BridgeProgram, testenv.AgentProgram} {
-		must.NoError(t, testenv.Link(released[program], dir, program))
+		must.NoError(t, testenv.ReplaceSymlink(released[program], dir, program))
 		options.Programs[program] = filepath.Join(dir, program)
 	}
 	if clouddriver != testenv.NoClouddriver {
@@ -116,7 +116,7 @@ func upgradeAndRollBack(t *testing.T, commit, clouddriver string) {
 		passed := t.Run(name, func(t *testing.T) {
 			i.t = t
 			program := map[string]string{"bridge": testenv.BridgeProgram, "agent": testenv.AgentProgram}[s.component]
-			must.NoError(t, testenv.Link(files[program], dir, program))
+			must.NoError(t, testenv.ReplaceSymlink(files[program], dir, program))
 			i.restartUnderLoad(name, s.component, s.index)
 			i.requireBinary(s.component, s.index, files[program])
 			i.expectWorking(name)
@@ -168,7 +168,7 @@ func (i *install) restartUnderLoad(run, component string, n int) {
 	ctx, cancel := context.WithTimeout(i.t.Context(), 3*time.Minute)
 	defer cancel()
 	must.NoError(i.t, testenv.Wait(ctx, i.checkRolledOut))
-	before, err := i.CacheAtRest(ctx)
+	before, err := i.WaitForIdleCache(ctx)
 	must.NoError(i.t, err)
 	load, stopLoad := context.WithCancel(ctx)
 	results := make(chan map[string]bool, 1)

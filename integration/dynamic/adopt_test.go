@@ -51,7 +51,7 @@ func (o *own) kinds(t *testing.T) []map[string]any {
 		{"kubeconfigContents": "secret://noop?v=" + secret + "&=" + secret},
 		o.ofCloud(t),
 	}
-	if testenv.MayMount() {
+	if testenv.CanMount() {
 		kinds = append(kinds, map[string]any{"kubeconfigContents": nil, "serviceAccount": true})
 	} else {
 		t.Log("without accounts with the service account of Clouddriver's pod: this user may not mount")

@@ -30,12 +30,12 @@ type own struct {
 }
 
 func TestAccountsThatClouddriverHas(t *testing.T) {
-	for _, version := range matrix.Select(t, testenv.VersionsHere(t)) {
+	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
 			s := &site{t: t, Env: testenv.UpForTest(t, testenv.Options{
 				Clouddriver: version, Cluster: testenv.EmbeddedCluster, Stock: true, Configure: stores,
-				ConfigureBridge: looks, Pod: testenv.MayMount(),
+				ConfigureBridge: looks, Pod: testenv.CanMount(),
 			})}
 			s.give(must.Context(t, time.Minute), 0, "*")
 			o := &own{s, s.kubeconfig(0, "taken")}

@@ -37,7 +37,7 @@ type site struct {
 }
 
 func TestOneStageReachesManyClustersOrNone(t *testing.T) {
-	for _, version := range matrix.Select(t, testenv.VersionsHere(t)) {
+	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
 			s := up(t, version)
 			t.Run("a deploy is in all of them, with the same versions", s.deploys)

@@ -37,7 +37,7 @@ import (
 // of their own: no registry is needed.
 type containers struct {
 	t     *testing.T
-	parts *testenv.Parts
+	parts *testenv.Artifacts
 	// spinnaker and cluster are the networks.
 	spinnaker, cluster *testcontainers.DockerNetwork
 	// pod holds the network namespace of Clouddriver's pod, as a kubelet's pause container.
@@ -91,7 +91,7 @@ var builtImages = sync.OnceValues(func() (string, error) {
 func buildImages(t *testing.T) {
 	t.Helper()
 	out, err := builtImages()
-	testenv.SkipMissing(t, "the plugin", err)
+	testenv.SkipIfMissing(t, "the plugin", err)
 	if os.Getenv(imagesEnvironment) == "" {
 		t.Logf("images:\n%s", out)
 		imageSizes(t, out)
@@ -166,8 +166,8 @@ func newContainers(t *testing.T, version string) *containers {
 	// registry.
 	t.Setenv("TESTCONTAINERS_HOST_OVERRIDE", "127.0.0.1")
 	t.Setenv("TESTCONTAINERS_RYUK_DISABLED", "true")
-	parts, err := testenv.FindParts(t.Context(), version, &logbuffer.Buffer{})
-	testenv.SkipMissing(t, "an environment in containers", err)
+	parts, err := testenv.FindArtifacts(t.Context(), version, &logbuffer.Buffer{})
+	testenv.SkipIfMissing(t, "an environment in containers", err)
 	c := &containers{t: t, parts: parts, password: "a-password-of-the-test", version: version,
 		spinnakers: map[string]testcontainers.Container{}}
 	c.spinnaker, c.cluster = c.network(), c.network()
@@ -215,7 +215,7 @@ func (c *containers) startCluster() {
 	}
 	c.kubeconfig = filepath.Join(c.t.TempDir(), "kubeconfig")
 	must.NoError(c.t, clientcmd.WriteToFile(*config, c.kubeconfig))
-	must.NoError(c.t, testenv.MakeNodes(must.Context(c.t, 2*time.Minute), c.kubeconfig))
+	must.NoError(c.t, testenv.CreateNodes(must.Context(c.t, 2*time.Minute), c.kubeconfig))
 }
 
 // beside puts a container into another one's network namespace.

@@ -39,8 +39,8 @@ func TestRunThatEndsBadlyLeavesNothing(t *testing.T) {
 			t.Skipf("needs Docker: %v", err)
 		}
 		// What the run itself would skip for.
-		_, err := testenv.FindParts(t.Context(), testenv.Versions()[0], io.Discard)
-		testenv.SkipMissing(t, "an environment in containers", err)
+		_, err := testenv.FindArtifacts(t.Context(), testenv.Versions()[0], io.Discard)
+		testenv.SkipIfMissing(t, "an environment in containers", err)
 		buildImages(t)
 	}
 	t.Run("a failure", func(t *testing.T) {

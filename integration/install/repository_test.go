@@ -192,7 +192,7 @@ func newRepository(t *testing.T) *repository {
 	built, err := programs()
 	must.NoError(t, err)
 	jar, err := testenv.PluginJar(t.Context(), &logbuffer.Buffer{})
-	testenv.SkipMissing(t, "the plugin", err)
+	testenv.SkipIfMissing(t, "the plugin", err)
 	r := &repository{directory: t.TempDir(), asked: make(chan string, 1000)}
 	files := http.StripPrefix("/files", http.FileServer(http.Dir(r.directory)))
 	// GitHub, too, sends who asks for a file of a release to another address.

@@ -75,7 +75,7 @@ func newNamedPod(t *testing.T, path spinnakerPath, name string, keys *object) *s
 	built, err := programs()
 	must.NoError(t, err)
 	jar, err := testenv.PluginJar(t.Context(), &logbuffer.Buffer{})
-	testenv.SkipMissing(t, "the plugin", err)
+	testenv.SkipIfMissing(t, "the plugin", err)
 	image := t.TempDir()
 	content, err := os.ReadFile(jar)
 	must.NoError(t, err)

@@ -18,7 +18,7 @@ import (
 )
 
 func TestDeployReachesTheClusterAndShowsInCachedViews(t *testing.T) {
-	versions := matrix.Select(t, testenv.VersionsHere(t))
+	versions := matrix.Select(t, testenv.AvailableVersions(t))
 	newest := versions[len(versions)-1]
 	if matrix.Full() {
 		versions = testenv.Versions() // A missing release is reported as a skip.

@@ -24,7 +24,7 @@ func restarts(t *testing.T, env *testenv.Env, c client, s *scenario.Application)
 				// A new agent process compares every kind, one that comes back to its bridge continues.
 				kinds := map[string]int{"agent": allKinds, "bridge": 0}[part]
 				epoch := attached(ctx, t, env, 0, 0)
-				before, err := env.CacheAtRest(ctx)
+				before, err := env.WaitForIdleCache(ctx)
 				must.NoError(t, err)
 				must.NoError(t, env.Restart(ctx, part, 0, kill))
 				attached(ctx, t, env, epoch+1, kinds)

@@ -33,7 +33,7 @@ Plugin-Class: fakearmory.FakeArmoryPlugin
 // While the Armory Scale Agent's plugin is on, ours does nothing, and accounts of agents' files wait. Once it is off,
 // they are cached, although the Armory Scale Agent's tables still list them.
 func TestBothPluginsInOneDirectory(t *testing.T) {
-	for _, version := range matrix.Select(t, testenv.VersionsHere(t)) {
+	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
 			s := newSite(t, testenv.Options{Clouddriver: version, Cluster: testenv.EmbeddedCluster})
 			// Keep this below ten minutes: after that long without a write to the Armory Scale Agent's tables, accounts

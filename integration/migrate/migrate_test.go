@@ -42,7 +42,7 @@ func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 	for n := range 8 {
 		accounts = append(accounts, testenv.KubesvcAccount{Name: fmt.Sprintf("%s-%d", polled, n), Zone: "eu",
 			Status: "ACTIVE", Agent: "spin-agent-2", Kubeconfig: string(content),
-			More: map[string]any{"kinds": []string{"configMap"}}})
+			ExtraFields: map[string]any{"kinds": []string{"configMap"}}})
 	}
 	s.leaves(ctx, accounts...)
 	sums, err := testenv.KubesvcChecksums(ctx, s.db)
@@ -114,7 +114,7 @@ func (s *site) hundred(ctx context.Context, kubeconfig, served string) {
 	for n := range size {
 		accounts = append(accounts, testenv.KubesvcAccount{Name: fmt.Sprintf("hundred-%d", n), Zone: "eu",
 			Status: "ACTIVE", Agent: "spin-agent-2", Kubeconfig: kubeconfig,
-			More: map[string]any{"kinds": []string{"configMap"}}})
+			ExtraFields: map[string]any{"kinds": []string{"configMap"}}})
 	}
 	must.NoError(s.t, testenv.AddKubesvc(ctx, s.db, accounts...))
 	load := &scenario.Load{REST: s.REST(), Accounts: []string{served}, Namespace: "shop",

@@ -70,7 +70,7 @@ func (p *pair) of(file string) *pair {
 
 func TestOperationsOfClouddriverDoTheSameOnBothAccounts(t *testing.T) {
 	files := readCases(t, "testdata/operations")
-	for _, version := range matrix.Select(t, testenv.VersionsHere(t)) {
+	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
 			p := upPair(t, version)
 			t.Run("operations", func(t *testing.T) {

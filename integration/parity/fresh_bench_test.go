@@ -23,7 +23,7 @@ const (
 // BenchmarkViews_DelayAfterOperation measures how soon the cached views show each operation, and fails if a target is
 // missed. Run it on an idle machine with -benchtime=1x: each iteration starts a new environment.
 func BenchmarkViews_DelayAfterOperation(b *testing.B) {
-	for _, version := range matrix.Select(b, testenv.VersionsHere(b)) {
+	for _, version := range matrix.Select(b, testenv.AvailableVersions(b)) {
 		b.Run(version, func(b *testing.B) {
 			var views, rows []time.Duration
 			for b.Loop() {

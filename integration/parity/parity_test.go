@@ -20,7 +20,7 @@ func TestCachedViewsOfBothAccountsAgree(t *testing.T) {
 	var columns []column
 	versions, part := testenv.Versions(), uint32(1)
 	if *tableFlag == "" {
-		versions = matrix.Select(t, testenv.VersionsHere(t))
+		versions = matrix.Select(t, testenv.AvailableVersions(t))
 	}
 	if *tableFlag == "" && !matrix.Full() {
 		part = 2 // every other view, and the others with the next seed

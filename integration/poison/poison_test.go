@@ -31,7 +31,7 @@ const (
 )
 
 func TestOneAccountsPoisonLeavesTheViewsOfAnotherIntact(t *testing.T) {
-	for _, version := range matrix.Select(t, testenv.VersionsHere(t)) {
+	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
 			poisonsAll(t, testenv.UpForTest(t, testenv.Options{Clouddriver: version, Cluster: testenv.EmbeddedCluster}))
 		})

@@ -66,7 +66,7 @@ func TestTenTimesOfWhatIsAllowedHurtsNobody(t *testing.T) {
 	clusters := newClusters(t)
 	env := testenv.UpForTest(t, testenv.Options{
 		Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster, ConfigureAgent: clusters.configure,
-		Memory: shipped,
+		MemoryLimits: shipped,
 	})
 	p := &place{Env: env}
 	var err error

@@ -16,7 +16,7 @@ import (
 
 func armoryDynamicAccount(name string, extra map[string]any) testenv.KubesvcAccount {
 	return testenv.KubesvcAccount{Name: name, Zone: "eu", Status: "ACTIVE", Agent: "old-1", Kubeconfig: testKubeconfig,
-		More: extra}
+		ExtraFields: extra}
 }
 
 func writeKubeconfig(t *testing.T, dir, name string) string {

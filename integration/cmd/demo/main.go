@@ -47,7 +47,7 @@ func run(ctx context.Context) error {
 	if options.Cluster == "" {
 		options.Cluster = testenv.FastestCluster
 	}
-	if err := testenv.LookForClouddriver(ctx, options.Clouddriver, os.Stderr); testenv.LacksClouddriver(err) {
+	if err := testenv.CheckClouddriver(ctx, options.Clouddriver, os.Stderr); testenv.IsClouddriverMissing(err) {
 		fmt.Fprintln(os.Stderr, err)
 		options.Clouddriver = testenv.NoClouddriver
 	} else if err != nil {
@@ -110,7 +110,7 @@ var clusters = map[string]string{
 	testenv.EmbeddedCluster: "Using an embedded, in-memory cluster. For a real one, set CLUSTER=full (the first build takes about 10 minutes) or CLUSTER=kubeconfig.",
 	testenv.FullCluster:     "Using a full control plane. To change this, set CLUSTER=embedded or CLUSTER=kubeconfig.",
 	testenv.DockerCluster:   "Using k3s in Docker. To change this, set CLUSTER to embedded, full or kubeconfig.",
-	testenv.GivenCluster:    "Using the cluster in KUBECONFIG. To change this, set CLUSTER=embedded or CLUSTER=full.",
+	testenv.ExistingCluster: "Using the cluster in KUBECONFIG. To change this, set CLUSTER=embedded or CLUSTER=full.",
 }
 
 // next says what a person may do with a running environment.

@@ -216,7 +216,7 @@ func networkCommand(dir *string) *cobra.Command {
 					_, _ = fmt.Fprintf(command.OutOrStdout(), "%s: %d connections\n", bridge, state.Open[bridge])
 				}
 				_, _ = fmt.Fprintf(command.OutOrStdout(), "%d connections in total, %d bytes to bridges, %d to agents\n",
-					state.Accepted, state.Up, state.Down)
+					state.Accepted, state.BytesUp, state.BytesDown)
 				return nil
 			}
 			if arguments[0] == "reset" {

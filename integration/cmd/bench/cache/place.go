@@ -83,8 +83,8 @@ func (p *place) open(ctx context.Context, accounts int, clouddriver string,
 		Clouddriver:    clouddriver,
 		WithoutCluster: true,
 		DiesWithParent: true,
-		Java:           p.bench.java,
-		Database:       p.bench.databaseArguments(),
+		JavaArgs:       p.bench.java,
+		DatabaseArgs:   p.bench.databaseArguments(),
 		ConfigureBridge: func(config map[string]any) {
 			if p.bench.allKinds {
 				config["cache"] = map[string]any{"policies": []any{map[string]any{"accounts": []any{"*"}, "all": true}}}

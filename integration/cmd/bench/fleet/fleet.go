@@ -71,7 +71,7 @@ func Run(ctx context.Context, arguments []string) (err error) {
 		DiesWithParent: true,
 		Bridges:        3,
 		Network:        true,
-		Memory:         map[string]int{testenv.BridgeProgram: shipped << 20},
+		MemoryLimits:   map[string]int{testenv.BridgeProgram: shipped << 20},
 		ConfigureAgent: func(config map[string]any) { // it only shows how agents reach the bridges
 			config["kubernetes"].(map[string]any)["accounts"] = []any{
 				map[string]any{"name": "none", "kubeconfigContents": nowhere},
