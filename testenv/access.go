@@ -15,8 +15,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// serviceAccountKubeconfig makes a service account with all rights and a kubeconfig of it: each program that reaches a
-// cluster has credentials of its own.
+// serviceAccountKubeconfig creates a cluster-admin service account and returns a kubeconfig for it, so that each
+// program that accesses a cluster has separate credentials.
 func serviceAccountKubeconfig(ctx context.Context, adminKubeconfig, name string) ([]byte, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", adminKubeconfig)
 	if err != nil {
@@ -40,7 +40,7 @@ func serviceAccountKubeconfig(ctx context.Context, adminKubeconfig, name string)
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return nil, err
 	}
-	// As long as an environment may live.
+	// The token must outlive the environment.
 	seconds := int64((30 * 24 * time.Hour).Seconds())
 	token, err := client.CoreV1().ServiceAccounts(meta.Namespace).CreateToken(ctx, name,
 		&authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{ExpirationSeconds: &seconds}},
@@ -51,22 +51,22 @@ func serviceAccountKubeconfig(ctx context.Context, adminKubeconfig, name string)
 	return tokenKubeconfig(config, name, token.Status.Token)
 }
 
-// ServiceAccountKubeconfig makes a service account with all rights in kube-system of an administrator's cluster, and
-// returns a kubeconfig of it, for tests whose accounts need credentials of their own.
+// ServiceAccountKubeconfig creates a cluster-admin service account in kube-system and returns a kubeconfig for it. It
+// is for tests whose accounts need separate credentials.
 func ServiceAccountKubeconfig(ctx context.Context, adminKubeconfig, name string) ([]byte, error) {
 	return serviceAccountKubeconfig(ctx, adminKubeconfig, name)
 }
 
-// tokenKubeconfig is a kubeconfig with that token and everything inline.
+// tokenKubeconfig returns a self-contained kubeconfig that authenticates with token.
 func tokenKubeconfig(config *rest.Config, user, token string) ([]byte, error) {
 	if err := rest.LoadTLSFiles(config); err != nil {
 		return nil, err
 	}
 	cluster := map[string]any{"server": config.Host}
 	if len(config.CAData) > 0 {
-		cluster["certificate-authority-data"] = config.CAData // base64, as encoding/json writes bytes
+		cluster["certificate-authority-data"] = config.CAData // encoding/json encodes bytes as base64
 	}
-	// JSON is YAML.
+	// JSON is valid YAML.
 	return json.MarshalIndent(map[string]any{
 		"apiVersion": "v1", "kind": "Config", "current-context": "cluster",
 		"clusters": []any{map[string]any{"name": "cluster", "cluster": cluster}},

@@ -11,11 +11,11 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/build"
 )
 
-// archiveLimit is how long Java may take to write an archive.
+// archiveTimeout is how long Java may take to write a class archive.
 const archiveTimeout = 5 * time.Minute
 
-// ArchiveClasses starts a Clouddriver once and keeps, in the cache, what Java made of its classes: each later start
-// takes half the time. It does nothing if that is there.
+// ArchiveClasses starts a Clouddriver once and caches a Java class data archive, which halves the time of later starts.
+// It does nothing if the archive is already cached.
 func ArchiveClasses(ctx context.Context, release string) error {
 	cache, err := build.Open()
 	if err != nil {
@@ -39,10 +39,10 @@ func ArchiveClasses(ctx context.Context, release string) error {
 	return err
 }
 
-// archives is the name of Java's archives in the cache.
+// archiveCacheName is the name of class archives in the build cache.
 const archiveCacheName = "class-archive"
 
-// archiveKey is another one for whatever Java would refuse an archive for.
+// archiveKey returns a cache key that changes whenever Java would reject the existing archive.
 func archiveKey(java string, clouddriver *build.Clouddriver) (string, error) {
 	program, err := filepath.EvalSymlinks(java)
 	if err != nil {
@@ -55,7 +55,7 @@ func archiveKey(java string, clouddriver *build.Clouddriver) (string, error) {
 	return build.Digest(nil, program, info.ModTime().String(), clouddriver.ClassPath)
 }
 
-// keptArchive is the archive of a Clouddriver's classes, if there is one.
+// cachedArchive returns the path of a Clouddriver's class archive, or "" if there is none.
 func cachedArchive(cache *build.Cache, java string, clouddriver *build.Clouddriver) string {
 	key, err := archiveKey(java, clouddriver)
 	if err != nil {
@@ -64,7 +64,7 @@ func cachedArchive(cache *build.Cache, java string, clouddriver *build.Clouddriv
 	return cache.Lookup(archiveCacheName, key)
 }
 
-// archive has Java write the archive at the end of a Clouddriver.
+// createArchive starts and stops a Clouddriver, so that Java writes the archive to path on exit.
 func createArchive(ctx context.Context, release, path string) (err error) {
 	dir, err := os.MkdirTemp("", "fairlead-archive-")
 	if err != nil {

@@ -16,14 +16,16 @@ import (
 	"github.com/fairlead/fairlead/testenv/wallclock"
 )
 
-// graceToEnd is how long a part may take to end on SIGTERM before it is killed. Clouddriver takes four seconds, twice
-// that on a busy machine.
+// shutdownGracePeriod is how long a component may take to exit on SIGTERM before it is killed. Clouddriver takes four
+// seconds, or twice that on a busy machine.
 const shutdownGracePeriod = 20 * time.Second
 
-// Restart ends a part and starts it again with the same configuration, on the same ports; it returns when the part and
-// all others that run are healthy: an agent whose bridge was restarted is not, until it has found it again. part is
-// agent, bridge, clouddriver, mysql or orca; n counts from 0, as in env.json. With kill, the part gets no chance to
-// say goodbye.
+// Restart stops a component and starts it again with the same configuration and ports. It returns when all components
+// are healthy; for example, an agent is unhealthy until it has reconnected to a restarted bridge. If another component
+// is stopped, it waits only for the restarted one.
+//
+// component is agent, bridge, clouddriver, mysql or orca, and n is its zero-based index in env.json. With kill, the
+// component gets no graceful shutdown.
 func (e *Env) Restart(ctx context.Context, component string, n int, kill bool) error {
 	if err := e.Stop(ctx, component, n, kill); err != nil {
 		return err
@@ -36,7 +38,7 @@ func (e *Env) Restart(ctx context.Context, component string, n int, kill bool) e
 		return err
 	}
 	if slices.ContainsFunc(all, func(p *process.Process) bool { return !p.Alive() }) {
-		return nil // ended by somebody on purpose: the others may well depend on it
+		return nil // stopped on purpose, and other components may depend on it
 	}
 	for _, p := range all {
 		if err := awaitHealthy(ctx, p); err != nil {
@@ -46,14 +48,14 @@ func (e *Env) Restart(ctx context.Context, component string, n int, kill bool) e
 	return nil
 }
 
-// Pause stops a part as it is, in the middle of whatever it does (SIGSTOP), until Resume.
+// Pause suspends a component with SIGSTOP until Resume is called.
 func (e *Env) Pause(component string, n int) error { return e.signal(component, n, syscall.SIGSTOP) }
 
-// Resume lets a part that was paused go on.
+// Resume continues a paused component.
 func (e *Env) Resume(component string, n int) error { return e.signal(component, n, syscall.SIGCONT) }
 
-// SetClock has a part's wall clock differ from the machine's by d, until it ends or is set again (package wallclock:
-// parts in Go, on linux/amd64).
+// SetClock offsets a component's wall clock by d, until the component exits or SetClock is called again. It works only
+// for Go programs on linux/amd64. See package wallclock.
 func (e *Env) SetClock(component string, n int, d time.Duration) error {
 	p, err := e.findProcess(component, n)
 	if err != nil {
@@ -76,7 +78,7 @@ func (e *Env) signal(component string, n int, s syscall.Signal) error {
 	return syscall.Kill(p.PID, s)
 }
 
-// Stop ends a part, and leaves it so.
+// Stop stops a component without restarting it.
 func (e *Env) Stop(ctx context.Context, component string, n int, kill bool) error {
 	p, err := e.findProcess(component, n)
 	if err != nil {
@@ -88,7 +90,7 @@ func (e *Env) Stop(ctx context.Context, component string, n int, kill bool) erro
 	return p.Stop(ctx, shutdownGracePeriod)
 }
 
-// Start starts a part that has ended, and returns when it is healthy.
+// Start starts a stopped component and waits until it is healthy.
 func (e *Env) Start(ctx context.Context, component string, n int) error {
 	old, err := e.findProcess(component, n)
 	if err != nil {
@@ -106,7 +108,7 @@ func (e *Env) Start(ctx context.Context, component string, n int) error {
 	return awaitHealthy(ctx, p)
 }
 
-// find returns the process of a part that can be restarted.
+// findProcess returns the process of a restartable component.
 func (e *Env) findProcess(component string, n int) (*process.Process, error) {
 	counts := map[string]int{"agent": len(e.Agents), "bridge": len(e.Bridges), "mysql": 1,
 		"clouddriver": len(e.Clouddrivers), "orca": 0}
@@ -125,7 +127,7 @@ func (e *Env) findProcess(component string, n int) (*process.Process, error) {
 	return e.table.Get(processName(component, n))
 }
 
-// partName is the name of a part's process.
+// processName returns the name of a component's process.
 func processName(component string, n int) string {
 	if component == "mysql" || component == "orca" || component == "clouddriver" && n == 0 {
 		return component
@@ -133,7 +135,8 @@ func processName(component string, n int) string {
 	return component + "-" + strconv.Itoa(n)
 }
 
-// setPID writes down a part's new process, here and in env.json, where another program may have changed other ones.
+// setPID records a component's new PID in e and in env.json. It rereads env.json first, because another process may
+// have changed other PIDs.
 func (e *Env) setPID(ctx context.Context, component string, n, pid int) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -170,14 +173,14 @@ func (e *Env) setPID(ctx context.Context, component string, n, pid int) error {
 	return stored.write()
 }
 
-// Down ends everything that the environment started. Logs and configuration stay in its directory.
+// Down stops all processes of the environment. Logs and configuration remain in its directory.
 func (e *Env) Down(ctx context.Context) error { return Down(ctx, e.dir) }
 
-// Down ends everything that was started in dir, whether or not all of it ever came up. It ends nothing else, and it is
-// no error if nothing runs.
+// Down stops all processes that were started in dir, even if the environment never became ready. It affects no other
+// process, and succeeds if nothing is running.
 func Down(ctx context.Context, dir string) error { return stopAll(ctx, dir, shutdownGracePeriod) }
 
-// end is Down with a time that processes have to end by themselves.
+// stopAll is like Down, with a custom grace period.
 func stopAll(ctx context.Context, dir string, grace time.Duration) error {
 	if _, err := os.Stat(filepath.Join(dir, processesDir)); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {

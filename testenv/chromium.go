@@ -6,8 +6,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/build"
 )
 
-// Axe returns the file of axe-core, which checks the rules of accessibility in a page. The test is skipped where it
-// cannot be had.
+// Axe returns the path of axe-core, the accessibility checker. It skips the test if axe-core is unavailable.
 func Axe(t testing.TB) string {
 	t.Helper()
 	file, err := openCache(t).Axe(t.Context())
@@ -15,7 +14,7 @@ func Axe(t testing.TB) string {
 	return file
 }
 
-// Chromium finds a browser, or installs it. The test is skipped where there is none.
+// Chromium returns the path of a browser, and installs it if necessary. It skips the test if no browser is available.
 func Chromium(t testing.TB) string {
 	t.Helper()
 	program, err := openCache(t).Tool(t.Context(), build.Chromium())

@@ -13,12 +13,12 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// stockAccount is an account that Clouddriver serves by itself.
+// stockAccount is an account of Clouddriver's built-in Kubernetes provider.
 type stockAccount struct {
 	name, kubeconfig, kubectl string
 }
 
-// clouddriverPart is what a Clouddriver is started with.
+// clouddriverComponent holds the settings that a Clouddriver is started with.
 type clouddriverComponent struct {
 	index         int
 	name          string
@@ -26,20 +26,20 @@ type clouddriverComponent struct {
 	port          int
 	database      *database
 	stockAccounts []stockAccount
-	// jar is the plugin, bridge the base URL and secretFile the secret of its endpoint; without a jar there is no
-	// plugin.
+	// pluginJar is empty if Clouddriver runs without the plugin. bridgeURL and secretFile identify the bridge's plugin
+	// endpoint.
 	pluginJar, bridgeURL, secretFile string
 	java                             string
 	distribution                     *build.Clouddriver
-	// archive has its classes as Java loads them fast; may be empty.
+	// classArchive is an optional class data archive that speeds up the start.
 	classArchive string
-	// configure has the last word on the configuration; may be nil.
+	// configure, if set, makes the final changes to the configuration.
 	configure func(config map[string]any)
-	// javaArguments are further ones, which win over ours.
+	// javaArguments are additional JVM arguments that override the defaults.
 	javaArguments []string
-	// pod is whose service account it has; nil: it runs in none.
+	// pod, if set, simulates a pod with a service account.
 	pod *podSimulator
-	// answers: its database has all tables, and its port answers.
+	// listening is set once Clouddriver has created its tables and responds on its port.
 	listening *future[struct{}]
 }
 
@@ -49,7 +49,7 @@ func (c *clouddriverComponent) file(elements ...string) string {
 
 func (c *clouddriverComponent) url() string { return "http://" + loopback(c.port) }
 
-// answering is an error until Clouddriver answers at all.
+// checkListening returns an error until Clouddriver responds with any HTTP status.
 func (c *clouddriverComponent) checkListening(ctx context.Context) error {
 	err := (&REST{URL: c.url()}).Get(ctx, "/health", nil)
 	var status *StatusError
@@ -59,7 +59,7 @@ func (c *clouddriverComponent) checkListening(ctx context.Context) error {
 	return err
 }
 
-// config is clouddriver.yml: the Kubernetes provider on SQL and as little else as Clouddriver starts with.
+// config returns clouddriver.yml: a minimal configuration with the Kubernetes provider and SQL storage.
 func (c *clouddriverComponent) config() map[string]any {
 	pool := func(overrides map[string]any) map[string]any {
 		settings := map[string]any{
@@ -67,8 +67,8 @@ func (c *clouddriverComponent) config() map[string]any {
 			"user":    clouddriverUser, "password": c.database.password,
 		}
 		if c.distribution.Generation == build.Jakarta && !isMySQL() {
-			// Without it, the newer generation sends MariaDB statements that only MySQL knows: health says UP, but no
-			// row is written.
+			// Without this setting, the newer generation sends MySQL-only statements to MariaDB. The health check
+			// reports UP, but no row is written.
 			settings["dialect"] = "MARIADB"
 		}
 		for key, value := range overrides {
@@ -80,15 +80,16 @@ func (c *clouddriverComponent) config() map[string]any {
 	for _, account := range c.stockAccounts {
 		accounts = append(accounts, map[string]any{
 			"name": account.name, "kubeconfigFile": account.kubeconfig, "kubectlExecutable": account.kubectl,
-			// Both cost kubectl calls at the start and tell nothing here: the account may do everything, and there is
-			// no metrics server.
+			// Both settings cost kubectl calls at startup and are useless here: the account has all permissions, and
+			// there is no metrics server.
 			"checkPermissionsOnStartup": false, "metrics": false,
 		})
 	}
 	disabled := map[string]any{"enabled": false}
 	config := map[string]any{
 		"server": map[string]any{"address": "127.0.0.1", "port": c.port},
-		// None of the aspects that Spring would look for on each bean, for a sixth of the start, concerns Kubernetes.
+		// Spring's search for aspects on each bean takes a sixth of the startup time, and no aspect concerns
+		// Kubernetes.
 		"spring": map[string]any{"application": map[string]any{"name": "clouddriver"},
 			"aop": map[string]any{"auto": false}},
 		"kubernetes": map[string]any{"enabled": true, "accounts": accounts},
@@ -104,7 +105,7 @@ func (c *clouddriverComponent) config() map[string]any {
 			"migration": pool(nil),
 		},
 		"redis": map[string]any{"enabled": false, "cache": disabled, "scheduler": disabled, "taskRepository": disabled},
-		// Neither is there, but Clouddriver does not start without their addresses.
+		// Neither service exists, but Clouddriver does not start without their addresses.
 		"services": map[string]any{
 			"fiat":    map[string]any{"baseUrl": "http://fiat.invalid"},
 			"front50": map[string]any{"baseUrl": "http://front50.invalid"},
@@ -122,13 +123,13 @@ func (c *clouddriverComponent) config() map[string]any {
 	return config
 }
 
-// arguments are Java's, one a line, as its @file has them.
+// arguments returns the JVM arguments in @file format, one per line.
 func (c *clouddriverComponent) arguments() string {
 	arguments := []string{
 		"-Xmx768m", "-XX:+UseSerialGC",
-		// The optimising compiler pays off after minutes of load; without it the start takes a third less.
+		// The optimizing compiler only pays off after minutes of load. Disabling it cuts the startup time by a third.
 		"-XX:TieredStopAtLevel=1",
-		"-XX:-UsePerfData", // a file in /tmp
+		"-XX:-UsePerfData", // avoids a file in /tmp
 		"-Djava.io.tmpdir=" + c.file("tmp"),
 		// Clouddriver also reads the working directory and ~/.spinnaker; both are empty.
 		"-Dspring.config.additional-location=file:" + c.file("config") + "/",
@@ -155,7 +156,7 @@ func javaArgumentFile(arguments []string) string {
 	return lines.String()
 }
 
-// install writes everything that the process reads.
+// install writes Clouddriver's files and returns its process spec.
 func (c *clouddriverComponent) install() (process.Spec, error) {
 	for _, directory := range []string{"config", "plugins", "plugin-state", "tmp", "work"} {
 		if err := os.MkdirAll(c.file(directory), 0o700); err != nil {
@@ -190,7 +191,7 @@ func (c *clouddriverComponent) install() (process.Spec, error) {
 	spec := process.Spec{
 		Name: c.name, Dir: c.file("work"), Log: c.log,
 		Args: []string{c.java, "@" + c.file("java.args")},
-		// It serves some ten seconds before its /health says so.
+		// Clouddriver serves requests about ten seconds before /health reports UP.
 		Health: c.url() + "/credentials",
 	}
 	if c.pod != nil {

@@ -10,8 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// fakeDocker is a fake: it answers as Docker's client does that has the image, and runs an embedded cluster where k3s
-// would listen.
+// fakeDockerScript imitates a Docker client that has the k3s image. It runs an embedded cluster on the port of k3s.
 const fakeDockerScript = `#!/bin/sh
 [ "$1" = run ] || exit 0
 for argument; do

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/process"
 )
 
-// kube is one control plane (testenv/kube).
+// controlPlane holds the directory and ports of one control plane (testenv/kube).
 type controlPlane struct {
 	dir                          string
 	port, etcdPort, etcdPeerPort int
@@ -30,7 +30,7 @@ func newControlPlane(dir string) (*controlPlane, error) {
 func (k *controlPlane) spec(plane build.ControlPlane, log string) process.Spec {
 	return process.Spec{
 		Name: "kube", Dir: k.dir, Log: log,
-		// It lives for minutes: memory is spared less than the processor.
+		// The process runs for minutes only, so trade memory for CPU time.
 		Env: []string{"GOGC=200"},
 		Args: slices.Concat(plane.Command, []string{
 			"--dir=" + k.dir, "--port=" + strconv.Itoa(k.port),
@@ -39,7 +39,7 @@ func (k *controlPlane) spec(plane build.ControlPlane, log string) process.Spec {
 	}
 }
 
-// embeddedSpec is an embedded cluster in the place of it.
+// embeddedSpec returns the process of an embedded cluster that replaces the full control plane.
 func (k *controlPlane) embeddedSpec(program, log string) process.Spec {
 	return process.Spec{
 		Name: "kube",
@@ -49,7 +49,7 @@ func (k *controlPlane) embeddedSpec(program, log string) process.Spec {
 	}
 }
 
-// kubeconfig is the file of an administrator; it appears when the cluster is ready.
+// kubeconfig returns the path of the admin kubeconfig. The file is created when the cluster is ready.
 func (k *controlPlane) kubeconfig() string { return filepath.Join(k.dir, "kubeconfig") }
 
 func (k *controlPlane) awaitReady(ctx context.Context, p *process.Process) error {

@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// nodeNames are the nodes of a cluster; kwok plays them.
+// nodeNames are the simulated nodes of a cluster.
 var nodeNames = []string{"node-1", "node-2", "node-3"}
 
 func kwokSpec(name, program, stages, kubeconfig, dir, log string, port int) process.Spec {
@@ -19,7 +19,7 @@ func kwokSpec(name, program, stages, kubeconfig, dir, log string, port int) proc
 		Name: name, Dir: dir, Log: log,
 		Args: []string{
 			program, "--config=" + stages, "--kubeconfig=" + kubeconfig, "--manage-all-nodes=true",
-			// Without leases the controllers call each node lost after 50 s, and its pods are never ready again.
+			// Without leases, the controllers mark each node as lost after 50 s, and its pods never become ready again.
 			"--node-lease-duration-seconds=40",
 			"--server-address=" + loopback(port),
 		},
@@ -27,7 +27,7 @@ func kwokSpec(name, program, stages, kubeconfig, dir, log string, port int) proc
 	}
 }
 
-// makeNodes makes the nodes and waits until pods can be bound to them.
+// createNodes creates the nodes and waits until pods can be scheduled on them.
 func createNodes(ctx context.Context, client kubernetes.Interface) error {
 	for _, name := range nodeNames {
 		_, err := client.CoreV1().Nodes().Create(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{
@@ -43,7 +43,7 @@ func createNodes(ctx context.Context, client kubernetes.Interface) error {
 	return Wait(ctx, func(ctx context.Context) error { return checkNodesReady(ctx, client) })
 }
 
-// nodesReady is an error while a node is missing or not ready.
+// checkNodesReady returns an error if a node is missing or not ready.
 func checkNodesReady(ctx context.Context, client kubernetes.Interface) error {
 	for _, name := range nodeNames {
 		node, err := client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
@@ -57,7 +57,7 @@ func checkNodesReady(ctx context.Context, client kubernetes.Interface) error {
 	return nil
 }
 
-// nodeReady tells whether the scheduler binds pods to the node.
+// isNodeReady reports whether pods can be scheduled on the node.
 func isNodeReady(node *corev1.Node) bool {
 	for _, taint := range node.Spec.Taints {
 		if taint.Effect == corev1.TaintEffectNoSchedule {

@@ -145,7 +145,7 @@ func TestEnvJSON_HasDocumentedKeys(t *testing.T) {
 	}
 }
 
-// keys renders the keys of JSON, sorted, as it is nested.
+// formatKeys returns the sorted, nested keys of a JSON object.
 func formatKeys(value map[string]any) string {
 	var words []string
 	for key, inner := range value {

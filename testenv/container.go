@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/process"
 )
 
-// DockerMissing says why there is no Docker; nil: it answers.
+// CheckDocker returns an error if Docker is unavailable.
 func CheckDocker(ctx context.Context) error {
 	if out, err := exec.CommandContext(ctx, "docker", "info").CombinedOutput(); err != nil {
 		return fmt.Errorf("docker info: %w: %s", err, strings.TrimSpace(string(out)))
@@ -19,8 +19,8 @@ func CheckDocker(ctx context.Context) error {
 	return nil
 }
 
-// inContainer is a static program as a container: an image of nothing else, on the host's network and with the
-// process's directory, so that it is reached as the process would be. Docker's client passes signals on.
+// containerize returns a spec that runs a static program in a scratch container. The container uses the host network
+// and mounts the process's directory, so it is reachable like the plain process. The Docker client forwards signals.
 func containerize(ctx context.Context, spec process.Spec) (process.Spec, error) {
 	docker, err := exec.LookPath("docker")
 	if err != nil {
@@ -32,14 +32,14 @@ func containerize(ctx context.Context, spec process.Spec) (process.Spec, error) 
 	}
 	arguments := []string{docker, "run", "--rm", "--network", "host",
 		"--user", fmt.Sprintf("%d:%d", os.Getuid(), os.Getgid()), "--volume", spec.Dir + ":" + spec.Dir,
-		// By it the process is known as one of the environment's, if the client is killed.
+		// The mark identifies the process as part of the environment even if the Docker client is killed.
 		"--env", process.MarkVariable}
 	spec.Env = append(spec.Env, dockerEnvironment()...)
 	spec.Args = append(append(arguments, image), spec.Args[1:]...)
 	return spec, nil
 }
 
-// buildImage makes an image of one program.
+// buildImage builds an image that contains only the program of spec.
 func buildImage(ctx context.Context, docker string, spec process.Spec) (image string, err error) {
 	dir, err := os.MkdirTemp("", "fairlead-image-")
 	if err != nil {
@@ -59,7 +59,7 @@ func buildImage(ctx context.Context, docker string, spec process.Spec) (image st
 	}
 	image = "fairlead-testenv/" + spec.Name + ":local"
 	build := exec.CommandContext(ctx, docker, "build", "--quiet", "--tag", image, dir)
-	// needs no program beside Docker's
+	// BuildKit would require an additional program.
 	build.Env = append(os.Environ(), "DOCKER_BUILDKIT=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("docker build %s: %w: %s", image, err, out)

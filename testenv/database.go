@@ -18,23 +18,23 @@ import (
 	mysql "github.com/go-sql-driver/mysql"
 )
 
-// database is one MariaDB or MySQL server: what is known of it before it is started.
+// database holds the settings of one MariaDB or MySQL server.
 type database struct {
 	dir      string
 	port     int
-	password string // of the three users below
-	// templates makes the tables that Clouddriver's migrations would have made, for environments without one.
+	password string // shared by the three users below
+	// createTemplates creates the tables of Clouddriver's migrations, for environments without a Clouddriver.
 	createTemplates bool
 	arguments       []string
 }
 
-// The users of the server. All have the same random password: the server listens on the loopback address and is thrown
-// away.
+// The database name and users. All users share one random password, because the server is temporary and listens only on
+// the loopback address.
 const (
 	databaseName    = "clouddriver"
-	clouddriverUser = "clouddriver" // Clouddriver: everything in its own database
-	bridgeUser      = "fairlead"    // the bridge: the same database, as an install grants it
-	adminUser       = "testenv"     // tests and people: everything
+	clouddriverUser = "clouddriver" // all privileges on Clouddriver's database
+	bridgeUser      = "fairlead"    // all privileges on the same database, as in a real installation
+	adminUser       = "testenv"     // all privileges, for tests and developers
 )
 
 func newDatabase(dir string, templates bool, arguments []string) (*database, error) {
@@ -55,24 +55,24 @@ func newDatabase(dir string, templates bool, arguments []string) (*database, err
 	}, nil
 }
 
-// dsn is how that user reaches the server, as go-sql-driver writes it.
+// dsn returns the go-sql-driver DSN for a user.
 func (d *database) dsn(user string) string {
 	cfg := mysql.NewConfig()
 	cfg.User, cfg.Passwd, cfg.Net, cfg.Addr, cfg.DBName = user, d.password, "tcp", loopback(d.port), databaseName
 	return cfg.FormatDSN()
 }
 
-// variable chooses the server of all environments and tests: mysql for a MySQL 8; anything else, MariaDB.
+// databaseVariable selects the server for all environments and tests: "mysql" for MySQL 8, or "mariadb", the default.
 const databaseVariable = "FAIRLEAD_TEST_DATABASE"
 
-// kind is one of the servers that Clouddriver's tables may be in.
+// databaseFlavor describes how to run either MariaDB or MySQL.
 type databaseFlavor struct {
 	server string
-	// install makes a data directory; arguments are those of the server that the other kind does not know.
+	// installCommand creates a data directory. arguments are the server arguments that are specific to the flavor.
 	installCommand, arguments []string
 }
 
-// isMySQL tells whether environments and tests have a MySQL.
+// isMySQL reports whether environments and tests use MySQL instead of MariaDB.
 func isMySQL() bool { return os.Getenv(databaseVariable) == "mysql" }
 
 func findFlavor(ctx context.Context, cache *build.Cache, arguments []string) (databaseFlavor, error) {
@@ -81,9 +81,9 @@ func findFlavor(ctx context.Context, cache *build.Cache, arguments []string) (da
 		server, err := cache.MySQL(ctx)
 		return databaseFlavor{
 			server: server,
-			// Some of its arguments hold for the data directory's life.
+			// Some server arguments are fixed when the data directory is created.
 			installCommand: slices.Concat([]string{server, "--no-defaults", "--initialize-insecure"}, arguments),
-			// The counts of rows changed per table are in the performance schema.
+			// The performance schema stays enabled, because it counts the changed rows of each table.
 			arguments: []string{"--mysqlx=0", "--innodb-redo-log-capacity=64M"},
 		}, err
 	case "", "mariadb":
@@ -103,17 +103,17 @@ func findFlavor(ctx context.Context, cache *build.Cache, arguments []string) (da
 	}
 }
 
-// serverArguments are those of a server and of its installer.
+// serverArguments returns the arguments that the server and its installer share.
 func serverArguments(data string) []string {
-	// A server that starts removes temporary tables of others from a directory that they share.
+	// A starting server would delete other servers' temporary tables from a shared tmpdir.
 	arguments := []string{"--datadir=" + data, "--tmpdir=" + data, "--skip-log-bin"}
 	if os.Getuid() == 0 {
-		arguments = append(arguments, "--user=root") // without it, a server that root starts refuses
+		arguments = append(arguments, "--user=root") // the server does not run as root without it
 	}
 	return arguments
 }
 
-// makeData makes a data directory: a copy of one that is made once for each server, since that takes seconds.
+// createDataDir creates a data directory by copying a cached one, because initializing it takes seconds.
 func (k databaseFlavor) createDataDir(ctx context.Context, cache *build.Cache, data string) error {
 	program, err := os.Stat(k.server)
 	if err != nil {
@@ -137,7 +137,7 @@ func (k databaseFlavor) createDataDir(ctx context.Context, cache *build.Cache, d
 	return os.CopyFS(data, os.DirFS(templateDir))
 }
 
-// install makes the data directory and says how the server is started.
+// install creates the data directory and returns the server's process spec.
 func (d *database) install(ctx context.Context, cache *build.Cache) (process.Spec, error) {
 	k, err := findFlavor(ctx, cache, d.arguments)
 	if err != nil {
@@ -157,21 +157,22 @@ func (d *database) install(ctx context.Context, cache *build.Cache) (process.Spe
 	}
 	arguments := slices.Concat([]string{k.server, "--no-defaults"}, common, []string{
 		"--init-file=" + initFile, "--bind-address=127.0.0.1", "--port=" + strconv.Itoa(d.port), "--skip-name-resolve",
-		// Relative to the data directory: an absolute path of a socket may have 107 bytes at most.
+		// These paths are relative to the data directory, because a socket path is limited to 107 bytes.
 		"--socket=server.sock", "--pid-file=server.pid",
 		"--character-set-server=utf8mb4", "--collation-server=utf8mb4_unicode_ci",
 		"--max-connections=600", "--innodb-buffer-pool-size=256M",
-		// A commit survives the server's death, not the machine's. Nothing waits for a disk that others keep busy.
+		// A commit survives a server crash, but not a machine crash. This avoids waiting for a busy disk.
 		"--innodb-flush-log-at-trx-commit=2", "--innodb-doublewrite=0", "--innodb-flush-method=nosync",
 	}, k.arguments, d.arguments)
 	return process.Spec{
 		Name: "mysql", Log: filepath.Join(d.dir, "mysql.log"), Dir: data, Args: arguments,
-		// A server that is told to end while its directory is being removed waits for ever.
+		// A graceful shutdown hangs forever if the directory is being removed.
 		Abrupt: true,
 	}, nil
 }
 
-// firstStatements run before the server accepts connections, at each start; each stands on one line.
+// initStatements returns the statements that run at each start, before the server accepts connections. Each must be a
+// single line.
 func (d *database) initStatements() []string {
 	statements := []string{"CREATE DATABASE IF NOT EXISTS " + databaseName +
 		" CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_ci"}
@@ -194,12 +195,12 @@ func (d *database) initStatements() []string {
 	return statements
 }
 
-// CacheTemplates are the statements that make the templates of Clouddriver's cache tables, for a database that testenv
+// CacheTemplates returns the statements that create Clouddriver's cache table templates, for a database that testenv
 // did not start.
 func CacheTemplates() []string { return slices.Clone(catsTemplates) }
 
-// catsTemplates are the tables of which Clouddriver and the bridge copy the cache tables of each kind, as Clouddriver's
-// migration 20181120-cats and its successors leave them.
+// catsTemplates create the tables from which Clouddriver and the bridge copy the cache tables of each kind. They match
+// Clouddriver's migration 20181120-cats and its successors.
 var catsTemplates = []string{
 	`CREATE TABLE IF NOT EXISTS cats_v1_resource_template (
 		id varchar(352) NOT NULL, agent varchar(127) NOT NULL, application varchar(255), body_hash char(64) NOT NULL,
@@ -212,7 +213,7 @@ var catsTemplates = []string{
 		KEY rel_type_idx (rel_type), KEY rel_ids_type_idx (id, rel_type, rel_id)) ENGINE=InnoDB`,
 }
 
-// ready blocks until the server answers queries.
+// awaitReady blocks until the server responds to queries.
 func (d *database) awaitReady(ctx context.Context, p *process.Process) error {
 	db, err := sql.Open("mysql", d.dsn(adminUser))
 	if err != nil {

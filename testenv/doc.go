@@ -1,11 +1,11 @@
-// Package testenv runs Fairlead's real surroundings on one machine: a Kubernetes control plane, MariaDB, a Clouddriver
-// with the plugin, a bridge, agents. Nothing in it is a stand-in. It is what bin/testenv does, as a library for the
-// test suites.
+// Package testenv runs a complete Fairlead environment on one machine: a Kubernetes control plane, MariaDB, a
+// Clouddriver with the plugin, a bridge and agents. By default, all are the real programs. The package is the library
+// behind bin/testenv and the test suites.
 //
-// MySQL and Kube give a test one part. Up gives a whole environment, as `bin/testenv up` does; Open finds one that was
-// started before.
+// MySQL and Kube start a single component for a test. Up starts a whole environment, like `bin/testenv up`, and Open
+// attaches to a running one.
 //
-// Parts are ordinary processes on free ports of the loopback address, with their data below one directory. They end
-// with Env.Down, with the test that asked for them, and, where the test's process starts them, also when that is
-// killed. What a machine lacks is named: tests skip by that name, `bin/testenv` says what to install.
+// Components are ordinary processes on free loopback ports, with their data under one directory. They stop on Env.Down
+// or at the end of the test that requested them. Components started by a test process also stop if that process is
+// killed. If a dependency is missing, tests are skipped with its name, and `bin/testenv` prints what to install.
 package testenv

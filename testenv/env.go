@@ -13,18 +13,18 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/process"
 )
 
-// Entries of an environment's directory.
+// File names in an environment's directory.
 const (
 	envFile      = "env.json"
 	lockFile     = "lock"
 	processesDir = "processes"
 )
 
-// Env is a running environment; its JSON form is DIR/env.json.
+// Env is a running environment. It is stored as JSON in DIR/env.json.
 type Env struct {
 	// Clouddriver is nil in an environment without one.
 	Clouddriver *Clouddriver `json:"clouddriver"`
-	// Clouddrivers are all of them, that one first; Clouddrivers[n] has Bridges[n].
+	// Clouddrivers lists all Clouddrivers, starting with Clouddriver. Clouddrivers[n] uses Bridges[n].
 	Clouddrivers []Clouddriver `json:"clouddrivers"`
 	MySQL        MySQLServer   `json:"mysql"`
 	// Orca is nil in an environment without one.
@@ -34,22 +34,22 @@ type Env struct {
 	// Vault is nil in an environment without one.
 	Vault    *VaultServer  `json:"vault,omitempty"`
 	Clusters []KubeCluster `json:"clusters"`
-	// ClusterKind is one of ClusterKinds, but never FastestCluster; empty: there is none.
+	// ClusterKind is one of ClusterKinds other than FastestCluster. It is empty if the environment started no cluster.
 	ClusterKind string   `json:"clusterKind,omitempty"`
 	Bridges     []Bridge `json:"bridges"`
 	Agents      []Agent  `json:"agents"`
-	// Network is nil unless one was asked for.
+	// Network is nil unless Options.Network is set.
 	Network *Network `json:"network,omitempty"`
-	// Kubectl is the program.
+	// Kubectl is the path of the kubectl binary.
 	Kubectl string `json:"kubectl"`
 
 	dir            string
 	table          *process.Table
 	diesWithParent bool
-	mu             sync.Mutex // of the pids above
+	mu             sync.Mutex // guards the PIDs above
 }
 
-// Clouddriver is the environment's Clouddriver; URL is the base of its REST API.
+// Clouddriver describes a running Clouddriver. URL is the base of its REST API.
 type Clouddriver struct {
 	URL     string `json:"url"`
 	Version string `json:"version"`
@@ -57,23 +57,24 @@ type Clouddriver struct {
 	Log     string `json:"log"`
 }
 
-// MySQLServer is the database; DSN is of a user that may do everything.
+// MySQLServer describes the database server. DSN belongs to a user with all privileges.
 type MySQLServer struct {
 	DSN string `json:"dsn"`
 	PID int    `json:"pid"`
 }
 
-// KubeCluster is a cluster. Kubeconfig is of an administrator: neither Clouddriver nor a bridge has it.
+// KubeCluster describes a cluster. Kubeconfig has admin credentials, which neither Clouddriver nor a bridge receives.
 type KubeCluster struct {
 	Name       string `json:"name"`
 	Kubeconfig string `json:"kubeconfig"`
-	// Account is the account that the agent serves, empty where there is none; StockAccount the one that Clouddriver
-	// serves with kubectl.
+	// Account is the account that the agent serves, if any. StockAccount is the account that Clouddriver's built-in
+	// provider serves with kubectl.
 	Account      string `json:"account"`
 	StockAccount string `json:"stockAccount"`
 }
 
-// Bridge is a bridge. Admin and Plugin are base URLs, Agents is HOST:PORT, Metrics is what Prometheus scrapes.
+// Bridge describes a running bridge. Admin and Plugin are base URLs, Agents is HOST:PORT, and Metrics is the Prometheus
+// scrape URL.
 type Bridge struct {
 	Admin            string `json:"admin"`
 	Metrics          string `json:"metrics"`
@@ -86,7 +87,8 @@ type Bridge struct {
 	Log              string `json:"log"`
 }
 
-// Agent is an agent; Config is its armory-agent.yml, Metrics what Prometheus scrapes.
+// Agent describes a running agent. Config is the path of its armory-agent.yml, and Metrics is the Prometheus scrape
+// URL.
 type Agent struct {
 	Cluster string `json:"cluster"`
 	Admin   string `json:"admin"`
@@ -96,10 +98,10 @@ type Agent struct {
 	Log     string `json:"log"`
 }
 
-// Dir is the environment's directory.
+// Dir returns the environment's directory.
 func (e *Env) Dir() string { return e.dir }
 
-// Open finds the environment that was started in dir.
+// Open returns the environment that was started in dir.
 func Open(dir string) (*Env, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -120,7 +122,7 @@ func Open(dir string) (*Env, error) {
 	return e, err
 }
 
-// write makes env.json say what e says.
+// write saves e to env.json atomically.
 func (e *Env) write() error {
 	content, err := json.MarshalIndent(e, "", "  ")
 	if err != nil {
@@ -133,7 +135,7 @@ func (e *Env) write() error {
 	return os.Rename(path+".part", path)
 }
 
-// lock keeps two programs from changing one environment at the same time.
+// lockDir prevents two processes from changing an environment concurrently.
 func lockDir(dir string) (unlock func(), err error) {
 	file, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {

@@ -24,16 +24,16 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// bridgePart is what a bridge is started with.
+// bridgeComponent holds the settings that a bridge is started with.
 type bridgeComponent struct {
 	index                                         int
 	name, dir, log, keyFile                       string
-	agentPort, pluginPort, adminPort, metricsPort int // ports
+	agentPort, pluginPort, adminPort, metricsPort int
 	database                                      *database
-	// has the last word on the configuration; may be nil
+	// optional final changes to the configuration
 	configure func(config map[string]any)
-	started   *future[Bridge] // its process runs
-	ready     *future[Bridge] // it is ready
+	started   *future[Bridge] // set when the process is running
+	ready     *future[Bridge] // set when the bridge is ready
 }
 
 func newBridgeComponent(name, dir, log string, database *database) (*bridgeComponent, error) {
@@ -71,7 +71,7 @@ func (b *bridgeComponent) info() Bridge {
 	}
 }
 
-// config is fairlead-bridge.yml.
+// config returns fairlead-bridge.yml.
 func (b *bridgeComponent) config() map[string]any {
 	return map[string]any{
 		"name":     b.name,
@@ -86,7 +86,7 @@ func (b *bridgeComponent) config() map[string]any {
 	}
 }
 
-// install writes the configuration and the secrets that an install path would have made.
+// install writes the configuration and the secrets that an installation would create, and returns the process spec.
 func (b *bridgeComponent) install(program string) (process.Spec, error) {
 	if err := os.MkdirAll(b.dir, 0o700); err != nil {
 		return process.Spec{}, err
@@ -125,8 +125,8 @@ func (b *bridgeComponent) install(program string) (process.Spec, error) {
 	}, nil
 }
 
-// AdminClient is a client of the bridge's admin API, with the operator's token. By https it takes whatever certificate
-// it is shown: whom it talks to is known here.
+// AdminClient returns a client for the bridge's admin API that uses the operator token. Over HTTPS it skips certificate
+// verification, because the environment started the server itself.
 func (b Bridge) AdminClient() (adminv1connect.AdminServiceClient, error) {
 	token, err := os.ReadFile(b.AdminTokenFile)
 	if err != nil {
@@ -146,8 +146,8 @@ func (b Bridge) AdminClient() (adminv1connect.AdminServiceClient, error) {
 	return adminv1connect.NewAdminServiceClient(client, b.Admin, connect.WithInterceptors(authorize)), nil
 }
 
-// enrol makes an enrolment token for an agent's accounts and writes the CA to the bridge's caFile; it returns token and
-// pin.
+// createEnrollmentToken returns an enrollment token for the accounts and the CA pin. It also writes the CA certificate
+// to bridge.CAFile.
 func createEnrollmentToken(ctx context.Context, bridge Bridge, accounts []string) (token, pin string, err error) {
 	client, err := bridge.AdminClient()
 	if err != nil {
@@ -167,12 +167,11 @@ func createEnrollmentToken(ctx context.Context, bridge Bridge, accounts []string
 	return resp.Msg.GetToken(), resp.Msg.GetCaPin(), os.WriteFile(bridge.CAFile, ca, 0o644)
 }
 
-// fetchCA asks a TLS endpoint for its certificates and returns, as PEM, the one whose public key has the given pin
-// ("sha256:…").
+// fetchCA connects to a TLS endpoint and returns, as PEM, the certificate whose public key matches pin ("sha256:…").
 func fetchCA(ctx context.Context, address, pin string) ([]byte, error) {
 	var ca []byte
 	dialer := &tls.Dialer{NetDialer: &net.Dialer{}, Config: &tls.Config{
-		// Nothing is trusted here: the pin, which came another way, decides.
+		// VerifyConnection checks the pin instead, which was obtained out of band.
 		InsecureSkipVerify: true,
 		NextProtos:         []string{"h2"},
 		VerifyConnection: func(state tls.ConnectionState) error {
@@ -193,27 +192,27 @@ func fetchCA(ctx context.Context, address, pin string) ([]byte, error) {
 	return ca, connection.Close()
 }
 
-// agentPart is what an agent is started with.
+// agentComponent holds the settings that an agent is started with.
 type agentComponent struct {
 	name, dir, log    string
 	port, metricsPort int
 	bridgeAddress     string // HOST:PORT
 	account           string
-	configure         func(config map[string]any) // has the last word on the configuration; may be nil
+	configure         func(config map[string]any) // optional final changes to the configuration
 }
 
 func (a *agentComponent) file(name string) string { return filepath.Join(a.dir, name) }
 
 func (a *agentComponent) adminURL() string { return "http://" + loopback(a.port) }
 
-// config is armory-agent.yml.
+// config returns armory-agent.yml.
 func (a *agentComponent) config(pin string) map[string]any {
 	config := map[string]any{
 		"clouddriver": map[string]any{
 			"grpc": a.bridgeAddress, "insecure": false,
 			"auth": map[string]any{"tokenFile": a.file("token")},
 			"tls":  map[string]any{"pin": pin},
-			// A bridge that was away for minutes is not looked for once in two minutes only.
+			// Reconnect quickly after a long bridge outage, instead of backing off for two minutes.
 			"backoff": map[string]any{"maxDelay": int64(10 * time.Second)},
 		},
 		"kubernetes": map[string]any{"accounts": []any{
@@ -229,7 +228,7 @@ func (a *agentComponent) config(pin string) map[string]any {
 	return config
 }
 
-// accounts are the names of the accounts in the configuration.
+// accountNames returns the names of the accounts in the configuration.
 func (a *agentComponent) accountNames() []string {
 	var names []string
 	for _, account := range a.config("")["kubernetes"].(map[string]any)["accounts"].([]any) {
@@ -238,7 +237,8 @@ func (a *agentComponent) accountNames() []string {
 	return names
 }
 
-// install writes the configuration, the enrolment token and the kubeconfig, all of them in the agent's own directory.
+// install writes the configuration, the enrollment token and the kubeconfig to the agent's directory, and returns the
+// process spec.
 func (a *agentComponent) install(program, token, pin string, kubeconfig []byte) (process.Spec, error) {
 	if err := os.MkdirAll(a.dir, 0o700); err != nil {
 		return process.Spec{}, err

@@ -20,7 +20,7 @@ func (g *Gate) REST(user string) *REST {
 	return &REST{URL: g.URL, Header: http.Header{"X-Spinnaker-User": {user}}}
 }
 
-// gatePart is a Gate that shares Orca's Redis server and fake Front50.
+// gateComponent is a Gate that shares Orca's Redis server and fake Front50.
 type gateComponent struct {
 	dir, log     string
 	port         int

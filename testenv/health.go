@@ -15,18 +15,18 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// Ways in which parts tell that they are ready, before the colon of process.Spec.Health; anything else is a URL that
-// answers 200.
+// Prefixes of process.Spec.Health that select a readiness probe. A value without one of them is a URL that must return
+// 200.
 const (
-	mysqlProbePrefix = "mysql:"      // a DSN that answers a query
-	kubeProbePrefix  = "kubeconfig:" // a kubeconfig whose server's /readyz is ok
-	redisProbePrefix = "redis:"      // HOST:PORT of a server that answers PING
+	mysqlProbePrefix = "mysql:"      // followed by a DSN that must accept a query
+	kubeProbePrefix  = "kubeconfig:" // followed by a kubeconfig whose server must pass /readyz
+	redisProbePrefix = "redis:"      // followed by the HOST:PORT of a server that must respond to PING
 )
 
-// probeLimit is how long one question may take.
+// probeTimeout is how long a single probe may take.
 const probeTimeout = 5 * time.Second
 
-// probe asks a part whether it is ready.
+// probe returns an error unless the readiness check that health describes succeeds.
 func probe(ctx context.Context, health string) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -69,7 +69,7 @@ func probe(ctx context.Context, health string) error {
 	return nil
 }
 
-// healthLimit is how long a part may take to become ready. Clouddriver needs a minute on a busy machine.
+// startupTimeout returns how long a component may take to become ready. Clouddriver needs a minute on a busy machine.
 func startupTimeout(component string) time.Duration {
 	if strings.HasPrefix(component, "clouddriver") || component == "orca" || component == "gate" {
 		return 5 * time.Minute
@@ -77,21 +77,21 @@ func startupTimeout(component string) time.Duration {
 	return 2 * time.Minute
 }
 
-// awaitHealth waits until a started part is ready.
+// awaitHealthy waits until a started component is ready.
 func awaitHealthy(ctx context.Context, p *process.Process) error {
 	return awaitProcess(ctx, p, startupTimeout(p.Name), func(ctx context.Context) error { return probe(ctx, p.Health) })
 }
 
-// PartStatus is how one part is.
+// ComponentStatus is the status of one component.
 type ComponentStatus struct {
 	Name string
 	PID  int
-	// Problem is empty when the part runs and is ready.
+	// Problem is empty if the component is running and ready.
 	Problem string
 	Log     string
 }
 
-// Status asks every part.
+// Status probes every component.
 func (e *Env) Status(ctx context.Context) ([]ComponentStatus, error) {
 	all, err := e.table.List()
 	if err != nil {

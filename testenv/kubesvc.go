@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// KubesvcTables are the statements that make the tables that the Armory Scale Agent leaves in Clouddriver's database:
-// those whose columns are documented, with types that fit what is documented of them. Nobody here has ever seen the
-// real ones.
+// KubesvcTables returns the statements that create the Armory Scale Agent's tables in Clouddriver's database. It covers
+// the tables whose columns are documented. The column types are inferred from that documentation and have never been
+// checked against a real installation.
 func KubesvcTables() []string { return slices.Clone(kubesvcTables) }
 
 var kubesvcTables = []string{
@@ -31,15 +31,15 @@ var kubesvcTables = []string{
 		operation_type varchar(64), PRIMARY KEY (operation_id)) ENGINE=InnoDB`,
 }
 
-// KubesvcAccount is an account as the Armory Scale Agent leaves it.
+// KubesvcAccount is an account in the Armory Scale Agent's tables.
 type KubesvcAccount struct {
 	Name, Zone, Status, Agent string
-	// Kubeconfig makes it a dynamic one; More are further keys of its definition.
+	// Kubeconfig, if set, makes the account dynamic. ExtraFields are added to its definition.
 	Kubeconfig  string
 	ExtraFields map[string]any
 }
 
-// AddKubesvc writes accounts into the Armory Scale Agent's tables, each with an object that it has cached.
+// AddKubesvc inserts accounts into the Armory Scale Agent's tables, each with one cached resource.
 func AddKubesvc(ctx context.Context, db *sql.DB, accounts ...KubesvcAccount) error {
 	for i, a := range accounts {
 		var definition any
@@ -54,7 +54,7 @@ func AddKubesvc(ctx context.Context, db *sql.DB, accounts ...KubesvcAccount) err
 				return err
 			}
 			definition = string(text)
-			if i%2 == 1 { // versions differ
+			if i%2 == 1 { // the encoding differs between Armory versions
 				definition = base64.StdEncoding.EncodeToString(text)
 			}
 		}
@@ -78,7 +78,7 @@ func AddKubesvc(ctx context.Context, db *sql.DB, accounts ...KubesvcAccount) err
 	return nil
 }
 
-// KubesvcChecksums tells what is in the Armory Scale Agent's tables, table by table, and how they are made.
+// KubesvcChecksums returns the checksum and the definition of each of the Armory Scale Agent's tables.
 func KubesvcChecksums(ctx context.Context, db *sql.DB) (string, error) {
 	var all strings.Builder
 	for _, statement := range kubesvcTables {

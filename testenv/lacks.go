@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/build"
 )
 
-// LookForClouddriver finds a version; empty means the newest that is there. The error is one for LacksClouddriver if it
-// is nowhere to be had.
+// CheckClouddriver returns an error if a Clouddriver version cannot be found. An empty version selects the newest.
+// IsClouddriverMissing recognizes the error for a version that is unavailable.
 func CheckClouddriver(ctx context.Context, version string, progress io.Writer) error {
 	if version == NoClouddriver {
 		return nil
@@ -23,15 +23,15 @@ func CheckClouddriver(ctx context.Context, version string, progress io.Writer) e
 	return err
 }
 
-// LacksClouddriver reports whether Up failed because Clouddriver's artifacts are nowhere to be had: NoClouddriver still
-// works then.
+// IsClouddriverMissing reports whether err means that Clouddriver's artifacts are unavailable. NoClouddriver still
+// works in that case.
 func IsClouddriverMissing(err error) bool {
 	var missing *build.MissingError
 	return errors.As(err, &missing) && missing.Part == "clouddriver"
 }
 
-// like is the release with which a test runs that wants version: that one, or another one of its generation if the
-// machine has only that.
+// resolveRelease returns the release to use for a test that requests version: that version if it is available, or else
+// another release of the same generation.
 func resolveRelease(ctx context.Context, version string, progress io.Writer) (string, error) {
 	if version == "" || version == NoClouddriver {
 		return version, nil
@@ -54,8 +54,8 @@ func RequireClouddriver(t testing.TB, version string) {
 	SkipIfMissing(t, "Clouddriver "+version, err)
 }
 
-// VersionsHere are those of Versions that the machine has, so that a suite that needs one of them is not left out for
-// the lack of another. It is all of them where there is none: the suite then says what it needs.
+// AvailableVersions returns the Versions that are available on this machine, so that a suite is not skipped because
+// only one of them is missing. If none is available, it returns all, so that the suite reports what it needs.
 func AvailableVersions(t testing.TB) []string {
 	t.Helper()
 	var available []string
@@ -73,8 +73,9 @@ func AvailableVersions(t testing.TB) []string {
 	return available
 }
 
-// SkipMissing skips the test if err says that the machine lacks a part, and fails it for every other error; what says
-// what the test wanted. The reason begins with "needs PART": .ci/allowed-skips lists those that a machine may lack.
+// SkipIfMissing skips the test if err reports a missing dependency, and fails the test for any other error. requirement
+// describes what the test needs. The skip reason begins with "needs PART"; .ci/allowed-skips lists the parts that may
+// be missing.
 func SkipIfMissing(t testing.TB, requirement string, err error) {
 	t.Helper()
 	var missing *build.MissingError

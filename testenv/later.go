@@ -2,7 +2,7 @@ package testenv
 
 import "context"
 
-// later is a value that one part of Up makes and others wait for.
+// future is a value that one goroutine of Up produces and others wait for.
 type future[T any] struct {
 	done  chan struct{}
 	value T
@@ -10,13 +10,13 @@ type future[T any] struct {
 
 func newFuture[T any]() *future[T] { return &future[T]{done: make(chan struct{})} }
 
-// set makes the value; once.
+// set stores the value. It must be called only once.
 func (l *future[T]) set(value T) {
 	l.value = value
 	close(l.done)
 }
 
-// get waits for the value. If it never comes, because making it failed, ctx ends.
+// get waits for the value. If producing the value fails, ctx is canceled.
 func (l *future[T]) get(ctx context.Context) (T, error) {
 	select {
 	case <-l.done:

@@ -15,20 +15,20 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/process"
 )
 
-// Network stands between the agents and all bridges: an L4 balancer that can go wrong (package faultnet).
+// Network is a layer 4 load balancer between the agents and all bridges that can inject faults. See package faultnet.
 type Network struct {
-	// Address is what agents dial, Control the base URL of what tells it what goes wrong.
+	// Address is the address that agents connect to. Control is the base URL of the fault injection API.
 	Address string `json:"address"`
 	Control string `json:"control"`
 	PID     int    `json:"pid"`
 	Log     string `json:"log"`
 }
 
-// NetworkState is what passes through a network.
+// NetworkState holds the traffic statistics of a Network.
 type NetworkState struct {
-	// Open connections by bridge (HOST:PORT).
+	// Open is the number of open connections to each bridge, by HOST:PORT.
 	Open map[string]int `json:"open"`
-	// Accepted is how many there ever were; Up and Down are bytes to and from the bridges.
+	// Accepted is the total number of connections. BytesUp and BytesDown count the bytes to and from the bridges.
 	Accepted  int   `json:"accepted"`
 	BytesUp   int64 `json:"up"`
 	BytesDown int64 `json:"down"`
@@ -42,7 +42,8 @@ func newNetwork(log string) (*Network, error) {
 	return &Network{Address: loopback(ports[0]), Control: "http://" + loopback(ports[1]), Log: log}, nil
 }
 
-// startNetwork starts it before the bridges: it passes connections on to those that answer.
+// startNetwork starts the load balancer. It can start before the bridges, because it forwards only to those that accept
+// connections.
 func (u *launcher) startNetwork(ctx context.Context) error {
 	const name = "network"
 	u.progress.Begin(name, "locating or building")
@@ -74,7 +75,7 @@ func (u *launcher) startNetwork(ctx context.Context) error {
 	return nil
 }
 
-// SetNetwork makes the network between agents and bridges go wrong as f says.
+// SetNetwork injects the faults f between agents and bridges.
 func (e *Env) SetNetwork(ctx context.Context, f faultnet.Faults) error {
 	body, err := json.Marshal(f)
 	if err != nil {
@@ -88,7 +89,7 @@ func (e *Env) ResetNetwork(ctx context.Context) error {
 	return e.callNetwork(ctx, http.MethodPost, "/reset", nil, nil)
 }
 
-// NetworkState tells what passes between agents and bridges.
+// NetworkState returns statistics of the traffic between agents and bridges.
 func (e *Env) NetworkState(ctx context.Context) (state NetworkState, err error) {
 	return state, e.callNetwork(ctx, http.MethodGet, "/state", nil, &state)
 }

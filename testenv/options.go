@@ -16,97 +16,96 @@ import (
 // NoClouddriver is the version of an environment without a Clouddriver.
 const NoClouddriver = "none"
 
-// PluginHost stands in for a Clouddriver where there is none: it boots the plugin as Clouddriver does, has its
-// JobExecutor and a loader of accounts, and nothing else of it (testenv/host). REST.RunJob gives it commands.
+// PluginHost is the version that selects a stand-in for Clouddriver (testenv/host). The stand-in loads the plugin as
+// Clouddriver does, but has only a JobExecutor and an account loader. REST.RunJob sends commands to it.
 const PluginHost = build.Host
 
 // DefaultClouddriver is the version that most tests and benchmarks run with.
 const DefaultClouddriver = build.DefaultClouddriver
 
-// Options say what an environment consists of.
+// Options describe an environment.
 type Options struct {
-	// Dir is where everything of the environment lies. It need not exist; if it does, it is empty or of an environment
-	// that has ended.
+	// Dir holds all files of the environment. If it exists, it must be empty or belong to a stopped environment.
 	Dir string `json:"dir"`
-	// Clouddriver is a release (1.38, 2026.2, 2026.2.3), a build (main-204), PluginHost or NoClouddriver; empty means
-	// the newest that is there.
+	// Clouddriver is a release (1.38, 2026.2, 2026.2.3), a build (main-204), PluginHost or NoClouddriver. The default
+	// is the newest available release.
 	Clouddriver string `json:"clouddriver"`
-	// Stock gives each cluster a second account, NAME-stock, that Clouddriver serves by itself with kubectl.
+	// Stock adds a second account for each cluster, NAME-stock, that Clouddriver's built-in provider serves with
+	// kubectl.
 	Stock bool `json:"stock"`
 	// Orca adds a real Orca, with Redis and a fake Front50, that runs pipelines on the first Clouddriver.
 	Orca bool `json:"orca,omitempty"`
 	// Gate adds a real Gate in front of the first Clouddriver. It implies Orca.
 	Gate bool `json:"gate,omitempty"`
-	// Clusters is how many clusters there are, each with an agent; 0 means 1.
+	// Clusters is the number of clusters, each with an agent. The default is 1.
 	Clusters int `json:"clusters"`
-	// Bridges is how many bridges there are; 0 means 1. The first ones are Clouddrivers' own; the agents are spread
-	// over all.
+	// Bridges is the number of bridges. The default is 1. The first bridges are paired with the Clouddrivers, and
+	// agents are distributed across all bridges.
 	Bridges int `json:"bridges"`
-	// AgentsPerCluster is how many agents serve each cluster's account as replicas; 0 means 1. Agent number n has
+	// AgentsPerCluster is the number of agent replicas for each cluster's account. The default is 1. Agent n serves
 	// cluster n / AgentsPerCluster.
 	AgentsPerCluster int `json:"agentsPerCluster,omitempty"`
-	// Network puts something between agents and bridges that balances and can go wrong (Env.SetNetwork); without it
-	// each agent dials one bridge.
+	// Network adds a load balancer with fault injection (Env.SetNetwork) between agents and bridges. Without it, each
+	// agent connects directly to one bridge.
 	Network bool `json:"network,omitempty"`
-	// Clouddrivers is how many Clouddrivers there are, of one version and with one database; 0 means 1. Number n has
-	// bridge n.
+	// Clouddrivers is the number of Clouddrivers, which share a version and a database. The default is 1. Clouddriver n
+	// uses bridge n.
 	Clouddrivers int `json:"clouddrivers"`
-	// Cluster is one of ClusterKinds; empty means a full control plane, which tests want that look at what only a real
-	// one does.
+	// Cluster is one of ClusterKinds. The default is FullCluster, for tests that depend on a real control plane.
 	Cluster string `json:"cluster,omitempty"`
-	// Kubeconfig, if given, is an administrator's file of a running cluster that is used instead of one of our own. Two
-	// service accounts are made in it (kube-system: fairlead-agent, spinnaker-stock) and stay.
+	// Kubeconfig, if set, is the admin kubeconfig of an existing cluster to use. The service accounts fairlead-agent
+	// and spinnaker-stock are created in its kube-system namespace and are not removed.
 	Kubeconfig string `json:"kubeconfig,omitempty"`
-	// WithoutCluster leaves the control plane out: the agent's accounts are those that ConfigureAgent gives it, with
-	// kubeconfigs of their own (fakekube).
+	// WithoutCluster omits the control plane. ConfigureAgent must then supply the agent's accounts and their
+	// kubeconfigs, for example from fakekube.
 	WithoutCluster bool `json:"withoutCluster,omitempty"`
-	// WithoutFairlead leaves the bridge, the agents and the plugin out: a stock Clouddriver.
+	// WithoutFairlead omits the bridges, the agents and the plugin, which leaves an unmodified Clouddriver.
 	WithoutFairlead bool `json:"withoutFairlead"`
-	// WithoutKubectl leaves kubectl out, which has to be compiled; a stock account needs it.
+	// WithoutKubectl omits kubectl, which saves compiling it. It cannot be combined with Stock.
 	WithoutKubectl bool `json:"withoutKubectl,omitempty"`
-	// Vault adds a Vault server, as a container of Docker's if VaultContainer is true, else as a process.
+	// Vault adds a Vault server. It runs in a Docker container if VaultContainer is set, and otherwise as a process.
 	Vault          bool `json:"vault"`
 	VaultContainer bool `json:"vaultContainer,omitempty"`
-	// Programs are files that run in the place of today's builds, by name: BridgeProgram, AgentProgram, PluginProgram.
-	// One that is replaced is another program once its part is restarted.
+	// Programs maps BridgeProgram, AgentProgram and PluginProgram to files that run instead of the current builds.
+	// Replacing such a file takes effect when the component restarts.
 	Programs map[string]string `json:"-"`
-	// Memory is what the containers of bridges and agents would have, in bytes, by the program's name: they keep to it
-	// as they do there, but nobody ends one that has more.
+	// MemoryLimits simulates the container memory limits of bridges and agents, in bytes, by program name. The programs
+	// size themselves as they do in a container, but are not killed if they exceed the limit.
 	MemoryLimits map[string]int `json:"-"`
-	// DiesWithParent ends all processes with the one that starts them, however that ends.
+	// DiesWithParent stops all processes when the calling process exits for any reason.
 	DiesWithParent bool `json:"-"`
-	// Configure changes Clouddriver's configuration, as clouddriver.yml has it, before it is written; nil means no
-	// change.
+	// Configure, if set, modifies clouddriver.yml before it is written.
 	Configure func(config map[string]any) `json:"-"`
-	// ConfigureEach does the same, after Configure, with that of Clouddriver number n; several Clouddrivers call it
-	// from several goroutines.
+	// ConfigureEach, if set, modifies the configuration of Clouddriver n after Configure. It is called concurrently if
+	// there are several Clouddrivers.
 	ConfigureEach func(n int, config map[string]any) `json:"-"`
-	// Pod has Clouddriver run as in a pod of the first cluster, with the stock account's token where Kubernetes mounts
-	// a service account's. It needs Stock, and the right to mount (MayMount).
+	// Pod runs Clouddriver as if in a pod of the first cluster, with the stock account's token at the service account
+	// mount path. It requires Stock and permission to mount (CanMount).
 	Pod bool `json:"pod,omitempty"`
-	// Java are further arguments for Clouddriver's Java. By default it has a small heap and starts quickly, at the
-	// price of slow requests.
+	// JavaArgs are additional JVM arguments for Clouddriver. The defaults favor a small heap and a quick start over
+	// request speed.
 	JavaArgs []string `json:"java,omitempty"`
-	// Database are further arguments for MariaDB. By default it has a small buffer pool and a short log, and starts
-	// quickly, at the price of writing pages of the tables again and again where much is written.
+	// DatabaseArgs are additional arguments for MariaDB. The defaults use a small buffer pool and redo log for a quick
+	// start, which causes repeated page writes under heavy load.
 	DatabaseArgs []string `json:"database,omitempty"`
-	// ConfigureBridge and ConfigureAgent do the same with each fairlead-bridge.yml and armory-agent.yml. An agent's
-	// enrolment token covers the accounts that its configuration has then.
+	// ConfigureBridge and ConfigureAgent, if set, modify each fairlead-bridge.yml and armory-agent.yml. An agent's
+	// enrollment token covers the accounts in its modified configuration.
 	ConfigureBridge, ConfigureAgent func(config map[string]any) `json:"-"`
-	// Populate is given an administrator's kubeconfig of each cluster as soon as its API server is ready, while the
-	// rest starts; the environment is up when it has returned. nil means an empty cluster.
+	// Populate, if set, is called with the admin kubeconfig of each cluster as soon as its API server is ready, while
+	// other components are starting. Up waits for it to return.
 	Populate func(ctx context.Context, kubeconfig string) error `json:"-"`
-	// Progress receives a line for each thing that happens; nil means nobody wants to know.
+	// Progress, if set, receives a line for each startup event.
 	Progress io.Writer `json:"-"`
-	// forTest takes what costs less where nobody measures it.
+	// forTest selects faster variants of programs, for environments that are not benchmarked.
 	forTest bool
 }
 
-// Versions are the Clouddriver versions that tests run with, oldest first: the last with Spring Boot 2 and javax, and
-// the newest with Spring Boot 3 and jakarta. On a machine that has others, UpForTest takes one of the same generation.
+// Versions returns the Clouddriver versions that tests run with, oldest first: the last with Spring Boot 2 and javax,
+// and the newest with Spring Boot 3 and jakarta. If a version is missing, UpForTest uses another of the same
+// generation.
 func Versions() []string { return build.ClouddriverVersions() }
 
-// check completes the options and refuses what cannot be.
+// validate applies defaults and rejects invalid options.
 func (o *Options) validate() error {
 	if o.Dir == "" {
 		return errors.New("no directory given")
@@ -191,7 +190,7 @@ func (o *Options) validate() error {
 	return nil
 }
 
-// ours are the entries of an environment's directory.
+// isEnvEntry reports whether name is a file or directory that an environment creates.
 func isEnvEntry(name string) bool {
 	switch name {
 	case envFile, processesDir, "mysql", "vault", "clouddriver", "orca", "gate", "logs", "kubectl", lockFile:
@@ -201,7 +200,8 @@ func isEnvEntry(name string) bool {
 		strings.HasPrefix(name, "bridge-") || strings.HasPrefix(name, "agent-")
 }
 
-// clear removes what an earlier environment left in dir; it refuses to touch a directory that is something else.
+// cleanDir removes the files of a previous environment from dir. It returns an error if dir is neither empty nor an
+// environment's directory.
 func cleanDir(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {

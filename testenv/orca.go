@@ -16,8 +16,8 @@ type Orca struct {
 	Log     string `json:"log"`
 }
 
-// orcaPart is an Orca with the Redis server and the fake Front50 that it depends on. Redis is a separate process, so
-// running pipelines survive a restart of Orca.
+// orcaComponent is an Orca with the Redis server and the fake Front50 that it depends on. Redis is a separate process,
+// so running pipelines survive a restart of Orca.
 type orcaComponent struct {
 	dir, log                     string
 	port, redisPort, front50Port int

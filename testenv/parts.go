@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/build"
 )
 
-// PluginJar builds the plugin, or finds it built, and returns its jar.
+// PluginJar returns the path of the plugin's jar, and builds it if necessary.
 func PluginJar(ctx context.Context, progress io.Writer) (string, error) {
 	cache, err := openCacheWithProgress(progress)
 	if err != nil {
@@ -17,20 +17,20 @@ func PluginJar(ctx context.Context, progress io.Writer) (string, error) {
 	return cache.PluginJar(ctx)
 }
 
-// Parts are the programs and files that an environment is made of, for whoever starts them in another way than Up does:
-// in containers.
+// Artifacts are the programs and files of an environment, for callers that start them in containers instead of with Up.
 type Artifacts struct {
 	Kube, Kwok, KwokStages, Kubectl string
 	MariaDB, MariaDBInstall         string
 	Java                            string
-	// ClassPath is that of Clouddriver, with the class to start.
+	// ClassPath is Clouddriver's class path, and ClouddriverMain is the class to start.
 	ClassPath, ClouddriverMain string
-	// Jakarta: this Clouddriver is of the newer generation, which has to be told that its database is a MariaDB.
+	// Jakarta reports whether Clouddriver is of the newer generation, which must be configured with the MariaDB
+	// dialect.
 	Jakarta bool
 }
 
-// FindParts builds or finds the parts for a version of Clouddriver, or for another one of its generation if that is
-// missing.
+// FindArtifacts finds or builds the artifacts for a Clouddriver version. If that version is missing, it uses another of
+// the same generation.
 func FindArtifacts(ctx context.Context, version string, progress io.Writer) (*Artifacts, error) {
 	cache, err := openCacheWithProgress(progress)
 	if err != nil {
@@ -64,7 +64,7 @@ func FindArtifacts(ctx context.Context, version string, progress io.Writer) (*Ar
 	return artifacts, nil
 }
 
-// MakeNodes makes the nodes that a kwok plays, and waits until pods can be bound to them.
+// CreateNodes creates the nodes that kwok simulates, and waits until pods can be scheduled on them.
 func CreateNodes(ctx context.Context, kubeconfig string) error {
 	client, err := newKubeClient(kubeconfig)
 	if err != nil {

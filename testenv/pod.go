@@ -14,17 +14,17 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/process"
 )
 
-// pod gives a process what Kubernetes gives one in a pod: a service account's files at their fixed path, and the API
-// server's address. The path is in a /run of the process's own, and nobody else sees it.
+// podSimulator gives a process what Kubernetes gives a pod: the service account files at their standard path, and the
+// API server's address. The files are in a private /run mount that other processes cannot see.
 type podSimulator struct {
-	// dir gets the files; kubeconfig is the service account's, with its token and authority inline.
+	// dir receives the files. kubeconfig is the service account's kubeconfig, with an inline token and CA.
 	dir, kubeconfig string
 }
 
-// MayMount tells whether this user may give a process a /run of its own (Options.Pod).
+// CanMount reports whether the current user can give a process a private /run mount, as Options.Pod requires.
 func CanMount() bool { return exec.Command("unshare", "--mount", "true").Run() == nil }
 
-// asPod runs the arguments after the first, which is the directory of the files.
+// podMountScript mounts the service account files from the directory in $0, and then runs the remaining arguments.
 const podMountScript = `mount -t tmpfs none /run && mkdir -p /run/secrets/kubernetes.io && ` +
 	`cp -r "$0" /run/secrets/kubernetes.io/serviceaccount && exec "$@"`
 

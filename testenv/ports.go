@@ -15,21 +15,22 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/build"
 )
 
-// Ports come from below the range that Linux gives to outgoing connections (32768 and up), so that a part that is
-// restarted finds its port as free as it left it.
+// Ports are allocated below Linux's ephemeral range (32768 and up), so that an outgoing connection cannot take the port
+// of a restarting component.
 const minPort, maxPort = 15000, 32000
 
-// handedOut keeps a port from being given twice: some are bound half a minute later, and those of a part that is
-// started again are free meanwhile.
+// allocatedPorts prevents a port from being allocated twice. Some ports are bound only half a minute later, and a
+// restarting component's ports are briefly unbound.
 var allocatedPorts = struct {
 	sync.Mutex
 
 	ports map[int]bool
-	// file is one for all processes of the user. Each has locked the bytes of its ports, until it ends.
+	// file is shared by all of the user's processes. Each process locks one byte per allocated port until it exits.
 	file *os.File
 }{ports: map[int]bool{}}
 
-// claim takes a port; false: another process has it. The lock is held.
+// reservePort reserves a port. It returns false if another process has reserved it. The caller must hold the
+// allocatedPorts lock.
 func reservePort(port int) (bool, error) {
 	if allocatedPorts.file == nil {
 		cache, err := build.Open()
@@ -49,7 +50,7 @@ func reservePort(port int) (bool, error) {
 	return err == nil, err
 }
 
-// freePort returns a port of 127.0.0.1 on which nobody listens.
+// freePort returns an unused port on 127.0.0.1.
 func freePort() (int, error) {
 	allocatedPorts.Lock()
 	defer allocatedPorts.Unlock()
@@ -77,8 +78,8 @@ func freePort() (int, error) {
 		strconv.Itoa(maxPort))
 }
 
-// FreePort returns a port of 127.0.0.1 for something that the test starts: nobody listens there, and outgoing
-// connections do not get it.
+// FreePort returns an unused port on 127.0.0.1 for a server that the test starts. The port is outside the ephemeral
+// range.
 func FreePort(t testing.TB) int {
 	t.Helper()
 	port, err := freePort()

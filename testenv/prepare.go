@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/progress"
 )
 
-// Prepare builds and fetches everything that environments need, or only the named parts. What the machine lacks it
-// names on out and leaves out: the tests that need it say so too.
+// Prepare builds and downloads everything that environments need, or only the named parts. It reports unavailable parts
+// on out and skips them. Tests that need those parts are skipped too.
 func Prepare(ctx context.Context, out io.Writer, only ...string) error {
 	cache, err := build.Open()
 	if err != nil {

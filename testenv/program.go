@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/build"
 )
 
-// The programs that FindProgram knows.
+// Program names that FindProgram accepts.
 const (
 	BridgeProgram  = "fairlead-bridge"
 	AgentProgram   = "fairlead-agent"
@@ -18,8 +18,8 @@ const (
 	KubectlProgram = "kubectl"
 )
 
-// Program is a program of the project, or kubectl, for a test that starts it itself. It has its own name in a directory
-// of the test's.
+// Program returns the path of a Fairlead program or kubectl, for a test that runs it directly. The path is in a
+// temporary directory and ends in name.
 func Program(t testing.TB, name string) string {
 	t.Helper()
 	path, err := FindProgram(t.Context(), t.TempDir(), name)
@@ -29,8 +29,8 @@ func Program(t testing.TB, name string) string {
 	return path
 }
 
-// FindProgram makes a program appear under its name in a directory: the one that environments run, which is built once
-// for all.
+// FindProgram links the named program into directory and returns the link's path. The target is the cached build that
+// environments also run.
 func FindProgram(ctx context.Context, directory, name string) (string, error) {
 	programs := map[string]build.Program{
 		BridgeProgram: build.Bridge(), AgentProgram: build.Agent(), CLIProgram: build.CLI(),

@@ -15,8 +15,8 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/process"
 )
 
-// Redis starts a Redis server for one test, which keeps nothing, and returns its HOST:PORT. The test is skipped where
-// Redis cannot be had.
+// Redis starts an in-memory Redis server for one test and returns its HOST:PORT. It skips the test if Redis is
+// unavailable.
 func Redis(t testing.TB) string {
 	t.Helper()
 	dir, port := t.TempDir(), FreePort(t)
@@ -37,7 +37,7 @@ func redisSpec(ctx context.Context, cache *build.Cache, dir, log string, port in
 	if err != nil {
 		return process.Spec{}, err
 	}
-	// What it does depends on the name that it is called by.
+	// The program's behavior depends on the name that it is invoked with.
 	server := filepath.Join(dir, "redis-server")
 	return process.Spec{
 		Name: "redis", Dir: dir, Log: log, Health: redisProbePrefix + loopback(port),

@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/build"
 )
 
-// PluginProgram is the plugin among an environment's programs.
+// PluginProgram is the plugin's key in Options.Programs.
 const PluginProgram = "fairlead-clouddriver-plugin.jar"
 
 // Release builds the bridge, agent and CLI of a released commit and returns their paths by program name.
@@ -59,7 +59,7 @@ func Programs(t testing.TB) map[string]string {
 	return files
 }
 
-// Link puts a file under a name into a directory, in the place of what has that name.
+// ReplaceSymlink creates a symbolic link to file at directory/name, and replaces any existing file there.
 func ReplaceSymlink(file, directory, name string) error {
 	path := filepath.Join(directory, name)
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {

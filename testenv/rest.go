@@ -16,9 +16,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// REST speaks Clouddriver's REST API as Orca and Deck do.
+// REST is a client for Clouddriver's REST API that behaves like Orca and Deck.
 type REST struct {
-	// URL is the base.
+	// URL is the base URL.
 	URL string
 	// Client is used if set.
 	Client *http.Client
@@ -26,10 +26,10 @@ type REST struct {
 	Header http.Header
 }
 
-// REST returns a client of the environment's Clouddriver; it panics in an environment without one.
+// REST returns a client for the environment's Clouddriver. It panics if the environment has no Clouddriver.
 func (e *Env) REST() *REST { return &REST{URL: e.Clouddriver.URL} }
 
-// StatusError is an answer other than 200.
+// StatusError is a response with a status other than 200.
 type StatusError struct {
 	Method, Path string
 	Code         int
@@ -40,7 +40,7 @@ func (e *StatusError) Error() string {
 	return fmt.Sprintf("%s %s: %d %s", e.Method, e.Path, e.Code, strings.TrimSpace(e.Body))
 }
 
-// Do sends a request with body (nil for none) as JSON and decodes the answer into answer (nil to drop it).
+// Do sends body as JSON and decodes the response into out. Both may be nil.
 func (r *REST) Do(ctx context.Context, method, path string, body, out any) error {
 	var content io.Reader
 	if body != nil {
@@ -81,12 +81,12 @@ func (r *REST) Do(ctx context.Context, method, path string, body, out any) error
 	return nil
 }
 
-// Get asks for path; elements of the path are the caller's to escape.
+// Get sends a GET request. The caller must escape the path.
 func (r *REST) Get(ctx context.Context, path string, out any) error {
 	return r.Do(ctx, http.MethodGet, path, nil, out)
 }
 
-// Accounts returns the names of the accounts that Clouddriver has.
+// Accounts returns the names of Clouddriver's accounts.
 func (r *REST) Accounts(ctx context.Context) ([]string, error) {
 	var accounts []struct {
 		Name string `json:"name"`
@@ -101,10 +101,10 @@ func (r *REST) Accounts(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// Op is one operation of a request: its name ("deployManifest") to its description.
+// Op is one operation of a request. It maps the operation's name, such as "deployManifest", to its description.
 type Op map[string]any
 
-// PostOps asks for operations on the Kubernetes provider and returns the id of the task that does them.
+// PostOps submits operations to the Kubernetes provider and returns the task ID.
 func (r *REST) PostOps(ctx context.Context, ops ...Op) (string, error) {
 	var out struct {
 		ID string `json:"id"`
@@ -118,7 +118,7 @@ func (r *REST) PostOps(ctx context.Context, ops ...Op) (string, error) {
 	return out.ID, nil
 }
 
-// Task is a task of Clouddriver.
+// Task is a Clouddriver task.
 type Task struct {
 	ID            string           `json:"id"`
 	ResultObjects []map[string]any `json:"resultObjects"`
@@ -126,7 +126,7 @@ type Task struct {
 	Status        TaskStatus       `json:"status"`
 }
 
-// TaskStatus is one line of a task's history, or where it stands. A failed task says why in Status.
+// TaskStatus is a task's current status or an entry in its history. For a failed task, Status holds the reason.
 type TaskStatus struct {
 	Phase     string `json:"phase"`
 	Status    string `json:"status"`
@@ -134,13 +134,13 @@ type TaskStatus struct {
 	Failed    bool   `json:"failed"`
 }
 
-// Task returns a task.
+// Task returns the task with the given ID.
 func (r *REST) Task(ctx context.Context, id string) (*Task, error) {
 	task := &Task{}
 	return task, r.Get(ctx, "/task/"+id, task)
 }
 
-// WaitTask waits until a task has ended. A task that failed is no error here: see Status.
+// WaitTask waits until a task completes. It returns no error for a failed task; check Task.Status.
 func (r *REST) WaitTask(ctx context.Context, id string) (*Task, error) {
 	var task *Task
 	err := Wait(ctx, func(ctx context.Context) error {
@@ -156,8 +156,8 @@ func (r *REST) WaitTask(ctx context.Context, id string) (*Task, error) {
 	return task, err
 }
 
-// Run does operations and waits for them; the time is from the request to the end of the task, give or take
-// WaitInterval.
+// Run submits operations and waits for the task. It also returns the time from request to completion, with a precision
+// of about WaitInterval.
 func (r *REST) Run(ctx context.Context, ops ...Op) (*Task, time.Duration, error) {
 	started := time.Now()
 	id, err := r.PostOps(ctx, ops...)
@@ -168,7 +168,7 @@ func (r *REST) Run(ctx context.Context, ops ...Op) (*Task, time.Duration, error)
 	return task, time.Since(started), err
 }
 
-// Deploy is the operation by which Orca deploys manifests.
+// Deploy returns the operation that Orca sends to deploy manifests.
 func Deploy(account, application string, manifests ...map[string]any) Op {
 	return Op{"deployManifest": map[string]any{
 		"account": account, "cloudProvider": "kubernetes", "source": "text",
@@ -179,7 +179,7 @@ func Deploy(account, application string, manifests ...map[string]any) Op {
 	}}
 }
 
-// Kube returns a client of cluster n, as administrator.
+// Kube returns an admin client for cluster n.
 func (e *Env) Kube(n int) (kubernetes.Interface, error) {
 	return newKubeClient(e.Clusters[n].Kubeconfig)
 }
@@ -189,7 +189,7 @@ func newKubeClient(kubeconfig string) (kubernetes.Interface, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A test asks as often as it likes.
+	// Tests should not be rate limited.
 	config.QPS, config.Burst = 200, 400
 	return kubernetes.NewForConfig(config)
 }
@@ -199,8 +199,8 @@ func (e *Env) RowsChanged(ctx context.Context) (map[string]int64, error) {
 	return rowsChanged(ctx, e.MySQL.DSN)
 }
 
-// CacheAtRest waits until controllers have nothing more to say of what was deployed, and returns how many rows were
-// written in each table of Clouddriver's cache by then.
+// WaitForIdleCache waits until Clouddriver's cache has had no writes for two seconds, which indicates that controllers
+// have settled. It returns the number of rows written to each cache table so far.
 func (e *Env) WaitForIdleCache(ctx context.Context) (rows map[string]int64, err error) {
 	return rows, Wait(ctx, func(ctx context.Context) error {
 		before, err := e.CacheRowsChanged(ctx)
@@ -219,7 +219,7 @@ func (e *Env) WaitForIdleCache(ctx context.Context) (rows map[string]int64, err 
 	})
 }
 
-// CacheRowsChanged is RowsChanged of the cache's tables.
+// CacheRowsChanged is like RowsChanged, but includes only the cache tables.
 func (e *Env) CacheRowsChanged(ctx context.Context) (map[string]int64, error) {
 	rows, err := e.RowsChanged(ctx)
 	maps.DeleteFunc(rows, func(table string, _ int64) bool { return !strings.HasPrefix(table, "cats_v1_") })

@@ -25,7 +25,7 @@ type SharedEnv struct {
 	dir string
 }
 
-// Get returns the environment. It skips the test if the machine lacks a part.
+// Get returns the environment. It skips the test if a dependency is missing.
 func (s *SharedEnv) Get(t testing.TB) *Env {
 	t.Helper()
 	s.once.Do(func() { s.env, s.err = s.start(t) })

@@ -14,20 +14,20 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/process"
 )
 
-// Database is a MariaDB server of one test, or a MySQL server if FAIRLEAD_TEST_DATABASE is mysql.
+// Database is a MariaDB server for one test, or a MySQL server if FAIRLEAD_TEST_DATABASE is mysql.
 type Database struct {
-	// DSN is how a user with all rights reaches database clouddriver, as go-sql-driver writes it.
+	// DSN is the go-sql-driver DSN of the clouddriver database, for a user with all privileges.
 	DSN string
-	// MariaDB tells the two kinds apart.
+	// MariaDB reports whether the server is MariaDB rather than MySQL.
 	MariaDB bool
-	// PID is the server's process; Log its log.
+	// PID is the server's process ID, and Log is the path of its log.
 	PID int
 	Log string
 }
 
-// MySQL starts a server for one test: an empty database clouddriver with the templates of Clouddriver's cache tables.
-// It takes about a second; tests that can share one should be subtests. The test is skipped where the server cannot be
-// had. arguments are more of the server's own.
+// MySQL starts a server for one test, with a clouddriver database that contains only the cache table templates.
+// arguments are additional server arguments. Startup takes about a second, so tests that can share a server should be
+// subtests. It skips the test if the server is unavailable.
 func MySQL(t testing.TB, arguments ...string) *Database {
 	t.Helper()
 	ctx := t.Context()
@@ -46,9 +46,8 @@ func MySQL(t testing.TB, arguments ...string) *Database {
 	return &Database{DSN: server.dsn(adminUser), MariaDB: !isMySQL(), PID: p.PID, Log: p.Log}
 }
 
-// RowsChanged returns how many rows were written (inserted, updated to something else, or deleted) in each table of the
-// database since the server started. Tables never written to are not in it. A MySQL counts updates that changed nothing
-// too.
+// RowsChanged returns the number of rows inserted, changed or deleted in each table since the server started. It omits
+// tables that were never written. MySQL, unlike MariaDB, also counts updates that changed nothing.
 func (d *Database) RowsChanged(ctx context.Context) (map[string]int64, error) {
 	return rowsChanged(ctx, d.DSN)
 }
@@ -82,11 +81,11 @@ func rowsChanged(ctx context.Context, dsn string) (map[string]int64, error) {
 
 // Cluster is a running control plane.
 type Cluster struct {
-	// Kubeconfig is the file of an administrator.
+	// Kubeconfig is the path of the admin kubeconfig.
 	Kubeconfig string
-	// Etcd is the URL of its etcd, which asks for no credentials.
+	// Etcd is the URL of the cluster's etcd, which requires no credentials.
 	Etcd string
-	// PID is its process; Log its log.
+	// PID is the control plane's process ID, and Log is the path of its log.
 	PID int
 	Log string
 
@@ -101,9 +100,9 @@ var sharedCluster struct {
 	err     error
 }
 
-// Kube gives a test the control plane (API server and controllers, no nodes) that all tests of its process share: the
-// first call starts it, which takes five seconds, and it ends with the process. Tests keep apart by namespaces of their
-// own. The test is skipped where no control plane can be had.
+// Kube returns the control plane that all tests in the process share: an API server and controllers, without nodes. The
+// first call starts it, which takes five seconds, and it stops when the process exits. Tests must use separate
+// namespaces. Kube skips the test if no control plane is available.
 func Kube(t testing.TB) *Cluster {
 	t.Helper()
 	sharedCluster.Lock()
@@ -140,7 +139,7 @@ func startSharedCluster(t testing.TB) (*Cluster, error) {
 		return nil, err
 	}
 	spec := plane.spec(controlPlane, filepath.Join(dir, "kube.log"))
-	// Nobody is left to remove it when the tests' process has ended.
+	// The control plane removes its own directory, because it outlives the test process.
 	spec.Args = append(spec.Args, "--remove="+dir)
 	spec.DiesWithParent = true
 	table, err := process.OpenTable(filepath.Join(dir, "processes"))
@@ -163,7 +162,7 @@ func startSharedCluster(t testing.TB) (*Cluster, error) {
 	}, nil
 }
 
-// startForTest starts a process that ends with the test.
+// startForTest starts a process that is stopped at the end of the test.
 func startForTest(t testing.TB, dir string, spec process.Spec) *process.Process {
 	t.Helper()
 	table, err := process.OpenTable(dir)
@@ -176,7 +175,7 @@ func startForTest(t testing.TB, dir string, spec process.Spec) *process.Process 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := table.End(context.Background(), 0); err != nil { // its data goes, too
+		if err := table.End(context.Background(), 0); err != nil { // no grace period, because the data is discarded
 			t.Error(err)
 		}
 	})

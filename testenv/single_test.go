@@ -30,7 +30,7 @@ func TestMySQL_HasTemplatesAndCountsRows(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := int64(2) // the update changed none
+	want := int64(2) // the update changed no rows
 	if !database.MariaDB {
 		want = 4
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// UpForTest brings an environment up for one test, and down with it, however the test's process ends. If the test
-// fails, the ends of the logs are shown. The test is skipped where the machine lacks a part.
+// UpForTest starts an environment that stops at the end of the test, or when the test process exits for any reason. If
+// the test fails, it prints the last lines of each log. It skips the test if a dependency is missing.
 func UpForTest(t testing.TB, options Options) *Env {
 	t.Helper()
 	if options.Dir == "" {
@@ -34,8 +34,9 @@ func UpForTest(t testing.TB, options Options) *Env {
 	return env
 }
 
-// graceOf is how long the parts of a test's environment have to end. Nobody needs what they leave, and they would wait
-// for each other; but a container ends only when its client is asked to.
+// gracePeriodFor returns the shutdown grace period for a test's environment. It is normally zero, because the data is
+// discarded and components would wait for each other. However, a container only stops if its Docker client is
+// terminated gracefully.
 func gracePeriodFor(options Options) time.Duration {
 	if options.VaultContainer || options.Cluster == DockerCluster {
 		return shutdownGracePeriod
@@ -43,7 +44,7 @@ func gracePeriodFor(options Options) time.Duration {
 	return 0
 }
 
-// showLogs shows the ends of the logs of what the project itself wrote, and of Clouddriver's.
+// showLogs prints the last lines of the logs of Fairlead's programs and the Spinnaker services.
 func (e *Env) showLogs(t testing.TB) {
 	t.Helper()
 	var logs []string
@@ -67,7 +68,7 @@ func (e *Env) showLogs(t testing.TB) {
 	}
 }
 
-// testLog writes to a test's log.
+// testLogWriter writes to a test's log.
 type testLogWriter struct{ t testing.TB }
 
 func (l testLogWriter) Write(text []byte) (int, error) {

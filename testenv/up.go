@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Up brings an environment up and returns when everything in it is healthy. If something fails or ctx ends, it leaves
-// nothing running.
+// Up starts an environment and returns when all components are healthy. If a component fails or ctx is canceled, it
+// stops everything that it started.
 func Up(ctx context.Context, options Options) (*Env, error) {
 	if err := options.validate(); err != nil {
 		return nil, err
@@ -41,14 +41,13 @@ func Up(ctx context.Context, options Options) (*Env, error) {
 	defer unlock()
 	defer u.progress.Close()
 	if err := u.run(ctx); err != nil {
-		// ctx may have ended; the processes have to end all the same.
+		// The processes must be stopped even if ctx is canceled.
 		return nil, errors.Join(err, Down(context.WithoutCancel(ctx), options.Dir))
 	}
 	return u.env, nil
 }
 
-// up is an environment on its way. Each part has a method that does everything about it and waits for what it needs of
-// the others.
+// launcher starts an environment. Each component has a start method that waits for the components it depends on.
 type launcher struct {
 	options  Options
 	env      *Env
@@ -57,16 +56,16 @@ type launcher struct {
 	clusters []*clusterComponent
 
 	database     *database
-	vault        *vaultComponent // nil: not wanted
-	orca         *orcaComponent  // nil: not wanted
-	gate         *gateComponent  // nil: not wanted
+	vault        *vaultComponent // nil unless requested
+	orca         *orcaComponent  // nil unless requested
+	gate         *gateComponent  // nil unless requested
 	mysqlReady   *future[struct{}]
 	kubectl      *future[string]
 	bridges      []*bridgeComponent
 	clouddrivers []*clouddriverComponent
 }
 
-// clusterPart is a cluster with its agent.
+// clusterComponent holds the settings of a cluster and its agents.
 type clusterComponent struct {
 	index      int
 	name       string
@@ -75,9 +74,9 @@ type clusterComponent struct {
 	kwokPort   int
 	// prebuilt reports whether the control plane consists of released binaries.
 	prebuilt        bool
-	agentPorts      []int             // two for each agent: its own, its metrics'
-	apiReady        *future[struct{}] // the kubeconfig is there
-	stockKubeconfig *future[string]   // the stock account's kubeconfig
+	agentPorts      []int             // the admin and metrics ports of each agent
+	apiReady        *future[struct{}] // set when the admin kubeconfig is usable
+	stockKubeconfig *future[string]   // the path of the stock account's kubeconfig
 }
 
 func newLauncher(options Options) (*launcher, error) {
@@ -193,7 +192,7 @@ func (u *launcher) logPath(name string) string {
 	return filepath.Join(u.options.Dir, "logs", name+".log")
 }
 
-// addCluster lays out cluster n: demo, demo-2, demo-3, …
+// addCluster allocates the directory and ports of cluster n. Clusters are named demo, demo-2, demo-3 and so on.
 func (u *launcher) addCluster(n int) error {
 	name := "demo"
 	if n > 0 {
@@ -234,7 +233,7 @@ func (u *launcher) addCluster(n int) error {
 	return nil
 }
 
-// run makes all parts at once and writes env.json when all are there.
+// run starts all components concurrently, and writes env.json when they are ready.
 func (u *launcher) run(outer context.Context) error {
 	if u.orca != nil {
 		// A missing Orca is reported before anything is built or started.
@@ -299,7 +298,7 @@ func (u *launcher) run(outer context.Context) error {
 	return u.finish(outer)
 }
 
-// finish makes sure that no part ended while others were starting.
+// finish verifies that no component exited while others were starting, and writes env.json.
 func (u *launcher) finish(ctx context.Context) error {
 	processes, err := u.env.table.List()
 	if err != nil {
@@ -316,7 +315,7 @@ func (u *launcher) finish(ctx context.Context) error {
 	return u.env.write()
 }
 
-// start starts a part.
+// start starts a component's process.
 func (u *launcher) start(ctx context.Context, spec process.Spec) (*process.Process, error) {
 	spec.DiesWithParent = u.options.DiesWithParent
 	if err := ctx.Err(); err != nil {
@@ -355,7 +354,7 @@ func (u *launcher) buildKubectl(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The cache's name of it says nothing to a reader of ps, nor to one of Clouddriver's logs.
+	// The cached file is named after a digest, which would be confusing in ps output and Clouddriver's logs.
 	if err := os.Symlink(program, u.file("kubectl")); err != nil {
 		return err
 	}

@@ -10,24 +10,25 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/process"
 )
 
-// The clusters that an environment may have.
+// Cluster kinds for Options.Cluster.
 const (
-	// FastestCluster is a full one that is built already, k3s if Docker has its image, else an embedded one.
+	// FastestCluster selects FullCluster if it is already built, else DockerCluster if Docker has the k3s image, else
+	// EmbeddedCluster.
 	FastestCluster = prepare.Fastest
-	// EmbeddedCluster is an API server with controllers in memory, there within a second.
+	// EmbeddedCluster is an in-memory API server with controllers. It starts within a second.
 	EmbeddedCluster = prepare.Embedded
-	// FullCluster is etcd, API server, controllers and scheduler of a Kubernetes release, with nodes that kwok plays.
+	// FullCluster is the etcd, API server, controllers and scheduler of a Kubernetes release, with simulated nodes.
 	FullCluster = prepare.Full
-	// DockerCluster is the control plane of k3s in a container, with nodes that we play.
+	// DockerCluster is a k3s control plane in a container, with simulated nodes.
 	DockerCluster = prepare.Docker
-	// GivenCluster is the one of KUBECONFIG.
+	// ExistingCluster is the cluster that KUBECONFIG refers to.
 	ExistingCluster = prepare.Given
 )
 
-// ClusterKinds are the words for Options.Cluster.
+// ClusterKinds returns the valid values of Options.Cluster.
 func ClusterKinds() []string { return prepare.Kinds() }
 
-// chooseCluster settles which kind of cluster there will be.
+// chooseCluster resolves the kind of cluster to start.
 func (u *launcher) chooseCluster(ctx context.Context) error {
 	if u.options.WithoutCluster || u.options.Kubeconfig != "" {
 		return nil
@@ -56,14 +57,14 @@ func (u *launcher) startCluster(ctx context.Context, c *clusterComponent) error 
 	}
 	switch {
 	case c.plane == nil || u.options.Cluster == EmbeddedCluster:
-		return nil // it has nodes of its own
+		return nil // the cluster already has nodes
 	case u.options.Cluster == DockerCluster || c.prebuilt:
 		return u.startNodeSimulator(ctx, c)
 	}
 	return u.startKwok(ctx, c)
 }
 
-// startNodes plays nodes without kwok, which would have to be compiled.
+// startNodeSimulator simulates nodes without kwok, which would have to be compiled.
 func (u *launcher) startNodeSimulator(ctx context.Context, c *clusterComponent) error {
 	name := processName("nodes", c.index)
 	program, err := u.cache.Go(ctx, build.Embedded())
@@ -87,7 +88,7 @@ func (u *launcher) startNodeSimulator(ctx context.Context, c *clusterComponent) 
 	return nil
 }
 
-// startPlane starts an API server with its controllers.
+// startControlPlane starts an API server with its controllers.
 func (u *launcher) startControlPlane(ctx context.Context, name string, c *clusterComponent) error {
 	u.progress.Begin(name, "locating or building")
 	spec, err := u.controlPlaneSpec(ctx, c, u.logPath(name))

@@ -9,7 +9,8 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/build"
 )
 
-// memory is the environment that has a program keep to its container's memory (internal/container).
+// memoryLimitEnv returns the environment variables that make a program observe its simulated container memory limit.
+// See internal/container.
 func (u *launcher) memoryLimitEnv(program string) []string {
 	if limit := u.options.MemoryLimits[program]; limit > 0 {
 		return []string{fmt.Sprintf("GOMEMLIMIT=%d", limit/10*8)}
@@ -17,7 +18,7 @@ func (u *launcher) memoryLimitEnv(program string) []string {
 	return nil
 }
 
-// program is the one that the options give, or today's build.
+// programPath returns the override from Options.Programs, or else the current build.
 func (u *launcher) programPath(ctx context.Context, name string, current build.Program) (string, error) {
 	if override := u.options.Programs[name]; override != "" {
 		return override, nil
@@ -36,7 +37,7 @@ func (u *launcher) startBridge(ctx context.Context, b *bridgeComponent) error {
 		return err
 	}
 	if first := u.bridges[0]; b != first {
-		// All bridges of an install have one key file.
+		// All bridges of an installation share one key file.
 		if _, err := first.started.get(ctx); err != nil {
 			return err
 		}
@@ -53,8 +54,8 @@ func (u *launcher) startBridge(ctx context.Context, b *bridgeComponent) error {
 		return err
 	}
 	u.env.Bridges[b.index].PID = p.PID
-	// Clouddriver is given its start, not its readiness: a plugin that finds no bridge yet has to cope, and a bridge
-	// may need the tables that Clouddriver makes.
+	// Clouddriver waits for the bridge to start, not to become ready. The plugin must tolerate an unavailable bridge,
+	// and a bridge may need the tables that Clouddriver creates.
 	b.started.set(u.env.Bridges[b.index])
 	if err := awaitHealthy(ctx, p); err != nil {
 		return err
@@ -65,7 +66,7 @@ func (u *launcher) startBridge(ctx context.Context, b *bridgeComponent) error {
 	return nil
 }
 
-// startAgent starts the replica i of a cluster's agent.
+// startAgent starts replica i of a cluster's agent.
 func (u *launcher) startAgent(ctx context.Context, c *clusterComponent, i int) error {
 	n := c.index*u.options.AgentsPerCluster + i
 	name := processName("agent", n)
@@ -169,7 +170,7 @@ func (u *launcher) startClouddriver(ctx context.Context, c *clouddriverComponent
 		return err
 	}
 	if first := u.clouddrivers[0]; c != first {
-		// Clouddrivers that find an empty database make the same tables, and fail.
+		// Clouddrivers that start concurrently on an empty database fail while creating the same tables.
 		if _, err := first.listening.get(ctx); err != nil {
 			return err
 		}
@@ -197,7 +198,7 @@ func (u *launcher) startClouddriver(ctx context.Context, c *clouddriverComponent
 	return nil
 }
 
-// collectStock waits until the stock accounts have what they need.
+// collectStockAccounts waits for kubectl and each cluster's stock kubeconfig, and adds the stock accounts to c.
 func (u *launcher) collectStockAccounts(ctx context.Context, c *clouddriverComponent) error {
 	kubectl, err := u.kubectl.get(ctx)
 	if err != nil {
@@ -214,7 +215,7 @@ func (u *launcher) collectStockAccounts(ctx context.Context, c *clouddriverCompo
 	return nil
 }
 
-// accountsLoaded tells whether a Clouddriver has all accounts of the environment.
+// checkAccountsLoaded returns an error unless Clouddriver lists all accounts of the environment.
 func (u *launcher) checkAccountsLoaded(ctx context.Context, rest *REST) error {
 	names, err := rest.Accounts(ctx)
 	if err != nil {

@@ -17,20 +17,20 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/process"
 )
 
-// VaultServer is a real Vault, in memory and unsealed: secrets engine kv (version 2 at secret/), auth methods token,
-// userpass, approle and kubernetes, none of them enabled yet.
+// VaultServer is a real, unsealed, in-memory Vault. It has the kv version 2 secrets engine at secret/. It supports the
+// token, userpass, approle and kubernetes auth methods, which tests enable as needed.
 type VaultServer struct {
 	URL string `json:"url"`
-	// TLSURL is the same server by HTTPS; CAFile holds who issued its certificate.
+	// TLSURL is the server's HTTPS URL. CAFile contains the CA that issued its certificate.
 	TLSURL string `json:"tlsUrl"`
 	CAFile string `json:"caFile"`
-	// TokenFile holds a token that may do everything.
+	// TokenFile contains the root token.
 	TokenFile string `json:"tokenFile"`
 	PID       int    `json:"pid"`
 	Log       string `json:"log"`
 }
 
-// vaultPart is what a Vault is started with.
+// vaultComponent holds the settings that a Vault is started with.
 type vaultComponent struct {
 	dir, log      string
 	port, tlsPort int
@@ -102,8 +102,7 @@ func (v *vaultComponent) awaitReady(ctx context.Context, p *process.Process) err
 	})
 }
 
-// Call makes a request to Vault's API ("secret/data/x", without the leading /v1/) with the token that may do
-// everything.
+// Call sends a request to Vault's API with the root token. path omits the leading /v1/, as in "secret/data/x".
 func (v VaultServer) Call(ctx context.Context, method, path string, body any) (map[string]any, error) {
 	token, err := os.ReadFile(v.TokenFile)
 	if err != nil {
@@ -137,7 +136,7 @@ func (v VaultServer) Call(ctx context.Context, method, path string, body any) (m
 	return result, err
 }
 
-// Vault starts a Vault for one test, which takes a second. The test is skipped where it cannot be had.
+// Vault starts a Vault server for one test, which takes a second. It skips the test if Vault is unavailable.
 func Vault(t testing.TB) *VaultServer {
 	t.Helper()
 	dir := t.TempDir()

@@ -12,20 +12,20 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/process"
 )
 
-// WaitInterval is how often Wait looks in the first second. What takes longer is looked for less often, up to
-// slowInterval: on two cores the looks themselves would delay it.
+// WaitInterval is the initial polling interval of Wait. The interval grows to maxWaitInterval during long waits,
+// because frequent polling would slow down a two-core machine.
 const (
 	WaitInterval    = 25 * time.Millisecond
 	maxWaitInterval = 500 * time.Millisecond
 )
 
-// nextLook is the pause after so much time of waiting: a twentieth of it.
+// pollDelay returns the delay before the next poll: a twentieth of the time waited so far, within those bounds.
 func pollDelay(waited time.Duration) time.Duration {
 	return min(max(WaitInterval, waited/20), maxWaitInterval)
 }
 
-// Wait calls condition until it returns nil. When ctx is done first, the error says so and holds what condition said
-// last.
+// Wait polls condition until it returns nil. If ctx ends first, the error wraps both the context's error and the last
+// error from condition.
 func Wait(ctx context.Context, condition func(context.Context) error) error {
 	began := time.Now()
 	lastErr := errors.New("never asked")
@@ -34,7 +34,7 @@ func Wait(ctx context.Context, condition func(context.Context) error) error {
 		if err == nil {
 			return nil
 		}
-		// What a condition says because ctx ended says nothing about the thing waited for.
+		// An error caused by the end of ctx would hide the real reason.
 		if ctx.Err() == nil {
 			lastErr = err
 		}
@@ -46,11 +46,11 @@ func Wait(ctx context.Context, condition func(context.Context) error) error {
 	}
 }
 
-// errEnded marks the end of a process that was waited for.
+// errProcessExited means that a process exited before it became ready.
 var errProcessExited = errors.New("the process ended")
 
-// awaitPart waits until a started process is ready; it gives up when the process ends. The error holds the end of its
-// log.
+// awaitProcess waits until a started process is ready, and fails early if the process exits. The error includes the
+// last lines of its log.
 func awaitProcess(ctx context.Context, p *process.Process, timeout time.Duration,
 	ready func(context.Context) error) error {
 	waitCtx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("not ready after %s", timeout))
@@ -70,7 +70,7 @@ func awaitProcess(ctx context.Context, p *process.Process, timeout time.Duration
 	return fmt.Errorf("%s: %w (%w); end of %s:\n%s", p.Name, context.Cause(waitCtx), err, p.Log, tailLog(p.Log))
 }
 
-// tailOf returns the last lines of a log.
+// tailLog returns the last lines of a log file.
 func tailLog(path string) string {
 	const maxBytes = 64 << 10
 	file, err := os.Open(path)
