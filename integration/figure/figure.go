@@ -10,49 +10,49 @@ import (
 )
 
 // Sheet holds the measurements of a bench.
-type Sheet struct {
+type Report struct {
 	// Figure is the one that is being measured.
 	Figure string
 	// Lines are the measurements of all figures so far.
-	Lines []Line
+	Lines []Measurement
 }
 
 // Line is one measurement.
-type Line struct {
-	Figure string  `json:"figure"`
-	What   string  `json:"what"`
-	Value  float64 `json:"value"`
-	Unit   string  `json:"unit"`
+type Measurement struct {
+	Figure      string  `json:"figure"`
+	Description string  `json:"what"`
+	Value       float64 `json:"value"`
+	Unit        string  `json:"unit"`
 	// Beside is the same of what it is compared with in the same run, Ratio the value in relation to it.
-	Beside float64 `json:"beside,omitempty"`
-	Ratio  float64 `json:"ratio,omitempty"`
+	Baseline float64 `json:"beside,omitempty"`
+	Ratio    float64 `json:"ratio,omitempty"`
 	// Wanted says what it should be; Met whether it is.
-	Wanted string `json:"wanted,omitempty"`
+	Target string `json:"wanted,omitempty"`
 	Met    *bool  `json:"met,omitempty"`
 }
 
 // Tell says on standard error what goes on.
-func (s *Sheet) Tell(format string, arguments ...any) {
+func (s *Report) Logf(format string, arguments ...any) {
 	fmt.Fprintf(os.Stderr, "%s %-8s %s\n", time.Now().Format("15:04:05"), s.Figure, fmt.Sprintf(format, arguments...))
 }
 
 // Note keeps a measurement of the figure.
-func (s *Sheet) Note(l Line) {
+func (s *Report) Record(l Measurement) {
 	l.Figure = s.Figure
-	if l.Beside > 0 {
-		l.Ratio = l.Value / l.Beside
+	if l.Baseline > 0 {
+		l.Ratio = l.Value / l.Baseline
 	}
 	s.Lines = append(s.Lines, l)
-	s.Tell("%s: %s", l.What, l.text())
+	s.Logf("%s: %s", l.Description, l.text())
 }
 
-func (l Line) text() string {
-	text := number(l.Value) + " " + l.Unit
-	if l.Beside > 0 {
-		text += fmt.Sprintf(" (beside %s, %.2f×)", number(l.Beside), l.Ratio)
+func (l Measurement) text() string {
+	text := formatNumber(l.Value) + " " + l.Unit
+	if l.Baseline > 0 {
+		text += fmt.Sprintf(" (beside %s, %.2f×)", formatNumber(l.Baseline), l.Ratio)
 	}
-	if l.Wanted != "" {
-		text += ", wanted " + l.Wanted
+	if l.Target != "" {
+		text += ", wanted " + l.Target
 	}
 	if l.Met != nil && !*l.Met {
 		text += " — MISSED"
@@ -60,7 +60,7 @@ func (l Line) text() string {
 	return text
 }
 
-func number(v float64) string {
+func formatNumber(v float64) string {
 	switch {
 	case v == float64(int64(v)):
 		return fmt.Sprintf("%d", int64(v))
@@ -78,27 +78,27 @@ func AtMost(value, limit float64) *bool { met := value <= limit; return &met }
 func AtLeast(value, limit float64) *bool { met := value >= limit; return &met }
 
 // Table prints the figure's lines.
-func (s *Sheet) Table(title string) {
+func (s *Report) PrintTable(title string) {
 	fmt.Printf("\n%s: %s\n\n| what | measured | beside | ratio | wanted | |\n|---|---|---|---|---|---|\n", s.Figure,
 		title)
 	for _, l := range s.Lines {
 		if l.Figure != s.Figure {
 			continue
 		}
-		beside, ratio, met := "", "", ""
-		if l.Beside > 0 {
-			beside, ratio = number(l.Beside)+" "+l.Unit, fmt.Sprintf("%.2f×", l.Ratio)
+		baseline, ratio, met := "", "", ""
+		if l.Baseline > 0 {
+			baseline, ratio = formatNumber(l.Baseline)+" "+l.Unit, fmt.Sprintf("%.2f×", l.Ratio)
 		}
 		if l.Met != nil {
 			met = map[bool]string{true: "met", false: "missed"}[*l.Met]
 		}
-		fmt.Printf("| %s | %s %s | %s | %s | %s | %s |\n", l.What, number(l.Value), l.Unit, beside, ratio, l.Wanted,
-			met)
+		fmt.Printf("| %s | %s %s | %s | %s | %s | %s |\n", l.Description, formatNumber(l.Value), l.Unit, baseline,
+			ratio, l.Target, met)
 	}
 }
 
 // JSON writes the lines of all figures.
-func (s *Sheet) JSON(w io.Writer) error {
+func (s *Report) WriteJSON(w io.Writer) error {
 	encoder := json.NewEncoder(w)
 	encoder.SetIndent("", "  ")
 	return encoder.Encode(s.Lines)

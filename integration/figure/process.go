@@ -8,7 +8,7 @@ import (
 )
 
 // Resident is a process's resident memory now and at its peak, in MiB.
-func Resident(pid int) (now, peak float64, err error) {
+func ResidentMemory(pid int) (now, peak float64, err error) {
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return 0, 0, err
@@ -30,12 +30,12 @@ func Resident(pid int) (now, peak float64, err error) {
 }
 
 // ForgetPeak makes a process's resident memory of now its peak (proc(5), clear_refs).
-func ForgetPeak(pid int) error {
+func ResetPeakMemory(pid int) error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0o200)
 }
 
 // Processor is the processor time that a process has used, in seconds; 0 if it has ended.
-func Processor(pid int) float64 {
+func CPUSeconds(pid int) float64 {
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0

@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/integration/cmd/bench/operations"
 )
 
-var benches = []struct {
+var benchmarks = []struct {
 	name, what string
 	run        func(ctx context.Context, arguments []string) error
 }{
@@ -37,7 +37,7 @@ func main() {
 	if len(arguments) > 0 && !strings.HasPrefix(arguments[0], "-") {
 		name, arguments = arguments[0], arguments[1:]
 	}
-	for _, b := range benches {
+	for _, b := range benchmarks {
 		if b.name != name {
 			continue
 		}
@@ -50,7 +50,7 @@ func main() {
 		return
 	}
 	fmt.Fprintf(os.Stderr, "bench: there is no %q. These are there:\n", name)
-	for _, b := range benches {
+	for _, b := range benchmarks {
 		fmt.Fprintf(os.Stderr, "  %-11s %s\n", b.name, b.what)
 	}
 	os.Exit(2)

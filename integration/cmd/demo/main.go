@@ -67,26 +67,26 @@ func run(ctx context.Context) error {
 		}
 		return err
 	}
-	say("cluster", clusters[env.ClusterKind])
+	printStep("cluster", clusterDescriptions[env.ClusterKind])
 	if env.Clouddriver != nil {
-		err = tell(ctx, env)
+		err = runDemo(ctx, env)
 	} else {
-		err = tellWithoutClouddriver(ctx, env)
+		err = runDemoWithoutClouddriver(ctx, env)
 	}
 	if ctx.Err() != nil {
 		err = errInterrupted // what did not come about because of that is nobody's fault
 	}
 	if keep && err == nil {
-		say("", "The demo is still running. Try these commands:")
-		next(env)
+		printStep("", "The demo is still running. Try these commands:")
+		printNextSteps(env)
 		return nil
 	}
 	if err == nil && term.IsTerminal(int(os.Stdin.Fd())) && term.IsTerminal(int(os.Stdout.Fd())) {
-		say("", "The demo runs until you press Ctrl-C. Try these commands in another terminal:")
-		next(env)
+		printStep("", "The demo runs until you press Ctrl-C. Try these commands in another terminal:")
+		printNextSteps(env)
 		<-ctx.Done()
 	} else if err == nil {
-		say("", "To leave the demo running, use KEEP=1 make demo.")
+		printStep("", "To leave the demo running, use KEEP=1 make demo.")
 	}
 	down := env.Down(context.WithoutCancel(ctx))
 	if down != nil {
@@ -106,7 +106,7 @@ func exists(path string) bool {
 }
 
 // clusters say what each kind of cluster is, and how to get another.
-var clusters = map[string]string{
+var clusterDescriptions = map[string]string{
 	testenv.EmbeddedCluster: "Using an embedded, in-memory cluster. For a real one, set CLUSTER=full (the first build takes about 10 minutes) or CLUSTER=kubeconfig.",
 	testenv.FullCluster:     "Using a full control plane. To change this, set CLUSTER=embedded or CLUSTER=kubeconfig.",
 	testenv.DockerCluster:   "Using k3s in Docker. To change this, set CLUSTER to embedded, full or kubeconfig.",
@@ -114,16 +114,16 @@ var clusters = map[string]string{
 }
 
 // next says what a person may do with a running environment.
-func next(env *testenv.Env) {
+func printNextSteps(env *testenv.Env) {
 	b := env.Bridges[0]
 	cli := fmt.Sprintf("bin/fairlead --bridge %s --token-file %s", b.Admin, b.AdminTokenFile)
-	say("", "  "+cli+" status")
-	say("", fmt.Sprintf("  %s kubectl %s -- get deployment,pod -n %s -o json", cli, env.Clusters[0].Account, namespace))
-	say("", "  Open "+b.Admin+"/console/ and sign in with the token in "+b.AdminTokenFile)
-	say("", "  bin/testenv status --dir "+env.Dir())
-	say("", "  bin/testenv down --dir "+env.Dir())
+	printStep("", "  "+cli+" status")
+	printStep("", fmt.Sprintf("  %s kubectl %s -- get deployment,pod -n %s -o json", cli, env.Clusters[0].Account, namespace))
+	printStep("", "  Open "+b.Admin+"/console/ and sign in with the token in "+b.AdminTokenFile)
+	printStep("", "  bin/testenv status --dir "+env.Dir())
+	printStep("", "  bin/testenv down --dir "+env.Dir())
 }
 
-func say(heading, text string) {
+func printStep(heading, text string) {
 	fmt.Printf("%-10s %s\n", heading, text)
 }

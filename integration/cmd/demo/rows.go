@@ -16,23 +16,23 @@ import (
 )
 
 // rows reads what Clouddriver's tables have of an application: what its views, and Deck, are made of.
-type rows struct {
+type cacheReader struct {
 	db           *sql.DB
 	account, app string
 }
 
-func openRows(env *testenv.Env, account, app string) (*rows, error) {
+func openCacheReader(env *testenv.Env, account, app string) (*cacheReader, error) {
 	db, err := sql.Open("mysql", env.MySQL.DSN)
-	return &rows{db: db, account: account, app: app}, err
+	return &cacheReader{db: db, account: account, app: app}, err
 }
 
-func (r *rows) close() { _ = r.db.Close() }
+func (r *cacheReader) close() { _ = r.db.Close() }
 
 // shown are the tables that are looked at, in the order in which Deck groups them.
-var shown = []string{"deployment", "replicaSet", "pod", "service"}
+var displayedTables = []string{"deployment", "replicaSet", "pod", "service"}
 
 // read decodes the manifests of one table into objects.
-func read[T any](ctx context.Context, r *rows, table string) ([]T, error) {
+func readManifests[T any](ctx context.Context, r *cacheReader, table string) ([]T, error) {
 	// The table's name is one of shown.
 	query := "SELECT JSON_EXTRACT(body, '$.attributes.manifest') FROM cats_v1_" + table +
 		" WHERE id LIKE ? AND JSON_VALUE(body, '$.attributes.moniker.app') = ? ORDER BY id"
@@ -58,39 +58,39 @@ func read[T any](ctx context.Context, r *rows, table string) ([]T, error) {
 }
 
 // picture is the application as the tables have it.
-type picture struct {
+type appSnapshot struct {
 	lines []string
 	// ready are pods that are up; deployed and replicated are those that Deployment and ReplicaSets count.
-	ready                int
-	deployed, replicated int32
-	services             int
+	readyPods                        int
+	deploymentReady, replicaSetReady int32
+	services                         int
 	// label is the Service's that story.Label sets.
 	label string
 }
 
 // picture reads all tables.
-func (r *rows) picture(ctx context.Context) (*picture, error) {
-	p := &picture{}
+func (r *cacheReader) snapshot(ctx context.Context) (*appSnapshot, error) {
+	p := &appSnapshot{}
 	line := func(kind, name, state string) {
 		p.lines = append(p.lines, strings.TrimRight(fmt.Sprintf("%-11s %-32s %s", kind, name, state), " "))
 	}
-	deployments, err := read[appsv1.Deployment](ctx, r, shown[0])
+	deployments, err := readManifests[appsv1.Deployment](ctx, r, displayedTables[0])
 	if err != nil {
 		return nil, err
 	}
 	for _, d := range deployments {
-		p.deployed = d.Status.ReadyReplicas
+		p.deploymentReady = d.Status.ReadyReplicas
 		line("Deployment", d.Name, fmt.Sprintf("%d of %d ready", d.Status.ReadyReplicas, *d.Spec.Replicas))
 	}
-	sets, err := read[appsv1.ReplicaSet](ctx, r, shown[1])
+	sets, err := readManifests[appsv1.ReplicaSet](ctx, r, displayedTables[1])
 	if err != nil {
 		return nil, err
 	}
 	for _, s := range sets {
-		p.replicated += s.Status.ReadyReplicas
+		p.replicaSetReady += s.Status.ReadyReplicas
 		line("ReplicaSet", s.Name, fmt.Sprintf("%d of %d ready", s.Status.ReadyReplicas, *s.Spec.Replicas))
 	}
-	pods, err := read[corev1.Pod](ctx, r, shown[2])
+	pods, err := readManifests[corev1.Pod](ctx, r, displayedTables[2])
 	if err != nil {
 		return nil, err
 	}
@@ -98,11 +98,11 @@ func (r *rows) picture(ctx context.Context) (*picture, error) {
 		line("Pod", pod.Name, string(pod.Status.Phase))
 		for _, c := range pod.Status.Conditions {
 			if c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue {
-				p.ready++
+				p.readyPods++
 			}
 		}
 	}
-	services, err := read[corev1.Service](ctx, r, shown[3])
+	services, err := readManifests[corev1.Service](ctx, r, displayedTables[3])
 	p.services = len(services)
 	for _, s := range services {
 		line("Service", s.Name, s.Spec.ClusterIP)
@@ -112,13 +112,14 @@ func (r *rows) picture(ctx context.Context) (*picture, error) {
 }
 
 // await waits until the picture is as wanted, and says how long that took.
-func (r *rows) await(ctx context.Context, wanted func(*picture) error) (p *picture, took time.Duration, err error) {
+func (r *cacheReader) await(ctx context.Context, check func(*appSnapshot) error) (p *appSnapshot, took time.Duration,
+	err error) {
 	began := time.Now()
 	err = testenv.Wait(ctx, func(ctx context.Context) error {
-		if p, err = r.picture(ctx); err != nil {
+		if p, err = r.snapshot(ctx); err != nil {
 			return err
 		}
-		return wanted(p)
+		return check(p)
 	})
 	return p, time.Since(began), err
 }

@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	namespace = "shop"
-	patience  = 5 * time.Minute
+	namespace   = "shop"
+	demoTimeout = 5 * time.Minute
 )
 
 // tell tells the main job with a Clouddriver.
-func tell(ctx context.Context, env *testenv.Env) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func runDemo(ctx context.Context, env *testenv.Env) error {
+	ctx, cancel := context.WithTimeout(ctx, demoTimeout)
 	defer cancel()
 	cluster := env.Clusters[0]
 	kube, err := env.Kube(0)
@@ -30,45 +30,45 @@ func tell(ctx context.Context, env *testenv.Env) error {
 		return err
 	}
 	fmt.Println()
-	say("account", fmt.Sprintf("Clouddriver %s has the account %q. Only the agent has credentials for the cluster.",
+	printStep("account", fmt.Sprintf("Clouddriver %s has the account %q. Only the agent has credentials for the cluster.",
 		env.Clouddriver.Version, cluster.Account))
-	about := func(account, app string) *scenario.Application {
+	newStory := func(account, app string) *scenario.Application {
 		return &scenario.Application{REST: env.REST(), Kube: kube, Account: account, App: app, Namespace: namespace}
 	}
-	if _, err := chapter(ctx, about(cluster.Account, "storefront"), true); err != nil {
+	if _, err := runScenario(ctx, newStory(cluster.Account, "storefront"), true); err != nil {
 		return err
 	}
 	if cluster.StockAccount == "" {
-		processes(env)
-		say("", "To compare with the built-in provider, use COMPARE=1 make demo (two more minutes).")
+		printProcesses(env)
+		printStep("", "To compare with the built-in provider, use COMPARE=1 make demo (two more minutes).")
 		return nil
 	}
-	say("built-in", fmt.Sprintf("Repeating the deploy on account %q, which uses kubectl and polling:", cluster.StockAccount))
-	stop := remind("waiting for the built-in provider, which polls every 30 s")
-	stock, err := chapter(ctx, about(cluster.StockAccount, "stockfront"), false)
+	printStep("built-in", fmt.Sprintf("Repeating the deploy on account %q, which uses kubectl and polling:", cluster.StockAccount))
+	stop := startProgress("waiting for the built-in provider, which polls every 30 s")
+	stock, err := runScenario(ctx, newStory(cluster.StockAccount, "stockfront"), false)
 	stop()
 	if err != nil {
 		return err
 	}
-	summary := func(t times) string {
+	summary := func(t stepDurations) string {
 		return fmt.Sprintf("deploy took %s, %d instances healthy in Spinnaker after %s, cache lag %s",
-			ms(t.task), replicas, ms(t.views), ms(t.change))
+			formatDuration(t.task), replicas, formatDuration(t.views), formatDuration(t.change))
 	}
-	say("", summary(stock))
+	printStep("", summary(stock))
 	// The first deploy of a Clouddriver takes seconds, whoever does it.
-	agent, err := chapter(ctx, about(cluster.Account, "storefront2"), false)
+	agent, err := runScenario(ctx, newStory(cluster.Account, "storefront2"), false)
 	if err != nil {
 		return err
 	}
-	say("agent", "Repeated with a warm Clouddriver: "+summary(agent))
-	say("result", fmt.Sprintf("The agent deployed %.1f× as fast, and changes appeared %.0f× as fast.",
+	printStep("agent", "Repeated with a warm Clouddriver: "+summary(agent))
+	printStep("result", fmt.Sprintf("The agent deployed %.1f× as fast, and changes appeared %.0f× as fast.",
 		ratio(stock.task, agent.task), ratio(stock.change, agent.change)))
-	processes(env)
+	printProcesses(env)
 	return nil
 }
 
 // remind says every ten seconds that something takes its time, until it is stopped.
-func remind(what string) (stop func()) {
+func startProgress(what string) (stop func()) {
 	done, ended := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -93,30 +93,30 @@ func remind(what string) (stop func()) {
 const replicas = 3
 
 // times are how long the steps took.
-type times struct{ task, views, change time.Duration }
+type stepDurations struct{ task, views, change time.Duration }
 
-func chapter(ctx context.Context, s *scenario.Application, aloud bool) (times, error) {
-	var t times
+func runScenario(ctx context.Context, s *scenario.Application, verbose bool) (stepDurations, error) {
+	var t stepDurations
 	var err error
-	tell := func(heading, text string) {
-		if aloud {
-			say(heading, text)
+	report := func(heading, text string) {
+		if verbose {
+			printStep(heading, text)
 		}
 	}
 	if err = s.EnsureNamespace(ctx); err != nil {
 		return t, err
 	}
-	tell("deploy", fmt.Sprintf("Deploying %q (Deployment, Service, ConfigMap) with POST /kubernetes/ops", s.App))
+	report("deploy", fmt.Sprintf("Deploying %q (Deployment, Service, ConfigMap) with POST /kubernetes/ops", s.App))
 	if t.task, err = s.Deploy(ctx, s.Manifests(replicas, "one")...); err != nil {
 		return t, err
 	}
-	tell("task", "Succeeded in "+ms(t.task))
+	report("task", "Succeeded in "+formatDuration(t.task))
 	v, after, err := s.AwaitViews(ctx, scenario.Running(replicas))
 	if err != nil {
 		return t, err
 	}
 	t.views = after
-	tell("cache", fmt.Sprintf("After %s, Spinnaker shows %s, %s and %d healthy instances", ms(after), v.ServerGroups[0],
+	report("cache", fmt.Sprintf("After %s, Spinnaker shows %s, %s and %d healthy instances", formatDuration(after), v.ServerGroups[0],
 		v.LoadBalancers[0], v.Up))
 	if err = s.SetLabel(ctx, "changed"); err != nil {
 		return t, err
@@ -124,11 +124,11 @@ func chapter(ctx context.Context, s *scenario.Application, aloud bool) (times, e
 	if t.change, err = s.AwaitLabel(ctx, "changed"); err != nil {
 		return t, err
 	}
-	tell("change", "A direct change in the cluster appeared in Spinnaker after "+ms(t.change))
+	report("change", "A direct change in the cluster appeared in Spinnaker after "+formatDuration(t.change))
 	return t, nil
 }
 
-func ms(d time.Duration) string {
+func formatDuration(d time.Duration) string {
 	if d >= 10*time.Second {
 		return d.Round(100 * time.Millisecond).String()
 	}
@@ -138,19 +138,19 @@ func ms(d time.Duration) string {
 func ratio(a, b time.Duration) float64 { return float64(a) / float64(max(b, time.Millisecond)) }
 
 // processes says what runs where.
-func processes(env *testenv.Env) {
+func printProcesses(env *testenv.Env) {
 	for _, b := range env.Bridges {
-		say("bridge", fmt.Sprintf("PID %d, %s, listening for agents on %s and for the plugin on %s", b.PID,
+		printStep("bridge", fmt.Sprintf("PID %d, %s, listening for agents on %s and for the plugin on %s", b.PID,
 			scenario.ResidentMemory(b.PID), b.Agents, b.Plugin))
 	}
 	for _, a := range env.Agents {
-		say("agent", fmt.Sprintf("PID %d, %s, one outbound connection", a.PID, scenario.ResidentMemory(a.PID)))
+		printStep("agent", fmt.Sprintf("PID %d, %s, one outbound connection", a.PID, scenario.ResidentMemory(a.PID)))
 	}
 }
 
 // tellWithoutClouddriver tells what can be told with the bridge alone.
-func tellWithoutClouddriver(ctx context.Context, env *testenv.Env) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func runDemoWithoutClouddriver(ctx context.Context, env *testenv.Env) error {
+	ctx, cancel := context.WithTimeout(ctx, demoTimeout)
 	defer cancel()
 	cluster := env.Clusters[0]
 	kube, err := env.Kube(0)
@@ -162,7 +162,7 @@ func tellWithoutClouddriver(ctx context.Context, env *testenv.Env) error {
 		return err
 	}
 	fmt.Println()
-	say("account", fmt.Sprintf("Connected %q. Only the agent has credentials for the cluster.", cluster.Account))
+	printStep("account", fmt.Sprintf("Connected %q. Only the agent has credentials for the cluster.", cluster.Account))
 	// The bridge hears of the account a moment after its agent is ready.
 	if err := testenv.Wait(ctx, func(ctx context.Context) error {
 		_, err := kubectl(ctx, env, cluster.Account, nil, "get", "namespace", namespace, "-o", "json")
@@ -176,24 +176,24 @@ func tellWithoutClouddriver(ctx context.Context, env *testenv.Env) error {
 			return err
 		}
 	}
-	say("deploy", fmt.Sprintf(
+	printStep("deploy", fmt.Sprintf(
 		"Deployed %q (Deployment, Service, ConfigMap) through the agent in %s", s.App,
-		ms(time.Since(began))))
-	return look(ctx, env, s)
+		formatDuration(time.Since(began))))
+	return showCache(ctx, env, s)
 }
 
 // look shows what Clouddriver's tables have of the application, and how soon a change is there.
-func look(ctx context.Context, env *testenv.Env, s *scenario.Application) error {
-	tables, err := openRows(env, s.Account, s.App)
+func showCache(ctx context.Context, env *testenv.Env, s *scenario.Application) error {
+	tables, err := openCacheReader(env, s.Account, s.App)
 	if err != nil {
 		return err
 	}
 	defer tables.close()
-	seen, took, err := tables.await(ctx, func(p *picture) error {
-		if p.ready != replicas || p.deployed != replicas {
-			return fmt.Errorf("%d of %d pods are ready in Clouddriver's tables", p.ready, replicas)
+	seen, took, err := tables.await(ctx, func(p *appSnapshot) error {
+		if p.readyPods != replicas || p.deploymentReady != replicas {
+			return fmt.Errorf("%d of %d pods are ready in Clouddriver's tables", p.readyPods, replicas)
 		}
-		if p.replicated != replicas || p.services == 0 {
+		if p.replicaSetReady != replicas || p.services == 0 {
 			return errors.New("the ReplicaSet or the Service is not up to date in Clouddriver's tables")
 		}
 		return nil
@@ -201,14 +201,14 @@ func look(ctx context.Context, env *testenv.Env, s *scenario.Application) error 
 	if err != nil {
 		return err
 	}
-	say("cache", fmt.Sprintf("After %s, Clouddriver's cache, which Deck displays, contains:", ms(took)))
+	printStep("cache", fmt.Sprintf("After %s, Clouddriver's cache, which Deck displays, contains:", formatDuration(took)))
 	for _, line := range seen.lines {
-		say("", "  "+line)
+		printStep("", "  "+line)
 	}
 	if err := s.SetLabel(ctx, "changed"); err != nil {
 		return err
 	}
-	_, took, err = tables.await(ctx, func(p *picture) error {
+	_, took, err = tables.await(ctx, func(p *appSnapshot) error {
 		if p.label != "changed" {
 			return errors.New("the Service's row does not have its new label yet")
 		}
@@ -217,8 +217,8 @@ func look(ctx context.Context, env *testenv.Env, s *scenario.Application) error 
 	if err != nil {
 		return err
 	}
-	say("change", "A direct change in the cluster reached the cache after "+ms(took))
-	processes(env)
+	printStep("change", "A direct change in the cluster reached the cache after "+formatDuration(took))
+	printProcesses(env)
 	return nil
 }
 

@@ -15,28 +15,28 @@ import (
 )
 
 // sizes are what flags make smaller.
-type sizes struct {
-	clouddriver          string
-	accounts, never      int
-	absent               float64
-	stock                int
-	holders, definitions int
-	rounds               int
-	dynamic              int
+type options struct {
+	clouddriver                 string
+	accounts, neverReached      int
+	disconnectedRatio           float64
+	stockAccounts               int
+	crdAccounts, crdsPerAccount int
+	rounds                      int
+	dynamicAccounts             int
 }
 
 // Run measures what the arguments ask for, and prints the figures.
 func Run(ctx context.Context, arguments []string) error {
 	flags := flag.NewFlagSet("bench accounts", flag.ExitOnError)
-	var s sizes
+	var s options
 	flags.StringVar(&s.clouddriver, "clouddriver", testenv.DefaultClouddriver, "version of Clouddriver")
 	flags.IntVar(&s.accounts, "accounts", 2000, "accounts")
-	flags.Float64Var(&s.absent, "absent", 0.1, "share of them whose agent is away")
-	flags.IntVar(&s.never, "never", 50, "how many of them were never reached")
-	flags.IntVar(&s.stock, "stock", 50, "stock accounts that are loaded beside, without an agent; 0: none")
-	flags.IntVar(&s.dynamic, "dynamic", 200, "accounts that are added at run time, each by a call of its own")
-	flags.IntVar(&s.holders, "crd.accounts", 200, "accounts whose clusters have custom resource definitions")
-	flags.IntVar(&s.definitions, "crd.each", 100, "definitions of each")
+	flags.Float64Var(&s.disconnectedRatio, "absent", 0.1, "share of them whose agent is away")
+	flags.IntVar(&s.neverReached, "never", 50, "how many of them were never reached")
+	flags.IntVar(&s.stockAccounts, "stock", 50, "stock accounts that are loaded beside, without an agent; 0: none")
+	flags.IntVar(&s.dynamicAccounts, "dynamic", 200, "accounts that are added at run time, each by a call of its own")
+	flags.IntVar(&s.crdAccounts, "crd.accounts", 200, "accounts whose clusters have custom resource definitions")
+	flags.IntVar(&s.crdsPerAccount, "crd.each", 100, "definitions of each")
 	flags.IntVar(&s.rounds, "rounds", 3,
 		"starts of Clouddriver for its own time and for each state, of which the median counts")
 	if err := flags.Parse(arguments); err != nil {
@@ -45,45 +45,45 @@ func Run(ctx context.Context, arguments []string) error {
 	return run(ctx, s)
 }
 
-func run(ctx context.Context, s sizes) (err error) {
-	p, err := newPlace(ctx, s)
+func run(ctx context.Context, s options) (err error) {
+	p, err := newFixture(ctx, s)
 	if err != nil {
 		return err
 	}
 	defer func() { err = p.close(err) }()
-	for _, figure := range []func(context.Context) error{p.ownStart, p.stockStart, p.coldStarts, p.addOne, p.atRunTime,
-		p.memory} {
-		if err := figure(ctx); err != nil {
+	for _, scenario := range []func(context.Context) error{p.measureBaselineStart, p.measureStockStart,
+		p.measureColdStarts, p.measureAddAccount, p.measureDynamicAccounts, p.measureCRDMemory} {
+		if err := scenario(ctx); err != nil {
 			return err
 		}
 	}
-	p.table()
+	p.printTable()
 	return nil
 }
 
 // line is one measurement.
-type line struct{ what, measured, beside, ratio, wanted, met string }
+type result struct{ name, measured, baseline, ratio, target, verdict string }
 
-func (p *place) note(l line) {
-	p.lines = append(p.lines, l)
-	tell("%s: %s (beside %s, %s; wanted %s, %s)", l.what, l.measured, l.beside, l.ratio, l.wanted, l.met)
+func (p *fixture) record(l result) {
+	p.results = append(p.results, l)
+	logf("%s: %s (beside %s, %s; wanted %s, %s)", l.name, l.measured, l.baseline, l.ratio, l.target, l.verdict)
 }
 
 // tell says on standard error what goes on.
-func tell(format string, arguments ...any) {
+func logf(format string, arguments ...any) {
 	fmt.Fprintf(os.Stderr, "%s %s\n", time.Now().Format("15:04:05"), fmt.Sprintf(format, arguments...))
 }
 
-func within(value, limit time.Duration) string {
+func verdictFor(value, limit time.Duration) string {
 	if value <= limit {
 		return "met"
 	}
 	return "missed"
 }
 
-func (p *place) table() {
+func (p *fixture) printTable() {
 	fmt.Print("\n| what | measured | beside | ratio | wanted | |\n|---|---|---|---|---|---|\n")
-	for _, l := range p.lines {
-		fmt.Printf("| %s | %s | %s | %s | %s | %s |\n", l.what, l.measured, l.beside, l.ratio, l.wanted, l.met)
+	for _, l := range p.results {
+		fmt.Printf("| %s | %s | %s | %s | %s | %s |\n", l.name, l.measured, l.baseline, l.ratio, l.target, l.verdict)
 	}
 }

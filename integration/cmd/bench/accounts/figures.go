@@ -21,23 +21,23 @@ import (
 
 // Wanted are the limits of docs/benchmarks.md.
 const (
-	wantedStart = 25 * time.Second
-	wantedSeam  = 15 * time.Second
-	wantedAdded = 5 * time.Second
+	maxStartTime       = 25 * time.Second
+	maxPluginStartTime = 15 * time.Second
+	maxAddAccountTime  = 5 * time.Second
 )
 
-func (p *place) ownStart(ctx context.Context) (err error) {
-	tell("Clouddriver starts with one account")
-	if p.own, err = p.starts(ctx, 1); err != nil {
+func (p *fixture) measureBaselineStart(ctx context.Context) (err error) {
+	logf("Clouddriver starts with one account")
+	if p.baselineStart, err = p.medianStartTime(ctx, 1); err != nil {
 		return err
 	}
-	p.note(line{what: "a cold Clouddriver starts and lists 1 account", measured: seconds(p.own)})
+	p.record(result{name: "a cold Clouddriver starts and lists 1 account", measured: formatSeconds(p.baselineStart)})
 	return nil
 }
 
 // stockStart is what stock takes for some accounts: it has a kubectl process for each.
-func (p *place) stockStart(ctx context.Context) error {
-	if p.stock == 0 {
+func (p *fixture) measureStockStart(ctx context.Context) error {
+	if p.stockAccounts == 0 {
 		return nil
 	}
 	file := filepath.Join(p.env.Dir(), "clouddriver", "config", "clouddriver.yml")
@@ -50,8 +50,8 @@ func (p *place) stockStart(ctx context.Context) error {
 		return err
 	}
 	var accounts []any
-	for n := range p.stock {
-		entry, err := p.account(fmt.Sprintf("stock-%03d", n), nil)
+	for n := range p.stockAccounts {
+		entry, err := p.newAccount(fmt.Sprintf("stock-%03d", n), nil)
 		if err != nil {
 			return err
 		}
@@ -67,38 +67,38 @@ func (p *place) stockStart(ctx context.Context) error {
 	if err := os.WriteFile(file, content, 0o600); err != nil {
 		return err
 	}
-	tell("Clouddriver starts with %d stock accounts", p.stock)
-	took, err := p.starts(ctx, 1+p.stock)
+	logf("Clouddriver starts with %d stock accounts", p.stockAccounts)
+	took, err := p.medianStartTime(ctx, 1+p.stockAccounts)
 	if err != nil {
 		return err
 	}
-	p.stockEach = max(took-p.own, 0) / time.Duration(p.stock)
+	p.stockStartPerAccount = max(took-p.baselineStart, 0) / time.Duration(p.stockAccounts)
 	return os.WriteFile(file, before, 0o600)
 }
 
 // coldStarts starts Clouddriver with all accounts served, with some of them absent and never seen, and with no agent at
 // all.
-func (p *place) coldStarts(ctx context.Context) error {
-	tell("%d clusters are made", p.accounts)
-	for n := range p.accounts - p.never {
-		entry, err := p.account(fmt.Sprintf("fleet-%04d", n), nil)
+func (p *fixture) measureColdStarts(ctx context.Context) error {
+	logf("%d clusters are made", p.accounts)
+	for n := range p.accounts - p.neverReached {
+		entry, err := p.newAccount(fmt.Sprintf("fleet-%04d", n), nil)
 		if err != nil {
 			return err
 		}
-		p.served = append(p.served, entry)
+		p.servedAccounts = append(p.servedAccounts, entry)
 	}
-	for n := range p.never {
-		entry, err := p.account(fmt.Sprintf("late-%04d", n), nil)
+	for n := range p.neverReached {
+		entry, err := p.newAccount(fmt.Sprintf("late-%04d", n), nil)
 		if err != nil {
 			return err
 		}
-		p.late = append(p.late, entry)
+		p.lateAccounts = append(p.lateAccounts, entry)
 	}
-	all := append(append([]any{}, p.served...), p.late...)
-	if err := p.declareAndSee(ctx, all, len(all), len(all)); err != nil {
+	all := append(append([]any{}, p.servedAccounts...), p.lateAccounts...)
+	if err := p.declareAndWait(ctx, all, len(all), len(all)); err != nil {
 		return err
 	}
-	if err := p.coldStart(ctx, "", wantedStart); err != nil {
+	if err := p.measureColdStart(ctx, "", maxStartTime); err != nil {
 		return err
 	}
 
@@ -113,96 +113,96 @@ func (p *place) coldStarts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	absent := int(p.absent * float64(p.accounts))
-	present := append([]any{}, p.served[absent:]...)
-	for n := range p.never {
-		entry, err := p.entry(fmt.Sprintf("never-%04d", n), unreached)
+	absent := int(p.disconnectedRatio * float64(p.accounts))
+	present := append([]any{}, p.servedAccounts[absent:]...)
+	for n := range p.neverReached {
+		entry, err := p.accountEntry(fmt.Sprintf("never-%04d", n), unreached)
 		if err != nil {
 			return err
 		}
 		present = append(present, entry)
 	}
-	if err := p.declareAndSee(ctx, p.served, len(p.served), len(p.served)); err != nil {
+	if err := p.declareAndWait(ctx, p.servedAccounts, len(p.servedAccounts), len(p.servedAccounts)); err != nil {
 		return err
 	}
 	if err := p.env.Stop(ctx, "agent", 0, false); err != nil {
 		return err
 	}
-	if err := p.declare(present); err != nil {
+	if err := p.declareAccounts(present); err != nil {
 		return err
 	}
 	if err := p.env.Start(ctx, "agent", 0); err != nil {
 		return err
 	}
-	if err := p.awaitBridge(ctx, p.accounts, len(p.served)); err != nil {
+	if err := p.awaitBridge(ctx, p.accounts, len(p.servedAccounts)); err != nil {
 		return err
 	}
-	if err := p.coldStart(ctx, fmt.Sprintf(", %d of them absent and %d never seen", absent, p.never),
-		wantedStart); err != nil {
+	if err := p.measureColdStart(ctx, fmt.Sprintf(", %d of them absent and %d never seen", absent, p.neverReached),
+		maxStartTime); err != nil {
 		return err
 	}
-	p.present = present
+	p.currentAccounts = present
 
 	if err := p.env.Stop(ctx, "agent", 0, false); err != nil {
 		return err
 	}
-	if err := p.coldStart(ctx, ", without any agent (the seam alone)", wantedSeam); err != nil {
+	if err := p.measureColdStart(ctx, ", without any agent (the seam alone)", maxPluginStartTime); err != nil {
 		return err
 	}
 	return p.env.Start(ctx, "agent", 0)
 }
 
-func (p *place) declareAndSee(ctx context.Context, accounts []any, listed, reached int) error {
-	if err := p.declare(accounts); err != nil {
+func (p *fixture) declareAndWait(ctx context.Context, accounts []any, listed, reached int) error {
+	if err := p.declareAccounts(accounts); err != nil {
 		return err
 	}
 	return p.awaitBridge(ctx, listed, reached)
 }
 
-func (p *place) coldStart(ctx context.Context, which string, limit time.Duration) error {
-	tell("Clouddriver starts with %d accounts%s", p.accounts, which)
-	took, err := p.starts(ctx, p.accounts)
+func (p *fixture) measureColdStart(ctx context.Context, suffix string, limit time.Duration) error {
+	logf("Clouddriver starts with %d accounts%s", p.accounts, suffix)
+	took, err := p.medianStartTime(ctx, p.accounts)
 	if err != nil {
 		return err
 	}
-	beyond := max(took-p.own, 0)
-	l := line{
-		what:     fmt.Sprintf("%d accounts listed by a cold Clouddriver%s, beyond its own start", p.accounts, which),
-		measured: seconds(beyond),
-		wanted:   "≤ " + seconds(limit),
-		met:      within(beyond, limit),
+	overhead := max(took-p.baselineStart, 0)
+	l := result{
+		name:     fmt.Sprintf("%d accounts listed by a cold Clouddriver%s, beyond its own start", p.accounts, suffix),
+		measured: formatSeconds(overhead),
+		target:   "≤ " + formatSeconds(limit),
+		verdict:  verdictFor(overhead, limit),
 	}
-	if p.stockEach > 0 {
-		stock := p.stockEach * time.Duration(p.accounts)
-		l.beside = fmt.Sprintf("stock: %s for %d, %s at that rate", seconds(p.stockEach*time.Duration(p.stock)),
-			p.stock, seconds(stock))
-		if beyond > time.Second { // less is within what starts differ by
-			l.ratio = fmt.Sprintf("%.0f×", float64(stock)/float64(beyond))
+	if p.stockStartPerAccount > 0 {
+		stock := p.stockStartPerAccount * time.Duration(p.accounts)
+		l.baseline = fmt.Sprintf("stock: %s for %d, %s at that rate",
+			formatSeconds(p.stockStartPerAccount*time.Duration(p.stockAccounts)), p.stockAccounts, formatSeconds(stock))
+		if overhead > time.Second { // less is within what starts differ by
+			l.ratio = fmt.Sprintf("%.0f×", float64(stock)/float64(overhead))
 		}
 	}
-	p.note(l)
+	p.record(l)
 	return nil
 }
 
 // addOne adds an account among all the others.
-func (p *place) addOne(ctx context.Context) error {
-	if err := p.awaitBridge(ctx, p.accounts, len(p.served)); err != nil {
+func (p *fixture) measureAddAccount(ctx context.Context) error {
+	if err := p.awaitBridge(ctx, p.accounts, len(p.servedAccounts)); err != nil {
 		return err
 	}
 	var slowest time.Duration
 	for n := range 5 {
-		entry, err := p.account(fmt.Sprintf("added-%d", n), nil)
+		entry, err := p.newAccount(fmt.Sprintf("added-%d", n), nil)
 		if err != nil {
 			return err
 		}
-		p.present = append(p.present, entry)
+		p.currentAccounts = append(p.currentAccounts, entry)
 		began := time.Now()
-		if err := p.declare(p.present); err != nil {
+		if err := p.declareAccounts(p.currentAccounts); err != nil {
 			return err
 		}
 		name := entry["name"].(string)
-		patient, cancel := context.WithTimeout(ctx, 2*time.Minute)
-		err = testenv.Wait(patient, func(ctx context.Context) error {
+		waitCtx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+		err = testenv.Wait(waitCtx, func(ctx context.Context) error {
 			return p.env.REST().Get(ctx, "/credentials/"+name, nil)
 		})
 		cancel()
@@ -210,59 +210,59 @@ func (p *place) addOne(ctx context.Context) error {
 			return err
 		}
 		took := time.Since(began)
-		tell("%s was there after %s", name, took.Round(time.Millisecond))
+		logf("%s was there after %s", name, took.Round(time.Millisecond))
 		slowest = max(slowest, took)
 	}
-	p.note(line{
-		what: fmt.Sprintf("one account added among %d, from the agent's file to Clouddriver, slowest of 5",
+	p.record(result{
+		name: fmt.Sprintf("one account added among %d, from the agent's file to Clouddriver, slowest of 5",
 			p.accounts),
-		measured: seconds(slowest),
-		beside:   "stock: its next start",
-		wanted:   "≤ " + seconds(wantedAdded),
-		met:      within(slowest, wantedAdded),
+		measured: formatSeconds(slowest),
+		baseline: "stock: its next start",
+		target:   "≤ " + formatSeconds(maxAddAccountTime),
+		verdict:  verdictFor(slowest, maxAddAccountTime),
 	})
 	return nil
 }
 
 // memory compares Clouddriver with accounts whose clusters have custom resource definitions, and with as many that have
 // none.
-func (p *place) memory(ctx context.Context) error {
+func (p *fixture) measureCRDMemory(ctx context.Context) error {
 	read := func(prefix string, fill func(*fakekube.Cluster)) (heap, resident float64, err error) {
 		var accounts []any
-		for n := range p.holders {
-			entry, err := p.account(fmt.Sprintf("%s-%03d", prefix, n), fill)
+		for n := range p.crdAccounts {
+			entry, err := p.newAccount(fmt.Sprintf("%s-%03d", prefix, n), fill)
 			if err != nil {
 				return 0, 0, err
 			}
 			accounts = append(accounts, entry)
 		}
-		if err := p.declare(accounts); err != nil {
+		if err := p.declareAccounts(accounts); err != nil {
 			return 0, 0, err
 		}
 		// Those that lost their agent are taken out by nobody else.
-		if err := p.removeOthers(ctx, prefix+"-"); err != nil {
+		if err := p.removeOtherAccounts(ctx, prefix+"-"); err != nil {
 			return 0, 0, err
 		}
-		if err := p.awaitBridge(ctx, p.holders, p.holders); err != nil {
+		if err := p.awaitBridge(ctx, p.crdAccounts, p.crdAccounts); err != nil {
 			return 0, 0, err
 		}
 		if err := p.env.Stop(ctx, "clouddriver", 0, false); err != nil {
 			return 0, 0, err
 		}
-		if _, err := p.start(ctx, p.holders); err != nil {
+		if _, err := p.startClouddriver(ctx, p.crdAccounts); err != nil {
 			return 0, 0, err
 		}
-		return p.used(ctx)
+		return p.clouddriverMemory(ctx)
 	}
-	tell("%d accounts without custom resource definitions", p.holders)
+	logf("%d accounts without custom resource definitions", p.crdAccounts)
 	heap, resident, err := read("plain", nil)
 	if err != nil {
 		return err
 	}
-	tell("%d accounts with %d custom resource definitions", p.holders, p.definitions)
+	logf("%d accounts with %d custom resource definitions", p.crdAccounts, p.crdsPerAccount)
 	heapWith, residentWith, err := read("custom", func(c *fakekube.Cluster) {
-		for n := range p.definitions {
-			name, content, resource := definition(n)
+		for n := range p.crdsPerAccount {
+			name, content, resource := newCRD(n)
 			c.Define(resource)
 			if err := c.Put("customresourcedefinitions", "", name, content); err != nil {
 				panic(err)
@@ -272,48 +272,48 @@ func (p *place) memory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	what := fmt.Sprintf("Clouddriver with %d accounts of %d custom resource definitions", p.holders, p.definitions)
-	p.note(line{
-		what:     what + ": heap after a collection",
-		measured: megabytes(heapWith),
-		beside:   "without definitions: " + megabytes(heap),
+	what := fmt.Sprintf("Clouddriver with %d accounts of %d custom resource definitions", p.crdAccounts, p.crdsPerAccount)
+	p.record(result{
+		name:     what + ": heap after a collection",
+		measured: formatMiB(heapWith),
+		baseline: "without definitions: " + formatMiB(heap),
 		ratio:    fmt.Sprintf("%.2f×", heapWith/heap),
 	})
-	p.note(line{
-		what:     what + ": resident",
-		measured: megabytes(residentWith),
-		beside:   "without definitions: " + megabytes(resident),
+	p.record(result{
+		name:     what + ": resident",
+		measured: formatMiB(residentWith),
+		baseline: "without definitions: " + formatMiB(resident),
 		ratio:    fmt.Sprintf("%.2f×", residentWith/resident),
 	})
 	return nil
 }
 
-var heapUsed = regexp.MustCompile(`used (\d+)K`)
+var heapUsedPattern = regexp.MustCompile(`used (\d+)K`)
 
 // used is what Clouddriver's heap holds after a collection, and what is resident, in MiB.
-func (p *place) used(ctx context.Context) (heap, resident float64, err error) {
+func (p *fixture) clouddriverMemory(ctx context.Context) (heap, resident float64, err error) {
 	pid := p.env.Clouddriver.PID
 	java, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
 	if err != nil {
 		return 0, 0, err
 	}
 	jcmd := filepath.Join(filepath.Dir(java), "jcmd")
-	ask := func(command string) (string, error) {
+	runJcmd := func(command string) (string, error) {
 		out, err := exec.CommandContext(ctx, jcmd, strconv.Itoa(pid), command).CombinedOutput()
 		if err != nil {
 			err = fmt.Errorf("%s %s: %w: %s", jcmd, command, err, out)
 		}
 		return string(out), err
 	}
-	if _, err := ask("GC.run"); err != nil {
+	if _, err := runJcmd("GC.run"); err != nil {
 		return 0, 0, err
 	}
-	text, err := ask("GC.heap_info")
+	text, err := runJcmd("GC.heap_info")
 	if err != nil {
 		return 0, 0, err
 	}
 	generations := strings.Split(text, "Metaspace")[0]
-	for _, found := range heapUsed.FindAllStringSubmatch(generations, -1) {
+	for _, found := range heapUsedPattern.FindAllStringSubmatch(generations, -1) {
 		kib, err := strconv.Atoi(found[1])
 		if err != nil {
 			return 0, 0, err
@@ -325,7 +325,7 @@ func (p *place) used(ctx context.Context) (heap, resident float64, err error) {
 		return 0, 0, err
 	}
 	for l := range strings.Lines(string(status)) {
-		if kib, is := strings.CutPrefix(l, "VmRSS:"); is {
+		if kib, ok := strings.CutPrefix(l, "VmRSS:"); ok {
 			n, err := strconv.Atoi(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(kib), "kB")))
 			return heap, float64(n) / 1024, err
 		}
@@ -333,5 +333,5 @@ func (p *place) used(ctx context.Context) (heap, resident float64, err error) {
 	return heap, 0, fmt.Errorf("no VmRSS of process %d", pid)
 }
 
-func seconds(d time.Duration) string    { return fmt.Sprintf("%.1f s", d.Seconds()) }
-func megabytes(mebibyte float64) string { return fmt.Sprintf("%.0f MiB", mebibyte) }
+func formatSeconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
+func formatMiB(mebibyte float64) string    { return fmt.Sprintf("%.0f MiB", mebibyte) }

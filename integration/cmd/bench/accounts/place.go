@@ -22,32 +22,32 @@ import (
 )
 
 // place is an environment whose agent serves fake clusters, as many as a figure wants.
-type place struct {
-	sizes
+type fixture struct {
+	options
 
 	dir      string
 	env      *testenv.Env
 	fleet    *fakekube.Fleet
 	admin    adminv1connect.AdminServiceClient
 	cleanups setup.Cleanups
-	lines    []line
+	results  []result
 	// own is Clouddriver's start without accounts to speak of.
-	own time.Duration
+	baselineStart time.Duration
 	// stockEach is what a stock account adds to it; 0: not measured.
-	stockEach time.Duration
+	stockStartPerAccount time.Duration
 	// served and late are entries of accounts that are reached, present those that the agent has now.
-	served, late, present []any
+	servedAccounts, lateAccounts, currentAccounts []any
 }
 
-func newPlace(ctx context.Context, s sizes) (*place, error) {
-	p := &place{sizes: s}
-	if err := p.open(ctx); err != nil {
+func newFixture(ctx context.Context, s options) (*fixture, error) {
+	p := &fixture{options: s}
+	if err := p.setUp(ctx); err != nil {
 		return nil, p.close(err)
 	}
 	return p, nil
 }
 
-func (p *place) open(ctx context.Context) (err error) {
+func (p *fixture) setUp(ctx context.Context) (err error) {
 	if p.dir, err = os.MkdirTemp("", "fairlead-bench-accounts-"); err != nil {
 		return err
 	}
@@ -55,16 +55,16 @@ func (p *place) open(ctx context.Context) (err error) {
 	if p.fleet, err = setup.StartClusters(ctx, &p.cleanups); err != nil {
 		return err
 	}
-	first, err := p.account("first", nil)
+	first, err := p.newAccount("first", nil)
 	if err != nil {
 		return err
 	}
 	p.env, err = testenv.Up(ctx, testenv.Options{
 		Dir: filepath.Join(p.dir, "env"), Clouddriver: p.clouddriver, WithoutCluster: true, DiesWithParent: true,
-		ConfigureBridge: quiet("log"),
+		ConfigureBridge: logWarningsOnly("log"),
 		ConfigureAgent: func(config map[string]any) {
 			config["kubernetes"].(map[string]any)["accounts"] = []any{first}
-			quiet("logging")(config)
+			logWarningsOnly("logging")(config)
 		},
 	})
 	if err != nil {
@@ -85,16 +85,16 @@ func (p *place) open(ctx context.Context) (err error) {
 	return p.env.Restart(ctx, "agent", 0, false)
 }
 
-func quiet(section string) func(map[string]any) {
+func logWarningsOnly(section string) func(map[string]any) {
 	return func(config map[string]any) { config[section] = map[string]any{"level": "warn", "format": "text"} }
 }
 
 // close ends everything, the last thing first.
-func (p *place) close(err error) error { return errors.Join(err, p.cleanups.Run()) }
+func (p *fixture) close(err error) error { return errors.Join(err, p.cleanups.Run()) }
 
 // account makes a cluster with an application in it, and the entry of an account for it. One kind is cached of it, so
 // that two thousand of them fit on a machine; Clouddriver sees no difference.
-func (p *place) account(name string, fill func(*fakekube.Cluster)) (map[string]any, error) {
+func (p *fixture) newAccount(name string, fill func(*fakekube.Cluster)) (map[string]any, error) {
 	c := p.fleet.Add(name)
 	c.Populate(fakekube.Population{Applications: 1, Pods: 1, Namespaces: 3, Bytes: 1024})
 	if fill != nil {
@@ -104,17 +104,17 @@ func (p *place) account(name string, fill func(*fakekube.Cluster)) (map[string]a
 	if err != nil {
 		return nil, err
 	}
-	return p.entry(name, content)
+	return p.accountEntry(name, content)
 }
 
-func (p *place) entry(name string, kubeconfig []byte) (map[string]any, error) {
+func (p *fixture) accountEntry(name string, kubeconfig []byte) (map[string]any, error) {
 	file := filepath.Join(p.dir, name+".kubeconfig")
 	return map[string]any{"name": name, "kubeconfigFile": file, "kinds": []any{"deployment"}},
 		os.WriteFile(file, kubeconfig, 0o600)
 }
 
 // declare gives the agent these accounts.
-func (p *place) declare(accounts []any) error {
+func (p *fixture) declareAccounts(accounts []any) error {
 	content, err := os.ReadFile(p.env.Agents[0].Config)
 	if err != nil {
 		return err
@@ -127,32 +127,32 @@ func (p *place) declare(accounts []any) error {
 	if content, err = yaml.Marshal(config); err != nil {
 		return err
 	}
-	part := p.env.Agents[0].Config + ".part"
-	if err := os.WriteFile(part, content, 0o600); err != nil {
+	tmpFile := p.env.Agents[0].Config + ".part"
+	if err := os.WriteFile(tmpFile, content, 0o600); err != nil {
 		return err
 	}
-	return os.Rename(part, p.env.Agents[0].Config)
+	return os.Rename(tmpFile, p.env.Agents[0].Config)
 }
 
 // patience bounds each wait for all accounts.
-const patience = 15 * time.Minute
+const waitTimeout = 15 * time.Minute
 
 // awaitBridge waits until the bridge has so many accounts, and knows the namespaces of so many.
-func (p *place) awaitBridge(ctx context.Context, accounts, reached int) error {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (p *fixture) awaitBridge(ctx context.Context, accounts, reached int) error {
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	return testenv.Wait(ctx, func(ctx context.Context) error {
-		answer, err := p.admin.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+		resp, err := p.admin.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
 		if err != nil {
 			return err
 		}
 		seen := 0
-		for _, a := range answer.Msg.GetAccounts() {
+		for _, a := range resp.Msg.GetAccounts() {
 			if a.GetServerVersion() != "" {
 				seen++
 			}
 		}
-		if n := len(answer.Msg.GetAccounts()); n != accounts || seen < reached {
+		if n := len(resp.Msg.GetAccounts()); n != accounts || seen < reached {
 			return fmt.Errorf("the bridge has %d accounts and has seen %d; %d and %d are wanted", n, seen, accounts,
 				reached)
 		}
@@ -161,12 +161,12 @@ func (p *place) awaitBridge(ctx context.Context, accounts, reached int) error {
 }
 
 // removeOthers takes accounts out whose name begins otherwise.
-func (p *place) removeOthers(ctx context.Context, prefix string) error {
-	answer, err := p.admin.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+func (p *fixture) removeOtherAccounts(ctx context.Context, prefix string) error {
+	resp, err := p.admin.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
 	if err != nil {
 		return err
 	}
-	for _, a := range answer.Msg.GetAccounts() {
+	for _, a := range resp.Msg.GetAccounts() {
 		if strings.HasPrefix(a.GetName(), prefix) || a.GetState() == "connected" {
 			continue
 		}
@@ -179,7 +179,7 @@ func (p *place) removeOthers(ctx context.Context, prefix string) error {
 }
 
 // listed asks Clouddriver for its accounts.
-func (p *place) listed(ctx context.Context, want int) error {
+func (p *fixture) checkAccountCount(ctx context.Context, want int) error {
 	names, err := p.env.REST().Accounts(ctx)
 	if err == nil && len(names) != want {
 		err = fmt.Errorf("clouddriver lists %d accounts of %d", len(names), want)
@@ -189,39 +189,39 @@ func (p *place) listed(ctx context.Context, want int) error {
 
 // start starts a Clouddriver that knows nothing of before, and returns how long it took until it listed so many
 // accounts.
-func (p *place) start(ctx context.Context, accounts int) (time.Duration, error) {
+func (p *fixture) startClouddriver(ctx context.Context, accounts int) (time.Duration, error) {
 	if err := os.RemoveAll(filepath.Join(p.env.Dir(), "clouddriver", "plugin-state", "accounts.json")); err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	began := time.Now()
 	healthy := make(chan error, 1)
 	go func() { healthy <- p.env.Start(ctx, "clouddriver", 0) }()
-	err := testenv.Wait(ctx, func(ctx context.Context) error { return p.listed(ctx, accounts) })
+	err := testenv.Wait(ctx, func(ctx context.Context) error { return p.checkAccountCount(ctx, accounts) })
 	took := time.Since(began)
 	return took, errors.Join(err, <-healthy)
 }
 
 // starts is the median of several, each after an end.
-func (p *place) starts(ctx context.Context, accounts int) (time.Duration, error) {
+func (p *fixture) medianStartTime(ctx context.Context, accounts int) (time.Duration, error) {
 	var all []time.Duration
 	for range p.rounds {
 		if err := p.env.Stop(ctx, "clouddriver", 0, false); err != nil {
 			return 0, err
 		}
-		took, err := p.start(ctx, accounts)
+		took, err := p.startClouddriver(ctx, accounts)
 		if err != nil {
 			return 0, err
 		}
 		all = append(all, took)
 	}
 	slices.Sort(all)
-	tell("starts with %d accounts: %v", accounts, all)
+	logf("starts with %d accounts: %v", accounts, all)
 	return all[len(all)/2], nil
 }
 
-func definition(n int) (name string, content []byte, resource fakekube.Resource) {
+func newCRD(n int) (name string, content []byte, resource fakekube.Resource) {
 	r := fakekube.Resource{
 		Group:   "bench.example.com",
 		Version: "v1",

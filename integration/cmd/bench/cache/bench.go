@@ -8,23 +8,23 @@ import (
 
 // bench collects what was measured.
 type bench struct {
-	figure.Sheet
-	sizes
+	figure.Report
+	options
 
 	json bool
 	// allKinds are cached, and not only the usual ones.
 	allKinds bool
 	// java are arguments for Clouddriver's Java.
-	java []string
+	javaArgs []string
 	// profiles is a directory; "": none are wanted.
-	profiles string
+	profileDir string
 }
 
 // databaseArguments make MariaDB as large as the bench wants it.
 func (b *bench) databaseArguments() []string {
-	if b.database == 0 {
+	if b.databaseMiB == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("--innodb-buffer-pool-size=%dM", b.database),
-		fmt.Sprintf("--innodb-log-file-size=%dM", b.database)}
+	return []string{fmt.Sprintf("--innodb-buffer-pool-size=%dM", b.databaseMiB),
+		fmt.Sprintf("--innodb-log-file-size=%dM", b.databaseMiB)}
 }

@@ -17,44 +17,44 @@ import (
 )
 
 // sizes are what flags make smaller.
-type sizes struct {
+type options struct {
 	clouddriver string
 	// accounts and objects of each, where a figure does not say otherwise.
 	coldAccounts, coldObjects int
-	freshAccounts             int
-	rate, highest             float64
-	steps                     time.Duration
+	lagAccounts               int
+	rate, maxRate             float64
+	stepDuration              time.Duration
 	replicas                  int
-	memory                    string
-	settle                    time.Duration
+	memorySizes               string
+	settleDelay               time.Duration
 	readAccounts, readGroups  int
-	reads                     int
+	readRounds                int
 	readTime                  time.Duration
-	writes                    int
+	writerRows                int
 	// database is MariaDB's buffer pool and log, in MiB each; 0: testenv's own, 256 and 32.
-	database int
+	databaseMiB int
 }
 
 // figures in the order in which they run.
-var figures = []struct {
+var scenarios = []struct {
 	name, what string
 	run        func(context.Context, *bench) error
 }{
-	{"writer", "the writer alone, beside raw upserts of the same rows", writer},
-	{"cold", "everything from nothing, beside raw upserts of the same rows; then restarts without a change", cold},
-	{"replace", "one pod of a large replica set replaced", replace},
-	{"fresh", "from the watch event to the acknowledged commit", fresh},
-	{"memory", "resident memory of the agent", memory},
-	{"growth", "ten times as much as usual, beside the usual", growth},
-	{"reads", "Clouddriver's views of one large application, beside the same content in stock's rows", reads},
+	{"writer", "the writer alone, beside raw upserts of the same rows", measureWriter},
+	{"cold", "everything from nothing, beside raw upserts of the same rows; then restarts without a change", measureColdStart},
+	{"replace", "one pod of a large replica set replaced", measurePodReplacement},
+	{"fresh", "from the watch event to the acknowledged commit", measureCacheLag},
+	{"memory", "resident memory of the agent", measureMemory},
+	{"growth", "ten times as much as usual, beside the usual", measureGrowth},
+	{"reads", "Clouddriver's views of one large application, beside the same content in stock's rows", measureReads},
 }
 
 // Run measures what the arguments ask for, and prints the figures.
 func Run(ctx context.Context, arguments []string) error {
 	flags := flag.NewFlagSet("bench cache", flag.ExitOnError)
-	var s sizes
-	names := make([]string, 0, len(figures))
-	for _, f := range figures {
+	var s options
+	names := make([]string, 0, len(scenarios))
+	for _, f := range scenarios {
 		names = append(names, f.name)
 	}
 	run := flags.String("run", "", "only figures whose names match: "+strings.Join(names, ", "))
@@ -63,53 +63,53 @@ func Run(ctx context.Context, arguments []string) error {
 		"version of Clouddriver for views, or none")
 	flags.IntVar(&s.coldAccounts, "cold.accounts", 20, "accounts of figure cold")
 	flags.IntVar(&s.coldObjects, "cold.objects", 5000, "objects of each of them")
-	flags.IntVar(&s.freshAccounts, "fresh.accounts", 50, "accounts of figure fresh, of 200 objects each")
+	flags.IntVar(&s.lagAccounts, "fresh.accounts", 50, "accounts of figure fresh, of 200 objects each")
 	flags.Float64Var(&s.rate, "fresh.rate", 500, "events a second over all of them")
-	flags.Float64Var(&s.highest, "fresh.highest", 8000, "events a second that are tried at most")
-	flags.DurationVar(&s.steps, "fresh.time", 30*time.Second, "how long each rate is kept")
+	flags.Float64Var(&s.maxRate, "fresh.highest", 8000, "events a second that are tried at most")
+	flags.DurationVar(&s.stepDuration, "fresh.time", 30*time.Second, "how long each rate is kept")
 	flags.IntVar(&s.replicas, "replace.replicas", 1000, "pods of the replica set of figure replace")
-	flags.StringVar(&s.memory, "memory.objects", "1x10000,1x100000,20x5000",
+	flags.StringVar(&s.memorySizes, "memory.objects", "1x10000,1x100000,20x5000",
 		"accounts × objects of each for figure memory")
-	flags.DurationVar(&s.settle, "memory.settle", 4*time.Minute,
+	flags.DurationVar(&s.settleDelay, "memory.settle", 4*time.Minute,
 		"how long an agent is left alone before its memory is read: Go collects at least every two minutes")
 	flags.IntVar(&s.readAccounts, "reads.accounts", 100, "accounts of figure reads")
 	flags.IntVar(&s.readGroups, "reads.groups", 10_000, "server groups over all of them")
-	flags.IntVar(&s.reads, "reads.rounds", 40, "requests of each view, if there is time")
+	flags.IntVar(&s.readRounds, "reads.rounds", 40, "requests of each view, if there is time")
 	flags.DurationVar(&s.readTime, "reads.time", 5*time.Minute,
-		fmt.Sprintf("how long each of the two layouts is read, if it was read %d times by then", leastReads))
-	flags.IntVar(&s.writes, "writer.rows", 40_000, "bodies of figure writer")
-	flags.IntVar(&s.database, "database", 1024,
+		fmt.Sprintf("how long each of the two layouts is read, if it was read %d times by then", minReads))
+	flags.IntVar(&s.writerRows, "writer.rows", 40_000, "bodies of figure writer")
+	flags.IntVar(&s.databaseMiB, "database", 1024,
 		"MariaDB's buffer pool and log, in MiB each, as a server in service has them; 0: those of the tests' environments, 256 and 32, in which pages are written again and again")
 	profiles := flags.String("profiles", "",
 		"directory for profiles of the agent: processor time in cold and fresh, heap in memory")
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}
-	return measure(ctx, &bench{sizes: s, json: *output == "json", profiles: *profiles}, *run)
+	return runScenarios(ctx, &bench{options: s, json: *output == "json", profileDir: *profiles}, *run)
 }
 
-func measure(ctx context.Context, b *bench, run string) error {
-	wanted, err := regexp.Compile(run)
+func runScenarios(ctx context.Context, b *bench, run string) error {
+	filter, err := regexp.Compile(run)
 	if err != nil {
 		return err
 	}
-	for _, f := range figures {
-		if !wanted.MatchString(f.name) {
+	for _, f := range scenarios {
+		if !filter.MatchString(f.name) {
 			continue
 		}
 		b.Figure = f.name
-		b.Tell("%s", f.what)
+		b.Logf("%s", f.what)
 		began := time.Now()
 		if err := f.run(ctx, b); err != nil {
 			return fmt.Errorf("%s: %w", f.name, err)
 		}
-		b.Tell("done after %s", time.Since(began).Round(time.Second))
+		b.Logf("done after %s", time.Since(began).Round(time.Second))
 		if !b.json {
-			b.Table(f.what)
+			b.PrintTable(f.what)
 		}
 	}
 	if b.json {
-		return b.JSON(os.Stdout)
+		return b.WriteJSON(os.Stdout)
 	}
 	return nil
 }

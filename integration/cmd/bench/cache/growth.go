@@ -11,35 +11,35 @@ import (
 )
 
 // fleet is what an agent has.
-type fleet struct {
+type fleetSpec struct {
 	accounts int
 	// fill puts objects into their clusters; kinds are the custom ones in each.
-	fill  func(int, *fakekube.Cluster)
-	kinds int
+	populate    func(int, *fakekube.Cluster)
+	customKinds int
 }
 
 // growths are what a fleet may have ten times as much of as usual.
-var growths = []struct {
+var growthDimensions = []struct {
 	what  string
 	usual int
-	of    func(n int) fleet
+	of    func(n int) fleetSpec
 }{
-	{"objects of an account", 1000, func(n int) fleet {
-		return fleet{accounts: 1, fill: func(_ int, c *fakekube.Cluster) { c.Populate(twenties(n)) }}
+	{"objects of an account", 1000, func(n int) fleetSpec {
+		return fleetSpec{accounts: 1, populate: func(_ int, c *fakekube.Cluster) { c.Populate(populationOf(n)) }}
 	}},
-	{"accounts of an agent, with 200 objects each", 10, func(n int) fleet {
-		return fleet{accounts: n, fill: func(_ int, c *fakekube.Cluster) { c.Populate(twenties(200)) }}
+	{"accounts of an agent, with 200 objects each", 10, func(n int) fleetSpec {
+		return fleetSpec{accounts: n, populate: func(_ int, c *fakekube.Cluster) { c.Populate(populationOf(200)) }}
 	}},
-	{"objects of one application", 1000, func(n int) fleet {
-		one := twenties(n)
+	{"objects of one application", 1000, func(n int) fleetSpec {
+		one := populationOf(n)
 		one.Application = "one"
-		return fleet{accounts: 1, fill: func(_ int, c *fakekube.Cluster) { c.Populate(one) }}
+		return fleetSpec{accounts: 1, populate: func(_ int, c *fakekube.Cluster) { c.Populate(one) }}
 	}},
-	{"custom kinds of an account, with 10 objects each", 50, customKinds},
+	{"custom kinds of an account, with 10 objects each", 50, fleetWithCustomKinds},
 }
 
-func customKinds(n int) fleet {
-	return fleet{accounts: 1, kinds: n, fill: func(_ int, c *fakekube.Cluster) {
+func fleetWithCustomKinds(n int) fleetSpec {
+	return fleetSpec{accounts: 1, customKinds: n, populate: func(_ int, c *fakekube.Cluster) {
 		for i := range n {
 			plural := fmt.Sprintf("kind%ds", i)
 			c.Define(fakekube.Resource{
@@ -64,78 +64,79 @@ func customKinds(n int) fleet {
 
 // steady is how much more work each may be where there are ten times as many: what goes on each second counts too, and
 // large fleets take their time. Whoever goes through all of them for each would be near ten.
-const steady = 1.5
+const maxUnitCostRatio = 1.5
 
 // growth measures whether ten times as much takes more than ten times the work, or the memory.
-func growth(ctx context.Context, b *bench) error {
+func measureGrowth(ctx context.Context, b *bench) error {
 	b.allKinds = true
 	defer func() { b.allKinds = false }()
-	nothing, _, err := b.fill(ctx, fleet{accounts: 1, fill: func(int, *fakekube.Cluster) {}})
+	baselineCPU, _, err := b.measureFillCost(ctx, fleetSpec{accounts: 1, populate: func(int, *fakekube.Cluster) {}})
 	if err != nil {
 		return err
 	}
-	for _, g := range growths {
-		var worked, memory [2]float64
+	for _, g := range growthDimensions {
+		var cpuPerItem, memory [2]float64
 		for i, n := range []int{g.usual, 10 * g.usual} {
-			processor, peak, err := b.fill(ctx, g.of(n))
+			cpu, peak, err := b.measureFillCost(ctx, g.of(n))
 			if err != nil {
 				return err
 			}
-			worked[i], memory[i] = 1000*(processor-nothing)/float64(n), peak
+			cpuPerItem[i], memory[i] = 1000*(cpu-baselineCPU)/float64(n), peak
 		}
-		b.Note(figure.Line{
-			What:   fmt.Sprintf("%d %s: processor time for each, beside %d", 10*g.usual, g.what, g.usual),
-			Value:  worked[1],
-			Unit:   "ms",
-			Beside: worked[0],
-			Wanted: fmt.Sprintf("≤ %g×", steady),
-			Met:    figure.AtMost(worked[1], steady*worked[0]),
+		b.Record(figure.Measurement{
+			Description: fmt.Sprintf("%d %s: processor time for each, beside %d", 10*g.usual, g.what, g.usual),
+			Value:       cpuPerItem[1],
+			Unit:        "ms",
+			Baseline:    cpuPerItem[0],
+			Target:      fmt.Sprintf("≤ %g×", maxUnitCostRatio),
+			Met:         figure.AtMost(cpuPerItem[1], maxUnitCostRatio*cpuPerItem[0]),
 		})
-		b.Note(figure.Line{What: "… agent and bridge at their peak", Value: memory[1], Unit: "MiB", Beside: memory[0],
-			Wanted: "≤ 10×", Met: figure.AtMost(memory[1], 10*memory[0])})
+		b.Record(figure.Measurement{Description: "… agent and bridge at their peak", Value: memory[1], Unit: "MiB",
+			Baseline: memory[0], Target: "≤ 10×", Met: figure.AtMost(memory[1], 10*memory[0])})
 	}
 	return nil
 }
 
 // fill is what it takes until an agent that starts has everything in empty tables: the processor time of agent, bridge
 // and MariaDB in seconds, and the memory of agent and bridge in MiB.
-func (b *bench) fill(ctx context.Context, f fleet) (processor, memory float64, err error) {
-	p, err := b.newPlace(ctx, f.accounts, testenvNone, f.fill)
+func (b *bench) measureFillCost(ctx context.Context, f fleetSpec) (cpu, memory float64, err error) {
+	p, err := b.newFixture(ctx, f.accounts, noClouddriver, f.populate)
 	if err != nil {
 		return 0, 0, err
 	}
-	defer func() { err = join(err, p.close()) }()
-	if err := p.empty(ctx); err != nil {
+	defer func() { err = joinErrors(err, p.close()) }()
+	if err := p.resetCache(ctx); err != nil {
 		return 0, 0, err
 	}
 	bridge, database := p.env.Bridges[0].PID, p.env.MySQL.PID
-	before := [2]float64{figure.Processor(bridge), figure.Processor(database)}
-	if err := figure.ForgetPeak(bridge); err != nil {
+	before := [2]float64{figure.CPUSeconds(bridge), figure.CPUSeconds(database)}
+	if err := figure.ResetPeakMemory(bridge); err != nil {
 		return 0, 0, err
 	}
-	defer p.profile(fmt.Sprintf("growth-%d-%d-%d", f.accounts, p.objects(), f.kinds), 10*time.Second)()
+	defer p.startCPUProfile(fmt.Sprintf("growth-%d-%d-%d", f.accounts, p.objectCount(), f.customKinds),
+		10*time.Second)()
 	if err := p.env.Start(ctx, "agent", 0); err != nil {
 		return 0, 0, err
 	}
 	if err := p.awaitLive(ctx); err != nil {
 		return 0, 0, err
 	}
-	if err := p.await(ctx, "complete", func(a *adminv1.Account) bool {
-		return len(a.GetKindsLive()) >= f.kinds && len(a.GetKindsPending()) == 0
+	if err := p.awaitAccounts(ctx, "complete", func(a *adminv1.Account) bool {
+		return len(a.GetKindsLive()) >= f.customKinds && len(a.GetKindsPending()) == 0
 	}); err != nil {
 		return 0, 0, err
 	}
 	agent := p.env.Agents[0].PID
-	used := [3]float64{figure.Processor(agent), figure.Processor(bridge) - before[0],
-		figure.Processor(database) - before[1]}
-	b.Tell("processor time: agent %.2f s, bridge %.2f s, MariaDB %.2f s", used[0], used[1], used[2])
-	processor = used[0] + used[1] + used[2]
+	used := [3]float64{figure.CPUSeconds(agent), figure.CPUSeconds(bridge) - before[0],
+		figure.CPUSeconds(database) - before[1]}
+	b.Logf("processor time: agent %.2f s, bridge %.2f s, MariaDB %.2f s", used[0], used[1], used[2])
+	cpu = used[0] + used[1] + used[2]
 	for _, pid := range []int{agent, bridge} {
-		_, peak, err := figure.Resident(pid)
+		_, peak, err := figure.ResidentMemory(pid)
 		if err != nil {
 			return 0, 0, err
 		}
 		memory += peak
 	}
-	return processor, memory, nil
+	return cpu, memory, nil
 }

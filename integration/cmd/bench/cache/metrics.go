@@ -15,18 +15,18 @@ import (
 type histogram map[float64]float64
 
 // scrape reads one histogram.
-func scrape(ctx context.Context, url, name string) (histogram, error) {
+func scrapeHistogram(ctx context.Context, url, name string) (histogram, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := http.DefaultClient.Do(request)
+	resp, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = answer.Body.Close() }()
+	defer func() { _ = resp.Body.Close() }()
 	h := histogram{}
-	lines := bufio.NewScanner(answer.Body)
+	lines := bufio.NewScanner(resp.Body)
 	for lines.Scan() {
 		label, count, found := strings.Cut(strings.TrimPrefix(lines.Text(), name+`_bucket{le="`), `"} `)
 		if !found || !strings.HasPrefix(lines.Text(), name+"_bucket{") {
@@ -58,13 +58,13 @@ func (h histogram) since(earlier histogram) histogram {
 func (h histogram) count() float64 { return h[math.Inf(1)] }
 
 // quantile is below which the share of all lies, as Prometheus computes it.
-func (h histogram) quantile(share float64) float64 {
+func (h histogram) quantile(q float64) float64 {
 	bounds := make([]float64, 0, len(h))
 	for bound := range h {
 		bounds = append(bounds, bound)
 	}
 	slices.Sort(bounds)
-	rank, lower, below := share*h.count(), 0.0, 0.0
+	rank, lower, below := q*h.count(), 0.0, 0.0
 	for _, bound := range bounds {
 		if h[bound] >= rank && h[bound] > below {
 			if math.IsInf(bound, 1) {
@@ -78,9 +78,9 @@ func (h histogram) quantile(share float64) float64 {
 }
 
 // percentile of durations and the like.
-func percentile(values []float64, share float64) float64 {
+func percentile(values []float64, q float64) float64 {
 	sorted := slices.Sorted(slices.Values(values))
-	return sorted[min(int(share*float64(len(sorted))), len(sorted)-1)]
+	return sorted[min(int(q*float64(len(sorted))), len(sorted)-1)]
 }
 
 const mebibyte = 1 << 20

@@ -25,32 +25,32 @@ import (
 )
 
 // place is an environment whose agent serves a fleet of fake clusters, through a wire that counts.
-type place struct {
+type fixture struct {
 	bench    *bench
 	env      *testenv.Env
 	fleet    *fakekube.Fleet
 	clusters []*fakekube.Cluster
-	wire     *wire
+	proxy    *countingProxy
 	db       *sql.DB
 	admin    adminv1connect.AdminServiceClient
 	// agentMetrics is where the agent shows its metrics.
-	agentMetrics string
+	agentMetricsURL string
 	// agentProfiles is its pprof endpoint; "": none are wanted.
-	agentProfiles string
+	agentPprofURL string
 	cleanups      setup.Cleanups
 }
 
 // newPlace brings an environment up with so many accounts; fill puts objects in their clusters before that.
-func (b *bench) newPlace(ctx context.Context, accounts int, clouddriver string,
-	fill func(i int, c *fakekube.Cluster)) (*place, error) {
-	p := &place{bench: b}
-	if err := p.open(ctx, accounts, clouddriver, fill); err != nil {
+func (b *bench) newFixture(ctx context.Context, accounts int, clouddriver string,
+	fill func(i int, c *fakekube.Cluster)) (*fixture, error) {
+	p := &fixture{bench: b}
+	if err := p.setUp(ctx, accounts, clouddriver, fill); err != nil {
 		return nil, errors.Join(err, p.close())
 	}
 	return p, nil
 }
 
-func (p *place) open(ctx context.Context, accounts int, clouddriver string,
+func (p *fixture) setUp(ctx context.Context, accounts int, clouddriver string,
 	fill func(i int, c *fakekube.Cluster)) error {
 	dir, err := os.MkdirTemp("", "fairlead-bench-cache-")
 	if err != nil {
@@ -61,10 +61,10 @@ func (p *place) open(ctx context.Context, accounts int, clouddriver string,
 		return err
 	}
 	p.cleanups.Add(func() error {
-		if p.wire == nil {
+		if p.proxy == nil {
 			return nil
 		}
-		return p.wire.close()
+		return p.proxy.close()
 	})
 	var declared []any
 	for i := range accounts {
@@ -77,13 +77,13 @@ func (p *place) open(ctx context.Context, accounts int, clouddriver string,
 		}
 		declared = append(declared, map[string]any{"name": c.Name, "kubeconfigFile": file})
 	}
-	p.bench.Tell("%d accounts with %d objects; bridge, agent and MariaDB start", accounts, p.objects())
+	p.bench.Logf("%d accounts with %d objects; bridge, agent and MariaDB start", accounts, p.objectCount())
 	p.env, err = testenv.Up(ctx, testenv.Options{
 		Dir:            filepath.Join(dir, "env"),
 		Clouddriver:    clouddriver,
 		WithoutCluster: true,
 		DiesWithParent: true,
-		JavaArgs:       p.bench.java,
+		JavaArgs:       p.bench.javaArgs,
 		DatabaseArgs:   p.bench.databaseArguments(),
 		ConfigureBridge: func(config map[string]any) {
 			if p.bench.allKinds {
@@ -94,15 +94,16 @@ func (p *place) open(ctx context.Context, accounts int, clouddriver string,
 			config["kubernetes"].(map[string]any)["accounts"] = declared
 			config["logging"] = map[string]any{"level": "warn", "format": "text"}
 			link := config["clouddriver"].(map[string]any)
-			if p.wire == nil {
-				p.wire = newWire(link["grpc"].(string))
+			if p.proxy == nil {
+				p.proxy = newCountingProxy(link["grpc"].(string))
 			}
-			link["grpc"] = p.wire.address()
+			link["grpc"] = p.proxy.address()
 			if port := p.bench.pprofPort(); port > 0 {
 				config["pprof"] = map[string]any{"enabled": true, "port": port}
-				p.agentProfiles = "http://127.0.0.1:" + strconv.Itoa(port) + "/debug/pprof/"
+				p.agentPprofURL = "http://127.0.0.1:" + strconv.Itoa(port) + "/debug/pprof/"
 			}
-			p.agentMetrics = "http://127.0.0.1:" + strconv.Itoa(config["prometheus"].(map[string]any)["port"].(int)) +
+			p.agentMetricsURL = "http://127.0.0.1:" +
+				strconv.Itoa(config["prometheus"].(map[string]any)["port"].(int)) +
 				"/metrics"
 		},
 	})
@@ -119,10 +120,10 @@ func (p *place) open(ctx context.Context, accounts int, clouddriver string,
 }
 
 // close ends everything, the last thing first.
-func (p *place) close() error { return p.cleanups.Run() }
+func (p *fixture) close() error { return p.cleanups.Run() }
 
 // objects is how many there are of the kinds that are cached.
-func (p *place) objects() (n int) {
+func (p *fixture) objectCount() (n int) {
 	for _, c := range p.clusters {
 		for _, plural := range []string{"deployments", "replicasets", "pods", "services"} {
 			n += c.Count(plural)
@@ -132,8 +133,8 @@ func (p *place) objects() (n int) {
 }
 
 // awaitLive waits until the rows of every account agree with its cluster.
-func (p *place) awaitLive(ctx context.Context) error {
-	return p.await(ctx, "up to date", func(a *adminv1.Account) bool {
+func (p *fixture) awaitLive(ctx context.Context) error {
+	return p.awaitAccounts(ctx, "up to date", func(a *adminv1.Account) bool {
 		for _, kind := range cats.DefaultTypes() {
 			if !slices.Contains(a.GetKindsLive(), string(kind)) {
 				return false
@@ -144,49 +145,49 @@ func (p *place) awaitLive(ctx context.Context) error {
 }
 
 // awaitConnected waits until a session of each account has its caching.
-func (p *place) awaitConnected(ctx context.Context) error {
-	return p.await(ctx, "attached", func(*adminv1.Account) bool { return true })
+func (p *fixture) awaitConnected(ctx context.Context) error {
+	return p.awaitAccounts(ctx, "attached", func(*adminv1.Account) bool { return true })
 }
 
-func (p *place) await(ctx context.Context, what string, is func(*adminv1.Account) bool) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("not all accounts are %s after %s", what,
-		patience))
+func (p *fixture) awaitAccounts(ctx context.Context, what string, cond func(*adminv1.Account) bool) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, waitTimeout, fmt.Errorf("not all accounts are %s after %s", what,
+		waitTimeout))
 	defer cancel()
-	said := time.Now()
+	lastLogged := time.Now()
 	for {
-		asked := time.Now()
-		answer, err := p.admin.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
-		so, present := 0, 0
+		polledAt := time.Now()
+		resp, err := p.admin.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+		matching, connected := 0, 0
 		if err == nil {
-			for _, a := range answer.Msg.GetAccounts() {
+			for _, a := range resp.Msg.GetAccounts() {
 				if a.GetState() != "connected" {
 					continue
 				}
-				present++
-				if is(a) {
-					so++
+				connected++
+				if cond(a) {
+					matching++
 				}
 			}
 		}
-		if so == len(p.clusters) {
+		if matching == len(p.clusters) {
 			return nil
 		}
-		if time.Since(said) > 10*time.Second {
-			p.bench.Tell("%d of %d accounts are connected, %d %s", present, len(p.clusters), so, what)
-			said = time.Now()
+		if time.Since(lastLogged) > 10*time.Second {
+			p.bench.Logf("%d of %d accounts are connected, %d %s", connected, len(p.clusters), matching, what)
+			lastLogged = time.Now()
 		}
 		// Asking is not to be a part of what is measured.
-		if backoff.Sleep(ctx, max(50*time.Millisecond, 20*time.Since(asked))) != nil {
+		if backoff.Sleep(ctx, max(50*time.Millisecond, 20*time.Since(polledAt))) != nil {
 			return context.Cause(ctx)
 		}
 	}
 }
 
 // patience bounds each wait for all accounts.
-const patience = 20 * time.Minute
+const waitTimeout = 20 * time.Minute
 
 // rowsChanged is how many rows were ever written in the cache's tables: bodies and links.
-func (p *place) rowsChanged(ctx context.Context) (bodies, links int64, err error) {
+func (p *fixture) rowsChanged(ctx context.Context) (bodies, links int64, err error) {
 	tables, err := p.env.RowsChanged(ctx)
 	for name, n := range tables {
 		switch {
@@ -200,9 +201,9 @@ func (p *place) rowsChanged(ctx context.Context) (bodies, links int64, err error
 	return bodies, links, err
 }
 
-const testenvNone = testenv.NoClouddriver
+const noClouddriver = testenv.NoClouddriver
 
-func isCache(table string) bool { return strings.HasPrefix(table, "cats_v1_") }
-func isLinks(table string) bool { return isCache(table) && strings.HasSuffix(table, "_rel") }
+func isCacheTable(table string) bool { return strings.HasPrefix(table, "cats_v1_") }
+func isLinkTable(table string) bool  { return isCacheTable(table) && strings.HasSuffix(table, "_rel") }
 
-func join(a, b error) error { return errors.Join(a, b) }
+func joinErrors(a, b error) error { return errors.Join(a, b) }

@@ -16,7 +16,7 @@ import (
 
 // pprofPort is a free port for the agent's profiles; 0: none are wanted.
 func (b *bench) pprofPort() int {
-	if b.profiles == "" {
+	if b.profileDir == "" {
 		return 0
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -28,53 +28,53 @@ func (b *bench) pprofPort() int {
 }
 
 // profile notes where the agent spends its processor time from now on; the function that it returns waits for the end.
-func (p *place) profile(name string, lasts time.Duration) (wait func()) {
-	if p.agentProfiles == "" {
+func (p *fixture) startCPUProfile(name string, duration time.Duration) (wait func()) {
+	if p.agentPprofURL == "" {
 		return func() {}
 	}
-	var taken sync.WaitGroup
-	taken.Go(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), lasts+time.Minute)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), duration+time.Minute)
 		defer cancel()
 		for ctx.Err() == nil { // the agent may be about to start
-			err := p.fetch(ctx, "profile?seconds="+strconv.Itoa(int(lasts.Seconds())), name+".cpu")
+			err := p.downloadProfile(ctx, "profile?seconds="+strconv.Itoa(int(duration.Seconds())), name+".cpu")
 			if err == nil {
 				return
 			}
 			_ = backoff.Sleep(ctx, 200*time.Millisecond)
 		}
 	})
-	return taken.Wait
+	return wg.Wait
 }
 
 // heap notes what the agent holds, after a collection.
-func (p *place) heap(ctx context.Context, name string) error {
-	if p.agentProfiles == "" {
+func (p *fixture) writeHeapProfile(ctx context.Context, name string) error {
+	if p.agentPprofURL == "" {
 		return nil
 	}
-	return p.fetch(ctx, "heap?gc=1", name+".heap")
+	return p.downloadProfile(ctx, "heap?gc=1", name+".heap")
 }
 
-func (p *place) fetch(ctx context.Context, what, name string) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, p.agentProfiles+what, nil)
+func (p *fixture) downloadProfile(ctx context.Context, path, name string) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, p.agentPprofURL+path, nil)
 	if err != nil {
 		return err
 	}
-	answer, err := http.DefaultClient.Do(request)
+	resp, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	if err := os.MkdirAll(p.bench.profiles, 0o755); err != nil {
+	defer func() { _ = resp.Body.Close() }()
+	if err := os.MkdirAll(p.bench.profileDir, 0o755); err != nil {
 		return err
 	}
-	file, err := os.Create(filepath.Join(p.bench.profiles, name))
+	file, err := os.Create(filepath.Join(p.bench.profileDir, name))
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(file, answer.Body)
-	if closed := file.Close(); err == nil {
-		err = closed
+	_, err = io.Copy(file, resp.Body)
+	if closeErr := file.Close(); err == nil {
+		err = closeErr
 	}
 	return err
 }

@@ -16,7 +16,7 @@ import (
 const (
 	// rawStatement is how many rows one statement has, rawConnections how many connections write: the bridge's own
 	// limits.
-	rawStatement, rawConnections = 200, 4
+	rawRowsPerStatement, rawConnections = 200, 4
 )
 
 // rawTable is a table's content.
@@ -27,7 +27,7 @@ type rawTable struct {
 }
 
 // contents reads the cache's tables into memory.
-func contents(ctx context.Context, db *sql.DB) (tables []rawTable, err error) {
+func readCacheTables(ctx context.Context, db *sql.DB) (tables []rawTable, err error) {
 	names, err := db.QueryContext(ctx,
 		`SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME LIKE 'cats\_v1\_%' AND TABLE_NAME NOT LIKE '%template'`)
 	if err != nil {
@@ -104,8 +104,8 @@ func upsertRaw(ctx context.Context, dsn string, tables []rawTable) (time.Duratio
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(rawConnections)
 	for _, t := range tables {
-		for first := 0; first < len(t.rows); first += rawStatement {
-			g.Go(func() error { return t.upsert(ctx, db, t.rows[first:min(first+rawStatement, len(t.rows))]) })
+		for first := 0; first < len(t.rows); first += rawRowsPerStatement {
+			g.Go(func() error { return t.upsert(ctx, db, t.rows[first:min(first+rawRowsPerStatement, len(t.rows))]) })
 		}
 	}
 	err = g.Wait()
@@ -128,7 +128,7 @@ func (t *rawTable) upsert(ctx context.Context, db *sql.DB, rows [][]any) error {
 }
 
 // commits writes the same row, with another body each time, until ctx ends, and returns how many seconds each took.
-func (p *place) commits(ctx context.Context) (took []float64, err error) {
+func (p *fixture) measureRawCommits(ctx context.Context) (took []float64, err error) {
 	const table = "raw_commits"
 	for _, statement := range []string{"DROP TABLE IF EXISTS " + table, "CREATE TABLE " + table + " LIKE cats_v1_pod"} {
 		if _, err := p.db.ExecContext(ctx, statement); err != nil {

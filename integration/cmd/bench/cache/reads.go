@@ -20,7 +20,7 @@ import (
 const readApplication = "fleet"
 
 // views that are read.
-func views() []string {
+func viewPaths() []string {
 	return []string{
 		"/applications",
 		"/applications/" + readApplication + "/clusters",
@@ -30,98 +30,98 @@ func views() []string {
 }
 
 // leastReads of each view are made whatever they take.
-const leastReads = 10
+const minReads = 10
 
 // javaOfReads is a heap in which answers of tens of megabytes have room, and the compiler that a Clouddriver in service
 // has.
-func javaOfReads() []string { return []string{"-Xmx3g", "-XX:TieredStopAtLevel=4"} }
+func javaArgsForReads() []string { return []string{"-Xmx3g", "-XX:TieredStopAtLevel=4"} }
 
 // reads measures Clouddriver's views of a large application on our rows, then on the same content in stock's layout,
 // with the bridge stopped, so that nothing heals them.
-func reads(ctx context.Context, b *bench) (err error) {
+func measureReads(ctx context.Context, b *bench) (err error) {
 	if b.clouddriver == testenv.NoClouddriver {
-		b.Tell("left out: there is no Clouddriver")
+		b.Logf("left out: there is no Clouddriver")
 		return nil
 	}
-	each := max(b.readGroups/b.readAccounts, 1)
-	b.java = javaOfReads()
-	defer func() { b.java = nil }()
-	p, err := b.newPlace(ctx, b.readAccounts, b.clouddriver, func(_ int, c *fakekube.Cluster) {
-		c.Populate(fakekube.Population{Applications: each, Pods: 1, Application: readApplication})
+	groupsPerAccount := max(b.readGroups/b.readAccounts, 1)
+	b.javaArgs = javaArgsForReads()
+	defer func() { b.javaArgs = nil }()
+	p, err := b.newFixture(ctx, b.readAccounts, b.clouddriver, func(_ int, c *fakekube.Cluster) {
+		c.Populate(fakekube.Population{Applications: groupsPerAccount, Pods: 1, Application: readApplication})
 	})
 	if err != nil {
 		return err
 	}
-	defer func() { err = join(err, p.close()) }()
+	defer func() { err = joinErrors(err, p.close()) }()
 	if err := p.awaitLive(ctx); err != nil {
 		return err
 	}
 	if err := p.env.Stop(ctx, "bridge", 0, false); err != nil {
 		return err
 	}
-	if _, err := p.read(ctx, 3, 0); err != nil { // the JVM warms up
+	if _, err := p.readViews(ctx, 3, 0); err != nil { // the JVM warms up
 		return err
 	}
-	ours, err := p.read(ctx, b.reads, b.readTime)
+	ours, err := p.readViews(ctx, b.readRounds, b.readTime)
 	if err != nil {
 		return err
 	}
-	b.Tell("the rows become stock's")
-	links, err := p.toStock(ctx)
+	b.Logf("the rows become stock's")
+	links, err := p.convertToStockLayout(ctx)
 	if err != nil {
 		return err
 	}
-	stock, err := p.read(ctx, b.reads, b.readTime)
+	stock, err := p.readViews(ctx, b.readRounds, b.readTime)
 	if err != nil {
 		return err
 	}
-	b.Note(figure.Line{
-		What: fmt.Sprintf("%d server groups over %d accounts: links that became inline relationships",
-			each*b.readAccounts, b.readAccounts),
+	b.Record(figure.Measurement{
+		Description: fmt.Sprintf("%d server groups over %d accounts: links that became inline relationships",
+			groupsPerAccount*b.readAccounts, b.readAccounts),
 		Value: float64(links),
 		Unit:  "links",
 	})
-	for _, view := range views() {
-		l := figure.Line{
-			What:   fmt.Sprintf("%s, %d times: p95 beside stock's rows", view, len(ours[view])),
-			Value:  1000 * percentile(ours[view], 0.95),
-			Unit:   "ms",
-			Beside: 1000 * percentile(stock[view], 0.95),
-			Wanted: "≤ 1.25×",
+	for _, view := range viewPaths() {
+		l := figure.Measurement{
+			Description: fmt.Sprintf("%s, %d times: p95 beside stock's rows", view, len(ours[view])),
+			Value:       1000 * percentile(ours[view], 0.95),
+			Unit:        "ms",
+			Baseline:    1000 * percentile(stock[view], 0.95),
+			Target:      "≤ 1.25×",
 		}
-		l.Met = figure.AtMost(l.Value, 1.25*l.Beside)
-		b.Note(l)
-		b.Note(figure.Line{
-			What:   view + ": p50",
-			Value:  1000 * percentile(ours[view], 0.5),
-			Unit:   "ms",
-			Beside: 1000 * percentile(stock[view], 0.5),
+		l.Met = figure.AtMost(l.Value, 1.25*l.Baseline)
+		b.Record(l)
+		b.Record(figure.Measurement{
+			Description: view + ": p50",
+			Value:       1000 * percentile(ours[view], 0.5),
+			Unit:        "ms",
+			Baseline:    1000 * percentile(stock[view], 0.5),
 		})
 	}
 	return nil
 }
 
 // read asks for each view so often, taking turns, but less often if there is no time; lasts 0: it has all the time.
-func (p *place) read(ctx context.Context, rounds int, lasts time.Duration) (map[string][]float64, error) {
+func (p *fixture) readViews(ctx context.Context, rounds int, timeLimit time.Duration) (map[string][]float64, error) {
 	took := map[string][]float64{}
-	begin, said := time.Now(), time.Now()
+	begin, lastLogged := time.Now(), time.Now()
 	for round := range rounds {
-		if lasts > 0 && round >= leastReads && time.Since(begin) > lasts {
+		if timeLimit > 0 && round >= minReads && time.Since(begin) > timeLimit {
 			break
 		}
-		if time.Since(said) > 10*time.Second {
-			p.bench.Tell("%d of %d rounds", round, rounds)
-			said = time.Now()
+		if time.Since(lastLogged) > 10*time.Second {
+			p.bench.Logf("%d of %d rounds", round, rounds)
+			lastLogged = time.Now()
 		}
-		for _, view := range views() {
+		for _, view := range viewPaths() {
 			began := time.Now()
-			var answer json.RawMessage
-			if err := p.env.REST().Get(ctx, view, &answer); err != nil {
+			var body json.RawMessage
+			if err := p.env.REST().Get(ctx, view, &body); err != nil {
 				return nil, err
 			}
 			took[view] = append(took[view], time.Since(began).Seconds())
-			if view != "/applications" && len(answer) < 1000 {
-				return nil, fmt.Errorf("%s answers %s", view, answer)
+			if view != "/applications" && len(body) < 1000 {
+				return nil, fmt.Errorf("%s answers %s", view, body)
 			}
 		}
 	}
@@ -130,14 +130,14 @@ func (p *place) read(ctx context.Context, rounds int, lasts time.Duration) (map[
 
 // toStock moves every link into the body that it belongs to, as stock Clouddriver writes them, and leaves the tables of
 // links empty.
-func (p *place) toStock(ctx context.Context) (moved int, err error) {
-	tables, err := contents(ctx, p.db)
+func (p *fixture) convertToStockLayout(ctx context.Context) (moved int, err error) {
+	tables, err := readCacheTables(ctx, p.db)
 	if err != nil {
 		return 0, err
 	}
 	related := map[string]map[string][]string{}
 	for _, t := range tables {
-		if !isLinks(t.name) {
+		if !isLinkTable(t.name) {
 			continue
 		}
 		for _, row := range t.rows { // uuid, id, rel_id, rel_agent, rel_type, last_updated
@@ -150,13 +150,13 @@ func (p *place) toStock(ctx context.Context) (moved int, err error) {
 		}
 	}
 	for _, t := range tables {
-		if isLinks(t.name) {
+		if isLinkTable(t.name) {
 			if _, err := p.db.ExecContext(ctx, "TRUNCATE TABLE `"+t.name+"`"); err != nil {
 				return moved, err
 			}
 			continue
 		}
-		if err := t.inline(ctx, p.db, related); err != nil {
+		if err := t.inlineRelationships(ctx, p.db, related); err != nil {
 			return moved, err
 		}
 	}
@@ -164,7 +164,7 @@ func (p *place) toStock(ctx context.Context) (moved int, err error) {
 }
 
 // inline writes a table's bodies with their relationships in them.
-func (t *rawTable) inline(ctx context.Context, db *sql.DB, related map[string]map[string][]string) error {
+func (t *rawTable) inlineRelationships(ctx context.Context, db *sql.DB, related map[string]map[string][]string) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
 		return err
@@ -186,7 +186,7 @@ func (t *rawTable) inline(ctx context.Context, db *sql.DB, related map[string]ma
 		for kind, others := range related[id] {
 			// Of logical rows, which several accounts have, each has its own account's members, but for applications,
 			// where the reader merges them.
-			relationships[kind] = append(relationships[kind], own(others, row[1].(string))...)
+			relationships[kind] = append(relationships[kind], idsOfAccount(others, row[1].(string))...)
 		}
 		if body["relationships"], err = json.Marshal(relationships); err != nil {
 			return err
@@ -205,7 +205,7 @@ func (t *rawTable) inline(ctx context.Context, db *sql.DB, related map[string]ma
 
 // own are the ids that belong to the account whose agent wrote the row; agent is "ACCOUNT/…", ids are
 // "kubernetes.v2:…:ACCOUNT:…".
-func own(ids []string, agent string) []string {
+func idsOfAccount(ids []string, agent string) []string {
 	account, _, _ := strings.Cut(agent, "/")
 	unique := map[string]bool{}
 	for _, id := range ids {

@@ -11,10 +11,10 @@ import (
 )
 
 // replace measures how many rows a replaced pod writes, in a small replica set and in a large one.
-func replace(ctx context.Context, b *bench) (err error) {
+func measurePodReplacement(ctx context.Context, b *bench) (err error) {
 	sets := []int{10, b.replicas}
 	var applications []*fakekube.Application
-	p, err := b.newPlace(ctx, 1, testenvNone, func(_ int, c *fakekube.Cluster) {
+	p, err := b.newFixture(ctx, 1, noClouddriver, func(_ int, c *fakekube.Cluster) {
 		for _, pods := range sets {
 			applications = append(applications, c.Populate(fakekube.Population{
 				Prefix:       fmt.Sprintf("set%d-", pods),
@@ -27,12 +27,12 @@ func replace(ctx context.Context, b *bench) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = join(err, p.close()) }()
+	defer func() { err = joinErrors(err, p.close()) }()
 	if err := p.awaitLive(ctx); err != nil {
 		return err
 	}
 	for i, a := range applications {
-		written, err := p.written(ctx, func() error {
+		written, err := p.countWrites(ctx, func() error {
 			a.RemovePod(0)
 			a.AddPod()
 			return nil
@@ -41,22 +41,22 @@ func replace(ctx context.Context, b *bench) (err error) {
 			return err
 		}
 		what := fmt.Sprintf("a pod of %d replaced", sets[i])
-		b.Note(figure.Line{
-			What:   what + ": bodies written or deleted",
-			Value:  float64(written[0]),
-			Unit:   "rows",
-			Wanted: "2",
-			Met:    figure.AtMost(float64(written[0]), 2),
+		b.Record(figure.Measurement{
+			Description: what + ": bodies written or deleted",
+			Value:       float64(written[0]),
+			Unit:        "rows",
+			Target:      "2",
+			Met:         figure.AtMost(float64(written[0]), 2),
 		})
-		b.Note(figure.Line{
-			What:   what + ": links written or deleted",
-			Value:  float64(written[1]),
-			Unit:   "rows",
-			Wanted: "2",
-			Met:    figure.AtMost(float64(written[1]), 2),
+		b.Record(figure.Measurement{
+			Description: what + ": links written or deleted",
+			Value:       float64(written[1]),
+			Unit:        "rows",
+			Target:      "2",
+			Met:         figure.AtMost(float64(written[1]), 2),
 		})
 		const changes = 5
-		written, err = p.written(ctx, func() error {
+		written, err = p.countWrites(ctx, func() error {
 			for range changes {
 				a.Cluster.Touch("pods", a.Namespace, a.Pods[0])
 				if err := backoff.Sleep(ctx, time.Second); err != nil {
@@ -68,35 +68,35 @@ func replace(ctx context.Context, b *bench) (err error) {
 		if err != nil {
 			return err
 		}
-		b.Note(figure.Line{
-			What:   fmt.Sprintf("… and %d times another status, a second apart: rows written", changes),
-			Value:  float64(written[0] + written[1]),
-			Unit:   "rows",
-			Wanted: fmt.Sprint(changes),
-			Met:    figure.AtMost(float64(written[0]+written[1]), changes),
+		b.Record(figure.Measurement{
+			Description: fmt.Sprintf("… and %d times another status, a second apart: rows written", changes),
+			Value:       float64(written[0] + written[1]),
+			Unit:        "rows",
+			Target:      fmt.Sprint(changes),
+			Met:         figure.AtMost(float64(written[0]+written[1]), changes),
 		})
 	}
 	return nil
 }
 
 // written is how many bodies and links something writes, until nothing has been written for two seconds.
-func (p *place) written(ctx context.Context, something func() error) (rows [2]int64, err error) {
+func (p *fixture) countWrites(ctx context.Context, change func() error) (rows [2]int64, err error) {
 	bodies, links, err := p.rowsChanged(ctx)
 	if err != nil {
 		return rows, err
 	}
-	if err := something(); err != nil {
+	if err := change(); err != nil {
 		return rows, err
 	}
 	last := rows
-	for quiet := time.Now(); time.Since(quiet) < 2*time.Second; {
+	for lastWrite := time.Now(); time.Since(lastWrite) < 2*time.Second; {
 		nowBodies, nowLinks, err := p.rowsChanged(ctx)
 		if err != nil {
 			return rows, err
 		}
 		rows = [2]int64{nowBodies - bodies, nowLinks - links}
 		if rows != last {
-			last, quiet = rows, time.Now()
+			last, lastWrite = rows, time.Now()
 		}
 		if err := backoff.Sleep(ctx, 50*time.Millisecond); err != nil {
 			return rows, err

@@ -8,77 +8,77 @@ import (
 )
 
 // wire forwards connections and counts what passes, both ways.
-type wire struct {
+type countingProxy struct {
 	listener net.Listener
 	target   string
 	// up counts what agents say, down what bridges do.
-	up, down atomic.Int64
+	bytesUp, bytesDown atomic.Int64
 
-	mu   sync.Mutex
-	open map[net.Conn]bool
-	all  sync.WaitGroup
+	mu    sync.Mutex
+	conns map[net.Conn]bool
+	wg    sync.WaitGroup
 }
 
-func newWire(target string) *wire {
+func newCountingProxy(target string) *countingProxy {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		panic(err) // the loopback address has no free port
 	}
-	w := &wire{listener: listener, target: target, open: map[net.Conn]bool{}}
-	w.all.Go(w.accept)
+	w := &countingProxy{listener: listener, target: target, conns: map[net.Conn]bool{}}
+	w.wg.Go(w.accept)
 	return w
 }
 
-func (w *wire) address() string { return w.listener.Addr().String() }
+func (w *countingProxy) address() string { return w.listener.Addr().String() }
 
-func (w *wire) accept() {
+func (w *countingProxy) accept() {
 	for {
-		near, err := w.listener.Accept()
+		client, err := w.listener.Accept()
 		if err != nil {
 			return
 		}
-		far, err := net.Dial("tcp", w.target)
+		upstream, err := net.Dial("tcp", w.target)
 		if err != nil {
-			_ = near.Close()
+			_ = client.Close()
 			continue
 		}
 		w.mu.Lock()
-		w.open[near], w.open[far] = true, true
+		w.conns[client], w.conns[upstream] = true, true
 		w.mu.Unlock()
-		w.forward(far, near, &w.up)
-		w.forward(near, far, &w.down)
+		w.forward(upstream, client, &w.bytesUp)
+		w.forward(client, upstream, &w.bytesDown)
 	}
 }
 
 // bytes is how many have passed.
-func (w *wire) bytes() int64 { return w.up.Load() + w.down.Load() }
+func (w *countingProxy) bytes() int64 { return w.bytesUp.Load() + w.bytesDown.Load() }
 
-func (w *wire) forward(to, from net.Conn, count *atomic.Int64) {
-	w.all.Go(func() {
-		_, _ = io.Copy(to, io.TeeReader(from, counter{count}))
+func (w *countingProxy) forward(to, from net.Conn, count *atomic.Int64) {
+	w.wg.Go(func() {
+		_, _ = io.Copy(to, io.TeeReader(from, countingWriter{count}))
 		_ = to.Close()
 		_ = from.Close()
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		delete(w.open, to)
-		delete(w.open, from)
+		delete(w.conns, to)
+		delete(w.conns, from)
 	})
 }
 
-type counter struct{ n *atomic.Int64 }
+type countingWriter struct{ n *atomic.Int64 }
 
-func (c counter) Write(p []byte) (int, error) {
+func (c countingWriter) Write(p []byte) (int, error) {
 	c.n.Add(int64(len(p)))
 	return len(p), nil
 }
 
-func (w *wire) close() error {
+func (w *countingProxy) close() error {
 	err := w.listener.Close()
 	w.mu.Lock()
-	for c := range w.open {
+	for c := range w.conns {
 		_ = c.Close()
 	}
 	w.mu.Unlock()
-	w.all.Wait()
+	w.wg.Wait()
 	return err
 }

@@ -12,8 +12,8 @@ import (
 
 // bench collects what was measured.
 type bench struct {
-	figure.Sheet
-	sizes
+	figure.Report
+	options
 
 	json     bool
 	cleanups setup.Cleanups
@@ -21,12 +21,12 @@ type bench struct {
 	env      *testenv.Env
 	db       *sql.DB
 	// clusters have two applications each; the first of them are changed by nothing but probes.
-	clusters     []*fakekube.Cluster
-	applications []*fakekube.Application
-	quiet        int
-	files        []string
-	fleet        *exec.Cmd
+	clusters         []*fakekube.Cluster
+	applications     []*fakekube.Application
+	probeClusters    int
+	agentConfigFiles []string
+	fleet            *exec.Cmd
 	// token is the id of the one that the agents have.
-	token  string
-	serial int
+	tokenID   string
+	callRound int
 }

@@ -15,34 +15,34 @@ import (
 )
 
 // sizes are what flags make smaller.
-type sizes struct {
-	agents                int
-	rate                  float64
-	away, flapping        time.Duration
-	flapShort, flapLong   time.Duration
-	rollingPause, callers time.Duration
-	soak                  time.Duration
-	keep                  bool
+type options struct {
+	agents                            int
+	rate                              float64
+	outageDuration, flappingDuration  time.Duration
+	minFlapInterval, maxFlapInterval  time.Duration
+	rollingRestartDelay, callInterval time.Duration
+	soakDuration                      time.Duration
+	keepDir                           bool
 }
 
 // figures in the order in which they run, all of them on one install.
-var figures = []struct {
+var scenarios = []struct {
 	name, what string
 	run        func(context.Context, *bench) error
 }{
-	{"kill", "one of three bridges is killed", kill},
-	{"database", "the database is away while objects change", database},
-	{"rolling", "all bridges and agents are restarted in turn while objects change", rolling},
-	{"flapping", "the network goes away again and again while objects change", flapping},
-	{"soak", "a day in an hour: whatever may go wrong does, and nothing grows", soak},
+	{"kill", "one of three bridges is killed", measureBridgeKill},
+	{"database", "the database is away while objects change", measureDatabaseOutage},
+	{"rolling", "all bridges and agents are restarted in turn while objects change", measureRollingRestart},
+	{"flapping", "the network goes away again and again while objects change", measureFlapping},
+	{"soak", "a day in an hour: whatever may go wrong does, and nothing grows", runSoak},
 }
 
 // Run measures what the arguments ask for, and prints the figures.
 func Run(ctx context.Context, arguments []string) error {
 	flags := flag.NewFlagSet("bench failover", flag.ExitOnError)
-	var s sizes
-	names := make([]string, 0, len(figures))
-	for _, f := range figures {
+	var s options
+	names := make([]string, 0, len(scenarios))
+	for _, f := range scenarios {
 		names = append(names, f.name)
 	}
 	run := flags.String("run", "", "only figures whose names match: "+strings.Join(names, ", ")+
@@ -50,51 +50,51 @@ func Run(ctx context.Context, arguments []string) error {
 	output := flags.String("o", "table", "table or json")
 	flags.IntVar(&s.agents, "agents", 500, "agents, each with an account and a cluster of its own")
 	flags.Float64Var(&s.rate, "rate", 100, "changes a second over all clusters")
-	flags.DurationVar(&s.away, "database.away", 10*time.Minute, "how long the database is away")
-	flags.DurationVar(&s.flapping, "flapping.time", 30*time.Minute, "how long the network flaps")
-	flags.DurationVar(&s.flapShort, "flapping.shortest", 5*time.Second, "shortest time between two flaps")
-	flags.DurationVar(&s.flapLong, "flapping.longest", 20*time.Second, "longest time between two flaps")
-	flags.DurationVar(&s.rollingPause, "rolling.pause", 10*time.Second,
+	flags.DurationVar(&s.outageDuration, "database.away", 10*time.Minute, "how long the database is away")
+	flags.DurationVar(&s.flappingDuration, "flapping.time", 30*time.Minute, "how long the network flaps")
+	flags.DurationVar(&s.minFlapInterval, "flapping.shortest", 5*time.Second, "shortest time between two flaps")
+	flags.DurationVar(&s.maxFlapInterval, "flapping.longest", 20*time.Second, "longest time between two flaps")
+	flags.DurationVar(&s.rollingRestartDelay, "rolling.pause", 10*time.Second,
 		"how long each part has been back when the next one is restarted")
-	flags.DurationVar(&s.soak, "soak.time", time.Hour, "how long the soak's day takes")
-	flags.DurationVar(&s.callers, "callers.pause", 200*time.Millisecond,
+	flags.DurationVar(&s.soakDuration, "soak.time", time.Hour, "how long the soak's day takes")
+	flags.DurationVar(&s.callInterval, "callers.pause", 200*time.Millisecond,
 		"pause of each of eight callers between two operations")
-	flags.BoolVar(&s.keep, "keep", false, "keep the directory with everybody's configuration and log")
+	flags.BoolVar(&s.keepDir, "keep", false, "keep the directory with everybody's configuration and log")
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}
-	return measure(ctx, &bench{sizes: s, json: *output == "json", quiet: max(1, s.agents/50)}, *run)
+	return runScenarios(ctx, &bench{options: s, json: *output == "json", probeClusters: max(1, s.agents/50)}, *run)
 }
 
-func measure(ctx context.Context, b *bench, run string) (err error) {
-	wanted, err := regexp.Compile(run)
+func runScenarios(ctx context.Context, b *bench, run string) (err error) {
+	filter, err := regexp.Compile(run)
 	if err != nil {
 		return err
 	}
 	defer func() {
-		if ended := b.cleanups.Run(); err == nil {
-			err = ended
+		if cleanupErr := b.cleanups.Run(); err == nil {
+			err = cleanupErr
 		}
 	}()
 	b.Figure = "start"
-	if err := b.open(ctx); err != nil {
+	if err := b.setUp(ctx); err != nil {
 		return err
 	}
-	for _, f := range figures {
-		if !wanted.MatchString(f.name) || run == "" && f.name == "soak" { // it has all that the others have
+	for _, f := range scenarios {
+		if !filter.MatchString(f.name) || run == "" && f.name == "soak" { // it has all that the others have
 			continue
 		}
 		b.Figure = f.name
-		b.Tell("%s", f.what)
+		b.Logf("%s", f.what)
 		if err := f.run(ctx, b); err != nil {
 			return fmt.Errorf("%s: %w", f.name, err)
 		}
 		if !b.json {
-			b.Table(f.what)
+			b.PrintTable(f.what)
 		}
 	}
 	if b.json {
-		return b.JSON(os.Stdout)
+		return b.WriteJSON(os.Stdout)
 	}
 	return nil
 }

@@ -18,20 +18,20 @@ import (
 )
 
 // open brings the install up and waits until all that the clusters have is in the tables.
-func (b *bench) open(ctx context.Context) error {
+func (b *bench) setUp(ctx context.Context) error {
 	var err error
 	if b.dir, err = os.MkdirTemp("", "fairlead-bench-failover-"); err != nil {
 		return err
 	}
-	if b.keep {
-		b.Tell("everything is kept in %s", b.dir)
+	if b.keepDir {
+		b.Logf("everything is kept in %s", b.dir)
 	} else {
 		b.cleanups.Add(func() error { return os.RemoveAll(b.dir) })
 	}
-	if err := b.makeClusters(ctx); err != nil {
+	if err := b.createClusters(ctx); err != nil {
 		return err
 	}
-	b.Tell("%d clusters; three bridges and MariaDB start", b.agents)
+	b.Logf("%d clusters; three bridges and MariaDB start", b.agents)
 	b.env, err = testenv.Up(ctx, testenv.Options{
 		Dir:            filepath.Join(b.dir, "env"),
 		Clouddriver:    testenv.NoClouddriver,
@@ -41,7 +41,7 @@ func (b *bench) open(ctx context.Context) error {
 		Network:        true,
 		ConfigureAgent: func(config map[string]any) {
 			// The environment's own agent has one account more; it only shows the fleet how agents are configured.
-			config["kubernetes"].(map[string]any)["accounts"] = []any{b.account(0)}
+			config["kubernetes"].(map[string]any)["accounts"] = []any{b.accountEntry(0)}
 		},
 	})
 	if err != nil {
@@ -63,14 +63,14 @@ func (b *bench) open(ctx context.Context) error {
 	if err := b.startFleet(); err != nil {
 		return err
 	}
-	if err := b.agree(ctx); err != nil {
+	if err := b.awaitInSync(ctx); err != nil {
 		return err
 	}
-	b.Tell("everything is in the tables %s after the fleet's start", time.Since(began).Round(time.Second))
-	return b.guard(ctx)
+	b.Logf("everything is in the tables %s after the fleet's start", time.Since(began).Round(time.Second))
+	return b.trackServiceRows(ctx)
 }
 
-func (b *bench) makeClusters(ctx context.Context) error {
+func (b *bench) createClusters(ctx context.Context) error {
 	fleet, err := setup.StartClusters(ctx, &b.cleanups)
 	if err != nil {
 		return err
@@ -95,26 +95,26 @@ func (b *bench) kubeconfig(i int) string {
 	return filepath.Join(b.dir, b.clusters[i].Name+".kubeconfig")
 }
 
-func (b *bench) account(i int) map[string]any {
+func (b *bench) accountEntry(i int) map[string]any {
 	return map[string]any{"name": b.clusters[i].Name, "kubeconfigFile": b.kubeconfig(i),
 		"kinds": []any{"deployment", "replicaSet", "pod", "service"}}
 }
 
 // configureFleet writes each agent's file, like that of the environment's agent.
 func (b *bench) configureFleet(ctx context.Context) error {
-	if err := b.makeToken(ctx); err != nil {
+	if err := b.createToken(ctx); err != nil {
 		return err
 	}
-	like, err := os.ReadFile(b.env.Agents[0].Config)
+	template, err := os.ReadFile(b.env.Agents[0].Config)
 	if err != nil {
 		return err
 	}
 	for i := range b.agents {
 		config := map[string]any{}
-		if err := yaml.Unmarshal(like, &config); err != nil {
+		if err := yaml.Unmarshal(template, &config); err != nil {
 			return err
 		}
-		config["kubernetes"].(map[string]any)["accounts"] = []any{b.account(i)}
+		config["kubernetes"].(map[string]any)["accounts"] = []any{b.accountEntry(i)}
 		config["clouddriver"].(map[string]any)["auth"] = map[string]any{"tokenFile": filepath.Join(b.dir, "token")}
 		config["server"] = map[string]any{"host": "127.0.0.1", "port": 0}
 		config["prometheus"] = map[string]any{"enabled": false}
@@ -127,20 +127,20 @@ func (b *bench) configureFleet(ctx context.Context) error {
 		if err := os.WriteFile(file, text, 0o600); err != nil {
 			return err
 		}
-		b.files = append(b.files, file)
+		b.agentConfigFiles = append(b.agentConfigFiles, file)
 	}
 	return nil
 }
 
 // makeToken writes a new token to the file that all agents read.
-func (b *bench) makeToken(ctx context.Context) (err error) {
-	b.token, err = setup.WriteFleetToken(ctx, b.env, filepath.Join(b.dir, "token"))
+func (b *bench) createToken(ctx context.Context) (err error) {
+	b.tokenID, err = setup.WriteFleetToken(ctx, b.env, filepath.Join(b.dir, "token"))
 	return err
 }
 
 // startFleet starts the process with all agents.
 func (b *bench) startFleet() error {
-	fleet, err := setup.StartAgents(b.dir, b.files...)
+	fleet, err := setup.StartAgents(b.dir, b.agentConfigFiles...)
 	if err != nil {
 		return err
 	}

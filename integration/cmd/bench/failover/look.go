@@ -13,15 +13,15 @@ import (
 )
 
 // connected counts the accounts with a session at a bridge that lives, the given one left out.
-func (b *bench) connected(ctx context.Context, without string) (n int, err error) {
+func (b *bench) countConnected(ctx context.Context, excludedBridge string) (n int, err error) {
 	err = b.db.QueryRowContext(ctx,
 		"SELECT COUNT(DISTINCT account) FROM fairlead_session WHERE bridge <> ? AND account LIKE 'fleet-%'",
-		without).Scan(&n)
+		excludedBridge).Scan(&n)
 	return n, err
 }
 
 // tellMissing says which accounts have no session.
-func (b *bench) tellMissing(ctx context.Context) error {
+func (b *bench) logDisconnected(ctx context.Context) error {
 	for _, c := range b.clusters {
 		var n int
 		if err := b.db.QueryRowContext(ctx, "SELECT COUNT(*) FROM fairlead_session WHERE account = ?",
@@ -29,7 +29,7 @@ func (b *bench) tellMissing(ctx context.Context) error {
 			return err
 		}
 		if n == 0 {
-			b.Tell("account %s has no session now", c.Name)
+			b.Logf("account %s has no session now", c.Name)
 		}
 	}
 	return nil
@@ -37,7 +37,7 @@ func (b *bench) tellMissing(ctx context.Context) error {
 
 // guard has the database note rows that are deleted of services, of which none ever is, and remembers when they were
 // written.
-func (b *bench) guard(ctx context.Context) error {
+func (b *bench) trackServiceRows(ctx context.Context) error {
 	for _, statement := range []string{
 		"CREATE TABLE bench_deleted (id VARCHAR(352))",
 		"CREATE TRIGGER bench_noted AFTER DELETE ON cats_v1_service FOR EACH ROW INSERT INTO bench_deleted VALUES (OLD.id)",
@@ -51,7 +51,7 @@ func (b *bench) guard(ctx context.Context) error {
 }
 
 // untouched notes how many rows of services, which never change, were deleted or written again.
-func (b *bench) untouched(ctx context.Context) error {
+func (b *bench) recordNeedlessWrites(ctx context.Context) error {
 	var deleted, written float64
 	if err := b.db.QueryRowContext(ctx, "SELECT COUNT(*) FROM bench_deleted").Scan(&deleted); err != nil {
 		return err
@@ -60,31 +60,31 @@ func (b *bench) untouched(ctx context.Context) error {
 		"SELECT COUNT(*) FROM bench_steady b LEFT JOIN cats_v1_service s ON s.id = b.id WHERE s.last_updated IS NULL OR s.last_updated <> b.last_updated").Scan(&written); err != nil {
 		return err
 	}
-	b.Note(figure.Line{
-		What:   "rows deleted, or written again, of objects that did not change",
-		Value:  deleted + written,
-		Wanted: "0",
-		Met:    figure.AtMost(deleted+written, 0),
+	b.Record(figure.Measurement{
+		Description: "rows deleted, or written again, of objects that did not change",
+		Value:       deleted + written,
+		Target:      "0",
+		Met:         figure.AtMost(deleted+written, 0),
 	})
 	return nil
 }
 
 // fresh changes an object of a cluster that nothing else changes, again and again until ctx ends, and returns how long
 // each change took to be in the table.
-func (b *bench) fresh(ctx context.Context) (took []float64) {
+func (b *bench) measureCacheLag(ctx context.Context) (took []float64) {
 	for ctx.Err() == nil {
-		i := rand.IntN(b.quiet)
+		i := rand.IntN(b.probeClusters)
 		c, a := b.clusters[i], b.applications[2*i]
 		began := time.Now()
 		c.Touch("replicasets", a.Namespace, a.ReplicaSet())
 		version := strconv.FormatInt(c.Version(), 10)
 		for ctx.Err() == nil {
-			var there int
+			var matches int
 			err := b.db.QueryRowContext(ctx, "SELECT COUNT(*) FROM "+cats.TableName("", "replicaSet", false)+
 				" WHERE id = ? AND JSON_VALUE(body, '$.attributes.manifest.metadata.resourceVersion') = ?",
 				"kubernetes.v2:infrastructure:replicaSet:"+c.Name+":"+a.Namespace+":"+a.ReplicaSet(),
-				version).Scan(&there)
-			if err == nil && there == 1 {
+				version).Scan(&matches)
+			if err == nil && matches == 1 {
 				took = append(took, time.Since(began).Seconds())
 				break
 			}
@@ -96,10 +96,10 @@ func (b *bench) fresh(ctx context.Context) (took []float64) {
 }
 
 // percentile of durations and the like; 0 of none.
-func percentile(values []float64, share float64) float64 {
+func percentile(values []float64, q float64) float64 {
 	if len(values) == 0 {
 		return 0
 	}
 	sorted := slices.Sorted(slices.Values(values))
-	return sorted[min(int(share*float64(len(sorted))), len(sorted)-1)]
+	return sorted[min(int(q*float64(len(sorted))), len(sorted)-1)]
 }

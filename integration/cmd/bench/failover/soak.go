@@ -15,16 +15,16 @@ import (
 )
 
 // hours are how many faults a soak has.
-const hours = 24
+const soakHours = 24
 
 // mishap is what happens in an hour of the soak.
-type mishap struct {
-	what string
-	do   func(context.Context, *bench) error
+type fault struct {
+	description string
+	inject      func(context.Context, *bench) error
 }
 
 // mishaps spare bridge 0, which lives through the whole day and so shows what grows.
-var mishaps = []mishap{
+var soakFaults = []fault{
 	{"a bridge is killed, as when it is out of memory", func(ctx context.Context, b *bench) error {
 		return b.restart(ctx, "bridge", 1+rand.IntN(2), true)
 	}},
@@ -36,7 +36,7 @@ var mishaps = []mishap{
 			if err := b.flap(ctx, n%2 == 1); err != nil {
 				return err
 			}
-			if err := backoff.Sleep(ctx, time.Second+spread(2*time.Second)); err != nil {
+			if err := backoff.Sleep(ctx, time.Second+randomDuration(2*time.Second)); err != nil {
 				return err
 			}
 		}
@@ -47,8 +47,8 @@ var mishaps = []mishap{
 			return err
 		}
 		err := backoff.Sleep(ctx, 10*time.Second)
-		_, back := b.db.ExecContext(context.WithoutCancel(ctx), "SET GLOBAL read_only = 0")
-		return errors.Join(err, back)
+		_, restoreErr := b.db.ExecContext(context.WithoutCancel(ctx), "SET GLOBAL read_only = 0")
+		return errors.Join(err, restoreErr)
 	}},
 	{"the database is killed", func(ctx context.Context, b *bench) error { return b.restart(ctx, "mysql", 0, true) }},
 	{"the agents' token is revoked, and they get another one", func(ctx context.Context, b *bench) error {
@@ -65,14 +65,14 @@ var mishaps = []mishap{
 }
 
 // restart stops a part, and starts it a moment later.
-func (b *bench) restart(ctx context.Context, part string, n int, kill bool) error {
-	if err := b.env.Stop(ctx, part, n, kill); err != nil {
+func (b *bench) restart(ctx context.Context, component string, n int, kill bool) error {
+	if err := b.env.Stop(ctx, component, n, kill); err != nil {
 		return err
 	}
-	if err := backoff.Sleep(ctx, spread(3*time.Second)); err != nil {
+	if err := backoff.Sleep(ctx, randomDuration(3*time.Second)); err != nil {
 		return err
 	}
-	return b.env.Start(ctx, part, n)
+	return b.env.Start(ctx, component, n)
 }
 
 // replaceToken gives the agents another token in the same file, and then revokes the one they had.
@@ -81,82 +81,82 @@ func (b *bench) replaceToken(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	former := b.token
-	if err := b.makeToken(ctx); err != nil {
+	previous := b.tokenID
+	if err := b.createToken(ctx); err != nil {
 		return err
 	}
-	_, err = client.RevokeToken(ctx, connect.NewRequest(&adminv1.RevokeTokenRequest{Id: former}))
+	_, err = client.RevokeToken(ctx, connect.NewRequest(&adminv1.RevokeTokenRequest{Id: previous}))
 	return err
 }
 
 // soak is a day in an hour: while objects change and callers create others, each "hour" has its mishap, and what
 // bridges, agents and the database use must not grow.
-func soak(ctx context.Context, b *bench) error {
+func runSoak(ctx context.Context, b *bench) error {
 	// The agents are upgraded before the time that is compared.
-	plan := []mishap{{"all agents are upgraded", func(_ context.Context, b *bench) error {
+	plan := []fault{{"all agents are upgraded", func(_ context.Context, b *bench) error {
 		b.stopFleet()
 		return b.startFleet()
 	}}}
-	for len(plan) < hours {
-		for _, n := range rand.Perm(len(mishaps)) {
-			plan = append(plan, mishaps[n])
+	for len(plan) < soakHours {
+		for _, n := range rand.Perm(len(soakFaults)) {
+			plan = append(plan, soakFaults[n])
 		}
 	}
-	var days []use
-	c, took, err := b.during(ctx, func(ctx context.Context) error {
-		for hour, m := range plan[:hours] {
+	var samples []usageSample
+	c, took, err := b.underLoad(ctx, func(ctx context.Context) error {
+		for hour, m := range plan[:soakHours] {
 			began := time.Now()
-			b.Tell("%02d:00 %s", hour, m.what)
-			if err := m.do(ctx, b); err != nil {
-				return fmt.Errorf("%s: %w", m.what, err)
+			b.Logf("%02d:00 %s", hour, m.description)
+			if err := m.inject(ctx, b); err != nil {
+				return fmt.Errorf("%s: %w", m.description, err)
 			}
-			then := b.now()
-			there := func(ctx context.Context) error { return b.passed(ctx, then) }
-			if err := until(ctx, 10*time.Minute, there); err != nil {
-				return fmt.Errorf("%s: %w", m.what, err)
+			snapshot := b.snapshotClusters()
+			caughtUp := func(ctx context.Context) error { return b.checkCaughtUp(ctx, snapshot) }
+			if err := pollUntil(ctx, 10*time.Minute, caughtUp); err != nil {
+				return fmt.Errorf("%s: %w", m.description, err)
 			}
-			if err := backoff.Sleep(ctx, b.soak/hours-time.Since(began)); err != nil {
+			if err := backoff.Sleep(ctx, b.soakDuration/soakHours-time.Since(began)); err != nil {
 				return err
 			}
-			now, err := b.use(ctx)
+			now, err := b.sampleUsage(ctx)
 			if err != nil {
 				return err
 			}
-			days = append(days, now)
+			samples = append(samples, now)
 		}
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	b.Note(figure.Line{
-		What:   fmt.Sprintf("%d mishaps in %s: a change is in the table, p50 of %d", hours, b.soak, len(took)),
-		Value:  percentile(took, 0.5),
-		Unit:   "s",
-		Wanted: "≤ 1 s",
-		Met:    figure.AtMost(percentile(took, 0.5), 1),
+	b.Record(figure.Measurement{
+		Description: fmt.Sprintf("%d mishaps in %s: a change is in the table, p50 of %d", soakHours, b.soakDuration, len(took)),
+		Value:       percentile(took, 0.5),
+		Unit:        "s",
+		Target:      "≤ 1 s",
+		Met:         figure.AtMost(percentile(took, 0.5), 1),
 	})
-	b.Note(figure.Line{What: "… p99", Value: percentile(took, 0.99), Unit: "s"})
-	for i, what := range uses {
-		early, late := median(days[hours/4:hours/2], i), median(days[3*hours/4:], i)
-		b.Note(figure.Line{
-			What:   what.name + ", evening beside morning",
-			Value:  late,
-			Beside: early,
-			Unit:   what.unit,
-			Wanted: "≤ 1.1×",
-			Met:    figure.AtMost(late, 1.1*early+what.slack),
+	b.Record(figure.Measurement{Description: "… p99", Value: percentile(took, 0.99), Unit: "s"})
+	for i, metric := range usageMetrics {
+		early, late := median(samples[soakHours/4:soakHours/2], i), median(samples[3*soakHours/4:], i)
+		b.Record(figure.Measurement{
+			Description: metric.name + ", evening beside morning",
+			Value:       late,
+			Baseline:    early,
+			Unit:        metric.unit,
+			Target:      "≤ 1.1×",
+			Met:         figure.AtMost(late, 1.1*early+metric.slack),
 		})
 	}
-	b.noteCalls(c)
-	return b.untouched(ctx)
+	b.recordCalls(c)
+	return b.recordNeedlessWrites(ctx)
 }
 
 // use is what is in use at a moment, in the order of uses.
-type use []float64
+type usageSample []float64
 
 // uses must be flat; slack is what comes and goes by itself.
-var uses = []struct {
+var usageMetrics = []struct {
 	name, unit string
 	slack      float64
 }{
@@ -170,7 +170,7 @@ var uses = []struct {
 }
 
 // use looks at the bridge that lives through the day, the agents and the database.
-func (b *bench) use(ctx context.Context) (use, error) {
+func (b *bench) sampleUsage(ctx context.Context) (usageSample, error) {
 	bridge := b.env.Bridges[0]
 	metrics, err := figure.Metrics(ctx, bridge)
 	if err != nil {
@@ -187,16 +187,16 @@ func (b *bench) use(ctx context.Context) (use, error) {
  (SELECT COUNT(*) FROM fairlead_bridge)`).Scan(&rows); err != nil {
 		return nil, err
 	}
-	memory := b.resident()
+	memory := b.residentByProcess()
 	heap := (metrics["go_memstats_heap_alloc_bytes"] + metrics["go_memstats_stack_inuse_bytes"]) / (1 << 20)
-	return use{memory[0], heap, metrics["go_goroutines"], metrics["process_open_fds"], memory[3], connections,
+	return usageSample{memory[0], heap, metrics["go_goroutines"], metrics["process_open_fds"], memory[3], connections,
 		rows}, nil
 }
 
 // median of one of the uses.
-func median(days []use, i int) float64 {
-	values := make([]float64, 0, len(days))
-	for _, d := range days {
+func median(samples []usageSample, i int) float64 {
+	values := make([]float64, 0, len(samples))
+	for _, d := range samples {
 		values = append(values, d[i])
 	}
 	return percentile(values, 0.5)

@@ -14,25 +14,25 @@ import (
 // This file holds the tables against the clusters, row by row.
 
 // kinds are what is cached of each cluster, with their plurals.
-var kinds = map[cats.Type]string{"deployment": "deployments", "replicaSet": "replicasets", "pod": "pods",
+var cachedKinds = map[cats.Type]string{"deployment": "deployments", "replicaSet": "replicasets", "pod": "pods",
 	"service": "services"}
 
 // state is what there is: the ids of rows, with the versions of their objects.
-type state map[string]int64
+type versionsByID map[string]int64
 
 // moment is what the clusters had at one: their objects, and the version that each cluster was at.
-type moment struct {
-	objects  state
+type clusterSnapshot struct {
+	objects  versionsByID
 	versions map[string]int64
 }
 
 // now is what the clusters have.
-func (b *bench) now() moment {
-	m := moment{objects: state{}, versions: map[string]int64{}}
+func (b *bench) snapshotClusters() clusterSnapshot {
+	m := clusterSnapshot{objects: versionsByID{}, versions: map[string]int64{}}
 	for _, c := range b.clusters {
 		// Before the objects: what comes meanwhile is newer than the moment.
 		m.versions[c.Name] = c.Version()
-		for kind, plural := range kinds {
+		for kind, plural := range cachedKinds {
 			for key, version := range c.Versions(plural) {
 				m.objects["kubernetes.v2:infrastructure:"+string(kind)+":"+c.Name+":"+strings.ReplaceAll(key, "/",
 					":")] = version
@@ -43,17 +43,17 @@ func (b *bench) now() moment {
 }
 
 // rows are what the tables have of all accounts.
-func (b *bench) rows(ctx context.Context) (state, error) {
-	all := state{}
-	for kind := range kinds {
-		if err := b.rowsOf(ctx, kind, all); err != nil {
+func (b *bench) cachedVersions(ctx context.Context) (versionsByID, error) {
+	all := versionsByID{}
+	for kind := range cachedKinds {
+		if err := b.readCachedVersions(ctx, kind, all); err != nil {
 			return nil, err
 		}
 	}
 	return all, nil
 }
 
-func (b *bench) rowsOf(ctx context.Context, kind cats.Type, into state) error {
+func (b *bench) readCachedVersions(ctx context.Context, kind cats.Type, into versionsByID) error {
 	rows, err := b.db.QueryContext(ctx,
 		"SELECT id, CAST(JSON_VALUE(body, '$.attributes.manifest.metadata.resourceVersion') AS UNSIGNED) FROM "+
 			cats.TableName("", kind, false))
@@ -74,99 +74,102 @@ func (b *bench) rowsOf(ctx context.Context, kind cats.Type, into state) error {
 
 // passed tells whether the tables have all that had happened by a moment, although more has happened since: each object
 // is as new as it was then, or has gone since; and no row is of an object that had gone by then.
-func (b *bench) passed(ctx context.Context, m moment) error {
-	rows, err := b.rows(ctx)
+func (b *bench) checkCaughtUp(ctx context.Context, m clusterSnapshot) error {
+	rows, err := b.cachedVersions(ctx)
 	if err != nil {
 		return err
 	}
-	after := b.now().objects
-	missing, old, left := 0, 0, 0
+	after := b.snapshotClusters().objects
+	missing, stale, orphaned := 0, 0, 0
 	for id, version := range m.objects {
-		row, there := rows[id]
+		row, cached := rows[id]
 		_, exists := after[id]
 		switch {
-		case !there && exists:
+		case !cached && exists:
 			missing++
-		case there && row < version:
-			old++
+		case cached && row < version:
+			stale++
 		}
 	}
 	for id, version := range rows {
 		account := strings.Split(id, ":")[3]
 		if _, existed := m.objects[id]; !existed && version <= m.versions[account] {
-			left++
+			orphaned++
 		}
 	}
-	return differs(len(m.objects), missing, old, left)
+	return mismatchError(len(m.objects), missing, stale, orphaned)
 }
 
 // agrees tells whether the tables have exactly what the clusters have; nothing changes meanwhile.
-func (b *bench) agrees(ctx context.Context) error {
-	rows, err := b.rows(ctx)
+func (b *bench) checkInSync(ctx context.Context) error {
+	rows, err := b.cachedVersions(ctx)
 	if err != nil {
 		return err
 	}
-	objects := b.now().objects
-	missing, old, left := 0, 0, 0
+	objects := b.snapshotClusters().objects
+	missing, stale, orphaned := 0, 0, 0
 	for id, version := range objects {
-		switch row, there := rows[id]; {
-		case !there:
+		switch row, cached := rows[id]; {
+		case !cached:
 			missing++
 		case row != version:
-			old++
+			stale++
 		}
 	}
 	for id := range rows {
 		if _, exists := objects[id]; !exists {
-			left++
+			orphaned++
 		}
 	}
-	return differs(len(objects), missing, old, left)
+	return mismatchError(len(objects), missing, stale, orphaned)
 }
 
-func differs(objects, missing, old, left int) error {
-	if missing+old+left == 0 {
+func mismatchError(objects, missing, stale, orphaned int) error {
+	if missing+stale+orphaned == 0 {
 		return nil
 	}
-	return fmt.Errorf("of %d objects %d have no row and %d an old one; %d rows have no object", objects, missing, old,
-		left)
+	return fmt.Errorf("of %d objects %d have no row and %d an old one; %d rows have no object", objects, missing, stale,
+		orphaned)
 }
 
 // until waits until what is looked for is so. The database may be away meanwhile.
-func until(ctx context.Context, within time.Duration, is func(ctx context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
+func pollUntil(ctx context.Context, timeout time.Duration, check func(ctx context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
-		last := is(ctx)
+		last := check(ctx)
 		if last == nil {
 			return nil
 		}
 		if backoff.Sleep(ctx, 250*time.Millisecond) != nil {
-			return fmt.Errorf("no agreement after %s: %w", within, last)
+			return fmt.Errorf("no agreement after %s: %w", timeout, last)
 		}
 	}
 }
 
 // healed notes how long after a fault began, or ended, the tables had all that had happened in the clusters up to a
 // moment of it.
-func (b *bench) healed(ctx context.Context, what string, since time.Time, m moment, wanted float64) error {
-	if err := until(ctx, 10*time.Minute, func(ctx context.Context) error { return b.passed(ctx, m) }); err != nil {
+func (b *bench) recordRecovery(ctx context.Context, what string, since time.Time, m clusterSnapshot,
+	targetSeconds float64) error {
+	if err := pollUntil(ctx, 10*time.Minute, func(ctx context.Context) error {
+		return b.checkCaughtUp(ctx, m)
+	}); err != nil {
 		return err
 	}
 	took := time.Since(since).Seconds()
-	line := figure.Line{What: what, Value: took, Unit: "s"}
-	if wanted > 0 {
-		line.Wanted, line.Met = fmt.Sprintf("≤ %g s", wanted), figure.AtMost(took, wanted)
+	line := figure.Measurement{Description: what, Value: took, Unit: "s"}
+	if targetSeconds > 0 {
+		line.Target, line.Met = fmt.Sprintf("≤ %g s", targetSeconds), figure.AtMost(took, targetSeconds)
 	}
-	b.Note(line)
+	b.Record(line)
 	return nil
 }
 
 // agree changes an object of each cluster, nothing else changing any more, and waits until every row is as its object.
-func (b *bench) agree(ctx context.Context) error {
+func (b *bench) awaitInSync(ctx context.Context) error {
 	for i, c := range b.clusters {
 		a := b.applications[2*i]
 		c.Touch("deployments", a.Namespace, a.Name)
 	}
-	return until(ctx, 10*time.Minute, b.agrees)
+	return pollUntil(ctx, 10*time.Minute, b.checkInSync)
 }

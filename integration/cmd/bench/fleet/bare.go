@@ -22,20 +22,20 @@ import (
 )
 
 // bare is what the same agents cost a server that does nothing but TLS: what no bridge can do without.
-type bare struct {
+type tlsBaseline struct {
 	// connect is how long all take to connect, each with its certificate, in seconds.
-	connect float64
+	connectSeconds float64
 	// answer is the share of the machine, in per cent, that one end needs when each agent sends a few bytes at each
 	// heartbeat and gets them back.
-	answer float64
+	heartbeatCPUPercent float64
 }
 
 // heartbeat is the bridge's default of agents.heartbeat.
-const heartbeat = 15 * time.Second
+const heartbeatInterval = 15 * time.Second
 
 // measureBare opens as many connections as there are agents, and has each answered once.
-func measureBare(ctx context.Context, agents int) (b bare, err error) {
-	config, err := mutual()
+func measureTLSBaseline(ctx context.Context, agents int) (b tlsBaseline, err error) {
+	config, err := mutualTLSConfig()
 	if err != nil {
 		return b, err
 	}
@@ -62,11 +62,11 @@ func measureBare(ctx context.Context, agents int) (b bare, err error) {
 		}
 	}()
 	began := time.Now()
-	group, running := errgroup.WithContext(ctx)
+	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(100)
 	for i := range connections {
 		group.Go(func() error {
-			c, err := (&net.Dialer{}).DialContext(running, "tcp", listener.Addr().String())
+			c, err := (&net.Dialer{}).DialContext(groupCtx, "tcp", listener.Addr().String())
 			if err != nil {
 				return err
 			}
@@ -77,19 +77,19 @@ func measureBare(ctx context.Context, agents int) (b bare, err error) {
 	if err := group.Wait(); err != nil {
 		return b, err
 	}
-	b.connect = time.Since(began).Seconds()
+	b.connectSeconds = time.Since(began).Seconds()
 
-	used, began := figure.Processor(os.Getpid()), time.Now()
+	used, began := figure.CPUSeconds(os.Getpid()), time.Now()
 	for _, c := range connections {
 		if err := echo(c); err != nil {
 			return b, err
 		}
-		if err := backoff.Sleep(ctx, heartbeat/time.Duration(agents)); err != nil {
+		if err := backoff.Sleep(ctx, heartbeatInterval/time.Duration(agents)); err != nil {
 			return b, err
 		}
 	}
 	const ends = 2
-	b.answer = 100 * (figure.Processor(os.Getpid()) - used) / time.Since(began).Seconds() /
+	b.heartbeatCPUPercent = 100 * (figure.CPUSeconds(os.Getpid()) - used) / time.Since(began).Seconds() /
 		float64(runtime.NumCPU()) / ends
 	return b, nil
 }
@@ -104,7 +104,7 @@ func echo(c *tls.Conn) error {
 }
 
 // mutual is the TLS of both ends, which have one certificate, of the kind that agents and bridges have.
-func mutual() (*tls.Config, error) {
+func mutualTLSConfig() (*tls.Config, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -119,13 +119,13 @@ func mutual() (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	known := x509.NewCertPool()
-	known.AddCert(parsed)
+	pool := x509.NewCertPool()
+	pool.AddCert(parsed)
 	return &tls.Config{
 		Certificates: []tls.Certificate{{Certificate: [][]byte{certificate}, PrivateKey: key}},
-		RootCAs:      known,
+		RootCAs:      pool,
 		ServerName:   "bare",
-		ClientCAs:    known,
+		ClientCAs:    pool,
 		ClientAuth:   tls.RequireAndVerifyClientCert,
 		MinVersion:   tls.VersionTLS13,
 	}, nil

@@ -15,12 +15,12 @@ import (
 )
 
 // nowhere is a kubeconfig whose API server does not exist. Resting agents do not look at it.
-const nowhere = "{apiVersion: v1, kind: Config, current-context: c, " +
+const unreachableKubeconfig = "{apiVersion: v1, kind: Config, current-context: c, " +
 	"clusters: [{name: c, cluster: {server: 'https://127.0.0.1:1'}}], " +
 	"contexts: [{name: c, context: {cluster: c, user: c}}], users: [{name: c, user: {token: t}}]}"
 
 // give adds the dynamic accounts. They name no zone, so the bridges choose an agent for each.
-func (b *bench) give(ctx context.Context) error {
+func (b *bench) addDynamicAccounts(ctx context.Context) error {
 	if b.dynamic == 0 {
 		return nil
 	}
@@ -31,40 +31,40 @@ func (b *bench) give(ctx context.Context) error {
 	definitions := make([]string, b.dynamic)
 	for i := range definitions {
 		name := fmt.Sprintf("fleet-given-%04d", i)
-		text, err := json.Marshal(map[string]string{"name": name, "kubeconfigContents": nowhere})
+		text, err := json.Marshal(map[string]string{"name": name, "kubeconfigContents": unreachableKubeconfig})
 		if err != nil {
 			return err
 		}
 		definitions[i] = string(text)
 	}
-	if err := b.settled(ctx); err != nil {
+	if err := b.awaitQuiescence(ctx); err != nil {
 		return err
 	}
 	began := time.Now()
-	for some := range slices.Chunk(definitions, limits.AccountsAtOnce) {
-		answer, err := client.PutDynamicAccounts(ctx,
-			connect.NewRequest(&adminv1.PutDynamicAccountsRequest{Definitions: some, Activate: true}))
+	for batch := range slices.Chunk(definitions, limits.AccountsAtOnce) {
+		resp, err := client.PutDynamicAccounts(ctx,
+			connect.NewRequest(&adminv1.PutDynamicAccountsRequest{Definitions: batch, Activate: true}))
 		if err != nil {
 			return err
 		}
-		for _, result := range answer.Msg.GetResults() {
+		for _, result := range resp.Msg.GetResults() {
 			if result.GetCode() != "created" {
 				return fmt.Errorf("account %s: %s: %s", result.GetName(), result.GetCode(), result.GetReason())
 			}
 		}
 	}
-	if err := b.connected(ctx, b.accounts, ""); err != nil {
+	if err := b.awaitConnected(ctx, b.accounts, ""); err != nil {
 		return err
 	}
-	b.Note(figure.Line{What: fmt.Sprintf("%d accounts are added at run time: all are connected", b.dynamic),
+	b.Record(figure.Measurement{Description: fmt.Sprintf("%d accounts are added at run time: all are connected", b.dynamic),
 		Value: time.Since(began).Seconds(), Unit: "s"})
-	var most float64
+	var maxPerAgent float64
 	if err := b.db.QueryRowContext(ctx, `SELECT MAX(n) FROM
  (SELECT COUNT(*) AS n FROM fairlead_session WHERE account LIKE 'fleet-%' GROUP BY session) AS each_agent`,
-	).Scan(&most); err != nil {
+	).Scan(&maxPerAgent); err != nil {
 		return err
 	}
-	b.Note(figure.Line{What: "… accounts of the agent that has the most, beside an even share", Value: most,
-		Beside: float64((b.accounts + b.agents - 1) / b.agents)})
+	b.Record(figure.Measurement{Description: "… accounts of the agent that has the most, beside an even share", Value: maxPerAgent,
+		Baseline: float64((b.accounts + b.agents - 1) / b.agents)})
 	return nil
 }

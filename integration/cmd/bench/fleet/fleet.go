@@ -24,23 +24,23 @@ import (
 )
 
 // shipped is the memory of a bridge's container by operator/, in MiB.
-const shipped = 640
+const bridgeMemoryLimitMiB = 640
 
 type bench struct {
-	figure.Sheet
+	figure.Report
 
 	// dynamic is how many of the accounts are added at run time.
 	agents, accounts, dynamic int
 
-	idle  time.Duration
-	dir   string
-	env   *testenv.Env
-	db    *sql.DB
-	pin   string
-	fleet *exec.Cmd
+	idlePeriod time.Duration
+	dir        string
+	env        *testenv.Env
+	db         *sql.DB
+	pin        string
+	fleet      *exec.Cmd
 	// empty is what the bridges use without any agent.
-	empty []use
-	bare  bare
+	emptyUsage []bridgeUsage
+	baseline   tlsBaseline
 }
 
 // Run measures what the arguments ask for, and prints the figures.
@@ -50,7 +50,7 @@ func Run(ctx context.Context, arguments []string) (err error) {
 	flags.IntVar(&b.agents, "agents", 2000, "agents")
 	flags.IntVar(&b.accounts, "accounts", 5000, "accounts over all agents")
 	flags.IntVar(&b.dynamic, "dynamic", 0, "how many of the accounts are added at run time, without a zone")
-	flags.DurationVar(&b.idle, "idle", time.Minute, "how long nothing happens")
+	flags.DurationVar(&b.idlePeriod, "idle", time.Minute, "how long nothing happens")
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func Run(ctx context.Context, arguments []string) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(b.dir)) }()
 	b.Figure = "fleet"
-	b.Tell("three bridges and MariaDB start")
+	b.Logf("three bridges and MariaDB start")
 	if b.env, err = testenv.Up(ctx, testenv.Options{
 		Dir:            filepath.Join(b.dir, "env"),
 		Clouddriver:    testenv.NoClouddriver,
@@ -71,10 +71,10 @@ func Run(ctx context.Context, arguments []string) (err error) {
 		DiesWithParent: true,
 		Bridges:        3,
 		Network:        true,
-		MemoryLimits:   map[string]int{testenv.BridgeProgram: shipped << 20},
+		MemoryLimits:   map[string]int{testenv.BridgeProgram: bridgeMemoryLimitMiB << 20},
 		ConfigureAgent: func(config map[string]any) { // it only shows how agents reach the bridges
 			config["kubernetes"].(map[string]any)["accounts"] = []any{
-				map[string]any{"name": "none", "kubeconfigContents": nowhere},
+				map[string]any{"name": "none", "kubeconfigContents": unreachableKubeconfig},
 			}
 		},
 	}); err != nil {
@@ -88,13 +88,14 @@ func Run(ctx context.Context, arguments []string) (err error) {
 	if err := b.prepare(ctx); err != nil {
 		return err
 	}
-	defer b.stop()
-	for _, measure := range []func(context.Context) error{b.start, b.give, b.rest, b.kill} {
+	defer b.stopFleet()
+	for _, measure := range []func(context.Context) error{b.measureStartup, b.addDynamicAccounts, b.measureIdle,
+		b.measureBridgeKill} {
 		if err := measure(ctx); err != nil {
 			return err
 		}
 	}
-	b.Table(fmt.Sprintf("%d agents with %d accounts at three bridges", b.agents, b.accounts))
+	b.PrintTable(fmt.Sprintf("%d agents with %d accounts at three bridges", b.agents, b.accounts))
 	return nil
 }
 
@@ -121,23 +122,23 @@ func (b *bench) prepare(ctx context.Context) error {
 	if err := b.env.Stop(ctx, "agent", 0, false); err != nil {
 		return err
 	}
-	if b.empty, err = b.use(ctx); err != nil {
+	if b.emptyUsage, err = b.sampleUsage(ctx); err != nil {
 		return err
 	}
-	b.Tell("a server that does nothing but TLS has the same agents")
-	b.bare, err = measureBare(ctx, b.agents)
+	b.Logf("a server that does nothing but TLS has the same agents")
+	b.baseline, err = measureTLSBaseline(ctx, b.agents)
 	return err
 }
 
 // begin starts the process with all agents.
-func (b *bench) begin() (err error) {
+func (b *bench) startFleet() (err error) {
 	b.fleet, err = setup.StartAgents(b.dir, "resting",
 		"-address="+b.env.Network.Address, "-pin="+b.pin, "-token-file="+filepath.Join(b.dir, "token"),
 		fmt.Sprintf("-agents=%d", b.agents), fmt.Sprintf("-accounts=%d", b.accounts-b.dynamic))
 	return err
 }
 
-func (b *bench) stop() {
+func (b *bench) stopFleet() {
 	if b.fleet != nil {
 		_ = b.fleet.Process.Kill() // it may have ended
 		_ = b.fleet.Wait()
@@ -145,14 +146,14 @@ func (b *bench) stop() {
 }
 
 // connected waits until so many accounts have a session at a bridge that lives, the given one left out.
-func (b *bench) connected(ctx context.Context, accounts int, without string) error {
+func (b *bench) awaitConnected(ctx context.Context, accounts int, excludedBridge string) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
 	for {
 		var n int
 		err := b.db.QueryRowContext(ctx,
 			"SELECT COUNT(DISTINCT account) FROM fairlead_session WHERE bridge <> ? AND account LIKE 'fleet-%'",
-			without).Scan(&n)
+			excludedBridge).Scan(&n)
 		if err != nil || n >= accounts {
 			return err
 		}
@@ -163,8 +164,8 @@ func (b *bench) connected(ctx context.Context, accounts int, without string) err
 }
 
 // since notes how long something took that began then, beside connections alone.
-func (b *bench) since(began time.Time, what string, wanted, beside float64) {
+func (b *bench) recordElapsed(began time.Time, what string, target, baseline float64) {
 	took := time.Since(began).Seconds()
-	b.Note(figure.Line{What: what, Value: took, Unit: "s", Beside: beside, Wanted: fmt.Sprintf("≤ %g s", wanted),
-		Met: figure.AtMost(took, wanted)})
+	b.Record(figure.Measurement{Description: what, Value: took, Unit: "s", Baseline: baseline, Target: fmt.Sprintf("≤ %g s", target),
+		Met: figure.AtMost(took, target)})
 }

@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	group = "everywhere"
+	groupName = "everywhere"
 	// stagesAtOnce is what Clouddriver's database takes: with two hundred at once it answers some with an error.
-	stagesAtOnce = 20
+	maxConcurrentStages = 20
 )
 
 // Run measures what the arguments ask for, and prints the figures.
@@ -47,7 +47,7 @@ func Run(ctx context.Context, arguments []string) (err error) {
 	accounts := make([]any, *clusters)
 	for i := range accounts {
 		kubeconfig := filepath.Join(dir, fmt.Sprintf("kubeconfig-%03d", i))
-		if err := serve(running, &served, kubeconfig); err != nil {
+		if err := startCluster(running, &served, kubeconfig); err != nil {
 			return err
 		}
 		accounts[i] = map[string]any{"name": fmt.Sprintf("shop-%03d", i), "kubeconfigFile": kubeconfig}
@@ -59,7 +59,7 @@ func Run(ctx context.Context, arguments []string) (err error) {
 			config["kubernetes"].(map[string]any)["accounts"] = accounts
 		},
 		ConfigureBridge: func(config map[string]any) {
-			config["accounts"] = map[string]any{"groups": []any{map[string]any{"name": group,
+			config["accounts"] = map[string]any{"groups": []any{map[string]any{"name": groupName,
 				"accounts": []any{"shop-*"}}}}
 		},
 	})
@@ -75,7 +75,7 @@ func Run(ctx context.Context, arguments []string) (err error) {
 }
 
 // serve runs a cluster until ctx ends, and writes its kubeconfig.
-func serve(ctx context.Context, all *errgroup.Group, kubeconfig string) error {
+func startCluster(ctx context.Context, all *errgroup.Group, kubeconfig string) error {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
@@ -103,17 +103,17 @@ func measure(ctx context.Context, rest *testenv.REST, accounts []any, rounds int
 	}); err != nil {
 		return err
 	}
-	sheet := &figure.Sheet{Figure: "groups"}
-	var one, each time.Duration
+	sheet := &figure.Report{Figure: "groups"}
+	var groupTotal, perClusterTotal time.Duration
 	for round := range rounds + 1 {
 		began := time.Now()
-		if err := deploy(ctx, rest, group, round); err != nil {
+		if err := deploy(ctx, rest, groupName, round); err != nil {
 			return err
 		}
-		together := time.Since(began)
+		groupTime := time.Since(began)
 		began = time.Now()
 		stages, ctx := errgroup.WithContext(ctx)
-		stages.SetLimit(stagesAtOnce)
+		stages.SetLimit(maxConcurrentStages)
 		for _, a := range accounts {
 			stages.Go(func() error { return deploy(ctx, rest, a.(map[string]any)["name"].(string), round) })
 		}
@@ -121,13 +121,13 @@ func measure(ctx context.Context, rest *testenv.REST, accounts []any, rounds int
 			return err
 		}
 		if round > 0 { // the first one warms everything up
-			one, each = one+together, each+time.Since(began)
+			groupTotal, perClusterTotal = groupTotal+groupTime, perClusterTotal+time.Since(began)
 		}
 	}
 	n := time.Duration(rounds)
-	sheet.Note(figure.Line{What: fmt.Sprintf("one stage for %d clusters, beside a stage for each, 20 at a time", len(accounts)),
-		Value: (one / n).Seconds(), Unit: "s", Beside: (each / n).Seconds()})
-	sheet.Table("One stage, many clusters")
+	sheet.Record(figure.Measurement{Description: fmt.Sprintf("one stage for %d clusters, beside a stage for each, 20 at a time", len(accounts)),
+		Value: (groupTotal / n).Seconds(), Unit: "s", Baseline: (perClusterTotal / n).Seconds()})
+	sheet.PrintTable("One stage, many clusters")
 	return nil
 }
 

@@ -27,11 +27,11 @@ import (
 
 // liveReads compares live reads through Clouddriver: their time, and the processor time that they cost outside of the
 // JVM.
-func liveReads(ctx context.Context, env *testenv.Env, stories []*scenario.Application, rounds int) error {
+func measureLiveReads(ctx context.Context, env *testenv.Env, stories []*scenario.Application, rounds int) error {
 	samples, cost := make([][]time.Duration, 2), make([]time.Duration, 2)
 	for n, s := range stories {
 		path := "/manifests/" + s.Account + "/" + s.Namespace + "/deployment%20" + s.App + "-web"
-		before, err := outside(env)
+		before, err := cpuTimeOutsideJVM(env)
 		if err != nil {
 			return err
 		}
@@ -42,20 +42,20 @@ func liveReads(ctx context.Context, env *testenv.Env, stories []*scenario.Applic
 			}
 			samples[n] = append(samples[n], time.Since(began))
 		}
-		after, err := outside(env)
+		after, err := cpuTimeOutsideJVM(env)
 		if err != nil {
 			return err
 		}
 		cost[n] = (after - before) / time.Duration(rounds)
 	}
-	report(fmt.Sprintf("live `GET /manifests/…`, %d times in a row", rounds), samples)
+	printRow(fmt.Sprintf("live `GET /manifests/…`, %d times in a row", rounds), samples)
 	fmt.Printf("| its processor time outside of the JVM | %s | %s | %.1f× |\n", cost[0], cost[1],
 		float64(cost[1])/float64(max(cost[0], 1)))
 	return nil
 }
 
 // outside is the processor time so far of what works for Clouddriver: bridge, agent, and its ended kubectl processes.
-func outside(env *testenv.Env) (time.Duration, error) {
+func cpuTimeOutsideJVM(env *testenv.Env) (time.Duration, error) {
 	total, err := cputime.Children(env.Clouddriver.PID)
 	if err != nil {
 		return 0, err
@@ -72,12 +72,12 @@ func outside(env *testenv.Env) (time.Duration, error) {
 
 // added compares a read through the plugin's endpoint, bridge and agent with the same read by client-go, and with a
 // bare gRPC call.
-func added(ctx context.Context, env *testenv.Env, s *scenario.Application, rounds int) error {
+func measureAddedLatency(ctx context.Context, env *testenv.Env, s *scenario.Application, rounds int) error {
 	secret, err := os.ReadFile(env.Bridges[0].PluginSecretFile)
 	if err != nil {
 		return err
 	}
-	echo, stop, err := echoServer()
+	echo, stop, err := startEchoServer()
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func added(ctx context.Context, env *testenv.Env, s *scenario.Application, round
 			}
 		}
 	}
-	at := func(what string, percent int) time.Duration {
+	percentile := func(what string, percent int) time.Duration {
 		d := samples[what]
 		slices.Sort(d)
 		return d[len(d)*percent/100]
@@ -114,11 +114,11 @@ func added(ctx context.Context, env *testenv.Env, s *scenario.Application, round
 	fmt.Printf("\nOne read of a deployment, %d times, taking turns\n\n| | p50 | p99 |\n|---|---|---|\n", rounds)
 	for _, row := range [][2]string{{"plugin endpoint → bridge → agent → API server", "path"},
 		{"client-go → API server", "direct"}, {"bare gRPC call on loopback", "echo"}} {
-		fmt.Printf("| %s | %s | %s |\n", row[0], at(row[1], 50), at(row[1], 99))
+		fmt.Printf("| %s | %s | %s |\n", row[0], percentile(row[1], 50), percentile(row[1], 99))
 	}
-	a50, a99 := at("path", 50)-at("direct", 50), at("path", 99)-at("direct", 99)
+	a50, a99 := percentile("path", 50)-percentile("direct", 50), percentile("path", 99)-percentile("direct", 99)
 	fmt.Printf("| added by our path | %s | %s |\n| … as a ratio to the bare call | %.1f× | %.1f× |\n", a50, a99,
-		float64(a50)/float64(at("echo", 50)), float64(a99)/float64(at("echo", 99)))
+		float64(a50)/float64(percentile("echo", 50)), float64(a99)/float64(percentile("echo", 99)))
 	return nil
 }
 
@@ -143,26 +143,26 @@ func execute(ctx context.Context, env *testenv.Env, secret, account, namespace, 
 		return err
 	}
 	defer func() { _ = response.Body.Close() }()
-	answer, err := io.ReadAll(response.Body)
+	responseBody, err := io.ReadAll(response.Body)
 	if err != nil {
 		return err
 	}
-	if response.StatusCode != http.StatusOK || !bytes.Contains(answer, []byte(`"exit":{}`)) {
-		return fmt.Errorf("HTTP %d: %.300s", response.StatusCode, answer)
+	if response.StatusCode != http.StatusOK || !bytes.Contains(responseBody, []byte(`"exit":{}`)) {
+		return fmt.Errorf("HTTP %d: %.300s", response.StatusCode, responseBody)
 	}
 	return nil
 }
 
 // echoServer is a gRPC server of this process with the least that a call can be: its own health service.
-func echoServer() (grpc_health_v1.HealthClient, func(), error) {
+func startEchoServer() (grpc_health_v1.HealthClient, func(), error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, nil, err
 	}
 	server := grpc.NewServer()
 	grpc_health_v1.RegisterHealthServer(server, health.NewServer())
-	ended := make(chan error, 1)
-	go func() { ended <- server.Serve(listener) }()
+	serveErr := make(chan error, 1)
+	go func() { serveErr <- server.Serve(listener) }()
 	conn, err := grpc.NewClient(listener.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
 		server.Stop()
@@ -171,7 +171,7 @@ func echoServer() (grpc_health_v1.HealthClient, func(), error) {
 	return grpc_health_v1.NewHealthClient(conn), func() {
 		_ = conn.Close()
 		server.Stop()
-		if err := <-ended; err != nil {
+		if err := <-serveErr; err != nil {
 			fmt.Fprintln(os.Stderr, "bench: the bare gRPC server:", err)
 		}
 	}, nil

@@ -129,13 +129,13 @@ func run(ctx context.Context, version string, rounds int) (err error) {
 	fmt.Printf("\nClouddriver %s, median of %d (smallest … largest), agent account against stock account\n\n",
 		env.Clouddriver.Version, rounds)
 	fmt.Printf("| what | agent | stock | ratio |\n|---|---|---|---|\n")
-	report("deploy of Deployment, Service, ConfigMap", deploys)
-	report("GET /manifests/… of a deployment", reads)
-	report("a change shows in the cached views", changes)
-	if err := liveReads(ctx, env, stories, 10*rounds); err != nil {
+	printRow("deploy of Deployment, Service, ConfigMap", deploys)
+	printRow("GET /manifests/… of a deployment", reads)
+	printRow("a change shows in the cached views", changes)
+	if err := measureLiveReads(ctx, env, stories, 10*rounds); err != nil {
 		return err
 	}
-	if err := added(ctx, env, stories[0], 100*rounds); err != nil {
+	if err := measureAddedLatency(ctx, env, stories[0], 100*rounds); err != nil {
 		return err
 	}
 	for _, b := range env.Bridges {
@@ -147,18 +147,18 @@ func run(ctx context.Context, version string, rounds int) (err error) {
 	return nil
 }
 
-func report(what string, samples [][]time.Duration) {
+func printRow(what string, samples [][]time.Duration) {
 	cell := func(d []time.Duration) (time.Duration, string) {
 		slices.Sort(d)
 		m := d[len(d)/2]
-		return m, fmt.Sprintf("%s (%s … %s)", round(m), round(d[0]), round(d[len(d)-1]))
+		return m, fmt.Sprintf("%s (%s … %s)", roundDuration(m), roundDuration(d[0]), roundDuration(d[len(d)-1]))
 	}
 	agent, agentCell := cell(samples[0])
 	stock, stockCell := cell(samples[1])
 	fmt.Printf("| %s | %s | %s | %.1f× |\n", what, agentCell, stockCell, float64(stock)/float64(agent))
 }
 
-func round(d time.Duration) time.Duration {
+func roundDuration(d time.Duration) time.Duration {
 	if d > 10*time.Second {
 		return d.Round(100 * time.Millisecond)
 	}

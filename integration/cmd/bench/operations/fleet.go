@@ -18,16 +18,16 @@ import (
 )
 
 // fleet starts more agents of the same cluster, with an account each, and waits until all serve. end stops them.
-func (b *bench) fleet(ctx context.Context, dir string) (accounts []string, end func(), err error) {
+func (b *bench) startFleet(ctx context.Context, dir string) (accounts []string, stopAll func(), err error) {
 	var stops []func()
-	end = func() {
+	stopAll = func() {
 		for _, stop := range stops {
 			stop()
 		}
 	}
 	client, err := b.env.Bridges[0].AdminClient()
 	if err != nil {
-		return nil, end, err
+		return nil, stopAll, err
 	}
 	token, err := client.CreateToken(ctx, connect.NewRequest(&adminv1.CreateTokenRequest{
 		Accounts:    []string{"fleet-*"},
@@ -35,42 +35,42 @@ func (b *bench) fleet(ctx context.Context, dir string) (accounts []string, end f
 		Description: "bench",
 	}))
 	if err != nil {
-		return nil, end, err
+		return nil, stopAll, err
 	}
 	content, err := os.ReadFile(b.env.Agents[0].Config)
 	if err != nil {
-		return nil, end, err
+		return nil, stopAll, err
 	}
 	program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", b.env.Agents[0].PID))
 	if err != nil {
-		return nil, end, err
+		return nil, stopAll, err
 	}
 	ports, err := freePorts(b.agents)
 	if err != nil {
-		return nil, end, err
+		return nil, stopAll, err
 	}
 	for i := range b.agents {
 		account := fmt.Sprintf("fleet-%02d", i)
 		stop, pid, err := startAgent(filepath.Join(dir, account), program, account, ports[i], content,
 			token.Msg.GetToken())
 		if err != nil {
-			return nil, end, err
+			return nil, stopAll, err
 		}
-		stops, accounts, b.pids = append(stops, stop), append(accounts, account), append(b.pids, pid)
+		stops, accounts, b.fleetPIDs = append(stops, stop), append(accounts, account), append(b.fleetPIDs, pid)
 	}
 	c, err := b.newCaller()
 	if err != nil {
-		return nil, end, err
+		return nil, stopAll, err
 	}
 	for _, account := range accounts {
-		within, cancel := context.WithTimeout(ctx, 3*time.Minute)
-		err := testenv.Wait(within, func(ctx context.Context) error { return c.warm(ctx, account) })
+		waitCtx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+		err := testenv.Wait(waitCtx, func(ctx context.Context) error { return c.warmUp(ctx, account) })
 		cancel()
 		if err != nil {
-			return nil, end, err
+			return nil, stopAll, err
 		}
 	}
-	return accounts, end, nil
+	return accounts, stopAll, nil
 }
 
 // freePorts finds ports that are free and all different.
@@ -87,12 +87,13 @@ func freePorts(n int) (ports []int, err error) {
 }
 
 // startAgent runs one more agent, configured as the given one but for its account and ports.
-func startAgent(dir, program, account string, port int, like []byte, token string) (stop func(), pid int, err error) {
+func startAgent(dir, program, account string, port int, template []byte, token string) (stop func(), pid int,
+	err error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, 0, err
 	}
 	config := map[string]any{}
-	if err := yaml.Unmarshal(like, &config); err != nil {
+	if err := yaml.Unmarshal(template, &config); err != nil {
 		return nil, 0, err
 	}
 	k := config["kubernetes"].(map[string]any)

@@ -16,66 +16,66 @@ import (
 
 const (
 	// laneTime is how long each rate of events is measured; laneCallers ask one after the other meanwhile.
-	laneTime    = 15 * time.Second
-	laneCallers = 4
+	laneDuration = 15 * time.Second
+	laneCallers  = 4
 	// firstRate of events a second is where the search for half of the machine begins; full is more than the machine
 	// can do.
-	firstRate = 300.0
-	fullRate  = 20_000.0
+	initialRate    = 300.0
+	saturatingRate = 20_000.0
 )
 
 // lane measures operations while watch events of another account come in by the same agent, connection and bridge.
-func (b *bench) lane(ctx context.Context) error {
+func (b *bench) measureUnderEvents(ctx context.Context) error {
 	fmt.Printf("\n| watch events/s | of the machine | operations | errors | p50 | p99 | against idle |\n|---|---|---|---|---|---|---|\n")
-	idle, _, err := b.measure(ctx, 0, 0)
+	idle, _, err := b.measureAtRate(ctx, 0, 0)
 	if err != nil {
 		return err
 	}
 	// Another rate until the parts take about half of the machine, or what other programs leave of it.
-	for rate, tries := firstRate, 0; tries < 4; tries++ {
-		_, share, err := b.measure(ctx, rate, idle)
+	for rate, tries := initialRate, 0; tries < 4; tries++ {
+		_, cpuFraction, err := b.measureAtRate(ctx, rate, idle)
 		if err != nil {
 			return err
 		}
-		if share > .45 {
+		if cpuFraction > .45 {
 			break
 		}
-		rate *= min(.5/max(share, .05), 2)
+		rate *= min(.5/max(cpuFraction, .05), 2)
 	}
-	_, _, err = b.measure(ctx, fullRate, idle)
+	_, _, err = b.measureAtRate(ctx, saturatingRate, idle)
 	return err
 }
 
 // measure prints a row and returns the p99 and the part of the machine that all parts took, this process with its fake
 // API server among them.
-func (b *bench) measure(ctx context.Context, rate float64, idle time.Duration) (p99 time.Duration, share float64,
-	err error) {
+func (b *bench) measureAtRate(ctx context.Context, rate float64, idle time.Duration) (p99 time.Duration,
+	cpuFraction float64, err error) {
 	c, err := b.newCaller()
 	if err != nil {
 		return 0, 0, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, laneTime)
+	ctx, cancel := context.WithTimeout(ctx, laneDuration)
 	defer cancel()
-	before, err := busy(b.work())
+	before, err := totalCPUTime(b.componentPIDs())
 	if err != nil {
 		return 0, 0, err
 	}
 	began := time.Now()
-	var all sync.WaitGroup
-	made := 0
+	var wg sync.WaitGroup
+	events := 0
 	if rate > 0 {
-		all.Go(func() { made = fakekube.Churn(ctx, b.applications, rate, 1) })
+		wg.Go(func() { events = fakekube.Churn(ctx, b.applications, rate, 1) })
 	}
 	var mu sync.Mutex
 	var took []time.Duration
 	var failed error
 	for i := range laneCallers {
-		all.Go(func() {
+		wg.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
-				stdin, argv := operation(fmt.Sprint("lane-", i), n)
+				stdin, argv := nthOperation(fmt.Sprint("lane-", i), n)
 				start := time.Now()
 				// Its own context: the end of the measurement shall not fail it.
-				err := c.do(context.WithoutCancel(ctx), b.env.Clusters[0].Account, stdin, argv...)
+				err := c.execute(context.WithoutCancel(ctx), b.env.Clusters[0].Account, stdin, argv...)
 				mu.Lock()
 				took = append(took, time.Since(start))
 				if err != nil {
@@ -90,31 +90,31 @@ func (b *bench) measure(ctx context.Context, rate float64, idle time.Duration) (
 			}
 		})
 	}
-	all.Wait()
+	wg.Wait()
 	seconds := time.Since(began).Seconds()
-	after, err := busy(b.work())
+	after, err := totalCPUTime(b.componentPIDs())
 	if err != nil || failed != nil {
 		return 0, 0, fmt.Errorf("operations beside %.0f events/s: %w", rate, errors.Join(err, failed))
 	}
-	share = (after - before).Seconds() / seconds / float64(runtime.NumCPU())
+	cpuFraction = (after - before).Seconds() / seconds / float64(runtime.NumCPU())
 	slices.Sort(took)
 	p99 = quantile(took, .99)
-	against := "1×"
+	ratio := "1×"
 	if idle > 0 {
-		against = fmt.Sprintf("%.1f×", float64(p99)/float64(idle))
+		ratio = fmt.Sprintf("%.1f×", float64(p99)/float64(idle))
 	}
-	fmt.Printf("| %.0f | %.0f %% | %d | 0 | %s | %s | %s |\n", float64(made)/seconds, 100*share, len(took),
-		quantile(took, .5), p99, against)
-	return p99, share, nil
+	fmt.Printf("| %.0f | %.0f %% | %d | 0 | %s | %s | %s |\n", float64(events)/seconds, 100*cpuFraction, len(took),
+		quantile(took, .5), p99, ratio)
+	return p99, cpuFraction, nil
 }
 
 // work lists the processes that events and operations keep busy.
-func (b *bench) work() []int {
+func (b *bench) componentPIDs() []int {
 	return []int{os.Getpid(), b.env.Bridges[0].PID, b.env.Agents[0].PID, b.env.MySQL.PID}
 }
 
 // busy is the processor time of processes so far.
-func busy(pids []int) (total time.Duration, err error) {
+func totalCPUTime(pids []int) (total time.Duration, err error) {
 	for _, pid := range pids {
 		used, err := cputime.Process(pid)
 		if err != nil {

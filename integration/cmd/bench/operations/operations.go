@@ -21,16 +21,16 @@ import (
 )
 
 // noisy is the account whose cluster is fake and busy. Account 0 of the first agent is the one that operations go to.
-const noisy = "noisy"
+const noisyAccount = "noisy"
 
 type bench struct {
 	// rounds is how many operations each caller does; agents how many there are for the fleet; stock how many kubectl
 	// processes are counted.
-	rounds, agents, stock int
-	part                  string
-	env                   *testenv.Env
-	applications          []*fakekube.Application
-	pids                  []int // of the agents of the fleet
+	rounds, agents, kubectlRuns int
+	scenario                    string
+	env                         *testenv.Env
+	applications                []*fakekube.Application
+	fleetPIDs                   []int // of the agents of the fleet
 }
 
 // Run measures what the arguments ask for, and prints the figures.
@@ -39,13 +39,13 @@ func Run(ctx context.Context, arguments []string) error {
 	b := &bench{}
 	flags.IntVar(&b.rounds, "rounds", 10, "operations of each caller")
 	flags.IntVar(&b.agents, "agents", 50, "agents of the fleet, 40 callers each")
-	flags.IntVar(&b.stock, "stock", 150, "kubectl processes to compare with")
-	flags.StringVar(&b.part, "run", "", "one of load and lane; empty: both")
+	flags.IntVar(&b.kubectlRuns, "stock", 150, "kubectl processes to compare with")
+	flags.StringVar(&b.scenario, "run", "", "one of load and lane; empty: both")
 	if err := flags.Parse(arguments); err != nil {
 		return err
 	}
-	if b.part != "" && b.part != "load" && b.part != "lane" {
-		return fmt.Errorf("no -run=%s: load, lane, or nothing for both", b.part)
+	if b.scenario != "" && b.scenario != "load" && b.scenario != "lane" {
+		return fmt.Errorf("no -run=%s: load, lane, or nothing for both", b.scenario)
 	}
 	return b.run(ctx)
 }
@@ -68,7 +68,7 @@ func (b *bench) run(ctx context.Context) (err error) {
 			err = served
 		}
 	}()
-	cluster := fleet.Add(noisy)
+	cluster := fleet.Add(noisyAccount)
 	b.applications = cluster.Populate(fakekube.Population{Applications: 50, Pods: 17, Bytes: 4000})
 	file := filepath.Join(dir, "noisy.kubeconfig")
 	if err := setup.WriteKubeconfig(cluster, file); err != nil {
@@ -78,7 +78,8 @@ func (b *bench) run(ctx context.Context) (err error) {
 		Dir: filepath.Join(dir, "env"), Clouddriver: testenv.NoClouddriver, DiesWithParent: true, Progress: os.Stderr,
 		ConfigureAgent: func(config map[string]any) {
 			k := config["kubernetes"].(map[string]any)
-			k["accounts"] = append(k["accounts"].([]any)[:1], map[string]any{"name": noisy, "kubeconfigFile": file})
+			k["accounts"] = append(k["accounts"].([]any)[:1], map[string]any{"name": noisyAccount,
+				"kubeconfigFile": file})
 		},
 	})
 	if err != nil {
@@ -94,16 +95,16 @@ func (b *bench) run(ctx context.Context) (err error) {
 			fmt.Fprintln(os.Stderr, "logs are in", dir)
 		}
 	}()
-	if err := b.prepare(ctx); err != nil {
+	if err := b.awaitAgent(ctx); err != nil {
 		return err
 	}
-	if b.part != "lane" {
-		if err := b.load(ctx, dir); err != nil {
+	if b.scenario != "lane" {
+		if err := b.measureThroughput(ctx, dir); err != nil {
 			return err
 		}
 	}
-	if b.part == "load" {
+	if b.scenario == "load" {
 		return nil
 	}
-	return b.lane(ctx)
+	return b.measureUnderEvents(ctx)
 }
