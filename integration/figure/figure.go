@@ -1,4 +1,5 @@
-// Package figure writes down what a bench measures: said as it goes on, and as a table or JSON at the end.
+// Package figure records benchmark measurements. It logs them as they are taken, and prints them as a table or as JSON
+// at the end.
 package figure
 
 import (
@@ -9,34 +10,34 @@ import (
 	"time"
 )
 
-// Sheet holds the measurements of a bench.
+// Report holds the measurements of a benchmark.
 type Report struct {
-	// Figure is the one that is being measured.
+	// Figure is the name of the scenario that is being measured.
 	Figure string
-	// Lines are the measurements of all figures so far.
+	// Lines holds the measurements of all scenarios so far.
 	Lines []Measurement
 }
 
-// Line is one measurement.
+// Measurement is one measured value, with an optional baseline and target.
 type Measurement struct {
 	Figure      string  `json:"figure"`
 	Description string  `json:"what"`
 	Value       float64 `json:"value"`
 	Unit        string  `json:"unit"`
-	// Beside is the same of what it is compared with in the same run, Ratio the value in relation to it.
+	// Baseline is the comparison value from the same run. Ratio is Value divided by Baseline.
 	Baseline float64 `json:"beside,omitempty"`
 	Ratio    float64 `json:"ratio,omitempty"`
-	// Wanted says what it should be; Met whether it is.
+	// Target describes the required value. Met reports whether Value meets the target.
 	Target string `json:"wanted,omitempty"`
 	Met    *bool  `json:"met,omitempty"`
 }
 
-// Tell says on standard error what goes on.
+// Logf prints a progress message to standard error.
 func (s *Report) Logf(format string, arguments ...any) {
 	fmt.Fprintf(os.Stderr, "%s %-8s %s\n", time.Now().Format("15:04:05"), s.Figure, fmt.Sprintf(format, arguments...))
 }
 
-// Note keeps a measurement of the figure.
+// Record adds a measurement to the current scenario and logs it.
 func (s *Report) Record(l Measurement) {
 	l.Figure = s.Figure
 	if l.Baseline > 0 {
@@ -71,13 +72,13 @@ func formatNumber(v float64) string {
 	}
 }
 
-// AtMost tells whether a value is no more than it should be.
+// AtMost reports whether value is at most limit, in the form that Measurement.Met needs.
 func AtMost(value, limit float64) *bool { met := value <= limit; return &met }
 
-// AtLeast tells whether a value is no less than it should be.
+// AtLeast reports whether value is at least limit, in the form that Measurement.Met needs.
 func AtLeast(value, limit float64) *bool { met := value >= limit; return &met }
 
-// Table prints the figure's lines.
+// PrintTable prints the measurements of the current scenario as a Markdown table.
 func (s *Report) PrintTable(title string) {
 	fmt.Printf("\n%s: %s\n\n| what | measured | beside | ratio | wanted | |\n|---|---|---|---|---|---|\n", s.Figure,
 		title)
@@ -97,7 +98,7 @@ func (s *Report) PrintTable(title string) {
 	}
 }
 
-// JSON writes the lines of all figures.
+// WriteJSON writes the measurements of all scenarios to w.
 func (s *Report) WriteJSON(w io.Writer) error {
 	encoder := json.NewEncoder(w)
 	encoder.SetIndent("", "  ")

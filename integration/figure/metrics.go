@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// Metrics are a bridge's metrics without labels, after a collection of its heap.
+// Metrics triggers a garbage collection in the bridge and returns its unlabeled metrics.
 func Metrics(ctx context.Context, bridge testenv.Bridge) (map[string]float64, error) {
 	token, err := os.ReadFile(bridge.AdminTokenFile)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Resident is a process's resident memory now and at its peak, in MiB.
+// ResidentMemory returns the current and peak resident memory of a process, in MiB.
 func ResidentMemory(pid int) (now, peak float64, err error) {
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
@@ -29,18 +29,18 @@ func ResidentMemory(pid int) (now, peak float64, err error) {
 	return now, peak, nil
 }
 
-// ForgetPeak makes a process's resident memory of now its peak (proc(5), clear_refs).
+// ResetPeakMemory resets the peak resident memory of a process to its current value. See clear_refs in proc(5).
 func ResetPeakMemory(pid int) error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0o200)
 }
 
-// Processor is the processor time that a process has used, in seconds; 0 if it has ended.
+// CPUSeconds returns the CPU time that a process has used, or 0 if the process has exited.
 func CPUSeconds(pid int) float64 {
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0
 	}
-	// After the name in parentheses come state, … and, as 12th and 13th, user and system time in ticks of 10 ms.
+	// User and system time, in ticks of 10 ms, are the 12th and 13th fields after the name in parentheses.
 	_, rest, _ := strings.Cut(string(content), ") ")
 	fields := strings.Fields(rest)
 	ticks := 0.0

@@ -1,4 +1,4 @@
-// Command bench measures Fairlead beside what it replaces. "bench NAME -h" lists the flags of a bench.
+// Command bench compares Fairlead's performance with what it replaces. "bench NAME -h" lists the flags of a benchmark.
 package main
 
 import (

@@ -1,5 +1,5 @@
-// Command demo sets everything up and tells the main job: a deploy through a real Clouddriver reaches a cluster through
-// its agent, and shows in the cached views.
+// Command demo starts a complete environment and demonstrates the main scenario: a deploy through a real Clouddriver
+// reaches a cluster through its agent and appears in the cached views.
 package main
 
 import (
@@ -57,13 +57,13 @@ func run(ctx context.Context) error {
 	options.Stock = !options.WithoutKubectl && os.Getenv("COMPARE") != ""
 	env, err := testenv.Up(ctx, options)
 	if ctx.Err() != nil && os.Getenv("DIR") == "" {
-		return errors.Join(errInterrupted, os.RemoveAll(dir)) // Up leaves nothing running
+		return errors.Join(errInterrupted, os.RemoveAll(dir)) // Up leaves nothing running when it fails
 	}
 	if err != nil {
 		if logs := filepath.Join(dir, "logs"); exists(logs) {
 			fmt.Fprintln(os.Stderr, "logs are in", logs)
 		} else if os.Getenv("DIR") == "" {
-			_ = os.Remove(dir) // nothing had begun
+			_ = os.Remove(dir) // nothing was started
 		}
 		return err
 	}
@@ -74,7 +74,7 @@ func run(ctx context.Context) error {
 		err = runDemoWithoutClouddriver(ctx, env)
 	}
 	if ctx.Err() != nil {
-		err = errInterrupted // what did not come about because of that is nobody's fault
+		err = errInterrupted // any other error is a result of the interrupt
 	}
 	if keep && err == nil {
 		printStep("", "The demo is still running. Try these commands:")
@@ -105,7 +105,7 @@ func exists(path string) bool {
 	return err == nil
 }
 
-// clusters say what each kind of cluster is, and how to get another.
+// clusterDescriptions explains each kind of cluster and how to select a different one.
 var clusterDescriptions = map[string]string{
 	testenv.EmbeddedCluster: "Using an embedded, in-memory cluster. For a real one, set CLUSTER=full (the first build takes about 10 minutes) or CLUSTER=kubeconfig.",
 	testenv.FullCluster:     "Using a full control plane. To change this, set CLUSTER=embedded or CLUSTER=kubeconfig.",
@@ -113,7 +113,7 @@ var clusterDescriptions = map[string]string{
 	testenv.ExistingCluster: "Using the cluster in KUBECONFIG. To change this, set CLUSTER=embedded or CLUSTER=full.",
 }
 
-// next says what a person may do with a running environment.
+// printNextSteps prints commands to try on a running environment.
 func printNextSteps(env *testenv.Env) {
 	b := env.Bridges[0]
 	cli := fmt.Sprintf("bin/fairlead --bridge %s --token-file %s", b.Admin, b.AdminTokenFile)

@@ -15,7 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// rows reads what Clouddriver's tables have of an application: what its views, and Deck, are made of.
+// cacheReader reads an application from Clouddriver's cache tables, on which Clouddriver's views and Deck are based.
 type cacheReader struct {
 	db           *sql.DB
 	account, app string
@@ -28,12 +28,12 @@ func openCacheReader(env *testenv.Env, account, app string) (*cacheReader, error
 
 func (r *cacheReader) close() { _ = r.db.Close() }
 
-// shown are the tables that are looked at, in the order in which Deck groups them.
+// displayedTables lists the tables to read, in the order in which Deck groups them.
 var displayedTables = []string{"deployment", "replicaSet", "pod", "service"}
 
-// read decodes the manifests of one table into objects.
+// readManifests decodes the manifests in one table.
 func readManifests[T any](ctx context.Context, r *cacheReader, table string) ([]T, error) {
-	// The table's name is one of shown.
+	// table is always one of displayedTables.
 	query := "SELECT JSON_EXTRACT(body, '$.attributes.manifest') FROM cats_v1_" + table +
 		" WHERE id LIKE ? AND JSON_VALUE(body, '$.attributes.moniker.app') = ? ORDER BY id"
 	found, err := r.db.QueryContext(ctx, query, fmt.Sprintf("kubernetes.v2:infrastructure:%s:%s:%%", table, r.account),
@@ -57,18 +57,19 @@ func readManifests[T any](ctx context.Context, r *cacheReader, table string) ([]
 	return objects, found.Err()
 }
 
-// picture is the application as the tables have it.
+// appSnapshot is the cached state of the application.
 type appSnapshot struct {
 	lines []string
-	// ready are pods that are up; deployed and replicated are those that Deployment and ReplicaSets count.
+	// readyPods counts the ready pods. deploymentReady and replicaSetReady are the ready replicas that the Deployment
+	// and the ReplicaSets report.
 	readyPods                        int
 	deploymentReady, replicaSetReady int32
 	services                         int
-	// label is the Service's that story.Label sets.
+	// label is the value of the Service label that the scenario changes.
 	label string
 }
 
-// picture reads all tables.
+// snapshot reads the application from all displayed tables.
 func (r *cacheReader) snapshot(ctx context.Context) (*appSnapshot, error) {
 	p := &appSnapshot{}
 	line := func(kind, name, state string) {
@@ -111,7 +112,7 @@ func (r *cacheReader) snapshot(ctx context.Context) (*appSnapshot, error) {
 	return p, err
 }
 
-// await waits until the picture is as wanted, and says how long that took.
+// await polls until check accepts a snapshot. It returns that snapshot and the elapsed time.
 func (r *cacheReader) await(ctx context.Context, check func(*appSnapshot) error) (p *appSnapshot, took time.Duration,
 	err error) {
 	began := time.Now()

@@ -20,7 +20,7 @@ const (
 	demoTimeout = 5 * time.Minute
 )
 
-// tell tells the main job with a Clouddriver.
+// runDemo runs the demo with a Clouddriver.
 func runDemo(ctx context.Context, env *testenv.Env) error {
 	ctx, cancel := context.WithTimeout(ctx, demoTimeout)
 	defer cancel()
@@ -55,7 +55,7 @@ func runDemo(ctx context.Context, env *testenv.Env) error {
 			formatDuration(t.task), replicas, formatDuration(t.views), formatDuration(t.change))
 	}
 	printStep("", summary(stock))
-	// The first deploy of a Clouddriver takes seconds, whoever does it.
+	// Repeat the deploy, because Clouddriver's first deploy takes seconds with any provider.
 	agent, err := runScenario(ctx, newStory(cluster.Account, "storefront2"), false)
 	if err != nil {
 		return err
@@ -67,7 +67,7 @@ func runDemo(ctx context.Context, env *testenv.Env) error {
 	return nil
 }
 
-// remind says every ten seconds that something takes its time, until it is stopped.
+// startProgress prints a progress message every ten seconds until stop is called.
 func startProgress(what string) (stop func()) {
 	done, ended := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -92,7 +92,7 @@ func startProgress(what string) (stop func()) {
 
 const replicas = 3
 
-// times are how long the steps took.
+// stepDurations holds the duration of each step of the scenario.
 type stepDurations struct{ task, views, change time.Duration }
 
 func runScenario(ctx context.Context, s *scenario.Application, verbose bool) (stepDurations, error) {
@@ -137,7 +137,7 @@ func formatDuration(d time.Duration) string {
 
 func ratio(a, b time.Duration) float64 { return float64(a) / float64(max(b, time.Millisecond)) }
 
-// processes says what runs where.
+// printProcesses prints the bridge and agent processes.
 func printProcesses(env *testenv.Env) {
 	for _, b := range env.Bridges {
 		printStep("bridge", fmt.Sprintf("PID %d, %s, listening for agents on %s and for the plugin on %s", b.PID,
@@ -148,7 +148,7 @@ func printProcesses(env *testenv.Env) {
 	}
 }
 
-// tellWithoutClouddriver tells what can be told with the bridge alone.
+// runDemoWithoutClouddriver runs the parts of the demo that need only the bridge.
 func runDemoWithoutClouddriver(ctx context.Context, env *testenv.Env) error {
 	ctx, cancel := context.WithTimeout(ctx, demoTimeout)
 	defer cancel()
@@ -163,7 +163,7 @@ func runDemoWithoutClouddriver(ctx context.Context, env *testenv.Env) error {
 	}
 	fmt.Println()
 	printStep("account", fmt.Sprintf("Connected %q. Only the agent has credentials for the cluster.", cluster.Account))
-	// The bridge hears of the account a moment after its agent is ready.
+	// The account reaches the bridge shortly after its agent is ready.
 	if err := testenv.Wait(ctx, func(ctx context.Context) error {
 		_, err := kubectl(ctx, env, cluster.Account, nil, "get", "namespace", namespace, "-o", "json")
 		return err
@@ -182,7 +182,7 @@ func runDemoWithoutClouddriver(ctx context.Context, env *testenv.Env) error {
 	return showCache(ctx, env, s)
 }
 
-// look shows what Clouddriver's tables have of the application, and how soon a change is there.
+// showCache prints the cached state of the application, and how soon a change reaches the cache.
 func showCache(ctx context.Context, env *testenv.Env, s *scenario.Application) error {
 	tables, err := openCacheReader(env, s.Account, s.App)
 	if err != nil {
@@ -222,7 +222,7 @@ func showCache(ctx context.Context, env *testenv.Env, s *scenario.Application) e
 	return nil
 }
 
-// kubectl runs the CLI's kubectl with a manifest on standard input.
+// kubectl runs "fairlead kubectl" with a manifest on standard input.
 func kubectl(ctx context.Context, env *testenv.Env, account string, manifest map[string]any,
 	arguments ...string) (string, error) {
 	b := env.Bridges[0]

@@ -1,7 +1,7 @@
-// Package accounts measures what many accounts cost Clouddriver: how much longer a cold one takes to start until
-// it lists them, how soon one that is added is there, in the agent's file or by a call, and what memory the custom
-// resources of their clusters take. The API servers are fakes (testenv/fakekube), because no machine runs two thousand
-// real ones; agent, bridge, MariaDB and Clouddriver are real.
+// Package accounts measures what many accounts cost Clouddriver: the extra time until a cold start lists them, the time
+// until a new account is available (added in the agent configuration or through the API), and the memory for their
+// clusters' custom resources. The API servers are fakes (testenv/fakekube), because no machine can run two thousand
+// real ones. The agent, bridge, MariaDB and Clouddriver are real.
 package accounts
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// sizes are what flags make smaller.
+// options holds the command-line flags.
 type options struct {
 	clouddriver                 string
 	accounts, neverReached      int
@@ -25,7 +25,7 @@ type options struct {
 	dynamicAccounts             int
 }
 
-// Run measures what the arguments ask for, and prints the figures.
+// Run runs the benchmark with the given command-line arguments and prints the results.
 func Run(ctx context.Context, arguments []string) error {
 	flags := flag.NewFlagSet("bench accounts", flag.ExitOnError)
 	var s options
@@ -61,7 +61,7 @@ func run(ctx context.Context, s options) (err error) {
 	return nil
 }
 
-// line is one measurement.
+// result is one row of the results table.
 type result struct{ name, measured, baseline, ratio, target, verdict string }
 
 func (p *fixture) record(l result) {
@@ -69,7 +69,7 @@ func (p *fixture) record(l result) {
 	logf("%s: %s (beside %s, %s; wanted %s, %s)", l.name, l.measured, l.baseline, l.ratio, l.target, l.verdict)
 }
 
-// tell says on standard error what goes on.
+// logf prints a progress message to standard error.
 func logf(format string, arguments ...any) {
 	fmt.Fprintf(os.Stderr, "%s %s\n", time.Now().Format("15:04:05"), fmt.Sprintf(format, arguments...))
 }

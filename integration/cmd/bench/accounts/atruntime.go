@@ -16,11 +16,11 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// callers give accounts at the same time.
+// concurrentCallers is the number of API clients that add accounts at the same time.
 const concurrentCallers = 5
 
-// atRunTime gives the agent accounts beside those that it has, each by a call of its own. One is usable when
-// Clouddriver reads an object of it.
+// measureDynamicAccounts adds dynamic accounts to the agent's existing ones, with one API call each. An account counts
+// as usable when Clouddriver can read one of its resources.
 func (p *fixture) measureDynamicAccounts(ctx context.Context) error {
 	logf("%d accounts are added at run time, by %d callers", p.dynamicAccounts, concurrentCallers)
 	var mu sync.Mutex
@@ -68,7 +68,7 @@ func (p *fixture) measureDynamicAccounts(ctx context.Context) error {
 	return nil
 }
 
-// usable is how long it takes from the call that adds an account until Clouddriver can read one of its objects.
+// timeUntilUsable adds an account and returns the time until Clouddriver can read one of its resources.
 func (p *fixture) timeUntilUsable(ctx context.Context, name string) (time.Duration, error) {
 	c := p.fleet.Add(name)
 	app := c.Populate(fakekube.Population{Applications: 1, Pods: 1, Namespaces: 3, Bytes: 1024})[0]

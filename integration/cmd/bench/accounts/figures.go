@@ -19,7 +19,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// Wanted are the limits of docs/benchmarks.md.
+// These are the targets in docs/benchmarks.md.
 const (
 	maxStartTime       = 25 * time.Second
 	maxPluginStartTime = 15 * time.Second
@@ -35,7 +35,8 @@ func (p *fixture) measureBaselineStart(ctx context.Context) (err error) {
 	return nil
 }
 
-// stockStart is what stock takes for some accounts: it has a kubectl process for each.
+// measureStockStart measures the startup time that the built-in provider needs for each account, for which it runs a
+// kubectl process.
 func (p *fixture) measureStockStart(ctx context.Context) error {
 	if p.stockAccounts == 0 {
 		return nil
@@ -76,8 +77,8 @@ func (p *fixture) measureStockStart(ctx context.Context) error {
 	return os.WriteFile(file, before, 0o600)
 }
 
-// coldStarts starts Clouddriver with all accounts served, with some of them absent and never seen, and with no agent at
-// all.
+// measureColdStarts starts Clouddriver in three states: with all accounts connected, with some accounts disconnected or
+// never reached, and with no agent.
 func (p *fixture) measureColdStarts(ctx context.Context) error {
 	logf("%d clusters are made", p.accounts)
 	for n := range p.accounts - p.neverReached {
@@ -102,8 +103,8 @@ func (p *fixture) measureColdStarts(ctx context.Context) error {
 		return err
 	}
 
-	// The last ones become others, that nobody ever reached; some lose their agent: they are gone from its file while
-	// it is away.
+	// Replace the last accounts with ones whose clusters were never reached. Disconnect some others by removing them
+	// from the agent configuration while the agent is stopped.
 	unreached, err := clientcmd.Write(api.Config{
 		Clusters:       map[string]*api.Cluster{"c": {Server: "https://127.0.0.1:1"}},
 		AuthInfos:      map[string]*api.AuthInfo{"u": {Token: "t"}},
@@ -176,7 +177,7 @@ func (p *fixture) measureColdStart(ctx context.Context, suffix string, limit tim
 		stock := p.stockStartPerAccount * time.Duration(p.accounts)
 		l.baseline = fmt.Sprintf("stock: %s for %d, %s at that rate",
 			formatSeconds(p.stockStartPerAccount*time.Duration(p.stockAccounts)), p.stockAccounts, formatSeconds(stock))
-		if overhead > time.Second { // less is within what starts differ by
+		if overhead > time.Second { // anything less is within the variation between starts
 			l.ratio = fmt.Sprintf("%.0f×", float64(stock)/float64(overhead))
 		}
 	}
@@ -184,7 +185,7 @@ func (p *fixture) measureColdStart(ctx context.Context, suffix string, limit tim
 	return nil
 }
 
-// addOne adds an account among all the others.
+// measureAddAccount measures the time to add one account to the full fleet.
 func (p *fixture) measureAddAccount(ctx context.Context) error {
 	if err := p.awaitBridge(ctx, p.accounts, len(p.servedAccounts)); err != nil {
 		return err
@@ -224,8 +225,8 @@ func (p *fixture) measureAddAccount(ctx context.Context) error {
 	return nil
 }
 
-// memory compares Clouddriver with accounts whose clusters have custom resource definitions, and with as many that have
-// none.
+// measureCRDMemory compares Clouddriver's memory use for accounts with custom resource definitions and for the same
+// number of accounts without them.
 func (p *fixture) measureCRDMemory(ctx context.Context) error {
 	read := func(prefix string, fill func(*fakekube.Cluster)) (heap, resident float64, err error) {
 		var accounts []any
@@ -239,7 +240,7 @@ func (p *fixture) measureCRDMemory(ctx context.Context) error {
 		if err := p.declareAccounts(accounts); err != nil {
 			return 0, 0, err
 		}
-		// Those that lost their agent are taken out by nobody else.
+		// Disconnected accounts are not removed automatically.
 		if err := p.removeOtherAccounts(ctx, prefix+"-"); err != nil {
 			return 0, 0, err
 		}
@@ -290,7 +291,7 @@ func (p *fixture) measureCRDMemory(ctx context.Context) error {
 
 var heapUsedPattern = regexp.MustCompile(`used (\d+)K`)
 
-// used is what Clouddriver's heap holds after a collection, and what is resident, in MiB.
+// clouddriverMemory returns Clouddriver's heap size after a garbage collection and its resident memory, in MiB.
 func (p *fixture) clouddriverMemory(ctx context.Context) (heap, resident float64, err error) {
 	pid := p.env.Clouddriver.PID
 	java, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))

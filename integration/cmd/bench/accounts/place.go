@@ -21,7 +21,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// place is an environment whose agent serves fake clusters, as many as a figure wants.
+// fixture is a test environment whose agent serves as many fake clusters as a scenario needs.
 type fixture struct {
 	options
 
@@ -31,11 +31,13 @@ type fixture struct {
 	admin    adminv1connect.AdminServiceClient
 	cleanups setup.Cleanups
 	results  []result
-	// own is Clouddriver's start without accounts to speak of.
+	// baselineStart is Clouddriver's startup time with a single account.
 	baselineStart time.Duration
-	// stockEach is what a stock account adds to it; 0: not measured.
+	// stockStartPerAccount is the startup time that each account of the built-in provider adds, or 0 if it was not
+	// measured.
 	stockStartPerAccount time.Duration
-	// served and late are entries of accounts that are reached, present those that the agent has now.
+	// servedAccounts and lateAccounts are the configuration entries of reachable accounts. currentAccounts are the
+	// entries in the agent's current configuration.
 	servedAccounts, lateAccounts, currentAccounts []any
 }
 
@@ -89,11 +91,11 @@ func logWarningsOnly(section string) func(map[string]any) {
 	return func(config map[string]any) { config[section] = map[string]any{"level": "warn", "format": "text"} }
 }
 
-// close ends everything, the last thing first.
+// close runs the cleanups in reverse order and joins their errors with err.
 func (p *fixture) close(err error) error { return errors.Join(err, p.cleanups.Run()) }
 
-// account makes a cluster with an application in it, and the entry of an account for it. One kind is cached of it, so
-// that two thousand of them fit on a machine; Clouddriver sees no difference.
+// newAccount creates a cluster with one application and returns its account entry. Only one kind is cached, so that two
+// thousand accounts fit on one machine. This makes no difference to Clouddriver.
 func (p *fixture) newAccount(name string, fill func(*fakekube.Cluster)) (map[string]any, error) {
 	c := p.fleet.Add(name)
 	c.Populate(fakekube.Population{Applications: 1, Pods: 1, Namespaces: 3, Bytes: 1024})
@@ -113,7 +115,7 @@ func (p *fixture) accountEntry(name string, kubeconfig []byte) (map[string]any, 
 		os.WriteFile(file, kubeconfig, 0o600)
 }
 
-// declare gives the agent these accounts.
+// declareAccounts replaces the accounts in the agent configuration.
 func (p *fixture) declareAccounts(accounts []any) error {
 	content, err := os.ReadFile(p.env.Agents[0].Config)
 	if err != nil {
@@ -134,10 +136,11 @@ func (p *fixture) declareAccounts(accounts []any) error {
 	return os.Rename(tmpFile, p.env.Agents[0].Config)
 }
 
-// patience bounds each wait for all accounts.
+// waitTimeout limits each wait for all accounts.
 const waitTimeout = 15 * time.Minute
 
-// awaitBridge waits until the bridge has so many accounts, and knows the namespaces of so many.
+// awaitBridge waits until the bridge has exactly the given number of accounts, and at least reached of them have
+// contacted their clusters.
 func (p *fixture) awaitBridge(ctx context.Context, accounts, reached int) error {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
@@ -160,7 +163,7 @@ func (p *fixture) awaitBridge(ctx context.Context, accounts, reached int) error 
 	})
 }
 
-// removeOthers takes accounts out whose name begins otherwise.
+// removeOtherAccounts removes the accounts that are not connected and whose names do not start with prefix.
 func (p *fixture) removeOtherAccounts(ctx context.Context, prefix string) error {
 	resp, err := p.admin.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
 	if err != nil {
@@ -178,7 +181,7 @@ func (p *fixture) removeOtherAccounts(ctx context.Context, prefix string) error 
 	return nil
 }
 
-// listed asks Clouddriver for its accounts.
+// checkAccountCount returns an error unless Clouddriver lists exactly want accounts.
 func (p *fixture) checkAccountCount(ctx context.Context, want int) error {
 	names, err := p.env.REST().Accounts(ctx)
 	if err == nil && len(names) != want {
@@ -187,8 +190,8 @@ func (p *fixture) checkAccountCount(ctx context.Context, want int) error {
 	return err
 }
 
-// start starts a Clouddriver that knows nothing of before, and returns how long it took until it listed so many
-// accounts.
+// startClouddriver starts Clouddriver without its saved account list, and returns the time until it lists the given
+// number of accounts.
 func (p *fixture) startClouddriver(ctx context.Context, accounts int) (time.Duration, error) {
 	if err := os.RemoveAll(filepath.Join(p.env.Dir(), "clouddriver", "plugin-state", "accounts.json")); err != nil {
 		return 0, err
@@ -203,7 +206,7 @@ func (p *fixture) startClouddriver(ctx context.Context, accounts int) (time.Dura
 	return took, errors.Join(err, <-healthy)
 }
 
-// starts is the median of several, each after an end.
+// medianStartTime restarts Clouddriver several times and returns the median startup time.
 func (p *fixture) medianStartTime(ctx context.Context, accounts int) (time.Duration, error) {
 	var all []time.Duration
 	for range p.rounds {

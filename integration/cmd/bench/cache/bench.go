@@ -6,21 +6,21 @@ import (
 	"github.com/fairlead/fairlead/integration/figure"
 )
 
-// bench collects what was measured.
+// bench holds the settings and results of a benchmark run.
 type bench struct {
 	figure.Report
 	options
 
 	json bool
-	// allKinds are cached, and not only the usual ones.
+	// allKinds enables caching of all kinds instead of only the default ones.
 	allKinds bool
-	// java are arguments for Clouddriver's Java.
+	// javaArgs are the JVM arguments for Clouddriver.
 	javaArgs []string
-	// profiles is a directory; "": none are wanted.
+	// profileDir is the directory for profiles. If it is empty, profiling is disabled.
 	profileDir string
 }
 
-// databaseArguments make MariaDB as large as the bench wants it.
+// databaseArguments returns the MariaDB arguments that set the size of the buffer pool and the log.
 func (b *bench) databaseArguments() []string {
 	if b.databaseMiB == 0 {
 		return nil

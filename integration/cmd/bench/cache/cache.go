@@ -1,7 +1,7 @@
-// Package cache measures the caching: how fresh the tables are, what writing costs beside raw upserts of the same
-// rows, what a restart and a change cost, how much memory an agent takes, and what Clouddriver's reads cost beside
-// stock's rows. The API servers are fakes (testenv/fakekube), because no machine runs a hundred real ones; agent,
-// bridge, MariaDB and Clouddriver are real.
+// Package cache benchmarks caching: cache lag, the cost of writes compared with raw upserts of the same rows, the cost
+// of a restart and of a change, the agent's memory use, and the cost of Clouddriver's reads compared with the built-in
+// provider's rows. The API servers are fakes (testenv/fakekube), because no machine can run a hundred real ones. The
+// agent, bridge, MariaDB and Clouddriver are real.
 package cache
 
 import (
@@ -16,10 +16,10 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// sizes are what flags make smaller.
+// options holds the command-line flags.
 type options struct {
 	clouddriver string
-	// accounts and objects of each, where a figure does not say otherwise.
+	// coldAccounts is the number of accounts in the cold scenario, and coldObjects is the number of resources in each.
 	coldAccounts, coldObjects int
 	lagAccounts               int
 	rate, maxRate             float64
@@ -31,11 +31,11 @@ type options struct {
 	readRounds                int
 	readTime                  time.Duration
 	writerRows                int
-	// database is MariaDB's buffer pool and log, in MiB each; 0: testenv's own, 256 and 32.
+	// databaseMiB is the size of MariaDB's buffer pool and of its log. Zero selects testenv's defaults, 256 and 32 MiB.
 	databaseMiB int
 }
 
-// figures in the order in which they run.
+// scenarios lists the scenarios in the order in which they run.
 var scenarios = []struct {
 	name, what string
 	run        func(context.Context, *bench) error
@@ -49,7 +49,7 @@ var scenarios = []struct {
 	{"reads", "Clouddriver's views of one large application, beside the same content in stock's rows", measureReads},
 }
 
-// Run measures what the arguments ask for, and prints the figures.
+// Run runs the benchmark with the given command-line arguments and prints the results.
 func Run(ctx context.Context, arguments []string) error {
 	flags := flag.NewFlagSet("bench cache", flag.ExitOnError)
 	var s options

@@ -11,15 +11,16 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// objectBytes is what the figures' objects have.
+// objectBytes is the size of each generated resource.
 const objectBytes = 4096
 
-// twenties are applications of twenty objects: a deployment, a replica set, a service, 17 pods.
+// populationOf returns a population of about the given number of resources. Each application has twenty: a Deployment,
+// a ReplicaSet, a Service and 17 pods.
 func populationOf(objects int) fakekube.Population {
 	return fakekube.Population{Applications: max(objects/20, 1), Pods: 17, Bytes: objectBytes}
 }
 
-// cold measures how long it takes until everything is in the tables, and what restarts cost after that.
+// measureColdStart measures the time to fill an empty cache, and then the cost of restarts.
 func measureColdStart(ctx context.Context, b *bench) (err error) {
 	p, err := b.newFixture(ctx, b.coldAccounts, noClouddriver,
 		func(_ int, c *fakekube.Cluster) { c.Populate(populationOf(b.coldObjects)) })
@@ -30,14 +31,14 @@ func measureColdStart(ctx context.Context, b *bench) (err error) {
 	if err := p.resetCache(ctx); err != nil {
 		return err
 	}
-	// The API servers are in this process: they share the machine with the rest, as real ones would not.
+	// The API servers run in this process, so unlike real ones they compete with the other components for CPU.
 	cpuSeconds := func() [4]float64 {
 		return [4]float64{figure.CPUSeconds(p.env.Agents[0].PID), figure.CPUSeconds(p.env.Bridges[0].PID),
 			figure.CPUSeconds(p.env.MySQL.PID), figure.CPUSeconds(os.Getpid())}
 	}
 	defer p.startCPUProfile("cold", 30*time.Second)()
 	before := cpuSeconds()
-	before[0] = 0 // another process
+	before[0] = 0 // the agent starts as a new process
 	began, sent := time.Now(), p.proxy.bytes()
 	if err := p.env.Start(ctx, "agent", 0); err != nil {
 		return err
@@ -94,8 +95,7 @@ func measureColdStart(ctx context.Context, b *bench) (err error) {
 	return nil
 }
 
-// empty has everything go that the agent has brought since the environment was up, so that it comes again under the
-// clock. The agent is stopped then.
+// resetCache stops the agent and deletes everything that it has cached, so that refilling the cache can be timed.
 func (p *fixture) resetCache(ctx context.Context) error {
 	if err := p.awaitLive(ctx); err != nil {
 		return err
@@ -106,10 +106,10 @@ func (p *fixture) resetCache(ctx context.Context) error {
 	return p.truncateCache(ctx)
 }
 
-// afterwards is how long is watched what a part does that has come back.
+// idleSamplePeriod is how long a component is observed after its restart.
 const idleSamplePeriod = 10 * time.Second
 
-// restart measures what a part's restart writes and sends, when nothing has changed.
+// measureRestart measures the rows written and bytes sent when a component restarts and nothing has changed.
 func measureRestart(ctx context.Context, b *bench, p *fixture, component string) error {
 	bodies, links, err := p.rowsChanged(ctx)
 	if err != nil {
@@ -123,7 +123,7 @@ func measureRestart(ctx context.Context, b *bench, p *fixture, component string)
 	if err := p.env.Start(ctx, component, 0); err != nil {
 		return err
 	}
-	// After the bridge's own restart agents go on where they were: no kind is compared before its usual check.
+	// After a bridge restart, agents resume where they left off. No kind is compared before its next periodic check.
 	what := "all accounts are connected"
 	if component == "agent" {
 		what = "all accounts are compared"
@@ -170,7 +170,7 @@ func measureRestart(ctx context.Context, b *bench, p *fixture, component string)
 	return nil
 }
 
-// truncate empties the cache's tables while the agent is away.
+// truncateCache empties the cache tables. The agent must be stopped.
 func (p *fixture) truncateCache(ctx context.Context) error {
 	tables, err := p.env.RowsChanged(ctx)
 	if err != nil {

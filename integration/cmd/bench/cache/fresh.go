@@ -15,9 +15,9 @@ import (
 
 const commitLatencyMetric = "fairlead_agent_commit_seconds"
 
-// fresh measures the time from an event's reading to its acknowledged commit at one rate, beside that of a row that is
-// written without any of this, how soon Clouddriver shows a change meanwhile, and the highest rate at which that goes
-// well.
+// measureCacheLag measures the time from reading a watch event to its acknowledged commit at a fixed event rate,
+// compared with a direct write of a row. It also measures how soon Clouddriver shows a change, and finds the highest
+// sustainable rate.
 func measureCacheLag(ctx context.Context, b *bench) (err error) {
 	var applications []*fakekube.Application
 	p, err := b.newFixture(ctx, b.lagAccounts, b.clouddriver, func(_ int, c *fakekube.Cluster) {
@@ -36,7 +36,7 @@ func measureCacheLag(ctx context.Context, b *bench) (err error) {
 		Pods:         1,
 		Bytes:        objectBytes,
 	})[0]
-	// What MariaDB needs alone for a row, under the same load.
+	// The baseline is the time for MariaDB alone to write a row, under the same load.
 	var rows []float64
 	writeCtx, stop := context.WithCancel(ctx)
 	baseline, writeCtx := errgroup.WithContext(writeCtx)
@@ -79,7 +79,7 @@ func measureCacheLag(ctx context.Context, b *bench) (err error) {
 	return p.findMaxRate(ctx, applications)
 }
 
-// ramp looks for the highest rate that keeps p99 within a second.
+// findMaxRate searches for the highest event rate that keeps p99 within one second.
 func (p *fixture) findMaxRate(ctx context.Context, applications []*fakekube.Application) error {
 	b := p.bench
 	best := 0.0
@@ -105,8 +105,8 @@ func (p *fixture) findMaxRate(ctx context.Context, applications []*fakekube.Appl
 	return nil
 }
 
-// churn keeps a rate for a while and returns what the agent measured of it; with a probe, how long its changes took to
-// show by REST too.
+// churn generates events at rate for one step, and returns the commit latencies that the agent measured. If probe is
+// not nil, it also returns how long each change to probe took to appear in the REST API.
 func (p *fixture) churn(ctx context.Context, applications []*fakekube.Application, rate float64,
 	probe *fakekube.Application) (h histogram, restLag []float64, err error) {
 	p.bench.Logf("%.0f events/s for %s", rate, p.bench.stepDuration)
@@ -139,7 +139,7 @@ func (p *fixture) churn(ctx context.Context, applications []*fakekube.Applicatio
 		100*(figure.CPUSeconds(p.env.Agents[0].PID)-used[0])/seconds,
 		100*(figure.CPUSeconds(p.env.Bridges[0].PID)-used[1])/seconds,
 		100*(figure.CPUSeconds(p.env.MySQL.PID)-used[2])/seconds)
-	// What waits is measured when it commits.
+	// Wait for pending changes, which are only measured when they commit.
 	if err := backoff.Sleep(ctx, 3*time.Second); err != nil {
 		return nil, nil, err
 	}
@@ -150,7 +150,8 @@ func (p *fixture) churn(ctx context.Context, applications []*fakekube.Applicatio
 	return after.since(before), restLag, nil
 }
 
-// probe changes a replica set again and again and looks for each change in Clouddriver's cached view of it.
+// probeRESTLag repeatedly changes a ReplicaSet, and returns the seconds until each change appears in Clouddriver's
+// cached view.
 func (p *fixture) probeRESTLag(ctx context.Context, a *fakekube.Application) (took []float64, err error) {
 	path := "/applications/" + a.Name + "/serverGroups/" + a.Cluster.Name + "/" + a.Namespace + "/replicaSet%20" +
 		a.ReplicaSet()
@@ -164,7 +165,7 @@ func (p *fixture) probeRESTLag(ctx context.Context, a *fakekube.Application) (to
 	for round := 1; ctx.Err() == nil; round++ {
 		began := time.Now()
 		a.Cluster.Touch("replicasets", a.Namespace, a.ReplicaSet())
-		// The time is over when ctx is; what did not show by then is not counted.
+		// A change that has not appeared when ctx is done is not counted.
 		for visible := false; !visible && ctx.Err() == nil; _ = backoff.Sleep(ctx, 5*time.Millisecond) {
 			if visible, err = hasImageSuffix(fmt.Sprintf(".%d", round)); visible {
 				took = append(took, time.Since(began).Seconds())

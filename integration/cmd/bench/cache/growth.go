@@ -10,15 +10,15 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// fleet is what an agent has.
+// fleetSpec describes the accounts of an agent.
 type fleetSpec struct {
 	accounts int
-	// fill puts objects into their clusters; kinds are the custom ones in each.
+	// populate creates the resources of each cluster. customKinds is the number of custom kinds in each.
 	populate    func(int, *fakekube.Cluster)
 	customKinds int
 }
 
-// growths are what a fleet may have ten times as much of as usual.
+// growthDimensions lists the dimensions in which a fleet is scaled tenfold.
 var growthDimensions = []struct {
 	what  string
 	usual int
@@ -62,11 +62,11 @@ func fleetWithCustomKinds(n int) fleetSpec {
 	}}
 }
 
-// steady is how much more work each may be where there are ten times as many: what goes on each second counts too, and
-// large fleets take their time. Whoever goes through all of them for each would be near ten.
+// maxUnitCostRatio is the factor by which the CPU time for each item may grow at ten times the size. It allows for
+// periodic background work, which adds up over the longer run. Quadratic behavior would give a factor near ten.
 const maxUnitCostRatio = 1.5
 
-// growth measures whether ten times as much takes more than ten times the work, or the memory.
+// measureGrowth checks whether ten times the size needs more than ten times the CPU time or memory.
 func measureGrowth(ctx context.Context, b *bench) error {
 	b.allKinds = true
 	defer func() { b.allKinds = false }()
@@ -97,8 +97,8 @@ func measureGrowth(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// fill is what it takes until an agent that starts has everything in empty tables: the processor time of agent, bridge
-// and MariaDB in seconds, and the memory of agent and bridge in MiB.
+// measureFillCost returns the cost for a starting agent to fill an empty cache: the CPU time of the agent, bridge and
+// MariaDB in seconds, and the peak memory of the agent and bridge in MiB.
 func (b *bench) measureFillCost(ctx context.Context, f fleetSpec) (cpu, memory float64, err error) {
 	p, err := b.newFixture(ctx, f.accounts, noClouddriver, f.populate)
 	if err != nil {

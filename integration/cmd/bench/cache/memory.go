@@ -13,14 +13,14 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// Limits of resident memory in MiB.
+// These are the limits on resident memory, in MiB.
 const (
 	maxEmptyMiB      = 40.0
-	maxSmallExtraMiB = 16.0 // more, at 10,000 objects
-	maxLargeExtraMiB = 96.0 // more, at 100,000
+	maxSmallExtraMiB = 16.0 // additional memory at 10,000 resources
+	maxLargeExtraMiB = 96.0 // additional memory at 100,000 resources
 )
 
-// memory measures agents that watch nothing, and so many objects.
+// measureMemory measures the memory of an agent with an empty cluster, and with each configured number of resources.
 func measureMemory(ctx context.Context, b *bench) error {
 	idle, err := b.agentMemory(ctx, 1, 0)
 	if err != nil {
@@ -75,15 +75,14 @@ func measureMemory(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// listWaits is how long listings are held up, so that what the start of the program needs is not taken for what they
-// do.
+// listDelay is how long list requests are blocked, so that the agent's startup memory is not attributed to listing.
 const listDelay = 8 * time.Second
 
-// resident is an agent's memory in MiB: all of it, and what is anonymous, which the kernel cannot take back.
+// memoryUsage is an agent's resident memory in MiB: the total, and the anonymous part, which the kernel cannot reclaim.
 type memoryUsage struct{ steady, peak, anonymous, anonymousPeak float64 }
 
-// agentMemory is the resident memory of an agent that has listed everything, after a while, and its peak since the
-// listings began; that of an agent without objects, since its start.
+// agentMemory returns an agent's steady-state memory after it has listed everything, and its peak since listing began.
+// For an agent without resources, the peak is measured from its start.
 func (b *bench) agentMemory(ctx context.Context, accounts, objects int) (m memoryUsage, err error) {
 	var clearFaults []func()
 	p, err := b.newFixture(ctx, accounts, noClouddriver, func(_ int, c *fakekube.Cluster) {
@@ -126,7 +125,8 @@ func (b *bench) agentMemory(ctx context.Context, accounts, objects int) (m memor
 	return m, p.writeHeapProfile(ctx, fmt.Sprintf("memory-%dx%d", accounts, objects))
 }
 
-// followAnonymous looks at a process's anonymous memory, of which the kernel keeps no peak, until highest is called.
+// trackAnonymousPeak samples the anonymous memory of a process, because the kernel records no peak for it. The returned
+// function stops sampling and returns the peak.
 func trackAnonymousPeak(pid int) (stopAndGetPeak func() float64) {
 	ctx, stop := context.WithCancel(context.Background())
 	var peak float64
@@ -139,7 +139,7 @@ func trackAnonymousPeak(pid int) (stopAndGetPeak func() float64) {
 	return func() float64 { stop(); wg.Wait(); return peak }
 }
 
-// anonymous is a process's anonymous memory in MiB; 0 if it has ended.
+// anonymousMiB returns the anonymous memory of a process, or 0 if the process has exited.
 func anonymousMiB(pid int) float64 {
 	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	_, rest, _ := strings.Cut(string(status), "RssAnon:")

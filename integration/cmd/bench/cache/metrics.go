@@ -11,10 +11,10 @@ import (
 	"strings"
 )
 
-// histogram is a Prometheus histogram at one moment: the counts by upper bound, cumulated.
+// histogram is a snapshot of a Prometheus histogram. It maps upper bounds to cumulative counts.
 type histogram map[float64]float64
 
-// scrape reads one histogram.
+// scrapeHistogram reads the named histogram from a metrics endpoint.
 func scrapeHistogram(ctx context.Context, url, name string) (histogram, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -46,7 +46,7 @@ func scrapeHistogram(ctx context.Context, url, name string) (histogram, error) {
 	return h, lines.Err()
 }
 
-// since is what was measured after an earlier moment.
+// since returns the observations made after the earlier snapshot.
 func (h histogram) since(earlier histogram) histogram {
 	difference := histogram{}
 	for bound, count := range h {
@@ -57,7 +57,7 @@ func (h histogram) since(earlier histogram) histogram {
 
 func (h histogram) count() float64 { return h[math.Inf(1)] }
 
-// quantile is below which the share of all lies, as Prometheus computes it.
+// quantile estimates the q-quantile in the same way as Prometheus.
 func (h histogram) quantile(q float64) float64 {
 	bounds := make([]float64, 0, len(h))
 	for bound := range h {
@@ -77,7 +77,7 @@ func (h histogram) quantile(q float64) float64 {
 	return lower
 }
 
-// percentile of durations and the like.
+// percentile returns the q-quantile of values, where q is between 0 and 1.
 func percentile(values []float64, q float64) float64 {
 	sorted := slices.Sorted(slices.Values(values))
 	return sorted[min(int(q*float64(len(sorted))), len(sorted)-1)]

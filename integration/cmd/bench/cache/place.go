@@ -24,7 +24,8 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// place is an environment whose agent serves a fleet of fake clusters, through a wire that counts.
+// fixture is a test environment whose agent serves a fleet of fake clusters. The agent connects to the bridge through a
+// proxy that counts bytes.
 type fixture struct {
 	bench    *bench
 	env      *testenv.Env
@@ -33,14 +34,14 @@ type fixture struct {
 	proxy    *countingProxy
 	db       *sql.DB
 	admin    adminv1connect.AdminServiceClient
-	// agentMetrics is where the agent shows its metrics.
+	// agentMetricsURL is the agent's metrics endpoint.
 	agentMetricsURL string
-	// agentProfiles is its pprof endpoint; "": none are wanted.
+	// agentPprofURL is the agent's pprof endpoint. It is empty if profiling is disabled.
 	agentPprofURL string
 	cleanups      setup.Cleanups
 }
 
-// newPlace brings an environment up with so many accounts; fill puts objects in their clusters before that.
+// newFixture starts an environment with the given number of accounts. It first calls fill to populate each cluster.
 func (b *bench) newFixture(ctx context.Context, accounts int, clouddriver string,
 	fill func(i int, c *fakekube.Cluster)) (*fixture, error) {
 	p := &fixture{bench: b}
@@ -119,10 +120,10 @@ func (p *fixture) setUp(ctx context.Context, accounts int, clouddriver string,
 	return err
 }
 
-// close ends everything, the last thing first.
+// close runs the cleanups in reverse order.
 func (p *fixture) close() error { return p.cleanups.Run() }
 
-// objects is how many there are of the kinds that are cached.
+// objectCount returns the number of resources of the cached kinds in all clusters.
 func (p *fixture) objectCount() (n int) {
 	for _, c := range p.clusters {
 		for _, plural := range []string{"deployments", "replicasets", "pods", "services"} {
@@ -132,7 +133,7 @@ func (p *fixture) objectCount() (n int) {
 	return n
 }
 
-// awaitLive waits until the rows of every account agree with its cluster.
+// awaitLive waits until the rows of every account match its cluster.
 func (p *fixture) awaitLive(ctx context.Context) error {
 	return p.awaitAccounts(ctx, "up to date", func(a *adminv1.Account) bool {
 		for _, kind := range cats.DefaultTypes() {
@@ -144,7 +145,7 @@ func (p *fixture) awaitLive(ctx context.Context) error {
 	})
 }
 
-// awaitConnected waits until a session of each account has its caching.
+// awaitConnected waits until every account is attached to a session.
 func (p *fixture) awaitConnected(ctx context.Context) error {
 	return p.awaitAccounts(ctx, "attached", func(*adminv1.Account) bool { return true })
 }
@@ -176,17 +177,17 @@ func (p *fixture) awaitAccounts(ctx context.Context, what string, cond func(*adm
 			p.bench.Logf("%d of %d accounts are connected, %d %s", connected, len(p.clusters), matching, what)
 			lastLogged = time.Now()
 		}
-		// Asking is not to be a part of what is measured.
+		// Poll rarely enough not to affect the measurement.
 		if backoff.Sleep(ctx, max(50*time.Millisecond, 20*time.Since(polledAt))) != nil {
 			return context.Cause(ctx)
 		}
 	}
 }
 
-// patience bounds each wait for all accounts.
+// waitTimeout limits each wait for all accounts.
 const waitTimeout = 20 * time.Minute
 
-// rowsChanged is how many rows were ever written in the cache's tables: bodies and links.
+// rowsChanged returns the cumulative number of rows written to the cache's body and link tables.
 func (p *fixture) rowsChanged(ctx context.Context) (bodies, links int64, err error) {
 	tables, err := p.env.RowsChanged(ctx)
 	for name, n := range tables {

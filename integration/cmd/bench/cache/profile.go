@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/internal/backoff"
 )
 
-// pprofPort is a free port for the agent's profiles; 0: none are wanted.
+// pprofPort returns a free port for the agent's pprof endpoint, or 0 if profiling is disabled.
 func (b *bench) pprofPort() int {
 	if b.profileDir == "" {
 		return 0
@@ -27,7 +27,7 @@ func (b *bench) pprofPort() int {
 	return listener.Addr().(*net.TCPAddr).Port
 }
 
-// profile notes where the agent spends its processor time from now on; the function that it returns waits for the end.
+// startCPUProfile starts a CPU profile of the agent. The returned function waits until the profile is complete.
 func (p *fixture) startCPUProfile(name string, duration time.Duration) (wait func()) {
 	if p.agentPprofURL == "" {
 		return func() {}
@@ -36,7 +36,7 @@ func (p *fixture) startCPUProfile(name string, duration time.Duration) (wait fun
 	wg.Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), duration+time.Minute)
 		defer cancel()
-		for ctx.Err() == nil { // the agent may be about to start
+		for ctx.Err() == nil { // the agent may not have started yet
 			err := p.downloadProfile(ctx, "profile?seconds="+strconv.Itoa(int(duration.Seconds())), name+".cpu")
 			if err == nil {
 				return
@@ -47,7 +47,7 @@ func (p *fixture) startCPUProfile(name string, duration time.Duration) (wait fun
 	return wg.Wait
 }
 
-// heap notes what the agent holds, after a collection.
+// writeHeapProfile saves the agent's heap profile after a garbage collection.
 func (p *fixture) writeHeapProfile(ctx context.Context, name string) error {
 	if p.agentPprofURL == "" {
 		return nil

@@ -14,19 +14,19 @@ import (
 )
 
 const (
-	// rawStatement is how many rows one statement has, rawConnections how many connections write: the bridge's own
-	// limits.
+	// rawRowsPerStatement is the number of rows in one statement, and rawConnections is the number of writing
+	// connections. Both match the bridge's limits.
 	rawRowsPerStatement, rawConnections = 200, 4
 )
 
-// rawTable is a table's content.
+// rawTable holds the rows of a table.
 type rawTable struct {
 	name    string
 	columns int
 	rows    [][]any
 }
 
-// contents reads the cache's tables into memory.
+// readCacheTables reads the cache tables into memory.
 func readCacheTables(ctx context.Context, db *sql.DB) (tables []rawTable, err error) {
 	names, err := db.QueryContext(ctx,
 		`SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME LIKE 'cats\_v1\_%' AND TABLE_NAME NOT LIKE '%template'`)
@@ -78,8 +78,7 @@ func (t *rawTable) read(ctx context.Context, db *sql.DB) error {
 	return rows.Err()
 }
 
-// upsertRaw writes the same rows to empty tables of the same kind, as fast as multi-row upserts without any check do,
-// and returns how long that took.
+// upsertRaw writes the rows to empty copies of their tables with plain multi-row upserts, and returns the elapsed time.
 func upsertRaw(ctx context.Context, dsn string, tables []rawTable) (time.Duration, error) {
 	config, err := mysql.ParseDSN(dsn)
 	if err != nil {
@@ -127,7 +126,7 @@ func (t *rawTable) upsert(ctx context.Context, db *sql.DB, rows [][]any) error {
 	return err
 }
 
-// commits writes the same row, with another body each time, until ctx ends, and returns how many seconds each took.
+// measureRawCommits repeatedly rewrites one row until ctx is done, and returns the duration of each write in seconds.
 func (p *fixture) measureRawCommits(ctx context.Context) (took []float64, err error) {
 	const table = "raw_commits"
 	for _, statement := range []string{"DROP TABLE IF EXISTS " + table, "CREATE TABLE " + table + " LIKE cats_v1_pod"} {
@@ -146,7 +145,7 @@ func (p *fixture) measureRawCommits(ctx context.Context) (took []float64, err er
 		_ = backoff.Sleep(ctx, 20*time.Millisecond)
 	}
 	if ctx.Err() != nil {
-		err = nil // the last one was broken off
+		err = nil // the last write was canceled
 	}
 	return took, err
 }

@@ -16,10 +16,10 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// readApplication is the one application of figure reads.
+// readApplication is the only application in the reads scenario.
 const readApplication = "fleet"
 
-// views that are read.
+// viewPaths returns the REST paths that the scenario reads.
 func viewPaths() []string {
 	return []string{
 		"/applications",
@@ -29,15 +29,15 @@ func viewPaths() []string {
 	}
 }
 
-// leastReads of each view are made whatever they take.
+// minReads is the number of times that each view is read regardless of the time limit.
 const minReads = 10
 
-// javaOfReads is a heap in which answers of tens of megabytes have room, and the compiler that a Clouddriver in service
-// has.
+// javaArgsForReads returns JVM arguments for a heap that fits responses of tens of megabytes, and for the JIT compiler
+// that Clouddriver uses in production.
 func javaArgsForReads() []string { return []string{"-Xmx3g", "-XX:TieredStopAtLevel=4"} }
 
-// reads measures Clouddriver's views of a large application on our rows, then on the same content in stock's layout,
-// with the bridge stopped, so that nothing heals them.
+// measureReads times Clouddriver's views of a large application, first on Fairlead's rows and then on the same content
+// in the built-in provider's layout. The bridge is stopped so that it does not repair the rows.
 func measureReads(ctx context.Context, b *bench) (err error) {
 	if b.clouddriver == testenv.NoClouddriver {
 		b.Logf("left out: there is no Clouddriver")
@@ -59,7 +59,7 @@ func measureReads(ctx context.Context, b *bench) (err error) {
 	if err := p.env.Stop(ctx, "bridge", 0, false); err != nil {
 		return err
 	}
-	if _, err := p.readViews(ctx, 3, 0); err != nil { // the JVM warms up
+	if _, err := p.readViews(ctx, 3, 0); err != nil { // warm up the JVM
 		return err
 	}
 	ours, err := p.readViews(ctx, b.readRounds, b.readTime)
@@ -101,7 +101,8 @@ func measureReads(ctx context.Context, b *bench) (err error) {
 	return nil
 }
 
-// read asks for each view so often, taking turns, but less often if there is no time; lasts 0: it has all the time.
+// readViews reads the views in turn for the given number of rounds, and returns the latencies by view. It stops early
+// after timeLimit, unless timeLimit is 0.
 func (p *fixture) readViews(ctx context.Context, rounds int, timeLimit time.Duration) (map[string][]float64, error) {
 	took := map[string][]float64{}
 	begin, lastLogged := time.Now(), time.Now()
@@ -128,8 +129,8 @@ func (p *fixture) readViews(ctx context.Context, rounds int, timeLimit time.Dura
 	return took, nil
 }
 
-// toStock moves every link into the body that it belongs to, as stock Clouddriver writes them, and leaves the tables of
-// links empty.
+// convertToStockLayout moves every link into the body of its row, as the built-in provider stores it, and empties the
+// link tables.
 func (p *fixture) convertToStockLayout(ctx context.Context) (moved int, err error) {
 	tables, err := readCacheTables(ctx, p.db)
 	if err != nil {
@@ -163,7 +164,7 @@ func (p *fixture) convertToStockLayout(ctx context.Context) (moved int, err erro
 	return moved, nil
 }
 
-// inline writes a table's bodies with their relationships in them.
+// inlineRelationships rewrites the bodies of a table to include their relationships.
 func (t *rawTable) inlineRelationships(ctx context.Context, db *sql.DB, related map[string]map[string][]string) error {
 	tx, err := db.BeginTx(ctx, nil)
 	if err != nil {
@@ -184,8 +185,8 @@ func (t *rawTable) inlineRelationships(ctx context.Context, db *sql.DB, related 
 			return err
 		}
 		for kind, others := range related[id] {
-			// Of logical rows, which several accounts have, each has its own account's members, but for applications,
-			// where the reader merges them.
+			// Several accounts can have a row for the same logical resource. Each row lists only its own account's
+			// members. For applications, the reader merges the rows.
 			relationships[kind] = append(relationships[kind], idsOfAccount(others, row[1].(string))...)
 		}
 		if body["relationships"], err = json.Marshal(relationships); err != nil {
@@ -203,8 +204,8 @@ func (t *rawTable) inlineRelationships(ctx context.Context, db *sql.DB, related 
 	return tx.Commit()
 }
 
-// own are the ids that belong to the account whose agent wrote the row; agent is "ACCOUNT/…", ids are
-// "kubernetes.v2:…:ACCOUNT:…".
+// idsOfAccount returns the IDs that belong to the account of the caching agent that wrote a row. agent has the form
+// "ACCOUNT/…", and IDs have the form "kubernetes.v2:…:ACCOUNT:…".
 func idsOfAccount(ids []string, agent string) []string {
 	account, _, _ := strings.Cut(agent, "/")
 	unique := map[string]bool{}

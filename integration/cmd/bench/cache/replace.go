@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// replace measures how many rows a replaced pod writes, in a small replica set and in a large one.
+// measurePodReplacement counts the rows written when a pod is replaced, in a small and in a large ReplicaSet.
 func measurePodReplacement(ctx context.Context, b *bench) (err error) {
 	sets := []int{10, b.replicas}
 	var applications []*fakekube.Application
@@ -79,7 +79,8 @@ func measurePodReplacement(ctx context.Context, b *bench) (err error) {
 	return nil
 }
 
-// written is how many bodies and links something writes, until nothing has been written for two seconds.
+// countWrites calls change and returns the number of bodies and links written until there has been no write for two
+// seconds.
 func (p *fixture) countWrites(ctx context.Context, change func() error) (rows [2]int64, err error) {
 	bodies, links, err := p.rowsChanged(ctx)
 	if err != nil {

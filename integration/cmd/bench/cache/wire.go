@@ -7,11 +7,11 @@ import (
 	"sync/atomic"
 )
 
-// wire forwards connections and counts what passes, both ways.
+// countingProxy forwards TCP connections and counts the bytes in both directions.
 type countingProxy struct {
 	listener net.Listener
 	target   string
-	// up counts what agents say, down what bridges do.
+	// bytesUp counts the bytes that agents send, and bytesDown the bytes that bridges send.
 	bytesUp, bytesDown atomic.Int64
 
 	mu    sync.Mutex
@@ -22,7 +22,7 @@ type countingProxy struct {
 func newCountingProxy(target string) *countingProxy {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
-		panic(err) // the loopback address has no free port
+		panic(err) // no free port on the loopback address
 	}
 	w := &countingProxy{listener: listener, target: target, conns: map[net.Conn]bool{}}
 	w.wg.Go(w.accept)
@@ -50,7 +50,7 @@ func (w *countingProxy) accept() {
 	}
 }
 
-// bytes is how many have passed.
+// bytes returns the total number of bytes forwarded.
 func (w *countingProxy) bytes() int64 { return w.bytesUp.Load() + w.bytesDown.Load() }
 
 func (w *countingProxy) forward(to, from net.Conn, count *atomic.Int64) {

@@ -11,12 +11,12 @@ import (
 	"github.com/fairlead/fairlead/integration/figure"
 )
 
-// writerBench is the benchmark of the bridge's writer: new and changed rows, by four workers and as raw upserts by four
-// connections.
+// writerBenchPattern selects the Go benchmarks of the bridge's writer: new and changed rows, written by four workers
+// and as raw upserts on four connections.
 const writerBenchPattern = "^BenchmarkCommit$/^(new|changed)$/^(workers|raw)=4$"
 
-// writer measures the bridge's writer without anything around it. It is internal to the bridge, so a benchmark of its
-// package does it, here from the repository's root.
+// measureWriter measures the bridge's writer in isolation. The writer is internal to the bridge, so measureWriter runs
+// its package's Go benchmark. The working directory must be the repository root.
 func measureWriter(ctx context.Context, b *bench) error {
 	command := exec.CommandContext(ctx, "go", "test", "-run", "^$", "-bench", writerBenchPattern,
 		"-benchtime", strconv.Itoa(b.writerRows)+"x", "./bridge/internal/cache")
@@ -63,7 +63,7 @@ func measureWriter(ctx context.Context, b *bench) error {
 	return nil
 }
 
-// metricsOf reads "1000 \t 12.5 rows/s \t …".
+// parseBenchMetrics parses Go benchmark output such as "1000 \t 12.5 rows/s \t …".
 func parseBenchMetrics(text string) map[string]float64 {
 	metrics := map[string]float64{}
 	for part := range strings.SplitSeq(text, "\t") {

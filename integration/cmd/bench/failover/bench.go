@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// bench collects what was measured.
+// bench holds the settings, environment and results of a benchmark run.
 type bench struct {
 	figure.Report
 	options
@@ -20,13 +20,13 @@ type bench struct {
 	dir      string
 	env      *testenv.Env
 	db       *sql.DB
-	// clusters have two applications each; the first of them are changed by nothing but probes.
+	// clusters have two applications each. In the first probeClusters clusters, only probes make changes.
 	clusters         []*fakekube.Cluster
 	applications     []*fakekube.Application
 	probeClusters    int
 	agentConfigFiles []string
 	fleet            *exec.Cmd
-	// token is the id of the one that the agents have.
+	// tokenID identifies the agents' current token.
 	tokenID   string
 	callRound int
 }

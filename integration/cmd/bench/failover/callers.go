@@ -18,20 +18,20 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
 )
 
-// calls is what callers were told.
+// callStats summarizes the outcomes that were reported to callers.
 type callStats struct {
 	succeeded, notStarted, unknown int
-	// lies are creations that were told to be done and are not there, or the other way round.
+	// misreported counts the creations that were reported as successful but did not happen, or the reverse.
 	misreported int
 	slowest     time.Duration
 }
 
-// call has eight callers at the given bridges create config maps, each under a name of its own, until ctx ends; then it
-// compares what they were told with what is there.
+// runCallers runs eight callers that create uniquely named ConfigMaps through the given bridges until ctx is done. It
+// then compares the reported outcomes with the clusters.
 func (b *bench) runCallers(ctx context.Context, bridges ...int) (result callStats) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	reported := map[string]bool{} // by account and name: it was done
+	reported := map[string]bool{} // whether the creation succeeded, by account and name
 	b.callRound++
 	for caller := range 8 {
 		wg.Go(func() {
@@ -72,7 +72,7 @@ func (b *bench) runCallers(ctx context.Context, bridges ...int) (result callStat
 	return result
 }
 
-// lies counts the creations that were told to be done and are not there, and the other way round.
+// countMisreported counts the creations that were reported as successful but did not happen, or the reverse.
 func (b *bench) countMisreported(ctx context.Context, bridge int, reported map[string]bool) (n int) {
 	exists := map[string]bool{}
 	for _, c := range b.clusters {
@@ -113,7 +113,7 @@ func (b *bench) recordCalls(c callStats) {
 	})
 }
 
-// kubectl runs a command as Clouddriver's plugin does.
+// kubectl runs a command in the same way as the Clouddriver plugin.
 func (b *bench) kubectl(ctx context.Context, bridge int, account, stdin string, argv ...string) (stdout,
 	stderr string, code int32, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 90*time.Second)

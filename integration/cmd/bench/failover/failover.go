@@ -1,7 +1,7 @@
-// Package failover measures how an install of three bridges and hundreds of agents comes back when parts of it go
-// away: a bridge is killed, the database is away, everything is restarted in turn, the network flaps. Bridges, MariaDB
-// and the network between are processes of their own, the agents are in one (agent/cmd/agent-fleet), their API servers
-// are fakes (testenv/fakekube).
+// Package failover measures how an installation with three bridges and hundreds of agents recovers from failures: a
+// killed bridge, a database outage, a rolling restart and a flapping network. The bridges, MariaDB and the network
+// proxy are separate processes. The agents share one process (agent/cmd/agent-fleet), and their API servers are fakes
+// (testenv/fakekube).
 package failover
 
 import (
@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// sizes are what flags make smaller.
+// options holds the command-line flags.
 type options struct {
 	agents                            int
 	rate                              float64
@@ -25,7 +25,7 @@ type options struct {
 	keepDir                           bool
 }
 
-// figures in the order in which they run, all of them on one install.
+// scenarios lists the scenarios in the order in which they run. They share one installation.
 var scenarios = []struct {
 	name, what string
 	run        func(context.Context, *bench) error
@@ -37,7 +37,7 @@ var scenarios = []struct {
 	{"soak", "a day in an hour: whatever may go wrong does, and nothing grows", runSoak},
 }
 
-// Run measures what the arguments ask for, and prints the figures.
+// Run runs the benchmark with the given command-line arguments and prints the results.
 func Run(ctx context.Context, arguments []string) error {
 	flags := flag.NewFlagSet("bench failover", flag.ExitOnError)
 	var s options
@@ -81,7 +81,7 @@ func runScenarios(ctx context.Context, b *bench, run string) (err error) {
 		return err
 	}
 	for _, f := range scenarios {
-		if !filter.MatchString(f.name) || run == "" && f.name == "soak" { // it has all that the others have
+		if !filter.MatchString(f.name) || run == "" && f.name == "soak" { // the soak repeats all other scenarios
 			continue
 		}
 		b.Figure = f.name

@@ -14,8 +14,8 @@ import (
 	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
-// during changes objects, and has callers do operations at bridges 0 and 2, while f runs; then it lets the changes come
-// to rest, compares every row with its object, and what callers were told with what is there.
+// underLoad runs f while resources change and callers run operations through bridges 0 and 2. It then stops the
+// changes, compares every row with its resource, and compares the reported outcomes with the clusters.
 func (b *bench) underLoad(ctx context.Context, f func(ctx context.Context) error) (c callStats, took []float64,
 	err error) {
 	churnCtx, stopChurn := context.WithCancel(ctx)
@@ -44,9 +44,9 @@ func (b *bench) underLoad(ctx context.Context, f func(ctx context.Context) error
 	return c, took, err
 }
 
-// kill kills bridge 1, where a third of the agents are.
+// measureBridgeKill kills bridge 1, which has a third of the agents.
 func measureBridgeKill(ctx context.Context, b *bench) error {
-	// Sessions that have just begun come back after another pause than those that worked.
+	// Let the sessions age, because a new session reconnects after a different delay than an established one.
 	if err := backoff.Sleep(ctx, 15*time.Second); err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func measureBridgeKill(ctx context.Context, b *bench) error {
 		if err := b.env.Stop(ctx, "bridge", 1, true); err != nil {
 			return err
 		}
-		// What happens in this second happens to clusters whose agents have no bridge.
+		// The changes in this second affect clusters whose agents have no bridge.
 		if err := backoff.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
@@ -121,7 +121,7 @@ func measureBridgeKill(ctx context.Context, b *bench) error {
 	return b.awaitRebalance(ctx, began)
 }
 
-// takesShare waits until the bridge that came back has most of its share.
+// awaitRebalance waits until the restarted bridge has most of its share of the agents.
 func (b *bench) awaitRebalance(ctx context.Context, began time.Time) error {
 	for time.Since(began) < 3*time.Minute {
 		others, err := b.countConnected(ctx, "bridge-1")
@@ -152,7 +152,7 @@ func (b *bench) awaitRebalance(ctx context.Context, began time.Time) error {
 	return err
 }
 
-// database ends MariaDB for a while.
+// measureDatabaseOutage kills MariaDB and restarts it after the outage duration.
 func measureDatabaseOutage(ctx context.Context, b *bench) error {
 	before := b.residentByProcess()
 	peak := slices.Clone(before)
@@ -200,7 +200,7 @@ func measureDatabaseOutage(ctx context.Context, b *bench) error {
 	return b.recordNeedlessWrites(ctx)
 }
 
-// rolling restarts all bridges (callers are at 0 and 2), then all agents.
+// measureRollingRestart restarts each bridge in turn and then all agents. The callers use bridges 0 and 2.
 func measureRollingRestart(ctx context.Context, b *bench) error {
 	c, took, err := b.underLoad(ctx, func(ctx context.Context) error {
 		for _, n := range []int{0, 1, 2} {
@@ -253,8 +253,8 @@ func measureRollingRestart(ctx context.Context, b *bench) error {
 	return b.recordNeedlessWrites(ctx)
 }
 
-// flapping takes the network away at random moments: it resets all connections, and every other time refuses new ones
-// for up to three seconds.
+// measureFlapping interrupts the network at random times. Each flap resets all connections, and every second flap also
+// rejects new connections for up to three seconds.
 func measureFlapping(ctx context.Context, b *bench) error {
 	var memory [][]float64
 	var watches []int
@@ -307,7 +307,7 @@ func measureFlapping(ctx context.Context, b *bench) error {
 	return b.recordNeedlessWrites(ctx)
 }
 
-// flap resets all connections; down: and refuses new ones for a while.
+// flap resets all connections. If down is true, it also rejects new connections for a while.
 func (b *bench) flap(ctx context.Context, down bool) error {
 	if !down {
 		return b.env.ResetNetwork(ctx)
@@ -325,7 +325,7 @@ func randomDuration(d time.Duration) time.Duration {
 	return time.Duration(rand.Float64() * float64(d))
 }
 
-// watches that are open, of the cached kinds in all clusters.
+// openWatches returns the number of open watches on the cached kinds in all clusters.
 func (b *bench) openWatches() (n int) {
 	for _, c := range b.clusters {
 		for _, plural := range cachedKinds {
@@ -335,7 +335,7 @@ func (b *bench) openWatches() (n int) {
 	return n
 }
 
-// quarter is the median of one process' memory in a quarter of the time.
+// quarterMedian returns the median memory of one process in the nth quarter of the samples.
 func quarterMedian(memory [][]float64, process, n int) float64 {
 	var values []float64
 	for _, m := range memory[n*len(memory)/4 : (n+1)*len(memory)/4] {
@@ -344,7 +344,8 @@ func quarterMedian(memory [][]float64, process, n int) float64 {
 	return percentile(values, 0.5)
 }
 
-// resident is the memory of each bridge and of the fleet, in MiB; 0 of what does not run.
+// residentByProcess returns the resident memory of each bridge and of the agent process, in MiB. The value is 0 for a
+// process that is not running.
 func (b *bench) residentByProcess() []float64 {
 	list := make([]float64, 0, 4)
 	for _, bridge := range b.env.Bridges {
@@ -353,7 +354,7 @@ func (b *bench) residentByProcess() []float64 {
 	return append(list, residentMiB(b.fleet.Process.Pid))
 }
 
-// resident is 0 of a process that has ended.
+// residentMiB returns the resident memory of a process, or 0 if the process has exited.
 func residentMiB(pid int) float64 {
 	now, _, _ := figure.ResidentMemory(pid)
 	return now

@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// open brings the install up and waits until all that the clusters have is in the tables.
+// setUp starts the installation and waits until all resources are cached.
 func (b *bench) setUp(ctx context.Context) error {
 	var err error
 	if b.dir, err = os.MkdirTemp("", "fairlead-bench-failover-"); err != nil {
@@ -40,7 +40,7 @@ func (b *bench) setUp(ctx context.Context) error {
 		Bridges:        3,
 		Network:        true,
 		ConfigureAgent: func(config map[string]any) {
-			// The environment's own agent has one account more; it only shows the fleet how agents are configured.
+			// The environment's own agent only serves as the configuration template for the fleet.
 			config["kubernetes"].(map[string]any)["accounts"] = []any{b.accountEntry(0)}
 		},
 	})
@@ -100,7 +100,7 @@ func (b *bench) accountEntry(i int) map[string]any {
 		"kinds": []any{"deployment", "replicaSet", "pod", "service"}}
 }
 
-// configureFleet writes each agent's file, like that of the environment's agent.
+// configureFleet writes a configuration file for each agent, based on that of the environment's agent.
 func (b *bench) configureFleet(ctx context.Context) error {
 	if err := b.createToken(ctx); err != nil {
 		return err
@@ -132,13 +132,13 @@ func (b *bench) configureFleet(ctx context.Context) error {
 	return nil
 }
 
-// makeToken writes a new token to the file that all agents read.
+// createToken writes a new token to the file that all agents read.
 func (b *bench) createToken(ctx context.Context) (err error) {
 	b.tokenID, err = setup.WriteFleetToken(ctx, b.env, filepath.Join(b.dir, "token"))
 	return err
 }
 
-// startFleet starts the process with all agents.
+// startFleet starts the process that runs all agents.
 func (b *bench) startFleet() error {
 	fleet, err := setup.StartAgents(b.dir, b.agentConfigFiles...)
 	if err != nil {
@@ -148,11 +148,11 @@ func (b *bench) startFleet() error {
 	return nil
 }
 
-// stopFleet tells all agents to stop, and waits until they have.
+// stopFleet shuts down the agents gracefully and waits until they have exited.
 func (b *bench) stopFleet() {
 	if b.fleet == nil {
 		return
 	}
-	_ = b.fleet.Process.Signal(syscall.SIGTERM) // it may have ended
+	_ = b.fleet.Process.Signal(syscall.SIGTERM) // the process may have exited
 	_ = b.fleet.Wait()
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// connected counts the accounts with a session at a bridge that lives, the given one left out.
+// countConnected counts the accounts that have a session on any bridge except excludedBridge.
 func (b *bench) countConnected(ctx context.Context, excludedBridge string) (n int, err error) {
 	err = b.db.QueryRowContext(ctx,
 		"SELECT COUNT(DISTINCT account) FROM fairlead_session WHERE bridge <> ? AND account LIKE 'fleet-%'",
@@ -20,7 +20,7 @@ func (b *bench) countConnected(ctx context.Context, excludedBridge string) (n in
 	return n, err
 }
 
-// tellMissing says which accounts have no session.
+// logDisconnected logs the accounts that have no session.
 func (b *bench) logDisconnected(ctx context.Context) error {
 	for _, c := range b.clusters {
 		var n int
@@ -35,8 +35,8 @@ func (b *bench) logDisconnected(ctx context.Context) error {
 	return nil
 }
 
-// guard has the database note rows that are deleted of services, of which none ever is, and remembers when they were
-// written.
+// trackServiceRows installs a trigger that records deleted Service rows, and saves the time at which each row was
+// written. The benchmark never changes or deletes a Service.
 func (b *bench) trackServiceRows(ctx context.Context) error {
 	for _, statement := range []string{
 		"CREATE TABLE bench_deleted (id VARCHAR(352))",
@@ -50,7 +50,7 @@ func (b *bench) trackServiceRows(ctx context.Context) error {
 	return nil
 }
 
-// untouched notes how many rows of services, which never change, were deleted or written again.
+// recordNeedlessWrites records how many Service rows were deleted or rewritten, although Services never change.
 func (b *bench) recordNeedlessWrites(ctx context.Context) error {
 	var deleted, written float64
 	if err := b.db.QueryRowContext(ctx, "SELECT COUNT(*) FROM bench_deleted").Scan(&deleted); err != nil {
@@ -69,8 +69,8 @@ func (b *bench) recordNeedlessWrites(ctx context.Context) error {
 	return nil
 }
 
-// fresh changes an object of a cluster that nothing else changes, again and again until ctx ends, and returns how long
-// each change took to be in the table.
+// measureCacheLag repeatedly changes a resource in an otherwise idle cluster until ctx is done. It returns the seconds
+// until each change was cached.
 func (b *bench) measureCacheLag(ctx context.Context) (took []float64) {
 	for ctx.Err() == nil {
 		i := rand.IntN(b.probeClusters)
@@ -95,7 +95,7 @@ func (b *bench) measureCacheLag(ctx context.Context) (took []float64) {
 	return took
 }
 
-// percentile of durations and the like; 0 of none.
+// percentile returns the q-quantile of values, or 0 if values is empty.
 func percentile(values []float64, q float64) float64 {
 	if len(values) == 0 {
 		return 0

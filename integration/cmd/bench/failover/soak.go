@@ -14,16 +14,16 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// hours are how many faults a soak has.
+// soakHours is the number of simulated hours in a soak. Each hour has one fault.
 const soakHours = 24
 
-// mishap is what happens in an hour of the soak.
+// fault is the disruption that is injected in one hour of the soak.
 type fault struct {
 	description string
 	inject      func(context.Context, *bench) error
 }
 
-// mishaps spare bridge 0, which lives through the whole day and so shows what grows.
+// soakFaults never affect bridge 0, which runs for the whole soak and therefore reveals leaks.
 var soakFaults = []fault{
 	{"a bridge is killed, as when it is out of memory", func(ctx context.Context, b *bench) error {
 		return b.restart(ctx, "bridge", 1+rand.IntN(2), true)
@@ -64,7 +64,7 @@ var soakFaults = []fault{
 	}},
 }
 
-// restart stops a part, and starts it a moment later.
+// restart stops a component and starts it again after a short random delay.
 func (b *bench) restart(ctx context.Context, component string, n int, kill bool) error {
 	if err := b.env.Stop(ctx, component, n, kill); err != nil {
 		return err
@@ -75,7 +75,7 @@ func (b *bench) restart(ctx context.Context, component string, n int, kill bool)
 	return b.env.Start(ctx, component, n)
 }
 
-// replaceToken gives the agents another token in the same file, and then revokes the one they had.
+// replaceToken writes a new token to the agents' token file and then revokes the previous token.
 func (b *bench) replaceToken(ctx context.Context) error {
 	client, err := b.env.Bridges[0].AdminClient()
 	if err != nil {
@@ -89,10 +89,10 @@ func (b *bench) replaceToken(ctx context.Context) error {
 	return err
 }
 
-// soak is a day in an hour: while objects change and callers create others, each "hour" has its mishap, and what
-// bridges, agents and the database use must not grow.
+// runSoak simulates a day in an hour. It injects one fault in each simulated hour, while resources change and callers
+// create new ones. The resource usage of the bridges, agents and database must not grow.
 func runSoak(ctx context.Context, b *bench) error {
-	// The agents are upgraded before the time that is compared.
+	// Upgrade the agents before the periods that are compared.
 	plan := []fault{{"all agents are upgraded", func(_ context.Context, b *bench) error {
 		b.stopFleet()
 		return b.startFleet()
@@ -152,10 +152,10 @@ func runSoak(ctx context.Context, b *bench) error {
 	return b.recordNeedlessWrites(ctx)
 }
 
-// use is what is in use at a moment, in the order of uses.
+// usageSample holds one value for each of usageMetrics, in the same order.
 type usageSample []float64
 
-// uses must be flat; slack is what comes and goes by itself.
+// usageMetrics lists the values that must not grow. slack is the allowance for normal fluctuation.
 var usageMetrics = []struct {
 	name, unit string
 	slack      float64
@@ -169,7 +169,7 @@ var usageMetrics = []struct {
 	{"rows of Fairlead's own tables, but for its records", "", 20},
 }
 
-// use looks at the bridge that lives through the day, the agents and the database.
+// sampleUsage measures the resource usage of bridge 0, the agents and the database.
 func (b *bench) sampleUsage(ctx context.Context) (usageSample, error) {
 	bridge := b.env.Bridges[0]
 	metrics, err := figure.Metrics(ctx, bridge)
@@ -193,7 +193,7 @@ func (b *bench) sampleUsage(ctx context.Context) (usageSample, error) {
 		rows}, nil
 }
 
-// median of one of the uses.
+// median returns the median of the ith usage metric.
 func median(samples []usageSample, i int) float64 {
 	values := make([]float64, 0, len(samples))
 	for _, d := range samples {

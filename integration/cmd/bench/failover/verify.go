@@ -11,26 +11,26 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// This file holds the tables against the clusters, row by row.
+// This file compares the cache tables with the clusters, row by row.
 
-// kinds are what is cached of each cluster, with their plurals.
+// cachedKinds maps each cached kind to its plural resource name.
 var cachedKinds = map[cats.Type]string{"deployment": "deployments", "replicaSet": "replicasets", "pod": "pods",
 	"service": "services"}
 
-// state is what there is: the ids of rows, with the versions of their objects.
+// versionsByID maps row IDs to resource versions.
 type versionsByID map[string]int64
 
-// moment is what the clusters had at one: their objects, and the version that each cluster was at.
+// clusterSnapshot holds the resources of all clusters, and each cluster's resource version, at one point in time.
 type clusterSnapshot struct {
 	objects  versionsByID
 	versions map[string]int64
 }
 
-// now is what the clusters have.
+// snapshotClusters returns the current state of the clusters.
 func (b *bench) snapshotClusters() clusterSnapshot {
 	m := clusterSnapshot{objects: versionsByID{}, versions: map[string]int64{}}
 	for _, c := range b.clusters {
-		// Before the objects: what comes meanwhile is newer than the moment.
+		// Read the version before the resources, so that concurrent changes are newer than the snapshot.
 		m.versions[c.Name] = c.Version()
 		for kind, plural := range cachedKinds {
 			for key, version := range c.Versions(plural) {
@@ -42,7 +42,7 @@ func (b *bench) snapshotClusters() clusterSnapshot {
 	return m
 }
 
-// rows are what the tables have of all accounts.
+// cachedVersions returns the cached resource versions of all accounts.
 func (b *bench) cachedVersions(ctx context.Context) (versionsByID, error) {
 	all := versionsByID{}
 	for kind := range cachedKinds {
@@ -72,8 +72,9 @@ func (b *bench) readCachedVersions(ctx context.Context, kind cats.Type, into ver
 	return rows.Err()
 }
 
-// passed tells whether the tables have all that had happened by a moment, although more has happened since: each object
-// is as new as it was then, or has gone since; and no row is of an object that had gone by then.
+// checkCaughtUp returns an error unless the cache has every change up to the snapshot m. Later changes are allowed.
+// Each resource must be cached at its version in m or newer, unless it was deleted since. No row may remain for a
+// resource that was deleted before m.
 func (b *bench) checkCaughtUp(ctx context.Context, m clusterSnapshot) error {
 	rows, err := b.cachedVersions(ctx)
 	if err != nil {
@@ -100,7 +101,8 @@ func (b *bench) checkCaughtUp(ctx context.Context, m clusterSnapshot) error {
 	return mismatchError(len(m.objects), missing, stale, orphaned)
 }
 
-// agrees tells whether the tables have exactly what the clusters have; nothing changes meanwhile.
+// checkInSync returns an error unless the cache matches the clusters exactly. The clusters must not change during the
+// check.
 func (b *bench) checkInSync(ctx context.Context) error {
 	rows, err := b.cachedVersions(ctx)
 	if err != nil {
@@ -132,7 +134,8 @@ func mismatchError(objects, missing, stale, orphaned int) error {
 		orphaned)
 }
 
-// until waits until what is looked for is so. The database may be away meanwhile.
+// pollUntil calls check until it succeeds or the timeout expires. It retries on all errors, because the database may be
+// unavailable.
 func pollUntil(ctx context.Context, timeout time.Duration, check func(ctx context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -147,8 +150,8 @@ func pollUntil(ctx context.Context, timeout time.Duration, check func(ctx contex
 	}
 }
 
-// healed notes how long after a fault began, or ended, the tables had all that had happened in the clusters up to a
-// moment of it.
+// recordRecovery waits until the cache has every change up to the snapshot m, and records the time elapsed since the
+// start or end of a fault.
 func (b *bench) recordRecovery(ctx context.Context, what string, since time.Time, m clusterSnapshot,
 	targetSeconds float64) error {
 	if err := pollUntil(ctx, 10*time.Minute, func(ctx context.Context) error {
@@ -165,7 +168,8 @@ func (b *bench) recordRecovery(ctx context.Context, what string, since time.Time
 	return nil
 }
 
-// agree changes an object of each cluster, nothing else changing any more, and waits until every row is as its object.
+// awaitInSync changes one resource in each cluster and waits until every row matches its resource. Nothing else may
+// change the clusters.
 func (b *bench) awaitInSync(ctx context.Context) error {
 	for i, c := range b.clusters {
 		a := b.applications[2*i]

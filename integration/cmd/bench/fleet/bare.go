@@ -21,19 +21,20 @@ import (
 	"github.com/fairlead/fairlead/internal/backoff"
 )
 
-// bare is what the same agents cost a server that does nothing but TLS: what no bridge can do without.
+// tlsBaseline is the cost of the same number of agents for a server that does only TLS. It is a lower bound for any
+// bridge.
 type tlsBaseline struct {
-	// connect is how long all take to connect, each with its certificate, in seconds.
+	// connectSeconds is the time for all agents to connect with a client certificate.
 	connectSeconds float64
-	// answer is the share of the machine, in per cent, that one end needs when each agent sends a few bytes at each
-	// heartbeat and gets them back.
+	// heartbeatCPUPercent is the percentage of the machine's CPU that one side needs when each agent sends a few bytes
+	// at every heartbeat and receives them back.
 	heartbeatCPUPercent float64
 }
 
-// heartbeat is the bridge's default of agents.heartbeat.
+// heartbeatInterval is the default of the bridge's agents.heartbeat setting.
 const heartbeatInterval = 15 * time.Second
 
-// measureBare opens as many connections as there are agents, and has each answered once.
+// measureTLSBaseline opens one connection for each agent and exchanges one heartbeat on each.
 func measureTLSBaseline(ctx context.Context, agents int) (b tlsBaseline, err error) {
 	config, err := mutualTLSConfig()
 	if err != nil {
@@ -48,9 +49,9 @@ func measureTLSBaseline(ctx context.Context, agents int) (b tlsBaseline, err err
 		for {
 			c, err := listener.Accept()
 			if err != nil {
-				return // it is closed
+				return // the listener is closed
 			}
-			go func() { _, _ = io.Copy(c, c) }() // until the other end closes
+			go func() { _, _ = io.Copy(c, c) }() // until the client closes the connection
 		}
 	}()
 	connections := make([]*tls.Conn, agents)
@@ -71,7 +72,7 @@ func measureTLSBaseline(ctx context.Context, agents int) (b tlsBaseline, err err
 				return err
 			}
 			connections[i] = tls.Client(c, config)
-			return echo(connections[i]) // the server has read the certificate by then
+			return echo(connections[i]) // the reply shows that the server has read the certificate
 		})
 	}
 	if err := group.Wait(); err != nil {
@@ -103,7 +104,8 @@ func echo(c *tls.Conn) error {
 	return err
 }
 
-// mutual is the TLS of both ends, which have one certificate, of the kind that agents and bridges have.
+// mutualTLSConfig returns a TLS configuration for both client and server. They share one certificate, of the type that
+// agents and bridges use.
 func mutualTLSConfig() (*tls.Config, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

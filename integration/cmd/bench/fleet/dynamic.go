@@ -14,12 +14,12 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// nowhere is a kubeconfig whose API server does not exist. Resting agents do not look at it.
+// unreachableKubeconfig points to an API server that does not exist. The idle agents never use it.
 const unreachableKubeconfig = "{apiVersion: v1, kind: Config, current-context: c, " +
 	"clusters: [{name: c, cluster: {server: 'https://127.0.0.1:1'}}], " +
 	"contexts: [{name: c, context: {cluster: c, user: c}}], users: [{name: c, user: {token: t}}]}"
 
-// give adds the dynamic accounts. They name no zone, so the bridges choose an agent for each.
+// addDynamicAccounts adds the dynamic accounts. They specify no zone, so the bridges choose an agent for each.
 func (b *bench) addDynamicAccounts(ctx context.Context) error {
 	if b.dynamic == 0 {
 		return nil

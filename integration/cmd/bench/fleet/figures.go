@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/internal/backoff"
 )
 
-// start starts all bridges and agents at once.
+// measureStartup starts all bridges and agents at the same time.
 func (b *bench) measureStartup(ctx context.Context) error {
 	for i := range b.env.Bridges {
 		if err := b.env.Stop(ctx, "bridge", i, false); err != nil {
@@ -51,7 +51,7 @@ func (b *bench) measureStartup(ctx context.Context) error {
 	return nil
 }
 
-// rest measures what agents cost while nothing happens in their clusters.
+// measureIdle measures the cost of agents whose clusters do not change.
 func (b *bench) measureIdle(ctx context.Context) error {
 	began := time.Now()
 	if err := b.awaitQuiescence(ctx); err != nil {
@@ -97,7 +97,8 @@ func (b *bench) measureIdle(ctx context.Context) error {
 	return nil
 }
 
-// settled waits until the bridges have written nothing for a while: what a start leaves to do.
+// awaitQuiescence waits until the bridges have written nothing for a while, which shows that the startup work is
+// complete.
 func (b *bench) awaitQuiescence(ctx context.Context) error {
 	const pause = 10 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
@@ -121,7 +122,7 @@ func (b *bench) awaitQuiescence(ctx context.Context) error {
 	}
 }
 
-// kill kills a bridge, where a third of the agents are.
+// measureBridgeKill kills a bridge that has a third of the agents.
 func (b *bench) measureBridgeKill(ctx context.Context) error {
 	began := time.Now()
 	if err := b.env.Stop(ctx, "bridge", 1, true); err != nil {
@@ -139,13 +140,13 @@ func (b *bench) measureBridgeKill(ctx context.Context) error {
 	return nil
 }
 
-// use is what a bridge uses at a moment.
+// bridgeUsage is a sample of a bridge's resource usage.
 type bridgeUsage struct {
-	memory     float64 // KiB of heap and stacks
+	memory     float64 // heap and stacks, in KiB
 	goroutines float64
 }
 
-// use asks each bridge, after a collection of its heap.
+// sampleUsage returns the usage of each bridge after a garbage collection.
 func (b *bench) sampleUsage(ctx context.Context) ([]bridgeUsage, error) {
 	all := make([]bridgeUsage, 0, len(b.env.Bridges))
 	for _, bridge := range b.env.Bridges {

@@ -1,6 +1,7 @@
-// Package fleet measures what thousands of agents cost three bridges: while nothing happens, when everything starts at
-// once, and when a bridge is killed. Bridges, MariaDB and the network between are processes of their own. The agents'
-// sessions are real too and run in one process (agent/cmd/agent-fleet resting); their clusters are fakes that rest.
+// Package fleet measures what thousands of agents cost three bridges: when idle, when everything starts at the same
+// time, and when a bridge is killed. The bridges, MariaDB and the network proxy are separate processes. The agents'
+// sessions are real and run in one process ("agent-fleet resting", see agent/cmd/agent-fleet). Their clusters are idle
+// fakes.
 package fleet
 
 import (
@@ -23,13 +24,13 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// shipped is the memory of a bridge's container by operator/, in MiB.
+// bridgeMemoryLimitMiB is the memory of the bridge container in the manifests in operator/.
 const bridgeMemoryLimitMiB = 640
 
 type bench struct {
 	figure.Report
 
-	// dynamic is how many of the accounts are added at run time.
+	// dynamic is how many of the accounts are dynamic.
 	agents, accounts, dynamic int
 
 	idlePeriod time.Duration
@@ -38,12 +39,12 @@ type bench struct {
 	db         *sql.DB
 	pin        string
 	fleet      *exec.Cmd
-	// empty is what the bridges use without any agent.
+	// emptyUsage is the usage of the bridges without agents.
 	emptyUsage []bridgeUsage
 	baseline   tlsBaseline
 }
 
-// Run measures what the arguments ask for, and prints the figures.
+// Run runs the benchmark with the given command-line arguments and prints the results.
 func Run(ctx context.Context, arguments []string) (err error) {
 	flags := flag.NewFlagSet("bench fleet", flag.ExitOnError)
 	b := &bench{}
@@ -72,7 +73,7 @@ func Run(ctx context.Context, arguments []string) (err error) {
 		Bridges:        3,
 		Network:        true,
 		MemoryLimits:   map[string]int{testenv.BridgeProgram: bridgeMemoryLimitMiB << 20},
-		ConfigureAgent: func(config map[string]any) { // it only shows how agents reach the bridges
+		ConfigureAgent: func(config map[string]any) { // this agent only provides the connection settings
 			config["kubernetes"].(map[string]any)["accounts"] = []any{
 				map[string]any{"name": "none", "kubeconfigContents": unreachableKubeconfig},
 			}
@@ -99,7 +100,7 @@ func Run(ctx context.Context, arguments []string) (err error) {
 	return nil
 }
 
-// prepare makes a token for the fleet, ends the environment's own agent, and looks at the bridges without agents.
+// prepare creates a token for the fleet, stops the environment's own agent, and takes the baseline measurements.
 func (b *bench) prepare(ctx context.Context) error {
 	if _, err := setup.WriteFleetToken(ctx, b.env, filepath.Join(b.dir, "token")); err != nil {
 		return err
@@ -130,7 +131,7 @@ func (b *bench) prepare(ctx context.Context) error {
 	return err
 }
 
-// begin starts the process with all agents.
+// startFleet starts the process that runs all agents.
 func (b *bench) startFleet() (err error) {
 	b.fleet, err = setup.StartAgents(b.dir, "resting",
 		"-address="+b.env.Network.Address, "-pin="+b.pin, "-token-file="+filepath.Join(b.dir, "token"),
@@ -140,12 +141,12 @@ func (b *bench) startFleet() (err error) {
 
 func (b *bench) stopFleet() {
 	if b.fleet != nil {
-		_ = b.fleet.Process.Kill() // it may have ended
+		_ = b.fleet.Process.Kill() // the process may have exited
 		_ = b.fleet.Wait()
 	}
 }
 
-// connected waits until so many accounts have a session at a bridge that lives, the given one left out.
+// awaitConnected waits until the given number of accounts have a session on any bridge except excludedBridge.
 func (b *bench) awaitConnected(ctx context.Context, accounts int, excludedBridge string) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute)
 	defer cancel()
@@ -163,7 +164,7 @@ func (b *bench) awaitConnected(ctx context.Context, accounts int, excludedBridge
 	}
 }
 
-// since notes how long something took that began then, beside connections alone.
+// recordElapsed records the time since began, together with its target and baseline in seconds.
 func (b *bench) recordElapsed(began time.Time, what string, target, baseline float64) {
 	took := time.Since(began).Seconds()
 	b.Record(figure.Measurement{Description: what, Value: took, Unit: "s", Baseline: baseline, Target: fmt.Sprintf("≤ %g s", target),

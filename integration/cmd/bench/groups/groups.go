@@ -1,5 +1,5 @@
-// Package groups measures one stage for many clusters beside a stage for each, through the same Clouddriver, bridge and
-// agent. The clusters are embedded ones in this process.
+// Package groups compares one stage that deploys to many clusters with one stage for each cluster, using the same
+// Clouddriver, bridge and agent. The clusters are embedded in this process.
 package groups
 
 import (
@@ -21,11 +21,12 @@ import (
 
 const (
 	groupName = "everywhere"
-	// stagesAtOnce is what Clouddriver's database takes: with two hundred at once it answers some with an error.
+	// maxConcurrentStages keeps the load within the capacity of Clouddriver's database. With two hundred concurrent
+	// stages, some fail.
 	maxConcurrentStages = 20
 )
 
-// Run measures what the arguments ask for, and prints the figures.
+// Run runs the benchmark with the given command-line arguments and prints the results.
 func Run(ctx context.Context, arguments []string) (err error) {
 	flags := flag.NewFlagSet("bench groups", flag.ExitOnError)
 	version := flags.String("clouddriver", testenv.DefaultClouddriver, "version of Clouddriver")
@@ -74,7 +75,7 @@ func Run(ctx context.Context, arguments []string) (err error) {
 	return os.RemoveAll(dir)
 }
 
-// serve runs a cluster until ctx ends, and writes its kubeconfig.
+// startCluster starts a cluster that runs until ctx is done, and writes its kubeconfig.
 func startCluster(ctx context.Context, all *errgroup.Group, kubeconfig string) error {
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -92,7 +93,7 @@ func startCluster(ctx context.Context, all *errgroup.Group, kubeconfig string) e
 	return os.WriteFile(kubeconfig, content, 0o600)
 }
 
-// measure deploys to all clusters, by one stage and by one for each.
+// measure deploys to all clusters, both with a single stage and with one stage for each cluster.
 func measure(ctx context.Context, rest *testenv.REST, accounts []any, rounds int) error {
 	if err := testenv.Wait(ctx, func(ctx context.Context) error {
 		names, err := rest.Accounts(ctx)
@@ -120,7 +121,7 @@ func measure(ctx context.Context, rest *testenv.REST, accounts []any, rounds int
 		if err := stages.Wait(); err != nil {
 			return err
 		}
-		if round > 0 { // the first one warms everything up
+		if round > 0 { // the first round is a warm-up
 			groupTotal, perClusterTotal = groupTotal+groupTime, perClusterTotal+time.Since(began)
 		}
 	}
@@ -131,7 +132,7 @@ func measure(ctx context.Context, rest *testenv.REST, accounts []any, rounds int
 	return nil
 }
 
-// deploy changes a ConfigMap.
+// deploy deploys a changed ConfigMap to the account.
 func deploy(ctx context.Context, rest *testenv.REST, account string, round int) error {
 	task, _, err := rest.Run(ctx, testenv.Deploy(account, "shop", map[string]any{
 		"apiVersion": "v1", "kind": "ConfigMap",

@@ -25,8 +25,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// liveReads compares live reads through Clouddriver: their time, and the processor time that they cost outside of the
-// JVM.
+// measureLiveReads compares the latency of live reads through Clouddriver, and their CPU time outside the JVM.
 func measureLiveReads(ctx context.Context, env *testenv.Env, stories []*scenario.Application, rounds int) error {
 	samples, cost := make([][]time.Duration, 2), make([]time.Duration, 2)
 	for n, s := range stories {
@@ -54,7 +53,7 @@ func measureLiveReads(ctx context.Context, env *testenv.Env, stories []*scenario
 	return nil
 }
 
-// outside is the processor time so far of what works for Clouddriver: bridge, agent, and its ended kubectl processes.
+// cpuTimeOutsideJVM returns the total CPU time of the bridge, the agent and Clouddriver's terminated kubectl processes.
 func cpuTimeOutsideJVM(env *testenv.Env) (time.Duration, error) {
 	total, err := cputime.Children(env.Clouddriver.PID)
 	if err != nil {
@@ -70,8 +69,8 @@ func cpuTimeOutsideJVM(env *testenv.Env) (time.Duration, error) {
 	return total, nil
 }
 
-// added compares a read through the plugin's endpoint, bridge and agent with the same read by client-go, and with a
-// bare gRPC call.
+// measureAddedLatency compares a read through the plugin endpoint, bridge and agent with the same read by client-go,
+// and with a bare gRPC call.
 func measureAddedLatency(ctx context.Context, env *testenv.Env, s *scenario.Application, rounds int) error {
 	secret, err := os.ReadFile(env.Bridges[0].PluginSecretFile)
 	if err != nil {
@@ -95,7 +94,7 @@ func measureAddedLatency(ctx context.Context, env *testenv.Env, s *scenario.Appl
 		},
 	}
 	samples := map[string][]time.Duration{}
-	for i := range rounds + 20 { // the first twenty warm up
+	for i := range rounds + 20 { // the first twenty rounds are a warm-up
 		for what, do := range paths {
 			began := time.Now()
 			if err := do(); err != nil {
@@ -122,7 +121,7 @@ func measureAddedLatency(ctx context.Context, env *testenv.Env, s *scenario.Appl
 	return nil
 }
 
-// execute asks the bridge as the plugin does.
+// execute reads a Deployment through the bridge in the same way as the plugin.
 func execute(ctx context.Context, env *testenv.Env, secret, account, namespace, name string) error {
 	message, err := json.Marshal(map[string]any{"account": account, "timeoutMs": 60000,
 		"arguments": []string{"--namespace=" + namespace, "-o", "json", "get", "deployment", name}})
@@ -153,7 +152,8 @@ func execute(ctx context.Context, env *testenv.Env, secret, account, namespace, 
 	return nil
 }
 
-// echoServer is a gRPC server of this process with the least that a call can be: its own health service.
+// startEchoServer starts an in-process gRPC server that serves only the health service, as the cheapest possible call.
+// It returns a client and a stop function.
 func startEchoServer() (grpc_health_v1.HealthClient, func(), error) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -1,5 +1,6 @@
-// Package mainjob measures the main job on an agent account and on a stock account of the same cluster, in the same
-// Clouddriver, taking turns: how long a deploy takes, and how soon a change shows in the cached views.
+// Package mainjob measures the end-to-end deploy scenario: how long a deploy takes, and how soon a change appears in
+// the cached views. It alternates between an agent account and an account of the built-in provider, which share a
+// cluster and a Clouddriver.
 package mainjob
 
 import (
@@ -18,10 +19,10 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// pollInterval is stock Clouddriver's (sql.agent.poll.intervalSeconds).
+// pollInterval is the built-in provider's polling interval (sql.agent.poll.intervalSeconds).
 const pollInterval = 30 * time.Second
 
-// Run measures what the arguments ask for, and prints the figures.
+// Run runs the benchmark with the given command-line arguments and prints the results.
 func Run(ctx context.Context, arguments []string) error {
 	flags := flag.NewFlagSet("bench", flag.ExitOnError)
 	version := flags.String("clouddriver", testenv.DefaultClouddriver, "version of Clouddriver")
@@ -71,7 +72,7 @@ func run(ctx context.Context, version string, rounds int) (err error) {
 		if err := s.EnsureNamespace(ctx); err != nil {
 			return err
 		}
-		for i := range 3 { // the JVM and both caches of API schemas warm up
+		for i := range 3 { // warm up the JVM and both API schema caches
 			if _, err := s.Deploy(ctx, s.Manifests(2, fmt.Sprint("warm", i))...); err != nil {
 				return err
 			}
@@ -103,8 +104,8 @@ func run(ctx context.Context, version string, rounds int) (err error) {
 		}
 	}
 	for i := range rounds {
-		// A change at a random moment of the stock account's polling interval; both accounts are changed and watched at
-		// once.
+		// Make the change at a random point in the built-in provider's polling interval. Both accounts are changed and
+		// watched concurrently.
 		select {
 		case <-time.After(time.Duration(rand.Int64N(int64(pollInterval)))):
 		case <-ctx.Done():

@@ -17,7 +17,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// fleet starts more agents of the same cluster, with an account each, and waits until all serve. end stops them.
+// startFleet starts additional agents for the same cluster, each with one account, and waits until all are ready.
+// stopAll stops them.
 func (b *bench) startFleet(ctx context.Context, dir string) (accounts []string, stopAll func(), err error) {
 	var stops []func()
 	stopAll = func() {
@@ -73,7 +74,7 @@ func (b *bench) startFleet(ctx context.Context, dir string) (accounts []string, 
 	return accounts, stopAll, nil
 }
 
-// freePorts finds ports that are free and all different.
+// freePorts returns n distinct free ports.
 func freePorts(n int) (ports []int, err error) {
 	for range n {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -86,7 +87,7 @@ func freePorts(n int) (ports []int, err error) {
 	return ports, nil
 }
 
-// startAgent runs one more agent, configured as the given one but for its account and ports.
+// startAgent starts an agent with the template configuration, but with its own account and ports.
 func startAgent(dir, program, account string, port int, template []byte, token string) (stop func(), pid int,
 	err error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
@@ -125,6 +126,6 @@ func startAgent(dir, program, account string, port int, template []byte, token s
 	}
 	return func() {
 		_ = cmd.Process.Kill()
-		_ = cmd.Wait() // it was killed
+		_ = cmd.Wait() // an error is expected after Kill
 	}, cmd.Process.Pid, nil
 }

@@ -15,23 +15,25 @@ import (
 )
 
 const (
-	// laneTime is how long each rate of events is measured; laneCallers ask one after the other meanwhile.
+	// laneDuration is how long each event rate is measured. During that time, each of laneCallers callers runs
+	// operations sequentially.
 	laneDuration = 15 * time.Second
 	laneCallers  = 4
-	// firstRate of events a second is where the search for half of the machine begins; full is more than the machine
-	// can do.
+	// initialRate, in events per second, starts the search for a load of half the machine. saturatingRate is more than
+	// the machine can handle.
 	initialRate    = 300.0
 	saturatingRate = 20_000.0
 )
 
-// lane measures operations while watch events of another account come in by the same agent, connection and bridge.
+// measureUnderEvents measures operations while the watch events of another account pass through the same agent,
+// connection and bridge.
 func (b *bench) measureUnderEvents(ctx context.Context) error {
 	fmt.Printf("\n| watch events/s | of the machine | operations | errors | p50 | p99 | against idle |\n|---|---|---|---|---|---|---|\n")
 	idle, _, err := b.measureAtRate(ctx, 0, 0)
 	if err != nil {
 		return err
 	}
-	// Another rate until the parts take about half of the machine, or what other programs leave of it.
+	// Adjust the rate until the components use about half of the machine's CPU, or as much as other programs leave.
 	for rate, tries := initialRate, 0; tries < 4; tries++ {
 		_, cpuFraction, err := b.measureAtRate(ctx, rate, idle)
 		if err != nil {
@@ -46,8 +48,8 @@ func (b *bench) measureUnderEvents(ctx context.Context) error {
 	return err
 }
 
-// measure prints a row and returns the p99 and the part of the machine that all parts took, this process with its fake
-// API server among them.
+// measureAtRate prints one table row. It returns the p99 latency and the fraction of the machine's CPU that all
+// components used, including this process with its fake API server.
 func (b *bench) measureAtRate(ctx context.Context, rate float64, idle time.Duration) (p99 time.Duration,
 	cpuFraction float64, err error) {
 	c, err := b.newCaller()
@@ -74,7 +76,7 @@ func (b *bench) measureAtRate(ctx context.Context, rate float64, idle time.Durat
 			for n := 0; ctx.Err() == nil; n++ {
 				stdin, argv := nthOperation(fmt.Sprint("lane-", i), n)
 				start := time.Now()
-				// Its own context: the end of the measurement shall not fail it.
+				// The end of the measurement must not cancel the operation.
 				err := c.execute(context.WithoutCancel(ctx), b.env.Clusters[0].Account, stdin, argv...)
 				mu.Lock()
 				took = append(took, time.Since(start))
@@ -84,7 +86,7 @@ func (b *bench) measureAtRate(ctx context.Context, rate float64, idle time.Durat
 				mu.Unlock()
 				select {
 				case <-ctx.Done():
-				// so that the operations themselves take little of the machine
+				// Pause, so that the operations themselves use little CPU.
 				case <-time.After(50 * time.Millisecond):
 				}
 			}
@@ -108,12 +110,12 @@ func (b *bench) measureAtRate(ctx context.Context, rate float64, idle time.Durat
 	return p99, cpuFraction, nil
 }
 
-// work lists the processes that events and operations keep busy.
+// componentPIDs returns the processes that handle events and operations.
 func (b *bench) componentPIDs() []int {
 	return []int{os.Getpid(), b.env.Bridges[0].PID, b.env.Agents[0].PID, b.env.MySQL.PID}
 }
 
-// busy is the processor time of processes so far.
+// totalCPUTime returns the CPU time that the processes have used.
 func totalCPUTime(pids []int) (total time.Duration, err error) {
 	for _, pid := range pids {
 		used, err := cputime.Process(pid)

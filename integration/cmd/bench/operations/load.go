@@ -25,11 +25,12 @@ import (
 
 const (
 	manifestFormat = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: %s, namespace: default}\ndata: {n: \"%d\"}\n"
-	// stockCallers is how many kubectl processes run at once: more are not faster on few cores, and need 60 MB each.
+	// stockCallers is the number of concurrent kubectl processes. More are not faster on a few cores, and each needs 60
+	// MB.
 	stockCallers = 8
 )
 
-// caller is one of those who ask a bridge, as Clouddriver's plugin does.
+// caller sends commands to a bridge in the same way as the Clouddriver plugin.
 type caller struct {
 	client clouddriverv1connect.ClouddriverServiceClient
 	secret string
@@ -46,7 +47,7 @@ func (b *bench) newCaller() (*caller, error) {
 		connect.WithProtoJSON()), secret: strings.TrimSpace(string(secret))}, nil
 }
 
-// do runs one command; anything but exit 0 is an error.
+// execute runs one command. It returns an error unless the exit code is 0.
 func (c *caller) execute(ctx context.Context, account, stdin string, argv ...string) error {
 	request := connect.NewRequest(&clouddriverv1.ExecuteRequest{
 		Account:   account,
@@ -73,7 +74,8 @@ func (c *caller) execute(ctx context.Context, account, stdin string, argv ...str
 	return errors.Join(stream.Err(), io.ErrUnexpectedEOF)
 }
 
-// operation is the n-th of a caller: applies and reads of an object of its own take turns.
+// nthOperation returns a caller's nth command. The commands alternate between applying and reading the caller's own
+// resource.
 func nthOperation(name string, n int) (stdin string, argv []string) {
 	if n%2 == 0 {
 		return fmt.Sprintf(manifestFormat, name, n), []string{"apply", "-o", "json", "-f", "-"}
@@ -81,7 +83,7 @@ func nthOperation(name string, n int) (stdin string, argv []string) {
 	return "", []string{"--namespace=default", "-o", "json", "get", "configmap", name}
 }
 
-// prepare waits until the agent serves.
+// awaitAgent waits until the agent can run operations.
 func (b *bench) awaitAgent(ctx context.Context) error {
 	c, err := b.newCaller()
 	if err != nil {
@@ -90,8 +92,8 @@ func (b *bench) awaitAgent(ctx context.Context) error {
 	return testenv.Wait(ctx, func(ctx context.Context) error { return c.warmUp(ctx, b.env.Clusters[0].Account) })
 }
 
-// warm has an agent read what it keeps of its API server: a second apply needs the kind's schema. Fifty agents that do
-// so on one machine at the same time would be most of what is measured.
+// warmUp makes an agent load what it caches from its API server; a second apply needs the kind's schema. Without it,
+// fifty agents that load schemas at the same time would dominate the measurement.
 func (c *caller) warmUp(ctx context.Context, account string) error {
 	for n := range 3 {
 		stdin, argv := nthOperation("warm", 2*n)
@@ -102,7 +104,8 @@ func (c *caller) warmUp(ctx context.Context, account string) error {
 	return nil
 }
 
-// flood has callers do their rounds and returns how long each operation took, sorted, and how long all of it.
+// runCallers runs concurrent callers for the configured number of rounds. It returns the sorted latencies and the total
+// elapsed time.
 func (b *bench) runCallers(ctx context.Context, accounts []string, callers int,
 	op func(ctx context.Context, account, name string, n int) error) ([]time.Duration, time.Duration, error) {
 	g, ctx := errgroup.WithContext(ctx)
@@ -132,7 +135,7 @@ func quantile(sorted []time.Duration, q float64) time.Duration {
 	return sorted[min(int(float64(len(sorted))*q), len(sorted)-1)].Round(100 * time.Microsecond)
 }
 
-// load compares what many callers get with what kubectl processes do on the same machine.
+// measureThroughput compares the throughput of many callers with that of kubectl processes on the same machine.
 func (b *bench) measureThroughput(ctx context.Context, dir string) error {
 	c, err := b.newCaller()
 	if err != nil {
@@ -154,7 +157,7 @@ func (b *bench) measureThroughput(ctx context.Context, dir string) error {
 			return fmt.Errorf("%s: %w", what, err)
 		}
 		rate := float64(len(took)) / elapsed.Seconds()
-		// what each would wait if all were served strictly in turn (Little's law)
+		// the latency if callers were served strictly in order (Little's law)
 		fairLatency := float64(callers) / rate
 		fmt.Printf("| %s | %d | 0 | %.0f | %.1f× | %s | %s | %.1f× | %s | %s |\n", what, len(took), rate, rate/stock,
 			quantile(took, .5), quantile(took, .99), quantile(took, .99).Seconds()/fairLatency,
@@ -173,7 +176,8 @@ func (b *bench) measureThroughput(ctx context.Context, dir string) error {
 		b.fleetPIDs[0])
 }
 
-// kubectl does the same operations with a process for each, as a stock Clouddriver does, and returns how many a second.
+// measureKubectl runs the same operations with one kubectl process each, like the built-in provider, and returns the
+// operations per second.
 func (b *bench) measureKubectl(ctx context.Context) (float64, error) {
 	limit := make(chan struct{}, stockCallers)
 	g, ctx := errgroup.WithContext(ctx)

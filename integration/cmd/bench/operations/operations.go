@@ -1,9 +1,9 @@
-// Package operations measures operations under load: how many a second many callers get, beside the kubectl
-// processes that a stock Clouddriver would start for the same, and what they take while watch events flow on the same
+// Package operations measures operations under load. It compares the throughput of many callers with that of the
+// kubectl processes that the built-in provider would start, and measures latency while watch events flow on the same
 // connection.
 //
-// API server, database, bridge and agents are real; the events are those of a fake API server, because a real one would
-// take the processor itself.
+// The API server, database, bridge and agents are real. The events come from a fake API server, because a real one
+// would use up the CPU.
 package operations
 
 import (
@@ -20,20 +20,20 @@ import (
 	"github.com/fairlead/fairlead/testenv/fakekube"
 )
 
-// noisy is the account whose cluster is fake and busy. Account 0 of the first agent is the one that operations go to.
+// noisyAccount is the account with a busy fake cluster. Operations go to the first account of the first agent.
 const noisyAccount = "noisy"
 
 type bench struct {
-	// rounds is how many operations each caller does; agents how many there are for the fleet; stock how many kubectl
-	// processes are counted.
+	// rounds is the number of operations for each caller, agents is the size of the fleet, and kubectlRuns is the
+	// number of kubectl processes to measure.
 	rounds, agents, kubectlRuns int
 	scenario                    string
 	env                         *testenv.Env
 	applications                []*fakekube.Application
-	fleetPIDs                   []int // of the agents of the fleet
+	fleetPIDs                   []int
 }
 
-// Run measures what the arguments ask for, and prints the figures.
+// Run runs the benchmark with the given command-line arguments and prints the results.
 func Run(ctx context.Context, arguments []string) error {
 	flags := flag.NewFlagSet("bench operations", flag.ExitOnError)
 	b := &bench{}
