@@ -19,21 +19,21 @@ import (
 func TestRegistryOnARealServer(t *testing.T) {
 	server := storetest.Start(t)
 	for name, test := range map[string]func(*testing.T, *storetest.DB){
-		"each declared account gets a verdict":                          verdicts,
-		"only what Clouddriver sees is a change":                        changes,
-		"a cleanup holds accounts that never had rows":                  holds,
-		"a release and a cleanup keep out of each other's way":          releaseBesideCleanup,
-		"bridges learn from each other":                                 twoBridges,
-		"accounts outlive their bridges":                                restart,
-		"a removal that failed is ended later":                          removalResumed,
-		"what a living bridge removes is left to it for a while":        removalLeft,
-		"an account that is resumed while it is released stays":         resumedMeanwhile,
-		"what is known is accepted while the database is away":          away,
-		"what came late gives way to what the database has":             late,
-		"an account is connected while any session of it is":            connected,
-		"a registry that has read nothing says so":                      incomplete,
-		"names of Clouddriver's own accounts are taken, whatever case":  stockNames,
-		"what a newer bridge stored does not stop an older one reading": unknownFields,
+		"returns a verdict for each account":              verdicts,
+		"notifies only of changes visible to Clouddriver": changes,
+		"cleanup blocks the first attach":                 holds,
+		"release and cleanup exclude each other":          releaseBesideCleanup,
+		"syncs between bridges":                           twoBridges,
+		"keeps accounts across a restart":                 restart,
+		"resumes a failed removal":                        removalResumed,
+		"waits one pass for a live bridge's removal":      removalLeft,
+		"keeps an account resumed during its release":     resumedMeanwhile,
+		"accepts known accounts without the database":     away,
+		"replaces a stale entry from the database":        late,
+		"is connected while any session is open":          connected,
+		"is incomplete before the first poll":             incomplete,
+		"rejects case variants of Clouddriver accounts":   stockNames,
+		"ignores fields from a newer bridge":              unknownFields,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, server.NewDatabase(t)) })
 	}
@@ -68,7 +68,7 @@ func holds(t *testing.T, d *storetest.DB) {
 		})
 	}()
 	if got := <-held; !slices.Equal(got, []string{"new", "old", "leaving gone"}) {
-		t.Errorf("the bridge of the cleanup knows %v", got)
+		t.Errorf("accounts at the start of the cleanup: %v", got)
 	}
 	if err := attach("new"); !errors.Is(err, store.ErrCleanupInProgress) {
 		t.Errorf("an account that never had rows: %v", err)
@@ -101,7 +101,7 @@ func holds(t *testing.T, d *storetest.DB) {
 	}
 	declare(t, two, scope{""}, "newer")
 	if err := attach("newer"); !errors.Is(err, store.ErrCleanupInProgress) {
-		t.Errorf("after the bridge, while the cleanup may go on: %v", err)
+		t.Errorf("attach after the bridge shut down during a cleanup: %v", err)
 	}
 }
 
@@ -142,7 +142,7 @@ func releaseBesideCleanup(t *testing.T, d *storetest.DB) {
 	}
 	if err := one.HoldNew(t.Context(), func([]accounts.Account) error { return errors.New("it runs") }); err == nil ||
 		!strings.Contains(err.Error(), `account "a" was released to Clouddriver`) {
-		t.Errorf("a cleanup while Clouddriver may not know its account yet: %v", err)
+		t.Errorf("cleanup during the handover period: %v", err)
 	}
 }
 
@@ -158,7 +158,7 @@ func verdicts(t *testing.T, d *storetest.DB) {
 	}
 	if reasons := declare(t, r, scope{"P"}, "PROD"); !strings.Contains(reasons[0],
 		`differs from account "prod" only by case`) {
-		t.Errorf("PROD beside prod: %q", reasons[0])
+		t.Errorf("declaring PROD when prod exists: %q", reasons[0])
 	}
 	if got := names(r); len(got) != 2 {
 		t.Errorf("accounts %v", got)
@@ -204,7 +204,7 @@ func changes(t *testing.T, d *storetest.DB) {
 		}
 	})
 	if told := cached.told("a"); !slices.Equal(told, []string{"X.example.com"}) {
-		t.Errorf("the cache was told custom resources %v", told)
+		t.Errorf("the cache received custom resources %v", told)
 	}
 	step("a session", false, func() { serves(r, "s", "a") })
 	step("its end", false, func() { r.Directory().RemoveSession("s") })
@@ -233,7 +233,7 @@ func twoBridges(t *testing.T, d *storetest.DB) {
 		}
 	}
 	if _, known := two.Find(t.Context(), "c"); known {
-		t.Error("the other bridge finds what there is not")
+		t.Error("the other bridge finds an account that does not exist")
 	}
 	must.Eventually(t, time.Minute, "the other bridge knows the accounts", func() bool { return slices.Equal(names(two), []string{"a", "b"}) })
 	serves(one, "s1", "a")
@@ -257,14 +257,14 @@ func twoBridges(t *testing.T, d *storetest.DB) {
 		t.Fatal(err)
 	}
 	if _, _, err := s.Attach(t.Context(), "a", "i", 0); !errors.Is(err, store.ErrRemoving) {
-		t.Errorf("a session that has not heard of it yet: %v", err)
+		t.Errorf("attach of an account that is being removed: %v", err)
 	}
-	must.Eventually(t, time.Minute, "the removals arrive, down to the last account", func() bool { return len(names(one)) == 0 })
+	must.Eventually(t, time.Minute, "the other bridge sees all removals", func() bool { return len(names(one)) == 0 })
 	// Its sessions would declare them again if they took the accounts for forgotten.
-	told := []string{must.Receive(t, time.Minute, "the first one that leaves", left),
-		must.Receive(t, time.Minute, "the other one", left)}
+	told := []string{must.Receive(t, time.Minute, "the first removal notification", left),
+		must.Receive(t, time.Minute, "the second removal notification", left)}
 	if !slices.Contains(told, "a") || !slices.Contains(told, "b") {
-		t.Errorf("its sessions were told to let go of %v", told)
+		t.Errorf("sessions were notified of the removal of %v", told)
 	}
 	must.Eventually(t, time.Minute, "their rows are gone", func() bool {
 		return d.Count(t, "fairlead_account", "TRUE") == 0
@@ -319,7 +319,7 @@ func removalResumed(t *testing.T, d *storetest.DB) {
 	})
 	works := &remover{}
 	r := start(t, d, "b", works)
-	must.Eventually(t, time.Minute, "the removal is ended", func() bool {
+	must.Eventually(t, time.Minute, "the removal completes", func() bool {
 		return d.Count(t, "fairlead_account", "TRUE") == 0
 	})
 	if !slices.Equal(works.removed, []string{"a"}) || len(names(r)) != 0 {
@@ -385,7 +385,7 @@ func away(t *testing.T, d *storetest.DB) {
 	verdicts, err := r.Declare(t.Context(), agent, scope{"a"}, nil,
 		[]*linkv1.Account{{Name: "new"}, {Name: "a", Kinds: []string{"pod"}}, {Name: "another"}})
 	if err == nil || len(verdicts) != 2 || verdicts[0].GetAccepted() || !verdicts[1].GetAccepted() {
-		t.Errorf("one that is not its, a known one and an unknown one: %v, %v", verdicts, err)
+		t.Errorf("out-of-scope, known and unknown accounts: %v, %v", verdicts, err)
 	}
 	if _, err := r.Declare(t.Context(), agent, scope{""}, nil, []*linkv1.Account{{Name: "a"}}); err == nil {
 		t.Error("a changed declaration was accepted without the database")

@@ -40,7 +40,7 @@ func TestANameIsBoundToItsClusterWhetherItsAgentIsThereOrNot(t *testing.T) {
 	// The right agent's node is drained.
 	r.Directory().RemoveSession("s1")
 	if r.IsConflictResolved("prod", "staging") {
-		t.Error("the name is free because its agent is away")
+		t.Error("the name was freed because its agent disconnected")
 	}
 	// The bridge restarts, and the wrong agent comes first: before the accounts were read, too.
 	early := accounts.New(accounts.Options{Store: d.Open(t), Cache: &remover{}, Directory: newDirectory(t, d, "b2"),
@@ -48,11 +48,11 @@ func TestANameIsBoundToItsClusterWhetherItsAgentIsThereOrNot(t *testing.T) {
 	for what, restarted := range map[string]*accounts.Registry{"has read nothing": early,
 		"has read all": start(t, d, "b3", &remover{})} {
 		if asks(t, restarted, "staging", staging()) == "" {
-			t.Error("the name is given away by a bridge that", what)
+			t.Error("the name was reassigned by a bridge that", what)
 		}
 	}
 	if reason := asks(t, r, "prod again", &linkv1.Account{Cluster: []string{"ca:aa"}}); reason != "" {
-		t.Error("the right agent is refused:", reason)
+		t.Error("the correct agent was rejected:", reason)
 	}
 	if _, _, err := r.Remove(t.Context(), "prod"); err != nil {
 		t.Fatal(err)
@@ -74,17 +74,17 @@ func TestAClusterIsKnownByItsUIDHoweverItIsReached(t *testing.T) {
 		refused         bool
 	}{
 		{what: "the first", cluster: []string{"ca:a1", "ca:a2"}},
-		{what: "an authority that is being replaced", cluster: []string{"ca:a2", "ca:a3"}},
-		{what: "an agent that has asked the cluster", cluster: []string{"ca:a3", "uid:1"}},
-		{what: "the same agent after a restart, before it has asked", cluster: []string{"ca:a3"}},
-		{what: "another cluster of the same authority", cluster: []string{"ca:a3", "uid:2"}, refused: true},
-		{what: "an authority that is another one at once", cluster: []string{"ca:b1", "uid:1"}},
-		{what: "the former one, by an agent that does not know the UID", cluster: []string{"ca:a3"}, refused: true},
-		{what: "an address in the place of authorities", cluster: []string{"host:https://x"}, refused: true},
-		{what: "an address in the place of authorities, and the UID", cluster: []string{"host:https://x", "uid:1"}},
+		{what: "a CA rotation in progress", cluster: []string{"ca:a2", "ca:a3"}},
+		{what: "an agent that has read the UID", cluster: []string{"ca:a3", "uid:1"}},
+		{what: "the same agent after a restart, without the UID", cluster: []string{"ca:a3"}},
+		{what: "another cluster with the same CA", cluster: []string{"ca:a3", "uid:2"}, refused: true},
+		{what: "a new CA with the same UID", cluster: []string{"ca:b1", "uid:1"}},
+		{what: "the previous CA without the UID", cluster: []string{"ca:a3"}, refused: true},
+		{what: "an address instead of a CA", cluster: []string{"host:https://x"}, refused: true},
+		{what: "an address instead of a CA, with the UID", cluster: []string{"host:https://x", "uid:1"}},
 		{what: "another address", cluster: []string{"host:https://y"}, refused: true},
 		{what: "another address, and the UID", cluster: []string{"host:https://y", "uid:1"}},
-		{what: "an agent that does not tell"},
+		{what: "an agent that reports no cluster"},
 		{what: "another one after that", cluster: []string{"host:https://z", "uid:3"}, refused: true},
 		{what: "one that was moved while an agent served it", cluster: []string{"ca:c1"},
 			former: []string{"host:https://y", "uid:1"}},
@@ -103,6 +103,6 @@ func TestAClusterIsKnownByItsUIDHoweverItIsReached(t *testing.T) {
 		}
 	}
 	if known, _ := r.Get("prod"); len(known.Declared.GetFormerCluster()) > 0 {
-		t.Error("what the cluster was is kept")
+		t.Error("the previous cluster was stored")
 	}
 }

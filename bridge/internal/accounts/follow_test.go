@@ -16,6 +16,6 @@ func late(t *testing.T, d *storetest.DB) {
 	r.SetBack("a", &linkv1.Facts{Account: "a", ServerVersion: "before"})
 	must.NoError(t, r.Refresh(t.Context()))
 	if a, _ := r.Get("a"); a.Facts.GetServerVersion() != "now" {
-		t.Errorf("the registry stays at %s", a.Facts)
+		t.Errorf("the registry kept the stale facts %s", a.Facts)
 	}
 }

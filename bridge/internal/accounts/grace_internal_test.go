@@ -62,17 +62,17 @@ func TestOnlyAConfiguredGraceTakesOutWhatNobodyServes(t *testing.T) {
 	young, followed := with(24 * time.Hour)
 	followed.uninterrupted = now.Add(-59 * time.Minute)
 	if names := young.expiredAccounts(now); names != nil {
-		t.Errorf("a bridge that has just started takes out %v", names)
+		t.Errorf("a bridge that just started would remove %v", names)
 	}
 	followed.uninterrupted = now.Add(-2 * time.Hour)
 	young.complete = false
 	if names := young.expiredAccounts(now); names != nil {
-		t.Errorf("a bridge that does not know all accounts takes out %v", names)
+		t.Errorf("a bridge with an incomplete list would remove %v", names)
 	}
 	// One that was served at another bridge until that died is as old as the last look that found it there.
 	served, died := with(24 * time.Hour)
 	died.elsewhere, died.seen = "", map[string]time.Time{"elsewhere": now, "long-gone": now}
 	if names := served.expiredAccounts(now.Add(time.Hour)); names != nil {
-		t.Errorf("accounts that were served a moment ago are taken out: %v", names)
+		t.Errorf("recently served accounts would be removed: %v", names)
 	}
 }

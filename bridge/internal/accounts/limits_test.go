@@ -32,7 +32,7 @@ func TestAnIdentityThatBringsTooManyAccountsKeepsWhatItHasAndHindersNobody(t *te
 	refused := func(reason, key string) {
 		t.Helper()
 		if !strings.Contains(reason, "raise "+key+" on every bridge") {
-			t.Errorf("want a refusal that names %s, got %q", key, reason)
+			t.Errorf("want a rejection that names %s, got %q", key, reason)
 		}
 	}
 	taken := func(reasons []string) {

@@ -71,6 +71,6 @@ func TestAPolicyCompletesADeclarationAndContradictsNothingInIt(t *testing.T) {
 		t.Error("the agent's declaration was changed")
 	}
 	if (Policy{Cache: &linkv1.CachePolicy{All: true}}).applyTo(declared) != declared {
-		t.Error("a policy that completes nothing makes a copy")
+		t.Error("a policy that adds nothing copied the declaration")
 	}
 }

@@ -49,12 +49,12 @@ func TestStoredAccountsAreReadForThoseAloneWhoMayHaveThem(t *testing.T) {
 		name, method, path, body string
 		code, asked              int
 	}{
-		{"its own", http.MethodPost, "/armory/accounts", list(3, "team-a-#"), http.StatusNotFound, 3},
-		{"one again and again", http.MethodPost, "/armory/accounts", list(1000, "team-a-x"), http.StatusNotFound, 1},
-		{"others'", http.MethodPost, "/armory/accounts", list(3, "team-b-#"), http.StatusForbidden, 0},
+		{"authorized accounts", http.MethodPost, "/armory/accounts", list(3, "team-a-#"), http.StatusNotFound, 3},
+		{"one account repeated", http.MethodPost, "/armory/accounts", list(1000, "team-a-x"), http.StatusNotFound, 1},
+		{"unauthorized accounts", http.MethodPost, "/armory/accounts", list(3, "team-b-#"), http.StatusForbidden, 0},
 		{"too many", http.MethodPost, "/armory/accounts", list(1001, "team-a-#"), http.StatusBadRequest, 0},
 		{"too many to change", http.MethodPatch, "/armory/accounts", list(1001, "team-a-#"), http.StatusBadRequest, 0},
-		{"too many to make", http.MethodPost, "/v1/accounts", list(1001, "team-a-#"), http.StatusBadRequest, 0},
+		{"too many to create", http.MethodPost, "/v1/accounts", list(1001, "team-a-#"), http.StatusBadRequest, 0},
 		{"too many to delete", http.MethodDelete, "/armory/accounts", "[" + strings.Repeat(`"a",`, 1000) + `"a"]`,
 			http.StatusBadRequest, 0},
 	} {
@@ -72,7 +72,7 @@ func TestStoredAccountsAreReadForThoseAloneWhoMayHaveThem(t *testing.T) {
 		answer := httptest.NewRecorder()
 		mux.ServeHTTP(answer, request.WithContext(admin.WithCaller(t.Context(), who)))
 		if answer.Code != c.code || has.asked != c.asked {
-			t.Errorf("%s: %d %.200s, %d accounts were looked for; want %d and %d", c.name, answer.Code, answer.Body,
+			t.Errorf("%s: %d %.200s, %d lookups; want %d and %d", c.name, answer.Code, answer.Body,
 				has.asked, c.code, c.asked)
 		}
 	}

@@ -65,12 +65,12 @@ func TestHistoryHasTheReplacedProductsShape(t *testing.T) {
 		t.Errorf("%d %s", w.Code, diff)
 	}
 	if h.asked.Limit != 20 || h.asked.Offset != 60 {
-		t.Errorf("asked for %+v", h.asked)
+		t.Errorf("filter: %+v", h.asked)
 	}
 	h.list = nil
 	if w := ask(h, "/armory/agent/operations"); strings.TrimSpace(w.Body.String()) != "[]" ||
 		h.asked.Limit != defaultPageSize {
-		t.Errorf("%s, asked for %+v", w.Body, h.asked)
+		t.Errorf("%s, filter: %+v", w.Body, h.asked)
 	}
 	if w := ask(h, "/armory/agent/operations/none"); w.Code != http.StatusNotFound || h.asked.ID != "none" {
 		t.Errorf("%d %s", w.Code, w.Body)

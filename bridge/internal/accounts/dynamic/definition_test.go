@@ -34,7 +34,7 @@ func TestOfAKubeconfigOnlyTheChosenContextIsKept(t *testing.T) {
 			t.Errorf("%s", text)
 		}
 		if again, err := MinifyKubeconfig(narrow, "", nil); err != nil || string(again) != string(narrow) {
-			t.Errorf("narrowed again: %v\n%s", err, again)
+			t.Errorf("second minification: %v\n%s", err, again)
 		}
 	}
 }
@@ -184,7 +184,7 @@ func TestAKeyThatAnotherReleaseHasMoreKeepsNoAccountOut(t *testing.T) {
 	); err != nil ||
 		d.JSON != `{"kinds":["pod"]}` || !strings.Contains(d.Warning, "somethingNew: unknown account field") ||
 		!strings.Contains(d.Warning, "did you mean kinds?") {
-		t.Errorf("of Clouddriver's own: %s, %q, %v", d.JSON, d.Warning, err)
+		t.Errorf("stored definition: %s, %q, %v", d.JSON, d.Warning, err)
 	}
 	if d, err := Parse(
 		account(`"rawResourcesEndpointConfig": {"kindExpressions": ["pod"]}`),

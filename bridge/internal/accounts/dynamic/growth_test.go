@@ -55,7 +55,7 @@ func TestThousandsOfNewAccountsArePlacedSomeAtATimeAndEvenly(t *testing.T) {
 	for look := range added / maxEventsPerReconcile {
 		events := s.pendingEvents()
 		if len(events) != maxEventsPerReconcile {
-			t.Fatalf("look %d has %d events", look, len(events))
+			t.Fatalf("reconcile %d has %d events", look, len(events))
 		}
 		for _, p := range events {
 			r, err := Step(accountFromRow(p.row), p.event)
@@ -67,7 +67,7 @@ func TestThousandsOfNewAccountsArePlacedSomeAtATimeAndEvenly(t *testing.T) {
 		}
 	}
 	if events := s.pendingEvents(); len(events) > 0 || len(placed) != agents {
-		t.Errorf("%d events are left, %d places have accounts", len(events), len(placed))
+		t.Errorf("%d events are left, %d placements have accounts", len(events), len(placed))
 	}
 	for place, n := range placed {
 		if n != added/agents {
@@ -83,7 +83,7 @@ func BenchmarkLookWhileNothingHappens(b *testing.B) {
 			s := fleet(agents)
 			for b.Loop() {
 				if events := s.pendingEvents(); len(events) > 0 {
-					b.Fatalf("something happens: %+v", events[0])
+					b.Fatalf("unexpected event: %+v", events[0])
 				}
 				if err := s.syncAssignments(b.Context()); err != nil {
 					b.Fatal(err)
@@ -99,7 +99,7 @@ func BenchmarkChooseAPlaceForAnAccountWithoutAZone(b *testing.B) {
 			w := Observation{Agents: fleet(agents).agents}
 			for b.Loop() {
 				if e, _ := Next(Account{Name: "new", State: ToMigrate}, w); e.Kind != PlacementChosen {
-					b.Fatalf("no place is chosen: %+v", e)
+					b.Fatalf("no placement was chosen: %+v", e)
 				}
 			}
 		})

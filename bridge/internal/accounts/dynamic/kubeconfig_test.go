@@ -32,7 +32,7 @@ func TestAKubeconfigIsTakenInTheFormsInWhichPeopleSaveIt(t *testing.T) {
 		"with a byte-order mark":         "\uFEFF" + plain,
 		"with a folded certificate":      strings.Replace(plain, "QUFB", `"QU FB"`, 1),
 		"with a line break in the token": strings.Replace(plain, "s3cret-a", `"s3cret-a\n"`, 1),
-		"with a key that nobody knows":   plain + "colour: blue\n",
+		"with an unknown key":            plain + "colour: blue\n",
 	} {
 		if got, err := MinifyKubeconfig([]byte(content), "", nil); err != nil || string(got) != string(want) {
 			t.Errorf("%s: %v\n%s", name, err, got)
@@ -73,7 +73,7 @@ func TestTheKubeconfigsOfCloudsAreTaken(t *testing.T) {
 		}
 	}
 	if again, err := MinifyKubeconfig(narrow, "", nil); err != nil || string(again) != string(narrow) {
-		t.Errorf("narrowed again: %v\n%s", err, again)
+		t.Errorf("second minification: %v\n%s", err, again)
 	}
 	// accounts.dynamic.servers counts for them, too, and no identity is sent where nobody knows who answers.
 	if _, err := MinifyKubeconfig([]byte(ofEKS), "", []string{"https://*.example.com"}); err == nil ||
@@ -108,10 +108,10 @@ func TestAnAgentThatMakesNoTokensIsNotGivenTheKubeconfigOfACloud(t *testing.T) {
 		s.sendAssignment(account, 1, []byte(content), nil, []*sessionState{s.sessions["of-0.1.0"], s.sessions["new"]})
 	}
 	if len(given) != 3 || given["cloud to of-0.1.0"] {
-		t.Errorf("given: %v", given)
+		t.Errorf("assignments: %v", given)
 	}
 	if said := s.results["cloud"]["of-0.1.0"].Problem; !strings.Contains(said, "agent version v0.1.0") ||
 		!strings.Contains(said, "upgrade the agent") || !strings.Contains(said, cloudexec.UnsupportedHint) {
-		t.Errorf("it is said: %q", said)
+		t.Errorf("problem: %q", said)
 	}
 }

@@ -19,19 +19,20 @@ func TestAgentsAreChosenByIdentityAndZoneOnePlaceAtATime(t *testing.T) {
 		agents  []store.Agent
 		want    string
 	}{
-		{"the first place by name, of equals", Account{Name: "prod-eu"}, append(agents, agent("x", "0", "*"),
+		{"ties are broken by name", Account{Name: "prod-eu"}, append(agents, agent("x", "0", "*"),
 			agent("y", "1", "*")), "zone 0"},
-		{"the one with fewer accounts for each agent", Account{Name: "prod-us"}, append(agents, agent("four", "a", "*")),
+		{"fewest accounts per agent", Account{Name: "prod-us"}, append(agents, agent("four", "a", "*")),
 			"zone b"},
-		{"the one that had it", Account{Name: "prod-eu", Placement: "zone b"}, agents, "zone b"},
-		{"not one that failed", Account{Name: "prod-eu", Placement: "zone b", FailedPlacements: []string{"zone b"}},
+		{"previous placement", Account{Name: "prod-eu", Placement: "zone b"}, agents, "zone b"},
+		{"skips a failed placement", Account{Name: "prod-eu", Placement: "zone b",
+			FailedPlacements: []string{"zone b"}},
 			agents, "zone a"},
-		{"none is left", Account{Name: "prod-eu", FailedPlacements: []string{"zone a", "zone b"}}, agents, ""},
-		{"the zone that is wanted", Account{Name: "prod-eu", Zone: "b"}, agents, "zone b"},
+		{"all placements failed", Account{Name: "prod-eu", FailedPlacements: []string{"zone a", "zone b"}}, agents, ""},
+		{"requested zone", Account{Name: "prod-eu", Zone: "b"}, agents, "zone b"},
 		{"a zone without agents", Account{Name: "prod-eu", Zone: "x"}, agents,
 			`no agent is connected in zone "x"; the agents authorized for account "prod-eu" are in zone "a", "b"`},
-		{"nobody allowed", Account{Name: "dev"}, agents[:1], `none of the 1 connected agents`},
-		{"nobody there", Account{Name: "dev"}, nil, "no agent is connected"},
+		{"no authorized agent", Account{Name: "dev"}, agents[:1], `none of the 1 connected agents`},
+		{"no connected agent", Account{Name: "dev"}, nil, "no agent is connected"},
 	} {
 		c.account.State = ToMigrate
 		e, any := Next(c.account, Observation{Agents: c.agents, Load: func() map[string]int {
@@ -61,44 +62,44 @@ func TestWhatServesAnAccountDecidesWhatHappens(t *testing.T) {
 		world   Observation
 		want    EventKind
 	}{
-		{"all is well", a, served, ""},
-		{"another agent has it", a, Observation{Connected: true, Revision: 3, Agent: "two"}, Served},
-		{"its zone is another now", zoned(a, "b"), Observation{Connected: true, Revision: 3, Agent: "one",
+		{"served and unchanged", a, served, ""},
+		{"served by another agent", a, Observation{Connected: true, Revision: 3, Agent: "two"}, Served},
+		{"zone changed", zoned(a, "b"), Observation{Connected: true, Revision: 3, Agent: "one",
 			Agents: []store.Agent{agent("one", "a", "*"), agent("two", "b", "*")}}, PlacementChosen},
-		{"given to another zone, and not let go yet", zoned(with(Activating), "a"),
+		{"moved, but still served in the previous zone", zoned(with(Activating), "a"),
 			Observation{Connected: true, Revision: 3, Agent: "two", Agents: []store.Agent{agent("one", "a", "*"),
 				agent("two", "b", "*")}}, ""},
-		{"its zone is another now, in which nobody is", zoned(a, "b"), served, ""},
-		{"away for a moment", a, Observation{UnservedFor: UnservedTimeout - 1}, ""},
-		{"away", a, Observation{UnservedFor: UnservedTimeout}, Unserved},
-		{"its agent came back by another identity", a, Observation{Agents: []store.Agent{agent("one", "b", "*")}}, PlacementChosen},
-		{"its agent came back by an identity that does not allow it", a,
+		{"changed to a zone without agents", zoned(a, "b"), served, ""},
+		{"briefly disconnected", a, Observation{UnservedFor: UnservedTimeout - 1}, ""},
+		{"disconnected", a, Observation{UnservedFor: UnservedTimeout}, Unserved},
+		{"agent reconnected with another identity", a, Observation{Agents: []store.Agent{agent("one", "b", "*")}}, PlacementChosen},
+		{"agent reconnected with an unauthorized identity", a,
 			Observation{Agents: []store.Agent{agent("one", "b", "other")}}, ""},
-		{"another one of its place is there", a,
+		{"placement has another agent", a,
 			Observation{Agents: []store.Agent{agent("one", "b", "*"), agent("two", "a", "*")}}, ""},
-		{"away, and those who are there refuse it", a, Observation{UnservedFor: UnservedTimeout, Rejection: "one: timeout"},
+		{"disconnected and rejected by the remaining agents", a, Observation{UnservedFor: UnservedTimeout, Rejection: "one: timeout"},
 			Unserved},
-		{"refused by all while one serves it", a, Observation{Connected: true, Revision: 3, Agent: "one",
+		{"rejected while still served", a, Observation{Connected: true, Revision: 3, Agent: "one",
 			Rejection: "one: timeout"}, ""},
-		{"a change that all refuse", a, Observation{Connected: true, Revision: 2, Agent: "one", Rejection: "one: timeout"},
+		{"change rejected by all agents", a, Observation{Connected: true, Revision: 2, Agent: "one", Rejection: "one: timeout"},
 			Rejected},
-		{"a change that one has taken", changed(a), served, Served},
-		{"an orphan that is served as it was before a change", changed(with(Orphaned)),
+		{"change accepted by one agent", changed(a), served, Served},
+		{"orphan served at the previous revision", changed(with(Orphaned)),
 			Observation{Connected: true, Revision: 2, Agent: "one", Rejection: "one: timeout"}, Served},
-		{"refused by all", with(Activating), Observation{Rejection: "one: timeout"}, Rejected},
-		{"an orphan whose agents refuse it", with(Orphaned), Observation{Rejection: "one: timeout"}, Rejected},
-		{"still at the former revision", with(Activating), Observation{Connected: true, Revision: 2, Agent: "one"}, ""},
+		{"rejected by all agents", with(Activating), Observation{Rejection: "one: timeout"}, Rejected},
+		{"orphan rejected by its agents", with(Orphaned), Observation{Rejection: "one: timeout"}, Rejected},
+		{"still at the previous revision", with(Activating), Observation{Connected: true, Revision: 2, Agent: "one"}, ""},
 		{"declared", with(Activating), served, Served},
-		{"not in time", with(Activating), Observation{Due: true}, Due},
+		{"activation timed out", with(Activating), Observation{Due: true}, Due},
 		{"an orphan that is served", with(Orphaned), served, Served},
 		{"an orphan that waits", with(Orphaned), Observation{}, ""},
-		{"an orphan for whom others are looked for", with(Orphaned),
+		{"orphan with another eligible placement", with(Orphaned),
 			Observation{Due: true, Agents: []store.Agent{agent("x", "b", "*")}}, PlacementChosen},
-		{"an orphan for whom there is nobody", with(Orphaned), Observation{Due: true}, NoAgent},
-		{"on its way out, and still served", with(Deleting), served, ""},
-		{"taken up by another bridge", with(Deleting), Observation{Due: true}, Due},
+		{"orphan without an eligible placement", with(Orphaned), Observation{Due: true}, NoAgent},
+		{"deleting and still served", with(Deleting), served, ""},
+		{"deletion taken over by another bridge", with(Deleting), Observation{Due: true}, Due},
 		{"inactive", with(Inactive), Observation{Due: true}, ""},
-		{"tried again", with(Failed), Observation{Due: true}, Due},
+		{"failed and due for a retry", with(Failed), Observation{Due: true}, Due},
 	} {
 		e, any := Next(c.account, c.world)
 		if any != (c.want != "") || e.Kind != c.want && any {
@@ -117,7 +118,7 @@ func TestAnAccountThatWasReleasedSaysSoAndNotThatItsAgentIsAway(t *testing.T) {
 	}
 	a.State, a.Reason = Orphaned, e.Reason
 	if e, any := Next(a, gone); any {
-		t.Errorf("it is said again: %+v", e)
+		t.Errorf("unexpected repeated event: %+v", e)
 	}
 	// Taken back, while its agent is away.
 	if e, _ := Next(a, Observation{}); e.Kind != Rejected ||
@@ -133,10 +134,10 @@ func TestAChangeOfAnAccountThatNobodyServesSaysSo(t *testing.T) {
 		t.Errorf("%+v", e)
 	}
 	if e, any := Next(a, Observation{Agents: []store.Agent{agent("agent", "eu", "*")}}); any {
-		t.Errorf("its agent may take the change still: %+v", e)
+		t.Errorf("event while the agent can still accept the change: %+v", e)
 	}
 	a.Reason = e.Reason
 	if e, any := Next(a, Observation{}); any {
-		t.Errorf("it is said again and again: %+v", e)
+		t.Errorf("unexpected repeated event: %+v", e)
 	}
 }

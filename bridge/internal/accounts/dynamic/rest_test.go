@@ -21,13 +21,13 @@ func TestARestEndsWithEveryChangeAndByItself(t *testing.T) {
 	now := time.Now()
 	for what, change := range map[string]func(){
 		"another bridge changes a row": func() { d.Exec(t, `UPDATE fairlead_dynamic SET version = version + 1`) },
-		"an agent of another bridge answers": func() {
+		"an agent on another bridge reports a result": func() {
 			if err := s.opts.Store.PutAssignmentResults(t.Context(),
 				[]store.AssignmentResult{{Account: "prod", Session: "s"}}); err != nil {
 				t.Fatal(err)
 			}
 		},
-		"an agent comes": func() {
+		"an agent connects": func() {
 			s.opts.Directory.AddSession("s", &linkv1.Agent{}, identity.Identity{}, func(string) {})
 		},
 		"time passes": func() { now = now.Add(maxIdlePeriod) },
@@ -35,14 +35,14 @@ func TestARestEndsWithEveryChangeAndByItself(t *testing.T) {
 		s.isIdle(t.Context(), &r, now)
 		r.markChanged(now)
 		if s.enterIdle(&r, now); s.isIdle(t.Context(), &r, now) {
-			t.Fatalf("before %s: it rests right after a change", what)
+			t.Fatalf("before %s: idle immediately after a change", what)
 		}
 		now = now.Add(idleDelay)
 		if s.enterIdle(&r, now); !s.isIdle(t.Context(), &r, now) {
-			t.Fatalf("before %s: it does not rest", what)
+			t.Fatalf("before %s: not idle", what)
 		}
 		if change(); s.isIdle(t.Context(), &r, now) {
-			t.Errorf("%s, and it rests", what)
+			t.Errorf("%s: still idle", what)
 		}
 	}
 }
@@ -64,24 +64,24 @@ func TestNoRestBeginsWhileSomethingIsAboutToHappenByItself(t *testing.T) {
 		prepare func(*Service)
 		rests   bool
 	}{
-		"all are served":           {func(*Service) {}, true},
-		"one is tried again later": {failed(time.Minute), true},
-		"one is tried again soon":  {failed(time.Second), false},
-		"one has lost its agent":   {func(s *Service) { s.unservedSince[name] = now }, false},
-		"one leaves": {func(s *Service) {
+		"all are served":            {func(*Service) {}, true},
+		"a retry is due later":      {failed(time.Minute), true},
+		"a retry is due soon":       {failed(time.Second), false},
+		"an account lost its agent": {func(s *Service) { s.unservedSince[name] = now }, false},
+		"an account is being deleted": {func(s *Service) {
 			edit(s, func(r *store.DynamicAccount) { r.State = string(Deleting) })
 		}, false},
 		"a change is not yet served": {func(s *Service) {
 			edit(s, func(r *store.DynamicAccount) { r.PreviousRevision = 1 })
 		}, false},
-		"one is given again soon": {func(s *Service) {
+		"a resend is due soon": {func(s *Service) {
 			s.sessions["zone-0"].sent[name] = assignment{revision: 2, resendAt: now.Add(time.Second)}
 		}, false},
 	} {
 		s := fleet(3)
 		c.prepare(s)
 		if got := s.isNothingDueBefore(now.Add(maxIdlePeriod)); got != c.rests {
-			t.Errorf("%s: rests: %t", what, got)
+			t.Errorf("%s: idle = %t", what, got)
 		}
 	}
 }

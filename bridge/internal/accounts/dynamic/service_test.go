@@ -98,7 +98,7 @@ func TestWhatAgentsServedBeforeAChangeIsSealedAndSealedAnewWithTheRest(t *testin
 	if done, err := s.applyEvent(t.Context(), row, Event{Kind: Served, Agent: "one", Revision: row.Revision},
 		systemActor); !done || err != nil ||
 		d.Count(t, "fairlead_dynamic", "former = 0 AND former_sealed IS NULL") != 1 {
-		t.Errorf("it is kept though agents serve the change: %t, %v", done, err)
+		t.Errorf("the previous revision outlived the change: %t, %v", done, err)
 	}
 }
 
@@ -146,10 +146,10 @@ func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
 	}{{"b", true, false}, {"a", true, true}, {"c", false, true}} {
 		arrives(c.zone, c.here)
 		if got := s.pendingEvents(); (len(got) == 1) != c.want {
-			t.Errorf("agents of zone %s come, at this bridge: %t: %v", c.zone, c.here, got)
+			t.Errorf("agent connected in zone %s (local: %t): events %v", c.zone, c.here, got)
 		}
 		if got := s.pendingEvents(); len(got) != 0 {
-			t.Errorf("nobody came since zone %s: %v", c.zone, got)
+			t.Errorf("events without a new agent after zone %s: %v", c.zone, got)
 		}
 	}
 }
@@ -170,10 +170,10 @@ func TestAnAccountThatLeavesIsGivenUpByClouddriverBeforeItsAgents(t *testing.T) 
 	select {
 	case <-told:
 	default:
-		t.Error("who shows the accounts is not told")
+		t.Error("registry watchers were not notified")
 	}
 	if !s.IsLeaving("prod") || s.IsLeaving("other") {
-		t.Error("it is not known to leave")
+		t.Error("IsLeaving returned the wrong result")
 	}
 	provide := func() []string {
 		if err := s.syncAssignments(t.Context()); err != nil {
@@ -182,12 +182,12 @@ func TestAnAccountThatLeavesIsGivenUpByClouddriverBeforeItsAgents(t *testing.T) 
 		return withdrawn
 	}
 	if got := provide(); len(got) > 0 {
-		t.Errorf("what Clouddriver had begun meets no agent: %v is withdrawn at once", got)
+		t.Errorf("%v was withdrawn before the drain period ended", got)
 	}
 	s.putIfNewer(store.DynamicAccount{Name: "prod", State: string(Deactivating), Placement: "zone a", Revision: 1, Version: 1,
 		StateChangedAt: time.Now().Add(-DrainPeriod).UnixMilli()})
 	if got := provide(); len(got) != 1 {
-		t.Errorf("withdrawn after a while: %v", got)
+		t.Errorf("withdrawn after the drain period: %v", got)
 	}
 }
 
@@ -220,7 +220,7 @@ func TestWhatAnotherBridgeDecidedAMomentAgoHoldsForAgentsThatComeNow(t *testing.
 		}
 	}
 	if listed := d.QueryStrings(t, `SELECT name FROM fairlead_account`); len(listed) != 1 || listed[0] != "activated" {
-		t.Errorf("Clouddriver is given %v", listed)
+		t.Errorf("accounts listed for Clouddriver: %v", listed)
 	}
 }
 
@@ -243,13 +243,13 @@ func TestADatabaseThatWasSetBackIsBelieved(t *testing.T) {
 		t.Fatal(err)
 	}
 	if row, _ := s.Get("prod"); row.State != string(Deleting) || row.Revision != before.Revision {
-		t.Errorf("the bridge goes on with %+v", row)
+		t.Errorf("the bridge kept the stale row %+v", row)
 	}
 	d.Exec(t, `UPDATE fairlead_dynamic SET state = 'INACTIVE', version = version + 1`)
 	again, _, err := s.Put(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}",
 		Kubeconfig: []byte(inline)}, false)
 	if err != nil || again.Revision <= renewed.Revision {
-		t.Errorf("revision %d stood for something else before the database was set back, now %d, %v", renewed.Revision,
+		t.Errorf("want a revision above %d after the restore, got %d, %v", renewed.Revision,
 			again.Revision, err)
 	}
 }

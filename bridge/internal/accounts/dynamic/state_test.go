@@ -54,7 +54,7 @@ func TestTheTableIsDocumentedAsItIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !strings.Contains(string(page), b.String()) {
-		t.Errorf("README.md does not show the table as it is:\n%s", b.String())
+		t.Errorf("README.md is out of date; want this table:\n%s", b.String())
 	}
 }
 
@@ -71,7 +71,7 @@ func TestEveryAccountCanBeDeletedFromEveryState(t *testing.T) {
 			a = r.Account
 		}
 		if !r.Deleted {
-			t.Errorf("%s: is %s in the end", state, a.State)
+			t.Errorf("%s: final state is %s", state, a.State)
 		}
 	}
 }
@@ -145,7 +145,7 @@ func event(t *testing.T, text string, a Account) Event {
 		}
 		return e
 	}
-	t.Fatalf("%q is no event", text)
+	t.Fatalf("unknown event %q", text)
 	return Event{}
 }
 

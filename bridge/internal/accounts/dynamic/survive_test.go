@@ -53,7 +53,7 @@ func (s *survivor) goesOn(t *testing.T, within time.Duration) State {
 		s.left = e.Kind == Due && r.DueAfter == RemovalTimeout
 		s.account, s.due = r.Account, r.DueAfter
 	}
-	t.Fatal("it never comes to rest")
+	t.Fatal("the account never settles")
 	return ""
 }
 
@@ -85,6 +85,6 @@ func TestWhateverABridgeWasDoingWhenItDiedAnotherOneBringsItToItsEnd(t *testing.
 		})
 	}
 	if n := len(States()); n != 10 {
-		t.Errorf("%d states, of which 10 are tried", n)
+		t.Errorf("there are %d states, but the test covers 10", n)
 	}
 }

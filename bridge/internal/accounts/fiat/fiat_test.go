@@ -122,7 +122,7 @@ func (p *place) call() {
 	select {
 	case got := <-p.called:
 		if got != "POST /roles/sync" {
-			p.t.Errorf("Fiat was asked %s", got)
+			p.t.Errorf("unexpected request to Fiat: %s", got)
 		}
 	case <-time.After(30 * time.Second):
 		p.t.Fatal("Fiat was not called")
@@ -140,7 +140,7 @@ func (p *place) begun() {
 			return
 		}
 		if time.Now().After(deadline) {
-			p.t.Fatal("the syncer has not begun")
+			p.t.Fatal("the syncer has not started")
 		}
 	}
 }
@@ -160,7 +160,7 @@ func TestFiatIsToldWhatItWouldSeeAndNothingElse(t *testing.T) {
 	p.set(false, account("not-all-are-known-yet"))
 	p.set(true, account("one"), account("two"))
 	if len(p.called) > 0 {
-		t.Error("Fiat was called for what was there at the start")
+		t.Error("Fiat was called for the initial accounts")
 	}
 	p.begun()
 	p.set(true, account("one"), account("two"), account("three"))
@@ -173,7 +173,7 @@ func TestFiatIsToldWhatItWouldSeeAndNothingElse(t *testing.T) {
 	p.set(true, account("one"), account("two", "ops"))
 	p.call()
 	if len(p.called) > 0 {
-		t.Error("Fiat was called for something that it does not see")
+		t.Error("Fiat was called for an irrelevant change")
 	}
 }
 
@@ -203,7 +203,7 @@ func TestWhereThereIsNoFiatABridgeSaysSoOnceAndStopsCalling(t *testing.T) {
 		}
 		time.Sleep(50 * time.Millisecond)
 		if len(p.tried) > 0 {
-			t.Errorf("it is looked for %d times more", len(p.tried))
+			t.Errorf("%d extra lookups", len(p.tried))
 		}
 		p.absent.Store(false)
 		p.set(true, account("three"))

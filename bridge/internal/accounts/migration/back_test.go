@@ -29,7 +29,7 @@ func TestClouddriverGetsItsOwnAccountsBackAFewAtATime(t *testing.T) {
 			}
 		}
 		if adopted > 15 || adopted > 0 && adopted < len(part) {
-			t.Errorf("%d of Clouddriver's own among %d", adopted, len(part))
+			t.Errorf("%d adopted accounts in a batch of %d", adopted, len(part))
 		}
 	}
 	if len(seen) != len(list) {

@@ -97,112 +97,112 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 		{"a definition in base64", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(base64.StdEncoding.EncodeToString(o.Definition))
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"a definition that is packed, in base64, as a text", world(withOld(func(o *store.ArmoryAccount) {
+		{"a gzipped definition in a base64 string", world(withOld(func(o *store.ArmoryAccount) {
 			var packed bytes.Buffer
 			w := gzip.NewWriter(&packed)
 			_, _ = w.Write(o.Definition)
 			_ = w.Close()
 			o.Definition = []byte(`"` + base64.StdEncoding.EncodeToString(packed.Bytes()) + `"`)
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"a file beside the kubeconfig that was in it", world(withOld(func(o *store.ArmoryAccount) {
+		{"both a file and an inline kubeconfig", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition(kubeconfig(""), `,"kubeconfigFile":"/opt/spinnaker/a"`)
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"a kubeconfig in base64 inside", world(withOld(func(o *store.ArmoryAccount) {
+		{"a base64-encoded kubeconfig", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition(base64.StdEncoding.EncodeToString([]byte(kubeconfig(""))), "")
 		})), Ready, intentCreate, ""},
-		{"one that agents lost", world(withOld(func(o *store.ArmoryAccount) {
+		{"orphaned in Armory", world(withOld(func(o *store.ArmoryAccount) {
 			o.Status, o.Agents = "ORPHANED", nil
 		})), Ready, intentCreate, "dynamic, ORPHANED"},
-		{"one that failed there", world(withOld(func(o *store.ArmoryAccount) {
+		{"failed in Armory", world(withOld(func(o *store.ArmoryAccount) {
 			o.Status = "FAILED"
 		})), Ready, intentCreate, "FAILED"},
 		{"a table without states", world(withOld(func(o *store.ArmoryAccount) {
 			o.Status, o.Zone = "", ""
 		})), Ready, intentCreate, "dynamic, any zone"},
-		{"one that nobody serves", world(withOld(func(o *store.ArmoryAccount) {
+		{"inactive in Armory", world(withOld(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
 		})), Ready, intentStore, "stays INACTIVE"},
-		{"one that nobody serves, without agents here", world(withOld(func(o *store.ArmoryAccount) {
+		{"deactivating in Armory, without Fairlead agents", world(withOld(func(o *store.ArmoryAccount) {
 			o.Status = "DEACTIVATING"
 		}), func(f *Facts) { f.Agents = nil }), Ready, intentStore, ""},
-		{"one that is being deleted", world(withOld(func(o *store.ArmoryAccount) {
+		{"being deleted in Armory", world(withOld(func(o *store.ArmoryAccount) {
 			o.Status = "DELETE_FAILED"
 		})), Blocked, "", "deleting the account"},
-		{"a name that nothing here may have", world(withOld(func(o *store.ArmoryAccount) {
+		{"an invalid name", world(withOld(func(o *store.ArmoryAccount) {
 			o.Name = "team a"
 		})), Blocked, "", "must start with|under a different name"},
 		{"no definition", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = nil
 		})), Blocked, "", "is empty|fairlead account add a"},
-		{"a definition that is none", world(withOld(func(o *store.ArmoryAccount) {
+		{"a malformed definition", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = []byte("s3cret!")
 		})), Blocked, "", "not a JSON object"},
 		{"a definition that is null", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = []byte("null")
 		})), Blocked, "", "not a JSON object"},
-		{"a file", world(withOld(func(o *store.ArmoryAccount) {
+		{"a file reference", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(`{"kubeconfigFile":"encryptedFile:k8s!s3cret"}`)
 		})), Blocked, "", "kubeconfigFile"},
-		{"a secret's name", world(withOld(func(o *store.ArmoryAccount) {
+		{"a secret reference", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition("encrypted:vault!e:s3cret", "")
 		})), Blocked, "", "references a secret"},
-		{"a secret's name, and the copy that the plugin made", world(withOld(func(o *store.ArmoryAccount) {
+		{"a secret reference with a resolved copy", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(`{"kubeConfigFile":"encryptedFile:k8s!n:a!k:b","any":` + encoded("") + `}`)
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"a secret's name, and copies that differ", world(withOld(func(o *store.ArmoryAccount) {
+		{"a secret reference with conflicting copies", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition("encrypted:k8s!n:a!k:b", `,"x":`+encoded("")+`,"y":`+encoded(`"token":"t"`))
 		})), Blocked, "", "no copy|key b of Secret a as DIR/a"},
-		{"a secret's name for the agent, and Clouddriver's kubeconfig", world(withOld(func(o *store.ArmoryAccount) {
+		{"a secret reference in kubeconfigAgent", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(`{"kubeconfigAgent":"encrypted:k8s!n:a!k:b","kubeconfigContents":` + encoded("") + `}`)
 		})), Blocked, "", "kubeconfigAgent references a secret"},
-		{"a secret's name that a shell would run", world(withOld(func(o *store.ArmoryAccount) {
+		{"a secret reference with shell syntax", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition("encrypted:k8s!n:$(s3cret)!k:b", "")
 		})), Blocked, "", "save that kubeconfig"},
-		{"a program, and another kubeconfig is given", world(withOld(func(o *store.ArmoryAccount) {
+		{"an exec command with a kubeconfig override", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition(kubeconfig(`"exec":{"command":"aws"}`), "")
 		}), func(f *Facts) { f.Scope.Kubeconfigs = map[string]string{"a": kubeconfig("")} }), Ready, intentCreate, ""},
-		{"a kubeconfig that is given is checked, too", world(func(f *Facts) {
+		{"an invalid kubeconfig override", world(func(f *Facts) {
 			f.Scope.Kubeconfigs = map[string]string{"a": kubeconfig(`"exec":{"command":"aws"}`)}
 		}), Blocked, "", "exec: |--kubeconfigs"},
-		{"a program", world(withOld(func(o *store.ArmoryAccount) {
+		{"an exec command", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition(kubeconfig(`"exec":{"command":"aws"}`), "")
 		})), Blocked, "", "exec: "},
-		{"the command of a cloud, with the cluster's own identity", world(withOld(func(o *store.ArmoryAccount) {
+		{"a cloud command with its own access key", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition(kubeconfig(`"exec":{"command":"aws","args":["eks","get-token","--cluster-name","c"],`+
 				`"env":[{"name":"AWS_ACCESS_KEY_ID","value":"k"},{"name":"AWS_SECRET_ACCESS_KEY","value":"s3cret"}]}`), "")
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"the command of a cloud, at an API server of its own", world(withOld(func(o *store.ArmoryAccount) {
+		{"a cloud command for that cloud's API server", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition(strings.Replace(kubeconfig(`"exec":{"command":"aws","args":["eks","get-token",`+
 				`"--cluster-name","c"]}`), "10.0.0.1:6443", "a.gr7.eu-west-1.eks.amazonaws.com", 1), "")
 		})), Ready, intentCreate, "dynamic, zone eu"},
 		{"an API server that is not allowed", world(func(f *Facts) {
 			f.Servers = []string{"https://*.example.com"}
 		}), Blocked, "", "accounts.dynamic.servers"},
-		{"a key that means nothing", world(withOld(func(o *store.ArmoryAccount) {
+		{"an unknown key", world(withOld(func(o *store.ArmoryAccount) {
 			o.Definition = definition(kubeconfig(""), `,"futureKey":{"a":1}`)
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"no agent of ours", world(func(f *Facts) {
+		{"no Fairlead agent", world(func(f *Facts) {
 			f.Agents = nil
 		}), Blocked, "", "no agent is connected|connect an agent"},
-		{"no agent of the zone", world(func(f *Facts) {
+		{"no agent in the zone", world(func(f *Facts) {
 			f.Agents[0].Zone = "us"
 		}), Blocked, "", `zone "eu"|--zone eu=NEW`},
-		{"the zone has another name", world(func(f *Facts) {
+		{"a renamed zone", world(func(f *Facts) {
 			f.Agents[0].Zone, f.Scope.Zones = "us", map[string]string{"eu": "us"}
 		}), Ready, intentCreate, "dynamic, zone us"},
-		{"any zone will do", world(func(f *Facts) {
+		{"a zone mapped to any zone", world(func(f *Facts) {
 			f.Agents[0].Zone, f.Scope.Zones = "us", map[string]string{"eu": ""}
 		}), Ready, intentCreate, "any zone"},
-		{"no identity allows it", world(func(f *Facts) {
+		{"no authorized agent", world(func(f *Facts) {
 			f.Agents[0].Patterns = []string{"b-*"}
 		}), Blocked, "", "fairlead token create --accounts a"},
-		{"an agent's own", world(withOld(func(o *store.ArmoryAccount) {
+		{"a static account", world(withOld(func(o *store.ArmoryAccount) {
 			o.Dynamic, o.Definition = false, nil
 		})), Blocked, "", "agent configuration|no Fairlead agent serves it yet|redeploy that agent"},
-		{"an agent's own whose agent has moved", world(withOld(func(o *store.ArmoryAccount) {
+		{"a static account whose agent was migrated", world(withOld(func(o *store.ArmoryAccount) {
 			o.Dynamic = false
 		}), func(f *Facts) { f.StaticAccounts["a"] = "new" }), NoChange, "", "in the configuration of agent new"},
-		{"dynamic there, and in a file of one of our agents", world(func(f *Facts) {
+		{"dynamic in Armory and static in Fairlead", world(func(f *Facts) {
 			f.StaticAccounts["a"] = "new"
 		}), NoChange, "", "in the configuration of agent new"},
 		{"the plugin runs", world(running), Blocked, "", "kubesvc_cache|--prepare"},
@@ -212,11 +212,11 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 		{"prepared while the plugin runs", world(running, func(f *Facts) {
 			f.Scope.Prepare = true
 		}), Ready, intentCreate, "caching deferred"},
-		{"not served there, while the plugin runs", world(running, withOld(func(o *store.ArmoryAccount) {
+		{"inactive in Armory while the plugin runs", world(running, withOld(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
 		})), Ready, intentStore, ""},
-		{"another account but for case", world(func(f *Facts) { f.Names = []string{"A"} }), Blocked, "", `account "A"`},
-		{"an account of Clouddriver's but for case", world(func(f *Facts) {
+		{"a case conflict with a Fairlead account", world(func(f *Facts) { f.Names = []string{"A"} }), Blocked, "", `account "A"`},
+		{"a case conflict with a Clouddriver account", world(func(f *Facts) {
 			f.Scope.Configured = []string{"A"}
 		}), Blocked, "", `account "A"`},
 		{"Clouddriver's configuration has it", world(func(f *Facts) {
@@ -225,28 +225,29 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 		{"Clouddriver polls it", world(func(f *Facts) {
 			f.Cached = []string{"a"}
 		}), Ready, intentCreate, "polled by Clouddriver"},
-		{"handed back", world(func(f *Facts) {
+		{"released", world(func(f *Facts) {
 			f.Released["a"] = true
 		}), Blocked, "", "was released|fairlead account resume a"},
-		{"here already", world(here("ACTIVE", "api", nil)), NoChange, "", "already a dynamic account (ACTIVE)"},
-		{"here, and given to nobody", world(here("INACTIVE", "api", nil)), Ready, intentActivate, "activated"},
-		{"stored here as it is there", world(withOld(func(o *store.ArmoryAccount) {
+		{"already exists", world(here("ACTIVE", "api", nil)), NoChange, "", "already a dynamic account (ACTIVE)"},
+		{"exists and is inactive", world(here("INACTIVE", "api", nil)), Ready, intentActivate, "activated"},
+		{"inactive in both", world(withOld(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
 		}), here("INACTIVE", "api", nil)), NoChange, "", ""},
-		{"here with another kubeconfig", world(here("ACTIVE", "api", func(e *ExistingAccount) {
+		{"exists with another kubeconfig", world(here("ACTIVE", "api", func(e *ExistingAccount) {
 			e.Kubeconfig = []byte("other")
 		})), Blocked, "", "different definition|fairlead account remove a --yes"},
-		{"here with other settings", world(here("ACTIVE", "scan", func(e *ExistingAccount) {
+		{"exists with other settings", world(here("ACTIVE", "scan", func(e *ExistingAccount) {
 			e.Row.Definition = `{"namespaces":["x"]}`
 		})), Blocked, "", "source: scan, state: ACTIVE"},
-		{"on its way out", world(here("DELETING", "migration", nil)), Blocked, "", "wait for that to finish"},
-		{"a wave has it", world(here("ACTIVE", "migration", nil), func(f *Facts) {
+		{"exists and is being deleted", world(here("DELETING", "migration", nil)), Blocked, "",
+			"wait for that to finish"},
+		{"already migrated", world(here("ACTIVE", "migration", nil), func(f *Facts) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7}
 		}), NoChange, "", "migrated in wave 3"},
-		{"a wave that was interrupted has made it", world(here("ACTIVE", "migration", nil), func(f *Facts) {
+		{"created by an interrupted wave", world(here("ACTIVE", "migration", nil), func(f *Facts) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
 		}), Ready, intentCreate, ""},
-		{"a wave that was interrupted, and somebody else made it", world(here("ACTIVE", "api", nil), func(f *Facts) {
+		{"created by a user after an interrupted wave", world(here("ACTIVE", "api", nil), func(f *Facts) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
 		}), NoChange, "", ""},
 		{"prepared, and the plugin runs", world(running, here("ACTIVE", "migration", nil), func(f *Facts) {
@@ -259,18 +260,18 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 			f.Scope.Prepare, f.WaveRecords["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate,
 				Revision: 7, Prepared: true}
 		}), NoChange, "", "prepared"},
-		{"prepared again, with another kubeconfig there", world(here("ACTIVE", "migration", nil), again, rotated),
+		{"prepared again, with a new kubeconfig in Armory", world(here("ACTIVE", "migration", nil), again, rotated),
 			Blocked, "", "kubeconfig has changed|--rollback --accounts a --yes"},
-		{"prepared again, and changed here", world(here("ACTIVE", "migration", func(e *ExistingAccount) {
+		{"prepared again, and changed in Fairlead", world(here("ACTIVE", "migration", func(e *ExistingAccount) {
 			e.Row.Revision++
 		}), again, rotated), NoChange, "", ""},
-		{"changed there, after the switch", world(here("ACTIVE", "migration", nil), again, rotated, func(f *Facts) {
+		{"changed in Armory after the switch", world(here("ACTIVE", "migration", nil), again, rotated, func(f *Facts) {
 			f.Scope.Prepare = false
 		}), NoChange, "", "migrated in wave 3"},
-		{"prepared again, and deleted there", world(here("ACTIVE", "migration", nil), again, func(f *Facts) {
+		{"prepared again, and deleted in Armory", world(here("ACTIVE", "migration", nil), again, func(f *Facts) {
 			f.ArmoryAccounts = nil
 		}), Blocked, "", "is not in kubesvc_accounts"},
-		{"in a file alone", world(func(f *Facts) {
+		{"only in a file", world(func(f *Facts) {
 			f.ArmoryAccounts, f.Scope.Entries = nil, []Entry{{File: "armory-agent.yml", Name: "a"}}
 		}), Blocked, "", "in armory-agent.yml|redeploy that agent"},
 		{"in a file, with its kubeconfig", world(func(f *Facts) {
@@ -278,13 +279,13 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 				[]Entry{{File: "armory-agent.yml", Name: "a", Zone: "eu",
 					Definition: `{"name":"a","kubeconfigContents":` + quoted(kubeconfig("")) + `}`}}
 		}), Ready, intentCreate, "dynamic, zone eu"},
-		{"in the table as an agent's own, and in a file with its kubeconfig", world(withOld(func(o *store.ArmoryAccount) {
+		{"static in the table, and in a file with its kubeconfig", world(withOld(func(o *store.ArmoryAccount) {
 			o.Dynamic, o.Definition = false, nil
 		}), func(f *Facts) {
 			f.Scope.Entries = []Entry{{File: "armory-agent.yml", Name: "a",
 				Definition: `{"name":"a","kubeconfigContents":` + quoted(kubeconfig("")) + `}`}}
 		}), Ready, intentCreate, "dynamic, zone eu"},
-		{"in a file whose kubeconfig is not there", world(func(f *Facts) {
+		{"in a file whose kubeconfig is missing", world(func(f *Facts) {
 			f.ArmoryAccounts, f.Scope.Entries = nil,
 				[]Entry{{File: "armory-agent.yml", Name: "a", Problem: "kubeconfigFile: no such file"}}
 		}), Blocked, "", "no such file|--inline"},
@@ -308,7 +309,7 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 				t.Errorf("quotes a secret: %s", all)
 			}
 			if s.Verdict == Blocked && (s.Problem == "" || s.Fix == "" || s.Target != "") {
-				t.Errorf("blocked without why, or what to do: %+v", s)
+				t.Errorf("blocked step needs a problem, a fix and no target: %+v", s)
 			}
 			if s.Verdict == Ready && s.intent != intentFinish &&
 				(s.definition.Name != s.Name || len(s.definition.Kubeconfig) == 0) {

@@ -38,19 +38,19 @@ func TestWhatABridgeRefusedThatIsGoneIsForgottenAndBeganWhenItDid(t *testing.T) 
 	one, kill := run(t, s, "one")
 	two, _ := run(t, s, "two")
 	one.SetRejections("s1", "token a", "agent-1", map[string]string{"prod": "why"})
-	must.Eventually(t, time.Minute, "the other bridge knows", func() bool { return len(two.List()) == 1 })
+	must.Eventually(t, time.Minute, "the other bridge lists the rejection", func() bool { return len(two.List()) == 1 })
 	began := two.List()[0].Since
 
 	kill()
 	d.Exec(t, "UPDATE fairlead_bridge SET heartbeat = heartbeat - 60000 WHERE name = 'one'")
-	must.Eventually(t, time.Minute, "the dead bridge's word does not count", func() bool {
+	must.Eventually(t, time.Minute, "the dead bridge's rejection is dropped", func() bool {
 		return len(two.List()) == 0 && d.Count(t, "fairlead_refused", "TRUE") == 0
 	})
 	two.SetRejections("s2", "token a", "agent-1", map[string]string{"prod": "why"})
-	must.Eventually(t, time.Minute, "the agent's new bridge tells", func() bool { return len(two.List()) == 1 })
+	must.Eventually(t, time.Minute, "the agent's new bridge lists the rejection", func() bool { return len(two.List()) == 1 })
 	if again := two.List()[0]; !again.Since.Equal(began) || again.Bridge != "two" {
-		t.Errorf("%+v, and before since %s", again, began)
+		t.Errorf("got %+v, want start time %s", again, began)
 	}
 	two.Left("s2")
-	must.Eventually(t, time.Minute, "nobody is refused", func() bool { return len(two.List()) == 0 })
+	must.Eventually(t, time.Minute, "no rejections are left", func() bool { return len(two.List()) == 0 })
 }

@@ -75,7 +75,7 @@ func (s *Scanner) missedLongAgo(t *testing.T) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.missingSince[Stored]["gone"].IsZero() {
-		t.Fatal("the account is not missed")
+		t.Fatal("the account is not recorded as missing")
 	}
 	s.missingSince[Stored]["gone"] = time.Now().Add(-time.Hour)
 }
@@ -89,7 +89,7 @@ func stays(t *testing.T, d *storetest.DB, when string) {
 
 func TestAnAccountIsDeletedOnlyAfterOneBridgeHasMissedItAllTheTime(t *testing.T) {
 	server := storetest.Start(t)
-	t.Run("another bridge has looked meanwhile", func(t *testing.T) {
+	t.Run("another bridge scanned in between", func(t *testing.T) {
 		d := server.NewDatabase(t)
 		s := following(t, d)
 		s.scans(t)
@@ -100,7 +100,7 @@ func TestAnAccountIsDeletedOnlyAfterOneBridgeHasMissedItAllTheTime(t *testing.T)
 		s.scans(t)
 		stays(t, d, "although another bridge may have seen it a moment ago")
 	})
-	t.Run("nothing was listed meanwhile", func(t *testing.T) {
+	t.Run("a listing in between was empty", func(t *testing.T) {
 		d := server.NewDatabase(t)
 		s := following(t, d)
 		s.scans(t)
@@ -111,17 +111,17 @@ func TestAnAccountIsDeletedOnlyAfterOneBridgeHasMissedItAllTheTime(t *testing.T)
 		s.scans(t)
 		stays(t, d, "by the first account of a table that was empty")
 	})
-	t.Run("it was missing all the time", func(t *testing.T) {
+	t.Run("continuously missing", func(t *testing.T) {
 		d := server.NewDatabase(t)
 		s := following(t, d)
 		s.scans(t)
 		s.missedLongAgo(t)
 		s.scans(t)
 		if d.Count(t, "fairlead_dynamic", "name = 'gone' AND state NOT LIKE 'DELET%'") != 0 {
-			t.Error("the account stays for ever")
+			t.Error("the account was not deleted")
 		}
 	})
-	t.Run("a bridge that no plugin tells of credentials leaves its turn to one that it does", func(t *testing.T) {
+	t.Run("gives up the lease without reported credentials", func(t *testing.T) {
 		d := server.NewDatabase(t)
 		s := following(t, d)
 		_, err := s.opts.Dynamic.Add(t.Context(), dynamic.ChangeRequest{Actor: "x", Source: SourceAdoption,
@@ -134,11 +134,11 @@ func TestAnAccountIsDeletedOnlyAfterOneBridgeHasMissedItAllTheTime(t *testing.T)
 			return d.Count(t, "fairlead_scan", "until > UNIX_TIMESTAMP(NOW(3)) * 1000") == 1
 		}
 		if keeps() {
-			t.Error("it keeps its turn, though it can never see that the file has changed")
+			t.Error("the bridge kept the lease although it cannot detect changes to the file")
 		}
 		s.Report(Report{Credentials: map[string]Credentials{"filed": {Problem: "the vault is sealed"}}})
 		if !keeps() {
-			t.Error("it leaves its turn, though the plugin tells it of the file")
+			t.Error("the bridge gave up the lease although the plugin reports the file")
 		}
 	})
 }

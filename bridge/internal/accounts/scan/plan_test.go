@@ -39,24 +39,24 @@ func TestAListingLeadsToWork(t *testing.T) {
 		batch   int
 		want    scan.SyncPlan
 	}{
-		"what patterns name is taken, and nothing else": {
+		"imports only matching accounts": {
 			listing: "prod-a@stored:1 other@stored:1 prod-old-b@stored:1 x@stored:2 PROD-c@stored:1",
 			want:    scan.SyncPlan{Matching: 2, Import: listing("prod-a@stored:1 x@stored:2")},
 		},
-		"what is as it was costs nothing": {
+		"skips an unchanged account": {
 			listing: "prod-a@stored:1", ours: rows(store.DynamicAccount{Name: "prod-a", Origin: "stored:1"}),
 			want: scan.SyncPlan{Matching: 1},
 		},
-		"what changed is taken anew, also backwards": {
+		"reimports a changed account, even an older version": {
 			listing: "prod-a@stored:1", ours: rows(store.DynamicAccount{Name: "prod-a", Origin: "stored:2"}),
 			want: scan.SyncPlan{Matching: 1, Import: listing("prod-a@stored:1")},
 		},
-		"what was adopted by name is followed as if a pattern named it": {
+		"syncs an adopted account without a pattern": {
 			listing: "other@stored:2", ours: rows(store.DynamicAccount{Name: "other", Origin: "stored:1",
 				Source: scan.SourceAdoption}), adopted: "other",
 			want: scan.SyncPlan{Matching: 1, Import: listing("other@stored:2")},
 		},
-		"credentials that Clouddriver reads count where they are told": {
+		"compares credentials only if reported": {
 			listing: "prod-a@stored:1+new prod-b@stored:1 prod-c@stored:1+same x@stored:1+first",
 			ours: rows(store.DynamicAccount{Name: "prod-a", Origin: "stored:1+old"},
 				store.DynamicAccount{Name: "prod-b", Origin: "stored:1+old"},
@@ -64,32 +64,32 @@ func TestAListingLeadsToWork(t *testing.T) {
 					Origin: "stored:1"}),
 			want: scan.SyncPlan{Matching: 4, Import: listing("prod-a@stored:1+new x@stored:1+first")},
 		},
-		"what somebody added by a call is left alone": {
+		"ignores accounts created through the API": {
 			listing: "prod-a@stored:1", ours: rows(store.DynamicAccount{Name: "prod-a", Source: "api"},
 				store.DynamicAccount{Name: "prod-b", Source: "api"}), want: scan.SyncPlan{Matching: 1},
 		},
-		"what follows another source is left alone": {
+		"ignores accounts from another source": {
 			source: scan.Configured, listing: "prod-a@configured:77",
 			ours: rows(store.DynamicAccount{Name: "prod-a", Origin: "stored:1"},
 				store.DynamicAccount{Name: "prod-b", Origin: "stored:1"}),
 			want: scan.SyncPlan{Matching: 1},
 		},
-		"what was refused is not read again until it changes": {
+		"skips a rejected account until it changes": {
 			listing: "prod-a@stored:1 prod-b@stored:2", refused: map[string]string{"prod-a": "stored:1",
 				"prod-b": "stored:1"},
 			want: scan.SyncPlan{Matching: 2, Import: listing("prod-b@stored:2")},
 		},
-		"what was refused for another reason is tried again, and holds up nobody": {
+		"retries transient failures outside the batch limit": {
 			listing: "prod-a@stored:1 prod-b@stored:1 prod-c@stored:1", refused: map[string]string{"prod-a": "",
 				"prod-b": ""}, batch: 1,
 			want: scan.SyncPlan{Matching: 3, Import: listing("prod-a@stored:1 prod-b@stored:1 prod-c@stored:1")},
 		},
-		"new ones wait for the next batch, changed ones do not": {
+		"applies the batch limit only to new accounts": {
 			listing: "prod-a@stored:1 prod-b@stored:1 prod-c@stored:1 prod-d@stored:2",
 			ours:    rows(store.DynamicAccount{Name: "prod-d", Origin: "stored:1"}), batch: 1,
 			want: scan.SyncPlan{Matching: 4, Import: listing("prod-a@stored:1 prod-d@stored:2"), Waiting: 2},
 		},
-		"what the listing lacks is missing, unless it is leaving or not looked for": {
+		"reports missing accounts unless deleting or unmatched": {
 			listing: "other@stored:1", ours: rows(store.DynamicAccount{Name: "prod-b", Origin: "stored:1"},
 				store.DynamicAccount{Name: "prod-a", Origin: "stored:1", State: "INACTIVE"},
 				store.DynamicAccount{Name: "prod-c", Origin: "stored:1", State: "DELETING"},
@@ -97,7 +97,7 @@ func TestAListingLeadsToWork(t *testing.T) {
 				store.DynamicAccount{Name: "prod-d", Origin: "configured:1"}),
 			want: scan.SyncPlan{Missing: []string{"prod-a", "prod-b"}},
 		},
-		"what is being deleted is not taken": {
+		"skips an account that is being deleted": {
 			listing: "prod-a@stored:2",
 			ours:    rows(store.DynamicAccount{Name: "prod-a", Origin: "stored:1", State: "DELETE_FAILED"}),
 			want:    scan.SyncPlan{Matching: 1},

@@ -49,13 +49,13 @@ func TestOtherHostsReachTheAPIByTLSAloneAndProbesHowTheyLike(t *testing.T) {
 		elsewhere, secure, http2, permissive bool
 		api                                  int
 	}{
-		{name: "this host in clear", api: http.StatusOK},
-		{name: "this host by TLS", secure: true, api: http.StatusOK},
-		{name: "another host in clear", elsewhere: true, api: http.StatusForbidden},
-		{name: "another host in clear, HTTP/2", elsewhere: true, http2: true, api: http.StatusForbidden},
-		{name: "another host by TLS", elsewhere: true, secure: true, api: http.StatusOK},
-		{name: "another host by TLS, HTTP/2", elsewhere: true, secure: true, http2: true, api: http.StatusOK},
-		{name: "another host in clear where that is allowed", elsewhere: true, permissive: true, api: http.StatusOK},
+		{name: "local plaintext", api: http.StatusOK},
+		{name: "local TLS", secure: true, api: http.StatusOK},
+		{name: "remote plaintext", elsewhere: true, api: http.StatusForbidden},
+		{name: "remote plaintext, HTTP/2", elsewhere: true, http2: true, api: http.StatusForbidden},
+		{name: "remote TLS", elsewhere: true, secure: true, api: http.StatusOK},
+		{name: "remote TLS, HTTP/2", elsewhere: true, secure: true, http2: true, api: http.StatusOK},
+		{name: "remote plaintext when allowed", elsewhere: true, permissive: true, api: http.StatusOK},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			shown := &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
@@ -115,11 +115,11 @@ func TestOtherHostsReachTheAPIByTLSAloneAndProbesHowTheyLike(t *testing.T) {
 			}
 			code, text := get("/debug/pprof/cmdline")
 			if code != c.api || code == http.StatusForbidden && !strings.Contains(text, "https://") {
-				t.Errorf("the API answers %d: %s", code, text)
+				t.Errorf("the API returned %d: %s", code, text)
 			}
 			if code, text := get("/ca.crt"); code != c.api || code == http.StatusOK &&
 				text != string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})) {
-				t.Errorf("/ca.crt answers %d: %s", code, text)
+				t.Errorf("/ca.crt returned %d: %s", code, text)
 			}
 		})
 	}

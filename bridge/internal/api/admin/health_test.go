@@ -27,11 +27,11 @@ func TestAStartThatIsNotCompleteKeepsASidecarsPodBackForSoLongOnly(t *testing.T)
 	}{
 		{"a sidecar that has just started", time.Second, time.Minute, false, nil, http.StatusServiceUnavailable,
 			"waits for its database\n"},
-		{"a sidecar that has waited long", 2 * time.Minute, time.Minute, false, away, http.StatusOK,
+		{"a sidecar after the startup timeout", 2 * time.Minute, time.Minute, false, away, http.StatusOK,
 			"ok\n[-] no database\n[-] waits for its database\n"},
-		{"a bridge in a pod of its own", time.Hour, 0, false, away, http.StatusServiceUnavailable,
+		{"a standalone bridge", time.Hour, 0, false, away, http.StatusServiceUnavailable,
 			"waits for its database\n"},
-		{"a complete start whose database went away", time.Hour, time.Minute, true, away, http.StatusOK,
+		{"a database outage after startup", time.Hour, time.Minute, true, away, http.StatusOK,
 			"ok\n[-] no database\n"},
 	} {
 		s := &Server{token: "the token of an operator", opts: Options{Probes: Probes{
@@ -64,10 +64,10 @@ func TestWhoShowsNoTokenLearnsHowManyProblemsThereAreAndNoMore(t *testing.T) {
 		told                      bool
 	}{
 		{"a probe", "/readyz", "192.0.2.7:1", "", false},
-		{"a neighbour", "/healthz", "127.0.0.1:1", "", false},
+		{"a local caller without a token", "/healthz", "127.0.0.1:1", "", false},
 		{"a wrong token", "/healthz", "127.0.0.1:1", "guessed", false},
 		{"a token that cannot be looked up", "/healthz", "127.0.0.1:1", "fla_guessed", false},
-		{"a token that crossed the network in clear", "/healthz", "192.0.2.7:1", s.token, false},
+		{"a remote token in plaintext", "/healthz", "192.0.2.7:1", s.token, false},
 		{"an operator", "/healthz", "127.0.0.1:1", s.token, true},
 		{"an operator", "/readyz", "127.0.0.1:1", s.token, true},
 	} {

@@ -57,7 +57,7 @@ func TestListedOperationLeavesOutTimesThatAreNotKnown(t *testing.T) {
 		t.Errorf("%v", second)
 	}
 	if h.asked.MaxAge <= 0 || h.asked.Offset != 5 || !h.asked.MutationsOnly || h.asked.Limit != defaultPageSize {
-		t.Errorf("asked for %+v", h.asked)
+		t.Errorf("filter: %+v", h.asked)
 	}
 	if _, err := o.ListOperations(t.Context(),
 		connect.NewRequest(&adminv1.ListOperationsRequest{

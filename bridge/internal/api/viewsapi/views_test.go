@@ -86,16 +86,16 @@ func TestApplicationsAreToldAsClouddriversTablesHaveThem(t *testing.T) {
 `, account)
 	}
 	if got != want {
-		t.Errorf("it has\n%s\nwant\n%s", got, want)
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 	one, err := v.GetApplication(t.Context(),
 		connect.NewRequest(&adminv1.GetApplicationRequest{Name: "storefront", Account: "prod"}))
 	if err != nil || len(one.Msg.GetObjects()) != 4 {
-		t.Errorf("of one account: %v %v", one, err)
+		t.Errorf("filtered by account: %v %v", one, err)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := v.GetApplication(ended, connect.NewRequest(&adminv1.GetApplicationRequest{Name: "x"})); err == nil {
-		t.Error("a database that does not answer has no applications")
+		t.Error("a failed query returned no error")
 	}
 }

@@ -24,13 +24,13 @@ func TestPermissionsAreNeverLostOnTheWay(t *testing.T) {
 		name, definition, properties, want string
 		note                               bool
 	}{
-		{"of the definition", `,"permissions":{"READ":["a"]}`, `{"permissions":{"READ":["b"]}}`,
+		{"from the definition", `,"permissions":{"READ":["a"]}`, `{"permissions":{"READ":["b"]}}`,
 			`{"permissions":{"READ":["a"]}}`, false},
-		{"of what the agent said, where the definition has none", ``, `{"permissions":{"READ":["b"]}}`,
+		{"from the properties if the definition has none", ``, `{"permissions":{"READ":["b"]}}`,
 			`{"permissions":{"READ":["b"]}}`, false},
-		{"with white space, which was ignored", `,"permissions":{"WRITE":["site reliability"]}`, ``,
+		{"with whitespace, which Armory ignored", `,"permissions":{"WRITE":["site reliability"]}`, ``,
 			`{"permissions":{"WRITE":["site reliability"]}}`, true},
-		{"open to everybody", `,"permissions":{}`, `{}`, `{}`, false},
+		{"unrestricted", `,"permissions":{}`, `{}`, `{}`, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			d, notes, err := Parse(store.ArmoryAccount{Name: "a",
@@ -41,7 +41,7 @@ func TestPermissionsAreNeverLostOnTheWay(t *testing.T) {
 		})
 	}
 	if _, _, err := Parse(store.ArmoryAccount{Name: "a", Definition: storedDefinition(`,"permissions":"everybody"`)}, "", nil); err == nil {
-		t.Error("permissions that cannot be understood open the account")
+		t.Error("invalid permissions were accepted")
 	}
 }
 
