@@ -50,7 +50,7 @@ var elsewhere = map[string]string{
 	"FormBytes":           "bridge/internal/console TestForm_RejectsOversizedBody",
 	"GroupOutputBytes":    "bridge/internal/operations/group TestGroups_LimitAndReleaseBufferedOutput",
 	"SecretBytes":         "agent/internal/secrets TestVault_RejectsOversizedSecret",
-	"AccountNameBytes":    "bridge/internal/accounts TestTheNameOfAnAccountHasLimits",
+	"AccountNameBytes":    "bridge/internal/accounts TestCheckName_LimitsLength",
 	"SessionsASecond":     "bridge/internal/session TestAdmission_OneIdentityCannotStarveOthers",
 	"SessionsASecondEach": "bridge/internal/session TestAdmission_OneIdentityCannotStarveOthers",
 	"SessionWait":         "bridge/internal/session TestAdmission_OneIdentityCannotStarveOthers",

@@ -16,24 +16,24 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestRegistryOnARealServer(t *testing.T) {
+func TestRegistry_WithDatabase(t *testing.T) {
 	server := storetest.Start(t)
 	for name, test := range map[string]func(*testing.T, *storetest.DB){
-		"returns a verdict for each account":              verdicts,
-		"notifies only of changes visible to Clouddriver": changes,
-		"cleanup blocks the first attach":                 holds,
-		"release and cleanup exclude each other":          releaseBesideCleanup,
-		"syncs between bridges":                           twoBridges,
-		"keeps accounts across a restart":                 restart,
-		"resumes a failed removal":                        removalResumed,
-		"waits one pass for a live bridge's removal":      removalLeft,
-		"keeps an account resumed during its release":     resumedMeanwhile,
-		"accepts known accounts without the database":     away,
-		"replaces a stale entry from the database":        late,
-		"is connected while any session is open":          connected,
-		"is incomplete before the first poll":             incomplete,
-		"rejects case variants of Clouddriver accounts":   stockNames,
-		"ignores fields from a newer bridge":              unknownFields,
+		"returns a verdict for each account":              testVerdicts,
+		"notifies only of changes visible to Clouddriver": testChangeNotifications,
+		"cleanup blocks the first attach":                 testHoldNew,
+		"release and cleanup exclude each other":          testReleaseDuringCleanup,
+		"syncs between bridges":                           testTwoBridges,
+		"keeps accounts across a restart":                 testRestart,
+		"resumes a failed removal":                        testFailedRemovalIsResumed,
+		"waits one pass for a live bridge's removal":      testRemovalByLiveBridge,
+		"keeps an account resumed during its release":     testResumeDuringRelease,
+		"accepts known accounts without the database":     testDatabaseUnavailable,
+		"replaces a stale entry from the database":        testStaleEntryIsReplaced,
+		"is connected while any session is open":          testConnected,
+		"is incomplete before the first poll":             testIncompleteBeforeLoad,
+		"rejects case variants of Clouddriver accounts":   testCaseConflictWithClouddriver,
+		"ignores fields from a newer bridge":              testUnknownFields,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, server.NewDatabase(t)) })
 	}
@@ -41,25 +41,25 @@ func TestRegistryOnARealServer(t *testing.T) {
 
 // A bridge that has not heard of an account yet knows it before the cleanup beside it runs; one that comes later waits,
 // at every bridge, and one that had rows before does not.
-func holds(t *testing.T, d *storetest.DB) {
-	stuck := &remover{broken: errors.New("its rows cannot be deleted yet")}
-	one, two, db := start(t, d, "one", &remover{}), start(t, d, "two", stuck), d.Open(t)
+func testHoldNew(t *testing.T, d *storetest.DB) {
+	failing := &fakeCache{err: errors.New("its rows cannot be deleted yet")}
+	one, two, db := startRegistry(t, d, "one", &fakeCache{}), startRegistry(t, d, "two", failing), d.Open(t)
 	attach := func(account string) error {
 		_, _, err := db.Attach(t.Context(), account, "i", 0)
 		return err
 	}
-	declare(t, two, scope{""}, "old", "new", "gone")
+	declare(t, two, prefixScope{""}, "old", "new", "gone")
 	if err := attach("old"); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := two.Remove(t.Context(), "gone"); !errors.Is(err, stuck.broken) {
+	if _, _, err := two.Remove(t.Context(), "gone"); !errors.Is(err, failing.err) {
 		t.Fatal(err)
 	}
-	ctx, end := context.WithCancel(t.Context())
-	held, ended := make(chan []string, 1), make(chan error, 1)
+	ctx, finish := context.WithCancel(t.Context())
+	held, errCh := make(chan []string, 1), make(chan error, 1)
 	go func() {
-		ended <- one.HoldNew(ctx, func(leaving []accounts.Account) error {
-			all := names(one)
+		errCh <- one.HoldNew(ctx, func(leaving []accounts.Account) error {
+			all := accountNames(one)
 			for _, a := range leaving {
 				all = append(all, "leaving "+a.Declared.GetName())
 			}
@@ -84,22 +84,22 @@ func holds(t *testing.T, d *storetest.DB) {
 	if err := attach("new"); !errors.Is(err, store.ErrCleanupInProgress) {
 		t.Errorf("after the first of two cleanups: %v", err)
 	}
-	end()
-	if err := <-ended; err != nil {
+	finish()
+	if err := <-errCh; err != nil {
 		t.Error(err)
 	}
 	if err := attach("new"); err != nil {
 		t.Errorf("after the cleanup: %v", err)
 	}
 	// A bridge that stops does not end the cleanup beside it.
-	stopping, stop := context.WithCancelCause(t.Context())
-	if err := one.HoldNew(stopping, func([]accounts.Account) error {
+	shutdownCtx, stop := context.WithCancelCause(t.Context())
+	if err := one.HoldNew(shutdownCtx, func([]accounts.Account) error {
 		stop(errors.New("the bridge stops"))
 		return nil
 	}); err != nil {
 		t.Error(err)
 	}
-	declare(t, two, scope{""}, "newer")
+	declare(t, two, prefixScope{""}, "newer")
 	if err := attach("newer"); !errors.Is(err, store.ErrCleanupInProgress) {
 		t.Errorf("attach after the bridge shut down during a cleanup: %v", err)
 	}
@@ -107,14 +107,14 @@ func holds(t *testing.T, d *storetest.DB) {
 
 // A cleanup knows the caching agents that Clouddriver had at its beginning, and deletes the rows of all others: those
 // of an account that Clouddriver polls from then on among them.
-func releaseBesideCleanup(t *testing.T, d *storetest.DB) {
-	one, two := start(t, d, "one", &remover{}), start(t, d, "two", &remover{})
-	declare(t, two, scope{""}, "a")
-	ctx, end := context.WithCancel(t.Context())
-	defer end()
-	held, ended := make(chan struct{}), make(chan error, 1)
+func testReleaseDuringCleanup(t *testing.T, d *storetest.DB) {
+	one, two := startRegistry(t, d, "one", &fakeCache{}), startRegistry(t, d, "two", &fakeCache{})
+	declare(t, two, prefixScope{""}, "a")
+	ctx, finish := context.WithCancel(t.Context())
+	defer finish()
+	held, errCh := make(chan struct{}), make(chan error, 1)
 	go func() {
-		ended <- one.HoldNew(ctx, func([]accounts.Account) error { close(held); return nil })
+		errCh <- one.HoldNew(ctx, func([]accounts.Account) error { close(held); return nil })
 	}()
 	<-held
 	released := make(chan error, 1)
@@ -127,14 +127,14 @@ func releaseBesideCleanup(t *testing.T, d *storetest.DB) {
 		t.Fatalf("released while a cleanup runs: %v", err)
 	case <-time.After(time.Second):
 	}
-	if got := names(two); !slices.Equal(got, []string{"a"}) {
+	if got := accountNames(two); !slices.Equal(got, []string{"a"}) {
 		t.Errorf("while the cleanup runs Clouddriver has %v", got)
 	}
-	end()
-	if err := errors.Join(<-ended, <-released); err != nil {
+	finish()
+	if err := errors.Join(<-errCh, <-released); err != nil {
 		t.Error(err)
 	}
-	if got := names(two); len(got) > 0 {
+	if got := accountNames(two); len(got) > 0 {
 		t.Errorf("after the release Clouddriver has %v", got)
 	}
 	if _, found, err := one.Release(t.Context(), "a"); !found || err != nil {
@@ -146,9 +146,9 @@ func releaseBesideCleanup(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func verdicts(t *testing.T, d *storetest.DB) {
-	r := start(t, d, "b", &remover{})
-	reasons := declare(t, r, scope{"prod", "Prod", "-", strings.Repeat("p", 3)}, "prod", "Prod", "other",
+func testVerdicts(t *testing.T, d *storetest.DB) {
+	r := startRegistry(t, d, "b", &fakeCache{})
+	reasons := declare(t, r, prefixScope{"prod", "Prod", "-", strings.Repeat("p", 3)}, "prod", "Prod", "other",
 		"-x", strings.Repeat("p", 64), "", "prod/x", strings.Repeat("p", 63))
 	for i, want := range []string{"", "differ by more than case", `does not cover account "other"`, "must start with",
 		"64 characters", "must start with", "must start with", ""} {
@@ -156,29 +156,29 @@ func verdicts(t *testing.T, d *storetest.DB) {
 			t.Errorf("account %d: %q, want %q", i, reasons[i], want)
 		}
 	}
-	if reasons := declare(t, r, scope{"P"}, "PROD"); !strings.Contains(reasons[0],
+	if reasons := declare(t, r, prefixScope{"P"}, "PROD"); !strings.Contains(reasons[0],
 		`differs from account "prod" only by case`) {
 		t.Errorf("declaring PROD when prod exists: %q", reasons[0])
 	}
-	if got := names(r); len(got) != 2 {
+	if got := accountNames(r); len(got) != 2 {
 		t.Errorf("accounts %v", got)
 	}
 }
 
-func changes(t *testing.T, d *storetest.DB) {
-	cached := &remover{}
-	r := start(t, d, "b", cached)
-	step := func(what string, want bool, f func()) {
+func testChangeNotifications(t *testing.T, d *storetest.DB) {
+	cached := &fakeCache{}
+	r := startRegistry(t, d, "b", cached)
+	step := func(description string, want bool, f func()) {
 		t.Helper()
 		changed := r.Changed()
 		_, before, _ := r.List()
 		f()
 		_, after, _ := r.List()
-		if fired(changed) != want || (before != after) != want {
-			t.Errorf("%s: fired %v, revision %s to %s, want a change: %v", what, fired(changed), before, after, want)
+		if isClosed(changed) != want || (before != after) != want {
+			t.Errorf("%s: fired %v, revision %s to %s, want a change: %v", description, isClosed(changed), before, after, want)
 		}
 	}
-	facts := func(f *linkv1.Facts) func() {
+	setFacts := func(f *linkv1.Facts) func() {
 		return func() {
 			t.Helper()
 			if err := r.SetFacts(t.Context(), f); err != nil {
@@ -186,27 +186,27 @@ func changes(t *testing.T, d *storetest.DB) {
 			}
 		}
 	}
-	all := scope{""}
+	all := prefixScope{""}
 	step("a new account", true, func() { declare(t, r, all, "a") })
 	step("the same again", false, func() { declare(t, r, all, "a") })
 	step("its cluster's namespaces", false,
-		facts(&linkv1.Facts{Account: "a", Namespaces: []string{"x"}, ServerVersion: "v1"}))
-	if a, known := r.Get("a"); !known || a.Facts.GetServerVersion() != "v1" || a.Agent != "agent" {
+		setFacts(&linkv1.Facts{Account: "a", Namespaces: []string{"x"}, ServerVersion: "v1"}))
+	if a, found := r.Get("a"); !found || a.Facts.GetServerVersion() != "v1" || a.Agent != "agent" {
 		t.Errorf("%+v", a)
 	}
 	crd := []*linkv1.CustomResource{{KubernetesKind: "X.example.com"}}
-	step("its cluster's custom resources", true, facts(&linkv1.Facts{Account: "a", CustomResources: crd}))
-	step("facts of an account that is not there", false, facts(&linkv1.Facts{Account: "zz", CustomResources: crd}))
+	step("its cluster's custom resources", true, setFacts(&linkv1.Facts{Account: "a", CustomResources: crd}))
+	step("facts of an account that is not there", false, setFacts(&linkv1.Facts{Account: "zz", CustomResources: crd}))
 	step("another declaration", true, func() {
-		if _, err := r.Declare(t.Context(), agent, all, nil,
+		if _, err := r.Declare(t.Context(), testAgent, all, nil,
 			[]*linkv1.Account{{Name: "a", Metrics: true, CustomResources: crd}}); err != nil {
 			t.Fatal(err)
 		}
 	})
-	if told := cached.told("a"); !slices.Equal(told, []string{"X.example.com"}) {
-		t.Errorf("the cache received custom resources %v", told)
+	if notified := cached.customResourcesOf("a"); !slices.Equal(notified, []string{"X.example.com"}) {
+		t.Errorf("the cache received custom resources %v", notified)
 	}
-	step("a session", false, func() { serves(r, "s", "a") })
+	step("a session", false, func() { addSession(r, "s", "a") })
 	step("its end", false, func() { r.Directory().RemoveSession("s") })
 	step("its removal", true, func() {
 		if n, found, err := r.Remove(t.Context(), "a"); n != 7 || !found || err != nil {
@@ -221,22 +221,22 @@ func changes(t *testing.T, d *storetest.DB) {
 	step("quiet polls", false, func() { time.Sleep(3 * time.Second) })
 }
 
-func twoBridges(t *testing.T, d *storetest.DB) {
+func testTwoBridges(t *testing.T, d *storetest.DB) {
 	left := make(chan string, 10)
-	one, two := start(t, d, "one", &remover{}), start(t, d, "two", &remover{})
+	one, two := startRegistry(t, d, "one", &fakeCache{}), startRegistry(t, d, "two", &fakeCache{})
 	one.OnLeaving(func(name string) { left <- name })
-	declare(t, one, scope{""}, "a", "b")
+	declare(t, one, prefixScope{""}, "a", "b")
 	// Clouddriver may have been told by the one, and command the other.
 	for _, name := range []string{"a", "b"} {
-		if _, known := two.Find(t.Context(), name); !known {
+		if _, found := two.Find(t.Context(), name); !found {
 			t.Errorf("the other bridge does not find %s", name)
 		}
 	}
-	if _, known := two.Find(t.Context(), "c"); known {
+	if _, found := two.Find(t.Context(), "c"); found {
 		t.Error("the other bridge finds an account that does not exist")
 	}
-	must.Eventually(t, time.Minute, "the other bridge knows the accounts", func() bool { return slices.Equal(names(two), []string{"a", "b"}) })
-	serves(one, "s1", "a")
+	must.Eventually(t, time.Minute, "the other bridge knows the accounts", func() bool { return slices.Equal(accountNames(two), []string{"a", "b"}) })
+	addSession(one, "s1", "a")
 	must.Eventually(t, time.Minute, "the other bridge knows the session", func() bool {
 		a, _ := two.Get("a")
 		return a.Connected() && slices.Equal(a.OtherBridges, []string{"one"}) && len(a.Sessions) == 0
@@ -259,22 +259,24 @@ func twoBridges(t *testing.T, d *storetest.DB) {
 	if _, _, err := s.Attach(t.Context(), "a", "i", 0); !errors.Is(err, store.ErrRemoving) {
 		t.Errorf("attach of an account that is being removed: %v", err)
 	}
-	must.Eventually(t, time.Minute, "the other bridge sees all removals", func() bool { return len(names(one)) == 0 })
+	must.Eventually(t, time.Minute, "the other bridge sees all removals", func() bool {
+		return len(accountNames(one)) == 0
+	})
 	// Its sessions would declare them again if they took the accounts for forgotten.
-	told := []string{must.Receive(t, time.Minute, "the first removal notification", left),
+	notified := []string{must.Receive(t, time.Minute, "the first removal notification", left),
 		must.Receive(t, time.Minute, "the second removal notification", left)}
-	if !slices.Contains(told, "a") || !slices.Contains(told, "b") {
-		t.Errorf("sessions were notified of the removal of %v", told)
+	if !slices.Contains(notified, "a") || !slices.Contains(notified, "b") {
+		t.Errorf("sessions were notified of the removal of %v", notified)
 	}
 	must.Eventually(t, time.Minute, "their rows are gone", func() bool {
 		return d.Count(t, "fairlead_account", "TRUE") == 0
 	})
 	// What one of them declares stays, though the other's list was read before.
 	for range 5 {
-		declare(t, one, scope{""}, "again")
+		declare(t, one, prefixScope{""}, "again")
 		time.Sleep(500 * time.Millisecond)
-		if !slices.Equal(names(one), []string{"again"}) {
-			t.Fatalf("accounts %v", names(one))
+		if !slices.Equal(accountNames(one), []string{"again"}) {
+			t.Fatalf("accounts %v", accountNames(one))
 		}
 		if _, _, err := one.Remove(t.Context(), "again"); err != nil {
 			t.Fatal(err)
@@ -282,14 +284,14 @@ func twoBridges(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func restart(t *testing.T, d *storetest.DB) {
+func testRestart(t *testing.T, d *storetest.DB) {
 	t.Run("first", func(t *testing.T) {
-		r := start(t, d, "b", &remover{})
-		declare(t, r, scope{""}, "a")
+		r := startRegistry(t, d, "b", &fakeCache{})
+		declare(t, r, prefixScope{""}, "a")
 		if err := r.SetFacts(t.Context(), &linkv1.Facts{Account: "a", Namespaces: []string{"x", "y"}}); err != nil {
 			t.Fatal(err)
 		}
-		serves(r, "s", "a")
+		addSession(r, "s", "a")
 		must.Eventually(t, time.Minute, "the session is stored", func() bool {
 			return d.Count(t, "fairlead_session", "TRUE") == 1
 		})
@@ -297,41 +299,41 @@ func restart(t *testing.T, d *storetest.DB) {
 	if n := d.Count(t, "fairlead_session", "TRUE") + d.Count(t, "fairlead_bridge", "TRUE"); n != 0 {
 		t.Errorf("%d rows of a bridge that stopped are left", n)
 	}
-	r := start(t, d, "b", &remover{})
-	a, known := r.Get("a")
-	if !known || a.Connected() || len(a.Facts.GetNamespaces()) != 2 || a.Declared.GetKinds()[0] != "pod" ||
+	r := startRegistry(t, d, "b", &fakeCache{})
+	a, found := r.Get("a")
+	if !found || a.Connected() || len(a.Facts.GetNamespaces()) != 2 || a.Declared.GetKinds()[0] != "pod" ||
 		time.Since(a.LastSeen) > time.Minute {
 		t.Errorf("after a restart: %+v", a)
 	}
 }
 
-func removalResumed(t *testing.T, d *storetest.DB) {
-	broken := &remover{broken: errors.New("no database")}
+func testFailedRemovalIsResumed(t *testing.T, d *storetest.DB) {
+	failing := &fakeCache{err: errors.New("no database")}
 	t.Run("fails", func(t *testing.T) {
-		r := start(t, d, "b", broken)
-		declare(t, r, scope{""}, "a")
+		r := startRegistry(t, d, "b", failing)
+		declare(t, r, prefixScope{""}, "a")
 		if _, _, err := r.Remove(t.Context(), "a"); err == nil {
 			t.Error("the removal did not fail")
 		}
-		if _, known := r.Get("a"); known {
+		if _, found := r.Get("a"); found {
 			t.Error("the account is still listed")
 		}
 	})
-	works := &remover{}
-	r := start(t, d, "b", works)
+	healthy := &fakeCache{}
+	r := startRegistry(t, d, "b", healthy)
 	must.Eventually(t, time.Minute, "the removal completes", func() bool {
 		return d.Count(t, "fairlead_account", "TRUE") == 0
 	})
-	if !slices.Equal(works.removed, []string{"a"}) || len(names(r)) != 0 {
-		t.Errorf("removed %v, accounts %v", works.removed, names(r))
+	if !slices.Equal(healthy.removed, []string{"a"}) || len(accountNames(r)) != 0 {
+		t.Errorf("removed %v, accounts %v", healthy.removed, accountNames(r))
 	}
 }
 
-func resumedMeanwhile(t *testing.T, d *storetest.DB) {
-	works := &remover{}
-	r := start(t, d, "b", works)
-	declare(t, r, scope{""}, "a")
-	works.during = func() {
+func testResumeDuringRelease(t *testing.T, d *storetest.DB) {
+	healthy := &fakeCache{}
+	r := startRegistry(t, d, "b", healthy)
+	declare(t, r, prefixScope{""}, "a")
+	healthy.onRemove = func() {
 		if found, err := r.Resume(t.Context(), "a"); !found || err != nil {
 			t.Errorf("%t, %v", found, err)
 		}
@@ -339,68 +341,68 @@ func resumedMeanwhile(t *testing.T, d *storetest.DB) {
 	if _, _, err := r.Release(t.Context(), "a"); err == nil || !strings.Contains(err.Error(), "was resumed during the release") {
 		t.Error(err)
 	}
-	if _, known := r.Get("a"); !known || !slices.Equal(works.removed, []string{"a"}) {
-		t.Errorf("known %t, removed %v", known, works.removed)
+	if _, found := r.Get("a"); !found || !slices.Equal(healthy.removed, []string{"a"}) {
+		t.Errorf("known %t, removed %v", found, healthy.removed)
 	}
 }
 
-func removalLeft(t *testing.T, d *storetest.DB) {
-	stuck := &remover{broken: errors.New("its rows cannot be deleted yet")}
-	one := start(t, d, "one", stuck)
-	works := &remover{}
-	two := accounts.New(accounts.Options{Store: d.Open(t), Directory: newDirectory(t, d, "two"), Cache: works,
+func testRemovalByLiveBridge(t *testing.T, d *storetest.DB) {
+	failing := &fakeCache{err: errors.New("its rows cannot be deleted yet")}
+	one := startRegistry(t, d, "one", failing)
+	healthy := &fakeCache{}
+	two := accounts.New(accounts.Options{Store: d.Open(t), Directory: newDirectory(t, d, "two"), Cache: healthy,
 		Log: slog.New(slog.DiscardHandler)})
-	declare(t, one, scope{""}, "a", "b", "c")
-	for name, end := range map[string]func(context.Context, string) (int, bool, error){"a": one.Remove, "b": one.Remove,
-		"c": one.Release} {
-		if _, _, err := end(t.Context(), name); !errors.Is(err, stuck.broken) {
+	declare(t, one, prefixScope{""}, "a", "b", "c")
+	for name, finish := range map[string]func(context.Context, string) (int, bool, error){"a": one.Remove,
+		"b": one.Remove, "c": one.Release} {
+		if _, _, err := finish(t.Context(), name); !errors.Is(err, failing.err) {
 			t.Fatal(err)
 		}
 	}
-	pass := func(want ...string) {
+	runPass := func(want ...string) {
 		t.Helper()
-		if err := two.Pass(t.Context()); err != nil {
+		if err := two.ResumeRemovals(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		slices.Sort(works.removed)
-		if !slices.Equal(slices.Compact(works.removed), want) {
-			t.Errorf("removed %v, want %v", works.removed, want)
+		slices.Sort(healthy.removed)
+		if !slices.Equal(slices.Compact(healthy.removed), want) {
+			t.Errorf("removed %v, want %v", healthy.removed, want)
 		}
 	}
-	pass()
-	declare(t, one, scope{""}, "b") // its agent has it again
-	pass("a", "c")
-	if _, known := one.Get("b"); !known {
+	runPass()
+	declare(t, one, prefixScope{""}, "b") // its agent has it again
+	runPass("a", "c")
+	if _, found := one.Get("b"); !found {
 		t.Error("the account that was declared again is gone")
 	}
 }
 
-func away(t *testing.T, d *storetest.DB) {
-	r := start(t, d, "b", &remover{})
-	declare(t, r, scope{""}, "a")
+func testDatabaseUnavailable(t *testing.T, d *storetest.DB) {
+	r := startRegistry(t, d, "b", &fakeCache{})
+	declare(t, r, prefixScope{""}, "a")
 	d.Exec(t, "RENAME TABLE fairlead_account TO away")
-	if reasons := declare(t, r, scope{""}, "a"); reasons[0] != "" {
+	if reasons := declare(t, r, prefixScope{""}, "a"); reasons[0] != "" {
 		t.Errorf("a known declaration: %q", reasons[0])
 	}
-	verdicts, err := r.Declare(t.Context(), agent, scope{"a"}, nil,
+	verdicts, err := r.Declare(t.Context(), testAgent, prefixScope{"a"}, nil,
 		[]*linkv1.Account{{Name: "new"}, {Name: "a", Kinds: []string{"pod"}}, {Name: "another"}})
 	if err == nil || len(verdicts) != 2 || verdicts[0].GetAccepted() || !verdicts[1].GetAccepted() {
 		t.Errorf("out-of-scope, known and unknown accounts: %v, %v", verdicts, err)
 	}
-	if _, err := r.Declare(t.Context(), agent, scope{""}, nil, []*linkv1.Account{{Name: "a"}}); err == nil {
+	if _, err := r.Declare(t.Context(), testAgent, prefixScope{""}, nil, []*linkv1.Account{{Name: "a"}}); err == nil {
 		t.Error("a changed declaration was accepted without the database")
 	}
-	if _, known := r.Get("a"); !known {
+	if _, found := r.Get("a"); !found {
 		t.Error("the account was forgotten")
 	}
 	d.Exec(t, "RENAME TABLE away TO fairlead_account")
 }
 
-func connected(t *testing.T, d *storetest.DB) {
-	r := start(t, d, "b", &remover{})
-	declare(t, r, scope{""}, "a")
-	serves(r, "s1", "a")
-	serves(r, "s2", "a")
+func testConnected(t *testing.T, d *storetest.DB) {
+	r := startRegistry(t, d, "b", &fakeCache{})
+	declare(t, r, prefixScope{""}, "a")
+	addSession(r, "s1", "a")
+	addSession(r, "s2", "a")
 	must.Eventually(t, time.Minute, "both are stored", func() bool {
 		return d.Count(t, "fairlead_session", "TRUE") == 2
 	})
@@ -417,7 +419,7 @@ func connected(t *testing.T, d *storetest.DB) {
 	})
 }
 
-func incomplete(t *testing.T, d *storetest.DB) {
+func testIncompleteBeforeLoad(t *testing.T, d *storetest.DB) {
 	r := accounts.New(accounts.Options{Store: d.Open(t), Directory: newDirectory(t, d, "b"),
 		Log: slog.New(slog.DiscardHandler)})
 	if all, _, complete := r.List(); complete || len(all) != 0 {
@@ -425,23 +427,23 @@ func incomplete(t *testing.T, d *storetest.DB) {
 	}
 }
 
-func stockNames(t *testing.T, d *storetest.DB) {
-	r := start(t, d, "b", &remover{})
+func testCaseConflictWithClouddriver(t *testing.T, d *storetest.DB) {
+	r := startRegistry(t, d, "b", &fakeCache{})
 	d.Exec(t, "CREATE TABLE cats_v1_applications LIKE cats_v1_resource_template")
 	d.Exec(t, `INSERT INTO cats_v1_applications (id, agent, body_hash, body, last_updated) VALUES ('x', 'Stock/KubernetesCoreCachingAgent[1/1]', '', '', 0)`)
-	if reasons := declare(t, r, scope{""}, "stock"); !strings.Contains(reasons[0], `from account "Stock"`) {
+	if reasons := declare(t, r, prefixScope{""}, "stock"); !strings.Contains(reasons[0], `from account "Stock"`) {
 		t.Errorf("stock: %q", reasons)
 	}
-	if reasons := declare(t, r, scope{""}, "Stock"); reasons[0] != "" {
+	if reasons := declare(t, r, prefixScope{""}, "Stock"); reasons[0] != "" {
 		t.Errorf("Stock: %q", reasons)
 	}
 }
 
-func unknownFields(t *testing.T, d *storetest.DB) {
-	t.Run("first", func(t *testing.T) { declare(t, start(t, d, "b", &remover{}), scope{""}, "a") })
+func testUnknownFields(t *testing.T, d *storetest.DB) {
+	t.Run("first", func(t *testing.T) { declare(t, startRegistry(t, d, "b", &fakeCache{}), prefixScope{""}, "a") })
 	d.Exec(t, `UPDATE fairlead_account SET declaration = '{"name":"a","ofTheFuture":{"x":1},"kinds":["pod"]}'`)
-	r := start(t, d, "b", &remover{})
-	if a, known := r.Get("a"); !known || a.Declared.GetKinds()[0] != "pod" {
+	r := startRegistry(t, d, "b", &fakeCache{})
+	if a, found := r.Get("a"); !found || a.Declared.GetKinds()[0] != "pod" {
 		t.Errorf("%+v", a)
 	}
 }

@@ -11,10 +11,10 @@ import (
 )
 
 // asks has a process declare the account "prod" for a cluster, and returns why it may not.
-func asks(t *testing.T, r *accounts.Registry, who string, d *linkv1.Account) string {
+func declareProd(t *testing.T, r *accounts.Registry, instance string, d *linkv1.Account) string {
 	t.Helper()
 	d.Name = "prod"
-	v, err := r.Declare(t.Context(), &linkv1.Agent{Name: "host of " + who, Instance: who}, scope{""}, nil,
+	v, err := r.Declare(t.Context(), &linkv1.Agent{Name: "host of " + instance, Instance: instance}, prefixScope{""}, nil,
 		[]*linkv1.Account{d})
 	if err != nil {
 		t.Fatal(err)
@@ -22,15 +22,15 @@ func asks(t *testing.T, r *accounts.Registry, who string, d *linkv1.Account) str
 	return v[0].GetReason()
 }
 
-func TestANameIsBoundToItsClusterWhetherItsAgentIsThereOrNot(t *testing.T) {
+func TestClusterBinding_SurvivesDisconnectAndRestart(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
-	r := start(t, d, "b1", &remover{})
+	r := startRegistry(t, d, "b1", &fakeCache{})
 	staging := func() *linkv1.Account { return &linkv1.Account{Cluster: []string{"ca:cc"}} }
-	if reason := asks(t, r, "prod", &linkv1.Account{Cluster: []string{"ca:aa", "ca:bb"}}); reason != "" {
+	if reason := declareProd(t, r, "prod", &linkv1.Account{Cluster: []string{"ca:aa", "ca:bb"}}); reason != "" {
 		t.Fatal(reason)
 	}
-	serves(r, "s1", "prod")
-	reason := asks(t, r, "staging", staging())
+	addSession(r, "s1", "prod")
+	reason := declareProd(t, r, "staging", staging())
 	for _, want := range []string{`account "prod"`, "agent host of prod", "existing cluster ca:aa",
 		"this cluster ca:cc", "choose another name", `"fairlead account remove prod --yes"`} {
 		if !strings.Contains(reason, want) {
@@ -43,15 +43,16 @@ func TestANameIsBoundToItsClusterWhetherItsAgentIsThereOrNot(t *testing.T) {
 		t.Error("the name was freed because its agent disconnected")
 	}
 	// The bridge restarts, and the wrong agent comes first: before the accounts were read, too.
-	early := accounts.New(accounts.Options{Store: d.Open(t), Cache: &remover{}, Directory: newDirectory(t, d, "b2"),
+	unloaded := accounts.New(accounts.Options{Store: d.Open(t), Cache: &fakeCache{}, Directory: newDirectory(t, d,
+		"b2"),
 		ApplicationsTable: "cats_v1_applications", Log: slog.New(slog.DiscardHandler)})
-	for what, restarted := range map[string]*accounts.Registry{"has read nothing": early,
-		"has read all": start(t, d, "b3", &remover{})} {
-		if asks(t, restarted, "staging", staging()) == "" {
-			t.Error("the name was reassigned by a bridge that", what)
+	for name, restarted := range map[string]*accounts.Registry{"has read nothing": unloaded,
+		"has read all": startRegistry(t, d, "b3", &fakeCache{})} {
+		if declareProd(t, restarted, "staging", staging()) == "" {
+			t.Error("the name was reassigned by a bridge that", name)
 		}
 	}
-	if reason := asks(t, r, "prod again", &linkv1.Account{Cluster: []string{"ca:aa"}}); reason != "" {
+	if reason := declareProd(t, r, "prod again", &linkv1.Account{Cluster: []string{"ca:aa"}}); reason != "" {
 		t.Error("the correct agent was rejected:", reason)
 	}
 	if _, _, err := r.Remove(t.Context(), "prod"); err != nil {
@@ -60,13 +61,13 @@ func TestANameIsBoundToItsClusterWhetherItsAgentIsThereOrNot(t *testing.T) {
 	if !r.IsConflictResolved("prod", "staging") {
 		t.Error("the name is bound although the account was removed")
 	}
-	if reason := asks(t, r, "staging", staging()); reason != "" || r.IsConflictResolved("prod", "staging") {
+	if reason := declareProd(t, r, "staging", staging()); reason != "" || r.IsConflictResolved("prod", "staging") {
 		t.Error("after the account was removed:", reason)
 	}
 }
 
-func TestAClusterIsKnownByItsUIDHoweverItIsReached(t *testing.T) {
-	r := start(t, storetest.Start(t).NewDatabase(t), "b1", &remover{})
+func TestClusterBinding_PrefersClusterUID(t *testing.T) {
+	r := startRegistry(t, storetest.Start(t).NewDatabase(t), "b1", &fakeCache{})
 	for i, c := range []struct {
 		what            string
 		cluster, former []string
@@ -96,13 +97,13 @@ func TestAClusterIsKnownByItsUIDHoweverItIsReached(t *testing.T) {
 		{what: "a definition for the cluster", cluster: []string{"ca:c1", "uid:4"}, dynamic: 2},
 		{what: "a later definition for another cluster", cluster: []string{"ca:d1", "uid:5"}, dynamic: 3},
 	} {
-		reason := asks(t, r, string(rune('a'+i)), &linkv1.Account{Cluster: c.cluster, FormerCluster: c.former,
+		reason := declareProd(t, r, string(rune('a'+i)), &linkv1.Account{Cluster: c.cluster, FormerCluster: c.former,
 			Dynamic: c.dynamic})
 		if (reason != "") != c.refused {
 			t.Errorf("%s: %q", c.what, reason)
 		}
 	}
-	if known, _ := r.Get("prod"); len(known.Declared.GetFormerCluster()) > 0 {
+	if account, _ := r.Get("prod"); len(account.Declared.GetFormerCluster()) > 0 {
 		t.Error("the previous cluster was stored")
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/go-sql-driver/mysql"
 )
 
-func TestARowThatIsLockedHoldsUpNoOther(t *testing.T) {
-	locked, away := &mysql.MySQLError{Number: 1205}, &mysql.MySQLError{Number: 1040}
+func TestForEach_ContinuesAfterLockedRow(t *testing.T) {
+	locked, unavailable := &mysql.MySQLError{Number: 1205}, &mysql.MySQLError{Number: 1040}
 	for _, c := range []struct {
 		err  error
 		want []string
-	}{{locked, []string{"a", "b", "c"}}, {away, []string{"a", "b"}}} {
+	}{{locked, []string{"a", "b", "c"}}, {unavailable, []string{"a", "b"}}} {
 		var done []string
 		err := forEach(t.Context(), []string{"a", "b", "c"}, func(_ context.Context, name string) error {
 			done = append(done, name)

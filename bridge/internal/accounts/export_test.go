@@ -8,7 +8,7 @@ import (
 )
 
 // Pass looks once for removals and releases that another bridge left unfinished.
-func (r *Registry) Pass(ctx context.Context) error { return r.resumeRemovals(ctx) }
+func (r *Registry) ResumeRemovals(ctx context.Context) error { return r.resumeRemovals(ctx) }
 
 // Directory is what the registry asks who is connected.
 func (r *Registry) Directory() *directory.Directory {
@@ -20,7 +20,7 @@ func (r *Registry) Directory() *directory.Directory {
 func (r *Registry) Refresh(ctx context.Context) error { return r.poll(ctx) }
 
 // SetBack has the registry take facts that somebody stored before the present ones, and tells it late.
-func (r *Registry) SetBack(name string, facts *linkv1.Facts) {
+func (r *Registry) PutStaleFacts(name string, facts *linkv1.Facts) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	next := *r.accounts[name]

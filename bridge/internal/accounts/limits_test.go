@@ -13,7 +13,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestTheNameOfAnAccountHasLimits(t *testing.T) {
+func TestCheckName_LimitsLength(t *testing.T) {
 	if problem := accounts.CheckName(strings.Repeat("n", limits.AccountNameBytes)); problem != "" {
 		t.Error(problem)
 	}
@@ -23,39 +23,39 @@ func TestTheNameOfAnAccountHasLimits(t *testing.T) {
 	}
 }
 
-func TestAnIdentityThatBringsTooManyAccountsKeepsWhatItHasAndHindersNobody(t *testing.T) {
+func TestLimits_RejectOnlyAdditionalAccounts(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
 	metrics := prometheus.NewRegistry()
 	limits := accounts.Limits{MaxAccounts: 5, MaxAccountsPerIdentity: 3}
-	r := startWith(t, d, "one", accounts.Options{Limits: limits, Metrics: metrics})
-	a, b := scope{"a"}, scope{"b"}
-	refused := func(reason, key string) {
+	r := startRegistryWithOptions(t, d, "one", accounts.Options{Limits: limits, Metrics: metrics})
+	a, b := prefixScope{"a"}, prefixScope{"b"}
+	expectRejected := func(reason, key string) {
 		t.Helper()
 		if !strings.Contains(reason, "raise "+key+" on every bridge") {
 			t.Errorf("want a rejection that names %s, got %q", key, reason)
 		}
 	}
-	taken := func(reasons []string) {
+	expectAccepted := func(reasons []string) {
 		t.Helper()
 		if all := strings.Join(reasons, ""); all != "" {
 			t.Error(all)
 		}
 	}
 	verdicts := declare(t, r, a, "a1", "a2", "a3", "a4")
-	taken(verdicts[:3])
-	refused(verdicts[3], "accounts.maximumOfIdentity")
-	taken(declare(t, r, b, "b1", "b2"))
-	refused(declare(t, r, b, "b3")[0], "accounts.maximum")
-	taken(declare(t, r, a, "a1", "a2", "a3"))
+	expectAccepted(verdicts[:3])
+	expectRejected(verdicts[3], "accounts.maximumOfIdentity")
+	expectAccepted(declare(t, r, b, "b1", "b2"))
+	expectRejected(declare(t, r, b, "b3")[0], "accounts.maximum")
+	expectAccepted(declare(t, r, a, "a1", "a2", "a3"))
 
 	// Another bridge, or this one after a restart, knows who brought what.
-	other := startWith(t, d, "two", accounts.Options{Limits: accounts.Limits{MaxAccountsPerIdentity: 3}})
-	refused(declare(t, other, a, "a4")[0], "accounts.maximumOfIdentity")
-	taken(declare(t, other, b, "b3"))
+	other := startRegistryWithOptions(t, d, "two", accounts.Options{Limits: accounts.Limits{MaxAccountsPerIdentity: 3}})
+	expectRejected(declare(t, other, a, "a4")[0], "accounts.maximumOfIdentity")
+	expectAccepted(declare(t, other, b, "b3"))
 	if _, _, err := other.Remove(t.Context(), "a1"); err != nil {
 		t.Fatal(err)
 	}
-	taken(declare(t, other, a, "a4"))
+	expectAccepted(declare(t, other, a, "a4"))
 
 	families, err := metrics.Gather()
 	if err != nil {
@@ -75,24 +75,24 @@ func TestAnIdentityThatBringsTooManyAccountsKeepsWhatItHasAndHindersNobody(t *te
 	}
 }
 
-func TestDeclarationsHaveALimitInBytesAndThoseWithinItGoOn(t *testing.T) {
-	r := startWith(t, storetest.Start(t).NewDatabase(t),
+func TestLimits_RejectOversizedDeclarations(t *testing.T) {
+	r := startRegistryWithOptions(t, storetest.Start(t).NewDatabase(t),
 		"one", accounts.Options{Limits: accounts.Limits{MaxBytes: 5000, MaxBytesPerIdentity: 3000}})
-	says := func(s scope, name string, kinds int) string {
+	declareWithKinds := func(s prefixScope, name string, kinds int) string {
 		t.Helper()
 		d := &linkv1.Account{Name: name}
 		for i := range kinds {
 			d.Kinds = append(d.Kinds, fmt.Sprintf("%098d", i)) // 100 bytes each
 		}
-		verdicts, err := r.Declare(t.Context(), agent, s, nil, []*linkv1.Account{d})
+		verdicts, err := r.Declare(t.Context(), testAgent, s, nil, []*linkv1.Account{d})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return verdicts[0].GetReason()
 	}
-	a, b := scope{"a"}, scope{"b"}
+	a, b := prefixScope{"a"}, prefixScope{"b"}
 	for _, step := range []struct {
-		who   scope
+		who   prefixScope
 		name  string
 		kinds int
 		key   string // that refuses it; "": it is taken
@@ -105,7 +105,7 @@ func TestDeclarationsHaveALimitInBytesAndThoseWithinItGoOn(t *testing.T) {
 		{a, "a1", 5, ""},
 		{a, "a2", 15, ""},
 	} {
-		reason := says(step.who, step.name, step.kinds)
+		reason := declareWithKinds(step.who, step.name, step.kinds)
 		if step.key == "" && reason != "" || !strings.Contains(reason, step.key) {
 			t.Errorf("%s with %d kinds: %q, want %q", step.name, step.kinds, reason, step.key)
 		}

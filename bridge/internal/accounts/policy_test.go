@@ -12,14 +12,14 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-type everything struct{}
+type allowAllScope struct{}
 
-func (everything) DenialReason(string) string { return "" }
+func (allowAllScope) DenialReason(string) string { return "" }
 
-func (everything) Subject() string { return "everyone" }
+func (allowAllScope) Subject() string { return "everyone" }
 
 // The declaration is one that the registry knows already, so that the verdict needs no database.
-func TestAnAcceptedAccountIsToldItsPolicyAndARefusedOneIsNot(t *testing.T) {
+func TestDeclare_ReturnsPolicyOnlyIfAccepted(t *testing.T) {
 	policy := Policy{Cache: &linkv1.CachePolicy{Kinds: []string{"configMap"}}}
 	r := New(Options{Log: slog.New(slog.DiscardHandler), Policy: func(account string) Policy {
 		if account == "prod" {
@@ -31,7 +31,7 @@ func TestAnAcceptedAccountIsToldItsPolicyAndARefusedOneIsNot(t *testing.T) {
 	for _, name := range []string{"prod", "test"} {
 		r.accounts[name] = &accountEntry{Account: Account{Declared: &linkv1.Account{Name: name}, Agent: "agent"}}
 	}
-	verdicts, err := r.Declare(context.Background(), agent, everything{}, nil,
+	verdicts, err := r.Declare(context.Background(), agent, allowAllScope{}, nil,
 		[]*linkv1.Account{{Name: "prod"}, {Name: "test"}, {Name: "-"}})
 	if err != nil || len(verdicts) != 3 {
 		t.Fatal(verdicts, err)
@@ -47,7 +47,7 @@ func TestAnAcceptedAccountIsToldItsPolicyAndARefusedOneIsNot(t *testing.T) {
 	}
 }
 
-func TestAPolicyCompletesADeclarationAndContradictsNothingInIt(t *testing.T) {
+func TestPolicy_DoesNotOverrideDeclaration(t *testing.T) {
 	declared := &linkv1.Account{Name: "a",
 		CustomResources: []*linkv1.CustomResource{{KubernetesKind: "A.example.com", DeployPriority: "1"}},
 		CachingPolicies: []*linkv1.CachingPolicy{{KubernetesKind: "pod", MaxEntriesPerAgent: 1}}}

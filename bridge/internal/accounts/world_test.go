@@ -24,63 +24,63 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // scope allows names that begin with one of these.
-type scope []string
+type prefixScope []string
 
-func (s scope) DenialReason(name string) string {
+func (s prefixScope) DenialReason(name string) string {
 	if slices.ContainsFunc(s, func(p string) bool { return strings.HasPrefix(name, p) }) {
 		return ""
 	}
 	return fmt.Sprintf("does not cover account %q", name)
 }
 
-func (s scope) Subject() string { return "token of " + strings.Join(s, ",") }
+func (s prefixScope) Subject() string { return "token of " + strings.Join(s, ",") }
 
 // remover notes what was removed; it fails while broken.
-type remover struct {
-	mu      sync.Mutex
-	removed []string
-	broken  error
-	during  func() // nil: nothing happens meanwhile
-	customs map[string][]string
+type fakeCache struct {
+	mu              sync.Mutex
+	removed         []string
+	err             error
+	onRemove        func() // nil: nothing happens meanwhile
+	customResources map[string][]string
 }
 
-func (r *remover) SetCustomResources(account string, customResources []string) {
+func (r *fakeCache) SetCustomResources(account string, customResources []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.customs == nil {
-		r.customs = map[string][]string{}
+	if r.customResources == nil {
+		r.customResources = map[string][]string{}
 	}
-	r.customs[account] = customResources
+	r.customResources[account] = customResources
 }
 
 // told is what it was told last of an account's custom resources.
-func (r *remover) told(account string) []string {
+func (r *fakeCache) customResourcesOf(account string) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.customs[account]
+	return r.customResources[account]
 }
 
-func (r *remover) Remove(_ context.Context, name string) (int, error) {
+func (r *fakeCache) Remove(_ context.Context, name string) (int, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.broken != nil {
-		return 0, r.broken
+	if r.err != nil {
+		return 0, r.err
 	}
 	r.removed = append(r.removed, name)
-	if r.during != nil {
-		r.during()
+	if r.onRemove != nil {
+		r.onRemove()
 	}
 	return 7, nil
 }
 
-func start(t *testing.T, d *storetest.DB, name string, remove accounts.Cache) *accounts.Registry {
+func startRegistry(t *testing.T, d *storetest.DB, name string, cache accounts.Cache) *accounts.Registry {
 	t.Helper()
-	return startWith(t, d, name, accounts.Options{Cache: remove})
+	return startRegistryWithOptions(t, d, name, accounts.Options{Cache: cache})
 }
 
 // serves has a session serve an account, as package session tells it.
-func serves(r *accounts.Registry, session, account string) {
-	r.Directory().AddSession(session, agent, identity.Identity{}, func(string) {})
+func addSession(r *accounts.Registry, session, account string) {
+	r.Directory().AddSession(session, testAgent, identity.Identity{}, func(string) {})
 	r.Directory().Serve(session, account)
 }
 
@@ -90,22 +90,22 @@ func newDirectory(t *testing.T, d *storetest.DB, name string) *directory.Directo
 		Log: slog.New(slog.DiscardHandler)})
 }
 
-func startWith(t *testing.T, d *storetest.DB, name string, o accounts.Options) *accounts.Registry {
+func startRegistryWithOptions(t *testing.T, d *storetest.DB, name string, opts accounts.Options) *accounts.Registry {
 	t.Helper()
-	who := newDirectory(t, d, name)
-	o.Store, o.Directory, o.ApplicationsTable, o.Log = d.Open(t), who, "cats_v1_applications",
+	dir := newDirectory(t, d, name)
+	opts.Store, opts.Directory, opts.ApplicationsTable, opts.Log = d.Open(t), dir, "cats_v1_applications",
 		slog.New(slog.DiscardHandler)
-	if o.Cache == nil {
-		o.Cache = &remover{}
+	if opts.Cache == nil {
+		opts.Cache = &fakeCache{}
 	}
-	r := accounts.New(o)
+	r := accounts.New(opts)
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-	ended := make(chan error, 2)
-	go func() { ended <- who.Run(ctx) }()
-	go func() { ended <- r.Run(ctx) }()
+	errCh := make(chan error, 2)
+	go func() { errCh <- dir.Run(ctx) }()
+	go func() { errCh <- r.Run(ctx) }()
 	t.Cleanup(func() {
 		stop()
-		if err := errors.Join(<-ended, <-ended); err != nil {
+		if err := errors.Join(<-errCh, <-errCh); err != nil {
 			t.Error(err)
 		}
 	})
@@ -113,7 +113,7 @@ func startWith(t *testing.T, d *storetest.DB, name string, o accounts.Options) *
 	return r
 }
 
-var agent = &linkv1.Agent{Name: "agent", Instance: "i"}
+var testAgent = &linkv1.Agent{Name: "agent", Instance: "i"}
 
 func declare(t *testing.T, r *accounts.Registry, s accounts.Scope, names ...string) []string {
 	t.Helper()
@@ -121,7 +121,7 @@ func declare(t *testing.T, r *accounts.Registry, s accounts.Scope, names ...stri
 	for _, n := range names {
 		list = append(list, &linkv1.Account{Name: n, Kinds: []string{"pod"}})
 	}
-	verdicts, err := r.Declare(t.Context(), agent, s, nil, list)
+	verdicts, err := r.Declare(t.Context(), testAgent, s, nil, list)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +135,7 @@ func declare(t *testing.T, r *accounts.Registry, s accounts.Scope, names ...stri
 	return reasons
 }
 
-func names(r *accounts.Registry) []string {
+func accountNames(r *accounts.Registry) []string {
 	all, _, _ := r.List()
 	var list []string
 	for _, a := range all {
@@ -144,7 +144,7 @@ func names(r *accounts.Registry) []string {
 	return list
 }
 
-func fired(c <-chan struct{}) bool {
+func isClosed(c <-chan struct{}) bool {
 	select {
 	case <-c:
 		return true

@@ -18,26 +18,26 @@ import (
 )
 
 // clouddriver has stored no account, and counts how often one was looked for.
-type clouddriver struct {
+type fakeClouddriver struct {
 	dynamicapi.StoredKubeconfigs
 	armory.Database
 
-	asked int
+	lookups int
 }
 
-func (*clouddriver) OriginOf(context.Context, string) (string, error) { return "", nil }
+func (*fakeClouddriver) OriginOf(context.Context, string) (string, error) { return "", nil }
 
-func (c *clouddriver) Original(context.Context, string) (*scan.Account, error) {
-	c.asked++
+func (c *fakeClouddriver) GetAccount(context.Context, string) (*scan.Account, error) {
+	c.lookups++
 	return nil, nil
 }
 
-type noTrail struct{ admin.AuditStore }
+type discardAuditStore struct{ admin.AuditStore }
 
-func (noTrail) AddAuditEntry(context.Context, store.AuditEntry) error { return nil }
+func (discardAuditStore) AddAuditEntry(context.Context, store.AuditEntry) error { return nil }
 
-// TestStoredAccountsAreReadForThoseAloneWhoMayHaveThem: each may hold a kubeconfig of a megabyte.
-func TestStoredAccountsAreReadForThoseAloneWhoMayHaveThem(t *testing.T) {
+// TestCopyAccounts_ReadsOnlyAuthorizedAccounts: each may hold a kubeconfig of a megabyte.
+func TestCopyAccounts_ReadsOnlyAuthorizedAccounts(t *testing.T) {
 	list := func(n int, name string) string {
 		entries := make([]string, n)
 		for i := range entries {
@@ -58,22 +58,22 @@ func TestStoredAccountsAreReadForThoseAloneWhoMayHaveThem(t *testing.T) {
 		{"too many to delete", http.MethodDelete, "/armory/accounts", "[" + strings.Repeat(`"a",`, 1000) + `"a"]`,
 			http.StatusBadRequest, 0},
 	} {
-		has := &clouddriver{}
+		fake := &fakeClouddriver{}
 		log := slog.New(slog.DiscardHandler)
-		audit := admin.NewAudit(noTrail{}, "bridge-0", log)
+		audit := admin.NewAudit(discardAuditStore{}, "bridge-0", log)
 		mux := http.NewServeMux()
-		given := &dynamicapi.Dynamic{Kubeconfigs: has, Audit: audit}
-		scaleAgent := &armory.API{Database: has, Dynamic: given, GetClouddriverAccount: has.Original,
-			OriginOf: has.OriginOf, Audit: audit}
-		admin.Mount(mux, audit, append(given.Routes(), scaleAgent.Routes()...))
-		who := admin.Caller{Identity: identity.Identity{Name: "ada", Role: identity.RoleAccountManager,
+		dynamicAPI := &dynamicapi.Dynamic{Kubeconfigs: fake, Audit: audit}
+		scaleAgent := &armory.API{Database: fake, Dynamic: dynamicAPI, GetClouddriverAccount: fake.GetAccount,
+			OriginOf: fake.OriginOf, Audit: audit}
+		admin.Mount(mux, audit, append(dynamicAPI.Routes(), scaleAgent.Routes()...))
+		caller := admin.Caller{Identity: identity.Identity{Name: "ada", Role: identity.RoleAccountManager,
 			Patterns: []string{"team-a-*"}}}
 		request := httptest.NewRequest(c.method, c.path, strings.NewReader(c.body))
-		answer := httptest.NewRecorder()
-		mux.ServeHTTP(answer, request.WithContext(admin.WithCaller(t.Context(), who)))
-		if answer.Code != c.code || has.asked != c.asked {
-			t.Errorf("%s: %d %.200s, %d lookups; want %d and %d", c.name, answer.Code, answer.Body,
-				has.asked, c.code, c.asked)
+		recorder := httptest.NewRecorder()
+		mux.ServeHTTP(recorder, request.WithContext(admin.WithCaller(t.Context(), caller)))
+		if recorder.Code != c.code || fake.lookups != c.asked {
+			t.Errorf("%s: %d %.200s, %d lookups; want %d and %d", c.name, recorder.Code, recorder.Body,
+				fake.lookups, c.code, c.asked)
 		}
 	}
 }

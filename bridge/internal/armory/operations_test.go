@@ -15,33 +15,33 @@ import (
 )
 
 // history is a store that notes what was asked for: the real one is tested with a database.
-type history struct {
+type fakeHistory struct {
 	Database
 
-	asked store.OperationFilter
-	list  []store.Operation
-	err   error
+	lastFilter store.OperationFilter
+	list       []store.Operation
+	err        error
 }
 
-func (h *history) Operations(_ context.Context, f store.OperationFilter) ([]store.Operation, error) {
-	h.asked = f
+func (h *fakeHistory) Operations(_ context.Context, f store.OperationFilter) ([]store.Operation, error) {
+	h.lastFilter = f
 	return h.list, h.err
 }
 
 // ended is an operation that came back; lost one whose bridge died.
-func ended() store.Operation {
+func finishedOperation() store.Operation {
 	return store.Operation{ID: "7f", Account: "prod", Verb: "apply", Target: "web/Deployment x", Mutation: true,
 		User: "ada", Bridge: "bridge-0", Agent: "i", Started: 1_800_000_000_000,
 		Waited: 2 * time.Millisecond, Begun: 5 * time.Millisecond, Ended: 45 * time.Millisecond,
 		Duration: 50 * time.Millisecond, Server: 30 * time.Millisecond, Outcome: "succeeded"}
 }
 
-func lost() store.Operation {
+func abandonedOperation() store.Operation {
 	return store.Operation{ID: "8a", Account: "prod", Verb: "scale", Bridge: "bridge-0", Started: 1_800_000_000_000,
 		Waited: -1, Begun: -1, Ended: -1, Duration: -1, Outcome: "running"}
 }
 
-func ask(h *history, path string) *httptest.ResponseRecorder {
+func serveGet(h *fakeHistory, path string) *httptest.ResponseRecorder {
 	a := &API{Database: h}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /armory/agent/operations", a.listOperations)
@@ -51,9 +51,9 @@ func ask(h *history, path string) *httptest.ResponseRecorder {
 	return w
 }
 
-func TestHistoryHasTheReplacedProductsShape(t *testing.T) {
-	h := &history{list: []store.Operation{ended(), lost()}}
-	w := ask(h, "/armory/agent/operations?items=20&page=3")
+func TestOperations_UseArmoryFormat(t *testing.T) {
+	h := &fakeHistory{list: []store.Operation{finishedOperation(), abandonedOperation()}}
+	w := serveGet(h, "/armory/agent/operations?items=20&page=3")
 	const want = `[{"operationId":"7f","operationType":"apply","account":"prod","startTime":"2027-01-15T08:00:00Z","endTime":"2027-01-15T08:00:00.05Z","totalDurationMs":50,"finalOutcome":"succeeded",` +
 		`"opReceivedByClouddriver":{"clouddriverId":"bridge-0","time":"2027-01-15T08:00:00Z"},"opProcessedByClouddriver":{"clouddriverId":"bridge-0","time":"2027-01-15T08:00:00Z"},` +
 		`"opSentToAgent":{"agentId":"i","time":"2027-01-15T08:00:00.002Z"},` +
@@ -64,25 +64,25 @@ func TestHistoryHasTheReplacedProductsShape(t *testing.T) {
 	if diff := cmp.Diff(want, strings.TrimSpace(w.Body.String())); diff != "" || w.Code != http.StatusOK {
 		t.Errorf("%d %s", w.Code, diff)
 	}
-	if h.asked.Limit != 20 || h.asked.Offset != 60 {
-		t.Errorf("filter: %+v", h.asked)
+	if h.lastFilter.Limit != 20 || h.lastFilter.Offset != 60 {
+		t.Errorf("filter: %+v", h.lastFilter)
 	}
 	h.list = nil
-	if w := ask(h, "/armory/agent/operations"); strings.TrimSpace(w.Body.String()) != "[]" ||
-		h.asked.Limit != defaultPageSize {
-		t.Errorf("%s, filter: %+v", w.Body, h.asked)
+	if w := serveGet(h, "/armory/agent/operations"); strings.TrimSpace(w.Body.String()) != "[]" ||
+		h.lastFilter.Limit != defaultPageSize {
+		t.Errorf("%s, filter: %+v", w.Body, h.lastFilter)
 	}
-	if w := ask(h, "/armory/agent/operations/none"); w.Code != http.StatusNotFound || h.asked.ID != "none" {
+	if w := serveGet(h, "/armory/agent/operations/none"); w.Code != http.StatusNotFound || h.lastFilter.ID != "none" {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 	for _, path := range []string{"?items=-1", "?items=1001", "?page=x", "?items=1000&page=101",
 		"?items=0&page=99999999"} {
-		if w := ask(h, "/armory/agent/operations"+path); w.Code != http.StatusBadRequest {
+		if w := serveGet(h, "/armory/agent/operations"+path); w.Code != http.StatusBadRequest {
 			t.Errorf("%s: %d %s", path, w.Code, w.Body)
 		}
 	}
 	h.err = errors.New("no connection")
-	if w := ask(h, "/armory/agent/operations"); w.Code != http.StatusServiceUnavailable {
+	if w := serveGet(h, "/armory/agent/operations"); w.Code != http.StatusServiceUnavailable {
 		t.Errorf("%d", w.Code)
 	}
 }

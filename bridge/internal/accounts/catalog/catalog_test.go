@@ -11,7 +11,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestThePluginNamesTheTypesThatAPolicyAddsSoThatTheirRowsAreNotTakenForOrphans(t *testing.T) {
+func TestCatalog_IncludesTypesFromCachePolicy(t *testing.T) {
 	p := Catalog{policy: reload.NewPolicies(&config.Config{Cache: config.Cache{Policies: []config.CachePolicy{
 		{Accounts: []string{"some"}, Kinds: []string{"cm", "crontab"}}, {Accounts: []string{"all"}, All: true},
 	}}}).Account}

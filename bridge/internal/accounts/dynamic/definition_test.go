@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-const plain = `apiVersion: v1
+const twoContextKubeconfig = `apiVersion: v1
 kind: Config
 current-context: a
 clusters:
@@ -21,33 +21,34 @@ contexts:
 - {name: b, context: {cluster: b, user: b}}
 `
 
-func TestOfAKubeconfigOnlyTheChosenContextIsKept(t *testing.T) {
-	for _, content := range []string{plain, base64.StdEncoding.EncodeToString([]byte(plain))} {
-		narrow, err := MinifyKubeconfig([]byte(content), "", nil)
+func TestMinifyKubeconfig_KeepsOnlySelectedContext(t *testing.T) {
+	for _, content := range []string{twoContextKubeconfig,
+		base64.StdEncoding.EncodeToString([]byte(twoContextKubeconfig))} {
+		minified, err := MinifyKubeconfig([]byte(content), "", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if text := string(
-			narrow,
+			minified,
 		); strings.Contains(text, "b.example.com") || !strings.Contains(text, "s3cret-a") ||
 			!strings.Contains(text, "namespace: shop") {
 			t.Errorf("%s", text)
 		}
-		if again, err := MinifyKubeconfig(narrow, "", nil); err != nil || string(again) != string(narrow) {
-			t.Errorf("second minification: %v\n%s", err, again)
+		if second, err := MinifyKubeconfig(minified, "", nil); err != nil || string(second) != string(minified) {
+			t.Errorf("second minification: %v\n%s", err, second)
 		}
 	}
 }
 
-func TestKubeconfigsThatAreNotInlineAreRefusedByFieldAndWithoutQuotingThem(t *testing.T) {
-	with := func(cluster, user string) string {
+func TestMinifyKubeconfig_RejectsWithoutQuotingSecrets(t *testing.T) {
+	buildKubeconfig := func(cluster, user string) string {
 		return `{"current-context":"c","clusters":[{"name":"c","cluster":{` + cluster +
 			`}}],"users":[{"name":"u","user":{` + user +
 			`}}],"contexts":[{"name":"c","context":{"cluster":"c","user":"u"}}]}`
 	}
-	oidc := func(issuer, more string) string {
+	oidc := func(issuer, extra string) string {
 		return `{"name":"oidc","config":{"idp-issuer-url":"` + issuer + `","client-id":"k","refresh-token":"s3cret"` +
-			more + `}}`
+			extra + `}}`
 	}
 	const server, token = `"server":"https://a"`, `"token":"s3cret"`
 	for _, c := range []struct {
@@ -58,30 +59,30 @@ func TestKubeconfigsThatAreNotInlineAreRefusedByFieldAndWithoutQuotingThem(t *te
 		{"s3cret", "", nil, "not a valid kubeconfig"},
 		{"[s3cret]", "", nil, "not a valid kubeconfig"},
 		{"{s3cret: s3cret}", "", nil, "no contexts or clusters"},
-		{plain, "b", nil, "certificate-authority: "},
-		{plain, "c", nil, `context "c" does not exist`},
-		{with(server, `"tokenFile":"/x"`), "", nil, "tokenFile: "},
-		{with(server, `"client-key":"/x"`), "", nil, "client-key: "},
-		{with(server, `"client-certificate":"/x"`), "", nil, "client-certificate: "},
-		{with(server, `"exec":{"command":"s3cret"}`), "", nil, "exec: "},
-		{with(server, `"auth-provider":{"name":"gcp"}`), "", nil, "auth-provider: "},
-		{with(server, `"auth-provider":`+oidc("https://idp", `,"idp-certificate-authority":"/x"`)), "", nil,
+		{twoContextKubeconfig, "b", nil, "certificate-authority: "},
+		{twoContextKubeconfig, "c", nil, `context "c" does not exist`},
+		{buildKubeconfig(server, `"tokenFile":"/x"`), "", nil, "tokenFile: "},
+		{buildKubeconfig(server, `"client-key":"/x"`), "", nil, "client-key: "},
+		{buildKubeconfig(server, `"client-certificate":"/x"`), "", nil, "client-certificate: "},
+		{buildKubeconfig(server, `"exec":{"command":"s3cret"}`), "", nil, "exec: "},
+		{buildKubeconfig(server, `"auth-provider":{"name":"gcp"}`), "", nil, "auth-provider: "},
+		{buildKubeconfig(server, `"auth-provider":`+oidc("https://idp", `,"idp-certificate-authority":"/x"`)), "", nil,
 			"idp-certificate-authority: "},
-		{with(server, `"auth-provider":`+oidc("https://idp", "")), "", []string{"https://a"},
+		{buildKubeconfig(server, `"auth-provider":`+oidc("https://idp", "")), "", []string{"https://a"},
 			"idp-issuer-url: https://idp is not allowed by"},
-		{with(server, `"auth-provider":`+oidc("https://idp", "")), "", nil, ""},
-		{with(server+`,"colour":"blue"`, token), "", nil, ""},
-		{with(server+`,"proxy-url":"http://s3cret"`, token), "", nil, "proxy-url: "},
-		{with(server, ``), "", nil, "token or client-certificate-data is required"},
-		{with(`"server":"http://a"`, token), "", nil, "in plaintext"},
-		{with(`"server":"http://a"`, token), "", []string{"http://a"}, ""},
-		{with(`"server":"https://user:s3cret@a"`, token), "", nil, "invalid URL"},
-		{with(`"server":"file:///etc/s3cret"`, token), "", nil, "invalid URL"},
-		{with(server, token), "", []string{"https://*.example.com"}, "accounts.dynamic.servers"},
-		{with(`"server":"https://A.Example.com"`, token), "", []string{"https://*.example.com"}, ""},
-		{with(`"server":"https://evil.com/.example.com"`, token), "", []string{"https://*.example.com"},
+		{buildKubeconfig(server, `"auth-provider":`+oidc("https://idp", "")), "", nil, ""},
+		{buildKubeconfig(server+`,"colour":"blue"`, token), "", nil, ""},
+		{buildKubeconfig(server+`,"proxy-url":"http://s3cret"`, token), "", nil, "proxy-url: "},
+		{buildKubeconfig(server, ``), "", nil, "token or client-certificate-data is required"},
+		{buildKubeconfig(`"server":"http://a"`, token), "", nil, "in plaintext"},
+		{buildKubeconfig(`"server":"http://a"`, token), "", []string{"http://a"}, ""},
+		{buildKubeconfig(`"server":"https://user:s3cret@a"`, token), "", nil, "invalid URL"},
+		{buildKubeconfig(`"server":"file:///etc/s3cret"`, token), "", nil, "invalid URL"},
+		{buildKubeconfig(server, token), "", []string{"https://*.example.com"}, "accounts.dynamic.servers"},
+		{buildKubeconfig(`"server":"https://A.Example.com"`, token), "", []string{"https://*.example.com"}, ""},
+		{buildKubeconfig(`"server":"https://evil.com/.example.com"`, token), "", []string{"https://*.example.com"},
 			"accounts.dynamic.servers"},
-		{with(`"server":"https://evil.com#.example.com"`, token), "", []string{"https://*.example.com"},
+		{buildKubeconfig(`"server":"https://evil.com#.example.com"`, token), "", []string{"https://*.example.com"},
 			"accounts.dynamic.servers"},
 		{strings.Repeat("s3cret", MaxKubeconfigBytes), "", nil, "too large"},
 		{"&a [*a]", "", nil, "not a valid kubeconfig"},
@@ -99,10 +100,10 @@ func TestKubeconfigsThatAreNotInlineAreRefusedByFieldAndWithoutQuotingThem(t *te
 	}
 }
 
-func TestDefinitionsAreTakenAsClouddriverAndTheReplacedProductWriteThem(t *testing.T) {
-	account := func(members map[string]any) []byte {
-		base := map[string]any{"name": "prod", "kubeconfigContents": plain}
-		for key, value := range members {
+func TestParse_HandlesClouddriverAndArmoryDefinitions(t *testing.T) {
+	account := func(fields map[string]any) []byte {
+		base := map[string]any{"name": "prod", "kubeconfigContents": twoContextKubeconfig}
+		for key, value := range fields {
 			base[key] = value
 		}
 		text, err := json.Marshal(base)
@@ -130,7 +131,7 @@ func TestDefinitionsAreTakenAsClouddriverAndTheReplacedProductWriteThem(t *testi
 		strings.Contains(d.JSON, "s3cret") {
 		t.Errorf("%+v, %v", d, err)
 	}
-	for want, members := range map[string]map[string]any{
+	for want, fields := range map[string]map[string]any{
 		"did you mean kubeconfigFile?":    {"kubeconfgFile": "x"},
 		"did you mean namespaces?":        {"namspaces": []string{}},
 		"with a different value":          {"Namespaces": []string{"a"}, "namespaces": []string{"b"}},
@@ -148,34 +149,34 @@ func TestDefinitionsAreTakenAsClouddriverAndTheReplacedProductWriteThem(t *testi
 		"kubeconfigContents:":             {"kubeconfigContents": "s3cret"},
 	} {
 		if _, err := Parse(
-			account(members),
+			account(fields),
 			nil,
 		); err == nil || !strings.Contains(err.Error(), want) ||
 			strings.Contains(err.Error(), "s3cret") {
-			t.Errorf("%v: %v, want %q", members, err, want)
+			t.Errorf("%v: %v, want %q", fields, err, want)
 		}
 	}
 }
 
 // The keys are those of Halyard's KubernetesAccount and of what streaming caching is to add to Clouddriver's
 // ManagedAccount.
-func TestAKeyThatAnotherReleaseHasMoreKeepsNoAccountOut(t *testing.T) {
+func TestParse_ToleratesKeysFromOtherReleases(t *testing.T) {
 	const kubeconfig = `{\"current-context\":\"c\",\"clusters\":[{\"name\":\"c\",\"cluster\":{\"server\":\"https://a\"}}],` +
 		`\"users\":[{\"name\":\"u\",\"user\":{\"token\":\"s3cret\"}}],\"contexts\":[{\"name\":\"c\",\"context\":{\"cluster\":\"c\",\"user\":\"u\"}}]}`
-	account := func(members string) []byte {
+	account := func(fields string) []byte {
 		return []byte(
 			`{"name": "next-1", "type": "kubernetes", "kubeconfigContents": "` + kubeconfig + `", "Kinds": ["pod"], ` +
-				members + `}`,
+				fields + `}`,
 		)
 	}
-	for _, members := range []string{
+	for _, fields := range []string{
 		`"server": "", "streamingCaching": {"enabled": false}, "permissions": {}`,
 		`"cluster": "c", "user": "u", "skin": "v2", "oauthScopes": [], "oAuthScopes": ["x"]`,
 		`"rawResourcesEndpointConfig": {"kindExpressions": [], "omitKindExpressions": [], "kindPatterns": []}`,
 		`"somethingNew": {"enabled": false, "threads": 0, "inner": {"list": []}}`,
 	} {
-		if d, err := Parse(account(members), nil); err != nil || d.JSON != `{"kinds":["pod"]}` {
-			t.Errorf("%s: %s, %v", members, d.JSON, err)
+		if d, err := Parse(account(fields), nil); err != nil || d.JSON != `{"kinds":["pod"]}` {
+			t.Errorf("%s: %s, %v", fields, d.JSON, err)
 		}
 	}
 	if d, err := ParseStored(
@@ -196,16 +197,16 @@ func TestAKeyThatAnotherReleaseHasMoreKeepsNoAccountOut(t *testing.T) {
 }
 
 func FuzzNarrowedKubeconfigsHoldInlineDataAlone(f *testing.F) {
-	f.Add([]byte(plain), "a")
-	f.Add([]byte(plain), "b")
+	f.Add([]byte(twoContextKubeconfig), "a")
+	f.Add([]byte(twoContextKubeconfig), "b")
 	f.Fuzz(func(t *testing.T, content []byte, context string) {
-		narrow, err := MinifyKubeconfig(content, context, nil)
+		minified, err := MinifyKubeconfig(content, context, nil)
 		if err != nil {
 			return
 		}
-		again, err := MinifyKubeconfig(narrow, "", nil)
-		if err != nil || string(again) != string(narrow) {
-			t.Errorf("%v\n%s\n%s", err, narrow, again)
+		second, err := MinifyKubeconfig(minified, "", nil)
+		if err != nil || string(second) != string(minified) {
+			t.Errorf("%v\n%s\n%s", err, minified, second)
 		}
 	})
 }

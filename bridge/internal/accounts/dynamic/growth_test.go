@@ -12,26 +12,27 @@ import (
 )
 
 // allServed is a fake registry in which an agent serves the first revision of every account.
-type allServed struct {
+type allServedRegistry struct {
 	Registry
 
 	account accounts.Account
 }
 
-func (r allServed) Get(string) (accounts.Account, bool) { return r.account, true }
-func (allServed) IsReleased(string) bool                { return false }
+func (r allServedRegistry) Get(string) (accounts.Account, bool) { return r.account, true }
+func (allServedRegistry) IsReleased(string) bool                { return false }
 
 // fleet is a service with so many agents, each in a zone of its own, that serve two accounts each.
-func fleet(agents int) *Service {
+func newServiceWithAgents(agents int) *Service {
 	served := accounts.Account{Declared: &linkv1.Account{Dynamic: 1}, Agent: "agent", Sessions: []string{"s"}}
-	s := New(Options{Registry: allServed{account: served}})
+	s := New(Options{Registry: allServedRegistry{account: served}})
 	for i := range agents {
 		zone := fmt.Sprint("zone-", i)
-		place := directory.ZonePlacement(zone)
-		s.agents = append(s.agents, store.Agent{Session: zone, Zone: zone, Placement: place, Patterns: []string{"*"}})
+		placement := directory.ZonePlacement(zone)
+		s.agents = append(s.agents, store.Agent{Session: zone, Zone: zone, Placement: placement,
+			Patterns: []string{"*"}})
 		var declared []*linkv1.Account
 		for _, name := range []string{zone + "-a", zone + "-b"} {
-			s.rows[name] = store.DynamicAccount{Name: name, State: string(Active), Placement: place, Agent: "agent",
+			s.rows[name] = store.DynamicAccount{Name: name, State: string(Active), Placement: placement, Agent: "agent",
 				Revision: 1}
 			declared = append(declared, &linkv1.Account{Name: name, Dynamic: 1})
 		}
@@ -44,18 +45,18 @@ func fleet(agents int) *Service {
 	return s
 }
 
-func TestThousandsOfNewAccountsArePlacedSomeAtATimeAndEvenly(t *testing.T) {
+func TestPendingEvents_PlacesAccountsEvenlyInBatches(t *testing.T) {
 	const agents, added = 100, 5 * maxEventsPerReconcile
-	s := fleet(agents)
+	s := newServiceWithAgents(agents)
 	for i := range added {
 		name := fmt.Sprint("new-", i)
 		s.rows[name] = store.DynamicAccount{Name: name, State: string(ToMigrate), Revision: 2}
 	}
 	placed := map[string]int{}
-	for look := range added / maxEventsPerReconcile {
+	for round := range added / maxEventsPerReconcile {
 		events := s.pendingEvents()
 		if len(events) != maxEventsPerReconcile {
-			t.Fatalf("reconcile %d has %d events", look, len(events))
+			t.Fatalf("reconcile %d has %d events", round, len(events))
 		}
 		for _, p := range events {
 			r, err := Step(accountFromRow(p.row), p.event)
@@ -69,9 +70,9 @@ func TestThousandsOfNewAccountsArePlacedSomeAtATimeAndEvenly(t *testing.T) {
 	if events := s.pendingEvents(); len(events) > 0 || len(placed) != agents {
 		t.Errorf("%d events are left, %d placements have accounts", len(events), len(placed))
 	}
-	for place, n := range placed {
+	for placement, n := range placed {
 		if n != added/agents {
-			t.Errorf("%s got %d accounts", place, n)
+			t.Errorf("%s got %d accounts", placement, n)
 		}
 	}
 }
@@ -80,7 +81,7 @@ func TestThousandsOfNewAccountsArePlacedSomeAtATimeAndEvenly(t *testing.T) {
 func BenchmarkLookWhileNothingHappens(b *testing.B) {
 	for _, agents := range []int{200, 2000} {
 		b.Run(fmt.Sprint(agents, " agents"), func(b *testing.B) {
-			s := fleet(agents)
+			s := newServiceWithAgents(agents)
 			for b.Loop() {
 				if events := s.pendingEvents(); len(events) > 0 {
 					b.Fatalf("unexpected event: %+v", events[0])
@@ -96,9 +97,9 @@ func BenchmarkLookWhileNothingHappens(b *testing.B) {
 func BenchmarkChooseAPlaceForAnAccountWithoutAZone(b *testing.B) {
 	for _, agents := range []int{200, 2000} {
 		b.Run(fmt.Sprint(agents, " agents"), func(b *testing.B) {
-			w := Observation{Agents: fleet(agents).agents}
+			obs := Observation{Agents: newServiceWithAgents(agents).agents}
 			for b.Loop() {
-				if e, _ := Next(Account{Name: "new", State: ToMigrate}, w); e.Kind != PlacementChosen {
+				if e, _ := Next(Account{Name: "new", State: ToMigrate}, obs); e.Kind != PlacementChosen {
 					b.Fatalf("no placement was chosen: %+v", e)
 				}
 			}

@@ -10,16 +10,17 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestARestEndsWithEveryChangeAndByItself(t *testing.T) {
+func TestIdle_EndsOnChangeOrTimeout(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
-	s := idle(t, d)
-	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
+	s := newTestService(t, d)
+	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}",
+		Kubeconfig: []byte(inlineKubeconfig)},
 		false); err != nil {
 		t.Fatal(err)
 	}
-	var r idleState
+	var state idleState
 	now := time.Now()
-	for what, change := range map[string]func(){
+	for description, change := range map[string]func(){
 		"another bridge changes a row": func() { d.Exec(t, `UPDATE fairlead_dynamic SET version = version + 1`) },
 		"an agent on another bridge reports a result": func() {
 			if err := s.opts.Store.PutAssignmentResults(t.Context(),
@@ -32,22 +33,22 @@ func TestARestEndsWithEveryChangeAndByItself(t *testing.T) {
 		},
 		"time passes": func() { now = now.Add(maxIdlePeriod) },
 	} {
-		s.isIdle(t.Context(), &r, now)
-		r.markChanged(now)
-		if s.enterIdle(&r, now); s.isIdle(t.Context(), &r, now) {
-			t.Fatalf("before %s: idle immediately after a change", what)
+		s.isIdle(t.Context(), &state, now)
+		state.markChanged(now)
+		if s.enterIdle(&state, now); s.isIdle(t.Context(), &state, now) {
+			t.Fatalf("before %s: idle immediately after a change", description)
 		}
 		now = now.Add(idleDelay)
-		if s.enterIdle(&r, now); !s.isIdle(t.Context(), &r, now) {
-			t.Fatalf("before %s: not idle", what)
+		if s.enterIdle(&state, now); !s.isIdle(t.Context(), &state, now) {
+			t.Fatalf("before %s: not idle", description)
 		}
-		if change(); s.isIdle(t.Context(), &r, now) {
-			t.Errorf("%s: still idle", what)
+		if change(); s.isIdle(t.Context(), &state, now) {
+			t.Errorf("%s: still idle", description)
 		}
 	}
 }
 
-func TestNoRestBeginsWhileSomethingIsAboutToHappenByItself(t *testing.T) {
+func TestIdle_DoesNotStartWhileWorkIsDue(t *testing.T) {
 	const name = "zone-0-a"
 	now := time.Now()
 	edit := func(s *Service, change func(*store.DynamicAccount)) {
@@ -55,12 +56,14 @@ func TestNoRestBeginsWhileSomethingIsAboutToHappenByItself(t *testing.T) {
 		change(&row)
 		s.rows[name] = row
 	}
-	failed := func(in time.Duration) func(*Service) {
+	failed := func(delay time.Duration) func(*Service) {
 		return func(s *Service) {
-			edit(s, func(row *store.DynamicAccount) { row.State, row.DueAt = string(Failed), now.Add(in).UnixMilli() })
+			edit(s, func(row *store.DynamicAccount) {
+				row.State, row.DueAt = string(Failed), now.Add(delay).UnixMilli()
+			})
 		}
 	}
-	for what, c := range map[string]struct {
+	for description, c := range map[string]struct {
 		prepare func(*Service)
 		rests   bool
 	}{
@@ -78,10 +81,10 @@ func TestNoRestBeginsWhileSomethingIsAboutToHappenByItself(t *testing.T) {
 			s.sessions["zone-0"].sent[name] = assignment{revision: 2, resendAt: now.Add(time.Second)}
 		}, false},
 	} {
-		s := fleet(3)
+		s := newServiceWithAgents(3)
 		c.prepare(s)
 		if got := s.isNothingDueBefore(now.Add(maxIdlePeriod)); got != c.rests {
-			t.Errorf("%s: idle = %t", what, got)
+			t.Errorf("%s: idle = %t", description, got)
 		}
 	}
 }

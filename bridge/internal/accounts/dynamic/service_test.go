@@ -17,11 +17,11 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-const inline = `{"apiVersion":"v1","kind":"Config","current-context":"c","clusters":[{"name":"c","cluster":{"server":"https://10.0.0.1:6443"}}],` +
+const inlineKubeconfig = `{"apiVersion":"v1","kind":"Config","current-context":"c","clusters":[{"name":"c","cluster":{"server":"https://10.0.0.1:6443"}}],` +
 	`"users":[{"name":"u","user":{"token":"s3cret"}}],"contexts":[{"name":"c","context":{"cluster":"c","user":"u"}}]}`
 
 // idle is a service that knows what the database has, and lets nothing happen by itself.
-func idle(t *testing.T, d *storetest.DB) *Service {
+func newTestService(t *testing.T, d *storetest.DB) *Service {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "key")
 	if err := identity.CreateKey(file); err != nil {
@@ -32,20 +32,20 @@ func idle(t *testing.T, d *storetest.DB) *Service {
 		t.Fatal(err)
 	}
 	db, log := d.Open(t), slog.New(slog.DiscardHandler)
-	who := directory.New(directory.Options{Store: db, Bridge: "b", Log: log})
-	s := New(Options{Store: db, Registry: accounts.New(accounts.Options{Store: db, Directory: who, Log: log}),
-		Directory: who, Key: key, Bridge: "b", Log: log})
+	dir := directory.New(directory.Options{Store: db, Bridge: "b", Log: log})
+	s := New(Options{Store: db, Registry: accounts.New(accounts.Options{Store: db, Directory: dir, Log: log}),
+		Directory: dir, Key: key, Bridge: "b", Log: log})
 	if err := s.refresh(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-func TestAChangeOfWhatIsSaidOfAnAccountKeepsTheTimeOfItsState(t *testing.T) {
+func TestService_MetadataChangeKeepsTimer(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
-	s := idle(t, d)
+	s := newTestService(t, d)
 	if _, err := s.Add(t.Context(), ChangeRequest{Actor: "somebody", Source: "scan", Origin: "stored:1"},
-		Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)}, true); err != nil {
+		Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inlineKubeconfig)}, true); err != nil {
 		t.Fatal(err)
 	}
 	d.Exec(t, `UPDATE fairlead_dynamic SET state = 'ACTIVATING', due = due + 600000, version = version + 1`)
@@ -65,10 +65,11 @@ func TestAChangeOfWhatIsSaidOfAnAccountKeepsTheTimeOfItsState(t *testing.T) {
 	}
 }
 
-func TestWhatAgentsServedBeforeAChangeIsSealedAndSealedAnewWithTheRest(t *testing.T) {
+func TestService_EncryptsAndRotatesPreviousRevision(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
-	s := idle(t, d)
-	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
+	s := newTestService(t, d)
+	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}",
+		Kubeconfig: []byte(inlineKubeconfig)},
 		true); err != nil {
 		t.Fatal(err)
 	}
@@ -85,10 +86,11 @@ func TestWhatAgentsServedBeforeAChangeIsSealedAndSealedAnewWithTheRest(t *testin
 	if err != nil {
 		t.Fatal(err)
 	}
-	plain, err := s.opts.Key.Decrypt(name, secrets[name])
-	if err != nil || !strings.Contains(string(plain), base64.StdEncoding.EncodeToString([]byte(inline))) ||
+	plaintext, err := s.opts.Key.Decrypt(name, secrets[name])
+	if err != nil ||
+		!strings.Contains(string(plaintext), base64.StdEncoding.EncodeToString([]byte(inlineKubeconfig))) ||
 		strings.Contains(string(secrets[name]), "s3cret") {
-		t.Fatalf("%s, %v", plain, err)
+		t.Fatalf("%s, %v", plaintext, err)
 	}
 	if done, err := s.opts.Store.ReplaceSecret(t.Context(), name, secrets[name], []byte("anew")); !done || err != nil ||
 		d.Count(t, "fairlead_dynamic", "former_sealed = 'anew'") != 1 {
@@ -102,16 +104,17 @@ func TestWhatAgentsServedBeforeAChangeIsSealedAndSealedAnewWithTheRest(t *testin
 	}
 }
 
-func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
+func TestService_RetriesFailedAccountOnNewPlacement(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
-	s := idle(t, d)
+	s := newTestService(t, d)
 	for _, bridge := range []string{"b", "other"} {
 		if err := s.opts.Store.RegisterBridge(t.Context(), store.Bridge{Name: bridge}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	// It has failed at zone b just now, and is due in an hour.
-	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
+	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}",
+		Kubeconfig: []byte(inlineKubeconfig)},
 		true); err != nil {
 		t.Fatal(err)
 	}
@@ -121,14 +124,14 @@ func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
 	if done, err := s.writeRow(t.Context(), row, failed, nil, Result{DueAfter: time.Hour}); !done || err != nil {
 		t.Fatal(done, err)
 	}
-	arrives := func(zone string, here bool) {
+	connectAgent := func(zone string, local bool) {
 		t.Helper()
-		if here {
-			who, all := &linkv1.Agent{Capability: 2, Name: "agent-" + zone, Zone: zone},
+		if local {
+			info, all := &linkv1.Agent{Capability: 2, Name: "agent-" + zone, Zone: zone},
 				identity.Identity{Patterns: []string{"*"}}
-			s.opts.Directory.AddSession("agent-"+zone, who, all, func(string) {})
-			s.Declared(Session{ID: "agent-" + zone, Agent: who, Identity: all}, nil)
-		} else if a := agent("agent-"+zone, zone, "*"); s.opts.Store.PutAgents(t.Context(),
+			s.opts.Directory.AddSession("agent-"+zone, info, all, func(string) {})
+			s.Declared(Session{ID: "agent-" + zone, Agent: info, Identity: all}, nil)
+		} else if a := newAgent("agent-"+zone, zone, "*"); s.opts.Store.PutAgents(t.Context(),
 			[]store.Agent{{Capability: 2, Session: a.Session, Bridge: "other", Agent: a.Agent, Zone: zone,
 				Placement: a.Placement,
 				Patterns:  a.Patterns}}) != nil {
@@ -144,7 +147,7 @@ func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
 		zone       string
 		here, want bool
 	}{{"b", true, false}, {"a", true, true}, {"c", false, true}} {
-		arrives(c.zone, c.here)
+		connectAgent(c.zone, c.here)
 		if got := s.pendingEvents(); (len(got) == 1) != c.want {
 			t.Errorf("agent connected in zone %s (local: %t): events %v", c.zone, c.here, got)
 		}
@@ -154,7 +157,7 @@ func TestAnAccountThatFailedIsTriedWhenAPlaceComesThatHasNot(t *testing.T) {
 	}
 }
 
-func TestAnAccountThatLeavesIsGivenUpByClouddriverBeforeItsAgents(t *testing.T) {
+func TestService_UnlistsAccountBeforeWithdrawing(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	registry := accounts.New(accounts.Options{Directory: directory.New(directory.Options{Log: log}), Log: log})
 	s := New(Options{Registry: registry, Log: log})
@@ -164,41 +167,42 @@ func TestAnAccountThatLeavesIsGivenUpByClouddriverBeforeItsAgents(t *testing.T) 
 		Session: Session{ID: "session", Withdraw: func(name string) {
 			withdrawn = append(withdrawn, name)
 		}}}
-	told := registry.Changed()
+	changed := registry.Changed()
 	s.putIfNewer(store.DynamicAccount{Name: "prod", State: string(Deactivating), Placement: "zone a", Revision: 1,
 		StateChangedAt: time.Now().UnixMilli()})
 	select {
-	case <-told:
+	case <-changed:
 	default:
 		t.Error("registry watchers were not notified")
 	}
 	if !s.IsLeaving("prod") || s.IsLeaving("other") {
 		t.Error("IsLeaving returned the wrong result")
 	}
-	provide := func() []string {
+	syncWithdrawals := func() []string {
 		if err := s.syncAssignments(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		return withdrawn
 	}
-	if got := provide(); len(got) > 0 {
+	if got := syncWithdrawals(); len(got) > 0 {
 		t.Errorf("%v was withdrawn before the drain period ended", got)
 	}
 	s.putIfNewer(store.DynamicAccount{Name: "prod", State: string(Deactivating), Placement: "zone a", Revision: 1, Version: 1,
 		StateChangedAt: time.Now().Add(-DrainPeriod).UnixMilli()})
-	if got := provide(); len(got) != 1 {
+	if got := syncWithdrawals(); len(got) != 1 {
 		t.Errorf("withdrawn after the drain period: %v", got)
 	}
 }
 
-func TestWhatAnotherBridgeDecidedAMomentAgoHoldsForAgentsThatComeNow(t *testing.T) {
+func TestService_AdmissionSeesChangesByOtherBridges(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
-	s := idle(t, d)
+	s := newTestService(t, d)
 	registry := accounts.New(accounts.Options{Store: s.opts.Store, Directory: s.opts.Directory,
 		ApplicationsTable: "cats_v1_applications", Log: slog.New(slog.DiscardHandler)})
 	for name, activate := range map[string]bool{"deleted": true, "deactivated": true, "leaving": true,
 		"activated": false} {
-		if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: name, JSON: "{}", Kubeconfig: []byte(inline)},
+		if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: name, JSON: "{}",
+			Kubeconfig: []byte(inlineKubeconfig)},
 			activate); err != nil {
 			t.Fatal(err)
 		}
@@ -224,16 +228,17 @@ func TestWhatAnotherBridgeDecidedAMomentAgoHoldsForAgentsThatComeNow(t *testing.
 	}
 }
 
-func TestADatabaseThatWasSetBackIsBelieved(t *testing.T) {
+func TestService_AcceptsRestoredDatabase(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
-	s := idle(t, d)
-	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(inline)},
+	s := newTestService(t, d)
+	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}",
+		Kubeconfig: []byte(inlineKubeconfig)},
 		false); err != nil {
 		t.Fatal(err)
 	}
 	before, _ := s.Get("prod")
-	renewed, _, err := s.Put(t.Context(), ChangeRequest{},
-		Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(strings.Replace(inline, "s3cret", "other", 1))}, false)
+	updated, _, err := s.Put(t.Context(), ChangeRequest{},
+		Definition{Name: "prod", JSON: "{}", Kubeconfig: []byte(strings.Replace(inlineKubeconfig, "s3cret", "other", 1))}, false)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -246,10 +251,10 @@ func TestADatabaseThatWasSetBackIsBelieved(t *testing.T) {
 		t.Errorf("the bridge kept the stale row %+v", row)
 	}
 	d.Exec(t, `UPDATE fairlead_dynamic SET state = 'INACTIVE', version = version + 1`)
-	again, _, err := s.Put(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}",
-		Kubeconfig: []byte(inline)}, false)
-	if err != nil || again.Revision <= renewed.Revision {
-		t.Errorf("want a revision above %d after the restore, got %d, %v", renewed.Revision,
-			again.Revision, err)
+	afterRestore, _, err := s.Put(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}",
+		Kubeconfig: []byte(inlineKubeconfig)}, false)
+	if err != nil || afterRestore.Revision <= updated.Revision {
+		t.Errorf("want a revision above %d after the restore, got %d, %v", updated.Revision,
+			afterRestore.Revision, err)
 	}
 }

@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// TestEveryStateHasARuleForEveryEvent finds gaps in the table.
-func TestEveryStateHasARuleForEveryEvent(t *testing.T) {
+// TestTransitions_CoverEveryStateAndEvent finds gaps in the table.
+func TestTransitions_CoverEveryStateAndEvent(t *testing.T) {
 	for _, state := range States() {
 		for _, kind := range EventKinds() {
-			if _, there := transitions[state][kind]; !there {
+			if _, ok := transitions[state][kind]; !ok {
 				t.Errorf("%s × %s: no rule", state, kind)
 			}
 		}
@@ -25,8 +25,8 @@ func TestEveryStateHasARuleForEveryEvent(t *testing.T) {
 	}
 }
 
-// TestTheTableIsDocumentedAsItIs compares it with README.md.
-func TestTheTableIsDocumentedAsItIs(t *testing.T) {
+// TestTransitions_MatchReadme compares it with README.md.
+func TestTransitions_MatchReadme(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("| |")
 	for _, kind := range EventKinds() {
@@ -58,8 +58,8 @@ func TestTheTableIsDocumentedAsItIs(t *testing.T) {
 	}
 }
 
-// TestEveryAccountCanBeDeletedFromEveryState walks from each state to the end without an agent.
-func TestEveryAccountCanBeDeletedFromEveryState(t *testing.T) {
+// TestStep_DeletesFromEveryState walks from each state to the end without an agent.
+func TestStep_DeletesFromEveryState(t *testing.T) {
 	for _, state := range States() {
 		a := Account{Name: "a", State: state, Revision: 1}
 		var r Result
@@ -104,7 +104,7 @@ func runScript(t *testing.T, file string) {
 		if !found {
 			t.Fatalf("line %d: no ->", n)
 		}
-		e := event(t, strings.TrimSpace(step), a)
+		e := parseEvent(t, strings.TrimSpace(step), a)
 		r, err := Step(a, e)
 		got := ""
 		switch {
@@ -114,7 +114,7 @@ func runScript(t *testing.T, file string) {
 			t.Fatal(err)
 		default:
 			a = r.Account
-			got = outcome(r)
+			got = formatResult(r)
 		}
 		if want = strings.TrimSpace(want); got != want {
 			t.Fatalf("line %d: %s\n got %s\nwant %s", n, line, got, want)
@@ -123,17 +123,17 @@ func runScript(t *testing.T, file string) {
 }
 
 // event reads "chosen zone a", "served agent-1", "refused by one: why", "refused former: why", "due".
-func event(t *testing.T, text string, a Account) Event {
+func parseEvent(t *testing.T, text string, a Account) Event {
 	t.Helper()
 	for _, kind := range EventKinds() {
-		rest, is := strings.CutPrefix(text, string(kind))
-		if !is || rest != "" && rest[0] != ' ' {
+		rest, ok := strings.CutPrefix(text, string(kind))
+		if !ok || rest != "" && rest[0] != ' ' {
 			continue
 		}
 		rest = strings.TrimSpace(rest)
 		e := Event{Kind: kind, Revision: a.Revision}
-		if former, is := strings.CutPrefix(rest, "former "); is {
-			e.Revision, rest = a.Revision-1, former
+		if remainder, ok := strings.CutPrefix(rest, "former "); ok {
+			e.Revision, rest = a.Revision-1, remainder
 		}
 		switch kind {
 		case PlacementChosen:
@@ -149,7 +149,7 @@ func event(t *testing.T, text string, a Account) Event {
 	return Event{}
 }
 
-func outcome(r Result) string {
+func formatResult(r Result) string {
 	if !r.Changed {
 		return "nothing"
 	}

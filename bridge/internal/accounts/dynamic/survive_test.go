@@ -9,32 +9,32 @@ import (
 
 // survivor is a bridge that knows nothing but what the database has: the row, when it is due, and which agents are
 // connected. Whoever wrote the row is dead.
-type survivor struct {
-	account Account
-	due     time.Duration // from now on; negative: never
-	left    bool          // it works on an account's leaving, which succeeds
-	served  bool          // an agent of the account's place has declared it
+type simulatedBridge struct {
+	account  Account
+	due      time.Duration // from now on; negative: never
+	removing bool          // it works on an account's leaving, which succeeds
+	served   bool          // an agent of the account's place has declared it
 }
 
 // goesOn lets happen what is to happen, until nothing does any more within the time. It returns the last state.
-func (s *survivor) goesOn(t *testing.T, within time.Duration) State {
+func (s *simulatedBridge) runUntilSettled(t *testing.T, budget time.Duration) State {
 	t.Helper()
 	agents := []store.Agent{{Session: "s", Agent: "agent", Zone: "eu", Placement: "zone eu",
 		Patterns: []string{"*"}}}
 	for range 100 {
-		w := Observation{Agents: agents, Due: s.due == 0}
+		obs := Observation{Agents: agents, Due: s.due == 0}
 		if s.served = s.served || s.account.State == Activating || s.account.State == Orphaned; s.served &&
 			s.account.State.isAssigned() {
 			// Every bridge gives the agents of an account's place what is theirs: these answer.
-			w.Connected, w.Revision, w.Agent = true, s.account.Revision, "agent"
+			obs.Connected, obs.Revision, obs.Agent = true, s.account.Revision, "agent"
 		}
-		e, any := Next(s.account, w)
+		e, ok := Next(s.account, obs)
 		switch {
-		case any:
-		case s.left:
+		case ok:
+		case s.removing:
 			e = Event{Kind: Removed}
-		case s.due > 0 && s.due <= within:
-			within -= s.due
+		case s.due > 0 && s.due <= budget:
+			budget -= s.due
 			s.due = 0
 			continue
 		default:
@@ -50,14 +50,14 @@ func (s *survivor) goesOn(t *testing.T, within time.Duration) State {
 		if !r.Changed {
 			return s.account.State
 		}
-		s.left = e.Kind == Due && r.DueAfter == RemovalTimeout
+		s.removing = e.Kind == Due && r.DueAfter == RemovalTimeout
 		s.account, s.due = r.Account, r.DueAfter
 	}
 	t.Fatal("the account never settles")
 	return ""
 }
 
-func TestWhateverABridgeWasDoingWhenItDiedAnotherOneBringsItToItsEnd(t *testing.T) {
+func TestStateMachine_CompletesAfterBridgeDies(t *testing.T) {
 	for state, c := range map[State]struct {
 		due  time.Duration // as the dead bridge left it
 		want State
@@ -78,8 +78,8 @@ func TestWhateverABridgeWasDoingWhenItDiedAnotherOneBringsItToItsEnd(t *testing.
 			if state != Inactive && state != ToMigrate {
 				a.Placement, a.Agent = "zone eu", "agent"
 			}
-			s := &survivor{account: a, due: c.due, served: state == Active}
-			if got := s.goesOn(t, 10*time.Minute); got != c.want {
+			s := &simulatedBridge{account: a, due: c.due, served: state == Active}
+			if got := s.runUntilSettled(t, 10*time.Minute); got != c.want {
 				t.Errorf("%s, want %s", got, c.want)
 			}
 		})

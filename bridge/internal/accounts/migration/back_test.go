@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-func TestClouddriverGetsItsOwnAccountsBackAFewAtATime(t *testing.T) {
+func TestRollbackBatches_LimitsAdoptedAccounts(t *testing.T) {
 	var list []store.WaveAccount
 	rows := map[string]store.DynamicAccount{}
 	for n := range 100 {
@@ -20,16 +20,16 @@ func TestClouddriverGetsItsOwnAccountsBackAFewAtATime(t *testing.T) {
 		}
 	}
 	seen := map[int]bool{}
-	for _, part := range rollbackBatches(list, rows) {
+	for _, batch := range rollbackBatches(list, rows) {
 		adopted := 0
-		for _, i := range part {
+		for _, i := range batch {
 			seen[i] = true
 			if rows[list[i].Account].Source == scan.SourceAdoption {
 				adopted++
 			}
 		}
-		if adopted > 15 || adopted > 0 && adopted < len(part) {
-			t.Errorf("%d adopted accounts in a batch of %d", adopted, len(part))
+		if adopted > 15 || adopted > 0 && adopted < len(batch) {
+			t.Errorf("%d adopted accounts in a batch of %d", adopted, len(batch))
 		}
 	}
 	if len(seen) != len(list) {

@@ -16,7 +16,7 @@ import (
 )
 
 // kubeconfig is one with inline data, or with a user of another kind.
-func kubeconfig(user string) string {
+func testKubeconfig(user string) string {
 	if user == "" {
 		user = `"token":"s3cret-of-a-cluster"`
 	}
@@ -25,17 +25,17 @@ func kubeconfig(user string) string {
 }
 
 // definition is an account as the Armory Scale Agent stores it. more are further keys.
-func definition(content, more string) []byte {
+func armoryDefinition(content, extraKeys string) []byte {
 	text, err := json.Marshal(content)
 	if err != nil {
 		panic(err)
 	}
-	return fmt.Appendf(nil, `{"type":"kubernetes","kubeconfigContents":%s%s}`, text, more)
+	return fmt.Appendf(nil, `{"type":"kubernetes","kubeconfigContents":%s%s}`, text, extraKeys)
 }
 
-func old(name string, change ...func(*store.ArmoryAccount)) store.ArmoryAccount {
+func newArmoryAccount(name string, change ...func(*store.ArmoryAccount)) store.ArmoryAccount {
 	o := store.ArmoryAccount{Name: name, Dynamic: true, Status: "ACTIVE", Zone: "eu",
-		Definition: definition(kubeconfig(""), ""), Agents: []string{"old-1", "old-2"}}
+		Definition: armoryDefinition(testKubeconfig(""), ""), Agents: []string{"old-1", "old-2"}}
 	for _, c := range change {
 		c(&o)
 	}
@@ -43,8 +43,8 @@ func old(name string, change ...func(*store.ArmoryAccount)) store.ArmoryAccount 
 }
 
 // world is one in which account "a" of the Armory Scale Agent is ready.
-func world(change ...func(*Facts)) Facts {
-	f := Facts{Scope: Scope{Patterns: []string{"*"}}, ArmoryAccounts: []store.ArmoryAccount{old("a")},
+func newFacts(change ...func(*Facts)) Facts {
+	f := Facts{Scope: Scope{Patterns: []string{"*"}}, ArmoryAccounts: []store.ArmoryAccount{newArmoryAccount("a")},
 		Dynamic: map[string]ExistingAccount{}, StaticAccounts: map[string]string{}, Released: map[string]bool{},
 		WaveRecords: map[string]store.WaveAccount{},
 		Agents: []store.Agent{{Session: "s", Agent: "new", Zone: "eu", Placement: "zone eu",
@@ -55,12 +55,12 @@ func world(change ...func(*Facts)) Facts {
 	return f
 }
 
-func withOld(change func(*store.ArmoryAccount)) func(*Facts) {
+func withArmoryAccount(change func(*store.ArmoryAccount)) func(*Facts) {
 	return func(f *Facts) { change(&f.ArmoryAccounts[0]) }
 }
 
 // here is the dynamic account that a wave would make, or another one.
-func here(state, source string, change func(*ExistingAccount)) func(*Facts) {
+func withExisting(state, source string, change func(*ExistingAccount)) func(*Facts) {
 	return func(f *Facts) {
 		d, _, err := definitions.Parse(f.ArmoryAccounts[0], "", nil)
 		if err != nil {
@@ -77,13 +77,15 @@ func here(state, source string, change func(*ExistingAccount)) func(*Facts) {
 	}
 }
 
-func TestWhatBecomesOfAnAccount(t *testing.T) {
-	running := func(f *Facts) { f.ActiveArmoryTables = []string{"kubesvc_cache"} }
-	again := func(f *Facts) {
+func TestPlan_Verdicts(t *testing.T) {
+	pluginRunning := func(f *Facts) { f.ActiveArmoryTables = []string{"kubesvc_cache"} }
+	prepareAgain := func(f *Facts) {
 		f.Scope.Prepare, f.WaveRecords["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7}
 	}
-	rotated := withOld(func(o *store.ArmoryAccount) { o.Definition = definition(kubeconfig(`"token":"new"`), "") })
-	encoded := func(user string) string { return quoted(base64.StdEncoding.EncodeToString([]byte(kubeconfig(user)))) }
+	rotated := withArmoryAccount(func(o *store.ArmoryAccount) { o.Definition = armoryDefinition(testKubeconfig(`"token":"new"`), "") })
+	encoded := func(user string) string {
+		return jsonString(base64.StdEncoding.EncodeToString([]byte(testKubeconfig(user))))
+	}
 	for _, c := range []struct {
 		name    string
 		facts   Facts
@@ -92,200 +94,207 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 		// says is in what it is now, what it becomes, why not and what to do, in this order.
 		says string
 	}{
-		{"a dynamic account", world(), Ready, intentCreate,
+		{"a dynamic account", newFacts(), Ready, intentCreate,
 			"dynamic, agent old-1 and 1 more, zone eu|dynamic, zone eu"},
-		{"a definition in base64", world(withOld(func(o *store.ArmoryAccount) {
+		{"a definition in base64", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(base64.StdEncoding.EncodeToString(o.Definition))
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"a gzipped definition in a base64 string", world(withOld(func(o *store.ArmoryAccount) {
+		{"a gzipped definition in a base64 string", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			var packed bytes.Buffer
 			w := gzip.NewWriter(&packed)
 			_, _ = w.Write(o.Definition)
 			_ = w.Close()
 			o.Definition = []byte(`"` + base64.StdEncoding.EncodeToString(packed.Bytes()) + `"`)
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"both a file and an inline kubeconfig", world(withOld(func(o *store.ArmoryAccount) {
-			o.Definition = definition(kubeconfig(""), `,"kubeconfigFile":"/opt/spinnaker/a"`)
+		{"both a file and an inline kubeconfig", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+			o.Definition = armoryDefinition(testKubeconfig(""), `,"kubeconfigFile":"/opt/spinnaker/a"`)
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"a base64-encoded kubeconfig", world(withOld(func(o *store.ArmoryAccount) {
-			o.Definition = definition(base64.StdEncoding.EncodeToString([]byte(kubeconfig(""))), "")
+		{"a base64-encoded kubeconfig", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+			o.Definition = armoryDefinition(base64.StdEncoding.EncodeToString([]byte(testKubeconfig(""))), "")
 		})), Ready, intentCreate, ""},
-		{"orphaned in Armory", world(withOld(func(o *store.ArmoryAccount) {
+		{"orphaned in Armory", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status, o.Agents = "ORPHANED", nil
 		})), Ready, intentCreate, "dynamic, ORPHANED"},
-		{"failed in Armory", world(withOld(func(o *store.ArmoryAccount) {
+		{"failed in Armory", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "FAILED"
 		})), Ready, intentCreate, "FAILED"},
-		{"a table without states", world(withOld(func(o *store.ArmoryAccount) {
+		{"a table without states", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status, o.Zone = "", ""
 		})), Ready, intentCreate, "dynamic, any zone"},
-		{"inactive in Armory", world(withOld(func(o *store.ArmoryAccount) {
+		{"inactive in Armory", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
 		})), Ready, intentStore, "stays INACTIVE"},
-		{"deactivating in Armory, without Fairlead agents", world(withOld(func(o *store.ArmoryAccount) {
+		{"deactivating in Armory, without Fairlead agents", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "DEACTIVATING"
 		}), func(f *Facts) { f.Agents = nil }), Ready, intentStore, ""},
-		{"being deleted in Armory", world(withOld(func(o *store.ArmoryAccount) {
+		{"being deleted in Armory", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "DELETE_FAILED"
 		})), Blocked, "", "deleting the account"},
-		{"an invalid name", world(withOld(func(o *store.ArmoryAccount) {
+		{"an invalid name", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Name = "team a"
 		})), Blocked, "", "must start with|under a different name"},
-		{"no definition", world(withOld(func(o *store.ArmoryAccount) {
+		{"no definition", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = nil
 		})), Blocked, "", "is empty|fairlead account add a"},
-		{"a malformed definition", world(withOld(func(o *store.ArmoryAccount) {
+		{"a malformed definition", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = []byte("s3cret!")
 		})), Blocked, "", "not a JSON object"},
-		{"a definition that is null", world(withOld(func(o *store.ArmoryAccount) {
+		{"a definition that is null", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = []byte("null")
 		})), Blocked, "", "not a JSON object"},
-		{"a file reference", world(withOld(func(o *store.ArmoryAccount) {
+		{"a file reference", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(`{"kubeconfigFile":"encryptedFile:k8s!s3cret"}`)
 		})), Blocked, "", "kubeconfigFile"},
-		{"a secret reference", world(withOld(func(o *store.ArmoryAccount) {
-			o.Definition = definition("encrypted:vault!e:s3cret", "")
+		{"a secret reference", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+			o.Definition = armoryDefinition("encrypted:vault!e:s3cret", "")
 		})), Blocked, "", "references a secret"},
-		{"a secret reference with a resolved copy", world(withOld(func(o *store.ArmoryAccount) {
+		{"a secret reference with a resolved copy", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(`{"kubeConfigFile":"encryptedFile:k8s!n:a!k:b","any":` + encoded("") + `}`)
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"a secret reference with conflicting copies", world(withOld(func(o *store.ArmoryAccount) {
-			o.Definition = definition("encrypted:k8s!n:a!k:b", `,"x":`+encoded("")+`,"y":`+encoded(`"token":"t"`))
+		{"a secret reference with conflicting copies", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+			o.Definition = armoryDefinition("encrypted:k8s!n:a!k:b", `,"x":`+encoded("")+`,"y":`+encoded(`"token":"t"`))
 		})), Blocked, "", "no copy|key b of Secret a as DIR/a"},
-		{"a secret reference in kubeconfigAgent", world(withOld(func(o *store.ArmoryAccount) {
+		{"a secret reference in kubeconfigAgent", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Definition = []byte(`{"kubeconfigAgent":"encrypted:k8s!n:a!k:b","kubeconfigContents":` + encoded("") + `}`)
 		})), Blocked, "", "kubeconfigAgent references a secret"},
-		{"a secret reference with shell syntax", world(withOld(func(o *store.ArmoryAccount) {
-			o.Definition = definition("encrypted:k8s!n:$(s3cret)!k:b", "")
+		{"a secret reference with shell syntax", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+			o.Definition = armoryDefinition("encrypted:k8s!n:$(s3cret)!k:b", "")
 		})), Blocked, "", "save that kubeconfig"},
-		{"an exec command with a kubeconfig override", world(withOld(func(o *store.ArmoryAccount) {
-			o.Definition = definition(kubeconfig(`"exec":{"command":"aws"}`), "")
-		}), func(f *Facts) { f.Scope.Kubeconfigs = map[string]string{"a": kubeconfig("")} }), Ready, intentCreate, ""},
-		{"an invalid kubeconfig override", world(func(f *Facts) {
-			f.Scope.Kubeconfigs = map[string]string{"a": kubeconfig(`"exec":{"command":"aws"}`)}
+		{"an exec command with a kubeconfig override", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+			o.Definition = armoryDefinition(testKubeconfig(`"exec":{"command":"aws"}`), "")
+		}), func(f *Facts) {
+			f.Scope.Kubeconfigs = map[string]string{"a": testKubeconfig("")}
+		}), Ready, intentCreate, ""},
+		{"an invalid kubeconfig override", newFacts(func(f *Facts) {
+			f.Scope.Kubeconfigs = map[string]string{"a": testKubeconfig(`"exec":{"command":"aws"}`)}
 		}), Blocked, "", "exec: |--kubeconfigs"},
-		{"an exec command", world(withOld(func(o *store.ArmoryAccount) {
-			o.Definition = definition(kubeconfig(`"exec":{"command":"aws"}`), "")
+		{"an exec command", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+			o.Definition = armoryDefinition(testKubeconfig(`"exec":{"command":"aws"}`), "")
 		})), Blocked, "", "exec: "},
-		{"a cloud command with its own access key", world(withOld(func(o *store.ArmoryAccount) {
-			o.Definition = definition(kubeconfig(`"exec":{"command":"aws","args":["eks","get-token","--cluster-name","c"],`+
+		{"a cloud command with its own access key", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+			o.Definition = armoryDefinition(testKubeconfig(`"exec":{"command":"aws","args":["eks","get-token","--cluster-name","c"],`+
 				`"env":[{"name":"AWS_ACCESS_KEY_ID","value":"k"},{"name":"AWS_SECRET_ACCESS_KEY","value":"s3cret"}]}`), "")
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"a cloud command for that cloud's API server", world(withOld(func(o *store.ArmoryAccount) {
-			o.Definition = definition(strings.Replace(kubeconfig(`"exec":{"command":"aws","args":["eks","get-token",`+
+		{"a cloud command for that cloud's API server", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+			o.Definition = armoryDefinition(strings.Replace(testKubeconfig(`"exec":{"command":"aws","args":["eks","get-token",`+
 				`"--cluster-name","c"]}`), "10.0.0.1:6443", "a.gr7.eu-west-1.eks.amazonaws.com", 1), "")
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"an API server that is not allowed", world(func(f *Facts) {
+		{"an API server that is not allowed", newFacts(func(f *Facts) {
 			f.Servers = []string{"https://*.example.com"}
 		}), Blocked, "", "accounts.dynamic.servers"},
-		{"an unknown key", world(withOld(func(o *store.ArmoryAccount) {
-			o.Definition = definition(kubeconfig(""), `,"futureKey":{"a":1}`)
+		{"an unknown key", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
+			o.Definition = armoryDefinition(testKubeconfig(""), `,"futureKey":{"a":1}`)
 		})), Ready, intentCreate, "dynamic, zone eu"},
-		{"no Fairlead agent", world(func(f *Facts) {
+		{"no Fairlead agent", newFacts(func(f *Facts) {
 			f.Agents = nil
 		}), Blocked, "", "no agent is connected|connect an agent"},
-		{"no agent in the zone", world(func(f *Facts) {
+		{"no agent in the zone", newFacts(func(f *Facts) {
 			f.Agents[0].Zone = "us"
 		}), Blocked, "", `zone "eu"|--zone eu=NEW`},
-		{"a renamed zone", world(func(f *Facts) {
+		{"a renamed zone", newFacts(func(f *Facts) {
 			f.Agents[0].Zone, f.Scope.Zones = "us", map[string]string{"eu": "us"}
 		}), Ready, intentCreate, "dynamic, zone us"},
-		{"a zone mapped to any zone", world(func(f *Facts) {
+		{"a zone mapped to any zone", newFacts(func(f *Facts) {
 			f.Agents[0].Zone, f.Scope.Zones = "us", map[string]string{"eu": ""}
 		}), Ready, intentCreate, "any zone"},
-		{"no authorized agent", world(func(f *Facts) {
+		{"no authorized agent", newFacts(func(f *Facts) {
 			f.Agents[0].Patterns = []string{"b-*"}
 		}), Blocked, "", "fairlead token create --accounts a"},
-		{"a static account", world(withOld(func(o *store.ArmoryAccount) {
+		{"a static account", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Dynamic, o.Definition = false, nil
 		})), Blocked, "", "agent configuration|no Fairlead agent serves it yet|redeploy that agent"},
-		{"a static account whose agent was migrated", world(withOld(func(o *store.ArmoryAccount) {
+		{"a static account whose agent was migrated", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Dynamic = false
 		}), func(f *Facts) { f.StaticAccounts["a"] = "new" }), NoChange, "", "in the configuration of agent new"},
-		{"dynamic in Armory and static in Fairlead", world(func(f *Facts) {
+		{"dynamic in Armory and static in Fairlead", newFacts(func(f *Facts) {
 			f.StaticAccounts["a"] = "new"
 		}), NoChange, "", "in the configuration of agent new"},
-		{"the plugin runs", world(running), Blocked, "", "kubesvc_cache|--prepare"},
-		{"the plugin has just been switched off", world(running, func(f *Facts) {
+		{"the plugin runs", newFacts(pluginRunning), Blocked, "", "kubesvc_cache|--prepare"},
+		{"the plugin has just been switched off", newFacts(pluginRunning, func(f *Facts) {
 			f.Scope.ArmoryPluginOff = true
 		}), Ready, intentCreate, ""},
-		{"prepared while the plugin runs", world(running, func(f *Facts) {
+		{"prepared while the plugin runs", newFacts(pluginRunning, func(f *Facts) {
 			f.Scope.Prepare = true
 		}), Ready, intentCreate, "caching deferred"},
-		{"inactive in Armory while the plugin runs", world(running, withOld(func(o *store.ArmoryAccount) {
+		{"inactive in Armory while the plugin runs", newFacts(pluginRunning, withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
 		})), Ready, intentStore, ""},
-		{"a case conflict with a Fairlead account", world(func(f *Facts) { f.Names = []string{"A"} }), Blocked, "", `account "A"`},
-		{"a case conflict with a Clouddriver account", world(func(f *Facts) {
+		{"a case conflict with a Fairlead account", newFacts(func(f *Facts) { f.Names = []string{"A"} }), Blocked, "", `account "A"`},
+		{"a case conflict with a Clouddriver account", newFacts(func(f *Facts) {
 			f.Scope.Configured = []string{"A"}
 		}), Blocked, "", `account "A"`},
-		{"Clouddriver's configuration has it", world(func(f *Facts) {
+		{"Clouddriver's configuration has it", newFacts(func(f *Facts) {
 			f.Scope.Configured, f.Cached = []string{"a"}, []string{"a"}
 		}), Ready, intentCreate, "in Clouddriver's configuration"},
-		{"Clouddriver polls it", world(func(f *Facts) {
+		{"Clouddriver polls it", newFacts(func(f *Facts) {
 			f.Cached = []string{"a"}
 		}), Ready, intentCreate, "polled by Clouddriver"},
-		{"released", world(func(f *Facts) {
+		{"released", newFacts(func(f *Facts) {
 			f.Released["a"] = true
 		}), Blocked, "", "was released|fairlead account resume a"},
-		{"already exists", world(here("ACTIVE", "api", nil)), NoChange, "", "already a dynamic account (ACTIVE)"},
-		{"exists and is inactive", world(here("INACTIVE", "api", nil)), Ready, intentActivate, "activated"},
-		{"inactive in both", world(withOld(func(o *store.ArmoryAccount) {
+		{"already exists", newFacts(withExisting("ACTIVE", "api", nil)), NoChange, "",
+			"already a dynamic account (ACTIVE)"},
+		{"exists and is inactive", newFacts(withExisting("INACTIVE", "api", nil)), Ready, intentActivate, "activated"},
+		{"inactive in both", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Status = "INACTIVE"
-		}), here("INACTIVE", "api", nil)), NoChange, "", ""},
-		{"exists with another kubeconfig", world(here("ACTIVE", "api", func(e *ExistingAccount) {
+		}), withExisting("INACTIVE", "api", nil)), NoChange, "", ""},
+		{"exists with another kubeconfig", newFacts(withExisting("ACTIVE", "api", func(e *ExistingAccount) {
 			e.Kubeconfig = []byte("other")
 		})), Blocked, "", "different definition|fairlead account remove a --yes"},
-		{"exists with other settings", world(here("ACTIVE", "scan", func(e *ExistingAccount) {
+		{"exists with other settings", newFacts(withExisting("ACTIVE", "scan", func(e *ExistingAccount) {
 			e.Row.Definition = `{"namespaces":["x"]}`
 		})), Blocked, "", "source: scan, state: ACTIVE"},
-		{"exists and is being deleted", world(here("DELETING", "migration", nil)), Blocked, "",
+		{"exists and is being deleted", newFacts(withExisting("DELETING", "migration", nil)), Blocked, "",
 			"wait for that to finish"},
-		{"already migrated", world(here("ACTIVE", "migration", nil), func(f *Facts) {
+		{"already migrated", newFacts(withExisting("ACTIVE", "migration", nil), func(f *Facts) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7}
 		}), NoChange, "", "migrated in wave 3"},
-		{"created by an interrupted wave", world(here("ACTIVE", "migration", nil), func(f *Facts) {
+		{"created by an interrupted wave", newFacts(withExisting("ACTIVE", "migration", nil), func(f *Facts) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
 		}), Ready, intentCreate, ""},
-		{"created by a user after an interrupted wave", world(here("ACTIVE", "api", nil), func(f *Facts) {
+		{"created by a user after an interrupted wave", newFacts(withExisting("ACTIVE", "api", nil), func(f *Facts) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate}
 		}), NoChange, "", ""},
-		{"prepared, and the plugin runs", world(running, here("ACTIVE", "migration", nil), func(f *Facts) {
-			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
-		}), Blocked, "", "is still running"},
-		{"prepared, and the plugin is off", world(here("ACTIVE", "migration", nil), func(f *Facts) {
+		{"prepared, and the plugin runs", newFacts(pluginRunning, withExisting("ACTIVE", "migration", nil),
+			func(f *Facts) {
+				f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
+			}), Blocked, "", "is still running"},
+		{"prepared, and the plugin is off", newFacts(withExisting("ACTIVE", "migration", nil), func(f *Facts) {
 			f.WaveRecords["a"] = store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate, Revision: 7, Prepared: true}
 		}), Ready, intentFinish, "caching will start"},
-		{"prepared again", world(here("ACTIVE", "migration", nil), func(f *Facts) {
+		{"prepared again", newFacts(withExisting("ACTIVE", "migration", nil), func(f *Facts) {
 			f.Scope.Prepare, f.WaveRecords["a"] = true, store.WaveAccount{Wave: 3, Account: "a", Intent: intentCreate,
 				Revision: 7, Prepared: true}
 		}), NoChange, "", "prepared"},
-		{"prepared again, with a new kubeconfig in Armory", world(here("ACTIVE", "migration", nil), again, rotated),
+		{"prepared again, with a new kubeconfig in Armory", newFacts(withExisting("ACTIVE", "migration", nil), prepareAgain, rotated),
 			Blocked, "", "kubeconfig has changed|--rollback --accounts a --yes"},
-		{"prepared again, and changed in Fairlead", world(here("ACTIVE", "migration", func(e *ExistingAccount) {
-			e.Row.Revision++
-		}), again, rotated), NoChange, "", ""},
-		{"changed in Armory after the switch", world(here("ACTIVE", "migration", nil), again, rotated, func(f *Facts) {
-			f.Scope.Prepare = false
-		}), NoChange, "", "migrated in wave 3"},
-		{"prepared again, and deleted in Armory", world(here("ACTIVE", "migration", nil), again, func(f *Facts) {
-			f.ArmoryAccounts = nil
-		}), Blocked, "", "is not in kubesvc_accounts"},
-		{"only in a file", world(func(f *Facts) {
+		{"prepared again, and changed in Fairlead", newFacts(withExisting("ACTIVE", "migration",
+			func(e *ExistingAccount) {
+				e.Row.Revision++
+			}), prepareAgain, rotated), NoChange, "", ""},
+		{"changed in Armory after the switch", newFacts(withExisting("ACTIVE", "migration", nil), prepareAgain, rotated,
+			func(f *Facts) {
+				f.Scope.Prepare = false
+			}), NoChange, "", "migrated in wave 3"},
+		{"prepared again, and deleted in Armory", newFacts(withExisting("ACTIVE", "migration", nil), prepareAgain,
+			func(f *Facts) {
+				f.ArmoryAccounts = nil
+			}), Blocked, "", "is not in kubesvc_accounts"},
+		{"only in a file", newFacts(func(f *Facts) {
 			f.ArmoryAccounts, f.Scope.Entries = nil, []Entry{{File: "armory-agent.yml", Name: "a"}}
 		}), Blocked, "", "in armory-agent.yml|redeploy that agent"},
-		{"in a file, with its kubeconfig", world(func(f *Facts) {
+		{"in a file, with its kubeconfig", newFacts(func(f *Facts) {
 			f.ArmoryAccounts, f.Scope.Entries = nil,
 				[]Entry{{File: "armory-agent.yml", Name: "a", Zone: "eu",
-					Definition: `{"name":"a","kubeconfigContents":` + quoted(kubeconfig("")) + `}`}}
+					Definition: `{"name":"a","kubeconfigContents":` + jsonString(testKubeconfig("")) + `}`}}
 		}), Ready, intentCreate, "dynamic, zone eu"},
-		{"static in the table, and in a file with its kubeconfig", world(withOld(func(o *store.ArmoryAccount) {
+		{"static in the table, and in a file with its kubeconfig", newFacts(withArmoryAccount(func(o *store.ArmoryAccount) {
 			o.Dynamic, o.Definition = false, nil
 		}), func(f *Facts) {
 			f.Scope.Entries = []Entry{{File: "armory-agent.yml", Name: "a",
-				Definition: `{"name":"a","kubeconfigContents":` + quoted(kubeconfig("")) + `}`}}
+				Definition: `{"name":"a","kubeconfigContents":` + jsonString(testKubeconfig("")) + `}`}}
 		}), Ready, intentCreate, "dynamic, zone eu"},
-		{"in a file whose kubeconfig is missing", world(func(f *Facts) {
+		{"in a file whose kubeconfig is missing", newFacts(func(f *Facts) {
 			f.ArmoryAccounts, f.Scope.Entries = nil,
 				[]Entry{{File: "armory-agent.yml", Name: "a", Problem: "kubeconfigFile: no such file"}}
 		}), Blocked, "", "no such file|--inline"},
@@ -319,7 +328,7 @@ func TestWhatBecomesOfAnAccount(t *testing.T) {
 	}
 }
 
-func quoted(s string) string {
+func jsonString(s string) string {
 	text, err := json.Marshal(s)
 	if err != nil {
 		panic(err)
@@ -327,9 +336,10 @@ func quoted(s string) string {
 	return string(text)
 }
 
-func TestOnlyWhatPatternsCoverIsPlannedInTheOrderOfNames(t *testing.T) {
-	f := world(func(f *Facts) {
-		f.ArmoryAccounts = []store.ArmoryAccount{old("team-b-1"), old("team-a-2"), old("team-a-1"), old("other")}
+func TestPlan_FiltersAndSortsAccounts(t *testing.T) {
+	f := newFacts(func(f *Facts) {
+		f.ArmoryAccounts = []store.ArmoryAccount{newArmoryAccount("team-b-1"), newArmoryAccount("team-a-2"),
+			newArmoryAccount("team-a-1"), newArmoryAccount("other")}
 		f.Scope.Patterns = []string{"team-a-*", "team-b-1"}
 		f.Scope.Entries = []Entry{{File: "f", Name: "team-a-0"}, {File: "f", Name: "elsewhere"}}
 	})
@@ -343,7 +353,7 @@ func TestOnlyWhatPatternsCoverIsPlannedInTheOrderOfNames(t *testing.T) {
 }
 
 func TestPlan_BlocksAccountWithGroupName(t *testing.T) {
-	steps := Plan(world(func(f *Facts) { f.Groups = []string{"other", "A"} }))
+	steps := Plan(newFacts(func(f *Facts) { f.Groups = []string{"other", "A"} }))
 	if len(steps) != 1 || steps[0].Verdict != Blocked || !strings.Contains(steps[0].Problem, `group "A"`) {
 		t.Errorf("got %+v, want the account to be blocked by the group", steps)
 	}

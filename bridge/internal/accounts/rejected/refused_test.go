@@ -18,7 +18,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // run keeps a bridge's refusals until the test ends or stop is called.
-func run(t *testing.T, s *store.Store, bridge string) (a *rejected.Tracker, stop func()) {
+func startTracker(t *testing.T, s *store.Store, bridge string) (a *rejected.Tracker, stop func()) {
 	t.Helper()
 	if err := s.RegisterBridge(t.Context(), store.Bridge{Name: bridge}); err != nil {
 		t.Fatal(err)
@@ -32,14 +32,14 @@ func run(t *testing.T, s *store.Store, bridge string) (a *rejected.Tracker, stop
 	return a, stop
 }
 
-func TestWhatABridgeRefusedThatIsGoneIsForgottenAndBeganWhenItDid(t *testing.T) {
+func TestTracker_DropsDeadBridgeAndKeepsStartTime(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
 	s := d.Open(t)
-	one, kill := run(t, s, "one")
-	two, _ := run(t, s, "two")
+	one, kill := startTracker(t, s, "one")
+	two, _ := startTracker(t, s, "two")
 	one.SetRejections("s1", "token a", "agent-1", map[string]string{"prod": "why"})
 	must.Eventually(t, time.Minute, "the other bridge lists the rejection", func() bool { return len(two.List()) == 1 })
-	began := two.List()[0].Since
+	since := two.List()[0].Since
 
 	kill()
 	d.Exec(t, "UPDATE fairlead_bridge SET heartbeat = heartbeat - 60000 WHERE name = 'one'")
@@ -48,8 +48,8 @@ func TestWhatABridgeRefusedThatIsGoneIsForgottenAndBeganWhenItDid(t *testing.T) 
 	})
 	two.SetRejections("s2", "token a", "agent-1", map[string]string{"prod": "why"})
 	must.Eventually(t, time.Minute, "the agent's new bridge lists the rejection", func() bool { return len(two.List()) == 1 })
-	if again := two.List()[0]; !again.Since.Equal(began) || again.Bridge != "two" {
-		t.Errorf("got %+v, want start time %s", again, began)
+	if current := two.List()[0]; !current.Since.Equal(since) || current.Bridge != "two" {
+		t.Errorf("got %+v, want start time %s", current, since)
 	}
 	two.Left("s2")
 	must.Eventually(t, time.Minute, "no rejections are left", func() bool { return len(two.List()) == 0 })

@@ -7,11 +7,11 @@ import (
 	"testing"
 )
 
-const filed = `{"apiVersion":"v1","kind":"Config","current-context":"a","clusters":[{"name":"c","cluster":{"server":"https://x","certificate-authority":"ca.pem"}}],
+const kubeconfigWithFiles = `{"apiVersion":"v1","kind":"Config","current-context":"a","clusters":[{"name":"c","cluster":{"server":"https://x","certificate-authority":"ca.pem"}}],
 "users":[{"name":"u","user":{"tokenFile":"/run/token"}}],"contexts":[{"name":"a","context":{"cluster":"none"}},{"name":"b","context":{"cluster":"c","user":"u"}}]}`
 
-func TestCredentialsTakeThePlaceOfWhatRefersToThem(t *testing.T) {
-	c := Credentials{Context: "b", Kubeconfig: []byte(filed)}
+func TestCredentials_InlineIntoDefinition(t *testing.T) {
+	c := Credentials{Context: "b", Kubeconfig: []byte(kubeconfigWithFiles)}
 	if missing := strings.Join(c.missingFiles(), " "); missing != "ca.pem /run/token" {
 		t.Errorf("missing: %s", missing)
 	}
@@ -24,7 +24,7 @@ func TestCredentialsTakeThePlaceOfWhatRefersToThem(t *testing.T) {
 	if len(c.missingFiles()) > 0 || c.digest() == before {
 		t.Errorf("missing %v, digest %s", c.missingFiles(), c.digest())
 	}
-	whole, err := c.inlineInto(definition)
+	inlined, err := c.inlineInto(definition)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,9 +32,9 @@ func TestCredentialsTakeThePlaceOfWhatRefersToThem(t *testing.T) {
 		Name, KubeconfigFile, KubeconfigContents, Context string
 		Namespaces                                        []string
 	}
-	if err := json.Unmarshal(whole, &d); err != nil || d.KubeconfigFile+d.Context != "" || len(d.Namespaces) != 1 ||
+	if err := json.Unmarshal(inlined, &d); err != nil || d.KubeconfigFile+d.Context != "" || len(d.Namespaces) != 1 ||
 		!strings.Contains(d.KubeconfigContents, "token: s3cret") || strings.Contains(d.KubeconfigContents, "none") {
-		t.Errorf("%v %s", err, whole)
+		t.Errorf("%v %s", err, inlined)
 	}
 	c.Problem = "the vault is sealed"
 	if _, err := c.inlineInto(definition); err == nil || err.Error() != c.Problem || c.missingFiles() != nil {
@@ -42,7 +42,7 @@ func TestCredentialsTakeThePlaceOfWhatRefersToThem(t *testing.T) {
 	}
 }
 
-func TestADefinitionRefersByTheKeyThatClouddriverPrefers(t *testing.T) {
+func TestCredentialsRefKey_MatchesClouddriverPrecedence(t *testing.T) {
 	for definition, want := range map[string]string{
 		`{"kubeconfigContents":"apiVersion: v1"}`:                            "",
 		`{"kubeconfigContents":"fairlead-sealed:x"}`:                         "",
@@ -59,7 +59,7 @@ func TestADefinitionRefersByTheKeyThatClouddriverPrefers(t *testing.T) {
 }
 
 // Clouddriver quotes the name of a file that is not there, and a reference to a secret's text makes that text the name.
-func TestASecretThatClouddriverTookForTheNameOfAFileIsNotShown(t *testing.T) {
+func TestCredentials_RedactSecretInFileName(t *testing.T) {
 	missing := func(name string) string { return `File "` + name + `" not found or is not readable` }
 	for _, c := range []struct {
 		file, problem string

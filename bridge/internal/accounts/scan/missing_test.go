@@ -17,7 +17,7 @@ import (
 )
 
 // following is a scanner of stored accounts with one that follows an account which is not stored any more.
-func following(t *testing.T, d *storetest.DB) *Scanner {
+func newScannerWithMissingAccount(t *testing.T, d *storetest.DB) *Scanner {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "key")
 	if err := identity.CreateKey(file); err != nil {
@@ -28,10 +28,10 @@ func following(t *testing.T, d *storetest.DB) *Scanner {
 		t.Fatal(err)
 	}
 	db, log := d.Open(t), slog.New(slog.DiscardHandler)
-	who := directory.New(directory.Options{Store: db, Bridge: "one", Log: log})
+	dir := directory.New(directory.Options{Store: db, Bridge: "one", Log: log})
 	service := dynamic.New(dynamic.Options{
-		Store: db, Registry: accounts.New(accounts.Options{Store: db, Directory: who, Log: log}),
-		Directory: who, Key: key,
+		Store: db, Registry: accounts.New(accounts.Options{Store: db, Directory: dir, Log: log}),
+		Directory: dir, Key: key,
 		Bridge: "one", Log: log,
 	})
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
@@ -62,7 +62,7 @@ func following(t *testing.T, d *storetest.DB) *Scanner {
 }
 
 // scans looks once.
-func (s *Scanner) scans(t *testing.T) {
+func (s *Scanner) scanOnce(t *testing.T) {
 	t.Helper()
 	if err := s.scan(t.Context(), Stored); err != nil {
 		t.Fatal(err)
@@ -70,7 +70,7 @@ func (s *Scanner) scans(t *testing.T) {
 }
 
 // missedLongAgo has the scanner believe that it first missed the account an hour ago.
-func (s *Scanner) missedLongAgo(t *testing.T) {
+func (s *Scanner) backdateMissing(t *testing.T) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,64 +80,64 @@ func (s *Scanner) missedLongAgo(t *testing.T) {
 	s.missingSince[Stored]["gone"] = time.Now().Add(-time.Hour)
 }
 
-func stays(t *testing.T, d *storetest.DB, when string) {
+func expectNotDeleted(t *testing.T, d *storetest.DB, when string) {
 	t.Helper()
 	if d.Count(t, "fairlead_dynamic", "name = 'gone' AND state NOT LIKE 'DELET%'") != 1 {
 		t.Errorf("the account was deleted %s", when)
 	}
 }
 
-func TestAnAccountIsDeletedOnlyAfterOneBridgeHasMissedItAllTheTime(t *testing.T) {
+func TestScanner_DeletesOnlyContinuouslyMissingAccounts(t *testing.T) {
 	server := storetest.Start(t)
 	t.Run("another bridge scanned in between", func(t *testing.T) {
 		d := server.NewDatabase(t)
-		s := following(t, d)
-		s.scans(t)
-		s.missedLongAgo(t)
+		s := newScannerWithMissingAccount(t, d)
+		s.scanOnce(t)
+		s.backdateMissing(t)
 		d.Exec(t, `UPDATE fairlead_scan SET bridge = 'two', until = 9000000000000`)
-		s.scans(t)
+		s.scanOnce(t)
 		d.Exec(t, `UPDATE fairlead_scan SET until = 0`)
-		s.scans(t)
-		stays(t, d, "although another bridge may have seen it a moment ago")
+		s.scanOnce(t)
+		expectNotDeleted(t, d, "although another bridge may have seen it a moment ago")
 	})
 	t.Run("a listing in between was empty", func(t *testing.T) {
 		d := server.NewDatabase(t)
-		s := following(t, d)
-		s.scans(t)
-		s.missedLongAgo(t)
+		s := newScannerWithMissingAccount(t, d)
+		s.scanOnce(t)
+		s.backdateMissing(t)
 		d.Exec(t, `DELETE FROM accounts`)
-		s.scans(t)
+		s.scanOnce(t)
 		d.Exec(t, `INSERT INTO accounts VALUES ('other', 'kubernetes', '{}', 1)`)
-		s.scans(t)
-		stays(t, d, "by the first account of a table that was empty")
+		s.scanOnce(t)
+		expectNotDeleted(t, d, "by the first account of a table that was empty")
 	})
 	t.Run("continuously missing", func(t *testing.T) {
 		d := server.NewDatabase(t)
-		s := following(t, d)
-		s.scans(t)
-		s.missedLongAgo(t)
-		s.scans(t)
+		s := newScannerWithMissingAccount(t, d)
+		s.scanOnce(t)
+		s.backdateMissing(t)
+		s.scanOnce(t)
 		if d.Count(t, "fairlead_dynamic", "name = 'gone' AND state NOT LIKE 'DELET%'") != 0 {
 			t.Error("the account was not deleted")
 		}
 	})
 	t.Run("gives up the lease without reported credentials", func(t *testing.T) {
 		d := server.NewDatabase(t)
-		s := following(t, d)
+		s := newScannerWithMissingAccount(t, d)
 		_, err := s.opts.Dynamic.Add(t.Context(), dynamic.ChangeRequest{Actor: "x", Source: SourceAdoption,
 			Origin: "stored:1+00"},
 			dynamic.Definition{Name: "filed", JSON: "{}", Kubeconfig: []byte("{}")}, true)
 		must.NoError(t, err)
 		d.Exec(t, `INSERT INTO accounts VALUES ('filed', 'kubernetes', '{"kubeconfigFile": "/k"}', 1)`)
-		keeps := func() bool {
-			s.scans(t)
+		keepsLease := func() bool {
+			s.scanOnce(t)
 			return d.Count(t, "fairlead_scan", "until > UNIX_TIMESTAMP(NOW(3)) * 1000") == 1
 		}
-		if keeps() {
+		if keepsLease() {
 			t.Error("the bridge kept the lease although it cannot detect changes to the file")
 		}
 		s.Report(Report{Credentials: map[string]Credentials{"filed": {Problem: "the vault is sealed"}}})
-		if !keeps() {
+		if !keepsLease() {
 			t.Error("the bridge gave up the lease although the plugin reports the file")
 		}
 	})

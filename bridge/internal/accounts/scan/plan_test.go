@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-func TestAListingLeadsToWork(t *testing.T) {
+func TestPlan_ComparesListingWithExistingAccounts(t *testing.T) {
 	rules := scan.Rules{Stored: []string{"prod-*", "x"}, Configured: []string{"*"}, Except: []string{"prod-old-*"}}
 	rows := func(list ...store.DynamicAccount) map[string]store.DynamicAccount {
 		m := map[string]store.DynamicAccount{}
@@ -25,8 +25,8 @@ func TestAListingLeadsToWork(t *testing.T) {
 	}
 	listing := func(text string) (list []scan.ListedAccount) {
 		for _, item := range strings.Fields(text) {
-			name, at, _ := strings.Cut(item, "@")
-			list = append(list, scan.ListedAccount{Name: name, Origin: at})
+			name, origin, _ := strings.Cut(item, "@")
+			list = append(list, scan.ListedAccount{Name: name, Origin: origin})
 		}
 		return list
 	}
@@ -120,7 +120,7 @@ func TestAListingLeadsToWork(t *testing.T) {
 	}
 }
 
-func TestOnlyProofOrAFullListingForAWhileDeletes(t *testing.T) {
+func TestShouldDelete_RequiresHistoryOrGracePeriod(t *testing.T) {
 	for _, c := range []struct {
 		deleted bool
 		listed  int

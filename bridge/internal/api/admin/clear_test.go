@@ -21,19 +21,19 @@ import (
 )
 
 // abroad has callers come from another host.
-type abroad struct{ net.Listener }
+type remoteListener struct{ net.Listener }
 
-type foreign struct{ net.Conn }
+type remoteConn struct{ net.Conn }
 
-func (l abroad) Accept() (net.Conn, error) {
+func (l remoteListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
-	return foreign{c}, err
+	return remoteConn{c}, err
 }
 
-func (foreign) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 7), Port: 4711} }
+func (remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 7), Port: 4711} }
 
-// TestOtherHostsReachTheAPIByTLSAloneAndProbesHowTheyLike calls one port in each way.
-func TestOtherHostsReachTheAPIByTLSAloneAndProbesHowTheyLike(t *testing.T) {
+// TestServer_RequiresTLSFromOtherHostsExceptProbes calls one port in each way.
+func TestServer_RequiresTLSFromOtherHostsExceptProbes(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		t.Fatal(err)
@@ -58,24 +58,24 @@ func TestOtherHostsReachTheAPIByTLSAloneAndProbesHowTheyLike(t *testing.T) {
 		{name: "remote plaintext when allowed", elsewhere: true, permissive: true, api: http.StatusOK},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			shown := &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
+			cert := &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 			s := &Server{token: "the token of an operator",
 				opts: Options{Plaintext: c.permissive, Log: slog.New(slog.DiscardHandler),
-					Certificate: func() (*tls.Certificate, error) { return shown, nil },
+					Certificate: func() (*tls.Certificate, error) { return cert, nil },
 					Procedures:  adminv1connect.UnimplementedAdminServiceHandler{}}}
 			listener, err := net.Listen("tcp", "127.0.0.1:0")
 			if err != nil {
 				t.Fatal(err)
 			}
-			address, ended := listener.Addr().String(), make(chan error, 1)
+			address, errCh := listener.Addr().String(), make(chan error, 1)
 			if c.elsewhere {
-				listener = abroad{listener}
+				listener = remoteListener{listener}
 			}
 			ctx, stop := context.WithCancel(t.Context())
-			go func() { ended <- s.serve(ctx, listener) }()
+			go func() { errCh <- s.serve(ctx, listener) }()
 			defer func() {
 				stop()
-				if err := <-ended; err != nil {
+				if err := <-errCh; err != nil {
 					t.Error(err)
 				}
 			}()

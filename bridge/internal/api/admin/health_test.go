@@ -15,8 +15,8 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-func TestAStartThatIsNotCompleteKeepsASidecarsPodBackForSoLongOnly(t *testing.T) {
-	away := []string{"no database"}
+func TestReadyz_FailsUntilStartupOrTimeout(t *testing.T) {
+	noDatabase := []string{"no database"}
 	for _, test := range []struct {
 		name           string
 		started, limit time.Duration
@@ -27,11 +27,11 @@ func TestAStartThatIsNotCompleteKeepsASidecarsPodBackForSoLongOnly(t *testing.T)
 	}{
 		{"a sidecar that has just started", time.Second, time.Minute, false, nil, http.StatusServiceUnavailable,
 			"waits for its database\n"},
-		{"a sidecar after the startup timeout", 2 * time.Minute, time.Minute, false, away, http.StatusOK,
+		{"a sidecar after the startup timeout", 2 * time.Minute, time.Minute, false, noDatabase, http.StatusOK,
 			"ok\n[-] no database\n[-] waits for its database\n"},
-		{"a standalone bridge", time.Hour, 0, false, away, http.StatusServiceUnavailable,
+		{"a standalone bridge", time.Hour, 0, false, noDatabase, http.StatusServiceUnavailable,
 			"waits for its database\n"},
-		{"a database outage after startup", time.Hour, time.Minute, true, away, http.StatusOK,
+		{"a database outage after startup", time.Hour, time.Minute, true, noDatabase, http.StatusOK,
 			"ok\n[-] no database\n"},
 	} {
 		s := &Server{token: "the token of an operator", opts: Options{Probes: Probes{
@@ -39,20 +39,20 @@ func TestAStartThatIsNotCompleteKeepsASidecarsPodBackForSoLongOnly(t *testing.T)
 			Ready:    func() (bool, string) { return test.complete, "waits for its database" },
 			Problems: func() []string { return test.problems },
 		}}}
-		answer, request := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/readyz", nil)
+		recorder, request := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/readyz", nil)
 		request.RemoteAddr = "127.0.0.1:4711"
 		request.Header.Set("Authorization", "Bearer "+s.token)
-		s.readyz(answer, request)
-		if answer.Code != test.code || answer.Body.String() != test.body {
-			t.Errorf("%s: %d %q, want %d %q", test.name, answer.Code, answer.Body, test.code, test.body)
+		s.readyz(recorder, request)
+		if recorder.Code != test.code || recorder.Body.String() != test.body {
+			t.Errorf("%s: %d %q, want %d %q", test.name, recorder.Code, recorder.Body, test.code, test.body)
 		}
 	}
 }
 
-// TestWhoShowsNoTokenLearnsHowManyProblemsThereAreAndNoMore: they name addresses of databases and API servers.
-func TestWhoShowsNoTokenLearnsHowManyProblemsThereAreAndNoMore(t *testing.T) {
+// TestHealth_HidesProblemsWithoutToken: they name addresses of databases and API servers.
+func TestHealth_HidesProblemsWithoutToken(t *testing.T) {
 	const secret = "the database 10.1.2.3:3306 does not answer"
-	tokens := identity.NewTokenManager(away{}, slog.New(slog.DiscardHandler))
+	tokens := identity.NewTokenManager(unavailableTokenStore{}, slog.New(slog.DiscardHandler))
 	s := &Server{token: "the token of an operator", opts: Options{
 		Log: slog.New(slog.DiscardHandler), Tokens: tokens,
 		Probes: Probes{Started: time.Now(), Ready: func() (bool, string) { return true, "" },
@@ -71,31 +71,31 @@ func TestWhoShowsNoTokenLearnsHowManyProblemsThereAreAndNoMore(t *testing.T) {
 		{"an operator", "/healthz", "127.0.0.1:1", s.token, true},
 		{"an operator", "/readyz", "127.0.0.1:1", s.token, true},
 	} {
-		request, answer := httptest.NewRequest(http.MethodGet, c.path, nil), httptest.NewRecorder()
+		request, recorder := httptest.NewRequest(http.MethodGet, c.path, nil), httptest.NewRecorder()
 		request.RemoteAddr = c.remote
 		if c.token != "" {
 			request.Header.Set("Authorization", "Bearer "+c.token)
 		}
-		s.Handler().ServeHTTP(answer, request)
-		text := answer.Body.String()
-		if answer.Code != http.StatusOK || strings.Contains(text, secret) != c.told ||
+		s.Handler().ServeHTTP(recorder, request)
+		text := recorder.Body.String()
+		if recorder.Code != http.StatusOK || strings.Contains(text, secret) != c.told ||
 			strings.Contains(text, "2 problems") == c.told {
-			t.Errorf("%s, %s: %d %s", c.name, c.path, answer.Code, text)
+			t.Errorf("%s, %s: %d %s", c.name, c.path, recorder.Code, text)
 		}
 	}
 	// What keeps a token from being looked up is not said either.
-	request, answer := httptest.NewRequest(http.MethodGet, "/v1/accounts", nil), httptest.NewRecorder()
+	request, recorder := httptest.NewRequest(http.MethodGet, "/v1/accounts", nil), httptest.NewRecorder()
 	request.RemoteAddr = "127.0.0.1:1"
 	request.Header.Set("Authorization", "Bearer fla_guessed")
-	s.Handler().ServeHTTP(answer, request)
-	if answer.Code != http.StatusServiceUnavailable || strings.Contains(answer.Body.String(), "10.1.2.3") {
-		t.Errorf("%d %s", answer.Code, answer.Body)
+	s.Handler().ServeHTTP(recorder, request)
+	if recorder.Code != http.StatusServiceUnavailable || strings.Contains(recorder.Body.String(), "10.1.2.3") {
+		t.Errorf("%d %s", recorder.Code, recorder.Body)
 	}
 }
 
 // away is a store whose database does not answer.
-type away struct{ identity.TokenStore }
+type unavailableTokenStore struct{ identity.TokenStore }
 
-func (away) TokenByHash(context.Context, [32]byte) (store.Token, bool, error) {
+func (unavailableTokenStore) TokenByHash(context.Context, [32]byte) (store.Token, bool, error) {
 	return store.Token{}, false, errors.New("dial tcp 10.1.2.3:3306: connection refused")
 }

@@ -9,23 +9,23 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// TestEachProcedureStandsInTheTableOfRoles: one that does not is an operator's alone, and the trail names it by its
+// TestClassifyRequest_CoversEveryProcedure: one that does not is an operator's alone, and the trail names it by its
 // path.
-func TestEachProcedureStandsInTheTableOfRoles(t *testing.T) {
+func TestClassifyRequest_CoversEveryProcedure(t *testing.T) {
 	viewer := Caller{Identity: identity.Identity{Name: "ada", Role: identity.RoleViewer}}
-	const strange = "not in the table"
+	const unknownProcedure = "not in the table"
 	methods := adminv1.File_fairlead_admin_v1_admin_proto.Services().ByName("AdminService").Methods()
 	for i := range methods.Len() {
 		request, err := protoregistry.GlobalTypes.FindMessageByName(methods.Get(i).Input().FullName())
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := classifyRequest(viewer, strange, request.New().Interface())
-		if c != nil && (c.Action == strange || c.Allowed || c.Requirement == "") {
+		c := classifyRequest(viewer, unknownProcedure, request.New().Interface())
+		if c != nil && (c.Action == unknownProcedure || c.Allowed || c.Requirement == "") {
 			t.Errorf("%s: %+v", methods.Get(i).Name(), *c)
 		}
 	}
-	if c := classifyRequest(viewer, strange, nil); c == nil || c.Action != strange || c.Allowed {
+	if c := classifyRequest(viewer, unknownProcedure, nil); c == nil || c.Action != unknownProcedure || c.Allowed {
 		t.Errorf("an unknown call: %+v", c)
 	}
 }

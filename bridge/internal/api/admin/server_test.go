@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-func TestACallerWhoseBodyDoesNotComeIsAnsweredAndLeaves(t *testing.T) {
+func TestServer_RespondsAndClosesOnIncompleteBody(t *testing.T) {
 	s := &Server{opts: Options{Log: slog.New(slog.DiscardHandler),
 		Procedures: adminv1connect.UnimplementedAdminServiceHandler{}}}
 	httplimitstest.CheckPartialRequest(t, "403", s.serve)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestTheOpenAPIDocumentDescribesEveryRoute(t *testing.T) {
+func TestOpenAPI_DescribesEveryRoute(t *testing.T) {
 	var document struct {
 		Paths map[string]map[string]struct {
 			Summary   string

@@ -16,22 +16,22 @@ import (
 )
 
 // freezes notes what was asked for: the real ones are tested with a database.
-type freezes struct {
+type fakeFreezes struct {
 	list    []store.Freeze
 	deleted []string
 }
 
-func (f *freezes) Lookup(string) (store.Freeze, bool)               { return store.Freeze{}, false }
-func (f *freezes) List(context.Context) ([]store.Freeze, error)     { return f.list, nil }
-func (f *freezes) Put(_ context.Context, list []store.Freeze) error { f.list = list; return nil }
-func (f *freezes) Delete(_ context.Context, patterns []string) error {
+func (f *fakeFreezes) Lookup(string) (store.Freeze, bool)               { return store.Freeze{}, false }
+func (f *fakeFreezes) List(context.Context) ([]store.Freeze, error)     { return f.list, nil }
+func (f *fakeFreezes) Put(_ context.Context, list []store.Freeze) error { f.list = list; return nil }
+func (f *fakeFreezes) Delete(_ context.Context, patterns []string) error {
 	f.deleted = patterns
 	return nil
 }
 
-func TestAFreezeIsTakenWithWhoAskedForItOrRefusedWithTheField(t *testing.T) {
-	known := &freezes{}
-	f := &FreezeControl{Freezes: known}
+func TestFreezeAccounts_ValidatesAndRecordsActor(t *testing.T) {
+	fake := &fakeFreezes{}
+	f := &FreezeControl{Freezes: fake}
 	ctx := admin.WithCaller(t.Context(), admin.Caller{Identity: identity.Identity{Name: "ada"}})
 	soon := timestamppb.New(time.Now().Add(time.Hour))
 	past, far := &timestamppb.Timestamp{Seconds: 1_577_836_800}, &timestamppb.Timestamp{Seconds: 2_934_208_800}
@@ -49,15 +49,15 @@ func TestAFreezeIsTakenWithWhoAskedForItOrRefusedWithTheField(t *testing.T) {
 		"until: invalid value 2062-12-24T18:00:00Z: must be within": {Patterns: a, Reason: "r", Until: far},
 	} {
 		if _, err := f.FreezeAccounts(ctx, connect.NewRequest(r)); connect.CodeOf(err) != connect.CodeInvalidArgument ||
-			!strings.Contains(err.Error(), want) || known.list != nil {
+			!strings.Contains(err.Error(), want) || fake.list != nil {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
-	good := &adminv1.FreezeAccountsRequest{Patterns: []string{"prod-*", "a"}, Until: soon, Reason: " Größe: 100% <b> "}
-	if _, err := f.FreezeAccounts(ctx, connect.NewRequest(good)); err != nil || len(known.list) != 2 ||
-		known.list[0].Actor != "ada" || known.list[1].Reason != "Größe: 100% <b>" ||
-		known.list[1].Until != soon.AsTime().UnixMilli() {
-		t.Errorf("%+v, %v", known.list, err)
+	valid := &adminv1.FreezeAccountsRequest{Patterns: []string{"prod-*", "a"}, Until: soon, Reason: " Größe: 100% <b> "}
+	if _, err := f.FreezeAccounts(ctx, connect.NewRequest(valid)); err != nil || len(fake.list) != 2 ||
+		fake.list[0].Actor != "ada" || fake.list[1].Reason != "Größe: 100% <b>" ||
+		fake.list[1].Until != soon.AsTime().UnixMilli() {
+		t.Errorf("%+v, %v", fake.list, err)
 	}
 	for want, patterns := range map[string][]string{
 		`pattern "prod-eu" is not frozen; nothing was changed. The pattern is covered by the freeze on "prod-*"`: {"a", "prod-eu"},
@@ -65,12 +65,12 @@ func TestAFreezeIsTakenWithWhoAskedForItOrRefusedWithTheField(t *testing.T) {
 	} {
 		if _, err := f.UnfreezeAccounts(ctx, connect.NewRequest(
 			&adminv1.UnfreezeAccountsRequest{Patterns: patterns})); connect.CodeOf(err) != connect.CodeNotFound ||
-			!strings.Contains(err.Error(), want) || known.deleted != nil {
+			!strings.Contains(err.Error(), want) || fake.deleted != nil {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
 	if _, err := f.UnfreezeAccounts(ctx, connect.NewRequest(
-		&adminv1.UnfreezeAccountsRequest{Patterns: []string{"prod-*"}})); err != nil || len(known.deleted) != 1 {
-		t.Errorf("%v, %v", known.deleted, err)
+		&adminv1.UnfreezeAccountsRequest{Patterns: []string{"prod-*"}})); err != nil || len(fake.deleted) != 1 {
+		t.Errorf("%v, %v", fake.deleted, err)
 	}
 }

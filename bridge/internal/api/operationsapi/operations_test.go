@@ -12,34 +12,36 @@ import (
 )
 
 // history is a store that notes what was asked for: the real one is tested with a database.
-type history struct {
-	asked store.OperationFilter
-	list  []store.Operation
-	err   error
+type fakeHistory struct {
+	lastFilter store.OperationFilter
+	list       []store.Operation
+	err        error
 }
 
-func (h *history) Operations(_ context.Context, f store.OperationFilter) ([]store.Operation, error) {
-	h.asked = f
+func (h *fakeHistory) Operations(_ context.Context, f store.OperationFilter) ([]store.Operation, error) {
+	h.lastFilter = f
 	return h.list, h.err
 }
 
-func (h *history) OperationModes(context.Context) ([]store.OperationMode, error) { return nil, h.err }
+func (h *fakeHistory) OperationModes(context.Context) ([]store.OperationMode, error) {
+	return nil, h.err
+}
 
 // ended is an operation that came back; lost one whose bridge died.
-func ended() store.Operation {
+func finishedOperation() store.Operation {
 	return store.Operation{ID: "7f", Account: "prod", Verb: "apply", Target: "web/Deployment x", Mutation: true,
 		User: "ada", Bridge: "bridge-0", Agent: "i", Started: 1_800_000_000_000,
 		Waited: 2 * time.Millisecond, Begun: 5 * time.Millisecond, Ended: 45 * time.Millisecond,
 		Duration: 50 * time.Millisecond, Server: 30 * time.Millisecond, Outcome: "succeeded"}
 }
 
-func lost() store.Operation {
+func abandonedOperation() store.Operation {
 	return store.Operation{ID: "8a", Account: "prod", Verb: "scale", Bridge: "bridge-0", Started: 1_800_000_000_000,
 		Waited: -1, Begun: -1, Ended: -1, Duration: -1, Outcome: "running"}
 }
 
-func TestListedOperationLeavesOutTimesThatAreNotKnown(t *testing.T) {
-	h := &history{list: []store.Operation{ended(), lost()}}
+func TestListOperations_OmitsUnknownTimes(t *testing.T) {
+	h := &fakeHistory{list: []store.Operation{finishedOperation(), abandonedOperation()}}
 	o := &Operations{History: h}
 	response, err := o.ListOperations(t.Context(),
 		connect.NewRequest(&adminv1.ListOperationsRequest{Account: "prod", SinceSeconds: 1 << 63, Mutations: true,
@@ -56,8 +58,9 @@ func TestListedOperationLeavesOutTimesThatAreNotKnown(t *testing.T) {
 		second.GetAnswered() != nil {
 		t.Errorf("%v", second)
 	}
-	if h.asked.MaxAge <= 0 || h.asked.Offset != 5 || !h.asked.MutationsOnly || h.asked.Limit != defaultPageSize {
-		t.Errorf("filter: %+v", h.asked)
+	if h.lastFilter.MaxAge <= 0 || h.lastFilter.Offset != 5 || !h.lastFilter.MutationsOnly ||
+		h.lastFilter.Limit != defaultPageSize {
+		t.Errorf("filter: %+v", h.lastFilter)
 	}
 	if _, err := o.ListOperations(t.Context(),
 		connect.NewRequest(&adminv1.ListOperationsRequest{

@@ -23,21 +23,22 @@ import (
 )
 
 // oneToken is a store with one operator's token.
-type oneToken struct{ identity.TokenStore }
+type fakeTokenStore struct{ identity.TokenStore }
 
-func (oneToken) TokenByHash(_ context.Context, hash [32]byte) (store.Token, bool, error) {
+func (fakeTokenStore) TokenByHash(_ context.Context, hash [32]byte) (store.Token, bool, error) {
 	return store.Token{ID: "ada", Hash: hash, Role: string(identity.RoleOperator)}, true, nil
 }
 
-func (oneToken) RevokeToken(context.Context, string) (bool, error) { return true, nil }
+func (fakeTokenStore) RevokeToken(context.Context, string) (bool, error) { return true, nil }
 
 // Tokens has none when it is revoked: a row that is gone ends a token too.
-func (oneToken) Tokens(context.Context) ([]store.Token, error) { return nil, nil }
+func (fakeTokenStore) Tokens(context.Context) ([]store.Token, error) { return nil, nil }
 
 // endless runs until its context ends.
-type endless chan struct{}
+type blockingRunner chan struct{}
 
-func (e endless) Run(ctx context.Context, _ string, _ *linkv1.Operation, _ bool, _ io.Writer) (*linkv1.Outcome, error) {
+func (e blockingRunner) Run(ctx context.Context, _ string, _ *linkv1.Operation, _ bool, _ io.Writer) (*linkv1.Outcome,
+	error) {
 	close(e)
 	<-ctx.Done()
 	return nil, ctx.Err()
@@ -47,24 +48,24 @@ type noGroups struct{}
 
 func (noGroups) AuthorizeCommand(context.Context, string) (bool, error) { return false, nil }
 
-type noTrail struct{ admin.AuditStore }
+type discardAuditStore struct{ admin.AuditStore }
 
-func (noTrail) AddAuditEntry(context.Context, store.AuditEntry) error { return nil }
+func (discardAuditStore) AddAuditEntry(context.Context, store.AuditEntry) error { return nil }
 
 // procedures are those about operations; nobody calls the others.
 type procedures struct {
 	*operationsapi.Operations
-	others
+	unimplementedProcedures
 }
 
-type others struct {
+type unimplementedProcedures struct {
 	adminv1connect.UnimplementedAdminServiceHandler
 }
 
-func TestACommandEndsWhenItsCallersTokenIsRevoked(t *testing.T) {
-	log, begun := slog.New(slog.DiscardHandler), make(endless)
-	tokens := identity.NewTokenManager(oneToken{}, log)
-	audit := admin.NewAudit(noTrail{}, "bridge-0", log)
+func TestExecute_CanceledWhenTokenIsRevoked(t *testing.T) {
+	log, runner := slog.New(slog.DiscardHandler), make(blockingRunner)
+	tokens := identity.NewTokenManager(fakeTokenStore{}, log)
+	audit := admin.NewAudit(discardAuditStore{}, "bridge-0", log)
 	s, err := admin.New(admin.Options{
 		TokenFile: filepath.Join(t.TempDir(), "token"),
 		Tokens:    tokens,
@@ -73,7 +74,7 @@ func TestACommandEndsWhenItsCallersTokenIsRevoked(t *testing.T) {
 		Procedures: procedures{Operations: &operationsapi.Operations{
 			Accounts: accounts.New(accounts.Options{Log: log}),
 			Groups:   noGroups{},
-			Runner:   begun,
+			Runner:   runner,
 			Audit:    audit,
 			Log:      log,
 		}},
@@ -90,7 +91,7 @@ func TestACommandEndsWhenItsCallersTokenIsRevoked(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	go func() {
-		<-begun
+		<-runner
 		if err := tokens.Revoke(ctx, "ada"); err != nil {
 			t.Error(err)
 		}
@@ -100,14 +101,14 @@ func TestACommandEndsWhenItsCallersTokenIsRevoked(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer stream.Close()
-	said, exit := "", int32(-1)
+	stderr, exit := "", int32(-1)
 	for stream.Receive() {
-		said += string(stream.Msg().GetStderr())
-		if _, is := stream.Msg().GetFrame().(*adminv1.ExecuteResponse_ExitCode); is {
+		stderr += string(stream.Msg().GetStderr())
+		if _, ok := stream.Msg().GetFrame().(*adminv1.ExecuteResponse_ExitCode); ok {
 			exit = stream.Msg().GetExitCode()
 		}
 	}
-	if stream.Err() != nil || exit != 1 || !strings.Contains(said, "token ada was revoked or has expired") {
-		t.Errorf("exit code %d, %q, %v", exit, said, stream.Err())
+	if stream.Err() != nil || exit != 1 || !strings.Contains(stderr, "token ada was revoked or has expired") {
+		t.Errorf("exit code %d, %q, %v", exit, stderr, stream.Err())
 	}
 }

@@ -14,19 +14,19 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-const made = `"creationTimestamp":"2026-12-01T08:00:00Z","namespace":"shop"`
+const commonMetadata = `"creationTimestamp":"2026-12-01T08:00:00Z","namespace":"shop"`
 
 // shop is an application of a deployment with one pod, and a service.
-func shop(app string) []string {
+func appManifests(app string) []string {
 	return []string{
-		fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":%q,%s},"spec":{"replicas":2},"status":{"readyReplicas":1}}`, app, made),
-		fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"ReplicaSet","metadata":{"name":"%[1]s-7d",%[2]s,"ownerReferences":[{"apiVersion":"apps/v1","kind":"Deployment","name":%[1]q,"controller":true,"uid":"1"}]},"spec":{"replicas":2},"status":{"readyReplicas":1}}`, app, made),
-		fmt.Sprintf(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"%[1]s-7d-x",%[2]s,"ownerReferences":[{"apiVersion":"apps/v1","kind":"ReplicaSet","name":"%[1]s-7d","controller":true,"uid":"2"}]},"status":{"phase":"Running"}}`, app, made),
-		fmt.Sprintf(`{"apiVersion":"v1","kind":"Service","metadata":{"name":%q,%s},"spec":{"type":"ClusterIP"}}`, app, made),
+		fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":%q,%s},"spec":{"replicas":2},"status":{"readyReplicas":1}}`, app, commonMetadata),
+		fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"ReplicaSet","metadata":{"name":"%[1]s-7d",%[2]s,"ownerReferences":[{"apiVersion":"apps/v1","kind":"Deployment","name":%[1]q,"controller":true,"uid":"1"}]},"spec":{"replicas":2},"status":{"readyReplicas":1}}`, app, commonMetadata),
+		fmt.Sprintf(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"%[1]s-7d-x",%[2]s,"ownerReferences":[{"apiVersion":"apps/v1","kind":"ReplicaSet","name":"%[1]s-7d","controller":true,"uid":"2"}]},"status":{"phase":"Running"}}`, app, commonMetadata),
+		fmt.Sprintf(`{"apiVersion":"v1","kind":"Service","metadata":{"name":%q,%s},"spec":{"type":"ClusterIP"}}`, app, commonMetadata),
 	}
 }
 
-func TestApplicationsAreToldAsClouddriversTablesHaveThem(t *testing.T) {
+func TestViews_ReadApplicationsFromClouddriverTables(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
 	s, err := store.Open(store.Options{DSN: d.DSN, Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
@@ -36,15 +36,15 @@ func TestApplicationsAreToldAsClouddriversTablesHaveThem(t *testing.T) {
 	v := &viewsapi.Views{Tables: s}
 	list := func(r *adminv1.ListApplicationsRequest) string {
 		t.Helper()
-		said, err := v.ListApplications(t.Context(), connect.NewRequest(r))
+		resp, err := v.ListApplications(t.Context(), connect.NewRequest(r))
 		if err != nil {
 			t.Fatal(err)
 		}
 		text := ""
-		for _, a := range said.Msg.GetApplications() {
+		for _, a := range resp.Msg.GetApplications() {
 			text += fmt.Sprint(a.GetName(), a.GetAccounts(), " ")
 		}
-		if said.Msg.GetMore() {
+		if resp.Msg.GetMore() {
 			text += "…"
 		}
 		return text
@@ -53,9 +53,9 @@ func TestApplicationsAreToldAsClouddriversTablesHaveThem(t *testing.T) {
 		t.Errorf("without tables: %s", got)
 	}
 	for _, app := range []string{"storefront", "billing", "storage"} {
-		d.SeedCache(t, "prod", shop(app)...)
+		d.SeedCache(t, "prod", appManifests(app)...)
 	}
-	d.SeedCache(t, "prod-eu", shop("storefront")...)
+	d.SeedCache(t, "prod-eu", appManifests("storefront")...)
 	for want, r := range map[string]*adminv1.ListApplicationsRequest{
 		"billing[prod] storage[prod] storefront[prod prod-eu] ": {},
 		"storefront[prod prod-eu] ":                             {Account: "prod-eu"},
@@ -68,12 +68,12 @@ func TestApplicationsAreToldAsClouddriversTablesHaveThem(t *testing.T) {
 			t.Errorf("%v: %s, want %s", r, got, want)
 		}
 	}
-	said, err := v.GetApplication(t.Context(), connect.NewRequest(&adminv1.GetApplicationRequest{Name: "storefront"}))
+	resp, err := v.GetApplication(t.Context(), connect.NewRequest(&adminv1.GetApplicationRequest{Name: "storefront"}))
 	if err != nil {
 		t.Fatal(err)
 	}
 	got := ""
-	for _, o := range said.Msg.GetObjects() {
+	for _, o := range resp.Msg.GetObjects() {
 		got += fmt.Sprintln(o.GetAccount(), o.GetGroup(), o.GetKind(), o.GetNamespace(), o.GetName(), o.GetOwner(),
 			o.GetReady(), o.GetWanted(), o.GetPhase(), o.GetCreated().AsTime().Format("15:04"))
 	}
@@ -88,14 +88,15 @@ func TestApplicationsAreToldAsClouddriversTablesHaveThem(t *testing.T) {
 	if got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	one, err := v.GetApplication(t.Context(),
+	filtered, err := v.GetApplication(t.Context(),
 		connect.NewRequest(&adminv1.GetApplicationRequest{Name: "storefront", Account: "prod"}))
-	if err != nil || len(one.Msg.GetObjects()) != 4 {
-		t.Errorf("filtered by account: %v %v", one, err)
+	if err != nil || len(filtered.Msg.GetObjects()) != 4 {
+		t.Errorf("filtered by account: %v %v", filtered, err)
 	}
-	ended, cancel := context.WithCancel(t.Context())
+	canceledCtx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := v.GetApplication(ended, connect.NewRequest(&adminv1.GetApplicationRequest{Name: "x"})); err == nil {
+	if _, err := v.GetApplication(canceledCtx,
+		connect.NewRequest(&adminv1.GetApplicationRequest{Name: "x"})); err == nil {
 		t.Error("a failed query returned no error")
 	}
 }

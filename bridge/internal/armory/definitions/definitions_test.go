@@ -19,7 +19,7 @@ func storedDefinition(extraKeys string) []byte {
 	return fmt.Appendf(nil, `{"type":"kubernetes","kubeconfigContents":%q%s}`, testKubeconfig, extraKeys)
 }
 
-func TestPermissionsAreNeverLostOnTheWay(t *testing.T) {
+func TestParse_PreservesPermissions(t *testing.T) {
 	for _, c := range []struct {
 		name, definition, properties, want string
 		note                               bool

@@ -16,7 +16,7 @@ import (
 var update = flag.Bool("update", false, "write docs/kubesvc-settings.md")
 
 // documented are all settings of the Armory Scale Agent's documentation and release notes.
-const documented = `cluster cluster-kubernetes.kubeconfigFile cluster-kubernetes.verifySsl cluster-kubernetes.namespace cluster-kubernetes.httpPortName
+const documentedSettings = `cluster cluster-kubernetes.kubeconfigFile cluster-kubernetes.verifySsl cluster-kubernetes.namespace cluster-kubernetes.httpPortName
 cluster-kubernetes.clouddriverServiceNamePrefix cluster-kubernetes.useDNS cluster-kubernetes.domainName cluster-kubernetes.failFast loadBalancer disableV2Provider
 credentials.poller.reloadFrequencyMs cache.accountCleanupFrequencySeconds cache.agentCleanupFrequencySeconds cache.cleanDataWithUnusedAccounts
 cache.eventsCleanupFrequencySeconds cache.namespaceExpiryMinutes cache.onDemandQuickWaitMs cache.operationWaitMs cache.cacheDefaults cache.cacheKinds cache.cacheOmitKinds
@@ -31,8 +31,8 @@ v2-cache-eviction.batch-size v2-cache-eviction.millis ops.processTime.metric.res
 dynamicAccounts.retryFrequencySeconds dynamicAccounts.interceptor.enabled dynamicAccounts.scan dynamicAccounts.scanBatchSize dynamicAccounts.scanFrequencySeconds
 dynamicAccounts.namePatterns dynamicAccounts.credentialScanNamePatterns localShortCircuit enabled`
 
-func TestEveryDocumentedSettingHasAFate(t *testing.T) {
-	for path := range strings.FieldsSeq(documented) {
+func TestCheck_ClassifiesEveryDocumentedSetting(t *testing.T) {
+	for path := range strings.FieldsSeq(documentedSettings) {
 		for _, root := range []string{"kubesvc", "armory.kubesvc"} {
 			found, err := Check("clouddriver.yml", []byte(root+"."+path+": x"))
 			if err != nil || len(found) != 1 || found[0].Status == Unknown || found[0].Advice == "" ||
@@ -43,7 +43,7 @@ func TestEveryDocumentedSettingHasAFate(t *testing.T) {
 	}
 }
 
-func TestAProfileIsReadAsSpringWould(t *testing.T) {
+func TestCheck_UsesSpringRelaxedBinding(t *testing.T) {
 	found, err := Check("clouddriver.yml", []byte(`
 kubernetes: {enabled: true}
 kubesvc:
@@ -82,7 +82,7 @@ kubesvc:
 	}
 }
 
-func TestHostileProfilesEnd(t *testing.T) {
+func TestCheck_TerminatesOnPathologicalProfiles(t *testing.T) {
 	for _, profile := range []string{"", "a: &a {kubesvc: *a}", "[]", "kubesvc: 7", "kubesvc:\n",
 		"? [x]\n: y", strings.Repeat("{kubesvc: ", 500) + "x" + strings.Repeat("}", 500)} {
 		found, err := Check("clouddriver.yml", []byte(profile))
@@ -95,7 +95,7 @@ func TestHostileProfilesEnd(t *testing.T) {
 	}
 }
 
-func TestDocumentationListsEverySetting(t *testing.T) {
+func TestDocumentation_ListsEverySetting(t *testing.T) {
 	var page strings.Builder
 	page.WriteString(`# Armory Scale Agent plugin settings
 
@@ -132,21 +132,21 @@ These settings have an equivalent in [` + "`fairlead-bridge.yml`" + `](bridge-co
 			t.Fatal(err)
 		}
 	}
-	have, err := os.ReadFile(file)
-	if err != nil || string(have) != page.String() {
+	got, err := os.ReadFile(file)
+	if err != nil || string(got) != page.String() {
 		t.Errorf("docs/kubesvc-settings.md is out of date; run go test ./bridge/internal/armory/settings -update: %v",
 			err)
 	}
 }
 
-func TestAProfileMayHaveSeveralDocuments(t *testing.T) {
+func TestCheck_ReadsMultipleDocuments(t *testing.T) {
 	found, err := Check("clouddriver.yml", []byte("sql: {enabled: true}\n---\nkubesvc: {cluster: local}\n"))
 	if err != nil || len(found) != 1 || found[0].Path != "cluster" || found[0].Line != 3 {
 		t.Errorf("%+v %v", found, err)
 	}
 }
 
-func TestWhatPeopleCannotSeeIsNamed(t *testing.T) {
+func TestCheck_ExplainsInvisibleSyntaxErrors(t *testing.T) {
 	for content, want := range map[string]string{
 		"kubesvc:\n\tcluster: local\n":     "clouddriver.yml:2: invalid YAML: the line is indented with a tab; use spaces",
 		"```yaml\nkubesvc: {}\n```\n":      "clouddriver.yml:1: invalid YAML: the line is a Markdown code fence; remove it",
