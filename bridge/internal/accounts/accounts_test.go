@@ -39,8 +39,8 @@ func TestRegistry_WithDatabase(t *testing.T) {
 	}
 }
 
-// A bridge that has not heard of an account yet knows it before the cleanup beside it runs; one that comes later waits,
-// at every bridge, and one that had rows before does not.
+// testHoldNew checks that a bridge loads all accounts before a cleanup runs. During the cleanup, no bridge can attach a
+// new account, but accounts that already have rows can still attach.
 func testHoldNew(t *testing.T, d *storetest.DB) {
 	failing := &fakeCache{err: errors.New("its rows cannot be deleted yet")}
 	one, two, db := startRegistry(t, d, "one", &fakeCache{}), startRegistry(t, d, "two", failing), d.Open(t)
@@ -76,7 +76,7 @@ func testHoldNew(t *testing.T, d *storetest.DB) {
 	if err := attach("old"); err != nil {
 		t.Errorf("an account that had rows before: %v", err)
 	}
-	// A second Clouddriver has its cleanup beside the same bridge, and is done first.
+	// A second Clouddriver runs a cleanup through the same bridge, and finishes first.
 	done := errors.New("done")
 	if err := one.HoldNew(t.Context(), func([]accounts.Account) error { return done }); !errors.Is(err, done) {
 		t.Error(err)
@@ -91,7 +91,7 @@ func testHoldNew(t *testing.T, d *storetest.DB) {
 	if err := attach("new"); err != nil {
 		t.Errorf("after the cleanup: %v", err)
 	}
-	// A bridge that stops does not end the cleanup beside it.
+	// A bridge shutdown does not release the hold, because the cleanup may still be running.
 	shutdownCtx, stop := context.WithCancelCause(t.Context())
 	if err := one.HoldNew(shutdownCtx, func([]accounts.Account) error {
 		stop(errors.New("the bridge stops"))
@@ -105,8 +105,8 @@ func testHoldNew(t *testing.T, d *storetest.DB) {
 	}
 }
 
-// A cleanup knows the caching agents that Clouddriver had at its beginning, and deletes the rows of all others: those
-// of an account that Clouddriver polls from then on among them.
+// testReleaseDuringCleanup checks that a release and a cleanup exclude each other. A cleanup deletes the rows of all
+// caching agents that did not exist when it started, including those of a newly released account.
 func testReleaseDuringCleanup(t *testing.T, d *storetest.DB) {
 	one, two := startRegistry(t, d, "one", &fakeCache{}), startRegistry(t, d, "two", &fakeCache{})
 	declare(t, two, prefixScope{""}, "a")
@@ -226,7 +226,7 @@ func testTwoBridges(t *testing.T, d *storetest.DB) {
 	one, two := startRegistry(t, d, "one", &fakeCache{}), startRegistry(t, d, "two", &fakeCache{})
 	one.OnLeaving(func(name string) { left <- name })
 	declare(t, one, prefixScope{""}, "a", "b")
-	// Clouddriver may have been told by the one, and command the other.
+	// Clouddriver can get an account from one bridge and send its commands to the other.
 	for _, name := range []string{"a", "b"} {
 		if _, found := two.Find(t.Context(), name); !found {
 			t.Errorf("the other bridge does not find %s", name)
@@ -262,7 +262,7 @@ func testTwoBridges(t *testing.T, d *storetest.DB) {
 	must.Eventually(t, time.Minute, "the other bridge sees all removals", func() bool {
 		return len(accountNames(one)) == 0
 	})
-	// Its sessions would declare them again if they took the accounts for forgotten.
+	// Without this notification, the sessions would declare the accounts again.
 	notified := []string{must.Receive(t, time.Minute, "the first removal notification", left),
 		must.Receive(t, time.Minute, "the second removal notification", left)}
 	if !slices.Contains(notified, "a") || !slices.Contains(notified, "b") {
@@ -271,7 +271,7 @@ func testTwoBridges(t *testing.T, d *storetest.DB) {
 	must.Eventually(t, time.Minute, "their rows are gone", func() bool {
 		return d.Count(t, "fairlead_account", "TRUE") == 0
 	})
-	// What one of them declares stays, though the other's list was read before.
+	// A new declaration survives a poll that started before it.
 	for range 5 {
 		declare(t, one, prefixScope{""}, "again")
 		time.Sleep(500 * time.Millisecond)
@@ -370,7 +370,7 @@ func testRemovalByLiveBridge(t *testing.T, d *storetest.DB) {
 		}
 	}
 	runPass()
-	declare(t, one, prefixScope{""}, "b") // its agent has it again
+	declare(t, one, prefixScope{""}, "b") // The agent declares the account again.
 	runPass("a", "c")
 	if _, found := one.Get("b"); !found {
 		t.Error("the account that was declared again is gone")

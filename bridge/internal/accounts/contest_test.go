@@ -10,7 +10,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// asks has a process declare the account "prod" for a cluster, and returns why it may not.
+// declareProd declares the account "prod" as the given agent instance, and returns the reason for a rejection.
 func declareProd(t *testing.T, r *accounts.Registry, instance string, d *linkv1.Account) string {
 	t.Helper()
 	d.Name = "prod"
@@ -37,12 +37,12 @@ func TestClusterBinding_SurvivesDisconnectAndRestart(t *testing.T) {
 			t.Errorf("%q lacks %q", reason, want)
 		}
 	}
-	// The right agent's node is drained.
+	// The correct agent disconnects, as in a node drain.
 	r.Directory().RemoveSession("s1")
 	if r.IsConflictResolved("prod", "staging") {
 		t.Error("the name was freed because its agent disconnected")
 	}
-	// The bridge restarts, and the wrong agent comes first: before the accounts were read, too.
+	// The bridge restarts, and the wrong agent connects first, even before the accounts are loaded.
 	unloaded := accounts.New(accounts.Options{Store: d.Open(t), Cache: &fakeCache{}, Directory: newDirectory(t, d,
 		"b2"),
 		ApplicationsTable: "cats_v1_applications", Log: slog.New(slog.DiscardHandler)})

@@ -7,19 +7,19 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// Pass looks once for removals and releases that another bridge left unfinished.
+// ResumeRemovals runs one pass over the removals and releases that another bridge left unfinished.
 func (r *Registry) ResumeRemovals(ctx context.Context) error { return r.resumeRemovals(ctx) }
 
-// Directory is what the registry asks who is connected.
+// Directory returns the registry's directory.
 func (r *Registry) Directory() *directory.Directory {
 	d, _ := r.opts.Directory.(*directory.Directory)
 	return d
 }
 
-// Look reads once what has changed.
+// Refresh polls the database once.
 func (r *Registry) Refresh(ctx context.Context) error { return r.poll(ctx) }
 
-// SetBack has the registry take facts that somebody stored before the present ones, and tells it late.
+// PutStaleFacts replaces an account's facts in memory with an older revision, as a delayed write would.
 func (r *Registry) PutStaleFacts(name string, facts *linkv1.Facts) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

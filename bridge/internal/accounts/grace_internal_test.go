@@ -12,7 +12,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// connected is a directory of what a test says.
+// fakeDirectory is a directory with fixed sessions.
 type testConnected struct {
 	*directory.Directory
 
@@ -71,7 +71,7 @@ func TestExpiredAccounts_HonorsRemoveAfter(t *testing.T) {
 	if names := starting.expiredAccounts(now); names != nil {
 		t.Errorf("a bridge with an incomplete list would remove %v", names)
 	}
-	// One that was served at another bridge until that died is as old as the last look that found it there.
+	// If an account's bridge died, the account counts as served until the last poll that saw its session.
 	served, servedDir := newRegistry(24 * time.Hour)
 	servedDir.remoteAccount, servedDir.lastServed = "", map[string]time.Time{"elsewhere": now, "long-gone": now}
 	if names := served.expiredAccounts(now.Add(time.Hour)); names != nil {

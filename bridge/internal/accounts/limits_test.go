@@ -48,7 +48,7 @@ func TestLimits_RejectOnlyAdditionalAccounts(t *testing.T) {
 	expectRejected(declare(t, r, b, "b3")[0], "accounts.maximum")
 	expectAccepted(declare(t, r, a, "a1", "a2", "a3"))
 
-	// Another bridge, or this one after a restart, knows who brought what.
+	// The owner of each account is stored, so another or a restarted bridge enforces the same limit.
 	other := startRegistryWithOptions(t, d, "two", accounts.Options{Limits: accounts.Limits{MaxAccountsPerIdentity: 3}})
 	expectRejected(declare(t, other, a, "a4")[0], "accounts.maximumOfIdentity")
 	expectAccepted(declare(t, other, b, "b3"))
@@ -95,7 +95,7 @@ func TestLimits_RejectOversizedDeclarations(t *testing.T) {
 		who   prefixScope
 		name  string
 		kinds int
-		key   string // that refuses it; "": it is taken
+		key   string // setting that rejects the step; "" if it is accepted
 	}{
 		{a, "a1", 20, ""},
 		{a, "a2", 20, "accounts.maximumBytesOfIdentity"},

@@ -18,7 +18,7 @@ func (allowAllScope) DenialReason(string) string { return "" }
 
 func (allowAllScope) Subject() string { return "everyone" }
 
-// The declaration is one that the registry knows already, so that the verdict needs no database.
+// The registry already has the declarations, so the test needs no database.
 func TestDeclare_ReturnsPolicyOnlyIfAccepted(t *testing.T) {
 	policy := Policy{Cache: &linkv1.CachePolicy{Kinds: []string{"configMap"}}}
 	r := New(Options{Log: slog.New(slog.DiscardHandler), Policy: func(account string) Policy {

@@ -23,7 +23,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// scope allows names that begin with one of these.
+// prefixScope allows the names that start with one of its prefixes.
 type prefixScope []string
 
 func (s prefixScope) DenialReason(name string) string {
@@ -35,12 +35,12 @@ func (s prefixScope) DenialReason(name string) string {
 
 func (s prefixScope) Subject() string { return "token of " + strings.Join(s, ",") }
 
-// remover notes what was removed; it fails while broken.
+// fakeCache records removed accounts. Remove fails while err is set.
 type fakeCache struct {
 	mu              sync.Mutex
 	removed         []string
 	err             error
-	onRemove        func() // nil: nothing happens meanwhile
+	onRemove        func() // called during Remove, if not nil
 	customResources map[string][]string
 }
 
@@ -53,7 +53,7 @@ func (r *fakeCache) SetCustomResources(account string, customResources []string)
 	r.customResources[account] = customResources
 }
 
-// told is what it was told last of an account's custom resources.
+// customResourcesOf returns the custom resources that were last set for an account.
 func (r *fakeCache) customResourcesOf(account string) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -78,7 +78,7 @@ func startRegistry(t *testing.T, d *storetest.DB, name string, cache accounts.Ca
 	return startRegistryWithOptions(t, d, name, accounts.Options{Cache: cache})
 }
 
-// serves has a session serve an account, as package session tells it.
+// addSession registers a session that serves an account, as package session would.
 func addSession(r *accounts.Registry, session, account string) {
 	r.Directory().AddSession(session, testAgent, identity.Identity{}, func(string) {})
 	r.Directory().Serve(session, account)

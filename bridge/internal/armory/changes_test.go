@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// clouddriver has stored no account, and counts how often one was looked for.
+// fakeClouddriver has no accounts, and counts lookups.
 type fakeClouddriver struct {
 	dynamicapi.StoredKubeconfigs
 	armory.Database

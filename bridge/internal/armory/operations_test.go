@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// history is a store that notes what was asked for: the real one is tested with a database.
+// fakeHistory records the last filter. The real implementation is tested with a database.
 type fakeHistory struct {
 	Database
 
@@ -28,7 +28,7 @@ func (h *fakeHistory) Operations(_ context.Context, f store.OperationFilter) ([]
 	return h.list, h.err
 }
 
-// ended is an operation that came back; lost one whose bridge died.
+// finishedOperation returns an operation that succeeded. abandonedOperation returns one whose bridge died.
 func finishedOperation() store.Operation {
 	return store.Operation{ID: "7f", Account: "prod", Verb: "apply", Target: "web/Deployment x", Mutation: true,
 		User: "ada", Bridge: "bridge-0", Agent: "i", Started: 1_800_000_000_000,

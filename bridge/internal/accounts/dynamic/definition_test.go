@@ -158,7 +158,7 @@ func TestParse_HandlesClouddriverAndArmoryDefinitions(t *testing.T) {
 	}
 }
 
-// The keys are those of Halyard's KubernetesAccount and of what streaming caching is to add to Clouddriver's
+// The keys come from Halyard's KubernetesAccount and from the planned streaming caching in Clouddriver's
 // ManagedAccount.
 func TestParse_ToleratesKeysFromOtherReleases(t *testing.T) {
 	const kubeconfig = `{\"current-context\":\"c\",\"clusters\":[{\"name\":\"c\",\"cluster\":{\"server\":\"https://a\"}}],` +

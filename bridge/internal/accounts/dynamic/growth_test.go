@@ -11,7 +11,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// allServed is a fake registry in which an agent serves the first revision of every account.
+// allServedRegistry is a fake registry in which an agent serves the first revision of every account.
 type allServedRegistry struct {
 	Registry
 
@@ -21,7 +21,8 @@ type allServedRegistry struct {
 func (r allServedRegistry) Get(string) (accounts.Account, bool) { return r.account, true }
 func (allServedRegistry) IsReleased(string) bool                { return false }
 
-// fleet is a service with so many agents, each in a zone of its own, that serve two accounts each.
+// newServiceWithAgents returns a Service with the given number of agents. Each agent is in its own zone and serves two
+// accounts.
 func newServiceWithAgents(agents int) *Service {
 	served := accounts.Account{Declared: &linkv1.Account{Dynamic: 1}, Agent: "agent", Sessions: []string{"s"}}
 	s := New(Options{Registry: allServedRegistry{account: served}})
@@ -77,7 +78,7 @@ func TestPendingEvents_PlacesAccountsEvenlyInBatches(t *testing.T) {
 	}
 }
 
-// A bridge looks at all accounts each second, so ten times the fleet must cost about ten times as much.
+// A bridge can reconcile all accounts every second, so the cost must grow about linearly with the number of agents.
 func BenchmarkLookWhileNothingHappens(b *testing.B) {
 	for _, agents := range []int{200, 2000} {
 		b.Run(fmt.Sprint(agents, " agents"), func(b *testing.B) {

@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// What an agent takes from a file is no worse when it is given at run time.
+// A dynamic account must accept every format that an agent accepts from a file.
 func TestMinifyKubeconfig_AcceptsFileEncodings(t *testing.T) {
 	want, err := MinifyKubeconfig([]byte(twoContextKubeconfig), "", nil)
 	if err != nil {
@@ -40,7 +40,7 @@ func TestMinifyKubeconfig_AcceptsFileEncodings(t *testing.T) {
 	}
 }
 
-// ofEKS is what `aws eks update-kubeconfig` writes.
+// eksKubeconfig is the output of `aws eks update-kubeconfig`.
 const eksKubeconfig = `apiVersion: v1
 kind: Config
 current-context: arn:aws:eks:eu-west-1:1:cluster/prod
@@ -75,7 +75,7 @@ func TestMinifyKubeconfig_AcceptsCloudExecCommands(t *testing.T) {
 	if second, err := MinifyKubeconfig(minified, "", nil); err != nil || string(second) != string(minified) {
 		t.Errorf("second minification: %v\n%s", err, second)
 	}
-	// accounts.dynamic.servers counts for them, too, and no identity is sent where nobody knows who answers.
+	// accounts.dynamic.servers also applies, and the agent's cloud identity is never sent to an unknown server.
 	if _, err := MinifyKubeconfig([]byte(eksKubeconfig), "", []string{"https://*.example.com"}); err == nil ||
 		!strings.Contains(err.Error(), "accounts.dynamic.servers") {
 		t.Error(err)

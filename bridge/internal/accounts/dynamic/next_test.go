@@ -120,7 +120,7 @@ func TestNext_ReportsReleaseInsteadOfDisconnect(t *testing.T) {
 	if e, ok := Next(a, released); ok {
 		t.Errorf("unexpected repeated event: %+v", e)
 	}
-	// Taken back, while its agent is away.
+	// The account is resumed while its agent is disconnected.
 	if e, _ := Next(a, Observation{}); e.Kind != Rejected ||
 		!strings.Contains(e.Reason, "no agent is connected for zone eu") {
 		t.Errorf("%+v", e)

@@ -20,7 +20,7 @@ import (
 const inlineKubeconfig = `{"apiVersion":"v1","kind":"Config","current-context":"c","clusters":[{"name":"c","cluster":{"server":"https://10.0.0.1:6443"}}],` +
 	`"users":[{"name":"u","user":{"token":"s3cret"}}],"contexts":[{"name":"c","context":{"cluster":"c","user":"u"}}]}`
 
-// idle is a service that knows what the database has, and lets nothing happen by itself.
+// newTestService returns a Service that has loaded the database but is not running.
 func newTestService(t *testing.T, d *storetest.DB) *Service {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "key")
@@ -112,7 +112,7 @@ func TestService_RetriesFailedAccountOnNewPlacement(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// It has failed at zone b just now, and is due in an hour.
+	// The account has just failed in zone b, and its retry is due in an hour.
 	if _, err := s.Add(t.Context(), ChangeRequest{}, Definition{Name: "prod", JSON: "{}",
 		Kubeconfig: []byte(inlineKubeconfig)},
 		true); err != nil {
@@ -137,7 +137,7 @@ func TestService_RetriesFailedAccountOnNewPlacement(t *testing.T) {
 				Patterns:  a.Patterns}}) != nil {
 			t.Fatal("the agent cannot be stored")
 		}
-		// The service looks whenever something changes: also before the agent is known to all.
+		// The service reconciles on every change, so it can run before the new agent is in its list.
 		s.pendingEvents()
 		if err := errors.Join(s.opts.Directory.Refresh(t.Context()), s.refresh(t.Context())); err != nil {
 			t.Fatal(err)

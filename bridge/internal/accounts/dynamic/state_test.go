@@ -76,7 +76,7 @@ func TestStep_DeletesFromEveryState(t *testing.T) {
 	}
 }
 
-// TestScripts runs testdata: each line is an event and what the account is after it.
+// TestScripts runs the scripts in testdata. Each line has an event and the expected result.
 func TestScripts(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join("testdata", "*.txt"))
 	if err != nil || len(files) == 0 {
@@ -122,7 +122,7 @@ func runScript(t *testing.T, file string) {
 	}
 }
 
-// event reads "chosen zone a", "served agent-1", "refused by one: why", "refused former: why", "due".
+// parseEvent parses an event such as "chosen zone a", "served agent-1", "refused former REASON" or "due".
 func parseEvent(t *testing.T, text string, a Account) Event {
 	t.Helper()
 	for _, kind := range EventKinds() {

@@ -7,16 +7,16 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// survivor is a bridge that knows nothing but what the database has: the row, when it is due, and which agents are
-// connected. Whoever wrote the row is dead.
+// simulatedBridge takes over an account from a dead bridge. It has only the information in the database: the row, its
+// timer and the connected agents.
 type simulatedBridge struct {
 	account  Account
-	due      time.Duration // from now on; negative: never
-	removing bool          // it works on an account's leaving, which succeeds
-	served   bool          // an agent of the account's place has declared it
+	due      time.Duration // time left on the timer; negative if there is none
+	removing bool          // a removal is in progress, and will succeed
+	served   bool          // an agent in the placement has declared the account
 }
 
-// goesOn lets happen what is to happen, until nothing does any more within the time. It returns the last state.
+// runUntilSettled applies events until none occurs within the simulated time budget. It returns the final state.
 func (s *simulatedBridge) runUntilSettled(t *testing.T, budget time.Duration) State {
 	t.Helper()
 	agents := []store.Agent{{Session: "s", Agent: "agent", Zone: "eu", Placement: "zone eu",
@@ -25,7 +25,7 @@ func (s *simulatedBridge) runUntilSettled(t *testing.T, budget time.Duration) St
 		obs := Observation{Agents: agents, Due: s.due == 0}
 		if s.served = s.served || s.account.State == Activating || s.account.State == Orphaned; s.served &&
 			s.account.State.isAssigned() {
-			// Every bridge gives the agents of an account's place what is theirs: these answer.
+			// Every bridge sends assignments to the agents of the placement, and these agents accept them.
 			obs.Connected, obs.Revision, obs.Agent = true, s.account.Revision, "agent"
 		}
 		e, ok := Next(s.account, obs)
@@ -59,7 +59,7 @@ func (s *simulatedBridge) runUntilSettled(t *testing.T, budget time.Duration) St
 
 func TestStateMachine_CompletesAfterBridgeDies(t *testing.T) {
 	for state, c := range map[State]struct {
-		due  time.Duration // as the dead bridge left it
+		due  time.Duration // timer that the dead bridge left
 		want State
 	}{
 		Inactive:     {noTimer, Inactive},

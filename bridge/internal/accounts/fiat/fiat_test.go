@@ -22,13 +22,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// registry is a list of accounts that a test changes.
+// fakeRegistry is a list of accounts that the test controls.
 type fakeRegistry struct {
 	mu       sync.Mutex
 	all      []accounts.Account
 	complete bool
 	changed  chan struct{}
-	// listed: the complete list was read; waiting: the reader waits for the next change.
+	// listed is set once the complete list was read, and waiting once the reader then waits for a change.
 	listed, waiting bool
 }
 
@@ -57,17 +57,17 @@ func (r *fakeRegistry) set(complete bool, declared ...*linkv1.Account) {
 	r.changed = make(chan struct{})
 }
 
-// place is a syncer that runs, and a stand-in of Fiat: the real one cannot be had in a test.
+// fixture is a running Syncer with a fake Fiat.
 type fixture struct {
 	*fakeRegistry
 
 	t             *testing.T
 	requests      chan string
-	bridgeQueries chan struct{} // which bridges there are
-	// dead: only this bridge lives.
+	bridgeQueries chan struct{} // signaled when the Syncer lists the bridges
+	// othersDead makes this bridge the only live one.
 	othersDead atomic.Bool
-	status     chan int // what to answer, 200 if empty
-	// absent: nobody knows the host; tried counts who asked for it.
+	status     chan int // next response status; 200 if empty
+	// hostNotFound makes DNS lookups fail. failedDials is signaled for each such failure.
 	hostNotFound atomic.Bool
 	failedDials  chan struct{}
 	log          *strings.Builder
@@ -129,7 +129,7 @@ func (f *fixture) expectSync() {
 	}
 }
 
-// begun waits until what there is at the start was taken as such.
+// waitForBaseline waits until the Syncer has recorded the initial accounts.
 func (f *fixture) waitForBaseline() {
 	f.t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
@@ -187,7 +187,7 @@ func TestSyncer_RetriesFailedSync(t *testing.T) {
 	f.expectSync()
 }
 
-// Installs name Fiat whether it is there or not.
+// Installations configure a Fiat URL even if Fiat is not deployed.
 func TestSyncer_LogsOnceIfFiatIsNotDeployed(t *testing.T) {
 	var f *fixture
 	t.Run("no Fiat, then one", func(t *testing.T) {
@@ -219,7 +219,7 @@ func TestSyncer_SyncsOnlyFromOldestLiveBridge(t *testing.T) {
 	f.set(true)
 	f.waitForBaseline()
 	f.set(true, newAccount("one"))
-	// The other one is looked at twice; when there is a third time, the second has led to nothing.
+	// The Syncer checks the other bridge twice. A third query shows that the second check caused no sync.
 	<-f.bridgeQueries
 	<-f.bridgeQueries
 	f.set(true, newAccount("one"), newAccount("two"))
@@ -227,7 +227,7 @@ func TestSyncer_SyncsOnlyFromOldestLiveBridge(t *testing.T) {
 	if len(f.requests) > 0 {
 		t.Error("two bridges call Fiat")
 	}
-	// It dies before it has told of the second change.
+	// The other bridge dies before it syncs the second change.
 	f.othersDead.Store(true)
 	f.expectSync()
 }

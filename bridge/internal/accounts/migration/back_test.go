@@ -15,7 +15,7 @@ func TestRollbackBatches_LimitsAdoptedAccounts(t *testing.T) {
 		name := fmt.Sprint(n)
 		list = append(list, store.WaveAccount{Account: name})
 		rows[name] = store.DynamicAccount{Name: name, Source: scan.SourceAdoption}
-		if n%2 == 1 { // Clouddriver has none of that name
+		if n%2 == 1 { // Clouddriver has no account with this name.
 			rows[name] = store.DynamicAccount{Name: name, Source: sourceMigration}
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/store"
 )
 
-// kubeconfig is one with inline data, or with a user of another kind.
+// testKubeconfig returns a kubeconfig with the given user fields, or with an inline token if user is empty.
 func testKubeconfig(user string) string {
 	if user == "" {
 		user = `"token":"s3cret-of-a-cluster"`
@@ -24,7 +24,7 @@ func testKubeconfig(user string) string {
 		`"users":[{"name":"u","user":{` + user + `}}],"contexts":[{"name":"c","context":{"cluster":"c","user":"u"}}]}`
 }
 
-// definition is an account as the Armory Scale Agent stores it. more are further keys.
+// armoryDefinition returns an account as the Armory Scale Agent stores it, with extraKeys appended.
 func armoryDefinition(content, extraKeys string) []byte {
 	text, err := json.Marshal(content)
 	if err != nil {
@@ -42,7 +42,7 @@ func newArmoryAccount(name string, change ...func(*store.ArmoryAccount)) store.A
 	return o
 }
 
-// world is one in which account "a" of the Armory Scale Agent is ready.
+// newFacts returns Facts in which the Armory account "a" is ready to migrate, modified by the given functions.
 func newFacts(change ...func(*Facts)) Facts {
 	f := Facts{Scope: Scope{Patterns: []string{"*"}}, ArmoryAccounts: []store.ArmoryAccount{newArmoryAccount("a")},
 		Dynamic: map[string]ExistingAccount{}, StaticAccounts: map[string]string{}, Released: map[string]bool{},
@@ -59,7 +59,7 @@ func withArmoryAccount(change func(*store.ArmoryAccount)) func(*Facts) {
 	return func(f *Facts) { change(&f.ArmoryAccounts[0]) }
 }
 
-// here is the dynamic account that a wave would make, or another one.
+// withExisting adds the dynamic account that a wave would create, modified by change if that is not nil.
 func withExisting(state, source string, change func(*ExistingAccount)) func(*Facts) {
 	return func(f *Facts) {
 		d, _, err := definitions.Parse(f.ArmoryAccounts[0], "", nil)
@@ -91,7 +91,7 @@ func TestPlan_Verdicts(t *testing.T) {
 		facts   Facts
 		verdict Verdict
 		intent  string
-		// says is in what it is now, what it becomes, why not and what to do, in this order.
+		// wantText holds substrings, separated by |, that must occur in the step's Current, Target, Problem or Fix.
 		says string
 	}{
 		{"a dynamic account", newFacts(), Ready, intentCreate,

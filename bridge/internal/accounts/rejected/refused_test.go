@@ -17,7 +17,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// run keeps a bridge's refusals until the test ends or stop is called.
+// startTracker runs a Tracker for a bridge until the test ends or stop is called.
 func startTracker(t *testing.T, s *store.Store, bridge string) (a *rejected.Tracker, stop func()) {
 	t.Helper()
 	if err := s.RegisterBridge(t.Context(), store.Bridge{Name: bridge}); err != nil {

@@ -58,7 +58,7 @@ func TestCredentialsRefKey_MatchesClouddriverPrecedence(t *testing.T) {
 	}
 }
 
-// Clouddriver quotes the name of a file that is not there, and a reference to a secret's text makes that text the name.
+// Clouddriver quotes the name of a missing file. If the reference resolves to a secret's text, that text is the name.
 func TestCredentials_RedactSecretInFileName(t *testing.T) {
 	missing := func(name string) string { return `File "` + name + `" not found or is not readable` }
 	for _, c := range []struct {

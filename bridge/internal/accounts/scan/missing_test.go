@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// following is a scanner of stored accounts with one that follows an account which is not stored any more.
+// newScannerWithMissingAccount returns a Scanner with one imported account, "gone", that Clouddriver no longer stores.
 func newScannerWithMissingAccount(t *testing.T, d *storetest.DB) *Scanner {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "key")
@@ -61,7 +61,7 @@ func newScannerWithMissingAccount(t *testing.T, d *storetest.DB) *Scanner {
 		Interval: time.Second, BatchSize: 1, Log: log})
 }
 
-// scans looks once.
+// scanOnce scans the stored accounts once.
 func (s *Scanner) scanOnce(t *testing.T) {
 	t.Helper()
 	if err := s.scan(t.Context(), Stored); err != nil {
@@ -69,7 +69,7 @@ func (s *Scanner) scanOnce(t *testing.T) {
 	}
 }
 
-// missedLongAgo has the scanner believe that it first missed the account an hour ago.
+// backdateMissing records the account as missing since an hour ago.
 func (s *Scanner) backdateMissing(t *testing.T) {
 	t.Helper()
 	s.mu.Lock()

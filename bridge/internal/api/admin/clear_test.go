@@ -20,7 +20,7 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-// abroad has callers come from another host.
+// remoteListener makes connections appear to come from another host.
 type remoteListener struct{ net.Listener }
 
 type remoteConn struct{ net.Conn }

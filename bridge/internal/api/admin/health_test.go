@@ -83,7 +83,7 @@ func TestHealth_HidesProblemsWithoutToken(t *testing.T) {
 			t.Errorf("%s, %s: %d %s", c.name, c.path, recorder.Code, text)
 		}
 	}
-	// What keeps a token from being looked up is not said either.
+	// The reason why a token lookup failed is hidden too.
 	request, recorder := httptest.NewRequest(http.MethodGet, "/v1/accounts", nil), httptest.NewRecorder()
 	request.RemoteAddr = "127.0.0.1:1"
 	request.Header.Set("Authorization", "Bearer fla_guessed")
@@ -93,7 +93,7 @@ func TestHealth_HidesProblemsWithoutToken(t *testing.T) {
 	}
 }
 
-// away is a store whose database does not answer.
+// unavailableTokenStore is a token store whose database is unreachable.
 type unavailableTokenStore struct{ identity.TokenStore }
 
 func (unavailableTokenStore) TokenByHash(context.Context, [32]byte) (store.Token, bool, error) {

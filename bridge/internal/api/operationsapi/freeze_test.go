@@ -15,7 +15,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// freezes notes what was asked for: the real ones are tested with a database.
+// fakeFreezes records calls. The real implementation is tested with a database.
 type fakeFreezes struct {
 	list    []store.Freeze
 	deleted []string

@@ -11,7 +11,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// history is a store that notes what was asked for: the real one is tested with a database.
+// fakeHistory records the last filter. The real implementation is tested with a database.
 type fakeHistory struct {
 	lastFilter store.OperationFilter
 	list       []store.Operation
@@ -27,7 +27,7 @@ func (h *fakeHistory) OperationModes(context.Context) ([]store.OperationMode, er
 	return nil, h.err
 }
 
-// ended is an operation that came back; lost one whose bridge died.
+// finishedOperation returns an operation that succeeded. abandonedOperation returns one whose bridge died.
 func finishedOperation() store.Operation {
 	return store.Operation{ID: "7f", Account: "prod", Verb: "apply", Target: "web/Deployment x", Mutation: true,
 		User: "ada", Bridge: "bridge-0", Agent: "i", Started: 1_800_000_000_000,

@@ -22,7 +22,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// oneToken is a store with one operator's token.
+// fakeTokenStore is a store with one operator token.
 type fakeTokenStore struct{ identity.TokenStore }
 
 func (fakeTokenStore) TokenByHash(_ context.Context, hash [32]byte) (store.Token, bool, error) {
@@ -31,10 +31,10 @@ func (fakeTokenStore) TokenByHash(_ context.Context, hash [32]byte) (store.Token
 
 func (fakeTokenStore) RevokeToken(context.Context, string) (bool, error) { return true, nil }
 
-// Tokens has none when it is revoked: a row that is gone ends a token too.
+// Tokens returns no tokens. A missing row also counts as a revocation.
 func (fakeTokenStore) Tokens(context.Context) ([]store.Token, error) { return nil, nil }
 
-// endless runs until its context ends.
+// blockingRunner closes itself when Run starts, and then blocks until the context is done.
 type blockingRunner chan struct{}
 
 func (e blockingRunner) Run(ctx context.Context, _ string, _ *linkv1.Operation, _ bool, _ io.Writer) (*linkv1.Outcome,
@@ -52,7 +52,7 @@ type discardAuditStore struct{ admin.AuditStore }
 
 func (discardAuditStore) AddAuditEntry(context.Context, store.AuditEntry) error { return nil }
 
-// procedures are those about operations; nobody calls the others.
+// procedures implements only the operation procedures. The test calls no others.
 type procedures struct {
 	*operationsapi.Operations
 	unimplementedProcedures

@@ -16,7 +16,7 @@ import (
 
 const commonMetadata = `"creationTimestamp":"2026-12-01T08:00:00Z","namespace":"shop"`
 
-// shop is an application of a deployment with one pod, and a service.
+// appManifests returns the manifests of an application: a Deployment with a ReplicaSet and a pod, and a Service.
 func appManifests(app string) []string {
 	return []string{
 		fmt.Sprintf(`{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":%q,%s},"spec":{"replicas":2},"status":{"readyReplicas":1}}`, app, commonMetadata),

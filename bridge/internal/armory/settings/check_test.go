@@ -15,7 +15,7 @@ import (
 
 var update = flag.Bool("update", false, "write docs/kubesvc-settings.md")
 
-// documented are all settings of the Armory Scale Agent's documentation and release notes.
+// documentedSettings lists all settings in the Armory Scale Agent's documentation and release notes.
 const documentedSettings = `cluster cluster-kubernetes.kubeconfigFile cluster-kubernetes.verifySsl cluster-kubernetes.namespace cluster-kubernetes.httpPortName
 cluster-kubernetes.clouddriverServiceNamePrefix cluster-kubernetes.useDNS cluster-kubernetes.domainName cluster-kubernetes.failFast loadBalancer disableV2Provider
 credentials.poller.reloadFrequencyMs cache.accountCleanupFrequencySeconds cache.agentCleanupFrequencySeconds cache.cleanDataWithUnusedAccounts
