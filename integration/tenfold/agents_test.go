@@ -66,13 +66,13 @@ func (p *place) agents() []attempt {
 	return []attempt{
 		{"FrameBytes", p.hello(strings.Repeat("x", 10*limits.FrameBytes)),
 			[]string{"larger than max", fmt.Sprint(limits.FrameBytes)}},
-		{"AccountsOfAgent", p.hello("a", all...), []string{"more than 10000 accounts"}},
+		{"AccountsPerAgent", p.hello("a", all...), []string{"more than 10000 accounts"}},
 		{"NameBytes", p.hello("a", long), []string{"(the limits are", " and 253)"}},
 		{"DeclarationBytes", p.hello("a", large), []string{"declared an account", fmt.Sprint(limits.DeclarationBytes)}},
 		{"FactsBytes", p.facts,
 			[]string{fmt.Sprint(limits.FactsBytes), "restrict the account to specific namespaces"}},
-		{"FactsOfAgentBytes", p.allFacts, []string{fmt.Sprint(limits.FactsOfAgentBytes), "to another agent"}},
-		{"ChangesAtOnce", p.changes, []string{"1000000 changes (limit 100000)"}},
+		{"FactsPerAgentBytes", p.allFacts, []string{fmt.Sprint(limits.FactsOfAgentBytes), "to another agent"}},
+		{"ChangesPerUpdate", p.changes, []string{"1000000 changes (limit 100000)"}},
 		{"BodyDepth", object(strings.Repeat(`{"a":`, 10*limits.BodyDepth) + "1" +
 			strings.Repeat("}", 10*limits.BodyDepth)), []string{"500"}},
 		{"BodyNumberLength", object(`{"a":` + strings.Repeat("1", 10*limits.BodyNumberLength) + "}"), []string{"500"}},

@@ -104,10 +104,10 @@ func (c *clusters) attempts(p *place) []attempt {
 		return func(ctx context.Context) (string, error) { return p.problem(ctx, account, part) }
 	}
 	return []attempt{
-		{"AnswerBytes", problem("answer", "bytes"), []string{fmt.Sprint(limits.AnswerBytes)}},
+		{"ResponseBytes", problem("answer", "bytes"), []string{fmt.Sprint(limits.AnswerBytes)}},
 		{"ObjectBytes", problem("object", "bytes"), []string{fmt.Sprint(limits.ObjectBytes)}},
 		{"ObjectDepth", problem("depth", "nest"), []string{fmt.Sprint(limits.ObjectDepth)}},
-		{"Named", p.logs("too many references"), []string{"more than 1000 owners"}},
+		{"RelatedResources", p.logs("too many references"), []string{"more than 1000 owners"}},
 		{"ConfigurationValues", c.values, []string{"more than 1000000 values after expanding aliases"}},
 	}
 }

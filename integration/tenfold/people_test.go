@@ -40,9 +40,9 @@ func (p *place) people() []attempt {
 			[]string{"400", "maximum 262144"}},
 		{"DefinitionBytes", account(definition("kubeconfigContents\":\"x\",\"environment",
 			strings.Repeat("e", 10*limits.DefinitionBytes))), []string{"400", "maximum 262144"}},
-		{"AccountsAtOnce", account("[" + strings.Repeat("{},", 10*limits.AccountsAtOnce) + "{}]"),
+		{"AccountsPerRequest", account("[" + strings.Repeat("{},", 10*limits.AccountsAtOnce) + "{}]"),
 			[]string{"400", "too many accounts in one request (maximum 1000)"}},
-		{"EntriesAtOnce", p.entries, []string{"too many entries and kubeconfigs: got 50000, the limit is 5000"}},
+		{"AccountsPerMigration", p.entries, []string{"too many entries and kubeconfigs: got 50000, the limit is 5000"}},
 		{"TokenUses", func(ctx context.Context) (string, error) {
 			_, err := p.admin.CreateToken(ctx,
 				connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{"a"}, TtlSeconds: 60,

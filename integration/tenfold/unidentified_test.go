@@ -20,11 +20,11 @@ const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\x
 
 func (p *place) unidentified() []attempt {
 	return []attempt{
-		{"Unidentified", p.silent, []string{"the oldest were closed"}},
-		{"UnidentifiedBytes", p.talking(1), []string{"1 of 1 were closed"}},
-		{"AllUnidentifiedBytes", p.talking(10 * limits.AllUnidentifiedBytes / limits.UnidentifiedBytes / 4),
+		{"UnauthenticatedConnections", p.silent, []string{"the oldest were closed"}},
+		{"UnauthenticatedBytes", p.talking(1), []string{"1 of 1 were closed"}},
+		{"TotalUnauthenticatedBytes", p.talking(10 * limits.AllUnidentifiedBytes / limits.UnidentifiedBytes / 4),
 			[]string{"were closed"}},
-		{"UnidentifiedTime", p.waiting, []string{"it was closed"}},
+		{"AuthenticationTimeout", p.waiting, []string{"it was closed"}},
 	}
 }
 

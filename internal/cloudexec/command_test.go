@@ -35,7 +35,7 @@ func tokens(name string, arguments []string, environment Environment, confined b
 // v0.7.17, `gke-gcloud-auth-plugin --help` of v0.0.0-20250326051131, and those of `aws eks get-token` with the AWS
 // CLI's own.
 func TestEveryArgumentOfTheProgramsCountsOrIsRefusedByName(t *testing.T) {
-	for name, flags := range map[string]struct{ understood, refused string }{
+	for name, flags := range map[string]struct{ supported, rejected string }{
 		"kubelogin": {`--authority-host=https://x/ --azure-pipelines-service-connection-id=x --cache-dir=x
 			--client-certificate=x --client-certificate-password=x --client-id=x --client-secret=x
 			--disable-environment-override --disable-instance-discovery --environment=AzurePublicCloud
@@ -54,13 +54,13 @@ func TestEveryArgumentOfTheProgramsCountsOrIsRefusedByName(t *testing.T) {
 			--cli-binary-format=x --no-cli-pager --no-cli-auto-prompt --no-paginate`,
 			`--endpoint-url=x --no-verify-ssl --no-sign-request --query=x --debug --version --cli-auto-prompt`},
 	} {
-		for flag := range strings.FieldsSeq(flags.understood) {
+		for flag := range strings.FieldsSeq(flags.supported) {
 			if err := tokens(name, append(enough[name][:len(enough[name]):len(enough[name])], flag), nil,
 				false); err != nil {
 				t.Errorf("%s %s: %v", name, flag, err)
 			}
 		}
-		for flag := range strings.FieldsSeq(flags.refused) {
+		for flag := range strings.FieldsSeq(flags.rejected) {
 			flag, _, valued := strings.Cut(flag, "=")
 			given := flag
 			if valued {

@@ -8,8 +8,8 @@ import (
 
 func TestTheLimitOfEitherVersionOfCgroupsCounts(t *testing.T) {
 	for name, c := range map[string]struct {
-		second, first string
-		want          int64
+		v2, v1 string
+		want   int64
 	}{
 		"version 2":             {"536870912\n", "", 512 << 20},
 		"version 1":             {"", "268435456\n", 256 << 20},
@@ -19,7 +19,7 @@ func TestTheLimitOfEitherVersionOfCgroupsCounts(t *testing.T) {
 		"version 2 comes first": {"1048576\n", "2097152\n", 1 << 20},
 	} {
 		var files []string
-		for i, content := range []string{c.second, c.first} {
+		for i, content := range []string{c.v2, c.v1} {
 			file := filepath.Join(t.TempDir(), string(rune('a'+i)))
 			files = append(files, file)
 			if content == "" {

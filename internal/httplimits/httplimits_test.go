@@ -72,8 +72,8 @@ const post = "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n"
 
 func TestACallerWhoseBodyDoesNotComeIsAnsweredAndLeaves(t *testing.T) {
 	for name, handler := range map[string]http.HandlerFunc{
-		"nobody reads it": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) },
-		"it is read": func(w http.ResponseWriter, r *http.Request) {
+		"body is not read": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) },
+		"body is read": func(w http.ResponseWriter, r *http.Request) {
 			if _, err := io.ReadAll(r.Body); err != nil {
 				w.WriteHeader(http.StatusUnauthorized)
 			}
@@ -88,7 +88,7 @@ func TestACallerWhoseBodyDoesNotComeIsAnsweredAndLeaves(t *testing.T) {
 				t.Errorf("%s: %q after %s", name, got, time.Since(began))
 			}
 			if _, err := io.Copy(io.Discard, c); err != nil || time.Since(began) > 2*time.Minute {
-				t.Errorf("%s: the connection stays: %v after %s", name, err, time.Since(began))
+				t.Errorf("%s: the connection is still open: %v after %s", name, err, time.Since(began))
 			}
 		})
 	}
@@ -137,7 +137,7 @@ func TestABodyThatComesForEverIsCutOff(t *testing.T) {
 			_, _ = io.WriteString(c, "x") // it fails once the connection is closed
 		}
 		if got := <-took; got != requestReadTimeout {
-			t.Errorf("the request was given up after %s", got)
+			t.Errorf("the request timed out after %s", got)
 		}
 		_ = c.Close()
 	})
@@ -158,7 +158,7 @@ func TestWhoDoesNotReadTheAnswerLosesTheConnection(t *testing.T) {
 		defer p.stop()
 		c := p.dial("GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 		if got := <-took; got != clientIdleTimeout {
-			t.Errorf("the answer was given up after %s", got)
+			t.Errorf("the answer timed out after %s", got)
 		}
 		_ = c.Close()
 	})
@@ -218,15 +218,15 @@ func TestAProbeGetsThroughWhileOthersKeepAllConnections(t *testing.T) {
 			t.Errorf("the probe got %q", got)
 		}
 		if got := answered(first); got != "" {
-			t.Errorf("who had waited longest got %q", got)
+			t.Errorf("the longest-idle connection got %q", got)
 		}
 		_, _ = io.WriteString(second, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
 		if got := answered(second); got != "HTTP/1.1 200 OK" {
-			t.Errorf("who had waited less got %q", got)
+			t.Errorf("the newer idle connection got %q", got)
 		}
 		close(release)
 		if got := answered(long); got != "HTTP/1.1 200 OK" {
-			t.Errorf("a request under way got %q", got)
+			t.Errorf("a running request got %q", got)
 		}
 	})
 }
@@ -249,7 +249,7 @@ func TestConnectionsAreRefusedWhileAllAreBusy(t *testing.T) {
 		close(release)
 		for _, c := range busy {
 			if got := answered(c); got != "HTTP/1.1 200 OK" {
-				t.Errorf("a request under way got %q", got)
+				t.Errorf("a running request got %q", got)
 			}
 		}
 	})

@@ -49,7 +49,7 @@ func TestWhoeverAsksAServerThatStopsIsAnsweredOrNotLetIn(t *testing.T) {
 						return
 					}
 					if err != nil {
-						t.Errorf("nobody can know whether this was taken: %v", err)
+						t.Errorf("request has an unknown outcome: %v", err)
 						return
 					}
 					_ = response.Body.Close()
@@ -61,7 +61,9 @@ func TestWhoeverAsksAServerThatStopsIsAnsweredOrNotLetIn(t *testing.T) {
 			})
 		}
 		// The kernel resets a connection that is still in the queue of a listener that closes.
-		must.Eventually(t, time.Minute, "each caller has ten answers", func() bool { return inside.Load() == callers })
+		must.Eventually(t, time.Minute, "each client has ten responses", func() bool {
+			return inside.Load() == callers
+		})
 		stop()
 		if err := <-ended; err != nil {
 			t.Error(err)

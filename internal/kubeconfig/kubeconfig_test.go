@@ -220,7 +220,7 @@ func FuzzWhatKubectlTakesIsTaken(f *testing.F) {
 			return
 		}
 		if err != nil {
-			t.Fatalf("kubectl takes it: %v\n%q", err, content)
+			t.Fatalf("kubectl accepts this input: %v\n%q", err, content)
 		}
 		if c, err := ours.Context(""); err == nil && c.Cluster.Server != strings.TrimSpace(cluster.Server) {
 			t.Errorf("server %q, kubectl has %q", c.Cluster.Server, cluster.Server)

@@ -13,7 +13,7 @@ func TestLabelsThatCannotBeWrittenAsNameAndValueAreRefused(t *testing.T) {
 	}
 	for name, value := range map[string]string{"": "a", "a=b": "c", "a b": "c", "long": strings.Repeat("x", 256)} {
 		if err := labels.Validate(map[string]string{name: value}); err == nil {
-			t.Errorf("%q is taken", name)
+			t.Errorf("%q was accepted", name)
 		}
 	}
 }

@@ -17,7 +17,7 @@ const (
 	// NameBytes is the length of an agent name: the session is closed.
 	NameBytes = 253
 	// AccountNameBytes is the length of an account name: the account is rejected.
-	AccountNameBytes = 63 // the names that Clouddriver's tables make of it fit
+	AccountNameBytes = 63 // The derived names must fit Clouddriver's columns.
 	// DeclarationBytes is the size of an account declaration: the agent omits the account and logs a message.
 	DeclarationBytes = 1 << 20
 	// FactsBytes is the size of a cluster's namespace and kind lists: the account reports a problem; restrict it to
@@ -78,7 +78,7 @@ const (
 // Cluster and credential input.
 const (
 	// ObjectBytes is the size of a resource: its kind is not cached, and the account reports a problem.
-	ObjectBytes = 16 << 20 // etcd takes 1.5 MiB
+	ObjectBytes = 16 << 20 // etcd accepts 1.5 MiB by default.
 	// AnswerBytes is the size of a buffered response, such as API discovery: the account reports a problem.
 	AnswerBytes = 32 << 20
 	// ObjectDepth is the nesting depth of a resource: its kind is not cached, and the account reports a problem.

@@ -30,9 +30,9 @@ func utf32Of(text string, order binary.AppendByteOrder) string {
 func TestATextIsTheSameInEveryFormInWhichItIsSaved(t *testing.T) {
 	marked, windows := "\uFEFF"+clean, strings.ReplaceAll(clean, "\n", "\r\n")
 	for form, content := range map[string]string{
-		"as it is":                      clean,
+		"plain UTF-8":                   clean,
 		"with a byte-order mark":        marked,
-		"with two":                      "\uFEFF" + marked,
+		"with two byte-order marks":     "\uFEFF" + marked,
 		"Windows' line ends":            windows,
 		"old Macs' line ends":           strings.ReplaceAll(clean, "\n", "\r"),
 		"UTF-16, as PowerShell writes":  utf16Of("\uFEFF"+windows, binary.LittleEndian),
@@ -43,7 +43,7 @@ func TestATextIsTheSameInEveryFormInWhichItIsSaved(t *testing.T) {
 		"UTF-32, big-endian":            utf32Of(marked, binary.BigEndian),
 		"UTF-32 without a mark":         utf32Of(clean, binary.LittleEndian),
 		"UTF-32 without a mark, big":    utf32Of(clean, binary.BigEndian),
-		"joined of files that had such": "\uFEFFname: prod-eu\r\n\uFEFFteam: Zürich 🚀\n",
+		"concatenated files with marks": "\uFEFFname: prod-eu\r\n\uFEFFteam: Zürich 🚀\n",
 	} {
 		if got, err := Decode([]byte(content)); err != nil || string(got) != clean {
 			t.Errorf("%s: %q, %v", form, got, err)

@@ -9,11 +9,11 @@ import (
 
 func TestADocumentIsTheSameInEveryFormInWhichItIsSaved(t *testing.T) {
 	for form, content := range map[string]string{
-		"as it is":                             "a:\n  b: c d\n",
+		"plain":                                "a:\n  b: c d\n",
 		"Windows' line ends and a mark":        "\uFEFFa:\r\n  b: c d\r\n",
-		"a marker before it":                   "---\na:\n  b: c d\n",
+		"document start marker":                "---\na:\n  b: c d\n",
 		"empty documents around it":            "---\n# none\n---\na:\n  b: c d\n---\n",
-		"its end marked":                       "a:\n  b: c d\n...\n",
+		"document end marker":                  "a:\n  b: c d\n...\n",
 		"a comment in an old code page":        "a: # f\xfcr alle\n  b: c d\n",
 		"no-break spaces before and after key": "a:\n\u00A0\u00A0b:\u00A0c d\n",
 		"a comment where a value was":          "a:\n  b: c d # once e\n",

@@ -8,9 +8,9 @@ import (
 
 func TestTextsEndWithWholeCharacters(t *testing.T) {
 	for _, c := range []struct {
-		text            string
-		limit           int
-		asText, asBytes string
+		text                string
+		limit               int
+		wantText, wantBytes string
 	}{
 		{"", 4, "", ""},
 		{"abcd", 4, "abcd", "abcd"},
@@ -20,11 +20,11 @@ func TestTextsEndWithWholeCharacters(t *testing.T) {
 		{"a\xffb", 9, "a\uFFFDb", "a\uFFFDb"},
 		{"a\xffb", 3, "a\uFFFDb", "a"},
 	} {
-		if got := truncate.Text(c.text, c.limit); got != c.asText {
-			t.Errorf("%q in %d characters: %q, want %q", c.text, c.limit, got, c.asText)
+		if got := truncate.Text(c.text, c.limit); got != c.wantText {
+			t.Errorf("%q in %d characters: %q, want %q", c.text, c.limit, got, c.wantText)
 		}
-		if got := truncate.Bytes(c.text, c.limit); got != c.asBytes {
-			t.Errorf("%q in %d bytes: %q, want %q", c.text, c.limit, got, c.asBytes)
+		if got := truncate.Bytes(c.text, c.limit); got != c.wantBytes {
+			t.Errorf("%q in %d bytes: %q, want %q", c.text, c.limit, got, c.wantBytes)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func TestCallsBeforeAGoroutineLooksAreOne(t *testing.T) {
 	<-c
 	select {
 	case <-c:
-		t.Error("it is woken a second time")
+		t.Error("received a second notification")
 	default:
 	}
 	wake.Notify(c)
@@ -52,7 +52,7 @@ func TestAnErrandMissesNothingAndLeavesNobodyBehind(t *testing.T) {
 		e.Notify()
 		synctest.Wait()
 		if todo.Load() != 1 {
-			t.Error("something is done after the end")
+			t.Error("work was processed after Stop")
 		}
 	})
 }

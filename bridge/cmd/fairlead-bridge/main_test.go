@@ -30,7 +30,7 @@ func TestTheProgramChecksItsConfigurationAndMakesKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := execute(t, "key", "create", key); err == nil || !strings.Contains(err.Error(), "was not overwritten") {
-		t.Errorf("made again: %v", err)
+		t.Errorf("second key create: %v", err)
 	}
 	content, err := os.ReadFile(key)
 	if shown, failed := execute(t, "key", "show", key); err != nil || failed != nil || shown != string(content) {

@@ -55,7 +55,7 @@ func (b *Bridge) ConnectAgent(hello *linkv1.Hello) *Agent {
 	return b.ConnectAgentWithToken(b.Token("*"), hello)
 }
 
-// CreateToken creates an agent token for an account pattern.
+// Token creates an agent token for an account pattern.
 func (b *Bridge) Token(accounts string) string {
 	b.t.Helper()
 	_, body := b.Post("/fairlead.admin.v1.AdminService/CreateToken", fmt.Sprintf(`{"accounts":[%q]}`, accounts))

@@ -7,14 +7,14 @@ import (
 )
 
 func TestAccountsThatAgentsMayNotHaveDoNotHideOthersThatAreUnwell(t *testing.T) {
-	for _, c := range []struct{ refused, away, shownRefused, shownAway int }{
+	for _, c := range []struct{ rejected, disconnected, wantRejected, wantDisconnected int }{
 		{500, 10, 90, 10}, {500, 500, 50, 50}, {10, 500, 10, 90}, {3, 4, 3, 4}, {0, 500, 0, 100}, {500, 0, 100, 0},
 	} {
 		var list []unhealthyAccount
-		for n := range c.refused {
+		for n := range c.rejected {
 			list = append(list, unhealthyAccount{fmt.Sprint("declared-", n), "refused", time.Unix(int64(n), 0)})
 		}
-		for n := range c.away {
+		for n := range c.disconnected {
 			list = append(list, unhealthyAccount{fmt.Sprint("account-", n), "agent_away", time.Unix(int64(10_000+n),
 				0)})
 		}
@@ -22,8 +22,8 @@ func TestAccountsThatAgentsMayNotHaveDoNotHideOthersThatAreUnwell(t *testing.T) 
 		for _, u := range longestUnhealthy(list) {
 			shown[u.reason]++
 		}
-		if shown["refused"] != c.shownRefused || shown["agent_away"] != c.shownAway {
-			t.Errorf("%+v: %v are shown", c, shown)
+		if shown["refused"] != c.wantRejected || shown["agent_away"] != c.wantDisconnected {
+			t.Errorf("%+v: got %v", c, shown)
 		}
 	}
 }
