@@ -54,7 +54,7 @@ func (p *place) hello(instance string, accounts ...*linkv1.Account) func(context
 }
 
 func (p *place) agents() []attempt {
-	all := make([]*linkv1.Account, 10*limits.AccountsOfAgent)
+	all := make([]*linkv1.Account, 10*limits.AccountsPerAgent)
 	for i := range all {
 		all[i] = &linkv1.Account{Name: fmt.Sprintf("by-hand-%d", i)}
 	}
@@ -71,7 +71,7 @@ func (p *place) agents() []attempt {
 		{"DeclarationBytes", p.hello("a", large), []string{"declared an account", fmt.Sprint(limits.DeclarationBytes)}},
 		{"FactsBytes", p.facts,
 			[]string{fmt.Sprint(limits.FactsBytes), "restrict the account to specific namespaces"}},
-		{"FactsPerAgentBytes", p.allFacts, []string{fmt.Sprint(limits.FactsOfAgentBytes), "to another agent"}},
+		{"FactsPerAgentBytes", p.allFacts, []string{fmt.Sprint(limits.FactsPerAgentBytes), "to another agent"}},
 		{"ChangesPerUpdate", p.changes, []string{"1000000 changes (limit 100000)"}},
 		{"BodyDepth", object(strings.Repeat(`{"a":`, 10*limits.BodyDepth) + "1" +
 			strings.Repeat("}", 10*limits.BodyDepth)), []string{"500"}},
@@ -106,7 +106,7 @@ func (p *place) allFacts(ctx context.Context) (string, error) {
 		return "", err
 	}
 	var accounts []*linkv1.Account
-	const count = 10 * limits.FactsOfAgentBytes / limits.FactsBytes
+	const count = 10 * limits.FactsPerAgentBytes / limits.FactsBytes
 	for i := range count {
 		accounts = append(accounts, &linkv1.Account{Name: fmt.Sprintf("by-hand-all-%d", i)})
 	}
@@ -141,7 +141,7 @@ func (p *place) changes(ctx context.Context) (string, error) {
 		return "", err
 	}
 	_, err = inventory.Send(slices.Repeat([]cats.Change{{Kind: cats.DeleteRow, Key: cats.Key{Type: "pod"}}},
-		10*limits.ChangesAtOnce))
+		10*limits.ChangesPerUpdate))
 	return fmt.Sprint(err), nil
 }
 

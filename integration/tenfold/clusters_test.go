@@ -33,7 +33,7 @@ func newClusters(t *testing.T) *clusters {
 	t.Helper()
 	c := &clusters{dir: t.TempDir()}
 	c.add(t, "answer", "/api/v1", func(w io.Writer) {
-		_, _ = io.CopyN(w, spaces{}, 10*limits.AnswerBytes)
+		_, _ = io.CopyN(w, spaces{}, 10*limits.ResponseBytes)
 	})
 	c.add(t, "object", "/api/v1/pods", func(w io.Writer) {
 		_, _ = io.WriteString(w, pods+`,"annotations":{"a":"`)
@@ -46,7 +46,7 @@ func newClusters(t *testing.T) *clusters {
 	})
 	c.add(t, "owners", "/api/v1/pods", func(w io.Writer) {
 		_, _ = io.WriteString(w, pods+`,"ownerReferences":[`)
-		for i := range 10 * limits.Named {
+		for i := range 10 * limits.RelatedResources {
 			_, _ = fmt.Fprintf(w, `{"apiVersion":"v1","kind":"ConfigMap","name":"o%d","uid":"u"},`, i)
 		}
 		_, _ = io.WriteString(w, `{"apiVersion":"v1","kind":"ConfigMap","name":"o","uid":"u"}]}}]}`)
@@ -104,7 +104,7 @@ func (c *clusters) attempts(p *place) []attempt {
 		return func(ctx context.Context) (string, error) { return p.problem(ctx, account, part) }
 	}
 	return []attempt{
-		{"ResponseBytes", problem("answer", "bytes"), []string{fmt.Sprint(limits.AnswerBytes)}},
+		{"ResponseBytes", problem("answer", "bytes"), []string{fmt.Sprint(limits.ResponseBytes)}},
 		{"ObjectBytes", problem("object", "bytes"), []string{fmt.Sprint(limits.ObjectBytes)}},
 		{"ObjectDepth", problem("depth", "nest"), []string{fmt.Sprint(limits.ObjectDepth)}},
 		{"RelatedResources", p.logs("too many references"), []string{"more than 1000 owners"}},

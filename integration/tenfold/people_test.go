@@ -40,7 +40,7 @@ func (p *place) people() []attempt {
 			[]string{"400", "maximum 262144"}},
 		{"DefinitionBytes", account(definition("kubeconfigContents\":\"x\",\"environment",
 			strings.Repeat("e", 10*limits.DefinitionBytes))), []string{"400", "maximum 262144"}},
-		{"AccountsPerRequest", account("[" + strings.Repeat("{},", 10*limits.AccountsAtOnce) + "{}]"),
+		{"AccountsPerRequest", account("[" + strings.Repeat("{},", 10*limits.AccountsPerRequest) + "{}]"),
 			[]string{"400", "too many accounts in one request (maximum 1000)"}},
 		{"AccountsPerMigration", p.entries, []string{"too many entries and kubeconfigs: got 50000, the limit is 5000"}},
 		{"TokenUses", func(ctx context.Context) (string, error) {
@@ -189,7 +189,7 @@ func (p *place) idle(ctx context.Context) (string, error) {
 }
 
 func (p *place) entries(ctx context.Context) (string, error) {
-	entries := make([]*adminv1.MigrationEntry, 10*limits.EntriesAtOnce)
+	entries := make([]*adminv1.MigrationEntry, 10*limits.AccountsPerMigration)
 	for i := range entries {
 		entries[i] = &adminv1.MigrationEntry{Name: fmt.Sprint("a", i)}
 	}

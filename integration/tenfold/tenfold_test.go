@@ -55,11 +55,11 @@ var elsewhere = map[string]string{
 	"SessionRatePerIdentity": "bridge/internal/session TestAdmission_OneIdentityCannotStarveOthers",
 	"SessionQueueTimeout":    "bridge/internal/session TestAdmission_OneIdentityCannotStarveOthers",
 	"HealthConnections":      "bridge/internal/session TestHealth_ConnectionsHaveSeparateLimits",
-	"PluginConnections":      "internal/httplimits TestConnectionsAreRefusedWhileAllAreBusy",
-	"AgentConnections":       "internal/httplimits TestAProbeGetsThroughWhileOthersKeepAllConnections",
+	"PluginConnections":      "internal/httplimits TestServe_RejectsConnectionsWhileAllAreBusy",
+	"AgentConnections":       "internal/httplimits TestServe_EvictsIdleConnectionForProbe",
 	"BodyDrainTimeout":       "internal/httplimits TestServe_ClosesIncompleteRequests",
-	"ClientIdleTimeout":      "internal/httplimits TestWhoDoesNotReadTheAnswerLosesTheConnection",
-	"RequestReadTimeout":     "internal/httplimits TestABodyThatComesForEverIsCutOff",
+	"ClientIdleTimeout":      "internal/httplimits TestServe_DisconnectsClientThatDoesNotRead",
+	"RequestReadTimeout":     "internal/httplimits TestServe_TimesOutEndlessBody",
 }
 
 func TestTenTimesOfWhatIsAllowedHurtsNobody(t *testing.T) {

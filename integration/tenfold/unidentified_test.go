@@ -22,7 +22,8 @@ func (p *place) unidentified() []attempt {
 	return []attempt{
 		{"UnauthenticatedConnections", p.silent, []string{"the oldest were closed"}},
 		{"UnauthenticatedBytes", p.talking(1), []string{"1 of 1 were closed"}},
-		{"TotalUnauthenticatedBytes", p.talking(10 * limits.AllUnidentifiedBytes / limits.UnidentifiedBytes / 4),
+		{"TotalUnauthenticatedBytes",
+			p.talking(10 * limits.TotalUnauthenticatedBytes / limits.UnauthenticatedBytes / 4),
 			[]string{"were closed"}},
 		{"AuthenticationTimeout", p.waiting, []string{"it was closed"}},
 	}
@@ -30,14 +31,14 @@ func (p *place) unidentified() []attempt {
 
 // silent connections say nothing, and there are ten times as many as there may be.
 func (p *place) silent(ctx context.Context) (string, error) {
-	const together = 2 * limits.Unidentified // of a test that may not have as many open files
+	const together = 2 * limits.UnauthenticatedConnections // of a test that may not have as many open files
 	var open []net.Conn
 	defer func() {
 		for _, c := range open {
 			_ = c.Close()
 		}
 	}()
-	for range 10 * limits.Unidentified {
+	for range 10 * limits.UnauthenticatedConnections {
 		c, err := (&net.Dialer{}).DialContext(ctx, "tcp", p.Bridges[0].Agents)
 		if err != nil {
 			return "", err
@@ -48,7 +49,7 @@ func (p *place) silent(ctx context.Context) (string, error) {
 		}
 	}
 	files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", p.Bridges[0].PID))
-	if most := limits.Unidentified + 200; len(files) > most {
+	if most := limits.UnauthenticatedConnections + 200; len(files) > most {
 		return fmt.Sprintf("the bridge has %d open files", len(files)), err
 	}
 	return "the oldest were closed", err
@@ -83,12 +84,12 @@ func talk(ctx context.Context, address string) error {
 		return err
 	}
 	defer func() { _ = c.Close() }()
-	_ = c.SetDeadline(time.Now().Add(3 * limits.UnidentifiedTime))
+	_ = c.SetDeadline(time.Now().Add(3 * limits.AuthenticationTimeout))
 	if _, err := io.WriteString(c, preface); err != nil {
 		return err
 	}
 	ping := append([]byte{0, 0, 8, 6, 0, 0, 0, 0, 0}, make([]byte, 8)...)
-	for sent := 0; sent < 10*limits.UnidentifiedBytes; sent += len(ping) {
+	for sent := 0; sent < 10*limits.UnauthenticatedBytes; sent += len(ping) {
 		if _, err := c.Write(ping); err != nil {
 			return err
 		}
@@ -104,7 +105,7 @@ func (p *place) waiting(ctx context.Context) (string, error) {
 		return "", err
 	}
 	defer func() { _ = c.Close() }()
-	_ = c.SetReadDeadline(time.Now().Add(10 * limits.UnidentifiedTime))
+	_ = c.SetReadDeadline(time.Now().Add(10 * limits.AuthenticationTimeout))
 	if _, err := c.Read(make([]byte, 1)); isTimeout(err) {
 		return "it stays", nil
 	}

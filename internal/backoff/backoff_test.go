@@ -10,12 +10,12 @@ import (
 	"github.com/fairlead/fairlead/internal/backoff"
 )
 
-func TestPausesDoubleUpToTheMaximumUntilSomethingWorks(t *testing.T) {
+func TestBackoff_DoublesUpToMaxUntilReset(t *testing.T) {
 	b := backoff.Backoff{Base: time.Second, Max: 10 * time.Second}
 	for range 2 {
-		for _, longest := range []time.Duration{1, 2, 4, 8, 10, 10} {
-			if d := b.Next(); d < longest*time.Second/2 || d > longest*time.Second {
-				t.Errorf("a pause of %s, want between half and all of %d s", d, longest)
+		for _, upperBound := range []time.Duration{1, 2, 4, 8, 10, 10} {
+			if d := b.Next(); d < upperBound*time.Second/2 || d > upperBound*time.Second {
+				t.Errorf("a pause of %s, want between half and all of %d s", d, upperBound)
 			}
 		}
 		b.Reset()
@@ -27,19 +27,19 @@ func TestPausesDoubleUpToTheMaximumUntilSomethingWorks(t *testing.T) {
 	}
 }
 
-func TestASleepEndsWithItsContext(t *testing.T) {
+func TestSleep_ReturnsWhenContextEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		began := time.Now()
+		start := time.Now()
 		if err := backoff.Sleep(ctx, time.Minute); !errors.Is(err, context.DeadlineExceeded) {
 			t.Error(err)
 		}
 		if err := backoff.Sleep(t.Context(), time.Minute); err != nil {
 			t.Error(err)
 		}
-		if took := time.Since(began); took != time.Minute+time.Second {
-			t.Errorf("it took %s", took)
+		if elapsed := time.Since(start); elapsed != time.Minute+time.Second {
+			t.Errorf("it took %s", elapsed)
 		}
 	})
 }

@@ -3,7 +3,7 @@ package cloudexec
 import "testing"
 
 // kubelogin v0.2.22 reads AZURE_AUTHORITY_HOST for workload identities alone (pkg/internal/token/options.go).
-func TestTheCloudOfAKubeconfigIsNotThePods(t *testing.T) {
+func TestAKSResolve_PrefersKubeconfigCloudOverPodCloud(t *testing.T) {
 	for _, c := range []struct{ login, environment, host, want string }{
 		{LoginServicePrincipal, "AzureChinaCloud", azurePublic + "/", azureChina},
 		{LoginServicePrincipal, "AzureUSGovernment", "", azureGovernment},

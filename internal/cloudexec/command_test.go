@@ -7,10 +7,10 @@ import (
 
 // Tokens are not fetched in these tests: nobody is asked.
 
-const hidden = "not-to-be-shown"
+const secretValue = "not-to-be-shown"
 
 // enough are arguments with which each program would print a token.
-var enough = map[string][]string{
+var minimalArgs = map[string][]string{
 	"aws":                    {"eks", "get-token", "--cluster-name", "prod"},
 	"aws-iam-authenticator":  {"token", "-i", "prod"},
 	"gke-gcloud-auth-plugin": {},
@@ -19,14 +19,14 @@ var enough = map[string][]string{
 }
 
 // nowhere is a process without variables.
-func nowhere(string) string { return "" }
+func emptyEnv(string) string { return "" }
 
-func tokens(name string, arguments []string, environment Environment, confined bool) error {
+func parseCommand(name string, arguments []string, environment Environment, untrusted bool) error {
 	c := Command{Name: name, Arguments: arguments, Environment: environment}
-	if confined {
+	if untrusted {
 		c.UntrustedSource = SecretStoreSource
 	}
-	_, err := c.Parse(nowhere)
+	_, err := c.Parse(emptyEnv)
 	return err
 }
 
@@ -34,7 +34,7 @@ func tokens(name string, arguments []string, environment Environment, confined b
 // --help` of
 // v0.7.17, `gke-gcloud-auth-plugin --help` of v0.0.0-20250326051131, and those of `aws eks get-token` with the AWS
 // CLI's own.
-func TestEveryArgumentOfTheProgramsCountsOrIsRefusedByName(t *testing.T) {
+func TestParse_AcceptsOrRejectsEveryFlagByName(t *testing.T) {
 	for name, flags := range map[string]struct{ supported, rejected string }{
 		"kubelogin": {`--authority-host=https://x/ --azure-pipelines-service-connection-id=x --cache-dir=x
 			--client-certificate=x --client-certificate-password=x --client-id=x --client-secret=x
@@ -55,27 +55,29 @@ func TestEveryArgumentOfTheProgramsCountsOrIsRefusedByName(t *testing.T) {
 			`--endpoint-url=x --no-verify-ssl --no-sign-request --query=x --debug --version --cli-auto-prompt`},
 	} {
 		for flag := range strings.FieldsSeq(flags.supported) {
-			if err := tokens(name, append(enough[name][:len(enough[name]):len(enough[name])], flag), nil,
+			if err := parseCommand(name, append(minimalArgs[name][:len(minimalArgs[name]):len(minimalArgs[name])],
+				flag), nil,
 				false); err != nil {
 				t.Errorf("%s %s: %v", name, flag, err)
 			}
 		}
 		for flag := range strings.FieldsSeq(flags.rejected) {
-			flag, _, valued := strings.Cut(flag, "=")
-			given := flag
-			if valued {
-				given += "=" + hidden
+			flag, _, hasValue := strings.Cut(flag, "=")
+			argument := flag
+			if hasValue {
+				argument += "=" + secretValue
 			}
-			err := tokens(name, append(enough[name][:len(enough[name]):len(enough[name])], given), nil, false)
+			err := parseCommand(name, append(minimalArgs[name][:len(minimalArgs[name]):len(minimalArgs[name])],
+				argument), nil, false)
 			if err == nil || !strings.Contains(err.Error(), "argument "+flag+" ") ||
-				strings.Contains(err.Error(), hidden) {
+				strings.Contains(err.Error(), secretValue) {
 				t.Errorf("%s %s: %v", name, flag, err)
 			}
 		}
 	}
 }
 
-func TestVariablesThatWouldMakeAnotherTokenAreRefusedByName(t *testing.T) {
+func TestParse_RejectsUnsupportedVariablesByName(t *testing.T) {
 	for name, variables := range map[string]string{
 		"aws": "AWS_CONTAINER_CREDENTIALS_FULL_URI AWS_CONTAINER_AUTHORIZATION_TOKEN " +
 			"AWS_ENDPOINT_URL_STS AWS_EC2_METADATA_SERVICE_ENDPOINT",
@@ -85,16 +87,16 @@ func TestVariablesThatWouldMakeAnotherTokenAreRefusedByName(t *testing.T) {
 		"kubelogin": "MSI_ENDPOINT IMDS_ENDPOINT ACTIONS_ID_TOKEN_REQUEST_TOKEN",
 	} {
 		for variable := range strings.FieldsSeq(variables) {
-			err := tokens(name, enough[name], Environment{variable: hidden}, false)
+			err := parseCommand(name, minimalArgs[name], Environment{variable: secretValue}, false)
 			if err == nil || !strings.Contains(err.Error(), "variable "+variable+" in exec.env") ||
-				strings.Contains(err.Error(), hidden) {
+				strings.Contains(err.Error(), secretValue) {
 				t.Errorf("%s with %s: %v", name, variable, err)
 			}
 		}
 		// eksctl writes the first one; the others are nobody's.
 		for _, variable := range []string{"AWS_STS_REGIONAL_ENDPOINTS", "PATH", "AWS_VAULT",
 			"USE_GKE_GCLOUD_AUTH_PLUGIN"} {
-			if err := tokens(name, enough[name], Environment{variable: "x"}, false); err != nil {
+			if err := parseCommand(name, minimalArgs[name], Environment{variable: "x"}, false); err != nil {
 				t.Errorf("%s with %s: %v", name, variable, err)
 			}
 		}
@@ -102,7 +104,7 @@ func TestVariablesThatWouldMakeAnotherTokenAreRefusedByName(t *testing.T) {
 }
 
 // Who can write the secret could have the agent's files sent to an address of theirs, as proofs of an identity.
-func TestAKubeconfigThatIsASecretNamesNoFilesAndAddressesForItsProgram(t *testing.T) {
+func TestParse_RejectsFilesAndURLsFromSecretStore(t *testing.T) {
 	for _, c := range []struct{ name, variable, flag string }{
 		{"kubelogin", "AZURE_FEDERATED_TOKEN_FILE", "--federated-token-file"},
 		{"kubelogin", "AZURE_AUTHORITY_HOST", "--authority-host"},
@@ -111,46 +113,48 @@ func TestAKubeconfigThatIsASecretNamesNoFilesAndAddressesForItsProgram(t *testin
 		{"aws", "AWS_CONFIG_FILE", ""},
 		{"gke-gcloud-auth-plugin", "GOOGLE_APPLICATION_CREDENTIALS", ""},
 	} {
-		environment, arguments := Environment{c.variable: "/etc/shadow"}, enough[c.name]
-		if err := tokens(c.name, arguments, environment, false); err != nil {
+		environment, arguments := Environment{c.variable: "/etc/shadow"}, minimalArgs[c.name]
+		if err := parseCommand(c.name, arguments, environment, false); err != nil {
 			t.Errorf("%s in a file: %v", c.variable, err)
 		}
-		if err := tokens(c.name, arguments, environment, true); err == nil ||
+		if err := parseCommand(c.name, arguments, environment, true); err == nil ||
 			!strings.Contains(err.Error(), c.variable) {
 			t.Errorf("%s: %v", c.variable, err)
 		}
 		if c.flag == "" {
 			continue
 		}
-		err := tokens(c.name, append(arguments[:len(arguments):len(arguments)], c.flag+"=https://x"), nil, true)
+		err := parseCommand(c.name, append(arguments[:len(arguments):len(arguments)], c.flag+"=https://x"), nil, true)
 		if err == nil || !strings.Contains(err.Error(), c.flag) {
 			t.Errorf("%s: %v", c.flag, err)
 		}
 	}
 }
 
-func TestArgumentsThatCannotBeReadAreNotQuoted(t *testing.T) {
+func TestParse_DoesNotQuoteInvalidArguments(t *testing.T) {
 	for _, arguments := range [][]string{
-		{"get-token", "-x" + hidden}, {"get-token", "--legacy=" + hidden}, {"get-token", "---" + hidden},
-		{"get-token", hidden}, {hidden},
-		{"get-token", "--server-id", "x", "--login", "spn", "--client-secrte", hidden}, {"get-token", "--server-id"},
+		{"get-token", "-x" + secretValue}, {"get-token", "--legacy=" + secretValue}, {"get-token", "---" + secretValue},
+		{"get-token", secretValue}, {secretValue},
+		{"get-token", "--server-id", "x", "--login", "spn", "--client-secrte", secretValue},
+		{"get-token", "--server-id"},
 	} {
-		if err := tokens("kubelogin", arguments, nil, false); err == nil || strings.Contains(err.Error(), hidden) {
+		if err := parseCommand("kubelogin", arguments, nil, false); err == nil ||
+			strings.Contains(err.Error(), secretValue) {
 			t.Errorf("%q: %v", arguments, err)
 		}
 	}
 }
 
 // A region is a part of the name of the server that proofs of the agent's identity are sent to.
-func TestARegionThatWouldNameAnotherServerIsRefused(t *testing.T) {
+func TestParse_RejectsRegionThatChangesHost(t *testing.T) {
 	for _, region := range []string{"x.example.com/", "eu-west-1.example.com#", "a@example.com:443/"} {
 		for _, name := range []string{"aws", "aws-iam-authenticator"} {
-			arguments := enough[name]
+			arguments := minimalArgs[name]
 			for what, err := range map[string]error{
-				"--region": tokens(name, append(arguments[:len(arguments):len(arguments)], "--region="+region), nil,
+				"--region": parseCommand(name, append(arguments[:len(arguments):len(arguments)], "--region="+region), nil,
 					false),
-				"AWS_REGION":         tokens(name, arguments, Environment{"AWS_REGION": region}, false),
-				"AWS_DEFAULT_REGION": tokens(name, arguments, Environment{"AWS_DEFAULT_REGION": region}, false),
+				"AWS_REGION":         parseCommand(name, arguments, Environment{"AWS_REGION": region}, false),
+				"AWS_DEFAULT_REGION": parseCommand(name, arguments, Environment{"AWS_DEFAULT_REGION": region}, false),
 			} {
 				if err == nil || !strings.Contains(err.Error(), what) || strings.Contains(err.Error(), region) {
 					t.Errorf("%s with %s %s: %v", name, what, region, err)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestTheLimitOfEitherVersionOfCgroupsCounts(t *testing.T) {
+func TestReadMemoryLimit_SupportsBothCgroupVersions(t *testing.T) {
 	for name, c := range map[string]struct {
 		v2, v1 string
 		want   int64

@@ -21,11 +21,11 @@ import (
 const (
 	// bodyDrainTimeout limits the time to receive a body that no handler reads. net/http drains such a body before it
 	// responds.
-	bodyDrainTimeout = limits.UnreadBodyTime
+	bodyDrainTimeout = limits.BodyDrainTimeout
 	// clientIdleTimeout is how long a client may neither send nor read before it is disconnected.
-	clientIdleTimeout = limits.CallerSilence
+	clientIdleTimeout = limits.ClientIdleTimeout
 	// requestReadTimeout limits the total time to receive a request, even if data arrives steadily.
-	requestReadTimeout = limits.RequestTime
+	requestReadTimeout = limits.RequestReadTimeout
 	// writeChunkBytes is how much a client must read within clientIdleTimeout.
 	writeChunkBytes = 64 << 10
 )

@@ -20,33 +20,33 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // pair is a server and how to dial it, in memory, so that time can be a bubble's.
-type pair struct {
+type testServer struct {
 	t        *testing.T
 	listener *bufconn.Listener
 	server   *http.Server
-	ended    chan error
+	serveErr chan error
 }
 
-func serve(t *testing.T, connections int, handler http.HandlerFunc) *pair {
+func newTestServer(t *testing.T, maxConns int, handler http.HandlerFunc) *testServer {
 	t.Helper()
 	protocols := &http.Protocols{}
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true)
-	p := &pair{t: t, listener: bufconn.Listen(4 << 10), ended: make(chan error, 1),
+	p := &testServer{t: t, listener: bufconn.Listen(4 << 10), serveErr: make(chan error, 1),
 		server: &http.Server{Handler: handler, Protocols: protocols, IdleTimeout: time.Hour}}
-	applyLimits(p.server, connections)
-	go func() { p.ended <- p.server.Serve(p.listener) }()
+	applyLimits(p.server, maxConns)
+	go func() { p.serveErr <- p.server.Serve(p.listener) }()
 	return p
 }
 
-func (p *pair) stop() {
+func (p *testServer) stop() {
 	_ = p.server.Close()
-	if err := <-p.ended; !errors.Is(err, http.ErrServerClosed) {
+	if err := <-p.serveErr; !errors.Is(err, http.ErrServerClosed) {
 		p.t.Error(err)
 	}
 }
 
-func (p *pair) dial(text string) net.Conn {
+func (p *testServer) dial(text string) net.Conn {
 	p.t.Helper()
 	c, err := p.listener.Dial()
 	if err != nil {
@@ -59,7 +59,7 @@ func (p *pair) dial(text string) net.Conn {
 }
 
 // answered reads the status of an answer; "" when the connection ended without one.
-func answered(c net.Conn) string {
+func readStatusLine(c net.Conn) string {
 	_ = c.SetReadDeadline(time.Now().Add(2 * time.Hour))
 	line, err := bufio.NewReader(c).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -68,9 +68,9 @@ func answered(c net.Conn) string {
 	return strings.TrimSpace(line)
 }
 
-const post = "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n"
+const postHeader = "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 1000\r\n\r\n"
 
-func TestACallerWhoseBodyDoesNotComeIsAnsweredAndLeaves(t *testing.T) {
+func TestServe_ClosesIncompleteRequests(t *testing.T) {
 	for name, handler := range map[string]http.HandlerFunc{
 		"body is not read": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) },
 		"body is read": func(w http.ResponseWriter, r *http.Request) {
@@ -80,23 +80,23 @@ func TestACallerWhoseBodyDoesNotComeIsAnsweredAndLeaves(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p := serve(t, 10, handler)
+			p := newTestServer(t, 10, handler)
 			defer p.stop()
-			began := time.Now()
-			c := p.dial(post + "half")
-			if got := answered(c); got != "HTTP/1.1 401 Unauthorized" || time.Since(began) > 2*time.Minute {
-				t.Errorf("%s: %q after %s", name, got, time.Since(began))
+			start := time.Now()
+			c := p.dial(postHeader + "half")
+			if got := readStatusLine(c); got != "HTTP/1.1 401 Unauthorized" || time.Since(start) > 2*time.Minute {
+				t.Errorf("%s: %q after %s", name, got, time.Since(start))
 			}
-			if _, err := io.Copy(io.Discard, c); err != nil || time.Since(began) > 2*time.Minute {
-				t.Errorf("%s: the connection is still open: %v after %s", name, err, time.Since(began))
+			if _, err := io.Copy(io.Discard, c); err != nil || time.Since(start) > 2*time.Minute {
+				t.Errorf("%s: the connection is still open: %v after %s", name, err, time.Since(start))
 			}
 		})
 	}
 }
 
-func TestABodyThatComesSlowlyArrivesWhole(t *testing.T) {
+func TestServe_AcceptsSlowBody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := serve(t, 10, func(w http.ResponseWriter, r *http.Request) {
+		p := newTestServer(t, 10, func(w http.ResponseWriter, r *http.Request) {
 			content, err := io.ReadAll(r.Body)
 			time.Sleep(time.Hour) // as long as an operation may take
 			if err != nil || r.Context().Err() != nil {
@@ -122,42 +122,42 @@ func TestABodyThatComesSlowlyArrivesWhole(t *testing.T) {
 	})
 }
 
-func TestABodyThatComesForEverIsCutOff(t *testing.T) {
+func TestServe_TimesOutEndlessBody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		took := make(chan time.Duration, 1)
-		p := serve(t, 10, func(_ http.ResponseWriter, r *http.Request) {
-			began := time.Now()
+		elapsed := make(chan time.Duration, 1)
+		p := newTestServer(t, 10, func(_ http.ResponseWriter, r *http.Request) {
+			start := time.Now()
 			_, _ = io.ReadAll(r.Body)
-			took <- time.Since(began)
+			elapsed <- time.Since(start)
 		})
 		defer p.stop()
-		c := p.dial(post)
-		for began := time.Now(); len(took) == 0 && time.Since(began) < 2*requestReadTimeout; {
+		c := p.dial(postHeader)
+		for start := time.Now(); len(elapsed) == 0 && time.Since(start) < 2*requestReadTimeout; {
 			time.Sleep(45 * time.Second)
 			_, _ = io.WriteString(c, "x") // it fails once the connection is closed
 		}
-		if got := <-took; got != requestReadTimeout {
+		if got := <-elapsed; got != requestReadTimeout {
 			t.Errorf("the request timed out after %s", got)
 		}
 		_ = c.Close()
 	})
 }
 
-func TestWhoDoesNotReadTheAnswerLosesTheConnection(t *testing.T) {
+func TestServe_DisconnectsClientThatDoesNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		took := make(chan time.Duration, 1)
-		p := serve(t, 10, func(w http.ResponseWriter, _ *http.Request) {
-			began := time.Now()
+		elapsed := make(chan time.Duration, 1)
+		p := newTestServer(t, 10, func(w http.ResponseWriter, _ *http.Request) {
+			start := time.Now()
 			for range 100 {
 				if _, err := w.Write(make([]byte, 1<<20)); err != nil {
 					break
 				}
 			}
-			took <- time.Since(began)
+			elapsed <- time.Since(start)
 		})
 		defer p.stop()
 		c := p.dial("GET / HTTP/1.1\r\nHost: x\r\n\r\n")
-		if got := <-took; got != clientIdleTimeout {
+		if got := <-elapsed; got != clientIdleTimeout {
 			t.Errorf("the answer timed out after %s", got)
 		}
 		_ = c.Close()
@@ -165,10 +165,10 @@ func TestWhoDoesNotReadTheAnswerLosesTheConnection(t *testing.T) {
 }
 
 // A watch or a command may say nothing for long.
-func TestAQuietStreamGoesOn(t *testing.T) {
+func TestServe_KeepsIdleStreamOpen(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			p := serve(t, 10, func(w http.ResponseWriter, r *http.Request) {
+			p := newTestServer(t, 10, func(w http.ResponseWriter, r *http.Request) {
 				_, _ = io.Copy(io.Discard, r.Body)
 				for _, word := range []string{"first ", "second"} {
 					_, _ = io.WriteString(w, word)
@@ -199,10 +199,10 @@ func TestAQuietStreamGoesOn(t *testing.T) {
 	}
 }
 
-func TestAProbeGetsThroughWhileOthersKeepAllConnections(t *testing.T) {
+func TestServe_EvictsIdleConnectionForProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
-		p := serve(t, 3, func(_ http.ResponseWriter, r *http.Request) {
+		p := newTestServer(t, 3, func(_ http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/long" {
 				<-release
 			}
@@ -214,27 +214,27 @@ func TestAProbeGetsThroughWhileOthersKeepAllConnections(t *testing.T) {
 		time.Sleep(time.Second)
 		second := p.dial("")
 		time.Sleep(time.Second)
-		if got := answered(p.dial("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")); got != "HTTP/1.1 200 OK" {
+		if got := readStatusLine(p.dial("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n")); got != "HTTP/1.1 200 OK" {
 			t.Errorf("the probe got %q", got)
 		}
-		if got := answered(first); got != "" {
+		if got := readStatusLine(first); got != "" {
 			t.Errorf("the longest-idle connection got %q", got)
 		}
 		_, _ = io.WriteString(second, "GET / HTTP/1.1\r\nHost: x\r\n\r\n")
-		if got := answered(second); got != "HTTP/1.1 200 OK" {
+		if got := readStatusLine(second); got != "HTTP/1.1 200 OK" {
 			t.Errorf("the newer idle connection got %q", got)
 		}
 		close(release)
-		if got := answered(long); got != "HTTP/1.1 200 OK" {
+		if got := readStatusLine(long); got != "HTTP/1.1 200 OK" {
 			t.Errorf("a running request got %q", got)
 		}
 	})
 }
 
-func TestConnectionsAreRefusedWhileAllAreBusy(t *testing.T) {
+func TestServe_RejectsConnectionsWhileAllAreBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
-		p := serve(t, 2, func(http.ResponseWriter, *http.Request) { <-release })
+		p := newTestServer(t, 2, func(http.ResponseWriter, *http.Request) { <-release })
 		defer p.stop()
 		const get = "GET / HTTP/1.1\r\nHost: x\r\n\r\n"
 		busy := []net.Conn{p.dial(get), p.dial(get)}
@@ -243,12 +243,12 @@ func TestConnectionsAreRefusedWhileAllAreBusy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := answered(third); got != "" {
+		if got := readStatusLine(third); got != "" {
 			t.Errorf("a third got %q", got)
 		}
 		close(release)
 		for _, c := range busy {
-			if got := answered(c); got != "HTTP/1.1 200 OK" {
+			if got := readStatusLine(c); got != "HTTP/1.1 200 OK" {
 				t.Errorf("a running request got %q", got)
 			}
 		}

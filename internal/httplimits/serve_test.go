@@ -20,23 +20,23 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func TestWhoeverAsksAServerThatStopsIsAnsweredOrNotLetIn(t *testing.T) {
-	const callers, rounds = 8, 20
+func TestServe_LosesNoRequestDuringShutdown(t *testing.T) {
+	const clients, rounds = 8, 20
 	for range rounds {
 		listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, stop := context.WithCancel(t.Context())
-		var taken, answered, inside atomic.Int64
+		var handled, responses, activeClients atomic.Int64
 		server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(
-			func(http.ResponseWriter, *http.Request) { taken.Add(1) })}
-		ended := make(chan error, 1)
+			func(http.ResponseWriter, *http.Request) { handled.Add(1) })}
+		serveErr := make(chan error, 1)
 		// The grace period never ends, so the server stops only when every caller has left, however slow the caller is.
-		go func() { ended <- serveWithGrace(ctx, server, listener, 100, time.Minute, time.Hour, nil) }()
-		var all sync.WaitGroup
-		for range callers {
-			all.Go(func() {
+		go func() { serveErr <- serveWithGrace(ctx, server, listener, 100, time.Minute, time.Hour, nil) }()
+		var wg sync.WaitGroup
+		for range clients {
+			wg.Go(func() {
 				transport := &http.Transport{}
 				defer transport.CloseIdleConnections()
 				client := &http.Client{Transport: transport}
@@ -53,24 +53,24 @@ func TestWhoeverAsksAServerThatStopsIsAnsweredOrNotLetIn(t *testing.T) {
 						return
 					}
 					_ = response.Body.Close()
-					answered.Add(1)
+					responses.Add(1)
 					if n == 10 {
-						inside.Add(1)
+						activeClients.Add(1)
 					}
 				}
 			})
 		}
 		// The kernel resets a connection that is still in the queue of a listener that closes.
 		must.Eventually(t, time.Minute, "each client has ten responses", func() bool {
-			return inside.Load() == callers
+			return activeClients.Load() == clients
 		})
 		stop()
-		if err := <-ended; err != nil {
+		if err := <-serveErr; err != nil {
 			t.Error(err)
 		}
-		all.Wait()
-		if taken.Load() != answered.Load() {
-			t.Errorf("%d of %d requests were answered", answered.Load(), taken.Load())
+		wg.Wait()
+		if handled.Load() != responses.Load() {
+			t.Errorf("%d of %d requests were answered", responses.Load(), handled.Load())
 		}
 	}
 }
@@ -78,13 +78,13 @@ func TestWhoeverAsksAServerThatStopsIsAnsweredOrNotLetIn(t *testing.T) {
 func TestServe_KeepsIdleConnectionsForGracePeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const get, ok = "GET / HTTP/1.1\r\nHost: x\r\n\r\n", "HTTP/1.1 200 OK"
-		p := &pair{t: t, listener: bufconn.Listen(4 << 10), ended: make(chan error, 1),
+		p := &testServer{t: t, listener: bufconn.Listen(4 << 10), serveErr: make(chan error, 1),
 			server: &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}}
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
-		go func() { p.ended <- Serve(ctx, p.server, p.listener, 100, time.Hour, nil) }()
+		go func() { p.serveErr <- Serve(ctx, p.server, p.listener, 100, time.Hour, nil) }()
 		late, idle := p.dial(get), p.dial(get)
-		if answered(late) != ok || answered(idle) != ok {
+		if readStatusLine(late) != ok || readStatusLine(idle) != ok {
 			t.Fatal("the first requests failed")
 		}
 		time.Sleep(time.Second)
@@ -92,10 +92,10 @@ func TestServe_KeepsIdleConnectionsForGracePeriod(t *testing.T) {
 		stopped := time.Now()
 		time.Sleep(200 * time.Millisecond)
 		_, err := io.WriteString(late, get)
-		if got := answered(late); err != nil || got != ok {
+		if got := readStatusLine(late); err != nil || got != ok {
 			t.Errorf("a request during the grace period got %q, %v", got, err)
 		}
-		if err := <-p.ended; err != nil || time.Since(stopped) > time.Second {
+		if err := <-p.serveErr; err != nil || time.Since(stopped) > time.Second {
 			t.Errorf("with an idle connection, Serve returned %v after %s", err, time.Since(stopped))
 		}
 	})

@@ -23,11 +23,11 @@ type Context struct {
 // Cluster is an API server.
 type Cluster struct {
 	Server             string `yaml:"server"`
-	Authority          Data   `yaml:"certificate-authority-data,omitempty"`
+	CAData             Data   `yaml:"certificate-authority-data,omitempty"`
 	Insecure           bool   `yaml:"insecure-skip-tls-verify,omitempty"`
 	ServerName         string `yaml:"tls-server-name,omitempty"`
 	DisableCompression bool   `yaml:"disable-compression,omitempty"`
-	AuthorityFile      string `yaml:"certificate-authority,omitempty"`
+	CAFile             string `yaml:"certificate-authority,omitempty"`
 	ProxyURL           string `yaml:"proxy-url,omitempty"`
 	// ExecConfig is JSON that an exec program may get with provideClusterInfo; nil: there is none.
 	ExecConfig []byte `yaml:"-"`
@@ -47,52 +47,52 @@ type User struct {
 	CertificateFile string              `yaml:"client-certificate,omitempty"`
 	KeyFile         string              `yaml:"client-key,omitempty"`
 	TokenFile       string              `yaml:"tokenFile,omitempty"`
-	Provider        *Provider           `yaml:"auth-provider,omitempty"`
+	Provider        *AuthProvider       `yaml:"auth-provider,omitempty"`
 	Exec            *Exec               `yaml:"exec,omitempty"`
 }
 
 // Provider is a user's auth-provider.
-type Provider struct {
+type AuthProvider struct {
 	Name   string            `yaml:"name"`
 	Config map[string]string `yaml:"config,omitempty"`
 }
 
 // Keys of the configuration of the auth-provider oidc.
 const (
-	Issuer     = "idp-issuer-url"
-	IssuerFile = "idp-certificate-authority"
-	IssuerData = "idp-certificate-authority-data"
-	clientID   = "client-id"
-	idToken    = "id-token"
-	refresh    = "refresh-token"
+	OIDCIssuerURL    = "idp-issuer-url"
+	OIDCIssuerCAFile = "idp-certificate-authority"
+	OIDCIssuerCAData = "idp-certificate-authority-data"
+	oidcClientID     = "client-id"
+	oidcIDToken      = "id-token"
+	oidcRefreshToken = "refresh-token"
 )
 
 // Check refuses what no client of today can log in with.
-func (p *Provider) Check() error {
+func (p *AuthProvider) Validate() error {
 	switch {
 	case p.Name != "oidc":
 		return fmt.Errorf("auth-provider: %q is not supported (Kubernetes clients now support only oidc); use a token, a certificate or an exec plugin", p.Name)
-	case p.Config[Issuer] == "" || p.Config[clientID] == "":
-		return fmt.Errorf("auth-provider: oidc requires %s and %s", Issuer, clientID)
-	case p.Config[idToken] == "" && p.Config[refresh] == "":
-		return fmt.Errorf("auth-provider: oidc has neither %s nor %s; log in once with the tool that created the kubeconfig", idToken, refresh)
+	case p.Config[OIDCIssuerURL] == "" || p.Config[oidcClientID] == "":
+		return fmt.Errorf("auth-provider: oidc requires %s and %s", OIDCIssuerURL, oidcClientID)
+	case p.Config[oidcIDToken] == "" && p.Config[oidcRefreshToken] == "":
+		return fmt.Errorf("auth-provider: oidc has neither %s nor %s; log in once with the tool that created the kubeconfig", oidcIDToken, oidcRefreshToken)
 	}
 	return nil
 }
 
 // Exec is a program that prints credentials.
 type Exec struct {
-	APIVersion         string     `yaml:"apiVersion,omitempty"`
-	Command            string     `yaml:"command"`
-	Args               []string   `yaml:"args,omitempty"`
-	Env                []Variable `yaml:"env,omitempty"`
-	InstallHint        string     `yaml:"installHint,omitempty"`
-	ProvideClusterInfo bool       `yaml:"provideClusterInfo,omitempty"`
-	InteractiveMode    string     `yaml:"interactiveMode,omitempty"`
+	APIVersion         string   `yaml:"apiVersion,omitempty"`
+	Command            string   `yaml:"command"`
+	Args               []string `yaml:"args,omitempty"`
+	Env                []EnvVar `yaml:"env,omitempty"`
+	InstallHint        string   `yaml:"installHint,omitempty"`
+	ProvideClusterInfo bool     `yaml:"provideClusterInfo,omitempty"`
+	InteractiveMode    string   `yaml:"interactiveMode,omitempty"`
 }
 
 // Variable of a program's environment.
-type Variable struct {
+type EnvVar struct {
 	Name  string `yaml:"name"`
 	Value string `yaml:"value"`
 }
@@ -100,53 +100,53 @@ type Variable struct {
 // Context returns the context of that name; "": the current one.
 func (f *File) Context(name string) (*Context, error) {
 	if name == "" {
-		name = f.Current
+		name = f.CurrentContext
 	}
 	if name == "" {
 		return nil, fmt.Errorf("current-context is not set; select a context with the account's context setting%s",
-			listed(f.contexts))
+			availableNames(f.contexts))
 	}
-	chosen, err := pick(f.contexts, "context", name)
+	contextEntry, err := findEntry(f.contexts, "context", name)
 	if err != nil {
 		return nil, err
 	}
 	c := &Context{Name: name}
 	d := decoder{file: f}
-	if err := d.fill(chosen.body, fields{"cluster": &c.ClusterName, "user": &c.UserName, "namespace": &c.Namespace,
-		"extensions": ignored}); err != nil {
+	if err := d.decodeFields(contextEntry.body, fieldTargets{"cluster": &c.ClusterName, "user": &c.UserName,
+		"namespace": &c.Namespace, "extensions": ignoreField}); err != nil {
 		return nil, fmt.Errorf("context %q: %w", name, err)
 	}
 	for _, text := range []*string{&c.ClusterName, &c.UserName, &c.Namespace} {
 		*text = strings.TrimSpace(*text)
 	}
 	if c.ClusterName == "" {
-		return nil, fmt.Errorf("context %q: %sno cluster is specified", name, at(chosen.line))
+		return nil, fmt.Errorf("context %q: %sno cluster is specified", name, linePrefix(contextEntry.line))
 	}
-	cluster, err := pick(f.clusters, "cluster", c.ClusterName)
+	cluster, err := findEntry(f.clusters, "cluster", c.ClusterName)
 	if err != nil {
 		return nil, fmt.Errorf("%w, but context %q refers to it", err, name)
 	}
-	if err := d.cluster(cluster.body, &c.Cluster); err != nil {
+	if err := d.decodeCluster(cluster.body, &c.Cluster); err != nil {
 		return nil, fmt.Errorf("cluster %q: %w", c.ClusterName, err)
 	}
 	if c.Cluster.Server == "" {
-		return nil, fmt.Errorf("cluster %q: %sno server is specified%s", c.ClusterName, at(cluster.line), f.hint("server"))
+		return nil, fmt.Errorf("cluster %q: %sno server is specified%s", c.ClusterName, linePrefix(cluster.line), f.spellingHint("server"))
 	}
 	if c.UserName == "" {
 		return c, nil
 	}
-	user, err := pick(f.users, "user", c.UserName)
+	user, err := findEntry(f.users, "user", c.UserName)
 	if err != nil {
 		return nil, fmt.Errorf("%w, but context %q refers to it", err, name)
 	}
-	if err := d.user(user.body, &c.User); err != nil {
+	if err := d.decodeUser(user.body, &c.User); err != nil {
 		return nil, fmt.Errorf("user %q: %w", c.UserName, err)
 	}
 	return c, nil
 }
 
 // hint returns the notes about a key in other letters: they say why it is missing.
-func (f *File) hint(key string) string {
+func (f *File) spellingHint(key string) string {
 	for _, n := range f.Notes {
 		if strings.HasSuffix(n, "the correct spelling is "+key) {
 			return " (" + n + ")"
@@ -155,20 +155,20 @@ func (f *File) hint(key string) string {
 	return ""
 }
 
-func pick(list []entry, what, name string) (*entry, error) {
+func findEntry(list []entry, kind, name string) (*entry, error) {
 	var found *entry
 	for i := range list {
 		switch {
 		case list[i].name != name:
 		case found != nil:
-			return nil, fmt.Errorf("%sduplicate %s %q (first defined on line %d); remove one of them", at(list[i].line),
-				what, name, found.line)
+			return nil, fmt.Errorf("%sduplicate %s %q (first defined on line %d); remove one of them", linePrefix(list[i].line),
+				kind, name, found.line)
 		default:
 			found = &list[i]
 		}
 	}
 	if found == nil {
-		return nil, fmt.Errorf("%s %q does not exist%s", what, name, listed(list))
+		return nil, fmt.Errorf("%s %q does not exist%s", kind, name, availableNames(list))
 	}
 	if found.body == nil {
 		found.body = &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!null"}
@@ -177,7 +177,7 @@ func pick(list []entry, what, name string) (*entry, error) {
 }
 
 // listed tells the names that there are, as far as a line has room for them.
-func listed(list []entry) string {
+func availableNames(list []entry) string {
 	var names []string
 	for _, e := range list {
 		if len(names) == 10 {
@@ -192,16 +192,16 @@ func listed(list []entry) string {
 	return " (available: " + strings.Join(names, ", ") + ")"
 }
 
-func (d decoder) cluster(n *yaml.Node, c *Cluster) error {
-	err := d.fill(n, fields{
-		"server": &c.Server, "certificate-authority-data": &c.Authority, "certificate-authority": &c.AuthorityFile,
+func (d decoder) decodeCluster(n *yaml.Node, c *Cluster) error {
+	err := d.decodeFields(n, fieldTargets{
+		"server": &c.Server, "certificate-authority-data": &c.CAData, "certificate-authority": &c.CAFile,
 		"insecure-skip-tls-verify": &c.Insecure,
 		"tls-server-name":          &c.ServerName,
 		"disable-compression":      &c.DisableCompression,
 		"proxy-url":                &c.ProxyURL,
-		"extensions":               func(n *yaml.Node) error { return d.extensions(n, c) },
+		"extensions":               func(n *yaml.Node) error { return d.decodeExtensions(n, c) },
 	})
-	for _, text := range []*string{&c.Server, &c.ServerName, &c.ProxyURL, &c.AuthorityFile} {
+	for _, text := range []*string{&c.Server, &c.ServerName, &c.ProxyURL, &c.CAFile} {
 		*text = strings.TrimSpace(*text)
 	}
 	return err
@@ -210,14 +210,14 @@ func (d decoder) cluster(n *yaml.Node, c *Cluster) error {
 // ExecExtension names the extension of a cluster that exec programs get.
 const ExecExtension = "client.authentication.k8s.io/exec"
 
-func (d decoder) extensions(n *yaml.Node, c *Cluster) error {
+func (d decoder) decodeExtensions(n *yaml.Node, c *Cluster) error {
 	if n.Kind != yaml.SequenceNode {
 		return errors.New("expected a list")
 	}
 	for _, item := range n.Content {
 		var name string
 		var body *yaml.Node
-		err := d.fill(yamltree.Resolve(item), fields{"name": &name,
+		err := d.decodeFields(yamltree.Resolve(item), fieldTargets{"name": &name,
 			"extension": func(n *yaml.Node) error { body = n; return nil }})
 		if err != nil {
 			return err
@@ -236,26 +236,26 @@ func (d decoder) extensions(n *yaml.Node, c *Cluster) error {
 	return nil
 }
 
-func (d decoder) user(n *yaml.Node, u *User) error {
-	err := d.fill(n, fields{
+func (d decoder) decodeUser(n *yaml.Node, u *User) error {
+	err := d.decodeFields(n, fieldTargets{
 		"client-certificate-data": &u.Certificate, "client-key-data": &u.Key,
 		"client-certificate": &u.CertificateFile, "client-key": &u.KeyFile,
 		"token": func(n *yaml.Node) (err error) {
 			var text string
-			if err = d.set(n, &text); err == nil {
-				u.Token, err = Token([]byte(text))
+			if err = d.decodeValue(n, &text); err == nil {
+				u.Token, err = ParseToken([]byte(text))
 			}
 			return err
 		},
 		"tokenFile": &u.TokenFile, "username": &u.Username, "password": &u.Password,
-		"as": &u.As, "as-uid": &u.AsUID, "as-groups": &u.AsGroups, "as-user-extra": &u.AsExtra, "extensions": ignored,
-		"auth-provider": func(n *yaml.Node) error {
-			u.Provider = &Provider{}
-			return d.fill(n, fields{"name": &u.Provider.Name, "config": &u.Provider.Config})
+		"as": &u.As, "as-uid": &u.AsUID, "as-groups": &u.AsGroups, "as-user-extra": &u.AsExtra,
+		"extensions": ignoreField, "auth-provider": func(n *yaml.Node) error {
+			u.Provider = &AuthProvider{}
+			return d.decodeFields(n, fieldTargets{"name": &u.Provider.Name, "config": &u.Provider.Config})
 		},
 		"exec": func(n *yaml.Node) error {
 			u.Exec = &Exec{}
-			return d.exec(n, u.Exec)
+			return d.decodeExec(n, u.Exec)
 		},
 	})
 	for _, text := range []*string{&u.CertificateFile, &u.KeyFile, &u.TokenFile, &u.As} {
@@ -264,8 +264,8 @@ func (d decoder) user(n *yaml.Node, u *User) error {
 	return err
 }
 
-func (d decoder) exec(n *yaml.Node, e *Exec) error {
-	return d.fill(n, fields{
+func (d decoder) decodeExec(n *yaml.Node, e *Exec) error {
+	return d.decodeFields(n, fieldTargets{
 		"apiVersion": &e.APIVersion, "command": &e.Command, "args": &e.Args, "installHint": &e.InstallHint,
 		"provideClusterInfo": &e.ProvideClusterInfo,
 		"interactiveMode":    &e.InteractiveMode,
@@ -274,8 +274,9 @@ func (d decoder) exec(n *yaml.Node, e *Exec) error {
 				return errors.New("expected a list")
 			}
 			for _, item := range n.Content {
-				var v Variable
-				if err := d.fill(yamltree.Resolve(item), fields{"name": &v.Name, "value": &v.Value}); err != nil {
+				var v EnvVar
+				if err := d.decodeFields(yamltree.Resolve(item), fieldTargets{"name": &v.Name,
+					"value": &v.Value}); err != nil {
 					return err
 				}
 				e.Env = append(e.Env, v)

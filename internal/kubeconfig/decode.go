@@ -14,106 +14,106 @@ import (
 
 // fields say where the members of a mapping go: a *string, *bool, *[]string, *Data, *map[string]string,
 // *map[string][]string, or a func(*yaml.Node) error.
-type fields map[string]any
+type fieldTargets map[string]any
 
-func ignored(*yaml.Node) error { return nil }
+func ignoreField(*yaml.Node) error { return nil }
 
 // decoder fills fields. It takes anchors, aliases and merged mappings (<<) as kubectl does; of a key that is given
 // twice the last one counts.
 type decoder struct{ file *File }
 
 // members returns the keys of a mapping with their values.
-func (d decoder) members(n *yaml.Node) ([]yamltree.Key, error) {
+func (d decoder) mappingKeys(n *yaml.Node) ([]yamltree.Key, error) {
 	n = yamltree.Resolve(n)
 	switch {
 	case yamltree.IsNull(n):
 		return nil, nil
 	case n.Kind != yaml.MappingNode:
-		return nil, errNoKeys
+		return nil, errNotMapping
 	}
-	all, wrong := yamltree.Keys(n, yamltree.CaseSensitive)
-	if wrong != nil {
-		return nil, errNoKeys
+	all, invalid := yamltree.Keys(n, yamltree.CaseSensitive)
+	if invalid != nil {
+		return nil, errNotMapping
 	}
 	var list []yamltree.Key
 	for _, k := range all {
-		was := slices.IndexFunc(list, func(m yamltree.Key) bool { return m.Name.Value == k.Name.Value })
-		if was >= 0 {
-			if list[was].Value.Value != k.Value.Value {
-				d.file.note(list[was].Name.Line, fmt.Sprintf("ignored because the key is repeated%s and the last value takes precedence", further(k.Name.Line)))
+		previous := slices.IndexFunc(list, func(m yamltree.Key) bool { return m.Name.Value == k.Name.Value })
+		if previous >= 0 {
+			if list[previous].Value.Value != k.Value.Value {
+				d.file.addNote(list[previous].Name.Line, fmt.Sprintf("ignored because the key is repeated%s and the last value takes precedence", onLine(k.Name.Line)))
 			}
-			list = slices.Delete(list, was, was+1)
+			list = slices.Delete(list, previous, previous+1)
 		}
 		list = append(list, k)
 	}
 	return list, nil
 }
 
-var errNoKeys = errors.New("expected a mapping")
+var errNotMapping = errors.New("expected a mapping")
 
-func further(line int) string {
+func onLine(line int) string {
 	if line == 0 {
 		return ""
 	}
 	return fmt.Sprintf(" on line %d", line)
 }
 
-func (d decoder) fill(n *yaml.Node, into fields) error {
-	list, err := d.members(n)
+func (d decoder) decodeFields(n *yaml.Node, targets fieldTargets) error {
+	list, err := d.mappingKeys(n)
 	if err != nil {
-		return fmt.Errorf("%s%w", at(n.Line), err)
+		return fmt.Errorf("%s%w", linePrefix(n.Line), err)
 	}
 	for _, m := range list {
-		to, known := into[m.Name.Value]
+		target, known := targets[m.Name.Value]
 		if !known {
-			d.stray(m, into)
+			d.noteMisspelledKey(m, targets)
 			continue
 		}
-		if err := d.set(m.Value, to); err != nil {
-			var inner *located
+		if err := d.decodeValue(m.Value, target); err != nil {
+			var inner *lineError
 			if errors.As(err, &inner) {
 				return err
 			}
-			return &located{fmt.Errorf("%s%s: %w", at(m.Name.Line), m.Name.Value, err)}
+			return &lineError{fmt.Errorf("%s%s: %w", linePrefix(m.Name.Line), m.Name.Value, err)}
 		}
 	}
 	return nil
 }
 
 // located is an error that says where it belongs.
-type located struct{ error }
+type lineError struct{ error }
 
-func (l *located) Unwrap() error { return l.error }
+func (l *lineError) Unwrap() error { return l.error }
 
 // stray notes a key that is spelt like none, as far as it is one in other letters. Like kubectl we ignore it.
-func (d decoder) stray(m yamltree.Key, into fields) {
-	plain := func(key string) string { return strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(key)) }
-	for key := range into {
-		if plain(key) == plain(m.Name.Value) {
-			d.file.note(m.Name.Line, fmt.Sprintf("%q is ignored; the correct spelling is %s", m.Name.Value, key))
+func (d decoder) noteMisspelledKey(m yamltree.Key, targets fieldTargets) {
+	normalize := func(key string) string { return strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(key)) }
+	for key := range targets {
+		if normalize(key) == normalize(m.Name.Value) {
+			d.file.addNote(m.Name.Line, fmt.Sprintf("%q is ignored; the correct spelling is %s", m.Name.Value, key))
 		}
 	}
 }
 
-func (d decoder) set(n *yaml.Node, to any) error {
+func (d decoder) decodeValue(n *yaml.Node, target any) error {
 	n = yamltree.Resolve(n)
 	if yamltree.IsNull(n) {
 		return nil
 	}
-	switch to := to.(type) {
+	switch target := target.(type) {
 	case func(*yaml.Node) error:
-		return to(n)
+		return target(n)
 	case *string:
 		if n.Kind != yaml.ScalarNode {
 			return errors.New("expected a string")
 		}
-		*to = n.Value
+		*target = n.Value
 	case *bool:
 		switch strings.ToLower(n.Value) {
 		case "true", "yes", "on", "y":
-			*to = true
+			*target = true
 		case "false", "no", "off", "n":
-			*to = false
+			*target = false
 		default:
 			return errors.New("expected true or false")
 		}
@@ -121,48 +121,48 @@ func (d decoder) set(n *yaml.Node, to any) error {
 		if n.Kind != yaml.ScalarNode {
 			return errors.New("expected a string")
 		}
-		return to.read(n.Value)
+		return target.decode(n.Value)
 	case *[]string:
 		if n.Kind != yaml.SequenceNode {
 			return errors.New("expected a list")
 		}
 		for _, item := range n.Content {
 			var text string
-			if err := d.set(item, &text); err != nil {
+			if err := d.decodeValue(item, &text); err != nil {
 				return err
 			}
-			*to = append(*to, text)
+			*target = append(*target, text)
 		}
 	case *map[string]string:
-		list, err := d.members(n)
-		*to = map[string]string{}
+		list, err := d.mappingKeys(n)
+		*target = map[string]string{}
 		for _, m := range list {
 			var text string
-			if err := d.set(m.Value, &text); err != nil {
+			if err := d.decodeValue(m.Value, &text); err != nil {
 				return err
 			}
-			(*to)[m.Name.Value] = text
+			(*target)[m.Name.Value] = text
 		}
 		return err
 	case *map[string][]string:
-		list, err := d.members(n)
-		*to = map[string][]string{}
+		list, err := d.mappingKeys(n)
+		*target = map[string][]string{}
 		for _, m := range list {
 			var texts []string
-			if err := d.set(m.Value, &texts); err != nil {
+			if err := d.decodeValue(m.Value, &texts); err != nil {
 				return err
 			}
-			(*to)[m.Name.Value] = texts
+			(*target)[m.Name.Value] = texts
 		}
 		return err
 	default:
-		return fmt.Errorf("unsupported field type %T", to)
+		return fmt.Errorf("unsupported field type %T", target)
 	}
 	return nil
 }
 
 // entries reads a list of names with one body each.
-func (d decoder) entries(to *[]entry, body string) func(*yaml.Node) error {
+func (d decoder) entryListDecoder(target *[]entry, bodyKey string) func(*yaml.Node) error {
 	return func(n *yaml.Node) error {
 		if n.Kind != yaml.SequenceNode {
 			return errors.New("expected a list")
@@ -170,12 +170,15 @@ func (d decoder) entries(to *[]entry, body string) func(*yaml.Node) error {
 		for _, item := range n.Content {
 			item = yamltree.Resolve(item)
 			e := entry{line: item.Line}
-			err := d.fill(item, fields{"name": &e.name, body: func(n *yaml.Node) error { e.body = n; return nil }})
+			err := d.decodeFields(item, fieldTargets{"name": &e.name, bodyKey: func(n *yaml.Node) error {
+				e.body = n
+				return nil
+			}})
 			if err != nil {
 				return err
 			}
 			e.name = strings.TrimSpace(e.name)
-			*to = append(*to, e)
+			*target = append(*target, e)
 		}
 		return nil
 	}
@@ -186,7 +189,7 @@ type Data []byte
 
 // read takes base64 with white space anywhere, since templates wrap and fold it, and certificates and keys as they
 // are.
-func (d *Data) read(text string) error {
+func (d *Data) decode(text string) error {
 	if strings.HasPrefix(strings.TrimSpace(text), "-----BEGIN ") {
 		*d = Data(text)
 		return nil

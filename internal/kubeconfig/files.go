@@ -12,24 +12,24 @@ import (
 )
 
 // Reference is a file that a context needs beside its kubeconfig.
-type Reference struct {
+type FileReference struct {
 	// Field names the file, and Inline is the field for its content.
-	Field, Inline string
+	Field, InlineField string
 	// Path is as the kubeconfig has it.
 	Path string
 	// move names another path, take puts the file's content into the kubeconfig instead.
-	move func(path string)
-	take func(content []byte) error
+	setPath func(path string)
+	inline  func(content []byte) error
 }
 
 // References returns the files that the context names.
-func (c *Context) References() []Reference {
-	var list []Reference
-	text := func(field, inline string, path *string, take func([]byte) error) {
+func (c *Context) FileReferences() []FileReference {
+	var list []FileReference
+	addReference := func(field, inline string, path *string, setContent func([]byte) error) {
 		if *path != "" {
-			list = append(list, Reference{Field: field, Inline: inline, Path: *path,
-				move: func(to string) { *path = to }, take: func(content []byte) error {
-					if err := take(content); err != nil {
+			list = append(list, FileReference{Field: field, InlineField: inline, Path: *path,
+				setPath: func(to string) { *path = to }, inline: func(content []byte) error {
+					if err := setContent(content); err != nil {
 						return err
 					}
 					*path = ""
@@ -37,7 +37,7 @@ func (c *Context) References() []Reference {
 				}})
 		}
 	}
-	data := func(to *Data) func([]byte) error {
+	setData := func(to *Data) func([]byte) error {
 		return func(content []byte) error {
 			if len(*to) > 0 {
 				return errors.New("cannot be combined with inline data; remove either the file reference or the data")
@@ -47,20 +47,20 @@ func (c *Context) References() []Reference {
 		}
 	}
 	u := &c.User
-	text("certificate-authority", "certificate-authority-data", &c.Cluster.AuthorityFile, data(&c.Cluster.Authority))
-	text("client-certificate", "client-certificate-data", &u.CertificateFile, data(&u.Certificate))
-	text("client-key", "client-key-data", &u.KeyFile, data(&u.Key))
-	text("tokenFile", "token", &u.TokenFile, func(content []byte) (err error) {
-		u.Token, err = Token(content)
+	addReference("certificate-authority", "certificate-authority-data", &c.Cluster.CAFile, setData(&c.Cluster.CAData))
+	addReference("client-certificate", "client-certificate-data", &u.CertificateFile, setData(&u.Certificate))
+	addReference("client-key", "client-key-data", &u.KeyFile, setData(&u.Key))
+	addReference("tokenFile", "token", &u.TokenFile, func(content []byte) (err error) {
+		u.Token, err = ParseToken(content)
 		return err
 	})
-	if u.Provider != nil && u.Provider.Config[IssuerFile] != "" {
+	if u.Provider != nil && u.Provider.Config[OIDCIssuerCAFile] != "" {
 		configuration := u.Provider.Config
-		list = append(list, Reference{Field: IssuerFile, Inline: IssuerData, Path: configuration[IssuerFile],
-			move: func(to string) { configuration[IssuerFile] = to },
-			take: func(content []byte) error {
-				delete(configuration, IssuerFile)
-				configuration[IssuerData] = base64.StdEncoding.EncodeToString(content)
+		list = append(list, FileReference{Field: OIDCIssuerCAFile, InlineField: OIDCIssuerCAData,
+			Path: configuration[OIDCIssuerCAFile], setPath: func(to string) { configuration[OIDCIssuerCAFile] = to },
+			inline: func(content []byte) error {
+				delete(configuration, OIDCIssuerCAFile)
+				configuration[OIDCIssuerCAData] = base64.StdEncoding.EncodeToString(content)
 				return nil
 			}})
 	}
@@ -68,10 +68,10 @@ func (c *Context) References() []Reference {
 }
 
 // Below makes the paths of files absolute: relative ones begin in dir, where the kubeconfig is.
-func (c *Context) Below(dir string) {
-	for _, r := range c.References() {
+func (c *Context) ResolvePaths(dir string) {
+	for _, r := range c.FileReferences() {
 		if !filepath.IsAbs(r.Path) {
-			r.move(filepath.Join(dir, r.Path))
+			r.setPath(filepath.Join(dir, r.Path))
 		}
 	}
 }
@@ -81,16 +81,16 @@ func (c *Context) Inline() error { return c.InlineFrom(os.ReadFile) }
 
 // InlineFrom is Inline for files that somebody else reads, by the paths that the context has for them.
 func (c *Context) InlineFrom(read func(path string) ([]byte, error)) error {
-	for _, r := range c.References() {
+	for _, r := range c.FileReferences() {
 		content, err := read(r.Path)
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.Field, err)
 		}
 		// beside certificates there may be remarks in any encoding
-		if plain, err := textfile.Decode(content); err == nil {
-			content = plain
+		if decoded, err := textfile.Decode(content); err == nil {
+			content = decoded
 		}
-		if err := r.take(content); err != nil {
+		if err := r.inline(content); err != nil {
 			return fmt.Errorf("%s: %s: %w", r.Field, r.Path, err)
 		}
 	}
@@ -99,22 +99,22 @@ func (c *Context) InlineFrom(read func(path string) ([]byte, error)) error {
 
 // Tidy puts those files into the context that clients would not understand as they are: saved with a byte-order mark
 // or in UTF-16, a token that was wrapped.
-func (c *Context) Tidy() error {
-	for _, r := range c.References() {
+func (c *Context) InlineMalformedFiles() error {
+	for _, r := range c.FileReferences() {
 		content, err := os.ReadFile(r.Path)
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.Field, err)
 		}
-		plain, err := textfile.Decode(content)
-		if r.Inline == "token" {
+		decoded, err := textfile.Decode(content)
+		if r.InlineField == "token" {
 			var token string
-			token, err = Token(content)
-			plain = []byte(token)
+			token, err = ParseToken(content)
+			decoded = []byte(token)
 		} else if err != nil {
 			continue // beside certificates there may be remarks in any encoding
 		}
-		if err == nil && !bytes.Equal(bytes.TrimSpace(plain), bytes.TrimSpace(content)) {
-			err = r.take(plain)
+		if err == nil && !bytes.Equal(bytes.TrimSpace(decoded), bytes.TrimSpace(content)) {
+			err = r.inline(decoded)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %s: %w", r.Field, r.Path, err)

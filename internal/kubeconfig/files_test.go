@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestFilesThatAKubeconfigNamesCanBePutIntoIt(t *testing.T) {
+func TestInline_EmbedsReferencedFiles(t *testing.T) {
 	dir := t.TempDir()
 	for name, content := range map[string]string{"ca.pem": "\uFEFFABC", "token": "s3cret\r\n", "idp.pem": "DEF"} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
@@ -19,13 +19,13 @@ current-context: c
 clusters: [{name: c, cluster: {server: "https://a", certificate-authority: ca.pem}}]
 users: [{name: u, user: {tokenFile: ./token, auth-provider: {name: oidc, config: {idp-certificate-authority: idp.pem}}}}]
 contexts: [{name: c, context: {cluster: c, user: u}}]`
-	c := chosen(t, content)
-	c.Below(dir)
+	c := currentContext(t, content)
+	c.ResolvePaths(dir)
 	if err := c.Inline(); err != nil {
 		t.Fatal(err)
 	}
-	if string(c.Cluster.Authority) != "ABC" || c.User.Token != "s3cret" ||
-		c.User.Provider.Config[IssuerData] != "REVG" || len(c.References()) > 0 {
+	if string(c.Cluster.CAData) != "ABC" || c.User.Token != "s3cret" ||
+		c.User.Provider.Config[OIDCIssuerCAData] != "REVG" || len(c.FileReferences()) > 0 {
 		t.Errorf("%+v", c)
 	}
 	for change, want := range map[string]string{
@@ -33,8 +33,8 @@ contexts: [{name: c, context: {cluster: c, user: u}}]`
 			filepath.Join(dir, "gone.pem"),
 		"certificate-authority: ca.pem, certificate-authority-data: QUJD": "cannot be combined with inline data",
 	} {
-		c := chosen(t, strings.Replace(content, "certificate-authority: ca.pem", change, 1))
-		c.Below(dir)
+		c := currentContext(t, strings.Replace(content, "certificate-authority: ca.pem", change, 1))
+		c.ResolvePaths(dir)
 		if err := c.Inline(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}

@@ -28,7 +28,7 @@ import (
 // File is a kubeconfig.
 type File struct {
 	// Current is the name of the current context, "" if there is none.
-	Current string
+	CurrentContext string
 	// Notes say what counts for nothing in the file although somebody may have meant it.
 	Notes []string
 
@@ -43,48 +43,49 @@ type entry struct {
 }
 
 // Read reads a kubeconfig: YAML or JSON, or base64 of either.
-func Read(content []byte) (*File, error) {
-	f, err := read(content)
+func Parse(content []byte) (*File, error) {
+	f, err := parseText(content)
 	if err == nil {
 		return f, nil
 	}
-	plain, failed := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(string(content)), ""))
-	if failed == nil && len(plain) > 0 {
-		if f, failed := read(plain); failed == nil {
+	decoded, decodeErr := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(string(content)), ""))
+	if decodeErr == nil && len(decoded) > 0 {
+		if f, decodeErr := parseText(decoded); decodeErr == nil {
 			return f, nil
 		}
 	}
 	return nil, fmt.Errorf("not a valid kubeconfig: %w", err)
 }
 
-var kindName = regexp.MustCompile(`^[A-Z][A-Za-z]{1,40}$`)
+var kindPattern = regexp.MustCompile(`^[A-Z][A-Za-z]{1,40}$`)
 
-func read(content []byte) (*File, error) {
+func parseText(content []byte) (*File, error) {
 	text, err := textfile.Decode(content)
 	if err != nil {
 		return nil, err
 	}
 	f := &File{}
-	root, err := f.parse(text)
+	root, err := f.firstDocument(text)
 	if err != nil {
 		return nil, err
 	}
 	var version, kind string
 	d := decoder{file: f}
-	err = d.fill(root, fields{
-		"apiVersion": &version, "kind": &kind, "current-context": &f.Current, "preferences": ignored,
-		"extensions": ignored,
-		"clusters":   d.entries(&f.clusters, "cluster"), "users": d.entries(&f.users, "user"),
-		"contexts": d.entries(&f.contexts, "context"),
+	err = d.decodeFields(root, fieldTargets{
+		"apiVersion": &version, "kind": &kind, "current-context": &f.CurrentContext, "preferences": ignoreField,
+		"extensions": ignoreField,
+		"clusters":   d.entryListDecoder(&f.clusters, "cluster"), "users": d.entryListDecoder(&f.users, "user"),
+		"contexts": d.entryListDecoder(&f.contexts, "context"),
 	})
-	f.Current, kind, version = strings.TrimSpace(f.Current), strings.TrimSpace(kind), strings.TrimSpace(version)
+	f.CurrentContext, kind, version = strings.TrimSpace(f.CurrentContext), strings.TrimSpace(kind),
+		strings.TrimSpace(version)
 	switch {
 	case err != nil:
-		if slip := missingSpace(text); slip != "" {
-			return nil, errors.New(slip)
+		if problem := findMissingSpace(text); problem != "" {
+			return nil, errors.New(problem)
 		}
 		return nil, err
-	case kind != "" && !strings.EqualFold(kind, "Config") && kindName.MatchString(kind):
+	case kind != "" && !strings.EqualFold(kind, "Config") && kindPattern.MatchString(kind):
 		return nil, fmt.Errorf("kind is %s, expected Config", kind)
 	case kind != "" && !strings.EqualFold(kind, "Config"):
 		return nil, errors.New("kind must be Config")
@@ -97,7 +98,7 @@ func read(content []byte) (*File, error) {
 }
 
 // parse returns the first document that is not empty.
-func (f *File) parse(text []byte) (*yaml.Node, error) {
+func (f *File) firstDocument(text []byte) (*yaml.Node, error) {
 	documents := yaml.NewDecoder(bytes.NewReader(text))
 	var first *yaml.Node
 	for first == nil {
@@ -113,40 +114,40 @@ func (f *File) parse(text []byte) (*yaml.Node, error) {
 	}
 	var next yaml.Node
 	if documents.Decode(&next) == nil && len(next.Content) > 0 && !yamltree.IsNull(next.Content[0]) {
-		f.note(next.Content[0].Line, "a second YAML document is ignored; only the first document is used")
+		f.addNote(next.Content[0].Line, "a second YAML document is ignored; only the first document is used")
 	}
 	return first, nil
 }
 
 // parseAsKubectl is for what kubectl's parser takes and ours does not. Lines are not known then.
 func parseAsKubectl(text []byte) (*yaml.Node, error) {
-	var plain any
-	if json.Unmarshal(text, &plain) == nil { // YAML does not take all of JSON's escapes
-		text, _ = json.Marshal(plain)
+	var decoded any
+	if json.Unmarshal(text, &decoded) == nil { // YAML does not take all of JSON's escapes
+		text, _ = json.Marshal(decoded)
 	}
 	converted, err := kubectls.YAMLToJSON(text)
 	if err != nil {
-		return nil, syntax(text, err)
+		return nil, syntaxError(text, err)
 	}
 	var document yaml.Node
 	if err := yaml.Unmarshal(converted, &document); err != nil || len(document.Content) == 0 {
 		return nil, errors.New("invalid YAML")
 	}
-	withoutLines(&document)
+	clearLineNumbers(&document)
 	return document.Content[0], nil
 }
 
-func withoutLines(n *yaml.Node) {
+func clearLineNumbers(n *yaml.Node) {
 	n.Line = 0
 	for _, c := range n.Content {
-		withoutLines(c)
+		clearLineNumbers(c)
 	}
 }
 
-func (f *File) note(line int, text string) { f.Notes = append(f.Notes, at(line)+text) }
+func (f *File) addNote(line int, text string) { f.Notes = append(f.Notes, linePrefix(line)+text) }
 
 // at begins a text about a line.
-func at(line int) string {
+func linePrefix(line int) string {
 	if line == 0 {
 		return ""
 	}
@@ -154,53 +155,53 @@ func at(line int) string {
 }
 
 var (
-	parserSays = regexp.MustCompile(`yaml: (?:line (\d+): )?(.*)`)
+	parserErrorPattern = regexp.MustCompile(`yaml: (?:line (\d+): )?(.*)`)
 	// fixedText begins those texts of the parser that quote nothing.
-	fixedText = regexp.MustCompile(
+	safeMessagePattern = regexp.MustCompile(
 		`^(could not find|did not find|found|control characters|mapping (values|keys)|block) `)
-	glued  = regexp.MustCompile(`^[\s-]*([a-z][A-Za-z-]*):[^\s:]`)
-	tabbed = regexp.MustCompile(`^ *\t\s*[^\s#]`)
+	missingSpacePattern = regexp.MustCompile(`^[\s-]*([a-z][A-Za-z-]*):[^\s:]`)
+	tabIndentPattern    = regexp.MustCompile(`^ *\t\s*[^\s#]`)
 )
 
 // syntax words an error of the parser.
-func syntax(text []byte, err error) error {
-	if slip := missingSpace(text); slip != "" {
-		return errors.New(slip)
+func syntaxError(text []byte, err error) error {
+	if problem := findMissingSpace(text); problem != "" {
+		return errors.New(problem)
 	}
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("```")) {
 		return errors.New("line 1: unexpected Markdown code fence (```); remove the opening and closing fences")
 	}
 	for i, line := range bytes.Split(text, []byte("\n")) {
-		if tabbed.Match(line) {
+		if tabIndentPattern.Match(line) {
 			return fmt.Errorf("line %d: indented with a tab; YAML requires spaces", i+1)
 		}
 	}
-	said := parserSays.FindStringSubmatch(err.Error())
-	if said == nil || !fixedText.MatchString(said[2]) {
+	match := parserErrorPattern.FindStringSubmatch(err.Error())
+	if match == nil || !safeMessagePattern.MatchString(match[2]) {
 		return errors.New("invalid YAML")
 	}
-	if said[1] == "" {
-		return errors.New(said[2])
+	if match[1] == "" {
+		return errors.New(match[2])
 	}
-	return fmt.Errorf("line %s: %s", said[1], said[2])
+	return fmt.Errorf("line %s: %s", match[1], match[2])
 }
 
 // missingSpace finds "name:prod", the slip that parsers report somewhere else.
-func missingSpace(text []byte) string {
+func findMissingSpace(text []byte) string {
 	for i, line := range bytes.Split(text, []byte("\n")) {
-		if found := glued.FindSubmatch(line); found != nil && known[string(found[1])] {
-			if bytes.HasSuffix(found[0], []byte("\u00A0")) {
+		if match := missingSpacePattern.FindSubmatch(line); match != nil && knownKeys[string(match[1])] {
+			if bytes.HasSuffix(match[0], []byte("\u00A0")) {
 				return fmt.Sprintf("line %d: %q has a no-break space (U+00A0) after the colon; replace it with a regular space", i+1,
-					found[1])
+					match[1])
 			}
-			return fmt.Sprintf("line %d: %q needs a space after the colon", i+1, found[1])
+			return fmt.Sprintf("line %d: %q needs a space after the colon", i+1, match[1])
 		}
 	}
 	return ""
 }
 
 // known are the keys that lines of a kubeconfig begin with.
-var known = map[string]bool{
+var knownKeys = map[string]bool{
 	"apiVersion": true, "kind": true, "current-context": true, "clusters": true, "users": true, "contexts": true,
 	"cluster": true, "user": true, "context": true,
 	"name": true, "namespace": true, "server": true, "certificate-authority-data": true,

@@ -10,7 +10,7 @@ import (
 )
 
 // everything has each key that kubectl knows. QUJD is base64 of ABC.
-const everything = `apiVersion: v1
+const fullKubeconfig = `apiVersion: v1
 kind: Config
 preferences: {}
 current-context: prod
@@ -46,9 +46,9 @@ contexts:
 - {name: prod, context: {cluster: prod, user: admin, namespace: shop}}
 `
 
-func chosen(t *testing.T, content string) *Context {
+func currentContext(t *testing.T, content string) *Context {
 	t.Helper()
-	f, err := Read([]byte(content))
+	f, err := Parse([]byte(content))
 	if err != nil {
 		t.Fatalf("%v\n%s", err, content)
 	}
@@ -59,20 +59,20 @@ func chosen(t *testing.T, content string) *Context {
 	return c
 }
 
-func TestEveryKeyIsReadAsKubectlReadsIt(t *testing.T) {
-	ours := chosen(t, everything)
-	kubectls, err := clientcmd.Load([]byte(everything))
+func TestParse_MatchesKubectlForEveryKey(t *testing.T) {
+	ours := currentContext(t, fullKubeconfig)
+	kubectlConfig, err := clientcmd.Load([]byte(fullKubeconfig))
 	if err != nil {
 		t.Fatal(err)
 	}
-	theirs, user := kubectls.Clusters["prod"], kubectls.AuthInfos["admin"]
+	theirs, user := kubectlConfig.Clusters["prod"], kubectlConfig.AuthInfos["admin"]
 	for _, c := range []struct{ name, ours, theirs any }{
-		{"server", ours.Cluster.Server, theirs.Server}, {"authority", []byte(ours.Cluster.Authority),
+		{"server", ours.Cluster.Server, theirs.Server}, {"authority", []byte(ours.Cluster.CAData),
 			theirs.CertificateAuthorityData},
 		{"tls-server-name", ours.Cluster.ServerName, theirs.TLSServerName},
 		{"proxy-url", ours.Cluster.ProxyURL, theirs.ProxyURL},
 		{"disable-compression", ours.Cluster.DisableCompression, theirs.DisableCompression},
-		{"namespace", ours.Namespace, kubectls.Contexts["prod"].Namespace},
+		{"namespace", ours.Namespace, kubectlConfig.Contexts["prod"].Namespace},
 		{"token", ours.User.Token, user.Token}, {"certificate", []byte(ours.User.Certificate),
 			user.ClientCertificateData}, {"key", []byte(ours.User.Key), user.ClientKeyData},
 		{"as", ours.User.As, user.Impersonate}, {"as-uid", ours.User.AsUID, user.ImpersonateUID},
@@ -91,26 +91,26 @@ func TestEveryKeyIsReadAsKubectlReadsIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	again := chosen(t, string(text))
-	again.Cluster.ExecConfig = ours.Cluster.ExecConfig // it is not written
-	if !reflect.DeepEqual(again, ours) {
-		t.Errorf("written and read again: %+v\n%s", again, text)
+	reparsed := currentContext(t, string(text))
+	reparsed.Cluster.ExecConfig = ours.Cluster.ExecConfig // it is not written
+	if !reflect.DeepEqual(reparsed, ours) {
+		t.Errorf("written and read again: %+v\n%s", reparsed, text)
 	}
 }
 
-func TestAKubeconfigIsTakenInTheFormsInWhichPeopleSaveIt(t *testing.T) {
+func TestParse_AcceptsFormattingVariants(t *testing.T) {
 	change := func(old, next string) string {
-		if !strings.Contains(everything, old) {
+		if !strings.Contains(fullKubeconfig, old) {
 			t.Fatalf("%q is not in the sample", old)
 		}
-		return strings.Replace(everything, old, next, 1)
+		return strings.Replace(fullKubeconfig, old, next, 1)
 	}
 	for name, content := range map[string]string{
-		"with a byte-order mark":              "\uFEFF" + everything,
-		"with Windows' line ends":             strings.ReplaceAll(everything, "\n", "\r\n"),
-		"as base64":                           base64.StdEncoding.EncodeToString([]byte(everything)),
-		"after an empty document":             "---\n---\n" + everything,
-		"before another document":             everything + "---\nkind: Secret\n",
+		"with a byte-order mark":              "\uFEFF" + fullKubeconfig,
+		"with Windows' line ends":             strings.ReplaceAll(fullKubeconfig, "\n", "\r\n"),
+		"as base64":                           base64.StdEncoding.EncodeToString([]byte(fullKubeconfig)),
+		"after an empty document":             "---\n---\n" + fullKubeconfig,
+		"before another document":             fullKubeconfig + "---\nkind: Secret\n",
 		"with a certificate in a literal":     change("data: QUJD", "data: |\n      QU\n      JD"),
 		"with a certificate in a folded text": change("data: QUJD", "data: >\n      QU\n      JD"),
 		"with a token in a literal":           change("token: s3cret", "token: |\n      s3cret"),
@@ -123,21 +123,21 @@ func TestAKubeconfigIsTakenInTheFormsInWhichPeopleSaveIt(t *testing.T) {
 		"with a context that is broken": change("contexts:\n",
 			"contexts:\n- {name: old, context: {cluster: gone}}\n"),
 	} {
-		if got, want := chosen(t, content), chosen(t, everything); !reflect.DeepEqual(got, want) {
+		if got, want := currentContext(t, content), currentContext(t, fullKubeconfig); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }
 
-func TestJSONIsTakenWithItsOwnEscapes(t *testing.T) {
-	c := chosen(t, `{"current-context": "\ud83d\ude80", "clusters": [{"name": "c", "cluster": {"server": "https://a"}}], "contexts": [{"name": "\ud83d\ude80", "context": {"cluster": "c"}}]}`)
+func TestParse_AcceptsJSONEscapes(t *testing.T) {
+	c := currentContext(t, `{"current-context": "\ud83d\ude80", "clusters": [{"name": "c", "cluster": {"server": "https://a"}}], "contexts": [{"name": "\ud83d\ude80", "context": {"cluster": "c"}}]}`)
 	if c.Name != "🚀" {
 		t.Errorf("%q", c.Name)
 	}
 }
 
-func TestMergedMappingsAndAliasesCountAsForKubectl(t *testing.T) {
-	c := chosen(t, `
+func TestParse_ResolvesMergeKeysAndAliases(t *testing.T) {
+	c := currentContext(t, `
 current-context: a
 clusters:
 - {name: a, cluster: &a {server: "https://a", tls-server-name: x}}
@@ -148,35 +148,35 @@ contexts: [{name: a, context: {cluster: b}}]`)
 	}
 }
 
-func TestWhatIsWrongIsSaidWithLineAndCauseAndWithoutTheContent(t *testing.T) {
-	with := func(old, next string) string { return strings.Replace(everything, old, next, 1) }
+func TestParse_ReportsLineAndCauseWithoutContent(t *testing.T) {
+	replace := func(old, next string) string { return strings.Replace(fullKubeconfig, old, next, 1) }
 	for _, c := range []struct{ content, want string }{
-		{with("- name: prod\n  cluster:", "- name:prod\n  cluster:"), `line 6: "name" needs a space after the colon`},
-		{with("current-context: prod", "current-context:\u00A0prod"),
+		{replace("- name: prod\n  cluster:", "- name:prod\n  cluster:"), `line 6: "name" needs a space after the colon`},
+		{replace("current-context: prod", "current-context:\u00A0prod"),
 			`line 4: "current-context" has a no-break space`},
-		{"```yaml\n" + everything + "```\n", "line 1: unexpected Markdown code fence (```)"},
-		{with("    token: s3cret", "\ttoken: s3cret"), "line 18: indented with a tab"},
-		{with("token: s3cret", "token: 's3cret"), "line "},
-		{with("certificate-authority-data: QUJD", "certificate-authority-data: s3cret!"),
+		{"```yaml\n" + fullKubeconfig + "```\n", "line 1: unexpected Markdown code fence (```)"},
+		{replace("    token: s3cret", "\ttoken: s3cret"), "line 18: indented with a tab"},
+		{replace("token: s3cret", "token: 's3cret"), "line "},
+		{replace("certificate-authority-data: QUJD", "certificate-authority-data: s3cret!"),
 			"certificate-authority-data: invalid base64 at character 7"},
-		{with("token: s3cret", "token: [s3cret]"), "line 18: token: expected a string"},
-		{with("token: s3cret", "token: Bearer s3cret"), `line 18: token: unexpected "Bearer" prefix; remove the prefix`},
-		{with("disable-compression: true", "disable-compression: s3cret"),
+		{replace("token: s3cret", "token: [s3cret]"), "line 18: token: expected a string"},
+		{replace("token: s3cret", "token: Bearer s3cret"), `line 18: token: unexpected "Bearer" prefix; remove the prefix`},
+		{replace("disable-compression: true", "disable-compression: s3cret"),
 			"line 12: disable-compression: expected true or false"},
-		{with("server:", "Server:"),
+		{replace("server:", "Server:"),
 			`no server is specified (line 8: "Server" is ignored; the correct spelling is server)`},
-		{with("current-context: prod", "current-context: s3"), `context "s3" does not exist (available: prod)`},
-		{with("current-context: prod", ""), "current-context is not set"},
-		{with("user: admin", "user: root"), `user "root" does not exist (available: admin), but context "prod" refers to it`},
-		{with("users:\n", "users:\n- {name: admin, user: {}}\n"),
+		{replace("current-context: prod", "current-context: s3"), `context "s3" does not exist (available: prod)`},
+		{replace("current-context: prod", ""), "current-context is not set"},
+		{replace("user: admin", "user: root"), `user "root" does not exist (available: admin), but context "prod" refers to it`},
+		{replace("users:\n", "users:\n- {name: admin, user: {}}\n"),
 			`line 17: duplicate user "admin" (first defined on line 16)`},
-		{with("kind: Config", "kind: Secret"), "kind is Secret, expected Config"},
+		{replace("kind: Config", "kind: Secret"), "kind is Secret, expected Config"},
 		{"", "the file is empty"}, {"s3cret", "expected a mapping"}, {"{s3cret: s3cret}",
 			"no contexts or clusters are defined"}, {"&a [*a]", "not a valid kubeconfig"},
 		{"clusters: {s3cret: {}}", "line 1: clusters: expected a list"}, {"a: *s3cret", "not a valid kubeconfig"},
 		{"\x00\xff", "not a valid kubeconfig"},
 	} {
-		f, err := Read([]byte(c.content))
+		f, err := Parse([]byte(c.content))
 		if err == nil {
 			_, err = f.Context("")
 		}
@@ -186,8 +186,8 @@ func TestWhatIsWrongIsSaidWithLineAndCauseAndWithoutTheContent(t *testing.T) {
 	}
 }
 
-func TestWhatCountsForNothingIsNoted(t *testing.T) {
-	f, err := Read([]byte(strings.Replace(everything, "token: s3cret",
+func TestParse_NotesIgnoredContent(t *testing.T) {
+	f, err := Parse([]byte(strings.Replace(fullKubeconfig, "token: s3cret",
 		"token: s3cret\n    Token: s3cret-2\n    token: s3cret-3", 1) + "---\nkind: Secret\n"))
 	if err != nil {
 		t.Fatal(err)
@@ -205,12 +205,12 @@ func TestWhatCountsForNothingIsNoted(t *testing.T) {
 }
 
 func FuzzWhatKubectlTakesIsTaken(f *testing.F) {
-	f.Add([]byte(everything))
+	f.Add([]byte(fullKubeconfig))
 	f.Add([]byte("a: &a [*a]"))
 	f.Fuzz(func(t *testing.T, content []byte) {
-		ours, err := Read(content)
-		theirs, failed := clientcmd.Load(content)
-		if failed != nil || theirs.Clusters == nil || theirs.Contexts[theirs.CurrentContext] == nil {
+		ours, err := Parse(content)
+		theirs, kubectlErr := clientcmd.Load(content)
+		if kubectlErr != nil || theirs.Clusters == nil || theirs.Contexts[theirs.CurrentContext] == nil {
 			return
 		}
 		context := theirs.Contexts[theirs.CurrentContext]

@@ -11,7 +11,7 @@ import (
 
 // Token returns the bearer token that a text holds. White space in it comes from whoever wrapped it, since no token
 // has any.
-func Token(content []byte) (string, error) {
+func ParseToken(content []byte) (string, error) {
 	text, err := textfile.Decode(content)
 	if err != nil {
 		return "", err

@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/internal/labels"
 )
 
-func TestLabelsThatCannotBeWrittenAsNameAndValueAreRefused(t *testing.T) {
+func TestValidate_RejectsInvalidLabels(t *testing.T) {
 	if err := labels.Validate(map[string]string{"team": "a", "env": ""}); err != nil {
 		t.Error(err)
 	}

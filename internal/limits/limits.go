@@ -11,7 +11,7 @@ const (
 	// logs a message.
 	FrameBytes = 16 << 20
 	// AccountsOfAgent is the number of accounts that an agent declares: the agent omits the rest and logs a message.
-	AccountsOfAgent = 10_000
+	AccountsPerAgent = 10_000
 	// AssignedAccounts is the number of dynamic accounts per agent: the rest are assigned to other agents.
 	AssignedAccounts = 5000
 	// NameBytes is the length of an agent name: the session is closed.
@@ -25,13 +25,13 @@ const (
 	FactsBytes = 1 << 20
 	// FactsOfAgentBytes is the total size of an agent's namespace and kind lists: the account reports a problem; move
 	// it to another agent.
-	FactsOfAgentBytes = 64 << 20
+	FactsPerAgentBytes = 64 << 20
 	// ChangesAtOnce is the number of rows changed by one cache update: the session is closed.
-	ChangesAtOnce = 100_000
+	ChangesPerUpdate = 100_000
 	// Tables is the number of cache tables (one per kind): additional kinds are rejected.
 	Tables = 4000
 	// KindsOfAccount is the number of custom kinds per account: additional kinds are rejected.
-	KindsOfAccount = 1500
+	KindsPerAccount = 1500
 	// BodyDepth is the nesting depth of a cached resource: the resource is rejected.
 	BodyDepth = 500
 	// BodyNumberLength is the length of a number in a cached resource: the resource is rejected.
@@ -45,24 +45,24 @@ const (
 	// AgentsWithMetrics is the number of agents whose metrics a bridge exports: additional agents are omitted.
 	AgentsWithMetrics = 5000
 	// SessionsASecond is the number of new sessions per second per bridge: additional sessions are queued.
-	SessionsASecond = 100
+	SessionRate = 100
 	// SessionsASecondEach is the number of new sessions per second per identity: additional sessions are queued.
-	SessionsASecondEach = 80
+	SessionRatePerIdentity = 80
 	// SessionWait is the queue time of a new session: the agent is rejected and retries.
-	SessionWait = 3 * time.Second
+	SessionQueueTimeout = 3 * time.Second
 )
 
 // Unauthenticated connections.
 const (
 	// UnidentifiedBytes is the data read per connection: reading pauses until the connection times out.
-	UnidentifiedBytes = 128 << 10
+	UnauthenticatedBytes = 128 << 10
 	// AllUnidentifiedBytes is the data read across all connections: reading pauses on connections that have sent 16 KiB
 	// or more.
-	AllUnidentifiedBytes = 32 << 20
+	TotalUnauthenticatedBytes = 32 << 20
 	// UnidentifiedTime is the time to authenticate: the connection is closed.
-	UnidentifiedTime = 30 * time.Second
+	AuthenticationTimeout = 30 * time.Second
 	// Unidentified is the number of connections: the oldest connection is closed.
-	Unidentified = 2000
+	UnauthenticatedConnections = 2000
 	// HealthConnections is the number of health-check connections on the agents' port: the oldest connection is closed.
 	HealthConnections = 128
 	// CertificateRequestBytes is the size of a certificate signing request: the request is rejected.
@@ -80,11 +80,11 @@ const (
 	// ObjectBytes is the size of a resource: its kind is not cached, and the account reports a problem.
 	ObjectBytes = 16 << 20 // etcd accepts 1.5 MiB by default.
 	// AnswerBytes is the size of a buffered response, such as API discovery: the account reports a problem.
-	AnswerBytes = 32 << 20
+	ResponseBytes = 32 << 20
 	// ObjectDepth is the nesting depth of a resource: its kind is not cached, and the account reports a problem.
 	ObjectDepth = 10_000
 	// Named is the number of owners or Services related to a resource: the agent omits the rest and logs a message.
-	Named = 1000
+	RelatedResources = 1000
 	// SecretBytes is the size of a secret store or cloud API response: the account reports a problem.
 	SecretBytes = 4 << 20
 	// TokenBytes is the size of the tokenCommand output: the agent logs an error.
@@ -105,15 +105,15 @@ const (
 	// Operations is the number of concurrent operations per bridge: additional operations are rejected.
 	Operations = 4096
 	// OperationTime is the duration of a command: the command is canceled.
-	OperationTime = 24 * time.Hour
+	OperationTimeout = 24 * time.Hour
 	// KubeconfigBytes is the size of a dynamic account's kubeconfig: the account is rejected.
 	KubeconfigBytes = 256 << 10
 	// DefinitionBytes is the size of a dynamic account's other settings: the account is rejected.
 	DefinitionBytes = 256 << 10
 	// AccountsAtOnce is the number of dynamic accounts per request: the request is rejected.
-	AccountsAtOnce = 1000
+	AccountsPerRequest = 1000
 	// EntriesAtOnce is the number of accounts in one migration's files: the request is rejected.
-	EntriesAtOnce = 5000
+	AccountsPerMigration = 5000
 	// TokenUses is the value of --uses for a token: the request is rejected.
 	TokenUses = 10_000
 	// ConfigurationValues is the number of values in an agent configuration, with YAML aliases expanded: the agent
@@ -130,9 +130,9 @@ const (
 	// AgentConnections is the number of connections per agent port: the longest-idle connection is closed.
 	AgentConnections = 256
 	// UnreadBodyTime is the time to drain a rejected request: the connection is closed.
-	UnreadBodyTime = 10 * time.Second
+	BodyDrainTimeout = 10 * time.Second
 	// CallerSilence is the client idle time: the connection is closed.
-	CallerSilence = time.Minute
+	ClientIdleTimeout = time.Minute
 	// RequestTime is the time to receive a request: the connection is closed.
-	RequestTime = 10 * time.Minute
+	RequestReadTimeout = 10 * time.Minute
 )

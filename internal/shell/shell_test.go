@@ -14,16 +14,16 @@ import (
 	"github.com/fairlead/fairlead/internal/shell"
 )
 
-func TestAWordIsReadAsTheTextThatItWas(t *testing.T) {
+func TestWord_RoundTripsThroughBash(t *testing.T) {
 	bash, err := exec.LookPath("bash")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, text := range []string{"prod-eu", "", "two words", "$(echo run)`echo run`", `it's "quoted"\`, "a;b&c|d>e",
 		"*", "~", "ä", "a\nb", "\x1b[31m'\\\u202e7", "#a", "!a"} {
-		said, err := exec.CommandContext(t.Context(), bash, "-c", "printf '<%s>' "+shell.Word(text)).Output()
-		if err != nil || string(said) != "<"+text+">" {
-			t.Errorf("%q is written %s and read %q: %v", text, shell.Word(text), said, err)
+		output, err := exec.CommandContext(t.Context(), bash, "-c", "printf '<%s>' "+shell.Word(text)).Output()
+		if err != nil || string(output) != "<"+text+">" {
+			t.Errorf("%q is written %s and read %q: %v", text, shell.Word(text), output, err)
 		}
 	}
 	if got := shell.Word("prod-eu.1"); got != "prod-eu.1" {
@@ -32,11 +32,11 @@ func TestAWordIsReadAsTheTextThatItWas(t *testing.T) {
 }
 
 // command is the beginning of one of ours, up to a word that is filled in.
-var command = regexp.MustCompile(`fairlead(-bridge)? (accounts?|key|token create)[a-z -]* (%|$)`)
+var commandPattern = regexp.MustCompile(`fairlead(-bridge)? (accounts?|key|token create)[a-z -]* (%|$)`)
 
-// TestEveryCommandThatIsShownQuotesItsNames reads the bridge's sources: a call, or a sum, that words a command with a
+// TestSuggestedCommands_QuoteNames reads the bridge's sources: a call, or a sum, that words a command with a
 // name has it from Word.
-func TestEveryCommandThatIsShownQuotesItsNames(t *testing.T) {
+func TestSuggestedCommands_QuoteNames(t *testing.T) {
 	seen := 0
 	err := filepath.WalkDir("../../bridge", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
@@ -47,27 +47,27 @@ func TestEveryCommandThatIsShownQuotesItsNames(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		var within []ast.Node
+		var stack []ast.Node
 		ast.Inspect(file, func(n ast.Node) bool {
 			if n == nil {
-				within = within[:len(within)-1]
+				stack = stack[:len(stack)-1]
 				return true
 			}
-			within = append(within, n)
+			stack = append(stack, n)
 			text, ok := n.(*ast.BasicLit)
-			if !ok || text.Kind != token.STRING || !command.MatchString(strings.Trim(text.Value, "`\"")) {
+			if !ok || text.Kind != token.STRING || !commandPattern.MatchString(strings.Trim(text.Value, "`\"")) {
 				return true
 			}
 			seen++
-			for i := len(within) - 2; i >= 0; i-- {
-				switch within[i].(type) {
+			for i := len(stack) - 2; i >= 0; i-- {
+				switch stack[i].(type) {
 				case *ast.BinaryExpr:
 					continue
 				case *ast.CallExpr:
 				default:
 					i++
 				}
-				if !quotes(within[i]) {
+				if !callsWord(stack[i]) {
 					t.Errorf("%s: a name in a command is not quoted: %s", files.Position(text.Pos()), text.Value)
 				}
 				break
@@ -81,7 +81,7 @@ func TestEveryCommandThatIsShownQuotesItsNames(t *testing.T) {
 	}
 }
 
-func quotes(n ast.Node) (found bool) {
+func callsWord(n ast.Node) (found bool) {
 	ast.Inspect(n, func(n ast.Node) bool {
 		if s, ok := n.(*ast.SelectorExpr); ok && s.Sel.Name == "Word" {
 			found = true

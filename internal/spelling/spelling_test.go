@@ -6,7 +6,7 @@ import (
 	"github.com/fairlead/fairlead/internal/spelling"
 )
 
-func TestDistanceCountsEdits(t *testing.T) {
+func TestDistance_CountsEdits(t *testing.T) {
 	for _, c := range []struct {
 		a, b string
 		want int
@@ -22,12 +22,12 @@ func TestDistanceCountsEdits(t *testing.T) {
 	}
 }
 
-func TestOnlyASlipHasANearestName(t *testing.T) {
-	known := []string{"kinds", "kind", "namespaces"}
+func TestNearest_MatchesOnlyTypos(t *testing.T) {
+	candidates := []string{"kinds", "kind", "namespaces"}
 	for name, want := range map[string]string{
 		"kimds": "kinds", "kin": "kind", "Namespace": "namespaces", "server": "",
 	} {
-		if got := spelling.Nearest(name, known, 3); got != want {
+		if got := spelling.Nearest(name, candidates, 3); got != want {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
 	}

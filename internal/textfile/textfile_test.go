@@ -9,9 +9,9 @@ import (
 	"unicode/utf16"
 )
 
-const clean = "name: prod-eu\nteam: Zürich 🚀\n"
+const sampleText = "name: prod-eu\nteam: Zürich 🚀\n"
 
-func utf16Of(text string, order binary.AppendByteOrder) string {
+func encodeUTF16(text string, order binary.AppendByteOrder) string {
 	var content []byte
 	for _, unit := range utf16.Encode([]rune(text)) {
 		content = order.AppendUint16(content, unit)
@@ -19,7 +19,7 @@ func utf16Of(text string, order binary.AppendByteOrder) string {
 	return string(content)
 }
 
-func utf32Of(text string, order binary.AppendByteOrder) string {
+func encodeUTF32(text string, order binary.AppendByteOrder) string {
 	var content []byte
 	for _, r := range text {
 		content = order.AppendUint32(content, uint32(r))
@@ -27,31 +27,31 @@ func utf32Of(text string, order binary.AppendByteOrder) string {
 	return string(content)
 }
 
-func TestATextIsTheSameInEveryFormInWhichItIsSaved(t *testing.T) {
-	marked, windows := "\uFEFF"+clean, strings.ReplaceAll(clean, "\n", "\r\n")
+func TestDecode_NormalizesEncodingsAndLineEndings(t *testing.T) {
+	withBOM, windows := "\uFEFF"+sampleText, strings.ReplaceAll(sampleText, "\n", "\r\n")
 	for form, content := range map[string]string{
-		"plain UTF-8":                   clean,
-		"with a byte-order mark":        marked,
-		"with two byte-order marks":     "\uFEFF" + marked,
+		"plain UTF-8":                   sampleText,
+		"with a byte-order mark":        withBOM,
+		"with two byte-order marks":     "\uFEFF" + withBOM,
 		"Windows' line ends":            windows,
-		"old Macs' line ends":           strings.ReplaceAll(clean, "\n", "\r"),
-		"UTF-16, as PowerShell writes":  utf16Of("\uFEFF"+windows, binary.LittleEndian),
-		"UTF-16, big-endian":            utf16Of(marked, binary.BigEndian),
-		"UTF-16 without a mark":         utf16Of(clean, binary.LittleEndian),
-		"UTF-16 without a mark, big":    utf16Of(clean, binary.BigEndian),
-		"UTF-32":                        utf32Of(marked, binary.LittleEndian),
-		"UTF-32, big-endian":            utf32Of(marked, binary.BigEndian),
-		"UTF-32 without a mark":         utf32Of(clean, binary.LittleEndian),
-		"UTF-32 without a mark, big":    utf32Of(clean, binary.BigEndian),
+		"old Macs' line ends":           strings.ReplaceAll(sampleText, "\n", "\r"),
+		"UTF-16, as PowerShell writes":  encodeUTF16("\uFEFF"+windows, binary.LittleEndian),
+		"UTF-16, big-endian":            encodeUTF16(withBOM, binary.BigEndian),
+		"UTF-16 without a mark":         encodeUTF16(sampleText, binary.LittleEndian),
+		"UTF-16 without a mark, big":    encodeUTF16(sampleText, binary.BigEndian),
+		"UTF-32":                        encodeUTF32(withBOM, binary.LittleEndian),
+		"UTF-32, big-endian":            encodeUTF32(withBOM, binary.BigEndian),
+		"UTF-32 without a mark":         encodeUTF32(sampleText, binary.LittleEndian),
+		"UTF-32 without a mark, big":    encodeUTF32(sampleText, binary.BigEndian),
 		"concatenated files with marks": "\uFEFFname: prod-eu\r\n\uFEFFteam: Zürich 🚀\n",
 	} {
-		if got, err := Decode([]byte(content)); err != nil || string(got) != clean {
+		if got, err := Decode([]byte(content)); err != nil || string(got) != sampleText {
 			t.Errorf("%s: %q, %v", form, got, err)
 		}
 	}
 }
 
-func TestShortTextsAreReadToo(t *testing.T) {
+func TestDecode_HandlesShortInput(t *testing.T) {
 	for content, want := range map[string]string{"": "", "a": "a", "ab": "ab", "abc": "abc", "\uFEFF": "",
 		"\xFF\xFE": "", "\xFF\xFEa\x00": "a", "a\x00": "a", "\x00a": "a", "\r": "\n"} {
 		if got, err := Decode([]byte(content)); err != nil || string(got) != want {
@@ -60,7 +60,7 @@ func TestShortTextsAreReadToo(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBeToldForCertainIsRefusedWithFileLineAndCause(t *testing.T) {
+func TestRead_ReportsFileLineAndCause(t *testing.T) {
 	for content, want := range map[string]string{
 		"a: b\r\nteam: Z\xfcrich-secret\r\n": ":2: invalid UTF-8, possibly from a legacy encoding",
 		"\xFF\xFEa\x00b":                     ": the file ends in the middle of a character",
@@ -82,12 +82,12 @@ func TestWhatCannotBeToldForCertainIsRefusedWithFileLineAndCause(t *testing.T) {
 	}
 }
 
-func TestASecretIsTheSameHoweverItsFileWasSaved(t *testing.T) {
+func TestReadSecret_NormalizesEncoding(t *testing.T) {
 	for content, want := range map[string]string{
 		"s3cret":           "s3cret",
 		" s3 cret \n":      " s3 cret ",
 		"\uFEFFs3cret\r\n": "s3cret",
-		utf16Of("\uFEFFs3cret\r\n", binary.LittleEndian): "s3cret",
+		encodeUTF16("\uFEFFs3cret\r\n", binary.LittleEndian): "s3cret",
 		"s\xfccret\r\n": "s\xfccret",
 		"":              "",
 	} {
@@ -112,8 +112,8 @@ func FuzzADecodedTextStaysAsItIs(f *testing.F) {
 		if err != nil || strings.ContainsRune(string(once), 0) {
 			return // a text that begins with NUL is taken for UTF-16
 		}
-		if again, err := Decode(once); err != nil || string(again) != string(once) {
-			t.Errorf("%q becomes %q, then %q, %v", content, once, again, err)
+		if twice, err := Decode(once); err != nil || string(twice) != string(once) {
+			t.Errorf("%q becomes %q, then %q, %v", content, once, twice, err)
 		}
 	})
 }

@@ -7,7 +7,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-func TestADocumentIsTheSameInEveryFormInWhichItIsSaved(t *testing.T) {
+func TestDocument_AcceptsFormattingVariants(t *testing.T) {
 	for form, content := range map[string]string{
 		"plain":                                "a:\n  b: c d\n",
 		"Windows' line ends and a mark":        "\uFEFFa:\r\n  b: c d\r\n",
@@ -18,27 +18,27 @@ func TestADocumentIsTheSameInEveryFormInWhichItIsSaved(t *testing.T) {
 		"no-break spaces before and after key": "a:\n\u00A0\u00A0b:\u00A0c d\n",
 		"a comment where a value was":          "a:\n  b: c d # once e\n",
 	} {
-		top, err := Document("f.yml", []byte(content))
+		root, err := Document("f.yml", []byte(content))
 		if err != nil {
 			t.Errorf("%s: %v", form, err)
 			continue
 		}
 		var got map[string]map[string]string
-		if err := top.Decode(&got); err != nil || len(got) != 1 || len(got["a"]) != 1 || got["a"]["b"] != "c d" {
+		if err := root.Decode(&got); err != nil || len(got) != 1 || len(got["a"]) != 1 || got["a"]["b"] != "c d" {
 			t.Errorf("%s: %v %v", form, got, err)
 		}
 	}
 }
 
-func TestAFileWithoutAValueHoldsNothing(t *testing.T) {
+func TestDocument_ReturnsNilForEmptyFile(t *testing.T) {
 	for _, content := range []string{"", "\uFEFF", "# nothing\n", "---\n---\n", "null\n", "~", "\xFF\xFE"} {
-		if top, err := Document("f.yml", []byte(content)); top != nil || err != nil {
-			t.Errorf("%q: %v %v", content, top, err)
+		if root, err := Document("f.yml", []byte(content)); root != nil || err != nil {
+			t.Errorf("%q: %v %v", content, root, err)
 		}
 	}
 }
 
-func TestWhatIsNoYAMLIsToldWithLineAndCause(t *testing.T) {
+func TestDocument_ReportsLineAndCause(t *testing.T) {
 	for content, want := range map[string]string{
 		"a:\n\tb: 1\n":              "f.yml:2: invalid YAML: the line is indented with a tab; use spaces",
 		"a:\n  b: 1\n\tc: 2\n":      "f.yml:3: invalid YAML: the line is indented with a tab",
@@ -57,10 +57,10 @@ func TestWhatIsNoYAMLIsToldWithLineAndCause(t *testing.T) {
 	}
 }
 
-func TestANoBreakSpaceWithinAValueStays(t *testing.T) {
-	top, err := Document("f", []byte("a: \"b:\u00A0c\u00A0d\"\n"))
-	if err != nil || top.Kind != yaml.MappingNode || top.Content[1].Value != "b:\u00A0c\u00A0d" {
-		t.Error(top, err)
+func TestDocument_KeepsNoBreakSpaceInValue(t *testing.T) {
+	root, err := Document("f", []byte("a: \"b:\u00A0c\u00A0d\"\n"))
+	if err != nil || root.Kind != yaml.MappingNode || root.Content[1].Value != "b:\u00A0c\u00A0d" {
+		t.Error(root, err)
 	}
 }
 

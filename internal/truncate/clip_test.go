@@ -6,7 +6,7 @@ import (
 	"github.com/fairlead/fairlead/internal/truncate"
 )
 
-func TestTextsEndWithWholeCharacters(t *testing.T) {
+func TestTruncate_KeepsWholeCharacters(t *testing.T) {
 	for _, c := range []struct {
 		text                string
 		limit               int

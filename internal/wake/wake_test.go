@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-func TestCallsBeforeAGoroutineLooksAreOne(t *testing.T) {
+func TestNotify_CoalescesCalls(t *testing.T) {
 	c := wake.New()
 	for range 3 {
 		wake.Notify(c) // would wait forever if it waited
@@ -25,31 +25,31 @@ func TestCallsBeforeAGoroutineLooksAreOne(t *testing.T) {
 	<-c
 }
 
-func TestAnErrandMissesNothingAndLeavesNobodyBehind(t *testing.T) {
+func TestWorker_ProcessesAllWorkAndStops(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var todo, done atomic.Int64
-		e := &wake.Worker{Do: func() {
+		worker := &wake.Worker{Do: func() {
 			n := todo.Swap(0)
 			time.Sleep(time.Millisecond) // more comes meanwhile
 			done.Add(n)
 		}}
-		var all sync.WaitGroup
+		var wg sync.WaitGroup
 		for range 100 {
-			all.Go(func() {
+			wg.Go(func() {
 				for range 10 {
 					todo.Add(1)
-					e.Notify()
+					worker.Notify()
 					time.Sleep(300 * time.Microsecond)
 				}
 			})
 		}
-		all.Wait()
-		e.Stop()
+		wg.Wait()
+		worker.Stop()
 		if n := done.Load(); n != 1000 {
 			t.Errorf("%d of 1000 done", n)
 		}
 		todo.Add(1)
-		e.Notify()
+		worker.Notify()
 		synctest.Wait()
 		if todo.Load() != 1 {
 			t.Error("work was processed after Stop")

@@ -18,7 +18,7 @@ func parse(t *testing.T, text string) *yaml.Node {
 	return document.Content[0]
 }
 
-func TestKeysAreASectionsOwnAndThenThoseThatItMerges(t *testing.T) {
+func TestKeys_ReturnsOwnKeysBeforeMergedKeys(t *testing.T) {
 	for text, want := range map[string]string{
 		"{a: 1, b: 2}":                    "a=1 b=2",
 		"{a: 1, A: 2}":                    "a=1 A=2",
@@ -32,22 +32,22 @@ func TestKeysAreASectionsOwnAndThenThoseThatItMerges(t *testing.T) {
 		"[a]":                             "",
 		"{a: 1, <<: &b {b: 2, <<: [*b]}}": "a=1 b=2",
 	} {
-		keys, wrong := yamltree.Keys(parse(t, text), strings.ToLower)
+		keys, invalid := yamltree.Keys(parse(t, text), strings.ToLower)
 		var got []string
 		for _, k := range keys {
 			got = append(got, k.Name.Value+"="+k.Value.Value)
 		}
-		said := strings.Join(got, " ")
-		if wrong != nil {
-			said += fmt.Sprintf(", but not line %d", wrong.Line)
+		summary := strings.Join(got, " ")
+		if invalid != nil {
+			summary += fmt.Sprintf(", but not line %d", invalid.Line)
 		}
-		if said != want {
-			t.Errorf("%s: %q, want %q", text, said, want)
+		if summary != want {
+			t.Errorf("%s: %q, want %q", text, summary, want)
 		}
 	}
 }
 
-func TestAPathIsFoundWhateverItsLettersCase(t *testing.T) {
+func TestLookup_IgnoresCase(t *testing.T) {
 	root := parse(t, "kubernetes:\n  Accounts: [a]\n")
 	if k := yamltree.Lookup(root, "kubernetes", "accounts"); k == nil || k.Name.Line != 2 || len(k.Value.Content) != 1 {
 		t.Errorf("%+v", k)
@@ -60,7 +60,7 @@ func TestAPathIsFoundWhateverItsLettersCase(t *testing.T) {
 	}
 }
 
-func TestAliasesThatHoldThemselvesOrMultiplyAreAnError(t *testing.T) {
+func TestCheckAliases_RejectsCyclesAndExcessiveExpansion(t *testing.T) {
 	if err := yamltree.CheckAliases(parse(t, "[&a [1, 2], *a, *a]"), 20); err != nil {
 		t.Error(err)
 	}

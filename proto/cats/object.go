@@ -86,7 +86,7 @@ func (inv *Inventory) parse(obj map[string]any) (*object, error) {
 
 // maxReferences limits the owners, and separately the Services, that are linked to one object. Each reference costs a
 // record and time during which the agent is blocked, and an object of etcd's maximum size can hold 25,000.
-const maxReferences = limits.Named
+const maxReferences = limits.RelatedResources
 
 // ErrTooMany means that an object was cached, but some of its references were not linked.
 var ErrTooMany = errors.New("too many references")

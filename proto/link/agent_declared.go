@@ -53,7 +53,7 @@ func (a *Agent) accountsToDeclare(replaced map[string]bool) []*linkv1.Account {
 // applyDeclarationLimits excludes the accounts that exceed a limit. Dynamic accounts are excluded first, because other
 // agents can serve them.
 func (a *Agent) applyDeclarationLimits() {
-	accountsLeft, bytesLeft := limits.AccountsOfAgent, a.session.maxFrameBytes()-frameOverhead
+	accountsLeft, bytesLeft := limits.AccountsPerAgent, a.session.maxFrameBytes()-frameOverhead
 	for _, name := range a.pendingRemovals {
 		bytesLeft -= len(name) + 5
 	}
@@ -70,7 +70,7 @@ func (a *Agent) applyDeclarationLimits() {
 			case accountsLeft == 0:
 				a.excludeAccount(acc, fmt.Sprintf(
 					"this agent exceeds the limit of %d accounts; move some accounts to another agent",
-					limits.AccountsOfAgent))
+					limits.AccountsPerAgent))
 			case bytes > bytesLeft:
 				a.excludeAccount(acc, fmt.Sprintf(
 					"this agent's account declarations exceed the bridge's message size limit of %d bytes; move some accounts to another agent",

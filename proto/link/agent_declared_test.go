@@ -69,8 +69,8 @@ func TestAgent_ExcludesAccountsOverLimits(t *testing.T) {
 			"exceed the bridge's message size limit of 5242880 bytes"},
 		"a bridge with a small body limit": {4_000, 2_000, &linkv1.Welcome{MaximumBodyBytes: 64 << 10}, 4<<20 + 64<<10,
 			2_000, "exceed the bridge's message size limit of 4259840 bytes"},
-		"more accounts than a bridge takes": {limits.AccountsOfAgent + 1, 1, &linkv1.Welcome{}, 4 << 20,
-			limits.AccountsOfAgent, "exceeds the limit of 10000 accounts"},
+		"more accounts than a bridge takes": {limits.AccountsPerAgent + 1, 1, &linkv1.Welcome{}, 4 << 20,
+			limits.AccountsPerAgent, "exceeds the limit of 10000 accounts"},
 		"accounts that are too large": {3, limits.DeclarationBytes, &linkv1.Welcome{}, 4 << 20, 0,
 			"account declaration exceeds the limit of 1048576 bytes"},
 	} {

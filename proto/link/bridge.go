@@ -87,7 +87,7 @@ func (c *BridgeConfig) validateAndDefault() error {
 	setDefault(&c.Resyncs, 8)
 	setDefault(&c.ResyncWait, 2*time.Minute)
 	setDefault(&c.Backlog, 1024)
-	setDefault(&c.Accounts, limits.AccountsOfAgent)
+	setDefault(&c.Accounts, limits.AccountsPerAgent)
 	if c.Silence < c.Heartbeat {
 		return fmt.Errorf("link: bridge: Silence %s is shorter than Heartbeat %s, so idle sessions would time out", c.Silence,
 			c.Heartbeat)

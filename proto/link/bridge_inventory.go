@@ -86,7 +86,7 @@ func (b *Bridge) processSteps(acc *bridgeAccount) {
 
 // maxBatchChanges limits the changes in one batch. It is far above normal use: agents limit a batch to BatchChanges,
 // except that they keep one object's changes together.
-const maxBatchChanges = limits.ChangesAtOnce
+const maxBatchChanges = limits.ChangesPerUpdate
 
 // startWrite validates a batch and emits a Write for it.
 func (b *Bridge) startWrite(acc *bridgeAccount, s inventoryStep) {

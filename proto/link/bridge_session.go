@@ -125,7 +125,7 @@ const (
 	// maxFactsBytes is enough for 10,000 namespaces and 10,000 kinds.
 	maxFactsBytes = limits.FactsBytes
 	// maxSessionFactsBytes limits the facts of all accounts in a session.
-	maxSessionFactsBytes = limits.FactsOfAgentBytes
+	maxSessionFactsBytes = limits.FactsPerAgentBytes
 )
 
 // receiveFacts stores an account's facts. It holds them back until the registry accepts the account, so that an agent

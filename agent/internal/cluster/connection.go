@@ -67,7 +67,7 @@ func (c *connection) close() { c.routes.close() }
 
 const (
 	// maxResponseBytes is large enough for a discovery response with thousands of kinds.
-	maxResponseBytes = limits.AnswerBytes
+	maxResponseBytes = limits.ResponseBytes
 	stallTimeout     = time.Minute
 )
 

@@ -50,7 +50,7 @@ type Policy struct {
 // files that the context references. Relative paths are resolved against dir. An empty dir means that the kubeconfig is
 // not from a file, and must not reference files.
 func (p Policy) parseKubeconfig(content []byte, context, dir string) (*Access, []string, error) {
-	file, err := kubeconfigs.Read(content)
+	file, err := kubeconfigs.Parse(content)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -120,7 +120,7 @@ func (p Policy) parseKubeconfig(content []byte, context, dir string) (*Access, [
 // parseDynamicKubeconfig parses a kubeconfig that may contain only inline data. The bridge has already validated it,
 // but the agent does not rely on that.
 func (p Policy) parseDynamicKubeconfig(content []byte, context string) (*Access, error) {
-	file, err := kubeconfigs.Read(content)
+	file, err := kubeconfigs.Parse(content)
 	if err != nil {
 		return nil, err
 	}
@@ -144,18 +144,18 @@ func (p Policy) parseDynamicKubeconfig(content []byte, context string) (*Access,
 func (p Policy) resolveFiles(kubeContext *kubeconfigs.Context, dir string) ([]string, error) {
 	if dir == "" {
 		var errs []error
-		for _, r := range kubeContext.References() {
-			errs = append(errs, fmt.Errorf("%s: %s: a kubeconfig from a secret store cannot reference files; put the content in %s", r.Field, r.Path, r.Inline))
+		for _, r := range kubeContext.FileReferences() {
+			errs = append(errs, fmt.Errorf("%s: %s: a kubeconfig from a secret store cannot reference files; put the content in %s", r.Field, r.Path, r.InlineField))
 		}
 		return nil, errors.Join(errs...)
 	}
-	kubeContext.Below(dir)
+	kubeContext.ResolvePaths(dir)
 	var files []string
-	for _, r := range kubeContext.References() {
+	for _, r := range kubeContext.FileReferences() {
 		files = append(files, r.Path)
 	}
 	slices.Sort(files)
-	return files, kubeContext.Tidy()
+	return files, kubeContext.InlineMalformedFiles()
 }
 
 // validateContext rejects invalid fields by name, because client-go's errors would refer to command-line flags or quote
@@ -166,13 +166,13 @@ func (p Policy) validateContext(kubeContext *kubeconfigs.Context) error {
 		return err
 	}
 	caField := "certificate-authority-data"
-	if c.AuthorityFile != "" {
+	if c.CAFile != "" {
 		caField = "certificate-authority"
 	}
 	switch {
 	case p.insecure:
-		c.Insecure, c.Authority, c.AuthorityFile = true, nil, ""
-	case c.Insecure && (len(c.Authority) > 0 || c.AuthorityFile != ""):
+		c.Insecure, c.CAData, c.CAFile = true, nil, ""
+	case c.Insecure && (len(c.CAData) > 0 || c.CAFile != ""):
 		return fmt.Errorf("%s and insecure-skip-tls-verify are mutually exclusive; remove one of them", caField)
 	}
 	if c.ProxyURL != "" {
@@ -185,7 +185,7 @@ func (p Policy) validateContext(kubeContext *kubeconfigs.Context) error {
 		if u.Exec != nil {
 			return errors.New("auth-provider and exec are mutually exclusive; remove one of them")
 		}
-		return u.Provider.Check()
+		return u.Provider.Validate()
 	}
 	return nil
 }
@@ -213,8 +213,8 @@ func extractUserInfo(c *kubeconfigs.Cluster, u *kubeconfigs.User) error {
 func clientConfig(kubeContext *kubeconfigs.Context) *clientcmdapi.Config {
 	c, u := &kubeContext.Cluster, &kubeContext.User
 	cluster := &clientcmdapi.Cluster{Server: c.Server, TLSServerName: c.ServerName, InsecureSkipTLSVerify: c.Insecure,
-		CertificateAuthority:     c.AuthorityFile,
-		CertificateAuthorityData: c.Authority, ProxyURL: c.ProxyURL, DisableCompression: c.DisableCompression}
+		CertificateAuthority:     c.CAFile,
+		CertificateAuthorityData: c.CAData, ProxyURL: c.ProxyURL, DisableCompression: c.DisableCompression}
 	if c.ExecConfig != nil {
 		cluster.Extensions = map[string]runtime.Object{kubeconfigs.ExecExtension: &runtime.Unknown{Raw: c.ExecConfig,
 			ContentType: runtime.ContentTypeJSON}}

@@ -30,9 +30,9 @@ type oidcLogin struct {
 // oidcTokens returns a source of an auth-provider's ID tokens, which are refreshed when they expire. client-go shares
 // one provider among all users of a client and cluster, even after the kubeconfig has changed, so key must be unique
 // for each of them.
-func oidcTokens(p *kubeconfigs.Provider, key string) (cloud.TokenFunc, error) {
+func oidcTokens(p *kubeconfigs.AuthProvider, key string) (cloud.TokenFunc, error) {
 	config := maps.Clone(p.Config)
-	if file := config[kubeconfigs.IssuerFile]; file != "" {
+	if file := config[kubeconfigs.OIDCIssuerCAFile]; file != "" {
 		caPEM, err := os.ReadFile(file)
 		if err != nil {
 			return nil, err

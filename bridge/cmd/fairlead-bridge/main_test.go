@@ -23,7 +23,7 @@ func execute(t *testing.T, args ...string) (string, error) {
 	return out.String(), err
 }
 
-func TestTheProgramChecksItsConfigurationAndMakesKeys(t *testing.T) {
+func TestCommands_CheckConfigAndCreateKeys(t *testing.T) {
 	dir := t.TempDir()
 	key, file := filepath.Join(dir, "key"), filepath.Join(dir, "fairlead-bridge.yml")
 	if _, err := execute(t, "key", "create", key); err != nil {
@@ -33,8 +33,8 @@ func TestTheProgramChecksItsConfigurationAndMakesKeys(t *testing.T) {
 		t.Errorf("second key create: %v", err)
 	}
 	content, err := os.ReadFile(key)
-	if shown, failed := execute(t, "key", "show", key); err != nil || failed != nil || shown != string(content) {
-		t.Errorf("%q, %v, %v", shown, err, failed)
+	if output, showErr := execute(t, "key", "show", key); err != nil || showErr != nil || output != string(content) {
+		t.Errorf("%q, %v, %v", output, err, showErr)
 	}
 	write := func(content string) {
 		t.Helper()

@@ -6,6 +6,6 @@ import (
 	"github.com/fairlead/fairlead/testenv/released"
 )
 
-func TestReleasedCommandsAreThere(t *testing.T) {
+func TestReleasedCommands_StillExist(t *testing.T) {
 	released.Check(t, "commands", released.Commands(newRootCommand()))
 }

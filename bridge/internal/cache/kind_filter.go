@@ -11,7 +11,7 @@ import (
 
 // maxCustomKinds limits the custom kinds of an account whose policy caches all kinds, so that one account cannot
 // exhaust the table limit that all accounts share.
-const maxCustomKinds = limits.KindsOfAccount
+const maxCustomKinds = limits.KindsPerAccount
 
 // kindFilter restricts an account's rows to the kinds in its cache policy, regardless of what the agent sends.
 type kindFilter struct {

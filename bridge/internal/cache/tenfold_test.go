@@ -11,13 +11,13 @@ import (
 func TestKindAndTableLimits_HoldAtTenTimesTheLimit(t *testing.T) {
 	filter := newKindFilter(nil)
 	admitted := 0
-	for i := range 10 * limits.KindsOfAccount {
+	for i := range 10 * limits.KindsPerAccount {
 		if filter.admit(cats.Type(fmt.Sprintf("Kind%d.example.com", i))) == nil {
 			admitted++
 		}
 	}
-	if admitted != limits.KindsOfAccount || filter.admit("pod") != nil {
-		t.Errorf("%d custom kinds have tables, want %d; pods: %v", admitted, limits.KindsOfAccount, filter.admit("pod"))
+	if admitted != limits.KindsPerAccount || filter.admit("pod") != nil {
+		t.Errorf("%d custom kinds have tables, want %d; pods: %v", admitted, limits.KindsPerAccount, filter.admit("pod"))
 	}
 
 	var tables knownTables

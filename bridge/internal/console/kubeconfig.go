@@ -124,7 +124,7 @@ func (c *Console) putAccount(req *pageRequest, definition string, dryRun bool) (
 
 // summarizeKubeconfig parses a kubeconfig. It does not open referenced files, because they are on the user's machine.
 func summarizeKubeconfig(text, context string) (*kubeconfigSummary, error) {
-	file, err := kubeconfig.Read([]byte(text))
+	file, err := kubeconfig.Parse([]byte(text))
 	if err != nil {
 		return nil, err
 	}

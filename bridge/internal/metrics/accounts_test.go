@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestAccountsThatAgentsMayNotHaveDoNotHideOthersThatAreUnwell(t *testing.T) {
+func TestLongestUnhealthy_RejectedAccountsDoNotHideOthers(t *testing.T) {
 	for _, c := range []struct{ rejected, disconnected, wantRejected, wantDisconnected int }{
 		{500, 10, 90, 10}, {500, 500, 50, 50}, {10, 500, 10, 90}, {3, 4, 3, 4}, {0, 500, 0, 100}, {500, 0, 100, 0},
 	} {
@@ -18,12 +18,12 @@ func TestAccountsThatAgentsMayNotHaveDoNotHideOthersThatAreUnwell(t *testing.T) 
 			list = append(list, unhealthyAccount{fmt.Sprint("account-", n), "agent_away", time.Unix(int64(10_000+n),
 				0)})
 		}
-		shown := map[string]int{}
+		got := map[string]int{}
 		for _, u := range longestUnhealthy(list) {
-			shown[u.reason]++
+			got[u.reason]++
 		}
-		if shown["refused"] != c.wantRejected || shown["agent_away"] != c.wantDisconnected {
-			t.Errorf("%+v: got %v", c, shown)
+		if got["refused"] != c.wantRejected || got["agent_away"] != c.wantDisconnected {
+			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 }

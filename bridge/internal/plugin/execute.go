@@ -24,7 +24,7 @@ const (
 	maxFrameBytes = 64 << 10
 	// defaultTimeout is Clouddriver's default for jobs.local.timeout-minutes.
 	defaultTimeout = 10 * time.Minute
-	maxTimeout     = limits.OperationTime
+	maxTimeout     = limits.OperationTimeout
 	// accountLoadTimeout is how long a command waits for a newly started bridge to load its account.
 	accountLoadTimeout = 5 * time.Second
 )

@@ -259,7 +259,7 @@ func TestExecute_RecoversFromPanic(t *testing.T) {
 }
 
 func TestOperationTimeout_IsCapped(t *testing.T) {
-	for requested, want := range map[time.Duration]time.Duration{10 * limits.OperationTime: limits.OperationTime,
+	for requested, want := range map[time.Duration]time.Duration{10 * limits.OperationTimeout: limits.OperationTimeout,
 		time.Minute: time.Minute, 0: defaultTimeout} {
 		if got := operationTimeout(&clouddriverv1.ExecuteRequest{TimeoutMs: uint64(requested.Milliseconds())},
 			true); got != want {

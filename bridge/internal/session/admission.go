@@ -17,9 +17,9 @@ import (
 // and retries after its own backoff. All agents of an installation may share an identity, so one identity may use most
 // of the rate. It never gets the whole rate, so that an agent in a reconnect loop cannot starve the others.
 const (
-	maxSessionRate            = limits.SessionsASecond
-	maxSessionRatePerIdentity = limits.SessionsASecondEach
-	admissionTimeout          = limits.SessionWait
+	maxSessionRate            = limits.SessionRate
+	maxSessionRatePerIdentity = limits.SessionRatePerIdentity
+	admissionTimeout          = limits.SessionQueueTimeout
 )
 
 // admissionLimiter limits the rate of new sessions, in total and per identity.

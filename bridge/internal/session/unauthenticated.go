@@ -20,11 +20,11 @@ import (
 // maxTotalUnauthenticatedBytes have been read in total, reads block on each connection that has sent guaranteedBytes.
 // An agent sends less than that to authenticate.
 const (
-	maxUnauthenticatedBytes      = limits.UnidentifiedBytes
-	maxTotalUnauthenticatedBytes = limits.AllUnidentifiedBytes
+	maxUnauthenticatedBytes      = limits.UnauthenticatedBytes
+	maxTotalUnauthenticatedBytes = limits.TotalUnauthenticatedBytes
 	guaranteedBytes              = 16 << 10
-	authenticationTimeout        = limits.UnidentifiedTime
-	maxUnauthenticatedConns      = limits.Unidentified
+	authenticationTimeout        = limits.AuthenticationTimeout
+	maxUnauthenticatedConns      = limits.UnauthenticatedConnections
 )
 
 // maxHealthConnections limits the connections of health checkers. Load balancers keep these connections open and never

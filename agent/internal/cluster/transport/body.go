@@ -14,7 +14,7 @@ import (
 var (
 	errStalled = errors.New("the response stalled")
 	// ErrBodyTooLarge is returned when a response body exceeds Transport.MaxBodyBytes.
-	ErrBodyTooLarge = fmt.Errorf("the response exceeds %d bytes", limits.AnswerBytes)
+	ErrBodyTooLarge = fmt.Errorf("the response exceeds %d bytes", limits.ResponseBytes)
 )
 
 // stallTimeoutBody cancels the request if a read blocks for longer than timeout.

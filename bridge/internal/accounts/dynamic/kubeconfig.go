@@ -24,7 +24,7 @@ func MinifyKubeconfig(content []byte, context string, servers []string) ([]byte,
 	if len(content) > MaxKubeconfigBytes {
 		return nil, fmt.Errorf("too large (%d bytes, maximum %d)", len(content), MaxKubeconfigBytes)
 	}
-	file, err := kubeconfig.Read(content)
+	file, err := kubeconfig.Parse(content)
 	if err != nil {
 		return nil, err
 	}
@@ -41,9 +41,9 @@ func MinifyKubeconfig(content []byte, context string, servers []string) ([]byte,
 // validateContext rejects credentials that are not inline, and servers that are not allowed.
 func validateContext(selected *kubeconfig.Context, servers []string) error {
 	c, u := &selected.Cluster, &selected.User
-	if files := selected.References(); len(files) > 0 {
+	if files := selected.FileReferences(); len(files) > 0 {
 		return fmt.Errorf("%s: the kubeconfig of a dynamic account cannot reference files; put the file's contents in %s",
-			files[0].Field, files[0].Inline)
+			files[0].Field, files[0].InlineField)
 	}
 	switch {
 	case c.ProxyURL != "":
@@ -56,10 +56,11 @@ func validateContext(selected *kubeconfig.Context, servers []string) error {
 		return errors.New("token or client-certificate-data is required")
 	}
 	if u.Provider != nil {
-		if err := u.Provider.Check(); err != nil {
+		if err := u.Provider.Validate(); err != nil {
 			return err
 		}
-		if err := validateServer(kubeconfig.Issuer, u.Provider.Config[kubeconfig.Issuer], servers); err != nil {
+		if err := validateServer(kubeconfig.OIDCIssuerURL, u.Provider.Config[kubeconfig.OIDCIssuerURL],
+			servers); err != nil {
 			return err
 		}
 	}
@@ -71,7 +72,7 @@ func unsupportedReason(agent *linkv1.Agent, content []byte) string {
 	if link.Capability(agent.GetCapability()) >= link.CloudTokens {
 		return ""
 	}
-	file, err := kubeconfig.Read(content)
+	file, err := kubeconfig.Parse(content)
 	if err != nil {
 		return ""
 	}

@@ -55,7 +55,7 @@ func (c Credentials) selectedContext() (*kubeconfig.Context, error) {
 	if c.Problem != "" {
 		return nil, errors.New(c.Problem)
 	}
-	file, err := kubeconfig.Read(c.Kubeconfig)
+	file, err := kubeconfig.Parse(c.Kubeconfig)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (c Credentials) missingFiles() (paths []string) {
 	if err != nil {
 		return nil // The import reports the error.
 	}
-	for _, r := range context.References() {
+	for _, r := range context.FileReferences() {
 		if _, ok := c.Files[r.Path]; !ok {
 			paths = append(paths, r.Path)
 		}

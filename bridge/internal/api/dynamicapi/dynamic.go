@@ -27,7 +27,7 @@ import (
 
 const (
 	// maxAccountsPerRequest limits the number of accounts in one request.
-	maxAccountsPerRequest = limits.AccountsAtOnce
+	maxAccountsPerRequest = limits.AccountsPerRequest
 	// maxWait limits how long a request waits for its accounts to settle.
 	maxWait = 2 * time.Minute
 )

@@ -20,7 +20,7 @@ import (
 
 const (
 	// maxEntries limits the entries and kubeconfigs in one request. maxWaves limits the waves in one list.
-	maxEntries = limits.EntriesAtOnce
+	maxEntries = limits.AccountsPerMigration
 	maxWaves   = 200
 )
 

@@ -22,7 +22,7 @@ import (
 const (
 	maxFrameBytes  = 64 << 10
 	defaultTimeout = 10 * time.Minute
-	maxTimeout     = limits.OperationTime
+	maxTimeout     = limits.OperationTimeout
 )
 
 // Execute runs a kubectl command line on an account or a group, and streams the output and exit code that Clouddriver

@@ -104,7 +104,7 @@ func findResolvedKubeconfig(raw map[string]json.RawMessage) (found string) {
 		if err != nil || key == "kubeconfigContents" { // Alongside kubeconfigAgent, this key is for Clouddriver.
 			continue
 		}
-		if _, err := kubeconfigs.Read(decoded); err != nil || !strings.Contains(string(decoded), "clusters") {
+		if _, err := kubeconfigs.Parse(decoded); err != nil || !strings.Contains(string(decoded), "clusters") {
 			continue
 		}
 		if found != "" && found != encoded {

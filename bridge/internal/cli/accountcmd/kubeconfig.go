@@ -15,7 +15,7 @@ func inlineKubeconfig(file, context string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	parsed, err := kubeconfig.Read(content)
+	parsed, err := kubeconfig.Parse(content)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", file, err)
 	}
@@ -23,7 +23,7 @@ func inlineKubeconfig(file, context string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", file, err)
 	}
-	selected.Below(filepath.Dir(file))
+	selected.ResolvePaths(filepath.Dir(file))
 	if err := selected.Inline(); err != nil {
 		return "", fmt.Errorf("%s: %w", file, err)
 	}

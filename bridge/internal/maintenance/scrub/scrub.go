@@ -18,7 +18,7 @@ const (
 	scrubOverlap = time.Hour
 	// A deep scrub runs at startup and once in each deepScrubInterval. It covers the longest possible operation.
 	deepScrubInterval = 24 * time.Hour
-	deepScrubOverlap  = limits.OperationTime + deepScrubInterval + scrubOverlap
+	deepScrubOverlap  = limits.OperationTimeout + deepScrubInterval + scrubOverlap
 )
 
 // Run removes cluster messages that may quote Secrets from the rows that older bridges wrote, until ctx ends. It

@@ -9,13 +9,13 @@ import (
 	"github.com/fairlead/fairlead/bridge/internal/maintenance/support"
 )
 
-func TestSecretsAreTakenOutInEveryForm(t *testing.T) {
-	known := "correct horse/battery+staple"
-	r := support.NewRedactor(known, "", "ab")
+func TestRedactor_RemovesSecretsInEveryForm(t *testing.T) {
+	secret := "correct horse/battery+staple"
+	r := support.NewRedactor(secret, "", "ab")
 	for name, text := range map[string]string{
-		"plain text":       "the password is " + known + ".",
-		"base64":           "data: " + base64.StdEncoding.EncodeToString([]byte(known)),
-		"in a URL":         "http://h/?x=" + url.QueryEscape(known),
+		"plain text":       "the password is " + secret + ".",
+		"base64":           "data: " + base64.StdEncoding.EncodeToString([]byte(secret)),
+		"in a URL":         "http://h/?x=" + url.QueryEscape(secret),
 		"enrollment token": "agent sent flt_hunter2hunter2",
 		"user token":       `{"token":"fla_hunter2hunter2"}`,
 		"JWT":              "got eyJhbGciOi.eyJzdWIiOi.hunter2 from",
@@ -34,7 +34,7 @@ func TestSecretsAreTakenOutInEveryForm(t *testing.T) {
 	} {
 		got := string(r.Redact([]byte(text)))
 		if strings.Contains(strings.ToLower(got), "hunter2") || strings.Contains(got, "battery") ||
-			strings.Contains(got, base64.StdEncoding.EncodeToString([]byte(known))) ||
+			strings.Contains(got, base64.StdEncoding.EncodeToString([]byte(secret))) ||
 			!strings.Contains(got, "«hidden»") {
 			t.Errorf("%s: %q", name, got)
 		}

@@ -41,7 +41,7 @@ func (b *bench) addDynamicAccounts(ctx context.Context) error {
 		return err
 	}
 	began := time.Now()
-	for batch := range slices.Chunk(definitions, limits.AccountsAtOnce) {
+	for batch := range slices.Chunk(definitions, limits.AccountsPerRequest) {
 		resp, err := client.PutDynamicAccounts(ctx,
 			connect.NewRequest(&adminv1.PutDynamicAccountsRequest{Definitions: batch, Activate: true}))
 		if err != nil {
