@@ -20,7 +20,7 @@ func TestBackoff_DoublesUpToMaxUntilReset(t *testing.T) {
 		}
 		b.Reset()
 	}
-	for range 100 { // never overflows
+	for range 100 { // The delay must not overflow.
 		if d := b.Next(); d <= 0 || d > b.Max {
 			t.Fatal(d)
 		}

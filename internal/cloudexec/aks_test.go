@@ -2,7 +2,7 @@ package cloudexec
 
 import "testing"
 
-// kubelogin v0.2.22 reads AZURE_AUTHORITY_HOST for workload identities alone (pkg/internal/token/options.go).
+// kubelogin v0.2.22 reads AZURE_AUTHORITY_HOST only for workload identities (pkg/internal/token/options.go).
 func TestAKSResolve_PrefersKubeconfigCloudOverPodCloud(t *testing.T) {
 	for _, c := range []struct{ login, environment, host, want string }{
 		{LoginServicePrincipal, "AzureChinaCloud", azurePublic + "/", azureChina},

@@ -5,11 +5,11 @@ import (
 	"testing"
 )
 
-// Tokens are not fetched in these tests: nobody is asked.
+// These tests only parse commands. They fetch no tokens.
 
 const secretValue = "not-to-be-shown"
 
-// enough are arguments with which each program would print a token.
+// minimalArgs are the arguments that each program needs to print a token.
 var minimalArgs = map[string][]string{
 	"aws":                    {"eks", "get-token", "--cluster-name", "prod"},
 	"aws-iam-authenticator":  {"token", "-i", "prod"},
@@ -18,7 +18,7 @@ var minimalArgs = map[string][]string{
 		"c", "--client-secret", "s"},
 }
 
-// nowhere is a process without variables.
+// emptyEnv is an EnvLookup without variables.
 func emptyEnv(string) string { return "" }
 
 func parseCommand(name string, arguments []string, environment Environment, untrusted bool) error {
@@ -30,10 +30,9 @@ func parseCommand(name string, arguments []string, environment Environment, untr
 	return err
 }
 
-// The flags are all that the programs have: `kubelogin get-token --help` of v0.2.22, `aws-iam-authenticator token
-// --help` of
-// v0.7.17, `gke-gcloud-auth-plugin --help` of v0.0.0-20250326051131, and those of `aws eks get-token` with the AWS
-// CLI's own.
+// The table lists every flag of `kubelogin get-token --help` (v0.2.22), `aws-iam-authenticator token --help` (v0.7.17),
+// `gke-gcloud-auth-plugin --help` (v0.0.0-20250326051131) and `aws eks get-token`, including the global flags of the
+// AWS CLI.
 func TestParse_AcceptsOrRejectsEveryFlagByName(t *testing.T) {
 	for name, flags := range map[string]struct{ supported, rejected string }{
 		"kubelogin": {`--authority-host=https://x/ --azure-pipelines-service-connection-id=x --cache-dir=x
@@ -93,7 +92,7 @@ func TestParse_RejectsUnsupportedVariablesByName(t *testing.T) {
 				t.Errorf("%s with %s: %v", name, variable, err)
 			}
 		}
-		// eksctl writes the first one; the others are nobody's.
+		// eksctl writes the first variable. None of these variables affects the token.
 		for _, variable := range []string{"AWS_STS_REGIONAL_ENDPOINTS", "PATH", "AWS_VAULT",
 			"USE_GKE_GCLOUD_AUTH_PLUGIN"} {
 			if err := parseCommand(name, minimalArgs[name], Environment{variable: "x"}, false); err != nil {
@@ -103,7 +102,7 @@ func TestParse_RejectsUnsupportedVariablesByName(t *testing.T) {
 	}
 }
 
-// Who can write the secret could have the agent's files sent to an address of theirs, as proofs of an identity.
+// Otherwise, anyone who can write the secret could have the agent's files sent to their own URL as credentials.
 func TestParse_RejectsFilesAndURLsFromSecretStore(t *testing.T) {
 	for _, c := range []struct{ name, variable, flag string }{
 		{"kubelogin", "AZURE_FEDERATED_TOKEN_FILE", "--federated-token-file"},
@@ -145,7 +144,7 @@ func TestParse_DoesNotQuoteInvalidArguments(t *testing.T) {
 	}
 }
 
-// A region is a part of the name of the server that proofs of the agent's identity are sent to.
+// The region is part of the host name that receives the agent's credentials.
 func TestParse_RejectsRegionThatChangesHost(t *testing.T) {
 	for _, region := range []string{"x.example.com/", "eu-west-1.example.com#", "a@example.com:443/"} {
 		for _, name := range []string{"aws", "aws-iam-authenticator"} {

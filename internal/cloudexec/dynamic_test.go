@@ -7,7 +7,7 @@ import (
 	"github.com/fairlead/fairlead/internal/kubeconfig"
 )
 
-// given is a dynamic account's kubeconfig: a command line, and variables as NAME=VALUE.
+// execContext returns a dynamic account's kubeconfig context with a command line and NAME=VALUE variables.
 func execContext(server, command string, variables ...string) *kubeconfig.Context {
 	words := strings.Fields(command)
 	exec := &kubeconfig.Exec{Command: words[0], Args: words[1:]}
@@ -44,7 +44,7 @@ func TestCheckDynamic_AllowsAnyServerWithCompleteIdentity(t *testing.T) {
 	}
 }
 
-// Each of these would be completed by what the agent's own environment, files or machine say.
+// Each of these identities would be completed from the agent's environment, files or machine.
 func TestCheckDynamic_RejectsAgentIdentityForOtherServers(t *testing.T) {
 	for _, c := range []struct {
 		server, command string
@@ -65,7 +65,7 @@ func TestCheckDynamic_RejectsAgentIdentityForOtherServers(t *testing.T) {
 		{otherServer, "kubelogin get-token --server-id id --client-id c --login spn --client-secret " + secretValue, nil},
 		{"https://34.1.2.3", awsCommand, nil},
 		{"https://34.1.2.3", azureCommand + "msi", nil},
-		// Names that only look like those of API servers, and names of AWS that customers can have.
+		// These host names only resemble those of API servers, or are AWS names that customers can own.
 		{"https://eks.amazonaws.com.example.com", awsCommand, nil},
 		{"https://example.com/.eu-west-1.eks.amazonaws.com", awsCommand, nil},
 		{"https://example.com?a.eu-west-1.eks.amazonaws.com", awsCommand, nil},
@@ -86,7 +86,7 @@ func TestCheckDynamic_RejectsAgentIdentityForOtherServers(t *testing.T) {
 	}
 }
 
-// Servers as the providers' documents and tools write them.
+// The server URLs have the forms that the providers' documentation and tools use.
 func TestCheckDynamic_AllowsAgentIdentityForProviderServers(t *testing.T) {
 	for command, servers := range map[string][]string{
 		awsCommand: {"https://0123456789ABCDEF0123456789ABCDEF.gr7.us-east-1.eks.amazonaws.com",

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// FuzzACommandIsUnderstoodOrRefusedWithoutBeingQuoted gives the programs that are known any arguments, each on a line,
-// and any value for a variable. Nobody is asked for a token.
+// FuzzACommandIsUnderstoodOrRefusedWithoutBeingQuoted parses the supported programs with arbitrary arguments (one per
+// line) and an arbitrary variable. It fetches no tokens.
 func FuzzACommandIsUnderstoodOrRefusedWithoutBeingQuoted(f *testing.F) {
 	for name, arguments := range minimalArgs {
 		f.Add(name, strings.Join(arguments, "\n"), "HOME", "/root", true)

@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// pair is a server and how to dial it, in memory, so that time can be a bubble's.
+// testServer is an HTTP server on an in-memory listener, so that tests can use synctest.
 type testServer struct {
 	t        *testing.T
 	listener *bufconn.Listener
@@ -58,7 +58,7 @@ func (p *testServer) dial(text string) net.Conn {
 	return c
 }
 
-// answered reads the status of an answer; "" when the connection ended without one.
+// readStatusLine returns the status line of a response, or "" if the connection closed without one.
 func readStatusLine(c net.Conn) string {
 	_ = c.SetReadDeadline(time.Now().Add(2 * time.Hour))
 	line, err := bufio.NewReader(c).ReadString('\n')
@@ -98,7 +98,7 @@ func TestServe_AcceptsSlowBody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestServer(t, 10, func(w http.ResponseWriter, r *http.Request) {
 			content, err := io.ReadAll(r.Body)
-			time.Sleep(time.Hour) // as long as an operation may take
+			time.Sleep(time.Hour) // Simulate a long operation.
 			if err != nil || r.Context().Err() != nil {
 				content = fmt.Append(nil, err, r.Context().Err())
 			}
@@ -134,7 +134,7 @@ func TestServe_TimesOutEndlessBody(t *testing.T) {
 		c := p.dial(postHeader)
 		for start := time.Now(); len(elapsed) == 0 && time.Since(start) < 2*requestReadTimeout; {
 			time.Sleep(45 * time.Second)
-			_, _ = io.WriteString(c, "x") // it fails once the connection is closed
+			_, _ = io.WriteString(c, "x") // The write fails once the connection is closed.
 		}
 		if got := <-elapsed; got != requestReadTimeout {
 			t.Errorf("the request timed out after %s", got)
@@ -164,7 +164,7 @@ func TestServe_DisconnectsClientThatDoesNotRead(t *testing.T) {
 	})
 }
 
-// A watch or a command may say nothing for long.
+// A watch or a command can produce no output for a long time.
 func TestServe_KeepsIdleStreamOpen(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

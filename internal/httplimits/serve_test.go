@@ -32,7 +32,8 @@ func TestServe_LosesNoRequestDuringShutdown(t *testing.T) {
 		server := &http.Server{ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(
 			func(http.ResponseWriter, *http.Request) { handled.Add(1) })}
 		serveErr := make(chan error, 1)
-		// The grace period never ends, so the server stops only when every caller has left, however slow the caller is.
+		// The grace period never ends, so the server stops only after every client has disconnected, however slow the
+		// client is.
 		go func() { serveErr <- serveWithGrace(ctx, server, listener, 100, time.Minute, time.Hour, nil) }()
 		var wg sync.WaitGroup
 		for range clients {
@@ -60,7 +61,8 @@ func TestServe_LosesNoRequestDuringShutdown(t *testing.T) {
 				}
 			})
 		}
-		// The kernel resets a connection that is still in the queue of a listener that closes.
+		// Wait until every client is connected, because the kernel resets connections in the accept queue when the
+		// listener closes.
 		must.Eventually(t, time.Minute, "each client has ten responses", func() bool {
 			return activeClients.Load() == clients
 		})

@@ -11,16 +11,16 @@ import (
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-// Context is one context of a kubeconfig, with its cluster and its user.
+// Context is a context of a kubeconfig, with its cluster and user.
 type Context struct {
 	Name, Namespace string
-	// ClusterName and UserName are the names that the file gives them.
+	// ClusterName and UserName are the names of the entries in the file.
 	ClusterName, UserName string
 	Cluster               Cluster
 	User                  User
 }
 
-// Cluster is an API server.
+// Cluster holds the connection settings of an API server.
 type Cluster struct {
 	Server             string `yaml:"server"`
 	CAData             Data   `yaml:"certificate-authority-data,omitempty"`
@@ -29,11 +29,11 @@ type Cluster struct {
 	DisableCompression bool   `yaml:"disable-compression,omitempty"`
 	CAFile             string `yaml:"certificate-authority,omitempty"`
 	ProxyURL           string `yaml:"proxy-url,omitempty"`
-	// ExecConfig is JSON that an exec program may get with provideClusterInfo; nil: there is none.
+	// ExecConfig is the JSON that an exec plugin receives with provideClusterInfo, or nil.
 	ExecConfig []byte `yaml:"-"`
 }
 
-// User is how to log in.
+// User holds the credentials for an API server.
 type User struct {
 	Certificate     Data                `yaml:"client-certificate-data,omitempty"`
 	Key             Data                `yaml:"client-key-data,omitempty"`
@@ -51,13 +51,13 @@ type User struct {
 	Exec            *Exec               `yaml:"exec,omitempty"`
 }
 
-// Provider is a user's auth-provider.
+// AuthProvider is a user's auth-provider.
 type AuthProvider struct {
 	Name   string            `yaml:"name"`
 	Config map[string]string `yaml:"config,omitempty"`
 }
 
-// Keys of the configuration of the auth-provider oidc.
+// These are configuration keys of the oidc auth-provider.
 const (
 	OIDCIssuerURL    = "idp-issuer-url"
 	OIDCIssuerCAFile = "idp-certificate-authority"
@@ -67,7 +67,7 @@ const (
 	oidcRefreshToken = "refresh-token"
 )
 
-// Check refuses what no client of today can log in with.
+// Validate returns an error if current Kubernetes clients cannot authenticate with the provider.
 func (p *AuthProvider) Validate() error {
 	switch {
 	case p.Name != "oidc":
@@ -80,7 +80,7 @@ func (p *AuthProvider) Validate() error {
 	return nil
 }
 
-// Exec is a program that prints credentials.
+// Exec is an exec plugin, a program that prints credentials.
 type Exec struct {
 	APIVersion         string   `yaml:"apiVersion,omitempty"`
 	Command            string   `yaml:"command"`
@@ -91,13 +91,13 @@ type Exec struct {
 	InteractiveMode    string   `yaml:"interactiveMode,omitempty"`
 }
 
-// Variable of a program's environment.
+// EnvVar is an environment variable of an exec plugin.
 type EnvVar struct {
 	Name  string `yaml:"name"`
 	Value string `yaml:"value"`
 }
 
-// Context returns the context of that name; "": the current one.
+// Context returns the named context, or the current context if name is empty.
 func (f *File) Context(name string) (*Context, error) {
 	if name == "" {
 		name = f.CurrentContext
@@ -145,7 +145,8 @@ func (f *File) Context(name string) (*Context, error) {
 	return c, nil
 }
 
-// hint returns the notes about a key in other letters: they say why it is missing.
+// spellingHint returns the note about a misspelled key, which explains why the key is missing. It returns "" if there
+// is no such note.
 func (f *File) spellingHint(key string) string {
 	for _, n := range f.Notes {
 		if strings.HasSuffix(n, "the correct spelling is "+key) {
@@ -176,7 +177,7 @@ func findEntry(list []entry, kind, name string) (*entry, error) {
 	return found, nil
 }
 
-// listed tells the names that there are, as far as a line has room for them.
+// availableNames formats up to ten entry names for an error message.
 func availableNames(list []entry) string {
 	var names []string
 	for _, e := range list {
@@ -207,7 +208,7 @@ func (d decoder) decodeCluster(n *yaml.Node, c *Cluster) error {
 	return err
 }
 
-// ExecExtension names the extension of a cluster that exec programs get.
+// ExecExtension is the name of the cluster extension that is passed to exec plugins.
 const ExecExtension = "client.authentication.k8s.io/exec"
 
 func (d decoder) decodeExtensions(n *yaml.Node, c *Cluster) error {
@@ -230,7 +231,8 @@ func (d decoder) decodeExtensions(n *yaml.Node, c *Cluster) error {
 			c.ExecConfig, err = json.Marshal(value)
 		}
 		if err != nil {
-			return errors.New("cannot parse the extension " + ExecExtension) // the error quotes
+			// The original error may quote the content.
+			return errors.New("cannot parse the extension " + ExecExtension)
 		}
 	}
 	return nil
@@ -286,7 +288,7 @@ func (d decoder) decodeExec(n *yaml.Node, e *Exec) error {
 	})
 }
 
-// Marshal returns a kubeconfig with this context alone.
+// Marshal returns a kubeconfig that contains only this context.
 func (c *Context) Marshal() ([]byte, error) {
 	type named struct {
 		Name    string   `yaml:"name"`

@@ -12,17 +12,17 @@ import (
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-// fields say where the members of a mapping go: a *string, *bool, *[]string, *Data, *map[string]string,
+// fieldTargets maps each key of a mapping to its destination: a *string, *bool, *[]string, *Data, *map[string]string,
 // *map[string][]string, or a func(*yaml.Node) error.
 type fieldTargets map[string]any
 
 func ignoreField(*yaml.Node) error { return nil }
 
-// decoder fills fields. It takes anchors, aliases and merged mappings (<<) as kubectl does; of a key that is given
-// twice the last one counts.
+// decoder decodes YAML nodes into fields. It handles anchors, aliases and merge keys (<<) as kubectl does. If a key is
+// repeated, the last value wins.
 type decoder struct{ file *File }
 
-// members returns the keys of a mapping with their values.
+// mappingKeys returns the keys of a mapping with their values, without duplicates.
 func (d decoder) mappingKeys(n *yaml.Node) ([]yamltree.Key, error) {
 	n = yamltree.Resolve(n)
 	switch {
@@ -80,12 +80,13 @@ func (d decoder) decodeFields(n *yaml.Node, targets fieldTargets) error {
 	return nil
 }
 
-// located is an error that says where it belongs.
+// lineError is an error that already includes its line and key.
 type lineError struct{ error }
 
 func (l *lineError) Unwrap() error { return l.error }
 
-// stray notes a key that is spelt like none, as far as it is one in other letters. Like kubectl we ignore it.
+// noteMisspelledKey adds a note if an unknown key differs from a known key only in case, dashes or underscores. The key
+// is ignored, as in kubectl.
 func (d decoder) noteMisspelledKey(m yamltree.Key, targets fieldTargets) {
 	normalize := func(key string) string { return strings.ToLower(strings.NewReplacer("-", "", "_", "").Replace(key)) }
 	for key := range targets {
@@ -161,7 +162,7 @@ func (d decoder) decodeValue(n *yaml.Node, target any) error {
 	return nil
 }
 
-// entries reads a list of names with one body each.
+// entryListDecoder returns a decoder for a list of named entries, such as clusters or users.
 func (d decoder) entryListDecoder(target *[]entry, bodyKey string) func(*yaml.Node) error {
 	return func(n *yaml.Node) error {
 		if n.Kind != yaml.SequenceNode {
@@ -184,11 +185,10 @@ func (d decoder) entryListDecoder(target *[]entry, bodyKey string) func(*yaml.No
 	}
 }
 
-// Data is what stands in base64.
+// Data is binary data that a kubeconfig stores as base64.
 type Data []byte
 
-// read takes base64 with white space anywhere, since templates wrap and fold it, and certificates and keys as they
-// are.
+// decode accepts PEM text, or base64 with white space anywhere, because templates often wrap long values.
 func (d *Data) decode(text string) error {
 	if strings.HasPrefix(strings.TrimSpace(text), "-----BEGIN ") {
 		*d = Data(text)

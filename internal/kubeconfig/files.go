@@ -11,18 +11,18 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// Reference is a file that a context needs beside its kubeconfig.
+// FileReference is a file that a context references.
 type FileReference struct {
-	// Field names the file, and Inline is the field for its content.
+	// Field is the kubeconfig field with the path, and InlineField is the equivalent field for inline content.
 	Field, InlineField string
-	// Path is as the kubeconfig has it.
+	// Path is the path as written in the kubeconfig.
 	Path string
-	// move names another path, take puts the file's content into the kubeconfig instead.
+	// setPath changes the path, and inline replaces the reference with the file's content.
 	setPath func(path string)
 	inline  func(content []byte) error
 }
 
-// References returns the files that the context names.
+// FileReferences returns the files that the context references.
 func (c *Context) FileReferences() []FileReference {
 	var list []FileReference
 	addReference := func(field, inline string, path *string, setContent func([]byte) error) {
@@ -67,7 +67,7 @@ func (c *Context) FileReferences() []FileReference {
 	return list
 }
 
-// Below makes the paths of files absolute: relative ones begin in dir, where the kubeconfig is.
+// ResolvePaths resolves relative file paths against dir, the directory of the kubeconfig.
 func (c *Context) ResolvePaths(dir string) {
 	for _, r := range c.FileReferences() {
 		if !filepath.IsAbs(r.Path) {
@@ -76,17 +76,17 @@ func (c *Context) ResolvePaths(dir string) {
 	}
 }
 
-// Inline puts the content of all files that the context names into it.
+// Inline replaces all file references with the content of the files.
 func (c *Context) Inline() error { return c.InlineFrom(os.ReadFile) }
 
-// InlineFrom is Inline for files that somebody else reads, by the paths that the context has for them.
+// InlineFrom is like Inline, but calls read with each path.
 func (c *Context) InlineFrom(read func(path string) ([]byte, error)) error {
 	for _, r := range c.FileReferences() {
 		content, err := read(r.Path)
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.Field, err)
 		}
-		// beside certificates there may be remarks in any encoding
+		// A certificate file may have comments in any encoding.
 		if decoded, err := textfile.Decode(content); err == nil {
 			content = decoded
 		}
@@ -97,8 +97,8 @@ func (c *Context) InlineFrom(read func(path string) ([]byte, error)) error {
 	return nil
 }
 
-// Tidy puts those files into the context that clients would not understand as they are: saved with a byte-order mark
-// or in UTF-16, a token that was wrapped.
+// InlineMalformedFiles inlines the normalized content of files that clients could not read as they are: files with a
+// byte-order mark or in UTF-16, and wrapped tokens.
 func (c *Context) InlineMalformedFiles() error {
 	for _, r := range c.FileReferences() {
 		content, err := os.ReadFile(r.Path)
@@ -111,7 +111,7 @@ func (c *Context) InlineMalformedFiles() error {
 			token, err = ParseToken(content)
 			decoded = []byte(token)
 		} else if err != nil {
-			continue // beside certificates there may be remarks in any encoding
+			continue // A certificate file may have comments in any encoding.
 		}
 		if err == nil && !bytes.Equal(bytes.TrimSpace(decoded), bytes.TrimSpace(content)) {
 			err = r.inline(decoded)

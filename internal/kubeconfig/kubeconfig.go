@@ -1,11 +1,11 @@
-// Package kubeconfig reads kubeconfigs, for agents and bridges alike: whatever kubectl takes, and what can be
-// understood in one way only though kubectl refuses it (UTF-16, certificates that a template has folded, a token that
-// ends in a line break).
+// Package kubeconfig parses kubeconfigs for agents and bridges. It accepts everything that kubectl accepts, and some
+// unambiguous input that kubectl rejects: UTF-16, certificates that a template has wrapped, and tokens with a trailing
+// newline.
 //
 // Invariants:
-//   - of a kubeconfig only the context that is asked for has to make sense;
-//   - errors and notes name keys, lines, contexts, clusters and users, never a credential: the texts of parsers are
-//     not passed on, since they quote.
+//   - Only the requested context has to be valid.
+//   - Errors and notes name keys, lines, contexts, clusters and users, but never include credentials. Parser messages
+//     that may quote the input are not passed on.
 package kubeconfig
 
 import (
@@ -25,24 +25,24 @@ import (
 	"github.com/fairlead/fairlead/internal/yamltree"
 )
 
-// File is a kubeconfig.
+// File is a parsed kubeconfig.
 type File struct {
-	// Current is the name of the current context, "" if there is none.
+	// CurrentContext is the name of the current context, or "" if it is not set.
 	CurrentContext string
-	// Notes say what counts for nothing in the file although somebody may have meant it.
+	// Notes are warnings about content that is ignored but was probably meant to take effect.
 	Notes []string
 
 	clusters, users, contexts []entry
 }
 
-// entry is one of a named list.
+// entry is a named cluster, user or context.
 type entry struct {
 	name string
 	line int
 	body *yaml.Node
 }
 
-// Read reads a kubeconfig: YAML or JSON, or base64 of either.
+// Parse parses a kubeconfig in YAML or JSON, optionally base64-encoded.
 func Parse(content []byte) (*File, error) {
 	f, err := parseText(content)
 	if err == nil {
@@ -97,7 +97,7 @@ func parseText(content []byte) (*File, error) {
 	return f, nil
 }
 
-// parse returns the first document that is not empty.
+// firstDocument returns the first non-empty YAML document.
 func (f *File) firstDocument(text []byte) (*yaml.Node, error) {
 	documents := yaml.NewDecoder(bytes.NewReader(text))
 	var first *yaml.Node
@@ -119,10 +119,10 @@ func (f *File) firstDocument(text []byte) (*yaml.Node, error) {
 	return first, nil
 }
 
-// parseAsKubectl is for what kubectl's parser takes and ours does not. Lines are not known then.
+// parseAsKubectl is the fallback for input that only kubectl's parser accepts. The result has no line numbers.
 func parseAsKubectl(text []byte) (*yaml.Node, error) {
 	var decoded any
-	if json.Unmarshal(text, &decoded) == nil { // YAML does not take all of JSON's escapes
+	if json.Unmarshal(text, &decoded) == nil { // YAML does not support all JSON escapes.
 		text, _ = json.Marshal(decoded)
 	}
 	converted, err := kubectls.YAMLToJSON(text)
@@ -146,7 +146,7 @@ func clearLineNumbers(n *yaml.Node) {
 
 func (f *File) addNote(line int, text string) { f.Notes = append(f.Notes, linePrefix(line)+text) }
 
-// at begins a text about a line.
+// linePrefix returns "line N: ", or "" if the line is unknown.
 func linePrefix(line int) string {
 	if line == 0 {
 		return ""
@@ -156,14 +156,14 @@ func linePrefix(line int) string {
 
 var (
 	parserErrorPattern = regexp.MustCompile(`yaml: (?:line (\d+): )?(.*)`)
-	// fixedText begins those texts of the parser that quote nothing.
+	// safeMessagePattern matches the parser messages that do not quote the input.
 	safeMessagePattern = regexp.MustCompile(
 		`^(could not find|did not find|found|control characters|mapping (values|keys)|block) `)
 	missingSpacePattern = regexp.MustCompile(`^[\s-]*([a-z][A-Za-z-]*):[^\s:]`)
 	tabIndentPattern    = regexp.MustCompile(`^ *\t\s*[^\s#]`)
 )
 
-// syntax words an error of the parser.
+// syntaxError converts a parser error to an error that does not quote the input.
 func syntaxError(text []byte, err error) error {
 	if problem := findMissingSpace(text); problem != "" {
 		return errors.New(problem)
@@ -186,7 +186,8 @@ func syntaxError(text []byte, err error) error {
 	return fmt.Errorf("line %s: %s", match[1], match[2])
 }
 
-// missingSpace finds "name:prod", the slip that parsers report somewhere else.
+// findMissingSpace describes the first typo such as "name:prod", or returns "". Parsers report that typo on another
+// line.
 func findMissingSpace(text []byte) string {
 	for i, line := range bytes.Split(text, []byte("\n")) {
 		if match := missingSpacePattern.FindSubmatch(line); match != nil && knownKeys[string(match[1])] {
@@ -200,7 +201,7 @@ func findMissingSpace(text []byte) string {
 	return ""
 }
 
-// known are the keys that lines of a kubeconfig begin with.
+// knownKeys are the keys that findMissingSpace checks.
 var knownKeys = map[string]bool{
 	"apiVersion": true, "kind": true, "current-context": true, "clusters": true, "users": true, "contexts": true,
 	"cluster": true, "user": true, "context": true,

@@ -9,7 +9,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-// everything has each key that kubectl knows. QUJD is base64 of ABC.
+// fullKubeconfig has every key that kubectl supports. QUJD is ABC in base64.
 const fullKubeconfig = `apiVersion: v1
 kind: Config
 preferences: {}
@@ -92,7 +92,7 @@ func TestParse_MatchesKubectlForEveryKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	reparsed := currentContext(t, string(text))
-	reparsed.Cluster.ExecConfig = ours.Cluster.ExecConfig // it is not written
+	reparsed.Cluster.ExecConfig = ours.Cluster.ExecConfig // Marshal omits ExecConfig.
 	if !reflect.DeepEqual(reparsed, ours) {
 		t.Errorf("written and read again: %+v\n%s", reparsed, text)
 	}

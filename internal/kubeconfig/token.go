@@ -9,8 +9,7 @@ import (
 	"github.com/fairlead/fairlead/internal/textfile"
 )
 
-// Token returns the bearer token that a text holds. White space in it comes from whoever wrapped it, since no token
-// has any.
+// ParseToken returns the bearer token in content. It removes all white space, which can only come from line wrapping.
 func ParseToken(content []byte) (string, error) {
 	text, err := textfile.Decode(content)
 	if err != nil {

@@ -31,7 +31,7 @@ func TestWord_RoundTripsThroughBash(t *testing.T) {
 	}
 }
 
-// command is the beginning of one of ours, up to a word that is filled in.
+// commandPattern matches a Fairlead command up to an interpolated argument.
 var commandPattern = regexp.MustCompile(`fairlead(-bridge)? (accounts?|key|token create)[a-z -]* (%|$)`)
 
 // TestSuggestedCommands_QuoteNames reads the bridge's sources: a call, or a sum, that words a command with a

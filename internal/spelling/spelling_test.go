@@ -13,7 +13,7 @@ func TestDistance_CountsEdits(t *testing.T) {
 	}{
 		{"", "", 0}, {"", "abc", 3}, {"abc", "", 3}, {"abc", "abc", 0},
 		{"keyfil", "keyfile", 1}, {"kitten", "sitting", 3},
-		{"databsae", "database", 1}, // neighbours that are swapped are one edit
+		{"databsae", "database", 1}, // An adjacent swap is one edit.
 		{"ab", "ba", 1}, {"abcd", "badc", 2},
 	} {
 		if got := spelling.Distance(c.a, c.b); got != c.want {

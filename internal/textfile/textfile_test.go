@@ -110,7 +110,7 @@ func FuzzADecodedTextStaysAsItIs(f *testing.F) {
 	f.Fuzz(func(t *testing.T, content []byte) {
 		once, err := Decode(content)
 		if err != nil || strings.ContainsRune(string(once), 0) {
-			return // a text that begins with NUL is taken for UTF-16
+			return // Text that begins with NUL is detected as UTF-16.
 		}
 		if twice, err := Decode(once); err != nil || string(twice) != string(once) {
 			t.Errorf("%q becomes %q, then %q, %v", content, once, twice, err)

@@ -13,7 +13,7 @@ import (
 func TestNotify_CoalescesCalls(t *testing.T) {
 	c := wake.New()
 	for range 3 {
-		wake.Notify(c) // would wait forever if it waited
+		wake.Notify(c) // This would deadlock if Notify blocked.
 	}
 	<-c
 	select {
@@ -30,7 +30,7 @@ func TestWorker_ProcessesAllWorkAndStops(t *testing.T) {
 		var todo, done atomic.Int64
 		worker := &wake.Worker{Do: func() {
 			n := todo.Swap(0)
-			time.Sleep(time.Millisecond) // more comes meanwhile
+			time.Sleep(time.Millisecond) // More work arrives in the meantime.
 			done.Add(n)
 		}}
 		var wg sync.WaitGroup
