@@ -39,17 +39,17 @@ func TestAccountsThatClouddriverHas(t *testing.T) {
 			})}
 			s.give(must.Context(t, time.Minute), 0, "*")
 			o := &own{s, s.kubeconfig(0, "taken")}
-			t.Run("what is configured is taken, also where its kubeconfig is a file", o.configured)
-			t.Run("a new one is served by an agent, and never by kubectl", o.posted)
-			t.Run("what no pattern names, or what cannot be taken, stays Clouddriver's own", o.others)
-			t.Run("a change is followed", o.changed)
-			t.Run("one that only the scan finds replaces what Clouddriver serves by itself, and is given back",
+			t.Run("configured accounts are imported, even with a kubeconfig file", o.configured)
+			t.Run("a new account is served by an agent and never by kubectl", o.posted)
+			t.Run("unmatched and unsupported accounts stay built in", o.others)
+			t.Run("a changed definition is applied", o.changed)
+			t.Run("the scan imports a stored account, and deactivation returns it",
 				o.scanned)
-			t.Run("a sealed one is a reference in Clouddriver's storage, works, and is put back", o.sealed)
-			t.Run("what was stored and deleted while the bridge was away heals", o.away)
-			t.Run("what is deleted leaves", o.deleted)
-			t.Run("what Clouddriver serves by itself is adopted under deploys, and given back", o.adopted)
-			t.Run("a Clouddriver that starts without its bridge leaves agents' accounts to agents", o.withoutBridge)
+			t.Run("seal replaces the stored kubeconfig with a reference, and unseal restores it", o.sealed)
+			t.Run("changes made while the bridge is down are reconciled", o.away)
+			t.Run("a deleted account is removed", o.deleted)
+			t.Run("built-in accounts are adopted and rolled back under load", o.adopted)
+			t.Run("agents keep their accounts when Clouddriver starts without its bridge", o.withoutBridge)
 		})
 	}
 }

@@ -46,13 +46,13 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 			t.Errorf("at %q", a.Place)
 		}
 	})
-	t.Run("every bridge tells that its views are live, as adopt asks it", func(t *testing.T) {
+	t.Run("every bridge reports the account's kinds as live", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
 		for bridge := range s.Bridges {
 			must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.live(ctx, bridge, "two-a") }))
 		}
 	})
-	t.Run("nobody gets an account that an identity does not allow", func(t *testing.T) {
+	t.Run("an agent gets no account that its identity does not allow", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
 		s.call(0, http.MethodPut, "/v1/accounts/foreign?activate=true",
 			definition("foreign", map[string]any{"zoneId": "two"}))
@@ -67,7 +67,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 		}
 		s.call(0, http.MethodDelete, "/v1/accounts/foreign?wait=20s", nil)
 	})
-	t.Run("it is given again to an agent that starts anew, whichever bridge it comes to", func(t *testing.T) {
+	t.Run("a restarted agent gets the account again from any bridge", func(t *testing.T) {
 		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, s.Restart(ctx, "agent", 1, true))
 		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.namespaces(ctx, 0, "two-a") }))
@@ -75,7 +75,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 			t.Errorf("%+v", a)
 		}
 	})
-	t.Run("a kubeconfig that does not work leaves in force what was, and says so", func(t *testing.T) {
+	t.Run("a broken kubeconfig is reported and the previous one stays", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
 		broken, _ := otherToken(t, secret, "a-token-of-nobody")
 		s.call(1, http.MethodPut, "/v1/accounts/two-a", map[string]any{"name": "two-a", "kubeconfigContents": broken})
@@ -90,7 +90,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 		}
 		s.until(ctx, 0, "two-a", "well", func(a shown) bool { return a.Reason == "" && a.State == "ACTIVE" })
 	})
-	t.Run("an account whose agents are gone is an orphan, and is served when they are back", func(t *testing.T) {
+	t.Run("an account is orphaned until its agents reconnect", func(t *testing.T) {
 		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, s.Stop(ctx, "agent", 1, false))
 		s.until(ctx, 1, "two-a", "ORPHANED", in("ORPHANED"))
@@ -98,7 +98,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 		s.until(ctx, 0, "two-a", "ACTIVE", in("ACTIVE"))
 		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.namespaces(ctx, 0, "two-a") }))
 	})
-	t.Run("without a zone, agents are tried place by place until one reaches the API server", func(t *testing.T) {
+	t.Run("without a zone, placements are tried until one reaches the API server", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
 		// Both reach it; the first place by name has it.
 		s.call(0, http.MethodPut, "/v1/accounts/two-b?activate=true", definition("two-b", nil))
@@ -106,7 +106,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 			t.Errorf("%+v", a)
 		}
 	})
-	t.Run("a bridge that dies while it deletes leaves a deletion that another one ends", func(t *testing.T) {
+	t.Run("another bridge finishes the deletion of a killed bridge", func(t *testing.T) {
 		ctx := must.Context(t, 2*time.Minute)
 		s.call(1, http.MethodDelete, "/v1/accounts/two-a", nil)
 		must.NoError(t, s.Stop(ctx, "bridge", 1, true))

@@ -33,7 +33,7 @@ var anything = []outcome{done, nothing, unknown}
 // gracefulRestarts must not fail an accepted operation. No timeout has to expire for them, so they run with the
 // default timeouts.
 var gracefulRestarts = []fault{
-	{"Clouddriver starts anew", func(ctx context.Context, i *install) error {
+	{"Clouddriver restarts", func(ctx context.Context, i *install) error {
 		return i.Restart(ctx, "clouddriver", 0, false)
 	}, []outcome{done}, nil, true},
 	{"bridges and agents are told to stop one after the other, and what they had accepted is answered",

@@ -40,12 +40,12 @@ func TestOneStageReachesManyClustersOrNone(t *testing.T) {
 	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
 			s := up(t, version)
-			t.Run("a deploy is in all of them, with the same versions", s.deploys)
-			t.Run("whoever waits for the group waits for its slowest cluster", s.waits)
-			t.Run("one cluster that refuses keeps it from all", s.refused)
-			t.Run("a cluster that fails in the second wave keeps it from the third", s.failed)
-			t.Run("a bridge that is killed in the middle goes on when it is back", s.killed)
-			t.Run("a cluster that lacks something gets it when somebody asks", s.synced)
+			t.Run("a deploy reaches all clusters with the same versions", s.deploys)
+			t.Run("the group is stable only when every cluster is", s.waits)
+			t.Run("a rejection by one cluster changes no cluster", s.refused)
+			t.Run("a failure in the second wave stops the third", s.failed)
+			t.Run("a rollout resumes after its bridge is killed", s.killed)
+			t.Run("sync repairs drift", s.synced)
 			t.Run("scale and delete", s.scaledAndDeleted)
 			t.Run("namespace and kind restrictions of members apply", s.enforcesRestrictions)
 		})
@@ -173,7 +173,7 @@ func (s *site) refused(t *testing.T) {
 	_, err := second.Deploy(ctx, second.Manifests(1, "one")...)
 	if err == nil || !strings.Contains(err.Error(), "1 of 3 clusters rejected the change; nothing was changed") ||
 		!strings.Contains(err.Error(), s.accounts[2]+": ") {
-		t.Errorf("the task says: %v", err)
+		t.Errorf("unexpected task result: %v", err)
 	}
 	for n, kube := range s.clusters[:2] {
 		if _, err := kube.CoreV1().ConfigMaps("second").Get(ctx, s.App+"-settings-v000",
@@ -233,7 +233,7 @@ func (s *site) failed(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(),
 		"rollout stopped in wave 2 of 3 (2 of 3 clusters changed, 1 not started)") ||
 		!strings.Contains(err.Error(), s.accounts[1]+": ") || !strings.Contains(err.Error(), "0 of 1 pods are ready") {
-		t.Errorf("the task says: %v", err)
+		t.Errorf("unexpected task result: %v", err)
 	}
 	if has := s.deployments(ctx, t, one.App); !slices.Equal(has, []int64{1, 1, 0}) {
 		t.Errorf("the clusters have generations %v", has)
@@ -263,7 +263,7 @@ func (s *site) killed(t *testing.T) {
 	s.labelNodes(ctx, t, label, 0, 1, 2)
 	must.NoError(t, s.env.Start(ctx, "bridge", 0))
 	if err := must.Receive(t, 2*time.Minute, "the task ends", ended); err != nil {
-		t.Errorf("the task says: %v", err)
+		t.Errorf("unexpected task result: %v", err)
 	}
 	if has := s.deployments(ctx, t, one.App); !slices.Equal(has, []int64{1, 1, 1}) {
 		t.Errorf("the clusters have generations %v", has)

@@ -93,7 +93,7 @@ func (r *running) after(from int, parts ...string) {
 		}
 		return nil
 	}); err != nil {
-		r.t.Fatalf("%v\nit said:\n%s", err, r.String())
+		r.t.Fatalf("%v\noutput:\n%s", err, r.String())
 	}
 }
 
@@ -132,7 +132,7 @@ func (p *place) start(program string, dir string, arguments ...string) *running 
 	p.t.Cleanup(func() {
 		r.stop()
 		if p.t.Failed() {
-			p.t.Logf("%s said:\n%s", filepath.Base(program), tail(r.String()))
+			p.t.Logf("output of %s:\n%s", filepath.Base(program), tail(r.String()))
 		}
 	})
 	return r

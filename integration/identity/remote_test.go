@@ -76,7 +76,7 @@ func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
 	must.NoError(t, err)
 
 	good := r.saved()
-	t.Run("a certificate of another CA is refused, the right one taken again", func(t *testing.T) {
+	t.Run("a certificate from an untrusted CA is rejected", func(t *testing.T) {
 		stranger, key := newAuthority(t, "Stranger CA"), ecKey(t)
 		r.save(map[string][]byte{"tls.crt": stranger.sign(key, leaf{uri: "fairlead://plugin/000000000000"}),
 			"tls.key": keyText(t, key)})
@@ -84,7 +84,7 @@ func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
 		r.save(good)
 		r.works(ctx, s)
 	})
-	t.Run("a certificate that has expired is refused, a given one of the same CA taken", func(t *testing.T) {
+	t.Run("an external certificate is accepted unless expired or misnamed", func(t *testing.T) {
 		key := ecKey(t)
 		r.save(map[string][]byte{"tls.crt": given.sign(key, leaf{uri: name, from: time.Now().Add(-3 * time.Hour)}),
 			"tls.key": keyText(t, key)})
@@ -97,7 +97,7 @@ func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
 		r.save(good)
 		r.works(ctx, s)
 	})
-	t.Run("files that have gone leave in use what was", func(t *testing.T) {
+	t.Run("loaded certificates stay in use when the files are deleted", func(t *testing.T) {
 		for name := range good {
 			must.NoError(t, os.Remove(filepath.Join(r.files, name)))
 		}
@@ -124,7 +124,7 @@ func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
 		r.save(good)
 		r.works(ctx, s)
 	})
-	t.Run("a revoked certificate ends what it opened, and another one needs no restart", func(t *testing.T) {
+	t.Run("revocation closes connections, and a new certificate needs no restart", func(t *testing.T) {
 		admin, err := env.Bridges[0].AdminClient()
 		must.NoError(t, err)
 		tokens, err := admin.ListTokens(ctx, connect.NewRequest(&adminv1.ListTokensRequest{}))

@@ -72,7 +72,7 @@ func behindAnEndingProxy(p *place) {
 	}
 	do()
 	if said := a.String(); strings.Contains(said, "level=ERROR") {
-		p.t.Errorf("the agent takes an ended stream for more than that:\n%s", tail(said))
+		p.t.Errorf("the agent logged a closed stream as an error:\n%s", tail(said))
 	}
 }
 

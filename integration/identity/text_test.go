@@ -241,14 +241,14 @@ func (p *place) steersNothing(where, text string) {
 		return r != '\n' && r != '\t' && (!data || r <= unicode.MaxASCII) && !unicode.IsPrint(r) &&
 			!unicode.Is(unicode.Zs, r)
 	}); i >= 0 {
-		p.t.Errorf("%s steers a terminal: %q", where, text[max(0, i-60):min(len(text), i+60)])
+		p.t.Errorf("%s contains a control character: %q", where, text[max(0, i-60):min(len(text), i+60)])
 	}
 	var document any
 	if strings.HasSuffix(where, "-o json") && json.NewDecoder(strings.NewReader(text)).Decode(&document) != nil {
 		p.t.Errorf("%s is no JSON: %.200s", where, text)
 	}
 	if i := strings.Index(text, "\nlevel=ERROR msg=owned"); i >= 0 {
-		p.t.Errorf("%s has a line of somebody else's: %q", where, text[max(0, i-60):min(len(text), i+60)])
+		p.t.Errorf("%s contains a forged log line: %q", where, text[max(0, i-60):min(len(text), i+60)])
 	}
 }
 

@@ -16,13 +16,13 @@ import (
 )
 
 func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
-	t.Run("deploy of an unknown kind says so", func(t *testing.T) {
+	t.Run("deploy of an unknown kind reports the kind", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
 		err := c.deploy(ctx, s, map[string]any{"apiVersion": "example.com/v1", "kind": "Gizmo",
 			"metadata": map[string]any{"name": "g", "namespace": s.Namespace}})
 		wantTaskError(t, err, "no matches for kind", "Gizmo")
 	})
-	t.Run("deploy that the API server refuses says why", func(t *testing.T) {
+	t.Run("deploy that the API server rejects reports the reason", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
 		bad := s.Manifests(1, "one")[1]
 		bad["metadata"].(map[string]any)["name"] = "Not_A_Name"
@@ -38,7 +38,7 @@ func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
 			t.Errorf("error %v, want one that names the account", err)
 		}
 	})
-	t.Run("deploy while the agent is away fails clearly and does nothing", func(t *testing.T) {
+	t.Run("deploy with a disconnected agent fails and changes nothing", func(t *testing.T) {
 		invariant.AtMostOnce(t)
 		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, env.Stop(ctx, "agent", 0, true))
@@ -55,7 +55,7 @@ func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
 		}
 		works(ctx, t, c, s)
 	})
-	t.Run("database away: operations go on, inventory catches up", func(t *testing.T) {
+	t.Run("the cache catches up after a database outage", func(t *testing.T) {
 		ctx := must.Context(t, 3*time.Minute)
 		must.NoError(t, env.Stop(ctx, "mysql", 0, true))
 		must.NoError(t, s.SetLabel(ctx, "while-the-database-was-away"))
