@@ -26,13 +26,13 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-var adoptions = flag.Int("adopt", 12, "how many accounts of Clouddriver's own are adopted")
+var adoptCount = flag.Int("adopt", 12, "how many accounts of Clouddriver's own are adopted")
 
 // kinds are the ways in which accounts have their credentials, each as changes to a definition that has a kubeconfig
 // inline. Clouddriver reads all of them.
-func (o *own) kinds(t *testing.T) []map[string]any {
+func (o *importFixture) credentialVariants(t *testing.T) []map[string]any {
 	t.Helper()
-	config, err := clientcmd.Load([]byte(o.secret))
+	config, err := clientcmd.Load([]byte(o.rawKubeconfig))
 	must.NoError(t, err)
 	for _, cluster := range config.Clusters {
 		cluster.CertificateAuthority = filepath.Join(t.TempDir(), "ca.pem") // kubeconfigs name files, too
@@ -41,30 +41,30 @@ func (o *own) kinds(t *testing.T) []map[string]any {
 	}
 	file := filepath.Join(t.TempDir(), "kubeconfig")
 	must.NoError(t, clientcmd.WriteToFile(*config, file))
-	line, err := yaml.YAMLToJSON([]byte(o.secret)) // references are one line
+	line, err := yaml.YAMLToJSON([]byte(o.rawKubeconfig)) // references are one line
 	must.NoError(t, err)
 	// The engine that gives back what it is asked with; releases differ in which parameter that is.
 	secret := url.QueryEscape(string(line))
-	kinds := []map[string]any{
+	variants := []map[string]any{
 		{},
 		{"kubeconfigContents": nil, "kubeconfigFile": file},
 		{"kubeconfigContents": "secret://noop?v=" + secret + "&=" + secret},
-		o.ofCloud(t),
+		o.gkeVariant(t),
 	}
 	if testenv.CanMount() {
-		kinds = append(kinds, map[string]any{"kubeconfigContents": nil, "serviceAccount": true})
+		variants = append(variants, map[string]any{"kubeconfigContents": nil, "serviceAccount": true})
 	} else {
 		t.Log("without accounts with the service account of Clouddriver's pod: this user may not mount")
 	}
-	return kinds
+	return variants
 }
 
 // ofCloud logs in by the command that gcloud writes into kubeconfigs. Clouddriver's kubectl runs a fake of it, which
 // says the token that it is given; agents run no program.
-func (o *own) ofCloud(t *testing.T) map[string]any {
+func (o *importFixture) gkeVariant(t *testing.T) map[string]any {
 	t.Helper()
-	_, token := ofGKE(t, o.secret)
-	kubeconfig, _ := ofGKE(t, o.secret, api.ExecEnvVar{Name: "CLOUDSDK_AUTH_ACCESS_TOKEN", Value: token})
+	_, token := withGKEPlugin(t, o.rawKubeconfig)
+	kubeconfig, _ := withGKEPlugin(t, o.rawKubeconfig, api.ExecEnvVar{Name: "CLOUDSDK_AUTH_ACCESS_TOKEN", Value: token})
 	programs := t.TempDir()
 	for name, script := range map[string]string{
 		"kubectl": `PATH="` + programs + `:$PATH" exec "` + o.Kubectl + `" "$@"`,
@@ -77,17 +77,17 @@ func (o *own) ofCloud(t *testing.T) map[string]any {
 }
 
 // mixed stores accounts of all kinds in turns.
-func (o *own) mixed(t *testing.T, count int) (names []string) {
+func (o *importFixture) storeMixedAccounts(t *testing.T, count int) (names []string) {
 	t.Helper()
-	kinds := o.kinds(t)
+	variants := o.credentialVariants(t)
 	db, err := sql.Open("mysql", o.MySQL.DSN)
 	must.NoError(t, err)
 	defer db.Close()
 	for i := range count {
 		name := fmt.Sprintf("adopt-%03d", i)
-		more := maps.Clone(kinds[i%len(kinds)])
-		more["cacheIntervalSeconds"] = 3600
-		body, err := json.Marshal(o.definition(name, more))
+		overrides := maps.Clone(variants[i%len(variants)])
+		overrides["cacheIntervalSeconds"] = 3600
+		body, err := json.Marshal(o.definition(name, overrides))
 		must.NoError(t, err)
 		_, err = db.ExecContext(t.Context(), `INSERT INTO accounts (id, type, body, created_at, last_modified_at, last_modified_by) VALUES (?, 'kubernetes', ?, 1, 1, 'x')`, name, body)
 		must.NoError(t, err)
@@ -97,7 +97,7 @@ func (o *own) mixed(t *testing.T, count int) (names []string) {
 }
 
 // adopted moves accounts over while pipelines deploy to them, and back.
-func (o *own) adopted(t *testing.T) {
+func (o *importFixture) testAdopt(t *testing.T) {
 	program := testenv.Program(t, testenv.CLIProgram)
 	fairlead := func(ctx context.Context, arguments ...string) (string, error) {
 		c := exec.CommandContext(ctx, program, arguments...)
@@ -106,25 +106,26 @@ func (o *own) adopted(t *testing.T) {
 		out, err := c.CombinedOutput()
 		return string(out), err
 	}
-	names := o.mixed(t, *adoptions)
+	names := o.storeMixedAccounts(t, *adoptCount)
 	ctx := must.Context(t, 5*time.Minute+time.Duration(len(names))*4*time.Second)
 	for _, name := range names {
-		o.untilServed(ctx, t, name, "kubectl")
+		o.awaitServedBy(ctx, t, name, "kubectl")
 	}
-	o.stores(ctx, t, "runs-program", map[string]any{"kubeconfigContents": runsProgram(t, o.secret)})
-	o.untilServed(ctx, t, "runs-program", "kubectl")
+	o.storeAccount(ctx, t, "runs-program", map[string]any{"kubeconfigContents": withUnsupportedExecPlugin(t,
+		o.rawKubeconfig)})
+	o.awaitServedBy(ctx, t, "runs-program", "kubectl")
 	plan, err := fairlead(ctx, "adopt", "--accounts", "adopt-*,runs-program")
 	want := fmt.Sprintf("%d ready, 0 already migrated, 1 blocked.", len(names))
 	if err == nil || !strings.Contains(plan, want) || !strings.Contains(plan, "runs-program") {
 		t.Fatalf("want %q and exit code 6: %v\n%s", want, err, plan)
 	}
 
-	deploying, stop := context.WithCancel(ctx)
+	deployCtx, stop := context.WithCancel(ctx)
 	var deployed atomic.Int64
 	var pipelines sync.WaitGroup
 	for worker := range 2 {
 		pipelines.Go(func() {
-			for n := worker; deploying.Err() == nil; n += 2 {
+			for n := worker; deployCtx.Err() == nil; n += 2 {
 				if err := o.deploy(ctx, names[n%len(names)]); err != nil {
 					t.Errorf("deploy while accounts move: %v", err)
 					return
@@ -133,27 +134,27 @@ func (o *own) adopted(t *testing.T) {
 			}
 		})
 	}
-	began := time.Now()
-	said, err := fairlead(ctx, "adopt", "--apply", "--accounts", "adopt-*",
+	start := time.Now()
+	output, err := fairlead(ctx, "adopt", "--apply", "--accounts", "adopt-*",
 		"--wave", strconv.Itoa((len(names)+2)/3), "--watch", "2s")
-	t.Logf("%d accounts in %s, %d deploys meanwhile:\n%s", len(names), time.Since(began).Round(time.Millisecond),
-		deployed.Load(), said)
-	if err != nil || strings.Count(said, " usable after ") != 3 {
+	t.Logf("%d accounts in %s, %d deploys meanwhile:\n%s", len(names), time.Since(start).Round(time.Millisecond),
+		deployed.Load(), output)
+	if err != nil || strings.Count(output, " usable after ") != 3 {
 		t.Errorf("want three waves: %v", err)
 	}
 	for _, name := range names {
-		o.untilServed(ctx, t, name, "agent")
+		o.awaitServedBy(ctx, t, name, "agent")
 	}
-	if again, err := fairlead(ctx, "adopt", "--apply", "--accounts", "adopt-*", "--watch", "0s"); err != nil ||
-		!strings.Contains(again, fmt.Sprintf("(%d already migrated,", len(names))) {
-		t.Errorf("again: %v\n%s", err, again)
+	if rerunOutput, err := fairlead(ctx, "adopt", "--apply", "--accounts", "adopt-*", "--watch", "0s"); err != nil ||
+		!strings.Contains(rerunOutput, fmt.Sprintf("(%d already migrated,", len(names))) {
+		t.Errorf("again: %v\n%s", err, rerunOutput)
 	}
-	back, err := fairlead(ctx, "adopt", "--rollback", "--yes")
-	if err != nil || !strings.Contains(back, fmt.Sprintf("%d of %[1]d accounts rolled back", len(names))) {
-		t.Errorf("back: %v\n%s", err, back)
+	rollbackOutput, err := fairlead(ctx, "adopt", "--rollback", "--yes")
+	if err != nil || !strings.Contains(rollbackOutput, fmt.Sprintf("%d of %[1]d accounts rolled back", len(names))) {
+		t.Errorf("back: %v\n%s", err, rollbackOutput)
 	}
 	for _, name := range names {
-		o.untilServed(ctx, t, name, "kubectl")
+		o.awaitServedBy(ctx, t, name, "kubectl")
 	}
 	stop()
 	pipelines.Wait()

@@ -24,15 +24,15 @@ import (
 )
 
 // named has the owner of the agent in zone two let everybody who may add accounts use its identity at Google.
-func named(config map[string]any) {
-	zones(config)
+func allowGKEPluginInZoneTwo(config map[string]any) {
+	setZone(config)
 	if config["zoneId"] == "two" {
 		config["kubernetes"].(map[string]any)["execPlugins"] = []any{"gke-gcloud-auth-plugin"}
 	}
 }
 
 // ofGKE is a kubeconfig with the command that gcloud writes in the place of its token, and the token that it had.
-func ofGKE(t *testing.T, kubeconfig string, variables ...api.ExecEnvVar) (changed, token string) {
+func withGKEPlugin(t *testing.T, kubeconfig string, variables ...api.ExecEnvVar) (changed, token string) {
 	t.Helper()
 	config, err := clientcmd.Load([]byte(kubeconfig))
 	must.NoError(t, err)
@@ -49,7 +49,7 @@ func ofGKE(t *testing.T, kubeconfig string, variables ...api.ExecEnvVar) (change
 
 // google stands in for Google's endpoint of tokens. An agent whose home has the file that this returns has an identity
 // there; its tokens are what token says.
-func google(t *testing.T, token string) []byte {
+func startFakeGoogle(t *testing.T, token string) []byte {
 	t.Helper()
 	private, err := rsa.GenerateKey(rand.Reader, 2048)
 	must.NoError(t, err)
@@ -66,14 +66,14 @@ func google(t *testing.T, token string) []byte {
 }
 
 // The API server is a real one, and knows whose the tokens are.
-func TestAccountsOfCloudsAreGivenToAgentsAtRunTime(t *testing.T) {
+func TestDynamicAccounts_UseCloudCredentials(t *testing.T) {
 	t.Parallel()
-	s := &site{t: t, Env: testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,
-		Cluster: testenv.EmbeddedCluster, Clusters: 2, Bridges: 1, ConfigureAgent: named})}
+	s := &fixture{t: t, Env: testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,
+		Cluster: testenv.EmbeddedCluster, Clusters: 2, Bridges: 1, ConfigureAgent: allowGKEPluginInZoneTwo})}
 	ctx := must.Context(t, 2*time.Minute)
-	s.give(ctx, 0, "*")
-	s.give(ctx, 1, "*")
-	add := func(name, zone, kubeconfig string) shown {
+	s.reenroll(ctx, 0, "*")
+	s.reenroll(ctx, 1, "*")
+	add := func(name, zone, kubeconfig string) accountView {
 		t.Helper()
 		code, text := s.call(0, http.MethodPut, "/v1/accounts/"+name+"?activate=true&wait=30s",
 			map[string]any{"name": name, "zoneId": zone, "kubeconfigContents": kubeconfig})
@@ -82,23 +82,26 @@ func TestAccountsOfCloudsAreGivenToAgentsAtRunTime(t *testing.T) {
 		}
 		return s.account(0, name)
 	}
-	ofTheAgent, token := ofGKE(t, s.kubeconfig(1, "of-the-agent"))
-	own, _ := ofGKE(t, s.kubeconfig(1, "own"), api.ExecEnvVar{Name: "CLOUDSDK_AUTH_ACCESS_TOKEN", Value: token})
+	agentIdentity, token := withGKEPlugin(t, s.kubeconfig(1, "of-the-agent"))
+	ownIdentity, _ := withGKEPlugin(t, s.kubeconfig(1, "own"), api.ExecEnvVar{Name: "CLOUDSDK_AUTH_ACCESS_TOKEN",
+		Value: token})
 	for _, agent := range s.Agents {
 		home := filepath.Join(filepath.Dir(agent.Config), ".config/gcloud")
 		must.NoError(t, os.MkdirAll(home, 0o700))
-		must.NoError(t, os.WriteFile(filepath.Join(home, "application_default_credentials.json"), google(t, token),
-			0o600))
+		must.NoError(t, os.WriteFile(filepath.Join(home, "application_default_credentials.json"),
+			startFakeGoogle(t, token), 0o600))
 	}
-	if a := add("own", "one", own); a.State != "ACTIVE" {
+	if a := add("own", "one", ownIdentity); a.State != "ACTIVE" {
 		t.Errorf("with an identity of its own: %+v", a)
 	}
-	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.namespaces(ctx, 0, "own") }))
-	if a := add("of-the-agent", "two", ofTheAgent); a.State != "ACTIVE" {
+	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.checkReachable(ctx, 0, "own") }))
+	if a := add("of-the-agent", "two", agentIdentity); a.State != "ACTIVE" {
 		t.Errorf("with the agent's identity, where its owner allows it: %+v", a)
 	}
-	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.namespaces(ctx, 0, "of-the-agent") }))
-	if a := add("stolen", "one", ofTheAgent); a.State == "ACTIVE" ||
+	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
+		return s.checkReachable(ctx, 0, "of-the-agent")
+	}))
+	if a := add("stolen", "one", agentIdentity); a.State == "ACTIVE" ||
 		!strings.Contains(a.Reason, `Add "gke-gcloud-auth-plugin" to kubernetes.execPlugins`) {
 		t.Errorf("with the agent's identity, where nobody allows it: %+v", a)
 	}

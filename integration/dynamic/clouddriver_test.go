@@ -23,39 +23,39 @@ import (
 )
 
 // own is a Clouddriver that stores accounts, whose "taken-*" and "own-*" agents shall serve.
-type own struct {
-	*site
+type importFixture struct {
+	*fixture
 
-	secret string
+	rawKubeconfig string
 }
 
-func TestAccountsThatClouddriverHas(t *testing.T) {
+func TestClouddriverAccounts_AreImported(t *testing.T) {
 	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
 			t.Parallel()
-			s := &site{t: t, Env: testenv.UpForTest(t, testenv.Options{
-				Clouddriver: version, Cluster: testenv.EmbeddedCluster, Stock: true, Configure: stores,
-				ConfigureBridge: looks, Pod: testenv.CanMount(),
+			s := &fixture{t: t, Env: testenv.UpForTest(t, testenv.Options{
+				Clouddriver: version, Cluster: testenv.EmbeddedCluster, Stock: true, Configure: enableAccountStorage,
+				ConfigureBridge: enableScan, Pod: testenv.CanMount(),
 			})}
-			s.give(must.Context(t, time.Minute), 0, "*")
-			o := &own{s, s.kubeconfig(0, "taken")}
-			t.Run("configured accounts are imported, even with a kubeconfig file", o.configured)
-			t.Run("a new account is served by an agent and never by kubectl", o.posted)
-			t.Run("unmatched and unsupported accounts stay built in", o.others)
-			t.Run("a changed definition is applied", o.changed)
+			s.reenroll(must.Context(t, time.Minute), 0, "*")
+			o := &importFixture{s, s.kubeconfig(0, "taken")}
+			t.Run("configured accounts are imported, even with a kubeconfig file", o.testConfigured)
+			t.Run("a new account is served by an agent and never by kubectl", o.testPosted)
+			t.Run("unmatched and unsupported accounts stay built in", o.testNotImported)
+			t.Run("a changed definition is applied", o.testChanged)
 			t.Run("the scan imports a stored account, and deactivation returns it",
-				o.scanned)
-			t.Run("seal replaces the stored kubeconfig with a reference, and unseal restores it", o.sealed)
-			t.Run("changes made while the bridge is down are reconciled", o.away)
-			t.Run("a deleted account is removed", o.deleted)
-			t.Run("built-in accounts are adopted and rolled back under load", o.adopted)
-			t.Run("agents keep their accounts when Clouddriver starts without its bridge", o.withoutBridge)
+				o.testScanned)
+			t.Run("seal replaces the stored kubeconfig with a reference, and unseal restores it", o.testSealed)
+			t.Run("changes made while the bridge is down are reconciled", o.testBridgeDown)
+			t.Run("a deleted account is removed", o.testDeleted)
+			t.Run("built-in accounts are adopted and rolled back under load", o.testAdopt)
+			t.Run("agents keep their accounts when Clouddriver starts without its bridge", o.testStartWithoutBridge)
 		})
 	}
 }
 
 // stores has Clouddriver store accounts and load them every second. A configured account has its kubeconfig inline.
-func stores(config map[string]any) {
+func enableAccountStorage(config map[string]any) {
 	config["account"] = map[string]any{"storage": map[string]any{"enabled": true,
 		"kubernetes": map[string]any{"enabled": true}}}
 	config["credentials"] = map[string]any{"poller": map[string]any{"enabled": true,
@@ -79,7 +79,7 @@ func stores(config map[string]any) {
 	plugins["Fairlead.Bridge"].(map[string]any)["config"].(map[string]any)["startTimeoutSeconds"] = 5
 }
 
-func looks(config map[string]any) {
+func enableScan(config map[string]any) {
 	config["accounts"] = map[string]any{"dynamic": map[string]any{"scan": map[string]any{
 		"stored": []any{"taken-*"}, "configured": []any{"own-*", "demo-stock"}, "except": []any{"taken-not-*"},
 		"interval": "3s",
@@ -87,17 +87,17 @@ func looks(config map[string]any) {
 }
 
 // definition is an account as a user stores it; more wins.
-func (o *own) definition(name string, more map[string]any) map[string]any {
-	d := map[string]any{"type": "kubernetes", "name": name, "kubeconfigContents": o.secret,
+func (o *importFixture) definition(name string, overrides map[string]any) map[string]any {
+	d := map[string]any{"type": "kubernetes", "name": name, "kubeconfigContents": o.rawKubeconfig,
 		"kubectlExecutable": o.Kubectl, "checkPermissionsOnStartup": false, "metrics": false, "cacheThreads": 1}
-	for key, value := range more {
+	for key, value := range overrides {
 		d[key] = value
 	}
 	return d
 }
 
 // credentials does something with Clouddriver's /credentials, and returns the code.
-func (o *own) credentials(ctx context.Context, t *testing.T, method, path string, body any) int {
+func (o *importFixture) callCredentials(ctx context.Context, t *testing.T, method, path string, body any) int {
 	t.Helper()
 	err := o.REST().Do(ctx, method, "/credentials"+path, body, nil)
 	var status *testenv.StatusError
@@ -108,51 +108,51 @@ func (o *own) credentials(ctx context.Context, t *testing.T, method, path string
 	return http.StatusOK
 }
 
-func (o *own) stores(ctx context.Context, t *testing.T, name string, more map[string]any) {
+func (o *importFixture) storeAccount(ctx context.Context, t *testing.T, name string, overrides map[string]any) {
 	t.Helper()
-	if code := o.credentials(ctx, t, http.MethodPost, "", o.definition(name, more)); code != http.StatusOK {
+	if code := o.callCredentials(ctx, t, http.MethodPost, "", o.definition(name, overrides)); code != http.StatusOK {
 		t.Fatalf("POST of %s: %d", name, code)
 	}
 }
 
 // served tells how Clouddriver serves an account: "agent", "kubectl" or "" for not at all.
-func (o *own) served(ctx context.Context, name string) (string, error) {
+func (o *importFixture) servedBy(ctx context.Context, name string) (string, error) {
 	// What tells the two apart in what Clouddriver shows: it polls its own accounts.
-	shown := struct{ CacheThreads int }{-1}
-	err := o.REST().Get(ctx, "/credentials/"+name, &shown)
+	account := struct{ CacheThreads int }{-1}
+	err := o.REST().Get(ctx, "/credentials/"+name, &account)
 	var status *testenv.StatusError
 	switch {
 	case errors.As(err, &status) && status.Code == http.StatusNotFound:
 		return "", nil
 	case err != nil:
 		return "", err
-	case shown.CacheThreads < 0:
+	case account.CacheThreads < 0:
 		return "", fmt.Errorf("account %s is shown without cacheThreads", name)
-	case shown.CacheThreads == 0:
+	case account.CacheThreads == 0:
 		return "agent", nil
 	}
 	return "kubectl", nil
 }
 
-func (o *own) untilServed(ctx context.Context, t *testing.T, name, by string) {
+func (o *importFixture) awaitServedBy(ctx context.Context, t *testing.T, name, want string) {
 	t.Helper()
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		now, err := o.served(ctx, name)
-		if err == nil && now != by {
+		got, err := o.servedBy(ctx, name)
+		if err == nil && got != want {
 			row := o.account(0, name)
-			err = fmt.Errorf("account %s is served by %q instead of %q: %+v", name, now, by, row)
+			err = fmt.Errorf("account %s is served by %q instead of %q: %+v", name, got, want, row)
 		}
 		return err
 	}))
 }
 
 // deploys a ConfigMap through an account, and finds it in the cluster.
-func (o *own) deploys(ctx context.Context, t *testing.T, account string) {
+func (o *importFixture) mustDeploy(ctx context.Context, t *testing.T, account string) {
 	t.Helper()
 	must.NoError(t, o.deploy(ctx, account))
 }
 
-func (o *own) deploy(ctx context.Context, account string) error {
+func (o *importFixture) deploy(ctx context.Context, account string) error {
 	name := "by-" + account
 	task, _, err := o.REST().Run(ctx,
 		testenv.Deploy(account, "shop", map[string]any{"apiVersion": "v1", "kind": "ConfigMap",
@@ -173,35 +173,36 @@ func (o *own) deploy(ctx context.Context, account string) error {
 	return err
 }
 
-func (o *own) configured(t *testing.T) {
+func (o *importFixture) testConfigured(t *testing.T) {
 	ctx := must.Context(t, 90*time.Second)
-	o.untilServed(ctx, t, "own-inline", "agent")
-	o.untilServed(ctx, t, "demo-stock", "agent")
-	o.deploys(ctx, t, "demo-stock")
+	o.awaitServedBy(ctx, t, "own-inline", "agent")
+	o.awaitServedBy(ctx, t, "demo-stock", "agent")
+	o.mustDeploy(ctx, t, "demo-stock")
 }
 
-func (o *own) posted(t *testing.T) {
+func (o *importFixture) testPosted(t *testing.T) {
 	ctx := must.Context(t, 2*time.Minute)
 	var took []time.Duration
 	for n := range 10 {
 		name := fmt.Sprintf("taken-%d", n)
-		began := time.Now()
-		o.stores(ctx, t, name, nil)
-		for by := ""; by != "agent"; {
+		start := time.Now()
+		o.storeAccount(ctx, t, name, nil)
+		for servedBy := ""; servedBy != "agent"; {
 			var err error
-			by, err = o.served(ctx, name)
+			servedBy, err = o.servedBy(ctx, name)
 			must.NoError(t, err)
-			if by == "kubectl" {
+			if servedBy == "kubectl" {
 				t.Fatalf("%s was served by kubectl", name)
 			}
 		}
-		took = append(took, time.Since(began))
+		took = append(took, time.Since(start))
 	}
 	slices.Sort(took)
 	t.Logf("from the call until Clouddriver serves it: median %s, longest of %d %s",
 		took[len(took)/2].Round(time.Millisecond), len(took), took[len(took)-1].Round(time.Millisecond))
-	o.deploys(ctx, t, "taken-0")
-	if code := o.credentials(ctx, t, http.MethodPost, "", o.definition("taken-0", nil)); code != http.StatusBadRequest {
+	o.mustDeploy(ctx, t, "taken-0")
+	if code := o.callCredentials(ctx, t, http.MethodPost, "", o.definition("taken-0",
+		nil)); code != http.StatusBadRequest {
 		t.Errorf("POST of a connected name: %d", code)
 	}
 	if a := o.account(0, "taken-0"); a.State != "ACTIVE" {
@@ -210,7 +211,7 @@ func (o *own) posted(t *testing.T) {
 }
 
 // runsProgram is a kubeconfig that gets its token from a program that no agent stands in for.
-func runsProgram(t *testing.T, kubeconfig string) string {
+func withUnsupportedExecPlugin(t *testing.T, kubeconfig string) string {
 	t.Helper()
 	config, err := clientcmd.Load([]byte(kubeconfig))
 	must.NoError(t, err)
@@ -223,38 +224,39 @@ func runsProgram(t *testing.T, kubeconfig string) string {
 	return string(content)
 }
 
-func (o *own) others(t *testing.T) {
+func (o *importFixture) testNotImported(t *testing.T) {
 	ctx := must.Context(t, time.Minute)
-	o.stores(ctx, t, "taken-not-this", nil)
-	o.stores(ctx, t, "plain", nil)
-	o.stores(ctx, t, "taken-exec", map[string]any{"kubeconfigContents": runsProgram(t, o.secret)})
+	o.storeAccount(ctx, t, "taken-not-this", nil)
+	o.storeAccount(ctx, t, "plain", nil)
+	o.storeAccount(ctx, t, "taken-exec", map[string]any{"kubeconfigContents": withUnsupportedExecPlugin(t,
+		o.rawKubeconfig)})
 	for _, name := range []string{"plain", "taken-not-this", "taken-exec"} {
-		o.untilServed(ctx, t, name, "kubectl")
+		o.awaitServedBy(ctx, t, name, "kubectl")
 		if a := o.account(0, name); a.Name != "" {
 			t.Errorf("taken: %+v", a)
 		}
 	}
 }
 
-func (o *own) changed(t *testing.T) {
+func (o *importFixture) testChanged(t *testing.T) {
 	ctx := must.Context(t, time.Minute)
 	method, path := http.MethodPut, ""
-	if code := o.credentials(ctx, t, method, path,
+	if code := o.callCredentials(ctx, t, method, path,
 		o.definition("taken-1", map[string]any{"namespaces": []string{"default"}})); code != http.StatusOK {
 		t.Fatalf("PUT: %d", code)
 	}
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		var shown struct{ Namespaces []string }
-		if err := o.REST().Get(ctx, "/credentials/taken-1", &shown); err != nil ||
-			!slices.Equal(shown.Namespaces, []string{"default"}) {
-			return fmt.Errorf("namespaces %v, %w", shown.Namespaces, err)
+		var account struct{ Namespaces []string }
+		if err := o.REST().Get(ctx, "/credentials/taken-1", &account); err != nil ||
+			!slices.Equal(account.Namespaces, []string{"default"}) {
+			return fmt.Errorf("namespaces %v, %w", account.Namespaces, err)
 		}
 		return nil
 	}))
-	o.untilServed(ctx, t, "taken-1", "agent")
+	o.awaitServedBy(ctx, t, "taken-1", "agent")
 }
 
-func (o *own) scanned(t *testing.T) {
+func (o *importFixture) testScanned(t *testing.T) {
 	ctx := must.Context(t, 3*time.Minute)
 	body, err := json.Marshal(o.definition("taken-late", nil))
 	must.NoError(t, err)
@@ -264,14 +266,14 @@ func (o *own) scanned(t *testing.T) {
 	_, err = db.ExecContext(ctx,
 		`INSERT INTO accounts (id, type, body, created_at, last_modified_at, last_modified_by) VALUES ('taken-late', 'kubernetes', ?, 1, 1, 'another pod')`, body)
 	must.NoError(t, err)
-	o.untilServed(ctx, t, "taken-late", "agent")
-	o.deploys(ctx, t, "taken-late")
+	o.awaitServedBy(ctx, t, "taken-late", "agent")
+	o.mustDeploy(ctx, t, "taken-late")
 	if code, text := o.call(0, http.MethodPost, "/v1/accounts/taken-late/deactivate?wait=1m",
 		nil); code != http.StatusOK {
 		t.Fatalf("%d %s", code, text)
 	}
-	o.untilServed(ctx, t, "taken-late", "kubectl")
-	o.deploys(ctx, t, "taken-late")
+	o.awaitServedBy(ctx, t, "taken-late", "kubectl")
+	o.mustDeploy(ctx, t, "taken-late")
 	var modified int
 	must.NoError(t, db.QueryRowContext(ctx,
 		`SELECT COUNT(*) FROM accounts WHERE id = 'taken-late' AND last_modified_by = 'another pod'`).Scan(&modified))
@@ -280,10 +282,10 @@ func (o *own) scanned(t *testing.T) {
 	}
 }
 
-func (o *own) sealed(t *testing.T) {
+func (o *importFixture) testSealed(t *testing.T) {
 	ctx := must.Context(t, 3*time.Minute)
-	_, token := otherToken(t, o.secret, "")
-	holds := func() (tables, history int) {
+	_, token := replaceToken(t, o.rawKubeconfig, "")
+	countToken := func() (tables, history int) {
 		db, err := sql.Open("mysql", o.MySQL.DSN)
 		must.NoError(t, err)
 		defer db.Close()
@@ -294,93 +296,93 @@ func (o *own) sealed(t *testing.T) {
 		}
 		return tables, history
 	}
-	if accounts, history := holds(); accounts != 1 || history != 1 {
+	if accounts, history := countToken(); accounts != 1 || history != 1 {
 		t.Fatalf("before: the token is in %d accounts and %d revisions", accounts, history)
 	}
 	if code, text := o.call(0, http.MethodPost, "/v1/accounts/taken-5/seal?history=true", nil); code != http.StatusOK {
 		t.Fatalf("%d %s", code, text)
 	}
-	if accounts, history := holds(); accounts+history != 0 {
+	if accounts, history := countToken(); accounts+history != 0 {
 		t.Errorf("sealed: the token is in %d accounts and %d revisions", accounts, history)
 	}
-	o.deploys(ctx, t, "taken-5")
+	o.mustDeploy(ctx, t, "taken-5")
 	// As people do who change one key of what they were shown.
 	var stored []map[string]any
 	must.NoError(t, o.REST().Get(ctx, "/credentials/type/kubernetes?limit=100", &stored))
 	for _, d := range stored {
 		if d["name"] == "taken-5" {
 			d["namespaces"] = []string{"default", "kube-system"}
-			if code := o.credentials(ctx, t, http.MethodPut, "", d); code != http.StatusOK {
+			if code := o.callCredentials(ctx, t, http.MethodPut, "", d); code != http.StatusOK {
 				t.Errorf("PUT of what is shown: %d", code)
 			}
 		}
 	}
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		var shown struct{ Namespaces []string }
-		if err := o.REST().Get(ctx, "/credentials/taken-5", &shown); err != nil || len(shown.Namespaces) != 2 {
-			return fmt.Errorf("namespaces %v, %w", shown.Namespaces, err)
+		var account struct{ Namespaces []string }
+		if err := o.REST().Get(ctx, "/credentials/taken-5", &account); err != nil || len(account.Namespaces) != 2 {
+			return fmt.Errorf("namespaces %v, %w", account.Namespaces, err)
 		}
 		return nil
 	}))
-	o.deploys(ctx, t, "taken-5")
+	o.mustDeploy(ctx, t, "taken-5")
 	if code, text := o.call(0, http.MethodDelete, "/v1/accounts/taken-5", nil); code != http.StatusConflict {
 		t.Errorf("a deletion that would lose the kubeconfig: %d %s", code, text)
 	}
 	if code, text := o.call(0, http.MethodPost, "/v1/accounts/taken-5/unseal", nil); code != http.StatusOK {
 		t.Fatalf("%d %s", code, text)
 	}
-	if accounts, _ := holds(); accounts != 1 {
+	if accounts, _ := countToken(); accounts != 1 {
 		t.Error("it was not put back")
 	}
 	if code, text := o.call(0, http.MethodPost, "/v1/accounts/taken-5/deactivate?wait=1m",
 		nil); code != http.StatusOK {
 		t.Fatalf("%d %s", code, text)
 	}
-	o.untilServed(ctx, t, "taken-5", "kubectl")
-	o.deploys(ctx, t, "taken-5")
+	o.awaitServedBy(ctx, t, "taken-5", "kubectl")
+	o.mustDeploy(ctx, t, "taken-5")
 }
 
-func (o *own) away(t *testing.T) {
+func (o *importFixture) testBridgeDown(t *testing.T) {
 	ctx := must.Context(t, 2*time.Minute)
 	must.NoError(t, o.Stop(ctx, "bridge", 0, true))
-	o.stores(ctx, t, "taken-meanwhile", nil)
-	if code := o.credentials(ctx, t, http.MethodDelete, "/taken-2", nil); code != http.StatusOK {
+	o.storeAccount(ctx, t, "taken-meanwhile", nil)
+	if code := o.callCredentials(ctx, t, http.MethodDelete, "/taken-2", nil); code != http.StatusOK {
 		t.Fatalf("DELETE: %d", code)
 	}
 	// Whatever loads this one has had the other before it.
-	o.stores(ctx, t, "plain-meanwhile", nil)
-	o.untilServed(ctx, t, "plain-meanwhile", "kubectl")
-	if by, err := o.served(ctx, "taken-meanwhile"); by != "" || err != nil {
-		t.Errorf("served by %q, %v", by, err)
+	o.storeAccount(ctx, t, "plain-meanwhile", nil)
+	o.awaitServedBy(ctx, t, "plain-meanwhile", "kubectl")
+	if servedBy, err := o.servedBy(ctx, "taken-meanwhile"); servedBy != "" || err != nil {
+		t.Errorf("served by %q, %v", servedBy, err)
 	}
 	must.NoError(t, o.Start(ctx, "bridge", 0))
-	o.untilServed(ctx, t, "taken-meanwhile", "agent")
-	o.untilServed(ctx, t, "taken-2", "")
-	o.until(ctx, 0, "taken-2", "gone", in(""))
-	o.deploys(ctx, t, "taken-meanwhile")
+	o.awaitServedBy(ctx, t, "taken-meanwhile", "agent")
+	o.awaitServedBy(ctx, t, "taken-2", "")
+	o.awaitAccount(ctx, 0, "taken-2", "gone", inState(""))
+	o.mustDeploy(ctx, t, "taken-meanwhile")
 }
 
-func (o *own) deleted(t *testing.T) {
+func (o *importFixture) testDeleted(t *testing.T) {
 	ctx := must.Context(t, time.Minute)
-	began := time.Now()
-	if code := o.credentials(ctx, t, http.MethodDelete, "/taken-3", nil); code != http.StatusOK {
+	start := time.Now()
+	if code := o.callCredentials(ctx, t, http.MethodDelete, "/taken-3", nil); code != http.StatusOK {
 		t.Fatalf("DELETE: %d", code)
 	}
-	o.untilServed(ctx, t, "taken-3", "")
-	t.Logf("out of Clouddriver %s after the call", time.Since(began).Round(time.Millisecond))
-	o.until(ctx, 0, "taken-3", "gone", in(""))
-	if code := o.credentials(ctx, t, http.MethodDelete, "/taken-3", nil); code != http.StatusNotFound {
+	o.awaitServedBy(ctx, t, "taken-3", "")
+	t.Logf("out of Clouddriver %s after the call", time.Since(start).Round(time.Millisecond))
+	o.awaitAccount(ctx, 0, "taken-3", "gone", inState(""))
+	if code := o.callCredentials(ctx, t, http.MethodDelete, "/taken-3", nil); code != http.StatusNotFound {
 		t.Errorf("DELETE again: %d", code)
 	}
 }
 
-func (o *own) withoutBridge(t *testing.T) {
+func (o *importFixture) testStartWithoutBridge(t *testing.T) {
 	ctx := must.Context(t, 3*time.Minute)
 	must.NoError(t, o.Stop(ctx, "bridge", 0, false))
 	must.NoError(t, o.Restart(ctx, "clouddriver", 0, false))
-	o.untilServed(ctx, t, "plain", "kubectl")
+	o.awaitServedBy(ctx, t, "plain", "kubectl")
 	for _, name := range []string{"taken-4", "taken-meanwhile"} {
-		o.untilServed(ctx, t, name, "agent")
+		o.awaitServedBy(ctx, t, name, "agent")
 	}
 	must.NoError(t, o.Start(ctx, "bridge", 0))
 }

@@ -14,18 +14,18 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
+func TestDynamicAccounts_Lifecycle(t *testing.T) {
 	t.Parallel()
-	s := &site{t: t, Env: testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,
-		Cluster: testenv.EmbeddedCluster, Clusters: 2, Bridges: 2, ConfigureAgent: zones})}
+	s := &fixture{t: t, Env: testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,
+		Cluster: testenv.EmbeddedCluster, Clusters: 2, Bridges: 2, ConfigureAgent: setZone})}
 	ctx := must.Context(t, 2*time.Minute)
-	s.give(ctx, 0, "*")
-	s.give(ctx, 1, "demo-2", "two-*")
-	s.untilListed(ctx, "two-*")
+	s.reenroll(ctx, 0, "*")
+	s.reenroll(ctx, 1, "demo-2", "two-*")
+	s.awaitAgentListed(ctx, "two-*")
 	secret := s.kubeconfig(1, "dynamic")
-	definition := func(name string, more map[string]any) map[string]any {
+	definition := func(name string, overrides map[string]any) map[string]any {
 		d := map[string]any{"name": name, "kubeconfigContents": secret}
-		for key, value := range more {
+		for key, value := range overrides {
 			d[key] = value
 		}
 		return d
@@ -33,15 +33,15 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 
 	t.Run("an account is usable when the call returns, at every bridge", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
-		began := time.Now()
+		start := time.Now()
 		code, text := s.call(0, http.MethodPut, "/v1/accounts/two-a?activate=true&wait=30s",
 			definition("two-a", map[string]any{"zoneId": "two"}))
 		if code != http.StatusOK || !strings.Contains(text, `"ACTIVE"`) {
 			t.Fatalf("%d %s", code, text)
 		}
-		t.Logf("served after %s", time.Since(began).Round(time.Millisecond))
-		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.namespaces(ctx, 0, "two-a") }))
-		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.namespaces(ctx, 1, "two-a") }))
+		t.Logf("served after %s", time.Since(start).Round(time.Millisecond))
+		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.checkReachable(ctx, 0, "two-a") }))
+		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.checkReachable(ctx, 1, "two-a") }))
 		if a := s.account(0, "two-a"); a.Place != "zone two" {
 			t.Errorf("at %q", a.Place)
 		}
@@ -49,14 +49,16 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 	t.Run("every bridge reports the account's kinds as live", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
 		for bridge := range s.Bridges {
-			must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.live(ctx, bridge, "two-a") }))
+			must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
+				return s.checkLive(ctx, bridge, "two-a")
+			}))
 		}
 	})
 	t.Run("an agent gets no account that its identity does not allow", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
 		s.call(0, http.MethodPut, "/v1/accounts/foreign?activate=true",
 			definition("foreign", map[string]any{"zoneId": "two"}))
-		a := s.until(ctx, 0, "foreign", "FAILED", in("FAILED"))
+		a := s.awaitAccount(ctx, 0, "foreign", "FAILED", inState("FAILED"))
 		if !strings.Contains(a.Reason, `no agent is connected in zone "two"`) {
 			t.Errorf("reason %q", a.Reason)
 		}
@@ -70,39 +72,39 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 	t.Run("a restarted agent gets the account again from any bridge", func(t *testing.T) {
 		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, s.Restart(ctx, "agent", 1, true))
-		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.namespaces(ctx, 0, "two-a") }))
+		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.checkReachable(ctx, 0, "two-a") }))
 		if a := s.account(0, "two-a"); a.State != "ACTIVE" {
 			t.Errorf("%+v", a)
 		}
 	})
 	t.Run("a broken kubeconfig is reported and the previous one stays", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
-		broken, _ := otherToken(t, secret, "a-token-of-nobody")
+		broken, _ := replaceToken(t, secret, "a-token-of-nobody")
 		s.call(1, http.MethodPut, "/v1/accounts/two-a", map[string]any{"name": "two-a", "kubeconfigContents": broken})
-		a := s.until(ctx, 0, "two-a", "told why", func(a shown) bool { return a.Reason != "" })
+		a := s.awaitAccount(ctx, 0, "two-a", "told why", func(a accountView) bool { return a.Reason != "" })
 		if a.State != "ACTIVE" || !strings.Contains(a.Reason, "Unauthorized") {
 			t.Errorf("%+v", a)
 		}
-		must.NoError(t, s.namespaces(ctx, 0, "two-a"))
+		must.NoError(t, s.checkReachable(ctx, 0, "two-a"))
 		code, text := s.call(1, http.MethodPut, "/v1/accounts/two-a", definition("two-a", nil))
 		if code != http.StatusOK {
 			t.Errorf("%d %s", code, text)
 		}
-		s.until(ctx, 0, "two-a", "well", func(a shown) bool { return a.Reason == "" && a.State == "ACTIVE" })
+		s.awaitAccount(ctx, 0, "two-a", "well", func(a accountView) bool { return a.Reason == "" && a.State == "ACTIVE" })
 	})
 	t.Run("an account is orphaned until its agents reconnect", func(t *testing.T) {
 		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, s.Stop(ctx, "agent", 1, false))
-		s.until(ctx, 1, "two-a", "ORPHANED", in("ORPHANED"))
+		s.awaitAccount(ctx, 1, "two-a", "ORPHANED", inState("ORPHANED"))
 		must.NoError(t, s.Start(ctx, "agent", 1))
-		s.until(ctx, 0, "two-a", "ACTIVE", in("ACTIVE"))
-		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.namespaces(ctx, 0, "two-a") }))
+		s.awaitAccount(ctx, 0, "two-a", "ACTIVE", inState("ACTIVE"))
+		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.checkReachable(ctx, 0, "two-a") }))
 	})
 	t.Run("without a zone, placements are tried until one reaches the API server", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
 		// Both reach it; the first place by name has it.
 		s.call(0, http.MethodPut, "/v1/accounts/two-b?activate=true", definition("two-b", nil))
-		if a := s.until(ctx, 0, "two-b", "ACTIVE", in("ACTIVE")); a.Place != "zone one" {
+		if a := s.awaitAccount(ctx, 0, "two-b", "ACTIVE", inState("ACTIVE")); a.Place != "zone one" {
 			t.Errorf("%+v", a)
 		}
 	})
@@ -110,7 +112,7 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 		ctx := must.Context(t, 2*time.Minute)
 		s.call(1, http.MethodDelete, "/v1/accounts/two-a", nil)
 		must.NoError(t, s.Stop(ctx, "bridge", 1, true))
-		s.until(ctx, 0, "two-a", "gone", in(""))
+		s.awaitAccount(ctx, 0, "two-a", "gone", inState(""))
 		must.NoError(t, s.Start(ctx, "bridge", 1))
 	})
 	t.Run("deactivated and activated again", func(t *testing.T) {
@@ -119,14 +121,14 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 			nil); code != http.StatusOK || !strings.Contains(text, `"INACTIVE"`) {
 			t.Fatalf("%d %s", code, text)
 		}
-		if err := s.namespaces(ctx, 0, "two-b"); err == nil || !strings.Contains(err.Error(), `"two-b" not found`) {
+		if err := s.checkReachable(ctx, 0, "two-b"); err == nil || !strings.Contains(err.Error(), `"two-b" not found`) {
 			t.Errorf("%v", err)
 		}
 		if code, text := s.call(0, http.MethodPost, "/v1/accounts/two-b/activate?wait=30s",
 			nil); code != http.StatusOK || !strings.Contains(text, `"ACTIVE"`) {
 			t.Fatalf("%d %s", code, text)
 		}
-		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.namespaces(ctx, 0, "two-b") }))
+		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.checkReachable(ctx, 0, "two-b") }))
 		if code, text := s.call(0, http.MethodDelete, "/v1/accounts/two-b?wait=30s", nil); code != http.StatusOK {
 			t.Errorf("%d %s", code, text)
 		}
@@ -148,14 +150,14 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 			}
 			return nil
 		}))
-		began := time.Now()
+		start := time.Now()
 		code, text := s.call(0, http.MethodPost, "/v1/accounts?activate=true&wait=2m", batch)
 		if code != http.StatusOK || strings.Count(text, `"ACTIVE"`) != 100 {
 			t.Fatalf("%d, %d active: %.300s", code, strings.Count(text, `"ACTIVE"`), text)
 		}
-		t.Logf("100 accounts served after %s", time.Since(began).Round(time.Millisecond))
+		t.Logf("100 accounts served after %s", time.Since(start).Round(time.Millisecond))
 		must.NoError(t, testenv.Wait(ctx,
-			func(ctx context.Context) error { return s.namespaces(ctx, 1, "two-batch-99") }))
+			func(ctx context.Context) error { return s.checkReachable(ctx, 1, "two-batch-99") }))
 		var names []string
 		for _, d := range batch {
 			names = append(names, d["name"].(string))
@@ -164,12 +166,12 @@ func TestAccountsAreGivenToAgentsAtRunTime(t *testing.T) {
 			t.Errorf("%d %s", code, text)
 		}
 		for _, name := range names {
-			s.until(ctx, 0, name, "gone", in(""))
+			s.awaitAccount(ctx, 0, name, "gone", inState(""))
 		}
-		t.Logf("and gone after %s", time.Since(began).Round(time.Millisecond))
+		t.Logf("and gone after %s", time.Since(start).Round(time.Millisecond))
 	})
 	t.Run("no kubeconfig is in a log or in plaintext in the database", func(t *testing.T) {
-		_, token := otherToken(t, secret, "")
+		_, token := replaceToken(t, secret, "")
 		if len(token) < 100 {
 			t.Fatalf("a token of %d characters", len(token))
 		}

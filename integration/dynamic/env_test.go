@@ -23,20 +23,20 @@ import (
 )
 
 // site is an environment of two bridges and two clusters, whose agents say that they are in the zones "one" and "two".
-type site struct {
+type fixture struct {
 	*testenv.Env
 
 	t *testing.T
 }
 
 // zones gives the agents zones by their clusters.
-func zones(config map[string]any) {
+func setZone(config map[string]any) {
 	accounts := config["kubernetes"].(map[string]any)["accounts"].([]any)
 	config["zoneId"] = map[bool]string{true: "one", false: "two"}[accounts[0].(map[string]any)["name"] == "demo"]
 }
 
 // give has an agent enrolled anew for these accounts.
-func (s *site) give(ctx context.Context, agent int, patterns ...string) {
+func (s *fixture) reenroll(ctx context.Context, agent int, patterns ...string) {
 	s.t.Helper()
 	client, err := s.Bridges[0].AdminClient()
 	must.NoError(s.t, err)
@@ -50,7 +50,7 @@ func (s *site) give(ctx context.Context, agent int, patterns ...string) {
 
 // untilListed waits until every bridge can find an agent that was enrolled for a pattern. An agent is ready before its
 // bridge has stored the session, and until then another bridge fails its accounts for lack of an agent.
-func (s *site) untilListed(ctx context.Context, pattern string) {
+func (s *fixture) awaitAgentListed(ctx context.Context, pattern string) {
 	s.t.Helper()
 	db, err := sql.Open("mysql", s.MySQL.DSN)
 	must.NoError(s.t, err)
@@ -67,7 +67,7 @@ func (s *site) untilListed(ctx context.Context, pattern string) {
 }
 
 // kubeconfig is of a service account of its own in a cluster.
-func (s *site) kubeconfig(cluster int, user string) string {
+func (s *fixture) kubeconfig(cluster int, user string) string {
 	s.t.Helper()
 	content, err := testenv.ServiceAccountKubeconfig(s.t.Context(), s.Clusters[cluster].Kubeconfig, user)
 	must.NoError(s.t, err)
@@ -75,20 +75,20 @@ func (s *site) kubeconfig(cluster int, user string) string {
 }
 
 // otherToken is a kubeconfig with another token, and the token that it had.
-func otherToken(t *testing.T, kubeconfig, token string) (changed, former string) {
+func replaceToken(t *testing.T, kubeconfig, token string) (changed, previous string) {
 	t.Helper()
 	config, err := clientcmd.Load([]byte(kubeconfig))
 	must.NoError(t, err)
 	for _, user := range config.AuthInfos {
-		former, user.Token = user.Token, token
+		previous, user.Token = user.Token, token
 	}
 	content, err := clientcmd.Write(*config)
 	must.NoError(t, err)
-	return string(content), former
+	return string(content), previous
 }
 
 // call calls a bridge's REST API. body is text, or becomes JSON; nil: there is none.
-func (s *site) call(bridge int, method, path string, body any) (code int, answer string) {
+func (s *fixture) call(bridge int, method, path string, body any) (code int, responseBody string) {
 	s.t.Helper()
 	var content []byte
 	switch b := body.(type) {
@@ -117,13 +117,13 @@ func (s *site) call(bridge int, method, path string, body any) (code int, answer
 }
 
 // shown is an account as GET /v1/accounts/{name} shows it.
-type shown struct {
+type accountView struct {
 	Name, State, Reason, Place, Agent, Revision string
 }
 
-func (s *site) account(bridge int, name string) shown {
+func (s *fixture) account(bridge int, name string) accountView {
 	s.t.Helper()
-	var a shown
+	var a accountView
 	if code, text := s.call(bridge, http.MethodGet, "/v1/accounts/"+name, nil); code == http.StatusOK {
 		must.NoError(s.t, json.Unmarshal([]byte(text), &a))
 	}
@@ -131,10 +131,11 @@ func (s *site) account(bridge int, name string) shown {
 }
 
 // until waits until an account is as it should be; it returns how.
-func (s *site) until(ctx context.Context, bridge int, name, what string, fits func(shown) bool) (a shown) {
+func (s *fixture) awaitAccount(ctx context.Context, bridge int, name, what string, matches func(accountView) bool) (
+	a accountView) {
 	s.t.Helper()
 	must.NoError(s.t, testenv.Wait(ctx, func(context.Context) error {
-		if a = s.account(bridge, name); !fits(a) {
+		if a = s.account(bridge, name); !matches(a) {
 			return fmt.Errorf("account %s shall be %s: %+v", name, what, a)
 		}
 		return nil
@@ -142,10 +143,12 @@ func (s *site) until(ctx context.Context, bridge int, name, what string, fits fu
 	return a
 }
 
-func in(state string) func(shown) bool { return func(a shown) bool { return a.State == state } }
+func inState(state string) func(accountView) bool {
+	return func(a accountView) bool { return a.State == state }
+}
 
 // live is an error unless a bridge says that all kinds of an account agree with its cluster.
-func (s *site) live(ctx context.Context, bridge int, account string) error {
+func (s *fixture) checkLive(ctx context.Context, bridge int, account string) error {
 	client, err := s.Bridges[bridge].AdminClient()
 	if err != nil {
 		return err
@@ -164,7 +167,7 @@ func (s *site) live(ctx context.Context, bridge int, account string) error {
 }
 
 // namespaces asks an account's cluster through a bridge.
-func (s *site) namespaces(ctx context.Context, bridge int, account string) error {
+func (s *fixture) checkReachable(ctx context.Context, bridge int, account string) error {
 	client, err := s.Bridges[bridge].AdminClient()
 	if err != nil {
 		return err
@@ -181,16 +184,16 @@ func (s *site) namespaces(ctx context.Context, bridge int, account string) error
 		return err
 	}
 	defer stream.Close()
-	var said bytes.Buffer
+	var output bytes.Buffer
 	code := int32(-1)
 	for stream.Receive() {
-		said.Write(stream.Msg().GetStderr())
-		if exit, is := stream.Msg().GetFrame().(*adminv1.ExecuteResponse_ExitCode); is {
+		output.Write(stream.Msg().GetStderr())
+		if exit, ok := stream.Msg().GetFrame().(*adminv1.ExecuteResponse_ExitCode); ok {
 			code = exit.ExitCode
 		}
 	}
 	if code != 0 {
-		return fmt.Errorf("exit code %d: %s %w", code, said.String(), stream.Err())
+		return fmt.Errorf("exit code %d: %s %w", code, output.String(), stream.Err())
 	}
 	return stream.Err()
 }

@@ -29,9 +29,9 @@ import (
 const (
 	namespace = "failover"
 	// watched services change all the time, steady ones never do.
-	watched, steady = 20, 20
+	numWatched, numSteady = 20, 20
 	// patience bounds waits that end by a condition.
-	patience = 90 * time.Second
+	waitTimeout = 90 * time.Second
 )
 
 // accounts are all served by both agents, in one cluster.
@@ -44,12 +44,12 @@ type install struct {
 	kube kubernetes.Interface
 	db   *sql.DB
 	// way is what lies between the bridges and the database.
-	way *faultnet.Proxy
+	dbProxy *faultnet.Proxy
 }
 
 func newInstall(t *testing.T) *install {
 	t.Helper()
-	way := faultnet.Start(t)
+	dbProxy := faultnet.Start(t)
 	env := testenv.UpForTest(t, testenv.Options{
 		Cluster: testenv.EmbeddedCluster, Bridges: 3, AgentsPerCluster: 2, Network: true,
 		ConfigureBridge: func(config map[string]any) {
@@ -62,8 +62,8 @@ func newInstall(t *testing.T) *install {
 				t.Error(err)
 				return
 			}
-			way.Target(dsn.Addr)
-			dsn.Addr = way.Address()
+			dbProxy.Target(dsn.Addr)
+			dsn.Addr = dbProxy.Address()
 			database["dsn"] = dsn.FormatDSN()
 		},
 		ConfigureAgent: func(config map[string]any) {
@@ -79,7 +79,7 @@ func newInstall(t *testing.T) *install {
 		},
 		Populate: populate,
 	})
-	i := &install{Env: env, way: way}
+	i := &install{Env: env, dbProxy: dbProxy}
 	var err error
 	i.kube, err = env.Kube(0)
 	must.NoError(t, err)
@@ -102,9 +102,9 @@ func populate(ctx context.Context, kubeconfig string) error {
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}, metav1.CreateOptions{}); err != nil {
 		return err
 	}
-	for kind, n := range map[string]int{"watched": watched, "steady": steady} {
+	for kind, n := range map[string]int{"watched": numWatched, "steady": numSteady} {
 		for i := range n {
-			if _, err := kube.CoreV1().Services(namespace).Create(ctx, service(fmt.Sprintf("%s-s%02d", kind, i)),
+			if _, err := kube.CoreV1().Services(namespace).Create(ctx, newService(fmt.Sprintf("%s-s%02d", kind, i)),
 				metav1.CreateOptions{}); err != nil {
 				return err
 			}
@@ -113,7 +113,7 @@ func populate(ctx context.Context, kubeconfig string) error {
 	return nil
 }
 
-func service(name string) *corev1.Service {
+func newService(name string) *corev1.Service {
 	return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec: corev1.ServiceSpec{ClusterIP: corev1.ClusterIPNone, Ports: []corev1.ServicePort{{Port: 80}}}}
 }
@@ -155,7 +155,7 @@ func (i *install) fences(ctx context.Context) (map[string]string, error) {
 }
 
 // shared waits until both agents hold two accounts each.
-func (i *install) shared(ctx context.Context) error {
+func (i *install) awaitBalanced(ctx context.Context) error {
 	return testenv.Wait(ctx, func(ctx context.Context) error {
 		rows, err := i.db.QueryContext(ctx,
 			"SELECT f.holder, COUNT(*) FROM fairlead_fence f JOIN fairlead_session s ON s.account = f.account AND s.instance = f.holder GROUP BY f.holder")

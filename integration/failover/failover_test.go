@@ -18,24 +18,24 @@ import (
 type fault struct {
 	name string
 	// what happens, until all is well again.
-	happen func(ctx context.Context, i *install) error
+	inject func(ctx context.Context, i *install) error
 	// allowed are the outcomes that a caller may be told.
 	allowed []outcome
 	// callers ask these bridges; none: all.
 	callers []int
 	// answers: whatever was accepted is answered.
-	answers bool
+	mustRespond bool
 }
 
 // anything may be told of what was under way, as long as it is true.
-var anything = []outcome{done, nothing, unknown}
+var anyOutcome = []outcome{outcomeSucceeded, outcomeNotStarted, outcomeUnknown}
 
 // gracefulRestarts must not fail an accepted operation. No timeout has to expire for them, so they run with the
 // default timeouts.
 var gracefulRestarts = []fault{
 	{"Clouddriver restarts", func(ctx context.Context, i *install) error {
 		return i.Restart(ctx, "clouddriver", 0, false)
-	}, []outcome{done}, nil, true},
+	}, []outcome{outcomeSucceeded}, nil, true},
 	{"bridges and agents are told to stop one after the other, and what they had accepted is answered",
 		func(ctx context.Context, i *install) error {
 			for _, part := range []struct {
@@ -47,11 +47,11 @@ var gracefulRestarts = []fault{
 				}
 			}
 			return nil
-		}, []outcome{done}, []int{0}, true},
+		}, []outcome{outcomeSucceeded}, []int{0}, true},
 	{"the bridge that callers ask is told to stop, and answers what it had accepted",
 		func(ctx context.Context, i *install) error {
 			return i.Restart(ctx, "bridge", 1, false)
-		}, []outcome{done, nothing}, []int{0, 1}, true},
+		}, []outcome{outcomeSucceeded, outcomeNotStarted}, []int{0, 1}, true},
 }
 
 // faults run after shortenTimeouts, because most of them must outlast the silence timeout.
@@ -60,21 +60,21 @@ var faults = []fault{
 		bridge := max(i.bridgeOf(ctx, "demo"), 0)
 		return cmp.Or(i.Stop(ctx, "bridge", bridge, true), pause(ctx, 2*time.Second),
 			i.Start(ctx, "bridge", bridge))
-	}, anything, nil, false},
+	}, anyOutcome, nil, false},
 	{"a bridge stands still with batches in its hand and wakes when its agents are elsewhere",
 		func(ctx context.Context, i *install) error {
 			bridge := max(i.bridgeOf(ctx, "demo-b"), 0)
 			// Longer than the silence of four seconds.
 			return cmp.Or(i.Pause("bridge", bridge), pause(ctx, 7*time.Second), i.Resume("bridge", bridge),
 				pause(ctx, 2*time.Second))
-		}, anything, nil, false},
+		}, anyOutcome, nil, false},
 	{"an agent is killed, its replica takes over, and it comes back", func(ctx context.Context, i *install) error {
 		return cmp.Or(i.Stop(ctx, "agent", 0, true), pause(ctx, 9*time.Second), i.Start(ctx, "agent", 0))
-	}, anything, nil, false},
+	}, anyOutcome, nil, false},
 	{"an agent stands still for longer than the silence and wakes as one that was replaced",
 		func(ctx context.Context, i *install) error {
 			return cmp.Or(i.Pause("agent", 1), pause(ctx, 7*time.Second), i.Resume("agent", 1))
-		}, anything, nil, false},
+		}, anyOutcome, nil, false},
 	{"the network is half open, cut, slow and lossy", func(ctx context.Context, i *install) error {
 		for _, name := range []string{"half-open", "none", "cut", "none", "slow", "lossy", "none"} {
 			wait := 2 * time.Second
@@ -86,11 +86,11 @@ var faults = []fault{
 			}
 		}
 		return nil
-	}, anything, nil, false},
+	}, anyOutcome, nil, false},
 	{"a bridge's clock is ten minutes ahead, then ten minutes behind, and nothing moves",
 		func(ctx context.Context, i *install) error {
 			// What the fault before has left is over.
-			if err := i.shared(ctx); err != nil {
+			if err := i.awaitBalanced(ctx); err != nil {
 				return err
 			}
 			bridge := max(i.bridgeOf(ctx, "demo"), 0)
@@ -98,34 +98,34 @@ var faults = []fault{
 			if err != nil {
 				return err
 			}
-			for _, off := range []time.Duration{10 * time.Minute, -10 * time.Minute, 0} {
+			for _, skew := range []time.Duration{10 * time.Minute, -10 * time.Minute, 0} {
 				// Longer than a silence, and than a bridge's heartbeat.
-				if err := cmp.Or(i.SetClock("bridge", bridge, off), pause(ctx, 6*time.Second)); err != nil {
+				if err := cmp.Or(i.SetClock("bridge", bridge, skew), pause(ctx, 6*time.Second)); err != nil {
 					return err
 				}
 				if after, err := i.fences(ctx); err != nil || !maps.Equal(before, after) {
-					return fmt.Errorf("with its clock %s off accounts moved from %v to %v (%w)", off, before, after,
+					return fmt.Errorf("with its clock %s off accounts moved from %v to %v (%w)", skew, before, after,
 						err)
 				}
 			}
 			return nil
-		}, []outcome{done}, nil, true},
+		}, []outcome{outcomeSucceeded}, nil, true},
 	{"agents come to bridges whose clocks are ten minutes ahead and behind, and go on to others",
 		func(ctx context.Context, i *install) error {
 			return cmp.Or(i.SetClock("bridge", 0, 10*time.Minute), i.SetClock("bridge", 1, -10*time.Minute),
 				i.Restart(ctx, "agent", 0, false), i.Restart(ctx, "agent", 1, false),
 				pause(ctx, 2*time.Second), i.ResetNetwork(ctx), pause(ctx, 2*time.Second), i.SetClock("bridge", 0, 0),
 				i.SetClock("bridge", 1, 0))
-		}, []outcome{done, nothing}, nil, true},
+		}, []outcome{outcomeSucceeded, outcomeNotStarted}, nil, true},
 	{"a NAT forgets connections without a word, a balancer ends idle ones",
 		func(ctx context.Context, i *install) error {
-			return cmp.Or(i.lose(ctx, faultnet.Faults{Forget: 30 * time.Millisecond}),
-				i.lose(ctx, faultnet.Faults{Idle: 30 * time.Millisecond}))
-		}, anything, nil, false},
+			return cmp.Or(i.dropConnections(ctx, faultnet.Faults{Forget: 30 * time.Millisecond}),
+				i.dropConnections(ctx, faultnet.Faults{Idle: 30 * time.Millisecond}))
+		}, anyOutcome, nil, false},
 	{"a proxy ends connections of a certain age", func(ctx context.Context, i *install) error {
 		return cmp.Or(i.SetNetwork(ctx, faultnet.Faults{Age: 3 * time.Second}), pause(ctx, 7*time.Second),
 			i.SetNetwork(ctx, faultnet.Faults{}))
-	}, anything, nil, false},
+	}, anyOutcome, nil, false},
 	{"the database is killed, stands still, and cannot be written", func(ctx context.Context, i *install) error {
 		if err := cmp.Or(i.Restart(ctx, "mysql", 0, true), pause(ctx, time.Second), i.Pause("mysql", 0),
 			pause(ctx, 4*time.Second), i.Resume("mysql", 0)); err != nil {
@@ -133,27 +133,27 @@ var faults = []fault{
 		}
 		return cmp.Or(i.exec(ctx, "SET GLOBAL read_only = 1"), pause(ctx, 4*time.Second),
 			i.exec(ctx, "SET GLOBAL read_only = 0"))
-	}, anything, nil, false},
+	}, anyOutcome, nil, false},
 	{"the database is far away and slow", func(ctx context.Context, i *install) error {
-		i.way.Set(faultnet.Named()["slow"])
-		defer i.way.Set(faultnet.Faults{})
+		i.dbProxy.Set(faultnet.Named()["slow"])
+		defer i.dbProxy.Set(faultnet.Faults{})
 		return pause(ctx, 10*time.Second)
-	}, []outcome{done}, nil, true},
+	}, []outcome{outcomeSucceeded}, nil, true},
 }
 
-func TestWhateverGoesAwayNothingIsLostAndCallersAreToldTheTruth(t *testing.T) {
+func TestFailover_LosesNothingAndReportsTrueOutcomes(t *testing.T) {
 	markInvariants(t)
 	i := newInstall(t)
-	ctx := must.Context(t, patience)
-	must.NoError(t, i.shared(ctx))
-	must.NoError(t, testenv.Wait(ctx, i.agrees))
-	i.guard(ctx, t)
+	ctx := must.Context(t, waitTimeout)
+	must.NoError(t, i.awaitBalanced(ctx))
+	must.NoError(t, testenv.Wait(ctx, i.checkTables))
+	i.trackWrites(ctx, t)
 	i.injectFaults(t, gracefulRestarts)
 	i.shortenTimeouts(must.Context(t, 4*time.Minute), t)
 	i.injectFaults(t, faults)
 	t.Run("replicas share the accounts again",
-		func(t *testing.T) { must.NoError(t, i.shared(must.Context(t, patience))) })
-	t.Run("the database is set back to an earlier state", func(t *testing.T) { i.setBack(t) })
+		func(t *testing.T) { must.NoError(t, i.awaitBalanced(must.Context(t, waitTimeout))) })
+	t.Run("the database is set back to an earlier state", func(t *testing.T) { i.testDatabaseRestore(t) })
 }
 
 // markInvariants marks a test that checks that no operation runs twice and that no replaced agent or bridge writes.
@@ -173,17 +173,17 @@ func (i *install) injectFaults(t *testing.T, faults []fault) {
 			if callers == nil {
 				callers = []int{0, 1, 2}
 			}
-			l := i.begin(ctx, callers...)
+			l := i.startLoad(ctx, callers...)
 			must.NoError(t, pause(ctx, time.Second))
-			err := f.happen(ctx, i)
-			began := time.Now()
+			err := f.inject(ctx, i)
+			start := time.Now()
 			must.NoError(t, err)
-			must.NoError(t, i.serves(ctx))
+			must.NoError(t, i.awaitServing(ctx))
 			t.Logf("all accounts do operations at all bridges %s after the fault",
-				time.Since(began).Round(time.Millisecond))
+				time.Since(start).Round(time.Millisecond))
 			i.verify(t, l, f.allowed...)
-			if f.answers {
-				i.answered(ctx, t, l)
+			if f.mustRespond {
+				i.expectAllResponded(ctx, t, l)
 			}
 		})
 	}
@@ -191,7 +191,7 @@ func (i *install) injectFaults(t *testing.T, faults []fault) {
 
 // lose has the network lose both agents' connections, at the first moment in which nothing passes, and waits until both
 // have new ones.
-func (i *install) lose(ctx context.Context, f faultnet.Faults) error {
+func (i *install) dropConnections(ctx context.Context, f faultnet.Faults) error {
 	before, err := i.NetworkState(ctx)
 	if err != nil {
 		return err
@@ -201,11 +201,11 @@ func (i *install) lose(ctx context.Context, f faultnet.Faults) error {
 			i.SetNetwork(ctx, faultnet.Faults{})); err != nil {
 			return err
 		}
-		patient, cancel := context.WithTimeout(ctx, 20*time.Second)
-		err := testenv.Wait(patient, func(ctx context.Context) error {
-			now, err := i.NetworkState(ctx)
-			if err == nil && now.Accepted < before.Accepted+len(i.Agents) {
-				err = fmt.Errorf("%d new connections", now.Accepted-before.Accepted)
+		waitCtx, cancel := context.WithTimeout(ctx, 20*time.Second)
+		err := testenv.Wait(waitCtx, func(ctx context.Context) error {
+			current, err := i.NetworkState(ctx)
+			if err == nil && current.Accepted < before.Accepted+len(i.Agents) {
+				err = fmt.Errorf("%d new connections", current.Accepted-before.Accepted)
 			}
 			return err
 		})
@@ -218,7 +218,7 @@ func (i *install) lose(ctx context.Context, f faultnet.Faults) error {
 }
 
 // setBack restores what the tables were a while ago, under load: epochs, sessions, accounts and rows.
-func (i *install) setBack(t *testing.T) {
+func (i *install) testDatabaseRestore(t *testing.T) {
 	markInvariants(t)
 	ctx := must.Context(t, 2*time.Minute)
 	tables := []string{"fairlead_fence", "fairlead_session", "fairlead_account", "cats_v1_service",
@@ -226,22 +226,22 @@ func (i *install) setBack(t *testing.T) {
 	for _, table := range tables {
 		must.NoError(t, i.exec(ctx, "CREATE TABLE kept_"+table+" AS SELECT * FROM "+table))
 	}
-	l := i.begin(ctx, 0)
+	l := i.startLoad(ctx, 0)
 	must.NoError(t, pause(ctx, time.Second))
 	// Epochs go on: another holder, and back.
 	must.NoError(t, cmp.Or(i.Restart(ctx, "agent", 0, true), pause(ctx, 4*time.Second)))
 	must.NoError(t, i.exec(ctx, "DROP TRIGGER failover_noted"))
 	// writers may be in the way
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return i.restore(ctx, tables) }))
-	began := time.Now()
-	must.NoError(t, i.serves(ctx))
-	operations := l.end()
-	i.truthful(ctx, t, operations)
-	must.NoError(t, testenv.Wait(ctx, i.agrees))
-	must.NoError(t, testenv.Wait(ctx, i.shown))
-	must.NoError(t, i.shared(ctx))
+	start := time.Now()
+	must.NoError(t, i.awaitServing(ctx))
+	operations := l.finish()
+	i.expectTrueOutcomes(ctx, t, operations)
+	must.NoError(t, testenv.Wait(ctx, i.checkTables))
+	must.NoError(t, testenv.Wait(ctx, i.checkViews))
+	must.NoError(t, i.awaitBalanced(ctx))
 	t.Logf("%d operations; tables, views and shares agree %s after the restore", len(operations),
-		time.Since(began).Round(time.Millisecond))
+		time.Since(start).Round(time.Millisecond))
 }
 
 func (i *install) restore(ctx context.Context, tables []string) error {
@@ -262,12 +262,12 @@ func (i *install) restore(ctx context.Context, tables []string) error {
 }
 
 // serves waits until an operation on each account is done at each bridge.
-func (i *install) serves(ctx context.Context) error {
+func (i *install) awaitServing(ctx context.Context) error {
 	for bridge := range i.Bridges {
 		for _, account := range accounts {
 			err := testenv.Wait(ctx, func(ctx context.Context) error {
-				if told, text := i.create(ctx, bridge, account, nextID("probe")); told != done {
-					return &toldError{bridge, account, told, text}
+				if got, text := i.create(ctx, bridge, account, nextID("probe")); got != outcomeSucceeded {
+					return &operationError{bridge, account, got, text}
 				}
 				return nil
 			})
@@ -279,15 +279,15 @@ func (i *install) serves(ctx context.Context) error {
 	return nil
 }
 
-type toldError struct {
+type operationError struct {
 	bridge  int
 	account string
-	told    outcome
+	outcome outcome
 	text    string
 }
 
-func (e *toldError) Error() string {
-	return "operation on " + e.account + ": " + e.told.String() + ": " + e.text
+func (e *operationError) Error() string {
+	return "operation on " + e.account + ": " + e.outcome.String() + ": " + e.text
 }
 
 func (i *install) exec(ctx context.Context, statement string) error {

@@ -23,13 +23,13 @@ import (
 type outcome int
 
 const (
-	done    outcome = iota + 1
-	nothing         // it did not begin
-	unknown         // nobody knows
+	outcomeSucceeded  outcome = iota + 1
+	outcomeNotStarted         // it did not begin
+	outcomeUnknown            // nobody knows
 )
 
 func (o outcome) String() string {
-	return [...]string{done: "done", nothing: "nothing was changed", unknown: "unknown"}[o]
+	return [...]string{outcomeSucceeded: "done", outcomeNotStarted: "nothing was changed", outcomeUnknown: "unknown"}[o]
 }
 
 // operation is one that a caller asked for. It creates a service with a name that the API server makes, so that doing
@@ -37,26 +37,26 @@ func (o outcome) String() string {
 type operation struct {
 	id, account string
 	bridge      int
-	told        outcome
-	text        string
-	took        time.Duration
+	outcome     outcome
+	message     string
+	duration    time.Duration
 }
 
 // load is what goes on while something breaks.
 type load struct {
-	install *install
-	began   time.Time
+	install   *install
+	startedAt time.Time
 	// first comes before the ids of its operations.
-	first string
-	stop  context.CancelFunc
-	all   sync.WaitGroup
+	firstID string
+	stop    context.CancelFunc
+	wg      sync.WaitGroup
 
 	mu         sync.Mutex
 	operations []operation
 	changes    int
 }
 
-var serial struct {
+var idCounter struct {
 	sync.Mutex
 
 	n int
@@ -64,27 +64,27 @@ var serial struct {
 
 // nextID is another one each time, and later in the alphabet than those of its kind before.
 func nextID(kind string) string {
-	serial.Lock()
-	defer serial.Unlock()
-	serial.n++
-	return fmt.Sprintf("%s%05d", kind, serial.n)
+	idCounter.Lock()
+	defer idCounter.Unlock()
+	idCounter.n++
+	return fmt.Sprintf("%s%05d", kind, idCounter.n)
 }
 
 // dense is how long callers ask as fast as they can. What takes longer waits for a process to start, which needs the
 // cores.
-const dense = 15 * time.Second
+const fullRatePeriod = 15 * time.Second
 
 // begin changes objects behind Clouddriver's back ten times a second, and has callers at each of the given bridges do
 // one operation after the other.
-func (i *install) begin(ctx context.Context, bridges ...int) *load {
+func (i *install) startLoad(ctx context.Context, bridges ...int) *load {
 	ctx, stop := context.WithCancel(ctx)
-	l := &load{install: i, began: time.Now(), first: nextID("op"), stop: stop}
-	l.all.Go(func() { l.change(ctx) })
+	l := &load{install: i, startedAt: time.Now(), firstID: nextID("op"), stop: stop}
+	l.wg.Go(func() { l.patchServices(ctx) })
 	for n, bridge := range bridges {
 		for c := range 2 {
-			l.all.Go(func() {
-				for turn := c + n; ctx.Err() == nil; turn++ {
-					l.operate(ctx, bridge, accounts[turn%len(accounts)])
+			l.wg.Go(func() {
+				for next := c + n; ctx.Err() == nil; next++ {
+					l.runOperation(ctx, bridge, accounts[next%len(accounts)])
 				}
 			})
 		}
@@ -93,13 +93,13 @@ func (i *install) begin(ctx context.Context, bridges ...int) *load {
 }
 
 // end stops what goes on and waits for its answers.
-func (l *load) end() []operation {
+func (l *load) finish() []operation {
 	l.stop()
-	l.all.Wait()
+	l.wg.Wait()
 	return l.operations
 }
 
-func (l *load) change(ctx context.Context) {
+func (l *load) patchServices(ctx context.Context) {
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
 	for n := 0; ; n++ {
@@ -109,7 +109,7 @@ func (l *load) change(ctx context.Context) {
 		case <-ticker.C:
 		}
 		patch := fmt.Sprintf(`{"metadata":{"labels":{"turn":"t%d"}}}`, n)
-		if _, err := l.install.kube.CoreV1().Services(namespace).Patch(ctx, fmt.Sprintf("watched-s%02d", n%watched),
+		if _, err := l.install.kube.CoreV1().Services(namespace).Patch(ctx, fmt.Sprintf("watched-s%02d", n%numWatched),
 			types.MergePatchType, []byte(patch), metav1.PatchOptions{}); err == nil {
 			l.mu.Lock()
 			l.changes++
@@ -119,19 +119,19 @@ func (l *load) change(ctx context.Context) {
 }
 
 // operate has one operation done. Its answer is waited for even if the load ends meanwhile.
-func (l *load) operate(ctx context.Context, bridge int, account string) {
+func (l *load) runOperation(ctx context.Context, bridge int, account string) {
 	o := operation{id: nextID("op"), account: account, bridge: bridge}
-	began := time.Now()
-	o.told, o.text = l.install.create(context.WithoutCancel(ctx), bridge, account, o.id)
-	o.took = time.Since(began)
+	start := time.Now()
+	o.outcome, o.message = l.install.create(context.WithoutCancel(ctx), bridge, account, o.id)
+	o.duration = time.Since(start)
 	l.mu.Lock()
 	l.operations = append(l.operations, o)
 	l.mu.Unlock()
 	pause := 100 * time.Millisecond
 	switch {
-	case time.Since(l.began) > dense:
+	case time.Since(l.startedAt) > fullRatePeriod:
 		pause = time.Second
-	case o.told != done:
+	case o.outcome != outcomeSucceeded:
 		pause = 500 * time.Millisecond // a bridge that is away answers at once
 	}
 	select {
@@ -142,12 +142,12 @@ func (l *load) operate(ctx context.Context, bridge int, account string) {
 
 // create asks a bridge as Clouddriver's plugin does, and tells what it was told.
 func (i *install) create(ctx context.Context, bridge int, account, id string) (outcome, string) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	b := i.Bridges[bridge]
 	secret, err := os.ReadFile(b.PluginSecretFile)
 	if err != nil {
-		return nothing, err.Error()
+		return outcomeNotStarted, err.Error()
 	}
 	manifest := fmt.Sprintf(
 		"apiVersion: v1\nkind: Service\nmetadata: {generateName: op-, namespace: %s, labels: {op: %s}}\nspec: {clusterIP: None, ports: [{port: 80}]}\n", namespace, id)
@@ -157,7 +157,7 @@ func (i *install) create(ctx context.Context, bridge int, account, id string) (o
 	request.Header().Set("Authorization", "Bearer "+strings.TrimSpace(string(secret)))
 	stream, err := client.Execute(ctx, request)
 	if err != nil {
-		return broken(err)
+		return classifyError(err)
 	}
 	defer func() { _ = stream.Close() }()
 	var stderr strings.Builder
@@ -171,23 +171,23 @@ func (i *install) create(ctx context.Context, bridge int, account, id string) (o
 	}
 	switch text := stderr.String(); {
 	case stream.Err() != nil:
-		return broken(stream.Err())
+		return classifyError(stream.Err())
 	case code < 0:
-		return unknown, io.ErrUnexpectedEOF.Error()
+		return outcomeUnknown, io.ErrUnexpectedEOF.Error()
 	case code == 0:
-		return done, text
+		return outcomeSucceeded, text
 	case strings.Contains(text, "nothing was changed"):
-		return nothing, text
+		return outcomeNotStarted, text
 	default:
-		return unknown, text
+		return outcomeUnknown, text
 	}
 }
 
 // broken is a call that ended without an answer: a bridge that could not be dialled was not asked.
-func broken(err error) (outcome, string) {
+func classifyError(err error) (outcome, string) {
 	var e *connect.Error
 	if errors.As(err, &e) && strings.Contains(e.Message(), "connection refused") {
-		return nothing, e.Message()
+		return outcomeNotStarted, e.Message()
 	}
-	return unknown, err.Error()
+	return outcomeUnknown, err.Error()
 }

@@ -30,6 +30,6 @@ func (i *install) shortenTimeouts(ctx context.Context, t *testing.T) {
 		must.NoError(t, i.Start(ctx, "bridge", n))
 	}
 	// Every session has ended with its bridge, so each new session uses the new heartbeat.
-	must.NoError(t, i.serves(ctx))
-	must.NoError(t, i.shared(ctx))
+	must.NoError(t, i.awaitServing(ctx))
+	must.NoError(t, i.awaitBalanced(ctx))
 }

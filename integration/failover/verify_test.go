@@ -18,76 +18,76 @@ import (
 
 // report is what one fault came to.
 type report struct {
-	told      map[outcome]int
-	slowest   time.Duration
-	converged time.Duration
+	outcomes        map[outcome]int
+	slowest         time.Duration
+	convergenceTime time.Duration
 }
 
 // verify ends the load and compares cluster, tables, views and what callers were told. An outcome that is not allowed
 // fails.
 func (i *install) verify(t *testing.T, l *load, allowed ...outcome) report {
 	t.Helper()
-	operations := l.end()
-	ctx := must.Context(t, patience)
-	r := report{told: map[outcome]int{}}
+	operations := l.finish()
+	ctx := must.Context(t, waitTimeout)
+	r := report{outcomes: map[outcome]int{}}
 	for _, o := range operations {
-		r.told[o.told]++
-		r.slowest = max(r.slowest, o.took)
-		if !slices.Contains(allowed, o.told) {
+		r.outcomes[o.outcome]++
+		r.slowest = max(r.slowest, o.duration)
+		if !slices.Contains(allowed, o.outcome) {
 			t.Errorf("operation %s on %s at bridge %d after %s: %s: %s", o.id, o.account, o.bridge,
-				o.took.Round(time.Millisecond), o.told, o.text)
+				o.duration.Round(time.Millisecond), o.outcome, o.message)
 		}
 	}
-	if r.told[done] == 0 {
-		t.Errorf("no operation was done: %v", r.told)
+	if r.outcomes[outcomeSucceeded] == 0 {
+		t.Errorf("no operation was done: %v", r.outcomes)
 	}
-	i.truthful(ctx, t, operations)
-	began := time.Now()
-	must.NoError(t, testenv.Wait(ctx, i.agrees))
-	r.converged = time.Since(began)
+	i.expectTrueOutcomes(ctx, t, operations)
+	start := time.Now()
+	must.NoError(t, testenv.Wait(ctx, i.checkTables))
+	r.convergenceTime = time.Since(start)
 	if i.Clouddriver != nil {
-		must.NoError(t, testenv.Wait(ctx, i.shown))
+		must.NoError(t, testenv.Wait(ctx, i.checkViews))
 	}
-	i.untouched(ctx, t)
-	t.Logf("%d operations (%v), slowest %s; %d changes; tables agree %s after the end", len(operations), r.told,
-		r.slowest.Round(time.Millisecond), l.changes, r.converged.Round(time.Millisecond))
+	i.expectNoSpuriousWrites(ctx, t)
+	t.Logf("%d operations (%v), slowest %s; %d changes; tables agree %s after the end", len(operations), r.outcomes,
+		r.slowest.Round(time.Millisecond), l.changes, r.convergenceTime.Round(time.Millisecond))
 	return r
 }
 
 // truthful holds what callers were told against what the cluster has.
-func (i *install) truthful(ctx context.Context, t *testing.T, operations []operation) {
+func (i *install) expectTrueOutcomes(ctx context.Context, t *testing.T, operations []operation) {
 	t.Helper()
 	list, err := i.kube.CoreV1().Services(namespace).List(ctx, metav1.ListOptions{LabelSelector: "op"})
 	must.NoError(t, err)
-	made := map[string]int{}
+	created := map[string]int{}
 	for _, s := range list.Items {
-		made[s.Labels["op"]]++
+		created[s.Labels["op"]]++
 	}
 	for _, o := range operations {
-		n := made[o.id]
-		if n > 1 || o.told == done && n != 1 || o.told == nothing && n != 0 {
+		n := created[o.id]
+		if n > 1 || o.outcome == outcomeSucceeded && n != 1 || o.outcome == outcomeNotStarted && n != 0 {
 			t.Errorf("operation %s on %s at bridge %d was told %q (%s) and made %d services", o.id, o.account, o.bridge,
-				o.told, o.text, n)
+				o.outcome, o.message, n)
 		}
 	}
 }
 
 // answered holds the ids of the operations that bridges accepted while a load went on, by their history, against those
 // of which callers were told how they ended.
-func (i *install) answered(ctx context.Context, t *testing.T, l *load) {
+func (i *install) expectAllResponded(ctx context.Context, t *testing.T, l *load) {
 	t.Helper()
-	told := map[string]string{}
+	reported := map[string]string{}
 	for _, o := range l.operations {
-		if o.told == done {
-			told[o.id] = "succeeded"
+		if o.outcome == outcomeSucceeded {
+			reported[o.id] = "succeeded"
 		}
 	}
 	var accepted map[string]string
 	// A bridge writes its history a little later.
 	err := testenv.Wait(ctx, func(ctx context.Context) (err error) {
-		accepted, err = i.accepted(ctx, l.first)
-		if err == nil && !maps.Equal(accepted, told) {
-			err = fmt.Errorf("accepted is not answered: %v", unequal(accepted, told))
+		accepted, err = i.acceptedOperations(ctx, l.firstID)
+		if err == nil && !maps.Equal(accepted, reported) {
+			err = fmt.Errorf("accepted is not answered: %v", diffOutcomes(accepted, reported))
 		}
 		return err
 	})
@@ -100,14 +100,14 @@ func (i *install) answered(ctx context.Context, t *testing.T, l *load) {
 }
 
 // unequal are the operations of which history and callers say different things.
-func unequal(accepted, told map[string]string) (list []string) {
+func diffOutcomes(accepted, reported map[string]string) (list []string) {
 	for _, id := range slices.Sorted(maps.Keys(accepted)) {
-		if told[id] != accepted[id] {
-			list = append(list, fmt.Sprintf("%s is %q and its caller was told %q", id, accepted[id], told[id]))
+		if reported[id] != accepted[id] {
+			list = append(list, fmt.Sprintf("%s is %q and its caller was told %q", id, accepted[id], reported[id]))
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(told)) {
-		if _, was := accepted[id]; !was {
+	for _, id := range slices.Sorted(maps.Keys(reported)) {
+		if _, ok := accepted[id]; !ok {
 			list = append(list, id+" was told to be done and is not in the history")
 		}
 	}
@@ -116,7 +116,7 @@ func unequal(accepted, told map[string]string) (list []string) {
 
 // accepted are the operations that bridges took from callers, from one on, with how they ended. What never began was
 // not accepted.
-func (i *install) accepted(ctx context.Context, first string) (map[string]string, error) {
+func (i *install) acceptedOperations(ctx context.Context, first string) (map[string]string, error) {
 	rows, err := i.db.QueryContext(ctx,
 		"SELECT execution, outcome FROM fairlead_operation WHERE execution LIKE 'op%' AND execution >= ? AND outcome NOT IN ('not_started', 'absent')", first)
 	if err != nil {
@@ -135,7 +135,7 @@ func (i *install) accepted(ctx context.Context, first string) (map[string]string
 }
 
 // truth is what the cluster has: each service with its version.
-func (i *install) truth(ctx context.Context) (map[string]string, error) {
+func (i *install) liveVersions(ctx context.Context) (map[string]string, error) {
 	list, err := i.kube.CoreV1().Services(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, err
@@ -148,25 +148,25 @@ func (i *install) truth(ctx context.Context) (map[string]string, error) {
 }
 
 // agrees tells whether the tables have what the cluster has, for each account.
-func (i *install) agrees(ctx context.Context) error {
-	truth, err := i.truth(ctx)
+func (i *install) checkTables(ctx context.Context) error {
+	live, err := i.liveVersions(ctx)
 	if err != nil {
 		return err
 	}
 	for _, account := range accounts {
-		stored, err := i.stored(ctx, account)
+		stored, err := i.cachedVersions(ctx, account)
 		if err != nil {
 			return err
 		}
-		if !maps.Equal(truth, stored) {
-			return fmt.Errorf("account %s: %s", account, difference(truth, stored))
+		if !maps.Equal(live, stored) {
+			return fmt.Errorf("account %s: %s", account, diffVersions(live, stored))
 		}
 	}
 	return nil
 }
 
 // stored is what the tables have of an account: each service with its version.
-func (i *install) stored(ctx context.Context, account string) (map[string]string, error) {
+func (i *install) cachedVersions(ctx context.Context, account string) (map[string]string, error) {
 	rows, err := i.db.QueryContext(ctx, "SELECT id, body FROM cats_v1_service WHERE agent LIKE ?", account+"/%")
 	if err != nil {
 		return nil, err
@@ -193,28 +193,28 @@ func (i *install) stored(ctx context.Context, account string) (map[string]string
 	return stored, rows.Err()
 }
 
-func difference(truth, stored map[string]string) string {
-	missing, other, extra := 0, 0, 0
-	for name, version := range truth {
-		switch have, is := stored[name]; {
-		case !is:
+func diffVersions(live, stored map[string]string) string {
+	missing, outdated, extra := 0, 0, 0
+	for name, version := range live {
+		switch got, ok := stored[name]; {
+		case !ok:
 			missing++
-		case have != version:
-			other++
+		case got != version:
+			outdated++
 		}
 	}
 	for name := range stored {
-		if _, is := truth[name]; !is {
+		if _, ok := live[name]; !ok {
 			extra++
 		}
 	}
-	return fmt.Sprintf("of %d services %d are missing, %d have another version, %d are there too many", len(truth),
-		missing, other, extra)
+	return fmt.Sprintf("of %d services %d are missing, %d have another version, %d are there too many", len(live),
+		missing, outdated, extra)
 }
 
 // shown tells whether Clouddriver's views have every account's services.
-func (i *install) shown(ctx context.Context) error {
-	for app, want := range map[string]int{"watched": watched, "steady": steady} {
+func (i *install) checkViews(ctx context.Context) error {
+	for app, want := range map[string]int{"watched": numWatched, "steady": numSteady} {
 		var balancers []struct{ Name, Account string }
 		if err := i.REST().Get(ctx, "/applications/"+app+"/loadBalancers", &balancers); err != nil {
 			return err
@@ -234,7 +234,7 @@ func (i *install) shown(ctx context.Context) error {
 
 // guard has the database note each row of a service that is deleted, and remembers when those that never change were
 // written.
-func (i *install) guard(ctx context.Context, t *testing.T) {
+func (i *install) trackWrites(ctx context.Context, t *testing.T) {
 	t.Helper()
 	for _, statement := range []string{
 		"CREATE TABLE failover_deleted (agent VARCHAR(255), id VARCHAR(352))",
@@ -248,7 +248,7 @@ func (i *install) guard(ctx context.Context, t *testing.T) {
 
 // untouched makes sure that no row was deleted, as no service ever was, and that none was written anew that did not
 // change.
-func (i *install) untouched(ctx context.Context, t *testing.T) {
+func (i *install) expectNoSpuriousWrites(ctx context.Context, t *testing.T) {
 	t.Helper()
 	var deleted, written int
 	must.NoError(t, i.db.QueryRowContext(ctx, "SELECT COUNT(*) FROM failover_deleted").Scan(&deleted))

@@ -24,10 +24,10 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-const group = "all-shops"
+const groupName = "all-shops"
 
 // site is an environment of three clusters, each with an agent, that are one group.
-type site struct {
+type fixture struct {
 	*scenario.Application
 
 	env *testenv.Env
@@ -36,50 +36,50 @@ type site struct {
 	clusters []kubernetes.Interface
 }
 
-func TestOneStageReachesManyClustersOrNone(t *testing.T) {
+func TestGroup_DeploysToAllClustersOrNone(t *testing.T) {
 	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
-			s := up(t, version)
-			t.Run("a deploy reaches all clusters with the same versions", s.deploys)
-			t.Run("the group is stable only when every cluster is", s.waits)
-			t.Run("a rejection by one cluster changes no cluster", s.refused)
-			t.Run("a failure in the second wave stops the third", s.failed)
-			t.Run("a rollout resumes after its bridge is killed", s.killed)
-			t.Run("sync repairs drift", s.synced)
-			t.Run("scale and delete", s.scaledAndDeleted)
-			t.Run("namespace and kind restrictions of members apply", s.enforcesRestrictions)
+			s := newFixture(t, version)
+			t.Run("a deploy reaches all clusters with the same versions", s.testDeploy)
+			t.Run("the group is stable only when every cluster is", s.testStability)
+			t.Run("a rejection by one cluster changes no cluster", s.testDryRunRejected)
+			t.Run("a failure in the second wave stops the third", s.testWaveFails)
+			t.Run("a rollout resumes after its bridge is killed", s.testBridgeKilled)
+			t.Run("sync repairs drift", s.testSync)
+			t.Run("scale and delete", s.testScaleAndDelete)
+			t.Run("namespace and kind restrictions of members apply", s.testRestrictions)
 		})
 	}
 }
 
-func up(t *testing.T, version string) *site {
+func newFixture(t *testing.T, version string) *fixture {
 	env := testenv.UpForTest(t, testenv.Options{
 		Clouddriver: version,
 		Cluster:     testenv.EmbeddedCluster,
 		Clusters:    3,
 		ConfigureBridge: func(config map[string]any) {
 			config["accounts"] = map[string]any{"groups": []any{map[string]any{
-				"name": group, "accounts": []any{"demo*"}, "waves": []any{1, 2}, "settle": "30s",
+				"name": groupName, "accounts": []any{"demo*"}, "waves": []any{1, 2}, "settle": "30s",
 			}, map[string]any{"name": restrictedGroup, "accounts": []any{restrictedPrefix + "*"}}}}
 			// Operations wait for agents to reconnect after a restart. This timeout only guards against a hang.
 			config["operations"] = map[string]any{"absentWait": "1m"}
 		},
 		ConfigureAgent: addRestrictedAccount,
 	})
-	s := &site{env: env, Application: &scenario.Application{REST: env.REST(), Account: group, App: "storefront",
+	s := &fixture{env: env, Application: &scenario.Application{REST: env.REST(), Account: groupName, App: "storefront",
 		Namespace: "shop"}}
 	for n := range env.Clusters {
 		kube, err := env.Kube(n)
 		must.NoError(t, err)
 		s.clusters, s.accounts = append(s.clusters, kube), append(s.accounts, env.Clusters[n].Account)
-		one := *s.Application
-		one.Kube = kube
-		must.NoError(t, one.EnsureNamespace(t.Context()))
+		target := *s.Application
+		target.Kube = kube
+		must.NoError(t, target.EnsureNamespace(t.Context()))
 	}
 	ctx := must.Context(t, time.Minute)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		names, err := s.REST.Accounts(ctx)
-		if err == nil && !strings.Contains(strings.Join(names, " "), group) {
+		if err == nil && !strings.Contains(strings.Join(names, " "), groupName) {
 			err = fmt.Errorf("Clouddriver has the accounts %v", names)
 		}
 		return err
@@ -87,7 +87,7 @@ func up(t *testing.T, version string) *site {
 	return s
 }
 
-func (s *site) deploys(t *testing.T) {
+func (s *fixture) testDeploy(t *testing.T) {
 	ctx := must.Context(t, 3*time.Minute)
 	for n, setting := range []string{"one", "two"} {
 		if n == 1 {
@@ -112,9 +112,9 @@ func (s *site) deploys(t *testing.T) {
 		}
 	}
 	for _, account := range s.accounts {
-		one := *s.Application
-		one.Account = account
-		_, _, err := one.AwaitViews(ctx, func(v scenario.Views) error {
+		target := *s.Application
+		target.Account = account
+		_, _, err := target.AwaitViews(ctx, func(v scenario.Views) error {
 			if v.Up != 2 {
 				return fmt.Errorf("the views of %s show %+v", account, v)
 			}
@@ -132,14 +132,14 @@ type manifest struct {
 	Status struct{ Stable, Failed struct{ State bool } }
 }
 
-func (s *site) manifest(ctx context.Context) (m manifest, err error) {
-	return m, s.REST.Get(ctx, "/manifests/"+group+"/"+s.Namespace+"/deployment%20"+s.App+"-web", &m)
+func (s *fixture) getManifest(ctx context.Context) (m manifest, err error) {
+	return m, s.REST.Get(ctx, "/manifests/"+groupName+"/"+s.Namespace+"/deployment%20"+s.App+"-web", &m)
 }
 
-func (s *site) waits(t *testing.T) {
+func (s *fixture) testStability(t *testing.T) {
 	ctx := must.Context(t, time.Minute)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		m, err := s.manifest(ctx)
+		m, err := s.getManifest(ctx)
 		if err == nil && !m.Status.Stable.State {
 			err = fmt.Errorf("%+v", m)
 		}
@@ -150,7 +150,7 @@ func (s *site) waits(t *testing.T) {
 	_, err := s.clusters[2].AppsV1().Deployments(s.Namespace).Patch(ctx, s.App+"-web", types.MergePatchType,
 		[]byte(`{"spec":{"template":{"spec":{"nodeSelector":{"no":"such"}}}}}`), metav1.PatchOptions{})
 	must.NoError(t, err)
-	m, err := s.manifest(ctx)
+	m, err := s.getManifest(ctx)
 	must.NoError(t, err)
 	if name := m.Manifest.Metadata.Annotations["fairlead.io/account"]; m.Status.Stable.State ||
 		name != s.accounts[2] {
@@ -162,7 +162,7 @@ func (s *site) waits(t *testing.T) {
 	must.NoError(t, err)
 }
 
-func (s *site) refused(t *testing.T) {
+func (s *fixture) testDryRunRejected(t *testing.T) {
 	ctx := must.Context(t, time.Minute)
 	second := *s.Application
 	second.Namespace = "second"
@@ -184,10 +184,10 @@ func (s *site) refused(t *testing.T) {
 }
 
 // web is the deployment of an application, which needs a node with a label.
-func (s *site) web(app, label string) map[string]any {
-	one := *s.Application
-	one.App = app
-	d := one.Manifests(1, "")[2]
+func (s *fixture) webDeployment(app, label string) map[string]any {
+	target := *s.Application
+	target.App = app
+	d := target.Manifests(1, "")[2]
 	pod := d["spec"].(map[string]any)["template"].(map[string]any)["spec"].(map[string]any)
 	delete(pod, "volumes")
 	delete(pod["containers"].([]any)[0].(map[string]any), "volumeMounts")
@@ -198,7 +198,7 @@ func (s *site) web(app, label string) map[string]any {
 }
 
 // deployments tells which clusters have an application's deployment, by its generation; 0: it lacks it.
-func (s *site) deployments(ctx context.Context, t *testing.T, app string) (generations []int64) {
+func (s *fixture) generations(ctx context.Context, t *testing.T, app string) (generations []int64) {
 	t.Helper()
 	for _, kube := range s.clusters {
 		d, err := kube.AppsV1().Deployments(s.Namespace).Get(ctx, app+"-web", metav1.GetOptions{})
@@ -211,7 +211,7 @@ func (s *site) deployments(ctx context.Context, t *testing.T, app string) (gener
 }
 
 // labelNodes adds a label to all nodes of the clusters, so that the pods that require it can run there.
-func (s *site) labelNodes(ctx context.Context, t *testing.T, label string, clusters ...int) {
+func (s *fixture) labelNodes(ctx context.Context, t *testing.T, label string, clusters ...int) {
 	t.Helper()
 	for _, n := range clusters {
 		nodes, err := s.clusters[n].CoreV1().Nodes().List(ctx, metav1.ListOptions{})
@@ -224,54 +224,54 @@ func (s *site) labelNodes(ctx context.Context, t *testing.T, label string, clust
 	}
 }
 
-func (s *site) failed(t *testing.T) {
+func (s *fixture) testWaveFails(t *testing.T) {
 	ctx := must.Context(t, 3*time.Minute)
 	s.labelNodes(ctx, t, "fast", 0, 2)
-	one := *s.Application
-	one.App = "picky"
-	_, err := one.Deploy(ctx, s.web(one.App, "fast"))
+	target := *s.Application
+	target.App = "picky"
+	_, err := target.Deploy(ctx, s.webDeployment(target.App, "fast"))
 	if err == nil || !strings.Contains(err.Error(),
 		"rollout stopped in wave 2 of 3 (2 of 3 clusters changed, 1 not started)") ||
 		!strings.Contains(err.Error(), s.accounts[1]+": ") || !strings.Contains(err.Error(), "0 of 1 pods are ready") {
 		t.Errorf("unexpected task result: %v", err)
 	}
-	if has := s.deployments(ctx, t, one.App); !slices.Equal(has, []int64{1, 1, 0}) {
-		t.Errorf("the clusters have generations %v", has)
+	if got := s.generations(ctx, t, target.App); !slices.Equal(got, []int64{1, 1, 0}) {
+		t.Errorf("the clusters have generations %v", got)
 	}
 }
 
-func (s *site) killed(t *testing.T) {
+func (s *fixture) testBridgeKilled(t *testing.T) {
 	invariant.AtMostOnce(t)
 	ctx := must.Context(t, 3*time.Minute)
-	one := *s.Application
-	one.App = "steady"
+	target := *s.Application
+	target.App = "steady"
 	// The first wave cannot become ready until its nodes get the label, which happens only after the bridge is killed.
 	const label = "unblocked"
-	blocked := s.web(one.App, label)
-	ended := make(chan error, 1)
+	blocked := s.webDeployment(target.App, label)
+	done := make(chan error, 1)
 	go func() {
-		_, err := one.Deploy(ctx, blocked)
-		ended <- err
+		_, err := target.Deploy(ctx, blocked)
+		done <- err
 	}()
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		if has := s.deployments(ctx, t, one.App); !slices.Equal(has, []int64{1, 0, 0}) {
-			return fmt.Errorf("the clusters have generations %v", has)
+		if got := s.generations(ctx, t, target.App); !slices.Equal(got, []int64{1, 0, 0}) {
+			return fmt.Errorf("the clusters have generations %v", got)
 		}
 		return nil
 	}))
 	must.NoError(t, s.env.Stop(ctx, "bridge", 0, true))
 	s.labelNodes(ctx, t, label, 0, 1, 2)
 	must.NoError(t, s.env.Start(ctx, "bridge", 0))
-	if err := must.Receive(t, 2*time.Minute, "the task ends", ended); err != nil {
+	if err := must.Receive(t, 2*time.Minute, "the task ends", done); err != nil {
 		t.Errorf("unexpected task result: %v", err)
 	}
-	if has := s.deployments(ctx, t, one.App); !slices.Equal(has, []int64{1, 1, 1}) {
-		t.Errorf("the clusters have generations %v", has)
+	if got := s.generations(ctx, t, target.App); !slices.Equal(got, []int64{1, 1, 1}) {
+		t.Errorf("the clusters have generations %v", got)
 	}
-	s.history(ctx, t, one.App)
+	s.expectChangedOnce(ctx, t, target.App)
 }
 
-func (s *site) synced(t *testing.T) {
+func (s *fixture) testSync(t *testing.T) {
 	ctx := must.Context(t, time.Minute)
 	admin, err := s.env.Bridges[0].AdminClient()
 	must.NoError(t, err)
@@ -279,32 +279,33 @@ func (s *site) synced(t *testing.T) {
 	must.NoError(t, s.clusters[2].AppsV1().Deployments(s.Namespace).Delete(ctx, "steady-web", metav1.DeleteOptions{}))
 	last := *s.Application
 	last.App, last.Account = "steady", s.accounts[1]
-	_, err = last.Deploy(ctx, s.web(last.App, "fast"))
+	_, err = last.Deploy(ctx, s.webDeployment(last.App, "fast"))
 	must.NoError(t, err)
-	for _, dry := range []bool{true, false} {
-		response, err := admin.SyncGroup(ctx, connect.NewRequest(&adminv1.SyncGroupRequest{Group: group, DryRun: dry}))
+	for _, dryRun := range []bool{true, false} {
+		response, err := admin.SyncGroup(ctx, connect.NewRequest(&adminv1.SyncGroupRequest{Group: groupName,
+			DryRun: dryRun}))
 		must.NoError(t, err)
-		lacked := map[string]string{}
+		drift := map[string]string{}
 		for _, a := range response.Msg.GetAccounts() {
 			for _, l := range a.GetLacked() {
-				lacked[a.GetName()] += fmt.Sprintf("%s missing=%t %s", l.GetObject(), l.GetMissing(), l.GetProblem())
+				drift[a.GetName()] += fmt.Sprintf("%s missing=%t %s", l.GetObject(), l.GetMissing(), l.GetProblem())
 			}
 		}
 		want := map[string]string{s.accounts[1]: "deployment/shop/steady-web missing=false ",
 			s.accounts[2]: "deployment/shop/steady-web missing=true "}
-		if !maps.Equal(lacked, want) {
-			t.Errorf("dry run %t: %v", dry, response.Msg)
+		if !maps.Equal(drift, want) {
+			t.Errorf("dry run %t: %v", dryRun, response.Msg)
 		}
-		has := s.deployments(ctx, t, "steady")
-		if dry && has[2] != 0 || !dry && !slices.Equal(has, []int64{1, 3, 1}) {
-			t.Errorf("dry run %t: the clusters have generations %v", dry, has)
+		got := s.generations(ctx, t, "steady")
+		if dryRun && got[2] != 0 || !dryRun && !slices.Equal(got, []int64{1, 3, 1}) {
+			t.Errorf("dry run %t: the clusters have generations %v", dryRun, got)
 		}
 	}
 }
 
 // history asserts that the accounts of later waves were changed once. The first one's answer may be lost with the
 // bridge: it is asked again then, and its generation says that this changed nothing.
-func (s *site) history(ctx context.Context, t *testing.T, app string) {
+func (s *fixture) expectChangedOnce(ctx context.Context, t *testing.T, app string) {
 	t.Helper()
 	admin, err := s.env.Bridges[0].AdminClient()
 	must.NoError(t, err)
@@ -331,21 +332,22 @@ func (s *site) history(ctx context.Context, t *testing.T, app string) {
 	}
 }
 
-func (s *site) scaledAndDeleted(t *testing.T) {
+func (s *fixture) testScaleAndDelete(t *testing.T) {
 	ctx := must.Context(t, 2*time.Minute)
-	target := map[string]any{"account": group, "location": s.Namespace, "manifestName": "deployment " + s.App + "-web"}
-	do := func(name string, more map[string]any) {
+	target := map[string]any{"account": groupName, "location": s.Namespace, "manifestName": "deployment " + s.App +
+		"-web"}
+	runOp := func(name string, params map[string]any) {
 		t.Helper()
 		for key, value := range target {
-			more[key] = value
+			params[key] = value
 		}
-		task, _, err := s.REST.Run(ctx, testenv.Op{name: more})
+		task, _, err := s.REST.Run(ctx, testenv.Op{name: params})
 		must.NoError(t, err)
 		if task.Status.Failed {
 			t.Fatal(&scenario.TaskError{Task: task})
 		}
 	}
-	do("scaleManifest", map[string]any{"replicas": 3})
+	runOp("scaleManifest", map[string]any{"replicas": 3})
 	for n, kube := range s.clusters {
 		d, err := kube.AppsV1().Deployments(s.Namespace).Get(ctx, s.App+"-web", metav1.GetOptions{})
 		must.NoError(t, err)
@@ -353,7 +355,7 @@ func (s *site) scaledAndDeleted(t *testing.T) {
 			t.Errorf("cluster %d has %d replicas", n, *d.Spec.Replicas)
 		}
 	}
-	do("deleteManifest", map[string]any{"options": map[string]any{"cascading": true}})
+	runOp("deleteManifest", map[string]any{"options": map[string]any{"cascading": true}})
 	for n, kube := range s.clusters {
 		if _, err := kube.AppsV1().Deployments(s.Namespace).Get(ctx, s.App+"-web",
 			metav1.GetOptions{}); !apierrors.IsNotFound(err) {

@@ -45,7 +45,7 @@ func addRestrictedAccount(config map[string]any) {
 }
 
 // waitForRestrictedGroup waits until the bridge has all members and Clouddriver has the resulting definition.
-func (s *site) waitForRestrictedGroup(ctx context.Context, t *testing.T) {
+func (s *fixture) waitForRestrictedGroup(ctx context.Context, t *testing.T) {
 	t.Helper()
 	admin, err := s.env.Bridges[0].AdminClient()
 	must.NoError(t, err)
@@ -76,7 +76,7 @@ func (s *site) waitForRestrictedGroup(ctx context.Context, t *testing.T) {
 	}))
 }
 
-func (s *site) enforcesRestrictions(t *testing.T) {
+func (s *fixture) testRestrictions(t *testing.T) {
 	ctx := must.Context(t, 3*time.Minute)
 	for _, kube := range s.clusters {
 		for _, namespace := range []string{"team", "staging"} {

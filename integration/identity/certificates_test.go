@@ -9,78 +9,80 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func givenClientCertificates(p *place) {
+func testExternalClientCertificates(p *fixture) {
 	team, stranger := newAuthority(p.t, "Team CA"), newAuthority(p.t, "Stranger CA")
 	dir := p.t.TempDir()
-	b := p.another(func(config map[string]any) {
+	b := p.startBridge(func(config map[string]any) {
 		tls := section(config, "agents", "tls")
-		tls["clientCaFile"], tls["clientCrlFile"] = write(p.t, dir, "clients.crt", team.pem()),
-			write(p.t, dir, "clients.crl", team.revokes())
+		tls["clientCaFile"], tls["clientCrlFile"] = writeFile(p.t, dir, "clients.crt", team.pem()),
+			writeFile(p.t, dir, "clients.crl", team.revocationList())
 		section(config, "agents")["certificates"] = []any{
 			map[string]any{"accounts": []any{"uid-*"}, "subject": []any{"UID=([a-z]){3}:[1-9]{3}:ksvc"},
 				"issuer": []any{"^CN=Team CA$"}},
 			map[string]any{"accounts": []any{"spiffe-*"}, "uri": []any{"spiffe://prod.example/ns/*/sa/agent"}},
 		}
 	})
-	shown := func(certificate, key []byte, more map[string]any) func(map[string]any) {
+	withCertificate := func(certificate, key []byte, overrides map[string]any) func(map[string]any) {
 		dir := p.t.TempDir()
 		return func(config map[string]any) {
 			tls := section(config, "clouddriver", "tls")
-			tls["clientCertFile"], tls["clientKeyFile"] = write(p.t, dir, "tls.crt", certificate),
-				write(p.t, dir, "tls.key", key)
-			for name, value := range more {
+			tls["clientCertFile"], tls["clientKeyFile"] = writeFile(p.t, dir, "tls.crt", certificate),
+				writeFile(p.t, dir, "tls.key", key)
+			for name, value := range overrides {
 				tls[name] = value
 			}
 		}
 	}
 	n := 0
-	for form, f := range forms(p.t) {
+	for form, f := range keyFormats(p.t) {
 		account := fmt.Sprintf("uid-%d", n)
 		n++
-		more := map[string]any{}
+		overrides := map[string]any{}
 		if form == "encrypted PKCS #8" {
-			more["clientKeyFilePassword"] = keyPassword
+			overrides["clientKeyFilePassword"] = keyPassword
 		}
-		a := p.agentOf(b.address, shown(team.sign(f.key, leaf{name: uid("abc:123:ksvc")}), f.text, more), account)
-		a.says("msg=attached account=" + account)
+		a := p.startAgent(b.address, withCertificate(team.sign(f.key, leaf{name: uidSubject("abc:123:ksvc")}), f.text,
+			overrides), account)
+		a.awaitOutput("msg=attached account=" + account)
 		a.stop()
 	}
 	key := ecKey(p.t)
-	text := keyText(p.t, key)
+	text := keyPEM(p.t, key)
 	spiffe := team.sign(key, leaf{uri: "spiffe://prod.example/ns/team/sa/agent"})
-	a := p.agentOf(b.address, shown(spiffe, text, nil), "spiffe-a", "uid-a")
-	a.says("msg=attached account=spiffe-a", "bridge rejected the account",
+	a := p.startAgent(b.address, withCertificate(spiffe, text, nil), "spiffe-a", "uid-a")
+	a.awaitOutput("msg=attached account=spiffe-a", "bridge rejected the account",
 		`is not authorized for account \"uid-a\": the bridge's agents.certificates rules allow only spiffe-*; add the account to a rule`)
 	for _, c := range []struct {
 		certificate []byte
 		says        string
 	}{
-		{stranger.sign(key, leaf{name: uid("abc:123:ksvc")}),
+		{stranger.sign(key, leaf{name: uidSubject("abc:123:ksvc")}),
 			"was issued by an untrusted CA (CN=Stranger CA); add the CA to agents.tls.clientCaFile, or give the agent another certificate (clouddriver.tls.clientCertFile)"},
-		{team.sign(key, leaf{name: uid("nobody")}), "no rule in agents.certificates matches the client certificate"},
-		{team.sign(key, leaf{name: uid("abc:123:ksvc"), server: true}), "is not valid for client authentication"},
-		{team.sign(key, leaf{name: uid("abc:123:ksvc"), from: time.Now().Add(time.Hour)}),
+		{team.sign(key, leaf{name: uidSubject("nobody")}), "no rule in agents.certificates matches the client certificate"},
+		{team.sign(key, leaf{name: uidSubject("abc:123:ksvc"), server: true}),
+			"is not valid for client authentication"},
+		{team.sign(key, leaf{name: uidSubject("abc:123:ksvc"), notBefore: time.Now().Add(time.Hour)}),
 			"(bridge time: "},
-		{team.sign(key, leaf{name: uid("abc:123:ksvc"), from: time.Now().Add(-3 * time.Hour)}),
+		{team.sign(key, leaf{name: uidSubject("abc:123:ksvc"), notBefore: time.Now().Add(-3 * time.Hour)}),
 			"or synchronize the clocks with NTP"},
 	} {
-		a := p.agentOf(b.address, shown(c.certificate, text, nil), "uid-z")
-		a.says("the bridge could not authenticate this agent", c.says)
-		b.says("agent rejected", "what=session", c.says)
+		a := p.startAgent(b.address, withCertificate(c.certificate, text, nil), "uid-z")
+		a.awaitOutput("the bridge could not authenticate this agent", c.says)
+		b.awaitOutput("agent rejected", "what=session", c.says)
 		a.stop()
 	}
 	// A revocation ends the session within seconds, and opens none.
-	from := len(a.String())
-	write(p.t, dir, "clients.crl", team.revokes(spiffe))
-	a.after(from, "was revoked by its CA (CN=Team CA) at")
-	b.says("closing session because the agent's identity is no longer valid")
+	offset := len(a.String())
+	writeFile(p.t, dir, "clients.crl", team.revocationList(spiffe))
+	a.awaitOutputAfter(offset, "was revoked by its CA (CN=Team CA) at")
+	b.awaitOutput("closing session because the agent's identity is no longer valid")
 	// A bridge without rules for them says so.
-	a = p.agentOf(p.env.Bridges[0].Agents, shown(stranger.sign(key, leaf{name: uid("abc:123:ksvc")}), text, nil),
-		"uid-z")
-	a.says("was issued by an untrusted CA (CN=Stranger CA); set agents.tls.clientCaFile")
+	a = p.startAgent(p.env.Bridges[0].Agents,
+		withCertificate(stranger.sign(key, leaf{name: uidSubject("abc:123:ksvc")}), text, nil), "uid-z")
+	a.awaitOutput("was issued by an untrusted CA (CN=Stranger CA); set agents.tls.clientCaFile")
 }
 
-func givenServerCertificate(p *place) {
+func testExternalServerCertificate(p *fixture) {
 	first, second := newAuthority(p.t, "First CA"), newAuthority(p.t, "Second CA")
 	dir := p.t.TempDir()
 	// As a kubelet mounts a Secret: files are links into a directory that ..data points to, and a new ..data is swapped
@@ -88,9 +90,9 @@ func givenServerCertificate(p *place) {
 	mount := func(name string, a *authority) {
 		key := ecKey(p.t)
 		must.NoError(p.t, os.Mkdir(filepath.Join(dir, name), 0o700))
-		write(p.t, filepath.Join(dir, name), "tls.key", keyText(p.t, key))
-		write(p.t, filepath.Join(dir, name), "tls.crt", a.sign(key, leaf{server: true}))
-		write(p.t, filepath.Join(dir, name), "ca.crt", a.pem())
+		writeFile(p.t, filepath.Join(dir, name), "tls.key", keyPEM(p.t, key))
+		writeFile(p.t, filepath.Join(dir, name), "tls.crt", a.sign(key, leaf{server: true}))
+		writeFile(p.t, filepath.Join(dir, name), "ca.crt", a.pem())
 		must.NoError(p.t, os.Symlink(name, filepath.Join(dir, "..next")))
 		must.NoError(p.t, os.Rename(filepath.Join(dir, "..next"), filepath.Join(dir, "..data")))
 	}
@@ -98,24 +100,24 @@ func givenServerCertificate(p *place) {
 	for _, file := range []string{"tls.key", "tls.crt", "ca.crt"} {
 		must.NoError(p.t, os.Symlink(filepath.Join("..data", file), filepath.Join(dir, file)))
 	}
-	b := p.another(func(config map[string]any) {
+	b := p.startBridge(func(config map[string]any) {
 		tls := section(config, "agents", "tls")
 		tls["certFile"], tls["keyFile"], tls["caFile"] = filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key"),
 			filepath.Join(dir, "ca.crt")
 	})
-	pinned := func(a *authority) func(map[string]any) {
+	withPin := func(a *authority) func(map[string]any) {
 		return func(config map[string]any) { section(config, "clouddriver", "tls")["pin"] = a.pin() }
 	}
-	_, token := p.token(0, "given-*")
-	a := p.agentOf(b.address, also(shows(p.t, token), pinned(first)), "given-a")
-	a.says(connected)
+	_, token := p.createToken(0, "given-*")
+	a := p.startAgent(b.address, combine(withToken(p.t, token), withPin(first)), "given-a")
+	a.awaitOutput(connectedMessage)
 	a.stop()
 	mount("..second", second)
-	late := p.agentOf(b.address, also(shows(p.t, token), pinned(second)), "given-a")
-	late.says(connected)
+	late := p.startAgent(b.address, combine(withToken(p.t, token), withPin(second)), "given-a")
+	late.awaitOutput(connectedMessage)
 	late.stop()
-	old := p.agentOf(b.address, also(shows(p.t, token), pinned(first)), "given-a")
-	old.says("does not match the pin", second.pin(), "clouddriver.tls.pin is "+first.pin(), "fairlead status")
-	b.says("agent rejected", "what=handshake", "rejected this bridge's certificate", "clouddriver.tls.pin",
+	old := p.startAgent(b.address, combine(withToken(p.t, token), withPin(first)), "given-a")
+	old.awaitOutput("does not match the pin", second.pin(), "clouddriver.tls.pin is "+first.pin(), "fairlead status")
+	b.awaitOutput("agent rejected", "what=handshake", "rejected this bridge's certificate", "clouddriver.tls.pin",
 		"fairlead status")
 }

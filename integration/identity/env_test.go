@@ -26,28 +26,28 @@ import (
 )
 
 // connected is what an agent says when a bridge has let it in.
-const connected = `msg="connected to a bridge"`
+const connectedMessage = `msg="connected to a bridge"`
 
 // patience bounds waits that end by a condition.
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // place is an environment with the programs to start more bridges and agents in it.
-type place struct {
+type fixture struct {
 	t                  *testing.T
 	env                *testenv.Env
 	bridge, agent, cli string
 	admin              adminv1connect.AdminServiceClient
 }
 
-func newPlace(t *testing.T) *place {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	return newPlaceOn(t, testenv.EmbeddedCluster)
+	return newFixtureWithCluster(t, testenv.EmbeddedCluster)
 }
 
 // newPlaceOn is newPlace with the given type of cluster.
-func newPlaceOn(t *testing.T, cluster string) *place {
+func newFixtureWithCluster(t *testing.T, cluster string) *fixture {
 	t.Helper()
-	p := &place{t: t, env: testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,
+	p := &fixture{t: t, env: testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,
 		Cluster: cluster})}
 	p.bridge, p.agent, p.cli = testenv.Program(t, testenv.BridgeProgram), testenv.Program(t, testenv.AgentProgram),
 		testenv.Program(t, testenv.CLIProgram)
@@ -58,36 +58,36 @@ func newPlaceOn(t *testing.T, cluster string) *place {
 }
 
 // on is the place in a subtest.
-func (p *place) on(t *testing.T) *place {
+func (p *fixture) withT(t *testing.T) *fixture {
 	q := *p
 	q.t = t
 	return &q
 }
 
 // running is a program that runs until its test ends.
-type running struct {
+type process struct {
 	t       *testing.T
 	command *exec.Cmd
 	dir     string
-	ended   chan struct{}
+	exited  chan struct{}
 
 	logbuffer.Buffer // what it has said
 }
 
 // says waits until the program has said all parts, in any order.
-func (r *running) says(parts ...string) {
+func (r *process) awaitOutput(parts ...string) {
 	r.t.Helper()
-	r.after(0, parts...)
+	r.awaitOutputAfter(0, parts...)
 }
 
 // after is says for what comes after so many bytes.
-func (r *running) after(from int, parts ...string) {
+func (r *process) awaitOutputAfter(offset int, parts ...string) {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(r.t.Context(), waitTimeout)
 	defer cancel()
 	if err := testenv.Wait(ctx, func(context.Context) error {
 		for _, part := range parts {
-			if !strings.Contains(r.String()[from:], part) {
+			if !strings.Contains(r.String()[offset:], part) {
 				return errors.New("does not say " + part)
 			}
 		}
@@ -98,9 +98,9 @@ func (r *running) after(from int, parts ...string) {
 }
 
 // bridgeSays waits until the environment's own bridge has said all parts.
-func (p *place) bridgeSays(parts ...string) {
+func (p *fixture) awaitBridgeLog(parts ...string) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(p.t.Context(), waitTimeout)
 	defer cancel()
 	must.NoError(p.t, testenv.Wait(ctx, func(context.Context) error {
 		log, err := os.ReadFile(p.env.Bridges[0].Log)
@@ -113,20 +113,20 @@ func (p *place) bridgeSays(parts ...string) {
 	}))
 }
 
-func (r *running) stop() {
+func (r *process) stop() {
 	_ = r.command.Process.Signal(syscall.SIGTERM) // it may have ended
-	<-r.ended
+	<-r.exited
 }
 
-func (p *place) start(program string, dir string, arguments ...string) *running {
+func (p *fixture) start(program string, dir string, arguments ...string) *process {
 	p.t.Helper()
-	r := &running{t: p.t, dir: dir, ended: make(chan struct{})}
+	r := &process{t: p.t, dir: dir, exited: make(chan struct{})}
 	r.command = exec.CommandContext(context.WithoutCancel(p.t.Context()), program, arguments...)
 	r.command.Stdout, r.command.Stderr = r, r
 	r.command.WaitDelay = 10 * time.Second
 	must.NoError(p.t, r.command.Start())
 	go func() {
-		defer close(r.ended)
+		defer close(r.exited)
 		_ = r.command.Wait() // how it ended is asked by what it said
 	}()
 	p.t.Cleanup(func() {
@@ -139,8 +139,8 @@ func (p *place) start(program string, dir string, arguments ...string) *running 
 }
 
 func tail(text string) string {
-	const most = 6000
-	return text[max(0, len(text)-most):]
+	const maxBytes = 6000
+	return text[max(0, len(text)-maxBytes):]
 }
 
 // section returns a section of a configuration, made if it is not there.
@@ -156,7 +156,7 @@ func section(config map[string]any, path ...string) map[string]any {
 	return config
 }
 
-func read(t *testing.T, file string) map[string]any {
+func readConfig(t *testing.T, file string) map[string]any {
 	t.Helper()
 	content, err := os.ReadFile(file)
 	must.NoError(t, err)
@@ -165,7 +165,7 @@ func read(t *testing.T, file string) map[string]any {
 	return config
 }
 
-func write(t *testing.T, dir, name string, content []byte) string {
+func writeFile(t *testing.T, dir, name string, content []byte) string {
 	t.Helper()
 	file := filepath.Join(dir, name)
 	must.NoError(t, os.WriteFile(file, content, 0o600))
@@ -173,19 +173,19 @@ func write(t *testing.T, dir, name string, content []byte) string {
 }
 
 // another is a bridge beside the environment's own, on the same database, as change wants it.
-type another struct {
-	*running
+type extraBridge struct {
+	*process
 
 	address string
 	admin   adminv1connect.AdminServiceClient
 }
 
-func (p *place) another(change func(config map[string]any)) *another {
+func (p *fixture) startBridge(configure func(config map[string]any)) *extraBridge {
 	p.t.Helper()
 	dir := p.t.TempDir()
-	config := read(p.t, filepath.Join(filepath.Dir(p.env.Bridges[0].AdminTokenFile), "fairlead-bridge.yml"))
+	config := readConfig(p.t, filepath.Join(filepath.Dir(p.env.Bridges[0].AdminTokenFile), "fairlead-bridge.yml"))
 	address := func() string { return fmt.Sprintf("127.0.0.1:%d", testenv.FreePort(p.t)) }
-	b := &another{address: address()}
+	b := &extraBridge{address: address()}
 	adminAddress := address()
 	config["name"] = "another-" + filepath.Base(dir) + "-" + filepath.Base(filepath.Dir(dir))
 	config["log"] = map[string]any{"format": "text"}
@@ -194,13 +194,13 @@ func (p *place) another(change func(config map[string]any)) *another {
 	section(config, "plugin")["address"] = address()
 	section(config, "peers")["address"] = address()
 	section(config, "metrics")["address"] = address()
-	if change != nil {
-		change(config)
+	if configure != nil {
+		configure(config)
 	}
 	text, err := yaml.Marshal(config)
 	must.NoError(p.t, err)
-	b.running = p.start(p.bridge, dir, "--config", write(p.t, dir, "fairlead-bridge.yml", text))
-	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	b.process = p.start(p.bridge, dir, "--config", writeFile(p.t, dir, "fairlead-bridge.yml", text))
+	ctx, cancel := context.WithTimeout(p.t.Context(), waitTimeout)
 	defer cancel()
 	must.NoError(p.t, testenv.Wait(ctx, func(ctx context.Context) error {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+adminAddress+"/readyz", nil)
@@ -224,22 +224,22 @@ func (p *place) another(change func(config map[string]any)) *another {
 }
 
 // agentOf starts an agent that serves accounts of the environment's cluster.
-func (p *place) agentOf(bridge string, change func(config map[string]any), accounts ...string) *running {
+func (p *fixture) startAgent(bridge string, configure func(config map[string]any), accounts ...string) *process {
 	p.t.Helper()
 	dir := p.t.TempDir()
-	text, err := yaml.Marshal(p.agentConfig(bridge, change, accounts...))
+	text, err := yaml.Marshal(p.agentConfig(bridge, configure, accounts...))
 	must.NoError(p.t, err)
-	return p.start(p.agent, dir, "--config", write(p.t, dir, "armory-agent.yml", text))
+	return p.start(p.agent, dir, "--config", writeFile(p.t, dir, "armory-agent.yml", text))
 }
 
-func (p *place) agentConfig(bridge string, change func(config map[string]any), accounts ...string) map[string]any {
+func (p *fixture) agentConfig(bridge string, configure func(config map[string]any), accounts ...string) map[string]any {
 	p.t.Helper()
-	config := read(p.t, p.env.Agents[0].Config)
-	connects := section(config, "clouddriver")
-	connects["grpc"] = bridge
-	delete(connects, "auth")
+	config := readConfig(p.t, p.env.Agents[0].Config)
+	clouddriver := section(config, "clouddriver")
+	clouddriver["grpc"] = bridge
+	delete(clouddriver, "auth")
 	// Tests wait for tries after ones that fail: in nanoseconds.
-	connects["backoff"] = map[string]any{"baseDelay": 200_000_000, "maxDelay": 1_000_000_000}
+	clouddriver["backoff"] = map[string]any{"baseDelay": 200_000_000, "maxDelay": 1_000_000_000}
 	section(config, "kubernetes")["reconnectTimeoutMs"] = 500
 	kubeconfig := filepath.Join(filepath.Dir(p.env.Agents[0].Config), "kubeconfig")
 	var list []any
@@ -249,33 +249,33 @@ func (p *place) agentConfig(bridge string, change func(config map[string]any), a
 	section(config, "kubernetes")["accounts"] = list
 	section(config, "server")["port"] = testenv.FreePort(p.t)
 	delete(config, "prometheus")
-	if change != nil {
-		change(config)
+	if configure != nil {
+		configure(config)
 	}
 	return config
 }
 
 // token makes an enrolment token.
-func (p *place) token(uses uint32, accounts ...string) (id, text string) {
+func (p *fixture) createToken(uses uint32, accounts ...string) (id, text string) {
 	p.t.Helper()
-	made, err := p.admin.CreateToken(p.t.Context(),
+	created, err := p.admin.CreateToken(p.t.Context(),
 		connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: accounts, Uses: uses}))
 	must.NoError(p.t, err)
-	return made.Msg.GetId(), made.Msg.GetToken()
+	return created.Msg.GetId(), created.Msg.GetToken()
 }
 
 // shows has an agent show a token.
-func shows(t *testing.T, token string) func(config map[string]any) {
+func withToken(t *testing.T, token string) func(config map[string]any) {
 	t.Helper()
-	file := write(t, t.TempDir(), "token", []byte(token+"\n"))
+	file := writeFile(t, t.TempDir(), "token", []byte(token+"\n"))
 	return func(config map[string]any) { section(config, "clouddriver", "auth")["tokenFile"] = file }
 }
 
 // also applies several changes.
-func also(changes ...func(map[string]any)) func(map[string]any) {
+func combine(changes ...func(map[string]any)) func(map[string]any) {
 	return func(config map[string]any) {
-		for _, change := range changes {
-			change(config)
+		for _, configure := range changes {
+			configure(config)
 		}
 	}
 }

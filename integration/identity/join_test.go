@@ -12,7 +12,7 @@ import (
 )
 
 // joins takes what "fairlead agent join" prints apart as kubectl and kustomize would, and starts an agent with it.
-func joins(p *place) {
+func testJoin(p *fixture) {
 	out, err := p.run(p.cli, "--bridge", p.env.Bridges[0].Admin, "--token-file", p.env.Bridges[0].AdminTokenFile,
 		"agent", "join", "--account", "prod-eu")
 	if err == nil || !strings.Contains(out, "--address: the bridge address is required") ||
@@ -29,69 +29,71 @@ func joins(p *place) {
 			p.t.Errorf("%q is not in\n%s", want, out)
 		}
 	}
-	behind, err := p.run(p.cli, "--bridge", p.env.Bridges[0].Admin, "--token-file", p.env.Bridges[0].AdminTokenFile,
+	proxiedOutput, err := p.run(p.cli, "--bridge", p.env.Bridges[0].Admin, "--token-file",
+		p.env.Bridges[0].AdminTokenFile,
 		"agent", "join", "--account", "prod-eu", "--address", p.env.Bridges[0].Agents, "--proxied")
 	must.NoError(p.t, err)
-	if !strings.Contains(behind, "--set bridge.proxied=true") || strings.Count(behind, ", proxied: true}") != 2 {
-		p.t.Errorf("an agent behind a proxy would not know that it is: %s", behind)
+	if !strings.Contains(proxiedOutput, "--set bridge.proxied=true") ||
+		strings.Count(proxiedOutput, ", proxied: true}") != 2 {
+		p.t.Errorf("an agent behind a proxy would not know that it is: %s", proxiedOutput)
 	}
 	// No argument of any command holds the token: every user of a machine can read arguments.
 	token := regexp.MustCompile(`flt_[A-Za-z0-9_-]+`).FindString(out)
-	inside := ""
+	heredoc := ""
 	for line := range strings.Lines(out) {
 		switch {
-		case inside != "" && strings.HasPrefix(line, "EOF"):
-			inside = ""
-		case inside == "" && strings.Contains(line, token):
+		case heredoc != "" && strings.HasPrefix(line, "EOF"):
+			heredoc = ""
+		case heredoc == "" && strings.Contains(line, token):
 			p.t.Errorf("the token is an argument: %s", line)
 		case strings.Contains(line, "<<'EOF'"):
-			inside = line
+			heredoc = line
 		}
 	}
 	var secret struct {
 		StringData struct{ Token string } `yaml:"stringData"`
 	}
-	document(p, out, "kind: Secret", &secret)
+	decodeDocument(p, out, "kind: Secret", &secret)
 	var configuration struct{ Data map[string]string }
-	document(p, out, "kind: ConfigMap", &configuration)
+	decodeDocument(p, out, "kind: ConfigMap", &configuration)
 	config := map[string]any{}
 	must.NoError(p.t, yaml.Unmarshal([]byte(configuration.Data["fairlead-agent.yml"]), &config))
-	a := p.agentOf(p.env.Bridges[0].Agents, func(into map[string]any) {
+	a := p.startAgent(p.env.Bridges[0].Agents, func(into map[string]any) {
 		for name, value := range section(config, "clouddriver") {
 			section(into, "clouddriver")[name] = value
 		}
 		// Where the Secret would be mounted.
-		section(into, "clouddriver", "auth")["tokenFile"] = write(p.t, p.t.TempDir(),
+		section(into, "clouddriver", "auth")["tokenFile"] = writeFile(p.t, p.t.TempDir(),
 			"token", []byte(secret.StringData.Token))
 	}, "prod-eu")
-	a.says("msg=attached account=prod-eu")
-	asDocumented(p, out+a.String())
+	a.awaitOutput("msg=attached account=prod-eu")
+	expectJoinTranscript(p, out+a.String())
 }
 
 // asDocumented compares the transcript of a first join in testdata/join.md, line by line, with what the programs said
 // here.
-func asDocumented(p *place, said string) {
+func expectJoinTranscript(p *fixture, output string) {
 	p.t.Helper()
 	page, err := os.ReadFile(filepath.Join("testdata", "join.md"))
 	must.NoError(p.t, err)
 	_, section, _ := strings.Cut(string(page), "## A first join\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	differs := strings.NewReplacer("…", `[A-Za-z0-9_-]+`, `bridges\.example\.com:9091`, `\S+`, `spin-clouddriver-7d9f`,
+	wildcards := strings.NewReplacer("…", `[A-Za-z0-9_-]+`, `bridges\.example\.com:9091`, `\S+`, `spin-clouddriver-7d9f`,
 		`\S+`)
 	id := regexp.MustCompile(`\b[0-9a-f]{12}\b`)
 	lines := 0
 	for line := range strings.Lines(section) {
-		line, is := strings.CutPrefix(strings.TrimRight(line, "\n"), "    ")
-		if !is || line == "" || line == "…" || strings.HasPrefix(line, "$ ") {
+		line, ok := strings.CutPrefix(strings.TrimRight(line, "\n"), "    ")
+		if !ok || line == "" || line == "…" || strings.HasPrefix(line, "$ ") {
 			continue
 		}
 		lines++
-		pattern := id.ReplaceAllString(differs.Replace(regexp.QuoteMeta(line)), "[0-9a-f]{12}")
-		at := regexp.MustCompile(pattern).FindStringIndex(said)
-		if at == nil {
-			p.t.Fatalf("the documentation's line %q was not said, or not in this order; what was left:\n%s", line, said)
+		pattern := id.ReplaceAllString(wildcards.Replace(regexp.QuoteMeta(line)), "[0-9a-f]{12}")
+		index := regexp.MustCompile(pattern).FindStringIndex(output)
+		if index == nil {
+			p.t.Fatalf("the documentation's line %q was not said, or not in this order; what was left:\n%s", line, output)
 		}
-		said = said[at[1]:]
+		output = output[index[1]:]
 	}
 	if lines < 15 {
 		p.t.Errorf("only %d lines in the documentation", lines)
@@ -99,14 +101,14 @@ func asDocumented(p *place, said string) {
 }
 
 // document reads the YAML document of the output that holds a line.
-func document(p *place, out, holds string, into any) {
+func decodeDocument(p *fixture, out, marker string, into any) {
 	p.t.Helper()
-	at := strings.LastIndex(out, holds)
-	if at < 0 {
-		p.t.Fatalf("no %q in\n%s", holds, out)
+	index := strings.LastIndex(out, marker)
+	if index < 0 {
+		p.t.Fatalf("no %q in\n%s", marker, out)
 	}
-	from := strings.LastIndex(out[:at], "apiVersion")
-	text, _, _ := strings.Cut(out[from:], "\nEOF")
+	offset := strings.LastIndex(out[:index], "apiVersion")
+	text, _, _ := strings.Cut(out[offset:], "\nEOF")
 	text, _, _ = strings.Cut(text, "\n---")
 	must.NoError(p.t, yaml.Unmarshal([]byte(text), into))
 }

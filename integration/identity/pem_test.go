@@ -50,10 +50,10 @@ func newAuthority(t *testing.T, name string) *authority {
 
 func (a *authority) pin() string { return proof.Pin(a.certificate) }
 
-func (a *authority) pem() []byte { return encode("CERTIFICATE", a.certificate.Raw) }
+func (a *authority) pem() []byte { return encodePEM("CERTIFICATE", a.certificate.Raw) }
 
 // revokes makes a revocation list of certificates in PEM.
-func (a *authority) revokes(certificates ...[]byte) []byte {
+func (a *authority) revocationList(certificates ...[]byte) []byte {
 	a.t.Helper()
 	list := &x509.RevocationList{Number: big.NewInt(time.Now().UnixNano()), ThisUpdate: time.Now(),
 		NextUpdate: time.Now().Add(time.Hour)}
@@ -66,19 +66,19 @@ func (a *authority) revokes(certificates ...[]byte) []byte {
 	}
 	der, err := x509.CreateRevocationList(rand.Reader, list, a.certificate, a.key)
 	must.NoError(a.t, err)
-	return encode("X509 CRL", der)
+	return encodePEM("X509 CRL", der)
 }
 
-func encode(kind string, der []byte) []byte {
+func encodePEM(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
 }
 
 // leaf is a certificate for a key.
 type leaf struct {
-	name   pkix.Name
-	uri    string
-	server bool
-	from   time.Time
+	name      pkix.Name
+	uri       string
+	server    bool
+	notBefore time.Time
 }
 
 func (a *authority) sign(key crypto.Signer, l leaf) []byte {
@@ -86,8 +86,8 @@ func (a *authority) sign(key crypto.Signer, l leaf) []byte {
 	template := &x509.Certificate{SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: l.name,
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}
-	if !l.from.IsZero() {
-		template.NotBefore, template.NotAfter = l.from, l.from.Add(time.Hour)
+	if !l.notBefore.IsZero() {
+		template.NotBefore, template.NotAfter = l.notBefore, l.notBefore.Add(time.Hour)
 	}
 	if l.uri != "" {
 		u, err := url.Parse(l.uri)
@@ -100,7 +100,7 @@ func (a *authority) sign(key crypto.Signer, l leaf) []byte {
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, a.certificate, key.Public(), a.key)
 	must.NoError(a.t, err)
-	return encode("CERTIFICATE", der)
+	return encodePEM("CERTIFICATE", der)
 }
 
 func ecKey(t *testing.T) *ecdsa.PrivateKey {
@@ -111,7 +111,7 @@ func ecKey(t *testing.T) *ecdsa.PrivateKey {
 }
 
 // forms are the ways in which keys are written.
-func forms(t *testing.T) map[string]struct {
+func keyFormats(t *testing.T) map[string]struct {
 	key  crypto.Signer
 	text []byte
 } {
@@ -129,32 +129,32 @@ func forms(t *testing.T) map[string]struct {
 		key  crypto.Signer
 		text []byte
 	}{
-		"PKCS #1":           {rsaKey, encode("RSA PRIVATE KEY", x509.MarshalPKCS1PrivateKey(rsaKey))},
-		"EC":                {ec, encode("EC PRIVATE KEY", sec1)},
-		"PKCS #8":           {ec, encode("PRIVATE KEY", p8)},
-		"encrypted PKCS #8": {rsaKey, encode("ENCRYPTED PRIVATE KEY", encrypted)},
+		"PKCS #1":           {rsaKey, encodePEM("RSA PRIVATE KEY", x509.MarshalPKCS1PrivateKey(rsaKey))},
+		"EC":                {ec, encodePEM("EC PRIVATE KEY", sec1)},
+		"PKCS #8":           {ec, encodePEM("PRIVATE KEY", p8)},
+		"encrypted PKCS #8": {rsaKey, encodePEM("ENCRYPTED PRIVATE KEY", encrypted)},
 	}
 }
 
 const keyPassword = "planted-key-password"
 
 // keyText is a key in PKCS #8.
-func keyText(t *testing.T, key crypto.Signer) []byte {
+func keyPEM(t *testing.T, key crypto.Signer) []byte {
 	t.Helper()
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	must.NoError(t, err)
-	return encode("PRIVATE KEY", der)
+	return encodePEM("PRIVATE KEY", der)
 }
 
 // uid names a subject as the Armory Scale Agent's documentation does.
-func uid(id string) pkix.Name {
+func uidSubject(id string) pkix.Name {
 	return pkix.Name{CommonName: "agent",
 		ExtraNames: []pkix.AttributeTypeAndValue{{Type: asn1.ObjectIdentifier{0, 9, 2342, 19200300, 100, 1, 1},
 			Value: id}}}
 }
 
 // keyAlone is a file with the key of another alone.
-func keyAlone(t *testing.T, file string) string {
+func copyKeyOnly(t *testing.T, file string) string {
 	t.Helper()
 	content, err := os.ReadFile(file)
 	must.NoError(t, err)
@@ -164,20 +164,20 @@ func keyAlone(t *testing.T, file string) string {
 			t.Fatalf("no key in %s", content)
 		}
 		if block.Type == "PRIVATE KEY" {
-			return write(t, t.TempDir(), "certificate.pem", pem.EncodeToMemory(block))
+			return writeFile(t, t.TempDir(), "certificate.pem", pem.EncodeToMemory(block))
 		}
 	}
 }
 
 // run runs a program to its end.
-func (p *place) run(program string, arguments ...string) (string, error) {
+func (p *fixture) run(program string, arguments ...string) (string, error) {
 	out, err := exec.CommandContext(p.t.Context(), program, arguments...).CombinedOutput()
 	return string(out), err
 }
 
-func (p *place) eventually(f func() error) {
+func (p *fixture) eventually(f func() error) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(p.t.Context(), waitTimeout)
 	defer cancel()
 	must.NoError(p.t, testenv.Wait(ctx, func(context.Context) error { return f() }))
 }

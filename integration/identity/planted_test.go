@@ -30,12 +30,12 @@ import (
 )
 
 // crop is what was planted: name to secret.
-type crop map[string]string
+type secretSet map[string]string
 
 // planted puts a secret in every place that may hold one, has everything happen with it that does, and looks for it
 // wherever people and programs may look: logs, errors, metrics, tables, answers and arguments.
-func planted(p *place) {
-	secrets := crop{"database password": "planted-database-password",
+func testNoSecretLeaks(p *fixture) {
+	secrets := secretSet{"database password": "planted-database-password",
 		"wrong database password": "planted-wrong-password", "password of a given key": keyPassword,
 		"proxy bearer": "planted-proxy-bearer", "what tokenCommand prints": "planted-command-output",
 		"password for Vault": "planted-vault-password", "a token of Vault's": "hvs.",
@@ -44,75 +44,76 @@ func planted(p *place) {
 	dir := p.t.TempDir()
 	database := p.plantDatabase(secrets["database password"])
 	withPassword := func(password string) func(map[string]any) {
-		file := write(p.t, p.t.TempDir(), "password", []byte(password+"\n"))
+		file := writeFile(p.t, p.t.TempDir(), "password", []byte(password+"\n"))
 		return func(config map[string]any) {
 			section(config, "database")["dsn"], section(config, "database")["passwordFile"] = database, file
 			config["log"] = map[string]any{"level": "debug"}
 		}
 	}
-	b := p.another(withPassword(secrets["database password"]))
-	var looked []*running
-	looked = append(looked, b.running, p.refusedBridge(withPassword(secrets["wrong database password"])))
+	b := p.startBridge(withPassword(secrets["database password"]))
+	var processes []*process
+	processes = append(processes, b.process, p.startRejectedBridge(withPassword(secrets["wrong database password"])))
 
-	id, token := p.token(0, "planted-*")
+	id, token := p.createToken(0, "planted-*")
 	secrets["enrolment token"] = token
-	person, err := b.admin.CreateToken(p.t.Context(),
+	userToken, err := b.admin.CreateToken(p.t.Context(),
 		connect.NewRequest(&adminv1.CreateTokenRequest{Role: "operator", Description: "planted"}))
 	must.NoError(p.t, err)
-	secrets["person's token"] = person.Msg.GetToken()
+	secrets["person's token"] = userToken.Msg.GetToken()
 	p.plantSecretObject(secrets["data of a Secret"])
 	vault := p.plantVault(secrets)
-	kept := filepath.Join(dir, "certificate.pem")
-	a := p.agentOf(b.address, also(shows(p.t, token), vault, func(config map[string]any) {
+	certFile := filepath.Join(dir, "certificate.pem")
+	a := p.startAgent(b.address, combine(withToken(p.t, token), vault, func(config map[string]any) {
 		auth := section(config, "clouddriver", "auth")
-		auth["token"], auth["certificateFile"] = secrets["proxy bearer"], kept
+		auth["token"], auth["certificateFile"] = secrets["proxy bearer"], certFile
 		config["logging"] = map[string]any{"level": "debug"}
 		section(config, "prometheus")["enabled"], section(config, "prometheus")["port"] = true, testenv.FreePort(p.t)
 		section(config, "kubernetes")["accounts"].([]any)[0].(map[string]any)["kinds"] = []any{"deployment", "secret",
 			"configMap"}
 	}), "planted-a")
-	a.says("msg=attached account=planted-a", "msg=attached account=planted-vaulted")
-	heard := told{}
-	p.plantDynamic(b, secrets, heard)
-	a.says("msg=attached account=planted-dynamic")
-	looked = append(looked, a)
+	a.awaitOutput("msg=attached account=planted-a", "msg=attached account=planted-vaulted")
+	responses := responseSet{}
+	p.plantDynamic(b, secrets, responses)
+	a.awaitOutput("msg=attached account=planted-dynamic")
+	processes = append(processes, a)
 	// What is refused speaks of what it was shown.
-	printed := write(p.t, dir, "printed", []byte(secrets["what tokenCommand prints"]))
-	wrong := p.agentOf(b.address, also(shows(p.t, token+"x"), prints("cat "+printed)), "planted-a")
-	wrong.says("the bridge could not authenticate this agent")
-	failing := p.agentOf(b.address, also(shows(p.t, token), prints("cat "+printed+"; exit 3")), "planted-a")
-	failing.says("clouddriver.auth.tokenCommand", "exit status 3")
-	looked = append(looked, wrong, failing)
+	printed := writeFile(p.t, dir, "printed", []byte(secrets["what tokenCommand prints"]))
+	wrong := p.startAgent(b.address, combine(withToken(p.t, token+"x"), withTokenCommand("cat "+printed)), "planted-a")
+	wrong.awaitOutput("the bridge could not authenticate this agent")
+	failing := p.startAgent(b.address, combine(withToken(p.t, token), withTokenCommand("cat "+printed+"; exit 3")),
+		"planted-a")
+	failing.awaitOutput("clouddriver.auth.tokenCommand", "exit status 3")
+	processes = append(processes, wrong, failing)
 	secrets["wrong enrolment token"] = token + "x"
-	forms := forms(p.t)["encrypted PKCS #8"]
+	encryptedKey := keyFormats(p.t)["encrypted PKCS #8"]
 	team := newAuthority(p.t, "Team CA")
-	crt, key := write(p.t, dir, "tls.crt", team.sign(forms.key, leaf{name: uid("abc")})),
-		write(p.t, dir, "tls.key", forms.text)
-	given := p.agentOf(b.address, func(config map[string]any) {
+	crt, key := writeFile(p.t, dir, "tls.crt", team.sign(encryptedKey.key, leaf{name: uidSubject("abc")})),
+		writeFile(p.t, dir, "tls.key", encryptedKey.text)
+	externalAgent := p.startAgent(b.address, func(config map[string]any) {
 		tls := section(config, "clouddriver", "tls")
 		tls["clientCertFile"], tls["clientKeyFile"], tls["clientKeyFilePassword"] = crt, key, keyPassword
 	}, "planted-b")
-	given.says("was issued by an untrusted CA")
-	looked = append(looked, given)
+	externalAgent.awaitOutput("was issued by an untrusted CA")
+	processes = append(processes, externalAgent)
 
-	p.operate(b, "planted-a", secrets)
-	config := read(p.t, filepath.Join(a.dir, "armory-agent.yml"))
-	p.get(heard, fmt.Sprint("http://127.0.0.1:", section(config, "server")["port"]), "/healthz", "/accounts",
+	p.runSecretOperations(b, "planted-a", secrets)
+	config := readConfig(p.t, filepath.Join(a.dir, "armory-agent.yml"))
+	p.fetchPages(responses, fmt.Sprint("http://127.0.0.1:", section(config, "server")["port"]), "/healthz", "/accounts",
 		"/accounts/planted-vaulted/version", "/config", "/watches", "/operations", "/version")
-	p.get(heard, fmt.Sprint("http://127.0.0.1:", section(config, "prometheus")["port"]), "/metrics")
+	p.fetchPages(responses, fmt.Sprint("http://127.0.0.1:", section(config, "prometheus")["port"]), "/metrics")
 	_, err = b.admin.RevokeToken(p.t.Context(), connect.NewRequest(&adminv1.RevokeTokenRequest{Id: id}))
 	must.NoError(p.t, err)
-	a.says("was revoked")
-	p.collect(secrets, kept)
+	a.awaitOutput("was revoked")
+	p.addGeneratedSecrets(secrets, certFile)
 	if len(secrets) != 24 {
 		p.t.Fatalf("%d secrets to look for", len(secrets))
 	}
-	found := p.look(secrets, b, looked, heard)
-	p.t.Logf("%d secrets planted, %d places looked into, found %d", len(secrets), found.places, found.hits)
+	found := p.scanForLeaks(secrets, b, processes, responses)
+	p.t.Logf("%d secrets planted, %d places looked into, found %d", len(secrets), found.sources, found.hits)
 }
 
 // plantDatabase makes a user with a password, and returns a data source without it.
-func (p *place) plantDatabase(password string) (dsn string) {
+func (p *fixture) plantDatabase(password string) (dsn string) {
 	p.t.Helper()
 	db, err := sql.Open("mysql", p.env.MySQL.DSN)
 	must.NoError(p.t, err)
@@ -127,7 +128,7 @@ func (p *place) plantDatabase(password string) (dsn string) {
 }
 
 // plantVault puts the kubeconfig of an account into a Vault, and has an agent read it with a password.
-func (p *place) plantVault(secrets crop) (change func(config map[string]any)) {
+func (p *fixture) plantVault(secrets secretSet) (configure func(config map[string]any)) {
 	p.t.Helper()
 	vault := testenv.Vault(p.t)
 	call := func(path string, body map[string]any) {
@@ -151,7 +152,7 @@ func (p *place) plantVault(secrets crop) (change func(config map[string]any)) {
 }
 
 // plantKubeconfig makes a kubeconfig with a token of its own.
-func (p *place) plantKubeconfig(secrets crop, user string) string {
+func (p *fixture) plantKubeconfig(secrets secretSet, user string) string {
 	p.t.Helper()
 	content, err := testenv.ServiceAccountKubeconfig(p.t.Context(), p.env.Clusters[0].Kubeconfig, user)
 	must.NoError(p.t, err)
@@ -164,33 +165,33 @@ func (p *place) plantKubeconfig(secrets crop, user string) string {
 }
 
 // plantDynamic gives an account to an agent at run time, and tries one that is refused.
-func (p *place) plantDynamic(b *another, secrets crop, heard told) {
+func (p *fixture) plantDynamic(b *extraBridge, secrets secretSet, responses responseSet) {
 	p.t.Helper()
-	refused := fmt.Sprintf(
+	invalid := fmt.Sprintf(
 		`{apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}], clusters: [{name: c, cluster: {server: "https://127.0.0.1:1"}}],`+
 			` users: [{name: u, user: {token: %[1]s, exec: {apiVersion: client.authentication.k8s.io/v1, command: x, env: [{name: SECRET, value: %[1]s}]}}}]}`, secrets["kubeconfig that is refused"])
 	var definitions []string
 	for name, kubeconfig := range map[string]string{"planted-dynamic": p.plantKubeconfig(secrets, "planted-dynamic"),
-		"planted-refused": refused, "planted-broken": strings.Replace(refused, "token: ", "token: [", 1)} {
+		"planted-refused": invalid, "planted-broken": strings.Replace(invalid, "token: ", "token: [", 1)} {
 		text, err := json.Marshal(map[string]any{"name": name, "kubeconfigContents": kubeconfig,
 			"kinds": []string{"deployment"}})
 		must.NoError(p.t, err)
 		definitions = append(definitions, string(text))
 	}
-	answer, err := b.admin.PutDynamicAccounts(p.t.Context(),
+	response, err := b.admin.PutDynamicAccounts(p.t.Context(),
 		connect.NewRequest(&adminv1.PutDynamicAccountsRequest{Definitions: definitions, Activate: true,
 			WaitMs: 30_000}))
 	must.NoError(p.t, err)
-	text, err := protojson.Marshal(answer.Msg)
+	text, err := protojson.Marshal(response.Msg)
 	must.NoError(p.t, err)
-	heard["PutDynamicAccounts"] = text
+	responses["PutDynamicAccounts"] = text
 	if n := strings.Count(string(text), `"invalid"`); n != 2 {
 		p.t.Errorf("%d definitions are refused: %s", n, text)
 	}
 }
 
 // prints has an agent run a command for what stands between it and its bridge.
-func prints(script string) func(config map[string]any) {
+func withTokenCommand(script string) func(config map[string]any) {
 	return func(config map[string]any) {
 		section(config, "clouddriver", "auth")["tokenCommand"] = map[string]any{"command": "/bin/sh",
 			"args": []any{"-c", script}}
@@ -199,21 +200,21 @@ func prints(script string) func(config map[string]any) {
 }
 
 // refusedBridge is one that the database does not let in.
-func (p *place) refusedBridge(change func(map[string]any)) *running {
+func (p *fixture) startRejectedBridge(configure func(map[string]any)) *process {
 	p.t.Helper()
 	dir := p.t.TempDir()
-	config := read(p.t, filepath.Join(filepath.Dir(p.env.Bridges[0].AdminTokenFile), "fairlead-bridge.yml"))
+	config := readConfig(p.t, filepath.Join(filepath.Dir(p.env.Bridges[0].AdminTokenFile), "fairlead-bridge.yml"))
 	for _, part := range []string{"agents", "admin", "plugin", "peers", "metrics"} {
 		section(config, part)["address"] = fmt.Sprintf("127.0.0.1:%d", testenv.FreePort(p.t))
 	}
-	change(config)
-	r := p.start(p.bridge, dir, "--config", write(p.t, dir, "fairlead-bridge.yml", marshal(p.t, config)))
-	r.says("Access denied for user 'planted'")
+	configure(config)
+	r := p.start(p.bridge, dir, "--config", writeFile(p.t, dir, "fairlead-bridge.yml", marshal(p.t, config)))
+	r.awaitOutput("Access denied for user 'planted'")
 	return r
 }
 
 // plantSecretObject puts a Secret into the cluster.
-func (p *place) plantSecretObject(data string) {
+func (p *fixture) plantSecretObject(data string) {
 	p.t.Helper()
 	kube, err := p.env.Kube(0)
 	must.NoError(p.t, err)
@@ -224,7 +225,7 @@ func (p *place) plantSecretObject(data string) {
 }
 
 // operate has operations handle secrets, some of which fail.
-func (p *place) operate(b *another, account string, secrets crop) {
+func (p *fixture) runSecretOperations(b *extraBridge, account string, secrets secretSet) {
 	p.t.Helper()
 	applied := fmt.Sprintf(
 		`{"apiVersion":"v1","kind":"Secret","metadata":{"name":"applied","namespace":"default"},"stringData":{"password":%q}}`, secrets["data of a Secret that is applied"])
@@ -254,7 +255,7 @@ func (p *place) operate(b *another, account string, secrets crop) {
 }
 
 // collect adds the secrets that the programs made themselves.
-func (p *place) collect(secrets crop, kept string) {
+func (p *fixture) addGeneratedSecrets(secrets secretSet, certFile string) {
 	p.t.Helper()
 	for name, file := range map[string]string{"plugin secret": p.env.Bridges[0].PluginSecretFile,
 		"admin token":                   p.env.Bridges[0].AdminTokenFile,
@@ -264,7 +265,7 @@ func (p *place) collect(secrets crop, kept string) {
 		must.NoError(p.t, err)
 		secrets[name] = strings.TrimSpace(string(content))
 	}
-	content, err := os.ReadFile(kept)
+	content, err := os.ReadFile(certFile)
 	must.NoError(p.t, err)
 	// A line of the key in the middle: in one line or many, it is the same there.
 	secrets["key of the agent's certificate"] = strings.Split(string(content), "\n")[1]
@@ -284,29 +285,30 @@ func (p *place) collect(secrets crop, kept string) {
 }
 
 // harvest counts.
-type harvest struct {
-	t            *testing.T
-	secrets      map[string][][]byte
-	places, hits int
+type leakScanner struct {
+	t             *testing.T
+	secrets       map[string][][]byte
+	sources, hits int
 }
 
-func (h *harvest) in(where string, content []byte) {
-	h.places++
+func (h *leakScanner) scan(where string, content []byte) {
+	h.sources++
 	for name, forms := range h.secrets {
 		for _, form := range forms {
-			if at := bytes.Index(content, form); at >= 0 {
+			if index := bytes.Index(content, form); index >= 0 {
 				h.hits++
-				h.t.Errorf("%s holds the %s: …%q", where, name, content[max(0, at-80):min(len(content), at+len(form))])
+				h.t.Errorf("%s holds the %s: …%q", where, name,
+					content[max(0, index-80):min(len(content), index+len(form))])
 			}
 		}
 	}
 }
 
 // told is what programs answered, by what they were asked.
-type told map[string][]byte
+type responseSet map[string][]byte
 
 // get asks for pages.
-func (p *place) get(heard told, address string, paths ...string) {
+func (p *fixture) fetchPages(responses responseSet, address string, paths ...string) {
 	p.t.Helper()
 	for _, path := range paths {
 		request, err := http.NewRequestWithContext(p.t.Context(), http.MethodGet, address+path, nil)
@@ -319,19 +321,20 @@ func (p *place) get(heard told, address string, paths ...string) {
 		if response.StatusCode != http.StatusOK {
 			p.t.Errorf("%s%s: %s: %s", address, path, response.Status, content)
 		}
-		heard[address+path] = content
+		responses[address+path] = content
 	}
 }
 
 // look goes through all places.
-func (p *place) look(secrets crop, b *another, programs []*running, heard told) *harvest {
+func (p *fixture) scanForLeaks(secrets secretSet, b *extraBridge, programs []*process,
+	responses responseSet) *leakScanner {
 	p.t.Helper()
-	h := &harvest{t: p.t, secrets: map[string][][]byte{}}
+	h := &leakScanner{t: p.t, secrets: map[string][][]byte{}}
 	for name, secret := range secrets {
 		h.secrets[name] = [][]byte{[]byte(secret), []byte(base64.StdEncoding.EncodeToString([]byte(secret)))}
 	}
 	for i, r := range programs {
-		h.in(fmt.Sprintf("output %d", i), []byte(r.String()))
+		h.scan(fmt.Sprintf("output %d", i), []byte(r.String()))
 	}
 	must.NoError(p.t, filepath.WalkDir(filepath.Join(p.env.Dir(), "logs"),
 		func(path string, d fs.DirEntry, err error) error {
@@ -339,27 +342,27 @@ func (p *place) look(secrets crop, b *another, programs []*running, heard told) 
 				!strings.Contains(path, "kube") && !strings.Contains(path, "mysql") {
 				content, err := os.ReadFile(path)
 				must.NoError(p.t, err)
-				h.in(path, content)
+				h.scan(path, content)
 			}
 			return err
 		}))
-	p.answers(b, heard)
-	for asked, answer := range heard {
-		h.in(asked, answer)
+	p.fetchBridgeResponses(b, responses)
+	for request, response := range responses {
+		h.scan(request, response)
 	}
-	p.tables(h)
-	p.processes(h)
+	p.scanTables(h)
+	p.scanProcesses(h)
 	return h
 }
 
 // answers are what the admin API and the metrics say.
-func (p *place) answers(b *another, heard told) {
+func (p *fixture) fetchBridgeResponses(b *extraBridge, responses responseSet) {
 	p.t.Helper()
 	ctx := p.t.Context()
 	add := func(name string, m proto.Message) {
 		text, err := protojson.Marshal(m)
 		must.NoError(p.t, err)
-		heard[name] = text
+		responses[name] = text
 	}
 	status, err := b.admin.GetStatus(ctx, connect.NewRequest(&adminv1.GetStatusRequest{}))
 	must.NoError(p.t, err)
@@ -379,15 +382,15 @@ func (p *place) answers(b *another, heard told) {
 	support, err := b.admin.GetSupport(ctx, connect.NewRequest(&adminv1.GetSupportRequest{}))
 	must.NoError(p.t, err)
 	for _, file := range support.Msg.GetFiles() {
-		heard["support bundle, "+file.GetName()] = file.GetContent()
+		responses["support bundle, "+file.GetName()] = file.GetContent()
 	}
-	config := read(p.t, filepath.Join(b.dir, "fairlead-bridge.yml"))
-	p.get(heard, "http://"+section(config, "metrics")["address"].(string), "/metrics", "/metrics/agents")
-	p.get(heard, "http://"+section(config, "admin")["address"].(string), "/healthz")
+	config := readConfig(p.t, filepath.Join(b.dir, "fairlead-bridge.yml"))
+	p.fetchPages(responses, "http://"+section(config, "metrics")["address"].(string), "/metrics", "/metrics/agents")
+	p.fetchPages(responses, "http://"+section(config, "admin")["address"].(string), "/healthz")
 }
 
 // tables looks into every column that can hold a text.
-func (p *place) tables(h *harvest) {
+func (p *fixture) scanTables(h *leakScanner) {
 	p.t.Helper()
 	ctx := context.WithoutCancel(p.t.Context())
 	db, err := sql.Open("mysql", p.env.MySQL.DSN)
@@ -405,14 +408,14 @@ func (p *place) tables(h *harvest) {
 	}
 	must.NoError(p.t, rows.Err())
 	for table, columns := range all {
-		p.table(ctx, h, db, table, columns)
+		p.scanTable(ctx, h, db, table, columns)
 	}
 	if len(all) < 10 {
 		p.t.Errorf("only %d tables", len(all))
 	}
 }
 
-func (p *place) table(ctx context.Context, h *harvest, db *sql.DB, table, columns string) {
+func (p *fixture) scanTable(ctx context.Context, h *leakScanner, db *sql.DB, table, columns string) {
 	p.t.Helper()
 	content, err := db.QueryContext(ctx, "SELECT CONCAT_WS('|', "+columns+") FROM `"+table+"`")
 	must.NoError(p.t, err)
@@ -420,13 +423,13 @@ func (p *place) table(ctx context.Context, h *harvest, db *sql.DB, table, column
 	for content.Next() {
 		var row []byte
 		must.NoError(p.t, content.Scan(&row))
-		h.in("table "+table, row)
+		h.scan("table "+table, row)
 	}
 	must.NoError(p.t, content.Err())
 }
 
 // processes looks at the arguments of all processes of the machine; the test's own tools pass none on.
-func (p *place) processes(h *harvest) {
+func (p *fixture) scanProcesses(h *leakScanner) {
 	p.t.Helper()
 	entries, err := os.ReadDir("/proc")
 	must.NoError(p.t, err)
@@ -435,7 +438,7 @@ func (p *place) processes(h *harvest) {
 			continue
 		}
 		if content, err := os.ReadFile(filepath.Join("/proc", e.Name(), "cmdline")); err == nil { // it may be gone
-			h.in("arguments of process "+e.Name(), content)
+			h.scan("arguments of process "+e.Name(), content)
 		}
 	}
 }

@@ -22,20 +22,20 @@ import (
 // An API server that rejects one value of a Secret quotes the other values in its error.
 func TestRejectedSecret_ValuesReachOnlyTheCaller(t *testing.T) {
 	const account, group, value = "redaction-a", "redaction-group", "value-of-a-rejected-secret"
-	p := newPlaceOn(t, testenv.FullCluster)
-	b := p.another(func(config map[string]any) {
+	p := newFixtureWithCluster(t, testenv.FullCluster)
+	b := p.startBridge(func(config map[string]any) {
 		config["log"] = map[string]any{"level": "debug", "format": "text"}
 		section(config, "accounts")["groups"] = []any{map[string]any{"name": group, "accounts": []any{account}}}
 	})
-	_, token := p.token(0, account)
-	agent := p.agentOf(b.address, also(shows(t, token), func(config map[string]any) {
+	_, token := p.createToken(0, account)
+	agent := p.startAgent(b.address, combine(withToken(t, token), func(config map[string]any) {
 		config["logging"] = map[string]any{"level": "debug"}
 		// A group rejects kinds that a member does not allow, before the API server sees them.
 		section(config, "kubernetes")["accounts"].([]any)[0].(map[string]any)["kinds"] = []any{"deployment", "secret"}
 	}), account)
-	agent.says("msg=attached account=" + account)
+	agent.awaitOutput("msg=attached account=" + account)
 
-	config := read(t, filepath.Join(b.dir, "fairlead-bridge.yml"))
+	config := readConfig(t, filepath.Join(b.dir, "fairlead-bridge.yml"))
 	cli := func(tokenFile, stdin string, arguments ...string) (string, error) {
 		command := exec.CommandContext(t.Context(), p.cli, append([]string{"--token-file", tokenFile,
 			"--bridge", fmt.Sprint("http://", section(config, "admin")["address"])}, arguments...)...)
@@ -56,7 +56,7 @@ func TestRejectedSecret_ValuesReachOnlyTheCaller(t *testing.T) {
 
 	encoded := base64.StdEncoding.EncodeToString([]byte(value))
 	data := fmt.Sprintf(`{"password":%q,"user":"not base64!"}`, encoded)
-	quotesValue := func(caller, out string) {
+	expectValueQuoted := func(caller, out string) {
 		t.Helper()
 		if !strings.Contains(out, encoded) {
 			t.Errorf("%s did not get the API server's message: %s", caller, out)
@@ -64,24 +64,24 @@ func TestRejectedSecret_ValuesReachOnlyTheCaller(t *testing.T) {
 	}
 	configMap := `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"first","namespace":"default"}}`
 	out, _ := kubectl(manifest(data), apply...)
-	quotesValue("apply", out)
+	expectValueQuoted("apply", out)
 	out, _ = kubectl(configMap+manifest(data), apply...)
-	quotesValue("apply of two documents", out)
+	expectValueQuoted("apply of two documents", out)
 	out, _ = kubectl("", "-n", "default", "patch", "secrets.v1.", "db", "--patch", `{"data":`+data+"}")
-	quotesValue("patch", out)
-	quotesValue("the pipeline", p.runAsPipeline(config, &clouddriverv1.ExecuteRequest{Account: group, Arguments: apply,
-		Stdin: []byte(manifest(data))}))
+	expectValueQuoted("patch", out)
+	expectValueQuoted("the pipeline", p.runAsPipeline(config, &clouddriverv1.ExecuteRequest{Account: group,
+		Arguments: apply, Stdin: []byte(manifest(data))}))
 
 	created, err := b.admin.CreateToken(t.Context(), connect.NewRequest(&adminv1.CreateTokenRequest{Role: "viewer"}))
 	must.NoError(t, err)
-	viewer, answers := write(t, t.TempDir(), "viewer", []byte(created.Msg.GetToken())), told{}
+	viewer, responses := writeFile(t, t.TempDir(), "viewer", []byte(created.Msg.GetToken())), responseSet{}
 	view := func(command string) string {
 		t.Helper()
 		out, err := cli(viewer, "", strings.Fields(command)...)
 		if err != nil {
 			t.Fatalf("fairlead %s: %v: %s", command, err, out)
 		}
-		answers["fairlead "+command] = []byte(out)
+		responses["fairlead "+command] = []byte(out)
 		return out
 	}
 	p.eventually(func() error {
@@ -96,13 +96,13 @@ func TestRejectedSecret_ValuesReachOnlyTheCaller(t *testing.T) {
 	if out := view("group list -o json"); !strings.Contains(out, "refused") {
 		t.Errorf("the group has no rejected change: %s", out)
 	}
-	view("receipt verify " + write(t, t.TempDir(), "receipts.jsonl", []byte(view("receipt export"))))
-	p.look(crop{"value of the rejected Secret": value}, b, []*running{b.running, agent}, answers)
+	view("receipt verify " + writeFile(t, t.TempDir(), "receipts.jsonl", []byte(view("receipt export"))))
+	p.scanForLeaks(secretSet{"value of the rejected Secret": value}, b, []*process{b.process, agent}, responses)
 }
 
 // runAsPipeline sends a command to the plugin endpoint of the bridge with the given configuration, as Clouddriver does,
 // and returns its standard error.
-func (p *place) runAsPipeline(config map[string]any, command *clouddriverv1.ExecuteRequest) string {
+func (p *fixture) runAsPipeline(config map[string]any, command *clouddriverv1.ExecuteRequest) string {
 	p.t.Helper()
 	secret, err := os.ReadFile(p.env.Bridges[0].PluginSecretFile)
 	must.NoError(p.t, err)
@@ -110,7 +110,7 @@ func (p *place) runAsPipeline(config map[string]any, command *clouddriverv1.Exec
 		fmt.Sprint("http://", section(config, "plugin")["address"]), connect.WithProtoJSON())
 	request := connect.NewRequest(command)
 	request.Header().Set("Authorization", "Bearer "+strings.TrimSpace(string(secret)))
-	stream, err := client.Execute(must.Context(p.t, patience), request)
+	stream, err := client.Execute(must.Context(p.t, waitTimeout), request)
 	must.NoError(p.t, err)
 	defer func() { _ = stream.Close() }()
 	var stderr strings.Builder

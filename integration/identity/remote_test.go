@@ -21,15 +21,15 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// TestAClouddriverCallsItsBridgeOverANetwork has the oldest Clouddriver call a bridge that is not in its pod: https,
+// TestRemoteBridge_UsesMutualTLS has the oldest Clouddriver call a bridge that is not in its pod: https,
 // with certificates on both sides. The main job passes, certificates are swapped and revoked while it runs, and what is
 // refused is said.
-func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
-	r := &remote{t: t, files: t.TempDir(), cli: testenv.Program(t, testenv.CLIProgram),
-		address: net.JoinHostPort(ownAddress(t), strconv.Itoa(testenv.FreePort(t)))}
-	given, name := newAuthority(t, "Plugin CA"), "spiffe://spinnaker.example/plugin"
-	givenFile := write(t, t.TempDir(), "plugin-ca.crt", given.pem())
-	certified := make(chan error, 1)
+func TestRemoteBridge_UsesMutualTLS(t *testing.T) {
+	r := &remoteFixture{t: t, certDir: t.TempDir(), cli: testenv.Program(t, testenv.CLIProgram),
+		address: net.JoinHostPort(localAddress(t), strconv.Itoa(testenv.FreePort(t)))}
+	externalCA, name := newAuthority(t, "Plugin CA"), "spiffe://spinnaker.example/plugin"
+	externalCAFile := writeFile(t, t.TempDir(), "plugin-ca.crt", externalCA.pem())
+	issued := make(chan error, 1)
 	env := testenv.UpForTest(t, testenv.Options{
 		Clouddriver: testenv.Versions()[0], Cluster: testenv.EmbeddedCluster,
 		ConfigureBridge: func(config map[string]any) {
@@ -37,7 +37,7 @@ func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
 			p := section(config, "plugin")
 			delete(p, "secretFile")
 			p["address"], p["mutualTLS"], p["tls"] = r.address, true, map[string]any{"names": []any{host},
-				"clientCaFile": givenFile, "clientNames": []any{name}}
+				"clientCaFile": externalCAFile, "clientNames": []any{name}}
 			r.admin, r.tokenFile = section(config, "admin")["address"].(string),
 				section(config, "admin")["tokenFile"].(string)
 		},
@@ -47,18 +47,18 @@ func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
 			plugin["bridge"] = "https://" + r.address
 			for name, file := range map[string]string{"certificateFile": "tls.crt", "keyFile": "tls.key",
 				"caFile": "ca.crt"} {
-				plugin[name] = filepath.Join(r.files, file)
+				plugin[name] = filepath.Join(r.certDir, file)
 			}
 			section(config, "management", "endpoint", "health")["show-details"] = "always"
 			// The files come when the bridge is ready: the plugin has to wait for them.
 			go func() {
-				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 				defer cancel()
-				certified <- testenv.Wait(ctx, r.certify)
+				issued <- testenv.Wait(ctx, r.issueCertificate)
 			}()
 		},
 	})
-	must.NoError(t, <-certified)
+	must.NoError(t, <-issued)
 	r.env = env
 	kube, err := env.Kube(0)
 	must.NoError(t, err)
@@ -75,34 +75,35 @@ func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
 	_, _, err = s.AwaitViews(ctx, scenario.Running(3))
 	must.NoError(t, err)
 
-	good := r.saved()
+	good := r.readFiles()
 	t.Run("a certificate from an untrusted CA is rejected", func(t *testing.T) {
 		stranger, key := newAuthority(t, "Stranger CA"), ecKey(t)
-		r.save(map[string][]byte{"tls.crt": stranger.sign(key, leaf{uri: "fairlead://plugin/000000000000"}),
-			"tls.key": keyText(t, key)})
-		r.refuses(ctx, s, "was issued by an untrusted CA (CN=Stranger CA); add the CA to plugin.tls.clientCaFile, or give the plugin another certificate (create one with")
-		r.save(good)
-		r.works(ctx, s)
+		r.writeFiles(map[string][]byte{"tls.crt": stranger.sign(key, leaf{uri: "fairlead://plugin/000000000000"}),
+			"tls.key": keyPEM(t, key)})
+		r.awaitRejection(ctx, s, "was issued by an untrusted CA (CN=Stranger CA); add the CA to plugin.tls.clientCaFile, or give the plugin another certificate (create one with")
+		r.writeFiles(good)
+		r.awaitWorking(ctx, s)
 	})
 	t.Run("an external certificate is accepted unless expired or misnamed", func(t *testing.T) {
 		key := ecKey(t)
-		r.save(map[string][]byte{"tls.crt": given.sign(key, leaf{uri: name, from: time.Now().Add(-3 * time.Hour)}),
-			"tls.key": keyText(t, key)})
-		r.refuses(ctx, s, "expired at")
-		r.refuses(ctx, s, "give the plugin another certificate (create one with \"fairlead plugin certificate\" and set certificateFile), or synchronize the clocks with NTP")
-		r.save(map[string][]byte{"tls.crt": given.sign(key, leaf{uri: name + "-of-somebody-else"})})
-		r.refuses(ctx, s, "matches plugin.tls.clientNames; add a name to that setting")
-		r.save(map[string][]byte{"tls.crt": given.sign(key, leaf{uri: name})})
-		r.works(ctx, s)
-		r.save(good)
-		r.works(ctx, s)
+		r.writeFiles(map[string][]byte{"tls.crt": externalCA.sign(key,
+			leaf{uri: name, notBefore: time.Now().Add(-3 * time.Hour)}),
+			"tls.key": keyPEM(t, key)})
+		r.awaitRejection(ctx, s, "expired at")
+		r.awaitRejection(ctx, s, "give the plugin another certificate (create one with \"fairlead plugin certificate\" and set certificateFile), or synchronize the clocks with NTP")
+		r.writeFiles(map[string][]byte{"tls.crt": externalCA.sign(key, leaf{uri: name + "-of-somebody-else"})})
+		r.awaitRejection(ctx, s, "matches plugin.tls.clientNames; add a name to that setting")
+		r.writeFiles(map[string][]byte{"tls.crt": externalCA.sign(key, leaf{uri: name})})
+		r.awaitWorking(ctx, s)
+		r.writeFiles(good)
+		r.awaitWorking(ctx, s)
 	})
 	t.Run("loaded certificates stay in use when the files are deleted", func(t *testing.T) {
 		for name := range good {
-			must.NoError(t, os.Remove(filepath.Join(r.files, name)))
+			must.NoError(t, os.Remove(filepath.Join(r.certDir, name)))
 		}
 		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-			if err := r.read(ctx, s); err != nil {
+			if err := r.readDeployment(ctx, s); err != nil {
 				t.Error(err)
 			}
 			log, err := os.ReadFile(env.Clouddriver.Log)
@@ -113,16 +114,16 @@ func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
 			}
 			return err
 		}))
-		must.NoError(t, r.read(ctx, s))
-		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return r.health(ctx, "connected") }))
-		r.save(good)
-		r.works(ctx, s)
+		must.NoError(t, r.readDeployment(ctx, s))
+		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return r.checkHealth(ctx, "connected") }))
+		r.writeFiles(good)
+		r.awaitWorking(ctx, s)
 	})
 	t.Run("a CA that is not the bridges' is not trusted", func(t *testing.T) {
-		r.save(map[string][]byte{"ca.crt": newAuthority(t, "Stranger CA").pem()})
-		r.refuses(ctx, s, "TLS handshake with the bridge at https://"+r.address+" failed")
-		r.save(good)
-		r.works(ctx, s)
+		r.writeFiles(map[string][]byte{"ca.crt": newAuthority(t, "Stranger CA").pem()})
+		r.awaitRejection(ctx, s, "TLS handshake with the bridge at https://"+r.address+" failed")
+		r.writeFiles(good)
+		r.awaitWorking(ctx, s)
 	})
 	t.Run("revocation closes connections, and a new certificate needs no restart", func(t *testing.T) {
 		admin, err := env.Bridges[0].AdminClient()
@@ -135,25 +136,25 @@ func TestAClouddriverCallsItsBridgeOverANetwork(t *testing.T) {
 				must.NoError(t, err)
 			}
 		}
-		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return r.health(ctx, "was revoked") }))
-		r.refuses(ctx, s, "was revoked")
-		must.NoError(t, r.certify(ctx))
-		r.works(ctx, s)
-		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return r.health(ctx, "connected") }))
+		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return r.checkHealth(ctx, "was revoked") }))
+		r.awaitRejection(ctx, s, "was revoked")
+		must.NoError(t, r.issueCertificate(ctx))
+		r.awaitWorking(ctx, s)
+		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return r.checkHealth(ctx, "connected") }))
 	})
 }
 
 // remote is the environment of the test.
-type remote struct {
+type remoteFixture struct {
 	t                         *testing.T
 	env                       *testenv.Env
 	address, admin, tokenFile string
-	files, cli                string
+	certDir, cli              string
 }
 
 // ownAddress is an address of this machine that is not a loopback one; where there is none, loopback, which
 // plugin.mutualTLS treats alike.
-func ownAddress(t *testing.T) string {
+func localAddress(t *testing.T) string {
 	t.Helper()
 	addresses, err := net.InterfaceAddrs()
 	must.NoError(t, err)
@@ -167,68 +168,68 @@ func ownAddress(t *testing.T) string {
 }
 
 // certify runs the one command.
-func (r *remote) certify(ctx context.Context) error {
+func (r *remoteFixture) issueCertificate(ctx context.Context) error {
 	out, err := exec.CommandContext(ctx, r.cli, "--bridge", "http://"+r.admin, "--token-file", r.tokenFile, "plugin",
-		"certificate", "--dir", r.files).CombinedOutput()
+		"certificate", "--dir", r.certDir).CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
 	return nil
 }
 
-func (r *remote) saved() map[string][]byte {
+func (r *remoteFixture) readFiles() map[string][]byte {
 	files := map[string][]byte{}
 	for _, name := range []string{"tls.crt", "tls.key", "ca.crt"} {
-		content, err := os.ReadFile(filepath.Join(r.files, name))
+		content, err := os.ReadFile(filepath.Join(r.certDir, name))
 		must.NoError(r.t, err)
 		files[name] = content
 	}
 	return files
 }
 
-func (r *remote) save(files map[string][]byte) {
+func (r *remoteFixture) writeFiles(files map[string][]byte) {
 	for name, content := range files {
-		must.NoError(r.t, os.WriteFile(filepath.Join(r.files, name), content, 0o600))
+		must.NoError(r.t, os.WriteFile(filepath.Join(r.certDir, name), content, 0o600))
 	}
 }
 
 // read is a live read through bridge and agent.
-func (r *remote) read(ctx context.Context, s *scenario.Application) error {
+func (r *remoteFixture) readDeployment(ctx context.Context, s *scenario.Application) error {
 	return s.REST.Get(ctx, "/manifests/"+s.Account+"/"+s.Namespace+"/deployment%20"+s.App+"-web", nil)
 }
 
-func (r *remote) works(ctx context.Context, s *scenario.Application) {
+func (r *remoteFixture) awaitWorking(ctx context.Context, s *scenario.Application) {
 	r.t.Helper()
-	must.NoError(r.t, testenv.Wait(ctx, func(ctx context.Context) error { return r.read(ctx, s) }))
+	must.NoError(r.t, testenv.Wait(ctx, func(ctx context.Context) error { return r.readDeployment(ctx, s) }))
 }
 
 // refuses waits until Clouddriver's log has told why a command failed.
-func (r *remote) refuses(ctx context.Context, s *scenario.Application, why string) {
+func (r *remoteFixture) awaitRejection(ctx context.Context, s *scenario.Application, reason string) {
 	r.t.Helper()
 	info, err := os.Stat(r.env.Clouddriver.Log)
 	must.NoError(r.t, err)
 	must.NoError(r.t, testenv.Wait(ctx, func(ctx context.Context) error {
-		if r.read(ctx, s) == nil {
+		if r.readDeployment(ctx, s) == nil {
 			return errors.New("a command went well")
 		}
 		log, err := os.ReadFile(r.env.Clouddriver.Log)
-		if err == nil && !strings.Contains(string(log[info.Size():]), why) {
-			err = fmt.Errorf("the log does not say %q", why)
+		if err == nil && !strings.Contains(string(log[info.Size():]), reason) {
+			err = fmt.Errorf("the log does not say %q", reason)
 		}
 		return err
 	}))
 }
 
 // health tells whether Clouddriver's says so of its bridge.
-func (r *remote) health(ctx context.Context, want string) error {
+func (r *remoteFixture) checkHealth(ctx context.Context, want string) error {
 	var health struct {
 		Components map[string]struct{ Details struct{ Bridge string } }
 	}
 	if err := r.env.REST().Get(ctx, "/health", &health); err != nil {
 		return err
 	}
-	if said := health.Components["fairlead"].Details.Bridge; !strings.Contains(said, want) {
-		return fmt.Errorf("bridge: %q, want %q", said, want)
+	if output := health.Components["fairlead"].Details.Bridge; !strings.Contains(output, want) {
+		return fmt.Errorf("bridge: %q, want %q", output, want)
 	}
 	return nil
 }

@@ -21,58 +21,59 @@ import (
 // behindAnEndingProxy has a proxy that knows HTTP/2 end streams of a session that are idle, and all that are old, while
 // the connection lives: the session ends with the first of them, the agent comes back, and operations are done at most
 // once.
-func behindAnEndingProxy(p *place) {
+func testProxyClosesStreams(p *fixture) {
 	invariant.AtMostOnce(p.t)
 	ca := newAuthority(p.t, "Proxy CA")
-	b := p.another(func(config map[string]any) {
+	b := p.startBridge(func(config map[string]any) {
 		section(config, "agents")["plaintext"], section(config, "agents")["proxied"], section(config,
 			"agents")["heartbeat"] = true, true, "1s"
 		// Operations wait for the agent to reconnect. This timeout only guards against a hang.
-		section(config, "operations")["absentWait"] = patience.String()
+		section(config, "operations")["absentWait"] = waitTimeout.String()
 	})
 	key := ecKey(p.t)
 	dir := p.t.TempDir()
-	pair, err := tls.LoadX509KeyPair(write(p.t, dir, "crt", ca.sign(key, leaf{server: true})),
-		write(p.t, dir, "key", keyText(p.t, key)))
+	pair, err := tls.LoadX509KeyPair(writeFile(p.t, dir, "crt", ca.sign(key, leaf{server: true})),
+		writeFile(p.t, dir, "key", keyPEM(p.t, key)))
 	must.NoError(p.t, err)
 	proxy, err := faultnet.ListenHTTP2(pair, b.address)
 	must.NoError(p.t, err)
 	p.t.Cleanup(proxy.Close)
-	_, token := p.token(0, "ending-*")
-	a := p.agentOf(proxy.Address(), also(shows(p.t, token), func(config map[string]any) {
+	_, token := p.createToken(0, "ending-*")
+	a := p.startAgent(proxy.Address(), combine(withToken(p.t, token), func(config map[string]any) {
 		tls := section(config, "clouddriver", "tls")
-		tls["proxied"], tls["cacertFile"] = true, write(p.t, dir, "proxy-ca.crt", ca.pem())
+		tls["proxied"], tls["cacertFile"] = true, writeFile(p.t, dir, "proxy-ca.crt", ca.pem())
 	}), "ending-a")
-	a.says("msg=attached account=ending-a")
+	a.awaitOutput("msg=attached account=ending-a")
 	admin, err := os.ReadFile(p.env.Bridges[0].AdminTokenFile)
 	must.NoError(p.t, err)
 	n := 0
-	do := func() {
+	createNext := func() {
 		p.t.Helper()
 		n++
-		must.NoError(p.t, b.creates(strings.TrimSpace(string(admin)), "ending-a", fmt.Sprintf("ending-%d", n)))
+		must.NoError(p.t, b.createConfigMap(strings.TrimSpace(string(admin)), "ending-a", fmt.Sprintf("ending-%d", n)))
 	}
 	for range 2 {
 		// Heartbeats go on the session's own stream: the other two are idle between operations.
-		from := len(a.String())
-		must.NoError(p.t, endStream(must.Context(p.t, patience), proxy, faultnet.StreamLimits{Idle: 2 * time.Second}))
-		a.after(from, "connected to a bridge")
-		do()
+		offset := len(a.String())
+		must.NoError(p.t, endStream(must.Context(p.t, waitTimeout), proxy,
+			faultnet.StreamLimits{Idle: 2 * time.Second}))
+		a.awaitOutputAfter(offset, "connected to a bridge")
+		createNext()
 	}
 	for range 2 {
 		// Operations run back to back, so that the stream ends during one.
-		from := len(a.String())
-		ctx, ended := must.Context(p.t, patience), make(chan error, 1)
+		offset := len(a.String())
+		ctx, ended := must.Context(p.t, waitTimeout), make(chan error, 1)
 		go func() { ended <- endStream(ctx, proxy, faultnet.StreamLimits{Age: 3 * time.Second}) }()
 		for len(ended) == 0 {
-			do()
+			createNext()
 		}
 		must.NoError(p.t, <-ended)
-		a.after(from, "connected to a bridge")
+		a.awaitOutputAfter(offset, "connected to a bridge")
 	}
-	do()
-	if said := a.String(); strings.Contains(said, "level=ERROR") {
-		p.t.Errorf("the agent logged a closed stream as an error:\n%s", tail(said))
+	createNext()
+	if output := a.String(); strings.Contains(output, "level=ERROR") {
+		p.t.Errorf("the agent logged a closed stream as an error:\n%s", tail(output))
 	}
 }
 
@@ -91,7 +92,7 @@ func endStream(ctx context.Context, proxy *faultnet.HTTP2, limits faultnet.Strea
 }
 
 // creates makes a config map, which fails if it is there.
-func (b *another) creates(token, account, name string) error {
+func (b *extraBridge) createConfigMap(token, account, name string) error {
 	request := connect.NewRequest(&adminv1.ExecuteRequest{Account: account, Arguments: []string{"create", "-o", "json",
 		"-f", "-"},
 		Stdin: fmt.Appendf(nil, "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: %s, namespace: default}\n", name)})
@@ -105,7 +106,7 @@ func (b *another) creates(token, account, name string) error {
 	code := int32(-1)
 	for stream.Receive() {
 		text.Write(stream.Msg().GetStderr())
-		if e, is := stream.Msg().GetFrame().(*adminv1.ExecuteResponse_ExitCode); is {
+		if e, ok := stream.Msg().GetFrame().(*adminv1.ExecuteResponse_ExitCode); ok {
 			code = e.ExitCode
 		}
 	}

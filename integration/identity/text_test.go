@@ -30,60 +30,62 @@ import (
 
 // hostile means something to whatever shows it: a terminal's title and colours, a line of its own in a log, a label's
 // end in a metric, an element of a page, commands, a formula, and text that reads backwards.
-const hostile = "\x1b]0;owned\x07\x1b[31mred\r\nlevel=ERROR msg=owned\v\u0085\t\"} 1\n<script>alert(1)</script>$(touch OWNED)`touch OWNED`;'=1+1\u202e"
+const hostileText = "\x1b]0;owned\x07\x1b[31mred\r\nlevel=ERROR msg=owned\v\u0085\t\"} 1\n<script>alert(1)</script>$(touch OWNED)`touch OWNED`;'=1+1\u202e"
 
 // texts are what was shown, by where.
-type texts map[string]string
+type outputSet map[string]string
 
 // textStaysText has clusters, their API servers and manifests say what is hostile, and reads everything that shows it.
-func textStaysText(p *place) {
-	seen, refusing := texts{}, hostileServer(p)
-	_, token := p.token(0, "text-*")
-	b := p.another(func(config map[string]any) { config["log"] = map[string]any{"level": "debug", "format": "text"} })
-	a := p.agentOf(b.address, also(shows(p.t, token), func(config map[string]any) {
+func testOutputEscaping(p *fixture) {
+	outputs, hostileKubeconfig := outputSet{}, startHostileServer(p)
+	_, token := p.createToken(0, "text-*")
+	b := p.startBridge(func(config map[string]any) {
+		config["log"] = map[string]any{"level": "debug", "format": "text"}
+	})
+	a := p.startAgent(b.address, combine(withToken(p.t, token), func(config map[string]any) {
 		config["logging"] = map[string]any{"level": "debug"}
 		section(config, "prometheus")["enabled"], section(config, "prometheus")["port"] = true, testenv.FreePort(p.t)
 		accounts := section(config, "kubernetes")["accounts"].([]any)
 		section(config, "kubernetes")["accounts"] = append(accounts,
-			map[string]any{"name": "text-refusing", "kubeconfigFile": refusing, "kinds": []any{"deployment"}},
-			map[string]any{"name": "text" + hostile, "kubeconfigFile": refusing})
+			map[string]any{"name": "text-refusing", "kubeconfigFile": hostileKubeconfig, "kinds": []any{"deployment"}},
+			map[string]any{"name": "text" + hostileText, "kubeconfigFile": hostileKubeconfig})
 	}), "text-a")
-	a.says("msg=attached account=text-a", "only letters, digits, dots, underscores and dashes")
+	a.awaitOutput("msg=attached account=text-a", "only letters, digits, dots, underscores and dashes")
 	p.eventually(func() error {
-		if out := p.fairlead(b, "account", "list"); !strings.Contains(out, "alert(1)") {
+		if out := p.runCLI(b, "account", "list"); !strings.Contains(out, "alert(1)") {
 			return fmt.Errorf("no account has a problem: %s", out)
 		}
 		return nil
 	})
-	p.hostileObject()
-	p.hostileManifests(b, seen)
+	p.createHostileDeployment()
+	p.applyHostileManifests(b, outputs)
 
 	for _, command := range []string{"account list", "account show text-a", "account show text-refusing", "status",
 		"doctor --all", "operations list", "audit list", "token list", "account dynamic"} {
 		for _, form := range []string{"", "-o wide", "-o json", "-o yaml"} {
-			seen["fairlead "+command+" "+form] = p.fairlead(b, strings.Fields(command+" "+form)...)
+			outputs["fairlead "+command+" "+form] = p.runCLI(b, strings.Fields(command+" "+form)...)
 		}
 	}
-	seen["the bridge's log"], seen["the agent's log"] = b.String(), a.String()
-	p.hostilePages(b, a, seen)
+	outputs["the bridge's log"], outputs["the agent's log"] = b.String(), a.String()
+	p.fetchHostilePages(b, a, outputs)
 
-	shown := 0
-	for where, text := range seen {
+	hits := 0
+	for where, text := range outputs {
 		if strings.Contains(text, "alert(1)") {
-			shown++
+			hits++
 		}
-		p.steersNothing(where, text)
+		p.expectEscaped(where, text)
 	}
-	p.t.Logf("%d texts were read, %d show what was planted", len(seen), shown)
-	if shown < 12 {
-		p.t.Errorf("only %d texts show what was planted", shown)
+	p.t.Logf("%d texts were read, %d show what was planted", len(outputs), hits)
+	if hits < 12 {
+		p.t.Errorf("only %d texts show what was planted", hits)
 	}
-	p.commandsRunNothing(seen)
+	p.expectCommandsSafe(outputs)
 }
 
 // hostileServer is an API server that has deployments and refuses to list them, in words of its own. It returns a
 // kubeconfig.
-func hostileServer(p *place) (kubeconfig string) {
+func startHostileServer(p *fixture) (kubeconfig string) {
 	discovery := map[string]string{
 		"/api":          `{"kind":"APIVersions","versions":["v1"]}`,
 		"/apis":         `{"kind":"APIGroupList","apiVersion":"v1","groups":[{"name":"apps","versions":[{"groupVersion":"apps/v1","version":"v1"}]}]}`,
@@ -92,13 +94,13 @@ func hostileServer(p *place) (kubeconfig string) {
 	}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		if answer, ok := discovery[request.URL.Path]; ok {
-			_, _ = io.WriteString(w, answer)
+		if response, ok := discovery[request.URL.Path]; ok {
+			_, _ = io.WriteString(w, response)
 			return
 		}
 		w.WriteHeader(http.StatusInternalServerError)
 		_ = json.NewEncoder(w).Encode(metav1.Status{TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
-			Status: "Failure", Code: http.StatusInternalServerError, Reason: "InternalError", Message: hostile})
+			Status: "Failure", Code: http.StatusInternalServerError, Reason: "InternalError", Message: hostileText})
 	}))
 	p.t.Cleanup(server.Close)
 	config := api.NewConfig()
@@ -107,18 +109,18 @@ func hostileServer(p *place) (kubeconfig string) {
 	config.CurrentContext = "c"
 	text, err := clientcmd.Write(*config)
 	must.NoError(p.t, err)
-	return write(p.t, p.t.TempDir(), "kubeconfig", text)
+	return writeFile(p.t, p.t.TempDir(), "kubeconfig", text)
 }
 
 // hostileObject is deployed by somebody else: annotations may hold anything.
-func (p *place) hostileObject() {
+func (p *fixture) createHostileDeployment() {
 	p.t.Helper()
 	kube, err := p.env.Kube(0)
 	must.NoError(p.t, err)
 	labels := map[string]string{"app": "text"}
 	_, err = kube.AppsV1().Deployments("default").Create(p.t.Context(), &appsv1.Deployment{
 		ObjectMeta: metav1.ObjectMeta{Name: "text", Annotations: map[string]string{
-			"moniker.spinnaker.io/application": hostile, "note": hostile}},
+			"moniker.spinnaker.io/application": hostileText, "note": hostileText}},
 		Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: labels},
 			Template: corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: labels},
 				Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i"}}}}},
@@ -127,21 +129,21 @@ func (p *place) hostileObject() {
 }
 
 // hostileManifests are deployed, and refused for their names, labels, kinds and namespaces.
-func (p *place) hostileManifests(b *another, seen texts) {
+func (p *fixture) applyHostileManifests(b *extraBridge, outputs outputSet) {
 	p.t.Helper()
 	admin, err := os.ReadFile(p.env.Bridges[0].AdminTokenFile)
 	must.NoError(p.t, err)
-	for _, change := range []func(object, metadata map[string]any){
-		func(_, metadata map[string]any) { metadata["name"] = hostile },
-		func(_, metadata map[string]any) { metadata["labels"] = map[string]any{"l": hostile} },
-		func(_, metadata map[string]any) { metadata["annotations"] = map[string]any{hostile: "a"} },
-		func(_, metadata map[string]any) { metadata["namespace"] = hostile },
-		func(object, _ map[string]any) { object["kind"] = hostile },
-		func(object, _ map[string]any) { object["apiVersion"] = hostile },
+	for _, configure := range []func(object, metadata map[string]any){
+		func(_, metadata map[string]any) { metadata["name"] = hostileText },
+		func(_, metadata map[string]any) { metadata["labels"] = map[string]any{"l": hostileText} },
+		func(_, metadata map[string]any) { metadata["annotations"] = map[string]any{hostileText: "a"} },
+		func(_, metadata map[string]any) { metadata["namespace"] = hostileText },
+		func(object, _ map[string]any) { object["kind"] = hostileText },
+		func(object, _ map[string]any) { object["apiVersion"] = hostileText },
 	} {
 		metadata := map[string]any{"name": "text", "namespace": "default"}
 		object := map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}
-		change(object, metadata)
+		configure(object, metadata)
 		manifest, err := json.Marshal(object)
 		must.NoError(p.t, err)
 		request := connect.NewRequest(&adminv1.ExecuteRequest{Account: "text-a",
@@ -157,37 +159,37 @@ func (p *place) hostileManifests(b *another, seen texts) {
 	}
 	var listed []*adminv1.Operation
 	p.eventually(func() error { // the history is written a moment later
-		answer, err := b.admin.ListOperations(p.t.Context(),
+		response, err := b.admin.ListOperations(p.t.Context(),
 			connect.NewRequest(&adminv1.ListOperationsRequest{Account: "text-a"}))
 		if err != nil {
 			return err
 		}
-		if listed = answer.Msg.GetOperations(); len(listed) == 0 {
+		if listed = response.Msg.GetOperations(); len(listed) == 0 {
 			return errors.New("no operation is listed")
 		}
 		return nil
 	})
 	for _, o := range listed {
-		seen["operations show "+o.GetId()] = p.fairlead(b, "operations", "show", o.GetId())
+		outputs["operations show "+o.GetId()] = p.runCLI(b, "operations", "show", o.GetId())
 	}
 }
 
 // fairlead runs the command against a bridge, and returns all that it says. That it fails is no fault: it may have to
 // say that something is wrong.
-func (p *place) fairlead(b *another, arguments ...string) string {
+func (p *fixture) runCLI(b *extraBridge, arguments ...string) string {
 	p.t.Helper()
-	address := "http://" + section(read(p.t, filepath.Join(b.dir, "fairlead-bridge.yml")), "admin")["address"].(string)
+	address := "http://" + section(readConfig(p.t, filepath.Join(b.dir, "fairlead-bridge.yml")), "admin")["address"].(string)
 	out, _ := p.run(p.cli, append([]string{"--bridge", address, "--token-file", p.env.Bridges[0].AdminTokenFile},
 		arguments...)...)
 	return out
 }
 
 // hostilePages are what programs and browsers read: REST, metrics, a support bundle.
-func (p *place) hostilePages(b *another, a *running, seen texts) {
+func (p *fixture) fetchHostilePages(b *extraBridge, a *process, outputs outputSet) {
 	p.t.Helper()
-	config, agent := read(p.t, filepath.Join(b.dir, "fairlead-bridge.yml")),
-		read(p.t, filepath.Join(a.dir, "armory-agent.yml"))
-	at := func(config map[string]any, part, key string) string {
+	config, agent := readConfig(p.t, filepath.Join(b.dir, "fairlead-bridge.yml")),
+		readConfig(p.t, filepath.Join(a.dir, "armory-agent.yml"))
+	baseURL := func(config map[string]any, part, key string) string {
 		address := fmt.Sprint(section(config, part)[key])
 		if !strings.Contains(address, ":") {
 			address = "127.0.0.1:" + address
@@ -197,12 +199,12 @@ func (p *place) hostilePages(b *another, a *running, seen texts) {
 	admin, err := os.ReadFile(p.env.Bridges[0].AdminTokenFile)
 	must.NoError(p.t, err)
 	for _, page := range []string{
-		at(config, "metrics", "address") + "/metrics", at(config, "metrics", "address") + "/metrics/agents",
-		at(config, "admin", "address") + "/healthz", at(config, "admin", "address") + "/v1/accounts",
-		at(config, "admin", "address") + "/armory/agent/operations",
-		at(agent, "prometheus", "port") + "/metrics", at(agent, "server", "port") + "/accounts",
-		at(agent, "server", "port") + "/watches", at(agent, "server", "port") + "/operations",
-		at(agent, "server", "port") + "/config", at(agent, "server", "port") + "/healthz",
+		baseURL(config, "metrics", "address") + "/metrics", baseURL(config, "metrics", "address") + "/metrics/agents",
+		baseURL(config, "admin", "address") + "/healthz", baseURL(config, "admin", "address") + "/v1/accounts",
+		baseURL(config, "admin", "address") + "/armory/agent/operations",
+		baseURL(agent, "prometheus", "port") + "/metrics", baseURL(agent, "server", "port") + "/accounts",
+		baseURL(agent, "server", "port") + "/watches", baseURL(agent, "server", "port") + "/operations",
+		baseURL(agent, "server", "port") + "/config", baseURL(agent, "server", "port") + "/healthz",
 	} {
 		request, err := http.NewRequestWithContext(p.t.Context(), http.MethodGet, page, nil)
 		must.NoError(p.t, err)
@@ -222,18 +224,18 @@ func (p *place) hostilePages(b *another, a *running, seen texts) {
 				p.t.Errorf("%s cannot be read: %v", page, err)
 			}
 		}
-		seen[page+" ("+kind+")"] = string(content)
+		outputs[page+" ("+kind+")"] = string(content)
 	}
 	support, err := b.admin.GetSupport(p.t.Context(), connect.NewRequest(&adminv1.GetSupportRequest{}))
 	must.NoError(p.t, err)
 	for _, file := range support.Msg.GetFiles() {
-		seen["support bundle, "+file.GetName()] = string(file.GetContent())
+		outputs["support bundle, "+file.GetName()] = string(file.GetContent())
 	}
 }
 
 // steersNothing looks for what a terminal obeys, and for lines that somebody else began. Pages, bundles and YAML are
 // for programs: what they hold beyond ASCII stays as it is.
-func (p *place) steersNothing(where, text string) {
+func (p *fixture) expectEscaped(where, text string) {
 	p.t.Helper()
 	data := strings.Contains(where, "application/json") || strings.Contains(where, "bundle") ||
 		strings.HasSuffix(where, "yaml")
@@ -253,16 +255,16 @@ func (p *place) steersNothing(where, text string) {
 }
 
 // shownCommand is a command of ours in a sentence, which quotes it.
-var shownCommand = regexp.MustCompile(`"(fairlead(?:-bridge)? [^"]*OWNED[^"]*)"`)
+var suggestedCommand = regexp.MustCompile(`"(fairlead(?:-bridge)? [^"]*OWNED[^"]*)"`)
 
 // commandsRunNothing pastes the commands that are shown into a shell that has no such programs.
-func (p *place) commandsRunNothing(seen texts) {
+func (p *fixture) expectCommandsSafe(outputs outputSet) {
 	p.t.Helper()
 	dir := p.t.TempDir()
-	for where, text := range seen {
-		for _, found := range shownCommand.FindAllStringSubmatch(strings.ReplaceAll(text, `\"`, `"`), -1) {
+	for where, text := range outputs {
+		for _, found := range suggestedCommand.FindAllStringSubmatch(strings.ReplaceAll(text, `\"`, `"`), -1) {
 			line := found[1]
-			script := write(p.t, dir, "script", []byte("cd "+dir+"\nfairlead() { :; }\n"+line+"\n"))
+			script := writeFile(p.t, dir, "script", []byte("cd "+dir+"\nfairlead() { :; }\n"+line+"\n"))
 			out, _ := p.run("/bin/bash", script)
 			if _, err := os.Stat(filepath.Join(dir, "OWNED")); err == nil {
 				p.t.Fatalf("%s shows a command that runs what was planted: %s\n%s", where, line, out)

@@ -15,9 +15,10 @@ import (
 )
 
 // on is a story on the account of the environment's first cluster.
-func on(t *testing.T, env *testenv.Env, app string) *scenario.Application {
+func newApplication(t *testing.T, env *testenv.Env, app string) *scenario.Application {
 	t.Helper()
-	s := &scenario.Application{Kube: kube(t, env), Account: env.Clusters[0].Account, App: app, Namespace: "shop-" + app}
+	s := &scenario.Application{Kube: kubeClient(t, env), Account: env.Clusters[0].Account, App: app,
+		Namespace: "shop-" + app}
 	if env.Clouddriver != nil {
 		s.REST = env.REST()
 	}
@@ -27,7 +28,7 @@ func on(t *testing.T, env *testenv.Env, app string) *scenario.Application {
 	return s
 }
 
-func kube(t *testing.T, env *testenv.Env) kubernetes.Interface {
+func kubeClient(t *testing.T, env *testenv.Env) kubernetes.Interface {
 	t.Helper()
 	k, err := env.Kube(0)
 	if err != nil {
@@ -36,7 +37,7 @@ func kube(t *testing.T, env *testenv.Env) kubernetes.Interface {
 	return k
 }
 
-func database(t *testing.T, env *testenv.Env) *sql.DB {
+func openDB(t *testing.T, env *testenv.Env) *sql.DB {
 	t.Helper()
 	db, err := sql.Open("mysql", env.MySQL.DSN)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
+func testFaults(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
 	t.Run("deploy of an unknown kind reports the kind", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
 		err := c.deploy(ctx, s, map[string]any{"apiVersion": "example.com/v1", "kind": "Gizmo",
@@ -42,18 +42,18 @@ func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
 		invariant.AtMostOnce(t)
 		ctx := must.Context(t, 2*time.Minute)
 		must.NoError(t, env.Stop(ctx, "agent", 0, true))
-		away := map[string]any{"apiVersion": "v1", "kind": "ServiceAccount",
+		manifest := map[string]any{"apiVersion": "v1", "kind": "ServiceAccount",
 			"metadata": map[string]any{"name": "made-while-away", "namespace": s.Namespace}}
-		err := c.deploy(ctx, s, away)
+		err := c.deploy(ctx, s, manifest)
 		wantTaskError(t, err, `agent for account "`+s.Account+`" is not connected`, "nothing was changed")
 		must.NoError(t, c.readCache(ctx, s)) // cached views stay while the agent is away
 		must.NoError(t, env.Start(ctx, "agent", 0))
-		attached(ctx, t, env, 0, allKinds)
+		awaitAttached(ctx, t, env, 0, allKinds)
 		_, err = s.Kube.CoreV1().ServiceAccounts(s.Namespace).Get(ctx, "made-while-away", metav1.GetOptions{})
 		if !apierrors.IsNotFound(err) {
 			t.Errorf("the object of the failed deploy is there or cannot be read: %v", err)
 		}
-		works(ctx, t, c, s)
+		expectWorking(ctx, t, c, s)
 	})
 	t.Run("the cache catches up after a database outage", func(t *testing.T) {
 		ctx := must.Context(t, 3*time.Minute)
@@ -61,7 +61,7 @@ func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
 		must.NoError(t, s.SetLabel(ctx, "while-the-database-was-away"))
 		must.NoError(t, env.Start(ctx, "mysql", 0))
 		must.NoError(t, c.awaitLabel(ctx, s, "while-the-database-was-away"))
-		attached(ctx, t, env, 0, 0)
+		awaitAttached(ctx, t, env, 0, 0)
 	})
 	t.Run("Clouddriver that starts without its bridge keeps its accounts and recovers", func(t *testing.T) {
 		ctx := must.Context(t, 4*time.Minute)
@@ -73,8 +73,8 @@ func faults(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
 			t.Errorf("accounts are %v, want the last known one %q among them", names, s.Account)
 		}
 		must.NoError(t, env.Start(ctx, "bridge", 0))
-		attached(ctx, t, env, 0, 0)
-		works(ctx, t, c, s)
+		awaitAttached(ctx, t, env, 0, 0)
+		expectWorking(ctx, t, c, s)
 	})
 }
 

@@ -28,10 +28,10 @@ func TestMainJob_ThroughPluginHost(t *testing.T) {
 			config["startTimeoutSeconds"] = 1
 		},
 	})
-	c := hostClient{db: database(t, env)}
-	s := on(t, env, "storefront")
+	c := hostClient{db: openDB(t, env)}
+	s := newApplication(t, env, "storefront")
 	ctx := must.Context(t, 5*time.Minute)
-	attached(ctx, t, env, 0, allKinds)
+	awaitAttached(ctx, t, env, 0, allKinds)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		names, err := s.REST.Accounts(ctx)
 		if err == nil && !slices.Contains(names, s.Account) {
@@ -42,7 +42,7 @@ func TestMainJob_ThroughPluginHost(t *testing.T) {
 
 	must.NoError(t, c.deploy(ctx, s, s.Manifests(3, "one")...))
 	awaitRollout(ctx, t, c, s, 3)
-	liveObjects(ctx, t, s, s.App+"-settings")
+	expectLiveResources(ctx, t, s, s.App+"-settings")
 
 	must.NoError(t, s.ScaleDirectly(ctx, 5))
 	awaitRollout(ctx, t, c, s, 5)
@@ -59,7 +59,7 @@ func TestMainJob_ThroughPluginHost(t *testing.T) {
 	})
 	t.Run("delete", func(t *testing.T) {
 		ctx := must.Context(t, 2*time.Minute)
-		s := on(t, env, "shortlived")
+		s := newApplication(t, env, "shortlived")
 		must.NoError(t, c.deploy(ctx, s, s.Manifests(1, "one")...))
 		awaitRollout(ctx, t, c, s, 1)
 		for _, object := range []string{"deployment/" + s.App + "-web", "service/" + s.App + "-front"} {
@@ -68,9 +68,9 @@ func TestMainJob_ThroughPluginHost(t *testing.T) {
 		}
 		awaitRowsDeleted(ctx, t, env, s)
 	})
-	t.Run("restarts", func(t *testing.T) { restarts(t, env, c, s) })
-	t.Run("faults", func(t *testing.T) { faults(t, env, c, s) })
-	t.Run("secrets", func(t *testing.T) { secrets(t, env) })
+	t.Run("restarts", func(t *testing.T) { testRestarts(t, env, c, s) })
+	t.Run("faults", func(t *testing.T) { testFaults(t, env, c, s) })
+	t.Run("secrets", func(t *testing.T) { testNoSecretLeaks(t, env) })
 }
 
 // awaitRollout waits until the Deployment has exactly that many available replicas, and Clouddriver's tables have its

@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func TestDeployReachesTheClusterAndShowsInCachedViews(t *testing.T) {
+func TestMainJob_ThroughClouddriver(t *testing.T) {
 	versions := matrix.Select(t, testenv.AvailableVersions(t))
 	newest := versions[len(versions)-1]
 	if matrix.Full() {
@@ -26,15 +26,15 @@ func TestDeployReachesTheClusterAndShowsInCachedViews(t *testing.T) {
 	for _, version := range versions {
 		t.Run(version, func(t *testing.T) {
 			env := testenv.UpForTest(t, testenv.Options{Clouddriver: version})
-			s := on(t, env, "storefront")
+			s := newApplication(t, env, "storefront")
 			ctx := must.Context(t, 2*time.Minute)
 
 			_, err := s.Deploy(ctx, s.Manifests(3, "one")...)
 			must.NoError(t, err)
 			_, _, err = s.AwaitViews(ctx, scenario.Running(3))
 			must.NoError(t, err)
-			liveObjects(ctx, t, s, s.App+"-settings-v000")
-			must.NoError(t, checkRows(ctx, database(t, env), s, 3))
+			expectLiveResources(ctx, t, s, s.App+"-settings-v000")
+			must.NoError(t, checkRows(ctx, openDB(t, env), s, 3))
 
 			must.NoError(t, s.ScaleDirectly(ctx, 5))
 			_, _, err = s.AwaitViews(ctx, scenario.Running(5))
@@ -42,18 +42,18 @@ func TestDeployReachesTheClusterAndShowsInCachedViews(t *testing.T) {
 
 			if version == newest {
 				t.Run("second deploy makes a new version of the ConfigMap",
-					func(t *testing.T) { secondDeploy(t, env, s) })
-				t.Run("delete", func(t *testing.T) { deleted(t, env, on(t, env, "shortlived")) })
-				t.Run("restarts", func(t *testing.T) { restarts(t, env, clouddriverClient{}, s) })
-				t.Run("faults", func(t *testing.T) { faults(t, env, clouddriverClient{}, s) })
-				t.Run("secrets", func(t *testing.T) { secrets(t, env) })
+					func(t *testing.T) { testSecondDeploy(t, env, s) })
+				t.Run("delete", func(t *testing.T) { testDelete(t, env, newApplication(t, env, "shortlived")) })
+				t.Run("restarts", func(t *testing.T) { testRestarts(t, env, clouddriverClient{}, s) })
+				t.Run("faults", func(t *testing.T) { testFaults(t, env, clouddriverClient{}, s) })
+				t.Run("secrets", func(t *testing.T) { testNoSecretLeaks(t, env) })
 			}
 		})
 	}
 }
 
 // liveObjects asserts what is in the cluster, and that the Deployment mounts configMap.
-func liveObjects(ctx context.Context, t *testing.T, s *scenario.Application, configMap string) {
+func expectLiveResources(ctx context.Context, t *testing.T, s *scenario.Application, configMap string) {
 	t.Helper()
 	d, err := s.Kube.AppsV1().Deployments(s.Namespace).Get(ctx, s.App+"-web", metav1.GetOptions{})
 	must.NoError(t, err)
@@ -93,7 +93,7 @@ func checkRows(ctx context.Context, db *sql.DB, s *scenario.Application, pods in
 	return errors.Join(errs...)
 }
 
-func secondDeploy(t *testing.T, env *testenv.Env, s *scenario.Application) {
+func testSecondDeploy(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	ctx := must.Context(t, 2*time.Minute)
 	_, err := s.Deploy(ctx, s.Manifests(3, "two")...)
 	must.NoError(t, err)
@@ -126,7 +126,7 @@ func secondDeploy(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	}))
 }
 
-func deleted(t *testing.T, env *testenv.Env, s *scenario.Application) {
+func testDelete(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	ctx := must.Context(t, 2*time.Minute)
 	_, err := s.Deploy(ctx, s.Manifests(1, "one")...)
 	must.NoError(t, err)
@@ -142,7 +142,7 @@ func deleted(t *testing.T, env *testenv.Env, s *scenario.Application) {
 // awaitRowsDeleted waits until Clouddriver's tables have no row or link of the story's application.
 func awaitRowsDeleted(ctx context.Context, t *testing.T, env *testenv.Env, s *scenario.Application) {
 	t.Helper()
-	db := database(t, env)
+	db := openDB(t, env)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		for _, table := range []string{"deployment", "replicaSet", "pod", "service", "applications", "clusters",
 			"replicaSet_rel", "deployment_rel", "service_rel", "applications_rel", "clusters_rel"} {
@@ -160,7 +160,7 @@ func awaitRowsDeleted(ctx context.Context, t *testing.T, env *testenv.Env, s *sc
 }
 
 // written returns how many rows were written in each cats table since the counts before.
-func written(ctx context.Context, t *testing.T, env *testenv.Env, before map[string]int64) map[string]int64 {
+func rowsWrittenSince(ctx context.Context, t *testing.T, env *testenv.Env, before map[string]int64) map[string]int64 {
 	t.Helper()
 	after, err := env.RowsChanged(ctx)
 	must.NoError(t, err)

@@ -16,26 +16,26 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func restarts(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
+func testRestarts(t *testing.T, env *testenv.Env, c client, s *scenario.Application) {
 	for _, part := range []string{"agent", "bridge"} {
 		for _, kill := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, kill=%v, writes no row", part, kill), func(t *testing.T) {
 				ctx := must.Context(t, 2*time.Minute)
 				// A new agent process compares every kind, one that comes back to its bridge continues.
 				kinds := map[string]int{"agent": allKinds, "bridge": 0}[part]
-				epoch := attached(ctx, t, env, 0, 0)
+				epoch := awaitAttached(ctx, t, env, 0, 0)
 				before, err := env.WaitForIdleCache(ctx)
 				must.NoError(t, err)
 				must.NoError(t, env.Restart(ctx, part, 0, kill))
-				attached(ctx, t, env, epoch+1, kinds)
-				if changed := written(ctx, t, env, before); len(changed) > 0 {
+				awaitAttached(ctx, t, env, epoch+1, kinds)
+				if changed := rowsWrittenSince(ctx, t, env, before); len(changed) > 0 {
 					t.Errorf("a restart of the %s with nothing changed wrote %v", part, changed)
 				}
-				works(ctx, t, c, s)
+				expectWorking(ctx, t, c, s)
 			})
 		}
 	}
-	t.Run("one connection for each agent", func(t *testing.T) { oneConnection(t, env) })
+	t.Run("one connection for each agent", func(t *testing.T) { testSingleConnection(t, env) })
 }
 
 // allKinds are the ten kinds cached by default, applications and clusters.
@@ -43,7 +43,7 @@ const allKinds = 12
 
 // attached waits until the account is connected with at least the epoch, and at least so many kinds were found to agree
 // with the tables, and none not to. It returns the epoch.
-func attached(ctx context.Context, t *testing.T, env *testenv.Env, epoch uint64, kinds int) uint64 {
+func awaitAttached(ctx context.Context, t *testing.T, env *testenv.Env, epoch uint64, kinds int) uint64 {
 	t.Helper()
 	var found uint64
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
@@ -51,11 +51,11 @@ func attached(ctx context.Context, t *testing.T, env *testenv.Env, epoch uint64,
 		if err != nil {
 			return err
 		}
-		answer, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+		response, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
 		if err != nil {
 			return err
 		}
-		for _, a := range answer.Msg.GetAccounts() {
+		for _, a := range response.Msg.GetAccounts() {
 			if a.GetName() != env.Clusters[0].Account {
 				continue
 			}
@@ -73,7 +73,7 @@ func attached(ctx context.Context, t *testing.T, env *testenv.Env, epoch uint64,
 }
 
 // works shows that operations and caching go on: a read through the agent, and a change that becomes visible.
-func works(ctx context.Context, t *testing.T, c client, s *scenario.Application) {
+func expectWorking(ctx context.Context, t *testing.T, c client, s *scenario.Application) {
 	t.Helper()
 	var manifest map[string]any
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) (err error) {
@@ -89,15 +89,15 @@ func works(ctx context.Context, t *testing.T, c client, s *scenario.Application)
 }
 
 // oneConnection counts the TCP connections of the agent's process to the bridge's agents port.
-func oneConnection(t *testing.T, env *testenv.Env) {
+func testSingleConnection(t *testing.T, env *testenv.Env) {
 	port := env.Bridges[0].Agents[strings.LastIndex(env.Bridges[0].Agents, ":")+1:]
-	if n := connections(t, env.Agents[0].PID, port); n != 1 {
+	if n := countConnections(t, env.Agents[0].PID, port); n != 1 {
 		t.Errorf("the agent has %d connections to the bridge, want 1", n)
 	}
 }
 
 // connections counts established TCP connections of a process to a remote port, by the kernel's tables.
-func connections(t *testing.T, pid int, port string) int {
+func countConnections(t *testing.T, pid int, port string) int {
 	t.Helper()
 	var number int
 	_, err := fmt.Sscanf(port, "%d", &number)

@@ -20,9 +20,9 @@ import (
 
 // secrets asserts that no credential of the cluster is in Clouddriver's or the bridge's configuration, environment,
 // arguments, files or tables, and that no secret of ours is in a log or an argument.
-func secrets(t *testing.T, env *testenv.Env) {
+func testNoSecretLeaks(t *testing.T, env *testenv.Env) {
 	ctx := must.Context(t, time.Minute)
-	credentials := credentials(t, env)
+	credentials := clusterCredentials(t, env)
 	if len(credentials) == 0 {
 		t.Fatal("found no credential in the agent's kubeconfig to look for")
 	}
@@ -30,26 +30,26 @@ func secrets(t *testing.T, env *testenv.Env) {
 		for _, file := range []string{"environ", "cmdline"} {
 			content, err := os.ReadFile(fmt.Sprintf("/proc/%d/%s", pid, file))
 			must.NoError(t, err)
-			holdsNone(t, name+"'s "+file, content, credentials)
+			expectNoSecrets(t, name+"'s "+file, content, credentials)
 		}
 	}
 	for _, part := range []string{"clouddriver", "bridge-0", "logs", filepath.Join("mysql", "data")} {
-		holdsNoneBelow(t, filepath.Join(env.Dir(), part), credentials)
+		expectNoSecretsInDir(t, filepath.Join(env.Dir(), part), credentials)
 	}
-	tables(ctx, t, env, credentials)
+	expectNoSecretsInTables(ctx, t, env, credentials)
 
-	ours := map[string]string{}
+	bridgeSecrets := map[string]string{}
 	for name, file := range map[string]string{"plugin secret": env.Bridges[0].PluginSecretFile,
 		"admin token": env.Bridges[0].AdminTokenFile} {
 		content, err := os.ReadFile(file)
 		must.NoError(t, err)
-		ours[name] = strings.TrimSpace(string(content))
+		bridgeSecrets[name] = strings.TrimSpace(string(content))
 	}
-	holdsNoneBelow(t, filepath.Join(env.Dir(), "logs"), ours)
+	expectNoSecretsInDir(t, filepath.Join(env.Dir(), "logs"), bridgeSecrets)
 }
 
 // credentials are what the agent's and the administrator's kubeconfig of the cluster hold.
-func credentials(t *testing.T, env *testenv.Env) map[string]string {
+func clusterCredentials(t *testing.T, env *testenv.Env) map[string]string {
 	t.Helper()
 	found := map[string]string{}
 	files := []string{env.Clusters[0].Kubeconfig}
@@ -77,7 +77,7 @@ func credentials(t *testing.T, env *testenv.Env) map[string]string {
 	return found
 }
 
-func holdsNone(t *testing.T, where string, content []byte, secrets map[string]string) {
+func expectNoSecrets(t *testing.T, where string, content []byte, secrets map[string]string) {
 	t.Helper()
 	for name, secret := range secrets {
 		if bytes.Contains(content, []byte(secret)) {
@@ -86,7 +86,7 @@ func holdsNone(t *testing.T, where string, content []byte, secrets map[string]st
 	}
 }
 
-func holdsNoneBelow(t *testing.T, dir string, secrets map[string]string) {
+func expectNoSecretsInDir(t *testing.T, dir string, secrets map[string]string) {
 	t.Helper()
 	files := 0
 	dir, err := filepath.EvalSymlinks(dir)
@@ -100,7 +100,7 @@ func holdsNoneBelow(t *testing.T, dir string, secrets map[string]string) {
 			return nil //nolint:nilerr // see above
 		}
 		files++
-		holdsNone(t, path, content, secrets)
+		expectNoSecrets(t, path, content, secrets)
 		return nil
 	})
 	must.NoError(t, err)
@@ -110,9 +110,9 @@ func holdsNoneBelow(t *testing.T, dir string, secrets map[string]string) {
 }
 
 // tables looks into every text column of the database.
-func tables(ctx context.Context, t *testing.T, env *testenv.Env, secrets map[string]string) {
+func expectNoSecretsInTables(ctx context.Context, t *testing.T, env *testenv.Env, secrets map[string]string) {
 	t.Helper()
-	db := database(t, env)
+	db := openDB(t, env)
 	columns, err := db.QueryContext(ctx, `SELECT table_name, column_name FROM information_schema.columns
  WHERE table_schema = DATABASE() AND data_type IN ('varchar','char','text','longtext','mediumtext','json','blob','longblob','mediumblob','varbinary')`)
 	must.NoError(t, err)

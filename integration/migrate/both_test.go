@@ -32,19 +32,19 @@ Plugin-Class: fakearmory.FakeArmoryPlugin
 
 // While the Armory Scale Agent's plugin is on, ours does nothing, and accounts of agents' files wait. Once it is off,
 // they are cached, although the Armory Scale Agent's tables still list them.
-func TestBothPluginsInOneDirectory(t *testing.T) {
+func TestPlugin_YieldsToArmoryPlugin(t *testing.T) {
 	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
-			s := newSite(t, testenv.Options{Clouddriver: version, Cluster: testenv.EmbeddedCluster})
+			s := newFixture(t, testenv.Options{Clouddriver: version, Cluster: testenv.EmbeddedCluster})
 			// Keep this below ten minutes: after that long without a write to the Armory Scale Agent's tables, accounts
 			// stop waiting even if our plugin never calls.
 			ctx := must.Context(t, 8*time.Minute)
-			s.admits(ctx)
+			s.reenroll(ctx)
 			served := s.Clusters[0].Account
-			s.addFake(ctx)
-			s.switches(ctx, true)
-			s.has(ctx, "of-the-fake")
-			if err := s.hasNot(ctx, served); err != nil {
+			s.installFakePlugin(ctx)
+			s.setFakePluginEnabled(ctx, true)
+			s.awaitAccounts(ctx, "of-the-fake")
+			if err := s.checkNotListed(ctx, served); err != nil {
 				t.Error("our plugin brings its accounts beside the other one: ", err)
 			}
 			log, err := os.ReadFile(s.Clouddriver.Log)
@@ -53,34 +53,34 @@ func TestBothPluginsInOneDirectory(t *testing.T) {
 				t.Error("Clouddriver's log does not say why our plugin does nothing")
 			}
 
-			s.leaves(ctx, testenv.KubesvcAccount{Name: "moved", Status: "ACTIVE", Agent: "spin-agent-1"})
-			s.brings("moved")
+			s.seedArmoryAccounts(ctx, testenv.KubesvcAccount{Name: "moved", Status: "ACTIVE", Agent: "spin-agent-1"})
+			s.addAgentAccount("moved")
 			must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-				said, err := s.command(ctx, "account show moved").CombinedOutput()
-				if !strings.Contains(string(said), "the Armory Scale Agent still serves this account") {
-					return errors.Join(err, fmt.Errorf("account moved does not wait: %s", said))
+				output, err := s.command(ctx, "account show moved").CombinedOutput()
+				if !strings.Contains(string(output), "the Armory Scale Agent still serves this account") {
+					return errors.Join(err, fmt.Errorf("account moved does not wait: %s", output))
 				}
 				return nil
 			}))
-			if n := s.cached(ctx, "moved"); n != 0 {
+			if n := s.countCachedServices(ctx, "moved"); n != 0 {
 				t.Errorf("%d rows are cached beside the Armory Scale Agent's", n)
 			}
 
-			s.switches(ctx, false)
+			s.setFakePluginEnabled(ctx, false)
 			must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-				if s.cached(ctx, "moved") == 0 {
+				if s.countCachedServices(ctx, "moved") == 0 {
 					return errors.New("Clouddriver is up, and nothing is cached of the account")
 				}
 				return nil
 			}))
-			s.has(ctx, "moved", served)
-			must.NoError(t, s.hasNot(ctx, "of-the-fake"))
+			s.awaitAccounts(ctx, "moved", served)
+			must.NoError(t, s.checkNotListed(ctx, "of-the-fake"))
 		})
 	}
 }
 
 // addFake builds the fake with the classes of the Clouddriver that runs, and puts it beside our plugin.
-func (s *site) addFake(ctx context.Context) {
+func (s *fixture) installFakePlugin(ctx context.Context) {
 	s.t.Helper()
 	arguments, err := os.ReadFile(filepath.Join(s.Dir(), "clouddriver", "java.args"))
 	must.NoError(s.t, err)
@@ -100,19 +100,19 @@ func (s *site) addFake(ctx context.Context) {
 }
 
 // switches has Clouddriver start again with the fake on or off.
-func (s *site) switches(ctx context.Context, on bool) {
+func (s *fixture) setFakePluginEnabled(ctx context.Context, enabled bool) {
 	s.t.Helper()
-	s.edits(filepath.Join(s.Dir(), "clouddriver", "config", "clouddriver.yml"), func(config map[string]any) {
+	s.editYAML(filepath.Join(s.Dir(), "clouddriver", "config", "clouddriver.yml"), func(config map[string]any) {
 		extensibility := config["spinnaker"].(map[string]any)["extensibility"].(map[string]any)
-		extensibility["plugins"].(map[string]any)["Armory.Kubesvc"] = map[string]any{"enabled": on}
+		extensibility["plugins"].(map[string]any)["Armory.Kubesvc"] = map[string]any{"enabled": enabled}
 	})
 	must.NoError(s.t, s.Restart(ctx, "clouddriver", 0, false))
 }
 
 // brings has the agent's file name its first account twice, the second time as name.
-func (s *site) brings(name string) {
+func (s *fixture) addAgentAccount(name string) {
 	s.t.Helper()
-	s.edits(s.Agents[0].Config, func(config map[string]any) {
+	s.editYAML(s.Agents[0].Config, func(config map[string]any) {
 		kubernetes := config["kubernetes"].(map[string]any)
 		accounts := kubernetes["accounts"].([]any)
 		another := maps.Clone(accounts[0].(map[string]any))
@@ -121,7 +121,7 @@ func (s *site) brings(name string) {
 	})
 }
 
-func (s *site) edits(file string, change func(map[string]any)) {
+func (s *fixture) editYAML(file string, change func(map[string]any)) {
 	s.t.Helper()
 	content, err := os.ReadFile(file)
 	must.NoError(s.t, err)
@@ -134,11 +134,11 @@ func (s *site) edits(file string, change func(map[string]any)) {
 }
 
 // cached is how many services of an account are in Clouddriver's tables. Each cluster has one.
-func (s *site) cached(ctx context.Context, account string) (n int) {
+func (s *fixture) countCachedServices(ctx context.Context, account string) (n int) {
 	s.t.Helper()
 	err := s.db.QueryRowContext(ctx, "SELECT COUNT(*) FROM cats_v1_service WHERE agent LIKE ?",
 		account+"/%").Scan(&n)
-	if none := (*mysql.MySQLError)(nil); errors.As(err, &none) && none.Number == 1146 {
+	if mysqlErr := (*mysql.MySQLError)(nil); errors.As(err, &mysqlErr) && mysqlErr.Number == 1146 {
 		return 0 // nobody has cached any
 	}
 	must.NoError(s.t, err)
@@ -146,7 +146,7 @@ func (s *site) cached(ctx context.Context, account string) (n int) {
 }
 
 // has waits until Clouddriver has accounts.
-func (s *site) has(ctx context.Context, accounts ...string) {
+func (s *fixture) awaitAccounts(ctx context.Context, accounts ...string) {
 	s.t.Helper()
 	must.NoError(s.t, testenv.Wait(ctx, func(ctx context.Context) error {
 		names, err := s.REST().Accounts(ctx)

@@ -32,7 +32,7 @@ var update = flag.Bool("update", false, "regenerate the golden transcript")
 const transcriptFile = "testdata/transcript.golden"
 
 // site is an environment in whose database the Armory Scale Agent has accounts.
-type site struct {
+type fixture struct {
 	*testenv.Env
 
 	t          *testing.T
@@ -41,10 +41,10 @@ type site struct {
 	transcript strings.Builder
 }
 
-func newSite(t *testing.T, options testenv.Options) *site {
+func newFixture(t *testing.T, options testenv.Options) *fixture {
 	t.Helper()
 	program := testenv.Program(t, testenv.CLIProgram)
-	s := &site{t: t, Env: testenv.UpForTest(t, options), program: program}
+	s := &fixture{t: t, Env: testenv.UpForTest(t, options), program: program}
 	var err error
 	s.db, err = sql.Open("mysql", s.MySQL.DSN)
 	must.NoError(t, err)
@@ -53,7 +53,7 @@ func newSite(t *testing.T, options testenv.Options) *site {
 }
 
 // admits has the agent enrolled anew, for all accounts.
-func (s *site) admits(ctx context.Context) {
+func (s *fixture) reenroll(ctx context.Context) {
 	s.t.Helper()
 	client, err := s.Bridges[0].AdminClient()
 	must.NoError(s.t, err)
@@ -66,7 +66,7 @@ func (s *site) admits(ctx context.Context) {
 }
 
 // leaves has the Armory Scale Agent leave accounts, with kubeconfigs of the cluster.
-func (s *site) leaves(ctx context.Context, accounts ...testenv.KubesvcAccount) {
+func (s *fixture) seedArmoryAccounts(ctx context.Context, accounts ...testenv.KubesvcAccount) {
 	s.t.Helper()
 	for _, table := range testenv.KubesvcTables() {
 		_, err := s.db.ExecContext(ctx, table)
@@ -76,7 +76,7 @@ func (s *site) leaves(ctx context.Context, accounts ...testenv.KubesvcAccount) {
 }
 
 // command is the program as an operator runs it.
-func (s *site) command(ctx context.Context, args string) *exec.Cmd {
+func (s *fixture) command(ctx context.Context, args string) *exec.Cmd {
 	c := exec.CommandContext(ctx, s.program, strings.Fields(strings.ReplaceAll(args, "'", ""))...)
 	c.Env = append(os.Environ(), "FAIRLEAD_BRIDGE="+s.Bridges[0].Admin,
 		"FAIRLEAD_ADMIN_TOKEN_FILE="+s.Bridges[0].AdminTokenFile)
@@ -84,7 +84,7 @@ func (s *site) command(ctx context.Context, args string) *exec.Cmd {
 }
 
 // interrupts types Ctrl-C once the program has begun to move a first account in a wave that is new.
-func (s *site) interrupts(ctx context.Context, args string) {
+func (s *fixture) runAndInterrupt(ctx context.Context, args string) {
 	s.t.Helper()
 	var held int
 	var out strings.Builder
@@ -109,7 +109,7 @@ func (s *site) interrupts(ctx context.Context, args string) {
 }
 
 // types runs the program as an operator does.
-func (s *site) types(ctx context.Context, code int, args string) string {
+func (s *fixture) runCLI(ctx context.Context, code int, args string) string {
 	s.t.Helper()
 	c := s.command(ctx, args)
 	out, err := c.CombinedOutput()
@@ -126,14 +126,15 @@ func (s *site) types(ctx context.Context, code int, args string) string {
 }
 
 // An age, and what its width does to its column; and rows that say the same of further accounts.
-var ages, begun, further = regexp.MustCompile(`\b\d+[smh] ago +`), regexp.MustCompile(`STARTED +`),
+var agePattern, startedHeaderPattern, repeatedRowsPattern = regexp.MustCompile(`\b\d+[smh] ago +`), regexp.MustCompile(`STARTED +`),
 	regexp.MustCompile(`(?m)^demo-stock-1 .*\n(demo-stock-[2-7] .*\n)+`)
 
 // checkTranscript compares the commands run so far, and their output, with the golden file.
-func (s *site) checkTranscript() {
+func (s *fixture) checkTranscript() {
 	s.t.Helper()
-	text := begun.ReplaceAllString(ages.ReplaceAllString(s.transcript.String(), "9s ago   "), "STARTED  ")
-	text = further.ReplaceAllString(text, "…\n")
+	text := startedHeaderPattern.ReplaceAllString(agePattern.ReplaceAllString(s.transcript.String(), "9s ago   "),
+		"STARTED  ")
+	text = repeatedRowsPattern.ReplaceAllString(text, "…\n")
 	got := strings.TrimRight(regexp.MustCompile(`(?m)[ \t]+$`).ReplaceAllString(text, ""), "\n") + "\n"
 	if *update {
 		must.NoError(s.t, os.WriteFile(transcriptFile, []byte(got), 0o644))
@@ -146,7 +147,7 @@ func (s *site) checkTranscript() {
 }
 
 // views are what Clouddriver's cached views say of an application, in an order of its own.
-func (s *site) views(ctx context.Context, of *scenario.Application) map[string]any {
+func (s *fixture) views(ctx context.Context, app *scenario.Application) map[string]any {
 	s.t.Helper()
 	all := map[string]any{}
 	for _, path := range []string{
@@ -155,33 +156,33 @@ func (s *site) views(ctx context.Context, of *scenario.Application) map[string]a
 		"/applications/%s/loadBalancers", "/applications/%s/rawResources", "/search?type=serverGroups&q=%s",
 		"/search?type=loadBalancers&q=%s",
 	} {
-		path = strings.ReplaceAll(fmt.Sprintf(path, of.App), "ACCOUNT", of.Account)
+		path = strings.ReplaceAll(fmt.Sprintf(path, app.App), "ACCOUNT", app.Account)
 		var view any
-		if err := of.REST.Get(ctx, path, &view); err != nil {
+		if err := app.REST.Get(ctx, path, &view); err != nil {
 			view = err.Error()
 		}
-		all[path] = ordered(view)
+		all[path] = sortLists(view)
 	}
 	return all
 }
 
 // ordered sorts lists by their content.
-func ordered(v any) any {
+func sortLists(v any) any {
 	switch v := v.(type) {
 	case []any:
 		for i := range v {
-			v[i] = ordered(v[i])
+			v[i] = sortLists(v[i])
 		}
-		slices.SortFunc(v, func(a, b any) int { return strings.Compare(encoded(a), encoded(b)) })
+		slices.SortFunc(v, func(a, b any) int { return strings.Compare(toJSON(a), toJSON(b)) })
 	case map[string]any:
 		for key := range v {
-			v[key] = ordered(v[key])
+			v[key] = sortLists(v[key])
 		}
 	}
 	return v
 }
 
-func encoded(v any) string {
+func toJSON(v any) string {
 	text, err := json.Marshal(v)
 	if err != nil {
 		panic(err) // it was JSON
@@ -191,7 +192,7 @@ func encoded(v any) string {
 
 // poll has Clouddriver poll an account now, unless it does: a lock that is taken from under a poll comes back for the
 // five minutes of its time-out.
-func (s *site) poll(ctx context.Context, account string) {
+func (s *fixture) triggerPoll(ctx context.Context, account string) {
 	s.t.Helper()
 	_, err := s.db.ExecContext(ctx,
 		"DELETE FROM cats_agent_locks WHERE agent_name LIKE ? AND lock_expiry - lock_acquired < 60000", account+"/%")
@@ -199,7 +200,7 @@ func (s *site) poll(ctx context.Context, account string) {
 }
 
 // operations is how many of an account went through a bridge.
-func (s *site) operations(ctx context.Context, account string) (n int) {
+func (s *fixture) countOperations(ctx context.Context, account string) (n int) {
 	s.t.Helper()
 	must.NoError(s.t, s.db.QueryRowContext(ctx, "SELECT COUNT(*) FROM fairlead_operation WHERE account = ?", account).Scan(&n))
 	return n

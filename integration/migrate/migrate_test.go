@@ -21,8 +21,8 @@ const hangTimeout = 12 * time.Minute
 // untilUsable makes the command wait until no account is pending, instead of giving up after its default timeout.
 const untilUsable = " --wait 1h"
 
-func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
-	s := newSite(t, testenv.Options{Cluster: testenv.EmbeddedCluster, Stock: true,
+func TestWave_MigratesAndRollsBackUnderLoad(t *testing.T) {
+	s := newFixture(t, testenv.Options{Cluster: testenv.EmbeddedCluster, Stock: true,
 		ConfigureAgent: func(config map[string]any) { config["zoneId"] = "eu" }})
 	ctx := must.Context(t, hangTimeout)
 	served, polled := s.Clusters[0].Account, s.Clusters[0].StockAccount
@@ -30,7 +30,7 @@ func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 	must.NoError(t, err)
 	shop := &scenario.Application{REST: s.REST(), Kube: kube, Account: polled, App: "storefront", Namespace: "shop"}
 	must.NoError(t, shop.EnsureNamespace(ctx))
-	s.admits(ctx)
+	s.reenroll(ctx)
 
 	// The Armory Scale Agent has the account that Clouddriver polls now, others, and one that cannot be moved.
 	content, err := testenv.ServiceAccountKubeconfig(ctx, s.Clusters[0].Kubeconfig, "migrated")
@@ -44,36 +44,36 @@ func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 			Status: "ACTIVE", Agent: "spin-agent-2", Kubeconfig: string(content),
 			ExtraFields: map[string]any{"kinds": []string{"configMap"}}})
 	}
-	s.leaves(ctx, accounts...)
+	s.seedArmoryAccounts(ctx, accounts...)
 	sums, err := testenv.KubesvcChecksums(ctx, s.db)
 	must.NoError(t, err)
 
 	_, err = shop.Deploy(ctx, shop.Manifests(2, "one")...)
 	must.NoError(t, err)
-	s.poll(ctx, polled)
+	s.triggerPoll(ctx, polled)
 	_, _, err = shop.AwaitViews(ctx, scenario.Running(2))
 	must.NoError(t, err)
 	before := s.views(ctx, shop)
 
-	s.firstDeploy(ctx, polled)
+	s.createLoadConfigMap(ctx, polled)
 	load := &scenario.Load{REST: s.REST(), Accounts: []string{served, served, served, served, polled},
 		Namespace: "shop",
 		Interval:  200 * time.Millisecond}
 	load.Start(ctx)
-	s.deployed(ctx, load, polled, 2) // Clouddriver's own deploys to the account are under way when it moves
+	s.awaitDeploys(ctx, load, polled, 2) // Clouddriver's own deploys to the account are under way when it moves
 	wave := "--accounts '" + polled + "*'"
-	s.types(ctx, 6, "migrate armory --plan "+wave)
-	s.types(ctx, 1, "migrate armory --apply "+wave)
-	s.deployed(ctx, load, polled, 5)
+	s.runCLI(ctx, 6, "migrate armory --plan "+wave)
+	s.runCLI(ctx, 1, "migrate armory --apply "+wave)
+	s.awaitDeploys(ctx, load, polled, 5)
 	// A bridge writes its history a moment later, and those five may all have begun before the move.
 	must.Eventually(t, time.Minute, "an operation of the account went through a bridge",
-		func() bool { return s.operations(ctx, polled) > 0 })
-	s.types(ctx, 0, "migrate armory --list")
-	s.same(ctx, shop, before, "after the wave")
+		func() bool { return s.countOperations(ctx, polled) > 0 })
+	s.runCLI(ctx, 0, "migrate armory --list")
+	s.awaitSameViews(ctx, shop, before, "after the wave")
 
-	s.types(ctx, 0, "migrate armory --rollback --wave 1 --yes")
+	s.runCLI(ctx, 0, "migrate armory --rollback --wave 1 --yes")
 	s.checkTranscript()
-	s.deployed(ctx, load, polled, 3)
+	s.awaitDeploys(ctx, load, polled, 3)
 	took, failures := load.Stop()
 	for _, f := range failures {
 		t.Error(f)
@@ -82,32 +82,32 @@ func TestAWaveMovesOverUnderLoadAndBack(t *testing.T) {
 		t.Logf("%s: %d deploys, median %s, slowest %s", account, len(list), list[len(list)/2].Round(time.Millisecond),
 			list[len(list)-1].Round(time.Millisecond))
 	}
-	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.hasNot(ctx, polled+"-0") }))
-	s.poll(ctx, polled)
-	s.same(ctx, shop, before, "after the rollback")
-	n := s.operations(ctx, polled)
+	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.checkNotListed(ctx, polled+"-0") }))
+	s.triggerPoll(ctx, polled)
+	s.awaitSameViews(ctx, shop, before, "after the rollback")
+	n := s.countOperations(ctx, polled)
 	_, err = shop.Deploy(ctx, shop.Manifests(2, "one")...)
 	must.NoError(t, err)
-	if after := s.operations(ctx, polled); after != n {
+	if after := s.countOperations(ctx, polled); after != n {
 		t.Errorf("%d operations of the account went through a bridge after the rollback", after-n)
 	}
 
-	s.interrupts(ctx, "migrate armory --apply "+wave)
-	if said := s.types(ctx, 1, "migrate armory --apply "+wave+untilUsable); !strings.Contains(said,
+	s.runAndInterrupt(ctx, "migrate armory --apply "+wave)
+	if output := s.runCLI(ctx, 1, "migrate armory --apply "+wave+untilUsable); !strings.Contains(output,
 		"Wave 2: 9 usable, 0 stored, 0 failed, 0 pending.") {
-		t.Errorf("the same command after an interruption does not bring wave 2 to its end: %s", said)
+		t.Errorf("the same command after an interruption does not bring wave 2 to its end: %s", output)
 	}
-	s.types(ctx, 0, "migrate armory --rollback --wave 2 --yes")
-	now, err := testenv.KubesvcChecksums(ctx, s.db)
+	s.runCLI(ctx, 0, "migrate armory --rollback --wave 2 --yes")
+	sumsAfter, err := testenv.KubesvcChecksums(ctx, s.db)
 	must.NoError(t, err)
-	if diff := cmp.Diff(sums, now); diff != "" {
+	if diff := cmp.Diff(sums, sumsAfter); diff != "" {
 		t.Errorf("tables of the Armory Scale Agent are not as they were: %s", diff)
 	}
-	s.hundred(must.Context(t, hangTimeout), string(content), served)
+	s.migrateHundredAccounts(must.Context(t, hangTimeout), string(content), served)
 }
 
 // hundred moves as many accounts in one wave, and takes them back, while deploys go to another account.
-func (s *site) hundred(ctx context.Context, kubeconfig, served string) {
+func (s *fixture) migrateHundredAccounts(ctx context.Context, kubeconfig, served string) {
 	s.t.Helper()
 	const size = 100
 	var accounts []testenv.KubesvcAccount
@@ -120,32 +120,32 @@ func (s *site) hundred(ctx context.Context, kubeconfig, served string) {
 	load := &scenario.Load{REST: s.REST(), Accounts: []string{served}, Namespace: "shop",
 		Interval: 200 * time.Millisecond}
 	load.Start(ctx)
-	s.deployed(ctx, load, served, 2)
-	began := time.Now()
-	said := s.types(ctx, 0, "migrate armory --apply --accounts 'hundred-*'"+untilUsable)
-	moved := time.Since(began)
-	if want := fmt.Sprintf("Wave 3: %d usable, 0 stored, 0 failed, 0 pending.", size); !strings.Contains(said,
+	s.awaitDeploys(ctx, load, served, 2)
+	start := time.Now()
+	output := s.runCLI(ctx, 0, "migrate armory --apply --accounts 'hundred-*'"+untilUsable)
+	applyTime := time.Since(start)
+	if want := fmt.Sprintf("Wave 3: %d usable, 0 stored, 0 failed, 0 pending.", size); !strings.Contains(output,
 		want) {
 		s.t.Errorf("the wave's end is not %q", want)
 	}
-	s.deployed(ctx, load, served, 2)
-	began = time.Now()
-	s.types(ctx, 0, "migrate armory --rollback --wave 3 --yes")
-	back := time.Since(began)
-	s.deployed(ctx, load, served, 2)
+	s.awaitDeploys(ctx, load, served, 2)
+	start = time.Now()
+	s.runCLI(ctx, 0, "migrate armory --rollback --wave 3 --yes")
+	rollbackTime := time.Since(start)
+	s.awaitDeploys(ctx, load, served, 2)
 	took, failures := load.Stop()
 	for _, f := range failures {
 		s.t.Error(f)
 	}
 	list := took[served]
 	s.t.Logf("a wave of %d: usable after %s, taken back in %s; %d deploys meanwhile, %d failed, median %s, slowest %s",
-		size, moved.Round(time.Millisecond), back.Round(time.Millisecond),
+		size, applyTime.Round(time.Millisecond), rollbackTime.Round(time.Millisecond),
 		len(list), len(failures), list[len(list)/2].Round(time.Millisecond), list[len(list)-1].Round(time.Millisecond))
 }
 
 // firstDeploy makes the ConfigMap that scenario.Load deploys to an account. The load's deploys overlap, and if two
 // kubectl processes both find it missing, one of them fails with AlreadyExists.
-func (s *site) firstDeploy(ctx context.Context, account string) {
+func (s *fixture) createLoadConfigMap(ctx context.Context, account string) {
 	s.t.Helper()
 	load := &scenario.Application{REST: s.REST(), Account: account, App: "load"}
 	_, err := load.Deploy(ctx, map[string]any{"apiVersion": "v1", "kind": "ConfigMap",
@@ -156,32 +156,32 @@ func (s *site) firstDeploy(ctx context.Context, account string) {
 }
 
 // deployed waits until so many more deploys to an account have gone well.
-func (s *site) deployed(ctx context.Context, load *scenario.Load, account string, more int) {
+func (s *fixture) awaitDeploys(ctx context.Context, load *scenario.Load, account string, count int) {
 	s.t.Helper()
-	began := load.Succeeded(account)
+	baseline := load.Succeeded(account)
 	must.NoError(s.t, testenv.Wait(ctx, func(context.Context) error {
-		if n := load.Succeeded(account) - began; n < more {
-			return fmt.Errorf("%d of %d deploys to %s", n, more, account)
+		if n := load.Succeeded(account) - baseline; n < count {
+			return fmt.Errorf("%d of %d deploys to %s", n, count, account)
 		}
 		return nil
 	}))
 }
 
 // same waits until the cached views say what they said.
-func (s *site) same(ctx context.Context, of *scenario.Application, before map[string]any, when string) {
+func (s *fixture) awaitSameViews(ctx context.Context, app *scenario.Application, before map[string]any, when string) {
 	s.t.Helper()
-	began := time.Now()
+	start := time.Now()
 	must.NoError(s.t, testenv.Wait(ctx, func(ctx context.Context) error {
-		if diff := cmp.Diff(before, s.views(ctx, of)); diff != "" {
+		if diff := cmp.Diff(before, s.views(ctx, app)); diff != "" {
 			return fmt.Errorf("%s the cached views differ: %s", when, diff)
 		}
 		return nil
 	}))
-	s.t.Logf("%s %d views agree after %s", when, len(before), time.Since(began).Round(time.Millisecond))
+	s.t.Logf("%s %d views agree after %s", when, len(before), time.Since(start).Round(time.Millisecond))
 }
 
 // hasNot fails while Clouddriver has an account.
-func (s *site) hasNot(ctx context.Context, account string) error {
+func (s *fixture) checkNotListed(ctx context.Context, account string) error {
 	names, err := s.REST().Accounts(ctx)
 	for _, name := range names {
 		if name == account {
