@@ -28,22 +28,22 @@ import (
 
 var adoptCount = flag.Int("adopt", 12, "how many accounts of Clouddriver's own are adopted")
 
-// kinds are the ways in which accounts have their credentials, each as changes to a definition that has a kubeconfig
-// inline. Clouddriver reads all of them.
+// credentialVariants returns the ways to supply credentials that Clouddriver supports. Each variant is a set of
+// overrides for a definition with an inline kubeconfig.
 func (o *importFixture) credentialVariants(t *testing.T) []map[string]any {
 	t.Helper()
 	config, err := clientcmd.Load([]byte(o.rawKubeconfig))
 	must.NoError(t, err)
 	for _, cluster := range config.Clusters {
-		cluster.CertificateAuthority = filepath.Join(t.TempDir(), "ca.pem") // kubeconfigs name files, too
+		cluster.CertificateAuthority = filepath.Join(t.TempDir(), "ca.pem") // kubeconfigs can reference files
 		must.NoError(t, os.WriteFile(cluster.CertificateAuthority, cluster.CertificateAuthorityData, 0o600))
 		cluster.CertificateAuthorityData = nil
 	}
 	file := filepath.Join(t.TempDir(), "kubeconfig")
 	must.NoError(t, clientcmd.WriteToFile(*config, file))
-	line, err := yaml.YAMLToJSON([]byte(o.rawKubeconfig)) // references are one line
+	line, err := yaml.YAMLToJSON([]byte(o.rawKubeconfig)) // a secret reference must be one line
 	must.NoError(t, err)
-	// The engine that gives back what it is asked with; releases differ in which parameter that is.
+	// The noop secret engine returns its parameter, whose name differs between releases.
 	secret := url.QueryEscape(string(line))
 	variants := []map[string]any{
 		{},
@@ -59,8 +59,8 @@ func (o *importFixture) credentialVariants(t *testing.T) []map[string]any {
 	return variants
 }
 
-// ofCloud logs in by the command that gcloud writes into kubeconfigs. Clouddriver's kubectl runs a fake of it, which
-// says the token that it is given; agents run no program.
+// gkeVariant returns overrides for an account that authenticates with gcloud's exec plugin. Clouddriver's kubectl runs
+// a fake plugin that prints the token from its environment. Agents do not run the plugin.
 func (o *importFixture) gkeVariant(t *testing.T) map[string]any {
 	t.Helper()
 	_, token := withGKEPlugin(t, o.rawKubeconfig)
@@ -76,7 +76,7 @@ func (o *importFixture) gkeVariant(t *testing.T) map[string]any {
 	return map[string]any{"kubeconfigContents": kubeconfig, "kubectlExecutable": filepath.Join(programs, "kubectl")}
 }
 
-// mixed stores accounts of all kinds in turns.
+// storeMixedAccounts stores count accounts, cycling through the credential variants.
 func (o *importFixture) storeMixedAccounts(t *testing.T, count int) (names []string) {
 	t.Helper()
 	variants := o.credentialVariants(t)
@@ -96,7 +96,7 @@ func (o *importFixture) storeMixedAccounts(t *testing.T, count int) (names []str
 	return names
 }
 
-// adopted moves accounts over while pipelines deploy to them, and back.
+// testAdopt moves accounts to agents and back while pipelines deploy to them.
 func (o *importFixture) testAdopt(t *testing.T) {
 	program := testenv.Program(t, testenv.CLIProgram)
 	fairlead := func(ctx context.Context, arguments ...string) (string, error) {

@@ -23,7 +23,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// named has the owner of the agent in zone two let everybody who may add accounts use its identity at Google.
+// allowGKEPluginInZoneTwo sets the zones, and lets dynamic accounts use the Google identity of the agent in zone two.
 func allowGKEPluginInZoneTwo(config map[string]any) {
 	setZone(config)
 	if config["zoneId"] == "two" {
@@ -31,7 +31,8 @@ func allowGKEPluginInZoneTwo(config map[string]any) {
 	}
 }
 
-// ofGKE is a kubeconfig with the command that gcloud writes in the place of its token, and the token that it had.
+// withGKEPlugin replaces a kubeconfig's token with gcloud's exec plugin. It returns the new kubeconfig and the removed
+// token.
 func withGKEPlugin(t *testing.T, kubeconfig string, variables ...api.ExecEnvVar) (changed, token string) {
 	t.Helper()
 	config, err := clientcmd.Load([]byte(kubeconfig))
@@ -47,8 +48,8 @@ func withGKEPlugin(t *testing.T, kubeconfig string, variables ...api.ExecEnvVar)
 	return string(content), token
 }
 
-// google stands in for Google's endpoint of tokens. An agent whose home has the file that this returns has an identity
-// there; its tokens are what token says.
+// startFakeGoogle starts a fake Google token endpoint that issues token. It returns application default credentials
+// that point to this endpoint.
 func startFakeGoogle(t *testing.T, token string) []byte {
 	t.Helper()
 	private, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -65,7 +66,7 @@ func startFakeGoogle(t *testing.T, token string) []byte {
 	return content
 }
 
-// The API server is a real one, and knows whose the tokens are.
+// The API server is real and validates the tokens.
 func TestDynamicAccounts_UseCloudCredentials(t *testing.T) {
 	t.Parallel()
 	s := &fixture{t: t, Env: testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,

@@ -22,7 +22,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// own is a Clouddriver that stores accounts, whose "taken-*" and "own-*" agents shall serve.
+// importFixture is an environment whose Clouddriver stores accounts. Agents must serve the accounts that match
+// "taken-*" or "own-*".
 type importFixture struct {
 	*fixture
 
@@ -54,7 +55,8 @@ func TestClouddriverAccounts_AreImported(t *testing.T) {
 	}
 }
 
-// stores has Clouddriver store accounts and load them every second. A configured account has its kubeconfig inline.
+// enableAccountStorage makes Clouddriver store accounts and reload them every second. It also configures an account
+// with an inline kubeconfig.
 func enableAccountStorage(config map[string]any) {
 	config["account"] = map[string]any{"storage": map[string]any{"enabled": true,
 		"kubernetes": map[string]any{"enabled": true}}}
@@ -74,7 +76,7 @@ func enableAccountStorage(config map[string]any) {
 		}
 	}
 	kubernetes["accounts"] = append(stock, inline)
-	// A start without the bridge is not to take long.
+	// Keep a start without the bridge short.
 	plugins := config["spinnaker"].(map[string]any)["extensibility"].(map[string]any)["plugins"].(map[string]any)
 	plugins["Fairlead.Bridge"].(map[string]any)["config"].(map[string]any)["startTimeoutSeconds"] = 5
 }
@@ -86,7 +88,7 @@ func enableScan(config map[string]any) {
 	}}}
 }
 
-// definition is an account as a user stores it; more wins.
+// definition returns an account definition as a user would store it, with overrides applied.
 func (o *importFixture) definition(name string, overrides map[string]any) map[string]any {
 	d := map[string]any{"type": "kubernetes", "name": name, "kubeconfigContents": o.rawKubeconfig,
 		"kubectlExecutable": o.Kubectl, "checkPermissionsOnStartup": false, "metrics": false, "cacheThreads": 1}
@@ -96,7 +98,7 @@ func (o *importFixture) definition(name string, overrides map[string]any) map[st
 	return d
 }
 
-// credentials does something with Clouddriver's /credentials, and returns the code.
+// callCredentials sends a request to Clouddriver's /credentials endpoint and returns the status code.
 func (o *importFixture) callCredentials(ctx context.Context, t *testing.T, method, path string, body any) int {
 	t.Helper()
 	err := o.REST().Do(ctx, method, "/credentials"+path, body, nil)
@@ -115,9 +117,9 @@ func (o *importFixture) storeAccount(ctx context.Context, t *testing.T, name str
 	}
 }
 
-// served tells how Clouddriver serves an account: "agent", "kubectl" or "" for not at all.
+// servedBy returns how Clouddriver serves an account: "agent", "kubectl", or "" if the account does not exist.
 func (o *importFixture) servedBy(ctx context.Context, name string) (string, error) {
-	// What tells the two apart in what Clouddriver shows: it polls its own accounts.
+	// Only built-in accounts are polled, so cacheThreads distinguishes the two.
 	account := struct{ CacheThreads int }{-1}
 	err := o.REST().Get(ctx, "/credentials/"+name, &account)
 	var status *testenv.StatusError
@@ -146,7 +148,7 @@ func (o *importFixture) awaitServedBy(ctx context.Context, t *testing.T, name, w
 	}))
 }
 
-// deploys a ConfigMap through an account, and finds it in the cluster.
+// mustDeploy deploys a ConfigMap to an account and checks that it exists in the cluster.
 func (o *importFixture) mustDeploy(ctx context.Context, t *testing.T, account string) {
 	t.Helper()
 	must.NoError(t, o.deploy(ctx, account))
@@ -210,7 +212,7 @@ func (o *importFixture) testPosted(t *testing.T) {
 	}
 }
 
-// runsProgram is a kubeconfig that gets its token from a program that no agent stands in for.
+// withUnsupportedExecPlugin returns a kubeconfig that gets its token from an exec plugin that agents do not implement.
 func withUnsupportedExecPlugin(t *testing.T, kubeconfig string) string {
 	t.Helper()
 	config, err := clientcmd.Load([]byte(kubeconfig))
@@ -306,7 +308,7 @@ func (o *importFixture) testSealed(t *testing.T) {
 		t.Errorf("sealed: the token is in %d accounts and %d revisions", accounts, history)
 	}
 	o.mustDeploy(ctx, t, "taken-5")
-	// As people do who change one key of what they were shown.
+	// Change one field of the returned definition and store it again, as users do.
 	var stored []map[string]any
 	must.NoError(t, o.REST().Get(ctx, "/credentials/type/kubernetes?limit=100", &stored))
 	for _, d := range stored {
@@ -349,7 +351,7 @@ func (o *importFixture) testBridgeDown(t *testing.T) {
 	if code := o.callCredentials(ctx, t, http.MethodDelete, "/taken-2", nil); code != http.StatusOK {
 		t.Fatalf("DELETE: %d", code)
 	}
-	// Whatever loads this one has had the other before it.
+	// Any reload that finds this account has also seen the previous one.
 	o.storeAccount(ctx, t, "plain-meanwhile", nil)
 	o.awaitServedBy(ctx, t, "plain-meanwhile", "kubectl")
 	if servedBy, err := o.servedBy(ctx, "taken-meanwhile"); servedBy != "" || err != nil {

@@ -102,7 +102,7 @@ func TestDynamicAccounts_Lifecycle(t *testing.T) {
 	})
 	t.Run("without a zone, placements are tried until one reaches the API server", func(t *testing.T) {
 		ctx := must.Context(t, time.Minute)
-		// Both reach it; the first place by name has it.
+		// Both agents reach the API server, so the first placement by name gets the account.
 		s.call(0, http.MethodPut, "/v1/accounts/two-b?activate=true", definition("two-b", nil))
 		if a := s.awaitAccount(ctx, 0, "two-b", "ACTIVE", inState("ACTIVE")); a.Place != "zone one" {
 			t.Errorf("%+v", a)
@@ -143,7 +143,7 @@ func TestDynamicAccounts_Lifecycle(t *testing.T) {
 			batch = append(batch, definition(fmt.Sprintf("two-batch-%02d", n), map[string]any{"zoneId": "two",
 				"kinds": []string{"configMap"}}))
 		}
-		// Its bridge has just started again.
+		// The agent's bridge has just restarted.
 		must.NoError(t, testenv.Wait(ctx, func(context.Context) error {
 			if _, text := s.call(0, http.MethodGet, "/armory/agents", nil); !strings.Contains(text, `"zoneId":"two"`) {
 				return errors.New(text)

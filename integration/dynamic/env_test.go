@@ -1,4 +1,4 @@
-// Package dynamic asserts, with real clusters and a real database, how accounts are given to agents at run time.
+// Package dynamic tests how dynamic accounts are assigned to agents, with real clusters and a real database.
 package dynamic
 
 import (
@@ -22,20 +22,20 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// site is an environment of two bridges and two clusters, whose agents say that they are in the zones "one" and "two".
+// fixture is a test environment with helpers for the dynamic accounts API.
 type fixture struct {
 	*testenv.Env
 
 	t *testing.T
 }
 
-// zones gives the agents zones by their clusters.
+// setZone puts the first cluster's agent in zone "one" and other agents in zone "two".
 func setZone(config map[string]any) {
 	accounts := config["kubernetes"].(map[string]any)["accounts"].([]any)
 	config["zoneId"] = map[bool]string{true: "one", false: "two"}[accounts[0].(map[string]any)["name"] == "demo"]
 }
 
-// give has an agent enrolled anew for these accounts.
+// reenroll restarts an agent with a new token for the given account patterns.
 func (s *fixture) reenroll(ctx context.Context, agent int, patterns ...string) {
 	s.t.Helper()
 	client, err := s.Bridges[0].AdminClient()
@@ -48,8 +48,8 @@ func (s *fixture) reenroll(ctx context.Context, agent int, patterns ...string) {
 	must.NoError(s.t, s.Restart(ctx, "agent", agent, false))
 }
 
-// untilListed waits until every bridge can find an agent that was enrolled for a pattern. An agent is ready before its
-// bridge has stored the session, and until then another bridge fails its accounts for lack of an agent.
+// awaitAgentListed waits until every bridge can find an agent that was enrolled for a pattern. An agent is ready before
+// its bridge has stored the session, and until then another bridge fails its accounts for lack of an agent.
 func (s *fixture) awaitAgentListed(ctx context.Context, pattern string) {
 	s.t.Helper()
 	db, err := sql.Open("mysql", s.MySQL.DSN)
@@ -66,7 +66,7 @@ func (s *fixture) awaitAgentListed(ctx context.Context, pattern string) {
 	}))
 }
 
-// kubeconfig is of a service account of its own in a cluster.
+// kubeconfig returns a kubeconfig for a dedicated service account in a cluster.
 func (s *fixture) kubeconfig(cluster int, user string) string {
 	s.t.Helper()
 	content, err := testenv.ServiceAccountKubeconfig(s.t.Context(), s.Clusters[cluster].Kubeconfig, user)
@@ -74,7 +74,7 @@ func (s *fixture) kubeconfig(cluster int, user string) string {
 	return string(content)
 }
 
-// otherToken is a kubeconfig with another token, and the token that it had.
+// replaceToken returns the kubeconfig with a new token, and the previous token.
 func replaceToken(t *testing.T, kubeconfig, token string) (changed, previous string) {
 	t.Helper()
 	config, err := clientcmd.Load([]byte(kubeconfig))
@@ -87,7 +87,8 @@ func replaceToken(t *testing.T, kubeconfig, token string) (changed, previous str
 	return string(content), previous
 }
 
-// call calls a bridge's REST API. body is text, or becomes JSON; nil: there is none.
+// call sends a request to a bridge's REST API. A string body is sent as is, a nil body is omitted, and any other body
+// is encoded as JSON.
 func (s *fixture) call(bridge int, method, path string, body any) (code int, responseBody string) {
 	s.t.Helper()
 	var content []byte
@@ -116,7 +117,7 @@ func (s *fixture) call(bridge int, method, path string, body any) (code int, res
 	return got.StatusCode, string(text)
 }
 
-// shown is an account as GET /v1/accounts/{name} shows it.
+// accountView is the response of GET /v1/accounts/{name}.
 type accountView struct {
 	Name, State, Reason, Place, Agent, Revision string
 }
@@ -130,7 +131,7 @@ func (s *fixture) account(bridge int, name string) accountView {
 	return a
 }
 
-// until waits until an account is as it should be; it returns how.
+// awaitAccount waits until an account matches a condition, and returns the account.
 func (s *fixture) awaitAccount(ctx context.Context, bridge int, name, what string, matches func(accountView) bool) (
 	a accountView) {
 	s.t.Helper()
@@ -147,7 +148,7 @@ func inState(state string) func(accountView) bool {
 	return func(a accountView) bool { return a.State == state }
 }
 
-// live is an error unless a bridge says that all kinds of an account agree with its cluster.
+// checkLive returns an error unless a bridge reports all of an account's kinds as in sync with the cluster.
 func (s *fixture) checkLive(ctx context.Context, bridge int, account string) error {
 	client, err := s.Bridges[bridge].AdminClient()
 	if err != nil {
@@ -166,7 +167,7 @@ func (s *fixture) checkLive(ctx context.Context, bridge int, account string) err
 	return fmt.Errorf("bridge %d does not say that account %s is live", bridge, account)
 }
 
-// namespaces asks an account's cluster through a bridge.
+// checkReachable reads a ConfigMap from an account's cluster through a bridge.
 func (s *fixture) checkReachable(ctx context.Context, bridge int, account string) error {
 	client, err := s.Bridges[bridge].AdminClient()
 	if err != nil {

@@ -1,9 +1,8 @@
-// Package failover makes each part of an install go away at a bad moment (killed, stopped in the middle of what it
-// does, cut off, set back) while objects change and operations come in, and compares afterwards what the cluster has,
-// what Clouddriver's tables and views say, and what callers were told.
+// Package failover kills, pauses, disconnects and rolls back each component of an install while resources change and
+// operations run. It then compares the cluster, Clouddriver's tables and views, and the outcomes that callers received.
 //
-// API server, MariaDB, Clouddriver, three bridges and two replicas of an agent are real; the networks between agents
-// and bridges, and between bridges and the database, are faultnet's.
+// The API server, MariaDB, Clouddriver, three bridges and two agent replicas are real. Traffic between agents and
+// bridges, and between bridges and the database, goes through faultnet.
 package failover
 
 import (
@@ -28,22 +27,22 @@ import (
 
 const (
 	namespace = "failover"
-	// watched services change all the time, steady ones never do.
+	// The "watched" Services change constantly, and the "steady" Services never change.
 	numWatched, numSteady = 20, 20
-	// patience bounds waits that end by a condition.
+	// waitTimeout limits every wait for a condition.
 	waitTimeout = 90 * time.Second
 )
 
-// accounts are all served by both agents, in one cluster.
+// accounts are all in one cluster, and both agents serve them.
 var accounts = []string{"demo", "demo-b", "demo-c", "demo-d"}
 
-// install is an environment under faults.
+// install is an environment for fault injection.
 type install struct {
 	*testenv.Env
 
 	kube kubernetes.Interface
 	db   *sql.DB
-	// way is what lies between the bridges and the database.
+	// dbProxy sits between the bridges and the database.
 	dbProxy *faultnet.Proxy
 }
 
@@ -53,8 +52,8 @@ func newInstall(t *testing.T) *install {
 	env := testenv.UpForTest(t, testenv.Options{
 		Cluster: testenv.EmbeddedCluster, Bridges: 3, AgentsPerCluster: 2, Network: true,
 		ConfigureBridge: func(config map[string]any) {
-			// Rows that are set back while their fence is not are found by the checks alone, which come every five
-			// minutes otherwise.
+			// Only the periodic check detects rows that were rolled back without their fence. By default it runs every
+			// five minutes.
 			config["cache"] = map[string]any{"checkInterval": "10s"}
 			database := config["database"].(map[string]any)
 			dsn, err := mysql.ParseDSN(database["dsn"].(string))
@@ -118,7 +117,7 @@ func newService(name string) *corev1.Service {
 		Spec: corev1.ServiceSpec{ClusterIP: corev1.ClusterIPNone, Ports: []corev1.ServicePort{{Port: 80}}}}
 }
 
-// bridgeOf is the bridge that has the session of an account's holder, -1 if none does.
+// bridgeOf returns the index of the bridge that has the session of an account's holder, or -1 if there is none.
 func (i *install) bridgeOf(ctx context.Context, account string) int {
 	var instance string
 	_ = i.db.QueryRowContext(ctx, "SELECT holder FROM fairlead_fence WHERE account = ?", account).Scan(&instance)
@@ -135,7 +134,7 @@ func (i *install) bridgeOf(ctx context.Context, account string) int {
 	return -1
 }
 
-// fences are who has which account, and at which epoch.
+// fences returns the epoch and holder of each account.
 func (i *install) fences(ctx context.Context) (map[string]string, error) {
 	rows, err := i.db.QueryContext(ctx, "SELECT account, epoch, holder FROM fairlead_fence")
 	if err != nil {
@@ -154,7 +153,7 @@ func (i *install) fences(ctx context.Context) (map[string]string, error) {
 	return all, rows.Err()
 }
 
-// shared waits until both agents hold two accounts each.
+// awaitBalanced waits until each agent holds two accounts.
 func (i *install) awaitBalanced(ctx context.Context) error {
 	return testenv.Wait(ctx, func(ctx context.Context) error {
 		rows, err := i.db.QueryContext(ctx,

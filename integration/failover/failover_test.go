@@ -14,20 +14,20 @@ import (
 	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
-// fault is something that goes wrong while objects change and operations come in.
+// fault is a failure that is injected while resources change and operations run.
 type fault struct {
 	name string
-	// what happens, until all is well again.
+	// inject causes the fault and returns when the fault is over.
 	inject func(ctx context.Context, i *install) error
-	// allowed are the outcomes that a caller may be told.
+	// allowed lists the outcomes that a caller may receive.
 	allowed []outcome
-	// callers ask these bridges; none: all.
+	// callers lists the bridges that receive operations. If it is nil, all bridges do.
 	callers []int
-	// answers: whatever was accepted is answered.
+	// mustRespond requires a response to every accepted operation.
 	mustRespond bool
 }
 
-// anything may be told of what was under way, as long as it is true.
+// anyOutcome allows every outcome for an operation in flight, provided that the outcome is true.
 var anyOutcome = []outcome{outcomeSucceeded, outcomeNotStarted, outcomeUnknown}
 
 // gracefulRestarts must not fail an accepted operation. No timeout has to expire for them, so they run with the
@@ -64,7 +64,7 @@ var faults = []fault{
 	{"a bridge stands still with batches in its hand and wakes when its agents are elsewhere",
 		func(ctx context.Context, i *install) error {
 			bridge := max(i.bridgeOf(ctx, "demo-b"), 0)
-			// Longer than the silence of four seconds.
+			// The pause is longer than the silence timeout of four seconds.
 			return cmp.Or(i.Pause("bridge", bridge), pause(ctx, 7*time.Second), i.Resume("bridge", bridge),
 				pause(ctx, 2*time.Second))
 		}, anyOutcome, nil, false},
@@ -89,7 +89,7 @@ var faults = []fault{
 	}, anyOutcome, nil, false},
 	{"a bridge's clock is ten minutes ahead, then ten minutes behind, and nothing moves",
 		func(ctx context.Context, i *install) error {
-			// What the fault before has left is over.
+			// Wait for recovery from the previous fault.
 			if err := i.awaitBalanced(ctx); err != nil {
 				return err
 			}
@@ -99,7 +99,7 @@ var faults = []fault{
 				return err
 			}
 			for _, skew := range []time.Duration{10 * time.Minute, -10 * time.Minute, 0} {
-				// Longer than a silence, and than a bridge's heartbeat.
+				// The pause is longer than the silence timeout and a bridge's heartbeat interval.
 				if err := cmp.Or(i.SetClock("bridge", bridge, skew), pause(ctx, 6*time.Second)); err != nil {
 					return err
 				}
@@ -168,7 +168,7 @@ func (i *install) injectFaults(t *testing.T, faults []fault) {
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {
 			markInvariants(t)
-			ctx := must.Context(t, 4*time.Minute) // Clouddriver alone may take one to start
+			ctx := must.Context(t, 4*time.Minute) // Clouddriver alone may take a minute to start
 			callers := f.callers
 			if callers == nil {
 				callers = []int{0, 1, 2}
@@ -189,8 +189,8 @@ func (i *install) injectFaults(t *testing.T, faults []fault) {
 	}
 }
 
-// lose has the network lose both agents' connections, at the first moment in which nothing passes, and waits until both
-// have new ones.
+// dropConnections makes the network drop both agents' connections as soon as they are idle, and waits until both agents
+// have reconnected.
 func (i *install) dropConnections(ctx context.Context, f faultnet.Faults) error {
 	before, err := i.NetworkState(ctx)
 	if err != nil {
@@ -210,14 +210,14 @@ func (i *install) dropConnections(ctx context.Context, f faultnet.Faults) error 
 			return err
 		})
 		cancel()
-		// On a busy machine one of the connections may never have been quiet: once more.
+		// On a busy machine, a connection may never have been idle. Retry in that case.
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
 	}
 }
 
-// setBack restores what the tables were a while ago, under load: epochs, sessions, accounts and rows.
+// testDatabaseRestore restores an earlier copy of the epochs, sessions, accounts and rows under load.
 func (i *install) testDatabaseRestore(t *testing.T) {
 	markInvariants(t)
 	ctx := must.Context(t, 2*time.Minute)
@@ -228,10 +228,10 @@ func (i *install) testDatabaseRestore(t *testing.T) {
 	}
 	l := i.startLoad(ctx, 0)
 	must.NoError(t, pause(ctx, time.Second))
-	// Epochs go on: another holder, and back.
+	// Advance the epochs by moving accounts to the other agent and back.
 	must.NoError(t, cmp.Or(i.Restart(ctx, "agent", 0, true), pause(ctx, 4*time.Second)))
 	must.NoError(t, i.exec(ctx, "DROP TRIGGER failover_noted"))
-	// writers may be in the way
+	// Retry, because the restore can conflict with writers.
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return i.restore(ctx, tables) }))
 	start := time.Now()
 	must.NoError(t, i.awaitServing(ctx))
@@ -249,7 +249,7 @@ func (i *install) restore(ctx context.Context, tables []string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = tx.Rollback() }() // nothing is left to roll back after Commit
+	defer func() { _ = tx.Rollback() }() // a no-op after Commit
 	for _, table := range tables {
 		for _, statement := range []string{"DELETE FROM " + table, "INSERT INTO " + table + " SELECT * FROM kept_" +
 			table} {
@@ -261,7 +261,7 @@ func (i *install) restore(ctx context.Context, tables []string) error {
 	return tx.Commit()
 }
 
-// serves waits until an operation on each account is done at each bridge.
+// awaitServing waits until an operation on each account succeeds through each bridge.
 func (i *install) awaitServing(ctx context.Context) error {
 	for bridge := range i.Bridges {
 		for _, account := range accounts {
@@ -295,7 +295,7 @@ func (i *install) exec(ctx context.Context, statement string) error {
 	return err
 }
 
-// pause lets a fault last; nothing is asserted about how long it takes.
+// pause lets a fault last for d. No assertion depends on its duration.
 func pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

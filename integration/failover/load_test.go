@@ -19,21 +19,21 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/clouddriver/v1/clouddriverv1connect"
 )
 
-// outcome is what a caller was told of a change.
+// outcome is the result of a write as reported to the caller.
 type outcome int
 
 const (
 	outcomeSucceeded  outcome = iota + 1
-	outcomeNotStarted         // it did not begin
-	outcomeUnknown            // nobody knows
+	outcomeNotStarted         // the operation did not start
+	outcomeUnknown            // the operation may have been applied
 )
 
 func (o outcome) String() string {
 	return [...]string{outcomeSucceeded: "done", outcomeNotStarted: "nothing was changed", outcomeUnknown: "unknown"}[o]
 }
 
-// operation is one that a caller asked for. It creates a service with a name that the API server makes, so that doing
-// it twice shows.
+// operation records one request of a caller. Each operation creates a Service with a generated name, so that a
+// duplicate execution is visible.
 type operation struct {
 	id, account string
 	bridge      int
@@ -42,11 +42,11 @@ type operation struct {
 	duration    time.Duration
 }
 
-// load is what goes on while something breaks.
+// load is the traffic that runs during a fault.
 type load struct {
 	install   *install
 	startedAt time.Time
-	// first comes before the ids of its operations.
+	// firstID sorts before the IDs of all operations of this load.
 	firstID string
 	stop    context.CancelFunc
 	wg      sync.WaitGroup
@@ -62,7 +62,7 @@ var idCounter struct {
 	n int
 }
 
-// nextID is another one each time, and later in the alphabet than those of its kind before.
+// nextID returns a unique ID that sorts after all earlier IDs of the same kind.
 func nextID(kind string) string {
 	idCounter.Lock()
 	defer idCounter.Unlock()
@@ -70,12 +70,12 @@ func nextID(kind string) string {
 	return fmt.Sprintf("%s%05d", kind, idCounter.n)
 }
 
-// dense is how long callers ask as fast as they can. What takes longer waits for a process to start, which needs the
-// cores.
+// fullRatePeriod is how long callers send at the full rate. A longer fault is waiting for a process to start, which
+// needs the CPU.
 const fullRatePeriod = 15 * time.Second
 
-// begin changes objects behind Clouddriver's back ten times a second, and has callers at each of the given bridges do
-// one operation after the other.
+// startLoad changes resources directly in the cluster ten times per second, and starts callers that run operations back
+// to back on each of the given bridges.
 func (i *install) startLoad(ctx context.Context, bridges ...int) *load {
 	ctx, stop := context.WithCancel(ctx)
 	l := &load{install: i, startedAt: time.Now(), firstID: nextID("op"), stop: stop}
@@ -92,7 +92,7 @@ func (i *install) startLoad(ctx context.Context, bridges ...int) *load {
 	return l
 }
 
-// end stops what goes on and waits for its answers.
+// finish stops the load, waits for pending responses and returns all operations.
 func (l *load) finish() []operation {
 	l.stop()
 	l.wg.Wait()
@@ -118,7 +118,7 @@ func (l *load) patchServices(ctx context.Context) {
 	}
 }
 
-// operate has one operation done. Its answer is waited for even if the load ends meanwhile.
+// runOperation runs one operation. It waits for the response even if the load stops in the meantime.
 func (l *load) runOperation(ctx context.Context, bridge int, account string) {
 	o := operation{id: nextID("op"), account: account, bridge: bridge}
 	start := time.Now()
@@ -132,7 +132,7 @@ func (l *load) runOperation(ctx context.Context, bridge int, account string) {
 	case time.Since(l.startedAt) > fullRatePeriod:
 		pause = time.Second
 	case o.outcome != outcomeSucceeded:
-		pause = 500 * time.Millisecond // a bridge that is away answers at once
+		pause = 500 * time.Millisecond // a stopped bridge fails immediately
 	}
 	select {
 	case <-ctx.Done():
@@ -140,7 +140,7 @@ func (l *load) runOperation(ctx context.Context, bridge int, account string) {
 	}
 }
 
-// create asks a bridge as Clouddriver's plugin does, and tells what it was told.
+// create creates a Service through a bridge as Clouddriver's plugin would, and returns the outcome and its message.
 func (i *install) create(ctx context.Context, bridge int, account, id string) (outcome, string) {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
@@ -183,7 +183,8 @@ func (i *install) create(ctx context.Context, bridge int, account, id string) (o
 	}
 }
 
-// broken is a call that ended without an answer: a bridge that could not be dialled was not asked.
+// classifyError returns the outcome of a call that ended without a response. If the connection was refused, the
+// operation did not start.
 func classifyError(err error) (outcome, string) {
 	var e *connect.Error
 	if errors.As(err, &e) && strings.Contains(e.Message(), "connection refused") {

@@ -16,15 +16,15 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// report is what one fault came to.
+// report summarizes the results of one fault.
 type report struct {
 	outcomes        map[outcome]int
 	slowest         time.Duration
 	convergenceTime time.Duration
 }
 
-// verify ends the load and compares cluster, tables, views and what callers were told. An outcome that is not allowed
-// fails.
+// verify stops the load and compares the cluster, the tables, the views and the reported outcomes. It fails the test on
+// an outcome that is not allowed.
 func (i *install) verify(t *testing.T, l *load, allowed ...outcome) report {
 	t.Helper()
 	operations := l.finish()
@@ -54,7 +54,7 @@ func (i *install) verify(t *testing.T, l *load, allowed ...outcome) report {
 	return r
 }
 
-// truthful holds what callers were told against what the cluster has.
+// expectTrueOutcomes compares the reported outcomes with the resources in the cluster.
 func (i *install) expectTrueOutcomes(ctx context.Context, t *testing.T, operations []operation) {
 	t.Helper()
 	list, err := i.kube.CoreV1().Services(namespace).List(ctx, metav1.ListOptions{LabelSelector: "op"})
@@ -72,8 +72,8 @@ func (i *install) expectTrueOutcomes(ctx context.Context, t *testing.T, operatio
 	}
 }
 
-// answered holds the ids of the operations that bridges accepted while a load went on, by their history, against those
-// of which callers were told how they ended.
+// expectAllResponded checks that the operations that the bridges accepted during a load, according to their history,
+// are exactly the operations whose callers saw a success.
 func (i *install) expectAllResponded(ctx context.Context, t *testing.T, l *load) {
 	t.Helper()
 	reported := map[string]string{}
@@ -83,7 +83,7 @@ func (i *install) expectAllResponded(ctx context.Context, t *testing.T, l *load)
 		}
 	}
 	var accepted map[string]string
-	// A bridge writes its history a little later.
+	// A bridge writes its history asynchronously.
 	err := testenv.Wait(ctx, func(ctx context.Context) (err error) {
 		accepted, err = i.acceptedOperations(ctx, l.firstID)
 		if err == nil && !maps.Equal(accepted, reported) {
@@ -99,7 +99,7 @@ func (i *install) expectAllResponded(ctx context.Context, t *testing.T, l *load)
 	}
 }
 
-// unequal are the operations of which history and callers say different things.
+// diffOutcomes describes the operations for which the history and the callers disagree.
 func diffOutcomes(accepted, reported map[string]string) (list []string) {
 	for _, id := range slices.Sorted(maps.Keys(accepted)) {
 		if reported[id] != accepted[id] {
@@ -114,8 +114,8 @@ func diffOutcomes(accepted, reported map[string]string) (list []string) {
 	return list
 }
 
-// accepted are the operations that bridges took from callers, from one on, with how they ended. What never began was
-// not accepted.
+// acceptedOperations returns the outcomes of the operations that bridges accepted, starting at the ID first. An
+// operation that never started does not count as accepted.
 func (i *install) acceptedOperations(ctx context.Context, first string) (map[string]string, error) {
 	rows, err := i.db.QueryContext(ctx,
 		"SELECT execution, outcome FROM fairlead_operation WHERE execution LIKE 'op%' AND execution >= ? AND outcome NOT IN ('not_started', 'absent')", first)
@@ -134,7 +134,7 @@ func (i *install) acceptedOperations(ctx context.Context, first string) (map[str
 	return all, rows.Err()
 }
 
-// truth is what the cluster has: each service with its version.
+// liveVersions returns the resource version of each Service in the cluster.
 func (i *install) liveVersions(ctx context.Context) (map[string]string, error) {
 	list, err := i.kube.CoreV1().Services(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -147,7 +147,7 @@ func (i *install) liveVersions(ctx context.Context) (map[string]string, error) {
 	return all, nil
 }
 
-// agrees tells whether the tables have what the cluster has, for each account.
+// checkTables returns an error unless the tables match the cluster for every account.
 func (i *install) checkTables(ctx context.Context) error {
 	live, err := i.liveVersions(ctx)
 	if err != nil {
@@ -165,7 +165,7 @@ func (i *install) checkTables(ctx context.Context) error {
 	return nil
 }
 
-// stored is what the tables have of an account: each service with its version.
+// cachedVersions returns the resource version of each of an account's Services in the tables.
 func (i *install) cachedVersions(ctx context.Context, account string) (map[string]string, error) {
 	rows, err := i.db.QueryContext(ctx, "SELECT id, body FROM cats_v1_service WHERE agent LIKE ?", account+"/%")
 	if err != nil {
@@ -212,7 +212,7 @@ func diffVersions(live, stored map[string]string) string {
 		missing, outdated, extra)
 }
 
-// shown tells whether Clouddriver's views have every account's services.
+// checkViews returns an error unless Clouddriver's views have every account's Services.
 func (i *install) checkViews(ctx context.Context) error {
 	for app, want := range map[string]int{"watched": numWatched, "steady": numSteady} {
 		var balancers []struct{ Name, Account string }
@@ -232,8 +232,7 @@ func (i *install) checkViews(ctx context.Context) error {
 	return nil
 }
 
-// guard has the database note each row of a service that is deleted, and remembers when those that never change were
-// written.
+// trackWrites makes the database record each deleted Service row, and saves the update times of the steady Services.
 func (i *install) trackWrites(ctx context.Context, t *testing.T) {
 	t.Helper()
 	for _, statement := range []string{
@@ -246,8 +245,8 @@ func (i *install) trackWrites(ctx context.Context, t *testing.T) {
 	}
 }
 
-// untouched makes sure that no row was deleted, as no service ever was, and that none was written anew that did not
-// change.
+// expectNoSpuriousWrites checks that no row was deleted, because no Service was, and that no unchanged row was
+// rewritten.
 func (i *install) expectNoSpuriousWrites(ctx context.Context, t *testing.T) {
 	t.Helper()
 	var deleted, written int

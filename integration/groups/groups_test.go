@@ -1,4 +1,4 @@
-// Package groups asserts with a real Clouddriver that one stage reaches many clusters, or none.
+// Package groups tests, with a real Clouddriver, that one stage deploys to all clusters of a group or to none.
 package groups
 
 import (
@@ -26,12 +26,12 @@ import (
 
 const groupName = "all-shops"
 
-// site is an environment of three clusters, each with an agent, that are one group.
+// fixture is an environment with one group of three clusters, each with an agent.
 type fixture struct {
 	*scenario.Application
 
 	env *testenv.Env
-	// accounts are those of the clusters.
+	// accounts has the account name of each cluster.
 	accounts []string
 	clusters []kubernetes.Interface
 }
@@ -91,7 +91,7 @@ func (s *fixture) testDeploy(t *testing.T) {
 	ctx := must.Context(t, 3*time.Minute)
 	for n, setting := range []string{"one", "two"} {
 		if n == 1 {
-			// A version that one cluster has already is taken for all.
+			// A version number that one cluster already uses is skipped in all clusters.
 			last := *s.Application
 			last.Account = s.accounts[2]
 			_, err := last.Deploy(ctx, last.Manifests(2, "its own")...)
@@ -124,7 +124,7 @@ func (s *fixture) testDeploy(t *testing.T) {
 	}
 }
 
-// manifest is what Orca asks while it waits for a stage to become stable.
+// manifest is the response that Orca polls while it waits for a stage to become stable.
 type manifest struct {
 	Manifest struct {
 		Metadata struct{ Annotations map[string]string }
@@ -145,8 +145,8 @@ func (s *fixture) testStability(t *testing.T) {
 		}
 		return err
 	}))
-	// More than the last cluster can ever have: its pods lack a node that fits.
-	// An update could collide with the controller, which still writes the status while old pods end.
+	// Make the pods in the last cluster unschedulable. Use a patch, because an update could conflict with the
+	// controller, which writes the status while old pods terminate.
 	_, err := s.clusters[2].AppsV1().Deployments(s.Namespace).Patch(ctx, s.App+"-web", types.MergePatchType,
 		[]byte(`{"spec":{"template":{"spec":{"nodeSelector":{"no":"such"}}}}}`), metav1.PatchOptions{})
 	must.NoError(t, err)
@@ -183,7 +183,7 @@ func (s *fixture) testDryRunRejected(t *testing.T) {
 	}
 }
 
-// web is the deployment of an application, which needs a node with a label.
+// webDeployment returns an application's Deployment. If label is set, the pods require a node with that label.
 func (s *fixture) webDeployment(app, label string) map[string]any {
 	target := *s.Application
 	target.App = app
@@ -197,7 +197,7 @@ func (s *fixture) webDeployment(app, label string) map[string]any {
 	return d
 }
 
-// deployments tells which clusters have an application's deployment, by its generation; 0: it lacks it.
+// generations returns the generation of an application's Deployment in each cluster, or 0 where it does not exist.
 func (s *fixture) generations(ctx context.Context, t *testing.T, app string) (generations []int64) {
 	t.Helper()
 	for _, kube := range s.clusters {
@@ -275,7 +275,7 @@ func (s *fixture) testSync(t *testing.T) {
 	ctx := must.Context(t, time.Minute)
 	admin, err := s.env.Bridges[0].AdminClient()
 	must.NoError(t, err)
-	// Two clusters are what a new one would be, and an old one that nobody deployed to.
+	// Simulate a new cluster that lacks the Deployment, and a cluster whose Deployment has drifted.
 	must.NoError(t, s.clusters[2].AppsV1().Deployments(s.Namespace).Delete(ctx, "steady-web", metav1.DeleteOptions{}))
 	last := *s.Application
 	last.App, last.Account = "steady", s.accounts[1]
@@ -303,8 +303,8 @@ func (s *fixture) testSync(t *testing.T) {
 	}
 }
 
-// history asserts that the accounts of later waves were changed once. The first one's answer may be lost with the
-// bridge: it is asked again then, and its generation says that this changed nothing.
+// expectChangedOnce checks that the accounts of later waves were changed once. The first account's response may be lost
+// with the bridge. Its request is then repeated, and its generation shows that the repeat changed nothing.
 func (s *fixture) expectChangedOnce(ctx context.Context, t *testing.T, app string) {
 	t.Helper()
 	admin, err := s.env.Bridges[0].AdminClient()

@@ -71,12 +71,12 @@ func testExternalClientCertificates(p *fixture) {
 		b.awaitOutput("agent rejected", "what=session", c.says)
 		a.stop()
 	}
-	// A revocation ends the session within seconds, and opens none.
+	// A revocation closes the session within seconds and prevents new sessions.
 	offset := len(a.String())
 	writeFile(p.t, dir, "clients.crl", team.revocationList(spiffe))
 	a.awaitOutputAfter(offset, "was revoked by its CA (CN=Team CA) at")
 	b.awaitOutput("closing session because the agent's identity is no longer valid")
-	// A bridge without rules for them says so.
+	// A bridge without certificate rules reports the missing setting.
 	a = p.startAgent(p.env.Bridges[0].Agents,
 		withCertificate(stranger.sign(key, leaf{name: uidSubject("abc:123:ksvc")}), text, nil), "uid-z")
 	a.awaitOutput("was issued by an untrusted CA (CN=Stranger CA); set agents.tls.clientCaFile")
@@ -85,8 +85,8 @@ func testExternalClientCertificates(p *fixture) {
 func testExternalServerCertificate(p *fixture) {
 	first, second := newAuthority(p.t, "First CA"), newAuthority(p.t, "Second CA")
 	dir := p.t.TempDir()
-	// As a kubelet mounts a Secret: files are links into a directory that ..data points to, and a new ..data is swapped
-	// in.
+	// Mount the files as the kubelet mounts a Secret: they are symlinks into the directory that ..data points to, and
+	// an update replaces ..data.
 	mount := func(name string, a *authority) {
 		key := ecKey(p.t)
 		must.NoError(p.t, os.Mkdir(filepath.Join(dir, name), 0o700))

@@ -12,8 +12,8 @@ import (
 	"github.com/fairlead/fairlead/testenv/wallclock"
 )
 
-// clocks has whole agents and bridges whose clocks are off by an hour, which is tolerated and said, and by more than
-// certificates stand.
+// testClockSkew runs agent and bridge processes with skewed clocks. A skew of one hour is tolerated and logged. A skew
+// beyond a certificate's validity is reported as an error.
 func testClockSkew(p *fixture) {
 	if runtime.GOOS != "linux" || runtime.GOARCH != "amd64" {
 		p.t.Skip("the clock of a process is shifted on linux/amd64 alone")
@@ -31,7 +31,7 @@ func testClockSkew(p *fixture) {
 	a.awaitOutput("the local time is 20", "but the bridge certificate is not valid until",
 		"behind the bridge's; synchronize both clocks with NTP")
 	a.stop()
-	// Certificates that somebody else made are good from the moment on that he made them.
+	// Externally issued certificates are valid only from the time they are issued.
 	team := newAuthority(p.t, "Clock CA")
 	dir, key := p.t.TempDir(), ecKey(p.t)
 	externalBridge := p.startBridge(func(config map[string]any) {
@@ -65,7 +65,7 @@ func (p *fixture) testBridgeClockSkew(team *authority) {
 	}
 	ahead, behind := bridge(time.Hour), bridge(-time.Hour)
 	for message, b := range map[string]*extraBridge{"bridge_ahead=1h0m0s": ahead, "bridge_ahead=-1h0m0s": behind} {
-		// The token's time goes by the database's clock: half an hour is left.
+		// Token expiry uses the database's clock, so half an hour remains.
 		created, err := b.admin.CreateToken(p.t.Context(),
 			connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{"clock-*"}, TtlSeconds: 1800}))
 		must.NoError(p.t, err)
@@ -76,7 +76,7 @@ func (p *fixture) testBridgeClockSkew(team *authority) {
 		a := p.startAgent(b.address, withSavedCertificate, "clock-b")
 		a.awaitOutput("clock skew between agent and bridge", message, "enrolled", "msg=attached account=clock-b")
 		a.stop()
-		// What one bridge made the others take, and the other way round.
+		// A certificate from a skewed bridge is accepted by other bridges, and vice versa.
 		a = p.startAgent(p.env.Bridges[0].Agents, withSavedCertificate, "clock-b")
 		a.awaitOutput("msg=attached account=clock-b")
 		a.stop()
@@ -103,8 +103,8 @@ func (p *fixture) testBridgeClockSkew(team *authority) {
 	}
 }
 
-// askew starts an agent, shifts its clock, and only then gives it the token: what it says from then on it says with
-// that clock.
+// startSkewedAgent starts an agent, shifts its clock, and only then gives it a valid token, so that it enrolls with the
+// shifted clock.
 func (p *fixture) startSkewedAgent(bridge string, skew time.Duration, configure func(map[string]any), token,
 	account string) *process {
 	p.t.Helper()

@@ -63,7 +63,7 @@ func testPartialAuthorization(p *fixture) {
 	a.awaitOutput("bridge rejected the account", "the enrollment token "+id+" "+rejection,
 		"msg=attached account=mine-a")
 	p.awaitBridgeLog("agent rejected", "what=account", "the enrollment token "+id+" "+rejection)
-	// So it is done, and nothing is started anew.
+	// Follow that advice, without restarting anything.
 	_, next := p.createToken(0, "mine-*", "theirs")
 	p.replaceToken(configure, next)
 	a.awaitOutput("the enrollment token has changed", "msg=attached account=theirs")
@@ -101,7 +101,7 @@ func testSingleUseToken(p *fixture) {
 		a.awaitOutput(connectedMessage)
 		a.stop()
 	}
-	// Nothing is left but the key, as after a long outage: the certificate has expired.
+	// Only the key remains, as after an outage that outlasts the certificate.
 	a := p.startAgent(p.env.Bridges[0].Agents, combine(withToken(p.t, token),
 		withCertificateFile(copyKeyOnly(p.t, certFile))), "single-a")
 	a.awaitOutput("enrolled", connectedMessage)
@@ -123,12 +123,12 @@ func testReplacedToken(p *fixture) {
 	must.NoError(p.t, err)
 	a.awaitOutputAfter(offset, "was revoked")
 	_, next := p.createToken(0, "again-*")
-	offset = len(a.String()) // before the agent can have read it
+	offset = len(a.String()) // before the agent can read the new token
 	p.replaceToken(configure, next)
 	a.awaitOutputAfter(offset, "enrolled", connectedMessage)
 }
 
-// replaces puts another token where an agent's configuration has its own.
+// replaceToken overwrites the token file that configure sets in an agent's configuration.
 func (p *fixture) replaceToken(configure func(config map[string]any), token string) {
 	p.t.Helper()
 	config := map[string]any{}
@@ -149,7 +149,7 @@ func testKeyRotation(p *fixture) {
 	}
 	p.eventually(func() error {
 		_, err := p.admin.RotateKey(p.t.Context(), connect.NewRequest(&adminv1.RotateKeyRequest{}))
-		return err // a bridge that has not read the file yet
+		return err // retry until every bridge has read the file
 	})
 	if _, err := p.run(p.bridge, "key", "drop", key); err == nil {
 		p.t.Error("former keys were dropped without a word")
@@ -159,6 +159,6 @@ func testKeyRotation(p *fixture) {
 	if !strings.Contains(out, before) {
 		p.t.Errorf("dropped %s, want %s", out, before)
 	}
-	// A bridge that starts now has the new key alone.
+	// A bridge that starts at this point has only the new key.
 	p.startBridge(nil).awaitOutput("bridge is ready")
 }

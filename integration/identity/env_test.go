@@ -1,5 +1,5 @@
-// Package identity asserts who may be which account: real programs, a real database and a real API server, and what a
-// person reads when somebody may not.
+// Package identity tests which agents may serve which accounts, and the messages that users see after a rejection. It
+// uses real binaries, a real database and a real API server.
 package identity
 
 import (
@@ -25,13 +25,13 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// connected is what an agent says when a bridge has let it in.
+// connectedMessage is what an agent logs when a bridge has accepted it.
 const connectedMessage = `msg="connected to a bridge"`
 
-// patience bounds waits that end by a condition.
+// waitTimeout limits every wait for a condition.
 const waitTimeout = time.Minute
 
-// place is an environment with the programs to start more bridges and agents in it.
+// fixture is an environment with the binaries to start more bridges and agents.
 type fixture struct {
 	t                  *testing.T
 	env                *testenv.Env
@@ -44,7 +44,7 @@ func newFixture(t *testing.T) *fixture {
 	return newFixtureWithCluster(t, testenv.EmbeddedCluster)
 }
 
-// newPlaceOn is newPlace with the given type of cluster.
+// newFixtureWithCluster is newFixture with the given type of cluster.
 func newFixtureWithCluster(t *testing.T, cluster string) *fixture {
 	t.Helper()
 	p := &fixture{t: t, env: testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,
@@ -57,30 +57,30 @@ func newFixtureWithCluster(t *testing.T, cluster string) *fixture {
 	return p
 }
 
-// on is the place in a subtest.
+// withT returns a copy of the fixture for a subtest.
 func (p *fixture) withT(t *testing.T) *fixture {
 	q := *p
 	q.t = t
 	return &q
 }
 
-// running is a program that runs until its test ends.
+// process is a program that runs until its test ends.
 type process struct {
 	t       *testing.T
 	command *exec.Cmd
 	dir     string
 	exited  chan struct{}
 
-	logbuffer.Buffer // what it has said
+	logbuffer.Buffer // combined stdout and stderr
 }
 
-// says waits until the program has said all parts, in any order.
+// awaitOutput waits until the output contains all parts, in any order.
 func (r *process) awaitOutput(parts ...string) {
 	r.t.Helper()
 	r.awaitOutputAfter(0, parts...)
 }
 
-// after is says for what comes after so many bytes.
+// awaitOutputAfter is awaitOutput for the output after a byte offset.
 func (r *process) awaitOutputAfter(offset int, parts ...string) {
 	r.t.Helper()
 	ctx, cancel := context.WithTimeout(r.t.Context(), waitTimeout)
@@ -97,7 +97,7 @@ func (r *process) awaitOutputAfter(offset int, parts ...string) {
 	}
 }
 
-// bridgeSays waits until the environment's own bridge has said all parts.
+// awaitBridgeLog waits until the log of the environment's first bridge contains all parts.
 func (p *fixture) awaitBridgeLog(parts ...string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.t.Context(), waitTimeout)
@@ -114,7 +114,7 @@ func (p *fixture) awaitBridgeLog(parts ...string) {
 }
 
 func (r *process) stop() {
-	_ = r.command.Process.Signal(syscall.SIGTERM) // it may have ended
+	_ = r.command.Process.Signal(syscall.SIGTERM) // the process may have exited
 	<-r.exited
 }
 
@@ -127,7 +127,7 @@ func (p *fixture) start(program string, dir string, arguments ...string) *proces
 	must.NoError(p.t, r.command.Start())
 	go func() {
 		defer close(r.exited)
-		_ = r.command.Wait() // how it ended is asked by what it said
+		_ = r.command.Wait() // tests check the output instead of the exit status
 	}()
 	p.t.Cleanup(func() {
 		r.stop()
@@ -143,7 +143,7 @@ func tail(text string) string {
 	return text[max(0, len(text)-maxBytes):]
 }
 
-// section returns a section of a configuration, made if it is not there.
+// section returns a section of a configuration, and creates the section if it is missing.
 func section(config map[string]any, path ...string) map[string]any {
 	for _, name := range path {
 		next, ok := config[name].(map[string]any)
@@ -172,7 +172,7 @@ func writeFile(t *testing.T, dir, name string, content []byte) string {
 	return file
 }
 
-// another is a bridge beside the environment's own, on the same database, as change wants it.
+// extraBridge is an additional bridge on the environment's database.
 type extraBridge struct {
 	*process
 
@@ -223,7 +223,7 @@ func (p *fixture) startBridge(configure func(config map[string]any)) *extraBridg
 	return b
 }
 
-// agentOf starts an agent that serves accounts of the environment's cluster.
+// startAgent starts an agent that serves accounts of the environment's cluster.
 func (p *fixture) startAgent(bridge string, configure func(config map[string]any), accounts ...string) *process {
 	p.t.Helper()
 	dir := p.t.TempDir()
@@ -238,7 +238,7 @@ func (p *fixture) agentConfig(bridge string, configure func(config map[string]an
 	clouddriver := section(config, "clouddriver")
 	clouddriver["grpc"] = bridge
 	delete(clouddriver, "auth")
-	// Tests wait for tries after ones that fail: in nanoseconds.
+	// Tests wait for retries, so keep the backoff short. The values are nanoseconds.
 	clouddriver["backoff"] = map[string]any{"baseDelay": 200_000_000, "maxDelay": 1_000_000_000}
 	section(config, "kubernetes")["reconnectTimeoutMs"] = 500
 	kubeconfig := filepath.Join(filepath.Dir(p.env.Agents[0].Config), "kubeconfig")
@@ -255,7 +255,7 @@ func (p *fixture) agentConfig(bridge string, configure func(config map[string]an
 	return config
 }
 
-// token makes an enrolment token.
+// createToken creates an enrollment token.
 func (p *fixture) createToken(uses uint32, accounts ...string) (id, text string) {
 	p.t.Helper()
 	created, err := p.admin.CreateToken(p.t.Context(),
@@ -264,14 +264,14 @@ func (p *fixture) createToken(uses uint32, accounts ...string) (id, text string)
 	return created.Msg.GetId(), created.Msg.GetToken()
 }
 
-// shows has an agent show a token.
+// withToken returns a configuration change that makes an agent present a token.
 func withToken(t *testing.T, token string) func(config map[string]any) {
 	t.Helper()
 	file := writeFile(t, t.TempDir(), "token", []byte(token+"\n"))
 	return func(config map[string]any) { section(config, "clouddriver", "auth")["tokenFile"] = file }
 }
 
-// also applies several changes.
+// combine returns a configuration change that applies several changes in order.
 func combine(changes ...func(map[string]any)) func(map[string]any) {
 	return func(config map[string]any) {
 		for _, configure := range changes {

@@ -11,7 +11,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// joins takes what "fairlead agent join" prints apart as kubectl and kustomize would, and starts an agent with it.
+// testJoin parses the output of "fairlead agent join" as kubectl and kustomize would, and starts an agent with it.
 func testJoin(p *fixture) {
 	out, err := p.run(p.cli, "--bridge", p.env.Bridges[0].Admin, "--token-file", p.env.Bridges[0].AdminTokenFile,
 		"agent", "join", "--account", "prod-eu")
@@ -37,7 +37,7 @@ func testJoin(p *fixture) {
 		strings.Count(proxiedOutput, ", proxied: true}") != 2 {
 		p.t.Errorf("an agent behind a proxy would not know that it is: %s", proxiedOutput)
 	}
-	// No argument of any command holds the token: every user of a machine can read arguments.
+	// The token must not be a command-line argument, because every user of a machine can read arguments.
 	token := regexp.MustCompile(`flt_[A-Za-z0-9_-]+`).FindString(out)
 	heredoc := ""
 	for line := range strings.Lines(out) {
@@ -62,7 +62,7 @@ func testJoin(p *fixture) {
 		for name, value := range section(config, "clouddriver") {
 			section(into, "clouddriver")[name] = value
 		}
-		// Where the Secret would be mounted.
+		// This file replaces the mounted Secret.
 		section(into, "clouddriver", "auth")["tokenFile"] = writeFile(p.t, p.t.TempDir(),
 			"token", []byte(secret.StringData.Token))
 	}, "prod-eu")
@@ -70,8 +70,8 @@ func testJoin(p *fixture) {
 	expectJoinTranscript(p, out+a.String())
 }
 
-// asDocumented compares the transcript of a first join in testdata/join.md, line by line, with what the programs said
-// here.
+// expectJoinTranscript compares the transcript of a first join in testdata/join.md, line by line, with the actual
+// output.
 func expectJoinTranscript(p *fixture, output string) {
 	p.t.Helper()
 	page, err := os.ReadFile(filepath.Join("testdata", "join.md"))
@@ -100,7 +100,7 @@ func expectJoinTranscript(p *fixture, output string) {
 	}
 }
 
-// document reads the YAML document of the output that holds a line.
+// decodeDocument decodes the last YAML document in out that contains marker.
 func decodeDocument(p *fixture, out, marker string, into any) {
 	p.t.Helper()
 	index := strings.LastIndex(out, marker)

@@ -26,7 +26,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// authority is a CA that is not the bridges'.
+// authority is an external CA.
 type authority struct {
 	t           *testing.T
 	certificate *x509.Certificate
@@ -52,7 +52,7 @@ func (a *authority) pin() string { return proof.Pin(a.certificate) }
 
 func (a *authority) pem() []byte { return encodePEM("CERTIFICATE", a.certificate.Raw) }
 
-// revokes makes a revocation list of certificates in PEM.
+// revocationList returns a PEM-encoded CRL that revokes the certificates.
 func (a *authority) revocationList(certificates ...[]byte) []byte {
 	a.t.Helper()
 	list := &x509.RevocationList{Number: big.NewInt(time.Now().UnixNano()), ThisUpdate: time.Now(),
@@ -73,7 +73,7 @@ func encodePEM(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
 }
 
-// leaf is a certificate for a key.
+// leaf describes a leaf certificate to sign.
 type leaf struct {
 	name      pkix.Name
 	uri       string
@@ -110,7 +110,7 @@ func ecKey(t *testing.T) *ecdsa.PrivateKey {
 	return key
 }
 
-// forms are the ways in which keys are written.
+// keyFormats returns a private key in each supported encoding.
 func keyFormats(t *testing.T) map[string]struct {
 	key  crypto.Signer
 	text []byte
@@ -138,7 +138,7 @@ func keyFormats(t *testing.T) map[string]struct {
 
 const keyPassword = "planted-key-password"
 
-// keyText is a key in PKCS #8.
+// keyPEM encodes a key as PKCS #8 in PEM.
 func keyPEM(t *testing.T, key crypto.Signer) []byte {
 	t.Helper()
 	der, err := x509.MarshalPKCS8PrivateKey(key)
@@ -146,14 +146,14 @@ func keyPEM(t *testing.T, key crypto.Signer) []byte {
 	return encodePEM("PRIVATE KEY", der)
 }
 
-// uid names a subject as the Armory Scale Agent's documentation does.
+// uidSubject returns a subject with a UID attribute, as in the Armory Scale Agent's documentation.
 func uidSubject(id string) pkix.Name {
 	return pkix.Name{CommonName: "agent",
 		ExtraNames: []pkix.AttributeTypeAndValue{{Type: asn1.ObjectIdentifier{0, 9, 2342, 19200300, 100, 1, 1},
 			Value: id}}}
 }
 
-// keyAlone is a file with the key of another alone.
+// copyKeyOnly writes only the private key of a PEM file to a new file, and returns the new path.
 func copyKeyOnly(t *testing.T, file string) string {
 	t.Helper()
 	content, err := os.ReadFile(file)
@@ -169,7 +169,7 @@ func copyKeyOnly(t *testing.T, file string) string {
 	}
 }
 
-// run runs a program to its end.
+// run runs a program to completion and returns its output.
 func (p *fixture) run(program string, arguments ...string) (string, error) {
 	out, err := exec.CommandContext(p.t.Context(), program, arguments...).CombinedOutput()
 	return string(out), err

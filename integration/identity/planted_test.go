@@ -29,11 +29,11 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// crop is what was planted: name to secret.
+// secretSet maps the description of each planted secret to its value.
 type secretSet map[string]string
 
-// planted puts a secret in every place that may hold one, has everything happen with it that does, and looks for it
-// wherever people and programs may look: logs, errors, metrics, tables, answers and arguments.
+// testNoSecretLeaks puts a known secret in every input that takes one, and exercises those inputs. It then searches
+// logs, errors, metrics, tables, responses and process arguments for the secrets.
 func testNoSecretLeaks(p *fixture) {
 	secrets := secretSet{"database password": "planted-database-password",
 		"wrong database password": "planted-wrong-password", "password of a given key": keyPassword,
@@ -76,7 +76,7 @@ func testNoSecretLeaks(p *fixture) {
 	p.plantDynamic(b, secrets, responses)
 	a.awaitOutput("msg=attached account=planted-dynamic")
 	processes = append(processes, a)
-	// What is refused speaks of what it was shown.
+	// A rejection could quote the credentials that were presented.
 	printed := writeFile(p.t, dir, "printed", []byte(secrets["what tokenCommand prints"]))
 	wrong := p.startAgent(b.address, combine(withToken(p.t, token+"x"), withTokenCommand("cat "+printed)), "planted-a")
 	wrong.awaitOutput("the bridge could not authenticate this agent")
@@ -112,7 +112,7 @@ func testNoSecretLeaks(p *fixture) {
 	p.t.Logf("%d secrets planted, %d places looked into, found %d", len(secrets), found.sources, found.hits)
 }
 
-// plantDatabase makes a user with a password, and returns a data source without it.
+// plantDatabase creates a database user with a password, and returns a DSN without the password.
 func (p *fixture) plantDatabase(password string) (dsn string) {
 	p.t.Helper()
 	db, err := sql.Open("mysql", p.env.MySQL.DSN)
@@ -127,7 +127,8 @@ func (p *fixture) plantDatabase(password string) (dsn string) {
 	return "planted@" + address
 }
 
-// plantVault puts the kubeconfig of an account into a Vault, and has an agent read it with a password.
+// plantVault stores an account's kubeconfig in Vault. It returns a configuration change that makes an agent read the
+// kubeconfig with a password.
 func (p *fixture) plantVault(secrets secretSet) (configure func(config map[string]any)) {
 	p.t.Helper()
 	vault := testenv.Vault(p.t)
@@ -151,7 +152,7 @@ func (p *fixture) plantVault(secrets secretSet) (configure func(config map[strin
 	}
 }
 
-// plantKubeconfig makes a kubeconfig with a token of its own.
+// plantKubeconfig creates a kubeconfig with a dedicated token and adds the token to secrets.
 func (p *fixture) plantKubeconfig(secrets secretSet, user string) string {
 	p.t.Helper()
 	content, err := testenv.ServiceAccountKubeconfig(p.t.Context(), p.env.Clusters[0].Kubeconfig, user)
@@ -164,7 +165,7 @@ func (p *fixture) plantKubeconfig(secrets secretSet, user string) string {
 	return string(content)
 }
 
-// plantDynamic gives an account to an agent at run time, and tries one that is refused.
+// plantDynamic adds a valid dynamic account and submits two invalid ones.
 func (p *fixture) plantDynamic(b *extraBridge, secrets secretSet, responses responseSet) {
 	p.t.Helper()
 	invalid := fmt.Sprintf(
@@ -190,7 +191,7 @@ func (p *fixture) plantDynamic(b *extraBridge, secrets secretSet, responses resp
 	}
 }
 
-// prints has an agent run a command for what stands between it and its bridge.
+// withTokenCommand returns a configuration change that makes an agent get its proxy token from a shell script.
 func withTokenCommand(script string) func(config map[string]any) {
 	return func(config map[string]any) {
 		section(config, "clouddriver", "auth")["tokenCommand"] = map[string]any{"command": "/bin/sh",
@@ -199,7 +200,7 @@ func withTokenCommand(script string) func(config map[string]any) {
 	}
 }
 
-// refusedBridge is one that the database does not let in.
+// startRejectedBridge starts a bridge whose database login fails.
 func (p *fixture) startRejectedBridge(configure func(map[string]any)) *process {
 	p.t.Helper()
 	dir := p.t.TempDir()
@@ -213,7 +214,7 @@ func (p *fixture) startRejectedBridge(configure func(map[string]any)) *process {
 	return r
 }
 
-// plantSecretObject puts a Secret into the cluster.
+// plantSecretObject creates a Secret in the cluster.
 func (p *fixture) plantSecretObject(data string) {
 	p.t.Helper()
 	kube, err := p.env.Kube(0)
@@ -224,7 +225,7 @@ func (p *fixture) plantSecretObject(data string) {
 	must.NoError(p.t, err)
 }
 
-// operate has operations handle secrets, some of which fail.
+// runSecretOperations runs operations that carry secrets. Some of the operations fail.
 func (p *fixture) runSecretOperations(b *extraBridge, account string, secrets secretSet) {
 	p.t.Helper()
 	applied := fmt.Sprintf(
@@ -247,14 +248,14 @@ func (p *fixture) runSecretOperations(b *extraBridge, account string, secrets se
 		stream, err := b.admin.Execute(p.t.Context(), request)
 		must.NoError(p.t, err)
 		for stream.Receive() {
-			// What its own caller sees is the caller's.
+			// The caller may see its own data, so the output is not searched.
 		}
 		must.NoError(p.t, stream.Err())
 		_ = stream.Close()
 	}
 }
 
-// collect adds the secrets that the programs made themselves.
+// addGeneratedSecrets adds the secrets that the programs generated.
 func (p *fixture) addGeneratedSecrets(secrets secretSet, certFile string) {
 	p.t.Helper()
 	for name, file := range map[string]string{"plugin secret": p.env.Bridges[0].PluginSecretFile,
@@ -267,7 +268,7 @@ func (p *fixture) addGeneratedSecrets(secrets secretSet, certFile string) {
 	}
 	content, err := os.ReadFile(certFile)
 	must.NoError(p.t, err)
-	// A line of the key in the middle: in one line or many, it is the same there.
+	// Search for one line of the key, which matches whether or not the lines are joined.
 	secrets["key of the agent's certificate"] = strings.Split(string(content), "\n")[1]
 	for _, file := range []string{p.env.Clusters[0].Kubeconfig, filepath.Join(filepath.Dir(p.env.Agents[0].Config),
 		"kubeconfig")} {
@@ -284,7 +285,7 @@ func (p *fixture) addGeneratedSecrets(secrets secretSet, certFile string) {
 	secrets["a private key"] = "PRIVATE KEY-----"
 }
 
-// harvest counts.
+// leakScanner searches content for secrets, and counts the sources searched and the hits.
 type leakScanner struct {
 	t             *testing.T
 	secrets       map[string][][]byte
@@ -304,10 +305,10 @@ func (h *leakScanner) scan(where string, content []byte) {
 	}
 }
 
-// told is what programs answered, by what they were asked.
+// responseSet maps each request to its response.
 type responseSet map[string][]byte
 
-// get asks for pages.
+// fetchPages gets each path and adds the body to responses.
 func (p *fixture) fetchPages(responses responseSet, address string, paths ...string) {
 	p.t.Helper()
 	for _, path := range paths {
@@ -325,7 +326,7 @@ func (p *fixture) fetchPages(responses responseSet, address string, paths ...str
 	}
 }
 
-// look goes through all places.
+// scanForLeaks searches all logs, responses, tables and process arguments for the secrets.
 func (p *fixture) scanForLeaks(secrets secretSet, b *extraBridge, programs []*process,
 	responses responseSet) *leakScanner {
 	p.t.Helper()
@@ -355,7 +356,7 @@ func (p *fixture) scanForLeaks(secrets secretSet, b *extraBridge, programs []*pr
 	return h
 }
 
-// answers are what the admin API and the metrics say.
+// fetchBridgeResponses adds the output of the admin API and the metrics endpoints to responses.
 func (p *fixture) fetchBridgeResponses(b *extraBridge, responses responseSet) {
 	p.t.Helper()
 	ctx := p.t.Context()
@@ -389,7 +390,7 @@ func (p *fixture) fetchBridgeResponses(b *extraBridge, responses responseSet) {
 	p.fetchPages(responses, "http://"+section(config, "admin")["address"].(string), "/healthz")
 }
 
-// tables looks into every column that can hold a text.
+// scanTables searches every column that can hold text.
 func (p *fixture) scanTables(h *leakScanner) {
 	p.t.Helper()
 	ctx := context.WithoutCancel(p.t.Context())
@@ -428,7 +429,8 @@ func (p *fixture) scanTable(ctx context.Context, h *leakScanner, db *sql.DB, tab
 	must.NoError(p.t, content.Err())
 }
 
-// processes looks at the arguments of all processes of the machine; the test's own tools pass none on.
+// scanProcesses searches the arguments of all processes on the machine. The test's own tools pass no secrets as
+// arguments.
 func (p *fixture) scanProcesses(h *leakScanner) {
 	p.t.Helper()
 	entries, err := os.ReadDir("/proc")
@@ -437,7 +439,8 @@ func (p *fixture) scanProcesses(h *leakScanner) {
 		if _, err := strconv.Atoi(e.Name()); err != nil {
 			continue
 		}
-		if content, err := os.ReadFile(filepath.Join("/proc", e.Name(), "cmdline")); err == nil { // it may be gone
+		// the process may have exited
+		if content, err := os.ReadFile(filepath.Join("/proc", e.Name(), "cmdline")); err == nil {
 			h.scan("arguments of process "+e.Name(), content)
 		}
 	}

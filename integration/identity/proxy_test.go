@@ -19,13 +19,13 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// proxy ends TLS with a certificate of its own and asks for a bearer token, as identity-aware proxies do. It speaks
+// authProxy terminates TLS with its own certificate and requires a bearer token, like an identity-aware proxy. It uses
 // HTTP/2 on both sides.
 type authProxy struct {
 	address string
-	// wants is the token that it lets in.
+	// validToken is the token that the proxy accepts.
 	validToken atomic.Value
-	// refused counts calls that showed another.
+	// rejected counts the requests with any other token.
 	rejected atomic.Int64
 }
 
@@ -57,7 +57,7 @@ func (p *fixture) startAuthProxy(ca *authority, bridge string) *authProxy {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = server.ServeTLS(listener, "", "") // it ends by Close
+		_ = server.ServeTLS(listener, "", "") // returns after Close
 	}()
 	p.t.Cleanup(func() {
 		_ = server.Close()
@@ -76,7 +76,7 @@ func testTLSTerminatingProxy(p *fixture) {
 	x.validToken.Store("planted-proxy-bearer-2")
 	dir := p.t.TempDir()
 	file := writeFile(p.t, dir, "proxy-ca.crt", ca.pem())
-	// The command prints one token after the other, as they expire.
+	// The command prints an outdated token first and a valid token afterward.
 	command := filepath.Join(dir, "token")
 	must.NoError(p.t, os.WriteFile(command,
 		fmt.Appendf(nil, "#!/bin/sh\necho x >>%[1]s/calls\nN=$(wc -l <%[1]s/calls); [ $N -gt 1 ] && N=2; printf '{\"token\": \"planted-proxy-bearer-%%s\"}' $N\n", dir), 0o700))
@@ -105,13 +105,13 @@ func testTLSTerminatingProxy(p *fixture) {
 	a.stop()
 
 	_, token = p.createToken(0, "proxied-*")
-	// A bridge of another CA stands behind the proxy: its challenge is not signed by the pinned one.
+	// The bridge behind the proxy has a different CA, so the pinned CA did not sign its challenge.
 	wrong := p.startAgent(x.address, combine(withToken(p.t, token), viaProxy, func(config map[string]any) {
 		section(config, "clouddriver", "tls")["pin"] = ca.pin()
 	}), "proxied-a")
 	wrong.awaitOutput("the bridge's CA does not match the pin")
 	wrong.stop()
-	// Who does not know of the proxy shows a certificate that gets lost on the way.
+	// An agent that is not configured for a proxy presents a TLS certificate that never reaches the bridge.
 	unaware := p.startAgent(x.address, combine(withToken(p.t, token), viaProxy, func(config map[string]any) {
 		tls := section(config, "clouddriver", "tls")
 		delete(tls, "proxied")
@@ -119,7 +119,7 @@ func testTLSTerminatingProxy(p *fixture) {
 	}), "proxied-a")
 	unaware.awaitOutput("a proxy is terminating TLS", "clouddriver.tls.proxied", "agents.proxied")
 	unaware.stop()
-	// A given certificate is proven in the same way.
+	// An external certificate is verified in the same way.
 	team := newAuthority(p.t, "Team CA")
 	externalBridge := p.startBridge(func(config map[string]any) {
 		section(config, "agents")["plaintext"], section(config, "agents")["proxied"] = true, true

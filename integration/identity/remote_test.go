@@ -50,7 +50,7 @@ func TestRemoteBridge_UsesMutualTLS(t *testing.T) {
 				plugin[name] = filepath.Join(r.certDir, file)
 			}
 			section(config, "management", "endpoint", "health")["show-details"] = "always"
-			// The files come when the bridge is ready: the plugin has to wait for them.
+			// The files appear only when the bridge is ready, so the plugin must wait for them.
 			go func() {
 				ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 				defer cancel()
@@ -144,7 +144,7 @@ func TestRemoteBridge_UsesMutualTLS(t *testing.T) {
 	})
 }
 
-// remote is the environment of the test.
+// remoteFixture is an environment whose plugin calls the bridge over the network.
 type remoteFixture struct {
 	t                         *testing.T
 	env                       *testenv.Env
@@ -152,8 +152,8 @@ type remoteFixture struct {
 	certDir, cli              string
 }
 
-// ownAddress is an address of this machine that is not a loopback one; where there is none, loopback, which
-// plugin.mutualTLS treats alike.
+// localAddress returns a non-loopback address of this machine. If there is none, it returns a loopback address, which
+// plugin.mutualTLS treats the same way.
 func localAddress(t *testing.T) string {
 	t.Helper()
 	addresses, err := net.InterfaceAddrs()
@@ -167,7 +167,7 @@ func localAddress(t *testing.T) string {
 	return "127.0.0.2"
 }
 
-// certify runs the one command.
+// issueCertificate runs "fairlead plugin certificate".
 func (r *remoteFixture) issueCertificate(ctx context.Context) error {
 	out, err := exec.CommandContext(ctx, r.cli, "--bridge", "http://"+r.admin, "--token-file", r.tokenFile, "plugin",
 		"certificate", "--dir", r.certDir).CombinedOutput()
@@ -193,7 +193,7 @@ func (r *remoteFixture) writeFiles(files map[string][]byte) {
 	}
 }
 
-// read is a live read through bridge and agent.
+// readDeployment reads the Deployment from the cluster through the bridge and the agent.
 func (r *remoteFixture) readDeployment(ctx context.Context, s *scenario.Application) error {
 	return s.REST.Get(ctx, "/manifests/"+s.Account+"/"+s.Namespace+"/deployment%20"+s.App+"-web", nil)
 }
@@ -203,7 +203,7 @@ func (r *remoteFixture) awaitWorking(ctx context.Context, s *scenario.Applicatio
 	must.NoError(r.t, testenv.Wait(ctx, func(ctx context.Context) error { return r.readDeployment(ctx, s) }))
 }
 
-// refuses waits until Clouddriver's log has told why a command failed.
+// awaitRejection waits until a read fails and Clouddriver logs the reason.
 func (r *remoteFixture) awaitRejection(ctx context.Context, s *scenario.Application, reason string) {
 	r.t.Helper()
 	info, err := os.Stat(r.env.Clouddriver.Log)
@@ -220,7 +220,7 @@ func (r *remoteFixture) awaitRejection(ctx context.Context, s *scenario.Applicat
 	}))
 }
 
-// health tells whether Clouddriver's says so of its bridge.
+// checkHealth returns an error unless the bridge status in Clouddriver's health endpoint contains want.
 func (r *remoteFixture) checkHealth(ctx context.Context, want string) error {
 	var health struct {
 		Components map[string]struct{ Details struct{ Bridge string } }

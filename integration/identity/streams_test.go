@@ -18,9 +18,8 @@ import (
 	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
-// behindAnEndingProxy has a proxy that knows HTTP/2 end streams of a session that are idle, and all that are old, while
-// the connection lives: the session ends with the first of them, the agent comes back, and operations are done at most
-// once.
+// testProxyClosesStreams uses an HTTP/2 proxy that closes idle or old streams while the connection stays open. The
+// session must end with the first closed stream, the agent must reconnect, and operations must run at most once.
 func testProxyClosesStreams(p *fixture) {
 	invariant.AtMostOnce(p.t)
 	ca := newAuthority(p.t, "Proxy CA")
@@ -53,7 +52,7 @@ func testProxyClosesStreams(p *fixture) {
 		must.NoError(p.t, b.createConfigMap(strings.TrimSpace(string(admin)), "ending-a", fmt.Sprintf("ending-%d", n)))
 	}
 	for range 2 {
-		// Heartbeats go on the session's own stream: the other two are idle between operations.
+		// Heartbeats use the session stream, so the other two streams are idle between operations.
 		offset := len(a.String())
 		must.NoError(p.t, endStream(must.Context(p.t, waitTimeout), proxy,
 			faultnet.StreamLimits{Idle: 2 * time.Second}))
@@ -91,7 +90,7 @@ func endStream(ctx context.Context, proxy *faultnet.HTTP2, limits faultnet.Strea
 	})
 }
 
-// creates makes a config map, which fails if it is there.
+// createConfigMap creates a ConfigMap. It fails if the ConfigMap exists.
 func (b *extraBridge) createConfigMap(token, account, name string) error {
 	request := connect.NewRequest(&adminv1.ExecuteRequest{Account: account, Arguments: []string{"create", "-o", "json",
 		"-f", "-"},

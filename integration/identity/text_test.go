@@ -28,14 +28,15 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// hostile means something to whatever shows it: a terminal's title and colours, a line of its own in a log, a label's
-// end in a metric, an element of a page, commands, a formula, and text that reads backwards.
+// hostileText contains input that a consumer could interpret: terminal title and color sequences, a forged log line,
+// the end of a metric label, an HTML element, shell commands, a formula, and a right-to-left override.
 const hostileText = "\x1b]0;owned\x07\x1b[31mred\r\nlevel=ERROR msg=owned\v\u0085\t\"} 1\n<script>alert(1)</script>$(touch OWNED)`touch OWNED`;'=1+1\u202e"
 
-// texts are what was shown, by where.
+// outputSet maps each source to its output.
 type outputSet map[string]string
 
-// textStaysText has clusters, their API servers and manifests say what is hostile, and reads everything that shows it.
+// testOutputEscaping injects hostileText through clusters, API servers and manifests, and checks every output that
+// displays it.
 func testOutputEscaping(p *fixture) {
 	outputs, hostileKubeconfig := outputSet{}, startHostileServer(p)
 	_, token := p.createToken(0, "text-*")
@@ -83,8 +84,8 @@ func testOutputEscaping(p *fixture) {
 	p.expectCommandsSafe(outputs)
 }
 
-// hostileServer is an API server that has deployments and refuses to list them, in words of its own. It returns a
-// kubeconfig.
+// startHostileServer starts an API server that advertises Deployments but fails every list with hostileText as the
+// message. It returns the path of a kubeconfig.
 func startHostileServer(p *fixture) (kubeconfig string) {
 	discovery := map[string]string{
 		"/api":          `{"kind":"APIVersions","versions":["v1"]}`,
@@ -112,7 +113,7 @@ func startHostileServer(p *fixture) (kubeconfig string) {
 	return writeFile(p.t, p.t.TempDir(), "kubeconfig", text)
 }
 
-// hostileObject is deployed by somebody else: annotations may hold anything.
+// createHostileDeployment creates a Deployment directly in the cluster, where annotations may hold any text.
 func (p *fixture) createHostileDeployment() {
 	p.t.Helper()
 	kube, err := p.env.Kube(0)
@@ -128,7 +129,7 @@ func (p *fixture) createHostileDeployment() {
 	must.NoError(p.t, err)
 }
 
-// hostileManifests are deployed, and refused for their names, labels, kinds and namespaces.
+// applyHostileManifests applies manifests that are rejected for their names, labels, kinds or namespaces.
 func (p *fixture) applyHostileManifests(b *extraBridge, outputs outputSet) {
 	p.t.Helper()
 	admin, err := os.ReadFile(p.env.Bridges[0].AdminTokenFile)
@@ -152,13 +153,13 @@ func (p *fixture) applyHostileManifests(b *extraBridge, outputs outputSet) {
 		stream, err := b.admin.Execute(p.t.Context(), request)
 		must.NoError(p.t, err)
 		for stream.Receive() {
-			// What the caller reads is kubectl's text, which quotes as kubectl does.
+			// The caller gets kubectl's output, with kubectl's quoting, so it is not checked.
 		}
 		must.NoError(p.t, stream.Err())
 		_ = stream.Close()
 	}
 	var listed []*adminv1.Operation
-	p.eventually(func() error { // the history is written a moment later
+	p.eventually(func() error { // the history is written asynchronously
 		response, err := b.admin.ListOperations(p.t.Context(),
 			connect.NewRequest(&adminv1.ListOperationsRequest{Account: "text-a"}))
 		if err != nil {
@@ -174,8 +175,8 @@ func (p *fixture) applyHostileManifests(b *extraBridge, outputs outputSet) {
 	}
 }
 
-// fairlead runs the command against a bridge, and returns all that it says. That it fails is no fault: it may have to
-// say that something is wrong.
+// runCLI runs the CLI against a bridge and returns all output. It ignores the exit code, because the command may be
+// reporting a problem.
 func (p *fixture) runCLI(b *extraBridge, arguments ...string) string {
 	p.t.Helper()
 	address := "http://" + section(readConfig(p.t, filepath.Join(b.dir, "fairlead-bridge.yml")), "admin")["address"].(string)
@@ -184,7 +185,7 @@ func (p *fixture) runCLI(b *extraBridge, arguments ...string) string {
 	return out
 }
 
-// hostilePages are what programs and browsers read: REST, metrics, a support bundle.
+// fetchHostilePages collects what programs and browsers read: REST responses, metrics and a support bundle.
 func (p *fixture) fetchHostilePages(b *extraBridge, a *process, outputs outputSet) {
 	p.t.Helper()
 	config, agent := readConfig(p.t, filepath.Join(b.dir, "fairlead-bridge.yml")),
@@ -233,8 +234,8 @@ func (p *fixture) fetchHostilePages(b *extraBridge, a *process, outputs outputSe
 	}
 }
 
-// steersNothing looks for what a terminal obeys, and for lines that somebody else began. Pages, bundles and YAML are
-// for programs: what they hold beyond ASCII stays as it is.
+// expectEscaped fails the test on terminal control characters and forged log lines. JSON responses, bundles and YAML
+// are for programs, so they may contain any non-ASCII character.
 func (p *fixture) expectEscaped(where, text string) {
 	p.t.Helper()
 	data := strings.Contains(where, "application/json") || strings.Contains(where, "bundle") ||
@@ -254,10 +255,11 @@ func (p *fixture) expectEscaped(where, text string) {
 	}
 }
 
-// shownCommand is a command of ours in a sentence, which quotes it.
+// suggestedCommand matches a quoted fairlead command that contains the injected text.
 var suggestedCommand = regexp.MustCompile(`"(fairlead(?:-bridge)? [^"]*OWNED[^"]*)"`)
 
-// commandsRunNothing pastes the commands that are shown into a shell that has no such programs.
+// expectCommandsSafe runs the suggested commands in a shell with a stub for fairlead, and fails the test if the
+// injected text is executed.
 func (p *fixture) expectCommandsSafe(outputs outputSet) {
 	p.t.Helper()
 	dir := p.t.TempDir()

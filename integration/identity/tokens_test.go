@@ -12,10 +12,10 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-const issuer = "https://kubernetes.default.svc" // of the environment's API server
+const issuer = "https://kubernetes.default.svc" // the issuer of the environment's API server
 
-// serviceAccounts has bridges take tokens that a real API server made, with its keys from a file, from its address, and
-// from its text.
+// testServiceAccountTokens checks that bridges accept tokens from a real API server, with its keys from a file, from a
+// URL, or inline.
 func testServiceAccountTokens(p *fixture) {
 	keys := p.jwks()
 	access, err := clientcmd.BuildConfigFromFlags("", p.env.Clusters[0].Kubeconfig)
@@ -62,13 +62,13 @@ func (p *fixture) testKeySource(source map[string]any) {
 		b.awaitOutput("agent rejected", "what=session", message)
 		a.stop()
 	}
-	// A bridge without rules says what to do.
+	// A bridge without rules reports the missing setting.
 	a = p.startAgent(p.env.Bridges[0].Agents, withServiceAccountToken(p.requestToken("kube-system", "fairlead-agent",
 		"fairlead", "")), "sa-a")
 	a.awaitOutput("this bridge has no rules for service account tokens", "agents.serviceAccounts")
 }
 
-// forged changes a character in the middle of the signature.
+// corruptSignature changes a character in the middle of a token's signature.
 func corruptSignature(token string) string {
 	index := len(token) - 20
 	c := byte('A')
@@ -78,15 +78,15 @@ func corruptSignature(token string) string {
 	return token[:index] + string(c) + token[index+1:]
 }
 
-// request has the API server make a token, as it does for a projected volume. reads, if given, lets the account read
-// the issuer's keys.
+// requestToken requests a token from the API server, as for a projected volume. If readerBinding is set, a
+// ClusterRoleBinding of that name lets the service account read the issuer's keys.
 func (p *fixture) requestToken(namespace, name, audience, readerBinding string) string {
 	p.t.Helper()
 	kube, err := p.env.Kube(0)
 	must.NoError(p.t, err)
 	ctx := p.t.Context()
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: namespace}}
-	_, _ = kube.CoreV1().ServiceAccounts(namespace).Create(ctx, account, metav1.CreateOptions{}) // it may be there
+	_, _ = kube.CoreV1().ServiceAccounts(namespace).Create(ctx, account, metav1.CreateOptions{}) // it may already exist
 	if readerBinding != "" {
 		binding := &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: readerBinding},
 			RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole",
@@ -104,7 +104,7 @@ func (p *fixture) requestToken(namespace, name, audience, readerBinding string) 
 	return created.Status.Token
 }
 
-// jwks are the API server's keys.
+// jwks returns the API server's signing keys.
 func (p *fixture) jwks() []byte {
 	p.t.Helper()
 	out, err := p.run(p.env.Kubectl, "--kubeconfig", p.env.Clusters[0].Kubeconfig, "get", "--raw", "/openid/v1/jwks")

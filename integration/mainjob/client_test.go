@@ -6,16 +6,16 @@ import (
 	"github.com/fairlead/fairlead/integration/scenario"
 )
 
-// client is the Spinnaker side of the main job: a real Clouddriver, or the plugin host. The restart and fault tests
-// run with both.
+// client is the Spinnaker side of the end-to-end test: a real Clouddriver, or the plugin host. The restart and fault
+// tests run with both.
 type client interface {
 	// deploy applies the manifests. It returns a *scenario.TaskError if the deploy ran and failed.
 	deploy(ctx context.Context, s *scenario.Application, manifests ...map[string]any) error
-	// getDeployment reads the story's Deployment from the cluster, through the agent.
+	// getDeployment reads the application's Deployment from the cluster, through the agent.
 	getDeployment(ctx context.Context, s *scenario.Application) (map[string]any, error)
-	// readCache returns an error if the story's application cannot be read from the cache.
+	// readCache returns an error if the application cannot be read from the cache.
 	readCache(ctx context.Context, s *scenario.Application) error
-	// awaitLabel waits until the cached Service has the value that Story.Label set.
+	// awaitLabel waits until the cached Service has the value that SetLabel set.
 	awaitLabel(ctx context.Context, s *scenario.Application, value string) error
 }
 

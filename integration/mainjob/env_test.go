@@ -1,6 +1,6 @@
-// Package mainjob asserts the main job on real parts: a deploy through a real Clouddriver reaches a real API server
-// through an agent and shows in the cached views; and what may go wrong on the way is answered well. The same job also
-// runs through the plugin host, so that it is tested on a machine without a Clouddriver.
+// Package mainjob is the end-to-end test. A deploy through a real Clouddriver reaches a real API server through an
+// agent and appears in the cached views, and failures along the way are reported clearly. The same test also runs
+// through the plugin host, so that it works on a machine without a Clouddriver.
 package mainjob
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// on is a story on the account of the environment's first cluster.
+// newApplication returns an application in the account of the environment's first cluster, and creates its namespace.
 func newApplication(t *testing.T, env *testenv.Env, app string) *scenario.Application {
 	t.Helper()
 	s := &scenario.Application{Kube: kubeClient(t, env), Account: env.Clusters[0].Account, App: app,

@@ -46,7 +46,7 @@ func testFaults(t *testing.T, env *testenv.Env, c client, s *scenario.Applicatio
 			"metadata": map[string]any{"name": "made-while-away", "namespace": s.Namespace}}
 		err := c.deploy(ctx, s, manifest)
 		wantTaskError(t, err, `agent for account "`+s.Account+`" is not connected`, "nothing was changed")
-		must.NoError(t, c.readCache(ctx, s)) // cached views stay while the agent is away
+		must.NoError(t, c.readCache(ctx, s)) // the cache stays readable while the agent is disconnected
 		must.NoError(t, env.Start(ctx, "agent", 0))
 		awaitAttached(ctx, t, env, 0, allKinds)
 		_, err = s.Kube.CoreV1().ServiceAccounts(s.Namespace).Get(ctx, "made-while-away", metav1.GetOptions{})

@@ -14,8 +14,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// TestMainJob_ThroughPluginHost runs the main job on every machine, with or without a Clouddriver. The plugin jar, the
-// bridge, the agent, the database and the control plane are real.
+// TestMainJob_ThroughPluginHost runs the end-to-end test on every machine, with or without a Clouddriver. The plugin
+// jar, the bridge, the agent, the database and the control plane are real.
 func TestMainJob_ThroughPluginHost(t *testing.T) {
 	env := testenv.UpForTest(t, testenv.Options{
 		Clouddriver: testenv.PluginHost, WithoutKubectl: true,

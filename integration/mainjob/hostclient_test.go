@@ -18,7 +18,7 @@ import (
 // views, so hostClient reads Clouddriver's tables instead.
 type hostClient struct{ db *sql.DB }
 
-// run runs one command for the story's account and returns its output.
+// run runs one command for the application's account and returns its output.
 func (hostClient) run(ctx context.Context, s *scenario.Application, stdin string, args ...string) (string, error) {
 	result, err := s.REST.RunJob(ctx,
 		testenv.Job{Command: append([]string{"agent://" + s.Account}, args...), Stdin: stdin})
@@ -80,7 +80,7 @@ func (c hostClient) awaitLabel(ctx context.Context, s *scenario.Application, val
 	})
 }
 
-// cachedMetadata returns the metadata of an object in the story's namespace, as stored in Clouddriver's tables.
+// cachedMetadata returns the metadata of a resource in the application's namespace, as stored in Clouddriver's tables.
 func (c hostClient) cachedMetadata(ctx context.Context, s *scenario.Application, kind, name string) (metav1.ObjectMeta,
 	error) {
 	id := fmt.Sprintf("kubernetes.v2:infrastructure:%s:%s:%s:%s", kind, s.Account, s.Namespace, name)

@@ -52,7 +52,7 @@ func TestMainJob_ThroughClouddriver(t *testing.T) {
 	}
 }
 
-// liveObjects asserts what is in the cluster, and that the Deployment mounts configMap.
+// expectLiveResources checks the application's resources in the cluster, and that the Deployment mounts configMap.
 func expectLiveResources(ctx context.Context, t *testing.T, s *scenario.Application, configMap string) {
 	t.Helper()
 	d, err := s.Kube.AppsV1().Deployments(s.Namespace).Get(ctx, s.App+"-web", metav1.GetOptions{})
@@ -116,7 +116,7 @@ func testSecondDeploy(t *testing.T, env *testenv.Env, s *scenario.Application) {
 		return nil
 	})
 	must.NoError(t, err)
-	// The views say so while old pods are still being replaced.
+	// The views can match while old pods are still being replaced.
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		d, err := s.Kube.AppsV1().Deployments(s.Namespace).Get(ctx, s.App+"-web", metav1.GetOptions{})
 		if err == nil && (d.Status.Replicas != 3 || d.Status.UpdatedReplicas != 3 || d.Status.AvailableReplicas != 3) {
@@ -139,7 +139,7 @@ func testDelete(t *testing.T, env *testenv.Env, s *scenario.Application) {
 	awaitRowsDeleted(ctx, t, env, s)
 }
 
-// awaitRowsDeleted waits until Clouddriver's tables have no row or link of the story's application.
+// awaitRowsDeleted waits until Clouddriver's tables have no row or link of the application.
 func awaitRowsDeleted(ctx context.Context, t *testing.T, env *testenv.Env, s *scenario.Application) {
 	t.Helper()
 	db := openDB(t, env)
@@ -159,7 +159,7 @@ func awaitRowsDeleted(ctx context.Context, t *testing.T, env *testenv.Env, s *sc
 	}))
 }
 
-// written returns how many rows were written in each cats table since the counts before.
+// rowsWrittenSince returns the number of rows written to each cats table since the counts in before were taken.
 func rowsWrittenSince(ctx context.Context, t *testing.T, env *testenv.Env, before map[string]int64) map[string]int64 {
 	t.Helper()
 	after, err := env.RowsChanged(ctx)

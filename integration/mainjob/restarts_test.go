@@ -21,7 +21,7 @@ func testRestarts(t *testing.T, env *testenv.Env, c client, s *scenario.Applicat
 		for _, kill := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, kill=%v, writes no row", part, kill), func(t *testing.T) {
 				ctx := must.Context(t, 2*time.Minute)
-				// A new agent process compares every kind, one that comes back to its bridge continues.
+				// A new agent process resyncs every kind, while an agent that reconnects to its bridge resumes.
 				kinds := map[string]int{"agent": allKinds, "bridge": 0}[part]
 				epoch := awaitAttached(ctx, t, env, 0, 0)
 				before, err := env.WaitForIdleCache(ctx)
@@ -38,11 +38,11 @@ func testRestarts(t *testing.T, env *testenv.Env, c client, s *scenario.Applicat
 	t.Run("one connection for each agent", func(t *testing.T) { testSingleConnection(t, env) })
 }
 
-// allKinds are the ten kinds cached by default, applications and clusters.
+// allKinds counts the ten kinds that are cached by default, plus applications and clusters.
 const allKinds = 12
 
-// attached waits until the account is connected with at least the epoch, and at least so many kinds were found to agree
-// with the tables, and none not to. It returns the epoch.
+// awaitAttached waits until the account is connected at epoch or later, with at least that many live kinds and no
+// pending kinds. It returns the current epoch.
 func awaitAttached(ctx context.Context, t *testing.T, env *testenv.Env, epoch uint64, kinds int) uint64 {
 	t.Helper()
 	var found uint64
@@ -72,7 +72,7 @@ func awaitAttached(ctx context.Context, t *testing.T, env *testenv.Env, epoch ui
 	return found
 }
 
-// works shows that operations and caching go on: a read through the agent, and a change that becomes visible.
+// expectWorking checks that a read through the agent succeeds and that a change reaches the cache.
 func expectWorking(ctx context.Context, t *testing.T, c client, s *scenario.Application) {
 	t.Helper()
 	var manifest map[string]any
@@ -88,7 +88,7 @@ func expectWorking(ctx context.Context, t *testing.T, c client, s *scenario.Appl
 	must.NoError(t, c.awaitLabel(ctx, s, value))
 }
 
-// oneConnection counts the TCP connections of the agent's process to the bridge's agents port.
+// testSingleConnection checks that the agent has exactly one TCP connection to the bridge's agent port.
 func testSingleConnection(t *testing.T, env *testenv.Env) {
 	port := env.Bridges[0].Agents[strings.LastIndex(env.Bridges[0].Agents, ":")+1:]
 	if n := countConnections(t, env.Agents[0].PID, port); n != 1 {
@@ -96,7 +96,7 @@ func testSingleConnection(t *testing.T, env *testenv.Env) {
 	}
 }
 
-// connections counts established TCP connections of a process to a remote port, by the kernel's tables.
+// countConnections counts a process's established TCP connections to a remote port, using /proc.
 func countConnections(t *testing.T, pid int, port string) int {
 	t.Helper()
 	var number int

@@ -18,8 +18,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// secrets asserts that no credential of the cluster is in Clouddriver's or the bridge's configuration, environment,
-// arguments, files or tables, and that no secret of ours is in a log or an argument.
+// testNoSecretLeaks checks that no cluster credential is in the configuration, environment, arguments, files or tables
+// of Clouddriver or the bridge, and that no Fairlead secret is in a log.
 func testNoSecretLeaks(t *testing.T, env *testenv.Env) {
 	ctx := must.Context(t, time.Minute)
 	credentials := clusterCredentials(t, env)
@@ -48,7 +48,7 @@ func testNoSecretLeaks(t *testing.T, env *testenv.Env) {
 	expectNoSecretsInDir(t, filepath.Join(env.Dir(), "logs"), bridgeSecrets)
 }
 
-// credentials are what the agent's and the administrator's kubeconfig of the cluster hold.
+// clusterCredentials returns the secrets in the agent's and the administrator's kubeconfigs.
 func clusterCredentials(t *testing.T, env *testenv.Env) map[string]string {
 	t.Helper()
 	found := map[string]string{}
@@ -109,7 +109,7 @@ func expectNoSecretsInDir(t *testing.T, dir string, secrets map[string]string) {
 	}
 }
 
-// tables looks into every text column of the database.
+// expectNoSecretsInTables searches every text column of the database.
 func expectNoSecretsInTables(ctx context.Context, t *testing.T, env *testenv.Env, secrets map[string]string) {
 	t.Helper()
 	db := openDB(t, env)

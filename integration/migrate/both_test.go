@@ -21,7 +21,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// fakeSource is a plugin with the id of the Armory Scale Agent's, and no more of it than its documentation tells.
+// fakeSource is the source of a fake plugin with the Armory Scale Agent's plugin ID. It implements only documented
+// behavior.
 const fakeSource = "testdata/fakearmory/FakeArmoryPlugin.java"
 
 const fakeManifest = `Plugin-Id: Armory.Kubesvc
@@ -30,8 +31,9 @@ Plugin-Provider: fake
 Plugin-Class: fakearmory.FakeArmoryPlugin
 `
 
-// While the Armory Scale Agent's plugin is on, ours does nothing, and accounts of agents' files wait. Once it is off,
-// they are cached, although the Armory Scale Agent's tables still list them.
+// While the Armory Scale Agent's plugin is enabled, Fairlead's plugin does nothing and the accounts in agent
+// configurations wait. Once that plugin is disabled, the accounts are cached, although the Armory Scale Agent's tables
+// still list them.
 func TestPlugin_YieldsToArmoryPlugin(t *testing.T) {
 	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
@@ -79,7 +81,8 @@ func TestPlugin_YieldsToArmoryPlugin(t *testing.T) {
 	}
 }
 
-// addFake builds the fake with the classes of the Clouddriver that runs, and puts it beside our plugin.
+// installFakePlugin builds the fake plugin against the running Clouddriver's classes and installs it next to Fairlead's
+// plugin.
 func (s *fixture) installFakePlugin(ctx context.Context) {
 	s.t.Helper()
 	arguments, err := os.ReadFile(filepath.Join(s.Dir(), "clouddriver", "java.args"))
@@ -99,7 +102,7 @@ func (s *fixture) installFakePlugin(ctx context.Context) {
 	}
 }
 
-// switches has Clouddriver start again with the fake on or off.
+// setFakePluginEnabled restarts Clouddriver with the fake plugin enabled or disabled.
 func (s *fixture) setFakePluginEnabled(ctx context.Context, enabled bool) {
 	s.t.Helper()
 	s.editYAML(filepath.Join(s.Dir(), "clouddriver", "config", "clouddriver.yml"), func(config map[string]any) {
@@ -109,7 +112,7 @@ func (s *fixture) setFakePluginEnabled(ctx context.Context, enabled bool) {
 	must.NoError(s.t, s.Restart(ctx, "clouddriver", 0, false))
 }
 
-// brings has the agent's file name its first account twice, the second time as name.
+// addAgentAccount adds a copy of the first account to the agent's configuration under a new name.
 func (s *fixture) addAgentAccount(name string) {
 	s.t.Helper()
 	s.editYAML(s.Agents[0].Config, func(config map[string]any) {
@@ -133,19 +136,20 @@ func (s *fixture) editYAML(file string, change func(map[string]any)) {
 	must.NoError(s.t, os.WriteFile(file, content, 0o600))
 }
 
-// cached is how many services of an account are in Clouddriver's tables. Each cluster has one.
+// countCachedServices returns the number of an account's Services in Clouddriver's tables. Every cluster has at least
+// one Service.
 func (s *fixture) countCachedServices(ctx context.Context, account string) (n int) {
 	s.t.Helper()
 	err := s.db.QueryRowContext(ctx, "SELECT COUNT(*) FROM cats_v1_service WHERE agent LIKE ?",
 		account+"/%").Scan(&n)
 	if mysqlErr := (*mysql.MySQLError)(nil); errors.As(err, &mysqlErr) && mysqlErr.Number == 1146 {
-		return 0 // nobody has cached any
+		return 0 // the table does not exist yet
 	}
 	must.NoError(s.t, err)
 	return n
 }
 
-// has waits until Clouddriver has accounts.
+// awaitAccounts waits until Clouddriver lists the accounts.
 func (s *fixture) awaitAccounts(ctx context.Context, accounts ...string) {
 	s.t.Helper()
 	must.NoError(s.t, testenv.Wait(ctx, func(ctx context.Context) error {

@@ -1,6 +1,6 @@
-// Package migrate asserts, with a real Clouddriver, a real cluster and the tables that the Armory Scale Agent leaves,
-// that a wave of its accounts moves over while deploys run, that cached views stay what they are, and that the wave
-// can be taken back. testdata/transcript.golden has the expected CLI output; -update regenerates it.
+// Package migrate tests migration from the Armory Scale Agent with a real Clouddriver, a real cluster and Armory's
+// tables. A wave of accounts must move while deploys run, the cached views must stay the same, and the wave must roll
+// back. testdata/transcript.golden has the expected CLI output; -update regenerates it.
 package migrate
 
 import (
@@ -31,7 +31,7 @@ var update = flag.Bool("update", false, "regenerate the golden transcript")
 
 const transcriptFile = "testdata/transcript.golden"
 
-// site is an environment in whose database the Armory Scale Agent has accounts.
+// fixture is an environment whose database can hold accounts of the Armory Scale Agent.
 type fixture struct {
 	*testenv.Env
 
@@ -52,7 +52,7 @@ func newFixture(t *testing.T, options testenv.Options) *fixture {
 	return s
 }
 
-// admits has the agent enrolled anew, for all accounts.
+// reenroll restarts the agent with a token for all accounts.
 func (s *fixture) reenroll(ctx context.Context) {
 	s.t.Helper()
 	client, err := s.Bridges[0].AdminClient()
@@ -65,7 +65,7 @@ func (s *fixture) reenroll(ctx context.Context) {
 	must.NoError(s.t, s.Restart(ctx, "agent", 0, false))
 }
 
-// leaves has the Armory Scale Agent leave accounts, with kubeconfigs of the cluster.
+// seedArmoryAccounts creates the Armory Scale Agent's tables and adds accounts to them.
 func (s *fixture) seedArmoryAccounts(ctx context.Context, accounts ...testenv.KubesvcAccount) {
 	s.t.Helper()
 	for _, table := range testenv.KubesvcTables() {
@@ -75,7 +75,7 @@ func (s *fixture) seedArmoryAccounts(ctx context.Context, accounts ...testenv.Ku
 	must.NoError(s.t, testenv.AddKubesvc(ctx, s.db, accounts...))
 }
 
-// command is the program as an operator runs it.
+// command returns a CLI command that is configured for the first bridge.
 func (s *fixture) command(ctx context.Context, args string) *exec.Cmd {
 	c := exec.CommandContext(ctx, s.program, strings.Fields(strings.ReplaceAll(args, "'", ""))...)
 	c.Env = append(os.Environ(), "FAIRLEAD_BRIDGE="+s.Bridges[0].Admin,
@@ -83,7 +83,7 @@ func (s *fixture) command(ctx context.Context, args string) *exec.Cmd {
 	return c
 }
 
-// interrupts types Ctrl-C once the program has begun to move a first account in a wave that is new.
+// runAndInterrupt runs the CLI and sends SIGINT once it has started to move the first account of a new wave.
 func (s *fixture) runAndInterrupt(ctx context.Context, args string) {
 	s.t.Helper()
 	var held int
@@ -100,7 +100,7 @@ func (s *fixture) runAndInterrupt(ctx context.Context, args string) {
 		return err
 	})
 	interrupted := c.Process.Signal(os.Interrupt)
-	_ = c.Wait() // its exit code says it
+	_ = c.Wait() // the exit code is checked below
 	must.NoError(s.t, errors.Join(err, interrupted))
 	if code := c.ProcessState.ExitCode(); code != 130 {
 		s.t.Errorf("fairlead %s: exit code %d after an interruption, want 130", args, code)
@@ -108,7 +108,7 @@ func (s *fixture) runAndInterrupt(ctx context.Context, args string) {
 	s.t.Logf("interrupted with %d accounts held: %s", held, out.String())
 }
 
-// types runs the program as an operator does.
+// runCLI runs the CLI, checks its exit code, and adds the command and its output to the transcript.
 func (s *fixture) runCLI(ctx context.Context, code int, args string) string {
 	s.t.Helper()
 	c := s.command(ctx, args)
@@ -125,7 +125,7 @@ func (s *fixture) runCLI(ctx context.Context, code int, args string) string {
 	return string(out)
 }
 
-// An age, and what its width does to its column; and rows that say the same of further accounts.
+// These patterns normalize the transcript: ages, the column padding that depends on them, and repeated account rows.
 var agePattern, startedHeaderPattern, repeatedRowsPattern = regexp.MustCompile(`\b\d+[smh] ago +`), regexp.MustCompile(`STARTED +`),
 	regexp.MustCompile(`(?m)^demo-stock-1 .*\n(demo-stock-[2-7] .*\n)+`)
 
@@ -146,7 +146,7 @@ func (s *fixture) checkTranscript() {
 	}
 }
 
-// views are what Clouddriver's cached views say of an application, in an order of its own.
+// views returns Clouddriver's cached views of an application, with lists in a canonical order.
 func (s *fixture) views(ctx context.Context, app *scenario.Application) map[string]any {
 	s.t.Helper()
 	all := map[string]any{}
@@ -166,7 +166,7 @@ func (s *fixture) views(ctx context.Context, app *scenario.Application) map[stri
 	return all
 }
 
-// ordered sorts lists by their content.
+// sortLists recursively sorts lists by their content.
 func sortLists(v any) any {
 	switch v := v.(type) {
 	case []any:
@@ -185,13 +185,13 @@ func sortLists(v any) any {
 func toJSON(v any) string {
 	text, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // it was JSON
+		panic(err) // v was decoded from JSON
 	}
 	return string(text)
 }
 
-// poll has Clouddriver poll an account now, unless it does: a lock that is taken from under a poll comes back for the
-// five minutes of its time-out.
+// triggerPoll makes Clouddriver poll an account immediately, unless a poll is running. A lock that is deleted during a
+// poll is recreated with its timeout of five minutes.
 func (s *fixture) triggerPoll(ctx context.Context, account string) {
 	s.t.Helper()
 	_, err := s.db.ExecContext(ctx,
@@ -199,7 +199,7 @@ func (s *fixture) triggerPoll(ctx context.Context, account string) {
 	must.NoError(s.t, err)
 }
 
-// operations is how many of an account went through a bridge.
+// countOperations returns the number of an account's operations that went through a bridge.
 func (s *fixture) countOperations(ctx context.Context, account string) (n int) {
 	s.t.Helper()
 	must.NoError(s.t, s.db.QueryRowContext(ctx, "SELECT COUNT(*) FROM fairlead_operation WHERE account = ?", account).Scan(&n))

@@ -32,7 +32,8 @@ func TestWave_MigratesAndRollsBackUnderLoad(t *testing.T) {
 	must.NoError(t, shop.EnsureNamespace(ctx))
 	s.reenroll(ctx)
 
-	// The Armory Scale Agent has the account that Clouddriver polls now, others, and one that cannot be moved.
+	// The Armory Scale Agent has the account that Clouddriver currently polls, several other accounts, and one that
+	// cannot be migrated.
 	content, err := testenv.ServiceAccountKubeconfig(ctx, s.Clusters[0].Kubeconfig, "migrated")
 	must.NoError(t, err)
 	accounts := []testenv.KubesvcAccount{{Name: polled, Zone: "eu", Status: "ACTIVE", Agent: "spin-agent-1",
@@ -60,12 +61,12 @@ func TestWave_MigratesAndRollsBackUnderLoad(t *testing.T) {
 		Namespace: "shop",
 		Interval:  200 * time.Millisecond}
 	load.Start(ctx)
-	s.awaitDeploys(ctx, load, polled, 2) // Clouddriver's own deploys to the account are under way when it moves
+	s.awaitDeploys(ctx, load, polled, 2) // deploys through kubectl are running when the account moves
 	wave := "--accounts '" + polled + "*'"
 	s.runCLI(ctx, 6, "migrate armory --plan "+wave)
 	s.runCLI(ctx, 1, "migrate armory --apply "+wave)
 	s.awaitDeploys(ctx, load, polled, 5)
-	// A bridge writes its history a moment later, and those five may all have begun before the move.
+	// A bridge writes its history asynchronously, and all five deploys may have started before the move.
 	must.Eventually(t, time.Minute, "an operation of the account went through a bridge",
 		func() bool { return s.countOperations(ctx, polled) > 0 })
 	s.runCLI(ctx, 0, "migrate armory --list")
@@ -106,7 +107,8 @@ func TestWave_MigratesAndRollsBackUnderLoad(t *testing.T) {
 	s.migrateHundredAccounts(must.Context(t, hangTimeout), string(content), served)
 }
 
-// hundred moves as many accounts in one wave, and takes them back, while deploys go to another account.
+// migrateHundredAccounts migrates a hundred accounts in one wave and rolls them back, while deploys go to another
+// account.
 func (s *fixture) migrateHundredAccounts(ctx context.Context, kubeconfig, served string) {
 	s.t.Helper()
 	const size = 100
@@ -143,8 +145,8 @@ func (s *fixture) migrateHundredAccounts(ctx context.Context, kubeconfig, served
 		len(list), len(failures), list[len(list)/2].Round(time.Millisecond), list[len(list)-1].Round(time.Millisecond))
 }
 
-// firstDeploy makes the ConfigMap that scenario.Load deploys to an account. The load's deploys overlap, and if two
-// kubectl processes both find it missing, one of them fails with AlreadyExists.
+// createLoadConfigMap creates the ConfigMap that scenario.Load deploys to an account. The load's deploys overlap, and
+// if two kubectl processes both find it missing, one of them fails with AlreadyExists.
 func (s *fixture) createLoadConfigMap(ctx context.Context, account string) {
 	s.t.Helper()
 	load := &scenario.Application{REST: s.REST(), Account: account, App: "load"}
@@ -155,7 +157,7 @@ func (s *fixture) createLoadConfigMap(ctx context.Context, account string) {
 	must.NoError(s.t, err)
 }
 
-// deployed waits until so many more deploys to an account have gone well.
+// awaitDeploys waits for count more successful deploys to an account.
 func (s *fixture) awaitDeploys(ctx context.Context, load *scenario.Load, account string, count int) {
 	s.t.Helper()
 	baseline := load.Succeeded(account)
@@ -167,7 +169,7 @@ func (s *fixture) awaitDeploys(ctx context.Context, load *scenario.Load, account
 	}))
 }
 
-// same waits until the cached views say what they said.
+// awaitSameViews waits until the cached views equal before.
 func (s *fixture) awaitSameViews(ctx context.Context, app *scenario.Application, before map[string]any, when string) {
 	s.t.Helper()
 	start := time.Now()
@@ -180,7 +182,7 @@ func (s *fixture) awaitSameViews(ctx context.Context, app *scenario.Application,
 	s.t.Logf("%s %d views agree after %s", when, len(before), time.Since(start).Round(time.Millisecond))
 }
 
-// hasNot fails while Clouddriver has an account.
+// checkNotListed returns an error if Clouddriver lists the account.
 func (s *fixture) checkNotListed(ctx context.Context, account string) error {
 	names, err := s.REST().Accounts(ctx)
 	for _, name := range names {
