@@ -75,7 +75,7 @@ func TestEachChangeIsInTheTrailDoneOrRefused(t *testing.T) {
 		name := string(methods.Get(i).Name())
 		c, changing := changes[name]
 		if slices.Contains(reads, name) == changing {
-			t.Errorf("%s: is it a change? Say so in reads or in changes", name)
+			t.Errorf("%s: must be in exactly one of readOnlyMethods and mutatingCalls", name)
 			continue
 		}
 		for _, who := range []person{operator, viewer} {
@@ -88,7 +88,7 @@ func TestEachChangeIsInTheTrailDoneOrRefused(t *testing.T) {
 			after := latest()
 			if !changing {
 				if len(after) != before {
-					t.Errorf("%s only reads, and is in the trail: %+v", name, after[0])
+					t.Errorf("%s is read-only, but is in the audit log: %+v", name, after[0])
 				}
 				continue
 			}

@@ -36,11 +36,11 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 func TestBridgeOnARealServer(t *testing.T) {
 	t.Parallel()
 	server := storetest.Start(t)
-	t.Run("lives through start, work and stop", func(t *testing.T) { life(t, server) })
-	t.Run("says what it waits for before its database is there, and stays ready when it goes",
+	t.Run("starts, serves and stops", func(t *testing.T) { life(t, server) })
+	t.Run("waits for the database and stays ready during an outage",
 		func(t *testing.T) { outage(t, server) })
-	t.Run("a part that cannot listen ends it, but for metrics", func(t *testing.T) { portTaken(t, server) })
-	t.Run("agents are told how large an object may be", func(t *testing.T) {
+	t.Run("stops on a port conflict, except for metrics", func(t *testing.T) { portTaken(t, server) })
+	t.Run("sends the resource size limit to agents", func(t *testing.T) {
 		c := bridgetest.NewConfig(t, server.NewDatabase(t).DSN)
 		c.Cache.MaximumBodyBytes = 3 << 20
 		b := bridgetest.Run(t, c)
@@ -65,7 +65,7 @@ func TestBridgeOnARealServer(t *testing.T) {
 			return f.GetVerdict().GetAccepted()
 		})
 	})
-	t.Run("another bridge's key file is refused", func(t *testing.T) { otherKey(t, server) })
+	t.Run("rejects the wrong key file", func(t *testing.T) { otherKey(t, server) })
 }
 
 func life(t *testing.T, server *storetest.Server) {
@@ -220,7 +220,7 @@ func outage(t *testing.T, server *storetest.Server) {
 		}
 	}()
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
-	b.WaitFor("it answers", func() bool { code, _ := b.Get("/livez"); return code == http.StatusOK })
+	b.WaitFor("the bridge responds", func() bool { code, _ := b.Get("/livez"); return code == http.StatusOK })
 	if code, body := b.Get("/readyz"); code != http.StatusServiceUnavailable ||
 		!strings.Contains(body, "is waiting for the database") {
 		t.Errorf("readyz without a database: %d %s", code, body)
@@ -228,16 +228,16 @@ func outage(t *testing.T, server *storetest.Server) {
 	stopped(syscall.SIGCONT)
 	resumed = true
 	b.WaitForReady()
-	b.WaitFor("it says that templates are missing", func() bool {
+	b.WaitFor("the missing templates are reported", func() bool {
 		_, body := b.Get("/healthz")
 		return strings.Contains(body, "cats_v1 template tables")
 	})
 	d.Exec(t, `CREATE TABLE cats_v1_rel_template LIKE clouddriver.cats_v1_rel_template`)
-	b.WaitFor("it is well", func() bool { _, body := b.Get("/healthz"); return strings.Contains(body, `"ok"`) })
+	b.WaitFor("the bridge is healthy", func() bool { _, body := b.Get("/healthz"); return strings.Contains(body, `"ok"`) })
 
 	stopped(syscall.SIGSTOP)
 	resumed = false
-	b.WaitFor("it says that the database is away", func() bool {
+	b.WaitFor("the database outage is reported", func() bool {
 		_, body := b.Get("/healthz")
 		return strings.Contains(body, "has been unavailable for")
 	})
@@ -246,11 +246,11 @@ func outage(t *testing.T, server *storetest.Server) {
 	}
 	if _, metrics := b.Get("http://" + b.Config.Metrics.Address + "/metrics"); !strings.Contains(metrics,
 		"\nfairlead_bridge_database_up 0") {
-		t.Error("metrics do not say that the database is away")
+		t.Error("metrics do not report the database outage")
 	}
 	stopped(syscall.SIGCONT)
 	resumed = true
-	b.WaitFor("it is well again", func() bool { _, body := b.Get("/healthz"); return strings.Contains(body, `"ok"`) })
+	b.WaitFor("the bridge is healthy again", func() bool { _, body := b.Get("/healthz"); return strings.Contains(body, `"ok"`) })
 }
 
 func portTaken(t *testing.T, server *storetest.Server) {
@@ -277,14 +277,14 @@ func portTaken(t *testing.T, server *storetest.Server) {
 	config.KeyFile, config.Metrics.Address = first.Config.KeyFile, first.Config.Metrics.Address
 	third := bridgetest.Run(t, config)
 	third.WaitForReady()
-	third.WaitFor("it says that nobody can scrape it", func() bool {
+	third.WaitFor("the metrics port conflict is reported", func() bool {
 		_, body := third.Get("/healthz")
 		return strings.Contains(body, "metrics.address: listen tcp")
 	})
 	if err := first.Stop(); err != nil {
 		t.Error(err)
 	}
-	third.WaitFor("it is scraped, as the port is free", func() bool {
+	third.WaitFor("the metrics port conflict is resolved", func() bool {
 		_, body := third.Get("/healthz")
 		return !strings.Contains(body, "metrics.address: listen tcp")
 	})

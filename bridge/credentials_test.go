@@ -96,7 +96,7 @@ func TestWhatOnlyClouddriverCanReadIsTakenAndFollowed(t *testing.T) {
 		return strings.Join(d.QueryStrings(t, `SELECT CAST(revision AS CHAR) FROM fairlead_dynamic WHERE name = '`+name+`'`), "")
 	}
 	for _, name := range []string{"take-secret", "own-file"} {
-		b.WaitFor(name+" is taken", func() bool { return revision(name) != "" })
+		b.WaitFor(name+" is imported", func() bool { return revision(name) != "" })
 	}
 	if n := d.Count(t, "fairlead_dynamic", "sealed LIKE '%of-a-file%' OR definition LIKE '%of-a-file%'"); n != 0 {
 		t.Error("a credential is in plaintext in our tables")
@@ -104,15 +104,15 @@ func TestWhatOnlyClouddriverCanReadIsTakenAndFollowed(t *testing.T) {
 	before := revision("take-secret")
 	secret.Kubeconfig = []byte(strings.ReplaceAll(inline, `"token":"`, `"token":"another-`))
 	r.tells([]*clouddriverv1.Credentials{secret, filed}, own)
-	b.WaitFor("another secret is followed", func() bool { return revision("take-secret") != before })
+	b.WaitFor("the changed secret is synced", func() bool { return revision("take-secret") != before })
 	secret.Problem = "the vault is sealed"
 	r.tells([]*clouddriverv1.Credentials{secret, filed}, own)
-	b.WaitFor("what cannot be read is said", func() bool {
+	b.WaitFor("the read error is reported", func() bool {
 		_, said := b.Get("/v1/accounts")
 		return strings.Contains(said, "the vault is sealed")
 	})
 	if revision("take-secret") == "" {
-		t.Error("a vault that is away took the account out")
+		t.Error("the account was removed while Vault was unavailable")
 	}
 }
 
@@ -123,7 +123,7 @@ func TestACopyOfAnAccountWithAFileFollowsTheFileAndOutlivesItsOriginal(t *testin
 	stored.put("kept", `{"name":"kept","type":"kubernetes","kubeconfigFile":"encryptedFile:s3!r:us!f:k"}`, 1)
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
 	b.WaitForReady()
-	b.WaitFor("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
+	b.WaitFor("the accounts are loaded", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
 	own := map[string]any{"name": "own", "kubeconfigFile": "configserver:k"}
 	read := func(kubeconfig string) []*clouddriverv1.Credentials {
 		return []*clouddriverv1.Credentials{{Account: "kept", Kubeconfig: []byte(kubeconfig)},
@@ -141,11 +141,13 @@ func TestACopyOfAnAccountWithAFileFollowsTheFileAndOutlivesItsOriginal(t *testin
 	before := d.QueryStrings(t, `SELECT CAST(MAX(revision) AS CHAR) FROM fairlead_dynamic`)[0]
 	r := &readingPlugin{t: t, b: b}
 	r.tells(read(strings.ReplaceAll(inline, `"token":"`, `"token":"another-`)), own)
-	b.WaitFor("both follow", func() bool { return d.Count(t, "fairlead_dynamic", "revision > ?", before) == 2 })
+	b.WaitFor("both accounts are synced", func() bool {
+		return d.Count(t, "fairlead_dynamic", "revision > ?", before) == 2
+	})
 
 	stored.remove("kept")
 	noticed(t, b, "kept")
 	if d.Count(t, "fairlead_dynamic", "name = 'kept' AND state = 'INACTIVE'") != 1 {
-		t.Error("the copy went with its original")
+		t.Error("the copy was deleted with its original")
 	}
 }

@@ -155,7 +155,7 @@ func TestAPIOfServedAccountsAnswersAsDocumented(t *testing.T) {
 	for _, c := range servedCases() {
 		method, path, _ := strings.Cut(c.call, " ")
 		// A scan may take the account at the same time.
-		b.WaitFor(fmt.Sprintf("%s is answered by %d … %s", c.call, c.code, c.answer), func() bool {
+		b.WaitFor(fmt.Sprintf("%s returns %d … %s", c.call, c.code, c.answer), func() bool {
 			code, answer := b.Do(method, path, c.body)
 			return code == c.code && strings.Contains(strings.ReplaceAll(answer, `": `, `":`), c.answer)
 		})
@@ -184,7 +184,7 @@ func TestAccountsAPIAnswersAsDocumented(t *testing.T) {
 		"viewer": operator.makes(&adminv1.CreateTokenRequest{Role: "viewer"}).token,
 		"manager": operator.makes(&adminv1.CreateTokenRequest{Role: "account-manager",
 			Accounts: []string{"api-*"}}).token}
-	b.WaitFor("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
+	b.WaitFor("the accounts are loaded", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
 	for _, c := range apiCases() {
 		method, path, _ := strings.Cut(c.call, " ")
 		code, answer := b.WithToken(tokens[c.who]).Do(method, path, c.body)

@@ -19,7 +19,7 @@ func TestTheDoctorNamesAnAccountWhoseAgentHasGone(t *testing.T) {
 	}
 	agent := b.ConnectAgent(bridgetest.Hello("agent-1", "prod"))
 	agent.WaitForFrame("the attach", func(f *linkv1.SessionDown) bool { return f.GetAttached() != nil })
-	b.WaitFor("nothing is said of an account that is served", func() bool { return !named() })
+	b.WaitFor("the connected account is not reported", func() bool { return !named() })
 	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
-	b.WaitFor("the account is named", named)
+	b.WaitFor("the account is reported", named)
 }

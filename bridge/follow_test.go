@@ -34,9 +34,9 @@ func TestAFileThatIsRefusedWhileTheBridgeRunsIsAProblemUntilItIsMended(t *testin
 				strings.Contains(metrics, "\nfairlead_bridge_config_valid "+metric)
 		}
 	}
-	b.WaitFor("the file is fine", says(false, "1"))
+	b.WaitFor("the file is valid", says(false, "1"))
 	write("cahce: {}\n")
-	b.WaitFor("the file is a problem", says(true, "0"))
+	b.WaitFor("the file is reported as invalid", says(true, "0"))
 	write("")
-	b.WaitFor("the file is fine again", says(false, "1"))
+	b.WaitFor("the file is valid again", says(false, "1"))
 }

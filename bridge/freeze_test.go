@@ -70,12 +70,12 @@ func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testin
 		t.Helper()
 		stderr, exit := apply(b)
 		if exit.GetKilled() {
-			t.Fatal("Clouddriver would try it again: ", stderr)
+			t.Fatal("Clouddriver would retry: ", stderr)
 		}
 		return exit.GetCode() == 1 && strings.HasPrefix(stderr, `error: account "prod-eu" is frozen until `) &&
 			strings.HasSuffix(stderr, " by admin.tokenFile; nothing was changed. Reason: database migration\n")
 	}
-	second.WaitFor("the other bridge refuses changes", func() bool { return refused(second) })
+	second.WaitFor("the other bridge rejects changes", func() bool { return refused(second) })
 	stdout, stderr, exit := kubectl(t, second, "prod-eu", "", "-o", "json", "get", "pod", "x")
 	if exit.GetCode() != 0 || !strings.Contains(stdout, `"name":"x"`) {
 		t.Errorf("a read: %s%s", stdout, stderr)
@@ -89,7 +89,7 @@ func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testin
 	second.WaitForReady()
 	second.ConnectAgent(bridgetest.Hello("agent-1", "prod-eu")).SucceedOperations(pod)
 	if !refused(second) {
-		t.Error("a bridge that starts does not refuse the first change")
+		t.Error("the restarted bridge did not reject the first change")
 	}
 	if code, said := second.Post("/fairlead.admin.v1.AdminService/UnfreezeAccounts",
 		`{"patterns":["prod-*"]}`); code != http.StatusOK {
@@ -119,7 +119,7 @@ func TestAGroupIsNotChangedWhileItOrOneOfItsAccountsIsFrozen(t *testing.T) {
 	b.WaitFor("the group can be changed", func() bool { return apply() == "changed" })
 	if _, said := b.Post("/fairlead.admin.v1.AdminService/ListGroups", "{}"); !strings.Contains(
 		strings.ReplaceAll(said, " ", ""), `{"name":"all","waves":[{"accounts":["prod-eu","prod-us"]}]`) {
-		t.Errorf("its members are not told: %s", said)
+		t.Errorf("the group's members are not listed: %s", said)
 	}
 	for pattern, want := range map[string]string{
 		"all":     `account "all" is frozen until `,

@@ -160,7 +160,7 @@ func TestAdminExecute_RunsOnGroupsAsCaller(t *testing.T) {
 		mu.Unlock()
 	}
 	if n := d.Count(t, "fairlead_audit", "action = 'account.execute' AND outcome LIKE 'permission_denied%'"); n != 1 {
-		t.Errorf("the audit trail has %d denied commands, want 1", n)
+		t.Errorf("the audit log has %d denied commands, want 1", n)
 	}
 
 	until := time.Now().Add(time.Hour).Format(time.RFC3339)

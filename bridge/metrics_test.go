@@ -96,7 +96,7 @@ func TestMetricsOfABridgeAreDocumentedAndSound(t *testing.T) {
 			Metrics: &linkv1.Metrics{
 				Text: []byte("# HELP fairlead_agent_connected Help.\n# TYPE fairlead_agent_connected gauge\nfairlead_agent_connected 1\n")}}})
 	url := "http://" + b.Config.Metrics.Address + "/metrics"
-	b.WaitFor("the unwell account shows", func() bool {
+	b.WaitFor("the unhealthy account is exported", func() bool {
 		_, text := b.Get(url)
 		return strings.Contains(text, `fairlead_bridge_account_unwell_seconds{account="ill",why="problem"}`) &&
 			strings.Contains(text, "\nfairlead_bridge_forwarded_agents 1\n")
@@ -104,7 +104,7 @@ func TestMetricsOfABridgeAreDocumentedAndSound(t *testing.T) {
 	for _, loop := range []string{"session_reader", "session_writer", "session_actor", "directory"} {
 		if _, text := b.Get(url); !regexp.MustCompile(`fairlead_bridge_loop_busy_seconds_total\{loop="` + loop +
 			`"\} [0-9.e-]*[1-9]`).MatchString(text) {
-			t.Errorf("%s has worked and is not counted", loop)
+			t.Errorf("%s reports no busy time", loop)
 		}
 	}
 	for _, series := range []string{`dynamic_accounts{state="failed"} 0`, `scan_failed{source="stored"} 0`,

@@ -16,7 +16,7 @@ import (
 )
 
 var record = flag.String("record", "",
-	"a new folder below testdata/installs, named for the release that this is: an install of it is written there, and never again")
+	"record an install of this build in a new folder of testdata/installs, named after the release")
 
 // recordInstall makes an install by this build's bridge and an agent that is a fake, and keeps its tables, its key and
 // what the bridge says of it.

@@ -65,7 +65,7 @@ func says(b *bridgetest.Bridge, account string, texts ...string) {
 
 func activated(t *testing.T, b *bridgetest.Bridge, account string, more ...string) {
 	t.Helper()
-	b.WaitFor("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
+	b.WaitFor("the accounts are loaded", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
 	if code, said := b.Do(http.MethodPut, "/v1/accounts/"+account+"?activate=true",
 		definition(account, more...)); code != http.StatusOK && code != http.StatusAccepted {
 		t.Fatal(code, said)
@@ -104,7 +104,7 @@ func TestAgentsAtDifferentBridgesRefuseAnAccountTogether(t *testing.T) {
 	first.WaitForReady()
 	second.WaitForReady()
 	one, two := come(t, first, "agent-1", "eu"), come(t, second, "agent-2", "eu")
-	first.WaitFor("both are known", func() bool { return d.Count(t, "fairlead_agent", "TRUE") == 2 })
+	first.WaitFor("both agents are registered", func() bool { return d.Count(t, "fairlead_agent", "TRUE") == 2 })
 	activated(t, first, "prod", `,"zoneId":"eu"`)
 	one.refuses(one.given("prod"), "Unauthorized here")
 	two.refuses(two.given("prod"), "Unauthorized there")
@@ -120,12 +120,12 @@ func TestADynamicAccountThatAnAgentNowHasInItsFileOutlivesItsDeletion(t *testing
 	agent.serves(agent.given("prod"))
 	says(b, "prod", `"ACTIVE"`)
 	agent.serves(&linkv1.Assign{Account: "prod"}) // as the file has it
-	b.WaitFor("the registry knows", func() bool { return !strings.Contains(declared(b, "prod"), "dynamic") })
+	b.WaitFor("the registry is updated", func() bool { return !strings.Contains(declared(b, "prod"), "dynamic") })
 	if code, said := b.Do(http.MethodDelete, "/v1/accounts/prod?wait=1m", ""); code != http.StatusOK {
 		t.Fatal(code, said)
 	}
 	if !strings.Contains(declared(b, "prod"), "connected") {
-		t.Error("an account that an agent serves was taken out of Clouddriver")
+		t.Error("an account that an agent serves was removed from Clouddriver")
 	}
 }
 
@@ -162,7 +162,7 @@ func TestAnAgentThatStartsAnewServesWhatWasBeforeAChangeThatDoesNotWork(t *testi
 	}
 	mended := agent.given("prod")
 	agent.serves(mended)
-	b.WaitFor("the change is in force", func() bool {
+	b.WaitFor("the change has taken effect", func() bool {
 		_, said := b.Get("/v1/accounts/prod")
 		return strings.Contains(said, "mended") && !strings.Contains(said, "Unauthorized") &&
 			mended.GetRevision() > bad.GetRevision()
@@ -180,7 +180,7 @@ func TestAServedAccountMovesToAnotherZoneAtOnceIfAnybodyIsThere(t *testing.T) {
 	if code, said := b.Do(http.MethodPut, "/v1/accounts/prod",
 		definition("prod", `,"zoneId":"su"`)); code != http.StatusConflict ||
 		!strings.Contains(said, "no agent is connected in zone") {
-		t.Errorf("a zone that nobody is in: %d %s", code, said)
+		t.Errorf("zone without agents: %d %s", code, said)
 	}
 	if code, said := b.Do(http.MethodPut, "/v1/accounts/prod",
 		definition("prod", `,"zoneId":"us"`)); code != http.StatusOK {
@@ -191,7 +191,7 @@ func TestAServedAccountMovesToAnotherZoneAtOnceIfAnybodyIsThere(t *testing.T) {
 	if said := declared(b, "prod"); !strings.Contains(said, `"connected"`) || !strings.Contains(said, "agent-eu") {
 		t.Errorf("the account moved only after it was disconnected: %s", said)
 	}
-	eu.WaitForFrame("that it is taken back", func(f *linkv1.SessionDown) bool {
+	eu.WaitForFrame("the withdrawal", func(f *linkv1.SessionDown) bool {
 		return f.GetWithdraw().GetAccount() == "prod"
 	})
 	us.serves(given)

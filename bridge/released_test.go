@@ -69,7 +69,7 @@ func opens(t *testing.T, install string) {
 			t.Fatal(err)
 		}
 		if err := protojson.Unmarshal(content, before); err != nil {
-			t.Fatalf("%s: what was said then is not understood any more: %v", file, err)
+			t.Fatalf("%s: cannot parse the recorded response: %v", file, err)
 		}
 		code, body := b.Post("/fairlead.admin.v1.AdminService/"+method, request)
 		if err := protojson.Unmarshal([]byte(body), now); code != 200 || err != nil {
@@ -85,7 +85,7 @@ func opens(t *testing.T, install string) {
 	same(t, tokens.GetTokens(), tokensNow.GetTokens(), (*adminv1.Token).GetId, nil)
 
 	var accounts, accountsNow adminv1.ListAccountsResponse
-	b.WaitFor("the accounts are known", func() bool {
+	b.WaitFor("the accounts are loaded", func() bool {
 		accounts.Reset()
 		said("account-list.json", "ListAccounts", "{}", &accounts, &accountsNow)
 		return len(accountsNow.GetAccounts()) == len(accounts.GetAccounts())
@@ -99,7 +99,7 @@ func opens(t *testing.T, install string) {
 	})
 	for _, a := range accounts.GetAccounts() {
 		if a.GetState() == "paused" && d.Count(t, "fairlead_pause", fmt.Sprintf("account = '%s'", a.GetName())) != 1 {
-			t.Errorf("%s is paused no more", a.GetName())
+			t.Errorf("%s is no longer paused", a.GetName())
 		}
 	}
 
@@ -137,7 +137,7 @@ func opens(t *testing.T, install string) {
 	}
 
 	// It names each kubeconfig that its key does not open.
-	b.WaitFor("everything that is sealed was opened and sealed anew", func() bool {
+	b.WaitFor("all secrets are re-encrypted", func() bool {
 		code, body := b.Post("/fairlead.admin.v1.AdminService/RotateKey", "{}")
 		if code != 200 && !strings.Contains(body, "cannot be rotated yet") {
 			t.Fatalf("%d %s", code, body)
@@ -172,13 +172,13 @@ func pinClock(t *testing.T, dsn, install string) string {
 func same[T proto.Message](t *testing.T, before, now []T, name func(T) string, part func(T) proto.Message) {
 	t.Helper()
 	if len(before) == 0 {
-		t.Error("nothing was there before")
+		t.Error("the recording is empty")
 	}
 	for _, was := range before {
 		i := slices.IndexFunc(now, func(is T) bool { return name(is) == name(was) })
 		switch {
 		case i < 0:
-			t.Errorf("%s is gone", name(was))
+			t.Errorf("%s is missing", name(was))
 		case part == nil && !proto.Equal(was, now[i]):
 			t.Errorf("%s\nis  %v\nwas %v", name(was), now[i], was)
 		case part != nil && part(was) != nil && !proto.Equal(part(was), part(now[i])):

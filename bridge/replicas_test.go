@@ -14,7 +14,7 @@ func TestADynamicAccountIsGivenToANewReplicaAndStaysWhenItsAgentStartsAnew(t *te
 	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.WaitForReady()
-	b.WaitFor("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
+	b.WaitFor("the accounts are loaded", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
 	come := func(name string) *bridgetest.Agent {
 		hello := bridgetest.Hello(name)
 		hello.Agent.Zone = "eu"
@@ -26,7 +26,7 @@ func TestADynamicAccountIsGivenToANewReplicaAndStaysWhenItsAgentStartsAnew(t *te
 		}).GetAssign()
 		if !strings.Contains(string(given.GetKubeconfig()), "s3cret-of-a-cluster") ||
 			!strings.Contains(string(given.GetDefinition()), "shop") {
-			t.Errorf("given: %s", given.GetDefinition())
+			t.Errorf("assigned definition: %s", given.GetDefinition())
 		}
 		a.Send(&linkv1.SessionUp{
 			Frame: &linkv1.SessionUp_Accounts{
@@ -45,13 +45,13 @@ func TestADynamicAccountIsGivenToANewReplicaAndStaysWhenItsAgentStartsAnew(t *te
 		t.Fatal(code, said)
 	}
 	declares(first)
-	b.WaitFor("it is served", is("ACTIVE"))
+	b.WaitFor("the account is active", is("ACTIVE"))
 	second := come("agent-2")
 	declares(second)
 	// The first one ends, and starts anew at once: another process, which has nothing.
 	first.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
 	declares(come("agent-1"))
 	if !is("ACTIVE")() {
-		t.Error("it was not served meanwhile")
+		t.Error("the account did not stay active")
 	}
 }

@@ -47,7 +47,7 @@ func TestRolesMayWhatTheyMayAndEveryChangeIsAudited(t *testing.T) {
 			code, said := p.post(name, "{}")
 			if read := slices.Contains(reads, name); read == (code == http.StatusForbidden) ||
 				code == http.StatusUnauthorized {
-				t.Errorf("%s: %s may not what it may, or may more: %d %s", name, who, code, said)
+				t.Errorf("%s: %s has the wrong permissions: %d %s", name, who, code, said)
 			}
 		}
 		if code, _ := (person{t: t, b: b, token: "fla_guessed"}).post(name, "{}"); code != http.StatusUnauthorized {
@@ -59,12 +59,12 @@ func TestRolesMayWhatTheyMayAndEveryChangeIsAudited(t *testing.T) {
 		body string
 		code int
 	}{
-		"RemoveAccount":           {keeper, `{"name":"team-a-1"}`, http.StatusNotFound},
-		"RemoveAccount of others": {keeper, `{"name":"team-b"}`, http.StatusForbidden},
-		"CreateToken":             {keeper, `{"accounts":["team-a-x*"]}`, http.StatusOK},
-		"CreateToken beyond":      {keeper, `{"accounts":["team-a-1","team-*"]}`, http.StatusForbidden},
-		"CreateToken for all":     {keeper, `{"accounts":["*"]}`, http.StatusForbidden},
-		"CreateToken for a person": {keeper, `{"accounts":["team-a-*"],"role":"account-manager"}`,
+		"RemoveAccount":            {keeper, `{"name":"team-a-1"}`, http.StatusNotFound},
+		"RemoveAccount of others":  {keeper, `{"name":"team-b"}`, http.StatusForbidden},
+		"CreateToken":              {keeper, `{"accounts":["team-a-x*"]}`, http.StatusOK},
+		"CreateToken out of scope": {keeper, `{"accounts":["team-a-1","team-*"]}`, http.StatusForbidden},
+		"CreateToken for all":      {keeper, `{"accounts":["*"]}`, http.StatusForbidden},
+		"CreateToken for a user": {keeper, `{"accounts":["team-a-*"],"role":"account-manager"}`,
 			http.StatusForbidden},
 		"CreateToken, no role": {operator, `{"accounts":["a"],"role":"root"}`, http.StatusBadRequest},
 		"CreateToken, both":    {operator, `{"accounts":["a"],"role":"viewer"}`, http.StatusBadRequest},
@@ -107,11 +107,11 @@ func TestRolesMayWhatTheyMayAndEveryChangeIsAudited(t *testing.T) {
 	for _, want := range []string{`"actor":"admin.tokenFile"`, `"actor":"token ` + keeper.id, `"action":"token.create"`,
 		`"action":"account.remove"`, `"action":"key.rotate"`, "permission_denied", `"outcome":"ok"`} {
 		if !strings.Contains(trail, want) {
-			t.Errorf("the trail lacks %s", want)
+			t.Errorf("the audit log is missing %s", want)
 		}
 	}
 	if strings.Contains(trail, "fla_") || strings.Contains(trail, "flt_") {
-		t.Error("a token is in the trail")
+		t.Error("a token is in the audit log")
 	}
 	// A person's token ends as any other, and opens no session.
 	if code, _ := operator.post("RevokeToken", `{"id":"`+viewer.id+`"}`); code != http.StatusOK {

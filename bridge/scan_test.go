@@ -71,17 +71,17 @@ func TestStoredAccountsAreFollowed(t *testing.T) {
 	}
 	exists := func(name string) bool { code, _ := b.Get("/v1/accounts/" + name); return code == http.StatusOK }
 
-	b.WaitFor("it is taken and activated", shows("/v1/accounts/take-a", `"FAILED"`, "no agent is connected", `"scan"`))
-	b.WaitFor("what only Clouddriver can read is said", shows("/v1/accounts", "take-file",
+	b.WaitFor("the account is imported and activated", shows("/v1/accounts/take-a", `"FAILED"`, "no agent is connected", `"scan"`))
+	b.WaitFor("the missing credentials are reported", shows("/v1/accounts", "take-file",
 		"kubeconfigFile: the plugin has not sent",
 		"take-secret", "kubeconfigContents: the plugin has not sent"))
 	for _, name := range []string{"other", "take-not-this", "take-file"} {
 		if exists(name) {
-			t.Errorf("%s was taken", name)
+			t.Errorf("%s was imported", name)
 		}
 	}
 	if n := d.Count(t, "accounts", "last_modified_by = 'x' AND last_modified_at = 1"); n != 5 {
-		t.Errorf("of 5 originals %d are as they were", n)
+		t.Errorf("%d of 5 originals are unchanged", n)
 	}
 	if n := d.Count(t, "fairlead_dynamic", "sealed LIKE '%s3cret%' OR definition LIKE '%s3cret%'") + d.Count(t,
 		"fairlead_scan", "found LIKE '%s3cret%'"); n != 0 {
@@ -89,17 +89,17 @@ func TestStoredAccountsAreFollowed(t *testing.T) {
 	}
 
 	stored.put("take-a", definition("take-a", `,"type":"kubernetes","namespaces":["shop"]`), 2)
-	b.WaitFor("its change is followed", shows("/v1/accounts/take-a", "shop"))
+	b.WaitFor("the change is synced", shows("/v1/accounts/take-a", "shop"))
 	stored.put("take-file", definition("take-file"), 2)
-	b.WaitFor("what was mended is taken", func() bool { return exists("take-file") })
+	b.WaitFor("the fixed account is imported", func() bool { return exists("take-file") })
 	if code, answer := b.Do(http.MethodPost, "/v1/accounts/take-file/deactivate?wait=1m", ""); code != http.StatusOK {
 		t.Fatalf("%d %s", code, answer)
 	}
 	stored.put("take-file", definition("take-file", `,"namespaces":["mail"]`), 3)
-	b.WaitFor("what somebody deactivated stays so, as it is now", shows("/v1/accounts/take-file", `"INACTIVE"`, "mail"))
+	b.WaitFor("the deactivated account is synced and stays inactive", shows("/v1/accounts/take-file", `"INACTIVE"`, "mail"))
 
 	stored.remove("take-a")
-	b.WaitFor("what was deleted is deleted", func() bool { return !exists("take-a") })
+	b.WaitFor("the deletion is synced", func() bool { return !exists("take-a") })
 	d.Exec(t, `DELETE FROM accounts`)
 	looked := d.QueryStrings(t, `SELECT CAST(at AS CHAR) FROM fairlead_scan`)[0]
 	b.WaitFor("an empty listing was read", func() bool {
@@ -109,9 +109,9 @@ func TestStoredAccountsAreFollowed(t *testing.T) {
 		t.Error("an empty listing deleted an account")
 	}
 	d.Exec(t, `DROP TABLE accounts`)
-	b.WaitFor("that there is no storage is said", shows("/v1/accounts", "account.storage.enabled"))
+	b.WaitFor("the missing storage is reported", shows("/v1/accounts", "account.storage.enabled"))
 	if !exists("take-file") {
-		t.Error("a table that is not there deleted an account")
+		t.Error("a missing table deleted an account")
 	}
 }
 
@@ -141,11 +141,11 @@ func TestThePluginSaysWhatClouddriverHas(t *testing.T) {
 	before := revision()
 	if said := notice("take-a"); !said.GetTaken() || revision() != before ||
 		d.Count(t, "fairlead_dynamic", "source = 'credentials'") != 1 {
-		t.Errorf("said twice: %v, revision %s after %s", said, revision(), before)
+		t.Errorf("second notice: %v, revision %s after %s", said, revision(), before)
 	}
 	stored.put("other", definition("other"), 1)
 	if said := notice("other"); said.GetTaken() || exists("other") {
-		t.Errorf("what no pattern names: %v", said)
+		t.Errorf("account that matches no pattern: %v", said)
 	}
 	stored.put("take-exec",
 		`{"name":"take-exec","kubeconfigContents":"apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{name: c, context: {cluster: c, user: u}}]\nclusters: [{name: c, cluster: {server: 'https://x'}}]\nusers: [{name: u, user: {exec: {command: x}}}]"}`, 1)
@@ -180,13 +180,13 @@ func TestThePluginSaysWhatClouddriverHas(t *testing.T) {
 	report(map[string]any{"name": "own-a", "kubeconfigContents": inline, "cacheThreads": 1.0, "kubeconfigFile": nil},
 		map[string]any{"name": "own-file", "kubeconfigFile": "/etc/k"}, map[string]any{"name": "foreign",
 			"kubeconfigContents": inline})
-	b.WaitFor("what is configured is taken", func() bool { return exists("own-a") })
+	b.WaitFor("the configured account is imported", func() bool { return exists("own-a") })
 	report()
-	b.WaitFor("an empty report was looked through", func() bool {
+	b.WaitFor("an empty report was processed", func() bool {
 		return d.Count(t, "fairlead_scan", `source = 'configured' AND found LIKE '%"Seen":0%'`) == 1
 	})
 	if !exists("own-a") || exists("own-file") || exists("foreign") {
-		t.Error("an empty report deleted an account, or one was taken that must not be")
+		t.Error("an empty report deleted an account, or an excluded account was imported")
 	}
 }
 
@@ -206,7 +206,7 @@ func pluginOf(t *testing.T, b *bridgetest.Bridge) (plugin clouddriverv1connect.C
 func noticed(t *testing.T, b *bridgetest.Bridge, name string) (said *clouddriverv1.NoticeAccountResponse) {
 	t.Helper()
 	plugin, secret := pluginOf(t, b)
-	b.WaitFor("the bridge can tell", func() bool {
+	b.WaitFor("the bridge accepts the notice", func() bool {
 		r := connect.NewRequest(&clouddriverv1.NoticeAccountRequest{Name: name, Fresh: true})
 		r.Header().Set("Authorization", "Bearer "+secret)
 		answer, err := plugin.NoticeAccount(t.Context(), r)
@@ -233,7 +233,7 @@ func TestAccountsThatWereCopiedOrMovedFollowWhatClouddriverHasStored(t *testing.
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"take-*"}, time.Hour
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
-	b.WaitFor("the accounts are known", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
+	b.WaitFor("the accounts are loaded", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
 	for _, name := range []string{"take-copied", "take-moved", "other"} {
 		stored.put(name, definition(name), 1)
 	}
@@ -288,15 +288,15 @@ func TestTheScanLeavesAccountsOfTheReplacedProductToTheWaves(t *testing.T) {
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
 	exists := func(name string) bool { code, _ := b.Get("/v1/accounts/" + name); return code == http.StatusOK }
-	b.WaitFor("the other one is taken", func() bool {
+	b.WaitFor("the other account is imported", func() bool {
 		return exists("take-new") &&
 			d.Count(t, "fairlead_scan", `found LIKE '%"Matching":2%' AND found LIKE '%"Waiting":1%'`) == 1
 	})
 	if exists("take-old") {
-		t.Error("it came without a wave, which nobody can take back")
+		t.Error("the account was imported without a migration, so it cannot be rolled back")
 	}
 	d.Exec(t, `DROP TABLE kubesvc_accounts`)
-	b.WaitFor("it is taken once the Armory Scale Agent is gone", func() bool { return exists("take-old") })
+	b.WaitFor("the account is imported after the Armory Scale Agent is removed", func() bool { return exists("take-old") })
 }
 
 func TestAReleasedAccountIsClouddriversAgain(t *testing.T) {
@@ -332,13 +332,13 @@ func TestAReleasedAccountIsClouddriversAgain(t *testing.T) {
 		return nil
 	}
 	if names := kept(); !slices.Equal(names, []string{"take-a"}) {
-		t.Errorf("agents serve it, and Clouddriver leaves out %v", names)
+		t.Errorf("Clouddriver skips %v, want take-a", names)
 	}
 	if code, said := b.Post("/fairlead.admin.v1.AdminService/ReleaseAccount",
 		`{"name":"take-a"}`); code != http.StatusOK {
 		t.Fatal(code, said)
 	}
-	b.WaitFor("nothing keeps Clouddriver from it", func() bool { return len(kept()) == 0 })
+	b.WaitFor("Clouddriver no longer skips the account", func() bool { return len(kept()) == 0 })
 }
 
 func TestANameThatBecomesFreeIsTakenByTheNextScan(t *testing.T) {
@@ -350,9 +350,9 @@ func TestANameThatBecomesFreeIsTakenByTheNextScan(t *testing.T) {
 	b.WaitForReady()
 	b.ConnectAgent(bridgetest.Hello("agent-1",
 		"take-a")).Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
-	b.WaitFor("an agent has it in its file", func() bool { return strings.Contains(declared(b, "take-a"), "agent-1") })
+	b.WaitFor("the agent has declared the account", func() bool { return strings.Contains(declared(b, "take-a"), "agent-1") })
 	newStorage(t, d).put("take-a", definition("take-a"), 1)
-	b.WaitFor("it is refused", func() bool {
+	b.WaitFor("the import is rejected", func() bool {
 		_, said := b.Get("/v1/accounts")
 		return strings.Contains(said, "already defined in an agent configuration")
 	})
@@ -373,18 +373,21 @@ func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"take-*"}, time.Second
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
-	b.WaitFor("it is taken", func() bool { code, _ := b.Get("/v1/accounts/take-a"); return code == http.StatusOK })
-	b.WaitFor("a reference to nothing is refused", func() bool {
+	b.WaitFor("the account is imported", func() bool {
+		code, _ := b.Get("/v1/accounts/take-a")
+		return code == http.StatusOK
+	})
+	b.WaitFor("a dangling reference is rejected", func() bool {
 		_, answer := b.Get("/v1/accounts")
 		return strings.Contains(answer, "the referenced account does not exist")
 	})
-	b.WaitFor("what is refused is measured", func() bool {
+	b.WaitFor("the metrics show the rejection", func() bool {
 		return measured(b, `scan_refused_accounts{source="stored"} 1`) && measured(b, `scan_failed{source="stored"} 0`)
 	})
 	says(b, "take-a", `"FAILED"`)
 	if code, answer := b.Do(http.MethodPost, "/v1/accounts/take-a/seal", ""); code != http.StatusConflict ||
 		!strings.Contains(answer, "is FAILED") {
-		t.Errorf("one that Clouddriver serves by itself: %d %s", code, answer)
+		t.Errorf("account served by Clouddriver: %d %s", code, answer)
 	}
 	agent := come(t, b, "agent-1", "")
 	agent.serves(agent.given("take-a"))
@@ -400,24 +403,24 @@ func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 	if in("accounts") != 0 || in("accounts_history") != 1 ||
 		d.Count(t, "accounts",
 			`id = 'take-a' AND body LIKE '%fairlead-sealed:take-a%' AND body LIKE '%accountType%'`) != 1 {
-		t.Error("only the kubeconfig, and only of the present revision, is to be replaced")
+		t.Error("want only the kubeconfig of the current revision to be replaced")
 	}
 	call(http.MethodPost, "/v1/accounts/take-a/seal?history=true", http.StatusOK)
 	if in("accounts_history") != 0 {
-		t.Error("it is in an earlier revision")
+		t.Error("the kubeconfig is still in an earlier revision")
 	}
 	call(http.MethodDelete, "/v1/accounts/take-a", http.StatusConflict)
 	stored.put("take-a", `{"name":"take-a","namespaces":["shop"],"kubeconfigContents":"fairlead-sealed:take-a"}`, 5)
-	b.WaitFor("a change without the kubeconfig is followed", func() bool {
+	b.WaitFor("a change without the kubeconfig is synced", func() bool {
 		_, answer := b.Get("/v1/accounts/take-a")
 		return strings.Contains(answer, "shop")
 	})
 	call(http.MethodPost, "/v1/accounts/take-a/unseal", http.StatusOK)
 	if in("accounts") != 1 {
-		t.Error("it was not put back")
+		t.Error("the kubeconfig was not restored")
 	}
 	call(http.MethodPost, "/v1/accounts/take-a/seal", http.StatusOK)
-	b.WaitFor("it is handed back to Clouddriver", func() bool {
+	b.WaitFor("the account is released to Clouddriver", func() bool {
 		code, _ := b.Post("/fairlead.admin.v1.AdminService/ReleaseAccount", `{"name":"take-a"}`)
 		return code == http.StatusOK
 	})
@@ -433,7 +436,7 @@ func TestWithoutStoredAccountsAScanHasFailed(t *testing.T) {
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"*"}, time.Second
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
-	b.WaitFor("the failure is measured", func() bool { return measured(b, `scan_failed{source="stored"} 1`) })
+	b.WaitFor("the metrics show the failure", func() bool { return measured(b, `scan_failed{source="stored"} 1`) })
 }
 
 func measured(b *bridgetest.Bridge, series string) bool {

@@ -34,9 +34,9 @@ func TestAccountsWaitWhileTheArmoryScaleAgentServesThem(t *testing.T) {
 	b.WaitForReady()
 	agent := b.ConnectAgent(bridgetest.Hello("agent-1", "new", "moved-a", "moved-b", "moved-c"))
 	waits := map[string]string{}
-	agent.WaitForFrame("that three accounts wait, and the attach of the new one", func(f *linkv1.SessionDown) bool {
+	agent.WaitForFrame("the detach of three accounts", func(f *linkv1.SessionDown) bool {
 		if a := f.GetAttached().GetAccount(); a != "" && a != "new" {
-			t.Errorf("account %s is cached beside the Armory Scale Agent", a)
+			t.Errorf("account %s is cached while the Armory Scale Agent serves it", a)
 		}
 		if w := f.GetDetached(); w != nil {
 			waits[w.GetAccount()] = w.GetReason()
@@ -44,10 +44,10 @@ func TestAccountsWaitWhileTheArmoryScaleAgentServesThem(t *testing.T) {
 		return len(waits) == 3
 	})
 	if said := waits["moved-a"]; !strings.Contains(said, "the Armory Scale Agent still serves the account") {
-		t.Errorf("the agent is told %q", said)
+		t.Errorf("got detach reason %q", said)
 	}
 	var shown string
-	b.WaitFor("its session is noted, too", func() bool { // agents are told first
+	b.WaitFor("the account is shown as paused", func() bool { // agents are told first
 		_, shown = b.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"moved-a"}`)
 		return strings.Contains(shown, `"paused"`)
 	})
@@ -64,12 +64,12 @@ func TestAccountsWaitWhileTheArmoryScaleAgentServesThem(t *testing.T) {
 	d.Exec(t, `UPDATE kubesvc_accounts SET status = 'INACTIVE' WHERE name = 'moved-b'`)
 	attached(agent, "moved-b")
 	if n := d.Count(t, "fairlead_pause", "account = 'moved-c'"); n != 1 {
-		t.Error("one that it still serves has not waited")
+		t.Error("an account that Armory still serves is not paused")
 	}
 	b.StartFakePlugin() // whose plugin does nothing beside the Armory Scale Agent's
 	attached(agent, "moved-c")
 	if n := d.Count(t, "fairlead_pause", "TRUE"); n != 0 {
-		t.Errorf("%d accounts wait still", n)
+		t.Errorf("%d accounts are still paused", n)
 	}
 }
 
@@ -82,7 +82,7 @@ func TestAnAccountThatSomebodyTookOrPausedIsNotHeldOrLetGoBesideTheArmoryScaleAg
 	b.WaitForReady()
 	hello := bridgetest.Hello("agent-1", "taken", "stopped")
 	first := b.ConnectAgent(hello)
-	first.WaitForFrame("that one waits", func(f *linkv1.SessionDown) bool { return f.GetDetached().GetAccount() == "taken" })
+	first.WaitForFrame("the detach", func(f *linkv1.SessionDown) bool { return f.GetDetached().GetAccount() == "taken" })
 	for _, call := range []string{`ResumeAccount {"name":"taken"}`, `PauseAccount {"name":"stopped"}`} {
 		method, request, _ := strings.Cut(call, " ")
 		if code, body := b.Post("/fairlead.admin.v1.AdminService/"+method, request); code != 200 {
@@ -102,7 +102,7 @@ func TestAnAccountThatSomebodyTookOrPausedIsNotHeldOrLetGoBesideTheArmoryScaleAg
 	second := b.ConnectAgent(bridgetest.Hello("agent-2", "taken", "stopped"))
 	attached(second, "taken")
 	if n := d.Count(t, "fairlead_pause", "account = 'stopped' AND why = ''"); n != 1 {
-		t.Error("the end of the Armory Scale Agent ends a pause that somebody wants")
+		t.Error("stopping the Armory Scale Agent ended a manual pause")
 	}
 }
 
@@ -128,18 +128,18 @@ func TestPreparedAccountsAreCachedOnceTheArmoryScaleAgentIsOff(t *testing.T) {
 		}
 		return body
 	}
-	b.WaitFor("a wave is told that the Armory Scale Agent runs", func() bool {
+	b.WaitFor("the migration reports that the Armory Scale Agent is running", func() bool {
 		return strings.Contains(apply(""), "plugin is still running")
 	})
 	apply(`,"prepare":true`)
 	agent.serves(agent.given("given"))
-	agent.WaitForFrame("that it waits", func(f *linkv1.SessionDown) bool {
+	agent.WaitForFrame("the detach", func(f *linkv1.SessionDown) bool {
 		return strings.Contains(f.GetDetached().GetReason(), "the Armory Scale Agent still serves the account")
 	})
 	b.StartFakePlugin()
 	attached(agent.Agent, "given")
 	if n := d.Count(t, "fairlead_wave_account", "account = 'given' AND NOT prepared"); n != 1 {
-		t.Error("its wave says still that it is prepared")
+		t.Error("the migration still lists the account as prepared")
 	}
 	if said := apply(""); strings.Contains(said, "plugin is still running") {
 		t.Errorf("a wave after the Armory Scale Agent: %s", said)
