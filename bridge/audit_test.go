@@ -13,10 +13,10 @@ import (
 )
 
 // entry is one of the audit trail, as the admin API tells it.
-type entry struct{ Actor, Role, Action, Target, Detail, Outcome, RemoteAddress string }
+type auditEntry struct{ Actor, Role, Action, Target, Detail, Outcome, RemoteAddress string }
 
 // changes are the calls that change something: what they are called with, and what the trail has to say of them.
-var changes = map[string]struct {
+var mutatingCalls = map[string]struct {
 	body                    string
 	action, target, outcome string
 }{
@@ -50,43 +50,44 @@ var changes = map[string]struct {
 	"DisconnectAgent":       {`{"agent":"gone"}`, "agent.disconnect", "gone", ""},
 }
 
-// TestEachChangeIsInTheTrailDoneOrRefused makes every call that changes something as an operator and as a viewer.
-func TestEachChangeIsInTheTrailDoneOrRefused(t *testing.T) {
+// TestAuditLog_RecordsEveryAllowedAndDeniedChange makes every call that changes something as an operator and as a
+// viewer.
+func TestAuditLog_RecordsEveryAllowedAndDeniedChange(t *testing.T) {
 	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.WaitForReady()
-	first, err := os.ReadFile(b.Config.Admin.TokenFile)
+	adminToken, err := os.ReadFile(b.Config.Admin.TokenFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	operator := person{t: t, b: b, token: strings.TrimSpace(string(first))}
-	viewer := operator.makes(&adminv1.CreateTokenRequest{Role: "viewer"})
-	latest := func() (list []entry) {
+	operator := apiUser{t: t, b: b, token: strings.TrimSpace(string(adminToken))}
+	viewer := operator.createToken(&adminv1.CreateTokenRequest{Role: "viewer"})
+	listEntries := func() (list []auditEntry) {
 		t.Helper()
 		_, text := viewer.post("ListAudit", `{"limit":1000}`)
-		var trail struct{ Entries []entry }
-		if err := json.Unmarshal([]byte(text), &trail); err != nil {
+		var auditLog struct{ Entries []auditEntry }
+		if err := json.Unmarshal([]byte(text), &auditLog); err != nil {
 			t.Fatal(text, err)
 		}
-		return trail.Entries
+		return auditLog.Entries
 	}
 	methods := adminv1.File_fairlead_admin_v1_admin_proto.Services().ByName("AdminService").Methods()
 	for i := range methods.Len() {
 		name := string(methods.Get(i).Name())
-		c, changing := changes[name]
-		if slices.Contains(reads, name) == changing {
+		c, isMutation := mutatingCalls[name]
+		if slices.Contains(readOnlyMethods, name) == isMutation {
 			t.Errorf("%s: must be in exactly one of readOnlyMethods and mutatingCalls", name)
 			continue
 		}
-		for _, who := range []person{operator, viewer} {
-			before := len(latest())
+		for _, caller := range []apiUser{operator, viewer} {
+			before := len(listEntries())
 			if name == "Execute" {
-				who.execute(c.target)
+				caller.execute(c.target)
 			} else {
-				who.post(name, c.body)
+				caller.post(name, c.body)
 			}
-			after := latest()
-			if !changing {
+			after := listEntries()
+			if !isMutation {
 				if len(after) != before {
 					t.Errorf("%s is read-only, but is in the audit log: %+v", name, after[0])
 				}
@@ -97,15 +98,15 @@ func TestEachChangeIsInTheTrailDoneOrRefused(t *testing.T) {
 				continue
 			}
 			e, outcome := after[0], c.outcome
-			if who.id != "" {
+			if caller.id != "" {
 				outcome = "permission_denied"
 			}
 			if c.action != "" && e.Action != c.action || c.target != "" && e.Target != c.target ||
 				!strings.Contains(e.Outcome, outcome) || e.Action == "" {
 				t.Errorf("%s: %+v, want %s of %q: %q", name, e, c.action, c.target, outcome)
 			}
-			if e.RemoteAddress == "" || who.id == "" && (e.Actor != "admin.tokenFile" || e.Role != "operator") ||
-				who.id != "" && (e.Actor != "token "+who.id || e.Role != "viewer") {
+			if e.RemoteAddress == "" || caller.id == "" && (e.Actor != "admin.tokenFile" || e.Role != "operator") ||
+				caller.id != "" && (e.Actor != "token "+caller.id || e.Role != "viewer") {
 				t.Errorf("%s: by %s (%s) from %q", name, e.Actor, e.Role, e.RemoteAddress)
 			}
 		}

@@ -33,13 +33,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func TestBridgeOnARealServer(t *testing.T) {
+func TestBridge_WithRealDatabase(t *testing.T) {
 	t.Parallel()
 	server := storetest.Start(t)
-	t.Run("starts, serves and stops", func(t *testing.T) { life(t, server) })
+	t.Run("starts, serves and stops", func(t *testing.T) { testLifecycle(t, server) })
 	t.Run("waits for the database and stays ready during an outage",
-		func(t *testing.T) { outage(t, server) })
-	t.Run("stops on a port conflict, except for metrics", func(t *testing.T) { portTaken(t, server) })
+		func(t *testing.T) { testDatabaseOutage(t, server) })
+	t.Run("stops on a port conflict, except for metrics", func(t *testing.T) { testPortConflicts(t, server) })
 	t.Run("sends the resource size limit to agents", func(t *testing.T) {
 		c := bridgetest.NewConfig(t, server.NewDatabase(t).DSN)
 		c.Cache.MaximumBodyBytes = 3 << 20
@@ -65,10 +65,10 @@ func TestBridgeOnARealServer(t *testing.T) {
 			return f.GetVerdict().GetAccepted()
 		})
 	})
-	t.Run("rejects the wrong key file", func(t *testing.T) { otherKey(t, server) })
+	t.Run("rejects the wrong key file", func(t *testing.T) { testWrongKeyFile(t, server) })
 }
 
-func life(t *testing.T, server *storetest.Server) {
+func testLifecycle(t *testing.T, server *storetest.Server) {
 	d := server.NewDatabase(t)
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
 	b.WaitForReady()
@@ -77,7 +77,7 @@ func life(t *testing.T, server *storetest.Server) {
 			t.Errorf("%s: %d %s", path, code, body)
 		}
 	}
-	withoutToken(t, b)
+	checkOnlyHealthIsPublic(t, b)
 	var health struct{ Status string }
 	if _, body := b.Get("/healthz"); json.Unmarshal([]byte(body), &health) != nil || health.Status != "ok" {
 		t.Errorf("healthz: %s", body)
@@ -102,8 +102,8 @@ func life(t *testing.T, server *storetest.Server) {
 	for _, p := range problems {
 		t.Errorf("metric %s: %s", p.Metric, p.Text)
 	}
-	unknownAgent(t, b)
-	agentsOfOthers(t, d, b)
+	checkUnknownAgentIsRejected(t, b)
+	checkRemoteAgentsAreListed(t, d, b)
 	if n := d.Count(t, "fairlead_bridge", "name = 'test-bridge'"); n != 1 {
 		t.Errorf("%d rows of the bridge", n)
 	}
@@ -116,7 +116,7 @@ func life(t *testing.T, server *storetest.Server) {
 }
 
 // withoutToken shows that only health is for everybody.
-func withoutToken(t *testing.T, b *bridgetest.Bridge) {
+func checkOnlyHealthIsPublic(t *testing.T, b *bridgetest.Bridge) {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	for path, want := range map[string]int{
@@ -140,7 +140,7 @@ func withoutToken(t *testing.T, b *bridgetest.Bridge) {
 }
 
 // agentsOfOthers shows that agents of other bridges are listed, whether or not they serve an account.
-func agentsOfOthers(t *testing.T, d *storetest.DB, b *bridgetest.Bridge) {
+func checkRemoteAgentsAreListed(t *testing.T, d *storetest.DB, b *bridgetest.Bridge) {
 	t.Helper()
 	s := d.Open(t)
 	if err := s.RegisterBridge(t.Context(), store.Bridge{Name: "other", Version: "1"}); err != nil {
@@ -156,15 +156,15 @@ func agentsOfOthers(t *testing.T, d *storetest.DB, b *bridgetest.Bridge) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, said := person{t: t, b: b, token: strings.TrimSpace(string(token))}.post("ListAgents", "{}")
+	_, body := apiUser{t: t, b: b, token: strings.TrimSpace(string(token))}.post("ListAgents", "{}")
 	var list struct {
 		Agents []struct {
 			Agent, Bridge, Version, Outdated string
 			Accounts                         []string
 		}
 	}
-	if err := json.Unmarshal([]byte(said), &list); err != nil || len(list.Agents) != 2 {
-		t.Fatalf("%s: %v", said, err)
+	if err := json.Unmarshal([]byte(body), &list); err != nil || len(list.Agents) != 2 {
+		t.Fatalf("%s: %v", body, err)
 	}
 	if a := list.Agents[0]; a.Agent != "busy" || len(a.Accounts) != 1 {
 		t.Errorf("%+v", a)
@@ -176,7 +176,7 @@ func agentsOfOthers(t *testing.T, d *storetest.DB, b *bridgetest.Bridge) {
 }
 
 // unknownAgent shows that the agents' endpoint speaks TLS and gRPC, and lets nobody in without a token.
-func unknownAgent(t *testing.T, b *bridgetest.Bridge) {
+func checkUnknownAgentIsRejected(t *testing.T, b *bridgetest.Bridge) {
 	t.Helper()
 	if conn, err := (&tls.Dialer{Config: &tls.Config{RootCAs: x509.NewCertPool()}}).DialContext(t.Context(),
 		"tcp", b.Config.Agents.Address); err == nil {
@@ -203,20 +203,20 @@ func unknownAgent(t *testing.T, b *bridgetest.Bridge) {
 	}
 }
 
-func outage(t *testing.T, server *storetest.Server) {
+func testDatabaseOutage(t *testing.T, server *storetest.Server) {
 	d := server.NewDatabase(t)
 	d.Exec(t, "DROP TABLE cats_v1_rel_template")
-	stopped := func(signal syscall.Signal) {
+	signalDatabase := func(signal syscall.Signal) {
 		t.Helper()
 		if err := syscall.Kill(server.PID, signal); err != nil {
 			t.Fatal(err)
 		}
 	}
-	stopped(syscall.SIGSTOP)
+	signalDatabase(syscall.SIGSTOP)
 	resumed := false
 	defer func() {
 		if !resumed {
-			stopped(syscall.SIGCONT)
+			signalDatabase(syscall.SIGCONT)
 		}
 	}()
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
@@ -225,7 +225,7 @@ func outage(t *testing.T, server *storetest.Server) {
 		!strings.Contains(body, "is waiting for the database") {
 		t.Errorf("readyz without a database: %d %s", code, body)
 	}
-	stopped(syscall.SIGCONT)
+	signalDatabase(syscall.SIGCONT)
 	resumed = true
 	b.WaitForReady()
 	b.WaitFor("the missing templates are reported", func() bool {
@@ -235,7 +235,7 @@ func outage(t *testing.T, server *storetest.Server) {
 	d.Exec(t, `CREATE TABLE cats_v1_rel_template LIKE clouddriver.cats_v1_rel_template`)
 	b.WaitFor("the bridge is healthy", func() bool { _, body := b.Get("/healthz"); return strings.Contains(body, `"ok"`) })
 
-	stopped(syscall.SIGSTOP)
+	signalDatabase(syscall.SIGSTOP)
 	resumed = false
 	b.WaitFor("the database outage is reported", func() bool {
 		_, body := b.Get("/healthz")
@@ -248,12 +248,12 @@ func outage(t *testing.T, server *storetest.Server) {
 		"\nfairlead_bridge_database_up 0") {
 		t.Error("metrics do not report the database outage")
 	}
-	stopped(syscall.SIGCONT)
+	signalDatabase(syscall.SIGCONT)
 	resumed = true
 	b.WaitFor("the bridge is healthy again", func() bool { _, body := b.Get("/healthz"); return strings.Contains(body, `"ok"`) })
 }
 
-func portTaken(t *testing.T, server *storetest.Server) {
+func testPortConflicts(t *testing.T, server *storetest.Server) {
 	d := server.NewDatabase(t)
 	first := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
 	first.WaitForReady()
@@ -290,7 +290,7 @@ func portTaken(t *testing.T, server *storetest.Server) {
 	})
 }
 
-func otherKey(t *testing.T, server *storetest.Server) {
+func testWrongKeyFile(t *testing.T, server *storetest.Server) {
 	d := server.NewDatabase(t)
 	bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN)).WaitForReady()
 	b, err := bridge.New(bridgetest.NewConfig(t, d.DSN), "test", slog.New(slog.DiscardHandler))
@@ -302,7 +302,7 @@ func otherKey(t *testing.T, server *storetest.Server) {
 	}
 }
 
-func TestWhatIsWrongWithFilesIsSaidBeforeAnythingStarts(t *testing.T) {
+func TestNew_RejectsInvalidFiles(t *testing.T) {
 	const dsn = "u@tcp(127.0.0.1:1)/d"
 	c := bridgetest.NewConfig(t, dsn)
 	c.KeyFile += "-absent"

@@ -18,22 +18,22 @@ import (
 )
 
 // inline is a kubeconfig as a dynamic account may have it.
-const inline = `{"apiVersion":"v1","kind":"Config","current-context":"c","clusters":[{"name":"c","cluster":{"server":"https://10.0.0.1:6443"}}],` +
+const inlineKubeconfig = `{"apiVersion":"v1","kind":"Config","current-context":"c","clusters":[{"name":"c","cluster":{"server":"https://10.0.0.1:6443"}}],` +
 	`"users":[{"name":"u","user":{"token":"s3cret-of-a-cluster"}}],"contexts":[{"name":"c","context":{"cluster":"c","user":"u"}}]}`
 
-func definition(name string, more ...string) string {
-	text, err := json.Marshal(inline)
+func accountDefinition(name string, extraFields ...string) string {
+	text, err := json.Marshal(inlineKubeconfig)
 	if err != nil {
 		panic(err)
 	}
-	return fmt.Sprintf(`{"name":%q,"kubeconfigContents":%s%s}`, name, text, strings.Join(more, ""))
+	return fmt.Sprintf(`{"name":%q,"kubeconfigContents":%s%s}`, name, text, strings.Join(extraFields, ""))
 }
 
 // apiCase is one call and its answer: docs/api.md lists them by endpoint and code.
 type apiCase struct {
-	who, call, body string
-	code            int
-	answer          string
+	role, endpoint, body string
+	wantCode             int
+	wantBody             string
 }
 
 // apiCases run in this order, without any agent.
@@ -43,24 +43,24 @@ func apiCases() []apiCase {
 		{"viewer", "GET /v1/accounts", "", 200, `"accounts":[]`},
 		{"viewer", "GET /v1/accounts?limit=x", "", 400, "limit"},
 		{"viewer", "GET /v1/openapi.json", "", 200, "3.0.3"},
-		{"viewer", "POST /v1/accounts", definition("api-a"), 403, "account-manager"},
-		{"manager", "POST /v1/accounts", definition("other"), 403, "other"},
+		{"viewer", "POST /v1/accounts", accountDefinition("api-a"), 403, "account-manager"},
+		{"manager", "POST /v1/accounts", accountDefinition("other"), 403, "other"},
 		{"operator", "POST /v1/accounts", `nothing`, 400, "JSON"},
 		{"operator", "POST /v1/accounts", `[]`, 400, "empty"},
-		{"operator", "POST /v1/accounts?dryRun=true", definition("api-a"), 200, `"created"`},
+		{"operator", "POST /v1/accounts?dryRun=true", accountDefinition("api-a"), 200, `"created"`},
 		{"operator", "GET /v1/accounts/api-a", "", 404, "dynamic account not found"},
-		{"manager", "POST /v1/accounts", definition("api-a", `,"labels":{"team":"a"}`), 200, `"INACTIVE"`},
-		{"operator", "POST /v1/accounts?createOnly=true", definition("api-a"), 409, `"exists"`},
-		{"operator", "POST /v1/accounts", "[" + definition("api-b") + `,{"name":"api-c"}]`, 207,
+		{"manager", "POST /v1/accounts", accountDefinition("api-a", `,"labels":{"team":"a"}`), 200, `"INACTIVE"`},
+		{"operator", "POST /v1/accounts?createOnly=true", accountDefinition("api-a"), 409, `"exists"`},
+		{"operator", "POST /v1/accounts", "[" + accountDefinition("api-b") + `,{"name":"api-c"}]`, 207,
 			"kubeconfigContents: required field is missing"},
-		{"operator", "POST /v1/accounts", definition("API-A"), 409, "with different capitalization"},
+		{"operator", "POST /v1/accounts", accountDefinition("API-A"), 409, "with different capitalization"},
 		{"operator", "GET /v1/accounts?label=team=a", "", 200, `"api-a"`},
 		{"operator", "GET /v1/accounts/api-a", "", 200, `"INACTIVE"`},
-		{"operator", "PUT /v1/accounts/api-a", definition("api-b"), 400, "the path"},
-		{"operator", "PUT /v1/accounts/api-a", definition("api-a", `,"namespaces":["shop"]`), 200, `"updated"`},
-		{"operator", "PUT /v1/accounts/api-a", definition("api-a", `,"kubeconfgFile":"x"`), 400,
+		{"operator", "PUT /v1/accounts/api-a", accountDefinition("api-b"), 400, "the path"},
+		{"operator", "PUT /v1/accounts/api-a", accountDefinition("api-a", `,"namespaces":["shop"]`), 200, `"updated"`},
+		{"operator", "PUT /v1/accounts/api-a", accountDefinition("api-a", `,"kubeconfgFile":"x"`), 400,
 			"unknown account field"},
-		{"viewer", "PUT /v1/accounts/api-a", definition("api-a"), 403, "account-manager"},
+		{"viewer", "PUT /v1/accounts/api-a", accountDefinition("api-a"), 403, "account-manager"},
 		{"operator", "POST /v1/accounts/nobody/activate", "", 404, "dynamic account not found"},
 		{"operator", "POST /v1/accounts/api-a/activate?wait=x", "", 400, "wait"},
 		{"viewer", "POST /v1/accounts/api-a/activate", "", 403, "account-manager"},
@@ -89,16 +89,16 @@ func apiCases() []apiCase {
 		{"operator", "POST /armory/accounts", `[{"name":"stored","zoneId":"eu"}]`, 202, "[]"},
 		{"operator", "POST /armory/accounts", `[{"name":"stored"}]`, 409, `["stored"]`},
 		{"operator", "GET /armory/accounts/stored", "", 200, `"zoneId":"eu"`},
-		{"operator", "POST /armory/accounts/dynamic", definition("armory-a"), 202, "[]"},
-		{"operator", "POST /armory/accounts/dynamic", "[" + definition("armory-a") + "," + definition("armory-b") + "]",
-			409, `["armory-a"]`},
+		{"operator", "POST /armory/accounts/dynamic", accountDefinition("armory-a"), 202, "[]"},
+		{"operator", "POST /armory/accounts/dynamic", "[" + accountDefinition("armory-a") + "," +
+			accountDefinition("armory-b") + "]", 409, `["armory-a"]`},
 		{"operator", "POST /armory/accounts/dynamic", `{"name":"armory-c","serviceAccount":true}`, 400,
 			"only in the agent configuration"},
 		{"operator", "POST /armory/accounts/dynamic", `{"name":"armory-c","kubeconfigFile":"/k"}`, 400,
 			"kubeconfigFile: not supported"},
-		{"viewer", "POST /armory/accounts/dynamic", definition("armory-c"), 403, "account-manager"},
+		{"viewer", "POST /armory/accounts/dynamic", accountDefinition("armory-c"), 403, "account-manager"},
 		{"operator", "PUT /armory/accounts/dynamic", "[]", 400, "a single account"},
-		{"operator", "PUT /armory/accounts/dynamic", definition("armory-b", `,"permissions":{"READ":["shop"]}`), 202,
+		{"operator", "PUT /armory/accounts/dynamic", accountDefinition("armory-b", `,"permissions":{"READ":["shop"]}`), 202,
 			"[]"},
 		{"operator", "PATCH /armory/accounts", `[{"name":"armory-a","state":"ON"}]`, 400, "expected ACTIVE or INACTIVE"},
 		{"operator", "PATCH /armory/accounts", `[{"name":"nobody","state":"ACTIVE"}]`, 404, "dynamic account not found"},
@@ -130,7 +130,7 @@ func apiCases() []apiCase {
 }
 
 // servedCases are of the account "stored", which Clouddriver has and agent-1 serves.
-func servedCases() []apiCase {
+func activeAccountCases() []apiCase {
 	return []apiCase{
 		{"viewer", "GET /armory/agents/agent-1", "", 200, `"accounts":["stored"]`},
 		{"viewer", "GET /agents/kubernetes/accounts/stored", "", 200, `"status":"ACTIVE"`},
@@ -141,23 +141,23 @@ func servedCases() []apiCase {
 	}
 }
 
-func TestAPIOfServedAccountsAnswersAsDocumented(t *testing.T) {
+func TestAccountsAPI_HandlesActiveAccounts(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	newStorage(t, d).put("stored", definition("stored"), 1)
+	newAccountStorage(t, d).put("stored", accountDefinition("stored"), 1)
 	cfg := bridgetest.NewConfig(t, d.DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"stored"}, time.Second
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
-	agent := come(t, b, "agent-1", "eu")
-	agent.serves(agent.given("stored"))
-	says(b, "stored", `"ACTIVE"`)
-	for _, c := range servedCases() {
-		method, path, _ := strings.Cut(c.call, " ")
+	agent := connectDynamicAgent(t, b, "agent-1", "eu")
+	agent.accept(agent.waitForAssignment("stored"))
+	waitForAccountStatus(b, "stored", `"ACTIVE"`)
+	for _, c := range activeAccountCases() {
+		method, path, _ := strings.Cut(c.endpoint, " ")
 		// A scan may take the account at the same time.
-		b.WaitFor(fmt.Sprintf("%s returns %d … %s", c.call, c.code, c.answer), func() bool {
-			code, answer := b.Do(method, path, c.body)
-			return code == c.code && strings.Contains(strings.ReplaceAll(answer, `": `, `":`), c.answer)
+		b.WaitFor(fmt.Sprintf("%s returns %d … %s", c.endpoint, c.wantCode, c.wantBody), func() bool {
+			code, response := b.Do(method, path, c.body)
+			return code == c.wantCode && strings.Contains(strings.ReplaceAll(response, `": `, `":`), c.wantBody)
 		})
 	}
 	agent.WaitForFrame("the end of the session", func(f *linkv1.SessionDown) bool {
@@ -165,7 +165,7 @@ func TestAPIOfServedAccountsAnswersAsDocumented(t *testing.T) {
 	})
 }
 
-func TestAccountsAPIAnswersAsDocumented(t *testing.T) {
+func TestAccountsAPI_RespondsAsDocumented(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
@@ -173,26 +173,27 @@ func TestAccountsAPIAnswersAsDocumented(t *testing.T) {
 	// Clouddriver's own table, as its change sets make it.
 	d.Exec(t, `CREATE TABLE accounts (id varchar(255) PRIMARY KEY, type varchar(50), body json, created_at bigint, last_modified_at bigint, last_modified_by varchar(255))`)
 	d.Exec(t, `INSERT INTO accounts VALUES ('stored', 'kubernetes', '`+
-		strings.ReplaceAll(definition("stored", `,"type":"kubernetes","cacheThreads":1,"permissions":{}`), `\`, `\\`)+
+		strings.ReplaceAll(accountDefinition("stored", `,"type":"kubernetes","cacheThreads":1,"permissions":{}`), `\`, `\\`)+
 		`', 1, 1, 'x')`)
-	first, err := os.ReadFile(b.Config.Admin.TokenFile)
+	adminToken, err := os.ReadFile(b.Config.Admin.TokenFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	operator := person{t: t, b: b, token: strings.TrimSpace(string(first))}
+	operator := apiUser{t: t, b: b, token: strings.TrimSpace(string(adminToken))}
 	tokens := map[string]string{"operator": operator.token, "nobody": "fla_guessed",
-		"viewer": operator.makes(&adminv1.CreateTokenRequest{Role: "viewer"}).token,
-		"manager": operator.makes(&adminv1.CreateTokenRequest{Role: "account-manager",
+		"viewer": operator.createToken(&adminv1.CreateTokenRequest{Role: "viewer"}).token,
+		"manager": operator.createToken(&adminv1.CreateTokenRequest{Role: "account-manager",
 			Accounts: []string{"api-*"}}).token}
 	b.WaitFor("the accounts are loaded", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
 	for _, c := range apiCases() {
-		method, path, _ := strings.Cut(c.call, " ")
-		code, answer := b.WithToken(tokens[c.who]).Do(method, path, c.body)
-		if code != c.code || !strings.Contains(strings.ReplaceAll(answer, `": `, `":`), c.answer) {
-			t.Errorf("%s: %s %s\n got %d %s\nwant %d … %s", c.who, c.call, c.body, code, answer, c.code, c.answer)
+		method, path, _ := strings.Cut(c.endpoint, " ")
+		code, response := b.WithToken(tokens[c.role]).Do(method, path, c.body)
+		if code != c.wantCode || !strings.Contains(strings.ReplaceAll(response, `": `, `":`), c.wantBody) {
+			t.Errorf("%s: %s %s\n got %d %s\nwant %d … %s", c.role, c.endpoint, c.body, code, response, c.wantCode,
+				c.wantBody)
 		}
-		if strings.Contains(answer, "s3cret") {
-			t.Errorf("%s shows a credential: %s", c.call, answer)
+		if strings.Contains(response, "s3cret") {
+			t.Errorf("%s shows a credential: %s", c.endpoint, response)
 		}
 	}
 	if n := d.Count(t, "fairlead_dynamic", "sealed LIKE '%s3cret%' OR definition LIKE '%s3cret%'"); n != 0 {
@@ -210,7 +211,7 @@ func TestAccountsAPIAnswersAsDocumented(t *testing.T) {
 	}
 }
 
-func TestAccountsAPICanBeSwitchedOff(t *testing.T) {
+func TestAccountsAPI_CanBeDisabled(t *testing.T) {
 	t.Parallel()
 	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	cfg.Accounts.Dynamic.Disabled = true
@@ -219,25 +220,25 @@ func TestAccountsAPICanBeSwitchedOff(t *testing.T) {
 	for _, call := range []string{"POST /v1/accounts", "PUT /v1/accounts/a", "POST /armory/accounts/dynamic",
 		"PUT /armory/accounts/dynamic", "PATCH /armory/accounts", "DELETE /armory/accounts"} {
 		method, path, _ := strings.Cut(call, " ")
-		body := definition("a")
+		body := accountDefinition("a")
 		switch {
 		case method == http.MethodPatch:
 			body = `[{"name":"a","state":"ACTIVE"}]`
 		case method == http.MethodDelete:
 			body = `["a"]`
 		}
-		if code, answer := b.Do(method, path, body); code != http.StatusNotImplemented {
-			t.Errorf("%s: %d %s", call, code, answer)
+		if code, response := b.Do(method, path, body); code != http.StatusNotImplemented {
+			t.Errorf("%s: %d %s", call, code, response)
 		}
 	}
 }
 
-// TestEndpointsAreDocumentedAsTheyAnswer compares docs/api.md with the cases above.
-func TestEndpointsAreDocumentedAsTheyAnswer(t *testing.T) {
+// TestAccountsAPI_DocsListTestedEndpoints compares docs/api.md with the cases above.
+func TestAccountsAPI_DocsListTestedEndpoints(t *testing.T) {
 	codes := map[string][]string{}
 	var order []string
-	for _, c := range slices.Concat(apiCases(), servedCases()) {
-		call, _, _ := strings.Cut(c.call, "?")
+	for _, c := range slices.Concat(apiCases(), activeAccountCases()) {
+		call, _, _ := strings.Cut(c.endpoint, "?")
 		for _, name := range []string{"api-a", "api-b", "nobody", "other", "armory-a", "armory-b", "stored",
 			"test-bridge", "agent-1"} {
 			call = strings.ReplaceAll(call, "/"+name, "/NAME")
@@ -245,7 +246,7 @@ func TestEndpointsAreDocumentedAsTheyAnswer(t *testing.T) {
 		if codes[call] == nil {
 			order = append(order, call)
 		}
-		if code := fmt.Sprint(c.code); !slices.Contains(codes[call], code) {
+		if code := fmt.Sprint(c.wantCode); !slices.Contains(codes[call], code) {
 			codes[call] = append(codes[call], code)
 		}
 	}

@@ -9,17 +9,17 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-func TestTheDoctorNamesAnAccountWhoseAgentHasGone(t *testing.T) {
+func TestDiagnose_ReportsDisconnectedAccount(t *testing.T) {
 	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.WaitForReady()
-	named := func() bool {
+	isReported := func() bool {
 		_, findings := b.Post("/fairlead.admin.v1.AdminService/Diagnose", "{}")
 		return strings.Contains(findings, "no agent is connected for prod")
 	}
 	agent := b.ConnectAgent(bridgetest.Hello("agent-1", "prod"))
 	agent.WaitForFrame("the attach", func(f *linkv1.SessionDown) bool { return f.GetAttached() != nil })
-	b.WaitFor("the connected account is not reported", func() bool { return !named() })
+	b.WaitFor("the connected account is not reported", func() bool { return !isReported() })
 	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
-	b.WaitFor("the account is reported", named)
+	b.WaitFor("the account is reported", isReported)
 }

@@ -90,7 +90,7 @@ func withObservedGeneration(manifest string) string {
 }
 
 // written returns the applies and scales so far, sorted.
-func (f *fakeClusters) written() []string {
+func (f *fakeClusters) sortedWrites() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return slices.Sorted(slices.Values(f.writes))

@@ -16,10 +16,10 @@ import (
 )
 
 // kubectl runs a command line as Clouddriver's plugin does.
-func kubectl(t *testing.T, b *bridgetest.Bridge, account, stdin string, arguments ...string) (stdout, stderr string,
+func runKubectl(t *testing.T, b *bridgetest.Bridge, account, stdin string, arguments ...string) (stdout, stderr string,
 	exit *clouddriverv1.Exit) {
 	t.Helper()
-	plugin, secret := pluginOf(t, b)
+	plugin, secret := newPluginClient(t, b)
 	r := connect.NewRequest(&clouddriverv1.ExecuteRequest{Account: account, Arguments: arguments,
 		Stdin: []byte(stdin), User: "ada"})
 	r.Header().Set("Authorization", "Bearer "+secret)
@@ -41,7 +41,7 @@ func kubectl(t *testing.T, b *bridgetest.Bridge, account, stdin string, argument
 	return stdout, stderr, exit
 }
 
-func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testing.T) {
+func TestFreeze_BlocksChangesOnAllBridgesAndAfterRestart(t *testing.T) {
 	t.Parallel()
 	const pod = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"x"}}`
 	d := storetest.Start(t).NewDatabase(t)
@@ -50,23 +50,23 @@ func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testin
 	first, second := bridgetest.Run(t, cfg), bridgetest.Run(t, other)
 	first.WaitForReady()
 	second.WaitForReady()
-	agent := come(t, second, "agent-1", "")
+	agent := connectDynamicAgent(t, second, "agent-1", "")
 	agent.SucceedOperations(pod)
-	agent.serves(&linkv1.Assign{Account: "prod-eu"})
+	agent.accept(&linkv1.Assign{Account: "prod-eu"})
 	apply := func(b *bridgetest.Bridge) (stderr string, exit *clouddriverv1.Exit) {
 		t.Helper()
-		_, stderr, exit = kubectl(t, b, "prod-eu", pod, "apply", "-o", "json", "-f", "-")
+		_, stderr, exit = runKubectl(t, b, "prod-eu", pod, "apply", "-o", "json", "-f", "-")
 		return stderr, exit
 	}
 	second.WaitFor("the account can be changed", func() bool {
 		_, exit := apply(second)
 		return exit.GetCode() == 0
 	})
-	if code, said := first.Post("/fairlead.admin.v1.AdminService/FreezeAccounts", `{"patterns":["prod-*"],"until":"`+
+	if code, body := first.Post("/fairlead.admin.v1.AdminService/FreezeAccounts", `{"patterns":["prod-*"],"until":"`+
 		time.Now().Add(time.Hour).Format(time.RFC3339)+`","reason":"database migration"}`); code != http.StatusOK {
-		t.Fatal(code, said)
+		t.Fatal(code, body)
 	}
-	refused := func(b *bridgetest.Bridge) bool {
+	isRejected := func(b *bridgetest.Bridge) bool {
 		t.Helper()
 		stderr, exit := apply(b)
 		if exit.GetKilled() {
@@ -75,32 +75,32 @@ func TestAFrozenAccountIsReadAndNotChangedAtAllBridgesAndAfterARestart(t *testin
 		return exit.GetCode() == 1 && strings.HasPrefix(stderr, `error: account "prod-eu" is frozen until `) &&
 			strings.HasSuffix(stderr, " by admin.tokenFile; nothing was changed. Reason: database migration\n")
 	}
-	second.WaitFor("the other bridge rejects changes", func() bool { return refused(second) })
-	stdout, stderr, exit := kubectl(t, second, "prod-eu", "", "-o", "json", "get", "pod", "x")
+	second.WaitFor("the other bridge rejects changes", func() bool { return isRejected(second) })
+	stdout, stderr, exit := runKubectl(t, second, "prod-eu", "", "-o", "json", "get", "pod", "x")
 	if exit.GetCode() != 0 || !strings.Contains(stdout, `"name":"x"`) {
 		t.Errorf("a read: %s%s", stdout, stderr)
 	}
 
-	agent.leaves() // it would be waited for
+	agent.disconnect() // it would be waited for
 	if err := second.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	second = bridgetest.Run(t, other)
 	second.WaitForReady()
 	second.ConnectAgent(bridgetest.Hello("agent-1", "prod-eu")).SucceedOperations(pod)
-	if !refused(second) {
+	if !isRejected(second) {
 		t.Error("the restarted bridge did not reject the first change")
 	}
-	if code, said := second.Post("/fairlead.admin.v1.AdminService/UnfreezeAccounts",
+	if code, body := second.Post("/fairlead.admin.v1.AdminService/UnfreezeAccounts",
 		`{"patterns":["prod-*"]}`); code != http.StatusOK {
-		t.Fatal(code, said)
+		t.Fatal(code, body)
 	}
 	if stderr, exit := apply(second); exit.GetCode() != 0 {
 		t.Errorf("after the freeze: %s", stderr)
 	}
 }
 
-func TestAGroupIsNotChangedWhileItOrOneOfItsAccountsIsFrozen(t *testing.T) {
+func TestFreeze_BlocksGroupIfGroupOrMemberIsFrozen(t *testing.T) {
 	t.Parallel()
 	const pod = `{"apiVersion":"v1","kind":"Pod","metadata":{"name":"x"}}`
 	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
@@ -110,34 +110,34 @@ func TestAGroupIsNotChangedWhileItOrOneOfItsAccountsIsFrozen(t *testing.T) {
 	b.ConnectAgent(bridgetest.Hello("agent-1", "prod-eu", "prod-us")).SucceedOperations(pod)
 	apply := func() string {
 		t.Helper()
-		_, stderr, exit := kubectl(t, b, "all", pod, "apply", "-o", "json", "-f", "-")
+		_, stderr, exit := runKubectl(t, b, "all", pod, "apply", "-o", "json", "-f", "-")
 		if exit.GetCode() == 0 {
 			return "changed"
 		}
 		return stderr
 	}
 	b.WaitFor("the group can be changed", func() bool { return apply() == "changed" })
-	if _, said := b.Post("/fairlead.admin.v1.AdminService/ListGroups", "{}"); !strings.Contains(
-		strings.ReplaceAll(said, " ", ""), `{"name":"all","waves":[{"accounts":["prod-eu","prod-us"]}]`) {
-		t.Errorf("the group's members are not listed: %s", said)
+	if _, body := b.Post("/fairlead.admin.v1.AdminService/ListGroups", "{}"); !strings.Contains(
+		strings.ReplaceAll(body, " ", ""), `{"name":"all","waves":[{"accounts":["prod-eu","prod-us"]}]`) {
+		t.Errorf("the group's members are not listed: %s", body)
 	}
 	for pattern, want := range map[string]string{
 		"all":     `account "all" is frozen until `,
 		"prod-us": "1 of 2 clusters rejected the change; nothing was changed",
 	} {
-		if code, said := b.Post("/fairlead.admin.v1.AdminService/FreezeAccounts", `{"patterns":["`+pattern+
+		if code, body := b.Post("/fairlead.admin.v1.AdminService/FreezeAccounts", `{"patterns":["`+pattern+
 			`"],"until":"`+time.Now().Add(time.Hour).Format(time.RFC3339)+`","reason":"x"}`); code != http.StatusOK {
-			t.Fatal(code, said)
+			t.Fatal(code, body)
 		}
-		if _, said := b.Post("/fairlead.admin.v1.AdminService/ListFreezes", "{}"); !strings.Contains(said, `"accounts":1`) {
-			t.Errorf("%s covers one account: %s", pattern, said)
+		if _, body := b.Post("/fairlead.admin.v1.AdminService/ListFreezes", "{}"); !strings.Contains(body, `"accounts":1`) {
+			t.Errorf("%s covers one account: %s", pattern, body)
 		}
 		if got := apply(); !strings.Contains(got, want) {
 			t.Errorf("%s is frozen: %s, want %s", pattern, got, want)
 		}
-		if code, said := b.Post("/fairlead.admin.v1.AdminService/UnfreezeAccounts",
+		if code, body := b.Post("/fairlead.admin.v1.AdminService/UnfreezeAccounts",
 			`{"patterns":["`+pattern+`"]}`); code != http.StatusOK {
-			t.Fatal(code, said)
+			t.Fatal(code, body)
 		}
 	}
 }

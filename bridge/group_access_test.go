@@ -22,17 +22,17 @@ import (
 const settingsManifest = `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"settings","namespace":"shop"}}`
 
 // operatorAndManager returns an operator, and an account-manager of "team-a-*".
-func operatorAndManager(t *testing.T, b *bridgetest.Bridge) (operator, manager person) {
+func operatorAndManager(t *testing.T, b *bridgetest.Bridge) (operator, manager apiUser) {
 	t.Helper()
 	token, err := os.ReadFile(b.Config.Admin.TokenFile)
 	must.NoError(t, err)
-	operator = person{t: t, b: b, token: strings.TrimSpace(string(token))}
+	operator = apiUser{t: t, b: b, token: strings.TrimSpace(string(token))}
 	request := &adminv1.CreateTokenRequest{Role: "account-manager", Accounts: []string{"team-a-*"}}
-	return operator, operator.makes(request)
+	return operator, operator.createToken(request)
 }
 
 // applySettings applies a ConfigMap as "fairlead kubectl" does.
-func (p person) applySettings(account string) (exitCode int32, stderr string, err error) {
+func (p apiUser) applySettings(account string) (exitCode int32, stderr string, err error) {
 	p.t.Helper()
 	httpClient := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 	request := connect.NewRequest(&adminv1.ExecuteRequest{Account: account, Stdin: []byte(settingsManifest),
@@ -131,7 +131,7 @@ func TestAdminExecute_RunsOnGroupsAsCaller(t *testing.T) {
 	})
 
 	for _, c := range []struct {
-		caller  person
+		caller  apiUser
 		target  string
 		user    string
 		applied int

@@ -33,7 +33,7 @@ func declareAccount(t *testing.T, b *bridgetest.Bridge, name string) string {
 func TestGroupNames_EarlierOwnerKeepsName(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	stored := newStorage(t, d)
+	stored := newAccountStorage(t, d)
 	cfg := bridgetest.NewConfig(t, d.DSN)
 	cfg.Accounts.Groups = config.Groups{
 		{Name: "configured", Accounts: []string{"shop-*"}},
@@ -41,14 +41,14 @@ func TestGroupNames_EarlierOwnerKeepsName(t *testing.T) {
 	}
 	cfg.Accounts.Dynamic.Scan.Stored = []string{"scanned"}
 	cfg.Accounts.Dynamic.Scan.Interval = time.Second
-	stored.put("scanned", definition("scanned", `,"type":"kubernetes"`), 1)
+	stored.put("scanned", accountDefinition("scanned", `,"type":"kubernetes"`), 1)
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
 	if reason := declareAccount(t, b, "shop-1"); reason != "" {
 		t.Fatal(reason)
 	}
 	b.WaitFor("an inactive dynamic account exists", func() bool {
-		code, _ := b.Post("/v1/accounts", definition("inactive"))
+		code, _ := b.Post("/v1/accounts", accountDefinition("inactive"))
 		return code == http.StatusOK
 	})
 
@@ -67,7 +67,7 @@ func TestGroupNames_EarlierOwnerKeepsName(t *testing.T) {
 			t.Errorf("declared account %q: got reason %q, want a rejection", name, reason)
 		}
 		for _, path := range []string{"/v1/accounts?dryRun=true", "/v1/accounts"} {
-			code, body := b.Post(path, definition(name))
+			code, body := b.Post(path, accountDefinition(name))
 			if code != http.StatusConflict || !strings.Contains(body, rejected) {
 				t.Errorf("POST %s for %q: got %d %s, want a rejection", path, name, code, body)
 			}
@@ -102,7 +102,7 @@ func TestGroupNames_ExistingAccountHidesConfiguredGroup(t *testing.T) {
 	if reason := declareAccount(t, b, "shops"); reason != "" {
 		t.Errorf("the existing account was rejected: %s", reason)
 	}
-	if _, body := b.Post(listGroups, "{}"); !strings.Contains(body, "an account has the same name") {
+	if _, body := b.Post(listGroupsPath, "{}"); !strings.Contains(body, "an account has the same name") {
 		t.Errorf("the group is not hidden: %s", body)
 	}
 }

@@ -20,9 +20,9 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-const listGroups = "/fairlead.admin.v1.AdminService/ListGroups"
+const listGroupsPath = "/fairlead.admin.v1.AdminService/ListGroups"
 
-func TestGroupsFindAccountsByWhatTheirAgentsDeclareWhileTheseAreAwayToo(t *testing.T) {
+func TestGroups_SelectMembersByZoneAndLabelsWhileDisconnected(t *testing.T) {
 	t.Parallel()
 	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	cfg.Accounts.Groups = config.Groups{{Name: "eu-prod", Accounts: []string{"*"}, Zones: []string{"eu"},
@@ -30,8 +30,8 @@ func TestGroupsFindAccountsByWhatTheirAgentsDeclareWhileTheseAreAwayToo(t *testi
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
 	members := func() string {
-		_, said := b.Post(listGroups, "{}")
-		return strings.ReplaceAll(said, " ", "")
+		_, body := b.Post(listGroupsPath, "{}")
+		return strings.ReplaceAll(body, " ", "")
 	}
 	for _, c := range []struct{ account, zone, env string }{{"a", "eu", "prod"}, {"b", "us", "prod"},
 		{"c", "eu", "test"}} {
@@ -40,25 +40,25 @@ func TestGroupsFindAccountsByWhatTheirAgentsDeclareWhileTheseAreAwayToo(t *testi
 		hello.Accounts[0].Labels = map[string]string{"env": c.env}
 		b.ConnectAgent(hello)
 		b.WaitFor(c.account+" is known", func() bool {
-			_, said := b.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"`+c.account+`"}`)
-			return strings.Contains(said, `"agent-`+c.account)
+			_, body := b.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"`+c.account+`"}`)
+			return strings.Contains(body, `"agent-`+c.account)
 		})
 	}
 	const want = `"waves":[{"accounts":["a"]}]`
-	if said := members(); !strings.Contains(said, want) {
-		t.Errorf("%s, want %s", said, want)
+	if body := members(); !strings.Contains(body, want) {
+		t.Errorf("%s, want %s", body, want)
 	}
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	b = bridgetest.Run(t, cfg)
 	b.WaitForReady()
-	if said := members(); !strings.Contains(said, want) {
-		t.Errorf("without agents %s, want %s", said, want)
+	if body := members(); !strings.Contains(body, want) {
+		t.Errorf("without agents %s, want %s", body, want)
 	}
 }
 
-func TestAGroupThatSomebodyMakesIsAtAllBridgesWithinItsMakersRights(t *testing.T) {
+func TestSetGroup_ChecksPermissionsAndReachesAllBridges(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	cfg, other := bridgetest.NewConfig(t, d.DSN), bridgetest.NewConfig(t, d.DSN)
@@ -68,35 +68,35 @@ func TestAGroupThatSomebodyMakesIsAtAllBridgesWithinItsMakersRights(t *testing.T
 	second.WaitForReady()
 	first.ConnectAgent(bridgetest.Hello("agent", "shop-eu-1", "bank-1"))
 	const service = "/fairlead.admin.v1.AdminService/"
-	_, said := first.Post(service+"CreateToken", `{"role":"account-manager","accounts":["shop-*"]}`)
-	var made struct{ Token string }
-	if err := json.Unmarshal([]byte(said), &made); err != nil || made.Token == "" {
-		t.Fatal(said, err)
+	_, body := first.Post(service+"CreateToken", `{"role":"account-manager","accounts":["shop-*"]}`)
+	var created struct{ Token string }
+	if err := json.Unmarshal([]byte(body), &created); err != nil || created.Token == "" {
+		t.Fatal(body, err)
 	}
-	manager := first.WithToken(made.Token)
+	manager := first.WithToken(created.Token)
 	set := func(accounts string) (int, string) {
 		return manager.Post(service+"SetGroup", `{"definition":"{\"name\":\"shop-all\",\"accounts\":[\"`+accounts+
 			`\"]}"}`)
 	}
-	if code, said := set("*"); code != http.StatusForbidden {
-		t.Errorf("with accounts of others: %d %s", code, said)
+	if code, body := set("*"); code != http.StatusForbidden {
+		t.Errorf("with accounts of others: %d %s", code, body)
 	}
-	if code, said := set("shop-*"); code != http.StatusOK {
-		t.Fatal(code, said)
+	if code, body := set("shop-*"); code != http.StatusOK {
+		t.Fatal(code, body)
 	}
 	second.WaitFor("the other bridge has the group", func() bool {
-		_, said := second.Post(listGroups, "{}")
-		return strings.Contains(strings.ReplaceAll(said, " ", ""), `"waves":[{"accounts":["shop-eu-1"]}]`)
+		_, body := second.Post(listGroupsPath, "{}")
+		return strings.Contains(strings.ReplaceAll(body, " ", ""), `"waves":[{"accounts":["shop-eu-1"]}]`)
 	})
-	if code, said := manager.Post(service+"DeleteGroup", `{"name":"shop-all"}`); code != http.StatusOK {
-		t.Fatal(code, said)
+	if code, body := manager.Post(service+"DeleteGroup", `{"name":"shop-all"}`); code != http.StatusOK {
+		t.Fatal(code, body)
 	}
-	if _, said := first.Post(listGroups, "{}"); strings.Contains(said, "shop-all") {
-		t.Error(said)
+	if _, body := first.Post(listGroupsPath, "{}"); strings.Contains(body, "shop-all") {
+		t.Error(body)
 	}
 }
 
-func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
+func TestGroupCommand_ResumesAfterInterruption(t *testing.T) {
 	t.Parallel()
 	invariant.AtMostOnce(t)
 	const web = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web","generation":1},` +
@@ -126,14 +126,14 @@ func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
 	}
 	// An account is in the group before it is connected, and a rehearsal does not wait for one that never was.
 	b.WaitFor("both accounts are connected", func() bool {
-		_, said := b.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
-		return strings.Count(said, `"connected"`) == 2
+		_, body := b.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
+		return strings.Count(body, `"connected"`) == 2
 	})
 	b.WaitFor("both accounts are in the group", func() bool {
-		_, said := b.Post(listGroups, "{}")
-		return strings.Contains(said, "shop-1") && strings.Contains(said, "shop-2")
+		_, body := b.Post(listGroupsPath, "{}")
+		return strings.Contains(body, "shop-1") && strings.Contains(body, "shop-2")
 	})
-	plugin, secret := pluginOf(t, b)
+	plugin, secret := newPluginClient(t, b)
 	execute := func(ctx context.Context, resume string) *connect.ServerStreamForClient[clouddriverv1.ExecuteResponse] {
 		t.Helper()
 		r := connect.NewRequest(&clouddriverv1.ExecuteRequest{Account: "shops", Stdin: []byte(web), Resume: resume,
@@ -145,27 +145,27 @@ func TestACommandThatBrokeOffGoesOnWhereItWas(t *testing.T) {
 		}
 		return stream
 	}
-	ctx, breakOff := context.WithCancel(t.Context())
+	ctx, interrupt := context.WithCancel(t.Context())
 	first, resume := execute(ctx, ""), ""
 	for resume == "" && first.Receive() {
 		resume = first.Msg().GetResume()
 	}
 	b.WaitFor("the first wave has the change",
 		func() bool { return d.Count(t, "fairlead_group_change", "plan LIKE ?", `%"progressing"%`) == 1 })
-	breakOff()
+	interrupt()
 	_ = first.Close()
-	again, output, code := execute(must.Context(t, time.Minute), resume), "", int32(-1)
-	for again.Receive() {
-		if again.Msg().GetResume() != "" { // The second call now owns the change.
+	resumed, output, code := execute(must.Context(t, time.Minute), resume), "", int32(-1)
+	for resumed.Receive() {
+		if resumed.Msg().GetResume() != "" { // The second call now owns the change.
 			ready.Store(true)
 		}
-		output += string(again.Msg().GetStdout())
-		if exit := again.Msg().GetExit(); exit != nil {
+		output += string(resumed.Msg().GetStdout())
+		if exit := resumed.Msg().GetExit(); exit != nil {
 			code = exit.GetCode()
 		}
 	}
-	if output != web || code != 0 || again.Err() != nil {
-		t.Errorf("exit %d, %v: %s", code, again.Err(), output)
+	if output != web || code != 0 || resumed.Err() != nil {
+		t.Errorf("exit %d, %v: %s", code, resumed.Err(), output)
 	}
 	if n := d.Count(t, "fairlead_group_change", "state = 'complete' AND waves = 2"); n != 1 {
 		t.Errorf("%d changes ended", n)

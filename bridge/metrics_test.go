@@ -18,7 +18,7 @@ import (
 )
 
 // typical are values of a bridge with 500 accounts, most of them idle.
-var typical = map[string]string{
+var typicalValues = map[string]string{
 	"fairlead_bridge_account_unwell_seconds":                      "none",
 	"fairlead_bridge_accounts":                                    "500 connected",
 	"fairlead_bridge_accounts_over_limit_total":                   "0",
@@ -80,7 +80,7 @@ var typical = map[string]string{
 	"fairlead_bridge_sessions_opened_total":                       "a few per minute",
 }
 
-func TestMetricsOfABridgeAreDocumentedAndSound(t *testing.T) {
+func TestMetrics_AreDocumentedAndPassLint(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
@@ -133,5 +133,5 @@ func TestMetricsOfABridgeAreDocumentedAndSound(t *testing.T) {
 	for _, f := range families {
 		list = append(list, f)
 	}
-	metricspage.Check(t, "../docs/metrics.md", "bridge", list, typical)
+	metricspage.Check(t, "../docs/metrics.md", "bridge", list, typicalValues)
 }

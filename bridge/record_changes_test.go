@@ -116,7 +116,7 @@ func recordChanges(t *testing.T, b *bridgetest.Bridge, folder string) {
 
 	save := func(file, method, request string, response proto.Message) {
 		t.Helper()
-		write(t, filepath.Join(folder, file), callAdmin(t, b, method, request, response))
+		writeFile(t, filepath.Join(folder, file), callAdmin(t, b, method, request, response))
 	}
 	save("operations.json", "ListOperations", `{"limit":1000}`, &adminv1.ListOperationsResponse{})
 	save("group-list.json", "ListGroups", "{}", &adminv1.ListGroupsResponse{})
@@ -142,7 +142,7 @@ func rejectRecordedApply(account, name string, dryRun bool) *linkv1.Failure {
 // runCommand sends a command as Clouddriver's plugin does, and returns the command with the response filled in.
 func runCommand(t *testing.T, b *bridgetest.Bridge, c recordedCommand) recordedCommand {
 	t.Helper()
-	plugin, secret := pluginOf(t, b)
+	plugin, secret := newPluginClient(t, b)
 	request := connect.NewRequest(&clouddriverv1.ExecuteRequest{Account: c.Account, Arguments: c.Arguments,
 		Stdin: []byte(c.Stdin), Resume: c.Resume, User: "ada", Execution: "01JRECORDED"})
 	request.Header().Set("Authorization", "Bearer "+secret)
@@ -180,5 +180,5 @@ func writeJSON(t *testing.T, file string, value any) {
 	t.Helper()
 	content, err := json.MarshalIndent(value, "", "  ")
 	must.NoError(t, err)
-	write(t, file, string(content)+"\n")
+	writeFile(t, file, string(content)+"\n")
 }

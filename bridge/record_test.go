@@ -15,7 +15,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-var record = flag.String("record", "",
+var recordRelease = flag.String("record", "",
 	"record an install of this build in a new folder of testdata/installs, named after the release")
 
 // recordInstall makes an install by this build's bridge and an agent that is a fake, and keeps its tables, its key and
@@ -37,10 +37,10 @@ func recordInstall(t *testing.T, folder string) {
 		return body
 	}
 	agent := b.ConnectAgentWithToken(b.Token("*"), bridgetest.Hello("agent-1", "prod", "edge", "former"))
-	heard := map[string]bool{}
+	attachedAccounts := map[string]bool{}
 	agent.WaitForFrame("the attach of all", func(f *linkv1.SessionDown) bool {
-		heard[f.GetAttached().GetAccount()] = true
-		return heard["prod"] && heard["edge"] && heard["former"]
+		attachedAccounts[f.GetAttached().GetAccount()] = true
+		return attachedAccounts["prod"] && attachedAccounts["edge"] && attachedAccounts["former"]
 	})
 	agent.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Facts{Facts: &linkv1.Facts{Account: "prod",
 		Namespaces: []string{"shop", "größe"}}}})
@@ -55,7 +55,7 @@ func recordInstall(t *testing.T, folder string) {
 	call("SetOperationsMode", `{"pattern":"prod*","mode":"distributed"}`)
 	for _, name := range []string{"given-a", "given-b"} {
 		if code, body := b.Post("/v1/accounts",
-			definition(name, `,"labels":{"team":"`+name+`"},"permissions":{"READ":["shop"]}`)); code != 200 {
+			accountDefinition(name, `,"labels":{"team":"`+name+`"},"permissions":{"READ":["shop"]}`)); code != 200 {
 			t.Fatalf("%s: %d %s", name, code, body)
 		}
 	}
@@ -65,9 +65,9 @@ func recordInstall(t *testing.T, folder string) {
 		"token-list.json": "ListTokens", "account-list.json": "ListAccounts",
 		"account-dynamic.json": "ListDynamicAccounts", "modes.json": "ListOperationsModes", "audit.json": "ListAudit",
 	} {
-		write(t, filepath.Join(folder, file), call(method, "{}"))
+		writeFile(t, filepath.Join(folder, file), call(method, "{}"))
 	}
-	write(t, filepath.Join(folder, clockFile), d.QueryStrings(t, "SELECT UNIX_TIMESTAMP() + 1")[0]+"\n")
+	writeFile(t, filepath.Join(folder, clockFile), d.QueryStrings(t, "SELECT UNIX_TIMESTAMP() + 1")[0]+"\n")
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
@@ -75,11 +75,11 @@ func recordInstall(t *testing.T, folder string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	write(t, filepath.Join(folder, "key"), string(key))
-	write(t, filepath.Join(folder, "dump.sql"), dump(t, d))
+	writeFile(t, filepath.Join(folder, "key"), string(key))
+	writeFile(t, filepath.Join(folder, "dump.sql"), dumpTables(t, d))
 }
 
-func write(t *testing.T, file, content string) {
+func writeFile(t *testing.T, file, content string) {
 	t.Helper()
 	if err := os.WriteFile(file, []byte(content), 0o644); err != nil {
 		t.Fatal(err)
@@ -87,7 +87,7 @@ func write(t *testing.T, file, content string) {
 }
 
 // dump has our tables, in the way of mariadb-dump.
-func dump(t *testing.T, d *storetest.DB) string {
+func dumpTables(t *testing.T, d *storetest.DB) string {
 	t.Helper()
 	tables := d.QueryStrings(t,
 		"SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'fairlead%' ORDER BY table_name")
@@ -109,16 +109,16 @@ func dump(t *testing.T, d *storetest.DB) string {
 			t.Fatal(err)
 		}
 		for rows.Next() {
-			values, into := make([][]byte, len(columns)), make([]any, len(columns))
+			values, dest := make([][]byte, len(columns)), make([]any, len(columns))
 			for i := range values {
-				into[i] = &values[i]
+				dest[i] = &values[i]
 			}
-			if err := rows.Scan(into...); err != nil {
+			if err := rows.Scan(dest...); err != nil {
 				t.Fatal(err)
 			}
 			literals := make([]string, len(columns))
 			for i, v := range values {
-				literals[i] = literal(columns[i].DatabaseTypeName(), v)
+				literals[i] = sqlLiteral(columns[i].DatabaseTypeName(), v)
 			}
 			fmt.Fprintf(&text, "INSERT INTO `%s` VALUES (%s);\n", table, strings.Join(literals, ","))
 		}
@@ -130,7 +130,7 @@ func dump(t *testing.T, d *storetest.DB) string {
 }
 
 // literal is a value as SQL.
-func literal(kind string, value []byte) string {
+func sqlLiteral(kind string, value []byte) string {
 	switch {
 	case value == nil:
 		return "NULL"

@@ -11,51 +11,51 @@ import (
 )
 
 // taker is an agent that takes dynamic accounts, or says why not.
-type taker struct {
+type dynamicAgent struct {
 	*bridgetest.Agent
 
 	t *testing.T
 }
 
-func come(t *testing.T, b *bridgetest.Bridge, name, zone string) taker {
+func connectDynamicAgent(t *testing.T, b *bridgetest.Bridge, name, zone string) dynamicAgent {
 	hello := bridgetest.Hello(name)
 	hello.Agent.Zone = zone
-	return taker{b.ConnectAgent(hello), t}
+	return dynamicAgent{b.ConnectAgent(hello), t}
 }
 
 // given waits until the agent is given an account.
-func (a taker) given(account string) *linkv1.Assign {
+func (a dynamicAgent) waitForAssignment(account string) *linkv1.Assign {
 	a.t.Helper()
 	return a.WaitForFrame("account "+account, func(f *linkv1.SessionDown) bool {
 		return f.GetAssign().GetAccount() == account
 	}).GetAssign()
 }
 
-func (a taker) serves(given *linkv1.Assign) {
+func (a dynamicAgent) accept(assignment *linkv1.Assign) {
 	a.t.Helper()
 	a.Send(&linkv1.SessionUp{
 		Frame: &linkv1.SessionUp_Accounts{
-			Accounts: &linkv1.Accounts{Accounts: []*linkv1.Account{{Name: given.GetAccount(),
-				Dynamic: given.GetRevision()}}}}})
+			Accounts: &linkv1.Accounts{Accounts: []*linkv1.Account{{Name: assignment.GetAccount(),
+				Dynamic: assignment.GetRevision()}}}}})
 }
 
-func (a taker) refuses(given *linkv1.Assign, why string) {
+func (a dynamicAgent) reject(assignment *linkv1.Assign, reason string) {
 	a.t.Helper()
-	a.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Assigned{Assigned: &linkv1.Assigned{Account: given.GetAccount(),
-		Revision: given.GetRevision(), Problem: why}}})
+	a.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Assigned{Assigned: &linkv1.Assigned{
+		Account: assignment.GetAccount(), Revision: assignment.GetRevision(), Problem: reason}}})
 }
 
-func (a taker) leaves() {
+func (a dynamicAgent) disconnect() {
 	a.t.Helper()
 	a.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
 }
 
 // says waits until an account's state and reason are so.
-func says(b *bridgetest.Bridge, account string, texts ...string) {
+func waitForAccountStatus(b *bridgetest.Bridge, account string, texts ...string) {
 	b.WaitFor(account+" is "+strings.Join(texts, ", "), func() bool {
-		_, said := b.Get("/v1/accounts/" + account)
+		_, body := b.Get("/v1/accounts/" + account)
 		for _, text := range texts {
-			if !strings.Contains(said, text) {
+			if !strings.Contains(body, text) {
 				return false
 			}
 		}
@@ -63,39 +63,39 @@ func says(b *bridgetest.Bridge, account string, texts ...string) {
 	})
 }
 
-func activated(t *testing.T, b *bridgetest.Bridge, account string, more ...string) {
+func activateAccount(t *testing.T, b *bridgetest.Bridge, account string, extraFields ...string) {
 	t.Helper()
 	b.WaitFor("the accounts are loaded", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
-	if code, said := b.Do(http.MethodPut, "/v1/accounts/"+account+"?activate=true",
-		definition(account, more...)); code != http.StatusOK && code != http.StatusAccepted {
-		t.Fatal(code, said)
+	if code, body := b.Do(http.MethodPut, "/v1/accounts/"+account+"?activate=true",
+		accountDefinition(account, extraFields...)); code != http.StatusOK && code != http.StatusAccepted {
+		t.Fatal(code, body)
 	}
 }
 
-func TestAnAgentThatStartsAnewAndCannotReachAClusterAtOnceIsGivenTheAccountAgain(t *testing.T) {
+func TestAssignment_RetriesAfterRestartedAgentRejects(t *testing.T) {
 	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.WaitForReady()
-	agent := come(t, b, "agent-1", "eu")
-	activated(t, b, "prod", `,"zoneId":"eu"`)
-	agent.serves(agent.given("prod"))
-	says(b, "prod", `"ACTIVE"`)
-	agent.leaves()
-	agent = come(t, b, "agent-1", "eu")
-	agent.refuses(agent.given("prod"), "the API server does not answer")
-	agent.serves(agent.given("prod"))
-	says(b, "prod", `"ACTIVE"`)
+	agent := connectDynamicAgent(t, b, "agent-1", "eu")
+	activateAccount(t, b, "prod", `,"zoneId":"eu"`)
+	agent.accept(agent.waitForAssignment("prod"))
+	waitForAccountStatus(b, "prod", `"ACTIVE"`)
+	agent.disconnect()
+	agent = connectDynamicAgent(t, b, "agent-1", "eu")
+	agent.reject(agent.waitForAssignment("prod"), "the API server does not answer")
+	agent.accept(agent.waitForAssignment("prod"))
+	waitForAccountStatus(b, "prod", `"ACTIVE"`)
 
-	agent.leaves()
-	agent = come(t, b, "agent-1", "eu")
-	agent.refuses(agent.given("prod"), "the API server does not answer")
-	says(b, "prod", `"ORPHANED"`, "agent-1: the API server does not answer")
-	agent.refuses(agent.given("prod"), "the API server does not answer")
-	agent.serves(agent.given("prod"))
-	says(b, "prod", `"ACTIVE"`)
+	agent.disconnect()
+	agent = connectDynamicAgent(t, b, "agent-1", "eu")
+	agent.reject(agent.waitForAssignment("prod"), "the API server does not answer")
+	waitForAccountStatus(b, "prod", `"ORPHANED"`, "agent-1: the API server does not answer")
+	agent.reject(agent.waitForAssignment("prod"), "the API server does not answer")
+	agent.accept(agent.waitForAssignment("prod"))
+	waitForAccountStatus(b, "prod", `"ACTIVE"`)
 }
 
-func TestAgentsAtDifferentBridgesRefuseAnAccountTogether(t *testing.T) {
+func TestAssignment_CombinesRejectionsAcrossBridges(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	cfg, other := bridgetest.NewConfig(t, d.DSN), bridgetest.NewConfig(t, d.DSN)
@@ -103,103 +103,104 @@ func TestAgentsAtDifferentBridgesRefuseAnAccountTogether(t *testing.T) {
 	first, second := bridgetest.Run(t, cfg), bridgetest.Run(t, other)
 	first.WaitForReady()
 	second.WaitForReady()
-	one, two := come(t, first, "agent-1", "eu"), come(t, second, "agent-2", "eu")
+	agent1, agent2 := connectDynamicAgent(t, first, "agent-1", "eu"), connectDynamicAgent(t, second, "agent-2", "eu")
 	first.WaitFor("both agents are registered", func() bool { return d.Count(t, "fairlead_agent", "TRUE") == 2 })
-	activated(t, first, "prod", `,"zoneId":"eu"`)
-	one.refuses(one.given("prod"), "Unauthorized here")
-	two.refuses(two.given("prod"), "Unauthorized there")
-	says(first, "prod", `"FAILED"`, "agent-1: Unauthorized here", "agent-2: Unauthorized there")
+	activateAccount(t, first, "prod", `,"zoneId":"eu"`)
+	agent1.reject(agent1.waitForAssignment("prod"), "Unauthorized here")
+	agent2.reject(agent2.waitForAssignment("prod"), "Unauthorized there")
+	waitForAccountStatus(first, "prod", `"FAILED"`, "agent-1: Unauthorized here", "agent-2: Unauthorized there")
 }
 
-func TestADynamicAccountThatAnAgentNowHasInItsFileOutlivesItsDeletion(t *testing.T) {
+func TestDynamicAccount_DeleteKeepsAccountMovedToAgentConfig(t *testing.T) {
 	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.WaitForReady()
-	agent := come(t, b, "agent-1", "eu")
-	activated(t, b, "prod", `,"zoneId":"eu"`)
-	agent.serves(agent.given("prod"))
-	says(b, "prod", `"ACTIVE"`)
-	agent.serves(&linkv1.Assign{Account: "prod"}) // as the file has it
-	b.WaitFor("the registry is updated", func() bool { return !strings.Contains(declared(b, "prod"), "dynamic") })
-	if code, said := b.Do(http.MethodDelete, "/v1/accounts/prod?wait=1m", ""); code != http.StatusOK {
-		t.Fatal(code, said)
+	agent := connectDynamicAgent(t, b, "agent-1", "eu")
+	activateAccount(t, b, "prod", `,"zoneId":"eu"`)
+	agent.accept(agent.waitForAssignment("prod"))
+	waitForAccountStatus(b, "prod", `"ACTIVE"`)
+	agent.accept(&linkv1.Assign{Account: "prod"}) // as the file has it
+	b.WaitFor("the registry is updated", func() bool { return !strings.Contains(getAccountJSON(b, "prod"), "dynamic") })
+	if code, body := b.Do(http.MethodDelete, "/v1/accounts/prod?wait=1m", ""); code != http.StatusOK {
+		t.Fatal(code, body)
 	}
-	if !strings.Contains(declared(b, "prod"), "connected") {
+	if !strings.Contains(getAccountJSON(b, "prod"), "connected") {
 		t.Error("an account that an agent serves was removed from Clouddriver")
 	}
 }
 
-func TestAnAgentThatStartsAnewServesWhatWasBeforeAChangeThatDoesNotWork(t *testing.T) {
+func TestAssignment_RestartedAgentGetsLastWorkingRevision(t *testing.T) {
 	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.WaitForReady()
-	agent := come(t, b, "agent-1", "eu")
-	activated(t, b, "prod", `,"zoneId":"eu","namespaces":["before"]`)
-	good := agent.given("prod")
-	agent.serves(good)
-	says(b, "prod", `"ACTIVE"`)
-	if code, said := b.Do(http.MethodPut, "/v1/accounts/prod",
-		strings.ReplaceAll(definition("prod", `,"namespaces":["after"]`), "s3cret-of-a-cluster",
+	agent := connectDynamicAgent(t, b, "agent-1", "eu")
+	activateAccount(t, b, "prod", `,"zoneId":"eu","namespaces":["before"]`)
+	good := agent.waitForAssignment("prod")
+	agent.accept(good)
+	waitForAccountStatus(b, "prod", `"ACTIVE"`)
+	if code, body := b.Do(http.MethodPut, "/v1/accounts/prod",
+		strings.ReplaceAll(accountDefinition("prod", `,"namespaces":["after"]`), "s3cret-of-a-cluster",
 			"revoked")); code != http.StatusOK {
-		t.Fatal(code, said)
+		t.Fatal(code, body)
 	}
-	bad := agent.given("prod")
-	agent.refuses(bad, "Unauthorized")
-	says(b, "prod", `"ACTIVE"`, "the previous revision is still active: agent-1: Unauthorized")
+	bad := agent.waitForAssignment("prod")
+	agent.reject(bad, "Unauthorized")
+	waitForAccountStatus(b, "prod", `"ACTIVE"`, "the previous revision is still active: agent-1: Unauthorized")
 
-	agent.leaves()
-	agent = come(t, b, "agent-1", "eu")
-	again := agent.given("prod")
-	if again.GetRevision() != good.GetRevision() || !strings.Contains(string(again.GetDefinition()), "before") ||
-		!strings.Contains(string(again.GetKubeconfig()), "s3cret-of-a-cluster") {
-		t.Errorf("revision %d of %d and %d: %s", again.GetRevision(), good.GetRevision(), bad.GetRevision(),
-			again.GetDefinition())
+	agent.disconnect()
+	agent = connectDynamicAgent(t, b, "agent-1", "eu")
+	reassigned := agent.waitForAssignment("prod")
+	if reassigned.GetRevision() != good.GetRevision() || !strings.Contains(string(reassigned.GetDefinition()),
+		"before") ||
+		!strings.Contains(string(reassigned.GetKubeconfig()), "s3cret-of-a-cluster") {
+		t.Errorf("revision %d of %d and %d: %s", reassigned.GetRevision(), good.GetRevision(), bad.GetRevision(),
+			reassigned.GetDefinition())
 	}
-	agent.serves(again)
-	if code, said := b.Do(http.MethodPut, "/v1/accounts/prod",
-		definition("prod", `,"namespaces":["mended"]`)); code != http.StatusOK {
-		t.Fatal(code, said)
+	agent.accept(reassigned)
+	if code, body := b.Do(http.MethodPut, "/v1/accounts/prod",
+		accountDefinition("prod", `,"namespaces":["mended"]`)); code != http.StatusOK {
+		t.Fatal(code, body)
 	}
-	mended := agent.given("prod")
-	agent.serves(mended)
+	fixed := agent.waitForAssignment("prod")
+	agent.accept(fixed)
 	b.WaitFor("the change has taken effect", func() bool {
-		_, said := b.Get("/v1/accounts/prod")
-		return strings.Contains(said, "mended") && !strings.Contains(said, "Unauthorized") &&
-			mended.GetRevision() > bad.GetRevision()
+		_, body := b.Get("/v1/accounts/prod")
+		return strings.Contains(body, "mended") && !strings.Contains(body, "Unauthorized") &&
+			fixed.GetRevision() > bad.GetRevision()
 	})
 }
 
-func TestAServedAccountMovesToAnotherZoneAtOnceIfAnybodyIsThere(t *testing.T) {
+func TestAssignment_MovesImmediatelyToZoneWithAgent(t *testing.T) {
 	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.WaitForReady()
-	eu, us := come(t, b, "agent-eu", "eu"), come(t, b, "agent-us", "us")
-	activated(t, b, "prod", `,"zoneId":"eu"`)
-	eu.serves(eu.given("prod"))
-	says(b, "prod", `"ACTIVE"`)
-	if code, said := b.Do(http.MethodPut, "/v1/accounts/prod",
-		definition("prod", `,"zoneId":"su"`)); code != http.StatusConflict ||
-		!strings.Contains(said, "no agent is connected in zone") {
-		t.Errorf("zone without agents: %d %s", code, said)
+	eu, us := connectDynamicAgent(t, b, "agent-eu", "eu"), connectDynamicAgent(t, b, "agent-us", "us")
+	activateAccount(t, b, "prod", `,"zoneId":"eu"`)
+	eu.accept(eu.waitForAssignment("prod"))
+	waitForAccountStatus(b, "prod", `"ACTIVE"`)
+	if code, body := b.Do(http.MethodPut, "/v1/accounts/prod",
+		accountDefinition("prod", `,"zoneId":"su"`)); code != http.StatusConflict ||
+		!strings.Contains(body, "no agent is connected in zone") {
+		t.Errorf("zone without agents: %d %s", code, body)
 	}
-	if code, said := b.Do(http.MethodPut, "/v1/accounts/prod",
-		definition("prod", `,"zoneId":"us"`)); code != http.StatusOK {
-		t.Fatal(code, said)
+	if code, body := b.Do(http.MethodPut, "/v1/accounts/prod",
+		accountDefinition("prod", `,"zoneId":"us"`)); code != http.StatusOK {
+		t.Fatal(code, body)
 	}
-	given := us.given("prod")
+	assignment := us.waitForAssignment("prod")
 	// The first agent still serves the account, so the move cannot have waited for dynamic.UnservedTime.
-	if said := declared(b, "prod"); !strings.Contains(said, `"connected"`) || !strings.Contains(said, "agent-eu") {
-		t.Errorf("the account moved only after it was disconnected: %s", said)
+	if body := getAccountJSON(b, "prod"); !strings.Contains(body, `"connected"`) || !strings.Contains(body, "agent-eu") {
+		t.Errorf("the account moved only after it was disconnected: %s", body)
 	}
 	eu.WaitForFrame("the withdrawal", func(f *linkv1.SessionDown) bool {
 		return f.GetWithdraw().GetAccount() == "prod"
 	})
-	us.serves(given)
-	says(b, "prod", `"ACTIVE"`, `zone us`, `agent-us`)
+	us.accept(assignment)
+	waitForAccountStatus(b, "prod", `"ACTIVE"`, `zone us`, `agent-us`)
 }
 
 // declared is what an agent says of an account, as the admin API shows it.
-func declared(b *bridgetest.Bridge, account string) string {
-	_, said := b.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"`+account+`"}`)
-	return said
+func getAccountJSON(b *bridgetest.Bridge, account string) string {
+	_, body := b.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"`+account+`"}`)
+	return body
 }

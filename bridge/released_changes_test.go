@@ -34,18 +34,18 @@ func verifyGroups(t *testing.T, b *bridgetest.Bridge, install string) {
 	var recorded, current adminv1.ListGroupsResponse
 	readRecorded(t, install, "group-list.json", &recorded)
 	callAdmin(t, b, "ListGroups", "{}", &current)
-	for _, was := range recorded.GetGroups() {
-		for _, is := range current.GetGroups() {
-			if is.GetName() != was.GetName() || is.GetLast() == nil {
+	for _, want := range recorded.GetGroups() {
+		for _, got := range current.GetGroups() {
+			if got.GetName() != want.GetName() || got.GetLast() == nil {
 				continue
 			}
-			is.Last.Began = was.GetLast().GetBegan() // computed from the bridge's clock on each call
-			for account, problem := range was.GetLast().GetAccounts() {
-				was.Last.Accounts[account] = afterRedaction(install, problem)
+			got.Last.Began = want.GetLast().GetBegan() // computed from the bridge's clock on each call
+			for account, problem := range want.GetLast().GetAccounts() {
+				want.Last.Accounts[account] = afterRedaction(install, problem)
 			}
 		}
 	}
-	same(t, recorded.GetGroups(), current.GetGroups(), (*adminv1.Group).GetName, nil)
+	checkPreserved(t, recorded.GetGroups(), current.GetGroups(), (*adminv1.Group).GetName, nil)
 }
 
 // verifyJournal resumes each finished change. No agent is connected, so the response can only come from the journal's
@@ -106,7 +106,7 @@ func verifyFreezes(t *testing.T, b *bridgetest.Bridge, install string) {
 	var recorded, current adminv1.ListFreezesResponse
 	readRecorded(t, install, "freeze-list.json", &recorded)
 	callAdmin(t, b, "ListFreezes", "{}", &current)
-	same(t, recorded.GetFreezes(), current.GetFreezes(), (*adminv1.Freeze).GetPattern, nil)
+	checkPreserved(t, recorded.GetFreezes(), current.GetFreezes(), (*adminv1.Freeze).GetPattern, nil)
 	for _, freeze := range recorded.GetFreezes() {
 		got := runCommand(t, b, recordedCommand{Account: strings.TrimSuffix(freeze.GetPattern(), "*"),
 			Arguments: []string{"--namespace=shop", "scale", "deployment", "web", "--replicas=1"}})
@@ -134,7 +134,7 @@ func verifyDesiredState(t *testing.T, b *bridgetest.Bridge, install string) {
 	cluster.connect(t, b, member)
 	var response adminv1.SyncGroupResponse
 	callAdmin(t, b, "SyncGroup", fmt.Sprintf(`{"group":%q,"accounts":[%q]}`, want.Group, member), &response)
-	if got := cluster.written(); !slices.Equal(got, want.Writes) {
+	if got := cluster.sortedWrites(); !slices.Equal(got, want.Writes) {
 		t.Errorf("synced:\ngot  %q\nwant %q\nresponse: %v", got, want.Writes, &response)
 	}
 	if !slices.Equal(response.GetOutdated(), want.Outdated) {

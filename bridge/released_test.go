@@ -25,9 +25,9 @@ import (
 // released bridge said of it, as JSON.
 var releasedInstalls = []string{"testdata/installs/*", "../../shared/compat/*"}
 
-func TestWhatAReleaseStoredOpensWhole(t *testing.T) {
-	if *record != "" {
-		recordInstall(t, filepath.Join("testdata/installs", *record))
+func TestUpgrade_ReadsWhatAReleaseStored(t *testing.T) {
+	if *recordRelease != "" {
+		recordInstall(t, filepath.Join("testdata/installs", *recordRelease))
 	}
 	var installs []string
 	for _, pattern := range releasedInstalls {
@@ -41,13 +41,13 @@ func TestWhatAReleaseStoredOpensWhole(t *testing.T) {
 		t.Fatal("there is no install")
 	}
 	for _, dump := range installs {
-		t.Run(filepath.Dir(dump), func(t *testing.T) { opens(t, filepath.Dir(dump)) })
+		t.Run(filepath.Dir(dump), func(t *testing.T) { verifyInstall(t, filepath.Dir(dump)) })
 	}
 }
 
-func opens(t *testing.T, install string) {
+func verifyInstall(t *testing.T, install string) {
 	d := storetest.Start(t).NewDatabase(t)
-	load(t, d, filepath.Join(install, "dump.sql"))
+	loadDump(t, d, filepath.Join(install, "dump.sql"))
 	c := bridgetest.NewConfig(t, pinClock(t, d.DSN, install))
 	key, err := os.ReadFile(filepath.Join(install, "key"))
 	if err != nil {
@@ -62,39 +62,39 @@ func opens(t *testing.T, install string) {
 	verifySecretScrubbed(t, b, d, install)
 
 	// said reads what the released bridge said, and what this one says now.
-	said := func(file, method, request string, before, now proto.Message) {
+	fetch := func(file, method, request string, recorded, current proto.Message) {
 		t.Helper()
 		content, err := os.ReadFile(filepath.Join(install, file))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := protojson.Unmarshal(content, before); err != nil {
+		if err := protojson.Unmarshal(content, recorded); err != nil {
 			t.Fatalf("%s: cannot parse the recorded response: %v", file, err)
 		}
 		code, body := b.Post("/fairlead.admin.v1.AdminService/"+method, request)
-		if err := protojson.Unmarshal([]byte(body), now); code != 200 || err != nil {
+		if err := protojson.Unmarshal([]byte(body), current); code != 200 || err != nil {
 			t.Fatalf("%s: %d %v %s", method, code, err, body)
 		}
 	}
 
 	var tokens, tokensNow adminv1.ListTokensResponse
-	said("token-list.json", "ListTokens", "{}", &tokens, &tokensNow)
+	fetch("token-list.json", "ListTokens", "{}", &tokens, &tokensNow)
 	for _, token := range append(tokens.GetTokens(), tokensNow.GetTokens()...) {
 		token.LastUsed = nil // written after a while
 	}
-	same(t, tokens.GetTokens(), tokensNow.GetTokens(), (*adminv1.Token).GetId, nil)
+	checkPreserved(t, tokens.GetTokens(), tokensNow.GetTokens(), (*adminv1.Token).GetId, nil)
 
 	var accounts, accountsNow adminv1.ListAccountsResponse
 	b.WaitFor("the accounts are loaded", func() bool {
 		accounts.Reset()
-		said("account-list.json", "ListAccounts", "{}", &accounts, &accountsNow)
+		fetch("account-list.json", "ListAccounts", "{}", &accounts, &accountsNow)
 		return len(accountsNow.GetAccounts()) == len(accounts.GetAccounts())
 	})
 	// Nobody serves them now: what somebody decided about them stays.
 	state := func(a *adminv1.Account) string {
 		return fmt.Sprint(a.GetName(), ", released: ", a.GetState() == "released")
 	}
-	same(t, accounts.GetAccounts(), accountsNow.GetAccounts(), state, func(*adminv1.Account) proto.Message {
+	checkPreserved(t, accounts.GetAccounts(), accountsNow.GetAccounts(), state, func(*adminv1.Account) proto.Message {
 		return nil
 	})
 	for _, a := range accounts.GetAccounts() {
@@ -104,31 +104,31 @@ func opens(t *testing.T, install string) {
 	}
 
 	var dynamic, dynamicNow adminv1.ListDynamicAccountsResponse
-	said("account-dynamic.json", "ListDynamicAccounts", "{}", &dynamic, &dynamicNow)
-	same(t, dynamic.GetAccounts(), dynamicNow.GetAccounts(), (*adminv1.DynamicAccount).GetName,
+	fetch("account-dynamic.json", "ListDynamicAccounts", "{}", &dynamic, &dynamicNow)
+	checkPreserved(t, dynamic.GetAccounts(), dynamicNow.GetAccounts(), (*adminv1.DynamicAccount).GetName,
 		func(a *adminv1.DynamicAccount) proto.Message {
 			return &adminv1.DynamicAccount{Definition: a.GetDefinition(), Labels: a.GetLabels(), Zone: a.GetZone(),
 				Source: a.GetSource(), Created: a.GetCreated()}
 		})
 
 	var modes, modesNow adminv1.ListOperationsModesResponse
-	said("modes.json", "ListOperationsModes", "{}", &modes, &modesNow)
+	fetch("modes.json", "ListOperationsModes", "{}", &modes, &modesNow)
 	if !proto.Equal(&modes, &modesNow) {
 		t.Errorf("modes are %v, and were %v", &modesNow, &modes)
 	}
 
 	if _, err := os.Stat(filepath.Join(install, "operations.json")); err == nil { // a fake agent does none
 		var operations, operationsNow adminv1.ListOperationsResponse
-		said("operations.json", "ListOperations", `{"limit":1000}`, &operations, &operationsNow)
-		for _, was := range operations.GetOperations() {
-			was.Reason = afterRedaction(install, was.GetReason())
+		fetch("operations.json", "ListOperations", `{"limit":1000}`, &operations, &operationsNow)
+		for _, want := range operations.GetOperations() {
+			want.Reason = afterRedaction(install, want.GetReason())
 		}
-		same(t, operations.GetOperations(), operationsNow.GetOperations(), (*adminv1.Operation).GetId, nil)
+		checkPreserved(t, operations.GetOperations(), operationsNow.GetOperations(), (*adminv1.Operation).GetId, nil)
 	}
 
 	var audit, auditNow adminv1.ListAuditResponse
-	said("audit.json", "ListAudit", `{"limit":1000}`, &audit, &auditNow)
-	same(t, audit.GetEntries(), auditNow.GetEntries(), func(e *adminv1.AuditEntry) string {
+	fetch("audit.json", "ListAudit", `{"limit":1000}`, &audit, &auditNow)
+	checkPreserved(t, audit.GetEntries(), auditNow.GetEntries(), func(e *adminv1.AuditEntry) string {
 		return fmt.Sprint("entry ", e.GetId())
 	}, nil)
 
@@ -169,26 +169,27 @@ func pinClock(t *testing.T, dsn, install string) string {
 
 // same fails the test if something that was there is not, or is another one. what is compared is all of it (nil), or a
 // part.
-func same[T proto.Message](t *testing.T, before, now []T, name func(T) string, part func(T) proto.Message) {
+func checkPreserved[T proto.Message](t *testing.T, recorded, current []T, name func(T) string,
+	project func(T) proto.Message) {
 	t.Helper()
-	if len(before) == 0 {
+	if len(recorded) == 0 {
 		t.Error("the recording is empty")
 	}
-	for _, was := range before {
-		i := slices.IndexFunc(now, func(is T) bool { return name(is) == name(was) })
+	for _, want := range recorded {
+		i := slices.IndexFunc(current, func(got T) bool { return name(got) == name(want) })
 		switch {
 		case i < 0:
-			t.Errorf("%s is missing", name(was))
-		case part == nil && !proto.Equal(was, now[i]):
-			t.Errorf("%s\nis  %v\nwas %v", name(was), now[i], was)
-		case part != nil && part(was) != nil && !proto.Equal(part(was), part(now[i])):
-			t.Errorf("%s\nis  %v\nwas %v", name(was), part(now[i]), part(was))
+			t.Errorf("%s is missing", name(want))
+		case project == nil && !proto.Equal(want, current[i]):
+			t.Errorf("%s\nis  %v\nwas %v", name(want), current[i], want)
+		case project != nil && project(want) != nil && !proto.Equal(project(want), project(current[i])):
+			t.Errorf("%s\nis  %v\nwas %v", name(want), project(current[i]), project(want))
 		}
 	}
 }
 
 // load runs a dump.
-func load(t *testing.T, d *storetest.DB, file string) {
+func loadDump(t *testing.T, d *storetest.DB, file string) {
 	t.Helper()
 	dump, err := os.ReadFile(file)
 	if err != nil {

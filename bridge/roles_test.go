@@ -19,22 +19,23 @@ import (
 
 // reads are the calls that every role may make. Whoever adds a procedure to the admin API has to say here that it only
 // reads; else it is taken for a change that an operator alone may make.
-var reads = []string{"GetStatus", "ListAccounts", "ListTokens", "ListAudit", "ListOperations", "ListOperationsModes",
-	"GetAccount", "ListAgents", "Diagnose", "ListDynamicAccounts",
+var readOnlyMethods = []string{"GetStatus", "ListAccounts", "ListTokens", "ListAudit", "ListOperations",
+	"ListOperationsModes", "GetAccount", "ListAgents", "Diagnose", "ListDynamicAccounts",
 	"PlanMigration", "ListWaves", "GetActivity", "ListApplications", "GetApplication", "ListFreezes", "ListGroups",
 	"ListReceipts", "GetReceiptKey", "ListRollouts"}
 
-func TestRolesMayWhatTheyMayAndEveryChangeIsAudited(t *testing.T) {
+func TestRoles_AreEnforcedAndChangesAudited(t *testing.T) {
 	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))
 	b.WaitForReady()
-	first, err := os.ReadFile(b.Config.Admin.TokenFile)
+	adminToken, err := os.ReadFile(b.Config.Admin.TokenFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	operator := person{t: t, b: b, token: strings.TrimSpace(string(first))}
-	viewer := operator.makes(&adminv1.CreateTokenRequest{Role: "viewer"})
-	keeper := operator.makes(&adminv1.CreateTokenRequest{Role: "account-manager", Accounts: []string{"team-a-*"}})
+	operator := apiUser{t: t, b: b, token: strings.TrimSpace(string(adminToken))}
+	viewer := operator.createToken(&adminv1.CreateTokenRequest{Role: "viewer"})
+	manager := operator.createToken(&adminv1.CreateTokenRequest{Role: "account-manager",
+		Accounts: []string{"team-a-*"}})
 
 	methods := adminv1.File_fairlead_admin_v1_admin_proto.Services().ByName("AdminService").Methods()
 	for i := range methods.Len() {
@@ -43,28 +44,28 @@ func TestRolesMayWhatTheyMayAndEveryChangeIsAudited(t *testing.T) {
 			continue // below
 		}
 		name := string(method.Name())
-		for who, p := range map[string]person{"a viewer": viewer, "the manager of other accounts": keeper} {
-			code, said := p.post(name, "{}")
-			if read := slices.Contains(reads, name); read == (code == http.StatusForbidden) ||
+		for caller, p := range map[string]apiUser{"a viewer": viewer, "the manager of other accounts": manager} {
+			code, body := p.post(name, "{}")
+			if read := slices.Contains(readOnlyMethods, name); read == (code == http.StatusForbidden) ||
 				code == http.StatusUnauthorized {
-				t.Errorf("%s: %s has the wrong permissions: %d %s", name, who, code, said)
+				t.Errorf("%s: %s has the wrong permissions: %d %s", name, caller, code, body)
 			}
 		}
-		if code, _ := (person{t: t, b: b, token: "fla_guessed"}).post(name, "{}"); code != http.StatusUnauthorized {
+		if code, _ := (apiUser{t: t, b: b, token: "fla_guessed"}).post(name, "{}"); code != http.StatusUnauthorized {
 			t.Errorf("%s with a guessed token: %d", name, code)
 		}
 	}
 	for name, c := range map[string]struct {
-		who  person
+		who  apiUser
 		body string
 		code int
 	}{
-		"RemoveAccount":            {keeper, `{"name":"team-a-1"}`, http.StatusNotFound},
-		"RemoveAccount of others":  {keeper, `{"name":"team-b"}`, http.StatusForbidden},
-		"CreateToken":              {keeper, `{"accounts":["team-a-x*"]}`, http.StatusOK},
-		"CreateToken out of scope": {keeper, `{"accounts":["team-a-1","team-*"]}`, http.StatusForbidden},
-		"CreateToken for all":      {keeper, `{"accounts":["*"]}`, http.StatusForbidden},
-		"CreateToken for a user": {keeper, `{"accounts":["team-a-*"],"role":"account-manager"}`,
+		"RemoveAccount":            {manager, `{"name":"team-a-1"}`, http.StatusNotFound},
+		"RemoveAccount of others":  {manager, `{"name":"team-b"}`, http.StatusForbidden},
+		"CreateToken":              {manager, `{"accounts":["team-a-x*"]}`, http.StatusOK},
+		"CreateToken out of scope": {manager, `{"accounts":["team-a-1","team-*"]}`, http.StatusForbidden},
+		"CreateToken for all":      {manager, `{"accounts":["*"]}`, http.StatusForbidden},
+		"CreateToken for a user": {manager, `{"accounts":["team-a-*"],"role":"account-manager"}`,
 			http.StatusForbidden},
 		"CreateToken, no role": {operator, `{"accounts":["a"],"role":"root"}`, http.StatusBadRequest},
 		"CreateToken, both":    {operator, `{"accounts":["a"],"role":"viewer"}`, http.StatusBadRequest},
@@ -78,39 +79,39 @@ func TestRolesMayWhatTheyMayAndEveryChangeIsAudited(t *testing.T) {
 				return code == http.StatusOK
 			})
 		}
-		if code, said := c.who.post(method, c.body); code != c.code {
-			t.Errorf("%s: %d %s, want %d", name, code, said, c.code)
+		if code, body := c.who.post(method, c.body); code != c.code {
+			t.Errorf("%s: %d %s, want %d", name, code, body, c.code)
 		}
 	}
 	// A manager revokes what it could have made, and no person's.
 	for id, want := range map[string]int{viewer.id: http.StatusForbidden,
-		operator.makes(&adminv1.CreateTokenRequest{Accounts: []string{"team-b"}}).id:   http.StatusForbidden,
-		operator.makes(&adminv1.CreateTokenRequest{Accounts: []string{"team-a-2"}}).id: http.StatusOK} {
-		if code, said := keeper.post("RevokeToken", `{"id":"`+id+`"}`); code != want {
-			t.Errorf("revoke: %d %s, want %d", code, said, want)
+		operator.createToken(&adminv1.CreateTokenRequest{Accounts: []string{"team-b"}}).id:   http.StatusForbidden,
+		operator.createToken(&adminv1.CreateTokenRequest{Accounts: []string{"team-a-2"}}).id: http.StatusOK} {
+		if code, body := manager.post("RevokeToken", `{"id":"`+id+`"}`); code != want {
+			t.Errorf("revoke: %d %s, want %d", code, body, want)
 		}
 	}
-	for who, want := range map[person]connect.Code{viewer: connect.CodePermissionDenied,
-		keeper: connect.CodePermissionDenied, operator: connect.CodeNotFound} {
-		if code := who.execute("team-b"); code != want {
+	for caller, want := range map[apiUser]connect.Code{viewer: connect.CodePermissionDenied,
+		manager: connect.CodePermissionDenied, operator: connect.CodeNotFound} {
+		if code := caller.execute("team-b"); code != want {
 			t.Errorf("kubectl on another's account: %s, want %s", code, want)
 		}
 	}
-	if code := keeper.execute("team-a-9"); code != connect.CodeNotFound {
+	if code := manager.execute("team-a-9"); code != connect.CodeNotFound {
 		t.Errorf("kubectl on the own account: %s", code)
 	}
 	if code, _ := b.WithToken(viewer.token).Get("/debug/pprof/heap"); code != http.StatusForbidden {
 		t.Errorf("a viewer may see the heap: %d", code)
 	}
 	// Each of them, done or refused, is in the trail with its actor.
-	_, trail := viewer.post("ListAudit", `{"limit":1000}`)
-	for _, want := range []string{`"actor":"admin.tokenFile"`, `"actor":"token ` + keeper.id, `"action":"token.create"`,
+	_, auditLog := viewer.post("ListAudit", `{"limit":1000}`)
+	for _, want := range []string{`"actor":"admin.tokenFile"`, `"actor":"token ` + manager.id, `"action":"token.create"`,
 		`"action":"account.remove"`, `"action":"key.rotate"`, "permission_denied", `"outcome":"ok"`} {
-		if !strings.Contains(trail, want) {
+		if !strings.Contains(auditLog, want) {
 			t.Errorf("the audit log is missing %s", want)
 		}
 	}
-	if strings.Contains(trail, "fla_") || strings.Contains(trail, "flt_") {
+	if strings.Contains(auditLog, "fla_") || strings.Contains(auditLog, "flt_") {
 		t.Error("a token is in the audit log")
 	}
 	// A person's token ends as any other, and opens no session.
@@ -123,34 +124,34 @@ func TestRolesMayWhatTheyMayAndEveryChangeIsAudited(t *testing.T) {
 }
 
 // person calls the admin API.
-type person struct {
+type apiUser struct {
 	t     *testing.T
 	b     *bridgetest.Bridge
 	token string
 	id    string
 }
 
-func (p person) post(method, body string) (int, string) {
+func (p apiUser) post(method, body string) (int, string) {
 	p.t.Helper()
 	return p.b.WithToken(p.token).Post("/fairlead.admin.v1.AdminService/"+method, body)
 }
 
 // makes makes a token and returns its holder.
-func (p person) makes(r *adminv1.CreateTokenRequest) person {
+func (p apiUser) createToken(r *adminv1.CreateTokenRequest) apiUser {
 	p.t.Helper()
 	text, err := json.Marshal(r)
 	if err != nil {
 		p.t.Fatal(err)
 	}
-	code, said := p.post("CreateToken", string(text))
-	var made struct{ ID, Token string }
-	if err := json.Unmarshal([]byte(said), &made); err != nil || code != http.StatusOK {
-		p.t.Fatal(code, said, err)
+	code, body := p.post("CreateToken", string(text))
+	var created struct{ ID, Token string }
+	if err := json.Unmarshal([]byte(body), &created); err != nil || code != http.StatusOK {
+		p.t.Fatal(code, body, err)
 	}
-	return person{t: p.t, b: p.b, token: made.Token, id: made.ID}
+	return apiUser{t: p.t, b: p.b, token: created.Token, id: created.ID}
 }
 
-func (p person) execute(account string) connect.Code {
+func (p apiUser) execute(account string) connect.Code {
 	p.t.Helper()
 	client := adminv1connect.NewAdminServiceClient(&http.Client{Transport: &http.Transport{DisableKeepAlives: true}},
 		p.b.URL)

@@ -20,49 +20,49 @@ import (
 )
 
 // storage is Clouddriver's tables of accounts, as its change sets make them, with what it does to them.
-type storage struct {
+type accountStorage struct {
 	t *testing.T
 	d *storetest.DB
 }
 
-func newStorage(t *testing.T, d *storetest.DB) *storage {
+func newAccountStorage(t *testing.T, d *storetest.DB) *accountStorage {
 	d.Exec(t, `CREATE TABLE accounts (id varchar(255) PRIMARY KEY, type varchar(50), body json, created_at bigint, last_modified_at bigint, last_modified_by varchar(255))`)
 	d.Exec(t, `CREATE TABLE accounts_history (id varchar(255), type varchar(50), body json, last_modified_at bigint, version int, is_deleted bit(1), PRIMARY KEY (id, version))`)
-	return &storage{t, d}
+	return &accountStorage{t, d}
 }
 
 // put stores an account as it is at some time.
-func (s *storage) put(name, definition string, at int) {
-	s.d.Exec(s.t, `REPLACE INTO accounts VALUES (?, 'kubernetes', ?, 1, ?, 'x')`, name, definition, at)
-	s.d.Exec(s.t, `INSERT INTO accounts_history (id, type, body, last_modified_at, version) SELECT ?, 'kubernetes', ?, ?, COUNT(*) + 1 FROM accounts_history WHERE id = ?`, name, definition, at, name)
+func (s *accountStorage) put(name, definition string, modifiedAt int) {
+	s.d.Exec(s.t, `REPLACE INTO accounts VALUES (?, 'kubernetes', ?, 1, ?, 'x')`, name, definition, modifiedAt)
+	s.d.Exec(s.t, `INSERT INTO accounts_history (id, type, body, last_modified_at, version) SELECT ?, 'kubernetes', ?, ?, COUNT(*) + 1 FROM accounts_history WHERE id = ?`, name, definition, modifiedAt, name)
 }
 
 // remove deletes one as Clouddriver does.
-func (s *storage) remove(name string) {
+func (s *accountStorage) remove(name string) {
 	s.d.Exec(s.t, `DELETE FROM accounts WHERE id = ?`, name)
 	s.d.Exec(s.t, `INSERT INTO accounts_history (id, is_deleted, last_modified_at, version) SELECT ?, TRUE, 99, COUNT(*) + 1 FROM accounts_history WHERE id = ?`, name, name)
 }
 
-func TestStoredAccountsAreFollowed(t *testing.T) {
+func TestScan_SyncsStoredAccounts(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	stored := newStorage(t, d)
-	stored.put("take-a", definition("take-a", `,"type":"kubernetes"`), 1)
+	stored := newAccountStorage(t, d)
+	stored.put("take-a", accountDefinition("take-a", `,"type":"kubernetes"`), 1)
 	stored.put("take-file", `{"name":"take-file","type":"kubernetes","kubeconfigFile":"/k"}`, 1)
 	stored.put("take-secret", `{"name":"take-secret","type":"kubernetes","kubeconfigContents":"encrypted:s3!r:us!f:k"}`,
 		1)
-	stored.put("take-not-this", definition("take-not-this"), 1)
-	stored.put("other", definition("other"), 1)
+	stored.put("take-not-this", accountDefinition("take-not-this"), 1)
+	stored.put("other", accountDefinition("other"), 1)
 	cfg := bridgetest.NewConfig(t, d.DSN)
 	scan := &cfg.Accounts.Dynamic.Scan
 	scan.Stored, scan.Except, scan.Interval = []string{"take-*"}, []string{"take-not-*"}, time.Second
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
-	shows := func(path string, texts ...string) func() bool {
+	responseContains := func(path string, texts ...string) func() bool {
 		return func() bool {
-			code, answer := b.Get(path)
+			code, reply := b.Get(path)
 			for _, text := range texts {
-				if !strings.Contains(answer, text) {
+				if !strings.Contains(reply, text) {
 					return false
 				}
 			}
@@ -71,8 +71,8 @@ func TestStoredAccountsAreFollowed(t *testing.T) {
 	}
 	exists := func(name string) bool { code, _ := b.Get("/v1/accounts/" + name); return code == http.StatusOK }
 
-	b.WaitFor("the account is imported and activated", shows("/v1/accounts/take-a", `"FAILED"`, "no agent is connected", `"scan"`))
-	b.WaitFor("the missing credentials are reported", shows("/v1/accounts", "take-file",
+	b.WaitFor("the account is imported and activated", responseContains("/v1/accounts/take-a", `"FAILED"`, "no agent is connected", `"scan"`))
+	b.WaitFor("the missing credentials are reported", responseContains("/v1/accounts", "take-file",
 		"kubeconfigFile: the plugin has not sent",
 		"take-secret", "kubeconfigContents: the plugin has not sent"))
 	for _, name := range []string{"other", "take-not-this", "take-file"} {
@@ -88,50 +88,53 @@ func TestStoredAccountsAreFollowed(t *testing.T) {
 		t.Error("a credential is in plaintext in our tables")
 	}
 
-	stored.put("take-a", definition("take-a", `,"type":"kubernetes","namespaces":["shop"]`), 2)
-	b.WaitFor("the change is synced", shows("/v1/accounts/take-a", "shop"))
-	stored.put("take-file", definition("take-file"), 2)
+	stored.put("take-a", accountDefinition("take-a", `,"type":"kubernetes","namespaces":["shop"]`), 2)
+	b.WaitFor("the change is synced", responseContains("/v1/accounts/take-a", "shop"))
+	stored.put("take-file", accountDefinition("take-file"), 2)
 	b.WaitFor("the fixed account is imported", func() bool { return exists("take-file") })
-	if code, answer := b.Do(http.MethodPost, "/v1/accounts/take-file/deactivate?wait=1m", ""); code != http.StatusOK {
-		t.Fatalf("%d %s", code, answer)
+	if code, reply := b.Do(http.MethodPost, "/v1/accounts/take-file/deactivate?wait=1m", ""); code != http.StatusOK {
+		t.Fatalf("%d %s", code, reply)
 	}
-	stored.put("take-file", definition("take-file", `,"namespaces":["mail"]`), 3)
-	b.WaitFor("the deactivated account is synced and stays inactive", shows("/v1/accounts/take-file", `"INACTIVE"`, "mail"))
+	stored.put("take-file", accountDefinition("take-file", `,"namespaces":["mail"]`), 3)
+	b.WaitFor("the deactivated account is synced and stays inactive", responseContains("/v1/accounts/take-file", `"INACTIVE"`, "mail"))
 
 	stored.remove("take-a")
 	b.WaitFor("the deletion is synced", func() bool { return !exists("take-a") })
 	d.Exec(t, `DELETE FROM accounts`)
-	looked := d.QueryStrings(t, `SELECT CAST(at AS CHAR) FROM fairlead_scan`)[0]
+	lastScan := d.QueryStrings(t, `SELECT CAST(at AS CHAR) FROM fairlead_scan`)[0]
 	b.WaitFor("an empty listing was read", func() bool {
-		return d.Count(t, "fairlead_scan", "at > ? + 1500 AND found LIKE '%\"Seen\":0%'", looked) == 1
+		return d.Count(t, "fairlead_scan", "at > ? + 1500 AND found LIKE '%\"Seen\":0%'", lastScan) == 1
 	})
 	if !exists("take-file") {
 		t.Error("an empty listing deleted an account")
 	}
 	d.Exec(t, `DROP TABLE accounts`)
-	b.WaitFor("the missing storage is reported", shows("/v1/accounts", "account.storage.enabled"))
+	b.WaitFor("the missing storage is reported", responseContains("/v1/accounts", "account.storage.enabled"))
 	if !exists("take-file") {
 		t.Error("a missing table deleted an account")
 	}
 }
 
-func TestThePluginSaysWhatClouddriverHas(t *testing.T) {
+func TestScan_ImportsAccountsReportedByPlugin(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	stored := newStorage(t, d)
+	stored := newAccountStorage(t, d)
 	cfg := bridgetest.NewConfig(t, d.DSN)
 	scan := &cfg.Accounts.Dynamic.Scan
 	// Only what is said at once is taken within this test.
 	scan.Stored, scan.Configured, scan.Interval = []string{"take-*"}, []string{"own-*"}, time.Hour
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
-	plugin, secret := pluginOf(t, b)
-	notice := func(name string) *clouddriverv1.NoticeAccountResponse { t.Helper(); return noticed(t, b, name) }
+	plugin, secret := newPluginClient(t, b)
+	notice := func(name string) *clouddriverv1.NoticeAccountResponse {
+		t.Helper()
+		return notifyAccountChanged(t, b, name)
+	}
 	exists := func(name string) bool { code, _ := b.Get("/v1/accounts/" + name); return code == http.StatusOK }
 
-	stored.put("take-a", definition("take-a"), 1)
-	if said := notice("take-a"); !said.GetTaken() || !exists("take-a") {
-		t.Errorf("%v", said)
+	stored.put("take-a", accountDefinition("take-a"), 1)
+	if response := notice("take-a"); !response.GetTaken() || !exists("take-a") {
+		t.Errorf("%v", response)
 	}
 	revision := func() string {
 		return d.QueryStrings(t, `SELECT CAST(revision AS CHAR) FROM fairlead_dynamic WHERE name = 'take-a'`)[0]
@@ -139,18 +142,18 @@ func TestThePluginSaysWhatClouddriverHas(t *testing.T) {
 	// a scan was first
 	d.Exec(t, `UPDATE fairlead_dynamic SET source = 'scan', version = version + 1 WHERE name = 'take-a'`)
 	before := revision()
-	if said := notice("take-a"); !said.GetTaken() || revision() != before ||
+	if response := notice("take-a"); !response.GetTaken() || revision() != before ||
 		d.Count(t, "fairlead_dynamic", "source = 'credentials'") != 1 {
-		t.Errorf("second notice: %v, revision %s after %s", said, revision(), before)
+		t.Errorf("second notice: %v, revision %s after %s", response, revision(), before)
 	}
-	stored.put("other", definition("other"), 1)
-	if said := notice("other"); said.GetTaken() || exists("other") {
-		t.Errorf("account that matches no pattern: %v", said)
+	stored.put("other", accountDefinition("other"), 1)
+	if response := notice("other"); response.GetTaken() || exists("other") {
+		t.Errorf("account that matches no pattern: %v", response)
 	}
 	stored.put("take-exec",
 		`{"name":"take-exec","kubeconfigContents":"apiVersion: v1\nkind: Config\ncurrent-context: c\ncontexts: [{name: c, context: {cluster: c, user: u}}]\nclusters: [{name: c, cluster: {server: 'https://x'}}]\nusers: [{name: u, user: {exec: {command: x}}}]"}`, 1)
-	if said := notice("take-exec"); said.GetTaken() || !strings.Contains(said.GetReason(), "exec") {
-		t.Errorf("%v", said)
+	if response := notice("take-exec"); response.GetTaken() || !strings.Contains(response.GetReason(), "exec") {
+		t.Errorf("%v", response)
 	}
 	d.Exec(t, `DELETE FROM accounts WHERE id = 'take-a'`)
 	notice("take-a")
@@ -177,9 +180,10 @@ func TestThePluginSaysWhatClouddriverHas(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	report(map[string]any{"name": "own-a", "kubeconfigContents": inline, "cacheThreads": 1.0, "kubeconfigFile": nil},
+	report(map[string]any{"name": "own-a", "kubeconfigContents": inlineKubeconfig, "cacheThreads": 1.0,
+		"kubeconfigFile": nil},
 		map[string]any{"name": "own-file", "kubeconfigFile": "/etc/k"}, map[string]any{"name": "foreign",
-			"kubeconfigContents": inline})
+			"kubeconfigContents": inlineKubeconfig})
 	b.WaitFor("the configured account is imported", func() bool { return exists("own-a") })
 	report()
 	b.WaitFor("an empty report was processed", func() bool {
@@ -191,7 +195,7 @@ func TestThePluginSaysWhatClouddriverHas(t *testing.T) {
 }
 
 // pluginOf is how Clouddriver's plugin calls a bridge.
-func pluginOf(t *testing.T, b *bridgetest.Bridge) (plugin clouddriverv1connect.ClouddriverServiceClient,
+func newPluginClient(t *testing.T, b *bridgetest.Bridge) (plugin clouddriverv1connect.ClouddriverServiceClient,
 	secret string) {
 	t.Helper()
 	content, err := os.ReadFile(b.Config.Plugin.SecretFile)
@@ -203,30 +207,31 @@ func pluginOf(t *testing.T, b *bridgetest.Bridge) (plugin clouddriverv1connect.C
 }
 
 // noticed tells a bridge, as the plugin does, that a stored account was changed, and returns what it says.
-func noticed(t *testing.T, b *bridgetest.Bridge, name string) (said *clouddriverv1.NoticeAccountResponse) {
+func notifyAccountChanged(t *testing.T, b *bridgetest.Bridge,
+	name string) (response *clouddriverv1.NoticeAccountResponse) {
 	t.Helper()
-	plugin, secret := pluginOf(t, b)
+	plugin, secret := newPluginClient(t, b)
 	b.WaitFor("the bridge accepts the notice", func() bool {
 		r := connect.NewRequest(&clouddriverv1.NoticeAccountRequest{Name: name, Fresh: true})
 		r.Header().Set("Authorization", "Bearer "+secret)
-		answer, err := plugin.NoticeAccount(t.Context(), r)
+		reply, err := plugin.NoticeAccount(t.Context(), r)
 		if err == nil {
-			said = answer.Msg
+			response = reply.Msg
 		}
 		return err == nil
 	})
-	return said
+	return response
 }
 
-func TestAccountsThatWereCopiedOrMovedFollowWhatClouddriverHasStored(t *testing.T) {
+func TestScan_SyncsCopiedAndMigratedAccounts(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	stored := newStorage(t, d)
+	stored := newAccountStorage(t, d)
 	for _, table := range testenv.KubesvcTables() {
 		d.Exec(t, table)
 	}
 	if err := testenv.AddKubesvc(t.Context(), d.SQL, testenv.KubesvcAccount{Name: "take-moved", Status: "ACTIVE",
-		Agent: "old", Kubeconfig: inline}); err != nil {
+		Agent: "old", Kubeconfig: inlineKubeconfig}); err != nil {
 		t.Fatal(err)
 	}
 	cfg := bridgetest.NewConfig(t, d.DSN)
@@ -235,20 +240,20 @@ func TestAccountsThatWereCopiedOrMovedFollowWhatClouddriverHasStored(t *testing.
 	b.WaitForReady()
 	b.WaitFor("the accounts are loaded", func() bool { code, _ := b.Get("/v1/accounts"); return code == http.StatusOK })
 	for _, name := range []string{"take-copied", "take-moved", "other"} {
-		stored.put(name, definition(name), 1)
+		stored.put(name, accountDefinition(name), 1)
 	}
-	if code, said := b.Do(http.MethodPost, "/armory/accounts",
+	if code, response := b.Do(http.MethodPost, "/armory/accounts",
 		`[{"name":"take-copied"},{"name":"other"}]`); code != http.StatusAccepted {
-		t.Fatal(code, said)
+		t.Fatal(code, response)
 	}
-	come(t, b, "agent-1", "")
+	connectDynamicAgent(t, b, "agent-1", "")
 	b.WaitFor("the agent is known", func() bool {
-		_, said := b.Get("/armory/agents")
-		return strings.Contains(said, "agent-1")
+		_, response := b.Get("/armory/agents")
+		return strings.Contains(response, "agent-1")
 	})
-	if code, said := b.Post("/fairlead.admin.v1.AdminService/ApplyMigration",
+	if code, response := b.Post("/fairlead.admin.v1.AdminService/ApplyMigration",
 		`{"scope":{"accounts":["take-*"],"oldPluginOff":true}}`); code != http.StatusOK {
-		t.Fatal(code, said)
+		t.Fatal(code, response)
 	}
 	if got := strings.Join(d.QueryStrings(t,
 		`SELECT CONCAT(name, ' ', source, ' ', origin) FROM fairlead_dynamic ORDER BY name`),
@@ -256,13 +261,13 @@ func TestAccountsThatWereCopiedOrMovedFollowWhatClouddriverHasStored(t *testing.
 		t.Error(got)
 	}
 	for _, name := range []string{"take-copied", "take-moved"} {
-		stored.put(name, definition(name, `,"namespaces":["shop"]`), 2)
-		if said := noticed(t, b, name); !said.GetTaken() {
-			t.Errorf("%s: %v", name, said)
+		stored.put(name, accountDefinition(name, `,"namespaces":["shop"]`), 2)
+		if response := notifyAccountChanged(t, b, name); !response.GetTaken() {
+			t.Errorf("%s: %v", name, response)
 		}
-		says(b, name, "shop")
+		waitForAccountStatus(b, name, "shop")
 		stored.remove(name)
-		noticed(t, b, name)
+		notifyAccountChanged(t, b, name)
 		b.WaitFor(name+" is deleted", func() bool {
 			code, _ := b.Get("/v1/accounts/" + name)
 			return code == http.StatusNotFound
@@ -270,19 +275,19 @@ func TestAccountsThatWereCopiedOrMovedFollowWhatClouddriverHasStored(t *testing.
 	}
 }
 
-func TestTheScanLeavesAccountsOfTheReplacedProductToTheWaves(t *testing.T) {
+func TestScan_SkipsArmoryAccounts(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	stored := newStorage(t, d)
+	stored := newAccountStorage(t, d)
 	for _, table := range testenv.KubesvcTables() {
 		d.Exec(t, table)
 	}
 	if err := testenv.AddKubesvc(t.Context(), d.SQL, testenv.KubesvcAccount{Name: "take-old", Status: "ACTIVE",
-		Agent: "old", Kubeconfig: inline}); err != nil {
+		Agent: "old", Kubeconfig: inlineKubeconfig}); err != nil {
 		t.Fatal(err)
 	}
-	stored.put("take-old", definition("take-old"), 1)
-	stored.put("take-new", definition("take-new"), 1)
+	stored.put("take-old", accountDefinition("take-old"), 1)
+	stored.put("take-new", accountDefinition("take-new"), 1)
 	cfg := bridgetest.NewConfig(t, d.DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"take-*"}, time.Second
 	b := bridgetest.Run(t, cfg)
@@ -299,23 +304,23 @@ func TestTheScanLeavesAccountsOfTheReplacedProductToTheWaves(t *testing.T) {
 	b.WaitFor("the account is imported after the Armory Scale Agent is removed", func() bool { return exists("take-old") })
 }
 
-func TestAReleasedAccountIsClouddriversAgain(t *testing.T) {
+func TestReleaseAccount_ReturnsAccountToClouddriver(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	stored := newStorage(t, d)
+	stored := newAccountStorage(t, d)
 	cfg := bridgetest.NewConfig(t, d.DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"take-*"}, time.Hour
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
-	agent := come(t, b, "agent-1", "")
-	stored.put("take-a", definition("take-a"), 1)
-	if said := noticed(t, b, "take-a"); !said.GetTaken() {
-		t.Fatal(said)
+	agent := connectDynamicAgent(t, b, "agent-1", "")
+	stored.put("take-a", accountDefinition("take-a"), 1)
+	if response := notifyAccountChanged(t, b, "take-a"); !response.GetTaken() {
+		t.Fatal(response)
 	}
-	agent.serves(agent.given("take-a"))
-	says(b, "take-a", `"ACTIVE"`)
-	kept := func() []string { // what Clouddriver must not serve by itself
-		plugin, secret := pluginOf(t, b)
+	agent.accept(agent.waitForAssignment("take-a"))
+	waitForAccountStatus(b, "take-a", `"ACTIVE"`)
+	capturedNames := func() []string { // what Clouddriver must not serve by itself
+		plugin, secret := newPluginClient(t, b)
 		r := connect.NewRequest(&clouddriverv1.WatchAccountsRequest{})
 		r.Header().Set("Authorization", "Bearer "+secret)
 		stream, err := plugin.WatchAccounts(t.Context(), r)
@@ -331,17 +336,17 @@ func TestAReleasedAccountIsClouddriversAgain(t *testing.T) {
 		t.Fatal(stream.Err())
 		return nil
 	}
-	if names := kept(); !slices.Equal(names, []string{"take-a"}) {
+	if names := capturedNames(); !slices.Equal(names, []string{"take-a"}) {
 		t.Errorf("Clouddriver skips %v, want take-a", names)
 	}
-	if code, said := b.Post("/fairlead.admin.v1.AdminService/ReleaseAccount",
+	if code, response := b.Post("/fairlead.admin.v1.AdminService/ReleaseAccount",
 		`{"name":"take-a"}`); code != http.StatusOK {
-		t.Fatal(code, said)
+		t.Fatal(code, response)
 	}
-	b.WaitFor("Clouddriver no longer skips the account", func() bool { return len(kept()) == 0 })
+	b.WaitFor("Clouddriver no longer skips the account", func() bool { return len(capturedNames()) == 0 })
 }
 
-func TestANameThatBecomesFreeIsTakenByTheNextScan(t *testing.T) {
+func TestScan_ImportsAccountOnceNameIsFree(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	cfg := bridgetest.NewConfig(t, d.DSN)
@@ -350,24 +355,24 @@ func TestANameThatBecomesFreeIsTakenByTheNextScan(t *testing.T) {
 	b.WaitForReady()
 	b.ConnectAgent(bridgetest.Hello("agent-1",
 		"take-a")).Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
-	b.WaitFor("the agent has declared the account", func() bool { return strings.Contains(declared(b, "take-a"), "agent-1") })
-	newStorage(t, d).put("take-a", definition("take-a"), 1)
+	b.WaitFor("the agent has declared the account", func() bool { return strings.Contains(getAccountJSON(b, "take-a"), "agent-1") })
+	newAccountStorage(t, d).put("take-a", accountDefinition("take-a"), 1)
 	b.WaitFor("the import is rejected", func() bool {
-		_, said := b.Get("/v1/accounts")
-		return strings.Contains(said, "already defined in an agent configuration")
+		_, response := b.Get("/v1/accounts")
+		return strings.Contains(response, "already defined in an agent configuration")
 	})
-	if code, said := b.Post("/fairlead.admin.v1.AdminService/RemoveAccount",
+	if code, response := b.Post("/fairlead.admin.v1.AdminService/RemoveAccount",
 		`{"name":"take-a"}`); code != http.StatusOK {
-		t.Fatal(code, said)
+		t.Fatal(code, response)
 	}
-	says(b, "take-a", `"scan"`)
+	waitForAccountStatus(b, "take-a", `"scan"`)
 }
 
-func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
+func TestSeal_ReplacesAndRestoresStoredKubeconfig(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	stored := newStorage(t, d)
-	stored.put("take-a", definition("take-a", `,"type":"kubernetes","accountType":"x"`), 1)
+	stored := newAccountStorage(t, d)
+	stored.put("take-a", accountDefinition("take-a", `,"type":"kubernetes","accountType":"x"`), 1)
 	stored.put("take-b", `{"name":"take-b","kubeconfigContents":"fairlead-sealed:take-b"}`, 1)
 	cfg := bridgetest.NewConfig(t, d.DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"take-*"}, time.Second
@@ -378,21 +383,21 @@ func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 		return code == http.StatusOK
 	})
 	b.WaitFor("a dangling reference is rejected", func() bool {
-		_, answer := b.Get("/v1/accounts")
-		return strings.Contains(answer, "the referenced account does not exist")
+		_, reply := b.Get("/v1/accounts")
+		return strings.Contains(reply, "the referenced account does not exist")
 	})
 	b.WaitFor("the metrics show the rejection", func() bool {
-		return measured(b, `scan_refused_accounts{source="stored"} 1`) && measured(b, `scan_failed{source="stored"} 0`)
+		return hasMetric(b, `scan_refused_accounts{source="stored"} 1`) && hasMetric(b, `scan_failed{source="stored"} 0`)
 	})
-	says(b, "take-a", `"FAILED"`)
-	if code, answer := b.Do(http.MethodPost, "/v1/accounts/take-a/seal", ""); code != http.StatusConflict ||
-		!strings.Contains(answer, "is FAILED") {
-		t.Errorf("account served by Clouddriver: %d %s", code, answer)
+	waitForAccountStatus(b, "take-a", `"FAILED"`)
+	if code, reply := b.Do(http.MethodPost, "/v1/accounts/take-a/seal", ""); code != http.StatusConflict ||
+		!strings.Contains(reply, "is FAILED") {
+		t.Errorf("account served by Clouddriver: %d %s", code, reply)
 	}
-	agent := come(t, b, "agent-1", "")
-	agent.serves(agent.given("take-a"))
-	says(b, "take-a", `"ACTIVE"`)
-	in := func(table string) int { return d.Count(t, table, "id = 'take-a' AND body LIKE '%s3cret%'") }
+	agent := connectDynamicAgent(t, b, "agent-1", "")
+	agent.accept(agent.waitForAssignment("take-a"))
+	waitForAccountStatus(b, "take-a", `"ACTIVE"`)
+	countPlaintext := func(table string) int { return d.Count(t, table, "id = 'take-a' AND body LIKE '%s3cret%'") }
 	call := func(method, path string, want int) {
 		t.Helper()
 		// A scan may take the account at the same time.
@@ -400,23 +405,23 @@ func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 	}
 
 	call(http.MethodPost, "/v1/accounts/take-a/seal", http.StatusOK)
-	if in("accounts") != 0 || in("accounts_history") != 1 ||
+	if countPlaintext("accounts") != 0 || countPlaintext("accounts_history") != 1 ||
 		d.Count(t, "accounts",
 			`id = 'take-a' AND body LIKE '%fairlead-sealed:take-a%' AND body LIKE '%accountType%'`) != 1 {
 		t.Error("want only the kubeconfig of the current revision to be replaced")
 	}
 	call(http.MethodPost, "/v1/accounts/take-a/seal?history=true", http.StatusOK)
-	if in("accounts_history") != 0 {
+	if countPlaintext("accounts_history") != 0 {
 		t.Error("the kubeconfig is still in an earlier revision")
 	}
 	call(http.MethodDelete, "/v1/accounts/take-a", http.StatusConflict)
 	stored.put("take-a", `{"name":"take-a","namespaces":["shop"],"kubeconfigContents":"fairlead-sealed:take-a"}`, 5)
 	b.WaitFor("a change without the kubeconfig is synced", func() bool {
-		_, answer := b.Get("/v1/accounts/take-a")
-		return strings.Contains(answer, "shop")
+		_, reply := b.Get("/v1/accounts/take-a")
+		return strings.Contains(reply, "shop")
 	})
 	call(http.MethodPost, "/v1/accounts/take-a/unseal", http.StatusOK)
-	if in("accounts") != 1 {
+	if countPlaintext("accounts") != 1 {
 		t.Error("the kubeconfig was not restored")
 	}
 	call(http.MethodPost, "/v1/accounts/take-a/seal", http.StatusOK)
@@ -424,22 +429,22 @@ func TestAStoredKubeconfigIsReplacedByAReferenceAndPutBack(t *testing.T) {
 		code, _ := b.Post("/fairlead.admin.v1.AdminService/ReleaseAccount", `{"name":"take-a"}`)
 		return code == http.StatusOK
 	})
-	if in("accounts") != 1 {
+	if countPlaintext("accounts") != 1 {
 		t.Error("Clouddriver polls the account again, and has no kubeconfig for it")
 	}
 	call(http.MethodDelete, "/v1/accounts/take-a", http.StatusAccepted)
 }
 
-func TestWithoutStoredAccountsAScanHasFailed(t *testing.T) {
+func TestScan_FailsWithoutAccountStorage(t *testing.T) {
 	t.Parallel()
 	cfg := bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN)
 	cfg.Accounts.Dynamic.Scan.Stored, cfg.Accounts.Dynamic.Scan.Interval = []string{"*"}, time.Second
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
-	b.WaitFor("the metrics show the failure", func() bool { return measured(b, `scan_failed{source="stored"} 1`) })
+	b.WaitFor("the metrics show the failure", func() bool { return hasMetric(b, `scan_failed{source="stored"} 1`) })
 }
 
-func measured(b *bridgetest.Bridge, series string) bool {
+func hasMetric(b *bridgetest.Bridge, series string) bool {
 	_, text := b.Get("http://" + b.Config.Metrics.Address + "/metrics")
 	return strings.Contains(text, "\nfairlead_bridge_"+series+"\n")
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // armoryServes makes what a bridge reads of the Armory Scale Agent's tables, as its plugin leaves them while it runs.
-func armoryServes(t *testing.T, d *storetest.DB, accounts ...string) {
+func createArmoryAccounts(t *testing.T, d *storetest.DB, accounts ...string) {
 	t.Helper()
 	d.Exec(t, `CREATE TABLE kubesvc_accounts (name varchar(255) NOT NULL, status varchar(64), PRIMARY KEY (name))`)
 	for _, name := range accounts {
@@ -20,63 +20,63 @@ func armoryServes(t *testing.T, d *storetest.DB, accounts ...string) {
 }
 
 // attached waits for the first attach of an account.
-func attached(agent *bridgetest.Agent, account string) {
+func waitForAttach(agent *bridgetest.Agent, account string) {
 	agent.WaitForFrame("the attach of "+account, func(f *linkv1.SessionDown) bool {
 		return f.GetAttached().GetAccount() == account
 	})
 }
 
-func TestAccountsWaitWhileTheArmoryScaleAgentServesThem(t *testing.T) {
+func TestArmory_AccountsStayPausedWhileArmoryServesThem(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	armoryServes(t, d, "moved-a", "moved-b", "moved-c")
+	createArmoryAccounts(t, d, "moved-a", "moved-b", "moved-c")
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
 	b.WaitForReady()
 	agent := b.ConnectAgent(bridgetest.Hello("agent-1", "new", "moved-a", "moved-b", "moved-c"))
-	waits := map[string]string{}
+	detachReasons := map[string]string{}
 	agent.WaitForFrame("the detach of three accounts", func(f *linkv1.SessionDown) bool {
 		if a := f.GetAttached().GetAccount(); a != "" && a != "new" {
 			t.Errorf("account %s is cached while the Armory Scale Agent serves it", a)
 		}
 		if w := f.GetDetached(); w != nil {
-			waits[w.GetAccount()] = w.GetReason()
+			detachReasons[w.GetAccount()] = w.GetReason()
 		}
-		return len(waits) == 3
+		return len(detachReasons) == 3
 	})
-	if said := waits["moved-a"]; !strings.Contains(said, "the Armory Scale Agent still serves the account") {
-		t.Errorf("got detach reason %q", said)
+	if text := detachReasons["moved-a"]; !strings.Contains(text, "the Armory Scale Agent still serves the account") {
+		t.Errorf("got detach reason %q", text)
 	}
-	var shown string
+	var response string
 	b.WaitFor("the account is shown as paused", func() bool { // agents are told first
-		_, shown = b.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"moved-a"}`)
-		return strings.Contains(shown, `"paused"`)
+		_, response = b.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"moved-a"}`)
+		return strings.Contains(response, `"paused"`)
 	})
 	for _, want := range []string{"beside-armory", "avoid duplicate resources", "disable the Armory plugin",
 		"fairlead account resume moved-a"} {
-		if !strings.Contains(shown, want) {
-			t.Errorf("%q is not in %s", want, shown)
+		if !strings.Contains(response, want) {
+			t.Errorf("%q is not in %s", want, response)
 		}
 	}
 	if code, body := b.Post("/fairlead.admin.v1.AdminService/ResumeAccount", `{"name":"moved-a"}`); code != 200 {
 		t.Fatal(code, body)
 	}
-	attached(agent, "moved-a")
+	waitForAttach(agent, "moved-a")
 	d.Exec(t, `UPDATE kubesvc_accounts SET status = 'INACTIVE' WHERE name = 'moved-b'`)
-	attached(agent, "moved-b")
+	waitForAttach(agent, "moved-b")
 	if n := d.Count(t, "fairlead_pause", "account = 'moved-c'"); n != 1 {
 		t.Error("an account that Armory still serves is not paused")
 	}
 	b.StartFakePlugin() // whose plugin does nothing beside the Armory Scale Agent's
-	attached(agent, "moved-c")
+	waitForAttach(agent, "moved-c")
 	if n := d.Count(t, "fairlead_pause", "TRUE"); n != 0 {
 		t.Errorf("%d accounts are still paused", n)
 	}
 }
 
-func TestAnAccountThatSomebodyTookOrPausedIsNotHeldOrLetGoBesideTheArmoryScaleAgent(t *testing.T) {
+func TestArmory_ManualPauseAndResumeTakePrecedence(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
-	armoryServes(t, d, "taken", "stopped")
+	createArmoryAccounts(t, d, "taken", "stopped")
 	cfg := bridgetest.NewConfig(t, d.DSN)
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
@@ -89,40 +89,40 @@ func TestAnAccountThatSomebodyTookOrPausedIsNotHeldOrLetGoBesideTheArmoryScaleAg
 			t.Fatal(code, body)
 		}
 	}
-	attached(first, "taken")
+	waitForAttach(first, "taken")
 	first.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
-	again := bridgetest.NewConfig(t, d.DSN)
-	again.KeyFile = cfg.KeyFile
-	b = bridgetest.Run(t, again)
+	restartConfig := bridgetest.NewConfig(t, d.DSN)
+	restartConfig.KeyFile = cfg.KeyFile
+	b = bridgetest.Run(t, restartConfig)
 	b.WaitForReady()
 	b.StartFakePlugin()
 	second := b.ConnectAgent(bridgetest.Hello("agent-2", "taken", "stopped"))
-	attached(second, "taken")
+	waitForAttach(second, "taken")
 	if n := d.Count(t, "fairlead_pause", "account = 'stopped' AND why = ''"); n != 1 {
 		t.Error("stopping the Armory Scale Agent ended a manual pause")
 	}
 }
 
 // A wave's own tests are beside its command (internal/cli). This is about what ends by itself.
-func TestPreparedAccountsAreCachedOnceTheArmoryScaleAgentIsOff(t *testing.T) {
+func TestArmory_PreparedAccountsResumeAfterArmoryStops(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
 	for _, table := range testenv.KubesvcTables() {
 		d.Exec(t, table)
 	}
 	if err := testenv.AddKubesvc(t.Context(), d.SQL, testenv.KubesvcAccount{Name: "given", Status: "ACTIVE",
-		Agent: "old", Kubeconfig: inline}); err != nil {
+		Agent: "old", Kubeconfig: inlineKubeconfig}); err != nil {
 		t.Fatal(err)
 	}
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
 	b.WaitForReady()
-	agent := come(t, b, "agent-1", "")
-	apply := func(more string) string {
+	agent := connectDynamicAgent(t, b, "agent-1", "")
+	apply := func(extraFields string) string {
 		t.Helper()
-		code, body := b.Post("/fairlead.admin.v1.AdminService/ApplyMigration", `{"scope":{"accounts":["given"]`+more+`}}`)
+		code, body := b.Post("/fairlead.admin.v1.AdminService/ApplyMigration", `{"scope":{"accounts":["given"]`+extraFields+`}}`)
 		if code != 200 {
 			t.Fatal(code, body)
 		}
@@ -132,16 +132,16 @@ func TestPreparedAccountsAreCachedOnceTheArmoryScaleAgentIsOff(t *testing.T) {
 		return strings.Contains(apply(""), "plugin is still running")
 	})
 	apply(`,"prepare":true`)
-	agent.serves(agent.given("given"))
+	agent.accept(agent.waitForAssignment("given"))
 	agent.WaitForFrame("the detach", func(f *linkv1.SessionDown) bool {
 		return strings.Contains(f.GetDetached().GetReason(), "the Armory Scale Agent still serves the account")
 	})
 	b.StartFakePlugin()
-	attached(agent.Agent, "given")
+	waitForAttach(agent.Agent, "given")
 	if n := d.Count(t, "fairlead_wave_account", "account = 'given' AND NOT prepared"); n != 1 {
 		t.Error("the migration still lists the account as prepared")
 	}
-	if said := apply(""); strings.Contains(said, "plugin is still running") {
-		t.Errorf("a wave after the Armory Scale Agent: %s", said)
+	if text := apply(""); strings.Contains(text, "plugin is still running") {
+		t.Errorf("a wave after the Armory Scale Agent: %s", text)
 	}
 }
