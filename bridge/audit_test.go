@@ -12,10 +12,10 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// entry is one of the audit trail, as the admin API tells it.
+// auditEntry is an audit log entry from the admin API.
 type auditEntry struct{ Actor, Role, Action, Target, Detail, Outcome, RemoteAddress string }
 
-// changes are the calls that change something: what they are called with, and what the trail has to say of them.
+// mutatingCalls maps each mutating procedure to a request body and the expected audit entry.
 var mutatingCalls = map[string]struct {
 	body                    string
 	action, target, outcome string

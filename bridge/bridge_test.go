@@ -115,7 +115,7 @@ func testLifecycle(t *testing.T, server *storetest.Server) {
 	}
 }
 
-// withoutToken shows that only health is for everybody.
+// checkOnlyHealthIsPublic checks that only the health endpoints work without a token.
 func checkOnlyHealthIsPublic(t *testing.T, b *bridgetest.Bridge) {
 	t.Helper()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
@@ -139,7 +139,7 @@ func checkOnlyHealthIsPublic(t *testing.T, b *bridgetest.Bridge) {
 	}
 }
 
-// agentsOfOthers shows that agents of other bridges are listed, whether or not they serve an account.
+// checkRemoteAgentsAreListed checks that agents on other bridges are listed, even if they serve no account.
 func checkRemoteAgentsAreListed(t *testing.T, d *storetest.DB, b *bridgetest.Bridge) {
 	t.Helper()
 	s := d.Open(t)
@@ -175,7 +175,7 @@ func checkRemoteAgentsAreListed(t *testing.T, d *storetest.DB, b *bridgetest.Bri
 	}
 }
 
-// unknownAgent shows that the agents' endpoint speaks TLS and gRPC, and lets nobody in without a token.
+// checkUnknownAgentIsRejected checks that the agent endpoint serves gRPC over TLS and requires a valid token.
 func checkUnknownAgentIsRejected(t *testing.T, b *bridgetest.Bridge) {
 	t.Helper()
 	if conn, err := (&tls.Dialer{Config: &tls.Config{RootCAs: x509.NewCertPool()}}).DialContext(t.Context(),

@@ -16,14 +16,14 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 )
 
-// readingPlugin is one that reads what definitions refer to, as the bridge asks for it.
+// credentialsPlugin is a fake plugin that reports referenced credentials when the bridge requests them.
 type credentialsPlugin struct {
 	t       *testing.T
 	b       *bridgetest.Bridge
 	capture *clouddriverv1.Capture
 }
 
-// asked waits until the bridge asks for what it has not asked for before.
+// waitForCapture waits until the bridge sends a capture request that matches.
 func (r *credentialsPlugin) waitForCapture(what string, matches func(*clouddriverv1.Capture) bool) {
 	r.t.Helper()
 	plugin, secret := newPluginClient(r.t, r.b)
@@ -44,7 +44,7 @@ func (r *credentialsPlugin) waitForCapture(what string, matches func(*clouddrive
 	r.t.Fatalf("the bridge does not ask for %s: %v, %v", what, r.capture, stream.Err())
 }
 
-// tells reports credentials, and definitions of other accounts than stored ones.
+// report sends credentials and the definitions of configured accounts to the bridge.
 func (r *credentialsPlugin) report(credentials []*clouddriverv1.Credentials,
 	definitions ...map[string]any) *clouddriverv1.ReportAccountsResponse {
 	r.t.Helper()
@@ -131,7 +131,7 @@ func TestCopiedAccount_SyncsFileAndOutlivesOriginal(t *testing.T) {
 			{Account: "own", Kubeconfig: []byte(kubeconfig)}}
 	}
 	b.StartFakePluginWithCredentials(credentials(inlineKubeconfig), configured)
-	// The plugin connects meanwhile.
+	// Retry until the plugin has connected.
 	b.WaitFor("a configured account is copied", func() bool {
 		code, _ := b.Do(http.MethodPost, "/armory/accounts", `[{"name":"own"}]`)
 		return code == http.StatusAccepted

@@ -17,7 +17,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// inline is a kubeconfig as a dynamic account may have it.
+// inlineKubeconfig is a valid kubeconfig for a dynamic account.
 const inlineKubeconfig = `{"apiVersion":"v1","kind":"Config","current-context":"c","clusters":[{"name":"c","cluster":{"server":"https://10.0.0.1:6443"}}],` +
 	`"users":[{"name":"u","user":{"token":"s3cret-of-a-cluster"}}],"contexts":[{"name":"c","context":{"cluster":"c","user":"u"}}]}`
 
@@ -29,14 +29,14 @@ func accountDefinition(name string, extraFields ...string) string {
 	return fmt.Sprintf(`{"name":%q,"kubeconfigContents":%s%s}`, name, text, strings.Join(extraFields, ""))
 }
 
-// apiCase is one call and its answer: docs/api.md lists them by endpoint and code.
+// apiCase is a request and its expected response. docs/api.md lists the cases by endpoint and status code.
 type apiCase struct {
 	role, endpoint, body string
 	wantCode             int
 	wantBody             string
 }
 
-// apiCases run in this order, without any agent.
+// apiCases returns cases that must run in order, with no agent connected.
 func apiCases() []apiCase {
 	return []apiCase{
 		{"nobody", "GET /v1/accounts", "", 401, "token"},
@@ -129,7 +129,7 @@ func apiCases() []apiCase {
 	}
 }
 
-// servedCases are of the account "stored", which Clouddriver has and agent-1 serves.
+// activeAccountCases returns cases for the account "stored", which is stored in Clouddriver and served by agent-1.
 func activeAccountCases() []apiCase {
 	return []apiCase{
 		{"viewer", "GET /armory/agents/agent-1", "", 200, `"accounts":["stored"]`},
@@ -154,7 +154,7 @@ func TestAccountsAPI_HandlesActiveAccounts(t *testing.T) {
 	waitForAccountStatus(b, "stored", `"ACTIVE"`)
 	for _, c := range activeAccountCases() {
 		method, path, _ := strings.Cut(c.endpoint, " ")
-		// A scan may take the account at the same time.
+		// Retry, because a scan may update the account concurrently.
 		b.WaitFor(fmt.Sprintf("%s returns %d … %s", c.endpoint, c.wantCode, c.wantBody), func() bool {
 			code, response := b.Do(method, path, c.body)
 			return code == c.wantCode && strings.Contains(strings.ReplaceAll(response, `": `, `":`), c.wantBody)
@@ -170,7 +170,7 @@ func TestAccountsAPI_RespondsAsDocumented(t *testing.T) {
 	d := storetest.Start(t).NewDatabase(t)
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, d.DSN))
 	b.WaitForReady()
-	// Clouddriver's own table, as its change sets make it.
+	// Create Clouddriver's accounts table as its migrations do.
 	d.Exec(t, `CREATE TABLE accounts (id varchar(255) PRIMARY KEY, type varchar(50), body json, created_at bigint, last_modified_at bigint, last_modified_by varchar(255))`)
 	d.Exec(t, `INSERT INTO accounts VALUES ('stored', 'kubernetes', '`+
 		strings.ReplaceAll(accountDefinition("stored", `,"type":"kubernetes","cacheThreads":1,"permissions":{}`), `\`, `\\`)+

@@ -13,7 +13,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// fakeClusters answers the operations of one agent's accounts from memory.
+// fakeClusters handles the operations of one agent's accounts in memory.
 type fakeClusters struct {
 	// reject returns the API server's error for an apply, or nil to accept it.
 	reject func(account, name string, dryRun bool) *linkv1.Failure

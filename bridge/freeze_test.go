@@ -15,7 +15,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// kubectl runs a command line as Clouddriver's plugin does.
+// runKubectl runs a kubectl command as Clouddriver's plugin does.
 func runKubectl(t *testing.T, b *bridgetest.Bridge, account, stdin string, arguments ...string) (stdout, stderr string,
 	exit *clouddriverv1.Exit) {
 	t.Helper()
@@ -81,7 +81,7 @@ func TestFreeze_BlocksChangesOnAllBridgesAndAfterRestart(t *testing.T) {
 		t.Errorf("a read: %s%s", stdout, stderr)
 	}
 
-	agent.disconnect() // it would be waited for
+	agent.disconnect() // Otherwise Stop would wait for the agent.
 	if err := second.Stop(); err != nil {
 		t.Fatal(err)
 	}

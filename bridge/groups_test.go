@@ -124,7 +124,8 @@ func TestGroupCommand_ResumesAfterInterruption(t *testing.T) {
 			return web, nil
 		})
 	}
-	// An account is in the group before it is connected, and a rehearsal does not wait for one that never was.
+	// An account joins the group before it is connected, and a dry run does not wait for an account that was never
+	// connected.
 	b.WaitFor("both accounts are connected", func() bool {
 		_, body := b.Post("/fairlead.admin.v1.AdminService/ListAccounts", "{}")
 		return strings.Count(body, `"connected"`) == 2

@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/proto/metricspage"
 )
 
-// typical are values of a bridge with 500 accounts, most of them idle.
+// typicalValues are the metric values of a bridge with 500 mostly idle accounts.
 var typicalValues = map[string]string{
 	"fairlead_bridge_account_unwell_seconds":                      "none",
 	"fairlead_bridge_accounts":                                    "500 connected",

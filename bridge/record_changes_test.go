@@ -30,19 +30,19 @@ type recordedCommand struct {
 	Account   string   `json:"account"`
 	Arguments []string `json:"arguments"`
 	Stdin     string   `json:"stdin"`
-	// Resume is the ID of a group's journal entry. A bridge answers a finished change from that entry.
+	// Resume is the ID of a group's journal entry. A bridge replays the response of a finished change from that entry.
 	Resume   string `json:"resume"`
 	Stdout   string `json:"stdout"`
 	Stderr   string `json:"stderr"`
 	ExitCode int32  `json:"exitCode"`
 }
 
-// recordedDesiredState is what a sync gives a new member of a group.
+// recordedDesiredState is what a sync applies to a new member of a group.
 type recordedDesiredState struct {
 	Group string `json:"group"`
 	// MemberPrefix begins the name of an account that joins the group.
 	MemberPrefix string `json:"memberPrefix"`
-	// Writes are in the format of fakeClusters.written.
+	// Writes are in the format of fakeClusters.sortedWrites.
 	Writes   []string `json:"writes"`
 	Outdated []string `json:"outdated"`
 }

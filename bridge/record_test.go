@@ -18,11 +18,11 @@ import (
 var recordRelease = flag.String("record", "",
 	"record an install of this build in a new folder of testdata/installs, named after the release")
 
-// recordInstall makes an install by this build's bridge and an agent that is a fake, and keeps its tables, its key and
-// what the bridge says of it.
+// recordInstall populates an install with this build's bridge and a fake agent. It saves the tables, the key file and
+// the bridge's API responses in folder.
 func recordInstall(t *testing.T, folder string) {
 	if err := os.Mkdir(folder, 0o755); err != nil {
-		t.Fatal(err) // what a release left is not written twice
+		t.Fatal(err) // Never overwrite the recording of a release.
 	}
 	d := storetest.Start(t).NewDatabase(t)
 	c := bridgetest.NewConfig(t, d.DSN)
@@ -86,7 +86,7 @@ func writeFile(t *testing.T, file, content string) {
 	}
 }
 
-// dump has our tables, in the way of mariadb-dump.
+// dumpTables returns Fairlead's tables in the format of mariadb-dump.
 func dumpTables(t *testing.T, d *storetest.DB) string {
 	t.Helper()
 	tables := d.QueryStrings(t,
@@ -129,7 +129,7 @@ func dumpTables(t *testing.T, d *storetest.DB) string {
 	return text.String()
 }
 
-// literal is a value as SQL.
+// sqlLiteral formats a value as an SQL literal.
 func sqlLiteral(kind string, value []byte) string {
 	switch {
 	case value == nil:

@@ -10,7 +10,7 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// taker is an agent that takes dynamic accounts, or says why not.
+// dynamicAgent is a fake agent that accepts or rejects dynamic accounts.
 type dynamicAgent struct {
 	*bridgetest.Agent
 
@@ -23,7 +23,7 @@ func connectDynamicAgent(t *testing.T, b *bridgetest.Bridge, name, zone string) 
 	return dynamicAgent{b.ConnectAgent(hello), t}
 }
 
-// given waits until the agent is given an account.
+// waitForAssignment waits until the account is assigned to the agent.
 func (a dynamicAgent) waitForAssignment(account string) *linkv1.Assign {
 	a.t.Helper()
 	return a.WaitForFrame("account "+account, func(f *linkv1.SessionDown) bool {
@@ -50,7 +50,7 @@ func (a dynamicAgent) disconnect() {
 	a.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
 }
 
-// says waits until an account's state and reason are so.
+// waitForAccountStatus waits until the dynamic account's API response contains all texts, such as a state and a reason.
 func waitForAccountStatus(b *bridgetest.Bridge, account string, texts ...string) {
 	b.WaitFor(account+" is "+strings.Join(texts, ", "), func() bool {
 		_, body := b.Get("/v1/accounts/" + account)
@@ -119,7 +119,8 @@ func TestDynamicAccount_DeleteKeepsAccountMovedToAgentConfig(t *testing.T) {
 	activateAccount(t, b, "prod", `,"zoneId":"eu"`)
 	agent.accept(agent.waitForAssignment("prod"))
 	waitForAccountStatus(b, "prod", `"ACTIVE"`)
-	agent.accept(&linkv1.Assign{Account: "prod"}) // as the file has it
+	// Declare the account without a revision, as the agent configuration does.
+	agent.accept(&linkv1.Assign{Account: "prod"})
 	b.WaitFor("the registry is updated", func() bool { return !strings.Contains(getAccountJSON(b, "prod"), "dynamic") })
 	if code, body := b.Do(http.MethodDelete, "/v1/accounts/prod?wait=1m", ""); code != http.StatusOK {
 		t.Fatal(code, body)
@@ -188,7 +189,7 @@ func TestAssignment_MovesImmediatelyToZoneWithAgent(t *testing.T) {
 		t.Fatal(code, body)
 	}
 	assignment := us.waitForAssignment("prod")
-	// The first agent still serves the account, so the move cannot have waited for dynamic.UnservedTime.
+	// The first agent still serves the account, so the move cannot have waited for the account to be disconnected.
 	if body := getAccountJSON(b, "prod"); !strings.Contains(body, `"connected"`) || !strings.Contains(body, "agent-eu") {
 		t.Errorf("the account moved only after it was disconnected: %s", body)
 	}
@@ -199,7 +200,7 @@ func TestAssignment_MovesImmediatelyToZoneWithAgent(t *testing.T) {
 	waitForAccountStatus(b, "prod", `"ACTIVE"`, `zone us`, `agent-us`)
 }
 
-// declared is what an agent says of an account, as the admin API shows it.
+// getAccountJSON returns the admin API's GetAccount response.
 func getAccountJSON(b *bridgetest.Bridge, account string) string {
 	_, body := b.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"`+account+`"}`)
 	return body

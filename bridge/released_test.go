@@ -21,8 +21,8 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// releasedInstalls are what installs of releases left: the database (dump.sql), the key file (key), and what the
-// released bridge said of it, as JSON.
+// releasedInstalls match the recorded installs of releases. Each has the database (dump.sql), the key file (key), and
+// the API responses of the released bridge as JSON.
 var releasedInstalls = []string{"testdata/installs/*", "../../shared/compat/*"}
 
 func TestUpgrade_ReadsWhatAReleaseStored(t *testing.T) {
@@ -61,7 +61,7 @@ func verifyInstall(t *testing.T, install string) {
 	b.WaitForReady()
 	verifySecretScrubbed(t, b, d, install)
 
-	// said reads what the released bridge said, and what this one says now.
+	// fetch decodes the recorded response and the current response to the same request.
 	fetch := func(file, method, request string, recorded, current proto.Message) {
 		t.Helper()
 		content, err := os.ReadFile(filepath.Join(install, file))
@@ -80,7 +80,7 @@ func verifyInstall(t *testing.T, install string) {
 	var tokens, tokensNow adminv1.ListTokensResponse
 	fetch("token-list.json", "ListTokens", "{}", &tokens, &tokensNow)
 	for _, token := range append(tokens.GetTokens(), tokensNow.GetTokens()...) {
-		token.LastUsed = nil // written after a while
+		token.LastUsed = nil // LastUsed is written asynchronously.
 	}
 	checkPreserved(t, tokens.GetTokens(), tokensNow.GetTokens(), (*adminv1.Token).GetId, nil)
 
@@ -90,7 +90,7 @@ func verifyInstall(t *testing.T, install string) {
 		fetch("account-list.json", "ListAccounts", "{}", &accounts, &accountsNow)
 		return len(accountsNow.GetAccounts()) == len(accounts.GetAccounts())
 	})
-	// Nobody serves them now: what somebody decided about them stays.
+	// No agent is connected, so compare only the state that users have set.
 	state := func(a *adminv1.Account) string {
 		return fmt.Sprint(a.GetName(), ", released: ", a.GetState() == "released")
 	}
@@ -117,7 +117,7 @@ func verifyInstall(t *testing.T, install string) {
 		t.Errorf("modes are %v, and were %v", &modesNow, &modes)
 	}
 
-	if _, err := os.Stat(filepath.Join(install, "operations.json")); err == nil { // a fake agent does none
+	if _, err := os.Stat(filepath.Join(install, "operations.json")); err == nil { // Not every recording has operations.
 		var operations, operationsNow adminv1.ListOperationsResponse
 		fetch("operations.json", "ListOperations", `{"limit":1000}`, &operations, &operationsNow)
 		for _, want := range operations.GetOperations() {
@@ -136,7 +136,7 @@ func verifyInstall(t *testing.T, install string) {
 		verifyChanges(t, b, install)
 	}
 
-	// It names each kubeconfig that its key does not open.
+	// RotateKey reports each kubeconfig that it cannot decrypt.
 	b.WaitFor("all secrets are re-encrypted", func() bool {
 		code, body := b.Post("/fairlead.admin.v1.AdminService/RotateKey", "{}")
 		if code != 200 && !strings.Contains(body, "cannot be rotated yet") {
@@ -167,8 +167,8 @@ func pinClock(t *testing.T, dsn, install string) string {
 	return c.FormatDSN()
 }
 
-// same fails the test if something that was there is not, or is another one. what is compared is all of it (nil), or a
-// part.
+// checkPreserved fails the test if a recorded item is missing or has changed. If project is not nil, only the part that
+// it returns is compared.
 func checkPreserved[T proto.Message](t *testing.T, recorded, current []T, name func(T) string,
 	project func(T) proto.Message) {
 	t.Helper()
@@ -188,7 +188,7 @@ func checkPreserved[T proto.Message](t *testing.T, recorded, current []T, name f
 	}
 }
 
-// load runs a dump.
+// loadDump executes an SQL dump.
 func loadDump(t *testing.T, d *storetest.DB, file string) {
 	t.Helper()
 	dump, err := os.ReadFile(file)

@@ -49,7 +49,7 @@ func TestAssignment_ReachesNewAndRestartedReplicas(t *testing.T) {
 	b.WaitFor("the account is active", hasState("ACTIVE"))
 	second := connectAgent("agent-2")
 	accept(second)
-	// The first one ends, and starts anew at once: another process, which has nothing.
+	// The first agent restarts immediately, as a new process without accounts.
 	first.Send(&linkv1.SessionUp{Frame: &linkv1.SessionUp_Goodbye{Goodbye: &linkv1.Goodbye{}}})
 	accept(connectAgent("agent-1"))
 	if !hasState("ACTIVE")() {

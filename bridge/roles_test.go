@@ -17,8 +17,8 @@ import (
 	"github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1/adminv1connect"
 )
 
-// reads are the calls that every role may make. Whoever adds a procedure to the admin API has to say here that it only
-// reads; else it is taken for a change that an operator alone may make.
+// readOnlyMethods are the procedures that every role may call. List each new read-only procedure here. Any other
+// procedure is treated as a change that only an operator may make.
 var readOnlyMethods = []string{"GetStatus", "ListAccounts", "ListTokens", "ListAudit", "ListOperations",
 	"ListOperationsModes", "GetAccount", "ListAgents", "Diagnose", "ListDynamicAccounts",
 	"PlanMigration", "ListWaves", "GetActivity", "ListApplications", "GetApplication", "ListFreezes", "ListGroups",
@@ -41,7 +41,7 @@ func TestRoles_AreEnforcedAndChangesAudited(t *testing.T) {
 	for i := range methods.Len() {
 		method := methods.Get(i)
 		if method.IsStreamingServer() {
-			continue // below
+			continue // Streaming procedures are tested below.
 		}
 		name := string(method.Name())
 		for caller, p := range map[string]apiUser{"a viewer": viewer, "the manager of other accounts": manager} {
@@ -83,7 +83,7 @@ func TestRoles_AreEnforcedAndChangesAudited(t *testing.T) {
 			t.Errorf("%s: %d %s, want %d", name, code, body, c.code)
 		}
 	}
-	// A manager revokes what it could have made, and no person's.
+	// A manager may revoke only the tokens that it could have created, and no user tokens.
 	for id, want := range map[string]int{viewer.id: http.StatusForbidden,
 		operator.createToken(&adminv1.CreateTokenRequest{Accounts: []string{"team-b"}}).id:   http.StatusForbidden,
 		operator.createToken(&adminv1.CreateTokenRequest{Accounts: []string{"team-a-2"}}).id: http.StatusOK} {
@@ -103,7 +103,7 @@ func TestRoles_AreEnforcedAndChangesAudited(t *testing.T) {
 	if code, _ := b.WithToken(viewer.token).Get("/debug/pprof/heap"); code != http.StatusForbidden {
 		t.Errorf("a viewer may see the heap: %d", code)
 	}
-	// Each of them, done or refused, is in the trail with its actor.
+	// Every allowed or denied change is in the audit log with its actor.
 	_, auditLog := viewer.post("ListAudit", `{"limit":1000}`)
 	for _, want := range []string{`"actor":"admin.tokenFile"`, `"actor":"token ` + manager.id, `"action":"token.create"`,
 		`"action":"account.remove"`, `"action":"key.rotate"`, "permission_denied", `"outcome":"ok"`} {
@@ -114,7 +114,7 @@ func TestRoles_AreEnforcedAndChangesAudited(t *testing.T) {
 	if strings.Contains(auditLog, "fla_") || strings.Contains(auditLog, "flt_") {
 		t.Error("a token is in the audit log")
 	}
-	// A person's token ends as any other, and opens no session.
+	// A user token can be revoked like any other token.
 	if code, _ := operator.post("RevokeToken", `{"id":"`+viewer.id+`"}`); code != http.StatusOK {
 		t.Error("the viewer's token cannot be revoked")
 	}
@@ -123,7 +123,7 @@ func TestRoles_AreEnforcedAndChangesAudited(t *testing.T) {
 	}
 }
 
-// person calls the admin API.
+// apiUser calls the admin API with a token.
 type apiUser struct {
 	t     *testing.T
 	b     *bridgetest.Bridge
@@ -136,7 +136,7 @@ func (p apiUser) post(method, body string) (int, string) {
 	return p.b.WithToken(p.token).Post("/fairlead.admin.v1.AdminService/"+method, body)
 }
 
-// makes makes a token and returns its holder.
+// createToken creates a token and returns a user who holds it.
 func (p apiUser) createToken(r *adminv1.CreateTokenRequest) apiUser {
 	p.t.Helper()
 	text, err := json.Marshal(r)

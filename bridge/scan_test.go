@@ -19,7 +19,7 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 )
 
-// storage is Clouddriver's tables of accounts, as its change sets make them, with what it does to them.
+// accountStorage simulates Clouddriver's account tables and its writes to them.
 type accountStorage struct {
 	t *testing.T
 	d *storetest.DB
@@ -31,13 +31,13 @@ func newAccountStorage(t *testing.T, d *storetest.DB) *accountStorage {
 	return &accountStorage{t, d}
 }
 
-// put stores an account as it is at some time.
+// put stores an account with the given modification time.
 func (s *accountStorage) put(name, definition string, modifiedAt int) {
 	s.d.Exec(s.t, `REPLACE INTO accounts VALUES (?, 'kubernetes', ?, 1, ?, 'x')`, name, definition, modifiedAt)
 	s.d.Exec(s.t, `INSERT INTO accounts_history (id, type, body, last_modified_at, version) SELECT ?, 'kubernetes', ?, ?, COUNT(*) + 1 FROM accounts_history WHERE id = ?`, name, definition, modifiedAt, name)
 }
 
-// remove deletes one as Clouddriver does.
+// remove deletes an account as Clouddriver does.
 func (s *accountStorage) remove(name string) {
 	s.d.Exec(s.t, `DELETE FROM accounts WHERE id = ?`, name)
 	s.d.Exec(s.t, `INSERT INTO accounts_history (id, is_deleted, last_modified_at, version) SELECT ?, TRUE, 99, COUNT(*) + 1 FROM accounts_history WHERE id = ?`, name, name)
@@ -121,7 +121,7 @@ func TestScan_ImportsAccountsReportedByPlugin(t *testing.T) {
 	stored := newAccountStorage(t, d)
 	cfg := bridgetest.NewConfig(t, d.DSN)
 	scan := &cfg.Accounts.Dynamic.Scan
-	// Only what is said at once is taken within this test.
+	// With this interval, only accounts that the plugin reports are imported during the test.
 	scan.Stored, scan.Configured, scan.Interval = []string{"take-*"}, []string{"own-*"}, time.Hour
 	b := bridgetest.Run(t, cfg)
 	b.WaitForReady()
@@ -139,7 +139,7 @@ func TestScan_ImportsAccountsReportedByPlugin(t *testing.T) {
 	revision := func() string {
 		return d.QueryStrings(t, `SELECT CAST(revision AS CHAR) FROM fairlead_dynamic WHERE name = 'take-a'`)[0]
 	}
-	// a scan was first
+	// Simulate that a scan imported the account first.
 	d.Exec(t, `UPDATE fairlead_dynamic SET source = 'scan', version = version + 1 WHERE name = 'take-a'`)
 	before := revision()
 	if response := notice("take-a"); !response.GetTaken() || revision() != before ||
@@ -194,7 +194,7 @@ func TestScan_ImportsAccountsReportedByPlugin(t *testing.T) {
 	}
 }
 
-// pluginOf is how Clouddriver's plugin calls a bridge.
+// newPluginClient returns a client and the secret for calling the bridge as Clouddriver's plugin does.
 func newPluginClient(t *testing.T, b *bridgetest.Bridge) (plugin clouddriverv1connect.ClouddriverServiceClient,
 	secret string) {
 	t.Helper()
@@ -206,7 +206,7 @@ func newPluginClient(t *testing.T, b *bridgetest.Bridge) (plugin clouddriverv1co
 		connect.WithProtoJSON()), strings.TrimSpace(string(content))
 }
 
-// noticed tells a bridge, as the plugin does, that a stored account was changed, and returns what it says.
+// notifyAccountChanged notifies the bridge of a changed stored account, as the plugin does, and returns the response.
 func notifyAccountChanged(t *testing.T, b *bridgetest.Bridge,
 	name string) (response *clouddriverv1.NoticeAccountResponse) {
 	t.Helper()
@@ -319,7 +319,7 @@ func TestReleaseAccount_ReturnsAccountToClouddriver(t *testing.T) {
 	}
 	agent.accept(agent.waitForAssignment("take-a"))
 	waitForAccountStatus(b, "take-a", `"ACTIVE"`)
-	capturedNames := func() []string { // what Clouddriver must not serve by itself
+	capturedNames := func() []string { // Clouddriver must not serve these accounts itself.
 		plugin, secret := newPluginClient(t, b)
 		r := connect.NewRequest(&clouddriverv1.WatchAccountsRequest{})
 		r.Header().Set("Authorization", "Bearer "+secret)
@@ -400,7 +400,7 @@ func TestSeal_ReplacesAndRestoresStoredKubeconfig(t *testing.T) {
 	countPlaintext := func(table string) int { return d.Count(t, table, "id = 'take-a' AND body LIKE '%s3cret%'") }
 	call := func(method, path string, want int) {
 		t.Helper()
-		// A scan may take the account at the same time.
+		// Retry, because a scan may update the account concurrently.
 		b.WaitFor(path, func() bool { code, _ := b.Do(method, path, ""); return code == want })
 	}
 

@@ -10,7 +10,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// armoryServes makes what a bridge reads of the Armory Scale Agent's tables, as its plugin leaves them while it runs.
+// createArmoryAccounts creates the part of the Armory Scale Agent's tables that a bridge reads, with the accounts
+// active.
 func createArmoryAccounts(t *testing.T, d *storetest.DB, accounts ...string) {
 	t.Helper()
 	d.Exec(t, `CREATE TABLE kubesvc_accounts (name varchar(255) NOT NULL, status varchar(64), PRIMARY KEY (name))`)
@@ -19,7 +20,7 @@ func createArmoryAccounts(t *testing.T, d *storetest.DB, accounts ...string) {
 	}
 }
 
-// attached waits for the first attach of an account.
+// waitForAttach waits for the next attach of an account.
 func waitForAttach(agent *bridgetest.Agent, account string) {
 	agent.WaitForFrame("the attach of "+account, func(f *linkv1.SessionDown) bool {
 		return f.GetAttached().GetAccount() == account
@@ -47,7 +48,7 @@ func TestArmory_AccountsStayPausedWhileArmoryServesThem(t *testing.T) {
 		t.Errorf("got detach reason %q", text)
 	}
 	var response string
-	b.WaitFor("the account is shown as paused", func() bool { // agents are told first
+	b.WaitFor("the account is shown as paused", func() bool { // The agent is notified before the API shows the pause.
 		_, response = b.Post("/fairlead.admin.v1.AdminService/GetAccount", `{"name":"moved-a"}`)
 		return strings.Contains(response, `"paused"`)
 	})
@@ -66,7 +67,7 @@ func TestArmory_AccountsStayPausedWhileArmoryServesThem(t *testing.T) {
 	if n := d.Count(t, "fairlead_pause", "account = 'moved-c'"); n != 1 {
 		t.Error("an account that Armory still serves is not paused")
 	}
-	b.StartFakePlugin() // whose plugin does nothing beside the Armory Scale Agent's
+	b.StartFakePlugin() // The plugin connects only after the Armory plugin is disabled.
 	waitForAttach(agent, "moved-c")
 	if n := d.Count(t, "fairlead_pause", "TRUE"); n != 0 {
 		t.Errorf("%d accounts are still paused", n)
@@ -106,7 +107,7 @@ func TestArmory_ManualPauseAndResumeTakePrecedence(t *testing.T) {
 	}
 }
 
-// A wave's own tests are beside its command (internal/cli). This is about what ends by itself.
+// Migrations are tested with their command in internal/cli. This test covers only the automatic resume.
 func TestArmory_PreparedAccountsResumeAfterArmoryStops(t *testing.T) {
 	t.Parallel()
 	d := storetest.Start(t).NewDatabase(t)
