@@ -13,7 +13,7 @@ import (
 )
 
 // fakeDirectory is a directory with fixed sessions.
-type testConnected struct {
+type fakeDirectory struct {
 	*directory.Directory
 
 	localAccount, remoteAccount string
@@ -28,19 +28,19 @@ func sessionsIfServed(served, account string) []*store.Agent {
 	return []*store.Agent{{Session: "s", Bridge: "b"}}
 }
 
-func (c *testConnected) LocalSessions(account string) []*store.Agent {
+func (c *fakeDirectory) LocalSessions(account string) []*store.Agent {
 	return sessionsIfServed(c.localAccount, account)
 }
-func (c *testConnected) RemoteSessions(account string) []*store.Agent {
+func (c *fakeDirectory) RemoteSessions(account string) []*store.Agent {
 	return sessionsIfServed(c.remoteAccount, account)
 }
-func (c *testConnected) LastServed(account string) time.Time { return c.lastServed[account] }
-func (c *testConnected) PollingSince() time.Time             { return c.pollingSince }
+func (c *fakeDirectory) LastServed(account string) time.Time { return c.lastServed[account] }
+func (c *fakeDirectory) PollingSince() time.Time             { return c.pollingSince }
 
 func TestExpiredAccounts_HonorsRemoveAfter(t *testing.T) {
 	now := time.Now()
-	newRegistry := func(removeAfter time.Duration) (*Registry, *testConnected) {
-		d := &testConnected{localAccount: "served", remoteAccount: "elsewhere", pollingSince: now.Add(-2 * time.Hour)}
+	newRegistry := func(removeAfter time.Duration) (*Registry, *fakeDirectory) {
+		d := &fakeDirectory{localAccount: "served", remoteAccount: "elsewhere", pollingSince: now.Add(-2 * time.Hour)}
 		r := New(Options{RemoveAfter: removeAfter, Directory: d, Log: slog.New(slog.DiscardHandler)})
 		r.complete = true
 		for name, disconnectedFor := range map[string]time.Duration{"long-gone": 30 * time.Hour, "gone": 2 * time.Hour,

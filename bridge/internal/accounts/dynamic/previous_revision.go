@@ -27,7 +27,7 @@ func (s *Service) encryptCurrentRevision(ctx context.Context, row store.DynamicA
 	}
 	kubeconfig, err := s.opts.Key.Decrypt(store.KubeconfigSecretPrefix+row.Name, encrypted[row.Name])
 	if err != nil {
-		return []byte{}, nil //nolint:nilerr // with a lost key there is nothing to keep: a new kubeconfig helps
+		return []byte{}, nil //nolint:nilerr // if the key is lost, still allow a new kubeconfig
 	}
 	content, err := json.Marshal(revisionContent{row.Definition, kubeconfig})
 	if err != nil {

@@ -94,7 +94,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 		}
 		synced, err := s.syncIfLeader(ctx)
 		if ctx.Err() != nil {
-			return nil //nolint:nilerr // what fails at the end is nobody's concern
+			return nil //nolint:nilerr // errors during shutdown are expected
 		}
 		if isHostNotFound(err) {
 			// Installations configure a Fiat URL even if Fiat is not deployed. A Fiat that starts later reads all

@@ -142,7 +142,7 @@ func (s *Service) startRollback(ctx context.Context, user User, a store.WaveAcco
 		return fmt.Sprintf("the account was modified after the migration (source: %s); run \"fairlead audit list\" to see who changed it, or pass --force to roll back anyway", row.Source), nil
 	}
 	if err := s.opts.RestoreKubeconfig(ctx, user.Name, a.Account); err != nil {
-		return "cannot restore the kubeconfig that Clouddriver's stored account references: " + err.Error(), nil //nolint:nilerr // it is this account's result
+		return "cannot restore the kubeconfig that Clouddriver's stored account references: " + err.Error(), nil //nolint:nilerr // reported in the account's result
 	}
 	kind := dynamic.Delete
 	if a.Intent == intentActivate {
