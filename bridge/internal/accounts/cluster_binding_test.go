@@ -69,38 +69,38 @@ func TestClusterBinding_SurvivesDisconnectAndRestart(t *testing.T) {
 func TestClusterBinding_PrefersClusterUID(t *testing.T) {
 	r := startRegistry(t, storetest.Start(t).NewDatabase(t), "b1", &fakeCache{})
 	for i, c := range []struct {
-		what            string
-		cluster, former []string
-		dynamic         uint64
-		refused         bool
+		name              string
+		cluster, previous []string
+		dynamic           uint64
+		rejected          bool
 	}{
-		{what: "the first", cluster: []string{"ca:a1", "ca:a2"}},
-		{what: "a CA rotation in progress", cluster: []string{"ca:a2", "ca:a3"}},
-		{what: "an agent that has read the UID", cluster: []string{"ca:a3", "uid:1"}},
-		{what: "the same agent after a restart, without the UID", cluster: []string{"ca:a3"}},
-		{what: "another cluster with the same CA", cluster: []string{"ca:a3", "uid:2"}, refused: true},
-		{what: "a new CA with the same UID", cluster: []string{"ca:b1", "uid:1"}},
-		{what: "the previous CA without the UID", cluster: []string{"ca:a3"}, refused: true},
-		{what: "an address instead of a CA", cluster: []string{"host:https://x"}, refused: true},
-		{what: "an address instead of a CA, with the UID", cluster: []string{"host:https://x", "uid:1"}},
-		{what: "another address", cluster: []string{"host:https://y"}, refused: true},
-		{what: "another address, and the UID", cluster: []string{"host:https://y", "uid:1"}},
-		{what: "an agent that reports no cluster"},
-		{what: "another one after that", cluster: []string{"host:https://z", "uid:3"}, refused: true},
-		{what: "one that was moved while an agent served it", cluster: []string{"ca:c1"},
-			former: []string{"host:https://y", "uid:1"}},
-		{what: "the same, once its UID is known", cluster: []string{"ca:c1", "uid:4"},
-			former: []string{"host:https://y", "uid:1"}},
-		{what: "one that was moved from somewhere else", cluster: []string{"ca:d1", "uid:5"},
-			former: []string{"ca:e1", "uid:6"}, refused: true},
-		{what: "a definition for another cluster", cluster: []string{"ca:d1", "uid:5"}, dynamic: 1, refused: true},
-		{what: "a definition for the cluster", cluster: []string{"ca:c1", "uid:4"}, dynamic: 2},
-		{what: "a later definition for another cluster", cluster: []string{"ca:d1", "uid:5"}, dynamic: 3},
+		{name: "the first", cluster: []string{"ca:a1", "ca:a2"}},
+		{name: "a CA rotation in progress", cluster: []string{"ca:a2", "ca:a3"}},
+		{name: "an agent that has read the UID", cluster: []string{"ca:a3", "uid:1"}},
+		{name: "the same agent after a restart, without the UID", cluster: []string{"ca:a3"}},
+		{name: "another cluster with the same CA", cluster: []string{"ca:a3", "uid:2"}, rejected: true},
+		{name: "a new CA with the same UID", cluster: []string{"ca:b1", "uid:1"}},
+		{name: "the previous CA without the UID", cluster: []string{"ca:a3"}, rejected: true},
+		{name: "an address instead of a CA", cluster: []string{"host:https://x"}, rejected: true},
+		{name: "an address instead of a CA, with the UID", cluster: []string{"host:https://x", "uid:1"}},
+		{name: "another address", cluster: []string{"host:https://y"}, rejected: true},
+		{name: "another address, and the UID", cluster: []string{"host:https://y", "uid:1"}},
+		{name: "an agent that reports no cluster"},
+		{name: "another one after that", cluster: []string{"host:https://z", "uid:3"}, rejected: true},
+		{name: "one that was moved while an agent served it", cluster: []string{"ca:c1"},
+			previous: []string{"host:https://y", "uid:1"}},
+		{name: "the same, once its UID is known", cluster: []string{"ca:c1", "uid:4"},
+			previous: []string{"host:https://y", "uid:1"}},
+		{name: "one that was moved from somewhere else", cluster: []string{"ca:d1", "uid:5"},
+			previous: []string{"ca:e1", "uid:6"}, rejected: true},
+		{name: "a definition for another cluster", cluster: []string{"ca:d1", "uid:5"}, dynamic: 1, rejected: true},
+		{name: "a definition for the cluster", cluster: []string{"ca:c1", "uid:4"}, dynamic: 2},
+		{name: "a later definition for another cluster", cluster: []string{"ca:d1", "uid:5"}, dynamic: 3},
 	} {
-		reason := declareProd(t, r, string(rune('a'+i)), &linkv1.Account{Cluster: c.cluster, FormerCluster: c.former,
+		reason := declareProd(t, r, string(rune('a'+i)), &linkv1.Account{Cluster: c.cluster, FormerCluster: c.previous,
 			Dynamic: c.dynamic})
-		if (reason != "") != c.refused {
-			t.Errorf("%s: %q", c.what, reason)
+		if (reason != "") != c.rejected {
+			t.Errorf("%s: %q", c.name, reason)
 		}
 	}
 	if account, _ := r.Get("prod"); len(account.Declared.GetFormerCluster()) > 0 {

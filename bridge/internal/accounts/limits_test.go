@@ -92,10 +92,10 @@ func TestLimits_RejectOversizedDeclarations(t *testing.T) {
 	}
 	a, b := prefixScope{"a"}, prefixScope{"b"}
 	for _, step := range []struct {
-		who   prefixScope
-		name  string
-		kinds int
-		key   string // setting that rejects the step; "" if it is accepted
+		identity prefixScope
+		name     string
+		kinds    int
+		key      string // setting that rejects the step; "" if it is accepted
 	}{
 		{a, "a1", 20, ""},
 		{a, "a2", 20, "accounts.maximumBytesOfIdentity"},
@@ -105,7 +105,7 @@ func TestLimits_RejectOversizedDeclarations(t *testing.T) {
 		{a, "a1", 5, ""},
 		{a, "a2", 15, ""},
 	} {
-		reason := declareWithKinds(step.who, step.name, step.kinds)
+		reason := declareWithKinds(step.identity, step.name, step.kinds)
 		if step.key == "" && reason != "" || !strings.Contains(reason, step.key) {
 			t.Errorf("%s with %d kinds: %q, want %q", step.name, step.kinds, reason, step.key)
 		}

@@ -47,7 +47,7 @@ func TestCopyAccounts_ReadsOnlyAuthorizedAccounts(t *testing.T) {
 	}
 	for _, c := range []struct {
 		name, method, path, body string
-		code, asked              int
+		code, wantLookups        int
 	}{
 		{"authorized accounts", http.MethodPost, "/armory/accounts", list(3, "team-a-#"), http.StatusNotFound, 3},
 		{"one account repeated", http.MethodPost, "/armory/accounts", list(1000, "team-a-x"), http.StatusNotFound, 1},
@@ -71,9 +71,9 @@ func TestCopyAccounts_ReadsOnlyAuthorizedAccounts(t *testing.T) {
 		request := httptest.NewRequest(c.method, c.path, strings.NewReader(c.body))
 		recorder := httptest.NewRecorder()
 		mux.ServeHTTP(recorder, request.WithContext(admin.WithCaller(t.Context(), caller)))
-		if recorder.Code != c.code || fake.lookups != c.asked {
+		if recorder.Code != c.code || fake.lookups != c.wantLookups {
 			t.Errorf("%s: %d %.200s, %d lookups; want %d and %d", c.name, recorder.Code, recorder.Body,
-				fake.lookups, c.code, c.asked)
+				fake.lookups, c.code, c.wantLookups)
 		}
 	}
 }

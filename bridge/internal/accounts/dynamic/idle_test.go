@@ -64,8 +64,8 @@ func TestIdle_DoesNotStartWhileWorkIsDue(t *testing.T) {
 		}
 	}
 	for description, c := range map[string]struct {
-		prepare func(*Service)
-		rests   bool
+		prepare  func(*Service)
+		wantIdle bool
 	}{
 		"all are served":            {func(*Service) {}, true},
 		"a retry is due later":      {failed(time.Minute), true},
@@ -83,7 +83,7 @@ func TestIdle_DoesNotStartWhileWorkIsDue(t *testing.T) {
 	} {
 		s := newServiceWithAgents(3)
 		c.prepare(s)
-		if got := s.isNothingDueBefore(now.Add(maxIdlePeriod)); got != c.rests {
+		if got := s.isNothingDueBefore(now.Add(maxIdlePeriod)); got != c.wantIdle {
 			t.Errorf("%s: idle = %t", description, got)
 		}
 	}

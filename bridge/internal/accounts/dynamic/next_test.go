@@ -59,7 +59,7 @@ func TestNext_ReturnsEventForObservation(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		account Account
-		world   Observation
+		obs     Observation
 		want    EventKind
 	}{
 		{"served and unchanged", a, served, ""},
@@ -101,7 +101,7 @@ func TestNext_ReturnsEventForObservation(t *testing.T) {
 		{"inactive", inState(Inactive), Observation{Due: true}, ""},
 		{"failed and due for a retry", inState(Failed), Observation{Due: true}, Due},
 	} {
-		e, ok := Next(c.account, c.world)
+		e, ok := Next(c.account, c.obs)
 		if ok != (c.want != "") || e.Kind != c.want && ok {
 			t.Errorf("%s: %+v %v, want %q", c.name, e, ok, c.want)
 		}

@@ -92,7 +92,7 @@ func TestPlan_Verdicts(t *testing.T) {
 		verdict Verdict
 		intent  string
 		// wantText holds substrings, separated by |, that must occur in the step's Current, Target, Problem or Fix.
-		says string
+		wantText string
 	}{
 		{"a dynamic account", newFacts(), Ready, intentCreate,
 			"dynamic, agent old-1 and 1 more, zone eu|dynamic, zone eu"},
@@ -309,7 +309,7 @@ func TestPlan_Verdicts(t *testing.T) {
 				t.Errorf("%s %q, want %s %q: %+v", s.Verdict, s.intent, c.verdict, c.intent, s)
 			}
 			all := strings.Join([]string{s.Current, s.Target, s.Problem, s.Fix}, "|")
-			for _, part := range strings.Split(c.says, "|") {
+			for _, part := range strings.Split(c.wantText, "|") {
 				if !strings.Contains(all, part) {
 					t.Errorf("no %q in %s", part, all)
 				}

@@ -63,7 +63,7 @@ func TestCredentials_RedactSecretInFileName(t *testing.T) {
 	missing := func(name string) string { return `File "` + name + `" not found or is not readable` }
 	for _, c := range []struct {
 		file, problem string
-		shown         bool
+		wantVisible   bool
 	}{
 		{"/etc/k", missing("/etc/k"), true},
 		{"encryptedFile:vault!e:secret!p:k", "the vault is sealed", true},
@@ -74,7 +74,7 @@ func TestCredentials_RedactSecretInFileName(t *testing.T) {
 	} {
 		definition, _ := json.Marshal(map[string]string{"kubeconfigFile": c.file})
 		_, err := Credentials{Problem: c.problem}.inlineInto(definition)
-		if err == nil || (err.Error() == c.problem) != c.shown || strings.Contains(err.Error(), "hunter2") {
+		if err == nil || (err.Error() == c.problem) != c.wantVisible || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%q: %v", c.file, err)
 		}
 	}

@@ -61,7 +61,7 @@ func TestHealth_HidesProblemsWithoutToken(t *testing.T) {
 	}}
 	for _, c := range []struct {
 		name, path, remote, token string
-		told                      bool
+		wantDetails               bool
 	}{
 		{"a probe", "/readyz", "192.0.2.7:1", "", false},
 		{"a local caller without a token", "/healthz", "127.0.0.1:1", "", false},
@@ -78,8 +78,8 @@ func TestHealth_HidesProblemsWithoutToken(t *testing.T) {
 		}
 		s.Handler().ServeHTTP(recorder, request)
 		text := recorder.Body.String()
-		if recorder.Code != http.StatusOK || strings.Contains(text, secret) != c.told ||
-			strings.Contains(text, "2 problems") == c.told {
+		if recorder.Code != http.StatusOK || strings.Contains(text, secret) != c.wantDetails ||
+			strings.Contains(text, "2 problems") == c.wantDetails {
 			t.Errorf("%s, %s: %d %s", c.name, c.path, recorder.Code, text)
 		}
 	}

@@ -45,22 +45,22 @@ func TestServer_RequiresTLSFromOtherHostsExceptProbes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
-		name                                 string
-		elsewhere, secure, http2, permissive bool
-		api                                  int
+		name                                  string
+		remote, useTLS, http2, allowPlaintext bool
+		wantStatus                            int
 	}{
-		{name: "local plaintext", api: http.StatusOK},
-		{name: "local TLS", secure: true, api: http.StatusOK},
-		{name: "remote plaintext", elsewhere: true, api: http.StatusForbidden},
-		{name: "remote plaintext, HTTP/2", elsewhere: true, http2: true, api: http.StatusForbidden},
-		{name: "remote TLS", elsewhere: true, secure: true, api: http.StatusOK},
-		{name: "remote TLS, HTTP/2", elsewhere: true, secure: true, http2: true, api: http.StatusOK},
-		{name: "remote plaintext when allowed", elsewhere: true, permissive: true, api: http.StatusOK},
+		{name: "local plaintext", wantStatus: http.StatusOK},
+		{name: "local TLS", useTLS: true, wantStatus: http.StatusOK},
+		{name: "remote plaintext", remote: true, wantStatus: http.StatusForbidden},
+		{name: "remote plaintext, HTTP/2", remote: true, http2: true, wantStatus: http.StatusForbidden},
+		{name: "remote TLS", remote: true, useTLS: true, wantStatus: http.StatusOK},
+		{name: "remote TLS, HTTP/2", remote: true, useTLS: true, http2: true, wantStatus: http.StatusOK},
+		{name: "remote plaintext when allowed", remote: true, allowPlaintext: true, wantStatus: http.StatusOK},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			cert := &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 			s := &Server{token: "the token of an operator",
-				opts: Options{Plaintext: c.permissive, Log: slog.New(slog.DiscardHandler),
+				opts: Options{Plaintext: c.allowPlaintext, Log: slog.New(slog.DiscardHandler),
 					Certificate: func() (*tls.Certificate, error) { return cert, nil },
 					Procedures:  adminv1connect.UnimplementedAdminServiceHandler{}}}
 			listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -68,7 +68,7 @@ func TestServer_RequiresTLSFromOtherHostsExceptProbes(t *testing.T) {
 				t.Fatal(err)
 			}
 			address, errCh := listener.Addr().String(), make(chan error, 1)
-			if c.elsewhere {
+			if c.remote {
 				listener = remoteListener{listener}
 			}
 			ctx, stop := context.WithCancel(t.Context())
@@ -90,7 +90,7 @@ func TestServer_RequiresTLSFromOtherHostsExceptProbes(t *testing.T) {
 				Bytes: der}))
 			defer transport.CloseIdleConnections()
 			scheme := "http://"
-			if c.secure {
+			if c.useTLS {
 				scheme = "https://"
 			}
 			get := func(path string) (int, string) {
@@ -114,10 +114,10 @@ func TestServer_RequiresTLSFromOtherHostsExceptProbes(t *testing.T) {
 				t.Errorf("a probe gets %d: %s", code, text)
 			}
 			code, text := get("/debug/pprof/cmdline")
-			if code != c.api || code == http.StatusForbidden && !strings.Contains(text, "https://") {
+			if code != c.wantStatus || code == http.StatusForbidden && !strings.Contains(text, "https://") {
 				t.Errorf("the API returned %d: %s", code, text)
 			}
-			if code, text := get("/ca.crt"); code != c.api || code == http.StatusOK &&
+			if code, text := get("/ca.crt"); code != c.wantStatus || code == http.StatusOK &&
 				text != string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})) {
 				t.Errorf("/ca.crt returned %d: %s", code, text)
 			}

@@ -10,7 +10,7 @@ func TestUnresolved_MatchesLaterSuccessOfSameResource(t *testing.T) {
 	const web, replicaSet = "shop/Deployment web and 2 more", "shop/ReplicaSet web-v003"
 	for _, c := range []struct {
 		name, halted, group, verb, target string
-		began                             int64
+		startedAt                         int64
 		resolved                          bool
 	}{
 		{"undo", web, "eu", "undo rollout", "shop/deployment web", 2, true},
@@ -26,7 +26,7 @@ func TestUnresolved_MatchesLaterSuccessOfSameResource(t *testing.T) {
 		{"delete of another version", replicaSet, "eu", "delete", "shop/replicaSet web-v001", 2, false},
 	} {
 		got := unresolved([]store.RolloutSummary{{Group: "eu", Verb: "deploy", Target: c.halted, StartedAt: 1}},
-			[]store.RolloutSummary{{Group: c.group, Verb: c.verb, Target: c.target, StartedAt: c.began}})
+			[]store.RolloutSummary{{Group: c.group, Verb: c.verb, Target: c.target, StartedAt: c.startedAt}})
 		if resolved := len(got) == 0; resolved != c.resolved {
 			t.Errorf("%s: resolved = %t, want %t", c.name, resolved, c.resolved)
 		}
