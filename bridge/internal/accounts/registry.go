@@ -41,7 +41,7 @@ func (a Account) Connected() bool { return len(a.Sessions) > 0 || len(a.OtherBri
 
 // Cache manages the rows of accounts in Clouddriver's tables.
 type Cache interface {
-	// Declared records the custom resources in an account's declaration. It does not block.
+	// SetCustomResources records the custom resources in an account's declaration. It does not block.
 	SetCustomResources(account string, customResources []string)
 	// Remove deletes all cached rows of an account.
 	Remove(ctx context.Context, account string) (deleted int, err error)
@@ -57,18 +57,18 @@ type DynamicAccounts interface {
 
 // Directory tracks the connected agents and the live bridges.
 type Directory interface {
-	// These two methods return the sessions that serve an account, on this bridge and on other bridges.
+	// LocalSessions and RemoteSessions return the sessions that serve an account, on this bridge and on other bridges.
 	LocalSessions(account string) []*store.Agent
 	RemoteSessions(account string) []*store.Agent
-	// Seen returns the last time that this bridge saw the account being served.
+	// LastServed returns the last time that this bridge saw the account being served.
 	LastServed(account string) time.Time
-	// Others returns the other live bridges.
+	// OtherBridges returns the other live bridges.
 	OtherBridges() []store.Bridge
-	// Uninterrupted returns the time since which the directory has been polled without a long gap.
+	// PollingSince returns the time since which the directory has been polled without a long gap.
 	PollingSince() time.Time
-	// Look refreshes the directory from the database.
+	// Refresh updates the directory from the database.
 	Refresh(ctx context.Context) error
-	// Follow calls f at every interval. It is meant for tasks that poll the same database.
+	// Poll calls f at every interval. It is meant for tasks that poll the same database.
 	Poll(ctx context.Context, interval time.Duration, what string, f func(context.Context) error) error
 }
 
@@ -246,7 +246,7 @@ func (r *Registry) Has(name string) bool {
 	return r.accounts[name] != nil
 }
 
-// Complete reports whether the accounts have been loaded from the database.
+// IsComplete reports whether the accounts have been loaded from the database.
 func (r *Registry) IsComplete() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

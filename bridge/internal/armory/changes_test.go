@@ -36,7 +36,7 @@ type discardAuditStore struct{ admin.AuditStore }
 
 func (discardAuditStore) AddAuditEntry(context.Context, store.AuditEntry) error { return nil }
 
-// TestCopyAccounts_ReadsOnlyAuthorizedAccounts: each may hold a kubeconfig of a megabyte.
+// Each stored account can hold a kubeconfig of a megabyte, so unauthorized or repeated reads must be avoided.
 func TestCopyAccounts_ReadsOnlyAuthorizedAccounts(t *testing.T) {
 	list := func(n int, name string) string {
 		entries := make([]string, n)

@@ -20,7 +20,7 @@ import (
 type Database interface {
 	Operations(ctx context.Context, f store.OperationFilter) ([]store.Operation, error)
 	Bridges(ctx context.Context) ([]store.Bridge, error)
-	// Pool returns the settings and usage of the connection pool.
+	// PoolStats returns the settings and usage of the connection pool.
 	PoolStats() map[string]any
 }
 

@@ -33,7 +33,7 @@ func (c Catalog) List() (all []call.Account, complete bool) {
 	return c.toCallAccounts(current), complete
 }
 
-// Complete implements call.Accounts.
+// IsComplete implements call.Accounts.
 func (c Catalog) IsComplete() bool { return c.registry.IsComplete() }
 
 // partition separates the accounts that Clouddriver should list from the dynamic accounts that are being removed.

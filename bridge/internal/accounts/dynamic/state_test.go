@@ -11,7 +11,6 @@ import (
 	"time"
 )
 
-// TestTransitions_CoverEveryStateAndEvent finds gaps in the table.
 func TestTransitions_CoverEveryStateAndEvent(t *testing.T) {
 	for _, state := range States() {
 		for _, kind := range EventKinds() {
@@ -25,7 +24,6 @@ func TestTransitions_CoverEveryStateAndEvent(t *testing.T) {
 	}
 }
 
-// TestTransitions_MatchReadme compares it with README.md.
 func TestTransitions_MatchReadme(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("| |")
@@ -58,7 +56,7 @@ func TestTransitions_MatchReadme(t *testing.T) {
 	}
 }
 
-// TestStep_DeletesFromEveryState walks from each state to the end without an agent.
+// TestStep_DeletesFromEveryState checks that a deletion completes from every state without an agent.
 func TestStep_DeletesFromEveryState(t *testing.T) {
 	for _, state := range States() {
 		a := Account{Name: "a", State: state, Revision: 1}

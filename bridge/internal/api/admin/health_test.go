@@ -49,7 +49,7 @@ func TestReadyz_FailsUntilStartupOrTimeout(t *testing.T) {
 	}
 }
 
-// TestHealth_HidesProblemsWithoutToken: they name addresses of databases and API servers.
+// Problems can contain the addresses of databases and API servers, so unauthenticated callers get only their number.
 func TestHealth_HidesProblemsWithoutToken(t *testing.T) {
 	const secret = "the database 10.1.2.3:3306 does not answer"
 	tokens := identity.NewTokenManager(unavailableTokenStore{}, slog.New(slog.DiscardHandler))

@@ -32,7 +32,7 @@ func (l remoteListener) Accept() (net.Conn, error) {
 
 func (remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 7), Port: 4711} }
 
-// TestServer_RequiresTLSFromOtherHostsExceptProbes calls one port in each way.
+// The test calls one port with each combination of host and protocol.
 func TestServer_RequiresTLSFromOtherHostsExceptProbes(t *testing.T) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -9,8 +9,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// TestClassifyRequest_CoversEveryProcedure: one that does not is an operator's alone, and the trail names it by its
-// path.
+// A procedure that classifyRequest does not list requires the operator role, and is audited under its path.
 func TestClassifyRequest_CoversEveryProcedure(t *testing.T) {
 	viewer := Caller{Identity: identity.Identity{Name: "ada", Role: identity.RoleViewer}}
 	const unknownProcedure = "not in the table"
