@@ -108,7 +108,7 @@ func (c *springConfig) defaultPool() string {
 	return pools + "default"
 }
 
-// account returns the prefix of the settings of the database user for bridges. Bridges create tables, so they prefer
+// userPrefix returns the settings prefix of the database user for bridges. Bridges create tables, so they prefer
 // the user that runs Clouddriver's migrations.
 func (c *springConfig) account() string {
 	if url, _ := c.lookup("sql.migration.jdbcUrl"); url.text != "" || url.secret != nil {

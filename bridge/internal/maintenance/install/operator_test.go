@@ -29,7 +29,7 @@ spec:
         ` + strings.ReplaceAll(sqlProfile, "\n", "\n        ")}), "service.yml")
 }
 
-// operate applies the patches of a SpinnakerService to Clouddriver's Deployment, as the operator does.
+// applyPatches applies the patches of a SpinnakerService to Clouddriver's Deployment, as the operator does.
 func operate(t *testing.T, objects objectSet) *appsv1.Deployment {
 	t.Helper()
 	patches, _, err := unstructured.NestedStringSlice(objects.find(serviceKind, "spinnaker").Object,

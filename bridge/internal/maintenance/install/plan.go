@@ -90,12 +90,12 @@ func newPlan(ctx context.Context, options Options) (p *plan, err error) {
 	return p, nil
 }
 
-// found records a setting and where its value came from.
+// recordSetting records a setting and where its value came from.
 func (p *plan) found(setting, value, source string) {
 	p.result.Settings = append(p.result.Settings, Setting{Name: setting, Value: value, Source: source})
 }
 
-// assume records a default and the flag that overrides it.
+// recordDefault records a default and the flag that overrides it.
 func (p *plan) assume(setting, value, flag string) {
 	p.result.Settings = append(p.result.Settings,
 		Setting{Name: setting, Value: value, Source: "assumed; override with " + flag, Assumed: true})

@@ -34,7 +34,7 @@ func (p *plan) kubectl(namespaced bool) string {
 	return "kubectl" + p.clusterFlags("")
 }
 
-// fairlead returns the start of a command that reaches the new bridges. It uses the flags with the prefix, because
+// cliPrefix returns the start of a command that reaches the new bridges. It uses the flags with the prefix, because
 // "agent join" has its own --namespace.
 func (p *plan) fairlead() string {
 	if p.namespace != discovery.DefaultNamespace {

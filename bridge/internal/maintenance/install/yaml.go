@@ -106,7 +106,7 @@ func scalar(value string) *yaml.Node {
 	return n
 }
 
-// quoted returns a string that YAML 1.1 parsers, such as those of Kubernetes and Spring, cannot mistake for a boolean.
+// quotedScalar returns a string that YAML 1.1 parsers, as in Kubernetes and Spring, cannot mistake for a boolean.
 func quoted(value string) *yaml.Node {
 	n := scalar(value)
 	n.Style = yaml.DoubleQuotedStyle
@@ -186,7 +186,7 @@ func itemName(item *yaml.Node) string {
 	return text(item, "name") + text(item, "id") + text(item)
 }
 
-// named returns the item of a list that has a name, or nil.
+// findItem returns the item of a list that has a name, or nil.
 func named(n *yaml.Node, name string) *yaml.Node {
 	for _, item := range items(n) {
 		if itemName(item) == name {
@@ -241,7 +241,7 @@ func ensureKind(n *yaml.Node, key string, kind yaml.Kind) *yaml.Node {
 	return value
 }
 
-// put adds an item to the list under a key, or replaces the item that has the same name.
+// putItem adds an item to the list under a key, or replaces the item that has the same name.
 func put(n *yaml.Node, key string, item *yaml.Node) {
 	sequence := ensureKind(n, key, yaml.SequenceNode)
 	if len(sequence.Content) == 0 {
@@ -258,7 +258,7 @@ func put(n *yaml.Node, key string, item *yaml.Node) {
 	sequence.Content[i] = item
 }
 
-// drop removes named items from the list under a key, and removes the key if no item remains.
+// removeItems removes named items from the list under a key, and removes the key if no item remains.
 func drop(n *yaml.Node, key string, names ...string) {
 	sequence := child(n, key)
 	if len(items(sequence)) == 0 {
