@@ -59,7 +59,7 @@ func (p *plan) resolveAgentAccess(ctx context.Context) error {
 		host, port, source = internalNames[0], agentPort, "the Service for agents"
 	}
 	a.advertise = net.JoinHostPort(host, strconv.Itoa(port))
-	p.found("Agent address", a.advertise, source)
+	p.recordSetting("Agent address", a.advertise, source)
 	// Agents that are already installed verify the name that they were given, so earlier names stay.
 	for _, name := range slices.Concat([]string{host}, p.TLSNames, previousNames, internalNames) {
 		if !slices.Contains(a.tlsNames, name) {
@@ -102,7 +102,7 @@ func (p *plan) resolveAgentService() {
 	a.service = sidecarService
 	if a.besideArmory {
 		a.service = besideArmoryService
-		p.found("Armory Scale Agent", "keeps port 9091 and Service "+sidecarService, source)
+		p.recordSetting("Armory Scale Agent", "keeps port 9091 and Service "+sidecarService, source)
 	}
 }
 
@@ -146,7 +146,7 @@ func (p *plan) resolveLoadBalancer(ctx context.Context) error {
 		return nil
 	}
 	ranges := a.spec.LoadBalancerSourceRanges
-	p.found("Load balancer", "allows "+cmp.Or(strings.Join(ranges, ", "), "all addresses"), source)
+	p.recordSetting("Load balancer", "allows "+cmp.Or(strings.Join(ranges, ", "), "all addresses"), source)
 	isOpen := func(cidr string) bool { return strings.HasSuffix(cidr, "/0") }
 	if len(ranges) == 0 || slices.ContainsFunc(ranges, isOpen) {
 		p.warn("The load balancer accepts connections from any address. Unless an annotation makes it internal, most " +
@@ -164,10 +164,10 @@ func (p *plan) editAgentService(service *yaml.Node) {
 	spec := child(service, "spec")
 	set(child(service, "metadata"), "name", scalar(a.service))
 	for _, key := range slices.Sorted(maps.Keys(a.annotations)) {
-		set(ensure(service, "metadata", "annotations"), key, quoted(a.annotations[key]))
+		set(ensure(service, "metadata", "annotations"), key, quotedScalar(a.annotations[key]))
 	}
 	if p.key.recordExisting {
-		set(ensure(service, "metadata", "annotations"), existingKeyAnnotation, quoted("true"))
+		set(ensure(service, "metadata", "annotations"), existingKeyAnnotation, quotedScalar("true"))
 	}
 	if a.besideArmory {
 		set(items(child(spec, "ports"))[0], "targetPort", number(besideArmoryPort))

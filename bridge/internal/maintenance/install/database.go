@@ -60,7 +60,7 @@ func (p *plan) resolveDatabase() error {
 	if p.config != nil {
 		if namespace := p.config.get("sql.table-namespace"); namespace.text != "" {
 			p.database.tableNamespace = namespace.text
-			p.found("Table namespace", namespace.text, namespace.origin)
+			p.recordSetting("Table namespace", namespace.text, namespace.origin)
 		}
 	}
 	return p.checkDatabaseHost()
@@ -110,7 +110,7 @@ func (c *springConfig) defaultPool() string {
 
 // userPrefix returns the settings prefix of the database user for bridges. Bridges create tables, so they prefer
 // the user that runs Clouddriver's migrations.
-func (c *springConfig) account() string {
+func (c *springConfig) userPrefix() string {
 	if url, _ := c.lookup("sql.migration.jdbcUrl"); url.text != "" || url.secret != nil {
 		return "sql.migration"
 	}
@@ -122,17 +122,17 @@ func (p *plan) resolveDSN() error {
 	switch {
 	case p.DatabaseDSN != "":
 		d.dsn = p.DatabaseDSN
-		p.found("Database", d.dsn, "--database-dsn")
+		p.recordSetting("Database", d.dsn, "--database-dsn")
 	case p.previous.dsn() != "":
 		d.dsn = p.previous.dsn()
-		p.found("Database", d.dsn, previousSource)
-		if url, err := parseJDBC(p.config.probe().get(p.config.account() + ".jdbcUrl").text); err == nil &&
+		p.recordSetting("Database", d.dsn, previousSource)
+		if url, err := parseJDBC(p.config.probe().get(p.config.userPrefix() + ".jdbcUrl").text); err == nil &&
 			!strings.Contains(d.dsn, "("+url.address+")/"+url.database) {
 			p.warn("Clouddriver uses the database %s/%s. If that is not the installed bridge's database, pass "+
 				"--database-dsn.", url.address, url.database)
 		}
 	case p.config != nil:
-		account := p.config.account()
+		account := p.config.userPrefix()
 		text, user := p.config.get(account+".jdbcUrl"), p.config.get(account+".user")
 		url, err := parseJDBC(text.text)
 		switch {
@@ -148,7 +148,7 @@ func (p *plan) resolveDSN() error {
 			return invalidf("cannot detect the database user from %s.user; pass --database-dsn %s", account, dsnFormat)
 		}
 		d.dsn = url.dsn(user.text)
-		p.found("Database", d.dsn, account+" of "+text.origin)
+		p.recordSetting("Database", d.dsn, account+" of "+text.origin)
 		if account != "sql.migration" {
 			p.warn("Clouddriver has no sql.migration user. Make sure that the database user can create tables.")
 		}
@@ -158,7 +158,7 @@ func (p *plan) resolveDSN() error {
 			host = "mariadb" // The Service in every release of spinnaker-kustomize.
 		}
 		d.dsn = "clouddriver_migrate@tcp(" + host + ":" + mysqlPort + ")/clouddriver"
-		p.assume("Database", d.dsn, "--database-dsn")
+		p.recordDefault("Database", d.dsn, "--database-dsn")
 	}
 	return nil
 }
@@ -176,7 +176,7 @@ func (p *plan) resolvePassword() (err error) {
 	case p.DatabasePasswordFile != "":
 		password, err := readPasswordFile(p.DatabasePasswordFile)
 		d.password = d.store(passwordKey, password)
-		p.found(setting, "copied to Secret "+databaseSecret, "--database-password-file")
+		p.recordSetting(setting, "copied to Secret "+databaseSecret, "--database-password-file")
 		return err
 	case p.DatabasePasswordSecret != "":
 		ref, _ := parseSecretKey(p.DatabasePasswordSecret)
@@ -202,7 +202,7 @@ func (p *plan) resolvePassword() (err error) {
 			return invalidf("--database-ca-file: the password must be known too, because both go into Secret %s; %s",
 				databaseSecret, passwordFix)
 		}
-		p.assume(setting, d.password.String(), "--database-password-file")
+		p.recordDefault(setting, d.password.String(), "--database-password-file")
 		p.prerequisites = append(p.prerequisites, Step{"Store the database password, unless the Secret exists",
 			[]string{fmt.Sprintf("%s create secret generic %s --from-file=%s=PASSWORD_FILE", p.kubectl(true),
 				databaseSecret, passwordKey)}})
@@ -218,7 +218,7 @@ func userOf(dsn string) string {
 // clouddriverPassword finds the password of the DSN's user in Clouddriver's configuration.
 func (p *plan) clouddriverPassword() (property, error) {
 	user := userOf(p.database.dsn)
-	for _, account := range []string{p.config.account(), p.config.defaultPool()} {
+	for _, account := range []string{p.config.userPrefix(), p.config.defaultPool()} {
 		// The URL may be unresolvable if the user passed a DSN.
 		c := p.config.probe()
 		url, err := parseJDBC(c.get(account + ".jdbcUrl").text)
@@ -251,11 +251,11 @@ func (p *plan) usePassword(setting string, password property) (err error) {
 	case password.secret != nil:
 		p.database.password, err = p.useSecret(setting, *password.secret, password.origin)
 	case password.text == "":
-		p.found(setting, "none", "Clouddriver's configuration")
+		p.recordSetting(setting, "none", "Clouddriver's configuration")
 		p.warn("Clouddriver's configuration has no database password. If the database requires one, %s.", passwordFix)
 	default:
 		p.database.password = p.database.store(passwordKey, []byte(password.text))
-		p.found(setting, "copied to Secret "+databaseSecret, password.origin)
+		p.recordSetting(setting, "copied to Secret "+databaseSecret, password.origin)
 	}
 	return err
 }
@@ -271,7 +271,7 @@ func (p *plan) resolveCA() (err error) {
 		}
 		bundle, err := readCAFile(p.DatabaseCAFile)
 		d.ca = d.store(caKey, bundle)
-		p.found(setting, "copied to Secret "+databaseSecret, "--database-ca-file")
+		p.recordSetting(setting, "copied to Secret "+databaseSecret, "--database-ca-file")
 		return err
 	case p.DatabaseCASecret != "":
 		ref, _ := parseSecretKey(p.DatabaseCASecret)
@@ -305,7 +305,7 @@ func (p *plan) useSecret(setting string, ref secretKey, source string) (*secretK
 		// An earlier run generated the Secret. It must stay in the output, or a prune would delete it.
 		p.database.store(ref.key, value)
 	}
-	p.found(setting, ref.String(), source)
+	p.recordSetting(setting, ref.String(), source)
 	return &ref, nil
 }
 

@@ -33,7 +33,7 @@ func (h *halConfig) isSplit() bool {
 // hasPlugin reports whether the configuration already has Fairlead's init container.
 func (h *halConfig) hasPlugin() bool {
 	for _, containers := range entries(child(h.environment(), "initContainers")) {
-		if named(containers, pluginContainer) != nil {
+		if findItem(containers, pluginContainer) != nil {
 			return true
 		}
 	}
@@ -71,7 +71,7 @@ func readHalyardDirectory(directory string) (*halConfig, error) {
 	}
 	h := &halConfig{document: document, name: cmp.Or(text(root(document), "currentDeployment"), "default"),
 		profiles: map[string]profileFile{}, settings: map[string]*yaml.Node{}}
-	h.deployment = named(child(root(document), "deploymentConfigurations"), h.name)
+	h.deployment = findItem(child(root(document), "deploymentConfigurations"), h.name)
 	if h.deployment == nil || !filepath.IsLocal(h.name) {
 		return nil, fmt.Errorf("%s has no deployment %q in deploymentConfigurations; %s", file, h.name, baseFix)
 	}

@@ -49,7 +49,7 @@ func (p *plan) renderHalyard(files fileSet) error {
 			return err
 		}
 		target.documents[0], target.private, target.compactLists = clone(hal.document), true, true
-		deployment = named(child(target.root(), "deploymentConfigurations"), hal.name)
+		deployment = findItem(child(target.root(), "deploymentConfigurations"), hal.name)
 		delete(files, halyardFragment)
 		files[halyardDir+"/config"] = target
 	}
@@ -83,7 +83,7 @@ func (p *plan) addHalyardResources(files fileSet, profile *yaml.Node) error {
 	p.setNamespace(generator)
 	set(generator, "files", list(config))
 	set(ensure(generator, "options"), "disableNameSuffixHash", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
-	put(component.root(), "configMapGenerator", generator)
+	putItem(component.root(), "configMapGenerator", generator)
 	if p.standalone {
 		_, err := p.addStandaloneBridges(files, profile)
 		return err
@@ -95,7 +95,7 @@ func (p *plan) addHalyardResources(files fileSet, profile *yaml.Node) error {
 	p.editResources(service)
 	set(child(service.root(), "spec", "selector"), "cluster", scalar("spin-"+p.services[0]))
 	set(child(service.root(), "metadata", "labels"), "cluster", scalar("spin-"+p.services[0]))
-	put(component.root(), "resources", scalar("service.yml"))
+	putItem(component.root(), "resources", scalar("service.yml"))
 	return cmp.Or(p.checkHalyardSecrets(), p.checkHalyardVariables())
 }
 
@@ -115,7 +115,7 @@ func (p *plan) checkHalyardVariables() error {
 func (p *plan) checkHalyardSecrets() error {
 	for secret := range p.databaseSecrets() {
 		mounted := p.base.hal != nil &&
-			named(child(root(p.base.hal.settings[p.services[0]]), "kubernetes", "volumes"), secret) != nil
+			findItem(child(root(p.base.hal.settings[p.services[0]]), "kubernetes", "volumes"), secret) != nil
 		if p.spinnaker != nil {
 			for _, mount := range mainContainer(p.spinnaker.primary()).VolumeMounts {
 				mounted = mounted || mount.Name == secret
@@ -177,9 +177,9 @@ func removeRespelled(n *yaml.Node, prefix string, ours *yaml.Node) {
 func (p *plan) serviceSettings(service string, theirs *yaml.Node, template *file) (*file, string, error) {
 	ours := &file{documents: []*yaml.Node{clone(template.documents[0])}}
 	kubernetes := child(ours.root(), "kubernetes")
-	set(named(child(kubernetes, "volumes"), pluginContainer), "mountPath", scalar(p.pluginsDirectory()))
+	set(findItem(child(kubernetes, "volumes"), pluginContainer), "mountPath", scalar(p.pluginsDirectory()))
 	if p.pullSecret != "" {
-		put(kubernetes, "imagePullSecrets", scalar(p.pullSecret))
+		putItem(kubernetes, "imagePullSecrets", scalar(p.pullSecret))
 	}
 	p.editIDs(kubernetes)
 
@@ -199,7 +199,7 @@ func (p *plan) serviceSettings(service string, theirs *yaml.Node, template *file
 		}
 	}
 	if volume != pluginContainer {
-		drop(kubernetes, "volumes", pluginContainer)
+		removeItems(kubernetes, "volumes", pluginContainer)
 	}
 	if theirs == nil {
 		return ours, volume, nil
@@ -241,21 +241,21 @@ func (p *plan) mergeEnvironment(environment, template *yaml.Node, service, plugi
 		lists := child(environment, "initContainers")
 		set(lists, "spin-"+service, clone(child(lists, "clouddriver")))
 	}
-	plugin := named(first("initContainers"), pluginContainer)
-	set(named(child(plugin, "volumeMounts"), pluginContainer), "name", scalar(pluginVolume))
+	plugin := findItem(first("initContainers"), pluginContainer)
+	set(findItem(child(plugin, "volumeMounts"), pluginContainer), "name", scalar(pluginVolume))
 	p.editIDs(plugin)
-	put(ensure(environment, "initContainers"), key("initContainers"), plugin)
+	putItem(ensure(environment, "initContainers"), key("initContainers"), plugin)
 	if p.standalone {
-		drop(child(environment, "sidecars"), key("sidecars"), bridgeContainer)
+		removeItems(child(environment, "sidecars"), key("sidecars"), bridgeContainer)
 		return
 	}
 
-	bridge := named(first("sidecars"), bridgeContainer)
+	bridge := findItem(first("sidecars"), bridgeContainer)
 	for _, v := range p.bridgeVariables() {
 		if v.value == "" {
 			remove(child(bridge, "env"), v.name)
 		} else {
-			set(child(bridge, "env"), v.name, quoted(v.value))
+			set(child(bridge, "env"), v.name, quotedScalar(v.value))
 		}
 	}
 	if p.agents.besideArmory {
@@ -267,7 +267,7 @@ func (p *plan) mergeEnvironment(environment, template *yaml.Node, service, plugi
 			mounts.Content = append(mounts.Content, mapping("secretName", secret, "mountPath", secretDirectory(secret)))
 		}
 	}
-	put(ensure(environment, "sidecars"), key("sidecars"), bridge)
+	putItem(ensure(environment, "sidecars"), key("sidecars"), bridge)
 
 	// The template spreads the pods that agents connect to. The user's own affinity takes precedence.
 	if own := child(environment, "affinity", key("affinity")); service == p.services[0] &&

@@ -62,14 +62,14 @@ func TestHalyard_MergesIntoTheUsersFiles(t *testing.T) {
 	out := run(t, Options{Base: halyardHome(t, false), ImagePullSecret: "pull"})
 	expectContains(t, out.read("halyard/config"), "# The team's comment.", "password-from-config")
 	deployments := child(out.document("halyard/config"), "deploymentConfigurations")
-	if len(child(named(deployments, "staging"), "deploymentEnvironment", "sidecars").Content) > 0 {
+	if len(child(findItem(deployments, "staging"), "deploymentEnvironment", "sidecars").Content) > 0 {
 		t.Error("the sidecar was added to another deployment through an alias")
 	}
-	environment := child(named(deployments, "prod"), "deploymentEnvironment")
+	environment := child(findItem(deployments, "prod"), "deploymentEnvironment")
 	expectEqual(t, "sidecars", itemNames(child(environment, "sidecars", "spin-clouddriver")), bridgeContainer)
 	initContainers := child(environment, "initContainers", "clouddriver")
 	expectEqual(t, "init containers", itemNames(initContainers), "other-plugin fairlead-plugin")
-	expectEqual(t, "the init container's volume", itemNames(child(named(initContainers, pluginContainer), "volumeMounts")),
+	expectEqual(t, "the init container's volume", itemNames(child(findItem(initContainers, pluginContainer), "volumeMounts")),
 		"plugins")
 
 	settings := child(out.document("halyard/prod/service-settings/clouddriver.yml"), "kubernetes")
@@ -110,7 +110,7 @@ func TestHalyard_MergesOnlyOnce(t *testing.T) {
 
 func TestHalyard_CoversEverySplitService(t *testing.T) {
 	out := run(t, Options{Base: halyardHome(t, true)})
-	environment := child(named(child(out.document("halyard/config"), "deploymentConfigurations"), "prod"),
+	environment := child(findItem(child(out.document("halyard/config"), "deploymentConfigurations"), "prod"),
 		"deploymentEnvironment")
 	for _, service := range []string{"clouddriver-rw", "clouddriver-ro", "clouddriver-caching"} {
 		expectEqual(t, "sidecars of "+service, itemNames(child(environment, "sidecars", "spin-"+service)),
@@ -139,13 +139,13 @@ func TestHalyard_MountsEachSplitServicesOwnPluginVolume(t *testing.T) {
 	settings := filepath.Join(home, "prod/service-settings")
 	must.NoError(t, os.Rename(settings+"/clouddriver.yml", settings+"/clouddriver-rw.yml"))
 	out := run(t, Options{Base: home})
-	lists := child(named(child(out.document("halyard/config"), "deploymentConfigurations"), "prod"),
+	lists := child(findItem(child(out.document("halyard/config"), "deploymentConfigurations"), "prod"),
 		"deploymentEnvironment", "initContainers")
 	for service, volume := range map[string]string{"clouddriver-rw": "plugins", "clouddriver-ro": pluginContainer} {
 		// Halyard uses the shared list for a service that has none.
 		containers := cmp.Or(child(lists, "spin-"+service), child(lists, "clouddriver"))
 		expectEqual(t, "init containers of "+service, itemNames(containers), "other-plugin fairlead-plugin")
-		expectEqual(t, "plugin volume of "+service, itemNames(child(named(containers, pluginContainer), "volumeMounts")),
+		expectEqual(t, "plugin volume of "+service, itemNames(child(findItem(containers, pluginContainer), "volumeMounts")),
 			volume)
 	}
 }

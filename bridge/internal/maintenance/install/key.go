@@ -78,9 +78,9 @@ func (p *plan) resolveKey(ctx context.Context) error {
 	p.key.exists = true
 	switch {
 	case p.base.data[objectRef{secretKind, keySecret}] != nil:
-		p.found(setting, "Secret "+keySecret+", unchanged", "--base")
+		p.recordSetting(setting, "Secret "+keySecret+", unchanged", "--base")
 	case existing:
-		p.found(setting, "Secret "+keySecret+", unchanged", source)
+		p.recordSetting(setting, "Secret "+keySecret+", unchanged", source)
 		p.key.recordExisting = generatedEarlier || !found
 		if _, applied := live.Annotations[corev1.LastAppliedConfigAnnotation]; applied || !found {
 			p.protectKeyFromPrune()
@@ -88,19 +88,19 @@ func (p *plan) resolveKey(ctx context.Context) error {
 	case generatedEarlier:
 		// The Secret is among the resources that the user applies. If the output omitted it, a prune would delete it.
 		p.key.secretType, p.key.data = string(live.Type), live.Data
-		p.found(setting, "Secret "+keySecret+", copied unchanged", "the cluster")
+		p.recordSetting(setting, "Secret "+keySecret+", copied unchanged", "the cluster")
 	case found:
-		p.found(setting, "Secret "+keySecret+", unchanged", "the cluster")
+		p.recordSetting(setting, "Secret "+keySecret+", unchanged", "the cluster")
 		if _, applied := live.Annotations[corev1.LastAppliedConfigAnnotation]; applied {
 			p.protectKeyFromPrune()
 		}
 	default:
 		p.key = newKey()
 		if p.cluster != nil {
-			p.found(setting, "generated", "the cluster has no Secret "+keySecret)
+			p.recordSetting(setting, "generated", "the cluster has no Secret "+keySecret)
 			break
 		}
-		p.assume(setting, "generated for a first install", "--existing-key")
+		p.recordDefault(setting, "generated for a first install", "--existing-key")
 		p.warn(`If Fairlead is already installed, kubectl reports "type: field is immutable" for Secret %s and keeps `+
 			"the existing key. In that case, run this command again with --existing-key.", keySecret)
 	}

@@ -83,7 +83,7 @@ func (p *plan) podLabels(service int) *yaml.Node {
 	}
 	labels, selector := p.spinnaker.clouddrivers[service].Spec.Selector.MatchLabels, mapping()
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
-		set(selector, key, quoted(labels[key]))
+		set(selector, key, quotedScalar(labels[key]))
 	}
 	return selector
 }
@@ -108,10 +108,10 @@ func (p *plan) clouddriverPatches(files fileSet, entry *yaml.Node) (patches []*y
 		patch := &file{documents: []*yaml.Node{clone(template.documents[0])}}
 		set(child(patch.root(), "metadata"), "name", scalar(deployment))
 		pod := podSpec(patch.root())
-		container := named(child(pod, "containers"), "clouddriver")
+		container := findItem(child(pod, "containers"), "clouddriver")
 		set(container, "name", scalar(containerName))
 		if p.pluginsPath != "" {
-			put(container, "volumeMounts", jarMount(p.pluginsPath))
+			putItem(container, "volumeMounts", jarMount(p.pluginsPath))
 		}
 		for _, constraint := range items(child(pod, "topologySpreadConstraints")) {
 			set(child(constraint, "labelSelector"), "matchLabels", p.podLabels(i))

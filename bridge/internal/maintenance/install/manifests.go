@@ -118,12 +118,12 @@ func (p *plan) bridgeVariables() []envVar {
 func setVariables(container *yaml.Node, variables []envVar) {
 	for _, v := range variables {
 		if v.value == "" {
-			drop(container, "env", v.name)
+			removeItems(container, "env", v.name)
 			continue
 		}
 		item := inline(mapping("name", v.name))
-		set(item, "value", quoted(v.value))
-		put(container, "env", item)
+		set(item, "value", quotedScalar(v.value))
+		putItem(container, "env", item)
 	}
 }
 
@@ -142,7 +142,7 @@ func (p *plan) databaseSecrets() map[string][]string {
 func (p *plan) mountDatabaseSecrets(pod, container *yaml.Node, reference func(secret string) string) {
 	secrets := p.databaseSecrets()
 	for i, secret := range slices.Sorted(maps.Keys(secrets)) {
-		if secret == keySecret && named(child(container, "volumeMounts"), keySecret) != nil {
+		if secret == keySecret && findItem(child(container, "volumeMounts"), keySecret) != nil {
 			continue
 		}
 		name := "fairlead-database"
@@ -157,26 +157,26 @@ func (p *plan) mountDatabaseSecrets(pod, container *yaml.Node, reference func(se
 		set(source, "defaultMode", &yaml.Node{Kind: yaml.ScalarNode, Value: "0440"})
 		volume := mapping("name", name)
 		set(volume, "secret", source)
-		put(pod, "volumes", volume)
+		putItem(pod, "volumes", volume)
 
 		mount := inline(mapping("name", name, "mountPath", secretDirectory(p.base.kustomizeName(secret))))
 		set(mount, "readOnly", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
-		put(container, "volumeMounts", mount)
+		putItem(container, "volumeMounts", mount)
 	}
 }
 
 // editPod applies the plan to a pod specification, or to a patch for one.
 func (p *plan) editPod(pod *yaml.Node) {
-	if bridge := named(child(pod, "containers"), bridgeContainer); child(bridge, "image") != nil {
+	if bridge := findItem(child(pod, "containers"), bridgeContainer); child(bridge, "image") != nil {
 		setVariables(bridge, p.bridgeVariables())
 		p.mountDatabaseSecrets(pod, bridge, p.base.kustomizeName)
 		if p.agents.besideArmory {
-			set(named(child(bridge, "ports"), "grpc"), "containerPort", number(besideArmoryPort))
+			set(findItem(child(bridge, "ports"), "grpc"), "containerPort", number(besideArmoryPort))
 		}
 	}
 	containers := slices.Concat(items(child(pod, "initContainers")), items(child(pod, "containers")))
 	if p.pullSecret != "" && slices.ContainsFunc(containers, func(c *yaml.Node) bool { return child(c, "image") != nil }) {
-		put(pod, "imagePullSecrets", inline(mapping("name", p.pullSecret)))
+		putItem(pod, "imagePullSecrets", inline(mapping("name", p.pullSecret)))
 	}
 	p.editIDs(pod)
 }
@@ -210,7 +210,7 @@ func (p *plan) editResources(f *file) {
 		if pod := podSpec(object); pod != nil {
 			p.editPod(pod)
 		}
-		if text(object, "kind") == "Service" && named(child(object, "spec", "ports"), "grpc") != nil {
+		if text(object, "kind") == "Service" && findItem(child(object, "spec", "ports"), "grpc") != nil {
 			p.editAgentService(object)
 		}
 		p.setNamespace(child(object, "metadata"))
@@ -245,7 +245,7 @@ func (p *plan) addSecrets(files fileSet) {
 		}
 		set(generator, "files", paths)
 		set(ensure(generator, "options"), "disableNameSuffixHash", &yaml.Node{Kind: yaml.ScalarNode, Value: "true"})
-		put(component, "secretGenerator", generator)
+		putItem(component, "secretGenerator", generator)
 		return generator
 	}
 	if p.key.data != nil {

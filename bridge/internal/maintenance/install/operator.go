@@ -27,7 +27,7 @@ func (p *plan) renderOperator(files fileSet) error {
 			return err
 		}
 		delete(files, componentDir+"/service.yml")
-		drop(component, "resources", "service.yml")
+		removeItems(component, "resources", "service.yml")
 		editPatch = func(pod *yaml.Node) {
 			removeSidecar(pod, plugin)
 			p.editPod(pod)
@@ -87,7 +87,7 @@ func (p *plan) addStandaloneBridges(files fileSet, profile *yaml.Node) (*yaml.No
 	}
 	files[componentDir+"/bridges.yml"] = source["bridges.yml"]
 	p.editResources(source["bridges.yml"])
-	put(files[componentDir+"/"+kustomization].root(), "resources", scalar("bridges.yml"))
+	putItem(files[componentDir+"/"+kustomization].root(), "resources", scalar("bridges.yml"))
 
 	plugin := []string{"spinnaker", "extensibility", "plugins", "Fairlead.Bridge"}
 	set(child(profile, plugin...), "config", child(child(source["files/clouddriver.yml"].root(), plugin...), "config"))
@@ -97,16 +97,16 @@ func (p *plan) addStandaloneBridges(files fileSet, profile *yaml.Node) (*yaml.No
 // removeSidecar turns a patch for a sidecar into one for standalone bridges.
 func removeSidecar(pod, standalone *yaml.Node) {
 	const certificate = "fairlead-certificate"
-	drop(pod, "containers", bridgeContainer)
+	removeItems(pod, "containers", bridgeContainer)
 	remove(pod, "topologySpreadConstraints")
 	if child(pod, "volumes") != nil {
-		drop(pod, "volumes", keySecret, "fairlead-config")
-		put(pod, "volumes", clone(named(child(standalone, "volumes"), certificate)))
+		removeItems(pod, "volumes", keySecret, "fairlead-config")
+		putItem(pod, "volumes", clone(findItem(child(standalone, "volumes"), certificate)))
 	}
-	mount := named(child(named(child(standalone, "containers"), "clouddriver"), "volumeMounts"), certificate)
+	mount := findItem(child(findItem(child(standalone, "containers"), "clouddriver"), "volumeMounts"), certificate)
 	for _, container := range items(child(pod, "containers")) {
 		if strings.HasPrefix(itemName(container), "clouddriver") {
-			put(container, "volumeMounts", clone(mount))
+			putItem(container, "volumeMounts", clone(mount))
 		}
 	}
 }

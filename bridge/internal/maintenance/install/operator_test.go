@@ -30,7 +30,7 @@ spec:
 }
 
 // applyPatches applies the patches of a SpinnakerService to Clouddriver's Deployment, as the operator does.
-func operate(t *testing.T, objects objectSet) *appsv1.Deployment {
+func applyPatches(t *testing.T, objects objectSet) *appsv1.Deployment {
 	t.Helper()
 	patches, _, err := unstructured.NestedStringSlice(objects.find(serviceKind, "spinnaker").Object,
 		"spec", "kustomize", "clouddriver", "deployment", "patchesStrategicMerge")
@@ -48,7 +48,7 @@ func operate(t *testing.T, objects objectSet) *appsv1.Deployment {
 
 func TestOperator_WrapsASpinnakerServiceFile(t *testing.T) {
 	objects := run(t, Options{Base: spinnakerServiceFile(t)}).build()
-	d := operate(t, objects)
+	d := applyPatches(t, objects)
 	bridge := findContainer(d, bridgeContainer)
 	expectEqual(t, "password", mountedFile(t, objects, d, bridge, passwordVariable), "password-from-profile")
 	expectEqual(t, "address", variable(bridge, advertiseVariable), "spin-clouddriver-grpc.delivery.svc:9091")
@@ -75,7 +75,7 @@ patches:
             deployment:
               patchesStrategicMerge: ["spec: {template: {spec: {containers: [{name: proxy, image: proxy}]}}}"]
 `})
-	d := operate(t, run(t, Options{Base: base}).build())
+	d := applyPatches(t, run(t, Options{Base: base}).build())
 	if findContainer(d, "proxy") == nil || findContainer(d, bridgeContainer) == nil {
 		t.Errorf("want the user's container and the bridge:\n%s", toYAML(t, d))
 	}
@@ -83,7 +83,7 @@ patches:
 
 func TestOperator_RunsStandaloneBridges(t *testing.T) {
 	objects := run(t, Options{Method: Standalone, Base: spinnakerServiceFile(t)}).build()
-	d := operate(t, objects)
+	d := applyPatches(t, objects)
 	expectEqual(t, "containers", len(d.Spec.Template.Spec.Containers), 1)
 	expectEqual(t, "certificate", *mountedSecretKey(d, mainContainer(d), "/etc/fairlead-plugin/tls.crt"),
 		secretKey{pluginCertSecret, "tls.crt"})

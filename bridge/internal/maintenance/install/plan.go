@@ -91,12 +91,12 @@ func newPlan(ctx context.Context, options Options) (p *plan, err error) {
 }
 
 // recordSetting records a setting and where its value came from.
-func (p *plan) found(setting, value, source string) {
+func (p *plan) recordSetting(setting, value, source string) {
 	p.result.Settings = append(p.result.Settings, Setting{Name: setting, Value: value, Source: source})
 }
 
 // recordDefault records a default and the flag that overrides it.
-func (p *plan) assume(setting, value, flag string) {
+func (p *plan) recordDefault(setting, value, flag string) {
 	p.result.Settings = append(p.result.Settings,
 		Setting{Name: setting, Value: value, Source: "assumed; override with " + flag, Assumed: true})
 }
@@ -150,10 +150,10 @@ func (p *plan) resolveNamespace(ctx context.Context) (err error) {
 	}
 	if p.namespace == "" {
 		p.namespace = discovery.DefaultNamespace
-		p.assume("Namespace", p.namespace, "--namespace")
+		p.recordDefault("Namespace", p.namespace, "--namespace")
 		return nil
 	}
-	p.found("Namespace", p.namespace, source)
+	p.recordSetting("Namespace", p.namespace, source)
 	return nil
 }
 
@@ -182,17 +182,17 @@ func (p *plan) resolveMethod() error {
 		if p.Method == Standalone {
 			flag = "--base"
 		}
-		p.assume("Method", string(p.platform), flag)
+		p.recordDefault("Method", string(p.platform), flag)
 	} else {
-		p.found("Method", string(p.platform), source)
+		p.recordSetting("Method", string(p.platform), source)
 	}
 	switch {
 	case p.Method == Standalone:
 		p.standalone = true
-		p.found("Bridges", "standalone Deployment", "--method")
+		p.recordSetting("Bridges", "standalone Deployment", "--method")
 	case p.Method == "" && p.previous.isStandalone():
 		p.standalone = true
-		p.found("Bridges", "standalone Deployment", previousSource)
+		p.recordSetting("Bridges", "standalone Deployment", previousSource)
 	}
 	if p.previous != nil && p.previous.isStandalone() != p.standalone {
 		p.warn("The new bridges have a different Service from the installed ones. Point agents at the new Service, " +
@@ -239,7 +239,7 @@ func (p *plan) resolveServices() error {
 	case p.Split == nil:
 		p.services = []string{"clouddriver"}
 		if p.platform != Operator { // The operator's component handles both layouts.
-			p.assume("Clouddriver", "not split", "--split-clouddriver")
+			p.recordDefault("Clouddriver", "not split", "--split-clouddriver")
 		}
 		return nil
 	case *p.Split:
@@ -251,7 +251,7 @@ func (p *plan) resolveServices() error {
 		return invalidf("--split-clouddriver=%t does not match %s, which has the services %s; omit the flag", *p.Split,
 			source, strings.Join(p.services, ", "))
 	}
-	p.found("Clouddriver", strings.Join(p.services, ", "), source)
+	p.recordSetting("Clouddriver", strings.Join(p.services, ", "), source)
 	return nil
 }
 
@@ -269,7 +269,7 @@ func (p *plan) resolveUser(ctx context.Context) (err error) {
 		source = "API group security.openshift.io"
 	}
 	if p.openShift {
-		p.found(setting, "assigned by OpenShift", source)
+		p.recordSetting(setting, "assigned by OpenShift", source)
 		return nil
 	}
 	switch {
@@ -286,15 +286,15 @@ func (p *plan) resolveUser(ctx context.Context) (err error) {
 	}
 	switch {
 	case p.user != nil && *p.user != 0:
-		p.found(setting, strconv.FormatInt(*p.user, 10), source)
+		p.recordSetting(setting, strconv.FormatInt(*p.user, 10), source)
 	case p.user != nil:
 		// Fairlead's containers never run as root, and a Clouddriver that does can read their files.
 		p.user, p.group = nil, nil
-		p.found(setting, strconv.Itoa(imageUser), "Clouddriver runs as root")
+		p.recordSetting(setting, strconv.Itoa(imageUser), "Clouddriver runs as root")
 	case p.cluster != nil || p.OpenShift != nil:
-		p.found(setting, strconv.Itoa(imageUser), "the default of Clouddriver's images")
+		p.recordSetting(setting, strconv.Itoa(imageUser), "the default of Clouddriver's images")
 	default:
-		p.assume(setting, strconv.Itoa(imageUser), "--openshift")
+		p.recordDefault(setting, strconv.Itoa(imageUser), "--openshift")
 	}
 	return nil
 }
@@ -319,12 +319,12 @@ func (p *plan) resolveSettings() error {
 		}
 	}
 	if p.fiatURL = fiat.text; p.fiatURL != "" {
-		p.found("Fiat", p.fiatURL, fiat.origin)
+		p.recordSetting("Fiat", p.fiatURL, fiat.origin)
 	} else {
 		if p.fiatURL = "http://spin-fiat:7003"; p.platform == Kustomize {
 			p.fiatURL = "http://fiat:7003"
 		}
-		p.assume("Fiat", p.fiatURL, "--fiat-url")
+		p.recordDefault("Fiat", p.fiatURL, "--fiat-url")
 	}
 
 	plugins := property{text: p.PluginsRootPath, origin: "--plugins-root-path"}
@@ -336,15 +336,15 @@ func (p *plan) resolveSettings() error {
 	if plugins.text != "" {
 		// Clouddriver's images have no working directory, so a relative path starts at the root.
 		p.pluginsPath = path.Join("/", plugins.text)
-		p.found("Plugin directory", p.pluginsPath, plugins.origin)
+		p.recordSetting("Plugin directory", p.pluginsPath, plugins.origin)
 	} else if p.config == nil {
-		p.assume("Plugin directory", p.pluginsDirectory(), "--plugins-root-path")
+		p.recordDefault("Plugin directory", p.pluginsDirectory(), "--plugins-root-path")
 	}
 
 	if p.pullSecret = p.ImagePullSecret; p.pullSecret != "" {
-		p.found("Image pull secret", p.pullSecret, "--image-pull-secret")
+		p.recordSetting("Image pull secret", p.pullSecret, "--image-pull-secret")
 	} else if p.pullSecret = p.previous.variable(pullSecretVariable); p.pullSecret != "" {
-		p.found("Image pull secret", p.pullSecret, previousSource)
+		p.recordSetting("Image pull secret", p.pullSecret, previousSource)
 	}
 	return p.resolveBridgeConfig()
 }
@@ -382,14 +382,14 @@ func (p *plan) resolveBridgeConfig() (err error) {
 		if err != nil {
 			return invalidf("--bridge-config: %v; specify a %s file", err, bridgeConfigFile)
 		}
-		p.found(setting, p.BridgeConfig, "--bridge-config")
+		p.recordSetting(setting, p.BridgeConfig, "--bridge-config")
 		return nil
 	}
 	data, err := p.read(objectRef{configMapKind, bridgeConfigMap})
 	if p.bridgeConfig = data[bridgeConfigFile]; p.bridgeConfig != nil {
-		p.found(setting, "copied unchanged", "ConfigMap "+bridgeConfigMap)
+		p.recordSetting(setting, "copied unchanged", "ConfigMap "+bridgeConfigMap)
 	} else if p.cluster == nil {
-		p.assume(setting, "default, replacing any installed one", "--bridge-config")
+		p.recordDefault(setting, "default, replacing any installed one", "--bridge-config")
 	}
 	return err
 }

@@ -36,7 +36,7 @@ func (p *plan) kubectl(namespaced bool) string {
 
 // cliPrefix returns the start of a command that reaches the new bridges. It uses the flags with the prefix, because
 // "agent join" has its own --namespace.
-func (p *plan) fairlead() string {
+func (p *plan) cliPrefix() string {
 	if p.namespace != discovery.DefaultNamespace {
 		return "fairlead" + p.clusterFlags("bridge-") + " --bridge-namespace " + p.namespace
 	}
@@ -47,7 +47,7 @@ func (p *plan) fairlead() string {
 func (p *plan) steps() []Step {
 	steps := slices.Clone(p.prerequisites)
 	add := func(description string, commands ...string) { steps = append(steps, Step{description, commands}) }
-	fairlead := p.fairlead()
+	fairlead := p.cliPrefix()
 	kubectl := p.kubectl(p.omitsNamespace())
 	apply := kubectl + " apply -k " + p.outputPath("")
 

@@ -107,7 +107,7 @@ func scalar(value string) *yaml.Node {
 }
 
 // quotedScalar returns a string that YAML 1.1 parsers, as in Kubernetes and Spring, cannot mistake for a boolean.
-func quoted(value string) *yaml.Node {
+func quotedScalar(value string) *yaml.Node {
 	n := scalar(value)
 	n.Style = yaml.DoubleQuotedStyle
 	return n
@@ -187,7 +187,7 @@ func itemName(item *yaml.Node) string {
 }
 
 // findItem returns the item of a list that has a name, or nil.
-func named(n *yaml.Node, name string) *yaml.Node {
+func findItem(n *yaml.Node, name string) *yaml.Node {
 	for _, item := range items(n) {
 		if itemName(item) == name {
 			return yamltree.Resolve(item)
@@ -242,7 +242,7 @@ func ensureKind(n *yaml.Node, key string, kind yaml.Kind) *yaml.Node {
 }
 
 // putItem adds an item to the list under a key, or replaces the item that has the same name.
-func put(n *yaml.Node, key string, item *yaml.Node) {
+func putItem(n *yaml.Node, key string, item *yaml.Node) {
 	sequence := ensureKind(n, key, yaml.SequenceNode)
 	if len(sequence.Content) == 0 {
 		sequence.Style = 0
@@ -259,7 +259,7 @@ func put(n *yaml.Node, key string, item *yaml.Node) {
 }
 
 // removeItems removes named items from the list under a key, and removes the key if no item remains.
-func drop(n *yaml.Node, key string, names ...string) {
+func removeItems(n *yaml.Node, key string, names ...string) {
 	sequence := child(n, key)
 	if len(items(sequence)) == 0 {
 		return
@@ -309,7 +309,7 @@ func merge(into, from *yaml.Node) {
 			merge(ensure(into, key.Value), value)
 		case value.Kind == yaml.SequenceNode:
 			for _, item := range value.Content {
-				put(into, key.Value, clone(item))
+				putItem(into, key.Value, clone(item))
 			}
 		default:
 			set(into, key.Value, clone(value))
