@@ -50,8 +50,7 @@ var mutatingCalls = map[string]struct {
 	"DisconnectAgent":       {`{"agent":"gone"}`, "agent.disconnect", "gone", ""},
 }
 
-// TestAuditLog_RecordsEveryAllowedAndDeniedChange makes every call that changes something as an operator and as a
-// viewer.
+// TestAuditLog_RecordsEveryAllowedAndDeniedChange calls every procedure as an operator and as a viewer.
 func TestAuditLog_RecordsEveryAllowedAndDeniedChange(t *testing.T) {
 	t.Parallel()
 	b := bridgetest.Run(t, bridgetest.NewConfig(t, storetest.Start(t).NewDatabase(t).DSN))

@@ -10,7 +10,7 @@ const (
 	// FrameBytes is the size of an agent message, including all account declarations: the agent omits some accounts and
 	// logs a message.
 	FrameBytes = 16 << 20
-	// AccountsOfAgent is the number of accounts that an agent declares: the agent omits the rest and logs a message.
+	// AccountsPerAgent is the number of accounts that an agent declares: the agent omits the rest and logs a message.
 	AccountsPerAgent = 10_000
 	// AssignedAccounts is the number of dynamic accounts per agent: the rest are assigned to other agents.
 	AssignedAccounts = 5000
@@ -23,14 +23,14 @@ const (
 	// FactsBytes is the size of a cluster's namespace and kind lists: the account reports a problem; restrict it to
 	// fewer namespaces.
 	FactsBytes = 1 << 20
-	// FactsOfAgentBytes is the total size of an agent's namespace and kind lists: the account reports a problem; move
+	// FactsPerAgentBytes is the total size of an agent's namespace and kind lists: the account reports a problem; move
 	// it to another agent.
 	FactsPerAgentBytes = 64 << 20
-	// ChangesAtOnce is the number of rows changed by one cache update: the session is closed.
+	// ChangesPerUpdate is the number of rows changed by one cache update: the session is closed.
 	ChangesPerUpdate = 100_000
 	// Tables is the number of cache tables (one per kind): additional kinds are rejected.
 	Tables = 4000
-	// KindsOfAccount is the number of custom kinds per account: additional kinds are rejected.
+	// KindsPerAccount is the number of custom kinds per account: additional kinds are rejected.
 	KindsPerAccount = 1500
 	// BodyDepth is the nesting depth of a cached resource: the resource is rejected.
 	BodyDepth = 500
@@ -44,24 +44,24 @@ const (
 	MetricSeries = 500
 	// AgentsWithMetrics is the number of agents whose metrics a bridge exports: additional agents are omitted.
 	AgentsWithMetrics = 5000
-	// SessionsASecond is the number of new sessions per second per bridge: additional sessions are queued.
+	// SessionRate is the number of new sessions per second per bridge: additional sessions are queued.
 	SessionRate = 100
-	// SessionsASecondEach is the number of new sessions per second per identity: additional sessions are queued.
+	// SessionRatePerIdentity is the number of new sessions per second per identity: additional sessions are queued.
 	SessionRatePerIdentity = 80
-	// SessionWait is the queue time of a new session: the agent is rejected and retries.
+	// SessionQueueTimeout is the queue time of a new session: the agent is rejected and retries.
 	SessionQueueTimeout = 3 * time.Second
 )
 
 // Unauthenticated connections.
 const (
-	// UnidentifiedBytes is the data read per connection: reading pauses until the connection times out.
+	// UnauthenticatedBytes is the data read per connection: reading pauses until the connection times out.
 	UnauthenticatedBytes = 128 << 10
-	// AllUnidentifiedBytes is the data read across all connections: reading pauses on connections that have sent 16 KiB
-	// or more.
+	// TotalUnauthenticatedBytes is the data read across all connections: reading pauses on connections that have sent
+	// 16 KiB or more.
 	TotalUnauthenticatedBytes = 32 << 20
-	// UnidentifiedTime is the time to authenticate: the connection is closed.
+	// AuthenticationTimeout is the time to authenticate: the connection is closed.
 	AuthenticationTimeout = 30 * time.Second
-	// Unidentified is the number of connections: the oldest connection is closed.
+	// UnauthenticatedConnections is the number of connections: the oldest connection is closed.
 	UnauthenticatedConnections = 2000
 	// HealthConnections is the number of health-check connections on the agents' port: the oldest connection is closed.
 	HealthConnections = 128
@@ -79,11 +79,12 @@ const (
 const (
 	// ObjectBytes is the size of a resource: its kind is not cached, and the account reports a problem.
 	ObjectBytes = 16 << 20 // etcd accepts 1.5 MiB by default.
-	// AnswerBytes is the size of a buffered response, such as API discovery: the account reports a problem.
+	// ResponseBytes is the size of a buffered response, such as API discovery: the account reports a problem.
 	ResponseBytes = 32 << 20
 	// ObjectDepth is the nesting depth of a resource: its kind is not cached, and the account reports a problem.
 	ObjectDepth = 10_000
-	// Named is the number of owners or Services related to a resource: the agent omits the rest and logs a message.
+	// RelatedResources is the number of owners or Services related to a resource: the agent omits the rest and logs a
+	// message.
 	RelatedResources = 1000
 	// SecretBytes is the size of a secret store or cloud API response: the account reports a problem.
 	SecretBytes = 4 << 20
@@ -104,15 +105,15 @@ const (
 	OperationBytes = FrameBytes - 64<<10
 	// Operations is the number of concurrent operations per bridge: additional operations are rejected.
 	Operations = 4096
-	// OperationTime is the duration of a command: the command is canceled.
+	// OperationTimeout is the duration of a command: the command is canceled.
 	OperationTimeout = 24 * time.Hour
 	// KubeconfigBytes is the size of a dynamic account's kubeconfig: the account is rejected.
 	KubeconfigBytes = 256 << 10
 	// DefinitionBytes is the size of a dynamic account's other settings: the account is rejected.
 	DefinitionBytes = 256 << 10
-	// AccountsAtOnce is the number of dynamic accounts per request: the request is rejected.
+	// AccountsPerRequest is the number of dynamic accounts per request: the request is rejected.
 	AccountsPerRequest = 1000
-	// EntriesAtOnce is the number of accounts in one migration's files: the request is rejected.
+	// AccountsPerMigration is the number of accounts in one migration's files: the request is rejected.
 	AccountsPerMigration = 5000
 	// TokenUses is the value of --uses for a token: the request is rejected.
 	TokenUses = 10_000
@@ -129,10 +130,10 @@ const (
 	PluginConnections = 2 * Operations
 	// AgentConnections is the number of connections per agent port: the longest-idle connection is closed.
 	AgentConnections = 256
-	// UnreadBodyTime is the time to drain a rejected request: the connection is closed.
+	// BodyDrainTimeout is the time to drain a rejected request: the connection is closed.
 	BodyDrainTimeout = 10 * time.Second
-	// CallerSilence is the client idle time: the connection is closed.
+	// ClientIdleTimeout is the client idle time: the connection is closed.
 	ClientIdleTimeout = time.Minute
-	// RequestTime is the time to receive a request: the connection is closed.
+	// RequestReadTimeout is the time to receive a request: the connection is closed.
 	RequestReadTimeout = 10 * time.Minute
 )

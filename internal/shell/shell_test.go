@@ -34,8 +34,8 @@ func TestWord_RoundTripsThroughBash(t *testing.T) {
 // commandPattern matches a Fairlead command up to an interpolated argument.
 var commandPattern = regexp.MustCompile(`fairlead(-bridge)? (accounts?|key|token create)[a-z -]* (%|$)`)
 
-// TestSuggestedCommands_QuoteNames reads the bridge's sources: a call, or a sum, that words a command with a
-// name has it from Word.
+// TestSuggestedCommands_QuoteNames parses the bridge's source. Every call or concatenation that inserts a name into a
+// command must use Word.
 func TestSuggestedCommands_QuoteNames(t *testing.T) {
 	seen := 0
 	err := filepath.WalkDir("../../bridge", func(path string, _ fs.DirEntry, err error) error {
