@@ -44,18 +44,18 @@ var script = []struct {
 				`","labels":{"kubernetes.io/metadata.name":"`+s.namespace+`"}}}`)
 		s.say("%d", status)
 	}},
-	{"what it is, and whether it works", func(s *talk) {
+	{"version and health", func(s *talk) {
 		status, _, content := s.exchange("GET", "/version", "application/json", "")
 		s.say("%d %v.%v", status, content["major"], content["minor"])
 		s.call("GET", "/readyz", "")
 	}},
-	{"a list of nothing", func(s *talk) { s.call("GET", secrets, "") }},
+	{"empty list", func(s *talk) { s.call("GET", secrets, "") }},
 	{"objects are created", func(s *talk) {
 		for i, color := range []string{"red", "blue", "red", "blue", "red", "blue", "red"} {
 			s.call("POST", secrets, secret(string(rune('a'+i)), color, "MQ=="))
 		}
 	}},
-	{"what cannot be created", func(s *talk) {
+	{"invalid creates", func(s *talk) {
 		s.call("POST", secrets, secret("a", "red", "Mg=="))
 		s.call("POST", "/api/v1/namespaces/not-there/secrets", secret("a", "red", "Mg=="))
 		for _, body := range []string{`{`, `{"metadata":{}}`} {
@@ -68,7 +68,7 @@ var script = []struct {
 		s.call("GET", secrets+"/none", "")
 		s.ask("GET", secrets+"/a", metadataAccept, "")
 	}},
-	{"what there is not", func(s *talk) {
+	{"unknown paths", func(s *talk) {
 		for _, path := range []string{"/api/v1/nonsense", "/api/v1/namespaces/NAMESPACE/nonsense",
 			"/apis/apps/v1/nonsense", "/apis/no.such/v1/things", "/apis/apps/v9/deployments"} {
 			status, _, content := s.exchange("GET", path, "application/json", "")
@@ -76,8 +76,8 @@ var script = []struct {
 		}
 	}},
 	{"pages", func(s *talk) { s.pages("limit=3", nil) }},
-	{"pages of a selection", func(s *talk) { s.pages("limit=2&labelSelector=color%3Dred", nil) }},
-	{"pages stay of one moment", func(s *talk) {
+	{"pages with a selector", func(s *talk) { s.pages("limit=2&labelSelector=color%3Dred", nil) }},
+	{"pages are a consistent snapshot", func(s *talk) {
 		s.pages("limit=2", func() {
 			s.call("DELETE", secrets+"/c", "")
 			s.call("POST", secrets, secret("aa", "green", "MQ=="))
@@ -86,7 +86,7 @@ var script = []struct {
 		})
 		s.call("GET", secrets, "")
 	}},
-	{"selections", func(s *talk) {
+	{"selectors", func(s *talk) {
 		for _, q := range []string{
 			"fieldSelector=metadata.name%3Db", "fieldSelector=metadata.name!%3Db", "fieldSelector=metadata.name%3Dnone",
 			"labelSelector=color%3Dgreen", "labelSelector=color+in+(green,blue)",
@@ -96,7 +96,7 @@ var script = []struct {
 			s.call("GET", secrets+"?"+q, "")
 		}
 	}},
-	{"what cannot be listed", func(s *talk) {
+	{"invalid list options", func(s *talk) {
 		for _, q := range []string{"labelSelector=!!", "fieldSelector=%3D%3D%3D", "fieldSelector=spec.x%3Dy",
 			"continue=nonsense", "resourceVersion=x", "resourceVersion=-1", "limit=x", "resourceVersionMatch=Exact",
 			"resourceVersionMatch=NotOlderThan", "sendInitialEvents=true"} {
@@ -104,7 +104,7 @@ var script = []struct {
 			s.say("%s: %d %v", q, status, content["reason"])
 		}
 	}},
-	{"versions of lists", func(s *talk) {
+	{"list resource versions", func(s *talk) {
 		_, _, list := s.exchange("GET", secrets, "application/json", "")
 		version := metadataText(list, "resourceVersion")
 		later := s.call("POST", secrets, secret("later", "red", "MQ=="))
@@ -149,7 +149,7 @@ var script = []struct {
 		defer again.close()
 		again.next(3)
 	}},
-	{"a watch of another namespace hears nothing, of all hears it", func(s *talk) {
+	{"watches are scoped to their namespace", func(s *talk) {
 		_, _, list := s.exchange("GET", secrets, "application/json", "")
 		version := metadataText(list, "resourceVersion")
 		other := s.watch("/api/v1/namespaces/default/secrets", "application/json", "resourceVersion="+version,
@@ -162,14 +162,14 @@ var script = []struct {
 		all.next(1)
 		other.next(1)
 	}},
-	{"a watch without a version begins with what is there", func(s *talk) {
+	{"a watch without a version sends existing objects", func(s *talk) {
 		for _, version := range []string{"", "0"} {
 			w := s.watch(secrets, "application/json", "resourceVersion="+version, "labelSelector=color=blue")
 			w.next(3)
 			w.close()
 		}
 	}},
-	{"a watch of a selection", func(s *talk) {
+	{"a watch with a selector", func(s *talk) {
 		_, _, list := s.exchange("GET", secrets, "application/json", "")
 		version := metadataText(list, "resourceVersion")
 		red := s.watch(secrets, "application/json", "resourceVersion="+version, "labelSelector=color=red")
@@ -194,7 +194,7 @@ var script = []struct {
 		w = s.watch(secrets, "application/json", "sendInitialEvents=true", "allowWatchBookmarks=true")
 		w.close()
 	}},
-	{"a watch ends with a bookmark when its time is over", func(s *talk) {
+	{"a watch sends a bookmark before its timeout", func(s *talk) {
 		w := s.watch(secrets, "application/json", "allowWatchBookmarks=true", "timeoutSeconds=4",
 			"resourceVersion="+s.present())
 		defer w.close()
@@ -220,7 +220,7 @@ var script = []struct {
 		s.call("GET", things+"?limit=2", "")
 		s.ask("GET", things+"?limit=2", metadataListAccept, "")
 	}},
-	{"history that is gone", func(s *talk) {
+	{"compacted history", func(s *talk) {
 		_, _, list := s.exchange("GET", things+"?limit=2", "application/json", "")
 		token := metadataText(list, "continue")
 		s.call("POST", things, thing("e", 1))
@@ -233,13 +233,13 @@ var script = []struct {
 		w.next(2)
 		s.call("GET", things+"?resourceVersion=1&resourceVersionMatch=NotOlderThan", "")
 	}},
-	{"a watch of what is yet to come", func(s *talk) {
+	{"a watch from a future version", func(s *talk) {
 		n, _ := strconv.ParseInt(s.present(), 10, 64)
 		w := s.watch(secrets, "application/json", "resourceVersion="+strconv.FormatInt(n+1e6, 10), "timeoutSeconds=1")
 		defer w.close()
 		w.next(1)
 	}},
-	{"a kind is taken away", func(s *talk) {
+	{"a kind is removed", func(s *talk) {
 		w := s.watch(things, "application/json", "sendInitialEvents=true", "resourceVersionMatch=NotOlderThan",
 			"allowWatchBookmarks=true")
 		defer w.close()
@@ -253,7 +253,7 @@ var script = []struct {
 		status, kind, _ := s.exchange("GET", things, "application/json", "")
 		s.say("%d %s", status, kind)
 	}},
-	{"methods that are not", func(s *talk) {
+	{"unsupported methods", func(s *talk) {
 		status, _, content := s.exchange("POST", secrets+"/a", "application/json", secret("a", "red", "MQ=="))
 		s.say("%d %v", status, content["reason"])
 	}},
@@ -326,7 +326,7 @@ func TestTheFakeAnswersAsTheRealAPIServer(t *testing.T) {
 	fake.undefine = func() { cluster.Undefine("talk.example.com", "things") }
 	for _, step := range script {
 		t.Run(step.name, func(t *testing.T) {
-			if step.name == "what it is, and whether it works" { // It compares the version numbers.
+			if step.name == "version and health" { // It compares the version numbers.
 				plane.RequirePinnedRelease(t)
 			}
 			for _, s := range []*talk{real, fake} {

@@ -85,7 +85,7 @@ func TestStatusesSayWhatARealAPIServerSays(t *testing.T) {
 		mend()
 		mend()
 		if answer, _, _ := s.read(t.Context(), secrets); answer.StatusCode != 200 {
-			t.Errorf("after %d is mended: %s", status, answer.Status)
+			t.Errorf("after removing fault %d: %s", status, answer.Status)
 		}
 	}
 }
@@ -125,7 +125,7 @@ func TestAWatchStallsAndGoesOn(t *testing.T) {
 	}
 	select {
 	case err := <-heard:
-		t.Error("a watch that stalls says something: ", err)
+		t.Error("a stalled watch sent an event: ", err)
 	default:
 	}
 	mend()
@@ -148,7 +148,7 @@ func TestWatchesBreakWhetherOrNotTheyHaveSomethingToSay(t *testing.T) {
 		w.close()
 		w = s.watch(secrets, "application/json", "resourceVersion="+s.present())
 		if c.Watching("secrets") == 0 {
-			t.Error("a watch that goes on is not counted")
+			t.Error("an open watch is not counted")
 		}
 		c.mustPut("secrets", "default", "a", []byte(secret("a", "blue", "MQ==")))
 		w.next(1)

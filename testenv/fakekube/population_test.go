@@ -60,7 +60,7 @@ func TestChurnKeepsTheNumberOfObjects(t *testing.T) {
 	}
 	cancel()
 	if n := <-made; c.Version() != before+int64(n) || c.Count("pods") != 10 {
-		t.Errorf("%d changes are said, %d were made; %d pods", n, c.Version()-before, c.Count("pods"))
+		t.Errorf("%d changes reported, %d made; %d pods", n, c.Version()-before, c.Count("pods"))
 	}
 }
 
