@@ -58,7 +58,7 @@ func TestAgent_ListsOnceIfCacheIsEmpty(t *testing.T) {
 			must.Eventually(t, time.Minute, "the digest of pods has arrived", func() bool {
 				return bridge.digestCount("acct", "pod") > 0
 			})
-			if lists := cluster.Asked("list", "pods"); lists < c.minLists || lists > c.maxLists {
+			if lists := cluster.RequestCount("list", "pods"); lists < c.minLists || lists > c.maxLists {
 				t.Errorf("%d pages were read", lists)
 			}
 		})

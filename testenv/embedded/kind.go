@@ -153,7 +153,7 @@ func (k *kind) gvkMismatchError(found, expected schema.GroupVersionKind) error {
 }
 
 // load decodes a stored object as the given version.
-func (k *kind) load(stored fakekube.Stored, version string) object {
+func (k *kind) load(stored fakekube.StoredObject, version string) object {
 	o := k.newObject(version)
 	into := any(o)
 	custom, isCustom := o.(*unstructured.Unstructured)

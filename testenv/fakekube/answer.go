@@ -13,75 +13,75 @@ import (
 )
 
 // answer writes one answer, and lets happen to it what is to happen. One goroutine writes it.
-type answer struct {
+type response struct {
 	cluster    *Cluster
-	context    context.Context
+	ctx        context.Context
 	connection net.Conn
 	writer     http.ResponseWriter
 	buffer     *bufio.Writer
 	resource   Resource
-	ask        *request
+	request    *request
 	// fault that happens to it; nil: none. pieces are the objects written since it does.
-	fault  *fault
-	pieces int
-	ended  bool
+	fault          *activeFault
+	objectsWritten int
+	ended          bool
 }
 
-func (c *Cluster) answer(w http.ResponseWriter, r *http.Request, resource Resource, ask *request,
-	connection net.Conn) *answer {
-	return &answer{
+func (c *Cluster) newResponse(w http.ResponseWriter, r *http.Request, resource Resource, req *request,
+	connection net.Conn) *response {
+	return &response{
 		cluster:    c,
-		context:    r.Context(),
+		ctx:        r.Context(),
 		connection: connection,
 		writer:     w,
 		buffer:     bufio.NewWriterSize(w, 32<<10),
 		resource:   resource,
-		ask:        ask,
-		fault:      c.faults.take(resource.Plural, ask.verb, false),
+		request:    req,
+		fault:      c.faults.match(resource.Plural, req.verb, false),
 	}
 }
 
-func (a *answer) release() { a.flush() }
+func (a *response) close() { a.flush() }
 
 // refused lets happen what happens before an answer begins; true: there is none any more.
-func (a *answer) refused() bool {
+func (a *response) injectInitialFault() bool {
 	if a.fault == nil {
 		return false
 	}
-	if a.pause(a.fault.Delay) {
+	if a.sleep(a.fault.Delay) {
 		return true
 	}
 	if a.fault.Status == 0 {
 		return false
 	}
-	after := int(a.fault.RetryAfter / time.Second)
+	retryAfterSeconds := int(a.fault.RetryAfter / time.Second)
 	var err error
 	switch a.fault.Status {
 	case http.StatusForbidden:
-		where := "at the cluster scope"
-		if a.ask.namespace != "" {
-			where = `in the namespace "` + a.ask.namespace + `"`
+		scope := "at the cluster scope"
+		if a.request.namespace != "" {
+			scope = `in the namespace "` + a.request.namespace + `"`
 		}
-		err = apierrors.NewForbidden(a.resource.groupResource(), a.ask.name,
-			errors.New(`User "fake" cannot `+a.ask.verb+` resource "`+a.resource.Plural+`" in API group "`+
-				a.resource.Group+`" `+where))
+		err = apierrors.NewForbidden(a.resource.groupResource(), a.request.name,
+			errors.New(`User "fake" cannot `+a.request.verb+` resource "`+a.resource.Plural+`" in API group "`+
+				a.resource.Group+`" `+scope))
 	case http.StatusTooManyRequests:
-		err = apierrors.NewTooManyRequests("too many requests, please try again later", after)
+		err = apierrors.NewTooManyRequests("too many requests, please try again later", retryAfterSeconds)
 	case http.StatusGone:
-		err = apierrors.NewResourceExpired(versionExpired)
+		err = apierrors.NewResourceExpired(versionExpiredMessage)
 	case http.StatusUnauthorized:
-		err = unauthorized()
+		err = unauthorizedError()
 	default:
-		err = apierrors.NewGenericServerResponse(a.fault.Status, a.ask.verb, a.resource.groupResource(), a.ask.name,
-			"injected fault", after, true)
+		err = apierrors.NewGenericServerResponse(a.fault.Status, a.request.verb, a.resource.groupResource(),
+			a.request.name, "injected fault", retryAfterSeconds, true)
 	}
-	refuse(a.writer, err)
+	writeError(a.writer, err)
 	a.ended = true
 	return true
 }
 
 // pause waits; true: the request has ended.
-func (a *answer) pause(d time.Duration) bool {
+func (a *response) sleep(d time.Duration) bool {
 	if d <= 0 {
 		return false
 	}
@@ -90,54 +90,54 @@ func (a *answer) pause(d time.Duration) bool {
 	select {
 	case <-timer.C:
 		return false
-	case <-a.fault.mended:
+	case <-a.fault.removed:
 		return false
-	case <-a.context.Done():
+	case <-a.ctx.Done():
 		a.ended = true
 		return true
 	}
 }
 
 // whole answers with one object.
-func (a *answer) whole(status int, object []byte) error {
+func (a *response) writeSingleObject(status int, object []byte) error {
 	a.writer.Header().Set("Content-Type", "application/json")
 	a.writer.WriteHeader(status)
-	a.piece(object)
+	a.writeItem(object)
 	return nil
 }
 
-func (a *answer) begin() { a.writer.Header().Set("Content-Type", "application/json") }
+func (a *response) setContentType() { a.writer.Header().Set("Content-Type", "application/json") }
 
 // raw writes what belongs to no object.
-func (a *answer) raw(text []byte) {
+func (a *response) writeRaw(text []byte) {
 	if !a.ended {
 		_, _ = a.buffer.Write(text)
 	}
 }
 
 // piece writes one object or event; false: the answer has ended.
-func (a *answer) piece(raw []byte) bool {
-	if a.interrupted() {
+func (a *response) writeItem(raw []byte) bool {
+	if a.pollFaults() {
 		return false
 	}
 	if a.fault != nil {
-		if a.fault.Pace > 0 {
+		if a.fault.ItemDelay > 0 {
 			a.flush()
 		}
-		if a.pause(a.fault.Pace) || !a.broken(raw) {
+		if a.sleep(a.fault.ItemDelay) || !a.injectBodyFault(raw) {
 			return false
 		}
-		a.pieces++
+		a.objectsWritten++
 	}
 	if _, err := a.buffer.Write(raw); err != nil {
 		a.ended = true
 	}
-	return !a.ended && a.context.Err() == nil
+	return !a.ended && a.ctx.Err() == nil
 }
 
 // broken breaks the answer if it is time to; false: it has ended.
-func (a *answer) broken(next []byte) bool {
-	if a.fault.Break == Whole || a.pieces < a.fault.After {
+func (a *response) injectBodyFault(next []byte) bool {
+	if a.fault.Break == NoBreak || a.objectsWritten < a.fault.After {
 		return true
 	}
 	half := next[:len(next)/2]
@@ -145,29 +145,29 @@ func (a *answer) broken(next []byte) bool {
 	case Stall:
 		a.flush()
 		select {
-		case <-a.fault.mended:
+		case <-a.fault.removed:
 			return true
-		case <-a.context.Done():
+		case <-a.ctx.Done():
 		}
 	case Truncate:
-		a.raw(half)
+		a.writeRaw(half)
 		a.flush()
 	case Garble:
-		a.raw(half)
-		a.raw([]byte("\xff}{garbled\n"))
+		a.writeRaw(half)
+		a.writeRaw([]byte("\xff}{garbled\n"))
 		a.flush()
 	case Expire:
-		a.raw(errorEvent(apierrors.NewResourceExpired("too old resource version: 1 (2)")))
+		a.writeRaw(errorEvent(apierrors.NewResourceExpired("too old resource version: 1 (2)")))
 	case Fail:
-		a.raw(errorEvent(apierrors.NewInternalError(errors.New("injected fault"))))
-	case Unknown:
-		a.raw([]byte(`{"type":"RENAMED","object":{}}` + "\n"))
+		a.writeRaw(errorEvent(apierrors.NewInternalError(errors.New("injected fault"))))
+	case UnknownEvent:
+		a.writeRaw([]byte(`{"type":"RENAMED","object":{}}` + "\n"))
 	case Abort, Reset:
-		a.raw(half)
+		a.writeRaw(half)
 		a.flush()
 		a.ended = true
 		if a.fault.Break == Reset && a.connection != nil {
-			reset(a.connection)
+			resetConnection(a.connection)
 		}
 		panic(http.ErrAbortHandler)
 	}
@@ -177,14 +177,14 @@ func (a *answer) broken(next []byte) bool {
 }
 
 // interrupted lets faults happen that were made since the answer began; true: the answer has ended.
-func (a *answer) interrupted() bool {
-	if a.ended || a.context.Err() != nil {
+func (a *response) pollFaults() bool {
+	if a.ended || a.ctx.Err() != nil {
 		return true
 	}
-	if a.fault == nil && a.ask.verb == "watch" {
-		a.fault, a.pieces = a.cluster.faults.take(a.resource.Plural, a.ask.verb, true), 0
+	if a.fault == nil && a.request.verb == "watch" {
+		a.fault, a.objectsWritten = a.cluster.faults.match(a.resource.Plural, a.request.verb, true), 0
 		// What happens at once does not wait for an event.
-		if a.fault != nil && a.fault.Break != Stall && !a.broken([]byte(`{"type":"MODI`)) {
+		if a.fault != nil && a.fault.Break != Stall && !a.injectBodyFault([]byte(`{"type":"MODI`)) {
 			return true
 		}
 	}
@@ -192,9 +192,9 @@ func (a *answer) interrupted() bool {
 }
 
 // woken is closed when there may be another fault.
-func (a *answer) woken() <-chan struct{} { return a.cluster.faults.woken() }
+func (a *response) faultAdded() <-chan struct{} { return a.cluster.faults.addedChan() }
 
-func (a *answer) flush() {
+func (a *response) flush() {
 	if a.ended && a.buffer.Buffered() == 0 {
 		return
 	}
@@ -202,4 +202,4 @@ func (a *answer) flush() {
 	_ = http.NewResponseController(a.writer).Flush()
 }
 
-func typeUID(uid string) types.UID { return types.UID(uid) }
+func toUID(uid string) types.UID { return types.UID(uid) }

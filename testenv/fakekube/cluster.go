@@ -18,7 +18,7 @@ type Cluster struct {
 	// Name is the one that Fleet.Add was given.
 	Name   string
 	fleet  *Fleet
-	faults faults
+	faults faultSet
 
 	mu sync.Mutex
 	// kinds by group and plural, in the order in which discovery has them.
@@ -26,15 +26,15 @@ type Cluster struct {
 	// version of the last change, of any kind.
 	version int64
 	// created counts objects, for their uids.
-	created int
+	uidCount int
 	// bookmarks is the pause between a watch's bookmarks.
-	bookmarks time.Duration
+	bookmarkInterval time.Duration
 	// asked counts requests by verb and plural.
-	asked map[[2]string]int
+	requestCounts map[[2]string]int
 }
 
 // firstVersion of a cluster. It differs from cluster to cluster, so that it shows when one is taken for another.
-func firstVersion(name string) int64 {
+func initialVersion(name string) int64 {
 	sum := sha256.Sum256([]byte(name))
 	return 1000 + int64(sum[0])<<8 + int64(sum[1])
 }
@@ -44,11 +44,11 @@ func firstVersion(name string) int64 {
 func NewCluster(name string, resources []Resource) *Cluster {
 	// A real API server sends a bookmark about every minute.
 	c := &Cluster{
-		Name:      name,
-		version:   firstVersion(name),
-		bookmarks: time.Minute,
-		asked:     map[[2]string]int{},
-		faults:    newFaults(),
+		Name:             name,
+		version:          initialVersion(name),
+		bookmarkInterval: time.Minute,
+		requestCounts:    map[[2]string]int{},
+		faults:           newFaultSet(),
 	}
 	for _, r := range resources {
 		c.kinds = append(c.kinds, newKind(r, c.version))
@@ -57,7 +57,7 @@ func NewCluster(name string, resources []Resource) *Cluster {
 }
 
 func newCluster(f *Fleet, name string) *Cluster {
-	c := NewCluster(name, builtIn())
+	c := NewCluster(name, builtinResources())
 	c.fleet = f
 	for _, namespace := range []string{"default", "kube-system"} {
 		c.mustPut("namespaces",
@@ -94,21 +94,21 @@ func (c *Cluster) Undefine(group, plural string) {
 		if k.resource.Group != group || k.resource.Plural != plural {
 			return false
 		}
-		for _, key := range slices.Clone(k.sorted()) {
+		for _, key := range slices.Clone(k.sortedKeys()) {
 			c.version++
 			k.remove(key, c.version)
 		}
 		k.served = false
-		k.wake()
+		k.notifyWatches()
 		return true
 	})
 }
 
 // Bookmarks sets the pause between the bookmarks of watches that begin from now on.
-func (c *Cluster) Bookmarks(every time.Duration) {
+func (c *Cluster) SetBookmarkInterval(interval time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.bookmarks = every
+	c.bookmarkInterval = interval
 }
 
 // Compact forgets what happened before now: watches and continued lists from earlier versions are expired.
@@ -116,15 +116,15 @@ func (c *Cluster) Compact() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, k := range c.kinds {
-		k.forget(c.version)
+		k.compact(c.version)
 	}
 }
 
 // Asked is how many requests of a verb ("list", "watch", …) there were for a kind, each page of a list counted.
-func (c *Cluster) Asked(verb, plural string) int {
+func (c *Cluster) RequestCount(verb, plural string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.asked[[2]string{verb, plural}]
+	return c.requestCounts[[2]string{verb, plural}]
 }
 
 // Version is the resourceVersion of the last change.
@@ -148,7 +148,7 @@ func (c *Cluster) mustPut(plural, namespace, name string, content []byte) {
 }
 
 func (c *Cluster) put(plural, namespace, name string, content []byte) error {
-	k := c.find("", plural)
+	k := c.findKind("", plural)
 	if k == nil {
 		return fmt.Errorf("cluster %s has no %s", c.Name, plural)
 	}
@@ -166,14 +166,14 @@ func (c *Cluster) store(k *kind, namespace, name string, content map[string]any)
 	o := &object{namespace: namespace, name: name, version: c.version}
 	metadata := metadataOf(content)
 	created := any(time.Now().UTC().Format(time.RFC3339))
-	if was := k.objects[o.key()]; was != nil {
-		o.uid, o.round = was.uid, was.round+1
-		if was.template == nil {
-			stored, _ := decode(was.json)
+	if old := k.objects[o.key()]; old != nil {
+		o.uid, o.revision = old.uid, old.revision+1
+		if old.template == nil {
+			stored, _ := decode(old.json)
 			created = metadataOf(stored)["creationTimestamp"]
 		}
 	} else {
-		o.uid = c.uid()
+		o.uid = c.newUID()
 	}
 	delete(content, "apiVersion")
 	delete(content, "kind")
@@ -188,19 +188,19 @@ func (c *Cluster) store(k *kind, namespace, name string, content map[string]any)
 }
 
 // uid makes one that no other object of the fleet has.
-func (c *Cluster) uid() string {
-	c.created++
-	sum := sha256.Sum256(fmt.Append(nil, c.Name, "\x00", c.created))
+func (c *Cluster) newUID() string {
+	c.uidCount++
+	sum := sha256.Sum256(fmt.Append(nil, c.Name, "\x00", c.uidCount))
 	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
 }
 
 // Make creates an object whose JSON a template makes each time, and returns its uid.
-func (c *Cluster) Make(plural, namespace, name string, template Template) (uid string) {
+func (c *Cluster) CreateFromTemplate(plural, namespace, name string, template Template) (uid string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	k := c.find("", plural)
+	k := c.findKind("", plural)
 	c.version++
-	o := &object{namespace: namespace, name: name, uid: c.uid(), version: c.version, template: template}
+	o := &object{namespace: namespace, name: name, uid: c.newUID(), version: c.version, template: template}
 	k.set(o)
 	return o.uid
 }
@@ -209,13 +209,13 @@ func (c *Cluster) Make(plural, namespace, name string, template Template) (uid s
 func (c *Cluster) Touch(plural, namespace, name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	k := c.find("", plural)
+	k := c.findKind("", plural)
 	o := k.objects[keyOf(namespace, name)]
 	if o == nil {
 		return false
 	}
 	c.version++
-	k.set(o.at(c.version, 1))
+	k.set(o.withVersion(c.version, 1))
 	return true
 }
 
@@ -223,7 +223,7 @@ func (c *Cluster) Touch(plural, namespace, name string) bool {
 func (c *Cluster) Delete(plural, namespace, name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	k := c.find("", plural)
+	k := c.findKind("", plural)
 	key := keyOf(namespace, name)
 	if k == nil || k.objects[key] == nil {
 		return false
@@ -237,7 +237,7 @@ func (c *Cluster) Delete(plural, namespace, name string) bool {
 func (c *Cluster) Count(plural string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if k := c.find("", plural); k != nil {
+	if k := c.findKind("", plural); k != nil {
 		return len(k.objects)
 	}
 	return 0
@@ -248,7 +248,7 @@ func (c *Cluster) Versions(plural string) map[string]int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	list := map[string]int64{}
-	if k := c.find("", plural); k != nil {
+	if k := c.findKind("", plural); k != nil {
 		for key, o := range k.objects {
 			list[key] = o.version
 		}
@@ -257,22 +257,22 @@ func (c *Cluster) Versions(plural string) map[string]int64 {
 }
 
 // Watching is how many watches of a kind are open.
-func (c *Cluster) Watching(plural string) int {
+func (c *Cluster) WatchCount(plural string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if k := c.find("", plural); k != nil {
-		return k.watches
+	if k := c.findKind("", plural); k != nil {
+		return k.watchCount
 	}
 	return 0
 }
 
 // find returns the kind of a group and version ("": of any group that has it), or nil.
-func (c *Cluster) find(groupVersion, plural string) *kind {
+func (c *Cluster) findKind(groupVersion, plural string) *kind {
 	for _, k := range c.kinds {
 		if k.resource.Plural != plural {
 			continue
 		}
-		if _, in := k.resource.in(groupVersion); in || groupVersion == "" {
+		if _, ok := k.resource.forGroupVersion(groupVersion); ok || groupVersion == "" {
 			return k
 		}
 	}
@@ -305,35 +305,35 @@ func (c *Cluster) resources() []Resource {
 func (c *Cluster) write(k *kind, r *request, content map[string]any) (*object, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	was := k.objects[keyOf(r.namespace, r.name)]
+	old := k.objects[keyOf(r.namespace, r.name)]
 	switch {
-	case r.verb == "create" && was != nil:
+	case r.verb == "create" && old != nil:
 		return nil, apierrors.NewAlreadyExists(k.resource.groupResource(), r.name)
-	case r.verb == "create" && r.namespace != "" && c.find("v1", "namespaces").objects[r.namespace] == nil:
-		return nil, apierrors.NewNotFound(c.find("v1", "namespaces").resource.groupResource(), r.namespace)
-	case r.verb != "create" && was == nil:
+	case r.verb == "create" && r.namespace != "" && c.findKind("v1", "namespaces").objects[r.namespace] == nil:
+		return nil, apierrors.NewNotFound(c.findKind("v1", "namespaces").resource.groupResource(), r.namespace)
+	case r.verb != "create" && old == nil:
 		return nil, apierrors.NewNotFound(k.resource.groupResource(), r.name)
 	case r.verb == "delete":
 		c.version++
-		return k.remove(was.key(), c.version), nil
+		return k.remove(old.key(), c.version), nil
 	}
-	if version, _ := metadataOf(content)["resourceVersion"].(string); was != nil && version != "" &&
-		version != strconv.FormatInt(was.version, 10) {
+	if version, _ := metadataOf(content)["resourceVersion"].(string); old != nil && version != "" &&
+		version != strconv.FormatInt(old.version, 10) {
 		return nil, apierrors.NewConflict(k.resource.groupResource(), r.name,
 			fmt.Errorf("the object has been modified; please apply your changes to the latest version and try again"))
 	}
-	if was != nil && same(was, content) {
-		return was, nil
+	if old != nil && isUnchanged(old, content) {
+		return old, nil
 	}
 	return c.store(k, r.namespace, r.name, maps.Clone(content)), nil
 }
 
 // same tells that a write changes nothing: a real API server does not make a version then.
-func same(was *object, content map[string]any) bool {
-	if was.template != nil {
+func isUnchanged(old *object, content map[string]any) bool {
+	if old.template != nil {
 		return false
 	}
-	stored, err := decode(was.json)
+	stored, err := decode(old.json)
 	if err != nil {
 		return false
 	}

@@ -16,19 +16,19 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-func secret(name, color, value string) string {
+func secretJSON(name, color, value string) string {
 	return fmt.Sprintf(`{"apiVersion":"v1","kind":"Secret","type":"Opaque","metadata":{"name":%q,"labels":{"color":%q}},"data":{"v":%q}}`, name, color, value)
 }
 
 const (
-	things           = "/apis/talk.example.com/v1/namespaces/NAMESPACE/things"
-	definitions      = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
-	thingsDefinition = `{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"things.talk.example.com"},
+	thingsPath = "/apis/talk.example.com/v1/namespaces/NAMESPACE/things"
+	crdsPath   = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+	thingsCRD  = `{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"things.talk.example.com"},
 		"spec":{"group":"talk.example.com","names":{"kind":"Thing","plural":"things"},"scope":"Namespaced",
 		"versions":[{"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}]}}`
 )
 
-func thing(name string, n int) string {
+func thingJSON(name string, n int) string {
 	return fmt.Sprintf(`{"apiVersion":"talk.example.com/v1","kind":"Thing","metadata":{"name":%q},"spec":{"n":%d}}`,
 		name, n)
 }
@@ -36,80 +36,80 @@ func thing(name string, n int) string {
 // script is what both API servers are asked. Each step goes on from where the one before ended.
 var script = []struct {
 	name string
-	run  func(s *talk)
+	run  func(s *recordingClient)
 }{
-	{"a namespace is created", func(s *talk) {
-		status, _, _ := s.exchange("POST", "/api/v1/namespaces", "application/json",
+	{"a namespace is created", func(s *recordingClient) {
+		status, _, _ := s.roundTrip("POST", "/api/v1/namespaces", "application/json",
 			`{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"`+s.namespace+
 				`","labels":{"kubernetes.io/metadata.name":"`+s.namespace+`"}}}`)
-		s.say("%d", status)
+		s.record("%d", status)
 	}},
-	{"version and health", func(s *talk) {
-		status, _, content := s.exchange("GET", "/version", "application/json", "")
-		s.say("%d %v.%v", status, content["major"], content["minor"])
+	{"version and health", func(s *recordingClient) {
+		status, _, content := s.roundTrip("GET", "/version", "application/json", "")
+		s.record("%d %v.%v", status, content["major"], content["minor"])
 		s.call("GET", "/readyz", "")
 	}},
-	{"empty list", func(s *talk) { s.call("GET", secrets, "") }},
-	{"objects are created", func(s *talk) {
+	{"empty list", func(s *recordingClient) { s.call("GET", secretsPath, "") }},
+	{"objects are created", func(s *recordingClient) {
 		for i, color := range []string{"red", "blue", "red", "blue", "red", "blue", "red"} {
-			s.call("POST", secrets, secret(string(rune('a'+i)), color, "MQ=="))
+			s.call("POST", secretsPath, secretJSON(string(rune('a'+i)), color, "MQ=="))
 		}
 	}},
-	{"invalid creates", func(s *talk) {
-		s.call("POST", secrets, secret("a", "red", "Mg=="))
-		s.call("POST", "/api/v1/namespaces/not-there/secrets", secret("a", "red", "Mg=="))
+	{"invalid creates", func(s *recordingClient) {
+		s.call("POST", secretsPath, secretJSON("a", "red", "Mg=="))
+		s.call("POST", "/api/v1/namespaces/not-there/secrets", secretJSON("a", "red", "Mg=="))
 		for _, body := range []string{`{`, `{"metadata":{}}`} {
-			status, _, content := s.exchange("POST", secrets, "application/json", body)
-			s.say("%v %v", status >= 400 && status < 500, content["kind"])
+			status, _, content := s.roundTrip("POST", secretsPath, "application/json", body)
+			s.record("%v %v", status >= 400 && status < 500, content["kind"])
 		}
 	}},
-	{"objects by name", func(s *talk) {
-		s.call("GET", secrets+"/a", "")
-		s.call("GET", secrets+"/none", "")
-		s.ask("GET", secrets+"/a", metadataAccept, "")
+	{"objects by name", func(s *recordingClient) {
+		s.call("GET", secretsPath+"/a", "")
+		s.call("GET", secretsPath+"/none", "")
+		s.callWithAccept("GET", secretsPath+"/a", metadataAccept, "")
 	}},
-	{"unknown paths", func(s *talk) {
+	{"unknown paths", func(s *recordingClient) {
 		for _, path := range []string{"/api/v1/nonsense", "/api/v1/namespaces/NAMESPACE/nonsense",
 			"/apis/apps/v1/nonsense", "/apis/no.such/v1/things", "/apis/apps/v9/deployments"} {
-			status, _, content := s.exchange("GET", path, "application/json", "")
-			s.say("%d %v", status, content["reason"])
+			status, _, content := s.roundTrip("GET", path, "application/json", "")
+			s.record("%d %v", status, content["reason"])
 		}
 	}},
-	{"pages", func(s *talk) { s.pages("limit=3", nil) }},
-	{"pages with a selector", func(s *talk) { s.pages("limit=2&labelSelector=color%3Dred", nil) }},
-	{"pages are a consistent snapshot", func(s *talk) {
-		s.pages("limit=2", func() {
-			s.call("DELETE", secrets+"/c", "")
-			s.call("POST", secrets, secret("aa", "green", "MQ=="))
-			s.call("POST", secrets, secret("dd", "green", "MQ=="))
-			s.call("PUT", secrets+"/e", secret("e", "green", "Mg=="))
+	{"pages", func(s *recordingClient) { s.listPages("limit=3", nil) }},
+	{"pages with a selector", func(s *recordingClient) { s.listPages("limit=2&labelSelector=color%3Dred", nil) }},
+	{"pages are a consistent snapshot", func(s *recordingClient) {
+		s.listPages("limit=2", func() {
+			s.call("DELETE", secretsPath+"/c", "")
+			s.call("POST", secretsPath, secretJSON("aa", "green", "MQ=="))
+			s.call("POST", secretsPath, secretJSON("dd", "green", "MQ=="))
+			s.call("PUT", secretsPath+"/e", secretJSON("e", "green", "Mg=="))
 		})
-		s.call("GET", secrets, "")
+		s.call("GET", secretsPath, "")
 	}},
-	{"selectors", func(s *talk) {
+	{"selectors", func(s *recordingClient) {
 		for _, q := range []string{
 			"fieldSelector=metadata.name%3Db", "fieldSelector=metadata.name!%3Db", "fieldSelector=metadata.name%3Dnone",
 			"labelSelector=color%3Dgreen", "labelSelector=color+in+(green,blue)",
 			"labelSelector=!color", "labelSelector=color%3Dgreen&fieldSelector=metadata.name%3De",
 		} {
-			s.say("%s", q)
-			s.call("GET", secrets+"?"+q, "")
+			s.record("%s", q)
+			s.call("GET", secretsPath+"?"+q, "")
 		}
 	}},
-	{"invalid list options", func(s *talk) {
+	{"invalid list options", func(s *recordingClient) {
 		for _, q := range []string{"labelSelector=!!", "fieldSelector=%3D%3D%3D", "fieldSelector=spec.x%3Dy",
 			"continue=nonsense", "resourceVersion=x", "resourceVersion=-1", "limit=x", "resourceVersionMatch=Exact",
 			"resourceVersionMatch=NotOlderThan", "sendInitialEvents=true"} {
-			status, _, content := s.exchange("GET", secrets+"?"+q, "application/json", "")
-			s.say("%s: %d %v", q, status, content["reason"])
+			status, _, content := s.roundTrip("GET", secretsPath+"?"+q, "application/json", "")
+			s.record("%s: %d %v", q, status, content["reason"])
 		}
 	}},
-	{"list resource versions", func(s *talk) {
-		_, _, list := s.exchange("GET", secrets, "application/json", "")
-		version := metadataText(list, "resourceVersion")
-		later := s.call("POST", secrets, secret("later", "red", "MQ=="))
+	{"list resource versions", func(s *recordingClient) {
+		_, _, list := s.roundTrip("GET", secretsPath, "application/json", "")
+		version := metadataString(list, "resourceVersion")
+		later := s.call("POST", secretsPath, secretJSON("later", "red", "MQ=="))
 		// The real server's cache may lag behind its database: this waits until it does not.
-		s.exchange("GET", secrets+"?resourceVersionMatch=NotOlderThan&resourceVersion="+metadataText(later,
+		s.roundTrip("GET", secretsPath+"?resourceVersionMatch=NotOlderThan&resourceVersion="+metadataString(later,
 			"resourceVersion"), "application/json", "")
 		for _, q := range []string{
 			"resourceVersion=0", "resourceVersion=0&limit=2",
@@ -117,145 +117,146 @@ var script = []struct {
 			"resourceVersion=" + version + "&resourceVersionMatch=NotOlderThan",
 			"resourceVersion=" + version, "resourceVersion=" + version + "&limit=100",
 		} {
-			s.say("%s", strings.ReplaceAll(q, version, "VERSION"))
-			s.call("GET", secrets+"?"+q, "")
+			s.record("%s", strings.ReplaceAll(q, version, "VERSION"))
+			s.call("GET", secretsPath+"?"+q, "")
 		}
 		n, _ := strconv.ParseInt(version, 10, 64)
-		s.call("GET", secrets+"?resourceVersion="+strconv.FormatInt(n+1e6, 10), "")
+		s.call("GET", secretsPath+"?resourceVersion="+strconv.FormatInt(n+1e6, 10), "")
 	}},
-	{"writes", func(s *talk) {
-		s.call("PUT", secrets+"/none", secret("none", "red", "Mg=="))
-		s.call("PUT", secrets+"/a", secret("a", "red", "Mw=="))
-		s.call("PUT", secrets+"/a", secret("a", "red", "Mw=="))
-		s.call("PUT", secrets+"/a", strings.Replace(secret("a", "red", "NA=="), `"metadata":{`,
+	{"writes", func(s *recordingClient) {
+		s.call("PUT", secretsPath+"/none", secretJSON("none", "red", "Mg=="))
+		s.call("PUT", secretsPath+"/a", secretJSON("a", "red", "Mw=="))
+		s.call("PUT", secretsPath+"/a", secretJSON("a", "red", "Mw=="))
+		s.call("PUT", secretsPath+"/a", strings.Replace(secretJSON("a", "red", "NA=="), `"metadata":{`,
 			`"metadata":{"resourceVersion":"1",`, 1))
-		status, _, _ := s.exchange("PUT", secrets+"/a", "application/json", secret("b", "red", "NA=="))
-		s.say("another name: %d", status)
-		s.call("DELETE", secrets+"/none", "")
+		status, _, _ := s.roundTrip("PUT", secretsPath+"/a", "application/json", secretJSON("b", "red", "NA=="))
+		s.record("another name: %d", status)
+		s.call("DELETE", secretsPath+"/none", "")
 	}},
-	{"a watch from a version", func(s *talk) {
-		_, _, list := s.exchange("GET", secrets, "application/json", "")
-		version := metadataText(list, "resourceVersion")
-		s.call("POST", secrets, secret("w1", "red", "MQ=="))
-		w := s.watch(secrets, "application/json", "resourceVersion="+version)
+	{"a watch from a version", func(s *recordingClient) {
+		_, _, list := s.roundTrip("GET", secretsPath, "application/json", "")
+		version := metadataString(list, "resourceVersion")
+		s.call("POST", secretsPath, secretJSON("w1", "red", "MQ=="))
+		w := s.watch(secretsPath, "application/json", "resourceVersion="+version)
 		defer w.close()
-		w.next(1)
-		s.call("PUT", secrets+"/w1", secret("w1", "red", "Mg=="))
-		w.next(1)
-		s.call("PUT", secrets+"/w1", secret("w1", "red", "Mg==")) // no change
-		s.call("DELETE", secrets+"/w1", "")
-		w.next(1)
-		again := s.watch(secrets, "application/json", "resourceVersion="+version)
+		w.recordEvents(1)
+		s.call("PUT", secretsPath+"/w1", secretJSON("w1", "red", "Mg=="))
+		w.recordEvents(1)
+		s.call("PUT", secretsPath+"/w1", secretJSON("w1", "red", "Mg==")) // no change
+		s.call("DELETE", secretsPath+"/w1", "")
+		w.recordEvents(1)
+		again := s.watch(secretsPath, "application/json", "resourceVersion="+version)
 		defer again.close()
-		again.next(3)
+		again.recordEvents(3)
 	}},
-	{"watches are scoped to their namespace", func(s *talk) {
-		_, _, list := s.exchange("GET", secrets, "application/json", "")
-		version := metadataText(list, "resourceVersion")
+	{"watches are scoped to their namespace", func(s *recordingClient) {
+		_, _, list := s.roundTrip("GET", secretsPath, "application/json", "")
+		version := metadataString(list, "resourceVersion")
 		other := s.watch("/api/v1/namespaces/default/secrets", "application/json", "resourceVersion="+version,
 			"timeoutSeconds=1")
 		defer other.close()
 		all := s.watch("/api/v1/secrets", "application/json", "resourceVersion="+version,
 			"fieldSelector=metadata.namespace="+s.namespace)
 		defer all.close()
-		s.call("POST", secrets, secret("w2", "red", "MQ=="))
-		all.next(1)
-		other.next(1)
+		s.call("POST", secretsPath, secretJSON("w2", "red", "MQ=="))
+		all.recordEvents(1)
+		other.recordEvents(1)
 	}},
-	{"a watch without a version sends existing objects", func(s *talk) {
+	{"a watch without a version sends existing objects", func(s *recordingClient) {
 		for _, version := range []string{"", "0"} {
-			w := s.watch(secrets, "application/json", "resourceVersion="+version, "labelSelector=color=blue")
-			w.next(3)
+			w := s.watch(secretsPath, "application/json", "resourceVersion="+version, "labelSelector=color=blue")
+			w.recordEvents(3)
 			w.close()
 		}
 	}},
-	{"a watch with a selector", func(s *talk) {
-		_, _, list := s.exchange("GET", secrets, "application/json", "")
-		version := metadataText(list, "resourceVersion")
-		red := s.watch(secrets, "application/json", "resourceVersion="+version, "labelSelector=color=red")
+	{"a watch with a selector", func(s *recordingClient) {
+		_, _, list := s.roundTrip("GET", secretsPath, "application/json", "")
+		version := metadataString(list, "resourceVersion")
+		red := s.watch(secretsPath, "application/json", "resourceVersion="+version, "labelSelector=color=red")
 		defer red.close()
-		one := s.watch(secrets, "application/json", "resourceVersion="+version, "fieldSelector=metadata.name=w3")
-		defer one.close()
-		s.call("POST", secrets, secret("w3", "blue", "MQ=="))
-		s.call("PUT", secrets+"/w3", secret("w3", "red", "MQ=="))
-		s.call("PUT", secrets+"/w3", secret("w3", "red", "Mg=="))
-		s.call("PUT", secrets+"/w3", secret("w3", "blue", "Mg=="))
-		s.call("DELETE", secrets+"/w3", "")
-		red.next(3)
-		one.next(5)
+		item := s.watch(secretsPath, "application/json", "resourceVersion="+version, "fieldSelector=metadata.name=w3")
+		defer item.close()
+		s.call("POST", secretsPath, secretJSON("w3", "blue", "MQ=="))
+		s.call("PUT", secretsPath+"/w3", secretJSON("w3", "red", "MQ=="))
+		s.call("PUT", secretsPath+"/w3", secretJSON("w3", "red", "Mg=="))
+		s.call("PUT", secretsPath+"/w3", secretJSON("w3", "blue", "Mg=="))
+		s.call("DELETE", secretsPath+"/w3", "")
+		red.recordEvents(3)
+		item.recordEvents(5)
 	}},
-	{"a watch with initial events", func(s *talk) {
-		w := s.watch(secrets, "application/json", "sendInitialEvents=true", "resourceVersionMatch=NotOlderThan",
+	{"a watch with initial events", func(s *recordingClient) {
+		w := s.watch(secretsPath, "application/json", "sendInitialEvents=true", "resourceVersionMatch=NotOlderThan",
 			"allowWatchBookmarks=true", "labelSelector=color=green")
 		defer w.close()
-		w.next(4)
-		s.call("PUT", secrets+"/aa", secret("aa", "green", "OQ=="))
-		w.next(1)
-		w = s.watch(secrets, "application/json", "sendInitialEvents=true", "allowWatchBookmarks=true")
+		w.recordEvents(4)
+		s.call("PUT", secretsPath+"/aa", secretJSON("aa", "green", "OQ=="))
+		w.recordEvents(1)
+		w = s.watch(secretsPath, "application/json", "sendInitialEvents=true", "allowWatchBookmarks=true")
 		w.close()
 	}},
-	{"a watch sends a bookmark before its timeout", func(s *talk) {
-		w := s.watch(secrets, "application/json", "allowWatchBookmarks=true", "timeoutSeconds=4",
-			"resourceVersion="+s.present())
+	{"a watch sends a bookmark before its timeout", func(s *recordingClient) {
+		w := s.watch(secretsPath, "application/json", "allowWatchBookmarks=true", "timeoutSeconds=4",
+			"resourceVersion="+s.currentVersion())
 		defer w.close()
 		elsewhere := "/api/v1/namespaces/default/secrets"
-		s.exchange("POST", elsewhere, "application/json", secret(s.namespace, "red", "MQ=="))
-		s.exchange("DELETE", elsewhere+"/"+s.namespace, "application/json", "")
-		w.last()
+		s.roundTrip("POST", elsewhere, "application/json", secretJSON(s.namespace, "red", "MQ=="))
+		s.roundTrip("DELETE", elsewhere+"/"+s.namespace, "application/json", "")
+		w.recordUntilEnd()
 	}},
-	{"metadata only", func(s *talk) {
-		s.ask("GET", secrets+"?limit=2", metadataListAccept, "")
-		s.ask("GET", "/api/v1/namespaces?fieldSelector=metadata.name%3D"+s.namespace, metadataListAccept, "")
-		w := s.watch(secrets, metadataAccept, "resourceVersion="+s.present(), "allowWatchBookmarks=true")
+	{"metadata only", func(s *recordingClient) {
+		s.callWithAccept("GET", secretsPath+"?limit=2", metadataListAccept, "")
+		s.callWithAccept("GET", "/api/v1/namespaces?fieldSelector=metadata.name%3D"+s.namespace, metadataListAccept, "")
+		w := s.watch(secretsPath, metadataAccept, "resourceVersion="+s.currentVersion(), "allowWatchBookmarks=true")
 		defer w.close()
-		s.call("PUT", secrets+"/a", secret("a", "red", "NQ=="))
-		w.next(1)
+		s.call("PUT", secretsPath+"/a", secretJSON("a", "red", "NQ=="))
+		w.recordEvents(1)
 	}},
-	{"a kind is defined", func(s *talk) {
+	{"a kind is defined", func(s *recordingClient) {
 		s.define()
-		s.call("GET", things, "")
+		s.call("GET", thingsPath, "")
 		for _, name := range []string{"a", "b", "c", "d"} {
-			s.call("POST", things, thing(name, 1))
+			s.call("POST", thingsPath, thingJSON(name, 1))
 		}
-		s.call("GET", things+"?limit=2", "")
-		s.ask("GET", things+"?limit=2", metadataListAccept, "")
+		s.call("GET", thingsPath+"?limit=2", "")
+		s.callWithAccept("GET", thingsPath+"?limit=2", metadataListAccept, "")
 	}},
-	{"compacted history", func(s *talk) {
-		_, _, list := s.exchange("GET", things+"?limit=2", "application/json", "")
-		token := metadataText(list, "continue")
-		s.call("POST", things, thing("e", 1))
+	{"compacted history", func(s *recordingClient) {
+		_, _, list := s.roundTrip("GET", thingsPath+"?limit=2", "application/json", "")
+		token := metadataString(list, "continue")
+		s.call("POST", thingsPath, thingJSON("e", 1))
 		s.compact()
-		expired := s.call("GET", things+"?limit=2&continue="+url.QueryEscape(s.aged(token, 2)), "")
-		s.call("GET", things+"?limit=100&continue="+url.QueryEscape(metadataText(expired, "continue")), "")
-		s.call("GET", things+"?resourceVersionMatch=Exact&resourceVersion=2", "")
-		w := s.watch(things, "application/json", "resourceVersion=1")
+		expired := s.call("GET", thingsPath+"?limit=2&continue="+url.QueryEscape(s.tokenWithVersion(token, 2)), "")
+		s.call("GET", thingsPath+"?limit=100&continue="+url.QueryEscape(metadataString(expired, "continue")), "")
+		s.call("GET", thingsPath+"?resourceVersionMatch=Exact&resourceVersion=2", "")
+		w := s.watch(thingsPath, "application/json", "resourceVersion=1")
 		defer w.close()
-		w.next(2)
-		s.call("GET", things+"?resourceVersion=1&resourceVersionMatch=NotOlderThan", "")
+		w.recordEvents(2)
+		s.call("GET", thingsPath+"?resourceVersion=1&resourceVersionMatch=NotOlderThan", "")
 	}},
-	{"a watch from a future version", func(s *talk) {
-		n, _ := strconv.ParseInt(s.present(), 10, 64)
-		w := s.watch(secrets, "application/json", "resourceVersion="+strconv.FormatInt(n+1e6, 10), "timeoutSeconds=1")
+	{"a watch from a future version", func(s *recordingClient) {
+		n, _ := strconv.ParseInt(s.currentVersion(), 10, 64)
+		w := s.watch(secretsPath, "application/json", "resourceVersion="+strconv.FormatInt(n+1e6, 10),
+			"timeoutSeconds=1")
 		defer w.close()
-		w.next(1)
+		w.recordEvents(1)
 	}},
-	{"a kind is removed", func(s *talk) {
-		w := s.watch(things, "application/json", "sendInitialEvents=true", "resourceVersionMatch=NotOlderThan",
+	{"a kind is removed", func(s *recordingClient) {
+		w := s.watch(thingsPath, "application/json", "sendInitialEvents=true", "resourceVersionMatch=NotOlderThan",
 			"allowWatchBookmarks=true")
 		defer w.close()
-		w.next(6)
+		w.recordEvents(6)
 		s.undefine()
-		w.last("BOOKMARK") // the real one sends some when it likes
+		w.recordUntilEnd("BOOKMARK") // the real one sends some when it likes
 		s.eventually("it is gone", func() bool {
-			status, _, _ := s.exchange("GET", things, "application/json", "")
+			status, _, _ := s.roundTrip("GET", thingsPath, "application/json", "")
 			return status == http.StatusNotFound
 		})
-		status, kind, _ := s.exchange("GET", things, "application/json", "")
-		s.say("%d %s", status, kind)
+		status, kind, _ := s.roundTrip("GET", thingsPath, "application/json", "")
+		s.record("%d %s", status, kind)
 	}},
-	{"unsupported methods", func(s *talk) {
-		status, _, content := s.exchange("POST", secrets+"/a", "application/json", secret("a", "red", "MQ=="))
-		s.say("%d %v", status, content["reason"])
+	{"unsupported methods", func(s *recordingClient) {
+		status, _, content := s.roundTrip("POST", secretsPath+"/a", "application/json", secretJSON("a", "red", "MQ=="))
+		s.record("%d %v", status, content["reason"])
 	}},
 }
 
@@ -265,51 +266,51 @@ const (
 )
 
 // present is the version of now.
-func (s *talk) present() string {
-	_, _, list := s.exchange("GET", secrets+"?limit=1", "application/json", "")
-	return metadataText(list, "resourceVersion")
+func (s *recordingClient) currentVersion() string {
+	_, _, list := s.roundTrip("GET", secretsPath+"?limit=1", "application/json", "")
+	return metadataString(list, "resourceVersion")
 }
 
 // pages lists page by page; between the first and the second, meanwhile happens.
-func (s *talk) pages(query string, meanwhile func()) {
+func (s *recordingClient) listPages(query string, afterFirstPage func()) {
 	next := ""
 	for page := range 10 {
-		content := s.call("GET", secrets+"?"+query+"&continue="+url.QueryEscape(next), "")
-		if next = metadataText(content, "continue"); next == "" {
+		content := s.call("GET", secretsPath+"?"+query+"&continue="+url.QueryEscape(next), "")
+		if next = metadataString(content, "continue"); next == "" {
 			return
 		}
-		if page == 0 && meanwhile != nil {
-			meanwhile()
+		if page == 0 && afterFirstPage != nil {
+			afterFirstPage()
 		}
 	}
 	s.t.Error("the listing does not end")
 }
 
 // The fake serves what the real API server serves: the same script, the same answers.
-func TestTheFakeAnswersAsTheRealAPIServer(t *testing.T) {
+func TestCluster_MatchesRealAPIServer(t *testing.T) {
 	plane := testenv.Kube(t)
 	file, err := os.ReadFile(plane.Kubeconfig)
 	if err != nil {
 		t.Fatal(err)
 	}
-	real := newTalk(t, clientConfig(t, file))
-	real.compact = func() { compactEtcd(t, plane.Etcd, real.present()) }
+	real := newRecordingClient(t, clientConfig(t, file))
+	real.compact = func() { compactEtcd(t, plane.Etcd, real.currentVersion()) }
 	real.define = func() {
-		if status, _, content := real.exchange("POST", definitions, "application/json",
-			thingsDefinition); status != http.StatusCreated {
+		if status, _, content := real.roundTrip("POST", crdsPath, "application/json",
+			thingsCRD); status != http.StatusCreated {
 			t.Fatal(status, content)
 		}
 		real.eventually("the kind is served", func() bool {
-			status, _, _ := real.exchange("GET", things, "application/json", "")
+			status, _, _ := real.roundTrip("GET", thingsPath, "application/json", "")
 			return status == http.StatusOK
 		})
 	}
-	real.undefine = func() { real.exchange("DELETE", definitions+"/things.talk.example.com", "application/json", "") }
+	real.undefine = func() { real.roundTrip("DELETE", crdsPath+"/things.talk.example.com", "application/json", "") }
 	t.Cleanup(func() {
 		request, _ := http.NewRequestWithContext(context.Background(), http.MethodDelete,
-			real.base+"/api/v1/namespaces/"+real.namespace, nil)
-		if answer, err := real.client.Do(request); err == nil {
-			_ = answer.Body.Close()
+			real.baseURL+"/api/v1/namespaces/"+real.namespace, nil)
+		if resp, err := real.client.Do(request); err == nil {
+			_ = resp.Body.Close()
 		}
 	})
 	cluster := Start(t).Add("fake")
@@ -317,7 +318,7 @@ func TestTheFakeAnswersAsTheRealAPIServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fake := newTalk(t, clientConfig(t, kubeconfig))
+	fake := newRecordingClient(t, clientConfig(t, kubeconfig))
 	fake.compact = cluster.Compact
 	fake.define = func() {
 		cluster.Define(Resource{Group: "talk.example.com", Version: "v1", Kind: "Thing", Plural: "things",
@@ -329,13 +330,14 @@ func TestTheFakeAnswersAsTheRealAPIServer(t *testing.T) {
 			if step.name == "version and health" { // It compares the version numbers.
 				plane.RequirePinnedRelease(t)
 			}
-			for _, s := range []*talk{real, fake} {
-				s.text.Reset()
+			for _, s := range []*recordingClient{real, fake} {
+				s.transcript.Reset()
 				s.t = t
 				step.run(s)
 			}
-			if difference := cmp.Diff(strings.Split(real.text.String(), "\n"), strings.Split(fake.text.String(),
-				"\n")); difference != "" {
+			if difference := cmp.Diff(strings.Split(real.transcript.String(), "\n"),
+				strings.Split(fake.transcript.String(),
+					"\n")); difference != "" {
 				t.Errorf("- real, + fake:\n%s", difference)
 			}
 		})
@@ -347,13 +349,13 @@ func compactEtcd(t *testing.T, etcd, version string) {
 	t.Helper()
 	client := &http.Client{Timeout: time.Minute}
 	defer client.CloseIdleConnections()
-	answer, err := client.Post(etcd+"/v3/kv/compaction", "application/json",
+	resp, err := client.Post(etcd+"/v3/kv/compaction", "application/json",
 		strings.NewReader(`{"revision":"`+version+`","physical":true}`))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = answer.Body.Close() }()
-	if answer.StatusCode != http.StatusOK {
-		t.Fatalf("etcd does not compact: %s", answer.Status)
+	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode != http.StatusOK {
+		t.Fatalf("etcd does not compact: %s", resp.Status)
 	}
 }

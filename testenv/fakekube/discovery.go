@@ -13,12 +13,12 @@ import (
 // GitVersion is the release that clusters say they are.
 const GitVersion = "v1.37.2"
 
-const aggregated = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
+const aggregatedMediaType = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 
 // discover answers what is no kind: the version, health, and which kinds there are. False: it is something else.
-func (c *Cluster) discover(w http.ResponseWriter, r *http.Request, path string) bool {
+func (c *Cluster) serveDiscovery(w http.ResponseWriter, r *http.Request, path string) bool {
 	parts := strings.Split(strings.Trim(path, "/"), "/")
-	whole := strings.HasPrefix(strings.ReplaceAll(r.Header.Get("Accept"), " ", ""), aggregated)
+	wantsAggregated := strings.HasPrefix(strings.ReplaceAll(r.Header.Get("Accept"), " ", ""), aggregatedMediaType)
 	var content any
 	switch {
 	case path == "/readyz" || path == "/livez" || path == "/healthz":
@@ -26,9 +26,9 @@ func (c *Cluster) discover(w http.ResponseWriter, r *http.Request, path string) 
 		return true
 	case path == "/version":
 		content = version.Info{Major: "1", Minor: "37", GitVersion: GitVersion, Platform: "linux/amd64"}
-	case len(parts) == 1 && (parts[0] == "api" || parts[0] == "apis") && whole:
-		w.Header().Set("Content-Type", aggregated)
-		_, _ = w.Write(asJSON(c.aggregated(parts[0] == "api")))
+	case len(parts) == 1 && (parts[0] == "api" || parts[0] == "apis") && wantsAggregated:
+		w.Header().Set("Content-Type", aggregatedMediaType)
+		_, _ = w.Write(mustMarshal(c.aggregatedDiscovery(parts[0] == "api")))
 		return true
 	case path == "/api":
 		content = metav1.APIVersions{TypeMeta: metav1.TypeMeta{Kind: "APIVersions"}, Versions: []string{"v1"}}
@@ -48,7 +48,7 @@ func (c *Cluster) discover(w http.ResponseWriter, r *http.Request, path string) 
 		return true
 	}
 	w.Header().Set("Content-Type", "application/json")
-	_, _ = w.Write(asJSON(content))
+	_, _ = w.Write(mustMarshal(content))
 	return true
 }
 
@@ -115,7 +115,7 @@ func (c *Cluster) group(name string) any {
 	return nil
 }
 
-func (c *Cluster) aggregated(core bool) apidiscovery.APIGroupDiscoveryList {
+func (c *Cluster) aggregatedDiscovery(core bool) apidiscovery.APIGroupDiscoveryList {
 	list := apidiscovery.APIGroupDiscoveryList{TypeMeta: metav1.TypeMeta{Kind: "APIGroupDiscoveryList",
 		APIVersion: "apidiscovery.k8s.io/v2"}, Items: []apidiscovery.APIGroupDiscovery{}}
 	for _, r := range c.resources() {

@@ -15,9 +15,9 @@ import (
 )
 
 // discovered is what client-go makes of discovery, a line for each kind; only those that keep says.
-func discovered(t *testing.T, config *rest.Config, legacy bool, keep func(string) bool) (lines []string) {
+func discoverResources(t *testing.T, config *rest.Config, legacy bool, keep func(string) bool) (lines []string) {
 	t.Helper()
-	client, err := discovery.NewDiscoveryClientForConfigAndClient(config, newTalk(t, config).client)
+	client, err := discovery.NewDiscoveryClientForConfigAndClient(config, newRecordingClient(t, config).client)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func discovered(t *testing.T, config *rest.Config, legacy bool, keep func(string
 	return lines
 }
 
-func TestDiscoveryIsThatOfARealAPIServerAsFarAsItHasTheKinds(t *testing.T) {
+func TestDiscovery_MatchesRealAPIServer(t *testing.T) {
 	file, err := os.ReadFile(testenv.Kube(t).Kubeconfig)
 	if err != nil {
 		t.Fatal(err)
@@ -51,14 +51,14 @@ func TestDiscoveryIsThatOfARealAPIServerAsFarAsItHasTheKinds(t *testing.T) {
 		t.Fatal(err)
 	}
 	known := map[string]bool{}
-	for _, r := range builtIn() {
+	for _, r := range builtinResources() {
 		known[r.groupVersion()+" "+r.Plural] = true
 	}
 	for _, legacy := range []bool{false, true} {
-		real := discovered(t, clientConfig(t, file), legacy, func(name string) bool { return known[name] })
-		fake := discovered(t, clientConfig(t, kubeconfig), legacy, func(string) bool { return true })
-		if len(fake) != len(builtIn()) {
-			t.Errorf("legacy %v: %d kinds of %d", legacy, len(fake), len(builtIn()))
+		real := discoverResources(t, clientConfig(t, file), legacy, func(name string) bool { return known[name] })
+		fake := discoverResources(t, clientConfig(t, kubeconfig), legacy, func(string) bool { return true })
+		if len(fake) != len(builtinResources()) {
+			t.Errorf("legacy %v: %d kinds of %d", legacy, len(fake), len(builtinResources()))
 		}
 		if difference := cmp.Diff(real, fake); difference != "" {
 			t.Errorf("legacy %v: - real, + fake:\n%s", legacy, difference)

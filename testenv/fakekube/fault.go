@@ -7,11 +7,11 @@ import (
 )
 
 // Break is how the body of an answer goes wrong.
-type Break int
+type BreakMode int
 
 const (
 	// Whole bodies are as they should be.
-	Whole Break = iota
+	NoBreak BreakMode = iota
 	// Stall: nothing more comes, and the connection stays, until the fault is mended; then it goes on.
 	Stall
 	// Truncate: the body ends in the middle of an object as if that were its end.
@@ -27,7 +27,7 @@ const (
 	// Fail: a watch sends an ERROR event that says 500.
 	Fail
 	// Unknown: a watch sends an event of a type that does not exist.
-	Unknown
+	UnknownEvent
 )
 
 // Fault is what goes wrong with requests. Watches that run already are concerned too, by what breaks their body.
@@ -40,67 +40,67 @@ type Fault struct {
 	Times int
 
 	// Delay passes before the answer begins, Pace before each object.
-	Delay, Pace time.Duration
+	Delay, ItemDelay time.Duration
 	// Status, if not 0, is answered instead: 403, 429, 500…; with RetryAfter, if that is not 0.
 	Status     int
 	RetryAfter time.Duration
 	// After so many objects the body is broken.
 	After int
-	Break Break
+	Break BreakMode
 }
 
 // faults are those that a cluster has now.
-type faults struct {
-	mu      sync.Mutex
-	list    []*fault
-	changed chan struct{}
+type faultSet struct {
+	mu    sync.Mutex
+	list  []*activeFault
+	added chan struct{}
 }
 
-type fault struct {
+type activeFault struct {
 	Fault
 
-	left   int
-	mended chan struct{}
+	remaining int
+	removed   chan struct{}
 }
 
-func newFaults() faults { return faults{changed: make(chan struct{})} }
+func newFaultSet() faultSet { return faultSet{added: make(chan struct{})} }
 
 // Fault makes requests to the cluster go wrong until mend is called, which may be done more than once. Of several
 // faults that fit a request, the first one happens to it.
-func (c *Cluster) Fault(f Fault) (mend func()) {
-	made := &fault{Fault: f, left: f.Times, mended: make(chan struct{})}
+func (c *Cluster) Fault(f Fault) (restore func()) {
+	active := &activeFault{Fault: f, remaining: f.Times, removed: make(chan struct{})}
 	c.faults.mu.Lock()
 	defer c.faults.mu.Unlock()
-	c.faults.list = append(c.faults.list, made)
-	close(c.faults.changed)
-	c.faults.changed = make(chan struct{})
+	c.faults.list = append(c.faults.list, active)
+	close(c.faults.added)
+	c.faults.added = make(chan struct{})
 	return sync.OnceFunc(func() {
 		c.faults.mu.Lock()
 		defer c.faults.mu.Unlock()
-		c.faults.list = slices.DeleteFunc(c.faults.list, func(f *fault) bool { return f == made })
-		close(made.mended)
+		c.faults.list = slices.DeleteFunc(c.faults.list, func(f *activeFault) bool { return f == active })
+		close(active.removed)
 	})
 }
 
 // take finds the fault that happens to a request, and counts it. running: its answer has begun.
-func (f *faults) take(resource, verb string, running bool) *fault {
+func (f *faultSet) match(resource, verb string, started bool) *activeFault {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, one := range f.list {
+	for _, item := range f.list {
 		switch {
-		case one.Resource != "" && one.Resource != resource, one.Verb != "" && one.Verb != verb:
-		case running && one.Break == Whole:
-		case one.Times > 0 && one.left == 0:
+		case item.Resource != "" && item.Resource != resource, item.Verb != "" && item.Verb != verb:
+		case started && item.Break == NoBreak:
+		case item.Times > 0 && item.remaining == 0:
 		default:
-			one.left--
-			return one
+			item.remaining--
+			return item
 		}
 	}
 	return nil
 }
 
-func (f *faults) woken() <-chan struct{} {
+func (f *faultSet) addedChan() <-chan struct{} {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.changed
+	return f.added
 }

@@ -41,7 +41,7 @@ type Fleet struct {
 // New makes a fleet without clusters that listens on a free port of the loopback address. Run serves it.
 func New() (*Fleet, error) {
 	f := &Fleet{clusters: map[string]*Cluster{}, connections: map[net.Conn]string{}, token: rand.Text()}
-	if err := f.makeCertificate(); err != nil {
+	if err := f.generateCertificate(); err != nil {
 		return nil, err
 	}
 	var err error
@@ -57,11 +57,11 @@ func Start(t testing.TB) *Fleet {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- f.Run(ctx) }()
+	done := make(chan error, 1)
+	go func() { done <- f.Run(ctx) }()
 	t.Cleanup(func() {
 		cancel()
-		if err := <-ended; err != nil {
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	})
@@ -131,27 +131,27 @@ func (c *Cluster) Kubeconfig() ([]byte, error) {
 }
 
 // Sever resets every connection to the cluster, and with them its watches.
-func (c *Cluster) Sever() {
+func (c *Cluster) ResetConnections() {
 	c.fleet.mu.Lock()
-	var severed []net.Conn
+	var connections []net.Conn
 	for connection, name := range c.fleet.connections {
 		if name == c.Name {
-			severed = append(severed, connection)
+			connections = append(connections, connection)
 		}
 	}
 	c.fleet.mu.Unlock()
-	for _, connection := range severed {
-		reset(connection)
+	for _, connection := range connections {
+		resetConnection(connection)
 	}
 }
 
 // reset closes a connection as a process that dies does.
-func reset(connection net.Conn) {
-	if secure, ok := connection.(*tls.Conn); ok {
-		connection = secure.NetConn()
+func resetConnection(connection net.Conn) {
+	if tlsConn, ok := connection.(*tls.Conn); ok {
+		connection = tlsConn.NetConn()
 	}
-	if plain, ok := connection.(*net.TCPConn); ok {
-		_ = plain.SetLinger(0)
+	if tcpConn, ok := connection.(*net.TCPConn); ok {
+		_ = tcpConn.SetLinger(0)
 	}
 	_ = connection.Close()
 }
@@ -170,14 +170,14 @@ func (f *Fleet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case c == nil:
 		http.NotFound(w, r)
 	case r.Header.Get("Authorization") != "Bearer "+f.token:
-		refuse(w, unauthorized())
+		writeError(w, unauthorizedError())
 	default:
 		c.serve(w, r, "/"+path, connection)
 	}
 }
 
 // makeCertificate makes the fleet's certificate, which is its own authority.
-func (f *Fleet) makeCertificate() error {
+func (f *Fleet) generateCertificate() error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err

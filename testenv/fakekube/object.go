@@ -18,18 +18,18 @@ type State struct {
 	// Version is the resourceVersion.
 	Version int64
 	// Round counts the changes of the object.
-	Round int
+	Revision int
 }
 
 // Template appends an object's JSON, which has metadata with the state's name, namespace, uid and resourceVersion, and
 // neither apiVersion nor kind.
-type Template func(to []byte, s State) []byte
+type Template func(dst []byte, s State) []byte
 
 // object is one state of an object. It does not change.
 type object struct {
 	namespace, name, uid string
 	version              int64
-	round                int
+	revision             int
 	// json, without apiVersion and kind; nil: template makes it.
 	json     []byte
 	template Template
@@ -44,18 +44,19 @@ func keyOf(namespace, name string) string {
 
 func (o *object) key() string { return keyOf(o.namespace, o.name) }
 
-func (o *object) appendTo(to []byte) []byte {
+func (o *object) appendTo(dst []byte) []byte {
 	if o.template == nil {
-		return append(to, o.json...)
+		return append(dst, o.json...)
 	}
-	return o.template(to, State{Namespace: o.namespace, Name: o.name, UID: o.uid, Version: o.version, Round: o.round})
+	return o.template(dst, State{Namespace: o.namespace, Name: o.name, UID: o.uid, Version: o.version,
+		Revision: o.revision})
 }
 
 // at is the same object at another version, changed by a round.
-func (o *object) at(version int64, rounds int) *object {
+func (o *object) withVersion(version int64, revisionDelta int) *object {
 	next := *o
 	next.version = version
-	next.round += rounds
+	next.revision += revisionDelta
 	if o.template == nil {
 		content, err := decode(o.json)
 		if err != nil {
@@ -75,23 +76,23 @@ func (o *object) metadata() json.RawMessage {
 }
 
 // fields are the object's values of those that a selector names.
-func (o *object) fields(wanted fields.Selector) fields.Set {
+func (o *object) fields(selector fields.Selector) fields.Set {
 	set := fields.Set{"metadata.name": o.name, "metadata.namespace": o.namespace}
 	var content map[string]any
-	for _, one := range wanted.Requirements() {
-		if _, known := set[one.Field]; known {
+	for _, item := range selector.Requirements() {
+		if _, known := set[item.Field]; known {
 			continue
 		}
 		if content == nil {
 			_ = json.Unmarshal(o.appendTo(nil), &content)
 		}
 		value := any(content)
-		for name := range strings.SplitSeq(one.Field, ".") {
-			inside, _ := value.(map[string]any)
-			value = inside[name]
+		for name := range strings.SplitSeq(item.Field, ".") {
+			parent, _ := value.(map[string]any)
+			value = parent[name]
 		}
-		if set[one.Field] = ""; value != nil {
-			set[one.Field] = fmt.Sprint(value)
+		if set[item.Field] = ""; value != nil {
+			set[item.Field] = fmt.Sprint(value)
 		}
 	}
 	return set
@@ -104,7 +105,7 @@ type selection struct {
 	fields    fields.Selector
 }
 
-func (s selection) has(o *object) bool {
+func (s selection) matches(o *object) bool {
 	if o == nil || s.namespace != "" && o.namespace != s.namespace {
 		return false
 	}
@@ -119,7 +120,7 @@ func (s selection) has(o *object) bool {
 	return s.labels.Matches(m.Labels)
 }
 
-func (s selection) everything() bool { return s.fields.Empty() && s.labels.Empty() }
+func (s selection) isUnfiltered() bool { return s.fields.Empty() && s.labels.Empty() }
 
 func decode(raw []byte) (map[string]any, error) {
 	decoder := json.NewDecoder(bytes.NewReader(raw))

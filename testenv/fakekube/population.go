@@ -29,10 +29,10 @@ type Application struct {
 	// Pods are the names of those that there are.
 	Pods []string
 
-	spinnaker  string
-	bytes      int
-	replicaSet string // its uid
-	made       int
+	spinnakerApplication string
+	objectBytes          int
+	replicaSetUID        string // its uid
+	podsCreated          int
 }
 
 // Objects is how many objects a population has, its namespaces left out.
@@ -52,18 +52,19 @@ func (c *Cluster) Populate(p Population) []*Application {
 	var list []*Application
 	for i := range p.Applications {
 		a := &Application{
-			Cluster:   c,
-			Namespace: fmt.Sprintf("team-%d", i%p.Namespaces),
-			Name:      fmt.Sprintf("%s%d", p.Prefix, i),
-			bytes:     p.Bytes,
-			spinnaker: p.Application,
+			Cluster:              c,
+			Namespace:            fmt.Sprintf("team-%d", i%p.Namespaces),
+			Name:                 fmt.Sprintf("%s%d", p.Prefix, i),
+			objectBytes:          p.Bytes,
+			spinnakerApplication: p.Application,
 		}
-		if a.spinnaker == "" {
-			a.spinnaker = a.Name
+		if a.spinnakerApplication == "" {
+			a.spinnakerApplication = a.Name
 		}
-		deployment := c.Make("deployments", a.Namespace, a.Name, a.workload("", p.Pods))
-		a.replicaSet = c.Make("replicasets", a.Namespace, a.ReplicaSet(), a.workload(deployment, p.Pods))
-		c.Make("services", a.Namespace, a.Name, a.service)
+		deployment := c.CreateFromTemplate("deployments", a.Namespace, a.Name, a.workloadTemplate("", p.Pods))
+		a.replicaSetUID = c.CreateFromTemplate("replicasets", a.Namespace, a.ReplicaSet(),
+			a.workloadTemplate(deployment, p.Pods))
+		c.CreateFromTemplate("services", a.Namespace, a.Name, a.appendService)
 		for range p.Pods {
 			a.AddPod()
 		}
@@ -77,9 +78,9 @@ func (a *Application) ReplicaSet() string { return a.Name + "-5d4f8c7b9" }
 
 // AddPod makes one more pod, ready, and returns its name.
 func (a *Application) AddPod() string {
-	name := fmt.Sprintf("%s-%05d", a.ReplicaSet(), a.made)
-	a.made++
-	a.Cluster.Make("pods", a.Namespace, name, a.pod)
+	name := fmt.Sprintf("%s-%05d", a.ReplicaSet(), a.podsCreated)
+	a.podsCreated++
+	a.Cluster.CreateFromTemplate("pods", a.Namespace, name, a.appendPod)
 	a.Pods = append(a.Pods, name)
 	return name
 }
@@ -92,21 +93,22 @@ func (a *Application) RemovePod(i int) {
 }
 
 // object begins an object's JSON; labels and owner are those of its kind.
-func (a *Application) object(to []byte, s State, labels, owner string) []byte {
-	return fmt.Appendf(to,
+func (a *Application) appendMetadata(dst []byte, s State, labels, owner string) []byte {
+	return fmt.Appendf(dst,
 		`{"metadata":{"name":%q,"namespace":%q,"uid":%q,"resourceVersion":"%d","generation":1,"creationTimestamp":"2026-01-02T03:04:05Z",`+
 			`"labels":{"app":%q,"app.kubernetes.io/name":%q,"app.kubernetes.io/managed-by":"spinnaker"%s},`+
 			`"annotations":{"artifact.spinnaker.io/location":%q,"artifact.spinnaker.io/name":%q,"artifact.spinnaker.io/version":"","artifact.spinnaker.io/type":"kubernetes/deployment",`+
 			`"moniker.spinnaker.io/application":%q,"moniker.spinnaker.io/cluster":"deployment %s"}%s,`+
 			`"managedFields":[{"manager":"kube-controller-manager","operation":"Update","apiVersion":"v1","time":"2026-01-02T03:04:05Z","fieldsType":"FieldsV1","fieldsV1":`+
 			`{"f:metadata":{"f:annotations":{".":{},"f:artifact.spinnaker.io/location":{},"f:artifact.spinnaker.io/name":{}},"f:labels":{".":{},"f:app":{}}},"f:spec":{"f:containers":{"k:{\"name\":\"main\"}":{".":{},"f:env":{},"f:image":{},"f:name":{}}}},"f:status":{"f:conditions":{}}}}]},`,
-		s.Name, s.Namespace, s.UID, s.Version, a.Name, a.Name, labels, s.Namespace, a.Name, a.spinnaker, a.Name, owner)
+		s.Name, s.Namespace, s.UID, s.Version, a.Name, a.Name, labels, s.Namespace, a.Name, a.spinnakerApplication,
+		a.Name, owner)
 }
 
 // managedBytes is the size of what object writes in vain.
-const managedBytes = 500
+const managedFieldsBytes = 500
 
-func owner(kind, name, uid string) string {
+func ownerReferencesJSON(kind, name, uid string) string {
 	if uid == "" {
 		return ""
 	}
@@ -117,59 +119,59 @@ const hashLabel = `,"pod-template-hash":"5d4f8c7b9"`
 
 // containers fills an object up to the size that is wanted with what its container has in its environment; rest bytes
 // follow. Views show the release, as a part of the image's name.
-func (a *Application) containers(to []byte, begin, rest, release int) []byte {
-	to = fmt.Appendf(to,
+func (a *Application) appendContainers(dst []byte, start, trailingBytes, release int) []byte {
+	dst = fmt.Appendf(dst,
 		`"containers":[{"name":"main","image":"registry.example.com/team/%s:1.42.%d","imagePullPolicy":"IfNotPresent","ports":[{"name":"http","containerPort":8080,"protocol":"TCP"}],`+
 			`"resources":{"limits":{"memory":"512Mi"},"requests":{"cpu":"100m","memory":"256Mi"}},"terminationMessagePath":"/dev/termination-log","env":[`, a.Name, release)
 	hash := fnv.New64a()
 	_, _ = hash.Write([]byte(a.Name))
-	for i := 0; len(to)-begin < a.bytes+managedBytes-rest; i++ {
+	for i := 0; len(dst)-start < a.objectBytes+managedFieldsBytes-trailingBytes; i++ {
 		if i > 0 {
-			to = append(to, ',')
+			dst = append(dst, ',')
 		}
 		_, _ = hash.Write([]byte{byte(i)})
-		to = append(to, `{"name":"SETTING_`...)
-		to = strconv.AppendInt(to, int64(i), 10)
-		to = append(to, `","value":"`...)
-		to = strconv.AppendUint(to, hash.Sum64(), 36)
-		to = append(to, `"}`...)
+		dst = append(dst, `{"name":"SETTING_`...)
+		dst = strconv.AppendInt(dst, int64(i), 10)
+		dst = append(dst, `","value":"`...)
+		dst = strconv.AppendUint(dst, hash.Sum64(), 36)
+		dst = append(dst, `"}`...)
 	}
-	return append(to, `]}]`...)
+	return append(dst, `]}]`...)
 }
 
-func (a *Application) pod(to []byte, s State) []byte {
-	begin := len(to)
-	to = a.object(to, s, hashLabel, owner("ReplicaSet", a.ReplicaSet(), a.replicaSet))
-	to = append(to, `"spec":{"nodeName":"node-7","restartPolicy":"Always","serviceAccountName":"default",`...)
-	to = a.containers(to, begin, 900, 0)
-	return fmt.Appendf(to,
+func (a *Application) appendPod(dst []byte, s State) []byte {
+	begin := len(dst)
+	dst = a.appendMetadata(dst, s, hashLabel, ownerReferencesJSON("ReplicaSet", a.ReplicaSet(), a.replicaSetUID))
+	dst = append(dst, `"spec":{"nodeName":"node-7","restartPolicy":"Always","serviceAccountName":"default",`...)
+	dst = a.appendContainers(dst, begin, 900, 0)
+	return fmt.Appendf(dst,
 		`},"status":{"phase":"Running","hostIP":"10.0.0.7","podIP":"10.1.2.3","startTime":"2026-01-02T03:04:05Z","qosClass":"Burstable",`+
 			`"conditions":[{"type":"Initialized","status":"True","lastTransitionTime":"2026-01-02T03:04:05Z"},{"type":"Ready","status":"True","lastTransitionTime":"2026-01-02T03:04:05Z"},`+
 			`{"type":"ContainersReady","status":"True","lastTransitionTime":"2026-01-02T03:04:05Z"},{"type":"PodScheduled","status":"True","lastTransitionTime":"2026-01-02T03:04:05Z"}],`+
 			`"containerStatuses":[{"name":"main","ready":true,"started":true,"restartCount":%d,"image":"registry.example.com/team/%s:1.42.0","containerID":"containerd://0123456789abcdef","state":{"running":{"startedAt":"2026-01-02T03:04:05Z"}}}]}}`,
-		s.Round, a.Name)
+		s.Revision, a.Name)
 }
 
 // workload is the deployment, or the replica set if there is an owner.
-func (a *Application) workload(ownerUID string, pods int) Template {
+func (a *Application) workloadTemplate(ownerUID string, pods int) Template {
 	labels := ""
 	if ownerUID != "" {
 		labels = hashLabel
 	}
-	return func(to []byte, s State) []byte {
-		begin := len(to)
-		to = a.object(to, s, labels, owner("Deployment", a.Name, ownerUID))
-		to = fmt.Appendf(to,
+	return func(dst []byte, s State) []byte {
+		begin := len(dst)
+		dst = a.appendMetadata(dst, s, labels, ownerReferencesJSON("Deployment", a.Name, ownerUID))
+		dst = fmt.Appendf(dst,
 			`"spec":{"replicas":%d,"selector":{"matchLabels":{"app":%q%s}},"template":{"metadata":{"labels":{"app":%q%s}},"spec":{`, pods, a.Name, labels, a.Name, labels)
-		to = a.containers(to, begin, 300, s.Round)
-		return fmt.Appendf(to,
+		dst = a.appendContainers(dst, begin, 300, s.Revision)
+		return fmt.Appendf(dst,
 			`}}},"status":{"replicas":%d,"readyReplicas":%d,"availableReplicas":%d,"observedGeneration":%d}}`, pods,
-			pods, pods, s.Round+1)
+			pods, pods, s.Revision+1)
 	}
 }
 
-func (a *Application) service(to []byte, s State) []byte {
-	to = a.object(to, s, "", "")
-	return fmt.Appendf(to,
-		`"spec":{"type":"ClusterIP","clusterIP":"10.2.0.%d","selector":{"app":%q},"ports":[{"name":"http","port":80,"targetPort":8080,"protocol":"TCP"}]},"status":{"loadBalancer":{}}}`, s.Round%250, a.Name)
+func (a *Application) appendService(dst []byte, s State) []byte {
+	dst = a.appendMetadata(dst, s, "", "")
+	return fmt.Appendf(dst,
+		`"spec":{"type":"ClusterIP","clusterIP":"10.2.0.%d","selector":{"app":%q},"ports":[{"name":"http","port":80,"targetPort":8080,"protocol":"TCP"}]},"status":{"loadBalancer":{}}}`, s.Revision%250, a.Name)
 }

@@ -7,16 +7,16 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-func TestAPopulationIsWhatCatsTakesAndHasItsSize(t *testing.T) {
+func TestPopulate_CreatesValidObjectsOfRequestedSize(t *testing.T) {
 	c := newCluster(nil, "c")
 	p := Population{Applications: 3, Pods: 4, Bytes: 4096}
 	applications := c.Populate(p)
 	count := 0
 	for _, plural := range []string{"deployments", "replicasets", "services", "pods"} {
 		count += c.Count(plural)
-		k := c.find("", plural)
+		k := c.findKind("", plural)
 		for key, o := range k.objects {
-			content, err := decode(whole(&k.resource, o, shape{}))
+			content, err := decode(renderObject(&k.resource, o, responseFormat{}))
 			if err != nil {
 				t.Fatalf("%s: %v\n%s", key, err, o.appendTo(nil))
 			}
@@ -45,37 +45,37 @@ func TestAPopulationIsWhatCatsTakesAndHasItsSize(t *testing.T) {
 	}
 }
 
-func TestChurnKeepsTheNumberOfObjects(t *testing.T) {
+func TestChurn_KeepsObjectCount(t *testing.T) {
 	c := newCluster(nil, "c")
 	applications := c.Populate(Population{Applications: 2, Pods: 5, Bytes: 500})
 	before := c.Version()
 	ctx, cancel := context.WithCancel(t.Context())
-	made := make(chan int)
-	go func() { made <- Churn(ctx, applications, 10_000, 1) }()
+	changes := make(chan int)
+	go func() { changes <- Churn(ctx, applications, 10_000, 1) }()
 	for c.Version() < before+200 {
 		c.mu.Lock()
-		changed := c.find("", "pods").changed
+		changed := c.findKind("", "pods").changed
 		c.mu.Unlock()
 		<-changed
 	}
 	cancel()
-	if n := <-made; c.Version() != before+int64(n) || c.Count("pods") != 10 {
+	if n := <-changes; c.Version() != before+int64(n) || c.Count("pods") != 10 {
 		t.Errorf("%d changes reported, %d made; %d pods", n, c.Version()-before, c.Count("pods"))
 	}
 }
 
-func TestAKeptHistoryIsBoundedAndSaysSo(t *testing.T) {
+func TestHistory_IsBounded(t *testing.T) {
 	c := newCluster(nil, "c")
 	applications := c.Populate(Population{Applications: 1, Pods: 2, Bytes: 10})
 	before := c.Version()
-	for range historyLength + 1 {
+	for range maxHistoryLength + 1 {
 		c.Touch("pods", applications[0].Namespace, applications[0].Pods[0])
 	}
-	k := c.find("", "pods")
-	if _, known := k.after(before); known || len(k.history) > historyLength {
+	k := c.findKind("", "pods")
+	if _, known := k.changesSince(before); known || len(k.history) > maxHistoryLength {
 		t.Errorf("known: %v, %d changes are kept", known, len(k.history))
 	}
-	if list, known := k.after(c.Version() - 10); !known || len(list) != 10 {
+	if list, known := k.changesSince(c.Version() - 10); !known || len(list) != 10 {
 		t.Error(known, len(list))
 	}
 }

@@ -21,78 +21,78 @@ import (
 type request struct {
 	verb, groupVersion, plural string
 	namespace, name            string
-	shape                      shape
+	format                     responseFormat
 	selection                  selection
 }
 
 // maximumBody is how large an object may be that is written.
-const maximumBody = 3 << 20
+const maxBodyBytes = 3 << 20
 
 func (c *Cluster) serve(w http.ResponseWriter, r *http.Request, path string, connection net.Conn) {
-	if c.discover(w, r, path) {
+	if c.serveDiscovery(w, r, path) {
 		return
 	}
-	ask, ok := parse(r, path)
+	req, ok := parseRequest(r, path)
 	if !ok {
-		refuse(w, unknownPath())
+		writeError(w, unknownPathError())
 		return
 	}
 	c.mu.Lock()
-	k := c.find(ask.groupVersion, ask.plural)
+	k := c.findKind(req.groupVersion, req.plural)
 	if k != nil {
-		c.asked[[2]string{ask.verb, ask.plural}]++
+		c.requestCounts[[2]string{req.verb, req.plural}]++
 	}
 	c.mu.Unlock()
 	switch {
-	case k == nil && !c.hasGroup(ask.groupVersion):
+	case k == nil && !c.hasGroup(req.groupVersion):
 		http.NotFound(w, r)
 		return
 	case k == nil:
-		refuse(w, unknownPath())
+		writeError(w, unknownPathError())
 		return
 	}
-	resource, _ := k.resource.in(ask.groupVersion)
-	ask.shape.table = ask.shape.table && resource.Table != nil
-	a := c.answer(w, r, resource, ask, connection)
-	defer a.release()
-	if a.refused() {
+	resource, _ := k.resource.forGroupVersion(req.groupVersion)
+	req.format.table = req.format.table && resource.Table != nil
+	a := c.newResponse(w, r, resource, req, connection)
+	defer a.close()
+	if a.injectInitialFault() {
 		return
 	}
-	if err := c.do(a, k, r, ask); err != nil {
-		refuse(w, err)
+	if err := c.dispatch(a, k, r, req); err != nil {
+		writeError(w, err)
 	}
 }
 
-func (c *Cluster) do(a *answer, k *kind, r *http.Request, ask *request) error {
-	if !slices.Contains(k.resource.verbs(), ask.verb) {
-		return apierrors.NewMethodNotSupported(k.resource.groupResource(), ask.verb)
+func (c *Cluster) dispatch(a *response, k *kind, r *http.Request, req *request) error {
+	if !slices.Contains(k.resource.verbs(), req.verb) {
+		return apierrors.NewMethodNotSupported(k.resource.groupResource(), req.verb)
 	}
-	if err := ask.narrow(r, k.resource.Fields); err != nil {
+	if err := req.parseSelectors(r, k.resource.Fields); err != nil {
 		return err
 	}
-	switch ask.verb {
+	switch req.verb {
 	case "list":
-		return c.list(a, k, r, ask)
+		return c.handleList(a, k, r, req)
 	case "watch":
-		return c.watch(a, k, r, ask)
+		return c.handleWatch(a, k, r, req)
 	case "get":
 		c.mu.Lock()
-		o := k.objects[keyOf(ask.namespace, ask.name)]
+		o := k.objects[keyOf(req.namespace, req.name)]
 		c.mu.Unlock()
 		if o == nil {
-			return apierrors.NewNotFound(k.resource.groupResource(), ask.name)
+			return apierrors.NewNotFound(k.resource.groupResource(), req.name)
 		}
-		return a.whole(http.StatusOK, whole(&a.resource, o, ask.shape))
+		return a.writeSingleObject(http.StatusOK, renderObject(&a.resource, o, req.format))
 	case "create", "update", "delete":
-		return c.change(a, k, r, ask)
+		return c.handleWrite(a, k, r, req)
 	}
-	return apierrors.NewMethodNotSupported(k.resource.groupResource(), ask.verb)
+	return apierrors.NewMethodNotSupported(k.resource.groupResource(), req.verb)
 }
 
-func (c *Cluster) change(a *answer, k *kind, r *http.Request, ask *request) error {
+func (c *Cluster) handleWrite(a *response, k *kind, r *http.Request, req *request) error {
 	var content map[string]any
-	if ask.verb != "delete" {
-		body, err := io.ReadAll(io.LimitReader(r.Body, maximumBody))
+	if req.verb != "delete" {
+		body, err := io.ReadAll(io.LimitReader(r.Body, maxBodyBytes))
 		if err != nil {
 			return apierrors.NewBadRequest(err.Error())
 		}
@@ -101,81 +101,81 @@ func (c *Cluster) change(a *answer, k *kind, r *http.Request, ask *request) erro
 		}
 		name, _ := metadataOf(content)["name"].(string)
 		switch {
-		case ask.verb == "create":
-			ask.name = name
-		case name != ask.name:
+		case req.verb == "create":
+			req.name = name
+		case name != req.name:
 			return apierrors.NewBadRequest("the name of the object (" + name +
-				") does not match the name on the URL (" + ask.name + ")")
+				") does not match the name on the URL (" + req.name + ")")
 		}
-		if ask.name == "" {
+		if req.name == "" {
 			return apierrors.NewBadRequest("the object has no name")
 		}
 	}
-	o, err := c.write(k, ask, content)
+	o, err := c.write(k, req, content)
 	if err != nil {
 		return err
 	}
-	switch ask.verb {
+	switch req.verb {
 	case "create":
-		return a.whole(http.StatusCreated, whole(&a.resource, o, shape{}))
+		return a.writeSingleObject(http.StatusCreated, renderObject(&a.resource, o, responseFormat{}))
 	case "delete":
-		return a.whole(http.StatusOK, asJSON(metav1.Status{
+		return a.writeSingleObject(http.StatusOK, mustMarshal(metav1.Status{
 			TypeMeta: metav1.TypeMeta{Kind: "Status", APIVersion: "v1"},
 			Status:   metav1.StatusSuccess,
 			Details: &metav1.StatusDetails{
 				Name:  o.name,
 				Group: k.resource.Group,
 				Kind:  k.resource.Plural,
-				UID:   typeUID(o.uid),
+				UID:   toUID(o.uid),
 			},
 		}))
 	}
-	return a.whole(http.StatusOK, whole(&a.resource, o, shape{}))
+	return a.writeSingleObject(http.StatusOK, renderObject(&a.resource, o, responseFormat{}))
 }
 
 // parse reads a path below the cluster's: /api/v1/… or /apis/GROUP/VERSION/….
-func parse(r *http.Request, path string) (*request, bool) {
+func parseRequest(r *http.Request, path string) (*request, bool) {
 	parts := strings.Split(strings.Trim(path, "/"), "/")
-	ask := &request{}
+	req := &request{}
 	switch {
 	case len(parts) >= 3 && parts[0] == "api":
-		ask.groupVersion, parts = parts[1], parts[2:]
+		req.groupVersion, parts = parts[1], parts[2:]
 	case len(parts) >= 4 && parts[0] == "apis":
-		ask.groupVersion, parts = parts[1]+"/"+parts[2], parts[3:]
+		req.groupVersion, parts = parts[1]+"/"+parts[2], parts[3:]
 	default:
 		return nil, false
 	}
 	if parts[0] == "namespaces" && len(parts) > 2 {
-		ask.namespace, parts = parts[1], parts[2:]
+		req.namespace, parts = parts[1], parts[2:]
 	}
 	if len(parts) > 2 { // no subresources
 		return nil, false
 	}
-	ask.plural = parts[0]
+	req.plural = parts[0]
 	if len(parts) == 2 {
-		ask.name = parts[1]
+		req.name = parts[1]
 	}
 	watch, _ := strconv.ParseBool(r.URL.Query().Get("watch"))
 	switch {
-	case r.Method == http.MethodGet && ask.name != "":
-		ask.verb = "get"
+	case r.Method == http.MethodGet && req.name != "":
+		req.verb = "get"
 	case r.Method == http.MethodGet && watch:
-		ask.verb = "watch"
+		req.verb = "watch"
 	case r.Method == http.MethodGet:
-		ask.verb = "list"
+		req.verb = "list"
 	default:
-		ask.verb = map[string]string{http.MethodPost: "create", http.MethodPut: "update",
+		req.verb = map[string]string{http.MethodPost: "create", http.MethodPut: "update",
 			http.MethodDelete: "delete"}[r.Method]
-		if (ask.verb == "create") != (ask.name == "") {
-			ask.verb = ""
+		if (req.verb == "create") != (req.name == "") {
+			req.verb = ""
 		}
 	}
-	ask.shape = readShape(r)
-	return ask, true
+	req.format = parseResponseFormat(r)
+	return req, true
 }
 
 // narrow reads the selectors.
-func (a *request) narrow(r *http.Request, fieldNames []string) error {
+func (a *request) parseSelectors(r *http.Request, fieldNames []string) error {
 	query := r.URL.Query()
 	var err error
 	a.selection.namespace = a.namespace
@@ -185,17 +185,17 @@ func (a *request) narrow(r *http.Request, fieldNames []string) error {
 	if a.selection.fields, err = fields.ParseSelector(query.Get("fieldSelector")); err != nil {
 		return apierrors.NewBadRequest("unable to parse fieldSelector: " + err.Error())
 	}
-	for _, one := range a.selection.fields.Requirements() {
-		if one.Field != "metadata.name" && one.Field != "metadata.namespace" &&
-			!slices.Contains(fieldNames, one.Field) {
-			return apierrors.NewBadRequest("field label not supported: " + one.Field)
+	for _, item := range a.selection.fields.Requirements() {
+		if item.Field != "metadata.name" && item.Field != "metadata.namespace" &&
+			!slices.Contains(fieldNames, item.Field) {
+			return apierrors.NewBadRequest("field label not supported: " + item.Field)
 		}
 	}
 	return nil
 }
 
 // refuse answers with an error as Kubernetes says it.
-func refuse(w http.ResponseWriter, err error) {
+func writeError(w http.ResponseWriter, err error) {
 	var status apierrors.APIStatus
 	if !errors.As(err, &status) {
 		status = apierrors.NewInternalError(err)
@@ -207,19 +207,19 @@ func refuse(w http.ResponseWriter, err error) {
 		w.Header().Set("Retry-After", strconv.Itoa(int(s.Details.RetryAfterSeconds)))
 	}
 	w.WriteHeader(int(s.Code))
-	_, _ = w.Write(asJSON(s))
+	_, _ = w.Write(mustMarshal(s))
 }
 
-func unauthorized() error { return apierrors.NewUnauthorized("Unauthorized") }
+func unauthorizedError() error { return apierrors.NewUnauthorized("Unauthorized") }
 
 // unknownPath is what a real API server says of a path that it does not have.
-func unknownPath() error {
+func unknownPathError() error {
 	return apierrors.NewGenericServerResponse(http.StatusNotFound, "get", schema.GroupResource{}, "",
 		"404 page not found", 0, true)
 }
 
 // asJSON is for what always has a JSON form.
-func asJSON(v any) []byte {
+func mustMarshal(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {
 		panic(err)

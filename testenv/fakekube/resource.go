@@ -51,15 +51,15 @@ func groupVersion(group, version string) string {
 }
 
 // in is the resource as it is in a group's version; false: it is not in it.
-func (r *Resource) in(wanted string) (Resource, bool) {
-	if r.groupVersion() == wanted {
+func (r *Resource) forGroupVersion(target string) (Resource, bool) {
+	if r.groupVersion() == target {
 		return *r, true
 	}
 	for _, version := range r.Versions {
-		if groupVersion(r.Group, version) == wanted {
-			same := *r
-			same.Version = version
-			return same, true
+		if groupVersion(r.Group, version) == target {
+			versioned := *r
+			versioned.Version = version
+			return versioned, true
 		}
 	}
 	return Resource{}, false
@@ -85,7 +85,7 @@ func (r *Resource) verbs() []string {
 
 // builtIn are the kinds that every cluster has: those that Clouddriver caches by default, and those that the agent
 // looks at.
-func builtIn() []Resource {
+func builtinResources() []Resource {
 	list := []Resource{
 		{Kind: "Namespace", Plural: "namespaces", ShortNames: []string{"ns"}, ClusterScoped: true,
 			Verbs: slices.DeleteFunc(slices.Clone(allVerbs), func(v string) bool { return v == "deletecollection" })},

@@ -8,12 +8,12 @@ import (
 )
 
 // shape is what a request wants to see of objects: all of them, unless one of these says otherwise.
-type shape struct {
+type responseFormat struct {
 	// partial: only their metadata.
-	partial bool
+	metadataOnly bool
 	// table: rows for people. include is what comes with each row: None, Object, else the metadata.
-	table   bool
-	include string
+	table         bool
+	includeObject string
 }
 
 // Table is how a kind is shown to people.
@@ -23,63 +23,64 @@ type Table struct {
 	Cells func(object []byte) []any
 }
 
-func readShape(r *http.Request) shape {
+func parseResponseFormat(r *http.Request) responseFormat {
 	accept := r.Header.Get("Accept")
 	if strings.HasPrefix(accept, "application/json;as=Table") {
-		return shape{table: true, include: r.URL.Query().Get("includeObject")}
+		return responseFormat{table: true, includeObject: r.URL.Query().Get("includeObject")}
 	}
-	return shape{partial: strings.HasPrefix(accept, "application/json;as=PartialObjectMetadata")}
+	return responseFormat{metadataOnly: strings.HasPrefix(accept, "application/json;as=PartialObjectMetadata")}
 }
 
 // head says what an object is, or a list of them.
-func (s shape) head(r *Resource, list string) string {
+func (s responseFormat) typeMetaJSON(r *Resource, kindSuffix string) string {
 	switch {
 	case s.table:
 		return `"kind":"Table","apiVersion":"meta.k8s.io/v1"`
-	case s.partial:
-		return `"kind":"PartialObjectMetadata` + list + `","apiVersion":"meta.k8s.io/v1"`
+	case s.metadataOnly:
+		return `"kind":"PartialObjectMetadata` + kindSuffix + `","apiVersion":"meta.k8s.io/v1"`
 	}
-	return `"kind":"` + r.Kind + list + `","apiVersion":"` + r.groupVersion() + `"`
+	return `"kind":"` + r.Kind + kindSuffix + `","apiVersion":"` + r.groupVersion() + `"`
 }
 
 // items begins a list's items.
-func (s shape) items(r *Resource) []byte {
+func (s responseFormat) itemsPrefix(r *Resource) []byte {
 	if !s.table {
 		return []byte(`,"items":[`)
 	}
-	return append(append([]byte(`,"columnDefinitions":`), asJSON(r.Table.Columns)...), `,"rows":[`...)
+	return append(append([]byte(`,"columnDefinitions":`), mustMarshal(r.Table.Columns)...), `,"rows":[`...)
 }
 
 // whole is an object as it is shown alone and in watches: with what it is.
-func whole(r *Resource, o *object, as shape) []byte {
+func renderObject(r *Resource, o *object, format responseFormat) []byte {
 	switch {
-	case as.table:
-		to := append([]byte(`{`+as.head(r, "")+`,"metadata":{}`), as.items(r)...)
-		return append(append(to, item(r, o, as)...), `]}`...)
-	case as.partial:
-		return append(append([]byte(`{`+as.head(r, "")+`,"metadata":`), o.metadata()...), '}')
+	case format.table:
+		dst := append([]byte(`{`+format.typeMetaJSON(r, "")+`,"metadata":{}`), format.itemsPrefix(r)...)
+		return append(append(dst, renderListItem(r, o, format)...), `]}`...)
+	case format.metadataOnly:
+		return append(append([]byte(`{`+format.typeMetaJSON(r, "")+`,"metadata":`), o.metadata()...), '}')
 	}
-	to := append([]byte(`{`+as.head(r, "")+`,`), ' ')
-	begin := len(to) - 1
-	to = o.appendTo(to[:begin])
-	to[begin] = ' ' // the brace that began the object
-	return to
+	dst := append([]byte(`{`+format.typeMetaJSON(r, "")+`,`), ' ')
+	begin := len(dst) - 1
+	dst = o.appendTo(dst[:begin])
+	dst[begin] = ' ' // the brace that began the object
+	return dst
 }
 
 // item is an object as it is shown in lists.
-func item(r *Resource, o *object, as shape) []byte {
+func renderListItem(r *Resource, o *object, format responseFormat) []byte {
 	switch {
-	case as.table:
-		row := append([]byte(`{"cells":`), asJSON(r.Table.Cells(o.appendTo(nil)))...)
-		if as.include != string(metav1.IncludeNone) {
+	case format.table:
+		row := append([]byte(`{"cells":`), mustMarshal(r.Table.Cells(o.appendTo(nil)))...)
+		if format.includeObject != string(metav1.IncludeNone) {
 			row = append(
 				append(row, `,"object":`...),
-				whole(r, o, shape{partial: as.include != string(metav1.IncludeObject)})...,
+				renderObject(r, o,
+					responseFormat{metadataOnly: format.includeObject != string(metav1.IncludeObject)})...,
 			)
 		}
 		return append(row, '}')
-	case as.partial || r.Custom:
-		return whole(r, o, as)
+	case format.metadataOnly || r.Custom:
+		return renderObject(r, o, format)
 	}
 	return o.appendTo(nil)
 }

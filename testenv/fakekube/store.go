@@ -16,7 +16,7 @@ type Store struct {
 }
 
 // Stored is a state of an object.
-type Stored struct {
+type StoredObject struct {
 	Namespace, Name, UID string
 	// Version is the resourceVersion.
 	Version int64
@@ -37,42 +37,42 @@ func (c *Cluster) Store(group, plural string) *Store {
 	return &Store{cluster: c, kind: c.kinds[i]}
 }
 
-func (o *object) stored() Stored {
-	return Stored{Namespace: o.namespace, Name: o.name, UID: o.uid, Version: o.version, JSON: o.appendTo(nil)}
+func (o *object) toStoredObject() StoredObject {
+	return StoredObject{Namespace: o.namespace, Name: o.name, UID: o.uid, Version: o.version, JSON: o.appendTo(nil)}
 }
 
 // Get returns an object; false: there is none.
-func (s *Store) Get(namespace, name string) (Stored, bool) {
+func (s *Store) Get(namespace, name string) (StoredObject, bool) {
 	s.cluster.mu.Lock()
 	o := s.kind.objects[keyOf(namespace, name)]
 	s.cluster.mu.Unlock()
 	if o == nil {
-		return Stored{}, false
+		return StoredObject{}, false
 	}
-	return o.stored(), true
+	return o.toStoredObject(), true
 }
 
 // List returns the objects of a namespace, or all with "", sorted.
-func (s *Store) List(namespace string) []Stored {
+func (s *Store) List(namespace string) []StoredObject {
 	return s.list(selection{namespace: namespace, labels: labels.Everything(), fields: fields.Everything()})
 }
 
 // Select is List of what a request's labelSelector and fieldSelector say.
-func (s *Store) Select(r *http.Request, namespace string) ([]Stored, error) {
-	ask := &request{namespace: namespace}
-	if err := ask.narrow(r, s.kind.resource.Fields); err != nil {
+func (s *Store) Select(r *http.Request, namespace string) ([]StoredObject, error) {
+	req := &request{namespace: namespace}
+	if err := req.parseSelectors(r, s.kind.resource.Fields); err != nil {
 		return nil, err
 	}
-	return s.list(ask.selection), nil
+	return s.list(req.selection), nil
 }
 
-func (s *Store) list(selected selection) []Stored {
+func (s *Store) list(selected selection) []StoredObject {
 	s.cluster.mu.Lock()
-	objects, _ := s.kind.page(s.cluster.version, "", selected, 0)
+	objects, _ := s.kind.listPage(s.cluster.version, "", selected, 0)
 	s.cluster.mu.Unlock()
-	list := make([]Stored, 0, len(objects))
+	list := make([]StoredObject, 0, len(objects))
 	for _, o := range objects {
-		list = append(list, o.stored())
+		list = append(list, o.toStoredObject())
 	}
 	return list
 }
@@ -95,13 +95,13 @@ func (s *Store) Set(namespace, name, uid string, encode func(version int64) []by
 }
 
 // Remove deletes an object and returns its last state; false: there is none.
-func (s *Store) Remove(namespace, name string) (Stored, bool) {
+func (s *Store) Remove(namespace, name string) (StoredObject, bool) {
 	s.cluster.mu.Lock()
 	defer s.cluster.mu.Unlock()
 	key := keyOf(namespace, name)
 	if s.kind.objects[key] == nil {
-		return Stored{}, false
+		return StoredObject{}, false
 	}
 	s.cluster.version++
-	return s.kind.remove(key, s.cluster.version).stored(), true
+	return s.kind.remove(key, s.cluster.version).toStoredObject(), true
 }

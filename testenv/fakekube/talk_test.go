@@ -28,20 +28,20 @@ import (
 // talk is what one API server was asked and what it said, with what differs between any two of them masked: uids,
 // times, managedFields, versions. An object's versions are numbered as they appear, so that it shows whether a request
 // made a new one.
-type talk struct {
+type recordingClient struct {
 	t         testing.TB
 	config    *rest.Config
 	client    *http.Client
-	base      string
+	baseURL   string
 	namespace string
 	// compact makes the API server forget its history; define adds the kind of things, undefine takes it away.
 	compact, define, undefine func()
 
-	versions map[string]string
-	text     strings.Builder
+	versions   map[string]string
+	transcript strings.Builder
 }
 
-func newTalk(t testing.TB, config *rest.Config) *talk {
+func newRecordingClient(t testing.TB, config *rest.Config) *recordingClient {
 	t.Helper()
 	config.Dial = (&net.Dialer{}).DialContext // or client-go shares connections between those that trust the same
 	client, err := rest.HTTPClientFor(config)
@@ -49,7 +49,7 @@ func newTalk(t testing.TB, config *rest.Config) *talk {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { utilnet.CloseIdleConnectionsFor(client.Transport) })
-	return &talk{t: t, config: config, client: client, base: config.Host, namespace: "talk-" +
+	return &recordingClient{t: t, config: config, client: client, baseURL: config.Host, namespace: "talk-" +
 		strconv.FormatInt(time.Now().UnixNano()%1e9, 36), versions: map[string]string{}}
 }
 
@@ -62,14 +62,15 @@ func clientConfig(t testing.TB, kubeconfig []byte) *rest.Config {
 	return config
 }
 
-func (s *talk) say(format string, arguments ...any) {
+func (s *recordingClient) record(format string, arguments ...any) {
 	text := fmt.Sprintf(format, arguments...)
-	s.text.WriteString(strings.ReplaceAll(text, s.namespace, "NAMESPACE") + "\n")
+	s.transcript.WriteString(strings.ReplaceAll(text, s.namespace, "NAMESPACE") + "\n")
 }
 
-func (s *talk) request(ctx context.Context, method, path, accept, body string) *http.Response {
+func (s *recordingClient) send(ctx context.Context, method, path, accept, body string) *http.Response {
 	s.t.Helper()
-	request, err := http.NewRequestWithContext(ctx, method, s.base+strings.ReplaceAll(path, "NAMESPACE", s.namespace),
+	request, err := http.NewRequestWithContext(ctx, method, s.baseURL+strings.ReplaceAll(path, "NAMESPACE",
+		s.namespace),
 		strings.NewReader(body))
 	if err != nil {
 		s.t.Fatal(err)
@@ -78,41 +79,42 @@ func (s *talk) request(ctx context.Context, method, path, accept, body string) *
 		request.Header.Set("Content-Type", "application/json")
 	}
 	request.Header.Set("Accept", accept)
-	answer, err := s.client.Do(request)
+	resp, err := s.client.Do(request)
 	if err != nil {
 		s.t.Fatalf("%s %s: %v", method, path, err)
 	}
-	return answer
+	return resp
 }
 
 // call makes a request and returns the answer, which it notes.
-func (s *talk) call(method, path, body string) map[string]any {
-	return s.ask(method, path, "application/json", body)
+func (s *recordingClient) call(method, path, body string) map[string]any {
+	return s.callWithAccept(method, path, "application/json", body)
 }
 
-func (s *talk) ask(method, path, accept, body string) map[string]any {
+func (s *recordingClient) callWithAccept(method, path, accept, body string) map[string]any {
 	s.t.Helper()
-	status, kind, content := s.exchange(method, path, accept, body)
-	s.say("%d %s\n%s", status, kind, s.shown(content))
+	status, kind, content := s.roundTrip(method, path, accept, body)
+	s.record("%d %s\n%s", status, kind, s.formatMasked(content))
 	return content
 }
 
-func (s *talk) exchange(method, path, accept, body string) (status int, kind string, content map[string]any) {
+func (s *recordingClient) roundTrip(method, path, accept, body string) (status int, kind string,
+	content map[string]any) {
 	s.t.Helper()
-	answer := s.request(s.t.Context(), method, path, accept, body)
-	defer func() { _ = answer.Body.Close() }()
-	raw, err := io.ReadAll(answer.Body)
+	resp := s.send(s.t.Context(), method, path, accept, body)
+	defer func() { _ = resp.Body.Close() }()
+	raw, err := io.ReadAll(resp.Body)
 	if err != nil {
 		s.t.Fatal(err)
 	}
 	if content, err = decode(raw); err != nil {
 		content = map[string]any{"text": string(bytes.TrimSpace(raw))}
 	}
-	return answer.StatusCode, answer.Header.Get("Content-Type"), content
+	return resp.StatusCode, resp.Header.Get("Content-Type"), content
 }
 
 // shown is content with what differs masked.
-func (s *talk) shown(content map[string]any) string {
+func (s *recordingClient) formatMasked(content map[string]any) string {
 	masked := s.mask(content, "").(map[string]any)
 	var b bytes.Buffer
 	encoder := json.NewEncoder(&b)
@@ -130,9 +132,9 @@ func (s *talk) shown(content map[string]any) string {
 	return strings.TrimRight(b.String(), "\n")
 }
 
-var numbers = regexp.MustCompile(`\d+`)
+var numberPattern = regexp.MustCompile(`\d+`)
 
-func (s *talk) mask(value any, name string) any {
+func (s *recordingClient) mask(value any, name string) any {
 	switch v := value.(type) {
 	case map[string]any:
 		_, isObject := v["name"]
@@ -148,11 +150,11 @@ func (s *talk) mask(value any, name string) any {
 			case "continue":
 				masked[key] = "TOKEN"
 			case "message":
-				masked[key] = numbers.ReplaceAllString(fmt.Sprint(v[key]), "N")
+				masked[key] = numberPattern.ReplaceAllString(fmt.Sprint(v[key]), "N")
 			case "resourceVersion":
 				masked[key] = "VERSION"
 				if isObject {
-					masked[key] = s.version(fmt.Sprint(v[key]))
+					masked[key] = s.maskVersion(fmt.Sprint(v[key]))
 				}
 			default:
 				masked[key] = s.mask(v[key], key)
@@ -161,35 +163,35 @@ func (s *talk) mask(value any, name string) any {
 		return masked
 	case []any:
 		masked := []any{}
-		for _, one := range v {
-			masked = append(masked, s.mask(one, name))
+		for _, item := range v {
+			masked = append(masked, s.mask(item, name))
 		}
 		return masked
 	}
 	return value
 }
 
-func (s *talk) version(text string) string {
+func (s *recordingClient) maskVersion(text string) string {
 	if s.versions[text] == "" {
 		s.versions[text] = "v" + strconv.Itoa(len(s.versions)+1)
 	}
 	return s.versions[text]
 }
 
-func (s *talk) eventually(what string, is func() bool) {
+func (s *recordingClient) eventually(what string, condition func() bool) {
 	s.t.Helper()
-	must.Eventually(s.t, time.Minute, what, is)
+	must.Eventually(s.t, time.Minute, what, condition)
 }
 
-func metadataText(content map[string]any, name string) string {
+func metadataString(content map[string]any, name string) string {
 	text, _ := metadataOf(content)[name].(string)
 	return text
 }
 
 // aged is a continue token that says another version.
-func (s *talk) aged(token string, version int64) string {
+func (s *recordingClient) tokenWithVersion(token string, version int64) string {
 	s.t.Helper()
-	m, err := readMark(token)
+	m, err := parseContinueToken(token)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -200,16 +202,16 @@ func (s *talk) aged(token string, version int64) string {
 
 // watcher is a watch that goes on.
 type watcher struct {
-	talk    *talk
-	cancel  context.CancelFunc
-	answer  *http.Response
-	decoder *json.Decoder
+	client   *recordingClient
+	cancel   context.CancelFunc
+	response *http.Response
+	decoder  *json.Decoder
 }
 
-const secrets = "/api/v1/namespaces/NAMESPACE/secrets"
+const secretsPath = "/api/v1/namespaces/NAMESPACE/secrets"
 
 // watch begins a watch and notes whether it was accepted.
-func (s *talk) watch(path, accept string, query ...string) *watcher {
+func (s *recordingClient) watch(path, accept string, query ...string) *watcher {
 	s.t.Helper()
 	values := url.Values{"watch": {"true"}}
 	for _, q := range query {
@@ -217,43 +219,43 @@ func (s *talk) watch(path, accept string, query ...string) *watcher {
 		values.Set(name, value)
 	}
 	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
-	answer := s.request(ctx, http.MethodGet, path+"?"+values.Encode(), accept, "") //nolint:bodyclose // close closes it
-	s.say("watch: %d %s", answer.StatusCode, answer.Header.Get("Content-Type"))
-	return &watcher{talk: s, cancel: cancel, answer: answer, decoder: json.NewDecoder(answer.Body)}
+	resp := s.send(ctx, http.MethodGet, path+"?"+values.Encode(), accept, "") //nolint:bodyclose // close closes it
+	s.record("watch: %d %s", resp.StatusCode, resp.Header.Get("Content-Type"))
+	return &watcher{client: s, cancel: cancel, response: resp, decoder: json.NewDecoder(resp.Body)}
 }
 
 // next notes the next n events.
-func (w *watcher) next(n int) {
-	w.talk.t.Helper()
+func (w *watcher) recordEvents(n int) {
+	w.client.t.Helper()
 	for range n {
 		var raw json.RawMessage
 		if err := w.decoder.Decode(&raw); err != nil {
-			w.talk.say("watch ends: %v", err)
+			w.client.record("watch ends: %v", err)
 			return
 		}
 		content, err := decode(raw)
 		if err != nil {
-			w.talk.t.Fatal(err)
+			w.client.t.Fatal(err)
 		}
 		if object, ok := content["object"].(map[string]any); ok && content["type"] == "BOOKMARK" {
 			// Some kinds' bookmarks say more that is empty.
 			content["object"] = map[string]any{"kind": object["kind"], "apiVersion": object["apiVersion"],
 				"metadata": map[string]any{"resourceVersion": "", "annotations": metadataOf(object)["annotations"]}}
 		}
-		w.talk.say("%s", w.talk.shown(content))
+		w.client.record("%s", w.client.formatMasked(content))
 	}
 }
 
 // last waits for the end of the watch and notes which types of events came before it, but for some.
-func (w *watcher) last(but ...string) {
+func (w *watcher) recordUntilEnd(ignoredTypes ...string) {
 	types := map[string]bool{}
 	for {
 		var event struct{ Type string }
 		if err := w.decoder.Decode(&event); err != nil {
-			for _, name := range but {
+			for _, name := range ignoredTypes {
 				delete(types, name)
 			}
-			w.talk.say("after %v the watch ends: %v", slices.Sorted(maps.Keys(types)), err)
+			w.client.record("after %v the watch ends: %v", slices.Sorted(maps.Keys(types)), err)
 			return
 		}
 		types[event.Type] = true
@@ -262,5 +264,5 @@ func (w *watcher) last(but ...string) {
 
 func (w *watcher) close() {
 	w.cancel()
-	_ = w.answer.Body.Close()
+	_ = w.response.Body.Close()
 }

@@ -48,7 +48,7 @@ func TestFetch_StopsListingWhenAllKeysAreFound(t *testing.T) {
 			keys = append(keys, cats.Key{Type: "configMap", Scope: "default", Name: fmt.Sprintf("c-%05d", i)})
 		}
 		keys = append(keys, cats.Key{Type: "configMap", Scope: "default", Name: test.last})
-		before, found, missing := fake.Asked("list", "configmaps"), 0, 0
+		before, found, missing := fake.RequestCount("list", "configmaps"), 0, 0
 		err := c.Fetch(context.Background(), "configMap", keys,
 			func(_ cats.Key, object map[string]any, err error) error {
 				switch {
@@ -61,7 +61,7 @@ func TestFetch_StopsListingWhenAllKeysAreFound(t *testing.T) {
 				}
 				return nil
 			})
-		if pages := fake.Asked("list", "configmaps") - before; err != nil || pages != test.pages ||
+		if pages := fake.RequestCount("list", "configmaps") - before; err != nil || pages != test.pages ||
 			found != test.found || found+missing != len(keys) {
 			t.Errorf("up to %s: %d pages, %d found, %d missing, %v; want %d pages, %d found", test.last, pages, found,
 				missing, err, test.pages, test.found)

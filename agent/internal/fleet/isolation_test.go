@@ -202,10 +202,10 @@ func (c *fleetFixture) listCount(names []string) (n int) {
 	n = -c.round * len(names)
 	for _, name := range names {
 		for _, plural := range []string{"pods", "deployments"} {
-			n += c.clusters[name].Asked("list", plural) + c.clusters[name].Asked("watch", plural)
+			n += c.clusters[name].RequestCount("list", plural) + c.clusters[name].RequestCount("watch", plural)
 		}
 		// Namespace lists are not counted, because they run every minute to verify the cluster's identity.
-		n += c.clusters[name].Asked("watch", "namespaces")
+		n += c.clusters[name].RequestCount("watch", "namespaces")
 	}
 	return n
 }
@@ -253,7 +253,7 @@ func TestFleet_IsolatesFailingAccounts(t *testing.T) {
 		previous[name] = c.cluster(name)
 	}
 	c.clusters[garbled].Fault(fakekube.Fault{Break: fakekube.Garble})
-	c.clusters[garbled].Sever()
+	c.clusters[garbled].ResetConnections()
 	c.writeConfig(overrides)
 	delete(previous, expired) // Its API server is unchanged, so it keeps its cluster.
 	for name := range previous {

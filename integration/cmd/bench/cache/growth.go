@@ -49,14 +49,16 @@ func fleetWithCustomKinds(n int) fleetSpec {
 				Plural:  plural,
 				Custom:  true,
 			})
-			c.Make("customresourcedefinitions", "", plural+".example.com", func(to []byte, s fakekube.State) []byte {
-				return fmt.Appendf(to, `{"metadata":{"name":%q,"uid":%q,"resourceVersion":"%d"}}`, s.Name, s.UID, s.Version)
-			})
-			for o := range 10 {
-				c.Make(plural, "default", fmt.Sprintf("object-%d", o), func(to []byte, s fakekube.State) []byte {
-					return fmt.Appendf(to, `{"metadata":{"name":%q,"namespace":%q,"uid":%q,"resourceVersion":"%d"}}`,
-						s.Name, s.Namespace, s.UID, s.Version)
+			c.CreateFromTemplate("customresourcedefinitions", "", plural+".example.com",
+				func(to []byte, s fakekube.State) []byte {
+					return fmt.Appendf(to, `{"metadata":{"name":%q,"uid":%q,"resourceVersion":"%d"}}`, s.Name, s.UID, s.Version)
 				})
+			for o := range 10 {
+				c.CreateFromTemplate(plural, "default", fmt.Sprintf("object-%d", o),
+					func(to []byte, s fakekube.State) []byte {
+						return fmt.Appendf(to, `{"metadata":{"name":%q,"namespace":%q,"uid":%q,"resourceVersion":"%d"}}`,
+							s.Name, s.Namespace, s.UID, s.Version)
+					})
 			}
 		}
 	}}

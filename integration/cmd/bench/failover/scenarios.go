@@ -329,7 +329,7 @@ func randomDuration(d time.Duration) time.Duration {
 func (b *bench) openWatches() (n int) {
 	for _, c := range b.clusters {
 		for _, plural := range cachedKinds {
-			n += c.Watching(plural)
+			n += c.WatchCount(plural)
 		}
 	}
 	return n
