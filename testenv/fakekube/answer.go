@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// answer writes one answer, and lets happen to it what is to happen. One goroutine writes it.
+// response writes one HTTP response and injects faults into it. Only one goroutine may use it.
 type response struct {
 	cluster    *Cluster
 	ctx        context.Context
@@ -21,7 +21,7 @@ type response struct {
 	buffer     *bufio.Writer
 	resource   Resource
 	request    *request
-	// fault that happens to it; nil: none. pieces are the objects written since it does.
+	// fault is the active fault, or nil. objectsWritten counts the objects written since the fault became active.
 	fault          *activeFault
 	objectsWritten int
 	ended          bool
@@ -43,7 +43,7 @@ func (c *Cluster) newResponse(w http.ResponseWriter, r *http.Request, resource R
 
 func (a *response) close() { a.flush() }
 
-// refused lets happen what happens before an answer begins; true: there is none any more.
+// injectInitialFault applies the delay and the error status of the fault. It reports whether the response has ended.
 func (a *response) injectInitialFault() bool {
 	if a.fault == nil {
 		return false
@@ -80,7 +80,7 @@ func (a *response) injectInitialFault() bool {
 	return true
 }
 
-// pause waits; true: the request has ended.
+// sleep waits for d or until the fault is removed. It reports whether the request has ended.
 func (a *response) sleep(d time.Duration) bool {
 	if d <= 0 {
 		return false
@@ -98,7 +98,7 @@ func (a *response) sleep(d time.Duration) bool {
 	}
 }
 
-// whole answers with one object.
+// writeSingleObject responds with one object.
 func (a *response) writeSingleObject(status int, object []byte) error {
 	a.writer.Header().Set("Content-Type", "application/json")
 	a.writer.WriteHeader(status)
@@ -108,14 +108,14 @@ func (a *response) writeSingleObject(status int, object []byte) error {
 
 func (a *response) setContentType() { a.writer.Header().Set("Content-Type", "application/json") }
 
-// raw writes what belongs to no object.
+// writeRaw writes bytes that are not part of an object, such as the start of a list.
 func (a *response) writeRaw(text []byte) {
 	if !a.ended {
 		_, _ = a.buffer.Write(text)
 	}
 }
 
-// piece writes one object or event; false: the answer has ended.
+// writeItem writes one object or event. It returns false if the response has ended.
 func (a *response) writeItem(raw []byte) bool {
 	if a.pollFaults() {
 		return false
@@ -135,7 +135,7 @@ func (a *response) writeItem(raw []byte) bool {
 	return !a.ended && a.ctx.Err() == nil
 }
 
-// broken breaks the answer if it is time to; false: it has ended.
+// injectBodyFault breaks the body once enough objects have been written. It returns false if the response has ended.
 func (a *response) injectBodyFault(next []byte) bool {
 	if a.fault.Break == NoBreak || a.objectsWritten < a.fault.After {
 		return true
@@ -176,14 +176,14 @@ func (a *response) injectBodyFault(next []byte) bool {
 	return false
 }
 
-// interrupted lets faults happen that were made since the answer began; true: the answer has ended.
+// pollFaults applies faults that were injected after a watch started. It reports whether the response has ended.
 func (a *response) pollFaults() bool {
 	if a.ended || a.ctx.Err() != nil {
 		return true
 	}
 	if a.fault == nil && a.request.verb == "watch" {
 		a.fault, a.objectsWritten = a.cluster.faults.match(a.resource.Plural, a.request.verb, true), 0
-		// What happens at once does not wait for an event.
+		// Faults other than Stall take effect without waiting for an event.
 		if a.fault != nil && a.fault.Break != Stall && !a.injectBodyFault([]byte(`{"type":"MODI`)) {
 			return true
 		}
@@ -191,7 +191,7 @@ func (a *response) pollFaults() bool {
 	return false
 }
 
-// woken is closed when there may be another fault.
+// faultAdded returns a channel that is closed when another fault is injected.
 func (a *response) faultAdded() <-chan struct{} { return a.cluster.faults.addedChan() }
 
 func (a *response) flush() {

@@ -6,12 +6,12 @@ import (
 	"time"
 )
 
-// churnTick is how often Churn makes what is due.
+// churnInterval is how often Churn makes the changes that are due.
 const churnInterval = 5 * time.Millisecond
 
-// Churn changes the applications' objects until ctx ends: rate changes a second, spread over all of them; nine of ten
-// are another status of a pod, the others replace a pod by a new one, which is two changes. It returns how many it
-// made. The applications belong to it as long as it runs.
+// Churn changes random pods of the applications, at rate changes per second in total, until ctx is canceled. About nine
+// in ten changes update a pod's status. The rest replace a pod, which counts as two changes. Churn returns the number
+// of changes. The caller must not use the applications while Churn runs.
 func Churn(ctx context.Context, applications []*Application, rate float64, seed uint64) (changes int) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	tick := time.NewTicker(churnInterval)

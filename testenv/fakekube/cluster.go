@@ -15,32 +15,33 @@ import (
 
 // Cluster is one API server of a fleet.
 type Cluster struct {
-	// Name is the one that Fleet.Add was given.
+	// Name is the name that was passed to Fleet.Add or NewCluster.
 	Name   string
 	fleet  *Fleet
 	faults faultSet
 
 	mu sync.Mutex
-	// kinds by group and plural, in the order in which discovery has them.
+	// kinds holds the served kinds in discovery order.
 	kinds []*kind
-	// version of the last change, of any kind.
+	// version is the resource version of the last change to any kind.
 	version int64
-	// created counts objects, for their uids.
+	// uidCount counts created objects, to generate unique UIDs.
 	uidCount int
-	// bookmarks is the pause between a watch's bookmarks.
+	// bookmarkInterval is the time between the bookmarks of a watch.
 	bookmarkInterval time.Duration
-	// asked counts requests by verb and plural.
+	// requestCounts counts requests by verb and plural name.
 	requestCounts map[[2]string]int
 }
 
-// firstVersion of a cluster. It differs from cluster to cluster, so that it shows when one is taken for another.
+// initialVersion returns the first resource version of a cluster. It depends on the name, so that tests notice when
+// clusters are mixed up.
 func initialVersion(name string) int64 {
 	sum := sha256.Sum256([]byte(name))
 	return 1000 + int64(sum[0])<<8 + int64(sum[1])
 }
 
-// NewCluster is a cluster of no fleet, with these kinds and no objects. Whoever makes it serves it (ServeHTTP) and
-// lets in whom it knows; what a fleet does for its clusters (URL, Kubeconfig, Sever) it cannot.
+// NewCluster returns a standalone cluster with the given resources and no objects. The caller must serve it with
+// ServeHTTP and authenticate clients. URL, Kubeconfig and ResetConnections require a fleet and must not be called.
 func NewCluster(name string, resources []Resource) *Cluster {
 	// A real API server sends a bookmark about every minute.
 	c := &Cluster{
@@ -67,7 +68,7 @@ func newCluster(f *Fleet, name string) *Cluster {
 	return c
 }
 
-// Define adds a kind. One of the same group and plural is replaced, and loses its objects.
+// Define adds a kind. It replaces a kind with the same group and plural name, and deletes that kind's objects.
 func (c *Cluster) Define(r Resource) {
 	c.Undefine(r.Group, r.Plural)
 	c.mu.Lock()
@@ -75,7 +76,7 @@ func (c *Cluster) Define(r Resource) {
 	c.kinds = append(c.kinds, newKind(r, c.version))
 }
 
-// Redefine changes what discovery and lists say of a kind; its objects stay.
+// Redefine changes how discovery and lists describe a kind, and keeps its objects.
 func (c *Cluster) Redefine(r Resource) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -86,7 +87,7 @@ func (c *Cluster) Redefine(r Resource) {
 	}
 }
 
-// Undefine takes a kind and its objects away; its watches end.
+// Undefine removes a kind and its objects, and ends its watches.
 func (c *Cluster) Undefine(group, plural string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -104,14 +105,14 @@ func (c *Cluster) Undefine(group, plural string) {
 	})
 }
 
-// Bookmarks sets the pause between the bookmarks of watches that begin from now on.
+// SetBookmarkInterval sets the time between bookmarks for watches that start later.
 func (c *Cluster) SetBookmarkInterval(interval time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.bookmarkInterval = interval
 }
 
-// Compact forgets what happened before now: watches and continued lists from earlier versions are expired.
+// Compact discards the change history. Watches and list continuations from earlier versions then expire.
 func (c *Cluster) Compact() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -120,21 +121,22 @@ func (c *Cluster) Compact() {
 	}
 }
 
-// Asked is how many requests of a verb ("list", "watch", …) there were for a kind, each page of a list counted.
+// RequestCount returns the number of requests for a kind with a verb such as "list" or "watch". Each page of a list
+// counts as one request.
 func (c *Cluster) RequestCount(verb, plural string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.requestCounts[[2]string{verb, plural}]
 }
 
-// Version is the resourceVersion of the last change.
+// Version returns the resourceVersion of the last change.
 func (c *Cluster) Version() int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.version
 }
 
-// Put creates an object, or replaces what it is. content is JSON; its metadata need not say name and namespace.
+// Put creates or replaces an object. content is JSON, and may omit the name and namespace.
 func (c *Cluster) Put(plural, namespace, name string, content []byte) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -160,7 +162,7 @@ func (c *Cluster) put(plural, namespace, name string, content []byte) error {
 	return nil
 }
 
-// store keeps content as the next state of an object.
+// store saves content as the next state of an object.
 func (c *Cluster) store(k *kind, namespace, name string, content map[string]any) *object {
 	c.version++
 	o := &object{namespace: namespace, name: name, version: c.version}
@@ -187,14 +189,14 @@ func (c *Cluster) store(k *kind, namespace, name string, content map[string]any)
 	return o
 }
 
-// uid makes one that no other object of the fleet has.
+// newUID returns a UID that is unique within the fleet.
 func (c *Cluster) newUID() string {
 	c.uidCount++
 	sum := sha256.Sum256(fmt.Append(nil, c.Name, "\x00", c.uidCount))
 	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
 }
 
-// Make creates an object whose JSON a template makes each time, and returns its uid.
+// CreateFromTemplate creates an object whose JSON is rendered by template on each read. It returns the object's UID.
 func (c *Cluster) CreateFromTemplate(plural, namespace, name string, template Template) (uid string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -205,7 +207,7 @@ func (c *Cluster) CreateFromTemplate(plural, namespace, name string, template Te
 	return o.uid
 }
 
-// Touch changes an object that a template makes: its round becomes the next. False: there is none.
+// Touch updates a template object by incrementing its revision. It returns false if the object does not exist.
 func (c *Cluster) Touch(plural, namespace, name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -219,7 +221,7 @@ func (c *Cluster) Touch(plural, namespace, name string) bool {
 	return true
 }
 
-// Delete removes an object at once. False: there is none.
+// Delete removes an object immediately. It returns false if the object does not exist.
 func (c *Cluster) Delete(plural, namespace, name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -233,7 +235,7 @@ func (c *Cluster) Delete(plural, namespace, name string) bool {
 	return true
 }
 
-// Count is how many objects of a kind there are.
+// Count returns the number of objects of a kind.
 func (c *Cluster) Count(plural string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -243,7 +245,8 @@ func (c *Cluster) Count(plural string) int {
 	return 0
 }
 
-// Versions is what a kind's objects are now: "namespace/name", or the name alone, with the resourceVersion.
+// Versions returns the resourceVersion of each object of a kind, keyed by "namespace/name" or, without a namespace, by
+// name.
 func (c *Cluster) Versions(plural string) map[string]int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -256,7 +259,7 @@ func (c *Cluster) Versions(plural string) map[string]int64 {
 	return list
 }
 
-// Watching is how many watches of a kind are open.
+// WatchCount returns the number of open watches of a kind.
 func (c *Cluster) WatchCount(plural string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -266,7 +269,7 @@ func (c *Cluster) WatchCount(plural string) int {
 	return 0
 }
 
-// find returns the kind of a group and version ("": of any group that has it), or nil.
+// findKind returns the kind with the plural name in groupVersion, or nil. An empty groupVersion matches any group.
 func (c *Cluster) findKind(groupVersion, plural string) *kind {
 	for _, k := range c.kinds {
 		if k.resource.Plural != plural {
@@ -279,13 +282,13 @@ func (c *Cluster) findKind(groupVersion, plural string) *kind {
 	return nil
 }
 
-// hasGroup tells whether there is any kind of a group, whatever the version.
+// hasGroup reports whether the group of groupVersion has a kind in any version.
 func (c *Cluster) hasGroup(groupVersion string) bool {
 	group, _, found := strings.Cut(groupVersion, "/")
 	return !found || slices.ContainsFunc(c.resources(), func(r Resource) bool { return r.Group == group })
 }
 
-// resources are the kinds that the cluster has now, once for each version.
+// resources returns the served resources, with one entry per version.
 func (c *Cluster) resources() []Resource {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -301,7 +304,7 @@ func (c *Cluster) resources() []Resource {
 	return list
 }
 
-// write does the write of a request: what is there, and what is to be. It returns what was written.
+// write performs a create, update or delete request and returns the resulting object.
 func (c *Cluster) write(k *kind, r *request, content map[string]any) (*object, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -328,7 +331,7 @@ func (c *Cluster) write(k *kind, r *request, content map[string]any) (*object, e
 	return c.store(k, r.namespace, r.name, maps.Clone(content)), nil
 }
 
-// same tells that a write changes nothing: a real API server does not make a version then.
+// isUnchanged reports whether writing content is a no-op, for which a real API server keeps the resource version.
 func isUnchanged(old *object, content map[string]any) bool {
 	if old.template != nil {
 		return false

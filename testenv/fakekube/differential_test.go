@@ -33,7 +33,8 @@ func thingJSON(name string, n int) string {
 		name, n)
 }
 
-// script is what both API servers are asked. Each step goes on from where the one before ended.
+// script holds the steps that run against both API servers. Each step starts from the state that the previous step
+// left.
 var script = []struct {
 	name string
 	run  func(s *recordingClient)
@@ -108,7 +109,7 @@ var script = []struct {
 		_, _, list := s.roundTrip("GET", secretsPath, "application/json", "")
 		version := metadataString(list, "resourceVersion")
 		later := s.call("POST", secretsPath, secretJSON("later", "red", "MQ=="))
-		// The real server's cache may lag behind its database: this waits until it does not.
+		// The real server's cache can lag behind etcd, so wait until it has caught up.
 		s.roundTrip("GET", secretsPath+"?resourceVersionMatch=NotOlderThan&resourceVersion="+metadataString(later,
 			"resourceVersion"), "application/json", "")
 		for _, q := range []string{
@@ -246,7 +247,7 @@ var script = []struct {
 		defer w.close()
 		w.recordEvents(6)
 		s.undefine()
-		w.recordUntilEnd("BOOKMARK") // the real one sends some when it likes
+		w.recordUntilEnd("BOOKMARK") // The real server sends bookmarks at unpredictable times.
 		s.eventually("it is gone", func() bool {
 			status, _, _ := s.roundTrip("GET", thingsPath, "application/json", "")
 			return status == http.StatusNotFound
@@ -265,13 +266,13 @@ const (
 	metadataListAccept = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
 )
 
-// present is the version of now.
+// currentVersion returns the current resource version.
 func (s *recordingClient) currentVersion() string {
 	_, _, list := s.roundTrip("GET", secretsPath+"?limit=1", "application/json", "")
 	return metadataString(list, "resourceVersion")
 }
 
-// pages lists page by page; between the first and the second, meanwhile happens.
+// listPages lists all pages, and calls afterFirstPage, if not nil, between the first and the second.
 func (s *recordingClient) listPages(query string, afterFirstPage func()) {
 	next := ""
 	for page := range 10 {
@@ -286,7 +287,7 @@ func (s *recordingClient) listPages(query string, afterFirstPage func()) {
 	s.t.Error("the listing does not end")
 }
 
-// The fake serves what the real API server serves: the same script, the same answers.
+// The same script must produce the same responses from the fake and from a real API server.
 func TestCluster_MatchesRealAPIServer(t *testing.T) {
 	plane := testenv.Kube(t)
 	file, err := os.ReadFile(plane.Kubeconfig)
@@ -327,7 +328,7 @@ func TestCluster_MatchesRealAPIServer(t *testing.T) {
 	fake.undefine = func() { cluster.Undefine("talk.example.com", "things") }
 	for _, step := range script {
 		t.Run(step.name, func(t *testing.T) {
-			if step.name == "version and health" { // It compares the version numbers.
+			if step.name == "version and health" { // This step compares version numbers.
 				plane.RequirePinnedRelease(t)
 			}
 			for _, s := range []*recordingClient{real, fake} {
@@ -344,7 +345,7 @@ func TestCluster_MatchesRealAPIServer(t *testing.T) {
 	}
 }
 
-// compactEtcd forgets what was before the present version.
+// compactEtcd discards the etcd history before version.
 func compactEtcd(t *testing.T, etcd, version string) {
 	t.Helper()
 	client := &http.Client{Timeout: time.Minute}

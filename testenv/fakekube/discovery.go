@@ -10,12 +10,12 @@ import (
 	"k8s.io/apimachinery/pkg/version"
 )
 
-// GitVersion is the release that clusters say they are.
+// GitVersion is the Kubernetes version that clusters report.
 const GitVersion = "v1.37.2"
 
 const aggregatedMediaType = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 
-// discover answers what is no kind: the version, health, and which kinds there are. False: it is something else.
+// serveDiscovery serves the version, health and discovery endpoints. It returns false for any other path.
 func (c *Cluster) serveDiscovery(w http.ResponseWriter, r *http.Request, path string) bool {
 	parts := strings.Split(strings.Trim(path, "/"), "/")
 	wantsAggregated := strings.HasPrefix(strings.ReplaceAll(r.Header.Get("Accept"), " ", ""), aggregatedMediaType)

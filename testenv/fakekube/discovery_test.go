@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// discovered is what client-go makes of discovery, a line for each kind; only those that keep says.
+// discoverResources runs client-go discovery, and returns one line for each resource that keep accepts.
 func discoverResources(t *testing.T, config *rest.Config, legacy bool, keep func(string) bool) (lines []string) {
 	t.Helper()
 	client, err := discovery.NewDiscoveryClientForConfigAndClient(config, newRecordingClient(t, config).client)

@@ -1,17 +1,16 @@
-// Package fakekube plays the API servers of many clusters in one process: for fleets that no machine could run, and for
-// faults that a real API server does not have when a test wants them. Everything else is tested on the real one
+// Package fakekube simulates the API servers of many clusters in one process. Use it for fleets that are too large to
+// run, and for faults that a real API server cannot produce on demand. Test everything else against a real API server
 // (testenv.Kube).
 //
-// A Fleet listens once; each Cluster has a path of its own below it and a kubeconfig with it. A Cluster serves what
-// Fairlead's agent asks for to fill the cache: discovery, version, objects by name, lists with limit and continue,
-// watches with bookmarks and initial events, selectors, partial metadata, and simple writes. What it serves is compared
-// with the real API server by one script that runs on both (differential_test.go); what is not in that script is not
-// promised.
+// A Fleet has one listener, and each Cluster has its own URL path and kubeconfig. A Cluster serves what the agent needs
+// to fill the cache: discovery, the version, gets, paginated lists, watches with bookmarks and initial events,
+// selectors, partial metadata, and simple writes. differential_test.go runs one script against the fake and a real API
+// server and compares the responses. Only the behavior in that script is guaranteed.
 //
-// Objects are kept as JSON, or as the little that a Template needs to make it again, so that half a million fit in
-// memory. Watches keep nothing of their own: each reads the kind's history from where it is, and is told 410 if that is
-// gone.
+// Objects are stored as JSON, or as the few values from which a Template renders them, so that half a million fit in
+// memory. Watches have no buffers. Each watch reads the kind's history from its own position, and gets a 410 error if
+// that part has been compacted.
 //
-// There is no admission, no defaulting, no validation but of names, no controller, and everyone with the fleet's token
-// may do all.
+// There is no admission, defaulting or controller, and only names are validated. The fleet's token has full
+// permissions.
 package fakekube

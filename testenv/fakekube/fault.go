@@ -6,50 +6,51 @@ import (
 	"time"
 )
 
-// Break is how the body of an answer goes wrong.
+// BreakMode specifies how a fault breaks a response body.
 type BreakMode int
 
 const (
-	// Whole bodies are as they should be.
+	// NoBreak leaves the body intact.
 	NoBreak BreakMode = iota
-	// Stall: nothing more comes, and the connection stays, until the fault is mended; then it goes on.
+	// Stall stops sending but keeps the connection open. The response resumes when the fault is removed.
 	Stall
-	// Truncate: the body ends in the middle of an object as if that were its end.
+	// Truncate ends the body normally, but in the middle of an object.
 	Truncate
-	// Reset: the connection is reset in the middle of an object, with everything else on it.
+	// Reset resets the connection in the middle of an object, which also ends all other requests on the connection.
 	Reset
-	// Abort: the request's stream is reset in the middle of an object; others on the connection go on (HTTP/2).
+	// Abort resets the request's HTTP/2 stream in the middle of an object. Other requests on the connection continue.
 	Abort
-	// Garble: an object is no JSON.
+	// Garble sends an object that is not valid JSON.
 	Garble
-	// Expire: a watch sends an ERROR event that says 410.
+	// Expire makes a watch send an ERROR event with code 410.
 	Expire
-	// Fail: a watch sends an ERROR event that says 500.
+	// Fail makes a watch send an ERROR event with code 500.
 	Fail
-	// Unknown: a watch sends an event of a type that does not exist.
+	// UnknownEvent makes a watch send an event of an invalid type.
 	UnknownEvent
 )
 
-// Fault is what goes wrong with requests. Watches that run already are concerned too, by what breaks their body.
+// Fault describes a failure to inject into requests. A fault that breaks the body also affects open watches.
 type Fault struct {
-	// Resource is the plural of the kind concerned; "": all.
+	// Resource is the plural name of the affected kind. If it is empty, all kinds are affected.
 	Resource string
-	// Verb is get, list, watch, create, update or delete; "": all.
+	// Verb is get, list, watch, create, update or delete. If it is empty, all verbs are affected.
 	Verb string
-	// Times is how many requests it happens to; 0: to all until it is mended.
+	// Times is the number of affected requests. If it is 0, the fault applies until it is removed.
 	Times int
 
-	// Delay passes before the answer begins, Pace before each object.
+	// Delay is the wait before the response starts. ItemDelay is the wait before each object.
 	Delay, ItemDelay time.Duration
-	// Status, if not 0, is answered instead: 403, 429, 500…; with RetryAfter, if that is not 0.
+	// Status, if not 0, replaces the response with an error such as 403, 429 or 500. RetryAfter, if not 0, sets the
+	// Retry-After header.
 	Status     int
 	RetryAfter time.Duration
-	// After so many objects the body is broken.
+	// After is the number of objects to send before Break takes effect.
 	After int
 	Break BreakMode
 }
 
-// faults are those that a cluster has now.
+// faultSet holds the active faults of a cluster.
 type faultSet struct {
 	mu    sync.Mutex
 	list  []*activeFault
@@ -65,8 +66,8 @@ type activeFault struct {
 
 func newFaultSet() faultSet { return faultSet{added: make(chan struct{})} }
 
-// Fault makes requests to the cluster go wrong until mend is called, which may be done more than once. Of several
-// faults that fit a request, the first one happens to it.
+// Fault injects f into requests to the cluster until restore is called. It is safe to call restore more than once. If
+// several faults match a request, the earliest applies.
 func (c *Cluster) Fault(f Fault) (restore func()) {
 	active := &activeFault{Fault: f, remaining: f.Times, removed: make(chan struct{})}
 	c.faults.mu.Lock()
@@ -82,7 +83,8 @@ func (c *Cluster) Fault(f Fault) (restore func()) {
 	})
 }
 
-// take finds the fault that happens to a request, and counts it. running: its answer has begun.
+// match returns the fault for a request, or nil, and counts it as used. If the response has started, only faults that
+// break the body match.
 func (f *faultSet) match(resource, verb string, started bool) *activeFault {
 	f.mu.Lock()
 	defer f.mu.Unlock()

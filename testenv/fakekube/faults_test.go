@@ -15,7 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// fakeTalk is a cluster with five secrets, and a talk with it.
+// newTestCluster returns a cluster with five Secrets, and a client for it.
 func newTestCluster(t *testing.T) (*Cluster, *recordingClient) {
 	t.Helper()
 	c := Start(t).Add("c")
@@ -31,14 +31,14 @@ func newTestCluster(t *testing.T) (*Cluster, *recordingClient) {
 	return c, s
 }
 
-// reply is what came of a request.
+// responseHead is the status and headers of a response.
 type responseHead struct {
 	Status     string
 	StatusCode int
 	Header     http.Header
 }
 
-// read is the reply to a request, and what came of its body.
+// get sends a GET request, and returns the response head, the body and the error from reading the body.
 func (s *recordingClient) get(ctx context.Context, path string) (responseHead, string, error) {
 	resp := s.send(ctx, http.MethodGet, path, "application/json", "")
 	defer func() { _ = resp.Body.Close() }()
@@ -119,7 +119,7 @@ func TestFault_StallsAndResumesWatch(t *testing.T) {
 		received <- w.decoder.Decode(&event)
 	}()
 	c.mustPut("secrets", "default", "b", []byte(secretJSON("b", "blue", "MQ==")))
-	// A list tells that the change is there; the watch does not say it.
+	// A list succeeds while the watch remains stalled.
 	if resp, _, _ := s.get(t.Context(), secretsPath); resp.StatusCode != 200 {
 		t.Error(resp.Status)
 	}
@@ -156,7 +156,7 @@ func TestFault_BreaksIdleWatch(t *testing.T) {
 	}
 }
 
-// whatComes reads a watch to its end.
+// drain reads a watch to its end, and returns a summary of the events and the final error.
 func (w *watcher) drain() (text string) {
 	for {
 		var event struct {
@@ -223,7 +223,7 @@ func TestFleet_RejectsWrongToken(t *testing.T) {
 	}
 }
 
-// transportOf trusts what the talk's client trusts, and shows nothing.
+// anonymousTransport returns a transport that trusts the same CA as s but sends no credentials.
 func anonymousTransport(t *testing.T, s *recordingClient) http.RoundTripper {
 	t.Helper()
 	config := rest.AnonymousClientConfig(s.config)

@@ -25,7 +25,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 )
 
-// Fleet is the API servers of many clusters behind one listener.
+// Fleet serves the API servers of many clusters on one listener.
 type Fleet struct {
 	listener    net.Listener
 	certificate tls.Certificate
@@ -34,11 +34,11 @@ type Fleet struct {
 
 	mu       sync.Mutex
 	clusters map[string]*Cluster
-	// connections by the cluster that was last asked for on them.
+	// connections maps each connection to the cluster of its latest request.
 	connections map[net.Conn]string
 }
 
-// New makes a fleet without clusters that listens on a free port of the loopback address. Run serves it.
+// New returns an empty fleet that listens on a free loopback port. Call Run to serve it.
 func New() (*Fleet, error) {
 	f := &Fleet{clusters: map[string]*Cluster{}, connections: map[net.Conn]string{}, token: rand.Text()}
 	if err := f.generateCertificate(); err != nil {
@@ -49,7 +49,7 @@ func New() (*Fleet, error) {
 	return f, err
 }
 
-// Start runs a fleet for a test.
+// Start runs a fleet until the test ends.
 func Start(t testing.TB) *Fleet {
 	t.Helper()
 	f, err := New()
@@ -68,14 +68,14 @@ func Start(t testing.TB) *Fleet {
 	return f
 }
 
-// Run serves until ctx ends.
+// Run serves the fleet until ctx is canceled.
 func (f *Fleet) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	server := &http.Server{
 		Handler:           f,
 		TLSConfig:         &tls.Config{Certificates: []tls.Certificate{f.certificate}, MinVersion: tls.VersionTLS12},
 		ReadHeaderTimeout: 30 * time.Second,
-		ErrorLog:          log.New(io.Discard, "", 0), // clients that go away in the middle are what it is for
+		ErrorLog:          log.New(io.Discard, "", 0), // Clients are expected to disconnect mid-request.
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, connectionKey{}, c)
@@ -103,7 +103,7 @@ func (f *Fleet) Run(ctx context.Context) error {
 
 type connectionKey struct{}
 
-// Add makes a cluster with nothing in it but its namespaces. The name becomes a part of its URL.
+// Add creates a cluster that contains only the default namespaces. name becomes part of its URL.
 func (f *Fleet) Add(name string) *Cluster {
 	c := newCluster(f, name)
 	f.mu.Lock()
@@ -112,15 +112,15 @@ func (f *Fleet) Add(name string) *Cluster {
 	return c
 }
 
-// ServeHTTP implements http.Handler for a cluster of no fleet: everyone is let in.
+// ServeHTTP implements http.Handler for a standalone cluster. It does not authenticate requests.
 func (c *Cluster) ServeHTTP(w http.ResponseWriter, r *http.Request) { c.serve(w, r, r.URL.Path, nil) }
 
-// URL is the cluster's API server.
+// URL returns the address of the cluster's API server.
 func (c *Cluster) URL() string {
 	return "https://" + c.fleet.listener.Addr().String() + "/clusters/" + c.Name
 }
 
-// Kubeconfig is a file with which everything may be done in the cluster.
+// Kubeconfig returns a kubeconfig file with full permissions in the cluster.
 func (c *Cluster) Kubeconfig() ([]byte, error) {
 	return clientcmd.Write(api.Config{
 		Clusters:       map[string]*api.Cluster{"fake": {Server: c.URL(), CertificateAuthorityData: c.fleet.ca}},
@@ -130,7 +130,7 @@ func (c *Cluster) Kubeconfig() ([]byte, error) {
 	})
 }
 
-// Sever resets every connection to the cluster, and with them its watches.
+// ResetConnections resets every connection to the cluster, which ends its watches.
 func (c *Cluster) ResetConnections() {
 	c.fleet.mu.Lock()
 	var connections []net.Conn
@@ -145,7 +145,7 @@ func (c *Cluster) ResetConnections() {
 	}
 }
 
-// reset closes a connection as a process that dies does.
+// resetConnection closes a connection with a TCP reset, as if the process had crashed.
 func resetConnection(connection net.Conn) {
 	if tlsConn, ok := connection.(*tls.Conn); ok {
 		connection = tlsConn.NetConn()
@@ -176,7 +176,7 @@ func (f *Fleet) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// makeCertificate makes the fleet's certificate, which is its own authority.
+// generateCertificate creates the fleet's self-signed certificate, which is also its CA.
 func (f *Fleet) generateCertificate() error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -5,32 +5,32 @@ import (
 	"strings"
 )
 
-// historyLength is how many changes of a kind can be watched afterwards, unless Compact forgets them.
+// maxHistoryLength limits the number of changes per kind that are kept for watches.
 const maxHistoryLength = 4096
 
-// change is a step in a kind's history: what was there before and after it; nil: nothing.
+// change is one entry in the history of a kind. before is nil for a create, and after is nil for a delete.
 type change struct {
 	version       int64
 	before, after *object
-	// last is a removed object with the version of its removal.
+	// tombstone is the deleted object, with the resource version of the deletion.
 	tombstone *object
 }
 
-// kind holds the objects of a kind, and what happened to them lately. Its cluster's lock guards it.
+// kind holds the objects of one kind and their recent changes. Cluster.mu guards it.
 type kind struct {
 	resource Resource
 	objects  map[string]*object
-	// keys, sorted unless stale; those of removed objects may be among them then.
+	// keys is sorted unless keysDirty is set, in which case it may also contain the keys of deleted objects.
 	keys      []string
 	keysDirty bool
-	// history, oldest first, is complete for all versions above compacted.
+	// history holds all changes after compactedVersion, oldest first.
 	history          []change
 	compactedVersion int64
-	// changed is closed with the next change.
+	// changed is closed on the next change.
 	changed chan struct{}
-	// watches that are open.
+	// watchCount is the number of open watches.
 	watchCount int
-	// served is false once the kind was taken away.
+	// served is false after the kind has been removed.
 	served bool
 }
 
@@ -44,7 +44,7 @@ func newKind(resource Resource, version int64) *kind {
 	}
 }
 
-// set stores a state of an object.
+// set stores a new state of an object.
 func (k *kind) set(o *object) {
 	key := o.key()
 	old := k.objects[key]
@@ -94,7 +94,7 @@ func (k *kind) sortedKeys() []string {
 	return k.keys
 }
 
-// after are the changes since a version; false: they are not known any more.
+// changesSince returns the changes after version. It returns false if they have been compacted.
 func (k *kind) changesSince(version int64) ([]change, bool) {
 	if version < k.compactedVersion {
 		return nil, false
@@ -108,8 +108,8 @@ func (k *kind) changesSince(version int64) ([]change, bool) {
 	return k.history[first:], true
 }
 
-// page returns up to limit (0: all) objects of a selection from a key on, as they were at a version, and whether there
-// are more and how many. The caller has made sure that the version is known.
+// listPage returns up to limit selected objects as of version, starting at the key from, and the number of remaining
+// objects. A limit of 0 means no limit. The caller must ensure that version has not been compacted.
 func (k *kind) listPage(version int64, from string, s selection, limit int) (objects []*object, remaining int) {
 	keys := k.sortedKeys()
 	later, _ := k.changesSince(version)

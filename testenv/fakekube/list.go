@@ -11,7 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// mark is what a continue token says: from which key on, of which version. Version -1: of the present one.
+// continueToken is a decoded continue token: the start key and resource version of the next page. An RV of -1 means the
+// current version.
 type continueToken struct {
 	V     string `json:"v"`
 	RV    int64  `json:"rv"`
@@ -40,15 +41,16 @@ const (
 	versionExpiredMessage  = "The resourceVersion for the provided list is too old."
 )
 
-// listed is what a list request asks for.
+// listOptions holds the parameters of a list request.
 type listOptions struct {
 	limit int
-	// from is the key that the page begins with.
+	// startKey is the key at which the page starts.
 	startKey string
-	// version that is wanted; 0: the present one. exactly: that one and no later.
+	// version is the requested resource version, or 0 for the current one. If exactVersion is false, a later version is
+	// also acceptable.
 	version      int64
 	exactVersion bool
-	// continued from an earlier page.
+	// isContinuation is true if the request has a continue token.
 	isContinuation bool
 }
 
@@ -73,7 +75,7 @@ func parseListOptions(r *http.Request) (listOptions, error) {
 	}
 	l.exactVersion = match == "Exact" || match == "" && l.limit > 0 && l.version > 0
 	if version == "0" {
-		l.limit = 0 // the API server's cache answers then, which has no pages
+		l.limit = 0 // A real API server serves this from its cache, without pagination.
 	}
 	if token := query.Get("continue"); token != "" {
 		if l.version > 0 || match != "" {
@@ -88,7 +90,7 @@ func parseListOptions(r *http.Request) (listOptions, error) {
 	return l, nil
 }
 
-// invalid is said of options that exclude each other.
+// invalidOptionsError returns the error for conflicting list options.
 func invalidOptionsError() error {
 	return apierrors.NewInvalid(metav1.SchemeGroupVersion.WithKind("ListOptions").GroupKind(), "", nil)
 }
@@ -139,8 +141,8 @@ func (c *Cluster) handleList(a *response, k *kind, r *http.Request, req *request
 	return nil
 }
 
-// listMetadata writes a list's metadata; custom resources' always have continue, as they are not written by generated
-// code.
+// listMetadata encodes the metadata of a list. Lists of custom resources always have a continue field, because the API
+// server does not encode them with generated code.
 func listMetadata(meta metav1.ListMeta, custom bool) []byte {
 	raw := mustMarshal(meta)
 	if custom && meta.Continue == "" {
@@ -149,7 +151,8 @@ func listMetadata(meta metav1.ListMeta, custom bool) []byte {
 	return raw
 }
 
-// expired says that the version is not known any more, and how a continued list can go on.
+// expiredError returns the error for a compacted version. For a continuation, it includes a token that resumes at the
+// current version.
 func (l listOptions) expiredError() error {
 	if !l.isContinuation {
 		return apierrors.NewResourceExpired(versionExpiredMessage)
@@ -159,7 +162,7 @@ func (l listOptions) expiredError() error {
 	return err
 }
 
-// tooLarge is said of versions that are yet to come.
+// versionTooLargeError returns the error for a resource version that does not exist yet.
 func versionTooLargeError(requested, current int64) error {
 	text := "Too large resource version: " + strconv.FormatInt(requested, 10) + ", current: " +
 		strconv.FormatInt(current,

@@ -12,25 +12,25 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// State is what a Template makes an object's JSON of.
+// State is the input from which a Template renders an object.
 type State struct {
 	Namespace, Name, UID string
 	// Version is the resourceVersion.
 	Version int64
-	// Round counts the changes of the object.
+	// Revision counts the changes to the object.
 	Revision int
 }
 
-// Template appends an object's JSON, which has metadata with the state's name, namespace, uid and resourceVersion, and
-// neither apiVersion nor kind.
+// Template appends the JSON of an object to dst. The JSON must have metadata with the name, namespace, UID and
+// resourceVersion from s, and must not have apiVersion or kind.
 type Template func(dst []byte, s State) []byte
 
-// object is one state of an object. It does not change.
+// object is an immutable state of an object.
 type object struct {
 	namespace, name, uid string
 	version              int64
 	revision             int
-	// json, without apiVersion and kind; nil: template makes it.
+	// json has no apiVersion or kind. It is nil if template renders the object.
 	json     []byte
 	template Template
 }
@@ -52,7 +52,7 @@ func (o *object) appendTo(dst []byte) []byte {
 		Revision: o.revision})
 }
 
-// at is the same object at another version, changed by a round.
+// withVersion returns a copy of o with a new resource version, and with revisionDelta added to its revision.
 func (o *object) withVersion(version int64, revisionDelta int) *object {
 	next := *o
 	next.version = version
@@ -68,14 +68,14 @@ func (o *object) withVersion(version int64, revisionDelta int) *object {
 	return &next
 }
 
-// metadata is the JSON of the object's metadata.
+// metadata returns the metadata of the object as JSON.
 func (o *object) metadata() json.RawMessage {
 	var m struct{ Metadata json.RawMessage }
 	_ = json.Unmarshal(o.appendTo(nil), &m)
 	return m.Metadata
 }
 
-// fields are the object's values of those that a selector names.
+// fields returns the object's values for the fields in selector.
 func (o *object) fields(selector fields.Selector) fields.Set {
 	set := fields.Set{"metadata.name": o.name, "metadata.namespace": o.namespace}
 	var content map[string]any
@@ -98,7 +98,7 @@ func (o *object) fields(selector fields.Selector) fields.Set {
 	return set
 }
 
-// selection is which objects of a kind a request is about.
+// selection is the namespace and the selectors of a request.
 type selection struct {
 	namespace string
 	labels    labels.Selector
@@ -135,13 +135,13 @@ func decode(raw []byte) (map[string]any, error) {
 	return content, nil
 }
 
-// encode writes what decode read.
+// encode is the inverse of decode.
 func encode(content map[string]any) []byte {
 	var b bytes.Buffer
 	encoder := json.NewEncoder(&b)
 	encoder.SetEscapeHTML(false)
 	if err := encoder.Encode(content); err != nil {
-		panic(err) // it was JSON
+		panic(err) // The content was decoded from JSON.
 	}
 	return bytes.TrimRight(b.Bytes(), "\n")
 }

@@ -6,39 +6,39 @@ import (
 	"strconv"
 )
 
-// Population is what a cluster is filled with: applications, each a Deployment with its ReplicaSet, pods and a Service,
-// as Spinnaker deploys them.
+// Population describes the content of a cluster: applications that each have a Deployment, a ReplicaSet, pods and a
+// Service, as deployed by Spinnaker.
 type Population struct {
-	// Prefix of the applications' names; "": "app".
+	// Prefix is the prefix of the application names. The default is "app".
 	Prefix       string
 	Applications int
-	// Pods of each application.
+	// Pods is the number of pods per application.
 	Pods int
-	// Namespaces that they are spread over; 0: ten.
+	// Namespaces is the number of namespaces to spread the applications over. The default is 10.
 	Namespaces int
-	// Bytes of each object's JSON, about, without the managedFields that it also has.
+	// Bytes is the approximate JSON size of each object, excluding its managedFields.
 	Bytes int
-	// Application, if not "", is Spinnaker's application of all of them; else each is its own.
+	// Application is the Spinnaker application of all objects. If it is empty, each application uses its own name.
 	Application string
 }
 
-// Application is one of a population.
+// Application is one application of a Population.
 type Application struct {
 	Cluster         *Cluster
 	Namespace, Name string
-	// Pods are the names of those that there are.
+	// Pods holds the names of the existing pods.
 	Pods []string
 
 	spinnakerApplication string
 	objectBytes          int
-	replicaSetUID        string // its uid
+	replicaSetUID        string
 	podsCreated          int
 }
 
-// Objects is how many objects a population has, its namespaces left out.
+// Objects returns the number of objects in the population, excluding namespaces.
 func (p Population) Objects() int { return p.Applications * (p.Pods + 3) }
 
-// Populate makes a population's objects. Its names are always the same.
+// Populate creates the objects of p. Their names are deterministic.
 func (c *Cluster) Populate(p Population) []*Application {
 	if p.Namespaces == 0 {
 		p.Namespaces = 10
@@ -73,10 +73,10 @@ func (c *Cluster) Populate(p Population) []*Application {
 	return list
 }
 
-// ReplicaSet is the name of the application's replica set.
+// ReplicaSet returns the name of the application's ReplicaSet.
 func (a *Application) ReplicaSet() string { return a.Name + "-5d4f8c7b9" }
 
-// AddPod makes one more pod, ready, and returns its name.
+// AddPod creates a ready pod and returns its name.
 func (a *Application) AddPod() string {
 	name := fmt.Sprintf("%s-%05d", a.ReplicaSet(), a.podsCreated)
 	a.podsCreated++
@@ -92,7 +92,8 @@ func (a *Application) RemovePod(i int) {
 	a.Pods = a.Pods[:len(a.Pods)-1]
 }
 
-// object begins an object's JSON; labels and owner are those of its kind.
+// appendMetadata appends the opening brace and the metadata of an object. labels and owner are JSON fragments that
+// depend on the kind.
 func (a *Application) appendMetadata(dst []byte, s State, labels, owner string) []byte {
 	return fmt.Appendf(dst,
 		`{"metadata":{"name":%q,"namespace":%q,"uid":%q,"resourceVersion":"%d","generation":1,"creationTimestamp":"2026-01-02T03:04:05Z",`+
@@ -105,7 +106,7 @@ func (a *Application) appendMetadata(dst []byte, s State, labels, owner string) 
 		a.Name, owner)
 }
 
-// managedBytes is the size of what object writes in vain.
+// managedFieldsBytes is the size of the managedFields that appendMetadata writes and the agent drops.
 const managedFieldsBytes = 500
 
 func ownerReferencesJSON(kind, name, uid string) string {
@@ -117,8 +118,9 @@ func ownerReferencesJSON(kind, name, uid string) string {
 
 const hashLabel = `,"pod-template-hash":"5d4f8c7b9"`
 
-// containers fills an object up to the size that is wanted with what its container has in its environment; rest bytes
-// follow. Views show the release, as a part of the image's name.
+// appendContainers appends a container, and pads its environment until the object reaches the requested size. The
+// object begins at offset start, and trailingBytes will follow. release becomes part of the image tag, which
+// Clouddriver's views show.
 func (a *Application) appendContainers(dst []byte, start, trailingBytes, release int) []byte {
 	dst = fmt.Appendf(dst,
 		`"containers":[{"name":"main","image":"registry.example.com/team/%s:1.42.%d","imagePullPolicy":"IfNotPresent","ports":[{"name":"http","containerPort":8080,"protocol":"TCP"}],`+
@@ -152,7 +154,7 @@ func (a *Application) appendPod(dst []byte, s State) []byte {
 		s.Revision, a.Name)
 }
 
-// workload is the deployment, or the replica set if there is an owner.
+// workloadTemplate returns the template of the Deployment or, if ownerUID is set, of its ReplicaSet.
 func (a *Application) workloadTemplate(ownerUID string, pods int) Template {
 	labels := ""
 	if ownerUID != "" {

@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// request is what is asked of a kind.
+// request is a parsed request for a resource.
 type request struct {
 	verb, groupVersion, plural string
 	namespace, name            string
@@ -25,7 +25,7 @@ type request struct {
 	selection                  selection
 }
 
-// maximumBody is how large an object may be that is written.
+// maxBodyBytes is the maximum size of a written object.
 const maxBodyBytes = 3 << 20
 
 func (c *Cluster) serve(w http.ResponseWriter, r *http.Request, path string, connection net.Conn) {
@@ -133,7 +133,7 @@ func (c *Cluster) handleWrite(a *response, k *kind, r *http.Request, req *reques
 	return a.writeSingleObject(http.StatusOK, renderObject(&a.resource, o, responseFormat{}))
 }
 
-// parse reads a path below the cluster's: /api/v1/… or /apis/GROUP/VERSION/….
+// parseRequest parses a path relative to the cluster's URL, under /api/v1 or /apis/GROUP/VERSION.
 func parseRequest(r *http.Request, path string) (*request, bool) {
 	parts := strings.Split(strings.Trim(path, "/"), "/")
 	req := &request{}
@@ -148,7 +148,7 @@ func parseRequest(r *http.Request, path string) (*request, bool) {
 	if parts[0] == "namespaces" && len(parts) > 2 {
 		req.namespace, parts = parts[1], parts[2:]
 	}
-	if len(parts) > 2 { // no subresources
+	if len(parts) > 2 { // Subresources are not supported.
 		return nil, false
 	}
 	req.plural = parts[0]
@@ -174,7 +174,7 @@ func parseRequest(r *http.Request, path string) (*request, bool) {
 	return req, true
 }
 
-// narrow reads the selectors.
+// parseSelectors sets the request's selection from the label and field selectors in the query.
 func (a *request) parseSelectors(r *http.Request, fieldNames []string) error {
 	query := r.URL.Query()
 	var err error
@@ -194,7 +194,7 @@ func (a *request) parseSelectors(r *http.Request, fieldNames []string) error {
 	return nil
 }
 
-// refuse answers with an error as Kubernetes says it.
+// writeError responds with err as a Kubernetes Status.
 func writeError(w http.ResponseWriter, err error) {
 	var status apierrors.APIStatus
 	if !errors.As(err, &status) {
@@ -212,13 +212,13 @@ func writeError(w http.ResponseWriter, err error) {
 
 func unauthorizedError() error { return apierrors.NewUnauthorized("Unauthorized") }
 
-// unknownPath is what a real API server says of a path that it does not have.
+// unknownPathError returns the error of a real API server for an unknown path.
 func unknownPathError() error {
 	return apierrors.NewGenericServerResponse(http.StatusNotFound, "get", schema.GroupResource{}, "",
 		"404 page not found", 0, true)
 }
 
-// asJSON is for what always has a JSON form.
+// mustMarshal returns v as JSON, and panics on error.
 func mustMarshal(v any) []byte {
 	text, err := json.Marshal(v)
 	if err != nil {

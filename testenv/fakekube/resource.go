@@ -7,34 +7,34 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// Resource is a kind that an API server has.
+// Resource describes a kind that an API server serves.
 type Resource struct {
 	Group, Version, Kind string
-	// Plural is the name in paths, Singular another one that kubectl takes; "": Kind in lower case.
+	// Plural is the name in URL paths. Singular is an alias for kubectl, and defaults to Kind in lowercase.
 	Plural, Singular string
 	ShortNames       []string
 	ClusterScoped    bool
-	// Verbs that discovery offers; nil: all.
+	// Verbs lists the supported verbs. If it is nil, all verbs are supported.
 	Verbs []string
-	// Custom resources say in lists what they are; built-in kinds do not.
+	// Custom marks a custom resource. Its list items have apiVersion and kind, unlike those of built-in kinds.
 	Custom bool
-	// Versions are further ones, in which the same objects are served.
+	// Versions lists additional versions that serve the same objects.
 	Versions []string
-	// Categories, such as all, that kubectl takes for several kinds.
+	// Categories lists the kubectl categories of the kind, such as "all".
 	Categories []string
-	// Subresources are named by discovery; a cluster answers none of them.
+	// Subresources appear in discovery, but a Cluster does not serve them.
 	Subresources []Subresource
-	// Fields are what field selectors may name beside an object's name and namespace: paths in it, such as
-	// spec.nodeName.
+	// Fields lists the paths, such as spec.nodeName, that field selectors support in addition to the name and
+	// namespace.
 	Fields []string
-	// Table is how the kind is shown to people who ask for tables; nil: they get objects.
+	// Table defines the response to requests for a table. If it is nil, such requests get objects.
 	Table *Table
 }
 
-// Subresource is a path below objects of a kind.
+// Subresource describes a subresource of a kind.
 type Subresource struct {
 	Name string
-	// Group, Version and Kind are what is read and written there.
+	// Group, Version and Kind identify the type that the subresource reads and writes.
 	Group, Version, Kind string
 	Verbs                []string
 }
@@ -50,7 +50,8 @@ func groupVersion(group, version string) string {
 	return group + "/" + version
 }
 
-// in is the resource as it is in a group's version; false: it is not in it.
+// forGroupVersion returns the resource as served in the target group version. It returns false if it is not served
+// there.
 func (r *Resource) forGroupVersion(target string) (Resource, bool) {
 	if r.groupVersion() == target {
 		return *r, true
@@ -83,8 +84,8 @@ func (r *Resource) verbs() []string {
 	return r.Verbs
 }
 
-// builtIn are the kinds that every cluster has: those that Clouddriver caches by default, and those that the agent
-// looks at.
+// builtinResources returns the resources of every cluster in a fleet: those that Clouddriver caches by default, and
+// those that the agent itself reads.
 func builtinResources() []Resource {
 	list := []Resource{
 		{Kind: "Namespace", Plural: "namespaces", ShortNames: []string{"ns"}, ClusterScoped: true,

@@ -7,19 +7,19 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// shape is what a request wants to see of objects: all of them, unless one of these says otherwise.
+// responseFormat is the representation of objects that a request accepts. The zero value selects complete objects.
 type responseFormat struct {
-	// partial: only their metadata.
+	// metadataOnly selects PartialObjectMetadata.
 	metadataOnly bool
-	// table: rows for people. include is what comes with each row: None, Object, else the metadata.
+	// table selects a Table. includeObject is what each row includes: None, Object or, by default, the metadata.
 	table         bool
 	includeObject string
 }
 
-// Table is how a kind is shown to people.
+// Table defines the columns that kubectl prints for a kind.
 type Table struct {
 	Columns []metav1.TableColumnDefinition
-	// Cells are an object's values of the columns; it is given as JSON.
+	// Cells returns the column values for an object in JSON.
 	Cells func(object []byte) []any
 }
 
@@ -31,7 +31,7 @@ func parseResponseFormat(r *http.Request) responseFormat {
 	return responseFormat{metadataOnly: strings.HasPrefix(accept, "application/json;as=PartialObjectMetadata")}
 }
 
-// head says what an object is, or a list of them.
+// typeMetaJSON returns the kind and apiVersion fields of an object or, with the suffix "List", of a list.
 func (s responseFormat) typeMetaJSON(r *Resource, kindSuffix string) string {
 	switch {
 	case s.table:
@@ -42,7 +42,7 @@ func (s responseFormat) typeMetaJSON(r *Resource, kindSuffix string) string {
 	return `"kind":"` + r.Kind + kindSuffix + `","apiVersion":"` + r.groupVersion() + `"`
 }
 
-// items begins a list's items.
+// itemsPrefix returns the JSON that precedes the items or rows of a list.
 func (s responseFormat) itemsPrefix(r *Resource) []byte {
 	if !s.table {
 		return []byte(`,"items":[`)
@@ -50,7 +50,7 @@ func (s responseFormat) itemsPrefix(r *Resource) []byte {
 	return append(append([]byte(`,"columnDefinitions":`), mustMarshal(r.Table.Columns)...), `,"rows":[`...)
 }
 
-// whole is an object as it is shown alone and in watches: with what it is.
+// renderObject returns an object with its kind and apiVersion, as in gets and watch events.
 func renderObject(r *Resource, o *object, format responseFormat) []byte {
 	switch {
 	case format.table:
@@ -62,11 +62,11 @@ func renderObject(r *Resource, o *object, format responseFormat) []byte {
 	dst := append([]byte(`{`+format.typeMetaJSON(r, "")+`,`), ' ')
 	begin := len(dst) - 1
 	dst = o.appendTo(dst[:begin])
-	dst[begin] = ' ' // the brace that began the object
+	dst[begin] = ' ' // Overwrite the object's own opening brace.
 	return dst
 }
 
-// item is an object as it is shown in lists.
+// renderListItem returns an object as it appears in a list.
 func renderListItem(r *Resource, o *object, format responseFormat) []byte {
 	switch {
 	case format.table:

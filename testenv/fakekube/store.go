@@ -8,23 +8,23 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// Store is what a cluster keeps of a kind, for a program that has rules of its own for writes (testenv/embedded).
-// Lists and watches show what is written here like everything else.
+// Store gives direct access to the objects of a kind, for a server that implements its own writes (testenv/embedded).
+// Lists and watches include these writes like any others.
 type Store struct {
 	cluster *Cluster
 	kind    *kind
 }
 
-// Stored is a state of an object.
+// StoredObject is one state of an object.
 type StoredObject struct {
 	Namespace, Name, UID string
 	// Version is the resourceVersion.
 	Version int64
-	// JSON is without apiVersion and kind. It does not change.
+	// JSON has no apiVersion or kind. It is immutable.
 	JSON []byte
 }
 
-// Store returns what the cluster keeps of a group's kind; nil: it has no such kind.
+// Store returns the store of a kind, or nil if the cluster does not serve the kind.
 func (c *Cluster) Store(group, plural string) *Store {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -41,7 +41,7 @@ func (o *object) toStoredObject() StoredObject {
 	return StoredObject{Namespace: o.namespace, Name: o.name, UID: o.uid, Version: o.version, JSON: o.appendTo(nil)}
 }
 
-// Get returns an object; false: there is none.
+// Get returns an object and reports whether it exists.
 func (s *Store) Get(namespace, name string) (StoredObject, bool) {
 	s.cluster.mu.Lock()
 	o := s.kind.objects[keyOf(namespace, name)]
@@ -52,12 +52,12 @@ func (s *Store) Get(namespace, name string) (StoredObject, bool) {
 	return o.toStoredObject(), true
 }
 
-// List returns the objects of a namespace, or all with "", sorted.
+// List returns the objects in namespace, sorted by key. An empty namespace selects all objects.
 func (s *Store) List(namespace string) []StoredObject {
 	return s.list(selection{namespace: namespace, labels: labels.Everything(), fields: fields.Everything()})
 }
 
-// Select is List of what a request's labelSelector and fieldSelector say.
+// Select is like List, but applies the labelSelector and fieldSelector of r.
 func (s *Store) Select(r *http.Request, namespace string) ([]StoredObject, error) {
 	req := &request{namespace: namespace}
 	if err := req.parseSelectors(r, s.kind.resource.Fields); err != nil {
@@ -77,8 +77,8 @@ func (s *Store) list(selected selection) []StoredObject {
 	return list
 }
 
-// Set stores an object's next state, which encode makes for its resourceVersion: JSON with metadata, without
-// apiVersion and kind.
+// Set stores the next state of an object. encode receives the new resourceVersion, and must return JSON with metadata
+// and without apiVersion or kind.
 func (s *Store) Set(namespace, name, uid string, encode func(version int64) []byte) {
 	s.cluster.mu.Lock()
 	defer s.cluster.mu.Unlock()
@@ -94,7 +94,7 @@ func (s *Store) Set(namespace, name, uid string, encode func(version int64) []by
 	)
 }
 
-// Remove deletes an object and returns its last state; false: there is none.
+// Remove deletes an object and returns its last state. It returns false if the object does not exist.
 func (s *Store) Remove(namespace, name string) (StoredObject, bool) {
 	s.cluster.mu.Lock()
 	defer s.cluster.mu.Unlock()

@@ -25,16 +25,16 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// talk is what one API server was asked and what it said, with what differs between any two of them masked: uids,
-// times, managedFields, versions. An object's versions are numbered as they appear, so that it shows whether a request
-// made a new one.
+// recordingClient sends requests to one API server and records the responses. It masks what always differs between
+// servers: UIDs, times, managedFields and resource versions. Object versions are numbered in order of appearance, so
+// the transcript shows whether a request created a new version.
 type recordingClient struct {
 	t         testing.TB
 	config    *rest.Config
 	client    *http.Client
 	baseURL   string
 	namespace string
-	// compact makes the API server forget its history; define adds the kind of things, undefine takes it away.
+	// compact discards the server's history. define adds the Thing kind, and undefine removes it.
 	compact, define, undefine func()
 
 	versions   map[string]string
@@ -43,7 +43,8 @@ type recordingClient struct {
 
 func newRecordingClient(t testing.TB, config *rest.Config) *recordingClient {
 	t.Helper()
-	config.Dial = (&net.Dialer{}).DialContext // or client-go shares connections between those that trust the same
+	// Otherwise client-go shares connections between clients with the same TLS settings.
+	config.Dial = (&net.Dialer{}).DialContext
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
 		t.Fatal(err)
@@ -86,7 +87,7 @@ func (s *recordingClient) send(ctx context.Context, method, path, accept, body s
 	return resp
 }
 
-// call makes a request and returns the answer, which it notes.
+// call sends a request, records the response and returns it.
 func (s *recordingClient) call(method, path, body string) map[string]any {
 	return s.callWithAccept(method, path, "application/json", body)
 }
@@ -113,7 +114,7 @@ func (s *recordingClient) roundTrip(method, path, accept, body string) (status i
 	return resp.StatusCode, resp.Header.Get("Content-Type"), content
 }
 
-// shown is content with what differs masked.
+// formatMasked formats content with server-specific values masked.
 func (s *recordingClient) formatMasked(content map[string]any) string {
 	masked := s.mask(content, "").(map[string]any)
 	var b bytes.Buffer
@@ -142,7 +143,7 @@ func (s *recordingClient) mask(value any, name string) any {
 		for _, key := range slices.Sorted(maps.Keys(v)) {
 			switch key {
 			case "managedFields":
-			case "generation": // custom resources have it; the fake has no spec to tell from a status
+			case "generation": // The fake does not distinguish spec from status, so it has no generations.
 			case "uid":
 				masked[key] = "UID"
 			case "creationTimestamp":
@@ -188,7 +189,7 @@ func metadataString(content map[string]any, name string) string {
 	return text
 }
 
-// aged is a continue token that says another version.
+// tokenWithVersion returns a continue token with its resource version replaced.
 func (s *recordingClient) tokenWithVersion(token string, version int64) string {
 	s.t.Helper()
 	m, err := parseContinueToken(token)
@@ -200,7 +201,7 @@ func (s *recordingClient) tokenWithVersion(token string, version int64) string {
 	return base64.RawURLEncoding.EncodeToString(raw)
 }
 
-// watcher is a watch that goes on.
+// watcher is an open watch.
 type watcher struct {
 	client   *recordingClient
 	cancel   context.CancelFunc
@@ -210,7 +211,7 @@ type watcher struct {
 
 const secretsPath = "/api/v1/namespaces/NAMESPACE/secrets"
 
-// watch begins a watch and notes whether it was accepted.
+// watch starts a watch and records the response status.
 func (s *recordingClient) watch(path, accept string, query ...string) *watcher {
 	s.t.Helper()
 	values := url.Values{"watch": {"true"}}
@@ -224,7 +225,7 @@ func (s *recordingClient) watch(path, accept string, query ...string) *watcher {
 	return &watcher{client: s, cancel: cancel, response: resp, decoder: json.NewDecoder(resp.Body)}
 }
 
-// next notes the next n events.
+// recordEvents records the next n events.
 func (w *watcher) recordEvents(n int) {
 	w.client.t.Helper()
 	for range n {
@@ -238,7 +239,7 @@ func (w *watcher) recordEvents(n int) {
 			w.client.t.Fatal(err)
 		}
 		if object, ok := content["object"].(map[string]any); ok && content["type"] == "BOOKMARK" {
-			// Some kinds' bookmarks say more that is empty.
+			// The bookmarks of some kinds have additional empty fields.
 			content["object"] = map[string]any{"kind": object["kind"], "apiVersion": object["apiVersion"],
 				"metadata": map[string]any{"resourceVersion": "", "annotations": metadataOf(object)["annotations"]}}
 		}
@@ -246,7 +247,7 @@ func (w *watcher) recordEvents(n int) {
 	}
 }
 
-// last waits for the end of the watch and notes which types of events came before it, but for some.
+// recordUntilEnd waits for the watch to end, and records the types of its events other than ignoredTypes.
 func (w *watcher) recordUntilEnd(ignoredTypes ...string) {
 	types := map[string]bool{}
 	for {

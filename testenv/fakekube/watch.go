@@ -9,25 +9,24 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// lastBookmark is how long before its end a watch sends a bookmark, if it sends any.
+// finalBookmarkLeadTime is how long before its timeout a watch that allows bookmarks sends the last one.
 const finalBookmarkLeadTime = 2 * time.Second
 
-// defaultWatch is how long a watch runs that does not say it; a real API server takes a random time from half an hour
-// on.
+// defaultWatchTimeout applies to a watch without timeoutSeconds. A real API server picks a random timeout of at least
+// 30 minutes.
 const defaultWatchTimeout = 30 * time.Minute
 
-// watching is one watch.
+// watchStream is the state of one watch request.
 type watchStream struct {
 	cluster  *Cluster
 	kind     *kind
 	resource Resource
 	request  *request
 	response *response
-	// version up to which everything was looked at, and the one that the client knows: what is not selected tells it
-	// nothing.
+	// version is the last version that was processed, and sentVersion is the last version that the client received.
+	// They differ after changes that do not match the selection.
 	version, sentVersion int64
-	// bookmarks are wanted.
-	allowBookmarks bool
+	allowBookmarks       bool
 }
 
 func (c *Cluster) handleWatch(a *response, k *kind, r *http.Request, req *request) error {
@@ -61,14 +60,14 @@ func (c *Cluster) handleWatch(a *response, k *kind, r *http.Request, req *reques
 	return nil
 }
 
-// open counts a watch that begins, or ends.
+// addWatchCount adds n to the number of open watches of k.
 func (c *Cluster) addWatchCount(k *kind, n int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k.watchCount += n
 }
 
-// initial shows what is there as if it had just been added.
+// sendInitialEvents sends an ADDED event for each existing object. It returns false if the response has ended.
 func (w *watchStream) sendInitialEvents(withBookmark bool) bool {
 	w.cluster.mu.Lock()
 	w.version = w.cluster.version
@@ -128,7 +127,8 @@ func (w *watchStream) run(end time.Time) {
 	}
 }
 
-// present sends a bookmark with the version of now, unless the client knows it, or there are events to send first.
+// sendCurrentBookmark sends a bookmark with the current version, unless the client already has that version or events
+// are pending. It returns false if the response has ended.
 func (w *watchStream) sendCurrentBookmark() bool {
 	w.cluster.mu.Lock()
 	changes, known := w.kind.changesSince(w.version)
@@ -141,7 +141,7 @@ func (w *watchStream) sendCurrentBookmark() bool {
 	return w.sendBookmark("")
 }
 
-// changes sends what concerns the selection.
+// sendChanges sends the changes that affect the selection. It returns false if the response has ended.
 func (w *watchStream) sendChanges(list []change) bool {
 	for _, c := range list {
 		before, after := w.request.selection.matches(c.before), w.request.selection.matches(c.after)
@@ -154,7 +154,7 @@ func (w *watchStream) sendChanges(list []change) bool {
 			ok = w.sendEvent("MODIFIED", renderObject(&w.resource, c.after, w.request.format))
 		case c.after == nil:
 			ok = w.sendEvent("DELETED", renderObject(&w.resource, c.tombstone, w.request.format))
-		default: // it is not selected any more: what is shown is what it was, at the version of the change
+		default: // The object no longer matches. Send its previous state with the version of the change.
 			ok = w.sendEvent("DELETED", renderObject(&w.resource, c.before.withVersion(c.version, 0), w.request.format))
 		}
 		if !ok {
