@@ -72,7 +72,7 @@ func (c *checkout) command(t *testing.T, program string, args ...string) *exec.C
 }
 
 // makeFails checks that make fails with one error that contains want.
-func (c *checkout) makeFails(t *testing.T, want string, args ...string) {
+func (c *checkout) wantMakeError(t *testing.T, want string, args ...string) {
 	t.Helper()
 	out, err := c.command(t, "make", args...).CombinedOutput()
 	if err == nil || bytes.Count(append([]byte("\n"), out...), []byte("\nerror: ")) != 1 ||
@@ -91,7 +91,7 @@ func (c *checkout) wantAbsent(t *testing.T, names ...string) {
 }
 
 // tool returns the path of a pinned tool.
-func tool(t *testing.T, name string) string {
+func toolPath(t *testing.T, name string) string {
 	t.Helper()
 	path, err := dist.Toolchain{Dir: repository}.Path(t.Context(), name)
 	must.NoError(t, err)

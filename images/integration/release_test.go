@@ -51,7 +51,7 @@ func offlineCosign(t *testing.T) string {
 		w.WriteHeader(http.StatusForbidden)
 	})
 	script := fmt.Sprintf("#!/bin/sh\nHTTP_PROXY=%[1]s HTTPS_PROXY=%[1]s NO_PROXY= no_proxy= exec '%s' \"$@\"\n",
-		"http://"+proxy, tool(t, "cosign"))
+		"http://"+proxy, toolPath(t, "cosign"))
 	path := filepath.Join(t.TempDir(), "cosign")
 	must.NoError(t, os.WriteFile(path, []byte(script), 0o755))
 	return path
@@ -64,7 +64,7 @@ func TestRelease_FromCloneToRegistry(t *testing.T) {
 	c.env = append(c.env, "COSIGN_PASSWORD=test-password", "PATH="+filepath.Dir(cosign)+":"+os.Getenv("PATH"))
 	c.run(t, cosign, "generate-key-pair", "--output-key-prefix="+keys)
 	push := []string{"push", "REGISTRY=" + prefix, "COSIGN_KEY=" + keys + ".key"}
-	c.makeFails(t, "set COSIGN_PASSWORD", append(push, "COSIGN_PASSWORD=wrong")...)
+	c.wantMakeError(t, "set COSIGN_PASSWORD", append(push, "COSIGN_PASSWORD=wrong")...)
 	c.wantAbsent(t, "dist")
 	wantContains(t, c.run(t, "make", push...), "Built Fairlead", "Pushed "+release.Image(prefix, release.AgentImage))
 
@@ -76,7 +76,7 @@ func TestRelease_FromCloneToRegistry(t *testing.T) {
 	})
 	t.Run("Images", func(t *testing.T) { checkImages(t, prefix) })
 	t.Run("Chart", func(t *testing.T) {
-		helm := tool(t, "helm")
+		helm := toolPath(t, "helm")
 		wantContains(t, c.run(t, helm, "show", "chart", "dist/"+chart.FileName), "\nversion: "+release.Version)
 		wantContains(t, c.run(t, helm, "template", "agent", release.Chart(prefix), "--version="+release.Version,
 			"--plain-http", "--values=images/integration/testdata/values.yaml"),
@@ -108,7 +108,7 @@ func TestRelease_FromCloneToRegistry(t *testing.T) {
 	t.Run("NewCommit", func(t *testing.T) {
 		must.NoError(t, os.WriteFile(c.path("new.txt"), nil, 0o644))
 		gittest.CommitAll(t, c.dir)
-		c.makeFails(t, "OVERWRITE=1", push...)
+		c.wantMakeError(t, "OVERWRITE=1", push...)
 	})
 }
 
@@ -226,11 +226,11 @@ func TestRelease_RejectsBadInputBeforeBuilding(t *testing.T) {
 		"unknown platform":         {"dist", "PLATFORMS=linux"},
 		"is not empty":             {"dist", "DIST=docs"},
 	} {
-		c.makeFails(t, want, args...)
+		c.wantMakeError(t, want, args...)
 	}
 	must.NoError(t, os.WriteFile(c.path("README.md"), nil, 0o644))
-	c.makeFails(t, "uncommitted changes (README.md)", "dist")
-	c.makeFails(t, "ALLOW_DIRTY=1", "push", working)
-	c.makeFails(t, "cannot read COSIGN_KEY", "push", working, "ALLOW_DIRTY=1", "COSIGN_KEY=missing.key")
+	c.wantMakeError(t, "uncommitted changes (README.md)", "dist")
+	c.wantMakeError(t, "ALLOW_DIRTY=1", "push", working)
+	c.wantMakeError(t, "cannot read COSIGN_KEY", "push", working, "ALLOW_DIRTY=1", "COSIGN_KEY=missing.key")
 	c.wantAbsent(t, "dist", ".dist.partial", "bin/fairlead")
 }

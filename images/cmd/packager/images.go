@@ -97,8 +97,8 @@ func baseImage(ctx context.Context, base string, p dist.Platform, load map[name.
 		load[tag], err = image.Base(p.Arch())
 		return load[tag], err
 	}
-	present, err := docker(ctx, nil, "image", "inspect", "--format={{.Os}}/{{.Architecture}}", "--", base)
-	if err != nil || strings.TrimSpace(present) != string(p) {
+	localPlatform, err := docker(ctx, nil, "image", "inspect", "--format={{.Os}}/{{.Architecture}}", "--", base)
+	if err != nil || strings.TrimSpace(localPlatform) != string(p) {
 		if _, err := docker(ctx, nil, "pull", "--platform="+string(p), "--", base); err != nil {
 			return nil, fmt.Errorf("cannot pull BASE %s; omit BASE to build without a registry: %w", base, err)
 		}

@@ -75,19 +75,19 @@ func planBuild(ctx context.Context) (*buildPlan, error) {
 	if err != nil {
 		return nil, err
 	}
-	named, err := filepath.Abs(cmp.Or(os.Getenv("DIST"), "dist"))
+	requestedDir, err := filepath.Abs(cmp.Or(os.Getenv("DIST"), "dist"))
 	if err != nil {
 		return nil, err
 	}
 	// If DIST is a symbolic link, the release replaces the directory that it points to.
-	p.dir = named
-	if target, err := filepath.EvalSymlinks(named); err == nil {
+	p.dir = requestedDir
+	if target, err := filepath.EvalSymlinks(requestedDir); err == nil {
 		p.dir = target
 	}
 	if err := dist.CheckReplaceable(p.dir); err != nil {
 		return nil, err
 	}
-	if p.tree, err = source.Inspect(ctx, root, named, dist.StagingDir(named)); err != nil {
+	if p.tree, err = source.Inspect(ctx, root, requestedDir, dist.StagingDir(requestedDir)); err != nil {
 		return nil, err
 	}
 	if allowDirty {

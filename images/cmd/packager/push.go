@@ -38,9 +38,9 @@ func runPush(ctx context.Context) error {
 		return err
 	}
 
-	r, stale := dist.OpenCurrent(plan.dir, plan.tree, plan.platforms)
-	if stale != nil {
-		fmt.Fprintf(os.Stderr, "Building %s: %v\n", plan.dir, stale)
+	r, staleErr := dist.OpenCurrent(plan.dir, plan.tree, plan.platforms)
+	if staleErr != nil {
+		fmt.Fprintf(os.Stderr, "Building %s: %v\n", plan.dir, staleErr)
 		if r, err = plan.build(ctx); err != nil {
 			return err
 		}

@@ -39,7 +39,7 @@ func Find(files []File, name string) ([]byte, bool) {
 
 // sorted returns files in the order of their names, which puts directories before their contents. A jar's manifest
 // comes first, where java.util.jar.JarInputStream expects it.
-func sorted(files []File) []File {
+func sortFiles(files []File) []File {
 	key := func(f File) string {
 		if f.Name == "META-INF/" || f.Name == "META-INF/MANIFEST.MF" {
 			return "\x00" + f.Name
@@ -54,7 +54,7 @@ func TarGz(files []File, modified time.Time) ([]byte, error) {
 	var out bytes.Buffer
 	compressed := gzip.NewWriter(&out)
 	w := tar.NewWriter(compressed)
-	for _, f := range sorted(files) {
+	for _, f := range sortFiles(files) {
 		header := &tar.Header{Name: f.Name, Mode: f.Mode, Size: int64(len(f.Data)), ModTime: modified.UTC()}
 		if err := w.WriteHeader(header); err != nil {
 			return nil, err
@@ -73,7 +73,7 @@ func TarGz(files []File, modified time.Time) ([]byte, error) {
 func Zip(files []File, modified time.Time) ([]byte, error) {
 	var out bytes.Buffer
 	w := zip.NewWriter(&out)
-	for _, f := range sorted(files) {
+	for _, f := range sortFiles(files) {
 		header := &zip.FileHeader{Name: f.Name, Method: zip.Deflate, Modified: modified.UTC()}
 		mode := fs.FileMode(f.Mode)
 		if strings.HasSuffix(f.Name, "/") {

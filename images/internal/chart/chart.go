@@ -37,10 +37,10 @@ func Package(dir fs.FS, created time.Time) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return archive.TarGz(stamp(files, release.PlaceholderRegistry), created)
+	return archive.TarGz(stampFiles(files, release.PlaceholderRegistry), created)
 }
 
-func stamp(files []archive.File, registry string) []archive.File {
+func stampFiles(files []archive.File, registry string) []archive.File {
 	for i, f := range files {
 		files[i].Data = []byte(release.Stamp(string(f.Data), registry))
 	}
@@ -53,7 +53,7 @@ func Artifact(packaged []byte, registry string, created time.Time) (v1.Image, er
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", FileName, err)
 	}
-	files = stamp(files, registry)
+	files = stampFiles(files, registry)
 	content, err := archive.TarGz(files, created)
 	if err != nil {
 		return nil, err
@@ -66,11 +66,11 @@ func Artifact(packaged []byte, registry string, created time.Time) (v1.Image, er
 	if err != nil {
 		return nil, fmt.Errorf("read Chart.yaml: %w", err)
 	}
-	configDescriptor, err := describe(config, configMediaType)
+	configDescriptor, err := newDescriptor(config, configMediaType)
 	if err != nil {
 		return nil, err
 	}
-	contentDescriptor, err := describe(content, contentMediaType)
+	contentDescriptor, err := newDescriptor(content, contentMediaType)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func Artifact(packaged []byte, registry string, created time.Time) (v1.Image, er
 	}})
 }
 
-func describe(blob []byte, mediaType types.MediaType) (v1.Descriptor, error) {
+func newDescriptor(blob []byte, mediaType types.MediaType) (v1.Descriptor, error) {
 	digest, size, err := v1.SHA256(bytes.NewReader(blob))
 	return v1.Descriptor{MediaType: mediaType, Digest: digest, Size: size}, err
 }

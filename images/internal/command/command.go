@@ -28,16 +28,16 @@ type Options struct {
 }
 
 // Run runs a program and returns its standard output. Errors do not include the arguments.
-func Run(ctx context.Context, o Options, program string, args ...string) (string, error) {
+func Run(ctx context.Context, opts Options, program string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, program, args...)
-	cmd.Dir, cmd.Env, cmd.Stdin = o.Dir, append(os.Environ(), o.Env...), o.Stdin
+	cmd.Dir, cmd.Env, cmd.Stdin = opts.Dir, append(os.Environ(), opts.Env...), opts.Stdin
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 	cmd.WaitDelay = stopTimeout
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	if o.Stderr != nil {
-		cmd.Stderr = o.Stderr
+	if opts.Stderr != nil {
+		cmd.Stderr = opts.Stderr
 	}
 	err := cmd.Run()
 	switch detail := strings.TrimSpace(stderr.String()); {

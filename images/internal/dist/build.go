@@ -37,8 +37,8 @@ func Build(ctx context.Context, tree *source.Tree, dir string, platforms []Platf
 			Dir: stage.output(), Module: module, Version: release.Version, Revision: tree.Revision(),
 			Created: tree.Time, Platforms: platforms,
 		},
-		tools:   Toolchain{Dir: filepath.Join(stage.dir, "source"), Progress: progress},
-		scratch: stage.dir, images: map[string][]v1.Image{},
+		tools:      Toolchain{Dir: filepath.Join(stage.dir, "source"), Progress: progress},
+		scratchDir: stage.dir, images: map[string][]v1.Image{},
 	}
 	if err := tree.CopyTo(ctx, b.tools.Dir); err != nil {
 		return nil, fmt.Errorf("copy the source tree: %w", err)
@@ -61,10 +61,10 @@ func Build(ctx context.Context, tree *source.Tree, dir string, platforms []Platf
 
 // builder holds the state of one build.
 type builder struct {
-	release Release
-	tools   Toolchain
-	scratch string
-	jar     []byte
+	release    Release
+	tools      Toolchain
+	scratchDir string
+	jar        []byte
 	// images holds the images of each platform by image name.
 	images map[string][]v1.Image
 }
@@ -95,7 +95,7 @@ func (b *builder) writePlugin(ctx context.Context) (err error) {
 	if b.jar, err = b.tools.PluginJar(ctx, b.release.Created); err != nil {
 		return err
 	}
-	jar := filepath.Join(b.scratch, image.PluginJar)
+	jar := filepath.Join(b.scratchDir, image.PluginJar)
 	if err := os.WriteFile(jar, b.jar, archive.Regular); err != nil {
 		return err
 	}
@@ -140,11 +140,11 @@ func (b *builder) writeMonitoring(context.Context) error {
 func (b *builder) writePlatforms(ctx context.Context) error {
 	for i, p := range b.release.Platforms {
 		fmt.Fprintf(b.tools.Progress, "Compiling for %s (%d of %d)\n", p, i+1, len(b.release.Platforms))
-		programs, err := b.tools.Programs(ctx, p, release.Version, b.scratch)
+		programs, err := b.tools.Programs(ctx, p, release.Version, b.scratchDir)
 		if err != nil {
 			return err
 		}
-		archived := []string{cli}
+		archived := []string{cliName}
 		if p.HasImages() {
 			archived = append(archived, "fairlead-bridge", "fairlead-agent")
 			if err := b.assembleImages(p, programs); err != nil {

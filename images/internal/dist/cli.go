@@ -36,10 +36,10 @@ func (r *Release) InstallCLI(ctx context.Context, tools Toolchain, path string) 
 func (r *Release) hostCLI(ctx context.Context, tools Toolchain) ([]byte, error) {
 	if !slices.Contains(r.Platforms, Host) {
 		fmt.Fprintf(tools.Progress, "Compiling the CLI for %s\n", Host)
-		programs, err := tools.compile(ctx, Host, r.Version, os.TempDir(), "./bridge/cmd/"+cli)
-		return programs[cli], err
+		programs, err := tools.compile(ctx, Host, r.Version, os.TempDir(), "./bridge/cmd/"+cliName)
+		return programs[cliName], err
 	}
-	path := filepath.Join(r.Dir, Host.baseName(cli)+".tar.gz")
+	path := filepath.Join(r.Dir, Host.baseName(cliName)+".tar.gz")
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -48,9 +48,9 @@ func (r *Release) hostCLI(ctx context.Context, tools Toolchain) ([]byte, error) 
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", path, err)
 	}
-	program, found := archive.Find(files, cli)
+	program, found := archive.Find(files, cliName)
 	if !found {
-		return nil, fmt.Errorf("%s does not contain %s", path, cli)
+		return nil, fmt.Errorf("%s does not contain %s", path, cliName)
 	}
 	return program, nil
 }

@@ -60,7 +60,7 @@ func OpenCurrent(dir string, tree *source.Tree, platforms []Platform) (*Release,
 		return nil, errors.New("no release has been built")
 	case err != nil:
 		return nil, err
-	case tree.Dirty():
+	case tree.IsDirty():
 		return nil, errors.New("the working tree has uncommitted changes")
 	case r.Revision != tree.Revision() || r.Version != release.Version:
 		return nil, fmt.Errorf("it was built from %s", r.Revision)

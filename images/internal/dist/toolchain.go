@@ -17,7 +17,7 @@ const (
 	module = "github.com/fairlead/fairlead"
 	// buildTags must match the Makefile, so that a release reuses the packages that other targets have compiled.
 	buildTags = "kustomize_disable_go_plugin_support"
-	cli       = "fairlead"
+	cliName   = "fairlead"
 )
 
 // Toolchain runs the compilers on a source tree.
@@ -28,7 +28,7 @@ type Toolchain struct {
 }
 
 // env returns the variables that affect the output of the Go compiler, so that the user's settings do not.
-func env(p Platform) []string {
+func goEnv(p Platform) []string {
 	return []string{
 		"GOOS=" + p.OS(), "GOARCH=" + p.Arch(), "GOAMD64=v1", "GOARM64=v8.0", "GOFIPS140=off", "GOEXPERIMENT=",
 		"CGO_ENABLED=0", "GOFLAGS=-buildvcs=false -trimpath", "GOWORK=off",
@@ -39,7 +39,7 @@ func env(p Platform) []string {
 // Programs compiles the CLI and, on Linux, the other programs in the images. It returns their bytes by name. scratch is
 // a directory for temporary files.
 func (t Toolchain) Programs(ctx context.Context, p Platform, version, scratch string) (map[string][]byte, error) {
-	packages := []string{"./bridge/cmd/" + cli}
+	packages := []string{"./bridge/cmd/" + cliName}
 	if p.HasImages() {
 		packages = append(packages,
 			"./bridge/cmd/fairlead-bridge", "./agent/cmd/fairlead-agent", "./plugin-descriptor/cmd/plugin-copy")
@@ -57,7 +57,7 @@ func (t Toolchain) compile(ctx context.Context, p Platform, version, scratch str
 	ldflags := fmt.Sprintf("-ldflags=-s -w -X %[1]s/agent.version=v%[2]s -X %[1]s/bridge.version=v%[2]s",
 		module, version)
 	args := append([]string{"build", "-tags=" + buildTags, ldflags, "-o", out + "/"}, packages...)
-	if _, err := command.Run(ctx, command.Options{Dir: t.Dir, Env: env(p)}, "go", args...); err != nil {
+	if _, err := command.Run(ctx, command.Options{Dir: t.Dir, Env: goEnv(p)}, "go", args...); err != nil {
 		return nil, fmt.Errorf("compile for %s: %w", p, err)
 	}
 	programs := map[string][]byte{}
@@ -72,7 +72,7 @@ func (t Toolchain) compile(ctx context.Context, p Platform, version, scratch str
 
 // run runs one of the repository's Go programs on this machine, and returns its output.
 func (t Toolchain) run(ctx context.Context, pkg string, args ...string) (string, error) {
-	options := command.Options{Dir: t.Dir, Env: env(Host), Stderr: t.Progress}
+	options := command.Options{Dir: t.Dir, Env: goEnv(Host), Stderr: t.Progress}
 	out, err := command.Run(ctx, options, "go", append([]string{"run", "-tags=" + buildTags, pkg}, args...)...)
 	return strings.TrimSpace(out), err
 }
@@ -104,6 +104,6 @@ func (t Toolchain) PluginJar(ctx context.Context, created time.Time) ([]byte, er
 }
 
 func (t Toolchain) goVersion(ctx context.Context) (string, error) {
-	out, err := command.Run(ctx, command.Options{Dir: t.Dir, Env: env(Host)}, "go", "env", "GOVERSION")
+	out, err := command.Run(ctx, command.Options{Dir: t.Dir, Env: goEnv(Host)}, "go", "env", "GOVERSION")
 	return strings.TrimSpace(out), err
 }

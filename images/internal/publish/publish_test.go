@@ -80,7 +80,7 @@ type signerFunc func() error
 func (f signerFunc) Sign(context.Context, string, bool) error { return f() }
 
 // client returns a Registry that sends no credentials unless o has a keychain.
-func client(t *testing.T, prefix string, o Options) *Registry {
+func newClient(t *testing.T, prefix string, o Options) *Registry {
 	t.Helper()
 	if o.Keychain == nil {
 		o.Keychain = authn.NewMultiKeychain()
@@ -91,7 +91,7 @@ func client(t *testing.T, prefix string, o Options) *Registry {
 }
 
 // artifacts returns a release whose programs all contain the text of program.
-func artifacts(t *testing.T, prefix, revision, program string) []Artifact {
+func buildArtifacts(t *testing.T, prefix, revision, program string) []Artifact {
 	t.Helper()
 	r := &dist.Release{Dir: t.TempDir(), Created: time.Unix(1_800_000_000, 0)}
 	origin := image.Origin{Version: release.Version, Revision: revision, Created: r.Created}
@@ -143,17 +143,17 @@ func TestNew_AllowsPlainHTTPOnlyForLoopbackOrOnRequest(t *testing.T) {
 		"localhost/a": true, "localhost:5000": true, "127.0.0.2:5000/a": true,
 		"10.0.0.1:5000": false, "127.0.0.1.example.com": false, "registry.example.com/a": false,
 	} {
-		if _, restricted := client(t, value, Options{}).transport.(httpsOnly); restricted == want {
+		if _, restricted := newClient(t, value, Options{}).transport.(httpsOnly); restricted == want {
 			t.Errorf("%s: plain HTTP is allowed: %v, want %v", value, !restricted, want)
 		}
-		if _, restricted := client(t, value, Options{PlainHTTP: true}).transport.(httpsOnly); restricted {
+		if _, restricted := newClient(t, value, Options{PlainHTTP: true}).transport.(httpsOnly); restricted {
 			t.Errorf("%s: PLAIN_HTTP has no effect", value)
 		}
 	}
 }
 
 func TestCheck_ExplainsRegistryWithoutTLS(t *testing.T) {
-	r := client(t, startRegistry(t, nil).prefix, Options{})
+	r := newClient(t, startRegistry(t, nil).prefix, Options{})
 	r.options.PlainHTTP, r.transport = false, httpsOnly{r.transport} // As for a registry on a private network.
 	wantError(t, r.Check(t.Context(), "abc"), "does not use TLS", "PLAIN_HTTP=1")
 }
@@ -163,7 +163,7 @@ func TestCheck_ExplainsUntrustedCertificate(t *testing.T) {
 	server.Config.ErrorLog = log.New(io.Discard, "", 0)
 	server.StartTLS()
 	defer server.Close()
-	err := client(t, server.Listener.Addr().String(), Options{}).Check(t.Context(), "abc")
+	err := newClient(t, server.Listener.Addr().String(), Options{}).Check(t.Context(), "abc")
 	wantError(t, err, "cannot verify registry", "SSL_CERT_FILE")
 }
 
@@ -171,7 +171,7 @@ func TestCheck_ExplainsUnreachableRegistry(t *testing.T) {
 	server := httptest.NewServer(http.NotFoundHandler())
 	server.Close()
 	host := server.Listener.Addr().String()
-	wantError(t, client(t, host, Options{}).Check(t.Context(), "abc"), "cannot reach registry "+host, "refused")
+	wantError(t, newClient(t, host, Options{}).Check(t.Context(), "abc"), "cannot reach registry "+host, "refused")
 }
 
 func TestCheck_CoversEveryRepository(t *testing.T) {
@@ -186,7 +186,7 @@ func TestCheck_CoversEveryRepository(t *testing.T) {
 				}
 				return 0
 			})
-			wantError(t, client(t, f.prefix, Options{}).Check(t.Context(), "abc"), f.prefix+"/"+repository, want)
+			wantError(t, newClient(t, f.prefix, Options{}).Check(t.Context(), "abc"), f.prefix+"/"+repository, want)
 			if writes := f.takeWrites(); writes != "" {
 				t.Errorf("the check wrote %s", writes)
 			}
@@ -204,7 +204,7 @@ func TestPush_UsesDockerCredentials(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("HOME", dir)
 	t.Setenv("DOCKER_CONFIG", dir)
-	r := client(t, f.prefix, Options{Keychain: authn.DefaultKeychain})
+	r := newClient(t, f.prefix, Options{Keychain: authn.DefaultKeychain})
 	login := func(config string) {
 		must.NoError(t, os.WriteFile(filepath.Join(dir, "config.json"), []byte(config), 0o600))
 	}
@@ -214,19 +214,19 @@ func TestPush_UsesDockerCredentials(t *testing.T) {
 	wantError(t, r.Check(t.Context(), "abc"), "was denied: HTTP 401: not allowed; ", "docker login "+r.host)
 	login(`{"auths": {"` + r.host + `": {"username": "alice", "password": "hunter2"}}}`)
 	must.NoError(t, r.Check(t.Context(), "abc"))
-	must.NoError(t, push(t, r, artifacts(t, f.prefix, "abc", "program"), nil))
+	must.NoError(t, push(t, r, buildArtifacts(t, f.prefix, "abc", "program"), nil))
 }
 
 func TestPush_TagsLastAndIsIdempotent(t *testing.T) {
 	f := startRegistry(t, nil)
-	r, all := client(t, f.prefix, Options{}), artifacts(t, f.prefix, "abc", "program")
+	r, all := newClient(t, f.prefix, Options{}), buildArtifacts(t, f.prefix, "abc", "program")
 	must.NoError(t, push(t, r, all, signerFunc(func() error { f.record("signature"); return nil })))
 	if got, want := f.takeWrites(), strings.Repeat("content signature ", len(all))+"tag"; got != want {
 		t.Errorf("got the writes %q, want %q", got, want)
 	}
 	must.NoError(t, r.Check(t.Context(), "abc"))
 	var out strings.Builder
-	must.NoError(t, r.Push(t.Context(), artifacts(t, f.prefix, "abc", "program"), nil, &out, io.Discard))
+	must.NoError(t, r.Push(t.Context(), buildArtifacts(t, f.prefix, "abc", "program"), nil, &out, io.Discard))
 	if writes := f.takeWrites(); writes != "" || strings.Count(out.String(), "Unchanged ") != len(all) {
 		t.Errorf("the second push wrote %q and printed:\n%s", writes, &out)
 	}
@@ -241,7 +241,7 @@ func TestPush_FailureSetsNoTag(t *testing.T) {
 		}
 		return 0
 	})
-	r, all := client(t, f.prefix, Options{}), artifacts(t, f.prefix, "abc", "program")
+	r, all := newClient(t, f.prefix, Options{}), buildArtifacts(t, f.prefix, "abc", "program")
 	wantError(t, push(t, r, all, nil), ChartRepository, "no tag was changed")
 	full.Store(false)
 	wantError(t, push(t, r, all, signerFunc(func() error { return errors.New("key is disabled") })), "key is disabled")
@@ -256,16 +256,16 @@ func TestPush_FailureSetsNoTag(t *testing.T) {
 
 func TestPush_MovesTagOnlyWithOverwrite(t *testing.T) {
 	f := startRegistry(t, nil)
-	r := client(t, f.prefix, Options{})
-	must.NoError(t, push(t, r, artifacts(t, f.prefix, "abc", "program"), nil))
+	r := newClient(t, f.prefix, Options{})
+	must.NoError(t, push(t, r, buildArtifacts(t, f.prefix, "abc", "program"), nil))
 	f.takeWrites()
 	wantError(t, r.Check(t.Context(), "def"), `revision "abc"`, "OVERWRITE=1")
-	changed := artifacts(t, f.prefix, "abc", "program from another compiler")
+	changed := buildArtifacts(t, f.prefix, "abc", "program from another compiler")
 	wantError(t, push(t, r, changed, nil), "already exists with different content", "OVERWRITE=1")
 	if writes := f.takeWrites(); writes != "" {
 		t.Errorf("the rejected push wrote %q", writes)
 	}
-	overwriting := client(t, f.prefix, Options{Overwrite: true})
+	overwriting := newClient(t, f.prefix, Options{Overwrite: true})
 	must.NoError(t, overwriting.Check(t.Context(), "def"))
 	must.NoError(t, push(t, overwriting, changed, nil))
 	must.NoError(t, push(t, r, changed, nil))
@@ -278,7 +278,8 @@ func TestPush_FailsIfExistingTagIsUnknown(t *testing.T) {
 		}
 		return 0
 	})
-	wantError(t, push(t, client(t, f.prefix, Options{}), artifacts(t, f.prefix, "abc", "program"), nil), "denied")
+	wantError(t, push(t, newClient(t, f.prefix, Options{}), buildArtifacts(t, f.prefix, "abc", "program"), nil),
+		"denied")
 	if writes := f.takeWrites(); writes != "" {
 		t.Errorf("the push wrote %q", writes)
 	}

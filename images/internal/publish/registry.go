@@ -105,12 +105,12 @@ func (t httpsOnly) RoundTrip(request *http.Request) (*http.Response, error) {
 }
 
 // withContext binds requests to a context, for library functions that do not accept one.
-type withContext struct {
+type contextTransport struct {
 	ctx  context.Context
 	next http.RoundTripper
 }
 
-func (t withContext) RoundTrip(request *http.Request) (*http.Response, error) {
+func (t contextTransport) RoundTrip(request *http.Request) (*http.Response, error) {
 	return t.next.RoundTrip(request.WithContext(t.ctx))
 }
 
@@ -138,7 +138,7 @@ func (r *Registry) check(ctx context.Context, tag name.Tag, revision string) err
 		return fmt.Errorf("cannot read the Docker credentials for %s: %w; fix ~/.docker/config.json, "+
 			"or set DOCKER_CONFIG to another directory", r.host, err)
 	}
-	if err := remote.CheckPushPermission(tag, r.options.Keychain, withContext{ctx, r.transport}); err != nil {
+	if err := remote.CheckPushPermission(tag, r.options.Keychain, contextTransport{ctx, r.transport}); err != nil {
 		return r.explain(tag, err)
 	}
 	existing, err := r.lookUp(ctx, tag)

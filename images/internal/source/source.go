@@ -57,11 +57,11 @@ func Inspect(ctx context.Context, dir string, outputs ...string) (*Tree, error) 
 }
 
 // Dirty reports whether the tree differs from its commit.
-func (t *Tree) Dirty() bool { return len(t.Changes) > 0 }
+func (t *Tree) IsDirty() bool { return len(t.Changes) > 0 }
 
 // Revision returns the commit, with the suffix -dirty if the tree differs from it.
 func (t *Tree) Revision() string {
-	if t.Dirty() {
+	if t.IsDirty() {
 		return t.Commit + "-dirty"
 	}
 	return t.Commit
@@ -69,7 +69,7 @@ func (t *Tree) Revision() string {
 
 // RequireClean returns an error if the tree differs from its commit.
 func (t *Tree) RequireClean() error {
-	if !t.Dirty() {
+	if !t.IsDirty() {
 		return nil
 	}
 	names := strings.Join(t.Changes[:min(len(t.Changes), maxListedChanges)], ", ")
@@ -88,7 +88,7 @@ func (t *Tree) CopyTo(ctx context.Context, dir string) error {
 	}
 	for _, name := range names {
 		content, err := os.ReadFile(filepath.Join(t.Dir, name))
-		if errors.Is(err, fs.ErrNotExist) && t.Dirty() {
+		if errors.Is(err, fs.ErrNotExist) && t.IsDirty() {
 			continue // The file was deleted, but the deletion is not staged.
 		}
 		if err != nil {
