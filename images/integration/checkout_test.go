@@ -71,7 +71,7 @@ func (c *checkout) command(t *testing.T, program string, args ...string) *exec.C
 	return cmd
 }
 
-// makeFails checks that make fails with one error that contains want.
+// wantMakeError checks that make fails with one error that contains want.
 func (c *checkout) wantMakeError(t *testing.T, want string, args ...string) {
 	t.Helper()
 	out, err := c.command(t, "make", args...).CombinedOutput()
@@ -90,7 +90,7 @@ func (c *checkout) wantAbsent(t *testing.T, names ...string) {
 	}
 }
 
-// tool returns the path of a pinned tool.
+// toolPath returns the path of a pinned tool.
 func toolPath(t *testing.T, name string) string {
 	t.Helper()
 	path, err := dist.Toolchain{Dir: repository}.Path(t.Context(), name)

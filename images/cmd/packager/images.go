@@ -24,7 +24,7 @@ import (
 const (
 	// builtInBase is the value of BASE that selects the base of released images.
 	builtInBase = "local"
-	// builtInBaseTag is the name of that base in Docker. The container tests run programs of the host in it.
+	// builtInBaseTag is the Docker tag of that base. The container tests run host binaries in it.
 	builtInBaseTag = "fairlead-base:local"
 )
 

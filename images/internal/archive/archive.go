@@ -37,7 +37,7 @@ func Find(files []File, name string) ([]byte, bool) {
 	return files[i].Data, true
 }
 
-// sorted returns files in the order of their names, which puts directories before their contents. A jar's manifest
+// sortFiles returns a copy of files sorted by name, which puts directories before their contents. A jar's manifest
 // comes first, where java.util.jar.JarInputStream expects it.
 func sortFiles(files []File) []File {
 	key := func(f File) string {

@@ -1,5 +1,5 @@
-// Package chart packages the agent's Helm chart as an archive and as an OCI artifact. Unlike the helm command, it
-// produces the same bytes at any time.
+// Package chart packages the agent's Helm chart as an archive and as an OCI artifact. Unlike the output of the helm
+// command, the result is reproducible.
 package chart
 
 import (

@@ -17,7 +17,7 @@ import (
 // stopTimeout is how long a canceled program may take to exit before it is killed.
 const stopTimeout = 10 * time.Second
 
-// Options describe the surroundings of a program. The zero value uses the directory and environment of this process.
+// Options configure how a program runs. The zero value uses the directory and environment of this process.
 type Options struct {
 	Dir string
 	// Env is added to the environment of this process.

@@ -27,7 +27,7 @@ type Toolchain struct {
 	Progress io.Writer
 }
 
-// env returns the variables that affect the output of the Go compiler, so that the user's settings do not.
+// goEnv pins the variables that affect the output of the Go compiler, so that the user's settings have no effect.
 func goEnv(p Platform) []string {
 	return []string{
 		"GOOS=" + p.OS(), "GOARCH=" + p.Arch(), "GOAMD64=v1", "GOARM64=v8.0", "GOFIPS140=off", "GOEXPERIMENT=",

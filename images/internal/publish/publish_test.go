@@ -79,7 +79,7 @@ type signerFunc func() error
 
 func (f signerFunc) Sign(context.Context, string, bool) error { return f() }
 
-// client returns a Registry that sends no credentials unless o has a keychain.
+// newClient returns a Registry that sends no credentials unless o has a keychain.
 func newClient(t *testing.T, prefix string, o Options) *Registry {
 	t.Helper()
 	if o.Keychain == nil {
@@ -90,7 +90,7 @@ func newClient(t *testing.T, prefix string, o Options) *Registry {
 	return r
 }
 
-// artifacts returns a release whose programs all contain the text of program.
+// buildArtifacts returns the artifacts of a release in which every program has the content program.
 func buildArtifacts(t *testing.T, prefix, revision, program string) []Artifact {
 	t.Helper()
 	r := &dist.Release{Dir: t.TempDir(), Created: time.Unix(1_800_000_000, 0)}

@@ -104,7 +104,7 @@ func (t httpsOnly) RoundTrip(request *http.Request) (*http.Response, error) {
 	return t.next.RoundTrip(request)
 }
 
-// withContext binds requests to a context, for library functions that do not accept one.
+// contextTransport binds requests to a context, for library functions that do not accept one.
 type contextTransport struct {
 	ctx  context.Context
 	next http.RoundTripper

@@ -56,7 +56,7 @@ func Inspect(ctx context.Context, dir string, outputs ...string) (*Tree, error) 
 	return t, err
 }
 
-// Dirty reports whether the tree differs from its commit.
+// IsDirty reports whether the tree differs from its commit.
 func (t *Tree) IsDirty() bool { return len(t.Changes) > 0 }
 
 // Revision returns the commit, with the suffix -dirty if the tree differs from it.
