@@ -122,7 +122,7 @@ func TestAnHTTP2ProxyEndsStreamsThatAreIdleOrOldAndNoOthers(t *testing.T) {
 		must.NoError(t, busy.echoes())
 	}
 	if err := quiet.echoes(); err == nil {
-		t.Error("an idle stream goes on")
+		t.Error("an idle stream was not reset")
 	}
 	s.proxy.Limit(faultnet.StreamLimits{})
 	must.NoError(t, busy.echoes())
@@ -131,7 +131,7 @@ func TestAnHTTP2ProxyEndsStreamsThatAreIdleOrOldAndNoOthers(t *testing.T) {
 		err = busy.echoes()
 	}
 	if _, old := s.proxy.Ended(); old != 1 {
-		t.Errorf("%d streams were ended for their age", old)
+		t.Errorf("%d streams reached the maximum age, want 1", old)
 	}
 	s.proxy.Limit(faultnet.StreamLimits{})
 	must.NoError(t, s.open().echoes())

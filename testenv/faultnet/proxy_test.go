@@ -84,7 +84,7 @@ func (c *client) echoes(text string) {
 	c.t.Helper()
 	c.says(text)
 	if got, err := c.hears(len(text), patience); got != text {
-		c.t.Fatalf("heard %q, %v", got, err)
+		c.t.Fatalf("read %q, %v", got, err)
 	}
 }
 
@@ -146,11 +146,11 @@ func TestAHalfOpenConnectionStaysAndNothingArrives(t *testing.T) {
 			c.says("lost")
 			must.Eventually(t, patience, "the proxy has dropped the bytes", p.Swallowed)
 			if got, err := c.hears(1, moment); got != "" || !silent(err) {
-				t.Errorf("heard %q, %v", got, err)
+				t.Errorf("read %q, %v", got, err)
 			}
 			p.Set(faultnet.Faults{})
 			if _, err := c.hears(1, patience); err == nil || silent(err) {
-				t.Errorf("a connection that lost bytes lives on: %v", err)
+				t.Errorf("a connection that lost bytes was not reset: %v", err)
 			}
 		})
 	}
@@ -169,18 +169,18 @@ func TestConnectionsEndByAgeAndBySilenceAndAreForgottenWithoutAWord(t *testing.T
 			p.Set(c.faults)
 			if !c.quiet {
 				if _, err := conn.hears(1, patience); err == nil || silent(err) {
-					t.Errorf("it goes on: %v", err)
+					t.Errorf("the connection is still open: %v", err)
 				}
 				return
 			}
-			must.Eventually(t, patience, "the proxy has forgotten the connection", p.Forgotten)
+			must.Eventually(t, patience, "the NAT mapping has expired", p.Forgotten)
 			if _, err := conn.hears(1, moment); !silent(err) {
-				t.Fatalf("it ends with a word: %v", err)
+				t.Fatalf("the connection was not dropped silently: %v", err)
 			}
 			p.Set(faultnet.Faults{})
 			conn.says("x")
 			if _, err := conn.hears(1, moment); !silent(err) {
-				t.Errorf("a forgotten connection says %v", err)
+				t.Errorf("read from an expired connection returned %v, want a timeout", err)
 			}
 		})
 	}

@@ -19,7 +19,7 @@ func TestCorpusHoldsEveryKindThatClouddriverCachesByDefault(t *testing.T) {
 			t.Error(err)
 		}
 		if seen[key] {
-			t.Errorf("%s is there twice", key)
+			t.Errorf("%s is duplicated", key)
 		}
 		seen[key] = true
 		count[key.Type]++
@@ -30,6 +30,6 @@ func TestCorpusHoldsEveryKindThatClouddriverCachesByDefault(t *testing.T) {
 		}
 	}
 	if len(objects) < 60 {
-		t.Errorf("%d objects, 60 are wanted", len(objects))
+		t.Errorf("%d objects, want at least 60", len(objects))
 	}
 }

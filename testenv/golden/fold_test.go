@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-var update = flag.Bool("update", false, "write proto/cats/fold_table.go anew")
+var update = flag.Bool("update", false, "write proto/cats/fold_table.go")
 
 // weigh asks the database for the weights of each character of the basic plane: one string each, equal for characters
 // that the collation takes for the same.

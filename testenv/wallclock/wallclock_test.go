@@ -86,13 +86,13 @@ func TestAProcessSeesAnotherWallClockAndTheSameMonotonicOne(t *testing.T) {
 			t.Errorf("shifted by %s its clock is %s off", d, off)
 		}
 		if went := mono - first; went < 0 || went > time.Since(began)+time.Second {
-			t.Errorf("shifted by %s its monotonic clock went on by %s in %s", d, went, time.Since(began))
+			t.Errorf("shifted by %s its monotonic clock advanced by %s in %s", d, went, time.Since(began))
 		}
 	}
 	if err := wallclock.Shift(other.Process.Pid, 100*365*24*time.Hour); err == nil {
-		t.Error("a shift that does not fit is made")
+		t.Error("an out-of-range shift was accepted")
 	}
 	if err := wallclock.Shift(1<<30, 0); err == nil {
-		t.Error("the clock of a process that there is not is shifted")
+		t.Error("a nonexistent process was accepted")
 	}
 }

@@ -171,7 +171,7 @@ func TestAnEnvironmentRunsDetachedUntilDown(t *testing.T) {
 		t.Fatal(err)
 	}
 	if before.MySQL.PID == after.MySQL.PID || before.MySQL.DSN != after.MySQL.DSN {
-		t.Errorf("before %v, after %v: want another process at the same place", before.MySQL, after.MySQL)
+		t.Errorf("before %v, after %v: want a new process at the same address", before.MySQL, after.MySQL)
 	}
 	if text := do(1, "restart", "--dir", dir, "agent"); !strings.Contains(text, "has no agent") {
 		t.Errorf("restart of an agent: %s", text)

@@ -49,7 +49,7 @@ func helper(dir string) {
 // untilDeaf waits until the script in a directory hears no SIGTERM.
 func untilDeaf(t *testing.T, dir string) {
 	t.Helper()
-	must.Eventually(t, 30*time.Second, "it hears no SIGTERM", func() bool {
+	must.Eventually(t, 30*time.Second, "the script ignores SIGTERM", func() bool {
 		_, err := os.Stat(filepath.Join(dir, "deaf"))
 		return err == nil
 	})
@@ -95,7 +95,7 @@ func TestEndLeavesNoDescendantBehind(t *testing.T) {
 		t.Error("the process is alive")
 	}
 	if all, err := table.List(); err != nil || len(all) > 0 {
-		t.Errorf("the table still remembers %d processes (%v)", len(all), err)
+		t.Errorf("the table still lists %d processes (%v)", len(all), err)
 	}
 }
 
@@ -124,16 +124,16 @@ func TestEndDoesNotTouchAProcessThatGotTheIdOfAnEndedOne(t *testing.T) {
 	}
 	remembered, err := table.Get("gone")
 	if err != nil || remembered.PID != stranger.Process.Pid {
-		t.Fatalf("remembered %v (%v)", remembered, err)
+		t.Fatalf("got record %v (%v)", remembered, err)
 	}
 	if remembered.Alive() {
-		t.Error("takes the stranger for the ended process")
+		t.Error("an unrelated process was mistaken for the exited one")
 	}
 	if err := table.End(t.Context(), time.Second); err != nil {
 		t.Fatal(err)
 	}
 	if err := stranger.Process.Signal(syscall.Signal(0)); err != nil {
-		t.Errorf("the stranger was ended: %v", err)
+		t.Errorf("the unrelated process was stopped: %v", err)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestTablesDoNotEndEachOthersProcesses(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !other.Alive() {
-		t.Error("the other table's process was ended")
+		t.Error("the other table's process was stopped")
 	}
 }
 
