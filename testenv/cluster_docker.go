@@ -24,7 +24,7 @@ func (k *controlPlane) dockerSpec(log string) (process.Spec, error) {
 		"--env", "K3S_KUBECONFIG_OUTPUT=/output/" + filepath.Base(k.kubeconfig()),
 		// The mark identifies the process as part of the environment even if the Docker client is killed.
 		"--env", process.MarkVariable,
-		prepare.Image(), "server", "--disable-agent", "--https-listen-port=" + port, "--write-kubeconfig-mode=644",
+		prepare.K3sImage(), "server", "--disable-agent", "--https-listen-port=" + port, "--write-kubeconfig-mode=644",
 		"--disable=traefik,servicelb,metrics-server,local-storage,coredns",
 		// Simulated nodes do not renew their leases.
 		"--kube-controller-manager-arg=node-monitor-grace-period=24h",

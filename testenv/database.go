@@ -167,7 +167,7 @@ func (d *database) install(ctx context.Context, cache *build.Cache) (process.Spe
 	return process.Spec{
 		Name: "mysql", Log: filepath.Join(d.dir, "mysql.log"), Dir: data, Args: arguments,
 		// A graceful shutdown hangs forever if the directory is being removed.
-		Abrupt: true,
+		KillWithParent: true,
 	}, nil
 }
 

@@ -59,7 +59,7 @@ func (g *gateComponent) config() map[string]any {
 // startGate starts Gate. Redis and Clouddriver must be running, because Gate connects to both when it starts.
 func (u *launcher) startGate(ctx context.Context) error {
 	g := u.gate
-	u.progress.Begin("gate", "starting")
+	u.progress.Update("gate", "starting")
 	java, err := u.cache.Tool(ctx, build.Java())
 	if err != nil {
 		return err
@@ -76,6 +76,6 @@ func (u *launcher) startGate(ctx context.Context) error {
 	if err := awaitHealthy(ctx, p); err != nil {
 		return err
 	}
-	u.progress.Ready("gate", "ready on %s", g.url())
+	u.progress.Finish("gate", "ready on %s", g.url())
 	return nil
 }

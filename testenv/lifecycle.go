@@ -192,7 +192,7 @@ func stopAll(ctx context.Context, dir string, grace time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if err := table.End(ctx, grace); err != nil {
+	if err := table.StopAll(ctx, grace); err != nil {
 		return err
 	}
 	if err := os.Remove(filepath.Join(dir, envFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -46,7 +46,7 @@ func newNetwork(log string) (*Network, error) {
 // connections.
 func (u *launcher) startNetwork(ctx context.Context) error {
 	const name = "network"
-	u.progress.Begin(name, "locating or building")
+	u.progress.Update(name, "locating or building")
 	program, err := u.cache.Go(ctx, build.Faultnet())
 	if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (u *launcher) startNetwork(ctx context.Context) error {
 	if err := awaitHealthy(ctx, p); err != nil {
 		return err
 	}
-	u.progress.Ready(name, "agents connect to %s", n.Address)
+	u.progress.Finish(name, "agents connect to %s", n.Address)
 	return nil
 }
 

@@ -67,7 +67,7 @@ func (o *orcaComponent) config() map[string]any {
 // startOrca starts Redis, the fake Front50 and Orca. Orca does not need Clouddriver until a pipeline runs.
 func (u *launcher) startOrca(ctx context.Context) error {
 	o := u.orca
-	u.progress.Begin("orca", "starting Redis and the fake Front50")
+	u.progress.Update("orca", "starting Redis and the fake Front50")
 	java, err := u.cache.Tool(ctx, build.Java())
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func (u *launcher) startOrca(ctx context.Context) error {
 		Health: "http://" + loopback(o.front50Port) + "/health",
 	}
 	for _, spec := range []process.Spec{redis, front50, orca} {
-		u.progress.Begin("orca", "starting %s", spec.Name)
+		u.progress.Update("orca", "starting %s", spec.Name)
 		p, err := u.start(ctx, spec)
 		if err != nil {
 			return err
@@ -103,6 +103,6 @@ func (u *launcher) startOrca(ctx context.Context) error {
 			u.env.Orca.PID = p.PID
 		}
 	}
-	u.progress.Ready("orca", "ready on %s", o.url())
+	u.progress.Finish("orca", "ready on %s", o.url())
 	return nil
 }

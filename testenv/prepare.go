@@ -16,7 +16,7 @@ func Prepare(ctx context.Context, out io.Writer, only ...string) error {
 	if err != nil {
 		return err
 	}
-	parts, err := prepare.Only(prepare.All(), only)
+	parts, err := prepare.Filter(prepare.All(), only)
 	if err != nil {
 		return err
 	}

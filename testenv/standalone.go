@@ -175,7 +175,7 @@ func startForTest(t testing.TB, dir string, spec process.Spec) *process.Process 
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := table.End(context.Background(), 0); err != nil { // no grace period, because the data is discarded
+		if err := table.StopAll(context.Background(), 0); err != nil { // no grace period, because the data is discarded
 			t.Error(err)
 		}
 	})

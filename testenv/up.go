@@ -325,7 +325,7 @@ func (u *launcher) start(ctx context.Context, spec process.Spec) (*process.Proce
 }
 
 func (u *launcher) startMySQL(ctx context.Context) error {
-	u.progress.Begin("mysql", "initializing the data directory")
+	u.progress.Update("mysql", "initializing the data directory")
 	spec, err := u.database.install(ctx, u.cache)
 	if err != nil {
 		return err
@@ -339,13 +339,13 @@ func (u *launcher) startMySQL(ctx context.Context) error {
 	if err := awaitHealthy(ctx, p); err != nil {
 		return err
 	}
-	u.progress.Ready("mysql", "ready on %s", loopback(u.database.port))
+	u.progress.Finish("mysql", "ready on %s", loopback(u.database.port))
 	u.mysqlReady.set(struct{}{})
 	return nil
 }
 
 func (u *launcher) buildKubectl(ctx context.Context) error {
-	u.progress.Begin("kubectl", "locating or building")
+	u.progress.Update("kubectl", "locating or building")
 	kubectl := build.Kubectl()
 	if u.options.forTest {
 		kubectl = build.FastKubectl()
@@ -359,7 +359,7 @@ func (u *launcher) buildKubectl(ctx context.Context) error {
 		return err
 	}
 	u.env.Kubectl = u.file("kubectl")
-	u.progress.Ready("kubectl", "built")
+	u.progress.Finish("kubectl", "built")
 	u.kubectl.set(u.env.Kubectl)
 	return nil
 }

@@ -22,7 +22,7 @@ const (
 	// DockerCluster is a k3s control plane in a container, with simulated nodes.
 	DockerCluster = prepare.Docker
 	// ExistingCluster is the cluster that KUBECONFIG refers to.
-	ExistingCluster = prepare.Given
+	ExistingCluster = prepare.Existing
 )
 
 // ClusterKinds returns the valid values of Options.Cluster.
@@ -33,7 +33,7 @@ func (u *launcher) chooseCluster(ctx context.Context) error {
 	if u.options.WithoutCluster || u.options.Kubeconfig != "" {
 		return nil
 	}
-	chosen, err := prepare.Choose(ctx, u.cache, u.options.Cluster)
+	chosen, err := prepare.ChooseCluster(ctx, u.cache, u.options.Cluster)
 	u.options.Cluster, u.env.ClusterKind = chosen, chosen
 	return err
 }
@@ -41,11 +41,11 @@ func (u *launcher) chooseCluster(ctx context.Context) error {
 func (u *launcher) startCluster(ctx context.Context, c *clusterComponent) error {
 	name := processName("kube", c.index)
 	if c.plane == nil {
-		u.progress.Begin(name, "checking the cluster")
+		u.progress.Update(name, "checking the cluster")
 		if err := probe(ctx, kubeProbePrefix+c.kubeconfig); err != nil {
 			return fmt.Errorf("the cluster of %s: %w", c.kubeconfig, err)
 		}
-		u.progress.Ready(name, "using the cluster in %s", c.kubeconfig)
+		u.progress.Finish(name, "using the cluster in %s", c.kubeconfig)
 	} else if err := u.startControlPlane(ctx, name, c); err != nil {
 		return err
 	}
@@ -84,18 +84,18 @@ func (u *launcher) startNodeSimulator(ctx context.Context, c *clusterComponent) 
 	}); err != nil {
 		return err
 	}
-	u.progress.Ready(name, "%d nodes ready", len(nodeNames))
+	u.progress.Finish(name, "%d nodes ready", len(nodeNames))
 	return nil
 }
 
 // startControlPlane starts an API server with its controllers.
 func (u *launcher) startControlPlane(ctx context.Context, name string, c *clusterComponent) error {
-	u.progress.Begin(name, "locating or building")
+	u.progress.Update(name, "locating or building")
 	spec, err := u.controlPlaneSpec(ctx, c, u.logPath(name))
 	if err != nil {
 		return err
 	}
-	u.progress.Begin(name, "starting the %s cluster", u.options.Cluster)
+	u.progress.Update(name, "starting the %s cluster", u.options.Cluster)
 	spec.Name, spec.Health = name, kubeProbePrefix+c.kubeconfig
 	p, err := u.start(ctx, spec)
 	if err != nil {
@@ -104,7 +104,7 @@ func (u *launcher) startControlPlane(ctx context.Context, name string, c *cluste
 	if err := c.plane.awaitReady(ctx, p); err != nil {
 		return err
 	}
-	u.progress.Ready(name, "cluster %s ready on %s", c.name, loopback(c.plane.port))
+	u.progress.Finish(name, "cluster %s ready on %s", c.name, loopback(c.plane.port))
 	return nil
 }
 
@@ -123,7 +123,7 @@ func (u *launcher) controlPlaneSpec(ctx context.Context, c *clusterComponent, lo
 
 func (u *launcher) startKwok(ctx context.Context, c *clusterComponent) error {
 	name := processName("kwok", c.index)
-	u.progress.Begin(name, "locating or building")
+	u.progress.Update(name, "locating or building")
 	program, err := u.cache.Go(ctx, build.Kwok())
 	if err != nil {
 		return err
@@ -132,7 +132,7 @@ func (u *launcher) startKwok(ctx context.Context, c *clusterComponent) error {
 	if err != nil {
 		return err
 	}
-	u.progress.Begin(name, "starting the nodes of cluster %s", c.name)
+	u.progress.Update(name, "starting the nodes of cluster %s", c.name)
 	p, err := u.start(ctx, kwokSpec(name, program, stages, c.kubeconfig, u.file("cluster-"+c.name), u.logPath(name),
 		c.kwokPort))
 	if err != nil {
@@ -150,6 +150,6 @@ func (u *launcher) startKwok(ctx context.Context, c *clusterComponent) error {
 	}); err != nil {
 		return err
 	}
-	u.progress.Ready(name, "%d nodes ready", len(nodeNames))
+	u.progress.Finish(name, "%d nodes ready", len(nodeNames))
 	return nil
 }

@@ -28,7 +28,7 @@ func (u *launcher) programPath(ctx context.Context, name string, current build.P
 
 func (u *launcher) startBridge(ctx context.Context, b *bridgeComponent) error {
 	name := b.name
-	u.progress.Begin(name, "locating or building")
+	u.progress.Update(name, "locating or building")
 	program, err := u.programPath(ctx, BridgeProgram, build.Bridge())
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (u *launcher) startBridge(ctx context.Context, b *bridgeComponent) error {
 		return err
 	}
 	spec.Env = append(spec.Env, u.memoryLimitEnv(BridgeProgram)...)
-	u.progress.Begin(name, "starts")
+	u.progress.Update(name, "starts")
 	p, err := u.start(ctx, spec)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func (u *launcher) startBridge(ctx context.Context, b *bridgeComponent) error {
 	if err := awaitHealthy(ctx, p); err != nil {
 		return err
 	}
-	u.progress.Ready(name, "ready, agents on %s, admin on %s", u.env.Bridges[b.index].Agents,
+	u.progress.Finish(name, "ready, agents on %s, admin on %s", u.env.Bridges[b.index].Agents,
 		u.env.Bridges[b.index].Admin)
 	b.ready.set(u.env.Bridges[b.index])
 	return nil
@@ -70,12 +70,12 @@ func (u *launcher) startBridge(ctx context.Context, b *bridgeComponent) error {
 func (u *launcher) startAgent(ctx context.Context, c *clusterComponent, i int) error {
 	n := c.index*u.options.AgentsPerCluster + i
 	name := processName("agent", n)
-	u.progress.Begin(name, "locating or building")
+	u.progress.Update(name, "locating or building")
 	program, err := u.programPath(ctx, AgentProgram, build.Agent())
 	if err != nil {
 		return err
 	}
-	u.progress.Begin(name, "waiting for the cluster and the bridge")
+	u.progress.Update(name, "waiting for the cluster and the bridge")
 	var kubeconfig []byte
 	if !u.options.WithoutCluster {
 		if _, err := c.apiReady.get(ctx); err != nil {
@@ -106,7 +106,7 @@ func (u *launcher) startAgent(ctx context.Context, c *clusterComponent, i int) e
 		return err
 	}
 	spec.Env = append(spec.Env, u.memoryLimitEnv(AgentProgram)...)
-	u.progress.Begin(name, "starts")
+	u.progress.Update(name, "starts")
 	p, err := u.start(ctx, spec)
 	if err != nil {
 		return err
@@ -122,13 +122,13 @@ func (u *launcher) startAgent(ctx context.Context, c *clusterComponent, i int) e
 	if err := awaitHealthy(ctx, p); err != nil {
 		return err
 	}
-	u.progress.Ready(name, "ready, serving account %s", c.name)
+	u.progress.Finish(name, "ready, serving account %s", c.name)
 	return nil
 }
 
 func (u *launcher) startClouddriver(ctx context.Context, c *clouddriverComponent) error {
 	name := c.name
-	u.progress.Begin(name, "locating Java and the class path")
+	u.progress.Update(name, "locating Java and the class path")
 	var err error
 	if c.java, err = u.cache.Tool(ctx, build.Java()); err != nil {
 		return err
@@ -139,14 +139,14 @@ func (u *launcher) startClouddriver(ctx context.Context, c *clouddriverComponent
 	u.env.Clouddrivers[c.index].Version = c.distribution.Release
 	c.classArchive = cachedArchive(u.cache, c.java, c.distribution)
 	if u.bridges != nil {
-		u.progress.Begin(name, "locating or building the plugin")
+		u.progress.Update(name, "locating or building the plugin")
 		if c.pluginJar = u.options.Programs[PluginProgram]; c.pluginJar == "" {
 			if c.pluginJar, err = u.cache.PluginJar(ctx); err != nil {
 				return err
 			}
 		}
 	}
-	u.progress.Begin(name, "waiting for the database, the bridge and the accounts")
+	u.progress.Update(name, "waiting for the database, the bridge and the accounts")
 	if _, err := u.mysqlReady.get(ctx); err != nil {
 		return err
 	}
@@ -175,7 +175,7 @@ func (u *launcher) startClouddriver(ctx context.Context, c *clouddriverComponent
 			return err
 		}
 	}
-	u.progress.Begin(name, "starting %s from %s (about 30 seconds on two cores)", c.distribution.Release, c.distribution.Source)
+	u.progress.Update(name, "starting %s from %s (about 30 seconds on two cores)", c.distribution.Release, c.distribution.Source)
 	p, err := u.start(ctx, spec)
 	if err != nil {
 		return err
@@ -188,13 +188,13 @@ func (u *launcher) startClouddriver(ctx context.Context, c *clouddriverComponent
 	if err := awaitHealthy(ctx, p); err != nil {
 		return err
 	}
-	u.progress.Begin(name, "started, waiting for the accounts")
+	u.progress.Update(name, "started, waiting for the accounts")
 	if err := awaitProcess(ctx, p, 2*time.Minute, func(ctx context.Context) error {
 		return u.checkAccountsLoaded(ctx, &REST{URL: c.url()})
 	}); err != nil {
 		return err
 	}
-	u.progress.Ready(name, "ready on %s", c.url())
+	u.progress.Finish(name, "ready on %s", c.url())
 	return nil
 }
 

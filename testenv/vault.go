@@ -156,18 +156,18 @@ func Vault(t testing.TB) *VaultServer {
 }
 
 func (u *launcher) startVault(ctx context.Context) error {
-	u.progress.Begin("vault", "locating or building")
+	u.progress.Update("vault", "locating or building")
 	spec, err := u.vault.spec(ctx, u.cache)
 	if err != nil {
 		return err
 	}
 	if u.vault.container {
-		u.progress.Begin("vault", "building the image")
+		u.progress.Update("vault", "building the image")
 		if spec, err = containerize(ctx, spec); err != nil {
 			return err
 		}
 	}
-	u.progress.Begin("vault", "starts")
+	u.progress.Update("vault", "starts")
 	p, err := u.start(ctx, spec)
 	if err != nil {
 		return err
@@ -176,6 +176,6 @@ func (u *launcher) startVault(ctx context.Context) error {
 	if err := u.vault.awaitReady(ctx, p); err != nil {
 		return err
 	}
-	u.progress.Ready("vault", "ready on %s", loopback(u.vault.port))
+	u.progress.Finish("vault", "ready on %s", loopback(u.vault.port))
 	return nil
 }

@@ -61,7 +61,7 @@ func newInstall(t *testing.T) *install {
 				t.Error(err)
 				return
 			}
-			dbProxy.Target(dsn.Addr)
+			dbProxy.SetTargets(dsn.Addr)
 			dsn.Addr = dbProxy.Address()
 			database["dsn"] = dsn.FormatDSN()
 		},

@@ -81,7 +81,7 @@ var faults = []fault{
 			if name == "half-open" {
 				wait = 6 * time.Second
 			}
-			if err := cmp.Or(i.SetNetwork(ctx, faultnet.Named()[name]), pause(ctx, wait)); err != nil {
+			if err := cmp.Or(i.SetNetwork(ctx, faultnet.Presets()[name]), pause(ctx, wait)); err != nil {
 				return err
 			}
 		}
@@ -119,11 +119,11 @@ var faults = []fault{
 		}, []outcome{outcomeSucceeded, outcomeNotStarted}, nil, true},
 	{"a NAT forgets connections without a word, a balancer ends idle ones",
 		func(ctx context.Context, i *install) error {
-			return cmp.Or(i.dropConnections(ctx, faultnet.Faults{Forget: 30 * time.Millisecond}),
-				i.dropConnections(ctx, faultnet.Faults{Idle: 30 * time.Millisecond}))
+			return cmp.Or(i.dropConnections(ctx, faultnet.Faults{NATTimeout: 30 * time.Millisecond}),
+				i.dropConnections(ctx, faultnet.Faults{IdleTimeout: 30 * time.Millisecond}))
 		}, anyOutcome, nil, false},
 	{"a proxy ends connections of a certain age", func(ctx context.Context, i *install) error {
-		return cmp.Or(i.SetNetwork(ctx, faultnet.Faults{Age: 3 * time.Second}), pause(ctx, 7*time.Second),
+		return cmp.Or(i.SetNetwork(ctx, faultnet.Faults{MaxAge: 3 * time.Second}), pause(ctx, 7*time.Second),
 			i.SetNetwork(ctx, faultnet.Faults{}))
 	}, anyOutcome, nil, false},
 	{"the database is killed, stands still, and cannot be written", func(ctx context.Context, i *install) error {
@@ -135,8 +135,8 @@ var faults = []fault{
 			i.exec(ctx, "SET GLOBAL read_only = 0"))
 	}, anyOutcome, nil, false},
 	{"the database is far away and slow", func(ctx context.Context, i *install) error {
-		i.dbProxy.Set(faultnet.Named()["slow"])
-		defer i.dbProxy.Set(faultnet.Faults{})
+		i.dbProxy.SetFaults(faultnet.Presets()["slow"])
+		defer i.dbProxy.SetFaults(faultnet.Faults{})
 		return pause(ctx, 10*time.Second)
 	}, []outcome{outcomeSucceeded}, nil, true},
 }

@@ -55,7 +55,7 @@ func testProxyClosesStreams(p *fixture) {
 		// Heartbeats use the session stream, so the other two streams are idle between operations.
 		offset := len(a.String())
 		must.NoError(p.t, endStream(must.Context(p.t, waitTimeout), proxy,
-			faultnet.StreamLimits{Idle: 2 * time.Second}))
+			faultnet.StreamLimits{IdleTimeout: 2 * time.Second}))
 		a.awaitOutputAfter(offset, "connected to a bridge")
 		createNext()
 	}
@@ -63,7 +63,7 @@ func testProxyClosesStreams(p *fixture) {
 		// Operations run back to back, so that the stream ends during one.
 		offset := len(a.String())
 		ctx, ended := must.Context(p.t, waitTimeout), make(chan error, 1)
-		go func() { ended <- endStream(ctx, proxy, faultnet.StreamLimits{Age: 3 * time.Second}) }()
+		go func() { ended <- endStream(ctx, proxy, faultnet.StreamLimits{MaxAge: 3 * time.Second}) }()
 		for len(ended) == 0 {
 			createNext()
 		}
@@ -78,12 +78,12 @@ func testProxyClosesStreams(p *fixture) {
 
 // endStream applies the limits until the proxy has ended a stream. It then removes them, so that the agent does not
 // have to reconnect and finish its operation before they expire again.
-func endStream(ctx context.Context, proxy *faultnet.HTTP2, limits faultnet.StreamLimits) error {
-	idleBefore, oldBefore := proxy.Ended()
-	proxy.Limit(limits)
-	defer proxy.Limit(faultnet.StreamLimits{})
+func endStream(ctx context.Context, proxy *faultnet.HTTP2Proxy, limits faultnet.StreamLimits) error {
+	idleBefore, oldBefore := proxy.ResetCounts()
+	proxy.SetLimits(limits)
+	defer proxy.SetLimits(faultnet.StreamLimits{})
 	return testenv.Wait(ctx, func(context.Context) error {
-		if idle, old := proxy.Ended(); idle == idleBefore && old == oldBefore {
+		if idle, old := proxy.ResetCounts(); idle == idleBefore && old == oldBefore {
 			return fmt.Errorf("the proxy has not ended a stream with limits %+v", limits)
 		}
 		return nil

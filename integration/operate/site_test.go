@@ -64,7 +64,7 @@ func newSite(t *testing.T) *site {
 // bridge configures a bridge: what the tests wait for comes soon, and few applications fill an account.
 func (s *site) bridge(config map[string]any) {
 	agents := section(config, "agents")
-	s.network.Target(agents["address"].(string))
+	s.network.SetTargets(agents["address"].(string))
 	tls := section(config, "agents", "tls")
 	tls["certFile"], tls["keyFile"], tls["caFile"] = filepath.Join(s.tls, "tls.crt"), filepath.Join(s.tls, "tls.key"),
 		filepath.Join(s.tls, "ca.crt")

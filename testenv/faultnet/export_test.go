@@ -1,13 +1,13 @@
 package faultnet
 
 // Swallowed reports whether an open connection has lost bytes.
-func (p *Proxy) Swallowed() bool {
-	return p.anyOpen(func(c *connection) bool { return c.swallowed.Load() })
+func (p *Proxy) HasDroppedBytes() bool {
+	return p.anyOpen(func(c *connection) bool { return c.dropped.Load() })
 }
 
 // Forgotten reports whether an open connection has been forgotten.
-func (p *Proxy) Forgotten() bool {
-	return p.anyOpen(func(c *connection) bool { return c.forgotten.Load() })
+func (p *Proxy) HasExpiredNATMapping() bool {
+	return p.anyOpen(func(c *connection) bool { return c.natExpired.Load() })
 }
 
 func (p *Proxy) anyOpen(matches func(*connection) bool) bool {

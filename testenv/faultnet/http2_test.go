@@ -17,35 +17,35 @@ import (
 	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
-func certificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
+func newCertificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must.NoError(t, err)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour),
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
-	made, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
+	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
 	must.NoError(t, err)
-	parsed, err := x509.ParseCertificate(made)
+	parsed, err := x509.ParseCertificate(der)
 	must.NoError(t, err)
 	pool := x509.NewCertPool()
 	pool.AddCert(parsed)
-	return tls.Certificate{Certificate: [][]byte{made}, PrivateKey: key}, pool
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pool
 }
 
 // streams is a client that opens streams to an echo behind an HTTP/2 proxy, all on one connection.
-type streams struct {
+type http2Fixture struct {
 	t      *testing.T
-	proxy  *faultnet.HTTP2
+	proxy  *faultnet.HTTP2Proxy
 	client *http.Client
 }
 
-func newStreams(t *testing.T) *streams {
+func newHTTP2Fixture(t *testing.T) *http2Fixture {
 	t.Helper()
 	protocols := &http.Protocols{}
 	protocols.SetUnencryptedHTTP2(true)
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	must.NoError(t, err)
-	echo := &http.Server{ReadHeaderTimeout: patience, Protocols: protocols,
+	echo := &http.Server{ReadHeaderTimeout: testTimeout, Protocols: protocols,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			control := http.NewResponseController(w)
 			w.Header().Set("Trailer", "Grpc-Status")
@@ -53,7 +53,7 @@ func newStreams(t *testing.T) *streams {
 			buffer := make([]byte, 100)
 			for {
 				n, err := r.Body.Read(buffer)
-				if _, failed := w.Write(buffer[:n]); failed != nil || control.Flush() != nil {
+				if _, writeErr := w.Write(buffer[:n]); writeErr != nil || control.Flush() != nil {
 					return
 				}
 				if err != nil {
@@ -62,77 +62,78 @@ func newStreams(t *testing.T) *streams {
 				}
 			}
 		})}
-	ended := make(chan struct{})
-	go func() { defer close(ended); _ = echo.Serve(listener) }()
-	pair, pool := certificate(t)
+	done := make(chan struct{})
+	go func() { defer close(done); _ = echo.Serve(listener) }()
+	pair, pool := newCertificate(t)
 	proxy, err := faultnet.ListenHTTP2(pair, listener.Addr().String())
 	must.NoError(t, err)
-	over := &http.Protocols{}
-	over.SetHTTP2(true)
-	transport := &http.Transport{Protocols: over,
+	clientProtocols := &http.Protocols{}
+	clientProtocols.SetHTTP2(true)
+	transport := &http.Transport{Protocols: clientProtocols,
 		TLSClientConfig: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}}
 	t.Cleanup(func() {
 		transport.CloseIdleConnections()
 		proxy.Close()
 		_ = echo.Close()
-		<-ended
+		<-done
 	})
-	return &streams{t, proxy, &http.Client{Transport: transport}}
+	return &http2Fixture{t, proxy, &http.Client{Transport: transport}}
 }
 
 // one is an open stream.
-type one struct {
-	t      *testing.T
-	up     *io.PipeWriter
-	answer *http.Response
+type echoStream struct {
+	t           *testing.T
+	requestBody *io.PipeWriter
+	resp        *http.Response
 }
 
-func (s *streams) open() *one {
+func (s *http2Fixture) openStream() *echoStream {
 	s.t.Helper()
 	read, write := io.Pipe()
 	request, err := http.NewRequestWithContext(s.t.Context(), http.MethodPost, "https://"+s.proxy.Address(), read)
 	must.NoError(s.t, err)
-	answer, err := s.client.Do(request)
+	resp, err := s.client.Do(request)
 	must.NoError(s.t, err)
-	s.t.Cleanup(func() { _ = write.Close(); _ = answer.Body.Close() })
-	return &one{s.t, write, answer}
+	s.t.Cleanup(func() { _ = write.Close(); _ = resp.Body.Close() })
+	return &echoStream{s.t, write, resp}
 }
 
 // echoes says a word and hears it.
-func (o *one) echoes() error {
-	if _, err := io.WriteString(o.up, "word"); err != nil {
+func (o *echoStream) roundTrip() error {
+	if _, err := io.WriteString(o.requestBody, "word"); err != nil {
 		return err
 	}
-	_, err := io.ReadFull(o.answer.Body, make([]byte, 4))
+	_, err := io.ReadFull(o.resp.Body, make([]byte, 4))
 	return err
 }
 
-func TestAnHTTP2ProxyEndsStreamsThatAreIdleOrOldAndNoOthers(t *testing.T) {
-	s := newStreams(t)
-	whole := s.open()
-	must.NoError(t, whole.echoes())
-	must.NoError(t, whole.up.Close())
-	if _, err := io.Copy(io.Discard, whole.answer.Body); err != nil || whole.answer.Trailer.Get("Grpc-Status") != "0" {
-		t.Errorf("a stream ends with %v, %v", whole.answer.Trailer, err)
+func TestHTTP2Proxy_ResetsOnlyIdleAndOldStreams(t *testing.T) {
+	s := newHTTP2Fixture(t)
+	completed := s.openStream()
+	must.NoError(t, completed.roundTrip())
+	must.NoError(t, completed.requestBody.Close())
+	if _, err := io.Copy(io.Discard, completed.resp.Body); err != nil ||
+		completed.resp.Trailer.Get("Grpc-Status") != "0" {
+		t.Errorf("a stream ends with %v, %v", completed.resp.Trailer, err)
 	}
-	quiet, busy := s.open(), s.open()
-	must.NoError(t, quiet.echoes())
-	s.proxy.Limit(faultnet.StreamLimits{Idle: 10 * moment})
-	for idle := int64(0); idle == 0; idle, _ = s.proxy.Ended() {
-		must.NoError(t, busy.echoes())
+	quiet, busy := s.openStream(), s.openStream()
+	must.NoError(t, quiet.roundTrip())
+	s.proxy.SetLimits(faultnet.StreamLimits{IdleTimeout: 10 * shortDelay})
+	for idle := int64(0); idle == 0; idle, _ = s.proxy.ResetCounts() {
+		must.NoError(t, busy.roundTrip())
 	}
-	if err := quiet.echoes(); err == nil {
+	if err := quiet.roundTrip(); err == nil {
 		t.Error("an idle stream was not reset")
 	}
-	s.proxy.Limit(faultnet.StreamLimits{})
-	must.NoError(t, busy.echoes())
-	s.proxy.Limit(faultnet.StreamLimits{Age: moment})
+	s.proxy.SetLimits(faultnet.StreamLimits{})
+	must.NoError(t, busy.roundTrip())
+	s.proxy.SetLimits(faultnet.StreamLimits{MaxAge: shortDelay})
 	for err := error(nil); err == nil; {
-		err = busy.echoes()
+		err = busy.roundTrip()
 	}
-	if _, old := s.proxy.Ended(); old != 1 {
+	if _, old := s.proxy.ResetCounts(); old != 1 {
 		t.Errorf("%d streams reached the maximum age, want 1", old)
 	}
-	s.proxy.Limit(faultnet.StreamLimits{})
-	must.NoError(t, s.open().echoes())
+	s.proxy.SetLimits(faultnet.StreamLimits{})
+	must.NoError(t, s.openStream().roundTrip())
 }

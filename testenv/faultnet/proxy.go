@@ -13,31 +13,31 @@ import (
 // Proxy passes connections on.
 type Proxy struct {
 	listener net.Listener
-	ends     sync.WaitGroup
+	wg       sync.WaitGroup
 	// up and down count bytes that were handed on.
-	up, down atomic.Int64
+	bytesUp, bytesDown atomic.Int64
 
-	mu      sync.Mutex
-	targets []string
-	next    int
-	faults  Faults
+	mu         sync.Mutex
+	targets    []string
+	nextTarget int
+	faults     Faults
 	// changed is closed, and made anew, when faults are set.
-	changed chan struct{}
-	open    map[*connection]bool
-	total   int
-	closed  bool
+	changed  chan struct{}
+	open     map[*connection]bool
+	accepted int
+	closed   bool
 }
 
 // connection is a pair of sockets.
 type connection struct {
-	near, far net.Conn
-	target    string
-	began     time.Time
-	heard     atomic.Int64 // when a byte came last, Unix nanoseconds
-	forgotten atomic.Bool
-	swallowed atomic.Bool
-	over      chan struct{}
-	end       sync.Once
+	client, upstream net.Conn
+	target           string
+	startedAt        time.Time
+	lastActivity     atomic.Int64 // when a byte came last, Unix nanoseconds
+	natExpired       atomic.Bool
+	dropped          atomic.Bool
+	closed           chan struct{}
+	closeOnce        sync.Once
 }
 
 // Listen makes a proxy that listens at an address ("127.0.0.1:0": any port) and passes connections on to targets in
@@ -48,7 +48,7 @@ func Listen(address string, targets ...string) (*Proxy, error) {
 		return nil, err
 	}
 	p := &Proxy{listener: listener, targets: targets, changed: make(chan struct{}), open: map[*connection]bool{}}
-	p.ends.Go(p.accept)
+	p.wg.Go(p.accept)
 	return p, nil
 }
 
@@ -70,14 +70,14 @@ func (p *Proxy) Close() {
 	p.mu.Unlock()
 	_ = p.listener.Close()
 	p.Reset()
-	p.ends.Wait()
+	p.wg.Wait()
 }
 
 // Address is where it listens.
 func (p *Proxy) Address() string { return p.listener.Addr().String() }
 
 // Target has new connections passed on to these from now on.
-func (p *Proxy) Target(targets ...string) {
+func (p *Proxy) SetTargets(targets ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.targets = targets
@@ -85,7 +85,7 @@ func (p *Proxy) Target(targets ...string) {
 
 // Set makes the network as the faults say. Connections that have lost bytes are reset when nothing swallows them any
 // more: nobody could read on.
-func (p *Proxy) Set(f Faults) {
+func (p *Proxy) SetFaults(f Faults) {
 	p.mu.Lock()
 	p.faults = f
 	close(p.changed)
@@ -94,9 +94,9 @@ func (p *Proxy) Set(f Faults) {
 	if f.Cut {
 		p.Reset()
 	}
-	if !f.SwallowUp && !f.SwallowDown {
-		p.each(func(c *connection) {
-			if c.swallowed.Load() && !c.forgotten.Load() {
+	if !f.DropUpstream && !f.DropDownstream {
+		p.forEachConnection(func(c *connection) {
+			if c.dropped.Load() && !c.natExpired.Load() {
 				c.reset()
 			}
 		})
@@ -104,30 +104,30 @@ func (p *Proxy) Set(f Faults) {
 }
 
 // Reset resets all connections; new ones are accepted as before.
-func (p *Proxy) Reset() { p.each((*connection).reset) }
+func (p *Proxy) Reset() { p.forEachConnection((*connection).reset) }
 
 // Open counts the connections that are open, by target.
-func (p *Proxy) Open() map[string]int {
+func (p *Proxy) OpenConnections() map[string]int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	list := map[string]int{}
+	counts := map[string]int{}
 	for c := range p.open {
-		list[c.target]++
+		counts[c.target]++
 	}
-	return list
+	return counts
 }
 
 // Accepted is how many connections there ever were.
 func (p *Proxy) Accepted() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.total
+	return p.accepted
 }
 
 // Bytes is how many were handed on, to targets and to clients.
-func (p *Proxy) Bytes() (up, down int64) { return p.up.Load(), p.down.Load() }
+func (p *Proxy) Bytes() (up, down int64) { return p.bytesUp.Load(), p.bytesDown.Load() }
 
-func (p *Proxy) each(f func(*connection)) {
+func (p *Proxy) forEachConnection(f func(*connection)) {
 	p.mu.Lock()
 	all := make([]*connection, 0, len(p.open))
 	for c := range p.open {
@@ -139,7 +139,7 @@ func (p *Proxy) each(f func(*connection)) {
 	}
 }
 
-func (p *Proxy) now() (Faults, <-chan struct{}) {
+func (p *Proxy) currentFaults() (Faults, <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.faults, p.changed
@@ -147,34 +147,36 @@ func (p *Proxy) now() (Faults, <-chan struct{}) {
 
 func (p *Proxy) accept() {
 	for {
-		near, err := p.listener.Accept()
+		client, err := p.listener.Accept()
 		if err != nil {
 			return
 		}
-		p.ends.Go(func() { p.serve(near) })
+		p.wg.Go(func() { p.serve(client) })
 	}
 }
 
-func (p *Proxy) serve(near net.Conn) {
-	c := &connection{near: near, began: time.Now(), over: make(chan struct{})}
-	c.heard.Store(c.began.UnixNano())
-	if f, _ := p.now(); f.Cut || !p.dial(c) {
+func (p *Proxy) serve(client net.Conn) {
+	c := &connection{client: client, startedAt: time.Now(), closed: make(chan struct{})}
+	c.lastActivity.Store(c.startedAt.UnixNano())
+	if f, _ := p.currentFaults(); f.Cut || !p.dial(c) {
 		c.reset()
 		return
 	}
 	p.mu.Lock()
-	late := p.closed || p.faults.Cut
+	rejected := p.closed || p.faults.Cut
 	p.open[c] = true
-	p.total++
+	p.accepted++
 	p.mu.Unlock()
-	if late {
+	if rejected {
 		c.reset()
 	}
-	var pumps sync.WaitGroup
-	pumps.Go(func() { p.pump(c, c.far, c.near, &p.up, func(f Faults) bool { return f.SwallowUp }) })
-	pumps.Go(func() { p.pump(c, c.near, c.far, &p.down, func(f Faults) bool { return f.SwallowDown }) })
-	pumps.Go(func() { p.watch(c) })
-	pumps.Wait()
+	var wg sync.WaitGroup
+	wg.Go(func() { p.forward(c, c.upstream, c.client, &p.bytesUp, func(f Faults) bool { return f.DropUpstream }) })
+	wg.Go(func() {
+		p.forward(c, c.client, c.upstream, &p.bytesDown, func(f Faults) bool { return f.DropDownstream })
+	})
+	wg.Go(func() { p.enforceTimeouts(c) })
+	wg.Wait()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.open, c)
@@ -183,14 +185,14 @@ func (p *Proxy) serve(near net.Conn) {
 // dial connects to the next target that answers.
 func (p *Proxy) dial(c *connection) bool {
 	p.mu.Lock()
-	targets, first := p.targets, p.next
-	p.next++
+	targets, first := p.targets, p.nextTarget
+	p.nextTarget++
 	p.mu.Unlock()
 	for i := range targets {
 		target := targets[(first+i)%len(targets)]
-		far, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(context.Background(), "tcp", target)
+		upstream, err := (&net.Dialer{Timeout: 5 * time.Second}).DialContext(context.Background(), "tcp", target)
 		if err == nil {
-			c.far, c.target = far, target
+			c.upstream, c.target = upstream, target
 			return true
 		}
 	}
@@ -198,22 +200,22 @@ func (p *Proxy) dial(c *connection) bool {
 }
 
 // piece is how much is handed on at once.
-const piece = 16 << 10
+const chunkSize = 16 << 10
 
 // pump hands on what comes until the connection is over.
-func (p *Proxy) pump(c *connection, to, from net.Conn, count *atomic.Int64, swallows func(Faults) bool) {
+func (p *Proxy) forward(c *connection, to, from net.Conn, count *atomic.Int64, shouldDrop func(Faults) bool) {
 	defer c.close()
-	buffer := make([]byte, piece)
+	buffer := make([]byte, chunkSize)
 	for {
 		n, err := from.Read(buffer)
 		if n > 0 {
-			f, _ := p.now()
-			if c.forgotten.Load() || swallows(f) {
-				c.swallowed.Store(true)
+			f, _ := p.currentFaults()
+			if c.natExpired.Load() || shouldDrop(f) {
+				c.dropped.Store(true)
 				continue
 			}
-			c.heard.Store(time.Now().UnixNano())
-			if !c.wait(f.pause(n)) {
+			c.lastActivity.Store(time.Now().UnixNano())
+			if !c.sleep(f.chunkDelay(n)) {
 				return
 			}
 			if _, err := to.Write(buffer[:n]); err != nil {
@@ -222,31 +224,31 @@ func (p *Proxy) pump(c *connection, to, from net.Conn, count *atomic.Int64, swal
 			count.Add(int64(n))
 		}
 		if err != nil {
-			if f, _ := p.now(); !c.forgotten.Load() && !swallows(f) {
+			if f, _ := p.currentFaults(); !c.natExpired.Load() && !shouldDrop(f) {
 				return
 			}
 			// Whoever swallows bytes swallows the end as well: the other side is told nothing.
-			c.swallowed.Store(true)
-			<-c.over
+			c.dropped.Store(true)
+			<-c.closed
 			return
 		}
 	}
 }
 
 // pause is what a piece waits for.
-func (f Faults) pause(bytes int) time.Duration {
-	pause := f.Delay
+func (f Faults) chunkDelay(bytes int) time.Duration {
+	delay := f.Delay
 	if f.BytesPerSecond > 0 {
-		pause += time.Duration(bytes) * time.Second / time.Duration(f.BytesPerSecond)
+		delay += time.Duration(bytes) * time.Second / time.Duration(f.BytesPerSecond)
 	}
-	if f.Loss > 0 && rand.Float64() < f.Loss {
-		pause += f.stall()
+	if f.LossRate > 0 && rand.Float64() < f.LossRate {
+		delay += f.retransmitDelay()
 	}
-	return pause
+	return delay
 }
 
 // wait waits; false: the connection ended before.
-func (c *connection) wait(d time.Duration) bool {
+func (c *connection) sleep(d time.Duration) bool {
 	if d <= 0 {
 		return true
 	}
@@ -255,39 +257,40 @@ func (c *connection) wait(d time.Duration) bool {
 	select {
 	case <-timer.C:
 		return true
-	case <-c.over:
+	case <-c.closed:
 		return false
 	}
 }
 
 // watch ends or forgets the connection when its age or its silence says so.
-func (p *Proxy) watch(c *connection) {
+func (p *Proxy) enforceTimeouts(c *connection) {
 	for {
-		f, changed := p.now()
-		heard := time.Unix(0, c.heard.Load())
+		f, changed := p.currentFaults()
+		lastActivity := time.Unix(0, c.lastActivity.Load())
 		var due time.Time
-		for limit, from := range map[time.Duration]time.Time{f.Age: c.began, f.Idle: heard, f.Forget: heard} {
+		for limit, from := range map[time.Duration]time.Time{f.MaxAge: c.startedAt, f.IdleTimeout: lastActivity,
+			f.NATTimeout: lastActivity} {
 			if at := from.Add(limit); limit > 0 && (due.IsZero() || at.Before(due)) {
 				due = at
 			}
 		}
 		var timer <-chan time.Time
-		if !due.IsZero() && !c.forgotten.Load() {
+		if !due.IsZero() && !c.natExpired.Load() {
 			timer = time.After(time.Until(due))
 		}
 		select {
-		case <-c.over:
+		case <-c.closed:
 			return
 		case <-changed:
 		case now := <-timer:
-			heard := time.Unix(0, c.heard.Load())
+			lastActivity := time.Unix(0, c.lastActivity.Load())
 			switch {
-			case f.Age > 0 && now.Sub(c.began) >= f.Age:
+			case f.MaxAge > 0 && now.Sub(c.startedAt) >= f.MaxAge:
 				c.close()
-			case f.Idle > 0 && now.Sub(heard) >= f.Idle:
+			case f.IdleTimeout > 0 && now.Sub(lastActivity) >= f.IdleTimeout:
 				c.reset()
-			case f.Forget > 0 && now.Sub(heard) >= f.Forget:
-				c.forgotten.Store(true)
+			case f.NATTimeout > 0 && now.Sub(lastActivity) >= f.NATTimeout:
+				c.natExpired.Store(true)
 			}
 		}
 	}
@@ -295,15 +298,15 @@ func (p *Proxy) watch(c *connection) {
 
 // close ends the connection as a program does, reset as one that dies or a machine that knows of none.
 func (c *connection) close() {
-	c.end.Do(func() { close(c.over) })
-	_ = c.near.Close()
-	if c.far != nil {
-		_ = c.far.Close()
+	c.closeOnce.Do(func() { close(c.closed) })
+	_ = c.client.Close()
+	if c.upstream != nil {
+		_ = c.upstream.Close()
 	}
 }
 
 func (c *connection) reset() {
-	for _, conn := range []net.Conn{c.near, c.far} {
+	for _, conn := range []net.Conn{c.client, c.upstream} {
 		if tcp, ok := conn.(*net.TCPConn); ok && tcp != nil {
 			_ = tcp.SetLinger(0)
 		}

@@ -19,7 +19,7 @@ import (
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // echo answers with what it is told, after its name.
-func echo(t *testing.T, name string) string {
+func startEchoServer(t *testing.T, name string) string {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	must.NoError(t, err)
@@ -55,148 +55,148 @@ func dial(t *testing.T, p *faultnet.Proxy) *client {
 }
 
 // hears reads so many bytes within a time.
-func (c *client) hears(n int, within time.Duration) (string, error) {
+func (c *client) read(n int, timeout time.Duration) (string, error) {
 	c.t.Helper()
-	must.NoError(c.t, c.conn.SetReadDeadline(time.Now().Add(within)))
+	must.NoError(c.t, c.conn.SetReadDeadline(time.Now().Add(timeout)))
 	buffer := make([]byte, n)
 	n, err := io.ReadFull(c.conn, buffer)
 	return string(buffer[:n]), err
 }
 
 // greeted takes the target's name.
-func (c *client) greeted() {
+func (c *client) readGreeting() {
 	c.t.Helper()
-	if _, err := c.hears(1, patience); err != nil {
+	if _, err := c.read(1, testTimeout); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-func (c *client) says(text string) {
+func (c *client) write(text string) {
 	_, _ = c.conn.Write([]byte(text)) // to a dead connection it goes nowhere
 }
 
 const (
-	patience = time.Minute
-	moment   = 100 * time.Millisecond
+	testTimeout = time.Minute
+	shortDelay  = 100 * time.Millisecond
 )
 
-func (c *client) echoes(text string) {
+func (c *client) assertEcho(text string) {
 	c.t.Helper()
-	c.says(text)
-	if got, err := c.hears(len(text), patience); got != text {
+	c.write(text)
+	if got, err := c.read(len(text), testTimeout); got != text {
 		c.t.Fatalf("read %q, %v", got, err)
 	}
 }
 
-func silent(err error) bool {
+func isTimeout(err error) bool {
 	var timeout net.Error
 	return errors.As(err, &timeout) && timeout.Timeout()
 }
 
-func TestConnectionsGoToOneTargetAfterTheOtherAndToThoseThatAnswer(t *testing.T) {
-	p := faultnet.Start(t, echo(t, "a"), echo(t, "b"))
+func TestProxy_BalancesAcrossReachableTargets(t *testing.T) {
+	p := faultnet.Start(t, startEchoServer(t, "a"), startEchoServer(t, "b"))
 	names := ""
 	for range 4 {
-		name, err := dial(t, p).hears(1, patience)
+		name, err := dial(t, p).read(1, testTimeout)
 		must.NoError(t, err)
 		names += name
 	}
 	if names != "abab" {
 		t.Errorf("targets were %s", names)
 	}
-	if p.Accepted() != 4 || len(p.Open()) != 2 {
-		t.Errorf("%d accepted, open %v", p.Accepted(), p.Open())
+	if p.Accepted() != 4 || len(p.OpenConnections()) != 2 {
+		t.Errorf("%d accepted, open %v", p.Accepted(), p.OpenConnections())
 	}
-	p.Target("127.0.0.1:1", echo(t, "c"))
+	p.SetTargets("127.0.0.1:1", startEchoServer(t, "c"))
 	for range 2 {
-		if name, err := dial(t, p).hears(1, patience); name != "c" {
+		if name, err := dial(t, p).read(1, testTimeout); name != "c" {
 			t.Errorf("%q, %v", name, err)
 		}
 	}
 }
 
-func TestACutNetworkResetsWhatIsOpenAndRefusesWhatIsNew(t *testing.T) {
-	p := faultnet.Start(t, echo(t, "a"))
+func TestProxy_CutResetsAndRejectsConnections(t *testing.T) {
+	p := faultnet.Start(t, startEchoServer(t, "a"))
 	c := dial(t, p)
-	c.greeted()
-	c.echoes("hello")
-	p.Set(faultnet.Faults{Cut: true})
-	if _, err := c.hears(1, patience); !errors.Is(err, syscall.ECONNRESET) {
+	c.readGreeting()
+	c.assertEcho("hello")
+	p.SetFaults(faultnet.Faults{Cut: true})
+	if _, err := c.read(1, testTimeout); !errors.Is(err, syscall.ECONNRESET) {
 		t.Errorf("the open connection: %v", err)
 	}
 	if conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", p.Address()); err == nil {
-		if _, err := (&client{t, conn}).hears(1, patience); err == nil || silent(err) {
+		if _, err := (&client{t, conn}).read(1, testTimeout); err == nil || isTimeout(err) {
 			t.Errorf("a new connection: %v", err)
 		}
 		_ = conn.Close()
 	}
-	p.Set(faultnet.Faults{})
+	p.SetFaults(faultnet.Faults{})
 	c = dial(t, p)
-	c.greeted()
-	c.echoes("again")
+	c.readGreeting()
+	c.assertEcho("again")
 }
 
-func TestAHalfOpenConnectionStaysAndNothingArrives(t *testing.T) {
-	for name, f := range map[string]faultnet.Faults{"up": {SwallowUp: true}, "down": {SwallowDown: true}} {
+func TestProxy_HalfOpenConnectionDropsData(t *testing.T) {
+	for name, f := range map[string]faultnet.Faults{"up": {DropUpstream: true}, "down": {DropDownstream: true}} {
 		t.Run(name, func(t *testing.T) {
-			p := faultnet.Start(t, echo(t, "a"))
+			p := faultnet.Start(t, startEchoServer(t, "a"))
 			c := dial(t, p)
-			c.greeted()
-			p.Set(f)
-			c.says("lost")
-			must.Eventually(t, patience, "the proxy has dropped the bytes", p.Swallowed)
-			if got, err := c.hears(1, moment); got != "" || !silent(err) {
+			c.readGreeting()
+			p.SetFaults(f)
+			c.write("lost")
+			must.Eventually(t, testTimeout, "the proxy has dropped the bytes", p.HasDroppedBytes)
+			if got, err := c.read(1, shortDelay); got != "" || !isTimeout(err) {
 				t.Errorf("read %q, %v", got, err)
 			}
-			p.Set(faultnet.Faults{})
-			if _, err := c.hears(1, patience); err == nil || silent(err) {
+			p.SetFaults(faultnet.Faults{})
+			if _, err := c.read(1, testTimeout); err == nil || isTimeout(err) {
 				t.Errorf("a connection that lost bytes was not reset: %v", err)
 			}
 		})
 	}
 }
 
-func TestConnectionsEndByAgeAndBySilenceAndAreForgottenWithoutAWord(t *testing.T) {
+func TestProxy_EnforcesConnectionTimeouts(t *testing.T) {
 	for name, c := range map[string]struct {
 		faults faultnet.Faults
 		quiet  bool
-	}{"age": {faultnet.Faults{Age: moment}, false}, "idle": {faultnet.Faults{Idle: moment}, false},
-		"forgotten": {faultnet.Faults{Forget: moment}, true}} {
+	}{"age": {faultnet.Faults{MaxAge: shortDelay}, false}, "idle": {faultnet.Faults{IdleTimeout: shortDelay}, false},
+		"forgotten": {faultnet.Faults{NATTimeout: shortDelay}, true}} {
 		t.Run(name, func(t *testing.T) {
-			p := faultnet.Start(t, echo(t, "a"))
+			p := faultnet.Start(t, startEchoServer(t, "a"))
 			conn := dial(t, p)
-			conn.greeted()
-			p.Set(c.faults)
+			conn.readGreeting()
+			p.SetFaults(c.faults)
 			if !c.quiet {
-				if _, err := conn.hears(1, patience); err == nil || silent(err) {
+				if _, err := conn.read(1, testTimeout); err == nil || isTimeout(err) {
 					t.Errorf("the connection is still open: %v", err)
 				}
 				return
 			}
-			must.Eventually(t, patience, "the NAT mapping has expired", p.Forgotten)
-			if _, err := conn.hears(1, moment); !silent(err) {
+			must.Eventually(t, testTimeout, "the NAT mapping has expired", p.HasExpiredNATMapping)
+			if _, err := conn.read(1, shortDelay); !isTimeout(err) {
 				t.Fatalf("the connection was not dropped silently: %v", err)
 			}
-			p.Set(faultnet.Faults{})
-			conn.says("x")
-			if _, err := conn.hears(1, moment); !silent(err) {
+			p.SetFaults(faultnet.Faults{})
+			conn.write("x")
+			if _, err := conn.read(1, shortDelay); !isTimeout(err) {
 				t.Errorf("read from an expired connection returned %v, want a timeout", err)
 			}
 		})
 	}
 }
 
-func TestASlowAndLossyNetworkIsLateAndComplete(t *testing.T) {
-	p := faultnet.Start(t, echo(t, "a"))
+func TestProxy_SlowLossyNetworkDeliversAllData(t *testing.T) {
+	p := faultnet.Start(t, startEchoServer(t, "a"))
 	c := dial(t, p)
-	c.greeted()
-	p.Set(faultnet.Faults{Delay: 20 * time.Millisecond, Loss: 0.3, Stall: 30 * time.Millisecond,
+	c.readGreeting()
+	p.SetFaults(faultnet.Faults{Delay: 20 * time.Millisecond, LossRate: 0.3, RetransmitDelay: 30 * time.Millisecond,
 		BytesPerSecond: 4 << 20})
 	text := strings.Repeat("0123456789", 10_000)
 	began := time.Now()
 	sent := make(chan struct{})
-	go func() { defer close(sent); c.says(text) }()
-	got, err := c.hears(len(text), patience)
+	go func() { defer close(sent); c.write(text) }()
+	got, err := c.read(len(text), testTimeout)
 	<-sent
 	if got != text {
 		t.Fatalf("%d of %d bytes, %v", len(got), len(text), err)

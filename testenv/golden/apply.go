@@ -118,24 +118,24 @@ func (c *Cluster) Client(ctx context.Context, gvk schema.GroupVersionKind, names
 func (c *Cluster) Create(ctx context.Context, objects []*unstructured.Unstructured) error {
 	uids := make(map[string]string)
 	for pending := objects; len(pending) > 0; {
-		var later []*unstructured.Unstructured
+		var deferred []*unstructured.Unstructured
 		for _, object := range pending {
 			object = object.DeepCopy()
 			if !resolveOwners(object, uids) {
-				later = append(later, object)
+				deferred = append(deferred, object)
 				continue
 			}
-			fill(object)
+			addFillerData(object)
 			created, err := c.create(ctx, object)
 			if err != nil {
 				return fmt.Errorf("create %s %s/%s: %w", object.GetKind(), object.GetNamespace(), object.GetName(), err)
 			}
 			uids[created.GetKind()+"/"+created.GetNamespace()+"/"+created.GetName()] = string(created.GetUID())
 		}
-		if len(later) == len(pending) {
-			return fmt.Errorf("owner of %s %s is not in the corpus", later[0].GetKind(), later[0].GetName())
+		if len(deferred) == len(pending) {
+			return fmt.Errorf("owner of %s %s is not in the corpus", deferred[0].GetKind(), deferred[0].GetName())
 		}
-		pending = later
+		pending = deferred
 	}
 	return nil
 }
@@ -178,7 +178,7 @@ func resolveOwners(object *unstructured.Unstructured, uids map[string]string) bo
 }
 
 // fill adds data that does not compress and is the same in each recording.
-func fill(object *unstructured.Unstructured) {
+func addFillerData(object *unstructured.Unstructured) {
 	size, _ := strconv.Atoi(object.GetLabels()[fillLabel])
 	if size == 0 {
 		return
@@ -192,10 +192,10 @@ func fill(object *unstructured.Unstructured) {
 }
 
 // retry repeats what may fail for a moment, for half a minute.
-func retry(ctx context.Context, try func() error) error {
+func retry(ctx context.Context, attempt func() error) error {
 	deadline := time.Now().Add(30 * time.Second)
 	for {
-		err := try()
+		err := attempt()
 		if err == nil || apierrors.IsInvalid(err) || time.Now().After(deadline) {
 			return err
 		}

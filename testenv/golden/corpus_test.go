@@ -6,7 +6,7 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-func TestCorpusHoldsEveryKindThatClouddriverCachesByDefault(t *testing.T) {
+func TestCorpus_CoversDefaultKinds(t *testing.T) {
 	objects, err := Corpus()
 	if err != nil {
 		t.Fatal(err)

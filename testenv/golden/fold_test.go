@@ -20,7 +20,7 @@ var update = flag.Bool("update", false, "write proto/cats/fold_table.go")
 
 // weigh asks the database for the weights of each character of the basic plane: one string each, equal for characters
 // that the collation takes for the same.
-func weigh(t *testing.T) map[rune]string {
+func queryWeights(t *testing.T) map[rune]string {
 	t.Helper()
 	db, err := sql.Open("mysql", testenv.MySQL(t).DSN)
 	if err != nil {
@@ -50,7 +50,7 @@ func weigh(t *testing.T) map[rune]string {
 
 // units splits a weight string into the weights of single characters: four digits, eight for those that the table of
 // the collation does not know.
-func units(weight string) []string {
+func splitWeights(weight string) []string {
 	var list []string
 	for len(weight) > 0 {
 		n := 4
@@ -62,8 +62,8 @@ func units(weight string) []string {
 	return list
 }
 
-func TestFoldIsThatOfTheDatabase(t *testing.T) {
-	weights := weigh(t)
+func TestFold_MatchesDatabaseCollation(t *testing.T) {
+	weights := queryWeights(t)
 	if *update {
 		writeFoldTable(t, weights)
 		t.Skip("written; run again without -update")
@@ -110,7 +110,7 @@ func writeFoldTable(t *testing.T, weights map[rune]string) {
 	t.Helper()
 	single := map[string]rune{}
 	for r := rune(0xffff); r > 0; r-- {
-		if w, ok := weights[r]; ok && len(units(w)) == 1 && !(single[w] >= 'a' && single[w] <= 'z') {
+		if w, ok := weights[r]; ok && len(splitWeights(w)) == 1 && !(single[w] >= 'a' && single[w] <= 'z') {
 			single[w] = r
 		}
 	}
@@ -123,7 +123,7 @@ func writeFoldTable(t *testing.T, weights map[rune]string) {
 	slices.Sort(runes)
 	for _, r := range runes {
 		to := ""
-		for _, unit := range units(weights[r]) {
+		for _, unit := range splitWeights(weights[r]) {
 			to += string(single[unit])
 		}
 		if to == string(r) {

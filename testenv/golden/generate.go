@@ -13,7 +13,7 @@ import (
 )
 
 // Generation says what Generate records, and where to.
-type Generation struct {
+type GenerateOptions struct {
 	// Versions of Clouddriver.
 	Versions []string
 	// Directory gets a directory of records for each version, in place of what is there.
@@ -24,16 +24,16 @@ type Generation struct {
 
 // Generate starts an environment for each version, with nothing of Fairlead in it, and records what its stock accounts
 // make of the corpus.
-func Generate(ctx context.Context, g Generation) error {
+func Generate(ctx context.Context, g GenerateOptions) error {
 	for _, version := range g.Versions {
-		if err := g.version(ctx, version); err != nil {
+		if err := g.recordVersion(ctx, version); err != nil {
 			return fmt.Errorf("clouddriver %s: %w", version, err)
 		}
 	}
 	return nil
 }
 
-func (g Generation) version(ctx context.Context, version string) (err error) {
+func (g GenerateOptions) recordVersion(ctx context.Context, version string) (err error) {
 	dir, err := os.MkdirTemp("", "fairlead-golden-")
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ func (g Generation) version(ctx context.Context, version string) (err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	env, err := testenv.Up(ctx, testenv.Options{
 		Dir: filepath.Join(dir, "env"), Clouddriver: version, Stock: true, WithoutFairlead: true, DiesWithParent: true,
-		Configure: configure, Progress: g.Progress,
+		Configure: configureClouddriver, Progress: g.Progress,
 	})
 	if err != nil {
 		return err
@@ -54,7 +54,7 @@ func (g Generation) version(ctx context.Context, version string) (err error) {
 	if err := os.RemoveAll(out); err != nil {
 		return err
 	}
-	return Record(ctx, Recording{
+	return Record(ctx, RecordOptions{
 		Kubeconfig: env.Clusters[0].Kubeconfig, DSN: env.MySQL.DSN,
 		Accounts: []string{env.Clusters[0].StockAccount, "everything", "managed"}, Directory: out,
 		Progress: func(text string) { _, _ = fmt.Fprintf(g.Progress, "%s: %s\n", version, text) },
@@ -63,15 +63,15 @@ func (g Generation) version(ctx context.Context, version string) (err error) {
 
 // configure makes Clouddriver cache all kinds, every few seconds, for three accounts that see the same cluster: the
 // one that is there keeps its settings, two more have settings that change rows.
-func configure(config map[string]any) {
+func configureClouddriver(config map[string]any) {
 	kubernetes, _ := config["kubernetes"].(map[string]any)
 	// Kinds that Kubernetes no longer has make the whole poll fail.
 	kubernetes["cache"] = map[string]any{"cacheAll": true, "cacheOmitKinds": []string{"podPreset", "podSecurityPolicy"}}
 	accounts, _ := kubernetes["accounts"].([]any)
-	account := func(name string, more map[string]any) map[string]any {
+	account := func(name string, overrides map[string]any) map[string]any {
 		settings := maps.Clone(accounts[0].(map[string]any))
 		settings["name"] = name
-		maps.Copy(settings, more)
+		maps.Copy(settings, overrides)
 		return settings
 	}
 	// What the first shows already would only make the records longer.

@@ -22,7 +22,7 @@ var healthRecorder []byte
 
 // GenerateHealth records what the status handlers of each Clouddriver version return for the objects in corpus.yaml in
 // g.Directory, and writes golden/RELEASE.jsonl there. It needs a JDK, and starts no server.
-func GenerateHealth(ctx context.Context, g Generation) error {
+func GenerateHealth(ctx context.Context, g GenerateOptions) error {
 	cases, err := readHealthCorpus(filepath.Join(g.Directory, "corpus.yaml"))
 	if err != nil {
 		return err

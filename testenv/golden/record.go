@@ -19,7 +19,7 @@ import (
 )
 
 // Recording says where to record from, and where to.
-type Recording struct {
+type RecordOptions struct {
 	// Kubeconfig of the API server that the Clouddriver's accounts poll.
 	Kubeconfig string
 	// DSN of the Clouddriver's database.
@@ -64,7 +64,7 @@ func Apply(ctx context.Context, kubeconfig string) error {
 }
 
 // Record waits until the Clouddriver's rows show the cluster as it is, and writes down both.
-func Record(ctx context.Context, r Recording) error {
+func Record(ctx context.Context, r RecordOptions) error {
 	c, err := OpenCluster(r.Kubeconfig)
 	if err != nil {
 		return err
@@ -74,7 +74,7 @@ func Record(ctx context.Context, r Recording) error {
 		return err
 	}
 	defer func() { _ = db.Close() }()
-	objects, rows, links, err := r.settle(ctx, c, db)
+	objects, rows, links, err := r.waitUntilSettled(ctx, c, db)
 	if err != nil {
 		return err
 	}
@@ -88,10 +88,10 @@ func Record(ctx context.Context, r Recording) error {
 		return err
 	}
 	for _, account := range r.Accounts {
-		own := slices.DeleteFunc(slices.Clone(rows), func(row Row) bool {
+		accountRows := slices.DeleteFunc(slices.Clone(rows), func(row Row) bool {
 			return !strings.HasPrefix(row.Agent, account+"/")
 		})
-		if err := writeLines(filepath.Join(r.Directory, account+".jsonl"), own); err != nil {
+		if err := writeLines(filepath.Join(r.Directory, account+".jsonl"), accountRows); err != nil {
 			return err
 		}
 	}
@@ -101,9 +101,10 @@ func Record(ctx context.Context, r Recording) error {
 // settle reads the cluster and the rows again and again until they agree for nearly all objects (some, such as events
 // that count, never rest) and no row or link has come or gone for a while: Clouddriver looks for new custom resources
 // every half minute only.
-func (r Recording) settle(ctx context.Context, c *Cluster, db *sql.DB) ([]map[string]any, []Row, []Link, error) {
-	const restless, rest = 10, 75 * time.Second
-	since, last := time.Now(), -1
+func (r RecordOptions) waitUntilSettled(ctx context.Context, c *Cluster, db *sql.DB) ([]map[string]any, []Row, []Link,
+	error) {
+	const maxStaleRows, quietPeriod = 10, 75 * time.Second
+	changedAt, lastCount := time.Now(), -1
 	for {
 		objects, err := c.List(ctx)
 		if err != nil {
@@ -117,15 +118,15 @@ func (r Recording) settle(ctx context.Context, c *Cluster, db *sql.DB) ([]map[st
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		stale := r.stale(objects, rows)
-		if now := len(rows) + len(links); now != last {
-			since, last = time.Now(), now
+		stale := r.countStaleRows(objects, rows)
+		if count := len(rows) + len(links); count != lastCount {
+			changedAt, lastCount = time.Now(), count
 		}
-		if stale <= restless && time.Since(since) > rest {
+		if stale <= maxStaleRows && time.Since(changedAt) > quietPeriod {
 			return objects, rows, links, nil
 		}
-		r.Progress(fmt.Sprintf("%d rows differ from the cluster still; %d rows and links for %s", stale, last,
-			time.Since(since).Round(time.Second)))
+		r.Progress(fmt.Sprintf("%d rows differ from the cluster still; %d rows and links for %s", stale, lastCount,
+			time.Since(changedAt).Round(time.Second)))
 		select {
 		case <-ctx.Done():
 			return nil, nil, nil, ctx.Err()
@@ -136,10 +137,10 @@ func (r Recording) settle(ctx context.Context, c *Cluster, db *sql.DB) ([]map[st
 
 // stale counts, over all accounts, rows that are not the present state of their object; an account without rows counts
 // as stale altogether.
-func (r Recording) stale(objects []map[string]any, rows []Row) int {
+func (r RecordOptions) countStaleRows(objects []map[string]any, rows []Row) int {
 	versions := make(map[string]string)
 	for _, o := range objects {
-		uid, version := identity(o)
+		uid, version := uidAndVersion(o)
 		versions[uid] = version
 	}
 	stale := 0
@@ -155,7 +156,7 @@ func (r Recording) stale(objects []map[string]any, rows []Row) int {
 		}
 		account, _, _ := strings.Cut(row.Agent, "/")
 		perAccount[account]++
-		if uid, version := identity(body.Attributes.Manifest); versions[uid] != version {
+		if uid, version := uidAndVersion(body.Attributes.Manifest); versions[uid] != version {
 			stale++
 		}
 	}
@@ -167,7 +168,7 @@ func (r Recording) stale(objects []map[string]any, rows []Row) int {
 	return stale
 }
 
-func identity(object map[string]any) (uid, version string) {
+func uidAndVersion(object map[string]any) (uid, version string) {
 	metadata, _ := object["metadata"].(map[string]any)
 	uid, _ = metadata["uid"].(string)
 	version, _ = metadata["resourceVersion"].(string)
@@ -204,7 +205,7 @@ func (c *Cluster) List(ctx context.Context) ([]map[string]any, error) {
 }
 
 // tables names the tables of rows, or those of links.
-func tables(ctx context.Context, db *sql.DB, links bool) ([]string, error) {
+func listTables(ctx context.Context, db *sql.DB, links bool) ([]string, error) {
 	var names []string
 	err := query(ctx, db,
 		"SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_NAME LIKE 'cats\\_v1\\_%' ORDER BY TABLE_NAME", func(rows *sql.Rows) error {
@@ -221,7 +222,7 @@ func tables(ctx context.Context, db *sql.DB, links bool) ([]string, error) {
 }
 
 func readRows(ctx context.Context, db *sql.DB) ([]Row, error) {
-	names, err := tables(ctx, db, false)
+	names, err := listTables(ctx, db, false)
 	if err != nil {
 		return nil, err
 	}
@@ -241,7 +242,7 @@ func readRows(ctx context.Context, db *sql.DB) ([]Row, error) {
 }
 
 func readLinks(ctx context.Context, db *sql.DB) ([]Link, error) {
-	names, err := tables(ctx, db, true)
+	names, err := listTables(ctx, db, true)
 	if err != nil {
 		return nil, err
 	}

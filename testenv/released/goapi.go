@@ -15,11 +15,11 @@ import (
 
 // GoAPI lists what packages export to programs of others: names with their types, fields and methods, as far as those
 // are exported. folder is where go list finds the packages.
-func GoAPI(ctx context.Context, folder string, packages ...string) ([]string, error) {
+func GoAPI(ctx context.Context, dir string, packages ...string) ([]string, error) {
 	list := exec.CommandContext(ctx,
 		"go", append([]string{"list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}} {{.DepOnly}}"},
 			packages...)...)
-	list.Dir = folder
+	list.Dir = dir
 	list.Env = append(os.Environ(), "CGO_ENABLED=0") // as programs are built: what is compiled already counts
 	var stderr bytes.Buffer
 	list.Stderr = &stderr
@@ -28,69 +28,69 @@ func GoAPI(ctx context.Context, folder string, packages ...string) ([]string, er
 		return nil, fmt.Errorf("%w: %s", err, stderr.String())
 	}
 	files := make(map[string]string)
-	var wanted []string
+	var roots []string
 	for line := range strings.Lines(string(out)) {
 		parts := strings.Split(strings.TrimSpace(line), " ")
 		files[parts[0]] = parts[1]
 		if parts[2] == "false" {
-			wanted = append(wanted, parts[0])
+			roots = append(roots, parts[0])
 		}
 	}
-	read := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
+	imports := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) {
 		return os.Open(files[path])
 	})
 	var lines []string
-	for _, path := range wanted {
-		p, err := read.Import(path)
+	for _, path := range roots {
+		p, err := imports.Import(path)
 		if err != nil {
 			return nil, err
 		}
-		lines = append(lines, exported(p)...)
+		lines = append(lines, describeExports(p)...)
 	}
 	return lines, nil
 }
 
 // exported has a line for each thing that a program can name.
-func exported(p *types.Package) (lines []string) {
-	name := func(other *types.Package) string { return other.Path() }
-	say := func(format string, arguments ...any) {
+func describeExports(p *types.Package) (lines []string) {
+	qualifier := func(other *types.Package) string { return other.Path() }
+	add := func(format string, arguments ...any) {
 		lines = append(lines, strings.ReplaceAll(p.Path()+" "+fmt.Sprintf(format, arguments...), p.Path()+".", ""))
 	}
-	for _, each := range p.Scope().Names() {
-		object := p.Scope().Lookup(each)
+	for _, identifier := range p.Scope().Names() {
+		object := p.Scope().Lookup(identifier)
 		if !object.Exported() {
 			continue
 		}
-		named, is := object.(*types.TypeName)
-		if !is {
+		named, ok := object.(*types.TypeName)
+		if !ok {
 			kind := map[bool]string{true: "const", false: "var"}[isConstant(object)]
 			if _, function := object.(*types.Func); function {
 				kind = "func"
 			}
-			say("%s %s %s", kind, each, types.TypeString(object.Type(), name))
+			add("%s %s %s", kind, identifier, types.TypeString(object.Type(), qualifier))
 			continue
 		}
 		switch t := named.Type().Underlying().(type) {
 		case *types.Struct:
-			say("type %s struct", each)
+			add("type %s struct", identifier)
 			for field := range t.Fields() {
 				if field.Exported() {
-					say("field %s.%s %s", each, field.Name(), types.TypeString(field.Type(), name))
+					add("field %s.%s %s", identifier, field.Name(), types.TypeString(field.Type(), qualifier))
 				}
 			}
 		case *types.Interface:
-			say("type %s interface", each)
+			add("type %s interface", identifier)
 		default:
-			say("type %s %s", each, types.TypeString(t, name))
+			add("type %s %s", identifier, types.TypeString(t, qualifier))
 		}
 		for method := range types.NewMethodSet(types.NewPointer(named.Type())).Methods() {
 			if method.Obj().Exported() {
-				say("method %s.%s %s", each, method.Obj().Name(), types.TypeString(method.Type(), name))
+				add("method %s.%s %s", identifier, method.Obj().Name(), types.TypeString(method.Type(), qualifier))
 			}
 		}
-		if t, is := named.Type().Underlying().(*types.Interface); is {
+		if t, ok := named.Type().Underlying().(*types.Interface); ok {
 			for method := range t.Methods() {
-				say("method %s.%s %s", each, method.Name(), types.TypeString(method.Type(), name))
+				add("method %s.%s %s", identifier, method.Name(), types.TypeString(method.Type(), qualifier))
 			}
 		}
 	}
@@ -98,6 +98,6 @@ func exported(p *types.Package) (lines []string) {
 }
 
 func isConstant(object types.Object) bool {
-	_, is := object.(*types.Const)
-	return is
+	_, ok := object.(*types.Const)
+	return ok
 }

@@ -14,27 +14,27 @@ func OpenAPI(content []byte) ([]string, error) {
 	}
 	var lines []string
 	for _, part := range []string{"paths", "components"} {
-		lines = append(lines, values(part, description[part])...)
+		lines = append(lines, flattenValues(part, description[part])...)
 	}
 	return lines, nil
 }
 
-func values(path string, value any) (lines []string) {
+func flattenValues(path string, value any) (lines []string) {
 	switch v := value.(type) {
 	case map[string]any:
 		for name, inner := range v {
-			if text, is := inner.(string); is && text != "" && (name == "description" || name == "summary") {
+			if text, ok := inner.(string); ok && text != "" && (name == "description" || name == "summary") {
 				continue
 			}
-			lines = append(lines, values(path+" "+name, inner)...)
+			lines = append(lines, flattenValues(path+" "+name, inner)...)
 		}
 	case []any:
 		for _, inner := range v {
 			name := ""
-			if object, is := inner.(map[string]any); is {
+			if object, ok := inner.(map[string]any); ok {
 				name = fmt.Sprint(object["name"]) // of a parameter: they may come in another order
 			}
-			lines = append(lines, values(path+" ["+name+"]", inner)...)
+			lines = append(lines, flattenValues(path+" ["+name+"]", inner)...)
 		}
 	default:
 		lines = append(lines, fmt.Sprintf("%s %v", path, v))

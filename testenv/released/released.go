@@ -17,33 +17,33 @@ import (
 	"github.com/spf13/pflag"
 )
 
-var record = flag.String("record-release", "", "write what there is today as that of a new release")
+var recordRelease = flag.String("record-release", "", "write what there is today as that of a new release")
 
 // folder is where a package keeps its lines.
-const folder = "testdata/released"
+const releasedDir = "testdata/released"
 
 // Check fails the test for each line of a release that is gone. what names the lines, as their file does.
-func Check(t *testing.T, what string, today []string) {
+func Check(t *testing.T, name string, current []string) {
 	t.Helper()
-	if len(today) == 0 {
-		t.Fatalf("%s: nothing is listed", what)
+	if len(current) == 0 {
+		t.Fatalf("%s: nothing is listed", name)
 	}
-	slices.Sort(today)
-	if *record != "" {
-		file := filepath.Join(folder, *record, what+".txt")
+	slices.Sort(current)
+	if *recordRelease != "" {
+		file := filepath.Join(releasedDir, *recordRelease, name+".txt")
 		if _, err := os.Stat(file); err == nil {
 			t.Fatalf("%s is there: a release is written once", file)
 		}
 		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.WriteFile(file, []byte(strings.Join(today, "\n")+"\n"), 0o644); err != nil {
+		if err := os.WriteFile(file, []byte(strings.Join(current, "\n")+"\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	files, err := filepath.Glob(filepath.Join(folder, "*", what+".txt"))
+	files, err := filepath.Glob(filepath.Join(releasedDir, "*", name+".txt"))
 	if err != nil || len(files) == 0 {
-		t.Fatalf("%s: there is no release to compare with: %v", what, err)
+		t.Fatalf("%s: there is no release to compare with: %v", name, err)
 	}
 	for _, file := range files {
 		content, err := os.ReadFile(file)
@@ -51,9 +51,9 @@ func Check(t *testing.T, what string, today []string) {
 			t.Fatal(err)
 		}
 		for line := range strings.Lines(string(content)) {
-			if line = strings.TrimSuffix(line, "\n"); !slices.Contains(today, line) {
+			if line = strings.TrimSuffix(line, "\n"); !slices.Contains(current, line) {
 				t.Errorf("%s was in release %s, and programs rely on it: %s", line, filepath.Base(filepath.Dir(file)),
-					what)
+					name)
 			}
 		}
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // patience is how long a process may take to stop, and its threads to be elsewhere than in what is replaced.
-const patience = 10 * time.Second
+const stopTimeout = 10 * time.Second
 
 // Shift has a process see a wall clock that differs from the machine's by d, in whole seconds, from now on. A further
 // one replaces it; 0 is the machine's clock again. Errors: errors.ErrUnsupported where this does not work.
@@ -34,15 +34,15 @@ func Shift(pid int, d time.Duration) error {
 		return fmt.Errorf("the memory of process %d: %w", pid, err)
 	}
 	defer func() { _ = memory.Close() }()
-	entry, spare, err := tellsTime(pid, memory)
+	entry, padding, err := findClockGettime(pid, memory)
 	if err != nil {
 		return err
 	}
 	// A busy thread is almost always inside the function, so its body stays intact. The new code goes into the padding
 	// at the end of the vDSO, and only the function's first bytes become a jump to it. Later shifts change one operand.
-	jump := binary.LittleEndian.AppendUint32([]byte{0xe9}, uint32(spare-entry-jumpSize))
-	return outside(pid, entry+1, entry+jumpSize, func() error {
-		if _, err := memory.WriteAt(ahead(int32(seconds)), int64(spare)); err != nil {
+	jump := binary.LittleEndian.AppendUint32([]byte{0xe9}, uint32(padding-entry-jumpSize))
+	return whileOutsideRange(pid, entry+1, entry+jumpSize, func() error {
+		if _, err := memory.WriteAt(shiftedClockCode(int32(seconds)), int64(padding)); err != nil {
 			return err
 		}
 		_, err := memory.WriteAt(jump, int64(entry))
@@ -54,11 +54,11 @@ const (
 	// jumpSize is the size of a jmp instruction with a 32-bit offset.
 	jumpSize = 5
 	// spareSize is how much of the vDSO's padding the new code may use.
-	spareSize = 32
+	maxPatchSize = 32
 )
 
 // ahead is int clock_gettime(clockid_t edi, struct timespec *rsi) that adds seconds to CLOCK_REALTIME (0).
-func ahead(seconds int32) []byte {
+func shiftedClockCode(seconds int32) []byte {
 	code := []byte{
 		0xb8, 0xe4, 0, 0, 0, // mov eax, 228: clock_gettime
 		0x0f, 0x05, // syscall: it keeps rdi and rsi
@@ -73,7 +73,7 @@ func ahead(seconds int32) []byte {
 }
 
 // tellsTime finds the function that Go's runtime calls for the time, and unused padding for its replacement.
-func tellsTime(pid int, memory *os.File) (entry, spare uint64, err error) {
+func findClockGettime(pid int, memory *os.File) (entry, padding uint64, err error) {
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", pid))
 	if err != nil {
 		return 0, 0, err
@@ -95,7 +95,7 @@ func tellsTime(pid int, memory *os.File) (entry, spare uint64, err error) {
 			return 0, 0, fmt.Errorf("the vDSO: %w", err)
 		}
 		for _, segment := range file.Progs {
-			if segment.Off+segment.Filesz > end-begin-spareSize {
+			if segment.Off+segment.Filesz > end-begin-maxPatchSize {
 				return 0, 0, fmt.Errorf("the vDSO has no padding: %w", errors.ErrUnsupported)
 			}
 		}
@@ -105,7 +105,7 @@ func tellsTime(pid int, memory *os.File) (entry, spare uint64, err error) {
 		}
 		for _, s := range symbols {
 			if s.Name == "__vdso_clock_gettime" {
-				return begin + s.Value, end - spareSize, nil
+				return begin + s.Value, end - maxPatchSize, nil
 			}
 		}
 	}
@@ -113,11 +113,11 @@ func tellsTime(pid int, memory *os.File) (entry, spare uint64, err error) {
 }
 
 // outside calls f while the process stands still and none of its threads is between two addresses.
-func outside(pid int, from, to uint64, f func() error) error {
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		done, err := standing(pid, func() (bool, error) {
-			elsewhere, err := elsewhere(pid, from, to)
-			if err != nil || !elsewhere {
+func whileOutsideRange(pid int, from, to uint64, f func() error) error {
+	for deadline := time.Now().Add(stopTimeout); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+		done, err := whileStopped(pid, func() (bool, error) {
+			outside, err := isOutsideRange(pid, from, to)
+			if err != nil || !outside {
 				return false, err
 			}
 			return true, f()
@@ -126,37 +126,37 @@ func outside(pid int, from, to uint64, f func() error) error {
 			return err
 		}
 	}
-	return fmt.Errorf("process %d did not leave its vDSO within %s", pid, patience)
+	return fmt.Errorf("process %d did not leave its vDSO within %s", pid, stopTimeout)
 }
 
 // standing calls f while the process is stopped.
-func standing(pid int, f func() (bool, error)) (done bool, err error) {
+func whileStopped(pid int, f func() (bool, error)) (done bool, err error) {
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 		return false, fmt.Errorf("process %d: %w", pid, err)
 	}
 	defer func() { err = errors.Join(err, syscall.Kill(pid, syscall.SIGCONT)) }()
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
-		if all, err := stopped(pid); all || err != nil {
+	for deadline := time.Now().Add(stopTimeout); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		if all, err := isStopped(pid); all || err != nil {
 			if err != nil {
 				return false, err
 			}
 			return f()
 		}
 	}
-	return false, fmt.Errorf("process %d did not stop within %s", pid, patience)
+	return false, fmt.Errorf("process %d did not stop within %s", pid, stopTimeout)
 }
 
 // stopped tells whether all threads of a process are.
-func stopped(pid int) (bool, error) {
-	return every(pid, "stat", func(content string) (bool, error) {
+func isStopped(pid int) (bool, error) {
+	return allThreads(pid, "stat", func(content string) (bool, error) {
 		_, rest, _ := strings.Cut(content[max(strings.LastIndexByte(content, ')'), 0):], " ")
 		return strings.HasPrefix(rest, "T"), nil
 	})
 }
 
 // elsewhere tells whether no thread of a process that is stopped is between two addresses.
-func elsewhere(pid int, from, to uint64) (bool, error) {
-	return every(pid, "syscall", func(content string) (bool, error) {
+func isOutsideRange(pid int, from, to uint64) (bool, error) {
+	return allThreads(pid, "syscall", func(content string) (bool, error) {
 		fields := strings.Fields(content)
 		if len(fields) < 2 {
 			return false, nil // it runs
@@ -167,7 +167,7 @@ func elsewhere(pid int, from, to uint64) (bool, error) {
 }
 
 // every tells whether something is so for what a file in /proc says of each thread.
-func every(pid int, file string, is func(content string) (bool, error)) (bool, error) {
+func allThreads(pid int, file string, predicate func(content string) (bool, error)) (bool, error) {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/%s", pid, file))
 	if err != nil || len(threads) == 0 {
 		return false, fmt.Errorf("process %d has no threads (%w)", pid, errors.Join(err, os.ErrProcessDone))
@@ -180,7 +180,7 @@ func every(pid int, file string, is func(content string) (bool, error)) (bool, e
 		if err != nil {
 			return false, err
 		}
-		if so, err := is(string(content)); !so || err != nil {
+		if ok, err := predicate(string(content)); !ok || err != nil {
 			return false, err
 		}
 	}

@@ -18,11 +18,11 @@ import (
 	"github.com/fairlead/fairlead/testenv/wallclock"
 )
 
-const tells = "FAIRLEAD_TEST_TELLS_TIME"
+const helperVariable = "FAIRLEAD_TEST_TELLS_TIME"
 
 func TestMain(m *testing.M) {
-	if os.Getenv(tells) != "" {
-		tellTime()
+	if os.Getenv(helperVariable) != "" {
+		runClockHelper()
 		return
 	}
 	goleak.VerifyTestMain(m)
@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 
 // tellTime answers each line with the time, in seconds since 1970 and by the monotonic clock since its start, while
 // other threads ask for it all the time.
-func tellTime() {
+func runClockHelper() {
 	began := time.Now()
 	for range 4 {
 		go func() {
@@ -45,24 +45,24 @@ func tellTime() {
 	}
 }
 
-func TestAProcessSeesAnotherWallClockAndTheSameMonotonicOne(t *testing.T) {
-	other := exec.CommandContext(t.Context(), os.Args[0])
-	other.Env = append(os.Environ(), tells+"=1", "GOMAXPROCS=4")
-	in, err := other.StdinPipe()
+func TestShift_ChangesOnlyWallClock(t *testing.T) {
+	helper := exec.CommandContext(t.Context(), os.Args[0])
+	helper.Env = append(os.Environ(), helperVariable+"=1", "GOMAXPROCS=4")
+	in, err := helper.StdinPipe()
 	must.NoError(t, err)
-	out, err := other.StdoutPipe()
+	out, err := helper.StdoutPipe()
 	must.NoError(t, err)
-	must.NoError(t, other.Start())
+	must.NoError(t, helper.Start())
 	t.Cleanup(func() {
 		_ = in.Close()
-		_ = other.Wait()
+		_ = helper.Wait()
 	})
-	answers := bufio.NewReader(out)
-	ask := func() (wall time.Time, mono time.Duration) {
+	responses := bufio.NewReader(out)
+	readClocks := func() (wall time.Time, mono time.Duration) {
 		t.Helper()
 		_, err := io.WriteString(in, "\n")
 		must.NoError(t, err)
-		text, err := answers.ReadString('\n')
+		text, err := responses.ReadString('\n')
 		must.NoError(t, err)
 		seconds, milliseconds, _ := strings.Cut(strings.TrimSpace(text), " ")
 		s, err := strconv.ParseInt(seconds, 10, 64)
@@ -72,24 +72,24 @@ func TestAProcessSeesAnotherWallClockAndTheSameMonotonicOne(t *testing.T) {
 		return time.Unix(s, 0), time.Duration(ms) * time.Millisecond
 	}
 	began := time.Now()
-	_, first := ask()
+	_, first := readClocks()
 	for _, d := range []time.Duration{10 * time.Minute, -10 * time.Minute, 24 * time.Hour, 0} {
-		err := wallclock.Shift(other.Process.Pid, d)
+		err := wallclock.Shift(helper.Process.Pid, d)
 		if errors.Is(err, errors.ErrUnsupported) {
 			t.Skip(err)
 		}
 		must.NoError(t, err)
 		before := time.Now()
-		wall, mono := ask()
+		wall, mono := readClocks()
 		// The process reads its clock during the call, and truncates it to seconds.
 		if off := wall.Sub(before) - d; off < -2*time.Second || off > time.Since(before)+time.Second {
 			t.Errorf("shifted by %s its clock is %s off", d, off)
 		}
-		if went := mono - first; went < 0 || went > time.Since(began)+time.Second {
-			t.Errorf("shifted by %s its monotonic clock advanced by %s in %s", d, went, time.Since(began))
+		if elapsed := mono - first; elapsed < 0 || elapsed > time.Since(began)+time.Second {
+			t.Errorf("shifted by %s its monotonic clock advanced by %s in %s", d, elapsed, time.Since(began))
 		}
 	}
-	if err := wallclock.Shift(other.Process.Pid, 100*365*24*time.Hour); err == nil {
+	if err := wallclock.Shift(helper.Process.Pid, 100*365*24*time.Hour); err == nil {
 		t.Error("an out-of-range shift was accepted")
 	}
 	if err := wallclock.Shift(1<<30, 0); err == nil {

@@ -33,7 +33,7 @@ func main() {
 	nodesOf := flag.String("nodes-of", "", "play the nodes of this kubeconfig's cluster, and nothing else")
 	flag.Parse()
 	if *nodesOf != "" {
-		if err := playNodes(*nodesOf); err != nil {
+		if err := simulateNodes(*nodesOf); err != nil {
 			fmt.Fprintln(os.Stderr, "embedded-cluster:", err)
 			os.Exit(1)
 		}
@@ -56,7 +56,7 @@ func main() {
 }
 
 // playNodes plays the nodes of a cluster that has none until it is told to end.
-func playNodes(kubeconfig string) error {
+func simulateNodes(kubeconfig string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
@@ -79,17 +79,17 @@ func run(ctx context.Context, dir, address string) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return cluster.Run(ctx, listener) })
 	g.Go(func() error {
-		if err := publish(cluster, dir); err != nil {
+		if err := writeKubeconfig(cluster, dir); err != nil {
 			return err
 		}
 		fmt.Println("embedded cluster ready after", time.Since(started).Round(time.Millisecond))
-		return control(ctx, cluster)
+		return runControllers(ctx, cluster)
 	})
 	return g.Wait()
 }
 
 // control lets what is deployed come alive.
-func control(ctx context.Context, cluster *embedded.Cluster) error {
+func runControllers(ctx context.Context, cluster *embedded.Cluster) error {
 	content, err := cluster.Kubeconfig()
 	if err != nil {
 		return err
@@ -102,7 +102,7 @@ func control(ctx context.Context, cluster *embedded.Cluster) error {
 }
 
 // publish makes DIR/kubeconfig appear whole.
-func publish(cluster *embedded.Cluster, dir string) error {
+func writeKubeconfig(cluster *embedded.Cluster, dir string) error {
 	content, err := cluster.Kubeconfig()
 	if err != nil {
 		return err
@@ -110,9 +110,9 @@ func publish(cluster *embedded.Cluster, dir string) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	part := filepath.Join(dir, "kubeconfig.part")
-	if err := os.WriteFile(part, content, 0o600); err != nil {
+	tempFile := filepath.Join(dir, "kubeconfig.part")
+	if err := os.WriteFile(tempFile, content, 0o600); err != nil {
 		return err
 	}
-	return os.Rename(part, filepath.Join(dir, "kubeconfig"))
+	return os.Rename(tempFile, filepath.Join(dir, "kubeconfig"))
 }

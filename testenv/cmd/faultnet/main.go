@@ -39,15 +39,15 @@ func run(ctx context.Context, listen, control string, targets []string) error {
 	}
 	defer proxy.Close()
 	server := &http.Server{Addr: control, Handler: routes(proxy), ReadHeaderTimeout: 10 * time.Second}
-	ended := make(chan error, 1)
-	go func() { ended <- server.ListenAndServe() }()
+	serveErr := make(chan error, 1)
+	go func() { serveErr <- server.ListenAndServe() }()
 	select {
-	case err := <-ended:
+	case err := <-serveErr:
 		return err
 	case <-ctx.Done():
 	}
 	_ = server.Close()
-	if err := <-ended; !errors.Is(err, http.ErrServerClosed) {
+	if err := <-serveErr; !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
@@ -63,13 +63,13 @@ func routes(proxy *faultnet.Proxy) http.Handler {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		proxy.Set(f)
+		proxy.SetFaults(f)
 	})
 	mux.HandleFunc("POST /reset", func(http.ResponseWriter, *http.Request) { proxy.Reset() })
 	mux.HandleFunc("GET /state", func(w http.ResponseWriter, _ *http.Request) {
 		up, down := proxy.Bytes()
-		_ = json.NewEncoder(w).Encode(map[string]any{"open": proxy.Open(), "accepted": proxy.Accepted(), "up": up,
-			"down": down})
+		_ = json.NewEncoder(w).Encode(map[string]any{"open": proxy.OpenConnections(), "accepted": proxy.Accepted(),
+			"up": up, "down": down})
 	})
 	return mux
 }

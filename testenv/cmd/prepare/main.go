@@ -48,7 +48,7 @@ func run(ctx context.Context, names []string) error {
 	board := progress.New(os.Stderr)
 	defer board.Close()
 	if len(names) == 2 && names[0] == "path" {
-		cache.OnProgress = func(text string) { board.Begin(names[1], "%s", text) }
+		cache.OnProgress = func(text string) { board.Update(names[1], "%s", text) }
 		path, err := findPath(ctx, cache, names[1])
 		if err == nil {
 			_, err = fmt.Println(path)
@@ -59,12 +59,12 @@ func run(ctx context.Context, names []string) error {
 		if err := prepare.Run(ctx, cache, board, prepare.Demo(os.Getenv("CLUSTER"))); err != nil {
 			return err
 		}
-		return copyOut(ctx, cache)
+		return installPrograms(ctx, cache)
 	}
 	if slices.Equal(names, []string{"gate"}) {
 		return prepare.Run(ctx, cache, board, prepare.Gate())
 	}
-	parts, err := prepare.Only(prepare.All(), names)
+	parts, err := prepare.Filter(prepare.All(), names)
 	if err != nil {
 		return err
 	}
@@ -82,8 +82,8 @@ func findPath(ctx context.Context, cache *build.Cache, name string) (string, err
 }
 
 // copyOut puts the programs that a person types into bin/.
-func copyOut(ctx context.Context, cache *build.Cache) error {
-	programs := prepare.Typed()
+func installPrograms(ctx context.Context, cache *build.Cache) error {
+	programs := prepare.UserPrograms()
 	paths, err := cache.Programs(ctx, programs...)
 	if err != nil {
 		return err
@@ -107,17 +107,17 @@ func copyFile(to, from string) error {
 		return err
 	}
 	defer func() { _ = source.Close() }()
-	part, err := os.CreateTemp(filepath.Dir(to), filepath.Base(to)+"-")
+	tempFile, err := os.CreateTemp(filepath.Dir(to), filepath.Base(to)+"-")
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(part, source)
-	err = errors.Join(err, part.Chmod(0o755), part.Close())
+	_, err = io.Copy(tempFile, source)
+	err = errors.Join(err, tempFile.Chmod(0o755), tempFile.Close())
 	if err == nil {
-		err = os.Rename(part.Name(), to)
+		err = os.Rename(tempFile.Name(), to)
 	}
 	if err != nil {
-		return errors.Join(err, os.Remove(part.Name()))
+		return errors.Join(err, os.Remove(tempFile.Name()))
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func upCommand(dir *string) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			describe(command.OutOrStdout(), env)
+			printEndpoints(command.OutOrStdout(), env)
 			if !foreground {
 				return nil
 			}
@@ -92,9 +92,9 @@ func upCommand(dir *string) *cobra.Command {
 }
 
 // describe says what is there and what to do next.
-func describe(out io.Writer, env *testenv.Env) {
+func printEndpoints(out io.Writer, env *testenv.Env) {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	row := func(what, where string) { _, _ = fmt.Fprintf(table, "%s\t%s\n", what, where) }
+	row := func(name, address string) { _, _ = fmt.Fprintf(table, "%s\t%s\n", name, address) }
 	for _, clouddriver := range env.Clouddrivers {
 		row("Clouddriver "+clouddriver.Version, clouddriver.URL)
 	}
@@ -150,18 +150,18 @@ func statusCommand(dir *string) *cobra.Command {
 			}
 			table := tabwriter.NewWriter(command.OutOrStdout(), 0, 0, 2, ' ', 0)
 			_, _ = fmt.Fprintln(table, "PART\tPROCESS\tSTATE\tLOG")
-			var bad []string
+			var unhealthy []string
 			for _, part := range parts {
 				state := "healthy"
 				if part.Problem != "" {
 					state = part.Problem
-					bad = append(bad, part.Name)
+					unhealthy = append(unhealthy, part.Name)
 				}
 				_, _ = fmt.Fprintf(table, "%s\t%d\t%s\t%s\n", part.Name, part.PID, state, part.Log)
 			}
 			_ = table.Flush()
-			if len(bad) > 0 {
-				return errors.New("not healthy: " + strings.Join(bad, ", "))
+			if len(unhealthy) > 0 {
+				return errors.New("not healthy: " + strings.Join(unhealthy, ", "))
 			}
 			return nil
 		},
@@ -195,7 +195,7 @@ func restartCommand(dir *string) *cobra.Command {
 }
 
 func networkCommand(dir *string) *cobra.Command {
-	faults := faultnet.Named()
+	faults := faultnet.Presets()
 	names := slices.Sorted(maps.Keys(faults))
 	return &cobra.Command{
 		Use:       "network --dir DIR " + strings.Join(names, "|") + "|reset",
@@ -222,8 +222,8 @@ func networkCommand(dir *string) *cobra.Command {
 			if arguments[0] == "reset" {
 				return env.ResetNetwork(command.Context())
 			}
-			f, known := faults[arguments[0]]
-			if !known {
+			f, ok := faults[arguments[0]]
+			if !ok {
 				return fmt.Errorf("no fault %q: choose %s or reset", arguments[0], strings.Join(names, ", "))
 			}
 			return env.SetNetwork(command.Context(), f)

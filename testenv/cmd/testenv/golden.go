@@ -10,7 +10,7 @@ import (
 )
 
 func goldenCommand() *cobra.Command {
-	var generation golden.Generation
+	var generation golden.GenerateOptions
 	command := &cobra.Command{
 		Use:   "golden",
 		Short: "Record the golden files for proto/cats from real Clouddrivers",
@@ -29,7 +29,7 @@ func goldenCommand() *cobra.Command {
 }
 
 func goldenHealthCommand() *cobra.Command {
-	var generation golden.Generation
+	var generation golden.GenerateOptions
 	command := &cobra.Command{
 		Use:   "golden-health",
 		Short: "Record the results of Clouddriver's status handlers for the tests of internal/health",

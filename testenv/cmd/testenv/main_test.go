@@ -17,25 +17,25 @@ import (
 )
 
 // asProgram makes the test binary the program itself.
-const asProgram = "TESTENV_TEST_AS_PROGRAM"
+const runMainVariable = "TESTENV_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
-	if os.Getenv(asProgram) != "" {
+	if os.Getenv(runMainVariable) != "" {
 		main()
 		os.Exit(0)
 	}
 	os.Exit(m.Run())
 }
 
-func program(t *testing.T, arguments ...string) *exec.Cmd {
+func testenvCommand(t *testing.T, arguments ...string) *exec.Cmd {
 	t.Helper()
 	command := exec.Command(os.Args[0], arguments...)
-	command.Env = append(os.Environ(), asProgram+"=1", "FAIRLEAD_PROGRESS=steps")
+	command.Env = append(os.Environ(), runMainVariable+"=1", "FAIRLEAD_PROGRESS=steps")
 	return command
 }
 
 // processesOf lists the command lines of processes that have dir in theirs.
-func processesOf(t *testing.T, dir string) []string {
+func findProcesses(t *testing.T, dir string) []string {
 	t.Helper()
 	files, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	if err != nil {
@@ -52,16 +52,17 @@ func processesOf(t *testing.T, dir string) []string {
 }
 
 // smallUp is the command line of an environment with database and cluster only.
-func smallUp(dir string, more ...string) []string {
-	return append([]string{"up", "--dir", dir, "--clouddriver", testenv.NoClouddriver, "--without-fairlead"}, more...)
+func minimalUpArgs(dir string, extraArgs ...string) []string {
+	return append([]string{"up", "--dir", dir, "--clouddriver", testenv.NoClouddriver, "--without-fairlead"},
+		extraArgs...)
 }
 
 // upAndSignal starts up in dir, sends the signal when line appears on its output, and returns its exit code.
-func upAndSignal(t *testing.T, dir, line string, signal syscall.Signal, more ...string) int {
+func upAndSignal(t *testing.T, dir, line string, signal syscall.Signal, extraArgs ...string) int {
 	t.Helper()
-	needParts(t)
+	requireDependencies(t)
 	t.Cleanup(func() { _ = testenv.Down(context.Background(), dir) })
-	command := program(t, smallUp(dir, more...)...)
+	command := testenvCommand(t, minimalUpArgs(dir, extraArgs...)...)
 	reader, writer := io.Pipe()
 	command.Stdout, command.Stderr = writer, writer
 	if err := command.Start(); err != nil {
@@ -89,13 +90,13 @@ func upAndSignal(t *testing.T, dir, line string, signal syscall.Signal, more ...
 }
 
 // needParts skips the test where the machine lacks a part, and builds them before a test that measures time.
-func needParts(t *testing.T) {
+func requireDependencies(t *testing.T) {
 	t.Helper()
 	testenv.MySQL(t)
 	testenv.Kube(t)
 }
 
-func TestCtrlCWhileItStartsLeavesNothingBehind(t *testing.T) {
+func TestUp_InterruptDuringStartupStopsAllProcesses(t *testing.T) {
 	for name, line := range map[string]string{
 		"database": "mysql        initializing", "cluster": "starting the full cluster", "nodes": "cluster demo ready",
 	} {
@@ -104,19 +105,19 @@ func TestCtrlCWhileItStartsLeavesNothingBehind(t *testing.T) {
 			if code := upAndSignal(t, dir, line, syscall.SIGINT); code != 130 {
 				t.Errorf("exit code %d, want 130", code)
 			}
-			if left := processesOf(t, dir); len(left) > 0 {
+			if left := findProcesses(t, dir); len(left) > 0 {
 				t.Errorf("left behind:\n%s", strings.Join(left, "\n"))
 			}
 		})
 	}
 }
 
-func TestCtrlCInTheForegroundEndsEverything(t *testing.T) {
+func TestForeground_InterruptStopsAllProcesses(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "env")
 	if code := upAndSignal(t, dir, "Press Ctrl-C to stop", syscall.SIGINT, "--foreground"); code != 0 {
 		t.Errorf("exit code %d, want 0", code)
 	}
-	if left := processesOf(t, dir); len(left) > 0 {
+	if left := findProcesses(t, dir); len(left) > 0 {
 		t.Errorf("left behind:\n%s", strings.Join(left, "\n"))
 	}
 	if _, err := os.Stat(filepath.Join(dir, "env.json")); err == nil {
@@ -124,14 +125,14 @@ func TestCtrlCInTheForegroundEndsEverything(t *testing.T) {
 	}
 }
 
-func TestWhatRunsInTheForegroundDiesWithIt(t *testing.T) {
+func TestForeground_KillStopsAllProcesses(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "env")
 	upAndSignal(t, dir, "Press Ctrl-C to stop", syscall.SIGKILL, "--foreground")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	for len(processesOf(t, dir)) > 0 {
+	for len(findProcesses(t, dir)) > 0 {
 		if ctx.Err() != nil {
-			t.Fatalf("left behind:\n%s", strings.Join(processesOf(t, dir), "\n"))
+			t.Fatalf("left behind:\n%s", strings.Join(findProcesses(t, dir), "\n"))
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
@@ -140,32 +141,32 @@ func TestWhatRunsInTheForegroundDiesWithIt(t *testing.T) {
 	}
 }
 
-func TestAnEnvironmentRunsDetachedUntilDown(t *testing.T) {
-	needParts(t)
+func TestUp_RunsDetachedUntilDown(t *testing.T) {
+	requireDependencies(t)
 	dir := filepath.Join(t.TempDir(), "env")
-	do := func(want int, arguments ...string) string {
+	run := func(want int, arguments ...string) string {
 		t.Helper()
-		command := program(t, arguments...)
+		command := testenvCommand(t, arguments...)
 		output, _ := command.CombinedOutput()
 		if code := command.ProcessState.ExitCode(); code != want {
 			t.Fatalf("%v: exit code %d, want %d:\n%s", arguments, code, want, output)
 		}
 		return string(output)
 	}
-	do(0, smallUp(dir)...)
+	run(0, minimalUpArgs(dir)...)
 	t.Cleanup(func() { _ = testenv.Down(context.Background(), dir) })
-	if status := do(0, "status", "--dir", dir); strings.Count(status, "healthy") != 3 {
+	if status := run(0, "status", "--dir", dir); strings.Count(status, "healthy") != 3 {
 		t.Errorf("status:\n%s", status)
 	}
-	if again := do(1, smallUp(dir)...); !strings.Contains(again, "down") {
-		t.Errorf("a second up: %s", again)
+	if output := run(1, minimalUpArgs(dir)...); !strings.Contains(output, "down") {
+		t.Errorf("a second up: %s", output)
 	}
 
 	before, err := testenv.Open(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	do(0, "restart", "--dir", dir, "mysql", "--kill")
+	run(0, "restart", "--dir", dir, "mysql", "--kill")
 	after, err := testenv.Open(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -173,19 +174,19 @@ func TestAnEnvironmentRunsDetachedUntilDown(t *testing.T) {
 	if before.MySQL.PID == after.MySQL.PID || before.MySQL.DSN != after.MySQL.DSN {
 		t.Errorf("before %v, after %v: want a new process at the same address", before.MySQL, after.MySQL)
 	}
-	if text := do(1, "restart", "--dir", dir, "agent"); !strings.Contains(text, "has no agent") {
+	if text := run(1, "restart", "--dir", dir, "agent"); !strings.Contains(text, "has no agent") {
 		t.Errorf("restart of an agent: %s", text)
 	}
 
 	if err := after.Stop(t.Context(), "mysql", 0, true); err != nil {
 		t.Fatal(err)
 	}
-	if status := do(1, "status", "--dir", dir); !strings.Contains(status, "not healthy: mysql") {
+	if status := run(1, "status", "--dir", dir); !strings.Contains(status, "not healthy: mysql") {
 		t.Errorf("status without a database:\n%s", status)
 	}
-	do(0, "down", "--dir", dir)
-	if left := processesOf(t, dir); len(left) > 0 {
+	run(0, "down", "--dir", dir)
+	if left := findProcesses(t, dir); len(left) > 0 {
 		t.Errorf("left behind:\n%s", strings.Join(left, "\n"))
 	}
-	do(0, "down", "--dir", dir)
+	run(0, "down", "--dir", dir)
 }

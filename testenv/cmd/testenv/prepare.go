@@ -56,7 +56,7 @@ func toolsCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			cache.OnProgress = tell(command.ErrOrStderr())
+			cache.OnProgress = newProgressPrinter(command.ErrOrStderr())
 			directory, err := cache.Tools(command.Context())
 			if err != nil {
 				return err
@@ -68,7 +68,7 @@ func toolsCommand() *cobra.Command {
 }
 
 // tell writes what takes long.
-func tell(out io.Writer) func(string) {
+func newProgressPrinter(out io.Writer) func(string) {
 	started := time.Now()
 	return func(text string) {
 		_, _ = fmt.Fprintf(out, "%6.1fs  %s\n", time.Since(started).Seconds(), text)

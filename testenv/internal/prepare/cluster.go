@@ -23,11 +23,11 @@ const (
 	// Embedded is an API server and controllers in memory.
 	Embedded = "embedded"
 	// Given is a running cluster of which KUBECONFIG has an administrator's file.
-	Given = "kubeconfig"
+	Existing = "kubeconfig"
 )
 
 // Image is k3s, a whole Kubernetes in one image; FAIRLEAD_CLUSTER_IMAGE names another one that is started like it.
-func Image() string {
+func K3sImage() string {
 	if image := os.Getenv("FAIRLEAD_CLUSTER_IMAGE"); image != "" {
 		return image
 	}
@@ -35,33 +35,33 @@ func Image() string {
 }
 
 // pullTime is how long an image may take to arrive before the embedded cluster is the faster one.
-const pullTime = 3 * time.Minute
+const pullTimeout = 3 * time.Minute
 
 // Kinds are the words that a person may choose a cluster by.
-func Kinds() []string { return []string{Fastest, Embedded, Full, Docker, Given} }
+func Kinds() []string { return []string{Fastest, Embedded, Full, Docker, Existing} }
 
 // Fetch makes the image of a cluster in Docker arrive, if there is a Docker that can get it.
-func Fetch(ctx context.Context, tell func(text string)) error {
-	if err := dockerAnswers(ctx); err != nil {
+func PullImage(ctx context.Context, onProgress func(text string)) error {
+	if err := checkDocker(ctx); err != nil {
 		return err
 	}
 	if hasImage(ctx) {
 		return nil
 	}
-	tell("pulling " + Image())
-	ctx, cancel := context.WithTimeout(ctx, pullTime)
+	onProgress("pulling " + K3sImage())
+	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, "docker", "pull", "--quiet", Image()).CombinedOutput()
+	out, err := exec.CommandContext(ctx, "docker", "pull", "--quiet", K3sImage()).CombinedOutput()
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return fmt.Errorf("docker pull %s: timed out after %s", Image(), pullTime)
+		return fmt.Errorf("docker pull %s: timed out after %s", K3sImage(), pullTimeout)
 	}
 	if err != nil {
-		return fmt.Errorf("docker pull %s: %s", Image(), build.Tail(string(out), 1))
+		return fmt.Errorf("docker pull %s: %s", K3sImage(), build.Tail(string(out), 1))
 	}
 	return nil
 }
 
-func dockerAnswers(ctx context.Context) error {
+func checkDocker(ctx context.Context) error {
 	if _, err := exec.LookPath("docker"); err != nil {
 		return errors.New("docker is not installed")
 	}
@@ -75,25 +75,25 @@ func dockerAnswers(ctx context.Context) error {
 }
 
 func hasImage(ctx context.Context) bool {
-	return exec.CommandContext(ctx, "docker", "image", "inspect", Image()).Run() == nil
+	return exec.CommandContext(ctx, "docker", "image", "inspect", K3sImage()).Run() == nil
 }
 
 // Choose turns Fastest into the fastest cluster at hand: a control plane that is built, k3s if its image is there, else
 // the embedded one. Other words stay as they are.
-func Choose(ctx context.Context, cache *build.Cache, wanted string) (string, error) {
-	switch wanted {
-	case Embedded, Full, Given:
-		return wanted, nil
+func ChooseCluster(ctx context.Context, cache *build.Cache, kind string) (string, error) {
+	switch kind {
+	case Embedded, Full, Existing:
+		return kind, nil
 	case Docker:
-		return wanted, dockerAnswers(ctx)
+		return kind, checkDocker(ctx)
 	case Fastest, "":
 	default:
-		return "", fmt.Errorf("no cluster %q: choose %s", wanted, strings.Join(Kinds(), ", "))
+		return "", fmt.Errorf("no cluster %q: choose %s", kind, strings.Join(Kinds(), ", "))
 	}
-	if there, err := cache.Has(ctx, build.Kube(), build.Kwok()); err != nil || there {
+	if built, err := cache.Has(ctx, build.Kube(), build.Kwok()); err != nil || built {
 		return Full, err
 	}
-	if dockerAnswers(ctx) == nil && hasImage(ctx) {
+	if checkDocker(ctx) == nil && hasImage(ctx) {
 		return Docker, nil
 	}
 	return Embedded, nil

@@ -22,16 +22,16 @@ type Part struct {
 	// Programs are built together with those of other parts.
 	Programs []build.Program
 	// Make does what is not a program; may be nil.
-	Make func(ctx context.Context, cache *build.Cache) error
+	Prepare func(ctx context.Context, cache *build.Cache) error
 	// Compiles reports whether Make may run the Go compiler. Such parts are built one at a time, after all Programs,
 	// because concurrent builds would each compile the packages that they share.
 	Compiles bool
 }
 
 // tool is the part that finds a program of the machine, or installs it.
-func tool(name string, which build.Tool) Part {
-	return Part{Name: name, Make: func(ctx context.Context, cache *build.Cache) error {
-		_, err := cache.Tool(ctx, which)
+func toolPart(name string, tool build.Tool) Part {
+	return Part{Name: name, Prepare: func(ctx context.Context, cache *build.Cache) error {
+		_, err := cache.Tool(ctx, tool)
 		return err
 	}}
 }
@@ -42,18 +42,18 @@ func Gate() []Part {
 	return []Part{
 		{Name: "programs", Programs: []build.Program{build.Bridge(), build.Agent(), build.CLI(), build.Kubectl(),
 			build.FastKubectl(), build.Embedded()}},
-		compiled("control-plane", (*build.Cache).ControlPlane),
-		compiled("vault", (*build.Cache).VaultProgram),
-		compiled("tools", (*build.Cache).Tools),
-		tool("mariadb", build.MariaDB()),
-		tool("gcc", build.CCompiler()),
-		tool("chromium", build.Chromium()),
-		fetched("axe", (*build.Cache).Axe),
-		tool("java", build.Java()),
-		tool("maven", build.Maven()),
-		fetched("plugin", (*build.Cache).PluginJar),
-		clouddriver(build.Host),
-		clouddriver(versions[len(versions)-1]),
+		compilePart("control-plane", (*build.Cache).ControlPlane),
+		compilePart("vault", (*build.Cache).VaultProgram),
+		compilePart("tools", (*build.Cache).Tools),
+		toolPart("mariadb", build.MariaDB()),
+		toolPart("gcc", build.CCompiler()),
+		toolPart("chromium", build.Chromium()),
+		downloadPart("axe", (*build.Cache).Axe),
+		toolPart("java", build.Java()),
+		toolPart("maven", build.Maven()),
+		downloadPart("plugin", (*build.Cache).PluginJar),
+		clouddriverPart(build.Host),
+		clouddriverPart(versions[len(versions)-1]),
 	}
 }
 
@@ -61,58 +61,60 @@ func Gate() []Part {
 func All() []Part {
 	parts := append(Gate(),
 		Part{Name: "kube", Programs: []build.Program{build.Kube(), build.Kwok()}},
-		fetched("kwok-stages", (*build.Cache).KwokStages),
-		fetched("mysql8", (*build.Cache).MySQL),
-		tool("redis", build.Redis()),
+		downloadPart("kwok-stages", (*build.Cache).KwokStages),
+		downloadPart("mysql8", (*build.Cache).MySQL),
+		toolPart("redis", build.Redis()),
 	)
 	versions := build.ClouddriverVersions()
 	for _, version := range versions[:len(versions)-1] {
-		parts = append(parts, clouddriver(version))
+		parts = append(parts, clouddriverPart(version))
 	}
 	return parts
 }
 
 // fetched returns the part that get provides.
-func fetched[T any](name string, get func(*build.Cache, context.Context) (T, error)) Part {
-	return Part{Name: name, Make: func(ctx context.Context, cache *build.Cache) error {
+func downloadPart[T any](name string, get func(*build.Cache, context.Context) (T, error)) Part {
+	return Part{Name: name, Prepare: func(ctx context.Context, cache *build.Cache) error {
 		_, err := get(cache, ctx)
 		return err
 	}}
 }
 
 // compiled is like fetched, for a part that may run the Go compiler.
-func compiled[T any](name string, get func(*build.Cache, context.Context) (T, error)) Part {
-	part := fetched(name, get)
+func compilePart[T any](name string, get func(*build.Cache, context.Context) (T, error)) Part {
+	part := downloadPart(name, get)
 	part.Compiles = true
 	return part
 }
 
 // Typed are the programs that a person types once the demo has run.
-func Typed() []build.Program { return []build.Program{build.CLI(), build.Testenv(), build.Demo()} }
+func UserPrograms() []build.Program {
+	return []build.Program{build.CLI(), build.Testenv(), build.Demo()}
+}
 
 // Demo are the parts of the demo with a cluster of that kind.
 func Demo(cluster string) []Part {
-	programs := append(Typed(), build.Bridge(), build.Agent(), build.Embedded())
-	parts := []Part{tool("mariadb", build.MariaDB())}
+	programs := append(UserPrograms(), build.Bridge(), build.Agent(), build.Embedded())
+	parts := []Part{toolPart("mariadb", build.MariaDB())}
 	if cluster == Full {
 		programs = append(programs, build.Kube(), build.Kwok())
 	}
 	if cluster == "" || cluster == Fastest || cluster == Docker {
-		parts = append(parts, Part{Name: "cluster", Make: func(ctx context.Context, cache *build.Cache) error {
-			if chosen, err := Choose(ctx, cache, cluster); err != nil || chosen != Embedded {
+		parts = append(parts, Part{Name: "cluster", Prepare: func(ctx context.Context, cache *build.Cache) error {
+			if chosen, err := ChooseCluster(ctx, cache, cluster); err != nil || chosen != Embedded {
 				return err
 			}
 			// Whatever keeps the image from arriving, the embedded cluster is there.
-			_ = Fetch(ctx, cache.OnProgress)
+			_ = PullImage(ctx, cache.OnProgress)
 			return ctx.Err()
 		}})
 	}
-	parts = append(parts, Part{Name: "clouddriver", Make: func(ctx context.Context, cache *build.Cache) error {
-		wanted := os.Getenv("CLOUDDRIVER")
-		if wanted == "none" {
+	parts = append(parts, Part{Name: "clouddriver", Prepare: func(ctx context.Context, cache *build.Cache) error {
+		release := os.Getenv("CLOUDDRIVER")
+		if release == "none" {
 			return nil
 		}
-		if _, err := cache.Clouddriver(ctx, wanted); err != nil {
+		if _, err := cache.Clouddriver(ctx, release); err != nil {
 			return err
 		}
 		if _, err := cache.PluginJar(ctx); err != nil {
@@ -125,15 +127,15 @@ func Demo(cluster string) []Part {
 }
 
 // clouddriver returns the class path of a Clouddriver release as a part.
-func clouddriver(version string) Part {
-	return Part{Name: "clouddriver " + version, Make: func(ctx context.Context, cache *build.Cache) error {
+func clouddriverPart(version string) Part {
+	return Part{Name: "clouddriver " + version, Prepare: func(ctx context.Context, cache *build.Cache) error {
 		_, err := cache.ClouddriverOrSameGeneration(ctx, version)
 		return err
 	}}
 }
 
 // Only are the parts of those names; no names mean all.
-func Only(parts []Part, names []string) ([]Part, error) {
+func Filter(parts []Part, names []string) ([]Part, error) {
 	if len(names) == 0 {
 		return parts, nil
 	}
@@ -159,8 +161,8 @@ func Run(ctx context.Context, cache *build.Cache, board *progress.Board, parts [
 		switch {
 		case p.Compiles:
 			sequential = append(sequential, p)
-		case p.Make != nil:
-			group.Go(func() error { return one(ctx, cache, board, p.Name, p.Make) })
+		case p.Prepare != nil:
+			group.Go(func() error { return runPart(ctx, cache, board, p.Name, p.Prepare) })
 		}
 	}
 	group.Go(func() error {
@@ -168,8 +170,8 @@ func Run(ctx context.Context, cache *build.Cache, board *progress.Board, parts [
 			_, err := cache.Programs(ctx, programs...)
 			return err
 		}
-		for _, p := range slices.Insert(sequential, 0, Part{Name: "programs", Make: buildPrograms}) {
-			if err := one(ctx, cache, board, p.Name, p.Make); err != nil {
+		for _, p := range slices.Insert(sequential, 0, Part{Name: "programs", Prepare: buildPrograms}) {
+			if err := runPart(ctx, cache, board, p.Name, p.Prepare); err != nil {
 				return err
 			}
 		}
@@ -179,23 +181,23 @@ func Run(ctx context.Context, cache *build.Cache, board *progress.Board, parts [
 }
 
 // one makes a part, and says how that ends.
-func one(ctx context.Context, cache *build.Cache, board *progress.Board, name string,
+func runPart(ctx context.Context, cache *build.Cache, board *progress.Board, name string,
 	work func(context.Context, *build.Cache) error) error {
 	started := time.Now()
-	own := *cache
-	own.OnProgress = func(text string) { board.Begin(name, "%s", text) }
-	err := work(ctx, &own)
+	partCache := *cache
+	partCache.OnProgress = func(text string) { board.Update(name, "%s", text) }
+	err := work(ctx, &partCache)
 	var missing *build.MissingError
 	switch {
 	case errors.As(err, &missing):
-		board.Ready(name, "skipped: %v", err)
+		board.Finish(name, "skipped: %v", err)
 	case err != nil:
-		board.Drop(name)
+		board.Remove(name)
 		return fmt.Errorf("%s: %w", name, err)
 	case time.Since(started) > time.Second:
-		board.Ready(name, "ready")
+		board.Finish(name, "ready")
 	default:
-		board.Drop(name)
+		board.Remove(name)
 	}
 	return nil
 }

@@ -26,14 +26,14 @@ func (p *Process) Signal(signal syscall.Signal) bool {
 }
 
 // Await returns nil when the process has ended, ctx's error if that comes first.
-func (p *Process) Await(ctx context.Context) error {
-	again := time.NewTicker(pollInterval)
-	defer again.Stop()
+func (p *Process) Wait(ctx context.Context) error {
+	ticker := time.NewTicker(pollInterval)
+	defer ticker.Stop()
 	for p.Alive() {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-again.C:
+		case <-ticker.C:
 		}
 	}
 	return nil
@@ -44,9 +44,9 @@ func (p *Process) Stop(ctx context.Context, grace time.Duration) error {
 	if !p.Signal(syscall.SIGTERM) {
 		return nil
 	}
-	limited, cancel := context.WithTimeout(ctx, grace)
+	waitCtx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
-	if p.Await(limited) == nil {
+	if p.Wait(waitCtx) == nil {
 		return nil
 	}
 	return p.Kill(ctx)
@@ -57,9 +57,9 @@ func (p *Process) Kill(ctx context.Context) error {
 	if !p.Signal(syscall.SIGKILL) {
 		return nil
 	}
-	limited, cancel := context.WithTimeout(ctx, 10*time.Second)
+	waitCtx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	if err := p.Await(limited); err != nil {
+	if err := p.Wait(waitCtx); err != nil {
 		return fmt.Errorf("process %d (%s) does not end on SIGKILL", p.PID, p.Name)
 	}
 	return nil
@@ -67,7 +67,7 @@ func (p *Process) Kill(ctx context.Context) error {
 
 // End ends everything that the table started and all that descends from it, and forgets it: SIGTERM to the processes
 // that it remembers, SIGKILL to whatever of the table is alive after grace.
-func (t *Table) End(ctx context.Context, grace time.Duration) error {
+func (t *Table) StopAll(ctx context.Context, grace time.Duration) error {
 	all, err := t.List()
 	if err != nil {
 		return err
@@ -75,10 +75,10 @@ func (t *Table) End(ctx context.Context, grace time.Duration) error {
 	for _, p := range all {
 		p.Signal(syscall.SIGTERM)
 	}
-	limited, cancel := context.WithTimeout(ctx, grace)
+	waitCtx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
 	for _, p := range all {
-		_ = p.Await(limited) // those that do not end are among the marked ones
+		_ = p.Wait(waitCtx) // those that do not end are among the marked ones
 	}
 	var failures []error
 	for _, p := range all {
@@ -86,11 +86,11 @@ func (t *Table) End(ctx context.Context, grace time.Duration) error {
 	}
 	// A process may start another while its own end is on the way.
 	for round := 0; round < 5; round++ {
-		left := t.marked()
-		if len(left) == 0 {
+		remaining := t.markedProcesses()
+		if len(remaining) == 0 {
 			break
 		}
-		for _, p := range left {
+		for _, p := range remaining {
 			failures = append(failures, p.Kill(ctx))
 		}
 	}
@@ -98,7 +98,7 @@ func (t *Table) End(ctx context.Context, grace time.Duration) error {
 		return err
 	}
 	for _, p := range all {
-		if err := t.Forget(p.Name); err != nil {
+		if err := t.Remove(p.Name); err != nil {
 			return err
 		}
 	}

@@ -12,25 +12,25 @@ import (
 )
 
 // stat is the part of /proc/PID/stat that identifies a process.
-type stat struct {
-	state   byte
-	started uint64 // clock ticks since boot
+type procStat struct {
+	state      byte
+	startTicks uint64 // clock ticks since boot
 }
 
-func readStat(pid int) (stat, error) {
+func readStat(pid int) (procStat, error) {
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
-		return stat{}, err
+		return procStat{}, err
 	}
 	// The second field is the program's name in parentheses and may itself hold spaces and parentheses.
 	end := bytes.LastIndexByte(content, ')')
 	fields := strings.Fields(string(content[end+1:]))
 	const state, started = 0, 19 // fields 3 and 22 of proc(5)
 	if end < 0 || len(fields) <= started {
-		return stat{}, errors.New("unreadable /proc/PID/stat")
+		return procStat{}, errors.New("unreadable /proc/PID/stat")
 	}
 	ticks, err := strconv.ParseUint(fields[started], 10, 64)
-	return stat{state: fields[state][0], started: ticks}, err
+	return procStat{state: fields[state][0], startTicks: ticks}, err
 }
 
 func bootID() string {
@@ -43,18 +43,18 @@ func bootID() string {
 
 // Alive tells whether it still runs: the very process that was started, not another one with its id.
 func (p *Process) Alive() bool {
-	if p.PID <= 0 || p.Boot != bootID() {
+	if p.PID <= 0 || p.BootID != bootID() {
 		return false
 	}
 	s, err := readStat(p.PID)
-	if err != nil || s.started != p.Started {
+	if err != nil || s.startTicks != p.StartTicks {
 		return false
 	}
 	if s.state == 'Z' || s.state == 'X' {
 		// Ended; if it is our child, it waits for us. Its first thread may have ended before others: then there is
 		// nothing to fetch yet.
-		fetched, err := syscall.Wait4(p.PID, nil, syscall.WNOHANG, nil)
-		return err == nil && fetched == 0
+		reaped, err := syscall.Wait4(p.PID, nil, syscall.WNOHANG, nil)
+		return err == nil && reaped == 0
 	}
 	// Start times are counted in hundredths of a second: the mark tells apart what started within one.
 	marked, err := hasMark(p.PID, p.mark)
@@ -82,7 +82,7 @@ func hasMark(pid int, mark string) (bool, error) {
 }
 
 // marked lists the living processes that carry the mark, other than this one.
-func (t *Table) marked() []*Process {
+func (t *Table) markedProcesses() []*Process {
 	directories, _ := filepath.Glob("/proc/[0-9]*")
 	var found []*Process
 	for _, directory := range directories {
@@ -94,8 +94,8 @@ func (t *Table) marked() []*Process {
 		if err != nil || s.state == 'Z' || s.state == 'X' {
 			continue
 		}
-		if ours, err := hasMark(pid, t.mark); err == nil && ours {
-			found = append(found, &Process{PID: pid, Started: s.started, Boot: bootID(), mark: t.mark})
+		if marked, err := hasMark(pid, t.mark); err == nil && marked {
+			found = append(found, &Process{PID: pid, StartTicks: s.startTicks, BootID: bootID(), mark: t.mark})
 		}
 	}
 	return found

@@ -35,7 +35,7 @@ type Spec struct {
 	// this to the starting thread; Go ends a thread only with a goroutine that is locked to it.
 	DiesWithParent bool `json:"-"`
 	// Abrupt makes that end SIGKILL instead of SIGTERM: for what has no children and whose files may go at any moment.
-	Abrupt bool `json:"abrupt,omitempty"`
+	KillWithParent bool `json:"abrupt,omitempty"`
 }
 
 // Process is a started process as the table remembers it.
@@ -43,9 +43,9 @@ type Process struct {
 	Spec
 	PID int `json:"pid"`
 	// Started is the kernel's start time in clock ticks since Boot.
-	Started uint64 `json:"started"`
+	StartTicks uint64 `json:"started"`
 	// Boot is the id of the machine's boot.
-	Boot string `json:"boot"`
+	BootID string `json:"boot"`
 
 	mark string
 }
@@ -68,7 +68,7 @@ func OpenTable(dir string) (*Table, error) {
 			return nil, err
 		}
 		mark = []byte(hex.EncodeToString(random))
-		err = writeWhole(path, mark)
+		err = writeFileAtomically(path, mark)
 	}
 	if err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func (t *Table) Start(spec Spec) (*Process, error) {
 	attributes := &syscall.SysProcAttr{Setpgid: true}
 	if spec.DiesWithParent {
 		attributes.Pdeathsig = syscall.SIGTERM // a control plane has children of its own to end
-		if spec.Abrupt {
+		if spec.KillWithParent {
 			attributes.Pdeathsig = syscall.SIGKILL
 		}
 	}
@@ -112,13 +112,13 @@ func (t *Table) Start(spec Spec) (*Process, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", spec.Name, err)
 	}
-	p := &Process{Spec: spec, PID: child.Pid, Boot: bootID(), mark: t.mark}
+	p := &Process{Spec: spec, PID: child.Pid, BootID: bootID(), mark: t.mark}
 	if stat, err := readStat(child.Pid); err == nil {
-		p.Started = stat.started
+		p.StartTicks = stat.startTicks
 	}
 	content, err := json.MarshalIndent(p, "", "  ")
 	if err == nil {
-		err = writeWhole(t.path(spec.Name), content)
+		err = writeFileAtomically(t.path(spec.Name), content)
 	}
 	if err != nil {
 		_ = child.Kill()
@@ -159,15 +159,15 @@ func (t *Table) List() ([]*Process, error) {
 }
 
 // Forget drops the memory of a process.
-func (t *Table) Forget(name string) error { return os.Remove(t.path(name)) }
+func (t *Table) Remove(name string) error { return os.Remove(t.path(name)) }
 
 func (t *Table) path(name string) string { return filepath.Join(t.dir, name+".json") }
 
 // writeWhole writes a file that readers see either not at all or complete.
-func writeWhole(path string, content []byte) error {
-	part := path + ".part"
-	if err := os.WriteFile(part, content, 0o600); err != nil {
+func writeFileAtomically(path string, content []byte) error {
+	tempFile := path + ".part"
+	if err := os.WriteFile(tempFile, content, 0o600); err != nil {
 		return err
 	}
-	return os.Rename(part, path)
+	return os.Rename(tempFile, path)
 }

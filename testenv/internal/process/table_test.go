@@ -21,13 +21,13 @@ const helperVariable = "PROCESS_TEST_HELPER"
 
 func TestMain(m *testing.M) {
 	if dir := os.Getenv(helperVariable); dir != "" {
-		helper(dir)
+		runHelper(dir)
 		return
 	}
 	os.Exit(m.Run())
 }
 
-func helper(dir string) {
+func runHelper(dir string) {
 	table, err := OpenTable(dir)
 	if err != nil {
 		panic(err)
@@ -39,7 +39,7 @@ func helper(dir string) {
 	}
 	if _, err := table.Start(Spec{Name: "stubborn", Args: []string{"/bin/sh", "-c",
 		"trap '' TERM; touch deaf; while :; do sleep 0.1; done"}, Dir: dir, Log: filepath.Join(dir, "log"),
-		DiesWithParent: true, Abrupt: true}); err != nil {
+		DiesWithParent: true, KillWithParent: true}); err != nil {
 		panic(err)
 	}
 	fmt.Println(p.PID)
@@ -47,7 +47,7 @@ func helper(dir string) {
 }
 
 // untilDeaf waits until the script in a directory hears no SIGTERM.
-func untilDeaf(t *testing.T, dir string) {
+func waitUntilSIGTERMIgnored(t *testing.T, dir string) {
 	t.Helper()
 	must.Eventually(t, 30*time.Second, "the script ignores SIGTERM", func() bool {
 		_, err := os.Stat(filepath.Join(dir, "deaf"))
@@ -55,7 +55,7 @@ func untilDeaf(t *testing.T, dir string) {
 	})
 }
 
-func open(t *testing.T) (*Table, string) {
+func newTestTable(t *testing.T) (*Table, string) {
 	t.Helper()
 	dir := t.TempDir()
 	table, err := OpenTable(filepath.Join(dir, "processes"))
@@ -63,14 +63,14 @@ func open(t *testing.T) (*Table, string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		if err := table.End(context.Background(), time.Second); err != nil {
+		if err := table.StopAll(context.Background(), time.Second); err != nil {
 			t.Error(err)
 		}
 	})
 	return table, dir
 }
 
-func start(t *testing.T, table *Table, dir, name string, arguments ...string) *Process {
+func startProcess(t *testing.T, table *Table, dir, name string, arguments ...string) *Process {
 	t.Helper()
 	p, err := table.Start(Spec{Name: name, Args: arguments, Dir: dir, Log: filepath.Join(dir, "log"),
 		Env: []string{"OWN=1"}})
@@ -80,15 +80,15 @@ func start(t *testing.T, table *Table, dir, name string, arguments ...string) *P
 	return p
 }
 
-func TestEndLeavesNoDescendantBehind(t *testing.T) {
-	table, dir := open(t)
+func TestStopAll_KillsDescendants(t *testing.T) {
+	table, dir := newTestTable(t)
 	// The grandchild leaves its group and session, and its parent ignores SIGTERM.
-	p := start(t, table, dir, "tree", "/bin/sh", "-c", "trap '' TERM; setsid sleep 300 & sleep 300")
-	must.Eventually(t, time.Minute, "three processes run", func() bool { return len(table.marked()) >= 3 })
-	if err := table.End(t.Context(), 200*time.Millisecond); err != nil {
+	p := startProcess(t, table, dir, "tree", "/bin/sh", "-c", "trap '' TERM; setsid sleep 300 & sleep 300")
+	must.Eventually(t, time.Minute, "three processes run", func() bool { return len(table.markedProcesses()) >= 3 })
+	if err := table.StopAll(t.Context(), 200*time.Millisecond); err != nil {
 		t.Fatal(err)
 	}
-	if left := table.marked(); len(left) > 0 {
+	if left := table.markedProcesses(); len(left) > 0 {
 		t.Errorf("%d processes are left", len(left))
 	}
 	if p.Alive() {
@@ -99,17 +99,17 @@ func TestEndLeavesNoDescendantBehind(t *testing.T) {
 	}
 }
 
-func TestEndDoesNotTouchAProcessThatGotTheIdOfAnEndedOne(t *testing.T) {
-	stranger := exec.Command("/bin/sleep", "300")
-	if err := stranger.Start(); err != nil {
+func TestStopAll_IgnoresReusedPID(t *testing.T) {
+	unrelated := exec.Command("/bin/sleep", "300")
+	if err := unrelated.Start(); err != nil {
 		t.Fatal(err)
 	}
 	defer func() {
-		_ = stranger.Process.Kill()
-		_ = stranger.Wait()
+		_ = unrelated.Process.Kill()
+		_ = unrelated.Wait()
 	}()
-	table, dir := open(t)
-	p := start(t, table, dir, "gone", "/bin/sleep", "300")
+	table, dir := newTestTable(t)
+	p := startProcess(t, table, dir, "gone", "/bin/sleep", "300")
 	path := filepath.Join(dir, "processes", "gone.json")
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -118,31 +118,31 @@ func TestEndDoesNotTouchAProcessThatGotTheIdOfAnEndedOne(t *testing.T) {
 	if err := p.Kill(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	taken := strings.Replace(string(content), strconv.Itoa(p.PID), strconv.Itoa(stranger.Process.Pid), 1)
-	if err := os.WriteFile(path, []byte(taken), 0o600); err != nil {
+	forged := strings.Replace(string(content), strconv.Itoa(p.PID), strconv.Itoa(unrelated.Process.Pid), 1)
+	if err := os.WriteFile(path, []byte(forged), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	remembered, err := table.Get("gone")
-	if err != nil || remembered.PID != stranger.Process.Pid {
-		t.Fatalf("got record %v (%v)", remembered, err)
+	recorded, err := table.Get("gone")
+	if err != nil || recorded.PID != unrelated.Process.Pid {
+		t.Fatalf("got record %v (%v)", recorded, err)
 	}
-	if remembered.Alive() {
+	if recorded.Alive() {
 		t.Error("an unrelated process was mistaken for the exited one")
 	}
-	if err := table.End(t.Context(), time.Second); err != nil {
+	if err := table.StopAll(t.Context(), time.Second); err != nil {
 		t.Fatal(err)
 	}
-	if err := stranger.Process.Signal(syscall.Signal(0)); err != nil {
+	if err := unrelated.Process.Signal(syscall.Signal(0)); err != nil {
 		t.Errorf("the unrelated process was stopped: %v", err)
 	}
 }
 
-func TestTablesDoNotEndEachOthersProcesses(t *testing.T) {
-	one, dirOne := open(t)
-	two, dirTwo := open(t)
-	start(t, one, dirOne, "same", "/bin/sleep", "300")
-	other := start(t, two, dirTwo, "same", "/bin/sleep", "300")
-	if err := one.End(t.Context(), time.Second); err != nil {
+func TestStopAll_IgnoresOtherTables(t *testing.T) {
+	one, dirOne := newTestTable(t)
+	two, dirTwo := newTestTable(t)
+	startProcess(t, one, dirOne, "same", "/bin/sleep", "300")
+	other := startProcess(t, two, dirTwo, "same", "/bin/sleep", "300")
+	if err := one.StopAll(t.Context(), time.Second); err != nil {
 		t.Fatal(err)
 	}
 	if !other.Alive() {
@@ -150,10 +150,10 @@ func TestTablesDoNotEndEachOthersProcesses(t *testing.T) {
 	}
 }
 
-func TestStopKillsWhatDoesNotEndByItself(t *testing.T) {
-	table, dir := open(t)
-	p := start(t, table, dir, "stubborn", "/bin/sh", "-c", "trap '' TERM; touch deaf; while :; do sleep 0.1; done")
-	untilDeaf(t, dir)
+func TestStop_KillsAfterGracePeriod(t *testing.T) {
+	table, dir := newTestTable(t)
+	p := startProcess(t, table, dir, "stubborn", "/bin/sh", "-c", "trap '' TERM; touch deaf; while :; do sleep 0.1; done")
+	waitUntilSIGTERMIgnored(t, dir)
 	began := time.Now()
 	if err := p.Stop(t.Context(), 300*time.Millisecond); err != nil {
 		t.Fatal(err)
@@ -163,28 +163,28 @@ func TestStopKillsWhatDoesNotEndByItself(t *testing.T) {
 	}
 }
 
-func TestANameIsFreeAgainWhenItsProcessHasEnded(t *testing.T) {
-	table, dir := open(t)
-	p := start(t, table, dir, "one", "/bin/sleep", "300")
+func TestStart_ReusesNameAfterExit(t *testing.T) {
+	table, dir := newTestTable(t)
+	p := startProcess(t, table, dir, "one", "/bin/sleep", "300")
 	if _, err := table.Start(p.Spec); err == nil {
 		t.Error("started a second process of the same name")
 	}
 	if err := p.Kill(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	again, err := table.Start(p.Spec)
+	restarted, err := table.Start(p.Spec)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again.PID == p.PID || !again.Alive() {
-		t.Errorf("process %d after %d", again.PID, p.PID)
+	if restarted.PID == p.PID || !restarted.Alive() {
+		t.Errorf("process %d after %d", restarted.PID, p.PID)
 	}
 }
 
-func TestProcessesInheritNothingFromTheEnvironment(t *testing.T) {
+func TestStart_DoesNotInheritEnvironment(t *testing.T) {
 	t.Setenv("KUBECONFIG", "/somebody/elses")
-	table, dir := open(t)
-	p := start(t, table, dir, "env", "/bin/sh", "-c", "env; sleep 300")
+	table, dir := newTestTable(t)
+	p := startProcess(t, table, dir, "env", "/bin/sh", "-c", "env; sleep 300")
 	must.Eventually(t, time.Minute, "the log has content", func() bool {
 		content, _ := os.ReadFile(p.Log)
 		return strings.Contains(string(content), "OWN=1")
@@ -198,7 +198,7 @@ func TestProcessesInheritNothingFromTheEnvironment(t *testing.T) {
 	}
 }
 
-func TestProcessesDieWithTheProgramThatStartedThem(t *testing.T) {
+func TestStart_DiesWithParent(t *testing.T) {
 	dir := t.TempDir()
 	program := exec.Command(os.Args[0])
 	program.Env = append(os.Environ(), helperVariable+"="+dir)
@@ -225,7 +225,7 @@ func TestProcessesDieWithTheProgramThatStartedThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	untilDeaf(t, dir)
+	waitUntilSIGTERMIgnored(t, dir)
 	if err := program.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}

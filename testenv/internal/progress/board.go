@@ -17,72 +17,72 @@ import (
 )
 
 // Variable overrides how a Board writes: "steps" makes every step a line, which is what logs of tests want.
-const Variable = "FAIRLEAD_PROGRESS"
+const StyleVariable = "FAIRLEAD_PROGRESS"
 
 // halfMinute is the pause between two lines on what is still at work, where lines are kept.
-const halfMinute = 30 * time.Second
+const summaryInterval = 30 * time.Second
 
 // style is how a Board writes.
-type style int
+type outputStyle int
 
 const (
-	steps    style = iota // a line for each step
-	sparse                // a line for what is done, and one each half minute for the rest
-	redrawn               // lines that change in place
-	fallback = 80         // columns of a terminal that does not say how many it has
+	styleSteps     outputStyle = iota // a line for each step
+	styleSummary                      // a line for what is done, and one each half minute for the rest
+	styleTerminal                     // lines that change in place
+	defaultColumns = 80               // columns of a terminal that does not say how many it has
 )
 
 // part is something at work.
-type part struct {
-	name, doing string
-	since       time.Time
+type task struct {
+	name, status string
+	startedAt    time.Time
 }
 
 // Board writes what parts are doing. It may be used by several goroutines. Close ends it.
 type Board struct {
-	started time.Time
-	columns func() int
-	done    chan struct{}
-	ended   chan struct{}
+	startedAt time.Time
+	columns   func() int
+	stop      chan struct{}
+	stopped   chan struct{}
 
-	mu      sync.Mutex
-	out     io.Writer
-	style   style
-	working []*part
-	drawn   int // lines that are redrawn
-	written time.Time
+	mu          sync.Mutex
+	out         io.Writer
+	style       outputStyle
+	active      []*task
+	statusLines int // lines that are redrawn
+	lastWrite   time.Time
 }
 
 // New makes a board that writes to out.
 func New(out io.Writer) *Board {
-	b := &Board{out: out, style: steps, columns: func() int { return fallback }}
-	if file, isFile := out.(*os.File); isFile && os.Getenv(Variable) != "steps" {
-		b.style = sparse
+	b := &Board{out: out, style: styleSteps, columns: func() int { return defaultColumns }}
+	if file, isFile := out.(*os.File); isFile && os.Getenv(StyleVariable) != "steps" {
+		b.style = styleSummary
 		if term.IsTerminal(int(file.Fd())) && os.Getenv("TERM") != "dumb" {
-			b.style = redrawn
+			b.style = styleTerminal
 			b.columns = func() int {
 				if width, _, err := term.GetSize(int(file.Fd())); err == nil && width > 0 {
 					return width
 				}
-				return fallback
+				return defaultColumns
 			}
 		}
 	}
-	b.run()
+	b.start()
 	return b
 }
 
 // run starts the goroutine that keeps times current.
-func (b *Board) run() {
-	b.started, b.done, b.ended = time.Now(), make(chan struct{}), make(chan struct{})
-	b.written = b.started
+func (b *Board) start() {
+	b.startedAt, b.stop, b.stopped = time.Now(), make(chan struct{}), make(chan struct{})
+	b.lastWrite = b.startedAt
 	go func() {
-		defer close(b.ended)
+		defer close(b.stopped)
 		tick := time.NewTicker(time.Second)
 		defer tick.Stop()
 		for {
 			select {
-			case <-b.done:
+			case <-b.stop:
 				return
 			case now := <-tick.C:
 				b.tick(now)
@@ -93,45 +93,45 @@ func (b *Board) run() {
 
 // Close takes the lines that change away, so that others may write. The board is not used afterwards.
 func (b *Board) Close() {
-	close(b.done)
-	<-b.ended
+	close(b.stop)
+	<-b.stopped
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.working = nil
+	b.active = nil
 	b.redraw()
 }
 
 // Begin says what a part does now.
-func (b *Board) Begin(name, format string, arguments ...any) {
+func (b *Board) Update(name, format string, arguments ...any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	text := fmt.Sprintf(format, arguments...)
-	for _, p := range b.working {
+	for _, p := range b.active {
 		if p.name == name {
-			if p.doing != text {
-				p.doing = text
-				b.step(name, text)
+			if p.status != text {
+				p.status = text
+				b.showUpdate(name, text)
 			}
 			return
 		}
 	}
-	b.working = append(b.working, &part{name: name, doing: text, since: time.Now()})
-	b.step(name, text)
+	b.active = append(b.active, &task{name: name, status: text, startedAt: time.Now()})
+	b.showUpdate(name, text)
 }
 
 // Ready says that a part is done, and how.
-func (b *Board) Ready(name, format string, arguments ...any) {
+func (b *Board) Finish(name, format string, arguments ...any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.end(name)
-	b.keep(name, fmt.Sprintf(format, arguments...))
+	b.removeTask(name)
+	b.printLine(name, fmt.Sprintf(format, arguments...))
 }
 
 // Drop forgets a part of which nothing is to be said any more.
-func (b *Board) Drop(name string) {
+func (b *Board) Remove(name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.end(name)
+	b.removeTask(name)
 	b.redraw()
 }
 
@@ -139,73 +139,73 @@ func (b *Board) Drop(name string) {
 func (b *Board) Note(text string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.keep("", text)
+	b.printLine("", text)
 }
 
-func (b *Board) end(name string) {
-	for i, p := range b.working {
+func (b *Board) removeTask(name string) {
+	for i, p := range b.active {
 		if p.name == name {
-			b.working = append(b.working[:i:i], b.working[i+1:]...)
+			b.active = append(b.active[:i:i], b.active[i+1:]...)
 			return
 		}
 	}
 }
 
 // step shows a change of what a part is doing.
-func (b *Board) step(name, text string) {
-	if b.style == steps {
-		b.keep(name, text)
+func (b *Board) showUpdate(name, text string) {
+	if b.style == styleSteps {
+		b.printLine(name, text)
 		return
 	}
 	b.redraw()
 }
 
 // keep writes a line that stays.
-func (b *Board) keep(name, text string) {
+func (b *Board) printLine(name, text string) {
 	b.erase()
-	fmt.Fprintf(b.out, "%6.1fs  %-12s %s\n", time.Since(b.started).Seconds(), name, text)
-	b.written = time.Now()
+	fmt.Fprintf(b.out, "%6.1fs  %-12s %s\n", time.Since(b.startedAt).Seconds(), name, text)
+	b.lastWrite = time.Now()
 	b.redraw()
 }
 
 func (b *Board) tick(now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.style == redrawn {
+	if b.style == styleTerminal {
 		b.redraw()
 		return
 	}
-	if len(b.working) == 0 || now.Sub(b.written) < halfMinute {
+	if len(b.active) == 0 || now.Sub(b.lastWrite) < summaryInterval {
 		return
 	}
-	var doing []string
-	for _, p := range b.working {
-		doing = append(doing, p.name+": "+p.doing)
+	var statuses []string
+	for _, p := range b.active {
+		statuses = append(statuses, p.name+": "+p.status)
 	}
-	b.keep("", "in progress: "+strings.Join(doing, "; "))
+	b.printLine("", "in progress: "+strings.Join(statuses, "; "))
 }
 
 // erase takes away the lines that are redrawn.
 func (b *Board) erase() {
-	if b.drawn > 0 {
-		fmt.Fprintf(b.out, "\x1b[%dA\x1b[J", b.drawn)
-		b.drawn = 0
+	if b.statusLines > 0 {
+		fmt.Fprintf(b.out, "\x1b[%dA\x1b[J", b.statusLines)
+		b.statusLines = 0
 	}
 }
 
 func (b *Board) redraw() {
-	if b.style != redrawn {
+	if b.style != styleTerminal {
 		return
 	}
 	b.erase()
 	width := b.columns() - 1
-	for _, p := range b.working {
-		line := fmt.Sprintf("%7s  %-12s %s", time.Since(p.since).Round(time.Second), p.name, p.doing)
+	for _, p := range b.active {
+		line := fmt.Sprintf("%7s  %-12s %s", time.Since(p.startedAt).Round(time.Second), p.name, p.status)
 		// A line that wraps would be two to the terminal and one to us.
 		if runes := []rune(line); len(runes) > width {
 			line = string(runes[:width])
 		}
 		fmt.Fprintln(b.out, line)
 	}
-	b.drawn = len(b.working)
+	b.statusLines = len(b.active)
 }

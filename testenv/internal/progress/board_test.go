@@ -9,33 +9,33 @@ import (
 )
 
 // text is what a board has written, also while it goes on.
-type text struct {
+type syncBuffer struct {
 	mu      sync.Mutex
 	written strings.Builder
 }
 
-func (t *text) Write(p []byte) (int, error) {
+func (t *syncBuffer) Write(p []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.written.Write(p)
 }
 
-func (t *text) String() string {
+func (t *syncBuffer) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.written.String()
 }
 
 // newBoard writes in that style to a text; inside a synctest bubble.
-func newBoard(s style, columns int) (*Board, *text) {
-	out := &text{}
+func newBoard(s outputStyle, columns int) (*Board, *syncBuffer) {
+	out := &syncBuffer{}
 	b := &Board{out: out, style: s, columns: func() int { return columns }}
-	b.run()
+	b.start()
 	return b, out
 }
 
 // screen is what a terminal shows after text: the two sequences that a board uses are understood.
-func screen(text string) []string {
+func renderScreen(text string) []string {
 	var lines []string
 	current := ""
 	for len(text) > 0 {
@@ -59,41 +59,41 @@ func screen(text string) []string {
 	return lines
 }
 
-func TestOnATerminalAPartHasOneLineThatChanges(t *testing.T) {
+func TestBoard_UpdatesTerminalLinesInPlace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, out := newBoard(redrawn, 60)
-		b.Begin("programs", "%d of 900 packages", 10)
-		b.Begin("mariadb", "is installed")
-		b.Begin("programs", "%d of 900 packages, about %s left, and so much more that no terminal has room", 20,
+		b, out := newBoard(styleTerminal, 60)
+		b.Update("programs", "%d of 900 packages", 10)
+		b.Update("mariadb", "is installed")
+		b.Update("programs", "%d of 900 packages, about %s left, and so much more that no terminal has room", 20,
 			3*time.Minute)
 		time.Sleep(1500 * time.Millisecond)
-		lines := screen(out.String())
+		lines := renderScreen(out.String())
 		if len(lines) != 2 || !strings.Contains(lines[0], "20 of 900") || !strings.Contains(lines[1], "mariadb") {
 			t.Errorf("shown:\n%s", strings.Join(lines, "\n"))
 		}
 		if len(lines) > 0 && len(lines[0]) >= 60 {
 			t.Errorf("a line of %d columns wraps in 60", len(lines[0]))
 		}
-		b.Ready("mariadb", "there")
-		if lines := screen(out.String()); len(lines) != 2 || !strings.Contains(lines[0], "there") ||
+		b.Finish("mariadb", "there")
+		if lines := renderScreen(out.String()); len(lines) != 2 || !strings.Contains(lines[0], "there") ||
 			!strings.Contains(lines[1], "programs") {
 			t.Errorf("after one is done:\n%s", strings.Join(lines, "\n"))
 		}
 		b.Close()
-		if lines := screen(out.String()); len(lines) != 1 {
+		if lines := renderScreen(out.String()); len(lines) != 1 {
 			t.Errorf("after the end:\n%s", strings.Join(lines, "\n"))
 		}
 	})
 }
 
-func TestWhereLinesAreKeptThereIsOneEachHalfMinute(t *testing.T) {
+func TestBoard_SummarizesPeriodicallyWithoutTerminal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, out := newBoard(sparse, 0)
+		b, out := newBoard(styleSummary, 0)
 		for i := range 100 {
-			b.Begin("programs", "%d of 100 packages", i)
+			b.Update("programs", "%d of 100 packages", i)
 			time.Sleep(time.Second)
 		}
-		b.Ready("programs", "built")
+		b.Finish("programs", "built")
 		time.Sleep(time.Minute) // nothing is at work: nothing is said
 		b.Close()
 		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
@@ -103,14 +103,14 @@ func TestWhereLinesAreKeptThereIsOneEachHalfMinute(t *testing.T) {
 	})
 }
 
-func TestALogOfStepsHasThemAll(t *testing.T) {
+func TestBoard_PrintsEveryStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b, out := newBoard(steps, 0)
-		b.Begin("mysql", "starts")
-		b.Begin("mysql", "starts") // says nothing new
-		b.Begin("mysql", "answers")
+		b, out := newBoard(styleSteps, 0)
+		b.Update("mysql", "starts")
+		b.Update("mysql", "starts") // says nothing new
+		b.Update("mysql", "answers")
 		b.Note("something else")
-		b.Drop("mysql")
+		b.Remove("mysql")
 		b.Close()
 		if got := strings.Count(out.String(), "\n"); got != 3 {
 			t.Errorf("%d lines:\n%s", got, out)

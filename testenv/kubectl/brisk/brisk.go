@@ -17,14 +17,14 @@ import (
 var wanted string
 
 // memoryBytes is from where on garbage is collected all the same.
-const memoryBytes = 256 << 20
+const memoryLimit = 256 << 20
 
 func init() {
 	if wanted == "" {
 		return
 	}
 	debug.SetGCPercent(-1)
-	debug.SetMemoryLimit(memoryBytes)
+	debug.SetMemoryLimit(memoryLimit)
 	if err := i18n.SetLoadTranslationsFunc(func() error { return nil }); err != nil {
 		panic(err) // kubectl's commands were there first
 	}
