@@ -1,9 +1,9 @@
-// Package faultnet is what stands between an agent and its bridges in the field, and goes wrong there: an L4 balancer
-// before several bridges, a proxy that ends connections of a certain age or that are idle, a NAT that forgets them
-// without a word, a network that is cut, half open, slow or lossy.
+// Package faultnet simulates the network between an agent and its bridges, including its failures: a layer 4 load
+// balancer, a proxy that closes old or idle connections, a NAT that silently drops its mappings, and a partitioned,
+// half-open, slow or lossy network.
 //
-// A Proxy listens on a loopback address and passes connections on to one target after the other. What goes wrong with
-// them is set while it runs, for connections that are open too. It works on TCP: a lost packet shows as what TCP makes
-// of it, a pause; bytes that a half-open connection swallowed are gone for good, so that such a connection never comes
-// to life again.
+// A Proxy listens on a loopback address and forwards connections to its targets round-robin. Faults can be changed at
+// run time and also affect open connections. The proxy works at the TCP level, so a lost packet appears as a
+// retransmission delay. Bytes that a half-open connection drops are lost permanently, so such a connection never
+// recovers.
 package faultnet

@@ -1,11 +1,11 @@
 package faultnet
 
-// Swallowed reports whether an open connection has lost bytes.
+// HasDroppedBytes reports whether an open connection has dropped bytes.
 func (p *Proxy) HasDroppedBytes() bool {
 	return p.anyOpen(func(c *connection) bool { return c.dropped.Load() })
 }
 
-// Forgotten reports whether an open connection has been forgotten.
+// HasExpiredNATMapping reports whether an open connection has reached Faults.NATTimeout.
 func (p *Proxy) HasExpiredNATMapping() bool {
 	return p.anyOpen(func(c *connection) bool { return c.natExpired.Load() })
 }

@@ -2,29 +2,29 @@ package faultnet
 
 import "time"
 
-// Faults is what goes wrong; its zero value is a good network.
+// Faults describes the faults to inject. The zero value is a healthy network.
 type Faults struct {
-	// Cut resets what is open and refuses what is new.
+	// Cut resets open connections and rejects new ones.
 	Cut bool `json:"cut,omitempty"`
-	// SwallowUp loses what clients send, SwallowDown what targets send; both stay connected.
+	// DropUpstream discards data from clients, and DropDownstream discards data from targets. Connections stay open.
 	DropUpstream   bool `json:"swallowUp,omitempty"`
 	DropDownstream bool `json:"swallowDown,omitempty"`
-	// Delay passes before each piece is handed on, each way.
+	// Delay is the latency added to each chunk in each direction.
 	Delay time.Duration `json:"delay,omitempty"`
-	// BytesPerSecond that pass each way of a connection; 0: any number.
+	// BytesPerSecond limits the bandwidth of each connection in each direction. Zero means unlimited.
 	BytesPerSecond int `json:"bytesPerSecond,omitempty"`
-	// Loss is the share of pieces (0 to 1) that come only after Stall, which is 200 ms unless given: a retransmission.
+	// LossRate is the fraction of chunks (0 to 1) that are delayed by RetransmitDelay, which defaults to 200 ms.
 	LossRate        float64       `json:"loss,omitempty"`
 	RetransmitDelay time.Duration `json:"stall,omitempty"`
-	// Idle ends connections on which nothing came for so long, with a reset; Forget without a word, as a NAT does: from
-	// then on they swallow.
+	// IdleTimeout resets connections that have been idle for that long. NATTimeout instead silently discards all their
+	// further data, as a NAT does when a mapping expires.
 	IdleTimeout time.Duration `json:"idle,omitempty"`
 	NATTimeout  time.Duration `json:"forget,omitempty"`
-	// Age ends connections that are older.
+	// MaxAge closes connections that are older than that.
 	MaxAge time.Duration `json:"age,omitempty"`
 }
 
-// Named are faults by the names that people give them.
+// Presets returns common faults by name.
 func Presets() map[string]Faults {
 	return map[string]Faults{
 		"none":      {},

@@ -14,14 +14,15 @@ import (
 	"time"
 )
 
-// StreamLimits are what a proxy that knows HTTP/2 holds streams to, each by itself, while their connection lives on:
-// Envoy's stream_idle_timeout and max_stream_duration, and their like. 0: there is none.
+// StreamLimits are per-stream limits of an HTTP/2 proxy, like Envoy's stream_idle_timeout and max_stream_duration. They
+// reset a stream but leave its connection open. Zero means no limit.
 type StreamLimits struct {
-	// Idle ends a stream on which nothing came for so long, either way; Age one that is older.
+	// IdleTimeout resets a stream with no data in either direction for that long. MaxAge resets a stream that is older
+	// than that.
 	IdleTimeout, MaxAge time.Duration
 }
 
-// HTTP2 is a proxy that ends TLS and passes on what comes stream by stream, as ingress controllers, meshes and cloud
+// HTTP2Proxy terminates TLS and forwards each stream separately, as ingress controllers, service meshes and cloud load
 // balancers do.
 type HTTP2Proxy struct {
 	address   string
@@ -29,12 +30,12 @@ type HTTP2Proxy struct {
 	transport *http.Transport
 	stopped   chan struct{}
 	limits    atomic.Pointer[StreamLimits]
-	// idle and old count the streams that were ended.
+	// idleResets and maxAgeResets count the streams that reached each limit.
 	idleResets, maxAgeResets atomic.Int64
 }
 
-// ListenHTTP2 makes a proxy that shows a certificate, and passes streams on to a target that speaks HTTP/2 without TLS.
-// Close ends it.
+// ListenHTTP2 starts a proxy that serves the certificate and forwards streams to a cleartext HTTP/2 target. The caller
+// must close it.
 func ListenHTTP2(certificate tls.Certificate, target string) (*HTTP2Proxy, error) {
 	listener, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", "127.0.0.1:0")
 	if err != nil {
@@ -63,30 +64,30 @@ func ListenHTTP2(certificate tls.Certificate, target string) (*HTTP2Proxy, error
 	}
 	go func() {
 		defer close(p.stopped)
-		_ = p.server.ServeTLS(listener, "", "") // it ends by Close
+		_ = p.server.ServeTLS(listener, "", "") // returns on Close
 	}()
 	return p, nil
 }
 
-// Address is where it listens.
+// Address returns the listen address.
 func (p *HTTP2Proxy) Address() string { return p.address }
 
-// Limit holds streams to these limits, those that are open too.
+// SetLimits sets the limits for new and open streams.
 func (p *HTTP2Proxy) SetLimits(l StreamLimits) { p.limits.Store(&l) }
 
-// Ended tells how many streams were ended because they were idle, and because they were old.
+// ResetCounts returns the number of streams that reached IdleTimeout and MaxAge.
 func (p *HTTP2Proxy) ResetCounts() (idle, maxAge int64) {
 	return p.idleResets.Load(), p.maxAgeResets.Load()
 }
 
-// Close ends all connections.
+// Close closes the listener and all connections.
 func (p *HTTP2Proxy) Close() {
 	_ = p.server.Close()
 	<-p.stopped
 	p.transport.CloseIdleConnections()
 }
 
-// pass hands a stream on until it ends, or reaches a limit.
+// proxyStream forwards a stream until it ends or reaches a limit.
 func (p *HTTP2Proxy) proxyStream(w http.ResponseWriter, r *http.Request, next http.Handler) {
 	ctx, cancel := context.WithCancel(r.Context())
 	s := &stream{startedAt: time.Now()}
@@ -100,7 +101,7 @@ func (p *HTTP2Proxy) proxyStream(w http.ResponseWriter, r *http.Request, next ht
 	next.ServeHTTP(&activityWriter{w, s}, r)
 }
 
-// watchInterval is how exact limits are.
+// limitCheckInterval is the precision with which limits are enforced.
 const limitCheckInterval = 50 * time.Millisecond
 
 func (p *HTTP2Proxy) enforceLimits(ctx context.Context, cancel func(), s *stream) {
@@ -127,7 +128,7 @@ func (p *HTTP2Proxy) enforceLimits(ctx context.Context, cancel func(), s *stream
 
 type stream struct {
 	startedAt    time.Time
-	lastActivity atomic.Int64 // when something came last, Unix nanoseconds
+	lastActivity atomic.Int64 // in Unix nanoseconds
 }
 
 func (s *stream) touch() { s.lastActivity.Store(time.Now().UnixNano()) }

@@ -32,7 +32,7 @@ func newCertificate(t *testing.T) (tls.Certificate, *x509.CertPool) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, pool
 }
 
-// streams is a client that opens streams to an echo behind an HTTP/2 proxy, all on one connection.
+// http2Fixture opens streams on one connection to an echo server behind an HTTP/2 proxy.
 type http2Fixture struct {
 	t      *testing.T
 	proxy  *faultnet.HTTP2Proxy
@@ -80,7 +80,7 @@ func newHTTP2Fixture(t *testing.T) *http2Fixture {
 	return &http2Fixture{t, proxy, &http.Client{Transport: transport}}
 }
 
-// one is an open stream.
+// echoStream is an open stream to the echo server.
 type echoStream struct {
 	t           *testing.T
 	requestBody *io.PipeWriter
@@ -98,7 +98,7 @@ func (s *http2Fixture) openStream() *echoStream {
 	return &echoStream{s.t, write, resp}
 }
 
-// echoes says a word and hears it.
+// roundTrip writes a word and reads the echo.
 func (o *echoStream) roundTrip() error {
 	if _, err := io.WriteString(o.requestBody, "word"); err != nil {
 		return err

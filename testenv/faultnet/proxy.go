@@ -10,38 +10,38 @@ import (
 	"time"
 )
 
-// Proxy passes connections on.
+// Proxy is a TCP proxy that injects faults.
 type Proxy struct {
 	listener net.Listener
 	wg       sync.WaitGroup
-	// up and down count bytes that were handed on.
+	// bytesUp and bytesDown count the forwarded bytes.
 	bytesUp, bytesDown atomic.Int64
 
 	mu         sync.Mutex
 	targets    []string
 	nextTarget int
 	faults     Faults
-	// changed is closed, and made anew, when faults are set.
+	// changed is closed and replaced when the faults change.
 	changed  chan struct{}
 	open     map[*connection]bool
 	accepted int
 	closed   bool
 }
 
-// connection is a pair of sockets.
+// connection is a proxied connection: a client socket and an upstream socket.
 type connection struct {
 	client, upstream net.Conn
 	target           string
 	startedAt        time.Time
-	lastActivity     atomic.Int64 // when a byte came last, Unix nanoseconds
+	lastActivity     atomic.Int64 // in Unix nanoseconds
 	natExpired       atomic.Bool
 	dropped          atomic.Bool
 	closed           chan struct{}
 	closeOnce        sync.Once
 }
 
-// Listen makes a proxy that listens at an address ("127.0.0.1:0": any port) and passes connections on to targets in
-// turn; one that does not answer is left out. Close ends it.
+// Listen starts a proxy on address ("127.0.0.1:0" picks a port). The proxy forwards connections to the targets
+// round-robin, and skips unreachable targets. The caller must close it.
 func Listen(address string, targets ...string) (*Proxy, error) {
 	listener, err := (&net.ListenConfig{}).Listen(context.Background(), "tcp", address)
 	if err != nil {
@@ -52,7 +52,7 @@ func Listen(address string, targets ...string) (*Proxy, error) {
 	return p, nil
 }
 
-// Start runs a proxy for a test.
+// Start starts a proxy that is closed at the end of the test.
 func Start(t testing.TB, targets ...string) *Proxy {
 	t.Helper()
 	p, err := Listen("127.0.0.1:0", targets...)
@@ -63,7 +63,7 @@ func Start(t testing.TB, targets ...string) *Proxy {
 	return p
 }
 
-// Close resets all connections, and returns when all has ended.
+// Close resets all connections and waits for the proxy's goroutines to exit.
 func (p *Proxy) Close() {
 	p.mu.Lock()
 	p.closed = true
@@ -73,18 +73,18 @@ func (p *Proxy) Close() {
 	p.wg.Wait()
 }
 
-// Address is where it listens.
+// Address returns the listen address.
 func (p *Proxy) Address() string { return p.listener.Addr().String() }
 
-// Target has new connections passed on to these from now on.
+// SetTargets sets the targets for new connections.
 func (p *Proxy) SetTargets(targets ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.targets = targets
 }
 
-// Set makes the network as the faults say. Connections that have lost bytes are reset when nothing swallows them any
-// more: nobody could read on.
+// SetFaults replaces the injected faults. When dropping is turned off, connections that have lost bytes are reset,
+// because their streams are corrupt.
 func (p *Proxy) SetFaults(f Faults) {
 	p.mu.Lock()
 	p.faults = f
@@ -106,7 +106,7 @@ func (p *Proxy) SetFaults(f Faults) {
 // Reset resets all connections; new ones are accepted as before.
 func (p *Proxy) Reset() { p.forEachConnection((*connection).reset) }
 
-// Open counts the connections that are open, by target.
+// OpenConnections returns the number of open connections to each target.
 func (p *Proxy) OpenConnections() map[string]int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -117,14 +117,14 @@ func (p *Proxy) OpenConnections() map[string]int {
 	return counts
 }
 
-// Accepted is how many connections there ever were.
+// Accepted returns the total number of connections that were forwarded.
 func (p *Proxy) Accepted() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.accepted
 }
 
-// Bytes is how many were handed on, to targets and to clients.
+// Bytes returns the number of bytes forwarded to targets and to clients.
 func (p *Proxy) Bytes() (up, down int64) { return p.bytesUp.Load(), p.bytesDown.Load() }
 
 func (p *Proxy) forEachConnection(f func(*connection)) {
@@ -182,7 +182,7 @@ func (p *Proxy) serve(client net.Conn) {
 	delete(p.open, c)
 }
 
-// dial connects to the next target that answers.
+// dial connects c to the next reachable target, and reports whether it succeeded.
 func (p *Proxy) dial(c *connection) bool {
 	p.mu.Lock()
 	targets, first := p.targets, p.nextTarget
@@ -199,10 +199,10 @@ func (p *Proxy) dial(c *connection) bool {
 	return false
 }
 
-// piece is how much is handed on at once.
+// chunkSize is the maximum number of bytes that are forwarded in one write.
 const chunkSize = 16 << 10
 
-// pump hands on what comes until the connection is over.
+// forward copies data in one direction until the connection is closed.
 func (p *Proxy) forward(c *connection, to, from net.Conn, count *atomic.Int64, shouldDrop func(Faults) bool) {
 	defer c.close()
 	buffer := make([]byte, chunkSize)
@@ -227,7 +227,7 @@ func (p *Proxy) forward(c *connection, to, from net.Conn, count *atomic.Int64, s
 			if f, _ := p.currentFaults(); !c.natExpired.Load() && !shouldDrop(f) {
 				return
 			}
-			// Whoever swallows bytes swallows the end as well: the other side is told nothing.
+			// The close is dropped like the data, so the other side is not notified.
 			c.dropped.Store(true)
 			<-c.closed
 			return
@@ -235,7 +235,7 @@ func (p *Proxy) forward(c *connection, to, from net.Conn, count *atomic.Int64, s
 	}
 }
 
-// pause is what a piece waits for.
+// chunkDelay returns how long to delay a chunk of the given size.
 func (f Faults) chunkDelay(bytes int) time.Duration {
 	delay := f.Delay
 	if f.BytesPerSecond > 0 {
@@ -247,7 +247,7 @@ func (f Faults) chunkDelay(bytes int) time.Duration {
 	return delay
 }
 
-// wait waits; false: the connection ended before.
+// sleep waits for d. It returns false if the connection is closed first.
 func (c *connection) sleep(d time.Duration) bool {
 	if d <= 0 {
 		return true
@@ -262,7 +262,7 @@ func (c *connection) sleep(d time.Duration) bool {
 	}
 }
 
-// watch ends or forgets the connection when its age or its silence says so.
+// enforceTimeouts applies MaxAge, IdleTimeout and NATTimeout to the connection.
 func (p *Proxy) enforceTimeouts(c *connection) {
 	for {
 		f, changed := p.currentFaults()
@@ -296,7 +296,7 @@ func (p *Proxy) enforceTimeouts(c *connection) {
 	}
 }
 
-// close ends the connection as a program does, reset as one that dies or a machine that knows of none.
+// close closes the connection gracefully. In contrast, reset sends a TCP RST, as after a crash.
 func (c *connection) close() {
 	c.closeOnce.Do(func() { close(c.closed) })
 	_ = c.client.Close()

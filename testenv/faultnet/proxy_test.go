@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// echo answers with what it is told, after its name.
+// startEchoServer starts a server that sends its name and then echoes its input. It returns the address.
 func startEchoServer(t *testing.T, name string) string {
 	t.Helper()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
@@ -54,7 +54,7 @@ func dial(t *testing.T, p *faultnet.Proxy) *client {
 	return &client{t, conn}
 }
 
-// hears reads so many bytes within a time.
+// read reads n bytes within timeout.
 func (c *client) read(n int, timeout time.Duration) (string, error) {
 	c.t.Helper()
 	must.NoError(c.t, c.conn.SetReadDeadline(time.Now().Add(timeout)))
@@ -63,7 +63,7 @@ func (c *client) read(n int, timeout time.Duration) (string, error) {
 	return string(buffer[:n]), err
 }
 
-// greeted takes the target's name.
+// readGreeting consumes the target's name.
 func (c *client) readGreeting() {
 	c.t.Helper()
 	if _, err := c.read(1, testTimeout); err != nil {
@@ -72,7 +72,7 @@ func (c *client) readGreeting() {
 }
 
 func (c *client) write(text string) {
-	_, _ = c.conn.Write([]byte(text)) // to a dead connection it goes nowhere
+	_, _ = c.conn.Write([]byte(text)) // a write to a broken connection may fail
 }
 
 const (

@@ -29,7 +29,7 @@ import (
 //go:embed corpus/*.yaml
 var corpus embed.FS
 
-// fillLabel asks for so many characters of data, for objects too big to read in a corpus.
+// fillLabel specifies the size of generated data, for objects that would be too large for the corpus files.
 const fillLabel = "golden.example.com/fill"
 
 // Corpus returns the objects to create, in order.
@@ -73,7 +73,7 @@ type Cluster struct {
 	mapper    *restmapper.DeferredDiscoveryRESTMapper
 }
 
-// OpenCluster returns a client with the rights of a kubeconfig.
+// OpenCluster returns a client that uses the credentials in kubeconfig.
 func OpenCluster(kubeconfig string) (*Cluster, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 	if err != nil {
@@ -93,11 +93,11 @@ func OpenCluster(kubeconfig string) (*Cluster, error) {
 	return &Cluster{client, cached, restmapper.NewDeferredDiscoveryRESTMapper(cached)}, nil
 }
 
-// Client returns a client of one kind, in a namespace where the kind has those.
+// Client returns a client for one kind. It ignores namespace if the kind is cluster-scoped.
 func (c *Cluster) Client(ctx context.Context, gvk schema.GroupVersionKind, namespace string) (dynamic.ResourceInterface,
 	error) {
 	var mapping *meta.RESTMapping
-	// A custom resource definition takes a moment until its kind is served.
+	// A new custom resource definition is not served immediately.
 	err := retry(ctx, func() (err error) {
 		mapping, err = c.mapper.RESTMapping(gvk.GroupKind(), gvk.Version)
 		if meta.IsNoMatchError(err) {
@@ -114,7 +114,7 @@ func (c *Cluster) Client(ctx context.Context, gvk schema.GroupVersionKind, names
 	return c.dynamic.Resource(mapping.Resource), nil
 }
 
-// Create creates objects; those that exist already stay as they are. An owner's uid is written uid:KIND/NAMESPACE/NAME.
+// Create creates the objects that do not exist yet. An owner reference specifies its UID as uid:KIND/NAMESPACE/NAME.
 func (c *Cluster) Create(ctx context.Context, objects []*unstructured.Unstructured) error {
 	uids := make(map[string]string)
 	for pending := objects; len(pending) > 0; {
@@ -146,7 +146,7 @@ func (c *Cluster) create(ctx context.Context, object *unstructured.Unstructured)
 	if err != nil {
 		return nil, err
 	}
-	// A new namespace has no service account for the first moment, which pods need.
+	// Pods need the namespace's service account, which is created shortly after the namespace.
 	err = retry(ctx, func() error {
 		created, err = client.Create(ctx, object, metav1.CreateOptions{})
 		if apierrors.IsAlreadyExists(err) {
@@ -177,7 +177,7 @@ func resolveOwners(object *unstructured.Unstructured, uids map[string]string) bo
 	return true
 }
 
-// fill adds data that does not compress and is the same in each recording.
+// addFillerData adds deterministic, incompressible data of the size that fillLabel specifies.
 func addFillerData(object *unstructured.Unstructured) {
 	size, _ := strconv.Atoi(object.GetLabels()[fillLabel])
 	if size == 0 {
@@ -191,7 +191,7 @@ func addFillerData(object *unstructured.Unstructured) {
 	_ = unstructured.SetNestedField(object.Object, text.String(), "data", "text")
 }
 
-// retry repeats what may fail for a moment, for half a minute.
+// retry retries attempt for up to 30 seconds. It does not retry validation errors.
 func retry(ctx context.Context, attempt func() error) error {
 	deadline := time.Now().Add(30 * time.Second)
 	for {

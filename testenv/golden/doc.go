@@ -1,8 +1,8 @@
-// Package golden records what real Clouddrivers make of a corpus of Kubernetes objects: the rows that their stock
-// provider writes, and the objects as the API server had them at that moment. proto/cats is tested against the records.
+// Package golden records how real Clouddrivers cache a corpus of Kubernetes objects: the rows that the built-in
+// provider writes, and the objects in the API server at that moment. proto/cats is tested against the recordings.
 //
-// It only speaks to parts that run already: an API server, and databases of Clouddrivers that poll it with stock
-// accounts. Package testenv starts them.
+// Recording uses a running API server and the database of a Clouddriver that polls it with the built-in provider.
+// Package testenv starts them.
 //
 // GenerateHealth separately records the results of Clouddriver's status handlers for the tests of internal/health.
 package golden

@@ -18,8 +18,8 @@ import (
 
 var update = flag.Bool("update", false, "write proto/cats/fold_table.go")
 
-// weigh asks the database for the weights of each character of the basic plane: one string each, equal for characters
-// that the collation takes for the same.
+// queryWeights returns the collation weight string of each character in the Basic Multilingual Plane. Characters that
+// compare equal have the same weight.
 func queryWeights(t *testing.T) map[rune]string {
 	t.Helper()
 	db, err := sql.Open("mysql", testenv.MySQL(t).DSN)
@@ -48,8 +48,8 @@ func queryWeights(t *testing.T) map[rune]string {
 	return weights
 }
 
-// units splits a weight string into the weights of single characters: four digits, eight for those that the table of
-// the collation does not know.
+// splitWeights splits a weight string into the weights of single characters. Each has four digits, or eight if the
+// character is not in the collation's table.
 func splitWeights(weight string) []string {
 	var list []string
 	for len(weight) > 0 {
@@ -68,7 +68,8 @@ func TestFold_MatchesDatabaseCollation(t *testing.T) {
 		writeFoldTable(t, weights)
 		t.Skip("written; run again without -update")
 	}
-	// The first character of each weight stands for all: every other must fold to it, and no two of these to one.
+	// The first character of each weight is its representative. All others must fold to it, and no two representatives
+	// may fold to the same key.
 	first := map[string]rune{}
 	wrong := 0
 	for r := rune(1); r <= 0xffff; r++ {
@@ -76,7 +77,7 @@ func TestFold_MatchesDatabaseCollation(t *testing.T) {
 		if !ok {
 			continue
 		}
-		// A space at the end does not count; nor does a character without weight.
+		// Append a letter, because trailing spaces and weightless characters are ignored.
 		text := string(r) + "x"
 		f, seen := first[weight]
 		if !seen {
@@ -105,7 +106,8 @@ func TestFold_MatchesDatabaseCollation(t *testing.T) {
 	}
 }
 
-// writeFoldTable writes, for each character that does not stand for itself, those that do.
+// writeFoldTable writes the table that maps each character to its representatives, unless the character represents
+// itself.
 func writeFoldTable(t *testing.T, weights map[rune]string) {
 	t.Helper()
 	single := map[string]rune{}

@@ -12,18 +12,18 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// Generation says what Generate records, and where to.
+// GenerateOptions specifies what Generate records, and where.
 type GenerateOptions struct {
-	// Versions of Clouddriver.
+	// Versions are the Clouddriver versions to record.
 	Versions []string
-	// Directory gets a directory of records for each version, in place of what is there.
+	// Directory receives a subdirectory for each version, which replaces any previous recording.
 	Directory string
-	// Progress is told what happens.
+	// Progress receives progress messages.
 	Progress io.Writer
 }
 
-// Generate starts an environment for each version, with nothing of Fairlead in it, and records what its stock accounts
-// make of the corpus.
+// Generate starts an environment without Fairlead for each version, and records how the built-in provider caches the
+// corpus.
 func Generate(ctx context.Context, g GenerateOptions) error {
 	for _, version := range g.Versions {
 		if err := g.recordVersion(ctx, version); err != nil {
@@ -61,11 +61,11 @@ func (g GenerateOptions) recordVersion(ctx context.Context, version string) (err
 	})
 }
 
-// configure makes Clouddriver cache all kinds, every few seconds, for three accounts that see the same cluster: the
-// one that is there keeps its settings, two more have settings that change rows.
+// configureClouddriver makes Clouddriver poll all kinds every few seconds for three accounts on the same cluster. The
+// existing account keeps its settings, and two more have settings that affect rows.
 func configureClouddriver(config map[string]any) {
 	kubernetes, _ := config["kubernetes"].(map[string]any)
-	// Kinds that Kubernetes no longer has make the whole poll fail.
+	// Kinds that were removed from Kubernetes make the whole poll fail.
 	kubernetes["cache"] = map[string]any{"cacheAll": true, "cacheOmitKinds": []string{"podPreset", "podSecurityPolicy"}}
 	accounts, _ := kubernetes["accounts"].([]any)
 	account := func(name string, overrides map[string]any) map[string]any {
@@ -74,7 +74,7 @@ func configureClouddriver(config map[string]any) {
 		maps.Copy(settings, overrides)
 		return settings
 	}
-	// What the first shows already would only make the records longer.
+	// The first account already covers these kinds, so they would only make the recordings larger.
 	omit := []string{"clusterRole", "clusterRoleBinding", "apiService", "configMap", "event"}
 	kubernetes["accounts"] = []any{
 		accounts[0],

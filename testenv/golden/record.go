@@ -18,17 +18,17 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// Recording says where to record from, and where to.
+// RecordOptions specifies the source and destination of a recording.
 type RecordOptions struct {
-	// Kubeconfig of the API server that the Clouddriver's accounts poll.
+	// Kubeconfig is for the API server that Clouddriver's accounts poll.
 	Kubeconfig string
-	// DSN of the Clouddriver's database.
+	// DSN is the data source name of Clouddriver's database.
 	DSN string
-	// Accounts are the names of its stock accounts. All see the whole cluster.
+	// Accounts are the names of the built-in provider's accounts. Each covers the whole cluster.
 	Accounts []string
-	// Directory gets one file of rows for each account, one of links, and one of the objects.
+	// Directory receives a file of rows for each account, a file of links and a file of objects.
 	Directory string
-	// Progress says what is waited for.
+	// Progress receives progress messages.
 	Progress func(string)
 }
 
@@ -63,7 +63,7 @@ func Apply(ctx context.Context, kubeconfig string) error {
 	return c.Create(ctx, objects)
 }
 
-// Record waits until the Clouddriver's rows show the cluster as it is, and writes down both.
+// Record waits until Clouddriver's rows match the cluster, and then writes both to files.
 func Record(ctx context.Context, r RecordOptions) error {
 	c, err := OpenCluster(r.Kubeconfig)
 	if err != nil {
@@ -98,9 +98,9 @@ func Record(ctx context.Context, r RecordOptions) error {
 	return nil
 }
 
-// settle reads the cluster and the rows again and again until they agree for nearly all objects (some, such as events
-// that count, never rest) and no row or link has come or gone for a while: Clouddriver looks for new custom resources
-// every half minute only.
+// waitUntilSettled polls the cluster and the rows until nearly all rows are current and the number of rows and links
+// has been stable for a while. Some objects, such as repeating events, never stop changing. The quiet period is needed
+// because Clouddriver discovers custom resources only every 30 seconds.
 func (r RecordOptions) waitUntilSettled(ctx context.Context, c *Cluster, db *sql.DB) ([]map[string]any, []Row, []Link,
 	error) {
 	const maxStaleRows, quietPeriod = 10, 75 * time.Second
@@ -135,8 +135,8 @@ func (r RecordOptions) waitUntilSettled(ctx context.Context, c *Cluster, db *sql
 	}
 }
 
-// stale counts, over all accounts, rows that are not the present state of their object; an account without rows counts
-// as stale altogether.
+// countStaleRows counts the rows of all accounts that do not match the current version of their object. An account with
+// fewer than 20 rows counts as entirely stale.
 func (r RecordOptions) countStaleRows(objects []map[string]any, rows []Row) int {
 	versions := make(map[string]string)
 	for _, o := range objects {
@@ -204,7 +204,7 @@ func (c *Cluster) List(ctx context.Context) ([]map[string]any, error) {
 	return objects, nil
 }
 
-// tables names the tables of rows, or those of links.
+// listTables returns the names of the link tables if links is set, and otherwise of the resource tables.
 func listTables(ctx context.Context, db *sql.DB, links bool) ([]string, error) {
 	var names []string
 	err := query(ctx, db,
@@ -261,7 +261,7 @@ func readLinks(ctx context.Context, db *sql.DB) ([]Link, error) {
 	return all, nil
 }
 
-// query calls each for every row of the answer.
+// query calls each for every result row.
 func query(ctx context.Context, db *sql.DB, statement string, each func(*sql.Rows) error) error {
 	rows, err := db.QueryContext(ctx, statement)
 	if err != nil {

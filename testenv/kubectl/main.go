@@ -1,5 +1,5 @@
-// Command kubectl is kubectl as k8s.io/kubectl of this module's go.mod has it, so that stock accounts and differential
-// tests run the very code that the agent's own operations are built on.
+// Command kubectl is kubectl built from the k8s.io/kubectl version in this module's go.mod. The built-in provider and
+// differential tests therefore run the same code that the agent's operations use.
 package main
 
 import (

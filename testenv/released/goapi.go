@@ -13,14 +13,14 @@ import (
 	"strings"
 )
 
-// GoAPI lists what packages export to programs of others: names with their types, fields and methods, as far as those
-// are exported. folder is where go list finds the packages.
+// GoAPI lists the exported names of packages, with their types and their exported fields and methods. dir is the
+// directory in which go list runs.
 func GoAPI(ctx context.Context, dir string, packages ...string) ([]string, error) {
 	list := exec.CommandContext(ctx,
 		"go", append([]string{"list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}} {{.DepOnly}}"},
 			packages...)...)
 	list.Dir = dir
-	list.Env = append(os.Environ(), "CGO_ENABLED=0") // as programs are built: what is compiled already counts
+	list.Env = append(os.Environ(), "CGO_ENABLED=0") // match the program builds, to reuse their compiled packages
 	var stderr bytes.Buffer
 	list.Stderr = &stderr
 	out, err := list.Output()
@@ -50,7 +50,7 @@ func GoAPI(ctx context.Context, dir string, packages ...string) ([]string, error
 	return lines, nil
 }
 
-// exported has a line for each thing that a program can name.
+// describeExports returns a line for each exported identifier.
 func describeExports(p *types.Package) (lines []string) {
 	qualifier := func(other *types.Package) string { return other.Path() }
 	add := func(format string, arguments ...any) {

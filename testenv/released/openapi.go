@@ -5,8 +5,7 @@ import (
 	"fmt"
 )
 
-// OpenAPI lists what a description of a REST API says to programs: each value with its path, but for texts that are for
-// people.
+// OpenAPI lists each value in an OpenAPI document with its path. It omits descriptions and summaries.
 func OpenAPI(content []byte) ([]string, error) {
 	var description map[string]any
 	if err := json.Unmarshal(content, &description); err != nil {
@@ -32,7 +31,7 @@ func flattenValues(path string, value any) (lines []string) {
 		for _, inner := range v {
 			name := ""
 			if object, ok := inner.(map[string]any); ok {
-				name = fmt.Sprint(object["name"]) // of a parameter: they may come in another order
+				name = fmt.Sprint(object["name"]) // identify parameters by name, because their order may change
 			}
 			lines = append(lines, flattenValues(path+" ["+name+"]", inner)...)
 		}

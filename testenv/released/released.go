@@ -1,8 +1,8 @@
-// Package released holds what people and programs use of Fairlead to what it was in each release: commands, flags,
-// keys, values, metrics. Each is a line of text. A test lists what there is today, and fails if a line of a release is
-// not among them.
+// Package released checks that Fairlead stays backward compatible with each release in its commands, flags, settings,
+// values and metrics. Each item is a line of text. A test lists the current items, and fails if an item of a release is
+// missing.
 //
-// A release is written once, by the same tests: go test PACKAGE -run Released -record-release VERSION.
+// The same tests record a release, once: go test PACKAGE -run Released -record-release VERSION.
 package released
 
 import (
@@ -19,10 +19,11 @@ import (
 
 var recordRelease = flag.String("record-release", "", "write what there is today as that of a new release")
 
-// folder is where a package keeps its lines.
+// releasedDir is the directory in which a package stores the items of each release.
 const releasedDir = "testdata/released"
 
-// Check fails the test for each line of a release that is gone. what names the lines, as their file does.
+// Check fails the test for each item of a release that is not in current. name is the base name of the file that lists
+// the items.
 func Check(t *testing.T, name string, current []string) {
 	t.Helper()
 	if len(current) == 0 {
@@ -59,7 +60,7 @@ func Check(t *testing.T, name string, current []string) {
 	}
 }
 
-// Commands are a program's commands, each with its flags.
+// Commands lists a program's commands and their flags.
 func Commands(c *cobra.Command) []string {
 	lines := []string{c.CommandPath()}
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {

@@ -16,11 +16,12 @@ import (
 	"time"
 )
 
-// patience is how long a process may take to stop, and its threads to be elsewhere than in what is replaced.
+// stopTimeout is how long a process may take to stop, and how long its threads may take to leave the code being
+// patched.
 const stopTimeout = 10 * time.Second
 
-// Shift has a process see a wall clock that differs from the machine's by d, in whole seconds, from now on. A further
-// one replaces it; 0 is the machine's clock again. Errors: errors.ErrUnsupported where this does not work.
+// Shift offsets the wall clock of a process by d, truncated to seconds. A later call replaces the offset, and 0
+// restores the machine's clock. It returns errors.ErrUnsupported on systems where this does not work.
 func Shift(pid int, d time.Duration) error {
 	if runtime.GOOS != "linux" || runtime.GOARCH != "amd64" {
 		return fmt.Errorf("wall clocks of processes are shifted on linux/amd64 only: %w", errors.ErrUnsupported)
@@ -53,15 +54,16 @@ func Shift(pid int, d time.Duration) error {
 const (
 	// jumpSize is the size of a jmp instruction with a 32-bit offset.
 	jumpSize = 5
-	// spareSize is how much of the vDSO's padding the new code may use.
+	// maxPatchSize is how much of the vDSO's padding the new code may use.
 	maxPatchSize = 32
 )
 
-// ahead is int clock_gettime(clockid_t edi, struct timespec *rsi) that adds seconds to CLOCK_REALTIME (0).
+// shiftedClockCode returns machine code for int clock_gettime(clockid_t edi, struct timespec *rsi) that adds seconds to
+// CLOCK_REALTIME (0).
 func shiftedClockCode(seconds int32) []byte {
 	code := []byte{
 		0xb8, 0xe4, 0, 0, 0, // mov eax, 228: clock_gettime
-		0x0f, 0x05, // syscall: it keeps rdi and rsi
+		0x0f, 0x05, // syscall, which preserves rdi and rsi
 		0x85, 0xc0, // test eax, eax
 		0x75, 0x0b, // jnz ret
 		0x85, 0xff, // test edi, edi
@@ -72,7 +74,8 @@ func shiftedClockCode(seconds int32) []byte {
 	return append(code, 0xc3) // ret
 }
 
-// tellsTime finds the function that Go's runtime calls for the time, and unused padding for its replacement.
+// findClockGettime returns the address of the vDSO function that Go's runtime calls for the time, and of unused padding
+// for its replacement.
 func findClockGettime(pid int, memory *os.File) (entry, padding uint64, err error) {
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", pid))
 	if err != nil {
@@ -112,7 +115,7 @@ func findClockGettime(pid int, memory *os.File) (entry, padding uint64, err erro
 	return 0, 0, fmt.Errorf("process %d has no vDSO that tells the time: %w", pid, errors.ErrUnsupported)
 }
 
-// outside calls f while the process stands still and none of its threads is between two addresses.
+// whileOutsideRange calls f while the process is stopped and none of its threads is executing in [from, to).
 func whileOutsideRange(pid int, from, to uint64, f func() error) error {
 	for deadline := time.Now().Add(stopTimeout); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
 		done, err := whileStopped(pid, func() (bool, error) {
@@ -129,7 +132,7 @@ func whileOutsideRange(pid int, from, to uint64, f func() error) error {
 	return fmt.Errorf("process %d did not leave its vDSO within %s", pid, stopTimeout)
 }
 
-// standing calls f while the process is stopped.
+// whileStopped stops the process, calls f, and resumes the process.
 func whileStopped(pid int, f func() (bool, error)) (done bool, err error) {
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 		return false, fmt.Errorf("process %d: %w", pid, err)
@@ -146,7 +149,7 @@ func whileStopped(pid int, f func() (bool, error)) (done bool, err error) {
 	return false, fmt.Errorf("process %d did not stop within %s", pid, stopTimeout)
 }
 
-// stopped tells whether all threads of a process are.
+// isStopped reports whether all threads of a process are stopped.
 func isStopped(pid int) (bool, error) {
 	return allThreads(pid, "stat", func(content string) (bool, error) {
 		_, rest, _ := strings.Cut(content[max(strings.LastIndexByte(content, ')'), 0):], " ")
@@ -154,19 +157,19 @@ func isStopped(pid int) (bool, error) {
 	})
 }
 
-// elsewhere tells whether no thread of a process that is stopped is between two addresses.
+// isOutsideRange reports whether no thread of a stopped process is executing in [from, to).
 func isOutsideRange(pid int, from, to uint64) (bool, error) {
 	return allThreads(pid, "syscall", func(content string) (bool, error) {
 		fields := strings.Fields(content)
 		if len(fields) < 2 {
-			return false, nil // it runs
+			return false, nil // the thread is running
 		}
 		pc, err := strconv.ParseUint(strings.TrimPrefix(fields[len(fields)-1], "0x"), 16, 64)
 		return pc < from || pc >= to, err
 	})
 }
 
-// every tells whether something is so for what a file in /proc says of each thread.
+// allThreads reports whether predicate is true for the content of each thread's file in /proc.
 func allThreads(pid int, file string, predicate func(content string) (bool, error)) (bool, error) {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/%s", pid, file))
 	if err != nil || len(threads) == 0 {
@@ -175,7 +178,7 @@ func allThreads(pid int, file string, predicate func(content string) (bool, erro
 	for _, thread := range threads {
 		content, err := os.ReadFile(thread)
 		if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ESRCH) {
-			continue // it has ended
+			continue // the thread has exited
 		}
 		if err != nil {
 			return false, err

@@ -28,8 +28,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// tellTime answers each line with the time, in seconds since 1970 and by the monotonic clock since its start, while
-// other threads ask for it all the time.
+// runClockHelper responds to each input line with the Unix time in seconds and the monotonic time since its start in
+// milliseconds. Meanwhile, other threads read the clock continuously.
 func runClockHelper() {
 	began := time.Now()
 	for range 4 {

@@ -1,10 +1,10 @@
-// Command embedded-cluster is a Kubernetes cluster in one process, for the demo and for suites that need no full
-// control plane (package testenv/embedded).
+// Command embedded-cluster runs a Kubernetes cluster in one process, for the demo and for suites that do not need a
+// full control plane. See package testenv/embedded.
 //
 //	embedded-cluster --dir DIR --port N
 //
-// listens on 127.0.0.1 and writes DIR/kubeconfig once it answers: that file's appearance means ready. SIGTERM and
-// SIGINT end it at once, and its objects with it. --remove=DIR also removes a directory then.
+// It listens on 127.0.0.1 and writes DIR/kubeconfig when it is ready. On SIGTERM or SIGINT it exits immediately, and
+// all resources are lost. --remove=DIR deletes a directory on exit.
 package main
 
 import (
@@ -55,7 +55,7 @@ func main() {
 	}
 }
 
-// playNodes plays the nodes of a cluster that has none until it is told to end.
+// simulateNodes simulates nodes for a cluster that has none, until SIGTERM or SIGINT.
 func simulateNodes(kubeconfig string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
@@ -88,7 +88,7 @@ func run(ctx context.Context, dir, address string) error {
 	return g.Wait()
 }
 
-// control lets what is deployed come alive.
+// runControllers runs the workload controllers against the cluster.
 func runControllers(ctx context.Context, cluster *embedded.Cluster) error {
 	content, err := cluster.Kubeconfig()
 	if err != nil {
@@ -101,7 +101,7 @@ func runControllers(ctx context.Context, cluster *embedded.Cluster) error {
 	return controllers.Run(ctx, config)
 }
 
-// publish makes DIR/kubeconfig appear whole.
+// writeKubeconfig writes DIR/kubeconfig atomically.
 func writeKubeconfig(cluster *embedded.Cluster, dir string) error {
 	content, err := cluster.Kubeconfig()
 	if err != nil {

@@ -1,5 +1,5 @@
-// Command faultnet is a faultnet.Proxy as a process: what an environment's agents dial in the place of its bridges. PUT
-// /faults (JSON) sets what goes wrong, POST /reset resets all connections, GET /state tells what is open.
+// Command faultnet runs a faultnet.Proxy between an environment's agents and bridges. PUT /faults (JSON) sets the
+// injected faults, POST /reset resets all connections, and GET /state returns traffic statistics.
 package main
 
 import (

@@ -1,12 +1,12 @@
-// Command prepare builds and fetches what `make demo` and `make test` need, and tells how far it is. It is small, so
-// that a first run has something to say after seconds.
+// Command prepare builds and downloads the dependencies of `make demo` and `make test`, and reports progress. It is
+// kept small so that a first run prints progress within seconds.
 //
-//	prepare [PART...]     those parts, or all
-//	prepare gate          only the parts that `make test` uses
-//	prepare demo          what the demo needs; its programs are put into bin/
-//	prepare path tools    prints the directory of the pinned development tools, built if necessary
-//	prepare path plugin   prints the path of the plugin jar, built if necessary
-//	prepare path TOOL     prints the path of actionlint, cosign, govulncheck or helm, installed if necessary
+//	prepare [PART...]    prepares the named parts, or all parts
+//	prepare gate         prepares only the parts that `make test` uses
+//	prepare demo         prepares the demo and copies its programs to bin/
+//	prepare path tools   prints the directory of the pinned development tools, built if necessary
+//	prepare path plugin  prints the path of the plugin jar, built if necessary
+//	prepare path TOOL    prints the path of actionlint, cosign, govulncheck or helm, installed if necessary
 package main
 
 import (
@@ -81,7 +81,7 @@ func findPath(ctx context.Context, cache *build.Cache, name string) (string, err
 	return cache.PinnedTool(ctx, name)
 }
 
-// copyOut puts the programs that a person types into bin/.
+// installPrograms copies the programs that users run directly to bin/.
 func installPrograms(ctx context.Context, cache *build.Cache) error {
 	programs := prepare.UserPrograms()
 	paths, err := cache.Programs(ctx, programs...)
@@ -100,7 +100,7 @@ func installPrograms(ctx context.Context, cache *build.Cache) error {
 	return nil
 }
 
-// copyFile makes a program be what the cache has, unless it is that already.
+// copyFile atomically replaces the executable at to with a copy of from.
 func copyFile(to, from string) error {
 	source, err := os.Open(from)
 	if err != nil {

@@ -91,7 +91,7 @@ func upCommand(dir *string) *cobra.Command {
 	return command
 }
 
-// describe says what is there and what to do next.
+// printEndpoints prints the addresses of the environment's components.
 func printEndpoints(out io.Writer, env *testenv.Env) {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	row := func(name, address string) { _, _ = fmt.Fprintf(table, "%s\t%s\n", name, address) }

@@ -1,5 +1,5 @@
-// Command testenv brings up Fairlead's real surroundings on this machine: a Kubernetes control plane, MariaDB, a
-// Clouddriver with the plugin, a bridge, agents.
+// Command testenv runs a complete Fairlead environment on this machine: a Kubernetes control plane, MariaDB, a
+// Clouddriver with the plugin, a bridge and agents.
 package main
 
 import (

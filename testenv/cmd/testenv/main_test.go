@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// asProgram makes the test binary the program itself.
+// runMainVariable makes the test binary run main instead of the tests.
 const runMainVariable = "TESTENV_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
@@ -34,7 +34,7 @@ func testenvCommand(t *testing.T, arguments ...string) *exec.Cmd {
 	return command
 }
 
-// processesOf lists the command lines of processes that have dir in theirs.
+// findProcesses returns the command lines that contain dir.
 func findProcesses(t *testing.T, dir string) []string {
 	t.Helper()
 	files, err := filepath.Glob("/proc/[0-9]*/cmdline")
@@ -51,13 +51,13 @@ func findProcesses(t *testing.T, dir string) []string {
 	return found
 }
 
-// smallUp is the command line of an environment with database and cluster only.
+// minimalUpArgs returns the arguments that start only a database and a cluster.
 func minimalUpArgs(dir string, extraArgs ...string) []string {
 	return append([]string{"up", "--dir", dir, "--clouddriver", testenv.NoClouddriver, "--without-fairlead"},
 		extraArgs...)
 }
 
-// upAndSignal starts up in dir, sends the signal when line appears on its output, and returns its exit code.
+// upAndSignal runs `testenv up` in dir, sends the signal when line appears in the output, and returns the exit code.
 func upAndSignal(t *testing.T, dir, line string, signal syscall.Signal, extraArgs ...string) int {
 	t.Helper()
 	requireDependencies(t)
@@ -89,7 +89,8 @@ func upAndSignal(t *testing.T, dir, line string, signal syscall.Signal, extraArg
 	return command.ProcessState.ExitCode()
 }
 
-// needParts skips the test where the machine lacks a part, and builds them before a test that measures time.
+// requireDependencies skips the test if a dependency is missing. It also builds the dependencies, so that build time
+// does not affect the test.
 func requireDependencies(t *testing.T) {
 	t.Helper()
 	testenv.MySQL(t)

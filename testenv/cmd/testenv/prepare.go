@@ -35,7 +35,7 @@ func archiveCommand() *cobra.Command {
 				err := testenv.ArchiveClasses(command.Context(), release)
 				var missing *build.MissingError
 				if errors.As(err, &missing) {
-					continue // tests say so
+					continue // tests report the missing release
 				}
 				if err != nil {
 					return err
@@ -67,7 +67,7 @@ func toolsCommand() *cobra.Command {
 	}
 }
 
-// tell writes what takes long.
+// newProgressPrinter returns a function that prints progress messages with the elapsed time.
 func newProgressPrinter(out io.Writer) func(string) {
 	started := time.Now()
 	return func(text string) {

@@ -12,21 +12,22 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/build"
 )
 
-// The clusters that an environment may have.
+// Cluster kinds.
 const (
-	// Fastest is whatever of the others is at hand without building or asking for anything.
+	// Fastest selects the best kind that is available without building or downloading anything.
 	Fastest = "fastest"
-	// Full is a control plane of our own: etcd, API server, controllers, scheduler; nodes are played by kwok.
+	// Full is a local control plane with etcd, API server, controllers and scheduler. kwok simulates its nodes.
 	Full = "full"
 	// Docker is k3s in a container.
 	Docker = "docker"
-	// Embedded is an API server and controllers in memory.
+	// Embedded is an in-memory API server with controllers.
 	Embedded = "embedded"
-	// Given is a running cluster of which KUBECONFIG has an administrator's file.
+	// Existing is a running cluster whose admin kubeconfig is in KUBECONFIG.
 	Existing = "kubeconfig"
 )
 
-// Image is k3s, a whole Kubernetes in one image; FAIRLEAD_CLUSTER_IMAGE names another one that is started like it.
+// K3sImage returns the image for Docker clusters. FAIRLEAD_CLUSTER_IMAGE overrides it with an image that accepts the
+// same arguments.
 func K3sImage() string {
 	if image := os.Getenv("FAIRLEAD_CLUSTER_IMAGE"); image != "" {
 		return image
@@ -34,13 +35,13 @@ func K3sImage() string {
 	return "rancher/k3s:v1.34.2-k3s1"
 }
 
-// pullTime is how long an image may take to arrive before the embedded cluster is the faster one.
+// pullTimeout limits the image pull. Beyond it, the embedded cluster is the faster choice.
 const pullTimeout = 3 * time.Minute
 
-// Kinds are the words that a person may choose a cluster by.
+// Kinds returns the cluster kinds that a user can choose from.
 func Kinds() []string { return []string{Fastest, Embedded, Full, Docker, Existing} }
 
-// Fetch makes the image of a cluster in Docker arrive, if there is a Docker that can get it.
+// PullImage pulls the k3s image unless it is already present. It returns an error if Docker is unavailable.
 func PullImage(ctx context.Context, onProgress func(text string)) error {
 	if err := checkDocker(ctx); err != nil {
 		return err
@@ -78,8 +79,8 @@ func hasImage(ctx context.Context) bool {
 	return exec.CommandContext(ctx, "docker", "image", "inspect", K3sImage()).Run() == nil
 }
 
-// Choose turns Fastest into the fastest cluster at hand: a control plane that is built, k3s if its image is there, else
-// the embedded one. Other words stay as they are.
+// ChooseCluster resolves Fastest to Full if the control plane is already built, else to Docker if the k3s image is
+// present, else to Embedded. It returns other valid kinds unchanged.
 func ChooseCluster(ctx context.Context, cache *build.Cache, kind string) (string, error) {
 	switch kind {
 	case Embedded, Full, Existing:

@@ -1,5 +1,5 @@
-// Package prepare builds and fetches what environments need before they need it. Everything begins at once: compilers,
-// packages of the system and Maven wait for different things.
+// Package prepare builds and downloads the dependencies of test environments ahead of time. Parts are prepared
+// concurrently, because compilers, system packages and Maven have different bottlenecks.
 package prepare
 
 import (
@@ -16,19 +16,19 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Part is one thing that is made ahead.
+// Part is one dependency that is prepared ahead of time.
 type Part struct {
 	Name string
 	// Programs are built together with those of other parts.
 	Programs []build.Program
-	// Make does what is not a program; may be nil.
+	// Prepare, if set, provides whatever is not in Programs.
 	Prepare func(ctx context.Context, cache *build.Cache) error
-	// Compiles reports whether Make may run the Go compiler. Such parts are built one at a time, after all Programs,
+	// Compiles reports whether Prepare may run the Go compiler. Such parts are built one at a time, after all Programs,
 	// because concurrent builds would each compile the packages that they share.
 	Compiles bool
 }
 
-// tool is the part that finds a program of the machine, or installs it.
+// toolPart returns a part that finds or installs a system tool.
 func toolPart(name string, tool build.Tool) Part {
 	return Part{Name: name, Prepare: func(ctx context.Context, cache *build.Cache) error {
 		_, err := cache.Tool(ctx, tool)
@@ -72,7 +72,7 @@ func All() []Part {
 	return parts
 }
 
-// fetched returns the part that get provides.
+// downloadPart returns the part that get provides.
 func downloadPart[T any](name string, get func(*build.Cache, context.Context) (T, error)) Part {
 	return Part{Name: name, Prepare: func(ctx context.Context, cache *build.Cache) error {
 		_, err := get(cache, ctx)
@@ -80,19 +80,19 @@ func downloadPart[T any](name string, get func(*build.Cache, context.Context) (T
 	}}
 }
 
-// compiled is like fetched, for a part that may run the Go compiler.
+// compilePart is like downloadPart, for a part that may run the Go compiler.
 func compilePart[T any](name string, get func(*build.Cache, context.Context) (T, error)) Part {
 	part := downloadPart(name, get)
 	part.Compiles = true
 	return part
 }
 
-// Typed are the programs that a person types once the demo has run.
+// UserPrograms returns the programs that a user runs directly after the demo.
 func UserPrograms() []build.Program {
 	return []build.Program{build.CLI(), build.Testenv(), build.Demo()}
 }
 
-// Demo are the parts of the demo with a cluster of that kind.
+// Demo returns the parts that the demo needs with the given kind of cluster.
 func Demo(cluster string) []Part {
 	programs := append(UserPrograms(), build.Bridge(), build.Agent(), build.Embedded())
 	parts := []Part{toolPart("mariadb", build.MariaDB())}
@@ -104,7 +104,7 @@ func Demo(cluster string) []Part {
 			if chosen, err := ChooseCluster(ctx, cache, cluster); err != nil || chosen != Embedded {
 				return err
 			}
-			// Whatever keeps the image from arriving, the embedded cluster is there.
+			// If the pull fails for any reason, the demo falls back to the embedded cluster.
 			_ = PullImage(ctx, cache.OnProgress)
 			return ctx.Err()
 		}})
@@ -120,13 +120,13 @@ func Demo(cluster string) []Part {
 		if _, err := cache.PluginJar(ctx); err != nil {
 			return err
 		}
-		_, err := cache.Go(ctx, build.Kubectl()) // the stock account runs it
+		_, err := cache.Go(ctx, build.Kubectl()) // for the stock account
 		return err
 	}})
 	return append(parts, Part{Name: "programs", Programs: programs})
 }
 
-// clouddriver returns the class path of a Clouddriver release as a part.
+// clouddriverPart returns a part that resolves the class path of a Clouddriver release.
 func clouddriverPart(version string) Part {
 	return Part{Name: "clouddriver " + version, Prepare: func(ctx context.Context, cache *build.Cache) error {
 		_, err := cache.ClouddriverOrSameGeneration(ctx, version)
@@ -134,7 +134,7 @@ func clouddriverPart(version string) Part {
 	}}
 }
 
-// Only are the parts of those names; no names mean all.
+// Filter returns the parts with the given names, or all parts if names is empty.
 func Filter(parts []Part, names []string) ([]Part, error) {
 	if len(names) == 0 {
 		return parts, nil
@@ -151,7 +151,8 @@ func Filter(parts []Part, names []string) ([]Part, error) {
 	return slices.DeleteFunc(parts, func(p Part) bool { return !slices.Contains(names, p.Name) }), nil
 }
 
-// Run makes all parts at the same time. What the machine lacks it says and leaves out; tests that need it say so too.
+// Run prepares all parts concurrently. It reports and skips the parts that are unavailable on this machine. Tests that
+// need those parts are skipped too.
 func Run(ctx context.Context, cache *build.Cache, board *progress.Board, parts []Part) error {
 	group, ctx := errgroup.WithContext(ctx)
 	var programs []build.Program
@@ -180,7 +181,7 @@ func Run(ctx context.Context, cache *build.Cache, board *progress.Board, parts [
 	return group.Wait()
 }
 
-// one makes a part, and says how that ends.
+// runPart prepares one part and reports the result.
 func runPart(ctx context.Context, cache *build.Cache, board *progress.Board, name string,
 	work func(context.Context, *build.Cache) error) error {
 	started := time.Now()

@@ -1,15 +1,14 @@
-// Package process starts the real programs that a test environment consists of, remembers which ones it started, and
-// ends these and no others.
+// Package process starts the programs of a test environment, records which processes it started, and stops exactly
+// those.
 //
-// What is remembered lies in a directory (a Table), one file per process, so that a later invocation of another
-// program can ask after them, restart or end them.
+// The records are stored in a directory (a Table), one file per process, so that another program can later query,
+// restart or stop the processes.
 //
 // Invariants:
-//   - a process is known by its id, its start time and the boot of the machine, so that an id that the kernel gave to
-//     somebody else in the meantime is never signalled;
-//   - every process carries the table's mark in its environment, and so do its descendants: End leaves none of them
-//     behind, even where the one that started them was killed before it could write anything down;
-//   - the package starts no goroutine; children are reaped when somebody asks after them.
+//   - A process is identified by its PID, its start time and the machine's boot ID, so a reused PID is never signaled.
+//   - Every process and its descendants carry the table's mark in their environment. StopAll therefore finds them all,
+//     even if the parent was killed before it could write a record.
+//   - The package starts no goroutines. Children are reaped when their status is queried.
 //
-// It reads /proc and works on Linux only.
+// The package reads /proc and works only on Linux.
 package process

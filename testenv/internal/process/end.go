@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// pollInterval is how often the end of a process is looked for: there is no portable way to be told of the end of a
-// process that somebody else started.
+// pollInterval is how often Wait checks a process. There is no portable way to be notified when a process that is not a
+// child exits.
 const pollInterval = 20 * time.Millisecond
 
-// Signal sends a signal to the process if it is alive; it tells whether it was.
+// Signal sends a signal to the process if it is alive, and reports whether the signal was sent.
 func (p *Process) Signal(signal syscall.Signal) bool {
-	// The handle is taken first and the identity checked afterwards: the kernel's handle (a pidfd) then cannot come to
-	// mean another process.
+	// Open the handle (a pidfd) before checking the identity, so that the handle cannot refer to a process that reused
+	// the PID.
 	handle, err := os.FindProcess(p.PID)
 	if err != nil {
 		return false
@@ -25,7 +25,7 @@ func (p *Process) Signal(signal syscall.Signal) bool {
 	return p.Alive() && handle.Signal(signal) == nil
 }
 
-// Await returns nil when the process has ended, ctx's error if that comes first.
+// Wait returns nil when the process has exited, or the context's error if ctx ends first.
 func (p *Process) Wait(ctx context.Context) error {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
@@ -39,7 +39,7 @@ func (p *Process) Wait(ctx context.Context) error {
 	return nil
 }
 
-// Stop ends one process: SIGTERM and, after grace, SIGKILL. What it started itself is not touched; End does that.
+// Stop sends SIGTERM and, after grace, SIGKILL. It does not stop the process's children; use Table.StopAll for that.
 func (p *Process) Stop(ctx context.Context, grace time.Duration) error {
 	if !p.Signal(syscall.SIGTERM) {
 		return nil
@@ -52,7 +52,7 @@ func (p *Process) Stop(ctx context.Context, grace time.Duration) error {
 	return p.Kill(ctx)
 }
 
-// Kill ends one process at once.
+// Kill sends SIGKILL and waits for the process to exit.
 func (p *Process) Kill(ctx context.Context) error {
 	if !p.Signal(syscall.SIGKILL) {
 		return nil
@@ -65,8 +65,8 @@ func (p *Process) Kill(ctx context.Context) error {
 	return nil
 }
 
-// End ends everything that the table started and all that descends from it, and forgets it: SIGTERM to the processes
-// that it remembers, SIGKILL to whatever of the table is alive after grace.
+// StopAll stops all processes in the table and their descendants, and removes their records. It sends SIGTERM to the
+// recorded processes, and after grace SIGKILL to every process with the table's mark.
 func (t *Table) StopAll(ctx context.Context, grace time.Duration) error {
 	all, err := t.List()
 	if err != nil {
@@ -78,13 +78,13 @@ func (t *Table) StopAll(ctx context.Context, grace time.Duration) error {
 	waitCtx, cancel := context.WithTimeout(ctx, grace)
 	defer cancel()
 	for _, p := range all {
-		_ = p.Wait(waitCtx) // those that do not end are among the marked ones
+		_ = p.Wait(waitCtx) // processes that keep running are killed below
 	}
 	var failures []error
 	for _, p := range all {
 		failures = append(failures, p.Kill(ctx))
 	}
-	// A process may start another while its own end is on the way.
+	// A process may start a child while it is being killed.
 	for round := 0; round < 5; round++ {
 		remaining := t.markedProcesses()
 		if len(remaining) == 0 {

@@ -11,7 +11,7 @@ import (
 	"syscall"
 )
 
-// stat is the part of /proc/PID/stat that identifies a process.
+// procStat holds the fields of /proc/PID/stat that identify a process.
 type procStat struct {
 	state      byte
 	startTicks uint64 // clock ticks since boot
@@ -22,7 +22,7 @@ func readStat(pid int) (procStat, error) {
 	if err != nil {
 		return procStat{}, err
 	}
-	// The second field is the program's name in parentheses and may itself hold spaces and parentheses.
+	// The second field is the program name in parentheses, and may itself contain spaces and parentheses.
 	end := bytes.LastIndexByte(content, ')')
 	fields := strings.Fields(string(content[end+1:]))
 	const state, started = 0, 19 // fields 3 and 22 of proc(5)
@@ -41,7 +41,7 @@ func bootID() string {
 	return strings.TrimSpace(string(id))
 }
 
-// Alive tells whether it still runs: the very process that was started, not another one with its id.
+// Alive reports whether the process is still running. It returns false if another process has reused the PID.
 func (p *Process) Alive() bool {
 	if p.PID <= 0 || p.BootID != bootID() {
 		return false
@@ -51,20 +51,21 @@ func (p *Process) Alive() bool {
 		return false
 	}
 	if s.state == 'Z' || s.state == 'X' {
-		// Ended; if it is our child, it waits for us. Its first thread may have ended before others: then there is
-		// nothing to fetch yet.
+		// The process is a zombie. Reap it if it is our child. If only its main thread has exited, it cannot be reaped
+		// yet and still counts as alive.
 		reaped, err := syscall.Wait4(p.PID, nil, syscall.WNOHANG, nil)
 		return err == nil && reaped == 0
 	}
-	// Start times are counted in hundredths of a second: the mark tells apart what started within one.
+	// Start times have a resolution of 10 ms. The mark distinguishes processes that started within the same tick.
 	marked, err := hasMark(p.PID, p.mark)
 	return marked || err != nil
 }
 
-// errNoEnvironment: a process in the middle of its exec has left the old environment and not got the new one yet.
+// errNoEnvironment means that a process is in the middle of exec, when its environment is briefly empty.
 var errNoEnvironment = errors.New("it has no environment yet")
 
-// hasMark tells whether a process carries the mark in its environment, which only its user and root may read.
+// hasMark reports whether a process has the mark in its environment. Only the process's user and root can read the
+// environment.
 func hasMark(pid int, mark string) (bool, error) {
 	environment, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
 	if err != nil {
@@ -81,7 +82,7 @@ func hasMark(pid int, mark string) (bool, error) {
 	return false, nil
 }
 
-// marked lists the living processes that carry the mark, other than this one.
+// markedProcesses returns the running processes that have the table's mark, except the current process.
 func (t *Table) markedProcesses() []*Process {
 	directories, _ := filepath.Glob("/proc/[0-9]*")
 	var found []*Process

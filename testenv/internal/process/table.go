@@ -14,48 +14,49 @@ import (
 	"syscall"
 )
 
-// MarkVariable is the environment variable by which a table's processes are known.
+// MarkVariable is the environment variable that identifies a table's processes.
 const MarkVariable = "FAIRLEAD_TESTENV_MARK"
 
-// Spec says how to start a process; it is kept, so that Restart can do the same again.
+// Spec describes how to start a process. It is stored in the table, so that the process can be restarted.
 type Spec struct {
 	// Name is unique within the table ("agent-1").
 	Name string   `json:"name"`
 	Args []string `json:"args"`
 	// Dir is the working directory.
 	Dir string `json:"dir"`
-	// Env is the environment; PATH and HOME (Dir) are added. Nothing is inherited, so that no credential of whoever
-	// starts an environment leaks into it. It is written to the table: no secrets.
+	// Env is the environment, to which PATH, LANG and HOME (set to Dir) are added. Nothing else is inherited, so the
+	// user's credentials cannot leak. Env is stored in the table and must not contain secrets.
 	Env []string `json:"env,omitempty"`
-	// Health is where the process tells that it is ready; the table only keeps it.
+	// Health describes the process's readiness check. The table only stores it.
 	Health string `json:"health,omitempty"`
-	// Log receives standard output and error, appended.
+	// Log is the file to which standard output and standard error are appended.
 	Log string `json:"log"`
-	// DiesWithParent ends the process when the program that started it ends, however that happens. The kernel binds
-	// this to the starting thread; Go ends a thread only with a goroutine that is locked to it.
+	// DiesWithParent stops the process when its parent exits for any reason. The kernel ties this to the starting
+	// thread, which Go only terminates if a goroutine exits while locked to it.
 	DiesWithParent bool `json:"-"`
-	// Abrupt makes that end SIGKILL instead of SIGTERM: for what has no children and whose files may go at any moment.
+	// KillWithParent makes DiesWithParent use SIGKILL instead of SIGTERM. It is for processes that have no children and
+	// whose files may be deleted at any time.
 	KillWithParent bool `json:"abrupt,omitempty"`
 }
 
-// Process is a started process as the table remembers it.
+// Process is the table's record of a started process.
 type Process struct {
 	Spec
 	PID int `json:"pid"`
-	// Started is the kernel's start time in clock ticks since Boot.
+	// StartTicks is the process's start time, in clock ticks since boot.
 	StartTicks uint64 `json:"started"`
-	// Boot is the id of the machine's boot.
+	// BootID is the machine's boot ID when the process started.
 	BootID string `json:"boot"`
 
 	mark string
 }
 
-// Table is a directory that remembers processes.
+// Table is a directory of process records.
 type Table struct {
 	dir, mark string
 }
 
-// OpenTable uses dir, which it makes if necessary.
+// OpenTable opens the table in dir, and creates it if necessary.
 func OpenTable(dir string) (*Table, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -79,7 +80,7 @@ func OpenTable(dir string) (*Table, error) {
 	return &Table{dir: dir, mark: string(mark)}, nil
 }
 
-// Start starts what spec says and remembers it under its name.
+// Start starts a process and records it under spec.Name.
 func (t *Table) Start(spec Spec) (*Process, error) {
 	if old, err := t.Get(spec.Name); err == nil && old.Alive() {
 		return nil, fmt.Errorf("%s is running already (process %d)", spec.Name, old.PID)
@@ -97,7 +98,7 @@ func (t *Table) Start(spec Spec) (*Process, error) {
 
 	attributes := &syscall.SysProcAttr{Setpgid: true}
 	if spec.DiesWithParent {
-		attributes.Pdeathsig = syscall.SIGTERM // a control plane has children of its own to end
+		attributes.Pdeathsig = syscall.SIGTERM // lets a control plane stop its own children
 		if spec.KillWithParent {
 			attributes.Pdeathsig = syscall.SIGKILL
 		}
@@ -127,7 +128,7 @@ func (t *Table) Start(spec Spec) (*Process, error) {
 	return p, nil
 }
 
-// Get tells of the process with that name, alive or not.
+// Get returns the named process, whether or not it is still running.
 func (t *Table) Get(name string) (*Process, error) {
 	content, err := os.ReadFile(t.path(name))
 	if err != nil {
@@ -140,7 +141,7 @@ func (t *Table) Get(name string) (*Process, error) {
 	return p, nil
 }
 
-// List tells of all processes that were started and not forgotten, by name.
+// List returns all recorded processes, sorted by name.
 func (t *Table) List() ([]*Process, error) {
 	files, err := filepath.Glob(filepath.Join(t.dir, "*.json"))
 	if err != nil {
@@ -158,12 +159,12 @@ func (t *Table) List() ([]*Process, error) {
 	return all, nil
 }
 
-// Forget drops the memory of a process.
+// Remove deletes the record of a process.
 func (t *Table) Remove(name string) error { return os.Remove(t.path(name)) }
 
 func (t *Table) path(name string) string { return filepath.Join(t.dir, name+".json") }
 
-// writeWhole writes a file that readers see either not at all or complete.
+// writeFileAtomically writes a file so that readers never see partial content.
 func writeFileAtomically(path string, content []byte) error {
 	tempFile := path + ".part"
 	if err := os.WriteFile(tempFile, content, 0o600); err != nil {

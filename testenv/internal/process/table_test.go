@@ -16,7 +16,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// helperVariable makes the test binary a program that starts a process in the directory it names and stays.
+// helperVariable makes the test binary start child processes in the given directory and then keep running.
 const helperVariable = "PROCESS_TEST_HELPER"
 
 func TestMain(m *testing.M) {
@@ -46,7 +46,7 @@ func runHelper(dir string) {
 	time.Sleep(time.Minute)
 }
 
-// untilDeaf waits until the script in a directory hears no SIGTERM.
+// waitUntilSIGTERMIgnored waits until the script in dir has installed its SIGTERM trap.
 func waitUntilSIGTERMIgnored(t *testing.T, dir string) {
 	t.Helper()
 	must.Eventually(t, 30*time.Second, "the script ignores SIGTERM", func() bool {

@@ -1,8 +1,8 @@
-// Package progress tells a person what many things that happen at once are doing, without a flood of lines.
+// Package progress displays the status of concurrent tasks without flooding the output.
 //
-// A Board knows parts by name. On a terminal each part that is at work has one line, which changes in place; what is
-// done scrolls up above. Where the output is kept (a pipe, a file), done parts have a line each, and what is still at
-// work is told together twice a minute.
+// A Board tracks tasks by name. On a terminal, each active task has one line that is updated in place, and finished
+// tasks scroll up above those lines. In a pipe or file, each finished task gets a line, and active tasks are summarized
+// every 30 seconds.
 package progress
 
 import (
@@ -16,29 +16,30 @@ import (
 	"golang.org/x/term"
 )
 
-// Variable overrides how a Board writes: "steps" makes every step a line, which is what logs of tests want.
+// StyleVariable is the environment variable that overrides the output style. The value "steps" prints every update as a
+// line, which suits test logs.
 const StyleVariable = "FAIRLEAD_PROGRESS"
 
-// halfMinute is the pause between two lines on what is still at work, where lines are kept.
+// summaryInterval is how long non-terminal output may be idle before active tasks are summarized.
 const summaryInterval = 30 * time.Second
 
-// style is how a Board writes.
+// outputStyle is the format in which a Board writes.
 type outputStyle int
 
 const (
-	styleSteps     outputStyle = iota // a line for each step
-	styleSummary                      // a line for what is done, and one each half minute for the rest
-	styleTerminal                     // lines that change in place
-	defaultColumns = 80               // columns of a terminal that does not say how many it has
+	styleSteps     outputStyle = iota // one line per update
+	styleSummary                      // one line per finished task, and a periodic summary of active tasks
+	styleTerminal                     // lines that are updated in place
+	defaultColumns = 80               // used if the terminal does not report its width
 )
 
-// part is something at work.
+// task is an active task.
 type task struct {
 	name, status string
 	startedAt    time.Time
 }
 
-// Board writes what parts are doing. It may be used by several goroutines. Close ends it.
+// Board displays the status of tasks. It is safe for concurrent use, and must be closed.
 type Board struct {
 	startedAt time.Time
 	columns   func() int
@@ -49,11 +50,11 @@ type Board struct {
 	out         io.Writer
 	style       outputStyle
 	active      []*task
-	statusLines int // lines that are redrawn
+	statusLines int // the number of lines that erase has to remove
 	lastWrite   time.Time
 }
 
-// New makes a board that writes to out.
+// New returns a Board that writes to out.
 func New(out io.Writer) *Board {
 	b := &Board{out: out, style: styleSteps, columns: func() int { return defaultColumns }}
 	if file, isFile := out.(*os.File); isFile && os.Getenv(StyleVariable) != "steps" {
@@ -72,7 +73,7 @@ func New(out io.Writer) *Board {
 	return b
 }
 
-// run starts the goroutine that keeps times current.
+// start starts the goroutine that refreshes the display every second.
 func (b *Board) start() {
 	b.startedAt, b.stop, b.stopped = time.Now(), make(chan struct{}), make(chan struct{})
 	b.lastWrite = b.startedAt
@@ -91,7 +92,7 @@ func (b *Board) start() {
 	}()
 }
 
-// Close takes the lines that change away, so that others may write. The board is not used afterwards.
+// Close erases the status lines, so that other output can follow. The Board must not be used afterward.
 func (b *Board) Close() {
 	close(b.stop)
 	<-b.stopped
@@ -101,7 +102,7 @@ func (b *Board) Close() {
 	b.redraw()
 }
 
-// Begin says what a part does now.
+// Update sets the status of a task, and adds the task if it is new.
 func (b *Board) Update(name, format string, arguments ...any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -119,7 +120,7 @@ func (b *Board) Update(name, format string, arguments ...any) {
 	b.showUpdate(name, text)
 }
 
-// Ready says that a part is done, and how.
+// Finish marks a task as done and prints its result.
 func (b *Board) Finish(name, format string, arguments ...any) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -127,7 +128,7 @@ func (b *Board) Finish(name, format string, arguments ...any) {
 	b.printLine(name, fmt.Sprintf(format, arguments...))
 }
 
-// Drop forgets a part of which nothing is to be said any more.
+// Remove removes a task without printing anything.
 func (b *Board) Remove(name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -135,7 +136,7 @@ func (b *Board) Remove(name string) {
 	b.redraw()
 }
 
-// Note says something that belongs to no part.
+// Note prints a message that belongs to no task.
 func (b *Board) Note(text string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -151,7 +152,7 @@ func (b *Board) removeTask(name string) {
 	}
 }
 
-// step shows a change of what a part is doing.
+// showUpdate displays a task's new status.
 func (b *Board) showUpdate(name, text string) {
 	if b.style == styleSteps {
 		b.printLine(name, text)
@@ -160,7 +161,7 @@ func (b *Board) showUpdate(name, text string) {
 	b.redraw()
 }
 
-// keep writes a line that stays.
+// printLine prints a permanent line.
 func (b *Board) printLine(name, text string) {
 	b.erase()
 	fmt.Fprintf(b.out, "%6.1fs  %-12s %s\n", time.Since(b.startedAt).Seconds(), name, text)
@@ -185,7 +186,7 @@ func (b *Board) tick(now time.Time) {
 	b.printLine("", "in progress: "+strings.Join(statuses, "; "))
 }
 
-// erase takes away the lines that are redrawn.
+// erase removes the status lines from the terminal.
 func (b *Board) erase() {
 	if b.statusLines > 0 {
 		fmt.Fprintf(b.out, "\x1b[%dA\x1b[J", b.statusLines)
@@ -201,7 +202,7 @@ func (b *Board) redraw() {
 	width := b.columns() - 1
 	for _, p := range b.active {
 		line := fmt.Sprintf("%7s  %-12s %s", time.Since(p.startedAt).Round(time.Second), p.name, p.status)
-		// A line that wraps would be two to the terminal and one to us.
+		// Truncate the line, because erase would miscount a wrapped line.
 		if runes := []rune(line); len(runes) > width {
 			line = string(runes[:width])
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// text is what a board has written, also while it goes on.
+// syncBuffer collects a Board's output, and can be read while the Board is writing.
 type syncBuffer struct {
 	mu      sync.Mutex
 	written strings.Builder
@@ -26,7 +26,7 @@ func (t *syncBuffer) String() string {
 	return t.written.String()
 }
 
-// newBoard writes in that style to a text; inside a synctest bubble.
+// newBoard returns a Board with the given style, and its output. It must be called in a synctest bubble.
 func newBoard(s outputStyle, columns int) (*Board, *syncBuffer) {
 	out := &syncBuffer{}
 	b := &Board{out: out, style: s, columns: func() int { return columns }}
@@ -34,7 +34,8 @@ func newBoard(s outputStyle, columns int) (*Board, *syncBuffer) {
 	return b, out
 }
 
-// screen is what a terminal shows after text: the two sequences that a board uses are understood.
+// renderScreen returns the lines that a terminal shows for text. It interprets the two escape sequences that a Board
+// uses.
 func renderScreen(text string) []string {
 	var lines []string
 	current := ""
@@ -94,7 +95,7 @@ func TestBoard_SummarizesPeriodicallyWithoutTerminal(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		b.Finish("programs", "built")
-		time.Sleep(time.Minute) // nothing is at work: nothing is said
+		time.Sleep(time.Minute) // no task is active, so nothing is printed
 		b.Close()
 		lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 		if len(lines) != 4 || !strings.Contains(lines[0], "programs: ") || !strings.HasSuffix(lines[3], "built") {
@@ -107,7 +108,7 @@ func TestBoard_PrintsEveryStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, out := newBoard(styleSteps, 0)
 		b.Update("mysql", "starts")
-		b.Update("mysql", "starts") // says nothing new
+		b.Update("mysql", "starts") // an unchanged status is not printed
 		b.Update("mysql", "answers")
 		b.Note("something else")
 		b.Remove("mysql")

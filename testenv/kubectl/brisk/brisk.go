@@ -1,10 +1,10 @@
-// Package brisk has kubectl start in half the processor time, for suites that start it thousands of times. What kubectl
-// does and says stays the same: only the loading of translations, which have no other words for English, and the
-// collection of garbage that a short process does not need are left out.
+// Package brisk halves the CPU time that kubectl needs to start, for suites that run it thousands of times. kubectl's
+// behavior and output are unchanged. The package only skips loading translations, which do not change English messages,
+// and garbage collection, which a short-lived process does not need.
 //
-// It works by being initialised before kubectl's commands, which ask for translations when they are. Go initialises
-// packages in the order of their paths, those that others need first; TestKubectlSaysTheSameWithoutTranslations holds
-// it to that.
+// It must be initialized before kubectl's command packages, which load translations during their initialization. Go
+// initializes packages in import path order, dependencies first. TestFastKubectl_MatchesKubectlOutput verifies the
+// result.
 package brisk
 
 import (
@@ -13,10 +13,10 @@ import (
 	"k8s.io/kubectl/pkg/util/i18n"
 )
 
-// wanted is set by the linker where tests are to have it. Benchmarks compare with kubectl as people have it.
+// wanted is set by the linker to enable the optimizations for tests. Benchmarks compare against an unmodified kubectl.
 var wanted string
 
-// memoryBytes is from where on garbage is collected all the same.
+// memoryLimit is the memory use, in bytes, at which garbage collection resumes.
 const memoryLimit = 256 << 20
 
 func init() {
@@ -26,6 +26,6 @@ func init() {
 	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(memoryLimit)
 	if err := i18n.SetLoadTranslationsFunc(func() error { return nil }); err != nil {
-		panic(err) // kubectl's commands were there first
+		panic(err) // kubectl's commands were initialized first
 	}
 }
