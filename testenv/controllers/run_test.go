@@ -19,7 +19,7 @@ import (
 )
 
 // startControllers runs controllers until the test ends.
-func startScheduledJob(t *testing.T, config *rest.Config, run func(context.Context,
+func startControllers(t *testing.T, config *rest.Config, run func(context.Context,
 	*rest.Config) error) kubernetes.Interface {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -89,7 +89,7 @@ func isRolledOut(d *appsv1.Deployment) bool {
 }
 
 func TestRun_StartsHundredsOfPods(t *testing.T) {
-	client := startScheduledJob(t, embedded.Start(t), controllers.Run)
+	client := startControllers(t, embedded.Start(t), controllers.Run)
 	d := parseManifest[appsv1.Deployment](t, deploymentManifest)
 	d.Spec.Replicas = new(int32(300))
 	began := time.Now()
@@ -101,7 +101,7 @@ func TestRun_StartsHundredsOfPods(t *testing.T) {
 }
 
 func TestRunNodes_RunsOnlyBoundPods(t *testing.T) {
-	client := startScheduledJob(t, embedded.Start(t), controllers.RunNodes)
+	client := startControllers(t, embedded.Start(t), controllers.RunNodes)
 	waitFor(t, client.CoreV1().Nodes().Watch, "node-1", func(n *corev1.Node) bool {
 		return len(n.Status.Conditions) > 0
 	})
