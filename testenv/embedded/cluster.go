@@ -50,10 +50,10 @@ func (k *kindRegistry) find(group, plural string) *kind {
 	return k.byResource[[2]string{group, plural}]
 }
 
-func (k *kindRegistry) put(item *kind) {
+func (k *kindRegistry) put(entry *kind) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.byResource[[2]string{item.Group, item.Plural}] = item
+	k.byResource[[2]string{entry.Group, entry.Plural}] = entry
 }
 
 func (k *kindRegistry) remove(group, plural string) {
@@ -67,9 +67,9 @@ func (k *kindRegistry) listable() []*kind {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	var list []*kind
-	for _, item := range k.byResource {
-		if slices.Contains(item.Verbs, "list") {
-			list = append(list, item)
+	for _, entry := range k.byResource {
+		if slices.Contains(entry.Verbs, "list") {
+			list = append(list, entry)
 		}
 	}
 	slices.SortFunc(list, func(a, b *kind) int { return strings.Compare(a.Group+"/"+a.Plural, b.Group+"/"+b.Plural) })
@@ -91,17 +91,17 @@ func New(address string) (*Cluster, error) {
 		cleanupNeeded: make(chan struct{}, 1),
 	}
 	for _, r := range resources {
-		item := &kind{
+		k := &kind{
 			Resource: r, store: c.store.Store(r.Group, r.Plural),
 			fieldManagers: map[[2]string]*managedfields.FieldManager{},
 		}
-		if item.Verbs == nil {
-			item.Verbs = allVerbs
+		if k.Verbs == nil {
+			k.Verbs = allVerbs
 		}
-		if item.typeConverter = (lazyTypeConverter{}); !item.isTyped() {
-			item.typeConverter = managedfields.NewDeducedTypeConverter()
+		if k.typeConverter = (lazyTypeConverter{}); !k.isTyped() {
+			k.typeConverter = managedfields.NewDeducedTypeConverter()
 		}
-		c.kinds.put(item)
+		c.kinds.put(k)
 	}
 	c.namespaces, c.services = c.kinds.find("", "namespaces"), c.kinds.find("", "services")
 	c.serviceAccounts, c.configMaps = c.kinds.find("", "serviceaccounts"), c.kinds.find("", "configmaps")

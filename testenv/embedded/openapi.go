@@ -116,9 +116,9 @@ func (k *kind) addPaths(paths jsonObject, version string) {
 	}
 	writeParams := []string{"dryRun", "fieldManager", "fieldValidation"}
 	patches := jsonObject{}
-	for _, item := range patchTypes {
-		if item != types.StrategicMergePatchType || k.isTyped() {
-			patches[string(item)] = jsonObject{"schema": jsonObject{"type": "object"}}
+	for _, patchType := range patchTypes {
+		if patchType != types.StrategicMergePatchType || k.isTyped() {
+			patches[string(patchType)] = jsonObject{"schema": jsonObject{"type": "object"}}
 		}
 	}
 	patch := operation("patch", append([]string{"force"}, writeParams...)...)

@@ -218,8 +218,8 @@ func (r *request) handleStrictErrors(strict []error) error {
 	case metav1.FieldValidationStrict:
 		return runtime.NewStrictDecodingError(strict)
 	default:
-		for _, item := range strict {
-			r.warn(item.Error())
+		for _, strictErr := range strict {
+			r.warn(strictErr.Error())
 		}
 	}
 	return nil

@@ -254,9 +254,9 @@ func (c *Cluster) handleDeleteCollection(r *request, opts *metav1.DeleteOptions)
 		return err
 	}
 	items := []json.RawMessage{}
-	for _, item := range selected {
+	for _, stored := range selected {
 		w := r.newWrite(c, "", opts.DryRun)
-		w.namespace, w.name = item.Namespace, item.Name
+		w.namespace, w.name = stored.Namespace, stored.Name
 		o, _, err := w.delete(opts.DeepCopy())
 		if err != nil && !apierrors.IsNotFound(err) {
 			return err

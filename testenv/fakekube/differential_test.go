@@ -175,15 +175,15 @@ var script = []struct {
 		version := metadataString(list, "resourceVersion")
 		red := s.watch(secretsPath, "application/json", "resourceVersion="+version, "labelSelector=color=red")
 		defer red.close()
-		item := s.watch(secretsPath, "application/json", "resourceVersion="+version, "fieldSelector=metadata.name=w3")
-		defer item.close()
+		byName := s.watch(secretsPath, "application/json", "resourceVersion="+version, "fieldSelector=metadata.name=w3")
+		defer byName.close()
 		s.call("POST", secretsPath, secretJSON("w3", "blue", "MQ=="))
 		s.call("PUT", secretsPath+"/w3", secretJSON("w3", "red", "MQ=="))
 		s.call("PUT", secretsPath+"/w3", secretJSON("w3", "red", "Mg=="))
 		s.call("PUT", secretsPath+"/w3", secretJSON("w3", "blue", "Mg=="))
 		s.call("DELETE", secretsPath+"/w3", "")
 		red.recordEvents(3)
-		item.recordEvents(5)
+		byName.recordEvents(5)
 	}},
 	{"a watch with initial events", func(s *recordingClient) {
 		w := s.watch(secretsPath, "application/json", "sendInitialEvents=true", "resourceVersionMatch=NotOlderThan",

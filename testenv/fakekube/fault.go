@@ -88,14 +88,14 @@ func (c *Cluster) Fault(f Fault) (restore func()) {
 func (f *faultSet) match(resource, verb string, started bool) *activeFault {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, item := range f.list {
+	for _, fault := range f.list {
 		switch {
-		case item.Resource != "" && item.Resource != resource, item.Verb != "" && item.Verb != verb:
-		case started && item.Break == NoBreak:
-		case item.Times > 0 && item.remaining == 0:
+		case fault.Resource != "" && fault.Resource != resource, fault.Verb != "" && fault.Verb != verb:
+		case started && fault.Break == NoBreak:
+		case fault.Times > 0 && fault.remaining == 0:
 		default:
-			item.remaining--
-			return item
+			fault.remaining--
+			return fault
 		}
 	}
 	return nil

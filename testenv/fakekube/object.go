@@ -79,20 +79,20 @@ func (o *object) metadata() json.RawMessage {
 func (o *object) fields(selector fields.Selector) fields.Set {
 	set := fields.Set{"metadata.name": o.name, "metadata.namespace": o.namespace}
 	var content map[string]any
-	for _, item := range selector.Requirements() {
-		if _, known := set[item.Field]; known {
+	for _, requirement := range selector.Requirements() {
+		if _, known := set[requirement.Field]; known {
 			continue
 		}
 		if content == nil {
 			_ = json.Unmarshal(o.appendTo(nil), &content)
 		}
 		value := any(content)
-		for name := range strings.SplitSeq(item.Field, ".") {
+		for name := range strings.SplitSeq(requirement.Field, ".") {
 			parent, _ := value.(map[string]any)
 			value = parent[name]
 		}
-		if set[item.Field] = ""; value != nil {
-			set[item.Field] = fmt.Sprint(value)
+		if set[requirement.Field] = ""; value != nil {
+			set[requirement.Field] = fmt.Sprint(value)
 		}
 	}
 	return set

@@ -185,10 +185,10 @@ func (a *request) parseSelectors(r *http.Request, fieldNames []string) error {
 	if a.selection.fields, err = fields.ParseSelector(query.Get("fieldSelector")); err != nil {
 		return apierrors.NewBadRequest("unable to parse fieldSelector: " + err.Error())
 	}
-	for _, item := range a.selection.fields.Requirements() {
-		if item.Field != "metadata.name" && item.Field != "metadata.namespace" &&
-			!slices.Contains(fieldNames, item.Field) {
-			return apierrors.NewBadRequest("field label not supported: " + item.Field)
+	for _, requirement := range a.selection.fields.Requirements() {
+		if requirement.Field != "metadata.name" && requirement.Field != "metadata.namespace" &&
+			!slices.Contains(fieldNames, requirement.Field) {
+			return apierrors.NewBadRequest("field label not supported: " + requirement.Field)
 		}
 	}
 	return nil
