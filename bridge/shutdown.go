@@ -9,10 +9,11 @@ import (
 // pauses between the commands of a task.
 const clouddriverIdleTimeout = 10 * time.Second
 
-// Outliving returns the context for Run in a pod that is shared with Clouddriver. The kubelet signals all containers of
+// SidecarContext returns the context for Run in a pod that is shared with Clouddriver. The kubelet signals all
+// containers of
 // a pod at the same time, so after ctx ends, the returned context stays active until Clouddriver has finished its tasks
 // and stopped, or for at most plugin.outlive.
-func (b *Bridge) Outliving(ctx context.Context) context.Context {
+func (b *Bridge) SidecarContext(ctx context.Context) context.Context {
 	if b.cfg.Plugin.Outlive <= 0 {
 		return ctx
 	}

@@ -45,8 +45,9 @@ var version string
 // Version returns the version of this build.
 func Version() string { return versions.Resolve(version) }
 
-// Examine diagnoses a bridge that does not start, using only its configuration. Findings that prevent startup come
+// DiagnoseOffline diagnoses a bridge that does not start, using only its configuration. Findings that prevent startup
+// come
 // first.
-func Examine(ctx context.Context, cfg *config.Config, profiles []doctor.Profile) []doctor.Finding {
+func DiagnoseOffline(ctx context.Context, cfg *config.Config, profiles []doctor.Profile) []doctor.Finding {
 	return doctor.RunOffline(ctx, cfg, Version(), profiles)
 }

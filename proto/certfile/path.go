@@ -13,9 +13,10 @@ const (
 	tokenPrefix = "flt_"
 )
 
-// Misplaced returns an error message if value is not plausible as a file path, and "" otherwise. Users sometimes enter
+// PathProblem returns an error message if value is not plausible as a file path, and "" otherwise. Users sometimes
+// enter
 // the secret itself instead of its path. File errors would quote that value, but this message does not.
-func Misplaced(value string) string {
+func PathProblem(value string) string {
 	const message = "must be a file path that exists or begins with / or ./ (the value is hidden because it may be a secret); " +
 		"save the secret to a file and specify that file's path"
 	value = Path(value)

@@ -251,10 +251,11 @@ func (a *Agent) SetFacts(facts *linkv1.Facts) {
 	}
 }
 
-// Room reports whether the account's outbox has space for another change set. Call it before changing the records.
+// HasOutboxSpace reports whether the account's outbox has space for another change set. Call it before changing the
+// records.
 // While it returns false, the shell must stop reading the watch. The result can change after an acknowledgment, an
 // attach or a detach.
-func (a *Agent) Room(account string) bool {
+func (a *Agent) HasOutboxSpace(account string) bool {
 	acc := a.accounts[account]
 	if acc == nil {
 		return true
@@ -284,7 +285,7 @@ func (a *Agent) PutRead(account string, changes []*linkv1.Change, readAt time.Ti
 		return true
 	}
 	acc.put(a, changes, readAt)
-	return a.Room(account)
+	return a.HasOutboxSpace(account)
 }
 
 // Watches sets the account's complete list of types, including the logical types ("applications", "clusters"). Call it

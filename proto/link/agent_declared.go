@@ -97,7 +97,7 @@ func (a *Agent) excludeAccount(acc *agentAccount, problem string) {
 // rejectExcluded reports to the bridge why a dynamic account is not declared.
 func (a *Agent) rejectExcluded(acc *agentAccount) {
 	if revision := acc.declaration.GetDynamic(); revision > 0 {
-		a.Refuse(a.now, &linkv1.Assigned{Account: acc.name, Revision: revision, Problem: acc.excludedReason})
+		a.RejectAssignment(a.now, &linkv1.Assigned{Account: acc.name, Revision: revision, Problem: acc.excludedReason})
 	}
 }
 

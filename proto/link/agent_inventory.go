@@ -230,7 +230,7 @@ func (a *Agent) processWanted(acc *agentAccount) (more bool) {
 		if g.wantedQueue.len() > 0 {
 			return more
 		}
-		if acc.fetchingGroup == nil && g.fetchQueue.len() > 0 && a.Room(acc.name) {
+		if acc.fetchingGroup == nil && g.fetchQueue.len() > 0 && a.HasOutboxSpace(acc.name) {
 			acc.fetchBodies(a, g)
 		}
 	}

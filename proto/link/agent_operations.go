@@ -45,9 +45,9 @@ func (a *Agent) NextOperation() *linkv1.OperationUp {
 	return a.ledger.nextFrame()
 }
 
-// OutputRoom returns how many bytes the operation may pass to Output. If it returns zero, the shell must wait for
+// OutputCapacity returns how many bytes the operation may pass to Output. If it returns zero, the shell must wait for
 // credit or for the operation to end.
-func (a *Agent) OutputRoom(id string) int { return a.ledger.outputCapacity(id) }
+func (a *Agent) OutputCapacity(id string) int { return a.ledger.outputCapacity(id) }
 
 // Output appends at most OutputRoom bytes to a running operation's output. The Agent takes ownership of data.
 func (a *Agent) Output(id string, data []byte) { a.ledger.appendOutput(id, data) }

@@ -309,9 +309,10 @@ func (a *Agent) nextCompared() *linkv1.SessionUp {
 // account again.
 const maxPendingRejections = 10_000
 
-// Refuse rejects a dynamic account that was assigned to the agent. If the session has ended, nothing is sent, and the
+// RejectAssignment rejects a dynamic account that was assigned to the agent. If the session has ended, nothing is sent,
+// and the
 // next bridge assigns the account again.
-func (a *Agent) Refuse(now time.Time, rejection *linkv1.Assigned) {
+func (a *Agent) RejectAssignment(now time.Time, rejection *linkv1.Assigned) {
 	a.advanceClock(now)
 	if s := a.session; s != nil && s.welcome != nil && len(s.pendingRejections) < maxPendingRejections {
 		s.pendingRejections = append(s.pendingRejections, rejection)

@@ -225,19 +225,19 @@ func TestAgent_FullOutboxDoesNotBlockOtherAccounts(t *testing.T) {
 				Epoch: 1}}})
 		a.Live(startTime, name, podType)
 	}
-	for i := 0; a.Room("prod"); i++ {
+	for i := 0; a.HasOutboxSpace("prod"); i++ {
 		a.Put("prod", []*linkv1.Change{putRow(podType, string(rune('a'+i)), make([]byte, 200))})
 	}
 	if changes, bytes := a.Outbox("prod"); changes == 0 || bytes < 3_000 {
 		t.Fatalf("%d changes, %d bytes", changes, bytes)
 	}
-	if !a.Room("stage") {
+	if !a.HasOutboxSpace("stage") {
 		t.Fatal("an account with an empty outbox is blocked")
 	}
 	if a.Put("stage", []*linkv1.Change{putRow(podType, "a", make([]byte, 200))}) {
 		t.Fatal("Put reported space above the agent's total limit")
 	}
-	if changes, _ := a.Outbox("unknown"); changes != 0 || !a.Room("unknown") || !a.Put("unknown", nil) {
+	if changes, _ := a.Outbox("unknown"); changes != 0 || !a.HasOutboxSpace("unknown") || !a.Put("unknown", nil) {
 		t.Fatal("an unknown account")
 	}
 }

@@ -159,8 +159,9 @@ func (b *Bridge) receiveFacts(f *linkv1.Facts) {
 	}
 }
 
-// Heard resets the liveness timeout. Call it for each frame on the operations stream, which Operations handles.
-func (b *Bridge) Heard(now time.Time) {
+// RecordActivity resets the liveness timeout. Call it for each frame on the operations stream, which Operations
+// handles.
+func (b *Bridge) RecordActivity(now time.Time) {
 	b.advanceClock(now)
 	b.liveness.recordFrame(b.now)
 }

@@ -277,7 +277,7 @@ func TestBridge_ReassignsExpiredPermit(t *testing.T) {
 	}
 	for i := range 13 {
 		now := startTime.Add(time.Duration(i) * 10 * time.Second)
-		b.Heard(now)
+		b.RecordActivity(now)
 		b.Tick(now)
 	}
 	if got := fmt.Sprint(verdicts()); got != "[svc]" {

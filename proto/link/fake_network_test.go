@@ -126,7 +126,7 @@ func (c *connection) deliverOperationUp() bool {
 	f := c.operationsUp[0]
 	c.operationsUp = c.operationsUp[1:]
 	c.callTap(operationStream, true, f)
-	c.core.Heard(b.clock())
+	c.core.RecordActivity(b.clock())
 	if err := b.ops.Received(b.clock(), c.id, f); err != nil {
 		c.core.Close(b.clock(), linkv1.Close_CODE_PROTOCOL, err.Error(), 0)
 	}

@@ -385,7 +385,7 @@ func (n *agentNode) execute(id string) {
 		r.applied = true
 		n.w.effects[id]++
 	case r.chunksLeft > 0:
-		if n.core.OutputRoom(id) >= len("part1 ") {
+		if n.core.OutputCapacity(id) >= len("part1 ") {
 			r.chunksLeft--
 			n.core.Output(id, []byte("part"+strconv.Itoa(3-r.chunksLeft)+" "))
 		}

@@ -31,7 +31,7 @@ func (n *agentNode) relist(account string) {
 func (n *agentNode) readNextEvent(account string) bool {
 	inv, c, watch := n.records[account], n.w.clusters[account], n.watches[account]
 	switch {
-	case inv == nil || !n.core.Room(account) || n.waitForPolicy && !n.hasPolicy[account]:
+	case inv == nil || !n.core.HasOutboxSpace(account) || n.waitForPolicy && !n.hasPolicy[account]:
 		return false
 	case !watch.listed:
 		n.relist(account)

@@ -280,8 +280,8 @@ func (o *Operations) Unserved() []string {
 	return accounts
 }
 
-// Knows reports whether wireID belongs to an open operation.
-func (o *Operations) Knows(wireID string) bool { return o.byWireID[wireID] != nil }
+// HasOperation reports whether wireID belongs to an open operation.
+func (o *Operations) HasOperation(wireID string) bool { return o.byWireID[wireID] != nil }
 
 // isServed reports whether a session with an open stream serves the account.
 func (o *Operations) isServed(account string) bool {

@@ -61,11 +61,11 @@ func drainOperationFrames(a *Agent) (output []byte, outcomes []*linkv1.Outcome) 
 func TestLedger_SendsOutputInChunksWithinCredit(t *testing.T) {
 	a, now := newConnectedAgent(t, LedgerConfig{})
 	a.ReceivedOperation(now, newStartFrame("r1", false, 0, 1<<20))
-	if n := a.OutputRoom("r1"); n != 1<<20 {
+	if n := a.OutputCapacity("r1"); n != 1<<20 {
 		t.Fatalf("OutputRoom = %d", n)
 	}
 	a.Output("r1", bytes.Repeat([]byte("x"), 1<<20))
-	if n := a.OutputRoom("r1"); n != 0 {
+	if n := a.OutputCapacity("r1"); n != 0 {
 		t.Fatalf("room for %d bytes beyond the credit", n)
 	}
 	frames := 0
@@ -80,13 +80,13 @@ func TestLedger_SendsOutputInChunksWithinCredit(t *testing.T) {
 	}
 	a.ReceivedOperation(now,
 		&linkv1.OperationDown{Id: "r1", Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: 1000}})
-	if n := a.OutputRoom("r1"); n != 0 {
+	if n := a.OutputCapacity("r1"); n != 0 {
 		// A chunk is retained until the caller has consumed all of it.
 		t.Fatalf("OutputRoom = %d", n)
 	}
 	a.ReceivedOperation(now,
 		&linkv1.OperationDown{Id: "r1", Frame: &linkv1.OperationDown_OutputCredit{OutputCredit: maxChunkBytes}})
-	if n := a.OutputRoom("r1"); n < maxChunkBytes {
+	if n := a.OutputCapacity("r1"); n < maxChunkBytes {
 		t.Fatalf("OutputRoom = %d", n)
 	}
 }
@@ -98,11 +98,11 @@ func TestLedger_EvictsFinishedOutputFirst(t *testing.T) {
 	}
 	a.Output("m1", make([]byte, 150<<10))
 	a.Finish(now, "m1", &linkv1.Outcome{State: linkv1.Outcome_STATE_DONE})
-	if n := a.OutputRoom("m2"); n != 150<<10 {
+	if n := a.OutputCapacity("m2"); n != 150<<10 {
 		t.Fatalf("OutputRoom = %d", n)
 	}
 	a.Output("m2", make([]byte, 150<<10))
-	if n := a.OutputRoom("r3"); n != minOutputBuffer {
+	if n := a.OutputCapacity("r3"); n != minOutputBuffer {
 		t.Fatalf("the third has room for %d bytes; the least is %d", n, minOutputBuffer)
 	}
 	_, outcomes := drainOperationFrames(a)
@@ -135,7 +135,7 @@ func TestLedger_LostOutputCancelsReadButNotMutation(t *testing.T) {
 		outcomes[0].GetState() != linkv1.Outcome_STATE_RESULT_LOST {
 		t.Fatalf("outcome of the read: %v", outcomes)
 	}
-	if n := a.OutputRoom("m2"); n == 0 {
+	if n := a.OutputCapacity("m2"); n == 0 {
 		t.Fatal("a mutation whose output is discarded must not block")
 	}
 	a.Output("m2", make([]byte, 10))

@@ -191,17 +191,19 @@ func (b *Bridge) requestRecheck(acc *bridgeAccount, key groupKey) {
 	b.sendCompareRequest(acc, key)
 }
 
-// Settled returns the digest of a group in the tables when its last comparison ended. It returns nil if no comparison
+// LastComparedDigest returns the digest of a group in the tables when its last comparison ended. It returns nil if no
+// comparison
 // has ended since the agent last changed the group.
-func (b *Bridge) Settled(account string, g *linkv1.Group) *Rows {
+func (b *Bridge) LastComparedDigest(account string, g *linkv1.Group) *Rows {
 	if acc := b.accounts[account]; acc != nil && acc.groups[groupOf(g)] != nil {
 		return acc.groups[groupOf(g)].settledDigest
 	}
 	return nil
 }
 
-// Ask asks the agent to compare a group of an attached account, even if the group was never compared before.
-func (b *Bridge) Ask(now time.Time, account string, g *linkv1.Group) {
+// RequestComparison asks the agent to compare a group of an attached account, even if the group was never compared
+// before.
+func (b *Bridge) RequestComparison(now time.Time, account string, g *linkv1.Group) {
 	b.advanceClock(now)
 	if acc := b.accounts[account]; acc != nil && acc.phase == phaseAttached {
 		b.requestRecheck(acc, groupOf(g))

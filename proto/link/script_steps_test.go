@@ -231,7 +231,7 @@ func (s *script) agentStep(n *agentNode, words []string) (string, error) {
 	case "fetches":
 		return strconv.Itoa(s.fetched), nil
 	case "room":
-		if n.core.Room("prod") {
+		if n.core.HasOutboxSpace("prod") {
 			return "yes", nil
 		}
 		return "no", nil

@@ -55,9 +55,10 @@ func JSON(document []byte) []byte {
 	return []byte(strings.Join(lines, "\n"))
 }
 
-// Legible escapes terminal control characters in multiline text. Use it for error messages, which may contain untrusted
+// EscapeControlCharacters escapes terminal control characters in multiline text. Use it for error messages, which may
+// contain untrusted
 // text from clusters, databases or files.
-func Legible(text string) string {
+func EscapeControlCharacters(text string) string {
 	lines := strings.Split(strings.ReplaceAll(text, "\r\n", "\n"), "\n")
 	for i, line := range lines {
 		lines[i] = escapeControlChars(strings.ReplaceAll(line, "\t", " "))

@@ -41,7 +41,7 @@ func TestLogger_EscapesUntrustedText(t *testing.T) {
 }
 
 func TestLegible_EscapesControlCharacters(t *testing.T) {
-	if got := logs.Legible("one\r\n\ttwo\x1b[31m\rthree"); got != "one\n two\\u001b[31m\\u000dthree" {
+	if got := logs.EscapeControlCharacters("one\r\n\ttwo\x1b[31m\rthree"); got != "one\n two\\u001b[31m\\u000dthree" {
 		t.Errorf("%q", got)
 	}
 }

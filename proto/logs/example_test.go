@@ -12,7 +12,7 @@ func Example() {
 	var out strings.Builder
 	log := logs.New(&out, logs.Options{Text: true})
 	log.Debug("not written")
-	if _, err := logs.Of(log).SetLevel("debug"); err != nil {
+	if _, err := logs.ControlOf(log).SetLevel("debug"); err != nil {
 		log.Error("the level stays", "error", err)
 	}
 	log.Debug("written", "account", "prod")

@@ -218,8 +218,8 @@ func (c *sharedState) sweep(now time.Time, skip messageKey) (suppressed []suppre
 // nil Control.
 type Control struct{ shared *sharedState }
 
-// Of returns the Control for a logger, or nil if the logger was not created by New.
-func Of(log *slog.Logger) *Control {
+// ControlOf returns the Control for a logger, or nil if the logger was not created by New.
+func ControlOf(log *slog.Logger) *Control {
 	if log == nil {
 		return nil
 	}

@@ -89,7 +89,7 @@ func TestControl_ChangesLevel(t *testing.T) {
 	var out bytes.Buffer
 	log := logs.New(&out, logs.Options{Text: true})
 	session := log.With("session", "s")
-	control := logs.Of(session)
+	control := logs.ControlOf(session)
 	session.Debug("one")
 	if before, err := control.SetLevel("debug"); err != nil || before != "info" || control.Level() != "debug" {
 		t.Error(before, err)
@@ -110,7 +110,7 @@ func TestControl_ChangesLevel(t *testing.T) {
 	if string(control.Tail()) != out.String() {
 		t.Error("the tail is not what was written")
 	}
-	if none := logs.Of(slog.New(slog.DiscardHandler)); none.Level() != "" || none.Tail() != nil {
+	if none := logs.ControlOf(slog.New(slog.DiscardHandler)); none.Level() != "" || none.Tail() != nil {
 		t.Error("want no Control for a logger that New did not create")
 	}
 }
@@ -120,7 +120,7 @@ func TestTail_KeepsBoundedCompleteLines(t *testing.T) {
 	for i := range 20_000 {
 		log.Info(fmt.Sprint("line ", i), "filler", strings.Repeat("x", 50))
 	}
-	tail := logs.Of(log).Tail()
+	tail := logs.ControlOf(log).Tail()
 	if len(tail) > 256<<10 || len(tail) < 200<<10 || tail[0] != '{' || !bytes.Contains(tail, []byte("line 19999")) {
 		t.Error(len(tail))
 	}

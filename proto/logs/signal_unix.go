@@ -20,7 +20,7 @@ func FollowSignal(ctx context.Context, log *slog.Logger) {
 		case <-ctx.Done():
 			return
 		case <-signals:
-			log.Log(ctx, slog.LevelError, "log level changed by SIGUSR1", "to", Of(log).Toggle())
+			log.Log(ctx, slog.LevelError, "log level changed by SIGUSR1", "to", ControlOf(log).Toggle())
 		}
 	}
 }

@@ -67,8 +67,8 @@ func Challenge(agentNonce, bridgeNonce []byte, session string) []byte {
 	return encodeMessage(challengePrefix, agentNonce, bridgeNonce, []byte(session))
 }
 
-// Answer returns the message that an agent signs. pin is the agent's pin of the bridge CA.
-func Answer(agentNonce, bridgeNonce []byte, session, pin string) []byte {
+// ChallengeResponse returns the message that an agent signs. pin is the agent's pin of the bridge CA.
+func ChallengeResponse(agentNonce, bridgeNonce []byte, session, pin string) []byte {
 	return encodeMessage(answerPrefix, agentNonce, bridgeNonce, []byte(session), []byte(pin))
 }
 

@@ -83,11 +83,13 @@ func TestMessages_DifferByNonceSessionPinAndPurpose(t *testing.T) {
 	a, b := proof.NewNonce(), proof.NewNonce()
 	seen := map[string]string{}
 	for name, message := range map[string][]byte{
-		"answer": proof.Answer(a, b, "s", "p"), "other agent nonce": proof.Answer(b, b, "s", "p"),
-		"other bridge nonce": proof.Answer(a, a, "s", "p"),
-		"other session":      proof.Answer(a, b, "t", "p"), "other pin": proof.Answer(a, b, "s", "q"),
-		"shifted field boundary": proof.Answer(a, b, "sp", ""),
-		"challenge":              proof.Challenge(a, b, "s"), "the answer without a pin": proof.Answer(a, b, "s", ""),
+		"answer": proof.ChallengeResponse(a, b, "s", "p"), "other agent nonce": proof.ChallengeResponse(b, b, "s", "p"),
+		"other bridge nonce": proof.ChallengeResponse(a, a, "s", "p"),
+		"other session":      proof.ChallengeResponse(a, b, "t", "p"), "other pin": proof.ChallengeResponse(a, b, "s",
+			"q"),
+		"shifted field boundary": proof.ChallengeResponse(a, b, "sp", ""),
+		"challenge":              proof.Challenge(a, b, "s"), "the answer without a pin": proof.ChallengeResponse(a, b,
+			"s", ""),
 	} {
 		if other, duplicate := seen[string(message)]; duplicate {
 			t.Errorf("%s is the same as %s", name, other)

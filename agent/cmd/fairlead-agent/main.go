@@ -26,7 +26,7 @@ func main() {
 	defer stop()
 	context.AfterFunc(ctx, stop) // A second signal terminates the process immediately.
 	if err := newRootCommand().ExecuteContext(ctx); err != nil {
-		fmt.Fprintln(os.Stderr, "fairlead-agent:", logs.Legible(err.Error()))
+		fmt.Fprintln(os.Stderr, "fairlead-agent:", logs.EscapeControlCharacters(err.Error()))
 		stop()
 		os.Exit(1)
 	}

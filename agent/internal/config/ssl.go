@@ -80,7 +80,7 @@ func (b *builder) validateSSLFile(key, value string) string {
 	if file == "" {
 		return ""
 	}
-	if problem := certfile.Misplaced(file); problem != "" {
+	if problem := certfile.PathProblem(file); problem != "" {
 		b.fail("server.ssl.%s: %s", key, problem)
 		return ""
 	}

@@ -278,7 +278,7 @@ func coerce(v *yaml.Node, s valueType) string {
 	case typeFile:
 		v.Tag = "!!str"
 		if !secrets.IsReference(v.Value) {
-			return certfile.Misplaced(v.Value)
+			return certfile.PathProblem(v.Value)
 		}
 	case typeBool:
 		b, ok := booleans[strings.ToLower(strings.TrimSpace(v.Value))]

@@ -132,7 +132,7 @@ func (s *Server) healthHandler(sources ...func() []Check) http.HandlerFunc {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.WriteHeader(status)
-		_, _ = w.Write([]byte(logs.Legible(text.String())))
+		_, _ = w.Write([]byte(logs.EscapeControlCharacters(text.String())))
 	}
 }
 
@@ -196,7 +196,7 @@ func (s *Server) handleAccountVersion(w http.ResponseWriter, r *http.Request) {
 			continue
 		}
 		if a.Version == "" {
-			http.Error(w, logs.Legible(fmt.Sprintf("the agent has not reached the API server for account %q yet: %s", name,
+			http.Error(w, logs.EscapeControlCharacters(fmt.Sprintf("the agent has not reached the API server for account %q yet: %s", name,
 				a.State.Error)), http.StatusServiceUnavailable)
 			return
 		}

@@ -51,7 +51,7 @@ func (a *account) lockWhenOutboxHasSpace(ctx context.Context) error {
 			s.mu.Unlock()
 			return errAccountRemoved
 		}
-		if s.machine.Room(a.name) {
+		if s.machine.HasOutboxSpace(a.name) {
 			return nil
 		}
 		changed, since := s.changed, time.Now()

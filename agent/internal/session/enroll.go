@@ -233,7 +233,7 @@ func (s *Session) answerChallenge(stream agentv1.AgentService_SessionClient, cre
 		c.GetSignature()); err != nil {
 		return fmt.Errorf("authentication challenge from the bridge: %w", err)
 	}
-	response := proof.Answer(creds.nonce, c.GetNonce(), c.GetSession(), proof.Pinned(chain, s.cfg.Trust.Pin))
+	response := proof.ChallengeResponse(creds.nonce, c.GetNonce(), c.GetSession(), proof.Pinned(chain, s.cfg.Trust.Pin))
 	signature, err := proof.Sign(creds.certificate.PrivateKey, response)
 	if err != nil {
 		return err

@@ -50,7 +50,7 @@ func (o *outputWriter) Write(p []byte) (int, error) {
 	written := 0
 	for written < len(p) {
 		o.session.mu.Lock()
-		available := min(o.session.machine.OutputRoom(o.id), maxOutputChunkBytes, len(p)-written)
+		available := min(o.session.machine.OutputCapacity(o.id), maxOutputChunkBytes, len(p)-written)
 		changed := o.session.changed
 		if available > 0 {
 			o.session.machine.Output(o.id, append([]byte(nil), p[written:written+available]...))

@@ -112,7 +112,7 @@ func TestPut_BlocksWhileOutboxIsFull(t *testing.T) {
 	full := func() bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		return !a.machine.Room("a")
+		return !a.machine.HasOutboxSpace("a")
 	}
 	must.Eventually(t, waitTimeout, "the outbox is full", full)
 	if n := put.Load(); n >= objects {
@@ -162,7 +162,7 @@ func TestPut_UnblocksOnCancel(t *testing.T) {
 	must.Eventually(t, waitTimeout, "the outbox is full", func() bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		return !a.machine.Room("a")
+		return !a.machine.HasOutboxSpace("a")
 	})
 	cancel()
 	if err := must.Receive(t, waitTimeout, "Put to return", done); err == nil {

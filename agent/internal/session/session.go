@@ -260,7 +260,7 @@ func (s *Session) disconnectGracefully(disconnected <-chan struct{}) {
 
 // RejectAssignment reports to the bridge why an assigned account cannot be served.
 func (s *Session) RejectAssignment(rejection *linkv1.Assigned) {
-	s.step(func(now time.Time) { s.machine.Refuse(now, rejection) })
+	s.step(func(now time.Time) { s.machine.RejectAssignment(now, rejection) })
 }
 
 // runTickLoop advances the state machine's clock and refetches objects whose bodies are missing from the records. It

@@ -27,7 +27,7 @@ func main() {
 	context.AfterFunc(ctx, stop) // A second signal exits immediately.
 	if err := newRootCommand().ExecuteContext(ctx); err != nil {
 		fmt.Fprintf(os.Stderr, "fairlead-bridge: %s\n",
-			strings.ReplaceAll(logs.Legible(err.Error()), "\n", "\n                 "))
+			strings.ReplaceAll(logs.EscapeControlCharacters(err.Error()), "\n", "\n                 "))
 		os.Exit(1)
 	}
 }
@@ -200,7 +200,7 @@ func run(ctx context.Context, file string, stderr io.Writer) error {
 	wg.Go(func() { logs.FollowSignal(signalCtx, log) })
 	defer wg.Wait()
 	defer stop()
-	return b.Run(b.Outliving(ctx))
+	return b.Run(b.SidecarContext(ctx))
 }
 
 func printKeys(out io.Writer) error {

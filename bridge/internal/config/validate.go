@@ -184,7 +184,7 @@ func (c *Config) validate() (problems []error) {
 func (c *Config) validateFilePaths() (problems []error) {
 	for i := range keys {
 		if path, ok := keys[i].field(c).(*string); ok && strings.HasSuffix(keys[i].Path, "File") {
-			if problem := certfile.Misplaced(*path); problem != "" {
+			if problem := certfile.PathProblem(*path); problem != "" {
 				problems = append(problems, fmt.Errorf("%s: %s", keys[i].Path, problem))
 			}
 		}

@@ -78,7 +78,7 @@ func (rl *Relay) HandleFrame(frame *linkv1.OperationDown) error {
 	switch start := frame.GetStart(); {
 	case rl.closeErr != nil:
 		return rl.closeErr
-	case id == "" || r.tracker.Knows(id):
+	case id == "" || r.tracker.HasOperation(id):
 		return fmt.Errorf("operation %q does not belong to the peer bridge", id)
 	case len(s.downQueue) >= maxRelayFrames:
 		return ErrSlowPeer

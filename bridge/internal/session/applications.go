@@ -29,10 +29,10 @@ func (s *Service) checkApplications(ctx context.Context) error {
 	for account, sess := range holders {
 		current := link.Rows{Count: found[account].Count, Xor: found[account].XOR}
 		sess.mu.Lock()
-		settled := sess.machine.Settled(account, group)
+		settled := sess.machine.LastComparedDigest(account, group)
 		sess.mu.Unlock()
 		if settled == nil || *settled != current {
-			sess.step(func(now time.Time) { sess.machine.Ask(now, account, group) })
+			sess.step(func(now time.Time) { sess.machine.RequestComparison(now, account, group) })
 		}
 	}
 	return nil

@@ -189,7 +189,7 @@ func (s *Service) sweepLeftovers(ctx context.Context) {
 					sess.actions = append(sess.actions, link.Note{What: link.NoteAgreed, Account: account, Epoch: epoch,
 						Group: g})
 				} else {
-					sess.machine.Ask(now, account, g)
+					sess.machine.RequestComparison(now, account, g)
 				}
 			}
 		})

@@ -199,7 +199,7 @@ func (w *fixture) openWithProof(t *testing.T, key crypto.Signer, chain [][]byte)
 	t.Helper()
 	nonce := proof.NewNonce()
 	a, c := w.requestChallenge(t, nonce)
-	signature, err := proof.Sign(key, proof.Answer(nonce, c.GetNonce(), c.GetSession(), w.authority.Pin()))
+	signature, err := proof.Sign(key, proof.ChallengeResponse(nonce, c.GetNonce(), c.GetSession(), w.authority.Pin()))
 	if err != nil {
 		t.Fatal(err)
 	}

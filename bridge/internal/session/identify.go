@@ -125,7 +125,8 @@ func (s *Service) challenge(stream agentv1.AgentService_SessionServer, agentNonc
 	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, "identity proof: "+err.Error())
 	}
-	if err := proof.Verify(chain[0], proof.Answer(nonce, c.GetNonce(), c.GetSession(), rootCAPin(bridgeCert)),
+	if err := proof.Verify(chain[0], proof.ChallengeResponse(nonce, c.GetNonce(), c.GetSession(),
+		rootCAPin(bridgeCert)),
 		response.GetSignature()); err != nil {
 		return nil, status.Error(codes.Unauthenticated,
 			"identity proof: "+err.Error()+

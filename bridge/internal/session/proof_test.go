@@ -32,7 +32,7 @@ func TestProof_IsBoundToSessionAndBridge(t *testing.T) {
 	}
 	key, enrolled := w.enroll(t, w.token)
 	signProof := func(c *linkv1.Challenge, nonce []byte, pin string) *linkv1.Proof {
-		signature, err := proof.Sign(key, proof.Answer(nonce, c.GetNonce(), c.GetSession(), pin))
+		signature, err := proof.Sign(key, proof.ChallengeResponse(nonce, c.GetNonce(), c.GetSession(), pin))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -64,7 +64,7 @@ func TestProof_IsBoundToSessionAndBridge(t *testing.T) {
 				"sha256:"+strings.Repeat("0", 64))}}
 		},
 		"a proof by another key": func(c *linkv1.Challenge) *linkv1.SessionUp {
-			signature, _ := proof.Sign(otherKey, proof.Answer(nonce, c.GetNonce(), c.GetSession(), pin))
+			signature, _ := proof.Sign(otherKey, proof.ChallengeResponse(nonce, c.GetNonce(), c.GetSession(), pin))
 			return &linkv1.SessionUp{Frame: &linkv1.SessionUp_Proof{Proof: &linkv1.Proof{Certificates: enrolled,
 				Signature: signature}}}
 		},

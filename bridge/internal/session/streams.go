@@ -134,7 +134,7 @@ func (sess *session) serveOperations(stream agentv1.AgentService_OperationsServe
 			start := time.Now()
 			err = s.HandleFrame(frame)
 			sess.step(func(now time.Time) {
-				sess.machine.Heard(now)
+				sess.machine.RecordActivity(now)
 				if err != nil {
 					sess.machine.Close(now, linkv1.Close_CODE_PROTOCOL, err.Error(), 0)
 				}

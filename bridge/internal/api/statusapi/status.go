@@ -92,7 +92,7 @@ func (s *Status) GetSupport(ctx context.Context,
 // SetLogLevel changes the log level. With an empty level, it only returns the current one.
 func (s *Status) SetLogLevel(_ context.Context,
 	r *connect.Request[adminv1.SetLogLevelRequest]) (*connect.Response[adminv1.SetLogLevelResponse], error) {
-	control := logs.Of(s.Log)
+	control := logs.ControlOf(s.Log)
 	if r.Msg.GetLevel() == "" {
 		return connect.NewResponse(&adminv1.SetLogLevelResponse{Level: control.Level(), Before: control.Level()}), nil
 	}

@@ -167,7 +167,7 @@ func checkOffline(ctx context.Context, file string, profiles []doctor.Profile) [
 		Check: "configuration",
 		Level: doctor.OK,
 		Text:  "the configuration is valid",
-	}}, bridge.Examine(ctx, cfg, profiles)...)
+	}}, bridge.DiagnoseOffline(ctx, cfg, profiles)...)
 }
 
 // checkBridge fetches the findings of a running bridge and adds the checks that must run on this host.

@@ -62,7 +62,7 @@ func (c *Collector) Collect(ctx context.Context) []*adminv1.SupportFile {
 		settings[s.Path] = s.Value
 	}
 	addJSON("configuration.json", settings, nil)
-	add("log.txt", logs.Of(c.Log).Tail(), nil)
+	add("log.txt", logs.ControlOf(c.Log).Tail(), nil)
 	text, err := c.metricsText()
 	add("metrics.txt", text, err)
 	var stacks bytes.Buffer

@@ -1,0 +1,8 @@
+package certfile
+
+// Misplaced calls PathProblem.
+//
+// Deprecated: Use [PathProblem].
+func Misplaced(value string) string {
+	return PathProblem(value)
+}
