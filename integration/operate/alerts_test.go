@@ -30,7 +30,7 @@ func TestAlertsAndDashboardsOnRealParts(t *testing.T) {
 	s.typical(p, time.Since(began))
 	panels(t, p, forwarded)
 	if firing := p.firing(); len(firing) > 0 {
-		t.Errorf("though all is well, %v fire", firing)
+		t.Errorf("alerts fire without a fault: %v", firing)
 	}
 	s.lostRow(p)
 	var rows []row

@@ -45,7 +45,7 @@ func TestDashboardsAskForMetricsThatAreThere(t *testing.T) {
 					t.Errorf("%s, %s: %v", name, p.Title, err)
 				}
 				if left := undocumented(t, query); len(left) > 0 {
-					t.Errorf("%s, %s asks for %v", name, p.Title, left)
+					t.Errorf("%s, %s uses undocumented metrics %v", name, p.Title, left)
 				}
 			}
 		}

@@ -54,7 +54,7 @@ func (s *site) changesLevel(agent int, account, done string, change func(level s
 			s.compared(ctx, account)
 		}
 		if n := count("level=DEBUG") - before; n > 0 {
-			s.t.Errorf("%s agent %d logs %d lines for a search", when, agent, n)
+			s.t.Errorf("%s agent %d logs %d debug lines", when, agent, n)
 		}
 	}
 	silent("before somebody asks,")

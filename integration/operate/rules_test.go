@@ -129,13 +129,13 @@ func TestEachAlertFiresForItsFaultAndForNothingElse(t *testing.T) {
 	for _, rule := range load(t) {
 		c, ok := cases[rule.Name()]
 		if !ok {
-			t.Errorf("%s is not tried", rule.Name())
+			t.Errorf("%s has no scenario", rule.Name())
 			continue
 		}
 		delete(cases, rule.Name())
 		t.Run(rule.Name(), func(t *testing.T) {
 			if at := firing(t, rule, c.well); at >= 0 {
-				t.Errorf("it fires after %d minutes though all is well", at)
+				t.Errorf("the alert fires after %d minutes without a fault", at)
 			}
 		})
 	}
@@ -148,7 +148,7 @@ func TestEachAlertFiresForItsFaultAndForNothingElse(t *testing.T) {
 		t.Logf("%s fires %d minutes after the first scrape of its series", rule.Name(), at)
 	}
 	for name := range cases {
-		t.Errorf("%s is tried and not there", name)
+		t.Errorf("scenario %s has no rule", name)
 	}
 }
 
@@ -199,7 +199,7 @@ func TestEachAlertHasARunbookAndAsksForMetricsThatAreThere(t *testing.T) {
 			t.Errorf("%s: runbook_url %q", rule.Name(), url)
 		}
 		if left := undocumented(t, rule.Query().String()); len(left) > 0 {
-			t.Errorf("%s asks for %v", rule.Name(), left)
+			t.Errorf("%s uses undocumented metrics %v", rule.Name(), left)
 		}
 	}
 }

@@ -21,7 +21,7 @@ const leastCases = 400
 func TestCommandsThroughBridgeAndAgent(t *testing.T) {
 	c := up(t)
 	addLoggingNode(t, c.admin(t))
-	t.Run("say and do what kubectl says and does", c.sayAndDoTheSame)
+	t.Run("match the output and effects of kubectl", c.sayAndDoTheSame)
 	t.Run("stream a list of many objects", c.manyAreStreamed)
 	t.Run("stream a long log", c.longLogIsStreamed)
 }

@@ -33,7 +33,7 @@ func TestPluginInAHostThatBootsItAsClouddriverDoes(t *testing.T) {
 	})
 	t.Run("carries every operation to the account's cluster", func(t *testing.T) { operations(t, env) })
 	t.Run("leaves other commands to Clouddriver", func(t *testing.T) { others(t, env) })
-	t.Run("brings accounts that appear, change and leave", func(t *testing.T) { accounts(t, env) })
+	t.Run("loads added, changed and removed accounts", func(t *testing.T) { accounts(t, env) })
 }
 
 // own is an account of Clouddriver's configuration.

@@ -90,7 +90,7 @@ func TestTenTimesOfWhatIsAllowedHurtsNobody(t *testing.T) {
 			must.NoError(t, err)
 			for _, part := range a.says {
 				if !strings.Contains(said, part) {
-					t.Errorf("it says %.500q, want %q in it", said, part)
+					t.Errorf("got %.500q, want it to contain %q", said, part)
 				}
 			}
 			must.NoError(t, served())
@@ -105,7 +105,7 @@ func TestTenTimesOfWhatIsAllowedHurtsNobody(t *testing.T) {
 	}
 	for _, limit := range names(t) {
 		if !tried[limit] && elsewhere[limit] == "" {
-			t.Errorf("limits.%s is not tried", limit)
+			t.Errorf("limits.%s is not tested", limit)
 		}
 	}
 }
