@@ -13,40 +13,40 @@ import (
 )
 
 // patience is how long a fault may take to show, on a busy machine.
-const patience = 2 * time.Minute
+const waitTimeout = 2 * time.Minute
 
-// TestAlertsAndDashboardsOnRealParts produces each fault in an environment of real parts, whose metrics are scraped by
+// TestMonitoring_DetectsRealFaults produces each fault in an environment of real parts, whose metrics are scraped by
 // Prometheus' engine.
-func TestAlertsAndDashboardsOnRealParts(t *testing.T) {
-	s := newSite(t)
+func TestMonitoring_DetectsRealFaults(t *testing.T) {
+	s := newFixture(t)
 	bridge := target{"bridge", "bridge-0", s.Bridges[0].Metrics}
 	p := newPrometheus(t, bridge, target{"agent", "agent-0", s.Agents[0].Metrics},
 		target{"agent", "agent-1", s.Agents[1].Metrics})
 	// The other way to scrape agents, for those that cannot be reached.
 	forwarded := newPrometheus(t, bridge, target{"agents", "bridge-0", s.Bridges[0].Metrics + "/agents"})
 
-	began := time.Now()
-	s.load(p, forwarded)
-	s.typical(p, time.Since(began))
-	panels(t, p, forwarded)
+	start := time.Now()
+	s.generateLoad(p, forwarded)
+	s.logTypicalValues(p, time.Since(start))
+	expectPanelsHaveData(t, p, forwarded)
 	if firing := p.firing(); len(firing) > 0 {
 		t.Errorf("alerts fire without a fault: %v", firing)
 	}
-	s.lostRow(p)
-	var rows []row
-	for _, f := range s.healed() {
-		rows = append(rows, s.fires(p, f))
+	s.expectLostRowRestored(p)
+	var timings []alertTiming
+	for _, f := range s.transientFaults() {
+		timings = append(timings, s.expectAlert(p, f))
 	}
-	s.quiet(p)
-	s.logs()
-	for _, f := range s.lasting() {
-		rows = append(rows, s.fires(p, f))
+	s.awaitNoAlerts(p)
+	s.checkAgentLogs()
+	for _, f := range s.cumulativeFaults() {
+		timings = append(timings, s.expectAlert(p, f))
 		if f.alert == "FairleadAccountsWithoutAgent" {
-			unwellPanels(t, p)
+			expectUnhealthyPanelsHaveData(t, p)
 		}
 	}
 	for _, rule := range p.rules {
-		if !slices.ContainsFunc(rows, func(r row) bool { return r.alert == rule.Name() }) {
+		if !slices.ContainsFunc(timings, func(r alertTiming) bool { return r.alert == rule.Name() }) {
 			t.Errorf("no fault was produced for %s", rule.Name())
 		}
 	}
@@ -55,31 +55,31 @@ func TestAlertsAndDashboardsOnRealParts(t *testing.T) {
 // load deploys through Clouddriver, changes things behind its back and deletes them, again and again, while everything
 // is scraped for a quarter of an hour of the engine's clock. That leaps with each step, so that something has happened
 // in each interval however busy the machine is.
-func (s *site) load(all ...*prometheus) {
+func (s *fixture) generateLoad(scrapers ...*prometheus) {
 	s.t.Helper()
-	must.NoError(s.t, testenv.Wait(must.Context(s.t, patience), s.served))
-	st := s.story("shortlived")
+	must.NoError(s.t, testenv.Wait(must.Context(s.t, waitTimeout), s.checkConnected))
+	app := s.application("shortlived")
 	for n := range 8 {
-		ctx := must.Context(s.t, patience)
+		ctx := must.Context(s.t, waitTimeout)
 		for _, step := range []func() error{
-			func() error { _, err := st.Deploy(ctx, st.Manifests(3, fmt.Sprint(n))...); return err },
-			func() error { return st.ScaleDirectly(ctx, 4) },
-			func() error { _, _, err := st.AwaitViews(ctx, scenario.Running(4)); return err },
-			func() error { _, err := st.Delete(ctx); return err },
+			func() error { _, err := app.Deploy(ctx, app.Manifests(3, fmt.Sprint(n))...); return err },
+			func() error { return app.ScaleDirectly(ctx, 4) },
+			func() error { _, _, err := app.AwaitViews(ctx, scenario.Running(4)); return err },
+			func() error { _, err := app.Delete(ctx); return err },
 		} {
 			must.NoError(s.t, step())
-			for _, p := range all {
-				p.leap()
+			for _, p := range scrapers {
+				p.advance()
 			}
 		}
-		_, _, err := st.AwaitViews(ctx, scenario.Deleted)
+		_, _, err := app.AwaitViews(ctx, scenario.Deleted)
 		must.NoError(s.t, err)
 	}
 }
 
 // typical prints what one account's cache cost while it was deployed to, for the column "typical" of docs/metrics.md.
 // The counters are taken as they are: the engine's clock has leapt.
-func (s *site) typical(p *prometheus, took time.Duration) {
+func (s *fixture) logTypicalValues(p *prometheus, took time.Duration) {
 	for _, query := range []string{
 		`sum(fairlead_bridge_cache_rows_skipped_total) / sum(fairlead_bridge_cache_rows_put_total)`,
 		`sum(fairlead_bridge_cache_links_skipped_total) / sum(fairlead_bridge_cache_links_put_total)`,
@@ -88,7 +88,7 @@ func (s *site) typical(p *prometheus, took time.Duration) {
 		fmt.Sprintf(`max by (loop) (fairlead_agent_loop_busy_seconds_total) / %f`, took.Seconds()),
 		`sum by (state) (fairlead_bridge_dynamic_accounts)`,
 	} {
-		result, err := p.ask(query)
+		result, err := p.query(query)
 		must.NoError(s.t, err)
 		for _, sample := range result {
 			s.t.Logf("%s %s: %.4f", query, sample.Metric, sample.F)
@@ -97,59 +97,59 @@ func (s *site) typical(p *prometheus, took time.Duration) {
 }
 
 // row records how long an alert took to become pending and then to fire.
-type row struct {
-	alert       string
-	shown, held time.Duration
+type alertTiming struct {
+	alert                     string
+	pendingAfter, firingAfter time.Duration
 }
 
 // fires produces a fault and waits until its alert fires, and no other that it did not announce.
-func (s *site) fires(p *prometheus, f fault) row {
+func (s *fixture) expectAlert(p *prometheus, f fault) alertTiming {
 	t := s.t
 	t.Helper()
 	p.scrape()
 	before := p.firing()
 	if slices.Contains(before, f.alert) {
-		t.Fatalf("%s fires before its fault: %s", f.alert, f.what)
+		t.Fatalf("%s fires before its fault: %s", f.alert, f.description)
 	}
-	ctx := must.Context(t, patience)
-	began := time.Now()
-	f.produce(ctx)
+	ctx := must.Context(t, waitTimeout)
+	start := time.Now()
+	f.inject(ctx)
 	if err := testenv.Wait(ctx, func(context.Context) error {
 		p.scrape()
-		if _, shows := p.alerts[f.alert]; !shows {
+		if _, active := p.alerts[f.alert]; !active {
 			return fmt.Errorf("alerts: %v", p.alerts)
 		}
 		return nil
 	}); err != nil {
-		t.Fatalf("%s, and %s does not show it: %v", f.what, f.alert, err)
+		t.Fatalf("%s, and %s does not show it: %v", f.description, f.alert, err)
 	}
-	r := row{alert: f.alert, shown: time.Since(began)}
-	first := p.last
+	r := alertTiming{alert: f.alert, pendingAfter: time.Since(start)}
+	first := p.lastScrape
 	for !p.alerts[f.alert] {
-		if p.last.Sub(first) > 15*time.Minute {
-			t.Fatalf("%s, and %s is pending for %s: %v", f.what, f.alert, p.last.Sub(first), p.alerts)
+		if p.lastScrape.Sub(first) > 15*time.Minute {
+			t.Fatalf("%s, and %s is pending for %s: %v", f.description, f.alert, p.lastScrape.Sub(first), p.alerts)
 		}
-		p.leap()
+		p.advance()
 	}
-	r.held = p.last.Sub(first)
+	r.firingAfter = p.lastScrape.Sub(first)
 	for _, other := range p.firing() {
-		if other != f.alert && !slices.Contains(before, other) && !slices.Contains(f.also, other) {
-			t.Errorf("%s, and %s fires too", f.what, other)
+		if other != f.alert && !slices.Contains(before, other) && !slices.Contains(f.otherAlerts, other) {
+			t.Errorf("%s, and %s fires too", f.description, other)
 		}
 	}
-	t.Logf("%s shows after %s and fires %s later: %s", f.alert, r.shown.Round(100*time.Millisecond),
-		r.held.Round(time.Second), f.what)
-	if f.heal != nil {
-		f.heal(ctx)
+	t.Logf("%s shows after %s and fires %s later: %s", f.alert, r.pendingAfter.Round(100*time.Millisecond),
+		r.firingAfter.Round(time.Second), f.description)
+	if f.repair != nil {
+		f.repair(ctx)
 	}
 	return r
 }
 
 // quiet waits until the alerts of faults that are over have ended.
-func (s *site) quiet(p *prometheus) {
+func (s *fixture) awaitNoAlerts(p *prometheus) {
 	s.t.Helper()
-	must.NoError(s.t, testenv.Wait(must.Context(s.t, patience), func(context.Context) error {
-		p.leap()
+	must.NoError(s.t, testenv.Wait(must.Context(s.t, waitTimeout), func(context.Context) error {
+		p.advance()
 		if len(p.alerts) > 0 {
 			return fmt.Errorf("alerts: %v", p.alerts)
 		}

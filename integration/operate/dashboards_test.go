@@ -20,7 +20,7 @@ type dashboard struct {
 	}
 }
 
-func TestDashboardsAskForMetricsThatAreThere(t *testing.T) {
+func TestDashboards_UseDocumentedMetrics(t *testing.T) {
 	for _, name := range []string{"fleet", "account", "operations", "bridge", "agent"} {
 		content, err := os.ReadFile(filepath.Join("../../operator/monitoring/dashboards", name+".json"))
 		if err != nil {
@@ -44,8 +44,8 @@ func TestDashboardsAskForMetricsThatAreThere(t *testing.T) {
 				if _, err := parser.NewParser(parser.Options{}).ParseExpr(query); err != nil {
 					t.Errorf("%s, %s: %v", name, p.Title, err)
 				}
-				if left := undocumented(t, query); len(left) > 0 {
-					t.Errorf("%s, %s uses undocumented metrics %v", name, p.Title, left)
+				if missing := undocumentedMetrics(t, query); len(missing) > 0 {
+					t.Errorf("%s, %s uses undocumented metrics %v", name, p.Title, missing)
 				}
 			}
 		}
@@ -56,7 +56,7 @@ func TestDashboardsAskForMetricsThatAreThere(t *testing.T) {
 type panel struct{ name, query string }
 
 // all are the queries of all dashboards, with Grafana's variables as they are for everything.
-func all(t *testing.T) (list []panel) {
+func allPanels(t *testing.T) (list []panel) {
 	t.Helper()
 	files, err := filepath.Glob("../../operator/monitoring/dashboards/*.json")
 	if err != nil || len(files) != 5 {
@@ -83,43 +83,43 @@ func all(t *testing.T) (list []panel) {
 }
 
 // unwellOnly is what shows accounts that are unwell by name, so that it is empty while all are well.
-const unwellOnly = "fairlead_bridge_account_unwell_seconds"
+const unhealthyAccountMetric = "fairlead_bridge_account_unwell_seconds"
 
 // panels asserts that every panel's queries have values, however agents are scraped.
-func panels(t *testing.T, scraped ...*prometheus) {
-	asked := 0
-	for _, p := range all(t) {
-		if strings.Contains(p.query, unwellOnly) {
+func expectPanelsHaveData(t *testing.T, scrapers ...*prometheus) {
+	queries := 0
+	for _, p := range allPanels(t) {
+		if strings.Contains(p.query, unhealthyAccountMetric) {
 			continue
 		}
-		for way, prometheus := range scraped {
-			if why := prometheus.empty(p.query); why != "" {
-				t.Errorf("%s (%d) %s: %s", p.name, way, why, p.query)
+		for i, prometheus := range scrapers {
+			if reason := prometheus.noDataReason(p.query); reason != "" {
+				t.Errorf("%s (%d) %s: %s", p.name, i, reason, p.query)
 			}
-			asked++
+			queries++
 		}
 	}
-	t.Logf("%d queries asked", asked)
+	t.Logf("%d queries asked", queries)
 }
 
-func unwellPanels(t *testing.T, prometheus *prometheus) {
-	asked := 0
-	for _, p := range all(t) {
-		if strings.Contains(p.query, unwellOnly) {
-			if why := prometheus.empty(p.query); why != "" {
-				t.Errorf("%s %s: %s", p.name, why, p.query)
+func expectUnhealthyPanelsHaveData(t *testing.T, prometheus *prometheus) {
+	queries := 0
+	for _, p := range allPanels(t) {
+		if strings.Contains(p.query, unhealthyAccountMetric) {
+			if reason := prometheus.noDataReason(p.query); reason != "" {
+				t.Errorf("%s %s: %s", p.name, reason, p.query)
 			}
-			asked++
+			queries++
 		}
 	}
-	if asked == 0 {
+	if queries == 0 {
 		t.Error("no panel shows accounts that are unwell")
 	}
 }
 
 // empty tells why a query shows nothing, "" if it does not.
-func (p *prometheus) empty(query string) string {
-	result, err := p.ask(query)
+func (p *prometheus) noDataReason(query string) string {
+	result, err := p.query(query)
 	switch {
 	case err != nil:
 		return err.Error()

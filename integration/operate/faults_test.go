@@ -32,110 +32,110 @@ import (
 )
 
 // maximumApplications is what the bridge stores of an account.
-const maximumApplications = 30
+const maxApplications = 30
 
 // crowded are more applications than that, and than lines that are logged of one message about one account in a moment.
-const crowded = 40
+const excessApplications = 40
 
 // fault is something that goes wrong, for real.
 type fault struct {
 	// what describes the fault in the test's output.
-	what, alert string
+	description, alert string
 	// also are alerts that it makes fire too.
-	also []string
+	otherAlerts []string
 	// produce makes it, heal ends it; nil: it stays.
-	produce, heal func(ctx context.Context)
+	inject, repair func(ctx context.Context)
 }
 
 // healed are the faults after which everything is as before.
-func (s *site) healed() []fault {
+func (s *fixture) transientFaults() []fault {
 	return []fault{
-		{what: "the bridge's certificate expires in a day", alert: "FairleadCertificateExpires",
-			produce: func(context.Context) { s.certificate(24 * time.Hour) },
-			heal:    func(context.Context) { s.certificate(90 * 24 * time.Hour) }},
-		{what: "rows are stored other than they were written, by a trigger in the database",
-			alert: "FairleadCacheDiffers", produce: s.falsify, heal: s.falsifyNoMore},
-		{what: "an agent's file is changed and is not YAML", alert: "FairleadAgentConfigRefused",
-			produce: func(context.Context) { s.spoilConfig() },
-			heal:    func(context.Context) { s.spoilConfig() }},
-		{what: "an agent's file names an account that its token does not cover", alert: "FairleadAccountsRefused",
-			produce: func(context.Context) { s.stranger(true) },
-			heal:    func(context.Context) { s.stranger(false) }},
-		{what: "an account's kubeconfig names an API server that does not answer", alert: "FairleadAccountsUnwell",
-			also:    []string{"FairleadAgentWatchesDown"},
-			produce: func(context.Context) { s.server("https://127.0.0.1:1") },
-			heal:    func(context.Context) { s.server("") }},
-		{what: "somebody connects with a revoked token (the test plays the agent)", alert: "FairleadAgentsRefused",
-			produce: s.revoked},
-		{what: "the network resets the agents' connections again and again", alert: "FairleadAgentsFlapping",
-			produce: s.flap},
-		{what: "an account's rights to watch pods are taken away, and its agent restarts",
-			alert: "FairleadAgentWatchesDown", also: []string{"FairleadAccountsUnwell"},
-			produce: func(ctx context.Context) { s.rights(ctx, false) },
-			heal:    func(ctx context.Context) { s.rights(ctx, true) }},
-		{what: "a group leaves out a cluster whose agent is stopped", alert: "FairleadGroupIncomplete",
-			produce: s.leaveOut,
-			heal:    func(ctx context.Context) { must.NoError(s.t, s.Start(ctx, "agent", 1)) }},
-		{what: "the last change failed in most accounts, by rows of the history that the test writes",
-			alert: "FairleadGroupsBraked", produce: s.failures, heal: s.release},
-		{what: "another session holds the pods' table locked", alert: "FairleadCacheBehind", produce: s.lock,
-			heal: s.unlock},
+		{description: "the bridge's certificate expires in a day", alert: "FairleadCertificateExpires",
+			inject: func(context.Context) { s.issueCertificate(24 * time.Hour) },
+			repair: func(context.Context) { s.issueCertificate(90 * 24 * time.Hour) }},
+		{description: "rows are stored other than they were written, by a trigger in the database",
+			alert: "FairleadCacheDiffers", inject: s.startCorruptingRows, repair: s.stopCorruptingRows},
+		{description: "an agent's file is changed and is not YAML", alert: "FairleadAgentConfigRefused",
+			inject: func(context.Context) { s.toggleInvalidConfig() },
+			repair: func(context.Context) { s.toggleInvalidConfig() }},
+		{description: "an agent's file names an account that its token does not cover", alert: "FairleadAccountsRefused",
+			inject: func(context.Context) { s.setUnauthorizedAccount(true) },
+			repair: func(context.Context) { s.setUnauthorizedAccount(false) }},
+		{description: "an account's kubeconfig names an API server that does not answer", alert: "FairleadAccountsUnwell",
+			otherAlerts: []string{"FairleadAgentWatchesDown"},
+			inject:      func(context.Context) { s.setAPIServer("https://127.0.0.1:1") },
+			repair:      func(context.Context) { s.setAPIServer("") }},
+		{description: "somebody connects with a revoked token (the test plays the agent)", alert: "FairleadAgentsRefused",
+			inject: s.connectWithRevokedToken},
+		{description: "the network resets the agents' connections again and again", alert: "FairleadAgentsFlapping",
+			inject: s.resetConnections},
+		{description: "an account's rights to watch pods are taken away, and its agent restarts",
+			alert: "FairleadAgentWatchesDown", otherAlerts: []string{"FairleadAccountsUnwell"},
+			inject: func(ctx context.Context) { s.setPodAccess(ctx, false) },
+			repair: func(ctx context.Context) { s.setPodAccess(ctx, true) }},
+		{description: "a group leaves out a cluster whose agent is stopped", alert: "FairleadGroupIncomplete",
+			inject: s.deployWithAgentStopped,
+			repair: func(ctx context.Context) { must.NoError(s.t, s.Start(ctx, "agent", 1)) }},
+		{description: "the last change failed in most accounts, by rows of the history that the test writes",
+			alert: "FairleadGroupsBraked", inject: s.insertFailedOperations, repair: s.resetCircuitBreaker},
+		{description: "another session holds the pods' table locked", alert: "FairleadCacheBehind", inject: s.lockPodTable,
+			repair: s.unlockPodTable},
 		// This fault must be last. The bridge recounts an account at its limit only every 30 seconds, so it would
 		// reject an application that a later fault creates before the next count.
-		{what: "an account has more applications than `cache.maximumApplications`", alert: "FairleadItemsRejected",
-			produce: s.crowd, heal: s.disperse},
+		{description: "an account has more applications than `cache.maximumApplications`", alert: "FairleadItemsRejected",
+			inject: s.createExcessApplications, repair: s.deleteExcessApplications},
 	}
 }
 
 // lasting are faults that stay; each comes on top of those before.
-func (s *site) lasting() []fault {
+func (s *fixture) cumulativeFaults() []fault {
 	return []fault{
-		{what: "an agent of capability 0 connects (the test plays it: no release has it)", alert: "FairleadAgentsTooOld",
-			produce: s.tooOld},
-		{what: "Vault is killed", alert: "FairleadAgentCredentials",
-			produce: func(context.Context) { must.NoError(s.t, kill(s.vault.PID)) }},
+		{description: "an agent of capability 0 connects (the test plays it: no release has it)", alert: "FairleadAgentsTooOld",
+			inject: s.connectOutdatedAgent},
+		{description: "Vault is killed", alert: "FairleadAgentCredentials",
+			inject: func(context.Context) { must.NoError(s.t, kill(s.vault.PID)) }},
 		// Five minutes after Vault's end its account counts as unwell: what it has works, and cannot be renewed.
-		{what: "Clouddriver, with its plugin, is killed", alert: "FairleadPluginNotCalling",
-			also:    []string{"FairleadAccountsUnwell"},
-			produce: func(ctx context.Context) { must.NoError(s.t, s.Stop(ctx, "clouddriver", 0, true)) }},
-		{what: "an agent is killed", alert: "FairleadAccountsWithoutAgent",
-			produce: func(ctx context.Context) { must.NoError(s.t, s.Stop(ctx, "agent", 1, true)) }},
-		{what: "commands for an account whose agent was killed", alert: "FairleadOperationsFailing",
-			produce: func(ctx context.Context) { s.operations(ctx, 200) }},
-		{what: "the only bridge is killed, as an agent sees it", alert: "FairleadAgentDisconnected",
-			also:    []string{"FairleadNoBridge"},
-			produce: func(ctx context.Context) { must.NoError(s.t, s.Stop(ctx, "bridge", 0, true)) },
-			heal:    func(ctx context.Context) { must.NoError(s.t, s.Restart(ctx, "bridge", 0, true)) }},
-		{what: "the only bridge is killed", alert: "FairleadNoBridge",
-			produce: func(ctx context.Context) { must.NoError(s.t, s.Stop(ctx, "bridge", 0, true)) },
-			heal:    func(ctx context.Context) { must.NoError(s.t, s.Start(ctx, "bridge", 0)) }},
-		{what: "the database is stopped", alert: "FairleadBridgeDatabaseDown",
-			produce: func(ctx context.Context) { must.NoError(s.t, s.Stop(ctx, "mysql", 0, false)) }},
-		{what: "more than 4,096 operations while the database is stopped", alert: "FairleadHistoryDropped",
-			produce: func(ctx context.Context) { s.operations(ctx, 4600) }},
-		{what: "a bridge starts while the database is stopped", alert: "FairleadBridgeNotReady",
-			also: []string{"FairleadAgentDisconnected"}, produce: s.restartBridge},
+		{description: "Clouddriver, with its plugin, is killed", alert: "FairleadPluginNotCalling",
+			otherAlerts: []string{"FairleadAccountsUnwell"},
+			inject:      func(ctx context.Context) { must.NoError(s.t, s.Stop(ctx, "clouddriver", 0, true)) }},
+		{description: "an agent is killed", alert: "FairleadAccountsWithoutAgent",
+			inject: func(ctx context.Context) { must.NoError(s.t, s.Stop(ctx, "agent", 1, true)) }},
+		{description: "commands for an account whose agent was killed", alert: "FairleadOperationsFailing",
+			inject: func(ctx context.Context) { s.runFailingOperations(ctx, 200) }},
+		{description: "the only bridge is killed, as an agent sees it", alert: "FairleadAgentDisconnected",
+			otherAlerts: []string{"FairleadNoBridge"},
+			inject:      func(ctx context.Context) { must.NoError(s.t, s.Stop(ctx, "bridge", 0, true)) },
+			repair:      func(ctx context.Context) { must.NoError(s.t, s.Restart(ctx, "bridge", 0, true)) }},
+		{description: "the only bridge is killed", alert: "FairleadNoBridge",
+			inject: func(ctx context.Context) { must.NoError(s.t, s.Stop(ctx, "bridge", 0, true)) },
+			repair: func(ctx context.Context) { must.NoError(s.t, s.Start(ctx, "bridge", 0)) }},
+		{description: "the database is stopped", alert: "FairleadBridgeDatabaseDown",
+			inject: func(ctx context.Context) { must.NoError(s.t, s.Stop(ctx, "mysql", 0, false)) }},
+		{description: "more than 4,096 operations while the database is stopped", alert: "FairleadHistoryDropped",
+			inject: func(ctx context.Context) { s.runFailingOperations(ctx, 4600) }},
+		{description: "a bridge starts while the database is stopped", alert: "FairleadBridgeNotReady",
+			otherAlerts: []string{"FairleadAgentDisconnected"}, inject: s.restartBridge},
 	}
 }
 
 // lostRow deletes a row by hand, and waits until it is noticed and made good: that is no alert.
-func (s *site) lostRow(p *prometheus) {
+func (s *fixture) expectLostRowRestored(p *prometheus) {
 	s.t.Helper()
-	ctx, db, agent := must.Context(s.t, patience), s.database(), s.Clusters[0].Account+"/%"
-	differed := func() float64 {
+	ctx, db, agent := must.Context(s.t, waitTimeout), s.database(), s.Clusters[0].Account+"/%"
+	mismatches := func() float64 {
 		p.scrape()
-		result, err := p.ask(`sum(fairlead_bridge_comparisons_total{result="differed"})`)
+		result, err := p.query(`sum(fairlead_bridge_comparisons_total{result="differed"})`)
 		must.NoError(s.t, err)
 		return result[0].F
 	}
-	before := differed()
+	before := mismatches()
 	result, err := db.ExecContext(ctx, "DELETE FROM cats_v1_service WHERE agent LIKE ? LIMIT 1", agent)
 	must.NoError(s.t, err)
 	if n, err := result.RowsAffected(); n != 1 || err != nil {
 		s.t.Fatalf("%d rows deleted: %v", n, err)
 	}
 	must.NoError(s.t, testenv.Wait(ctx, func(ctx context.Context) error {
-		if differed() <= before {
+		if mismatches() <= before {
 			return errors.New("nobody noticed")
 		}
 		var rows int
@@ -146,14 +146,14 @@ func (s *site) lostRow(p *prometheus) {
 		return nil
 	}))
 	for range 10 {
-		p.leap()
+		p.advance()
 	}
 	if firing := p.firing(); len(firing) > 0 {
 		s.t.Errorf("a row that was deleted by hand and came back makes %v fire", firing)
 	}
 }
 
-func (s *site) falsify(ctx context.Context) {
+func (s *fixture) startCorruptingRows(ctx context.Context) {
 	db := s.database()
 	for _, when := range []string{"INSERT", "UPDATE"} {
 		_, err := db.ExecContext(ctx, "CREATE TRIGGER falsify_"+strings.ToLower(when)+" BEFORE "+when+
@@ -165,16 +165,16 @@ func (s *site) falsify(ctx context.Context) {
 	must.NoError(s.t, err)
 }
 
-func (s *site) falsifyNoMore(ctx context.Context) {
+func (s *fixture) stopCorruptingRows(ctx context.Context) {
 	for _, when := range []string{"insert", "update"} {
 		_, err := s.database().ExecContext(ctx, "DROP TRIGGER falsify_"+when)
 		must.NoError(s.t, err)
 	}
 }
 
-func (s *site) crowd(ctx context.Context) {
+func (s *fixture) createExcessApplications(ctx context.Context) {
 	services := s.kube().CoreV1().Services(metav1.NamespaceDefault)
-	for n := range maximumApplications + crowded {
+	for n := range maxApplications + excessApplications {
 		service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: fmt.Sprintf("crowd%d", n)},
 			Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 80}}}}
 		_, err := services.Create(ctx, service, metav1.CreateOptions{})
@@ -182,68 +182,68 @@ func (s *site) crowd(ctx context.Context) {
 	}
 }
 
-func (s *site) disperse(ctx context.Context) {
-	for n := range maximumApplications + crowded {
+func (s *fixture) deleteExcessApplications(ctx context.Context) {
+	for n := range maxApplications + excessApplications {
 		must.NoError(s.t, s.kube().CoreV1().Services(metav1.NamespaceDefault).Delete(ctx, fmt.Sprintf("crowd%d", n),
 			metav1.DeleteOptions{}))
 	}
 }
 
 // spoilConfig makes the second agent's file one that cannot be read, or what it was.
-func (s *site) spoilConfig() {
+func (s *fixture) toggleInvalidConfig() {
 	file := s.Agents[1].Config
 	content, err := os.ReadFile(file)
 	must.NoError(s.t, err)
-	const spoiler = "}{\n"
-	good, spoilt := strings.CutPrefix(string(content), spoiler)
-	if !spoilt {
-		good = spoiler + good
+	const garbage = "}{\n"
+	text, wasInvalid := strings.CutPrefix(string(content), garbage)
+	if !wasInvalid {
+		text = garbage + text
 	}
-	must.NoError(s.t, os.WriteFile(file, []byte(good), 0o600))
+	must.NoError(s.t, os.WriteFile(file, []byte(text), 0o600))
 }
 
-func (s *site) stranger(there bool) {
-	s.changeAgent(func(config map[string]any) {
+func (s *fixture) setUnauthorizedAccount(present bool) {
+	s.updateAgentConfig(func(config map[string]any) {
 		accounts := section(config, "kubernetes")["accounts"].([]any)[:2]
-		if there {
+		if present {
 			accounts = append(accounts, map[string]any{"name": "stranger",
-				"kubeconfigFile": filepath.Join(s.tls, filed)})
+				"kubeconfigFile": filepath.Join(s.tlsDir, fileAccount)})
 		}
 		section(config, "kubernetes")["accounts"] = accounts
 	})
 }
 
 // server changes the API server of the account whose kubeconfig is a file; "": back to what it was.
-func (s *site) server(address string) {
-	file := filepath.Join(s.tls, filed)
+func (s *fixture) setAPIServer(address string) {
+	file := filepath.Join(s.tlsDir, fileAccount)
 	config, err := clientcmd.LoadFromFile(file)
 	must.NoError(s.t, err)
 	cluster := config.Clusters[config.Contexts[config.CurrentContext].Cluster]
 	if address == "" {
-		address = s.address
+		address = s.savedAPIServer
 	}
-	s.address, cluster.Server = cluster.Server, address
+	s.savedAPIServer, cluster.Server = cluster.Server, address
 	content, err := clientcmd.Write(*config)
 	must.NoError(s.t, err)
 	must.NoError(s.t, os.WriteFile(file+".part", content, 0o600))
 	must.NoError(s.t, os.Rename(file+".part", file))
 }
 
-func (s *site) flap(ctx context.Context) {
+func (s *fixture) resetConnections(ctx context.Context) {
 	for range 6 {
 		before := s.network.Accepted()
 		s.network.Reset()
 		must.NoError(s.t, testenv.Wait(ctx, func(ctx context.Context) error {
-			if again := s.network.Accepted() - before; again < len(s.Agents) {
-				return fmt.Errorf("%d agents have dialled again", again)
+			if reconnects := s.network.Accepted() - before; reconnects < len(s.Agents) {
+				return fmt.Errorf("%d agents have dialled again", reconnects)
 			}
-			return s.served(ctx)
+			return s.checkConnected(ctx)
 		}))
 	}
 }
 
 // served: the first agent's account and the second one's two are connected.
-func (s *site) served(ctx context.Context) error {
+func (s *fixture) checkConnected(ctx context.Context) error {
 	admin, err := s.Bridges[0].AdminClient()
 	if err != nil {
 		return err
@@ -265,10 +265,10 @@ func (s *site) served(ctx context.Context) error {
 }
 
 // rights gives an account all rights, or none on pods, and has its agent list anew.
-func (s *site) rights(ctx context.Context, all bool) {
+func (s *fixture) setPodAccess(ctx context.Context, allowed bool) {
 	rbac := s.kube().RbacV1()
 	role := "cluster-admin"
-	if !all {
+	if !allowed {
 		role = "without-pods"
 		_, err := rbac.ClusterRoles().Create(ctx, &rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: role},
 			Rules: []rbacv1.PolicyRule{
@@ -279,28 +279,28 @@ func (s *site) rights(ctx context.Context, all bool) {
 			}}, metav1.CreateOptions{})
 		must.NoError(s.t, err)
 	}
-	must.NoError(s.t, rbac.ClusterRoleBindings().Delete(ctx, vaulted, metav1.DeleteOptions{}))
+	must.NoError(s.t, rbac.ClusterRoleBindings().Delete(ctx, vaultAccount, metav1.DeleteOptions{}))
 	_, err := rbac.ClusterRoleBindings().Create(ctx,
-		&rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: vaulted},
+		&rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: vaultAccount},
 			RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role},
-			Subjects: []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: vaulted,
+			Subjects: []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: vaultAccount,
 				Namespace: metav1.NamespaceSystem}}}, metav1.CreateOptions{})
 	must.NoError(s.t, err)
 	must.NoError(s.t, s.Restart(ctx, "agent", 1, false))
-	must.NoError(s.t, testenv.Wait(ctx, s.served))
+	must.NoError(s.t, testenv.Wait(ctx, s.checkConnected))
 }
 
 // leaveOut deploys to a group while the agent of one of its accounts is away.
-func (s *site) leaveOut(ctx context.Context) {
+func (s *fixture) deployWithAgentStopped(ctx context.Context) {
 	must.NoError(s.t, s.Stop(ctx, "agent", 1, false))
-	st := s.story("shortlived")
-	st.Account = everywhere
-	_, err := st.Deploy(ctx, st.Manifests(1, "one")...)
+	app := s.application("shortlived")
+	app.Account = groupName
+	_, err := app.Deploy(ctx, app.Manifests(1, "one")...)
 	must.NoError(s.t, err)
 }
 
 // failures has changes fail in more accounts than there are here.
-func (s *site) failures(ctx context.Context) {
+func (s *fixture) insertFailedOperations(ctx context.Context) {
 	for n := range 9 {
 		_, err := s.database().ExecContext(ctx, `INSERT INTO fairlead_operation
  (id, account, verb, target, mutation, user, execution, bridge, agent, started, waited_ms, duration_ms, server_ms,
@@ -311,17 +311,17 @@ func (s *site) failures(ctx context.Context) {
 	}
 }
 
-func (s *site) release(ctx context.Context) {
+func (s *fixture) resetCircuitBreaker(ctx context.Context) {
 	admin, err := s.Bridges[0].AdminClient()
 	must.NoError(s.t, err)
 	_, err = admin.ReleaseGroups(ctx, connect.NewRequest(&adminv1.ReleaseGroupsRequest{}))
 	must.NoError(s.t, err)
 }
 
-func (s *site) lock(ctx context.Context) {
+func (s *fixture) lockPodTable(ctx context.Context) {
 	locker, err := s.database().Conn(ctx)
 	must.NoError(s.t, err)
-	s.locker = locker
+	s.lockConn = locker
 	_, err = locker.ExecContext(ctx, "LOCK TABLES cats_v1_pod WRITE")
 	must.NoError(s.t, err)
 	// Something has to be written.
@@ -332,13 +332,13 @@ func (s *site) lock(ctx context.Context) {
 	must.NoError(s.t, err)
 }
 
-func (s *site) unlock(ctx context.Context) {
-	_, err := s.locker.ExecContext(ctx, "UNLOCK TABLES")
-	must.NoError(s.t, errors.Join(err, s.locker.Close()))
+func (s *fixture) unlockPodTable(ctx context.Context) {
+	_, err := s.lockConn.ExecContext(ctx, "UNLOCK TABLES")
+	must.NoError(s.t, errors.Join(err, s.lockConn.Close()))
 }
 
 // dial opens a session by hand, with a good token or one that was revoked.
-func (s *site) dial(ctx context.Context, revoked bool) agentv1.AgentService_SessionClient {
+func (s *fixture) openSession(ctx context.Context, revoked bool) agentv1.AgentService_SessionClient {
 	admin, err := s.Bridges[0].AdminClient()
 	must.NoError(s.t, err)
 	token, err := admin.CreateToken(ctx, connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{"old"}}))
@@ -358,14 +358,14 @@ func (s *site) dial(ctx context.Context, revoked bool) agentv1.AgentService_Sess
 	return session
 }
 
-func (s *site) revoked(ctx context.Context) {
-	if _, err := s.dial(ctx, true).Recv(); status.Code(err) != codes.Unauthenticated {
+func (s *fixture) connectWithRevokedToken(ctx context.Context) {
+	if _, err := s.openSession(ctx, true).Recv(); status.Code(err) != codes.Unauthenticated {
 		s.t.Fatalf("the bridge says %v", err)
 	}
 }
 
-func (s *site) tooOld(ctx context.Context) {
-	session := s.dial(ctx, false)
+func (s *fixture) connectOutdatedAgent(ctx context.Context) {
+	session := s.openSession(ctx, false)
 	must.NoError(s.t, session.Send(&linkv1.SessionUp{
 		Frame: &linkv1.SessionUp_Hello{Hello: &linkv1.Hello{CatsFormat: cats.Format,
 			Agent: &linkv1.Agent{Instance: "old", Name: "old", Version: "v0.0.1"}}}}))
@@ -377,7 +377,7 @@ func (s *site) tooOld(ctx context.Context) {
 }
 
 // operations runs commands for an account whose agent is away.
-func (s *site) operations(ctx context.Context, n int) {
+func (s *fixture) runFailingOperations(ctx context.Context, n int) {
 	admin, err := s.Bridges[0].AdminClient()
 	must.NoError(s.t, err)
 	token, err := os.ReadFile(s.Bridges[0].AdminTokenFile)
@@ -389,7 +389,7 @@ func (s *site) operations(ctx context.Context, n int) {
 		go func() {
 			defer func() { done <- struct{}{} }()
 			for range work {
-				if err := absent(ctx, admin, "Bearer "+strings.TrimSpace(string(token))); err != nil {
+				if err := checkNotConnected(ctx, admin, "Bearer "+strings.TrimSpace(string(token))); err != nil {
 					select {
 					case failed <- err:
 					default:
@@ -413,38 +413,38 @@ func (s *site) operations(ctx context.Context, n int) {
 }
 
 // absent runs a command for an account, which fails because no agent is there.
-func absent(ctx context.Context, admin adminv1connect.AdminServiceClient, bearer string) error {
-	request := connect.NewRequest(&adminv1.ExecuteRequest{Account: filed, Arguments: []string{"-o", "json", "get",
+func checkNotConnected(ctx context.Context, admin adminv1connect.AdminServiceClient, bearer string) error {
+	request := connect.NewRequest(&adminv1.ExecuteRequest{Account: fileAccount, Arguments: []string{"-o", "json", "get",
 		"deployment", "web", "-n", "shop"}, TimeoutMs: 30_000})
 	request.Header().Set("Authorization", bearer)
 	stream, err := admin.Execute(ctx, request)
 	if err != nil {
 		return err
 	}
-	var said strings.Builder
+	var stderr strings.Builder
 	for stream.Receive() {
-		said.Write(stream.Msg().GetStderr())
+		stderr.Write(stream.Msg().GetStderr())
 	}
 	if err := errors.Join(stream.Err(), stream.Close()); err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	if !strings.Contains(said.String(), "is not connected") {
-		return fmt.Errorf("the command says %q", said.String())
+	if !strings.Contains(stderr.String(), "is not connected") {
+		return fmt.Errorf("the command says %q", stderr.String())
 	}
 	return nil
 }
 
 // restartBridge starts the bridge anew; that it does not become ready is the fault.
-func (s *site) restartBridge(ctx context.Context) {
+func (s *fixture) restartBridge(ctx context.Context) {
 	must.NoError(s.t, s.Stop(ctx, "bridge", 0, true))
-	ended := make(chan struct{})
+	done := make(chan struct{})
 	ctx, cancel := context.WithCancel(s.t.Context())
 	go func() {
-		defer close(ended)
+		defer close(done)
 		_ = s.Start(ctx, "bridge", 0)
 	}()
 	s.t.Cleanup(func() {
 		cancel()
-		<-ended
+		<-done
 	})
 }

@@ -23,7 +23,7 @@ const ruleFile = "../../operator/monitoring/rules.yml"
 // ruleScenario is what Prometheus has scraped, once a minute, when all is well and when something is wrong. In the
 // notation
 // of its own tests "0x30" is thirty-one zeros, "0+3x30" rises by three a minute.
-type ruleScenario struct{ well, fault string }
+type ruleScenario struct{ healthy, fault string }
 
 func scenarios() map[string]ruleScenario {
 	return map[string]ruleScenario{
@@ -77,7 +77,7 @@ func scenarios() map[string]ruleScenario {
 }
 
 // load reads the rules as Prometheus does.
-func load(t *testing.T) []*rules.AlertingRule {
+func loadRules(t *testing.T) []*rules.AlertingRule {
 	t.Helper()
 	manager := rules.NewManager(&rules.ManagerOptions{Context: t.Context(), Logger: slog.New(slog.DiscardHandler),
 		NameValidationScheme: model.LegacyValidation, Parser: parser.NewParser(parser.Options{})})
@@ -99,7 +99,7 @@ func load(t *testing.T) []*rules.AlertingRule {
 }
 
 // firing evaluates a rule once a minute for half an hour, and tells after how many minutes it fired; -1: never.
-func firing(t *testing.T, rule *rules.AlertingRule, series string) int {
+func minutesUntilFiring(t *testing.T, rule *rules.AlertingRule, series string) int {
 	t.Helper()
 	storage := promqltest.LoadedStorage(t, "load 1m\n  "+strings.ReplaceAll(series, "\n", "\n  "))
 	defer func() { _ = storage.Close() }()
@@ -112,9 +112,9 @@ func firing(t *testing.T, rule *rules.AlertingRule, series string) int {
 		for _, a := range rule.ActiveAlerts() {
 			if a.State == rules.StateFiring {
 				for _, text := range []string{"summary", "description"} {
-					if said := a.Annotations.Get(text); said == "" || strings.Contains(said, "<error") ||
-						strings.Contains(said, "<no value>") {
-						t.Errorf("%s: %q", text, said)
+					if annotation := a.Annotations.Get(text); annotation == "" ||
+						strings.Contains(annotation, "<error") || strings.Contains(annotation, "<no value>") {
+						t.Errorf("%s: %q", text, annotation)
 					}
 				}
 				return minute
@@ -124,9 +124,9 @@ func firing(t *testing.T, rule *rules.AlertingRule, series string) int {
 	return -1
 }
 
-func TestEachAlertFiresForItsFaultAndForNothingElse(t *testing.T) {
+func TestAlerts_FireOnlyForTheirFault(t *testing.T) {
 	cases := scenarios()
-	for _, rule := range load(t) {
+	for _, rule := range loadRules(t) {
 		c, ok := cases[rule.Name()]
 		if !ok {
 			t.Errorf("%s has no scenario", rule.Name())
@@ -134,18 +134,18 @@ func TestEachAlertFiresForItsFaultAndForNothingElse(t *testing.T) {
 		}
 		delete(cases, rule.Name())
 		t.Run(rule.Name(), func(t *testing.T) {
-			if at := firing(t, rule, c.well); at >= 0 {
-				t.Errorf("the alert fires after %d minutes without a fault", at)
+			if minute := minutesUntilFiring(t, rule, c.healthy); minute >= 0 {
+				t.Errorf("the alert fires after %d minutes without a fault", minute)
 			}
 		})
 	}
 	// A rule remembers: faults are tried on fresh ones.
-	for _, rule := range load(t) {
-		at := firing(t, rule, scenarios()[rule.Name()].fault)
-		if at < 0 {
+	for _, rule := range loadRules(t) {
+		minute := minutesUntilFiring(t, rule, scenarios()[rule.Name()].fault)
+		if minute < 0 {
 			t.Errorf("%s does not fire", rule.Name())
 		}
-		t.Logf("%s fires %d minutes after the first scrape of its series", rule.Name(), at)
+		t.Logf("%s fires %d minutes after the first scrape of its series", rule.Name(), minute)
 	}
 	for name := range cases {
 		t.Errorf("scenario %s has no rule", name)
@@ -155,7 +155,7 @@ func TestEachAlertFiresForItsFaultAndForNothingElse(t *testing.T) {
 var metricName = regexp.MustCompile(`\b(fairlead_[a-z_]+)\b`)
 
 // undocumented lists metrics of an expression that docs/metrics.md does not have.
-func undocumented(t *testing.T, expression string) (list []string) {
+func undocumentedMetrics(t *testing.T, expression string) (list []string) {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/metrics.md")
 	if err != nil {
@@ -176,12 +176,12 @@ func undocumented(t *testing.T, expression string) (list []string) {
 	return list
 }
 
-func TestEachAlertHasARunbookAndAsksForMetricsThatAreThere(t *testing.T) {
+func TestAlerts_HaveRunbooksAndDocumentedMetrics(t *testing.T) {
 	index, err := os.ReadFile("../../docs/runbooks/README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, rule := range load(t) {
+	for _, rule := range loadRules(t) {
 		page, err := os.ReadFile(filepath.Join("../../docs/runbooks", rule.Name()+".md"))
 		if err != nil {
 			t.Error(err)
@@ -198,8 +198,8 @@ func TestEachAlertHasARunbookAndAsksForMetricsThatAreThere(t *testing.T) {
 		if url := rule.Annotations().Get("runbook_url"); !strings.HasSuffix(url, "/docs/runbooks/"+rule.Name()+".md") {
 			t.Errorf("%s: runbook_url %q", rule.Name(), url)
 		}
-		if left := undocumented(t, rule.Query().String()); len(left) > 0 {
-			t.Errorf("%s uses undocumented metrics %v", rule.Name(), left)
+		if missing := undocumentedMetrics(t, rule.Query().String()); len(missing) > 0 {
+			t.Errorf("%s uses undocumented metrics %v", rule.Name(), missing)
 		}
 	}
 }

@@ -31,52 +31,54 @@ import (
 
 // The second agent's accounts: of one Vault has the kubeconfig, of the other a file.
 const (
-	vaulted = "vaulted"
-	filed   = "filed"
+	vaultAccount = "vaulted"
+	fileAccount  = "filed"
 )
 
 // everywhere is a group of accounts of both agents.
-const everywhere = "everywhere"
+const groupName = "everywhere"
 
 // site is an environment of real parts in which everything goes wrong, one after the other: a Clouddriver, a database,
 // a bridge, a cluster, a Vault, and two agents that reach the bridge over a network that can be cut.
-type site struct {
+type fixture struct {
 	*testenv.Env
 
-	t       *testing.T
-	vault   *testenv.VaultServer
-	network *faultnet.Proxy
-	tls     string // directory of the bridge's given certificate
-	ca      *authority
-	address string    // of the API server, while a kubeconfig names another one
-	locker  *sql.Conn // holds a table while one is locked
+	t              *testing.T
+	vault          *testenv.VaultServer
+	network        *faultnet.Proxy
+	tlsDir         string // directory of the bridge's given certificate
+	ca             *authority
+	savedAPIServer string    // of the API server, while a kubeconfig names another one
+	lockConn       *sql.Conn // holds a table while one is locked
 }
 
-func newSite(t *testing.T) *site {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	s := &site{t: t, vault: testenv.Vault(t), network: faultnet.Start(t), tls: t.TempDir(), ca: newAuthority(t)}
-	s.certificate(90 * 24 * time.Hour)
-	s.Env = testenv.UpForTest(t, testenv.Options{AgentsPerCluster: 2, ConfigureBridge: s.bridge,
-		ConfigureAgent: s.agent, Populate: s.credentials})
+	s := &fixture{t: t, vault: testenv.Vault(t), network: faultnet.Start(t), tlsDir: t.TempDir(), ca: newAuthority(t)}
+	s.issueCertificate(90 * 24 * time.Hour)
+	s.Env = testenv.UpForTest(t, testenv.Options{AgentsPerCluster: 2, ConfigureBridge: s.configureBridge,
+		ConfigureAgent: s.configureAgent, Populate: s.createCredentials})
 	return s
 }
 
 // bridge configures a bridge: what the tests wait for comes soon, and few applications fill an account.
-func (s *site) bridge(config map[string]any) {
+func (s *fixture) configureBridge(config map[string]any) {
 	agents := section(config, "agents")
 	s.network.SetTargets(agents["address"].(string))
 	tls := section(config, "agents", "tls")
-	tls["certFile"], tls["keyFile"], tls["caFile"] = filepath.Join(s.tls, "tls.crt"), filepath.Join(s.tls, "tls.key"),
-		filepath.Join(s.tls, "ca.crt")
+	tls["certFile"], tls["keyFile"], tls["caFile"] = filepath.Join(s.tlsDir, "tls.crt"), filepath.Join(s.tlsDir,
+		"tls.key"),
+		filepath.Join(s.tlsDir, "ca.crt")
 	section(config, "metrics")["agents"] = "1s"
 	section(config, "cache")["checkInterval"] = "2s"
-	section(config, "cache")["maximumApplications"] = maximumApplications
+	section(config, "cache")["maximumApplications"] = maxApplications
 	section(config, "operations")["absentWait"] = "250ms"
-	section(config, "accounts")["groups"] = []any{map[string]any{"name": everywhere, "accounts": []any{"demo*", filed},
+	section(config, "accounts")["groups"] = []any{map[string]any{"name": groupName, "accounts": []any{"demo*",
+		fileAccount},
 		"skipAbsent": true, "settle": "0s"}}
 }
 
-func (s *site) agent(config map[string]any) {
+func (s *fixture) configureAgent(config map[string]any) {
 	section(config, "clouddriver")["grpc"] = s.network.Address()
 	// The second one is known by its directory.
 	if !strings.Contains(section(config, "clouddriver", "auth")["tokenFile"].(string), "agent-1") {
@@ -86,20 +88,20 @@ func (s *site) agent(config map[string]any) {
 		"vault": map[string]any{"enabled": true, "authMethod": "TOKEN", "url": s.vault.TLSURL,
 			"tokenFile": s.vault.TokenFile, "noProxy": true, "tls": map[string]any{"cacertFile": s.vault.CAFile}}}
 	section(config, "kubernetes")["accounts"] = []any{
-		map[string]any{"name": vaulted, "kubeconfigFile": "encryptedFile:vault!e:secret!p:clusters/demo!k:kubeconfig"},
-		map[string]any{"name": filed, "kubeconfigFile": filepath.Join(s.tls, filed)},
+		map[string]any{"name": vaultAccount, "kubeconfigFile": "encryptedFile:vault!e:secret!p:clusters/demo!k:kubeconfig"},
+		map[string]any{"name": fileAccount, "kubeconfigFile": filepath.Join(s.tlsDir, fileAccount)},
 	}
 }
 
 // credentials makes those of the second agent's accounts.
-func (s *site) credentials(ctx context.Context, admin string) error {
-	for _, account := range []string{vaulted, filed} {
+func (s *fixture) createCredentials(ctx context.Context, admin string) error {
+	for _, account := range []string{vaultAccount, fileAccount} {
 		kubeconfig, err := testenv.ServiceAccountKubeconfig(ctx, admin, account)
 		if err != nil {
 			return err
 		}
-		if account == filed {
-			if err := os.WriteFile(filepath.Join(s.tls, filed), kubeconfig, 0o600); err != nil {
+		if account == fileAccount {
+			if err := os.WriteFile(filepath.Join(s.tlsDir, fileAccount), kubeconfig, 0o600); err != nil {
 				return err
 			}
 			continue
@@ -112,14 +114,14 @@ func (s *site) credentials(ctx context.Context, admin string) error {
 	return nil
 }
 
-func (s *site) kube() kubernetes.Interface {
+func (s *fixture) kube() kubernetes.Interface {
 	s.t.Helper()
 	k, err := s.Env.Kube(0)
 	must.NoError(s.t, err)
 	return k
 }
 
-func (s *site) story(app string) *scenario.Application {
+func (s *fixture) application(app string) *scenario.Application {
 	s.t.Helper()
 	st := &scenario.Application{REST: s.REST(), Kube: s.kube(), Account: s.Clusters[0].Account, App: app,
 		Namespace: "shop-" +
@@ -128,7 +130,7 @@ func (s *site) story(app string) *scenario.Application {
 	return st
 }
 
-func (s *site) database() *sql.DB {
+func (s *fixture) database() *sql.DB {
 	s.t.Helper()
 	db, err := sql.Open("mysql", s.MySQL.DSN)
 	must.NoError(s.t, err)
@@ -137,7 +139,7 @@ func (s *site) database() *sql.DB {
 }
 
 // changeAgent changes the second agent's configuration, which it follows while it runs.
-func (s *site) changeAgent(change func(config map[string]any)) {
+func (s *fixture) updateAgentConfig(change func(config map[string]any)) {
 	s.t.Helper()
 	file := s.Agents[1].Config
 	content, err := os.ReadFile(file)
@@ -172,12 +174,12 @@ func newAuthority(t *testing.T) *authority {
 }
 
 // certificate gives the bridge a certificate that is good for so long.
-func (s *site) certificate(good time.Duration) {
+func (s *fixture) issueCertificate(ttl time.Duration) {
 	s.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must.NoError(s.t, err)
 	template := &x509.Certificate{SerialNumber: big.NewInt(time.Now().UnixNano()),
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(good),
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(ttl),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
 	der, err := x509.CreateCertificate(rand.Reader, template, s.ca.certificate, key.Public(), s.ca.key)
 	must.NoError(s.t, err)
@@ -186,7 +188,7 @@ func (s *site) certificate(good time.Duration) {
 	for name, block := range map[string]*pem.Block{"tls.crt": {Type: "CERTIFICATE", Bytes: der},
 		"tls.key": {Type: "PRIVATE KEY", Bytes: private},
 		"ca.crt":  {Type: "CERTIFICATE", Bytes: s.ca.certificate.Raw}} {
-		file := filepath.Join(s.tls, name)
+		file := filepath.Join(s.tlsDir, name)
 		must.NoError(s.t, os.WriteFile(file+".part", pem.EncodeToMemory(block), 0o600))
 		must.NoError(s.t, os.Rename(file+".part", file))
 	}

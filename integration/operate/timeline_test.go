@@ -34,13 +34,13 @@ type target struct {
 // real. Its clock is the real one plus what was leapt over, so that a fault that stays as it is need not be waited for
 // as long as a rule's "for" says.
 type prometheus struct {
-	t       *testing.T
-	targets []target
-	storage *teststorage.TestStorage
-	engine  *promql.Engine
-	rules   []*rules.AlertingRule
-	leapt   time.Duration
-	last    time.Time
+	t           *testing.T
+	targets     []target
+	storage     *teststorage.TestStorage
+	engine      *promql.Engine
+	rules       []*rules.AlertingRule
+	clockOffset time.Duration
+	lastScrape  time.Time
 	// series by target, as of its last scrape, so that what is gone is marked as such.
 	series map[target]map[uint64]labels.Labels
 	// Firing alerts of the last evaluation by name, pending ones included with false.
@@ -51,13 +51,13 @@ func newPrometheus(t *testing.T, targets ...target) *prometheus {
 	t.Helper()
 	return &prometheus{t: t, targets: targets, storage: teststorage.New(t),
 		engine: promqltest.NewTestEngine(t, false, 5*time.Minute, 10_000_000),
-		rules:  load(t), series: map[target]map[uint64]labels.Labels{}, alerts: map[string]bool{}}
+		rules:  loadRules(t), series: map[target]map[uint64]labels.Labels{}, alerts: map[string]bool{}}
 }
 
 // leap moves the clock by one scrape interval and scrapes.
-func (p *prometheus) leap() {
+func (p *prometheus) advance() {
 	p.t.Helper()
-	p.leapt += scrapeInterval
+	p.clockOffset += scrapeInterval
 	p.scrape()
 }
 
@@ -65,11 +65,11 @@ func (p *prometheus) leap() {
 func (p *prometheus) scrape() {
 	p.t.Helper()
 	// Two scrapes never have one timestamp.
-	now := time.Now().Add(p.leapt).Truncate(time.Millisecond)
-	if !now.After(p.last) {
-		now = p.last.Add(time.Millisecond)
+	now := time.Now().Add(p.clockOffset).Truncate(time.Millisecond)
+	if !now.After(p.lastScrape) {
+		now = p.lastScrape.Add(time.Millisecond)
 	}
-	p.last = now
+	p.lastScrape = now
 	type page struct {
 		content []byte
 		format  string
@@ -79,7 +79,7 @@ func (p *prometheus) scrape() {
 	for i, target := range p.targets {
 		pages[i] = make(chan page, 1)
 		go func() {
-			content, format, err := get(p.t.Context(), target.url)
+			content, format, err := fetchMetrics(p.t.Context(), target.url)
 			pages[i] <- page{content, format, err}
 		}()
 	}
@@ -103,23 +103,23 @@ func (p *prometheus) scrape() {
 }
 
 // get fetches a page of metrics; one that does not come within ten seconds is none, as with Prometheus.
-func get(ctx context.Context, url string) (content []byte, format string, err error) {
+func fetchMetrics(ctx context.Context, url string) (content []byte, format string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, "", err
 	}
-	answer, err := http.DefaultClient.Do(request)
+	response, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return nil, "", err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	if answer.StatusCode != http.StatusOK {
-		return nil, "", errors.New(answer.Status)
+	defer func() { _ = response.Body.Close() }()
+	if response.StatusCode != http.StatusOK {
+		return nil, "", errors.New(response.Status)
 	}
-	content, err = io.ReadAll(answer.Body)
-	return content, answer.Header.Get("Content-Type"), err
+	content, err = io.ReadAll(response.Body)
+	return content, response.Header.Get("Content-Type"), err
 }
 
 // append stores a page, and that series of the target's last one are gone.
@@ -153,7 +153,7 @@ func (p *prometheus) append(appender storage.Appender, from target, now time.Tim
 		}
 	}
 	for hash, series := range p.series[from] {
-		if _, still := seen[hash]; !still {
+		if _, ok := seen[hash]; !ok {
 			if _, err := appender.Append(0, series, now.UnixMilli(), math.Float64frombits(value.StaleNaN)); err != nil {
 				p.t.Fatal(err)
 			}
@@ -172,17 +172,17 @@ func (p *prometheus) evaluate(now time.Time) {
 		}
 		for _, a := range rule.ActiveAlerts() {
 			p.alerts[rule.Name()] = p.alerts[rule.Name()] || a.State == rules.StateFiring
-			said(p.t, rule.Name(), a)
+			expectValidAnnotations(p.t, rule.Name(), a)
 		}
 	}
 }
 
 // said asserts that an alert's texts could be made.
-func said(t *testing.T, name string, a *rules.Alert) {
+func expectValidAnnotations(t *testing.T, name string, a *rules.Alert) {
 	t.Helper()
 	for _, text := range []string{"summary", "description"} {
-		if words := a.Annotations.Get(text); words == "" || containsAny(words, "<error", "<no value>") {
-			t.Errorf("%s: %s: %q", name, text, words)
+		if annotation := a.Annotations.Get(text); annotation == "" || containsAny(annotation, "<error", "<no value>") {
+			t.Errorf("%s: %s: %q", name, text, annotation)
 		}
 	}
 }
@@ -200,8 +200,8 @@ func (p *prometheus) firing() []string {
 }
 
 // ask evaluates a query now.
-func (p *prometheus) ask(query string) (promql.Vector, error) {
-	q, err := p.engine.NewInstantQuery(p.t.Context(), p.storage, nil, query, p.last)
+func (p *prometheus) query(query string) (promql.Vector, error) {
+	q, err := p.engine.NewInstantQuery(p.t.Context(), p.storage, nil, query, p.lastScrape)
 	if err != nil {
 		return nil, err
 	}

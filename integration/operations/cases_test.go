@@ -54,19 +54,19 @@ import (
 //	                   with this status
 //	[soon TEXT]        repeated until both answers agree and hold TEXT: what is read from the cache
 type step struct {
-	file, name string
-	line       int
-	account    string
-	masked     []string
-	unordered  bool
-	ours       *string
-	instead    string
-	refused    string
-	failed     *string
-	soon       string
-	program    string // kubectl, POST or GET
-	arguments  []string
-	stdin      string
+	file, name     string
+	line           int
+	account        string
+	masked         []string
+	unordered      bool
+	wantStderr     *string
+	wantWarning    string
+	wantRejection  string
+	wantFailure    *string
+	wantEventually string
+	program        string // kubectl, POST or GET
+	arguments      []string
+	stdin          string
 }
 
 // isCase tells whether the chain is asked, and not only kubectl.
@@ -100,8 +100,8 @@ func parseCases(file, content string) ([]step, error) {
 	var steps []step
 	lines := strings.Split(strings.TrimRight(content, "\n"), "\n")
 	for i := 0; i < len(lines); {
-		name, begins := strings.CutPrefix(lines[i], "== ")
-		if !begins {
+		name, isHeader := strings.CutPrefix(lines[i], "== ")
+		if !isHeader {
 			if lines[i] != "" && !strings.HasPrefix(lines[i], "#") {
 				return nil, fmt.Errorf("%s:%d: want a comment, or a block's begin: %q", file, i+1, lines[i])
 			}
@@ -113,7 +113,7 @@ func parseCases(file, content string) ([]step, error) {
 			end++
 		}
 		s := step{file: file, line: i + 1, name: name}
-		if err := s.read(lines[i+1 : end]); err != nil {
+		if err := s.parse(lines[i+1 : end]); err != nil {
 			return nil, fmt.Errorf("%s: %w", s, err)
 		}
 		steps = append(steps, s)
@@ -122,7 +122,7 @@ func parseCases(file, content string) ([]step, error) {
 	return steps, nil
 }
 
-func (s *step) read(lines []string) error {
+func (s *step) parse(lines []string) error {
 	for len(lines) > 0 && strings.HasPrefix(lines[0], "[") {
 		word, rest, _ := strings.Cut(strings.Trim(lines[0], "[]"), " ")
 		switch word {
@@ -133,15 +133,15 @@ func (s *step) read(lines []string) error {
 		case "unordered":
 			s.unordered = true
 		case "ours":
-			s.ours = &rest
+			s.wantStderr = &rest
 		case "instead":
-			s.instead = rest
+			s.wantWarning = rest
 		case "refused":
-			s.refused = rest
+			s.wantRejection = rest
 		case "failed":
-			s.failed = &rest
+			s.wantFailure = &rest
 		case "soon":
-			s.soon = rest
+			s.wantEventually = rest
 		default:
 			return fmt.Errorf("unknown %q", lines[0])
 		}
@@ -154,7 +154,7 @@ func (s *step) read(lines []string) error {
 		return fmt.Errorf("no command")
 	}
 	var err error
-	if s.arguments, err = words(lines[0]); err != nil {
+	if s.arguments, err = splitWords(lines[0]); err != nil {
 		return err
 	}
 	s.program, s.arguments = s.arguments[0], s.arguments[1:]
@@ -170,7 +170,7 @@ func (s *step) read(lines []string) error {
 }
 
 // words splits a command line at spaces outside of single quotes.
-func words(line string) ([]string, error) {
+func splitWords(line string) ([]string, error) {
 	var all []string
 	for i, part := range strings.Split(line, "'") {
 		if i%2 == 0 {
@@ -197,7 +197,7 @@ var longText = regexp.MustCompile(`TEXT\((\d+)\)`)
 func (s step) forSide(namespace string) (arguments []string, stdin string) {
 	fill := func(text string) string {
 		text = strings.ReplaceAll(text, "NAMESPACE", namespace)
-		text = strings.ReplaceAll(text, "CAPITAL", capital(namespace))
+		text = strings.ReplaceAll(text, "CAPITAL", capitalize(namespace))
 		return longText.ReplaceAllStringFunc(text, func(found string) string {
 			n, _ := strconv.Atoi(longText.FindStringSubmatch(found)[1])
 			return strings.Repeat("long text ", n/10+1)[:n]

@@ -25,11 +25,11 @@ import (
 )
 
 // leastOperations is what the suite must not fall below.
-const leastOperations = 130
+const minOperations = 130
 
 // pair is a Clouddriver with a stock account and an agent's account of one cluster.
-type pair struct {
-	*chain
+type accountPair struct {
+	*fixture
 
 	accounts [2]string // stock, agent
 	compared atomic.Int64
@@ -37,12 +37,12 @@ type pair struct {
 
 // listed is the file of operations whose accounts have lists: of namespaces, of kinds, of custom resources. The agent's
 // account has that name too.
-const listed = "listed"
+const restrictedFile = "listed"
 
 // lists are the settings of those accounts.
-func lists() map[string]any {
+func restrictions() map[string]any {
 	return map[string]any{
-		"namespaces": []any{"stock" + listed, "agent" + listed}, "onlySpinnakerManaged": true,
+		"namespaces": []any{"stock" + restrictedFile, "agent" + restrictedFile}, "onlySpinnakerManaged": true,
 		"kinds": []any{"pod", "replicaset", "deployment", "service", "configmap", "secret", "networkpolicy", "cronjob",
 			"customresourcedefinition", "crontab.stocklisted.example.com", "crontab.agentlisted.example.com"},
 		"customResources": []any{
@@ -53,37 +53,37 @@ func lists() map[string]any {
 }
 
 // withLists adds the second account to an accounts' list, like the first one but for its lists.
-func withLists(accounts any, name string) []any {
+func appendRestrictedAccount(accounts any, name string) []any {
 	account := maps.Clone(accounts.([]any)[0].(map[string]any))
 	account["name"] = name
-	maps.Copy(account, lists())
+	maps.Copy(account, restrictions())
 	return append(accounts.([]any), account)
 }
 
 // of is the pair of accounts that a file's operations are for.
-func (p *pair) of(file string) *pair {
-	if file != listed {
+func (p *accountPair) forFile(file string) *accountPair {
+	if file != restrictedFile {
 		return p
 	}
-	return &pair{chain: p.chain, accounts: [2]string{listed + "-stock", listed}}
+	return &accountPair{fixture: p.fixture, accounts: [2]string{restrictedFile + "-stock", restrictedFile}}
 }
 
-func TestOperationsOfClouddriverDoTheSameOnBothAccounts(t *testing.T) {
+func TestClouddriverOperations_MatchBuiltInAccount(t *testing.T) {
 	files := readCases(t, "testdata/operations")
 	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
-			p := upPair(t, version)
+			p := newAccountPair(t, version)
 			t.Run("operations", func(t *testing.T) {
 				for _, name := range slices.Sorted(maps.Keys(files)) {
 					t.Run(name, func(t *testing.T) {
 						t.Parallel()
-						p.compared.Add(p.of(name).story(t, name, files[name]))
+						p.compared.Add(p.forFile(name).runSteps(t, name, files[name]))
 					})
 				}
 			})
 			t.Logf("%d operations and reads compared on Clouddriver %s", p.compared.Load(), p.Env.Clouddriver.Version)
-			if n := p.compared.Load(); n < leastOperations && !t.Failed() {
-				t.Errorf("%d operations are fewer than %d", n, leastOperations)
+			if n := p.compared.Load(); n < minOperations && !t.Failed() {
+				t.Errorf("%d operations are fewer than %d", n, minOperations)
 			}
 		})
 	}
@@ -91,22 +91,22 @@ func TestOperationsOfClouddriverDoTheSameOnBothAccounts(t *testing.T) {
 
 // upPair brings an environment up whose cluster has a metrics API and a node with logs, and whose accounts both show
 // metrics.
-func upPair(t *testing.T, version string) *pair {
+func newAccountPair(t *testing.T, version string) *accountPair {
 	t.Helper()
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: version, Stock: true,
 		Configure: func(config map[string]any) {
 			kubernetes := config["kubernetes"].(map[string]any)
-			kubernetes["accounts"] = withLists(kubernetes["accounts"], listed+"-stock")
+			kubernetes["accounts"] = appendRestrictedAccount(kubernetes["accounts"], restrictedFile+"-stock")
 			for _, account := range kubernetes["accounts"].([]any) {
 				account.(map[string]any)["metrics"] = true
 			}
 		}, ConfigureAgent: func(config map[string]any) {
 			kubernetes := config["kubernetes"].(map[string]any)
-			kubernetes["accounts"] = withLists(kubernetes["accounts"], listed)
+			kubernetes["accounts"] = appendRestrictedAccount(kubernetes["accounts"], restrictedFile)
 		}})
 	account := env.Clusters[0].Account
-	p := &pair{
-		chain: &chain{Env: env, home: t.TempDir(), kubeconfigs: map[string]string{
+	p := &accountPair{
+		fixture: &fixture{Env: env, home: t.TempDir(), kubeconfigs: map[string]string{
 			account: filepath.Join(filepath.Dir(env.Agents[0].Config), "kubeconfig"),
 		}},
 		accounts: [2]string{env.Clusters[0].StockAccount, account},
@@ -115,13 +115,13 @@ func upPair(t *testing.T, version string) *pair {
 	serveMetrics(t, p.admin(t))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	must.NoError(t, showMetrics(env.Agents[0].Config))
+	must.NoError(t, enableMetrics(env.Agents[0].Config))
 	must.NoError(t, env.Restart(ctx, "agent", 0, false))
 	return p
 }
 
 // showMetrics sets the key in the agent's configuration for its account.
-func showMetrics(path string) error {
+func enableMetrics(path string) error {
 	content, err := os.ReadFile(path)
 	if err != nil {
 		return err
@@ -140,52 +140,52 @@ func showMetrics(path string) error {
 }
 
 // story runs the steps of a file in order, each on both accounts, and counts its cases.
-func (p *pair) story(t *testing.T, name string, steps []step) (cases int64) {
-	sides := p.sides(t, name)
+func (p *accountPair) runSteps(t *testing.T, name string, steps []step) (cases int64) {
+	namespaces := p.createNamespaces(t, name)
 	for _, s := range steps {
 		switch {
 		case s.isCase():
 			cases++
-			p.compare(t, s, sides)
+			p.compare(t, s, namespaces)
 		case s.name == "soon" || s.name == "refusing":
 			s.account = p.Clusters[0].Account // only kubectl is asked, as administrator
-			p.chain.soon(t, s, sides)
+			p.fixture.retryKubectlStep(t, s, namespaces)
 		default:
 			s.account = p.Clusters[0].Account
-			p.chain.state(t, s, sides)
+			p.fixture.runKubectlStep(t, s, namespaces)
 		}
 	}
 	return cases
 }
 
 // compare asks Clouddriver for both accounts at the same time.
-func (p *pair) compare(t *testing.T, s step, sides [2]string) {
+func (p *accountPair) compare(t *testing.T, s step, namespaces [2]string) {
 	t.Helper()
-	limit := time.Minute
-	if s.soon != "" {
-		limit = 4 * time.Minute // stock Clouddriver looks every half minute, if it has the time
+	timeout := time.Minute
+	if s.wantEventually != "" {
+		timeout = 4 * time.Minute // stock Clouddriver looks every half minute, if it has the time
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
-	once := func(ctx context.Context) error {
-		var answers [2]said
+	attempt := func(ctx context.Context) error {
+		var results [2]commandResult
 		var group errgroup.Group
-		for i := range sides {
+		for i := range namespaces {
 			group.Go(func() (err error) {
-				answers[i], err = p.ask(ctx, s, p.accounts[i], sides[i])
+				results[i], err = p.send(ctx, s, p.accounts[i], namespaces[i])
 				return err
 			})
 		}
 		if err := group.Wait(); err != nil {
 			return err
 		}
-		return p.judge(s, answers, sides)
+		return p.checkResults(s, results, namespaces)
 	}
 	var err error
-	if s.soon != "" {
-		err = testenv.Wait(ctx, once)
+	if s.wantEventually != "" {
+		err = testenv.Wait(ctx, attempt)
 	} else {
-		err = once(ctx)
+		err = attempt(ctx)
 	}
 	if err != nil {
 		t.Errorf("%s\n%v", s, err)
@@ -193,19 +193,19 @@ func (p *pair) compare(t *testing.T, s step, sides [2]string) {
 }
 
 // judge compares both answers with each other, and with what the case wants.
-func (p *pair) judge(s step, answers [2]said, sides [2]string) error {
-	for i, a := range answers {
-		if !strings.Contains(a.stdout, s.soon) {
-			return fmt.Errorf("account %s: %q is not in the answer yet: %.2000s", p.accounts[i], s.soon, a.stdout)
+func (p *accountPair) checkResults(s step, results [2]commandResult, namespaces [2]string) error {
+	for i, a := range results {
+		if !strings.Contains(a.stdout, s.wantEventually) {
+			return fmt.Errorf("account %s: %q is not in the answer yet: %.2000s", p.accounts[i], s.wantEventually, a.stdout)
 		}
-		if failed := a.exit != 0; failed != (s.failed != nil) {
+		if failed := a.exit != 0; failed != (s.wantFailure != nil) {
 			return fmt.Errorf("account %s: failed is %v: %.4000s", p.accounts[i], failed, a.stdout)
 		}
-		if s.failed != nil && !strings.Contains(a.stdout, *s.failed) {
-			return fmt.Errorf("account %s: it fails without %q: %.4000s", p.accounts[i], *s.failed, a.stdout)
+		if s.wantFailure != nil && !strings.Contains(a.stdout, *s.wantFailure) {
+			return fmt.Errorf("account %s: it fails without %q: %.4000s", p.accounts[i], *s.wantFailure, a.stdout)
 		}
 	}
-	if d := difference(s, answers, sides); d != "" {
+	if d := diffResults(s, results, namespaces); d != "" {
 		return errors.New(strings.ReplaceAll(d, "(- kubectl, + ours)", "(- stock, + agent)"))
 	}
 	return nil
@@ -213,22 +213,22 @@ func (p *pair) judge(s step, answers [2]said, sides [2]string) error {
 
 // ask gives Clouddriver an operation or a read. The output is one JSON object; the exit code is 1 for a task that
 // failed and a status other than 200.
-func (p *pair) ask(ctx context.Context, s step, account, namespace string) (said, error) {
+func (p *accountPair) send(ctx context.Context, s step, account, namespace string) (commandResult, error) {
 	arguments, body := s.forSide(namespace)
-	var answer any
+	var response any
 	var failed bool
 	var err error
 	if s.program == "POST" {
-		answer, failed, err = p.post(ctx, arguments[0], strings.ReplaceAll(body, "ACCOUNT", account), account,
+		response, failed, err = p.post(ctx, arguments[0], strings.ReplaceAll(body, "ACCOUNT", account), account,
 			namespace)
 	} else {
-		answer, failed, err = p.get(ctx, strings.ReplaceAll(arguments[0], "ACCOUNT", account))
+		response, failed, err = p.get(ctx, strings.ReplaceAll(arguments[0], "ACCOUNT", account))
 	}
 	if err != nil {
-		return said{}, err
+		return commandResult{}, err
 	}
-	text, err := json.Marshal(answer)
-	out := said{stdout: maskAccount(string(text), account) + "\n"}
+	text, err := json.Marshal(response)
+	out := commandResult{stdout: maskAccount(string(text), account) + "\n"}
 	if failed {
 		out.exit = 1
 	}
@@ -241,24 +241,24 @@ func maskAccount(text, account string) string {
 }
 
 // post asks for one operation and returns what its task says and made.
-func (p *pair) post(ctx context.Context, operation, body, account, namespace string) (any, bool, error) {
+func (p *accountPair) post(ctx context.Context, operation, body, account, namespace string) (any, bool, error) {
 	description := map[string]any{}
 	if err := sigsyaml.Unmarshal([]byte(body), &description); err != nil {
 		return nil, false, err
 	}
-	given := map[string]any{"account": account, "credentials": account, "cloudProvider": "kubernetes"}
+	params := map[string]any{"account": account, "credentials": account, "cloudProvider": "kubernetes"}
 	switch operation {
 	case "deployManifest", "runJob", "cleanupArtifacts":
-		given["source"] = "text"
-		given["moniker"] = map[string]any{"app": namespace}
-		given["application"] = namespace
-		given["optionalArtifacts"], given["requiredArtifacts"] = []any{}, []any{}
-		given["enableTraffic"] = true
+		params["source"] = "text"
+		params["moniker"] = map[string]any{"app": namespace}
+		params["application"] = namespace
+		params["optionalArtifacts"], params["requiredArtifacts"] = []any{}, []any{}
+		params["enableTraffic"] = true
 	}
-	maps.Copy(given, description)
-	task, _, err := p.REST().Run(ctx, testenv.Op{operation: given})
+	maps.Copy(params, description)
+	task, _, err := p.REST().Run(ctx, testenv.Op{operation: params})
 	if err != nil {
-		return refusal(err)
+		return errorResponse(err)
 	}
 	var history []string
 	for _, line := range task.History {
@@ -287,21 +287,21 @@ func sortLists(result map[string]any) {
 	}
 }
 
-func (p *pair) get(ctx context.Context, path string) (any, bool, error) {
+func (p *accountPair) get(ctx context.Context, path string) (any, bool, error) {
 	var body any
 	if err := p.REST().Get(ctx, path, &body); err != nil {
-		return refusal(err)
+		return errorResponse(err)
 	}
 	return map[string]any{"status": 200, "body": body}, false, nil
 }
 
 // refusal is what a caller is shown of a status other than 200.
-func refusal(err error) (any, bool, error) {
+func errorResponse(err error) (any, bool, error) {
 	var status *testenv.StatusError
 	if !errors.As(err, &status) {
 		return nil, false, err
 	}
-	var said struct{ Error, Message string }
-	_ = json.Unmarshal([]byte(status.Body), &said)
-	return map[string]any{"status": status.Code, "error": said.Error, "message": said.Message}, true, nil
+	var body struct{ Error, Message string }
+	_ = json.Unmarshal([]byte(status.Body), &body)
+	return map[string]any{"status": status.Code, "error": body.Error, "message": body.Message}, true, nil
 }

@@ -16,36 +16,36 @@ import (
 )
 
 // leastCases is what the suite must not fall below.
-const leastCases = 400
+const minCases = 400
 
-func TestCommandsThroughBridgeAndAgent(t *testing.T) {
-	c := up(t)
+func TestCommands_MatchKubectl(t *testing.T) {
+	c := newFixture(t)
 	addLoggingNode(t, c.admin(t))
-	t.Run("match the output and effects of kubectl", c.sayAndDoTheSame)
-	t.Run("stream a list of many objects", c.manyAreStreamed)
-	t.Run("stream a long log", c.longLogIsStreamed)
+	t.Run("match the output and effects of kubectl", c.testCases)
+	t.Run("stream a list of many objects", c.testLargeListStreams)
+	t.Run("stream a long log", c.testLongLogStreams)
 }
 
-func (c *chain) sayAndDoTheSame(t *testing.T) {
+func (c *fixture) testCases(t *testing.T) {
 	files := readCases(t, "testdata/cases")
 	var compared atomic.Int64
 	t.Run("cases", func(t *testing.T) {
 		for name, steps := range files {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				c.story(t, name, steps, &compared)
+				c.runSteps(t, name, steps, &compared)
 			})
 		}
 	})
 	t.Logf("%d cases compared with kubectl", compared.Load())
-	if n := compared.Load(); n < leastCases && !t.Failed() {
-		t.Errorf("%d cases are fewer than %d", n, leastCases)
+	if n := compared.Load(); n < minCases && !t.Failed() {
+		t.Errorf("%d cases are fewer than %d", n, minCases)
 	}
 }
 
 // story runs the steps of a case file in order, each on both sides.
-func (c *chain) story(t *testing.T, name string, steps []step, compared *atomic.Int64) {
-	sides := c.sides(t, name)
+func (c *fixture) runSteps(t *testing.T, name string, steps []step, compared *atomic.Int64) {
+	namespaces := c.createNamespaces(t, name)
 	for _, s := range steps {
 		if s.account == "" {
 			s.account = c.Clusters[0].Account
@@ -53,32 +53,32 @@ func (c *chain) story(t *testing.T, name string, steps []step, compared *atomic.
 		switch {
 		case s.isCase():
 			compared.Add(1)
-			c.compare(t, s, sides)
+			c.compare(t, s, namespaces)
 		case s.name == "metrics":
 			serveMetrics(t, c.admin(t))
 		case s.name == "webhook":
 			serveHangingWebhook(t, c.admin(t))
 		case s.name == "soon" || s.name == "refusing":
-			c.soon(t, s, sides)
+			c.retryKubectlStep(t, s, namespaces)
 		default:
-			c.state(t, s, sides)
+			c.runKubectlStep(t, s, namespaces)
 		}
 	}
 }
 
 // sides makes the namespaces of kubectl and of the chain.
-func (c *chain) sides(t *testing.T, name string) [2]string {
+func (c *fixture) createNamespaces(t *testing.T, name string) [2]string {
 	t.Helper()
-	sides := [2]string{"stock" + name, "agent" + name}
-	for _, namespace := range sides {
+	namespaces := [2]string{"stock" + name, "agent" + name}
+	for _, namespace := range namespaces {
 		c.admin(t)("", "create", "namespace", namespace)
 		t.Cleanup(func() { c.admin(t)("", "delete", "namespace", "--wait=false", namespace) })
 	}
-	return sides
+	return namespaces
 }
 
 // admin runs kubectl commands that must succeed.
-func (c *chain) admin(t *testing.T) func(stdin string, arguments ...string) {
+func (c *fixture) admin(t *testing.T) func(stdin string, arguments ...string) {
 	return func(stdin string, arguments ...string) {
 		t.Helper()
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // also when the test's context has ended
@@ -90,18 +90,19 @@ func (c *chain) admin(t *testing.T) func(stdin string, arguments ...string) {
 	}
 }
 
-type runner func(ctx context.Context, account string, arguments []string, stdin string) (said, error)
+type runner func(ctx context.Context, account string, arguments []string, stdin string) (commandResult, error)
 
 // both runs a step on both sides at the same time.
-func (c *chain) both(ctx context.Context, s step, sides [2]string, runners [2]runner) (out [2]said, err error) {
+func (c *fixture) runBothSides(ctx context.Context, s step, namespaces [2]string,
+	runners [2]runner) (out [2]commandResult, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	var group errgroup.Group
 	for i, run := range runners {
 		group.Go(func() error {
-			arguments, stdin := s.forSide(sides[i])
+			arguments, stdin := s.forSide(namespaces[i])
 			if !s.isCase() {
-				arguments = append([]string{"--namespace=" + sides[i]}, arguments...)
+				arguments = append([]string{"--namespace=" + namespaces[i]}, arguments...)
 			}
 			var err error
 			out[i], err = run(ctx, s.account, arguments, stdin)
@@ -112,44 +113,44 @@ func (c *chain) both(ctx context.Context, s step, sides [2]string, runners [2]ru
 }
 
 // compare runs a case through kubectl and through the chain.
-func (c *chain) compare(t *testing.T, s step, sides [2]string) {
+func (c *fixture) compare(t *testing.T, s step, namespaces [2]string) {
 	t.Helper()
-	if s.instead != "" {
-		arguments, stdin := s.forSide(sides[1])
+	if s.wantWarning != "" {
+		arguments, stdin := s.forSide(namespaces[1])
 		out, err := c.execute(t.Context(), s.account, arguments, stdin)
-		if err != nil || out.exit != 0 || !strings.Contains(out.stderr, s.instead) {
-			t.Errorf("%s: %v, exit code %d, want it to be done with %q:\n%s", s, err, out.exit, s.instead, out.stderr)
+		if err != nil || out.exit != 0 || !strings.Contains(out.stderr, s.wantWarning) {
+			t.Errorf("%s: %v, exit code %d, want it to be done with %q:\n%s", s, err, out.exit, s.wantWarning, out.stderr)
 		}
 		return
 	}
-	if s.refused != "" {
-		arguments, stdin := s.forSide(sides[1])
+	if s.wantRejection != "" {
+		arguments, stdin := s.forSide(namespaces[1])
 		out, err := c.execute(t.Context(), s.account, arguments, stdin)
-		if err != nil || out.exit != 1 || out.stdout != "" || !strings.Contains(out.stderr, s.refused) {
-			t.Errorf("%s: %v, exit code %d, want it to be refused with %q:\n%s%s", s, err, out.exit, s.refused,
+		if err != nil || out.exit != 1 || out.stdout != "" || !strings.Contains(out.stderr, s.wantRejection) {
+			t.Errorf("%s: %v, exit code %d, want it to be refused with %q:\n%s%s", s, err, out.exit, s.wantRejection,
 				out.stdout, out.stderr)
 		}
 		return
 	}
-	out, err := c.both(t.Context(), s, sides, [2]runner{c.kubectl, c.execute})
+	out, err := c.runBothSides(t.Context(), s, namespaces, [2]runner{c.kubectl, c.execute})
 	if err != nil {
 		t.Errorf("%s: %v", s, err)
 		return
 	}
-	if d := difference(s, out, sides); d != "" {
+	if d := diffResults(s, out, namespaces); d != "" {
 		t.Errorf("%s\n%s", s, d)
 	}
 }
 
 // state runs a step through kubectl on both sides.
-func (c *chain) state(t *testing.T, s step, sides [2]string) {
+func (c *fixture) runKubectlStep(t *testing.T, s step, namespaces [2]string) {
 	t.Helper()
-	out, err := c.both(t.Context(), s, sides, [2]runner{c.kubectl, c.kubectl})
+	out, err := c.runBothSides(t.Context(), s, namespaces, [2]runner{c.kubectl, c.kubectl})
 	if err != nil {
 		t.Fatalf("%s: %v", s, err)
 	}
 	if s.name == "then" {
-		if d := difference(s, out, sides); d != "" {
+		if d := diffResults(s, out, namespaces); d != "" {
 			t.Errorf("%s: kubectl %s\n%s", s, strings.Join(s.arguments, " "), d)
 		}
 		return
@@ -161,12 +162,12 @@ func (c *chain) state(t *testing.T, s step, sides [2]string) {
 	}
 }
 
-func (c *chain) soon(t *testing.T, s step, sides [2]string) {
+func (c *fixture) retryKubectlStep(t *testing.T, s step, namespaces [2]string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		out, err := c.both(ctx, s, sides, [2]runner{c.kubectl, c.kubectl})
+		out, err := c.runBothSides(ctx, s, namespaces, [2]runner{c.kubectl, c.kubectl})
 		if err != nil {
 			return err
 		}
@@ -176,7 +177,7 @@ func (c *chain) soon(t *testing.T, s step, sides [2]string) {
 			}
 			return nil
 		}
-		if d := difference(s, out, sides); d != "" {
+		if d := diffResults(s, out, namespaces); d != "" {
 			return fmt.Errorf("%s: kubectl %s\n%s", s, strings.Join(s.arguments, " "), d)
 		}
 		return nil
@@ -184,23 +185,23 @@ func (c *chain) soon(t *testing.T, s step, sides [2]string) {
 }
 
 // difference describes in what the second output differs from the first; "" if in nothing.
-func difference(s step, out [2]said, sides [2]string) string {
+func diffResults(s step, out [2]commandResult, namespaces [2]string) string {
 	var all strings.Builder
 	if out[0].exit != out[1].exit {
 		fmt.Fprintf(&all, "exit code %d, kubectl's is %d\n", out[1].exit, out[0].exit)
 	}
-	if s.ours != nil {
-		if !strings.Contains(out[1].stderr, *s.ours) || *s.ours == "" && out[1].stderr != "" {
-			fmt.Fprintf(&all, "standard error is %q, want %q in it (kubectl: %q)\n", out[1].stderr, *s.ours,
+	if s.wantStderr != nil {
+		if !strings.Contains(out[1].stderr, *s.wantStderr) || *s.wantStderr == "" && out[1].stderr != "" {
+			fmt.Fprintf(&all, "standard error is %q, want %q in it (kubectl: %q)\n", out[1].stderr, *s.wantStderr,
 				out[0].stderr)
 		}
-	} else if d := cmp.Diff(maskText(out[0].stderr, sides[0]), maskText(out[1].stderr, sides[1])); d != "" {
+	} else if d := cmp.Diff(maskText(out[0].stderr, namespaces[0]), maskText(out[1].stderr, namespaces[1])); d != "" {
 		fmt.Fprintf(&all, "standard error (- kubectl, + ours):\n%s", d)
 	}
 	var values [2]any
 	for i := range values {
 		var err error
-		if values[i], err = maskOutput(out[i].stdout, sides[i], s); err != nil {
+		if values[i], err = maskOutput(out[i].stdout, namespaces[i], s); err != nil {
 			return all.String() + err.Error()
 		}
 	}

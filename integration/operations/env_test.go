@@ -1,7 +1,7 @@
 // Package operations compares what is done through a bridge and an agent with what a real kubectl does, and what
 // Clouddriver does on an agent's account with what it does on a stock account of the same cluster.
 //
-// The differential suite (TestCommandsThroughBridgeAndAgent) runs the case files of testdata/cases: command lines and
+// The differential suite (TestCommands_MatchKubectl) runs the case files of testdata/cases: command lines and
 // standard input, first-hand through kubectl and through plugin endpoint, bridge and agent, from equal state. What must
 // differ between any two runs is masked (mask_test.go) and nothing else.
 package operations
@@ -38,10 +38,10 @@ func TestMain(m *testing.M) {
 
 // limited is the second account of the agent: it may read ConfigMaps, Services and Pods and make ConfigMaps, and
 // nothing else.
-const limited = "limited"
+const limitedAccount = "limited"
 
 // chain is an environment with two accounts, and for each the kubeconfig that its agent uses.
-type chain struct {
+type fixture struct {
 	*testenv.Env
 
 	kubeconfigs map[string]string // by account
@@ -49,25 +49,25 @@ type chain struct {
 }
 
 // up brings an environment without Clouddriver up and gives its agent the limited account.
-func up(t *testing.T) *chain {
+func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver})
 	dir := filepath.Dir(env.Agents[0].Config)
-	c := &chain{Env: env, home: t.TempDir(), kubeconfigs: map[string]string{
+	c := &fixture{Env: env, home: t.TempDir(), kubeconfigs: map[string]string{
 		env.Clusters[0].Account: filepath.Join(dir, "kubeconfig"),
-		limited:                 filepath.Join(dir, "limited-kubeconfig"),
+		limitedAccount:          filepath.Join(dir, "limited-kubeconfig"),
 	}}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	must.NoError(t, c.makeLimitedAccess(ctx))
+	must.NoError(t, c.createLimitedAccess(ctx))
 	must.NoError(t, c.addLimitedAccount(ctx))
 	must.NoError(t, env.Restart(ctx, "agent", 0, false))
-	must.NoError(t, testenv.Wait(ctx, c.accountsConnected))
+	must.NoError(t, testenv.Wait(ctx, c.checkAccountsConnected))
 	return c
 }
 
 // makeLimitedAccess makes a service account that may do little, and its kubeconfig.
-func (c *chain) makeLimitedAccess(ctx context.Context) error {
+func (c *fixture) createLimitedAccess(ctx context.Context) error {
 	kube, err := c.Kube(0)
 	if err != nil {
 		return err
@@ -104,11 +104,11 @@ func (c *chain) makeLimitedAccess(ctx context.Context) error {
 	for _, user := range config.AuthInfos {
 		user.Token = token.Status.Token
 	}
-	return clientcmd.WriteToFile(*config, c.kubeconfigs[limited])
+	return clientcmd.WriteToFile(*config, c.kubeconfigs[limitedAccount])
 }
 
 // addLimitedAccount writes the account into the agent's configuration, and an enrolment token that covers both.
-func (c *chain) addLimitedAccount(ctx context.Context) error {
+func (c *fixture) addLimitedAccount(ctx context.Context) error {
 	content, err := os.ReadFile(c.Agents[0].Config)
 	if err != nil {
 		return err
@@ -129,7 +129,8 @@ func (c *chain) addLimitedAccount(ctx context.Context) error {
 		return err
 	}
 	config.Kubernetes.Accounts = append(config.Kubernetes.Accounts, map[string]any{
-		"name": limited, "kubeconfigFile": c.kubeconfigs[limited], "kinds": []string{"configMap", "service", "pod"},
+		"name": limitedAccount, "kubeconfigFile": c.kubeconfigs[limitedAccount], "kinds": []string{"configMap",
+			"service", "pod"},
 	})
 	if content, err = yaml.Marshal(config); err != nil {
 		return err
@@ -141,31 +142,31 @@ func (c *chain) addLimitedAccount(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	answer, err := client.CreateToken(ctx,
-		connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{c.Clusters[0].Account, limited}}))
+	response, err := client.CreateToken(ctx,
+		connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{c.Clusters[0].Account, limitedAccount}}))
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(config.Clouddriver.Auth.TokenFile, []byte(answer.Msg.GetToken()), 0o600)
+	return os.WriteFile(config.Clouddriver.Auth.TokenFile, []byte(response.Msg.GetToken()), 0o600)
 }
 
-func (c *chain) accountsConnected(ctx context.Context) error {
+func (c *fixture) checkAccountsConnected(ctx context.Context) error {
 	client, err := c.Bridges[0].AdminClient()
 	if err != nil {
 		return err
 	}
-	answer, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+	response, err := client.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
 	if err != nil {
 		return err
 	}
 	var connected []string
-	for _, a := range answer.Msg.GetAccounts() {
+	for _, a := range response.Msg.GetAccounts() {
 		if a.GetState() == "connected" {
 			connected = append(connected, a.GetName())
 		}
 	}
 	slices.Sort(connected)
-	if want := []string{c.Clusters[0].Account, limited}; !slices.Equal(connected, want) {
+	if want := []string{c.Clusters[0].Account, limitedAccount}; !slices.Equal(connected, want) {
 		return fmt.Errorf("accounts %s are connected, want %s", strings.Join(connected, ", "), strings.Join(want, ", "))
 	}
 	return nil

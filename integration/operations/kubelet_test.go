@@ -17,7 +17,7 @@ import (
 const loggingNode = "logging"
 
 // server starts a TLS server of the test and returns its port.
-func server(t *testing.T, h http.HandlerFunc) int {
+func startServerPort(t *testing.T, h http.HandlerFunc) int {
 	return startServer(t, h).Listener.Addr().(*net.TCPAddr).Port
 }
 
@@ -35,7 +35,7 @@ func addLoggingNode(t *testing.T, kubectl func(stdin string, arguments ...string
 	// What kwok says of a new node has no addresses, and would undo what is said before.
 	kubectl("", "wait", "--for=condition=Ready", "node/"+loggingNode, "--timeout=60s")
 	kubectl("", "patch", "node", loggingNode, "--subresource=status", "--type=merge", "--patch",
-		fmt.Sprintf(`{"status":{"addresses":[{"type":"InternalIP","address":"127.0.0.1"}],"daemonEndpoints":{"kubeletEndpoint":{"Port":%d}}}}`, server(t, kubelet)))
+		fmt.Sprintf(`{"status":{"addresses":[{"type":"InternalIP","address":"127.0.0.1"}],"daemonEndpoints":{"kubeletEndpoint":{"Port":%d}}}}`, startServerPort(t, handleContainerLogs)))
 }
 
 // longLogBytes is more than bridge and agent together may need for it.
@@ -55,34 +55,34 @@ func writeLongLog(w io.Writer) error {
 }
 
 // kubelet answers for the logs of a container by its name.
-func kubelet(answer http.ResponseWriter, request *http.Request) {
-	part := strings.Split(strings.Trim(request.URL.Path, "/"), "/")
-	if len(part) != 4 || part[0] != "containerLogs" {
-		http.NotFound(answer, request)
+func handleContainerLogs(w http.ResponseWriter, request *http.Request) {
+	segments := strings.Split(strings.Trim(request.URL.Path, "/"), "/")
+	if len(segments) != 4 || segments[0] != "containerLogs" {
+		http.NotFound(w, request)
 		return
 	}
-	switch container := part[3]; container {
+	switch container := segments[3]; container {
 	case "silent":
 	case "long":
-		_ = writeLongLog(answer) // a reader that has gone sees it
+		_ = writeLongLog(w) // a reader that has gone sees it
 	case "broken":
-		http.Error(answer, "the log cannot be read", http.StatusInternalServerError)
+		http.Error(w, "the log cannot be read", http.StatusInternalServerError)
 	case "waiting":
-		http.Error(answer, `container "waiting" in pod "`+part[2]+`" is waiting to start: ContainerCreating`,
+		http.Error(w, `container "waiting" in pod "`+segments[2]+`" is waiting to start: ContainerCreating`,
 			http.StatusBadRequest)
 	case "properties":
 		// What Clouddriver takes for the results of a job.
-		fmt.Fprint(answer, "begin\nSPINNAKER_PROPERTY_COLOUR=red\nSPINNAKER_CONFIG_JSON={\"list\":[1,\"ü\"]}\nend\n")
+		fmt.Fprint(w, "begin\nSPINNAKER_PROPERTY_COLOUR=red\nSPINNAKER_CONFIG_JSON={\"list\":[1,\"ü\"]}\nend\n")
 	default:
-		fmt.Fprintf(answer, "%s begins\nünïcode \x1b[31mred\x1b[0m <no> & tab\tline end", container)
+		fmt.Fprintf(w, "%s begins\nünïcode \x1b[31mred\x1b[0m <no> & tab\tline end", container)
 	}
 }
 
 // metrics answers as a metrics server does for pod web-1 of every namespace.
-func metrics(answer http.ResponseWriter, request *http.Request) {
-	answer.Header().Set("Content-Type", "application/json")
-	send := func(v any) { _ = json.NewEncoder(answer).Encode(v) }
-	place := strings.Split(strings.TrimPrefix(strings.TrimPrefix(request.URL.Path, "/apis/metrics.k8s.io/v1beta1"),
+func handleMetrics(w http.ResponseWriter, request *http.Request) {
+	w.Header().Set("Content-Type", "application/json")
+	send := func(v any) { _ = json.NewEncoder(w).Encode(v) }
+	segments := strings.Split(strings.TrimPrefix(strings.TrimPrefix(request.URL.Path, "/apis/metrics.k8s.io/v1beta1"),
 		"/"), "/")
 	usage := func(namespace string) map[string]any {
 		return map[string]any{"kind": "PodMetrics", "apiVersion": "metrics.k8s.io/v1beta1",
@@ -93,24 +93,24 @@ func metrics(answer http.ResponseWriter, request *http.Request) {
 			}}
 	}
 	switch {
-	case len(place) == 1 && place[0] == "":
+	case len(segments) == 1 && segments[0] == "":
 		send(map[string]any{"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": "metrics.k8s.io/v1beta1",
 			"resources": []any{
 				map[string]any{"name": "pods", "singularName": "", "namespaced": true, "kind": "PodMetrics",
 					"verbs": []string{"get", "list"}},
 			}})
-	case len(place) == 3:
-		items := []any{usage(place[1])}
-		if request.URL.Query().Get("labelSelector") != "" || strings.HasSuffix(place[1], "-absent") {
+	case len(segments) == 3:
+		items := []any{usage(segments[1])}
+		if request.URL.Query().Get("labelSelector") != "" || strings.HasSuffix(segments[1], "-absent") {
 			items = []any{}
 		}
 		send(map[string]any{"kind": "PodMetricsList", "apiVersion": "metrics.k8s.io/v1beta1",
 			"metadata": map[string]any{}, "items": items})
-	case len(place) == 4 && place[3] == "web-1":
-		send(usage(place[1]))
+	case len(segments) == 4 && segments[3] == "web-1":
+		send(usage(segments[1]))
 	default:
-		answer.WriteHeader(http.StatusNotFound)
-		name := place[len(place)-1]
+		w.WriteHeader(http.StatusNotFound)
+		name := segments[len(segments)-1]
 		send(map[string]any{"kind": "Status", "apiVersion": "v1", "status": "Failure", "reason": "NotFound",
 			"code":    404,
 			"message": fmt.Sprintf("podmetrics.metrics.k8s.io %q not found", name),
@@ -124,7 +124,7 @@ func serveMetrics(t *testing.T, kubectl func(stdin string, arguments ...string))
 	t.Helper()
 	kubectl(`{"apiVersion":"v1","kind":"Service","metadata":{"name":"metrics","namespace":"kube-system"},"spec":{"type":"ExternalName","externalName":"localhost"}}`, "create", "-f", "-")
 	kubectl(fmt.Sprintf(`{"apiVersion":"apiregistration.k8s.io/v1","kind":"APIService","metadata":{"name":"v1beta1.metrics.k8s.io"},"spec":{"group":"metrics.k8s.io","version":"v1beta1",
-"insecureSkipTLSVerify":true,"groupPriorityMinimum":100,"versionPriority":100,"service":{"namespace":"kube-system","name":"metrics","port":%d}}}`, server(t, metrics)), "create", "-f", "-")
+"insecureSkipTLSVerify":true,"groupPriorityMinimum":100,"versionPriority":100,"service":{"namespace":"kube-system","name":"metrics","port":%d}}}`, startServerPort(t, handleMetrics)), "create", "-f", "-")
 	kubectl("", "wait", "--for=condition=Available", "apiservice", "v1beta1.metrics.k8s.io")
 }
 

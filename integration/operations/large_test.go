@@ -22,17 +22,17 @@ import (
 )
 
 const (
-	manyObjects = 10_000
-	objectBytes = 6_000
+	largeListSize = 10_000
+	objectBytes   = 6_000
 	// growthBytes is what a list or log may add to the memory of bridge and agent, however long it is: a page of 500
 	// objects as text and as values, windows of flow control (8 MiB), and what a garbage collector leaves lying. A log
 	// four times as long adds no more.
-	growthBytes = 40 << 20
+	maxGrowthBytes = 40 << 20
 )
 
 // manyAreStreamed lists many objects and looks at the memory that bridge and agent need for it.
-func (c *chain) manyAreStreamed(t *testing.T) {
-	count := manyObjects
+func (c *fixture) testLargeListStreams(t *testing.T) {
+	count := largeListSize
 	if testing.Short() {
 		count /= 4
 	}
@@ -40,7 +40,7 @@ func (c *chain) manyAreStreamed(t *testing.T) {
 	c.admin(t)("", "create", "namespace", namespace)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	must.NoError(t, c.makeMany(ctx, namespace, count))
+	must.NoError(t, c.createConfigMaps(ctx, namespace, count))
 
 	list := []string{"--namespace=" + namespace, "-o", "json", "get", "configMap", "-l=many=yes"}
 	// A first time, for what stays: buffers, connections, code.
@@ -48,7 +48,7 @@ func (c *chain) manyAreStreamed(t *testing.T) {
 		"-l=first=yes"}); err != nil {
 		t.Fatal(err)
 	}
-	c.staysSmall(t, fmt.Sprintf("a list of %d objects of %d bytes", count, objectBytes), func() {
+	c.expectBoundedMemory(t, fmt.Sprintf("a list of %d objects of %d bytes", count, objectBytes), func() {
 		found, err := c.countItems(ctx, list)
 		must.NoError(t, err)
 		if found != count {
@@ -58,28 +58,28 @@ func (c *chain) manyAreStreamed(t *testing.T) {
 }
 
 // staysSmall looks at the memory that bridge and agent need while something large passes through them.
-func (c *chain) staysSmall(t *testing.T, what string, pass func()) {
+func (c *fixture) expectBoundedMemory(t *testing.T, what string, transfer func()) {
 	t.Helper()
 	pids := map[string]int{"bridge": c.Bridges[0].PID, "agent": c.Agents[0].PID}
 	before := map[string]int{}
 	for part, pid := range pids {
-		must.NoError(t, resetPeak(pid))
-		before[part] = peak(t, pid)
+		must.NoError(t, resetPeakRSS(pid))
+		before[part] = peakRSS(t, pid)
 	}
-	began := time.Now()
-	pass()
+	start := time.Now()
+	transfer()
 	for part, pid := range pids {
-		grown := peak(t, pid) - before[part]
-		t.Logf("%s: %d MiB before %s, at most %d MiB more during it (%s)", part, before[part]>>20, what, grown>>20,
-			time.Since(began))
-		if grown > growthBytes {
-			t.Errorf("the %s needed %d MiB more for %s", part, grown>>20, what)
+		growth := peakRSS(t, pid) - before[part]
+		t.Logf("%s: %d MiB before %s, at most %d MiB more during it (%s)", part, before[part]>>20, what, growth>>20,
+			time.Since(start))
+		if growth > maxGrowthBytes {
+			t.Errorf("the %s needed %d MiB more for %s", part, growth>>20, what)
 		}
 	}
 }
 
 // longLogIsStreamed reads a long log as it comes.
-func (c *chain) longLogIsStreamed(t *testing.T) {
+func (c *fixture) testLongLogStreams(t *testing.T) {
 	const namespace = "longlog"
 	c.admin(t)("", "create", "namespace", namespace)
 	c.admin(t)(`{"apiVersion":"v1","kind":"Pod","metadata":{"name":"long","namespace":"`+namespace+`"},
@@ -90,7 +90,7 @@ func (c *chain) longLogIsStreamed(t *testing.T) {
 
 	want := sha256.New()
 	must.NoError(t, writeLongLog(want))
-	c.staysSmall(t, fmt.Sprintf("a log of %d MiB", longLogBytes>>20), func() {
+	c.expectBoundedMemory(t, fmt.Sprintf("a log of %d MiB", longLogBytes>>20), func() {
 		got := sha256.New()
 		var stderr strings.Builder
 		exit, err := c.stream(ctx, c.Clusters[0].Account, []string{"--namespace=" + namespace, "logs", "long",
@@ -106,7 +106,7 @@ func (c *chain) longLogIsStreamed(t *testing.T) {
 }
 
 // makeMany makes ConfigMaps; the first 1,000 have a label of their own.
-func (c *chain) makeMany(ctx context.Context, namespace string, count int) error {
+func (c *fixture) createConfigMaps(ctx context.Context, namespace string, count int) error {
 	config, err := clientcmd.BuildConfigFromFlags("", c.Clusters[0].Kubeconfig)
 	if err != nil {
 		return err
@@ -136,7 +136,7 @@ func (c *chain) makeMany(ctx context.Context, namespace string, count int) error
 }
 
 // countItems reads a list as it comes and checks that it is in order and complete.
-func (c *chain) countItems(ctx context.Context, list []string) (int, error) {
+func (c *fixture) countItems(ctx context.Context, list []string) (int, error) {
 	reader, writer := io.Pipe()
 	var group errgroup.Group
 	group.Go(func() error {
@@ -149,8 +149,8 @@ func (c *chain) countItems(ctx context.Context, list []string) (int, error) {
 	})
 	count, err := readItems(reader)
 	_ = reader.CloseWithError(err)
-	if other := group.Wait(); err == nil {
-		err = other
+	if waitErr := group.Wait(); err == nil {
+		err = waitErr
 	}
 	return count, err
 }
@@ -191,12 +191,12 @@ func readItems(list io.Reader) (int, error) {
 }
 
 // resetPeak begins a new peak of a process's resident memory (proc_pid_clear_refs(5)).
-func resetPeak(pid int) error {
+func resetPeakRSS(pid int) error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
 }
 
 // peak is the largest resident memory of a process since then, in bytes.
-func peak(t *testing.T, pid int) int {
+func peakRSS(t *testing.T, pid int) int {
 	t.Helper()
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	must.NoError(t, err)

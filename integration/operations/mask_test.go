@@ -31,12 +31,12 @@ var masks = []struct {
 }
 
 // assigned are fields of objects whose values the cluster chooses anew each time.
-var assigned = []string{"resourceVersion", "clusterIP", "clusterIPs", "nodePort", "nodeName", "podIP", "podIPs",
-	"hostIP", "hostIPs", "pod-template-hash"}
+var serverAssignedFields = []string{"resourceVersion", "clusterIP", "clusterIPs", "nodePort", "nodeName", "podIP",
+	"podIPs", "hostIP", "hostIPs", "pod-template-hash"}
 
 func maskText(text, namespace string) string {
 	text = strings.ReplaceAll(text, namespace, "NAMESPACE")
-	text = strings.ReplaceAll(text, capital(namespace), "CAPITAL")
+	text = strings.ReplaceAll(text, capitalize(namespace), "CAPITAL")
 	for _, m := range masks {
 		text = m.pattern.ReplaceAllString(text, m.with)
 	}
@@ -44,7 +44,7 @@ func maskText(text, namespace string) string {
 }
 
 // capital is a namespace as a kind's name.
-func capital(namespace string) string { return strings.ToUpper(namespace[:1]) + namespace[1:] }
+func capitalize(namespace string) string { return strings.ToUpper(namespace[:1]) + namespace[1:] }
 
 // maskOutput returns the JSON documents of an output, or its text, without what must differ.
 func maskOutput(output, namespace string, s step) (any, error) {
@@ -76,24 +76,24 @@ func maskOutput(output, namespace string, s step) (any, error) {
 	return documents, nil
 }
 
-func maskValue(value any, namespace string, more []string) any {
+func maskValue(value any, namespace string, maskedFields []string) any {
 	switch v := value.(type) {
 	case string:
 		return maskText(v, namespace)
 	case []any:
 		for i := range v {
-			v[i] = maskValue(v[i], namespace, more)
+			v[i] = maskValue(v[i], namespace, maskedFields)
 		}
 	case map[string]any:
 		masked := make(map[string]any, len(v))
 		for name, inner := range v {
 			switch {
-			case inner != "" && slices.Contains(assigned, name) || slices.Contains(more, name):
+			case inner != "" && slices.Contains(serverAssignedFields, name) || slices.Contains(maskedFields, name):
 				inner = "MASKED"
 			default:
-				inner = maskValue(inner, namespace, more)
+				inner = maskValue(inner, namespace, maskedFields)
 			}
-			if managed, is := inner.([]any); is && name == "managedFields" {
+			if managed, ok := inner.([]any); ok && name == "managedFields" {
 				sortByJSON(managed) // by time, in seconds: those of controllers come when they come
 			}
 			masked[maskText(name, namespace)] = inner

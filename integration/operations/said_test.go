@@ -15,13 +15,14 @@ import (
 )
 
 // said is what a command said.
-type said struct {
+type commandResult struct {
 	stdout, stderr string
 	exit           int
 }
 
 // kubectl runs a real kubectl with the credentials of an account's agent.
-func (c *chain) kubectl(ctx context.Context, account string, arguments []string, stdin string) (said, error) {
+func (c *fixture) kubectl(ctx context.Context, account string, arguments []string, stdin string) (commandResult,
+	error) {
 	command := exec.CommandContext(ctx, c.Kubectl, append([]string{"--kubeconfig=" + c.kubeconfigs[account]},
 		arguments...)...)
 	command.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + c.home}
@@ -31,23 +32,24 @@ func (c *chain) kubectl(ctx context.Context, account string, arguments []string,
 	err := command.Run()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
-		return said{}, err
+		return commandResult{}, err
 	}
 	if ctx.Err() != nil {
-		return said{}, fmt.Errorf("kubectl %s: %w", strings.Join(arguments, " "), ctx.Err())
+		return commandResult{}, fmt.Errorf("kubectl %s: %w", strings.Join(arguments, " "), ctx.Err())
 	}
-	return said{stdout.String(), stderr.String(), command.ProcessState.ExitCode()}, nil
+	return commandResult{stdout.String(), stderr.String(), command.ProcessState.ExitCode()}, nil
 }
 
 // execute runs a command line as Clouddriver's plugin does: one Connect call in JSON to the bridge's endpoint.
-func (c *chain) execute(ctx context.Context, account string, arguments []string, stdin string) (said, error) {
+func (c *fixture) execute(ctx context.Context, account string, arguments []string, stdin string) (commandResult,
+	error) {
 	var stdout, stderr bytes.Buffer
 	exit, err := c.stream(ctx, account, arguments, stdin, &stdout, &stderr)
-	return said{stdout.String(), stderr.String(), exit}, err
+	return commandResult{stdout.String(), stderr.String(), exit}, err
 }
 
 // stream is execute with the output passed on as it comes.
-func (c *chain) stream(ctx context.Context, account string, arguments []string, stdin string, stdout,
+func (c *fixture) stream(ctx context.Context, account string, arguments []string, stdin string, stdout,
 	stderr io.Writer) (exit int, err error) {
 	content, err := json.Marshal(map[string]any{"account": account, "arguments": arguments, "stdin": []byte(stdin),
 		"timeoutMs": "120000"})
@@ -76,11 +78,11 @@ func (c *chain) stream(ctx context.Context, account string, arguments []string, 
 		body, _ := io.ReadAll(io.LimitReader(response.Body, 4096))
 		return 0, fmt.Errorf("the bridge answers %s: %s", response.Status, body)
 	}
-	return frames(response.Body, stdout, stderr)
+	return readFrames(response.Body, stdout, stderr)
 }
 
 // frames reads an answer to its end.
-func frames(body io.Reader, stdout, stderr io.Writer) (exit int, err error) {
+func readFrames(body io.Reader, stdout, stderr io.Writer) (exit int, err error) {
 	exited := false
 	for {
 		head := make([]byte, 5)

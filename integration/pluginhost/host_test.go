@@ -26,101 +26,101 @@ func TestMain(m *testing.M) {
 		goleak.IgnoreTopFunction("net/http.(*persistConn).writeLoop"))
 }
 
-func TestPluginInAHostThatBootsItAsClouddriverDoes(t *testing.T) {
+func TestPlugin_RunsInHost(t *testing.T) {
 	env := testenv.UpForTest(t, testenv.Options{
 		Clouddriver: testenv.PluginHost, Cluster: testenv.EmbeddedCluster, WithoutKubectl: true,
-		Configure: ownAccount, ConfigureAgent: secondAccount,
+		Configure: configureBuiltInAccount, ConfigureAgent: addSecondAccount,
 	})
-	t.Run("carries every operation to the account's cluster", func(t *testing.T) { operations(t, env) })
-	t.Run("leaves other commands to Clouddriver", func(t *testing.T) { others(t, env) })
-	t.Run("loads added, changed and removed accounts", func(t *testing.T) { accounts(t, env) })
+	t.Run("carries every operation to the account's cluster", func(t *testing.T) { testOperations(t, env) })
+	t.Run("leaves other commands to Clouddriver", func(t *testing.T) { testOtherCommands(t, env) })
+	t.Run("loads added, changed and removed accounts", func(t *testing.T) { testAccountChanges(t, env) })
 }
 
 // own is an account of Clouddriver's configuration.
-const own = "own"
+const builtInAccount = "own"
 
-func ownAccount(config map[string]any) {
-	account := map[string]any{"name": own, "kubectlExecutable": "/bin/echo"}
+func configureBuiltInAccount(config map[string]any) {
+	account := map[string]any{"name": builtInAccount, "kubectlExecutable": "/bin/echo"}
 	config["kubernetes"].(map[string]any)["accounts"] = []any{account}
 }
 
 // line is one step. Its words are what follows the account's kubectlExecutable in the argument list that Clouddriver
 // 1.38 makes.
-type line struct {
-	words, stdin string
+type commandCase struct {
+	args, stdin string
 	// says is in the output, or in the error if fails.
-	says  string
-	fails bool
+	want    string
+	wantErr bool
 	// streamed lines are those that Clouddriver reads as they come.
 	streamed bool
 }
 
 // lines are one for each operation that docs/operations.md lists, in an order in which each has something to do.
-var lines = []line{
-	{words: "create -o json -f -", stdin: namespace, says: `"name":"shop"`},
-	{words: "apply -o json -f -", stdin: deployment, says: `"kubectl.kubernetes.io/last-applied-configuration"`},
-	{words: "apply --server-side=true --force-conflicts=true -o json -f -", stdin: settings("a"), says: `"key":"a"`},
-	{words: "replace -o json -f -", stdin: settings("b"), says: `"key":"b"`},
+var commandCases = []commandCase{
+	{args: "create -o json -f -", stdin: namespaceManifest, want: `"name":"shop"`},
+	{args: "apply -o json -f -", stdin: deploymentManifest, want: `"kubectl.kubernetes.io/last-applied-configuration"`},
+	{args: "apply --server-side=true --force-conflicts=true -o json -f -", stdin: configMapManifest("a"), want: `"key":"a"`},
+	{args: "replace -o json -f -", stdin: configMapManifest("b"), want: `"key":"b"`},
 	{
-		words: "replace -o json -f -", stdin: strings.Replace(settings("b"), "settings", "missing", 1),
-		says: "(NotFound)", fails: true,
+		args: "replace -o json -f -", stdin: strings.Replace(configMapManifest("b"), "settings", "missing", 1),
+		want: "(NotFound)", wantErr: true,
 	},
-	{words: "--namespace=shop -o json get deployment web", says: `"name":"web"`},
-	{words: "--namespace=shop -o json get deployment missing", says: "(NotFound)", fails: true},
-	{words: "--namespace=shop -o json get deployment,replicaSet,configMap", says: `settings`, streamed: true},
-	{words: "--namespace=shop -o json get deployment -l=app=other", says: `items`, streamed: true},
+	{args: "--namespace=shop -o json get deployment web", want: `"name":"web"`},
+	{args: "--namespace=shop -o json get deployment missing", want: "(NotFound)", wantErr: true},
+	{args: "--namespace=shop -o json get deployment,replicaSet,configMap", want: `settings`, streamed: true},
+	{args: "--namespace=shop -o json get deployment -l=app=other", want: `items`, streamed: true},
 	{
-		words: "--namespace=shop -o json get event --field-selector involvedObject.name=no,involvedObject.kind=Deployment",
-		says:  `items`, streamed: true,
+		args: "--namespace=shop -o json get event --field-selector involvedObject.name=no,involvedObject.kind=Deployment",
+		want: `items`, streamed: true,
 	},
-	{words: "--namespace=shop scale deployment/web --replicas=2", says: "deployment.apps/web scaled"},
+	{args: "--namespace=shop scale deployment/web --replicas=2", want: "deployment.apps/web scaled"},
 	{
-		words: `--namespace=shop patch deployment web --record --type strategic --patch {"metadata":{"labels":{"patched":"yes"}}}`,
-		says:  "deployment.apps/web patched",
+		args: `--namespace=shop patch deployment web --record --type strategic --patch {"metadata":{"labels":{"patched":"yes"}}}`,
+		want: "deployment.apps/web patched",
 	},
-	{words: "--namespace=shop rollout pause deployment/web", says: "deployment.apps/web paused"},
-	{words: "--namespace=shop rollout resume deployment/web", says: "deployment.apps/web resumed"},
-	{words: "--namespace=shop rollout restart deployment/web", says: "deployment.apps/web restarted"},
-	{words: "--namespace=shop rollout history deployment/web", says: "REVISION"},
+	{args: "--namespace=shop rollout pause deployment/web", want: "deployment.apps/web paused"},
+	{args: "--namespace=shop rollout resume deployment/web", want: "deployment.apps/web resumed"},
+	{args: "--namespace=shop rollout restart deployment/web", want: "deployment.apps/web restarted"},
+	{args: "--namespace=shop rollout history deployment/web", want: "REVISION"},
 	{
-		words: "--namespace=shop rollout undo deployment/web --to-revision=99",
-		says:  "unable to find specified revision 99", fails: true,
+		args: "--namespace=shop rollout undo deployment/web --to-revision=99",
+		want: "unable to find specified revision 99", wantErr: true,
 	},
-	{words: "--namespace=shop logs missing -c=web", says: `pods "missing" not found`, fails: true},
-	{words: "--namespace=shop top po --containers", says: "Metrics API not available", fails: true},
-	{words: "--namespace=shop delete deployment/web --ignore-not-found=true --cascade=foreground",
-		says: `"web" deleted`},
-	{words: "--namespace=shop delete deployment/missing --ignore-not-found=true", says: ""},
-	{words: "--namespace=shop exec web -- sh", says: "exec", fails: true},
+	{args: "--namespace=shop logs missing -c=web", want: `pods "missing" not found`, wantErr: true},
+	{args: "--namespace=shop top po --containers", want: "Metrics API not available", wantErr: true},
+	{args: "--namespace=shop delete deployment/web --ignore-not-found=true --cascade=foreground",
+		want: `"web" deleted`},
+	{args: "--namespace=shop delete deployment/missing --ignore-not-found=true", want: ""},
+	{args: "--namespace=shop exec web -- sh", want: "exec", wantErr: true},
 }
 
-const namespace = `{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"shop"}}`
+const namespaceManifest = `{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"shop"}}`
 
-const deployment = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web","namespace":"shop"},
+const deploymentManifest = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web","namespace":"shop"},
 "spec":{"replicas":1,"selector":{"matchLabels":{"app":"web"}},"template":{"metadata":{"labels":{"app":"web"}},
 "spec":{"containers":[{"name":"web","image":"web:1"}]}}}}`
 
-func settings(value string) string {
+func configMapManifest(value string) string {
 	return `{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"settings","namespace":"shop"},` +
 		`"data":{"key":"` + value + `"}}`
 }
 
-func operations(t *testing.T, env *testenv.Env) {
+func testOperations(t *testing.T, env *testenv.Env) {
 	executable := "agent://" + env.Clusters[0].Account
-	for _, l := range lines {
+	for _, l := range commandCases {
 		result, err := env.REST().RunJob(must.Context(t, time.Minute), testenv.Job{
-			Command: append([]string{executable}, strings.Fields(l.words)...), Stdin: l.stdin, Streamed: l.streamed,
+			Command: append([]string{executable}, strings.Fields(l.args)...), Stdin: l.stdin, Streamed: l.streamed,
 		})
 		if err != nil {
-			t.Errorf("%s: %v", l.words, err)
+			t.Errorf("%s: %v", l.args, err)
 			continue
 		}
 		text, want := fmt.Sprint(result.Output), "SUCCESS"
-		if l.fails {
+		if l.wantErr {
 			text, want = result.Error, "FAILURE"
 		}
-		if result.Result != want || !strings.Contains(text, l.says) || result.Killed {
-			t.Errorf("%s\n%+v\nwant %s that says %q", l.words, result, want, l.says)
+		if result.Result != want || !strings.Contains(text, l.want) || result.Killed {
+			t.Errorf("%s\n%+v\nwant %s that says %q", l.args, result, want, l.want)
 		}
 	}
 	// The cluster has what the commands left, not only the texts.
@@ -133,7 +133,7 @@ func operations(t *testing.T, env *testenv.Env) {
 	}
 }
 
-func others(t *testing.T, env *testenv.Env) {
+func testOtherCommands(t *testing.T, env *testenv.Env) {
 	result, err := env.REST().RunJob(must.Context(t, time.Minute),
 		testenv.Job{Command: []string{"/bin/cat"}, Stdin: "as before"})
 	must.NoError(t, err)
@@ -149,18 +149,18 @@ func others(t *testing.T, env *testenv.Env) {
 }
 
 // second is another account of the agent.
-const second = "second"
+const secondAccount = "second"
 
-func secondAccount(config map[string]any) {
+func addSecondAccount(config map[string]any) {
 	kubernetes := config["kubernetes"].(map[string]any)
 	all := kubernetes["accounts"].([]any)
 	another := maps.Clone(all[0].(map[string]any))
-	another["name"], another["environment"] = second, "staging"
+	another["name"], another["environment"] = secondAccount, "staging"
 	kubernetes["accounts"] = append(all, another)
 }
 
 // accounts changes the agent's configuration and awaits what the loader of Clouddriver's credentials makes of it.
-func accounts(t *testing.T, env *testenv.Env) {
+func testAccountChanges(t *testing.T, env *testenv.Env) {
 	content, err := os.ReadFile(env.Agents[0].Config)
 	must.NoError(t, err)
 	var config map[string]any
@@ -169,20 +169,20 @@ func accounts(t *testing.T, env *testenv.Env) {
 	all := kubernetes["accounts"].([]any)
 	first, another := env.Clusters[0].Account, all[1].(map[string]any)
 
-	awaitAccounts(t, env, map[string]string{own: "", first: "", second: "staging"})
+	awaitAccounts(t, env, map[string]string{builtInAccount: "", first: "", secondAccount: "staging"})
 	another["environment"] = "production"
-	write(t, env, config)
-	awaitAccounts(t, env, map[string]string{own: "", first: "", second: "production"})
+	writeAgentConfig(t, env, config)
+	awaitAccounts(t, env, map[string]string{builtInAccount: "", first: "", secondAccount: "production"})
 	kubernetes["accounts"] = all[:1]
-	write(t, env, config)
-	awaitAccounts(t, env, map[string]string{own: "", first: ""})
+	writeAgentConfig(t, env, config)
+	awaitAccounts(t, env, map[string]string{builtInAccount: "", first: ""})
 	kubernetes["accounts"] = all
-	write(t, env, config)
-	awaitAccounts(t, env, map[string]string{own: "", first: "", second: "production"})
+	writeAgentConfig(t, env, config)
+	awaitAccounts(t, env, map[string]string{builtInAccount: "", first: "", secondAccount: "production"})
 }
 
 // write replaces the agent's configuration, which it follows while it runs.
-func write(t *testing.T, env *testenv.Env, config map[string]any) {
+func writeAgentConfig(t *testing.T, env *testenv.Env, config map[string]any) {
 	t.Helper()
 	content, err := yaml.Marshal(config)
 	must.NoError(t, err)

@@ -10,18 +10,18 @@ import (
 )
 
 // poison is something that an agent of the account writes.
-type poison struct {
+type poisonCase struct {
 	name    string
 	objects []map[string]any
 	// forge changes the rendered body.
-	forge func(body []byte) []byte
-	more  []cats.Change
+	forge        func(body []byte) []byte
+	extraChanges []cats.Change
 	// rejected: the bridge must not store it.
 	rejected bool
 }
 
 // object is an object of the application, as an honest cluster could have it.
-func object(apiVersion, kind, name string, spec, status map[string]any) map[string]any {
+func newObject(apiVersion, kind, name string, spec, status map[string]any) map[string]any {
 	o := map[string]any{"apiVersion": apiVersion, "kind": kind,
 		"metadata": map[string]any{"name": name, "namespace": "shop-shared", "uid": "u-" + name,
 			"creationTimestamp": "2026-01-01T00:00:00Z",
@@ -39,7 +39,7 @@ func object(apiVersion, kind, name string, spec, status map[string]any) map[stri
 }
 
 func replicaSet(change func(o map[string]any)) []map[string]any {
-	o := object("apps/v1", "ReplicaSet",
+	o := newObject("apps/v1", "ReplicaSet",
 		"evil", map[string]any{"replicas": 1,
 			"selector": map[string]any{"matchLabels": map[string]any{"app": "shared"}},
 			"template": map[string]any{"metadata": map[string]any{"labels": map[string]any{"app": "shared"}},
@@ -52,7 +52,7 @@ func replicaSet(change func(o map[string]any)) []map[string]any {
 }
 
 // manifest changes the manifest in a body.
-func manifest(change func(m map[string]any)) func([]byte) []byte {
+func editManifest(change func(m map[string]any)) func([]byte) []byte {
 	return func(body []byte) []byte {
 		var b map[string]any
 		if err := json.Unmarshal(body, &b); err != nil {
@@ -67,70 +67,70 @@ func manifest(change func(m map[string]any)) func([]byte) []byte {
 	}
 }
 
-func meta(name string, value any) func([]byte) []byte {
-	return manifest(func(m map[string]any) { m["metadata"].(map[string]any)[name] = value })
+func setMetadata(name string, value any) func([]byte) []byte {
+	return editManifest(func(m map[string]any) { m["metadata"].(map[string]any)[name] = value })
 }
 
-func replace(old, next string) func([]byte) []byte {
+func replaceText(old, next string) func([]byte) []byte {
 	return func(body []byte) []byte { return bytes.Replace(body, []byte(old), []byte(next), 1) }
 }
 
 // forged are bodies that no honest agent renders.
-func forged() []poison {
+func forgedBodyCases() []poisonCase {
 	deep := strings.Repeat("[", 499) + strings.Repeat("]", 499)
-	return []poison{
+	return []poisonCase{
 		{name: "no metadata", objects: replicaSet(nil),
-			forge: manifest(func(m map[string]any) { delete(m, "metadata") }), rejected: true},
-		{name: "metadata that is a text", objects: replicaSet(nil), forge: manifest(func(m map[string]any) {
+			forge: editManifest(func(m map[string]any) { delete(m, "metadata") }), rejected: true},
+		{name: "metadata that is a text", objects: replicaSet(nil), forge: editManifest(func(m map[string]any) {
 			m["metadata"] = "x"
 		}), rejected: true},
-		{name: "no kind", objects: replicaSet(nil), forge: manifest(func(m map[string]any) { delete(m, "kind") }),
+		{name: "no kind", objects: replicaSet(nil), forge: editManifest(func(m map[string]any) { delete(m, "kind") }),
 			rejected: true},
-		{name: "kind that is a number", objects: replicaSet(nil), forge: manifest(func(m map[string]any) {
+		{name: "kind that is a number", objects: replicaSet(nil), forge: editManifest(func(m map[string]any) {
 			m["kind"] = 7
 		}), rejected: true},
-		{name: "another kind", objects: replicaSet(nil), forge: manifest(func(m map[string]any) {
+		{name: "another kind", objects: replicaSet(nil), forge: editManifest(func(m map[string]any) {
 			m["kind"] = "Nonsense"
 		}), rejected: true},
-		{name: "apiVersion that is a list", objects: replicaSet(nil), forge: manifest(func(m map[string]any) {
+		{name: "apiVersion that is a list", objects: replicaSet(nil), forge: editManifest(func(m map[string]any) {
 			m["apiVersion"] = []any{}
 		}), rejected: true},
-		{name: "name that is another's", objects: replicaSet(nil), forge: meta("name", "other"), rejected: true},
-		{name: "namespace that is another's", objects: replicaSet(nil), forge: meta("namespace", "other"),
+		{name: "name that is another's", objects: replicaSet(nil), forge: setMetadata("name", "other"), rejected: true},
+		{name: "namespace that is another's", objects: replicaSet(nil), forge: setMetadata("namespace", "other"),
 			rejected: true},
-		{name: "labels that are numbers", objects: replicaSet(nil), forge: meta("labels", map[string]any{"app": 7}),
+		{name: "labels that are numbers", objects: replicaSet(nil), forge: setMetadata("labels", map[string]any{"app": 7}),
 			rejected: true},
-		{name: "labels that are a list", objects: replicaSet(nil), forge: meta("labels", []any{"app"}), rejected: true},
+		{name: "labels that are a list", objects: replicaSet(nil), forge: setMetadata("labels", []any{"app"}), rejected: true},
 		{name: "annotations that are objects", objects: replicaSet(nil),
-			forge: meta("annotations", map[string]any{"a": map[string]any{}}), rejected: true},
-		{name: "owners that are a text", objects: replicaSet(nil), forge: meta("ownerReferences", "x"), rejected: true},
-		{name: "owners that are texts", objects: replicaSet(nil), forge: meta("ownerReferences", []any{"x"}),
+			forge: setMetadata("annotations", map[string]any{"a": map[string]any{}}), rejected: true},
+		{name: "owners that are a text", objects: replicaSet(nil), forge: setMetadata("ownerReferences", "x"), rejected: true},
+		{name: "owners that are texts", objects: replicaSet(nil), forge: setMetadata("ownerReferences", []any{"x"}),
 			rejected: true},
-		{name: "creationTimestamp that is no time", objects: replicaSet(nil), forge: meta("creationTimestamp",
+		{name: "creationTimestamp that is no time", objects: replicaSet(nil), forge: setMetadata("creationTimestamp",
 			"yesterday"), rejected: true},
 		{name: "creationTimestamp that is an object", objects: replicaSet(nil),
-			forge: meta("creationTimestamp", map[string]any{}), rejected: true},
-		{name: "half a surrogate", objects: replicaSet(nil), forge: replace(`"u-evil"`, `"\ud800"`), rejected: true},
-		{name: "half a surrogate in a name", objects: replicaSet(nil), forge: replace(`"uid"`, `"\udc00x"`),
+			forge: setMetadata("creationTimestamp", map[string]any{}), rejected: true},
+		{name: "half a surrogate", objects: replicaSet(nil), forge: replaceText(`"u-evil"`, `"\ud800"`), rejected: true},
+		{name: "half a surrogate in a name", objects: replicaSet(nil), forge: replaceText(`"uid"`, `"\udc00x"`),
 			rejected: true},
 		{name: "a field name of 60,000 characters", objects: replicaSet(nil),
-			forge: replace(`"uid"`, `"`+strings.Repeat("x", 60_000)+`"`), rejected: true},
-		{name: "deep", objects: replicaSet(nil), forge: replace(`"u-evil"`, deep), rejected: true},
-		{name: "a number beyond all", objects: replicaSet(nil), forge: replace(`"replicas":1`, `"replicas":1e999999`)},
-		{name: "spec that is a text", objects: replicaSet(nil), forge: manifest(func(m map[string]any) {
+			forge: replaceText(`"uid"`, `"`+strings.Repeat("x", 60_000)+`"`), rejected: true},
+		{name: "deep", objects: replicaSet(nil), forge: replaceText(`"u-evil"`, deep), rejected: true},
+		{name: "a number beyond all", objects: replicaSet(nil), forge: replaceText(`"replicas":1`, `"replicas":1e999999`)},
+		{name: "spec that is a text", objects: replicaSet(nil), forge: editManifest(func(m map[string]any) {
 			m["spec"] = "x"
 		}), rejected: true},
-		{name: "status that is a list", objects: replicaSet(nil), forge: manifest(func(m map[string]any) {
+		{name: "status that is a list", objects: replicaSet(nil), forge: editManifest(func(m map[string]any) {
 			m["status"] = []any{}
 		}), rejected: true},
 		{name: "moniker with a sequence that is too large", objects: replicaSet(nil),
-			forge: replace(`"moniker":{`, `"moniker":{"sequence":99999999999,`), rejected: true},
+			forge: replaceText(`"moniker":{`, `"moniker":{"sequence":99999999999,`), rejected: true},
 	}
 }
 
 // shaped are objects whose specs and statuses have the wrong shapes inside.
-func shaped() []poison {
-	list := []poison{
+func wrongTypeCases() []poisonCase {
+	list := []poisonCase{
 		{name: "replicas that are a text", objects: replicaSet(func(o map[string]any) {
 			o["spec"].(map[string]any)["replicas"] = "many"
 		})},
@@ -141,22 +141,22 @@ func shaped() []poison {
 			o["spec"].(map[string]any)["template"] = []any{}
 		})},
 		{name: "pod statuses of wrong types",
-			objects: []map[string]any{object("v1", "Pod", "evil", map[string]any{"containers": []any{}},
+			objects: []map[string]any{newObject("v1", "Pod", "evil", map[string]any{"containers": []any{}},
 				map[string]any{"containerStatuses": "x", "phase": 7, "startTime": "y"})}},
 		{name: "pod conditions of wrong types",
-			objects: []map[string]any{object("v1", "Pod", "evil2", map[string]any{"containers": []any{}},
+			objects: []map[string]any{newObject("v1", "Pod", "evil2", map[string]any{"containers": []any{}},
 				map[string]any{"conditions": []any{"x"}})}},
 		{name: "service selector that is a list",
-			objects: []map[string]any{object("v1", "Service", "evil", map[string]any{"selector": []any{"x"},
+			objects: []map[string]any{newObject("v1", "Service", "evil", map[string]any{"selector": []any{"x"},
 				"ports": "y"}, nil)}},
 		{name: "ingress rules that are texts",
-			objects: []map[string]any{object("networking.k8s.io/v1", "Ingress",
+			objects: []map[string]any{newObject("networking.k8s.io/v1", "Ingress",
 				"evil", map[string]any{"rules": []any{"x"}}, nil)}},
 		{name: "deployment status of wrong types",
-			objects: []map[string]any{object("apps/v1", "Deployment", "evil", map[string]any{"replicas": "x"},
+			objects: []map[string]any{newObject("apps/v1", "Deployment", "evil", map[string]any{"replicas": "x"},
 				map[string]any{"conditions": "y"})}},
 		{name: "network policy of wrong types",
-			objects: []map[string]any{object("networking.k8s.io/v1", "NetworkPolicy",
+			objects: []map[string]any{newObject("networking.k8s.io/v1", "NetworkPolicy",
 				"evil", map[string]any{"ingress": "x", "podSelector": 7}, nil)}},
 		{name: "revision that is no number", objects: replicaSet(func(o map[string]any) {
 			o["metadata"].(map[string]any)["annotations"].(map[string]any)["deployment.kubernetes.io/revision"] = "many"
@@ -167,9 +167,9 @@ func shaped() []poison {
 			a["traffic.spinnaker.io/load-balancers"] = "{["
 		})},
 	}
-	links := poison{name: "links to what is not there, by the hundreds", objects: replicaSet(nil)}
+	links := poisonCase{name: "links to what is not there, by the hundreds", objects: replicaSet(nil)}
 	for i := range 500 {
-		links.more = append(links.more,
+		links.extraChanges = append(links.extraChanges,
 			cats.Change{Kind: cats.PutLink, Link: cats.Link{From: cats.Key{Type: cats.Applications, Name: app},
 				To: cats.Key{Type: cats.Clusters, Scope: app, Name: fmt.Sprint("gone ", i)}}},
 			cats.Change{Kind: cats.PutLink, Link: cats.Link{From: cats.Key{Type: cats.Applications, Name: app},
@@ -178,17 +178,17 @@ func shaped() []poison {
 				Link: cats.Link{From: cats.Key{Type: "service", Scope: "shop-shared", Name: "shared-front"},
 					To: cats.Key{Type: "replicaSet", Scope: "shop-shared", Name: fmt.Sprint("gone-", i)}}})
 	}
-	odd := poison{name: "clusters with odd names"}
+	odd := poisonCase{name: "clusters with odd names"}
 	for _, name := range []string{"", " ", "a:b", "x y z", strings.Repeat("n", 200), "\u202e", "replicaSet",
 		"nonsense a b"} {
 		key := cats.Key{Type: cats.Clusters, Scope: app, Name: name}
-		id, err := key.ID(poisoner)
+		id, err := key.ID(poisonedAccount)
 		if err != nil {
 			panic(err)
 		}
 		text, _ := json.Marshal(map[string]any{"id": id, "attributes": map[string]any{"name": name},
 			"relationships": map[string]any{}, "ttlSeconds": -1})
-		odd.more = append(odd.more, cats.Change{Kind: cats.PutRow, Key: key, Body: text},
+		odd.extraChanges = append(odd.extraChanges, cats.Change{Kind: cats.PutRow, Key: key, Body: text},
 			cats.Change{Kind: cats.PutLink, Link: cats.Link{From: cats.Key{Type: cats.Applications, Name: app},
 				To: key}})
 	}

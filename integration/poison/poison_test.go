@@ -26,20 +26,21 @@ import (
 )
 
 const (
-	app      = "shared"
-	poisoner = "poisoned"
+	app             = "shared"
+	poisonedAccount = "poisoned"
 )
 
-func TestOneAccountsPoisonLeavesTheViewsOfAnotherIntact(t *testing.T) {
+func TestPoisonedAccount_LeavesOtherViewsIntact(t *testing.T) {
 	for _, version := range matrix.Select(t, testenv.AvailableVersions(t)) {
 		t.Run(version, func(t *testing.T) {
-			poisonsAll(t, testenv.UpForTest(t, testenv.Options{Clouddriver: version, Cluster: testenv.EmbeddedCluster}))
+			runPoisonCases(t, testenv.UpForTest(t, testenv.Options{Clouddriver: version,
+				Cluster: testenv.EmbeddedCluster}))
 		})
 	}
 }
 
 // poisonsAll tries each poison on one environment.
-func poisonsAll(t *testing.T, env *testenv.Env) {
+func runPoisonCases(t *testing.T, env *testenv.Env) {
 	kube, err := env.Kube(0)
 	must.NoError(t, err)
 	s := &scenario.Application{REST: env.REST(), Kube: kube, Account: env.Clusters[0].Account, App: app,
@@ -55,28 +56,29 @@ func poisonsAll(t *testing.T, env *testenv.Env) {
 
 	admin, err := env.Bridges[0].AdminClient()
 	must.NoError(t, err)
-	made, err := admin.CreateToken(ctx, connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{poisoner}}))
+	created, err := admin.CreateToken(ctx,
+		connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{poisonedAccount}}))
 	must.NoError(t, err)
-	a := join(ctx, t, env.Bridges[0], made.Msg.GetToken())
+	a := attachRawAgent(ctx, t, env.Bridges[0], created.Msg.GetToken())
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		names, err := env.REST().Accounts(ctx)
-		if err == nil && !slices.Contains(names, poisoner) {
+		if err == nil && !slices.Contains(names, poisonedAccount) {
 			err = fmt.Errorf("accounts are %v", names)
 		}
 		return err
 	}))
-	before := views(ctx, t, env, s.Account)
+	before := fetchViews(ctx, t, env, s.Account)
 	if len(before) < 8 {
 		t.Fatalf("only %d views to compare", len(before))
 	}
-	for _, p := range append(forged(), shaped()...) {
+	for _, p := range append(forgedBodyCases(), wrongTypeCases()...) {
 		t.Run(p.name, func(t *testing.T) {
-			inv := cats.NewInventory(poisoner, cats.Options{})
+			inv := cats.NewInventory(poisonedAccount, cats.Options{})
 			var changes []cats.Change
 			for _, object := range p.objects {
-				made, err := inv.Put(object)
+				created, err := inv.Put(object)
 				must.NoError(t, err)
-				changes = append(changes, made...)
+				changes = append(changes, created...)
 			}
 			if p.forge != nil {
 				for i := range changes {
@@ -86,49 +88,49 @@ func poisonsAll(t *testing.T, env *testenv.Env) {
 					}
 				}
 			}
-			changes = append(changes, p.more...)
+			changes = append(changes, p.extraChanges...)
 			rejected, err := a.Send(changes)
 			must.NoError(t, err)
 			t.Logf("%d changes, rejected: %v", len(changes), rejected)
 			if p.rejected && len(rejected) == 0 {
 				t.Error("nothing was rejected")
 			}
-			compare(t, before, views(ctx, t, env, s.Account))
+			expectSameViews(t, before, fetchViews(ctx, t, env, s.Account))
 			// What was stored goes again.
-			_, err = a.Send(undo(changes))
+			_, err = a.Send(undoChanges(changes))
 			must.NoError(t, err)
 		})
 	}
 }
 
 // join serves the poisoned account by hand.
-func join(ctx context.Context, t *testing.T, bridge testenv.Bridge, token string) *rawagent.Inventory {
+func attachRawAgent(ctx context.Context, t *testing.T, bridge testenv.Bridge, token string) *rawagent.Inventory {
 	t.Helper()
 	session, err := rawagent.Open(ctx, bridge, token)
 	must.NoError(t, err)
-	must.NoError(t, session.SendHello("poisoner", &linkv1.Account{Name: poisoner}))
-	must.NoError(t, session.SendFacts(&linkv1.Facts{Account: poisoner, Namespaces: []string{"shop-shared"},
+	must.NoError(t, session.SendHello("poisoner", &linkv1.Account{Name: poisonedAccount}))
+	must.NoError(t, session.SendFacts(&linkv1.Facts{Account: poisonedAccount, Namespaces: []string{"shop-shared"},
 		ServerVersion: "v1.34.0"}))
-	inventory, err := session.Attach(poisoner)
+	inventory, err := session.Attach(poisonedAccount)
 	must.NoError(t, err)
 	return inventory
 }
 
-func undo(changes []cats.Change) (back []cats.Change) {
+func undoChanges(changes []cats.Change) (inverse []cats.Change) {
 	for _, c := range changes {
 		switch c.Kind {
 		case cats.PutRow:
-			back = append(back, cats.Change{Kind: cats.DeleteRow, Key: c.Key})
+			inverse = append(inverse, cats.Change{Kind: cats.DeleteRow, Key: c.Key})
 		case cats.PutLink:
-			back = append(back, cats.Change{Kind: cats.DeleteLink, Link: c.Link})
+			inverse = append(inverse, cats.Change{Kind: cats.DeleteLink, Link: c.Link})
 		case cats.DeleteRow, cats.DeleteLink:
 		}
 	}
-	return back
+	return inverse
 }
 
 // views asks Clouddriver for what Deck shows of the application, and keeps what is the account's.
-func views(ctx context.Context, t *testing.T, env *testenv.Env, account string) map[string]string {
+func fetchViews(ctx context.Context, t *testing.T, env *testenv.Env, account string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
 	for _, path := range []string{
@@ -140,8 +142,8 @@ func views(ctx context.Context, t *testing.T, env *testenv.Env, account string) 
 		"/search?q=" + app + "&type=serverGroups&pageSize=500", "/search?q=" + app + "&type=instances&pageSize=500",
 		"/search?q=" + app + "&type=applications&pageSize=500",
 	} {
-		var answer any
-		err := env.REST().Get(ctx, path, &answer)
+		var response any
+		err := env.REST().Get(ctx, path, &response)
 		var status *testenv.StatusError
 		if errors.As(err, &status) && status.Code == 404 {
 			continue // this version has no such view
@@ -150,7 +152,7 @@ func views(ctx context.Context, t *testing.T, env *testenv.Env, account string) 
 			all[path] = "ERROR " + err.Error()
 			continue
 		}
-		text, err := json.Marshal(keep(answer, account))
+		text, err := json.Marshal(filterView(response, account))
 		must.NoError(t, err)
 		all[path] = string(text)
 	}
@@ -158,10 +160,10 @@ func views(ctx context.Context, t *testing.T, env *testenv.Env, account string) 
 }
 
 // keep drops what belongs to the poisoner, and what changes by itself.
-func keep(part any, account string) any {
+func filterView(part any, account string) any {
 	switch v := part.(type) {
 	case map[string]any:
-		if owner, ok := v["account"].(string); ok && owner == poisoner {
+		if owner, ok := v["account"].(string); ok && owner == poisonedAccount {
 			return nil
 		}
 		out := map[string]any{}
@@ -169,9 +171,9 @@ func keep(part any, account string) any {
 			delete(v, "cluster") // any one of the application's, whose ever it is
 		}
 		for name, value := range v {
-			if name != poisoner && name != "clusterNames" && name != "totalMatches" {
-				if kept := keep(value, account); kept != nil {
-					out[name] = kept
+			if name != poisonedAccount && name != "clusterNames" && name != "totalMatches" {
+				if filtered := filterView(value, account); filtered != nil {
+					out[name] = filtered
 				}
 			}
 		}
@@ -182,11 +184,11 @@ func keep(part any, account string) any {
 	case []any:
 		var out []string
 		for _, item := range v {
-			if s, ok := item.(string); ok && s == poisoner {
+			if s, ok := item.(string); ok && s == poisonedAccount {
 				continue
 			}
-			if kept := keep(item, account); kept != nil {
-				text, _ := json.Marshal(kept)
+			if filtered := filterView(item, account); filtered != nil {
+				text, _ := json.Marshal(filtered)
 				out = append(out, string(text))
 			}
 		}
@@ -196,7 +198,7 @@ func keep(part any, account string) any {
 	return part
 }
 
-func compare(t *testing.T, before, after map[string]string) {
+func expectSameViews(t *testing.T, before, after map[string]string) {
 	t.Helper()
 	for _, path := range slices.Sorted(maps.Keys(before)) {
 		if strings.HasPrefix(before[path], "ERROR") {

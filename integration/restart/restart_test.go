@@ -25,29 +25,29 @@ import (
 )
 
 const (
-	accounts = 20
+	numAccounts = 20
 	// allowed: 20 accounts of 5,000 objects may take 1 KiB and a byte for each object, 101 kB. It is not the objects
 	// that cost, so that these have few, and no longer listing during which heartbeats pass: it takes 69 kB. make
 	// bench-cache counts with all of them.
-	allowed = 80_000
+	maxRestartBytes = 80_000
 )
 
 // The clusters are fakes (testenv/fakekube): what is counted passes between a real agent and a real bridge, over TLS.
-func TestAnAgentThatStartsAgainSaysWhatItHasInFewBytes(t *testing.T) {
+func TestAgentRestart_SendsFewBytesAndWritesNoRows(t *testing.T) {
 	fleet, err := fakekube.New()
 	must.NoError(t, err)
 	fleetCtx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-	ended := make(chan error, 1)
-	go func() { ended <- fleet.Run(fleetCtx) }()
-	t.Cleanup(func() { stop(); must.NoError(t, <-ended) })
-	declared := declare(t, fleet)
-	link := &wire{}
+	done := make(chan error, 1)
+	go func() { done <- fleet.Run(fleetCtx) }()
+	t.Cleanup(func() { stop(); must.NoError(t, <-done) })
+	accountConfigs := createClusters(t, fleet)
+	proxy := &countingProxy{}
 	env := testenv.UpForTest(t, testenv.Options{
 		Clouddriver: testenv.NoClouddriver, WithoutCluster: true,
 		ConfigureAgent: func(config map[string]any) {
-			config["kubernetes"].(map[string]any)["accounts"] = declared
+			config["kubernetes"].(map[string]any)["accounts"] = accountConfigs
 			to := config["clouddriver"].(map[string]any)
-			to["grpc"] = link.listen(t, to["grpc"].(string))
+			to["grpc"] = proxy.listen(t, to["grpc"].(string))
 		},
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
@@ -59,14 +59,14 @@ func TestAnAgentThatStartsAgainSaysWhatItHasInFewBytes(t *testing.T) {
 	must.NoError(t, env.Restart(ctx, "bridge", 0, false))
 	before, err := env.RowsChanged(ctx)
 	must.NoError(t, err)
-	link.passed.Store(0)
+	proxy.byteCount.Store(0)
 
 	must.NoError(t, env.Start(ctx, "agent", 0))
 	awaitLive(ctx, t, env)
-	passed := link.passed.Load()
-	t.Logf("%d bytes between the agent and the bridge, both ways, TLS included", passed)
-	if passed == 0 || passed > allowed {
-		t.Errorf("%d bytes passed, %d are allowed", passed, allowed)
+	transferred := proxy.byteCount.Load()
+	t.Logf("%d bytes between the agent and the bridge, both ways, TLS included", transferred)
+	if transferred == 0 || transferred > maxRestartBytes {
+		t.Errorf("%d bytes passed, %d are allowed", transferred, maxRestartBytes)
 	}
 	after, err := env.RowsChanged(ctx)
 	must.NoError(t, err)
@@ -78,19 +78,19 @@ func TestAnAgentThatStartsAgainSaysWhatItHasInFewBytes(t *testing.T) {
 }
 
 // declare fills a cluster for each account and returns the accounts of the agent's configuration.
-func declare(t *testing.T, fleet *fakekube.Fleet) (declared []any) {
+func createClusters(t *testing.T, fleet *fakekube.Fleet) (accountConfigs []any) {
 	t.Helper()
 	dir := t.TempDir()
-	for i := range accounts {
+	for i := range numAccounts {
 		c := fleet.Add(fmt.Sprintf("fleet-%03d", i))
 		c.Populate(fakekube.Population{Applications: 2, Pods: 17, Bytes: 4096})
 		kubeconfig, err := c.Kubeconfig()
 		must.NoError(t, err)
 		file := filepath.Join(dir, c.Name+".kubeconfig")
 		must.NoError(t, os.WriteFile(file, kubeconfig, 0o600))
-		declared = append(declared, map[string]any{"name": c.Name, "kubeconfigFile": file})
+		accountConfigs = append(accountConfigs, map[string]any{"name": c.Name, "kubeconfigFile": file})
 	}
-	return declared
+	return accountConfigs
 }
 
 // awaitLive waits until the rows of every account agree with its cluster.
@@ -99,66 +99,66 @@ func awaitLive(ctx context.Context, t *testing.T, env *testenv.Env) {
 	admin, err := env.Bridges[0].AdminClient()
 	must.NoError(t, err)
 	live := 0
-	for live < accounts {
-		answer, err := admin.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
+	for live < numAccounts {
+		response, err := admin.ListAccounts(ctx, connect.NewRequest(&adminv1.ListAccountsRequest{}))
 		must.NoError(t, err)
 		live = 0
-		for _, a := range answer.Msg.GetAccounts() {
-			waits := a.GetState() != "connected" || len(a.GetKindsPending()) > 0
+		for _, a := range response.Msg.GetAccounts() {
+			pending := a.GetState() != "connected" || len(a.GetKindsPending()) > 0
 			for _, kind := range cats.DefaultTypes() {
-				waits = waits || !slices.Contains(a.GetKindsLive(), string(kind))
+				pending = pending || !slices.Contains(a.GetKindsLive(), string(kind))
 			}
-			if !waits {
+			if !pending {
 				live++
 			}
 		}
 		select {
 		case <-ctx.Done():
-			t.Fatalf("%d of %d accounts are up to date after all this time", live, accounts)
+			t.Fatalf("%d of %d accounts are up to date after all this time", live, numAccounts)
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }
 
 // wire forwards connections and counts what passes, both ways.
-type wire struct{ passed atomic.Int64 }
+type countingProxy struct{ byteCount atomic.Int64 }
 
 // Write counts.
-func (w *wire) Write(p []byte) (int, error) {
-	w.passed.Add(int64(len(p)))
+func (w *countingProxy) Write(p []byte) (int, error) {
+	w.byteCount.Add(int64(len(p)))
 	return len(p), nil
 }
 
 // listen returns the address that forwards to target.
-func (w *wire) listen(t *testing.T, target string) string {
+func (w *countingProxy) listen(t *testing.T, target string) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must.NoError(t, err)
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	forward := func(to, from net.Conn) {
 		_, _ = io.Copy(to, io.TeeReader(from, w))
 		_ = to.Close()
 		_ = from.Close()
 	}
-	all.Go(func() {
+	wg.Go(func() {
 		for {
-			near, err := listener.Accept()
+			client, err := listener.Accept()
 			if err != nil {
 				return
 			}
-			far, err := net.Dial("tcp", target)
+			upstream, err := net.Dial("tcp", target)
 			if err != nil {
-				_ = near.Close()
+				_ = client.Close()
 				continue
 			}
-			all.Go(func() { forward(far, near) })
-			all.Go(func() { forward(near, far) })
+			wg.Go(func() { forward(upstream, client) })
+			wg.Go(func() { forward(client, upstream) })
 		}
 	})
 	// Cleanups run backwards: when this one does, agent and bridge have ended, and with them their connections.
 	t.Cleanup(func() {
 		_ = listener.Close()
-		all.Wait()
+		wg.Wait()
 	})
 	return listener.Addr().String()
 }

@@ -22,27 +22,27 @@ import (
 )
 
 // open begins a session that may serve accounts whose names begin with "by-hand".
-func (p *place) open(ctx context.Context) (*rawagent.Session, error) {
-	made, err := p.token(ctx)
+func (p *fixture) openSession(ctx context.Context) (*rawagent.Session, error) {
+	created, err := p.createToken(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return rawagent.Open(ctx, p.Bridges[0], made)
+	return rawagent.Open(ctx, p.Bridges[0], created)
 }
 
-func (p *place) token(ctx context.Context) (string, error) {
-	made, err := p.admin.CreateToken(ctx,
+func (p *fixture) createToken(ctx context.Context) (string, error) {
+	created, err := p.admin.CreateToken(ctx,
 		connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{"by-hand*"}}))
 	if err != nil {
 		return "", err
 	}
-	return made.Msg.GetToken(), nil
+	return created.Msg.GetToken(), nil
 }
 
 // hello is a session that ends by its hello.
-func (p *place) hello(instance string, accounts ...*linkv1.Account) func(context.Context) (string, error) {
+func (p *fixture) helloSender(instance string, accounts ...*linkv1.Account) func(context.Context) (string, error) {
 	return func(ctx context.Context) (string, error) {
-		s, err := p.open(ctx)
+		s, err := p.openSession(ctx)
 		if err != nil {
 			return "", err
 		}
@@ -53,7 +53,7 @@ func (p *place) hello(instance string, accounts ...*linkv1.Account) func(context
 	}
 }
 
-func (p *place) agents() []attempt {
+func (p *fixture) agentCases() []limitCase {
 	all := make([]*linkv1.Account, 10*limits.AccountsPerAgent)
 	for i := range all {
 		all[i] = &linkv1.Account{Name: fmt.Sprintf("by-hand-%d", i)}
@@ -61,32 +61,33 @@ func (p *place) agents() []attempt {
 	long := &linkv1.Account{Name: "by-hand" + strings.Repeat("x", 10*limits.NameBytes)}
 	large := &linkv1.Account{Name: "by-hand", Namespaces: []string{strings.Repeat("n", 10*limits.DeclarationBytes)}}
 	object := func(body string) func(context.Context) (string, error) {
-		return func(ctx context.Context) (string, error) { return p.store(ctx, body) }
+		return func(ctx context.Context) (string, error) { return p.sendBody(ctx, body) }
 	}
-	return []attempt{
-		{"FrameBytes", p.hello(strings.Repeat("x", 10*limits.FrameBytes)),
+	return []limitCase{
+		{"FrameBytes", p.helloSender(strings.Repeat("x", 10*limits.FrameBytes)),
 			[]string{"larger than max", fmt.Sprint(limits.FrameBytes)}},
-		{"AccountsPerAgent", p.hello("a", all...), []string{"more than 10000 accounts"}},
-		{"NameBytes", p.hello("a", long), []string{"(the limits are", " and 253)"}},
-		{"DeclarationBytes", p.hello("a", large), []string{"declared an account", fmt.Sprint(limits.DeclarationBytes)}},
-		{"FactsBytes", p.facts,
+		{"AccountsPerAgent", p.helloSender("a", all...), []string{"more than 10000 accounts"}},
+		{"NameBytes", p.helloSender("a", long), []string{"(the limits are", " and 253)"}},
+		{"DeclarationBytes", p.helloSender("a", large), []string{"declared an account",
+			fmt.Sprint(limits.DeclarationBytes)}},
+		{"FactsBytes", p.sendLargeFacts,
 			[]string{fmt.Sprint(limits.FactsBytes), "restrict the account to specific namespaces"}},
-		{"FactsPerAgentBytes", p.allFacts, []string{fmt.Sprint(limits.FactsPerAgentBytes), "to another agent"}},
-		{"ChangesPerUpdate", p.changes, []string{"1000000 changes (limit 100000)"}},
+		{"FactsPerAgentBytes", p.sendManyFacts, []string{fmt.Sprint(limits.FactsPerAgentBytes), "to another agent"}},
+		{"ChangesPerUpdate", p.sendManyChanges, []string{"1000000 changes (limit 100000)"}},
 		{"BodyDepth", object(strings.Repeat(`{"a":`, 10*limits.BodyDepth) + "1" +
 			strings.Repeat("}", 10*limits.BodyDepth)), []string{"500"}},
 		{"BodyNumberLength", object(`{"a":` + strings.Repeat("1", 10*limits.BodyNumberLength) + "}"), []string{"500"}},
 		{"BodyNameBytes", object(`{"` + strings.Repeat("n", 10*limits.BodyNameBytes) + `":1}`), []string{"40000"}},
-		{"MetricsBytes", p.metrics(strings.Repeat("# nothing\n", limits.MetricsBytes)), []string{"left out"}},
-		{"MetricSeries", p.metrics(many(10 * limits.MetricSeries)), []string{"left out"}},
-		{"CertificateRequestBytes", p.request,
+		{"MetricsBytes", p.metricsSender(strings.Repeat("# nothing\n", limits.MetricsBytes)), []string{"left out"}},
+		{"MetricSeries", p.metricsSender(metricsWithSeries(10 * limits.MetricSeries)), []string{"left out"}},
+		{"CertificateRequestBytes", p.sendLargeCSR,
 			[]string{"csr: too large", fmt.Sprintf("maximum %d)", limits.CertificateRequestBytes)}},
 	}
 }
 
 // facts are too many for one account.
-func (p *place) facts(ctx context.Context) (string, error) {
-	s, err := p.open(ctx)
+func (p *fixture) sendLargeFacts(ctx context.Context) (string, error) {
+	s, err := p.openSession(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -96,12 +97,12 @@ func (p *place) facts(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return p.problem(ctx, "by-hand-facts", "bytes")
+	return p.awaitProblem(ctx, "by-hand-facts", "bytes")
 }
 
 // allFacts are just few enough for each account, and ten times too many together.
-func (p *place) allFacts(ctx context.Context) (string, error) {
-	s, err := p.open(ctx)
+func (p *fixture) sendManyFacts(ctx context.Context) (string, error) {
+	s, err := p.openSession(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -114,18 +115,18 @@ func (p *place) allFacts(ctx context.Context) (string, error) {
 		return "", err
 	}
 	go func() { _ = s.WaitForClose() }()
-	known := []string{strings.Repeat("n", limits.FactsBytes-100)}
+	namespaces := []string{strings.Repeat("n", limits.FactsBytes-100)}
 	for _, a := range accounts {
-		if err := s.SendFacts(&linkv1.Facts{Account: a.GetName(), Namespaces: known}); err != nil {
+		if err := s.SendFacts(&linkv1.Facts{Account: a.GetName(), Namespaces: namespaces}); err != nil {
 			return "", err
 		}
 	}
-	return p.problem(ctx, accounts[count-1].GetName(), "bytes")
+	return p.awaitProblem(ctx, accounts[count-1].GetName(), "bytes")
 }
 
 // attach serves an account by hand.
-func (p *place) attach(ctx context.Context, account string) (*rawagent.Inventory, error) {
-	s, err := p.open(ctx)
+func (p *fixture) attach(ctx context.Context, account string) (*rawagent.Inventory, error) {
+	s, err := p.openSession(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +136,7 @@ func (p *place) attach(ctx context.Context, account string) (*rawagent.Inventory
 	return s.Attach(account)
 }
 
-func (p *place) changes(ctx context.Context) (string, error) {
+func (p *fixture) sendManyChanges(ctx context.Context) (string, error) {
 	inventory, err := p.attach(ctx, "by-hand-changes")
 	if err != nil {
 		return "", err
@@ -146,7 +147,7 @@ func (p *place) changes(ctx context.Context) (string, error) {
 }
 
 // store returns why an object with this in it is not stored.
-func (p *place) store(ctx context.Context, value string) (string, error) {
+func (p *fixture) sendBody(ctx context.Context, value string) (string, error) {
 	inventory, err := p.attach(ctx, "by-hand-store")
 	if err != nil {
 		return "", err
@@ -165,14 +166,14 @@ func (p *place) store(ctx context.Context, value string) (string, error) {
 }
 
 // metrics sends too many, which are counted where the bridge's own are shown.
-func (p *place) metrics(text string) func(context.Context) (string, error) {
+func (p *fixture) metricsSender(text string) func(context.Context) (string, error) {
 	const counter = "\nfairlead_bridge_forwarded_metrics_refused_total "
 	return func(ctx context.Context) (string, error) {
-		before, err := p.metric(ctx, counter)
+		before, err := p.readMetric(ctx, counter)
 		if err != nil {
 			return "", err
 		}
-		s, err := p.open(ctx)
+		s, err := p.openSession(ctx)
 		if err != nil {
 			return "", err
 		}
@@ -182,9 +183,9 @@ func (p *place) metrics(text string) func(context.Context) (string, error) {
 			return "", err
 		}
 		return "they are left out", testenv.Wait(ctx, func(ctx context.Context) error {
-			now, err := p.metric(ctx, counter)
-			if err == nil && now == before {
-				err = fmt.Errorf("%s%s", counter, now)
+			current, err := p.readMetric(ctx, counter)
+			if err == nil && current == before {
+				err = fmt.Errorf("%s%s", counter, current)
 			}
 			return err
 		})
@@ -192,7 +193,7 @@ func (p *place) metrics(text string) func(context.Context) (string, error) {
 }
 
 // metric is the value of one of the bridge's metrics.
-func (p *place) metric(ctx context.Context, name string) (string, error) {
+func (p *fixture) readMetric(ctx context.Context, name string) (string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, p.Bridges[0].Metrics, nil)
 	if err != nil {
 		return "", err
@@ -209,7 +210,7 @@ func (p *place) metric(ctx context.Context, name string) (string, error) {
 }
 
 // many are so many series of one metric.
-func many(series int) string {
+func metricsWithSeries(series int) string {
 	var text strings.Builder
 	text.WriteString("# TYPE fairlead_agent_tenfold gauge\n")
 	for i := range series {
@@ -219,16 +220,16 @@ func many(series int) string {
 }
 
 // request is as large as a stranger's connection lets it be, which is six times what is taken.
-func (p *place) request(ctx context.Context) (string, error) {
+func (p *fixture) sendLargeCSR(ctx context.Context) (string, error) {
 	client, err := rawagent.Dial(ctx, p.Bridges[0])
 	if err != nil {
 		return "", err
 	}
-	made, err := p.token(ctx)
+	created, err := p.createToken(ctx)
 	if err != nil {
 		return "", err
 	}
-	_, err = client.Enrol(metadata.AppendToOutgoingContext(ctx, "fairlead-token", made),
+	_, err = client.Enrol(metadata.AppendToOutgoingContext(ctx, "fairlead-token", created),
 		&agentv1.EnrolRequest{Csr: make([]byte, 6*limits.CertificateRequestBytes)})
 	return fmt.Sprint(err), nil
 }

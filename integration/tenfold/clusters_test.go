@@ -21,31 +21,31 @@ import (
 )
 
 // clusters are fakes whose API servers answer too much. Each is an account of the agent.
-type clusters struct {
+type fakeClusters struct {
 	dir      string
 	accounts []any
 }
 
 // pods is a list that begins as a cluster's does, with an object of which the rest is told.
-const pods = `{"kind":"PodList","apiVersion":"v1","metadata":{"resourceVersion":"1"},"items":[{"metadata":{"name":"p","namespace":"n","uid":"u","resourceVersion":"1"`
+const podListPrefix = `{"kind":"PodList","apiVersion":"v1","metadata":{"resourceVersion":"1"},"items":[{"metadata":{"name":"p","namespace":"n","uid":"u","resourceVersion":"1"`
 
-func newClusters(t *testing.T) *clusters {
+func newFakeClusters(t *testing.T) *fakeClusters {
 	t.Helper()
-	c := &clusters{dir: t.TempDir()}
+	c := &fakeClusters{dir: t.TempDir()}
 	c.add(t, "answer", "/api/v1", func(w io.Writer) {
-		_, _ = io.CopyN(w, spaces{}, 10*limits.ResponseBytes)
+		_, _ = io.CopyN(w, spaceReader{}, 10*limits.ResponseBytes)
 	})
 	c.add(t, "object", "/api/v1/pods", func(w io.Writer) {
-		_, _ = io.WriteString(w, pods+`,"annotations":{"a":"`)
-		_, _ = io.CopyN(w, spaces{}, 10*limits.ObjectBytes)
+		_, _ = io.WriteString(w, podListPrefix+`,"annotations":{"a":"`)
+		_, _ = io.CopyN(w, spaceReader{}, 10*limits.ObjectBytes)
 		_, _ = io.WriteString(w, `"}}}]}`)
 	})
 	c.add(t, "depth", "/api/v1/pods", func(w io.Writer) {
-		_, _ = io.WriteString(w, pods+`},"spec":`+strings.Repeat(`{"a":`, 10*limits.ObjectDepth)+"1"+
+		_, _ = io.WriteString(w, podListPrefix+`},"spec":`+strings.Repeat(`{"a":`, 10*limits.ObjectDepth)+"1"+
 			strings.Repeat("}", 10*limits.ObjectDepth)+"}]}")
 	})
 	c.add(t, "owners", "/api/v1/pods", func(w io.Writer) {
-		_, _ = io.WriteString(w, pods+`,"ownerReferences":[`)
+		_, _ = io.WriteString(w, podListPrefix+`,"ownerReferences":[`)
 		for i := range 10 * limits.RelatedResources {
 			_, _ = fmt.Fprintf(w, `{"apiVersion":"v1","kind":"ConfigMap","name":"o%d","uid":"u"},`, i)
 		}
@@ -55,7 +55,7 @@ func newClusters(t *testing.T) *clusters {
 }
 
 // discovery is what little each of them serves besides.
-var discovery = map[string]string{
+var defaultResponses = map[string]string{
 	"/version": `{"major":"1","minor":"34","gitVersion":"v1.34.0"}`,
 	"/api":     `{"kind":"APIVersions","versions":["v1"]}`,
 	"/apis":    `{"kind":"APIGroupList","apiVersion":"v1","groups":[]}`,
@@ -66,18 +66,18 @@ var discovery = map[string]string{
 }
 
 // add serves a cluster that answers one path so.
-func (c *clusters) add(t *testing.T, name, path string, answer func(io.Writer)) {
+func (c *fakeClusters) add(t *testing.T, name, path string, respond func(io.Writer)) {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		text, known := discovery[r.URL.Path]
+		text, known := defaultResponses[r.URL.Path]
 		switch {
 		case r.URL.Query().Get("watch") != "":
 			w.WriteHeader(http.StatusOK)
 			_ = http.NewResponseController(w).Flush()
 			<-r.Context().Done()
 		case r.URL.Path == path:
-			answer(w)
+			respond(w)
 		case known:
 			_, _ = io.WriteString(w, text)
 		default:
@@ -94,27 +94,27 @@ func (c *clusters) add(t *testing.T, name, path string, answer func(io.Writer)) 
 	c.accounts = append(c.accounts, map[string]any{"name": name, "kubeconfigFile": file, "kinds": []any{"pod"}})
 }
 
-func (c *clusters) configure(config map[string]any) {
+func (c *fakeClusters) configure(config map[string]any) {
 	kubernetes := config["kubernetes"].(map[string]any)
 	kubernetes["accounts"] = append(kubernetes["accounts"].([]any), c.accounts...)
 }
 
-func (c *clusters) attempts(p *place) []attempt {
+func (c *fakeClusters) cases(p *fixture) []limitCase {
 	problem := func(account, part string) func(context.Context) (string, error) {
-		return func(ctx context.Context) (string, error) { return p.problem(ctx, account, part) }
+		return func(ctx context.Context) (string, error) { return p.awaitProblem(ctx, account, part) }
 	}
-	return []attempt{
+	return []limitCase{
 		{"ResponseBytes", problem("answer", "bytes"), []string{fmt.Sprint(limits.ResponseBytes)}},
 		{"ObjectBytes", problem("object", "bytes"), []string{fmt.Sprint(limits.ObjectBytes)}},
 		{"ObjectDepth", problem("depth", "nest"), []string{fmt.Sprint(limits.ObjectDepth)}},
-		{"RelatedResources", p.logs("too many references"), []string{"more than 1000 owners"}},
-		{"ConfigurationValues", c.values, []string{"more than 1000000 values after expanding aliases"}},
+		{"RelatedResources", p.logWaiter("too many references"), []string{"more than 1000 owners"}},
+		{"ConfigurationValues", c.runAliasBomb, []string{"more than 1000000 values after expanding aliases"}},
 	}
 }
 
 // logs waits for a line of the agent's log.
-func (p *place) logs(part string) func(context.Context) (string, error) {
-	return func(ctx context.Context) (said string, err error) {
+func (p *fixture) logWaiter(part string) func(context.Context) (string, error) {
+	return func(ctx context.Context) (message string, err error) {
 		err = testenv.Wait(ctx, func(context.Context) error {
 			content, err := os.ReadFile(p.Agents[0].Log)
 			if err != nil {
@@ -122,18 +122,18 @@ func (p *place) logs(part string) func(context.Context) (string, error) {
 			}
 			for line := range strings.Lines(string(content)) {
 				if strings.Contains(line, part) {
-					said = line
+					message = line
 					return nil
 				}
 			}
 			return fmt.Errorf("the agent does not say %q", part)
 		})
-		return said, err
+		return message, err
 	}
 }
 
 // agent runs one with a configuration until it has said something, or has ended.
-func (c *clusters) agent(ctx context.Context, text, until string) (string, error) {
+func (c *fakeClusters) runAgent(ctx context.Context, text, until string) (string, error) {
 	folder, err := os.MkdirTemp(c.dir, "agent-")
 	if err != nil {
 		return "", err
@@ -160,27 +160,27 @@ func (c *clusters) agent(ctx context.Context, text, until string) (string, error
 	if err != nil {
 		return "", err
 	}
-	var said strings.Builder
+	var message strings.Builder
 	buffer := make([]byte, 32<<10)
-	for !strings.Contains(said.String(), until) {
+	for !strings.Contains(message.String(), until) {
 		n, err := out.Read(buffer)
-		said.Write(buffer[:n])
+		message.Write(buffer[:n])
 		if err != nil {
 			break
 		}
 	}
 	cancel()
 	_ = command.Wait() // it was killed
-	return said.String(), nil
+	return message.String(), nil
 }
 
 // values are many by aliases of aliases.
-func (c *clusters) values(ctx context.Context) (string, error) {
+func (c *fakeClusters) runAliasBomb(ctx context.Context) (string, error) {
 	var text strings.Builder
 	text.WriteString("a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n")
 	for i := range 6 {
 		fmt.Fprintf(&text, "a%d: &a%d [%s]\n", i+1, i+1,
 			strings.TrimSuffix(strings.Repeat(fmt.Sprintf("*a%d, ", i), 10), ", "))
 	}
-	return c.agent(ctx, text.String(), "after expanding aliases")
+	return c.runAgent(ctx, text.String(), "after expanding aliases")
 }

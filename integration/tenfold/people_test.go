@@ -22,27 +22,29 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-const execute = "/fairlead.clouddriver.v1.ClouddriverService/Execute"
+const executePath = "/fairlead.clouddriver.v1.ClouddriverService/Execute"
 
-func (p *place) people() []attempt {
+func (p *fixture) apiCases() []limitCase {
 	definition := func(key, value string) string {
 		return fmt.Sprintf(`{"name":"given","type":"kubernetes","%s":%q}`, key, value)
 	}
 	account := func(body string) func(context.Context) (string, error) {
-		return func(ctx context.Context) (string, error) { return p.rest(ctx, "/v1/accounts", strings.NewReader(body)) }
+		return func(ctx context.Context) (string, error) {
+			return p.postAdmin(ctx, "/v1/accounts", strings.NewReader(body))
+		}
 	}
-	return []attempt{
-		{"RequestBytes", p.large, []string{"413", fmt.Sprint(limits.RequestBytes)}},
-		{"OperationBytes", p.operation, []string{"Split the manifests", fmt.Sprint(limits.OperationBytes)}},
-		{"Operations", p.operations, []string{"4096 commands are already running"}},
-		{"AdminConnections", p.idle, []string{"the newest is answered"}},
+	return []limitCase{
+		{"RequestBytes", p.sendLargeRequest, []string{"413", fmt.Sprint(limits.RequestBytes)}},
+		{"OperationBytes", p.sendLargeOperation, []string{"Split the manifests", fmt.Sprint(limits.OperationBytes)}},
+		{"Operations", p.sendManyOperations, []string{"4096 commands are already running"}},
+		{"AdminConnections", p.openIdleConnections, []string{"the newest is answered"}},
 		{"KubeconfigBytes", account(definition("kubeconfigContents", strings.Repeat("k", 10*limits.KubeconfigBytes))),
 			[]string{"400", "maximum 262144"}},
 		{"DefinitionBytes", account(definition("kubeconfigContents\":\"x\",\"environment",
 			strings.Repeat("e", 10*limits.DefinitionBytes))), []string{"400", "maximum 262144"}},
 		{"AccountsPerRequest", account("[" + strings.Repeat("{},", 10*limits.AccountsPerRequest) + "{}]"),
 			[]string{"400", "too many accounts in one request (maximum 1000)"}},
-		{"AccountsPerMigration", p.entries, []string{"too many entries and kubeconfigs: got 50000, the limit is 5000"}},
+		{"AccountsPerMigration", p.sendManyEntries, []string{"too many entries and kubeconfigs: got 50000, the limit is 5000"}},
 		{"TokenUses", func(ctx context.Context) (string, error) {
 			_, err := p.admin.CreateToken(ctx,
 				connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{"a"}, TtlSeconds: 60,
@@ -53,7 +55,7 @@ func (p *place) people() []attempt {
 }
 
 // rest posts to the admin API, and returns code and text of the answer.
-func (p *place) rest(ctx context.Context, path string, body io.Reader) (string, error) {
+func (p *fixture) postAdmin(ctx context.Context, path string, body io.Reader) (string, error) {
 	return post(ctx, p.Bridges[0].Admin+path, p.Bridges[0].AdminTokenFile, "application/json", body)
 }
 
@@ -77,15 +79,15 @@ func post(ctx context.Context, address, secretFile, contentType string, body io.
 	return response.Status + " " + string(text), err
 }
 
-func (p *place) large(ctx context.Context) (string, error) {
-	body := io.MultiReader(strings.NewReader(`{"name":"`), io.LimitReader(spaces{}, 10*limits.RequestBytes))
-	return p.rest(ctx, "/v1/accounts", body)
+func (p *fixture) sendLargeRequest(ctx context.Context) (string, error) {
+	body := io.MultiReader(strings.NewReader(`{"name":"`), io.LimitReader(spaceReader{}, 10*limits.RequestBytes))
+	return p.postAdmin(ctx, "/v1/accounts", body)
 }
 
 // spaces never end.
-type spaces struct{}
+type spaceReader struct{}
 
-func (spaces) Read(b []byte) (int, error) {
+func (spaceReader) Read(b []byte) (int, error) {
 	for i := range b {
 		b[i] = ' '
 	}
@@ -93,20 +95,20 @@ func (spaces) Read(b []byte) (int, error) {
 }
 
 // command has Clouddriver's plugin ask for one.
-func (p *place) command(ctx context.Context, account string, arguments []string, stdin []byte) (string, error) {
+func (p *fixture) runCommand(ctx context.Context, account string, arguments []string, stdin []byte) (string, error) {
 	content, err := json.Marshal(map[string]any{"account": account, "arguments": arguments, "stdin": stdin,
 		"timeoutMs": "60000"})
 	if err != nil {
 		return "", err
 	}
 	envelope := append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(content))), content...)
-	answer, err := post(ctx, p.Bridges[0].Plugin+execute, p.Bridges[0].PluginSecretFile, "application/connect+json",
-		bytes.NewReader(envelope))
-	return said(answer), err
+	response, err := post(ctx, p.Bridges[0].Plugin+executePath, p.Bridges[0].PluginSecretFile,
+		"application/connect+json", bytes.NewReader(envelope))
+	return appendDecodedStderr(response), err
 }
 
 // said puts what frames hold as base64 into words.
-func said(frames string) string {
+func appendDecodedStderr(frames string) string {
 	for part := range strings.SplitSeq(frames, `"stderr":"`) {
 		encoded, _, _ := strings.Cut(part, `"`)
 		var text []byte
@@ -118,50 +120,50 @@ func said(frames string) string {
 }
 
 // operation is as large as a request lets it be: ten times too much is refused as a request.
-func (p *place) operation(ctx context.Context) (string, error) {
+func (p *fixture) sendLargeOperation(ctx context.Context) (string, error) {
 	manifest := fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"large"},"data":{"x":%q}}`,
 		strings.Repeat("x", limits.OperationBytes))
-	return p.command(ctx, p.Clusters[0].Account, []string{"apply", "-o", "json", "-f", "-"}, []byte(manifest))
+	return p.runCommand(ctx, p.Clusters[0].Account, []string{"apply", "-o", "json", "-f", "-"}, []byte(manifest))
 }
 
 // operations are ten times as many as there may be, while the agent does not answer.
-func (p *place) operations(ctx context.Context) (said string, err error) {
-	defer func() { err = errors.Join(err, testenv.Wait(ctx, p.reads)) }() // then everything goes on
+func (p *fixture) sendManyOperations(ctx context.Context) (message string, err error) {
+	defer func() { err = errors.Join(err, testenv.Wait(ctx, p.readService)) }() // then everything goes on
 	if err := p.Pause("agent", 0); err != nil {
 		return "", err
 	}
 	defer func() { err = errors.Join(err, p.Resume("agent", 0)) }()
-	calls, cancel := context.WithCancel(ctx)
+	callCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var refused atomic.Pointer[string]
+	var rejection atomic.Pointer[string]
 	var count atomic.Int64
 	var group errgroup.Group
 	group.SetLimit(limits.Operations + 64)
 	accounts := []string{p.Clusters[0].Account, "answer", "object", "depth", "owners"} // each may have a part of them
 	for i := range 10 * limits.Operations {
 		group.Go(func() error {
-			answer, err := p.command(calls, accounts[i%len(accounts)], []string{"-o", "json", "--namespace=default",
-				"get", "service", "kubernetes"}, nil)
-			if strings.Contains(answer, "already running") {
-				refused.Store(&answer)
+			response, err := p.runCommand(callCtx, accounts[i%len(accounts)], []string{"-o", "json",
+				"--namespace=default", "get", "service", "kubernetes"}, nil)
+			if strings.Contains(response, "already running") {
+				rejection.Store(&response)
 			}
-			if strings.Contains(answer, "not started") && count.Add(1) == 8*limits.Operations {
+			if strings.Contains(response, "not started") && count.Add(1) == 8*limits.Operations {
 				cancel() // the others wait for the agent
 			}
-			if err != nil && calls.Err() == nil {
+			if err != nil && callCtx.Err() == nil {
 				return err
 			}
 			return nil
 		})
 	}
-	if err := group.Wait(); err != nil || refused.Load() == nil {
+	if err := group.Wait(); err != nil || rejection.Load() == nil {
 		return "none was refused", err
 	}
-	return *refused.Load(), nil
+	return *rejection.Load(), nil
 }
 
 // idle connections are ten times as many as there may be.
-func (p *place) idle(ctx context.Context) (string, error) {
+func (p *fixture) openIdleConnections(ctx context.Context) (string, error) {
 	address := strings.TrimPrefix(p.Bridges[0].Admin, "http://")
 	const request = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"
 	var newest net.Conn
@@ -181,14 +183,14 @@ func (p *place) idle(ctx context.Context) (string, error) {
 	if _, err := io.WriteString(newest, request); err != nil {
 		return "", err
 	}
-	answer := make([]byte, len("HTTP/1.1 200"))
-	if _, err := io.ReadFull(newest, answer); err != nil || string(answer) != "HTTP/1.1 200" {
-		return string(answer), errors.Join(err, errors.New("the newest is not answered"))
+	response := make([]byte, len("HTTP/1.1 200"))
+	if _, err := io.ReadFull(newest, response); err != nil || string(response) != "HTTP/1.1 200" {
+		return string(response), errors.Join(err, errors.New("the newest is not answered"))
 	}
 	return "the newest is answered", nil
 }
 
-func (p *place) entries(ctx context.Context) (string, error) {
+func (p *fixture) sendManyEntries(ctx context.Context) (string, error) {
 	entries := make([]*adminv1.MigrationEntry, 10*limits.AccountsPerMigration)
 	for i := range entries {
 		entries[i] = &adminv1.MigrationEntry{Name: fmt.Sprint("a", i)}

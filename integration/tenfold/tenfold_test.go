@@ -26,18 +26,18 @@ import (
 
 // shipped is the memory that containers may have by operator and agent/deploy. A bridge needs some 520 MiB for all
 // operations that it may have at once, where the processor is busy with other things too.
-var shipped = map[string]int{testenv.BridgeProgram: 640 << 20, testenv.AgentProgram: 512 << 20}
+var memoryLimits = map[string]int{testenv.BridgeProgram: 640 << 20, testenv.AgentProgram: 512 << 20}
 
 // attempt sends too much. What is said to it has all these parts.
-type attempt struct {
+type limitCase struct {
 	limit string
-	send  func(ctx context.Context) (said string, err error)
-	says  []string
+	send  func(ctx context.Context) (message string, err error)
+	want  []string
 }
 
 // elsewhere are limits that a test of a package tries, by the test: here they would take a database, or a fleet,
 // minutes.
-var elsewhere = map[string]string{
+var testedElsewhere = map[string]string{
 	"AssignedAccounts":       "agent/internal/fleet TestFleet_EnforcesDynamicAccountLimit",
 	"Tables":                 "bridge/internal/cache TestKindAndTableLimits_HoldAtTenTimesTheLimit",
 	"KindsPerAccount":        "bridge/internal/cache TestKindAndTableLimits_HoldAtTenTimesTheLimit",
@@ -62,19 +62,19 @@ var elsewhere = map[string]string{
 	"RequestReadTimeout":     "internal/httplimits TestServe_TimesOutEndlessBody",
 }
 
-func TestTenTimesOfWhatIsAllowedHurtsNobody(t *testing.T) {
-	clusters := newClusters(t)
+func TestLimits_RejectTenfoldInput(t *testing.T) {
+	clusters := newFakeClusters(t)
 	env := testenv.UpForTest(t, testenv.Options{
 		Clouddriver: testenv.NoClouddriver, Cluster: testenv.EmbeddedCluster, ConfigureAgent: clusters.configure,
-		MemoryLimits: shipped,
+		MemoryLimits: memoryLimits,
 	})
-	p := &place{Env: env}
+	p := &fixture{Env: env}
 	var err error
 	p.admin, err = env.Bridges[0].AdminClient()
 	must.NoError(t, err)
-	tried := make(map[string]bool)
-	for _, a := range slices.Concat(p.agents(), p.unidentified(), p.people(), clusters.attempts(p)) {
-		tried[a.limit] = true
+	tested := make(map[string]bool)
+	for _, a := range slices.Concat(p.agentCases(), p.unidentifiedCases(), p.apiCases(), clusters.cases(p)) {
+		tested[a.limit] = true
 		t.Run(a.limit, func(t *testing.T) {
 			pids := map[string]int{testenv.BridgeProgram: env.Bridges[0].PID, testenv.AgentProgram: env.Agents[0].PID}
 			for _, pid := range pids {
@@ -82,36 +82,36 @@ func TestTenTimesOfWhatIsAllowedHurtsNobody(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
-			served := func() error { return nil }
+			stopReads := func() error { return nil }
 			if a.limit != "Operations" { // for which the agent stands still
-				served = p.keepsServing(ctx)
+				stopReads = p.startBackgroundReads(ctx)
 			}
-			said, err := a.send(ctx)
+			message, err := a.send(ctx)
 			must.NoError(t, err)
-			for _, part := range a.says {
-				if !strings.Contains(said, part) {
-					t.Errorf("got %.500q, want it to contain %q", said, part)
+			for _, part := range a.want {
+				if !strings.Contains(message, part) {
+					t.Errorf("got %.500q, want it to contain %q", message, part)
 				}
 			}
-			must.NoError(t, served())
+			must.NoError(t, stopReads())
 			for part, pid := range pids {
-				most := peak(t, pid)
-				t.Logf("%s: at most %d MiB", part, most>>20)
-				if most > shipped[part] {
-					t.Errorf("the %s needed %d MiB, and has %d", part, most>>20, shipped[part]>>20)
+				peak := peakRSS(t, pid)
+				t.Logf("%s: at most %d MiB", part, peak>>20)
+				if peak > memoryLimits[part] {
+					t.Errorf("the %s needed %d MiB, and has %d", part, peak>>20, memoryLimits[part]>>20)
 				}
 			}
 		})
 	}
-	for _, limit := range names(t) {
-		if !tried[limit] && elsewhere[limit] == "" {
+	for _, limit := range limitNames(t) {
+		if !tested[limit] && testedElsewhere[limit] == "" {
 			t.Errorf("limits.%s is not tested", limit)
 		}
 	}
 }
 
-func TestWhatIsTriedElsewhereIs(t *testing.T) {
-	for limit, where := range elsewhere {
+func TestLimits_ReferencedTestsExist(t *testing.T) {
+	for limit, where := range testedElsewhere {
 		folder, name, _ := strings.Cut(where, " ")
 		if out, err := exec.CommandContext(t.Context(), "grep", "-rqw", "func "+name, "--include=*_test.go",
 			"../../"+folder).CombinedOutput(); err != nil {
@@ -121,7 +121,7 @@ func TestWhatIsTriedElsewhereIs(t *testing.T) {
 }
 
 // place is where too much is sent to.
-type place struct {
+type fixture struct {
 	*testenv.Env
 
 	admin adminv1connect.AdminServiceClient
@@ -129,12 +129,12 @@ type place struct {
 
 // keepsServing has the account that there is do operations until the function that it returns is called, which tells
 // what went wrong.
-func (p *place) keepsServing(ctx context.Context) (end func() error) {
+func (p *fixture) startBackgroundReads(ctx context.Context) (stop func() error) {
 	ctx, cancel := context.WithCancel(ctx)
 	failed := make(chan error, 1)
 	go func() {
 		for ctx.Err() == nil {
-			if err := p.reads(ctx); err != nil && ctx.Err() == nil {
+			if err := p.readService(ctx); err != nil && ctx.Err() == nil {
 				failed <- fmt.Errorf("meanwhile an operation failed: %w", err)
 				return
 			}
@@ -145,7 +145,7 @@ func (p *place) keepsServing(ctx context.Context) (end func() error) {
 }
 
 // reads asks the account's cluster for something.
-func (p *place) reads(ctx context.Context) error {
+func (p *fixture) readService(ctx context.Context) error {
 	request := connect.NewRequest(&adminv1.ExecuteRequest{
 		Account: p.Clusters[0].Account, Arguments: []string{"-o", "json", "--namespace=default", "get", "service",
 			"kubernetes"}, TimeoutMs: 60_000,
@@ -163,7 +163,7 @@ func (p *place) reads(ctx context.Context) error {
 	var stderr []byte
 	for stream.Receive() {
 		stderr = append(stderr, stream.Msg().GetStderr()...)
-		if exit, is := stream.Msg().GetFrame().(*adminv1.ExecuteResponse_ExitCode); is && exit.ExitCode != 0 {
+		if exit, ok := stream.Msg().GetFrame().(*adminv1.ExecuteResponse_ExitCode); ok && exit.ExitCode != 0 {
 			return fmt.Errorf("exit code %d: %s", exit.ExitCode, stderr)
 		}
 	}
@@ -171,28 +171,28 @@ func (p *place) reads(ctx context.Context) error {
 }
 
 // problem waits until an account has one with these parts, and returns it.
-func (p *place) problem(ctx context.Context, account, part string) (said string, err error) {
+func (p *fixture) awaitProblem(ctx context.Context, account, part string) (message string, err error) {
 	err = testenv.Wait(ctx, func(ctx context.Context) error {
-		answer, err := p.admin.GetAccount(ctx, connect.NewRequest(&adminv1.GetAccountRequest{Name: account}))
+		response, err := p.admin.GetAccount(ctx, connect.NewRequest(&adminv1.GetAccountRequest{Name: account}))
 		if err != nil {
 			return err
 		}
-		said = answer.Msg.GetAccount().GetProblem() + " " + fmt.Sprint(answer.Msg.GetFindings())
-		if !strings.Contains(said, part) {
-			return fmt.Errorf("account %s says %s", account, said)
+		message = response.Msg.GetAccount().GetProblem() + " " + fmt.Sprint(response.Msg.GetFindings())
+		if !strings.Contains(message, part) {
+			return fmt.Errorf("account %s says %s", account, message)
 		}
 		return nil
 	})
-	return said, err
+	return message, err
 }
 
 // names are those of the constants.
-func names(t *testing.T) (all []string) {
+func limitNames(t *testing.T) (all []string) {
 	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), "../../internal/limits/limits.go", nil, 0)
 	must.NoError(t, err)
 	for _, declared := range file.Decls {
-		if group, is := declared.(*ast.GenDecl); is && group.Tok == token.CONST {
+		if group, ok := declared.(*ast.GenDecl); ok && group.Tok == token.CONST {
 			for _, spec := range group.Specs {
 				all = append(all, spec.(*ast.ValueSpec).Names[0].Name)
 			}
@@ -203,7 +203,7 @@ func names(t *testing.T) (all []string) {
 
 // peak is the largest resident memory of a process, in bytes, without its program's file: the kernel takes those pages
 // back.
-func peak(t *testing.T, pid int) int {
+func peakRSS(t *testing.T, pid int) int {
 	t.Helper()
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	must.NoError(t, err)

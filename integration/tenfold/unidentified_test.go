@@ -18,20 +18,20 @@ import (
 // preface begins HTTP/2; a frame of settings follows, then one of headers that never ends.
 const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 
-func (p *place) unidentified() []attempt {
-	return []attempt{
-		{"UnauthenticatedConnections", p.silent, []string{"the oldest were closed"}},
-		{"UnauthenticatedBytes", p.talking(1), []string{"1 of 1 were closed"}},
+func (p *fixture) unidentifiedCases() []limitCase {
+	return []limitCase{
+		{"UnauthenticatedConnections", p.openSilentConnections, []string{"the oldest were closed"}},
+		{"UnauthenticatedBytes", p.pingFlooder(1), []string{"1 of 1 were closed"}},
 		{"TotalUnauthenticatedBytes",
-			p.talking(10 * limits.TotalUnauthenticatedBytes / limits.UnauthenticatedBytes / 4),
+			p.pingFlooder(10 * limits.TotalUnauthenticatedBytes / limits.UnauthenticatedBytes / 4),
 			[]string{"were closed"}},
-		{"AuthenticationTimeout", p.waiting, []string{"it was closed"}},
+		{"AuthenticationTimeout", p.holdSilentConnection, []string{"it was closed"}},
 	}
 }
 
 // silent connections say nothing, and there are ten times as many as there may be.
-func (p *place) silent(ctx context.Context) (string, error) {
-	const together = 2 * limits.UnauthenticatedConnections // of a test that may not have as many open files
+func (p *fixture) openSilentConnections(ctx context.Context) (string, error) {
+	const maxOpen = 2 * limits.UnauthenticatedConnections // of a test that may not have as many open files
 	var open []net.Conn
 	defer func() {
 		for _, c := range open {
@@ -43,13 +43,13 @@ func (p *place) silent(ctx context.Context) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if open = append(open, c); len(open) > together {
+		if open = append(open, c); len(open) > maxOpen {
 			_ = open[0].Close()
 			open = open[1:]
 		}
 	}
 	files, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", p.Bridges[0].PID))
-	if most := limits.UnauthenticatedConnections + 200; len(files) > most {
+	if maxFiles := limits.UnauthenticatedConnections + 200; len(files) > maxFiles {
 		return fmt.Sprintf("the bridge has %d open files", len(files)), err
 	}
 	return "the oldest were closed", err
@@ -61,12 +61,12 @@ func isTimeout(err error) bool {
 }
 
 // talking connections each send ten times of what may be sent before somebody is known.
-func (p *place) talking(count int) func(context.Context) (string, error) {
+func (p *fixture) pingFlooder(count int) func(context.Context) (string, error) {
 	return func(ctx context.Context) (string, error) {
 		var group errgroup.Group
 		for range count {
 			group.Go(func() error {
-				if err := talk(ctx, p.Bridges[0].Agents); isTimeout(err) {
+				if err := floodPings(ctx, p.Bridges[0].Agents); isTimeout(err) {
 					return fmt.Errorf("a connection stays: %w", err)
 				}
 				return nil // it was closed
@@ -77,7 +77,7 @@ func (p *place) talking(count int) func(context.Context) (string, error) {
 }
 
 // talk returns why a connection ended that sends pings and never says who it is.
-func talk(ctx context.Context, address string) error {
+func floodPings(ctx context.Context, address string) error {
 	config := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}
 	c, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -99,7 +99,7 @@ func talk(ctx context.Context, address string) error {
 }
 
 // waiting says nothing for ten times as long as it may, or until it is closed.
-func (p *place) waiting(ctx context.Context) (string, error) {
+func (p *fixture) holdSilentConnection(ctx context.Context) (string, error) {
 	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", p.Bridges[0].Agents)
 	if err != nil {
 		return "", err
