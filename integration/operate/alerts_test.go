@@ -12,7 +12,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// patience is how long a fault may take to show, on a busy machine.
+// waitTimeout is how long a fault may take to become visible on a busy machine.
 const waitTimeout = 2 * time.Minute
 
 // TestMonitoring_DetectsRealFaults produces each fault in an environment of real parts, whose metrics are scraped by
@@ -22,7 +22,7 @@ func TestMonitoring_DetectsRealFaults(t *testing.T) {
 	bridge := target{"bridge", "bridge-0", s.Bridges[0].Metrics}
 	p := newPrometheus(t, bridge, target{"agent", "agent-0", s.Agents[0].Metrics},
 		target{"agent", "agent-1", s.Agents[1].Metrics})
-	// The other way to scrape agents, for those that cannot be reached.
+	// Agents that Prometheus cannot reach are scraped through the bridge.
 	forwarded := newPrometheus(t, bridge, target{"agents", "bridge-0", s.Bridges[0].Metrics + "/agents"})
 
 	start := time.Now()
@@ -52,9 +52,9 @@ func TestMonitoring_DetectsRealFaults(t *testing.T) {
 	}
 }
 
-// load deploys through Clouddriver, changes things behind its back and deletes them, again and again, while everything
-// is scraped for a quarter of an hour of the engine's clock. That leaps with each step, so that something has happened
-// in each interval however busy the machine is.
+// generateLoad repeatedly deploys through Clouddriver, changes the resources directly and deletes them, while all
+// targets are scraped for 15 minutes of simulated time. The clock advances with each step, so that every interval has
+// activity however busy the machine is.
 func (s *fixture) generateLoad(scrapers ...*prometheus) {
 	s.t.Helper()
 	must.NoError(s.t, testenv.Wait(must.Context(s.t, waitTimeout), s.checkConnected))
@@ -77,8 +77,8 @@ func (s *fixture) generateLoad(scrapers ...*prometheus) {
 	}
 }
 
-// typical prints what one account's cache cost while it was deployed to, for the column "typical" of docs/metrics.md.
-// The counters are taken as they are: the engine's clock has leapt.
+// logTypicalValues logs the cost of one account's cache under load, for the "typical" column of docs/metrics.md. It
+// uses raw counters instead of rates, because the clock is simulated.
 func (s *fixture) logTypicalValues(p *prometheus, took time.Duration) {
 	for _, query := range []string{
 		`sum(fairlead_bridge_cache_rows_skipped_total) / sum(fairlead_bridge_cache_rows_put_total)`,
@@ -96,13 +96,13 @@ func (s *fixture) logTypicalValues(p *prometheus, took time.Duration) {
 	}
 }
 
-// row records how long an alert took to become pending and then to fire.
+// alertTiming records how long an alert took to become pending and then to fire.
 type alertTiming struct {
 	alert                     string
 	pendingAfter, firingAfter time.Duration
 }
 
-// fires produces a fault and waits until its alert fires, and no other that it did not announce.
+// expectAlert injects a fault and waits until its alert fires. It fails the test if an unexpected alert also fires.
 func (s *fixture) expectAlert(p *prometheus, f fault) alertTiming {
 	t := s.t
 	t.Helper()
@@ -145,7 +145,7 @@ func (s *fixture) expectAlert(p *prometheus, f fault) alertTiming {
 	return r
 }
 
-// quiet waits until the alerts of faults that are over have ended.
+// awaitNoAlerts waits until the alerts of the repaired faults have resolved.
 func (s *fixture) awaitNoAlerts(p *prometheus) {
 	s.t.Helper()
 	must.NoError(s.t, testenv.Wait(must.Context(s.t, waitTimeout), func(context.Context) error {

@@ -55,7 +55,7 @@ func TestDashboards_UseDocumentedMetrics(t *testing.T) {
 // panel is one query of a dashboard.
 type panel struct{ name, query string }
 
-// all are the queries of all dashboards, with Grafana's variables as they are for everything.
+// allPanels returns the queries of all dashboards, with Grafana's variables set to match everything.
 func allPanels(t *testing.T) (list []panel) {
 	t.Helper()
 	files, err := filepath.Glob("../../operator/monitoring/dashboards/*.json")
@@ -82,10 +82,10 @@ func allPanels(t *testing.T) (list []panel) {
 	return list
 }
 
-// unwellOnly is what shows accounts that are unwell by name, so that it is empty while all are well.
+// unhealthyAccountMetric has one series for each unhealthy account, so it is empty while all accounts are healthy.
 const unhealthyAccountMetric = "fairlead_bridge_account_unwell_seconds"
 
-// panels asserts that every panel's queries have values, however agents are scraped.
+// expectPanelsHaveData checks that every panel's queries return values, with each way of scraping agents.
 func expectPanelsHaveData(t *testing.T, scrapers ...*prometheus) {
 	queries := 0
 	for _, p := range allPanels(t) {
@@ -117,7 +117,7 @@ func expectUnhealthyPanelsHaveData(t *testing.T, prometheus *prometheus) {
 	}
 }
 
-// empty tells why a query shows nothing, "" if it does not.
+// noDataReason returns why a query has no data, or "" if it has data.
 func (p *prometheus) noDataReason(query string) string {
 	result, err := p.query(query)
 	switch {

@@ -1,3 +1,3 @@
-// Package operate tries alert rules and dashboards with Prometheus' own engine. It is a module of its own because that
-// brings hundreds of others.
+// Package operate tests the alert rules and dashboards with Prometheus's own engine. It is a separate module because
+// Prometheus has hundreds of dependencies.
 package operate

@@ -31,23 +31,24 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// maximumApplications is what the bridge stores of an account.
+// maxApplications is the bridge's limit on applications per account.
 const maxApplications = 30
 
-// crowded are more applications than that, and than lines that are logged of one message about one account in a moment.
+// excessApplications is the number of applications above the limit. It exceeds the log rate limit for one message and
+// account.
 const excessApplications = 40
 
-// fault is something that goes wrong, for real.
+// fault is a real failure and the alert that it must trigger.
 type fault struct {
-	// what describes the fault in the test's output.
+	// description describes the fault in the test's output.
 	description, alert string
-	// also are alerts that it makes fire too.
+	// otherAlerts lists further alerts that the fault may trigger.
 	otherAlerts []string
-	// produce makes it, heal ends it; nil: it stays.
+	// inject causes the fault and repair ends it. If repair is nil, the fault is not undone.
 	inject, repair func(ctx context.Context)
 }
 
-// healed are the faults after which everything is as before.
+// transientFaults returns the faults that leave the environment unchanged afterward.
 func (s *fixture) transientFaults() []fault {
 	return []fault{
 		{description: "the bridge's certificate expires in a day", alert: "FairleadCertificateExpires",
@@ -87,14 +88,14 @@ func (s *fixture) transientFaults() []fault {
 	}
 }
 
-// lasting are faults that stay; each comes on top of those before.
+// cumulativeFaults returns the faults that persist, so that each adds to the previous faults.
 func (s *fixture) cumulativeFaults() []fault {
 	return []fault{
 		{description: "an agent of capability 0 connects (the test plays it: no release has it)", alert: "FairleadAgentsTooOld",
 			inject: s.connectOutdatedAgent},
 		{description: "Vault is killed", alert: "FairleadAgentCredentials",
 			inject: func(context.Context) { must.NoError(s.t, kill(s.vault.PID)) }},
-		// Five minutes after Vault's end its account counts as unwell: what it has works, and cannot be renewed.
+		// Five minutes after Vault stops, its account counts as unhealthy: the credentials work but cannot be renewed.
 		{description: "Clouddriver, with its plugin, is killed", alert: "FairleadPluginNotCalling",
 			otherAlerts: []string{"FairleadAccountsUnwell"},
 			inject:      func(ctx context.Context) { must.NoError(s.t, s.Stop(ctx, "clouddriver", 0, true)) }},
@@ -118,7 +119,7 @@ func (s *fixture) cumulativeFaults() []fault {
 	}
 }
 
-// lostRow deletes a row by hand, and waits until it is noticed and made good: that is no alert.
+// expectLostRowRestored deletes a row and waits until the loss is detected and repaired. No alert may fire.
 func (s *fixture) expectLostRowRestored(p *prometheus) {
 	s.t.Helper()
 	ctx, db, agent := must.Context(s.t, waitTimeout), s.database(), s.Clusters[0].Account+"/%"
@@ -160,7 +161,7 @@ func (s *fixture) startCorruptingRows(ctx context.Context) {
 			" ON cats_v1_service FOR EACH ROW SET NEW.body_hash = REPEAT('0', 64)")
 		must.NoError(s.t, err)
 	}
-	// One row that is missing is enough for the kind to be compared and sent again.
+	// One missing row is enough to trigger a resync of the kind.
 	_, err := db.ExecContext(ctx, "DELETE FROM cats_v1_service WHERE agent LIKE ?", s.Clusters[0].Account+"/%")
 	must.NoError(s.t, err)
 }
@@ -189,7 +190,7 @@ func (s *fixture) deleteExcessApplications(ctx context.Context) {
 	}
 }
 
-// spoilConfig makes the second agent's file one that cannot be read, or what it was.
+// toggleInvalidConfig makes the second agent's configuration file invalid, or restores it.
 func (s *fixture) toggleInvalidConfig() {
 	file := s.Agents[1].Config
 	content, err := os.ReadFile(file)
@@ -213,7 +214,8 @@ func (s *fixture) setUnauthorizedAccount(present bool) {
 	})
 }
 
-// server changes the API server of the account whose kubeconfig is a file; "": back to what it was.
+// setAPIServer changes the API server address of the account whose kubeconfig is a file. An empty address restores the
+// previous one.
 func (s *fixture) setAPIServer(address string) {
 	file := filepath.Join(s.tlsDir, fileAccount)
 	config, err := clientcmd.LoadFromFile(file)
@@ -242,7 +244,8 @@ func (s *fixture) resetConnections(ctx context.Context) {
 	}
 }
 
-// served: the first agent's account and the second one's two are connected.
+// checkConnected returns an error unless the first agent's account and both of the second agent's accounts are
+// connected.
 func (s *fixture) checkConnected(ctx context.Context) error {
 	admin, err := s.Bridges[0].AdminClient()
 	if err != nil {
@@ -264,7 +267,7 @@ func (s *fixture) checkConnected(ctx context.Context) error {
 	return nil
 }
 
-// rights gives an account all rights, or none on pods, and has its agent list anew.
+// setPodAccess gives an account either all permissions or none on pods, and restarts its agent to force a relist.
 func (s *fixture) setPodAccess(ctx context.Context, allowed bool) {
 	rbac := s.kube().RbacV1()
 	role := "cluster-admin"
@@ -290,7 +293,7 @@ func (s *fixture) setPodAccess(ctx context.Context, allowed bool) {
 	must.NoError(s.t, testenv.Wait(ctx, s.checkConnected))
 }
 
-// leaveOut deploys to a group while the agent of one of its accounts is away.
+// deployWithAgentStopped deploys to a group while the agent of one member is stopped.
 func (s *fixture) deployWithAgentStopped(ctx context.Context) {
 	must.NoError(s.t, s.Stop(ctx, "agent", 1, false))
 	app := s.application("shortlived")
@@ -299,7 +302,7 @@ func (s *fixture) deployWithAgentStopped(ctx context.Context) {
 	must.NoError(s.t, err)
 }
 
-// failures has changes fail in more accounts than there are here.
+// insertFailedOperations records failed writes for more accounts than the environment has.
 func (s *fixture) insertFailedOperations(ctx context.Context) {
 	for n := range 9 {
 		_, err := s.database().ExecContext(ctx, `INSERT INTO fairlead_operation
@@ -324,7 +327,7 @@ func (s *fixture) lockPodTable(ctx context.Context) {
 	s.lockConn = locker
 	_, err = locker.ExecContext(ctx, "LOCK TABLES cats_v1_pod WRITE")
 	must.NoError(s.t, err)
-	// Something has to be written.
+	// Cause a write to the locked table.
 	_, err = s.kube().CoreV1().Pods(metav1.NamespaceDefault).Create(ctx,
 		&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "late"},
 			Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "late", Image: "example.com/late:1"}}}},
@@ -337,7 +340,7 @@ func (s *fixture) unlockPodTable(ctx context.Context) {
 	must.NoError(s.t, errors.Join(err, s.lockConn.Close()))
 }
 
-// dial opens a session by hand, with a good token or one that was revoked.
+// openSession opens a raw session with a valid or a revoked token.
 func (s *fixture) openSession(ctx context.Context, revoked bool) agentv1.AgentService_SessionClient {
 	admin, err := s.Bridges[0].AdminClient()
 	must.NoError(s.t, err)
@@ -347,7 +350,7 @@ func (s *fixture) openSession(ctx context.Context, revoked bool) agentv1.AgentSe
 		_, err := admin.RevokeToken(ctx, connect.NewRequest(&adminv1.RevokeTokenRequest{Id: token.Msg.GetId()}))
 		must.NoError(s.t, err)
 	}
-	// Who the bridge is, is not the point here.
+	// The bridge's identity does not matter here.
 	conn, err := grpc.NewClient(s.Bridges[0].Agents,
 		grpc.WithTransportCredentials(credentials.NewTLS(&tls.Config{InsecureSkipVerify: true})))
 	must.NoError(s.t, err)
@@ -376,7 +379,7 @@ func (s *fixture) connectOutdatedAgent(ctx context.Context) {
 	}
 }
 
-// operations runs commands for an account whose agent is away.
+// runFailingOperations runs n commands for an account whose agent is disconnected.
 func (s *fixture) runFailingOperations(ctx context.Context, n int) {
 	admin, err := s.Bridges[0].AdminClient()
 	must.NoError(s.t, err)
@@ -412,7 +415,7 @@ func (s *fixture) runFailingOperations(ctx context.Context, n int) {
 	}
 }
 
-// absent runs a command for an account, which fails because no agent is there.
+// checkNotConnected runs a command and returns an error unless the command fails because the agent is disconnected.
 func checkNotConnected(ctx context.Context, admin adminv1connect.AdminServiceClient, bearer string) error {
 	request := connect.NewRequest(&adminv1.ExecuteRequest{Account: fileAccount, Arguments: []string{"-o", "json", "get",
 		"deployment", "web", "-n", "shop"}, TimeoutMs: 30_000})
@@ -434,7 +437,7 @@ func checkNotConnected(ctx context.Context, admin adminv1connect.AdminServiceCli
 	return nil
 }
 
-// restartBridge starts the bridge anew; that it does not become ready is the fault.
+// restartBridge restarts the bridge without waiting, because it is not expected to become ready.
 func (s *fixture) restartBridge(ctx context.Context) {
 	must.NoError(s.t, s.Stop(ctx, "bridge", 0, true))
 	done := make(chan struct{})

@@ -15,8 +15,8 @@ import (
 
 var suppressedLine = regexp.MustCompile(`(?m)^.*msg="cannot store resource".* held_back=[0-9]+.*$`)
 
-// logs looks at what the agents logged: many lines about one account were held back and counted, and the level changes
-// while an agent runs.
+// checkAgentLogs checks that repeated lines about one account are suppressed and counted, and that the log level
+// changes at run time.
 func (s *fixture) checkAgentLogs() {
 	s.t.Helper()
 	s.expectLevelChange(0, s.Clusters[0].Account, "log level changed by SIGUSR1",
@@ -24,7 +24,7 @@ func (s *fixture) checkAgentLogs() {
 	s.expectLevelChange(1, fileAccount, "configuration applied", func(level string) {
 		s.updateAgentConfig(func(config map[string]any) { section(config, "logging")["level"] = level })
 	})
-	// The first agent's account was crowded; what was held back is told with a later line.
+	// The first agent's account had too many applications. A later line reports the number of suppressed lines.
 	if line := suppressedLine.FindString(s.agentLog(0)); line == "" {
 		s.t.Errorf("of %d rejections none was held back", strings.Count(s.agentLog(0), `msg="cannot store resource"`))
 	} else {
@@ -32,8 +32,7 @@ func (s *fixture) checkAgentLogs() {
 	}
 }
 
-// changesLevel has an agent log as if for a search, and as before. That an account's rows agree again is said at that
-// level alone.
+// expectLevelChange switches an agent to debug logging and back. A successful resync is logged only at debug level.
 func (s *fixture) expectLevelChange(agent int, account, confirmation string, change func(level string)) {
 	s.t.Helper()
 	ctx := must.Context(s.t, waitTimeout)
@@ -71,7 +70,7 @@ func (s *fixture) expectLevelChange(agent int, account, confirmation string, cha
 	expectNoDebug("afterwards")
 }
 
-// compared deletes a row of an account by hand, and waits until it is back.
+// forceResync deletes a row of an account and waits until the row is restored.
 func (s *fixture) forceResync(ctx context.Context, account string) {
 	s.t.Helper()
 	db, agent := s.database(), account+"/%"

@@ -20,9 +20,8 @@ import (
 
 const ruleFile = "../../operator/monitoring/rules.yml"
 
-// ruleScenario is what Prometheus has scraped, once a minute, when all is well and when something is wrong. In the
-// notation
-// of its own tests "0x30" is thirty-one zeros, "0+3x30" rises by three a minute.
+// ruleScenario holds the series that Prometheus scrapes once a minute, in a healthy state and during a fault. In the
+// notation of Prometheus's tests, "0x30" is 31 zeros and "0+3x30" rises by three each minute.
 type ruleScenario struct{ healthy, fault string }
 
 func scenarios() map[string]ruleScenario {
@@ -76,7 +75,7 @@ func scenarios() map[string]ruleScenario {
 	}
 }
 
-// load reads the rules as Prometheus does.
+// loadRules loads the rules as Prometheus does.
 func loadRules(t *testing.T) []*rules.AlertingRule {
 	t.Helper()
 	manager := rules.NewManager(&rules.ManagerOptions{Context: t.Context(), Logger: slog.New(slog.DiscardHandler),
@@ -98,7 +97,8 @@ func loadRules(t *testing.T) []*rules.AlertingRule {
 	return all
 }
 
-// firing evaluates a rule once a minute for half an hour, and tells after how many minutes it fired; -1: never.
+// minutesUntilFiring evaluates a rule once a minute for half an hour. It returns the minute at which the rule fires, or
+// -1 if it never does.
 func minutesUntilFiring(t *testing.T, rule *rules.AlertingRule, series string) int {
 	t.Helper()
 	storage := promqltest.LoadedStorage(t, "load 1m\n  "+strings.ReplaceAll(series, "\n", "\n  "))
@@ -139,7 +139,7 @@ func TestAlerts_FireOnlyForTheirFault(t *testing.T) {
 			}
 		})
 	}
-	// A rule remembers: faults are tried on fresh ones.
+	// Rules keep state, so load them again for the faults.
 	for _, rule := range loadRules(t) {
 		minute := minutesUntilFiring(t, rule, scenarios()[rule.Name()].fault)
 		if minute < 0 {
@@ -154,7 +154,7 @@ func TestAlerts_FireOnlyForTheirFault(t *testing.T) {
 
 var metricName = regexp.MustCompile(`\b(fairlead_[a-z_]+)\b`)
 
-// undocumented lists metrics of an expression that docs/metrics.md does not have.
+// undocumentedMetrics returns the metrics of an expression that docs/metrics.md does not list.
 func undocumentedMetrics(t *testing.T, expression string) (list []string) {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/metrics.md")

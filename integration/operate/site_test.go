@@ -29,27 +29,27 @@ import (
 	"github.com/fairlead/fairlead/testenv/faultnet"
 )
 
-// The second agent's accounts: of one Vault has the kubeconfig, of the other a file.
+// The second agent has one account with its kubeconfig in Vault and one with its kubeconfig in a file.
 const (
 	vaultAccount = "vaulted"
 	fileAccount  = "filed"
 )
 
-// everywhere is a group of accounts of both agents.
+// groupName is a group with accounts of both agents.
 const groupName = "everywhere"
 
-// site is an environment of real parts in which everything goes wrong, one after the other: a Clouddriver, a database,
-// a bridge, a cluster, a Vault, and two agents that reach the bridge over a network that can be cut.
+// fixture is an environment of real components for fault injection: a Clouddriver, a database, a bridge, a cluster, a
+// Vault, and two agents that reach the bridge through a proxy that can drop connections.
 type fixture struct {
 	*testenv.Env
 
 	t              *testing.T
 	vault          *testenv.VaultServer
 	network        *faultnet.Proxy
-	tlsDir         string // directory of the bridge's given certificate
+	tlsDir         string // directory of the bridge's external certificate
 	ca             *authority
-	savedAPIServer string    // of the API server, while a kubeconfig names another one
-	lockConn       *sql.Conn // holds a table while one is locked
+	savedAPIServer string    // the real API server address while the kubeconfig has another one
+	lockConn       *sql.Conn // the connection that holds a table lock
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -61,7 +61,7 @@ func newFixture(t *testing.T) *fixture {
 	return s
 }
 
-// bridge configures a bridge: what the tests wait for comes soon, and few applications fill an account.
+// configureBridge sets short intervals and a low application limit.
 func (s *fixture) configureBridge(config map[string]any) {
 	agents := section(config, "agents")
 	s.network.SetTargets(agents["address"].(string))
@@ -80,7 +80,7 @@ func (s *fixture) configureBridge(config map[string]any) {
 
 func (s *fixture) configureAgent(config map[string]any) {
 	section(config, "clouddriver")["grpc"] = s.network.Address()
-	// The second one is known by its directory.
+	// Only the second agent, identified by its directory, gets these accounts.
 	if !strings.Contains(section(config, "clouddriver", "auth")["tokenFile"].(string), "agent-1") {
 		return
 	}
@@ -93,7 +93,7 @@ func (s *fixture) configureAgent(config map[string]any) {
 	}
 }
 
-// credentials makes those of the second agent's accounts.
+// createCredentials creates the kubeconfigs of the second agent's accounts.
 func (s *fixture) createCredentials(ctx context.Context, admin string) error {
 	for _, account := range []string{vaultAccount, fileAccount} {
 		kubeconfig, err := testenv.ServiceAccountKubeconfig(ctx, admin, account)
@@ -138,7 +138,7 @@ func (s *fixture) database() *sql.DB {
 	return db
 }
 
-// changeAgent changes the second agent's configuration, which it follows while it runs.
+// updateAgentConfig changes the second agent's configuration, which the agent reloads at run time.
 func (s *fixture) updateAgentConfig(change func(config map[string]any)) {
 	s.t.Helper()
 	file := s.Agents[1].Config
@@ -173,7 +173,7 @@ func newAuthority(t *testing.T) *authority {
 	return &authority{certificate, key}
 }
 
-// certificate gives the bridge a certificate that is good for so long.
+// issueCertificate gives the bridge a certificate that is valid for ttl.
 func (s *fixture) issueCertificate(ttl time.Duration) {
 	s.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -194,7 +194,7 @@ func (s *fixture) issueCertificate(ttl time.Duration) {
 	}
 }
 
-// section finds or makes a section of a configuration.
+// section returns a section of a configuration, and creates the section if it is missing.
 func section(config map[string]any, path ...string) map[string]any {
 	for _, name := range path {
 		inner, ok := config[name].(map[string]any)
@@ -207,7 +207,7 @@ func section(config map[string]any, path ...string) map[string]any {
 	return config
 }
 
-// kill ends a process at once.
+// kill sends SIGKILL to a process.
 func kill(pid int) error { return syscall.Kill(pid, syscall.SIGKILL) }
 
 func containsAny(text string, parts ...string) bool {

@@ -22,17 +22,16 @@ import (
 	"github.com/prometheus/prometheus/util/teststorage"
 )
 
-// scrapeInterval lies between two scrapes, and two evaluations of the rules, of the clock that leaps.
+// scrapeInterval is the simulated time between two scrapes and rule evaluations.
 const scrapeInterval = 30 * time.Second
 
-// target is something that Prometheus scrapes.
+// target is a scrape target.
 type target struct {
 	job, instance, url string
 }
 
-// prometheus is Prometheus without its timer: its storage, its parser, its engine and its rules. What it scrapes is
-// real. Its clock is the real one plus what was leapt over, so that a fault that stays as it is need not be waited for
-// as long as a rule's "for" says.
+// prometheus combines Prometheus's storage, parser, engine and rules, without its scheduler. It scrapes real targets.
+// Its clock is the real time plus an offset, so that tests do not have to wait for a rule's "for" duration.
 type prometheus struct {
 	t           *testing.T
 	targets     []target
@@ -41,9 +40,9 @@ type prometheus struct {
 	rules       []*rules.AlertingRule
 	clockOffset time.Duration
 	lastScrape  time.Time
-	// series by target, as of its last scrape, so that what is gone is marked as such.
+	// series has each target's series from its last scrape, so that missing series can be marked stale.
 	series map[target]map[uint64]labels.Labels
-	// Firing alerts of the last evaluation by name, pending ones included with false.
+	// alerts has the active alerts of the last evaluation: true if firing, false if pending.
 	alerts map[string]bool
 }
 
@@ -54,7 +53,7 @@ func newPrometheus(t *testing.T, targets ...target) *prometheus {
 		rules:  loadRules(t), series: map[target]map[uint64]labels.Labels{}, alerts: map[string]bool{}}
 }
 
-// leap moves the clock by one scrape interval and scrapes.
+// advance moves the clock forward by one scrape interval and scrapes.
 func (p *prometheus) advance() {
 	p.t.Helper()
 	p.clockOffset += scrapeInterval
@@ -64,7 +63,7 @@ func (p *prometheus) advance() {
 // scrape scrapes all targets now and evaluates the rules.
 func (p *prometheus) scrape() {
 	p.t.Helper()
-	// Two scrapes never have one timestamp.
+	// Each scrape needs a unique timestamp.
 	now := time.Now().Add(p.clockOffset).Truncate(time.Millisecond)
 	if !now.After(p.lastScrape) {
 		now = p.lastScrape.Add(time.Millisecond)
@@ -102,7 +101,7 @@ func (p *prometheus) scrape() {
 	p.evaluate(now)
 }
 
-// get fetches a page of metrics; one that does not come within ten seconds is none, as with Prometheus.
+// fetchMetrics fetches a metrics page, with Prometheus's default timeout of ten seconds.
 func fetchMetrics(ctx context.Context, url string) (content []byte, format string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -122,7 +121,7 @@ func fetchMetrics(ctx context.Context, url string) (content []byte, format strin
 	return content, response.Header.Get("Content-Type"), err
 }
 
-// append stores a page, and that series of the target's last one are gone.
+// append stores the samples of a page, and marks the target's series that have disappeared as stale.
 func (p *prometheus) append(appender storage.Appender, from target, now time.Time, content []byte, format string) {
 	p.t.Helper()
 	seen := map[uint64]labels.Labels{}
@@ -177,7 +176,7 @@ func (p *prometheus) evaluate(now time.Time) {
 	}
 }
 
-// said asserts that an alert's texts could be made.
+// expectValidAnnotations checks that an alert's annotation templates expanded without errors.
 func expectValidAnnotations(t *testing.T, name string, a *rules.Alert) {
 	t.Helper()
 	for _, text := range []string{"summary", "description"} {
@@ -187,7 +186,7 @@ func expectValidAnnotations(t *testing.T, name string, a *rules.Alert) {
 	}
 }
 
-// firing are the names of the alerts that fire.
+// firing returns the names of the firing alerts.
 func (p *prometheus) firing() []string {
 	var names []string
 	for name, fires := range p.alerts {
@@ -199,7 +198,7 @@ func (p *prometheus) firing() []string {
 	return names
 }
 
-// ask evaluates a query now.
+// query evaluates an instant query at the time of the last scrape.
 func (p *prometheus) query(query string) (promql.Vector, error) {
 	q, err := p.engine.NewInstantQuery(p.t.Context(), p.storage, nil, query, p.lastScrape)
 	if err != nil {

@@ -15,44 +15,44 @@ import (
 
 // A step is one block of a case file:
 //
-//	== what it shows
+//	== description
 //	[as limited]
 //	kubectl --namespace=NAMESPACE apply -o json -f -
 //	standard input to the end of the block
 //
-// NAMESPACE is the namespace of the side, CAPITAL the same with a capital letter, for kinds; TEXT(1000) is a text of
-// 1000 characters. These names are kept:
+// Each step runs on two sides, kubectl and Fairlead, which have separate namespaces. NAMESPACE is the side's namespace,
+// and CAPITAL is that name capitalized, for use in kinds. TEXT(1000) is a text of 1000 characters. These descriptions
+// are reserved:
 //
-//	given    run by a real kubectl on both sides, and must succeed
-//	then     run by a real kubectl on both sides, and compared: what there is now
-//	soon     as then, repeated until both agree: what controllers make of it
-//	refusing as given, repeated until it fails
-//	metrics  no command: from here on there is a metrics API
-//	webhook  no command: from here on admission of ConfigMaps with the label hangs runs into its time limit, after a
-//	         moment
+//	given      runs real kubectl on both sides, and must succeed
+//	then       runs real kubectl on both sides, and compares the current state
+//	soon       like then, but retries until both sides agree; for changes by controllers
+//	refusing   like given, but retries until the command fails
+//	metrics    has no command; starts a metrics API
+//	webhook    has no command; makes admission of ConfigMaps with the label hangs time out, after a short delay
 //
-// All are in the side's namespace by themselves. Lines in brackets before the command:
+// Reserved steps use the side's namespace automatically. Options in brackets precede the command:
 //
-//	[as ACCOUNT]       the account, if not the one that may do everything
-//	[masked FIELD…]    fields that are not compared
-//	[unordered]        items of a list in any order, because their names are random
-//	[ours TEXT]        a deliberate difference: our standard error has TEXT in it, or is empty if there is none
-//	[instead TEXT]     done where kubectl fails, as docs/operations.md says: exit code 0 and TEXT in standard error
-//	[refused TEXT]     what Clouddriver never asks for and is refused: exit code 1 and TEXT in standard error,
-//	                   whatever kubectl does
+//	[as ACCOUNT]      use this account instead of the one with all permissions
+//	[masked FIELD…]   do not compare these fields
+//	[unordered]       ignore the order of list items, because their names are random
+//	[ours TEXT]       a deliberate difference: Fairlead's stderr contains TEXT, or is empty if TEXT is omitted
+//	[instead TEXT]    succeeds where kubectl fails (see docs/operations.md): exit code 0 and TEXT in stderr
+//	[refused TEXT]    a command that Clouddriver never sends and Fairlead rejects, whatever kubectl does:
+//	                  exit code 1 and TEXT in stderr
 //
-// Files of testdata/operations ask Clouddriver for a stock account and for an agent's. ACCOUNT is the account of the
-// side, and the cases are
+// The files in testdata/operations call Clouddriver for a built-in account and for an agent's account. ACCOUNT is the
+// side's account, and the commands are:
 //
-//	POST OPERATION     one operation of POST /kubernetes/ops, whose YAML follows; account, provider and
-//	                   application are added
-//	GET PATH           a read
+//	POST OPERATION    one operation of POST /kubernetes/ops, followed by its YAML; account, provider and
+//	                  application are added
+//	GET PATH          a read
 //
-// with these lines in brackets beside masked and unordered:
+// They accept masked, unordered and these options:
 //
-//	[failed TEXT]      the task fails with TEXT in what it says (without it, it succeeds), or the read is answered
-//	                   with this status
-//	[soon TEXT]        repeated until both answers agree and hold TEXT: what is read from the cache
+//	[failed TEXT]     the task must fail with TEXT in its messages, or the read must return this status;
+//	                  without this option, the command must succeed
+//	[soon TEXT]       retry until both responses agree and contain TEXT; for reads from the cache
 type step struct {
 	file, name     string
 	line           int
@@ -69,7 +69,7 @@ type step struct {
 	stdin          string
 }
 
-// isCase tells whether the chain is asked, and not only kubectl.
+// isCase reports whether the step goes through Fairlead, as opposed to a reserved step.
 func (s step) isCase() bool {
 	return !slices.Contains([]string{"given", "then", "soon", "refusing", "metrics", "webhook"}, s.name)
 }
@@ -169,7 +169,7 @@ func (s *step) parse(lines []string) error {
 	return nil
 }
 
-// words splits a command line at spaces outside of single quotes.
+// splitWords splits a command line at spaces outside single quotes.
 func splitWords(line string) ([]string, error) {
 	var all []string
 	for i, part := range strings.Split(line, "'") {
@@ -193,7 +193,7 @@ func splitWords(line string) ([]string, error) {
 
 var longText = regexp.MustCompile(`TEXT\((\d+)\)`)
 
-// forSide returns command line and standard input for one side.
+// forSide returns the arguments and standard input for one side's namespace.
 func (s step) forSide(namespace string) (arguments []string, stdin string) {
 	fill := func(text string) string {
 		text = strings.ReplaceAll(text, "NAMESPACE", namespace)

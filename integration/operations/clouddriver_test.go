@@ -24,22 +24,22 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// leastOperations is what the suite must not fall below.
+// minOperations is the minimum number of operations that the suite must compare.
 const minOperations = 130
 
-// pair is a Clouddriver with a stock account and an agent's account of one cluster.
+// accountPair is a Clouddriver with a built-in account and an agent's account for the same cluster.
 type accountPair struct {
 	*fixture
 
-	accounts [2]string // stock, agent
+	accounts [2]string // built-in, agent
 	compared atomic.Int64
 }
 
-// listed is the file of operations whose accounts have lists: of namespaces, of kinds, of custom resources. The agent's
-// account has that name too.
+// restrictedFile is the case file whose accounts have lists of namespaces, kinds and custom resources. It is also the
+// name of the agent's account for that file.
 const restrictedFile = "listed"
 
-// lists are the settings of those accounts.
+// restrictions returns the settings of the restricted accounts.
 func restrictions() map[string]any {
 	return map[string]any{
 		"namespaces": []any{"stock" + restrictedFile, "agent" + restrictedFile}, "onlySpinnakerManaged": true,
@@ -52,7 +52,7 @@ func restrictions() map[string]any {
 	}
 }
 
-// withLists adds the second account to an accounts' list, like the first one but for its lists.
+// appendRestrictedAccount appends a copy of the first account, with the restrictions applied.
 func appendRestrictedAccount(accounts any, name string) []any {
 	account := maps.Clone(accounts.([]any)[0].(map[string]any))
 	account["name"] = name
@@ -60,7 +60,7 @@ func appendRestrictedAccount(accounts any, name string) []any {
 	return append(accounts.([]any), account)
 }
 
-// of is the pair of accounts that a file's operations are for.
+// forFile returns the pair of accounts that a case file uses.
 func (p *accountPair) forFile(file string) *accountPair {
 	if file != restrictedFile {
 		return p
@@ -89,8 +89,8 @@ func TestClouddriverOperations_MatchBuiltInAccount(t *testing.T) {
 	}
 }
 
-// upPair brings an environment up whose cluster has a metrics API and a node with logs, and whose accounts both show
-// metrics.
+// newAccountPair starts an environment whose cluster has a metrics API and a node that serves logs. Both accounts have
+// metrics enabled.
 func newAccountPair(t *testing.T, version string) *accountPair {
 	t.Helper()
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: version, Stock: true,
@@ -120,7 +120,7 @@ func newAccountPair(t *testing.T, version string) *accountPair {
 	return p
 }
 
-// showMetrics sets the key in the agent's configuration for its account.
+// enableMetrics enables metrics for all accounts in an agent's configuration file.
 func enableMetrics(path string) error {
 	content, err := os.ReadFile(path)
 	if err != nil {
@@ -139,7 +139,7 @@ func enableMetrics(path string) error {
 	return os.WriteFile(path, content, 0o600)
 }
 
-// story runs the steps of a file in order, each on both accounts, and counts its cases.
+// runSteps runs the steps of a file in order, each on both accounts, and returns the number of cases.
 func (p *accountPair) runSteps(t *testing.T, name string, steps []step) (cases int64) {
 	namespaces := p.createNamespaces(t, name)
 	for _, s := range steps {
@@ -148,7 +148,7 @@ func (p *accountPair) runSteps(t *testing.T, name string, steps []step) (cases i
 			cases++
 			p.compare(t, s, namespaces)
 		case s.name == "soon" || s.name == "refusing":
-			s.account = p.Clusters[0].Account // only kubectl is asked, as administrator
+			s.account = p.Clusters[0].Account // reserved steps run only kubectl, as administrator
 			p.fixture.retryKubectlStep(t, s, namespaces)
 		default:
 			s.account = p.Clusters[0].Account
@@ -158,12 +158,12 @@ func (p *accountPair) runSteps(t *testing.T, name string, steps []step) (cases i
 	return cases
 }
 
-// compare asks Clouddriver for both accounts at the same time.
+// compare runs a step through Clouddriver for both accounts concurrently, and compares the results.
 func (p *accountPair) compare(t *testing.T, s step, namespaces [2]string) {
 	t.Helper()
 	timeout := time.Minute
 	if s.wantEventually != "" {
-		timeout = 4 * time.Minute // stock Clouddriver looks every half minute, if it has the time
+		timeout = 4 * time.Minute // built-in accounts are polled every 30 seconds at best
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
@@ -192,7 +192,7 @@ func (p *accountPair) compare(t *testing.T, s step, namespaces [2]string) {
 	}
 }
 
-// judge compares both answers with each other, and with what the case wants.
+// checkResults compares both results with each other and with the step's expectations.
 func (p *accountPair) checkResults(s step, results [2]commandResult, namespaces [2]string) error {
 	for i, a := range results {
 		if !strings.Contains(a.stdout, s.wantEventually) {
@@ -211,8 +211,8 @@ func (p *accountPair) checkResults(s step, results [2]commandResult, namespaces 
 	return nil
 }
 
-// ask gives Clouddriver an operation or a read. The output is one JSON object; the exit code is 1 for a task that
-// failed and a status other than 200.
+// send sends an operation or a read to Clouddriver. The output is one JSON object. The exit code is 1 for a failed task
+// or a status other than 200.
 func (p *accountPair) send(ctx context.Context, s step, account, namespace string) (commandResult, error) {
 	arguments, body := s.forSide(namespace)
 	var response any
@@ -235,12 +235,12 @@ func (p *accountPair) send(ctx context.Context, s step, account, namespace strin
 	return out, err
 }
 
-// maskAccount takes an account's name for a word.
+// maskAccount replaces an account's name with a placeholder.
 func maskAccount(text, account string) string {
 	return regexp.MustCompile(`\b`+regexp.QuoteMeta(account)+`\b`).ReplaceAllString(text, "ACCOUNT")
 }
 
-// post asks for one operation and returns what its task says and made.
+// post runs one operation and returns its task's history, status and results.
 func (p *accountPair) post(ctx context.Context, operation, body, account, namespace string) (any, bool, error) {
 	description := map[string]any{}
 	if err := sigsyaml.Unmarshal([]byte(body), &description); err != nil {
@@ -263,11 +263,11 @@ func (p *accountPair) post(ctx context.Context, operation, body, account, namesp
 	var history []string
 	for _, line := range task.History {
 		if strings.HasPrefix(line.Status, "Warning: ") {
-			continue // Clouddriver drops those of a stock account
+			continue // Clouddriver drops warnings for built-in accounts
 		}
 		history = append(history, maskText(maskAccount(line.Phase+": "+line.Status, account), namespace))
 	}
-	slices.Sort(history) // lines of one millisecond come in any order
+	slices.Sort(history) // lines within one millisecond have no defined order
 	for _, result := range task.ResultObjects {
 		sortLists(result)
 	}
@@ -275,7 +275,8 @@ func (p *accountPair) post(ctx context.Context, operation, body, account, namesp
 		task.Status.Failed, nil
 }
 
-// sortLists orders the lists of a result, which are sets to Clouddriver: their order follows from hashes of names.
+// sortLists sorts the lists of a result. Clouddriver treats them as sets, so their order depends on the hashes of
+// names.
 func sortLists(result map[string]any) {
 	for _, value := range result {
 		switch v := value.(type) {
@@ -295,7 +296,7 @@ func (p *accountPair) get(ctx context.Context, path string) (any, bool, error) {
 	return map[string]any{"status": 200, "body": body}, false, nil
 }
 
-// refusal is what a caller is shown of a status other than 200.
+// errorResponse converts an HTTP error status to the response that a caller sees.
 func errorResponse(err error) (any, bool, error) {
 	var status *testenv.StatusError
 	if !errors.As(err, &status) {

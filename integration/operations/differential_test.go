@@ -15,7 +15,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// leastCases is what the suite must not fall below.
+// minCases is the minimum number of cases that the suite must compare.
 const minCases = 400
 
 func TestCommands_MatchKubectl(t *testing.T) {
@@ -43,7 +43,7 @@ func (c *fixture) testCases(t *testing.T) {
 	}
 }
 
-// story runs the steps of a case file in order, each on both sides.
+// runSteps runs the steps of a case file in order, each on both sides.
 func (c *fixture) runSteps(t *testing.T, name string, steps []step, compared *atomic.Int64) {
 	namespaces := c.createNamespaces(t, name)
 	for _, s := range steps {
@@ -66,7 +66,7 @@ func (c *fixture) runSteps(t *testing.T, name string, steps []step, compared *at
 	}
 }
 
-// sides makes the namespaces of kubectl and of the chain.
+// createNamespaces creates one namespace for kubectl and one for Fairlead.
 func (c *fixture) createNamespaces(t *testing.T, name string) [2]string {
 	t.Helper()
 	namespaces := [2]string{"stock" + name, "agent" + name}
@@ -77,11 +77,12 @@ func (c *fixture) createNamespaces(t *testing.T, name string) [2]string {
 	return namespaces
 }
 
-// admin runs kubectl commands that must succeed.
+// admin returns a function that runs kubectl as administrator and fails the test on an error.
 func (c *fixture) admin(t *testing.T) func(stdin string, arguments ...string) {
 	return func(stdin string, arguments ...string) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute) // also when the test's context has ended
+		// must work during cleanup, after t.Context ends
+		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		out, err := c.kubectl(ctx, c.Clusters[0].Account, arguments, stdin)
 		if err != nil || out.exit != 0 {
@@ -92,7 +93,7 @@ func (c *fixture) admin(t *testing.T) func(stdin string, arguments ...string) {
 
 type runner func(ctx context.Context, account string, arguments []string, stdin string) (commandResult, error)
 
-// both runs a step on both sides at the same time.
+// runBothSides runs a step on both sides concurrently.
 func (c *fixture) runBothSides(ctx context.Context, s step, namespaces [2]string,
 	runners [2]runner) (out [2]commandResult, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -112,7 +113,7 @@ func (c *fixture) runBothSides(ctx context.Context, s step, namespaces [2]string
 	return out, group.Wait()
 }
 
-// compare runs a case through kubectl and through the chain.
+// compare runs a case through kubectl and through Fairlead, and compares the results.
 func (c *fixture) compare(t *testing.T, s step, namespaces [2]string) {
 	t.Helper()
 	if s.wantWarning != "" {
@@ -142,7 +143,7 @@ func (c *fixture) compare(t *testing.T, s step, namespaces [2]string) {
 	}
 }
 
-// state runs a step through kubectl on both sides.
+// runKubectlStep runs a "given" or "then" step through kubectl on both sides.
 func (c *fixture) runKubectlStep(t *testing.T, s step, namespaces [2]string) {
 	t.Helper()
 	out, err := c.runBothSides(t.Context(), s, namespaces, [2]runner{c.kubectl, c.kubectl})
@@ -184,7 +185,7 @@ func (c *fixture) retryKubectlStep(t *testing.T, s step, namespaces [2]string) {
 	}))
 }
 
-// difference describes in what the second output differs from the first; "" if in nothing.
+// diffResults describes how the second result differs from the first. It returns "" if they match.
 func diffResults(s step, out [2]commandResult, namespaces [2]string) string {
 	var all strings.Builder
 	if out[0].exit != out[1].exit {

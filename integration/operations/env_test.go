@@ -31,24 +31,23 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// Idle connections to servers that have ended are nobody's goroutines.
+	// Idle connections to stopped servers are not goroutine leaks.
 	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("net/http.(*persistConn).readLoop"),
 		goleak.IgnoreTopFunction("net/http.(*persistConn).writeLoop"))
 }
 
-// limited is the second account of the agent: it may read ConfigMaps, Services and Pods and make ConfigMaps, and
-// nothing else.
+// limitedAccount is the agent's second account. It may only read ConfigMaps, Services and Pods, and create ConfigMaps.
 const limitedAccount = "limited"
 
-// chain is an environment with two accounts, and for each the kubeconfig that its agent uses.
+// fixture is an environment with two accounts and the kubeconfig that the agent uses for each.
 type fixture struct {
 	*testenv.Env
 
 	kubeconfigs map[string]string // by account
-	home        string            // of kubectl: its cache of discovery
+	home        string            // kubectl's home directory, for its discovery cache
 }
 
-// up brings an environment without Clouddriver up and gives its agent the limited account.
+// newFixture starts an environment without Clouddriver and adds the limited account to its agent.
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver})
@@ -66,7 +65,7 @@ func newFixture(t *testing.T) *fixture {
 	return c
 }
 
-// makeLimitedAccess makes a service account that may do little, and its kubeconfig.
+// createLimitedAccess creates a service account with few permissions, and its kubeconfig.
 func (c *fixture) createLimitedAccess(ctx context.Context) error {
 	kube, err := c.Kube(0)
 	if err != nil {
@@ -107,7 +106,8 @@ func (c *fixture) createLimitedAccess(ctx context.Context) error {
 	return clientcmd.WriteToFile(*config, c.kubeconfigs[limitedAccount])
 }
 
-// addLimitedAccount writes the account into the agent's configuration, and an enrolment token that covers both.
+// addLimitedAccount adds the limited account to the agent's configuration, and writes an enrollment token for both
+// accounts.
 func (c *fixture) addLimitedAccount(ctx context.Context) error {
 	content, err := os.ReadFile(c.Agents[0].Config)
 	if err != nil {

@@ -13,10 +13,10 @@ import (
 	"testing"
 )
 
-// loggingNode is a node whose kubelet is the test: kwok plays its pods, and the test answers for their logs.
+// loggingNode is a node with a fake kubelet: kwok simulates its pods, and the test serves their logs.
 const loggingNode = "logging"
 
-// server starts a TLS server of the test and returns its port.
+// startServerPort starts a TLS test server and returns its port.
 func startServerPort(t *testing.T, h http.HandlerFunc) int {
 	return startServer(t, h).Listener.Addr().(*net.TCPAddr).Port
 }
@@ -27,21 +27,21 @@ func startServer(t *testing.T, h http.HandlerFunc) *httptest.Server {
 	return s
 }
 
-// addLoggingNode runs kubectl as the administrator of a cluster.
+// addLoggingNode creates loggingNode. The kubectl function must run as a cluster administrator.
 func addLoggingNode(t *testing.T, kubectl func(stdin string, arguments ...string)) {
 	t.Helper()
 	kubectl(`{"apiVersion":"v1","kind":"Node","metadata":{"name":"`+loggingNode+`","labels":{"kubernetes.io/hostname":"`+loggingNode+`"},"annotations":{"kwok.x-k8s.io/node":"fake"}},
 "spec":{"taints":[{"key":"logging","effect":"NoSchedule"}]}}`, "create", "-f", "-")
-	// What kwok says of a new node has no addresses, and would undo what is said before.
+	// Wait for kwok's initial node status, which has no addresses and would overwrite an earlier patch.
 	kubectl("", "wait", "--for=condition=Ready", "node/"+loggingNode, "--timeout=60s")
 	kubectl("", "patch", "node", loggingNode, "--subresource=status", "--type=merge", "--patch",
 		fmt.Sprintf(`{"status":{"addresses":[{"type":"InternalIP","address":"127.0.0.1"}],"daemonEndpoints":{"kubeletEndpoint":{"Port":%d}}}}`, startServerPort(t, handleContainerLogs)))
 }
 
-// longLogBytes is more than bridge and agent together may need for it.
+// longLogBytes exceeds the memory that the bridge and agent together may use for the log.
 const longLogBytes = 100 << 20
 
-// writeLongLog writes numbered lines of no two equal lengths in a row.
+// writeLongLog writes numbered lines of varying length.
 func writeLongLog(w io.Writer) error {
 	filler := strings.Repeat("0123456789abcdef", 64)
 	for written, n := 0, 0; written < longLogBytes; n++ {
@@ -54,7 +54,7 @@ func writeLongLog(w io.Writer) error {
 	return nil
 }
 
-// kubelet answers for the logs of a container by its name.
+// handleContainerLogs serves a container's log. The container's name selects the content.
 func handleContainerLogs(w http.ResponseWriter, request *http.Request) {
 	segments := strings.Split(strings.Trim(request.URL.Path, "/"), "/")
 	if len(segments) != 4 || segments[0] != "containerLogs" {
@@ -64,21 +64,21 @@ func handleContainerLogs(w http.ResponseWriter, request *http.Request) {
 	switch container := segments[3]; container {
 	case "silent":
 	case "long":
-		_ = writeLongLog(w) // a reader that has gone sees it
+		_ = writeLongLog(w) // fails only if the reader has disconnected
 	case "broken":
 		http.Error(w, "the log cannot be read", http.StatusInternalServerError)
 	case "waiting":
 		http.Error(w, `container "waiting" in pod "`+segments[2]+`" is waiting to start: ContainerCreating`,
 			http.StatusBadRequest)
 	case "properties":
-		// What Clouddriver takes for the results of a job.
+		// Clouddriver parses these lines as the results of a job.
 		fmt.Fprint(w, "begin\nSPINNAKER_PROPERTY_COLOUR=red\nSPINNAKER_CONFIG_JSON={\"list\":[1,\"ü\"]}\nend\n")
 	default:
 		fmt.Fprintf(w, "%s begins\nünïcode \x1b[31mred\x1b[0m <no> & tab\tline end", container)
 	}
 }
 
-// metrics answers as a metrics server does for pod web-1 of every namespace.
+// handleMetrics acts as a metrics server with a pod web-1 in every namespace.
 func handleMetrics(w http.ResponseWriter, request *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	send := func(v any) { _ = json.NewEncoder(w).Encode(v) }
@@ -118,8 +118,7 @@ func handleMetrics(w http.ResponseWriter, request *http.Request) {
 	}
 }
 
-// serveMetrics puts a metrics API behind the API server, which is the test. The API server dials the external name
-// itself.
+// serveMetrics registers a fake metrics API with the API server, which connects to the ExternalName directly.
 func serveMetrics(t *testing.T, kubectl func(stdin string, arguments ...string)) {
 	t.Helper()
 	kubectl(`{"apiVersion":"v1","kind":"Service","metadata":{"name":"metrics","namespace":"kube-system"},"spec":{"type":"ExternalName","externalName":"localhost"}}`, "create", "-f", "-")
@@ -128,12 +127,11 @@ func serveMetrics(t *testing.T, kubectl func(stdin string, arguments ...string))
 	kubectl("", "wait", "--for=condition=Available", "apiservice", "v1beta1.metrics.k8s.io")
 }
 
-// serveHangingWebhook has the API server ask the test about each ConfigMap with the label hangs, and the test never
-// answers.
+// serveHangingWebhook registers an admission webhook that never responds, for ConfigMaps with the label hangs.
 func serveHangingWebhook(t *testing.T, kubectl func(stdin string, arguments ...string)) {
 	t.Helper()
 	s := startServer(t, func(_ http.ResponseWriter, request *http.Request) {
-		_, _ = io.Copy(io.Discard, request.Body) // only then the end of the connection is noticed
+		_, _ = io.Copy(io.Discard, request.Body) // The server detects a closed connection only after the body is read.
 		<-request.Context().Done()
 	})
 	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})

@@ -24,13 +24,13 @@ import (
 const (
 	largeListSize = 10_000
 	objectBytes   = 6_000
-	// growthBytes is what a list or log may add to the memory of bridge and agent, however long it is: a page of 500
-	// objects as text and as values, windows of flow control (8 MiB), and what a garbage collector leaves lying. A log
-	// four times as long adds no more.
+	// maxGrowthBytes limits how much a list or log of any length may add to the memory of the bridge or agent. It
+	// covers a page of 500 objects, encoded and decoded, the flow control windows (8 MiB), and uncollected garbage. A
+	// log four times as long adds no more.
 	maxGrowthBytes = 40 << 20
 )
 
-// manyAreStreamed lists many objects and looks at the memory that bridge and agent need for it.
+// testLargeListStreams lists many objects and checks the memory use of the bridge and agent.
 func (c *fixture) testLargeListStreams(t *testing.T) {
 	count := largeListSize
 	if testing.Short() {
@@ -43,7 +43,7 @@ func (c *fixture) testLargeListStreams(t *testing.T) {
 	must.NoError(t, c.createConfigMaps(ctx, namespace, count))
 
 	list := []string{"--namespace=" + namespace, "-o", "json", "get", "configMap", "-l=many=yes"}
-	// A first time, for what stays: buffers, connections, code.
+	// Warm up first, to exclude permanent buffers, connections and code.
 	if _, err := c.countItems(ctx, []string{"--namespace=" + namespace, "-o", "json", "get", "configMap",
 		"-l=first=yes"}); err != nil {
 		t.Fatal(err)
@@ -57,7 +57,7 @@ func (c *fixture) testLargeListStreams(t *testing.T) {
 	})
 }
 
-// staysSmall looks at the memory that bridge and agent need while something large passes through them.
+// expectBoundedMemory checks the peak memory of the bridge and agent while transfer runs.
 func (c *fixture) expectBoundedMemory(t *testing.T, what string, transfer func()) {
 	t.Helper()
 	pids := map[string]int{"bridge": c.Bridges[0].PID, "agent": c.Agents[0].PID}
@@ -78,7 +78,7 @@ func (c *fixture) expectBoundedMemory(t *testing.T, what string, transfer func()
 	}
 }
 
-// longLogIsStreamed reads a long log as it comes.
+// testLongLogStreams reads a long log as a stream.
 func (c *fixture) testLongLogStreams(t *testing.T) {
 	const namespace = "longlog"
 	c.admin(t)("", "create", "namespace", namespace)
@@ -105,13 +105,13 @@ func (c *fixture) testLongLogStreams(t *testing.T) {
 	})
 }
 
-// makeMany makes ConfigMaps; the first 1,000 have a label of their own.
+// createConfigMaps creates count ConfigMaps. The first 1,000 have an additional label.
 func (c *fixture) createConfigMaps(ctx context.Context, namespace string, count int) error {
 	config, err := clientcmd.BuildConfigFromFlags("", c.Clusters[0].Kubeconfig)
 	if err != nil {
 		return err
 	}
-	config.QPS = -1 // as fast as the API server takes them
+	config.QPS = -1 // no client-side rate limit
 	kube, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return err
@@ -135,7 +135,7 @@ func (c *fixture) createConfigMaps(ctx context.Context, namespace string, count 
 	return group.Wait()
 }
 
-// countItems reads a list as it comes and checks that it is in order and complete.
+// countItems reads a list as a stream, checks that its items are ordered and complete, and counts them.
 func (c *fixture) countItems(ctx context.Context, list []string) (int, error) {
 	reader, writer := io.Pipe()
 	var group errgroup.Group
@@ -190,12 +190,12 @@ func readItems(list io.Reader) (int, error) {
 	return count, err
 }
 
-// resetPeak begins a new peak of a process's resident memory (proc_pid_clear_refs(5)).
+// resetPeakRSS resets the peak resident memory of a process (proc_pid_clear_refs(5)).
 func resetPeakRSS(pid int) error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
 }
 
-// peak is the largest resident memory of a process since then, in bytes.
+// peakRSS returns the peak resident memory of a process since the last reset, in bytes.
 func peakRSS(t *testing.T, pid int) int {
 	t.Helper()
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))

@@ -10,27 +10,27 @@ import (
 	"strings"
 )
 
-// masks are what differs between any two runs, wherever it stands in a text: in output, or in a string of an object.
+// masks match text that differs between any two runs, both in plain output and in the strings of an object.
 var masks = []struct {
 	pattern *regexp.Regexp
 	with    string
 }{
 	{regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}`), "UID"},
 	{regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z`), "TIME"},
-	// The hash of a pod template, which follows from the template; after a restart that holds the time.
+	// The hash of a pod template, which includes a timestamp after a restart.
 	{regexp.MustCompile(`-[bcdfghjklmnpqrstvwxz2456789]{8,10}\b`), "-HASH"},
-	// The random end of a generated name; the alphabet is the API server's.
+	// The random suffix of a generated name, in the API server's alphabet.
 	{regexp.MustCompile(`-[bcdfghjklmnpqrstvwxz2456789]{5}\b`), "-RANDOM"},
 	{regexp.MustCompile(`(resourceVersion\\?":\s*\\?")\d+`), "${1}VERSION"},
-	// The end of an event's name is its time.
+	// The suffix of an event's name is its timestamp.
 	{regexp.MustCompile(`\.[0-9a-f]{16}\b`), ".EVENT"},
-	// A cause of a change that kubectl recorded names the credentials that it was given; an agent is given none.
+	// The change cause that kubectl records includes its --kubeconfig flag, which an agent does not have.
 	{regexp.MustCompile(` --kubeconfig=\S+`), ""},
-	// Where a pod came to run.
+	// The node that a pod was scheduled on.
 	{regexp.MustCompile(`\bnode-[123]\b`), "NODE"},
 }
 
-// assigned are fields of objects whose values the cluster chooses anew each time.
+// serverAssignedFields are the fields whose values the cluster assigns differently each time.
 var serverAssignedFields = []string{"resourceVersion", "clusterIP", "clusterIPs", "nodePort", "nodeName", "podIP",
 	"podIPs", "hostIP", "hostIPs", "pod-template-hash"}
 
@@ -43,10 +43,10 @@ func maskText(text, namespace string) string {
 	return text
 }
 
-// capital is a namespace as a kind's name.
+// capitalize returns a namespace name with its first letter in uppercase, for use as a kind.
 func capitalize(namespace string) string { return strings.ToUpper(namespace[:1]) + namespace[1:] }
 
-// maskOutput returns the JSON documents of an output, or its text, without what must differ.
+// maskOutput returns the JSON documents of an output, or its text, with the varying parts masked.
 func maskOutput(output, namespace string, s step) (any, error) {
 	if !strings.HasPrefix(output, "{") {
 		return maskText(output, namespace), nil
@@ -94,7 +94,7 @@ func maskValue(value any, namespace string, maskedFields []string) any {
 				inner = maskValue(inner, namespace, maskedFields)
 			}
 			if managed, ok := inner.([]any); ok && name == "managedFields" {
-				sortByJSON(managed) // by time, in seconds: those of controllers come when they come
+				sortByJSON(managed) // the server sorts by timestamp, and the timing of controllers varies
 			}
 			masked[maskText(name, namespace)] = inner
 		}
@@ -103,7 +103,7 @@ func maskValue(value any, namespace string, maskedFields []string) any {
 	return value
 }
 
-// sortItems orders the items of a list whose names the cluster chose.
+// sortItems sorts the items of a list whose names were generated.
 func sortItems(document any) {
 	list, _ := document.(map[string]any)
 	items, _ := list["items"].([]any)

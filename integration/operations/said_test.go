@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// said is what a command said.
+// commandResult is the output and exit code of a command.
 type commandResult struct {
 	stdout, stderr string
 	exit           int
@@ -48,7 +48,7 @@ func (c *fixture) execute(ctx context.Context, account string, arguments []strin
 	return commandResult{stdout.String(), stderr.String(), exit}, err
 }
 
-// stream is execute with the output passed on as it comes.
+// stream is like execute, but writes the output as it arrives.
 func (c *fixture) stream(ctx context.Context, account string, arguments []string, stdin string, stdout,
 	stderr io.Writer) (exit int, err error) {
 	content, err := json.Marshal(map[string]any{"account": account, "arguments": arguments, "stdin": []byte(stdin),
@@ -81,7 +81,7 @@ func (c *fixture) stream(ctx context.Context, account string, arguments []string
 	return readFrames(response.Body, stdout, stderr)
 }
 
-// frames reads an answer to its end.
+// readFrames reads a Connect response stream to its end and returns the exit code.
 func readFrames(body io.Reader, stdout, stderr io.Writer) (exit int, err error) {
 	exited := false
 	for {

@@ -1,6 +1,5 @@
-// Package pluginhost tries the plugin's jar where no Clouddriver is: kork loads it into a host with Clouddriver's own
-// JobExecutor, and command lines as Clouddriver 1.38 gives them to kubectl go through jar, bridge and agent to a
-// cluster.
+// Package pluginhost tests the plugin jar without a Clouddriver. Kork loads the jar into a host with Clouddriver's own
+// JobExecutor. The kubectl command lines of Clouddriver 1.38 then go through the jar, bridge and agent to a cluster.
 package pluginhost
 
 import (
@@ -21,7 +20,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// Idle connections to servers that have ended are nobody's goroutines.
+	// Idle connections to stopped servers are not goroutine leaks.
 	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("net/http.(*persistConn).readLoop"),
 		goleak.IgnoreTopFunction("net/http.(*persistConn).writeLoop"))
 }
@@ -36,7 +35,7 @@ func TestPlugin_RunsInHost(t *testing.T) {
 	t.Run("loads added, changed and removed accounts", func(t *testing.T) { testAccountChanges(t, env) })
 }
 
-// own is an account of Clouddriver's configuration.
+// builtInAccount is an account in Clouddriver's own configuration.
 const builtInAccount = "own"
 
 func configureBuiltInAccount(config map[string]any) {
@@ -44,18 +43,18 @@ func configureBuiltInAccount(config map[string]any) {
 	config["kubernetes"].(map[string]any)["accounts"] = []any{account}
 }
 
-// line is one step. Its words are what follows the account's kubectlExecutable in the argument list that Clouddriver
-// 1.38 makes.
+// commandCase is one command. Its args are what follows the account's kubectlExecutable in the argument list of
+// Clouddriver 1.38.
 type commandCase struct {
 	args, stdin string
-	// says is in the output, or in the error if fails.
+	// want must be in the output, or in the error if wantErr is set.
 	want    string
 	wantErr bool
-	// streamed lines are those that Clouddriver reads as they come.
+	// streamed is set for commands whose output Clouddriver reads as a stream.
 	streamed bool
 }
 
-// lines are one for each operation that docs/operations.md lists, in an order in which each has something to do.
+// commandCases cover each operation in docs/operations.md. Later cases depend on earlier ones.
 var commandCases = []commandCase{
 	{args: "create -o json -f -", stdin: namespaceManifest, want: `"name":"shop"`},
 	{args: "apply -o json -f -", stdin: deploymentManifest, want: `"kubectl.kubernetes.io/last-applied-configuration"`},
@@ -123,7 +122,7 @@ func testOperations(t *testing.T, env *testenv.Env) {
 			t.Errorf("%s\n%+v\nwant %s that says %q", l.args, result, want, l.want)
 		}
 	}
-	// The cluster has what the commands left, not only the texts.
+	// Check the effect in the cluster, not only the output.
 	kube, err := env.Kube(0)
 	must.NoError(t, err)
 	settings, err := kube.CoreV1().ConfigMaps("shop").Get(t.Context(), "settings", metav1.GetOptions{})
@@ -148,7 +147,7 @@ func testOtherCommands(t *testing.T, env *testenv.Env) {
 	}
 }
 
-// second is another account of the agent.
+// secondAccount is another account of the agent.
 const secondAccount = "second"
 
 func addSecondAccount(config map[string]any) {
@@ -159,7 +158,8 @@ func addSecondAccount(config map[string]any) {
 	kubernetes["accounts"] = append(all, another)
 }
 
-// accounts changes the agent's configuration and awaits what the loader of Clouddriver's credentials makes of it.
+// testAccountChanges changes the agent's configuration and waits until Clouddriver's credentials loader reflects each
+// change.
 func testAccountChanges(t *testing.T, env *testenv.Env) {
 	content, err := os.ReadFile(env.Agents[0].Config)
 	must.NoError(t, err)
@@ -181,7 +181,7 @@ func testAccountChanges(t *testing.T, env *testenv.Env) {
 	awaitAccounts(t, env, map[string]string{builtInAccount: "", first: "", secondAccount: "production"})
 }
 
-// write replaces the agent's configuration, which it follows while it runs.
+// writeAgentConfig replaces the agent's configuration, which the agent reloads at run time.
 func writeAgentConfig(t *testing.T, env *testenv.Env, config map[string]any) {
 	t.Helper()
 	content, err := yaml.Marshal(config)

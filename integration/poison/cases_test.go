@@ -9,18 +9,18 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// poison is something that an agent of the account writes.
+// poisonCase is malformed data that the poisoned account's agent writes.
 type poisonCase struct {
 	name    string
 	objects []map[string]any
 	// forge changes the rendered body.
 	forge        func(body []byte) []byte
 	extraChanges []cats.Change
-	// rejected: the bridge must not store it.
+	// rejected is set if the bridge must not store the data.
 	rejected bool
 }
 
-// object is an object of the application, as an honest cluster could have it.
+// newObject returns a well-formed resource of the application.
 func newObject(apiVersion, kind, name string, spec, status map[string]any) map[string]any {
 	o := map[string]any{"apiVersion": apiVersion, "kind": kind,
 		"metadata": map[string]any{"name": name, "namespace": "shop-shared", "uid": "u-" + name,
@@ -51,7 +51,7 @@ func replicaSet(change func(o map[string]any)) []map[string]any {
 	return []map[string]any{o}
 }
 
-// manifest changes the manifest in a body.
+// editManifest returns a function that changes the manifest in a row body.
 func editManifest(change func(m map[string]any)) func([]byte) []byte {
 	return func(body []byte) []byte {
 		var b map[string]any
@@ -75,7 +75,7 @@ func replaceText(old, next string) func([]byte) []byte {
 	return func(body []byte) []byte { return bytes.Replace(body, []byte(old), []byte(next), 1) }
 }
 
-// forged are bodies that no honest agent renders.
+// forgedBodyCases returns row bodies that a real agent never renders.
 func forgedBodyCases() []poisonCase {
 	deep := strings.Repeat("[", 499) + strings.Repeat("]", 499)
 	return []poisonCase{
@@ -128,7 +128,8 @@ func forgedBodyCases() []poisonCase {
 	}
 }
 
-// shaped are objects whose specs and statuses have the wrong shapes inside.
+// wrongTypeCases returns resources with fields of the wrong type in their spec or status, and cases with invalid links
+// and names.
 func wrongTypeCases() []poisonCase {
 	list := []poisonCase{
 		{name: "replicas that are a text", objects: replicaSet(func(o map[string]any) {

@@ -1,5 +1,5 @@
-// Package poison has one account's agent write what could break Clouddriver's views, and asserts that the other
-// account's part of them stays as it was: what would break them is rejected, and the rest does no harm.
+// Package poison makes one account's agent write data that could break Clouddriver's views, and checks that the views
+// of another account stay unchanged. Harmful data must be rejected, and the rest must have no effect.
 package poison
 
 import (
@@ -39,7 +39,7 @@ func TestPoisonedAccount_LeavesOtherViewsIntact(t *testing.T) {
 	}
 }
 
-// poisonsAll tries each poison on one environment.
+// runPoisonCases runs every case on one environment.
 func runPoisonCases(t *testing.T, env *testenv.Env) {
 	kube, err := env.Kube(0)
 	must.NoError(t, err)
@@ -96,14 +96,14 @@ func runPoisonCases(t *testing.T, env *testenv.Env) {
 				t.Error("nothing was rejected")
 			}
 			expectSameViews(t, before, fetchViews(ctx, t, env, s.Account))
-			// What was stored goes again.
+			// Delete what was stored.
 			_, err = a.Send(undoChanges(changes))
 			must.NoError(t, err)
 		})
 	}
 }
 
-// join serves the poisoned account by hand.
+// attachRawAgent serves the poisoned account with a raw agent.
 func attachRawAgent(ctx context.Context, t *testing.T, bridge testenv.Bridge, token string) *rawagent.Inventory {
 	t.Helper()
 	session, err := rawagent.Open(ctx, bridge, token)
@@ -129,7 +129,7 @@ func undoChanges(changes []cats.Change) (inverse []cats.Change) {
 	return inverse
 }
 
-// views asks Clouddriver for what Deck shows of the application, and keeps what is the account's.
+// fetchViews returns the views that Deck shows for the application, without the poisoned account's data.
 func fetchViews(ctx context.Context, t *testing.T, env *testenv.Env, account string) map[string]string {
 	t.Helper()
 	all := map[string]string{}
@@ -159,7 +159,7 @@ func fetchViews(ctx context.Context, t *testing.T, env *testenv.Env, account str
 	return all
 }
 
-// keep drops what belongs to the poisoner, and what changes by itself.
+// filterView drops the poisoned account's data and the values that vary between requests.
 func filterView(part any, account string) any {
 	switch v := part.(type) {
 	case map[string]any:
@@ -168,7 +168,7 @@ func filterView(part any, account string) any {
 		}
 		out := map[string]any{}
 		if v["logicalKind"] == "APPLICATIONS" {
-			delete(v, "cluster") // any one of the application's, whose ever it is
+			delete(v, "cluster") // an arbitrary cluster of the application, from any account
 		}
 		for name, value := range v {
 			if name != poisonedAccount && name != "clusterNames" && name != "totalMatches" {

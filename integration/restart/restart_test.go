@@ -1,4 +1,4 @@
-// Package restart asserts what an agent's restart costs when nothing has changed: bytes on the wire and rows.
+// Package restart checks the cost of an agent restart when nothing has changed, in network bytes and written rows.
 package restart
 
 import (
@@ -26,13 +26,14 @@ import (
 
 const (
 	numAccounts = 20
-	// allowed: 20 accounts of 5,000 objects may take 1 KiB and a byte for each object, 101 kB. It is not the objects
-	// that cost, so that these have few, and no longer listing during which heartbeats pass: it takes 69 kB. make
-	// bench-cache counts with all of them.
+	// maxRestartBytes is below the budget for 20 accounts of 5,000 objects, which is 1 KiB plus one byte per object, or
+	// 101 kB. The cost does not depend on the objects, so these accounts have few. That also avoids the heartbeats of a
+	// long list, and a restart takes 69 kB. make bench-cache measures with all objects.
 	maxRestartBytes = 80_000
 )
 
-// The clusters are fakes (testenv/fakekube): what is counted passes between a real agent and a real bridge, over TLS.
+// The clusters are fakes (testenv/fakekube), but the counted traffic is between a real agent and a real bridge, over
+// TLS.
 func TestAgentRestart_SendsFewBytesAndWritesNoRows(t *testing.T) {
 	fleet, err := fakekube.New()
 	must.NoError(t, err)
@@ -53,8 +54,8 @@ func TestAgentRestart_SendsFewBytesAndWritesNoRows(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	awaitLive(ctx, t, env)
-	// The bridge starts anew as well: it remembers for a while which tables there are, and they came after it had
-	// looked.
+	// Restart the bridge too: it caches the list of tables for a while, and the tables were created after it loaded
+	// that list.
 	must.NoError(t, env.Stop(ctx, "agent", 0, false))
 	must.NoError(t, env.Restart(ctx, "bridge", 0, false))
 	before, err := env.RowsChanged(ctx)
@@ -77,7 +78,7 @@ func TestAgentRestart_SendsFewBytesAndWritesNoRows(t *testing.T) {
 	}
 }
 
-// declare fills a cluster for each account and returns the accounts of the agent's configuration.
+// createClusters populates a cluster for each account and returns the accounts for the agent's configuration.
 func createClusters(t *testing.T, fleet *fakekube.Fleet) (accountConfigs []any) {
 	t.Helper()
 	dir := t.TempDir()
@@ -93,7 +94,7 @@ func createClusters(t *testing.T, fleet *fakekube.Fleet) (accountConfigs []any) 
 	return accountConfigs
 }
 
-// awaitLive waits until the rows of every account agree with its cluster.
+// awaitLive waits until the rows of every account are in sync with its cluster.
 func awaitLive(ctx context.Context, t *testing.T, env *testenv.Env) {
 	t.Helper()
 	admin, err := env.Bridges[0].AdminClient()
@@ -120,16 +121,16 @@ func awaitLive(ctx context.Context, t *testing.T, env *testenv.Env) {
 	}
 }
 
-// wire forwards connections and counts what passes, both ways.
+// countingProxy forwards connections and counts the bytes in both directions.
 type countingProxy struct{ byteCount atomic.Int64 }
 
-// Write counts.
+// Write counts the bytes and discards them.
 func (w *countingProxy) Write(p []byte) (int, error) {
 	w.byteCount.Add(int64(len(p)))
 	return len(p), nil
 }
 
-// listen returns the address that forwards to target.
+// listen starts forwarding to target and returns the listen address.
 func (w *countingProxy) listen(t *testing.T, target string) string {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -155,7 +156,7 @@ func (w *countingProxy) listen(t *testing.T, target string) string {
 			wg.Go(func() { forward(client, upstream) })
 		}
 	})
-	// Cleanups run backwards: when this one does, agent and bridge have ended, and with them their connections.
+	// Cleanups run in reverse order, so the agent and bridge have already exited and closed their connections.
 	t.Cleanup(func() {
 		_ = listener.Close()
 		wg.Wait()

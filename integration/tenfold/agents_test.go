@@ -21,7 +21,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// open begins a session that may serve accounts whose names begin with "by-hand".
+// openSession opens a session that may serve accounts whose names begin with "by-hand".
 func (p *fixture) openSession(ctx context.Context) (*rawagent.Session, error) {
 	created, err := p.createToken(ctx)
 	if err != nil {
@@ -39,14 +39,14 @@ func (p *fixture) createToken(ctx context.Context) (string, error) {
 	return created.Msg.GetToken(), nil
 }
 
-// hello is a session that ends by its hello.
+// helloSender returns a function that sends a Hello and returns why the bridge closed the session.
 func (p *fixture) helloSender(instance string, accounts ...*linkv1.Account) func(context.Context) (string, error) {
 	return func(ctx context.Context) (string, error) {
 		s, err := p.openSession(ctx)
 		if err != nil {
 			return "", err
 		}
-		if err := s.SendHello(instance, accounts...); err != nil && !errors.Is(err, io.EOF) { // Recv says why
+		if err := s.SendHello(instance, accounts...); err != nil && !errors.Is(err, io.EOF) { // Recv returns the reason
 			return "", err
 		}
 		return s.WaitForClose().Error(), nil
@@ -85,7 +85,7 @@ func (p *fixture) agentCases() []limitCase {
 	}
 }
 
-// facts are too many for one account.
+// sendLargeFacts sends facts that exceed the limit for one account.
 func (p *fixture) sendLargeFacts(ctx context.Context) (string, error) {
 	s, err := p.openSession(ctx)
 	if err != nil {
@@ -100,7 +100,7 @@ func (p *fixture) sendLargeFacts(ctx context.Context) (string, error) {
 	return p.awaitProblem(ctx, "by-hand-facts", "bytes")
 }
 
-// allFacts are just few enough for each account, and ten times too many together.
+// sendManyFacts sends facts that are just below the limit for each account, but ten times the limit for an agent.
 func (p *fixture) sendManyFacts(ctx context.Context) (string, error) {
 	s, err := p.openSession(ctx)
 	if err != nil {
@@ -124,7 +124,7 @@ func (p *fixture) sendManyFacts(ctx context.Context) (string, error) {
 	return p.awaitProblem(ctx, accounts[count-1].GetName(), "bytes")
 }
 
-// attach serves an account by hand.
+// attach serves an account with a raw agent.
 func (p *fixture) attach(ctx context.Context, account string) (*rawagent.Inventory, error) {
 	s, err := p.openSession(ctx)
 	if err != nil {
@@ -146,7 +146,7 @@ func (p *fixture) sendManyChanges(ctx context.Context) (string, error) {
 	return fmt.Sprint(err), nil
 }
 
-// store returns why an object with this in it is not stored.
+// sendBody sends a resource that contains value, and returns why the bridge rejected it.
 func (p *fixture) sendBody(ctx context.Context, value string) (string, error) {
 	inventory, err := p.attach(ctx, "by-hand-store")
 	if err != nil {
@@ -165,7 +165,8 @@ func (p *fixture) sendBody(ctx context.Context, value string) (string, error) {
 	return fmt.Sprint(rejected), err
 }
 
-// metrics sends too many, which are counted where the bridge's own are shown.
+// metricsSender returns a function that sends oversized metrics and waits until the bridge's metrics count the
+// rejection.
 func (p *fixture) metricsSender(text string) func(context.Context) (string, error) {
 	const counter = "\nfairlead_bridge_forwarded_metrics_refused_total "
 	return func(ctx context.Context) (string, error) {
@@ -192,7 +193,7 @@ func (p *fixture) metricsSender(text string) func(context.Context) (string, erro
 	}
 }
 
-// metric is the value of one of the bridge's metrics.
+// readMetric returns the value of one of the bridge's metrics.
 func (p *fixture) readMetric(ctx context.Context, name string) (string, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, p.Bridges[0].Metrics, nil)
 	if err != nil {
@@ -209,7 +210,7 @@ func (p *fixture) readMetric(ctx context.Context, name string) (string, error) {
 	return value, err
 }
 
-// many are so many series of one metric.
+// metricsWithSeries returns a metric with the given number of series.
 func metricsWithSeries(series int) string {
 	var text strings.Builder
 	text.WriteString("# TYPE fairlead_agent_tenfold gauge\n")
@@ -219,7 +220,7 @@ func metricsWithSeries(series int) string {
 	return text.String()
 }
 
-// request is as large as a stranger's connection lets it be, which is six times what is taken.
+// sendLargeCSR sends the largest request that an unauthenticated connection allows, which is six times the limit.
 func (p *fixture) sendLargeCSR(ctx context.Context) (string, error) {
 	client, err := rawagent.Dial(ctx, p.Bridges[0])
 	if err != nil {

@@ -20,13 +20,13 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// clusters are fakes whose API servers answer too much. Each is an account of the agent.
+// fakeClusters are fake API servers that send oversized responses. Each is an account of the agent.
 type fakeClusters struct {
 	dir      string
 	accounts []any
 }
 
-// pods is a list that begins as a cluster's does, with an object of which the rest is told.
+// podListPrefix is the start of a pod list. Each case appends the rest of the first pod.
 const podListPrefix = `{"kind":"PodList","apiVersion":"v1","metadata":{"resourceVersion":"1"},"items":[{"metadata":{"name":"p","namespace":"n","uid":"u","resourceVersion":"1"`
 
 func newFakeClusters(t *testing.T) *fakeClusters {
@@ -54,7 +54,7 @@ func newFakeClusters(t *testing.T) *fakeClusters {
 	return c
 }
 
-// discovery is what little each of them serves besides.
+// defaultResponses are the minimal responses that every fake cluster serves.
 var defaultResponses = map[string]string{
 	"/version": `{"major":"1","minor":"34","gitVersion":"v1.34.0"}`,
 	"/api":     `{"kind":"APIVersions","versions":["v1"]}`,
@@ -65,7 +65,7 @@ var defaultResponses = map[string]string{
 	"/api/v1/pods":       `{"kind":"PodList","apiVersion":"v1","metadata":{"resourceVersion":"1"},"items":[]}`,
 }
 
-// add serves a cluster that answers one path so.
+// add starts a fake cluster that serves path with respond.
 func (c *fakeClusters) add(t *testing.T, name, path string, respond func(io.Writer)) {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -112,7 +112,7 @@ func (c *fakeClusters) cases(p *fixture) []limitCase {
 	}
 }
 
-// logs waits for a line of the agent's log.
+// logWaiter returns a function that waits for a line of the agent's log that contains part.
 func (p *fixture) logWaiter(part string) func(context.Context) (string, error) {
 	return func(ctx context.Context) (message string, err error) {
 		err = testenv.Wait(ctx, func(context.Context) error {
@@ -132,7 +132,7 @@ func (p *fixture) logWaiter(part string) func(context.Context) (string, error) {
 	}
 }
 
-// agent runs one with a configuration until it has said something, or has ended.
+// runAgent runs an agent with a configuration until its output contains until or it exits, and returns the output.
 func (c *fakeClusters) runAgent(ctx context.Context, text, until string) (string, error) {
 	folder, err := os.MkdirTemp(c.dir, "agent-")
 	if err != nil {
@@ -156,7 +156,7 @@ func (c *fakeClusters) runAgent(ctx context.Context, text, until string) (string
 	defer func() { _ = out.Close() }()
 	command.Stdout, command.Stderr = in, in
 	err = command.Start()
-	_ = in.Close() // the program has it
+	_ = in.Close() // the child process has its own copy
 	if err != nil {
 		return "", err
 	}
@@ -170,11 +170,11 @@ func (c *fakeClusters) runAgent(ctx context.Context, text, until string) (string
 		}
 	}
 	cancel()
-	_ = command.Wait() // it was killed
+	_ = command.Wait() // the error reports the kill
 	return message.String(), nil
 }
 
-// values are many by aliases of aliases.
+// runAliasBomb runs an agent with a configuration whose nested YAML aliases expand to too many values.
 func (c *fakeClusters) runAliasBomb(ctx context.Context) (string, error) {
 	var text strings.Builder
 	text.WriteString("a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n")

@@ -54,7 +54,7 @@ func (p *fixture) apiCases() []limitCase {
 	}
 }
 
-// rest posts to the admin API, and returns code and text of the answer.
+// postAdmin posts to the admin API and returns the response's status and body.
 func (p *fixture) postAdmin(ctx context.Context, path string, body io.Reader) (string, error) {
 	return post(ctx, p.Bridges[0].Admin+path, p.Bridges[0].AdminTokenFile, "application/json", body)
 }
@@ -84,7 +84,7 @@ func (p *fixture) sendLargeRequest(ctx context.Context) (string, error) {
 	return p.postAdmin(ctx, "/v1/accounts", body)
 }
 
-// spaces never end.
+// spaceReader reads an endless stream of spaces.
 type spaceReader struct{}
 
 func (spaceReader) Read(b []byte) (int, error) {
@@ -94,7 +94,7 @@ func (spaceReader) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// command has Clouddriver's plugin ask for one.
+// runCommand sends a command to the plugin endpoint, as Clouddriver's plugin does.
 func (p *fixture) runCommand(ctx context.Context, account string, arguments []string, stdin []byte) (string, error) {
 	content, err := json.Marshal(map[string]any{"account": account, "arguments": arguments, "stdin": stdin,
 		"timeoutMs": "60000"})
@@ -107,7 +107,7 @@ func (p *fixture) runCommand(ctx context.Context, account string, arguments []st
 	return appendDecodedStderr(response), err
 }
 
-// said puts what frames hold as base64 into words.
+// appendDecodedStderr appends the base64-decoded stderr of the frames to their text.
 func appendDecodedStderr(frames string) string {
 	for part := range strings.SplitSeq(frames, `"stderr":"`) {
 		encoded, _, _ := strings.Cut(part, `"`)
@@ -119,16 +119,17 @@ func appendDecodedStderr(frames string) string {
 	return frames
 }
 
-// operation is as large as a request lets it be: ten times too much is refused as a request.
+// sendLargeOperation sends an operation just above its limit. Ten times the limit would be rejected as a request
+// instead.
 func (p *fixture) sendLargeOperation(ctx context.Context) (string, error) {
 	manifest := fmt.Sprintf(`{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"large"},"data":{"x":%q}}`,
 		strings.Repeat("x", limits.OperationBytes))
 	return p.runCommand(ctx, p.Clusters[0].Account, []string{"apply", "-o", "json", "-f", "-"}, []byte(manifest))
 }
 
-// operations are ten times as many as there may be, while the agent does not answer.
+// sendManyOperations starts ten times the allowed number of operations while the agent is paused.
 func (p *fixture) sendManyOperations(ctx context.Context) (message string, err error) {
-	defer func() { err = errors.Join(err, testenv.Wait(ctx, p.readService)) }() // then everything goes on
+	defer func() { err = errors.Join(err, testenv.Wait(ctx, p.readService)) }() // operations must work again afterward
 	if err := p.Pause("agent", 0); err != nil {
 		return "", err
 	}
@@ -139,7 +140,8 @@ func (p *fixture) sendManyOperations(ctx context.Context) (message string, err e
 	var count atomic.Int64
 	var group errgroup.Group
 	group.SetLimit(limits.Operations + 64)
-	accounts := []string{p.Clusters[0].Account, "answer", "object", "depth", "owners"} // each may have a part of them
+	// one account may use only part of the limit
+	accounts := []string{p.Clusters[0].Account, "answer", "object", "depth", "owners"}
 	for i := range 10 * limits.Operations {
 		group.Go(func() error {
 			response, err := p.runCommand(callCtx, accounts[i%len(accounts)], []string{"-o", "json",
@@ -148,7 +150,7 @@ func (p *fixture) sendManyOperations(ctx context.Context) (message string, err e
 				rejection.Store(&response)
 			}
 			if strings.Contains(response, "not started") && count.Add(1) == 8*limits.Operations {
-				cancel() // the others wait for the agent
+				cancel() // the remaining operations are waiting for the agent
 			}
 			if err != nil && callCtx.Err() == nil {
 				return err
@@ -162,7 +164,7 @@ func (p *fixture) sendManyOperations(ctx context.Context) (message string, err e
 	return *rejection.Load(), nil
 }
 
-// idle connections are ten times as many as there may be.
+// openIdleConnections opens ten times the allowed number of idle connections.
 func (p *fixture) openIdleConnections(ctx context.Context) (string, error) {
 	address := strings.TrimPrefix(p.Bridges[0].Admin, "http://")
 	const request = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"

@@ -1,6 +1,6 @@
-// Package tenfold sends ten times of what each limit of package limits allows to real programs, which have no more
-// memory than the shipped manifests give them, and asserts that it is refused in words that say so, and that everybody
-// else is served meanwhile.
+// Package tenfold sends ten times each limit of package limits to real binaries, which have only the memory that the
+// shipped manifests allow. It checks that the input is rejected with a clear message and that other clients are still
+// served.
 package tenfold
 
 import (
@@ -24,19 +24,19 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// shipped is the memory that containers may have by operator and agent/deploy. A bridge needs some 520 MiB for all
-// operations that it may have at once, where the processor is busy with other things too.
+// memoryLimits are the container memory limits in operator and agent/deploy. On a busy CPU, a bridge needs about 520
+// MiB for the maximum number of concurrent operations.
 var memoryLimits = map[string]int{testenv.BridgeProgram: 640 << 20, testenv.AgentProgram: 512 << 20}
 
-// attempt sends too much. What is said to it has all these parts.
+// limitCase exceeds one limit. The resulting message must contain every string in want.
 type limitCase struct {
 	limit string
 	send  func(ctx context.Context) (message string, err error)
 	want  []string
 }
 
-// elsewhere are limits that a test of a package tries, by the test: here they would take a database, or a fleet,
-// minutes.
+// testedElsewhere maps limits to the package tests that cover them. Testing these limits here would take a database or
+// a fleet several minutes.
 var testedElsewhere = map[string]string{
 	"AssignedAccounts":       "agent/internal/fleet TestFleet_EnforcesDynamicAccountLimit",
 	"Tables":                 "bridge/internal/cache TestKindAndTableLimits_HoldAtTenTimesTheLimit",
@@ -78,12 +78,13 @@ func TestLimits_RejectTenfoldInput(t *testing.T) {
 		t.Run(a.limit, func(t *testing.T) {
 			pids := map[string]int{testenv.BridgeProgram: env.Bridges[0].PID, testenv.AgentProgram: env.Agents[0].PID}
 			for _, pid := range pids {
-				must.NoError(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)) // a new peak
+				// reset the peak RSS
+				must.NoError(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0))
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
 			stopReads := func() error { return nil }
-			if a.limit != "Operations" { // for which the agent stands still
+			if a.limit != "Operations" { // that case pauses the agent
 				stopReads = p.startBackgroundReads(ctx)
 			}
 			message, err := a.send(ctx)
@@ -120,15 +121,14 @@ func TestLimits_ReferencedTestsExist(t *testing.T) {
 	}
 }
 
-// place is where too much is sent to.
+// fixture is the environment that receives the oversized input.
 type fixture struct {
 	*testenv.Env
 
 	admin adminv1connect.AdminServiceClient
 }
 
-// keepsServing has the account that there is do operations until the function that it returns is called, which tells
-// what went wrong.
+// startBackgroundReads runs operations on the cluster's account until stop is called. stop returns the first error.
 func (p *fixture) startBackgroundReads(ctx context.Context) (stop func() error) {
 	ctx, cancel := context.WithCancel(ctx)
 	failed := make(chan error, 1)
@@ -144,7 +144,7 @@ func (p *fixture) startBackgroundReads(ctx context.Context) (stop func() error) 
 	return func() error { cancel(); return <-failed }
 }
 
-// reads asks the account's cluster for something.
+// readService reads a Service from the account's cluster.
 func (p *fixture) readService(ctx context.Context) error {
 	request := connect.NewRequest(&adminv1.ExecuteRequest{
 		Account: p.Clusters[0].Account, Arguments: []string{"-o", "json", "--namespace=default", "get", "service",
@@ -170,7 +170,7 @@ func (p *fixture) readService(ctx context.Context) error {
 	return stream.Err()
 }
 
-// problem waits until an account has one with these parts, and returns it.
+// awaitProblem waits until an account's problem or findings contain part, and returns their text.
 func (p *fixture) awaitProblem(ctx context.Context, account, part string) (message string, err error) {
 	err = testenv.Wait(ctx, func(ctx context.Context) error {
 		response, err := p.admin.GetAccount(ctx, connect.NewRequest(&adminv1.GetAccountRequest{Name: account}))
@@ -186,7 +186,7 @@ func (p *fixture) awaitProblem(ctx context.Context, account, part string) (messa
 	return message, err
 }
 
-// names are those of the constants.
+// limitNames returns the names of the constants in package limits.
 func limitNames(t *testing.T) (all []string) {
 	t.Helper()
 	file, err := parser.ParseFile(token.NewFileSet(), "../../internal/limits/limits.go", nil, 0)
@@ -201,8 +201,7 @@ func limitNames(t *testing.T) (all []string) {
 	return all
 }
 
-// peak is the largest resident memory of a process, in bytes, without its program's file: the kernel takes those pages
-// back.
+// peakRSS returns the peak resident memory of a process, in bytes.
 func peakRSS(t *testing.T, pid int) int {
 	t.Helper()
 	content, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))

@@ -15,7 +15,7 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// preface begins HTTP/2; a frame of settings follows, then one of headers that never ends.
+// preface is the HTTP/2 connection preface followed by an empty SETTINGS frame.
 const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 
 func (p *fixture) unidentifiedCases() []limitCase {
@@ -29,9 +29,9 @@ func (p *fixture) unidentifiedCases() []limitCase {
 	}
 }
 
-// silent connections say nothing, and there are ten times as many as there may be.
+// openSilentConnections opens ten times the allowed number of connections and sends nothing.
 func (p *fixture) openSilentConnections(ctx context.Context) (string, error) {
-	const maxOpen = 2 * limits.UnauthenticatedConnections // of a test that may not have as many open files
+	const maxOpen = 2 * limits.UnauthenticatedConnections // keeps the test within its own limit on open files
 	var open []net.Conn
 	defer func() {
 		for _, c := range open {
@@ -60,7 +60,8 @@ func isTimeout(err error) bool {
 	return errors.As(err, &timeout) && timeout.Timeout()
 }
 
-// talking connections each send ten times of what may be sent before somebody is known.
+// pingFlooder returns a function that opens count connections. Each sends ten times the bytes allowed before
+// authentication.
 func (p *fixture) pingFlooder(count int) func(context.Context) (string, error) {
 	return func(ctx context.Context) (string, error) {
 		var group errgroup.Group
@@ -69,14 +70,14 @@ func (p *fixture) pingFlooder(count int) func(context.Context) (string, error) {
 				if err := floodPings(ctx, p.Bridges[0].Agents); isTimeout(err) {
 					return fmt.Errorf("a connection stays: %w", err)
 				}
-				return nil // it was closed
+				return nil // the bridge closed the connection
 			})
 		}
 		return fmt.Sprintf("%d of %d were closed", count, count), group.Wait()
 	}
 }
 
-// talk returns why a connection ended that sends pings and never says who it is.
+// floodPings sends pings without authenticating, and returns why the connection ended.
 func floodPings(ctx context.Context, address string) error {
 	config := &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"h2"}}
 	c, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", address)
@@ -98,7 +99,7 @@ func floodPings(ctx context.Context, address string) error {
 	return err
 }
 
-// waiting says nothing for ten times as long as it may, or until it is closed.
+// holdSilentConnection sends nothing until the connection is closed, or for ten times the allowed time.
 func (p *fixture) holdSilentConnection(ctx context.Context) (string, error) {
 	c, err := (&net.Dialer{}).DialContext(ctx, "tcp", p.Bridges[0].Agents)
 	if err != nil {
