@@ -77,7 +77,7 @@ func TestThePortsAreThoseOfTheManifests(t *testing.T) {
 		slices.Sort(listed)
 		slices.Sort(shipped)
 		if shipped = slices.Compact(shipped); !slices.Equal(listed, shipped) {
-			t.Errorf("%s: the manifests in %s open %v, and dialledPorts has %v", m.program, m.folder, shipped, listed)
+			t.Errorf("%s: the manifests in %s open %v, and listenPorts has %v", m.program, m.folder, shipped, listed)
 		}
 		for _, d := range dialsOthers {
 			if d.from == m.program && d.port != 0 && !strings.Contains(text, fmt.Sprintf(":%d", d.port)) {
