@@ -10,43 +10,43 @@ import (
 )
 
 // reference is a package and the name of a test in it, as integration/field-bugs.md writes them.
-var reference = regexp.MustCompile("`([a-z][a-z0-9/-]*)` (?:`(\\w+)`|\"([^\"]+)\")")
+var testReferencePattern = regexp.MustCompile("`([a-z][a-z0-9/-]*)` (?:`(\\w+)`|\"([^\"]+)\")")
 
-func TestNamedTestsOfFieldBugsExist(t *testing.T) {
+func TestFieldBugs_ReferencedTestsExist(t *testing.T) {
 	content, err := os.ReadFile("../integration/field-bugs.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	sources := map[string]string{}
-	named := 0
+	references := 0
 	for number, line := range strings.Split(string(content), "\n") {
 		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| what went") ||
 			strings.HasPrefix(line, "| case ") {
 			continue
 		}
-		found := reference.FindAllStringSubmatch(line, -1)
+		found := testReferencePattern.FindAllStringSubmatch(line, -1)
 		if len(found) == 0 {
 			t.Errorf("line %d names no test", number+1)
 		}
 		for _, f := range found {
-			named++
-			dir, name, sentence := filepath.Join("..", f[1]), f[2], f[3]
-			if _, known := sources[dir]; !known {
+			references++
+			dir, name, subtest := filepath.Join("..", f[1]), f[2], f[3]
+			if _, ok := sources[dir]; !ok {
 				sources[dir] = testSources(t, dir)
 			}
-			if !exists(dir, sources[dir], name, sentence) {
-				t.Errorf("line %d: %s has no test %q", number+1, f[1], name+sentence)
+			if !testExists(dir, sources[dir], name, subtest) {
+				t.Errorf("line %d: %s has no test %q", number+1, f[1], name+subtest)
 			}
 		}
 	}
-	if named < 60 {
-		t.Errorf("only %d names were found", named)
+	if references < 60 {
+		t.Errorf("only %d names were found", references)
 	}
 }
 
-func exists(dir, source, name, sentence string) bool {
-	if sentence != "" {
-		return strings.Contains(source, `"`+sentence+`"`)
+func testExists(dir, source, name, subtest string) bool {
+	if subtest != "" {
+		return strings.Contains(source, `"`+subtest+`"`)
 	}
 	if strings.Contains(source, "\nfunc "+name+"(") {
 		return true

@@ -61,8 +61,8 @@ func TestLimitsPage_NamesExistingSettings(t *testing.T) {
 	}
 }
 
-func TestTheLimitsAreThoseOfTheCode(t *testing.T) {
-	want := limitsPage(t)
+func TestLimitsPage_MatchesCode(t *testing.T) {
+	want := renderLimitsPage(t)
 	if *update {
 		if err := os.WriteFile("limits.md", []byte(want), 0o644); err != nil {
 			t.Fatal(err)
@@ -74,14 +74,14 @@ func TestTheLimitsAreThoseOfTheCode(t *testing.T) {
 }
 
 // limitsPage has a section for each group of constants, and a line for each constant.
-func limitsPage(t *testing.T) string {
+func renderLimitsPage(t *testing.T) string {
 	t.Helper()
 	files := token.NewFileSet()
 	file, err := parser.ParseFile(files, limitsFile, nil, parser.ParseComments)
 	if err != nil {
 		t.Fatal(err)
 	}
-	config := types.Config{Importer: clock{}}
+	config := types.Config{Importer: timeImporter{}}
 	checked, err := config.Check("limits", files, []*ast.File{file}, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -92,8 +92,8 @@ func limitsPage(t *testing.T) string {
 		fmt.Fprintf(&page, "| %s | `%s` |\n", c.limit, c.setting)
 	}
 	page.WriteString(fixedLimitsHeader)
-	for _, declared := range file.Decls {
-		group, ok := declared.(*ast.GenDecl)
+	for _, decl := range file.Decls {
+		group, ok := decl.(*ast.GenDecl)
 		if !ok || group.Tok != token.CONST {
 			continue
 		}
@@ -102,14 +102,15 @@ func limitsPage(t *testing.T) string {
 		for _, spec := range group.Specs {
 			limit := spec.(*ast.ValueSpec)
 			name := limit.Names[0].Name
-			what, beyond, said := strings.Cut(strings.Join(strings.Fields(limit.Doc.Text()), " "), ": ")
-			what, is := strings.CutPrefix(what, name+" is the ")
-			if !said || !is {
+			quantity, consequence, hasSeparator := strings.Cut(strings.Join(strings.Fields(limit.Doc.Text()), " "),
+				": ")
+			quantity, hasPrefix := strings.CutPrefix(quantity, name+" is the ")
+			if !hasSeparator || !hasPrefix {
 				t.Errorf("%s: want a comment %q", name, name+" is the LIMITED QUANTITY: WHAT HAPPENS WHEN IT IS EXCEEDED.")
 			}
 			value := checked.Scope().Lookup(name).(*types.Const)
-			fmt.Fprintf(&page, "| %s | %s | %s |\n", capitalize(strings.TrimPrefix(what, "number of ")),
-				amount(name, value), capitalize(strings.TrimSuffix(beyond, ".")))
+			fmt.Fprintf(&page, "| %s | %s | %s |\n", capitalize(strings.TrimPrefix(quantity, "number of ")),
+				formatLimit(name, value), capitalize(strings.TrimSuffix(consequence, ".")))
 		}
 	}
 	return page.String()
@@ -124,10 +125,10 @@ func capitalize(text string) string {
 }
 
 // clock gives the constants their package time: its source need not be there.
-type clock struct{}
+type timeImporter struct{}
 
 // Import implements types.Importer.
-func (clock) Import(path string) (*types.Package, error) {
+func (timeImporter) Import(path string) (*types.Package, error) {
 	p := types.NewPackage(path, path)
 	duration := types.NewNamed(types.NewTypeName(token.NoPos, p, "Duration", nil), types.Typ[types.Int64], nil)
 	p.Scope().Insert(duration.Obj())
@@ -139,7 +140,7 @@ func (clock) Import(path string) (*types.Package, error) {
 }
 
 // amount is a limit as people write it.
-func amount(name string, c *types.Const) string {
+func formatLimit(name string, c *types.Const) string {
 	n, _ := constant.Int64Val(c.Val())
 	switch {
 	case c.Type().String() == "time.Duration":
@@ -149,14 +150,14 @@ func amount(name string, c *types.Const) string {
 	case strings.HasSuffix(name, "Bytes") && n%(1<<10) == 0:
 		return fmt.Sprint(n>>10, " KiB")
 	case strings.HasSuffix(name, "Bytes"):
-		return thousands(n) + " bytes"
+		return formatThousands(n) + " bytes"
 	}
-	return thousands(n)
+	return formatThousands(n)
 }
 
-func thousands(n int64) string {
+func formatThousands(n int64) string {
 	if n < 1000 {
 		return fmt.Sprint(n)
 	}
-	return fmt.Sprintf("%s,%03d", thousands(n/1000), n%1000)
+	return fmt.Sprintf("%s,%03d", formatThousands(n/1000), n%1000)
 }

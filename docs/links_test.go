@@ -11,16 +11,16 @@ import (
 )
 
 var (
-	link    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	heading = regexp.MustCompile(`(?m)^#+ (.*)$`)
-	anchor  = regexp.MustCompile(`<a id="([^"]+)">`)
+	linkPattern    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	headingPattern = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	anchorPattern  = regexp.MustCompile(`<a id="([^"]+)">`)
 	// named are pages that programs and manifests name.
-	named = regexp.MustCompile(`\bdocs/([a-zA-Z/-]+\.md)(?:#([a-z0-9-]+))?`)
+	docReferencePattern = regexp.MustCompile(`\bdocs/([a-zA-Z/-]+\.md)(?:#([a-z0-9-]+))?`)
 )
 
-// TestLinksLeadToFilesAndHeadings looks at each page of the repository, except for addresses of other sites, and at
+// TestLinks_ResolveToFilesAndHeadings looks at each page of the repository, except for addresses of other sites, and at
 // what programs and manifests name.
-func TestLinksLeadToFilesAndHeadings(t *testing.T) {
+func TestLinks_ResolveToFilesAndHeadings(t *testing.T) {
 	pages, sources, links := map[string]string{}, map[string]string{}, 0
 	err := filepath.WalkDir("..", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil {
@@ -29,43 +29,43 @@ func TestLinksLeadToFilesAndHeadings(t *testing.T) {
 		if entry.IsDir() && path != ".." && (strings.HasPrefix(entry.Name(), ".") || entry.Name() == "node_modules") {
 			return filepath.SkipDir
 		}
-		into := sources
+		contents := sources
 		switch filepath.Ext(path) {
 		case ".md":
-			into = pages
+			contents = pages
 		case ".go", ".java", ".yml", ".yaml":
 		default:
 			return nil
 		}
 		content, err := os.ReadFile(path)
-		into[path] = string(content)
+		contents[path] = string(content)
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for page, text := range pages {
-		for _, found := range link.FindAllStringSubmatch(text, -1) {
+		for _, found := range linkPattern.FindAllStringSubmatch(text, -1) {
 			if strings.Contains(found[1], "://") {
 				continue
 			}
 			links++
-			file, to, _ := strings.Cut(found[1], "#")
+			file, fragment, _ := strings.Cut(found[1], "#")
 			target := page
 			if file != "" {
 				target = filepath.Join(filepath.Dir(page), file)
 			}
 			if _, err := os.Stat(target); err != nil {
 				t.Errorf("%s: %s: there is no such file", page, found[1])
-			} else if to != "" && !anchors(pages[target])[to] {
+			} else if fragment != "" && !pageAnchors(pages[target])[fragment] {
 				t.Errorf("%s: %s: there is no such heading", page, found[1])
 			}
 		}
 	}
 	for source, text := range sources {
-		for _, found := range named.FindAllStringSubmatch(text, -1) {
-			page, is := pages[filepath.Join("..", "docs", found[1])]
-			if !is || found[2] != "" && !anchors(page)[found[2]] {
+		for _, found := range docReferencePattern.FindAllStringSubmatch(text, -1) {
+			page, ok := pages[filepath.Join("..", "docs", found[1])]
+			if !ok || found[2] != "" && !pageAnchors(page)[found[2]] {
 				t.Errorf("%s names %s, which is not there", source, found[0])
 			}
 		}
@@ -76,12 +76,12 @@ func TestLinksLeadToFilesAndHeadings(t *testing.T) {
 }
 
 // anchors are those that GitHub gives headings, and those that a page has by itself.
-func anchors(text string) map[string]bool {
+func pageAnchors(text string) map[string]bool {
 	list := map[string]bool{}
-	for _, a := range anchor.FindAllStringSubmatch(text, -1) {
+	for _, a := range anchorPattern.FindAllStringSubmatch(text, -1) {
 		list[a[1]] = true
 	}
-	for _, h := range heading.FindAllStringSubmatch(text, -1) {
+	for _, h := range headingPattern.FindAllStringSubmatch(text, -1) {
 		list[strings.Map(func(r rune) rune {
 			switch {
 			case r == ' ':
@@ -107,7 +107,7 @@ func TestLinks_KeepThoseThatReleasesPrint(t *testing.T) {
 		content, err := os.ReadFile(page)
 		if err != nil {
 			t.Error(err)
-		} else if fragment != "" && !anchors(string(content))[fragment] {
+		} else if fragment != "" && !pageAnchors(string(content))[fragment] {
 			t.Errorf("%s has no anchor %q", page, fragment)
 		}
 	}

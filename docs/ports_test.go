@@ -14,23 +14,23 @@ import (
 )
 
 // dialled is a port that somebody dials, as the picture (images/ports.svg) and the table in security.md show it.
-type dialled struct {
+type listenPort struct {
 	// on is the program that listens.
-	on   string
-	port int
+	program string
+	port    int
 	// by is who dials, encryption and proof are Markdown of the table, and how is the picture's short word for them.
-	by, how, encryption, proof string
+	clients, label, encryption, authentication string
 }
 
 const (
 	bridgeProgram, agentProgram = "bridge", "agent"
 	portsPage                   = "security.md"
 	portsBegin, portsEnd        = "<!-- ports: written by go test ./docs -update -->\n", "<!-- end of ports -->\n"
-	openPort                    = "none"
+	noAuthentication            = "none"
 )
 
 // dialledPorts are all of them. The first two stand between agent and bridge in the picture.
-var dialledPorts = []dialled{
+var listenPorts = []listenPort{
 	{bridgeProgram, 9091, "agents", "TLS", "TLS; the agent pins the bridge CA",
 		"[enrollment token, certificate or service account token](identity.md)"},
 	{bridgeProgram, 9092, "Clouddriver plugin", "loopback or mutual TLS", "none on loopback, otherwise mutual TLS",
@@ -38,35 +38,35 @@ var dialledPorts = []dialled{
 	{bridgeProgram, 9093, "other bridges", "mutual TLS", "mutual TLS 1.3", "bridge certificate"},
 	{bridgeProgram, 8082, "CLI, console, probes", "HTTPS", "HTTPS; HTTP is allowed from localhost",
 		"[user token](people.md); none for probes"},
-	{bridgeProgram, 9094, "Prometheus", "HTTP", "none", openPort},
-	{agentProgram, 8082, "probes, kubectl port-forward", "HTTP", "none", openPort},
-	{agentProgram, 8008, "Prometheus", "HTTP", "none", openPort},
+	{bridgeProgram, 9094, "Prometheus", "HTTP", "none", noAuthentication},
+	{agentProgram, 8082, "probes, kubectl port-forward", "HTTP", "none", noAuthentication},
+	{agentProgram, 8008, "Prometheus", "HTTP", "none", noAuthentication},
 }
 
 // dials is what a program dials beside our own ports. The port is the one that the manifests name, 0 if they name none.
-type dials struct {
+type outboundConnection struct {
 	from, to string
 	port     int
 }
 
-var dialsOthers = []dials{
+var outboundConnections = []outboundConnection{
 	{agentProgram, "API servers", 0},
 	{agentProgram, "secret stores, cloud APIs", 0},
 	{bridgeProgram, "MySQL", 3306},
 	{bridgeProgram, "Fiat", 7003},
 }
 
-func TestThePortsAreThoseOfTheManifests(t *testing.T) {
+func TestPorts_MatchManifests(t *testing.T) {
 	for _, m := range []struct{ program, folder string }{
 		{bridgeProgram, "../operator"}, {agentProgram, "../agent/deploy"},
 	} {
 		var listed, shipped []int
-		for _, p := range dialledPorts {
-			if p.on == m.program {
+		for _, p := range listenPorts {
+			if p.program == m.program {
 				listed = append(listed, p.port)
 			}
 		}
-		text := manifests(t, m.folder)
+		text := readManifests(t, m.folder)
 		for _, found := range regexp.MustCompile(`containerPort: (\d+)`).FindAllStringSubmatch(text, -1) {
 			port, err := strconv.Atoi(found[1])
 			if err != nil {
@@ -79,13 +79,13 @@ func TestThePortsAreThoseOfTheManifests(t *testing.T) {
 		if shipped = slices.Compact(shipped); !slices.Equal(listed, shipped) {
 			t.Errorf("%s: the manifests in %s open %v, and listenPorts has %v", m.program, m.folder, shipped, listed)
 		}
-		for _, d := range dialsOthers {
+		for _, d := range outboundConnections {
 			if d.from == m.program && d.port != 0 && !strings.Contains(text, fmt.Sprintf(":%d", d.port)) {
 				t.Errorf("no manifest in %s names port %d of %s", m.folder, d.port, d.to)
 			}
 		}
 	}
-	written(t, "images/ports.svg", portsPicture())
+	checkGeneratedFile(t, "images/ports.svg", renderPortsDiagram())
 	page, err := os.ReadFile(portsPage)
 	if err != nil {
 		t.Fatal(err)
@@ -95,11 +95,11 @@ func TestThePortsAreThoseOfTheManifests(t *testing.T) {
 	if !begins || !ends {
 		t.Fatalf("%s has no table between %q and %q", portsPage, portsBegin, portsEnd)
 	}
-	written(t, portsPage, before+portsBegin+portsTable()+portsEnd+after)
+	checkGeneratedFile(t, portsPage, before+portsBegin+renderPortsTable()+portsEnd+after)
 }
 
 // manifests are all of a folder, one after the other.
-func manifests(t *testing.T, folder string) string {
+func readManifests(t *testing.T, folder string) string {
 	t.Helper()
 	var all strings.Builder
 	err := filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
@@ -117,31 +117,31 @@ func manifests(t *testing.T, folder string) string {
 }
 
 // written has a file hold what the test made; with -update it is written.
-func written(t *testing.T, file, want string) {
+func checkGeneratedFile(t *testing.T, file, want string) {
 	t.Helper()
 	if *update {
 		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if have, err := os.ReadFile(file); err != nil || string(have) != want {
+	if got, err := os.ReadFile(file); err != nil || string(got) != want {
 		t.Errorf("%s is out of date (run go test ./docs -update): %v", file, err)
 	}
 }
 
-func portsTable() string {
+func renderPortsTable() string {
 	var table strings.Builder
 	table.WriteString("| Port | Component | Clients | Encryption | Authentication |\n|---|---|---|---|---|\n")
-	for _, p := range dialledPorts {
-		by := strings.ReplaceAll(p.by, "kubectl port-forward", "`kubectl port-forward`")
-		fmt.Fprintf(&table, "| %d | %s | %s | %s | %s |\n", p.port, p.on, by, p.encryption, p.proof)
+	for _, p := range listenPorts {
+		clients := strings.ReplaceAll(p.clients, "kubectl port-forward", "`kubectl port-forward`")
+		fmt.Fprintf(&table, "| %d | %s | %s | %s | %s |\n", p.port, p.program, clients, p.encryption, p.authentication)
 	}
 	return table.String()
 }
 
 // Places in the picture: the two programs, and rows beside them.
 const (
-	pictureWidth, pictureHeight = 1000, 330
+	diagramWidth, diagramHeight = 1000, 330
 	agentLeft, agentRight       = 250, 370
 	bridgeLeft, bridgeRight     = 630, 750
 	firstRow, rowHeight         = 80, 54
@@ -149,7 +149,7 @@ const (
 )
 
 // portsPicture is drawn on a ground of its own, so that it can be read on light and dark pages.
-func portsPicture() string {
+func renderPortsDiagram() string {
 	var svg strings.Builder
 	fmt.Fprintf(&svg, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" role="img" aria-labelledby="title">
 <title id="title">Network connections and ports of agents and bridges</title>
@@ -167,71 +167,71 @@ path { stroke: var(--line); stroke-width: 1.5; fill: none; marker-end: url(#head
 <defs><marker id="head" viewBox="0 0 8 8" refX="7" refY="4" markerWidth="8" markerHeight="8" orient="auto">
 <polygon points="0,0 8,4 0,8" fill="var(--line)"/></marker></defs>
 <rect x="1" y="1" width="%d" height="%d" rx="8" fill="var(--ground)" stroke="var(--line)" stroke-opacity="0.4"/>
-`, pictureWidth, pictureHeight, pictureWidth-2, pictureHeight-2)
+`, diagramWidth, diagramHeight, diagramWidth-2, diagramHeight-2)
 	for _, box := range []struct {
 		name string
 		left int
 	}{{agentProgram, agentLeft}, {bridgeProgram, bridgeLeft}} {
 		fmt.Fprintf(&svg, `<rect x="%d" y="%d" width="%d" height="%d" rx="6" fill="var(--box)" stroke="var(--edge)"/>`+"\n",
-			box.left, margin, agentRight-agentLeft, pictureHeight-2*margin)
-		write(&svg, "name", "middle", (box.left+box.left+agentRight-agentLeft)/2, margin+26, box.name)
+			box.left, margin, agentRight-agentLeft, diagramHeight-2*margin)
+		drawText(&svg, "name", "middle", (box.left+box.left+agentRight-agentLeft)/2, margin+26, box.name)
 	}
 	// Between the two.
-	agents, plugin := dialledPorts[0], dialledPorts[1]
-	arrow(&svg, agentRight, bridgeLeft, firstRow, agents.how, agents.port)
-	write(&svg, "", "end", bridgeLeft-70, firstRow+2*rowHeight+5, plugin.by)
-	arrow(&svg, bridgeLeft-64, bridgeLeft, firstRow+2*rowHeight, "", plugin.port)
-	write(&svg, "how", "end", bridgeLeft-10, firstRow+2*rowHeight+24, plugin.how)
+	agents, plugin := listenPorts[0], listenPorts[1]
+	drawArrow(&svg, agentRight, bridgeLeft, firstRow, agents.label, agents.port)
+	drawText(&svg, "", "end", bridgeLeft-70, firstRow+2*rowHeight+5, plugin.clients)
+	drawArrow(&svg, bridgeLeft-64, bridgeLeft, firstRow+2*rowHeight, "", plugin.port)
+	drawText(&svg, "how", "end", bridgeLeft-10, firstRow+2*rowHeight+24, plugin.label)
 	// Beside them.
 	rows := map[string]int{agentProgram: firstRow, bridgeProgram: firstRow}
-	for _, p := range dialledPorts[2:] {
-		y := rows[p.on]
-		rows[p.on] += rowHeight
-		if p.on == agentProgram {
-			write(&svg, "", "start", margin, y-8, p.by)
-			arrow(&svg, margin, agentLeft, y, "", p.port)
-			write(&svg, "how", "start", margin, y+15, p.how)
+	for _, p := range listenPorts[2:] {
+		y := rows[p.program]
+		rows[p.program] += rowHeight
+		if p.program == agentProgram {
+			drawText(&svg, "", "start", margin, y-8, p.clients)
+			drawArrow(&svg, margin, agentLeft, y, "", p.port)
+			drawText(&svg, "how", "start", margin, y+15, p.label)
 			continue
 		}
-		write(&svg, "", "end", pictureWidth-margin, y-8, p.by)
-		arrow(&svg, pictureWidth-margin, bridgeRight, y, "", p.port)
-		write(&svg, "how", "end", pictureWidth-margin, y+15, p.how)
+		drawText(&svg, "", "end", diagramWidth-margin, y-8, p.clients)
+		drawArrow(&svg, diagramWidth-margin, bridgeRight, y, "", p.port)
+		drawText(&svg, "how", "end", diagramWidth-margin, y+15, p.label)
 	}
-	for _, d := range dialsOthers {
+	for _, d := range outboundConnections {
 		y, to := rows[d.from], d.to
 		rows[d.from] += rowHeight
 		if d.port != 0 {
 			to += fmt.Sprintf(" :%d", d.port)
 		}
 		if d.from == agentProgram {
-			write(&svg, "", "start", margin, y-8, to)
-			arrow(&svg, agentLeft, margin, y, "", 0)
+			drawText(&svg, "", "start", margin, y-8, to)
+			drawArrow(&svg, agentLeft, margin, y, "", 0)
 			continue
 		}
-		write(&svg, "", "end", pictureWidth-margin, y-8, to)
-		arrow(&svg, bridgeRight, pictureWidth-margin, y, "", 0)
+		drawText(&svg, "", "end", diagramWidth-margin, y-8, to)
+		drawArrow(&svg, bridgeRight, diagramWidth-margin, y, "", 0)
 	}
 	svg.WriteString("</svg>\n")
 	return svg.String()
 }
 
 // arrow leads from one place to another, and has the port inside the program that it reaches.
-func arrow(svg *strings.Builder, from, to, y int, how string, port int) {
+func drawArrow(svg *strings.Builder, from, to, y int, label string, port int) {
 	fmt.Fprintf(svg, `<path d="M%d %dH%d"/>`+"\n", from, y, to)
-	if how != "" {
-		write(svg, "how", "middle", (from+to)/2, y-8, how)
+	if label != "" {
+		drawText(svg, "how", "middle", (from+to)/2, y-8, label)
 	}
 	if port == 0 {
 		return
 	}
 	if from < to {
-		write(svg, "port", "start", to+8, y+5, fmt.Sprint(port))
+		drawText(svg, "port", "start", to+8, y+5, fmt.Sprint(port))
 	} else {
-		write(svg, "port", "end", to-8, y+5, fmt.Sprint(port))
+		drawText(svg, "port", "end", to-8, y+5, fmt.Sprint(port))
 	}
 }
 
-func write(svg *strings.Builder, class, anchor string, x, y int, text string) {
+func drawText(svg *strings.Builder, class, anchor string, x, y int, text string) {
 	if class != "" {
 		class = ` class="` + class + `"`
 	}

@@ -15,18 +15,18 @@ import (
 	"github.com/fairlead/fairlead/testenv/released"
 )
 
-var cell = regexp.MustCompile("^\\| `([^`]+)` \\| (.*) \\|$")
+var tableRowPattern = regexp.MustCompile("^\\| `([^`]+)` \\| (.*) \\|$")
 
 // table has the first columns of a page's rows whose first cell is code. Tests of the programs see to it that these
 // pages are true.
-func table(t *testing.T, page string, columns ...int) (lines []string) {
+func readTableRows(t *testing.T, page string, columns ...int) (lines []string) {
 	t.Helper()
 	content, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for row := range strings.Lines(string(content)) {
-		if found := cell.FindStringSubmatch(strings.TrimSpace(row)); found != nil {
+		if found := tableRowPattern.FindStringSubmatch(strings.TrimSpace(row)); found != nil {
 			line, others := found[1], strings.Split(found[2], " | ")
 			if len(others) < slices.Max(columns) {
 				continue // another table
@@ -40,13 +40,13 @@ func table(t *testing.T, page string, columns ...int) (lines []string) {
 	return lines
 }
 
-func TestReleasedMetricsHaveTheirTypeAndLabels(t *testing.T) {
-	released.Check(t, "metrics", table(t, "metrics.md", 1, 2))
+func TestReleased_Metrics(t *testing.T) {
+	released.Check(t, "metrics", readTableRows(t, "metrics.md", 1, 2))
 }
 
 // recordedAs maps rows of the policy tables to their wording in the release records. For these rows, the records hold
 // prose instead of a default value.
-var recordedAs = map[string][]string{
+var recordedWording = map[string][]string{
 	"accounts | Required. Account name patterns, with `*` as a wildcard.": {
 		"accounts | Patterns, `*` for any characters. Mandatory.", "accounts | Patterns, as above. Mandatory.",
 	},
@@ -56,17 +56,17 @@ var recordedAs = map[string][]string{
 	"logLevel the agent's level":     {"logLevel the agent's"},
 }
 
-func TestReleasedKeysAreTaken(t *testing.T) {
+func TestReleased_Settings(t *testing.T) {
 	var keys []string
-	for _, row := range table(t, "bridge-configuration.md", 1) {
-		keys = append(append(keys, row), recordedAs[row]...)
+	for _, row := range readTableRows(t, "bridge-configuration.md", 1) {
+		keys = append(append(keys, row), recordedWording[row]...)
 	}
 	released.Check(t, "bridge-keys", keys)
 	content, err := os.ReadFile("agent-configuration.schema.json")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var schema described
+	var schema jsonSchema
 	if err := json.Unmarshal(content, &schema); err != nil {
 		t.Fatal(err)
 	}
@@ -74,13 +74,13 @@ func TestReleasedKeysAreTaken(t *testing.T) {
 }
 
 // described is a part of a JSON Schema.
-type described struct {
-	Properties map[string]described
-	Items      *described
+type jsonSchema struct {
+	Properties map[string]jsonSchema
+	Items      *jsonSchema
 }
 
 // keys are the paths of all values.
-func (d described) keys(path string) (all []string) {
+func (d jsonSchema) keys(path string) (all []string) {
 	if d.Items != nil && d.Items.Properties != nil {
 		return d.Items.keys(path + "[]")
 	}
@@ -93,7 +93,7 @@ func (d described) keys(path string) (all []string) {
 	return all
 }
 
-func TestReleasedValuesOfTheChartAreTaken(t *testing.T) {
+func TestReleased_ChartValues(t *testing.T) {
 	content, err := os.ReadFile("../agent/deploy/helm/fairlead-agent/values.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -102,10 +102,10 @@ func TestReleasedValuesOfTheChartAreTaken(t *testing.T) {
 	if err := yaml.Unmarshal(content, &values); err != nil {
 		t.Fatal(err)
 	}
-	released.Check(t, "chart-values", leaves("", values))
+	released.Check(t, "chart-values", leafValues("", values))
 }
 
-func TestReleasedRoutesAreServed(t *testing.T) {
+func TestReleased_Routes(t *testing.T) {
 	content, err := os.ReadFile("../bridge/internal/api/dynamicapi/openapi.json")
 	if err != nil {
 		t.Fatal(err)
@@ -117,7 +117,7 @@ func TestReleasedRoutesAreServed(t *testing.T) {
 	released.Check(t, "openapi", lines)
 }
 
-func TestReleasedGoPackagesExportTheSame(t *testing.T) {
+func TestReleased_GoAPI(t *testing.T) {
 	// The generated ones are as the contracts are, which buf compares.
 	lines, err := released.GoAPI(t.Context(), "..", "./agent", "./bridge", "./proto/busy", "./proto/cats",
 		"./proto/certfile",
@@ -128,7 +128,7 @@ func TestReleasedGoPackagesExportTheSame(t *testing.T) {
 	released.Check(t, "go-api", lines)
 }
 
-func TestReleasedKustomizationsAreThere(t *testing.T) {
+func TestReleased_Kustomizations(t *testing.T) {
 	var lines []string
 	for _, folder := range []string{"agent", "operator"} {
 		err := fs.WalkDir(os.DirFS(".."), folder, func(path string, _ fs.DirEntry, err error) error {
@@ -144,13 +144,13 @@ func TestReleasedKustomizationsAreThere(t *testing.T) {
 	released.Check(t, "kustomizations", lines)
 }
 
-func leaves(path string, value any) (lines []string) {
+func leafValues(path string, value any) (lines []string) {
 	section, ok := value.(map[string]any)
 	if !ok || len(section) == 0 {
 		return []string{fmt.Sprintf("%s %T", path, value)}
 	}
 	for name, inner := range section {
-		lines = append(lines, leaves(strings.TrimPrefix(path+"."+name, "."), inner)...)
+		lines = append(lines, leafValues(strings.TrimPrefix(path+"."+name, "."), inner)...)
 	}
 	return lines
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // documents reads a file's YAML documents.
-func documents(t *testing.T, file string) (list []map[string]any) {
+func readDocuments(t *testing.T, file string) (list []map[string]any) {
 	t.Helper()
 	f, err := os.Open(file)
 	if err != nil {
@@ -35,7 +35,7 @@ func documents(t *testing.T, file string) (list []map[string]any) {
 	}
 }
 
-func read(t *testing.T, file string) string {
+func readFile(t *testing.T, file string) string {
 	t.Helper()
 	content, err := os.ReadFile(file)
 	if err != nil {
@@ -45,12 +45,12 @@ func read(t *testing.T, file string) string {
 }
 
 // The guide has people take the # away, which must leave a file with the variable beside the others.
-func TestEachFileWithADatabaseHasALineForItsCA(t *testing.T) {
+func TestManifests_HaveDatabaseCASetting(t *testing.T) {
 	commented := regexp.MustCompile(`# (.*FAIRLEAD_DATABASE_CA_FILE.*/etc/fairlead/database-ca)`)
 	for _, file := range []string{"spinnakerservice/bridge.yml", "kustomize/deployment.yml",
 		"kustomize-bridges/bridges.yml", "uninstall.yml", "../halyard/config.yml"} {
 		var document any
-		if err := yaml.Unmarshal([]byte(commented.ReplaceAllString(read(t, file), "$1")), &document); err != nil {
+		if err := yaml.Unmarshal([]byte(commented.ReplaceAllString(readFile(t, file), "$1")), &document); err != nil {
 			t.Fatal(file, err)
 		}
 		if !strings.Contains(fmt.Sprint(document), "FAIRLEAD_DATABASE_CA_FILE") {
@@ -62,11 +62,11 @@ func TestEachFileWithADatabaseHasALineForItsCA(t *testing.T) {
 // Azure's balancer probes by HTTP or HTTPS where appProtocol says so, and then wants a page with status 200
 // (cloud-provider-azure,
 // pkg/provider/azure_loadbalancer_healthprobe.go, buildHealthProbeRulesForPort). Bridges answer gRPC alone.
-func TestBalancersProbeThePortForAgentsByTCP(t *testing.T) {
+func TestServices_UseTCPProbesForAgentPort(t *testing.T) {
 	found := 0
 	for _, file := range []string{"service.yml", "spinnakerservice/service.yml", "kustomize/service.yml",
 		"kustomize-bridges/bridges.yml"} {
-		for _, object := range documents(t, file) {
+		for _, object := range readDocuments(t, file) {
 			if object["kind"] != "Service" {
 				continue
 			}
@@ -87,13 +87,13 @@ func TestBalancersProbeThePortForAgentsByTCP(t *testing.T) {
 
 // Each port that a bridge listens on has a rule. No policy holds up probes, and kubectl port-forward comes from the
 // node, too: nobody else needs 8082.
-func TestNetworkPoliciesKnowEachPortOfABridge(t *testing.T) {
-	ruled := map[string][]int{}
-	for _, policy := range documents(t, "networkpolicy.yml") {
+func TestNetworkPolicies_CoverBridgePorts(t *testing.T) {
+	allowedPorts := map[string][]int{}
+	for _, policy := range readDocuments(t, "networkpolicy.yml") {
 		name := policy["metadata"].(map[string]any)["name"].(string)
 		for _, rule := range policy["spec"].(map[string]any)["ingress"].([]any) {
 			for _, port := range rule.(map[string]any)["ports"].([]any) {
-				ruled[name] = append(ruled[name], port.(map[string]any)["port"].(int))
+				allowedPorts[name] = append(allowedPorts[name], port.(map[string]any)["port"].(int))
 			}
 		}
 	}
@@ -102,13 +102,13 @@ func TestNetworkPoliciesKnowEachPortOfABridge(t *testing.T) {
 		"kustomize-bridges/bridges.yml": "fairlead-bridge",
 	} {
 		ports := 0
-		pod := documents(t, file)[0]["spec"].(map[string]any)["template"].(map[string]any)["spec"].(map[string]any)
+		pod := readDocuments(t, file)[0]["spec"].(map[string]any)["template"].(map[string]any)["spec"].(map[string]any)
 		for _, c := range pod["containers"].([]any) {
 			if container := c.(map[string]any); container["name"] == "fairlead-bridge" {
 				for _, p := range container["ports"].([]any) {
 					port := p.(map[string]any)["containerPort"].(int)
 					ports++
-					if port != 8082 && !slices.Contains(ruled[name], port) {
+					if port != 8082 && !slices.Contains(allowedPorts[name], port) {
 						t.Errorf("%s: policy %s has no rule for port %d", file, name, port)
 					}
 				}
@@ -121,33 +121,34 @@ func TestNetworkPoliciesKnowEachPortOfABridge(t *testing.T) {
 }
 
 // Halyard knows no topologySpreadConstraints; what it knows says the same.
-func TestBridgesAreSpreadOverNodesOnEachInstallPath(t *testing.T) {
+func TestManifests_SpreadBridgesAcrossNodes(t *testing.T) {
 	spread := map[string]string{} // by Deployment: the labels of pods that go to different nodes
-	see := func(deployment string, document map[string]any) {
-		constraints, _ := at(document, "spec", "template", "spec", "topologySpreadConstraints").([]any)
+	collect := func(deployment string, document map[string]any) {
+		constraints, _ := nestedValue(document, "spec", "template", "spec", "topologySpreadConstraints").([]any)
 		for _, c := range constraints {
 			c := c.(map[string]any)
 			if c["topologyKey"] != "kubernetes.io/hostname" || c["whenUnsatisfiable"] != "ScheduleAnyway" {
 				t.Errorf("%s: %v", deployment, c)
 			}
-			spread[deployment] += fmt.Sprint(at(c, "labelSelector", "matchLabels"))
+			spread[deployment] += fmt.Sprint(nestedValue(c, "labelSelector", "matchLabels"))
 		}
 	}
 	for _, file := range []string{"kustomize/deployment.yml", "kustomize-bridges/bridges.yml"} {
-		see(file, documents(t, file)[0])
+		collect(file, readDocuments(t, file)[0])
 	}
-	for service, patch := range at(documents(t, "spinnakerservice/clouddriver.yml")[0], "data").(map[string]any) {
+	for service, patch := range nestedValue(readDocuments(t, "spinnakerservice/clouddriver.yml")[0],
+		"data").(map[string]any) {
 		var document map[string]any
 		if err := yaml.Unmarshal([]byte(patch.(string)), &document); err != nil {
 			t.Fatal(err)
 		}
-		see(service, document)
+		collect(service, document)
 	}
-	for service, affinity := range at(documents(t, "../halyard/config.yml")[0], "deploymentEnvironment",
+	for service, affinity := range nestedValue(readDocuments(t, "../halyard/config.yml")[0], "deploymentEnvironment",
 		"affinity").(map[string]any) {
-		for _, term := range at(affinity, "podAntiAffinity",
+		for _, term := range nestedValue(affinity, "podAntiAffinity",
 			"preferredDuringSchedulingIgnoredDuringExecution").([]any) {
-			spread["Halyard's "+service] += fmt.Sprint(at(term, "podAffinityTerm"))
+			spread["Halyard's "+service] += fmt.Sprint(nestedValue(term, "podAffinityTerm"))
 		}
 	}
 	if want := map[string]string{
@@ -166,7 +167,7 @@ func TestBridgesAreSpreadOverNodesOnEachInstallPath(t *testing.T) {
 }
 
 // at is what stands in nested sections; nil: nothing does.
-func at(value any, keys ...string) any {
+func nestedValue(value any, keys ...string) any {
 	for _, key := range keys {
 		section, _ := value.(map[string]any)
 		value = section[key]
@@ -175,8 +176,8 @@ func at(value any, keys ...string) any {
 }
 
 // People find the same file to edit, whichever way Spinnaker was installed by.
-func TestEachInstallPathHasTheSameFileToEdit(t *testing.T) {
-	want := at(documents(t, "bridge-config.yml")[0], "data", "fairlead-bridge.yml")
+func TestManifests_ShareBridgeConfigFile(t *testing.T) {
+	want := nestedValue(readDocuments(t, "bridge-config.yml")[0], "data", "fairlead-bridge.yml")
 	for _, component := range []string{"spinnakerservice", "kustomize", "kustomize-bridges"} {
 		content, err := os.ReadFile(component + "/files/fairlead-bridge.yml")
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestPluginReplacesTheOneOfAnEarlierVersionAndLeavesOthersAlone(t *testing.T) {
+func TestCopyPlugin_ReplacesOnlyEarlierVersions(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
 	for file, content := range map[string]string{
 		filepath.Join(from, "fairlead-clouddriver-plugin.jar"):     "new",
@@ -37,7 +37,7 @@ func TestPluginReplacesTheOneOfAnEarlierVersionAndLeavesOthersAlone(t *testing.T
 	}
 }
 
-func TestPluginThatCannotBeCopiedSaysWhatToMount(t *testing.T) {
+func TestCopyPlugin_ExplainsMissingJarOrVolume(t *testing.T) {
 	from := t.TempDir()
 	if err := copyPlugin(io.Discard, from, t.TempDir()); err == nil ||
 		!strings.Contains(err.Error(), "contains 0 jars") {

@@ -67,11 +67,11 @@ func run(jar, prefix, out, index, date string) error {
 	if err != nil {
 		return err
 	}
-	manifest, err := manifestOf(content)
+	manifest, err := readManifest(content)
 	if err != nil {
 		return fmt.Errorf("%s: %w", jar, err)
 	}
-	bundle, err := bundle(content)
+	bundle, err := buildBundle(content)
 	if err != nil {
 		return fmt.Errorf("%s: %w", jar, err)
 	}
@@ -82,11 +82,11 @@ func run(jar, prefix, out, index, date string) error {
 		url = strings.TrimRight(prefix, "/") + "/" + name
 	}
 	sum := sha512.Sum512(bundle)
-	known, err := read(index)
+	plugins, err := readIndex(index)
 	if err != nil {
 		return err
 	}
-	known = add(known, manifest, release{
+	plugins = addRelease(plugins, manifest, release{
 		Version:   manifest["Plugin-Version"],
 		Date:      day.Format("2006-01-02T15:04:05.000Z"),
 		Requires:  "clouddriver>=0.0.0",
@@ -94,7 +94,7 @@ func run(jar, prefix, out, index, date string) error {
 		SHA512:    hex.EncodeToString(sum[:]),
 		Preferred: true,
 	})
-	list, err := json.MarshalIndent(known, "", "  ")
+	list, err := json.MarshalIndent(plugins, "", "  ")
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func run(jar, prefix, out, index, date string) error {
 }
 
 // manifestOf reads a jar's manifest.
-func manifestOf(jar []byte) (map[string]string, error) {
+func readManifest(jar []byte) (map[string]string, error) {
 	archive, err := zip.NewReader(bytes.NewReader(jar), int64(len(jar)))
 	if err != nil {
 		return nil, err
@@ -132,12 +132,12 @@ func manifestOf(jar []byte) (map[string]string, error) {
 
 // bundle puts the jar's content into classes/ of clouddriver.zip, and that into the bundle: one plugin may have a zip
 // for each service. The same jar makes the same bytes.
-func bundle(jar []byte) ([]byte, error) {
+func buildBundle(jar []byte) ([]byte, error) {
 	archive, err := zip.NewReader(bytes.NewReader(jar), int64(len(jar)))
 	if err != nil {
 		return nil, err
 	}
-	service, err := archived(func(add func(string, io.Reader) error) error {
+	service, err := buildZip(func(add func(string, io.Reader) error) error {
 		for _, f := range archive.File {
 			if strings.HasSuffix(f.Name, "/") {
 				continue
@@ -155,12 +155,12 @@ func bundle(jar []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return archived(func(add func(string, io.Reader) error) error {
+	return buildZip(func(add func(string, io.Reader) error) error {
 		return add("clouddriver.zip", bytes.NewReader(service))
 	})
 }
 
-func archived(fill func(add func(name string, content io.Reader) error) error) ([]byte, error) {
+func buildZip(fill func(add func(name string, content io.Reader) error) error) ([]byte, error) {
 	var out bytes.Buffer
 	w := zip.NewWriter(&out)
 	err := fill(func(name string, content io.Reader) error {
@@ -181,7 +181,7 @@ func archived(fill func(add func(name string, content io.Reader) error) error) (
 	return out.Bytes(), nil
 }
 
-func read(index string) ([]plugin, error) {
+func readIndex(index string) ([]plugin, error) {
 	content, err := os.ReadFile(index)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil // the first release
@@ -189,29 +189,29 @@ func read(index string) ([]plugin, error) {
 	if err != nil {
 		return nil, err
 	}
-	var known []plugin
-	if err := json.Unmarshal(content, &known); err != nil {
+	var plugins []plugin
+	if err := json.Unmarshal(content, &plugins); err != nil {
 		return nil, fmt.Errorf("%s: %w", index, err)
 	}
-	return known, nil
+	return plugins, nil
 }
 
 // add puts a release before the earlier ones, or in the place of the one with its version.
-func add(known []plugin, manifest map[string]string, r release) []plugin {
-	at := slices.IndexFunc(known, func(p plugin) bool { return p.ID == manifest["Plugin-Id"] })
+func addRelease(plugins []plugin, manifest map[string]string, r release) []plugin {
+	at := slices.IndexFunc(plugins, func(p plugin) bool { return p.ID == manifest["Plugin-Id"] })
 	if at < 0 {
-		known, at = append(known, plugin{ID: manifest["Plugin-Id"]}), len(known)
+		plugins, at = append(plugins, plugin{ID: manifest["Plugin-Id"]}), len(plugins)
 	}
-	p := &known[at]
+	p := &plugins[at]
 	p.Provider, p.ProjectURL = manifest["Plugin-Provider"], manifest["Plugin-Provider"]
 	p.Description = "Connects an unmodified Clouddriver to the Fairlead bridge."
-	kept := []release{r}
+	releases := []release{r}
 	for _, old := range p.Releases {
 		if old.Version != r.Version {
 			old.Preferred = false
-			kept = append(kept, old)
+			releases = append(releases, old)
 		}
 	}
-	p.Releases = kept
-	return known
+	p.Releases = releases
+	return plugins
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func jarOf(t *testing.T, version string) string {
+func writeTestJar(t *testing.T, version string) string {
 	t.Helper()
-	content, err := archived(func(add func(string, io.Reader) error) error {
+	content, err := buildZip(func(add func(string, io.Reader) error) error {
 		for name, text := range map[string]string{
 			"META-INF/MANIFEST.MF": "Manifest-Version: 1.0\r\nPlugin-Id: Fairlead.Bridge\r\nPlugin-Version: " +
 				version +
@@ -41,13 +41,13 @@ func jarOf(t *testing.T, version string) string {
 	return file
 }
 
-func TestReleaseIsABundleWithItsHashBeforeTheEarlierOnes(t *testing.T) {
+func TestRun_WritesBundleAndPrependsRelease(t *testing.T) {
 	out, index := t.TempDir(), filepath.Join(t.TempDir(), "plugins.json")
-	if err := run(jarOf(t, "0.1.0"), "https://example.com/v0.1.0/", out, index, "2026-12-01"); err != nil {
+	if err := run(writeTestJar(t, "0.1.0"), "https://example.com/v0.1.0/", out, index, "2026-12-01"); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 { // the second time replaces, and does not add
-		if err := run(jarOf(t, "0.2.0"), "https://example.com/v0.2.0", out, index, "2027-01-01"); err != nil {
+		if err := run(writeTestJar(t, "0.2.0"), "https://example.com/v0.2.0", out, index, "2027-01-01"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -89,12 +89,12 @@ func TestReleaseIsABundleWithItsHashBeforeTheEarlierOnes(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotAPluginIsRefused(t *testing.T) {
-	if err := run(jarOf(t, ""), "https://example.com", t.TempDir(), "plugins.json", "2026-12-01"); err == nil ||
+func TestRun_RejectsInvalidInput(t *testing.T) {
+	if err := run(writeTestJar(t, ""), "https://example.com", t.TempDir(), "plugins.json", "2026-12-01"); err == nil ||
 		!strings.Contains(err.Error(), "no Plugin-Version") {
 		t.Error(err)
 	}
-	if err := run(jarOf(t, "1"), "https://example.com", t.TempDir(), "plugins.json", "yesterday"); err == nil ||
+	if err := run(writeTestJar(t, "1"), "https://example.com", t.TempDir(), "plugins.json", "yesterday"); err == nil ||
 		!strings.Contains(err.Error(), "-date") {
 		t.Error(err)
 	}
@@ -103,8 +103,8 @@ func TestWhatIsNotAPluginIsRefused(t *testing.T) {
 func TestRun_WritesRelativeURLByDefault(t *testing.T) {
 	out := t.TempDir()
 	index := filepath.Join(out, "plugins.json")
-	must.NoError(t, run(jarOf(t, "1.2.3"), "", out, index, "2026-12-01"))
-	list, err := read(index)
+	must.NoError(t, run(writeTestJar(t, "1.2.3"), "", out, index, "2026-12-01"))
+	list, err := readIndex(index)
 	must.NoError(t, err)
 	url := list[0].Releases[0].URL
 	if _, err := os.Stat(filepath.Join(out, url)); url != "fairlead-bridge-1.2.3.zip" || err != nil {

@@ -20,7 +20,7 @@ const shutdownTimeout = 30 * time.Second
 
 // execute runs command in the directory and environment of step, and passes each line of standard output to handle.
 func (r *Runner) execute(ctx context.Context, step Step, command []string, handle func(line string)) error {
-	if !step.Unlimited {
+	if !step.NoTimeout {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeoutCause(ctx, stepTimeout, fmt.Errorf("timed out after %s", stepTimeout))
 		defer cancel()

@@ -30,7 +30,7 @@ type packageState struct {
 	// running holds the output of each test that has not finished.
 	running map[string]*strings.Builder
 	// marked holds the test functions that check a safety invariant.
-	marked map[string]bool
+	invariantTests map[string]bool
 	// fatal is the reason why no failure in the package may be rerun.
 	fatal   string
 	results []result
@@ -53,7 +53,7 @@ func (p *eventParser) parseLine(line string) {
 	}
 	state := p.packages[e.Package]
 	if state == nil {
-		state = &packageState{running: map[string]*strings.Builder{}, marked: map[string]bool{}}
+		state = &packageState{running: map[string]*strings.Builder{}, invariantTests: map[string]bool{}}
 		p.packages[e.Package] = state
 	}
 	if state.fatal == "" {
@@ -90,7 +90,7 @@ func (p *eventParser) recordOutput(state *packageState, e event) {
 		return
 	}
 	if strings.Contains(e.Output, invariant.Marker) {
-		state.marked[result{test: e.Test}.topLevel()] = true
+		state.invariantTests[result{test: e.Test}.topLevel()] = true
 	}
 	if e.Action == "run" {
 		state.running[e.Test] = &strings.Builder{}
@@ -138,7 +138,7 @@ func (p *eventParser) finishPackage(pkg string, o outcome) {
 		switch {
 		case state.fatal != "":
 			r.final, r.reason = true, state.fatal+" in this package"
-		case state.marked[r.topLevel()]:
+		case state.invariantTests[r.topLevel()]:
 			r.final, r.reason = true, "safety invariant"
 		}
 	}

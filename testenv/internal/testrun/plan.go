@@ -34,10 +34,10 @@ type Step struct {
 	// Script is a Bash script. The script is a check that passes if it exits with status zero.
 	Script string
 	// Reports is the directory, relative to Dir, in which Script must leave Maven Surefire reports. It may be empty.
-	Reports string
-	Test    *GoTest
+	ReportsDir string
+	Test       *GoTest
 	// Unlimited exempts the step from stepTimeout, because the caller chooses its duration.
-	Unlimited bool
+	NoTimeout bool
 }
 
 // GoTest describes a run of `go test`.
@@ -53,8 +53,8 @@ type GoTest struct {
 	// Command replaces `go test` and its packages with a wrapper that accepts the same flags.
 	Command []string
 	// Unavailable is the exit status with which Command reports that the machine lacks Needs. The step is then skipped.
-	Unavailable int
-	Needs       string
+	UnavailableStatus int
+	Requirement       string
 }
 
 const (

@@ -96,8 +96,8 @@ func (r *Runner) runGoTest(ctx context.Context, report *stepReport) {
 	switch status := exitStatus(err); {
 	case err == nil:
 	case status == 1 && report.count(failed) > 0: // The results explain the status.
-	case status == test.Unavailable && len(report.results) == 0:
-		report.results = []result{{outcome: skipped, reason: "needs " + test.Needs}}
+	case status == test.UnavailableStatus && len(report.results) == 0:
+		report.results = []result{{outcome: skipped, reason: "needs " + test.Requirement}}
 	default:
 		report.fail(err.Error())
 	}
@@ -105,8 +105,8 @@ func (r *Runner) runGoTest(ctx context.Context, report *stepReport) {
 
 func (r *Runner) runScript(ctx context.Context, report *stepReport) {
 	step := report.step
-	dir := filepath.Join(r.Root, step.Dir, step.Reports)
-	if step.Reports != "" {
+	dir := filepath.Join(r.Root, step.Dir, step.ReportsDir)
+	if step.ReportsDir != "" {
 		// The reports of an earlier run must not count.
 		if err := os.RemoveAll(dir); err != nil {
 			report.fail(err.Error())
@@ -114,7 +114,7 @@ func (r *Runner) runScript(ctx context.Context, report *stepReport) {
 		}
 	}
 	err := r.execute(ctx, step, []string{"bash", "-euo", "pipefail", "-c", step.Script}, r.println)
-	if step.Reports != "" {
+	if step.ReportsDir != "" {
 		var readErr error
 		if report.results, readErr = readSurefire(dir); readErr != nil {
 			report.fail(readErr.Error())

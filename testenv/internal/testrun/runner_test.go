@@ -93,14 +93,14 @@ func expectRun(t *testing.T, runner *Runner, wantPass bool, want ...string) stri
 	return out.String()
 }
 
-func runnerOf(root string, steps ...Step) *Runner {
+func newRunner(root string, steps ...Step) *Runner {
 	return &Runner{Root: root, Plan: Plan{Env: []string{"CGO_ENABLED=0"}, Stages: []Stage{{Steps: steps}}}}
 }
 
 func fixtureRunner(t *testing.T, mode string) *Runner {
 	t.Helper()
 	root := writeTree(t, map[string]string{"go.mod": "module fixture\n\ngo 1.26\n", "fixture_test.go": fixture})
-	return runnerOf(root,
+	return newRunner(root,
 		Step{Name: "unit", Env: []string{"FIXTURE=" + mode, "STATE=" + root}, Test: &GoTest{Packages: []string{"."}}})
 }
 
@@ -153,7 +153,7 @@ func TestRunner_FailsStepThatCannotStartOrHasNoResults(t *testing.T) {
 	})
 	all := &GoTest{Packages: []string{"./..."}}
 	wrapper := func(script string) *GoTest {
-		return &GoTest{Command: []string{"sh", "-c", script}, Unavailable: 125, Needs: "docker"}
+		return &GoTest{Command: []string{"sh", "-c", script}, UnavailableStatus: 125, Requirement: "docker"}
 	}
 	const passEvents = `echo '{"Action":"pass","Package":"p","Test":"T"}'; echo '{"Action":"pass","Package":"p"}'; `
 	for want, step := range map[string]Step{
@@ -167,13 +167,13 @@ func TestRunner_FailsStepThatCannotStartOrHasNoResults(t *testing.T) {
 		"FAILED: it: exit status 7":       {Script: "(exit 7) | cat; true"},
 	} {
 		step.Name = "it"
-		expectRun(t, runnerOf(root, Step{Name: "good", Script: "true"}, step), false, want)
+		expectRun(t, newRunner(root, Step{Name: "good", Script: "true"}, step), false, want)
 	}
 	unavailable := Step{Name: "it", Test: wrapper("exit 125")}
-	expectRun(t, runnerOf(root, Step{Name: "good", Test: wrapper(passEvents)}, unavailable), true,
+	expectRun(t, newRunner(root, Step{Name: "good", Test: wrapper(passEvents)}, unavailable), true,
 		"it: needs docker", "1 passed, 0 failed, 1 skipped")
 	// A check that passes does not make up for tests that were all skipped.
-	expectRun(t, runnerOf(root, Step{Name: "prepare", Script: "true"}, unavailable), false, "0 failed, 1 skipped")
+	expectRun(t, newRunner(root, Step{Name: "prepare", Script: "true"}, unavailable), false, "0 failed, 1 skipped")
 }
 
 func TestRunner_ReadsSurefireReports(t *testing.T) {
@@ -183,7 +183,7 @@ func TestRunner_ReadsSurefireReports(t *testing.T) {
 <testcase classname="Y" name="c"><error/></testcase><testcase classname="Y" name="d"><skipped/></testcase></testsuite>`,
 	})
 	maven := func(script string) *Runner {
-		return runnerOf(root, Step{Name: "plugin", Reports: "reports", Script: "mkdir -p reports; " + script})
+		return newRunner(root, Step{Name: "plugin", ReportsDir: "reports", Script: "mkdir -p reports; " + script})
 	}
 	const good = "cp good.xml reports/TEST-X.xml; "
 	expectRun(t, maven(good), true, "1 passed, 0 failed, 0 skipped")
@@ -217,7 +217,7 @@ func (w cancelWriter) Write(data []byte) (int, error) {
 func TestRunner_FailsWhenInterrupted(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	runner := runnerOf(t.TempDir(),
+	runner := newRunner(t.TempDir(),
 		Step{Name: "slow", Script: "trap 'exit 0' INT; echo ready; while :; do sleep 0.05; done"},
 		Step{Name: "next", Script: "true"})
 	var out bytes.Buffer

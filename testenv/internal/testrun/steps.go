@@ -12,7 +12,7 @@ import (
 const modulePath = "github.com/fairlead/fairlead"
 
 // withTools starts a script that needs buf or golangci-lint.
-const withTools = `tools=$(bin/prepare path tools); export PATH="$tools:$PATH"; `
+const toolsPathScript = `tools=$(bin/prepare path tools); export PATH="$tools:$PATH"; `
 
 // parserDirs hold the fuzz targets that are cheap to compile with coverage instrumentation.
 const parserDirs = "proto internal agent/internal/config bridge/internal/config bridge/internal/session/agentmetrics " +
@@ -99,7 +99,7 @@ func lintStep(dir string) Step {
 	const cache = `export GOLANGCI_LINT_CACHE="$PWD/bin/lint-cache"; `
 	return Step{
 		Name: name, Env: []string{"GOGC=300"},
-		Script: fmt.Sprintf(withTools+cache+"cd %s; golangci-lint run --allow-serial-runners ./...", dir),
+		Script: fmt.Sprintf(toolsPathScript+cache+"cd %s; golangci-lint run --allow-serial-runners ./...", dir),
 	}
 }
 
@@ -118,7 +118,7 @@ func distStep() Step {
 }
 
 func pluginStep() Step {
-	return Step{Name: "plugin", Script: "make -s test-plugin", Reports: "plugin-descriptor/target/surefire-reports"}
+	return Step{Name: "plugin", Script: "make -s test-plugin", ReportsDir: "plugin-descriptor/target/surefire-reports"}
 }
 
 // unitSteps returns the steps that run the unit tests: one with the race detector for the packages that race selects,
@@ -136,18 +136,18 @@ func unitSteps(unit []string, race func(pkg string) bool) []Step {
 }
 
 // suite returns the step of a package in integration/.
-func suite(name string) Step {
+func suiteStep(name string) Step {
 	return Step{Name: name, Test: &GoTest{Packages: []string{"./integration/" + name}}}
 }
 
 // skipping returns step without the tests that match pattern.
-func skipping(step Step, pattern string) Step {
+func withSkipPattern(step Step, pattern string) Step {
 	step.Test.Skip = pattern
 	return step
 }
 
 // moduleSuite returns the step of a suite that is a separate Go module.
-func moduleSuite(name string) Step {
+func moduleSuiteStep(name string) Step {
 	return Step{Name: name, Dir: "integration/" + name, Test: &GoTest{Packages: []string{"./..."}}}
 }
 
@@ -163,8 +163,8 @@ func mysqlStep() Step {
 
 func containerStep() Step {
 	return Step{Name: "containers", Test: &GoTest{
-		Command:     []string{"integration/install/with-docker", "integration/install/run", "-env=container"},
-		Run:         "TestMainJobOnEachInstallPathInEachMode/spinnaker-kustomize|TestRunThatEndsBadlyLeavesNothing",
-		Unavailable: 125, Needs: "docker",
+		Command:           []string{"integration/install/with-docker", "integration/install/run", "-env=container"},
+		Run:               "TestMainJobOnEachInstallPathInEachMode/spinnaker-kustomize|TestRunThatEndsBadlyLeavesNothing",
+		UnavailableStatus: 125, Requirement: "docker",
 	}}
 }

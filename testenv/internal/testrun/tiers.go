@@ -49,8 +49,8 @@ func gateTier(unit []string) Plan {
 	return Plan{Env: gateEnv(), Stages: append(staticStages("gate"),
 		Stage{Steps: unitSteps(unit, racesInGate)},
 		Stage{Jobs: jobs(), Steps: []Step{
-			suite("mainjob"), skipping(suite("compat"), "TestUpgrade_WithClouddriver"), pluginStep(),
-			suite("replay"), suite("pluginhost"), suite("badinput"), packagerStep(),
+			suiteStep("mainjob"), withSkipPattern(suiteStep("compat"), "TestUpgrade_WithClouddriver"), pluginStep(),
+			suiteStep("replay"), suiteStep("pluginhost"), suiteStep("badinput"), packagerStep(),
 		}},
 	)}
 }
@@ -63,18 +63,18 @@ func fullTier(unit []string) Plan {
 			Stage{Steps: unitSteps(unit, needsRace)},
 			// Long suites come first, so that none of them runs alone at the end.
 			Stage{Jobs: jobs(), Steps: []Step{
-				moduleSuite("install"), suite("operations"), suite("dynamic"), suite("accounts"), suite("mainjob"),
-				suite("compat"), suite("groups"), mysqlStep(), suite("atmostonce"),
-				suite("poison"), suite("restart"), suite("bridges"), suite("pluginhost"), suite("badinput"),
-				suite("replay"), pluginStep(), packagerStep(), containerStep(),
+				moduleSuiteStep("install"), suiteStep("operations"), suiteStep("dynamic"), suiteStep("accounts"),
+				suiteStep("mainjob"), suiteStep("compat"), suiteStep("groups"), mysqlStep(), suiteStep("atmostonce"),
+				suiteStep("poison"), suiteStep("restart"), suiteStep("bridges"), suiteStep("pluginhost"),
+				suiteStep("badinput"), suiteStep("replay"), pluginStep(), packagerStep(), containerStep(),
 				{Name: "fuzz-smoke", Script: `make -s fuzz FUZZTIME=1000x IN="` + parserDirs + `"`},
 			}},
 			// This step compiles for five platforms, which would starve any suite next to it.
 			Stage{Steps: []Step{distStep()}},
 			// These suites depend on real heartbeats and timeouts, so each one has the machine to itself.
 			Stage{Steps: []Step{
-				suite("failover"), suite("parity"), suite("identity"), suite("migrate"), suite("tenfold"),
-				suite("pipelines"), moduleSuite("operate"),
+				suiteStep("failover"), suiteStep("parity"), suiteStep("identity"), suiteStep("migrate"),
+				suiteStep("tenfold"), suiteStep("pipelines"), moduleSuiteStep("operate"),
 			}},
 		),
 	}
@@ -85,17 +85,17 @@ func soakTier(unit []string) Plan {
 	return Plan{
 		Env: []string{"FAIRLEAD_CONTROL_PLANE=source", "FAIRLEAD_TEST_MATRIX=full", seed.Variable + "=" + fresh},
 		Stages: []Stage{prepareStage(""), {Steps: unitSteps(unit, needsRace)}, {Steps: []Step{
-			pluginStep(), suite("parity"), suite("failover"), suite("atmostonce"),
-			{Name: "fuzz", Script: "make -s fuzz", Unlimited: true},
+			pluginStep(), suiteStep("parity"), suiteStep("failover"), suiteStep("atmostonce"),
+			{Name: "fuzz", Script: "make -s fuzz", NoTimeout: true},
 			{Name: "fuzz-plugin", Script: "make -s fuzz-plugin"},
-			{Name: "simulation", Script: "make -s simulate", Unlimited: true},
+			{Name: "simulation", Script: "make -s simulate", NoTimeout: true},
 		}}},
 	}
 }
 
 // staticStages returns the stages that every tier but soak starts with. parts is the argument of bin/prepare.
 func staticStages(parts string) []Stage {
-	lint := []Step{{Name: "generated", Script: withTools + "proto/generate --check"}}
+	lint := []Step{{Name: "generated", Script: toolsPathScript + "proto/generate --check"}}
 	for _, dir := range modules() {
 		lint = append(lint, lintStep(dir))
 	}

@@ -30,7 +30,7 @@ func stepNames(plan Plan) []string {
 }
 
 // runsWhole reports whether plan runs all tests of pkg in the default configuration.
-func runsWhole(plan Plan, pkg string) bool {
+func runsAllTests(plan Plan, pkg string) bool {
 	for _, stage := range plan.Stages {
 		for _, step := range stage.Steps {
 			if step.Test == nil || step.Test.Run != "" || step.Test.Skip != "" || step.Env != nil {
@@ -55,10 +55,10 @@ func TestTier_IncludesEverySuite(t *testing.T) {
 	}
 	gate, full := tier(t, "test"), tier(t, "test-all")
 	for _, pkg := range packages {
-		if !runsWhole(full, pkg) {
+		if !runsAllTests(full, pkg) {
 			t.Errorf("make test-all does not run %s: add it to fullTier", pkg)
 		}
-		if !isSuite(pkg) && !runsWhole(gate, pkg) {
+		if !isSuite(pkg) && !runsAllTests(gate, pkg) {
 			t.Errorf("make test does not run the unit tests of %s", pkg)
 		}
 	}
