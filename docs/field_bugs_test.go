@@ -1,4 +1,4 @@
-// Package docs_test checks what the documentation claims.
+// Package docs_test checks that the documentation matches the code.
 package docs_test
 
 import (
@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// reference is a package and the name of a test in it, as integration/field-bugs.md writes them.
+// testReferencePattern matches a package and a test name in integration/field-bugs.md.
 var testReferencePattern = regexp.MustCompile("`([a-z][a-z0-9/-]*)` (?:`(\\w+)`|\"([^\"]+)\")")
 
 func TestFieldBugs_ReferencedTestsExist(t *testing.T) {

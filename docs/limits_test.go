@@ -73,7 +73,7 @@ func TestLimitsPage_MatchesCode(t *testing.T) {
 	}
 }
 
-// limitsPage has a section for each group of constants, and a line for each constant.
+// renderLimitsPage returns the page, with a section for each group of constants and a row for each constant.
 func renderLimitsPage(t *testing.T) string {
 	t.Helper()
 	files := token.NewFileSet()
@@ -124,7 +124,7 @@ func capitalize(text string) string {
 	return strings.ToUpper(text[:1]) + text[1:]
 }
 
-// clock gives the constants their package time: its source need not be there.
+// timeImporter provides a stub of package time, so that type checking does not need its source.
 type timeImporter struct{}
 
 // Import implements types.Importer.
@@ -139,7 +139,7 @@ func (timeImporter) Import(path string) (*types.Package, error) {
 	return p, nil
 }
 
-// amount is a limit as people write it.
+// formatLimit formats a limit with its unit.
 func formatLimit(name string, c *types.Const) string {
 	n, _ := constant.Int64Val(c.Val())
 	switch {

@@ -14,7 +14,7 @@ var (
 	linkPattern    = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	headingPattern = regexp.MustCompile(`(?m)^#+ (.*)$`)
 	anchorPattern  = regexp.MustCompile(`<a id="([^"]+)">`)
-	// named are pages that programs and manifests name.
+	// docReferencePattern matches references to documentation pages in source code and manifests.
 	docReferencePattern = regexp.MustCompile(`\bdocs/([a-zA-Z/-]+\.md)(?:#([a-z0-9-]+))?`)
 )
 
@@ -75,7 +75,7 @@ func TestLinks_ResolveToFilesAndHeadings(t *testing.T) {
 	}
 }
 
-// anchors are those that GitHub gives headings, and those that a page has by itself.
+// pageAnchors returns a page's explicit anchors and the anchors that GitHub generates for its headings.
 func pageAnchors(text string) map[string]bool {
 	list := map[string]bool{}
 	for _, a := range anchorPattern.FindAllStringSubmatch(text, -1) {

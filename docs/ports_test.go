@@ -13,12 +13,13 @@ import (
 	"testing"
 )
 
-// dialled is a port that somebody dials, as the picture (images/ports.svg) and the table in security.md show it.
+// listenPort is a listening port, as shown in the diagram (images/ports.svg) and the table in security.md.
 type listenPort struct {
-	// on is the program that listens.
+	// program is the program that listens on the port.
 	program string
 	port    int
-	// by is who dials, encryption and proof are Markdown of the table, and how is the picture's short word for them.
+	// clients lists who connects. encryption and authentication are Markdown for the table, and label is their short
+	// form for the diagram.
 	clients, label, encryption, authentication string
 }
 
@@ -29,7 +30,7 @@ const (
 	noAuthentication            = "none"
 )
 
-// dialledPorts are all of them. The first two stand between agent and bridge in the picture.
+// listenPorts lists all ports. The diagram shows the first two between the agent and the bridge.
 var listenPorts = []listenPort{
 	{bridgeProgram, 9091, "agents", "TLS", "TLS; the agent pins the bridge CA",
 		"[enrollment token, certificate or service account token](identity.md)"},
@@ -43,7 +44,8 @@ var listenPorts = []listenPort{
 	{agentProgram, 8008, "Prometheus", "HTTP", "none", noAuthentication},
 }
 
-// dials is what a program dials beside our own ports. The port is the one that the manifests name, 0 if they name none.
+// outboundConnection is a connection to a service other than Fairlead. port is the port in the manifests, or 0 if they
+// specify none.
 type outboundConnection struct {
 	from, to string
 	port     int
@@ -98,7 +100,7 @@ func TestPorts_MatchManifests(t *testing.T) {
 	checkGeneratedFile(t, portsPage, before+portsBegin+renderPortsTable()+portsEnd+after)
 }
 
-// manifests are all of a folder, one after the other.
+// readManifests returns the concatenated manifests in a directory.
 func readManifests(t *testing.T, folder string) string {
 	t.Helper()
 	var all strings.Builder
@@ -116,7 +118,7 @@ func readManifests(t *testing.T, folder string) string {
 	return all.String()
 }
 
-// written has a file hold what the test made; with -update it is written.
+// checkGeneratedFile fails the test unless file contains want. With -update, it writes the file first.
 func checkGeneratedFile(t *testing.T, file, want string) {
 	t.Helper()
 	if *update {
@@ -139,7 +141,7 @@ func renderPortsTable() string {
 	return table.String()
 }
 
-// Places in the picture: the two programs, and rows beside them.
+// Coordinates of the two programs in the diagram, and of the rows next to them.
 const (
 	diagramWidth, diagramHeight = 1000, 330
 	agentLeft, agentRight       = 250, 370
@@ -148,7 +150,8 @@ const (
 	margin                      = 24
 )
 
-// portsPicture is drawn on a ground of its own, so that it can be read on light and dark pages.
+// renderPortsDiagram returns the SVG diagram. It has its own background, so that it is readable on light and dark
+// pages.
 func renderPortsDiagram() string {
 	var svg strings.Builder
 	fmt.Fprintf(&svg, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" role="img" aria-labelledby="title">
@@ -176,13 +179,13 @@ path { stroke: var(--line); stroke-width: 1.5; fill: none; marker-end: url(#head
 			box.left, margin, agentRight-agentLeft, diagramHeight-2*margin)
 		drawText(&svg, "name", "middle", (box.left+box.left+agentRight-agentLeft)/2, margin+26, box.name)
 	}
-	// Between the two.
+	// Connections between the two programs.
 	agents, plugin := listenPorts[0], listenPorts[1]
 	drawArrow(&svg, agentRight, bridgeLeft, firstRow, agents.label, agents.port)
 	drawText(&svg, "", "end", bridgeLeft-70, firstRow+2*rowHeight+5, plugin.clients)
 	drawArrow(&svg, bridgeLeft-64, bridgeLeft, firstRow+2*rowHeight, "", plugin.port)
 	drawText(&svg, "how", "end", bridgeLeft-10, firstRow+2*rowHeight+24, plugin.label)
-	// Beside them.
+	// Connections on the outer sides.
 	rows := map[string]int{agentProgram: firstRow, bridgeProgram: firstRow}
 	for _, p := range listenPorts[2:] {
 		y := rows[p.program]
@@ -215,7 +218,7 @@ path { stroke: var(--line); stroke-width: 1.5; fill: none; marker-end: url(#head
 	return svg.String()
 }
 
-// arrow leads from one place to another, and has the port inside the program that it reaches.
+// drawArrow draws a horizontal arrow, and shows the port inside the target program's box.
 func drawArrow(svg *strings.Builder, from, to, y int, label string, port int) {
 	fmt.Fprintf(svg, `<path d="M%d %dH%d"/>`+"\n", from, y, to)
 	if label != "" {

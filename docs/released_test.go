@@ -17,8 +17,8 @@ import (
 
 var tableRowPattern = regexp.MustCompile("^\\| `([^`]+)` \\| (.*) \\|$")
 
-// table has the first columns of a page's rows whose first cell is code. Tests of the programs see to it that these
-// pages are true.
+// readTableRows returns the first cell and the given columns of each table row whose first cell is code. Other tests
+// verify that these pages match the programs.
 func readTableRows(t *testing.T, page string, columns ...int) (lines []string) {
 	t.Helper()
 	content, err := os.ReadFile(page)
@@ -29,7 +29,7 @@ func readTableRows(t *testing.T, page string, columns ...int) (lines []string) {
 		if found := tableRowPattern.FindStringSubmatch(strings.TrimSpace(row)); found != nil {
 			line, others := found[1], strings.Split(found[2], " | ")
 			if len(others) < slices.Max(columns) {
-				continue // another table
+				continue // a row of a narrower table
 			}
 			for _, c := range columns {
 				line += " " + strings.TrimSpace(others[c-1])
@@ -44,8 +44,8 @@ func TestReleased_Metrics(t *testing.T) {
 	released.Check(t, "metrics", readTableRows(t, "metrics.md", 1, 2))
 }
 
-// recordedAs maps rows of the policy tables to their wording in the release records. For these rows, the records hold
-// prose instead of a default value.
+// recordedWording maps rows of the policy tables to their wording in the release records. For these rows, the records
+// hold prose instead of a default value.
 var recordedWording = map[string][]string{
 	"accounts | Required. Account name patterns, with `*` as a wildcard.": {
 		"accounts | Patterns, `*` for any characters. Mandatory.", "accounts | Patterns, as above. Mandatory.",
@@ -73,13 +73,13 @@ func TestReleased_Settings(t *testing.T) {
 	released.Check(t, "agent-keys", schema.keys(""))
 }
 
-// described is a part of a JSON Schema.
+// jsonSchema is the subset of JSON Schema that describes nesting.
 type jsonSchema struct {
 	Properties map[string]jsonSchema
 	Items      *jsonSchema
 }
 
-// keys are the paths of all values.
+// keys returns the paths of all leaf values.
 func (d jsonSchema) keys(path string) (all []string) {
 	if d.Items != nil && d.Items.Properties != nil {
 		return d.Items.keys(path + "[]")
@@ -118,7 +118,7 @@ func TestReleased_Routes(t *testing.T) {
 }
 
 func TestReleased_GoAPI(t *testing.T) {
-	// The generated ones are as the contracts are, which buf compares.
+	// Generated packages are omitted, because buf checks their API definitions for breaking changes.
 	lines, err := released.GoAPI(t.Context(), "..", "./agent", "./bridge", "./proto/busy", "./proto/cats",
 		"./proto/certfile",
 		"./proto/compress", "./proto/link", "./proto/logs", "./proto/metricspage", "./proto/proof")

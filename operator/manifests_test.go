@@ -1,4 +1,4 @@
-// Package operator_test looks at what the manifests here mean to others than Kubernetes.
+// Package operator_test checks properties of the manifests that Kubernetes itself does not validate.
 package operator_test
 
 import (
@@ -15,7 +15,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// documents reads a file's YAML documents.
+// readDocuments returns the YAML documents in a file.
 func readDocuments(t *testing.T, file string) (list []map[string]any) {
 	t.Helper()
 	f, err := os.Open(file)
@@ -44,7 +44,7 @@ func readFile(t *testing.T, file string) string {
 	return string(content)
 }
 
-// The guide has people take the # away, which must leave a file with the variable beside the others.
+// The guide asks users to uncomment this line. The result must be valid YAML that sets the variable.
 func TestManifests_HaveDatabaseCASetting(t *testing.T) {
 	commented := regexp.MustCompile(`# (.*FAIRLEAD_DATABASE_CA_FILE.*/etc/fairlead/database-ca)`)
 	for _, file := range []string{"spinnakerservice/bridge.yml", "kustomize/deployment.yml",
@@ -59,9 +59,9 @@ func TestManifests_HaveDatabaseCASetting(t *testing.T) {
 	}
 }
 
-// Azure's balancer probes by HTTP or HTTPS where appProtocol says so, and then wants a page with status 200
-// (cloud-provider-azure,
-// pkg/provider/azure_loadbalancer_healthprobe.go, buildHealthProbeRulesForPort). Bridges answer gRPC alone.
+// Azure's load balancer probes with HTTP or HTTPS if appProtocol specifies it, and then expects status 200 (see
+// buildHealthProbeRulesForPort in cloud-provider-azure, pkg/provider/azure_loadbalancer_healthprobe.go). Bridges serve
+// only gRPC on this port.
 func TestServices_UseTCPProbesForAgentPort(t *testing.T) {
 	found := 0
 	for _, file := range []string{"service.yml", "spinnakerservice/service.yml", "kustomize/service.yml",
@@ -85,8 +85,8 @@ func TestServices_UseTCPProbesForAgentPort(t *testing.T) {
 	}
 }
 
-// Each port that a bridge listens on has a rule. No policy holds up probes, and kubectl port-forward comes from the
-// node, too: nobody else needs 8082.
+// Every bridge port except 8082 needs a rule. That port is only used by probes and kubectl port-forward, which come
+// from the node and are not subject to network policies.
 func TestNetworkPolicies_CoverBridgePorts(t *testing.T) {
 	allowedPorts := map[string][]int{}
 	for _, policy := range readDocuments(t, "networkpolicy.yml") {
@@ -120,9 +120,9 @@ func TestNetworkPolicies_CoverBridgePorts(t *testing.T) {
 	}
 }
 
-// Halyard knows no topologySpreadConstraints; what it knows says the same.
+// Halyard does not support topologySpreadConstraints, so it uses the equivalent pod anti-affinity.
 func TestManifests_SpreadBridgesAcrossNodes(t *testing.T) {
-	spread := map[string]string{} // by Deployment: the labels of pods that go to different nodes
+	spread := map[string]string{} // the labels of the pods to spread, by Deployment
 	collect := func(deployment string, document map[string]any) {
 		constraints, _ := nestedValue(document, "spec", "template", "spec", "topologySpreadConstraints").([]any)
 		for _, c := range constraints {
@@ -166,7 +166,7 @@ func TestManifests_SpreadBridgesAcrossNodes(t *testing.T) {
 	}
 }
 
-// at is what stands in nested sections; nil: nothing does.
+// nestedValue returns the value at a path of map keys, or nil if there is none.
 func nestedValue(value any, keys ...string) any {
 	for _, key := range keys {
 		section, _ := value.(map[string]any)
@@ -175,7 +175,7 @@ func nestedValue(value any, keys ...string) any {
 	return value
 }
 
-// People find the same file to edit, whichever way Spinnaker was installed by.
+// Users edit the same file with every install method.
 func TestManifests_ShareBridgeConfigFile(t *testing.T) {
 	want := nestedValue(readDocuments(t, "bridge-config.yml")[0], "data", "fairlead-bridge.yml")
 	for _, component := range []string{"spinnakerservice", "kustomize", "kustomize-bridges"} {

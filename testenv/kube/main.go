@@ -1,15 +1,14 @@
-// Command kube is a whole Kubernetes control plane in one binary: etcd, kube-apiserver, kube-controller-manager and
-// kube-scheduler of one release, for tests that need a real API server with real controllers and nothing of a node.
+// Command kube is a complete Kubernetes control plane in one binary: etcd, kube-apiserver, kube-controller-manager and
+// kube-scheduler from one release. It is for tests that need a real API server and controllers, but no nodes.
 //
 //	kube plane --dir DIR --port N --etcd-port N --etcd-peer-port N
 //
-// makes certificates, tokens and keys in DIR, starts everything on 127.0.0.1 and, once the API server and its
-// controllers answer, writes DIR/kubeconfig: that file's appearance means ready. SIGTERM and SIGINT end it at once; the
-// data is thrown away, so nothing is drained. The children die with it, however it ends. --remove=DIR also removes a
-// directory then.
+// It creates certificates, tokens and keys in DIR, starts all components on 127.0.0.1, and writes DIR/kubeconfig when
+// the API server and its controllers are ready. On SIGTERM or SIGINT it exits immediately, because the data is
+// disposable. Child processes are killed when it exits for any reason. --remove=DIR deletes a directory on exit.
 //
-// etcd runs inside the process; the other three are the binary itself under their usual names
-// (kube apiserver|controller-manager|scheduler FLAGS), since each of them owns its process's flags and signals.
+// etcd runs in-process. The other three components need their own flags and signal handlers, so they run as child
+// processes of the same binary (kube apiserver|controller-manager|scheduler FLAGS).
 package main
 
 import (

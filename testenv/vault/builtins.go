@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/vault/vault"
 )
 
-// registry names what is built in: without one, each mount is a nil dereference.
+// registry lists the built-in plugins. Without a registry, Vault dereferences nil on every mount.
 type registry struct{}
 
-// Keys lists the plugins of a type.
+// Keys returns the names of the plugins of a type.
 func (registry) Keys(t consts.PluginType) []string {
 	switch t {
 	case consts.PluginTypeSecrets:
@@ -24,26 +24,26 @@ func (registry) Keys(t consts.PluginType) []string {
 	}
 }
 
-// Contains tells whether a plugin is built in.
+// Contains reports whether a plugin is built in.
 func (r registry) Contains(name string, t consts.PluginType) bool {
 	return slices.Contains(r.Keys(t), name)
 }
 
-// Get returns a factory that nobody calls: the core has its own.
+// Get returns a placeholder factory. It is never called, because the core is configured with the real factories.
 func (r registry) Get(name string, t consts.PluginType) (func() (any, error), bool) {
 	return func() (any, error) { return nil, nil }, r.Contains(name, t)
 }
 
-// DeprecationStatus says that all are supported.
+// DeprecationStatus reports every plugin as supported.
 func (registry) DeprecationStatus(string, consts.PluginType) (consts.DeprecationStatus, bool) {
 	return consts.Supported, true
 }
 
-// IsBuiltinEntPlugin says that none is of the enterprise edition.
+// IsBuiltinEntPlugin returns false, because no plugin belongs to Vault Enterprise.
 func (registry) IsBuiltinEntPlugin(string, consts.PluginType) bool { return false }
 
-// entPaths are stubs for features of the enterprise edition. In v1.14.1 they declare a CreateOperation without an
-// ExistenceCheck, which the sdk that builds here refuses with a panic at the first request to sys/.
+// entPaths returns stubs for Vault Enterprise features. In v1.14.1 they declare a CreateOperation without an
+// ExistenceCheck, which makes the SDK version used here panic on the first request to sys/.
 //
 //go:linkname entPaths github.com/hashicorp/vault/vault.entPaths
 var entPaths func(*vault.SystemBackend) []*framework.Path

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// makeCertificate makes a certificate for host that is its own issuer; ca is it in PEM.
+// makeCertificate creates a self-signed certificate for host. ca is the same certificate as PEM.
 func makeCertificate(host string) (certificate tls.Certificate, ca []byte, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

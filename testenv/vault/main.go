@@ -1,10 +1,10 @@
-// Command vault is a real Vault server for tests, as small as it can be: in memory, unsealed, with the kv secrets
-// engine and the auth methods token, userpass, approle and kubernetes.
+// Command vault is a minimal build of the real Vault server for tests. It runs in memory and unsealed, with the kv
+// secrets engine and the token, userpass, approle and kubernetes auth methods.
 //
 //	vault --dir DIR --port N --tls-port N
 //
-// serves HTTP and HTTPS on 127.0.0.1. DIR/vault-ca.pem is the CA and DIR/.vault-token the root token, as in
-// Vault's dev mode. Both exist before a port opens. A kv version 2 engine is mounted at secret/.
+// It serves HTTP and HTTPS on 127.0.0.1. DIR/vault-ca.pem is the CA and DIR/.vault-token the root token, as in Vault's
+// dev mode. Both exist before a port opens. A kv version 2 engine is mounted at secret/.
 package main
 
 import (
@@ -117,7 +117,7 @@ func open(ctx context.Context) (*vault.Core, string, error) {
 	return core, made.RootToken, nil
 }
 
-// mountSecret asks the server itself, before anybody else can.
+// mountSecret mounts the kv engine at secret/ through a temporary listener, before the server accepts clients.
 func mountSecret(handler http.Handler, root string) error {
 	body, err := json.Marshal(map[string]any{"type": "kv", "options": map[string]string{"version": "2"}})
 	if err != nil {

@@ -1,5 +1,5 @@
-// Command plugin-copy is what the image clouddriver-plugin starts, as an init container of Clouddriver: it copies the
-// plugin to where Clouddriver looks for plugins.
+// Command plugin-copy is the entry point of the clouddriver-plugin image, which runs as an init container of
+// Clouddriver. It copies the plugin to Clouddriver's plugin directory.
 //
 //	plugin-copy [-from DIRECTORY] [-to DIRECTORY]
 package main
@@ -25,8 +25,8 @@ func main() {
 	}
 }
 
-// copyPlugin copies the jar, and removes one that an earlier version left: a Clouddriver that finds the plugin twice
-// does not start.
+// copyPlugin copies the jar and removes earlier versions, because Clouddriver does not start if it finds the plugin
+// twice.
 func copyPlugin(out io.Writer, from, to string) error {
 	jars, err := filepath.Glob(filepath.Join(from, "*.jar"))
 	if err != nil {
@@ -58,7 +58,7 @@ func copyPlugin(out io.Writer, from, to string) error {
 	return err
 }
 
-// copyFile replaces the target in one step: a Clouddriver that restarts meanwhile must not read half of it.
+// copyFile replaces the target atomically, so that a restarting Clouddriver never reads a partial file.
 func copyFile(from, to string) error {
 	source, err := os.Open(from)
 	if err != nil {

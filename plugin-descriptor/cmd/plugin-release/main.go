@@ -1,5 +1,5 @@
-// Command plugin-release makes of the plugin's jar what Spinnaker's plugin repositories hold: a bundle, and its entry
-// with its hash in the repository's plugins.json.
+// Command plugin-release packages the plugin's jar for a Spinnaker plugin repository. It writes a bundle, and adds an
+// entry with the bundle's hash to the repository's plugins.json.
 //
 //	plugin-release -jar FILE -out DIRECTORY -index plugins.json [-url PREFIX] [-date 2026-12-01]
 package main
@@ -35,7 +35,8 @@ type plugin struct {
 type release struct {
 	Version string `json:"version"`
 	Date    string `json:"date"`
-	// Requires names the service that loads it; Clouddriver does not know its own version, and the jar fits all.
+	// Requires names the service that loads the plugin. It accepts any version, because Clouddriver does not report its
+	// own version and one jar supports all releases.
 	Requires  string `json:"requires"`
 	URL       string `json:"url"`
 	SHA512    string `json:"sha512sum"`
@@ -105,7 +106,7 @@ func run(jar, prefix, out, index, date string) error {
 		os.WriteFile(index, append(list, '\n'), 0o644))
 }
 
-// manifestOf reads a jar's manifest.
+// readManifest returns the entries of a jar's manifest.
 func readManifest(jar []byte) (map[string]string, error) {
 	archive, err := zip.NewReader(bytes.NewReader(jar), int64(len(jar)))
 	if err != nil {
@@ -116,7 +117,7 @@ func readManifest(jar []byte) (map[string]string, error) {
 		return nil, err
 	}
 	entries := map[string]string{}
-	// Long lines go on in the next one, after a space.
+	// A long line continues on the next line, after a space.
 	for line := range strings.Lines(strings.ReplaceAll(strings.ReplaceAll(string(content), "\r\n", "\n"), "\n ", "")) {
 		if key, value, found := strings.Cut(strings.TrimSpace(line), ": "); found {
 			entries[key] = value
@@ -130,8 +131,8 @@ func readManifest(jar []byte) (map[string]string, error) {
 	return entries, nil
 }
 
-// bundle puts the jar's content into classes/ of clouddriver.zip, and that into the bundle: one plugin may have a zip
-// for each service. The same jar makes the same bytes.
+// buildBundle returns a bundle that contains clouddriver.zip, which has the jar's content under classes/. A bundle can
+// have one zip for each service. The output is reproducible.
 func buildBundle(jar []byte) ([]byte, error) {
 	archive, err := zip.NewReader(bytes.NewReader(jar), int64(len(jar)))
 	if err != nil {
@@ -196,7 +197,7 @@ func readIndex(index string) ([]plugin, error) {
 	return plugins, nil
 }
 
-// add puts a release before the earlier ones, or in the place of the one with its version.
+// addRelease adds r as the first and preferred release, and removes any release with the same version.
 func addRelease(plugins []plugin, manifest map[string]string, r release) []plugin {
 	at := slices.IndexFunc(plugins, func(p plugin) bool { return p.ID == manifest["Plugin-Id"] })
 	if at < 0 {

@@ -46,7 +46,7 @@ func TestRun_WritesBundleAndPrependsRelease(t *testing.T) {
 	if err := run(writeTestJar(t, "0.1.0"), "https://example.com/v0.1.0/", out, index, "2026-12-01"); err != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // the second time replaces, and does not add
+	for range 2 { // the second run replaces the release
 		if err := run(writeTestJar(t, "0.2.0"), "https://example.com/v0.2.0", out, index, "2027-01-01"); err != nil {
 			t.Fatal(err)
 		}

@@ -29,7 +29,7 @@ type eventParser struct {
 type packageState struct {
 	// running holds the output of each test that has not finished.
 	running map[string]*strings.Builder
-	// marked holds the test functions that check a safety invariant.
+	// invariantTests holds the test functions that check a safety invariant.
 	invariantTests map[string]bool
 	// fatal is the reason why no failure in the package may be rerun.
 	fatal   string

@@ -33,10 +33,10 @@ type Step struct {
 	Env []string
 	// Script is a Bash script. The script is a check that passes if it exits with status zero.
 	Script string
-	// Reports is the directory, relative to Dir, in which Script must leave Maven Surefire reports. It may be empty.
+	// ReportsDir is the directory, relative to Dir, in which Script must leave Maven Surefire reports. It may be empty.
 	ReportsDir string
 	Test       *GoTest
-	// Unlimited exempts the step from stepTimeout, because the caller chooses its duration.
+	// NoTimeout exempts the step from stepTimeout, because the caller chooses its duration.
 	NoTimeout bool
 }
 
@@ -52,7 +52,8 @@ type GoTest struct {
 	Cached bool
 	// Command replaces `go test` and its packages with a wrapper that accepts the same flags.
 	Command []string
-	// Unavailable is the exit status with which Command reports that the machine lacks Needs. The step is then skipped.
+	// UnavailableStatus is the exit status with which Command reports that Requirement is missing. The step is then
+	// skipped.
 	UnavailableStatus int
 	Requirement       string
 }

@@ -11,7 +11,7 @@ import (
 
 const modulePath = "github.com/fairlead/fairlead"
 
-// withTools starts a script that needs buf or golangci-lint.
+// toolsPathScript is the prefix for a script that needs buf or golangci-lint.
 const toolsPathScript = `tools=$(bin/prepare path tools); export PATH="$tools:$PATH"; `
 
 // parserDirs hold the fuzz targets that are cheap to compile with coverage instrumentation.
@@ -135,23 +135,23 @@ func unitSteps(unit []string, race func(pkg string) bool) []Step {
 	return []Step{{Name: "unit", Test: plain}, {Name: "unit-race", Test: raced}}
 }
 
-// suite returns the step of a package in integration/.
+// suiteStep returns the step of a package in integration/.
 func suiteStep(name string) Step {
 	return Step{Name: name, Test: &GoTest{Packages: []string{"./integration/" + name}}}
 }
 
-// skipping returns step without the tests that match pattern.
+// withSkipPattern returns step without the tests that match pattern.
 func withSkipPattern(step Step, pattern string) Step {
 	step.Test.Skip = pattern
 	return step
 }
 
-// moduleSuite returns the step of a suite that is a separate Go module.
+// moduleSuiteStep returns the step of a suite that is a separate Go module.
 func moduleSuiteStep(name string) Step {
 	return Step{Name: name, Dir: "integration/" + name, Test: &GoTest{Packages: []string{"./..."}}}
 }
 
-// mysqlStep runs the SQL statements and the main job on MySQL 8. All other steps use MariaDB.
+// mysqlStep runs the SQL tests and the end-to-end test on MySQL 8. All other steps use MariaDB.
 func mysqlStep() Step {
 	return Step{
 		Name: "mysql", Env: []string{"FAIRLEAD_TEST_DATABASE=mysql"},

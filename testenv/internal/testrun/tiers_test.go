@@ -29,7 +29,7 @@ func stepNames(plan Plan) []string {
 	return names
 }
 
-// runsWhole reports whether plan runs all tests of pkg in the default configuration.
+// runsAllTests reports whether plan runs all tests of pkg in the default configuration.
 func runsAllTests(plan Plan, pkg string) bool {
 	for _, stage := range plan.Stages {
 		for _, step := range stage.Steps {

@@ -16,14 +16,14 @@ import (
 	"time"
 )
 
-// identity is what a client needs to speak to the API server as administrator.
+// identity holds the admin credentials for the API server.
 type identity struct {
 	caPEM []byte
 	token string
 }
 
-// makeIdentity writes ca.crt, apiserver.{crt,key}, sa.{key,pub}, tokens.csv and the kubeconfig of the plane's own
-// parts. The CA's key is not kept: nothing signs a second certificate.
+// makeIdentity writes ca.crt, apiserver.{crt,key}, sa.{key,pub}, tokens.csv and the kubeconfig for the control plane's
+// components. It discards the CA key, because no other certificate is signed.
 func makeIdentity(p plane) (*identity, error) {
 	secret := make([]byte, 24)
 	if _, err := rand.Read(secret); err != nil {
@@ -117,7 +117,7 @@ current-context: testenv
 `, p.server(), base64.StdEncoding.EncodeToString(id.caPEM), id.token)
 }
 
-// publishKubeconfig makes DIR/kubeconfig appear whole.
+// publishKubeconfig writes DIR/kubeconfig atomically.
 func publishKubeconfig(p plane, id *identity) error {
 	part := p.file("kubeconfig.part")
 	if err := os.WriteFile(part, kubeconfig(p, id), 0o600); err != nil {

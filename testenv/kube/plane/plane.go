@@ -32,7 +32,7 @@ func (p plane) server() string {
 	return "https://" + net.JoinHostPort("127.0.0.1", strconv.Itoa(p.port))
 }
 
-// run blocks until ctx is done (nil) or one of the parts has ended (its error).
+// run runs the control plane. It returns nil when ctx is done, or an error if a component exits.
 func (p plane) run(ctx context.Context) error {
 	started := time.Now()
 	if err := os.MkdirAll(p.dir, 0o700); err != nil {
@@ -49,7 +49,7 @@ func (p plane) run(ctx context.Context) error {
 	fmt.Println("etcd ready after", time.Since(started).Round(time.Millisecond))
 
 	var parts []*exec.Cmd
-	ended := make(chan error, 3) // one place per part, so that no waiter is left blocked
+	ended := make(chan error, 3) // one slot per component, so that no goroutine blocks
 	start := func(name string, arguments ...string) error {
 		part, err := p.startPart(name, arguments, ended)
 		if err == nil {
@@ -58,7 +58,7 @@ func (p plane) run(ctx context.Context) error {
 		return err
 	}
 	defer func() {
-		// A throw-away cluster: none of the minute-long graceful shutdowns.
+		// The cluster is disposable, so skip the graceful shutdowns, which take a minute.
 		for _, part := range parts {
 			_ = part.Process.Kill()
 		}
@@ -81,7 +81,7 @@ func (p plane) run(ctx context.Context) error {
 		"--secure-port=0"); err != nil {
 		return err
 	}
-	// Both are made by controllers: without them a first deploy would race with the cluster's own start.
+	// Controllers create both resources. Waiting for them keeps the first deploy from racing with cluster startup.
 	for _, path := range []string{"/api/v1/namespaces/default/serviceaccounts/default",
 		"/api/v1/namespaces/default/configmaps/kube-root-ca.crt"} {
 		if err := p.await(ctx, id, ended, path); err != nil {
@@ -108,7 +108,7 @@ func (p plane) startEtcd(ctx context.Context) (*embed.Etcd, error) {
 	cfg := embed.NewConfig()
 	cfg.Dir = p.file("etcd")
 	cfg.LogLevel = "warn"
-	cfg.UnsafeNoFsync = true // throw-away data
+	cfg.UnsafeNoFsync = true // the data is disposable
 	clients := []url.URL{{Scheme: "http", Host: net.JoinHostPort("127.0.0.1", strconv.Itoa(p.etcdPort))}}
 	peers := []url.URL{{Scheme: "http", Host: net.JoinHostPort("127.0.0.1", strconv.Itoa(p.etcdPeerPort))}}
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = clients, clients
@@ -160,7 +160,7 @@ func (p plane) controllerFlags() []string {
 		"--controllers=*,-node-ipam-controller",
 		// Without kwok, nothing renews the leases of the simulated nodes.
 		"--node-monitor-grace-period=24h",
-		"--kube-api-qps=200", "--kube-api-burst=400", // tests wait for it; the default is 20
+		"--kube-api-qps=200", "--kube-api-burst=400", // the default of 20 would slow down tests
 		"--secure-port=0",
 	}
 }
@@ -178,7 +178,7 @@ func (p plane) startPart(name string, arguments []string, ended chan<- error) (*
 	return part, nil
 }
 
-// await asks path until it answers 200.
+// await polls path until it returns 200.
 func (p plane) await(ctx context.Context, id *identity, ended chan error, path string) error {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(id.caPEM)
