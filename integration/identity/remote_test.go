@@ -21,9 +21,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// TestRemoteBridge_UsesMutualTLS has the oldest Clouddriver call a bridge that is not in its pod: https,
-// with certificates on both sides. The main job passes, certificates are swapped and revoked while it runs, and what is
-// refused is said.
+// TestRemoteBridge_UsesMutualTLS makes the oldest Clouddriver call a bridge outside its pod over mutual TLS. It runs
+// the end-to-end test, replaces and revokes certificates at run time, and checks that rejections are reported.
 func TestRemoteBridge_UsesMutualTLS(t *testing.T) {
 	r := &remoteFixture{t: t, certDir: t.TempDir(), cli: testenv.Program(t, testenv.CLIProgram),
 		address: net.JoinHostPort(localAddress(t), strconv.Itoa(testenv.FreePort(t)))}

@@ -15,8 +15,8 @@ import (
 // waitTimeout is how long a fault may take to become visible on a busy machine.
 const waitTimeout = 2 * time.Minute
 
-// TestMonitoring_DetectsRealFaults produces each fault in an environment of real parts, whose metrics are scraped by
-// Prometheus' engine.
+// TestMonitoring_DetectsRealFaults injects each fault into an environment of real components, whose metrics are scraped
+// and evaluated by Prometheus's engine.
 func TestMonitoring_DetectsRealFaults(t *testing.T) {
 	s := newFixture(t)
 	bridge := target{"bridge", "bridge-0", s.Bridges[0].Metrics}

@@ -1,9 +1,9 @@
-// Package operations compares what is done through a bridge and an agent with what a real kubectl does, and what
-// Clouddriver does on an agent's account with what it does on a stock account of the same cluster.
+// Package operations compares commands through a bridge and an agent with a real kubectl. It also compares
+// Clouddriver's operations on an agent's account with those on a built-in account of the same cluster.
 //
-// The differential suite (TestCommands_MatchKubectl) runs the case files of testdata/cases: command lines and
-// standard input, first-hand through kubectl and through plugin endpoint, bridge and agent, from equal state. What must
-// differ between any two runs is masked (mask_test.go) and nothing else.
+// The differential suite (TestCommands_MatchKubectl) runs the case files in testdata/cases. Starting from equal state,
+// each command runs directly through kubectl and through the plugin endpoint, bridge and agent. Only values that differ
+// between any two runs are masked (see mask_test.go).
 package operations
 
 import (
