@@ -42,7 +42,7 @@ func (f *fakeAssignments) Assign(assign *linkv1.Assign) {
 }
 
 // Drop implements session.Assignments.
-func (f *fakeAssignments) Remove(account string) {
+func (f *fakeAssignments) Drop(account string) {
 	f.mu.Lock()
 	delete(f.accounts, account)
 	f.mu.Unlock()

@@ -172,7 +172,7 @@ func (f *Fleet) probe(ctx context.Context, account config.Account, s sharedSetti
 }
 
 // Drop implements session.Assignments.
-func (f *Fleet) Remove(account string) {
+func (f *Fleet) Drop(account string) {
 	f.mu.Lock()
 	_, served := f.dynamicAccounts[account]
 	delete(f.dynamicAccounts, account)

@@ -82,7 +82,7 @@ type Config struct {
 // Assignments handles dynamic account assignments. Its methods must not block.
 type Assignments interface {
 	Assign(*linkv1.Assign)
-	Remove(account string)
+	Drop(account string)
 }
 
 // Bearer provides tokens for a proxy between the agent and the bridge. identity.Command implements it.
@@ -394,7 +394,7 @@ func (s *Session) handleAction(ctx context.Context, wg *sync.WaitGroup, action l
 		}
 	case link.DropAccount:
 		if s.cfg.Assignments != nil {
-			s.cfg.Assignments.Remove(act.Account)
+			s.cfg.Assignments.Drop(act.Account)
 		}
 	case link.Fetch:
 		wg.Go(func() { s.fetch(ctx, act) })

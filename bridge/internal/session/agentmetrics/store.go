@@ -227,7 +227,7 @@ func sanitizeName(name string) string {
 }
 
 // Drop deletes the metrics of a session.
-func (s *Store) Remove(session string) {
+func (s *Store) Drop(session string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.drop(session)
