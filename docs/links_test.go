@@ -18,8 +18,7 @@ var (
 	docReferencePattern = regexp.MustCompile(`\bdocs/([a-zA-Z/-]+\.md)(?:#([a-z0-9-]+))?`)
 )
 
-// TestLinks_ResolveToFilesAndHeadings looks at each page of the repository, except for addresses of other sites, and at
-// what programs and manifests name.
+// This test checks the relative links in every Markdown file, and the pages that source code and manifests refer to.
 func TestLinks_ResolveToFilesAndHeadings(t *testing.T) {
 	pages, sources, links := map[string]string{}, map[string]string{}, 0
 	err := filepath.WalkDir("..", func(path string, entry fs.DirEntry, err error) error {
@@ -95,8 +94,8 @@ func pageAnchors(text string) map[string]bool {
 	return list
 }
 
-// TestLinks_KeepThoseThatReleasesPrint covers links in the messages, help and manifests of 0.1.0 and 0.2.0. The
-// runbook links of released alerts are covered by the tests of the alerts.
+// This test covers links in the messages, help and manifests of 0.1.0 and 0.2.0. The alert tests cover the runbook
+// links of released alerts.
 func TestLinks_KeepThoseThatReleasesPrint(t *testing.T) {
 	for _, printed := range strings.Fields(`
 		accounts.md agent-configuration.md api.md at-most-once.md benchmarks.md bridge-configuration.md

@@ -8,7 +8,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/internal/build"
 )
 
-// TestFastKubectl_MatchesKubectlOutput compares the texts that kubectl looks translations up for.
+// This test compares the messages for which kubectl looks up translations.
 func TestFastKubectl_MatchesKubectlOutput(t *testing.T) {
 	released, err := openCache(t).Go(t.Context(), build.Kubectl())
 	if err != nil {

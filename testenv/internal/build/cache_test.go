@@ -247,8 +247,8 @@ func TestPrograms_SourcesExist(t *testing.T) {
 	}
 }
 
-// TestPrograms_SourcesCoverAllPackages has the sources of each program hold all that is compiled for it:
-// suites would run an old one otherwise.
+// The sources of each program must include every package that it is compiled from. Otherwise, suites would run a stale
+// binary.
 func TestPrograms_SourcesCoverAllPackages(t *testing.T) {
 	root, err := Root()
 	if err != nil {

@@ -145,8 +145,7 @@ func TestImage_OfficialImageIsOptional(t *testing.T) {
 	}
 }
 
-// TestImage_UnpacksWithRealDocker has an engine make an image of the shape of official ones.
-// integration/install/with-docker starts an engine for a command.
+// This test builds an image with the official layout. Use integration/install/with-docker to start an engine for it.
 func TestImage_UnpacksWithRealDocker(t *testing.T) {
 	docker, err := exec.LookPath("docker")
 	if err == nil {

@@ -22,9 +22,8 @@ type Program struct {
 	Flags string
 }
 
-// kubernetesVersion is the release of the control plane, of kubectl and of the libraries that the agent uses. They are
-// one, so that a package that several of them need is compiled once; TestKubernetesVersion_MatchesModules holds them to
-// it.
+// kubernetesVersion is the version of the control plane, kubectl and the agent's libraries. They share one version so
+// that common packages are compiled once. TestKubernetesVersion_MatchesModules enforces this.
 const kubernetesVersion = "1.37.2"
 
 // Kube returns the control plane program.

@@ -128,7 +128,7 @@ func (b *Board) Finish(name, format string, arguments ...any) {
 	b.printLine(name, fmt.Sprintf(format, arguments...))
 }
 
-// Remove removes a task without printing anything.
+// Drop removes a task without printing anything.
 func (b *Board) Drop(name string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
