@@ -210,7 +210,7 @@ func TestAgentsOfOneClusterShareNoRole(t *testing.T) {
 			for _, o := range all {
 				name := o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName()
 				if other, there := seen[name]; there {
-					t.Errorf("%s, %s: %s is that of %s", level, namespace, name, other)
+					t.Errorf("%s, %s: %s is also used by %s", level, namespace, name, other)
 				}
 				seen[name] = namespace
 			}

@@ -52,16 +52,16 @@ func TestAgentOnARealAPIServer(t *testing.T) {
 		}
 		t.Run("namespaces", x.namespaced)
 	})
-	t.Run("life of a release", x.life)
-	t.Run("an account fewer", x.fewer)
+	t.Run("release lifecycle", x.life)
+	t.Run("account removal", x.fewer)
 	t.Run("identities", x.identities)
 	t.Run("kustomize", x.kustomized)
-	t.Run("certificates of agents", func(t *testing.T) { x.certified(t, team) })
+	t.Run("client certificates", func(t *testing.T) { x.certified(t, team) })
 	t.Run("one file", x.oneFile)
-	t.Run("commands of agent join", x.join)
+	t.Run("agent join", x.join)
 	t.Run("operator", x.operator)
 	t.Run("documentation", x.documentation)
-	t.Run("what is applied beside Spinnaker", x.beside)
+	t.Run("Spinnaker manifests", x.beside)
 }
 
 type agentWorld struct {
@@ -302,7 +302,7 @@ accounts: [{name: fewer-stays, serviceAccount: true}, {name: fewer-leaves, servi
 		must.NoError(t, err)
 		all, after := template(next)
 		if diff := cmp.Diff(before, after); diff != "" {
-			t.Fatalf("an account fewer starts new pods, which do not know that it was there: %s", diff)
+			t.Fatalf("removing an account restarts the pods, so they cannot withdraw it: %s", diff)
 		}
 		a.Objects = all
 		must.NoError(t, a.Prepare())
@@ -335,7 +335,7 @@ func (x *agentWorld) leave(t *testing.T, made *release.Release, running *agentPo
 		hooks = append(hooks, parsed...)
 	}
 	if len(hooks) != 1 {
-		t.Fatalf("%d hooks, want the one that leaves", len(hooks))
+		t.Fatalf("got %d hooks, want only the pre-delete hook", len(hooks))
 	}
 	if !slices.Contains(accountNames(t, x.admin), "released") {
 		t.Fatal("the account is not there before it leaves")

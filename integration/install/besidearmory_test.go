@@ -65,7 +65,7 @@ func TestComponentBesideArmoryLeavesItsPortAndItsService(t *testing.T) {
 			t.Errorf("our Service selects %s: %t", d.Name, got)
 		}
 		if first := pod.Spec.Containers[0].Name; first != "clouddriver"+part {
-			t.Errorf("%s: kubectl takes container %s", d.Name, first)
+			t.Errorf("%s: kubectl's default container is %s", d.Name, first)
 		}
 		bridge, err := (&Pod{Spec: pod.Spec}).Container("fairlead-bridge")
 		must.NoError(t, err)
@@ -80,7 +80,7 @@ func TestComponentBesideArmoryLeavesItsPortAndItsService(t *testing.T) {
 			t.Errorf("%s: the bridge has %v", d.Name, env)
 		}
 		if slices.ContainsFunc(bridge.Ports, func(p corev1.ContainerPort) bool { return p.ContainerPort == 9091 }) {
-			t.Errorf("%s: the bridge names Armory's port: %v", d.Name, bridge.Ports)
+			t.Errorf("%s: the bridge declares Armory's port: %v", d.Name, bridge.Ports)
 		}
 	}
 }

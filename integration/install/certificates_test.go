@@ -118,7 +118,7 @@ rbac: {create: false}`, x.bridge.Agents, pin, account)))
 		// By the kubeconfig, which is an administrator's: the agent's own service account has no rights.
 		x.expect(t, account, append(does, operation{"-o json get clusterRole", "", true}))
 	})
-	t.Run("an account that no rule has", func(t *testing.T) {
+	t.Run("account that matches no rule", func(t *testing.T) {
 		const account = "other"
 		all := append(objects(t, func() ([]byte, error) {
 			return mutual(t, x, account, pin)
@@ -128,7 +128,7 @@ rbac: {create: false}`, x.bridge.Agents, pin, account)))
 		a.says(t, "bridge rejected the account")
 		for _, name := range accountNames(t, x.admin) {
 			if name == account {
-				t.Errorf("the bridge took %s", account)
+				t.Errorf("the bridge accepted %s", account)
 			}
 		}
 	})

@@ -336,7 +336,7 @@ func inContainers(t *testing.T, path spinnakerPath, version string, add func(mod
 	near := c.start("neighbour", machine, c.ofThisMachine(), testcontainers.WithCmd("/bin/sleep", "infinity"),
 		network.WithNetwork([]string{"neighbour"}, c.cluster))
 	if err := c.reaches(near, inside); err != nil {
-		t.Errorf("nothing answers at %s even in the cluster's own network: %v", inside, err)
+		t.Errorf("%s is unreachable even from the cluster network: %v", inside, err)
 	}
 
 	for _, mode := range modes {

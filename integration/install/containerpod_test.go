@@ -127,7 +127,7 @@ func (c *containers) startBridges(d *appsv1.Deployment, all []*object) (first te
 	text, err := io.ReadAll(out)
 	must.NoError(c.t, err)
 	if code != 0 {
-		c.t.Fatalf("fairlead plugin certificate ends with %d: %s", code, text)
+		c.t.Fatalf("fairlead plugin certificate exited with %d: %s", code, text)
 	}
 	certificate, err = Objects(text)
 	must.NoError(c.t, err)

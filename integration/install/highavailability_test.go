@@ -99,9 +99,9 @@ func TestServicesOfAHighlyAvailableClouddriver(t *testing.T) {
 		_, _, err := s.AwaitViews(must.Context(t, 2*time.Minute), scenario.Running(2))
 		must.NoError(t, err)
 	})
-	t.Run("agents are at the bridges of -rw, which lend them to the others",
+	t.Run("agents connect to -rw, and the other bridges relay to it",
 		func(t *testing.T) { agentsAreAt(t, pods, agents) })
-	t.Run("-caching cleans up what no agent has", func(t *testing.T) { x.cleansUp(t, ro) })
+	t.Run("-caching deletes only orphaned rows", func(t *testing.T) { x.cleansUp(t, ro) })
 	t.Run("on PostgreSQL the plugin does nothing", func(t *testing.T) { x.onPostgreSQL(t, 2) })
 }
 
@@ -178,7 +178,7 @@ func agentsAreAt(t *testing.T, pods []*spinnakerPod, agents *spinnakerPod) {
 			app := strings.ReplaceAll(account, "-", "")
 			if a := kubectl(t, p.bridge, account, "", "-o", "json", "get", "pod", "--namespace",
 				"shop-"+app); a.code != 0 || !strings.Contains(a.stdout, "shop-"+app) {
-				t.Errorf("at the bridge of %s a command of %s ends with %d: %s", p.bridge.Admin, account, a.code,
+				t.Errorf("bridge %s: command for %s exited with %d: %s", p.bridge.Admin, account, a.code,
 					a.stderr)
 			}
 		}
@@ -217,7 +217,7 @@ func (x *agentWorld) cleansUp(t *testing.T, views *testenv.REST) {
 		return nil
 	}))
 	if left := agents(); before < 4 || left != before {
-		t.Errorf("%d pods of agents' accounts are left of %d", left, before)
+		t.Errorf("%d pods of agent accounts remain, out of %d", left, before)
 	}
 	for _, account := range []string{"by-agent", "by-infrastructure"} {
 		s := x.story(t, account)
@@ -257,7 +257,7 @@ func (x *agentWorld) onPostgreSQL(t *testing.T, n int) {
 	must.NoError(t, err)
 	for line := range strings.Lines(said()) {
 		if strings.Contains(line, "Fairlead") && strings.Contains(line, "hunter2") {
-			t.Errorf("what the plugin says shows a password: %s", line)
+			t.Errorf("the plugin logged a password: %s", line)
 		}
 	}
 	if slices.ContainsFunc(strings.Split(said(), "\n"), func(line string) bool {

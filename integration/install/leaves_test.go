@@ -50,7 +50,7 @@ func TestRunThatEndsBadlyLeavesNothing(t *testing.T) {
 		r.await(t, ended)
 		if code := r.cmd.ProcessState.ExitCode(); code != 1 ||
 			!strings.Contains(r.output.String(), "fails, as it was told to") {
-			t.Errorf("exit code %d, want 1 as of tests that fail: %s", code, tail(r.output.String()))
+			t.Errorf("exit code %d, want 1 for failed tests: %s", code, tail(r.output.String()))
 		}
 		r.left(t)
 	})
@@ -61,7 +61,7 @@ func TestRunThatEndsBadlyLeavesNothing(t *testing.T) {
 		must.NoError(t, r.cmd.Process.Signal(os.Interrupt))
 		r.await(t, ended)
 		if code := r.cmd.ProcessState.ExitCode(); code != 130 {
-			t.Errorf("exit code %d, want 130 as of a program that was interrupted: %s", code, tail(r.output.String()))
+			t.Errorf("exit code %d, want 130 for an interrupt: %s", code, tail(r.output.String()))
 		}
 		r.left(t)
 	})
@@ -148,7 +148,7 @@ func (r *badRun) await(t *testing.T, ended <-chan error) {
 	case <-ended:
 	case <-time.After(3 * time.Minute):
 		must.NoError(t, r.cmd.Process.Kill())
-		t.Errorf("the run does not end: %s", tail(r.output.String()))
+		t.Errorf("the run did not exit: %s", tail(r.output.String()))
 	}
 }
 

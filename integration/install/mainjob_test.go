@@ -84,14 +84,14 @@ func TestMainJobOnEachInstallPathInEachMode(t *testing.T) {
 				x := world(t, env, pod.bridge)
 				t.Run("before any agent", func(t *testing.T) { x.readyWithoutAgents(t, pod) })
 				t.Run("large request header", x.acceptsLargeHeader)
-				t.Run("its configuration file", func(t *testing.T) { followsItsFile(t, pod) })
+				t.Run("config reload", func(t *testing.T) { followsItsFile(t, pod) })
 				for _, mode := range modes {
 					t.Run(mode, func(inner *testing.T) { add(mode, x.mainJob(inner, t, mode)) })
 				}
 				if path.bridges != nil {
 					return // its bridges do not end with Clouddriver
 				}
-				t.Run("life of the pod", func(t *testing.T) { x.podLife(t, pod) })
+				t.Run("pod lifecycle", func(t *testing.T) { x.podLife(t, pod) })
 				if slices.Contains(uninstalled, path.name) {
 					t.Run("uninstall", func(t *testing.T) { x.uninstall(t, pod) })
 				}
@@ -234,7 +234,7 @@ func (x *agentWorld) podLife(t *testing.T, pod *spinnakerPod) {
 	ready("without its database")
 	a := kubectl(t, x.bridge, "by-agent", "", "-o", "json", "get", "pod", "--namespace", "shop-byagent")
 	if a.code != 0 {
-		t.Errorf("without the database a command ends with %d: %s", a.code, a.stderr)
+		t.Errorf("without the database, a command exited with %d: %s", a.code, a.stderr)
 	}
 	must.NoError(t, x.env.Start(t.Context(), "mysql", 0))
 	s := x.story(t, "by-agent")
@@ -257,7 +257,7 @@ func (x *agentWorld) podLife(t *testing.T, pod *spinnakerPod) {
 	ready("while it waits for Clouddriver")
 	select {
 	case err := <-pod.ended:
-		t.Fatalf("the bridge ended before Clouddriver: %v", err)
+		t.Fatalf("the bridge exited before Clouddriver: %v", err)
 	default:
 	}
 	must.NoError(t, x.env.Stop(t.Context(), "clouddriver", 0, false))
@@ -265,7 +265,7 @@ func (x *agentWorld) podLife(t *testing.T, pod *spinnakerPod) {
 	case err := <-pod.ended:
 		pod.ended <- err
 		if err != nil {
-			t.Errorf("the bridge ended with %v", err)
+			t.Errorf("the bridge exited with %v", err)
 		}
 	case <-time.After(2 * time.Minute):
 		t.Error("Clouddriver is gone, and the bridge is not")

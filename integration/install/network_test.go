@@ -139,7 +139,7 @@ func judge(t *testing.T, policies []*networkingv1.NetworkPolicy, to endpoint, fr
 			allowed := policy.IsTrafficAllowed(&matcher.Traffic{Source: source.peer(), Destination: to.peer(),
 				ResolvedPort: port, ResolvedPortName: to.ports[port], Protocol: corev1.ProtocolTCP}).IsAllowed()
 			if want := open[port] != nil && open[port](source); allowed != want {
-				t.Errorf("%s to port %d (%s) of %s: let through is %t, want %t", source.name, port, to.ports[port],
+				t.Errorf("%s to port %d (%s) of %s: allowed = %t, want %t", source.name, port, to.ports[port],
 					to.name, allowed, want)
 			}
 		}

@@ -189,7 +189,7 @@ func TestComponentForOperatorsKeepsATeamsPatchesAndPlugins(t *testing.T) {
 	}
 	// Somebody who starts from what the cluster has gets no patch twice.
 	if again, _ := withComponent(t, asYAML(t, service.Object)); asYAML(t, again.Object) != asYAML(t, service.Object) {
-		t.Errorf("a second time it makes\n%s", asYAML(t, again.Object))
+		t.Errorf("applying the component twice gives\n%s", asYAML(t, again.Object))
 	}
 }
 

@@ -53,7 +53,7 @@ func TestClouddriverFetchesThePluginFromItsRepository(t *testing.T) {
 		t.Error("the plugin directory is empty")
 	}
 	must.NoError(t, env.Stop(t.Context(), "clouddriver", 0, false))
-	t.Run("another hash", func(t *testing.T) {
+	t.Run("wrong checksum", func(t *testing.T) {
 		served.rewriteIndex(t, regexp.MustCompile(`"sha512sum": "[0-9a-f]{128}"`),
 			`"sha512sum": "`+strings.Repeat("0", 128)+`"`)
 		x.expectStartFailure(t, pod, "SHA512 checksum of downloaded file fairlead-bridge-")
@@ -140,13 +140,13 @@ func (x *agentWorld) besideTheReplacedProductOnRedis(t *testing.T) {
 		`requires Clouddriver's SQL cache on MySQL; set sql\.enabled and sql\.cache\.enabled to true.* \(https://\S+#mysql\)`,
 	} {
 		if !regexp.MustCompile(`Fairlead is disabled: .*` + want).MatchString(said()) {
-			t.Errorf("the plugin does not say %s:\n%s", want, tail(said()))
+			t.Errorf("the plugin did not log %s:\n%s", want, tail(said()))
 		}
 	}
 	names, err := x.env.REST().Accounts(must.Context(t, time.Minute))
 	must.NoError(t, err)
 	if !slices.Equal(names, []string{"polled"}) {
-		t.Errorf("Clouddriver has accounts %v, want its own alone", names)
+		t.Errorf("Clouddriver has accounts %v, want only its own", names)
 	}
 	// By its own kubectl, as before.
 	s := x.story(t, "polled")

@@ -196,7 +196,7 @@ func compareBridges(t *testing.T, paths []spinnakerPath) {
 			t.Errorf("%s: variables %v, want %v", path.name, variables, first)
 		}
 		if grace := d.Spec.Template.Spec.TerminationGracePeriodSeconds; grace == nil || *grace < 11*60+30 {
-			t.Errorf("%s: the pod has %v seconds to end, which is less than plugin.outlive and the bridge's own drain",
+			t.Errorf("%s: the pod's grace period is %v seconds, which is less than plugin.outlive and the bridge's own drain",
 				path.name, grace)
 		}
 		if s := d.Spec.Template.Spec.SecurityContext; s == nil || s.FSGroup == nil || *s.FSGroup != 10111 {
@@ -226,7 +226,7 @@ func TestEachInstallPathMountsTheFileThatPeopleEdit(t *testing.T) {
 		must.NoError(t, p.Prepare())
 		file := p.Path(variable("FAIRLEAD_CONFIG"))
 		if !strings.Contains(read(t, file), "policies:") {
-			t.Errorf("%s: %s says nothing of policies", path.name, file)
+			t.Errorf("%s: %s does not mention policies", path.name, file)
 		}
 		p.Dir = t.TempDir()
 		p.Objects = slices.DeleteFunc(p.Objects, func(o *object) bool {
@@ -269,7 +269,7 @@ func TestServiceForAgentsReachesPodsThatAreNotReady(t *testing.T) {
 		}
 		s := find[corev1.Service](t, append(slices.Clone(all), beside...), "Service", name)
 		if !s.Spec.PublishNotReadyAddresses {
-			t.Errorf("%s: Service %s leaves out pods that are not ready, and their agents would be lost", path.name,
+			t.Errorf("%s: Service %s excludes pods that are not ready, and their agents would be lost", path.name,
 				name)
 		}
 		if !labels.SelectorFromSet(s.Spec.Selector).Matches(labels.Set(d.Spec.Template.Labels)) {
@@ -401,7 +401,7 @@ func TestHalyardMountsWhatClouddriverNeedsForBridgesOfTheirOwn(t *testing.T) {
 	names := map[string]bool{}
 	for _, v := range byHalyard.Spec.Template.Spec.Volumes {
 		if names[v.Name] {
-			t.Errorf("volume %s is there twice", v.Name)
+			t.Errorf("duplicate volume %s", v.Name)
 		}
 		names[v.Name] = true
 	}

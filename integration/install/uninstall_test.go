@@ -35,16 +35,16 @@ func (x *agentWorld) uninstall(t *testing.T, pod *spinnakerPod) {
 	if code, out := pod.fairlead(t, "uninstall", "--check"); code != 2 ||
 		!strings.Contains(out, "account "+account+", in Clouddriver's cache: ") ||
 		!strings.Contains(out, "bridge bridge is still running") {
-		t.Errorf("before anything is uninstalled the check ends with %d: %s", code, out)
+		t.Errorf("before the uninstall, --check exited with %d: %s", code, out)
 	}
 	code, out := pod.fairlead(t, "uninstall", "--accounts", "--yes", "--bridge", pod.bridge.Admin, "--token-file",
 		pod.bridge.AdminTokenFile)
 	if code != 0 || !strings.Contains(out, "Released account "+account+" (") {
-		t.Errorf("accounts are handed back with %d: %s", code, out)
+		t.Errorf("--accounts exited with %d: %s", code, out)
 	}
 	if code, out := pod.fairlead(t, "uninstall", "--tables", "--yes"); code != 1 ||
 		!strings.Contains(out, "bridges are still using this database (bridge)") {
-		t.Errorf("beside a bridge, --tables ends with %d: %s", code, out)
+		t.Errorf("with a running bridge, --tables exited with %d: %s", code, out)
 	}
 	pod.signal()
 	err := <-pod.ended
@@ -62,7 +62,7 @@ func (x *agentWorld) uninstall(t *testing.T, pod *spinnakerPod) {
 		check = append(check, "by-"+mode)
 	}
 	if code, out := pod.fairlead(t, check...); code != 0 || !strings.Contains(out, "No Fairlead data remains") {
-		t.Errorf("after the uninstall the check ends with %d: %s", code, out)
+		t.Errorf("after the uninstall, --check exited with %d: %s", code, out)
 	}
 	x.untouched(t)
 
@@ -77,7 +77,7 @@ func (x *agentWorld) uninstall(t *testing.T, pod *spinnakerPod) {
 	must.NoError(t, err)
 	t.Logf("the stock Clouddriver shows its deploy %s later", took.Round(time.Millisecond))
 	if code, out := pod.fairlead(t, "uninstall", "--check", account); code != 2 || strings.Contains(out, "  table ") {
-		t.Errorf("of an account that is polled the check ends with %d: %s", code, out)
+		t.Errorf("for a polled account, --check exited with %d: %s", code, out)
 	}
 }
 
