@@ -22,26 +22,26 @@ import (
 var update = flag.Bool("update", false, "write the golden files and what is generated anew")
 
 const (
-	deploy         = "../../agent/deploy"
-	chartDirectory = deploy + "/helm/fairlead-agent"
-	pin            = "sha256:00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
+	agentDeployDir = "../../agent/deploy"
+	chartDirectory = agentDeployDir + "/helm/fairlead-agent"
+	testCAPin      = "sha256:00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
 )
 
 // values are those of a case, over the least that an agent needs.
-func values(t *testing.T, text string) map[string]any {
+func chartValues(t *testing.T, text string) map[string]any {
 	t.Helper()
-	least := map[string]any{}
+	merged := map[string]any{}
 	must.NoError(t, yaml.Unmarshal([]byte(`
-bridge: {address: "bridges.example.com:9091", caPin: "`+pin+`"}
+bridge: {address: "bridges.example.com:9091", caPin: "`+testCAPin+`"}
 token: {secretName: my-token}
 accounts: [{name: prod-eu, serviceAccount: true}]
-`), &least))
-	more := map[string]any{}
-	must.NoError(t, yaml.Unmarshal([]byte(text), &more))
-	for key, value := range more {
-		least[key] = value
+`), &merged))
+	overrides := map[string]any{}
+	must.NoError(t, yaml.Unmarshal([]byte(text), &overrides))
+	for key, value := range overrides {
+		merged[key] = value
 	}
-	return least
+	return merged
 }
 
 var chartCases = map[string]string{
@@ -58,7 +58,7 @@ rbac: {level: view, extraRules: [{apiGroups: [argoproj.io], resources: [rollouts
 serviceAccount: {name: spinnaker-agent, annotations: {a: b}}
 proxy: {http: "http://p:3128", https: "http://p:3128", exclude: "10.0.0.0/8"}
 extraEnv: [{name: GOMAXPROCS, value: "2"}]
-image: {digest: "` + pin + `", pullSecrets: [{name: registry}]}
+image: {digest: "` + testCAPin + `", pullSecrets: [{name: registry}]}
 podMonitor: {enabled: true, labels: {release: prometheus}}
 networkPolicy: {enabled: true}
 podLabels: {team: delivery}
@@ -83,7 +83,7 @@ accounts: [{name: prod-us}, {name: prod-ap, context: ap}]
 kubeconfigSecret: kubeconfigs
 `,
 	"kept": `
-bridge: {address: "bridges.example.com:443", caPin: "` + pin + `", proxied: true}
+bridge: {address: "bridges.example.com:443", caPin: "` + testCAPin + `", proxied: true}
 token: {secretName: my-token, certificateSecret: my-certificate}
 `,
 	"other-ports": `
@@ -95,19 +95,19 @@ serviceAccountToken: {audience: fairlead}
 `,
 }
 
-func TestChartRendersWhatItsGoldenFilesHold(t *testing.T) {
+func TestChart_MatchesGoldenFiles(t *testing.T) {
 	for name, text := range chartCases {
 		t.Run(name, func(t *testing.T) {
-			got, err := HelmTemplate(chartDirectory, "prod", "fairlead", values(t, text))
+			got, err := HelmTemplate(chartDirectory, "prod", "fairlead", chartValues(t, text))
 			must.NoError(t, err)
-			golden(t, filepath.Join("testdata", "chart-"+name+".yaml"), got)
+			checkGolden(t, filepath.Join("testdata", "chart-"+name+".yaml"), got)
 		})
 	}
 }
 
-// TestAgentForOtherClustersHasNoRightsInItsOwn has an agent's service account get rights and a token only where
+// TestChart_GrantsNoUnusedPermissions has an agent's service account get rights and a token only where
 // something uses them.
-func TestAgentForOtherClustersHasNoRightsInItsOwn(t *testing.T) {
+func TestChart_GrantsNoUnusedPermissions(t *testing.T) {
 	const others = "{accounts: [{name: prod-us}], kubeconfigs: {prod-us: {secretName: us}}, "
 	for _, c := range []struct {
 		values string
@@ -119,14 +119,14 @@ func TestAgentForOtherClustersHasNoRightsInItsOwn(t *testing.T) {
 		{others + "token: {secretName: my-token, certificateSecret: mine}}", 0, true},
 		{"{accounts: [{name: prod-us, kubeconfigFile: 'encryptedFile:k8s!n:us!k:config'}], rbac: {extraRules: [{apiGroups: [''], resources: [secrets], resourceNames: [us], verbs: [get]}]}}", 1, true},
 	} {
-		all := objects(t, func() ([]byte, error) {
-			return HelmTemplate(chartDirectory, "prod", "fairlead", values(t, c.values))
+		all := renderObjects(t, func() ([]byte, error) {
+			return HelmTemplate(chartDirectory, "prod", "fairlead", chartValues(t, c.values))
 		})
 		rules, bindings := 0, 0
 		for _, o := range all {
 			switch o.GetKind() {
 			case "ClusterRole":
-				rules = len(find[rbacv1.ClusterRole](t, all, "ClusterRole", o.GetName()).Rules)
+				rules = len(findObject[rbacv1.ClusterRole](t, all, "ClusterRole", o.GetName()).Rules)
 			case "ClusterRoleBinding":
 				bindings++
 			}
@@ -141,8 +141,8 @@ func TestAgentForOtherClustersHasNoRightsInItsOwn(t *testing.T) {
 	}
 }
 
-func TestChartPassesHelmLint(t *testing.T) {
-	result := action.NewLint().Run([]string{chartDirectory}, values(t, ""))
+func TestChart_PassesHelmLint(t *testing.T) {
+	result := action.NewLint().Run([]string{chartDirectory}, chartValues(t, ""))
 	for _, m := range result.Messages {
 		if m.Severity >= support.WarningSev {
 			t.Error(m)
@@ -150,18 +150,18 @@ func TestChartPassesHelmLint(t *testing.T) {
 	}
 }
 
-func TestChartRefusesValuesThatCannotWork(t *testing.T) {
+func TestChart_RejectsInvalidValues(t *testing.T) {
 	for text, want := range map[string]string{
 		`bridge: {address: ""}`: "bridge.address is required",
-		`bridge: {address: "https://b:9091", caPin: "` + pin + `"}`: "/bridge/address",
-		`bridge: {address: "b:9091"}`:                               "bridge.caPin is required",
-		`bridge: {address: "b:9091", caPin: "sha256:1"}`:            "/bridge/caPin",
+		`bridge: {address: "https://b:9091", caPin: "` + testCAPin + `"}`: "/bridge/address",
+		`bridge: {address: "b:9091"}`:                                     "bridge.caPin is required",
+		`bridge: {address: "b:9091", caPin: "sha256:1"}`:                  "/bridge/caPin",
 		`token: {}`:                                   "token is required",
 		`token: {value: a, secretName: b}`:            "token.value and token.secretName are mutually exclusive",
 		`token: {value: a, certificateSecret: "A b"}`: "/token/certificateSecret",
 		`{clientCertificate: {secretName: c}, token: {certificateSecret: b}}`: "token.certificateSecret requires an enrollment token",
 		`bridge: {address: "b:9091", ca: {secretName: c}, proxied: true}`:     "bridge.proxied requires bridge.caPin",
-		`{bridge: {address: "b:9091", caPin: "` + pin +
+		`{bridge: {address: "b:9091", caPin: "` + testCAPin +
 			`", proxied: true}, serviceAccountToken: {audience: a}, token: {}}`: "could reuse the token",
 		`serviceAccountToken: {audience: a, expirationSeconds: 60}`: "/serviceAccountToken/expirationSeconds",
 		`accounts: [{name: "a b"}]`:                                 "/accounts/0/name",
@@ -176,7 +176,7 @@ func TestChartRefusesValuesThatCannotWork(t *testing.T) {
 		`securityContext: {readOnlyRootFilesystem: "no"}`:           "/securityContext/readOnlyRootFilesystem",
 		`replicas: "2"`:                                             "/replicas",
 	} {
-		_, err := HelmTemplate(chartDirectory, "prod", "fairlead", values(t, text))
+		_, err := HelmTemplate(chartDirectory, "prod", "fairlead", chartValues(t, text))
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", text, err, want)
 		}
@@ -186,35 +186,37 @@ func TestChartRefusesValuesThatCannotWork(t *testing.T) {
 // kustomizations are what can be built in agent/deploy.
 var kustomizations = []string{"kustomize/agent", "kustomize/infrastructure", "kustomize/spinnaker-service"}
 
-func TestKustomizationsBuild(t *testing.T) {
+func TestKustomize_MatchesGoldenFiles(t *testing.T) {
 	for _, directory := range kustomizations {
-		got, err := Kustomize(filepath.Join(deploy, directory))
+		got, err := Kustomize(filepath.Join(agentDeployDir, directory))
 		must.NoError(t, err)
-		golden(t, filepath.Join("testdata", strings.ReplaceAll(directory, "/", "-")+".yaml"), got)
+		checkGolden(t, filepath.Join("testdata", strings.ReplaceAll(directory, "/", "-")+".yaml"), got)
 	}
 }
 
-// TestAgentsOfOneClusterShareNoRole has two overlays in one cluster: what is not in a namespace must not be the
+// TestKustomize_AgentsInOneClusterShareNoResources has two overlays in one cluster: what is not in a namespace must not
+// be the
 // other's.
-func TestAgentsOfOneClusterShareNoRole(t *testing.T) {
+func TestKustomize_AgentsInOneClusterShareNoResources(t *testing.T) {
 	for _, level := range []string{"view", "deploy", "admin"} {
 		seen := map[string]string{}
 		for _, namespace := range []string{"fairlead", "team-a", "team-b"} {
 			root := t.TempDir()
-			must.NoError(t, os.CopyFS(root, os.DirFS(filepath.Join(deploy, "kustomize"))))
+			must.NoError(t, os.CopyFS(root, os.DirFS(filepath.Join(agentDeployDir, "kustomize"))))
 			file := filepath.Join(root, "agent", "kustomization.yaml")
 			text := strings.NewReplacer("namespace: fairlead\n", "namespace: "+namespace+"\n", "rbac-deploy",
-				"rbac-"+level).Replace(read(t, file))
+				"rbac-"+level).Replace(readFile(t, file))
 			must.NoError(t, os.WriteFile(file, []byte(text), 0o644))
-			all := objects(t, func() ([]byte, error) { return Kustomize(filepath.Join(root, "agent")) })
+			all := renderObjects(t, func() ([]byte, error) { return Kustomize(filepath.Join(root, "agent")) })
 			for _, o := range all {
 				name := o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName()
-				if other, there := seen[name]; there {
+				if other, exists := seen[name]; exists {
 					t.Errorf("%s, %s: %s is also used by %s", level, namespace, name, other)
 				}
 				seen[name] = namespace
 			}
-			b := find[rbacv1.ClusterRoleBinding](t, all, "ClusterRoleBinding", "fairlead-agent-"+level+"."+namespace)
+			b := findObject[rbacv1.ClusterRoleBinding](t, all, "ClusterRoleBinding", "fairlead-agent-"+level+"."+
+				namespace)
 			want := "fairlead-agent-" + level + "." + namespace
 			if level == "admin" {
 				want = "cluster-admin"
@@ -226,26 +228,27 @@ func TestAgentsOfOneClusterShareNoRole(t *testing.T) {
 	}
 }
 
-func TestOneFileIsWhatKustomizeMakes(t *testing.T) {
-	got, err := Kustomize(filepath.Join(deploy, "manifests"))
+func TestSingleFileManifest_MatchesKustomizeOutput(t *testing.T) {
+	got, err := Kustomize(filepath.Join(agentDeployDir, "manifests"))
 	must.NoError(t, err)
-	golden(t, filepath.Join(deploy, "manifests", "fairlead-agent.yaml"), got)
+	checkGolden(t, filepath.Join(agentDeployDir, "manifests", "fairlead-agent.yaml"), got)
 }
 
-// TestChartAndKustomizationsAgree keeps what is written twice the same: pod, rights, security.
-func TestChartAndKustomizationsAgree(t *testing.T) {
+// TestChart_MatchesKustomizations keeps what is written twice the same: pod, rights, security.
+func TestChart_MatchesKustomizations(t *testing.T) {
 	for _, level := range []string{"view", "deploy"} {
-		byHelm := objects(t, func() ([]byte, error) {
-			return HelmTemplate(chartDirectory, "fairlead-agent", "fairlead", values(t, "rbac: {level: "+level+"}"))
+		byHelm := renderObjects(t, func() ([]byte, error) {
+			return HelmTemplate(chartDirectory, "fairlead-agent", "fairlead", chartValues(t, "rbac: {level: "+level+
+				"}"))
 		})
-		byKustomize := objects(t, func() ([]byte, error) { return overlay(t, "agent", "rbac-"+level) })
-		a := find[rbacv1.ClusterRole](t, byHelm, "ClusterRole", "fairlead-fairlead-agent")
-		b := find[rbacv1.ClusterRole](t, byKustomize, "ClusterRole", "fairlead-agent-"+level+".fairlead")
+		byKustomize := renderObjects(t, func() ([]byte, error) { return buildOverlay(t, "agent", "rbac-"+level) })
+		a := findObject[rbacv1.ClusterRole](t, byHelm, "ClusterRole", "fairlead-fairlead-agent")
+		b := findObject[rbacv1.ClusterRole](t, byKustomize, "ClusterRole", "fairlead-agent-"+level+".fairlead")
 		if diff := cmp.Diff(a.Rules, b.Rules); diff != "" {
 			t.Errorf("rules of level %s, chart and kustomize: %s", level, diff)
 		}
-		x := find[appsv1.Deployment](t, byHelm, "Deployment", "fairlead-agent").Spec.Template.Spec
-		y := find[appsv1.Deployment](t, byKustomize, "Deployment", "fairlead-agent").Spec.Template.Spec
+		x := findObject[appsv1.Deployment](t, byHelm, "Deployment", "fairlead-agent").Spec.Template.Spec
+		y := findObject[appsv1.Deployment](t, byKustomize, "Deployment", "fairlead-agent").Spec.Template.Spec
 		x.TerminationGracePeriodSeconds, x.Containers[0].ImagePullPolicy = nil, "" // the API server's defaults
 		for _, spec := range []*corev1.PodSpec{&x, &y} {
 			for i := range spec.Volumes {
@@ -253,7 +256,7 @@ func TestChartAndKustomizationsAgree(t *testing.T) {
 					s.SecretName = "token"
 				}
 			}
-			byName(spec)
+			sortVolumes(spec)
 		}
 		if diff := cmp.Diff(x, y); diff != "" {
 			t.Errorf("pods of chart and kustomize: %s", diff)
@@ -261,19 +264,19 @@ func TestChartAndKustomizationsAgree(t *testing.T) {
 	}
 }
 
-// TestPodsAreAsConfinedAsTheRestrictedStandardAsks evaluates what Kubernetes' "restricted" pod security standard asks
+// TestChart_PodsMeetRestrictedStandard evaluates what Kubernetes' "restricted" pod security standard asks
 // for, and a read-only root beyond it.
-func TestPodsAreAsConfinedAsTheRestrictedStandardAsks(t *testing.T) {
+func TestChart_PodsMeetRestrictedStandard(t *testing.T) {
 	for name, text := range chartCases {
-		for _, o := range objects(t, func() ([]byte, error) {
-			return HelmTemplate(chartDirectory, "prod", "fairlead", values(t, text))
+		for _, o := range renderObjects(t, func() ([]byte, error) {
+			return HelmTemplate(chartDirectory, "prod", "fairlead", chartValues(t, text))
 		}) {
 			var template corev1.PodTemplateSpec
 			switch o.GetKind() {
 			case "Deployment":
-				template = find[appsv1.Deployment](t, []*object{o}, o.GetKind(), o.GetName()).Spec.Template
+				template = findObject[appsv1.Deployment](t, []*object{o}, o.GetKind(), o.GetName()).Spec.Template
 			case "Job":
-				template = find[job](t, []*object{o}, o.GetKind(), o.GetName()).Spec.Template
+				template = findObject[job](t, []*object{o}, o.GetKind(), o.GetName()).Spec.Template
 			default:
 				continue
 			}
@@ -291,7 +294,7 @@ func TestPodsAreAsConfinedAsTheRestrictedStandardAsks(t *testing.T) {
 }
 
 // golden compares with a file, which -update writes.
-func golden(t *testing.T, file string, got []byte) {
+func checkGolden(t *testing.T, file string, got []byte) {
 	t.Helper()
 	if *update {
 		must.NoError(t, os.WriteFile(file, got, 0o644))

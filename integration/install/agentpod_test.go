@@ -29,8 +29,8 @@ import (
 )
 
 // programs are ours, as `make build` makes them, and those of the images.
-var programs = sync.OnceValues(func() (map[string][]string, error) {
-	directory := filepath.Join(scratch, "programs")
+var buildPrograms = sync.OnceValues(func() (map[string][]string, error) {
+	directory := filepath.Join(sharedDir, "programs")
 	all := map[string][]string{}
 	if err := os.MkdirAll(directory, 0o755); err != nil {
 		return nil, err
@@ -54,15 +54,15 @@ var programs = sync.OnceValues(func() (map[string][]string, error) {
 })
 
 // scratch is for what all tests share.
-var scratch string
+var sharedDir string
 
 func TestMain(m *testing.M) {
 	var err error
-	if scratch, err = os.MkdirTemp("", "fairlead-install-"); err != nil {
+	if sharedDir, err = os.MkdirTemp("", "fairlead-install-"); err != nil {
 		panic(err)
 	}
 	code := m.Run()
-	if err := os.RemoveAll(scratch); err != nil {
+	if err := os.RemoveAll(sharedDir); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		code = 1
 	}
@@ -70,12 +70,12 @@ func TestMain(m *testing.M) {
 }
 
 // enrol makes an enrolment token at a bridge.
-func enrol(t *testing.T, client adminv1connect.AdminServiceClient, accounts ...string) (token, pin string) {
+func createToken(t *testing.T, client adminv1connect.AdminServiceClient, accounts ...string) (token, pin string) {
 	t.Helper()
-	made, err := client.CreateToken(must.Context(t, time.Minute),
+	created, err := client.CreateToken(must.Context(t, time.Minute),
 		connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: accounts, Description: t.Name()}))
 	must.NoError(t, err)
-	return made.Msg.GetToken(), made.Msg.GetCaPin()
+	return created.Msg.GetToken(), created.Msg.GetCaPin()
 }
 
 // agentPod is the agent of some manifests.
@@ -86,7 +86,7 @@ type agentPod struct {
 	container *corev1.Container
 	log       *logbuffer.Buffer
 	// mounted is what the process finds where pods have their service account's; "": nothing.
-	mounted string
+	serviceAccountDir string
 	// user is set if the process runs as another user, with the pod's directory as its root directory.
 	user *syscall.Credential
 }
@@ -96,7 +96,7 @@ func serviceAccountKubeconfig(t *testing.T, env *testenv.Env, namespace, name st
 	t.Helper()
 	kube, err := env.Kube(0)
 	must.NoError(t, err)
-	made, err := kube.CoreV1().ServiceAccounts(namespace).CreateToken(t.Context(), name, &authv1.TokenRequest{},
+	created, err := kube.CoreV1().ServiceAccounts(namespace).CreateToken(t.Context(), name, &authv1.TokenRequest{},
 		metav1.CreateOptions{})
 	must.NoError(t, err)
 	config, err := clientcmd.LoadFromFile(env.Clusters[0].Kubeconfig)
@@ -105,7 +105,7 @@ func serviceAccountKubeconfig(t *testing.T, env *testenv.Env, namespace, name st
 	user := config.AuthInfos[config.Contexts[config.CurrentContext].AuthInfo]
 	*user = *user.DeepCopy()
 	user.ClientCertificate, user.ClientKey, user.ClientCertificateData, user.ClientKeyData, user.Token = "",
-		"", nil, nil, made.Status.Token
+		"", nil, nil, created.Status.Token
 	content, err := clientcmd.Write(*config)
 	must.NoError(t, err)
 	return content
@@ -116,7 +116,7 @@ func serviceAccountKubeconfig(t *testing.T, env *testenv.Env, namespace, name st
 func newAgentPod(t *testing.T, env *testenv.Env, all []*object, template corev1.PodTemplateSpec,
 	namespace string) *agentPod {
 	t.Helper()
-	built, err := programs()
+	built, err := buildPrograms()
 	must.NoError(t, err)
 	health, metrics := testenv.FreePort(t), testenv.FreePort(t)
 	dir := t.TempDir()
@@ -179,8 +179,8 @@ func (a *agentPod) confine(user *syscall.Credential) {
 		must.NoError(a.t, os.Symlink("/volumes/"+mount.Name, path))
 	}
 	must.NoError(a.t, os.CopyFS(filepath.Join(a.Dir, "var/run/secrets/kubernetes.io/serviceaccount"),
-		os.DirFS(a.mounted)))
-	binary := read(a.t, a.Programs[testenv.AgentProgram][0])
+		os.DirFS(a.serviceAccountDir)))
+	binary := readFile(a.t, a.Programs[testenv.AgentProgram][0])
 	must.NoError(a.t, os.WriteFile(filepath.Join(a.Dir, "fairlead-agent"), []byte(binary), 0o755))
 }
 
@@ -193,9 +193,10 @@ func (a *agentPod) run() {
 	if a.user != nil {
 		cmd.Path, cmd.Dir = "/fairlead-agent", "/"
 		cmd.SysProcAttr.Chroot, cmd.SysProcAttr.Credential = a.Dir, a.user
-	} else if a.mounted != "" {
+	} else if a.serviceAccountDir != "" {
 		const script = `mount -t tmpfs none /var/run && mkdir -p /var/run/secrets/kubernetes.io/serviceaccount && cp "$0"/* /var/run/secrets/kubernetes.io/serviceaccount && exec "$@"`
-		cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", script, a.mounted, cmd.Path}, cmd.Args[1:]...)
+		cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", script, a.serviceAccountDir, cmd.Path},
+			cmd.Args[1:]...)
 		cmd.SysProcAttr.Unshareflags = syscall.CLONE_NEWNS
 	}
 	must.NoError(a.t, cmd.Start())
@@ -213,7 +214,7 @@ func (a *agentPod) run() {
 }
 
 // says waits until the agent has said something.
-func (a *agentPod) says(t *testing.T, text string) {
+func (a *agentPod) awaitLog(t *testing.T, text string) {
 	t.Helper()
 	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(context.Context) error {
 		if !strings.Contains(a.log.String(), text) {
@@ -228,15 +229,15 @@ func tail(text string) string {
 }
 
 // answer is what a kubectl command line through bridge and agent gave.
-type answer struct {
+type commandResult struct {
 	stdout, stderr string
 	code           int
 }
 
 // kubectl runs a command line on an account, as an operator would.
-func kubectl(t *testing.T, bridge testenv.Bridge, account string, stdin string, arguments ...string) answer {
+func kubectl(t *testing.T, bridge testenv.Bridge, account string, stdin string, arguments ...string) commandResult {
 	t.Helper()
-	built, err := programs()
+	built, err := buildPrograms()
 	must.NoError(t, err)
 	cmd := exec.CommandContext(must.Context(t, time.Minute), built["fairlead"][0],
 		append([]string{"--bridge", bridge.Admin, "--token-file", bridge.AdminTokenFile, "kubectl", account, "--"},
@@ -248,7 +249,7 @@ func kubectl(t *testing.T, bridge testenv.Bridge, account string, stdin string, 
 	if err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)
 	}
-	return answer{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
+	return commandResult{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }
 
 // accountNames are those that a bridge knows.
@@ -267,5 +268,5 @@ func accountNames(t *testing.T, client adminv1connect.AdminServiceClient) []stri
 
 func deploymentOf(t *testing.T, all []*object, name string) *appsv1.Deployment {
 	t.Helper()
-	return find[appsv1.Deployment](t, all, "Deployment", name)
+	return findObject[appsv1.Deployment](t, all, "Deployment", name)
 }

@@ -25,46 +25,48 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// TestAgentOnARealAPIServer installs the agent with Helm's and kustomize's own libraries on a real API server, and runs
+// TestAgent_InstallsOnRealAPIServer installs the agent with Helm's and kustomize's own libraries on a real API server,
+// and runs
 // what was installed.
-func TestAgentOnARealAPIServer(t *testing.T) {
+func TestAgent_InstallsOnRealAPIServer(t *testing.T) {
 	team := newTeamCA(t)
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,
 		ConfigureBridge: func(config map[string]any) {
-			merge(config, map[string]any{"agents": map[string]any{"tls": map[string]any{"clientCaFile": team.file()},
-				"certificates": byTheTeam}})
+			deepMerge(config,
+				map[string]any{"agents": map[string]any{"tls": map[string]any{"clientCaFile": team.writeCertFile()},
+					"certificates": teamCertificateRules}})
 		}})
-	failIfTold(t)
+	failIfRequested(t)
 	kube, err := env.Kube(0)
 	must.NoError(t, err)
 	client, err := env.Bridges[0].AdminClient()
 	must.NoError(t, err)
-	x := &agentWorld{env: env, kube: kube, admin: client, bridge: env.Bridges[0]}
+	x := &fixture{env: env, kube: kube, admin: client, bridge: env.Bridges[0]}
 	for _, ns := range []string{"shop", "pay"} {
-		x.namespace(t, ns)
+		x.createNamespace(t, ns)
 	}
-	fixed, err := Objects([]byte(strings.ReplaceAll(fmt.Sprintf(web, "shop"), `"web"`, `"fixed"`)))
+	fixed, err := ParseObjects([]byte(strings.ReplaceAll(fmt.Sprintf(deploymentJSON, "shop"), `"web"`, `"fixed"`)))
 	must.NoError(t, err)
 	x.apply(t, fixed)
 	t.Run("levels", func(t *testing.T) {
 		for _, level := range []string{"view", "deploy", "admin"} {
-			t.Run(level, func(t *testing.T) { x.level(t, level) })
+			t.Run(level, func(t *testing.T) { x.testRBACLevel(t, level) })
 		}
-		t.Run("namespaces", x.namespaced)
+		t.Run("namespaces", x.testNamespacedRBAC)
 	})
-	t.Run("release lifecycle", x.life)
-	t.Run("account removal", x.fewer)
-	t.Run("identities", x.identities)
-	t.Run("kustomize", x.kustomized)
-	t.Run("client certificates", func(t *testing.T) { x.certified(t, team) })
-	t.Run("one file", x.oneFile)
-	t.Run("agent join", x.join)
-	t.Run("operator", x.operator)
-	t.Run("documentation", x.documentation)
-	t.Run("Spinnaker manifests", x.beside)
+	t.Run("release lifecycle", x.testReleaseLifecycle)
+	t.Run("account removal", x.testAccountRemoval)
+	t.Run("identities", x.testIdentities)
+	t.Run("kustomize", x.testKustomization)
+	t.Run("client certificates", func(t *testing.T) { x.testClientCertificates(t, team) })
+	t.Run("one file", x.testSingleFileManifest)
+	t.Run("agent join", x.testAgentJoin)
+	t.Run("operator", x.testOperatorComponent)
+	t.Run("documentation", x.testGuides)
+	t.Run("Spinnaker manifests", x.testSpinnakerManifests)
 }
 
-type agentWorld struct {
+type fixture struct {
 	env    *testenv.Env
 	kube   kubernetes.Interface
 	admin  adminv1connect.AdminServiceClient
@@ -75,7 +77,7 @@ type agentWorld struct {
 	apiServer string
 }
 
-func (x *agentWorld) namespace(t *testing.T, name string) {
+func (x *fixture) createNamespace(t *testing.T, name string) {
 	t.Helper()
 	_, err := x.kube.CoreV1().Namespaces().Create(t.Context(),
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
@@ -83,7 +85,7 @@ func (x *agentWorld) namespace(t *testing.T, name string) {
 }
 
 // helm is Helm's configuration for a namespace of the cluster.
-func (x *agentWorld) helm(t *testing.T, namespace string) *action.Configuration {
+func (x *fixture) helmConfig(t *testing.T, namespace string) *action.Configuration {
 	t.Helper()
 	flags := genericclioptions.NewConfigFlags(true)
 	flags.KubeConfig, flags.Namespace = &x.env.Clusters[0].Kubeconfig, &namespace
@@ -93,19 +95,19 @@ func (x *agentWorld) helm(t *testing.T, namespace string) *action.Configuration 
 }
 
 // helmPatience bounds what Helm waits for; kwok makes pods ready within a second, on a busy machine within a minute.
-const helmPatience = 5 * time.Minute
+const helmTimeout = 5 * time.Minute
 
-func (x *agentWorld) install(t *testing.T, namespace string, values map[string]any) *release.Release {
+func (x *fixture) installChart(t *testing.T, namespace string, values map[string]any) *release.Release {
 	t.Helper()
-	install := action.NewInstall(x.helm(t, namespace))
+	install := action.NewInstall(x.helmConfig(t, namespace))
 	install.ReleaseName, install.Namespace, install.CreateNamespace = "agent", namespace, true
-	install.Wait, install.Timeout = true, helmPatience
-	made, err := install.RunWithContext(t.Context(), load(t), values)
+	install.Wait, install.Timeout = true, helmTimeout
+	rel, err := install.RunWithContext(t.Context(), loadChart(t), values)
 	must.NoError(t, err)
-	return made
+	return rel
 }
 
-func load(t *testing.T) *chart.Chart {
+func loadChart(t *testing.T) *chart.Chart {
 	t.Helper()
 	loaded, err := loader.Load(chartDirectory)
 	must.NoError(t, err)
@@ -113,34 +115,34 @@ func load(t *testing.T) *chart.Chart {
 }
 
 // values are those of an agent that serves one account here.
-func (x *agentWorld) values(t *testing.T, account, more string) map[string]any {
+func (x *fixture) accountValues(t *testing.T, account, extra string) map[string]any {
 	t.Helper()
-	token, pin := enrol(t, x.admin, account)
-	return values(t, fmt.Sprintf(`
+	token, pin := createToken(t, x.admin, account)
+	return chartValues(t, fmt.Sprintf(`
 bridge: {address: %q, caPin: %q}
 token: {value: %q}
 accounts: [{name: %q, serviceAccount: true}]
-%s`, x.bridge.Agents, pin, token, account, more))
+%s`, x.bridge.Agents, pin, token, account, extra))
 }
 
 // start runs the agent of a release.
-func (x *agentWorld) start(t *testing.T, made *release.Release) *agentPod {
+func (x *fixture) startAgent(t *testing.T, rel *release.Release) *agentPod {
 	t.Helper()
-	all, err := Objects([]byte(made.Manifest))
+	all, err := ParseObjects([]byte(rel.Manifest))
 	must.NoError(t, err)
-	a := newAgentPod(t, x.env, all, deploymentOf(t, all, "agent-fairlead-agent").Spec.Template, made.Namespace)
+	a := newAgentPod(t, x.env, all, deploymentOf(t, all, "agent-fairlead-agent").Spec.Template, rel.Namespace)
 	a.run()
 	return a
 }
 
 const (
-	web = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web","namespace":%q},"spec":{"selector":{"matchLabels":{"a":"b"}},"template":{"metadata":{"labels":{"a":"b"}},"spec":{"containers":[{"name":"c","image":"example.com/c"}]}}}}`
-	key = `{"apiVersion":"v1","kind":"Secret","metadata":{"name":"key","namespace":%q},"stringData":{"a":"b"}}`
-	crd = `{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"things.%s.example.com"},"spec":{"group":"%[1]s.example.com","scope":"Namespaced","names":{"plural":"things","singular":"thing","kind":"Thing"},"versions":[{"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object"}}}]}}`
+	deploymentJSON = `{"apiVersion":"apps/v1","kind":"Deployment","metadata":{"name":"web","namespace":%q},"spec":{"selector":{"matchLabels":{"a":"b"}},"template":{"metadata":{"labels":{"a":"b"}},"spec":{"containers":[{"name":"c","image":"example.com/c"}]}}}}`
+	secretJSON     = `{"apiVersion":"v1","kind":"Secret","metadata":{"name":"key","namespace":%q},"stringData":{"a":"b"}}`
+	crdJSON        = `{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"things.%s.example.com"},"spec":{"group":"%[1]s.example.com","scope":"Namespaced","names":{"plural":"things","singular":"thing","kind":"Thing"},"versions":[{"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object"}}}]}}`
 )
 
 // expect runs operations and asserts which of them the API server allows.
-func (x *agentWorld) expect(t *testing.T, account string, operations []operation) {
+func (x *fixture) expectOperations(t *testing.T, account string, operations []operation) {
 	t.Helper()
 	// An agent is ready when it is connected; its accounts are accepted a moment later.
 	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(context.Context) error {
@@ -167,62 +169,62 @@ type operation struct {
 }
 
 // level installs the agent with a level of rights, and does what Clouddriver would.
-func (x *agentWorld) level(t *testing.T, level string) {
+func (x *fixture) testRBACLevel(t *testing.T, level string) {
 	account := "level-" + level
-	x.start(t, x.install(t, "fairlead-"+level, x.values(t, account, "rbac: {level: "+level+"}")))
-	deploys, everything := level != "view", level == "admin"
-	x.expect(t, account, []operation{
+	x.startAgent(t, x.installChart(t, "fairlead-"+level, x.accountValues(t, account, "rbac: {level: "+level+"}")))
+	canDeploy, isAdmin := level != "view", level == "admin"
+	x.expectOperations(t, account, []operation{
 		{"-o json get namespace", "", true},
 		{"-o json get deployment,replicaSet,pod,service,ingress.networking.k8s.io --namespace shop", "", true},
 		{"-o json get job,cronJob,statefulSet,daemonSet,networkPolicy.networking.k8s.io --namespace shop", "", true},
 		{"-o json get event --namespace shop", "", true},
-		{"-o json get secret --namespace shop", "", deploys},
-		{"-o json get clusterRole", "", everything},
-		{"apply -o json -f -", fmt.Sprintf(web, "shop"), deploys},
-		{"apply -o json -f -", fmt.Sprintf(key, "shop"), deploys},
-		{"apply -o json -f -", fmt.Sprintf(crd, level), everything},
-		{"scale --replicas=2 deployment/fixed --namespace shop", "", deploys},
-		{"delete deployment web --namespace shop", "", deploys},
-		{"delete secret key --namespace shop", "", deploys},
+		{"-o json get secret --namespace shop", "", canDeploy},
+		{"-o json get clusterRole", "", isAdmin},
+		{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "shop"), canDeploy},
+		{"apply -o json -f -", fmt.Sprintf(secretJSON, "shop"), canDeploy},
+		{"apply -o json -f -", fmt.Sprintf(crdJSON, level), isAdmin},
+		{"scale --replicas=2 deployment/fixed --namespace shop", "", canDeploy},
+		{"delete deployment web --namespace shop", "", canDeploy},
+		{"delete secret key --namespace shop", "", canDeploy},
 	})
 }
 
 // namespaced gives the agent Roles in one namespace, and nothing else.
-func (x *agentWorld) namespaced(t *testing.T) {
+func (x *fixture) testNamespacedRBAC(t *testing.T) {
 	const account = "level-namespaces"
-	token, pin := enrol(t, x.admin, account)
-	x.start(t, x.install(t, "fairlead-namespaces", values(t, fmt.Sprintf(`
+	token, pin := createToken(t, x.admin, account)
+	x.startAgent(t, x.installChart(t, "fairlead-namespaces", chartValues(t, fmt.Sprintf(`
 bridge: {address: %q, caPin: %q}
 token: {value: %q}
 accounts: [{name: %s, serviceAccount: true, onlyNamespacedResources: true, namespaces: [pay]}]
 rbac: {level: deploy, namespaces: [pay]}`, x.bridge.Agents, pin, token, account))))
-	x.expect(t, account, []operation{
+	x.expectOperations(t, account, []operation{
 		{"-o json get pod --namespace pay", "", true},
 		{"-o json get pod --namespace shop", "", false},
-		{"apply -o json -f -", fmt.Sprintf(web, "pay"), true},
-		{"apply -o json -f -", fmt.Sprintf(web, "shop"), false},
+		{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "pay"), true},
+		{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "shop"), false},
 		{"delete deployment web --namespace pay", "", true},
 	})
 }
 
 // life is install, upgrade, rollback and uninstall.
-func (x *agentWorld) life(t *testing.T) {
+func (x *fixture) testReleaseLifecycle(t *testing.T) {
 	const account, namespace = "released", "fairlead-life"
-	first := x.install(t, namespace, x.values(t, account, "rbac: {level: view}"))
+	first := x.installChart(t, namespace, x.accountValues(t, account, "rbac: {level: view}"))
 	began := time.Now()
-	a := x.start(t, first)
-	x.expect(t, account, []operation{{"apply -o json -f -", fmt.Sprintf(web, "shop"), false}})
+	a := x.startAgent(t, first)
+	x.expectOperations(t, account, []operation{{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "shop"), false}})
 	t.Logf("a new agent's account answered an operation %.1f s after the pod had started", time.Since(began).Seconds())
 
-	upgrade := action.NewUpgrade(x.helm(t, namespace))
-	upgrade.Namespace, upgrade.Wait, upgrade.Timeout, upgrade.ReuseValues = namespace, true, helmPatience, true
-	second, err := upgrade.RunWithContext(t.Context(), "agent", load(t),
+	upgrade := action.NewUpgrade(x.helmConfig(t, namespace))
+	upgrade.Namespace, upgrade.Wait, upgrade.Timeout, upgrade.ReuseValues = namespace, true, helmTimeout, true
+	second, err := upgrade.RunWithContext(t.Context(), "agent", loadChart(t),
 		map[string]any{"replicas": 2, "rbac": map[string]any{"level": "deploy"}})
 	must.NoError(t, err)
 	if second.Version != 2 || second.Info.Status != release.StatusDeployed {
 		t.Errorf("upgraded: version %d, %s", second.Version, second.Info.Status)
 	}
-	x.expect(t, account, []operation{{"apply -o json -f -", fmt.Sprintf(web, "shop"), true},
+	x.expectOperations(t, account, []operation{{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "shop"), true},
 		{"delete deployment web --namespace shop", "", true}})
 	budgets, err := x.kube.PolicyV1().PodDisruptionBudgets(namespace).List(t.Context(), metav1.ListOptions{})
 	must.NoError(t, err)
@@ -230,18 +232,18 @@ func (x *agentWorld) life(t *testing.T) {
 		t.Errorf("%d disruption budgets for two replicas", len(budgets.Items))
 	}
 
-	rollback := action.NewRollback(x.helm(t, namespace))
-	rollback.Version, rollback.Wait, rollback.Timeout = 1, true, helmPatience
+	rollback := action.NewRollback(x.helmConfig(t, namespace))
+	rollback.Version, rollback.Wait, rollback.Timeout = 1, true, helmTimeout
 	must.NoError(t, rollback.Run("agent"))
-	x.expect(t, account, []operation{{"apply -o json -f -", fmt.Sprintf(web, "shop"), false}})
+	x.expectOperations(t, account, []operation{{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "shop"), false}})
 
 	// The hook's Job would run in the cluster, whose nodes are played: its pod is run here, then Helm goes through with
 	// the uninstall.
 	began = time.Now()
-	x.leave(t, first, a)
+	x.runPreDeleteHook(t, first, a)
 	t.Logf("an uninstall took the account out of Clouddriver within %.1f s", time.Since(began).Seconds())
-	uninstall := action.NewUninstall(x.helm(t, namespace))
-	uninstall.Wait, uninstall.Timeout = true, helmPatience
+	uninstall := action.NewUninstall(x.helmConfig(t, namespace))
+	uninstall.Wait, uninstall.Timeout = true, helmTimeout
 	_, err = uninstall.Run("agent")
 	must.NoError(t, err)
 	for what, list := range map[string]func() (int, error){
@@ -275,30 +277,30 @@ func (x *agentWorld) life(t *testing.T) {
 
 // fewer takes an account out of a release's values: the pods stay, so that the running agent sees that the account has
 // gone.
-func (x *agentWorld) fewer(t *testing.T) {
+func (x *fixture) testAccountRemoval(t *testing.T) {
 	const namespace = "fairlead-fewer"
-	token, pin := enrol(t, x.admin, "fewer-*")
-	first := x.install(t, namespace, values(t, fmt.Sprintf(`
+	token, pin := createToken(t, x.admin, "fewer-*")
+	first := x.installChart(t, namespace, chartValues(t, fmt.Sprintf(`
 bridge: {address: %q, caPin: %q}
 token: {value: %q}
 accounts: [{name: fewer-stays, serviceAccount: true}, {name: fewer-leaves, serviceAccount: true}]`, x.bridge.Agents, pin, token)))
-	a := x.start(t, first)
-	x.expect(t, "fewer-leaves", nil)
+	a := x.startAgent(t, first)
+	x.expectOperations(t, "fewer-leaves", nil)
 
 	template := func(r *release.Release) (all []*object, pod corev1.PodTemplateSpec) {
-		all, err := Objects([]byte(r.Manifest))
+		all, err := ParseObjects([]byte(r.Manifest))
 		must.NoError(t, err)
 		return all, deploymentOf(t, all, "agent-fairlead-agent").Spec.Template
 	}
 	_, before := template(first)
-	for _, left := range [][]string{{"fewer-stays"}, {}} {
+	for _, remaining := range [][]string{{"fewer-stays"}, {}} {
 		accounts := []any{}
-		for _, name := range left {
+		for _, name := range remaining {
 			accounts = append(accounts, map[string]any{"name": name, "serviceAccount": true})
 		}
-		upgrade := action.NewUpgrade(x.helm(t, namespace))
-		upgrade.Namespace, upgrade.Wait, upgrade.Timeout, upgrade.ReuseValues = namespace, true, helmPatience, true
-		next, err := upgrade.RunWithContext(t.Context(), "agent", load(t), map[string]any{"accounts": accounts})
+		upgrade := action.NewUpgrade(x.helmConfig(t, namespace))
+		upgrade.Namespace, upgrade.Wait, upgrade.Timeout, upgrade.ReuseValues = namespace, true, helmTimeout, true
+		next, err := upgrade.RunWithContext(t.Context(), "agent", loadChart(t), map[string]any{"accounts": accounts})
 		must.NoError(t, err)
 		all, after := template(next)
 		if diff := cmp.Diff(before, after); diff != "" {
@@ -311,8 +313,8 @@ accounts: [{name: fewer-stays, serviceAccount: true}, {name: fewer-leaves, servi
 			names := slices.DeleteFunc(accountNames(t, x.admin), func(name string) bool {
 				return !strings.HasPrefix(name, "fewer-")
 			})
-			if !slices.Equal(names, left) {
-				return fmt.Errorf("the bridge knows %v, want %v", names, left)
+			if !slices.Equal(names, remaining) {
+				return fmt.Errorf("the bridge knows %v, want %v", names, remaining)
 			}
 			return nil
 		}))
@@ -321,16 +323,16 @@ accounts: [{name: fewer-stays, serviceAccount: true}, {name: fewer-leaves, servi
 }
 
 // leave runs the pod of the release's pre-delete hook.
-func (x *agentWorld) leave(t *testing.T, made *release.Release, running *agentPod) {
+func (x *fixture) runPreDeleteHook(t *testing.T, rel *release.Release, running *agentPod) {
 	t.Helper()
-	all, err := Objects([]byte(made.Manifest))
+	all, err := ParseObjects([]byte(rel.Manifest))
 	must.NoError(t, err)
 	var hooks []*object
-	for _, hook := range made.Hooks {
+	for _, hook := range rel.Hooks {
 		if !slices.Equal(hook.Events, []release.HookEvent{release.HookPreDelete}) {
 			t.Errorf("hook %s runs at %v", hook.Name, hook.Events)
 		}
-		parsed, err := Objects([]byte(hook.Manifest))
+		parsed, err := ParseObjects([]byte(hook.Manifest))
 		must.NoError(t, err)
 		hooks = append(hooks, parsed...)
 	}
@@ -340,7 +342,7 @@ func (x *agentWorld) leave(t *testing.T, made *release.Release, running *agentPo
 	if !slices.Contains(accountNames(t, x.admin), "released") {
 		t.Fatal("the account is not there before it leaves")
 	}
-	pod := newAgentPod(t, x.env, all, find[job](t, hooks, "Job", hooks[0].GetName()).Spec.Template, made.Namespace)
+	pod := newAgentPod(t, x.env, all, findObject[job](t, hooks, "Job", hooks[0].GetName()).Spec.Template, rel.Namespace)
 	cmd, err := pod.Command(must.Context(t, time.Minute), pod.container, pod.log)
 	must.NoError(t, err)
 	if err := cmd.Run(); err != nil {
@@ -352,23 +354,24 @@ func (x *agentWorld) leave(t *testing.T, made *release.Release, running *agentPo
 }
 
 // kustomized runs the agent of the kustomization for agent mode, with an operator's configuration.
-func (x *agentWorld) kustomized(t *testing.T) {
+func (x *fixture) testKustomization(t *testing.T) {
 	const account = "kustomized"
-	all := objects(t, func() ([]byte, error) { return configured(t, x, "agent", account) })
+	all := renderObjects(t, func() ([]byte, error) { return buildAgentKustomization(t, x, "agent", account) })
 	x.apply(t, all)
 	a := newAgentPod(t, x.env, all, deploymentOf(t, all, "fairlead-agent").Spec.Template, "fairlead")
 	a.run()
-	x.expect(t, account, []operation{
-		{"apply -o json -f -", fmt.Sprintf(web, "shop"), true}, {"delete deployment web --namespace shop", "", true},
+	x.expectOperations(t, account, []operation{
+		{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "shop"), true}, {"delete deployment web --namespace shop",
+			"", true},
 		{"-o json get clusterRole", "", false},
 	})
 }
 
 // oneFile runs the agent of the one-file manifest, with the four words of its configuration replaced.
-func (x *agentWorld) oneFile(t *testing.T) {
+func (x *fixture) testSingleFileManifest(t *testing.T) {
 	const account = "onefile"
-	token, pin := enrol(t, x.admin, account)
-	text := read(t, filepath.Join(deploy, "manifests", "configuration.yaml"))
+	token, pin := createToken(t, x.admin, account)
+	text := readFile(t, filepath.Join(agentDeployDir, "manifests", "configuration.yaml"))
 	for from, to := range map[string]string{"BRIDGE:9091": x.bridge.Agents, `"PIN"`: `"` + pin + `"`,
 		"name: CLUSTER": "name: " + account, "token: TOKEN": "token: " + token} {
 		if strings.Count(text, from) != 1 {
@@ -376,12 +379,12 @@ func (x *agentWorld) oneFile(t *testing.T) {
 		}
 		text = strings.Replace(text, from, to, 1)
 	}
-	text = read(t, filepath.Join(deploy, "manifests", "fairlead-agent.yaml")) + "---\n" + text
-	all, err := Objects([]byte(text))
+	text = readFile(t, filepath.Join(agentDeployDir, "manifests", "fairlead-agent.yaml")) + "---\n" + text
+	all, err := ParseObjects([]byte(text))
 	must.NoError(t, err)
 	x.shell(t, "kubectl create namespace fairlead --dry-run=client -o yaml | kubectl apply -f -")
 	x.apply(t, all)
 	a := newAgentPod(t, x.env, all, deploymentOf(t, all, "fairlead-agent").Spec.Template, "fairlead")
 	a.run()
-	x.expect(t, account, []operation{{"-o json get pod --namespace shop", "", true}})
+	x.expectOperations(t, account, []operation{{"-o json get pod --namespace shop", "", true}})
 }

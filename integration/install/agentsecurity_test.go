@@ -21,7 +21,7 @@ func renderChart(t *testing.T, c *chart.Chart, text string, apis ...string) *rel
 	install.DryRun, install.ClientOnly, install.APIVersions = true, true, apis
 	install.ReleaseName, install.Namespace = "fairlead-agent", "fairlead"
 	install.KubeVersion = &chartutil.KubeVersion{Version: "v1.34.2", Major: "1", Minor: "34"}
-	rendered, err := install.Run(c, values(t, text))
+	rendered, err := install.Run(c, chartValues(t, text))
 	must.NoError(t, err)
 	return rendered
 }
@@ -29,10 +29,10 @@ func renderChart(t *testing.T, c *chart.Chart, text string, apis ...string) *rel
 // chartPods returns the pods of the Deployment and of the uninstall Job.
 func chartPods(t *testing.T, rendered *release.Release) []corev1.PodSpec {
 	t.Helper()
-	all, err := Objects([]byte(rendered.Manifest + "\n---\n" + rendered.Hooks[0].Manifest))
+	all, err := ParseObjects([]byte(rendered.Manifest + "\n---\n" + rendered.Hooks[0].Manifest))
 	must.NoError(t, err)
 	return []corev1.PodSpec{deploymentOf(t, all, "fairlead-agent").Spec.Template.Spec,
-		find[job](t, all, "Job", "fairlead-agent-leave").Spec.Template.Spec}
+		findObject[job](t, all, "Job", "fairlead-agent-leave").Spec.Template.Spec}
 }
 
 // restrictedPod returns the default security context with the given IDs.
@@ -58,7 +58,7 @@ func TestChart_OmitsFixedIDsOnOpenShift(t *testing.T) {
 		// "helm upgrade --reuse-values" from an earlier release has none of these values.
 		{"{openshift: null, podSecurityContext: null, securityContext: null}", other, fixed, fixed},
 	} {
-		for _, pod := range chartPods(t, renderChart(t, load(t), test.values, test.api)) {
+		for _, pod := range chartPods(t, renderChart(t, loadChart(t), test.values, test.api)) {
 			if diff := cmp.Diff(restrictedPod(test.user, test.group), pod.SecurityContext); diff != "" {
 				t.Errorf("%q with %s: %s", test.values, test.api, diff)
 			}
@@ -69,7 +69,7 @@ func TestChart_OmitsFixedIDsOnOpenShift(t *testing.T) {
 func TestChart_OverridesContainerSecurityContext(t *testing.T) {
 	want := &corev1.SecurityContext{ReadOnlyRootFilesystem: new(false), AllowPrivilegeEscalation: new(false),
 		Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}}}
-	for _, pod := range chartPods(t, renderChart(t, load(t), "securityContext: {readOnlyRootFilesystem: false}")) {
+	for _, pod := range chartPods(t, renderChart(t, loadChart(t), "securityContext: {readOnlyRootFilesystem: false}")) {
 		if diff := cmp.Diff(want, pod.Containers[0].SecurityContext); diff != "" {
 			t.Error(diff)
 		}
@@ -77,7 +77,7 @@ func TestChart_OverridesContainerSecurityContext(t *testing.T) {
 }
 
 func TestKustomize_OpenShiftComponentOmitsFixedIDs(t *testing.T) {
-	all := objects(t, func() ([]byte, error) { return overlay(t, "agent", "rbac-deploy", "openshift") })
+	all := renderObjects(t, func() ([]byte, error) { return buildOverlay(t, "agent", "rbac-deploy", "openshift") })
 	got := deploymentOf(t, all, "fairlead-agent").Spec.Template.Spec.SecurityContext
 	if diff := cmp.Diff(restrictedPod(nil, nil), got); diff != "" {
 		t.Error(diff)
@@ -96,7 +96,7 @@ func TestChart_ExplainsPlaceholderImage(t *testing.T) {
 		{"9.1.0", "", true, false},
 		{"9.1.0", repository, false, false},
 	} {
-		c := load(t)
+		c := loadChart(t)
 		if test.appVersion != "" {
 			c.Metadata.AppVersion = test.appVersion
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func read(t *testing.T, file string) string {
+func readFile(t *testing.T, file string) string {
 	t.Helper()
 	content, err := os.ReadFile(file)
 	must.NoError(t, err)
@@ -23,7 +23,7 @@ func read(t *testing.T, file string) string {
 }
 
 // apply is `kubectl apply -f -` by kubectl itself, as administrator.
-func (x *agentWorld) apply(t *testing.T, all []*object) {
+func (x *fixture) apply(t *testing.T, all []*object) {
 	t.Helper()
 	var manifests bytes.Buffer
 	for _, o := range all {
@@ -40,28 +40,28 @@ func (x *agentWorld) apply(t *testing.T, all []*object) {
 }
 
 // configured builds a mode's kustomization with an account's configuration in its files, as the comment in it says.
-func configured(t *testing.T, x *agentWorld, mode, account string) ([]byte, error) {
+func buildAgentKustomization(t *testing.T, x *fixture, mode, account string) ([]byte, error) {
 	t.Helper()
-	token, pin := enrol(t, x.admin, account)
+	token, pin := createToken(t, x.admin, account)
 	root := t.TempDir()
-	must.NoError(t, os.CopyFS(root, os.DirFS(filepath.Join(deploy, "kustomize"))))
+	must.NoError(t, os.CopyFS(root, os.DirFS(filepath.Join(agentDeployDir, "kustomize"))))
 	config := filepath.Join(root, mode, "fairlead-agent.yml")
 	text := strings.NewReplacer("BRIDGE:9091", x.bridge.Agents, "spin-clouddriver-grpc:9091", x.bridge.Agents,
-		"PIN", pin, "CLUSTER", account).Replace(read(t, config))
+		"PIN", pin, "CLUSTER", account).Replace(readFile(t, config))
 	must.NoError(t, os.WriteFile(config, []byte(text), 0o644))
 	must.NoError(t, os.WriteFile(filepath.Join(root, mode, "token"), []byte(token), 0o600))
 	if kubeconfigs := filepath.Join(root, mode, "kubeconfigs"); mode != "agent" {
-		must.NoError(t, os.WriteFile(filepath.Join(kubeconfigs, account), x.kubeconfig(t), 0o600))
+		must.NoError(t, os.WriteFile(filepath.Join(kubeconfigs, account), x.adminKubeconfig(t), 0o600))
 		file := filepath.Join(root, mode, "kustomization.yaml")
 		must.NoError(t, os.WriteFile(file,
-			[]byte(strings.ReplaceAll(read(t, file), "kubeconfigs/CLUSTER", "kubeconfigs/"+account)), 0o644))
+			[]byte(strings.ReplaceAll(readFile(t, file), "kubeconfigs/CLUSTER", "kubeconfigs/"+account)), 0o644))
 	}
-	x.apply(t, objects(t, func() ([]byte, error) { return Kustomize(filepath.Join(root, "namespace")) }))
+	x.apply(t, renderObjects(t, func() ([]byte, error) { return Kustomize(filepath.Join(root, "namespace")) }))
 	return Kustomize(filepath.Join(root, mode))
 }
 
 // kubeconfig is an administrator's, for an agent that reaches the cluster by it.
-func (x *agentWorld) kubeconfig(t *testing.T) []byte {
+func (x *fixture) adminKubeconfig(t *testing.T) []byte {
 	t.Helper()
 	config, err := clientcmd.LoadFromFile(x.env.Clusters[0].Kubeconfig)
 	must.NoError(t, err)

@@ -15,7 +15,7 @@ type balancer struct {
 	net.Listener
 
 	accepted atomic.Int32
-	ended    chan error
+	serveErr chan error
 }
 
 // newBalancer passes connections at an address ("127.0.0.1:0": any port) on until the test has ended, or until it is
@@ -24,11 +24,11 @@ func newBalancer(t *testing.T, address, target string) *balancer {
 	t.Helper()
 	listener, err := net.Listen("tcp", address)
 	must.NoError(t, err)
-	b := &balancer{Listener: listener, ended: make(chan error, 1)}
-	go func() { b.ended <- relay.Serve(b, target) }()
+	b := &balancer{Listener: listener, serveErr: make(chan error, 1)}
+	go func() { b.serveErr <- relay.Serve(b, target) }()
 	t.Cleanup(func() {
 		_ = b.Close() // may be closed already
-		if err := <-b.ended; !errors.Is(err, net.ErrClosed) {
+		if err := <-b.serveErr; !errors.Is(err, net.ErrClosed) {
 			t.Error(err)
 		}
 	})

@@ -16,7 +16,7 @@ import (
 )
 
 // armorysService is where the Armory Scale Agent's agents go, in the same kustomization.
-const armorysService = `---
+const armoryService = `---
 apiVersion: v1
 kind: Service
 metadata: {name: spin-clouddriver-grpc, namespace: spinnaker}
@@ -24,12 +24,12 @@ spec: {selector: {app: spin}, ports: [{port: 9091}]}
 `
 
 // besideArmory builds both components over a Spinnaker that runs the Armory Scale Agent in the given namespace.
-func besideArmory(t *testing.T, namespace string) (service *object, others []*object) {
+func buildWithArmory(t *testing.T, namespace string) (service *object, others []*object) {
 	t.Helper()
-	theirs := spinnakerService("spinnaker.armory.io") + anotherPlugin + armorysService
-	root := operatorLayout(t, strings.ReplaceAll(theirs, "namespace: spinnaker", "namespace: "+namespace),
+	userManifests := spinnakerService("spinnaker.armory.io") + otherPluginConfig + armoryService
+	root := operatorLayout(t, strings.ReplaceAll(userManifests, "namespace: spinnaker", "namespace: "+namespace),
 		map[string]string{
-			"install/fairlead/service.yml": read(t, filepath.Join(operatorFolder, "service-beside-armory.yml")),
+			"install/fairlead/service.yml": readFile(t, filepath.Join(operatorFolder, "service-beside-armory.yml")),
 			"install/kustomization.yaml": strings.Replace(wrapperKustomization(t), "[fairlead]",
 				"[fairlead, beside-armory]", 1),
 		})
@@ -39,7 +39,7 @@ func besideArmory(t *testing.T, namespace string) (service *object, others []*ob
 }
 
 func TestBesideArmoryComponent_FollowsSpinnakerServiceNamespace(t *testing.T) {
-	service, others := besideArmory(t, "delivery")
+	service, others := buildWithArmory(t, "delivery")
 	if len(others) != 3 {
 		t.Fatalf("want two Services and a ConfigMap: %v", others)
 	}
@@ -50,15 +50,15 @@ func TestBesideArmoryComponent_FollowsSpinnakerServiceNamespace(t *testing.T) {
 	}
 }
 
-func TestComponentBesideArmoryLeavesItsPortAndItsService(t *testing.T) {
-	service, all := besideArmory(t, "spinnaker")
-	if s := find[corev1.Service](t, all, "Service", "spin-clouddriver-grpc"); !maps.Equal(s.Spec.Selector,
+func TestBesideArmoryComponent_KeepsArmoryPortAndService(t *testing.T) {
+	service, all := buildWithArmory(t, "spinnaker")
+	if s := findObject[corev1.Service](t, all, "Service", "spin-clouddriver-grpc"); !maps.Equal(s.Spec.Selector,
 		map[string]string{"app": "spin"}) {
 		t.Errorf("Armory's Service selects %v", s.Spec.Selector)
 	}
-	ours := find[corev1.Service](t, all, "Service", "fairlead-grpc").Spec
+	ours := findObject[corev1.Service](t, all, "Service", "fairlead-grpc").Spec
 	for _, part := range []string{"", "-rw", "-ro", "-ro-deck", "-caching"} {
-		d, _ := operated(t, service, "spin-clouddriver"+part)
+		d, _ := renderOperatorService(t, service, "spin-clouddriver"+part)
 		pod := d.Spec.Template
 		if got := labels.SelectorFromSet(ours.Selector).Matches(labels.Set(pod.Labels)); got != (part == "" ||
 			part == "-rw") {

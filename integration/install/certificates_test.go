@@ -27,7 +27,7 @@ type teamCA struct {
 }
 
 // byTheTeam is the bridge's rule of what that CA's certificates are for.
-var byTheTeam = []any{map[string]any{"accounts": []any{"mutual-*"}, "issuer": []any{"^CN=Team CA$"},
+var teamCertificateRules = []any{map[string]any{"accounts": []any{"mutual-*"}, "issuer": []any{"^CN=Team CA$"},
 	"dns": []any{"*.agents.example.com"}}}
 
 func newTeamCA(t *testing.T) *teamCA {
@@ -44,7 +44,7 @@ func newTeamCA(t *testing.T) *teamCA {
 	return &teamCA{t, certificate, key}
 }
 
-func (ca *teamCA) file() string {
+func (ca *teamCA) writeCertFile() string {
 	ca.t.Helper()
 	file := filepath.Join(ca.t.TempDir(), "clients.crt")
 	must.NoError(ca.t, os.WriteFile(file,
@@ -54,7 +54,7 @@ func (ca *teamCA) file() string {
 }
 
 // secret is a client certificate as cert-manager puts it into a Secret.
-func (ca *teamCA) secret(namespace, name, dns string) *object {
+func (ca *teamCA) issueSecret(namespace, name, dns string) *object {
 	ca.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must.NoError(ca.t, err)
@@ -76,16 +76,17 @@ func (ca *teamCA) secret(namespace, name, dns string) *object {
 
 // certified runs agents that show certificates of a CA which is not the bridges', and have no enrolment token: by the
 // component for kustomize, and by the chart.
-func (x *agentWorld) certified(t *testing.T, ca *teamCA) {
-	does := []operation{{"apply -o json -f -", fmt.Sprintf(web, "shop"), true}, {"-o json get pod --namespace shop",
-		"", true}, {"delete deployment web --namespace shop", "", true}}
-	_, pin := enrol(t, x.admin, "nobody")
+func (x *fixture) testClientCertificates(t *testing.T, ca *teamCA) {
+	allowedOps := []operation{{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "shop"), true},
+		{"-o json get pod --namespace shop",
+			"", true}, {"delete deployment web --namespace shop", "", true}}
+	_, pin := createToken(t, x.admin, "nobody")
 	x.shell(t, "for n in fairlead fairlead-certified; do kubectl create namespace $n --dry-run=client -o yaml | kubectl apply -f -; done")
 
 	t.Run("component mtls", func(t *testing.T) {
 		const account = "mutual-kustomize"
-		all := objects(t, func() ([]byte, error) { return mutual(t, x, account, pin) })
-		secret := ca.secret("fairlead", "fairlead-agent-client", "kustomize.agents.example.com")
+		all := renderObjects(t, func() ([]byte, error) { return buildMTLSKustomization(t, x, account, pin) })
+		secret := ca.issueSecret("fairlead", "fairlead-agent-client", "kustomize.agents.example.com")
 		all = append(all, secret)
 		x.apply(t, all)
 		d := deploymentOf(t, all, "fairlead-agent")
@@ -95,37 +96,37 @@ func (x *agentWorld) certified(t *testing.T, ca *teamCA) {
 			}
 		}
 		newAgentPod(t, x.env, all, d.Spec.Template, "fairlead").run()
-		x.expect(t, account, append(does, operation{"-o json get clusterRole", "", false}))
+		x.expectOperations(t, account, append(allowedOps, operation{"-o json get clusterRole", "", false}))
 	})
 	t.Run("chart, with a kubeconfig from a Secret", func(t *testing.T) {
 		const account, namespace = "mutual-helm", "fairlead-certified"
-		secrets := []*object{ca.secret(namespace, "agent-tls", "helm.agents.example.com"),
+		secrets := []*object{ca.issueSecret(namespace, "agent-tls", "helm.agents.example.com"),
 			{Object: map[string]any{"apiVersion": "v1", "kind": "Secret",
 				"metadata": map[string]any{"name": "far", "namespace": namespace},
-				"data":     map[string]any{"config": base64.StdEncoding.EncodeToString(x.kubeconfig(t))}}}}
+				"data":     map[string]any{"config": base64.StdEncoding.EncodeToString(x.adminKubeconfig(t))}}}}
 		x.apply(t, secrets)
-		made := x.install(t, namespace, values(t, fmt.Sprintf(`
+		rel := x.installChart(t, namespace, chartValues(t, fmt.Sprintf(`
 bridge: {address: %q, caPin: %q}
 token: {}
 clientCertificate: {secretName: agent-tls}
 accounts: [{name: %s}]
 kubeconfigs: {%[3]s: {secretName: far, key: config}}
 rbac: {create: false}`, x.bridge.Agents, pin, account)))
-		all, err := Objects([]byte(made.Manifest))
+		all, err := ParseObjects([]byte(rel.Manifest))
 		must.NoError(t, err)
 		all = append(all, secrets...)
 		newAgentPod(t, x.env, all, deploymentOf(t, all, "agent-fairlead-agent").Spec.Template, namespace).run()
 		// By the kubeconfig, which is an administrator's: the agent's own service account has no rights.
-		x.expect(t, account, append(does, operation{"-o json get clusterRole", "", true}))
+		x.expectOperations(t, account, append(allowedOps, operation{"-o json get clusterRole", "", true}))
 	})
 	t.Run("account that matches no rule", func(t *testing.T) {
 		const account = "other"
-		all := append(objects(t, func() ([]byte, error) {
-			return mutual(t, x, account, pin)
-		}), ca.secret("fairlead", "fairlead-agent-client", "kustomize.agents.example.com"))
+		all := append(renderObjects(t, func() ([]byte, error) {
+			return buildMTLSKustomization(t, x, account, pin)
+		}), ca.issueSecret("fairlead", "fairlead-agent-client", "kustomize.agents.example.com"))
 		a := newAgentPod(t, x.env, all, deploymentOf(t, all, "fairlead-agent").Spec.Template, "fairlead")
 		a.run()
-		a.says(t, "bridge rejected the account")
+		a.awaitLog(t, "bridge rejected the account")
 		for _, name := range accountNames(t, x.admin) {
 			if name == account {
 				t.Errorf("the bridge accepted %s", account)
@@ -135,14 +136,14 @@ rbac: {create: false}`, x.bridge.Agents, pin, account)))
 }
 
 // mutual builds agent mode with the component mtls, as its comment says: without what an enrolment token needs.
-func mutual(t *testing.T, x *agentWorld, account, pin string) ([]byte, error) {
+func buildMTLSKustomization(t *testing.T, x *fixture, account, pin string) ([]byte, error) {
 	t.Helper()
 	root := t.TempDir()
-	must.NoError(t, os.CopyFS(root, os.DirFS(filepath.Join(deploy, "kustomize"))))
+	must.NoError(t, os.CopyFS(root, os.DirFS(filepath.Join(agentDeployDir, "kustomize"))))
 	change := func(file string, replaced ...string) {
 		t.Helper()
 		file = filepath.Join(root, "agent", file)
-		text := read(t, file)
+		text := readFile(t, file)
 		for i := 0; i < len(replaced); i += 2 {
 			if strings.Count(text, replaced[i]) != 1 {
 				t.Fatalf("%s has %q %d times", file, replaced[i], strings.Count(text, replaced[i]))

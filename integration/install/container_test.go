@@ -35,39 +35,39 @@ import (
 // Agent, bridge and plugin run from their own images, users and root file systems as their manifests say. The database,
 // Java and the control plane come from this machine's file system, mounted read-only into containers that have nothing
 // of their own: no registry is needed.
-type containers struct {
+type containerEnv struct {
 	t     *testing.T
 	parts *testenv.Artifacts
 	// spinnaker and cluster are the networks.
-	spinnaker, cluster *testcontainers.DockerNetwork
+	spinnakerNetwork, clusterNetwork *testcontainers.DockerNetwork
 	// pod holds the network namespace of Clouddriver's pod, as a kubelet's pause container.
 	pod testcontainers.Container
 	// spinnakers are containers in the network namespaces of Clouddriver and of bridges.
-	spinnakers map[string]testcontainers.Container
+	spinnakerContainers map[string]testcontainers.Container
 	// at is the IP address of the API server in the cluster's network; kubeconfig is an administrator's, from this
 	// machine.
-	at, kubeconfig string
-	password       string
-	version        string
+	apiServerIP, kubeconfig string
+	password                string
+	version                 string
 }
 
 const (
 	imagePrefix = "fairlead.test"
 	// machine is the empty image.
-	machine = "fairlead-base:local"
+	emptyImage = "fairlead-base:local"
 )
 
 // imageVersion is a run's own, so that ./run removes its images and no others.
 func imageVersion() string { return cmp.Or(os.Getenv("FAIRLEAD_RUN"), "test") }
 
 // imagesEnvironment names, for a run that a test of this suite starts, the version of images that are there.
-const imagesEnvironment = "FAIRLEAD_IMAGES"
+const imagesEnvVariable = "FAIRLEAD_IMAGES"
 
 // builtImages builds the images that the pods name, once for all tests.
-var builtImages = sync.OnceValues(func() (string, error) {
-	if there := os.Getenv(imagesEnvironment); there != "" {
+var buildImagesOnce = sync.OnceValues(func() (string, error) {
+	if existingTag := os.Getenv(imagesEnvVariable); existingTag != "" {
 		for _, name := range []string{"fairlead-agent", "fairlead-bridge", "clouddriver-plugin"} {
-			if out, err := exec.Command("docker", "tag", imagePrefix+"/"+name+":"+there, imagePrefix+"/"+name+":"+
+			if out, err := exec.Command("docker", "tag", imagePrefix+"/"+name+":"+existingTag, imagePrefix+"/"+name+":"+
 				imageVersion()).CombinedOutput(); err != nil {
 				return "", fmt.Errorf("docker tag: %w: %s", err, out)
 			}
@@ -88,24 +88,25 @@ var builtImages = sync.OnceValues(func() (string, error) {
 })
 
 // buildImages gives a test the images.
-func buildImages(t *testing.T) {
+func requireImages(t *testing.T) {
 	t.Helper()
-	out, err := builtImages()
+	out, err := buildImagesOnce()
 	testenv.SkipIfMissing(t, "the plugin", err)
-	if os.Getenv(imagesEnvironment) == "" {
+	if os.Getenv(imagesEnvVariable) == "" {
 		t.Logf("images:\n%s", out)
-		imageSizes(t, out)
+		checkImageSizes(t, out)
 	}
 }
 
 // start runs a container; it goes with the test.
-func (c *containers) start(name, image string, options ...testcontainers.ContainerCustomizer) testcontainers.Container {
+func (c *containerEnv) start(name, image string,
+	options ...testcontainers.ContainerCustomizer) testcontainers.Container {
 	c.t.Helper()
 	var output logbuffer.Buffer
-	options = append(options, testcontainers.WithLogConsumers(&consumer{&output}),
+	options = append(options, testcontainers.WithLogConsumers(&logConsumer{&output}),
 		testcontainers.WithLabels(runLabels()))
-	made, err := testcontainers.Run(c.t.Context(), image, options...)
-	testcontainers.CleanupContainer(c.t, made, testcontainers.StopTimeout(2*time.Second))
+	started, err := testcontainers.Run(c.t.Context(), image, options...)
+	testcontainers.CleanupContainer(c.t, started, testcontainers.StopTimeout(2*time.Second))
 	c.t.Cleanup(func() {
 		if c.t.Failed() {
 			c.t.Logf("end of the log of %s:\n%s", name, tail(output.String()))
@@ -114,7 +115,7 @@ func (c *containers) start(name, image string, options ...testcontainers.Contain
 	if err != nil {
 		c.t.Fatalf("%s: %v\n%s", name, err, tail(output.String()))
 	}
-	return made
+	return started
 }
 
 // runLabels mark what one run started, so that ./run finds it after an interrupt.
@@ -122,12 +123,12 @@ func runLabels() map[string]string {
 	return map[string]string{"fairlead.run": os.Getenv("FAIRLEAD_RUN"), "fairlead.suite": "install"}
 }
 
-type consumer struct{ to io.Writer }
+type logConsumer struct{ to io.Writer }
 
-func (c *consumer) Accept(l testcontainers.Log) { _, _ = c.to.Write(l.Content) }
+func (c *logConsumer) Accept(l testcontainers.Log) { _, _ = c.to.Write(l.Content) }
 
 // ofThisMachine mounts what programs of this machine need.
-func (c *containers) ofThisMachine(more ...string) testcontainers.CustomizeRequestOption {
+func (c *containerEnv) withHostMounts(extraBinds ...string) testcontainers.CustomizeRequestOption {
 	binds := []string{}
 	for _, directory := range []string{"/usr", "/bin", "/lib", "/lib64", "/sbin", "/etc/alternatives",
 		"/etc/java-17-openjdk"} {
@@ -135,10 +136,12 @@ func (c *containers) ofThisMachine(more ...string) testcontainers.CustomizeReque
 			binds = append(binds, directory+":"+directory+":ro")
 		}
 	}
-	return host(func(h *container.HostConfig) { h.Binds = append(h.Binds, append(binds, more...)...) }, "0:0")
+	return withHostConfig(func(h *container.HostConfig) {
+		h.Binds = append(h.Binds, append(binds, extraBinds...)...)
+	}, "0:0")
 }
 
-func host(change func(*container.HostConfig), user string) testcontainers.CustomizeRequestOption {
+func withHostConfig(change func(*container.HostConfig), user string) testcontainers.CustomizeRequestOption {
 	return func(r *testcontainers.GenericContainerRequest) error {
 		before := r.HostConfigModifier
 		r.HostConfigModifier = func(h *container.HostConfig) {
@@ -152,7 +155,7 @@ func host(change func(*container.HostConfig), user string) testcontainers.Custom
 	}
 }
 
-func (c *containers) network() *testcontainers.DockerNetwork {
+func (c *containerEnv) newNetwork() *testcontainers.DockerNetwork {
 	c.t.Helper()
 	n, err := network.New(c.t.Context(), network.WithLabels(runLabels()))
 	testcontainers.CleanupNetwork(c.t, n)
@@ -160,7 +163,7 @@ func (c *containers) network() *testcontainers.DockerNetwork {
 	return n
 }
 
-func newContainers(t *testing.T, version string) *containers {
+func newContainerEnv(t *testing.T, version string) *containerEnv {
 	t.Helper()
 	// A machine that is a container itself is taken for one beside Docker's; and the reaper's image would come from a
 	// registry.
@@ -168,36 +171,36 @@ func newContainers(t *testing.T, version string) *containers {
 	t.Setenv("TESTCONTAINERS_RYUK_DISABLED", "true")
 	parts, err := testenv.FindArtifacts(t.Context(), version, &logbuffer.Buffer{})
 	testenv.SkipIfMissing(t, "an environment in containers", err)
-	c := &containers{t: t, parts: parts, password: "a-password-of-the-test", version: version,
-		spinnakers: map[string]testcontainers.Container{}}
-	c.spinnaker, c.cluster = c.network(), c.network()
+	c := &containerEnv{t: t, parts: parts, password: "a-password-of-the-test", version: version,
+		spinnakerContainers: map[string]testcontainers.Container{}}
+	c.spinnakerNetwork, c.clusterNetwork = c.newNetwork(), c.newNetwork()
 	c.startCluster()
 	c.startDatabase()
-	failIfTold(t)
+	failIfRequested(t)
 	return c
 }
 
 // startCluster starts the control plane, what stands before its API server, and the nodes.
-func (c *containers) startCluster() {
+func (c *containerEnv) startCluster() {
 	dir := c.t.TempDir()
-	relay := filepath.Join(scratch, "relay")
+	relay := filepath.Join(sharedDir, "relay")
 	build := exec.CommandContext(c.t.Context(), "go", "build", "-o", relay, "./cmd/relay")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		c.t.Fatalf("%v: %s", err, out)
 	}
-	kube := c.start("control plane", machine,
-		c.ofThisMachine(c.parts.Kube+":/kube:ro", dir+":"+dir),
+	kube := c.start("control plane", emptyImage,
+		c.withHostMounts(c.parts.Kube+":/kube:ro", dir+":"+dir),
 		testcontainers.WithCmd("/kube", "plane", "--dir="+dir, "--port=16443", "--etcd-port=12379",
 			"--etcd-peer-port=12380"),
 		testcontainers.WithExposedPorts("6443/tcp"),
-		network.WithNetwork([]string{"kubernetes.default.svc"}, c.cluster),
+		network.WithNetwork([]string{"kubernetes.default.svc"}, c.clusterNetwork),
 		testcontainers.WithWaitStrategyAndDeadline(3*time.Minute, wait.ForLog("kube ready")))
-	beside := c.beside(kube)
-	c.start("relay", machine, c.ofThisMachine(relay+":/relay:ro"), beside, testcontainers.WithCmd("/relay",
+	sharedNetwork := c.withNetworkOf(kube)
+	c.start("relay", emptyImage, c.withHostMounts(relay+":/relay:ro"), sharedNetwork, testcontainers.WithCmd("/relay",
 		"0.0.0.0:6443", "127.0.0.1:16443"))
-	c.start("kwok", machine, c.ofThisMachine(c.parts.Kwok+":/kwok:ro", c.parts.KwokStages+":/stages.yaml:ro",
-		dir+":"+dir), beside,
+	c.start("kwok", emptyImage, c.withHostMounts(c.parts.Kwok+":/kwok:ro", c.parts.KwokStages+":/stages.yaml:ro",
+		dir+":"+dir), sharedNetwork,
 		testcontainers.WithCmd("/kwok", "--config=/stages.yaml", "--kubeconfig="+filepath.Join(dir, "kubeconfig"),
 			"--manage-all-nodes=true",
 			// Without leases the controllers call each node lost after 50 s, and its pods are never ready again.
@@ -205,7 +208,7 @@ func (c *containers) startCluster() {
 
 	inspected, err := kube.Inspect(c.t.Context())
 	must.NoError(c.t, err)
-	c.at = inspected.NetworkSettings.Networks[c.cluster.Name].IPAddress.String()
+	c.apiServerIP = inspected.NetworkSettings.Networks[c.clusterNetwork.Name].IPAddress.String()
 	published, err := kube.PortEndpoint(c.t.Context(), "6443/tcp", "https")
 	must.NoError(c.t, err)
 	config, err := clientcmd.LoadFromFile(filepath.Join(dir, "kubeconfig"))
@@ -219,7 +222,7 @@ func (c *containers) startCluster() {
 }
 
 // beside puts a container into another one's network namespace.
-func (c *containers) beside(other testcontainers.Container) testcontainers.CustomizeRequestOption {
+func (c *containerEnv) withNetworkOf(other testcontainers.Container) testcontainers.CustomizeRequestOption {
 	return func(r *testcontainers.GenericContainerRequest) error {
 		before := r.HostConfigModifier
 		r.HostConfigModifier = func(h *container.HostConfig) {
@@ -233,52 +236,54 @@ func (c *containers) beside(other testcontainers.Container) testcontainers.Custo
 }
 
 // startDatabase starts MariaDB as mysql and as mariadb, the names that the fragments have.
-func (c *containers) startDatabase() {
+func (c *containerEnv) startDatabase() {
 	dir := c.t.TempDir()
 	statements := []string{"CREATE DATABASE clouddriver CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_ci"}
-	for user, rights := range map[string]string{
+	for user, privileges := range map[string]string{
 		"clouddriver":         "ALL",
 		"clouddriver_migrate": "SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, REFERENCES, INDEX, ALTER, LOCK TABLES, EXECUTE, SHOW VIEW",
 	} {
 		statements = append(statements, "CREATE USER "+user+"@'%' IDENTIFIED BY '"+c.password+"'",
-			"GRANT "+rights+" ON clouddriver.* TO "+user+"@'%'")
+			"GRANT "+privileges+" ON clouddriver.* TO "+user+"@'%'")
 	}
-	first := filepath.Join(dir, "first.sql")
-	must.NoError(c.t, os.WriteFile(first, []byte(strings.Join(statements, ";\n")+";\n"), 0o644))
-	c.start("database", machine, c.ofThisMachine(first+":/first.sql:ro"),
-		host(func(h *container.HostConfig) { h.Tmpfs = map[string]string{"/data": "rw", "/tmp": "rw"} }, "0:0"),
+	initFile := filepath.Join(dir, "first.sql")
+	must.NoError(c.t, os.WriteFile(initFile, []byte(strings.Join(statements, ";\n")+";\n"), 0o644))
+	c.start("database", emptyImage, c.withHostMounts(initFile+":/first.sql:ro"),
+		withHostConfig(func(h *container.HostConfig) {
+			h.Tmpfs = map[string]string{"/data": "rw", "/tmp": "rw"}
+		}, "0:0"),
 		testcontainers.WithEnv(map[string]string{"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}),
 		testcontainers.WithCmd("/bin/bash",
 			"-c", c.parts.MariaDBInstall+
 				" --no-defaults --user=root --datadir=/data --tmpdir=/tmp --skip-test-db --auth-root-authentication-method=normal >/dev/null && exec "+
 				c.parts.MariaDB+" --no-defaults --user=root --datadir=/data --tmpdir=/tmp --init-file=/first.sql --socket=/tmp/s --bind-address=0.0.0.0 --port=3306 --skip-name-resolve --skip-log-bin --innodb-flush-log-at-trx-commit=2 --max-connections=600"),
 		testcontainers.WithExposedPorts("3306/tcp"),
-		network.WithNetwork([]string{"mysql", "mariadb"}, c.spinnaker),
+		network.WithNetwork([]string{"mysql", "mariadb"}, c.spinnakerNetwork),
 		// It says so after the first statements have run.
 		testcontainers.WithWaitStrategyAndDeadline(2*time.Minute, wait.ForLog("ready for connections")))
 }
 
 // startAgent runs the agent of a mode from its image, on both networks.
-func (c *containers) startAgent(x *agentWorld, mode, account string) {
+func (c *containerEnv) startAgent(x *fixture, mode, account string) {
 	c.t.Helper()
-	all := objects(c.t, func() ([]byte, error) { return configured(c.t, x, mode, account) })
+	all := renderObjects(c.t, func() ([]byte, error) { return buildAgentKustomization(c.t, x, mode, account) })
 	d := deploymentOf(c.t, all, "fairlead-agent")
 	pod := &Pod{Spec: d.Spec.Template.Spec, Namespace: d.Namespace, Objects: all, Dir: c.t.TempDir(), Verbatim: true}
 	must.NoError(c.t, pod.Prepare())
 	spec := &pod.Spec.Containers[0]
 	if mode == "agent" {
 		x.apply(c.t, all)
-		c.serviceAccount(x, pod, spec)
+		c.mountServiceAccount(x, pod, spec)
 	}
-	c.run(pod, spec, network.WithNetwork([]string{"agent-" + mode}, c.spinnaker),
-		network.WithNetwork([]string{"agent-" + mode}, c.cluster),
+	c.runPodContainer(pod, spec, network.WithNetwork([]string{"agent-" + mode}, c.spinnakerNetwork),
+		network.WithNetwork([]string{"agent-" + mode}, c.clusterNetwork),
 		testcontainers.WithExposedPorts("8082/tcp"),
 		testcontainers.WithWaitStrategyAndDeadline(time.Minute,
 			wait.ForHTTP(spec.ReadinessProbe.HTTPGet.Path).WithPort("8082/tcp")))
 }
 
 // serviceAccount gives a pod what the kubelet gives to each: the service account's token, and where the API server is.
-func (c *containers) serviceAccount(x *agentWorld, pod *Pod, spec *corev1.Container) {
+func (c *containerEnv) mountServiceAccount(x *fixture, pod *Pod, spec *corev1.Container) {
 	c.t.Helper()
 	config, err := clientcmd.Load(serviceAccountKubeconfig(c.t, x.env, pod.Namespace, pod.Spec.ServiceAccountName))
 	must.NoError(c.t, err)
@@ -288,7 +293,7 @@ func (c *containers) serviceAccount(x *agentWorld, pod *Pod, spec *corev1.Contai
 		authority, err = os.ReadFile(config.Clusters[current.Cluster].CertificateAuthority)
 		must.NoError(c.t, err)
 	}
-	must.NoError(c.t, pod.write("service-account",
+	must.NoError(c.t, pod.writeVolume("service-account",
 		map[string][]byte{"token": []byte(config.AuthInfos[current.AuthInfo].Token),
 			"ca.crt": authority, "namespace": []byte(pod.Namespace)}, 0o600))
 	spec.VolumeMounts = append(spec.VolumeMounts,
@@ -299,7 +304,7 @@ func (c *containers) serviceAccount(x *agentWorld, pod *Pod, spec *corev1.Contai
 }
 
 // reaches tells whether a TCP connection can be made out of a container's network namespace.
-func (c *containers) reaches(from testcontainers.Container, address string) error {
+func (c *containerEnv) dialFrom(from testcontainers.Container, address string) error {
 	host, port, err := net.SplitHostPort(address)
 	must.NoError(c.t, err)
 	code, out, err := from.Exec(must.Context(c.t, time.Minute), []string{"/usr/bin/timeout", "3", "/bin/bash", "-c",
@@ -308,14 +313,14 @@ func (c *containers) reaches(from testcontainers.Container, address string) erro
 	if code == 0 {
 		return nil
 	}
-	said, _ := io.ReadAll(out)
-	return fmt.Errorf("exit code %d: %s", code, bytes.TrimSpace(said))
+	output, _ := io.ReadAll(out)
+	return fmt.Errorf("exit code %d: %s", code, bytes.TrimSpace(output))
 }
 
 // inContainers is the main job of an install path in containers.
-func inContainers(t *testing.T, path spinnakerPath, version string, add func(mode string, m measured)) {
+func runInContainers(t *testing.T, path installPath, version string, add func(mode string, m deployResult)) {
 	t.Helper()
-	c := newContainers(t, version)
+	c := newContainerEnv(t, version)
 	bridge := c.startSpinnaker(path)
 	url, err := c.pod.PortEndpoint(t.Context(), "7002/tcp", "http")
 	must.NoError(t, err)
@@ -324,32 +329,32 @@ func inContainers(t *testing.T, path spinnakerPath, version string, add func(mod
 	must.NoError(t, testenv.Wait(must.Context(t, 5*time.Minute), func(ctx context.Context) error {
 		return env.REST().Get(ctx, "/health", nil)
 	}))
-	x := world(t, env, bridge)
+	x := newFixture(t, env, bridge)
 	x.apiServer = "https://kubernetes.default.svc:6443"
 
-	inside := net.JoinHostPort(c.at, "6443")
-	for what, part := range c.spinnakers {
-		if err := c.reaches(part, inside); err == nil {
-			t.Errorf("%s reaches the API server at %s", what, inside)
+	apiServerAddr := net.JoinHostPort(c.apiServerIP, "6443")
+	for what, part := range c.spinnakerContainers {
+		if err := c.dialFrom(part, apiServerAddr); err == nil {
+			t.Errorf("%s reaches the API server at %s", what, apiServerAddr)
 		}
 	}
-	near := c.start("neighbour", machine, c.ofThisMachine(), testcontainers.WithCmd("/bin/sleep", "infinity"),
-		network.WithNetwork([]string{"neighbour"}, c.cluster))
-	if err := c.reaches(near, inside); err != nil {
-		t.Errorf("%s is unreachable even from the cluster network: %v", inside, err)
+	neighbor := c.start("neighbour", emptyImage, c.withHostMounts(), testcontainers.WithCmd("/bin/sleep", "infinity"),
+		network.WithNetwork([]string{"neighbour"}, c.clusterNetwork))
+	if err := c.dialFrom(neighbor, apiServerAddr); err != nil {
+		t.Errorf("%s is unreachable even from the cluster network: %v", apiServerAddr, err)
 	}
 
-	for _, mode := range modes {
+	for _, mode := range agentModes {
 		t.Run(mode, func(t *testing.T) {
 			account := "by-" + mode
 			c.startAgent(x, mode, account)
-			add(mode, x.deploys(t, account))
+			add(mode, x.deployAndWait(t, account))
 		})
 	}
 }
 
 // leftovers fails if containers or networks of the suite are still there.
-func leftovers(t *testing.T) {
+func checkNoLeftovers(t *testing.T) {
 	t.Helper()
 	for _, list := range [][]string{{"ps", "-aq", "--filter", "label=fairlead.run=" + os.Getenv("FAIRLEAD_RUN")},
 		{"network", "ls", "-q", "--filter", "label=fairlead.run=" + os.Getenv("FAIRLEAD_RUN")}} {
@@ -362,7 +367,7 @@ func leftovers(t *testing.T) {
 }
 
 // dockerMissing says why there is no Docker.
-func dockerMissing(ctx context.Context) error {
+func checkDocker(ctx context.Context) error {
 	if out, err := exec.CommandContext(ctx, "docker", "info").CombinedOutput(); err != nil {
 		return errors.Join(err, errors.New(string(bytes.TrimSpace(out))))
 	}

@@ -23,7 +23,7 @@ import (
 
 // run starts one of a pod's containers as its specification says: its own image, arguments, variables, user, root file
 // system, rights.
-func (c *containers) run(pod *Pod, spec *corev1.Container,
+func (c *containerEnv) runPodContainer(pod *Pod, spec *corev1.Container,
 	options ...testcontainers.ContainerCustomizer) testcontainers.Container {
 	c.t.Helper()
 	image := spec.Image[strings.LastIndex(spec.Image, "/")+1:]
@@ -31,7 +31,7 @@ func (c *containers) run(pod *Pod, spec *corev1.Container,
 	image, _, _ = strings.Cut(image, ":")
 	variables := map[string]string{}
 	for _, e := range spec.Env {
-		value, err := pod.value(e)
+		value, err := pod.envValue(e)
 		must.NoError(c.t, err)
 		variables[e.Name] = value
 	}
@@ -41,7 +41,7 @@ func (c *containers) run(pod *Pod, spec *corev1.Container,
 	}
 	change := func(h *container.HostConfig) {
 		for _, m := range spec.VolumeMounts {
-			bind := pod.volume(m.Name) + ":" + m.MountPath
+			bind := pod.volumeDir(m.Name) + ":" + m.MountPath
 			if m.ReadOnly {
 				bind += ":ro"
 			}
@@ -60,13 +60,13 @@ func (c *containers) run(pod *Pod, spec *corev1.Container,
 	if s := spec.SecurityContext; s != nil && s.RunAsUser != nil {
 		user = fmt.Sprintf("%d:%d", *s.RunAsUser, *s.RunAsUser)
 	}
-	all := append([]testcontainers.ContainerCustomizer{host(change, user), testcontainers.WithEnv(variables),
+	all := append([]testcontainers.ContainerCustomizer{withHostConfig(change, user), testcontainers.WithEnv(variables),
 		testcontainers.WithCmd(spec.Args...)}, options...)
 	return c.start(spec.Name, imagePrefix+"/"+image+":"+imageVersion(), all...)
 }
 
 // containerPod is a pod of containers with its volumes.
-func (c *containers) containerPod(spec corev1.PodSpec, all []*object) *Pod {
+func (c *containerEnv) preparePod(spec corev1.PodSpec, all []*object) *Pod {
 	c.t.Helper()
 	pod := &Pod{Spec: spec, Namespace: "spinnaker", Objects: all, Dir: c.t.TempDir(), Verbatim: true}
 	must.NoError(c.t, pod.Prepare())
@@ -75,10 +75,10 @@ func (c *containers) containerPod(spec corev1.PodSpec, all []*object) *Pod {
 
 // startSpinnaker starts Clouddriver's pod: what holds its network, the init container, the bridge, Clouddriver; or the
 // bridges in a Deployment of their own before it.
-func (c *containers) startSpinnaker(path spinnakerPath) testenv.Bridge {
+func (c *containerEnv) startSpinnaker(path installPath) testenv.Bridge {
 	c.t.Helper()
 	d, all := path.deployment(c.t)
-	all = append(all, secretOf("fairlead-keys", map[string]string{"key": "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=",
+	all = append(all, newSecret("fairlead-keys", map[string]string{"key": "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=",
 		"database-password": c.password}))
 	var bridge testenv.Bridge
 	names := []string{"spin-clouddriver"}
@@ -89,37 +89,37 @@ func (c *containers) startSpinnaker(path spinnakerPath) testenv.Bridge {
 		bridge, certificate = c.startBridges(path.bridges(c.t, all), all)
 		all = append(all, certificate...)
 	}
-	pod := c.containerPod(d.Spec.Template.Spec, all)
-	c.pod = c.start("pod", machine, c.ofThisMachine(), testcontainers.WithCmd("/bin/sleep", "infinity"),
-		testcontainers.WithExposedPorts("7002/tcp", "8082/tcp"), network.WithNetwork(names, c.spinnaker))
+	pod := c.preparePod(d.Spec.Template.Spec, all)
+	c.pod = c.start("pod", emptyImage, c.withHostMounts(), testcontainers.WithCmd("/bin/sleep", "infinity"),
+		testcontainers.WithExposedPorts("7002/tcp", "8082/tcp"), network.WithNetwork(names, c.spinnakerNetwork))
 	plugin, err := pod.Container("fairlead-plugin")
 	must.NoError(c.t, err)
-	c.run(pod, plugin, testcontainers.WithWaitStrategyAndDeadline(time.Minute, wait.ForExit()))
+	c.runPodContainer(pod, plugin, testcontainers.WithWaitStrategyAndDeadline(time.Minute, wait.ForExit()))
 	if path.bridges == nil {
 		sidecar, err := pod.Container("fairlead-bridge")
 		must.NoError(c.t, err)
-		c.run(pod, sidecar, c.beside(c.pod), bridgeIsReady)
-		bridge = c.bridgeOf(c.pod, pod, "spin-clouddriver-grpc:9091")
+		c.runPodContainer(pod, sidecar, c.withNetworkOf(c.pod), waitForBridge)
+		bridge = c.bridgeEndpoints(c.pod, pod, "spin-clouddriver-grpc:9091")
 	}
-	c.spinnakers["Clouddriver's pod"] = c.pod
+	c.spinnakerContainers["Clouddriver's pod"] = c.pod
 	c.startClouddriver(pod)
 	return bridge
 }
 
-var bridgeIsReady = testcontainers.WithWaitStrategyAndDeadline(2*time.Minute, wait.ForLog("bridge is ready"))
+var waitForBridge = testcontainers.WithWaitStrategyAndDeadline(2*time.Minute, wait.ForLog("bridge is ready"))
 
 // startBridges starts the bridges of a Deployment of their own, by the names of its Services, and makes the plugin's
 // certificate as the guide says.
-func (c *containers) startBridges(d *appsv1.Deployment, all []*object) (first testenv.Bridge, certificate []*object) {
+func (c *containerEnv) startBridges(d *appsv1.Deployment, all []*object) (first testenv.Bridge, certificate []*object) {
 	c.t.Helper()
 	var last testcontainers.Container
 	for range *d.Spec.Replicas {
-		pod := c.containerPod(d.Spec.Template.Spec, all)
+		pod := c.preparePod(d.Spec.Template.Spec, all)
 		spec, err := pod.Container("fairlead-bridge")
 		must.NoError(c.t, err)
-		last = c.run(pod, spec, testcontainers.WithExposedPorts("8082/tcp"),
-			network.WithNetwork([]string{"fairlead-bridge", "fairlead-bridge-grpc"}, c.spinnaker), bridgeIsReady)
-		first = c.bridgeOf(last, pod, "fairlead-bridge-grpc:9091")
+		last = c.runPodContainer(pod, spec, testcontainers.WithExposedPorts("8082/tcp"),
+			network.WithNetwork([]string{"fairlead-bridge", "fairlead-bridge-grpc"}, c.spinnakerNetwork), waitForBridge)
+		first = c.bridgeEndpoints(last, pod, "fairlead-bridge-grpc:9091")
 	}
 	code, out, err := last.Exec(must.Context(c.t, time.Minute), []string{"fairlead", "plugin", "certificate",
 		"--secret", "fairlead-plugin-certificate"}, tcexec.Multiplexed())
@@ -129,32 +129,33 @@ func (c *containers) startBridges(d *appsv1.Deployment, all []*object) (first te
 	if code != 0 {
 		c.t.Fatalf("fairlead plugin certificate exited with %d: %s", code, text)
 	}
-	certificate, err = Objects(text)
+	certificate, err = ParseObjects(text)
 	must.NoError(c.t, err)
 	// The image has no shell: another container in its network namespace has.
-	c.spinnakers["a bridge"] = c.start("beside a bridge", machine, c.ofThisMachine(), c.beside(last),
-		testcontainers.WithCmd("/bin/sleep", "infinity"))
+	c.spinnakerContainers["a bridge"] = c.start("beside a bridge", emptyImage, c.withHostMounts(),
+		c.withNetworkOf(last), testcontainers.WithCmd("/bin/sleep", "infinity"))
 	return first, certificate
 }
 
 // bridgeOf is how tests and agents reach a bridge whose admin API is published by a container.
-func (c *containers) bridgeOf(at testcontainers.Container, pod *Pod, agents string) testenv.Bridge {
+func (c *containerEnv) bridgeEndpoints(publisher testcontainers.Container, pod *Pod, agents string) testenv.Bridge {
 	c.t.Helper()
-	admin, err := at.PortEndpoint(c.t.Context(), "8082/tcp", "https") // to the bridge this machine is another host
+	// to the bridge this machine is another host
+	admin, err := publisher.PortEndpoint(c.t.Context(), "8082/tcp", "https")
 	must.NoError(c.t, err)
 	return testenv.Bridge{Admin: admin, Agents: agents, AdminTokenFile: pod.Path("/var/run/fairlead/admin-token")}
 }
 
 // startClouddriver runs Clouddriver with the pod's own directories where the pod mounts them; beside them stands what
 // its surroundings need.
-func (c *containers) startClouddriver(pod *Pod) {
+func (c *containerEnv) startClouddriver(pod *Pod) {
 	c.t.Helper()
 	spec, err := pod.Container("clouddriver")
 	must.NoError(c.t, err)
 	dir := c.t.TempDir()
-	surroundings, err := yaml.Marshal(clouddriverSurroundings(c.password, c.parts.Jakarta))
+	baseConfig, err := yaml.Marshal(clouddriverBaseConfig(c.password, c.parts.Jakarta))
 	must.NoError(c.t, err)
-	must.NoError(c.t, os.WriteFile(filepath.Join(dir, "clouddriver.yml"), surroundings, 0o644))
+	must.NoError(c.t, os.WriteFile(filepath.Join(dir, "clouddriver.yml"), baseConfig, 0o644))
 	jars := map[string]bool{}
 	for _, jar := range filepath.SplitList(c.parts.ClassPath) {
 		// Two levels are mounted, because a read-only /opt would prevent mounting the pod's /opt/spinnaker.
@@ -170,26 +171,26 @@ func (c *containers) startClouddriver(pod *Pod) {
 			}
 		}
 		for _, m := range spec.VolumeMounts {
-			h.Binds = append(h.Binds, filepath.Join(pod.volume(m.Name), m.SubPath)+":"+m.MountPath)
+			h.Binds = append(h.Binds, filepath.Join(pod.volumeDir(m.Name), m.SubPath)+":"+m.MountPath)
 		}
 		h.Binds = append(h.Binds, dir+":/surroundings:ro")
 		h.Tmpfs = map[string]string{"/tmp": "rw"}
 	}
-	c.start("clouddriver", machine, c.ofThisMachine(), host(change, "0:0"), c.beside(c.pod),
+	c.start("clouddriver", emptyImage, c.withHostMounts(), withHostConfig(change, "0:0"), c.withNetworkOf(c.pod),
 		testcontainers.WithCmd(c.parts.Java, "-Xmx768m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
 			"-Dspring.config.additional-location=optional:file:/surroundings/,optional:file:/opt/spinnaker/config/,optional:file:/opt/spinnaker/config/*/",
 			"-cp", c.parts.ClassPath, c.parts.ClouddriverMain))
 }
 
 // clouddriverSurroundings is what Clouddriver has of its own, beside what the install path adds.
-func clouddriverSurroundings(password string, jakarta bool) map[string]any {
+func clouddriverBaseConfig(password string, jakarta bool) map[string]any {
 	pool := map[string]any{"jdbcUrl": "jdbc:mysql://mysql:3306/clouddriver", "user": "clouddriver",
 		"password": password}
 	if jakarta {
 		pool["dialect"] = "MARIADB"
 	}
 	primary := map[string]any{"default": true}
-	merge(primary, pool)
+	deepMerge(primary, pool)
 	off := map[string]any{"enabled": false}
 	return map[string]any{
 		"server": map[string]any{"port": 7002},

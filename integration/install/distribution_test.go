@@ -30,9 +30,9 @@ func TestQuickstart_FromRelease(t *testing.T) {
 	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0)),
 		registry.WithBlobHandler(registry.NewDiskBlobHandler(t.TempDir()))))
 	t.Cleanup(server.Close)
-	q := newQuickstart(t, snapshot(t), "spinnaker", server.Listener.Addr().String()+"/platform/fairlead")
+	q := newQuickstart(t, snapshotRepository(t), "spinnaker", server.Listener.Addr().String()+"/platform/fairlead")
 	q.env = append(q.env, "PLATFORMS=linux/"+runtime.GOARCH, "DOCKER_CONFIG="+t.TempDir())
-	q.step(1)
+	q.runStep(1)
 	q.shell(`(cd dist && sha256sum --quiet --check checksums.txt)
 mkdir ../unpacked && tar -xzf dist/fairlead_*_linux_*.tar.gz -C ../unpacked
 cmp ../unpacked/fairlead bin/fairlead
@@ -47,7 +47,7 @@ git ls-files -z | xargs -0 rm`)
 // so it comes from the test environment.
 func TestQuickstart_FromGoInstall(t *testing.T) {
 	const module = "github.com/fairlead/fairlead"
-	origin, dir := snapshot(t), filepath.Join(t.TempDir(), "work")
+	origin, dir := snapshotRepository(t), filepath.Join(t.TempDir(), "work")
 	must.NoError(t, os.Mkdir(dir, 0o755))
 	q := newQuickstart(t, dir, "delivery", testRegistry)
 	// A temporary module cache keeps the snapshot out of the user's cache, which serves the dependencies.
@@ -68,7 +68,7 @@ go install -modcacherw ` + module + `/{bridge/cmd/fairlead{,-bridge},agent/cmd/f
 }
 
 // snapshot returns a new Git repository with one commit that contains the files of the working tree.
-func snapshot(t *testing.T) string {
+func snapshotRepository(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "fairlead")
 	must.NoError(t, os.Mkdir(dir, 0o755))

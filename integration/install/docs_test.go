@@ -14,19 +14,19 @@ var guides = []string{installGuide, "docs/own-bridges.md", "docs/high-availabili
 	operatorGuide, "docs/upgrade.md"}
 
 // commands are a page's blocks for a shell that are to be run; each other one says why it is not.
-func commands(page, text string) (blocks []string, err error) {
+func runnableBlocks(page, text string) (blocks []string, err error) {
 	var line, mark string
-	in, run := false, false
+	inBlock, run := false, false
 	var block strings.Builder
 	for next := range strings.Lines(text) {
 		line = strings.TrimRight(next, "\n")
 		switch {
-		case in && line == "```":
+		case inBlock && line == "```":
 			if run {
 				blocks = append(blocks, block.String())
 			}
-			in = false
-		case in:
+			inBlock = false
+		case inBlock:
 			block.WriteString(next)
 		case line == "```sh":
 			reason, isReason := strings.CutPrefix(mark, "<!-- not run: ")
@@ -35,7 +35,7 @@ func commands(page, text string) (blocks []string, err error) {
 				return nil, fmt.Errorf(
 					"%s: a block of commands after %q says neither <!-- run --> nor <!-- not run: why -->", page, mark)
 			}
-			in = true
+			inBlock = true
 			block.Reset()
 		case strings.HasPrefix(line, "```"):
 			return nil, fmt.Errorf("%s: a block %q: commands are \"sh\", other text is indented", page, line)
@@ -47,11 +47,11 @@ func commands(page, text string) (blocks []string, err error) {
 	return blocks, nil
 }
 
-func TestEachBlockOfCommandsIsRunOrSaysWhyNot(t *testing.T) {
+func TestGuides_MarkEveryCommandBlock(t *testing.T) {
 	run := 0
 	for _, page := range guides {
-		text := read(t, filepath.Join("../..", page))
-		blocks, err := commands(page, text)
+		text := readFile(t, filepath.Join("../..", page))
+		blocks, err := runnableBlocks(page, text)
 		must.NoError(t, err)
 		run += len(blocks)
 	}
@@ -61,7 +61,7 @@ func TestEachBlockOfCommandsIsRunOrSaysWhyNot(t *testing.T) {
 	}
 	for _, text := range []string{"```sh\nrm -rf /\n```\n", "<!-- not run: -->\n```sh\na\n```\n",
 		"<!-- run -->\n\nText.\n```sh\na\n```\n"} {
-		if _, err := commands("page", text); err == nil {
+		if _, err := runnableBlocks("page", text); err == nil {
 			t.Errorf("accepted: %s", text)
 		}
 	}
@@ -70,10 +70,10 @@ func TestEachBlockOfCommandsIsRunOrSaysWhyNot(t *testing.T) {
 // splitInstallGuide returns the commands of the install guide's five steps, and the commands that follow them.
 func splitInstallGuide(t *testing.T) (steps, rest []string) {
 	t.Helper()
-	before, after, _ := strings.Cut(read(t, filepath.Join("../..", installGuide)), "\n## Install options\n")
-	steps, err := commands(installGuide, before)
+	before, after, _ := strings.Cut(readFile(t, filepath.Join("../..", installGuide)), "\n## Install options\n")
+	steps, err := runnableBlocks(installGuide, before)
 	must.NoError(t, err)
-	rest, err = commands(installGuide, after)
+	rest, err = runnableBlocks(installGuide, after)
 	must.NoError(t, err)
 	if len(steps) != 5 {
 		t.Fatalf("%s has %d steps, want 5", installGuide, len(steps))
@@ -82,14 +82,14 @@ func splitInstallGuide(t *testing.T) (steps, rest []string) {
 }
 
 // documentation runs the guides, except for the five steps that the quickstart tests run.
-func (x *agentWorld) documentation(t *testing.T) {
+func (x *fixture) testGuides(t *testing.T) {
 	// The chart in the working tree stands in for the one that "make push" publishes.
 	chart, err := filepath.Abs(chartDirectory)
 	must.NoError(t, err)
 	useLocalChart := strings.NewReplacer(`"oci://$REGISTRY/charts/fairlead-agent"`,
 		chart+" --set image.repository=$REGISTRY/fairlead-agent --set image.tag=test")
 	for _, page := range guides {
-		blocks, err := commands(page, read(t, filepath.Join("../..", page)))
+		blocks, err := runnableBlocks(page, readFile(t, filepath.Join("../..", page)))
 		must.NoError(t, err)
 		if page == installGuide {
 			_, blocks = splitInstallGuide(t)

@@ -120,7 +120,7 @@ type (
 	}
 )
 
-func strict(file string, into any) error {
+func decodeStrict(file string, into any) error {
 	content, err := os.ReadFile(file)
 	if err != nil {
 		return err
@@ -154,10 +154,10 @@ func HalyardProfile(version string) string {
 func HalyardDeployment(service, configFile, settingsFile string) (*appsv1.Deployment, error) {
 	var config halConfig
 	var settings halSettings
-	if err := strict(configFile, &config); err != nil {
+	if err := decodeStrict(configFile, &config); err != nil {
 		return nil, err
 	}
-	if err := strict(settingsFile, &settings); err != nil {
+	if err := decodeStrict(settingsFile, &settings); err != nil {
 		return nil, err
 	}
 	pod, err := halyardPod(service, config, settings)
@@ -208,7 +208,7 @@ func halyardPod(service string, config halConfig, settings halSettings) (*corev1
 	clouddriver := halyardClouddriver(strings.TrimPrefix(service, "spin-"), settings)
 	addVolume(pod, secretVolume("spin-clouddriver-files"), "/opt/spinnaker/config", &clouddriver)
 	var sidecars []corev1.Container
-	for _, s := range forService(environment.Sidecars, service) {
+	for _, s := range entriesForService(environment.Sidecars, service) {
 		sidecar, err := halyardSidecar(pod, s, &clouddriver)
 		if err != nil {
 			return nil, err
@@ -230,7 +230,7 @@ func halyardPod(service string, config halConfig, settings halSettings) (*corev1
 	}
 	pod.Containers = slices.Insert(sidecars, 0, clouddriver)
 
-	for _, raw := range forService(environment.InitContainers, service) {
+	for _, raw := range entriesForService(environment.InitContainers, service) {
 		content, err := json.Marshal(raw)
 		if err != nil {
 			return nil, err
@@ -357,7 +357,7 @@ func sortedEnv(values map[string]string) []corev1.EnvVar {
 }
 
 // forService is what Halyard takes for a service: its own entry, or that of Clouddriver as a whole.
-func forService[T any](all map[string][]T, service string) []T {
+func entriesForService[T any](all map[string][]T, service string) []T {
 	if own := all[service]; len(own) > 0 {
 		return own
 	}

@@ -23,7 +23,7 @@ const halyardMetricStore = "metricStores: {prometheus: {enabled: true}}\n"
 // halyardFile returns a file from halyard/, with the commented-out settings that start with keys enabled.
 func halyardFile(t *testing.T, name string, keys ...string) string {
 	t.Helper()
-	text := read(t, filepath.Join(halyardFolder, name))
+	text := readFile(t, filepath.Join(halyardFolder, name))
 	for _, key := range keys {
 		if !strings.Contains(text, "# "+key+":") {
 			t.Fatalf("%s has no commented-out %s", name, key)
@@ -158,7 +158,7 @@ func pluginSettings(t *testing.T, version, profile string) map[string]any {
 	var generated, local map[string]any
 	must.NoError(t, yaml.UnmarshalStrict([]byte(HalyardProfile(version)), &generated))
 	must.NoError(t, yaml.UnmarshalStrict([]byte(halyardFile(t, profile)), &local))
-	merge(generated, local)
+	deepMerge(generated, local)
 	settings, _, err := unstructured.NestedMap(generated, "spinnaker", "extensibility")
 	must.NoError(t, err)
 	return settings

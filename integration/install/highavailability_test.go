@@ -27,10 +27,10 @@ import (
 const highlyAvailablePath = "Halyard, high availability"
 
 // ghost is a row of a caching agent that nobody has: when it is gone, Clouddriver's clean-up has been there.
-const ghost = "kubernetes.v2:infrastructure:pod:ghost:nowhere:ghost"
+const orphanRowID = "kubernetes.v2:infrastructure:pod:ghost:nowhere:ghost"
 
 // reading is the configuration of a Clouddriver that may only read of its database.
-func reading() map[string]any {
+func readOnlyConfig() map[string]any {
 	return map[string]any{
 		"caching": map[string]any{"writeEnabled": false},
 		"sql": map[string]any{"read-only": true, "connectionPools": map[string]any{
@@ -42,7 +42,7 @@ func reading() map[string]any {
 
 // highlyAvailable are Clouddriver's services as Halyard splits them, with what Spinnaker's own configuration gives each
 // beside the install.
-var highlyAvailable = []struct {
+var haServices = []struct {
 	service string
 	own     map[string]any
 	// operator: as the Operator's patch has it, with the plugin from its image; otherwise as Halyard's fragments do,
@@ -50,66 +50,66 @@ var highlyAvailable = []struct {
 	operator bool
 }{
 	{"spin-clouddriver-rw", map[string]any{"caching": map[string]any{"writeEnabled": false}}, false},
-	{"spin-clouddriver-ro", reading(), false},
+	{"spin-clouddriver-ro", readOnlyConfig(), false},
 	{"spin-clouddriver-caching",
 		map[string]any{"sql": map[string]any{"unknown-agent-cleanup-agent": map[string]any{"enabled": true}}}, false},
-	{"spin-clouddriver-ro-deck", reading(), true},
+	{"spin-clouddriver-ro-deck", readOnlyConfig(), true},
 }
 
-// TestServicesOfAHighlyAvailableClouddriver runs -rw, -ro, -ro-deck and -caching at once on one database, each with the
+// TestHighAvailability_SplitServices runs -rw, -ro, -ro-deck and -caching at once on one database, each with the
 // plugin and with its bridge as the guide says. Agents are where the Service for them selects; what is deployed by -rw
 // is seen at -ro and -ro-deck; -caching cleans up, and leaves what agents have.
-func TestServicesOfAHighlyAvailableClouddriver(t *testing.T) {
+func TestHighAvailability_SplitServices(t *testing.T) {
 	if *environment != "process" {
 		t.Skip("the repository is on this machine, which containers do not reach; -env=process runs this")
 	}
-	served := newRepository(t)
-	pods, agents := highlyAvailablePods(t, served)
+	repo := newRepository(t)
+	pods, agents := highlyAvailablePods(t, repo)
 	version := testenv.Versions()[0]
 	env := testenv.UpForTest(t, testenv.Options{
 		Clouddriver: version, Cluster: testenv.EmbeddedCluster, WithoutFairlead: true, Clouddrivers: len(pods),
 		ConfigureEach: func(n int, config map[string]any) {
 			pods[n].configure(config)
-			merge(config, highlyAvailable[n].own)
+			deepMerge(config, haServices[n].own)
 		},
 	})
 	for _, p := range pods {
-		must.NoError(t, p.failure())
+		must.NoError(t, p.configureError())
 	}
-	if got := served.fetched("/bundles/"); got != len(pods)-1 {
+	if got := repo.countRequests("/bundles/"); got != len(pods)-1 {
 		t.Errorf("%d Clouddrivers, one of them with the plugin's image, fetched the bundle %d times", len(pods), got)
 	}
-	x := world(t, env, agents.bridge)
+	x := newFixture(t, env, agents.bridge)
 	t.Run("main job at -rw", func(inner *testing.T) {
-		m := x.mainJob(inner, t, "agent")
+		m := x.deployInMode(inner, t, "agent")
 		m.path, m.version, m.mode = repositoryPath, version, "agent"
-		measurements{m}.check(inner)
+		deployResults{m}.check(inner)
 	})
 	ro := &testenv.REST{URL: env.Clouddrivers[1].URL}
 	t.Run("deployed by -rw, seen at -ro", func(inner *testing.T) {
 		x.views = ro
 		defer func() { x.views = nil }()
-		m := x.mainJob(inner, t, "infrastructure")
+		m := x.deployInMode(inner, t, "infrastructure")
 		m.path, m.version, m.mode = highlyAvailablePath, version, "infrastructure"
-		measurements{m}.check(inner)
+		deployResults{m}.check(inner)
 	})
 	t.Run("deployed by -rw, seen at -ro-deck", func(t *testing.T) {
-		s := x.story(t, "by-infrastructure")
+		s := x.newStory(t, "by-infrastructure")
 		s.REST = &testenv.REST{URL: env.Clouddrivers[3].URL}
 		_, _, err := s.AwaitViews(must.Context(t, 2*time.Minute), scenario.Running(2))
 		must.NoError(t, err)
 	})
 	t.Run("agents connect to -rw, and the other bridges relay to it",
-		func(t *testing.T) { agentsAreAt(t, pods, agents) })
-	t.Run("-caching deletes only orphaned rows", func(t *testing.T) { x.cleansUp(t, ro) })
-	t.Run("on PostgreSQL the plugin does nothing", func(t *testing.T) { x.onPostgreSQL(t, 2) })
+		func(t *testing.T) { checkAgentSessions(t, pods, agents) })
+	t.Run("-caching deletes only orphaned rows", func(t *testing.T) { x.testCacheCleanup(t, ro) })
+	t.Run("on PostgreSQL the plugin does nothing", func(t *testing.T) { x.testPostgreSQL(t, 2) })
 }
 
 // highlyAvailablePods are the pods of highlyAvailable, and the one that the Service for agents selects.
-func highlyAvailablePods(t *testing.T, served *repository) (pods []*spinnakerPod, agents *spinnakerPod) {
+func highlyAvailablePods(t *testing.T, repo *repository) (pods []*spinnakerPod, agents *spinnakerPod) {
 	t.Helper()
 	// As the guide says: one entry for all services, in each map.
-	text := read(t, filepath.Join(halyardFolder, "config.yml"))
+	text := readFile(t, filepath.Join(halyardFolder, "config.yml"))
 	if n := strings.Count(text, "    spin-clouddriver:\n"); n != 3 {
 		t.Fatalf("config.yml names spin-clouddriver %d times, want once in each map", n)
 	}
@@ -117,26 +117,26 @@ func highlyAvailablePods(t *testing.T, served *repository) (pods []*spinnakerPod
 	must.NoError(t, os.WriteFile(config,
 		[]byte(strings.ReplaceAll(text, "    spin-clouddriver:\n", "    clouddriver:\n")),
 		0o600))
-	manifest, err := highlyAvailableService(read(t, filepath.Join(operatorFolder, "service.yml")))
+	manifest, err := highlyAvailableService(readFile(t, filepath.Join(operatorFolder, "service.yml")))
 	must.NoError(t, err)
-	selector := find[corev1.Service](t, objects(t, func() ([]byte, error) {
+	selector := findObject[corev1.Service](t, renderObjects(t, func() ([]byte, error) {
 		return []byte(manifest), nil
 	}), "Service", "spin-clouddriver-grpc").Spec.Selector
 	keys := installKeys()
-	for _, s := range highlyAvailable {
+	for _, s := range haServices {
 		var d *appsv1.Deployment
 		var all []*object
 		if s.operator {
 			d, all = operatorService(t, s.service)
 		} else {
-			d, all = served.halyardService(t, s.service, config)
+			d, all = repo.halyardService(t, s.service, config)
 		}
-		path := spinnakerPath{name: highlyAvailablePath}
+		path := installPath{name: highlyAvailablePath}
 		path.deployment = func(*testing.T) (*appsv1.Deployment, []*object) { return d, all }
 		p := newNamedPod(t, path, s.service, keys)
-		p.users = []string{"CREATE USER IF NOT EXISTS clouddriver_ro@'127.0.0.1' IDENTIFIED BY 'reader'",
+		p.extraUserSQL = []string{"CREATE USER IF NOT EXISTS clouddriver_ro@'127.0.0.1' IDENTIFIED BY 'reader'",
 			"GRANT SELECT ON clouddriver.* TO clouddriver_ro@'127.0.0.1'"}
-		p.endWithTest()
+		p.stopOnCleanup()
 		pods = append(pods, p)
 		if labels.SelectorFromSet(selector).Matches(labels.Set(d.Spec.Template.Labels)) {
 			if agents != nil || s.service != "spin-clouddriver-rw" {
@@ -161,7 +161,7 @@ func highlyAvailableService(text string) (string, error) {
 }
 
 // agentsAreAt compares where agents' sessions are with where they should be, and has each bridge run a command.
-func agentsAreAt(t *testing.T, pods []*spinnakerPod, agents *spinnakerPod) {
+func checkAgentSessions(t *testing.T, pods []*spinnakerPod, agents *spinnakerPod) {
 	for _, p := range pods {
 		client, err := p.bridge.AdminClient()
 		must.NoError(t, err)
@@ -187,7 +187,7 @@ func agentsAreAt(t *testing.T, pods []*spinnakerPod, agents *spinnakerPod) {
 
 // cleansUp has Clouddriver's clean-up run, which only a service that caches does, and finds everything at views
 // afterwards.
-func (x *agentWorld) cleansUp(t *testing.T, views *testenv.REST) {
+func (x *fixture) testCacheCleanup(t *testing.T, views *testenv.REST) {
 	db, err := sql.Open("mysql", x.env.MySQL.DSN)
 	must.NoError(t, err)
 	defer func() { _ = db.Close() }()
@@ -199,7 +199,7 @@ func (x *agentWorld) cleansUp(t *testing.T, views *testenv.REST) {
 	before := agents()
 	_, err = db.ExecContext(ctx,
 		"INSERT INTO cats_v1_pod (id, agent, application, body_hash, body, last_updated) VALUES (?, 'ghost/KubernetesCoreCachingAgent[1/1]', 'ghost', 'x', '{}', ?)",
-		ghost, time.Now().Add(-time.Hour).UnixMilli())
+		orphanRowID, time.Now().Add(-time.Hour).UnixMilli())
 	must.NoError(t, err)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 		// Its lock keeps it from coming more often than every two minutes.
@@ -208,7 +208,7 @@ func (x *agentWorld) cleansUp(t *testing.T, views *testenv.REST) {
 			return err
 		}
 		var n int
-		if err := db.QueryRowContext(ctx, "SELECT COUNT(*) FROM cats_v1_pod WHERE id = ?", ghost).Scan(&n); err != nil {
+		if err := db.QueryRowContext(ctx, "SELECT COUNT(*) FROM cats_v1_pod WHERE id = ?", orphanRowID).Scan(&n); err != nil {
 			return err
 		}
 		if n > 0 {
@@ -216,11 +216,11 @@ func (x *agentWorld) cleansUp(t *testing.T, views *testenv.REST) {
 		}
 		return nil
 	}))
-	if left := agents(); before < 4 || left != before {
-		t.Errorf("%d pods of agent accounts remain, out of %d", left, before)
+	if after := agents(); before < 4 || after != before {
+		t.Errorf("%d pods of agent accounts remain, out of %d", after, before)
 	}
 	for _, account := range []string{"by-agent", "by-infrastructure"} {
-		s := x.story(t, account)
+		s := x.newStory(t, account)
 		s.REST = views
 		v, err := s.Views(ctx)
 		must.NoError(t, err)
@@ -232,35 +232,35 @@ func (x *agentWorld) cleansUp(t *testing.T, views *testenv.REST) {
 
 // onPostgreSQL starts a Clouddriver with a PostgreSQL database. This build of Clouddriver has no driver for one, so it
 // ends; before that, and before anything of Clouddriver is there, the plugin has said that it does nothing, and why.
-func (x *agentWorld) onPostgreSQL(t *testing.T, n int) {
+func (x *fixture) testPostgreSQL(t *testing.T, n int) {
 	must.NoError(t, x.env.Stop(t.Context(), "clouddriver", n, false))
 	pool := map[string]any{"jdbcUrl": "jdbc:postgresql://127.0.0.1:1/clouddriver?password=hunter2"}
 	x.reconfigure(t, n, map[string]any{"sql": map[string]any{"connectionPools": map[string]any{"default": pool,
 		"tasks": pool}, "migration": pool}})
-	said := x.afterwards(t, n)
+	log := x.followLog(t, n)
 	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- x.env.Start(ctx, "clouddriver", n) }()
-	refusal := regexp.MustCompile(
+	done := make(chan error, 1)
+	go func() { done <- x.env.Start(ctx, "clouddriver", n) }()
+	disabledMessage := regexp.MustCompile(
 		`Fairlead is disabled: Clouddriver's database is not MySQL \(sql\.connectionPools\.default\.jdbcUrl begins with "jdbc:postgresql:"\); .*\(https://\S+#mysql\)`)
 	err := testenv.Wait(must.Context(t, 3*time.Minute), func(context.Context) error {
-		if !refusal.MatchString(said()) {
-			return fmt.Errorf("the plugin does not refuse:\n%s", tail(said()))
+		if !disabledMessage.MatchString(log()) {
+			return fmt.Errorf("the plugin does not refuse:\n%s", tail(log()))
 		}
 		return nil
 	})
 	cancel()
-	if started := <-ended; started == nil {
+	if started := <-done; started == nil {
 		t.Error("Clouddriver starts without a database")
 	}
 	_ = x.env.Stop(t.Context(), "clouddriver", n, true) // it may have ended by itself
 	must.NoError(t, err)
-	for line := range strings.Lines(said()) {
+	for line := range strings.Lines(log()) {
 		if strings.Contains(line, "Fairlead") && strings.Contains(line, "hunter2") {
 			t.Errorf("the plugin logged a password: %s", line)
 		}
 	}
-	if slices.ContainsFunc(strings.Split(said(), "\n"), func(line string) bool {
+	if slices.ContainsFunc(strings.Split(log(), "\n"), func(line string) bool {
 		return strings.Contains(line, "commands for agent accounts from jobExecutorLocal")
 	}) {
 		t.Error("the plugin takes commands all the same")

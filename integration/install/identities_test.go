@@ -40,58 +40,58 @@ import (
 
 // identities installs the chart with each of its values about who the agent is, and runs what was installed beside a
 // bridge that is set up for it.
-func (x *agentWorld) identities(t *testing.T) {
+func (x *fixture) testIdentities(t *testing.T) {
 	jwks := filepath.Join(t.TempDir(), "jwks.json")
 	must.NoError(t, os.WriteFile(jwks, []byte(x.shell(t, "kubectl get --raw /openid/v1/jwks")), 0o600))
 	y := *x
-	y.bridge = x.secondBridge(t, func(agents map[string]any) {
+	y.bridge = x.startSecondBridge(t, func(agents map[string]any) {
 		agents["proxied"] = true
 		agents["serviceAccounts"] = []any{map[string]any{"issuer": "https://kubernetes.default.svc",
 			"audience": "fairlead", "accounts": []any{"projected"}, "jwksFile": jwks,
 			"subjects": []any{"system:serviceaccount:fairlead-projected:agent-fairlead-agent"}}}
 	})
-	t.Run("serviceAccountToken", y.projected)
-	t.Run("token.certificateSecret", y.keptInASecret)
-	t.Run("bridge.proxied", y.proxied)
+	t.Run("serviceAccountToken", y.testProjectedToken)
+	t.Run("token.certificateSecret", y.testCertificateSecret)
+	t.Run("bridge.proxied", y.testTLSProxy)
 }
 
-func (x *agentWorld) projected(t *testing.T) {
-	_, pin := enrol(t, x.admin, "nobody")
-	a := x.start(t, x.install(t, "fairlead-projected", values(t, fmt.Sprintf(`
+func (x *fixture) testProjectedToken(t *testing.T) {
+	_, pin := createToken(t, x.admin, "nobody")
+	a := x.startAgent(t, x.installChart(t, "fairlead-projected", chartValues(t, fmt.Sprintf(`
 bridge: {address: %q, caPin: %q}
 token: {}
 serviceAccountToken: {audience: fairlead}
 accounts: [{name: projected, serviceAccount: true}]`, x.bridge.Agents, pin))))
-	x.expect(t, "projected", []operation{{"-o json get pod --namespace shop", "", true}})
+	x.expectOperations(t, "projected", []operation{{"-o json get pod --namespace shop", "", true}})
 	if strings.Contains(a.log.String(), `"msg":"enrolled"`) {
 		t.Error("the agent has enrolled with a token")
 	}
 }
 
 // keptInASecret has the agent reach the API server as a pod does, since that is how it keeps its certificate.
-func (x *agentWorld) keptInASecret(t *testing.T) {
+func (x *fixture) testCertificateSecret(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("needs to mount a pod's service account where pods have it, as root")
 	}
 	const account, namespace = "kept", "fairlead-kept"
-	made, err := x.admin.CreateToken(must.Context(t, time.Minute),
+	created, err := x.admin.CreateToken(must.Context(t, time.Minute),
 		connect.NewRequest(&adminv1.CreateTokenRequest{Accounts: []string{account}, Uses: 1}))
 	must.NoError(t, err)
-	installed := x.install(t, namespace, values(t, fmt.Sprintf(`
+	installed := x.installChart(t, namespace, chartValues(t, fmt.Sprintf(`
 bridge: {address: %q, caPin: %q}
 token: {value: %q, certificateSecret: agent-certificate}
 accounts: [{name: %s, serviceAccount: true}]
-rbac: {level: view}`, x.bridge.Agents, made.Msg.GetCaPin(), made.Msg.GetToken(), account)))
+rbac: {level: view}`, x.bridge.Agents, created.Msg.GetCaPin(), created.Msg.GetToken(), account)))
 	// The token is for one agent: the second process is the same one because of what the first kept.
 	for _, process := range []string{"first", "second"} {
 		t.Run(process, func(t *testing.T) {
-			all, err := Objects([]byte(installed.Manifest))
+			all, err := ParseObjects([]byte(installed.Manifest))
 			must.NoError(t, err)
 			template := deploymentOf(t, all, "agent-fairlead-agent").Spec.Template
 			a := newAgentPod(t, x.env, all, template, namespace)
-			a.inside(x.env, template.Spec.ServiceAccountName)
+			a.useInClusterConfig(x.env, template.Spec.ServiceAccountName)
 			a.run()
-			x.expect(t, account, []operation{{"-o json get pod --namespace shop", "", true}})
+			x.expectOperations(t, account, []operation{{"-o json get pod --namespace shop", "", true}})
 			if enrolled := strings.Contains(a.log.String(),
 				`"msg":"enrolled","lifetime":"24h0m0s","kept":true`); enrolled != (process == "first") {
 				t.Errorf("the %s process has enrolled: %v", process, enrolled)
@@ -116,39 +116,39 @@ rbac: {level: view}`, x.bridge.Agents, made.Msg.GetCaPin(), made.Msg.GetToken(),
 }
 
 // proxied puts something between agent and bridge that ends TLS with a certificate of its own CA, which is in a Secret.
-func (x *agentWorld) proxied(t *testing.T) {
+func (x *fixture) testTLSProxy(t *testing.T) {
 	const account, namespace = "proxied", "fairlead-proxied"
 	forward := &httputil.ReverseProxy{FlushInterval: -1,
 		Transport: &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}},
 		Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(&url.URL{Scheme: "https", Host: x.bridge.Agents}) }}
 	proxy := httptest.NewUnstartedServer(forward)
 	proxy.EnableHTTP2 = true
-	pair, ca := selfMade(t)
+	pair, ca := selfSignedCertificate(t)
 	proxy.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2"},
 		MinVersion: tls.VersionTLS12}
 	proxy.StartTLS()
 	t.Cleanup(func() { proxy.CloseClientConnections(); proxy.Close() })
-	x.namespace(t, namespace)
-	theirs, err := Objects(fmt.Appendf(nil,
+	x.createNamespace(t, namespace)
+	proxyCA, err := ParseObjects(fmt.Appendf(nil,
 		`{"apiVersion":"v1","kind":"Secret","metadata":{"name":"proxy-ca","namespace":%q},"data":{"ca.crt":%q}}`,
 		namespace, base64.StdEncoding.EncodeToString(ca)))
 	must.NoError(t, err)
-	x.apply(t, theirs)
-	token, pin := enrol(t, x.admin, account)
-	made := x.install(t, namespace, values(t, fmt.Sprintf(`
+	x.apply(t, proxyCA)
+	token, pin := createToken(t, x.admin, account)
+	created := x.installChart(t, namespace, chartValues(t, fmt.Sprintf(`
 bridge: {address: %q, caPin: %q, ca: {secretName: proxy-ca}, proxied: true}
 token: {value: %q}
 accounts: [{name: %s, serviceAccount: true}]`, proxy.Listener.Addr().String(), pin, token, account)))
-	all, err := Objects([]byte(made.Manifest))
+	all, err := ParseObjects([]byte(created.Manifest))
 	must.NoError(t, err)
-	a := newAgentPod(t, x.env, append(all, theirs...), deploymentOf(t, all, "agent-fairlead-agent").Spec.Template,
+	a := newAgentPod(t, x.env, append(all, proxyCA...), deploymentOf(t, all, "agent-fairlead-agent").Spec.Template,
 		namespace)
 	a.run()
-	x.expect(t, account, []operation{{"-o json get pod --namespace shop", "", true}})
+	x.expectOperations(t, account, []operation{{"-o json get pod --namespace shop", "", true}})
 }
 
 // selfMade is a certificate for this machine, which is its own CA.
-func selfMade(t *testing.T) (tls.Certificate, []byte) {
+func selfSignedCertificate(t *testing.T) (tls.Certificate, []byte) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	must.NoError(t, err)
@@ -162,27 +162,27 @@ func selfMade(t *testing.T) (tls.Certificate, []byte) {
 }
 
 // secondBridge starts a bridge beside the environment's, on the same database, whose section for agents is changed.
-func (x *agentWorld) secondBridge(t *testing.T, change func(agents map[string]any)) testenv.Bridge {
+func (x *fixture) startSecondBridge(t *testing.T, change func(agents map[string]any)) testenv.Bridge {
 	t.Helper()
-	built, err := programs()
+	built, err := buildPrograms()
 	must.NoError(t, err)
 	config := map[string]any{}
-	must.NoError(t, yaml.Unmarshal([]byte(read(t, filepath.Join(filepath.Dir(x.env.Bridges[0].AdminTokenFile),
+	must.NoError(t, yaml.Unmarshal([]byte(readFile(t, filepath.Join(filepath.Dir(x.env.Bridges[0].AdminTokenFile),
 		"fairlead-bridge.yml"))), &config))
 	config["name"] = "second"
 	b := testenv.Bridge{AdminTokenFile: x.env.Bridges[0].AdminTokenFile}
 	for _, section := range []string{"agents", "admin", "plugin", "peers", "metrics"} {
 		address := fmt.Sprintf("127.0.0.1:%d", testenv.FreePort(t))
-		of, _ := config[section].(map[string]any)
-		if of == nil {
-			of = map[string]any{}
-			config[section] = of
+		settings, _ := config[section].(map[string]any)
+		if settings == nil {
+			settings = map[string]any{}
+			config[section] = settings
 		}
-		of["address"] = address
+		settings["address"] = address
 		switch section {
 		case "agents":
 			b.Agents = address
-			change(of)
+			change(settings)
 		case "admin":
 			b.Admin = "http://" + address
 		}
@@ -191,17 +191,17 @@ func (x *agentWorld) secondBridge(t *testing.T, change func(agents map[string]an
 	must.NoError(t, err)
 	file := filepath.Join(t.TempDir(), "fairlead-bridge.yml")
 	must.NoError(t, os.WriteFile(file, text, 0o600))
-	said := &logbuffer.Buffer{}
+	log := &logbuffer.Buffer{}
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
 	cmd := exec.CommandContext(ctx, built["fairlead-bridge"][0], "--config", file)
-	cmd.Stdout, cmd.Stderr = said, said
+	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(os.Interrupt) }, 30*time.Second
 	must.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		stop()
 		_ = cmd.Wait() // ended by us
 		if t.Failed() {
-			t.Logf("end of the second bridge's log:\n%s", tail(said.String()))
+			t.Logf("end of the second bridge's log:\n%s", tail(log.String()))
 		}
 	})
 	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(ctx context.Context) error {
@@ -209,13 +209,13 @@ func (x *agentWorld) secondBridge(t *testing.T, change func(agents map[string]an
 		if err != nil {
 			return err
 		}
-		answer, err := http.DefaultClient.Do(request)
+		resp, err := http.DefaultClient.Do(request)
 		if err != nil {
 			return err
 		}
-		_ = answer.Body.Close()
-		if answer.StatusCode != http.StatusOK {
-			return errors.New(answer.Status)
+		_ = resp.Body.Close()
+		if resp.StatusCode != http.StatusOK {
+			return errors.New(resp.Status)
 		}
 		return nil
 	}))
@@ -223,7 +223,7 @@ func (x *agentWorld) secondBridge(t *testing.T, change func(agents map[string]an
 }
 
 // inside has the process find the API server and its service account's token where a pod does.
-func (a *agentPod) inside(env *testenv.Env, serviceAccount string) {
+func (a *agentPod) useInClusterConfig(env *testenv.Env, serviceAccount string) {
 	a.t.Helper()
 	config, err := clientcmd.BuildConfigFromFlags("", env.Clusters[0].Kubeconfig)
 	must.NoError(a.t, err)
@@ -233,12 +233,12 @@ func (a *agentPod) inside(env *testenv.Env, serviceAccount string) {
 	must.NoError(a.t, err)
 	authority := access.CAData
 	if len(authority) == 0 {
-		authority = []byte(read(a.t, access.CAFile))
+		authority = []byte(readFile(a.t, access.CAFile))
 	}
-	a.mounted = a.t.TempDir()
+	a.serviceAccountDir = a.t.TempDir()
 	for name, content := range map[string][]byte{"token": []byte(access.BearerToken), "ca.crt": authority,
 		"namespace": []byte(a.Namespace)} {
-		must.NoError(a.t, os.WriteFile(filepath.Join(a.mounted, name), content, 0o600))
+		must.NoError(a.t, os.WriteFile(filepath.Join(a.serviceAccountDir, name), content, 0o600))
 	}
 	a.Variables = map[string]func(string) string{
 		"KUBERNETES_SERVICE_HOST": func(string) string { return server.Hostname() },
@@ -253,10 +253,10 @@ func projectedToken(t *testing.T, env *testenv.Env, namespace, name, audience st
 	if err != nil {
 		return nil, err
 	}
-	made, err := kube.CoreV1().ServiceAccounts(namespace).CreateToken(t.Context(), name,
+	created, err := kube.CoreV1().ServiceAccounts(namespace).CreateToken(t.Context(), name,
 		&authv1.TokenRequest{Spec: authv1.TokenRequestSpec{Audiences: []string{audience}}}, metav1.CreateOptions{})
 	if err != nil {
 		return nil, err
 	}
-	return []byte(made.Status.Token), nil
+	return []byte(created.Status.Token), nil
 }

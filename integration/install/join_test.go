@@ -23,11 +23,11 @@ import (
 
 // shell runs a script as an operator's shell would, with kubectl, helm and fairlead on its path, pointed to the test's
 // cluster and bridge.
-func (x *agentWorld) shell(t *testing.T, script string) string {
+func (x *fixture) shell(t *testing.T, script string) string {
 	t.Helper()
-	built, err := programs()
+	built, err := buildPrograms()
 	must.NoError(t, err)
-	tools := filepath.Join(scratch, "tools")
+	tools := filepath.Join(sharedDir, "tools")
 	must.NoError(t, os.MkdirAll(tools, 0o755))
 	helm := filepath.Join(tools, "helm")
 	if _, err := os.Stat(helm); err != nil {
@@ -56,7 +56,7 @@ func (x *agentWorld) shell(t *testing.T, script string) string {
 }
 
 // here puts this work tree in the place of what the internet has.
-func here(t *testing.T, script string) string {
+func useLocalSources(t *testing.T, script string) string {
 	t.Helper()
 	root, err := filepath.Abs("../..")
 	must.NoError(t, err)
@@ -76,9 +76,9 @@ func here(t *testing.T, script string) string {
 }
 
 // live are a namespace's objects that a pod refers to.
-func (x *agentWorld) live(t *testing.T, namespace string) []*object {
+func (x *fixture) liveObjects(t *testing.T, namespace string) []*object {
 	t.Helper()
-	list, err := Objects([]byte(x.shell(t, "kubectl -n "+namespace+" get deployment,configmap,secret -o json")))
+	list, err := ParseObjects([]byte(x.shell(t, "kubectl -n "+namespace+" get deployment,configmap,secret -o json")))
 	must.NoError(t, err)
 	var all []*object
 	items, err := list[0].ToList()
@@ -105,13 +105,13 @@ var joinedAccount = struct {
 }
 
 // joinCommand returns an "agent join" command line.
-func (x *agentWorld) joinCommand(account, namespace, flags string) string {
+func (x *fixture) joinCommand(account, namespace, flags string) string {
 	return fmt.Sprintf("fairlead agent join --account %s --namespace %s --address %s %s",
 		account, namespace, x.bridge.Agents, flags)
 }
 
 // joinScript returns the section of the default output of "agent join" that installs the agent with a tool.
-func (x *agentWorld) joinScript(t *testing.T, tool, account, namespace, flags string) string {
+func (x *fixture) joinScript(t *testing.T, tool, account, namespace, flags string) string {
 	t.Helper()
 	output := x.shell(t, x.joinCommand(account, namespace, flags)+" 2>warnings")
 	_, script, found := strings.Cut(output, "# --- "+tool)
@@ -120,20 +120,20 @@ func (x *agentWorld) joinScript(t *testing.T, tool, account, namespace, flags st
 	}
 	script, _, _ = strings.Cut(script, "\n# ---")
 	_, script, _ = strings.Cut(script, "\n") // Skip the rest of the heading.
-	return here(t, script)
+	return useLocalSources(t, script)
 }
 
 // joinedPod returns the pod of a Deployment in the cluster.
-func (x *agentWorld) joinedPod(t *testing.T, namespace, name string) *agentPod {
+func (x *fixture) joinedPod(t *testing.T, namespace, name string) *agentPod {
 	t.Helper()
-	all := x.live(t, namespace)
+	all := x.liveObjects(t, namespace)
 	return newAgentPod(t, x.env, all, deploymentOf(t, all, name).Spec.Template, namespace)
 }
 
 // expectJoined checks that the account can deploy, and that the bridge has the labels and roles of joinedAccount.
-func (x *agentWorld) expectJoined(t *testing.T, account string) {
+func (x *fixture) expectJoined(t *testing.T, account string) {
 	t.Helper()
-	x.expect(t, account, []operation{{"apply -o json -f -", fmt.Sprintf(web, "shop"), true},
+	x.expectOperations(t, account, []operation{{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "shop"), true},
 		{"delete deployment web --namespace shop", "", true}})
 	response, err := x.admin.GetAccount(t.Context(), connect.NewRequest(&adminv1.GetAccountRequest{Name: account}))
 	must.NoError(t, err)
@@ -154,7 +154,7 @@ func (x *agentWorld) expectJoined(t *testing.T, account string) {
 }
 
 // can reports whether a service account has a permission, such as "get secrets".
-func (x *agentWorld) can(t *testing.T, namespace, name, permission string) bool {
+func (x *fixture) can(t *testing.T, namespace, name, permission string) bool {
 	t.Helper()
 	output := x.shell(t, fmt.Sprintf("kubectl auth can-i %s -A --as=system:serviceaccount:%s:%s || true",
 		permission, namespace, name))
@@ -166,7 +166,7 @@ func (x *agentWorld) can(t *testing.T, namespace, name, permission string) bool 
 }
 
 // join installs agents with each output of "fairlead agent join", and runs them.
-func (x *agentWorld) join(t *testing.T) {
+func (x *fixture) testAgentJoin(t *testing.T) {
 	for _, tool := range []string{"Helm", "kustomize", "kubectl"} {
 		t.Run(tool, func(t *testing.T) { x.joinWithScript(t, tool) })
 	}
@@ -174,7 +174,7 @@ func (x *agentWorld) join(t *testing.T) {
 	t.Run("arbitrary user", x.joinAsArbitraryUser)
 }
 
-func (x *agentWorld) joinWithScript(t *testing.T, tool string) {
+func (x *fixture) joinWithScript(t *testing.T, tool string) {
 	account, namespace := "join-"+tool, "join-"+strings.ToLower(tool)
 	x.shell(t, x.joinScript(t, tool, account, namespace, "--rbac admin "+joinedAccount.flags))
 	if !x.can(t, namespace, "fairlead-agent", "'*' '*'") {
@@ -192,7 +192,7 @@ func (x *agentWorld) joinWithScript(t *testing.T, tool string) {
 	x.expectJoined(t, account)
 }
 
-func (x *agentWorld) joinWithExport(t *testing.T) {
+func (x *fixture) joinWithExport(t *testing.T) {
 	const namespace, first, second = "join-export", "fairlead-agent-first", "fairlead-agent-second"
 	apply := func(account, flags string) {
 		x.shell(t, x.joinCommand(account, namespace, flags)+" --export | kubectl apply --validate=strict -f -")
@@ -201,20 +201,20 @@ func (x *agentWorld) joinWithExport(t *testing.T) {
 	if !x.can(t, namespace, first, "'*' '*'") {
 		t.Error("the admin level does not grant full access")
 	}
-	before := deploymentOf(t, x.live(t, namespace), first).Spec.Template
+	before := deploymentOf(t, x.liveObjects(t, namespace), first).Spec.Template
 	apply("first", joinedAccount.flags)
 	if x.can(t, namespace, first, "'*' '*'") {
 		t.Error("joining again at a lower level kept the admin level")
 	}
-	if cmp.Equal(before, deploymentOf(t, x.live(t, namespace), first).Spec.Template) {
+	if cmp.Equal(before, deploymentOf(t, x.liveObjects(t, namespace), first).Spec.Template) {
 		t.Error("joining again does not restart the agent")
 	}
 	apply("second", "--rbac view")
 	x.joinedPod(t, namespace, first).run()
 	x.joinedPod(t, namespace, second).run()
 	x.expectJoined(t, "first")
-	x.expect(t, "second", []operation{{"-o json get pod --namespace shop", "", true},
-		{"apply -o json -f -", fmt.Sprintf(web, "shop"), false}})
+	x.expectOperations(t, "second", []operation{{"-o json get pod --namespace shop", "", true},
+		{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "shop"), false}})
 
 	// kubectl copies each resource to an annotation on that resource, so only readers of the Secret can see the token.
 	if x.can(t, namespace, second, "get secrets") || x.can(t, namespace, second, "list secrets") {
@@ -236,7 +236,7 @@ func (x *agentWorld) joinWithExport(t *testing.T) {
 
 // joinAsArbitraryUser runs the agent as OpenShift does: with an arbitrary user ID and group 0. The root file system is
 // read-only for that user, and has no /etc/passwd and no home directory.
-func (x *agentWorld) joinAsArbitraryUser(t *testing.T) {
+func (x *fixture) joinAsArbitraryUser(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("needs root: to change the agent's user and root directory")
 	}
@@ -254,7 +254,7 @@ func (x *agentWorld) joinAsArbitraryUser(t *testing.T) {
 			if fsGroup != nil {
 				user.Groups = []uint32{userID}
 			}
-			a.inside(x.env, name)
+			a.useInClusterConfig(x.env, name)
 			a.confine(user)
 			a.run()
 			x.expectJoined(t, account)

@@ -20,55 +20,55 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-var failing = flag.Bool("fail", false, "fail as soon as an environment is up, to see what is left then")
+var failAfterSetup = flag.Bool("fail", false, "fail as soon as an environment is up, to see what is left then")
 
 // failIfTold ends a test in the midst of its environment.
-func failIfTold(t *testing.T) {
+func failIfRequested(t *testing.T) {
 	t.Helper()
-	if *failing {
+	if *failAfterSetup {
 		t.Fatal("fails, as it was told to")
 	}
 }
 
-// TestRunThatEndsBadlyLeavesNothing runs the suite again, in the same environment: once it fails, once it is
+// TestSuite_CleansUpAfterAbort runs the suite again, in the same environment: once it fails, once it is
 // interrupted, in either case while things run. Afterwards there is none of its processes, containers, networks,
 // volumes, images and temporary files.
-func TestRunThatEndsBadlyLeavesNothing(t *testing.T) {
+func TestSuite_CleansUpAfterAbort(t *testing.T) {
 	if *environment == "container" {
-		if err := dockerMissing(t.Context()); err != nil {
+		if err := checkDocker(t.Context()); err != nil {
 			t.Skipf("needs Docker: %v", err)
 		}
 		// What the run itself would skip for.
 		_, err := testenv.FindArtifacts(t.Context(), testenv.Versions()[0], io.Discard)
 		testenv.SkipIfMissing(t, "an environment in containers", err)
-		buildImages(t)
+		requireImages(t)
 	}
 	t.Run("a failure", func(t *testing.T) {
-		r := newBadRun(t, "-fail")
-		ended := r.start(t)
-		r.sawSomething(t)
-		r.await(t, ended)
+		r := newAbortedRun(t, "-fail")
+		done := r.start(t)
+		r.awaitResources(t)
+		r.awaitExit(t, done)
 		if code := r.cmd.ProcessState.ExitCode(); code != 1 ||
 			!strings.Contains(r.output.String(), "fails, as it was told to") {
 			t.Errorf("exit code %d, want 1 for failed tests: %s", code, tail(r.output.String()))
 		}
-		r.left(t)
+		r.checkCleanedUp(t)
 	})
 	t.Run("an interrupt", func(t *testing.T) {
-		r := newBadRun(t)
-		ended := r.start(t)
-		r.sawSomething(t)
+		r := newAbortedRun(t)
+		done := r.start(t)
+		r.awaitResources(t)
 		must.NoError(t, r.cmd.Process.Signal(os.Interrupt))
-		r.await(t, ended)
+		r.awaitExit(t, done)
 		if code := r.cmd.ProcessState.ExitCode(); code != 130 {
 			t.Errorf("exit code %d, want 130 for an interrupt: %s", code, tail(r.output.String()))
 		}
-		r.left(t)
+		r.checkCleanedUp(t)
 	})
 }
 
 // badRun is a run of the suite that does not come to its end.
-type badRun struct {
+type abortedRun struct {
 	cmd    *exec.Cmd
 	name   string
 	tmp    string
@@ -77,7 +77,7 @@ type badRun struct {
 	volumes []string
 }
 
-func newBadRun(t *testing.T, more ...string) *badRun {
+func newAbortedRun(t *testing.T, extraArgs ...string) *abortedRun {
 	t.Helper()
 	suite, err := os.Executable()
 	must.NoError(t, err)
@@ -86,48 +86,48 @@ func newBadRun(t *testing.T, more ...string) *badRun {
 	must.NoError(t, err)
 	must.NoError(t, os.Chmod(tmp, 0o711))
 	t.Cleanup(func() { must.NoError(t, os.RemoveAll(tmp)) })
-	what := map[string]string{"process": "^TestAgentOnARealAPIServer$",
-		"container": "^TestMainJobOnEachInstallPathInEachMode$/Operator"}[*environment]
-	r := &badRun{name: fmt.Sprintf("bad.%d.%d", os.Getpid(), time.Now().UnixNano()), tmp: tmp}
+	what := map[string]string{"process": "^TestAgent_InstallsOnRealAPIServer$",
+		"container": "^TestDeploy_EachInstallPathAndMode$/Operator"}[*environment]
+	r := &abortedRun{name: fmt.Sprintf("bad.%d.%d", os.Getpid(), time.Now().UnixNano()), tmp: tmp}
 	r.cmd = exec.CommandContext(t.Context(), "./run", append([]string{"-env=" + *environment, "-test.run", what},
-		more...)...)
-	r.cmd.Env = append(os.Environ(), "FAIRLEAD_SUITE="+suite, "FAIRLEAD_RUN="+r.name, imagesEnvironment+"="+
+		extraArgs...)...)
+	r.cmd.Env = append(os.Environ(), "FAIRLEAD_SUITE="+suite, "FAIRLEAD_RUN="+r.name, imagesEnvVariable+"="+
 		imageVersion(), "TMPDIR="+tmp)
 	r.cmd.Stdout, r.cmd.Stderr = &r.output, &r.output
 	r.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	return r
 }
 
-func (r *badRun) start(t *testing.T) <-chan error {
+func (r *abortedRun) start(t *testing.T) <-chan error {
 	t.Helper()
 	must.NoError(t, r.cmd.Start())
-	ended := make(chan error, 1)
-	go func() { ended <- r.cmd.Wait() }()
-	return ended
+	done := make(chan error, 1)
+	go func() { done <- r.cmd.Wait() }()
+	return done
 }
 
 // sawSomething waits until the run has what could be left: containers and a network, or a database, a control plane and
 // a bridge; and temporary files.
-func (r *badRun) sawSomething(t *testing.T) {
+func (r *abortedRun) awaitResources(t *testing.T) {
 	t.Helper()
 	err := testenv.Wait(must.Context(t, 2*time.Minute), func(context.Context) error {
-		there := r.there(t)
+		resources := r.listResources(t)
 		missing := slices.DeleteFunc(map[string][]string{"process": {"processes", "files"},
 			"container": {"containers", "networks", "files"}}[*environment], func(what string) bool {
-			return len(there[what]) > 0
+			return len(resources[what]) > 0
 		})
-		if *environment == "process" && !slices.ContainsFunc(there["processes"], func(name string) bool {
+		if *environment == "process" && !slices.ContainsFunc(resources["processes"], func(name string) bool {
 			return strings.HasSuffix(name, " mariadbd")
 		}) {
 			missing = append(missing, "database")
 		}
-		if *environment == "process" && len(there["processes"]) < 5 {
+		if *environment == "process" && len(resources["processes"]) < 5 {
 			missing = append(missing, "five processes")
 		}
 		if len(missing) > 0 {
 			return fmt.Errorf("the run has no %v yet", missing)
 		}
-		for _, id := range there["containers"] {
+		for _, id := range resources["containers"] {
 			out, err := exec.CommandContext(t.Context(), "docker", "inspect", "--format",
 				"{{range .Mounts}}{{.Name}} {{end}}", id).Output()
 			if err == nil { // it may have gone
@@ -142,10 +142,10 @@ func (r *badRun) sawSomething(t *testing.T) {
 	}
 }
 
-func (r *badRun) await(t *testing.T, ended <-chan error) {
+func (r *abortedRun) awaitExit(t *testing.T, done <-chan error) {
 	t.Helper()
 	select {
-	case <-ended:
+	case <-done:
 	case <-time.After(3 * time.Minute):
 		must.NoError(t, r.cmd.Process.Kill())
 		t.Errorf("the run did not exit: %s", tail(r.output.String()))
@@ -153,10 +153,10 @@ func (r *badRun) await(t *testing.T, ended <-chan error) {
 }
 
 // left fails if anything stays; what was killed takes a moment to be gone.
-func (r *badRun) left(t *testing.T) {
+func (r *abortedRun) checkCleanedUp(t *testing.T) {
 	t.Helper()
 	must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), func(context.Context) (err error) {
-		for what, left := range r.there(t) {
+		for what, left := range r.listResources(t) {
 			if len(left) > 0 {
 				err = errors.Join(err, fmt.Errorf("%s are left: %v", what, left))
 			}
@@ -166,7 +166,7 @@ func (r *badRun) left(t *testing.T) {
 }
 
 // there is what the run has.
-func (r *badRun) there(t *testing.T) map[string][]string {
+func (r *abortedRun) listResources(t *testing.T) map[string][]string {
 	t.Helper()
 	found := map[string][]string{}
 	docker := func(what string, command ...string) {

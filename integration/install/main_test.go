@@ -20,16 +20,16 @@ type (
 	job    = batchv1.Job
 )
 
-func objects(t *testing.T, render func() ([]byte, error)) []*object {
+func renderObjects(t *testing.T, render func() ([]byte, error)) []*object {
 	t.Helper()
 	manifests, err := render()
 	must.NoError(t, err)
-	all, err := Objects(manifests)
+	all, err := ParseObjects(manifests)
 	must.NoError(t, err)
 	return all
 }
 
-func find[T any](t *testing.T, all []*object, kind, name string) *T {
+func findObject[T any](t *testing.T, all []*object, kind, name string) *T {
 	t.Helper()
 	found, err := Find[T](all, kind, name)
 	must.NoError(t, err)
@@ -37,7 +37,7 @@ func find[T any](t *testing.T, all []*object, kind, name string) *T {
 }
 
 // byName sorts what is a set.
-func byName(spec *corev1.PodSpec) {
+func sortVolumes(spec *corev1.PodSpec) {
 	slices.SortFunc(spec.Volumes, func(a, b corev1.Volume) int { return strings.Compare(a.Name, b.Name) })
 	for i := range spec.Containers {
 		slices.SortFunc(spec.Containers[i].VolumeMounts, func(a, b corev1.VolumeMount) int {
@@ -47,11 +47,11 @@ func byName(spec *corev1.PodSpec) {
 }
 
 // overlay builds a mode's kustomization with other components than its own, as an operator's overlay would name them.
-func overlay(t *testing.T, mode string, components ...string) ([]byte, error) {
+func buildOverlay(t *testing.T, mode string, components ...string) ([]byte, error) {
 	t.Helper()
 	// Kustomize wants relative paths, and its root above everything: a copy of the tree.
 	root := t.TempDir()
-	must.NoError(t, os.CopyFS(root, os.DirFS(filepath.Join(deploy, "kustomize"))))
+	must.NoError(t, os.CopyFS(root, os.DirFS(filepath.Join(agentDeployDir, "kustomize"))))
 	file := filepath.Join(root, mode, "kustomization.yaml")
 	content, err := os.ReadFile(file)
 	must.NoError(t, err)

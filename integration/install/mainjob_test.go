@@ -23,77 +23,77 @@ var environment = flag.String("env", "process", "where the pods of the install p
 
 // combinations are the install paths and versions that are run by default: each path, each version. The full
 // matrix runs each path with each version.
-func combinations() map[string][]string {
+func versionsByPath() map[string][]string {
 	versions := testenv.Versions()
 	oldest, newest := versions[0], versions[len(versions)-1]
 	if matrix.Full() {
 		all := map[string][]string{}
-		for _, p := range append(slices.Clone(spinnakerPaths), ownBridges) {
+		for _, p := range append(slices.Clone(sidecarInstallPaths), standaloneInstallPath) {
 			all[p.name] = versions
 		}
 		return all
 	}
 	return map[string][]string{"Halyard": {oldest}, "Operator": {oldest}, "spinnaker-kustomize": {newest},
-		ownBridges.name: {newest}}
+		standaloneInstallPath.name: {newest}}
 }
 
 // enforced is the path beside a full control plane, where agents may do only what their manifests give them rights for.
-const enforced = "spinnaker-kustomize"
+const rbacEnforcedPath = "spinnaker-kustomize"
 
 // modes are the ways to run an agent, by the directory of their kustomization.
-var modes = []string{"agent", "infrastructure", "spinnaker-service"}
+var agentModes = []string{"agent", "infrastructure", "spinnaker-service"}
 
-// TestMainJobOnEachInstallPathInEachMode deploys through a Clouddriver that is configured as the install path
+// TestDeploy_EachInstallPathAndMode deploys through a Clouddriver that is configured as the install path
 // configures it, by a bridge that runs as the path's sidecar runs it, to agents in the three modes.
-func TestMainJobOnEachInstallPathInEachMode(t *testing.T) {
+func TestDeploy_EachInstallPathAndMode(t *testing.T) {
 	// What main jobs take, with what they run in; not what is tried besides.
 	var took time.Duration
 	if *environment == "container" {
-		if err := dockerMissing(t.Context()); err != nil {
+		if err := checkDocker(t.Context()); err != nil {
 			t.Skipf("needs Docker: %v; -env=process runs the same without", err)
 		}
-		buildImages(t)
-		t.Cleanup(func() { leftovers(t) })
+		requireImages(t)
+		t.Cleanup(func() { checkNoLeftovers(t) })
 	}
-	wanted := combinations()
+	pathVersions := versionsByPath()
 	uninstalled := matrix.Select(t, []string{"Halyard", "Operator", "spinnaker-kustomize"})
-	var table measurements
+	var table deployResults
 	var clouddrivers int
-	for _, path := range append(slices.Clone(spinnakerPaths), ownBridges) {
-		for _, version := range wanted[path.name] {
+	for _, path := range append(slices.Clone(sidecarInstallPaths), standaloneInstallPath) {
+		for _, version := range pathVersions[path.name] {
 			clouddrivers++
 			t.Run(path.name+" "+version, func(t *testing.T) {
 				pathStarted := time.Now()
-				add := func(mode string, m measured) {
+				add := func(mode string, m deployResult) {
 					m.path, m.version, m.mode = path.name, version, mode
 					table = append(table, m)
-					if mode == modes[len(modes)-1] {
+					if mode == agentModes[len(agentModes)-1] {
 						took += time.Since(pathStarted)
 					}
 				}
 				if *environment == "container" {
-					inContainers(t, path, version, add)
+					runInContainers(t, path, version, add)
 					return
 				}
 				pod := newSpinnakerPod(t, path)
 				cluster := testenv.EmbeddedCluster
-				if path.name == enforced {
+				if path.name == rbacEnforcedPath {
 					cluster = testenv.FullCluster
 				}
-				env := pod.up(version, cluster)
-				x := world(t, env, pod.bridge)
-				t.Run("before any agent", func(t *testing.T) { x.readyWithoutAgents(t, pod) })
+				env := pod.startEnv(version, cluster)
+				x := newFixture(t, env, pod.bridge)
+				t.Run("before any agent", func(t *testing.T) { x.testReadyWithoutAgents(t, pod) })
 				t.Run("large request header", x.acceptsLargeHeader)
-				t.Run("config reload", func(t *testing.T) { followsItsFile(t, pod) })
-				for _, mode := range modes {
-					t.Run(mode, func(inner *testing.T) { add(mode, x.mainJob(inner, t, mode)) })
+				t.Run("config reload", func(t *testing.T) { testConfigReload(t, pod) })
+				for _, mode := range agentModes {
+					t.Run(mode, func(inner *testing.T) { add(mode, x.deployInMode(inner, t, mode)) })
 				}
 				if path.bridges != nil {
 					return // its bridges do not end with Clouddriver
 				}
-				t.Run("pod lifecycle", func(t *testing.T) { x.podLife(t, pod) })
+				t.Run("pod lifecycle", func(t *testing.T) { x.testPodLifecycle(t, pod) })
 				if slices.Contains(uninstalled, path.name) {
-					t.Run("uninstall", func(t *testing.T) { x.uninstall(t, pod) })
+					t.Run("uninstall", func(t *testing.T) { x.testUninstall(t, pod) })
 				}
 			})
 		}
@@ -104,7 +104,7 @@ func TestMainJobOnEachInstallPathInEachMode(t *testing.T) {
 }
 
 // acceptsLargeHeader sends Clouddriver the header that Gate sends for a user with 5,000 accounts.
-func (x *agentWorld) acceptsLargeHeader(t *testing.T) {
+func (x *fixture) acceptsLargeHeader(t *testing.T) {
 	request, err := http.NewRequestWithContext(must.Context(t, time.Minute), http.MethodGet,
 		x.env.Clouddriver.URL+"/credentials", nil)
 	must.NoError(t, err)
@@ -119,7 +119,7 @@ func (x *agentWorld) acceptsLargeHeader(t *testing.T) {
 
 // followsItsFile edits the ConfigMap as people do, and waits until the bridge has what it says: the main jobs are done
 // under the policy.
-func followsItsFile(t *testing.T, pod *spinnakerPod) {
+func testConfigReload(t *testing.T, pod *spinnakerPod) {
 	p := *pod.bridgePod
 	p.Spec.Volumes = slices.DeleteFunc(slices.Clone(p.Spec.Volumes), func(v corev1.Volume) bool {
 		return v.ConfigMap == nil || v.ConfigMap.Name != "fairlead-bridge-config"
@@ -139,9 +139,9 @@ func followsItsFile(t *testing.T, pod *spinnakerPod) {
 	}))
 }
 
-func world(t *testing.T, env *testenv.Env, bridge testenv.Bridge) *agentWorld {
+func newFixture(t *testing.T, env *testenv.Env, bridge testenv.Bridge) *fixture {
 	t.Helper()
-	x := &agentWorld{env: env, bridge: bridge}
+	x := &fixture{env: env, bridge: bridge}
 	var err error
 	x.kube, err = env.Kube(0)
 	must.NoError(t, err)
@@ -151,7 +151,7 @@ func world(t *testing.T, env *testenv.Env, bridge testenv.Bridge) *agentWorld {
 }
 
 // mainJob runs the agent of a mode, which lives as long as outer, and deploys through it.
-func (x *agentWorld) mainJob(t, outer *testing.T, mode string) measured {
+func (x *fixture) deployInMode(t, outer *testing.T, mode string) deployResult {
 	t.Helper()
 	account := "by-" + mode
 	if mode == "infrastructure" {
@@ -166,19 +166,19 @@ func (x *agentWorld) mainJob(t, outer *testing.T, mode string) measured {
 			}
 		}()
 	}
-	all := objects(t, func() ([]byte, error) { return configured(t, x, mode, account) })
+	all := renderObjects(t, func() ([]byte, error) { return buildAgentKustomization(t, x, mode, account) })
 	if mode == "agent" {
 		x.apply(t, all) // its service account and rights
 	}
 	d := deploymentOf(t, all, "fairlead-agent")
 	newAgentPod(outer, x.env, all, d.Spec.Template, d.Namespace).run()
-	return x.deploys(t, account)
+	return x.deployAndWait(t, account)
 }
 
 // deploys deploys to an account and waits until the cached views show it.
-func (x *agentWorld) deploys(t *testing.T, account string) measured {
+func (x *fixture) deployAndWait(t *testing.T, account string) deployResult {
 	t.Helper()
-	s := x.story(t, account)
+	s := x.newStory(t, account)
 	ctx := must.Context(t, 2*time.Minute)
 	views := x.views
 	if views == nil {
@@ -199,10 +199,10 @@ func (x *agentWorld) deploys(t *testing.T, account string) measured {
 	s.REST = views
 	_, viewed, err := s.AwaitViews(ctx, scenario.Running(2))
 	must.NoError(t, err)
-	return measured{deployed: deployed, shown: viewed}
+	return deployResult{deployTime: deployed, cacheLag: viewed}
 }
 
-func (x *agentWorld) story(t *testing.T, account string) *scenario.Application {
+func (x *fixture) newStory(t *testing.T, account string) *scenario.Application {
 	t.Helper()
 	app := strings.ReplaceAll(account, "-", "")
 	s := &scenario.Application{REST: x.env.REST(), Kube: x.kube, Account: account, App: app, Namespace: "shop-" + app}
@@ -211,7 +211,7 @@ func (x *agentWorld) story(t *testing.T, account string) *scenario.Application {
 }
 
 // podLife evaluates the probes as the kubelet does, while the database is away and while the pod ends.
-func (x *agentWorld) podLife(t *testing.T, pod *spinnakerPod) {
+func (x *fixture) testPodLifecycle(t *testing.T, pod *spinnakerPod) {
 	bridge, err := pod.Container("fairlead-bridge")
 	must.NoError(t, err)
 	// Halyard gives a sidecar no probes; the kubelet then asks Clouddriver's container alone.
@@ -237,7 +237,7 @@ func (x *agentWorld) podLife(t *testing.T, pod *spinnakerPod) {
 		t.Errorf("without the database, a command exited with %d: %s", a.code, a.stderr)
 	}
 	must.NoError(t, x.env.Start(t.Context(), "mysql", 0))
-	s := x.story(t, "by-agent")
+	s := x.newStory(t, "by-agent")
 	// Clouddriver's pool finds out one by one which of its connections are gone.
 	must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), func(ctx context.Context) error {
 		_, err := s.Deploy(ctx, s.Manifests(2, "two")...)
@@ -245,7 +245,7 @@ func (x *agentWorld) podLife(t *testing.T, pod *spinnakerPod) {
 	}))
 
 	// The kubelet tells all containers at once to stop. Clouddriver's tasks go on, and the bridge with them.
-	pod.signal()
+	pod.stopBridge()
 	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(context.Context) error {
 		if !strings.Contains(pod.log.String(), "waiting for Clouddriver to finish its tasks") {
 			return errors.New("the bridge has not heard that it is to stop")
@@ -256,14 +256,14 @@ func (x *agentWorld) podLife(t *testing.T, pod *spinnakerPod) {
 	must.NoError(t, err)
 	ready("while it waits for Clouddriver")
 	select {
-	case err := <-pod.ended:
+	case err := <-pod.bridgeExited:
 		t.Fatalf("the bridge exited before Clouddriver: %v", err)
 	default:
 	}
 	must.NoError(t, x.env.Stop(t.Context(), "clouddriver", 0, false))
 	select {
-	case err := <-pod.ended:
-		pod.ended <- err
+	case err := <-pod.bridgeExited:
+		pod.bridgeExited <- err
 		if err != nil {
 			t.Errorf("the bridge exited with %v", err)
 		}

@@ -67,19 +67,19 @@ func policiesIn(t *testing.T, all []*object, namespace string) (policies []*netw
 var documentedPorts = []int{9091, 9092, 9093, 9094, 8082, 7002, 8008}
 
 // who tells for whom a port is open.
-type who func(endpoint) bool
+type sourceFilter func(endpoint) bool
 
-func anyone(endpoint) bool   { return true }
-func anyPod(e endpoint) bool { return e.namespace != "" }
+func anySource(endpoint) bool { return true }
+func anyPod(e endpoint) bool  { return e.namespace != "" }
 
-func only(pod endpoint) who {
+func onlyPod(pod endpoint) sourceFilter {
 	return func(e endpoint) bool { return e.name == pod.name }
 }
 
-// TestNetworkPoliciesLetThroughWhatIsDocumentedAndNothingElse has the matcher of cyclonus, which tests network plugins,
+// TestNetworkPolicies_AllowOnlyDocumentedTraffic has the matcher of cyclonus, which tests network plugins,
 // judge each pair of pods and each port. It does not need a network that enforces policies.
-func TestNetworkPoliciesLetThroughWhatIsDocumentedAndNothingElse(t *testing.T) {
-	strangers := []endpoint{{name: "an address outside"},
+func TestNetworkPolicies_AllowOnlyDocumentedTraffic(t *testing.T) {
+	outsiders := []endpoint{{name: "an address outside"},
 		{name: "Prometheus", namespace: "monitoring",
 			labels: map[string]string{"app.kubernetes.io/name": "prometheus"}},
 		{name: "Orca", namespace: "spinnaker", labels: map[string]string{"app.kubernetes.io/name": "orca"}},
@@ -87,24 +87,26 @@ func TestNetworkPoliciesLetThroughWhatIsDocumentedAndNothingElse(t *testing.T) {
 			labels: map[string]string{"app.kubernetes.io/name": "clouddriver"}},
 		{name: "somebody else's bridge", namespace: "tenant",
 			labels: map[string]string{"app.kubernetes.io/name": "fairlead-bridge"}}}
-	ofBridges := policiesIn(t, objects(t, func() ([]byte, error) {
+	bridgePolicies := policiesIn(t, renderObjects(t, func() ([]byte, error) {
 		return os.ReadFile(filepath.Join(operatorFolder, "networkpolicy.yml"))
 	}), "spinnaker")
 
-	for _, path := range spinnakerPaths {
+	for _, path := range sidecarInstallPaths {
 		t.Run("bridges beside Clouddriver by "+path.name, func(t *testing.T) {
-			made, _ := path.deployment(t)
-			clouddriver := endpointOf("Clouddriver", made, "spinnaker")
-			judge(t, ofBridges, clouddriver, append(strangers, clouddriver), map[int]who{9091: anyone,
-				9093: only(clouddriver), 7002: anyPod, 8008: anyPod, 9094: anyPod})
+			d, _ := path.deployment(t)
+			clouddriver := endpointOf("Clouddriver", d, "spinnaker")
+			checkIngress(t, bridgePolicies, clouddriver, append(outsiders, clouddriver),
+				map[int]sourceFilter{9091: anySource,
+					9093: onlyPod(clouddriver), 7002: anyPod, 8008: anyPod, 9094: anyPod})
 		})
 	}
-	t.Run(ownBridges.name, func(t *testing.T) {
-		made, all := ownBridges.deployment(t)
-		clouddriver := endpointOf("Clouddriver", made, "spinnaker")
-		bridge := endpointOf("a bridge", ownBridges.bridges(t, all), "spinnaker")
-		judge(t, ofBridges, bridge, append(strangers, clouddriver, bridge), map[int]who{9091: anyone,
-			9092: only(clouddriver), 9093: only(bridge), 9094: anyPod})
+	t.Run(standaloneInstallPath.name, func(t *testing.T) {
+		d, all := standaloneInstallPath.deployment(t)
+		clouddriver := endpointOf("Clouddriver", d, "spinnaker")
+		bridge := endpointOf("a bridge", standaloneInstallPath.bridges(t, all), "spinnaker")
+		checkIngress(t, bridgePolicies, bridge, append(outsiders, clouddriver, bridge),
+			map[int]sourceFilter{9091: anySource,
+				9092: onlyPod(clouddriver), 9093: onlyPod(bridge), 9094: anyPod})
 	})
 	for name, render := range map[string]func() ([]byte, error){
 		"the chart": func() ([]byte, error) {
@@ -115,27 +117,29 @@ func TestNetworkPoliciesLetThroughWhatIsDocumentedAndNothingElse(t *testing.T) {
 				"networkPolicy": map[string]any{"enabled": true},
 				"token":         map[string]any{"secretName": "t"}})
 		},
-		"kustomize": func() ([]byte, error) { return overlay(t, "agent", "networkpolicy") },
+		"kustomize": func() ([]byte, error) { return buildOverlay(t, "agent", "networkpolicy") },
 	} {
 		t.Run("an agent by "+name, func(t *testing.T) {
-			all := objects(t, render)
+			all := renderObjects(t, render)
 			agent := endpointOf("an agent", deploymentOf(t, all, "fairlead-agent"), "fairlead")
-			judge(t, policiesIn(t, all, "fairlead"), agent, append(strangers, agent), map[int]who{8008: anyone})
+			checkIngress(t, policiesIn(t, all, "fairlead"), agent, append(outsiders, agent),
+				map[int]sourceFilter{8008: anySource})
 		})
 	}
 }
 
 // judge compares who is let through to each port with who should be.
-func judge(t *testing.T, policies []*networkingv1.NetworkPolicy, to endpoint, from []endpoint, open map[int]who) {
+func checkIngress(t *testing.T, policies []*networkingv1.NetworkPolicy, to endpoint, from []endpoint,
+	open map[int]sourceFilter) {
 	t.Helper()
 	policy := matcher.BuildNetworkPolicies(false, policies)
 	ports := append(slices.Collect(maps.Keys(to.ports)), documentedPorts...)
 	ports = append(ports, 22, 10250) // nobody's
 	slices.Sort(ports)
-	asked := 0
+	checked := 0
 	for _, port := range slices.Compact(ports) {
 		for _, source := range from {
-			asked++
+			checked++
 			allowed := policy.IsTrafficAllowed(&matcher.Traffic{Source: source.peer(), Destination: to.peer(),
 				ResolvedPort: port, ResolvedPortName: to.ports[port], Protocol: corev1.ProtocolTCP}).IsAllowed()
 			if want := open[port] != nil && open[port](source); allowed != want {
@@ -144,5 +148,5 @@ func judge(t *testing.T, policies []*networkingv1.NetworkPolicy, to endpoint, fr
 			}
 		}
 	}
-	t.Logf("%d connections to %s", asked, to.name)
+	t.Logf("%d connections to %s", checked, to.name)
 }

@@ -32,7 +32,7 @@ spec:
 }
 
 // anotherPlugin continues spinnakerService for a team that has a plugin and patches of its own.
-const anotherPlugin = `    profiles:
+const otherPluginConfig = `    profiles:
       clouddriver:
         spinnaker:
           extensibility:
@@ -89,7 +89,7 @@ spec:
 func wrapperKustomization(t *testing.T) string {
 	t.Helper()
 	file := filepath.Join(operatorFolder, "spinnakerservice/kustomization.yaml")
-	found := regexp.MustCompile(`# +(resources: .*\n)# +(components: .*\n)`).FindStringSubmatch(read(t, file))
+	found := regexp.MustCompile(`# +(resources: .*\n)# +(components: .*\n)`).FindStringSubmatch(readFile(t, file))
 	if found == nil {
 		t.Fatal(file, "shows no kustomization")
 	}
@@ -119,7 +119,7 @@ func operatorLayout(t *testing.T, service string, files map[string]string) strin
 // buildLayout builds the wrapper of an operatorLayout. It returns the SpinnakerService and the other objects.
 func buildLayout(t *testing.T, root string) (service *object, others []*object) {
 	t.Helper()
-	all := objects(t, func() ([]byte, error) { return Kustomize(filepath.Join(root, "install")) })
+	all := renderObjects(t, func() ([]byte, error) { return Kustomize(filepath.Join(root, "install")) })
 	i := slices.IndexFunc(all, func(o *object) bool { return o.GetKind() == "SpinnakerService" })
 	if i < 0 {
 		t.Fatalf("no SpinnakerService in %v", all)
@@ -128,7 +128,7 @@ func buildLayout(t *testing.T, root string) (service *object, others []*object) 
 }
 
 // withComponent builds the component for operators over a SpinnakerService.
-func withComponent(t *testing.T, text string) (service *object, others []*object) {
+func buildWithComponent(t *testing.T, text string) (service *object, others []*object) {
 	t.Helper()
 	service, others = buildLayout(t, operatorLayout(t, text, nil))
 	if len(others) != 2 {
@@ -138,37 +138,37 @@ func withComponent(t *testing.T, text string) (service *object, others []*object
 }
 
 // operated is one of Clouddriver's services as the Operator makes it, and its profile.
-func operated(t *testing.T, service *object, name string) (d *appsv1.Deployment, profile string) {
+func renderOperatorService(t *testing.T, service *object, name string) (d *appsv1.Deployment, profile string) {
 	t.Helper()
 	empty := filepath.Join(t.TempDir(), "empty.yml")
 	must.NoError(t, os.WriteFile(empty, []byte("{}"), 0o600))
-	made, err := HalyardDeployment(name, empty, empty)
+	generated, err := HalyardDeployment(name, empty, empty)
 	must.NoError(t, err)
-	d, err = OperatorDeployment(service, made)
+	d, err = OperatorDeployment(service, generated)
 	must.NoError(t, err)
 	keys, _, err := unstructured.NestedMap(service.Object, "spec", "spinnakerConfig", "profiles", "clouddriver")
 	must.NoError(t, err)
 	return d, asYAML(t, keys)
 }
 
-func byOperator(t *testing.T) (*appsv1.Deployment, []*object) {
+func operatorManifests(t *testing.T) (*appsv1.Deployment, []*object) {
 	return operatorService(t, "spin-clouddriver")
 }
 
 // operatorService is one of Clouddriver's services with our component.
 func operatorService(t *testing.T, name string) (*appsv1.Deployment, []*object) {
 	t.Helper()
-	service, all := withComponent(t, spinnakerService("spinnaker.io"))
-	d, profile := operated(t, service, name)
+	service, all := buildWithComponent(t, spinnakerService("spinnaker.io"))
+	d, profile := renderOperatorService(t, service, name)
 	return d, append(all, halyardProfiles(profile))
 }
 
-func TestComponentForOperatorsKeepsATeamsPatchesAndPlugins(t *testing.T) {
-	service, _ := withComponent(t, spinnakerService("spinnaker.armory.io")+anotherPlugin)
+func TestOperatorComponent_KeepsUserPatchesAndPlugins(t *testing.T) {
+	service, _ := buildWithComponent(t, spinnakerService("spinnaker.armory.io")+otherPluginConfig)
 	if got := service.GetAPIVersion() + " " + service.GetName(); got != "spinnaker.armory.io/v1alpha2 spinnaker" {
 		t.Errorf("the SpinnakerService has become %s", got)
 	}
-	d, profile := operated(t, service, "spin-clouddriver-rw")
+	d, profile := renderOperatorService(t, service, "spin-clouddriver-rw")
 	for _, want := range []string{"plugins-root-path: /opt/clouddriver/plugins\n", "Acme.Other:", "Fairlead.Bridge:"} {
 		if !strings.Contains(profile, want) {
 			t.Errorf("%q is not in the profile:\n%s", want, profile)
@@ -188,15 +188,16 @@ func TestComponentForOperatorsKeepsATeamsPatchesAndPlugins(t *testing.T) {
 		t.Errorf("Clouddriver mounts %v", mounted)
 	}
 	// Somebody who starts from what the cluster has gets no patch twice.
-	if again, _ := withComponent(t, asYAML(t, service.Object)); asYAML(t, again.Object) != asYAML(t, service.Object) {
-		t.Errorf("applying the component twice gives\n%s", asYAML(t, again.Object))
+	if reapplied, _ := buildWithComponent(t, asYAML(t, service.Object)); asYAML(t, reapplied.Object) != asYAML(t,
+		service.Object) {
+		t.Errorf("applying the component twice gives\n%s", asYAML(t, reapplied.Object))
 	}
 }
 
-func TestComponentForOperatorsLeadsAgentsToThePodsThatDeploy(t *testing.T) {
+func TestOperatorComponent_ServiceSelectsDeployingPods(t *testing.T) {
 	for _, service := range []string{"", "-rw", "-ro", "-ro-deck", "-caching"} {
 		d, all := operatorService(t, "spin-clouddriver"+service)
-		forAgents := find[corev1.Service](t, all, "Service", "spin-clouddriver-grpc")
+		forAgents := findObject[corev1.Service](t, all, "Service", "spin-clouddriver-grpc")
 		selector := labels.SelectorFromSet(forAgents.Spec.Selector)
 		if got := selector.Matches(labels.Set(d.Spec.Template.Labels)); got != (service == "" || service == "-rw") {
 			t.Errorf("the Service selects spin-clouddriver%s: %t", service, got)
@@ -219,7 +220,7 @@ func TestOperatorComponent_SurvivesTopLevelPatch(t *testing.T) {
 		"your-kustomization/plugin.yml":         pluginPatch,
 		"your-kustomization/kustomization.yaml": "resources: [spinnakerservice.yml]\npatches: [{path: plugin.yml}]\n",
 	}))
-	d, _ := operated(t, service, "spin-clouddriver")
+	d, _ := renderOperatorService(t, service, "spin-clouddriver")
 	want := []string{"clouddriver", "fairlead-bridge", "fairlead-plugin", "other-plugin"}
 	if got := containerNames(d); !slices.Equal(got, want) {
 		t.Errorf("containers = %v, want %v", got, want)
@@ -247,7 +248,7 @@ func TestOperatorComponent_IsDroppedByPatchInSameKustomization(t *testing.T) {
 		"install/plugin.yml":         pluginPatch,
 		"install/kustomization.yaml": wrapperKustomization(t) + "patches: [{path: plugin.yml}]\n",
 	}))
-	d, _ := operated(t, service, "spin-clouddriver")
+	d, _ := renderOperatorService(t, service, "spin-clouddriver")
 	if got, want := containerNames(d), []string{"clouddriver", "other-plugin"}; !slices.Equal(got, want) {
 		t.Errorf("containers = %v, want %v", got, want)
 	}
@@ -255,7 +256,7 @@ func TestOperatorComponent_IsDroppedByPatchInSameKustomization(t *testing.T) {
 
 func TestOperatorComponent_FollowsSpinnakerServiceNamespace(t *testing.T) {
 	for want, field := range map[string]string{"delivery": ", namespace: delivery", "": ""} {
-		service, others := withComponent(t,
+		service, others := buildWithComponent(t,
 			strings.Replace(spinnakerService("spinnaker.io"), ", namespace: spinnaker", field, 1))
 		for _, o := range append(others, service) {
 			if got := o.GetNamespace(); got != want {
@@ -267,7 +268,7 @@ func TestOperatorComponent_FollowsSpinnakerServiceNamespace(t *testing.T) {
 
 // The operator writes the spinnaker profile to spinnaker-local.yml, which Halyard mounts in every Java service.
 func TestOperatorComponent_RaisesHeaderLimitOfAllServices(t *testing.T) {
-	service, _ := withComponent(t, spinnakerService("spinnaker.io"))
+	service, _ := buildWithComponent(t, spinnakerService("spinnaker.io"))
 	got, _, err := unstructured.NestedStringMap(service.Object, "spec", "spinnakerConfig", "profiles", "spinnaker",
 		"server")
 	must.NoError(t, err)
@@ -280,12 +281,12 @@ func TestOperatorComponent_RaisesHeaderLimitOfAllServices(t *testing.T) {
 // OpenShift rejects pods with fixed IDs, so user.yml must be the only file that sets them.
 func TestOperatorComponent_WorksWithoutFixedIDs(t *testing.T) {
 	withoutIDs := regexp.MustCompile(`(?m)^ +securityContext: .*\n`).ReplaceAllString(
-		read(t, filepath.Join(operatorFolder, "spinnakerservice/user.yml")), "")
-	fixed, _ := withComponent(t, spinnakerService("spinnaker.io"))
+		readFile(t, filepath.Join(operatorFolder, "spinnakerservice/user.yml")), "")
+	fixed, _ := buildWithComponent(t, spinnakerService("spinnaker.io"))
 	assigned, _ := buildLayout(t, operatorLayout(t, spinnakerService("spinnaker.io"),
 		map[string]string{"install/fairlead/user.yml": withoutIDs}))
 	for _, suffix := range []string{"", "-rw", "-ro", "-ro-deck", "-caching"} {
-		want, _ := operated(t, fixed, "spin-clouddriver"+suffix)
+		want, _ := renderOperatorService(t, fixed, "spin-clouddriver"+suffix)
 		pod := &want.Spec.Template.Spec
 		if pod.SecurityContext == nil || pod.SecurityContext.FSGroup == nil {
 			t.Fatalf("%s has no fsGroup by default", want.Name)
@@ -297,7 +298,7 @@ func TestOperatorComponent_WorksWithoutFixedIDs(t *testing.T) {
 			}
 			c.SecurityContext.RunAsUser, c.SecurityContext.RunAsGroup = nil, nil
 		}
-		if got, _ := operated(t, assigned, want.Name); asYAML(t, got) != asYAML(t, want) {
+		if got, _ := renderOperatorService(t, assigned, want.Name); asYAML(t, got) != asYAML(t, want) {
 			t.Errorf("without fixed IDs:\n%s\nwant:\n%s", asYAML(t, got), asYAML(t, want))
 		}
 	}
@@ -305,14 +306,14 @@ func TestOperatorComponent_WorksWithoutFixedIDs(t *testing.T) {
 
 // operator installs and removes the component on an API server that validates with the operator's schema. Armory's
 // operator has the same schema in its own API group.
-func (x *agentWorld) operator(t *testing.T) {
-	x.namespace(t, "spinnaker")
-	for group, own := range map[string]string{"spinnaker.io": anotherPlugin, "spinnaker.armory.io": ""} {
-		definition := strings.ReplaceAll(read(t, "testdata/operator/crd.yaml"), "spinnaker.io", group)
-		x.apply(t, objects(t, func() ([]byte, error) { return []byte(definition), nil }))
-		theirs := spinnakerService(group) + own
-		root := operatorLayout(t, theirs, nil)
-		said := x.shell(t, fmt.Sprintf(`cd %[2]q
+func (x *fixture) testOperatorComponent(t *testing.T) {
+	x.createNamespace(t, "spinnaker")
+	for group, own := range map[string]string{"spinnaker.io": otherPluginConfig, "spinnaker.armory.io": ""} {
+		definition := strings.ReplaceAll(readFile(t, "testdata/operator/crd.yaml"), "spinnaker.io", group)
+		x.apply(t, renderObjects(t, func() ([]byte, error) { return []byte(definition), nil }))
+		userService := spinnakerService(group) + own
+		root := operatorLayout(t, userService, nil)
+		output := x.shell(t, fmt.Sprintf(`cd %[2]q
 exec 3>&1 >log 2>&1
 trap '[ $? = 0 ] || cat log >&3' EXIT
 until kubectl get spinnakerservices.%[1]s -A; do :; done
@@ -323,10 +324,12 @@ kubectl apply -k your-kustomization
 kubectl get -f your-kustomization/spinnakerservice.yml -o json >&3
 kubectl -n spinnaker delete service/spin-clouddriver-grpc configmap/fairlead-bridge-config
 `, group, root))
-		is := objects(t, func() ([]byte, error) { return []byte(said), nil })
-		with, _ := buildLayout(t, root)
-		for i, want := range []*object{with, objects(t, func() ([]byte, error) { return []byte(theirs), nil })[0]} {
-			if a, b := asYAML(t, want.Object["spec"]), asYAML(t, is[i].Object["spec"]); a != b {
+		live := renderObjects(t, func() ([]byte, error) { return []byte(output), nil })
+		installed, _ := buildLayout(t, root)
+		for i, want := range []*object{installed, renderObjects(t, func() ([]byte, error) {
+			return []byte(userService), nil
+		})[0]} {
+			if a, b := asYAML(t, want.Object["spec"]), asYAML(t, live[i].Object["spec"]); a != b {
 				t.Errorf("%s, %s: the API server has\n%s\nwant\n%s", group,
 					[]string{"installed", "removed"}[i], b, a)
 			}

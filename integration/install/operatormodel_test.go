@@ -18,7 +18,9 @@ import (
 // withoutComponent returns the Clouddriver Deployment for a SpinnakerService that does not include Fairlead.
 func withoutComponent(t *testing.T, text string) *appsv1.Deployment {
 	t.Helper()
-	d, _ := operated(t, objects(t, func() ([]byte, error) { return []byte(text), nil })[0], "spin-clouddriver")
+	d, _ := renderOperatorService(t, renderObjects(t, func() ([]byte, error) {
+		return []byte(text), nil
+	})[0], "spin-clouddriver")
 	return d
 }
 
@@ -51,7 +53,7 @@ func TestOperator_SetsLabelAndNamespaceWithoutPatches(t *testing.T) {
 // The user's other patches run before the component's, so container 0 is Clouddriver, and a replaced list of
 // containers or volumes does not remove the bridge.
 func TestOperator_AppliesStrategicMergePatchesLast(t *testing.T) {
-	service, _ := withComponent(t, spinnakerService("spinnaker.io")+`  kustomize:
+	service, _ := buildWithComponent(t, spinnakerService("spinnaker.io")+`  kustomize:
     clouddriver:
       deployment:
         patches:
@@ -60,7 +62,7 @@ func TestOperator_AppliesStrategicMergePatchesLast(t *testing.T) {
           - {op: replace, path: /spec/minReadySeconds, value: 2}
           - {op: add, path: /spec/template/spec/containers/0/workingDir, value: /work}
 `)
-	d, _ := operated(t, service, "spin-clouddriver")
+	d, _ := renderOperatorService(t, service, "spin-clouddriver")
 	want := []string{"clouddriver", "fairlead-bridge", "fairlead-plugin", "own"}
 	if got := containerNames(d); !slices.Equal(got, want) {
 		t.Errorf("containers = %v, want %v", got, want)
@@ -74,7 +76,7 @@ func TestOperator_AppliesStrategicMergePatchesLast(t *testing.T) {
 }
 
 func TestLegacyOperator_InstallsBridgeWithoutNewerFields(t *testing.T) {
-	desired, _ := byOperator(t)
+	desired, _ := operatorManifests(t)
 	d, err := LegacyOperatorUpdate(withoutComponent(t, spinnakerService("spinnaker.io")), desired)
 	must.NoError(t, err)
 	if got, want := containerNames(d), containerNames(desired); !slices.Equal(got, want) {
@@ -89,7 +91,7 @@ func TestLegacyOperator_InstallsBridgeWithoutNewerFields(t *testing.T) {
 // Operator 1.2 removes the plugin's volume but keeps its init container, so the component's header comment has a
 // command that removes the init container.
 func TestLegacyOperator_UninstallNeedsDocumentedPatch(t *testing.T) {
-	installed, _ := byOperator(t)
+	installed, _ := operatorManifests(t)
 	desired := withoutComponent(t, spinnakerService("spinnaker.io"))
 	rejected, err := LegacyOperatorUpdate(installed, desired)
 	must.NoError(t, err)
@@ -98,7 +100,7 @@ func TestLegacyOperator_UninstallNeedsDocumentedPatch(t *testing.T) {
 	}
 
 	file := filepath.Join(operatorFolder, "spinnakerservice/kustomization.yaml")
-	command := regexp.MustCompile(`-p '(.*)'`).FindStringSubmatch(read(t, file))
+	command := regexp.MustCompile(`-p '(.*)'`).FindStringSubmatch(readFile(t, file))
 	if command == nil {
 		t.Fatal(file, "shows no patch")
 	}

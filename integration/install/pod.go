@@ -50,34 +50,34 @@ type Pod struct {
 }
 
 // Path is where a path of the pod's containers is.
-func (p *Pod) Path(path string) string { return p.local(path) }
+func (p *Pod) Path(path string) string { return p.localizePaths(path) }
 
-func (p *Pod) volume(name string) string { return filepath.Join(p.Dir, "volumes", name) }
+func (p *Pod) volumeDir(name string) string { return filepath.Join(p.Dir, "volumes", name) }
 
-func (p *Pod) text(text string) string {
+func (p *Pod) localizeUnlessVerbatim(text string) string {
 	if p.Verbatim {
 		return text
 	}
-	return p.local(text)
+	return p.localizePaths(text)
 }
 
 // local puts the directories of volumes in the place of the paths where containers mount them.
-func (p *Pod) local(text string) string {
-	at := map[string]string{}
+func (p *Pod) localizePaths(text string) string {
+	localDirs := map[string]string{}
 	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
 		for _, m := range c.VolumeMounts {
-			at[strings.TrimRight(m.MountPath, "/")] = filepath.Join(p.volume(m.Name), m.SubPath)
+			localDirs[strings.TrimRight(m.MountPath, "/")] = filepath.Join(p.volumeDir(m.Name), m.SubPath)
 			// A file that is mounted by itself is seen in its directory, too.
 			if directory, file := filepath.Split(m.MountPath); file != "" && file == m.SubPath {
 				directory = strings.TrimRight(directory, "/")
-				at[directory] = cmp.Or(at[directory], p.volume(m.Name))
+				localDirs[directory] = cmp.Or(localDirs[directory], p.volumeDir(m.Name))
 			}
 		}
 	}
-	if len(at) == 0 {
+	if len(localDirs) == 0 {
 		return text
 	}
-	paths := slices.SortedFunc(maps.Keys(at), func(a, b string) int { return len(b) - len(a) })
+	paths := slices.SortedFunc(maps.Keys(localDirs), func(a, b string) int { return len(b) - len(a) })
 	for i := range paths {
 		paths[i] = regexp.QuoteMeta(paths[i])
 	}
@@ -85,7 +85,7 @@ func (p *Pod) local(text string) string {
 	mounted := regexp.MustCompile(`(^|[^\w./-])(` + strings.Join(paths, "|") + `)(/|[^\w.-]|$)`)
 	return mounted.ReplaceAllStringFunc(text, func(found string) string {
 		part := mounted.FindStringSubmatch(found)
-		return part[1] + at[part[2]] + part[3]
+		return part[1] + localDirs[part[2]] + part[3]
 	})
 }
 
@@ -104,19 +104,19 @@ func (p *Pod) Command(ctx context.Context, c *corev1.Container, output io.Writer
 	image := c.Image[strings.LastIndex(c.Image, "/")+1:]
 	image, _, _ = strings.Cut(image, "@")
 	image, _, _ = strings.Cut(image, ":")
-	program, known := p.Programs[image]
-	if !known {
+	program, ok := p.Programs[image]
+	if !ok {
 		return nil, fmt.Errorf("container %s: image %s is not one of ours", c.Name, c.Image)
 	}
 	if len(c.Command) > 0 {
 		// Another program of the image in the place of the one that it starts by itself.
-		if program, known = p.Programs[filepath.Base(c.Command[0])]; !known || len(c.Command) > 1 {
+		if program, ok = p.Programs[filepath.Base(c.Command[0])]; !ok || len(c.Command) > 1 {
 			return nil, fmt.Errorf("container %s: command %v is not a program of ours", c.Name, c.Command)
 		}
 	}
 	arguments := append([]string{}, program[1:]...)
 	for _, a := range c.Args {
-		arguments = append(arguments, p.text(a))
+		arguments = append(arguments, p.localizeUnlessVerbatim(a))
 	}
 	cmd := exec.CommandContext(ctx, program[0], arguments...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = p.Dir, output, output
@@ -125,7 +125,7 @@ func (p *Pod) Command(ctx context.Context, c *corev1.Container, output io.Writer
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH")}
 	for _, e := range c.Env {
-		value, err := p.value(e)
+		value, err := p.envValue(e)
 		if err != nil {
 			return nil, fmt.Errorf("container %s: %s: %w", c.Name, e.Name, err)
 		}
@@ -142,18 +142,18 @@ func (p *Pod) Command(ctx context.Context, c *corev1.Container, output io.Writer
 }
 
 // Variable is the value of a container's variable.
-func (p *Pod) value(e corev1.EnvVar) (string, error) {
+func (p *Pod) envValue(e corev1.EnvVar) (string, error) {
 	from := e.ValueFrom
 	switch {
 	case from == nil:
-		return p.text(e.Value), nil
+		return p.localizeUnlessVerbatim(e.Value), nil
 	case from.FieldRef != nil && from.FieldRef.FieldPath == "metadata.namespace":
 		return p.Namespace, nil
 	case from.SecretKeyRef != nil:
-		data, err := p.data("Secret", from.SecretKeyRef.Name)
+		data, err := p.objectData("Secret", from.SecretKeyRef.Name)
 		return string(data[from.SecretKeyRef.Key]), err
 	case from.ConfigMapKeyRef != nil:
-		data, err := p.data("ConfigMap", from.ConfigMapKeyRef.Name)
+		data, err := p.objectData("ConfigMap", from.ConfigMapKeyRef.Name)
 		return string(data[from.ConfigMapKeyRef.Key]), err
 	}
 	return "", errors.New("a source that is not known here")
@@ -178,7 +178,7 @@ func (p *Pod) probeOnce(ctx context.Context, c *corev1.Container, probe *corev1.
 	if probe == nil || probe.HTTPGet == nil {
 		return errors.New("no HTTP probe")
 	}
-	port, err := p.port(c, probe.HTTPGet.Port)
+	port, err := p.resolvePort(c, probe.HTTPGet.Port)
 	if err != nil {
 		return err
 	}
@@ -195,29 +195,29 @@ func (p *Pod) probeOnce(ctx context.Context, c *corev1.Container, probe *corev1.
 		return err
 	}
 	defer func() { _ = response.Body.Close() }()
-	said, err := io.ReadAll(io.LimitReader(response.Body, 10<<10))
+	body, err := io.ReadAll(io.LimitReader(response.Body, 10<<10))
 	if err != nil {
 		return err
 	}
 	if response.StatusCode < 200 || response.StatusCode >= 400 {
-		return fmt.Errorf("HTTP %d: %s", response.StatusCode, said)
+		return fmt.Errorf("HTTP %d: %s", response.StatusCode, body)
 	}
 	return nil
 }
 
-func (p *Pod) port(c *corev1.Container, at intstr.IntOrString) (int, error) {
-	number := at.IntVal
-	if at.Type == intstr.String {
+func (p *Pod) resolvePort(c *corev1.Container, ref intstr.IntOrString) (int, error) {
+	number := ref.IntVal
+	if ref.Type == intstr.String {
 		for _, port := range c.Ports {
-			if port.Name == at.StrVal {
+			if port.Name == ref.StrVal {
 				number = port.ContainerPort
 			}
 		}
 	}
 	if number == 0 {
-		return 0, fmt.Errorf("container %s has no port %s", c.Name, at.String())
+		return 0, fmt.Errorf("container %s has no port %s", c.Name, ref.String())
 	}
-	if mapped, there := p.Ports[number]; there {
+	if mapped, ok := p.Ports[number]; ok {
 		return mapped, nil
 	}
 	return int(number), nil

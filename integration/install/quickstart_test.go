@@ -62,7 +62,7 @@ func newQuickstart(t *testing.T, dir, namespace, registry string) *quickstart {
 	must.NoError(t, os.CopyFS(base, os.DirFS(kustomizeBase)))
 	file := filepath.Join(base, "kustomization.yml")
 	must.NoError(t, os.WriteFile(file,
-		[]byte(strings.Replace(read(t, file), "namespace: spinnaker", "namespace: "+namespace, 1)), 0o600))
+		[]byte(strings.Replace(readFile(t, file), "namespace: spinnaker", "namespace: "+namespace, 1)), 0o600))
 	q.shell("kubectl create namespace " + namespace + " && kubectl apply -k ../spinnaker-kustomize")
 	return q
 }
@@ -101,7 +101,7 @@ func (q *quickstart) shell(script string) string {
 }
 
 // step runs the guide's command with that number, and logs it with its output.
-func (q *quickstart) step(n int) string {
+func (q *quickstart) runStep(n int) string {
 	q.t.Helper()
 	out := q.shell(q.steps[n-1])
 	q.t.Logf("$ %s%s", q.steps[n-1], out)
@@ -109,9 +109,9 @@ func (q *quickstart) step(n int) string {
 }
 
 // applied returns the Deployments, ConfigMaps and Secrets of a namespace.
-func (q *quickstart) applied(context, namespace string) (all []*object) {
+func (q *quickstart) liveObjects(context, namespace string) (all []*object) {
 	q.t.Helper()
-	list, err := Objects([]byte(q.shell(fmt.Sprintf("kubectl --context %s -n %s get deployment,configmap,secret -o json",
+	list, err := ParseObjects([]byte(q.shell(fmt.Sprintf("kubectl --context %s -n %s get deployment,configmap,secret -o json",
 		context, namespace))))
 	must.NoError(q.t, err)
 	items, err := list[0].ToList()
@@ -127,15 +127,15 @@ func (q *quickstart) applied(context, namespace string) (all []*object) {
 // installAndDeploy runs steps 2 to 5, and then a pipeline. useImages gives a pod the programs of its images.
 func (q *quickstart) installAndDeploy(useImages func(*Pod)) {
 	t := q.t
-	q.step(2)
-	q.step(3)
+	q.runStep(2)
+	q.runStep(3)
 	env, pod := q.startSpinnaker(useImages)
 
 	q.addContext(guideAccount, env.Clusters[0].Kubeconfig, "")
-	if out := q.step(4); strings.Contains(out, "arning") {
+	if out := q.runStep(4); strings.Contains(out, "arning") {
 		t.Errorf("agent join printed a warning:\n%s", out)
 	}
-	all := q.applied(guideAccount, "fairlead")
+	all := q.liveObjects(guideAccount, "fairlead")
 	agent := newAgentPod(t, env, all, deploymentOf(t, all, "fairlead-agent-"+guideAccount).Spec.Template, "fairlead")
 	useImages(agent.Pod)
 	agent.run()
@@ -148,9 +148,9 @@ func (q *quickstart) installAndDeploy(useImages func(*Pod)) {
 		}
 		return err
 	}))
-	q.step(5)
+	q.runStep(5)
 
-	s := world(t, env, pod.bridge).story(t, guideAccount)
+	s := newFixture(t, env, pod.bridge).newStory(t, guideAccount)
 	runPipeline(t, env, s)
 	_, _, err := s.AwaitViews(must.Context(t, 2*time.Minute), scenario.Running(2))
 	must.NoError(t, err)
@@ -160,17 +160,17 @@ func (q *quickstart) installAndDeploy(useImages func(*Pod)) {
 // CLI can reach the bridge only through that cluster's API server.
 func (q *quickstart) startSpinnaker(useImages func(*Pod)) (*testenv.Env, *spinnakerPod) {
 	t := q.t
-	all := withoutDatabaseProfile(t, q.applied("spinnaker", q.namespace))
+	all := withoutDatabaseProfile(t, q.liveObjects("spinnaker", q.namespace))
 	deployment := deploymentOf(t, all, "clouddriver")
-	pod := newSpinnakerPod(t, spinnakerPath{deployment: func(*testing.T) (*appsv1.Deployment, []*object) {
+	pod := newSpinnakerPod(t, installPath{deployment: func(*testing.T) (*appsv1.Deployment, []*object) {
 		return deployment, all
 	}})
 	useImages(pod.Pod)
-	pod.endWithTest()
+	pod.stopOnCleanup()
 	versions := testenv.Versions()
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: versions[len(versions)-1], Orca: true,
 		Cluster: testenv.EmbeddedCluster, WithoutFairlead: true, Configure: pod.configure})
-	must.NoError(t, pod.failure())
+	must.NoError(t, pod.configureError())
 	newBalancer(t, q.bridges, pod.bridge.Agents)
 
 	fakekubelet.Start(t, testenv.Kube(t).Kubeconfig).Run(t, &corev1.Pod{

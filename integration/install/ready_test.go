@@ -14,26 +14,29 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// TestNewPodIsReadyOnlyWithTheAccounts starts the sidecar before its database can be reached, and evaluates the probes
+// TestBridgePod_IsReadyOnlyAfterLoadingAccounts starts the sidecar before its database can be reached, and evaluates
+// the probes
 // of the manifests as the kubelet does: alive at once, ready with the first list of accounts, and so it stays when the
 // database goes away again.
-func TestNewPodIsReadyOnlyWithTheAccounts(t *testing.T) {
-	path := spinnakerPaths[slices.IndexFunc(spinnakerPaths, func(p spinnakerPath) bool { return p.name == "Operator" })]
+func TestBridgePod_IsReadyOnlyAfterLoadingAccounts(t *testing.T) {
+	path := sidecarInstallPaths[slices.IndexFunc(sidecarInstallPaths, func(p installPath) bool {
+		return p.name == "Operator"
+	})]
 	pod := newSpinnakerPod(t, path)
 	database := testenv.MySQL(t)
 	server := regexp.MustCompile(`tcp\(([^)]*)\)`).FindStringSubmatch(database.DSN)
 	if server == nil {
 		t.Fatal("no server in the DSN")
 	}
-	gate := fmt.Sprintf("127.0.0.1:%d", testenv.FreePort(t))
+	proxyAddr := fmt.Sprintf("127.0.0.1:%d", testenv.FreePort(t))
 	pod.Variables["FAIRLEAD_DATABASE_DSN"] = func(string) string {
-		return strings.Replace(database.DSN, server[1], gate, 1)
+		return strings.Replace(database.DSN, server[1], proxyAddr, 1)
 	}
 	pod.Variables["FAIRLEAD_DATABASE_PASSWORD_FILE"] = func(string) string { return "" }
 	must.NoError(t, pod.startBridge())
 	t.Cleanup(func() {
-		pod.signal()
-		if err := <-pod.ended; err != nil {
+		pod.stopBridge()
+		if err := <-pod.bridgeExited; err != nil {
 			t.Error(err)
 		}
 		if t.Failed() {
@@ -57,16 +60,16 @@ func TestNewPodIsReadyOnlyWithTheAccounts(t *testing.T) {
 	}
 	must.NoError(t, alive(t.Context()))
 
-	front := newBalancer(t, gate, server[1])
+	front := newBalancer(t, proxyAddr, server[1])
 	ready := func(ctx context.Context) error { return pod.Probe(ctx, bridge, bridge.ReadinessProbe) }
 	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), ready))
-	followsItsFile(t, pod)
+	testConfigReload(t, pod)
 	must.NoError(t, front.Close())
 	must.NoError(t, errors.Join(ready(t.Context()), alive(t.Context())))
 }
 
 // readyWithoutAgents is a pod to which no agent has come yet.
-func (x *agentWorld) readyWithoutAgents(t *testing.T, pod *spinnakerPod) {
+func (x *fixture) testReadyWithoutAgents(t *testing.T, pod *spinnakerPod) {
 	if names := accountNames(t, x.admin); len(names) > 0 {
 		t.Errorf("accounts %v", names)
 	}
@@ -76,7 +79,7 @@ func (x *agentWorld) readyWithoutAgents(t *testing.T, pod *spinnakerPod) {
 	bridge, err := pod.bridgePod.Container("fairlead-bridge")
 	must.NoError(t, err)
 	if bridge.ReadinessProbe == nil {
-		must.NoError(t, pod.bridgeIsReady(t.Context())) // Halyard gives a sidecar no probes
+		must.NoError(t, pod.checkBridgeReady(t.Context())) // Halyard gives a sidecar no probes
 		return
 	}
 	must.NoError(t, pod.bridgePod.Probe(t.Context(), bridge, bridge.ReadinessProbe))

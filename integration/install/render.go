@@ -19,17 +19,17 @@ import (
 
 // Kustomize builds a directory as `kubectl kustomize` does.
 func Kustomize(directory string) ([]byte, error) {
-	return build(filesys.MakeFsOnDisk(), directory)
+	return runKustomize(filesys.MakeFsOnDisk(), directory)
 }
 
-func build(files filesys.FileSystem, directory string) ([]byte, error) {
+func runKustomize(files filesys.FileSystem, directory string) ([]byte, error) {
 	options := krusty.MakeDefaultOptions()
 	options.LoadRestrictions = types.LoadRestrictionsRootOnly
-	made, err := krusty.MakeKustomizer(options).Run(files, directory)
+	rendered, err := krusty.MakeKustomizer(options).Run(files, directory)
 	if err != nil {
 		return nil, err
 	}
-	return made.AsYaml()
+	return rendered.AsYaml()
 }
 
 // HelmTemplate renders a chart as `helm template` does, with hooks, for a release in a namespace.
@@ -42,19 +42,19 @@ func HelmTemplate(chart, release, namespace string, values map[string]any) ([]by
 	install.DryRun, install.ClientOnly, install.Replace = true, true, true
 	install.ReleaseName, install.Namespace = release, namespace
 	install.KubeVersion = &chartutil.KubeVersion{Version: "v1.34.2", Major: "1", Minor: "34"}
-	made, err := install.Run(loaded, values)
+	rendered, err := install.Run(loaded, values)
 	if err != nil {
 		return nil, err
 	}
-	out := bytes.NewBufferString(made.Manifest)
-	for _, hook := range made.Hooks {
+	out := bytes.NewBufferString(rendered.Manifest)
+	for _, hook := range rendered.Hooks {
 		fmt.Fprintf(out, "---\n%s\n", hook.Manifest)
 	}
 	return out.Bytes(), nil
 }
 
 // Objects parses a stream of manifests.
-func Objects(manifests []byte) ([]*unstructured.Unstructured, error) {
+func ParseObjects(manifests []byte) ([]*unstructured.Unstructured, error) {
 	var objects []*unstructured.Unstructured
 	decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(manifests), 4096)
 	for {

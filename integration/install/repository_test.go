@@ -28,25 +28,25 @@ import (
 
 const repositoryPath = "Halyard, plugin repository"
 
-// TestClouddriverFetchesThePluginFromItsRepository has a real Clouddriver download the plugin from a plugins.json as a
+// TestPluginRepository_ClouddriverDownloadsPlugin has a real Clouddriver download the plugin from a plugins.json as a
 // release makes it, with the profile for that; deploys with it; and does not start if it cannot get the plugin.
-func TestClouddriverFetchesThePluginFromItsRepository(t *testing.T) {
+func TestPluginRepository_ClouddriverDownloadsPlugin(t *testing.T) {
 	if *environment != "process" {
 		t.Skip("the repository is on this machine, which containers do not reach; -env=process runs this")
 	}
-	served := newRepository(t)
-	pod := newSpinnakerPod(t, spinnakerPath{name: repositoryPath, deployment: served.byHalyard})
+	repo := newRepository(t)
+	pod := newSpinnakerPod(t, installPath{name: repositoryPath, deployment: repo.halyardManifests})
 	versions := testenv.Versions()
 	version := versions[len(versions)-1]
-	env := pod.up(version, testenv.EmbeddedCluster)
-	if got := served.fetched("/bundles/"); got != 1 {
+	env := pod.startEnv(version, testenv.EmbeddedCluster)
+	if got := repo.countRequests("/bundles/"); got != 1 {
 		t.Errorf("the bundle was fetched %d times", got)
 	}
-	x := world(t, env, pod.bridge)
+	x := newFixture(t, env, pod.bridge)
 	t.Run("main job", func(inner *testing.T) {
-		m := x.mainJob(inner, t, "agent")
+		m := x.deployInMode(inner, t, "agent")
 		m.path, m.version, m.mode = repositoryPath, version, "agent"
-		measurements{m}.check(inner)
+		deployResults{m}.check(inner)
 	})
 
 	if len(downloadedPlugins(t, pod)) == 0 {
@@ -54,25 +54,25 @@ func TestClouddriverFetchesThePluginFromItsRepository(t *testing.T) {
 	}
 	must.NoError(t, env.Stop(t.Context(), "clouddriver", 0, false))
 	t.Run("wrong checksum", func(t *testing.T) {
-		served.rewriteIndex(t, regexp.MustCompile(`"sha512sum": "[0-9a-f]{128}"`),
+		repo.rewriteIndex(t, regexp.MustCompile(`"sha512sum": "[0-9a-f]{128}"`),
 			`"sha512sum": "`+strings.Repeat("0", 128)+`"`)
 		x.expectStartFailure(t, pod, "SHA512 checksum of downloaded file fairlead-bridge-")
 	})
 	t.Run("no release in the index", func(t *testing.T) {
-		served.rewriteIndex(t, regexp.MustCompile(`(?s)"releases": \[.*?\]`), `"releases": []`)
+		repo.rewriteIndex(t, regexp.MustCompile(`(?s)"releases": \[.*?\]`), `"releases": []`)
 		x.expectStartFailure(t, pod, "PluginReleaseNotFoundException")
 	})
 	// Spinnaker 1.x does not validate health groups, and starts without the plugin.
 	if !strings.HasPrefix(version, "1.") {
 		t.Run("index unavailable", func(t *testing.T) {
-			index := filepath.Join(served.directory, "plugins.json")
+			index := filepath.Join(repo.directory, "plugins.json")
 			must.NoError(t, os.Rename(index, index+".moved"))
 			t.Cleanup(func() { must.NoError(t, os.Rename(index+".moved", index)) })
 			x.expectStartFailure(t, pod, "contributor 'fairlead'")
 		})
 	}
 	t.Run("beside the Armory Scale Agent, on Redis", func(t *testing.T) {
-		x.besideTheReplacedProductOnRedis(t)
+		x.testDisabledWithArmoryAndRedis(t)
 	})
 }
 
@@ -86,12 +86,12 @@ func downloadedPlugins(t *testing.T, pod *spinnakerPod) []string {
 
 // expectStartFailure starts the stopped Clouddriver with an empty plugin directory, as in a new pod. Clouddriver must
 // fail with reason in its log, and without having loaded the plugin.
-func (x *agentWorld) expectStartFailure(t *testing.T, pod *spinnakerPod, reason string) {
+func (x *fixture) expectStartFailure(t *testing.T, pod *spinnakerPod, reason string) {
 	t.Helper()
 	for _, plugin := range downloadedPlugins(t, pod) {
 		must.NoError(t, os.RemoveAll(plugin))
 	}
-	log := x.afterwards(t, 0)
+	log := x.followLog(t, 0)
 	// After a failure late in the startup, the JVM does not exit, so also stop waiting when the reason is logged.
 	ctx, cancel := context.WithCancel(must.Context(t, 4*time.Minute))
 	var startErr error
@@ -119,7 +119,7 @@ func (x *agentWorld) expectStartFailure(t *testing.T, pod *spinnakerPod, reason 
 
 // besideTheReplacedProductOnRedis starts Clouddriver with the settings of both ways to have the replaced agent, and
 // with its cache in Redis: the plugin does nothing, says which keys to change, and Clouddriver serves what it served.
-func (x *agentWorld) besideTheReplacedProductOnRedis(t *testing.T) {
+func (x *fixture) testDisabledWithArmoryAndRedis(t *testing.T) {
 	on, off := map[string]any{"enabled": true}, map[string]any{"enabled": false}
 	x.reconfigure(t, 0, map[string]any{
 		"armory":    map[string]any{"kubesvc": on},
@@ -132,15 +132,15 @@ func (x *agentWorld) besideTheReplacedProductOnRedis(t *testing.T) {
 			"checkPermissionsOnStartup": false, "metrics": false,
 		}}},
 	})
-	said := x.afterwards(t, 0)
+	log := x.followLog(t, 0)
 	must.NoError(t, x.env.Start(must.Context(t, 4*time.Minute), "clouddriver", 0))
 	for _, want := range []string{
 		`set spinnaker\.extensibility\.plugins\.Armory\.Kubesvc\.enabled to false \(https://\S+#armory\)`,
 		`set armory\.kubesvc\.enabled to false \(https://\S+#armory\)`,
 		`requires Clouddriver's SQL cache on MySQL; set sql\.enabled and sql\.cache\.enabled to true.* \(https://\S+#mysql\)`,
 	} {
-		if !regexp.MustCompile(`Fairlead is disabled: .*` + want).MatchString(said()) {
-			t.Errorf("the plugin did not log %s:\n%s", want, tail(said()))
+		if !regexp.MustCompile(`Fairlead is disabled: .*` + want).MatchString(log()) {
+			t.Errorf("the plugin did not log %s:\n%s", want, tail(log()))
 		}
 	}
 	names, err := x.env.REST().Accounts(must.Context(t, time.Minute))
@@ -149,13 +149,13 @@ func (x *agentWorld) besideTheReplacedProductOnRedis(t *testing.T) {
 		t.Errorf("Clouddriver has accounts %v, want only its own", names)
 	}
 	// By its own kubectl, as before.
-	s := x.story(t, "polled")
+	s := x.newStory(t, "polled")
 	_, err = s.Deploy(must.Context(t, time.Minute), s.Manifests(1, "one")...)
 	must.NoError(t, err)
 }
 
 // reconfigure lays a change over the configuration of Clouddriver n, which has ended.
-func (x *agentWorld) reconfigure(t *testing.T, n int, change map[string]any) {
+func (x *fixture) reconfigure(t *testing.T, n int, change map[string]any) {
 	t.Helper()
 	name := "clouddriver"
 	if n > 0 {
@@ -163,37 +163,37 @@ func (x *agentWorld) reconfigure(t *testing.T, n int, change map[string]any) {
 	}
 	file := filepath.Join(x.env.Dir(), name, "config", "clouddriver.yml")
 	config := map[string]any{}
-	must.NoError(t, yaml.Unmarshal([]byte(read(t, file)), &config))
-	merge(config, change)
+	must.NoError(t, yaml.Unmarshal([]byte(readFile(t, file)), &config))
+	deepMerge(config, change)
 	content, err := yaml.Marshal(config)
 	must.NoError(t, err)
 	must.NoError(t, os.WriteFile(file, content, 0o600))
 }
 
 // afterwards is what Clouddriver n logs from now on.
-func (x *agentWorld) afterwards(t *testing.T, n int) func() string {
+func (x *fixture) followLog(t *testing.T, n int) func() string {
 	t.Helper()
 	file := x.env.Clouddrivers[n].Log
 	before, err := os.Stat(file)
 	must.NoError(t, err)
-	return func() string { return read(t, file)[before.Size():] }
+	return func() string { return readFile(t, file)[before.Size():] }
 }
 
 // repository is a plugin repository as a release makes it.
 type repository struct {
 	*httptest.Server
 
-	directory string
-	asked     chan string
+	directory      string
+	requestedPaths chan string
 }
 
 func newRepository(t *testing.T) *repository {
 	t.Helper()
-	built, err := programs()
+	built, err := buildPrograms()
 	must.NoError(t, err)
 	jar, err := testenv.PluginJar(t.Context(), &logbuffer.Buffer{})
 	testenv.SkipIfMissing(t, "the plugin", err)
-	r := &repository{directory: t.TempDir(), asked: make(chan string, 1000)}
+	r := &repository{directory: t.TempDir(), requestedPaths: make(chan string, 1000)}
 	files := http.StripPrefix("/files", http.FileServer(http.Dir(r.directory)))
 	// GitHub, too, sends who asks for a file of a release to another address.
 	r.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
@@ -202,7 +202,7 @@ func newRepository(t *testing.T) *repository {
 			return
 		}
 		if request.Method == http.MethodGet {
-			r.asked <- request.URL.Path
+			r.requestedPaths <- request.URL.Path
 		}
 		http.Redirect(w, request, "/files/"+path.Base(request.URL.Path), http.StatusFound)
 	}))
@@ -217,10 +217,10 @@ func newRepository(t *testing.T) *repository {
 }
 
 // fetched counts the requests for paths that begin so.
-func (r *repository) fetched(prefix string) (n int) {
+func (r *repository) countRequests(prefix string) (n int) {
 	for {
 		select {
-		case path := <-r.asked:
+		case path := <-r.requestedPaths:
 			if strings.HasPrefix(path, prefix) {
 				n++
 			}
@@ -234,7 +234,7 @@ func (r *repository) fetched(prefix string) (n int) {
 func (r *repository) rewriteIndex(t *testing.T, pattern *regexp.Regexp, replacement string) {
 	t.Helper()
 	file := filepath.Join(r.directory, "plugins.json")
-	original := read(t, file)
+	original := readFile(t, file)
 	if !pattern.MatchString(original) {
 		t.Fatalf("%s does not match %s", file, pattern)
 	}
@@ -243,7 +243,7 @@ func (r *repository) rewriteIndex(t *testing.T, pattern *regexp.Regexp, replacem
 }
 
 // byHalyard is Halyard's Deployment with the profile for the repository.
-func (r *repository) byHalyard(t *testing.T) (*appsv1.Deployment, []*object) {
+func (r *repository) halyardManifests(t *testing.T) (*appsv1.Deployment, []*object) {
 	t.Helper()
 	return r.halyardService(t, "spin-clouddriver", filepath.Join(halyardFolder, "config.yml"))
 }
@@ -252,7 +252,7 @@ func (r *repository) byHalyard(t *testing.T) (*appsv1.Deployment, []*object) {
 // fairlead-plugin volume remains, and stands in for the writable plugin directory of Clouddriver's image.
 func (r *repository) halyardService(t *testing.T, service, config string) (*appsv1.Deployment, []*object) {
 	t.Helper()
-	profile := read(t, filepath.Join(halyardFolder, "clouddriver-local-repository.yml"))
+	profile := readFile(t, filepath.Join(halyardFolder, "clouddriver-local-repository.yml"))
 	url := regexp.MustCompile(`url: https://\S+/plugins\.json`)
 	if len(url.FindAllString(profile, -1)) != 1 {
 		t.Fatalf("want one repository URL in the profile:\n%s", profile)
@@ -261,7 +261,7 @@ func (r *repository) halyardService(t *testing.T, service, config string) (*apps
 	d, err := HalyardDeployment(service, config, filepath.Join(halyardFolder, "service-settings-clouddriver.yml"))
 	must.NoError(t, err)
 	d.Spec.Template.Spec.InitContainers = nil
-	return d, append(bridgeConfig(t), secretOf("spin-clouddriver-files", map[string]string{
+	return d, append(bridgeConfig(t), newSecret("spin-clouddriver-files", map[string]string{
 		"clouddriver.yml": HalyardProfile(halyardVersion), "clouddriver-local.yml": profile,
 	}))
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // spinnakerPath is a way to install into Spinnaker.
-type spinnakerPath struct {
+type installPath struct {
 	name string
 	// deployment is the Deployment of Clouddriver with what it refers to. Secret fairlead-keys may be missing.
 	deployment func(t *testing.T) (*appsv1.Deployment, []*object)
@@ -29,16 +29,16 @@ type spinnakerPath struct {
 }
 
 // spinnakerPaths and ownBridges install what users get, which is the output of "fairlead install".
-var spinnakerPaths, ownBridges = fromSource.sidecarPaths(), fromSource.standalonePath()
+var sidecarInstallPaths, standaloneInstallPath = sourceInstaller.sidecarPaths(), sourceInstaller.standalonePath()
 
 // checkedInPaths use the manifests in the repository directly.
-var checkedInPaths = []spinnakerPath{{name: "Halyard", deployment: byHalyard},
-	{name: "Operator", deployment: byOperator}, {name: "spinnaker-kustomize", deployment: byKustomize}}
+var checkedInPaths = []installPath{{name: "Halyard", deployment: halyardManifests},
+	{name: "Operator", deployment: operatorManifests}, {name: "spinnaker-kustomize", deployment: kustomizeManifests}}
 
 const halyardFolder, operatorFolder = "../../halyard", "../../operator"
 
-func byHalyard(t *testing.T) (*appsv1.Deployment, []*object) {
-	profile := read(t, filepath.Join(halyardFolder, "clouddriver-local.yml"))
+func halyardManifests(t *testing.T) (*appsv1.Deployment, []*object) {
+	profile := readFile(t, filepath.Join(halyardFolder, "clouddriver-local.yml"))
 	d, _ := halyardService(t, "spin-clouddriver", filepath.Join(halyardFolder, "config.yml"), profile)
 	return d, append(bridgeConfig(t), halyardProfiles(profile))
 }
@@ -46,7 +46,7 @@ func byHalyard(t *testing.T) (*appsv1.Deployment, []*object) {
 // halyardProfiles are a profile of ours, and what Halyard says of plugins in the one that it makes itself
 // (SpringProfileFactory).
 func halyardProfiles(local string) *object {
-	return secretOf("spin-clouddriver-files", map[string]string{"clouddriver-local.yml": local,
+	return newSecret("spin-clouddriver-files", map[string]string{"clouddriver-local.yml": local,
 		"clouddriver.yml": "spinnaker: {extensibility: {plugins-root-path: /opt/clouddriver/plugins}}"})
 }
 
@@ -55,14 +55,16 @@ func halyardService(t *testing.T, service, config, profile string) (*appsv1.Depl
 	t.Helper()
 	d, err := HalyardDeployment(service, config, filepath.Join(halyardFolder, "service-settings-clouddriver.yml"))
 	must.NoError(t, err)
-	return d, append(bridgeConfig(t), secretOf("spin-clouddriver-files",
+	return d, append(bridgeConfig(t), newSecret("spin-clouddriver-files",
 		map[string]string{"clouddriver-local.yml": profile}))
 }
 
 // bridgeConfig is the ConfigMap that the guides apply beside Spinnaker, for people to edit.
 func bridgeConfig(t *testing.T) []*object {
 	t.Helper()
-	return objects(t, func() ([]byte, error) { return os.ReadFile(filepath.Join(operatorFolder, "bridge-config.yml")) })
+	return renderObjects(t, func() ([]byte, error) {
+		return os.ReadFile(filepath.Join(operatorFolder, "bridge-config.yml"))
+	})
 }
 
 // kustomizeComponent builds a component of ours over the base of spinnaker-kustomize.
@@ -73,15 +75,15 @@ func kustomizeComponent(t *testing.T, component string) []*object {
 	must.NoError(t, os.CopyFS(filepath.Join(root, "fairlead"), os.DirFS(filepath.Join(operatorFolder, component))))
 	must.NoError(t, os.WriteFile(filepath.Join(root, "kustomization.yaml"),
 		[]byte("namespace: spinnaker\nresources: [base]\ncomponents: [fairlead]\n"), 0o600))
-	return objects(t, func() ([]byte, error) { return Kustomize(root) })
+	return renderObjects(t, func() ([]byte, error) { return Kustomize(root) })
 }
 
-func byKustomize(t *testing.T) (*appsv1.Deployment, []*object) {
+func kustomizeManifests(t *testing.T) (*appsv1.Deployment, []*object) {
 	all := kustomizeComponent(t, "kustomize")
 	return deploymentOf(t, all, "clouddriver"), all
 }
 
-func secretOf(name string, data map[string]string) *object {
+func newSecret(name string, data map[string]string) *object {
 	text := map[string]any{}
 	for key, value := range data {
 		text[key] = value
@@ -98,42 +100,42 @@ func asYAML(t *testing.T, value any) string {
 }
 
 // beside has the API server take what is applied beside Spinnaker, and the Deployments that the install paths come to.
-func (x *agentWorld) beside(t *testing.T) {
+func (x *fixture) testSpinnakerManifests(t *testing.T) {
 	for _, file := range []string{"service.yml", "service-beside-armory.yml", "bridge-config.yml", "uninstall.yml"} {
-		x.apply(t, objects(t, func() ([]byte, error) { return os.ReadFile(filepath.Join(operatorFolder, file)) }))
+		x.apply(t, renderObjects(t, func() ([]byte, error) { return os.ReadFile(filepath.Join(operatorFolder, file)) }))
 	}
 	for _, component := range []string{"kustomize", "kustomize-bridges"} {
 		x.apply(t, kustomizeComponent(t, component))
 	}
-	x.podMonitors(t)
-	for _, path := range spinnakerPaths {
+	x.applyPodMonitors(t)
+	for _, path := range sidecarInstallPaths {
 		d, _ := path.deployment(t)
 		d.APIVersion, d.Kind, d.Name, d.Namespace = "apps/v1", "Deployment", "clouddriver-"+strings.ToLower(path.name),
 			"spinnaker"
 		content, err := yaml.Marshal(d)
 		must.NoError(t, err)
-		x.apply(t, objects(t, func() ([]byte, error) { return content, nil }))
+		x.apply(t, renderObjects(t, func() ([]byte, error) { return content, nil }))
 	}
 }
 
 // podMonitors applies those of bridges and agents; the API server refuses what the Prometheus Operator's schema does
 // not know.
-func (x *agentWorld) podMonitors(t *testing.T) {
-	x.apply(t, objects(t, func() ([]byte, error) { return os.ReadFile("testdata/operator/podmonitor.yaml") }))
+func (x *fixture) applyPodMonitors(t *testing.T) {
+	x.apply(t, renderObjects(t, func() ([]byte, error) { return os.ReadFile("testdata/operator/podmonitor.yaml") }))
 	x.shell(t, "kubectl wait --for=condition=Established --timeout=60s customresourcedefinition/podmonitors.monitoring.coreos.com && until kubectl get podmonitors -A; do :; done")
-	chart := objects(t, func() ([]byte, error) {
-		return HelmTemplate(chartDirectory, "prod", "spinnaker", values(t, "podMonitor: {enabled: true}"))
+	chart := renderObjects(t, func() ([]byte, error) {
+		return HelmTemplate(chartDirectory, "prod", "spinnaker", chartValues(t, "podMonitor: {enabled: true}"))
 	})
 	x.apply(t, slices.DeleteFunc(chart, func(o *object) bool { return o.GetKind() != "PodMonitor" }))
-	x.apply(t, objects(t, func() ([]byte, error) {
+	x.apply(t, renderObjects(t, func() ([]byte, error) {
 		return os.ReadFile(filepath.Join(operatorFolder, "monitoring/podmonitor.yml"))
 	}))
-	if said := strings.Fields(x.shell(t, "kubectl -n spinnaker get podmonitors -o name")); len(said) != 2 {
-		t.Errorf("PodMonitors of agents and bridges: %v", said)
+	if names := strings.Fields(x.shell(t, "kubectl -n spinnaker get podmonitors -o name")); len(names) != 2 {
+		t.Errorf("PodMonitors of agents and bridges: %v", names)
 	}
 }
 
-func TestFragmentsThatHalyardDoesNotKnowAreFound(t *testing.T) {
+func TestHalyard_RejectsUnknownFields(t *testing.T) {
 	for text, want := range map[string]string{
 		"deploymentEnvironment: {sidecars: {spin-clouddriver: [{name: a, image: b}]}}":          "field image not found",
 		"deploymentEnvironment: {sidecars: {spin-clouddriver: [{name: a, port: grpc}]}}":        "cannot unmarshal",
@@ -152,24 +154,24 @@ func TestFragmentsThatHalyardDoesNotKnowAreFound(t *testing.T) {
 }
 
 // highlyAvailablePaths are the Operator's Deployments of the services that Clouddriver is split into.
-func highlyAvailablePaths() (paths []spinnakerPath) {
+func highlyAvailablePaths() (paths []installPath) {
 	for _, service := range []string{"spin-clouddriver-rw", "spin-clouddriver-ro", "spin-clouddriver-ro-deck",
 		"spin-clouddriver-caching"} {
 		paths = append(paths,
-			spinnakerPath{name: "Operator, " + service, deployment: func(t *testing.T) (*appsv1.Deployment, []*object) {
+			installPath{name: "Operator, " + service, deployment: func(t *testing.T) (*appsv1.Deployment, []*object) {
 				return operatorService(t, service)
 			}})
 	}
 	return paths
 }
 
-// TestInstallPathsSayTheSame keeps the bridge of all paths the same but for where Spinnaker's names differ.
-func TestInstallPathsSayTheSame(t *testing.T) {
+// TestInstallPaths_ConfigureSameBridge keeps the bridge of all paths the same but for where Spinnaker's names differ.
+func TestInstallPaths_ConfigureSameBridge(t *testing.T) {
 	t.Run("checked in", func(t *testing.T) { compareBridges(t, slices.Concat(checkedInPaths, highlyAvailablePaths())) })
-	t.Run("generated", func(t *testing.T) { compareBridges(t, spinnakerPaths) })
+	t.Run("generated", func(t *testing.T) { compareBridges(t, sidecarInstallPaths) })
 }
 
-func compareBridges(t *testing.T, paths []spinnakerPath) {
+func compareBridges(t *testing.T, paths []installPath) {
 	var first []string
 	for _, path := range paths {
 		d, _ := path.deployment(t)
@@ -205,10 +207,11 @@ func compareBridges(t *testing.T, paths []spinnakerPath) {
 	}
 }
 
-// TestEachInstallPathMountsTheFileThatPeopleEdit finds fairlead-bridge.yml where the bridge of each path looks for it,
+// TestInstallPaths_MountBridgeConfig finds fairlead-bridge.yml where the bridge of each path looks for it,
 // also when nobody has made the ConfigMap; Halyard alone knows no volume that may be missing.
-func TestEachInstallPathMountsTheFileThatPeopleEdit(t *testing.T) {
-	for _, path := range append(append(slices.Clone(spinnakerPaths), highlyAvailablePaths()...), ownBridges) {
+func TestInstallPaths_MountBridgeConfig(t *testing.T) {
+	for _, path := range append(append(slices.Clone(sidecarInstallPaths), highlyAvailablePaths()...),
+		standaloneInstallPath) {
 		d, all := path.deployment(t)
 		fiat := "http://spin-fiat:7003"
 		if strings.Contains(path.name, "kustomize") || path.bridges != nil {
@@ -218,14 +221,14 @@ func TestEachInstallPathMountsTheFileThatPeopleEdit(t *testing.T) {
 			d = path.bridges(t, all)
 		}
 		p := &Pod{Spec: d.Spec.Template.Spec, Namespace: "spinnaker", Dir: t.TempDir(),
-			Objects: append(slices.Clone(all), installKeys(), secretOf("fairlead-plugin-certificate", nil))}
+			Objects: append(slices.Clone(all), installKeys(), newSecret("fairlead-plugin-certificate", nil))}
 		variable := func(name string) string { return bridgeVariable(t, p, name) }
 		if got := variable("FAIRLEAD_FIAT_URL"); got != fiat {
 			t.Errorf("%s: Fiat is at %q, want %s", path.name, got, fiat)
 		}
 		must.NoError(t, p.Prepare())
 		file := p.Path(variable("FAIRLEAD_CONFIG"))
-		if !strings.Contains(read(t, file), "policies:") {
+		if !strings.Contains(readFile(t, file), "policies:") {
 			t.Errorf("%s: %s does not mention policies", path.name, file)
 		}
 		p.Dir = t.TempDir()
@@ -239,11 +242,11 @@ func TestEachInstallPathMountsTheFileThatPeopleEdit(t *testing.T) {
 	}
 }
 
-// TestServiceBesideTheArmoryScaleAgentLeavesItsOwn has the Service for the time of a move take neither the name nor the
+// TestMigrationService_DoesNotConflictWithArmory has the Service for the time of a move take neither the name nor the
 // port of the other plugin's, and lead to the same pods as ours does afterwards.
-func TestServiceBesideTheArmoryScaleAgentLeavesItsOwn(t *testing.T) {
+func TestMigrationService_DoesNotConflictWithArmory(t *testing.T) {
 	service := func(file, name string) *corev1.Service {
-		return find[corev1.Service](t, objects(t, func() ([]byte, error) {
+		return findObject[corev1.Service](t, renderObjects(t, func() ([]byte, error) {
 			return os.ReadFile(filepath.Join(operatorFolder, file))
 		}), "Service", name)
 	}
@@ -257,17 +260,19 @@ func TestServiceBesideTheArmoryScaleAgentLeavesItsOwn(t *testing.T) {
 	}
 }
 
-// TestServiceForAgentsReachesPodsThatAreNotReady has each path's Service select the pods with bridges, ready or not, at
+// TestAgentService_IncludesUnreadyPods has each path's Service select the pods with bridges, ready or not, at
 // the port where they listen for agents.
-func TestServiceForAgentsReachesPodsThatAreNotReady(t *testing.T) {
-	beside := objects(t, func() ([]byte, error) { return os.ReadFile(filepath.Join(operatorFolder, "service.yml")) })
-	for _, path := range append(slices.Clone(spinnakerPaths), ownBridges) {
+func TestAgentService_IncludesUnreadyPods(t *testing.T) {
+	beside := renderObjects(t, func() ([]byte, error) {
+		return os.ReadFile(filepath.Join(operatorFolder, "service.yml"))
+	})
+	for _, path := range append(slices.Clone(sidecarInstallPaths), standaloneInstallPath) {
 		d, all := path.deployment(t)
 		name := "spin-clouddriver-grpc"
 		if path.bridges != nil {
 			d, name = path.bridges(t, all), "fairlead-bridge-grpc"
 		}
-		s := find[corev1.Service](t, append(slices.Clone(all), beside...), "Service", name)
+		s := findObject[corev1.Service](t, append(slices.Clone(all), beside...), "Service", name)
 		if !s.Spec.PublishNotReadyAddresses {
 			t.Errorf("%s: Service %s excludes pods that are not ready, and their agents would be lost", path.name,
 				name)
@@ -291,7 +296,7 @@ func TestServiceForAgentsReachesPodsThatAreNotReady(t *testing.T) {
 
 // TestInstall_AdvertisesAServiceThatIsInTheCertificate checks the address that "fairlead agent join" gives to agents.
 func TestInstall_AdvertisesAServiceThatIsInTheCertificate(t *testing.T) {
-	for _, path := range append(slices.Clone(spinnakerPaths), ownBridges) {
+	for _, path := range append(slices.Clone(sidecarInstallPaths), standaloneInstallPath) {
 		d, all := path.deployment(t)
 		if path.bridges != nil {
 			d = path.bridges(t, all)
@@ -299,7 +304,7 @@ func TestInstall_AdvertisesAServiceThatIsInTheCertificate(t *testing.T) {
 		pod := &Pod{Spec: d.Spec.Template.Spec}
 		address := bridgeVariable(t, pod, "FAIRLEAD_AGENTS_ADVERTISE")
 		service, _ := strings.CutSuffix(address, ".spinnaker.svc:9091")
-		find[corev1.Service](t, all, "Service", service)
+		findObject[corev1.Service](t, all, "Service", service)
 		names := strings.Split(bridgeVariable(t, pod, "FAIRLEAD_AGENTS_TLS_NAMES"), ",")
 		if !slices.Contains(names, service+".spinnaker.svc") {
 			t.Errorf("%s: the address is %s, and the names are %v", path.name, address, names)
@@ -318,10 +323,10 @@ func bridgeVariable(t *testing.T, pod *Pod, name string) string {
 	return ""
 }
 
-// TestPodMonitorFindsTheBridgeOfEachInstallPath evaluates what the Prometheus Operator makes of
+// TestPodMonitor_ScrapesBridgeOfEachInstallPath evaluates what the Prometheus Operator makes of
 // operator/monitoring/podmonitor.yml for the pods of each path.
-func TestPodMonitorFindsTheBridgeOfEachInstallPath(t *testing.T) {
-	monitor := objects(t, func() ([]byte, error) {
+func TestPodMonitor_ScrapesBridgeOfEachInstallPath(t *testing.T) {
+	monitor := renderObjects(t, func() ([]byte, error) {
 		return os.ReadFile(filepath.Join(operatorFolder, "monitoring/podmonitor.yml"))
 	})[0]
 	var spec struct {
@@ -335,7 +340,8 @@ func TestPodMonitorFindsTheBridgeOfEachInstallPath(t *testing.T) {
 	must.NoError(t, yaml.Unmarshal(text, &spec))
 	selector, err := metav1.LabelSelectorAsSelector(&spec.Selector)
 	must.NoError(t, err)
-	for _, path := range append(append(slices.Clone(spinnakerPaths), highlyAvailablePaths()...), ownBridges) {
+	for _, path := range append(append(slices.Clone(sidecarInstallPaths), highlyAvailablePaths()...),
+		standaloneInstallPath) {
 		d, all := path.deployment(t)
 		if path.bridges != nil {
 			d = path.bridges(t, all)
@@ -348,20 +354,20 @@ func TestPodMonitorFindsTheBridgeOfEachInstallPath(t *testing.T) {
 		i := slices.IndexFunc(bridge.Env, func(e corev1.EnvVar) bool { return e.Name == "FAIRLEAD_METRICS_ADDRESS" })
 		for _, endpoint := range spec.PodMetricsEndpoints {
 			keep, address := endpoint.Relabelings[0], endpoint.Relabelings[1]
-			at := regexp.MustCompile("^"+address.Regex+"$").ReplaceAllString("10.0.0.1:9091", address.Replacement)
-			if keep.Action != "keep" || keep.Regex != bridge.Name || at != "10.0.0.1"+bridge.Env[i].Value {
-				t.Errorf("%s: container %s is scraped at %s, and has its metrics at %s", path.name, keep.Regex, at,
+			target := regexp.MustCompile("^"+address.Regex+"$").ReplaceAllString("10.0.0.1:9091", address.Replacement)
+			if keep.Action != "keep" || keep.Regex != bridge.Name || target != "10.0.0.1"+bridge.Env[i].Value {
+				t.Errorf("%s: container %s is scraped at %s, and has its metrics at %s", path.name, keep.Regex, target,
 					bridge.Env[i].Value)
 			}
 		}
 	}
 }
 
-// TestHalyardMountsWhatClouddriverNeedsForBridgesOfTheirOwn compares the service settings for that with the component
+// TestHalyard_MountsVolumesForStandaloneBridges compares the service settings for that with the component
 // of spinnaker-kustomize, which is run.
-func TestHalyardMountsWhatClouddriverNeedsForBridgesOfTheirOwn(t *testing.T) {
+func TestHalyard_MountsVolumesForStandaloneBridges(t *testing.T) {
 	config := filepath.Join(t.TempDir(), "config.yml")
-	text, _, found := strings.Cut(read(t, filepath.Join(halyardFolder, "config.yml")), "  sidecars:\n")
+	text, _, found := strings.Cut(readFile(t, filepath.Join(halyardFolder, "config.yml")), "  sidecars:\n")
 	if !found {
 		t.Fatal("config.yml has no sidecars at its end")
 	}
@@ -390,12 +396,12 @@ func TestHalyardMountsWhatClouddriverNeedsForBridgesOfTheirOwn(t *testing.T) {
 	if a, b := mounted(byHalyard), mounted(byKustomize); !maps.Equal(a, b) || len(a) != 3 {
 		t.Errorf("Halyard mounts %v, spinnaker-kustomize %v", a, b)
 	}
-	for way, d := range map[string]*appsv1.Deployment{"Halyard": byHalyard, "spinnaker-kustomize": byKustomize,
-		"an operator's patch": deploymentOf(t, objects(t, func() ([]byte, error) {
+	for method, d := range map[string]*appsv1.Deployment{"Halyard": byHalyard, "spinnaker-kustomize": byKustomize,
+		"an operator's patch": deploymentOf(t, renderObjects(t, func() ([]byte, error) {
 			return os.ReadFile(filepath.Join(operatorFolder, "kustomize-bridges/deployment.yml"))
 		}), "clouddriver")} {
 		if s := d.Spec.Template.Spec.SecurityContext; s == nil || s.FSGroup == nil || *s.FSGroup != 10111 {
-			t.Errorf("%s: Clouddriver may not read its certificate: %+v", way, s)
+			t.Errorf("%s: Clouddriver may not read its certificate: %+v", method, s)
 		}
 	}
 	names := map[string]bool{}
@@ -407,9 +413,9 @@ func TestHalyardMountsWhatClouddriverNeedsForBridgesOfTheirOwn(t *testing.T) {
 	}
 }
 
-// TestComponentsFindTheDatabaseOfSpinnakerKustomize compares the address in our components with the Service that is
+// TestKustomizeComponents_UseExistingDatabaseService compares the address in our components with the Service that is
 // there.
-func TestComponentsFindTheDatabaseOfSpinnakerKustomize(t *testing.T) {
+func TestKustomizeComponents_UseExistingDatabaseService(t *testing.T) {
 	for component, deployment := range map[string]string{"kustomize": "clouddriver",
 		"kustomize-bridges": "fairlead-bridge"} {
 		all := kustomizeComponent(t, component)
@@ -420,6 +426,6 @@ func TestComponentsFindTheDatabaseOfSpinnakerKustomize(t *testing.T) {
 		if server == nil {
 			t.Fatalf("%s: %s", component, bridge.Env[i].Value)
 		}
-		find[corev1.Service](t, all, "Service", server[1])
+		findObject[corev1.Service](t, all, "Service", server[1])
 	}
 }

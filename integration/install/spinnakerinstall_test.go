@@ -33,23 +33,23 @@ type installer struct {
 	registry string
 }
 
-var fromSource = installer{registry: testRegistry}
+var sourceInstaller = installer{registry: testRegistry}
 
 // sidecarPaths returns the install paths on which the bridge is a sidecar.
-func (i installer) sidecarPaths() []spinnakerPath {
-	return []spinnakerPath{{name: "Halyard", deployment: i.halyard}, {name: "Operator", deployment: i.operator},
+func (i installer) sidecarPaths() []installPath {
+	return []installPath{{name: "Halyard", deployment: i.halyard}, {name: "Operator", deployment: i.operator},
 		i.kustomizePath()}
 }
 
 // kustomizePath returns the install path for spinnaker-kustomize.
-func (i installer) kustomizePath() spinnakerPath {
-	return spinnakerPath{name: "spinnaker-kustomize", deployment: func(t *testing.T) (*appsv1.Deployment, []*object) {
+func (i installer) kustomizePath() installPath {
+	return installPath{name: "spinnaker-kustomize", deployment: func(t *testing.T) (*appsv1.Deployment, []*object) {
 		return i.kustomize(t, "kustomize")
 	}}
 }
 
-func (i installer) standalonePath() spinnakerPath {
-	return spinnakerPath{
+func (i installer) standalonePath() installPath {
+	return installPath{
 		name:       "standalone bridges",
 		deployment: func(t *testing.T) (*appsv1.Deployment, []*object) { return i.kustomize(t, "standalone") },
 		bridges: func(t *testing.T, all []*object) *appsv1.Deployment {
@@ -59,10 +59,10 @@ func (i installer) standalonePath() spinnakerPath {
 }
 
 // write runs "fairlead install" with additional flags, and returns the output directory.
-func (i installer) write(t *testing.T, flags ...string) string {
+func (i installer) runInstall(t *testing.T, flags ...string) string {
 	t.Helper()
 	if i.cli == "" {
-		built, err := programs()
+		built, err := buildPrograms()
 		must.NoError(t, err)
 		i.cli = built[testenv.CLIProgram][0]
 	}
@@ -82,8 +82,8 @@ func (i installer) generate(t *testing.T, method, base string) (string, []*objec
 		// The containers' database has its own password, which the test stores next to its own key.
 		flags = append(flags, "--existing-key", "--database-password-secret", "fairlead-keys/database-password")
 	}
-	directory := i.write(t, flags...)
-	return directory, objects(t, func() ([]byte, error) { return Kustomize(directory) })
+	directory := i.runInstall(t, flags...)
+	return directory, renderObjects(t, func() ([]byte, error) { return Kustomize(directory) })
 }
 
 func (i installer) kustomize(t *testing.T, method string) (*appsv1.Deployment, []*object) {
@@ -110,7 +110,7 @@ spec:
       clouddriver: ` + sqlProfile})
 	directory, all := i.generate(t, "operator", filepath.Join(base, "spinnakerservice.yml"))
 	service := all[slices.IndexFunc(all, func(o *object) bool { return o.GetKind() == "SpinnakerService" })]
-	d, profile := operated(t, service, "spin-clouddriver")
+	d, profile := renderOperatorService(t, service, "spin-clouddriver")
 	shared, _, err := unstructured.NestedMap(service.Object, "spec", "spinnakerConfig", "profiles", "spinnaker")
 	must.NoError(t, err)
 	return d, slices.Concat(all, uninstallObjects(t, directory), stagedProfiles(t, profile, asYAML(t, shared)))
@@ -123,7 +123,7 @@ func (i installer) halyard(t *testing.T) (*appsv1.Deployment, []*object) {
 		"default/profiles/clouddriver-local.yml": sqlProfile,
 	}))
 	var config struct{ DeploymentConfigurations []map[string]any }
-	must.NoError(t, yaml.Unmarshal([]byte(read(t, filepath.Join(directory, "halyard/config"))), &config))
+	must.NoError(t, yaml.Unmarshal([]byte(readFile(t, filepath.Join(directory, "halyard/config"))), &config))
 	delete(config.DeploymentConfigurations[0], "name")
 	deployment := writeFiles(t, map[string]string{"config.yml": asYAML(t, config.DeploymentConfigurations[0])})
 	files := filepath.Join(directory, "halyard/default")
@@ -131,8 +131,8 @@ func (i installer) halyard(t *testing.T) (*appsv1.Deployment, []*object) {
 		filepath.Join(files, "service-settings/clouddriver.yml"))
 	must.NoError(t, err)
 	return d, slices.Concat(all, uninstallObjects(t, directory), stagedProfiles(t,
-		read(t, filepath.Join(files, "profiles/clouddriver-local.yml")),
-		read(t, filepath.Join(files, "profiles/spinnaker-local.yml"))))
+		readFile(t, filepath.Join(files, "profiles/clouddriver-local.yml")),
+		readFile(t, filepath.Join(files, "profiles/spinnaker-local.yml"))))
 }
 
 // stagedProfiles returns the Secret in which Halyard stages Clouddriver's profiles. It omits the user's SQL settings,
@@ -149,7 +149,9 @@ func stagedProfiles(t *testing.T, clouddriver, spinnaker string) []*object {
 
 func uninstallObjects(t *testing.T, directory string) []*object {
 	t.Helper()
-	return objects(t, func() ([]byte, error) { return os.ReadFile(filepath.Join(directory, "optional/uninstall.yml")) })
+	return renderObjects(t, func() ([]byte, error) {
+		return os.ReadFile(filepath.Join(directory, "optional/uninstall.yml"))
+	})
 }
 
 // writeFiles writes files, by relative path, to a new directory.
@@ -188,7 +190,7 @@ func TestInstall_KubectlNeverReplacesOrPrunesTheKey(t *testing.T) {
 	}
 	key := func() string { return kubectl("get", "secret", "fairlead-keys", "-o", "jsonpath={.data.key}") }
 	install := func(flags ...string) string {
-		return fromSource.write(t, append(flags, "--kubeconfig", kubeconfig, "--base", kustomizeBase)...)
+		return sourceInstaller.runInstall(t, append(flags, "--kubeconfig", kubeconfig, "--base", kustomizeBase)...)
 	}
 	prune := []string{"apply", "--prune", "--all", "--prune-allowlist=core/v1/Secret", "-k"}
 

@@ -39,23 +39,23 @@ type spinnakerPod struct {
 	bridge testenv.Bridge
 	log    *logbuffer.Buffer
 	// signal tells the bridge to stop, as the kubelet does; ended has its error when it has.
-	signal context.CancelFunc
-	ended  chan error
+	stopBridge   context.CancelFunc
+	bridgeExited chan error
 
 	// passwordFile is the path of the database password in the bridge's container.
 	passwordFile string
 
 	// users are statements that make further ones of the database.
-	users []string
+	extraUserSQL []string
 
 	// without is Clouddriver's configuration before the pod's is laid over it.
-	without []byte
+	baseConfig []byte
 
 	mu  sync.Mutex
 	err error // of configure, which runs in another goroutine
 }
 
-func newSpinnakerPod(t *testing.T, path spinnakerPath) *spinnakerPod {
+func newSpinnakerPod(t *testing.T, path installPath) *spinnakerPod {
 	t.Helper()
 	return newNamedPod(t, path, "bridge", installKeys())
 }
@@ -65,14 +65,14 @@ func installKeys() *object {
 	key, password := make([]byte, 32), make([]byte, 16)
 	_, _ = rand.Read(key)      // never fails
 	_, _ = rand.Read(password) // never fails
-	return secretOf("fairlead-keys", map[string]string{"key": base64.StdEncoding.EncodeToString(key),
+	return newSecret("fairlead-keys", map[string]string{"key": base64.StdEncoding.EncodeToString(key),
 		"database-password": fmt.Sprintf("%x", password)})
 }
 
 // newNamedPod is one of an install's pods, whose bridge has the name.
-func newNamedPod(t *testing.T, path spinnakerPath, name string, keys *object) *spinnakerPod {
+func newNamedPod(t *testing.T, path installPath, name string, keys *object) *spinnakerPod {
 	t.Helper()
-	built, err := programs()
+	built, err := buildPrograms()
 	must.NoError(t, err)
 	jar, err := testenv.PluginJar(t.Context(), &logbuffer.Buffer{})
 	testenv.SkipIfMissing(t, "the plugin", err)
@@ -85,7 +85,7 @@ func newNamedPod(t *testing.T, path spinnakerPath, name string, keys *object) *s
 	all = append(all, keys) // A key in the output of "fairlead install" comes first, and takes precedence.
 	agents, peers, plugin, admin, metrics := testenv.FreePort(t), testenv.FreePort(t), testenv.FreePort(t),
 		testenv.FreePort(t), testenv.FreePort(t)
-	p := &spinnakerPod{t: t, log: &logbuffer.Buffer{}, ended: make(chan error, 1)}
+	p := &spinnakerPod{t: t, log: &logbuffer.Buffer{}, bridgeExited: make(chan error, 1)}
 	programsHere := maps.Clone(built)
 	p.Pod = &Pod{
 		Spec: d.Spec.Template.Spec, Namespace: "spinnaker", Objects: all, Dir: t.TempDir(), Programs: programsHere,
@@ -99,13 +99,13 @@ func newNamedPod(t *testing.T, path spinnakerPath, name string, keys *object) *s
 	p.passwordFile = bridgeVariable(t, p.bridgePod, "FAIRLEAD_DATABASE_PASSWORD_FILE")
 	programsHere["clouddriver-plugin"] = append(built["clouddriver-plugin"], "-from", image,
 		"-to", p.Path("/opt/plugin/target"))
-	is := func(value string) func(string) string { return func(string) string { return value } }
-	local := func(port int) func(string) string { return is(fmt.Sprintf("127.0.0.1:%d", port)) }
+	constant := func(value string) func(string) string { return func(string) string { return value } }
+	local := func(port int) func(string) string { return constant(fmt.Sprintf("127.0.0.1:%d", port)) }
 	p.bridgePod.Variables = map[string]func(string) string{
-		"FAIRLEAD_NAME": is(name), "FAIRLEAD_AGENTS_ADDRESS": local(agents), "FAIRLEAD_PEERS_ADDRESS": local(peers),
-		"FAIRLEAD_PLUGIN_ADDRESS": local(plugin),
-		"FAIRLEAD_ADMIN_ADDRESS":  local(admin), "FAIRLEAD_METRICS_ADDRESS": local(metrics),
-		"FAIRLEAD_FIAT_URL": is(""), // there is none
+		"FAIRLEAD_NAME": constant(name), "FAIRLEAD_AGENTS_ADDRESS": local(agents),
+		"FAIRLEAD_PEERS_ADDRESS": local(peers), "FAIRLEAD_PLUGIN_ADDRESS": local(plugin),
+		"FAIRLEAD_ADMIN_ADDRESS": local(admin), "FAIRLEAD_METRICS_ADDRESS": local(metrics),
+		"FAIRLEAD_FIAT_URL": constant(""), // there is none
 	}
 	p.bridge = testenv.Bridge{
 		Admin: fmt.Sprintf("http://127.0.0.1:%d", admin), Agents: fmt.Sprintf("127.0.0.1:%d", agents),
@@ -125,11 +125,11 @@ func newNamedPod(t *testing.T, path spinnakerPath, name string, keys *object) *s
 func (p *spinnakerPod) configure(config map[string]any) {
 	err := func() error {
 		if p.bridgePod == p.Pod {
-			if err := p.initContainers(); err != nil {
+			if err := p.runInitContainers(); err != nil {
 				return err
 			}
 		}
-		if err := p.database(config); err != nil {
+		if err := p.setUpDatabase(config); err != nil {
 			return err
 		}
 		if err := p.startBridge(); err != nil {
@@ -137,30 +137,30 @@ func (p *spinnakerPod) configure(config map[string]any) {
 		}
 		if p.bridgePod != p.Pod {
 			// Clouddriver's pod waits for the Secret.
-			if err := p.certify(); err != nil {
+			if err := p.createPluginCertificate(); err != nil {
 				return err
 			}
 			if err := p.Prepare(); err != nil {
 				return err
 			}
-			if err := p.initContainers(); err != nil {
+			if err := p.runInitContainers(); err != nil {
 				return err
 			}
 		}
-		return p.clouddriver(config)
+		return p.mergeClouddriverConfig(config)
 	}()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.err = err
 }
 
-func (p *spinnakerPod) initContainers() error {
+func (p *spinnakerPod) runInitContainers() error {
 	for i := range p.Spec.InitContainers {
-		first, err := p.Command(p.t.Context(), &p.Spec.InitContainers[i], p.log)
+		cmd, err := p.Command(p.t.Context(), &p.Spec.InitContainers[i], p.log)
 		if err != nil {
 			return err
 		}
-		if err := first.Run(); err != nil {
+		if err := cmd.Run(); err != nil {
 			return fmt.Errorf("the plugin's init container: %w: %s", err, p.log)
 		}
 	}
@@ -168,7 +168,7 @@ func (p *spinnakerPod) initContainers() error {
 }
 
 // certify makes the plugin's certificate as docs/install.md says, once a bridge is ready.
-func (p *spinnakerPod) certify() error {
+func (p *spinnakerPod) createPluginCertificate() error {
 	ctx, cancel := context.WithTimeout(p.t.Context(), time.Minute)
 	defer cancel()
 	return testenv.Wait(ctx, func(ctx context.Context) error {
@@ -181,19 +181,19 @@ func (p *spinnakerPod) certify() error {
 		if err != nil {
 			return fmt.Errorf("%w: %s", err, &stderr)
 		}
-		made, err := Objects(out)
+		secrets, err := ParseObjects(out)
 		if err != nil {
 			return err
 		}
-		made[0].SetNamespace(p.Namespace)
-		p.Objects = append(p.Objects, made...)
+		secrets[0].SetNamespace(p.Namespace)
+		p.Objects = append(p.Objects, secrets...)
 		return nil
 	})
 }
 
 // database makes the user that the bridge is given, with the rights that Spinnaker's guide gives to
 // clouddriver_migrate, and points the bridge to the server.
-func (p *spinnakerPod) database(config map[string]any) error {
+func (p *spinnakerPod) setUpDatabase(config map[string]any) error {
 	pool, _, err := unstructured.NestedMap(config, "sql", "connectionPools", "default")
 	if err != nil {
 		return err
@@ -219,7 +219,7 @@ func (p *spinnakerPod) database(config map[string]any) error {
 	for _, statement := range append([]string{
 		"CREATE USER IF NOT EXISTS clouddriver_migrate@'127.0.0.1' IDENTIFIED BY '" + string(secret) + "'",
 		"GRANT SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, REFERENCES, INDEX, ALTER, LOCK TABLES, EXECUTE, SHOW VIEW ON clouddriver.* TO clouddriver_migrate@'127.0.0.1'",
-	}, p.users...) {
+	}, p.extraUserSQL...) {
 		if _, err := db.ExecContext(p.t.Context(), statement); err != nil {
 			return err
 		}
@@ -233,7 +233,7 @@ func (p *spinnakerPod) startBridge() error {
 		return err
 	}
 	ctx, stop := context.WithCancel(context.WithoutCancel(p.t.Context()))
-	p.signal = stop
+	p.stopBridge = stop
 	cmd, err := p.bridgePod.Command(ctx, container, p.log)
 	if err != nil {
 		stop()
@@ -249,15 +249,15 @@ func (p *spinnakerPod) startBridge() error {
 		if cmd.ProcessState.Success() {
 			err = nil // a process that was told to end and did so well is an error of its context to exec
 		}
-		p.ended <- err
+		p.bridgeExited <- err
 	}()
 	return nil
 }
 
 // clouddriver lays the container's configuration over testenv's, in the order of Spring's precedence.
-func (p *spinnakerPod) clouddriver(config map[string]any) error {
+func (p *spinnakerPod) mergeClouddriverConfig(config map[string]any) error {
 	var err error
-	if p.without, err = yaml.Marshal(config); err != nil {
+	if p.baseConfig, err = yaml.Marshal(config); err != nil {
 		return err
 	}
 	directory := p.Path("/opt/spinnaker/config")
@@ -270,22 +270,22 @@ func (p *spinnakerPod) clouddriver(config map[string]any) error {
 		if err != nil {
 			return err
 		}
-		more := map[string]any{}
-		if err := yaml.UnmarshalStrict(content, &more); err != nil {
+		overrides := map[string]any{}
+		if err := yaml.UnmarshalStrict(content, &overrides); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		merge(config, more)
+		deepMerge(config, overrides)
 	}
 	// The bridge listens on another port than 9092, which would be its default on both sides.
 	return unstructured.SetNestedField(config, p.bridge.Plugin, "spinnaker", "extensibility", "plugins",
 		"Fairlead.Bridge", "config", "bridge")
 }
 
-func merge(into, more map[string]any) {
-	for key, value := range more {
-		if below, is := value.(map[string]any); is {
-			if there, is := into[key].(map[string]any); is {
-				merge(there, below)
+func deepMerge(into, overrides map[string]any) {
+	for key, value := range overrides {
+		if nested, ok := value.(map[string]any); ok {
+			if existing, ok := into[key].(map[string]any); ok {
+				deepMerge(existing, nested)
 				continue
 			}
 		}
@@ -294,31 +294,31 @@ func merge(into, more map[string]any) {
 }
 
 // up starts everything, beside a cluster of that kind; the bridge ends with the test if the test has not ended it.
-func (p *spinnakerPod) up(version, cluster string) *testenv.Env {
+func (p *spinnakerPod) startEnv(version, cluster string) *testenv.Env {
 	p.t.Helper()
-	p.endWithTest()
+	p.stopOnCleanup()
 	env := testenv.UpForTest(p.t, testenv.Options{Clouddriver: version, Cluster: cluster, WithoutFairlead: true,
 		Configure: p.configure})
-	must.NoError(p.t, p.failure())
+	must.NoError(p.t, p.configureError())
 	return env
 }
 
 // failure is that of configure.
-func (p *spinnakerPod) failure() error {
+func (p *spinnakerPod) configureError() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.err
 }
 
 // endWithTest ends the bridge after the test, if the test does not.
-func (p *spinnakerPod) endWithTest() {
+func (p *spinnakerPod) stopOnCleanup() {
 	p.t.Cleanup(func() {
-		if p.signal == nil {
+		if p.stopBridge == nil {
 			return
 		}
-		p.signal()
+		p.stopBridge()
 		select {
-		case <-p.ended:
+		case <-p.bridgeExited:
 		case <-time.After(3 * time.Minute):
 			p.t.Error("the bridge does not end")
 		}

@@ -25,30 +25,30 @@ import (
 // uninstall goes back as the guide says, after the bridge and Clouddriver have ended: accounts are handed back, the pod
 // starts without what was added to it, the job takes the tables out. Then the stock Clouddriver polls and deploys to
 // the account of the same name.
-func (x *agentWorld) uninstall(t *testing.T, pod *spinnakerPod) {
-	<-pod.ended
+func (x *fixture) testUninstall(t *testing.T, pod *spinnakerPod) {
+	<-pod.bridgeExited
 	must.NoError(t, pod.startBridge())
 	must.NoError(t, testenv.Wait(must.Context(t, time.Minute),
-		func(ctx context.Context) error { return pod.bridgeIsReady(ctx) }))
+		func(ctx context.Context) error { return pod.checkBridgeReady(ctx) }))
 
 	account := "by-agent"
-	if code, out := pod.fairlead(t, "uninstall", "--check"); code != 2 ||
+	if code, out := pod.runCLI(t, "uninstall", "--check"); code != 2 ||
 		!strings.Contains(out, "account "+account+", in Clouddriver's cache: ") ||
 		!strings.Contains(out, "bridge bridge is still running") {
 		t.Errorf("before the uninstall, --check exited with %d: %s", code, out)
 	}
-	code, out := pod.fairlead(t, "uninstall", "--accounts", "--yes", "--bridge", pod.bridge.Admin, "--token-file",
+	code, out := pod.runCLI(t, "uninstall", "--accounts", "--yes", "--bridge", pod.bridge.Admin, "--token-file",
 		pod.bridge.AdminTokenFile)
 	if code != 0 || !strings.Contains(out, "Released account "+account+" (") {
 		t.Errorf("--accounts exited with %d: %s", code, out)
 	}
-	if code, out := pod.fairlead(t, "uninstall", "--tables", "--yes"); code != 1 ||
+	if code, out := pod.runCLI(t, "uninstall", "--tables", "--yes"); code != 1 ||
 		!strings.Contains(out, "bridges are still using this database (bridge)") {
 		t.Errorf("with a running bridge, --tables exited with %d: %s", code, out)
 	}
-	pod.signal()
-	err := <-pod.ended
-	pod.ended <- err
+	pod.stopBridge()
+	err := <-pod.bridgeExited
+	pod.bridgeExited <- err
 	must.NoError(t, err)
 
 	job := pod.uninstallJob(t)
@@ -58,16 +58,16 @@ func (x *agentWorld) uninstall(t *testing.T, pod *spinnakerPod) {
 		t.Fatalf("%v: %s", err, tail(pod.log.String()))
 	}
 	check := []string{"uninstall", "--check"}
-	for _, mode := range modes {
+	for _, mode := range agentModes {
 		check = append(check, "by-"+mode)
 	}
-	if code, out := pod.fairlead(t, check...); code != 0 || !strings.Contains(out, "No Fairlead data remains") {
+	if code, out := pod.runCLI(t, check...); code != 0 || !strings.Contains(out, "No Fairlead data remains") {
 		t.Errorf("after the uninstall, --check exited with %d: %s", code, out)
 	}
-	x.untouched(t)
+	x.checkDatabaseClean(t)
 
-	x.stock(t, pod, account)
-	s := x.story(t, account)
+	x.startStockClouddriver(t, pod, account)
+	s := x.newStory(t, account)
 	ctx := must.Context(t, 3*time.Minute)
 	_, _, err = s.AwaitViews(ctx, scenario.Running(3))
 	must.NoError(t, err)
@@ -76,13 +76,13 @@ func (x *agentWorld) uninstall(t *testing.T, pod *spinnakerPod) {
 	_, took, err := s.AwaitViews(ctx, scenario.Running(1))
 	must.NoError(t, err)
 	t.Logf("the stock Clouddriver shows its deploy %s later", took.Round(time.Millisecond))
-	if code, out := pod.fairlead(t, "uninstall", "--check", account); code != 2 || strings.Contains(out, "  table ") {
+	if code, out := pod.runCLI(t, "uninstall", "--check", account); code != 2 || strings.Contains(out, "  table ") {
 		t.Errorf("for a polled account, --check exited with %d: %s", code, out)
 	}
 }
 
 // bridgeIsReady asks where probes ask; Halyard gives a sidecar none.
-func (p *spinnakerPod) bridgeIsReady(ctx context.Context) error {
+func (p *spinnakerPod) checkBridgeReady(ctx context.Context) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, p.bridge.Admin+"/readyz", nil)
 	if err != nil {
 		return err
@@ -99,14 +99,14 @@ func (p *spinnakerPod) bridgeIsReady(ctx context.Context) error {
 }
 
 // fairlead runs the command line as in the sidecar, which has the bridge's variables.
-func (p *spinnakerPod) fairlead(t *testing.T, arguments ...string) (code int, output string) {
+func (p *spinnakerPod) runCLI(t *testing.T, arguments ...string) (code int, output string) {
 	t.Helper()
 	bridge, err := p.Container("fairlead-bridge")
 	must.NoError(t, err)
-	like, err := p.Command(t.Context(), bridge, nil)
+	bridgeCmd, err := p.Command(t.Context(), bridge, nil)
 	must.NoError(t, err)
 	cmd := exec.CommandContext(must.Context(t, time.Minute), p.Programs["fairlead"][0], arguments...)
-	cmd.Env = like.Env
+	cmd.Env = bridgeCmd.Env
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
@@ -118,8 +118,8 @@ func (p *spinnakerPod) fairlead(t *testing.T, arguments ...string) (code int, ou
 // uninstallJob is the pod of the job that operators apply, on the database of this pod.
 func (p *spinnakerPod) uninstallJob(t *testing.T) *Pod {
 	t.Helper()
-	made := find[job](t, p.Objects, "Job", "fairlead-uninstall")
-	pod := &Pod{Spec: made.Spec.Template.Spec, Namespace: "spinnaker", Objects: p.Objects, Dir: t.TempDir(),
+	manifest := findObject[job](t, p.Objects, "Job", "fairlead-uninstall")
+	pod := &Pod{Spec: manifest.Spec.Template.Spec, Namespace: "spinnaker", Objects: p.Objects, Dir: t.TempDir(),
 		Programs:  p.Programs,
 		Variables: map[string]func(string) string{"FAIRLEAD_DATABASE_DSN": p.Variables["FAIRLEAD_DATABASE_DSN"]}}
 	must.NoError(t, pod.Prepare())
@@ -128,7 +128,7 @@ func (p *spinnakerPod) uninstallJob(t *testing.T) *Pod {
 
 // untouched fails unless the database holds Clouddriver's tables alone, and those of its cache no row of the Kubernetes
 // provider.
-func (x *agentWorld) untouched(t *testing.T) {
+func (x *fixture) checkDatabaseClean(t *testing.T) {
 	t.Helper()
 	db, err := sql.Open("mysql", x.env.MySQL.DSN)
 	must.NoError(t, err)
@@ -164,11 +164,11 @@ func (x *agentWorld) untouched(t *testing.T) {
 }
 
 // stock starts Clouddriver with the configuration that it had before the install, and an account of its own.
-func (x *agentWorld) stock(t *testing.T, pod *spinnakerPod, account string) {
+func (x *fixture) startStockClouddriver(t *testing.T, pod *spinnakerPod, account string) {
 	t.Helper()
 	config := map[string]any{}
-	must.NoError(t, yaml.Unmarshal(pod.without, &config))
-	merge(config, map[string]any{"kubernetes": map[string]any{"enabled": true, "accounts": []any{map[string]any{
+	must.NoError(t, yaml.Unmarshal(pod.baseConfig, &config))
+	deepMerge(config, map[string]any{"kubernetes": map[string]any{"enabled": true, "accounts": []any{map[string]any{
 		"name": account, "kubeconfigFile": x.env.Clusters[0].Kubeconfig, "kubectlExecutable": x.env.Kubectl,
 		"checkPermissionsOnStartup": false, "metrics": false,
 	}}}})
@@ -180,13 +180,13 @@ func (x *agentWorld) stock(t *testing.T, pod *spinnakerPod, account string) {
 }
 
 func TestInstall_MountsTheDatabaseCAInTheBridgeAndTheJob(t *testing.T) {
-	all := []*object{secretOf("database", map[string]string{"password": "p", "ca": "bundle"})}
-	directory := fromSource.write(t, "--offline", "--base", kustomizeBase, "--database-ca-secret", "database/ca",
-		"--database-password-secret", "database/password")
-	all = append(all, objects(t, func() ([]byte, error) { return Kustomize(directory) })...)
+	all := []*object{newSecret("database", map[string]string{"password": "p", "ca": "bundle"})}
+	directory := sourceInstaller.runInstall(t, "--offline", "--base", kustomizeBase, "--database-ca-secret",
+		"database/ca", "--database-password-secret", "database/password")
+	all = append(all, renderObjects(t, func() ([]byte, error) { return Kustomize(directory) })...)
 	for name, spec := range map[string]corev1.PodSpec{
 		"fairlead-bridge": deploymentOf(t, all, "clouddriver").Spec.Template.Spec,
-		"uninstall":       find[job](t, uninstallObjects(t, directory), "Job", "fairlead-uninstall").Spec.Template.Spec,
+		"uninstall":       findObject[job](t, uninstallObjects(t, directory), "Job", "fairlead-uninstall").Spec.Template.Spec,
 	} {
 		pod := &Pod{Spec: spec, Objects: all, Dir: t.TempDir()}
 		must.NoError(t, pod.Prepare())
@@ -194,7 +194,7 @@ func TestInstall_MountsTheDatabaseCAInTheBridgeAndTheJob(t *testing.T) {
 		must.NoError(t, err)
 		i := slices.IndexFunc(container.Env,
 			func(e corev1.EnvVar) bool { return e.Name == "FAIRLEAD_DATABASE_CA_FILE" })
-		if i < 0 || read(t, pod.Path(container.Env[i].Value)) != "bundle" {
+		if i < 0 || readFile(t, pod.Path(container.Env[i].Value)) != "bundle" {
 			t.Errorf("container %s does not get the CA: %v", name, container.Env)
 		}
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// TestValuesMadeOfTheArmoryScaleAgentsInstallOurAgent renders the chart with what `fairlead migrate values` prints,
+// TestChart_AcceptsMigratedArmoryValues renders the chart with what `fairlead migrate values` prints,
 // once a person has added what its comments ask for.
-func TestValuesMadeOfTheArmoryScaleAgentsInstallOurAgent(t *testing.T) {
+func TestChart_AcceptsMigratedArmoryValues(t *testing.T) {
 	files, err := filepath.Glob("../../bridge/internal/cli/testdata/values/*.out.yaml")
 	must.NoError(t, err)
 	if len(files) < 3 {
@@ -22,19 +22,19 @@ func TestValuesMadeOfTheArmoryScaleAgentsInstallOurAgent(t *testing.T) {
 	for _, file := range files {
 		content, err := os.ReadFile(file)
 		must.NoError(t, err)
-		made := map[string]any{}
-		must.NoError(t, yaml.Unmarshal(content, &made))
-		bridge, _ := made["bridge"].(map[string]any)
+		migrated := map[string]any{}
+		must.NoError(t, yaml.Unmarshal(content, &migrated))
+		bridge, _ := migrated["bridge"].(map[string]any)
 		bridge["caPin"] = "sha256:" + strings.Repeat("a", 64)
 		if bridge["address"] == "" {
 			bridge["address"] = "bridges.example.com:9091"
 		}
-		rendered, err := HelmTemplate(chartDirectory, "prod", "fairlead", made)
+		rendered, err := HelmTemplate(chartDirectory, "prod", "fairlead", migrated)
 		if err != nil {
 			t.Errorf("%s: %v", file, err)
 			continue
 		}
-		_, err = Objects(rendered)
+		_, err = ParseObjects(rendered)
 		must.NoError(t, err)
 	}
 }

@@ -18,19 +18,19 @@ import (
 // Prepare fills the volumes as a kubelet does; so it does again when Objects have changed.
 func (p *Pod) Prepare() error {
 	for _, v := range p.Spec.Volumes {
-		files, err := p.files(v.VolumeSource)
+		files, err := p.volumeFiles(v.VolumeSource)
 		if err != nil {
 			return fmt.Errorf("volume %s: %w", v.Name, err)
 		}
 		for name, content := range files {
-			files[name] = []byte(p.text(string(content)))
+			files[name] = []byte(p.localizeUnlessVerbatim(string(content)))
 			if p.Edit != nil {
 				if files[name], err = p.Edit(name, files[name]); err != nil {
 					return fmt.Errorf("volume %s: %s: %w", v.Name, name, err)
 				}
 			}
 		}
-		if err := p.write(v.Name, files, modeOf(v.VolumeSource)); err != nil {
+		if err := p.writeVolume(v.Name, files, modeOf(v.VolumeSource)); err != nil {
 			return fmt.Errorf("volume %s: %w", v.Name, err)
 		}
 	}
@@ -39,8 +39,8 @@ func (p *Pod) Prepare() error {
 
 // write puts files into a volume: into a directory beside, to which the link "..data" leads, and each through a link by
 // way of that. So a change comes at once for all files.
-func (p *Pod) write(volume string, files map[string][]byte, mode fs.FileMode) error {
-	directory := p.volume(volume)
+func (p *Pod) writeVolume(volume string, files map[string][]byte, mode fs.FileMode) error {
+	directory := p.volumeDir(volume)
 	before, err := filepath.Glob(filepath.Join(directory, "..2026*"))
 	if err != nil {
 		return err
@@ -68,12 +68,12 @@ func (p *Pod) write(volume string, files map[string][]byte, mode fs.FileMode) er
 			return err
 		}
 	}
-	return errors.Join(os.Chmod(directory, 0o777), p.giveToGroup(directory))
+	return errors.Join(os.Chmod(directory, 0o777), p.applyFSGroup(directory))
 }
 
 // giveToGroup is what the pod's fsGroup does with a volume: its files are the group's, which may read them. Only root
 // can do that, and processes of this machine do without.
-func (p *Pod) giveToGroup(directory string) error {
+func (p *Pod) applyFSGroup(directory string) error {
 	s := p.Spec.SecurityContext
 	if s == nil || s.FSGroup == nil || os.Geteuid() != 0 {
 		return nil
@@ -89,11 +89,11 @@ func (p *Pod) giveToGroup(directory string) error {
 		if err != nil {
 			return err
 		}
-		more := fs.FileMode(0o440)
+		extraMode := fs.FileMode(0o440)
 		if entry.IsDir() {
-			more = 0o550 | fs.ModeSetgid
+			extraMode = 0o550 | fs.ModeSetgid
 		}
-		return os.Chmod(path, info.Mode()|more)
+		return os.Chmod(path, info.Mode()|extraMode)
 	})
 }
 
@@ -115,17 +115,17 @@ func modeOf(v corev1.VolumeSource) fs.FileMode {
 }
 
 // files are what a volume holds, by name.
-func (p *Pod) files(v corev1.VolumeSource) (map[string][]byte, error) {
+func (p *Pod) volumeFiles(v corev1.VolumeSource) (map[string][]byte, error) {
 	switch {
 	case v.ConfigMap != nil:
-		if v.ConfigMap.Optional != nil && *v.ConfigMap.Optional && !p.has("ConfigMap", v.ConfigMap.Name) {
+		if v.ConfigMap.Optional != nil && *v.ConfigMap.Optional && !p.hasObject("ConfigMap", v.ConfigMap.Name) {
 			return nil, nil
 		}
-		return p.keys("ConfigMap", v.ConfigMap.Name, v.ConfigMap.Items)
+		return p.selectKeys("ConfigMap", v.ConfigMap.Name, v.ConfigMap.Items)
 	case v.Secret != nil && v.Secret.Optional != nil && *v.Secret.Optional:
-		return p.keysThere("Secret", v.Secret.SecretName, v.Secret.Items)
+		return p.selectOptionalKeys("Secret", v.Secret.SecretName, v.Secret.Items)
 	case v.Secret != nil:
-		return p.keys("Secret", v.Secret.SecretName, v.Secret.Items)
+		return p.selectKeys("Secret", v.Secret.SecretName, v.Secret.Items)
 	case v.Projected != nil:
 		all := map[string][]byte{}
 		for _, s := range v.Projected.Sources {
@@ -133,9 +133,9 @@ func (p *Pod) files(v corev1.VolumeSource) (map[string][]byte, error) {
 			var err error
 			switch {
 			case s.ConfigMap != nil:
-				files, err = p.keys("ConfigMap", s.ConfigMap.Name, s.ConfigMap.Items)
+				files, err = p.selectKeys("ConfigMap", s.ConfigMap.Name, s.ConfigMap.Items)
 			case s.Secret != nil:
-				files, err = p.keys("Secret", s.Secret.Name, s.Secret.Items)
+				files, err = p.selectKeys("Secret", s.Secret.Name, s.Secret.Items)
 			case s.ServiceAccountToken != nil && p.Token != nil:
 				var token []byte
 				token, err = p.Token(s.ServiceAccountToken.Audience)
@@ -155,15 +155,15 @@ func (p *Pod) files(v corev1.VolumeSource) (map[string][]byte, error) {
 	return nil, errors.New("a kind of volume that is not known here")
 }
 
-func (p *Pod) keys(kind, name string, items []corev1.KeyToPath) (map[string][]byte, error) {
-	data, err := p.data(kind, name)
+func (p *Pod) selectKeys(kind, name string, items []corev1.KeyToPath) (map[string][]byte, error) {
+	data, err := p.objectData(kind, name)
 	if err != nil || len(items) == 0 {
 		return data, err
 	}
 	chosen := map[string][]byte{}
 	for _, item := range items {
-		content, there := data[item.Key]
-		if !there {
+		content, ok := data[item.Key]
+		if !ok {
 			return nil, fmt.Errorf("%s %s has no key %s", kind, name, item.Key)
 		}
 		chosen[item.Path] = content
@@ -172,17 +172,17 @@ func (p *Pod) keys(kind, name string, items []corev1.KeyToPath) (map[string][]by
 }
 
 // keysThere is keys for an optional volume, which leaves out what is missing.
-func (p *Pod) keysThere(kind, name string, items []corev1.KeyToPath) (map[string][]byte, error) {
-	if !p.has(kind, name) {
+func (p *Pod) selectOptionalKeys(kind, name string, items []corev1.KeyToPath) (map[string][]byte, error) {
+	if !p.hasObject(kind, name) {
 		return nil, nil
 	}
-	data, err := p.data(kind, name)
+	data, err := p.objectData(kind, name)
 	if err != nil || len(items) == 0 {
 		return data, err
 	}
 	chosen := map[string][]byte{}
 	for _, item := range items {
-		if content, there := data[item.Key]; there {
+		if content, ok := data[item.Key]; ok {
 			chosen[item.Path] = content
 		}
 	}
@@ -190,18 +190,18 @@ func (p *Pod) keysThere(kind, name string, items []corev1.KeyToPath) (map[string
 }
 
 // is tells whether an object is what the pod means by that name.
-func (p *Pod) is(o *unstructured.Unstructured, kind, name string) bool {
+func (p *Pod) refersTo(o *unstructured.Unstructured, kind, name string) bool {
 	return o.GetKind() == kind && o.GetName() == name &&
 		(o.GetNamespace() == "" || p.Namespace == "" || o.GetNamespace() == p.Namespace)
 }
 
-func (p *Pod) has(kind, name string) bool {
-	return slices.ContainsFunc(p.Objects, func(o *unstructured.Unstructured) bool { return p.is(o, kind, name) })
+func (p *Pod) hasObject(kind, name string) bool {
+	return slices.ContainsFunc(p.Objects, func(o *unstructured.Unstructured) bool { return p.refersTo(o, kind, name) })
 }
 
-func (p *Pod) data(kind, name string) (map[string][]byte, error) {
+func (p *Pod) objectData(kind, name string) (map[string][]byte, error) {
 	for _, o := range p.Objects {
-		if !p.is(o, kind, name) {
+		if !p.refersTo(o, kind, name) {
 			continue
 		}
 		all := map[string][]byte{}

@@ -11,9 +11,9 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// TestVolumesAreWrittenAsAKubeletWritesThem has the modes that programs find in a cluster: Kubernetes' default where a
+// TestPod_WritesVolumesLikeKubelet has the modes that programs find in a cluster: Kubernetes' default where a
 // volume names none, as Halyard's do not.
-func TestVolumesAreWrittenAsAKubeletWritesThem(t *testing.T) {
+func TestPod_WritesVolumesLikeKubelet(t *testing.T) {
 	mode, group := int32(0o400), int64(os.Getegid())
 	secret := func(name string, mode *int32) corev1.Volume {
 		return corev1.Volume{Name: name,
@@ -30,9 +30,9 @@ func TestVolumesAreWrittenAsAKubeletWritesThem(t *testing.T) {
 	} {
 		p := &Pod{Spec: corev1.PodSpec{Volumes: []corev1.Volume{secret("default", nil), secret("narrow", &mode)},
 			SecurityContext: c.security},
-			Objects: []*object{secretOf("keys", map[string]string{"key": "k"})}, Dir: t.TempDir()}
+			Objects: []*object{newSecret("keys", map[string]string{"key": "k"})}, Dir: t.TempDir()}
 		must.NoError(t, p.Prepare())
-		file := filepath.Join(p.volume(c.volume), "key")
+		file := filepath.Join(p.volumeDir(c.volume), "key")
 		info, err := os.Stat(file)
 		must.NoError(t, err)
 		want := c.want

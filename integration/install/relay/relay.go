@@ -13,11 +13,11 @@ func Serve(listener net.Listener, target string) error {
 		if err != nil {
 			return err
 		}
-		go pass(client, target)
+		go forward(client, target)
 	}
 }
 
-func pass(client net.Conn, target string) {
+func forward(client net.Conn, target string) {
 	defer client.Close()
 	server, err := net.Dial("tcp", target)
 	if err != nil {

@@ -164,7 +164,7 @@ func mysqlStep() Step {
 func containerStep() Step {
 	return Step{Name: "containers", Test: &GoTest{
 		Command:           []string{"integration/install/with-docker", "integration/install/run", "-env=container"},
-		Run:               "TestMainJobOnEachInstallPathInEachMode/spinnaker-kustomize|TestRunThatEndsBadlyLeavesNothing",
+		Run:               "TestDeploy_EachInstallPathAndMode/spinnaker-kustomize|TestSuite_CleansUpAfterAbort",
 		UnavailableStatus: 125, Requirement: "docker",
 	}}
 }
