@@ -27,7 +27,7 @@ const (
 	testCAPin      = "sha256:00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
 )
 
-// values are those of a case, over the least that an agent needs.
+// chartValues returns the minimal values that an agent needs, overridden by the YAML in text.
 func chartValues(t *testing.T, text string) map[string]any {
 	t.Helper()
 	merged := map[string]any{}
@@ -111,7 +111,7 @@ func TestChart_GrantsNoUnusedPermissions(t *testing.T) {
 	const others = "{accounts: [{name: prod-us}], kubeconfigs: {prod-us: {secretName: us}}, "
 	for _, c := range []struct {
 		values string
-		rules  int // of the service account's ClusterRole; 0: there is none
+		rules  int // in the service account's ClusterRole; 0 if there is no ClusterRole
 		token  bool
 	}{
 		{others + "rbac: {level: deploy}}", 0, false},
@@ -183,7 +183,7 @@ func TestChart_RejectsInvalidValues(t *testing.T) {
 	}
 }
 
-// kustomizations are what can be built in agent/deploy.
+// kustomizations lists the directories in agent/deploy that can be built.
 var kustomizations = []string{"kustomize/agent", "kustomize/infrastructure", "kustomize/spinnaker-service"}
 
 func TestKustomize_MatchesGoldenFiles(t *testing.T) {
@@ -249,7 +249,8 @@ func TestChart_MatchesKustomizations(t *testing.T) {
 		}
 		x := findObject[appsv1.Deployment](t, byHelm, "Deployment", "fairlead-agent").Spec.Template.Spec
 		y := findObject[appsv1.Deployment](t, byKustomize, "Deployment", "fairlead-agent").Spec.Template.Spec
-		x.TerminationGracePeriodSeconds, x.Containers[0].ImagePullPolicy = nil, "" // the API server's defaults
+		// these are the API server's defaults
+		x.TerminationGracePeriodSeconds, x.Containers[0].ImagePullPolicy = nil, ""
 		for _, spec := range []*corev1.PodSpec{&x, &y} {
 			for i := range spec.Volumes {
 				if s := spec.Volumes[i].Secret; s != nil {
@@ -293,7 +294,7 @@ func TestChart_PodsMeetRestrictedStandard(t *testing.T) {
 	}
 }
 
-// golden compares with a file, which -update writes.
+// checkGolden compares got with a golden file. With -update, it writes the file first.
 func checkGolden(t *testing.T, file string, got []byte) {
 	t.Helper()
 	if *update {

@@ -28,7 +28,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// programs are ours, as `make build` makes them, and those of the images.
+// buildPrograms builds the binaries of `make build` and of the images once, and returns their commands by name.
 var buildPrograms = sync.OnceValues(func() (map[string][]string, error) {
 	directory := filepath.Join(sharedDir, "programs")
 	all := map[string][]string{}
@@ -53,7 +53,7 @@ var buildPrograms = sync.OnceValues(func() (map[string][]string, error) {
 	return all, nil
 })
 
-// scratch is for what all tests share.
+// sharedDir is a temporary directory that all tests share.
 var sharedDir string
 
 func TestMain(m *testing.M) {
@@ -69,7 +69,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// enrol makes an enrolment token at a bridge.
+// createToken creates an enrollment token, and returns it with the bridge's CA pin.
 func createToken(t *testing.T, client adminv1connect.AdminServiceClient, accounts ...string) (token, pin string) {
 	t.Helper()
 	created, err := client.CreateToken(must.Context(t, time.Minute),
@@ -78,20 +78,22 @@ func createToken(t *testing.T, client adminv1connect.AdminServiceClient, account
 	return created.Msg.GetToken(), created.Msg.GetCaPin()
 }
 
-// agentPod is the agent of some manifests.
+// agentPod runs the agent pod of a set of manifests.
 type agentPod struct {
 	*Pod
 
 	t         *testing.T
 	container *corev1.Container
 	log       *logbuffer.Buffer
-	// mounted is what the process finds where pods have their service account's; "": nothing.
+	// serviceAccountDir is mounted at the path of a pod's service account credentials. If it is empty, nothing is
+	// mounted.
 	serviceAccountDir string
 	// user is set if the process runs as another user, with the pod's directory as its root directory.
 	user *syscall.Credential
 }
 
-// serviceAccountKubeconfig is a kubeconfig with a token of a service account: what its pod would have been given.
+// serviceAccountKubeconfig returns a kubeconfig with a token of the service account, which grants the same access as
+// its pods have.
 func serviceAccountKubeconfig(t *testing.T, env *testenv.Env, namespace, name string) []byte {
 	t.Helper()
 	kube, err := env.Kube(0)
@@ -111,8 +113,8 @@ func serviceAccountKubeconfig(t *testing.T, env *testenv.Env, namespace, name st
 	return content
 }
 
-// newAgentPod prepares the pod of the agent's Deployment (or Job). Accounts with serviceAccount: true get a kubeconfig
-// with the service account's token, since only a pod finds one by itself.
+// newAgentPod prepares the pod of the agent's Deployment or Job. Accounts with "serviceAccount: true" get a kubeconfig
+// with the service account's token, because in-cluster configuration works only in a real pod.
 func newAgentPod(t *testing.T, env *testenv.Env, all []*object, template corev1.PodTemplateSpec,
 	namespace string) *agentPod {
 	t.Helper()
@@ -157,8 +159,8 @@ func newAgentPod(t *testing.T, env *testenv.Env, all []*object, template corev1.
 	return a
 }
 
-// confine gives the agent a root directory with only its binary and its volumes, and runs it as a user. It requires
-// root, and must be called after inside.
+// confine gives the agent a root directory with only its binary and its volumes, and runs it as user. It requires root,
+// and must be called after useInClusterConfig.
 func (a *agentPod) confine(user *syscall.Credential) {
 	a.t.Helper()
 	a.user, a.Dir, a.Verbatim = user, a.t.TempDir(), true
@@ -202,7 +204,7 @@ func (a *agentPod) run() {
 	must.NoError(a.t, cmd.Start())
 	a.t.Cleanup(func() {
 		stop()
-		_ = cmd.Wait() // ended by us
+		_ = cmd.Wait() // the test stopped the process
 		if a.t.Failed() {
 			a.t.Logf("end of the agent's log:\n%s", tail(a.log.String()))
 		}
@@ -213,7 +215,7 @@ func (a *agentPod) run() {
 	must.NoError(a.t, a.Probe(a.t.Context(), a.container, a.container.LivenessProbe))
 }
 
-// says waits until the agent has said something.
+// awaitLog waits until the agent's log contains text.
 func (a *agentPod) awaitLog(t *testing.T, text string) {
 	t.Helper()
 	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(context.Context) error {
@@ -228,13 +230,13 @@ func tail(text string) string {
 	return text[max(0, len(text)-6000):]
 }
 
-// answer is what a kubectl command line through bridge and agent gave.
+// commandResult is the result of a kubectl command that ran through the bridge and an agent.
 type commandResult struct {
 	stdout, stderr string
 	code           int
 }
 
-// kubectl runs a command line on an account, as an operator would.
+// kubectl runs "fairlead kubectl" on an account.
 func kubectl(t *testing.T, bridge testenv.Bridge, account string, stdin string, arguments ...string) commandResult {
 	t.Helper()
 	built, err := buildPrograms()
@@ -252,14 +254,14 @@ func kubectl(t *testing.T, bridge testenv.Bridge, account string, stdin string, 
 	return commandResult{stdout.String(), stderr.String(), cmd.ProcessState.ExitCode()}
 }
 
-// accountNames are those that a bridge knows.
+// accountNames returns the names of the accounts that the bridge has accepted.
 func accountNames(t *testing.T, client adminv1connect.AdminServiceClient) []string {
 	t.Helper()
 	list, err := client.ListAccounts(must.Context(t, time.Minute), connect.NewRequest(&adminv1.ListAccountsRequest{}))
 	must.NoError(t, err)
 	var names []string
 	for _, a := range list.Msg.GetAccounts() {
-		if a.GetState() != "refused" { // the list has those too, with the reason; Clouddriver has not
+		if a.GetState() != "refused" { // the list includes rejected accounts, which Clouddriver does not get
 			names = append(names, a.GetName())
 		}
 	}

@@ -71,9 +71,9 @@ type fixture struct {
 	kube   kubernetes.Interface
 	admin  adminv1connect.AdminServiceClient
 	bridge testenv.Bridge
-	// views is the Clouddriver that is asked for cached views, where that is another one than env's first.
+	// views is the Clouddriver to query for cached views, if it is not the first one of env.
 	views *testenv.REST
-	// apiServer is how agents reach the API server, where that differs from how tests do.
+	// apiServer is the API server address for agents, if it differs from the address that tests use.
 	apiServer string
 }
 
@@ -84,7 +84,7 @@ func (x *fixture) createNamespace(t *testing.T, name string) {
 	must.NoError(t, err)
 }
 
-// helm is Helm's configuration for a namespace of the cluster.
+// helmConfig returns the Helm configuration for a namespace of the cluster.
 func (x *fixture) helmConfig(t *testing.T, namespace string) *action.Configuration {
 	t.Helper()
 	flags := genericclioptions.NewConfigFlags(true)
@@ -94,7 +94,7 @@ func (x *fixture) helmConfig(t *testing.T, namespace string) *action.Configurati
 	return config
 }
 
-// helmPatience bounds what Helm waits for; kwok makes pods ready within a second, on a busy machine within a minute.
+// helmTimeout limits Helm's waits. kwok makes pods ready within a second, or within a minute on a busy machine.
 const helmTimeout = 5 * time.Minute
 
 func (x *fixture) installChart(t *testing.T, namespace string, values map[string]any) *release.Release {
@@ -114,7 +114,7 @@ func loadChart(t *testing.T) *chart.Chart {
 	return loaded
 }
 
-// values are those of an agent that serves one account here.
+// accountValues returns the chart values for an agent that serves one account through the fixture's bridge.
 func (x *fixture) accountValues(t *testing.T, account, extra string) map[string]any {
 	t.Helper()
 	token, pin := createToken(t, x.admin, account)
@@ -125,7 +125,7 @@ accounts: [{name: %q, serviceAccount: true}]
 %s`, x.bridge.Agents, pin, token, account, extra))
 }
 
-// start runs the agent of a release.
+// startAgent runs the agent of a Helm release.
 func (x *fixture) startAgent(t *testing.T, rel *release.Release) *agentPod {
 	t.Helper()
 	all, err := ParseObjects([]byte(rel.Manifest))
@@ -141,10 +141,10 @@ const (
 	crdJSON        = `{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition","metadata":{"name":"things.%s.example.com"},"spec":{"group":"%[1]s.example.com","scope":"Namespaced","names":{"plural":"things","singular":"thing","kind":"Thing"},"versions":[{"name":"v1","served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object"}}}]}}`
 )
 
-// expect runs operations and asserts which of them the API server allows.
+// expectOperations runs operations and checks which of them the API server allows.
 func (x *fixture) expectOperations(t *testing.T, account string, operations []operation) {
 	t.Helper()
-	// An agent is ready when it is connected; its accounts are accepted a moment later.
+	// An agent is ready once it is connected, but its accounts are accepted slightly later.
 	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(context.Context) error {
 		if names := accountNames(t, x.admin); !slices.Contains(names, account) {
 			return fmt.Errorf("the bridge knows %v", names)
@@ -168,7 +168,7 @@ type operation struct {
 	allowed        bool
 }
 
-// level installs the agent with a level of rights, and does what Clouddriver would.
+// testRBACLevel installs the agent with an RBAC level, and runs the operations that Clouddriver would run.
 func (x *fixture) testRBACLevel(t *testing.T, level string) {
 	account := "level-" + level
 	x.startAgent(t, x.installChart(t, "fairlead-"+level, x.accountValues(t, account, "rbac: {level: "+level+"}")))
@@ -189,7 +189,7 @@ func (x *fixture) testRBACLevel(t *testing.T, level string) {
 	})
 }
 
-// namespaced gives the agent Roles in one namespace, and nothing else.
+// testNamespacedRBAC grants the agent permissions in only one namespace.
 func (x *fixture) testNamespacedRBAC(t *testing.T) {
 	const account = "level-namespaces"
 	token, pin := createToken(t, x.admin, account)
@@ -207,7 +207,7 @@ rbac: {level: deploy, namespaces: [pay]}`, x.bridge.Agents, pin, token, account)
 	})
 }
 
-// life is install, upgrade, rollback and uninstall.
+// testReleaseLifecycle installs, upgrades, rolls back and uninstalls a release.
 func (x *fixture) testReleaseLifecycle(t *testing.T) {
 	const account, namespace = "released", "fairlead-life"
 	first := x.installChart(t, namespace, x.accountValues(t, account, "rbac: {level: view}"))
@@ -237,8 +237,8 @@ func (x *fixture) testReleaseLifecycle(t *testing.T) {
 	must.NoError(t, rollback.Run("agent"))
 	x.expectOperations(t, account, []operation{{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "shop"), false}})
 
-	// The hook's Job would run in the cluster, whose nodes are played: its pod is run here, then Helm goes through with
-	// the uninstall.
+	// The cluster's nodes are simulated and cannot run the hook's Job. Run its pod locally, and then let Helm
+	// uninstall.
 	began = time.Now()
 	x.runPreDeleteHook(t, first, a)
 	t.Logf("an uninstall took the account out of Clouddriver within %.1f s", time.Since(began).Seconds())
@@ -275,8 +275,8 @@ func (x *fixture) testReleaseLifecycle(t *testing.T) {
 	}
 }
 
-// fewer takes an account out of a release's values: the pods stay, so that the running agent sees that the account has
-// gone.
+// testAccountRemoval removes accounts from a release's values. The pods must not restart, so that the running agent can
+// detect the removal.
 func (x *fixture) testAccountRemoval(t *testing.T) {
 	const namespace = "fairlead-fewer"
 	token, pin := createToken(t, x.admin, "fewer-*")
@@ -322,7 +322,7 @@ accounts: [{name: fewer-stays, serviceAccount: true}, {name: fewer-leaves, servi
 	}
 }
 
-// leave runs the pod of the release's pre-delete hook.
+// runPreDeleteHook runs the pod of the release's pre-delete hook.
 func (x *fixture) runPreDeleteHook(t *testing.T, rel *release.Release, running *agentPod) {
 	t.Helper()
 	all, err := ParseObjects([]byte(rel.Manifest))
@@ -353,7 +353,7 @@ func (x *fixture) runPreDeleteHook(t *testing.T, rel *release.Release, running *
 	}
 }
 
-// kustomized runs the agent of the kustomization for agent mode, with an operator's configuration.
+// testKustomization runs the agent from the kustomization for agent mode, with a user's configuration.
 func (x *fixture) testKustomization(t *testing.T) {
 	const account = "kustomized"
 	all := renderObjects(t, func() ([]byte, error) { return buildAgentKustomization(t, x, "agent", account) })
@@ -367,7 +367,8 @@ func (x *fixture) testKustomization(t *testing.T) {
 	})
 }
 
-// oneFile runs the agent of the one-file manifest, with the four words of its configuration replaced.
+// testSingleFileManifest runs the agent from the single-file manifest, after replacing the four placeholders in its
+// configuration.
 func (x *fixture) testSingleFileManifest(t *testing.T) {
 	const account = "onefile"
 	token, pin := createToken(t, x.admin, account)

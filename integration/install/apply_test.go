@@ -22,7 +22,7 @@ func readFile(t *testing.T, file string) string {
 	return string(content)
 }
 
-// apply is `kubectl apply -f -` by kubectl itself, as administrator.
+// apply runs the real `kubectl apply -f -` as a cluster administrator.
 func (x *fixture) apply(t *testing.T, all []*object) {
 	t.Helper()
 	var manifests bytes.Buffer
@@ -39,7 +39,8 @@ func (x *fixture) apply(t *testing.T, all []*object) {
 	}
 }
 
-// configured builds a mode's kustomization with an account's configuration in its files, as the comment in it says.
+// buildAgentKustomization fills in an account's configuration as the comment in the mode's kustomization describes, and
+// builds the kustomization.
 func buildAgentKustomization(t *testing.T, x *fixture, mode, account string) ([]byte, error) {
 	t.Helper()
 	token, pin := createToken(t, x.admin, account)
@@ -60,7 +61,7 @@ func buildAgentKustomization(t *testing.T, x *fixture, mode, account string) ([]
 	return Kustomize(filepath.Join(root, mode))
 }
 
-// kubeconfig is an administrator's, for an agent that reaches the cluster by it.
+// adminKubeconfig returns an administrator's kubeconfig that an agent can use to reach the cluster.
 func (x *fixture) adminKubeconfig(t *testing.T) []byte {
 	t.Helper()
 	config, err := clientcmd.LoadFromFile(x.env.Clusters[0].Kubeconfig)

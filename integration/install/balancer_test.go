@@ -10,7 +10,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// balancer stands before a server as a load balancer of layer 4 does.
+// balancer is a layer 4 load balancer for one server.
 type balancer struct {
 	net.Listener
 
@@ -18,8 +18,8 @@ type balancer struct {
 	serveErr chan error
 }
 
-// newBalancer passes connections at an address ("127.0.0.1:0": any port) on until the test has ended, or until it is
-// closed.
+// newBalancer forwards connections from address to target until the test ends or the balancer is closed. Use
+// "127.0.0.1:0" for any free port.
 func newBalancer(t *testing.T, address, target string) *balancer {
 	t.Helper()
 	listener, err := net.Listen("tcp", address)
@@ -27,7 +27,7 @@ func newBalancer(t *testing.T, address, target string) *balancer {
 	b := &balancer{Listener: listener, serveErr: make(chan error, 1)}
 	go func() { b.serveErr <- relay.Serve(b, target) }()
 	t.Cleanup(func() {
-		_ = b.Close() // may be closed already
+		_ = b.Close() // it may already be closed
 		if err := <-b.serveErr; !errors.Is(err, net.ErrClosed) {
 			t.Error(err)
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// armorysService is where the Armory Scale Agent's agents go, in the same kustomization.
+// armoryService is the Service that Armory Scale Agents connect to. It is part of the user's kustomization.
 const armoryService = `---
 apiVersion: v1
 kind: Service
@@ -23,7 +23,7 @@ metadata: {name: spin-clouddriver-grpc, namespace: spinnaker}
 spec: {selector: {app: spin}, ports: [{port: 9091}]}
 `
 
-// besideArmory builds both components over a Spinnaker that runs the Armory Scale Agent in the given namespace.
+// buildWithArmory builds both components on top of a Spinnaker that runs the Armory Scale Agent in the given namespace.
 func buildWithArmory(t *testing.T, namespace string) (service *object, others []*object) {
 	t.Helper()
 	userManifests := spinnakerService("spinnaker.armory.io") + otherPluginConfig + armoryService

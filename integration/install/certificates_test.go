@@ -19,14 +19,14 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// teamCA signs certificates of agents, as an operator's cert-manager would.
+// teamCA signs agent certificates, like a user's cert-manager.
 type teamCA struct {
 	t           *testing.T
 	certificate *x509.Certificate
 	key         *ecdsa.PrivateKey
 }
 
-// byTheTeam is the bridge's rule of what that CA's certificates are for.
+// teamCertificateRules is the bridge configuration that maps the team CA's certificates to accounts.
 var teamCertificateRules = []any{map[string]any{"accounts": []any{"mutual-*"}, "issuer": []any{"^CN=Team CA$"},
 	"dns": []any{"*.agents.example.com"}}}
 
@@ -53,7 +53,7 @@ func (ca *teamCA) writeCertFile() string {
 	return file
 }
 
-// secret is a client certificate as cert-manager puts it into a Secret.
+// issueSecret issues a client certificate, and returns it as a Secret in cert-manager's format.
 func (ca *teamCA) issueSecret(namespace, name, dns string) *object {
 	ca.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -74,8 +74,8 @@ func (ca *teamCA) issueSecret(namespace, name, dns string) *object {
 		"data":     map[string]any{"tls.crt": encoded("CERTIFICATE", der), "tls.key": encoded("PRIVATE KEY", private)}}}
 }
 
-// certified runs agents that show certificates of a CA which is not the bridges', and have no enrolment token: by the
-// component for kustomize, and by the chart.
+// testClientCertificates runs agents that have no enrollment token and authenticate with certificates from an external
+// CA. It installs them with the kustomize component and with the chart.
 func (x *fixture) testClientCertificates(t *testing.T, ca *teamCA) {
 	allowedOps := []operation{{"apply -o json -f -", fmt.Sprintf(deploymentJSON, "shop"), true},
 		{"-o json get pod --namespace shop",
@@ -116,7 +116,7 @@ rbac: {create: false}`, x.bridge.Agents, pin, account)))
 		must.NoError(t, err)
 		all = append(all, secrets...)
 		newAgentPod(t, x.env, all, deploymentOf(t, all, "agent-fairlead-agent").Spec.Template, namespace).run()
-		// By the kubeconfig, which is an administrator's: the agent's own service account has no rights.
+		// The access comes from the administrator's kubeconfig. The agent's own service account has no permissions.
 		x.expectOperations(t, account, append(allowedOps, operation{"-o json get clusterRole", "", true}))
 	})
 	t.Run("account that matches no rule", func(t *testing.T) {
@@ -135,7 +135,8 @@ rbac: {create: false}`, x.bridge.Agents, pin, account)))
 	})
 }
 
-// mutual builds agent mode with the component mtls, as its comment says: without what an enrolment token needs.
+// buildMTLSKustomization builds agent mode with the mtls component. As the component's comment describes, it removes
+// the settings for an enrollment token.
 func buildMTLSKustomization(t *testing.T, x *fixture, account, pin string) ([]byte, error) {
 	t.Helper()
 	root := t.TempDir()

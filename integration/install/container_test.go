@@ -29,23 +29,23 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// containers is an environment in containers, on two networks between which there is no route: Spinnaker's, with the
-// database, Clouddriver and the bridge in one pod's network namespace; and the cluster's. The agent alone is on both.
+// containerEnv is a test environment in containers, on two networks with no route between them. The Spinnaker network
+// has the database, and Clouddriver and the bridge in one pod's network namespace. The other network is the cluster's.
+// Only the agent is on both.
 //
-// Agent, bridge and plugin run from their own images, users and root file systems as their manifests say. The database,
-// Java and the control plane come from this machine's file system, mounted read-only into containers that have nothing
-// of their own: no registry is needed.
+// The agent, bridge and plugin run from their own images, with the users and root file systems that their manifests
+// specify. The database, Java and the control plane are mounted read-only from the host into empty containers, so no
+// registry is needed.
 type containerEnv struct {
-	t     *testing.T
-	parts *testenv.Artifacts
-	// spinnaker and cluster are the networks.
+	t                                *testing.T
+	parts                            *testenv.Artifacts
 	spinnakerNetwork, clusterNetwork *testcontainers.DockerNetwork
-	// pod holds the network namespace of Clouddriver's pod, as a kubelet's pause container.
+	// pod holds the network namespace of Clouddriver's pod, like a kubelet's pause container.
 	pod testcontainers.Container
-	// spinnakers are containers in the network namespaces of Clouddriver and of bridges.
+	// spinnakerContainers are containers in the network namespaces of Clouddriver and the bridges.
 	spinnakerContainers map[string]testcontainers.Container
-	// at is the IP address of the API server in the cluster's network; kubeconfig is an administrator's, from this
-	// machine.
+	// apiServerIP is the API server's address in the cluster network. kubeconfig is the path of an administrator's
+	// kubeconfig for use on the host.
 	apiServerIP, kubeconfig string
 	password                string
 	version                 string
@@ -53,17 +53,17 @@ type containerEnv struct {
 
 const (
 	imagePrefix = "fairlead.test"
-	// machine is the empty image.
+	// emptyImage is the image for containers that run programs from the host.
 	emptyImage = "fairlead-base:local"
 )
 
-// imageVersion is a run's own, so that ./run removes its images and no others.
+// imageVersion returns an image tag that is unique to this run, so that ./run removes only this run's images.
 func imageVersion() string { return cmp.Or(os.Getenv("FAIRLEAD_RUN"), "test") }
 
-// imagesEnvironment names, for a run that a test of this suite starts, the version of images that are there.
+// imagesEnvVariable passes the tag of already built images to a nested run of the suite.
 const imagesEnvVariable = "FAIRLEAD_IMAGES"
 
-// builtImages builds the images that the pods name, once for all tests.
+// buildImagesOnce builds the images that the pods use, once for all tests.
 var buildImagesOnce = sync.OnceValues(func() (string, error) {
 	if existingTag := os.Getenv(imagesEnvVariable); existingTag != "" {
 		for _, name := range []string{"fairlead-agent", "fairlead-bridge", "clouddriver-plugin"} {
@@ -87,7 +87,7 @@ var buildImagesOnce = sync.OnceValues(func() (string, error) {
 	return string(out), err
 })
 
-// buildImages gives a test the images.
+// requireImages makes the images available to a test, or skips the test if the plugin cannot be built.
 func requireImages(t *testing.T) {
 	t.Helper()
 	out, err := buildImagesOnce()
@@ -98,7 +98,7 @@ func requireImages(t *testing.T) {
 	}
 }
 
-// start runs a container; it goes with the test.
+// start runs a container, which is removed when the test ends.
 func (c *containerEnv) start(name, image string,
 	options ...testcontainers.ContainerCustomizer) testcontainers.Container {
 	c.t.Helper()
@@ -118,7 +118,7 @@ func (c *containerEnv) start(name, image string,
 	return started
 }
 
-// runLabels mark what one run started, so that ./run finds it after an interrupt.
+// runLabels returns the labels for everything that this run starts, so that ./run can clean up after an interrupt.
 func runLabels() map[string]string {
 	return map[string]string{"fairlead.run": os.Getenv("FAIRLEAD_RUN"), "fairlead.suite": "install"}
 }
@@ -127,7 +127,7 @@ type logConsumer struct{ to io.Writer }
 
 func (c *logConsumer) Accept(l testcontainers.Log) { _, _ = c.to.Write(l.Content) }
 
-// ofThisMachine mounts what programs of this machine need.
+// withHostMounts mounts the directories that the host's programs need, and any additional binds.
 func (c *containerEnv) withHostMounts(extraBinds ...string) testcontainers.CustomizeRequestOption {
 	binds := []string{}
 	for _, directory := range []string{"/usr", "/bin", "/lib", "/lib64", "/sbin", "/etc/alternatives",
@@ -165,8 +165,8 @@ func (c *containerEnv) newNetwork() *testcontainers.DockerNetwork {
 
 func newContainerEnv(t *testing.T, version string) *containerEnv {
 	t.Helper()
-	// A machine that is a container itself is taken for one beside Docker's; and the reaper's image would come from a
-	// registry.
+	// Without these settings, testcontainers assumes that a containerized host is a sibling of its containers, and
+	// pulls the reaper's image from a registry.
 	t.Setenv("TESTCONTAINERS_HOST_OVERRIDE", "127.0.0.1")
 	t.Setenv("TESTCONTAINERS_RYUK_DISABLED", "true")
 	parts, err := testenv.FindArtifacts(t.Context(), version, &logbuffer.Buffer{})
@@ -180,7 +180,7 @@ func newContainerEnv(t *testing.T, version string) *containerEnv {
 	return c
 }
 
-// startCluster starts the control plane, what stands before its API server, and the nodes.
+// startCluster starts the control plane, the relay in front of its API server, and the nodes.
 func (c *containerEnv) startCluster() {
 	dir := c.t.TempDir()
 	relay := filepath.Join(sharedDir, "relay")
@@ -203,7 +203,7 @@ func (c *containerEnv) startCluster() {
 		dir+":"+dir), sharedNetwork,
 		testcontainers.WithCmd("/kwok", "--config=/stages.yaml", "--kubeconfig="+filepath.Join(dir, "kubeconfig"),
 			"--manage-all-nodes=true",
-			// Without leases the controllers call each node lost after 50 s, and its pods are never ready again.
+			// Without leases, the controllers mark each node as lost after 50 s, and its pods never become ready again.
 			"--node-lease-duration-seconds=40", "--server-address=127.0.0.1:10247"))
 
 	inspected, err := kube.Inspect(c.t.Context())
@@ -221,7 +221,7 @@ func (c *containerEnv) startCluster() {
 	must.NoError(c.t, testenv.CreateNodes(must.Context(c.t, 2*time.Minute), c.kubeconfig))
 }
 
-// beside puts a container into another one's network namespace.
+// withNetworkOf puts a container into the network namespace of other.
 func (c *containerEnv) withNetworkOf(other testcontainers.Container) testcontainers.CustomizeRequestOption {
 	return func(r *testcontainers.GenericContainerRequest) error {
 		before := r.HostConfigModifier
@@ -235,7 +235,7 @@ func (c *containerEnv) withNetworkOf(other testcontainers.Container) testcontain
 	}
 }
 
-// startDatabase starts MariaDB as mysql and as mariadb, the names that the fragments have.
+// startDatabase starts MariaDB with the host names mysql and mariadb, which the install manifests use.
 func (c *containerEnv) startDatabase() {
 	dir := c.t.TempDir()
 	statements := []string{"CREATE DATABASE clouddriver CHARACTER SET utf8mb4 COLLATE utf8mb4_unicode_ci"}
@@ -259,11 +259,11 @@ func (c *containerEnv) startDatabase() {
 				c.parts.MariaDB+" --no-defaults --user=root --datadir=/data --tmpdir=/tmp --init-file=/first.sql --socket=/tmp/s --bind-address=0.0.0.0 --port=3306 --skip-name-resolve --skip-log-bin --innodb-flush-log-at-trx-commit=2 --max-connections=600"),
 		testcontainers.WithExposedPorts("3306/tcp"),
 		network.WithNetwork([]string{"mysql", "mariadb"}, c.spinnakerNetwork),
-		// It says so after the first statements have run.
+		// MariaDB logs this after the init file has run.
 		testcontainers.WithWaitStrategyAndDeadline(2*time.Minute, wait.ForLog("ready for connections")))
 }
 
-// startAgent runs the agent of a mode from its image, on both networks.
+// startAgent runs the agent for a mode from its image, on both networks.
 func (c *containerEnv) startAgent(x *fixture, mode, account string) {
 	c.t.Helper()
 	all := renderObjects(c.t, func() ([]byte, error) { return buildAgentKustomization(c.t, x, mode, account) })
@@ -282,7 +282,7 @@ func (c *containerEnv) startAgent(x *fixture, mode, account string) {
 			wait.ForHTTP(spec.ReadinessProbe.HTTPGet.Path).WithPort("8082/tcp")))
 }
 
-// serviceAccount gives a pod what the kubelet gives to each: the service account's token, and where the API server is.
+// mountServiceAccount provides what the kubelet gives every pod: the service account token and the API server address.
 func (c *containerEnv) mountServiceAccount(x *fixture, pod *Pod, spec *corev1.Container) {
 	c.t.Helper()
 	config, err := clientcmd.Load(serviceAccountKubeconfig(c.t, x.env, pod.Namespace, pod.Spec.ServiceAccountName))
@@ -303,7 +303,7 @@ func (c *containerEnv) mountServiceAccount(x *fixture, pod *Pod, spec *corev1.Co
 		corev1.EnvVar{Name: "KUBERNETES_SERVICE_PORT", Value: "6443"})
 }
 
-// reaches tells whether a TCP connection can be made out of a container's network namespace.
+// dialFrom returns an error unless a TCP connection to address succeeds from the container's network namespace.
 func (c *containerEnv) dialFrom(from testcontainers.Container, address string) error {
 	host, port, err := net.SplitHostPort(address)
 	must.NoError(c.t, err)
@@ -317,7 +317,7 @@ func (c *containerEnv) dialFrom(from testcontainers.Container, address string) e
 	return fmt.Errorf("exit code %d: %s", code, bytes.TrimSpace(output))
 }
 
-// inContainers is the main job of an install path in containers.
+// runInContainers runs the end-to-end deploy for an install path in containers.
 func runInContainers(t *testing.T, path installPath, version string, add func(mode string, m deployResult)) {
 	t.Helper()
 	c := newContainerEnv(t, version)
@@ -353,7 +353,7 @@ func runInContainers(t *testing.T, path installPath, version string, add func(mo
 	}
 }
 
-// leftovers fails if containers or networks of the suite are still there.
+// checkNoLeftovers fails the test if any of the suite's containers or networks remain.
 func checkNoLeftovers(t *testing.T) {
 	t.Helper()
 	for _, list := range [][]string{{"ps", "-aq", "--filter", "label=fairlead.run=" + os.Getenv("FAIRLEAD_RUN")},
@@ -366,7 +366,7 @@ func checkNoLeftovers(t *testing.T) {
 	}
 }
 
-// dockerMissing says why there is no Docker.
+// checkDocker returns an error if Docker is unavailable.
 func checkDocker(ctx context.Context) error {
 	if out, err := exec.CommandContext(ctx, "docker", "info").CombinedOutput(); err != nil {
 		return errors.Join(err, errors.New(string(bytes.TrimSpace(out))))

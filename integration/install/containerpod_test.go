@@ -21,8 +21,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// run starts one of a pod's containers as its specification says: its own image, arguments, variables, user, root file
-// system, rights.
+// runPodContainer starts one of a pod's containers with the image, arguments, environment, user, root file system and
+// capabilities from its spec.
 func (c *containerEnv) runPodContainer(pod *Pod, spec *corev1.Container,
 	options ...testcontainers.ContainerCustomizer) testcontainers.Container {
 	c.t.Helper()
@@ -65,7 +65,7 @@ func (c *containerEnv) runPodContainer(pod *Pod, spec *corev1.Container,
 	return c.start(spec.Name, imagePrefix+"/"+image+":"+imageVersion(), all...)
 }
 
-// containerPod is a pod of containers with its volumes.
+// preparePod creates the volumes of a pod that runs in real containers.
 func (c *containerEnv) preparePod(spec corev1.PodSpec, all []*object) *Pod {
 	c.t.Helper()
 	pod := &Pod{Spec: spec, Namespace: "spinnaker", Objects: all, Dir: c.t.TempDir(), Verbatim: true}
@@ -73,8 +73,8 @@ func (c *containerEnv) preparePod(spec corev1.PodSpec, all []*object) *Pod {
 	return pod
 }
 
-// startSpinnaker starts Clouddriver's pod: what holds its network, the init container, the bridge, Clouddriver; or the
-// bridges in a Deployment of their own before it.
+// startSpinnaker starts Clouddriver's pod: the pause container, the init container, the bridge and Clouddriver. If the
+// path has standalone bridges, they start first, instead of the sidecar.
 func (c *containerEnv) startSpinnaker(path installPath) testenv.Bridge {
 	c.t.Helper()
 	d, all := path.deployment(c.t)
@@ -108,8 +108,8 @@ func (c *containerEnv) startSpinnaker(path installPath) testenv.Bridge {
 
 var waitForBridge = testcontainers.WithWaitStrategyAndDeadline(2*time.Minute, wait.ForLog("bridge is ready"))
 
-// startBridges starts the bridges of a Deployment of their own, by the names of its Services, and makes the plugin's
-// certificate as the guide says.
+// startBridges starts standalone bridges under the names of their Services, and creates the plugin's certificate as the
+// guide describes.
 func (c *containerEnv) startBridges(d *appsv1.Deployment, all []*object) (first testenv.Bridge, certificate []*object) {
 	c.t.Helper()
 	var last testcontainers.Container
@@ -131,23 +131,24 @@ func (c *containerEnv) startBridges(d *appsv1.Deployment, all []*object) (first 
 	}
 	certificate, err = ParseObjects(text)
 	must.NoError(c.t, err)
-	// The image has no shell: another container in its network namespace has.
+	// The bridge image has no shell, so start a container with one in the same network namespace.
 	c.spinnakerContainers["a bridge"] = c.start("beside a bridge", emptyImage, c.withHostMounts(),
 		c.withNetworkOf(last), testcontainers.WithCmd("/bin/sleep", "infinity"))
 	return first, certificate
 }
 
-// bridgeOf is how tests and agents reach a bridge whose admin API is published by a container.
+// bridgeEndpoints returns the addresses at which tests and agents reach a bridge. publisher is the container that
+// publishes the admin API.
 func (c *containerEnv) bridgeEndpoints(publisher testcontainers.Container, pod *Pod, agents string) testenv.Bridge {
 	c.t.Helper()
-	// to the bridge this machine is another host
+	// HTTPS, because the test is a remote client for the bridge
 	admin, err := publisher.PortEndpoint(c.t.Context(), "8082/tcp", "https")
 	must.NoError(c.t, err)
 	return testenv.Bridge{Admin: admin, Agents: agents, AdminTokenFile: pod.Path("/var/run/fairlead/admin-token")}
 }
 
-// startClouddriver runs Clouddriver with the pod's own directories where the pod mounts them; beside them stands what
-// its surroundings need.
+// startClouddriver runs Clouddriver with the pod's volume mounts, and with a base configuration for the test
+// environment.
 func (c *containerEnv) startClouddriver(pod *Pod) {
 	c.t.Helper()
 	spec, err := pod.Container("clouddriver")
@@ -162,8 +163,8 @@ func (c *containerEnv) startClouddriver(pod *Pod) {
 		levels := strings.Split(strings.TrimPrefix(filepath.Dir(jar), "/"), "/")
 		jars["/"+filepath.Join(levels[:min(len(levels), 2)]...)] = true
 	}
-	// As root, which may read this machine's Maven repository; in a cluster it has a user of its own, and the same
-	// secret.
+	// Run as root, which can read the host's Maven repository. In a cluster, Clouddriver has its own user and reads the
+	// same secret.
 	change := func(h *container.HostConfig) {
 		for directory := range jars {
 			if !strings.HasPrefix(directory+"/", "/usr/") {
@@ -182,7 +183,7 @@ func (c *containerEnv) startClouddriver(pod *Pod) {
 			"-cp", c.parts.ClassPath, c.parts.ClouddriverMain))
 }
 
-// clouddriverSurroundings is what Clouddriver has of its own, beside what the install path adds.
+// clouddriverBaseConfig returns Clouddriver's configuration without the settings that the install path adds.
 func clouddriverBaseConfig(password string, jakarta bool) map[string]any {
 	pool := map[string]any{"jdbcUrl": "jdbc:mysql://mysql:3306/clouddriver", "user": "clouddriver",
 		"password": password}

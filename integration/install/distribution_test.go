@@ -67,7 +67,7 @@ go install -modcacherw ` + module + `/{bridge/cmd/fairlead{,-bridge},agent/cmd/f
 	})
 }
 
-// snapshot returns a new Git repository with one commit that contains the files of the working tree.
+// snapshotRepository returns a new Git repository with one commit that contains the files of the working tree.
 func snapshotRepository(t *testing.T) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "fairlead")

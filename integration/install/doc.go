@@ -1,3 +1,4 @@
-// Package install is what the suite of the install paths is made of: it renders what an operator would apply (Helm's
-// and kustomize's own libraries, Halyard's rules, the Operator's patches), and runs the pods of it.
+// Package install contains the helpers for the installation test suite. It renders the manifests that a user would
+// apply, using the Helm and kustomize libraries and models of Halyard and the Spinnaker Operator. It then runs their
+// pods.
 package install

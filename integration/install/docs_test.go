@@ -9,11 +9,12 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// guides are the pages whose commands are run, each page from its first block to its last.
+// guides lists the pages whose commands the tests run, in page order.
 var guides = []string{installGuide, "docs/own-bridges.md", "docs/high-availability.md", "halyard/README.md",
 	operatorGuide, "docs/upgrade.md"}
 
-// commands are a page's blocks for a shell that are to be run; each other one says why it is not.
+// runnableBlocks returns the shell blocks of a page that are marked to be run. It returns an error if any other block
+// lacks a reason for not being run.
 func runnableBlocks(page, text string) (blocks []string, err error) {
 	var line, mark string
 	inBlock, run := false, false
@@ -81,7 +82,7 @@ func splitInstallGuide(t *testing.T) (steps, rest []string) {
 	return steps, rest
 }
 
-// documentation runs the guides, except for the five steps that the quickstart tests run.
+// testGuides runs the guides, except for the five steps that the quickstart tests run.
 func (x *fixture) testGuides(t *testing.T) {
 	// The chart in the working tree stands in for the one that "make push" publishes.
 	chart, err := filepath.Abs(chartDirectory)

@@ -30,18 +30,17 @@ type (
 		} `yaml:"metricStores"`
 	}
 
-	// halEnvironment is a part of …config.model.v1.node.DeploymentEnvironment. The keys of its maps are names of
-	// services ("spin-clouddriver-rw"), or, for all of Clouddriver's services that have no entry of their own,
-	// "clouddriver".
+	// halEnvironment is a part of …config.model.v1.node.DeploymentEnvironment. Its maps are keyed by service name, such
+	// as "spin-clouddriver-rw". The key "clouddriver" applies to every Clouddriver service without its own entry.
 	halEnvironment struct {
-		// InitContainers is Map<String, List<Map>>: passed on as Kubernetes' own JSON.
+		// InitContainers is a Map<String, List<Map>>, which Halyard passes to Kubernetes unchanged.
 		InitContainers map[string][]map[string]any `yaml:"initContainers"`
 		Sidecars       map[string][]halSidecar     `yaml:"sidecars"`
 		Affinity       map[string]*halAffinity     `yaml:"affinity"`
 	}
 
-	// halAffinity is a part of …config.model.v1.node.AffinityConfig, whose names are Kubernetes' own. There is nothing
-	// for topologySpreadConstraints.
+	// halAffinity is a part of …config.model.v1.node.AffinityConfig, which uses the Kubernetes field names. Halyard has
+	// no equivalent for topologySpreadConstraints.
 	halAffinity struct {
 		PodAntiAffinity struct {
 			Preferred []struct {
@@ -74,8 +73,8 @@ type (
 		SecurityContext       *halPrivileged      `yaml:"securityContext"`
 	}
 
-	// halConfigMapMount is SidecarConfig.ConfigMapVolumeMount, halSecretMount SidecarConfig.SecretVolumeMount,
-	// halPrivileged SidecarConfig.SecurityContext.
+	// halConfigMapMount, halSecretMount and halPrivileged model the nested classes ConfigMapVolumeMount,
+	// SecretVolumeMount and SecurityContext of SidecarConfig.
 	halConfigMapMount struct {
 		ConfigMapName string `yaml:"configMapName"`
 		MountPath     string `yaml:"mountPath"`
@@ -88,8 +87,8 @@ type (
 		Privileged bool `yaml:"privileged"`
 	}
 
-	// halSettings is a part of com.netflix.spinnaker.halyard.deploy.spinnaker.v1.service.ServiceSettings, halKubernetes
-	// of …service.KubernetesSettings.
+	// halSettings is a part of com.netflix.spinnaker.halyard.deploy.spinnaker.v1.service.ServiceSettings, and
+	// halKubernetes is a part of …service.KubernetesSettings.
 	halSettings struct {
 		Kubernetes halKubernetes     `yaml:"kubernetes"`
 		Env        map[string]string `yaml:"env"`
@@ -356,7 +355,8 @@ func sortedEnv(values map[string]string) []corev1.EnvVar {
 	return env
 }
 
-// forService is what Halyard takes for a service: its own entry, or that of Clouddriver as a whole.
+// entriesForService returns the entries that Halyard uses for a service: the service's own, or else those under
+// "clouddriver".
 func entriesForService[T any](all map[string][]T, service string) []T {
 	if own := all[service]; len(own) > 0 {
 		return own

@@ -26,10 +26,11 @@ import (
 
 const highlyAvailablePath = "Halyard, high availability"
 
-// ghost is a row of a caching agent that nobody has: when it is gone, Clouddriver's clean-up has been there.
+// orphanRowID identifies a row of a caching agent that does not exist. Its deletion shows that Clouddriver's cleanup
+// has run.
 const orphanRowID = "kubernetes.v2:infrastructure:pod:ghost:nowhere:ghost"
 
-// reading is the configuration of a Clouddriver that may only read of its database.
+// readOnlyConfig returns the configuration of a Clouddriver with read-only database access.
 func readOnlyConfig() map[string]any {
 	return map[string]any{
 		"caching": map[string]any{"writeEnabled": false},
@@ -40,13 +41,13 @@ func readOnlyConfig() map[string]any {
 	}
 }
 
-// highlyAvailable are Clouddriver's services as Halyard splits them, with what Spinnaker's own configuration gives each
-// beside the install.
+// haServices lists the services into which Halyard splits Clouddriver, each with the settings that it has without
+// Fairlead.
 var haServices = []struct {
 	service string
 	own     map[string]any
-	// operator: as the Operator's patch has it, with the plugin from its image; otherwise as Halyard's fragments do,
-	// with the plugin from its repository.
+	// operator selects the Operator's patch, which loads the plugin from its image. Otherwise the service uses the
+	// Halyard files, which load the plugin from its repository.
 	operator bool
 }{
 	{"spin-clouddriver-rw", map[string]any{"caching": map[string]any{"writeEnabled": false}}, false},
@@ -105,10 +106,10 @@ func TestHighAvailability_SplitServices(t *testing.T) {
 	t.Run("on PostgreSQL the plugin does nothing", func(t *testing.T) { x.testPostgreSQL(t, 2) })
 }
 
-// highlyAvailablePods are the pods of highlyAvailable, and the one that the Service for agents selects.
+// highlyAvailablePods returns a pod for each of haServices, and the pod that the Service for agents selects.
 func highlyAvailablePods(t *testing.T, repo *repository) (pods []*spinnakerPod, agents *spinnakerPod) {
 	t.Helper()
-	// As the guide says: one entry for all services, in each map.
+	// As the guide describes, each map has one entry for all services.
 	text := readFile(t, filepath.Join(halyardFolder, "config.yml"))
 	if n := strings.Count(text, "    spin-clouddriver:\n"); n != 3 {
 		t.Fatalf("config.yml names spin-clouddriver %d times, want once in each map", n)
@@ -160,7 +161,7 @@ func highlyAvailableService(text string) (string, error) {
 	return changed, nil
 }
 
-// agentsAreAt compares where agents' sessions are with where they should be, and has each bridge run a command.
+// checkAgentSessions checks that only the selected pod has agent sessions, and that every bridge can run a command.
 func checkAgentSessions(t *testing.T, pods []*spinnakerPod, agents *spinnakerPod) {
 	for _, p := range pods {
 		client, err := p.bridge.AdminClient()
@@ -185,8 +186,8 @@ func checkAgentSessions(t *testing.T, pods []*spinnakerPod, agents *spinnakerPod
 	}
 }
 
-// cleansUp has Clouddriver's clean-up run, which only a service that caches does, and finds everything at views
-// afterwards.
+// testCacheCleanup triggers Clouddriver's cache cleanup, which runs only in a caching service. It then checks that
+// views still shows all of the agents' resources.
 func (x *fixture) testCacheCleanup(t *testing.T, views *testenv.REST) {
 	db, err := sql.Open("mysql", x.env.MySQL.DSN)
 	must.NoError(t, err)
@@ -202,7 +203,7 @@ func (x *fixture) testCacheCleanup(t *testing.T, views *testenv.REST) {
 		orphanRowID, time.Now().Add(-time.Hour).UnixMilli())
 	must.NoError(t, err)
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
-		// Its lock keeps it from coming more often than every two minutes.
+		// Delete the lock, which limits the cleanup to one run every two minutes.
 		if _, err := db.ExecContext(ctx,
 			"DELETE FROM cats_agent_locks WHERE agent_name LIKE '%UnknownAgentCleanup%'"); err != nil {
 			return err
@@ -230,8 +231,8 @@ func (x *fixture) testCacheCleanup(t *testing.T, views *testenv.REST) {
 	}
 }
 
-// onPostgreSQL starts a Clouddriver with a PostgreSQL database. This build of Clouddriver has no driver for one, so it
-// ends; before that, and before anything of Clouddriver is there, the plugin has said that it does nothing, and why.
+// testPostgreSQL starts a Clouddriver that is configured for PostgreSQL. This build has no PostgreSQL driver, so it
+// exits. Before any of Clouddriver is initialized, the plugin must log that it is disabled, and why.
 func (x *fixture) testPostgreSQL(t *testing.T, n int) {
 	must.NoError(t, x.env.Stop(t.Context(), "clouddriver", n, false))
 	pool := map[string]any{"jdbcUrl": "jdbc:postgresql://127.0.0.1:1/clouddriver?password=hunter2"}
@@ -253,7 +254,7 @@ func (x *fixture) testPostgreSQL(t *testing.T, n int) {
 	if started := <-done; started == nil {
 		t.Error("Clouddriver starts without a database")
 	}
-	_ = x.env.Stop(t.Context(), "clouddriver", n, true) // it may have ended by itself
+	_ = x.env.Stop(t.Context(), "clouddriver", n, true) // the process may have exited
 	must.NoError(t, err)
 	for line := range strings.Lines(log()) {
 		if strings.Contains(line, "Fairlead") && strings.Contains(line, "hunter2") {

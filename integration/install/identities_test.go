@@ -38,8 +38,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// identities installs the chart with each of its values about who the agent is, and runs what was installed beside a
-// bridge that is set up for it.
+// testIdentities installs the chart with each authentication method, and runs the agent against a bridge that supports
+// these methods.
 func (x *fixture) testIdentities(t *testing.T) {
 	jwks := filepath.Join(t.TempDir(), "jwks.json")
 	must.NoError(t, os.WriteFile(jwks, []byte(x.shell(t, "kubectl get --raw /openid/v1/jwks")), 0o600))
@@ -68,7 +68,8 @@ accounts: [{name: projected, serviceAccount: true}]`, x.bridge.Agents, pin))))
 	}
 }
 
-// keptInASecret has the agent reach the API server as a pod does, since that is how it keeps its certificate.
+// testCertificateSecret runs the agent with in-cluster configuration, which it needs to store its certificate in a
+// Secret.
 func (x *fixture) testCertificateSecret(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("needs to mount a pod's service account where pods have it, as root")
@@ -82,7 +83,7 @@ bridge: {address: %q, caPin: %q}
 token: {value: %q, certificateSecret: agent-certificate}
 accounts: [{name: %s, serviceAccount: true}]
 rbac: {level: view}`, x.bridge.Agents, created.Msg.GetCaPin(), created.Msg.GetToken(), account)))
-	// The token is for one agent: the second process is the same one because of what the first kept.
+	// The token is single-use, so the second process can connect only with the certificate that the first one stored.
 	for _, process := range []string{"first", "second"} {
 		t.Run(process, func(t *testing.T) {
 			all, err := ParseObjects([]byte(installed.Manifest))
@@ -103,7 +104,7 @@ rbac: {level: view}`, x.bridge.Agents, created.Msg.GetCaPin(), created.Msg.GetTo
 	if len(secret.Data) == 0 {
 		t.Error("nothing is in the Secret")
 	}
-	// It may do that, and read no other Secret.
+	// The agent must not be able to read any other Secret.
 	config, err := clientcmd.RESTConfigFromKubeConfig(serviceAccountKubeconfig(t, x.env, namespace,
 		"agent-fairlead-agent"))
 	must.NoError(t, err)
@@ -115,7 +116,8 @@ rbac: {level: view}`, x.bridge.Agents, created.Msg.GetCaPin(), created.Msg.GetTo
 	}
 }
 
-// proxied puts something between agent and bridge that ends TLS with a certificate of its own CA, which is in a Secret.
+// testTLSProxy puts a TLS-terminating proxy between the agent and the bridge. The proxy has its own CA, which is
+// provided in a Secret.
 func (x *fixture) testTLSProxy(t *testing.T) {
 	const account, namespace = "proxied", "fairlead-proxied"
 	forward := &httputil.ReverseProxy{FlushInterval: -1,
@@ -147,7 +149,7 @@ accounts: [{name: %s, serviceAccount: true}]`, proxy.Listener.Addr().String(), p
 	x.expectOperations(t, account, []operation{{"-o json get pod --namespace shop", "", true}})
 }
 
-// selfMade is a certificate for this machine, which is its own CA.
+// selfSignedCertificate returns a self-signed certificate for 127.0.0.1, and its PEM encoding.
 func selfSignedCertificate(t *testing.T) (tls.Certificate, []byte) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -161,7 +163,8 @@ func selfSignedCertificate(t *testing.T) (tls.Certificate, []byte) {
 		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-// secondBridge starts a bridge beside the environment's, on the same database, whose section for agents is changed.
+// startSecondBridge starts another bridge on the environment's database. change edits the agents section of its
+// configuration.
 func (x *fixture) startSecondBridge(t *testing.T, change func(agents map[string]any)) testenv.Bridge {
 	t.Helper()
 	built, err := buildPrograms()
@@ -199,7 +202,7 @@ func (x *fixture) startSecondBridge(t *testing.T, change func(agents map[string]
 	must.NoError(t, cmd.Start())
 	t.Cleanup(func() {
 		stop()
-		_ = cmd.Wait() // ended by us
+		_ = cmd.Wait() // the test stopped the process
 		if t.Failed() {
 			t.Logf("end of the second bridge's log:\n%s", tail(log.String()))
 		}
@@ -222,7 +225,8 @@ func (x *fixture) startSecondBridge(t *testing.T, change func(agents map[string]
 	return b
 }
 
-// inside has the process find the API server and its service account's token where a pod does.
+// useInClusterConfig provides the API server address and the service account token to the process in the same way as in
+// a pod.
 func (a *agentPod) useInClusterConfig(env *testenv.Env, serviceAccount string) {
 	a.t.Helper()
 	config, err := clientcmd.BuildConfigFromFlags("", env.Clusters[0].Kubeconfig)
@@ -246,7 +250,7 @@ func (a *agentPod) useInClusterConfig(env *testenv.Env, serviceAccount string) {
 	}
 }
 
-// projectedToken is what a kubelet asks the API server for.
+// projectedToken requests a service account token for an audience, like a kubelet.
 func projectedToken(t *testing.T, env *testenv.Env, namespace, name, audience string) ([]byte, error) {
 	t.Helper()
 	kube, err := env.Kube(0)

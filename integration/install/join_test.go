@@ -21,8 +21,7 @@ import (
 	adminv1 "github.com/fairlead/fairlead/proto/gen/fairlead/admin/v1"
 )
 
-// shell runs a script as an operator's shell would, with kubectl, helm and fairlead on its path, pointed to the test's
-// cluster and bridge.
+// shell runs a script with kubectl, helm and fairlead on its PATH, configured for the test's cluster and bridge.
 func (x *fixture) shell(t *testing.T, script string) string {
 	t.Helper()
 	built, err := buildPrograms()
@@ -39,7 +38,7 @@ func (x *fixture) shell(t *testing.T, script string) string {
 	for name, program := range map[string]string{"kubectl": x.env.Kubectl, "fairlead": built["fairlead"][0],
 		"fairlead-bridge": built["fairlead-bridge"][0], "fairlead-agent": built["fairlead-agent"][0]} {
 		link := filepath.Join(tools, name)
-		_ = os.Remove(link) // of an earlier environment
+		_ = os.Remove(link) // an earlier environment may have created the link
 		must.NoError(t, os.Symlink(program, link))
 	}
 	home := t.TempDir()
@@ -55,13 +54,13 @@ func (x *fixture) shell(t *testing.T, script string) string {
 	return string(out)
 }
 
-// here puts this work tree in the place of what the internet has.
+// useLocalSources replaces the download URLs in a script with paths in the working tree.
 func useLocalSources(t *testing.T, script string) string {
 	t.Helper()
 	root, err := filepath.Abs("../..")
 	must.NoError(t, err)
 	const tree = "https://raw.githubusercontent.com/fairlead/fairlead"
-	// Of whichever release.
+	// Match any release version.
 	script = regexp.MustCompile(tree+`/v[0-9.]+`).ReplaceAllString(script, tree)
 	script = regexp.MustCompile(`\?ref=v[0-9.]+`).ReplaceAllString(script, "")
 	script = regexp.MustCompile(`git clone --depth 1 --branch v[0-9.]+ https://github.com/fairlead/fairlead (\S+)`).
@@ -75,7 +74,7 @@ func useLocalSources(t *testing.T, script string) string {
 	).Replace(script)
 }
 
-// live are a namespace's objects that a pod refers to.
+// liveObjects returns the Deployments, ConfigMaps and Secrets of a namespace.
 func (x *fixture) liveObjects(t *testing.T, namespace string) []*object {
 	t.Helper()
 	list, err := ParseObjects([]byte(x.shell(t, "kubectl -n "+namespace+" get deployment,configmap,secret -o json")))
@@ -165,7 +164,7 @@ func (x *fixture) can(t *testing.T, namespace, name, permission string) bool {
 	return answer == "yes"
 }
 
-// join installs agents with each output of "fairlead agent join", and runs them.
+// testAgentJoin installs agents with each output of "fairlead agent join", and runs them.
 func (x *fixture) testAgentJoin(t *testing.T) {
 	for _, tool := range []string{"Helm", "kustomize", "kubectl"} {
 		t.Run(tool, func(t *testing.T) { x.joinWithScript(t, tool) })

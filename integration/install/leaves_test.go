@@ -22,7 +22,7 @@ import (
 
 var failAfterSetup = flag.Bool("fail", false, "fail as soon as an environment is up, to see what is left then")
 
-// failIfTold ends a test in the midst of its environment.
+// failIfRequested fails the test if -fail is set. Tests call it once their environment is running.
 func failIfRequested(t *testing.T) {
 	t.Helper()
 	if *failAfterSetup {
@@ -38,7 +38,7 @@ func TestSuite_CleansUpAfterAbort(t *testing.T) {
 		if err := checkDocker(t.Context()); err != nil {
 			t.Skipf("needs Docker: %v", err)
 		}
-		// What the run itself would skip for.
+		// Skip for the same reasons as the nested run would.
 		_, err := testenv.FindArtifacts(t.Context(), testenv.Versions()[0], io.Discard)
 		testenv.SkipIfMissing(t, "an environment in containers", err)
 		requireImages(t)
@@ -67,13 +67,13 @@ func TestSuite_CleansUpAfterAbort(t *testing.T) {
 	})
 }
 
-// badRun is a run of the suite that does not come to its end.
+// abortedRun is a nested run of the suite that fails or is interrupted.
 type abortedRun struct {
 	cmd    *exec.Cmd
 	name   string
 	tmp    string
 	output logbuffer.Buffer
-	// volumes are those of the containers that were seen.
+	// volumes lists the volumes of the containers that were observed.
 	volumes []string
 }
 
@@ -81,7 +81,7 @@ func newAbortedRun(t *testing.T, extraArgs ...string) *abortedRun {
 	t.Helper()
 	suite, err := os.Executable()
 	must.NoError(t, err)
-	// Not t.TempDir: the database's user has to get in.
+	// t.TempDir is unsuitable, because the database user needs access to the directory.
 	tmp, err := os.MkdirTemp("", "fairlead-left-")
 	must.NoError(t, err)
 	must.NoError(t, os.Chmod(tmp, 0o711))
@@ -106,8 +106,8 @@ func (r *abortedRun) start(t *testing.T) <-chan error {
 	return done
 }
 
-// sawSomething waits until the run has what could be left: containers and a network, or a database, a control plane and
-// a bridge; and temporary files.
+// awaitResources waits until the run has created resources that could leak. These are temporary files, and either
+// containers and a network, or a database, a control plane and a bridge.
 func (r *abortedRun) awaitResources(t *testing.T) {
 	t.Helper()
 	err := testenv.Wait(must.Context(t, 2*time.Minute), func(context.Context) error {
@@ -130,14 +130,14 @@ func (r *abortedRun) awaitResources(t *testing.T) {
 		for _, id := range resources["containers"] {
 			out, err := exec.CommandContext(t.Context(), "docker", "inspect", "--format",
 				"{{range .Mounts}}{{.Name}} {{end}}", id).Output()
-			if err == nil { // it may have gone
+			if err == nil { // the container may have been removed
 				r.volumes = append(r.volumes, strings.Fields(string(out))...)
 			}
 		}
 		return nil
 	})
 	if err != nil {
-		_ = r.cmd.Process.Signal(os.Interrupt) // it fails in any case
+		_ = r.cmd.Process.Signal(os.Interrupt) // the test fails regardless
 		t.Fatalf("%v: %s", err, tail(r.output.String()))
 	}
 }
@@ -152,7 +152,7 @@ func (r *abortedRun) awaitExit(t *testing.T, done <-chan error) {
 	}
 }
 
-// left fails if anything stays; what was killed takes a moment to be gone.
+// checkCleanedUp fails the test if any resource remains. It waits, because killed processes take a moment to exit.
 func (r *abortedRun) checkCleanedUp(t *testing.T) {
 	t.Helper()
 	must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), func(context.Context) (err error) {
@@ -165,7 +165,7 @@ func (r *abortedRun) checkCleanedUp(t *testing.T) {
 	}))
 }
 
-// there is what the run has.
+// listResources returns the run's existing resources by type.
 func (r *abortedRun) listResources(t *testing.T) map[string][]string {
 	t.Helper()
 	found := map[string][]string{}
@@ -190,14 +190,14 @@ func (r *abortedRun) listResources(t *testing.T) map[string][]string {
 	processes, err := filepath.Glob("/proc/[0-9]*/environ")
 	must.NoError(t, err)
 	for _, file := range processes {
-		// The parts of an environment inherit nothing, but have its directory in their arguments.
+		// The components of an environment inherit no variables, but their arguments contain its directory.
 		variables, err := os.ReadFile(file)
 		arguments, _ := os.ReadFile(filepath.Join(filepath.Dir(file), "cmdline"))
 		if err != nil || !strings.Contains(string(variables), "FAIRLEAD_RUN="+r.name+"\x00") &&
 			!strings.Contains(string(arguments), r.tmp) {
 			continue
 		}
-		name, _ := os.ReadFile(filepath.Join(filepath.Dir(file), "comm")) // it may have gone
+		name, _ := os.ReadFile(filepath.Join(filepath.Dir(file), "comm")) // the process may have exited
 		found["processes"] = append(found["processes"], filepath.Base(filepath.Dir(file))+" "+
 			strings.TrimSpace(string(name)))
 	}

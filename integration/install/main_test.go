@@ -36,7 +36,7 @@ func findObject[T any](t *testing.T, all []*object, kind, name string) *T {
 	return found
 }
 
-// byName sorts what is a set.
+// sortVolumes sorts the volumes and volume mounts, whose order is not significant.
 func sortVolumes(spec *corev1.PodSpec) {
 	slices.SortFunc(spec.Volumes, func(a, b corev1.Volume) int { return strings.Compare(a.Name, b.Name) })
 	for i := range spec.Containers {
@@ -46,10 +46,10 @@ func sortVolumes(spec *corev1.PodSpec) {
 	}
 }
 
-// overlay builds a mode's kustomization with other components than its own, as an operator's overlay would name them.
+// buildOverlay builds a mode's kustomization with the given components instead of its own, like a user's overlay.
 func buildOverlay(t *testing.T, mode string, components ...string) ([]byte, error) {
 	t.Helper()
-	// Kustomize wants relative paths, and its root above everything: a copy of the tree.
+	// Copy the tree, because kustomize requires relative paths below a common root.
 	root := t.TempDir()
 	must.NoError(t, os.CopyFS(root, os.DirFS(filepath.Join(agentDeployDir, "kustomize"))))
 	file := filepath.Join(root, mode, "kustomization.yaml")

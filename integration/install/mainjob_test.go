@@ -21,8 +21,8 @@ import (
 
 var environment = flag.String("env", "process", "where the pods of the install paths run: process or container")
 
-// combinations are the install paths and versions that are run by default: each path, each version. The full
-// matrix runs each path with each version.
+// versionsByPath returns the Clouddriver versions to test for each install path. By default, each path runs with one
+// version. The full matrix runs every path with every version.
 func versionsByPath() map[string][]string {
 	versions := testenv.Versions()
 	oldest, newest := versions[0], versions[len(versions)-1]
@@ -37,16 +37,17 @@ func versionsByPath() map[string][]string {
 		standaloneInstallPath.name: {newest}}
 }
 
-// enforced is the path beside a full control plane, where agents may do only what their manifests give them rights for.
+// rbacEnforcedPath is the install path that runs with a full control plane, where agents have only the permissions that
+// their manifests grant.
 const rbacEnforcedPath = "spinnaker-kustomize"
 
-// modes are the ways to run an agent, by the directory of their kustomization.
+// agentModes lists the ways to run an agent. Each is named after the directory of its kustomization.
 var agentModes = []string{"agent", "infrastructure", "spinnaker-service"}
 
 // TestDeploy_EachInstallPathAndMode deploys through a Clouddriver that is configured as the install path
 // configures it, by a bridge that runs as the path's sidecar runs it, to agents in the three modes.
 func TestDeploy_EachInstallPathAndMode(t *testing.T) {
-	// What main jobs take, with what they run in; not what is tried besides.
+	// took includes the deploys and the setup of their environments, but not the additional subtests.
 	var took time.Duration
 	if *environment == "container" {
 		if err := checkDocker(t.Context()); err != nil {
@@ -89,7 +90,7 @@ func TestDeploy_EachInstallPathAndMode(t *testing.T) {
 					t.Run(mode, func(inner *testing.T) { add(mode, x.deployInMode(inner, t, mode)) })
 				}
 				if path.bridges != nil {
-					return // its bridges do not end with Clouddriver
+					return // standalone bridges do not stop with Clouddriver
 				}
 				t.Run("pod lifecycle", func(t *testing.T) { x.testPodLifecycle(t, pod) })
 				if slices.Contains(uninstalled, path.name) {
@@ -117,8 +118,8 @@ func (x *fixture) acceptsLargeHeader(t *testing.T) {
 	}
 }
 
-// followsItsFile edits the ConfigMap as people do, and waits until the bridge has what it says: the main jobs are done
-// under the policy.
+// testConfigReload adds an account policy to the bridge's ConfigMap and waits until the bridge has reloaded it. Later
+// deploys run under that policy.
 func testConfigReload(t *testing.T, pod *spinnakerPod) {
 	p := *pod.bridgePod
 	p.Spec.Volumes = slices.DeleteFunc(slices.Clone(p.Spec.Volumes), func(v corev1.Volume) bool {
@@ -150,12 +151,12 @@ func newFixture(t *testing.T, env *testenv.Env, bridge testenv.Bridge) *fixture 
 	return x
 }
 
-// mainJob runs the agent of a mode, which lives as long as outer, and deploys through it.
+// deployInMode starts the agent for a mode and deploys through it. The agent runs until the test outer ends.
 func (x *fixture) deployInMode(t, outer *testing.T, mode string) deployResult {
 	t.Helper()
 	account := "by-" + mode
 	if mode == "infrastructure" {
-		// As clusters reach a Spinnaker that is elsewhere.
+		// Connect through a load balancer, like an agent outside Spinnaker's cluster.
 		direct := x.bridge.Agents
 		front := newBalancer(outer, "127.0.0.1:0", direct)
 		x.bridge.Agents = front.Addr().String()
@@ -168,14 +169,14 @@ func (x *fixture) deployInMode(t, outer *testing.T, mode string) deployResult {
 	}
 	all := renderObjects(t, func() ([]byte, error) { return buildAgentKustomization(t, x, mode, account) })
 	if mode == "agent" {
-		x.apply(t, all) // its service account and rights
+		x.apply(t, all) // creates the service account and RBAC
 	}
 	d := deploymentOf(t, all, "fairlead-agent")
 	newAgentPod(outer, x.env, all, d.Spec.Template, d.Namespace).run()
 	return x.deployAndWait(t, account)
 }
 
-// deploys deploys to an account and waits until the cached views show it.
+// deployAndWait deploys to an account and waits until the cached views show the result.
 func (x *fixture) deployAndWait(t *testing.T, account string) deployResult {
 	t.Helper()
 	s := x.newStory(t, account)
@@ -185,7 +186,7 @@ func (x *fixture) deployAndWait(t *testing.T, account string) deployResult {
 		views = s.REST
 	}
 	for _, rest := range []*testenv.REST{s.REST, views} {
-		// Clouddriver has the account once its plugin has been told.
+		// Clouddriver lists the account only after the plugin has been notified.
 		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 			names, err := rest.Accounts(ctx)
 			if err == nil && !slices.Contains(names, account) {
@@ -210,11 +211,11 @@ func (x *fixture) newStory(t *testing.T, account string) *scenario.Application {
 	return s
 }
 
-// podLife evaluates the probes as the kubelet does, while the database is away and while the pod ends.
+// testPodLifecycle evaluates the probes like the kubelet, during a database outage and while the pod terminates.
 func (x *fixture) testPodLifecycle(t *testing.T, pod *spinnakerPod) {
 	bridge, err := pod.Container("fairlead-bridge")
 	must.NoError(t, err)
-	// Halyard gives a sidecar no probes; the kubelet then asks Clouddriver's container alone.
+	// Halyard gives sidecars no probes, so the kubelet probes only Clouddriver's container.
 	probed := bridge.ReadinessProbe != nil
 	ready := func(what string) {
 		t.Helper()
@@ -238,13 +239,14 @@ func (x *fixture) testPodLifecycle(t *testing.T, pod *spinnakerPod) {
 	}
 	must.NoError(t, x.env.Start(t.Context(), "mysql", 0))
 	s := x.newStory(t, "by-agent")
-	// Clouddriver's pool finds out one by one which of its connections are gone.
+	// Retry, because Clouddriver's pool detects its broken connections one at a time.
 	must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), func(ctx context.Context) error {
 		_, err := s.Deploy(ctx, s.Manifests(2, "two")...)
 		return err
 	}))
 
-	// The kubelet tells all containers at once to stop. Clouddriver's tasks go on, and the bridge with them.
+	// The kubelet signals all containers at the same time. The bridge must keep running while Clouddriver finishes its
+	// tasks.
 	pod.stopBridge()
 	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(context.Context) error {
 		if !strings.Contains(pod.log.String(), "waiting for Clouddriver to finish its tasks") {

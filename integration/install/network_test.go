@@ -17,7 +17,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// endpoint is a pod, or an address outside of the cluster (no namespace), with its ports that have names.
+// endpoint is a pod with its named ports. If namespace is empty, it is an address outside the cluster.
 type endpoint struct {
 	name, namespace string
 	labels          map[string]string
@@ -42,7 +42,7 @@ func endpointOf(name string, d *appsv1.Deployment, namespace string) endpoint {
 	return e
 }
 
-// policiesIn are the network policies among objects; those without a namespace go to the given one.
+// policiesIn returns the NetworkPolicies in all. Policies without a namespace get the given one.
 func policiesIn(t *testing.T, all []*object, namespace string) (policies []*networkingv1.NetworkPolicy) {
 	t.Helper()
 	for _, o := range all {
@@ -62,11 +62,11 @@ func policiesIn(t *testing.T, all []*object, namespace string) (policies []*netw
 	return policies
 }
 
-// The ports that the documentation names: agents, plugin, other bridges, metrics, administration, Clouddriver's own and
-// its monitoring.
+// documentedPorts lists the ports in the documentation: agents, plugin, peer bridges, metrics, admin API, Clouddriver,
+// and Clouddriver's monitoring.
 var documentedPorts = []int{9091, 9092, 9093, 9094, 8082, 7002, 8008}
 
-// who tells for whom a port is open.
+// sourceFilter reports whether a source may connect to a port.
 type sourceFilter func(endpoint) bool
 
 func anySource(endpoint) bool { return true }
@@ -128,13 +128,13 @@ func TestNetworkPolicies_AllowOnlyDocumentedTraffic(t *testing.T) {
 	}
 }
 
-// judge compares who is let through to each port with who should be.
+// checkIngress compares the sources that the policies allow on each port with the expected ones.
 func checkIngress(t *testing.T, policies []*networkingv1.NetworkPolicy, to endpoint, from []endpoint,
 	open map[int]sourceFilter) {
 	t.Helper()
 	policy := matcher.BuildNetworkPolicies(false, policies)
 	ports := append(slices.Collect(maps.Keys(to.ports)), documentedPorts...)
-	ports = append(ports, 22, 10250) // nobody's
+	ports = append(ports, 22, 10250) // ports that no component uses
 	slices.Sort(ports)
 	checked := 0
 	for _, port := range slices.Compact(ports) {

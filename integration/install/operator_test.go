@@ -20,7 +20,7 @@ import (
 
 const operatorGuide = "operator/README.md"
 
-// spinnakerService is one of an operator's group, without patches and profiles.
+// spinnakerService returns a SpinnakerService in an operator's API group, without patches or profiles.
 func spinnakerService(group string) string {
 	return `apiVersion: ` + group + `/v1alpha2
 kind: SpinnakerService
@@ -31,7 +31,7 @@ spec:
 `
 }
 
-// anotherPlugin continues spinnakerService for a team that has a plugin and patches of its own.
+// otherPluginConfig extends spinnakerService with a user's own plugin and patches.
 const otherPluginConfig = `    profiles:
       clouddriver:
         spinnaker:
@@ -127,7 +127,7 @@ func buildLayout(t *testing.T, root string) (service *object, others []*object) 
 	return all[i], slices.Delete(slices.Clone(all), i, i+1)
 }
 
-// withComponent builds the component for operators over a SpinnakerService.
+// buildWithComponent builds the operator component on top of a SpinnakerService.
 func buildWithComponent(t *testing.T, text string) (service *object, others []*object) {
 	t.Helper()
 	service, others = buildLayout(t, operatorLayout(t, text, nil))
@@ -137,7 +137,7 @@ func buildWithComponent(t *testing.T, text string) (service *object, others []*o
 	return service, others
 }
 
-// operated is one of Clouddriver's services as the Operator makes it, and its profile.
+// renderOperatorService returns the Deployment that the Operator generates for a Clouddriver service, and its profile.
 func renderOperatorService(t *testing.T, service *object, name string) (d *appsv1.Deployment, profile string) {
 	t.Helper()
 	empty := filepath.Join(t.TempDir(), "empty.yml")
@@ -155,7 +155,7 @@ func operatorManifests(t *testing.T) (*appsv1.Deployment, []*object) {
 	return operatorService(t, "spin-clouddriver")
 }
 
-// operatorService is one of Clouddriver's services with our component.
+// operatorService returns the manifests of a Clouddriver service with the Fairlead component.
 func operatorService(t *testing.T, name string) (*appsv1.Deployment, []*object) {
 	t.Helper()
 	service, all := buildWithComponent(t, spinnakerService("spinnaker.io"))
@@ -187,7 +187,7 @@ func TestOperatorComponent_KeepsUserPatchesAndPlugins(t *testing.T) {
 		mounted["/opt/clouddriver/plugins/fairlead-clouddriver-plugin.jar"] != "fairlead-plugin" {
 		t.Errorf("Clouddriver mounts %v", mounted)
 	}
-	// Somebody who starts from what the cluster has gets no patch twice.
+	// Applying the component to its own output, as exported from a cluster, must not duplicate any patch.
 	if reapplied, _ := buildWithComponent(t, asYAML(t, service.Object)); asYAML(t, reapplied.Object) != asYAML(t,
 		service.Object) {
 		t.Errorf("applying the component twice gives\n%s", asYAML(t, reapplied.Object))
@@ -304,8 +304,8 @@ func TestOperatorComponent_WorksWithoutFixedIDs(t *testing.T) {
 	}
 }
 
-// operator installs and removes the component on an API server that validates with the operator's schema. Armory's
-// operator has the same schema in its own API group.
+// testOperatorComponent installs and removes the component on an API server that validates with the operator's schema.
+// Armory's operator has the same schema in its own API group.
 func (x *fixture) testOperatorComponent(t *testing.T) {
 	x.createNamespace(t, "spinnaker")
 	for group, own := range map[string]string{"spinnaker.io": otherPluginConfig, "spinnaker.armory.io": ""} {

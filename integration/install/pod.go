@@ -22,34 +22,35 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
-// Pod is a pod that runs as ordinary processes of this machine. What a kubelet does is done: volumes are filled from
-// ConfigMaps and Secrets, containers get the arguments and variables of their specification. Two things differ, because
-// processes share the machine's files and ports: each path of a mount is a directory of the pod's own, wherever it is
-// named, and Edit may give other ports to what listens.
+// Pod runs a pod as ordinary local processes. Like a kubelet, it fills volumes from ConfigMaps and Secrets, and passes
+// the arguments and environment from each container's spec.
+//
+// Two things differ, because the processes share the host's files and ports. Every reference to a mount path is
+// rewritten to a directory of the pod, and Edit can change the ports on which the processes listen.
 type Pod struct {
 	Spec      corev1.PodSpec
 	Namespace string
-	// Objects are what volumes and variables refer to.
+	// Objects holds the resources that volumes and environment variables refer to.
 	Objects []*unstructured.Unstructured
-	// Dir is the pod's own.
+	// Dir is the pod's private directory.
 	Dir string
-	// Verbatim leaves paths in files and variables as they are: the containers are real ones, which mount the volumes
-	// where the specification says.
+	// Verbatim disables the rewriting of paths in files and variables. It is for real containers, which mount the
+	// volumes at the paths in the spec.
 	Verbatim bool
-	// Token makes the service account's token for an audience, for volumes that project one; nil: none can.
+	// Token creates a service account token for an audience. If Token is nil, projected token volumes are unsupported.
 	Token func(audience string) ([]byte, error)
-	// Programs are what images start, with the arguments of the image's entry point, by the image's name without
-	// registry, path and tag.
+	// Programs maps an image name, without registry, path or tag, to the image's entry point and its arguments.
 	Programs map[string][]string
-	// Edit changes a file of a ConfigMap before it is written; nil changes nothing.
+	// Edit, if not nil, modifies each file of a volume before it is written.
 	Edit func(name string, content []byte) ([]byte, error)
-	// Variables changes those of containers; a variable that is not there is "" before.
+	// Variables maps the name of an environment variable to a function that rewrites its value. The function receives
+	// "" for a variable that is not set.
 	Variables map[string]func(string) string
-	// Ports are those that processes listen on in place of those of the specification.
+	// Ports maps the ports in the spec to the ports on which the processes listen.
 	Ports map[int32]int
 }
 
-// Path is where a path of the pod's containers is.
+// Path returns the local path for a path in the pod's containers.
 func (p *Pod) Path(path string) string { return p.localizePaths(path) }
 
 func (p *Pod) volumeDir(name string) string { return filepath.Join(p.Dir, "volumes", name) }
@@ -61,13 +62,13 @@ func (p *Pod) localizeUnlessVerbatim(text string) string {
 	return p.localizePaths(text)
 }
 
-// local puts the directories of volumes in the place of the paths where containers mount them.
+// localizePaths replaces the mount paths in text with the local directories of their volumes.
 func (p *Pod) localizePaths(text string) string {
 	localDirs := map[string]string{}
 	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
 		for _, m := range c.VolumeMounts {
 			localDirs[strings.TrimRight(m.MountPath, "/")] = filepath.Join(p.volumeDir(m.Name), m.SubPath)
-			// A file that is mounted by itself is seen in its directory, too.
+			// For a file that is mounted individually, also map its parent directory.
 			if directory, file := filepath.Split(m.MountPath); file != "" && file == m.SubPath {
 				directory = strings.TrimRight(directory, "/")
 				localDirs[directory] = cmp.Or(localDirs[directory], p.volumeDir(m.Name))
@@ -81,7 +82,7 @@ func (p *Pod) localizePaths(text string) string {
 	for i := range paths {
 		paths[i] = regexp.QuoteMeta(paths[i])
 	}
-	// A path, and not the middle of a longer one.
+	// Match only the start of a path, not the middle of a longer one.
 	mounted := regexp.MustCompile(`(^|[^\w./-])(` + strings.Join(paths, "|") + `)(/|[^\w.-]|$)`)
 	return mounted.ReplaceAllStringFunc(text, func(found string) string {
 		part := mounted.FindStringSubmatch(found)
@@ -89,7 +90,7 @@ func (p *Pod) localizePaths(text string) string {
 	})
 }
 
-// Container is a container of the pod, of either sort.
+// Container returns the container or init container with the given name.
 func (p *Pod) Container(name string) (*corev1.Container, error) {
 	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
 		if c.Name == name {
@@ -99,7 +100,7 @@ func (p *Pod) Container(name string) (*corev1.Container, error) {
 	return nil, fmt.Errorf("the pod has no container %s", name)
 }
 
-// Command is the process of a container.
+// Command returns the command that runs a container as a local process.
 func (p *Pod) Command(ctx context.Context, c *corev1.Container, output io.Writer) (*exec.Cmd, error) {
 	image := c.Image[strings.LastIndex(c.Image, "/")+1:]
 	image, _, _ = strings.Cut(image, "@")
@@ -109,7 +110,7 @@ func (p *Pod) Command(ctx context.Context, c *corev1.Container, output io.Writer
 		return nil, fmt.Errorf("container %s: image %s is not one of ours", c.Name, c.Image)
 	}
 	if len(c.Command) > 0 {
-		// Another program of the image in the place of the one that it starts by itself.
+		// The container overrides the image's entry point with another program from the image.
 		if program, ok = p.Programs[filepath.Base(c.Command[0])]; !ok || len(c.Command) > 1 {
 			return nil, fmt.Errorf("container %s: command %v is not a program of ours", c.Name, c.Command)
 		}
@@ -141,7 +142,7 @@ func (p *Pod) Command(ctx context.Context, c *corev1.Container, output io.Writer
 	return cmd, nil
 }
 
-// Variable is the value of a container's variable.
+// envValue resolves the value of a container's environment variable.
 func (p *Pod) envValue(e corev1.EnvVar) (string, error) {
 	from := e.ValueFrom
 	switch {

@@ -100,7 +100,7 @@ func (q *quickstart) shell(script string) string {
 	return string(out)
 }
 
-// step runs the guide's command with that number, and logs it with its output.
+// runStep runs the guide's nth step, and logs it with its output.
 func (q *quickstart) runStep(n int) string {
 	q.t.Helper()
 	out := q.shell(q.steps[n-1])
@@ -108,7 +108,7 @@ func (q *quickstart) runStep(n int) string {
 	return out
 }
 
-// applied returns the Deployments, ConfigMaps and Secrets of a namespace.
+// liveObjects returns the Deployments, ConfigMaps and Secrets of a namespace.
 func (q *quickstart) liveObjects(context, namespace string) (all []*object) {
 	q.t.Helper()
 	list, err := ParseObjects([]byte(q.shell(fmt.Sprintf("kubectl --context %s -n %s get deployment,configmap,secret -o json",

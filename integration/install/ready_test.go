@@ -48,7 +48,7 @@ func TestBridgePod_IsReadyOnlyAfterLoadingAccounts(t *testing.T) {
 
 	alive := func(ctx context.Context) error { return pod.Probe(ctx, bridge, bridge.LivenessProbe) }
 	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), alive))
-	// It has tried, and failed.
+	// Wait for the first failed connection attempt.
 	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), func(context.Context) error {
 		if !strings.Contains(pod.log.String(), `"msg":"waiting","for":"database"`) {
 			return errors.New("the bridge does not say that it waits for its database")
@@ -68,18 +68,18 @@ func TestBridgePod_IsReadyOnlyAfterLoadingAccounts(t *testing.T) {
 	must.NoError(t, errors.Join(ready(t.Context()), alive(t.Context())))
 }
 
-// readyWithoutAgents is a pod to which no agent has come yet.
+// testReadyWithoutAgents checks that the pod is ready before any agent has connected.
 func (x *fixture) testReadyWithoutAgents(t *testing.T, pod *spinnakerPod) {
 	if names := accountNames(t, x.admin); len(names) > 0 {
 		t.Errorf("accounts %v", names)
 	}
-	// Some ten seconds after Clouddriver serves.
+	// Clouddriver becomes healthy about ten seconds after it starts serving.
 	healthy := func(ctx context.Context) error { return x.env.REST().Get(ctx, "/health", nil) }
 	must.NoError(t, testenv.Wait(must.Context(t, time.Minute), healthy))
 	bridge, err := pod.bridgePod.Container("fairlead-bridge")
 	must.NoError(t, err)
 	if bridge.ReadinessProbe == nil {
-		must.NoError(t, pod.checkBridgeReady(t.Context())) // Halyard gives a sidecar no probes
+		must.NoError(t, pod.checkBridgeReady(t.Context())) // Halyard gives sidecars no probes
 		return
 	}
 	must.NoError(t, pod.bridgePod.Probe(t.Context(), bridge, bridge.ReadinessProbe))

@@ -53,7 +53,7 @@ func HelmTemplate(chart, release, namespace string, values map[string]any) ([]by
 	return out.Bytes(), nil
 }
 
-// Objects parses a stream of manifests.
+// ParseObjects parses a stream of manifests.
 func ParseObjects(manifests []byte) ([]*unstructured.Unstructured, error) {
 	var objects []*unstructured.Unstructured
 	decoder := yaml.NewYAMLOrJSONDecoder(bytes.NewReader(manifests), 4096)
@@ -72,7 +72,7 @@ func ParseObjects(manifests []byte) ([]*unstructured.Unstructured, error) {
 	}
 }
 
-// Find decodes the object of a kind and name into an API type.
+// Find decodes the object with the given kind and name into the API type T.
 func Find[T any](objects []*unstructured.Unstructured, kind, name string) (*T, error) {
 	for _, o := range objects {
 		if o.GetKind() != kind || o.GetName() != name {

@@ -117,8 +117,9 @@ func (x *fixture) expectStartFailure(t *testing.T, pod *spinnakerPod, reason str
 	}
 }
 
-// besideTheReplacedProductOnRedis starts Clouddriver with the settings of both ways to have the replaced agent, and
-// with its cache in Redis: the plugin does nothing, says which keys to change, and Clouddriver serves what it served.
+// testDisabledWithArmoryAndRedis starts Clouddriver with both settings that enable the Armory Scale Agent, and with its
+// cache in Redis. The plugin must disable itself and log the settings to change, and Clouddriver must keep serving its
+// own accounts.
 func (x *fixture) testDisabledWithArmoryAndRedis(t *testing.T) {
 	on, off := map[string]any{"enabled": true}, map[string]any{"enabled": false}
 	x.reconfigure(t, 0, map[string]any{
@@ -148,13 +149,13 @@ func (x *fixture) testDisabledWithArmoryAndRedis(t *testing.T) {
 	if !slices.Equal(names, []string{"polled"}) {
 		t.Errorf("Clouddriver has accounts %v, want only its own", names)
 	}
-	// By its own kubectl, as before.
+	// This deploy uses Clouddriver's own kubectl.
 	s := x.newStory(t, "polled")
 	_, err = s.Deploy(must.Context(t, time.Minute), s.Manifests(1, "one")...)
 	must.NoError(t, err)
 }
 
-// reconfigure lays a change over the configuration of Clouddriver n, which has ended.
+// reconfigure merges change into the configuration of Clouddriver n, which must be stopped.
 func (x *fixture) reconfigure(t *testing.T, n int, change map[string]any) {
 	t.Helper()
 	name := "clouddriver"
@@ -170,7 +171,7 @@ func (x *fixture) reconfigure(t *testing.T, n int, change map[string]any) {
 	must.NoError(t, os.WriteFile(file, content, 0o600))
 }
 
-// afterwards is what Clouddriver n logs from now on.
+// followLog returns a function that reads what Clouddriver n has logged since the call to followLog.
 func (x *fixture) followLog(t *testing.T, n int) func() string {
 	t.Helper()
 	file := x.env.Clouddrivers[n].Log
@@ -179,7 +180,7 @@ func (x *fixture) followLog(t *testing.T, n int) func() string {
 	return func() string { return readFile(t, file)[before.Size():] }
 }
 
-// repository is a plugin repository as a release makes it.
+// repository serves a plugin repository with the layout of a release.
 type repository struct {
 	*httptest.Server
 
@@ -195,7 +196,7 @@ func newRepository(t *testing.T) *repository {
 	testenv.SkipIfMissing(t, "the plugin", err)
 	r := &repository{directory: t.TempDir(), requestedPaths: make(chan string, 1000)}
 	files := http.StripPrefix("/files", http.FileServer(http.Dir(r.directory)))
-	// GitHub, too, sends who asks for a file of a release to another address.
+	// Redirect downloads, as GitHub does for release assets.
 	r.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if strings.HasPrefix(request.URL.Path, "/files/") {
 			files.ServeHTTP(w, request)
@@ -216,7 +217,7 @@ func newRepository(t *testing.T) *repository {
 	return r
 }
 
-// fetched counts the requests for paths that begin so.
+// countRequests consumes the recorded requests, and returns how many have a path that starts with prefix.
 func (r *repository) countRequests(prefix string) (n int) {
 	for {
 		select {
@@ -242,7 +243,7 @@ func (r *repository) rewriteIndex(t *testing.T, pattern *regexp.Regexp, replacem
 	t.Cleanup(func() { must.NoError(t, os.WriteFile(file, []byte(original), 0o600)) })
 }
 
-// byHalyard is Halyard's Deployment with the profile for the repository.
+// halyardManifests returns Halyard's Deployment with the repository profile, and the resources that it refers to.
 func (r *repository) halyardManifests(t *testing.T) (*appsv1.Deployment, []*object) {
 	t.Helper()
 	return r.halyardService(t, "spin-clouddriver", filepath.Join(halyardFolder, "config.yml"))

@@ -19,16 +19,17 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// spinnakerPath is a way to install into Spinnaker.
+// installPath is a method of installing Fairlead into Spinnaker.
 type installPath struct {
 	name string
-	// deployment is the Deployment of Clouddriver with what it refers to. Secret fairlead-keys may be missing.
+	// deployment returns Clouddriver's Deployment and the resources that it refers to. The Secret fairlead-keys may be
+	// missing.
 	deployment func(t *testing.T) (*appsv1.Deployment, []*object)
-	// bridges is the Deployment of the bridges, where they have one of their own; nil: a sidecar.
+	// bridges returns the Deployment of standalone bridges. It is nil if the bridge is a sidecar.
 	bridges func(t *testing.T, all []*object) *appsv1.Deployment
 }
 
-// spinnakerPaths and ownBridges install what users get, which is the output of "fairlead install".
+// sidecarInstallPaths and standaloneInstallPath install what users get, which is the output of "fairlead install".
 var sidecarInstallPaths, standaloneInstallPath = sourceInstaller.sidecarPaths(), sourceInstaller.standalonePath()
 
 // checkedInPaths use the manifests in the repository directly.
@@ -43,14 +44,14 @@ func halyardManifests(t *testing.T) (*appsv1.Deployment, []*object) {
 	return d, append(bridgeConfig(t), halyardProfiles(profile))
 }
 
-// halyardProfiles are a profile of ours, and what Halyard says of plugins in the one that it makes itself
-// (SpringProfileFactory).
+// halyardProfiles returns a Secret with the given local profile, and with the plugin settings of the profile that
+// Halyard generates (SpringProfileFactory).
 func halyardProfiles(local string) *object {
 	return newSecret("spin-clouddriver-files", map[string]string{"clouddriver-local.yml": local,
 		"clouddriver.yml": "spinnaker: {extensibility: {plugins-root-path: /opt/clouddriver/plugins}}"})
 }
 
-// halyardService is one of Clouddriver's services with the profile for all of them.
+// halyardService returns the manifests of one Clouddriver service, with the profile that all services share.
 func halyardService(t *testing.T, service, config, profile string) (*appsv1.Deployment, []*object) {
 	t.Helper()
 	d, err := HalyardDeployment(service, config, filepath.Join(halyardFolder, "service-settings-clouddriver.yml"))
@@ -59,7 +60,7 @@ func halyardService(t *testing.T, service, config, profile string) (*appsv1.Depl
 		map[string]string{"clouddriver-local.yml": profile}))
 }
 
-// bridgeConfig is the ConfigMap that the guides apply beside Spinnaker, for people to edit.
+// bridgeConfig returns the user-editable ConfigMap that the guides apply alongside Spinnaker.
 func bridgeConfig(t *testing.T) []*object {
 	t.Helper()
 	return renderObjects(t, func() ([]byte, error) {
@@ -67,7 +68,7 @@ func bridgeConfig(t *testing.T) []*object {
 	})
 }
 
-// kustomizeComponent builds a component of ours over the base of spinnaker-kustomize.
+// kustomizeComponent builds a Fairlead component on top of the spinnaker-kustomize base.
 func kustomizeComponent(t *testing.T, component string) []*object {
 	t.Helper()
 	root := t.TempDir()
@@ -99,7 +100,8 @@ func asYAML(t *testing.T, value any) string {
 	return string(text)
 }
 
-// beside has the API server take what is applied beside Spinnaker, and the Deployments that the install paths come to.
+// testSpinnakerManifests checks that the API server accepts the manifests that are applied alongside Spinnaker, and the
+// Deployment of each install path.
 func (x *fixture) testSpinnakerManifests(t *testing.T) {
 	for _, file := range []string{"service.yml", "service-beside-armory.yml", "bridge-config.yml", "uninstall.yml"} {
 		x.apply(t, renderObjects(t, func() ([]byte, error) { return os.ReadFile(filepath.Join(operatorFolder, file)) }))
@@ -118,8 +120,8 @@ func (x *fixture) testSpinnakerManifests(t *testing.T) {
 	}
 }
 
-// podMonitors applies those of bridges and agents; the API server refuses what the Prometheus Operator's schema does
-// not know.
+// applyPodMonitors applies the PodMonitors for bridges and agents. The API server rejects fields that are not in the
+// Prometheus Operator's schema.
 func (x *fixture) applyPodMonitors(t *testing.T) {
 	x.apply(t, renderObjects(t, func() ([]byte, error) { return os.ReadFile("testdata/operator/podmonitor.yaml") }))
 	x.shell(t, "kubectl wait --for=condition=Established --timeout=60s customresourcedefinition/podmonitors.monitoring.coreos.com && until kubectl get podmonitors -A; do :; done")
@@ -153,7 +155,7 @@ func TestHalyard_RejectsUnknownFields(t *testing.T) {
 	}
 }
 
-// highlyAvailablePaths are the Operator's Deployments of the services that Clouddriver is split into.
+// highlyAvailablePaths returns an Operator install path for each service of a split Clouddriver.
 func highlyAvailablePaths() (paths []installPath) {
 	for _, service := range []string{"spin-clouddriver-rw", "spin-clouddriver-ro", "spin-clouddriver-ro-deck",
 		"spin-clouddriver-caching"} {
@@ -383,7 +385,7 @@ func TestHalyard_MountsVolumesForStandaloneBridges(t *testing.T) {
 			v := d.Spec.Template.Spec.Volumes[slices.IndexFunc(d.Spec.Template.Spec.Volumes,
 				func(v corev1.Volume) bool { return v.Name == m.Name })]
 			switch {
-			case strings.HasPrefix(m.MountPath, "/opt/spinnaker/config"): // Spinnaker's own
+			case strings.HasPrefix(m.MountPath, "/opt/spinnaker/config"): // Spinnaker's own configuration
 			case v.Secret != nil:
 				all[m.MountPath] = "Secret " + v.Secret.SecretName
 			default:

@@ -58,7 +58,7 @@ func (i installer) standalonePath() installPath {
 	}
 }
 
-// write runs "fairlead install" with additional flags, and returns the output directory.
+// runInstall runs "fairlead install" with additional flags, and returns the output directory.
 func (i installer) runInstall(t *testing.T, flags ...string) string {
 	t.Helper()
 	if i.cli == "" {

@@ -27,32 +27,32 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// spinnakerPod is the pod of Clouddriver and that of its bridge, most often the same. The bridge runs as the pod says;
-// Clouddriver is testenv's, with the pod's configuration laid over what testenv's surroundings need.
+// spinnakerPod runs Clouddriver's pod and its bridge's pod, which are usually the same. The bridge runs as its pod
+// specifies. Clouddriver is started by testenv, with the pod's configuration merged over testenv's.
 type spinnakerPod struct {
 	*Pod
 
-	// bridgePod is Pod itself where the bridge is a sidecar.
+	// bridgePod is the same as Pod if the bridge is a sidecar.
 	bridgePod *Pod
 
 	t      *testing.T
 	bridge testenv.Bridge
 	log    *logbuffer.Buffer
-	// signal tells the bridge to stop, as the kubelet does; ended has its error when it has.
+	// stopBridge sends the bridge SIGTERM, like the kubelet. bridgeExited receives the result when the bridge exits.
 	stopBridge   context.CancelFunc
 	bridgeExited chan error
 
 	// passwordFile is the path of the database password in the bridge's container.
 	passwordFile string
 
-	// users are statements that make further ones of the database.
+	// extraUserSQL holds statements that create additional database users.
 	extraUserSQL []string
 
-	// without is Clouddriver's configuration before the pod's is laid over it.
+	// baseConfig is Clouddriver's configuration before the pod's settings are merged in.
 	baseConfig []byte
 
 	mu  sync.Mutex
-	err error // of configure, which runs in another goroutine
+	err error // set by configure, which runs in another goroutine
 }
 
 func newSpinnakerPod(t *testing.T, path installPath) *spinnakerPod {
@@ -60,7 +60,7 @@ func newSpinnakerPod(t *testing.T, path installPath) *spinnakerPod {
 	return newNamedPod(t, path, "bridge", installKeys())
 }
 
-// installKeys is the Secret that all bridges of an install share.
+// installKeys returns a new Secret with the keys that all bridges of an installation share.
 func installKeys() *object {
 	key, password := make([]byte, 32), make([]byte, 16)
 	_, _ = rand.Read(key)      // never fails
@@ -69,7 +69,7 @@ func installKeys() *object {
 		"database-password": fmt.Sprintf("%x", password)})
 }
 
-// newNamedPod is one of an install's pods, whose bridge has the name.
+// newNamedPod returns one pod of an installation. name is the name of its bridge.
 func newNamedPod(t *testing.T, path installPath, name string, keys *object) *spinnakerPod {
 	t.Helper()
 	built, err := buildPrograms()
@@ -105,7 +105,7 @@ func newNamedPod(t *testing.T, path installPath, name string, keys *object) *spi
 		"FAIRLEAD_NAME": constant(name), "FAIRLEAD_AGENTS_ADDRESS": local(agents),
 		"FAIRLEAD_PEERS_ADDRESS": local(peers), "FAIRLEAD_PLUGIN_ADDRESS": local(plugin),
 		"FAIRLEAD_ADMIN_ADDRESS": local(admin), "FAIRLEAD_METRICS_ADDRESS": local(metrics),
-		"FAIRLEAD_FIAT_URL": constant(""), // there is none
+		"FAIRLEAD_FIAT_URL": constant(""), // the environment has no Fiat
 	}
 	p.bridge = testenv.Bridge{
 		Admin: fmt.Sprintf("http://127.0.0.1:%d", admin), Agents: fmt.Sprintf("127.0.0.1:%d", agents),
@@ -119,9 +119,9 @@ func newNamedPod(t *testing.T, path installPath, name string, keys *object) *spi
 	return p
 }
 
-// configure runs when Clouddriver is about to start: the database is up. It starts the pod's other containers, as a
-// kubelet does: init containers one after the other, then the sidecar; and gives Clouddriver its container's
-// configuration.
+// configure runs after the database is up and just before Clouddriver starts. Like a kubelet, it runs the init
+// containers in order and then starts the sidecar. It then merges the configuration of Clouddriver's container into
+// config.
 func (p *spinnakerPod) configure(config map[string]any) {
 	err := func() error {
 		if p.bridgePod == p.Pod {
@@ -167,7 +167,7 @@ func (p *spinnakerPod) runInitContainers() error {
 	return nil
 }
 
-// certify makes the plugin's certificate as docs/install.md says, once a bridge is ready.
+// createPluginCertificate waits for a ready bridge, and creates the plugin's certificate as docs/install.md describes.
 func (p *spinnakerPod) createPluginCertificate() error {
 	ctx, cancel := context.WithTimeout(p.t.Context(), time.Minute)
 	defer cancel()
@@ -191,8 +191,8 @@ func (p *spinnakerPod) createPluginCertificate() error {
 	})
 }
 
-// database makes the user that the bridge is given, with the rights that Spinnaker's guide gives to
-// clouddriver_migrate, and points the bridge to the server.
+// setUpDatabase creates the bridge's database user with the privileges that Spinnaker's guide grants to
+// clouddriver_migrate, and points the bridge at the server.
 func (p *spinnakerPod) setUpDatabase(config map[string]any) error {
 	pool, _, err := unstructured.NestedMap(config, "sql", "connectionPools", "default")
 	if err != nil {
@@ -247,14 +247,15 @@ func (p *spinnakerPod) startBridge() error {
 	go func() {
 		err := cmd.Wait()
 		if cmd.ProcessState.Success() {
-			err = nil // a process that was told to end and did so well is an error of its context to exec
+			err = nil // exec returns the context's error even if the signaled process exits cleanly
 		}
 		p.bridgeExited <- err
 	}()
 	return nil
 }
 
-// clouddriver lays the container's configuration over testenv's, in the order of Spring's precedence.
+// mergeClouddriverConfig merges the container's configuration files over testenv's configuration, in Spring's order of
+// precedence.
 func (p *spinnakerPod) mergeClouddriverConfig(config map[string]any) error {
 	var err error
 	if p.baseConfig, err = yaml.Marshal(config); err != nil {
@@ -276,7 +277,7 @@ func (p *spinnakerPod) mergeClouddriverConfig(config map[string]any) error {
 		}
 		deepMerge(config, overrides)
 	}
-	// The bridge listens on another port than 9092, which would be its default on both sides.
+	// The bridge does not listen on 9092, which is the default for both the plugin and the bridge.
 	return unstructured.SetNestedField(config, p.bridge.Plugin, "spinnaker", "extensibility", "plugins",
 		"Fairlead.Bridge", "config", "bridge")
 }
@@ -293,7 +294,8 @@ func deepMerge(into, overrides map[string]any) {
 	}
 }
 
-// up starts everything, beside a cluster of that kind; the bridge ends with the test if the test has not ended it.
+// startEnv starts the environment with the given kind of cluster. The bridge is stopped when the test ends, if it is
+// still running.
 func (p *spinnakerPod) startEnv(version, cluster string) *testenv.Env {
 	p.t.Helper()
 	p.stopOnCleanup()
@@ -303,14 +305,14 @@ func (p *spinnakerPod) startEnv(version, cluster string) *testenv.Env {
 	return env
 }
 
-// failure is that of configure.
+// configureError returns the error from configure.
 func (p *spinnakerPod) configureError() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.err
 }
 
-// endWithTest ends the bridge after the test, if the test does not.
+// stopOnCleanup stops the bridge when the test ends, if it is still running.
 func (p *spinnakerPod) stopOnCleanup() {
 	p.t.Cleanup(func() {
 		if p.stopBridge == nil {

@@ -14,20 +14,20 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// measured is one main job.
+// deployResult holds the timings of one end-to-end deploy.
 type deployResult struct {
 	path, version, mode  string
 	deployTime, cacheLag time.Duration
 }
 
-// row is the beginning of its row of the guide's table, in which each mode has a column.
+// rowPrefix returns the start of the result's row in the support matrix, which has a column for each mode.
 func (m deployResult) rowPrefix() string { return fmt.Sprintf("| %s | %s |", m.path, m.version) }
 
 type deployResults []deployResult
 
 const testedFile = "../../docs/tested.md"
 
-// guideTable is a table of the guide that tests write with -update, between two comments.
+// guideTable is a table between two comments in the documentation. Tests write it when they run with -update.
 type guideTable struct{ file, begin, head string }
 
 const tableEnd = "<!-- end of table -->\n"
@@ -40,7 +40,7 @@ var (
 		"| Image | Compressed size |\n|---|---|\n"}
 )
 
-// read is the guide around the table, and the table's rows.
+// read returns the table's rows and the text before and after the table.
 func (g guideTable) read(t *testing.T) (before string, rows []string, after string) {
 	t.Helper()
 	before, table, found := strings.Cut(readFile(t, g.file), g.begin)
@@ -55,8 +55,8 @@ func (g guideTable) read(t *testing.T) (before string, rows []string, after stri
 	return before, strings.FieldsFunc(table, func(r rune) bool { return r == '\n' }), after
 }
 
-// put has a row, of which key is the beginning, stand in the table: with -update it is written, without it has to be
-// there. It returns the row that was there.
+// ensureRow checks that the table has a row that starts with key. With -update, it writes the row instead. It returns
+// the previous row.
 func (g guideTable) ensureRow(t *testing.T, key, values string) string {
 	t.Helper()
 	before, rows, after := g.read(t)
@@ -104,7 +104,7 @@ func (ms deployResults) check(t *testing.T) {
 	t.Logf("times:\n%s", &report)
 }
 
-// modeCells are the cells of a row, one for each mode; they are empty if the row is not there.
+// modeCells returns a row's cell for each mode. The cells are empty if the row does not exist.
 func modeCells(rows []string, prefix string) []string {
 	cells := make([]string, len(agentModes))
 	for _, row := range rows {
@@ -117,7 +117,7 @@ func modeCells(rows []string, prefix string) []string {
 	return cells
 }
 
-// imageSizes checks the image sizes in the manual against the output of "make images".
+// checkImageSizes checks the image sizes in the manual against the output of "make images".
 func checkImageSizes(t *testing.T, built string) {
 	t.Helper()
 	lines := regexp.MustCompile(`(?m)^`+regexp.QuoteMeta(imagePrefix)+

@@ -22,9 +22,9 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// uninstall goes back as the guide says, after the bridge and Clouddriver have ended: accounts are handed back, the pod
-// starts without what was added to it, the job takes the tables out. Then the stock Clouddriver polls and deploys to
-// the account of the same name.
+// testUninstall follows the uninstall guide, after the bridge and Clouddriver have exited. It releases the accounts,
+// runs the Job that drops the tables, and starts Clouddriver without Fairlead. The built-in provider must then poll and
+// deploy to an account with the same name.
 func (x *fixture) testUninstall(t *testing.T, pod *spinnakerPod) {
 	<-pod.bridgeExited
 	must.NoError(t, pod.startBridge())
@@ -81,7 +81,7 @@ func (x *fixture) testUninstall(t *testing.T, pod *spinnakerPod) {
 	}
 }
 
-// bridgeIsReady asks where probes ask; Halyard gives a sidecar none.
+// checkBridgeReady queries the readiness endpoint directly, because Halyard gives sidecars no probes.
 func (p *spinnakerPod) checkBridgeReady(ctx context.Context) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, p.bridge.Admin+"/readyz", nil)
 	if err != nil {
@@ -98,7 +98,7 @@ func (p *spinnakerPod) checkBridgeReady(ctx context.Context) error {
 	return nil
 }
 
-// fairlead runs the command line as in the sidecar, which has the bridge's variables.
+// runCLI runs the CLI with the bridge's environment variables, as in the sidecar.
 func (p *spinnakerPod) runCLI(t *testing.T, arguments ...string) (code int, output string) {
 	t.Helper()
 	bridge, err := p.Container("fairlead-bridge")
@@ -115,7 +115,7 @@ func (p *spinnakerPod) runCLI(t *testing.T, arguments ...string) (code int, outp
 	return cmd.ProcessState.ExitCode(), string(out)
 }
 
-// uninstallJob is the pod of the job that operators apply, on the database of this pod.
+// uninstallJob returns the pod of the uninstall Job, configured for the database of p.
 func (p *spinnakerPod) uninstallJob(t *testing.T) *Pod {
 	t.Helper()
 	manifest := findObject[job](t, p.Objects, "Job", "fairlead-uninstall")
@@ -126,8 +126,8 @@ func (p *spinnakerPod) uninstallJob(t *testing.T) *Pod {
 	return pod
 }
 
-// untouched fails unless the database holds Clouddriver's tables alone, and those of its cache no row of the Kubernetes
-// provider.
+// checkDatabaseClean checks that the database has only Clouddriver's tables, and that the cache tables have no
+// Kubernetes rows.
 func (x *fixture) checkDatabaseClean(t *testing.T) {
 	t.Helper()
 	db, err := sql.Open("mysql", x.env.MySQL.DSN)
@@ -163,7 +163,8 @@ func (x *fixture) checkDatabaseClean(t *testing.T) {
 	}
 }
 
-// stock starts Clouddriver with the configuration that it had before the install, and an account of its own.
+// startStockClouddriver starts Clouddriver with its configuration from before the installation, and with an account of
+// the built-in provider.
 func (x *fixture) startStockClouddriver(t *testing.T, pod *spinnakerPod, account string) {
 	t.Helper()
 	config := map[string]any{}

@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// Prepare fills the volumes as a kubelet does; so it does again when Objects have changed.
+// Prepare fills the volumes like a kubelet. Call it again after changing Objects.
 func (p *Pod) Prepare() error {
 	for _, v := range p.Spec.Volumes {
 		files, err := p.volumeFiles(v.VolumeSource)
@@ -37,8 +37,8 @@ func (p *Pod) Prepare() error {
 	return nil
 }
 
-// write puts files into a volume: into a directory beside, to which the link "..data" leads, and each through a link by
-// way of that. So a change comes at once for all files.
+// writeVolume writes files to a new directory in the volume, and points the "..data" symlink at it. Each file is a
+// symlink through "..data", so all files change atomically.
 func (p *Pod) writeVolume(volume string, files map[string][]byte, mode fs.FileMode) error {
 	directory := p.volumeDir(volume)
 	before, err := filepath.Glob(filepath.Join(directory, "..2026*"))
@@ -71,8 +71,8 @@ func (p *Pod) writeVolume(volume string, files map[string][]byte, mode fs.FileMo
 	return errors.Join(os.Chmod(directory, 0o777), p.applyFSGroup(directory))
 }
 
-// giveToGroup is what the pod's fsGroup does with a volume: its files are the group's, which may read them. Only root
-// can do that, and processes of this machine do without.
+// applyFSGroup makes the files of a volume owned and readable by the pod's fsGroup. It does nothing unless it runs as
+// root, because local processes work without it.
 func (p *Pod) applyFSGroup(directory string) error {
 	s := p.Spec.SecurityContext
 	if s == nil || s.FSGroup == nil || os.Geteuid() != 0 {
@@ -97,7 +97,7 @@ func (p *Pod) applyFSGroup(directory string) error {
 	})
 }
 
-// modeOf is the mode of a volume's files.
+// modeOf returns the mode of a volume's files.
 func modeOf(v corev1.VolumeSource) fs.FileMode {
 	var mode *int32
 	switch {
@@ -109,12 +109,12 @@ func modeOf(v corev1.VolumeSource) fs.FileMode {
 		mode = v.Projected.DefaultMode
 	}
 	if mode == nil {
-		return 0o644 // Kubernetes' default
+		return 0o644 // the Kubernetes default
 	}
 	return fs.FileMode(*mode)
 }
 
-// files are what a volume holds, by name.
+// volumeFiles returns the contents of a volume by file name.
 func (p *Pod) volumeFiles(v corev1.VolumeSource) (map[string][]byte, error) {
 	switch {
 	case v.ConfigMap != nil:
@@ -171,7 +171,7 @@ func (p *Pod) selectKeys(kind, name string, items []corev1.KeyToPath) (map[strin
 	return chosen, nil
 }
 
-// keysThere is keys for an optional volume, which leaves out what is missing.
+// selectOptionalKeys is like selectKeys, but skips a missing object or missing keys.
 func (p *Pod) selectOptionalKeys(kind, name string, items []corev1.KeyToPath) (map[string][]byte, error) {
 	if !p.hasObject(kind, name) {
 		return nil, nil
@@ -189,7 +189,7 @@ func (p *Pod) selectOptionalKeys(kind, name string, items []corev1.KeyToPath) (m
 	return chosen, nil
 }
 
-// is tells whether an object is what the pod means by that name.
+// refersTo reports whether the pod's reference to kind and name resolves to o.
 func (p *Pod) refersTo(o *unstructured.Unstructured, kind, name string) bool {
 	return o.GetKind() == kind && o.GetName() == name &&
 		(o.GetNamespace() == "" || p.Namespace == "" || o.GetNamespace() == p.Namespace)

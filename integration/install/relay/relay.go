@@ -1,4 +1,4 @@
-// Package relay passes TCP connections on and looks into none: what a load balancer of layer 4 does.
+// Package relay forwards TCP connections without inspecting them, like a layer 4 load balancer.
 package relay
 
 import (
@@ -6,7 +6,7 @@ import (
 	"net"
 )
 
-// Serve passes the listener's connections on to target until the listener is closed; its error is Accept's.
+// Serve forwards the listener's connections to target until the listener is closed. It returns the error from Accept.
 func Serve(listener net.Listener, target string) error {
 	for {
 		client, err := listener.Accept()
@@ -21,7 +21,7 @@ func forward(client net.Conn, target string) {
 	defer client.Close()
 	server, err := net.Dial("tcp", target)
 	if err != nil {
-		return // the client sees its connection closed, as before a server that is down
+		return // the client sees a closed connection, as if the server were down
 	}
 	defer server.Close()
 	done := make(chan struct{})

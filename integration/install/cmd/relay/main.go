@@ -1,5 +1,5 @@
-// Command relay passes connections on: it stands before the API server of the container suite, which listens on
-// loopback, as a load balancer stands before a cluster's.
+// Command relay forwards TCP connections. In the container suite, it acts as the load balancer for the API server,
+// which listens only on loopback.
 //
 //	relay LISTEN TARGET
 package main
@@ -19,7 +19,7 @@ func main() {
 	}
 	listener, err := net.Listen("tcp", os.Args[1])
 	if err == nil {
-		err = relay.Serve(listener, os.Args[2]) // ends only by an error
+		err = relay.Serve(listener, os.Args[2]) // returns only on error
 	}
 	fmt.Fprintln(os.Stderr, "relay:", err)
 	os.Exit(1)
