@@ -32,14 +32,14 @@ func handBack(t *testing.T, s *suite) {
 		t.Errorf("releasing deleted %d rows", n)
 	}
 	if rows, err := s.rowsOf(ctx, moved+"/%[1/1]"); err != nil || len(rows) > 0 {
-		t.Errorf("rows and links of ours after the release: %v %v", rows, err)
+		t.Errorf("agent rows and links remain after the release: %v %v", rows, err)
 	}
 	then, _, err := s.state(ctx)
 	must.NoError(t, err)
 	s.awaitOwner(ctx, t, "Clouddriver's", s.stockPolls)
 	// Its first cycle is complete: nobody asked for a second one.
 	if rows, err := s.rowsOf(ctx, moved+"/%[1/1]"); err != nil || len(rows) > 0 {
-		t.Errorf("rows and links of ours after a cycle of Clouddriver's: %v %v", rows, err)
+		t.Errorf("agent rows and links remain after Clouddriver's poll: %v %v", rows, err)
 	}
 	all, custom, err := s.state(ctx)
 	must.NoError(t, err)

@@ -60,7 +60,7 @@ func stockErrs(t *testing.T, s *suite) {
 			}
 			for _, one := range c.lacks {
 				if slices.Contains(of[0], one) {
-					t.Errorf("%s: account %s has %s: this is no difference any more", name, p.stock, one)
+					t.Errorf("%s: account %s has %s: the built-in provider no longer differs", name, p.stock, one)
 				}
 			}
 		}
