@@ -19,16 +19,16 @@ import (
 )
 
 // ref names an object.
-type ref struct{ version, kind, namespace, name string }
+type objectRef struct{ version, kind, namespace, name string }
 
-func refOf(o *unstructured.Unstructured) ref {
-	return ref{o.GetAPIVersion(), o.GetKind(), o.GetNamespace(), o.GetName()}
+func refOf(o *unstructured.Unstructured) objectRef {
+	return objectRef{o.GetAPIVersion(), o.GetKind(), o.GetNamespace(), o.GetName()}
 }
 
-func (r ref) String() string { return r.kind + " " + r.namespace + "/" + r.name }
+func (r objectRef) String() string { return r.kind + " " + r.namespace + "/" + r.name }
 
 // merge changes an object by a JSON merge patch.
-func (s *suite) merge(ctx context.Context, r ref, patch map[string]any) error {
+func (s *suite) mergePatch(ctx context.Context, r objectRef, patch map[string]any) error {
 	client, err := s.cluster.Client(ctx, schema.FromAPIVersionAndKind(r.version, r.kind), r.namespace)
 	if err != nil {
 		return err
@@ -44,7 +44,7 @@ func (s *suite) merge(ctx context.Context, r ref, patch map[string]any) error {
 }
 
 // remove deletes an object; what it owns stays if orphans is true.
-func (s *suite) remove(ctx context.Context, r ref, orphans bool) error {
+func (s *suite) deleteObject(ctx context.Context, r objectRef, orphans bool) error {
 	client, err := s.cluster.Client(ctx, schema.FromAPIVersionAndKind(r.version, r.kind), r.namespace)
 	if err != nil {
 		return err
@@ -53,15 +53,15 @@ func (s *suite) remove(ctx context.Context, r ref, orphans bool) error {
 	if orphans {
 		policy = metav1.DeletePropagationOrphan
 	}
-	now := int64(0) // no kubelet is there to end pods
-	err = client.Delete(ctx, r.name, metav1.DeleteOptions{PropagationPolicy: &policy, GracePeriodSeconds: &now})
+	gracePeriod := int64(0) // no kubelet is there to end pods
+	err = client.Delete(ctx, r.name, metav1.DeleteOptions{PropagationPolicy: &policy, GracePeriodSeconds: &gracePeriod})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("delete %s: %w", r, err)
 	}
 	return nil
 }
 
-func (s *suite) uid(ctx context.Context, r ref) (types.UID, error) {
+func (s *suite) uid(ctx context.Context, r objectRef) (types.UID, error) {
 	client, err := s.cluster.Client(ctx, schema.FromAPIVersionAndKind(r.version, r.kind), r.namespace)
 	if err != nil {
 		return "", err
@@ -74,111 +74,114 @@ func (s *suite) uid(ctx context.Context, r ref) (types.UID, error) {
 }
 
 // own makes owner the only owner of an object.
-func (s *suite) own(ctx context.Context, r, owner ref) error {
+func (s *suite) setOwner(ctx context.Context, r, owner objectRef) error {
 	uid, err := s.uid(ctx, owner)
 	if err != nil {
 		return err
 	}
-	return s.merge(ctx, r, metadata("ownerReferences", []any{
+	return s.mergePatch(ctx, r, metadataPatch("ownerReferences", []any{
 		map[string]any{"apiVersion": owner.version, "kind": owner.kind, "name": owner.name, "uid": string(uid)},
 	}))
 }
 
-func metadata(field string, value any) map[string]any {
+func metadataPatch(field string, value any) map[string]any {
 	return map[string]any{"metadata": map[string]any{field: value}}
 }
 
-func annotate(name string, value any) map[string]any {
-	return metadata("annotations", map[string]any{name: value})
+func annotationPatch(name string, value any) map[string]any {
+	return metadataPatch("annotations", map[string]any{name: value})
 }
 
-func spec(values map[string]any) map[string]any { return map[string]any{"spec": values} }
+func specPatch(values map[string]any) map[string]any { return map[string]any{"spec": values} }
 
 const (
-	application = "moniker.spinnaker.io/application"
-	clusterName = "moniker.spinnaker.io/cluster"
+	applicationAnnotation = "moniker.spinnaker.io/application"
+	clusterAnnotation     = "moniker.spinnaker.io/cluster"
 )
 
 // known are objects of the corpus that change.
-func known(kind, name string) ref {
+func corpusRef(kind, name string) objectRef {
 	versions := map[string]string{"Service": "v1", "Pod": "v1", "Ingress": "networking.k8s.io/v1",
 		"NetworkPolicy": "networking.k8s.io/v1", "Rollout": "parity.example.com/v1"}
 	version := versions[kind]
 	if version == "" {
 		version = "apps/v1"
 	}
-	return ref{version, kind, "parity", name}
+	return objectRef{version, kind, "parity", name}
 }
 
 // change is one thing that happens to the corpus.
-type change struct {
-	name string
-	do   func(ctx context.Context, s *suite) error
+type corpusChange struct {
+	name  string
+	apply func(ctx context.Context, s *suite) error
 }
 
-func patched(r ref, patch map[string]any) func(context.Context, *suite) error {
-	return func(ctx context.Context, s *suite) error { return s.merge(ctx, r, patch) }
+func patchStep(r objectRef, patch map[string]any) func(context.Context, *suite) error {
+	return func(ctx context.Context, s *suite) error { return s.mergePatch(ctx, r, patch) }
 }
 
-func removed(r ref, orphans bool) func(context.Context, *suite) error {
-	return func(ctx context.Context, s *suite) error { return s.remove(ctx, r, orphans) }
+func deleteStep(r objectRef, orphans bool) func(context.Context, *suite) error {
+	return func(ctx context.Context, s *suite) error { return s.deleteObject(ctx, r, orphans) }
 }
 
-func templateLabel(name string, value any) map[string]any {
-	return spec(map[string]any{"template": metadata("labels", map[string]any{name: value})})
+func templateLabelPatch(name string, value any) map[string]any {
+	return specPatch(map[string]any{"template": metadataPatch("labels", map[string]any{name: value})})
 }
 
 // changes are those whose effect on views is known to matter, one by one.
-func changes() []change {
-	v0, v1, v2 := known("ReplicaSet", "pay-api-v000"), known("ReplicaSet", "pay-api-v001"),
-		known("ReplicaSet", "pay-api-v002")
-	return []change{
-		{"traffic goes to v000", patched(v0, templateLabel("balanced", "pay"))},
-		{"and away from v001", patched(v1, templateLabel("balanced", nil))},
-		{"v002 is scaled up", patched(v2, spec(map[string]any{"replicas": 2}))},
-		{"a deployment rolls", patched(known("Deployment", "shopfront"), templateLabel("rolled", "yes"))},
-		{"a deployment is scaled down", patched(known("Deployment", "ingest-prod-blue-green-v042"),
-			spec(map[string]any{"replicas": 0}))},
+func fixedChanges() []corpusChange {
+	v0, v1, v2 := corpusRef("ReplicaSet", "pay-api-v000"), corpusRef("ReplicaSet", "pay-api-v001"),
+		corpusRef("ReplicaSet", "pay-api-v002")
+	return []corpusChange{
+		{"traffic goes to v000", patchStep(v0, templateLabelPatch("balanced", "pay"))},
+		{"and away from v001", patchStep(v1, templateLabelPatch("balanced", nil))},
+		{"v002 is scaled up", patchStep(v2, specPatch(map[string]any{"replicas": 2}))},
+		{"a deployment rolls", patchStep(corpusRef("Deployment", "shopfront"), templateLabelPatch("rolled", "yes"))},
+		{"a deployment is scaled down", patchStep(corpusRef("Deployment", "ingest-prod-blue-green-v042"),
+			specPatch(map[string]any{"replicas": 0}))},
 		{"a service selects another server group",
-			patched(known("Service", "pay-admin"),
-				spec(map[string]any{"selector": map[string]any{"admin": nil, "version": "0"}}))},
+			patchStep(corpusRef("Service", "pay-admin"),
+				specPatch(map[string]any{"selector": map[string]any{"admin": nil, "version": "0"}}))},
 		{"a service selects nothing any more",
-			patched(known("Service", "gateway-v001"), spec(map[string]any{"selector": nil}))},
-		{"an ingress has another default", patched(known("Ingress", "entry"), spec(map[string]any{
+			patchStep(corpusRef("Service", "gateway-v001"), specPatch(map[string]any{"selector": nil}))},
+		{"an ingress has another default", patchStep(corpusRef("Ingress", "entry"), specPatch(map[string]any{
 			"defaultBackend": map[string]any{"service": map[string]any{"name": "pay"}},
 		}))},
 		{"an object goes to another application",
-			patched(known("StatefulSet", "ledger"), annotate(application, "moved"))},
-		{"and one to none", patched(known("NetworkPolicy", "front-only-v001"), annotate(application, ""))},
+			patchStep(corpusRef("StatefulSet", "ledger"), annotationPatch(applicationAnnotation, "moved"))},
+		{"and one to none", patchStep(corpusRef("NetworkPolicy", "front-only-v001"), annotationPatch(applicationAnnotation, ""))},
 		{"an application loses its last member",
-			patched(known("ReplicaSet", "like-one"), annotate(application, "axb"))},
+			patchStep(corpusRef("ReplicaSet", "like-one"), annotationPatch(applicationAnnotation, "axb"))},
 		{"a cluster gets a new name",
-			patched(known("Deployment", "unicode"), annotate(clusterName, "deployment anders"))},
-		{"an annotation goes", patched(known("ReplicaSet", "capitals-v007"), annotate(clusterName, nil))},
-		{"the huge annotation goes", patched(ref{"apps/v1", "Deployment", "parity-two", "v1.reports.example.com"},
-			annotate(fillAnnotation, nil))},
+			patchStep(corpusRef("Deployment", "unicode"), annotationPatch(clusterAnnotation, "deployment anders"))},
+		{"an annotation goes", patchStep(corpusRef("ReplicaSet", "capitals-v007"), annotationPatch(clusterAnnotation,
+			nil))},
+		{"the huge annotation goes", patchStep(objectRef{"apps/v1", "Deployment", "parity-two",
+			"v1.reports.example.com"},
+			annotationPatch(fillAnnotation, nil))},
 		{"a pod is not to be cached any more",
-			patched(known("Pod", "pending-v001"), annotate("caching.spinnaker.io/ignore", "true"))},
-		{"and another one is", patched(known("Pod", "out-of-sight"), annotate("caching.spinnaker.io/ignore", "false"))},
-		{"a pod loses its labels and its owners", patched(known("Pod", "two-masters"), map[string]any{
+			patchStep(corpusRef("Pod", "pending-v001"), annotationPatch("caching.spinnaker.io/ignore", "true"))},
+		{"and another one is", patchStep(corpusRef("Pod", "out-of-sight"),
+			annotationPatch("caching.spinnaker.io/ignore", "false"))},
+		{"a pod loses its labels and its owners", patchStep(corpusRef("Pod", "two-masters"), map[string]any{
 			"metadata": map[string]any{"labels": nil, "ownerReferences": nil},
 		})},
 		{"an object gets a cached owner", func(ctx context.Context, s *suite) error {
-			return s.own(ctx, known("ReplicaSet", "leased-v001"), known("Deployment", "shopfront"))
+			return s.setOwner(ctx, corpusRef("ReplicaSet", "leased-v001"), corpusRef("Deployment", "shopfront"))
 		}},
 		{"an object gets a finalizer", func(ctx context.Context, s *suite) error {
-			return s.merge(ctx, known("ReplicaSet", "canary-6d4f"),
-				metadata("finalizers", []any{"parity.example.com/stays"}))
+			return s.mergePatch(ctx, corpusRef("ReplicaSet", "canary-6d4f"),
+				metadataPatch("finalizers", []any{"parity.example.com/stays"}))
 		}},
-		{"its owner goes", removed(known("Rollout", "canary"), true)},
-		{"a daemon set's pods are left behind", removed(known("DaemonSet", "shipper"), true)},
-		{"a server group goes with its pods", removed(known("ReplicaSet", "nobodys"), false)},
-		{"a service goes", removed(known("Service", "shopfront"), false)},
+		{"its owner goes", deleteStep(corpusRef("Rollout", "canary"), true)},
+		{"a daemon set's pods are left behind", deleteStep(corpusRef("DaemonSet", "shipper"), true)},
+		{"a server group goes with its pods", deleteStep(corpusRef("ReplicaSet", "nobodys"), false)},
+		{"a service goes", deleteStep(corpusRef("Service", "shopfront"), false)},
 		{"and comes again", func(ctx context.Context, s *suite) error {
 			return s.cluster.Create(ctx, []*unstructured.Unstructured{{Object: map[string]any{
 				"apiVersion": "v1", "kind": "Service",
 				"metadata": map[string]any{"name": "shopfront", "namespace": "parity",
-					"annotations": map[string]any{application: "front", clusterName: "service shopfront"}},
+					"annotations": map[string]any{applicationAnnotation: "front", clusterAnnotation: "service shopfront"}},
 				"spec": map[string]any{"selector": map[string]any{"rolled": "yes"},
 					"ports": []any{map[string]any{"port": int64(80)}}},
 			}}})
@@ -191,19 +194,19 @@ func changes() []change {
 func (s *suite) churn(t *testing.T) {
 	t.Helper()
 	ctx := must.Context(t, 2*time.Minute)
-	for _, c := range changes() {
-		if err := c.do(ctx, s); err != nil {
+	for _, c := range fixedChanges() {
+		if err := c.apply(ctx, s); err != nil {
 			t.Fatalf("%s: %v", c.name, err)
 		}
 	}
 	late, err := golden.Objects(testdata, "testdata/late/*.yaml")
 	must.NoError(t, err)
 	must.NoError(t, s.cluster.Create(ctx, append(late, s.objects(20)...)))
-	must.NoError(t, s.randomChanges(ctx, s.generator, 40))
+	must.NoError(t, s.applyRandomChanges(ctx, s.generator, 40))
 }
 
 // randomChanges change so many objects of the namespace of random ones.
-func (s *suite) randomChanges(ctx context.Context, g *generator, count int) error {
+func (s *suite) applyRandomChanges(ctx context.Context, g *generator, count int) error {
 	objects, err := s.cluster.List(ctx)
 	if err != nil {
 		return err
@@ -219,39 +222,41 @@ func (s *suite) randomChanges(ctx context.Context, g *generator, count int) erro
 	for range count {
 		o, owner := candidates[g.IntN(len(candidates))], candidates[g.IntN(len(candidates))]
 		// it may have been deleted before
-		if err := s.randomChange(ctx, g, o, owner); err != nil && !apierrors.IsNotFound(err) {
+		if err := s.applyRandomChange(ctx, g, o, owner); err != nil && !apierrors.IsNotFound(err) {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *suite) randomChange(ctx context.Context, g *generator, o, owner *unstructured.Unstructured) error {
+func (s *suite) applyRandomChange(ctx context.Context, g *generator, o, owner *unstructured.Unstructured) error {
 	r := refOf(o)
 	switch g.IntN(6) {
 	case 0:
-		return s.remove(ctx, r, g.IntN(2) == 0)
+		return s.deleteObject(ctx, r, g.IntN(2) == 0)
 	case 1:
-		return s.merge(ctx, r, annotate(application, pick[any](g, "random", "chance", "late", "", nil)))
+		return s.mergePatch(ctx, r, annotationPatch(applicationAnnotation, pick[any](g, "random", "chance", "late", "",
+			nil)))
 	case 2:
-		return s.merge(ctx, r, metadata("labels", map[string]any{"color": pick[any](g, "red", "green", nil),
+		return s.mergePatch(ctx, r, metadataPatch("labels", map[string]any{"color": pick[any](g, "red", "green", nil),
 			"shape": nil, "n" + strconv.Itoa(g.IntN(9)): "v"}))
 	case 3:
 		if refOf(owner) == r {
 			return nil
 		}
-		return s.own(ctx, r, refOf(owner))
+		return s.setOwner(ctx, r, refOf(owner))
 	case 4:
-		return s.merge(ctx, r, annotate(clusterName, pick[any](g, "shared cluster", "another", nil)))
+		return s.mergePatch(ctx, r, annotationPatch(clusterAnnotation, pick[any](g, "shared cluster", "another", nil)))
 	}
 	switch o.GetKind() {
 	case "Deployment", "ReplicaSet", "StatefulSet":
-		return s.merge(ctx, r,
-			spec(map[string]any{"replicas": g.IntN(4),
-				"template": metadata("labels", map[string]any{"tier": pick(g, "front", "back", "side")})}))
+		return s.mergePatch(ctx, r,
+			specPatch(map[string]any{"replicas": g.IntN(4),
+				"template": metadataPatch("labels", map[string]any{"tier": pick(g, "front", "back", "side")})}))
 	case "Service":
-		return s.merge(ctx, r,
-			spec(map[string]any{"selector": pick(g, nil, map[string]any{"tier": pick(g, "front", "back", "side")})}))
+		return s.mergePatch(ctx, r,
+			specPatch(map[string]any{"selector": pick(g, nil, map[string]any{"tier": pick(g, "front", "back",
+				"side")})}))
 	}
-	return s.merge(ctx, r, annotate("parity.example.com/random", "changed"))
+	return s.mergePatch(ctx, r, annotationPatch("parity.example.com/random", "changed"))
 }

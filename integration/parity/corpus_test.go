@@ -18,7 +18,7 @@ var testdata embed.FS
 
 // oddities are objects of the golden corpus on which stock Clouddriver errs; they are compared by themselves: see
 // stock_test.go.
-var oddities = map[string]bool{
+var stockBugObjects = map[string]bool{
 	"Service golden/shop-all":         true,
 	"Service golden/back-unannotated": true,
 	"Service golden/owned-service":    true, // of application Web, beside web
@@ -28,7 +28,7 @@ var oddities = map[string]bool{
 }
 
 // leastObjects is what the corpus must not fall below.
-const leastObjects = 60
+const minObjects = 60
 
 // fixedCorpus is the golden corpus, without what stock Clouddriver errs on and events, and the suite's own.
 func fixedCorpus() ([]*unstructured.Unstructured, error) {
@@ -41,7 +41,7 @@ func fixedCorpus() ([]*unstructured.Unstructured, error) {
 		return nil, err
 	}
 	objects = slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool {
-		return o.GetKind() == "Event" || oddities[o.GetKind()+" "+o.GetNamespace()+"/"+o.GetName()]
+		return o.GetKind() == "Event" || stockBugObjects[o.GetKind()+" "+o.GetNamespace()+"/"+o.GetName()]
 	})
 	for _, o := range objects {
 		// Its pod waits for a volume that never comes; the scheduler would try again and again, and change the pod each
@@ -49,7 +49,7 @@ func fixedCorpus() ([]*unstructured.Unstructured, error) {
 		unstructured.RemoveNestedField(o.Object, "spec", "volumeClaimTemplates")
 	}
 	for _, o := range own {
-		fill(o)
+		expandFillAnnotation(o)
 	}
 	return append(objects, own...), nil
 }
@@ -57,7 +57,7 @@ func fixedCorpus() ([]*unstructured.Unstructured, error) {
 // fillAnnotation asks for so many characters of annotation, too many to read in a file.
 const fillAnnotation = "parity.example.com/fill"
 
-func fill(o *unstructured.Unstructured) {
+func expandFillAnnotation(o *unstructured.Unstructured) {
 	annotations := o.GetAnnotations()
 	if n, err := strconv.Atoi(annotations[fillAnnotation]); err == nil {
 		annotations[fillAnnotation] = strings.Repeat("größe ", n/6)

@@ -26,28 +26,28 @@ type view struct {
 	pair  int // whose accounts are named; a view of all accounts compares all pairs
 }
 
-func (v view) shared() bool { return !strings.Contains(v.path, masked) }
+func (v view) isShared() bool { return !strings.Contains(v.path, accountPlaceholder) }
 
 // count is what came of a class of views: how many were compared, of these had content, and differed.
-type count struct{ compared, full, different int }
+type viewCounts struct{ compared, withContent, different int }
 
 // crawl compares views, and those that they lead to.
-type crawl struct {
+type crawler struct {
 	*suite
-	part, turn uint32 // one of so many views is compared, and which one
+	shards, shard uint32 // one of so many views is compared, and which one
 
 	mu          sync.Mutex      // of what is below
 	seen        map[string]bool // by pair and path
-	next        []view
-	counts      map[string]*count
+	queue       []view
+	counts      map[string]*viewCounts
 	differences map[string]string // by path
 }
 
-func (s *suite) crawl(t *testing.T, part, turn uint32) *crawl {
+func (s *suite) crawl(t *testing.T, shards, shard uint32) *crawler {
 	t.Helper()
-	c := &crawl{suite: s, part: part, turn: turn, seen: map[string]bool{}, counts: map[string]*count{},
+	c := &crawler{suite: s, shards: shards, shard: shard, seen: map[string]bool{}, counts: map[string]*viewCounts{},
 		differences: map[string]string{}}
-	roots, err := s.roots(t.Context())
+	roots, err := s.rootViews(t.Context())
 	must.NoError(t, err)
 	c.add(roots...)
 	must.NoError(t, c.run(t.Context()))
@@ -55,15 +55,15 @@ func (s *suite) crawl(t *testing.T, part, turn uint32) *crawl {
 }
 
 // crawled compares the views of the cluster as it is, or one of so many. They agree.
-func (s *suite) crawled(t *testing.T, part, turn uint32) map[string]*count {
+func (s *suite) compareViews(t *testing.T, shards, shard uint32) map[string]*viewCounts {
 	t.Helper()
-	c := s.crawl(t, part, turn)
-	c.tell(t, 20)
+	c := s.crawl(t, shards, shard)
+	c.reportDifferences(t, 20)
 	return c.counts
 }
 
 // tell fails the test for views that differ, and shows so many of them.
-func (c *crawl) tell(t *testing.T, limit int) {
+func (c *crawler) reportDifferences(t *testing.T, limit int) {
 	t.Helper()
 	for i, path := range slices.Sorted(maps.Keys(c.differences)) {
 		if i == limit {
@@ -74,19 +74,19 @@ func (c *crawl) tell(t *testing.T, limit int) {
 	}
 }
 
-func (c *crawl) add(views ...view) {
+func (c *crawler) add(views ...view) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, v := range views {
-		if v.shared() {
+		if v.isShared() {
 			v.pair = 0
 		}
-		if c.pairs[v.pair].everything && !v.shared() && !sampled(v) || !oneOf(c.part, c.turn, v.path+"?") {
+		if c.pairs[v.pair].allKinds && !v.isShared() && !isSampled(v) || !inShard(c.shards, c.shard, v.path+"?") {
 			continue
 		}
-		if at := fmt.Sprint(v.pair, v.path); !c.seen[at] {
-			c.seen[at] = true
-			c.next = append(c.next, v)
+		if key := fmt.Sprint(v.pair, v.path); !c.seen[key] {
+			c.seen[key] = true
+			c.queue = append(c.queue, v)
 		}
 	}
 }
@@ -94,25 +94,25 @@ func (c *crawl) add(views ...view) {
 // sampled tells whether a view of the second pair's accounts is among those that are compared. What its default kinds
 // look like, the first pair shows; of the views of one account every fourth is enough, and all that custom resources
 // have.
-func sampled(v view) bool {
-	return oneOf(4, 0, v.path) || strings.Contains(v.path, "CronTab") || strings.HasPrefix(v.path, "/search")
+func isSampled(v view) bool {
+	return inShard(4, 0, v.path) || strings.Contains(v.path, "CronTab") || strings.HasPrefix(v.path, "/search")
 }
 
 // oneOf tells whether a text belongs to part i of n, by its hash.
-func oneOf(n, i uint32, text string) bool {
+func inShard(n, i uint32, text string) bool {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(text))
 	return hash.Sum32()%n == i
 }
 
 // run compares until no view leads to another one.
-func (c *crawl) run(ctx context.Context) error {
-	for len(c.next) > 0 {
-		now := c.next
-		c.next = nil
+func (c *crawler) run(ctx context.Context) error {
+	for len(c.queue) > 0 {
+		batch := c.queue
+		c.queue = nil
 		group, ctx := errgroup.WithContext(ctx)
 		group.SetLimit(4)
-		for _, v := range now {
+		for _, v := range batch {
 			group.Go(func() error { return c.compare(ctx, v) })
 		}
 		if err := group.Wait(); err != nil {
@@ -123,48 +123,48 @@ func (c *crawl) run(ctx context.Context) error {
 }
 
 // compare asks for a view and compares what it says of the accounts of a pair; what they have in common is followed.
-func (c *crawl) compare(ctx context.Context, v view) error {
-	pairs := []pair{c.pairs[v.pair]}
-	var answer any
-	if v.shared() {
+func (c *crawler) compare(ctx context.Context, v view) error {
+	pairs := []accountPair{c.pairs[v.pair]}
+	var response any
+	if v.isShared() {
 		pairs = c.pairs
 		var err error
-		if answer, err = c.get(ctx, v.path); err != nil {
+		if response, err = c.get(ctx, v.path); err != nil {
 			return err
 		}
 	}
 	for _, p := range pairs {
 		var parts [2]any
 		for i, account := range p.accounts() {
-			answer := answer
-			if !v.shared() {
+			response := response
+			if !v.isShared() {
 				var err error
-				if answer, err = c.get(ctx, pathFor(v.path, url.PathEscape(account))); err != nil {
+				if response, err = c.get(ctx, pathFor(v.path, url.PathEscape(account))); err != nil {
 					return err
 				}
 			}
-			parts[i], _ = c.projection(account, v.shared()).of(answer)
+			parts[i], _ = c.projection(account, v.isShared()).apply(response)
 		}
-		c.judge(v, p, parts)
+		c.recordComparison(v, p, parts)
 		for _, part := range parts {
-			c.add(c.lead(v, part)...)
+			c.add(c.linkedViews(v, part)...)
 		}
 	}
 	return nil
 }
 
-func (c *crawl) judge(v view, p pair, parts [2]any) {
+func (c *crawler) recordComparison(v view, p accountPair, parts [2]any) {
 	difference := cmp.Diff(parts[0], parts[1])
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.counts[v.class]
 	if n == nil {
-		n = &count{}
+		n = &viewCounts{}
 		c.counts[v.class] = n
 	}
 	n.compared++
-	if !empty(parts[0]) {
-		n.full++
+	if !isEmpty(parts[0]) {
+		n.withContent++
 	}
 	if difference != "" {
 		n.different++
@@ -173,15 +173,15 @@ func (c *crawl) judge(v view, p pair, parts [2]any) {
 }
 
 // empty tells whether a view says nothing: that something is not there, or a list or object of nothing.
-func empty(part any) bool {
+func isEmpty(part any) bool {
 	switch v := part.(type) {
 	case nil:
 		return true
 	case []any:
-		return !slices.ContainsFunc(v, func(item any) bool { return !empty(item) })
+		return !slices.ContainsFunc(v, func(item any) bool { return !isEmpty(item) })
 	case map[string]any:
 		if results, ok := v["results"]; ok { // of a search
-			return empty(results)
+			return isEmpty(results)
 		}
 		return len(v) == 0 || v["status"] != nil && v["message"] != nil
 	}

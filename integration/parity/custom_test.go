@@ -17,36 +17,37 @@ import (
 // customKinds has a kind defined, used and taken away again while all runs: rows and views follow, and what Clouddriver
 // knows of the account does. The application has other members: as in stock Clouddriver, custom resources do not make
 // one exist.
-func customKinds(t *testing.T, s *suite) {
+func testCustomKinds(t *testing.T, s *suite) {
 	ctx := must.Context(t, 3*time.Minute)
 	const kind, app = "Gadget.come.example.com", "canary"
-	definition := ref{"apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "gadgets.come.example.com"}
-	gadget := ref{"come.example.com/v1", "Gadget", "parity", "first"}
-	known := func(ctx context.Context) (views, rows, account bool, err error) {
+	definition := objectRef{"apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "gadgets.come.example.com"}
+	gadget := objectRef{"come.example.com/v1", "Gadget", "parity", "first"}
+	lookUpKind := func(ctx context.Context) (views, rows, account bool, err error) {
 		view, err := s.get(ctx, "/applications/"+app+"/rawResources")
 		if err != nil {
 			return false, false, false, err
 		}
-		have, err := s.versionsOf(ctx, everything)
+		cached, err := s.cachedVersions(ctx, allKindsAccount)
 		if err != nil {
 			return false, false, false, err
 		}
-		for id := range have {
+		for id := range cached {
 			rows = rows || strings.Contains(id, kind)
 		}
-		credentials, err := s.get(ctx, "/credentials/"+everything)
+		credentials, err := s.get(ctx, "/credentials/"+allKindsAccount)
 		if err != nil {
 			return false, false, false, err
 		}
 		resources, _ := view.([]any)
 		for _, resource := range resources {
-			views = views || text(resource, "kind") == kind && text(resource, "account") == everything
+			views = views || stringField(resource, "kind") == kind &&
+				stringField(resource, "account") == allKindsAccount
 		}
-		return views, rows, text(member(credentials, "spinnakerKindMap"), kind) != "", nil
+		return views, rows, stringField(fieldOf(credentials, "spinnakerKindMap"), kind) != "", nil
 	}
-	is := func(want bool) func(context.Context) error {
+	checkPresence := func(want bool) func(context.Context) error {
 		return func(ctx context.Context) error {
-			views, rows, account, err := known(ctx)
+			views, rows, account, err := lookUpKind(ctx)
 			if err == nil && slices.Contains([]bool{views, rows, account}, !want) {
 				err = fmt.Errorf("in views: %v, in rows: %v, known of the account: %v; want %v", views, rows, account,
 					want)
@@ -54,7 +55,7 @@ func customKinds(t *testing.T, s *suite) {
 			return err
 		}
 	}
-	must.NoError(t, is(false)(ctx))
+	must.NoError(t, checkPresence(false)(ctx))
 	for range 2 {
 		must.NoError(t, s.cluster.Create(ctx, []*unstructured.Unstructured{{Object: map[string]any{
 			"apiVersion": definition.version, "kind": definition.kind,
@@ -68,14 +69,14 @@ func customKinds(t *testing.T, s *suite) {
 		}}}))
 		object := &unstructured.Unstructured{Object: map[string]any{"apiVersion": gadget.version, "kind": gadget.kind,
 			"metadata": map[string]any{"name": gadget.name, "namespace": gadget.namespace,
-				"annotations": map[string]any{application: app}}}}
+				"annotations": map[string]any{applicationAnnotation: app}}}}
 		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
 			return s.cluster.Create(ctx, []*unstructured.Unstructured{object})
 		}))
-		must.NoError(t, testenv.Wait(ctx, is(true)))
-		must.NoError(t, s.remove(ctx, definition, false))
-		must.NoError(t, testenv.Wait(ctx, is(false)))
+		must.NoError(t, testenv.Wait(ctx, checkPresence(true)))
+		must.NoError(t, s.deleteObject(ctx, definition, false))
+		must.NoError(t, testenv.Wait(ctx, checkPresence(false)))
 	}
 	// Nothing else has come or gone.
-	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.asInTheCluster(ctx, s.pairs[1]) }))
+	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.checkAgentInSync(ctx, s.pairs[1]) }))
 }

@@ -9,13 +9,14 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-func TestTheTableOfADocumentIsReplacedByARuns(t *testing.T) {
+func TestWriteTable_ReplacesOnlyTheTable(t *testing.T) {
 	document := filepath.Join(t.TempDir(), "README.md")
 	text, err := os.ReadFile("README.md")
 	must.NoError(t, err)
 	must.NoError(t, os.WriteFile(document, text, 0o600))
-	r := rounds{"corpus": {"/search?q": {compared: 3, full: 2}, "/applications": {compared: 1, full: 1}},
-		"churn": {"/search?q=APP": {compared: 5, full: 4, different: 1}}}
+	r := roundResults{"corpus": {"/search?q": {compared: 3, withContent: 2}, "/applications": {compared: 1,
+		withContent: 1}},
+		"churn": {"/search?q=APP": {compared: 5, withContent: 4, different: 1}}}
 	writeTable(t, document, r.columns("9.9"))
 	changed, err := os.ReadFile(document)
 	must.NoError(t, err)

@@ -27,13 +27,13 @@ func TestMain(m *testing.M) {
 }
 
 // pair is a stock account and an agent's account that show the same.
-type pair struct {
+type accountPair struct {
 	stock, agent string
 	// everything tells whether the pair caches all kinds, not only those of Spinnaker's screens.
-	everything bool
+	allKinds bool
 }
 
-func (p pair) accounts() [2]string { return [2]string{p.stock, p.agent} }
+func (p accountPair) accounts() [2]string { return [2]string{p.stock, p.agent} }
 
 // suite is an environment with two pairs of accounts of one cluster.
 type suite struct {
@@ -41,30 +41,30 @@ type suite struct {
 
 	cluster *golden.Cluster
 	db      *sql.DB
-	pairs   []pair
+	pairs   []accountPair
 	*generator
 }
 
 // everything is the name of the second pair.
-const everything = "everything"
+const allKindsAccount = "everything"
 
 // moved is an account of the agent that Clouddriver's configuration has too, with so many polls, by namespaces: see
 // handBack.
 const (
-	moved        = "handed-over"
-	movedThreads = 2
+	handoverAccount      = "handed-over"
+	handoverCacheThreads = 2
 )
 
 // omitted are kinds that the second pair leaves out: Kubernetes no longer has the first two, and stock Clouddriver's
 // whole poll would fail of them; events never rest.
-var omitted = []string{"podPreset", "podSecurityPolicy", "event"}
+var omittedKinds = []string{"podPreset", "podSecurityPolicy", "event"}
 
 // customResources makes server groups of a custom resource, and leaves others to be found.
 var customResources = []any{map[string]any{"kubernetesKind": "CronTab.stable.example.com",
 	"spinnakerKind": "serverGroups"}}
 
 // up brings an environment up whose cluster holds the corpus and random objects.
-func up(t testing.TB, version string, seed uint64) *suite {
+func newSuite(t testing.TB, version string, seed uint64) *suite {
 	t.Helper()
 	g := newGenerator(seed)
 	env := testenv.UpForTest(t, testenv.Options{
@@ -72,9 +72,9 @@ func up(t testing.TB, version string, seed uint64) *suite {
 		ConfigureAgent: configureAgent,
 		Populate:       func(ctx context.Context, kubeconfig string) error { return populate(ctx, kubeconfig, g) },
 	})
-	s := &suite{Env: env, generator: g, pairs: []pair{
+	s := &suite{Env: env, generator: g, pairs: []accountPair{
 		{stock: env.Clusters[0].StockAccount, agent: env.Clusters[0].Account},
-		{stock: everything + "-stock", agent: everything, everything: true},
+		{stock: allKindsAccount + "-stock", agent: allKindsAccount, allKinds: true},
 	}}
 	var err error
 	s.cluster, err = golden.OpenCluster(env.Clusters[0].Kubeconfig)
@@ -82,7 +82,7 @@ func up(t testing.TB, version string, seed uint64) *suite {
 	s.db, err = sql.Open("mysql", env.MySQL.DSN)
 	must.NoError(t, err)
 	t.Cleanup(func() { _ = s.db.Close() })
-	must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), s.accountsLoaded))
+	must.NoError(t, testenv.Wait(must.Context(t, 2*time.Minute), s.checkAccountsLoaded))
 	return s
 }
 
@@ -91,14 +91,14 @@ func up(t testing.TB, version string, seed uint64) *suite {
 func configureClouddriver(config map[string]any) {
 	kubernetes := config["kubernetes"].(map[string]any)
 	// It holds for all stock accounts; the first one narrows it by its kinds.
-	kubernetes["cache"] = map[string]any{"cacheAll": true, "cacheOmitKinds": omitted}
+	kubernetes["cache"] = map[string]any{"cacheAll": true, "cacheOmitKinds": omittedKinds}
 	first := kubernetes["accounts"].([]any)[0].(map[string]any)
 	second := maps.Clone(first)
 	first["kinds"] = defaultKinds()
-	second["name"], second["cacheAllApplicationRelationships"], second["customResources"] = everything+"-stock", true,
-		customResources
+	second["name"], second["cacheAllApplicationRelationships"], second["customResources"] = allKindsAccount+"-stock",
+		true, customResources
 	third := maps.Clone(first)
-	third["name"], third["cacheThreads"] = moved, movedThreads
+	third["name"], third["cacheThreads"] = handoverAccount, handoverCacheThreads
 	kubernetes["accounts"] = []any{first, second, third}
 	config["sql"].(map[string]any)["agent"] = map[string]any{"poll": map[string]any{
 		"intervalSeconds": pollInterval, "errorIntervalSeconds": pollErrorInterval, "timeoutSeconds": pollTimeout,
@@ -106,20 +106,20 @@ func configureClouddriver(config map[string]any) {
 }
 
 func configureBridge(config map[string]any) {
-	config["cache"] = map[string]any{"policies": []any{map[string]any{"accounts": []string{everything}, "all": true,
-		"omitKinds": omitted}}}
+	config["cache"] = map[string]any{"policies": []any{map[string]any{"accounts": []string{allKindsAccount},
+		"all": true, "omitKinds": omittedKinds}}}
 }
 
 func configureAgent(config map[string]any) {
 	kubernetes := config["kubernetes"].(map[string]any)
 	accounts := kubernetes["accounts"].([]any)
 	second := maps.Clone(accounts[0].(map[string]any))
-	second["name"], second["cacheAllApplicationRelationships"], second["customResources"] = everything, true,
+	second["name"], second["cacheAllApplicationRelationships"], second["customResources"] = allKindsAccount, true,
 		customResources
 	// The stock account's kinds narrow some views too.
 	accounts[0].(map[string]any)["kinds"] = defaultKinds()
 	third := maps.Clone(accounts[0].(map[string]any))
-	third["name"] = moved
+	third["name"] = handoverAccount
 	kubernetes["accounts"] = append(accounts, second, third)
 }
 
@@ -131,7 +131,7 @@ func defaultKinds() []string {
 	return kinds
 }
 
-func (s *suite) accountsLoaded(ctx context.Context) error {
+func (s *suite) checkAccountsLoaded(ctx context.Context) error {
 	names, err := s.REST().Accounts(ctx)
 	if err != nil {
 		return err
@@ -146,5 +146,6 @@ func (s *suite) accountsLoaded(ctx context.Context) error {
 
 // accounts are the names of all accounts.
 func (s *suite) accounts() []string {
-	return []string{s.Clusters[0].StockAccount, s.Clusters[0].Account, everything + "-stock", everything, moved}
+	return []string{s.Clusters[0].StockAccount, s.Clusters[0].Account, allKindsAccount + "-stock", allKindsAccount,
+		handoverAccount}
 }

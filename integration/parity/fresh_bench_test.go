@@ -27,9 +27,9 @@ func BenchmarkViews_DelayAfterOperation(b *testing.B) {
 		b.Run(version, func(b *testing.B) {
 			var views, rows []time.Duration
 			for b.Loop() {
-				s := up(b, version, seed.Get(b))
+				s := newSuite(b, version, seed.Get(b))
 				must.NoError(b, testenv.Wait(must.Context(b, 5*time.Minute),
-					func(ctx context.Context) error { return s.asInTheCluster(ctx, s.pairs[0]) }))
+					func(ctx context.Context) error { return s.checkAgentInSync(ctx, s.pairs[0]) }))
 				for _, delay := range runOperations(b, s) {
 					views, rows = append(views, delay.view), append(rows, delay.rows)
 				}

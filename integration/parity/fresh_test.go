@@ -22,15 +22,15 @@ type effect struct {
 	name      string
 	operation testenv.Op
 	// path and shows are of a view that tells it; "": none does, its row is all that there is.
-	path  string
-	shows func(view any) bool
+	path      string
+	isVisible func(view any) bool
 	// given is what the cluster needs to have done before; nil: nothing.
-	given func(context.Context) error
+	precondition func(context.Context) error
 }
 
 // fresh runs each of Clouddriver's operations on the agent's account. The cached view must show each effect, and the
 // rows must match the cluster, without a poll or a refresh. BenchmarkViews_DelayAfterOperation checks how soon.
-func fresh(t *testing.T, s *suite) { runOperations(t, s) }
+func testOperationEffects(t *testing.T, s *suite) { runOperations(t, s) }
 
 // effectDelay is the time from a completed task until the view shows its effect, and from then until all rows match
 // the cluster.
@@ -43,10 +43,10 @@ func runOperations(t testing.TB, s *suite) []effectDelay {
 	st := &scenario.Application{REST: s.REST(), Kube: kube, Account: s.pairs[0].agent, App: "fresh", Namespace: "fresh"}
 	must.NoError(t, st.EnsureNamespace(must.Context(t, effectTimeout)))
 	var delays []effectDelay
-	for _, e := range append(effects(st), workloadEffects(st)...) {
+	for _, e := range append(basicEffects(st), workloadEffects(st)...) {
 		ctx := must.Context(t, effectTimeout)
-		if e.given != nil {
-			must.NoError(t, testenv.Wait(ctx, e.given))
+		if e.precondition != nil {
+			must.NoError(t, testenv.Wait(ctx, e.precondition))
 		}
 		task, _, err := s.REST().Run(ctx, e.operation)
 		must.NoError(t, err)
@@ -54,12 +54,14 @@ func runOperations(t testing.TB, s *suite) []effectDelay {
 			t.Fatalf("%s: %v", e.name, &scenario.TaskError{Task: task})
 		}
 		completed := time.Now()
-		if err := testenv.Wait(ctx, func(ctx context.Context) error { return s.shown(ctx, e) }); err != nil {
+		if err := testenv.Wait(ctx, func(ctx context.Context) error { return s.checkVisible(ctx, e) }); err != nil {
 			t.Fatalf("%s: the task is complete, but the view does not show it: %v", e.name, err)
 		}
-		shown := time.Now()
-		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.asInTheCluster(ctx, s.pairs[0]) }))
-		delay := effectDelay{view: shown.Sub(completed), rows: time.Since(shown)}
+		visibleAt := time.Now()
+		must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error {
+			return s.checkAgentInSync(ctx, s.pairs[0])
+		}))
+		delay := effectDelay{view: visibleAt.Sub(completed), rows: time.Since(visibleAt)}
 		delays = append(delays, delay)
 		t.Logf("%-40s in the view %4d ms after the task", e.name, delay.view.Milliseconds())
 	}
@@ -67,88 +69,93 @@ func runOperations(t testing.TB, s *suite) []effectDelay {
 }
 
 // shown tells whether an effect is in its view.
-func (s *suite) shown(ctx context.Context, e effect) error {
+func (s *suite) checkVisible(ctx context.Context, e effect) error {
 	if e.path == "" {
-		return s.asInTheCluster(ctx, s.pairs[0])
+		return s.checkAgentInSync(ctx, s.pairs[0])
 	}
 	view, err := s.get(ctx, e.path)
 	if err != nil {
 		return err
 	}
-	if !e.shows(view) {
+	if !e.isVisible(view) {
 		return fmt.Errorf("GET %s: %.500v", e.path, view)
 	}
 	return nil
 }
 
 // asInTheCluster tells whether the rows of a pair's agent's account are the cluster's objects, each as it is.
-func (s *suite) asInTheCluster(ctx context.Context, p pair) error {
-	all, custom, err := s.state(ctx)
+func (s *suite) checkAgentInSync(ctx context.Context, p accountPair) error {
+	all, custom, err := s.readClusterState(ctx)
 	if err != nil {
 		return err
 	}
-	return s.shows(ctx, p.agent, p.rows(all, custom), true)
+	return s.checkRows(ctx, p.agent, p.expectedRows(all, custom), true)
 }
 
 // effects are operations one after the other.
-func effects(st *scenario.Application) []effect {
+func basicEffects(st *scenario.Application) []effect {
 	manifests := st.Manifests(2, "one")
 	account, namespace := st.Account, st.Namespace
 	balancer := "/kubernetes/loadBalancers/" + account + "/" + namespace + "/service%20fresh-front"
 	managers := "/applications/fresh/serverGroupManagers"
 	replicaSet := "/serverGroups/" + account + "/" + namespace + "/replicaSet%20fresh-set-v000"
-	there := func(view any) bool { return !empty(view) }
-	gone := func(view any) bool { return empty(view) }
-	on := func(operation, name string, more map[string]any) testenv.Op {
-		return operationOn(st, operation, name, more)
+	isPresent := func(view any) bool { return !isEmpty(view) }
+	isAbsent := func(view any) bool { return isEmpty(view) }
+	manifestOp := func(operation, name string, extra map[string]any) testenv.Op {
+		return operationOn(st, operation, name, extra)
 	}
-	labelled := func(label string) func(any) bool {
+	hasLabel := func(label string) func(any) bool {
 		return func(view any) bool {
-			if items := list(view); len(items) > 0 {
+			if items := asList(view); len(items) > 0 {
 				view = items[0]
 			}
-			return text(member(view, "labels"), "fresh") == label
+			return stringField(fieldOf(view, "labels"), "fresh") == label
 		}
 	}
 	merge := map[string]any{"mergeStrategy": "strategic", "record": false}
 	return []effect{
-		{"deploy a service", testenv.Deploy(account, st.App, manifests[1]), balancer, there, nil},
-		{"deploy a deployment", testenv.Deploy(account, st.App, manifests[0], manifests[2]), managers, there, nil},
-		{"deploy a replica set", testenv.Deploy(account, st.App, replicaSetManifest(namespace)), replicaSet, there,
+		{"deploy a service", testenv.Deploy(account, st.App, manifests[1]), balancer, isPresent, nil},
+		{"deploy a deployment", testenv.Deploy(account, st.App, manifests[0], manifests[2]), managers, isPresent, nil},
+		{"deploy a replica set", testenv.Deploy(account, st.App, replicaSetManifest(namespace)), replicaSet, isPresent,
 			nil},
-		{"scale the replica set", on("scaleManifest", "replicaSet fresh-set-v000", map[string]any{"replicas": 2}),
+		{"scale the replica set", manifestOp("scaleManifest", "replicaSet fresh-set-v000",
+			map[string]any{"replicas": 2}),
 			replicaSet, func(view any) bool {
-				desired, _ := member(member(view, "capacity"), "desired").(float64)
+				desired, _ := fieldOf(fieldOf(view, "capacity"), "desired").(float64)
 				return desired == 2
 			}, nil},
-		{"patch the service", on("patchManifest", "service fresh-front", map[string]any{
-			"source": "text", "options": merge, "patchBody": metadata("labels", map[string]any{"fresh": "patched"}),
-		}), balancer, labelled("patched"), nil},
-		{"patch the replica set", on("patchManifest", "replicaSet fresh-set-v000", map[string]any{
-			"source": "text", "options": merge, "patchBody": metadata("labels", map[string]any{"fresh": "patched"}),
-		}), replicaSet, labelled("patched"), nil},
-		{"deploy the service again", testenv.Deploy(account, st.App, relabelled(manifests[1], "again")), balancer,
-			labelled("again"), nil},
+		{"patch the service", manifestOp("patchManifest", "service fresh-front", map[string]any{
+			"source": "text", "options": merge, "patchBody": metadataPatch("labels",
+				map[string]any{"fresh": "patched"}),
+		}), balancer, hasLabel("patched"), nil},
+		{"patch the replica set", manifestOp("patchManifest", "replicaSet fresh-set-v000", map[string]any{
+			"source": "text", "options": merge, "patchBody": metadataPatch("labels",
+				map[string]any{"fresh": "patched"}),
+		}), replicaSet, hasLabel("patched"), nil},
+		{"deploy the service again", testenv.Deploy(account, st.App, withLabel(manifests[1], "again")), balancer,
+			hasLabel("again"), nil},
 		{"deploy to a new application", testenv.Deploy(account, "fresher", replicaSetNamed(namespace, "fresher-set")),
-			"/applications/fresher/clusters/" + account, there, nil},
-		{"delete it, and the application with it", on("deleteManifest", "replicaSet fresher-set-v000",
+			"/applications/fresher/clusters/" + account, isPresent, nil},
+		{"delete it, and the application with it", manifestOp("deleteManifest", "replicaSet fresher-set-v000",
 			map[string]any{"options": map[string]any{"cascading": true}}),
-			"/applications/fresher", gone, nil},
-		{"delete the replica set", on("deleteManifest", "replicaSet fresh-set-v000",
-			map[string]any{"options": map[string]any{"cascading": true}}), replicaSet, gone, nil},
+			"/applications/fresher", isAbsent, nil},
+		{"delete the replica set", manifestOp("deleteManifest", "replicaSet fresh-set-v000",
+			map[string]any{"options": map[string]any{"cascading": true}}), replicaSet, isAbsent, nil},
 		{"delete the deployment",
-			on("deleteManifest", "deployment fresh-web", map[string]any{"options": map[string]any{"cascading": true}}),
-			managers, gone, nil},
+			manifestOp("deleteManifest", "deployment fresh-web",
+				map[string]any{"options": map[string]any{"cascading": true}}),
+			managers, isAbsent, nil},
 		{"delete the service",
-			on("deleteManifest", "service fresh-front", map[string]any{"options": map[string]any{"cascading": true}}),
-			balancer, gone, nil},
+			manifestOp("deleteManifest", "service fresh-front",
+				map[string]any{"options": map[string]any{"cascading": true}}),
+			balancer, isAbsent, nil},
 	}
 }
 
-func operationOn(st *scenario.Application, operation, name string, more map[string]any) testenv.Op {
+func operationOn(st *scenario.Application, operation, name string, extra map[string]any) testenv.Op {
 	description := map[string]any{"account": st.Account, "cloudProvider": "kubernetes", "location": st.Namespace,
 		"manifestName": name}
-	maps.Copy(description, more)
+	maps.Copy(description, extra)
 	return testenv.Op{operation: description}
 }
 
@@ -163,7 +170,7 @@ func workloadEffects(st *scenario.Application) []effect {
 		pod["containers"].([]any)[0].(map[string]any)["image"] = image
 		return testenv.Deploy(st.Account, st.App, m)
 	}
-	rolled := func(revision string) func(context.Context) error {
+	atRevision := func(revision string) func(context.Context) error {
 		return func(ctx context.Context) error {
 			d, err := st.Kube.AppsV1().Deployments(st.Namespace).Get(ctx, "rolled", metav1.GetOptions{})
 			if err == nil && d.Annotations["deployment.kubernetes.io/revision"] != revision {
@@ -172,18 +179,18 @@ func workloadEffects(st *scenario.Application) []effect {
 			return err
 		}
 	}
-	on := func(operation, name string, more map[string]any) testenv.Op {
-		return operationOn(st, operation, name, more)
+	manifestOp := func(operation, name string, extra map[string]any) testenv.Op {
+		return operationOn(st, operation, name, extra)
 	}
-	behind := testenv.Deploy(st.Account, st.App, replicaSetNamed(st.Namespace, "traffic"))
-	behind["deployManifest"].(map[string]any)["services"] = []any{"service balancer"}
-	behind["deployManifest"].(map[string]any)["enableTraffic"] = true
+	deployWithTraffic := testenv.Deploy(st.Account, st.App, replicaSetNamed(st.Namespace, "traffic"))
+	deployWithTraffic["deployManifest"].(map[string]any)["services"] = []any{"service balancer"}
+	deployWithTraffic["deployManifest"].(map[string]any)["enableTraffic"] = true
 	balancer := map[string]any{"apiVersion": "v1", "kind": "Service", "metadata": map[string]any{"name": "balancer",
 		"namespace": st.Namespace},
 		"spec": map[string]any{"selector": map[string]any{"traffic": "yes"},
 			"ports": []any{map[string]any{"port": 80}}}}
 	disabled := func(want bool) func(any) bool {
-		return func(view any) bool { return member(view, "disabled") == want }
+		return func(view any) bool { return fieldOf(view, "disabled") == want }
 	}
 	group := "/serverGroups/" + st.Account + "/" + st.Namespace + "/replicaSet%20traffic-v000"
 	job := map[string]any{"apiVersion": "batch/v1", "kind": "Job",
@@ -193,42 +200,43 @@ func workloadEffects(st *scenario.Application) []effect {
 	run := testenv.Deploy(st.Account, st.App)["deployManifest"].(map[string]any)
 	delete(run, "manifests")
 	run["manifest"], run["application"], run["credentials"] = job, st.App, st.Account
-	how := func(strategy, value string) testenv.Op {
-		m := relabelled(manifests[1], strategy)
+	deployWithStrategy := func(strategy, value string) testenv.Op {
+		m := withLabel(manifests[1], strategy)
 		m["metadata"].(map[string]any)["name"] = "asked"
 		m["metadata"].(map[string]any)["annotations"] = map[string]any{"strategy.spinnaker.io/" + strategy: value}
 		return testenv.Deploy(st.Account, st.App, m)
 	}
-	asked := func(strategy string) func(any) bool {
+	hasStrategyLabel := func(strategy string) func(any) bool {
 		return func(view any) bool {
-			if items := list(view); len(items) > 0 {
+			if items := asList(view); len(items) > 0 {
 				view = items[0]
 			}
-			return text(member(view, "labels"), "fresh") == strategy
+			return stringField(fieldOf(view, "labels"), "fresh") == strategy
 		}
 	}
 	service := "/kubernetes/loadBalancers/" + st.Account + "/" + st.Namespace + "/service%20asked"
 	return []effect{
 		{"deploy a deployment to roll", web("busybox:1"), "", nil, nil},
-		{"deploy its next revision", web("busybox:2"), "", nil, rolled("1")},
-		{"undo a rollout", on("undoRolloutManifest", deployment, map[string]any{"numRevisionsBack": 1}),
-			"", nil, rolled("2")},
-		{"pause a rollout", on("pauseRolloutManifest", deployment, nil), "", nil, rolled("3")},
-		{"resume a rollout", on("resumeRolloutManifest", deployment, nil), "", nil, nil},
-		{"restart a rollout", on("rollingRestartManifest", deployment, nil), "", nil, nil},
+		{"deploy its next revision", web("busybox:2"), "", nil, atRevision("1")},
+		{"undo a rollout", manifestOp("undoRolloutManifest", deployment, map[string]any{"numRevisionsBack": 1}),
+			"", nil, atRevision("2")},
+		{"pause a rollout", manifestOp("pauseRolloutManifest", deployment, nil), "", nil, atRevision("3")},
+		{"resume a rollout", manifestOp("resumeRolloutManifest", deployment, nil), "", nil, nil},
+		{"restart a rollout", manifestOp("rollingRestartManifest", deployment, nil), "", nil, nil},
 		{"deploy a service for traffic", testenv.Deploy(st.Account, st.App, balancer), "", nil, nil},
-		{"deploy a server group behind it", behind, group, disabled(false), nil},
-		{"disable the server group", on("disableManifest", replicaSet, nil), group, disabled(true), nil},
-		{"enable the server group", on("enableManifest", replicaSet, nil), group, disabled(false), nil},
+		{"deploy a server group behind it", deployWithTraffic, group, disabled(false), nil},
+		{"disable the server group", manifestOp("disableManifest", replicaSet, nil), group, disabled(true), nil},
+		{"enable the server group", manifestOp("enableManifest", replicaSet, nil), group, disabled(false), nil},
 		{"run a job", testenv.Op{"runJob": run}, "", nil, nil},
-		{"create", how("recreate", "true"), service, asked("recreate"), nil},
-		{"replace", how("replace", "true"), service, asked("replace"), nil},
-		{"delete and create", how("recreate", "true"), service, asked("recreate"), nil},
-		{"apply server-side", how("server-side-apply", "force-conflicts"), service, asked("server-side-apply"), nil},
-		{"delete by label", on("deleteManifest", "", map[string]any{"kinds": []any{"service"},
+		{"create", deployWithStrategy("recreate", "true"), service, hasStrategyLabel("recreate"), nil},
+		{"replace", deployWithStrategy("replace", "true"), service, hasStrategyLabel("replace"), nil},
+		{"delete and create", deployWithStrategy("recreate", "true"), service, hasStrategyLabel("recreate"), nil},
+		{"apply server-side", deployWithStrategy("server-side-apply", "force-conflicts"), service,
+			hasStrategyLabel("server-side-apply"), nil},
+		{"delete by label", manifestOp("deleteManifest", "", map[string]any{"kinds": []any{"service"},
 			"options": map[string]any{"cascading": true},
 			"labelSelectors": map[string]any{"selectors": []any{map[string]any{"kind": "EQUALS", "key": "fresh",
-				"values": []any{"server-side-apply"}}}}}), service, empty, nil},
+				"values": []any{"server-side-apply"}}}}}), service, isEmpty, nil},
 	}
 }
 
@@ -248,10 +256,10 @@ func replicaSetNamed(namespace, name string) map[string]any {
 	}
 }
 
-func relabelled(manifest map[string]any, label string) map[string]any {
-	again := maps.Clone(manifest)
+func withLabel(manifest map[string]any, label string) map[string]any {
+	labeled := maps.Clone(manifest)
 	metadata := maps.Clone(manifest["metadata"].(map[string]any))
 	metadata["labels"] = map[string]any{"fresh": label}
-	again["metadata"] = metadata
-	return again
+	labeled["metadata"] = metadata
+	return labeled
 }

@@ -9,15 +9,15 @@ import (
 )
 
 // masked stands for the name of the account that a view is of.
-const masked = "ACCOUNT"
+const accountPlaceholder = "ACCOUNT"
 
-var words = regexp.MustCompile(`[-\w.]+`)
+var wordPattern = regexp.MustCompile(`[-\w.]+`)
 
 // maskText puts the mask in the place of an account's name, where that is a word of its own.
 func maskText(text, account string) string {
-	return words.ReplaceAllStringFunc(text, func(word string) string {
+	return wordPattern.ReplaceAllStringFunc(text, func(word string) string {
 		if word == account {
-			return masked
+			return accountPlaceholder
 		}
 		return word
 	})
@@ -35,61 +35,61 @@ type projection struct {
 // sets are lists whose order means nothing: Clouddriver collects them in hash sets and hash maps, whose order follows
 // from the accounts' names. Of a list that is the view itself, or stands below a name that the cluster chose, the same
 // holds. The others, such as the images of a server group and the states of an instance, are compared as they are.
-var sets = []string{
+var unorderedFields = []string{
 	"instances", "detachedInstances", "loadBalancers", "serverGroups", "serverGroupManagers", "securityGroups",
-	"results", "clusters", masked,
+	"results", "clusters", accountPlaceholder,
 }
 
 // of returns a view's part; ok is false if it says nothing of the account.
-func (p projection) of(view any) (part any, ok bool) { return p.value(view, true) }
+func (p projection) apply(view any) (part any, ok bool) { return p.projectValue(view, true) }
 
-func (p projection) value(value any, set bool) (any, bool) {
+func (p projection) projectValue(value any, unordered bool) (any, bool) {
 	switch v := value.(type) {
 	case string:
 		return maskText(v, p.account), true
 	case []any:
-		kept := make([]any, 0, len(v))
+		projected := make([]any, 0, len(v))
 		for _, item := range v {
-			if part, ok := p.value(item, false); ok {
-				kept = append(kept, part)
+			if part, ok := p.projectValue(item, false); ok {
+				projected = append(projected, part)
 			}
 		}
-		if set {
-			sortByJSON(kept)
+		if unordered {
+			sortByJSON(projected)
 		}
-		return kept, true
+		return projected, true
 	case map[string]any:
-		return p.object(v)
+		return p.projectObject(v)
 	}
 	return value, true
 }
 
-func (p projection) object(object map[string]any) (any, bool) {
+func (p projection) projectObject(object map[string]any) (any, bool) {
 	for _, name := range []string{"account", "accountName"} {
 		if account, _ := object[name].(string); slices.Contains(p.others, account) {
 			return nil, false
 		}
 	}
-	kept := make(map[string]any, len(object))
+	projected := make(map[string]any, len(object))
 	for name, inner := range object {
 		switch {
 		case slices.Contains(p.others, name):
 			continue
 		case p.shared && name == "totalMatches":
 			continue
-		case p.shared && name == "clusterNames" && !p.names(inner):
+		case p.shared && name == "clusterNames" && !p.hasAccountKey(inner):
 			return nil, false // an application that this account does not have
 		}
 		name = maskText(name, p.account)
-		if part, ok := p.value(inner, slices.Contains(sets, name)); ok {
-			kept[name] = part
+		if part, ok := p.projectValue(inner, slices.Contains(unorderedFields, name)); ok {
+			projected[name] = part
 		}
 	}
-	return kept, true
+	return projected, true
 }
 
 // names tells whether an object by accounts has the account.
-func (p projection) names(object any) bool {
+func (p projection) hasAccountKey(object any) bool {
 	byAccount, _ := object.(map[string]any)
 	_, ok := byAccount[p.account]
 	return ok
@@ -111,4 +111,6 @@ func sortByJSON(items []any) {
 }
 
 // pathFor puts an account's name into a path or a query.
-func pathFor(path, account string) string { return strings.ReplaceAll(path, masked, account) }
+func pathFor(path, account string) string {
+	return strings.ReplaceAll(path, accountPlaceholder, account)
+}

@@ -15,7 +15,7 @@ import (
 )
 
 // answer asks, and returns status and content of whatever the answer is.
-func (s *suite) answer(ctx context.Context, t *testing.T, method, path string, body any) map[string]any {
+func (s *suite) doRequest(ctx context.Context, t *testing.T, method, path string, body any) map[string]any {
 	t.Helper()
 	encoded, err := json.Marshal(body)
 	must.NoError(t, err)
@@ -45,9 +45,10 @@ func (s *suite) get(ctx context.Context, path string) (any, error) {
 	var status *testenv.StatusError
 	switch {
 	case errors.As(err, &status):
-		var said struct{ Error, Message string }
-		_ = json.Unmarshal([]byte(status.Body), &said)
-		return map[string]any{"status": float64(status.Code), "error": said.Error, "message": said.Message}, nil
+		var errorBody struct{ Error, Message string }
+		_ = json.Unmarshal([]byte(status.Body), &errorBody)
+		return map[string]any{"status": float64(status.Code), "error": errorBody.Error, "message": errorBody.Message},
+			nil
 	case err != nil:
 		return nil, err
 	}

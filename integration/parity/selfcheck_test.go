@@ -11,7 +11,7 @@ import (
 
 // What the comparison would miss, the suite would miss.
 
-func TestWordsThatAreAnAccountsNameAreMasked(t *testing.T) {
+func TestMaskText_ReplacesWholeWordsOnly(t *testing.T) {
 	for text, want := range map[string]string{
 		"demo": "ACCOUNT", "a:demo:b": "a:ACCOUNT:b", "demo:demo": "ACCOUNT:ACCOUNT",
 		"(account: demo, x)": "(account: ACCOUNT, x)",
@@ -25,12 +25,12 @@ func TestWordsThatAreAnAccountsNameAreMasked(t *testing.T) {
 	}
 }
 
-func TestProjections(t *testing.T) {
-	of := func(account, other, view string, shared bool) any {
+func TestProjection_PreservesDifferences(t *testing.T) {
+	project := func(account, other, view string, shared bool) any {
 		t.Helper()
 		var value any
 		must.NoError(t, json.Unmarshal([]byte(view), &value))
-		part, ok := projection{account: account, others: []string{other}, shared: shared}.of(value)
+		part, ok := projection{account: account, others: []string{other}, shared: shared}.apply(value)
 		if !ok {
 			return nil
 		}
@@ -61,17 +61,17 @@ func TestProjections(t *testing.T) {
 		"the name inside a key":             {`[{"account":"a","id":"pod:a:x"},{"account":"b","id":"pod:b:x"}]`, true},
 		"what belongs to nobody":            {`[{"name":"x"}]`, true},
 	} {
-		if got := cmp.Equal(of("a", "b", c.view, true), of("b", "a", c.view, true)); got != c.same {
+		if got := cmp.Equal(project("a", "b", c.view, true), project("b", "a", c.view, true)); got != c.same {
 			t.Errorf("%s: equal is %v", name, got)
 		}
 	}
-	if a, b := of("a", "b", `{"totalMatches":1,"results":[]}`, false), of("b", "a", `{"totalMatches":2,"results":[]}`,
+	if a, b := project("a", "b", `{"totalMatches":1,"results":[]}`, false), project("b", "a", `{"totalMatches":2,"results":[]}`,
 		false); cmp.Equal(a, b) {
 		t.Error("what a view of one account counts is not compared")
 	}
 }
 
-func TestEmptyViews(t *testing.T) {
+func TestIsEmpty_DetectsViewsWithoutContent(t *testing.T) {
 	for view, want := range map[string]bool{
 		`[]`: true, `{}`: true, `[{}]`: true, `{"status":404,"error":"Not Found","message":""}`: true,
 		`[{"totalMatches":0,"results":[]}]`: true,
@@ -79,7 +79,7 @@ func TestEmptyViews(t *testing.T) {
 	} {
 		var value any
 		must.NoError(t, json.Unmarshal([]byte(view), &value))
-		if got := empty(value); got != want {
+		if got := isEmpty(value); got != want {
 			t.Errorf("%s: empty is %v", view, got)
 		}
 	}

@@ -25,46 +25,46 @@ const (
 )
 
 // state is the resource version of each object that some account may cache, by type and key.
-type state map[cats.Key]string
+type clusterState map[cats.Key]string
 
 // settle waits until the cluster rests and all accounts' rows show it as it is: a whole poll of each stock account has
 // begun and ended while no object changed, and each account has exactly the objects' rows. Unless strict, a stock
 // account may have more: see TestStockKeeps….
-func (s *suite) settle(t *testing.T, strict bool) {
+func (s *suite) awaitSettled(t *testing.T, strict bool) {
 	t.Helper()
 	began, cycles := time.Now(), 0
 	ctx := must.Context(t, 3*time.Minute)
-	var why error // what kept it from settling last, whatever the end of ctx makes of the next try
+	var lastErr error // what kept it from settling last, whatever the end of ctx makes of the next try
 	err := testenv.Wait(ctx, func(ctx context.Context) (err error) {
 		defer func() {
 			if ctx.Err() == nil && err != nil {
-				why = err
+				lastErr = err
 			}
 		}()
-		before, custom, err := s.state(ctx)
+		before, custom, err := s.readClusterState(ctx)
 		if err != nil {
 			return err
 		}
 		for _, p := range s.pairs {
-			if err := s.shows(ctx, p.agent, p.rows(before, custom), true); err != nil {
+			if err := s.checkRows(ctx, p.agent, p.expectedRows(before, custom), true); err != nil {
 				return err
 			}
 		}
 		cycles++
-		if err := s.cycle(ctx, s.pairs[0].stock, s.pairs[1].stock); err != nil {
+		if err := s.runPoll(ctx, s.pairs[0].stock, s.pairs[1].stock); err != nil {
 			return err
 		}
 		for _, p := range s.pairs {
-			if err := s.shows(ctx, p.stock, p.rows(before, custom), strict); err != nil {
+			if err := s.checkRows(ctx, p.stock, p.expectedRows(before, custom), strict); err != nil {
 				return err
 			}
 		}
 		for _, p := range s.pairs {
-			if err := s.sameApplications(ctx, p); err != nil {
+			if err := s.checkSameApplications(ctx, p); err != nil {
 				return err
 			}
 		}
-		after, _, err := s.state(ctx)
+		after, _, err := s.readClusterState(ctx)
 		if err != nil {
 			return err
 		}
@@ -74,18 +74,18 @@ func (s *suite) settle(t *testing.T, strict bool) {
 		return nil
 	})
 	if err != nil {
-		t.Fatalf("not settled after %d polls: %v; before that: %v", cycles, err, why)
+		t.Fatalf("not settled after %d polls: %v; before that: %v", cycles, err, lastErr)
 	}
 	t.Logf("settled after %s and %d polls", time.Since(began).Round(time.Millisecond), cycles)
 }
 
 // state lists the cluster. custom are the types of custom resources.
-func (s *suite) state(ctx context.Context) (all state, custom map[cats.Type]bool, err error) {
+func (s *suite) readClusterState(ctx context.Context) (all clusterState, custom map[cats.Type]bool, err error) {
 	objects, err := s.cluster.List(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	all, custom = state{}, map[cats.Type]bool{}
+	all, custom = clusterState{}, map[cats.Type]bool{}
 	for _, o := range objects {
 		key, err := cats.KeyOf(o)
 		if err != nil {
@@ -97,7 +97,7 @@ func (s *suite) state(ctx context.Context) (all state, custom map[cats.Type]bool
 			custom[cats.Type(fmt.Sprint(spec["names"].(map[string]any)["kind"], ".", spec["group"]))] = true
 		}
 		annotations, _ := metadata["annotations"].(map[string]any)
-		if annotations["caching.spinnaker.io/ignore"] == "true" || restless(key.Type) {
+		if annotations["caching.spinnaker.io/ignore"] == "true" || isVolatile(key.Type) {
 			continue
 		}
 		all[key] = fmt.Sprint(metadata["resourceVersion"])
@@ -106,22 +106,22 @@ func (s *suite) state(ctx context.Context) (all state, custom map[cats.Type]bool
 }
 
 // restless kinds change all the time, and no account caches them.
-func restless(t cats.Type) bool {
+func isVolatile(t cats.Type) bool {
 	return slices.Contains([]cats.Type{"event", "Lease.coordination.k8s.io", "Node"}, t)
 }
 
 // rows are the ids of the rows that a pair's accounts shall have, ACCOUNT in the account's place, with the resource
 // version in each.
-func (p pair) rows(all state, custom map[cats.Type]bool) map[string]string {
+func (p accountPair) expectedRows(all clusterState, custom map[cats.Type]bool) map[string]string {
 	want := map[string]string{}
 	for key, version := range all {
 		cached := slices.Contains(cats.DefaultTypes(), key.Type)
-		if p.everything {
+		if p.allKinds {
 			cached = (slices.Contains(cats.NativeTypes(), key.Type) || custom[key.Type]) &&
-				!slices.Contains(omitted, string(key.Type))
+				!slices.Contains(omittedKinds, string(key.Type))
 		}
 		// Neither writes an id that is too long for its column.
-		if id, err := key.ID(masked); cached && err == nil {
+		if id, err := key.ID(accountPlaceholder); cached && err == nil {
 			want[id] = version
 		}
 	}
@@ -129,9 +129,9 @@ func (p pair) rows(all state, custom map[cats.Type]bool) map[string]string {
 }
 
 // versionsOf reads the ids of an account's rows, ACCOUNT in the account's place, with the resource version in each.
-func (s *suite) versionsOf(ctx context.Context, account string) (map[string]string, error) {
-	have := map[string]string{}
-	tables, err := s.tables(ctx, false)
+func (s *suite) cachedVersions(ctx context.Context, account string) (map[string]string, error) {
+	got := map[string]string{}
+	tables, err := s.cacheTables(ctx, false)
 	if err != nil {
 		return nil, err
 	}
@@ -140,26 +140,26 @@ func (s *suite) versionsOf(ctx context.Context, account string) (map[string]stri
 			continue
 		}
 		query := "SELECT id, JSON_UNQUOTE(JSON_EXTRACT(body, '$.attributes.manifest.metadata.resourceVersion')) FROM `" + table + "` WHERE agent LIKE ?"
-		if err := s.versions(ctx, query, account, have); err != nil {
+		if err := s.scanVersions(ctx, query, account, got); err != nil {
 			return nil, err
 		}
 	}
-	return have, nil
+	return got, nil
 }
 
 // shows tells whether an account has these rows, and if strict, no others.
-func (s *suite) shows(ctx context.Context, account string, want map[string]string, strict bool) error {
-	have, err := s.versionsOf(ctx, account)
+func (s *suite) checkRows(ctx context.Context, account string, want map[string]string, strict bool) error {
+	got, err := s.cachedVersions(ctx, account)
 	if err != nil {
 		return err
 	}
 	for id, version := range want {
-		if have[id] != version {
+		if got[id] != version {
 			return fmt.Errorf("account %s: %s is at version %q in the rows and %s in the cluster", account, id,
-				have[id], version)
+				got[id], version)
 		}
 	}
-	for id := range have {
+	for id := range got {
 		if strict && want[id] == "" {
 			return fmt.Errorf("account %s: the rows have %s and the cluster does not", account, id)
 		}
@@ -168,7 +168,7 @@ func (s *suite) shows(ctx context.Context, account string, want map[string]strin
 }
 
 // versions reads ids and resource versions of an account's rows.
-func (s *suite) versions(ctx context.Context, query, account string, have map[string]string) error {
+func (s *suite) scanVersions(ctx context.Context, query, account string, got map[string]string) error {
 	rows, err := s.db.QueryContext(ctx, query, account+"/%")
 	if err != nil {
 		return err
@@ -180,7 +180,7 @@ func (s *suite) versions(ctx context.Context, query, account string, have map[st
 		if err := rows.Scan(&id, &version); err != nil {
 			return err
 		}
-		have[maskText(id, account)] = version.String
+		got[maskText(id, account)] = version.String
 	}
 	return rows.Err()
 }
@@ -188,7 +188,7 @@ func (s *suite) versions(ctx context.Context, query, account string, have map[st
 // sameApplications tells whether both accounts of a pair have the same rows of applications. When an application is
 // gone from one stock account, Clouddriver deletes its rows of all accounts (SqlCache.evictAll goes by id): those of
 // stock accounts that still have it come back with their next poll, an agent's with the bridge's next look.
-func (s *suite) sameApplications(ctx context.Context, p pair) error {
+func (s *suite) checkSameApplications(ctx context.Context, p accountPair) error {
 	var differs sql.NullString
 	err := s.db.QueryRowContext(ctx, `SELECT GROUP_CONCAT(rows_ SEPARATOR '; ') FROM (SELECT GROUP_CONCAT(id, ' of ', agent) AS rows_ FROM cats_v1_applications
 		WHERE agent LIKE CONCAT(?, '/%') OR agent LIKE CONCAT(?, '/%') GROUP BY id HAVING COUNT(*) <> 2) AS lonely`, p.stock, p.agent).Scan(&differs)
@@ -202,7 +202,7 @@ func (s *suite) sameApplications(ctx context.Context, p pair) error {
 }
 
 // tables are those of rows, or those of links.
-func (s *suite) tables(ctx context.Context, links bool) ([]string, error) {
+func (s *suite) cacheTables(ctx context.Context, links bool) ([]string, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'cats\_v1\_%'
 		AND table_name NOT LIKE '%\_template' AND (table_name LIKE '%\_rel') = ?`, links)
 	if err != nil {
@@ -225,10 +225,10 @@ func (s *suite) tables(ctx context.Context, links bool) ([]string, error) {
 // SqlClusteredAgentScheduler runs an agent when its row of cats_agent_locks is gone: it makes the row anew, to last for
 // the time-out, before the run, and shortens it to the interval (or that after an error) at the end. A run that was
 // under way when the row was taken out finds none to shorten.
-func (s *suite) cycle(ctx context.Context, accounts ...string) error {
-	agents := map[string]progress{}
+func (s *suite) runPoll(ctx context.Context, accounts ...string) error {
+	agents := map[string]pollState{}
 	for _, account := range accounts {
-		names, err := s.locks(ctx, account)
+		names, err := s.pollStates(ctx, account)
 		if err != nil {
 			return err
 		}
@@ -241,23 +241,23 @@ func (s *suite) cycle(ctx context.Context, accounts ...string) error {
 			return err
 		}
 	}
-	limited, cancel := context.WithTimeout(ctx, time.Minute)
+	waitCtx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	var failure error
-	err := testenv.Wait(limited, func(ctx context.Context) error {
+	err := testenv.Wait(waitCtx, func(ctx context.Context) error {
 		failure = nil
 		for _, account := range accounts {
-			now, err := s.locks(ctx, account)
+			states, err := s.pollStates(ctx, account)
 			if err != nil {
 				return err
 			}
 			for name := range agents {
 				switch {
-				case !strings.HasPrefix(name, account+"/") || now[name] == polled:
-				case now[name] == failed:
-					failure = fmt.Errorf("%s: %s", name, failed)
+				case !strings.HasPrefix(name, account+"/") || states[name] == pollSucceeded:
+				case states[name] == pollFailed:
+					failure = fmt.Errorf("%s: %s", name, pollFailed)
 				default:
-					return fmt.Errorf("%s: %s", name, now[name])
+					return fmt.Errorf("%s: %s", name, states[name])
 				}
 			}
 		}
@@ -267,22 +267,22 @@ func (s *suite) cycle(ctx context.Context, accounts ...string) error {
 }
 
 // progress is where a poll is.
-type progress int
+type pollState int
 
 const (
-	waits progress = iota
-	polls
-	polled
-	failed
+	pollPending pollState = iota
+	pollRunning
+	pollSucceeded
+	pollFailed
 )
 
-func (p progress) String() string {
+func (p pollState) String() string {
 	return [...]string{"its poll has not begun", "its poll is under way", "it has polled",
 		"its poll failed, Clouddriver's log says why"}[p]
 }
 
 // locks are an account's caching agents that have a lock, and how far they are.
-func (s *suite) locks(ctx context.Context, account string) (map[string]progress, error) {
+func (s *suite) pollStates(ctx context.Context, account string) (map[string]pollState, error) {
 	rows, err := s.db.QueryContext(ctx,
 		"SELECT agent_name, (lock_expiry - lock_acquired) DIV 1000 FROM cats_agent_locks WHERE agent_name LIKE ?",
 		account+"/%")
@@ -290,7 +290,7 @@ func (s *suite) locks(ctx context.Context, account string) (map[string]progress,
 		return nil, err
 	}
 	defer rows.Close()
-	names := map[string]progress{}
+	names := map[string]pollState{}
 	for rows.Next() {
 		var name string
 		var seconds int
@@ -299,11 +299,11 @@ func (s *suite) locks(ctx context.Context, account string) (map[string]progress,
 		}
 		switch {
 		case seconds < (pollInterval+pollErrorInterval)/2:
-			names[name] = polled
+			names[name] = pollSucceeded
 		case seconds < (pollErrorInterval+pollTimeout)/2:
-			names[name] = failed
+			names[name] = pollFailed
 		default:
-			names[name] = polls
+			names[name] = pollRunning
 		}
 	}
 	return names, rows.Err()

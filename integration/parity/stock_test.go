@@ -13,7 +13,7 @@ import (
 
 // stockErrs shows where stock Clouddriver's views are wrong and an agent's are not. Why, proto/cats/stock_test.go says,
 // with the differences that no view shows.
-func stockErrs(t *testing.T, s *suite) {
+func testStockBugs(t *testing.T, s *suite) {
 	objects, err := golden.Corpus()
 	must.NoError(t, err)
 	must.NoError(t, s.cluster.Create(t.Context(), slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool {
@@ -21,11 +21,11 @@ func stockErrs(t *testing.T, s *suite) {
 		// much then.
 		return o.GetKind() == "Event" || o.GetName() == "owned-service"
 	})))
-	for _, cronJob := range []ref{{"batch/v1", "CronJob", "golden", "nightly"}, {"batch/v1", "CronJob", "parity",
+	for _, cronJob := range []objectRef{{"batch/v1", "CronJob", "golden", "nightly"}, {"batch/v1", "CronJob", "parity",
 		"never"}} {
-		must.NoError(t, s.remove(t.Context(), cronJob, true))
+		must.NoError(t, s.deleteObject(t.Context(), cronJob, true))
 	}
-	s.settle(t, false)
+	s.awaitSettled(t, false)
 
 	const (
 		balancer    = "/kubernetes/loadBalancers/ACCOUNT/golden/service%20"
@@ -50,17 +50,17 @@ func stockErrs(t *testing.T, s *suite) {
 		},
 	} {
 		for _, p := range s.pairs {
-			of := [2][]string{s.names(t, c.path, p.stock, c.list), s.names(t, c.path, p.agent, c.list)}
+			got := [2][]string{s.listNames(t, c.path, p.stock, c.list), s.listNames(t, c.path, p.agent, c.list)}
 			for i, want := range [2][]string{c.stock, c.agents} {
-				for _, one := range want {
-					if !slices.Contains(of[i], one) {
-						t.Errorf("%s: account %s lacks %s: %v", name, p.accounts()[i], one, of[i])
+				for _, entry := range want {
+					if !slices.Contains(got[i], entry) {
+						t.Errorf("%s: account %s lacks %s: %v", name, p.accounts()[i], entry, got[i])
 					}
 				}
 			}
-			for _, one := range c.lacks {
-				if slices.Contains(of[0], one) {
-					t.Errorf("%s: account %s has %s: the built-in provider no longer differs", name, p.stock, one)
+			for _, entry := range c.lacks {
+				if slices.Contains(got[0], entry) {
+					t.Errorf("%s: account %s has %s: the built-in provider no longer differs", name, p.stock, entry)
 				}
 			}
 		}
@@ -68,10 +68,10 @@ func stockErrs(t *testing.T, s *suite) {
 	t.Run("stock keeps the last object of a kind", func(t *testing.T) {
 		for _, p := range s.pairs {
 			for account, want := range map[string]bool{p.stock: true, p.agent: false} {
-				answer, err := s.get(t.Context(), "/serverGroups/"+account+"/parity/cronJob%20never")
+				response, err := s.get(t.Context(), "/serverGroups/"+account+"/parity/cronJob%20never")
 				must.NoError(t, err)
-				if there := !empty(answer); there != want {
-					t.Errorf("account %s shows the deleted cron job: %v", account, there)
+				if exists := !isEmpty(response); exists != want {
+					t.Errorf("account %s shows the deleted cron job: %v", account, exists)
 				}
 			}
 		}
@@ -79,41 +79,41 @@ func stockErrs(t *testing.T, s *suite) {
 }
 
 // names are the members of a list of a view: texts, or the names of objects.
-func (s *suite) names(t *testing.T, path, account, field string) []string {
+func (s *suite) listNames(t *testing.T, path, account, field string) []string {
 	t.Helper()
-	answer, err := s.get(t.Context(), pathFor(path, account))
+	response, err := s.get(t.Context(), pathFor(path, account))
 	must.NoError(t, err)
-	if items := list(answer); len(items) > 0 {
-		answer = items[0]
+	if items := asList(response); len(items) > 0 {
+		response = items[0]
 	}
-	if empty(answer) {
-		t.Errorf("GET %s: %v", pathFor(path, account), answer)
+	if isEmpty(response) {
+		t.Errorf("GET %s: %v", pathFor(path, account), response)
 	}
 	var names []string
-	for _, item := range list(member(answer, field)) {
+	for _, item := range asList(fieldOf(response, field)) {
 		if name, ok := item.(string); ok {
 			names = append(names, name)
 			continue
 		}
-		names = append(names, text(item, "name"))
+		names = append(names, stringField(item, "name"))
 	}
 	return names
 }
 
 // pages compares a search that is read by pages with the same search in one answer, on both accounts. The order of
 // results is that of hash sets; which of them is on which page says nothing.
-func pages(t *testing.T, s *suite) {
+func testSearchPagination(t *testing.T, s *suite) {
 	const size = 4
 	for _, p := range s.pairs {
 		for _, kind := range []string{"instances", "serverGroups"} {
-			var read [2][]any
+			var paged [2][]any
 			for i, account := range p.accounts() {
 				part := s.projection(account, false)
 				search := "/search?platform=kubernetes&type=" + kind + "&q=" + escape(":"+account+":golden:")
-				whole := s.results(t, part, search)
+				unpaged := s.searchResults(t, part, search)
 				for page := 1; ; page++ {
-					found := s.results(t, part, search+"&pageSize=4&page="+string(rune('0'+page)))
-					read[i] = append(read[i], found...)
+					found := s.searchResults(t, part, search+"&pageSize=4&page="+string(rune('0'+page)))
+					paged[i] = append(paged[i], found...)
 					if len(found) > size || page > 9 {
 						t.Fatalf("account %s: page %d has %d results", account, page, len(found))
 					}
@@ -121,27 +121,27 @@ func pages(t *testing.T, s *suite) {
 						break
 					}
 				}
-				sortByJSON(read[i])
-				if !equalSets(whole, read[i]) || len(whole) == 0 {
+				sortByJSON(paged[i])
+				if !equalSets(unpaged, paged[i]) || len(unpaged) == 0 {
 					t.Errorf("account %s: the pages of %s have %d results, and all together %d", account, kind,
-						len(read[i]), len(whole))
+						len(paged[i]), len(unpaged))
 				}
 			}
-			if !equalSets(read[0], read[1]) {
+			if !equalSets(paged[0], paged[1]) {
 				t.Errorf("%s and %s do not find the same %s", p.stock, p.agent, kind)
 			}
 		}
 	}
 }
 
-func (s *suite) results(t *testing.T, part projection, path string) []any {
+func (s *suite) searchResults(t *testing.T, part projection, path string) []any {
 	t.Helper()
-	answer, err := s.get(t.Context(), path)
+	response, err := s.get(t.Context(), path)
 	must.NoError(t, err)
-	projected, _ := part.of(answer)
-	if items := list(projected); len(items) == 1 {
-		found := list(member(items[0], "results"))
-		if total, _ := member(items[0], "totalMatches").(float64); int(total) != len(found) {
+	projected, _ := part.apply(response)
+	if items := asList(projected); len(items) == 1 {
+		found := asList(fieldOf(items[0], "results"))
+		if total, _ := fieldOf(items[0], "totalMatches").(float64); int(total) != len(found) {
 			t.Errorf("GET %s: %d results of %v", path, len(found), total)
 		}
 		return found
@@ -152,7 +152,7 @@ func (s *suite) results(t *testing.T, part projection, path string) []any {
 
 // refreshes compares what POST /cache and GET /cache answer. Nothing caches Kubernetes on demand, in any Clouddriver
 // since 1.22: what Orca, scripts and old pipelines ask for is accepted, and is never pending.
-func refreshes(ctx context.Context, t *testing.T, s *suite) {
+func testOnDemandRefresh(ctx context.Context, t *testing.T, s *suite) {
 	for _, p := range s.pairs {
 		for _, kind := range []string{"manifest", "Manifest", "serverGroup", "loadBalancer", "no-such-type"} {
 			var parts [2]any
@@ -161,15 +161,15 @@ func refreshes(ctx context.Context, t *testing.T, s *suite) {
 				var posted any
 				body := map[string]any{"account": account, "location": "golden", "name": "deployment web-frontend",
 					"region": "golden"}
-				posted = s.answer(ctx, t, "POST", "/cache/kubernetes/"+kind, body)
-				pending := s.answer(ctx, t, "GET", "/cache/kubernetes/"+kind, nil)
-				one := s.answer(ctx, t, "GET", "/cache/kubernetes/"+kind+"?id=x", nil)
-				parts[i], _ = part.of([]any{posted, pending, one})
+				posted = s.doRequest(ctx, t, "POST", "/cache/kubernetes/"+kind, body)
+				pending := s.doRequest(ctx, t, "GET", "/cache/kubernetes/"+kind, nil)
+				byID := s.doRequest(ctx, t, "GET", "/cache/kubernetes/"+kind+"?id=x", nil)
+				parts[i], _ = part.apply([]any{posted, pending, byID})
 			}
 			if !equalJSON(parts[0], parts[1]) {
 				t.Errorf("on-demand caching of %s: %s answers %v, %s %v", kind, p.stock, parts[0], p.agent, parts[1])
 			}
-			if status := text(list(parts[1])[0], "status"); kind == "manifest" && status != "200" {
+			if status := stringField(asList(parts[1])[0], "status"); kind == "manifest" && status != "200" {
 				t.Errorf("POST /cache/kubernetes/manifest for %s: %v", p.agent, parts[1])
 			}
 		}

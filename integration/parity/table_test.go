@@ -12,33 +12,33 @@ import (
 )
 
 // rounds are what came of the classes of views, by round.
-type rounds map[string]map[string]*count
+type roundResults map[string]map[string]*viewCounts
 
 // print prints what was compared, and fails where that is too little.
-func (r rounds) print(t *testing.T, version string) {
+func (r roundResults) report(t *testing.T, version string) {
 	t.Helper()
-	t.Logf("Clouddriver %s: views compared / with content / different%s\n%s", version, r, r.families())
-	for f := range r.families()["corpus"] {
+	t.Logf("Clouddriver %s: views compared / with content / different%s\n%s", version, r, r.byFamily())
+	for f := range r.byFamily()["corpus"] {
 		if !slices.ContainsFunc(tableRows, func(row [2]string) bool { return row[0] == f }) {
 			t.Errorf("views of %s have no row in the table", f)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r)) {
-		total := count{}
+		total := viewCounts{}
 		for class, n := range r[name] {
 			total.add(*n)
-			if n.full == 0 && !contentless[class] {
+			if n.withContent == 0 && !alwaysEmptyViews[class] {
 				t.Errorf("%s: no view of %s has content", name, class)
 			}
 		}
-		if total.full < leastViews && !t.Failed() {
-			t.Errorf("%s: %d views with content are fewer than %d", name, total.full, leastViews)
+		if total.withContent < minViews && !t.Failed() {
+			t.Errorf("%s: %d views with content are fewer than %d", name, total.withContent, minViews)
 		}
 	}
 }
 
 // String is a table of classes and rounds.
-func (r rounds) String() string {
+func (r roundResults) String() string {
 	names, classes := slices.Sorted(maps.Keys(r)), map[string]bool{}
 	for _, counts := range r {
 		for class := range counts {
@@ -53,7 +53,7 @@ func (r rounds) String() string {
 		}
 	}
 	line("view", func(round string) string { return round })
-	total := map[string]*count{}
+	total := map[string]*viewCounts{}
 	for _, class := range slices.Sorted(maps.Keys(classes)) {
 		line(class, func(round string) string {
 			n := r[round][class]
@@ -61,7 +61,7 @@ func (r rounds) String() string {
 				return "-"
 			}
 			if total[round] == nil {
-				total[round] = &count{}
+				total[round] = &viewCounts{}
 			}
 			total[round].add(*n)
 			return n.String()
@@ -74,12 +74,12 @@ func (r rounds) String() string {
 // column is one round of one version, by family.
 type column struct {
 	title  string
-	counts map[string]*count
+	counts map[string]*viewCounts
 }
 
 // columns are those of a version, in the order in which its rounds ran.
-func (r rounds) columns(version string) []column {
-	families := r.families()
+func (r roundResults) columns(version string) []column {
+	families := r.byFamily()
 	return []column{{version + ", corpus", families["corpus"]}, {version + ", after changes", families["churn"]}}
 }
 
@@ -97,32 +97,32 @@ var tableRows = [][2]string{
 const clusterFamily = "/applications/{app}/clusters/…/{cluster}/kubernetes…"
 
 // markdown is the table of README.md.
-func markdown(columns []column) string {
+func formatMarkdownTable(columns []column) string {
 	var text strings.Builder
-	totals := make([]count, len(columns))
+	totals := make([]viewCounts, len(columns))
 	text.WriteString(tableHead)
 	for _, c := range columns {
 		_, _ = fmt.Fprintf(&text, " %s |", c.title)
 	}
 	text.WriteString("\n|---|" + strings.Repeat("---|", len(columns)))
-	line := func(title string, counts func(i int) *count) {
+	line := func(title string, counts func(i int) *viewCounts) {
 		_, _ = fmt.Fprintf(&text, "\n| %s |", title)
 		for i := range columns {
 			n := counts(i)
-			_, _ = fmt.Fprintf(&text, " %d · %d · %d |", n.compared, n.full, n.different)
+			_, _ = fmt.Fprintf(&text, " %d · %d · %d |", n.compared, n.withContent, n.different)
 		}
 	}
 	for _, row := range tableRows {
-		line("`"+row[0]+"`"+row[1], func(i int) *count {
+		line("`"+row[0]+"`"+row[1], func(i int) *viewCounts {
 			n := columns[i].counts[row[0]]
 			if n == nil {
-				n = &count{}
+				n = &viewCounts{}
 			}
 			totals[i].add(*n)
 			return n
 		})
 	}
-	line("all", func(i int) *count { return &totals[i] })
+	line("all", func(i int) *viewCounts { return &totals[i] })
 	return text.String() + "\n"
 }
 
@@ -138,18 +138,18 @@ func writeTable(t *testing.T, document string, columns []column) {
 	if !found || !ended {
 		t.Fatalf("%s has no table that begins with %q", document, tableHead)
 	}
-	must.NoError(t, os.WriteFile(document, []byte(before+markdown(columns)+"\n"+after), 0o600))
+	must.NoError(t, os.WriteFile(document, []byte(before+formatMarkdownTable(columns)+"\n"+after), 0o600))
 }
 
 // families are the rounds by family.
-func (r rounds) families() rounds {
-	sums := rounds{}
+func (r roundResults) byFamily() roundResults {
+	sums := roundResults{}
 	for round, counts := range r {
-		sums[round] = map[string]*count{}
+		sums[round] = map[string]*viewCounts{}
 		for class, n := range counts {
-			f := family(class)
+			f := familyOf(class)
 			if sums[round][f] == nil {
-				sums[round][f] = &count{}
+				sums[round][f] = &viewCounts{}
 			}
 			sums[round][f].add(*n)
 		}
@@ -158,10 +158,10 @@ func (r rounds) families() rounds {
 }
 
 // family is what a class of views belongs to in the table of README.md.
-func family(class string) string {
+func familyOf(class string) string {
 	path, _, _ := strings.Cut(class, "?")
 	switch {
-	case strings.HasPrefix(path, inCluster):
+	case strings.HasPrefix(path, clusterPathPattern):
 		return clusterFamily
 	case strings.HasPrefix(path, "/applications/{app}/"):
 		return strings.Join(strings.SplitN(path, "/", 5)[:4], "/")
@@ -174,27 +174,28 @@ func family(class string) string {
 }
 
 // contentless are views that say nothing for Kubernetes, or only that a name is not known.
-var contentless = map[string]bool{
+var alwaysEmptyViews = map[string]bool{
 	"/kubernetes/loadBalancers": true, // KubernetesLoadBalancerProvider.list is empty
 	"/elasticIps/ACCOUNT":       true,
 	"/search?q":                 true, // the type is mandatory
 	// KubernetesClusterProvider says that it supports clusters without details, and gives these no server groups, of
 	// which ClusterController then finds none.
-	inCluster + "/serverGroups?expand":                               true,
-	inCluster + "/serverGroups/{name}":                               true,
-	inCluster + "/serverGroups/{name}?region":                        true,
-	inCluster + "/{region}/serverGroups/target/{target}":             true,
-	inCluster + "/{region}/serverGroups/target/{target}?onlyEnabled": true,
-	inCluster + "/{region}/serverGroups/target/{target}/{summary}":   true,
+	clusterPathPattern + "/serverGroups?expand":                               true,
+	clusterPathPattern + "/serverGroups/{name}":                               true,
+	clusterPathPattern + "/serverGroups/{name}?region":                        true,
+	clusterPathPattern + "/{region}/serverGroups/target/{target}":             true,
+	clusterPathPattern + "/{region}/serverGroups/target/{target}?onlyEnabled": true,
+	clusterPathPattern + "/{region}/serverGroups/target/{target}/{summary}":   true,
 }
 
-func (n *count) add(more count) {
-	n.compared, n.full, n.different = n.compared+more.compared, n.full+more.full, n.different+more.different
+func (n *viewCounts) add(other viewCounts) {
+	n.compared, n.withContent, n.different = n.compared+other.compared, n.withContent+other.withContent, n.different+
+		other.different
 }
 
-func (n *count) String() string {
+func (n *viewCounts) String() string {
 	if n == nil {
 		return "-"
 	}
-	return fmt.Sprintf("%d / %d / %d", n.compared, n.full, n.different)
+	return fmt.Sprintf("%d / %d / %d", n.compared, n.withContent, n.different)
 }

@@ -11,7 +11,7 @@ import (
 
 // roots are the views that no other leads to, and those of all names in the rows: of an application with services
 // alone, for example, no list of applications tells.
-func (s *suite) roots(ctx context.Context) ([]view, error) {
+func (s *suite) rootViews(ctx context.Context) ([]view, error) {
 	views := []view{
 		{class: "/applications", path: "/applications"},
 		{class: "/applications?expand", path: "/applications?expand=false"},
@@ -19,17 +19,17 @@ func (s *suite) roots(ctx context.Context) ([]view, error) {
 		{class: "/securityGroups", path: "/securityGroups"},
 		{class: "/kubernetes/loadBalancers", path: "/kubernetes/loadBalancers"},
 	}
-	views = append(views, ofApplication("no-such-application")...)
-	views = append(views, searches(len(s.pairs))...)
+	views = append(views, applicationViews("no-such-application")...)
+	views = append(views, searchViews(len(s.pairs))...)
 	for i, p := range s.pairs {
-		views = append(views, ofPair(i)...)
+		views = append(views, accountViews(i)...)
 		for _, account := range p.accounts() {
-			keys, err := s.keys(ctx, account)
+			keys, err := s.rowKeys(ctx, account)
 			if err != nil {
 				return nil, err
 			}
 			for _, key := range keys {
-				views = append(views, ofKey(i, key)...)
+				views = append(views, keyViews(i, key)...)
 			}
 		}
 	}
@@ -37,8 +37,8 @@ func (s *suite) roots(ctx context.Context) ([]view, error) {
 }
 
 // keys are those of an account's rows.
-func (s *suite) keys(ctx context.Context, account string) ([]cats.Key, error) {
-	tables, err := s.tables(ctx, false)
+func (s *suite) rowKeys(ctx context.Context, account string) ([]cats.Key, error) {
+	tables, err := s.cacheTables(ctx, false)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (s *suite) keys(ctx context.Context, account string) ([]cats.Key, error) {
 }
 
 // ofPair are views of an account, and of names that it does not have.
-func ofPair(i int) []view {
+func accountViews(i int) []view {
 	const groups = "/securityGroups/ACCOUNT"
 	return []view{
 		{class: groups, path: groups, pair: i},
@@ -92,18 +92,18 @@ func ofPair(i int) []view {
 }
 
 // ofKey are the views of one row.
-func ofKey(i int, key cats.Key) []view {
+func keyViews(i int, key cats.Key) []view {
 	switch key.Type {
 	case cats.Applications:
-		return append(ofApplication(key.Name), ofApplicationAndPair(i, key.Name)...)
+		return append(applicationViews(key.Name), applicationAccountViews(i, key.Name)...)
 	case cats.Clusters:
-		return ofCluster(i, key.Scope, key.Name)
+		return clusterViews(i, key.Scope, key.Name)
 	}
-	return ofObject(i, key.Type, key.Scope, string(key.Type)+" "+key.Name, "any")
+	return objectViews(i, key.Type, key.Scope, string(key.Type)+" "+key.Name, "any")
 }
 
 // ofApplication are views that answer for all accounts.
-func ofApplication(app string) []view {
+func applicationViews(app string) []view {
 	const class = "/applications/{app}"
 	path := "/applications/" + escape(app)
 	views := []view{
@@ -126,12 +126,12 @@ func ofApplication(app string) []view {
 	return views
 }
 
-func ofApplicationAndPair(i int, app string) []view {
+func applicationAccountViews(i int, app string) []view {
 	path := "/applications/" + escape(app) + "/clusters/ACCOUNT"
 	return []view{{class: "/applications/{app}/clusters/ACCOUNT", path: path, app: app, pair: i}}
 }
 
-func ofCluster(i int, app, cluster string) []view {
+func clusterViews(i int, app, cluster string) []view {
 	const class = "/applications/{app}/clusters/ACCOUNT/{cluster}"
 	path := "/applications/" + escape(app) + "/clusters/ACCOUNT/" + escape(cluster)
 	subset := "/applications/" + escape(app) + "/serverGroups?clusters=ACCOUNT:" + escape(cluster)
@@ -155,15 +155,15 @@ func ofCluster(i int, app, cluster string) []view {
 	return views
 }
 
-const inCluster = "/applications/{app}/clusters/ACCOUNT/{cluster}/kubernetes"
+const clusterPathPattern = "/applications/{app}/clusters/ACCOUNT/{cluster}/kubernetes"
 
 // targets are what Orca asks clusters for.
 var targets = []string{"current_asg_dynamic", "ancestor_asg_dynamic", "oldest_asg_dynamic", "largest", "fail",
 	"no-such-target"}
 
 // ofServerGroup are the views of a server group in its cluster.
-func ofServerGroup(i int, app, cluster, region, name string) []view {
-	const class = inCluster
+func serverGroupViews(i int, app, cluster, region, name string) []view {
+	const class = clusterPathPattern
 	path := "/applications/" + escape(app) + "/clusters/ACCOUNT/" + escape(cluster) + "/kubernetes"
 	views := []view{
 		{class: class + "/serverGroups/{name}", path: path + "/serverGroups/" + escape(name)},
@@ -171,20 +171,20 @@ func ofServerGroup(i int, app, cluster, region, name string) []view {
 			escape(region)},
 	}
 	for i, target := range targets {
-		if !oneOf(uint32(len(targets)), uint32(i), path+name) {
+		if !inShard(uint32(len(targets)), uint32(i), path+name) {
 			continue // none of them has an answer: see contentless
 		}
-		at := path + "/" + escape(region) + "/serverGroups/target/" + target
+		viewPath := path + "/" + escape(region) + "/serverGroups/target/" + target
 		views = append(views,
-			view{class: class + "/{region}/serverGroups/target/{target}", path: at},
+			view{class: class + "/{region}/serverGroups/target/{target}", path: viewPath},
 			view{class: class + "/{region}/serverGroups/target/{target}?onlyEnabled",
-				path: at + "?onlyEnabled=true&validateOldest=false"},
+				path: viewPath + "?onlyEnabled=true&validateOldest=false"},
 		)
 	}
-	at := path + "/" + escape(region) + "/serverGroups/target/newest/"
+	viewPath := path + "/" + escape(region) + "/serverGroups/target/newest/"
 	for _, summary := range []string{"image", "images"} {
 		views = append(views, view{class: class + "/{region}/serverGroups/target/{target}/{summary}",
-			path: at + summary})
+			path: viewPath + summary})
 	}
 	for j := range views {
 		views[j].app, views[j].pair = app, i
@@ -193,7 +193,7 @@ func ofServerGroup(i int, app, cluster, region, name string) []view {
 }
 
 // ofObject are the views of one object by its full name, as its kind has them.
-func ofObject(i int, kind cats.Type, region, name, app string) []view {
+func objectViews(i int, kind cats.Type, region, name, app string) []view {
 	if region == "" {
 		return nil // no path has room for an empty element
 	}
@@ -234,7 +234,7 @@ func ofObject(i int, kind cats.Type, region, name, app string) []view {
 }
 
 // searches are what people type, and a little more, for each type and several together.
-func searches(pairs int) []view {
+func searchViews(pairs int) []view {
 	types := []string{
 		"applications", "clusters", "serverGroupManagers", "serverGroups", "instances", "loadBalancers",
 		"securityGroups", "configs", "unclassified",
@@ -261,8 +261,8 @@ func searches(pairs int) []view {
 	for i := range pairs {
 		for _, namespace := range []string{"parity", "parity-two", "golden"} {
 			for _, kind := range []string{"serverGroups", "instances", "loadBalancers"} {
-				at := "/search?platform=kubernetes&type=" + kind + "&q=" + escape(":ACCOUNT:"+namespace+":")
-				views = append(views, view{class: "/search?q=:ACCOUNT:", path: at, pair: i})
+				viewPath := "/search?platform=kubernetes&type=" + kind + "&q=" + escape(":ACCOUNT:"+namespace+":")
+				views = append(views, view{class: "/search?q=:ACCOUNT:", path: viewPath, pair: i})
 			}
 		}
 	}
@@ -270,22 +270,22 @@ func searches(pairs int) []view {
 }
 
 // lead returns the views of what a view of a pair's account tells about.
-func (c *crawl) lead(v view, part any) []view {
-	l := leader{view: v}
+func (c *crawler) linkedViews(v view, part any) []view {
+	l := linkCollector{view: v}
 	switch v.class {
 	case "/applications":
-		for _, item := range list(part) {
-			l.views = append(l.views, ofApplication(text(item, "name"))...)
+		for _, item := range asList(part) {
+			l.views = append(l.views, applicationViews(stringField(item, "name"))...)
 		}
 	case "/applications/{app}/clusters":
 		for i := range c.pairs {
-			for _, name := range list(member(part, masked)) {
-				l.views = append(l.views, ofCluster(i, v.app, fmt.Sprint(name))...)
+			for _, name := range asList(fieldOf(part, accountPlaceholder)) {
+				l.views = append(l.views, clusterViews(i, v.app, fmt.Sprint(name))...)
 			}
 		}
 	}
 	l.walk(part, "", "")
-	if v.shared() { // whichever pair told, both are asked
+	if v.isShared() { // whichever pair told, both are asked
 		for _, found := range slices.Clone(l.views) {
 			for i := range c.pairs {
 				found.pair = i
@@ -297,13 +297,13 @@ func (c *crawl) lead(v view, part any) []view {
 }
 
 // leader finds objects in a view.
-type leader struct {
+type linkCollector struct {
 	view  view
 	views []view
 }
 
 // walk finds names with a kind, and the region and application that they or what is around them are in.
-func (l *leader) walk(part any, region, app string) {
+func (l *linkCollector) walk(part any, region, app string) {
 	switch v := part.(type) {
 	case []any:
 		for _, item := range v {
@@ -311,25 +311,25 @@ func (l *leader) walk(part any, region, app string) {
 		}
 	case map[string]any:
 		for _, name := range []string{"region", "namespace", "zone", "availabilityZone", "location"} {
-			if found := text(v, name); found != "" {
+			if found := stringField(v, name); found != "" {
 				region = found
 				break
 			}
 		}
-		moniker := member(v, "moniker")
-		if found := text(moniker, "app"); found != "" {
+		moniker := fieldOf(v, "moniker")
+		if found := stringField(moniker, "app"); found != "" {
 			app = found
 		}
-		l.object(v, region, app, text(moniker, "cluster"))
+		l.addObjectViews(v, region, app, stringField(moniker, "cluster"))
 		for _, inner := range v {
 			l.walk(inner, region, app)
 		}
 	}
 }
 
-func (l *leader) object(object map[string]any, region, app, cluster string) {
+func (l *linkCollector) addObjectViews(object map[string]any, region, app, cluster string) {
 	for _, field := range []string{"name", "humanReadableName"} {
-		name := text(object, field)
+		name := stringField(object, field)
 		kind, _, ok := strings.Cut(name, " ")
 		if !ok || region == "" {
 			continue
@@ -338,24 +338,24 @@ func (l *leader) object(object map[string]any, region, app, cluster string) {
 			app = "any"
 		}
 		t := cats.ParseType(kind)
-		l.views = append(l.views, ofObject(l.view.pair, t, region, name, app)...)
+		l.views = append(l.views, objectViews(l.view.pair, t, region, name, app)...)
 		if t.SpinnakerKind() == cats.ServerGroups && cluster != "" {
-			l.views = append(l.views, ofServerGroup(l.view.pair, app, cluster, region, name)...)
+			l.views = append(l.views, serverGroupViews(l.view.pair, app, cluster, region, name)...)
 		}
 	}
 }
 
-func list(value any) []any {
+func asList(value any) []any {
 	items, _ := value.([]any)
 	return items
 }
 
-func member(value any, name string) any {
+func fieldOf(value any, name string) any {
 	object, _ := value.(map[string]any)
 	return object[name]
 }
 
-func text(value any, name string) string {
-	s, _ := member(value, name).(string)
+func stringField(value any, name string) string {
+	s, _ := fieldOf(value, name).(string)
 	return s
 }

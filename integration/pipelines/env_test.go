@@ -45,7 +45,7 @@ const (
 	third
 )
 
-var shared = testenv.SharedEnv{Options: testenv.Options{
+var sharedEnv = testenv.SharedEnv{Options: testenv.Options{
 	Cluster: testenv.EmbeddedCluster, Clusters: 3, Stock: true, Orca: true,
 	Configure: func(config map[string]any) {
 		// No stage reads the cache, and a caching cycle of a stock account runs kubectl for every namespace.
@@ -57,7 +57,7 @@ var shared = testenv.SharedEnv{Options: testenv.Options{
 
 func TestMain(m *testing.M) {
 	code := m.Run()
-	kept, err := shared.Close(code != 0)
+	kept, err := sharedEnv.Close(code != 0)
 	if kept != "" {
 		fmt.Println("The logs of the environment are in", kept)
 	}
@@ -85,7 +85,7 @@ type cluster struct {
 
 func newSuite(t *testing.T) *suite {
 	t.Helper()
-	env := shared.Get(t)
+	env := sharedEnv.Get(t)
 	if env.Orca == nil || len(env.Clusters) != 3 || env.Clusters[0].StockAccount == "" ||
 		env.ClusterKind != testenv.EmbeddedCluster {
 		t.Fatalf("start the environment in %s with --orca --stock --clusters 3 --cluster embedded", env.Dir())

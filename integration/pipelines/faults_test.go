@@ -89,7 +89,7 @@ func prepareBadRollout(c *testCase) (stage object, laterWave map[int][]string) {
 }
 
 // awaitRollout waits until the rollout of a pipeline satisfies a condition.
-func awaitRollout(c *testCase, e *execution, what string, holds func(*adminv1.Rollout) bool) (found *adminv1.Rollout) {
+func awaitRollout(c *testCase, e *execution, what string, cond func(*adminv1.Rollout) bool) (found *adminv1.Rollout) {
 	c.t.Helper()
 	must.NoError(c.t, testenv.Wait(c.ctx, func(ctx context.Context) error {
 		list, err := c.admin.ListRollouts(ctx,
@@ -103,7 +103,7 @@ func awaitRollout(c *testCase, e *execution, what string, holds func(*adminv1.Ro
 				break
 			}
 		}
-		if found == nil || !holds(found) {
+		if found == nil || !cond(found) {
 			return fmt.Errorf("want a rollout that %s, got %v", what, found)
 		}
 		return nil

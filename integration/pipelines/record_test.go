@@ -66,8 +66,8 @@ func newRecordingSuite(t *testing.T) (*suite, *recording.Proxy) {
 		// Close would wait for the plugin's stream of accounts, which never ends.
 		must.NoError(t, server.Config.Close())
 	})
-	configure := shared.Options.Configure
-	shared.Options.Configure = func(config map[string]any) {
+	configure := sharedEnv.Options.Configure
+	sharedEnv.Options.Configure = func(config map[string]any) {
 		configure(config)
 		for _, key := range []string{"spinnaker", "extensibility", "plugins", "Fairlead.Bridge", "config"} {
 			config = config[key].(map[string]any)
@@ -82,14 +82,14 @@ func newRecordingSuite(t *testing.T) (*suite, *recording.Proxy) {
 }
 
 // name gives an execution its name in the recording, and returns its ID.
-func (c *recordedCase) name(name, id string) string {
+func (c *recordedCase) nameExecution(name, id string) string {
 	c.names, c.executions = append(c.names, name), append(c.executions, id)
 	return id
 }
 
 func (c *recordedCase) run(name, wantStatus string, stages ...object) {
 	c.t.Helper()
-	c.awaitStatus(c.name(name, c.start(stages...)), wantStatus)
+	c.awaitStatus(c.nameExecution(name, c.start(stages...)), wantStatus)
 }
 
 func (c *recordedCase) save(proxy *recording.Proxy) {
@@ -129,7 +129,7 @@ func recordUnhealthyRecreate(c *recordedCase) {
 
 func recordFailedJob(c *recordedCase) {
 	c.openGate(canary, second)
-	id := c.name("run job", c.start(c.runJob(c.gated(c.generatedJob("task:1")))))
+	id := c.nameExecution("run job", c.start(c.runJob(c.gated(c.generatedJob("task:1")))))
 	pods := c.clusters[third].kube.CoreV1().Pods(c.namespace)
 	var pending []corev1.Pod
 	must.Eventually(c.t, *caseTimeout, "the Job has a pod in the last wave", func() bool {
@@ -153,7 +153,7 @@ func recordDisable(c *recordedCase) {
 
 func recordCancel(c *recordedCase) {
 	c.run("deploy", succeeded, c.deploy(c.deployment("web:1")))
-	e := c.cancel(c.name("deploy bad", c.startBlocked(c.deploy(c.gated(c.deployment(badImage))), badImage)))
+	e := c.cancel(c.nameExecution("deploy bad", c.startBlocked(c.deploy(c.gated(c.deployment(badImage))), badImage)))
 	c.run("deploy fix", succeeded, c.deploy(c.deployment("web:fixed")))
 	c.awaitTask(e)
 }
@@ -161,7 +161,7 @@ func recordCancel(c *recordedCase) {
 func recordUndo(c *recordedCase) {
 	c.run("deploy 1", succeeded, c.deploy(c.deployment("web:1")))
 	c.run("deploy 2", succeeded, c.deploy(c.deployment("web:2")))
-	id := c.name("deploy bad", c.startBlocked(c.deploy(c.deployment(unreadyImage)), unreadyImage))
+	id := c.nameExecution("deploy bad", c.startBlocked(c.deploy(c.deployment(unreadyImage)), unreadyImage))
 	r := awaitRollout(c.testCase, &execution{ID: id}, "exists", func(*adminv1.Rollout) bool { return true })
 	_, err := c.admin.AbortRollouts(c.ctx,
 		connect.NewRequest(&adminv1.AbortRolloutsRequest{Group: c.account, Id: r.GetId()}))
@@ -174,5 +174,5 @@ func recordUndo(c *recordedCase) {
 func recordGatedRecreate(c *recordedCase) {
 	id := c.startBlocked(c.deploy(c.gated(c.deployment("web:1")).withStrategy("recreate", "true")), "web:1")
 	c.openGate(c.members...)
-	c.awaitStatus(c.name("recreate", id), succeeded)
+	c.awaitStatus(c.nameExecution("recreate", id), succeeded)
 }

@@ -48,7 +48,7 @@ func agentLostAfterChange(c *testCase) {
 
 // restartDuringRollout restarts a part while the canary is blocked. The stage uses the recreate strategy, so a member
 // that is changed twice creates its Deployment twice.
-func restartDuringRollout(c *testCase, part string) {
+func restartDuringRollout(c *testCase, component string) {
 	invariant.AtMostOnce(c.t)
 	c.openGate(second, third)
 	var watches []watch.Interface
@@ -61,7 +61,7 @@ func restartDuringRollout(c *testCase, part string) {
 	id := c.startBlocked(c.deploy(c.gated(c.deployment("web:1")).withStrategy("recreate", "true")), "web:1")
 
 	// The restart does not use the context of the case, because later cases need the part even if this one times out.
-	must.NoError(c.t, c.env.Restart(c.t.Context(), part, 0, true))
+	must.NoError(c.t, c.env.Restart(c.t.Context(), component, 0, true))
 	c.expectOnlyInFirstWave("Deployment web web:1 x2", "Pods web:1 unready x2")
 
 	c.openGate(canary)

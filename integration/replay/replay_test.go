@@ -67,14 +67,14 @@ func choosesOneVersion(c *testCase) {
 func rejectionChangesNothing(c *testCase) {
 	c.run("deploy to one member")
 	expectUntouched := c.snapshot(canary, second, third)
-	c.awaitFailure(c.start("deploy"), c.namesMember(third), "immutable")
+	c.awaitFailure(c.start("deploy"), c.memberPattern(third), "immutable")
 	expectUntouched()
 }
 
 func recreateStaysInCanary(c *testCase) {
 	c.run("deploy")
 	expectUntouched := c.snapshot(second, third)
-	c.awaitFailure(c.start("recreate"), c.namesMember(canary), "progress ?deadline")
+	c.awaitFailure(c.start("recreate"), c.memberPattern(canary), "progress ?deadline")
 	expectUntouched()
 	c.expectIn(canary, "Deployment web web:unready")
 	c.awaitPods(canary, 2, "web:unready") // A rolling update would have kept the old pods.
@@ -88,7 +88,7 @@ func jobFailsInLastWave(c *testCase) {
 	_, err := c.clusters[third].CoreV1().Pods(c.namespace).Patch(c.ctx, pod.Name, types.MergePatchType,
 		[]byte(`{"status":{"phase":"Failed"}}`), metav1.PatchOptions{}, "status")
 	must.NoError(c.t, err)
-	c.awaitFailure(e, c.namesMember(third), "backoff ?limit")
+	c.awaitFailure(e, c.memberPattern(third), "backoff ?limit")
 	job := "Job " + pod.OwnerReferences[0].Name
 	c.expectIn(canary, job+" succeeded=1 failed=0")
 	c.expectIn(second, job+" succeeded=1 failed=0")

@@ -40,7 +40,7 @@ func (c *testCase) objects(n int) (objects []metav1.Object) {
 }
 
 // unowned returns a sorted line for each object in cluster n that no controller owns.
-func (c *testCase) unowned(n int, line func(metav1.Object) string) (lines []string) {
+func (c *testCase) describeUnowned(n int, line func(metav1.Object) string) (lines []string) {
 	c.t.Helper()
 	for _, object := range c.objects(n) {
 		if len(object.GetOwnerReferences()) == 0 {
@@ -81,7 +81,7 @@ func describePod(labels map[string]string, spec corev1.PodSpec) string {
 // expectIn asserts all objects in cluster n that no controller owns.
 func (c *testCase) expectIn(n int, want ...string) {
 	c.t.Helper()
-	if got := c.unowned(n, describe); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+	if got := c.describeUnowned(n, describe); !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 		c.t.Errorf("cluster %s:\n got %q\nwant %q", c.account(n), got, want)
 	}
 }
@@ -99,7 +99,7 @@ func (c *testCase) snapshot(clusters ...int) (expectUntouched func()) {
 	c.t.Helper()
 	versions := func() (lines []string) {
 		for _, n := range clusters {
-			lines = append(lines, c.unowned(n, func(o metav1.Object) string {
+			lines = append(lines, c.describeUnowned(n, func(o metav1.Object) string {
 				version := o.GetResourceVersion()
 				if o.GetGeneration() > 0 { // Status updates change the resource version of a workload.
 					version = fmt.Sprint(o.GetGeneration())
