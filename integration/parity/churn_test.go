@@ -18,7 +18,7 @@ import (
 	"github.com/fairlead/fairlead/testenv/golden"
 )
 
-// ref names an object.
+// objectRef identifies a Kubernetes object.
 type objectRef struct{ version, kind, namespace, name string }
 
 func refOf(o *unstructured.Unstructured) objectRef {
@@ -27,7 +27,7 @@ func refOf(o *unstructured.Unstructured) objectRef {
 
 func (r objectRef) String() string { return r.kind + " " + r.namespace + "/" + r.name }
 
-// merge changes an object by a JSON merge patch.
+// mergePatch applies a JSON merge patch to an object.
 func (s *suite) mergePatch(ctx context.Context, r objectRef, patch map[string]any) error {
 	client, err := s.cluster.Client(ctx, schema.FromAPIVersionAndKind(r.version, r.kind), r.namespace)
 	if err != nil {
@@ -43,7 +43,7 @@ func (s *suite) mergePatch(ctx context.Context, r objectRef, patch map[string]an
 	return nil
 }
 
-// remove deletes an object; what it owns stays if orphans is true.
+// deleteObject deletes an object. If orphans is true, its dependents are kept.
 func (s *suite) deleteObject(ctx context.Context, r objectRef, orphans bool) error {
 	client, err := s.cluster.Client(ctx, schema.FromAPIVersionAndKind(r.version, r.kind), r.namespace)
 	if err != nil {
@@ -53,7 +53,7 @@ func (s *suite) deleteObject(ctx context.Context, r objectRef, orphans bool) err
 	if orphans {
 		policy = metav1.DeletePropagationOrphan
 	}
-	gracePeriod := int64(0) // no kubelet is there to end pods
+	gracePeriod := int64(0) // there is no kubelet to terminate pods
 	err = client.Delete(ctx, r.name, metav1.DeleteOptions{PropagationPolicy: &policy, GracePeriodSeconds: &gracePeriod})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("delete %s: %w", r, err)
@@ -73,7 +73,7 @@ func (s *suite) uid(ctx context.Context, r objectRef) (types.UID, error) {
 	return o.GetUID(), nil
 }
 
-// own makes owner the only owner of an object.
+// setOwner makes owner the only owner of an object.
 func (s *suite) setOwner(ctx context.Context, r, owner objectRef) error {
 	uid, err := s.uid(ctx, owner)
 	if err != nil {
@@ -99,7 +99,7 @@ const (
 	clusterAnnotation     = "moniker.spinnaker.io/cluster"
 )
 
-// known are objects of the corpus that change.
+// corpusRef returns a reference to a corpus object in the parity namespace.
 func corpusRef(kind, name string) objectRef {
 	versions := map[string]string{"Service": "v1", "Pod": "v1", "Ingress": "networking.k8s.io/v1",
 		"NetworkPolicy": "networking.k8s.io/v1", "Rollout": "parity.example.com/v1"}
@@ -110,7 +110,7 @@ func corpusRef(kind, name string) objectRef {
 	return objectRef{version, kind, "parity", name}
 }
 
-// change is one thing that happens to the corpus.
+// corpusChange is a named change to the corpus.
 type corpusChange struct {
 	name  string
 	apply func(ctx context.Context, s *suite) error
@@ -128,7 +128,7 @@ func templateLabelPatch(name string, value any) map[string]any {
 	return specPatch(map[string]any{"template": metadataPatch("labels", map[string]any{name: value})})
 }
 
-// changes are those whose effect on views is known to matter, one by one.
+// fixedChanges returns, in order, the changes that are known to affect views.
 func fixedChanges() []corpusChange {
 	v0, v1, v2 := corpusRef("ReplicaSet", "pay-api-v000"), corpusRef("ReplicaSet", "pay-api-v001"),
 		corpusRef("ReplicaSet", "pay-api-v002")
@@ -189,7 +189,7 @@ func fixedChanges() []corpusChange {
 	}
 }
 
-// churn changes the corpus: known changes, new objects in a namespace that was empty, and random changes of random
+// churn applies the fixed changes, creates objects in a namespace that was empty, and makes random changes to random
 // objects.
 func (s *suite) churn(t *testing.T) {
 	t.Helper()
@@ -205,7 +205,7 @@ func (s *suite) churn(t *testing.T) {
 	must.NoError(t, s.applyRandomChanges(ctx, s.generator, 40))
 }
 
-// randomChanges change so many objects of the namespace of random ones.
+// applyRandomChanges makes count changes to the generated objects.
 func (s *suite) applyRandomChanges(ctx context.Context, g *generator, count int) error {
 	objects, err := s.cluster.List(ctx)
 	if err != nil {
@@ -221,7 +221,7 @@ func (s *suite) applyRandomChanges(ctx context.Context, g *generator, count int)
 	}
 	for range count {
 		o, owner := candidates[g.IntN(len(candidates))], candidates[g.IntN(len(candidates))]
-		// it may have been deleted before
+		// An earlier change may have deleted the object.
 		if err := s.applyRandomChange(ctx, g, o, owner); err != nil && !apierrors.IsNotFound(err) {
 			return err
 		}

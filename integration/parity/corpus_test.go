@@ -16,21 +16,21 @@ import (
 //go:embed testdata
 var testdata embed.FS
 
-// oddities are objects of the golden corpus on which stock Clouddriver errs; they are compared by themselves: see
-// stock_test.go.
+// stockBugObjects lists the golden corpus objects that the built-in provider handles incorrectly. They are compared
+// separately in stock_test.go.
 var stockBugObjects = map[string]bool{
 	"Service golden/shop-all":         true,
 	"Service golden/back-unannotated": true,
-	"Service golden/owned-service":    true, // of application Web, beside web
+	"Service golden/owned-service":    true, // its application Web collides with web
 	"Ingress golden/unannotated":      true,
 	"Ingress golden/resource-backend": true,
 	"StatefulSet golden/unannotated":  true,
 }
 
-// leastObjects is what the corpus must not fall below.
+// minObjects is the minimum size of the corpus.
 const minObjects = 60
 
-// fixedCorpus is the golden corpus, without what stock Clouddriver errs on and events, and the suite's own.
+// fixedCorpus returns the suite's own objects and the golden corpus, without events and stockBugObjects.
 func fixedCorpus() ([]*unstructured.Unstructured, error) {
 	objects, err := golden.Corpus()
 	if err != nil {
@@ -44,8 +44,7 @@ func fixedCorpus() ([]*unstructured.Unstructured, error) {
 		return o.GetKind() == "Event" || stockBugObjects[o.GetKind()+" "+o.GetNamespace()+"/"+o.GetName()]
 	})
 	for _, o := range objects {
-		// Its pod waits for a volume that never comes; the scheduler would try again and again, and change the pod each
-		// time.
+		// The pod would wait for a volume that is never provisioned, and every scheduling retry would change the pod.
 		unstructured.RemoveNestedField(o.Object, "spec", "volumeClaimTemplates")
 	}
 	for _, o := range own {
@@ -54,7 +53,7 @@ func fixedCorpus() ([]*unstructured.Unstructured, error) {
 	return append(objects, own...), nil
 }
 
-// fillAnnotation asks for so many characters of annotation, too many to read in a file.
+// fillAnnotation specifies the length of an annotation value that is too long to keep in a file.
 const fillAnnotation = "parity.example.com/fill"
 
 func expandFillAnnotation(o *unstructured.Unstructured) {
@@ -65,7 +64,7 @@ func expandFillAnnotation(o *unstructured.Unstructured) {
 	}
 }
 
-// populate creates the corpus and random objects.
+// populate creates the corpus and the random objects.
 func populate(ctx context.Context, kubeconfig string, g *generator) error {
 	c, err := golden.OpenCluster(kubeconfig)
 	if err != nil {
@@ -78,9 +77,9 @@ func populate(ctx context.Context, kubeconfig string, g *generator) error {
 	return c.Create(ctx, append(objects, g.objects(60)...))
 }
 
-// generator makes random objects. Sources of relations (services, ingresses, stateful sets) have annotations, and a
-// selector of several labels shares none with another service's: what stock Clouddriver does otherwise is in
-// stock_test.go.
+// generator creates random objects. Sources of relationships (Services, Ingresses and StatefulSets) always have
+// annotations, and a selector with several labels shares none with another Service's selector. stock_test.go covers the
+// built-in provider's behavior in the other cases.
 type generator struct {
 	*rand.Rand
 
@@ -93,7 +92,7 @@ func newGenerator(seed uint64) *generator {
 
 const randomNamespace = "parity-random"
 
-// objects makes so many.
+// objects returns count random objects.
 func (g *generator) objects(count int) []*unstructured.Unstructured {
 	objects := make([]*unstructured.Unstructured, 0, count)
 	for range count {
@@ -133,7 +132,7 @@ func (g *generator) object() *unstructured.Unstructured {
 	return &unstructured.Unstructured{Object: o}
 }
 
-// name is of Frigga's forms, and of others; it ends with a number that makes it the only one.
+// name returns a name that may or may not follow Frigga's naming convention. It contains a number that makes it unique.
 func (g *generator) name() string {
 	n := strconv.Itoa(g.n)
 	return pick(g, "web", "pay", "r", "a.b") + pick(g, "", "-prod", "-prod-eu", "--eu", "-x-y-z") + "-" + n + pick(g,
@@ -205,7 +204,8 @@ func (g *generator) spec(kind string) map[string]any {
 	return map[string]any{}
 }
 
-// templateLabels are what services select by: one that many select by, and those of some of the services with several.
+// templateLabels returns the pod labels that Services select: one that many Services share, and some labels from the
+// multi-label selectors.
 func (g *generator) templateLabels(n string) map[string]any {
 	labels := map[string]any{"n": n, "tier": pick(g, "front", "back", "side")}
 	for range g.IntN(3) {

@@ -17,30 +17,30 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// view is one address of Clouddriver's REST API. ACCOUNT in its path is an account's name; without it the view is of
+// view is one path of Clouddriver's REST API. ACCOUNT in the path stands for an account name. A path without it covers
 // all accounts.
 type view struct {
-	class string // the address without names, as README.md lists it
+	class string // the path pattern, as listed in README.md
 	path  string
 	app   string
-	pair  int // whose accounts are named; a view of all accounts compares all pairs
+	pair  int // index of the account pair; a shared view compares all pairs
 }
 
 func (v view) isShared() bool { return !strings.Contains(v.path, accountPlaceholder) }
 
-// count is what came of a class of views: how many were compared, of these had content, and differed.
+// viewCounts holds the results for a class of views: how many were compared, had content, and differed.
 type viewCounts struct{ compared, withContent, different int }
 
-// crawl compares views, and those that they lead to.
+// crawler compares views, and then the views that they refer to.
 type crawler struct {
 	*suite
-	shards, shard uint32 // one of so many views is compared, and which one
+	shards, shard uint32 // only the views in this one of the shards are compared
 
-	mu          sync.Mutex      // of what is below
-	seen        map[string]bool // by pair and path
+	mu          sync.Mutex      // guards the fields below
+	seen        map[string]bool // keyed by pair and path
 	queue       []view
 	counts      map[string]*viewCounts
-	differences map[string]string // by path
+	differences map[string]string // keyed by path
 }
 
 func (s *suite) crawl(t *testing.T, shards, shard uint32) *crawler {
@@ -54,7 +54,7 @@ func (s *suite) crawl(t *testing.T, shards, shard uint32) *crawler {
 	return c
 }
 
-// crawled compares the views of the cluster as it is, or one of so many. They agree.
+// compareViews compares the views in one shard for the current state of the cluster, and fails the test if any differ.
 func (s *suite) compareViews(t *testing.T, shards, shard uint32) map[string]*viewCounts {
 	t.Helper()
 	c := s.crawl(t, shards, shard)
@@ -62,7 +62,7 @@ func (s *suite) compareViews(t *testing.T, shards, shard uint32) map[string]*vie
 	return c.counts
 }
 
-// tell fails the test for views that differ, and shows so many of them.
+// reportDifferences fails the test if any views differ, and prints at most limit of them.
 func (c *crawler) reportDifferences(t *testing.T, limit int) {
 	t.Helper()
 	for i, path := range slices.Sorted(maps.Keys(c.differences)) {
@@ -91,21 +91,20 @@ func (c *crawler) add(views ...view) {
 	}
 }
 
-// sampled tells whether a view of the second pair's accounts is among those that are compared. What its default kinds
-// look like, the first pair shows; of the views of one account every fourth is enough, and all that custom resources
-// have.
+// isSampled reports whether a view of the second pair's accounts is compared. The first pair already covers the default
+// kinds, so every fourth view is enough, plus all views of custom resources and all searches.
 func isSampled(v view) bool {
 	return inShard(4, 0, v.path) || strings.Contains(v.path, "CronTab") || strings.HasPrefix(v.path, "/search")
 }
 
-// oneOf tells whether a text belongs to part i of n, by its hash.
+// inShard reports whether text hashes to shard i of n.
 func inShard(n, i uint32, text string) bool {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(text))
 	return hash.Sum32()%n == i
 }
 
-// run compares until no view leads to another one.
+// run compares views until no new ones are found.
 func (c *crawler) run(ctx context.Context) error {
 	for len(c.queue) > 0 {
 		batch := c.queue
@@ -122,7 +121,8 @@ func (c *crawler) run(ctx context.Context) error {
 	return nil
 }
 
-// compare asks for a view and compares what it says of the accounts of a pair; what they have in common is followed.
+// compare fetches a view and compares its content for the two accounts of a pair. It queues the views that the content
+// refers to.
 func (c *crawler) compare(ctx context.Context, v view) error {
 	pairs := []accountPair{c.pairs[v.pair]}
 	var response any
@@ -172,7 +172,7 @@ func (c *crawler) recordComparison(v view, p accountPair, parts [2]any) {
 	}
 }
 
-// empty tells whether a view says nothing: that something is not there, or a list or object of nothing.
+// isEmpty reports whether a view has no content: it is an error response, or an empty list or object.
 func isEmpty(part any) bool {
 	switch v := part.(type) {
 	case nil:
@@ -180,7 +180,7 @@ func isEmpty(part any) bool {
 	case []any:
 		return !slices.ContainsFunc(v, func(item any) bool { return !isEmpty(item) })
 	case map[string]any:
-		if results, ok := v["results"]; ok { // of a search
+		if results, ok := v["results"]; ok { // a search response
 			return isEmpty(results)
 		}
 		return len(v) == 0 || v["status"] != nil && v["message"] != nil
@@ -193,5 +193,5 @@ func (s *suite) projection(account string, shared bool) projection {
 	return projection{account: account, others: others, shared: shared}
 }
 
-// escape makes an element of a path, or a value of a query, of a name.
+// escape escapes a name for use as a path segment or query value.
 func escape(name string) string { return strings.ReplaceAll(url.QueryEscape(name), "+", "%20") }

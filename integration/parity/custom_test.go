@@ -14,9 +14,9 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// customKinds has a kind defined, used and taken away again while all runs: rows and views follow, and what Clouddriver
-// knows of the account does. The application has other members: as in stock Clouddriver, custom resources do not make
-// one exist.
+// testCustomKinds defines, uses and deletes a custom kind while everything is running. The rows, the views and the
+// account's kind map must follow. The application has other members, because custom resources alone do not create an
+// application, as with the built-in provider.
 func testCustomKinds(t *testing.T, s *suite) {
 	ctx := must.Context(t, 3*time.Minute)
 	const kind, app = "Gadget.come.example.com", "canary"
@@ -77,6 +77,6 @@ func testCustomKinds(t *testing.T, s *suite) {
 		must.NoError(t, s.deleteObject(ctx, definition, false))
 		must.NoError(t, testenv.Wait(ctx, checkPresence(false)))
 	}
-	// Nothing else has come or gone.
+	// No other row may have been added or removed.
 	must.NoError(t, testenv.Wait(ctx, func(ctx context.Context) error { return s.checkAgentInSync(ctx, s.pairs[1]) }))
 }

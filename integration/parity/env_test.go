@@ -1,5 +1,6 @@
-// Package parity compares the cached views of Clouddriver's REST API between accounts that Clouddriver polls with
-// kubectl and accounts of an agent, of one cluster: README.md says which views, docs/parity.md what differs on purpose.
+// Package parity compares the cached views in Clouddriver's REST API for two kinds of accounts on the same cluster:
+// those that Clouddriver polls with kubectl, and those of an agent. README.md lists the views, and docs/parity.md lists
+// the intentional differences.
 package parity
 
 import (
@@ -21,21 +22,21 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// Idle connections to servers that have ended are nobody's goroutines.
+	// Idle connections to stopped servers are not leaks.
 	goleak.VerifyTestMain(m, goleak.IgnoreTopFunction("net/http.(*persistConn).readLoop"),
 		goleak.IgnoreTopFunction("net/http.(*persistConn).writeLoop"))
 }
 
-// pair is a stock account and an agent's account that show the same.
+// accountPair is an account of the built-in provider and an agent account that must show the same data.
 type accountPair struct {
 	stock, agent string
-	// everything tells whether the pair caches all kinds, not only those of Spinnaker's screens.
+	// allKinds is true if the pair caches all kinds, not only those that Spinnaker displays.
 	allKinds bool
 }
 
 func (p accountPair) accounts() [2]string { return [2]string{p.stock, p.agent} }
 
-// suite is an environment with two pairs of accounts of one cluster.
+// suite is an environment with two account pairs on one cluster.
 type suite struct {
 	*testenv.Env
 
@@ -45,25 +46,25 @@ type suite struct {
 	*generator
 }
 
-// everything is the name of the second pair.
+// allKindsAccount is the agent account of the second pair.
 const allKindsAccount = "everything"
 
-// moved is an account of the agent that Clouddriver's configuration has too, with so many polls, by namespaces: see
-// handBack.
+// handoverAccount is an agent account that is also in Clouddriver's configuration, where handoverCacheThreads caching
+// agents divide its namespaces. See testReleaseAndResume.
 const (
 	handoverAccount      = "handed-over"
 	handoverCacheThreads = 2
 )
 
-// omitted are kinds that the second pair leaves out: Kubernetes no longer has the first two, and stock Clouddriver's
-// whole poll would fail of them; events never rest.
+// omittedKinds are excluded from the second pair. Kubernetes has removed the first two, and they would fail the
+// built-in provider's entire poll. Events never stop changing.
 var omittedKinds = []string{"podPreset", "podSecurityPolicy", "event"}
 
-// customResources makes server groups of a custom resource, and leaves others to be found.
+// customResources maps one custom resource to server groups. Other custom resources are discovered.
 var customResources = []any{map[string]any{"kubernetesKind": "CronTab.stable.example.com",
 	"spinnakerKind": "serverGroups"}}
 
-// up brings an environment up whose cluster holds the corpus and random objects.
+// newSuite starts an environment whose cluster contains the corpus and random objects.
 func newSuite(t testing.TB, version string, seed uint64) *suite {
 	t.Helper()
 	g := newGenerator(seed)
@@ -86,11 +87,11 @@ func newSuite(t testing.TB, version string, seed uint64) *suite {
 	return s
 }
 
-// configureClouddriver gives Clouddriver the second stock account, and its polls an interval in which none comes
-// unasked: see cycle.
+// configureClouddriver adds more accounts for the built-in provider, and sets a polling interval so long that polls
+// happen only on request. See runPoll.
 func configureClouddriver(config map[string]any) {
 	kubernetes := config["kubernetes"].(map[string]any)
-	// It holds for all stock accounts; the first one narrows it by its kinds.
+	// This applies to all accounts of the built-in provider. The first account restricts it with its kinds.
 	kubernetes["cache"] = map[string]any{"cacheAll": true, "cacheOmitKinds": omittedKinds}
 	first := kubernetes["accounts"].([]any)[0].(map[string]any)
 	second := maps.Clone(first)
@@ -116,7 +117,7 @@ func configureAgent(config map[string]any) {
 	second := maps.Clone(accounts[0].(map[string]any))
 	second["name"], second["cacheAllApplicationRelationships"], second["customResources"] = allKindsAccount, true,
 		customResources
-	// The stock account's kinds narrow some views too.
+	// Use the same kinds as the built-in provider's account, because they also restrict some views.
 	accounts[0].(map[string]any)["kinds"] = defaultKinds()
 	third := maps.Clone(accounts[0].(map[string]any))
 	third["name"] = handoverAccount
@@ -144,7 +145,7 @@ func (s *suite) checkAccountsLoaded(ctx context.Context) error {
 	return nil
 }
 
-// accounts are the names of all accounts.
+// accounts returns the names of all accounts.
 func (s *suite) accounts() []string {
 	return []string{s.Clusters[0].StockAccount, s.Clusters[0].Account, allKindsAccount + "-stock", allKindsAccount,
 		handoverAccount}

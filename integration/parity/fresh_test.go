@@ -14,22 +14,24 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// effectTimeout ends the wait for one operation and its effect. It only guards against a hang.
+// effectTimeout limits the wait for one operation and its effect. It only guards against a hang.
 const effectTimeout = 2 * time.Minute
 
-// effect is an operation, and what of a cached view shows that it was done.
+// effect is an operation and the change that it must cause in a cached view.
 type effect struct {
 	name      string
 	operation testenv.Op
-	// path and shows are of a view that tells it; "": none does, its row is all that there is.
+	// path is the view that shows the effect, and isVisible checks its content. If path is empty, only the rows are
+	// checked.
 	path      string
 	isVisible func(view any) bool
-	// given is what the cluster needs to have done before; nil: nothing.
+	// precondition, if not nil, must succeed before the operation runs.
 	precondition func(context.Context) error
 }
 
-// fresh runs each of Clouddriver's operations on the agent's account. The cached view must show each effect, and the
-// rows must match the cluster, without a poll or a refresh. BenchmarkViews_DelayAfterOperation checks how soon.
+// testOperationEffects runs each of Clouddriver's operations on the agent account. The cached view must show each
+// effect, and the rows must match the cluster, without a poll or a refresh. BenchmarkViews_DelayAfterOperation checks
+// the latency.
 func testOperationEffects(t *testing.T, s *suite) { runOperations(t, s) }
 
 // effectDelay is the time from a completed task until the view shows its effect, and from then until all rows match
@@ -68,7 +70,7 @@ func runOperations(t testing.TB, s *suite) []effectDelay {
 	return delays
 }
 
-// shown tells whether an effect is in its view.
+// checkVisible returns an error unless the effect is visible in its view.
 func (s *suite) checkVisible(ctx context.Context, e effect) error {
 	if e.path == "" {
 		return s.checkAgentInSync(ctx, s.pairs[0])
@@ -83,7 +85,7 @@ func (s *suite) checkVisible(ctx context.Context, e effect) error {
 	return nil
 }
 
-// asInTheCluster tells whether the rows of a pair's agent's account are the cluster's objects, each as it is.
+// checkAgentInSync returns an error unless the rows of the pair's agent account match the cluster exactly.
 func (s *suite) checkAgentInSync(ctx context.Context, p accountPair) error {
 	all, custom, err := s.readClusterState(ctx)
 	if err != nil {
@@ -92,7 +94,7 @@ func (s *suite) checkAgentInSync(ctx context.Context, p accountPair) error {
 	return s.checkRows(ctx, p.agent, p.expectedRows(all, custom), true)
 }
 
-// effects are operations one after the other.
+// basicEffects returns a sequence of deploy, scale, patch and delete operations.
 func basicEffects(st *scenario.Application) []effect {
 	manifests := st.Manifests(2, "one")
 	account, namespace := st.Account, st.Namespace
@@ -159,7 +161,7 @@ func operationOn(st *scenario.Application, operation, name string, extra map[str
 	return testenv.Op{operation: description}
 }
 
-// workloadEffects are the operations on workloads and traffic, and the ways in which a manifest asks to be deployed.
+// workloadEffects returns the operations on workloads and traffic, and deploys with each strategy annotation.
 func workloadEffects(st *scenario.Application) []effect {
 	const deployment, replicaSet = "deployment rolled", "replicaSet traffic-v000"
 	manifests := st.Manifests(1, "two")

@@ -16,8 +16,9 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// handBack gives an account of the agent to Clouddriver's own polling, and takes it again. Each time nothing is left of
-// the one that had it, and the views are those of an account that was always Clouddriver's.
+// testReleaseAndResume releases an agent account to Clouddriver's own polling, and then resumes it. After each
+// handover, no row of the previous owner may remain, and the views must match those of an account that Clouddriver has
+// always polled.
 func testReleaseAndResume(t *testing.T, s *suite) {
 	ctx := must.Context(t, 5*time.Minute)
 	admin, err := s.Bridges[0].AdminClient()
@@ -38,7 +39,7 @@ func testReleaseAndResume(t *testing.T, s *suite) {
 	stateBefore, _, err := s.readClusterState(ctx)
 	must.NoError(t, err)
 	s.awaitOwner(ctx, t, "Clouddriver's", s.awaitStockPoll)
-	// Its first cycle is complete: nobody asked for a second one.
+	// Clouddriver has completed exactly one polling cycle.
 	if rows, err := s.countRowsByWriter(ctx, handoverAccount+"/%[1/1]"); err != nil || len(rows) > 0 {
 		t.Errorf("agent rows and links remain after Clouddriver's poll: %v %v", rows, err)
 	}
@@ -47,7 +48,7 @@ func testReleaseAndResume(t *testing.T, s *suite) {
 	want := s.pairs[0].expectedRows(all, custom)
 	got, err := s.cachedVersions(ctx, handoverAccount)
 	must.NoError(t, err)
-	// None is missing, none is left that is gone, and each is as it was before the cycle or as it is after it.
+	// No row may be missing or orphaned. Each must match the cluster either before or after the cycle.
 	before := s.pairs[0].expectedRows(stateBefore, custom)
 	for id, version := range want {
 		if got[id] != version && (got[id] == "" || got[id] != before[id]) {
@@ -78,7 +79,8 @@ func (s *suite) awaitOwner(ctx context.Context, t *testing.T, owner string, chec
 	t.Logf("account %s is %s after %s", handoverAccount, owner, time.Since(began).Round(time.Millisecond))
 }
 
-// agentHasMoved tells whether the account has the rows of the cluster, all of them from the agent.
+// checkAgentOwnsRows returns an error unless the handover account's rows match the cluster and were all written by the
+// agent.
 func (s *suite) checkAgentOwnsRows(ctx context.Context) error {
 	if rows, err := s.countRowsByWriter(ctx, handoverAccount+"/%/2]"); err != nil || len(rows) > 0 {
 		return errors.Join(err, fmt.Errorf("rows of Clouddriver's polling: %v", rows))
@@ -90,7 +92,7 @@ func (s *suite) checkAgentOwnsRows(ctx context.Context) error {
 	return s.checkRows(ctx, handoverAccount, s.pairs[0].expectedRows(all, custom), true)
 }
 
-// stockPolls waits for Clouddriver's first cycle of the account, of both its threads.
+// awaitStockPoll waits until both of Clouddriver's caching agents have polled the handover account.
 func (s *suite) awaitStockPoll(ctx context.Context) error {
 	agents, err := s.pollStates(ctx, handoverAccount)
 	if err != nil {
@@ -102,7 +104,8 @@ func (s *suite) awaitStockPoll(ctx context.Context) error {
 	return s.runPoll(ctx, handoverAccount)
 }
 
-// compareSome compares a part of the views of the suite's pairs: all rows were compared before.
+// compareSample compares a sample of the views of the suite's pairs. A sample is enough, because all rows have already
+// been compared.
 func (s *suite) compareSample(t *testing.T, name string) {
 	t.Helper()
 	must.NoError(t, s.runPoll(t.Context(), s.pairs[0].stock))
@@ -119,7 +122,7 @@ func (s *suite) compareSample(t *testing.T, name string) {
 	}
 }
 
-// rowsOf counts the rows and links of writers that match a pattern of LIKE, by table.
+// countRowsByWriter counts, for each table, the rows and links whose caching agent matches a LIKE pattern.
 func (s *suite) countRowsByWriter(ctx context.Context, agents string) (map[string]int, error) {
 	found := map[string]int{}
 	for condition, links := range map[string]bool{"agent LIKE ?": false, "rel_agent LIKE CONCAT('%:', ?)": true} {
@@ -141,9 +144,9 @@ func (s *suite) countRowsByWriter(ctx context.Context, agents string) (map[strin
 	return found, nil
 }
 
-// evicted shows that an application comes back whose rows Clouddriver deleted for all accounts, because one of its own
-// accounts does not have the application any more (SqlCache.evictAll goes by id). The agent's account has it still: by
-// a ConfigMap, which the other does not cache.
+// testEvictedApplication checks that an application's row is restored after Clouddriver deletes it for all accounts.
+// That happens when a polled account loses the application, because SqlCache.evictAll deletes by ID. The agent account
+// still has the application through a ConfigMap, which the polled account does not cache.
 func testEvictedApplication(t *testing.T, s *suite) {
 	ctx := must.Context(t, 3*time.Minute)
 	const app = "evictee"
@@ -190,7 +193,7 @@ func testEvictedApplication(t *testing.T, s *suite) {
 	}
 }
 
-// written is when the row of an application was, in milliseconds.
+// applicationUpdatedAt returns the time at which an application's row was written, in milliseconds.
 func (s *suite) applicationUpdatedAt(ctx context.Context, account, app string) (updatedAt int64, err error) {
 	err = s.db.QueryRowContext(ctx, "SELECT last_updated FROM cats_v1_applications WHERE id = ? AND agent = ?",
 		"kubernetes.v2:logical:applications:"+app, account+"/KubernetesCoreCachingAgent[1/1]").Scan(&updatedAt)

@@ -8,12 +8,12 @@ import (
 	"strings"
 )
 
-// masked stands for the name of the account that a view is of.
+// accountPlaceholder replaces the account name in a view.
 const accountPlaceholder = "ACCOUNT"
 
 var wordPattern = regexp.MustCompile(`[-\w.]+`)
 
-// maskText puts the mask in the place of an account's name, where that is a word of its own.
+// maskText replaces each whole-word occurrence of the account name with accountPlaceholder.
 func maskText(text, account string) string {
 	return wordPattern.ReplaceAllStringFunc(text, func(word string) string {
 		if word == account {
@@ -23,24 +23,25 @@ func maskText(text, account string) string {
 	})
 }
 
-// projection is what a view says of one account.
+// projection extracts the part of a view that concerns one account.
 type projection struct {
 	account string
-	// others are the accounts whose parts are left out.
+	// others lists the accounts whose parts are omitted.
 	others []string
-	// shared tells that the view is of all accounts, so that what it counts is too.
+	// shared is true if the view covers all accounts. Its totals then do too.
 	shared bool
 }
 
-// sets are lists whose order means nothing: Clouddriver collects them in hash sets and hash maps, whose order follows
-// from the accounts' names. Of a list that is the view itself, or stands below a name that the cluster chose, the same
-// holds. The others, such as the images of a server group and the states of an instance, are compared as they are.
+// unorderedFields names the lists whose order is insignificant. Clouddriver collects them in hash sets and hash maps,
+// so their order depends on the account names. The same applies to a top-level list, and to a list under a key that
+// comes from the cluster. All other lists, such as a server group's images and an instance's states, are compared in
+// order.
 var unorderedFields = []string{
 	"instances", "detachedInstances", "loadBalancers", "serverGroups", "serverGroupManagers", "securityGroups",
 	"results", "clusters", accountPlaceholder,
 }
 
-// of returns a view's part; ok is false if it says nothing of the account.
+// apply returns the account's part of a view. ok is false if the view does not concern the account.
 func (p projection) apply(view any) (part any, ok bool) { return p.projectValue(view, true) }
 
 func (p projection) projectValue(value any, unordered bool) (any, bool) {
@@ -78,7 +79,7 @@ func (p projection) projectObject(object map[string]any) (any, bool) {
 		case p.shared && name == "totalMatches":
 			continue
 		case p.shared && name == "clusterNames" && !p.hasAccountKey(inner):
-			return nil, false // an application that this account does not have
+			return nil, false // the account does not have this application
 		}
 		name = maskText(name, p.account)
 		if part, ok := p.projectValue(inner, slices.Contains(unorderedFields, name)); ok {
@@ -88,7 +89,7 @@ func (p projection) projectObject(object map[string]any) (any, bool) {
 	return projected, true
 }
 
-// names tells whether an object by accounts has the account.
+// hasAccountKey reports whether an object that is keyed by account has an entry for the account.
 func (p projection) hasAccountKey(object any) bool {
 	byAccount, _ := object.(map[string]any)
 	_, ok := byAccount[p.account]
@@ -110,7 +111,7 @@ func sortByJSON(items []any) {
 	copy(items, sorted)
 }
 
-// pathFor puts an account's name into a path or a query.
+// pathFor substitutes an account name for the placeholder in a path or query.
 func pathFor(path, account string) string {
 	return strings.ReplaceAll(path, accountPlaceholder, account)
 }

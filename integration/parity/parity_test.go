@@ -9,10 +9,10 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// tableFlag names the document whose table is written again: -table=README.md.
+// tableFlag is the document whose table is regenerated, as in -table=README.md.
 var tableFlag = flag.String("table", "", "document whose table of views is replaced by this run's")
 
-// leastViews with content is what the suite must not fall below, on each version and in each round.
+// minViews is the minimum number of views with content, for each version and in each round.
 const minViews = 500
 
 func TestCachedViews_AgreeWithStock(t *testing.T) {
@@ -23,7 +23,7 @@ func TestCachedViews_AgreeWithStock(t *testing.T) {
 		versions = matrix.Select(t, testenv.AvailableVersions(t))
 	}
 	if *tableFlag == "" && !matrix.Full() {
-		part = 2 // every other view, and the others with the next seed
+		part = 2 // compare half of the views; the next seed selects the other half
 	}
 	shard := uint32(corpusSeed % uint64(part))
 	for _, version := range versions {
@@ -51,7 +51,8 @@ func TestCachedViews_AgreeWithStock(t *testing.T) {
 				{"applications that polling evicts", testEvictedApplication},
 				{"custom resources that come and go", testCustomKinds},
 				{"after an operation's task the views show its effect", testOperationEffects},
-				{"what stock Clouddriver errs on", testStockBugs}, // the accounts differ from then on
+				// must be last, because the accounts differ afterward
+				{"what stock Clouddriver errs on", testStockBugs},
 			} {
 				t.Run(part.name, func(t *testing.T) { part.test(t, s) })
 			}

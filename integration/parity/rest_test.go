@@ -14,7 +14,7 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// answer asks, and returns status and content of whatever the answer is.
+// doRequest sends a request, and returns the status and body of the response, even if it is an error.
 func (s *suite) doRequest(ctx context.Context, t *testing.T, method, path string, body any) map[string]any {
 	t.Helper()
 	encoded, err := json.Marshal(body)
@@ -37,8 +37,8 @@ func (s *suite) doRequest(ctx context.Context, t *testing.T, method, path string
 	return map[string]any{"status": strconv.Itoa(response.StatusCode), "body": decoded}
 }
 
-// get returns what a view says. Numbers are compared by value: what stock Clouddriver caches went through Gson, which
-// writes 3.0 for 3.
+// get returns the decoded content of a view. Numbers are compared by value, because the built-in provider's cache goes
+// through Gson, which writes 3.0 for 3.
 func (s *suite) get(ctx context.Context, path string) (any, error) {
 	var body any
 	err := s.REST().Get(ctx, path, &body)

@@ -9,7 +9,7 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// What the comparison would miss, the suite would miss.
+// The tests in this file check the comparison itself, because the suite would miss any difference that it misses.
 
 func TestMaskText_ReplacesWholeWordsOnly(t *testing.T) {
 	for text, want := range map[string]string{

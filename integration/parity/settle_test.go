@@ -16,25 +16,25 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// Seconds. Stock Clouddriver's polls are far apart; the suite asks for them. How long a lock lasts tells what became of
-// the poll.
+// These values are in seconds. They are so long that the built-in provider polls only when the suite triggers it. They
+// differ, so that a lock's duration reveals the state of the poll.
 const (
 	pollInterval      = 1200
 	pollErrorInterval = 1500
 	pollTimeout       = 1800
 )
 
-// state is the resource version of each object that some account may cache, by type and key.
+// clusterState holds the resource version of each object that any account may cache, by type and key.
 type clusterState map[cats.Key]string
 
-// settle waits until the cluster rests and all accounts' rows show it as it is: a whole poll of each stock account has
-// begun and ended while no object changed, and each account has exactly the objects' rows. Unless strict, a stock
-// account may have more: see TestStockKeeps….
+// awaitSettled waits until the cluster is stable and the rows of all accounts match it. Each account of the built-in
+// provider must have completed a full poll during which no object changed. If strict is false, those accounts may have
+// extra rows; see testStockBugs.
 func (s *suite) awaitSettled(t *testing.T, strict bool) {
 	t.Helper()
 	began, cycles := time.Now(), 0
 	ctx := must.Context(t, 3*time.Minute)
-	var lastErr error // what kept it from settling last, whatever the end of ctx makes of the next try
+	var lastErr error // the last error that was not caused by the end of ctx
 	err := testenv.Wait(ctx, func(ctx context.Context) (err error) {
 		defer func() {
 			if ctx.Err() == nil && err != nil {
@@ -79,7 +79,7 @@ func (s *suite) awaitSettled(t *testing.T, strict bool) {
 	t.Logf("settled after %s and %d polls", time.Since(began).Round(time.Millisecond), cycles)
 }
 
-// state lists the cluster. custom are the types of custom resources.
+// readClusterState lists the cluster. custom is the set of custom resource types.
 func (s *suite) readClusterState(ctx context.Context) (all clusterState, custom map[cats.Type]bool, err error) {
 	objects, err := s.cluster.List(ctx)
 	if err != nil {
@@ -105,13 +105,13 @@ func (s *suite) readClusterState(ctx context.Context) (all clusterState, custom 
 	return all, custom, nil
 }
 
-// restless kinds change all the time, and no account caches them.
+// isVolatile reports whether a kind changes constantly. No account caches such kinds.
 func isVolatile(t cats.Type) bool {
 	return slices.Contains([]cats.Type{"event", "Lease.coordination.k8s.io", "Node"}, t)
 }
 
-// rows are the ids of the rows that a pair's accounts shall have, ACCOUNT in the account's place, with the resource
-// version in each.
+// expectedRows returns the resource version of each row that the pair's accounts must have. The keys are row IDs with
+// the account name masked.
 func (p accountPair) expectedRows(all clusterState, custom map[cats.Type]bool) map[string]string {
 	want := map[string]string{}
 	for key, version := range all {
@@ -120,7 +120,7 @@ func (p accountPair) expectedRows(all clusterState, custom map[cats.Type]bool) m
 			cached = (slices.Contains(cats.NativeTypes(), key.Type) || custom[key.Type]) &&
 				!slices.Contains(omittedKinds, string(key.Type))
 		}
-		// Neither writes an id that is too long for its column.
+		// Neither provider writes an ID that is too long for its column.
 		if id, err := key.ID(accountPlaceholder); cached && err == nil {
 			want[id] = version
 		}
@@ -128,7 +128,8 @@ func (p accountPair) expectedRows(all clusterState, custom map[cats.Type]bool) m
 	return want
 }
 
-// versionsOf reads the ids of an account's rows, ACCOUNT in the account's place, with the resource version in each.
+// cachedVersions returns the resource version of each of an account's rows. The keys are row IDs with the account name
+// masked.
 func (s *suite) cachedVersions(ctx context.Context, account string) (map[string]string, error) {
 	got := map[string]string{}
 	tables, err := s.cacheTables(ctx, false)
@@ -147,7 +148,7 @@ func (s *suite) cachedVersions(ctx context.Context, account string) (map[string]
 	return got, nil
 }
 
-// shows tells whether an account has these rows, and if strict, no others.
+// checkRows returns an error unless the account has the wanted rows. If strict is true, it must have no others.
 func (s *suite) checkRows(ctx context.Context, account string, want map[string]string, strict bool) error {
 	got, err := s.cachedVersions(ctx, account)
 	if err != nil {
@@ -167,13 +168,13 @@ func (s *suite) checkRows(ctx context.Context, account string, want map[string]s
 	return nil
 }
 
-// versions reads ids and resource versions of an account's rows.
+// scanVersions runs a query for an account's row IDs and resource versions, and adds them to got.
 func (s *suite) scanVersions(ctx context.Context, query, account string, got map[string]string) error {
 	rows, err := s.db.QueryContext(ctx, query, account+"/%")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = rows.Close() }() // Err says what went wrong
+	defer func() { _ = rows.Close() }() // rows.Err reports any error
 	for rows.Next() {
 		var id string
 		var version sql.NullString
@@ -185,9 +186,11 @@ func (s *suite) scanVersions(ctx context.Context, query, account string, got map
 	return rows.Err()
 }
 
-// sameApplications tells whether both accounts of a pair have the same rows of applications. When an application is
-// gone from one stock account, Clouddriver deletes its rows of all accounts (SqlCache.evictAll goes by id): those of
-// stock accounts that still have it come back with their next poll, an agent's with the bridge's next look.
+// checkSameApplications returns an error unless both accounts of a pair have the same application rows.
+//
+// When an application disappears from one polled account, Clouddriver deletes its rows for all accounts, because
+// SqlCache.evictAll deletes by ID. Polled accounts that still have the application restore it with their next poll, and
+// agent accounts with the bridge's next check.
 func (s *suite) checkSameApplications(ctx context.Context, p accountPair) error {
 	var differs sql.NullString
 	err := s.db.QueryRowContext(ctx, `SELECT GROUP_CONCAT(rows_ SEPARATOR '; ') FROM (SELECT GROUP_CONCAT(id, ' of ', agent) AS rows_ FROM cats_v1_applications
@@ -201,7 +204,7 @@ func (s *suite) checkSameApplications(ctx context.Context, p accountPair) error 
 	return nil
 }
 
-// tables are those of rows, or those of links.
+// cacheTables returns the names of the link tables if links is true, and of the row tables otherwise.
 func (s *suite) cacheTables(ctx context.Context, links bool) ([]string, error) {
 	rows, err := s.db.QueryContext(ctx, `SELECT table_name FROM information_schema.tables WHERE table_schema = DATABASE() AND table_name LIKE 'cats\_v1\_%'
 		AND table_name NOT LIKE '%\_template' AND (table_name LIKE '%\_rel') = ?`, links)
@@ -220,11 +223,12 @@ func (s *suite) cacheTables(ctx context.Context, links bool) ([]string, error) {
 	return names, rows.Err()
 }
 
-// cycle has stock Clouddriver poll accounts now, and waits for the ends of polls that began after the call.
+// runPoll triggers a poll of the accounts by the built-in provider, and waits for polls that started after the call to
+// finish.
 //
-// SqlClusteredAgentScheduler runs an agent when its row of cats_agent_locks is gone: it makes the row anew, to last for
-// the time-out, before the run, and shortens it to the interval (or that after an error) at the end. A run that was
-// under way when the row was taken out finds none to shorten.
+// SqlClusteredAgentScheduler runs a caching agent when its row in cats_agent_locks is missing. Before the run, it
+// recreates the row with the timeout as its duration. Afterward, it shortens the duration to the interval, or to the
+// error interval. A run that was in progress when the row was deleted finds no row to shorten.
 func (s *suite) runPoll(ctx context.Context, accounts ...string) error {
 	agents := map[string]pollState{}
 	for _, account := range accounts {
@@ -266,7 +270,7 @@ func (s *suite) runPoll(ctx context.Context, accounts ...string) error {
 	return errors.Join(err, failure)
 }
 
-// progress is where a poll is.
+// pollState is the progress of a caching agent's poll.
 type pollState int
 
 const (
@@ -281,7 +285,7 @@ func (p pollState) String() string {
 		"its poll failed, Clouddriver's log says why"}[p]
 }
 
-// locks are an account's caching agents that have a lock, and how far they are.
+// pollStates returns the state of each of the account's caching agents that has a lock.
 func (s *suite) pollStates(ctx context.Context, account string) (map[string]pollState, error) {
 	rows, err := s.db.QueryContext(ctx,
 		"SELECT agent_name, (lock_expiry - lock_acquired) DIV 1000 FROM cats_agent_locks WHERE agent_name LIKE ?",

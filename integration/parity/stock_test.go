@@ -11,14 +11,14 @@ import (
 	"github.com/fairlead/fairlead/testenv/golden"
 )
 
-// stockErrs shows where stock Clouddriver's views are wrong and an agent's are not. Why, proto/cats/stock_test.go says,
-// with the differences that no view shows.
+// testStockBugs demonstrates where the built-in provider's views are wrong and an agent account's are correct.
+// proto/cats/stock_test.go explains the causes, and covers the differences that no view shows.
 func testStockBugs(t *testing.T, s *suite) {
 	objects, err := golden.Corpus()
 	must.NoError(t, err)
 	must.NoError(t, s.cluster.Create(t.Context(), slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool {
-		// Owned-service would make an application Web beside web, which MySQL takes for one: no view of either says
-		// much then.
+		// owned-service would create the application Web, which MySQL treats as equal to web. That would make the views
+		// of both meaningless.
 		return o.GetKind() == "Event" || o.GetName() == "owned-service"
 	})))
 	for _, cronJob := range []objectRef{{"batch/v1", "CronJob", "golden", "nightly"}, {"batch/v1", "CronJob", "parity",
@@ -34,8 +34,8 @@ func testStockBugs(t *testing.T, s *suite) {
 	back := []string{"replicaSet shop-prod-eu-v012"}
 	for name, c := range map[string]struct {
 		path, list    string
-		stock, agents []string // names that the list has
-		lacks         []string // and that stock's lacks
+		stock, agents []string // names that each account's list must contain
+		lacks         []string // names that must be missing from the stock account's list
 	}{
 		"stock finds what an annotated service selects": {balancer + "back", "serverGroups", back, back, nil},
 		"and forgets it of one without annotations": {balancer + "back-unannotated", "serverGroups", nil, back,
@@ -78,7 +78,7 @@ func testStockBugs(t *testing.T, s *suite) {
 	})
 }
 
-// names are the members of a list of a view: texts, or the names of objects.
+// listNames returns the entries of a list in a view. For an entry that is an object, it returns the object's name.
 func (s *suite) listNames(t *testing.T, path, account, field string) []string {
 	t.Helper()
 	response, err := s.get(t.Context(), pathFor(path, account))
@@ -100,8 +100,8 @@ func (s *suite) listNames(t *testing.T, path, account, field string) []string {
 	return names
 }
 
-// pages compares a search that is read by pages with the same search in one answer, on both accounts. The order of
-// results is that of hash sets; which of them is on which page says nothing.
+// testSearchPagination compares a paginated search with the same search in a single response, on both accounts. Results
+// are in hash set order, so the page on which a result appears is insignificant.
 func testSearchPagination(t *testing.T, s *suite) {
 	const size = 4
 	for _, p := range s.pairs {
@@ -150,8 +150,8 @@ func (s *suite) searchResults(t *testing.T, part projection, path string) []any 
 	return nil
 }
 
-// refreshes compares what POST /cache and GET /cache answer. Nothing caches Kubernetes on demand, in any Clouddriver
-// since 1.22: what Orca, scripts and old pipelines ask for is accepted, and is never pending.
+// testOnDemandRefresh compares the responses to POST /cache and GET /cache. Since 1.22, Clouddriver has no on-demand
+// caching for Kubernetes. Requests from Orca, scripts and old pipelines are accepted, but are never pending.
 func testOnDemandRefresh(ctx context.Context, t *testing.T, s *suite) {
 	for _, p := range s.pairs {
 		for _, kind := range []string{"manifest", "Manifest", "serverGroup", "loadBalancer", "no-such-type"} {

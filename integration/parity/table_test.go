@@ -11,10 +11,10 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// rounds are what came of the classes of views, by round.
+// roundResults holds the counts for each class of views, by round.
 type roundResults map[string]map[string]*viewCounts
 
-// print prints what was compared, and fails where that is too little.
+// report logs what was compared, and fails the test if the coverage is too low.
 func (r roundResults) report(t *testing.T, version string) {
 	t.Helper()
 	t.Logf("Clouddriver %s: views compared / with content / different%s\n%s", version, r, r.byFamily())
@@ -37,7 +37,7 @@ func (r roundResults) report(t *testing.T, version string) {
 	}
 }
 
-// String is a table of classes and rounds.
+// String formats the results as a table of classes and rounds.
 func (r roundResults) String() string {
 	names, classes := slices.Sorted(maps.Keys(r)), map[string]bool{}
 	for _, counts := range r {
@@ -71,19 +71,19 @@ func (r roundResults) String() string {
 	return text.String()
 }
 
-// column is one round of one version, by family.
+// column holds the counts for one round of one version, by family.
 type column struct {
 	title  string
 	counts map[string]*viewCounts
 }
 
-// columns are those of a version, in the order in which its rounds ran.
+// columns returns the columns for a version, in the order in which its rounds ran.
 func (r roundResults) columns(version string) []column {
 	families := r.byFamily()
 	return []column{{version + ", corpus", families["corpus"]}, {version + ", after changes", families["churn"]}}
 }
 
-// rows of the table of README.md: families, and what is said of them there.
+// tableRows lists the rows of the table in README.md. Each has a family and its description.
 var tableRows = [][2]string{
 	{"/applications", ""}, {"/applications/{app}", ""}, {"/applications/{app}/clusters",
 		" (application, account, cluster)"},
@@ -96,7 +96,7 @@ var tableRows = [][2]string{
 
 const clusterFamily = "/applications/{app}/clusters/…/{cluster}/kubernetes…"
 
-// markdown is the table of README.md.
+// formatMarkdownTable returns the table for README.md.
 func formatMarkdownTable(columns []column) string {
 	var text strings.Builder
 	totals := make([]viewCounts, len(columns))
@@ -128,7 +128,7 @@ func formatMarkdownTable(columns []column) string {
 
 const tableHead = "| views compared, of these with content, different |"
 
-// writeTable puts what came of this run in the place of a document's table.
+// writeTable replaces the table in a document with the results of this run.
 func writeTable(t *testing.T, document string, columns []column) {
 	t.Helper()
 	text, err := os.ReadFile(document)
@@ -141,7 +141,7 @@ func writeTable(t *testing.T, document string, columns []column) {
 	must.NoError(t, os.WriteFile(document, []byte(before+formatMarkdownTable(columns)+"\n"+after), 0o600))
 }
 
-// families are the rounds by family.
+// byFamily returns the results summed by family.
 func (r roundResults) byFamily() roundResults {
 	sums := roundResults{}
 	for round, counts := range r {
@@ -157,7 +157,7 @@ func (r roundResults) byFamily() roundResults {
 	return sums
 }
 
-// family is what a class of views belongs to in the table of README.md.
+// familyOf returns the row of the table in README.md that a class of views belongs to.
 func familyOf(class string) string {
 	path, _, _ := strings.Cut(class, "?")
 	switch {
@@ -173,13 +173,13 @@ func familyOf(class string) string {
 	return "/" + strings.SplitN(path, "/", 3)[1]
 }
 
-// contentless are views that say nothing for Kubernetes, or only that a name is not known.
+// alwaysEmptyViews lists the views that return no content for Kubernetes, or only a not-found error.
 var alwaysEmptyViews = map[string]bool{
 	"/kubernetes/loadBalancers": true, // KubernetesLoadBalancerProvider.list is empty
 	"/elasticIps/ACCOUNT":       true,
 	"/search?q":                 true, // the type is mandatory
-	// KubernetesClusterProvider says that it supports clusters without details, and gives these no server groups, of
-	// which ClusterController then finds none.
+	// KubernetesClusterProvider claims to support clusters without details, and returns those without server groups.
+	// ClusterController therefore finds none.
 	clusterPathPattern + "/serverGroups?expand":                               true,
 	clusterPathPattern + "/serverGroups/{name}":                               true,
 	clusterPathPattern + "/serverGroups/{name}?region":                        true,

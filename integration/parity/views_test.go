@@ -9,8 +9,8 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// roots are the views that no other leads to, and those of all names in the rows: of an application with services
-// alone, for example, no list of applications tells.
+// rootViews returns the views that no other view refers to, and the views for every name in the rows. The latter are
+// needed because some names appear in no list, such as an application that has only Services.
 func (s *suite) rootViews(ctx context.Context) ([]view, error) {
 	views := []view{
 		{class: "/applications", path: "/applications"},
@@ -36,7 +36,7 @@ func (s *suite) rootViews(ctx context.Context) ([]view, error) {
 	return views, nil
 }
 
-// keys are those of an account's rows.
+// rowKeys returns the keys of an account's rows.
 func (s *suite) rowKeys(ctx context.Context, account string) ([]cats.Key, error) {
 	tables, err := s.cacheTables(ctx, false)
 	if err != nil {
@@ -67,7 +67,7 @@ func (s *suite) rowKeys(ctx context.Context, account string) ([]cats.Key, error)
 	return keys, nil
 }
 
-// ofPair are views of an account, and of names that it does not have.
+// accountViews returns the account-level views for pair i, and views of names that do not exist.
 func accountViews(i int) []view {
 	const groups = "/securityGroups/ACCOUNT"
 	return []view{
@@ -91,7 +91,7 @@ func accountViews(i int) []view {
 	}
 }
 
-// ofKey are the views of one row.
+// keyViews returns the views of one row.
 func keyViews(i int, key cats.Key) []view {
 	switch key.Type {
 	case cats.Applications:
@@ -102,7 +102,7 @@ func keyViews(i int, key cats.Key) []view {
 	return objectViews(i, key.Type, key.Scope, string(key.Type)+" "+key.Name, "any")
 }
 
-// ofApplication are views that answer for all accounts.
+// applicationViews returns the views of an application that cover all accounts.
 func applicationViews(app string) []view {
 	const class = "/applications/{app}"
 	path := "/applications/" + escape(app)
@@ -157,11 +157,11 @@ func clusterViews(i int, app, cluster string) []view {
 
 const clusterPathPattern = "/applications/{app}/clusters/ACCOUNT/{cluster}/kubernetes"
 
-// targets are what Orca asks clusters for.
+// targets lists the server group targets that Orca requests from a cluster.
 var targets = []string{"current_asg_dynamic", "ancestor_asg_dynamic", "oldest_asg_dynamic", "largest", "fail",
 	"no-such-target"}
 
-// ofServerGroup are the views of a server group in its cluster.
+// serverGroupViews returns the views of a server group within its cluster.
 func serverGroupViews(i int, app, cluster, region, name string) []view {
 	const class = clusterPathPattern
 	path := "/applications/" + escape(app) + "/clusters/ACCOUNT/" + escape(cluster) + "/kubernetes"
@@ -172,7 +172,7 @@ func serverGroupViews(i int, app, cluster, region, name string) []view {
 	}
 	for i, target := range targets {
 		if !inShard(uint32(len(targets)), uint32(i), path+name) {
-			continue // none of them has an answer: see contentless
+			continue // one target is enough, because none has content; see alwaysEmptyViews
 		}
 		viewPath := path + "/" + escape(region) + "/serverGroups/target/" + target
 		views = append(views,
@@ -192,10 +192,10 @@ func serverGroupViews(i int, app, cluster, region, name string) []view {
 	return views
 }
 
-// ofObject are the views of one object by its full name, as its kind has them.
+// objectViews returns the views that an object's kind has, addressed by the object's full name.
 func objectViews(i int, kind cats.Type, region, name, app string) []view {
 	if region == "" {
-		return nil // no path has room for an empty element
+		return nil // a path cannot have an empty segment
 	}
 	full := escape(region) + "/" + escape(name)
 	var views []view
@@ -222,7 +222,7 @@ func objectViews(i int, kind cats.Type, region, name, app string) []view {
 				escape(name)},
 		)
 	case cats.Unclassified:
-		if strings.HasPrefix(string(kind), "CronTab.") { // a server group by the accounts' customResources
+		if strings.HasPrefix(string(kind), "CronTab.") { // customResources makes this kind a server group
 			views = append(views, view{class: "/serverGroups/ACCOUNT/{region}/{name}", path: "/serverGroups/ACCOUNT/" +
 				full})
 		}
@@ -233,7 +233,7 @@ func objectViews(i int, kind cats.Type, region, name, app string) []view {
 	return views
 }
 
-// searches are what people type, and a little more, for each type and several together.
+// searchViews returns searches for typical terms and edge cases, for each type and for several types together.
 func searchViews(pairs int) []view {
 	types := []string{
 		"applications", "clusters", "serverGroupManagers", "serverGroups", "instances", "loadBalancers",
@@ -257,7 +257,7 @@ func searchViews(pairs int) []view {
 			view{class: "/search?q", path: "/search?q=" + escape(term)},
 		)
 	}
-	// By a part of the key that names the account, the matches are those of one account, and can be counted.
+	// A search for a key fragment that contains the account matches only that account, so the totals can be compared.
 	for i := range pairs {
 		for _, namespace := range []string{"parity", "parity-two", "golden"} {
 			for _, kind := range []string{"serverGroups", "instances", "loadBalancers"} {
@@ -269,7 +269,7 @@ func searchViews(pairs int) []view {
 	return views
 }
 
-// lead returns the views of what a view of a pair's account tells about.
+// linkedViews returns the views of the objects that an account's part of a view mentions.
 func (c *crawler) linkedViews(v view, part any) []view {
 	l := linkCollector{view: v}
 	switch v.class {
@@ -285,7 +285,7 @@ func (c *crawler) linkedViews(v view, part any) []view {
 		}
 	}
 	l.walk(part, "", "")
-	if v.isShared() { // whichever pair told, both are asked
+	if v.isShared() { // query both pairs, whichever one mentioned the object
 		for _, found := range slices.Clone(l.views) {
 			for i := range c.pairs {
 				found.pair = i
@@ -296,13 +296,14 @@ func (c *crawler) linkedViews(v view, part any) []view {
 	return l.views
 }
 
-// leader finds objects in a view.
+// linkCollector collects the views of the objects that a view mentions.
 type linkCollector struct {
 	view  view
 	views []view
 }
 
-// walk finds names with a kind, and the region and application that they or what is around them are in.
+// walk finds names that include a kind. Each name inherits the region and application of its enclosing objects, unless
+// it has its own.
 func (l *linkCollector) walk(part any, region, app string) {
 	switch v := part.(type) {
 	case []any:

@@ -1,5 +1,5 @@
-// Package pipelines runs pipelines through a real Orca and Clouddriver on a stock account, an agent's account and
-// groups, and asserts the state that they leave in every cluster.
+// Package pipelines runs pipelines through a real Orca and Clouddriver, on an account of the built-in provider, an
+// agent account and groups. It asserts the resulting state of every cluster.
 package pipelines
 
 import (
@@ -24,7 +24,7 @@ import (
 
 // Every group has all three clusters, with the canary alone in the first wave.
 const (
-	// defaultGroup waits for a wave for longer than a case may take, so its settle timeout never ends a rollout.
+	// defaultGroup has a settle timeout that is longer than the case timeout, so it never ends a rollout.
 	defaultGroup = "fleet"
 	// quickGroup fails a wave that is not healthy after 20 seconds.
 	quickGroup = "fleet-quick"
@@ -32,7 +32,7 @@ const (
 	tolerantGroup = "fleet-tolerant"
 	// quickTolerantGroup is a quickGroup that allows one member to fail.
 	quickTolerantGroup = "fleet-quick-tolerant"
-	// skipAbsentGroup is a quickGroup that leaves out disconnected members.
+	// skipAbsentGroup is a quickGroup that skips disconnected members.
 	skipAbsentGroup = "fleet-skip-absent"
 	// freezableGroup is reserved for the case that freezes it.
 	freezableGroup = "fleet-freezable"

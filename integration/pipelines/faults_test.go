@@ -260,7 +260,7 @@ func recreateStaysInCanary(c *testCase) {
 }
 
 func crashingReplicaSetStaysInCanary(c *testCase) {
-	// The stage timeout only ends the case if the group does not notice the crash.
+	// The stage timeout only ends the case if the group does not detect the crash.
 	e := c.runToFailure(c.deploy(c.replicaSet(crashingImage)).withTimeout(2 * stageTimeout))
 	c.expectMemberNamed(e, canary)
 	c.expectOnlyInFirstWave("ReplicaSet web-v000 web:crash x2", "Pods web:crash unready x2")

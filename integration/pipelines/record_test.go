@@ -81,7 +81,7 @@ func newRecordingSuite(t *testing.T) (*suite, *recording.Proxy) {
 	return s, proxy
 }
 
-// name gives an execution its name in the recording, and returns its ID.
+// nameExecution sets the name of an execution in the recording, and returns its ID.
 func (c *recordedCase) nameExecution(name, id string) string {
 	c.names, c.executions = append(c.names, name), append(c.executions, id)
 	return id

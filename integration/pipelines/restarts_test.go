@@ -14,8 +14,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// TestGroupRestarts stops parts of the shared environment during a rollout, so its cases run one at a time. It runs
-// after the other tests because this file sorts after theirs.
+// TestGroupRestarts stops components of the shared environment during a rollout, so its cases run one at a time. It
+// runs after the other tests because this file sorts after theirs.
 func TestGroupRestarts(t *testing.T) {
 	s := newSuite(t)
 	table := newResultTable(t, "group")
@@ -35,7 +35,7 @@ func TestGroupRestarts(t *testing.T) {
 // skipAbsent must not hide a member that got the change and never became healthy.
 func agentLostAfterChange(c *testCase) {
 	c.openGate(canary, second)
-	// The stage timeout only ends the case if the group does not notice the lost member.
+	// The stage timeout only ends the case if the group does not detect the lost member.
 	id := c.start(c.deploy(c.gated(c.deployment("web:1"))).withTimeout(4 * stageTimeout))
 	must.NoError(c.t, testenv.Wait(c.ctx, func(ctx context.Context) error {
 		_, err := c.clusters[third].kube.AppsV1().Deployments(c.namespace).Get(ctx, "web", metav1.GetOptions{})
@@ -46,8 +46,8 @@ func agentLostAfterChange(c *testCase) {
 	c.expectMemberNamed(c.awaitStatus(id, terminal), third)
 }
 
-// restartDuringRollout restarts a part while the canary is blocked. The stage uses the recreate strategy, so a member
-// that is changed twice creates its Deployment twice.
+// restartDuringRollout restarts a component while the canary is blocked. The stage uses the recreate strategy, so a
+// member that is changed twice creates its Deployment twice.
 func restartDuringRollout(c *testCase, component string) {
 	invariant.AtMostOnce(c.t)
 	c.openGate(second, third)
@@ -60,7 +60,8 @@ func restartDuringRollout(c *testCase, component string) {
 	}
 	id := c.startBlocked(c.deploy(c.gated(c.deployment("web:1")).withStrategy("recreate", "true")), "web:1")
 
-	// The restart does not use the context of the case, because later cases need the part even if this one times out.
+	// The restart does not use the context of the case, because later cases need the component even if this case times
+	// out.
 	must.NoError(c.t, c.env.Restart(c.t.Context(), component, 0, true))
 	c.expectOnlyInFirstWave("Deployment web web:1 x2", "Pods web:1 unready x2")
 

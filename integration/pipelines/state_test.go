@@ -119,7 +119,7 @@ func (c *testCase) readConfiguration(ctx context.Context, from cluster, state *n
 	return nil
 }
 
-// readPods leaves out the pods of Jobs: the line of a Job has its outcome.
+// readPods skips the pods of Jobs, because a Job's own line has its outcome.
 func (c *testCase) readPods(ctx context.Context, from cluster, state *namespaceState) error {
 	pods, err := from.kube.CoreV1().Pods(c.namespace).List(ctx, metav1.ListOptions{LabelSelector: "app!=task"})
 	if err != nil {

@@ -76,7 +76,7 @@ func (c *testCase) run(names ...string) {
 	}
 }
 
-// namesMember returns a pattern for the account of cluster n.
+// memberPattern returns a pattern that matches the account of cluster n.
 func (c *testCase) memberPattern(n int) string { return `\b` + c.account(n) + `([^-\w]|$)` }
 
 // awaitRollout waits until the reason of an execution's rollout matches a pattern and its members have the states. It

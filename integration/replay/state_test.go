@@ -39,7 +39,7 @@ func (c *testCase) objects(n int) (objects []metav1.Object) {
 	return objects
 }
 
-// unowned returns a sorted line for each object in cluster n that no controller owns.
+// describeUnowned returns a sorted line for each object in cluster n that no controller owns.
 func (c *testCase) describeUnowned(n int, line func(metav1.Object) string) (lines []string) {
 	c.t.Helper()
 	for _, object := range c.objects(n) {
