@@ -49,10 +49,10 @@ func TestCachedViews_AgreeWithStock(t *testing.T) {
 			}{
 				{"account released and resumed", testReleaseAndResume},
 				{"applications that polling evicts", testEvictedApplication},
-				{"custom resources that come and go", testCustomKinds},
+				{"custom kinds added and removed", testCustomKinds},
 				{"after an operation's task the views show its effect", testOperationEffects},
 				// must be last, because the accounts differ afterward
-				{"what stock Clouddriver errs on", testStockBugs},
+				{"known bugs of the built-in provider", testStockBugs},
 			} {
 				t.Run(part.name, func(t *testing.T) { part.test(t, s) })
 			}
