@@ -25,9 +25,8 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// TestAgent_InstallsOnRealAPIServer installs the agent with Helm's and kustomize's own libraries on a real API server,
-// and runs
-// what was installed.
+// TestAgent_InstallsOnRealAPIServer installs the agent on a real API server with the Helm and kustomize libraries, and
+// runs the installed pods.
 func TestAgent_InstallsOnRealAPIServer(t *testing.T) {
 	team := newTeamCA(t)
 	env := testenv.UpForTest(t, testenv.Options{Clouddriver: testenv.NoClouddriver,

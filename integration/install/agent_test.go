@@ -105,7 +105,7 @@ func TestChart_MatchesGoldenFiles(t *testing.T) {
 	}
 }
 
-// TestChart_GrantsNoUnusedPermissions has an agent's service account get rights and a token only where
+// TestChart_GrantsNoUnusedPermissions checks that the agent's service account gets permissions and a token only if
 // something uses them.
 func TestChart_GrantsNoUnusedPermissions(t *testing.T) {
 	const others = "{accounts: [{name: prod-us}], kubeconfigs: {prod-us: {secretName: us}}, "
@@ -194,9 +194,8 @@ func TestKustomize_MatchesGoldenFiles(t *testing.T) {
 	}
 }
 
-// TestKustomize_AgentsInOneClusterShareNoResources has two overlays in one cluster: what is not in a namespace must not
-// be the
-// other's.
+// TestKustomize_AgentsInOneClusterShareNoResources builds overlays for several namespaces of one cluster. The names of
+// their cluster-scoped resources must not collide.
 func TestKustomize_AgentsInOneClusterShareNoResources(t *testing.T) {
 	for _, level := range []string{"view", "deploy", "admin"} {
 		seen := map[string]string{}
@@ -234,7 +233,8 @@ func TestSingleFileManifest_MatchesKustomizeOutput(t *testing.T) {
 	checkGolden(t, filepath.Join(agentDeployDir, "manifests", "fairlead-agent.yaml"), got)
 }
 
-// TestChart_MatchesKustomizations keeps what is written twice the same: pod, rights, security.
+// TestChart_MatchesKustomizations checks the definitions that both contain: the pod, the RBAC rules and the security
+// settings.
 func TestChart_MatchesKustomizations(t *testing.T) {
 	for _, level := range []string{"view", "deploy"} {
 		byHelm := renderObjects(t, func() ([]byte, error) {
@@ -265,8 +265,8 @@ func TestChart_MatchesKustomizations(t *testing.T) {
 	}
 }
 
-// TestChart_PodsMeetRestrictedStandard evaluates what Kubernetes' "restricted" pod security standard asks
-// for, and a read-only root beyond it.
+// TestChart_PodsMeetRestrictedStandard checks the requirements of the "restricted" Pod Security Standard, and also
+// requires a read-only root file system.
 func TestChart_PodsMeetRestrictedStandard(t *testing.T) {
 	for name, text := range chartCases {
 		for _, o := range renderObjects(t, func() ([]byte, error) {

@@ -30,9 +30,9 @@ func failIfRequested(t *testing.T) {
 	}
 }
 
-// TestSuite_CleansUpAfterAbort runs the suite again, in the same environment: once it fails, once it is
-// interrupted, in either case while things run. Afterwards there is none of its processes, containers, networks,
-// volumes, images and temporary files.
+// TestSuite_CleansUpAfterAbort runs the suite twice in the same kind of environment: one run fails and the other is
+// interrupted, both while components are running. No process, container, network, volume, image or temporary file may
+// remain.
 func TestSuite_CleansUpAfterAbort(t *testing.T) {
 	if *environment == "container" {
 		if err := checkDocker(t.Context()); err != nil {

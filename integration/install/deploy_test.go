@@ -44,8 +44,8 @@ const rbacEnforcedPath = "spinnaker-kustomize"
 // agentModes lists the ways to run an agent. Each is named after the directory of its kustomization.
 var agentModes = []string{"agent", "infrastructure", "spinnaker-service"}
 
-// TestDeploy_EachInstallPathAndMode deploys through a Clouddriver that is configured as the install path
-// configures it, by a bridge that runs as the path's sidecar runs it, to agents in the three modes.
+// TestDeploy_EachInstallPathAndMode deploys to agents in all three modes, through a Clouddriver and a bridge that are
+// configured by each install path.
 func TestDeploy_EachInstallPathAndMode(t *testing.T) {
 	// took includes the deploys and the setup of their environments, but not the additional subtests.
 	var took time.Duration

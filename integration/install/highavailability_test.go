@@ -57,9 +57,9 @@ var haServices = []struct {
 	{"spin-clouddriver-ro-deck", readOnlyConfig(), true},
 }
 
-// TestHighAvailability_SplitServices runs -rw, -ro, -ro-deck and -caching at once on one database, each with the
-// plugin and with its bridge as the guide says. Agents are where the Service for them selects; what is deployed by -rw
-// is seen at -ro and -ro-deck; -caching cleans up, and leaves what agents have.
+// TestHighAvailability_SplitServices runs the -rw, -ro, -ro-deck and -caching services on one database, each with the
+// plugin and a bridge as the guide describes. Agents must connect to the pod that their Service selects. A deploy
+// through -rw must be visible in -ro and -ro-deck. The cleanup in -caching must keep the agents' rows.
 func TestHighAvailability_SplitServices(t *testing.T) {
 	if *environment != "process" {
 		t.Skip("the repository is on this machine, which containers do not reach; -env=process runs this")

@@ -76,8 +76,8 @@ func onlyPod(pod endpoint) sourceFilter {
 	return func(e endpoint) bool { return e.name == pod.name }
 }
 
-// TestNetworkPolicies_AllowOnlyDocumentedTraffic has the matcher of cyclonus, which tests network plugins,
-// judge each pair of pods and each port. It does not need a network that enforces policies.
+// TestNetworkPolicies_AllowOnlyDocumentedTraffic evaluates each pair of pods and each port with the matcher of
+// cyclonus, a test tool for network plugins. It needs no network that enforces policies.
 func TestNetworkPolicies_AllowOnlyDocumentedTraffic(t *testing.T) {
 	outsiders := []endpoint{{name: "an address outside"},
 		{name: "Prometheus", namespace: "monitoring",

@@ -14,10 +14,9 @@ import (
 	"github.com/fairlead/fairlead/testenv"
 )
 
-// TestBridgePod_IsReadyOnlyAfterLoadingAccounts starts the sidecar before its database can be reached, and evaluates
-// the probes
-// of the manifests as the kubelet does: alive at once, ready with the first list of accounts, and so it stays when the
-// database goes away again.
+// TestBridgePod_IsReadyOnlyAfterLoadingAccounts starts the sidecar while its database is unreachable, and evaluates its
+// probes like the kubelet. The bridge must be live immediately, become ready once it has loaded the accounts, and stay
+// ready when the database becomes unreachable again.
 func TestBridgePod_IsReadyOnlyAfterLoadingAccounts(t *testing.T) {
 	path := sidecarInstallPaths[slices.IndexFunc(sidecarInstallPaths, func(p installPath) bool {
 		return p.name == "Operator"

@@ -28,8 +28,8 @@ import (
 
 const repositoryPath = "Halyard, plugin repository"
 
-// TestPluginRepository_ClouddriverDownloadsPlugin has a real Clouddriver download the plugin from a plugins.json as a
-// release makes it, with the profile for that; deploys with it; and does not start if it cannot get the plugin.
+// TestPluginRepository_ClouddriverDownloadsPlugin configures a real Clouddriver to download the plugin through a
+// release's plugins.json, and deploys with it. Clouddriver must not start if it cannot get the plugin.
 func TestPluginRepository_ClouddriverDownloadsPlugin(t *testing.T) {
 	if *environment != "process" {
 		t.Skip("the repository is on this machine, which containers do not reach; -env=process runs this")

@@ -167,7 +167,8 @@ func highlyAvailablePaths() (paths []installPath) {
 	return paths
 }
 
-// TestInstallPaths_ConfigureSameBridge keeps the bridge of all paths the same but for where Spinnaker's names differ.
+// TestInstallPaths_ConfigureSameBridge checks that all paths configure the bridge identically, except where Spinnaker's
+// service names differ.
 func TestInstallPaths_ConfigureSameBridge(t *testing.T) {
 	t.Run("checked in", func(t *testing.T) { compareBridges(t, slices.Concat(checkedInPaths, highlyAvailablePaths())) })
 	t.Run("generated", func(t *testing.T) { compareBridges(t, sidecarInstallPaths) })
@@ -209,8 +210,8 @@ func compareBridges(t *testing.T, paths []installPath) {
 	}
 }
 
-// TestInstallPaths_MountBridgeConfig finds fairlead-bridge.yml where the bridge of each path looks for it,
-// also when nobody has made the ConfigMap; Halyard alone knows no volume that may be missing.
+// TestInstallPaths_MountBridgeConfig checks that each path mounts fairlead-bridge.yml where its bridge reads it. The
+// pod must also start without the ConfigMap, except with Halyard, which does not support optional volumes.
 func TestInstallPaths_MountBridgeConfig(t *testing.T) {
 	for _, path := range append(append(slices.Clone(sidecarInstallPaths), highlyAvailablePaths()...),
 		standaloneInstallPath) {
@@ -244,8 +245,8 @@ func TestInstallPaths_MountBridgeConfig(t *testing.T) {
 	}
 }
 
-// TestMigrationService_DoesNotConflictWithArmory has the Service for the time of a move take neither the name nor the
-// port of the other plugin's, and lead to the same pods as ours does afterwards.
+// TestMigrationService_DoesNotConflictWithArmory checks that the Service for the migration period uses neither the name
+// nor the target port of Armory's Service, and selects the same pods as the final Service.
 func TestMigrationService_DoesNotConflictWithArmory(t *testing.T) {
 	service := func(file, name string) *corev1.Service {
 		return findObject[corev1.Service](t, renderObjects(t, func() ([]byte, error) {
@@ -262,8 +263,8 @@ func TestMigrationService_DoesNotConflictWithArmory(t *testing.T) {
 	}
 }
 
-// TestAgentService_IncludesUnreadyPods has each path's Service select the pods with bridges, ready or not, at
-// the port where they listen for agents.
+// TestAgentService_IncludesUnreadyPods checks that each path's Service selects the bridge pods whether or not they are
+// ready, and targets their agent port.
 func TestAgentService_IncludesUnreadyPods(t *testing.T) {
 	beside := renderObjects(t, func() ([]byte, error) {
 		return os.ReadFile(filepath.Join(operatorFolder, "service.yml"))
@@ -325,8 +326,8 @@ func bridgeVariable(t *testing.T, pod *Pod, name string) string {
 	return ""
 }
 
-// TestPodMonitor_ScrapesBridgeOfEachInstallPath evaluates what the Prometheus Operator makes of
-// operator/monitoring/podmonitor.yml for the pods of each path.
+// TestPodMonitor_ScrapesBridgeOfEachInstallPath evaluates operator/monitoring/podmonitor.yml like the Prometheus
+// Operator, for the pods of each path.
 func TestPodMonitor_ScrapesBridgeOfEachInstallPath(t *testing.T) {
 	monitor := renderObjects(t, func() ([]byte, error) {
 		return os.ReadFile(filepath.Join(operatorFolder, "monitoring/podmonitor.yml"))
@@ -365,8 +366,8 @@ func TestPodMonitor_ScrapesBridgeOfEachInstallPath(t *testing.T) {
 	}
 }
 
-// TestHalyard_MountsVolumesForStandaloneBridges compares the service settings for that with the component
-// of spinnaker-kustomize, which is run.
+// TestHalyard_MountsVolumesForStandaloneBridges compares Halyard's service settings for standalone bridges with the
+// spinnaker-kustomize component, which other tests run.
 func TestHalyard_MountsVolumesForStandaloneBridges(t *testing.T) {
 	config := filepath.Join(t.TempDir(), "config.yml")
 	text, _, found := strings.Cut(readFile(t, filepath.Join(halyardFolder, "config.yml")), "  sidecars:\n")
@@ -415,8 +416,8 @@ func TestHalyard_MountsVolumesForStandaloneBridges(t *testing.T) {
 	}
 }
 
-// TestKustomizeComponents_UseExistingDatabaseService compares the address in our components with the Service that is
-// there.
+// TestKustomizeComponents_UseExistingDatabaseService checks that the database address in each component is a Service of
+// spinnaker-kustomize.
 func TestKustomizeComponents_UseExistingDatabaseService(t *testing.T) {
 	for component, deployment := range map[string]string{"kustomize": "clouddriver",
 		"kustomize-bridges": "fairlead-bridge"} {

@@ -140,7 +140,7 @@ func checkImageSizes(t *testing.T, built string) {
 	}
 }
 
-// TestSupportMatrix_ListsAllCombinations compares the table with the install paths, modes and versions that there are.
+// TestSupportMatrix_ListsAllCombinations compares the table with the existing install paths, modes and versions.
 func TestSupportMatrix_ListsAllCombinations(t *testing.T) {
 	var want []deployResult
 	for _, version := range testenv.Versions() {

@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// TestChart_AcceptsMigratedArmoryValues renders the chart with what `fairlead migrate values` prints,
-// once a person has added what its comments ask for.
+// TestChart_AcceptsMigratedArmoryValues renders the chart with the output of `fairlead migrate values`, after adding
+// the settings that its comments ask the user for.
 func TestChart_AcceptsMigratedArmoryValues(t *testing.T) {
 	files, err := filepath.Glob("../../bridge/internal/cli/testdata/values/*.out.yaml")
 	must.NoError(t, err)

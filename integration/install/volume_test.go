@@ -11,8 +11,8 @@ import (
 	"github.com/fairlead/fairlead/internal/testing/must"
 )
 
-// TestPod_WritesVolumesLikeKubelet has the modes that programs find in a cluster: Kubernetes' default where a
-// volume names none, as Halyard's do not.
+// TestPod_WritesVolumesLikeKubelet checks that files have the same modes as in a cluster. A volume that specifies no
+// mode, such as Halyard's, gets the Kubernetes default.
 func TestPod_WritesVolumesLikeKubelet(t *testing.T) {
 	mode, group := int32(0o400), int64(os.Getegid())
 	secret := func(name string, mode *int32) corev1.Volume {
