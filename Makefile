@@ -5,8 +5,8 @@ SHELL := bash
 .DEFAULT_GOAL := help
 .DELETE_ON_ERROR:
 
-# One set of flags for all that is compiled without the race detector, so that nothing is compiled twice; testenv builds
-# with the same (testenv/internal/build/compile.go). Version control stamps would make every commit rebuild every program.
+# Every build without the race detector uses the same flags, so that nothing is compiled twice. testenv uses them too
+# (testenv/internal/build/compile.go). VCS stamping would rebuild every binary after each commit.
 export GOFLAGS := -buildvcs=false -trimpath
 export CGO_ENABLED := 0
 tags := kustomize_disable_go_plugin_support
@@ -15,7 +15,7 @@ programs := fairlead-bridge fairlead fairlead-agent testenv
 # Only the command line selects steps, so that a stray environment variable cannot shorten a run.
 only := $(if $(filter command line,$(origin ONLY)),$(ONLY))
 release_version := $(shell sed -n 's/^const Version = "\(.*\)"$$/\1/p' internal/release/release.go)
-# The plugin needs a JDK that knows Java 11's class files; 17 is the one that Clouddriver runs on.
+# The plugin needs a JDK that supports Java 11 class files. Clouddriver runs on Java 17.
 java := $(firstword $(wildcard $(JAVA_HOME) /usr/lib/jvm/java-17-openjdk*))
 maven := MAVEN_OPTS="$${MAVEN_OPTS:-} -XX:TieredStopAtLevel=1 -XX:+UseSerialGC" $(if $(java),JAVA_HOME=$(java) )mvn -B -q -Dstyle.color=never -Drevision=$(release_version) -f plugin-descriptor/pom.xml
 
@@ -35,7 +35,7 @@ bin/testrun: package = ./testenv/cmd/testrun
 bin/demo: package = ./integration/cmd/demo
 bin/bench: package = ./integration/cmd/bench
 bin/agent-fleet: package = ./agent/cmd/agent-fleet
-# Go knows better than make whether there is something to do.
+# Always run go build, which tracks its own dependencies.
 .PHONY: $(addprefix bin/,$(programs) prepare testrun demo bench agent-fleet)
 $(addprefix bin/,$(programs) prepare testrun demo bench agent-fleet):
 	@go build -tags '$(tags)' -o $@ $(package)
@@ -77,8 +77,8 @@ integration: bin/prepare ## Test the install paths, in containers if Docker is a
 	fi; \
 	echo "== environment: process"; integration/install/run -env=process
 
-# The packager reads its settings from the environment, where make puts the variables of its command line. It is a
-# separate module, so that the programs do not depend on its libraries. It runs on this machine, whatever GOARCH is.
+# The packager reads its settings from the environment, to which make exports command-line variables. It is a separate
+# module, so that the binaries do not depend on its libraries. It is built for the host, regardless of GOARCH.
 .PHONY: bin/packager
 bin/packager:
 	@GOOS= GOARCH= go build -C images -o ../$@ ./cmd/packager

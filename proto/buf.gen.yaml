@@ -1,4 +1,4 @@
-# Messages for all, gRPC for what agents and other bridges call, Connect for what the plugin, the CLI and the console call.
+# Generates all message types. Agents and peer bridges use gRPC; the plugin, the CLI and the console use Connect.
 version: v2
 plugins:
   - local: protoc-gen-go
