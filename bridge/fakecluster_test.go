@@ -89,7 +89,7 @@ func withObservedGeneration(manifest string) string {
 	return strings.TrimSuffix(manifest, "}") + `,"status":{"observedGeneration":1}}`
 }
 
-// written returns the applies and scales so far, sorted.
+// sortedWrites returns the applies and scales so far, sorted.
 func (f *fakeClusters) sortedWrites() []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -41,7 +41,7 @@ const Path = "/console/"
 //go:embed templates static
 var embeddedFiles embed.FS
 
-// Encrypter encrypts and decrypts with the key that all bridges of an installation share (identity.Key).
+// Encrypter encrypts and decrypts with the key that all bridges of an installation share (identity.Keyring).
 type Encrypter interface {
 	Encrypt(name string, secret []byte) ([]byte, error)
 	Decrypt(name string, sealed []byte) ([]byte, error)
