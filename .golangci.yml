@@ -188,7 +188,7 @@ linters:
         path: "(\
           agent/internal/(cloud/identity|cluster/run|config/(accounts|config|docs|secrets)|execute/differential|\
           credentials/(credentials|kubeconfig)|session/compression)_test|\
-          bridge/internal/cli/(root|migratecmd/armory)|bridge/internal/identity/join/(configuration|scripts)|bridge/internal/store/(operation|armorywave)|\
+          bridge/internal/store/(operation|wave)|\
           bridge/internal/(config/(accounts|docs|policies)|armory/settings/check|operations/history)_test|\
           docs/limits_test|integration/operations/kubelet_test|internal/kubeconfig/files_test|\
           testenv/(kubesvc|embedded/(definition|differential)_test))\\.go$"
