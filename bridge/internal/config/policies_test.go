@@ -64,11 +64,11 @@ func TestCachePolicies_RejectsInvalidSettings(t *testing.T) {
 		"[{accounts: [a], customResources: [{kubernetesKind: CronTab}]}]":                                 `cache.policies[0].customResources[0].kubernetesKind: invalid value "CronTab": must include the API group`,
 		"[{accounts: [a], cachingPolicies: [{kubernetesKind: pod}]}]":                                     "cache.policies[0].cachingPolicies[0].maxEntriesPerAgent: required setting is missing",
 		"[{accounts: [a], cachingPolicies: [{kubernetesKind: pod, maxEntriesPerAgent: -1}]}]":             "maxEntriesPerAgent: expected a positive integer",
-		"[{accounts: [a], accounts: [b]}]":                                                                "already defined",
+		"[{accounts: [a], accounts: [b]}]":                                                                "cache.policies[0].accounts: duplicate setting",
 		"[{accounts: [a], cachingPolicies: [{kubernetesKind: pod, maxEntriesPerAgent: 1, nonsense: 2}]}]": "cachingPolicies[0].nonsense: unknown setting",
 	} {
 		_, err := parseWithEnv("cache:\n  policies: "+content+"\n"+minimalConfig, nil)
-		if err == nil || !strings.Contains(err.Error(), want) && want != "already defined" {
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v\nwant %s", content, err, want)
 		}
 		if _, err := parseWithEnv(minimalConfig, map[string]string{"FAIRLEAD_CACHE_POLICIES": content}); err == nil ||
