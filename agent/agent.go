@@ -63,7 +63,7 @@ func New(cfg *config.Config, opts Options) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	sessionCfg, err := sessionConfig(cfg, self, secretCache, opts.Log)
+	sessionCfg, err := newSessionConfig(cfg, self, secretCache, opts.Log)
 	if err != nil {
 		return nil, err
 	}
@@ -127,7 +127,7 @@ func Leave(ctx context.Context, cfg *config.Config, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	sessionCfg, err := sessionConfig(cfg, newAgentInfo(cfg), secretCache, log)
+	sessionCfg, err := newSessionConfig(cfg, newAgentInfo(cfg), secretCache, log)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func newAgentInfo(cfg *config.Config) *linkv1.Agent {
 }
 
 // sessionConfig translates the agent configuration into the settings of its session.
-func sessionConfig(cfg *config.Config, self *linkv1.Agent, secretCache *identity.SecretCache,
+func newSessionConfig(cfg *config.Config, self *linkv1.Agent, secretCache *identity.SecretCache,
 	log *slog.Logger) (session.Config, error) {
 	tls := &cfg.Clouddriver.TLS
 	sessionCfg := session.Config{

@@ -15,8 +15,8 @@ import (
 type fakeAssignments struct {
 	log *slog.Logger
 	// session must be set before the session runs.
-	session  *session.Session
-	syncTask wake.Worker
+	session    *session.Session
+	syncWorker wake.Worker
 
 	mu       sync.Mutex
 	accounts map[string]session.Account
@@ -27,7 +27,7 @@ func newFakeAssignments(initial []session.Account, log *slog.Logger) *fakeAssign
 	for _, a := range initial {
 		f.accounts[a.Declared.GetName()] = a
 	}
-	f.syncTask.Do = f.syncAccounts
+	f.syncWorker.Do = f.syncAccounts
 	return f
 }
 
@@ -38,7 +38,7 @@ func (f *fakeAssignments) Assign(assign *linkv1.Assign) {
 	f.mu.Lock()
 	f.accounts[assign.GetAccount()] = a
 	f.mu.Unlock()
-	f.syncTask.Notify()
+	f.syncWorker.Notify()
 }
 
 // Drop implements session.Assignments.
@@ -46,7 +46,7 @@ func (f *fakeAssignments) Drop(account string) {
 	f.mu.Lock()
 	delete(f.accounts, account)
 	f.mu.Unlock()
-	f.syncTask.Notify()
+	f.syncWorker.Notify()
 }
 
 func (f *fakeAssignments) syncAccounts() {

@@ -62,7 +62,7 @@ func runIdleAgents(ctx context.Context, arguments []string) error {
 	}
 	for _, a := range agents {
 		group.Go(func() error {
-			defer a.syncTask.Stop()
+			defer a.syncWorker.Stop()
 			return a.session.Run(ctx)
 		})
 	}

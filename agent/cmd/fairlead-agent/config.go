@@ -52,9 +52,9 @@ func newConfigCommand(file *string) *cobra.Command {
 }
 
 func runConfigCheck(out io.Writer, file string) error {
-	settings, missing, err := config.Inspect(config.Options{File: file})
+	settings, identityErr, err := config.Inspect(config.Options{File: file})
 	if err != nil {
-		return errors.Join(err, missing)
+		return errors.Join(err, identityErr)
 	}
 	for _, f := range settings.Files {
 		fmt.Fprintln(out, "read   ", f)
@@ -81,16 +81,16 @@ func runConfigCheck(out io.Writer, file string) error {
 	for _, r := range rejected {
 		fmt.Fprintf(out, "rejected %s\n%v\n", cmp.Or(r.Name, "(unnamed account)"), r.Err)
 	}
-	printMigrationNotes(out, settings, missing, len(rejected) > 0)
+	printMigrationNotes(out, settings, identityErr, len(rejected) > 0)
 	if n := len(rejected); n > 0 {
 		err = fmt.Errorf("%d of %d accounts cannot be served", n, len(settings.Refused)+len(settings.Accounts))
 	}
-	return errors.Join(err, missing)
+	return errors.Join(err, identityErr)
 }
 
 // printMigrationNotes prints the behavior that differs from the Armory Scale Agent, and the settings that must be
 // added.
-func printMigrationNotes(out io.Writer, settings *config.Config, missing error, hasRejected bool) {
+func printMigrationNotes(out io.Writer, settings *config.Config, identityErr error, hasRejected bool) {
 	if len(settings.Changes) > 0 {
 		fmt.Fprintln(out, "\nChanges in behavior (Armory Scale Agent → Fairlead):")
 	}
@@ -98,8 +98,8 @@ func printMigrationNotes(out io.Writer, settings *config.Config, missing error, 
 		fmt.Fprintln(out, c)
 	}
 	toAdd := settings.ToAdd
-	if missing != nil {
-		toAdd = append([]string{missing.Error()}, toAdd...)
+	if identityErr != nil {
+		toAdd = append([]string{identityErr.Error()}, toAdd...)
 	}
 	if len(toAdd) == 0 {
 		if !hasRejected { // The errors of rejected accounts were already printed.

@@ -15,10 +15,10 @@ import (
 type logWriter struct {
 	stderr io.Writer
 
-	mu      sync.Mutex
-	cfg     config.LogFile
-	file    *lumberjack.Logger
-	failing bool
+	mu              sync.Mutex
+	cfg             config.LogFile
+	file            *lumberjack.Logger
+	lastWriteFailed bool
 }
 
 // configure applies the log file settings.
@@ -31,7 +31,7 @@ func (w *logWriter) configure(cfg config.LogFile) {
 	if w.file != nil {
 		_ = w.file.Close() // Writes are unbuffered, so nothing is lost.
 	}
-	w.cfg, w.file, w.failing = cfg, nil, false
+	w.cfg, w.file, w.lastWriteFailed = cfg, nil, false
 	if cfg.Path != "" {
 		w.file = &lumberjack.Logger{
 			Filename:   cfg.Path,
@@ -52,11 +52,11 @@ func (w *logWriter) Write(line []byte) (int, error) {
 		return w.stderr.Write(line)
 	}
 	_, err := w.file.Write(line)
-	if err != nil && !w.failing {
+	if err != nil && !w.lastWriteFailed {
 		slog.New(slog.NewTextHandler(w.stderr, nil)).Warn("cannot write to the log file; logging to standard error instead",
 			"key", "logging.file", "error", err)
 	}
-	w.failing = err != nil
+	w.lastWriteFailed = err != nil
 	if err == nil && w.cfg.Alone {
 		return len(line), nil
 	}

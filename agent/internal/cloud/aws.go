@@ -21,9 +21,9 @@ import (
 
 // awsIdentity is the comparable cache key for an AWS identity.
 type awsIdentity struct {
-	region, profile, role, session, externalID string
-	forwardSession                             bool
-	envDigest                                  [sha256.Size]byte
+	region, profile, role, sessionName, externalID string
+	forwardSessionName                             bool
+	envDigest                                      [sha256.Size]byte
 }
 
 func newAWSIdentity(a AWS) awsIdentity {
@@ -32,20 +32,20 @@ func newAWSIdentity(a AWS) awsIdentity {
 }
 
 // awsEndpoint is a region and the URL of STS in that region.
-type awsEndpoint struct{ region, stsURL string }
+type stsEndpoint struct{ region, stsURL string }
 
 // awsProvider is the cached credentials provider of an identity. The embedded provider caches and renews the
 // credentials.
 type awsProvider struct {
 	aws.CredentialsProvider
-	awsEndpoint
+	stsEndpoint
 	createdAt, lastUsedAt time.Time
 }
 
 const (
 	// credentialsGracePeriod is how long before their expiry credentials are renewed. A token expires no later than its
 	// credentials, which last 15 minutes for a role.
-	credentialsGracePeriod = time.Minute
+	credentialsExpiryWindow = time.Minute
 	// staticCredentialsTTL is how long credentials without an expiry are cached.
 	staticCredentialsTTL = time.Minute
 	// providerIdleTimeout is how long an unused provider stays cached, for example after its kubeconfig has changed.
@@ -58,7 +58,7 @@ const (
 
 // awsCredentials returns an identity's credentials and STS endpoint. Exec plugins read their files on every run, so
 // static credentials are cached only briefly, and a provider that fails is recreated.
-func (c *Cloud) awsCredentials(ctx context.Context, identity AWS) (aws.Credentials, awsEndpoint, error) {
+func (c *Cloud) awsCredentials(ctx context.Context, identity AWS) (aws.Credentials, stsEndpoint, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	identity.Region = cmp.Or(identity.Region, c.LookupVariable(identity.Environment, "AWS_REGION",
@@ -67,19 +67,19 @@ func (c *Cloud) awsCredentials(ctx context.Context, identity AWS) (aws.Credentia
 	if cached := c.cachedProvider(id); cached != nil {
 		keys, err := cached.Retrieve(ctx)
 		if err == nil && (keys.CanExpire || time.Since(cached.createdAt) < staticCredentialsTTL) {
-			return keys, cached.awsEndpoint, nil
+			return keys, cached.stsEndpoint, nil
 		}
 	}
 	provider, err := c.newAWSProvider(ctx, identity)
 	if err != nil {
-		return aws.Credentials{}, awsEndpoint{}, fmt.Errorf("AWS: %w", err)
+		return aws.Credentials{}, stsEndpoint{}, fmt.Errorf("AWS: %w", err)
 	}
 	keys, err := provider.Retrieve(ctx)
 	if err != nil {
-		return aws.Credentials{}, awsEndpoint{}, fmt.Errorf("AWS: cannot get credentials: %w", err)
+		return aws.Credentials{}, stsEndpoint{}, fmt.Errorf("AWS: cannot get credentials: %w", err)
 	}
 	c.cacheProvider(id, provider)
-	return keys, provider.awsEndpoint, nil
+	return keys, provider.stsEndpoint, nil
 }
 
 // cachedProvider returns the cached provider for id, or nil.
@@ -120,7 +120,7 @@ func (c *Cloud) newAWSProvider(ctx context.Context, identity AWS) (*awsProvider,
 	}
 	client := sts.NewFromConfig(awsConfig)
 	provider := &awsProvider{CredentialsProvider: awsConfig.Credentials}
-	if provider.awsEndpoint, err = resolveSTSEndpoint(ctx, client.Options()); err != nil {
+	if provider.stsEndpoint, err = resolveSTSEndpoint(ctx, client.Options()); err != nil {
 		return nil, err
 	}
 	if identity.Role == "" {
@@ -146,7 +146,7 @@ func (c *Cloud) newAWSProvider(ctx context.Context, identity AWS) (*awsProvider,
 	return provider, nil
 }
 
-func withExpiryWindow(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = credentialsGracePeriod }
+func withExpiryWindow(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = credentialsExpiryWindow }
 
 func instanceRegion(ctx context.Context, awsConfig aws.Config) string {
 	ctx, cancel := context.WithTimeout(ctx, imdsTimeout)
@@ -238,15 +238,15 @@ func (c *Cloud) awsLoadOptions(e Environment) ([]func(*config.LoadOptions) error
 	}
 	if v := e["AWS_USE_FIPS_ENDPOINT"]; v != "" {
 		options = append(options,
-			config.WithUseFIPSEndpoint(selectByFlag(v, aws.FIPSEndpointStateEnabled, aws.FIPSEndpointStateDisabled)))
+			config.WithUseFIPSEndpoint(selectIfTrue(v, aws.FIPSEndpointStateEnabled, aws.FIPSEndpointStateDisabled)))
 	}
 	if v := e["AWS_USE_DUALSTACK_ENDPOINT"]; v != "" {
-		options = append(options, config.WithUseDualStackEndpoint(selectByFlag(v, aws.DualStackEndpointStateEnabled,
+		options = append(options, config.WithUseDualStackEndpoint(selectIfTrue(v, aws.DualStackEndpointStateEnabled,
 			aws.DualStackEndpointStateDisabled)))
 	}
 	if v := e["AWS_EC2_METADATA_DISABLED"]; v != "" {
 		options = append(options,
-			config.WithEC2IMDSClientEnableState(selectByFlag(v, imds.ClientDisabled, imds.ClientEnabled)))
+			config.WithEC2IMDSClientEnableState(selectIfTrue(v, imds.ClientDisabled, imds.ClientEnabled)))
 	}
 	configureTransport, err := c.transportOption(e)
 	if err != nil {
@@ -260,7 +260,7 @@ func (c *Cloud) awsLoadOptions(e Environment) ([]func(*config.LoadOptions) error
 }
 
 // selectByFlag returns yes if value is "true" in any case, as the SDK parses it, and no otherwise.
-func selectByFlag[T any](value string, yes, no T) T {
+func selectIfTrue[T any](value string, yes, no T) T {
 	if strings.EqualFold(value, "true") {
 		return yes
 	}
@@ -270,13 +270,13 @@ func selectByFlag[T any](value string, yes, no T) T {
 // resolveSTSEndpoint returns the public STS endpoint, whose domain depends on the partition (amazonaws.com.cn,
 // amazonaws.eu, …). Endpoint overrides apply to the agent's own requests but not to tokens, because EKS accepts only
 // AWS URLs.
-func resolveSTSEndpoint(ctx context.Context, o sts.Options) (awsEndpoint, error) {
+func resolveSTSEndpoint(ctx context.Context, o sts.Options) (stsEndpoint, error) {
 	fips := o.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled
 	dual := o.EndpointOptions.UseDualStackEndpoint == aws.DualStackEndpointStateEnabled
 	found, err := sts.NewDefaultEndpointResolverV2().ResolveEndpoint(ctx, sts.EndpointParameters{
 		Region: &o.Region, UseFIPS: &fips, UseDualStack: &dual, UseGlobalEndpoint: aws.Bool(false)})
 	if err != nil {
-		return awsEndpoint{}, fmt.Errorf("region %q: %w", o.Region, err)
+		return stsEndpoint{}, fmt.Errorf("region %q: %w", o.Region, err)
 	}
-	return awsEndpoint{region: o.Region, stsURL: strings.TrimSuffix(found.URI.String(), "/")}, nil
+	return stsEndpoint{region: o.Region, stsURL: strings.TrimSuffix(found.URI.String(), "/")}, nil
 }

@@ -22,15 +22,15 @@ func (c *Cloud) AKSTokens(a AKS) TokenFunc {
 		if err != nil {
 			return Token{}, fmt.Errorf("azure: %w", err)
 		}
-		client, err := c.client(a.Variables)
+		client, err := c.httpClientFor(a.Variables)
 		if err != nil {
 			return Token{}, fmt.Errorf("azure: %w", err)
 		}
-		request, err := c.azureRequest(ctx, resolved)
+		request, err := c.newAzureTokenRequest(ctx, resolved)
 		if err != nil {
 			return Token{}, fmt.Errorf("azure: %w", err)
 		}
-		body, err := c.do(client, request)
+		body, err := c.doRequest(client, request)
 		if err != nil {
 			return Token{}, fmt.Errorf("azure: cannot get a token: %w", err)
 		}
@@ -58,7 +58,7 @@ func parseAzureToken(body []byte) (Token, error) {
 	return token, nil
 }
 
-func (c *Cloud) azureRequest(ctx context.Context, a AKS) (*http.Request, error) {
+func (c *Cloud) newAzureTokenRequest(ctx context.Context, a AKS) (*http.Request, error) {
 	if a.Login == cloudexec.LoginManagedIdentity {
 		return c.managedIdentityRequest(ctx, a)
 	}

@@ -22,8 +22,8 @@ const maxResponseBytes = limits.SecretBytes
 
 // Cloud accesses cloud providers with the agent's identity. It is safe for concurrent use.
 type Cloud struct {
-	getenv func(string) string
-	http   *http.Client
+	getenv        func(string) string
+	defaultClient *http.Client
 
 	mu sync.Mutex
 	// awsProviders caches the providers of the AWS identities in use.
@@ -36,7 +36,7 @@ func New(getenv func(string) string) *Cloud {
 	if getenv == nil {
 		getenv = os.Getenv
 	}
-	return &Cloud{getenv: getenv, http: &http.Client{Timeout: requestTimeout, CheckRedirect: checkRedirect},
+	return &Cloud{getenv: getenv, defaultClient: &http.Client{Timeout: requestTimeout, CheckRedirect: checkRedirect},
 		awsProviders: map[awsIdentity]*awsProvider{}}
 }
 
@@ -50,7 +50,7 @@ type Token struct {
 type TokenFunc func(ctx context.Context) (Token, error)
 
 // do sends a request and returns the response body.
-func (c *Cloud) do(client *http.Client, request *http.Request) ([]byte, error) {
+func (c *Cloud) doRequest(client *http.Client, request *http.Request) ([]byte, error) {
 	response, err := client.Do(request)
 	if err != nil {
 		return nil, err

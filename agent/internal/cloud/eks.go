@@ -12,8 +12,8 @@ import (
 
 const (
 	// tokenPrefix and clusterHeader are defined by the protocol between aws-iam-authenticator and EKS.
-	tokenPrefix   = "k8s-aws-v1."
-	clusterHeader = "x-k8s-aws-id"
+	eksTokenPrefix     = "k8s-aws-v1."
+	eksClusterIDHeader = "x-k8s-aws-id"
 	// eksTokenTTL is one minute less than the time for which EKS accepts a token.
 	eksTokenTTL = 14 * time.Minute
 )
@@ -31,7 +31,7 @@ func (c *Cloud) EKSTokens(e EKS) TokenFunc {
 		if err != nil {
 			return Token{}, err
 		}
-		request.Header.Set(clusterHeader, e.Cluster)
+		request.Header.Set(eksClusterIDHeader, e.Cluster)
 		now := time.Now()
 		signed, _, err := v4.NewSigner().PresignHTTP(ctx, keys, request, emptyPayloadHash, "sts", endpoint.region, now)
 		if err != nil {
@@ -41,6 +41,7 @@ func (c *Cloud) EKSTokens(e EKS) TokenFunc {
 		if keys.CanExpire && keys.Expires.Before(expires) {
 			expires = keys.Expires // A signature is rejected once its credentials have expired.
 		}
-		return Token{Value: tokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(signed)), Expires: expires}, nil
+		return Token{Value: eksTokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(signed)), Expires: expires},
+			nil
 	}
 }

@@ -59,10 +59,10 @@ func (c *Cloud) transportOption(e Environment) (func(*http.Transport), error) {
 }
 
 // client returns the HTTP client for an environment.
-func (c *Cloud) client(e Environment) (*http.Client, error) {
+func (c *Cloud) httpClientFor(e Environment) (*http.Client, error) {
 	configureTransport, err := c.transportOption(e)
 	if err != nil || configureTransport == nil {
-		return c.http, err
+		return c.defaultClient, err
 	}
 	transport := &http.Transport{DisableKeepAlives: true, ForceAttemptHTTP2: true, Proxy: http.ProxyFromEnvironment}
 	configureTransport(transport)

@@ -42,6 +42,6 @@ func (c *Cloud) WithoutAgentIdentity() *Cloud {
 		}
 		return c.getenv(name)
 	})
-	isolated.http = c.http
+	isolated.defaultClient = c.defaultClient
 	return isolated
 }

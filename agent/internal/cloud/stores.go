@@ -44,8 +44,8 @@ func (c *Cloud) awsServiceURL(ctx context.Context, service, variable, region str
 }
 
 // doSigned signs a request for an AWS service and sends it.
-func (c *Cloud) doSigned(ctx context.Context, service, region string, request *http.Request, body []byte) ([]byte,
-	error) {
+func (c *Cloud) doSignedRequest(ctx context.Context, service, region string, request *http.Request,
+	body []byte) ([]byte, error) {
 	keys, _, err := c.awsCredentials(ctx, AWS{Region: region})
 	if err != nil {
 		return nil, err
@@ -56,7 +56,7 @@ func (c *Cloud) doSigned(ctx context.Context, service, region string, request *h
 	if err := signer.SignHTTP(ctx, keys, request, digest, service, region, time.Now()); err != nil {
 		return nil, err
 	}
-	return c.do(c.http, request)
+	return c.doRequest(c.defaultClient, request)
 }
 
 // S3Object reads an object from Amazon S3.
@@ -73,7 +73,7 @@ func (c *Cloud) S3Object(ctx context.Context, region, bucket, key string) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	return c.doSigned(ctx, "s3", region, request, nil)
+	return c.doSignedRequest(ctx, "s3", region, request, nil)
 }
 
 // AWSSecret reads a secret from AWS Secrets Manager.
@@ -93,7 +93,7 @@ func (c *Cloud) AWSSecret(ctx context.Context, region, name string) ([]byte, err
 	}
 	request.Header.Set("Content-Type", "application/x-amz-json-1.1")
 	request.Header.Set("X-Amz-Target", "secretsmanager.GetSecretValue")
-	response, err := c.doSigned(ctx, "secretsmanager", region, request, body)
+	response, err := c.doSignedRequest(ctx, "secretsmanager", region, request, body)
 	if err != nil {
 		return nil, err
 	}

@@ -115,8 +115,8 @@ func (a *Account) validate() error {
 	return errors.Join(
 		a.validateName(),
 		a.validateCredentials(),
-		validateExclusive("namespaces", a.Namespaces, "omitNamespaces", a.OmitNamespaces),
-		validateExclusive("kinds", a.Kinds, "omitKinds", a.OmitKinds),
+		validateMutuallyExclusive("namespaces", a.Namespaces, "omitNamespaces", a.OmitNamespaces),
+		validateMutuallyExclusive("kinds", a.Kinds, "omitKinds", a.OmitKinds),
 		validateEntries("namespaces", a.Namespaces, dnsLabelPattern, "is not a valid namespace name"),
 		validateEntries("omitNamespaces", a.OmitNamespaces, dnsLabelPattern, "is not a valid namespace name"),
 		validateEntries("kinds", a.Kinds, kindPattern, `is not a valid kind; use a form such as "deployment" or "CronTab.stable.example.com"`),
@@ -158,7 +158,7 @@ func (a *Account) validateNamespaced() error {
 	return nil
 }
 
-func validateExclusive(oneName string, one []string, otherName string, other []string) error {
+func validateMutuallyExclusive(oneName string, one []string, otherName string, other []string) error {
 	if len(one) > 0 && len(other) > 0 {
 		return fmt.Errorf(
 			"%s [%s] and %s [%s] are mutually exclusive",

@@ -47,11 +47,11 @@ func (b *builder) buildAccounts(nodes []*yaml.Node) {
 	}
 	var all []*candidate
 	for _, n := range nodes {
-		c := &candidate{where: fmt.Sprintf("%s:%d", b.sourceFile[n], n.Line), errs: b.accountProblems[n]}
+		c := &candidate{where: fmt.Sprintf("%s:%d", b.accountSourceFiles[n], n.Line), errs: b.accountProblems[n]}
 		account, err := decodeAccount(n)
 		c.account = account
 		if err != nil {
-			for _, e := range unjoin(err) {
+			for _, e := range flattenErrors(err) {
 				c.errs = append(c.errs, b.withPosition(n, e))
 			}
 		}
@@ -84,7 +84,7 @@ func (b *builder) buildAccounts(nodes []*yaml.Node) {
 			}
 		}
 		if err := c.account.validate(); err != nil {
-			for _, e := range unjoin(err) {
+			for _, e := range flattenErrors(err) {
 				c.errs = append(c.errs, b.withPosition(nodes[i], e))
 			}
 		}
@@ -92,29 +92,29 @@ func (b *builder) buildAccounts(nodes []*yaml.Node) {
 			b.config.Refused = append(b.config.Refused, Refused{Name: c.account.Name, Err: errors.Join(c.errs...)})
 			continue
 		}
-		b.addAccountWarnings(&c.account)
+		b.lintAccount(&c.account)
 		b.config.Accounts = append(b.config.Accounts, c.account)
 	}
 }
 
 // addAccountWarnings adds warnings about questionable settings of a valid account.
-func (b *builder) addAccountWarnings(a *Account) {
+func (b *builder) lintAccount(a *Account) {
 	if a.Permissions != nil && len(a.Permissions) == 0 {
-		b.warnAccount(a, "permissions", "no roles are listed, so all users can access the account")
+		b.addAccountWarning(a, "permissions", "no roles are listed, so all users can access the account")
 	}
 	if naming := a.NamingStrategy; naming != "" && !strings.EqualFold(naming, builtinNamingStrategy) {
-		b.warnAccount(
+		b.addAccountWarning(
 			a,
 			"namingStrategy",
 			fmt.Sprintf("%s applies only to deployments; cached resources use %s", naming, builtinNamingStrategy),
 		)
 	}
 	if a.Insecure {
-		b.warnAccount(a, "insecure", "TLS verification is disabled, so any server at the API server's address can obtain the account's credentials")
+		b.addAccountWarning(a, "insecure", "TLS verification is disabled, so any server at the API server's address can obtain the account's credentials")
 	}
 	if r := a.RawResources; len(r.GetKindExpressions()) > 0 && len(r.GetOmitKindExpressions()) > 0 {
 		// RawResourcesEndpointConfig.validate (1.28 to 2026.3) rejects an account with both.
-		b.warnAccount(
+		b.addAccountWarning(
 			a,
 			"rawResourcesEndpointConfig",
 			"kindExpressions and omitKindExpressions are mutually exclusive, so both are ignored; set only one of them",
@@ -123,7 +123,7 @@ func (b *builder) addAccountWarnings(a *Account) {
 	}
 	for _, r := range a.CustomResources {
 		if kind := r.GetKubernetesKind(); !strings.Contains(kind, ".") && !cats.ParseType(kind).Native() {
-			b.warnAccount(
+			b.addAccountWarning(
 				a,
 				"customResources",
 				fmt.Sprintf(`%s has no API group, so it applies only if exactly one custom resource in the cluster has this name; `+
@@ -134,7 +134,7 @@ func (b *builder) addAccountWarnings(a *Account) {
 }
 
 // warnAccount adds a warning for an account. Accounts with the same warning share one note.
-func (b *builder) warnAccount(a *Account, key, text string) {
+func (b *builder) addAccountWarning(a *Account, key, text string) {
 	key = accountsPath + "[]." + key
 	for i := range b.config.Notes {
 		if n := &b.config.Notes[i]; n.Key == key && n.Text == text {
@@ -165,7 +165,7 @@ func (b *builder) withPosition(account *yaml.Node, problem error) error {
 			line = n.Line
 		}
 	}
-	return fmt.Errorf("%s:%d: %w", b.sourceFile[account], line, problem)
+	return fmt.Errorf("%s:%d: %w", b.accountSourceFiles[account], line, problem)
 }
 
 // builtinNamingStrategy is Clouddriver's only built-in strategy (KubernetesManifestNamer). Others come from plugins.
@@ -257,14 +257,14 @@ func parseCustomKind(kind, scope string) (CustomKind, error) {
 	return CustomKind{Kind: kind, Namespaced: index < 2}, nil
 }
 
-func unjoin(err error) []error {
+func flattenErrors(err error) []error {
 	joined, ok := err.(interface{ Unwrap() []error })
 	if !ok {
 		return []error{err}
 	}
 	var all []error
 	for _, e := range joined.Unwrap() {
-		all = append(all, unjoin(e)...)
+		all = append(all, flattenErrors(e)...)
 	}
 	return all
 }

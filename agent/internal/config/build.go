@@ -19,7 +19,7 @@ import (
 )
 
 // document mirrors the supported keys, except for accounts. Pointers distinguish false and 0 from unset.
-type document struct {
+type configDocument struct {
 	Clouddriver struct {
 		Grpc     string
 		Insecure bool
@@ -34,10 +34,10 @@ type document struct {
 		}
 	}
 	Kubernetes struct {
-		NoProxy            bool               `yaml:"noProxy"`
-		ReconnectTimeoutMs *int64             `yaml:"reconnectTimeoutMs"`
-		ServerSideApply    serverSideDocument `yaml:"serverSideApply"`
-		ExecPlugins        []string           `yaml:"execPlugins"`
+		NoProxy            bool                    `yaml:"noProxy"`
+		ReconnectTimeoutMs *int64                  `yaml:"reconnectTimeoutMs"`
+		ServerSideApply    serverSideApplyDocument `yaml:"serverSideApply"`
+		ExecPlugins        []string                `yaml:"execPlugins"`
 		Impersonate        Impersonation
 	}
 	Secrets secretsDocument
@@ -67,42 +67,42 @@ type builder struct {
 	options Options
 	errs    []error
 	// missingIdentity is set if the agent has no credentials for the bridge. It causes no other errors.
-	missingIdentity error
+	missingIdentityErr error
 	// accountNames lists the names of all accounts, including rejected ones.
 	accountNames []string
 	// nonEmptyKeys holds the ignored keys that have a nonzero value.
-	nonEmptyKeys map[string]bool
+	nonEmptyIgnoredKeys map[string]bool
 	// sourceFile maps an account's node to the file that defines it.
-	sourceFile      map[*yaml.Node]string
-	accountProblems map[*yaml.Node][]error
+	accountSourceFiles map[*yaml.Node]string
+	accountProblems    map[*yaml.Node][]error
 }
 
 // build converts trees to a Config. It reports a missing identity separately from other errors, so that users can check
 // a configuration before the agent has credentials.
-func build(trees []*tree, opts Options) (c *Config, missing, buildErr error) {
+func build(trees []*configTree, opts Options) (c *Config, missing, buildErr error) {
 	b := &builder{
-		config:          defaultConfig(),
-		options:         opts,
-		nonEmptyKeys:    map[string]bool{},
-		sourceFile:      map[*yaml.Node]string{},
-		accountProblems: map[*yaml.Node][]error{},
+		config:              defaultConfig(),
+		options:             opts,
+		nonEmptyIgnoredKeys: map[string]bool{},
+		accountSourceFiles:  map[*yaml.Node]string{},
+		accountProblems:     map[*yaml.Node][]error{},
 	}
 	var root *yaml.Node
 	for _, t := range trees {
 		b.errs = append(b.errs, t.problems...)
-		root = overlay(root, t.root)
+		root = mergeNodes(root, t.root)
 	}
 	accounts := accountNodes(root)
 	b.config.AccountsGiven = yamltree.Lookup(root, "kubernetes", "accounts") != nil
 	for _, t := range trees {
 		for _, n := range accountNodes(t.root) {
-			b.sourceFile[n] = t.file
+			b.accountSourceFiles[n] = t.file
 		}
 		for n, errs := range t.accountProblems {
 			b.accountProblems[n] = errs
 		}
 	}
-	var d document
+	var d configDocument
 	if root != nil {
 		if err := root.Decode(&d); err != nil {
 			b.errs = append(b.errs, err)
@@ -122,9 +122,9 @@ func build(trees []*tree, opts Options) (c *Config, missing, buildErr error) {
 	b.buildChanges(&d)
 	b.buildSettingsToAdd()
 	if len(b.errs) > 0 {
-		return nil, b.missingIdentity, errors.Join(b.errs...)
+		return nil, b.missingIdentityErr, errors.Join(b.errs...)
 	}
-	return b.config, b.missingIdentity, nil
+	return b.config, b.missingIdentityErr, nil
 }
 
 // accountNodes returns the nodes under kubernetes.accounts in a validated tree.
@@ -135,37 +135,38 @@ func accountNodes(root *yaml.Node) []*yaml.Node {
 	return nil
 }
 
-func (b *builder) fail(format string, arguments ...any) {
+func (b *builder) addErrorf(format string, arguments ...any) {
 	b.errs = append(b.errs, fmt.Errorf(format, arguments...))
 }
 
-func (b *builder) warn(key, text string) {
+func (b *builder) addWarning(key, text string) {
 	b.config.Notes = append(b.config.Notes, Note{Key: key, Text: text, Warning: true})
 }
 
 func (b *builder) getenv(name string) string { return b.options.Getenv(name) }
 
 // buildNotes adds one note for each ignored key, regardless of how many accounts set it.
-func (b *builder) buildNotes(trees []*tree, activeAccounts []*yaml.Node) {
+func (b *builder) buildNotes(trees []*configTree, activeAccounts []*yaml.Node) {
 	noteIndex := map[string]int{}
 	for _, t := range trees {
-		for _, seen := range t.notes {
-			if seen.account != nil && !slices.Contains(activeAccounts, seen.account) {
+		for _, seen := range t.ignoredKeys {
+			if seen.accountNode != nil && !slices.Contains(activeAccounts, seen.accountNode) {
 				continue // The local override file replaced this account.
 			}
-			b.nonEmptyKeys[seen.path] = b.nonEmptyKeys[seen.path] || !seen.empty
+			b.nonEmptyIgnoredKeys[seen.path] = b.nonEmptyIgnoredKeys[seen.path] || !seen.isEmpty
 			i, exists := noteIndex[seen.path]
 			if !exists {
 				i = len(b.config.Notes)
 				noteIndex[seen.path] = i
-				b.config.Notes = append(b.config.Notes, Note{Key: seen.path, Text: seen.note, Warning: seen.warning})
+				b.config.Notes = append(b.config.Notes, Note{Key: seen.path, Text: seen.reason,
+					Warning: seen.isWarning})
 			}
-			if seen.account == nil {
+			if seen.accountNode == nil {
 				continue
 			}
 			n := &b.config.Notes[i]
 			name := "?"
-			if v := yamltree.Lookup(seen.account, "name"); v != nil {
+			if v := yamltree.Lookup(seen.accountNode, "name"); v != nil {
 				name = v.Value.Value
 			}
 			switch maxListed := 5; {
@@ -180,13 +181,13 @@ func (b *builder) buildNotes(trees []*tree, activeAccounts []*yaml.Node) {
 
 var pinPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 
-func (b *builder) buildClouddriver(d *document) {
+func (b *builder) buildClouddriver(d *configDocument) {
 	in, out := &d.Clouddriver, &b.config.Clouddriver
 	if in.Grpc != "" {
 		out.Address = in.Grpc
 	}
 	if host, port, err := net.SplitHostPort(out.Address); err != nil || host == "" || !isValidPort(port) {
-		b.fail("clouddriver.grpc: invalid value %q: must be host:port without a scheme, such as spin-clouddriver-grpc:9091", out.Address)
+		b.addErrorf("clouddriver.grpc: invalid value %q: must be host:port without a scheme, such as spin-clouddriver-grpc:9091", out.Address)
 	}
 	b.applyTokenOverride(&in.TLS)
 	plaintext := in.Insecure && wantsPlaintext(in.Auth.Plaintext, &in.TLS)
@@ -203,31 +204,31 @@ func (b *builder) buildClouddriver(d *document) {
 	}
 	for _, pin := range pins {
 		if !pinPattern.MatchString(pin) {
-			b.fail("clouddriver.tls.pin: invalid value %q: must be sha256: followed by 64 hexadecimal digits; use the CA pin from `fairlead status`", pin)
+			b.addErrorf("clouddriver.tls.pin: invalid value %q: must be sha256: followed by 64 hexadecimal digits; use the CA pin from `fairlead status`", pin)
 		}
 	}
 	if out.TLS.Pin == "" && out.TLS.Proxied {
-		b.fail("clouddriver.tls.proxied requires clouddriver.tls.pin to verify the bridge behind the proxy; use the CA pin from `fairlead status`")
+		b.addErrorf("clouddriver.tls.proxied requires clouddriver.tls.pin to verify the bridge behind the proxy; use the CA pin from `fairlead status`")
 	}
 	if out.TLS.Pin != "" && out.TLS.CACertFile != "" && !out.TLS.Proxied {
-		b.warn("clouddriver.tls.cacertFile", "ignored because clouddriver.tls.pin takes precedence")
+		b.addWarning("clouddriver.tls.cacertFile", "ignored because clouddriver.tls.pin takes precedence")
 	}
 	out.Insecure, out.NoProxy = plaintext, in.NoProxy
 	switch {
 	case plaintext && (out.TLS.CACertFile != "" || out.TLS.Proxied):
-		b.fail("clouddriver.insecure: true disables TLS and conflicts with clouddriver.tls; remove one of the settings")
+		b.addErrorf("clouddriver.insecure: true disables TLS and conflicts with clouddriver.tls; remove one of the settings")
 	case plaintext:
-		b.warn("clouddriver.insecure",
+		b.addWarning("clouddriver.insecure",
 			"TLS is disabled, so all traffic between the agent and the bridge, including tokens, is sent in plaintext")
 	case in.Insecure:
-		b.warn("clouddriver.insecure", "ignored: the agent uses TLS and verifies the bridge with "+out.TLS.describeTrust()+
+		b.addWarning("clouddriver.insecure", "ignored: the agent uses TLS and verifies the bridge with "+out.TLS.describeTrust()+
 			". If a service mesh encrypts the traffic, set clouddriver.auth.plaintext: true to disable TLS")
 	}
 	b.buildIdentity(&in.Auth, &in.TLS)
 	b.buildBackoff(d)
 }
 
-func (b *builder) buildBackoff(d *document) {
+func (b *builder) buildBackoff(d *configDocument) {
 	in, out := &d.Clouddriver.Backoff, &b.config.Clouddriver.Backoff
 	if in.BaseDelay != nil {
 		out.Base = time.Duration(*in.BaseDelay)
@@ -243,23 +244,23 @@ func (b *builder) buildBackoff(d *document) {
 	}
 	switch {
 	case out.Base < time.Millisecond:
-		b.fail("clouddriver.backoff.baseDelay: invalid value %d: must be at least 1000000 nanoseconds (1 ms)", out.Base)
+		b.addErrorf("clouddriver.backoff.baseDelay: invalid value %d: must be at least 1000000 nanoseconds (1 ms)", out.Base)
 	case out.Max < out.Base:
-		b.fail("clouddriver.backoff.maxDelay: invalid value %d: must be at least baseDelay (%d nanoseconds)", out.Max, out.Base)
+		b.addErrorf("clouddriver.backoff.maxDelay: invalid value %d: must be at least baseDelay (%d nanoseconds)", out.Max, out.Base)
 	case out.Multiplier < 1:
-		b.fail("clouddriver.backoff.multiplier: invalid value %v: must be at least 1", out.Multiplier)
+		b.addErrorf("clouddriver.backoff.multiplier: invalid value %v: must be at least 1", out.Multiplier)
 	case out.Jitter < 0 || out.Jitter > 1:
-		b.fail("clouddriver.backoff.jitter: invalid value %v: must be between 0 and 1", out.Jitter)
+		b.addErrorf("clouddriver.backoff.jitter: invalid value %v: must be between 0 and 1", out.Jitter)
 	}
 }
 
-func (b *builder) buildOtherSections(d *document) {
+func (b *builder) buildOtherSections(d *configDocument) {
 	c := b.config
 	c.Kubernetes.NoProxy = d.Kubernetes.NoProxy
 	if ms := d.Kubernetes.ReconnectTimeoutMs; ms != nil {
 		c.Kubernetes.Reconnect = time.Duration(*ms) * time.Millisecond
 		if *ms < 0 {
-			b.fail("kubernetes.reconnectTimeoutMs: invalid value %d: must not be negative", *ms)
+			b.addErrorf("kubernetes.reconnectTimeoutMs: invalid value %d: must not be negative", *ms)
 		}
 	}
 	b.buildServerSideApply(d.Kubernetes.ServerSideApply)
@@ -267,7 +268,7 @@ func (b *builder) buildOtherSections(d *document) {
 	c.Kubernetes.Impersonate = d.Kubernetes.Impersonate
 	c.Server.Host = d.Server.Host
 	if strings.Contains(c.Server.Host, ":") && net.ParseIP(c.Server.Host) == nil {
-		b.fail("server.host: invalid value %q: must be a host without a port; set the port in server.port", c.Server.Host)
+		b.addErrorf("server.host: invalid value %q: must be a host without a port; set the port in server.port", c.Server.Host)
 	}
 	b.setPort("server.port", d.Server.Port, &c.Server.Port)
 	c.Server.TLS = b.buildServerTLS(&d.Server.SSL)
@@ -276,7 +277,7 @@ func (b *builder) buildOtherSections(d *document) {
 	b.setPort("prometheus.port", d.Prometheus.Port, &c.Prometheus.Port)
 	b.setPort("pprof.port", d.Pprof.Port, &c.Pprof.Port)
 	if d.TimeoutSeconds < 0 || d.TimeoutSeconds > math.MaxInt32 {
-		b.fail("timeoutSeconds: invalid value %d: must not be negative (0 disables the timeout)", d.TimeoutSeconds)
+		b.addErrorf("timeoutSeconds: invalid value %d: must not be negative (0 disables the timeout)", d.TimeoutSeconds)
 	}
 	c.Timeout = time.Duration(d.TimeoutSeconds) * time.Second
 	b.buildLogging(&d.Logging)
@@ -291,7 +292,7 @@ func (b *builder) setPort(name string, in *int, out *int) {
 		return
 	}
 	if *in < 0 || *in > 65535 {
-		b.fail("%s: invalid value %d: must be between 1 and 65535", name, *in)
+		b.addErrorf("%s: invalid value %d: must be between 1 and 65535", name, *in)
 	}
 	*out = *in
 }

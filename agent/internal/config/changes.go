@@ -12,7 +12,7 @@ func (c Change) String() string { return c.Key + ": " + c.Before + " → " + c.N
 
 // armoryBehavior describes what each ignored key did in the Armory Scale Agent. Keys that are not listed had no effect
 // there either, or belong to Clouddriver.
-func armoryBehavior() map[string]string {
+func armoryBehaviorByKey() map[string]string {
 	const (
 		throttling = "limited concurrent list requests"
 		pings      = "configured keepalive pings"
@@ -54,16 +54,16 @@ func armoryBehavior() map[string]string {
 }
 
 // buildChanges records the configured keys that behave differently than in the Armory Scale Agent.
-func (b *builder) buildChanges(d *document) {
+func (b *builder) buildChanges(d *configDocument) {
 	c := b.config
 	add := func(key, before, now string) { c.Changes = append(c.Changes, Change{key, before, now}) }
 	if d.Clouddriver.Insecure && !c.Clouddriver.Insecure {
 		add("clouddriver.insecure", "plaintext", "TLS, verifying the bridge with "+c.Clouddriver.TLS.describeTrust())
 	}
-	before := armoryBehavior()
+	before := armoryBehaviorByKey()
 	for _, n := range c.Notes {
 		// For dynamicAccountsEnabled, false was also meaningful: it prevented account assignments.
-		isSet := b.nonEmptyKeys[n.Key] || strings.HasSuffix(n.Key, "dynamicAccountsEnabled")
+		isSet := b.nonEmptyIgnoredKeys[n.Key] || strings.HasSuffix(n.Key, "dynamicAccountsEnabled")
 		if behavior, ok := before[n.Key]; ok && isSet {
 			now := strings.TrimPrefix(strings.TrimPrefix(n.Text, "obsolete: "), "ignored: ")
 			add(n.Key, behavior, "no effect: "+now)

@@ -568,7 +568,9 @@ func FuzzLoad(f *testing.F) {
 		if err != nil {
 			return
 		}
-		c, _, err := build([]*tree{parsed}, Options{Getenv: func(string) string { return "x" }, Root: "/nonexistent"})
+		c, _, err := build([]*configTree{parsed}, Options{Getenv: func(string) string {
+			return "x"
+		}, Root: "/nonexistent"})
 		if err != nil {
 			return
 		}

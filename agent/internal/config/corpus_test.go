@@ -62,7 +62,7 @@ func TestLoad_MatchesCorpus(t *testing.T) {
 func formatResult(c *Config, err error) string {
 	var b strings.Builder
 	if err != nil {
-		for _, e := range unjoin(err) {
+		for _, e := range flattenErrors(err) {
 			fmt.Fprintf(&b, "error   %v\n", e)
 		}
 		return b.String()
@@ -93,7 +93,7 @@ func formatResult(c *Config, err error) string {
 		fmt.Fprintf(&b, "changed %s\n", change)
 	}
 	for _, r := range c.Refused {
-		for _, e := range unjoin(r.Err) {
+		for _, e := range flattenErrors(r.Err) {
 			fmt.Fprintf(&b, "refused %s: %v\n", r.Name, e)
 		}
 	}

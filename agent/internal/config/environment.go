@@ -34,11 +34,11 @@ func inClusterAccountNode(name string) *yaml.Node {
 // treeFromEnvironment returns the settings from environment variables as an overlay, or nil if there are none. String
 // lists are comma-separated, and lists of mappings, such as accounts, are not supported. hasAccounts indicates that the
 // files list accounts.
-func treeFromEnvironment(getenv func(string) string, hasAccounts bool) (*tree, error) {
+func treeFromEnvironment(getenv func(string) string, hasAccounts bool) (*configTree, error) {
 	root := &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map"}
-	addVariables(root, knownKeys(), environmentPrefix, getenv)
+	addKeysFromEnvironment(root, knownKeys(), environmentPrefix, getenv)
 	if name := strings.TrimSpace(getenv(accountVariable)); name != "" && !hasAccounts {
-		overlay(root, inClusterAccountNode(name))
+		mergeNodes(root, inClusterAccountNode(name))
 	}
 	if len(root.Content) == 0 {
 		return nil, nil
@@ -50,14 +50,14 @@ func treeFromEnvironment(getenv func(string) string, hasAccounts bool) (*tree, e
 	return parseTree(environmentSourceName, content)
 }
 
-func addVariables(parent *yaml.Node, known map[string]keySpec, prefix string, getenv func(string) string) {
+func addKeysFromEnvironment(parent *yaml.Node, known map[string]keySpec, prefix string, getenv func(string) string) {
 	for _, name := range slices.Sorted(maps.Keys(known)) {
 		k, variable := known[name], prefix+strings.ToUpper(name)
 		var value *yaml.Node
 		switch k.valueType {
 		case typeMapping:
 			value = &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map"}
-			addVariables(value, k.children, variable+"_", getenv)
+			addKeysFromEnvironment(value, k.children, variable+"_", getenv)
 			if len(value.Content) == 0 {
 				continue
 			}

@@ -65,7 +65,7 @@ type tlsDocument struct {
 }
 
 // tokenPrefix is the prefix of every enrollment token.
-const tokenPrefix = "flt_"
+const enrollmentTokenPrefix = "flt_"
 
 // buildIdentity processes clouddriver.auth and the client certificate settings in clouddriver.tls.
 func (b *builder) buildIdentity(auth *authDocument, tls *tlsDocument) {
@@ -75,13 +75,14 @@ func (b *builder) buildIdentity(auth *authDocument, tls *tlsDocument) {
 	value, file := strings.TrimSpace(auth.Token), certfile.Path(auth.TokenFile)
 	envToken := strings.TrimSpace(b.getenv("FAIRLEAD_TOKEN"))
 	b.buildClientCert(tls, out)
-	if envToken+file+out.ServiceAccountTokenFile+out.ClientCertFile == "" && !strings.HasPrefix(value, tokenPrefix) {
+	if envToken+file+out.ServiceAccountTokenFile+out.ClientCertFile == "" &&
+		!strings.HasPrefix(value, enrollmentTokenPrefix) {
 		file = b.mountedFile(tokenFileName)
 	}
 	hasOtherMethod := envToken != "" || file != "" || out.ServiceAccountTokenFile != "" || out.ClientCertFile != ""
-	if value != "" && hasOtherMethod && !strings.HasPrefix(value, tokenPrefix) {
+	if value != "" && hasOtherMethod && !strings.HasPrefix(value, enrollmentTokenPrefix) {
 		// As in the Armory Scale Agent, the token is for a proxy.
-		out.ProxyToken, value = b.tokenSource("clouddriver.auth.token", value), ""
+		out.ProxyToken, value = b.parseTokenSource("clouddriver.auth.token", value), ""
 	}
 	b.buildTokenCommand(auth, out)
 	methods := 0
@@ -93,30 +94,30 @@ func (b *builder) buildIdentity(auth *authDocument, tls *tlsDocument) {
 	}
 	switch {
 	case methods > 1:
-		b.fail("clouddriver.auth and clouddriver.tls: set only one of an enrollment token, serviceAccountTokenFile and clientCertFile")
+		b.addErrorf("clouddriver.auth and clouddriver.tls: set only one of an enrollment token, serviceAccountTokenFile and clientCertFile")
 	case methods == 0:
-		b.missingIdentity = fmt.Errorf("clouddriver.auth.tokenFile is not set, so the agent cannot authenticate. Run `%s`, "+
+		b.missingIdentityErr = fmt.Errorf("clouddriver.auth.tokenFile is not set, so the agent cannot authenticate. Run `%s`, "+
 			"then mount the token and the CA pin from a Secret at %s/%s and %[2]s/%[4]s, or set FAIRLEAD_TOKEN and FAIRLEAD_PIN", b.joinCommand(), identityDir, tokenFileName, pinFileName)
 	case value+file+envToken != "":
 		b.buildToken(value, file, envToken)
 	case out.ServiceAccountTokenFile != "":
 		b.config.Clouddriver.ServiceAccountToken = FileToken(out.ServiceAccountTokenFile)
 		if tls.Proxied {
-			b.fail("clouddriver.auth.serviceAccountTokenFile cannot be used with clouddriver.tls.proxied, " +
+			b.addErrorf("clouddriver.auth.serviceAccountTokenFile cannot be used with clouddriver.tls.proxied, " +
 				"because the proxy that terminates TLS could reuse the token and the bridge would not be verified; " +
 				"use an enrollment token or a client certificate")
 		}
 		if _, err := os.Stat(out.ServiceAccountTokenFile); err != nil {
-			b.fail("clouddriver.auth.serviceAccountTokenFile: %w; "+
+			b.addErrorf("clouddriver.auth.serviceAccountTokenFile: %w; "+
 				"mount a projected serviceAccountToken volume at this path, with the audience from agents.serviceAccounts in the bridge configuration", err)
 		}
 	}
 	switch {
 	case out.CertificateFile != "" && out.CertificateSecret != "":
-		b.fail("clouddriver.auth.certificateFile and certificateSecret are mutually exclusive")
+		b.addErrorf("clouddriver.auth.certificateFile and certificateSecret are mutually exclusive")
 	case out.CertificateFile+out.CertificateSecret != "" &&
 		(out.ServiceAccountTokenFile != "" || out.ClientCertFile != ""):
-		b.fail("clouddriver.auth.certificateFile and certificateSecret store the certificate issued for an enrollment token, " +
+		b.addErrorf("clouddriver.auth.certificateFile and certificateSecret store the certificate issued for an enrollment token, " +
 			"but no token is configured; remove these settings")
 	}
 }
@@ -128,7 +129,7 @@ func (b *builder) applyTokenOverride(tls *tlsDocument) {
 	if strings.TrimSpace(b.getenv("FAIRLEAD_TOKEN")) == "" || tls.ClientCertFile == "" {
 		return
 	}
-	b.warn("clouddriver.tls.clientCertFile", "ignored because the environment variable FAIRLEAD_TOKEN takes precedence")
+	b.addWarning("clouddriver.tls.clientCertFile", "ignored because the environment variable FAIRLEAD_TOKEN takes precedence")
 	tls.ClientCertFile, tls.ClientKeyFile, tls.ClientKeyPasswordFile = "", "", ""
 	tls.ClientKeyFilePassword, tls.ClientKeyPassword = "", ""
 }
@@ -158,16 +159,16 @@ func (b *builder) buildToken(value, file, envToken string) {
 	out := &b.config.Clouddriver.Token
 	switch {
 	case value != "" && file != "":
-		b.fail("clouddriver.auth.token and tokenFile %q are mutually exclusive", file)
+		b.addErrorf("clouddriver.auth.token and tokenFile %q are mutually exclusive", file)
 	case envToken != "":
-		*out = b.tokenSource("FAIRLEAD_TOKEN", envToken)
+		*out = b.parseTokenSource("FAIRLEAD_TOKEN", envToken)
 		if value != "" || file != "" {
-			b.warn("clouddriver.auth", "ignored because the environment variable FAIRLEAD_TOKEN takes precedence")
+			b.addWarning("clouddriver.auth", "ignored because the environment variable FAIRLEAD_TOKEN takes precedence")
 		}
 	case value != "":
-		*out = b.tokenSource("clouddriver.auth.token", value)
+		*out = b.parseTokenSource("clouddriver.auth.token", value)
 	case secrets.IsReference(file):
-		*out = b.tokenSource("clouddriver.auth.tokenFile", file)
+		*out = b.parseTokenSource("clouddriver.auth.tokenFile", file)
 	default:
 		*out = FileToken(file)
 	}
@@ -180,7 +181,7 @@ func (b *builder) buildToken(value, file, envToken string) {
 }
 
 // tokenSource returns the source for a literal token or a secret reference.
-func (b *builder) tokenSource(key, value string) TokenSource {
+func (b *builder) parseTokenSource(key, value string) TokenSource {
 	if !secrets.IsReference(value) {
 		return StaticToken(value)
 	}
@@ -192,9 +193,9 @@ func (b *builder) tokenSource(key, value string) TokenSource {
 func (b *builder) validateReference(key, value string) {
 	switch ref, err := secrets.Parse(value); {
 	case err != nil:
-		b.fail("%s: %w", key, err)
+		b.addErrorf("%s: %w", key, err)
 	case ref.Engine == secrets.EngineVault && b.config.Secrets.Vault == nil:
-		b.fail("%s: %s refers to Vault, but Vault is not configured; set secrets.vault.enabled, url and authMethod", key, ref)
+		b.addErrorf("%s: %s refers to Vault, but Vault is not configured; set secrets.vault.enabled, url and authMethod", key, ref)
 	}
 }
 
@@ -226,11 +227,11 @@ func (b *builder) buildClientCert(tls *tlsDocument, out *Identity) {
 	switch {
 	case tls.ClientKeyFilePassword != "" && tls.ClientKeyPassword != "", out.ClientKeyPassword != "" &&
 		out.ClientKeyPasswordFile != "":
-		b.fail("clouddriver.tls.clientKeyFilePassword, clientKeyPassword and clientKeyPasswordFile are mutually exclusive")
+		b.addErrorf("clouddriver.tls.clientKeyFilePassword, clientKeyPassword and clientKeyPasswordFile are mutually exclusive")
 	case out.ClientCertFile == "" && out.ClientKeyFile != "":
-		b.fail("clouddriver.tls.clientKeyFile requires a certificate in clouddriver.tls.clientCertFile")
+		b.addErrorf("clouddriver.tls.clientKeyFile requires a certificate in clouddriver.tls.clientCertFile")
 	case b.config.Clouddriver.Insecure && out.ClientCertFile != "" && b.config.Clouddriver.TLS.Pin == "":
-		b.fail("clouddriver.tls.clientCertFile requires clouddriver.tls.pin when TLS is disabled, " +
+		b.addErrorf("clouddriver.tls.clientCertFile requires clouddriver.tls.pin when TLS is disabled, " +
 			"because authentication then happens inside the gRPC stream")
 	}
 }
@@ -240,17 +241,17 @@ func (b *builder) buildTokenCommand(auth *authDocument, out *Identity) {
 	in := &auth.TokenCommand
 	if in.Command == "" {
 		if len(in.Args) > 0 || in.Format != "" {
-			b.fail("clouddriver.auth.tokenCommand.command is required; set it to the program that prints the token")
+			b.addErrorf("clouddriver.auth.tokenCommand.command is required; set it to the program that prints the token")
 		}
 		return
 	}
 	switch {
 	case in.Format != "" && in.Format != "raw" && in.Format != "json":
-		b.fail("clouddriver.auth.tokenCommand.format: invalid value %q: must be raw or json", in.Format)
+		b.addErrorf("clouddriver.auth.tokenCommand.format: invalid value %q: must be raw or json", in.Format)
 	case in.RefreshIntervalSeconds < 0:
-		b.fail("clouddriver.auth.tokenCommand.refreshIntervalSeconds: invalid value %d: must not be negative (0 reruns the command after a rejected connection)", in.RefreshIntervalSeconds)
+		b.addErrorf("clouddriver.auth.tokenCommand.refreshIntervalSeconds: invalid value %d: must not be negative (0 reruns the command after a rejected connection)", in.RefreshIntervalSeconds)
 	case out.ProxyToken != TokenSource{}:
-		b.fail("clouddriver.auth.token and tokenCommand both provide a token for a proxy between the agent and the bridge; set only one of them")
+		b.addErrorf("clouddriver.auth.token and tokenCommand both provide a token for a proxy between the agent and the bridge; set only one of them")
 	}
 	out.ProxyCommand = &Command{
 		Path:    in.Command,

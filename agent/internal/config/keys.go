@@ -30,7 +30,7 @@ type keySpec struct {
 	// allowsReference is set if the value may be a secret reference.
 	allowsReference bool
 	// nullError is the error for a null value. If it is empty, a null value counts as unset.
-	nullError string
+	nullErrorMessage string
 	// unsafeNote, if set, marks a key that would weaken security. The key is ignored, with a warning unless its value
 	// is false, empty or zero.
 	unsafeNote string
@@ -38,25 +38,27 @@ type keySpec struct {
 	children map[string]keySpec
 }
 
-func supported(s valueType) keySpec           { return keySpec{valueType: s} }
-func secretKey(s valueType) keySpec           { return keySpec{valueType: s, allowsReference: true} }
-func mapping(keys map[string]keySpec) keySpec { return keySpec{valueType: typeMapping, children: keys} }
-func obsolete(s valueType, reason string) keySpec {
+func supportedKey(s valueType) keySpec { return keySpec{valueType: s} }
+func secretKey(s valueType) keySpec    { return keySpec{valueType: s, allowsReference: true} }
+func mappingKey(keys map[string]keySpec) keySpec {
+	return keySpec{valueType: typeMapping, children: keys}
+}
+func obsoleteKey(s valueType, reason string) keySpec {
 	return keySpec{valueType: s, obsoleteNote: "obsolete: " + reason}
 }
 func unsafeKey(s valueType, instead string) keySpec {
 	return keySpec{valueType: s, unsafeNote: instead}
 }
-func obsoleteMapping(reason string) keySpec {
+func obsoleteMappingKey(reason string) keySpec {
 	return keySpec{valueType: typeAny, obsoleteNote: "obsolete: " + reason}
 }
-func mappingList(keys map[string]keySpec) keySpec {
+func mappingListKey(keys map[string]keySpec) keySpec {
 	return keySpec{valueType: typeMappingList, children: keys}
 }
 func supportedKeys(s valueType, names ...string) map[string]keySpec {
 	keys := map[string]keySpec{}
 	for _, n := range names {
-		keys[n] = supported(s)
+		keys[n] = supportedKey(s)
 	}
 	return keys
 }
@@ -86,31 +88,31 @@ const (
 // some of them in two ways.
 func knownKeys() map[string]keySpec {
 	return map[string]keySpec{
-		"clouddriver": mapping(clouddriverKeys()),
-		"kubernetes":  mapping(kubernetesKeys()),
-		"logging":     mapping(loggingKeys()),
-		"pprof":       mapping(map[string]keySpec{"enabled": supported(typeBool), "port": supported(typeInt)}),
-		"prometheus": mapping(map[string]keySpec{"enabled": supported(typeBool), "port": supported(typeInt),
-			"replacedNames": supported(typeBool)}),
-		"server": mapping(serverKeys()),
-		"secrets": mapping(map[string]keySpec{"refreshSeconds": supported(typeInt), "vault": mapping(mergeKeys(
+		"clouddriver": mappingKey(clouddriverKeys()),
+		"kubernetes":  mappingKey(kubernetesKeys()),
+		"logging":     mappingKey(loggingKeys()),
+		"pprof":       mappingKey(map[string]keySpec{"enabled": supportedKey(typeBool), "port": supportedKey(typeInt)}),
+		"prometheus": mappingKey(map[string]keySpec{"enabled": supportedKey(typeBool), "port": supportedKey(typeInt),
+			"replacedNames": supportedKey(typeBool)}),
+		"server": mappingKey(serverKeys()),
+		"secrets": mappingKey(map[string]keySpec{"refreshSeconds": supportedKey(typeInt), "vault": mappingKey(mergeKeys(
 			supportedKeys(typeBool, "enabled", "noProxy"),
 			supportedKeys(typeString, "url", "authMethod", "role", "path", "username", "password", "userAuthPath",
 				"namespace", "token", "roleId", "secretId"),
 			supportedKeys(typeFile, "passwordFile", "tokenFile", "secretIdFile", "serviceAccountTokenFile"),
-			map[string]keySpec{"tls": mapping(mergeKeys(supportedKeys(typeBool, "insecureSkipVerify"), supportedKeys(typeString, "serverName"),
+			map[string]keySpec{"tls": mappingKey(mergeKeys(supportedKeys(typeBool, "insecureSkipVerify"), supportedKeys(typeString, "serverName"),
 				supportedKeys(typeFile, "cacertFile", "clientCertFile", "clientKeyFile")))}))}),
-		"tasks":          obsoleteMapping(noteNoThrottling),
-		"timeoutSeconds": supported(typeInt),
-		"zoneId":         supported(typeString),
-		"dynamicAccountsEnabled": obsolete(typeBool,
+		"tasks":          obsoleteMappingKey(noteNoThrottling),
+		"timeoutSeconds": supportedKey(typeInt),
+		"zoneId":         supportedKey(typeString),
+		"dynamicAccountsEnabled": obsoleteKey(typeBool,
 			"the agent's identity determines which dynamic accounts can be assigned to it"),
-		"dynamicAccounts":      obsoleteMapping(noteBridgeSetting),
-		"balanceConnection":    obsolete(typeBool, "bridges balance agents automatically"),
-		"clouddriverNamespace": obsolete(typeString, "bridges balance agents automatically"),
-		"domainName":           obsolete(typeString, "bridges balance agents automatically"),
-		"local":                obsoleteMapping("this was a development mode of the Armory Scale Agent"),
-		"hub":                  obsoleteMapping("Armory Cloud has been discontinued; set the bridge address in clouddriver.grpc"),
+		"dynamicAccounts":      obsoleteMappingKey(noteBridgeSetting),
+		"balanceConnection":    obsoleteKey(typeBool, "bridges balance agents automatically"),
+		"clouddriverNamespace": obsoleteKey(typeString, "bridges balance agents automatically"),
+		"domainName":           obsoleteKey(typeString, "bridges balance agents automatically"),
+		"local":                obsoleteMappingKey("this was a development mode of the Armory Scale Agent"),
+		"hub":                  obsoleteMappingKey("Armory Cloud has been discontinued; set the bridge address in clouddriver.grpc"),
 		"certFile": unsafeKey(typeString,
 			"this certificate is not trusted; set the CA in clouddriver.tls.cacertFile or the CA pin in clouddriver.tls.pin"),
 	}
@@ -118,81 +120,81 @@ func knownKeys() map[string]keySpec {
 
 func clouddriverKeys() map[string]keySpec {
 	return map[string]keySpec{
-		"grpc":     supported(typeString),
-		"insecure": supported(typeBool),
-		"tls": mapping(map[string]keySpec{
-			"serverName": supported(typeString),
-			"cacertFile": supported(typeFile),
-			"pin":        supported(typeString),
+		"grpc":     supportedKey(typeString),
+		"insecure": supportedKey(typeBool),
+		"tls": mappingKey(map[string]keySpec{
+			"serverName": supportedKey(typeString),
+			"cacertFile": supportedKey(typeFile),
+			"pin":        supportedKey(typeString),
 			"insecureSkipVerify": unsafeKey(typeBool,
 				"the agent always verifies the bridge certificate to protect its token; set clouddriver.tls.pin to the CA pin from `fairlead status`"),
-			"proxied":               supported(typeBool),
-			"clientCertFile":        supported(typeFile),
-			"clientKeyFile":         supported(typeFile),
+			"proxied":               supportedKey(typeBool),
+			"clientCertFile":        supportedKey(typeFile),
+			"clientKeyFile":         supportedKey(typeFile),
 			"clientKeyFilePassword": secretKey(typeString),
 			"clientKeyPassword":     secretKey(typeString),
-			"clientKeyPasswordFile": supported(typeFile),
+			"clientKeyPasswordFile": supportedKey(typeFile),
 		}),
-		"auth": mapping(map[string]keySpec{
+		"auth": mappingKey(map[string]keySpec{
 			"token":                   secretKey(typeString),
 			"tokenFile":               secretKey(typeFile),
-			"plaintext":               supported(typeBool),
-			"serviceAccountTokenFile": supported(typeFile),
-			"certificateFile":         supported(typeFile),
-			"certificateSecret":       supported(typeString),
-			"tokenCommand": mapping(map[string]keySpec{
-				"command": supported(typeString), "args": supported(typeStringList), "format": supported(typeString),
-				"refreshIntervalSeconds": supported(typeInt),
+			"plaintext":               supportedKey(typeBool),
+			"serviceAccountTokenFile": supportedKey(typeFile),
+			"certificateFile":         supportedKey(typeFile),
+			"certificateSecret":       supportedKey(typeString),
+			"tokenCommand": mappingKey(map[string]keySpec{
+				"command": supportedKey(typeString), "args": supportedKey(typeStringList),
+				"format": supportedKey(typeString), "refreshIntervalSeconds": supportedKey(typeInt),
 			}),
 		}),
-		"noProxy":                   supported(typeBool),
-		"keepAliveHeartbeatSeconds": obsolete(typeInt, noteHeartbeat),
-		"keepAliveTimeOutSeconds":   obsolete(typeInt, noteHeartbeat),
-		"keepAliveOperationSeconds": obsolete(typeInt, noteHeartbeat),
-		"backoff": mapping(map[string]keySpec{
-			"baseDelay": supported(typeInt), "multiplier": supported(typeNumber), "jitter": supported(typeNumber),
-			"maxDelay": supported(typeInt),
+		"noProxy":                   supportedKey(typeBool),
+		"keepAliveHeartbeatSeconds": obsoleteKey(typeInt, noteHeartbeat),
+		"keepAliveTimeOutSeconds":   obsoleteKey(typeInt, noteHeartbeat),
+		"keepAliveOperationSeconds": obsoleteKey(typeInt, noteHeartbeat),
+		"backoff": mappingKey(map[string]keySpec{
+			"baseDelay": supportedKey(typeInt), "multiplier": supportedKey(typeNumber),
+			"jitter": supportedKey(typeNumber), "maxDelay": supportedKey(typeInt),
 		}),
-		"responseRetries":           obsoleteMapping("the agent keeps each result until the bridge acknowledges it"),
-		"retries":                   obsoleteMapping("the agent keeps each result until the bridge acknowledges it"),
-		"cacheRetryIntervalSeconds": obsolete(typeInt, "unacknowledged cache updates are resent automatically"),
-		"dynamicAccountsEnabled": obsolete(typeBool,
+		"responseRetries":           obsoleteMappingKey("the agent keeps each result until the bridge acknowledges it"),
+		"retries":                   obsoleteMappingKey("the agent keeps each result until the bridge acknowledges it"),
+		"cacheRetryIntervalSeconds": obsoleteKey(typeInt, "unacknowledged cache updates are resent automatically"),
+		"dynamicAccountsEnabled": obsoleteKey(typeBool,
 			"the agent's identity determines which dynamic accounts can be assigned to it"),
 	}
 }
 
 func kubernetesKeys() map[string]keySpec {
 	apply := map[string]keySpec{
-		"enabled": supported(typeString),
-		"clearManagedFields": obsolete(typeString,
+		"enabled": supportedKey(typeString),
+		"clearManagedFields": obsoleteKey(typeString,
 			"the agent takes ownership of fields that another field manager applied for Spinnaker, so managed fields do not need to be cleared"),
-		"manifestDefaults": obsolete(typeString, "since Kubernetes 1.22, applied manifests do not need default values"),
+		"manifestDefaults": obsoleteKey(typeString, "since Kubernetes 1.22, applied manifests do not need default values"),
 	}
 	return map[string]keySpec{
-		"accounts":           mappingList(accountKeys()),
-		"noProxy":            supported(typeBool),
-		"reconnectTimeoutMs": supported(typeInt),
-		"execPlugins":        supported(typeStringList),
-		"impersonate": mapping(map[string]keySpec{"enabled": supported(typeBool), "prefix": supported(typeString),
-			"groups": supported(typeStringList)}),
-		"cacheGroupSize":    obsolete(typeInt, noteNoThrottling),
-		"cacheGroupDelayMs": obsolete(typeInt, noteNoThrottling),
-		"retries": obsoleteMapping(
+		"accounts":           mappingListKey(accountKeys()),
+		"noProxy":            supportedKey(typeBool),
+		"reconnectTimeoutMs": supportedKey(typeInt),
+		"execPlugins":        supportedKey(typeStringList),
+		"impersonate": mappingKey(map[string]keySpec{"enabled": supportedKey(typeBool),
+			"prefix": supportedKey(typeString), "groups": supportedKey(typeStringList)}),
+		"cacheGroupSize":    obsoleteKey(typeInt, noteNoThrottling),
+		"cacheGroupDelayMs": obsoleteKey(typeInt, noteNoThrottling),
+		"retries": obsoleteMappingKey(
 			"the agent retries conflicts as kubectl does, and callers retry reads"),
 		// These keys are from Clouddriver's kubernetes section, which users paste as a whole
 		// (KubernetesConfigurationProperties, 1.26 to 2026.3).
-		"enabled":                 obsolete(typeBool, "all listed accounts are enabled"),
-		"primaryAccount":          obsolete(typeString, noteClouddriverSetting),
-		"kubectl":                 obsoleteMapping(noteNoKubectl),
-		"jobExecutor":             obsoleteMapping(noteNoKubectl),
-		"cache":                   obsoleteMapping("cache.policies in fairlead-bridge.yml controls what is cached"),
-		"oAuth":                   obsoleteMapping(noteClouddriverSetting),
-		"loadNamespacesInAccount": obsolete(typeBool, noteClouddriverSetting),
-		"verifyAccountHealth":     obsolete(typeBool, noteClouddriverSetting),
-		"dynamicAccountsOnly": obsolete(typeBool,
+		"enabled":                 obsoleteKey(typeBool, "all listed accounts are enabled"),
+		"primaryAccount":          obsoleteKey(typeString, noteClouddriverSetting),
+		"kubectl":                 obsoleteMappingKey(noteNoKubectl),
+		"jobExecutor":             obsoleteMappingKey(noteNoKubectl),
+		"cache":                   obsoleteMappingKey("cache.policies in fairlead-bridge.yml controls what is cached"),
+		"oAuth":                   obsoleteMappingKey(noteClouddriverSetting),
+		"loadNamespacesInAccount": obsoleteKey(typeBool, noteClouddriverSetting),
+		"verifyAccountHealth":     obsoleteKey(typeBool, noteClouddriverSetting),
+		"dynamicAccountsOnly": obsoleteKey(typeBool,
 			"an agent with no configured accounts serves only dynamic accounts"),
-		"serverSideApply": mapping(mergeKeys(apply, map[string]keySpec{
-			"kinds": mappingList(mergeKeys(apply, map[string]keySpec{"kind": supported(typeString)})),
+		"serverSideApply": mappingKey(mergeKeys(apply, map[string]keySpec{
+			"kinds": mappingListKey(mergeKeys(apply, map[string]keySpec{"kind": supportedKey(typeString)})),
 		})),
 	}
 }
@@ -201,16 +203,16 @@ func loggingKeys() map[string]keySpec {
 	return mergeKeys(supportedKeys(typeString, "level", "format", "file"), supportedKeys(typeBool, "multiWrite",
 		"localTime", "compress"),
 		supportedKeys(typeInt, "maxSizeMb", "maxAgeDays", "maxBackups"), map[string]keySpec{
-			"fields": supported(typeAny),
-			"remote": obsoleteMapping("the agent does not send logs to a vendor"),
+			"fields": supportedKey(typeAny),
+			"remote": obsoleteMappingKey("the agent does not send logs to a vendor"),
 		})
 }
 
 func serverKeys() map[string]keySpec {
 	return map[string]keySpec{
-		"host": supported(typeString), "port": supported(typeInt),
+		"host": supportedKey(typeString), "port": supportedKey(typeInt),
 		// File paths are plain strings here, because they are validated only if ssl is enabled.
-		"ssl": mapping(mergeKeys(supportedKeys(typeBool, "enabled"), supportedKeys(typeString, "certFile", "keyFile", "caCertFile", "clientAuth"),
+		"ssl": mappingKey(mergeKeys(supportedKeys(typeBool, "enabled"), supportedKeys(typeString, "certFile", "keyFile", "caCertFile", "clientAuth"),
 			map[string]keySpec{"keyPassword": secretKey(typeString), "keyFilePassword": secretKey(typeString)})),
 	}
 }
@@ -219,60 +221,60 @@ func serverKeys() map[string]keySpec {
 // users paste.
 func accountKeys() map[string]keySpec {
 	return map[string]keySpec{
-		"name": supported(typeString), "kubeconfigFile": secretKey(typeFile),
+		"name": supportedKey(typeString), "kubeconfigFile": secretKey(typeFile),
 		"kubeconfigContents": secretKey(typeString),
-		"serviceAccount":     supported(typeBool), "context": supported(typeString),
-		"insecure": supported(typeBool), "noProxy": supported(typeBool),
-		"namespaces": supported(typeStringList), "omitNamespaces": supported(typeStringList),
-		"kinds": supported(typeStringList), "omitKinds": supported(typeStringList),
-		"onlyNamespacedResources": supported(typeBool), "onlySpinnakerManaged": supported(typeBool),
-		"metrics": supported(typeBool),
-		"customResourceDefinitions": mappingList(map[string]keySpec{"kind": supported(typeString),
-			"scope": supported(typeString)}),
-		"permissions": {valueType: typeAny, nullError: noRolesMessage},
+		"serviceAccount":     supportedKey(typeBool), "context": supportedKey(typeString),
+		"insecure": supportedKey(typeBool), "noProxy": supportedKey(typeBool),
+		"namespaces": supportedKey(typeStringList), "omitNamespaces": supportedKey(typeStringList),
+		"kinds": supportedKey(typeStringList), "omitKinds": supportedKey(typeStringList),
+		"onlyNamespacedResources": supportedKey(typeBool), "onlySpinnakerManaged": supportedKey(typeBool),
+		"metrics": supportedKey(typeBool),
+		"customResourceDefinitions": mappingListKey(map[string]keySpec{"kind": supportedKey(typeString),
+			"scope": supportedKey(typeString)}),
+		"permissions": {valueType: typeAny, nullErrorMessage: noRolesMessage},
 
-		"environment": supported(typeString), "accountType": supported(typeString), "debug": supported(typeBool),
-		"namingStrategy":          supported(typeString),
-		"requiredGroupMembership": {valueType: typeStringList, nullError: noRolesMessage}, "cacheAllApplicationRelationships": supported(typeBool),
-		"customResources": mappingList(map[string]keySpec{
-			"kubernetesKind": supported(typeString), "spinnakerKind": supported(typeString),
-			"deployPriority": supported(typeString),
-			"versioned":      supported(typeBool), "namespaced": supported(typeBool),
+		"environment": supportedKey(typeString), "accountType": supportedKey(typeString),
+		"debug": supportedKey(typeBool), "namingStrategy": supportedKey(typeString),
+		"requiredGroupMembership": {valueType: typeStringList, nullErrorMessage: noRolesMessage}, "cacheAllApplicationRelationships": supportedKey(typeBool),
+		"customResources": mappingListKey(map[string]keySpec{
+			"kubernetesKind": supportedKey(typeString), "spinnakerKind": supportedKey(typeString),
+			"deployPriority": supportedKey(typeString),
+			"versioned":      supportedKey(typeBool), "namespaced": supportedKey(typeBool),
 		}),
-		"cachingPolicies": mappingList(map[string]keySpec{"kubernetesKind": supported(typeString),
-			"maxEntriesPerAgent": supported(typeInt)}),
-		"rawResourcesEndpointConfig": supported(typeAny),
-		"labels":                     supported(typeAny),
+		"cachingPolicies": mappingListKey(map[string]keySpec{"kubernetesKind": supportedKey(typeString),
+			"maxEntriesPerAgent": supportedKey(typeInt)}),
+		"rawResourcesEndpointConfig": supportedKey(typeAny),
+		"labels":                     supportedKey(typeAny),
 
-		"zoneId":                       obsolete(typeString, noteDynamicAccountsAPI),
-		"kubeconfigAgent":              obsolete(typeString, noteDynamicAccountsAPI),
-		"kubectlRequestTimeoutSeconds": obsolete(typeInt, noteNoKubectl+"; use timeoutSeconds to limit short read requests"),
-		"serviceAccountName":           obsolete(typeString, "set serviceAccount: true to use the pod's service account"),
-		"maxResumableResourceAgeMs":    obsolete(typeInt, noteResumesFromState),
-		"skipServerSideApply": obsolete(typeBool,
+		"zoneId":                       obsoleteKey(typeString, noteDynamicAccountsAPI),
+		"kubeconfigAgent":              obsoleteKey(typeString, noteDynamicAccountsAPI),
+		"kubectlRequestTimeoutSeconds": obsoleteKey(typeInt, noteNoKubectl+"; use timeoutSeconds to limit short read requests"),
+		"serviceAccountName":           obsoleteKey(typeString, "set serviceAccount: true to use the pod's service account"),
+		"maxResumableResourceAgeMs":    obsoleteKey(typeInt, noteResumesFromState),
+		"skipServerSideApply": obsoleteKey(typeBool,
 			"the agent uses client-side apply unless kubernetes.serverSideApply or the deploy stage enables server-side apply"),
-		"skipManifestDefaults": obsolete(typeBool, "the agent does not add default values to manifests"),
-		"oAuthScopes": obsolete(typeStringList,
+		"skipManifestDefaults": obsoleteKey(typeBool, "the agent does not add default values to manifests"),
+		"oAuthScopes": obsoleteKey(typeStringList,
 			"Kubernetes clients no longer support the gcp auth provider; use a token or an exec plugin in the kubeconfig"),
-		"oAuthServiceAccount": obsolete(typeString,
+		"oAuthServiceAccount": obsoleteKey(typeString,
 			"Kubernetes clients no longer support the gcp auth provider; use a token or an exec plugin in the kubeconfig"),
-		"kubectlExecutable": obsolete(typeString, noteNoKubectl),
-		"kubectlPath":       obsolete(typeString, noteNoKubectl),
-		"cluster":           obsolete(typeString, noteUseContext),
-		"user":              obsolete(typeString, noteUseContext),
-		"skin":              obsolete(typeString, "only older versions of Deck used this setting"),
-		"oAuthTokenCommand": obsolete(typeAny, "use an exec plugin in the kubeconfig"),
-		"server":            obsolete(typeString, "the API server address comes from the kubeconfig"),
-		"streamingCaching": obsolete(typeAny,
+		"kubectlExecutable": obsoleteKey(typeString, noteNoKubectl),
+		"kubectlPath":       obsoleteKey(typeString, noteNoKubectl),
+		"cluster":           obsoleteKey(typeString, noteUseContext),
+		"user":              obsoleteKey(typeString, noteUseContext),
+		"skin":              obsoleteKey(typeString, "only older versions of Deck used this setting"),
+		"oAuthTokenCommand": obsoleteKey(typeAny, "use an exec plugin in the kubeconfig"),
+		"server":            obsoleteKey(typeString, "the API server address comes from the kubeconfig"),
+		"streamingCaching": obsoleteKey(typeAny,
 			"the agent always uses watches, regardless of how Clouddriver caches its own accounts"),
-		"cacheThreads":         obsolete(typeInt, noteNoPolling),
-		"cacheIntervalSeconds": obsolete(typeInt, noteNoPolling),
-		"checkPermissionsOnStartup": obsolete(typeBool,
+		"cacheThreads":         obsoleteKey(typeInt, noteNoPolling),
+		"cacheIntervalSeconds": obsoleteKey(typeInt, noteNoPolling),
+		"checkPermissionsOnStartup": obsoleteKey(typeBool,
 			"the agent always checks each kind, and skips and reports forbidden kinds"),
-		"liveManifestCalls":         obsolete(typeBool, "Clouddriver always reads live manifests"),
-		"providerVersion":           obsolete(typeString, "Clouddriver has only one Kubernetes provider version"),
-		"configureImagePullSecrets": obsolete(typeBool, "only Clouddriver's legacy Kubernetes provider used this setting"),
-		"dockerRegistries":          obsolete(typeAny, "only Clouddriver's legacy Kubernetes provider used this setting"),
-		"type":                      obsolete(typeString, "all accounts are Kubernetes accounts"),
+		"liveManifestCalls":         obsoleteKey(typeBool, "Clouddriver always reads live manifests"),
+		"providerVersion":           obsoleteKey(typeString, "Clouddriver has only one Kubernetes provider version"),
+		"configureImagePullSecrets": obsoleteKey(typeBool, "only Clouddriver's legacy Kubernetes provider used this setting"),
+		"dockerRegistries":          obsoleteKey(typeAny, "only Clouddriver's legacy Kubernetes provider used this setting"),
+		"type":                      obsoleteKey(typeString, "all accounts are Kubernetes accounts"),
 	}
 }

@@ -36,7 +36,7 @@ var defaultLocations = []string{
 	"/opt/spinnaker/config/kubesvc",
 }
 
-var extensions = []string{".yml", ".yaml"}
+var yamlExtensions = []string{".yml", ".yaml"}
 
 // Load loads the configuration. The base file is overridden by a file with "-local" before its extension, and then by
 // environment variables such as FAIRLEAD_CLOUDDRIVER_GRPC. Mappings are merged key by key, while lists and scalars are
@@ -61,7 +61,7 @@ func Inspect(o Options) (c *Config, missing, loadErr error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	var trees []*tree
+	var trees []*configTree
 	sum := sha256.New()
 	for _, file := range files {
 		content, err := os.ReadFile(file)
@@ -75,7 +75,7 @@ func Inspect(o Options) (c *Config, missing, loadErr error) {
 		}
 		trees = append(trees, t)
 	}
-	hasAccounts := slices.ContainsFunc(trees, func(t *tree) bool {
+	hasAccounts := slices.ContainsFunc(trees, func(t *configTree) bool {
 		return yamltree.Lookup(t.root, "kubernetes", "accounts") != nil
 	})
 	envTree, err := treeFromEnvironment(o.Getenv, hasAccounts)
@@ -125,7 +125,7 @@ func findFiles(o Options) ([]string, []Note, error) {
 	var files []string
 	var notes []Note
 	for _, location := range defaultLocations {
-		found, err := filesAt(o.Root + location)
+		found, err := findFilesAt(o.Root + location)
 		switch {
 		case err != nil:
 			return nil, nil, err
@@ -157,8 +157,8 @@ func withLocalOverride(file string) (files []string, notes []Note) {
 	files = []string{file}
 	extension := filepath.Ext(file)
 	candidates := []string{extension}
-	if slices.Contains(extensions, extension) {
-		candidates = append(candidates, extensions...)
+	if slices.Contains(yamlExtensions, extension) {
+		candidates = append(candidates, yamlExtensions...)
 	}
 	for _, other := range slices.Compact(candidates) {
 		local := strings.TrimSuffix(file, extension) + "-local" + other
@@ -179,11 +179,11 @@ func withLocalOverride(file string) (files []string, notes []Note) {
 }
 
 // filesAt returns the base file and the local override at a location, if they exist.
-func filesAt(location string) ([]string, error) {
+func findFilesAt(location string) ([]string, error) {
 	var files []string
 	for _, suffix := range []string{"", "-local"} {
 		var found string
-		for _, extension := range extensions {
+		for _, extension := range yamlExtensions {
 			file := location + suffix + extension
 			switch _, err := os.Stat(file); {
 			case errors.Is(err, fs.ErrNotExist):
@@ -203,7 +203,7 @@ func filesAt(location string) ([]string, error) {
 }
 
 // overlay merges override into base. Mappings are merged key by key, and other values are replaced.
-func overlay(base, override *yaml.Node) *yaml.Node {
+func mergeNodes(base, override *yaml.Node) *yaml.Node {
 	if base == nil || override == nil {
 		if override == nil {
 			return base
@@ -217,7 +217,7 @@ func overlay(base, override *yaml.Node) *yaml.Node {
 		name, value, found := override.Content[i], override.Content[i+1], false
 		for j := 0; j+1 < len(base.Content); j += 2 {
 			if base.Content[j].Value == name.Value {
-				base.Content[j+1] = overlay(base.Content[j+1], value)
+				base.Content[j+1] = mergeNodes(base.Content[j+1], value)
 				found = true
 			}
 		}

@@ -47,7 +47,7 @@ func (b *builder) buildLogging(d *loggingDocument) {
 	if level != "" {
 		l, ok := logLevels[strings.ToLower(level)]
 		if !ok {
-			b.fail("%s: invalid value %q: must be error, warn, info or debug", source, level)
+			b.addErrorf("%s: invalid value %q: must be error, warn, info or debug", source, level)
 		}
 		b.config.Logging.Level = l
 	}
@@ -58,7 +58,7 @@ func (b *builder) buildLogging(d *loggingDocument) {
 	case "text", "json":
 		b.config.Logging.Format = format
 	default:
-		b.fail("logging.format: invalid value %q: must be text or json", d.Format)
+		b.addErrorf("logging.format: invalid value %q: must be text or json", d.Format)
 	}
 }
 
@@ -98,11 +98,11 @@ func (b *builder) buildLogFields(in map[string]any) {
 		case nil:
 			text = b.detectLogField(name)
 		default:
-			b.fail("logging.fields.%s must be a string", name)
+			b.addErrorf("logging.fields.%s must be a string", name)
 			continue
 		}
 		if text == "" {
-			b.warn("logging.fields."+name, "ignored because it has no value")
+			b.addWarning("logging.fields."+name, "ignored because it has no value")
 			continue
 		}
 		if b.config.Logging.Fields == nil {

@@ -14,7 +14,7 @@ import (
 )
 
 // authorizations lists Fiat's permission types.
-var authorizations = []string{"READ", "WRITE", "EXECUTE", "CREATE"}
+var fiatAuthorizations = []string{"READ", "WRITE", "EXECUTE", "CREATE"}
 
 // noRolesMessage is the error for empty permissions, for example when their lines are commented out.
 const noRolesMessage = "must not be empty; list the roles, or remove the setting to allow all users"
@@ -77,8 +77,8 @@ func isEmptyCollection(n *yaml.Node) bool { return n.Kind != yaml.ScalarNode && 
 
 func addPermission(permissions map[string][]string, name, value *yaml.Node) error {
 	authorization := strings.ToUpper(strings.TrimSpace(name.Value))
-	if !slices.Contains(authorizations, authorization) {
-		return fmt.Errorf("permissions: invalid permission %q: must be one of %s", name.Value, strings.Join(authorizations, ", "))
+	if !slices.Contains(fiatAuthorizations, authorization) {
+		return fmt.Errorf("permissions: invalid permission %q: must be one of %s", name.Value, strings.Join(fiatAuthorizations, ", "))
 	}
 	if _, duplicate := permissions[authorization]; duplicate {
 		return fmt.Errorf("permissions.%s is set twice; combine the roles into one list", authorization)

@@ -39,10 +39,10 @@ func (b *builder) defaultPin() string {
 	}
 	pin, err := textfile.ReadSecret(file)
 	if err != nil {
-		b.fail("clouddriver.tls.pin: %w", err)
+		b.addErrorf("clouddriver.tls.pin: %w", err)
 	}
 	if strings.TrimSpace(pin) == "" {
-		b.fail("clouddriver.tls.pin: %s is empty; write the CA pin from `fairlead status` to this file", file)
+		b.addErrorf("clouddriver.tls.pin: %s is empty; write the CA pin from `fairlead status` to this file", file)
 	}
 	return pin
 }
@@ -67,7 +67,7 @@ var deploymentPodNamePattern = regexp.MustCompile(
 // resolveZone returns the agent's zone. For an Armory Scale Agent file without a zone, it derives the zone from the
 // Deployment and namespace as Armory did, so that existing assignments still match. A Fairlead file has no default
 // zone, so agents are grouped by identity.
-func (b *builder) resolveZone(configured string, trees []*tree) string {
+func (b *builder) resolveZone(configured string, trees []*configTree) string {
 	if configured = strings.TrimSpace(configured); configured != "" {
 		return configured
 	}

@@ -12,7 +12,7 @@ import (
 // types; `config check` validates the rest. The schema uses the documented spelling of keys, although the agent ignores
 // case.
 func Schema() ([]byte, error) {
-	s := schemaBuilder(keyDocs()).object("", knownKeys())
+	s := schemaBuilder(keyDocs()).objectSchema("", knownKeys())
 	s["$schema"] = "https://json-schema.org/draft/2020-12/schema"
 	s["title"] = "fairlead-agent configuration"
 	return json.MarshalIndent(s, "", "  ")
@@ -24,21 +24,21 @@ var markdownLinkPattern = regexp.MustCompile(`\[([^]]+)\]\([^)]+\)`)
 // schemaBuilder builds schema objects from the documentation of the supported keys.
 type schemaBuilder map[string]keyDoc
 
-func (d schemaBuilder) object(path string, known map[string]keySpec) map[string]any {
+func (d schemaBuilder) objectSchema(path string, known map[string]keySpec) map[string]any {
 	properties := map[string]any{}
 	for _, name := range slices.Sorted(maps.Keys(known)) {
-		properties[name] = d.property(path+name, known[name])
+		properties[name] = d.propertySchema(path+name, known[name])
 	}
 	return map[string]any{"type": []string{"object", "null"}, "properties": properties, "additionalProperties": false}
 }
 
-func (d schemaBuilder) property(path string, k keySpec) map[string]any {
+func (d schemaBuilder) propertySchema(path string, k keySpec) map[string]any {
 	p := map[string]any{}
 	switch k.valueType {
 	case typeMapping:
-		p = d.object(path+".", k.children)
+		p = d.objectSchema(path+".", k.children)
 	case typeMappingList:
-		item := d.object(path+"[].", k.children)
+		item := d.objectSchema(path+"[].", k.children)
 		item["type"] = "object"
 		p["type"], p["items"] = []string{"array", "null"}, item
 	case typeStringList:

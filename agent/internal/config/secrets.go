@@ -16,7 +16,7 @@ type Secrets struct {
 	// Refresh is how often a kubeconfig is read from its secret store.
 	Refresh time.Duration
 	// Vault is nil if Vault is not configured.
-	Vault *secrets.Vault
+	Vault *secrets.VaultConfig
 }
 
 // defaultRefreshInterval lets a rotated secret take effect within 30 seconds, at two requests per minute for each
@@ -58,19 +58,19 @@ func (b *builder) buildSecrets(d *secretsDocument) {
 	out.Refresh = defaultRefreshInterval
 	if s := d.RefreshSeconds; s != nil {
 		if out.Refresh = time.Duration(*s) * time.Second; *s < 1 || *s > 86400 {
-			b.fail("secrets.refreshSeconds: invalid value %d: must be between 1 and 86400", *s)
+			b.addErrorf("secrets.refreshSeconds: invalid value %d: must be between 1 and 86400", *s)
 		}
 	}
 	v := &d.Vault
 	if v.Enabled != nil && !*v.Enabled || v.Enabled == nil && v.URL == "" {
 		return
 	}
-	method := secrets.Method(strings.ToUpper(strings.TrimSpace(v.AuthMethod)))
-	if strings.TrimSpace(v.URL) == "" && slices.Contains(secrets.Methods(), method) {
-		b.warn("secrets.vault.url", "not set, so secrets cannot be read from Vault; set it to https://HOST:PORT")
+	method := secrets.AuthMethod(strings.ToUpper(strings.TrimSpace(v.AuthMethod)))
+	if strings.TrimSpace(v.URL) == "" && slices.Contains(secrets.AuthMethods(), method) {
+		b.addWarning("secrets.vault.url", "not set, so secrets cannot be read from Vault; set it to https://HOST:PORT")
 		return
 	}
-	vault := secrets.Vault{
+	vault := secrets.VaultConfig{
 		URL:       strings.TrimSpace(v.URL),
 		Namespace: v.Namespace,
 		NoProxy:   v.NoProxy,
@@ -81,7 +81,7 @@ func (b *builder) buildSecrets(d *secretsDocument) {
 			KeyFile:            certfile.Path(v.TLS.ClientKeyFile),
 			InsecureSkipVerify: v.TLS.InsecureSkipVerify,
 		},
-		Login: secrets.Login{Method: method, Mount: strings.Trim(v.Path, "/"), Role: v.Role},
+		Login: secrets.LoginConfig{Method: method, Mount: strings.Trim(v.Path, "/"), Role: v.Role},
 	}
 	login := &vault.Login
 	switch method {
@@ -100,7 +100,7 @@ func (b *builder) buildSecrets(d *secretsDocument) {
 	case secrets.MethodAppRole:
 		login.RoleID, login.Secret, login.SecretFile = v.RoleID, v.SecretID, certfile.Path(v.SecretIDFile)
 	default:
-		b.fail("secrets.vault.authMethod: invalid value %q: must be one of %v", v.AuthMethod, secrets.Methods())
+		b.addErrorf("secrets.vault.authMethod: invalid value %q: must be one of %v", v.AuthMethod, secrets.AuthMethods())
 		return
 	}
 	// secrets.New validates the settings without using the network.
@@ -109,11 +109,11 @@ func (b *builder) buildSecrets(d *secretsDocument) {
 		return
 	}
 	if vault.TLS.InsecureSkipVerify {
-		b.warn("secrets.vault.tls.insecureSkipVerify",
+		b.addWarning("secrets.vault.tls.insecureSkipVerify",
 			"TLS verification is disabled, so any server at the Vault address can obtain the agent's Vault credentials and supply any kubeconfig")
 	}
 	if strings.HasPrefix(strings.ToLower(vault.URL), "http://") {
-		b.warn("secrets.vault.url", "the URL uses HTTP, so secrets are sent in plaintext")
+		b.addWarning("secrets.vault.url", "the URL uses HTTP, so secrets are sent in plaintext")
 	}
 	out.Vault = &vault
 }

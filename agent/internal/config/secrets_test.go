@@ -31,22 +31,22 @@ func TestLoad_AcceptsKubeconfigReferences(t *testing.T) {
 func TestLoad_ReadsVaultSettings(t *testing.T) {
 	for _, c := range []struct {
 		text string
-		want *secrets.Vault
+		want *secrets.VaultConfig
 	}{
 		{"", nil},
 		{"{enabled: false, url: 'nonsense', authMethod: x}", nil},
 		{"{enabled: true, authMethod: KUBERNETES, url: 'https://v:8200', role: spinnaker, path: kubernetes}",
-			&secrets.Vault{URL: "https://v:8200", Login: secrets.Login{Method: secrets.MethodKubernetes,
+			&secrets.VaultConfig{URL: "https://v:8200", Login: secrets.LoginConfig{Method: secrets.MethodKubernetes,
 				Role: "spinnaker", Mount: "kubernetes"}}},
 		{"{enabled: true, authMethod: TOKEN, url: 'https://v:8200', namespace: admin/x}",
-			&secrets.Vault{URL: "https://v:8200", Namespace: "admin/x",
-				Login: secrets.Login{Method: secrets.MethodToken, Secret: "of the environment"}}},
+			&secrets.VaultConfig{URL: "https://v:8200", Namespace: "admin/x",
+				Login: secrets.LoginConfig{Method: secrets.MethodToken, Secret: "of the environment"}}},
 		{"{url: 'https://v:8200', authMethod: userpass, username: u, password: p, userAuthPath: users/}",
-			&secrets.Vault{URL: "https://v:8200", Login: secrets.Login{Method: secrets.MethodUserpass, Username: "u",
+			&secrets.VaultConfig{URL: "https://v:8200", Login: secrets.LoginConfig{Method: secrets.MethodUserpass, Username: "u",
 				Secret: "p", Mount: "users"}}},
 		{"{url: 'https://v:8200', authMethod: AppRole, roleId: r, secretIdFile: file:///s, tls: {serverName: vault}}",
-			&secrets.Vault{URL: "https://v:8200", TLS: secrets.VaultTLS{ServerName: "vault"},
-				Login: secrets.Login{Method: secrets.MethodAppRole, RoleID: "r", SecretFile: "/s"}}},
+			&secrets.VaultConfig{URL: "https://v:8200", TLS: secrets.VaultTLS{ServerName: "vault"},
+				Login: secrets.LoginConfig{Method: secrets.MethodAppRole, RoleID: "r", SecretFile: "/s"}}},
 	} {
 		e := newFixture(t)
 		e.variables["VAULT_TOKEN"] = " of the environment\n"

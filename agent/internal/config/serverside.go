@@ -11,9 +11,9 @@ const ServerSideAnnotation = "agent-k8s.armory.io/serverside-apply"
 
 // The values of kubernetes.serverSideApply.enabled.
 const (
-	serverSideAllowed = "allowed"
-	serverSideAlways  = "always"
-	serverSideNever   = "never"
+	serverSideApplyAllowed = "allowed"
+	serverSideApplyAlways  = "always"
+	serverSideApplyNever   = "never"
 )
 
 // ServerSideApply selects the apply mode for manifests whose deploy stage does not specify one.
@@ -28,9 +28,9 @@ type ServerSideApply struct {
 func (s ServerSideApply) Applies(kind, group, annotation string) bool {
 	kind = strings.ToLower(kind)
 	switch cmp.Or(s.Kinds[kind+"."+strings.ToLower(group)], s.Kinds[kind], s.Enabled) {
-	case serverSideAlways:
+	case serverSideApplyAlways:
 		return true
-	case serverSideNever:
+	case serverSideApplyNever:
 		return false
 	default:
 		return strings.EqualFold(annotation, "enabled") || strings.EqualFold(annotation, "true")
@@ -38,21 +38,21 @@ func (s ServerSideApply) Applies(kind, group, annotation string) bool {
 }
 
 // serverSideDocument mirrors kubernetes.serverSideApply.
-type serverSideDocument struct {
+type serverSideApplyDocument struct {
 	Enabled string
 	Kinds   []struct{ Kind, Enabled string }
 }
 
-func (b *builder) buildServerSideApply(in serverSideDocument) {
+func (b *builder) buildServerSideApply(in serverSideApplyDocument) {
 	out := &b.config.Kubernetes.ServerSideApply
-	out.Enabled = b.parseServerSideMode("kubernetes.serverSideApply.enabled", in.Enabled)
+	out.Enabled = b.parseServerSideApplyMode("kubernetes.serverSideApply.enabled", in.Enabled)
 	for i, k := range in.Kinds {
 		path := fmt.Sprintf("kubernetes.serverSideApply.kinds[%d]", i)
 		if k.Kind == "" {
-			b.fail("%s.kind is required; specify a kind such as ConfigMap or Deployment.apps", path)
+			b.addErrorf("%s.kind is required; specify a kind such as ConfigMap or Deployment.apps", path)
 			continue
 		}
-		if mode := b.parseServerSideMode(path+".enabled", k.Enabled); mode != "" {
+		if mode := b.parseServerSideApplyMode(path+".enabled", k.Enabled); mode != "" {
 			if out.Kinds == nil {
 				out.Kinds = map[string]string{}
 			}
@@ -61,12 +61,12 @@ func (b *builder) buildServerSideApply(in serverSideDocument) {
 	}
 }
 
-func (b *builder) parseServerSideMode(path, value string) string {
+func (b *builder) parseServerSideApplyMode(path, value string) string {
 	switch mode := strings.ToLower(value); mode {
-	case "", serverSideAllowed, serverSideAlways, serverSideNever:
+	case "", serverSideApplyAllowed, serverSideApplyAlways, serverSideApplyNever:
 		return mode
 	default:
-		b.fail("%s: invalid value %q: must be always, never or allowed (manifests opt in with the annotation %s)", path, value,
+		b.addErrorf("%s: invalid value %q: must be always, never or allowed (manifests opt in with the annotation %s)", path, value,
 			ServerSideAnnotation)
 		return ""
 	}

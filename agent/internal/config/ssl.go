@@ -47,10 +47,10 @@ func (b *builder) buildServerTLS(d *sslDocument) *ServerTLS {
 	}
 	auth, ok := clientAuthTypes[strings.ToLower(strings.TrimSpace(d.ClientAuth))]
 	if !ok {
-		b.fail("server.ssl.clientAuth: invalid value %q: must be none, request, any, want or need", d.ClientAuth)
+		b.addErrorf("server.ssl.clientAuth: invalid value %q: must be none, request, any, want or need", d.ClientAuth)
 	}
 	if d.KeyPassword != "" && d.KeyFilePassword != "" && d.KeyPassword != d.KeyFilePassword {
-		b.fail("server.ssl.keyPassword and keyFilePassword are aliases; set only one of them")
+		b.addErrorf("server.ssl.keyPassword and keyFilePassword are aliases; set only one of them")
 	}
 	out := &ServerTLS{
 		CertFile:    b.validateSSLFile("certFile", d.CertFile),
@@ -63,7 +63,7 @@ func (b *builder) buildServerTLS(d *sslDocument) *ServerTLS {
 		b.validateReference("server.ssl.keyFilePassword", password)
 	}
 	if d.CertFile == "" {
-		b.fail("server.ssl.certFile is required; specify a PEM certificate file, or set server.ssl.enabled to false")
+		b.addErrorf("server.ssl.certFile is required; specify a PEM certificate file, or set server.ssl.enabled to false")
 	}
 	// As in the Armory Scale Agent, one file can hold the certificate and its key, and also serve as the client CA.
 	if out.KeyFile == "" {
@@ -81,7 +81,7 @@ func (b *builder) validateSSLFile(key, value string) string {
 		return ""
 	}
 	if problem := certfile.PathProblem(file); problem != "" {
-		b.fail("server.ssl.%s: %s", key, problem)
+		b.addErrorf("server.ssl.%s: %s", key, problem)
 		return ""
 	}
 	if _, err := os.Stat(file); err != nil {

@@ -18,35 +18,35 @@ import (
 )
 
 // tree is the parsed content of one file, validated against the known keys.
-type tree struct {
+type configTree struct {
 	file string
 	root *yaml.Node
 	// problems are the errors outside of accounts.
 	problems []error
 	// accountProblems holds the errors of each account.
 	accountProblems map[*yaml.Node][]error
-	notes           []ignoredKey
+	ignoredKeys     []ignoredKey
 }
 
 // ignoredKey is a key that is accepted but has no effect. account is the node of its account, or nil outside of
 // accounts. warning is set if the user may be relying on the key.
 type ignoredKey struct {
-	path, note string
-	warning    bool
+	path, reason string
+	isWarning    bool
 	// empty is set if the value contains only zero values.
-	empty   bool
-	account *yaml.Node
+	isEmpty     bool
+	accountNode *yaml.Node
 }
 
 const accountsPath = "kubernetes.accounts"
 
-func parseTree(file string, content []byte) (*tree, error) {
-	t := &tree{file: file, accountProblems: map[*yaml.Node][]error{}}
+func parseTree(file string, content []byte) (*configTree, error) {
+	t := &configTree{file: file, accountProblems: map[*yaml.Node][]error{}}
 	top, err := textfile.Document(file, content)
 	if err != nil || top == nil {
 		return t, err
 	}
-	if err := yamltree.CheckAliases(top, maxNodes); err != nil {
+	if err := yamltree.CheckAliases(top, maxYAMLNodes); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
 	t.root = yamltree.Resolve(top)
@@ -58,11 +58,11 @@ func parseTree(file string, content []byte) (*tree, error) {
 }
 
 // maxNodes is far more than 10,000 accounts need. An alias counts each time that it is used.
-const maxNodes = limits.ConfigurationValues
+const maxYAMLNodes = limits.ConfigurationValues
 
 // validateMapping validates each key of a mapping and rewrites it to its canonical spelling. account is the enclosing
 // account's node, or nil.
-func (t *tree) validateMapping(n *yaml.Node, known map[string]keySpec, path string, account *yaml.Node) {
+func (t *configTree) validateMapping(n *yaml.Node, known map[string]keySpec, path string, account *yaml.Node) {
 	seen := map[string]keyOccurrence{}
 	var kept []*yaml.Node
 	all, _ := yamltree.Keys(n, strings.ToLower)
@@ -74,8 +74,8 @@ func (t *tree) validateMapping(n *yaml.Node, known map[string]keySpec, path stri
 			continue
 		}
 		if yamltree.IsNull(value) {
-			if k.nullError != "" {
-				t.addProblem(account, &name, joinPath(path, canonical), k.nullError)
+			if k.nullErrorMessage != "" {
+				t.addProblem(account, &name, joinPath(path, canonical), k.nullErrorMessage)
 			}
 			continue
 		}
@@ -128,29 +128,30 @@ func canonicalValue(n *yaml.Node) string {
 }
 
 // validateValue validates one key's value, and reports whether the value should be decoded.
-func (t *tree) validateValue(v *yaml.Node, k keySpec, path string, account *yaml.Node) bool {
+func (t *configTree) validateValue(v *yaml.Node, k keySpec, path string, account *yaml.Node) bool {
 	if k.valueType == typeMappingList && !t.removeBlankEntries(v, path) {
 		return false
 	}
-	if problem := coerce(v, k.valueType); problem != "" {
+	if problem := coerceValue(v, k.valueType); problem != "" {
 		t.addProblem(account, v, path, problem)
 		return false
 	}
 	if k.unsafeNote != "" {
 		if !isZero(v) {
-			t.notes = append(t.notes,
-				ignoredKey{path: path, note: "ignored: " + k.unsafeNote, warning: true, account: account})
+			t.ignoredKeys = append(t.ignoredKeys,
+				ignoredKey{path: path, reason: "ignored: " + k.unsafeNote, isWarning: true, accountNode: account})
 		}
 		return false
 	}
 	if k.obsoleteNote != "" {
-		t.notes = append(t.notes, ignoredKey{path: path, note: k.obsoleteNote, empty: isDeepZero(v), account: account})
+		t.ignoredKeys = append(t.ignoredKeys, ignoredKey{path: path, reason: k.obsoleteNote, isEmpty: isDeepZero(v),
+			accountNode: account})
 	}
 	switch k.valueType {
 	case typeMapping:
 		inner := t
 		if k.obsoleteNote != "" {
-			inner = &tree{
+			inner = &configTree{
 				file:            t.file,
 				accountProblems: map[*yaml.Node][]error{},
 			} // The mapping's own note covers its keys.
@@ -182,7 +183,7 @@ func (t *tree) validateValue(v *yaml.Node, k keySpec, path string, account *yaml
 
 // removeBlankEntries removes the blank entries that templates and samples leave in a list of mappings. It returns false
 // if all entries were blank, in which case the list counts as unset. An explicitly empty list is kept.
-func (t *tree) removeBlankEntries(v *yaml.Node, path string) bool {
+func (t *configTree) removeBlankEntries(v *yaml.Node, path string) bool {
 	if v.Kind != yaml.SequenceNode || len(v.Content) == 0 {
 		return true
 	}
@@ -193,8 +194,8 @@ func (t *tree) removeBlankEntries(v *yaml.Node, path string) bool {
 			continue
 		}
 		if path == accountsPath {
-			t.notes = append(t.notes, ignoredKey{path: path, warning: true,
-				note: fmt.Sprintf("ignoring the empty entry at %s:%d", t.file, item.Line)})
+			t.ignoredKeys = append(t.ignoredKeys, ignoredKey{path: path, isWarning: true,
+				reason: fmt.Sprintf("ignoring the empty entry at %s:%d", t.file, item.Line)})
 		}
 	}
 	v.Content = kept
@@ -218,7 +219,7 @@ func isBlank(n *yaml.Node) bool {
 	}
 }
 
-func (t *tree) mergeProblems(inner *tree, account *yaml.Node) {
+func (t *configTree) mergeProblems(inner *configTree, account *yaml.Node) {
 	if account == nil {
 		t.problems = append(t.problems, inner.problems...)
 		return
@@ -226,7 +227,7 @@ func (t *tree) mergeProblems(inner *tree, account *yaml.Node) {
 	t.accountProblems[account] = append(t.accountProblems[account], inner.accountProblems[account]...)
 }
 
-func (t *tree) addProblem(account, node *yaml.Node, path, text string) {
+func (t *configTree) addProblem(account, node *yaml.Node, path, text string) {
 	if path != "" {
 		text = path + ": " + text
 	}
@@ -253,7 +254,7 @@ func lookupKey(known map[string]keySpec, name string) (string, keySpec, bool) {
 
 // coerce checks a value's type and converts quoted numbers and booleans. It returns an error message, or "" if the
 // value is valid.
-func coerce(v *yaml.Node, s valueType) string {
+func coerceValue(v *yaml.Node, s valueType) string {
 	mismatch := fmt.Sprintf("expected %s, got %s", s, describeValue(v))
 	if s == typeMapping || s == typeMappingList {
 		mismatch = fmt.Sprintf("expected %s, got %s", s, describeKind(v))
@@ -281,7 +282,7 @@ func coerce(v *yaml.Node, s valueType) string {
 			return certfile.PathProblem(v.Value)
 		}
 	case typeBool:
-		b, ok := booleans[strings.ToLower(strings.TrimSpace(v.Value))]
+		b, ok := yamlBooleans[strings.ToLower(strings.TrimSpace(v.Value))]
 		if !ok {
 			return mismatch
 		}
@@ -303,7 +304,7 @@ func coerce(v *yaml.Node, s valueType) string {
 }
 
 // booleans are the YAML 1.1 booleans, which Halyard and Clouddriver accept (SnakeYAML).
-var booleans = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
+var yamlBooleans = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
 
 func coerceList(v *yaml.Node, s valueType, mismatch string) string {
 	if v.Kind != yaml.SequenceNode {
@@ -319,7 +320,7 @@ func coerceList(v *yaml.Node, s valueType, mismatch string) string {
 		if yamltree.IsNull(item) {
 			return fmt.Sprintf("entry %d is empty", i+1)
 		}
-		if problem := coerce(item, inner); problem != "" {
+		if problem := coerceValue(item, inner); problem != "" {
 			return fmt.Sprintf("entry %d: %s", i+1, problem)
 		}
 	}

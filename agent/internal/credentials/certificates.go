@@ -21,19 +21,19 @@ import (
 // validateTLS returns an error that names the kubeconfig field with an invalid certificate or key. client-go's error
 // mentions only "PEM data".
 func validateTLS(c *rest.Config) error {
-	caPEM, err := dataOrFile("certificate-authority", c.CAData, c.CAFile)
+	caPEM, err := readDataOrFile("certificate-authority", c.CAData, c.CAFile)
 	if err != nil {
 		return err
 	}
 	if len(caPEM) > 0 && !x509.NewCertPool().AppendCertsFromPEM(caPEM) {
-		return errors.New(fieldName("certificate-authority", c.CAFile) +
+		return errors.New(kubeconfigFieldName("certificate-authority", c.CAFile) +
 			": no PEM certificate found (expected -----BEGIN CERTIFICATE-----)")
 	}
-	certificate, err := dataOrFile("client-certificate", c.CertData, c.CertFile)
+	certificate, err := readDataOrFile("client-certificate", c.CertData, c.CertFile)
 	if err != nil || len(certificate) == 0 {
 		return err
 	}
-	key, err := dataOrFile("client-key", c.KeyData, c.KeyFile)
+	key, err := readDataOrFile("client-key", c.KeyData, c.KeyFile)
 	if err != nil {
 		return err
 	}
@@ -41,22 +41,23 @@ func validateTLS(c *rest.Config) error {
 		if _, err := certfile.Parse(certificate, key, nil); err != nil {
 			pairErr = err // This error is more specific.
 		}
-		return fmt.Errorf("%s and %s: %w", fieldName("client-certificate", c.CertFile), fieldName("client-key",
-			c.KeyFile),
+		return fmt.Errorf("%s and %s: %w", kubeconfigFieldName("client-certificate", c.CertFile),
+			kubeconfigFieldName("client-key",
+				c.KeyFile),
 			pairErr)
 	}
 	return nil
 }
 
 // fieldName returns the kubeconfig field for a file, or the field for inline data if file is empty.
-func fieldName(name, file string) string {
+func kubeconfigFieldName(name, file string) string {
 	if file == "" {
 		return name + "-data"
 	}
 	return name
 }
 
-func dataOrFile(name string, data []byte, file string) ([]byte, error) {
+func readDataOrFile(name string, data []byte, file string) ([]byte, error) {
 	if len(data) > 0 || file == "" {
 		return data, nil
 	}
@@ -79,7 +80,7 @@ func (a *Access) ExpiryProblem(now time.Time) string {
 	if expiry := jwtExpiry(token); !expiry.IsZero() && expiry.Before(now) {
 		return "the token expired at " + expiry.UTC().Format(time.RFC3339)
 	}
-	certificate, err := dataOrFile("client-certificate", a.Config.CertData, a.Config.CertFile)
+	certificate, err := readDataOrFile("client-certificate", a.Config.CertData, a.Config.CertFile)
 	if err != nil {
 		return ""
 	}

@@ -41,9 +41,9 @@ type Policy struct {
 	// Cloud fetches tokens for managed clusters.
 	Cloud *cloud.Cloud
 	// insecure disables verification of the API server's certificate, regardless of the kubeconfig.
-	insecure bool
+	skipTLSVerify bool
 	// dynamic is set for the kubeconfig of a dynamic account, which never runs exec plugins.
-	dynamic bool
+	isDynamicAccount bool
 }
 
 // parseKubeconfig parses one context of a kubeconfig, or its current context if context is empty, and also returns the
@@ -66,13 +66,13 @@ func (p Policy) parseKubeconfig(content []byte, context, dir string) (*Access, [
 		return nil, files, err
 	}
 	var tokens cloud.TokenFunc
-	if p.dynamic && kubeContext.User.Exec != nil {
+	if p.isDynamicAccount && kubeContext.User.Exec != nil {
 		if tokens, err = p.dynamicAccountTokens(kubeContext); err != nil {
 			return nil, files, err
 		}
 		kubeContext.User.Exec = nil
 	}
-	config := clientConfig(kubeContext)
+	config := toClientConfig(kubeContext)
 	if dir != "" {
 		p.ExecPlugins = resolveExecPath(config, p.ExecPlugins, dir)
 	}
@@ -131,7 +131,7 @@ func (p Policy) parseDynamicKubeconfig(content []byte, context string) (*Access,
 	case kubeContext.Cluster.ProxyURL != "":
 		return nil, errors.New("proxy-url is not allowed in a dynamic account's kubeconfig")
 	}
-	p.dynamic = true
+	p.isDynamicAccount = true
 	access, _, err := p.parseKubeconfig(content, context, "")
 	if err != nil {
 		return nil, err
@@ -170,7 +170,7 @@ func (p Policy) validateContext(kubeContext *kubeconfigs.Context) error {
 		caField = "certificate-authority"
 	}
 	switch {
-	case p.insecure:
+	case p.skipTLSVerify:
 		c.Insecure, c.CAData, c.CAFile = true, nil, ""
 	case c.Insecure && (len(c.CAData) > 0 || c.CAFile != ""):
 		return fmt.Errorf("%s and insecure-skip-tls-verify are mutually exclusive; remove one of them", caField)
@@ -210,7 +210,7 @@ func extractUserInfo(c *kubeconfigs.Cluster, u *kubeconfigs.User) error {
 
 // clientConfig converts a context to client-go's format. It omits the auth-provider, whose tokens are fetched
 // separately.
-func clientConfig(kubeContext *kubeconfigs.Context) *clientcmdapi.Config {
+func toClientConfig(kubeContext *kubeconfigs.Context) *clientcmdapi.Config {
 	c, u := &kubeContext.Cluster, &kubeContext.User
 	cluster := &clientcmdapi.Cluster{Server: c.Server, TLSServerName: c.ServerName, InsecureSkipTLSVerify: c.Insecure,
 		CertificateAuthority:     c.CAFile,

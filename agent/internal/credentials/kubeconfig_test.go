@@ -110,7 +110,7 @@ func TestParseKubeconfig_NamesInvalidField(t *testing.T) {
 	}
 	both := rawKubeconfig(server+"\n    insecure-skip-tls-verify: true\n"+data("certificate-authority", certificate),
 		"    token: t")
-	if access, _, err := (Policy{insecure: true}).parseKubeconfig(both, "", ""); err != nil ||
+	if access, _, err := (Policy{skipTLSVerify: true}).parseKubeconfig(both, "", ""); err != nil ||
 		!access.Config.Insecure || access.Config.CAData != nil {
 		t.Errorf("with insecure: true in the account: %v", err)
 	}

@@ -20,11 +20,11 @@ import (
 
 // oidcLogin gets tokens through OpenID Connect. client-go's plugin refreshes tokens without a timeout, so it runs in a
 // separate goroutine that requests can stop waiting for.
-type oidcLogin struct {
+type oidcTokenSource struct {
 	provider  rest.AuthProvider
 	persister *memoryPersister
 	// refreshSlot allows one refresh at a time.
-	refreshSlot chan struct{}
+	refreshSemaphore chan struct{}
 }
 
 // oidcTokens returns a source of an auth-provider's ID tokens, which are refreshed when they expire. client-go shares
@@ -45,21 +45,21 @@ func oidcTokens(p *kubeconfigs.AuthProvider, key string) (cloud.TokenFunc, error
 	if err != nil {
 		return nil, err
 	}
-	l := &oidcLogin{provider: provider, persister: persister, refreshSlot: make(chan struct{}, 1)}
+	l := &oidcTokenSource{provider: provider, persister: persister, refreshSemaphore: make(chan struct{}, 1)}
 	return l.token, nil
 }
 
 // token implements cloud.TokenFunc.
-func (l *oidcLogin) token(ctx context.Context) (cloud.Token, error) {
+func (l *oidcTokenSource) token(ctx context.Context) (cloud.Token, error) {
 	select {
-	case l.refreshSlot <- struct{}{}:
+	case l.refreshSemaphore <- struct{}{}:
 	case <-ctx.Done():
 		return cloud.Token{}, errors.New("auth-provider: the identity provider is not responding")
 	}
 	done := make(chan error, 1)
 	var token string
 	go func() {
-		defer func() { <-l.refreshSlot }()
+		defer func() { <-l.refreshSemaphore }()
 		request, err := http.NewRequestWithContext(context.WithoutCancel(ctx), http.MethodGet, "https://kubernetes",
 			nil)
 		if err == nil {

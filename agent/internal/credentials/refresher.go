@@ -47,17 +47,17 @@ func NewReadCounter() *prometheus.CounterVec {
 
 // Refresher keeps one account's credentials up to date.
 type Refresher struct {
-	source *source
-	reads  *prometheus.CounterVec
+	source      *source
+	readCounter *prometheus.CounterVec
 	// onProblemChange is called when problem changes.
 	onProblemChange func()
 	log             *slog.Logger
 	// refreshRequests receives the signals from RequestRefresh.
 	refreshRequests chan struct{}
 
-	mu      sync.Mutex
-	current *Access
-	problem string
+	mu        sync.Mutex
+	current   *Access
+	lastError string
 }
 
 // ErrNotLoaded indicates that the credentials have not been read yet.
@@ -75,11 +75,11 @@ func New(account string, spec Spec, opts Options) *Refresher {
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
 	}
-	opts.Policy.insecure = spec.Insecure
+	opts.Policy.skipTLSVerify = spec.Insecure
 	return &Refresher{
-		source: &source{spec: spec, policy: opts.Policy, secrets: opts.Secrets, interval: interval},
-		reads:  opts.Reads, onProblemChange: opts.OnProblemChange, log: opts.Log.With("account", account),
-		refreshRequests: make(chan struct{}, 1), problem: ErrNotLoaded.Error(),
+		source:      &source{spec: spec, policy: opts.Policy, secretReader: opts.Secrets, pollInterval: interval},
+		readCounter: opts.Reads, onProblemChange: opts.OnProblemChange, log: opts.Log.With("account", account),
+		refreshRequests: make(chan struct{}, 1), lastError: ErrNotLoaded.Error(),
 	}
 }
 
@@ -98,7 +98,7 @@ func (r *Refresher) Refresh(ctx context.Context) (*Access, bool) {
 	if _, after := r.Current(); after != before && r.onProblemChange != nil {
 		r.onProblemChange()
 	}
-	if r.reads != nil {
+	if r.readCounter != nil {
 		result := readUnchanged
 		switch {
 		case err != nil:
@@ -106,7 +106,7 @@ func (r *Refresher) Refresh(ctx context.Context) (*Access, bool) {
 		case changed:
 			result = readChanged
 		}
-		r.reads.WithLabelValues(result).Inc()
+		r.readCounter.WithLabelValues(result).Inc()
 	}
 	return access, changed
 }
@@ -118,10 +118,10 @@ func (r *Refresher) Run(ctx context.Context, onChange func(*Access)) {
 		if access, updated := r.Refresh(ctx); updated {
 			onChange(access)
 		}
-		wait := r.source.interval
+		wait := r.source.pollInterval
 		if _, problem := r.Current(); problem != "" {
 			wait = min(retryDelay, wait)
-			retryDelay = min(2*retryDelay, r.source.interval)
+			retryDelay = min(2*retryDelay, r.source.pollInterval)
 		} else {
 			retryDelay = initialRetryDelay
 		}
@@ -136,19 +136,19 @@ func (r *Refresher) recordResult(access *Access, err error) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err != nil {
-		if r.problem != err.Error() {
+		if r.lastError != err.Error() {
 			r.log.Error("cannot load credentials", "error", err.Error(), "last_good", r.current != nil)
 		}
-		r.problem = err.Error()
+		r.lastError = err.Error()
 		return false
 	}
 	if access == nil {
 		return false
 	}
-	if r.problem != "" && r.current != nil {
+	if r.lastError != "" && r.current != nil {
 		r.log.Info("credentials loaded after an earlier failure")
 	}
-	r.problem = ""
+	r.lastError = ""
 	if r.current != nil && r.current.Digest == access.Digest {
 		return false
 	}
@@ -192,7 +192,7 @@ func (r *Refresher) RequestRefresh() {
 func (r *Refresher) Current() (*Access, string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.current, r.problem
+	return r.current, r.lastError
 }
 
 // Load reads the credentials once.

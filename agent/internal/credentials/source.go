@@ -69,10 +69,10 @@ const (
 
 // source reads an account's credentials.
 type source struct {
-	spec     Spec
-	policy   Policy
-	secrets  *secrets.Reader
-	interval time.Duration
+	spec         Spec
+	policy       Policy
+	secretReader *secrets.Reader
+	pollInterval time.Duration
 
 	// lastFingerprint is the statFingerprint of watchedFiles at the last read.
 	lastFingerprint string
@@ -116,7 +116,7 @@ func (s *source) load(ctx context.Context) (*Access, []string, error) {
 		access, err := s.policy.parseDynamicKubeconfig(s.spec.Inline, s.spec.Context)
 		return access, nil, err
 	case s.spec.Secret != nil:
-		content, err := s.secrets.Read(ctx, *s.spec.Secret)
+		content, err := s.secretReader.Read(ctx, *s.spec.Secret)
 		if err != nil {
 			return nil, nil, err
 		}

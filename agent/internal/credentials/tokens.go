@@ -14,13 +14,13 @@ import (
 const tokenTimeout = 15 * time.Second
 
 // tokenSource adapts a cloud.TokenFunc to the oauth2.TokenSource that client-go needs.
-type tokenSource struct{ tokens cloud.TokenFunc }
+type tokenSource struct{ fetchToken cloud.TokenFunc }
 
 // Token implements oauth2.TokenSource.
 func (s tokenSource) Token() (*oauth2.Token, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), tokenTimeout)
 	defer cancel()
-	t, err := s.tokens(ctx)
+	t, err := s.fetchToken(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -45,7 +45,7 @@ type Fleet struct {
 	settings sharedSettings
 	// secretReader reads secrets with the settings in vault. stopSecretReader stops its token renewal.
 	secretReader     *secrets.Reader
-	vault            *secrets.Vault
+	vault            *secrets.VaultConfig
 	stopSecretReader context.CancelFunc
 	managed          map[string]*managedAccount
 	// rejected maps each configured account with invalid settings to the reason.

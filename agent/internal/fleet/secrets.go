@@ -9,7 +9,7 @@ import (
 
 // updateSecretReader replaces the secret reader if the Vault settings have changed, and reports whether it did. The
 // caller must hold f.mu.
-func (f *Fleet) updateSecretReader(vault *secrets.Vault) bool {
+func (f *Fleet) updateSecretReader(vault *secrets.VaultConfig) bool {
 	if f.secretReader != nil && reflect.DeepEqual(f.vault, vault) {
 		return false
 	}

@@ -27,7 +27,7 @@ type Credential struct {
 
 	mu        sync.Mutex
 	key       crypto.Signer
-	chain     [][]byte
+	certChain [][]byte
 	renewAt   time.Time
 	expiresAt time.Time
 	loaded    bool
@@ -51,10 +51,10 @@ func (c *Credential) IsPersistent() bool { return c.store != nil }
 func (c *Credential) Certificate(now time.Time) (certificate *tls.Certificate, due bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.chain) == 0 || !now.Before(c.expiresAt) {
+	if len(c.certChain) == 0 || !now.Before(c.expiresAt) {
 		return nil, true
 	}
-	return &tls.Certificate{Certificate: c.chain, PrivateKey: c.key}, !now.Before(c.renewAt)
+	return &tls.Certificate{Certificate: c.certChain, PrivateKey: c.key}, !now.Before(c.renewAt)
 }
 
 // MatchesToken reports whether the certificate was issued for token, and so has that token's permissions. It returns
@@ -74,7 +74,7 @@ func hashToken(token string) []byte {
 func (c *Credential) RenewAt() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.chain) == 0 {
+	if len(c.certChain) == 0 {
 		return time.Time{}
 	}
 	return c.renewAt
@@ -88,8 +88,8 @@ func (c *Credential) CreateCSR(ctx context.Context) (request, previous []byte, e
 	if err := c.loadOrCreateKey(ctx); err != nil {
 		return nil, nil, err
 	}
-	if len(c.chain) > 0 {
-		previous = c.chain[0]
+	if len(c.certChain) > 0 {
+		previous = c.certChain[0]
 	}
 	request, err = x509.CreateCertificateRequest(rand.Reader,
 		&x509.CertificateRequest{Subject: pkix.Name{CommonName: c.agentName}}, c.key)
@@ -130,7 +130,7 @@ func (c *Credential) loadOrCreateKey(ctx context.Context) error {
 	if stored, err := certfile.Parse(pemData, pemData, nil); err == nil {
 		// These times come from the bridge's clock. A wrong local clock only causes an early renewal.
 		lifetime := stored.Leaf.NotAfter.Sub(stored.Leaf.NotBefore)
-		c.chain, c.expiresAt, c.renewAt = stored.Certificate, stored.Leaf.NotAfter,
+		c.certChain, c.expiresAt, c.renewAt = stored.Certificate, stored.Leaf.NotAfter,
 			stored.Leaf.NotAfter.Add(-lifetime/3)
 		for block, rest := pem.Decode(pemData); block != nil; block, rest = pem.Decode(rest) {
 			if block.Type == tokenHashPEMType {
@@ -155,7 +155,7 @@ func (c *Credential) Load(ctx context.Context) error {
 func (c *Credential) DropCertificate() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.chain = nil
+	c.certChain = nil
 }
 
 func generateKeyPEM() ([]byte, error) {
@@ -191,7 +191,7 @@ func (c *Credential) SetCertificate(ctx context.Context, now time.Time, token st
 	if !comparable || !public.Equal(leaf.PublicKey) {
 		return errors.New("the certificate that the bridge issued does not match the agent's private key")
 	}
-	c.chain, c.expiresAt, c.renewAt, c.tokenHash = chain, now.Add(lifetime), now.Add(min(renewAfter, lifetime)),
+	c.certChain, c.expiresAt, c.renewAt, c.tokenHash = chain, now.Add(lifetime), now.Add(min(renewAfter, lifetime)),
 		hashToken(token)
 	if c.store == nil {
 		return nil

@@ -15,7 +15,7 @@ import (
 // SecretCache resolves the tokens and passwords of the configuration, which may refer to an external secret store. A
 // secret is read again after the refresh interval, so that it can be rotated. If that fails, the last value is used.
 type SecretCache struct {
-	read            func(context.Context, secrets.Reference) ([]byte, error)
+	readSecret      func(context.Context, secrets.Reference) ([]byte, error)
 	refreshInterval time.Duration
 
 	mu      sync.Mutex
@@ -34,7 +34,8 @@ func NewSecretCache(cfg *config.Config) (*SecretCache, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &SecretCache{read: reader.Read, refreshInterval: cfg.Secrets.Refresh, entries: map[string]cachedSecret{}},
+	return &SecretCache{readSecret: reader.Read, refreshInterval: cfg.Secrets.Refresh,
+			entries: map[string]cachedSecret{}},
 		nil
 }
 
@@ -82,7 +83,7 @@ func (c *SecretCache) get(ref secrets.Reference) (string, error) {
 	if cached && time.Since(last.readAt) < c.refreshInterval {
 		return last.value, nil
 	}
-	content, err := c.read(context.Background(), ref) // The reader applies its own timeout.
+	content, err := c.readSecret(context.Background(), ref) // The reader applies its own timeout.
 	if err != nil {
 		if cached {
 			return last.value, nil // The value may still be valid; if not, the bridge rejects it.

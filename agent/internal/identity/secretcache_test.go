@@ -24,7 +24,7 @@ func TestSecretCache_RefreshesAndSurvivesOutage(t *testing.T) {
 	}
 	value, readErr, reads := "flt_one\n", error(nil), 0
 	cache := &SecretCache{refreshInterval: time.Hour, entries: map[string]cachedSecret{},
-		read: func(_ context.Context, ref secrets.Reference) ([]byte, error) {
+		readSecret: func(_ context.Context, ref secrets.Reference) ([]byte, error) {
 			reads++
 			if ref.String() != "encrypted:k8s!n:agents!k:token" {
 				t.Error(ref)
@@ -51,8 +51,8 @@ func TestSecretCache_RefreshesAndSurvivesOutage(t *testing.T) {
 }
 
 func TestSecretCache_ResolvesPasswords(t *testing.T) {
-	cache := &SecretCache{entries: map[string]cachedSecret{}, read: func(context.Context, secrets.Reference) ([]byte,
-		error) {
+	cache := &SecretCache{entries: map[string]cachedSecret{}, readSecret: func(context.Context,
+		secrets.Reference) ([]byte, error) {
 		return []byte(" of a secret \n"), nil
 	}}
 	if cache.Password("") != nil {

@@ -30,7 +30,7 @@ func inClusterConfig() (*rest.Config, string, error) {
 
 // readKubernetes reads a Secret from the cluster that the agent runs in.
 func (r *Reader) readKubernetes(ctx context.Context, ref Reference) ([]byte, error) {
-	config, namespace, err := r.inCluster()
+	config, namespace, err := r.loadInClusterConfig()
 	if err != nil {
 		return nil, err
 	}

@@ -13,27 +13,27 @@ import (
 )
 
 // Method is a Vault auth method.
-type Method string
+type AuthMethod string
 
 // Values of secrets.vault.authMethod.
 const (
-	MethodToken      Method = "TOKEN"
-	MethodKubernetes Method = "KUBERNETES"
-	MethodUserpass   Method = "USERPASS"
-	MethodAppRole    Method = "APPROLE"
+	MethodToken      AuthMethod = "TOKEN"
+	MethodKubernetes AuthMethod = "KUBERNETES"
+	MethodUserpass   AuthMethod = "USERPASS"
+	MethodAppRole    AuthMethod = "APPROLE"
 )
 
 // Methods returns the supported auth methods.
-func Methods() []Method {
-	return []Method{MethodKubernetes, MethodToken, MethodUserpass, MethodAppRole}
+func AuthMethods() []AuthMethod {
+	return []AuthMethod{MethodKubernetes, MethodToken, MethodUserpass, MethodAppRole}
 }
 
 // serviceAccountTokenFile is the token that Kubernetes mounts into each pod and rotates.
 const serviceAccountTokenFile = "/var/run/secrets/kubernetes.io/serviceaccount/token"
 
 // Login configures how the agent logs in to Vault. Files are read at each login, so they can be rotated.
-type Login struct {
-	Method Method
+type LoginConfig struct {
+	Method AuthMethod
 	// Mount is the mount path of the auth method. If it is empty, the method's default path is used.
 	Mount string
 	// Role is the Vault role for the KUBERNETES method.
@@ -48,7 +48,7 @@ type Login struct {
 }
 
 // validate returns an error if a required setting is missing.
-func (l Login) validate() error {
+func (l LoginConfig) validate() error {
 	switch {
 	case l.Method == MethodKubernetes && l.Role == "":
 		return errors.New("secrets.vault.role is required for the KUBERNETES auth method; " +
@@ -64,7 +64,7 @@ func (l Login) validate() error {
 }
 
 // authenticate logs in to Vault.
-func (l Login) authenticate(ctx context.Context, client *api.Client) (*api.SecretAuth, error) {
+func (l LoginConfig) authenticate(ctx context.Context, client *api.Client) (*api.SecretAuth, error) {
 	switch l.Method {
 	case MethodKubernetes:
 		jwt, err := readSecretFile(cmp.Or(l.TokenFile, serviceAccountTokenFile))
@@ -95,7 +95,7 @@ func (l Login) authenticate(ctx context.Context, client *api.Client) (*api.Secre
 }
 
 // lookUpToken looks up the TTL of the configured token.
-func (l Login) lookUpToken(ctx context.Context, client *api.Client) (*api.SecretAuth, error) {
+func (l LoginConfig) lookUpToken(ctx context.Context, client *api.Client) (*api.SecretAuth, error) {
 	value := l.Secret
 	if l.TokenFile != "" {
 		var err error
@@ -112,7 +112,7 @@ func (l Login) lookUpToken(ctx context.Context, client *api.Client) (*api.Secret
 	return &api.SecretAuth{ClientToken: value, LeaseDuration: ttl, Renewable: renewable}, nil
 }
 
-func (l Login) readSecret() (string, error) {
+func (l LoginConfig) readSecret() (string, error) {
 	if l.SecretFile != "" {
 		return readSecretFile(l.SecretFile)
 	}

@@ -28,7 +28,7 @@ var ErrNotFound = errors.New("not found")
 // Options configure the secret engines.
 type Options struct {
 	// Vault is nil if Vault is not configured.
-	Vault *Vault
+	Vault *VaultConfig
 	// InCluster returns the pod's client configuration and namespace. The default reads the mounted service account.
 	InCluster func() (*rest.Config, string, error)
 	// Cloud provides access to the cloud providers.
@@ -37,16 +37,16 @@ type Options struct {
 
 // Reader reads secrets. It is safe for concurrent use.
 type Reader struct {
-	vault     *vaultClient
-	inCluster func() (*rest.Config, string, error)
-	cloud     *cloud.Cloud
+	vault               *vaultClient
+	loadInClusterConfig func() (*rest.Config, string, error)
+	cloud               *cloud.Cloud
 }
 
 // New validates opts and returns a reader. It makes no network requests.
 func New(opts Options) (*Reader, error) {
-	r := &Reader{inCluster: opts.InCluster, cloud: opts.Cloud}
-	if r.inCluster == nil {
-		r.inCluster = inClusterConfig
+	r := &Reader{loadInClusterConfig: opts.InCluster, cloud: opts.Cloud}
+	if r.loadInClusterConfig == nil {
+		r.loadInClusterConfig = inClusterConfig
 	}
 	if opts.Vault == nil {
 		return r, nil

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	valuePrefix = "encrypted:"
-	filePrefix  = "encryptedFile:"
+	valueReferencePrefix = "encrypted:"
+	fileReferencePrefix  = "encryptedFile:"
 )
 
 // Engine names in references.
@@ -23,7 +23,7 @@ const (
 )
 
 // engineParameters lists the parameters of each engine.
-var engineParameters = map[string][]parameter{
+var engineParameters = map[string][]parameterSpec{
 	EngineVault: {{"e", "mount path of the secrets engine", true}, {"p", "secret path", true},
 		{"k", "key in the secret", true}, {"b", "true if the value is base64-encoded", false}},
 	EngineKubernetes: {{"n", "Secret name", true}, {"k", "key in the Secret", true},
@@ -35,7 +35,7 @@ var engineParameters = map[string][]parameter{
 		{"k", "key in the JSON content", false}},
 }
 
-type parameter struct {
+type parameterSpec struct {
 	name, description string
 	required          bool
 }
@@ -53,18 +53,18 @@ type Reference struct {
 // IsReference reports whether value has the prefix of a reference. The reference may still be invalid.
 func IsReference(value string) bool {
 	value = strings.TrimSpace(value)
-	return strings.HasPrefix(value, valuePrefix) || strings.HasPrefix(value, filePrefix)
+	return strings.HasPrefix(value, valueReferencePrefix) || strings.HasPrefix(value, fileReferencePrefix)
 }
 
 // Parse parses a reference. Its parameters may be in any order.
 func Parse(value string) (Reference, error) {
 	value = strings.TrimSpace(value)
-	text, file := strings.CutPrefix(value, filePrefix)
+	text, file := strings.CutPrefix(value, fileReferencePrefix)
 	if !file {
 		var ok bool
-		if text, ok = strings.CutPrefix(value, valuePrefix); !ok {
+		if text, ok = strings.CutPrefix(value, valueReferencePrefix); !ok {
 			return Reference{}, fmt.Errorf("%q is not a secret reference; a reference starts with %s or %s", value,
-				valuePrefix, filePrefix)
+				valueReferencePrefix, fileReferencePrefix)
 		}
 	}
 	parts := strings.Split(text, "!")
@@ -83,7 +83,7 @@ func Parse(value string) (Reference, error) {
 		if r.Engine == EngineVault && name == "n" {
 			name = "p" // One of the Armory Scale Agent's samples uses n for the path.
 		}
-		if !slices.ContainsFunc(params, func(p parameter) bool { return p.name == name }) {
+		if !slices.ContainsFunc(params, func(p parameterSpec) bool { return p.name == name }) {
 			return Reference{}, fmt.Errorf("secret reference to %s: unknown parameter %q; valid parameters are %s", r.Engine,
 				name, describeParameters(params))
 		}
@@ -106,7 +106,7 @@ func Parse(value string) (Reference, error) {
 	return r, nil
 }
 
-func describeParameters(params []parameter) string {
+func describeParameters(params []parameterSpec) string {
 	var list []string
 	for _, p := range params {
 		list = append(list, p.name+" ("+p.description+")")
@@ -121,9 +121,9 @@ func (r Reference) param(name string) string { return r.parameters[name] }
 func (r Reference) String() string {
 	var b strings.Builder
 	if r.File {
-		b.WriteString(filePrefix)
+		b.WriteString(fileReferencePrefix)
 	} else {
-		b.WriteString(valuePrefix)
+		b.WriteString(valueReferencePrefix)
 	}
 	b.WriteString(r.Engine)
 	for _, p := range engineParameters[r.Engine] {

@@ -22,7 +22,7 @@ import (
 )
 
 // Vault configures the connection to Vault and the agent's login.
-type Vault struct {
+type VaultConfig struct {
 	URL string
 	// Namespace is the namespace in Vault Enterprise or HCP Vault. It is empty otherwise.
 	Namespace string
@@ -30,7 +30,7 @@ type Vault struct {
 	// NoProxy ignores HTTPS_PROXY.
 	NoProxy bool
 	// Login configures how the agent gets a token.
-	Login Login
+	Login LoginConfig
 }
 
 // VaultTLS configures TLS for connections to Vault.
@@ -42,10 +42,10 @@ type VaultTLS struct {
 
 // vaultClient reads KV secrets. It logs in on first use and caches the token.
 type vaultClient struct {
-	vault Vault
-	login Login
+	config VaultConfig
+	login  LoginConfig
 	// loginSlot is a semaphore of size one that is held while a token is fetched or renewed.
-	loginSlot chan struct{}
+	loginSemaphore chan struct{}
 	// tokenChanged notifies runRenewLoop of a new token.
 	tokenChanged chan struct{}
 
@@ -73,9 +73,9 @@ const loginRetryDelay = 10 * time.Second
 
 // policyRefreshInterval is the age at which a valid token is replaced if it is denied a read, because permissions that
 // were added to its role apply only to new tokens.
-const policyRefreshInterval = 10 * time.Minute
+const minTokenAgeForReplacement = 10 * time.Minute
 
-func newVaultClient(v Vault) (*vaultClient, error) {
+func newVaultClient(v VaultConfig) (*vaultClient, error) {
 	address, err := url.Parse(v.URL)
 	if err != nil || address.Host == "" || address.Scheme != "https" && address.Scheme != "http" {
 		return nil, fmt.Errorf("secrets.vault.url: invalid value %q: must have the form https://HOST:PORT", v.URL)
@@ -89,13 +89,13 @@ func newVaultClient(v Vault) (*vaultClient, error) {
 		return nil, err
 	}
 	return &vaultClient{
-		vault:        v,
-		api:          client,
-		tlsDigest:    tlsDigest,
-		login:        v.Login,
-		loginSlot:    make(chan struct{}, 1),
-		tokenChanged: make(chan struct{}, 1),
-		kvVersions:   map[string]int{},
+		config:         v,
+		api:            client,
+		tlsDigest:      tlsDigest,
+		login:          v.Login,
+		loginSemaphore: make(chan struct{}, 1),
+		tokenChanged:   make(chan struct{}, 1),
+		kvVersions:     map[string]int{},
 	}, nil
 }
 
@@ -113,7 +113,7 @@ func (t VaultTLS) digest() (sum [sha256.Size]byte) {
 }
 
 // newAPIClient returns a client without a token. It makes no network requests.
-func (v Vault) newAPIClient() (*api.Client, error) {
+func (v VaultConfig) newAPIClient() (*api.Client, error) {
 	transport := &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
 		ForceAttemptHTTP2:   true,
@@ -155,8 +155,8 @@ func (v Vault) newAPIClient() (*api.Client, error) {
 func (c *vaultClient) apiClient() *api.Client {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if tlsDigest := c.vault.TLS.digest(); tlsDigest != c.tlsDigest {
-		if next, err := c.vault.newAPIClient(); err == nil {
+	if tlsDigest := c.config.TLS.digest(); tlsDigest != c.tlsDigest {
+		if next, err := c.config.newAPIClient(); err == nil {
 			c.api.CloneConfig().HttpClient.CloseIdleConnections()
 			c.api, c.tlsDigest = next, tlsDigest
 		}
@@ -203,7 +203,7 @@ func (c *vaultClient) shouldReplaceToken(ctx context.Context, t vaultToken) bool
 	if _, err := client.Auth().Token().LookupSelfWithContext(ctx); err != nil {
 		return isForbidden(err)
 	}
-	if time.Since(t.issuedAt) < policyRefreshInterval {
+	if time.Since(t.issuedAt) < minTokenAgeForReplacement {
 		return false
 	}
 	if c.login.Method != MethodToken {
@@ -284,8 +284,8 @@ func (c *vaultClient) ensureToken(ctx context.Context) (vaultToken, error) {
 		return t, nil
 	}
 	select {
-	case c.loginSlot <- struct{}{}:
-		defer func() { <-c.loginSlot }()
+	case c.loginSemaphore <- struct{}{}:
+		defer func() { <-c.loginSemaphore }()
 	case <-ctx.Done():
 		return vaultToken{}, ctx.Err()
 	}
@@ -372,8 +372,8 @@ func (c *vaultClient) renewOrLogIn(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	select {
-	case c.loginSlot <- struct{}{}:
-		defer func() { <-c.loginSlot }()
+	case c.loginSemaphore <- struct{}{}:
+		defer func() { <-c.loginSemaphore }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}

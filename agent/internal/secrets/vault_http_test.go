@@ -26,8 +26,8 @@ func newFakeVaultReader(t *testing.T, handler http.HandlerFunc) *Reader {
 	if err := os.WriteFile(ca, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	login := Login{Method: MethodToken, Secret: "token-of-the-agent"}
-	r, err := New(Options{Vault: &Vault{URL: s.URL, NoProxy: true, TLS: VaultTLS{CAFile: ca}, Login: login}})
+	login := LoginConfig{Method: MethodToken, Secret: "token-of-the-agent"}
+	r, err := New(Options{Vault: &VaultConfig{URL: s.URL, NoProxy: true, TLS: VaultTLS{CAFile: ca}, Login: login}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -117,9 +117,9 @@ func (s *vaultFixture) rootToken() string {
 }
 
 // startReader returns a reader with the given login, which runs until the test ends.
-func (s *vaultFixture) startReader(login Login, edit func(*Vault)) *Reader {
+func (s *vaultFixture) startReader(login LoginConfig, edit func(*VaultConfig)) *Reader {
 	s.t.Helper()
-	v := Vault{URL: s.proxy.URL, NoProxy: true, Login: login}
+	v := VaultConfig{URL: s.proxy.URL, NoProxy: true, Login: login}
 	if edit != nil {
 		edit(&v)
 	}
@@ -164,7 +164,7 @@ func TestVault_ReadsBothKVVersions(t *testing.T) {
 	s.call("POST", "kv1/a/b", map[string]any{"config": "of one", "number": 7})
 	s.putSecret("a/b", "config", "of two")
 	s.putSecret("coded", "config", "b2Yg\ndHdv")
-	r := s.startReader(Login{Method: MethodToken, Secret: s.rootToken()}, nil)
+	r := s.startReader(LoginConfig{Method: MethodToken, Secret: s.rootToken()}, nil)
 	for range 2 {
 		s.assertRead(r, "encrypted:vault!e:kv1!p:a/b!k:config", "of one")
 		s.assertRead(r, "encrypted:vault!e:kv1!p:a/b!k:number", "7")
@@ -215,7 +215,7 @@ func TestVault_LogsInOnceWithEachMethod(t *testing.T) {
 		}
 		return path
 	}
-	for name, login := range map[string]Login{
+	for name, login := range map[string]LoginConfig{
 		"token":           {Method: MethodToken, Secret: clientToken},
 		"token in a file": {Method: MethodToken, TokenFile: file(clientToken)},
 		"userpass":        {Method: MethodUserpass, Username: "agent", Secret: "pass of userpass"},
@@ -236,7 +236,7 @@ func TestVault_LogsInOnceWithEachMethod(t *testing.T) {
 			}
 		})
 	}
-	if _, err := s.startReader(Login{Method: MethodUserpass, Username: "agent", Secret: "wrong-password"},
+	if _, err := s.startReader(LoginConfig{Method: MethodUserpass, Username: "agent", Secret: "wrong-password"},
 		nil).Read(t.Context(), mustParse(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil ||
 		!strings.Contains(err.Error(), "log in to Vault (USERPASS): vault returned HTTP 400: invalid username or password") ||
 		strings.Contains(err.Error(), "wrong-password") {
@@ -257,7 +257,7 @@ func (s *vaultFixture) loginCount() int {
 }
 
 // setUpKubernetesAuth enables login for a service account of a real cluster.
-func (s *vaultFixture) setUpKubernetesAuth() Login {
+func (s *vaultFixture) setUpKubernetesAuth() LoginConfig {
 	t := s.t
 	config, client := testCluster(t)
 	reviewer, agent := newServiceAccountToken(t, client, "vault-reviewer"), newServiceAccountToken(t, client,
@@ -280,7 +280,7 @@ func (s *vaultFixture) setUpKubernetesAuth() Login {
 	if err := os.WriteFile(file, []byte(agent), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return Login{Method: MethodKubernetes, Role: "fairlead", TokenFile: file}
+	return LoginConfig{Method: MethodKubernetes, Role: "fairlead", TokenFile: file}
 }
 
 func testCluster(t *testing.T) (*rest.Config, *kubernetes.Clientset) {
@@ -320,7 +320,7 @@ func TestVault_RenewsAndReplacesTokens(t *testing.T) {
 	s.call("POST", "sys/auth/userpass", map[string]any{"type": "userpass"})
 	s.call("POST", "auth/userpass/users/agent", map[string]any{"password": "p", "token_policies": "agent",
 		"token_ttl": "2s", "token_max_ttl": "5s"})
-	r := s.startReader(Login{Method: MethodUserpass, Username: "agent", Secret: "p"}, nil)
+	r := s.startReader(LoginConfig{Method: MethodUserpass, Username: "agent", Secret: "p"}, nil)
 	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
 	must.Eventually(t, 30*time.Second, "the token was renewed twice", func() bool {
 		return s.requestCount("auth/token/renew-self") >= 2
@@ -337,7 +337,7 @@ func TestVault_ReplacesRevokedToken(t *testing.T) {
 	s.putSecret("x", "k", "value")
 	s.call("POST", "sys/auth/userpass", map[string]any{"type": "userpass"})
 	s.call("POST", "auth/userpass/users/agent", map[string]any{"password": "p", "token_policies": "agent"})
-	r := s.startReader(Login{Method: MethodUserpass, Username: "agent", Secret: "p"}, nil)
+	r := s.startReader(LoginConfig{Method: MethodUserpass, Username: "agent", Secret: "p"}, nil)
 	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
 	s.call("POST", "sys/leases/revoke-prefix/auth/userpass/login/agent", nil)
 	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
@@ -353,7 +353,7 @@ func TestVault_KeepsTokenOnPermissionDenied(t *testing.T) {
 	s.call("POST", "sys/mounts/other", map[string]any{"type": "kv", "options": map[string]any{"version": "2"}})
 	s.call("POST", "sys/auth/userpass", map[string]any{"type": "userpass"})
 	s.call("POST", "auth/userpass/users/agent", map[string]any{"password": "p", "token_policies": "agent"})
-	r := s.startReader(Login{Method: MethodUserpass, Username: "agent", Secret: "p"}, nil)
+	r := s.startReader(LoginConfig{Method: MethodUserpass, Username: "agent", Secret: "p"}, nil)
 	for range 5 {
 		s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
 		if _, err := r.Read(t.Context(), mustParse(t, "encrypted:vault!e:other!p:x!k:k")); err == nil ||
@@ -369,7 +369,7 @@ func TestVault_KeepsTokenOnPermissionDenied(t *testing.T) {
 	s.call("POST", "other/data/x", map[string]any{"data": map[string]any{"k": "another"}})
 	s.call("POST", "auth/userpass/users/agent", map[string]any{"token_policies": "agent,more"})
 	r.vault.mu.Lock()
-	r.vault.token.issuedAt = time.Now().Add(-policyRefreshInterval)
+	r.vault.token.issuedAt = time.Now().Add(-minTokenAgeForReplacement)
 	r.vault.mu.Unlock()
 	s.assertRead(r, "encrypted:vault!e:other!p:x!k:k", "another")
 	if n := s.requestCount("auth/token/revoke-self"); n != 1 {
@@ -380,7 +380,7 @@ func TestVault_KeepsTokenOnPermissionDenied(t *testing.T) {
 func TestVault_ReadsRotatedSecretAndReportsOutage(t *testing.T) {
 	s := newVaultFixture(t)
 	s.putSecret("x", "k", "one")
-	r := s.startReader(Login{Method: MethodToken, Secret: s.rootToken()}, nil)
+	r := s.startReader(LoginConfig{Method: MethodToken, Secret: s.rootToken()}, nil)
 	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "one")
 	s.putSecret("x", "k", "two")
 	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "two")
@@ -396,7 +396,7 @@ func TestVault_VerifiesServerCertificate(t *testing.T) {
 	s := newVaultFixture(t)
 	s.putSecret("x", "k", "value")
 	readerWith := func(tls VaultTLS) *Reader {
-		return s.startReader(Login{Method: MethodToken, Secret: s.rootToken()}, func(v *Vault) {
+		return s.startReader(LoginConfig{Method: MethodToken, Secret: s.rootToken()}, func(v *VaultConfig) {
 			v.URL, v.TLS = s.TLSURL, tls
 		})
 	}
@@ -427,7 +427,7 @@ func TestVault_ReloadsCAFile(t *testing.T) {
 		}
 	}
 	write(unrelatedCA(t))
-	r := s.startReader(Login{Method: MethodToken, Secret: s.rootToken()}, func(v *Vault) {
+	r := s.startReader(LoginConfig{Method: MethodToken, Secret: s.rootToken()}, func(v *VaultConfig) {
 		v.URL, v.TLS = s.TLSURL, VaultTLS{CAFile: file}
 	})
 	if _, err := r.Read(t.Context(), mustParse(t, "encrypted:vault!e:secret!p:x!k:k")); err == nil {
@@ -460,7 +460,9 @@ func TestVault_SendsNamespace(t *testing.T) {
 	s.putSecret("x", "k", "value")
 	t.Setenv("VAULT_NAMESPACE", "of the environment")
 	t.Setenv("VAULT_TOKEN", "of the environment")
-	r := s.startReader(Login{Method: MethodToken, Secret: s.rootToken()}, func(v *Vault) { v.Namespace = "admin/team" })
+	r := s.startReader(LoginConfig{Method: MethodToken, Secret: s.rootToken()}, func(v *VaultConfig) {
+		v.Namespace = "admin/team"
+	})
 	// This Vault edition has no namespaces, so only the header can be checked.
 	s.assertRead(r, "encrypted:vault!e:secret!p:x!k:k", "value")
 	s.mu.Lock()
@@ -476,8 +478,8 @@ func TestVault_HonorsCancellation(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = listener.Close() }()
-	r, err := New(Options{Vault: &Vault{URL: "http://" + listener.Addr().String(), NoProxy: true,
-		Login: Login{Method: MethodToken, Secret: "s"}}})
+	r, err := New(Options{Vault: &VaultConfig{URL: "http://" + listener.Addr().String(), NoProxy: true,
+		Login: LoginConfig{Method: MethodToken, Secret: "s"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

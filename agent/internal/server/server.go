@@ -84,7 +84,7 @@ const maxConnections = limits.AgentConnections
 // Run serves requests until ctx is canceled. It fails immediately if a port is in use or the certificate cannot be
 // read.
 func (s *Server) Run(ctx context.Context) error {
-	tlsConfig, err := s.options.TLS.config()
+	tlsConfig, err := s.options.TLS.loadConfig()
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ type TLS struct {
 }
 
 // config loads the files and returns the TLS configuration. It returns nil if t is nil.
-func (t *TLS) config() (*tls.Config, error) {
+func (t *TLS) loadConfig() (*tls.Config, error) {
 	if t == nil {
 		return nil, nil
 	}
