@@ -21,8 +21,9 @@ import (
 	"github.com/fairlead/fairlead/internal/container"
 )
 
-// ErrConnectsAnew is returned by Agent.Run when the agent is disconnected and its bridge connection settings have
-// changed. The caller should reload the configuration and start a new Agent. A connected agent keeps its session.
+// ErrConnectsAnew is returned by Agent.Run when the settings for the bridge connection have changed and the agent is
+// disconnected. The caller should reload the configuration and start a new Agent. While the agent is connected, it
+// keeps its session and Run does not return this error.
 var ErrConnectsAnew = fleet.ErrConnectionChanged
 
 // Agent watches the clusters of its accounts and runs their operations. Create an Agent with New and start it with Run.
@@ -43,14 +44,14 @@ type Options struct {
 	// change the log level.
 	Level *slog.LevelVar
 	Log   *slog.Logger
-	// SharesProcess indicates that other agents run in the same process, so this agent must not release the process's
-	// memory.
+	// SharesProcess indicates that other agents run in the same process. The agent then does not return memory to the
+	// operating system, because that affects the whole process.
 	SharesProcess bool
 }
 
-// New creates an agent. It reads local credentials and validates the configuration without using the network. An
-// account with unreadable credentials is reported, and is served once they become readable; other accounts are not
-// affected.
+// New creates an agent. It reads local credentials and validates the configuration without using the network. If the
+// credentials of an account are unreadable, the agent reports the error and starts serving the account once they become
+// readable. Other accounts are not affected.
 func New(cfg *config.Config, opts Options) (*Agent, error) {
 	self := newAgentInfo(cfg)
 	shared := cluster.NewShared()

@@ -29,7 +29,7 @@ func newAgentInfo(cfg *config.Config) *linkv1.Agent {
 	}
 }
 
-// sessionConfig translates the agent configuration into the settings of its session.
+// newSessionConfig converts the agent configuration to the settings of the agent's session.
 func newSessionConfig(cfg *config.Config, self *linkv1.Agent, secretCache *identity.SecretCache,
 	log *slog.Logger) (session.Config, error) {
 	tls := &cfg.Clouddriver.TLS

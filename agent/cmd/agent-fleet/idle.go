@@ -78,7 +78,7 @@ func newIdleAccount(name string) session.Account {
 	}
 }
 
-// fakeObject returns the only object of the given kind.
+// fakeObject returns the object of the given kind that every idleCluster contains.
 func fakeObject(kind cats.Type) map[string]any {
 	o := map[string]any{
 		"apiVersion": "v1", "kind": "Pod",

@@ -10,8 +10,9 @@ import (
 	"github.com/fairlead/fairlead/agent/internal/config"
 )
 
-// logWriter writes the log to standard error, a file (logging.file), or both. If a write to the file fails, the line
-// goes to standard error with a single warning, so a logging failure neither stops the agent nor loses its log.
+// logWriter writes the log to standard error, a file (logging.file), or both. If the file cannot be written, logWriter
+// logs one warning and falls back to standard error. A logging failure therefore neither stops the agent nor loses log
+// lines.
 type logWriter struct {
 	stderr io.Writer
 

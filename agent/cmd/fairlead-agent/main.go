@@ -102,12 +102,13 @@ func loadConfig(file string) (*config.Config, *slog.Logger, error) {
 	return settings, setUpLogger(settings, &slog.LevelVar{}, os.Stderr), nil
 }
 
-// setUpLogger creates the process-wide logger, whose level can be changed through level.
+// setUpLogger creates the logger and makes it the default for the process. The caller can change the log level later by
+// setting level.
 func setUpLogger(settings *config.Config, level *slog.LevelVar, out io.Writer) *slog.Logger {
 	level.Set(settings.Logging.Level)
 	log := settings.Logging.Logger(out, level)
 	slog.SetDefault(log)
-	// klog's logger is global, so it is set only here.
+	// klog's logger is global, so the main package sets it rather than the agent package.
 	klog.SetSlogLogger(log.With("library", "client-go"))
 	return log
 }

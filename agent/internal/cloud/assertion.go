@@ -15,7 +15,8 @@ import (
 	"time"
 )
 
-// assertionTTL matches Microsoft's library (microsoft-authentication-library-for-go v1.7.2).
+// assertionTTL is the lifetime of a client assertion. It matches Microsoft's library
+// (microsoft-authentication-library-for-go v1.7.2).
 const assertionTTL = 10 * time.Minute
 
 // certificateAssertion returns a JWT client assertion for the token endpoint at address. file holds the application's

@@ -31,7 +31,7 @@ func newAWSIdentity(a AWS) awsIdentity {
 		a.Environment.Digest()}
 }
 
-// awsEndpoint is a region and the URL of STS in that region.
+// stsEndpoint is an AWS region and the URL of the Security Token Service (STS) in that region.
 type stsEndpoint struct{ region, stsURL string }
 
 // awsProvider is the cached credentials provider of an identity. The embedded provider caches and renews the
@@ -43,8 +43,8 @@ type awsProvider struct {
 }
 
 const (
-	// credentialsGracePeriod is how long before their expiry credentials are renewed. A token expires no later than its
-	// credentials, which last 15 minutes for a role.
+	// credentialsExpiryWindow is how long before their expiry credentials are renewed. The credentials of an assumed
+	// role last 15 minutes, and an EKS token expires no later than the credentials that signed it.
 	credentialsExpiryWindow = time.Minute
 	// staticCredentialsTTL is how long credentials without an expiry are cached.
 	staticCredentialsTTL = time.Minute
@@ -56,8 +56,9 @@ const (
 	fallbackRegion = "us-east-1"
 )
 
-// awsCredentials returns an identity's credentials and STS endpoint. Exec plugins read their files on every run, so
-// static credentials are cached only briefly, and a provider that fails is recreated.
+// awsCredentials returns an identity's credentials and STS endpoint. The exec plugins that the agent replaces reread
+// their credential files on every run. To pick up changed files in the same way, awsCredentials caches static
+// credentials only briefly and recreates a provider that fails.
 func (c *Cloud) awsCredentials(ctx context.Context, identity AWS) (aws.Credentials, stsEndpoint, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -157,9 +158,9 @@ func instanceRegion(ctx context.Context, awsConfig aws.Config) string {
 	return fallbackRegion
 }
 
-// loadAWSConfig loads the SDK configuration for an identity. The SDK reads only the process environment, so the
-// kubeconfig's variables are passed as options. An identity in the kubeconfig takes precedence over the identity of the
-// process.
+// loadAWSConfig loads the SDK configuration for an identity. The SDK reads only the process environment, so variables
+// from the kubeconfig's exec.env are passed as SDK options. Credentials in the kubeconfig take precedence over the
+// credentials of the agent process.
 func (c *Cloud) loadAWSConfig(ctx context.Context, identity AWS) (aws.Config, error) {
 	e := identity.Environment
 	options := []func(*config.LoadOptions) error{
@@ -203,8 +204,8 @@ func (c *Cloud) loadAWSConfig(ctx context.Context, identity AWS) (aws.Config, er
 	return config.LoadDefaultConfig(ctx, options...)
 }
 
-// staticCredentials returns the access key from a kubeconfig's environment. It ignores process variables that belong to
-// a different key ID.
+// staticCredentials returns the access key that a kubeconfig sets in exec.env. Missing values come from the process
+// environment, unless the process has a different access key ID.
 func (c *Cloud) staticCredentials(e Environment) (aws.CredentialsProvider, error) {
 	id := c.LookupVariable(e, "AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY")
 	if other := c.LookupVariable(nil, "AWS_ACCESS_KEY_ID", "AWS_ACCESS_KEY"); other != "" && other != id {
@@ -259,7 +260,7 @@ func (c *Cloud) awsLoadOptions(e Environment) ([]func(*config.LoadOptions) error
 	return options, nil
 }
 
-// selectByFlag returns yes if value is "true" in any case, as the SDK parses it, and no otherwise.
+// selectIfTrue returns yes if value is "true", and no otherwise. Like the AWS SDK, it ignores case.
 func selectIfTrue[T any](value string, yes, no T) T {
 	if strings.EqualFold(value, "true") {
 		return yes
@@ -268,8 +269,8 @@ func selectIfTrue[T any](value string, yes, no T) T {
 }
 
 // resolveSTSEndpoint returns the public STS endpoint, whose domain depends on the partition (amazonaws.com.cn,
-// amazonaws.eu, …). Endpoint overrides apply to the agent's own requests but not to tokens, because EKS accepts only
-// AWS URLs.
+// amazonaws.eu, …). It ignores endpoint overrides, because EKS accepts only tokens that contain an AWS URL. Overrides
+// still apply to the requests that the agent itself sends.
 func resolveSTSEndpoint(ctx context.Context, o sts.Options) (stsEndpoint, error) {
 	fips := o.EndpointOptions.UseFIPSEndpoint == aws.FIPSEndpointStateEnabled
 	dual := o.EndpointOptions.UseDualStackEndpoint == aws.DualStackEndpointStateEnabled

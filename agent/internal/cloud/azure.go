@@ -41,7 +41,8 @@ func (c *Cloud) AKSTokens(a AKS) TokenFunc {
 func parseAzureToken(body []byte) (Token, error) {
 	var response struct {
 		AccessToken string `json:"access_token"`
-		// Entra ID returns a number, while the instance metadata service returns a string.
+		// ExpiresIn is a JSON number in responses from Entra ID, and a string in responses from the instance metadata
+		// service.
 		ExpiresIn json.Number `json:"expires_in"`
 		// ExpiresOn is a Unix time. App Service returns only this field.
 		ExpiresOn json.Number `json:"expires_on"`

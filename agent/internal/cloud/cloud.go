@@ -49,7 +49,8 @@ type Token struct {
 // TokenFunc fetches a token for a cluster.
 type TokenFunc func(ctx context.Context) (Token, error)
 
-// do sends a request and returns the response body.
+// doRequest sends a request and returns the response body. It returns an error if the status is not 2xx or the body
+// exceeds maxResponseBytes.
 func (c *Cloud) doRequest(client *http.Client, request *http.Request) ([]byte, error) {
 	response, err := client.Do(request)
 	if err != nil {

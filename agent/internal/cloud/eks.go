@@ -11,10 +11,11 @@ import (
 )
 
 const (
-	// tokenPrefix and clusterHeader are defined by the protocol between aws-iam-authenticator and EKS.
+	// eksTokenPrefix and eksClusterIDHeader are defined by the protocol between aws-iam-authenticator and EKS.
 	eksTokenPrefix     = "k8s-aws-v1."
 	eksClusterIDHeader = "x-k8s-aws-id"
-	// eksTokenTTL is one minute less than the time for which EKS accepts a token.
+	// eksTokenTTL is how long the agent uses a token. EKS accepts a token for 15 minutes, which leaves a margin of one
+	// minute.
 	eksTokenTTL = 14 * time.Minute
 )
 

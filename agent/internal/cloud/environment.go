@@ -12,8 +12,8 @@ import (
 	"golang.org/x/net/http/httpproxy"
 )
 
-// LookupVariable returns the first of the named variables that has a value. The kubeconfig's environment takes
-// precedence over the process's.
+// LookupVariable returns the value of the first named environment variable that is set. The kubeconfig's variables, e,
+// take precedence over the process environment.
 func (c *Cloud) LookupVariable(e Environment, names ...string) string {
 	return e.Lookup(c.getenv, names...)
 }
@@ -58,7 +58,8 @@ func (c *Cloud) transportOption(e Environment) (func(*http.Transport), error) {
 	}, nil
 }
 
-// client returns the HTTP client for an environment.
+// httpClientFor returns an HTTP client that uses the proxies and CAs in e. It returns the default client if e sets
+// none.
 func (c *Cloud) httpClientFor(e Environment) (*http.Client, error) {
 	configureTransport, err := c.transportOption(e)
 	if err != nil || configureTransport == nil {
@@ -69,8 +70,8 @@ func (c *Cloud) httpClientFor(e Environment) (*http.Client, error) {
 	return &http.Client{Timeout: requestTimeout, Transport: transport, CheckRedirect: checkRedirect}, nil
 }
 
-// checkRedirect follows redirects only for GET requests, and never from HTTPS to HTTP, because login credentials are
-// meant for one server only.
+// checkRedirect allows redirects only for GET requests, because other requests carry login credentials that are meant
+// for one server. It never allows a redirect from HTTPS to HTTP.
 func checkRedirect(next *http.Request, via []*http.Request) error {
 	first := via[0]
 	if first.Method != http.MethodGet || first.URL.Scheme == "https" && next.URL.Scheme != "https" ||

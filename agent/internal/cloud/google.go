@@ -49,8 +49,8 @@ func (c *Cloud) GKETokens(g GKE) TokenFunc {
 	}
 }
 
-// googleToken fetches the base token, before any impersonation. The kubeconfig's environment takes precedence over the
-// process's.
+// googleToken fetches the caller's own token, before any impersonation. Variables in the kubeconfig take precedence
+// over the process environment.
 func (c *Cloud) googleToken(ctx context.Context, g GKE) (Token, error) {
 	files := []string{"GOOGLE_APPLICATION_CREDENTIALS"}
 	if !g.UseDefaultCredentials {

@@ -30,7 +30,8 @@ func sha256Hex(body []byte) string {
 func (c *Cloud) awsServiceURL(ctx context.Context, service, variable, region string) (*url.URL, error) {
 	address := cmp.Or(c.getenv("AWS_ENDPOINT_URL_"+variable), c.getenv("AWS_ENDPOINT_URL"))
 	if address == "" {
-		// All services of a region share the partition's domain, so derive the URL from sts.REGION.DOMAIN.
+		// All services in a region use the same domain, so derive the service's URL from the STS URL
+		// (sts.REGION.DOMAIN).
 		endpoint, err := resolveSTSEndpoint(ctx, sts.Options{Region: region})
 		if err != nil {
 			return nil, err
@@ -65,8 +66,8 @@ func (c *Cloud) S3Object(ctx context.Context, region, bucket, key string) ([]byt
 	if err != nil {
 		return nil, fmt.Errorf("S3: %w", err)
 	}
-	// url.JoinPath would clean the path, but a//b and a/../b are valid object names. S3 signs paths in which only
-	// unreserved characters are unescaped, while Go leaves some others unescaped too.
+	// Build the path by hand, because url.JoinPath would clean valid object names such as a//b and a/../b. Set RawPath
+	// too, because S3 signatures require every reserved character to be escaped, and Go leaves some unescaped.
 	address.Path += "/" + bucket + "/" + strings.TrimPrefix(key, "/")
 	address.RawPath = httpbinding.EscapePath(address.Path, false)
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)

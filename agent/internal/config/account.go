@@ -37,8 +37,8 @@ type Account struct {
 	OmitNamespaces []string `yaml:"omitNamespaces"`
 	Kinds          []string
 	OmitKinds      []string `yaml:"omitKinds"`
-	// OnlyNamespaced disables all cluster-scoped requests. Namespaces and CustomKinds replace the information that
-	// cannot be read.
+	// OnlyNamespaced disables all cluster-scoped requests. The agent then cannot list namespaces or custom resource
+	// definitions, so it uses Namespaces and CustomKinds instead.
 	OnlyNamespaced bool `yaml:"onlyNamespacedResources"`
 	// OnlySpinnakerManaged limits the cache to objects that Spinnaker deployed.
 	OnlySpinnakerManaged bool `yaml:"onlySpinnakerManaged"`
@@ -58,7 +58,7 @@ type Account struct {
 	CachingPolicies []*linkv1.CachingPolicy  `yaml:"-"`
 	// RawResources filters Clouddriver's raw resources endpoint. If it is nil, nothing is filtered.
 	RawResources *linkv1.RawResources `yaml:"-"`
-	// Labels are used by groups to select the account.
+	// Labels are matched against the label selectors of account groups.
 	Labels map[string]string
 }
 
@@ -69,7 +69,7 @@ type CustomKind struct {
 	Namespaced bool
 }
 
-// Link returns the declaration of the account that is sent to a bridge.
+// Link converts the account to the protocol message (linkv1.Account) that declares it to a bridge.
 func (a Account) Link() *linkv1.Account {
 	declared := &linkv1.Account{
 		Name: a.Name, Environment: a.Environment, AccountType: a.AccountType,
@@ -101,8 +101,8 @@ func (a Account) Link() *linkv1.Account {
 }
 
 var (
-	// accountNamePattern excludes : and /, because the name is embedded in the keys and agent names of Clouddriver's
-	// case-insensitive tables, which use them as separators.
+	// accountNamePattern matches valid account names. It excludes : and /, because Clouddriver embeds the name in cache
+	// keys and caching agent names, which use these characters as separators.
 	accountNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]*$`)
 	dnsLabelPattern    = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
 	kindPattern        = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9]*(\.[A-Za-z0-9][-A-Za-z0-9.]*)?$`)

@@ -16,7 +16,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// accountDocument holds the YAML keys whose form differs from that of their Account fields.
+// accountDocument holds the account keys that cannot be decoded directly into Account, because they need parsing or
+// conversion first.
 type accountDocument struct {
 	KubeconfigFile            string `yaml:"kubeconfigFile"`
 	KubeconfigContents        string `yaml:"kubeconfigContents"`
@@ -97,7 +98,7 @@ func (b *builder) buildAccounts(nodes []*yaml.Node) {
 	}
 }
 
-// addAccountWarnings adds warnings about questionable settings of a valid account.
+// lintAccount adds warnings about questionable settings of a valid account.
 func (b *builder) lintAccount(a *Account) {
 	if a.Permissions != nil && len(a.Permissions) == 0 {
 		b.addAccountWarning(a, "permissions", "no roles are listed, so all users can access the account")
@@ -113,7 +114,8 @@ func (b *builder) lintAccount(a *Account) {
 		b.addAccountWarning(a, "insecure", "TLS verification is disabled, so any server at the API server's address can obtain the account's credentials")
 	}
 	if r := a.RawResources; len(r.GetKindExpressions()) > 0 && len(r.GetOmitKindExpressions()) > 0 {
-		// RawResourcesEndpointConfig.validate (1.28 to 2026.3) rejects an account with both.
+		// Clouddriver would reject an account that sets both lists (RawResourcesEndpointConfig.validate, 1.28 to
+		// 2026.3), so ignore both.
 		b.addAccountWarning(
 			a,
 			"rawResourcesEndpointConfig",
@@ -133,7 +135,7 @@ func (b *builder) lintAccount(a *Account) {
 	}
 }
 
-// warnAccount adds a warning for an account. Accounts with the same warning share one note.
+// addAccountWarning adds a warning for an account. Accounts with the same warning share one Note.
 func (b *builder) addAccountWarning(a *Account, key, text string) {
 	key = accountsPath + "[]." + key
 	for i := range b.config.Notes {

@@ -18,7 +18,8 @@ import (
 	"github.com/fairlead/fairlead/proto/proof"
 )
 
-// document mirrors the supported keys, except for accounts. Pointers distinguish false and 0 from unset.
+// configDocument is the YAML form of the supported keys, except for accounts. Pointer fields distinguish an unset key
+// from false or 0.
 type configDocument struct {
 	Clouddriver struct {
 		Grpc     string
@@ -66,13 +67,14 @@ type builder struct {
 	// options are the options that were passed to Load.
 	options Options
 	errs    []error
-	// missingIdentity is set if the agent has no credentials for the bridge. It causes no other errors.
+	// missingIdentityErr is set if the agent has no credentials for the bridge. It is kept out of errs, so that Inspect
+	// can still return the configuration.
 	missingIdentityErr error
 	// accountNames lists the names of all accounts, including rejected ones.
 	accountNames []string
-	// nonEmptyKeys holds the ignored keys that have a nonzero value.
+	// nonEmptyIgnoredKeys records, by key path, whether an ignored key has a nonzero value.
 	nonEmptyIgnoredKeys map[string]bool
-	// sourceFile maps an account's node to the file that defines it.
+	// accountSourceFiles maps an account's YAML node to the file that defines it.
 	accountSourceFiles map[*yaml.Node]string
 	accountProblems    map[*yaml.Node][]error
 }

@@ -62,7 +62,8 @@ func (b *builder) buildChanges(d *configDocument) {
 	}
 	before := armoryBehaviorByKey()
 	for _, n := range c.Notes {
-		// For dynamicAccountsEnabled, false was also meaningful: it prevented account assignments.
+		// Report dynamicAccountsEnabled even if it is false, because in the Armory Scale Agent false prevented account
+		// assignments.
 		isSet := b.nonEmptyIgnoredKeys[n.Key] || strings.HasSuffix(n.Key, "dynamicAccountsEnabled")
 		if behavior, ok := before[n.Key]; ok && isSet {
 			now := strings.TrimPrefix(strings.TrimPrefix(n.Text, "obsolete: "), "ignored: ")

@@ -56,8 +56,8 @@ type Config struct {
 
 	// Notes are log messages about ignored keys and noteworthy settings.
 	Notes []Note
-	// Changes lists the keys that behaved differently in the Armory Scale Agent. ToAdd lists the settings that must be
-	// added.
+	// Changes lists the configured keys that behaved differently in the Armory Scale Agent. ToAdd lists the settings
+	// that the user must add before the agent can connect to a bridge.
 	Changes []Change
 	ToAdd   []string
 }
@@ -84,7 +84,8 @@ type TLS struct {
 	Pin        string
 	CACertFile string
 	ServerName string
-	// Proxied indicates that a proxy terminates TLS, so the bridge is verified inside the stream.
+	// Proxied indicates that a proxy terminates TLS, so the agent verifies the bridge's identity inside the gRPC
+	// stream.
 	Proxied bool
 }
 
@@ -163,7 +164,8 @@ type Note struct {
 	Text string
 	// Warning is set if the user should take action.
 	Warning bool
-	// Accounts lists the affected accounts. The list is truncated for ignored keys, but complete for other warnings.
+	// Accounts lists the names of the affected accounts. If the Note is about an ignored key, the list is truncated
+	// after five names. Otherwise the list is complete.
 	Accounts []string
 }
 
@@ -202,7 +204,8 @@ type TokenSource struct {
 	reference string
 }
 
-// Format redacts the token for every verb. It is needed because fmt does not call the methods of unexported fields.
+// Format implements fmt.Formatter and redacts the token for every verb. Without it, fmt would print the token, because
+// fmt does not call the String method of an unexported field.
 func (t TokenSource) Format(f fmt.State, _ rune) {
 	if location := t.file + t.reference; location != "" {
 		_, _ = io.WriteString(f, "token in "+location)
@@ -217,8 +220,8 @@ func StaticToken(value string) TokenSource { return TokenSource{value: Secret(va
 // FileToken returns a TokenSource that reads a file.
 func FileToken(file string) TokenSource { return TokenSource{file: file} }
 
-// Reference returns the token's secret reference. It returns false if there is none, in which case Token returns the
-// token.
+// Reference returns the secret reference that points to the token. It returns false if the source is a literal token or
+// a file; use Token to read such a source.
 func (t TokenSource) Reference() (secrets.Reference, bool) {
 	if t.reference == "" {
 		return secrets.Reference{}, false

@@ -15,7 +15,8 @@ const environmentPrefix = "FAIRLEAD_"
 // environmentSourceName replaces the file name in messages about environment variables.
 const environmentSourceName = "environment " + environmentPrefix + "…"
 
-// accountVariable names an account for the pod's own cluster, so that an agent can run without a configuration file.
+// accountVariable is the environment variable that defines an account for the pod's own cluster. Its value is the
+// account name. It lets an agent run without a configuration file.
 const accountVariable = environmentPrefix + "ACCOUNT"
 
 // inClusterAccountNode returns a configuration with one account for the cluster that the agent runs in.
@@ -31,9 +32,9 @@ func inClusterAccountNode(name string) *yaml.Node {
 	return &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map", Content: []*yaml.Node{text("kubernetes"), accounts}}
 }
 
-// treeFromEnvironment returns the settings from environment variables as an overlay, or nil if there are none. String
-// lists are comma-separated, and lists of mappings, such as accounts, are not supported. hasAccounts indicates that the
-// files list accounts.
+// treeFromEnvironment returns the settings from environment variables, or nil if there are none. A variable can hold a
+// scalar or a comma-separated list of strings, but not a list of mappings such as accounts. If hasAccounts is true, the
+// files already list accounts and FAIRLEAD_ACCOUNT is ignored.
 func treeFromEnvironment(getenv func(string) string, hasAccounts bool) (*configTree, error) {
 	root := &yaml.Node{Kind: yaml.MappingNode, Tag: "!!map"}
 	addKeysFromEnvironment(root, knownKeys(), environmentPrefix, getenv)
@@ -65,7 +66,7 @@ func addKeysFromEnvironment(parent *yaml.Node, known map[string]keySpec, prefix 
 			continue
 		default:
 			text := strings.TrimSpace(getenv(variable))
-			// Kubernetes sets such variables for a Service with a matching name.
+			// Skip tcp:// values, which Kubernetes injects into pods for a Service whose name matches the variable.
 			if text == "" || strings.HasPrefix(text, "tcp://") {
 				continue
 			}

@@ -13,8 +13,8 @@ import (
 // Identity holds the agent's authentication settings other than the enrollment token, including the credentials for a
 // proxy in front of the bridge.
 type Identity struct {
-	// CertificateFile or CertificateSecret persists the enrolled certificate. If both are empty, it is kept only in
-	// memory.
+	// CertificateFile and CertificateSecret name the file or the Secret that stores the enrolled certificate. If both
+	// are empty, the certificate is kept only in memory.
 	CertificateFile, CertificateSecret string
 	// ServiceAccountTokenFile is the optional path of a projected service account token.
 	ServiceAccountTokenFile string
@@ -35,7 +35,7 @@ type Command struct {
 	Refresh time.Duration
 }
 
-// authDocument mirrors clouddriver.auth.
+// authDocument is the YAML form of clouddriver.auth.
 type authDocument struct {
 	Token                   string
 	TokenFile               string `yaml:"tokenFile"`
@@ -51,7 +51,7 @@ type authDocument struct {
 	} `yaml:"tokenCommand"`
 }
 
-// tlsDocument mirrors clouddriver.tls.
+// tlsDocument is the YAML form of clouddriver.tls.
 type tlsDocument struct {
 	ServerName            string `yaml:"serverName"`
 	CacertFile            string `yaml:"cacertFile"`
@@ -81,7 +81,8 @@ func (b *builder) buildIdentity(auth *authDocument, tls *tlsDocument) {
 	}
 	hasOtherMethod := envToken != "" || file != "" || out.ServiceAccountTokenFile != "" || out.ClientCertFile != ""
 	if value != "" && hasOtherMethod && !strings.HasPrefix(value, enrollmentTokenPrefix) {
-		// As in the Armory Scale Agent, the token is for a proxy.
+		// The value is not an enrollment token, so treat it as a bearer token for a proxy, as the Armory Scale Agent
+		// does.
 		out.ProxyToken, value = b.parseTokenSource("clouddriver.auth.token", value), ""
 	}
 	b.buildTokenCommand(auth, out)
@@ -122,9 +123,9 @@ func (b *builder) buildIdentity(auth *authDocument, tls *tlsDocument) {
 	}
 }
 
-// applyTokenOverride discards the client certificate settings if FAIRLEAD_TOKEN is set. It must run before any decision
-// that depends on the certificate, because a certificate can be proven without TLS but a token must not be sent that
-// way.
+// applyTokenOverride discards the client certificate settings if FAIRLEAD_TOKEN is set. It must run before
+// wantsPlaintext and any other code that reads those settings. Otherwise the unused certificate could disable TLS, and
+// the token would be sent in plaintext.
 func (b *builder) applyTokenOverride(tls *tlsDocument) {
 	if strings.TrimSpace(b.getenv("FAIRLEAD_TOKEN")) == "" || tls.ClientCertFile == "" {
 		return
@@ -134,9 +135,9 @@ func (b *builder) applyTokenOverride(tls *tlsDocument) {
 	tls.ClientKeyFilePassword, tls.ClientKeyPassword = "", ""
 }
 
-// wantsPlaintext reports whether clouddriver.insecure: true really disables TLS. Every Armory Scale Agent configuration
-// has that setting, so it takes effect only if plaintext is explicitly allowed or a certificate is proven inside the
-// stream.
+// wantsPlaintext reports whether clouddriver.insecure: true should disable TLS. Every Armory Scale Agent configuration
+// has that setting, so it is not enough on its own. Either clouddriver.auth.plaintext must be set (explicit), or the
+// agent must use a client certificate and a CA pin to authenticate inside the gRPC stream.
 func wantsPlaintext(explicit bool, tls *tlsDocument) bool {
 	inStreamProof := tls.ClientCertFile != "" && strings.TrimSpace(tls.Pin) != ""
 	return explicit || inStreamProof && tls.CacertFile == "" && !tls.Proxied
@@ -199,8 +200,8 @@ func (b *builder) validateReference(key, value string) {
 	}
 }
 
-// joinCommand returns the command that creates a token for the configured accounts. For a single account, the command
-// also reinstalls the agent.
+// joinCommand returns the CLI command to suggest when the agent has no token. The command creates a token for the
+// configured accounts. For a single account it is `fairlead agent join`, which also reinstalls the agent.
 func (b *builder) joinCommand() string {
 	switch names := b.accountNames; len(names) {
 	case 0:
@@ -216,7 +217,7 @@ func (b *builder) joinCommand() string {
 func (b *builder) buildClientCert(tls *tlsDocument, out *Identity) {
 	out.ClientCertFile, out.ClientKeyFile, out.ClientKeyPasswordFile = certfile.Path(tls.ClientCertFile),
 		certfile.Path(tls.ClientKeyFile), certfile.Path(tls.ClientKeyPasswordFile)
-	// The Armory Scale Agent's documentation uses both names.
+	// The Armory Scale Agent's documentation uses both key names for the password. At most one of them may be set.
 	out.ClientKeyPassword = Secret(tls.ClientKeyFilePassword + tls.ClientKeyPassword)
 	if out.ClientKeyFile == "" {
 		out.ClientKeyFile = out.ClientCertFile // One PEM file can hold both.

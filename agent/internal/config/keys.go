@@ -25,14 +25,15 @@ func (s valueType) String() string {
 // keySpec describes one configuration key and how it is handled.
 type keySpec struct {
 	valueType valueType
-	// obsoleteNote, if set, marks the key as ignored, and is logged once.
+	// obsoleteNote explains why the key has no effect. If it is set, the key is ignored and the explanation is logged
+	// once.
 	obsoleteNote string
 	// allowsReference is set if the value may be a secret reference.
 	allowsReference bool
-	// nullError is the error for a null value. If it is empty, a null value counts as unset.
+	// nullErrorMessage is reported if the key's value is null. If the message is empty, a null value counts as unset.
 	nullErrorMessage string
-	// unsafeNote, if set, marks a key that would weaken security. The key is ignored, with a warning unless its value
-	// is false, empty or zero.
+	// unsafeNote is set for a key that would weaken security, and explains what to use instead. Such a key is always
+	// ignored. The explanation is logged as a warning unless the key's value is false, empty or zero.
 	unsafeNote string
 	// children are the keys of a mapping, or of each mapping in a list.
 	children map[string]keySpec
@@ -181,8 +182,8 @@ func kubernetesKeys() map[string]keySpec {
 		"cacheGroupDelayMs": obsoleteKey(typeInt, noteNoThrottling),
 		"retries": obsoleteMappingKey(
 			"the agent retries conflicts as kubectl does, and callers retry reads"),
-		// These keys are from Clouddriver's kubernetes section, which users paste as a whole
-		// (KubernetesConfigurationProperties, 1.26 to 2026.3).
+		// The following keys are accepted because users copy Clouddriver's entire kubernetes section into the agent
+		// configuration (KubernetesConfigurationProperties, 1.26 to 2026.3).
 		"enabled":                 obsoleteKey(typeBool, "all listed accounts are enabled"),
 		"primaryAccount":          obsoleteKey(typeString, noteClouddriverSetting),
 		"kubectl":                 obsoleteMappingKey(noteNoKubectl),
@@ -217,8 +218,8 @@ func serverKeys() map[string]keySpec {
 	}
 }
 
-// accountKeys returns the account keys of the Armory Scale Agent, and those of Clouddriver's ManagedAccount, which
-// users paste.
+// accountKeys returns the known keys of an account. Besides the keys of the Armory Scale Agent, it includes the keys of
+// Clouddriver's ManagedAccount, because users copy accounts from the Clouddriver configuration.
 func accountKeys() map[string]keySpec {
 	return map[string]keySpec{
 		"name": supportedKey(typeString), "kubeconfigFile": secretKey(typeFile),

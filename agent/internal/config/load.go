@@ -27,8 +27,8 @@ type Options struct {
 	Getenv func(string) string
 }
 
-// defaultLocations lists the configuration paths in order of precedence, without an extension. The last path is from
-// before the Armory Scale Agent was renamed.
+// defaultLocations lists the configuration paths in order of precedence, without an extension. The last path uses
+// kubesvc, the original name of the Armory Scale Agent.
 var defaultLocations = []string{
 	"/opt/fairlead/config/fairlead-agent",
 	"/opt/armory/config/fairlead-agent",
@@ -51,8 +51,8 @@ func Load(o Options) (*Config, error) {
 	return c, nil
 }
 
-// Inspect is like Load, but also returns the configuration if the agent has no identity yet. In that case, missing
-// explains what to add.
+// Inspect is like Load, but returns the configuration even if the agent has no credentials for the bridge yet. In that
+// case, the error named missing explains which settings to add.
 func Inspect(o Options) (c *Config, missing, loadErr error) {
 	if o.Getenv == nil {
 		o.Getenv = os.Getenv

@@ -13,14 +13,14 @@ type LogFile struct {
 	Path string
 	// Alone disables logging to standard error.
 	Alone bool
-	// MaxMB is the size at which the file is rotated, where 0 means 100. Backups and MaxDays limit the number and age
-	// of rotated files, where 0 means no limit.
+	// MaxMB is the size at which the file is rotated; 0 means 100 MB. Backups is the maximum number of rotated files,
+	// and MaxDays is their maximum age. For both, 0 means no limit.
 	MaxMB, Backups, MaxDays int
 	// LocalTime uses local time instead of UTC in the names of rotated files.
 	LocalTime, Compress bool
 }
 
-// loggingDocument mirrors logging.
+// loggingDocument is the YAML form of the logging section.
 type loggingDocument struct {
 	Level, Format, File string
 	Fields              map[string]any
@@ -88,8 +88,8 @@ func nonNegativeOr(value *int, fallback int) int {
 	return *value
 }
 
-// buildLogFields processes the fields that are added to every log record. Two fields are detected automatically if
-// their value is null.
+// buildLogFields sets the fields that are added to every log record. If agentNamespace or agentCluster is null, its
+// value is detected automatically.
 func (b *builder) buildLogFields(in map[string]any) {
 	for name, value := range in {
 		text := strings.TrimSpace(fmt.Sprint(value))
@@ -112,8 +112,8 @@ func (b *builder) buildLogFields(in map[string]any) {
 	}
 }
 
-// detectLogField detects the agent's namespace, or its cluster's name or address, in the same way as the Armory Scale
-// Agent.
+// detectLogField returns the detected value of the log field agentNamespace or agentCluster, or "" for any other field.
+// It uses the same sources as the Armory Scale Agent.
 func (b *builder) detectLogField(name string) string {
 	switch name {
 	case "agentNamespace":

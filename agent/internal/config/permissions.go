@@ -66,9 +66,9 @@ func parsePermissions(n *yaml.Node) (map[string][]string, error) {
 	return permissions, nil
 }
 
-// errEmptyRoleList marks an authorization with an empty list, which Halyard leaves when the last role is removed. If
-// another authorization has roles, no user has the empty one, as in Clouddriver: Fiat restricts an account once any
-// authorization has a role.
+// errEmptyRoleList is returned for an authorization with an empty role list, which Halyard leaves behind when the last
+// role is removed. The error is ignored if another authorization has roles. Fiat then restricts the account, and grants
+// the empty authorization to no user, as it does for Clouddriver's own accounts.
 var errEmptyRoleList = errors.New("must not be empty; add a role or remove the setting")
 
 // isEmptyCollection reports whether n is {} or []. Halyard and Clouddriver write {} for an unrestricted account, and
@@ -110,8 +110,8 @@ func parseRole(n *yaml.Node) (string, error) {
 	return normalizeRole(n.Value)
 }
 
-// normalizeRoles validates and trims the roles in requiredGroupMembership. Fiat ignores blank roles, and opens the
-// account to all users if no other role remains.
+// normalizeRoles validates and trims the roles in requiredGroupMembership. It rejects blank roles, because Fiat ignores
+// them and would open the account to all users if no other role remained.
 func normalizeRoles(roles []string) ([]string, error) {
 	for i, value := range roles {
 		role, err := normalizeRole(value)

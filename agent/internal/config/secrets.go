@@ -19,17 +19,17 @@ type Secrets struct {
 	Vault *secrets.VaultConfig
 }
 
-// defaultRefreshInterval lets a rotated secret take effect within 30 seconds, at two requests per minute for each
-// account.
+// defaultRefreshInterval is the default for secrets.refreshSeconds. A rotated secret takes effect within 30 seconds, at
+// a cost of two requests per minute for each account.
 const defaultRefreshInterval = 30 * time.Second
 
-// secretsDocument mirrors secrets.
+// secretsDocument is the YAML form of the secrets section.
 type secretsDocument struct {
 	RefreshSeconds *int64 `yaml:"refreshSeconds"`
 	Vault          struct {
 		Enabled *bool
 		URL     string
-		// Path is the mount path of the auth method.
+		// AuthMethod is the Vault auth method, and Path is the path at which that method is mounted.
 		AuthMethod          string `yaml:"authMethod"`
 		Role, Path          string
 		Username, Password  string

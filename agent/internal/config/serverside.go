@@ -37,7 +37,7 @@ func (s ServerSideApply) Applies(kind, group, annotation string) bool {
 	}
 }
 
-// serverSideDocument mirrors kubernetes.serverSideApply.
+// serverSideApplyDocument is the YAML form of kubernetes.serverSideApply.
 type serverSideApplyDocument struct {
 	Enabled string
 	Kinds   []struct{ Kind, Enabled string }

@@ -21,7 +21,7 @@ type ServerTLS struct {
 	ClientAuth tls.ClientAuthType
 }
 
-// sslDocument mirrors server.ssl.
+// sslDocument is the YAML form of server.ssl.
 type sslDocument struct {
 	Enabled         bool
 	CertFile        string `yaml:"certFile"`

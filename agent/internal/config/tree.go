@@ -28,8 +28,8 @@ type configTree struct {
 	ignoredKeys     []ignoredKey
 }
 
-// ignoredKey is a key that is accepted but has no effect. account is the node of its account, or nil outside of
-// accounts. warning is set if the user may be relying on the key.
+// ignoredKey is a key that is accepted but has no effect. accountNode is the account that contains the key, or nil if
+// the key is outside of accounts. isWarning is set if the user may be relying on the key.
 type ignoredKey struct {
 	path, reason string
 	isWarning    bool
@@ -57,7 +57,8 @@ func parseTree(file string, content []byte) (*configTree, error) {
 	return t, nil
 }
 
-// maxNodes is far more than 10,000 accounts need. An alias counts each time that it is used.
+// maxYAMLNodes limits the number of nodes in a file after aliases are expanded. The limit is far higher than a file
+// with 10,000 accounts needs.
 const maxYAMLNodes = limits.ConfigurationValues
 
 // validateMapping validates each key of a mapping and rewrites it to its canonical spelling. account is the enclosing

@@ -18,8 +18,8 @@ import (
 	"github.com/fairlead/fairlead/proto/certfile"
 )
 
-// validateTLS returns an error that names the kubeconfig field with an invalid certificate or key. client-go's error
-// mentions only "PEM data".
+// validateTLS validates the CA, client certificate and key in c. Its error names the invalid kubeconfig field, whereas
+// client-go's error mentions only "PEM data".
 func validateTLS(c *rest.Config) error {
 	caPEM, err := readDataOrFile("certificate-authority", c.CAData, c.CAFile)
 	if err != nil {
@@ -49,7 +49,8 @@ func validateTLS(c *rest.Config) error {
 	return nil
 }
 
-// fieldName returns the kubeconfig field for a file, or the field for inline data if file is empty.
+// kubeconfigFieldName returns name if the value comes from a file, and name with the suffix "-data" if the value is
+// inline.
 func kubeconfigFieldName(name, file string) string {
 	if file == "" {
 		return name + "-data"
@@ -68,8 +69,8 @@ func readDataOrFile(name string, data []byte, file string) ([]byte, error) {
 	return content, nil
 }
 
-// ExpiryProblem describes the credential that has expired at the given time. It returns "" if none has expired or the
-// expiry is unknown.
+// ExpiryProblem returns an error message if the token or the client certificate expired before now. It returns "" if
+// neither has expired or the expiry is unknown.
 func (a *Access) ExpiryProblem(now time.Time) string {
 	token := a.Config.BearerToken
 	if a.Config.BearerTokenFile != "" {

@@ -14,10 +14,10 @@ import (
 	kubeconfigs "github.com/fairlead/fairlead/internal/kubeconfig"
 )
 
-// resolveExec handles a kubeconfig's exec section. It returns a built-in token source, allows the plugin to run, or
-// rejects the plugin.
+// resolveExec decides how to handle a kubeconfig's exec section. It returns a token function if the agent has a
+// built-in replacement for the plugin, nil if client-go may run the plugin, and an error if the plugin is not allowed.
 //
-// Built-in tokens carry the agent's own cloud identity, are valid for several clusters, and are sent to whichever
+// Built-in tokens carry the agent's own cloud identity and are valid for several clusters. They are sent to whichever
 // server the kubeconfig names. A kubeconfig from a secret store can therefore use them only if the command is on the
 // allowlist.
 func (p Policy) resolveExec(config *clientcmdapi.Config, fromSecret bool) (cloud.TokenFunc, error) {

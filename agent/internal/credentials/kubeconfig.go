@@ -26,7 +26,7 @@ type Access struct {
 	Config *rest.Config
 	// Namespace is the default namespace.
 	Namespace string
-	// Digest identifies the source contents. It changes when they change.
+	// Digest is a hash of the kubeconfig and the files that it references. It is used to detect changed credentials.
 	Digest string
 	// Remedy explains what to do if the API server rejects the credentials.
 	Remedy string
@@ -46,9 +46,9 @@ type Policy struct {
 	isDynamicAccount bool
 }
 
-// parseKubeconfig parses one context of a kubeconfig, or its current context if context is empty, and also returns the
-// files that the context references. Relative paths are resolved against dir. An empty dir means that the kubeconfig is
-// not from a file, and must not reference files.
+// parseKubeconfig parses the named context of a kubeconfig, or the current context if context is empty. It also returns
+// the files that the context references. Relative paths are resolved against dir. If dir is empty, the kubeconfig did
+// not come from a file and must not reference files.
 func (p Policy) parseKubeconfig(content []byte, context, dir string) (*Access, []string, error) {
 	file, err := kubeconfigs.Parse(content)
 	if err != nil {
@@ -158,8 +158,8 @@ func (p Policy) resolveFiles(kubeContext *kubeconfigs.Context, dir string) ([]st
 	return files, kubeContext.InlineMalformedFiles()
 }
 
-// validateContext rejects invalid fields by name, because client-go's errors would refer to command-line flags or quote
-// a credential.
+// validateContext validates the context's fields and returns an error that names the invalid field. client-go's own
+// errors would refer to command-line flags or quote a credential.
 func (p Policy) validateContext(kubeContext *kubeconfigs.Context) error {
 	c, u := &kubeContext.Cluster, &kubeContext.User
 	if err := extractUserInfo(c, u); err != nil {

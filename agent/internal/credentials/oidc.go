@@ -18,8 +18,8 @@ import (
 	kubeconfigs "github.com/fairlead/fairlead/internal/kubeconfig"
 )
 
-// oidcLogin gets tokens through OpenID Connect. client-go's plugin refreshes tokens without a timeout, so it runs in a
-// separate goroutine that requests can stop waiting for.
+// oidcTokenSource gets tokens through client-go's OpenID Connect plugin. The plugin refreshes tokens without a timeout,
+// so each refresh runs in its own goroutine and the caller can stop waiting for it.
 type oidcTokenSource struct {
 	provider  rest.AuthProvider
 	persister *memoryPersister
@@ -27,9 +27,9 @@ type oidcTokenSource struct {
 	refreshSemaphore chan struct{}
 }
 
-// oidcTokens returns a source of an auth-provider's ID tokens, which are refreshed when they expire. client-go shares
-// one provider among all users of a client and cluster, even after the kubeconfig has changed, so key must be unique
-// for each of them.
+// oidcTokens returns a function that gets an auth-provider's ID token and refreshes it when it expires. client-go
+// caches one provider for each cluster and OIDC client, even after the kubeconfig has changed. key replaces the cluster
+// address in that cache, so it must be unique for each kubeconfig content and context.
 func oidcTokens(p *kubeconfigs.AuthProvider, key string) (cloud.TokenFunc, error) {
 	config := maps.Clone(p.Config)
 	if file := config[kubeconfigs.OIDCIssuerCAFile]; file != "" {

@@ -22,7 +22,7 @@ type Options struct {
 	RefreshInterval time.Duration
 	// Reads counts reads by result; see NewReadCounter. It may be nil.
 	Reads *prometheus.CounterVec
-	// OnProblemChange is called when the problem that Current returns changes. It may be nil.
+	// OnProblemChange is called when the error message that Refresher.Current returns changes. It may be nil.
 	OnProblemChange func()
 	Log             *slog.Logger
 }
@@ -49,7 +49,7 @@ func NewReadCounter() *prometheus.CounterVec {
 type Refresher struct {
 	source      *source
 	readCounter *prometheus.CounterVec
-	// onProblemChange is called when problem changes.
+	// onProblemChange is called when lastError changes.
 	onProblemChange func()
 	log             *slog.Logger
 	// refreshRequests receives the signals from RequestRefresh.
@@ -188,7 +188,8 @@ func (r *Refresher) RequestRefresh() {
 	wake.Notify(r.refreshRequests)
 }
 
-// Current returns the last good Access, or nil if there is none, and the current problem, if any.
+// Current returns the last Access that loaded successfully, or nil if there is none. It also returns the error message
+// of the latest read, or "" if that read succeeded.
 func (r *Refresher) Current() (*Access, string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

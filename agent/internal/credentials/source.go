@@ -94,7 +94,7 @@ func (s *source) read(ctx context.Context) (*Access, error) {
 	}
 	access, files, err := s.load(ctx)
 	if err != nil || !slices.Equal(files, s.watchedFiles) {
-		fingerprint = "" // An unreadable file can become readable without a change of its fingerprint.
+		fingerprint = "" // Read again next time, even if the metadata is unchanged.
 	}
 	if s.spec.Inline != nil && err == nil {
 		fingerprint = "inline"
@@ -137,8 +137,9 @@ func (s *source) load(ctx context.Context) (*Access, []string, error) {
 	if err != nil {
 		return nil, files, err
 	}
-	// Hash the content that was parsed. Reading the file again could return newer content, which would later be
-	// mistaken for unchanged. client-go reads the referenced files later.
+	// Hash the kubeconfig content that was parsed instead of reading the file again. A second read could return newer
+	// content, which the next poll would mistake for unchanged. The referenced files can be hashed now, because
+	// client-go reads them only later.
 	access.Digest, err = digestFiles(referenced, content)
 	return access, files, err
 }
@@ -191,7 +192,8 @@ func digestFiles(files []string, contents ...[]byte) (string, error) {
 	return digest(contents...), nil
 }
 
-// mtimeGracePeriod is how old a file must be before any further write is guaranteed to change its modification time.
+// mtimeGracePeriod allows for the coarse resolution of modification times. A file that was modified more recently than
+// this could be written again without a change to its modification time.
 const mtimeGracePeriod = 2 * time.Second
 
 // statFingerprint returns a fingerprint of the files' metadata, or "" if the files must be read. It follows symbolic

@@ -55,7 +55,8 @@ func podNamespace() (string, error) {
 	return "", errors.New("cannot determine the pod's namespace; set POD_NAMESPACE")
 }
 
-// StaticBearer is a bearer token from the configuration, as opposed to one that a Command prints.
+// StaticBearer provides a proxy's bearer token from the configuration. The alternative is Command, which gets the token
+// from a program.
 type StaticBearer struct {
 	Source  config.TokenSource
 	Secrets *SecretCache

@@ -80,8 +80,8 @@ func (c *Credential) RenewAt() time.Time {
 	return c.renewAt
 }
 
-// CreateCSR returns a certificate signing request, and the previous certificate, which may be expired or nil. A new key
-// is stored before the request is returned, so an enrolled key can never be lost.
+// CreateCSR returns a certificate signing request and the previous certificate, which may be expired or nil. If it
+// generates a key, it stores the key first, so that the bridge never issues a certificate for a key that could be lost.
 func (c *Credential) CreateCSR(ctx context.Context) (request, previous []byte, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -128,7 +128,8 @@ func (c *Credential) loadOrCreateKey(ctx context.Context) error {
 	}
 	c.loaded = true
 	if stored, err := certfile.Parse(pemData, pemData, nil); err == nil {
-		// These times come from the bridge's clock. A wrong local clock only causes an early renewal.
+		// The validity period comes from the bridge's clock but is compared with the local clock. A wrong local clock
+		// only causes an early renewal.
 		lifetime := stored.Leaf.NotAfter.Sub(stored.Leaf.NotBefore)
 		c.certChain, c.expiresAt, c.renewAt = stored.Certificate, stored.Leaf.NotAfter,
 			stored.Leaf.NotAfter.Add(-lifetime/3)

@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/vault/api"
 )
 
-// Method is a Vault auth method.
+// AuthMethod is a Vault auth method.
 type AuthMethod string
 
 // Values of secrets.vault.authMethod.

@@ -112,7 +112,8 @@ func (r *Reader) readVault(ctx context.Context, ref Reference) ([]byte, error) {
 	return []byte(value), nil
 }
 
-// keyExtractor returns a function that extracts the reference's key, if it has one, from the result of a read.
+// keyExtractor returns a function that post-processes the result of a read. If ref has a key parameter (k), the
+// function uses lookup to extract that key's value. Otherwise it returns the content unchanged.
 func (r *Reader) keyExtractor(ref Reference, lookup func(content []byte, key string) ([]byte, error)) func([]byte,
 	error) ([]byte, error) {
 	return func(content []byte, err error) ([]byte, error) {

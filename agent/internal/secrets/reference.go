@@ -44,7 +44,8 @@ type parameterSpec struct {
 type Reference struct {
 	// Engine is one of the Engine constants.
 	Engine string
-	// File is set for encryptedFile: references. They are read in the same way as encrypted: references.
+	// File is true if the reference starts with "encryptedFile:" instead of "encrypted:". Both forms are read in the
+	// same way.
 	File bool
 
 	parameters map[string]string

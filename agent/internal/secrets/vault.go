@@ -50,7 +50,7 @@ type vaultClient struct {
 	tokenChanged chan struct{}
 
 	mu sync.Mutex
-	// api is recreated when the digest of the TLS files differs from tlsDigest.
+	// api is the Vault API client. It is recreated when the digest of the TLS files differs from tlsDigest.
 	api       *api.Client
 	tlsDigest [sha256.Size]byte
 	token     vaultToken
@@ -61,7 +61,7 @@ type vaultClient struct {
 // vaultToken is a Vault token and its lifetime.
 type vaultToken struct {
 	value string
-	// renewAt is when the token must be renewed or replaced. Both times are zero if the token never expires.
+	// renewAt is when the token must be renewed or replaced. renewAt and expiresAt are zero if the token never expires.
 	renewAt, expiresAt time.Time
 	renewable          bool
 	// issuedAt is when the token was fetched.
@@ -71,8 +71,8 @@ type vaultToken struct {
 // loginRetryDelay is the delay after a failed renewal.
 const loginRetryDelay = 10 * time.Second
 
-// policyRefreshInterval is the age at which a valid token is replaced if it is denied a read, because permissions that
-// were added to its role apply only to new tokens.
+// minTokenAgeForReplacement is how old a valid token must be before a denied read causes a new login. A new login can
+// help, because permissions that were added to a role apply only to new tokens.
 const minTokenAgeForReplacement = 10 * time.Minute
 
 func newVaultClient(v VaultConfig) (*vaultClient, error) {
@@ -126,8 +126,8 @@ func (v VaultConfig) newAPIClient() (*api.Client, error) {
 	if v.NoProxy {
 		transport.Proxy = nil
 	}
-	// The Vault client follows one redirect itself, and never downgrades from TLS. net/http would send the token to any
-	// host.
+	// Disable redirects in net/http, which would send the token to any host. The Vault client follows one redirect
+	// itself, and never from HTTPS to HTTP.
 	noRedirects := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	config := &api.Config{Address: v.URL, HttpClient: &http.Client{Transport: transport, CheckRedirect: noRedirects},
 		Timeout: requestTimeout, MaxRetries: 1, Backoff: api.DefaultConfig().Backoff}
@@ -192,9 +192,9 @@ func (c *vaultClient) read(ctx context.Context, mount, secret, key string) (stri
 	return string(content), err
 }
 
-// shouldReplaceToken reports whether a new token might be allowed a read that t was denied. Vault returns the same
-// error for an invalid token and for a missing permission, and logging in after every denied read would create
-// thousands of tokens.
+// shouldReplaceToken reports whether to log in again after Vault denied a read with token t. Vault returns the same
+// error for an invalid token and for a missing permission, so shouldReplaceToken looks up the token to distinguish the
+// two. Logging in after every denied read would create thousands of tokens.
 func (c *vaultClient) shouldReplaceToken(ctx context.Context, t vaultToken) bool {
 	client, err := c.clientWithToken(t)
 	if err != nil {
@@ -223,7 +223,7 @@ func (c *vaultClient) readKV(ctx context.Context, t vaultToken, mount, secret st
 		return nil, err
 	}
 	if version == 2 {
-		// Also accept paths in the form of the HTTP API.
+		// Also accept paths that start with data/, as they do in Vault's HTTP API.
 		read, err := client.KVv2(mount).Get(ctx, strings.TrimPrefix(secret, "data/"))
 		if errors.Is(err, api.ErrSecretNotFound) || err == nil && read.Data == nil {
 			return nil, ErrNotFound // Deleted versions have no data.
@@ -243,8 +243,8 @@ func (c *vaultClient) readKV(ctx context.Context, t vaultToken, mount, secret st
 	return read.Data, nil
 }
 
-// kvVersion returns the version of a KV engine. It uses the same endpoint as the Vault CLI, which is open to any token
-// that can read below the mount.
+// kvVersion returns the version of a KV engine. It uses the same endpoint as the Vault CLI. Any token with read access
+// to a path under the mount can call that endpoint.
 func (c *vaultClient) kvVersion(ctx context.Context, client *api.Client, mount string) (int, error) {
 	c.mu.Lock()
 	cached := c.kvVersions[mount]
@@ -309,7 +309,7 @@ func (c *vaultClient) invalidateToken(t vaultToken) {
 	}
 }
 
-// fetchToken logs in. The caller must hold loginSlot.
+// fetchToken logs in and caches the new token. The caller must hold loginSemaphore.
 func (c *vaultClient) fetchToken(ctx context.Context) (vaultToken, error) {
 	client, err := c.clientWithToken(vaultToken{})
 	if err != nil {
@@ -390,8 +390,8 @@ func (c *vaultClient) renewOrLogIn(ctx context.Context) error {
 		}
 		requestedAt := time.Now()
 		renewed, err := client.Auth().Token().RenewSelfWithContext(ctx, 0)
-		// Near the maximum TTL, Vault grants only the remaining time. Log in instead, because renewals would become
-		// ever more frequent.
+		// Keep the token only if the renewal extended its lifetime. Near the maximum TTL, Vault grants only the
+		// remaining time, so renewals would become more and more frequent. Log in again in that case.
 		if err == nil && renewed.Auth != nil &&
 			(requestedAt.Add(time.Duration(renewed.Auth.LeaseDuration) * time.Second)).
 				After(t.expiresAt.Add(time.Second)) {

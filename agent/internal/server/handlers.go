@@ -33,7 +33,7 @@ type Config struct {
 	// Files are the files that the configuration was loaded from.
 	Files     []string  `json:"files"`
 	AppliedAt time.Time `json:"applied"`
-	// Problem is the reason why the current file contents were not applied. It is empty if they were.
+	// Problem explains why the latest version of the files was not applied. It is empty if that version is active.
 	Problem string `json:"problem,omitempty"`
 	// AfterRestart lists the sections whose changes require a restart.
 	AfterRestart []string `json:"afterRestart,omitempty"`
@@ -46,7 +46,8 @@ const (
 	StateDiscoveryError = "DiscoveryError"
 )
 
-// Account is the status of one account. Its JSON field names match the Armory Scale Agent's filters.
+// Account is the status of one account. Its JSON field names match the query parameters with which the Armory Scale
+// Agent filters accounts, such as Config.Name.
 type Account struct {
 	Config AccountConfig `json:"Config"`
 	State  AccountState  `json:"State"`

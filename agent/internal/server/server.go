@@ -51,8 +51,8 @@ type Options struct {
 // Sources provide the data that the server shows. The functions are called concurrently, once for each request, and may
 // be nil.
 type Sources struct {
-	// Live returns the checks that only a restart can fix. Ready returns the checks that must pass for the agent to
-	// work.
+	// Live returns the liveness checks, whose failures only a restart can fix. Ready returns the readiness checks,
+	// which must pass for the agent to work.
 	Live, Ready func() []Check
 	Accounts    func() []Account
 	Operations  func() []Operation
