@@ -16,20 +16,20 @@ import (
 const maxConcurrentActions = 4
 
 // actor runs the actions that a session's state machine requests.
-type actor struct {
+type actionRunner struct {
 	session *session
 	// hasDeclaredAccounts is true once the agent has declared an account.
 	hasDeclaredAccounts bool
 	wg                  sync.WaitGroup
-	slots               chan struct{}
+	semaphore           chan struct{}
 }
 
-func newActor(sess *session) *actor {
-	return &actor{session: sess, slots: make(chan struct{}, maxConcurrentActions)}
+func newActionRunner(sess *session) *actionRunner {
+	return &actionRunner{session: sess, semaphore: make(chan struct{}, maxConcurrentActions)}
 }
 
 // run starts the queued actions in order, until the queue is empty or the session ends.
-func (a *actor) run() {
+func (a *actionRunner) run() {
 	for a.session.ctx.Err() == nil {
 		action := a.session.nextAction()
 		if action == nil {
@@ -37,27 +37,27 @@ func (a *actor) run() {
 		}
 		start := time.Now()
 		a.startAction(action)
-		a.session.service.metrics.loops.actor.Since(start)
+		a.session.service.metrics.loops.actionRunner.Since(start)
 	}
 }
 
 // startAction starts one action. Writes are submitted synchronously to keep their order. All other actions run
 // concurrently.
-func (a *actor) startAction(action link.Action) {
+func (a *actionRunner) startAction(action link.Action) {
 	switch act := action.(type) {
 	case link.Declare:
-		a.runAsync(func(ctx context.Context) { a.declare(ctx, act) })
+		a.runAsync(func(ctx context.Context) { a.registerAccounts(ctx, act) })
 	case link.StoreFacts:
-		a.runAsync(func(ctx context.Context) { a.saveFacts(ctx, act.Facts.GetAccount()) })
+		a.runAsync(func(ctx context.Context) { a.saveClusterInfo(ctx, act.Facts.GetAccount()) })
 	case link.Attach:
 		a.runAsync(func(ctx context.Context) { a.attach(ctx, act) })
 	case link.Write:
-		a.write(act)
+		a.submitWrite(act)
 	case link.ReadDigest:
 		a.runAsync(func(ctx context.Context) {
-			count, xor, err := a.cache().Digest(ctx, act.Account, act.Group, a.session.digestDepth(act))
+			count, xor, err := a.cache().Digest(ctx, act.Account, act.Group, a.session.digestVerifyMode(act))
 			a.session.step(func(now time.Time) {
-				a.session.machine.DigestDone(now, link.DigestResult{
+				a.session.stateMachine.DigestDone(now, link.DigestResult{
 					Account: act.Account,
 					Epoch:   act.Epoch,
 					Seq:     act.Seq,
@@ -71,7 +71,7 @@ func (a *actor) startAction(action link.Action) {
 		a.runAsync(func(ctx context.Context) {
 			entries, err := a.cache().Entries(ctx, act.Account, act.Group)
 			a.session.step(func(now time.Time) {
-				a.session.machine.EntriesDone(now, link.EntriesResult{
+				a.session.stateMachine.EntriesDone(now, link.EntriesResult{
 					Account: act.Account,
 					Epoch:   act.Epoch,
 					Seq:     act.Seq,
@@ -84,7 +84,7 @@ func (a *actor) startAction(action link.Action) {
 		a.runAsync(func(ctx context.Context) {
 			groups, err := a.cache().StoredGroups(ctx, act.Account)
 			a.session.step(func(now time.Time) {
-				a.session.machine.GroupsDone(now, link.GroupsResult{
+				a.session.stateMachine.GroupsDone(now, link.GroupsResult{
 					Account: act.Account,
 					Epoch:   act.Epoch,
 					Groups:  groups,
@@ -100,7 +100,7 @@ func (a *actor) startAction(action link.Action) {
 				Epoch:   act.Epoch,
 			}, act.Group, act.Keys)
 			a.session.step(func(now time.Time) {
-				a.session.machine.SweepDone(now, link.SweepResult{
+				a.session.stateMachine.SweepDone(now, link.SweepResult{
 					Account: act.Account,
 					Epoch:   act.Epoch,
 					Seq:     act.Seq,
@@ -111,21 +111,21 @@ func (a *actor) startAction(action link.Action) {
 			})
 		})
 	case link.Note:
-		a.runAsync(func(ctx context.Context) { a.deleteLeftovers(ctx, act) })
+		a.runAsync(func(ctx context.Context) { a.deletePolledRows(ctx, act) })
 	}
 }
 
-func (a *actor) cache() *cache.Writer { return a.session.service.cfg.Cache }
+func (a *actionRunner) cache() *cache.Writer { return a.session.service.cfg.Cache }
 
 // runAsync waits for a free slot and then runs f in a goroutine that the actor owns.
-func (a *actor) runAsync(f func(ctx context.Context)) {
+func (a *actionRunner) runAsync(f func(ctx context.Context)) {
 	select {
-	case a.slots <- struct{}{}:
+	case a.semaphore <- struct{}{}:
 	case <-a.session.ctx.Done():
 		return
 	}
 	a.wg.Go(func() {
-		defer func() { <-a.slots }()
+		defer func() { <-a.semaphore }()
 		f(a.session.ctx)
 	})
 }
@@ -133,10 +133,10 @@ func (a *actor) runAsync(f func(ctx context.Context)) {
 // write submits a batch to the cache writer. The writer's queue is bounded, so blocking here propagates backpressure
 // from the database to the agent. If the commit completes after the session has ended, the state machine ignores the
 // result.
-func (a *actor) write(act link.Write) {
+func (a *actionRunner) submitWrite(act link.Write) {
 	done := func(r cache.Result) {
 		a.session.step(func(now time.Time) {
-			a.session.machine.WriteDone(now, link.WriteResult{
+			a.session.stateMachine.WriteDone(now, link.WriteResult{
 				Account:  act.Account,
 				Epoch:    act.Epoch,
 				Seq:      act.Seq,
@@ -163,7 +163,7 @@ func ignoreFenced(err error) error {
 	return err
 }
 
-func (a *actor) declare(ctx context.Context, act link.Declare) {
+func (a *actionRunner) registerAccounts(ctx context.Context, act link.Declare) {
 	sess, cfg := a.session, a.session.service.cfg
 	sess.mu.Lock()
 	first := !sess.helloHandled
@@ -173,25 +173,25 @@ func (a *actor) declare(ctx context.Context, act link.Declare) {
 		sess.service.metrics.sessionsOpened.Inc()
 		sess.log.Info("session opened", "agent", act.Agent.GetName(), "instance", act.Agent.GetInstance(),
 			"version", act.Agent.GetVersion(),
-			"remote", sess.remote, "identity", sess.identity.ID(), "accounts", len(act.Accounts))
-		older, claimed := sess.service.registerProcess(sess)
-		if claimed {
-			sess.recordRejection(rejectedProcess, "",
+			"remote", sess.remoteAddr, "identity", sess.identity.ID(), "accounts", len(act.Accounts))
+		previous, idConflict := sess.service.registerProcess(sess)
+		if idConflict {
+			sess.recordRejection(rejectedInstanceID, "",
 				"the agent uses the instance ID of an agent with a different identity; it will not receive that agent's operations")
 		}
-		if older != nil {
-			older.step(func(now time.Time) {
-				older.machine.Close(now, linkv1.Close_CODE_REPLACED, "replaced by a newer session of the same agent process", 0)
+		if previous != nil {
+			previous.step(func(now time.Time) {
+				previous.stateMachine.Close(now, linkv1.Close_CODE_REPLACED, "replaced by a newer session of the same agent process", 0)
 			})
 		}
 	}
 	sess.registerInDirectory()
-	sess.reportDeclared(act.Accounts)
+	sess.publishDeclaredAccounts(act.Accounts)
 	// Record the state before the registry responds, so that a concurrent change triggers another evaluation.
-	sess.recordDeclared(act.Accounts, cfg.Accounts.Released())
+	sess.recordDeclaredAccounts(act.Accounts, cfg.Accounts.Released())
 	verdicts, err := cfg.Accounts.Declare(ctx, act.Agent, sess.identity, cfg.Dynamic, act.Accounts)
 	if err == nil {
-		sess.reportRejected(verdicts)
+		sess.publishRejectedAccounts(verdicts)
 	}
 	a.hasDeclaredAccounts = a.hasDeclaredAccounts || len(act.Accounts) > 0
 	if err == nil && len(act.Removed) > 0 {
@@ -203,14 +203,14 @@ func (a *actor) declare(ctx context.Context, act link.Declare) {
 		sess.log.Warn("failed to process the agent's accounts; retrying", "accounts", len(act.Accounts),
 			"removed", len(act.Removed), "error", err.Error())
 	}
-	sess.step(func(now time.Time) { sess.machine.DeclareDone(now, verdicts, err) })
+	sess.step(func(now time.Time) { sess.stateMachine.DeclareDone(now, verdicts, err) })
 }
 
 // saveFacts stores an account's facts sequentially until no newer facts are pending.
-func (a *actor) saveFacts(ctx context.Context, account string) {
-	for f := a.session.nextFacts(account); f != nil; f = a.session.nextFacts(account) {
+func (a *actionRunner) saveClusterInfo(ctx context.Context, account string) {
+	for f := a.session.takeClusterInfo(account); f != nil; f = a.session.takeClusterInfo(account) {
 		if err := a.session.service.cfg.Accounts.SetFacts(ctx, f); err != nil {
-			if a.session.requeueFacts(f) && ctx.Err() == nil {
+			if a.session.requeueClusterInfo(f) && ctx.Err() == nil {
 				a.session.log.Warn("failed to store cluster information; retrying", "account", account,
 					"error", err.Error())
 			}
@@ -221,7 +221,7 @@ func (a *actor) saveFacts(ctx context.Context, account string) {
 
 // deleteLeftovers deletes the group's rows that Clouddriver's polling wrote before the account had an agent. It runs
 // once the agent's own rows are complete.
-func (a *actor) deleteLeftovers(ctx context.Context, n link.Note) {
+func (a *actionRunner) deletePolledRows(ctx context.Context, n link.Note) {
 	deleted, err := a.cache().SweepLeftovers(ctx, store.Fence{
 		Account: n.Account,
 		Holder:  a.session.instanceID(),
@@ -229,10 +229,10 @@ func (a *actor) deleteLeftovers(ctx context.Context, n link.Note) {
 	}, n.Group)
 	switch {
 	case err != nil && ctx.Err() == nil && !errors.Is(err, cache.ErrFenced):
-		a.session.log.Warn("failed to delete rows left by Clouddriver's polling", "account", n.Account, "group", groupName(n.Group),
+		a.session.log.Warn("failed to delete rows left by Clouddriver's polling", "account", n.Account, "group", rowGroupName(n.Group),
 			"error", err.Error())
 	case deleted > 0:
-		a.session.log.Info("deleted rows left by Clouddriver's polling", "account", n.Account, "group", groupName(n.Group),
+		a.session.log.Info("deleted rows left by Clouddriver's polling", "account", n.Account, "group", rowGroupName(n.Group),
 			"rows", deleted)
 	}
 }

@@ -17,9 +17,9 @@ import (
 
 // checkApplications requests a comparison for each account whose application rows have changed since they were last
 // compared.
-func (s *Service) checkApplications(ctx context.Context) error {
+func (s *Service) checkApplicationRows(ctx context.Context) error {
 	s.mu.Lock()
-	holders := maps.Clone(s.holders)
+	holders := maps.Clone(s.cachingSessions)
 	s.mu.Unlock()
 	found, err := s.cfg.Cache.Digests(ctx, slices.Collect(maps.Keys(holders)), cats.Applications)
 	if err != nil {
@@ -29,10 +29,10 @@ func (s *Service) checkApplications(ctx context.Context) error {
 	for account, sess := range holders {
 		current := link.Rows{Count: found[account].Count, Xor: found[account].XOR}
 		sess.mu.Lock()
-		settled := sess.machine.LastComparedDigest(account, group)
+		lastCompared := sess.stateMachine.LastComparedDigest(account, group)
 		sess.mu.Unlock()
-		if settled == nil || *settled != current {
-			sess.step(func(now time.Time) { sess.machine.RequestComparison(now, account, group) })
+		if lastCompared == nil || *lastCompared != current {
+			sess.step(func(now time.Time) { sess.stateMachine.RequestComparison(now, account, group) })
 		}
 	}
 	return nil

@@ -21,7 +21,7 @@ const (
 	assignInterval = 2 * time.Second
 	// fallbackDelay is how long a vacant account waits for its planned replica before any standby replica may attach
 	// it.
-	fallbackDelay = 5 * time.Second
+	fallbackAttachDelay = 5 * time.Second
 	// processRetention is how long a disconnected process is remembered. If it reconnects later, it counts as new.
 	processRetention = time.Minute
 )
@@ -33,9 +33,9 @@ type assigner struct {
 	vacantSince map[string]time.Time
 	// serving holds the sessions that serve each account at the directory's generation. It was last confirmed at
 	// refreshedAt.
-	serving     map[string][]*store.Agent
-	generation  uint64
-	refreshedAt time.Time
+	sessionsByAccount   map[string][]*store.Agent
+	directoryGeneration uint64
+	refreshedAt         time.Time
 	// firstSeen records when each process was first seen. lastSeen records when each disconnected process was last
 	// seen.
 	firstSeen, lastSeen map[string]time.Time
@@ -65,8 +65,8 @@ func (s *Service) runAssigner(ctx context.Context) {
 // reconcile computes and applies one plan. It returns the delay until reserved accounts need another plan, or 0 if no
 // account is reserved.
 func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Duration) {
-	as.refreshServing(now)
-	serving := as.serving
+	as.refreshSessions(now)
+	serving := as.sessionsByAccount
 	for account := range as.vacantSince {
 		if len(serving[account]) == 0 {
 			delete(as.vacantSince, account)
@@ -90,7 +90,7 @@ func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Dur
 		a := replicas.Account{Name: account, Replicas: instanceIDs(sessions), Holder: fences[account].Holder}
 		if slices.Contains(a.Replicas, a.Holder) {
 			delete(as.vacantSince, account)
-		} else if remaining := as.remainingGrace(a, now); remaining > 0 {
+		} else if remaining := as.remainingGracePeriod(a, now); remaining > 0 {
 			wait = max(wait, remaining)
 			a.Reserved = true
 		}
@@ -102,11 +102,11 @@ func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Dur
 	for _, m := range plan {
 		for _, sess := range standby[m.Account] {
 			if sess.instanceID() == m.To {
-				displaceEpoch := fences[m.Account].Epoch
+				takeoverEpoch := fences[m.Account].Epoch
 				if m.From == "" {
-					displaceEpoch = 0 // The database verifies that the account is vacant.
+					takeoverEpoch = 0 // The database verifies that the account is vacant.
 				}
-				as.assign(sess, fences[m.Account], m.Account, displaceEpoch)
+				as.assign(sess, fences[m.Account], m.Account, takeoverEpoch)
 				delete(standby, m.Account)
 				break
 			}
@@ -118,11 +118,11 @@ func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Dur
 
 // refreshServing reloads which sessions serve which accounts, but only if the directory has changed. There are
 // thousands of accounts, and they often stay unchanged for hours.
-func (as *assigner) refreshServing(now time.Time) {
+func (as *assigner) refreshSessions(now time.Time) {
 	// Read the generation first, so that the next call sees a concurrent change.
 	generation := as.service.cfg.Directory.Generation()
-	if as.serving == nil || generation != as.generation {
-		as.serving, as.generation = as.service.cfg.Directory.SessionsByAccount(), generation
+	if as.sessionsByAccount == nil || generation != as.directoryGeneration {
+		as.sessionsByAccount, as.directoryGeneration = as.service.cfg.Directory.SessionsByAccount(), generation
 		as.trackProcesses(now)
 	}
 	as.refreshedAt = now
@@ -131,7 +131,7 @@ func (as *assigner) refreshServing(now time.Time) {
 // trackProcesses updates firstSeen and lastSeen from the connected processes.
 func (as *assigner) trackProcesses(now time.Time) {
 	connected := map[string]bool{}
-	for _, sessions := range as.serving {
+	for _, sessions := range as.sessionsByAccount {
 		for _, s := range sessions {
 			connected[s.Instance] = true
 		}
@@ -157,7 +157,7 @@ func (as *assigner) trackProcesses(now time.Time) {
 
 // remainingGrace returns how much longer an account stays reserved for its holder. Only that process can resume without
 // a resync.
-func (as *assigner) remainingGrace(a replicas.Account, now time.Time) time.Duration {
+func (as *assigner) remainingGracePeriod(a replicas.Account, now time.Time) time.Duration {
 	since, known := as.vacantSince[a.Name]
 	if !known {
 		since = now
@@ -180,7 +180,7 @@ func (as *assigner) assignOrphans(standby map[string][]*session, serving map[str
 				!slices.ContainsFunc(serving[account], func(s *store.Agent) bool {
 					return s.Instance == sess.instanceID() && s.Bridge != as.service.cfg.Bridge
 				})
-			if isHolder || vacant && now.Sub(since) >= as.service.cfg.GracePeriod+fallbackDelay {
+			if isHolder || vacant && now.Sub(since) >= as.service.cfg.GracePeriod+fallbackAttachDelay {
 				as.assign(sess, fences[account], account, 0)
 				break
 			}
@@ -188,10 +188,10 @@ func (as *assigner) assignOrphans(standby map[string][]*session, serving map[str
 	}
 }
 
-func (as *assigner) assign(sess *session, fence store.Fence, account string, displaceEpoch uint64) {
+func (as *assigner) assign(sess *session, fence store.Fence, account string, takeoverEpoch uint64) {
 	sess.log.Info("assigned the account's caching to an agent", "account", account, "agent", sess.agentName(), "previous_holder",
 		fence.Holder, "previous_epoch", fence.Epoch)
-	sess.grantAttach(account, displaceEpoch)
+	sess.grantAttach(account, takeoverEpoch)
 }
 
 // instanceIDs returns the sorted, distinct instance IDs of sessions.
@@ -210,7 +210,7 @@ func (s *Service) standbySessions() map[string][]*session {
 	for _, sess := range s.allSessions() {
 		sess.mu.Lock()
 		if !sess.draining {
-			for account := range sess.standby {
+			for account := range sess.standbyAccounts {
 				list[account] = append(list[account], sess)
 			}
 		}
@@ -221,12 +221,12 @@ func (s *Service) standbySessions() map[string][]*session {
 
 // vacateTimeout bounds the write that releases a stopped process's accounts. If the write fails, other replicas wait
 // for the grace period, as after any disconnect.
-const vacateTimeout = 3 * time.Second
+const releaseFencesTimeout = 3 * time.Second
 
 // vacate releases the accounts of a process that has shut down cleanly, so that other replicas need not wait for the
 // grace period.
-func (sess *session) vacate(accounts []string) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(sess.ctx), vacateTimeout)
+func (sess *session) releaseFences(accounts []string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(sess.ctx), releaseFencesTimeout)
 	defer cancel()
 	if err := sess.service.cfg.Fences.ReleaseFences(ctx, sess.instanceID(), accounts); err != nil {
 		sess.log.Debug("failed to release the accounts of a stopped agent", "error", err)

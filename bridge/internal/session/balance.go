@@ -17,12 +17,12 @@ const (
 	// balanceInterval is how often sessions are counted. Each round drains up to moveBatchSize sessions, or a quarter
 	// of the bridge's share if that is more.
 	balanceInterval = 5 * time.Second
-	moveBatchSize   = 20
+	drainBatchSize  = 20
 	// maxRebalanceDelay caps the backoff that applies when drained agents reconnect to this bridge, which means that
 	// nothing distributes connections.
 	maxRebalanceDelay = 30 * time.Minute
 	// reconnectDelay is how long to wait before checking where a drained agent has reconnected.
-	reconnectDelay = 15 * time.Second
+	reconnectCheckDelay = 15 * time.Second
 	// maxEmptyRounds is the number of rounds in which a bridge may receive no agent before it is excluded. One round is
 	// not enough: if three agents are drained to two bridges, the second bridge gets none in one case out of eight.
 	maxEmptyRounds = 3
@@ -40,14 +40,14 @@ func excessSessions(local, total, bridges int) int {
 	}
 	share := (total + bridges - 1) / bridges
 	if excess := local - share; excess > max(2, share/20) {
-		return min(excess, max(moveBatchSize, share/4))
+		return min(excess, max(drainBatchSize, share/4))
 	}
 	return 0
 }
 
 // surgeDetector tracks the total number of sessions on all bridges to detect connection surges.
 type surgeDetector struct {
-	total int
+	totalSessions int
 	// cooldownRounds is the number of remaining rounds in which the total is considered unreliable.
 	cooldownRounds int
 }
@@ -57,11 +57,11 @@ type surgeDetector struct {
 // it has too many. While agents are being moved, their reconnects do not count as new sessions.
 func (c *surgeDetector) observe(total int, moving bool) bool {
 	c.cooldownRounds = max(0, c.cooldownRounds-1)
-	if total-c.total > surgeThreshold {
+	if total-c.totalSessions > surgeThreshold {
 		c.cooldownRounds = surgeCooldownRounds
 	}
-	if !moving || total > c.total {
-		c.total = total
+	if !moving || total > c.totalSessions {
+		c.totalSessions = total
 	}
 	return c.cooldownRounds > 0
 }
@@ -70,9 +70,9 @@ func (c *surgeDetector) observe(total int, moving bool) bool {
 type balancer struct {
 	service *Service
 	// movedAt holds when each agent process was drained, until checkMoves has seen where it reconnected.
-	movedAt    map[string]time.Time
-	lastMoveAt time.Time
-	backoff    time.Duration
+	drainedAt   map[string]time.Time
+	lastDrainAt time.Time
+	backoff     time.Duration
 	// emptyRounds tracks the bridges that receive no agents.
 	emptyRounds emptyRoundCounter
 	surge       surgeDetector
@@ -103,7 +103,7 @@ func (f emptyRoundCounter) recordRound(loads map[string]int) (excluded []string)
 }
 
 // eligibleBridges returns the number of bridges that share the load, including this bridge.
-func (f emptyRoundCounter) eligibleBridges(loads map[string]int) int {
+func (f emptyRoundCounter) countEligibleBridges(loads map[string]int) int {
 	n := 1
 	for name, sessions := range loads {
 		if sessions > 0 || f[name] < maxEmptyRounds {
@@ -114,7 +114,7 @@ func (f emptyRoundCounter) eligibleBridges(loads map[string]int) int {
 }
 
 func (s *Service) runBalancer(ctx context.Context) {
-	b := &balancer{service: s, movedAt: map[string]time.Time{}, backoff: balanceInterval,
+	b := &balancer{service: s, drainedAt: map[string]time.Time{}, backoff: balanceInterval,
 		emptyRounds: emptyRoundCounter{}}
 	ticker := time.NewTicker(balanceInterval)
 	defer ticker.Stop()
@@ -130,7 +130,7 @@ func (s *Service) runBalancer(ctx context.Context) {
 
 func (b *balancer) rebalance(now time.Time) {
 	local := b.service.activeSessions()
-	if b.checkMoves(local, now) {
+	if b.checkDrainedAgents(local, now) {
 		for _, name := range b.emptyRounds.recordRound(b.service.peerSessionCounts()) {
 			b.service.cfg.Log.Info("no agents are connecting to a bridge; excluding it from rebalancing until an agent connects",
 				"bridge", name)
@@ -140,19 +140,19 @@ func (b *balancer) rebalance(now time.Time) {
 	for _, n := range others {
 		total += n
 	}
-	if b.surge.observe(total, len(b.movedAt) > 0) || !b.lastMoveAt.IsZero() && now.Sub(b.lastMoveAt) < b.backoff {
+	if b.surge.observe(total, len(b.drainedAt) > 0) || !b.lastDrainAt.IsZero() && now.Sub(b.lastDrainAt) < b.backoff {
 		return
 	}
-	n := excessSessions(len(local), total, b.emptyRounds.eligibleBridges(others))
+	n := excessSessions(len(local), total, b.emptyRounds.countEligibleBridges(others))
 	if n == 0 {
 		return
 	}
 	// Drain the oldest sessions first, so that recently moved agents are not moved again.
 	slices.SortFunc(local, func(x, y *session) int { return x.startedAt.Compare(y.startedAt) })
-	b.lastMoveAt = now
-	to := b.service.destinations()
+	b.lastDrainAt = now
+	to := b.service.listRedirectTargets()
 	for _, sess := range local[:min(n, len(local))] {
-		b.movedAt[sess.instanceID()] = now
+		b.drainedAt[sess.instanceID()] = now
 		sess.drain(to.next(), "another bridge has fewer agents")
 	}
 	b.service.cfg.Log.Info("moving agents to bridges that have fewer agents", "agents", n, "total", len(local))
@@ -160,8 +160,8 @@ func (b *balancer) rebalance(now time.Time) {
 
 // checkMoves adjusts the backoff according to where the agents drained at least reconnectDelay ago have reconnected. It
 // reports whether there were any such agents.
-func (b *balancer) checkMoves(local []*session, now time.Time) bool {
-	if len(b.movedAt) == 0 {
+func (b *balancer) checkDrainedAgents(local []*session, now time.Time) bool {
+	if len(b.drainedAt) == 0 {
 		return false
 	}
 	isLocal := map[string]bool{}
@@ -169,11 +169,11 @@ func (b *balancer) checkMoves(local []*session, now time.Time) bool {
 		isLocal[sess.instanceID()] = true
 	}
 	moved, returned := 0, 0
-	for instance, at := range b.movedAt {
-		if now.Sub(at) < reconnectDelay {
+	for instance, at := range b.drainedAt {
+		if now.Sub(at) < reconnectCheckDelay {
 			continue
 		}
-		delete(b.movedAt, instance)
+		delete(b.drainedAt, instance)
 		if isLocal[instance] {
 			returned++
 		} else {

@@ -46,7 +46,7 @@ func TestEmptyRoundCounter_ExcludesBridgesWithoutAgents(t *testing.T) {
 	loads := map[string]int{"rw-2": 100, "ro": 0, "caching": 0}
 	// All 200 agents are on two of four bridges, and only move between those two.
 	for round := range maxEmptyRounds {
-		if n := excessSessions(100, 200, f.eligibleBridges(loads)); n != 20 {
+		if n := excessSessions(100, 200, f.countEligibleBridges(loads)); n != 20 {
 			t.Errorf("round %d: %d drained, want 20", round, n)
 		}
 		excluded := f.recordRound(loads)
@@ -55,18 +55,18 @@ func TestEmptyRoundCounter_ExcludesBridgesWithoutAgents(t *testing.T) {
 			t.Errorf("round %d: excluded %v", round, excluded)
 		}
 	}
-	if n := excessSessions(100, 200, f.eligibleBridges(loads)); n != 0 {
+	if n := excessSessions(100, 200, f.countEligibleBridges(loads)); n != 0 {
 		t.Errorf("after %d rounds %d are still sent away", maxEmptyRounds, n)
 	}
 	// A new bridge is eligible, and so is an excluded bridge once an agent connects to it.
 	loads["rw-3"] = 0
-	if got := f.eligibleBridges(loads); got != 3 {
+	if got := f.countEligibleBridges(loads); got != 3 {
 		t.Errorf("%d bridges are eligible, want 3", got)
 	}
 	loads["ro"] = 1
 	f.recordRound(loads)
 	loads["ro"] = 0
-	if got := f.eligibleBridges(loads); got != 4 {
+	if got := f.countEligibleBridges(loads); got != 4 {
 		t.Errorf("%d bridges are eligible, want 4", got)
 	}
 	// A bridge that has stopped is removed.

@@ -27,13 +27,13 @@ func (s *Service) Run(ctx context.Context) error {
 	wg.Go(func() { s.runAssigner(ctx) })
 	wg.Go(func() { s.runBalancer(ctx) })
 	wg.Go(func() {
-		_ = s.cfg.Directory.Poll(ctx, s.cfg.ApplicationCheckInterval, "applications", s.checkApplications)
+		_ = s.cfg.Directory.Poll(ctx, s.cfg.ApplicationCheckInterval, "applications", s.checkApplicationRows)
 	})
 	fences := time.NewTicker(min(s.cfg.CheckInterval, fenceCheckInterval))
 	defer fences.Stop()
 	for {
 		changed := s.cfg.Accounts.Changed()
-		s.reevaluateStale()
+		s.reevaluateStaleSessions()
 		select {
 		case <-ctx.Done():
 			return nil
@@ -43,7 +43,7 @@ func (s *Service) Run(ctx context.Context) error {
 				return nil
 			}
 		case <-ticker.C:
-			s.sweepLeftovers(ctx)
+			s.schedulePolledRowCleanup(ctx)
 		case <-fences.C:
 			s.checkFences(ctx)
 		}
@@ -61,13 +61,13 @@ func (s *Service) RemoveAccount(account string) {
 		if !released && s.cfg.Accounts.HasClusterConflict(account, sess.instanceID()) {
 			continue
 		}
-		served := sess.serves(account)
+		served := sess.servesAccount(account)
 		sess.step(func(now time.Time) {
 			if released {
-				sess.machine.Reconsider(now)
+				sess.stateMachine.Reconsider(now)
 				return
 			}
-			sess.machine.Removed(now, account)
+			sess.stateMachine.Removed(now, account)
 		})
 		if served && !released && entry.Declared.GetDynamic() == 0 {
 			sess.scheduleRedeclare(account)
@@ -96,7 +96,7 @@ func (s *Service) checkFences(ctx context.Context) {
 				// Skip accounts that were reattached after the fences were read.
 				if fence := fences[account]; sess.epochs[account] == epoch &&
 					(fence.Epoch != epoch || fence.Holder != instance) {
-					sess.machine.Fenced(now, account, epoch)
+					sess.stateMachine.Fenced(now, account, epoch)
 				}
 			}
 		})
@@ -112,8 +112,8 @@ func (sess *session) attachedEpochs() map[string]uint64 {
 func (s *Service) allSessions() []*session {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := make([]*session, 0, len(s.bySecret))
-	for _, sess := range s.bySecret {
+	list := make([]*session, 0, len(s.sessionsBySecret))
+	for _, sess := range s.sessionsBySecret {
 		list = append(list, sess)
 	}
 	return list
@@ -122,7 +122,7 @@ func (s *Service) allSessions() []*session {
 // reevaluateStale reevaluates the accounts of sessions whose verdicts are out of date. A verdict is out of date if the
 // account was released or resumed, if a declared account is missing from the registry (for example after a database
 // restore), or if its name is no longer bound to another cluster.
-func (s *Service) reevaluateStale() {
+func (s *Service) reevaluateStaleSessions() {
 	if !s.cfg.Accounts.IsComplete() {
 		return
 	}
@@ -130,9 +130,9 @@ func (s *Service) reevaluateStale() {
 	for _, sess := range s.allSessions() {
 		sess.mu.Lock()
 		stale := false
-		for account, wasReleased := range sess.declared {
+		for account, wasReleased := range sess.declaredAccounts {
 			_, isReleased := released[account]
-			if isReleased != wasReleased || sess.accounts[account] && !s.cfg.Accounts.Has(account) ||
+			if isReleased != wasReleased || sess.acceptedAccounts[account] && !s.cfg.Accounts.Has(account) ||
 				s.cfg.Accounts.IsConflictResolved(account, sess.agent.GetInstance()) {
 				stale = true
 				break
@@ -140,7 +140,7 @@ func (s *Service) reevaluateStale() {
 		}
 		sess.mu.Unlock()
 		if stale {
-			sess.step(func(now time.Time) { sess.machine.Reconsider(now) })
+			sess.step(func(now time.Time) { sess.stateMachine.Reconsider(now) })
 		}
 	}
 }
@@ -149,27 +149,27 @@ func (s *Service) reevaluateStale() {
 // Call it when the bridge configuration changes.
 func (s *Service) ReevaluateAccounts() {
 	for _, sess := range s.allSessions() {
-		sess.step(func(now time.Time) { sess.machine.Reconsider(now) })
+		sess.step(func(now time.Time) { sess.stateMachine.Reconsider(now) })
 	}
 }
 
 // recordDeclared records the declared accounts and whether each was released when the registry evaluated it.
-func (sess *session) recordDeclared(accounts []*linkv1.Account, released map[string]time.Time) {
+func (sess *session) recordDeclaredAccounts(accounts []*linkv1.Account, released map[string]time.Time) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	sess.declared = make(map[string]bool, len(accounts))
+	sess.declaredAccounts = make(map[string]bool, len(accounts))
 	for _, a := range accounts {
-		_, sess.declared[a.GetName()] = released[a.GetName()]
+		_, sess.declaredAccounts[a.GetName()] = released[a.GetName()]
 	}
 }
 
 // sweepLeftovers schedules the deletion of rows that polling wrote for accounts attached on this bridge. An old
 // Clouddriver may keep polling for a while after the attach. Groups that are not known to be in sync are compared
 // first.
-func (s *Service) sweepLeftovers(ctx context.Context) {
+func (s *Service) schedulePolledRowCleanup(ctx context.Context) {
 	s.mu.Lock()
-	holders := make(map[string]*session, len(s.holders))
-	for account, sess := range s.holders {
+	holders := make(map[string]*session, len(s.cachingSessions))
+	for account, sess := range s.cachingSessions {
 		holders[account] = sess
 	}
 	s.mu.Unlock()
@@ -189,7 +189,7 @@ func (s *Service) sweepLeftovers(ctx context.Context) {
 					sess.actions = append(sess.actions, link.Note{What: link.NoteAgreed, Account: account, Epoch: epoch,
 						Group: g})
 				} else {
-					sess.machine.RequestComparison(now, account, g)
+					sess.stateMachine.RequestComparison(now, account, g)
 				}
 			}
 		})

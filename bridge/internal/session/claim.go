@@ -21,8 +21,8 @@ import (
 // session's bridge compares the whole secret.
 
 const (
-	secretMetadata = "fairlead-session"
-	routeSeparator = "."
+	secretMetadataKey = "fairlead-session"
+	routeSeparator    = "."
 )
 
 var (
@@ -33,7 +33,7 @@ var (
 			"upgrade that bridge, or configure the load balancer to send all streams of a connection to the same bridge")
 	errNoSession = status.Error(codes.Unauthenticated,
 		"metadata fairlead-session: the session does not exist or has ended; open a Session stream first")
-	errStreamOpen = status.Error(codes.AlreadyExists, "this stream is already open for the session")
+	errStreamAlreadyOpen = status.Error(codes.AlreadyExists, "this stream is already open for the session")
 )
 
 // routeForBridge returns the route to a bridge. It is a hash because metadata cannot contain every character of a name.
@@ -45,7 +45,7 @@ func routeForBridge(bridge string) string {
 // streamKind describes one of the two streams that an agent opens after its Session stream.
 type streamKind[Up, Down any] struct {
 	// isOpen returns the session's flag for the stream. session.mu guards the flag.
-	isOpen func(*session) *bool
+	openFlag func(*session) *bool
 	// serve runs the stream on the session's bridge.
 	serve func(*session, grpc.BidiStreamingServer[Up, Down]) error
 	// dial opens the stream to the session's bridge.
@@ -55,57 +55,57 @@ type streamKind[Up, Down any] struct {
 
 func inventoryStream() streamKind[linkv1.InventoryUp, linkv1.InventoryDown] {
 	return streamKind[linkv1.InventoryUp, linkv1.InventoryDown]{
-		isOpen: func(sess *session) *bool { return &sess.inventoryOpen },
-		serve:  (*session).serveInventory,
-		dial:   peerv1.StreamServiceClient.Inventory,
+		openFlag: func(sess *session) *bool { return &sess.inventoryOpen },
+		serve:    (*session).serveInventory,
+		dial:     peerv1.StreamServiceClient.Inventory,
 	}
 }
 
 func operationsStream() streamKind[linkv1.OperationUp, linkv1.OperationDown] {
 	return streamKind[linkv1.OperationUp, linkv1.OperationDown]{
-		isOpen: func(sess *session) *bool { return &sess.operationsOpen },
-		serve:  (*session).serveOperations,
-		dial:   peerv1.StreamServiceClient.Operations,
+		openFlag: func(sess *session) *bool { return &sess.operationsOpen },
+		serve:    (*session).serveOperations,
+		dial:     peerv1.StreamServiceClient.Operations,
 	}
 }
 
 // serveStream serves an agent's stream, or relays it if its session is on another bridge.
 func serveStream[Up, Down any](s *Service, stream grpc.BidiStreamingServer[Up, Down], kind streamKind[Up, Down]) error {
 	ctx := stream.Context()
-	secret := metadataValue(ctx, secretMetadata)
+	secret := metadataValue(ctx, secretMetadataKey)
 	_, route, routed := strings.Cut(secret, routeSeparator)
 	switch {
 	case secret == "":
 		return s.rejectStream(ctx, errNoSecret)
 	case !routed:
 		return s.rejectStream(ctx, errNoRoute)
-	case route != s.route:
+	case route != s.routeID:
 		return relayStream(s, stream, kind, secret, route)
 	}
-	sess, err := s.claimStream(secret, kind.isOpen)
+	sess, err := s.claimStream(secret, kind.openFlag)
 	if err != nil {
 		return s.rejectStream(ctx, err)
 	}
 	defer s.streamWG.Done()
-	s.unauthenticated.markAuthenticated(ctx) // A proxy can send each stream on a separate connection.
+	s.unauthenticatedConns.markAuthenticated(ctx) // A proxy can send each stream on a separate connection.
 	return kind.serve(sess, stream)
 }
 
 // claimStream returns the session that has the secret, and marks one of its streams as open. On success, the caller
 // must call s.streamWG.Done when the stream ends.
-func (s *Service) claimStream(secret string, isOpen func(*session) *bool) (*session, error) {
+func (s *Service) claimStream(secret string, openFlag func(*session) *bool) (*session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	sess := s.bySecret[secret]
+	sess := s.sessionsBySecret[secret]
 	if sess == nil {
 		return nil, errNoSession
 	}
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	if *isOpen(sess) {
-		return nil, errStreamOpen
+	if *openFlag(sess) {
+		return nil, errStreamAlreadyOpen
 	}
-	*isOpen(sess) = true
+	*openFlag(sess) = true
 	// The peer server is still running when Close is called, so its handlers must be counted before that. Close cannot
 	// have been called yet, because the handler of this session has not returned.
 	s.streamWG.Add(1)

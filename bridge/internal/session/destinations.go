@@ -9,35 +9,35 @@ import (
 // address for agents (agents.own in the bridge configuration).
 
 // maxDestinations limits the number of bridge addresses that are sent to one agent.
-const maxDestinations = 3
+const maxRedirectTargets = 3
 
 // destinations distributes drained agents over the least loaded bridges.
-type destinations []destination
+type redirectTargets []redirectTarget
 
-type destination struct {
-	address  string
-	sessions int
+type redirectTarget struct {
+	address      string
+	sessionCount int
 }
 
 // next returns the addresses for the next agent, least loaded first, and counts the agent toward the first. If the
 // result is empty, the agent uses its configured address.
-func (d destinations) next() (addresses []string) {
-	slices.SortStableFunc(d, func(a, b destination) int { return cmp.Compare(a.sessions, b.sessions) })
-	for _, dest := range d[:min(len(d), maxDestinations)] {
+func (d redirectTargets) next() (addresses []string) {
+	slices.SortStableFunc(d, func(a, b redirectTarget) int { return cmp.Compare(a.sessionCount, b.sessionCount) })
+	for _, dest := range d[:min(len(d), maxRedirectTargets)] {
 		addresses = append(addresses, dest.address)
 	}
 	if len(d) > 0 {
-		d[0].sessions++
+		d[0].sessionCount++
 	}
 	return addresses
 }
 
 // destinations returns the other live bridges that advertise an address for agents.
-func (s *Service) destinations() (d destinations) {
+func (s *Service) listRedirectTargets() (d redirectTargets) {
 	sessions := s.peerSessionCounts()
 	for _, b := range s.cfg.Directory.OtherBridges() {
 		if b.Agents != "" {
-			d = append(d, destination{b.Agents, sessions[b.Name]})
+			d = append(d, redirectTarget{b.Agents, sessions[b.Name]})
 		}
 	}
 	return d

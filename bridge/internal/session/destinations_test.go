@@ -6,11 +6,11 @@ import (
 )
 
 func TestDestinations_PrefersLeastLoadedBridge(t *testing.T) {
-	d := destinations{{"full:1", 9}, {"empty:1", 0}, {"half:1", 2}, {"fuller:1", 10}}
+	d := redirectTargets{{"full:1", 9}, {"empty:1", 0}, {"half:1", 2}, {"fuller:1", 10}}
 	count := map[string]int{}
 	for range 12 {
 		to := d.next()
-		if len(to) != maxDestinations || slices.Contains(to, "fuller:1") {
+		if len(to) != maxRedirectTargets || slices.Contains(to, "fuller:1") {
 			t.Errorf("sent to %v", to)
 		}
 		count[to[0]]++
@@ -18,7 +18,7 @@ func TestDestinations_PrefersLeastLoadedBridge(t *testing.T) {
 	if count["empty:1"] != 7 || count["half:1"] != 5 {
 		t.Errorf("twelve agents are spread %v", count)
 	}
-	if to := (destinations)(nil).next(); to != nil {
+	if to := (redirectTargets)(nil).next(); to != nil {
 		t.Errorf("without an address of any other bridge agents are sent to %v", to)
 	}
 }

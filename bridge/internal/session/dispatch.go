@@ -19,62 +19,62 @@ func (sess *session) step(update func(now time.Time)) {
 	update(time.Now())
 	sess.dispatchActions()
 	closed := sess.hangup != nil
-	session, inventory := sess.machine.Waiting()
-	hasActions, hasNotes := len(sess.actions) > 0, len(sess.notes)+len(sess.unassigned) > 0
+	session, inventory := sess.stateMachine.Waiting()
+	hasActions, hasEvents := len(sess.actions) > 0, len(sess.events)+len(sess.assignFailures) > 0
 	sess.mu.Unlock()
 	if closed {
 		sess.cancel()
 	}
 	if session {
-		wake.Notify(sess.wakeSession)
+		wake.Notify(sess.wakeSessionWriter)
 	}
 	if inventory {
-		wake.Notify(sess.wakeInventory)
+		wake.Notify(sess.wakeInventoryWriter)
 	}
-	sess.wakeWorkers(hasActions, hasNotes)
+	sess.wakeWorkers(hasActions, hasEvents)
 }
 
 // wakeWorkers wakes the actor and the notifier if they have work.
-func (sess *session) wakeWorkers(hasActions, hasNotes bool) {
+func (sess *session) wakeWorkers(hasActions, hasEvents bool) {
 	if hasActions {
-		sess.actorWorker.Notify()
+		sess.actionWorker.Notify()
 	}
-	if hasNotes {
+	if hasEvents {
 		sess.notifierWorker.Notify()
 	}
 }
 
 // nextInventory returns the next inventory frame, or nil if there is none. Producing a frame can unblock further
 // actions.
-func (sess *session) nextInventory() (frame *linkv1.InventoryDown) {
+func (sess *session) nextInventoryFrame() (frame *linkv1.InventoryDown) {
 	sess.mu.Lock()
-	frame = sess.machine.NextInventory()
+	frame = sess.stateMachine.NextInventory()
 	sess.dispatchActions()
-	hasActions, hasNotes := len(sess.actions) > 0, len(sess.notes)+len(sess.unassigned) > 0
+	hasActions, hasEvents := len(sess.actions) > 0, len(sess.events)+len(sess.assignFailures) > 0
 	sess.mu.Unlock()
-	sess.wakeWorkers(hasActions, hasNotes)
+	sess.wakeWorkers(hasActions, hasEvents)
 	return frame
 }
 
 // dispatchActions moves the state machine's actions to their queues. The caller holds the session lock.
 func (sess *session) dispatchActions() {
-	for action := sess.machine.NextAction(); action != nil; action = sess.machine.NextAction() {
+	for action := sess.stateMachine.NextAction(); action != nil; action = sess.stateMachine.NextAction() {
 		switch act := action.(type) {
 		case link.Hangup:
 			// Actions that have not started are no longer needed.
 			sess.actions, sess.hangup = nil, &act
 		case link.Note:
-			sess.applyNote(act)
+			sess.applyEvent(act)
 		case link.Unassigned:
-			if len(sess.unassigned) < maxPendingNotes {
-				sess.unassigned = append(sess.unassigned, act.Assigned)
+			if len(sess.assignFailures) < maxPendingEvents {
+				sess.assignFailures = append(sess.assignFailures, act.Assigned)
 			}
 		case link.StoreFacts:
 			account := act.Facts.GetAccount()
-			if _, busy := sess.facts[account]; !busy {
+			if _, busy := sess.pendingClusterInfo[account]; !busy {
 				sess.actions = append(sess.actions, action)
 			}
-			sess.facts[account] = act.Facts
+			sess.pendingClusterInfo[account] = act.Facts
 		default:
 			sess.actions = append(sess.actions, action)
 		}
@@ -82,19 +82,19 @@ func (sess *session) dispatchActions() {
 }
 
 // maxPendingNotes limits the queues of purely informational notes.
-const maxPendingNotes = 1000
+const maxPendingEvents = 1000
 
 // applyNote updates the session's view of its accounts to match the state machine, and queues the note for the notifier
 // if needed. The caller holds the session lock.
-func (sess *session) applyNote(n link.Note) {
+func (sess *session) applyEvent(n link.Note) {
 	sess.updateResync(n)
-	sess.service.metrics.observeNote(n)
+	sess.service.metrics.observeEvent(n)
 	switch n.What {
 	case link.NoteAccepted:
-		sess.accounts[n.Account] = true
+		sess.acceptedAccounts[n.Account] = true
 	case link.NoteWithdrawn:
-		delete(sess.accounts, n.Account)
-		delete(sess.standby, n.Account)
+		delete(sess.acceptedAccounts, n.Account)
+		delete(sess.standbyAccounts, n.Account)
 		delete(sess.epochs, n.Account)
 	case link.NoteAttached:
 		delete(sess.groupsInSync, n.Account)
@@ -104,8 +104,8 @@ func (sess *session) applyNote(n link.Note) {
 	case link.NoteDetached:
 		delete(sess.epochs, n.Account)
 	case link.NoteStandby:
-		sess.standby[n.Account] = true
-		delete(sess.grants, n.Account)
+		sess.standbyAccounts[n.Account] = true
+		delete(sess.takeoverGrants, n.Account)
 	case link.NoteDraining:
 		sess.draining = true
 	case link.NoteChecked:
@@ -125,19 +125,19 @@ func (sess *session) applyNote(n link.Note) {
 			return // Not logged: most groups differ after an attach, and a fleet has tens of thousands of groups.
 		}
 	case link.NoteDiscarded:
-		if len(sess.notes) >= maxPendingNotes {
+		if len(sess.events) >= maxPendingEvents {
 			return
 		}
 	default: // Other notes are only forwarded.
 	}
-	sess.notes = append(sess.notes, n)
+	sess.events = append(sess.events, n)
 }
 
 // markAttached records an attach. The caller holds the session lock.
 func (sess *session) markAttached(n link.Note) {
 	sess.epochs[n.Account], sess.everAttached[n.Account] = n.Epoch, true
-	delete(sess.standby, n.Account)
-	delete(sess.grants, n.Account)
+	delete(sess.standbyAccounts, n.Account)
+	delete(sess.takeoverGrants, n.Account)
 }
 
 // setGroupInSync records whether a group's cached rows match the cluster, and reports whether that state changed. The
@@ -168,57 +168,57 @@ func (sess *session) nextAction() link.Action {
 }
 
 // takeNotes returns and clears the queued notes.
-func (sess *session) takeNotes() []link.Note {
+func (sess *session) takeEvents() []link.Note {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	notes := sess.notes
-	sess.notes = nil
-	return notes
+	events := sess.events
+	sess.events = nil
+	return events
 }
 
 // nextFacts takes an account's pending facts. If there are none, it returns nil, and the next facts will queue a new
 // action.
-func (sess *session) nextFacts(account string) *linkv1.Facts {
+func (sess *session) takeClusterInfo(account string) *linkv1.Facts {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	f := sess.facts[account]
+	f := sess.pendingClusterInfo[account]
 	if f == nil {
-		delete(sess.facts, account)
-		delete(sess.unsavedFacts, account)
+		delete(sess.pendingClusterInfo, account)
+		delete(sess.unsavedClusterInfo, account)
 		return nil
 	}
-	sess.facts[account] = nil
+	sess.pendingClusterInfo[account] = nil
 	return f
 }
 
 // requeueFacts keeps facts that could not be stored, unless newer facts have arrived. It reports whether this is the
 // first consecutive failure.
-func (sess *session) requeueFacts(f *linkv1.Facts) (first bool) {
+func (sess *session) requeueClusterInfo(f *linkv1.Facts) (first bool) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	account := f.GetAccount()
-	if sess.facts[account] == nil {
-		sess.facts[account] = f
+	if sess.pendingClusterInfo[account] == nil {
+		sess.pendingClusterInfo[account] = f
 	}
-	_, known := sess.unsavedFacts[account]
-	sess.unsavedFacts[account] = true
+	_, known := sess.unsavedClusterInfo[account]
+	sess.unsavedClusterInfo[account] = true
 	return !known
 }
 
 // retryUnsavedFacts queues another attempt for facts that could not be stored. The caller holds the session lock.
-func (sess *session) retryUnsavedFacts() {
-	for account, due := range sess.unsavedFacts {
+func (sess *session) retryUnsavedClusterInfo() {
+	for account, due := range sess.unsavedClusterInfo {
 		if due && sess.hangup == nil {
-			sess.unsavedFacts[account] = false
-			sess.actions = append(sess.actions, link.StoreFacts{Facts: sess.facts[account]})
+			sess.unsavedClusterInfo[account] = false
+			sess.actions = append(sess.actions, link.StoreFacts{Facts: sess.pendingClusterInfo[account]})
 		}
 	}
 }
 
-func (sess *session) serves(account string) bool {
+func (sess *session) servesAccount(account string) bool {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	return sess.accounts[account]
+	return sess.acceptedAccounts[account]
 }
 
 // closeReason returns the code and reason with which the state machine ended the session, or empty strings if it has

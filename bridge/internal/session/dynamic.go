@@ -11,7 +11,7 @@ import (
 func (sess *session) registerInDirectory() {
 	d := sess.service.cfg.Directory
 	d.AddSession(sess.id, sess.agentInfo(), sess.identity, func(reason string) {
-		sess.step(func(now time.Time) { sess.machine.Close(now, linkv1.Close_CODE_RETRY, reason, 0) })
+		sess.step(func(now time.Time) { sess.stateMachine.Close(now, linkv1.Close_CODE_RETRY, reason, 0) })
 	})
 	if sess.ctx.Err() != nil {
 		d.RemoveSession(sess.id) // The session may have ended before it was registered.
@@ -19,7 +19,7 @@ func (sess *session) registerInDirectory() {
 }
 
 // reportDeclared passes the agent's current accounts to the dynamic account service.
-func (sess *session) reportDeclared(accounts []*linkv1.Account) {
+func (sess *session) publishDeclaredAccounts(accounts []*linkv1.Account) {
 	d := sess.service.cfg.Dynamic
 	if d == nil {
 		return
@@ -29,8 +29,8 @@ func (sess *session) reportDeclared(accounts []*linkv1.Account) {
 	sess.mu.Unlock()
 	d.Declared(dynamic.Session{
 		ID: sess.id, Agent: agent, Identity: sess.identity,
-		Assign:   func(a *linkv1.Assign) { sess.step(func(now time.Time) { sess.machine.Assign(now, a) }) },
-		Withdraw: func(account string) { sess.step(func(now time.Time) { sess.machine.Withdraw(now, account) }) },
+		Assign:   func(a *linkv1.Assign) { sess.step(func(now time.Time) { sess.stateMachine.Assign(now, a) }) },
+		Withdraw: func(account string) { sess.step(func(now time.Time) { sess.stateMachine.Withdraw(now, account) }) },
 	}, accounts)
 	if sess.ctx.Err() != nil {
 		d.Left(sess.id) // The session may have ended before it was reported.
@@ -38,10 +38,10 @@ func (sess *session) reportDeclared(accounts []*linkv1.Account) {
 }
 
 // reportUnassigned forwards the agent's reasons for not serving dynamic accounts.
-func (sess *session) reportUnassigned() {
+func (sess *session) publishAssignFailures() {
 	sess.mu.Lock()
-	pending := sess.unassigned
-	sess.unassigned = nil
+	pending := sess.assignFailures
+	sess.assignFailures = nil
 	sess.mu.Unlock()
 	for _, a := range pending {
 		if d := sess.service.cfg.Dynamic; d != nil {

@@ -22,7 +22,7 @@ func (s *Service) Credentials(config *tls.Config) credentials.TransportCredentia
 // WrapListener wraps l so that connections count as unauthenticated as soon as they are accepted, even if they send
 // nothing.
 func (s *Service) WrapListener(l net.Listener) net.Listener {
-	return trackingListener{l, &s.unauthenticated}
+	return trackingListener{l, &s.unauthenticatedConns}
 }
 
 type trackingCredentials struct {
@@ -35,7 +35,7 @@ type trackingCredentials struct {
 func (t trackingCredentials) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	tracked := raw
 	if _, isTracked := raw.(*trackedConn); !isTracked {
-		tracked = t.service.unauthenticated.track(raw)
+		tracked = t.service.unauthenticatedConns.track(raw)
 	}
 	conn, info, err := t.TransportCredentials.ServerHandshake(tracked)
 	if reason := explainHandshakeError(err); reason != nil {

@@ -42,9 +42,9 @@ func TestHandshake_TracksSilentConnection(t *testing.T) {
 		done <- err
 	}()
 	count := func() int {
-		s.unauthenticated.mu.Lock()
-		defer s.unauthenticated.mu.Unlock()
-		return len(s.unauthenticated.byRemote)
+		s.unauthenticatedConns.mu.Lock()
+		defer s.unauthenticatedConns.mu.Unlock()
+		return len(s.unauthenticatedConns.connsByRemoteAddr)
 	}
 	for deadline := time.Now().Add(time.Minute); count() == 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {

@@ -71,7 +71,7 @@ func (s *Service) readHealthRequest(ctx context.Context, read func(any) error) (
 		return nil, status.Errorf(codes.InvalidArgument, "service: the name exceeds the limit of %d bytes",
 			maxServiceNameBytes)
 	}
-	s.unauthenticated.markHealthChecker(ctx)
+	s.unauthenticatedConns.markHealthChecker(ctx)
 	// The copy drops unknown fields, which can be as large as a frame.
 	return &healthv1.HealthCheckRequest{Service: request.GetService()}, nil
 }

@@ -84,10 +84,10 @@ func TestHealth_ReportsWhetherSessionsAreAccepted(t *testing.T) {
 			}
 		}
 	}
-	s.unauthenticated.mu.Lock()
-	defer s.unauthenticated.mu.Unlock()
-	if agents, checkers := s.unauthenticated.pending.Len(), s.unauthenticated.healthCheckers.Len(); agents != 0 ||
-		checkers != 1 {
+	s.unauthenticatedConns.mu.Lock()
+	defer s.unauthenticatedConns.mu.Unlock()
+	if agents, checkers := s.unauthenticatedConns.pending.Len(),
+		s.unauthenticatedConns.healthCheckers.Len(); agents != 0 || checkers != 1 {
 		t.Errorf("%d unidentified agents and %d health checkers, want 0 and 1", agents, checkers)
 	}
 }
@@ -118,7 +118,7 @@ func TestHealth_RejectsOtherRequests(t *testing.T) {
 
 func TestHealth_ConnectionsHaveSeparateLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := connTracker{byRemote: map[string]*trackedConn{}}
+		s := connTracker{connsByRemoteAddr: map[string]*trackedConn{}}
 		connect := func(port int) (*endlessConn, net.Conn, context.Context) {
 			raw := &endlessConn{remoteAddr: net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port}}
 			return raw, s.track(raw), peer.NewContext(t.Context(), &peer.Peer{Addr: raw.RemoteAddr()})
@@ -133,7 +133,7 @@ func TestHealth_ConnectionsHaveSeparateLimits(t *testing.T) {
 		must.NoError(t, read(checkerConn, 100))
 		s.markHealthChecker(checkerCtx)
 		noisy, noisyConn, ctx := connect(3)
-		must.NoError(t, read(noisyConn, guaranteedBytes))
+		must.NoError(t, read(noisyConn, guaranteedReadBytes))
 		s.markHealthChecker(ctx)
 		time.Sleep(10 * authenticationTimeout)
 		if checker.closed.Load() || !noisy.closed.Load() {

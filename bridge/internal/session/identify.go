@@ -25,9 +25,9 @@ import (
 const proofTimeout = 15 * time.Second
 
 // identify authenticates the agent that opens a session.
-func (s *Service) identify(stream agentv1.AgentService_SessionServer) (identity.Identity, error) {
+func (s *Service) authenticate(stream agentv1.AgentService_SessionServer) (identity.Identity, error) {
 	ctx := stream.Context()
-	creds, err := s.callCredentials(ctx)
+	creds, err := s.credentialsFromContext(ctx)
 	if err != nil {
 		return identity.Identity{}, err
 	}
@@ -36,7 +36,7 @@ func (s *Service) identify(stream agentv1.AgentService_SessionServer) (identity.
 		return s.cfg.Agents.Identify(ctx, creds)
 	}
 	var id identity.Identity
-	if creds.Certificates, err = s.challenge(stream, nonce); err == nil {
+	if creds.Certificates, err = s.authenticateInStream(stream, nonce); err == nil {
 		id, err = s.cfg.Agents.Identify(ctx, creds)
 	}
 	if err != nil && ctx.Err() == nil {
@@ -58,7 +58,7 @@ func rejectionFrame(err error) *linkv1.SessionDown {
 }
 
 // callCredentials returns the credentials in a call's metadata and TLS state.
-func (s *Service) callCredentials(ctx context.Context) (identity.AgentCredentials, error) {
+func (s *Service) credentialsFromContext(ctx context.Context) (identity.AgentCredentials, error) {
 	creds := identity.AgentCredentials{Token: metadataValue(ctx, proof.TokenMetadata)}
 	if token, ok := strings.CutPrefix(metadataValue(ctx, "authorization"), "Bearer "); ok && creds.Token == "" &&
 		strings.HasPrefix(token, identity.TokenPrefix) {
@@ -90,7 +90,8 @@ func metadataValue(ctx context.Context, key string) string {
 
 // challenge performs mutual authentication inside the stream, and returns the certificate chain whose key the agent
 // holds.
-func (s *Service) challenge(stream agentv1.AgentService_SessionServer, agentNonce string) ([]*x509.Certificate, error) {
+func (s *Service) authenticateInStream(stream agentv1.AgentService_SessionServer,
+	agentNonce string) ([]*x509.Certificate, error) {
 	if s.cfg.ProofCertificate == nil {
 		return nil, status.Error(codes.FailedPrecondition,
 			"this bridge authenticates agents with mutual TLS. If a proxy terminates TLS, set agents.proxied on the bridge; "+
@@ -182,7 +183,7 @@ func authErrorToStatus(err error) error {
 
 // Enrol implements agentv1.AgentServiceServer.
 func (s *Service) Enrol(ctx context.Context, r *agentv1.EnrolRequest) (*agentv1.EnrolResponse, error) {
-	creds, err := s.callCredentials(ctx)
+	creds, err := s.credentialsFromContext(ctx)
 	if err != nil && len(r.GetCertificate()) == 0 {
 		s.recordRejection(rejectedEnrollment, remoteAddr(ctx), err)
 		return nil, err
@@ -198,7 +199,7 @@ func (s *Service) Enrol(ctx context.Context, r *agentv1.EnrolRequest) (*agentv1.
 		s.recordRejection(rejectedEnrollment, remoteAddr(ctx), err)
 		return nil, authErrorToStatus(err)
 	}
-	s.unauthenticated.markAuthenticated(ctx)
+	s.unauthenticatedConns.markAuthenticated(ctx)
 	s.cfg.Log.Info("agent enrolled", "agent", r.GetAgent(), "identity", enrolled.Identity.ID(), "remote",
 		remoteAddr(ctx), "kept", r.GetKept(), "lifetime", enrolled.Lifetime.String())
 	return &agentv1.EnrolResponse{

@@ -23,9 +23,9 @@ func TestLogLimiter_LimitsRejectionsAcrossSessions(t *testing.T) {
 			nt := &notifier{session: sess}
 			for n := range 1000 {
 				account := fmt.Sprint("account-", n)
-				nt.handleNote(link.Note{What: link.NoteRefused, Account: account,
+				nt.handleEvent(link.Note{What: link.NoteRefused, Account: account,
 					Reason: "the token does not cover it"})
-				nt.handleNote(link.Note{What: link.NoteDiscarded, Account: account})
+				nt.handleEvent(link.Note{What: link.NoteDiscarded, Account: account})
 			}
 		}
 	}

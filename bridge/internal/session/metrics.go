@@ -14,22 +14,22 @@ import (
 
 // Values of the "what" label of agents_refused_total.
 const (
-	rejectedHandshake  = "handshake"
-	rejectedSession    = "session"
-	rejectedEnrollment = "enrolment"
-	rejectedStream     = "stream"
-	rejectedAccount    = "account"
-	rejectedRemoval    = "removal"
-	rejectedFacts      = "facts"
-	rejectedInventory  = "inventory"
-	rejectedItem       = "item"
-	rejectedEpoch      = "epoch"
-	rejectedOperation  = "operation"
-	rejectedProcess    = "process"
+	rejectedHandshake   = "handshake"
+	rejectedSession     = "session"
+	rejectedEnrollment  = "enrolment"
+	rejectedStream      = "stream"
+	rejectedAccount     = "account"
+	rejectedRemoval     = "removal"
+	rejectedClusterInfo = "facts"
+	rejectedInventory   = "inventory"
+	rejectedCacheItem   = "item"
+	rejectedEpoch       = "epoch"
+	rejectedOperation   = "operation"
+	rejectedInstanceID  = "process"
 	// rejectedLateFrame counts frames that arrive too late, which is normal after an account or an operation has moved.
-	rejectedLateFrame = "late"
-	rejectedProtocol  = "protocol"
-	rejectedRevoked   = "revoked"
+	rejectedLateFrame       = "late"
+	rejectedProtocol        = "protocol"
+	rejectedRevokedIdentity = "revoked"
 )
 
 // newRejectionCounter returns the counter of rejected agent requests.
@@ -42,8 +42,8 @@ func newRejectionCounter(r prometheus.Registerer) *prometheus.CounterVec {
 	}, []string{"what"})
 	for _, kind := range []string{rejectedHandshake, rejectedSession, rejectedEnrollment, rejectedStream,
 		rejectedAccount,
-		rejectedRemoval, rejectedFacts, rejectedInventory, rejectedItem, rejectedEpoch, rejectedOperation,
-		rejectedProcess, rejectedLateFrame, rejectedProtocol, rejectedRevoked} {
+		rejectedRemoval, rejectedClusterInfo, rejectedInventory, rejectedCacheItem, rejectedEpoch, rejectedOperation,
+		rejectedInstanceID, rejectedLateFrame, rejectedProtocol, rejectedRevokedIdentity} {
 		v.WithLabelValues(kind)
 	}
 	if r != nil {
@@ -64,18 +64,18 @@ type sessionMetrics struct {
 }
 
 // loopMetrics measures the busy time of the per-session loops, summed over all sessions.
-type loopMetrics struct{ actor, reader, writer, relay busy.Loop }
+type loopMetrics struct{ actionRunner, reader, writer, relay busy.Loop }
 
 func newLoopMetrics(r prometheus.Registerer) loopMetrics {
 	newLoop := func(loop string) busy.Loop { return busy.New("fairlead_bridge", loop) }
 	l := loopMetrics{
-		actor:  newLoop("session_actor"),
-		reader: newLoop("session_reader"),
-		writer: newLoop("session_writer"),
-		relay:  newLoop("operations_relay"),
+		actionRunner: newLoop("session_actor"),
+		reader:       newLoop("session_reader"),
+		writer:       newLoop("session_writer"),
+		relay:        newLoop("operations_relay"),
 	}
 	if r != nil {
-		r.MustRegister(l.actor, l.reader, l.writer, l.relay)
+		r.MustRegister(l.actionRunner, l.reader, l.writer, l.relay)
 	}
 	return l
 }
@@ -150,7 +150,7 @@ func (c *sessionMetrics) observeSessionEnd(code string, age time.Duration) {
 	c.sessionAge.Observe(age.Seconds())
 }
 
-func (c *sessionMetrics) observeNote(n link.Note) {
+func (c *sessionMetrics) observeEvent(n link.Note) {
 	switch n.What {
 	case link.NoteAttached:
 		c.attaches.WithLabelValues("compared").Inc()

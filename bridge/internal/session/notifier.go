@@ -11,19 +11,19 @@ import (
 type notifier struct {
 	session *session
 	// warned holds the rejection types and accounts for which a foreign frame has been logged.
-	warned map[string]bool
+	loggedWarnings map[string]bool
 	// epochs holds the latest epoch that was sent to the agent for each account.
 	epochs map[string]uint64
 }
 
 func (nt *notifier) run() {
-	for _, n := range nt.session.takeNotes() {
-		nt.handleNote(n)
+	for _, n := range nt.session.takeEvents() {
+		nt.handleEvent(n)
 	}
-	nt.session.reportUnassigned()
+	nt.session.publishAssignFailures()
 }
 
-func (nt *notifier) handleNote(n link.Note) {
+func (nt *notifier) handleEvent(n link.Note) {
 	sess, cfg := nt.session, nt.session.service.cfg
 	switch n.What {
 	case link.NoteAccepted:
@@ -55,22 +55,23 @@ func (nt *notifier) handleNote(n link.Note) {
 		cfg.Router.Serve(sess.id, n.Account, false)
 		sess.log.Info("agent is on standby for an account", "account", n.Account, "reason", n.Reason)
 	case link.NoteRejected:
-		sess.service.rejections.WithLabelValues(rejectedItem).Inc()
-		sess.log.Warn("cache item cannot be stored", "account", n.Account, "group", groupName(n.Group), "key", n.Key,
+		sess.service.rejections.WithLabelValues(rejectedCacheItem).Inc()
+		sess.log.Warn("cache item cannot be stored", "account", n.Account, "group", rowGroupName(n.Group), "key", n.Key,
 			"reason", n.Reason)
 	case link.NoteDiffers:
-		sess.log.Info("cached rows differ from the cluster; resyncing", "account", n.Account, "group", groupName(n.Group))
+		sess.log.Info("cached rows differ from the cluster; resyncing", "account", n.Account, "group", rowGroupName(n.Group))
 	case link.NoteGaveUp:
-		sess.log.Error("cached rows still differ from the cluster after two resyncs", "account", n.Account, "group", groupName(n.Group))
+		sess.log.Error("cached rows still differ from the cluster after two resyncs", "account", n.Account, "group", rowGroupName(n.Group))
 	case link.NoteSwept:
-		sess.log.Info("deleted obsolete cache rows", "account", n.Account, "group", groupName(n.Group), "rows", n.Key)
+		sess.log.Info("deleted obsolete cache rows", "account", n.Account, "group", rowGroupName(n.Group), "rows",
+			n.Key)
 	case link.NoteDiscarded:
-		if !sess.serves(n.Account) {
-			nt.rejectForeignFrame(n, rejectedInventory, "the session does not serve this account")
+		if !sess.servesAccount(n.Account) {
+			nt.rejectUnauthorizedFrame(n, rejectedInventory, "the session does not serve this account")
 			return
 		}
 		if n.Epoch > nt.epochs[n.Account] {
-			nt.rejectForeignFrame(n, rejectedEpoch, "the epoch was not assigned to this session")
+			nt.rejectUnauthorizedFrame(n, rejectedEpoch, "the epoch was not assigned to this session")
 			return
 		}
 		sess.service.rejections.WithLabelValues(rejectedLateFrame).Inc()
@@ -83,20 +84,20 @@ func (nt *notifier) handleNote(n link.Note) {
 }
 
 // maxForeignWarnings limits the warnings about foreign frames per session.
-const maxForeignWarnings = 100
+const maxUnauthorizedFrameWarnings = 100
 
 // rejectForeignFrame counts a frame for an account or epoch that the session does not have. It logs once per account,
 // so that repeated frames cannot flood the log.
-func (nt *notifier) rejectForeignFrame(n link.Note, kind, reason string) {
+func (nt *notifier) rejectUnauthorizedFrame(n link.Note, kind, reason string) {
 	sess := nt.session
 	if n.Reason != "" {
-		kind = rejectedFacts
+		kind = rejectedClusterInfo
 	}
-	if nt.warned == nil {
-		nt.warned = map[string]bool{}
+	if nt.loggedWarnings == nil {
+		nt.loggedWarnings = map[string]bool{}
 	}
-	if key := kind + " " + n.Account; !nt.warned[key] && len(nt.warned) < maxForeignWarnings {
-		nt.warned[key] = true
+	if key := kind + " " + n.Account; !nt.loggedWarnings[key] && len(nt.loggedWarnings) < maxUnauthorizedFrameWarnings {
+		nt.loggedWarnings[key] = true
 		sess.recordRejection(kind, n.Account, reason+"; further frames of this type are counted but not logged", "epoch", n.Epoch)
 		return
 	}
@@ -104,7 +105,7 @@ func (nt *notifier) rejectForeignFrame(n link.Note, kind, reason string) {
 }
 
 // reportRejected publishes which of the agent's currently declared accounts were rejected.
-func (sess *session) reportRejected(verdicts []*linkv1.AccountVerdict) {
+func (sess *session) publishRejectedAccounts(verdicts []*linkv1.AccountVerdict) {
 	reasons := map[string]string{}
 	for _, v := range verdicts {
 		if !v.GetAccepted() {
@@ -132,7 +133,7 @@ func (sess *session) recordRejection(kind, account, reason string, logArgs ...an
 			"reason", reason}, logArgs...)...)
 }
 
-func groupName(g *linkv1.Group) string {
+func rowGroupName(g *linkv1.Group) string {
 	if g.GetRelType() == "" {
 		return g.GetType()
 	}

@@ -74,11 +74,11 @@ func (o *unsupportedAgents) prune(now time.Time) {
 
 // UnsupportedAgents returns the agents that were rejected as too old within the last hour, sorted by name.
 func (s *Service) UnsupportedAgents() []UnsupportedAgent {
-	s.unsupported.mu.Lock()
-	defer s.unsupported.mu.Unlock()
-	s.unsupported.prune(time.Now())
-	list := make([]UnsupportedAgent, 0, len(s.unsupported.agents))
-	for _, a := range s.unsupported.agents {
+	s.unsupportedAgents.mu.Lock()
+	defer s.unsupportedAgents.mu.Unlock()
+	s.unsupportedAgents.prune(time.Now())
+	list := make([]UnsupportedAgent, 0, len(s.unsupportedAgents.agents))
+	for _, a := range s.unsupportedAgents.agents {
 		list = append(list, a)
 	}
 	slices.SortFunc(list, func(a, b UnsupportedAgent) int {
@@ -89,7 +89,7 @@ func (s *Service) UnsupportedAgents() []UnsupportedAgent {
 
 // UpgradeReason returns why an agent should be upgraded, or "" if it is up to date. bridge is this bridge's version.
 // Only release versions are compared.
-func UpgradeReason(agent *linkv1.Agent, bridge string) string {
+func UpgradeReason(agent *linkv1.Agent, bridgeVersion string) string {
 	switch capability := link.Capability(agent.GetCapability()); {
 	case capability < link.Oldest:
 		return fmt.Sprintf("not supported: the agent has capability level %d, and this bridge requires at least %d", capability,
@@ -97,8 +97,8 @@ func UpgradeReason(agent *linkv1.Agent, bridge string) string {
 	case capability < link.Current:
 		return fmt.Sprintf("supported without newer features: the agent has capability level %d, and this bridge has %d", capability,
 			link.Current)
-	case isOlderVersion(agent.GetVersion(), bridge):
-		return fmt.Sprintf("supported, but the agent (%s) is older than this bridge (%s)", agent.GetVersion(), bridge)
+	case isOlderVersion(agent.GetVersion(), bridgeVersion):
+		return fmt.Sprintf("supported, but the agent (%s) is older than this bridge (%s)", agent.GetVersion(), bridgeVersion)
 	}
 	return ""
 }

@@ -10,36 +10,36 @@ import (
 )
 
 // acceptedMetadata is the response header with which the session's bridge confirms the secret of a relayed stream.
-const acceptedMetadata = "fairlead-accepted"
+const acceptedMetadataKey = "fairlead-accepted"
 
 // RegisterPeer registers the service that accepts relayed streams. The server must admit only other bridges.
 func (s *Service) RegisterPeer(server grpc.ServiceRegistrar) {
-	peerv1.RegisterStreamServiceServer(server, peerStreams{service: s})
+	peerv1.RegisterStreamServiceServer(server, peerStreamServer{service: s})
 }
 
 // peerStreams implements fairlead.peer.v1.StreamService. It never relays, so streams cannot loop. Rejections are
 // counted and logged by the relaying bridge, which knows the remote address.
-type peerStreams struct {
+type peerStreamServer struct {
 	peerv1.UnimplementedStreamServiceServer
 
 	service *Service
 }
 
 // Inventory implements peerv1.StreamServiceServer.
-func (p peerStreams) Inventory(stream peerv1.StreamService_InventoryServer) error {
+func (p peerStreamServer) Inventory(stream peerv1.StreamService_InventoryServer) error {
 	return serveRelayed(p.service, stream, inventoryStream())
 }
 
 // Operations implements peerv1.StreamServiceServer.
-func (p peerStreams) Operations(stream peerv1.StreamService_OperationsServer) error {
+func (p peerStreamServer) Operations(stream peerv1.StreamService_OperationsServer) error {
 	return serveRelayed(p.service, stream, operationsStream())
 }
 
 // Drain implements peerv1.StreamServiceServer.
-func (p peerStreams) Drain(ctx context.Context, _ *peerv1.DrainRequest) (*peerv1.DrainResponse, error) {
-	secret := metadataValue(ctx, secretMetadata)
+func (p peerStreamServer) Drain(ctx context.Context, _ *peerv1.DrainRequest) (*peerv1.DrainResponse, error) {
+	secret := metadataValue(ctx, secretMetadataKey)
 	p.service.mu.Lock()
-	sess := p.service.bySecret[secret]
+	sess := p.service.sessionsBySecret[secret]
 	p.service.mu.Unlock()
 	if sess == nil {
 		return nil, errNoSession
@@ -50,12 +50,12 @@ func (p peerStreams) Drain(ctx context.Context, _ *peerv1.DrainRequest) (*peerv1
 
 func serveRelayed[Up, Down any](s *Service, stream grpc.BidiStreamingServer[Up, Down],
 	kind streamKind[Up, Down]) error {
-	sess, err := s.claimStream(metadataValue(stream.Context(), secretMetadata), kind.isOpen)
+	sess, err := s.claimStream(metadataValue(stream.Context(), secretMetadataKey), kind.openFlag)
 	if err != nil {
 		return err
 	}
 	defer s.streamWG.Done()
-	if err := stream.SendHeader(metadata.Pairs(acceptedMetadata, "true")); err != nil {
+	if err := stream.SendHeader(metadata.Pairs(acceptedMetadataKey, "true")); err != nil {
 		sess.cancel() // The stream cannot be opened again.
 		return err
 	}

@@ -46,34 +46,34 @@ var (
 var errAgentNotReading = status.Errorf(codes.Unavailable, "the agent did not read the stream for %s", relaySendTimeout)
 
 // Peers provides authenticated connections to other bridges (peer.Client).
-type Peers interface {
+type PeerConnector interface {
 	// Connect returns the connection to a bridge without blocking. The caller must call release once.
 	Connect(bridge store.Bridge) (connection *grpc.ClientConn, release func(), err error)
 }
 
 // relay is the handle through which Drain ends a relayed stream.
-type relay struct {
-	drain  chan struct{}
-	ended  chan struct{}
-	cancel context.CancelCauseFunc
+type relayHandle struct {
+	drainRequested chan struct{}
+	ended          chan struct{}
+	cancel         context.CancelCauseFunc
 }
 
 // upstream is a stream that the session's bridge has accepted.
 type upstream[Up, Down any] struct {
 	grpc.BidiStreamingClient[Up, Down]
 
-	bridge  string
-	client  peerv1.StreamServiceClient
-	release func()
+	bridgeName string
+	client     peerv1.StreamServiceClient
+	release    func()
 }
 
 // relayStream relays an agent's stream until either side ends it.
 func relayStream[Up, Down any](s *Service, agent grpc.BidiStreamingServer[Up, Down], kind streamKind[Up, Down],
 	secret, route string) error {
-	ctx, cancel := context.WithCancelCause(metadata.AppendToOutgoingContext(agent.Context(), secretMetadata, secret))
+	ctx, cancel := context.WithCancelCause(metadata.AppendToOutgoingContext(agent.Context(), secretMetadataKey, secret))
 	defer cancel(nil)
 	// The relay is tracked first, so that a drain cannot miss a stream that is being opened.
-	r := &relay{drain: make(chan struct{}, 1), ended: make(chan struct{}), cancel: cancel}
+	r := &relayHandle{drainRequested: make(chan struct{}, 1), ended: make(chan struct{}), cancel: cancel}
 	s.trackRelay(r)
 	defer s.untrackRelay(r)
 
@@ -82,20 +82,20 @@ func relayStream[Up, Down any](s *Service, agent grpc.BidiStreamingServer[Up, Do
 		return err
 	}
 	defer peer.release()
-	s.unauthenticated.markAuthenticated(ctx)
+	s.unauthenticatedConns.markAuthenticated(ctx)
 	s.metrics.relayedStreams.Inc()
 	defer s.metrics.relayedStreams.Dec()
 
 	// Both goroutines can be blocked on the agent's stream, which ends only when this handler returns.
 	s.streamWG.Go(func() {
-		if err := copyUp(agent, peer); err != nil {
+		if err := copyFromAgent(agent, peer); err != nil {
 			cancel(err)
 		}
 	})
-	s.streamWG.Go(func() { cancel(copyDown(agent, peer, cancel)) })
+	s.streamWG.Go(func() { cancel(copyToAgent(agent, peer, cancel)) })
 	select {
 	case <-ctx.Done():
-	case <-r.drain:
+	case <-r.drainRequested:
 		if _, err := peer.client.Drain(ctx, &peerv1.DrainRequest{}); err != nil {
 			cancel(errShuttingDown)
 		}
@@ -106,7 +106,7 @@ func relayStream[Up, Down any](s *Service, agent grpc.BidiStreamingServer[Up, Do
 
 // trackRelay makes Drain wait for r, unless the drain has already started. A draining bridge still relays new streams
 // until it stops. If it rejected them, a round-robin load balancer could keep an agent from connecting to any bridge.
-func (s *Service) trackRelay(r *relay) {
+func (s *Service) trackRelay(r *relayHandle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.draining {
@@ -114,7 +114,7 @@ func (s *Service) trackRelay(r *relay) {
 	}
 }
 
-func (s *Service) untrackRelay(r *relay) {
+func (s *Service) untrackRelay(r *relayHandle) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.relays, r)
@@ -163,7 +163,7 @@ func openUpstream[Up, Down any](ctx context.Context, cancel context.CancelCauseF
 }
 
 // dialUpstream opens the stream to a bridge, and waits until the bridge has accepted the secret in ctx.
-func dialUpstream[Up, Down any](ctx context.Context, peers Peers, kind streamKind[Up, Down],
+func dialUpstream[Up, Down any](ctx context.Context, peers PeerConnector, kind streamKind[Up, Down],
 	bridge store.Bridge) (*upstream[Up, Down], error) {
 	if bridge.Address == "" {
 		return nil, errPeerDisabled
@@ -181,12 +181,13 @@ func dialUpstream[Up, Down any](ctx context.Context, peers Peers, kind streamKin
 		release()
 		return nil, err
 	}
-	return &upstream[Up, Down]{BidiStreamingClient: stream, bridge: bridge.Name, client: client, release: release}, nil
+	return &upstream[Up, Down]{BidiStreamingClient: stream, bridgeName: bridge.Name, client: client, release: release},
+		nil
 }
 
 func awaitAccepted[Up, Down any](stream grpc.BidiStreamingClient[Up, Down]) error {
 	header, err := stream.Header()
-	if err != nil || len(header.Get(acceptedMetadata)) > 0 {
+	if err != nil || len(header.Get(acceptedMetadataKey)) > 0 {
 		return err
 	}
 	// gRPC reports the status of a rejected stream only through Recv.
@@ -197,7 +198,7 @@ func awaitAccepted[Up, Down any](stream grpc.BidiStreamingClient[Up, Down]) erro
 }
 
 // copyUp forwards the agent's frames. It returns nil if copyDown will report how the stream ended.
-func copyUp[Up, Down any](agent grpc.BidiStreamingServer[Up, Down], peer *upstream[Up, Down]) error {
+func copyFromAgent[Up, Down any](agent grpc.BidiStreamingServer[Up, Down], peer *upstream[Up, Down]) error {
 	for {
 		frame, err := agent.Recv()
 		if errors.Is(err, io.EOF) {
@@ -216,12 +217,12 @@ func copyUp[Up, Down any](agent grpc.BidiStreamingServer[Up, Down], peer *upstre
 }
 
 // copyDown forwards the frames of the session's bridge, and returns why the stream ended.
-func copyDown[Up, Down any](agent grpc.BidiStreamingServer[Up, Down], peer *upstream[Up, Down],
+func copyToAgent[Up, Down any](agent grpc.BidiStreamingServer[Up, Down], peer *upstream[Up, Down],
 	cancel context.CancelCauseFunc) error {
 	for {
 		frame, err := peer.Recv()
 		if err != nil {
-			return status.Errorf(codes.Unavailable, "the stream relayed to bridge %q was closed: %s", peer.bridge,
+			return status.Errorf(codes.Unavailable, "the stream relayed to bridge %q was closed: %s", peer.bridgeName,
 				status.Convert(err).Message())
 		}
 		stalled := time.AfterFunc(relaySendTimeout, func() { cancel(errAgentNotReading) })

@@ -20,7 +20,7 @@ import (
 const redeclareGracePeriods = 10
 
 // removeAccounts processes the accounts that the agent has removed, and returns their verdicts.
-func (a *actor) removeAccounts(ctx context.Context, names []string) ([]*linkv1.AccountVerdict, error) {
+func (a *actionRunner) removeAccounts(ctx context.Context, names []string) ([]*linkv1.AccountVerdict, error) {
 	sess, registry := a.session, a.session.service.cfg.Accounts
 	verdicts := make([]*linkv1.AccountVerdict, 0, len(names))
 	var retained []string
@@ -33,8 +33,8 @@ func (a *actor) removeAccounts(ctx context.Context, names []string) ([]*linkv1.A
 			sess.recordRejection(rejectedRemoval, name, verdict.GetReason())
 			continue
 		}
-		others, err := a.otherAgents(ctx, name)
-		if errors.Is(err, errAgentNotListed) {
+		others, err := a.otherAgentsServing(ctx, name)
+		if errors.Is(err, errAgentNotInDirectory) {
 			retryErr = err
 			continue
 		}
@@ -56,14 +56,14 @@ func (a *actor) removeAccounts(ctx context.Context, names []string) ([]*linkv1.A
 		verdicts = append(verdicts, verdict)
 	}
 	if len(retained) > 0 {
-		a.wg.Go(func() { a.recheckRemovals(ctx, retained) })
+		a.wg.Go(func() { a.removeIfUnserved(ctx, retained) })
 	}
 	return verdicts, retryErr
 }
 
 // recheckRemovals removes accounts that have no agent after the grace period. This happens when replicas read the same
 // configuration change and remove an account concurrently, so that each still sees the other.
-func (a *actor) recheckRemovals(ctx context.Context, names []string) {
+func (a *actionRunner) removeIfUnserved(ctx context.Context, names []string) {
 	select {
 	case <-ctx.Done():
 		a.session.log.Warn("session ended before the bridge could check whether other agents serve the removed accounts; "+
@@ -85,13 +85,13 @@ func (a *actor) recheckRemovals(ctx context.Context, names []string) {
 
 // errAgentNotListed means that an agent has just connected and is not in the directory yet. The removal is retried
 // shortly.
-var errAgentNotListed = errors.New(
+var errAgentNotInDirectory = errors.New(
 	"an agent for this account has just connected to another bridge, and the agent's details are not available yet")
 
 // otherAgents returns the sessions of other agents that serve an account. A session that has never declared an account
 // acts on behalf of agents that are being uninstalled (`fairlead-agent leave`). Those agents are still running, and are
 // excluded.
-func (a *actor) otherAgents(ctx context.Context, account string) ([]*store.Agent, error) {
+func (a *actionRunner) otherAgentsServing(ctx context.Context, account string) ([]*store.Agent, error) {
 	sess, cfg := a.session, a.session.service.cfg
 	sessions, err := cfg.Directory.QuerySessions(ctx, account)
 	if err != nil {
@@ -100,8 +100,8 @@ func (a *actor) otherAgents(ctx context.Context, account string) ([]*store.Agent
 	// An agent can receive an account's verdict shortly before the directory is updated.
 	for _, local := range sess.service.allSessions() {
 		listed := slices.ContainsFunc(sessions, func(s *store.Agent) bool { return s.Session == local.id })
-		if !listed && local != sess && local.serves(account) {
-			return nil, fmt.Errorf("account %q: %w (bridge %s)", account, errAgentNotListed, cfg.Bridge)
+		if !listed && local != sess && local.servesAccount(account) {
+			return nil, fmt.Errorf("account %q: %w (bridge %s)", account, errAgentNotInDirectory, cfg.Bridge)
 		}
 	}
 	agent := sess.agentInfo()
@@ -116,7 +116,7 @@ func (a *actor) otherAgents(ctx context.Context, account string) ([]*store.Agent
 	var others []*store.Agent
 	for _, other := range sessions {
 		if !other.Listed {
-			return nil, fmt.Errorf("account %q: %w (bridge %s)", account, errAgentNotListed, other.Bridge)
+			return nil, fmt.Errorf("account %q: %w (bridge %s)", account, errAgentNotInDirectory, other.Bridge)
 		}
 		if other.Placement != placement {
 			others = append(others, other)
@@ -129,15 +129,15 @@ func (a *actor) otherAgents(ctx context.Context, account string) ([]*store.Agent
 // meantime. If the agent still has the account, only a new declaration can restore it.
 func (sess *session) scheduleRedeclare(account string) {
 	sess.mu.Lock()
-	delete(sess.declared, account)
+	delete(sess.declaredAccounts, account)
 	sess.mu.Unlock()
 	timer := time.AfterFunc(redeclareGracePeriods*sess.service.cfg.GracePeriod, func() {
 		sess.mu.Lock()
-		_, declared := sess.declared[account]
+		_, declared := sess.declaredAccounts[account]
 		sess.mu.Unlock()
 		if !declared {
 			sess.step(func(now time.Time) {
-				sess.machine.Drain(now, nil,
+				sess.stateMachine.Drain(now, nil,
 					"an account that the agent may still declare was removed")
 			})
 		}

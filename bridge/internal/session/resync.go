@@ -30,17 +30,17 @@ var (
 
 // resyncRequest is a resync in progress that a caller is waiting for.
 type resyncRequest struct {
-	pending map[cats.Group]*ResyncResult
-	results []*ResyncResult
-	done    chan struct{}
-	err     error
+	pendingGroups map[cats.Group]*ResyncResult
+	results       []*ResyncResult
+	done          chan struct{}
+	err           error
 }
 
 // Resync compares an account's cached rows, including their bodies, with the agent's records. An empty kind selects all
 // kinds. Resync waits until every group is in sync or has been given up on.
 func (s *Service) Resync(ctx context.Context, account, kind string) ([]ResyncResult, error) {
 	s.mu.Lock()
-	sess := s.holders[account]
+	sess := s.cachingSessions[account]
 	s.mu.Unlock()
 	if sess == nil {
 		return nil, ErrNotAttached
@@ -52,9 +52,9 @@ func (s *Service) Resync(ctx context.Context, account, kind string) ([]ResyncRes
 	select {
 	case <-r.done:
 	case <-sess.ctx.Done():
-		sess.endResync(account, r, ErrDetached)
+		sess.abortResync(account, r, ErrDetached)
 	case <-ctx.Done():
-		sess.endResync(account, r, errResyncTimeout)
+		sess.abortResync(account, r, errResyncTimeout)
 	}
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -63,16 +63,16 @@ func (s *Service) Resync(ctx context.Context, account, kind string) ([]ResyncRes
 		list = append(list, *g)
 	}
 	if errors.Is(r.err, errResyncTimeout) {
-		return list, fmt.Errorf("%w with %d cache groups pending, including %s; check that the agent is watching them", r.err, len(r.pending),
-			firstGroup(r.pending))
+		return list, fmt.Errorf("%w with %d cache groups pending, including %s; check that the agent is watching them", r.err, len(r.pendingGroups),
+			firstRowGroupName(r.pendingGroups))
 	}
 	return list, r.err
 }
 
-func firstGroup(pending map[cats.Group]*ResyncResult) string {
+func firstRowGroupName(pending map[cats.Group]*ResyncResult) string {
 	names := make([]string, 0, len(pending))
 	for g := range pending {
-		names = append(names, groupName(catslink.GroupToProto(g)))
+		names = append(names, rowGroupName(catslink.GroupToProto(g)))
 	}
 	slices.Sort(names)
 	return names[0]
@@ -88,22 +88,22 @@ func (sess *session) beginResync(account, kind string) (r *resyncRequest, err er
 			err = ErrNotAttached
 			return
 		}
-		groups := sess.machine.Recheck(now, account, kind)
+		groups := sess.stateMachine.Recheck(now, account, kind)
 		if len(groups) == 0 {
 			err = ErrKindNotCached
 			return
 		}
-		r = &resyncRequest{pending: map[cats.Group]*ResyncResult{}, done: make(chan struct{})}
+		r = &resyncRequest{pendingGroups: map[cats.Group]*ResyncResult{}, done: make(chan struct{})}
 		for _, g := range groups {
 			key := catslink.GroupFromProto(g)
-			r.pending[key] = &ResyncResult{Group: key}
+			r.pendingGroups[key] = &ResyncResult{Group: key}
 		}
 		sess.resyncs[account] = r
 	})
 	return r, err
 }
 
-func (sess *session) endResync(account string, r *resyncRequest, err error) {
+func (sess *session) abortResync(account string, r *resyncRequest, err error) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	if sess.resyncs[account] == r {
@@ -127,7 +127,7 @@ func (sess *session) updateResync(n link.Note) {
 		return
 	}
 	key := catslink.GroupFromProto(n.Group)
-	g := r.pending[key]
+	g := r.pendingGroups[key]
 	switch {
 	case n.What == link.NoteDetached || n.What == link.NoteWithdrawn:
 		sess.finishResync(n.Account, ErrDetached)
@@ -137,7 +137,7 @@ func (sess *session) updateResync(n link.Note) {
 	case n.What == link.NoteChecked:
 		g.GaveUp = n.Reason != "agreed"
 		r.results = append(r.results, g)
-		if delete(r.pending, key); len(r.pending) == 0 {
+		if delete(r.pendingGroups, key); len(r.pendingGroups) == 0 {
 			sess.finishResync(n.Account, nil)
 		}
 	}
@@ -146,12 +146,12 @@ func (sess *session) updateResync(n link.Note) {
 // digestDepth returns how thoroughly a digest must verify row contents. A requested resync verifies every row. A
 // group's first comparison uses only the hashes, because the rows were usually just written, startup is busy, and
 // periodic checks follow soon.
-func (sess *session) digestDepth(act link.ReadDigest) cache.VerifyMode {
+func (sess *session) digestVerifyMode(act link.ReadDigest) cache.VerifyMode {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	r := sess.resyncs[act.Account]
 	switch {
-	case r != nil && r.pending[catslink.GroupFromProto(act.Group)] != nil:
+	case r != nil && r.pendingGroups[catslink.GroupFromProto(act.Group)] != nil:
 		return cache.VerifyAlways
 	case act.First:
 		return cache.VerifyNever

@@ -47,7 +47,7 @@ type Config struct {
 	// Directory tracks the agents that are connected to this and other bridges.
 	Directory *directory.Directory
 	// Peers connects to other bridges, to relay the streams of their sessions.
-	Peers  Peers
+	Peers  PeerConnector
 	Fences FenceStore
 	Cache  *cache.Writer
 	Router *operations.Router
@@ -103,35 +103,35 @@ type Service struct {
 
 	cfg Config
 	// route identifies this bridge in the secrets of its sessions.
-	route     string
+	routeID   string
 	health    *health.Server
 	streamWG  sync.WaitGroup
 	admission admissionLimiter
 	// unauthenticated tracks the connections that have not authenticated yet.
-	unauthenticated connTracker
-	rejections      *prometheus.CounterVec
-	logLimiter      logLimiter
-	metrics         *sessionMetrics
-	unsupported     *unsupportedAgents
-	clock           clock
+	unauthenticatedConns connTracker
+	rejections           *prometheus.CounterVec
+	logLimiter           logLimiter
+	metrics              *sessionMetrics
+	unsupportedAgents    *unsupportedAgents
+	ticker               sessionTicker
 	// wakeAssigner triggers a new assignment of accounts to replicas.
 	wakeAssigner chan struct{}
 
 	// openSessions is the number of open sessions.
 	openSessions atomic.Int64
 
-	mu       sync.Mutex
-	bySecret map[string]*session
+	mu               sync.Mutex
+	sessionsBySecret map[string]*session
 	// sessionsPerIdentity counts the sessions of each identity, by subject.
 	sessionsPerIdentity map[string]int
 	// byProcess holds the newest session of each agent process, keyed by session.process.
-	byProcess map[string]*session
+	sessionsByProcess map[string]*session
 	// byInstanceID holds a session of the identity that first used each instance ID.
-	byInstanceID map[string]*session
+	sessionsByInstanceID map[string]*session
 	// holders maps each account to the session that caches it.
-	holders map[string]*session
+	cachingSessions map[string]*session
 	// relays are the relayed streams that a drain waits for.
-	relays          map[*relay]bool
+	relays          map[*relayHandle]bool
 	ready, draining bool
 }
 
@@ -141,22 +141,22 @@ func New(cfg Config) *Service {
 	cfg.ApplicationCheckInterval = cmp.Or(cfg.ApplicationCheckInterval, 10*time.Second)
 	cfg.GracePeriod, cfg.SettleDelay = cmp.Or(cfg.GracePeriod, 6*time.Second), cmp.Or(cfg.SettleDelay, 10*time.Second)
 	s := &Service{
-		cfg:                 cfg,
-		route:               routeForBridge(cfg.Bridge),
-		health:              health.NewServer(),
-		relays:              map[*relay]bool{},
-		admission:           newAdmissionLimiter(),
-		unauthenticated:     connTracker{byRemote: map[string]*trackedConn{}},
-		rejections:          newRejectionCounter(cfg.Metrics),
-		logLimiter:          logLimiter{windows: map[string]*logWindow{}},
-		metrics:             newSessionMetrics(cfg.Metrics),
-		unsupported:         newUnsupportedAgents(),
-		bySecret:            map[string]*session{},
-		sessionsPerIdentity: map[string]int{},
-		byProcess:           map[string]*session{},
-		byInstanceID:        map[string]*session{},
-		holders:             map[string]*session{},
-		wakeAssigner:        make(chan struct{}, 1),
+		cfg:                  cfg,
+		routeID:              routeForBridge(cfg.Bridge),
+		health:               health.NewServer(),
+		relays:               map[*relayHandle]bool{},
+		admission:            newAdmissionLimiter(),
+		unauthenticatedConns: connTracker{connsByRemoteAddr: map[string]*trackedConn{}},
+		rejections:           newRejectionCounter(cfg.Metrics),
+		logLimiter:           logLimiter{windows: map[string]*logWindow{}},
+		metrics:              newSessionMetrics(cfg.Metrics),
+		unsupportedAgents:    newUnsupportedAgents(),
+		sessionsBySecret:     map[string]*session{},
+		sessionsPerIdentity:  map[string]int{},
+		sessionsByProcess:    map[string]*session{},
+		sessionsByInstanceID: map[string]*session{},
+		cachingSessions:      map[string]*session{},
+		wakeAssigner:         make(chan struct{}, 1),
 	}
 	s.updateHealth()
 	cfg.Accounts.OnLeaving(s.RemoveAccount)
@@ -174,8 +174,8 @@ type Info struct {
 // Sessions returns the sessions that have received a Hello, oldest first.
 func (s *Service) Sessions() []Info {
 	s.mu.Lock()
-	all := make([]*session, 0, len(s.bySecret))
-	for _, sess := range s.bySecret {
+	all := make([]*session, 0, len(s.sessionsBySecret))
+	for _, sess := range s.sessionsBySecret {
 		all = append(all, sess)
 	}
 	s.mu.Unlock()
@@ -191,16 +191,16 @@ func (s *Service) Sessions() []Info {
 
 // Kinds returns the cache status of an account on this bridge. live holds the types whose rows and links match the
 // cluster, and pending holds the types that differ or have not been compared.
-func (s *Service) Kinds(account string) (live, pending []string) {
+func (s *Service) Kinds(account string) (synced, pending []string) {
 	s.mu.Lock()
-	sess := s.holders[account]
+	sess := s.cachingSessions[account]
 	s.mu.Unlock()
 	if sess == nil {
 		return nil, nil
 	}
-	live, pending = sess.kinds(account)
+	synced, pending = sess.typesBySyncState(account)
 	// After cache.policies is narrowed, the agent stops reporting the excluded types, so filter them out.
-	return s.cfg.Cache.FilterCachedTypes(account, live), s.cfg.Cache.FilterCachedTypes(account, pending)
+	return s.cfg.Cache.FilterCachedTypes(account, synced), s.cfg.Cache.FilterCachedTypes(account, pending)
 }
 
 // Drain asks every agent that has a session or a relayed stream on this bridge to reconnect. It waits until they have
@@ -210,17 +210,17 @@ func (s *Service) Drain(ctx context.Context, reason string) {
 	s.draining = true
 	s.updateHealth()
 	relays := slices.Collect(maps.Keys(s.relays))
-	all := make([]*session, 0, len(s.bySecret))
-	for _, sess := range s.bySecret {
+	all := make([]*session, 0, len(s.sessionsBySecret))
+	for _, sess := range s.sessionsBySecret {
 		all = append(all, sess)
 	}
 	s.mu.Unlock()
-	to := s.destinations()
+	to := s.listRedirectTargets()
 	for _, sess := range all {
 		sess.drain(to.next(), reason)
 	}
 	for _, r := range relays {
-		wake.Notify(r.drain)
+		wake.Notify(r.drainRequested)
 	}
 	for _, sess := range all {
 		select {
@@ -245,12 +245,12 @@ func (s *Service) Close() { s.streamWG.Wait() }
 
 // Session implements agentv1.AgentServiceServer.
 func (s *Service) Session(stream agentv1.AgentService_SessionServer) error {
-	id, err := s.identify(stream)
+	id, err := s.authenticate(stream)
 	if err != nil {
 		s.recordRejection(rejectedSession, remoteAddr(stream.Context()), err)
 		return authErrorToStatus(err)
 	}
-	s.unauthenticated.markAuthenticated(stream.Context())
+	s.unauthenticatedConns.markAuthenticated(stream.Context())
 	// Authenticate first, so that unauthenticated callers cannot use up the rate limit.
 	if err := s.admission.wait(stream.Context(), id.Subject()); err != nil {
 		return err
@@ -298,21 +298,21 @@ func (s *Service) rejectStream(ctx context.Context, err error) error {
 
 // registerProcess indexes a session by its agent process, and returns an older session of that process, if any. claimed
 // reports whether a session of another identity uses the same instance ID.
-func (s *Service) registerProcess(sess *session) (older *session, claimed bool) {
-	instanceID, process := sess.instanceID(), sess.process()
+func (s *Service) registerProcess(sess *session) (previous *session, idConflict bool) {
+	instanceID, process := sess.instanceID(), sess.processID()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	older = s.byProcess[process]
-	s.byProcess[process] = sess
-	if older == sess {
-		older = nil
+	previous = s.sessionsByProcess[process]
+	s.sessionsByProcess[process] = sess
+	if previous == sess {
+		previous = nil
 	}
-	first := s.byInstanceID[instanceID]
+	first := s.sessionsByInstanceID[instanceID]
 	if first == nil || first.identity.Subject() == sess.identity.Subject() {
-		s.byInstanceID[instanceID] = sess
-		return older, false
+		s.sessionsByInstanceID[instanceID] = sess
+		return previous, false
 	}
-	return older, true
+	return previous, true
 }
 
 // addSession registers a session, unless the bridge is draining or a session limit has been reached.
@@ -325,10 +325,10 @@ func (s *Service) addSession(sess *session) error {
 	}
 	if reason := s.sessionLimitReason(subject); reason != "" {
 		err := status.Error(codes.ResourceExhausted, reason)
-		s.recordRejection(rejectedSession, sess.remote, err)
+		s.recordRejection(rejectedSession, sess.remoteAddr, err)
 		return err
 	}
-	s.bySecret[sess.secret] = sess
+	s.sessionsBySecret[sess.secret] = sess
 	s.sessionsPerIdentity[subject]++
 	s.updateHealth()
 	return nil
@@ -349,18 +349,18 @@ func (s *Service) sessionLimitReason(subject string) string {
 
 // isFull reports whether the bridge has reached agents.maximumSessions. The caller holds s.mu.
 func (s *Service) isFull() bool {
-	return s.cfg.MaxSessions > 0 && len(s.bySecret) >= s.cfg.MaxSessions
+	return s.cfg.MaxSessions > 0 && len(s.sessionsBySecret) >= s.cfg.MaxSessions
 }
 
 func (s *Service) removeSession(sess *session) {
 	subject := sess.identity.Subject()
 	s.mu.Lock()
-	delete(s.bySecret, sess.secret)
+	delete(s.sessionsBySecret, sess.secret)
 	s.updateHealth()
 	if s.sessionsPerIdentity[subject]--; s.sessionsPerIdentity[subject] == 0 {
 		delete(s.sessionsPerIdentity, subject)
 	}
-	for _, index := range []map[string]*session{s.byProcess, s.byInstanceID} {
+	for _, index := range []map[string]*session{s.sessionsByProcess, s.sessionsByInstanceID} {
 		for name, o := range index {
 			if o == sess {
 				delete(index, name)

@@ -28,57 +28,57 @@ import (
 
 // session is the bridge's side of one agent connection.
 type session struct {
-	service   *Service
-	id        string
-	secret    string
-	identity  identity.Identity
-	remote    string
-	startedAt time.Time
-	stream    agentv1.AgentService_SessionServer
-	log       *slog.Logger
+	service    *Service
+	id         string
+	secret     string
+	identity   identity.Identity
+	remoteAddr string
+	startedAt  time.Time
+	stream     agentv1.AgentService_SessionServer
+	log        *slog.Logger
 
 	ctx    context.Context
 	cancel context.CancelFunc
 	// done is closed when run has returned.
 	done chan struct{}
 
-	wakeSession, wakeInventory chan struct{}
+	wakeSessionWriter, wakeInventoryWriter chan struct{}
 	// actorWorker runs the actor and notifierWorker runs the notifier. They start goroutines only on demand, because
 	// there are many sessions and most are idle.
-	actorWorker, notifierWorker *wake.Worker
-	actor                       *actor
+	actionWorker, notifierWorker *wake.Worker
+	actionRunner                 *actionRunner
 
-	mu      sync.Mutex
-	machine *link.Bridge
+	mu           sync.Mutex
+	stateMachine *link.Bridge
 	// actions is the actor's queue and notes is the notifier's queue. hangup is set once the state machine has ended
 	// the session.
 	actions []link.Action
-	notes   []link.Note
+	events  []link.Note
 	// unassigned queues the agent's reports about dynamic accounts for the notifier.
-	unassigned []*linkv1.Assigned
-	hangup     *link.Hangup
+	assignFailures []*linkv1.Assigned
+	hangup         *link.Hangup
 	// facts holds the latest facts of each account that has a write queued or in progress. A nil value means that
 	// nothing newer has arrived. unsavedFacts holds the accounts whose last write failed.
-	facts        map[string]*linkv1.Facts
-	unsavedFacts map[string]bool
+	pendingClusterInfo map[string]*linkv1.Facts
+	unsavedClusterInfo map[string]bool
 	// standby holds the accounts for which the session is on standby. grants holds, per account, the epoch of the
 	// holder that the session may displace. everAttached holds the accounts that the session has ever attached.
-	standby      map[string]bool
-	grants       map[string]uint64
-	everAttached map[string]bool
+	standbyAccounts map[string]bool
+	takeoverGrants  map[string]uint64
+	everAttached    map[string]bool
 	// draining is set when the agent is moving to another bridge or stopping. agentStopping is set only when it is
 	// stopping.
 	draining, agentStopping bool
 	agent                   *linkv1.Agent
 	helloHandled            bool
 	// declared maps each declared account to whether it was released when the registry evaluated it.
-	declared map[string]bool
+	declaredAccounts map[string]bool
 	// epochs holds the epoch of each attached account, and resyncs holds the requested resyncs in progress.
 	epochs  map[string]uint64
 	resyncs map[string]*resyncRequest
 	// groupsInSync records, per account, whether each cache group matches the cluster.
-	groupsInSync map[string]map[cats.Group]bool
-	accounts     map[string]bool
+	groupsInSync     map[string]map[cats.Group]bool
+	acceptedAccounts map[string]bool
 	// lastMetricsAt is when the agent's metrics were last accepted. metricsDropLogged is set once dropped metrics have
 	// been logged. Only the reader goroutine uses these fields.
 	lastMetricsAt     time.Time
@@ -89,28 +89,28 @@ type session struct {
 
 func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identity.Identity) (*session, error) {
 	sess := &session{
-		service:       s,
-		id:            newSecret()[:12],
-		secret:        newSecret() + routeSeparator + s.route,
-		identity:      id,
-		remote:        remoteAddr(stream.Context()),
-		startedAt:     time.Now(),
-		stream:        stream,
-		done:          make(chan struct{}),
-		accounts:      map[string]bool{},
-		groupsInSync:  map[string]map[cats.Group]bool{},
-		facts:         map[string]*linkv1.Facts{},
-		unsavedFacts:  map[string]bool{},
-		standby:       map[string]bool{},
-		grants:        map[string]uint64{},
-		everAttached:  map[string]bool{},
-		epochs:        map[string]uint64{},
-		resyncs:       map[string]*resyncRequest{},
-		wakeSession:   make(chan struct{}, 1),
-		wakeInventory: make(chan struct{}, 1),
+		service:             s,
+		id:                  newSecret()[:12],
+		secret:              newSecret() + routeSeparator + s.routeID,
+		identity:            id,
+		remoteAddr:          remoteAddr(stream.Context()),
+		startedAt:           time.Now(),
+		stream:              stream,
+		done:                make(chan struct{}),
+		acceptedAccounts:    map[string]bool{},
+		groupsInSync:        map[string]map[cats.Group]bool{},
+		pendingClusterInfo:  map[string]*linkv1.Facts{},
+		unsavedClusterInfo:  map[string]bool{},
+		standbyAccounts:     map[string]bool{},
+		takeoverGrants:      map[string]uint64{},
+		everAttached:        map[string]bool{},
+		epochs:              map[string]uint64{},
+		resyncs:             map[string]*resyncRequest{},
+		wakeSessionWriter:   make(chan struct{}, 1),
+		wakeInventoryWriter: make(chan struct{}, 1),
 	}
-	sess.actor = newActor(sess)
-	sess.actorWorker, sess.notifierWorker = &wake.Worker{Do: sess.actor.run},
+	sess.actionRunner = newActionRunner(sess)
+	sess.actionWorker, sess.notifierWorker = &wake.Worker{Do: sess.actionRunner.run},
 		&wake.Worker{Do: (&notifier{session: sess}).run}
 	sess.log = s.cfg.Log.With("session", sess.id)
 	sess.ctx, sess.cancel = context.WithCancel(stream.Context())
@@ -130,7 +130,7 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 		MaximumBody:     s.cfg.MaxBodyBytes,
 		Share:           s.windowBytes,
 	})
-	sess.machine = core
+	sess.stateMachine = core
 	return sess, err
 }
 
@@ -143,14 +143,14 @@ func linkID(account string, l *linkv1.Link) string {
 func (sess *session) run() error {
 	defer close(sess.done)
 	defer sess.cancel()
-	sess.service.clock.add(sess)
+	sess.service.ticker.add(sess)
 	sess.service.streamWG.Go(sess.readLoop)
 	err := sess.writeLoop()
 	sess.cancel()
-	sess.service.clock.remove(sess)
-	sess.actorWorker.Stop()
-	sess.actor.wg.Wait()
-	sess.step(func(now time.Time) { sess.machine.Lost(now, "the session stream was closed") })
+	sess.service.ticker.remove(sess)
+	sess.actionWorker.Stop()
+	sess.actionRunner.wg.Wait()
+	sess.step(func(now time.Time) { sess.stateMachine.Lost(now, "the session stream was closed") })
 	sess.notifierWorker.Stop()
 	sess.cleanUp()
 	return err
@@ -192,12 +192,12 @@ func (sess *session) cleanUp() {
 		r.Left(sess.id)
 	}
 	sess.mu.Lock()
-	accounts, stopping := sess.accounts, sess.agentStopping
-	sess.accounts = map[string]bool{}
+	accounts, stopping := sess.acceptedAccounts, sess.agentStopping
+	sess.acceptedAccounts = map[string]bool{}
 	sess.mu.Unlock()
 	sess.service.cfg.Directory.RemoveSession(sess.id)
 	if stopping {
-		sess.service.streamWG.Go(func() { sess.vacate(slices.Collect(maps.Keys(accounts))) })
+		sess.service.streamWG.Go(func() { sess.releaseFences(slices.Collect(maps.Keys(accounts))) })
 	}
 	code, reason := sess.closeReason()
 	sess.service.metrics.observeSessionEnd(code, time.Since(sess.startedAt))
@@ -214,7 +214,7 @@ func (sess *session) cleanUp() {
 // drain asks the agent to reconnect to the given addresses in order of preference, or to its configured address if
 // there are none.
 func (sess *session) drain(to []string, reason string) {
-	sess.step(func(now time.Time) { sess.machine.Drain(now, to, reason) })
+	sess.step(func(now time.Time) { sess.stateMachine.Drain(now, to, reason) })
 }
 
 // agentInfo returns the agent's description from its Hello, or nil before the Hello.
@@ -233,7 +233,7 @@ func (sess *session) instanceID() string {
 // process returns the bridge's ID for the agent process, which combines the self-reported instance ID with the
 // authenticated identity. With the instance ID alone, another agent could impersonate the process and receive its
 // operations.
-func (sess *session) process() string {
+func (sess *session) processID() string {
 	subjectHash := sha256.Sum256([]byte(sess.identity.Subject()))
 	instanceID := sess.instanceID()
 	if !safeInstanceID.MatchString(instanceID) {
@@ -252,7 +252,7 @@ func (sess *session) agentName() string {
 	return sess.agent.GetName()
 }
 
-func (sess *session) kinds(account string) (live, pending []string) {
+func (sess *session) typesBySyncState(account string) (synced, pending []string) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
 	complete := map[string]bool{}
@@ -263,14 +263,14 @@ func (sess *session) kinds(account string) (live, pending []string) {
 	}
 	for t, all := range complete {
 		if all {
-			live = append(live, t)
+			synced = append(synced, t)
 		} else {
 			pending = append(pending, t)
 		}
 	}
-	slices.Sort(live)
+	slices.Sort(synced)
 	slices.Sort(pending)
-	return live, pending
+	return synced, pending
 }
 
 func (sess *session) info() (Info, bool) {
@@ -280,8 +280,8 @@ func (sess *session) info() (Info, bool) {
 	if sess.agent == nil || link.Capability(sess.agent.GetCapability()) < link.Oldest {
 		return Info{}, false
 	}
-	i := Info{Session: sess.id, Remote: sess.remote, Agent: sess.agent, StartedAt: sess.startedAt}
-	i.Accounts = slices.Sorted(maps.Keys(sess.accounts))
+	i := Info{Session: sess.id, Remote: sess.remoteAddr, Agent: sess.agent, StartedAt: sess.startedAt}
+	i.Accounts = slices.Sorted(maps.Keys(sess.acceptedAccounts))
 	return i, true
 }
 

@@ -36,12 +36,12 @@ func (sess *session) readLoop() {
 				if sess.agent != nil {
 					sess.agent.Capability = hello.GetCapability()
 				}
-				sess.service.unsupported.observeHello(hello, sess.remote, now)
+				sess.service.unsupportedAgents.observeHello(hello, sess.remoteAddr, now)
 			}
 			if frame.GetGoodbye() != nil && !sess.draining {
 				sess.agentStopping = true // A drained agent also sends Goodbye, but is not stopping.
 			}
-			sess.machine.ReceivedSession(now, frame)
+			sess.stateMachine.ReceivedSession(now, frame)
 		})
 		sess.service.metrics.loops.reader.Since(start)
 	}
@@ -58,7 +58,7 @@ func (sess *session) tryBatchHeartbeat(heartbeat *linkv1.SessionUp) bool {
 	}
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	sess.machine.ReceivedSession(time.Now(), heartbeat)
+	sess.stateMachine.ReceivedSession(time.Now(), heartbeat)
 	return true
 }
 
@@ -69,7 +69,7 @@ func (sess *session) writeLoop() error {
 		frame := sess.nextSessionFrame()
 		if frame == nil {
 			select {
-			case <-sess.wakeSession:
+			case <-sess.wakeSessionWriter:
 				continue
 			case <-sess.ctx.Done():
 				return sess.flush(send)
@@ -94,7 +94,7 @@ func (sess *session) flush(send func(*linkv1.SessionDown) error) error {
 func (sess *session) nextSessionFrame() *linkv1.SessionDown {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
-	return sess.machine.NextSession()
+	return sess.stateMachine.NextSession()
 }
 
 // serveInventory moves frames between the inventory stream and the state machine.
@@ -108,18 +108,19 @@ func (sess *session) serveInventory(stream agentv1.AgentService_InventoryServer)
 				return
 			}
 			start := time.Now()
-			sess.step(func(now time.Time) { sess.machine.ReceivedInventory(now, frame) })
+			sess.step(func(now time.Time) { sess.stateMachine.ReceivedInventory(now, frame) })
 			sess.service.metrics.loops.reader.Since(start)
 		}
 	})
-	return sendLoop(sess.ctx, stream.Context(), sess.wakeInventory, sess.nextInventory, withCloseTimeout(sess,
-		stream.Send))
+	return sendLoop(sess.ctx, stream.Context(), sess.wakeInventoryWriter, sess.nextInventoryFrame,
+		withCloseTimeout(sess,
+			stream.Send))
 }
 
 // serveOperations moves frames between the operations stream and the router.
 func (sess *session) serveOperations(stream agentv1.AgentService_OperationsServer) error {
 	defer sess.cancel()
-	s := sess.service.cfg.Router.OpenStream(sess.id, sess.process())
+	s := sess.service.cfg.Router.OpenStream(sess.id, sess.processID())
 	s.OnIgnored, s.AgentName = sess.recordIgnoredOperation, sess.agentName()
 	relay := sess.service.metrics.loops.relay
 	// The session may have been cleaned up before it was opened in the router.
@@ -134,9 +135,9 @@ func (sess *session) serveOperations(stream agentv1.AgentService_OperationsServe
 			start := time.Now()
 			err = s.HandleFrame(frame)
 			sess.step(func(now time.Time) {
-				sess.machine.RecordActivity(now)
+				sess.stateMachine.RecordActivity(now)
 				if err != nil {
-					sess.machine.Close(now, linkv1.Close_CODE_PROTOCOL, err.Error(), 0)
+					sess.stateMachine.Close(now, linkv1.Close_CODE_PROTOCOL, err.Error(), 0)
 				}
 			})
 			relay.Since(start)

@@ -22,7 +22,7 @@ import (
 const (
 	maxUnauthenticatedBytes      = limits.UnauthenticatedBytes
 	maxTotalUnauthenticatedBytes = limits.TotalUnauthenticatedBytes
-	guaranteedBytes              = 16 << 10
+	guaranteedReadBytes          = 16 << 10
 	authenticationTimeout        = limits.AuthenticationTimeout
 	maxUnauthenticatedConns      = limits.UnauthenticatedConnections
 )
@@ -40,8 +40,8 @@ var errUnauthenticatedReadLimit = errors.New("the connection sent too much data 
 
 // connTracker tracks unauthenticated connections by remote address, and enforces their limits.
 type connTracker struct {
-	mu       sync.Mutex
-	byRemote map[string]*trackedConn
+	mu                sync.Mutex
+	connsByRemoteAddr map[string]*trackedConn
 	// Each connection is in either pending or healthCheckers. Both lists are ordered oldest first.
 	pending, healthCheckers list.List
 	// bytesRead is the number of bytes read from the pending connections.
@@ -55,14 +55,14 @@ type trackedConn struct {
 	tracker *connTracker
 	element *list.Element // In pending or healthCheckers; guarded by connTracker.mu.
 	// healthChecker is set when the connection moves to healthCheckers. connTracker.mu guards it.
-	healthChecker bool
-	closeTimer    *time.Timer
+	isHealthChecker bool
+	closeTimer      *time.Timer
 	// bytesRead is the number of bytes read before authentication. connTracker.mu guards it.
 	bytesRead     int
 	authenticated atomic.Bool
 	// untracked is closed when the connection authenticates or is closed.
-	untracked chan struct{}
-	once      sync.Once
+	untracked   chan struct{}
+	untrackOnce sync.Once
 }
 
 // trackingListener tracks connections as soon as they are accepted, so that their number never exceeds the limit.
@@ -89,7 +89,7 @@ func (s *connTracker) track(conn net.Conn) net.Conn {
 			_ = c.Close()
 		}
 	})
-	s.byRemote[conn.RemoteAddr().String()] = c
+	s.connsByRemoteAddr[conn.RemoteAddr().String()] = c
 	c.element = s.pending.PushBack(c)
 	var oldest *trackedConn
 	if s.pending.Len() > maxUnauthenticatedConns {
@@ -109,7 +109,7 @@ func (s *connTracker) markAuthenticated(ctx context.Context) {
 		return
 	}
 	s.mu.Lock()
-	c := s.byRemote[p.Addr.String()]
+	c := s.connsByRemoteAddr[p.Addr.String()]
 	s.mu.Unlock()
 	if c != nil {
 		c.authenticated.Store(true)
@@ -122,11 +122,11 @@ func (s *connTracker) markHealthChecker(ctx context.Context) {
 	s.mu.Lock()
 	var oldest *trackedConn
 	// From guaranteedBytes on, Read may be blocked, and only the connection's timer would unblock it.
-	if c := s.byRemote[remoteAddr(ctx)]; c != nil && !c.healthChecker && c.bytesRead < guaranteedBytes {
+	if c := s.connsByRemoteAddr[remoteAddr(ctx)]; c != nil && !c.isHealthChecker && c.bytesRead < guaranteedReadBytes {
 		c.closeTimer.Stop()
 		s.pending.Remove(c.element)
 		s.bytesRead -= c.bytesRead
-		c.healthChecker, c.element = true, s.healthCheckers.PushBack(c)
+		c.isHealthChecker, c.element = true, s.healthCheckers.PushBack(c)
 		if s.healthCheckers.Len() > maxHealthConnections {
 			oldest, _ = s.healthCheckers.Front().Value.(*trackedConn)
 			s.untrackLocked(oldest)
@@ -145,9 +145,9 @@ func (s *connTracker) untrack(c *trackedConn) {
 }
 
 func (s *connTracker) untrackLocked(c *trackedConn) {
-	c.once.Do(func() {
+	c.untrackOnce.Do(func() {
 		close(c.untracked)
-		if c.healthChecker {
+		if c.isHealthChecker {
 			s.healthCheckers.Remove(c.element)
 			return
 		}
@@ -155,8 +155,8 @@ func (s *connTracker) untrackLocked(c *trackedConn) {
 		s.pending.Remove(c.element)
 	})
 	c.closeTimer.Stop()
-	if remote := c.RemoteAddr().String(); s.byRemote[remote] == c {
-		delete(s.byRemote, remote)
+	if remote := c.RemoteAddr().String(); s.connsByRemoteAddr[remote] == c {
+		delete(s.connsByRemoteAddr, remote)
 	}
 }
 
@@ -168,7 +168,7 @@ func (s *connTracker) addBytesRead(c *trackedConn, n int) {
 	case <-c.untracked:
 	default:
 		c.bytesRead += n
-		if !c.healthChecker {
+		if !c.isHealthChecker {
 			s.bytesRead += n
 		}
 	}
@@ -178,9 +178,9 @@ func (s *connTracker) addBytesRead(c *trackedConn, n int) {
 func (s *connTracker) isAtReadLimit(c *trackedConn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !c.healthChecker {
+	if !c.isHealthChecker {
 		return c.bytesRead >= maxUnauthenticatedBytes || s.bytesRead >= maxTotalUnauthenticatedBytes &&
-			c.bytesRead >= guaranteedBytes
+			c.bytesRead >= guaranteedReadBytes
 	}
 	if c.bytesRead < maxUnauthenticatedBytes {
 		return false

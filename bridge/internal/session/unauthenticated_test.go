@@ -27,7 +27,7 @@ func (c *endlessConn) Close() error               { c.closed.Store(true); return
 
 func TestConnTracker_LimitsUnauthenticatedConnections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := connTracker{byRemote: map[string]*trackedConn{}}
+		s := connTracker{connsByRemoteAddr: map[string]*trackedConn{}}
 		buffer := make([]byte, 16<<10)
 		read := func(c net.Conn, n int) error {
 			for range n / len(buffer) {
@@ -79,15 +79,15 @@ func TestConnTracker_LimitsUnauthenticatedConnections(t *testing.T) {
 		time.Sleep(authenticationTimeout)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if len(s.byRemote) != 0 {
-			t.Errorf("%d connections are still tracked", len(s.byRemote))
+		if len(s.connsByRemoteAddr) != 0 {
+			t.Errorf("%d connections are still tracked", len(s.connsByRemoteAddr))
 		}
 	})
 }
 
 func TestConnTracker_LimitsTotalBytesWithoutBlockingAgents(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := connTracker{byRemote: map[string]*trackedConn{}}
+		s := connTracker{connsByRemoteAddr: map[string]*trackedConn{}}
 		var read atomic.Int64
 		buffer := make([]byte, 4<<10)
 		for i := range maxUnauthenticatedConns - 1 {
@@ -103,13 +103,13 @@ func TestConnTracker_LimitsTotalBytesWithoutBlockingAgents(t *testing.T) {
 			}()
 		}
 		synctest.Wait()
-		if limit := int64(maxTotalUnauthenticatedBytes + maxUnauthenticatedConns*(guaranteedBytes+
+		if limit := int64(maxTotalUnauthenticatedBytes + maxUnauthenticatedConns*(guaranteedReadBytes+
 			len(buffer))); read.Load() > limit {
 			t.Errorf("%d bytes were read of them, %d are the limit", read.Load(), limit)
 		}
 		agent := s.track(&endlessConn{remoteAddr: net.TCPAddr{IP: net.IPv4(10, 0, 0, 2), Port: 1}})
 		start := time.Now()
-		for range guaranteedBytes / len(buffer) {
+		for range guaranteedReadBytes / len(buffer) {
 			if _, err := agent.Read(buffer); err != nil || time.Since(start) > 0 {
 				t.Fatalf("an agent that comes now waits %s: %v", time.Since(start), err)
 			}

@@ -88,8 +88,8 @@ func commitBuckets(families []*dto.MetricFamily) map[float64]uint64 {
 func (s *Store) CommitLatencies() []CommitLatency {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := make([]CommitLatency, 0, len(s.commits))
-	for _, m := range s.commits {
+	list := make([]CommitLatency, 0, len(s.commitHistory))
+	for _, m := range s.commitHistory {
 		latency := CommitLatency{Minute: m.start, Median: m.quantile(0.5), P99: m.quantile(0.99)}
 		for _, n := range m.counts {
 			latency.Changes += n

@@ -48,16 +48,16 @@ var allowedRuntimeMetrics = []string{"process_resident_memory_bytes", "process_c
 // Store holds the metrics of agents. It is safe for concurrent use.
 type Store struct {
 	rejected, typeConflicts prometheus.Counter
-	limit                   int
+	maxAgents               int
 	now                     func() time.Time
 
 	mu sync.Mutex
 	// sessions holds the latest report of each session, by session ID.
-	sessions map[string]report
+	snapshots map[string]agentSnapshot
 	// sessionsPerIdentity counts the stored sessions of each identity.
 	sessionsPerIdentity map[string]int
 	// commits is the recent history of cache lag.
-	commits commitHistory
+	commitHistory commitHistory
 }
 
 // Agent identifies the sender of a metrics report.
@@ -67,7 +67,7 @@ type Agent struct {
 	Name, Identity string
 }
 
-type report struct {
+type agentSnapshot struct {
 	Agent
 	families []*dto.MetricFamily
 }
@@ -75,9 +75,9 @@ type report struct {
 // New returns an empty Store. If r is not nil, the store's own metrics are registered with it.
 func New(r prometheus.Registerer) *Store {
 	s := &Store{
-		limit:               maxAgents,
+		maxAgents:           maxAgents,
 		now:                 time.Now,
-		sessions:            map[string]report{},
+		snapshots:           map[string]agentSnapshot{},
 		sessionsPerIdentity: map[string]int{},
 		rejected: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead",
@@ -125,9 +125,9 @@ func (s *Store) Put(from Agent, text []byte) error {
 		accepted = append(accepted, f)
 	}
 	from.Name = sanitizeName(from.Name)
-	if !s.saveReport(report{from, accepted}) {
+	if !s.saveSnapshot(agentSnapshot{from, accepted}) {
 		s.rejected.Inc()
-		return fmt.Errorf("the bridge already stores metrics for the maximum of %d agents", s.limit)
+		return fmt.Errorf("the bridge already stores metrics for the maximum of %d agents", s.maxAgents)
 	}
 	if rejected > 0 {
 		s.rejected.Add(float64(rejected))
@@ -137,25 +137,25 @@ func (s *Store) Put(from Agent, text []byte) error {
 }
 
 // saveReport stores a report. It returns false if the store is full.
-func (s *Store) saveReport(h report) bool {
+func (s *Store) saveSnapshot(h agentSnapshot) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if before, ok := s.sessions[h.Session]; ok {
-		s.commits.add(s.now(), before.families, h.families)
+	if before, ok := s.snapshots[h.Session]; ok {
+		s.commitHistory.add(s.now(), before.families, h.families)
 	} else {
-		if len(s.sessions) >= s.limit && !s.evictFor(h.Identity) {
+		if len(s.snapshots) >= s.maxAgents && !s.tryEvictSession(h.Identity) {
 			return false
 		}
 		s.sessionsPerIdentity[h.Identity]++
 	}
-	s.sessions[h.Session] = h
+	s.snapshots[h.Session] = h
 	return true
 }
 
 // evictFor evicts a session of the identity that has the most, and reports whether it did. It evicts nothing unless
 // that identity has at least two sessions more than the given identity. The caller holds s.mu.
-func (s *Store) evictFor(identity string) bool {
-	if len(s.sessionsPerIdentity) == len(s.sessions) {
+func (s *Store) tryEvictSession(identity string) bool {
+	if len(s.sessionsPerIdentity) == len(s.snapshots) {
 		return false // Every identity has exactly one session.
 	}
 	largest := ""
@@ -167,7 +167,7 @@ func (s *Store) evictFor(identity string) bool {
 	if s.sessionsPerIdentity[largest] <= s.sessionsPerIdentity[identity]+1 {
 		return false
 	}
-	for session, h := range s.sessions {
+	for session, h := range s.snapshots {
 		if h.Identity == largest {
 			s.drop(session)
 			return true
@@ -234,11 +234,11 @@ func (s *Store) Drop(session string) {
 }
 
 func (s *Store) drop(session string) {
-	h, ok := s.sessions[session]
+	h, ok := s.snapshots[session]
 	if !ok {
 		return
 	}
-	delete(s.sessions, session)
+	delete(s.snapshots, session)
 	if s.sessionsPerIdentity[h.Identity]--; s.sessionsPerIdentity[h.Identity] == 0 {
 		delete(s.sessionsPerIdentity, h.Identity)
 	}
@@ -248,15 +248,15 @@ func (s *Store) drop(session string) {
 func (s *Store) AgentCount() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.sessions)
+	return len(s.snapshots)
 }
 
 // Gather implements prometheus.Gatherer. If two agents have the same name and identity, only one is included.
 func (s *Store) Gather() ([]*dto.MetricFamily, error) {
 	all := map[string]*dto.MetricFamily{}
-	reports := s.visibleReports()
-	types := majorityTypes(reports)
-	for _, h := range reports {
+	snapshots := s.visibleSnapshots()
+	types := majorityTypes(snapshots)
+	for _, h := range snapshots {
 		for _, f := range h.families {
 			t := types[f.GetName()]
 			if f.GetType() != t {
@@ -288,14 +288,14 @@ func (s *Store) Gather() ([]*dto.MetricFamily, error) {
 }
 
 // visibleReports returns the reports to expose, sorted by session ID and with unique agent names.
-func (s *Store) visibleReports() []report {
+func (s *Store) visibleSnapshots() []agentSnapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := slices.SortedFunc(maps.Values(s.sessions), func(a, b report) int {
+	list := slices.SortedFunc(maps.Values(s.snapshots), func(a, b agentSnapshot) int {
 		return cmp.Compare(a.Session, b.Session)
 	})
 	identitiesByName := map[string]map[string]bool{}
-	list = slices.DeleteFunc(list, func(h report) bool {
+	list = slices.DeleteFunc(list, func(h agentSnapshot) bool {
 		if identitiesByName[h.Name] == nil {
 			identitiesByName[h.Name] = map[string]bool{}
 		}
@@ -312,13 +312,13 @@ func (s *Store) visibleReports() []report {
 }
 
 // majorityTypes returns, for each metric name, the type that most identities report. The number of agents breaks ties.
-func majorityTypes(reports []report) map[string]dto.MetricType {
+func majorityTypes(snapshots []agentSnapshot) map[string]dto.MetricType {
 	type votes struct {
 		identities map[string]bool
 		agents     int
 	}
 	votesByName := map[string]map[dto.MetricType]*votes{}
-	for _, h := range reports {
+	for _, h := range snapshots {
 		for _, f := range h.families {
 			votesByType := votesByName[f.GetName()]
 			if votesByType == nil {

@@ -36,27 +36,27 @@ type Options struct {
 type Directory struct {
 	opts Options
 	// self is this bridge's row.
-	self     store.Bridge
-	failures *prometheus.CounterVec
-	busy     busy.Loop
+	self       store.Bridge
+	failures   *prometheus.CounterVec
+	loopMetric busy.Loop
 	// wakeWriter signals that this bridge's rows are out of date.
 	wakeWriter chan struct{}
 	// tableLock serializes refreshes and writes, because an older one could undo the result of a newer one.
 	tableLock chan struct{}
 	// stored is the last content read from the tables, and digest is its digest. tableLock guards both.
-	stored []store.Agent
-	digest string
+	storedAgents []store.Agent
+	storedDigest string
 
 	mu sync.Mutex
 	// local holds this bridge's sessions by ID, and localByAccount indexes them by account.
-	local          map[string]*session
-	localByAccount map[string]map[string]*session
+	localSessions  map[string]*localSession
+	localByAccount map[string]map[string]*localSession
 	// localRows is the last known stored state of this bridge's sessions, by session ID.
 	localRows map[string]storedSession
 	// otherBridges holds the other live bridges. remote holds their agents, and remoteByAccount indexes those by
 	// account.
 	otherBridges    []store.Bridge
-	remote          []store.Agent
+	remoteSessions  []store.Agent
 	remoteByAccount map[string][]*store.Agent
 	// cachedAgents caches the result of Agents. Every change resets it to nil.
 	cachedAgents []store.Agent
@@ -71,7 +71,7 @@ type Directory struct {
 }
 
 // session is an agent's session at this bridge.
-type session struct {
+type localSession struct {
 	agent    store.Agent
 	accounts map[string]bool
 	// close ends the session, so that the agent reconnects.
@@ -81,8 +81,8 @@ type session struct {
 // storedSession is a session's state in the database: whether fairlead_agent lists it, and its accounts in
 // fairlead_session.
 type storedSession struct {
-	listed   bool
-	accounts map[string]bool
+	hasAgentRow bool
+	accounts    map[string]bool
 }
 
 // New returns an empty Directory. Run populates it.
@@ -90,12 +90,12 @@ func New(opts Options) *Directory {
 	return &Directory{
 		opts:            opts,
 		self:            store.Bridge{Name: opts.Bridge, Version: opts.Version, Agents: opts.AgentsAddress},
-		failures:        newFailures(opts.Metrics),
-		busy:            newBusy(opts.Metrics),
+		failures:        newFailureCounter(opts.Metrics),
+		loopMetric:      newLoopMetric(opts.Metrics),
 		wakeWriter:      make(chan struct{}, 1),
 		tableLock:       make(chan struct{}, 1),
-		local:           map[string]*session{},
-		localByAccount:  map[string]map[string]*session{},
+		localSessions:   map[string]*localSession{},
+		localByAccount:  map[string]map[string]*localSession{},
 		localRows:       map[string]storedSession{},
 		remoteByAccount: map[string][]*store.Agent{},
 		lastServed:      map[string]time.Time{},
@@ -126,10 +126,10 @@ func (d *Directory) AddSession(id string, agent *linkv1.Agent, identity Identity
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.local[id] != nil {
+	if d.localSessions[id] != nil {
 		return
 	}
-	d.local[id] = &session{accounts: map[string]bool{}, close: closeSession, agent: store.Agent{
+	d.localSessions[id] = &localSession{accounts: map[string]bool{}, close: closeSession, agent: store.Agent{
 		Session:     id,
 		Bridge:      d.opts.Bridge,
 		Agent:       agent.GetName(),
@@ -150,13 +150,13 @@ func (d *Directory) AddSession(id string, agent *linkv1.Agent, identity Identity
 func (d *Directory) Serve(id, account string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s := d.local[id]
+	s := d.localSessions[id]
 	if s == nil || s.accounts[account] {
 		return
 	}
 	s.accounts[account] = true
 	if d.localByAccount[account] == nil {
-		d.localByAccount[account] = map[string]*session{}
+		d.localByAccount[account] = map[string]*localSession{}
 	}
 	d.localByAccount[account][id] = s
 	d.markChanged()
@@ -166,14 +166,14 @@ func (d *Directory) Serve(id, account string) {
 func (d *Directory) Withdraw(id, account string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if s := d.local[id]; s != nil && s.accounts[account] {
+	if s := d.localSessions[id]; s != nil && s.accounts[account] {
 		d.withdrawLocked(s, account)
 		d.markChanged()
 	}
 }
 
 // withdrawLocked is like Withdraw, but the caller holds d.mu.
-func (d *Directory) withdrawLocked(s *session, account string) {
+func (d *Directory) withdrawLocked(s *localSession, account string) {
 	delete(s.accounts, account)
 	if delete(d.localByAccount[account], s.agent.Session); len(d.localByAccount[account]) == 0 {
 		delete(d.localByAccount, account)
@@ -185,14 +185,14 @@ func (d *Directory) withdrawLocked(s *session, account string) {
 func (d *Directory) RemoveSession(id string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	s := d.local[id]
+	s := d.localSessions[id]
 	if s == nil {
 		return
 	}
 	for account := range s.accounts {
 		d.withdrawLocked(s, account)
 	}
-	delete(d.local, id)
+	delete(d.localSessions, id)
 	d.markChanged()
 }
 
@@ -222,8 +222,8 @@ func (d *Directory) Agents() []store.Agent {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.cachedAgents == nil {
-		d.cachedAgents = slices.Clone(d.remote)
-		for _, s := range d.local {
+		d.cachedAgents = slices.Clone(d.remoteSessions)
+		for _, s := range d.localSessions {
 			a := s.agent
 			a.Accounts = slices.Sorted(maps.Keys(s.accounts))
 			d.cachedAgents = append(d.cachedAgents, a)

@@ -54,7 +54,7 @@ func (d *Directory) Poll(ctx context.Context, interval time.Duration, name strin
 	defer ticker.Stop()
 	failing := false
 	for {
-		err := d.attempt(ctx, max(interval, attemptTimeout), name, f)
+		err := d.runWithTimeout(ctx, max(interval, attemptTimeout), name, f)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -73,13 +73,13 @@ func (d *Directory) Poll(ctx context.Context, interval time.Duration, name strin
 	}
 }
 
-func (d *Directory) attempt(ctx context.Context, timeout time.Duration, name string,
+func (d *Directory) runWithTimeout(ctx context.Context, timeout time.Duration, name string,
 	f func(context.Context) error) error {
 	attempt, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	start := time.Now()
 	err := f(attempt)
-	d.busy.Since(start)
+	d.loopMetric.Since(start)
 	if err != nil && ctx.Err() == nil {
 		d.failures.WithLabelValues(name).Inc()
 	}
@@ -91,7 +91,7 @@ func (d *Directory) attempt(ctx context.Context, timeout time.Duration, name str
 // that process's last heartbeat.
 func (d *Directory) register(ctx context.Context) bool {
 	for {
-		err := d.attempt(ctx, attemptTimeout, "bridges", func(ctx context.Context) error {
+		err := d.runWithTimeout(ctx, attemptTimeout, "bridges", func(ctx context.Context) error {
 			return d.opts.Store.RegisterBridge(ctx, d.self)
 		})
 		if err == nil {
@@ -141,13 +141,13 @@ func (d *Directory) Refresh(ctx context.Context) error {
 	}
 	start := time.Now()
 	bridges, err := d.opts.Store.Bridges(ctx)
-	before := d.digest
+	before := d.storedDigest
 	if err == nil {
 		err = d.readTables(ctx)
 	}
 	var closers []func(reason string)
 	if err == nil {
-		closers = d.applyRefresh(start, bridges, d.stored, d.digest != before)
+		closers = d.applyRefresh(start, bridges, d.storedAgents, d.storedDigest != before)
 	}
 	<-d.tableLock
 	for _, closeSession := range closers {
@@ -160,12 +160,12 @@ func (d *Directory) Refresh(ctx context.Context) error {
 // call sees a concurrent change.
 func (d *Directory) readTables(ctx context.Context) error {
 	digest, err := d.opts.Store.ConnectedAgentsDigest(ctx)
-	if err != nil || digest == d.digest {
+	if err != nil || digest == d.storedDigest {
 		return err
 	}
 	stored, err := d.opts.Store.ConnectedAgents(ctx)
 	if err == nil {
-		d.stored, d.digest = stored, digest
+		d.storedAgents, d.storedDigest = stored, digest
 	}
 	return err
 }
@@ -220,23 +220,23 @@ func (d *Directory) reindex(others []store.Bridge, agents []store.Agent) (closer
 	}
 	d.localRows = map[string]storedSession{}
 	d.generation++
-	d.cachedAgents, d.remote, d.remoteByAccount = nil, nil, map[string][]*store.Agent{}
+	d.cachedAgents, d.remoteSessions, d.remoteByAccount = nil, nil, map[string][]*store.Agent{}
 	for _, a := range agents {
 		address, isAlive := addresses[a.Bridge]
 		switch {
 		case a.Bridge == d.opts.Bridge:
 			d.localRows[a.Session] = storedSession{a.Listed, toSet(a.Accounts)}
-			if s := d.local[a.Session]; s != nil && a.Closing {
+			if s := d.localSessions[a.Session]; s != nil && a.Closing {
 				closers = append(closers, s.close)
 			}
 		case isAlive:
 			a.Address = address
-			d.remote = append(d.remote, a)
+			d.remoteSessions = append(d.remoteSessions, a)
 		}
 	}
-	for i := range d.remote {
-		for _, account := range d.remote[i].Accounts {
-			d.remoteByAccount[account] = append(d.remoteByAccount[account], &d.remote[i])
+	for i := range d.remoteSessions {
+		for _, account := range d.remoteSessions[i].Accounts {
+			d.remoteByAccount[account] = append(d.remoteByAccount[account], &d.remoteSessions[i])
 		}
 	}
 	return closers
@@ -259,7 +259,7 @@ func (d *Directory) runWriter(ctx context.Context) error {
 			return nil
 		case <-d.wakeWriter:
 		}
-		if err := d.attempt(ctx, attemptTimeout, "sessions", d.writeRows); err != nil && ctx.Err() == nil {
+		if err := d.runWithTimeout(ctx, attemptTimeout, "sessions", d.writeRows); err != nil && ctx.Err() == nil {
 			d.opts.Log.Debug("failed to store sessions", "error", err)
 		}
 	}
@@ -274,10 +274,10 @@ type staleRows struct {
 
 // diffRows returns the missing and the stale rows for this bridge's sessions. The caller holds d.mu.
 func (d *Directory) diffRows() (put []store.Agent, stale []staleRows) {
-	for id, s := range d.local {
+	for id, s := range d.localSessions {
 		stored := d.localRows[id]
 		missing, extra := setDifference(s.accounts, stored.accounts), setDifference(stored.accounts, s.accounts)
-		if !stored.listed || len(missing) > 0 {
+		if !stored.hasAgentRow || len(missing) > 0 {
 			a := s.agent
 			a.Accounts = missing
 			put = append(put, a)
@@ -287,7 +287,7 @@ func (d *Directory) diffRows() (put []store.Agent, stale []staleRows) {
 		}
 	}
 	for id, stored := range d.localRows {
-		if d.local[id] == nil {
+		if d.localSessions[id] == nil {
 			stale = append(stale, staleRows{id, slices.Collect(maps.Keys(stored.accounts)), true})
 		}
 	}
@@ -310,7 +310,7 @@ func (d *Directory) writeRows(ctx context.Context) error {
 		return err
 	}
 	defer func() { <-d.tableLock }()
-	d.digest = "" // Force the next read, because a restore could revert the tables to the old digest.
+	d.storedDigest = "" // Force the next read, because a restore could revert the tables to the old digest.
 	d.mu.Lock()
 	put, stale := d.diffRows()
 	d.mu.Unlock()
@@ -351,7 +351,7 @@ func (d *Directory) writeRows(ctx context.Context) error {
 	return nil
 }
 
-func newBusy(r prometheus.Registerer) busy.Loop {
+func newLoopMetric(r prometheus.Registerer) busy.Loop {
 	l := busy.New("fairlead_bridge", "directory")
 	if r != nil {
 		r.MustRegister(l)
@@ -360,7 +360,7 @@ func newBusy(r prometheus.Registerer) busy.Loop {
 }
 
 // newFailures returns the counter of failed database reads and writes.
-func newFailures(r prometheus.Registerer) *prometheus.CounterVec {
+func newFailureCounter(r prometheus.Registerer) *prometheus.CounterVec {
 	v := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Namespace: "fairlead",
 		Subsystem: "bridge",

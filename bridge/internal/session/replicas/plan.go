@@ -25,7 +25,7 @@ func (a Account) sortedReplicas() []string {
 }
 
 // separator joins instance IDs into a group key.
-const separator = "\x00"
+const groupKeySeparator = "\x00"
 
 // Move assigns the caching of an account to a process.
 type Move struct {
@@ -36,18 +36,18 @@ type Move struct {
 
 // Plan returns the required moves, sorted by account name. isSettled reports whether a process has been connected long
 // enough to take accounts from other processes.
-func Plan(accounts []Account, isSettled func(instance string) bool) []Move {
+func Plan(accounts []Account, canTakeOver func(instance string) bool) []Move {
 	// A replica that may soon receive reserved accounts takes none from its peers: they would have to move back.
-	expecting := map[string]bool{}
+	mayInherit := map[string]bool{}
 	for _, a := range accounts {
 		if a.Reserved {
 			for _, r := range a.Replicas {
-				expecting[r] = true
+				mayInherit[r] = true
 			}
 		}
 	}
-	p := planner{load: map[string]int{}, groups: map[string]*group{},
-		isSettled: func(instance string) bool { return !expecting[instance] && isSettled(instance) }}
+	p := planner{accountCounts: map[string]int{}, groups: map[string]*replicaGroup{},
+		canTakeOver: func(instance string) bool { return !mayInherit[instance] && canTakeOver(instance) }}
 	vacant := map[string][]Account{}
 	previousHolder := map[string]string{}
 	for _, a := range accounts {
@@ -58,7 +58,7 @@ func Plan(accounts []Account, isSettled func(instance string) bool) []Move {
 			previousHolder[a.Name] = a.Holder
 			p.assign(a, a.Holder)
 		} else {
-			key := strings.Join(a.sortedReplicas(), separator)
+			key := strings.Join(a.sortedReplicas(), groupKeySeparator)
 			vacant[key] = append(vacant[key], a)
 		}
 	}
@@ -82,27 +82,27 @@ func Plan(accounts []Account, isSettled func(instance string) bool) []Move {
 
 // planner holds the assignment while it is being computed.
 type planner struct {
-	load      map[string]int
-	groups    map[string]*group
-	isSettled func(string) bool
+	accountCounts map[string]int
+	groups        map[string]*replicaGroup
+	canTakeOver   func(string) bool
 }
 
 // group is a set of accounts that have the same replicas.
-type group struct {
+type replicaGroup struct {
 	replicas         []string
 	accountsByHolder map[string][]string
 }
 
 func (p *planner) assign(a Account, holder string) {
 	replicas := a.sortedReplicas()
-	key := strings.Join(replicas, separator)
+	key := strings.Join(replicas, groupKeySeparator)
 	g := p.groups[key]
 	if g == nil {
-		g = &group{replicas: replicas, accountsByHolder: map[string][]string{}}
+		g = &replicaGroup{replicas: replicas, accountsByHolder: map[string][]string{}}
 		p.groups[key] = g
 	}
 	g.accountsByHolder[holder] = append(g.accountsByHolder[holder], a.Name)
-	p.load[holder]++
+	p.accountCounts[holder]++
 }
 
 // assignVacant assigns vacant accounts that have the same replicas to the least loaded of those replicas. It first
@@ -113,14 +113,14 @@ func (p *planner) assignVacant(vacant []Account) {
 	quota := map[string]int{}
 	for range vacant {
 		leastLoaded := slices.MinFunc(replicas, func(x, y string) int {
-			return cmp.Or(cmp.Compare(p.load[x]+quota[x], p.load[y]+quota[y]), cmp.Compare(x, y))
+			return cmp.Or(cmp.Compare(p.accountCounts[x]+quota[x], p.accountCounts[y]+quota[y]), cmp.Compare(x, y))
 		})
 		quota[leastLoaded]++
 	}
 	slices.SortFunc(vacant, func(a, b Account) int { return cmp.Compare(a.Name, b.Name) })
 	for _, a := range vacant {
 		to := slices.MaxFunc(slices.Sorted(maps.Keys(quota)), func(x, y string) int {
-			return cmp.Compare(weight(a.Name, x), weight(a.Name, y))
+			return cmp.Compare(rendezvousScore(a.Name, x), rendezvousScore(a.Name, y))
 		})
 		p.assign(a, to)
 		if quota[to]--; quota[to] == 0 {
@@ -136,7 +136,8 @@ func (p *planner) rebalance() {
 		moved = false
 		for _, key := range keys {
 			g := p.groups[key]
-			if from, to := p.pickTransfer(g, g.counts()); from == "" || p.load[from]-p.load[to] <= p.tolerance(g) {
+			if from, to := p.pickTransfer(g, g.countsByHolder()); from == "" ||
+				p.accountCounts[from]-p.accountCounts[to] <= p.maxImbalance(g) {
 				continue
 			}
 			p.rebalanceGroup(g)
@@ -147,34 +148,34 @@ func (p *planner) rebalance() {
 
 // rebalanceGroup balances one group. It first decides how many accounts move between each pair of replicas, and then
 // which.
-func (p *planner) rebalanceGroup(g *group) {
+func (p *planner) rebalanceGroup(g *replicaGroup) {
 	flow := map[[2]string]int{}
-	counts := g.counts()
+	counts := g.countsByHolder()
 	for {
 		from, to := p.pickTransfer(g, counts)
-		if from == "" || p.load[from]-p.load[to] < 2 {
+		if from == "" || p.accountCounts[from]-p.accountCounts[to] < 2 {
 			break
 		}
 		flow[[2]string{from, to}]++
-		p.load[from]--
+		p.accountCounts[from]--
 		counts[from]--
-		p.load[to]++
+		p.accountCounts[to]++
 		counts[to]++
 	}
 	transfers := slices.SortedFunc(maps.Keys(flow), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) })
 	for _, transfer := range transfers {
-		g.move(transfer[0], transfer[1], flow[transfer])
+		g.moveAccounts(transfer[0], transfer[1], flow[transfer])
 	}
 }
 
 // pickTransfer returns the most loaded replica that holds an account of the group, and the least loaded replica that
 // may receive one. from is empty if there is no such pair.
-func (p *planner) pickTransfer(g *group, counts map[string]int) (from, to string) {
+func (p *planner) pickTransfer(g *replicaGroup, counts map[string]int) (from, to string) {
 	for _, r := range g.replicas {
-		if counts[r] > 0 && (from == "" || p.load[r] > p.load[from]) {
+		if counts[r] > 0 && (from == "" || p.accountCounts[r] > p.accountCounts[from]) {
 			from = r
 		}
-		if p.isSettled(r) && (to == "" || p.load[r] < p.load[to]) {
+		if p.canTakeOver(r) && (to == "" || p.accountCounts[r] < p.accountCounts[to]) {
 			to = r
 		}
 	}
@@ -186,15 +187,15 @@ func (p *planner) pickTransfer(g *group, counts map[string]int) (from, to string
 
 // tolerance returns the load difference that is accepted. Without it, every added or removed account and every brief
 // disconnect would cause a move.
-func (p *planner) tolerance(g *group) int {
+func (p *planner) maxImbalance(g *replicaGroup) int {
 	sum := 0
 	for _, r := range g.replicas {
-		sum += p.load[r]
+		sum += p.accountCounts[r]
 	}
 	return max(1, sum/len(g.replicas)/20)
 }
 
-func (g *group) counts() map[string]int {
+func (g *replicaGroup) countsByHolder() map[string]int {
 	counts := map[string]int{}
 	for r, held := range g.accountsByHolder {
 		counts[r] = len(held)
@@ -203,11 +204,11 @@ func (g *group) counts() map[string]int {
 }
 
 // move transfers the n accounts with the highest weight for the receiver, so that every bridge picks the same accounts.
-func (g *group) move(from, to string, n int) {
+func (g *replicaGroup) moveAccounts(from, to string, n int) {
 	held := g.accountsByHolder[from]
 	weights := make(map[string]uint64, len(held))
 	for _, name := range held {
-		weights[name] = weight(name, to)
+		weights[name] = rendezvousScore(name, to)
 	}
 	slices.SortFunc(held, func(a, b string) int {
 		return cmp.Or(cmp.Compare(weights[b], weights[a]), cmp.Compare(a, b))
@@ -217,7 +218,7 @@ func (g *group) move(from, to string, n int) {
 }
 
 // weight returns the rendezvous hashing score of an account for a process.
-func weight(account, instance string) uint64 {
+func rendezvousScore(account, instance string) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(account + "\x00" + instance)) // Writing to a hash never fails.
 	// The last input bytes barely affect FNV's high bits, so mix the hash.
