@@ -15,7 +15,7 @@ import (
 // maxConcurrentActions limits the concurrent database reads, attaches and sweeps of one session.
 const maxConcurrentActions = 4
 
-// actor runs the actions that a session's state machine requests.
+// actionRunner runs the actions that a session's state machine requests.
 type actionRunner struct {
 	session *session
 	// hasDeclaredAccounts is true once the agent has declared an account.
@@ -117,7 +117,7 @@ func (a *actionRunner) startAction(action link.Action) {
 
 func (a *actionRunner) cache() *cache.Writer { return a.session.service.cfg.Cache }
 
-// runAsync waits for a free slot and then runs f in a goroutine that the actor owns.
+// runAsync runs f in a goroutine that a.wg tracks. It blocks while maxConcurrentActions are already running.
 func (a *actionRunner) runAsync(f func(ctx context.Context)) {
 	select {
 	case a.semaphore <- struct{}{}:
@@ -130,9 +130,9 @@ func (a *actionRunner) runAsync(f func(ctx context.Context)) {
 	})
 }
 
-// write submits a batch to the cache writer. The writer's queue is bounded, so blocking here propagates backpressure
-// from the database to the agent. If the commit completes after the session has ended, the state machine ignores the
-// result.
+// submitWrite submits a batch to the cache writer. The writer's queue is bounded, so blocking here propagates
+// backpressure from the database to the agent. If the commit completes after the session has ended, the state machine
+// ignores the result.
 func (a *actionRunner) submitWrite(act link.Write) {
 	done := func(r cache.Result) {
 		a.session.step(func(now time.Time) {
@@ -187,7 +187,8 @@ func (a *actionRunner) registerAccounts(ctx context.Context, act link.Declare) {
 	}
 	sess.registerInDirectory()
 	sess.publishDeclaredAccounts(act.Accounts)
-	// Record the state before the registry responds, so that a concurrent change triggers another evaluation.
+	// Record which accounts are released before calling the registry. If an account is released or resumed during the
+	// call, reevaluateStaleSessions sees the difference and evaluates the account again.
 	sess.recordDeclaredAccounts(act.Accounts, cfg.Accounts.Released())
 	verdicts, err := cfg.Accounts.Declare(ctx, act.Agent, sess.identity, cfg.Dynamic, act.Accounts)
 	if err == nil {
@@ -206,7 +207,8 @@ func (a *actionRunner) registerAccounts(ctx context.Context, act link.Declare) {
 	sess.step(func(now time.Time) { sess.stateMachine.DeclareDone(now, verdicts, err) })
 }
 
-// saveFacts stores an account's facts sequentially until no newer facts are pending.
+// saveClusterInfo writes an account's pending cluster info to the registry. It repeats while newer cluster info
+// arrives.
 func (a *actionRunner) saveClusterInfo(ctx context.Context, account string) {
 	for f := a.session.takeClusterInfo(account); f != nil; f = a.session.takeClusterInfo(account) {
 		if err := a.session.service.cfg.Accounts.SetFacts(ctx, f); err != nil {
@@ -219,8 +221,8 @@ func (a *actionRunner) saveClusterInfo(ctx context.Context, account string) {
 	}
 }
 
-// deleteLeftovers deletes the group's rows that Clouddriver's polling wrote before the account had an agent. It runs
-// once the agent's own rows are complete.
+// deletePolledRows deletes the rows that Clouddriver's polling wrote before the account had an agent. It runs for one
+// row group, after the agent's own rows in that row group are complete.
 func (a *actionRunner) deletePolledRows(ctx context.Context, n link.Note) {
 	deleted, err := a.cache().SweepLeftovers(ctx, store.Fence{
 		Account: n.Account,

@@ -13,9 +13,11 @@ import (
 )
 
 // New sessions are rate limited. When a bridge fails or all bridges restart, all agents reconnect at the same time, and
-// each queries the database for all of its accounts. An agent that would wait longer than admissionTimeout is rejected
-// and retries after its own backoff. All agents of an installation may share an identity, so one identity may use most
-// of the rate. It never gets the whole rate, so that an agent in a reconnect loop cannot starve the others.
+// each new session queries the database for all of its accounts. An agent that would wait longer than admissionTimeout
+// is rejected and retries after its own backoff.
+//
+// The limit per identity is close to the total limit, because all agents of an installation may share one identity. It
+// is lower than the total limit, so that an agent in a reconnect loop cannot starve the others.
 const (
 	maxSessionRate            = limits.SessionRate
 	maxSessionRatePerIdentity = limits.SessionRatePerIdentity

@@ -11,11 +11,12 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// This file detects external changes to application rows. When one account no longer has an application, Clouddriver
-// deletes that application's rows for all accounts. Instead of thousands of agents comparing these rows every few
-// seconds, the bridge checks them with a few queries and requests a comparison only where they have changed.
+// This file detects application rows that Clouddriver has changed. When one account no longer has an application,
+// Clouddriver deletes that application's rows for all accounts. It would be too expensive for thousands of agents to
+// compare these rows every few seconds. The bridge therefore reads the rows' digests with a few queries, and requests a
+// comparison only for the accounts whose digest has changed.
 
-// checkApplications requests a comparison for each account whose application rows have changed since they were last
+// checkApplicationRows requests a comparison for each account whose application rows have changed since they were last
 // compared.
 func (s *Service) checkApplicationRows(ctx context.Context) error {
 	s.mu.Lock()

@@ -10,17 +10,19 @@ import (
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// This file distributes accounts among their replicas (see package replicas). Each bridge acts only on its own standby
-// sessions, and attaches the accounts that the plan assigns to them. A vacant account is attached if the database
-// confirms that it is vacant. Any other account is attached only if its fence still has the epoch on which the plan was
-// based. If the fence has changed, another bridge acted first, and the session stays on standby. Bridges therefore need
-// no coordination, and a brief disagreement costs only an attach.
+// This file distributes accounts among their replicas, following the plan that package replicas computes. Each bridge
+// attaches accounts only to its own standby sessions.
+//
+// An account is vacant if no connected agent caches it. A vacant account is attached only if the database confirms that
+// it is vacant. Any other account is attached only if its epoch has not changed since the plan was computed. A changed
+// epoch means that another bridge acted first, and the session then stays on standby. Bridges therefore need no
+// coordination. If their plans briefly differ, the only cost is an extra attach.
 
 const (
 	// assignInterval is how often a plan is computed while sessions are on standby.
 	assignInterval = 2 * time.Second
-	// fallbackDelay is how long a vacant account waits for its planned replica before any standby replica may attach
-	// it.
+	// fallbackAttachDelay is how long a vacant account waits for its planned replica. After that, any standby replica
+	// may attach the account.
 	fallbackAttachDelay = 5 * time.Second
 	// processRetention is how long a disconnected process is remembered. If it reconnects later, it counts as new.
 	processRetention = time.Minute
@@ -29,10 +31,10 @@ const (
 // assigner holds the state that is carried from one plan to the next. Only Service.runAssigner uses it.
 type assigner struct {
 	service *Service
-	// vacantSince records since when each account has been without a connected holder.
+	// vacantSince maps each vacant account to the time at which it became vacant.
 	vacantSince map[string]time.Time
-	// serving holds the sessions that serve each account at the directory's generation. It was last confirmed at
-	// refreshedAt.
+	// sessionsByAccount is a copy of the directory's sessions, taken at directoryGeneration. refreshedAt is when the
+	// copy was last checked against the directory.
 	sessionsByAccount   map[string][]*store.Agent
 	directoryGeneration uint64
 	refreshedAt         time.Time
@@ -62,8 +64,8 @@ func (s *Service) runAssigner(ctx context.Context) {
 	}
 }
 
-// reconcile computes and applies one plan. It returns the delay until reserved accounts need another plan, or 0 if no
-// account is reserved.
+// reconcile computes and applies one plan. If accounts are reserved for disconnected agents, it returns the time until
+// the last reservation expires. Otherwise it returns 0.
 func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Duration) {
 	as.refreshSessions(now)
 	serving := as.sessionsByAccount
@@ -116,10 +118,11 @@ func (as *assigner) reconcile(ctx context.Context, now time.Time) (wait time.Dur
 	return wait
 }
 
-// refreshServing reloads which sessions serve which accounts, but only if the directory has changed. There are
-// thousands of accounts, and they often stay unchanged for hours.
+// refreshSessions reloads sessionsByAccount, but only if the directory has changed. There are thousands of accounts,
+// and they often stay unchanged for hours.
 func (as *assigner) refreshSessions(now time.Time) {
-	// Read the generation first, so that the next call sees a concurrent change.
+	// Read the generation before the sessions. If the directory changes between the two reads, the next refresh sees a
+	// newer generation and reloads the sessions.
 	generation := as.service.cfg.Directory.Generation()
 	if as.sessionsByAccount == nil || generation != as.directoryGeneration {
 		as.sessionsByAccount, as.directoryGeneration = as.service.cfg.Directory.SessionsByAccount(), generation
@@ -155,8 +158,8 @@ func (as *assigner) trackProcesses(now time.Time) {
 	}
 }
 
-// remainingGrace returns how much longer an account stays reserved for its holder. Only that process can resume without
-// a resync.
+// remainingGracePeriod returns how much longer an account stays reserved for the disconnected process that last cached
+// it. The account is reserved because only that process can resume caching without a resync.
 func (as *assigner) remainingGracePeriod(a replicas.Account, now time.Time) time.Duration {
 	since, known := as.vacantSince[a.Name]
 	if !known {
@@ -169,8 +172,9 @@ func (as *assigner) remainingGracePeriod(a replicas.Account, now time.Time) time
 	return as.service.cfg.GracePeriod - now.Sub(since)
 }
 
-// assignOrphans attaches the accounts that the plan misses: vacant accounts that their planned replica did not attach,
-// and accounts held by an ended session of the same process.
+// assignOrphans attaches two kinds of accounts that the plan does not cover:
+//   - vacant accounts that the planned replica did not attach in time
+//   - accounts whose fence belongs to an ended session of the standby session's own process
 func (as *assigner) assignOrphans(standby map[string][]*session, serving map[string][]*store.Agent,
 	fences map[string]store.Fence, now time.Time) {
 	for account, sessions := range standby {
@@ -219,12 +223,12 @@ func (s *Service) standbySessions() map[string][]*session {
 	return list
 }
 
-// vacateTimeout bounds the write that releases a stopped process's accounts. If the write fails, other replicas wait
-// for the grace period, as after any disconnect.
+// releaseFencesTimeout bounds the write that releases a stopped process's accounts. If the write fails, other replicas
+// wait for the grace period, as after any disconnect.
 const releaseFencesTimeout = 3 * time.Second
 
-// vacate releases the accounts of a process that has shut down cleanly, so that other replicas need not wait for the
-// grace period.
+// releaseFences releases the accounts of a process that has shut down cleanly, so that other replicas need not wait for
+// the grace period.
 func (sess *session) releaseFences(accounts []string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(sess.ctx), releaseFencesTimeout)
 	defer cancel()

@@ -14,20 +14,21 @@ import (
 // that the agents' Service does not select (-ro, -caching).
 
 const (
-	// balanceInterval is how often sessions are counted. Each round drains up to moveBatchSize sessions, or a quarter
-	// of the bridge's share if that is more.
+	// balanceInterval is the time between two balancing rounds. Each round drains up to drainBatchSize sessions, or a
+	// quarter of the average number of sessions per bridge if that is more.
 	balanceInterval = 5 * time.Second
 	drainBatchSize  = 20
-	// maxRebalanceDelay caps the backoff that applies when drained agents reconnect to this bridge, which means that
-	// nothing distributes connections.
+	// maxRebalanceDelay caps the backoff between rounds that drain sessions. The backoff grows when drained agents
+	// reconnect to this same bridge, because then no load balancer is distributing the connections.
 	maxRebalanceDelay = 30 * time.Minute
-	// reconnectDelay is how long to wait before checking where a drained agent has reconnected.
+	// reconnectCheckDelay is how long to wait before checking where a drained agent has reconnected.
 	reconnectCheckDelay = 15 * time.Second
-	// maxEmptyRounds is the number of rounds in which a bridge may receive no agent before it is excluded. One round is
-	// not enough: if three agents are drained to two bridges, the second bridge gets none in one case out of eight.
+	// maxEmptyRounds is the number of rounds after which a bridge that has received no agent is excluded from
+	// balancing. One round is not enough: if three agents are drained to two bridges, the second bridge gets none in
+	// one case out of eight.
 	maxEmptyRounds = 3
-	// More than surgeThreshold new sessions in one round suspend balancing for surgeCooldownRounds, because with a busy
-	// database the sessions of other bridges appear up to 10 s late.
+	// If more than surgeThreshold sessions open in one round, balancing pauses for surgeCooldownRounds. The counts are
+	// unreliable during such a surge, because a busy database shows the sessions of other bridges up to 10 s late.
 	surgeThreshold      = 20
 	surgeCooldownRounds = 3
 )
@@ -69,7 +70,8 @@ func (c *surgeDetector) observe(total int, moving bool) bool {
 // balancer drains excess sessions. Only Service.runBalancer uses it.
 type balancer struct {
 	service *Service
-	// movedAt holds when each agent process was drained, until checkMoves has seen where it reconnected.
+	// drainedAt maps an agent's instance ID to the time at which its session was drained. checkDrainedAgents removes
+	// the entry.
 	drainedAt   map[string]time.Time
 	lastDrainAt time.Time
 	backoff     time.Duration
@@ -78,12 +80,12 @@ type balancer struct {
 	surge       surgeDetector
 }
 
-// emptyRoundCounter counts, for each other bridge without sessions, the rounds in which agents were drained and none of
-// them connected to that bridge.
+// emptyRoundCounter maps the name of a bridge without sessions to its number of empty rounds. A round is empty for a
+// bridge if agents were drained and none of them connected to that bridge.
 type emptyRoundCounter map[string]int
 
-// recordRound counts a round, given the session counts of the other bridges after that round. It returns the newly
-// excluded bridges.
+// recordRound updates the counters after a round. loads holds the number of sessions on each other bridge. It returns
+// the bridges that have just reached maxEmptyRounds.
 func (f emptyRoundCounter) recordRound(loads map[string]int) (excluded []string) {
 	for name := range f {
 		if _, ok := loads[name]; !ok {
@@ -102,7 +104,7 @@ func (f emptyRoundCounter) recordRound(loads map[string]int) (excluded []string)
 	return excluded
 }
 
-// eligibleBridges returns the number of bridges that share the load, including this bridge.
+// countEligibleBridges returns the number of bridges that share the load, including this bridge.
 func (f emptyRoundCounter) countEligibleBridges(loads map[string]int) int {
 	n := 1
 	for name, sessions := range loads {
@@ -158,8 +160,9 @@ func (b *balancer) rebalance(now time.Time) {
 	b.service.cfg.Log.Info("moving agents to bridges that have fewer agents", "agents", n, "total", len(local))
 }
 
-// checkMoves adjusts the backoff according to where the agents drained at least reconnectDelay ago have reconnected. It
-// reports whether there were any such agents.
+// checkDrainedAgents checks where drained agents have reconnected, and increases the backoff if most of them returned
+// to this bridge. It skips agents that were drained less than reconnectCheckDelay ago. It reports whether it checked
+// any agent.
 func (b *balancer) checkDrainedAgents(local []*session, now time.Time) bool {
 	if len(b.drainedAt) == 0 {
 		return false

@@ -38,7 +38,8 @@ func (s *Service) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-changed:
-			// While thousands of agents connect, the registry changes constantly, and each pass visits every session.
+			// Batch registry changes. The registry changes constantly while thousands of agents connect, and each
+			// iteration of this loop visits every session.
 			if backoff.Sleep(ctx, registryDebounceDelay) != nil {
 				return nil
 			}
@@ -50,10 +51,12 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// RemoveAccount withdraws an account that is being removed from all sessions. A released account stays declared and is
-// rejected instead, because its agent declares it only once and resuming the account must be able to reevaluate it. An
-// account that was rejected because its name belongs to another cluster also stays declared, because the name is about
-// to become available.
+// RemoveAccount withdraws an account from all sessions when the account is removed. In two cases the session keeps the
+// agent's declaration of the account:
+//   - The account was released to Clouddriver. It is rejected instead, so that it can be evaluated again when it is
+//     resumed. The agent would not declare it a second time.
+//   - The declaration was rejected because the name belonged to another cluster. That name is about to become
+//     available.
 func (s *Service) RemoveAccount(account string) {
 	_, released := s.cfg.Accounts.Released()[account]
 	entry, _ := s.cfg.Accounts.Get(account)
@@ -119,9 +122,11 @@ func (s *Service) allSessions() []*session {
 	return list
 }
 
-// reevaluateStale reevaluates the accounts of sessions whose verdicts are out of date. A verdict is out of date if the
-// account was released or resumed, if a declared account is missing from the registry (for example after a database
-// restore), or if its name is no longer bound to another cluster.
+// reevaluateStaleSessions checks a session's accounts against the registry again if the earlier decision to accept or
+// reject one of them is out of date. That is the case if:
+//   - the account was released or resumed
+//   - an accepted account is missing from the registry, for example after a database restore
+//   - the account's name no longer belongs to another cluster
 func (s *Service) reevaluateStaleSessions() {
 	if !s.cfg.Accounts.IsComplete() {
 		return
@@ -145,15 +150,16 @@ func (s *Service) reevaluateStaleSessions() {
 	}
 }
 
-// ReevaluateAccounts checks the accounts of all sessions against the registry and sends the verdicts to the agents.
-// Call it when the bridge configuration changes.
+// ReevaluateAccounts checks the accounts of all sessions against the registry, and notifies the agents which accounts
+// are accepted. Call it when the bridge configuration changes.
 func (s *Service) ReevaluateAccounts() {
 	for _, sess := range s.allSessions() {
 		sess.step(func(now time.Time) { sess.stateMachine.Reconsider(now) })
 	}
 }
 
-// recordDeclared records the declared accounts and whether each was released when the registry evaluated it.
+// recordDeclaredAccounts records the accounts that the agent has declared, and whether each is currently released to
+// Clouddriver.
 func (sess *session) recordDeclaredAccounts(accounts []*linkv1.Account, released map[string]time.Time) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -163,9 +169,9 @@ func (sess *session) recordDeclaredAccounts(accounts []*linkv1.Account, released
 	}
 }
 
-// sweepLeftovers schedules the deletion of rows that polling wrote for accounts attached on this bridge. An old
-// Clouddriver may keep polling for a while after the attach. Groups that are not known to be in sync are compared
-// first.
+// schedulePolledRowCleanup schedules the deletion of rows that Clouddriver's polling wrote for accounts attached on
+// this bridge. Such rows can appear after the attach, because an old Clouddriver may keep polling for a while. If a row
+// group is not known to be in sync, it is compared with the cluster first.
 func (s *Service) schedulePolledRowCleanup(ctx context.Context) {
 	s.mu.Lock()
 	holders := make(map[string]*session, len(s.cachingSessions))

@@ -16,9 +16,9 @@ import (
 
 // This file binds inventory and operations streams to their session.
 //
-// A session's secret is "RANDOM.ROUTE". Agents of all versions treat the secret as opaque, so the route tells any
-// bridge where the session is without a change to the agent or a database query. The route grants nothing: the
-// session's bridge compares the whole secret.
+// A session's secret has the form "RANDOM.ROUTE", where ROUTE identifies the bridge that owns the session. Any bridge
+// can therefore locate the session without a database query. Agents of all versions support this, because they treat
+// the secret as opaque. Knowing the route grants no access, because the owning bridge compares the whole secret.
 
 const (
 	secretMetadataKey = "fairlead-session"
@@ -36,7 +36,8 @@ var (
 	errStreamAlreadyOpen = status.Error(codes.AlreadyExists, "this stream is already open for the session")
 )
 
-// routeForBridge returns the route to a bridge. It is a hash because metadata cannot contain every character of a name.
+// routeForBridge returns the ROUTE part of the session secrets that a bridge issues. It is a hash of the bridge's name,
+// because a name may contain characters that gRPC metadata does not allow.
 func routeForBridge(bridge string) string {
 	sum := sha256.Sum256([]byte(bridge))
 	return hex.EncodeToString(sum[:8])
@@ -44,7 +45,8 @@ func routeForBridge(bridge string) string {
 
 // streamKind describes one of the two streams that an agent opens after its Session stream.
 type streamKind[Up, Down any] struct {
-	// isOpen returns the session's flag for the stream. session.mu guards the flag.
+	// openFlag returns a pointer to the session field that records whether this stream is open. session.mu guards that
+	// field.
 	openFlag func(*session) *bool
 	// serve runs the stream on the session's bridge.
 	serve func(*session, grpc.BidiStreamingServer[Up, Down]) error
@@ -106,8 +108,9 @@ func (s *Service) claimStream(secret string, openFlag func(*session) *bool) (*se
 		return nil, errStreamAlreadyOpen
 	}
 	*openFlag(sess) = true
-	// The peer server is still running when Close is called, so its handlers must be counted before that. Close cannot
-	// have been called yet, because the handler of this session has not returned.
+	// Add to streamWG here, because Close does not wait for the peer server's handlers in any other way. The Add cannot
+	// race with the Wait in Close: the session is still registered, so its handler has not returned and Close has not
+	// been called.
 	s.streamWG.Add(1)
 	return sess, nil
 }

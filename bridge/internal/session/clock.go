@@ -10,14 +10,14 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// factsRetryTicks is the number of one-second ticks between attempts to store facts after a failure.
+// clusterInfoRetryTicks is the number of one-second ticks between attempts to store cluster info after a failure.
 const clusterInfoRetryTicks = 10
 
-// clock ticks every session once per second. One timer serves thousands of mostly idle sessions, and it runs only while
-// there are sessions.
+// sessionTicker calls tick on every session once per second. One timer serves thousands of mostly idle sessions, and it
+// runs only while there are sessions.
 type sessionTicker struct {
 	mu sync.Mutex
-	// ticks counts the ticks that each session has received.
+	// tickCounts holds the number of ticks that each session has received.
 	tickCounts map[*session]int
 	timer      *time.Timer
 }
@@ -55,7 +55,8 @@ func (c *sessionTicker) tickAll() {
 	}
 }
 
-// tickSession holds the lock for one session only, so that add and remove never wait for thousands of ticks.
+// tickSession ticks one session if it is still registered. The lock is taken separately for each session, so that add
+// and remove never wait for thousands of ticks.
 func (c *sessionTicker) tickSession(sess *session) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,10 +8,10 @@ import (
 // This file chooses where drained agents are redirected: to the least loaded bridges among those that have their own
 // address for agents (agents.own in the bridge configuration).
 
-// maxDestinations limits the number of bridge addresses that are sent to one agent.
+// maxRedirectTargets limits the number of bridge addresses that are sent to one agent.
 const maxRedirectTargets = 3
 
-// destinations distributes drained agents over the least loaded bridges.
+// redirectTargets is the list of bridges to which drained agents can be redirected.
 type redirectTargets []redirectTarget
 
 type redirectTarget struct {
@@ -19,8 +19,9 @@ type redirectTarget struct {
 	sessionCount int
 }
 
-// next returns the addresses for the next agent, least loaded first, and counts the agent toward the first. If the
-// result is empty, the agent uses its configured address.
+// next returns the bridge addresses for the next drained agent, least loaded first. It increments the session count of
+// the least loaded bridge, so that successive calls spread the agents. If the result is empty, the agent uses its
+// configured address.
 func (d redirectTargets) next() (addresses []string) {
 	slices.SortStableFunc(d, func(a, b redirectTarget) int { return cmp.Compare(a.sessionCount, b.sessionCount) })
 	for _, dest := range d[:min(len(d), maxRedirectTargets)] {
@@ -32,7 +33,7 @@ func (d redirectTargets) next() (addresses []string) {
 	return addresses
 }
 
-// destinations returns the other live bridges that advertise an address for agents.
+// listRedirectTargets returns the other running bridges that advertise an address for agents.
 func (s *Service) listRedirectTargets() (d redirectTargets) {
 	sessions := s.peerSessionCounts()
 	for _, b := range s.cfg.Directory.OtherBridges() {

@@ -10,8 +10,8 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// This file dispatches the state machine's actions. A hangup ends the session immediately, notes go to the notifier and
-// never wait for the database, and all other actions are queued for the actor.
+// This file dispatches the state machine's actions. A link.Hangup ends the session immediately. Events (link.Note) go
+// to the notifier, which never waits for the database. All other actions are queued for the action runner.
 
 // step calls update under the session lock, dispatches the resulting actions, and wakes the goroutines that have work.
 func (sess *session) step(update func(now time.Time)) {
@@ -34,7 +34,7 @@ func (sess *session) step(update func(now time.Time)) {
 	sess.wakeWorkers(hasActions, hasEvents)
 }
 
-// wakeWorkers wakes the actor and the notifier if they have work.
+// wakeWorkers wakes the action runner and the notifier if they have work.
 func (sess *session) wakeWorkers(hasActions, hasEvents bool) {
 	if hasActions {
 		sess.actionWorker.Notify()
@@ -44,8 +44,8 @@ func (sess *session) wakeWorkers(hasActions, hasEvents bool) {
 	}
 }
 
-// nextInventory returns the next inventory frame, or nil if there is none. Producing a frame can unblock further
-// actions.
+// nextInventoryFrame returns the next inventory frame, or nil if there is none. It also dispatches actions, because
+// taking a frame from the state machine can produce new ones.
 func (sess *session) nextInventoryFrame() (frame *linkv1.InventoryDown) {
 	sess.mu.Lock()
 	frame = sess.stateMachine.NextInventory()
@@ -81,11 +81,11 @@ func (sess *session) dispatchActions() {
 	}
 }
 
-// maxPendingNotes limits the queues of purely informational notes.
+// maxPendingEvents limits the queued events that are only informational. Further events of those types are dropped.
 const maxPendingEvents = 1000
 
-// applyNote updates the session's view of its accounts to match the state machine, and queues the note for the notifier
-// if needed. The caller holds the session lock.
+// applyEvent updates the session's account state from a state machine event, and queues the event for the notifier if
+// needed. The caller holds the session lock.
 func (sess *session) applyEvent(n link.Note) {
 	sess.updateResync(n)
 	sess.service.metrics.observeEvent(n)
@@ -115,20 +115,20 @@ func (sess *session) applyEvent(n link.Note) {
 		return
 	case link.NoteAgreed:
 		if sess.setGroupInSync(n.Account, n.Group, true) {
-			sess.actions = append(sess.actions, n) // The actor deletes leftover rows.
+			sess.actions = append(sess.actions, n) // Makes the action runner call deletePolledRows.
 		}
 		return
 	case link.NoteDiffers:
 		wasInSync := sess.groupsInSync[n.Account][catslink.GroupFromProto(n.Group)]
 		sess.setGroupInSync(n.Account, n.Group, false)
 		if !wasInSync {
-			return // Not logged: most groups differ after an attach, and a fleet has tens of thousands of groups.
+			return // Not logged: most row groups differ after an attach, and there can be tens of thousands.
 		}
 	case link.NoteDiscarded:
 		if len(sess.events) >= maxPendingEvents {
 			return
 		}
-	default: // Other notes are only forwarded.
+	default: // Other events only go to the notifier.
 	}
 	sess.events = append(sess.events, n)
 }
@@ -140,8 +140,8 @@ func (sess *session) markAttached(n link.Note) {
 	delete(sess.takeoverGrants, n.Account)
 }
 
-// setGroupInSync records whether a group's cached rows match the cluster, and reports whether that state changed. The
-// caller holds the session lock.
+// setGroupInSync records whether a row group matches the cluster, and reports whether that state changed. The caller
+// holds the session lock.
 func (sess *session) setGroupInSync(account string, g *linkv1.Group, inSync bool) bool {
 	groups := sess.groupsInSync[account]
 	if groups == nil {
@@ -154,7 +154,7 @@ func (sess *session) setGroupInSync(account string, g *linkv1.Group, inSync bool
 	return !known || before != inSync
 }
 
-// nextAction dequeues the next action for the actor. It returns nil if the queue is empty.
+// nextAction dequeues the next action for the action runner. It returns nil if the queue is empty.
 func (sess *session) nextAction() link.Action {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -167,7 +167,7 @@ func (sess *session) nextAction() link.Action {
 	return action
 }
 
-// takeNotes returns and clears the queued notes.
+// takeEvents returns and clears the queued events.
 func (sess *session) takeEvents() []link.Note {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -176,8 +176,8 @@ func (sess *session) takeEvents() []link.Note {
 	return events
 }
 
-// nextFacts takes an account's pending facts. If there are none, it returns nil, and the next facts will queue a new
-// action.
+// takeClusterInfo returns and clears an account's pending cluster info. If nothing is pending, it returns nil and marks
+// the account's write as finished, so that the next update from the agent starts a new write.
 func (sess *session) takeClusterInfo(account string) *linkv1.Facts {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -191,8 +191,8 @@ func (sess *session) takeClusterInfo(account string) *linkv1.Facts {
 	return f
 }
 
-// requeueFacts keeps facts that could not be stored, unless newer facts have arrived. It reports whether this is the
-// first consecutive failure.
+// requeueClusterInfo keeps cluster info that could not be stored, unless a newer version has arrived. It reports
+// whether this is the first consecutive failure.
 func (sess *session) requeueClusterInfo(f *linkv1.Facts) (first bool) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()
@@ -205,7 +205,8 @@ func (sess *session) requeueClusterInfo(f *linkv1.Facts) (first bool) {
 	return !known
 }
 
-// retryUnsavedFacts queues another attempt for facts that could not be stored. The caller holds the session lock.
+// retryUnsavedClusterInfo queues another write for each account whose cluster info could not be stored. The caller
+// holds the session lock.
 func (sess *session) retryUnsavedClusterInfo() {
 	for account, due := range sess.unsavedClusterInfo {
 		if due && sess.hangup == nil {
@@ -221,8 +222,8 @@ func (sess *session) servesAccount(account string) bool {
 	return sess.acceptedAccounts[account]
 }
 
-// closeReason returns the code and reason with which the state machine ended the session, or empty strings if it has
-// not.
+// closeReason returns the code and reason with which the state machine ended the session. It returns empty strings if
+// the state machine has not ended the session.
 func (sess *session) closeReason() (code, reason string) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()

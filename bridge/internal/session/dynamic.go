@@ -14,11 +14,11 @@ func (sess *session) registerInDirectory() {
 		sess.step(func(now time.Time) { sess.stateMachine.Close(now, linkv1.Close_CODE_RETRY, reason, 0) })
 	})
 	if sess.ctx.Err() != nil {
-		d.RemoveSession(sess.id) // The session may have ended before it was registered.
+		d.RemoveSession(sess.id) // Undo the call above, because the session may already have been cleaned up.
 	}
 }
 
-// reportDeclared passes the agent's current accounts to the dynamic account service.
+// publishDeclaredAccounts passes the agent's current accounts to the dynamic account service.
 func (sess *session) publishDeclaredAccounts(accounts []*linkv1.Account) {
 	d := sess.service.cfg.Dynamic
 	if d == nil {
@@ -33,11 +33,12 @@ func (sess *session) publishDeclaredAccounts(accounts []*linkv1.Account) {
 		Withdraw: func(account string) { sess.step(func(now time.Time) { sess.stateMachine.Withdraw(now, account) }) },
 	}, accounts)
 	if sess.ctx.Err() != nil {
-		d.Left(sess.id) // The session may have ended before it was reported.
+		d.Left(sess.id) // Undo the call above, because the session may already have been cleaned up.
 	}
 }
 
-// reportUnassigned forwards the agent's reasons for not serving dynamic accounts.
+// publishAssignFailures passes the queued assignment failures to the dynamic account service. Each failure explains why
+// the agent does not serve a dynamic account.
 func (sess *session) publishAssignFailures() {
 	sess.mu.Lock()
 	pending := sess.assignFailures

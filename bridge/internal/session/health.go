@@ -72,6 +72,7 @@ func (s *Service) readHealthRequest(ctx context.Context, read func(any) error) (
 			maxServiceNameBytes)
 	}
 	s.unauthenticatedConns.markHealthChecker(ctx)
-	// The copy drops unknown fields, which can be as large as a frame.
+	// Return a copy without unknown fields, so that a long-running Watch call does not keep up to a frame of them in
+	// memory.
 	return &healthv1.HealthCheckRequest{Service: request.GetService()}, nil
 }

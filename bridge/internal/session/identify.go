@@ -24,7 +24,7 @@ import (
 // proofTimeout is how long an agent may take to respond to a challenge.
 const proofTimeout = 15 * time.Second
 
-// identify authenticates the agent that opens a session.
+// authenticate returns the identity of the agent that opens a session.
 func (s *Service) authenticate(stream agentv1.AgentService_SessionServer) (identity.Identity, error) {
 	ctx := stream.Context()
 	creds, err := s.credentialsFromContext(ctx)
@@ -40,8 +40,8 @@ func (s *Service) authenticate(stream agentv1.AgentService_SessionServer) (ident
 		id, err = s.cfg.Agents.Identify(ctx, creds)
 	}
 	if err != nil && ctx.Err() == nil {
-		// Proxies forward a stream's status only after the agent has closed the stream too, but they forward frames
-		// immediately.
+		// Send the error as a frame too. Proxies forward frames immediately, but they forward the gRPC status only
+		// after the agent has closed its side of the stream.
 		_ = stream.Send(rejectionFrame(err)) // The status carries the same error.
 	}
 	return id, err
@@ -57,12 +57,12 @@ func rejectionFrame(err error) *linkv1.SessionDown {
 		Reason: st.Message()}}}
 }
 
-// callCredentials returns the credentials in a call's metadata and TLS state.
+// credentialsFromContext returns the credentials in a call's metadata and TLS state.
 func (s *Service) credentialsFromContext(ctx context.Context) (identity.AgentCredentials, error) {
 	creds := identity.AgentCredentials{Token: metadataValue(ctx, proof.TokenMetadata)}
 	if token, ok := strings.CutPrefix(metadataValue(ctx, "authorization"), "Bearer "); ok && creds.Token == "" &&
 		strings.HasPrefix(token, identity.TokenPrefix) {
-		// Any other bearer token is meant for a proxy.
+		// Bearer tokens without this prefix are meant for a proxy, and are ignored.
 		creds.Token = token
 	}
 	if p, ok := peer.FromContext(ctx); ok {
@@ -88,8 +88,8 @@ func metadataValue(ctx context.Context, key string) string {
 	return ""
 }
 
-// challenge performs mutual authentication inside the stream, and returns the certificate chain whose key the agent
-// holds.
+// authenticateInStream authenticates the bridge and the agent to each other with a challenge and a response. It returns
+// the agent's certificate chain after the agent has proved that it has the private key.
 func (s *Service) authenticateInStream(stream agentv1.AgentService_SessionServer,
 	agentNonce string) ([]*x509.Certificate, error) {
 	if s.cfg.ProofCertificate == nil {

@@ -33,7 +33,7 @@ func (c *logLimiter) allow(key string, now time.Time) (allowed, last bool) {
 	window := c.windows[key]
 	if window == nil || now.Sub(window.startedAt) >= logLimitPeriod {
 		if len(c.windows) >= maxLogLimiterKeys {
-			clear(c.windows) // This many keys cannot all be noisy, so reset every limit.
+			clear(c.windows) // Bound memory by resetting the limits of all keys.
 		}
 		window = &logWindow{startedAt: now}
 		c.windows[key] = window

@@ -88,7 +88,8 @@ func timedSend[F any](l busy.Loop, send func(F) error) func(F) error {
 	}
 }
 
-// closeCodeLabels are the label values for close codes. A broken stream is "lost".
+// closeCodeLabels are the values of the "code" label of sessions_ended_total. "lost" means that the stream broke
+// without a close code.
 var closeCodeLabels = []string{"lost", "drained", "retry", "refused", "replaced", "protocol", "silence", "other"}
 
 func newSessionMetrics(r prometheus.Registerer) *sessionMetrics {
@@ -164,7 +165,7 @@ func (c *sessionMetrics) observeEvent(n link.Note) {
 		if n.Reason == "agreed" {
 			c.comparisons.WithLabelValues("agreed").Inc()
 		}
-	default: // Other notes are not counted.
+	default: // Other events are not counted.
 	}
 }
 

@@ -7,10 +7,10 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// notifier applies a session's notes to the router, the directory and the log. It never waits for the database.
+// notifier applies a session's events to the router, the directory and the log. It never waits for the database.
 type notifier struct {
 	session *session
-	// warned holds the rejection types and accounts for which a foreign frame has been logged.
+	// loggedWarnings records the warnings that rejectUnauthorizedFrame has logged, by rejection type and account.
 	loggedWarnings map[string]bool
 	// epochs holds the latest epoch that was sent to the agent for each account.
 	epochs map[string]uint64
@@ -79,15 +79,15 @@ func (nt *notifier) handleEvent(n link.Note) {
 	case link.NoteDraining:
 		cfg.Router.Drain(sess.id)
 	case link.NoteAgreed, link.NoteChecked, link.NoteRemembered:
-		// The actor and pending resyncs handle these notes.
+		// applyEvent has already handled these events.
 	}
 }
 
-// maxForeignWarnings limits the warnings about foreign frames per session.
+// maxUnauthorizedFrameWarnings limits the warnings that rejectUnauthorizedFrame logs per session.
 const maxUnauthorizedFrameWarnings = 100
 
-// rejectForeignFrame counts a frame for an account or epoch that the session does not have. It logs once per account,
-// so that repeated frames cannot flood the log.
+// rejectUnauthorizedFrame counts a frame for an account or epoch that does not belong to the session. It logs once per
+// account, so that repeated frames cannot flood the log.
 func (nt *notifier) rejectUnauthorizedFrame(n link.Note, kind, reason string) {
 	sess := nt.session
 	if n.Reason != "" {
@@ -104,7 +104,7 @@ func (nt *notifier) rejectUnauthorizedFrame(n link.Note, kind, reason string) {
 	sess.service.rejections.WithLabelValues(kind).Inc()
 }
 
-// reportRejected publishes which of the agent's currently declared accounts were rejected.
+// publishRejectedAccounts publishes which of the agent's currently declared accounts were rejected.
 func (sess *session) publishRejectedAccounts(verdicts []*linkv1.AccountVerdict) {
 	reasons := map[string]string{}
 	for _, v := range verdicts {

@@ -28,8 +28,8 @@ type UnsupportedAgent struct {
 	Reason   string
 }
 
-// unsupportedAgents tracks the agents that were rejected as too old. They never have a session, so users could not see
-// them otherwise.
+// unsupportedAgents tracks the agents that were rejected as too old. Such agents never get a session, so this list is
+// the only place where users can see them.
 type unsupportedAgents struct {
 	mu     sync.Mutex
 	agents map[string]UnsupportedAgent
@@ -87,8 +87,8 @@ func (s *Service) UnsupportedAgents() []UnsupportedAgent {
 	return list
 }
 
-// UpgradeReason returns why an agent should be upgraded, or "" if it is up to date. bridge is this bridge's version.
-// Only release versions are compared.
+// UpgradeReason returns why an agent should be upgraded, or "" if it is up to date. The agent's version is compared
+// with bridgeVersion only if both are release versions.
 func UpgradeReason(agent *linkv1.Agent, bridgeVersion string) string {
 	switch capability := link.Capability(agent.GetCapability()); {
 	case capability < link.Oldest:

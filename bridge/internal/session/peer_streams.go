@@ -9,7 +9,7 @@ import (
 	peerv1 "github.com/fairlead/fairlead/proto/gen/fairlead/peer/v1"
 )
 
-// acceptedMetadata is the response header with which the session's bridge confirms the secret of a relayed stream.
+// acceptedMetadataKey is the response header with which the session's bridge confirms the secret of a relayed stream.
 const acceptedMetadataKey = "fairlead-accepted"
 
 // RegisterPeer registers the service that accepts relayed streams. The server must admit only other bridges.
@@ -17,8 +17,8 @@ func (s *Service) RegisterPeer(server grpc.ServiceRegistrar) {
 	peerv1.RegisterStreamServiceServer(server, peerStreamServer{service: s})
 }
 
-// peerStreams implements fairlead.peer.v1.StreamService. It never relays, so streams cannot loop. Rejections are
-// counted and logged by the relaying bridge, which knows the remote address.
+// peerStreamServer implements fairlead.peer.v1.StreamService. It never relays a stream further, so streams cannot loop.
+// The relaying bridge counts and logs rejections, because only that bridge has the agent's address.
 type peerStreamServer struct {
 	peerv1.UnimplementedStreamServiceServer
 
@@ -56,7 +56,7 @@ func serveRelayed[Up, Down any](s *Service, stream grpc.BidiStreamingServer[Up, 
 	}
 	defer s.streamWG.Done()
 	if err := stream.SendHeader(metadata.Pairs(acceptedMetadataKey, "true")); err != nil {
-		sess.cancel() // The stream cannot be opened again.
+		sess.cancel() // End the session, because the agent cannot open this stream again.
 		return err
 	}
 	return kind.serve(sess, stream)

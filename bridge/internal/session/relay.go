@@ -26,8 +26,9 @@ const (
 	// relayOpenTimeout covers two refreshes of the directory, because the session's bridge may have just started.
 	relayOpenTimeout = 5 * time.Second
 	relayRetryDelay  = 250 * time.Millisecond
-	// relaySendTimeout closes a stream that the agent does not read. The end of the session is queued behind the unread
-	// frames, so the relay would never see it.
+	// relaySendTimeout is how long a send to the agent may block before the relay closes the stream. Without it, a
+	// relay to an agent that does not read would never exit, because the end of the session is queued behind the unread
+	// frames.
 	relaySendTimeout = 2 * time.Minute
 )
 
@@ -45,20 +46,20 @@ var (
 
 var errAgentNotReading = status.Errorf(codes.Unavailable, "the agent did not read the stream for %s", relaySendTimeout)
 
-// Peers provides authenticated connections to other bridges (peer.Client).
+// PeerConnector provides authenticated connections to other bridges. peer.Client implements it.
 type PeerConnector interface {
 	// Connect returns the connection to a bridge without blocking. The caller must call release once.
 	Connect(bridge store.Bridge) (connection *grpc.ClientConn, release func(), err error)
 }
 
-// relay is the handle through which Drain ends a relayed stream.
+// relayHandle lets Service.Drain end a relayed stream.
 type relayHandle struct {
 	drainRequested chan struct{}
 	ended          chan struct{}
 	cancel         context.CancelCauseFunc
 }
 
-// upstream is a stream that the session's bridge has accepted.
+// upstream is the stream from a relaying bridge to the bridge that owns the session.
 type upstream[Up, Down any] struct {
 	grpc.BidiStreamingClient[Up, Down]
 
@@ -72,7 +73,7 @@ func relayStream[Up, Down any](s *Service, agent grpc.BidiStreamingServer[Up, Do
 	secret, route string) error {
 	ctx, cancel := context.WithCancelCause(metadata.AppendToOutgoingContext(agent.Context(), secretMetadataKey, secret))
 	defer cancel(nil)
-	// The relay is tracked first, so that a drain cannot miss a stream that is being opened.
+	// Track the relay before opening the upstream, so that Drain also sees a stream that is still being opened.
 	r := &relayHandle{drainRequested: make(chan struct{}, 1), ended: make(chan struct{}), cancel: cancel}
 	s.trackRelay(r)
 	defer s.untrackRelay(r)
@@ -86,7 +87,8 @@ func relayStream[Up, Down any](s *Service, agent grpc.BidiStreamingServer[Up, Do
 	s.metrics.relayedStreams.Inc()
 	defer s.metrics.relayedStreams.Dec()
 
-	// Both goroutines can be blocked on the agent's stream, which ends only when this handler returns.
+	// Do not wait for these goroutines here. Both can be blocked on the agent's stream, which ends only when this
+	// handler returns.
 	s.streamWG.Go(func() {
 		if err := copyFromAgent(agent, peer); err != nil {
 			cancel(err)
@@ -197,7 +199,8 @@ func awaitAccepted[Up, Down any](stream grpc.BidiStreamingClient[Up, Down]) erro
 	return errors.New("the bridge sent a frame without accepting the stream")
 }
 
-// copyUp forwards the agent's frames. It returns nil if copyDown will report how the stream ended.
+// copyFromAgent forwards the agent's frames to the session's bridge. It returns nil if either side has closed the
+// stream, because copyToAgent then returns the reason.
 func copyFromAgent[Up, Down any](agent grpc.BidiStreamingServer[Up, Down], peer *upstream[Up, Down]) error {
 	for {
 		frame, err := agent.Recv()
@@ -216,7 +219,7 @@ func copyFromAgent[Up, Down any](agent grpc.BidiStreamingServer[Up, Down], peer 
 	}
 }
 
-// copyDown forwards the frames of the session's bridge, and returns why the stream ended.
+// copyToAgent forwards frames from the session's bridge to the agent, and returns why the stream ended.
 func copyToAgent[Up, Down any](agent grpc.BidiStreamingServer[Up, Down], peer *upstream[Up, Down],
 	cancel context.CancelCauseFunc) error {
 	for {

@@ -15,11 +15,11 @@ import (
 // This file removes accounts from Clouddriver after they were removed from an agent's configuration. An account is kept
 // if another agent serves it, because the account was moved there or that agent replaces this one.
 
-// redeclareGracePeriods is the number of grace periods to wait before asking an agent to declare a removed account
-// again. An agent that is being uninstalled has stopped by then.
+// redeclareGracePeriods is how long scheduleRedeclare waits, as a multiple of Config.GracePeriod. An agent that is
+// being uninstalled has stopped by then, so it does not declare the removed account again.
 const redeclareGracePeriods = 10
 
-// removeAccounts processes the accounts that the agent has removed, and returns their verdicts.
+// removeAccounts removes the accounts that the agent no longer declares, and returns the result for each account.
 func (a *actionRunner) removeAccounts(ctx context.Context, names []string) ([]*linkv1.AccountVerdict, error) {
 	sess, registry := a.session, a.session.service.cfg.Accounts
 	verdicts := make([]*linkv1.AccountVerdict, 0, len(names))
@@ -61,8 +61,9 @@ func (a *actionRunner) removeAccounts(ctx context.Context, names []string) ([]*l
 	return verdicts, retryErr
 }
 
-// recheckRemovals removes accounts that have no agent after the grace period. This happens when replicas read the same
-// configuration change and remove an account concurrently, so that each still sees the other.
+// removeIfUnserved waits for the grace period, and then removes those of the named accounts that no agent serves. This
+// is needed when replicas remove an account at the same time. Each replica then still sees the other serving the
+// account, so removeAccounts keeps it.
 func (a *actionRunner) removeIfUnserved(ctx context.Context, names []string) {
 	select {
 	case <-ctx.Done():
@@ -83,21 +84,24 @@ func (a *actionRunner) removeIfUnserved(ctx context.Context, names []string) {
 	}
 }
 
-// errAgentNotListed means that an agent has just connected and is not in the directory yet. The removal is retried
+// errAgentNotInDirectory means that an agent has just connected and is not in the directory yet. The removal is retried
 // shortly.
 var errAgentNotInDirectory = errors.New(
 	"an agent for this account has just connected to another bridge, and the agent's details are not available yet")
 
-// otherAgents returns the sessions of other agents that serve an account. A session that has never declared an account
-// acts on behalf of agents that are being uninstalled (`fairlead-agent leave`). Those agents are still running, and are
-// excluded.
+// otherAgentsServing returns the sessions of other agents that serve an account.
+//
+// A session that has never declared an account comes from `fairlead-agent leave`, which runs while agents are being
+// uninstalled. For such a session, the result omits the agents with the same placement. They are still running, but are
+// about to stop.
 func (a *actionRunner) otherAgentsServing(ctx context.Context, account string) ([]*store.Agent, error) {
 	sess, cfg := a.session, a.session.service.cfg
 	sessions, err := cfg.Directory.QuerySessions(ctx, account)
 	if err != nil {
 		return nil, err
 	}
-	// An agent can receive an account's verdict shortly before the directory is updated.
+	// Also check this bridge's sessions in memory, because an account is accepted shortly before the directory lists
+	// it.
 	for _, local := range sess.service.allSessions() {
 		listed := slices.ContainsFunc(sessions, func(s *store.Agent) bool { return s.Session == local.id })
 		if !listed && local != sess && local.servesAccount(account) {
@@ -106,8 +110,8 @@ func (a *actionRunner) otherAgentsServing(ctx context.Context, account string) (
 	}
 	agent := sess.agentInfo()
 	sessions = slices.DeleteFunc(sessions, func(s *store.Agent) bool { return s.Instance == agent.GetInstance() })
-	// An agent with the same token may have been denied the account because the name belongs to another cluster. In
-	// that case the denied agent is the one being uninstalled.
+	// Do not filter by placement if this identity was denied the account because the name belongs to another cluster.
+	// The denied agent is then the one being uninstalled, and an agent with the same token still serves the account.
 	if len(sessions) == 0 || a.hasDeclaredAccounts || cfg.Rejected != nil &&
 		cfg.Rejected.IsRejected(sess.identity.Subject(), account) {
 		return sessions, nil

@@ -13,7 +13,7 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// ResyncResult is the outcome of a requested resync for one cache group.
+// ResyncResult is the outcome of a requested resync for one row group.
 type ResyncResult struct {
 	Group            cats.Group
 	Differed, GaveUp bool
@@ -37,7 +37,7 @@ type resyncRequest struct {
 }
 
 // Resync compares an account's cached rows, including their bodies, with the agent's records. An empty kind selects all
-// kinds. Resync waits until every group is in sync or has been given up on.
+// kinds. Resync waits until every row group is either in sync or has exhausted its retries.
 func (s *Service) Resync(ctx context.Context, account, kind string) ([]ResyncResult, error) {
 	s.mu.Lock()
 	sess := s.cachingSessions[account]
@@ -120,7 +120,7 @@ func (sess *session) finishResync(account string, err error) {
 	}
 }
 
-// updateResync applies a note to the account's resync, if there is one. The caller holds the session lock.
+// updateResync applies an event to the account's resync, if there is one. The caller holds the session lock.
 func (sess *session) updateResync(n link.Note) {
 	r := sess.resyncs[n.Account]
 	if r == nil {
@@ -143,9 +143,9 @@ func (sess *session) updateResync(n link.Note) {
 	}
 }
 
-// digestDepth returns how thoroughly a digest must verify row contents. A requested resync verifies every row. A
-// group's first comparison uses only the hashes, because the rows were usually just written, startup is busy, and
-// periodic checks follow soon.
+// digestVerifyMode returns how thoroughly a digest must verify row contents. A requested resync verifies every row. The
+// first comparison of a row group trusts the stored hashes, because the rows were usually just written and the bridge
+// is busy at startup. The periodic checks verify those rows soon afterwards.
 func (sess *session) digestVerifyMode(act link.ReadDigest) cache.VerifyMode {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()

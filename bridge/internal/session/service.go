@@ -61,9 +61,11 @@ type Config struct {
 	// ApplicationCheckInterval is how often application rows are checked for external changes. The default is 10
 	// seconds.
 	ApplicationCheckInterval time.Duration
-	// GracePeriod is how long an account stays reserved for a disconnected holder. The default of 6 seconds exceeds an
-	// agent's reconnect delay. SettleDelay is how long a process must be connected before accounts are moved to it from
-	// other processes. The default is 10 seconds.
+	// GracePeriod is how long an account stays reserved for the agent that cached it, after that agent disconnects. The
+	// default is 6 seconds, which is longer than an agent's reconnect delay.
+	//
+	// SettleDelay is how long an agent process must be connected before it may take over accounts from other processes.
+	// The default is 10 seconds.
 	GracePeriod, SettleDelay time.Duration
 	// MaxBodyBytes is the size limit for a resource that an agent sends. The default is 1 MiB.
 	MaxBodyBytes int
@@ -102,12 +104,12 @@ type Service struct {
 	agentv1.UnimplementedAgentServiceServer
 
 	cfg Config
-	// route identifies this bridge in the secrets of its sessions.
+	// routeID is the part of a session secret that identifies this bridge.
 	routeID   string
 	health    *health.Server
 	streamWG  sync.WaitGroup
 	admission admissionLimiter
-	// unauthenticated tracks the connections that have not authenticated yet.
+	// unauthenticatedConns tracks the connections that have not authenticated yet.
 	unauthenticatedConns connTracker
 	rejections           *prometheus.CounterVec
 	logLimiter           logLimiter
@@ -124,11 +126,12 @@ type Service struct {
 	sessionsBySecret map[string]*session
 	// sessionsPerIdentity counts the sessions of each identity, by subject.
 	sessionsPerIdentity map[string]int
-	// byProcess holds the newest session of each agent process, keyed by session.process.
+	// sessionsByProcess holds the newest session of each agent process, keyed by session.processID.
 	sessionsByProcess map[string]*session
-	// byInstanceID holds a session of the identity that first used each instance ID.
+	// sessionsByInstanceID maps each instance ID to a session of the identity that used the ID first. registerProcess
+	// uses it to detect another identity that uses the same ID.
 	sessionsByInstanceID map[string]*session
-	// holders maps each account to the session that caches it.
+	// cachingSessions maps each account to the session that caches it.
 	cachingSessions map[string]*session
 	// relays are the relayed streams that a drain waits for.
 	relays          map[*relayHandle]bool
@@ -189,8 +192,8 @@ func (s *Service) Sessions() []Info {
 	return list
 }
 
-// Kinds returns the cache status of an account on this bridge. live holds the types whose rows and links match the
-// cluster, and pending holds the types that differ or have not been compared.
+// Kinds returns the cache status of an account on this bridge. synced lists the types whose rows and links match the
+// cluster. pending lists the types that differ or have not been compared.
 func (s *Service) Kinds(account string) (synced, pending []string) {
 	s.mu.Lock()
 	sess := s.cachingSessions[account]
@@ -269,8 +272,8 @@ func (s *Service) Session(stream agentv1.AgentService_SessionServer) error {
 	return sess.run()
 }
 
-// Sessions buffer what agents have sent until the database accepts it. They share about totalWindowBytes, but each gets
-// at least minWindowBytes.
+// Each session buffers the agent's changes until the database accepts them. totalWindowBytes is divided evenly among
+// the sessions, but each session gets at least minWindowBytes.
 const (
 	totalWindowBytes = 32 << 20
 	minWindowBytes   = 512 << 10
@@ -296,8 +299,8 @@ func (s *Service) rejectStream(ctx context.Context, err error) error {
 	return err
 }
 
-// registerProcess indexes a session by its agent process, and returns an older session of that process, if any. claimed
-// reports whether a session of another identity uses the same instance ID.
+// registerProcess indexes a session by its agent process, and returns the previous session of that process, if any.
+// idConflict reports whether a session of another identity uses the same instance ID.
 func (s *Service) registerProcess(sess *session) (previous *session, idConflict bool) {
 	instanceID, process := sess.instanceID(), sess.processID()
 	s.mu.Lock()

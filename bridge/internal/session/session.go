@@ -43,26 +43,28 @@ type session struct {
 	done chan struct{}
 
 	wakeSessionWriter, wakeInventoryWriter chan struct{}
-	// actorWorker runs the actor and notifierWorker runs the notifier. They start goroutines only on demand, because
-	// there are many sessions and most are idle.
+	// actionWorker runs the action runner, and notifierWorker runs the notifier. They start goroutines only on demand,
+	// because there are many sessions and most are idle.
 	actionWorker, notifierWorker *wake.Worker
 	actionRunner                 *actionRunner
 
 	mu           sync.Mutex
 	stateMachine *link.Bridge
-	// actions is the actor's queue and notes is the notifier's queue. hangup is set once the state machine has ended
-	// the session.
+	// actions is the action runner's queue, and events is the notifier's queue. hangup is set once the state machine
+	// has ended the session.
 	actions []link.Action
 	events  []link.Note
-	// unassigned queues the agent's reports about dynamic accounts for the notifier.
+	// assignFailures queues the agent's reasons for not serving dynamic accounts. The notifier publishes them.
 	assignFailures []*linkv1.Assigned
 	hangup         *link.Hangup
-	// facts holds the latest facts of each account that has a write queued or in progress. A nil value means that
-	// nothing newer has arrived. unsavedFacts holds the accounts whose last write failed.
+	// pendingClusterInfo has an entry for each account whose cluster info is being written. The value is the next
+	// version to write, or nil if no newer version has arrived. unsavedClusterInfo holds the accounts whose last write
+	// failed.
 	pendingClusterInfo map[string]*linkv1.Facts
 	unsavedClusterInfo map[string]bool
-	// standby holds the accounts for which the session is on standby. grants holds, per account, the epoch of the
-	// holder that the session may displace. everAttached holds the accounts that the session has ever attached.
+	// standbyAccounts holds the accounts for which the session is on standby. takeoverGrants maps an account to the
+	// epoch of the session from which this session may take it over. everAttached holds the accounts that the session
+	// has ever attached.
 	standbyAccounts map[string]bool
 	takeoverGrants  map[string]uint64
 	everAttached    map[string]bool
@@ -71,12 +73,13 @@ type session struct {
 	draining, agentStopping bool
 	agent                   *linkv1.Agent
 	helloHandled            bool
-	// declared maps each declared account to whether it was released when the registry evaluated it.
+	// declaredAccounts holds the accounts that the agent has declared. The value is true if the account was released to
+	// Clouddriver when the registry last evaluated it.
 	declaredAccounts map[string]bool
 	// epochs holds the epoch of each attached account, and resyncs holds the requested resyncs in progress.
 	epochs  map[string]uint64
 	resyncs map[string]*resyncRequest
-	// groupsInSync records, per account, whether each cache group matches the cluster.
+	// groupsInSync records, per account, whether each row group matches the cluster.
 	groupsInSync     map[string]map[cats.Group]bool
 	acceptedAccounts map[string]bool
 	// lastMetricsAt is when the agent's metrics were last accepted. metricsDropLogged is set once dropped metrics have
@@ -134,7 +137,7 @@ func newSession(s *Service, stream agentv1.AgentService_SessionServer, id identi
 	return sess, err
 }
 
-// linkID returns the key of a link within its group, as defined by package cats.
+// linkID returns the key of a link within its row group, as defined by package cats.
 func linkID(account string, l *linkv1.Link) string {
 	return catslink.LinkFromProto(l).ID(account)
 }
@@ -230,7 +233,7 @@ func (sess *session) instanceID() string {
 	return sess.agent.GetInstance()
 }
 
-// process returns the bridge's ID for the agent process, which combines the self-reported instance ID with the
+// processID returns the bridge's ID for the agent process, which combines the self-reported instance ID with the
 // authenticated identity. With the instance ID alone, another agent could impersonate the process and receive its
 // operations.
 func (sess *session) processID() string {

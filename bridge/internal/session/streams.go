@@ -31,7 +31,8 @@ func (sess *session) readLoop() {
 		}
 		sess.step(func(now time.Time) {
 			if hello := frame.GetHello(); hello != nil && sess.agent == nil {
-				// Set this early, because the operations stream opens before the registry has responded.
+				// Store the agent's details before the registry accepts its accounts, because the operations stream
+				// opens earlier and needs them.
 				sess.agent = hello.GetAgent()
 				if sess.agent != nil {
 					sess.agent.Capability = hello.GetCapability()
@@ -47,11 +48,12 @@ func (sess *session) readLoop() {
 	}
 }
 
-// minBatchedHeartbeatInterval is the shortest heartbeat interval that tolerates a reply that is one second late.
+// minBatchedHeartbeatInterval is the shortest heartbeat interval at which replies are batched. Batching delays a reply
+// by up to one second, which is too long for shorter intervals.
 const minBatchedHeartbeatInterval = 5 * time.Second
 
-// tryBatchHeartbeat processes a heartbeat without waking any goroutine, and reports whether it did so. The next clock
-// tick sends the reply together with those of other sessions, which is cheaper than one wakeup per heartbeat.
+// tryBatchHeartbeat processes a heartbeat without waking any goroutine, and reports whether it did so. The next tick
+// sends the reply together with the replies of other sessions, which is cheaper than one wakeup per heartbeat.
 func (sess *session) tryBatchHeartbeat(heartbeat *linkv1.SessionUp) bool {
 	if sess.service.cfg.HeartbeatInterval < minBatchedHeartbeatInterval {
 		return false
@@ -123,7 +125,7 @@ func (sess *session) serveOperations(stream agentv1.AgentService_OperationsServe
 	s := sess.service.cfg.Router.OpenStream(sess.id, sess.processID())
 	s.OnIgnored, s.AgentName = sess.recordIgnoredOperation, sess.agentName()
 	relay := sess.service.metrics.loops.relay
-	// The session may have been cleaned up before it was opened in the router.
+	// Close the router's stream here too, because cleanUp may have run before OpenStream.
 	defer sess.service.cfg.Router.CloseStream(sess.id)
 	sess.service.streamWG.Go(func() {
 		for {

@@ -10,12 +10,12 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// This file decides which of several sessions caches an account. The holder keeps the account until it disconnects or
-// the account is reassigned (assigner.go). Sessions on this bridge are checked in memory. Sessions on other bridges are
-// checked in the database, in the transaction that increments the fence.
+// This file decides which of several sessions caches an account. That session is the account's holder. It keeps the
+// account until it disconnects or the account is reassigned (assigner.go). A holder on this bridge is looked up in
+// memory. A holder on another bridge is looked up in the database, in the transaction that increments the epoch.
 
-// tryAcquire makes sess the holder of an account. If a live session of another process holds the account, tryAcquire
-// returns that agent's name instead, and sess must stand by.
+// tryAcquireAccount makes sess the session that caches an account. If a session of another process already caches the
+// account, it returns that agent's name instead, and sess must go on standby.
 func (s *Service) tryAcquireAccount(sess *session, account, instance string) (heldBy string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -26,8 +26,8 @@ func (s *Service) tryAcquireAccount(sess *session, account, instance string) (he
 	return ""
 }
 
-// release removes sess as the holder of an account, or of all accounts if account is empty. It reports whether sess
-// held any of them.
+// releaseAccount records that sess no longer caches an account, or any account if account is empty. It reports whether
+// anything was released.
 func (s *Service) releaseAccount(sess *session, account string) (held bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -52,7 +52,7 @@ func (a *actionRunner) attach(ctx context.Context, act link.Attach) {
 	result := link.AttachResult{Account: act.Account}
 	takeoverEpoch, previous := sess.consumeTakeoverGrant(act.Account), sess.service.cachingSession(act.Account)
 	if previous != nil && previous != sess && previous.epoch(act.Account) != takeoverEpoch {
-		takeoverEpoch = 0 // The holder has reattached since the grant.
+		takeoverEpoch = 0 // The grant is stale: the other session has reattached.
 	}
 	if reason := sess.service.pauseReason(act.Account); reason != "" {
 		result.StandBy = reason
@@ -85,8 +85,8 @@ func (a *actionRunner) attach(ctx context.Context, act link.Attach) {
 	sess.step(func(now time.Time) { sess.stateMachine.AttachDone(now, result) })
 	if !sess.servesAccount(act.Account) || result.StandBy != "" || result.Err != nil &&
 		errors.Is(result.Err, store.ErrReleased) {
-		// The account was withdrawn in the meantime or has another holder, so other sessions must not wait for this
-		// one.
+		// Release the account so that other sessions need not wait for this one. The attach did not take effect,
+		// because the account was withdrawn or released, or another session caches it.
 		sess.releaseToStandby(act.Account)
 	}
 }
@@ -97,7 +97,8 @@ func (s *Service) cachingSession(account string) *session {
 	return s.cachingSessions[account]
 }
 
-// replaceHolder makes sess the holder of an account, and notifies the previous holder that it is fenced.
+// replaceCachingSession makes sess the session that caches an account, and notifies the previous session that it has
+// lost the fence.
 func (s *Service) replaceCachingSession(sess, previous *session, account string) {
 	s.mu.Lock()
 	s.cachingSessions[account] = sess
@@ -107,8 +108,8 @@ func (s *Service) replaceCachingSession(sess, previous *session, account string)
 	}
 }
 
-// grantAttach makes a standby session attach the account. The attach displaces the holder that has displaceEpoch. If
-// displaceEpoch is 0, it succeeds only if the account is vacant.
+// grantAttach makes a standby session attach the account. The attach takes the account over from the session whose
+// epoch is takeoverEpoch. If takeoverEpoch is 0, the attach succeeds only if the account is vacant.
 func (sess *session) grantAttach(account string, takeoverEpoch uint64) {
 	sess.step(func(now time.Time) {
 		if !sess.standbyAccounts[account] {
@@ -120,7 +121,8 @@ func (sess *session) grantAttach(account string, takeoverEpoch uint64) {
 	})
 }
 
-// takeGrant consumes the permission to displace a holder and returns that holder's epoch, or 0 if there is no grant.
+// consumeTakeoverGrant returns and clears the epoch that grantAttach recorded for the account. It returns 0 if there is
+// no grant.
 func (sess *session) consumeTakeoverGrant(account string) (takeoverEpoch uint64) {
 	sess.mu.Lock()
 	defer sess.mu.Unlock()

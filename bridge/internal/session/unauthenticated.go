@@ -14,11 +14,13 @@ import (
 	"github.com/fairlead/fairlead/internal/limits"
 )
 
-// Anyone who can reach the agent port can connect, so these limits protect the bridge's memory. Until a connection
-// authenticates, at most maxUnauthenticatedBytes are read from it, and it is closed after authenticationTimeout. Beyond
-// maxUnauthenticatedConns, the oldest connections are closed; a real agent is unauthenticated only briefly. Once
-// maxTotalUnauthenticatedBytes have been read in total, reads block on each connection that has sent guaranteedBytes.
-// An agent sends less than that to authenticate.
+// Anyone who can reach the agent port can connect, so these limits protect the bridge's memory from unauthenticated
+// connections:
+//   - At most maxUnauthenticatedBytes are read from each connection.
+//   - A connection is closed after authenticationTimeout.
+//   - If there are more than maxUnauthenticatedConns, the oldest is closed. A real agent authenticates quickly.
+//   - After maxTotalUnauthenticatedBytes have been read in total, each connection is limited to guaranteedReadBytes.
+//     That is enough for an agent to authenticate.
 const (
 	maxUnauthenticatedBytes      = limits.UnauthenticatedBytes
 	maxTotalUnauthenticatedBytes = limits.TotalUnauthenticatedBytes
@@ -32,8 +34,9 @@ const (
 // the oldest is closed when the pool is full.
 const maxHealthConnections = limits.HealthConnections
 
-// healthCloseDelay is how long a health checker's connection stays open at its read limit. A proxy may have reused the
-// connection for an agent that is about to be authenticated. A longer delay would fail several health checks.
+// healthCloseDelay is how long a health checker's connection stays open after it reaches its read limit. The delay is
+// needed because a proxy may have reused the connection for an agent that is about to authenticate. It is short because
+// health checks on the connection fail in the meantime.
 const healthCloseDelay = time.Second
 
 var errUnauthenticatedReadLimit = errors.New("the connection sent too much data before authenticating")
@@ -54,7 +57,7 @@ type trackedConn struct {
 
 	tracker *connTracker
 	element *list.Element // In pending or healthCheckers; guarded by connTracker.mu.
-	// healthChecker is set when the connection moves to healthCheckers. connTracker.mu guards it.
+	// isHealthChecker is set when the connection moves to healthCheckers. connTracker.mu guards it.
 	isHealthChecker bool
 	closeTimer      *time.Timer
 	// bytesRead is the number of bytes read before authentication. connTracker.mu guards it.
@@ -121,7 +124,8 @@ func (s *connTracker) markAuthenticated(ctx context.Context) {
 func (s *connTracker) markHealthChecker(ctx context.Context) {
 	s.mu.Lock()
 	var oldest *trackedConn
-	// From guaranteedBytes on, Read may be blocked, and only the connection's timer would unblock it.
+	// Skip a connection that has sent guaranteedReadBytes. Its Read may already be blocked, and stopping closeTimer
+	// would leave it blocked forever.
 	if c := s.connsByRemoteAddr[remoteAddr(ctx)]; c != nil && !c.isHealthChecker && c.bytesRead < guaranteedReadBytes {
 		c.closeTimer.Stop()
 		s.pending.Remove(c.element)
@@ -174,7 +178,8 @@ func (s *connTracker) addBytesRead(c *trackedConn, n int) {
 	}
 }
 
-// isAtReadLimit reports whether a connection has reached its read limit. A health checker's timer starts at that point.
+// isAtReadLimit reports whether a connection has reached its read limit. If a health checker has reached the limit,
+// isAtReadLimit also schedules the connection to close after healthCloseDelay.
 func (s *connTracker) isAtReadLimit(c *trackedConn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -45,7 +45,8 @@ func (c *commitHistory) add(now time.Time, before, after []*dto.MetricFamily) {
 		if newBuckets[bound] < oldBuckets[bound] {
 			return
 		}
-		// The counts are cumulative. Empty buckets are kept, because each is the lower bound of the next.
+		// Convert the cumulative counts to counts per bucket. Keep empty buckets, because quantile uses each bucket's
+		// bound as the lower bound of the next bucket.
 		n := max(newBuckets[bound]-oldBuckets[bound], previous)
 		changes[bound], previous = n-previous, n
 	}

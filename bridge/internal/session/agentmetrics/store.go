@@ -1,13 +1,15 @@
 // Package agentmetrics stores the latest metrics of agents that cannot be scraped, and exposes them to Prometheus with
 // an agent label.
 //
-// Agents are not trusted. Only agent metrics are accepted, with a limited number of series per agent and short labels,
-// and timestamps are removed. Everything else is dropped and counted. An agent's metrics are deleted when its session
-// ends.
+// Agents are not trusted. Only fairlead_agent_* metrics and a few runtime metrics are accepted. The number of series
+// and the length of labels are limited, and timestamps are removed. Everything else is dropped and counted. An agent's
+// metrics are deleted when its session ends.
 //
-// One agent cannot suppress another agent's metrics. A metric has the type that most identities report for it,
-// regardless of order, and counts only toward its sender's limits. If several identities use the same agent name, each
-// is shown with its identity. When the store is full, sessions of the identity that has the most are evicted.
+// One agent cannot suppress another agent's metrics:
+//   - If agents disagree about a metric's type, the type that most identities report is used.
+//   - A metric counts only toward the limits of the agent that sent it.
+//   - If several identities use the same agent name, the identity is appended to the name.
+//   - When the store is full, a session is evicted from the identity that has the most sessions.
 package agentmetrics
 
 import (
@@ -52,11 +54,11 @@ type Store struct {
 	now                     func() time.Time
 
 	mu sync.Mutex
-	// sessions holds the latest report of each session, by session ID.
+	// snapshots holds the latest metrics of each session, by session ID.
 	snapshots map[string]agentSnapshot
 	// sessionsPerIdentity counts the stored sessions of each identity.
 	sessionsPerIdentity map[string]int
-	// commits is the recent history of cache lag.
+	// commitHistory is the recent history of cache lag.
 	commitHistory commitHistory
 }
 
@@ -136,7 +138,7 @@ func (s *Store) Put(from Agent, text []byte) error {
 	return nil
 }
 
-// saveReport stores a report. It returns false if the store is full.
+// saveSnapshot stores the latest metrics of a session. It returns false if the store is full.
 func (s *Store) saveSnapshot(h agentSnapshot) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -152,8 +154,9 @@ func (s *Store) saveSnapshot(h agentSnapshot) bool {
 	return true
 }
 
-// evictFor evicts a session of the identity that has the most, and reports whether it did. It evicts nothing unless
-// that identity has at least two sessions more than the given identity. The caller holds s.mu.
+// tryEvictSession frees space for a new session of identity, and reports whether it succeeded. It evicts a session from
+// the identity that has the most sessions, but only if that identity has at least two more than the new session's
+// identity. The caller holds s.mu.
 func (s *Store) tryEvictSession(identity string) bool {
 	if len(s.sessionsPerIdentity) == len(s.snapshots) {
 		return false // Every identity has exactly one session.
@@ -220,8 +223,8 @@ func sanitizeFamily(f *dto.MetricFamily) bool {
 
 const agentLabel = "agent"
 
-// sanitizeName truncates an agent name and replaces its parentheses, so that it cannot imitate a name with an identity
-// suffix.
+// sanitizeName truncates an agent name and replaces its parentheses. Otherwise an agent could imitate the "name
+// (identity)" form that visibleSnapshots produces.
 func sanitizeName(name string) string {
 	return truncate.Bytes(strings.NewReplacer("(", "[", ")", "]").Replace(name), maxLabelBytes)
 }
@@ -287,7 +290,7 @@ func (s *Store) Gather() ([]*dto.MetricFamily, error) {
 	return list, nil
 }
 
-// visibleReports returns the reports to expose, sorted by session ID and with unique agent names.
+// visibleSnapshots returns the snapshots to expose, sorted by session ID and with unique agent names.
 func (s *Store) visibleSnapshots() []agentSnapshot {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -41,20 +41,22 @@ type Directory struct {
 	loopMetric busy.Loop
 	// wakeWriter signals that this bridge's rows are out of date.
 	wakeWriter chan struct{}
-	// tableLock serializes refreshes and writes, because an older one could undo the result of a newer one.
+	// tableLock is a semaphore that serializes refreshes and writes. If they overlapped, the one that started first
+	// could finish last and overwrite newer state.
 	tableLock chan struct{}
-	// stored is the last content read from the tables, and digest is its digest. tableLock guards both.
+	// storedAgents holds the agents that were last read from the tables, and storedDigest is their digest. tableLock
+	// guards both.
 	storedAgents []store.Agent
 	storedDigest string
 
 	mu sync.Mutex
-	// local holds this bridge's sessions by ID, and localByAccount indexes them by account.
+	// localSessions holds this bridge's sessions by ID, and localByAccount indexes them by account.
 	localSessions  map[string]*localSession
 	localByAccount map[string]map[string]*localSession
 	// localRows is the last known stored state of this bridge's sessions, by session ID.
 	localRows map[string]storedSession
-	// otherBridges holds the other live bridges. remote holds their agents, and remoteByAccount indexes those by
-	// account.
+	// otherBridges holds the other running bridges. remoteSessions holds the sessions on those bridges, and
+	// remoteByAccount indexes the sessions by account.
 	otherBridges    []store.Bridge
 	remoteSessions  []store.Agent
 	remoteByAccount map[string][]*store.Agent
@@ -65,12 +67,12 @@ type Directory struct {
 	generation, syncedGeneration uint64
 	refreshedAt                  time.Time
 	pollingSince                 time.Time
-	// lastServed records when each account was last served. It is not current for accounts that another bridge serves
-	// now.
+	// lastServed records when each account was last served. The entry is not updated while another bridge serves the
+	// account; LastServed returns refreshedAt in that case.
 	lastServed map[string]time.Time
 }
 
-// session is an agent's session at this bridge.
+// localSession is an agent's session on this bridge.
 type localSession struct {
 	agent    store.Agent
 	accounts map[string]bool
@@ -78,7 +80,7 @@ type localSession struct {
 	close func(reason string)
 }
 
-// storedSession is a session's state in the database: whether fairlead_agent lists it, and its accounts in
+// storedSession is a session's state in the database: whether it has a row in fairlead_agent, and its accounts in
 // fairlead_session.
 type storedSession struct {
 	hasAgentRow bool
@@ -278,8 +280,8 @@ func (d *Directory) LastServed(account string) time.Time {
 	return d.lastServed[account]
 }
 
-// PollingSince returns the time since which this bridge has polled the database without a long gap. After a gap, other
-// bridges may not have written their heartbeats yet.
+// PollingSince returns when this bridge started polling the database, or resumed polling after a long gap. Shortly
+// after that time, other bridges may appear dead only because they could not write their heartbeats yet.
 func (d *Directory) PollingSince() time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -331,7 +333,8 @@ func Describe(a store.Agent) *linkv1.Agent {
 		Capability: a.Capability}
 }
 
-// Placement returns the key of the agents that share accounts: their zone, or their identity if they report no zone.
+// Placement returns the key that groups agents for the assignment of accounts. The key is based on the agent's zone, or
+// on its identity if the agent has no zone.
 func Placement(agent *linkv1.Agent, identity Identity) string {
 	if zone := agent.GetZone(); zone != "" {
 		return ZonePlacement(zone)

@@ -24,8 +24,8 @@ const (
 	// pruneInterval is how often the rows of bridges without a heartbeat for deadBridgeRetention are deleted.
 	pruneInterval       = time.Minute
 	deadBridgeRetention = time.Hour
-	// lastServedRetention is how long an account's last served time stays in memory. By then the account's row has that
-	// time, even if its bridge died and was pruned.
+	// lastServedRetention is how long the time at which an account was last served stays in memory. After this period
+	// the time is also in the account's database row, even if the serving bridge crashed and its rows had to be pruned.
 	lastServedRetention = 2 * deadBridgeRetention
 	// writeBatchSize limits the sessions per write. After a restart there are many, and each attempt has a timeout.
 	writeBatchSize = 100
@@ -87,8 +87,10 @@ func (d *Directory) runWithTimeout(ctx context.Context, timeout time.Duration, n
 }
 
 // register records this bridge in the database, and retries until that succeeds or ctx is canceled. It reports whether
-// it succeeded. It must precede all other writes, so that the sessions of an earlier process with the same name end at
-// that process's last heartbeat.
+// it succeeded.
+//
+// register must precede all other writes. An earlier process with the same name may have left sessions behind. Their
+// end time is taken from that process's last heartbeat, which a new heartbeat would overwrite.
 func (d *Directory) register(ctx context.Context) bool {
 	for {
 		err := d.runWithTimeout(ctx, attemptTimeout, "bridges", func(ctx context.Context) error {
@@ -156,8 +158,8 @@ func (d *Directory) Refresh(ctx context.Context) error {
 	return err
 }
 
-// readTables reloads the agents if the digest of the tables has changed. It reads the digest first, so that the next
-// call sees a concurrent change.
+// readTables reloads the agents if the digest of the tables has changed. It reads the digest before the agents, so that
+// a change between the two reads causes another reload on the next refresh.
 func (d *Directory) readTables(ctx context.Context) error {
 	digest, err := d.opts.Store.ConnectedAgentsDigest(ctx)
 	if err != nil || digest == d.storedDigest {

@@ -24,7 +24,7 @@ func (a Account) sortedReplicas() []string {
 	return slices.Compact(slices.Sorted(slices.Values(a.Replicas)))
 }
 
-// separator joins instance IDs into a group key.
+// groupKeySeparator joins instance IDs into the key of a replicaGroup.
 const groupKeySeparator = "\x00"
 
 // Move assigns the caching of an account to a process.
@@ -34,10 +34,11 @@ type Move struct {
 	From, To string
 }
 
-// Plan returns the required moves, sorted by account name. isSettled reports whether a process has been connected long
-// enough to take accounts from other processes.
+// Plan returns the required moves, sorted by account name. canTakeOver reports whether a process has been connected
+// long enough to take accounts from other processes.
 func Plan(accounts []Account, canTakeOver func(instance string) bool) []Move {
-	// A replica that may soon receive reserved accounts takes none from its peers: they would have to move back.
+	// A replica of a reserved account may receive that account when the reservation expires. Do not move other accounts
+	// to such a replica now, because they might then have to move back.
 	mayInherit := map[string]bool{}
 	for _, a := range accounts {
 		if a.Reserved {
@@ -87,7 +88,7 @@ type planner struct {
 	canTakeOver   func(string) bool
 }
 
-// group is a set of accounts that have the same replicas.
+// replicaGroup is a set of accounts that have the same replicas.
 type replicaGroup struct {
 	replicas         []string
 	accountsByHolder map[string][]string
@@ -105,9 +106,11 @@ func (p *planner) assign(a Account, holder string) {
 	p.accountCounts[holder]++
 }
 
-// assignVacant assigns vacant accounts that have the same replicas to the least loaded of those replicas. It first
-// decides how many accounts each replica gets, and then which. The rest of the plan therefore stays the same after some
-// moves are done, and bridges that plan at different times cannot overload a replica.
+// assignVacant distributes accounts without a connected holder among their replicas, least loaded first. All accounts
+// must have the same replicas.
+//
+// It first decides how many accounts each replica gets, and then which ones. This keeps the remaining moves the same
+// after some moves have been applied, so bridges that plan at different times cannot overload a replica.
 func (p *planner) assignVacant(vacant []Account) {
 	replicas := vacant[0].sortedReplicas()
 	quota := map[string]int{}
@@ -147,7 +150,7 @@ func (p *planner) rebalance() {
 }
 
 // rebalanceGroup balances one group. It first decides how many accounts move between each pair of replicas, and then
-// which.
+// picks the accounts.
 func (p *planner) rebalanceGroup(g *replicaGroup) {
 	flow := map[[2]string]int{}
 	counts := g.countsByHolder()
@@ -185,8 +188,8 @@ func (p *planner) pickTransfer(g *replicaGroup, counts map[string]int) (from, to
 	return from, to
 }
 
-// tolerance returns the load difference that is accepted. Without it, every added or removed account and every brief
-// disconnect would cause a move.
+// maxImbalance returns by how many accounts two replicas of g may differ without a rebalance. Without this tolerance,
+// every added or removed account and every brief disconnect would cause a move.
 func (p *planner) maxImbalance(g *replicaGroup) int {
 	sum := 0
 	for _, r := range g.replicas {
@@ -203,7 +206,8 @@ func (g *replicaGroup) countsByHolder() map[string]int {
 	return counts
 }
 
-// move transfers the n accounts with the highest weight for the receiver, so that every bridge picks the same accounts.
+// moveAccounts moves n accounts between two replicas. It picks the accounts with the highest rendezvous score for the
+// receiver, so that every bridge picks the same accounts.
 func (g *replicaGroup) moveAccounts(from, to string, n int) {
 	held := g.accountsByHolder[from]
 	weights := make(map[string]uint64, len(held))
@@ -217,7 +221,7 @@ func (g *replicaGroup) moveAccounts(from, to string, n int) {
 	g.accountsByHolder[from] = slices.Clone(held[n:])
 }
 
-// weight returns the rendezvous hashing score of an account for a process.
+// rendezvousScore returns the rendezvous hashing score of an account for a process.
 func rendezvousScore(account, instance string) uint64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(account + "\x00" + instance)) // Writing to a hash never fails.
