@@ -96,13 +96,13 @@ type idleCluster struct{}
 // Run implements session.Cluster.
 func (idleCluster) Run(ctx context.Context, sink cluster.Sink) error {
 	kinds := []cats.Type{"deployment", "pod"}
-	sink.Watches(kinds)
+	sink.SetWatchedKinds(kinds)
 	for _, kind := range kinds {
 		sink.Begin(kind)
 		if err := sink.Put(ctx, fakeObject(kind)); err != nil {
 			return nil //nolint:nilerr // ctx has ended
 		}
-		sink.Live(kind)
+		sink.MarkSynced(kind)
 	}
 	<-ctx.Done()
 	return nil

@@ -85,7 +85,7 @@ func (c *Cluster) setCredentialsProblem(checkedRoute *route, problem string) boo
 	if checkedRoute != c.connection.routes.current.Load() {
 		return false
 	}
-	c.facts.setProblem(credentialsProblemKey, problem)
+	c.info.setProblem(credentialsProblemKey, problem)
 	return true
 }
 
@@ -128,24 +128,24 @@ func (c *Cluster) checkAllKindsForbidden(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	forbiddenKinds, anyWasLive := 0, false
+	forbiddenKinds, anyWasSynced := 0, false
 	for _, s := range c.allStates() {
 		switch err := s.probeList(ctx, client); {
 		case err == nil:
 			return "", nil
 		// The kind is not served or not configured for caching.
-		case errors.Is(err, errNeverRequested) && s.snapshot().State == "unknown":
+		case errors.Is(err, errKindNeverRequested) && s.snapshot().State == "unknown":
 		case !isForbidden(err):
 			return "", errAccessUnknown
 		default:
 			forbiddenKinds++
-			anyWasLive = anyWasLive || s.wasLive()
+			anyWasSynced = anyWasSynced || s.hasEverSynced()
 		}
 	}
 	switch {
 	case forbiddenKinds == 0:
 		return "", nil
-	case anyWasLive:
+	case anyWasSynced:
 		return allForbiddenMessage(c.connection.server), nil
 	}
 	return "API server " + c.connection.server +
@@ -171,5 +171,5 @@ func (c *Cluster) SetConfigProblem(text string) {
 	if text != "" {
 		text = "the account keeps its previous settings because the new configuration cannot be used: " + text
 	}
-	c.facts.setProblem(configProblemKey, text)
+	c.info.setProblem(configProblemKey, text)
 }

@@ -31,10 +31,10 @@ import (
 // catalog is the result of API discovery: every kind that a server has. It is immutable, so that accounts whose servers
 // have the same kinds can share it.
 type catalog struct {
-	groups    []*metav1.APIGroup
-	resources []*metav1.APIResourceList
-	index     map[schema.GroupVersionResource]*metav1.APIResource
-	mapper    meta.RESTMapper
+	groups         []*metav1.APIGroup
+	resources      []*metav1.APIResourceList
+	resourcesByGVR map[schema.GroupVersionResource]*metav1.APIResource
+	mapper         meta.RESTMapper
 	// failedGroups holds the API groups whose aggregated server did not respond. Their kinds are unknown, not absent.
 	failedGroups map[string]bool
 	// mappingCache caches REST mappings by kind name; a nil mapping means that the kind does not exist. A lookup scans
@@ -54,7 +54,7 @@ type Shared struct {
 	catalogs map[[sha256.Size]byte]weak.Pointer[catalog]
 
 	// servers is keyed by API server URL.
-	servers map[string]weak.Pointer[serverLimits]
+	limitsByServer map[string]weak.Pointer[serverLimits]
 
 	metrics *metrics
 
@@ -85,7 +85,7 @@ const listStartRate, listStartBurst = 20, 40
 func (s *Shared) limitsFor(url string) *serverLimits {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if existing := s.servers[url].Value(); existing != nil {
+	if existing := s.limitsByServer[url].Value(); existing != nil {
 		return existing
 	}
 	created := &serverLimits{
@@ -95,12 +95,12 @@ func (s *Shared) limitsFor(url string) *serverLimits {
 		operationGate:    transport.NewGate(),
 		accountSettings:  map[*Cluster]*linkv1.AccountSettings{},
 	}
-	s.servers[url] = weak.Make(created)
+	s.limitsByServer[url] = weak.Make(created)
 	runtime.AddCleanup(created, func(url string) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.servers[url].Value() == nil {
-			delete(s.servers, url)
+		if s.limitsByServer[url].Value() == nil {
+			delete(s.limitsByServer, url)
 		}
 	}, url)
 	return created
@@ -115,7 +115,7 @@ func NewShared() *Shared {
 		AddActiveLists: func(int) {},
 		metrics:        newMetrics(),
 		catalogs:       map[[sha256.Size]byte]weak.Pointer[catalog]{},
-		servers:        map[string]weak.Pointer[serverLimits]{},
+		limitsByServer: map[string]weak.Pointer[serverLimits]{},
 		listSlots:      make(chan struct{}, maxConcurrentLists),
 	}
 }
@@ -134,7 +134,8 @@ func (s *Shared) internCatalog(groups []*metav1.APIGroup, resources []*metav1.AP
 	if existing != nil {
 		return existing, nil
 	}
-	created := &catalog{groups: groups, resources: resources, failedGroups: failed, index: indexResources(resources)}
+	created := &catalog{groups: groups, resources: resources, failedGroups: failed,
+		resourcesByGVR: indexResources(resources)}
 	groupResources, err := restmapper.GetAPIGroupResources(cachedDiscovery{catalog: created})
 	if err != nil {
 		return nil, fmt.Errorf("discovery: %w", err)
@@ -160,7 +161,7 @@ func (c *catalog) shortcutMapper(warn func(string)) meta.RESTMapper {
 
 // resource returns the discovery entry for gvr.
 func (c *catalog) resource(gvr schema.GroupVersionResource) (metav1.APIResource, bool) {
-	r, ok := c.index[gvr]
+	r, ok := c.resourcesByGVR[gvr]
 	if !ok {
 		return metav1.APIResource{}, false
 	}
@@ -183,7 +184,7 @@ func indexResources(lists []*metav1.APIResourceList) map[schema.GroupVersionReso
 }
 
 // coreVersion serves pods and namespaces. An account is unusable without it.
-var coreVersion = schema.GroupVersion{Version: "v1"}
+var coreGroupVersion = schema.GroupVersion{Version: "v1"}
 
 // discover runs API discovery once.
 func discover(ctx context.Context, c *connection, s *Shared) (*catalog, error) {
@@ -194,7 +195,7 @@ func discover(ctx context.Context, c *connection, s *Shared) (*catalog, error) {
 	groups, resources, err := client.ServerGroupsAndResourcesWithContext(ctx)
 	failed := map[string]bool{}
 	var partial *discovery.ErrGroupDiscoveryFailed
-	if errors.As(err, &partial) && partial.Groups[coreVersion] == nil {
+	if errors.As(err, &partial) && partial.Groups[coreGroupVersion] == nil {
 		for gv := range partial.Groups {
 			failed[gv.Group] = true
 		}
@@ -231,8 +232,8 @@ type catalogCache struct {
 	refreshLock chan struct{}
 	// missLock is a one-slot semaphore. Its holder refreshes the catalog, or waits to do so, on behalf of all
 	// operations with an unknown kind.
-	missLock    chan struct{}
-	missLimiter *rate.Limiter
+	missRefreshLock    chan struct{}
+	missRefreshLimiter *rate.Limiter
 
 	mu      sync.Mutex
 	current *catalog
@@ -245,18 +246,18 @@ type catalogCache struct {
 
 const (
 	// missInterval and missBurst limit how often unknown kinds trigger discovery.
-	missInterval = time.Second
-	missBurst    = 10
+	missRefreshInterval = time.Second
+	missRefreshBurst    = 10
 )
 
 func newCatalogCache(c *connection, s *Shared) *catalogCache {
 	return &catalogCache{
-		connection:  c,
-		shared:      s,
-		refreshLock: make(chan struct{}, 1),
-		missLock:    make(chan struct{}, 1),
-		changed:     make(chan struct{}),
-		missLimiter: rate.NewLimiter(rate.Every(missInterval), missBurst),
+		connection:         c,
+		shared:             s,
+		refreshLock:        make(chan struct{}, 1),
+		missRefreshLock:    make(chan struct{}, 1),
+		changed:            make(chan struct{}),
+		missRefreshLimiter: rate.NewLimiter(rate.Every(missRefreshInterval), missRefreshBurst),
 	}
 }
 
@@ -289,8 +290,8 @@ func (cache *catalogCache) refreshAfterMiss(ctx context.Context, c *catalog) (*c
 	}
 	missedAt := time.Now()
 	select {
-	case cache.missLock <- struct{}{}:
-		defer func() { <-cache.missLock }()
+	case cache.missRefreshLock <- struct{}{}:
+		defer func() { <-cache.missRefreshLock }()
 	case <-ctx.Done():
 		return c, false
 	}
@@ -300,7 +301,7 @@ func (cache *catalogCache) refreshAfterMiss(ctx context.Context, c *catalog) (*c
 	if requestedAt.After(missedAt) {
 		return current, true
 	}
-	if err := cache.missLimiter.Wait(ctx); err != nil {
+	if err := cache.missRefreshLimiter.Wait(ctx); err != nil {
 		return c, false
 	}
 	fresh, err := cache.refresh(ctx, missedAt)
@@ -341,7 +342,7 @@ func (cache *catalogCache) refresh(ctx context.Context, since time.Time) (*catal
 }
 
 // changeSignal returns a channel that is closed when the catalog changes.
-func (cache *catalogCache) changeSignal() <-chan struct{} {
+func (cache *catalogCache) changedChan() <-chan struct{} {
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	return cache.changed
@@ -354,7 +355,7 @@ type cachedDiscovery struct {
 	client  *discovery.DiscoveryClient
 }
 
-var errNoClient = errors.New("this discovery cache has no REST client")
+var errNoRESTClient = errors.New("this discovery cache has no REST client")
 
 var _ discovery.CachedDiscoveryInterface = cachedDiscovery{}
 
@@ -396,7 +397,7 @@ func (v cachedDiscovery) ServerPreferredNamespacedResources() ([]*metav1.APIReso
 
 func (v cachedDiscovery) ServerVersion() (*version.Info, error) {
 	if v.client == nil {
-		return nil, errNoClient
+		return nil, errNoRESTClient
 	}
 	return v.client.ServerVersion()
 }

@@ -27,7 +27,7 @@ func (c *Cluster) CatchUp(ctx context.Context, t cats.Type, since time.Time) err
 			return nil
 		}
 	}
-	return c.catchUp(ctx, c.stateOf(t), since)
+	return c.catchUp(ctx, c.stateForKind(t), since)
 }
 
 func (c *Cluster) catchUp(ctx context.Context, s *kindState, since time.Time) error {
@@ -37,7 +37,7 @@ func (c *Cluster) catchUp(ctx context.Context, s *kindState, since time.Time) er
 		if err := p.wait(ctx, p.isComplete); err != nil {
 			return err
 		}
-		if p.check(func() bool { return p.isListedSince(since) }) {
+		if p.checkCondition(func() bool { return p.isListedSince(since) }) {
 			return nil
 		}
 		revision, err := c.currentRevision(ctx, s)
@@ -56,7 +56,7 @@ func (c *Cluster) waitForRevision(ctx context.Context, s *kindState, since time.
 	p := &s.progress
 	waitCtx, cancel := context.WithTimeout(ctx, c.timing.catchUpTimeout)
 	defer cancel()
-	err := p.wait(waitCtx, func() bool { return p.isListedSince(since) || p.hasReached(revision) })
+	err := p.wait(waitCtx, func() bool { return p.isListedSince(since) || p.hasReachedRevision(revision) })
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
@@ -71,12 +71,12 @@ func (c *Cluster) currentRevision(ctx context.Context, s *kindState) (string, er
 		return "", err
 	}
 	s.mu.Lock()
-	src := s.liveSource
+	src := s.lastSyncedListWatcher
 	s.mu.Unlock()
 	if src == nil {
-		return "", errNeverRequested
+		return "", errKindNeverRequested
 	}
-	metadataSource := source{client: client, mapping: src.mapping, namespace: src.namespace, metadataOnly: true}
+	metadataSource := listWatcher{client: client, mapping: src.mapping, namespace: src.namespace, metadataOnly: true}
 	body, err := metadataSource.request(acceptMetadataList).Param("limit", "1").Stream(ctx)
 	if err != nil {
 		return "", err
@@ -98,7 +98,7 @@ func (c *Cluster) rediscoverKinds(ctx context.Context, since time.Time) error {
 	cachesCRDs := c.crdsLoaded && c.policy.GetAll()
 	c.mu.Unlock()
 	if cachesCRDs {
-		if err := c.catchUp(ctx, c.stateOf(crdNamesKey), since); err != nil {
+		if err := c.catchUp(ctx, c.stateForKind(crdNamesKey), since); err != nil {
 			return err
 		}
 	}

@@ -22,10 +22,10 @@ import (
 // Client gives one operation access to a cluster. All of its requests are bound to the operation's context. It
 // implements genericclioptions.RESTClientGetter for kubectl's libraries.
 type Client struct {
-	cluster   *Cluster
-	ctx       context.Context
-	transport *transport.Transport
-	apiTime   atomic.Int64
+	cluster      *Cluster
+	ctx          context.Context
+	transport    *transport.Transport
+	apiWaitNanos atomic.Int64
 	// namespace is the default namespace.
 	namespace string
 	// noRequestTimeout disables the per-request timeout.
@@ -45,7 +45,7 @@ func (c *Cluster) Client(ctx context.Context) *Client {
 		Next:         c.connection.routes,
 		Limiter:      c.limits.operationLimiter,
 		Gate:         c.limits.operationGate,
-		TotalLatency: &client.apiTime,
+		TotalLatency: &client.apiWaitNanos,
 	}
 	return client
 }
@@ -66,7 +66,7 @@ func (c *Client) SetCaller(caller *linkv1.Caller, as config.Impersonation) error
 func (c *Client) Server() string { return c.cluster.connection.server }
 
 // APITime returns the total time spent waiting for response headers from the API server.
-func (c *Client) APITime() time.Duration { return time.Duration(c.apiTime.Load()) }
+func (c *Client) APITime() time.Duration { return time.Duration(c.apiWaitNanos.Load()) }
 
 // Warn records a warning and ignores duplicates.
 func (c *Client) Warn(text string) {

@@ -44,9 +44,9 @@ type Cluster struct {
 	connection   *connection
 	catalogs     *catalogCache
 	limits       *serverLimits
-	timing       timing
-	facts        *factCollector
-	reachability reachability
+	timing       timingConfig
+	info         *infoCollector
+	reachability reachabilityTracker
 	// uid is the cluster's UID, or nil if it is unknown.
 	uid          atomic.Pointer[string]
 	onIdentified func()
@@ -64,12 +64,12 @@ type Cluster struct {
 	// quickly enough on failover.
 	standby atomic.Bool
 	// discoveryProgress records the start time of the last discovery whose result reached the sink.
-	discoveryProgress progress
+	discoveryProgress syncProgress
 	// credentialsMu keeps the current route consistent with the recorded credentials problem.
 	credentialsMu sync.Mutex
 
-	mu     sync.Mutex
-	states map[cats.Type]*kindState
+	mu         sync.Mutex
+	kindStates map[cats.Type]*kindState
 	// policy is the bridge's cache policy, or nil until it is received.
 	policy *linkv1.CachePolicy
 	// watchedKinds holds the kinds that were reported to the sink.
@@ -83,8 +83,8 @@ const (
 	// maxListsPerAccount limits an account's concurrent lists.
 	maxListsPerAccount = 2
 	// rediscoverEventInterval and rediscoverEventBurst limit how often CRD events trigger discovery.
-	rediscoverEventInterval = 3 * time.Second
-	rediscoverEventBurst    = 5
+	minRediscoverInterval = 3 * time.Second
+	rediscoverBurst       = 5
 )
 
 // New loads the account's credentials and returns a Cluster. It does not contact the API server.
@@ -109,21 +109,21 @@ func New(account config.Account, opts Options) (*Cluster, error) {
 		catalogs:           newCatalogCache(connection, opts.Shared),
 		limits:             connection.limits,
 		timing:             defaultTiming(),
-		facts:              newFactCollector(account.Name),
+		info:               newInfoCollector(account.Name),
 		listSlots:          make(chan struct{}, maxListsPerAccount),
-		states:             map[cats.Type]*kindState{},
+		kindStates:         map[cats.Type]*kindState{},
 		rediscoverRequests: make(chan struct{}, 1),
 		configChanged:      make(chan struct{}, 1),
-		rediscoverLimiter:  rate.NewLimiter(rate.Every(rediscoverEventInterval), rediscoverEventBurst),
+		rediscoverLimiter:  rate.NewLimiter(rate.Every(minRediscoverInterval), rediscoverBurst),
 	}
 	c.reachability.onChange = func() {
-		_, problem := c.reachability.get()
+		_, problem := c.reachability.status()
 		if problem != "" {
 			problem = fmt.Sprintf("API server %s is not responding: %s", connection.server, problem)
 		}
-		c.facts.setProblem("reach", problem)
+		c.info.setProblem("reach", problem)
 	}
-	c.initFacts()
+	c.initClusterInfo()
 	return c, nil
 }
 

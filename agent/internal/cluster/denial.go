@@ -21,16 +21,16 @@ func isForbidden(err error) bool {
 }
 
 // denial records how long and how often access has been forbidden.
-type denial struct {
-	since time.Time
-	count int
-	err   error
+type accessDenial struct {
+	since   time.Time
+	count   int
+	lastErr error
 	// watchOnly is set if watch is forbidden but list is allowed.
 	watchOnly bool
 }
 
 // isPersistent reports whether the denial has lasted too long to be transient.
-func (d *denial) isPersistent(gracePeriod time.Duration) bool {
+func (d *accessDenial) isPersistent(gracePeriod time.Duration) bool {
 	return d != nil && d.count >= 3 && time.Since(d.since) >= gracePeriod
 }
 
@@ -46,14 +46,14 @@ func (u *watchForbiddenError) Error() string {
 func (u *watchForbiddenError) Unwrap() error { return u.err }
 
 // recordDenial counts a forbidden response for namespace and returns the updated record.
-func (w *kindWatch) recordDenial(namespace string, err error, watchOnly bool) *denial {
+func (w *kindWatch) recordDenial(namespace string, err error, watchOnly bool) *accessDenial {
 	d := w.denials[namespace]
 	if d == nil {
-		d = &denial{since: time.Now()}
+		d = &accessDenial{since: time.Now()}
 		w.denials[namespace] = d
 	}
 	d.count++
-	d.err, d.watchOnly = err, watchOnly
+	d.lastErr, d.watchOnly = err, watchOnly
 	return d
 }
 
@@ -62,7 +62,7 @@ func (w *kindWatch) recordDenial(namespace string, err error, watchOnly bool) *d
 func (w *kindWatch) handleForbidden(ctx context.Context, err error, watchOnly bool, wait time.Duration) time.Duration {
 	d := w.recordDenial("", err, watchOnly)
 	w.state.setState("forbidden", err)
-	w.state.setDeniedSource(&source{mapping: w.mapping, namespace: w.namespaces[0]})
+	w.state.setLastDeniedListWatcher(&listWatcher{mapping: w.mapping, namespace: w.namespaces[0]})
 	gracePeriod := w.denialGracePeriod
 	if !d.isPersistent(gracePeriod) {
 		return min(wait, max(gracePeriod/4, time.Millisecond))
@@ -80,7 +80,7 @@ func (w *kindWatch) handleForbidden(ctx context.Context, err error, watchOnly bo
 	}
 	if !w.dropped {
 		w.dropped = true
-		w.cluster.facts.setProblem(credentialsProblemKey, "")
+		w.cluster.info.setProblem(credentialsProblemKey, "")
 		w.cluster.log.Warn("access to kind is forbidden; the kind is not cached", "kind", w.kind, "error", err,
 			"retry", w.cluster.timing.denialRetryInterval)
 		w.sink.Drop(w.kind, "forbidden: "+err.Error())
@@ -93,7 +93,7 @@ func (w *kindWatch) handleForbidden(ctx context.Context, err error, watchOnly bo
 // happens while roles are being replaced, for example, and must not empty the cache. Open watches keep running in that
 // state, so the other kinds are probed.
 func (w *kindWatch) isEverythingForbidden(ctx context.Context) bool {
-	if !w.state.wasLive() {
+	if !w.state.hasEverSynced() {
 		return false
 	}
 	client, err := newInventoryClient(ctx, w.cluster.connection)
@@ -102,7 +102,7 @@ func (w *kindWatch) isEverythingForbidden(ctx context.Context) bool {
 	}
 	others := 0
 	for _, s := range w.cluster.allStates() {
-		if s == w.state || !s.wasLive() {
+		if s == w.state || !s.hasEverSynced() {
 			continue
 		}
 		others++
@@ -117,7 +117,7 @@ func (w *kindWatch) isEverythingForbidden(ctx context.Context) bool {
 // other kinds run the same probe.
 func (s *kindState) canList(ctx context.Context, client *rest.RESTClient, denialTTL time.Duration) bool {
 	s.mu.Lock()
-	deniedAt := s.listDeniedAt
+	deniedAt := s.probeFailedAt
 	s.mu.Unlock()
 	if time.Since(deniedAt) < denialTTL {
 		return false
@@ -127,24 +127,24 @@ func (s *kindState) canList(ctx context.Context, client *rest.RESTClient, denial
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.listDeniedAt = time.Now()
+	s.probeFailedAt = time.Now()
 	return false
 }
 
-var errNeverRequested = errors.New("the kind has not been requested yet")
+var errKindNeverRequested = errors.New("the kind has not been requested yet")
 
 // probeList lists one resource of a kind that was requested before.
 func (s *kindState) probeList(ctx context.Context, client *rest.RESTClient) error {
 	s.mu.Lock()
-	src := s.liveSource
+	src := s.lastSyncedListWatcher
 	if src == nil {
-		src = s.deniedSource
+		src = s.lastDeniedListWatcher
 	}
 	s.mu.Unlock()
 	if src == nil {
-		return errNeverRequested
+		return errKindNeverRequested
 	}
-	metadataSource := source{client: client, mapping: src.mapping, namespace: src.namespace, metadataOnly: true}
+	metadataSource := listWatcher{client: client, mapping: src.mapping, namespace: src.namespace, metadataOnly: true}
 	body, err := metadataSource.request(acceptMetadataList).Param("limit", "1").Stream(ctx)
 	if err == nil {
 		_ = body.Close()
@@ -159,7 +159,7 @@ func (w *kindWatch) checkWatchDenial(ctx context.Context, client *rest.RESTClien
 	if d == nil || !d.watchOnly || !d.isPersistent(w.denialGracePeriod) || w.canListAndWatch(ctx, client, namespace) {
 		return nil
 	}
-	return d.err
+	return d.lastErr
 }
 
 // clearDenial removes the denial for scope. A watch-only denial is removed only if canWatch is true.
@@ -171,7 +171,7 @@ func (w *kindWatch) clearDenial(scope string, canWatch bool) {
 
 // canListAndWatch probes whether namespace can be listed and watched.
 func (w *kindWatch) canListAndWatch(ctx context.Context, client *rest.RESTClient, namespace string) bool {
-	src := w.newSource(client, namespace)
+	src := w.newListWatcher(client, namespace)
 	body, err := src.request(acceptMetadataList).Param("limit", "1").Stream(ctx)
 	if err != nil {
 		return false

@@ -12,7 +12,7 @@ import (
 
 // eventExpiry tracks when each cached Event expires. Some API servers keep Events for days, far longer than they are
 // useful. A nil eventExpiry expires nothing.
-type eventExpiry struct {
+type eventExpirer struct {
 	ttl time.Duration
 
 	mu sync.Mutex
@@ -23,18 +23,18 @@ type eventExpiry struct {
 	headChanged chan struct{}
 }
 
-func newEventExpiry(t cats.Type, ttl time.Duration) *eventExpiry {
-	if t != eventType {
+func newEventExpirer(t cats.Type, ttl time.Duration) *eventExpirer {
+	if t != eventCacheType {
 		return nil
 	}
-	return &eventExpiry{ttl: ttl, expiresAt: map[string]time.Time{}, headChanged: make(chan struct{}, 1)}
+	return &eventExpirer{ttl: ttl, expiresAt: map[string]time.Time{}, headChanged: make(chan struct{}, 1)}
 }
 
 // eventType is the type of Events in any API group.
-var eventType = cats.TypeOf("v1", "Event")
+var eventCacheType = cats.TypeOf("v1", "Event")
 
 // track records an Event's expiry time. It returns false if the Event has already expired.
-func (e *eventExpiry) track(path string, object map[string]any, now time.Time) bool {
+func (e *eventExpirer) track(path string, object map[string]any, now time.Time) bool {
 	if e == nil {
 		return true
 	}
@@ -61,7 +61,7 @@ func (e *eventExpiry) track(path string, object map[string]any, now time.Time) b
 }
 
 // untrack stops tracking a removed Event.
-func (e *eventExpiry) untrack(path string) {
+func (e *eventExpirer) untrack(path string) {
 	if e == nil {
 		return
 	}
@@ -71,7 +71,7 @@ func (e *eventExpiry) untrack(path string) {
 }
 
 // popExpired removes the expired Events, and returns their paths and the next expiry time.
-func (e *eventExpiry) popExpired(now time.Time) (paths []string, next time.Time) {
+func (e *eventExpirer) popExpired(now time.Time) (paths []string, next time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for len(e.queue) > 0 {
@@ -95,7 +95,7 @@ func (e *eventExpiry) popExpired(now time.Time) (paths []string, next time.Time)
 }
 
 // run calls remove for each Event that expires, until ctx is canceled.
-func (e *eventExpiry) run(ctx context.Context, remove func(path string) error) error {
+func (e *eventExpirer) run(ctx context.Context, remove func(path string) error) error {
 	for {
 		paths, next := e.popExpired(time.Now())
 		for _, path := range paths {

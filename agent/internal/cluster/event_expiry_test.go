@@ -27,7 +27,7 @@ func TestLastSeenTime_SelectsTimestamp(t *testing.T) {
 }
 
 func TestEventExpiry_ExpiresInOrder(t *testing.T) {
-	a := newEventExpiry("event", 2*time.Hour)
+	a := newEventExpirer("event", 2*time.Hour)
 	start := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	track := func(path string, at time.Time) bool {
 		return a.track(path, map[string]any{"lastTimestamp": at.Format(time.RFC3339)}, start)
@@ -61,13 +61,13 @@ func TestEventExpiry_ExpiresInOrder(t *testing.T) {
 	if len(a.expiresAt) != 0 || len(a.queue) != 0 {
 		t.Errorf("%d, %d are left", len(a.expiresAt), len(a.queue))
 	}
-	if newEventExpiry("pod", time.Hour) != nil {
+	if newEventExpirer("pod", time.Hour) != nil {
 		t.Error("pods have an expiry")
 	}
 }
 
 func TestQuota_KeepsFirstByNamespaceAndName(t *testing.T) {
-	q := newQuota(2)
+	q := newCacheQuota(2)
 	admit := func(path string, want bool, evicted string) {
 		t.Helper()
 		if ok, gotEvicted := q.admit(path); ok != want || gotEvicted != evicted {
@@ -106,8 +106,8 @@ func TestQuota_KeepsFirstByNamespaceAndName(t *testing.T) {
 	if refillRequested() || len(q.cachedPaths) != 0 || q.overflowed {
 		t.Errorf("a listing begins with %+v", q)
 	}
-	var unlimited *quota
-	if ok, gotEvicted := unlimited.admit("n/x"); !ok || gotEvicted != "" || newQuota(0) != nil {
+	var unlimited *cacheQuota
+	if ok, gotEvicted := unlimited.admit("n/x"); !ok || gotEvicted != "" || newCacheQuota(0) != nil {
 		t.Error("an unlimited quota skipped a resource")
 	}
 }

@@ -18,47 +18,47 @@ import (
 )
 
 // factCollector collects cluster metadata that is not part of the inventory, and sends changes to the sink.
-type factCollector struct {
+type infoCollector struct {
 	account string
 	// dirty signals a change. Its capacity is one.
 	dirty chan struct{}
 
 	mu sync.Mutex
 	// pending holds the facts that have not been loaded yet.
-	pending         map[string]bool
-	version         string
+	pendingFields   map[string]bool
+	serverVersion   string
 	namespaces      []string
 	customResources []*linkv1.CustomResource
 	// problems is keyed by the source of the problem.
 	problems map[string]string
 }
 
-func newFactCollector(account string) *factCollector {
-	return &factCollector{
-		account:  account,
-		dirty:    make(chan struct{}, 1),
-		problems: map[string]string{},
-		pending:  map[string]bool{},
+func newInfoCollector(account string) *infoCollector {
+	return &infoCollector{
+		account:       account,
+		dirty:         make(chan struct{}, 1),
+		problems:      map[string]string{},
+		pendingFields: map[string]bool{},
 	}
 }
 
 // isReady reports whether all facts are loaded or there is a problem to report. Until then nothing is sent, because a
 // list that has not been loaded would look empty.
-func (f *factCollector) isReady() bool {
+func (f *infoCollector) isReady() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(f.pending) == 0 || len(f.problems) > 0
+	return len(f.pendingFields) == 0 || len(f.problems) > 0
 }
 
 // update calls change with the lock held and marks the facts as dirty.
-func (f *factCollector) update(change func()) {
+func (f *infoCollector) update(change func()) {
 	f.mu.Lock()
 	change()
 	f.mu.Unlock()
 	wake.Notify(f.dirty)
 }
 
-func (f *factCollector) setProblem(key, text string) {
+func (f *infoCollector) setProblem(key, text string) {
 	f.update(func() {
 		if text == "" {
 			delete(f.problems, key)
@@ -69,17 +69,17 @@ func (f *factCollector) setProblem(key, text string) {
 	})
 }
 
-func (f *factCollector) snapshot() *linkv1.Facts {
+func (f *infoCollector) snapshot() *linkv1.Facts {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return &linkv1.Facts{
-		Account: f.account, Namespaces: f.namespaces, CustomResources: f.customResources, ServerVersion: f.version,
-		Problem: f.joinProblemsLocked(""),
+		Account: f.account, Namespaces: f.namespaces, CustomResources: f.customResources,
+		ServerVersion: f.serverVersion, Problem: f.joinProblemsLocked(""),
 	}
 }
 
 // joinProblemsLocked joins all problems except the one with excludedKey. The caller must hold f.mu.
-func (f *factCollector) joinProblemsLocked(excludedKey string) string {
+func (f *infoCollector) joinProblemsLocked(excludedKey string) string {
 	var problems []string
 	for _, key := range slices.Sorted(maps.Keys(f.problems)) {
 		if key != excludedKey {
@@ -90,14 +90,14 @@ func (f *factCollector) joinProblemsLocked(excludedKey string) string {
 }
 
 // clusterProblem returns all problems except the configuration problem, and whether the credentials are rejected.
-func (f *factCollector) clusterProblem() (problem string, credentialsRejected bool) {
+func (f *infoCollector) clusterProblem() (problem string, credentialsRejected bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.joinProblemsLocked(configProblemKey), f.problems[credentialsProblemKey] != ""
 }
 
 // run sends changed facts to the sink until ctx is canceled. It waits for debounceDelay to coalesce bursts of changes.
-func (f *factCollector) run(ctx context.Context, sink Sink, debounceDelay time.Duration) {
+func (f *infoCollector) run(ctx context.Context, sink Sink, debounceDelay time.Duration) {
 	var lastSent *linkv1.Facts
 	for {
 		select {
@@ -110,7 +110,7 @@ func (f *factCollector) run(ctx context.Context, sink Sink, debounceDelay time.D
 		}
 		if current := f.snapshot(); f.isReady() && !proto.Equal(current, lastSent) {
 			lastSent = current
-			sink.Facts(proto.CloneOf(current))
+			sink.SetClusterInfo(proto.CloneOf(current))
 		}
 	}
 }
@@ -120,27 +120,27 @@ type nameSink struct {
 	onChange func(all []string)
 	onDrop   func(reason string)
 
-	mu      sync.Mutex
-	current map[string]bool
-	pending map[string]bool
+	mu           sync.Mutex
+	currentNames map[string]bool
+	pendingNames map[string]bool
 }
 
 func (n *nameSink) Begin(cats.Type) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.pending = map[string]bool{}
+	n.pendingNames = map[string]bool{}
 }
 
 func (n *nameSink) Put(_ context.Context, object map[string]any) error {
 	metadata, _ := object["metadata"].(map[string]any)
 	name, _ := metadata["name"].(string)
 	n.mu.Lock()
-	if n.pending != nil {
-		n.pending[name] = true
+	if n.pendingNames != nil {
+		n.pendingNames[name] = true
 		n.mu.Unlock()
 		return nil
 	}
-	n.current[name] = true
+	n.currentNames[name] = true
 	n.mu.Unlock()
 	n.notify()
 	return nil
@@ -148,17 +148,17 @@ func (n *nameSink) Put(_ context.Context, object map[string]any) error {
 
 func (n *nameSink) Delete(_ context.Context, key cats.Key) error {
 	n.mu.Lock()
-	delete(n.current, key.Name)
-	delete(n.pending, key.Name)
+	delete(n.currentNames, key.Name)
+	delete(n.pendingNames, key.Name)
 	n.mu.Unlock()
 	n.notify()
 	return nil
 }
 
-func (n *nameSink) Live(cats.Type) {
+func (n *nameSink) MarkSynced(cats.Type) {
 	n.mu.Lock()
-	if n.pending != nil {
-		n.current, n.pending = n.pending, nil
+	if n.pendingNames != nil {
+		n.currentNames, n.pendingNames = n.pendingNames, nil
 	}
 	n.mu.Unlock()
 	n.notify()
@@ -166,13 +166,13 @@ func (n *nameSink) Live(cats.Type) {
 
 func (n *nameSink) Drop(_ cats.Type, reason string) { n.onDrop(reason) }
 
-func (n *nameSink) Facts(*linkv1.Facts) {}
+func (n *nameSink) SetClusterInfo(*linkv1.Facts) {}
 
-func (n *nameSink) Watches([]cats.Type) {}
+func (n *nameSink) SetWatchedKinds([]cats.Type) {}
 
 func (n *nameSink) notify() {
 	n.mu.Lock()
-	all, listing := slices.Sorted(maps.Keys(n.current)), n.pending != nil
+	all, listing := slices.Sorted(maps.Keys(n.currentNames)), n.pendingNames != nil
 	n.mu.Unlock()
 	if !listing {
 		n.onChange(all)
@@ -240,7 +240,7 @@ func (r *watchManager) updateServerVersion(ctx context.Context) {
 		c.log.Debug("cannot get the API server version", "error", err)
 		return
 	}
-	c.facts.update(func() { c.facts.version = version.GitVersion })
+	c.info.update(func() { c.info.serverVersion = version.GitVersion })
 }
 
 // updateCustomResources updates the custom kinds in the facts. It returns true if some CRDs are not served yet.
@@ -256,15 +256,15 @@ func (r *watchManager) updateCustomResources(catalog *catalog) bool {
 		return false
 	}
 	custom, missing := catalog.customResources(crdNames)
-	c.facts.update(func() {
-		c.facts.customResources = custom
-		delete(c.facts.pending, "definitions")
+	c.info.update(func() {
+		c.info.customResources = custom
+		delete(c.info.pendingFields, "definitions")
 	})
 	return missing
 }
 
 // ensureFactWatches starts the watches of namespaces and CRDs, unless the account's configuration provides those facts.
-func (r *watchManager) ensureFactWatches(ctx context.Context, catalog *catalog) {
+func (r *watchManager) ensureInfoWatches(ctx context.Context, catalog *catalog) {
 	c := r.cluster
 	if r.namespaceWatch == nil && len(c.account.Namespaces) == 0 {
 		r.namespaceWatch = r.watchNames(ctx, catalog, namespaceResource, &nameSink{
@@ -272,11 +272,11 @@ func (r *watchManager) ensureFactWatches(ctx context.Context, catalog *catalog) 
 				all = slices.DeleteFunc(all, func(n string) bool {
 					return slices.Contains(c.account.OmitNamespaces, n)
 				})
-				c.facts.update(func() { c.facts.namespaces = all; delete(c.facts.pending, "namespaces") })
-				c.facts.setProblem("namespaces", "")
+				c.info.update(func() { c.info.namespaces = all; delete(c.info.pendingFields, "namespaces") })
+				c.info.setProblem("namespaces", "")
 			},
 			onDrop: func(reason string) {
-				c.facts.setProblem("namespaces", "cannot list namespaces ("+reason+
+				c.info.setProblem("namespaces", "cannot list namespaces ("+reason+
 					"); grant permission to list namespaces, or specify the namespaces in the account's namespaces setting")
 			},
 		})
@@ -292,7 +292,7 @@ func (r *watchManager) ensureFactWatches(ctx context.Context, catalog *catalog) 
 			onDrop: func(reason string) {
 				c.log.Info("cannot list CustomResourceDefinitions; new ones will be discovered with a delay",
 					"reason", reason)
-				c.facts.update(func() { delete(c.facts.pending, "definitions") })
+				c.info.update(func() { delete(c.info.pendingFields, "definitions") })
 				c.mu.Lock()
 				c.crdsForbidden = !c.crdsLoaded
 				c.mu.Unlock()
@@ -300,7 +300,7 @@ func (r *watchManager) ensureFactWatches(ctx context.Context, catalog *catalog) 
 			},
 		})
 		if r.crdWatch == nil && !catalog.failedGroups[crdResource.Group] {
-			c.facts.update(func() { delete(c.facts.pending, "definitions") }) // The API server has no CRD support.
+			c.info.update(func() { delete(c.info.pendingFields, "definitions") }) // The API server has no CRD support.
 		}
 	}
 }
@@ -315,29 +315,29 @@ func (r *watchManager) watchNames(ctx context.Context, catalog *catalog, resourc
 	if err != nil {
 		return nil
 	}
-	t := typeOf(mapping)
+	t := cacheTypeOf(mapping)
 	return r.startWatch(ctx, &kindWatch{
 		cluster: r.cluster, sink: sink, kind: t, mapping: mapping, namespaces: []string{""}, metadataOnly: true,
 		// Facts wait for this watch.
-		state: r.cluster.stateOf(t + namesKeySuffix), denialGracePeriod: r.cluster.timing.denialGracePeriod / 3,
+		state: r.cluster.stateForKind(t + namesKeySuffix), denialGracePeriod: r.cluster.timing.denialGracePeriod / 3,
 	})
 }
 
 // initFacts sets the facts that come from the account's configuration, and marks the others as pending.
-func (c *Cluster) initFacts() {
-	c.facts.update(func() {
-		c.facts.namespaces = slices.Sorted(slices.Values(c.account.Namespaces))
+func (c *Cluster) initClusterInfo() {
+	c.info.update(func() {
+		c.info.namespaces = slices.Sorted(slices.Values(c.account.Namespaces))
 		if len(c.account.Namespaces) == 0 {
-			c.facts.pending["namespaces"] = true
+			c.info.pendingFields["namespaces"] = true
 		}
 		if !c.account.OnlyNamespaced {
-			c.facts.pending["definitions"] = true
+			c.info.pendingFields["definitions"] = true
 		} else {
 			for _, k := range c.account.CustomKinds {
-				c.facts.customResources = append(c.facts.customResources, &linkv1.CustomResource{KubernetesKind: k.Kind,
+				c.info.customResources = append(c.info.customResources, &linkv1.CustomResource{KubernetesKind: k.Kind,
 					Namespaced: k.Namespaced})
 			}
-			slices.SortFunc(c.facts.customResources, func(a, b *linkv1.CustomResource) int {
+			slices.SortFunc(c.info.customResources, func(a, b *linkv1.CustomResource) int {
 				return strings.Compare(a.KubernetesKind, b.KubernetesKind)
 			})
 		}

@@ -33,7 +33,7 @@ func (c *Cluster) Fetch(ctx context.Context, t cats.Type, keys []cats.Key,
 	if err != nil {
 		return err
 	}
-	f := &fetcher{cluster: c, client: client, mapping: mapping, filter: c.filter(), onResult: onResult}
+	f := &resourceFetcher{cluster: c, client: client, mapping: mapping, filter: c.filter(), onResult: onResult}
 	if len(keys) <= maxIndividualGets {
 		return f.getEach(ctx, keys)
 	}
@@ -41,19 +41,19 @@ func (c *Cluster) Fetch(ctx context.Context, t cats.Type, keys []cats.Key,
 }
 
 // errAllFound stops a list early once all keys are found.
-var errAllFound = errors.New("all resources were found")
+var errAllKeysFound = errors.New("all resources were found")
 
-type fetcher struct {
+type resourceFetcher struct {
 	cluster  *Cluster
 	client   *rest.RESTClient
 	mapping  *meta.RESTMapping
-	filter   filter
+	filter   resourceFilter
 	onResult func(cats.Key, map[string]any, error) error
 }
 
-func (f *fetcher) getEach(ctx context.Context, keys []cats.Key) error {
+func (f *resourceFetcher) getEach(ctx context.Context, keys []cats.Key) error {
 	for _, key := range keys {
-		src := source{client: f.client, mapping: f.mapping, namespace: key.Scope}
+		src := listWatcher{client: f.client, mapping: f.mapping, namespace: key.Scope}
 		raw, err := src.request("").Name(key.Name).Do(ctx).Raw()
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -66,7 +66,7 @@ func (f *fetcher) getEach(ctx context.Context, keys []cats.Key) error {
 }
 
 // handleResponse decodes and filters one response, and passes the result to onResult.
-func (f *fetcher) handleResponse(key cats.Key, raw []byte, err error) error {
+func (f *resourceFetcher) handleResponse(key cats.Key, raw []byte, err error) error {
 	if err != nil {
 		return f.onResult(key, nil, err)
 	}
@@ -81,7 +81,7 @@ func (f *fetcher) handleResponse(key cats.Key, raw []byte, err error) error {
 	}
 }
 
-func (f *fetcher) listAndMatch(ctx context.Context, keys []cats.Key) error {
+func (f *resourceFetcher) listAndMatch(ctx context.Context, keys []cats.Key) error {
 	release, err := f.cluster.acquireListSlot(ctx)
 	if err != nil {
 		return err
@@ -100,9 +100,9 @@ func (f *fetcher) listAndMatch(ctx context.Context, keys []cats.Key) error {
 		keysByNamespace[namespace][key.Path()] = key
 	}
 	for namespace, keys := range keysByNamespace {
-		src := source{client: f.client, mapping: f.mapping, namespace: namespace}
+		src := listWatcher{client: f.client, mapping: f.mapping, namespace: namespace}
 		_, _, err := src.list(ctx, func() {}, func(raw []byte) error { return f.handleListItem(keys, raw) })
-		if errors.Is(err, errAllFound) {
+		if errors.Is(err, errAllKeysFound) {
 			continue
 		}
 		if err != nil {
@@ -120,7 +120,7 @@ func (f *fetcher) listAndMatch(ctx context.Context, keys []cats.Key) error {
 
 // handleListItem passes a list item to onResult if it is in keys, and removes it from keys. Most items may not match,
 // so only the name is decoded first.
-func (f *fetcher) handleListItem(keys map[string]cats.Key, raw []byte) error {
+func (f *resourceFetcher) handleListItem(keys map[string]cats.Key, raw []byte) error {
 	var partial struct {
 		Metadata struct {
 			Namespace string `json:"namespace"`
@@ -146,7 +146,7 @@ func (f *fetcher) handleListItem(keys map[string]cats.Key, raw []byte) error {
 		err = f.onResult(key, nil, ErrExcluded)
 	}
 	if err == nil && len(keys) == 0 {
-		return errAllFound
+		return errAllKeysFound
 	}
 	return err
 }

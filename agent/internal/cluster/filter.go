@@ -11,16 +11,16 @@ import (
 const applicationAnnotation = "moniker.spinnaker.io/application"
 
 // filter selects the resources that an account caches.
-type filter struct {
-	omitNamespaces []string
-	onlyManaged    bool
+type resourceFilter struct {
+	omitNamespaces       []string
+	onlySpinnakerManaged bool
 }
 
-func newFilter(a config.Account, onlyManaged bool) filter {
-	return filter{omitNamespaces: a.OmitNamespaces, onlyManaged: a.OnlySpinnakerManaged || onlyManaged}
+func newResourceFilter(a config.Account, onlyManaged bool) resourceFilter {
+	return resourceFilter{omitNamespaces: a.OmitNamespaces, onlySpinnakerManaged: a.OnlySpinnakerManaged || onlyManaged}
 }
 
-func (f filter) includes(object map[string]any) bool {
+func (f resourceFilter) includes(object map[string]any) bool {
 	metadata, _ := object["metadata"].(map[string]any)
 	if len(f.omitNamespaces) > 0 {
 		namespace, _ := metadata["namespace"].(string)
@@ -28,7 +28,7 @@ func (f filter) includes(object map[string]any) bool {
 			return false
 		}
 	}
-	if f.onlyManaged {
+	if f.onlySpinnakerManaged {
 		annotations, _ := metadata["annotations"].(map[string]any)
 		application, _ := annotations[applicationAnnotation].(string)
 		return application != ""

@@ -46,10 +46,10 @@ func (r *watchManager) checkIdentity(ctx context.Context) {
 	switch {
 	case previousUID != nil && *previousUID != current.uid:
 		reason = "a different cluster is now at the API server address"
-	case current.revision < r.revision && current.revision > 0:
+	case current.revision < r.lastRevision && current.revision > 0:
 		reason = "the cluster was restored to an earlier state"
 	}
-	r.revision = current.revision
+	r.lastRevision = current.revision
 	if previousUID == nil {
 		c.uid.Store(&current.uid)
 		if c.onIdentified != nil {
@@ -91,7 +91,7 @@ func readClusterID(ctx context.Context, client rest.Interface) (clusterID, error
 
 // Identity returns the values that identify the account's cluster (linkv1.Account.cluster).
 func (c *Cluster) Identity() []string {
-	identity := c.connection.routes.current.Load().identity
+	identity := c.connection.routes.current.Load().clusterIdentity
 	if uid := c.uid.Load(); uid != nil {
 		identity = append(identity[:len(identity):len(identity)], "uid:"+*uid)
 	}

@@ -32,13 +32,13 @@ func (c *Cluster) cachePolicy() *linkv1.CachePolicy {
 }
 
 // filter returns the resource filter for the account and the current policy.
-func (c *Cluster) filter() filter {
-	return newFilter(c.account, c.cachePolicy().GetOnlySpinnakerManaged())
+func (c *Cluster) filter() resourceFilter {
+	return newResourceFilter(c.account, c.cachePolicy().GetOnlySpinnakerManaged())
 }
 
 // maxEntries returns how many resources of kind t may be cached, or 0 for no limit. The account's setting takes
 // precedence over the bridge's.
-func (c *Cluster) maxEntries(t cats.Type) int {
+func (c *Cluster) maxCachedResources(t cats.Type) int {
 	for _, policies := range [][]*linkv1.CachingPolicy{c.account.CachingPolicies,
 		c.cachePolicy().GetCachingPolicies()} {
 		for _, p := range policies {
@@ -51,15 +51,15 @@ func (c *Cluster) maxEntries(t cats.Type) int {
 }
 
 // candidate is a kind that may need to be cached.
-type candidate struct {
-	token string
+type kindCandidate struct {
+	kindName string
 	// explicit is set if the kind was requested by name, so that it is reported if the API server does not serve it.
-	explicit bool
+	requestedByName bool
 }
 
 // candidates returns the kinds that the policy selects, before the account's filters apply. ok is false if they cannot
 // be determined yet.
-func (c *Cluster) candidates(catalog *catalog) (all []candidate, ok bool) {
+func (c *Cluster) candidateKinds(catalog *catalog) (all []kindCandidate, ok bool) {
 	policy := c.cachePolicy()
 	switch {
 	case policy == nil:
@@ -68,11 +68,11 @@ func (c *Cluster) candidates(catalog *catalog) (all []candidate, ok bool) {
 		return c.cacheAllCandidates(catalog)
 	case len(policy.GetKinds()) > 0:
 		for _, kind := range policy.GetKinds() {
-			all = append(all, candidate{kind, true})
+			all = append(all, kindCandidate{kind, true})
 		}
 	default:
 		for _, t := range cats.DefaultTypes() {
-			all = append(all, candidate{string(t), true})
+			all = append(all, kindCandidate{string(t), true})
 		}
 	}
 	return all, true
@@ -80,13 +80,13 @@ func (c *Cluster) candidates(catalog *catalog) (all []candidate, ok bool) {
 
 // cacheAllCandidates returns the kinds that Clouddriver's cacheAll selects: its built-in kinds and all custom
 // resources.
-func (c *Cluster) cacheAllCandidates(catalog *catalog) (all []candidate, ok bool) {
+func (c *Cluster) cacheAllCandidates(catalog *catalog) (all []kindCandidate, ok bool) {
 	for _, t := range cats.NativeTypes() {
-		all = append(all, candidate{string(t), false})
+		all = append(all, kindCandidate{string(t), false})
 	}
 	if c.account.OnlyNamespaced {
 		for _, k := range c.account.CustomKinds {
-			all = append(all, candidate{k.Kind, true})
+			all = append(all, kindCandidate{k.Kind, true})
 		}
 		return all, true
 	}
@@ -95,11 +95,11 @@ func (c *Cluster) cacheAllCandidates(catalog *catalog) (all []candidate, ok bool
 	c.mu.Unlock()
 	custom, _ := catalog.customResources(names)
 	for _, r := range custom {
-		all = append(all, candidate{r.GetKubernetesKind(), false})
+		all = append(all, kindCandidate{r.GetKubernetesKind(), false})
 	}
 	if denied {
 		for _, k := range c.account.CustomKinds {
-			all = append(all, candidate{k.Kind, true})
+			all = append(all, kindCandidate{k.Kind, true})
 		}
 	}
 	return all, loaded || denied || catalog.isAbsent(crdResource)
@@ -114,20 +114,20 @@ func (c *catalog) isAbsent(resource schema.GroupVersionResource) bool {
 
 // kindFilter excludes kinds according to omitKinds in the policy and the account, and the account's kinds setting.
 type kindFilter struct {
-	kinds, omitted map[cats.Type]bool
+	includedKinds, omittedKinds map[cats.Type]bool
 }
 
 func (r *watchManager) kindFilter(catalog *catalog) kindFilter {
-	n := kindFilter{kinds: map[cats.Type]bool{}, omitted: map[cats.Type]bool{}}
+	n := kindFilter{includedKinds: map[cats.Type]bool{}, omittedKinds: map[cats.Type]bool{}}
 	for _, token := range slices.Concat(r.cluster.account.OmitKinds, r.cluster.cachePolicy().GetOmitKinds()) {
-		n.omitted[r.typeOf(catalog, token)] = true
+		n.omittedKinds[r.typeOf(catalog, token)] = true
 	}
 	for _, token := range r.cluster.account.Kinds {
-		n.kinds[r.typeOf(catalog, token)] = true
+		n.includedKinds[r.typeOf(catalog, token)] = true
 	}
 	return n
 }
 
 func (n kindFilter) excludes(t cats.Type) bool {
-	return n.omitted[t] || len(n.kinds) > 0 && !n.kinds[t]
+	return n.omittedKinds[t] || len(n.includedKinds) > 0 && !n.includedKinds[t]
 }

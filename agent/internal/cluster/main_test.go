@@ -81,7 +81,7 @@ func (r *recordingSink) waitIfBlocked(ctx context.Context, t cats.Type) error {
 	}
 }
 
-func (r *recordingSink) Watches(types []cats.Type) {
+func (r *recordingSink) SetWatchedKinds(types []cats.Type) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.watches = append(r.watches, types)
@@ -133,7 +133,7 @@ func (r *recordingSink) Delete(ctx context.Context, key cats.Key) error {
 	return nil
 }
 
-func (r *recordingSink) Live(t cats.Type) {
+func (r *recordingSink) MarkSynced(t cats.Type) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.seen[t] == nil {
@@ -156,7 +156,7 @@ func (r *recordingSink) Drop(t cats.Type, reason string) {
 	r.dropReasons[t] = reason
 }
 
-func (r *recordingSink) Facts(f *linkv1.Facts) {
+func (r *recordingSink) SetClusterInfo(f *linkv1.Facts) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.facts = f
@@ -244,7 +244,7 @@ func newFixture(t *testing.T, kubeconfig string, configure func(*config.Account,
 	f.cluster.SetCachePolicy(&linkv1.CachePolicy{Kinds: account.Kinds})
 	// The short values are minimum waits, so a slow machine only makes them longer. The periodic fallbacks never fire
 	// during a test, which shows that the cluster reacts to events.
-	f.cluster.timing = timing{
+	f.cluster.timing = timingConfig{
 		retryDelay: 20 * time.Millisecond, maxRetryDelay: 500 * time.Millisecond,
 		denialGracePeriod: 500 * time.Millisecond, denialRetryInterval: 300 * time.Millisecond,
 		debounceDelay: 20 * time.Millisecond, refillDelay: 50 * time.Millisecond, listSlotTimeout: time.Second,

@@ -19,10 +19,10 @@ const maxKindLabels = 64
 // metrics holds the counters for all clusters of an agent. They are not reset when an account is removed, because
 // counters must not decrease.
 type metrics struct {
-	requests  *prometheus.CounterVec
-	events    *prometheus.CounterVec
-	watchEnds *prometheus.CounterVec
-	skipped   prometheus.Counter
+	requests           *prometheus.CounterVec
+	watchEvents        *prometheus.CounterVec
+	watchEnds          *prometheus.CounterVec
+	undecodableObjects prometheus.Counter
 
 	mu         sync.Mutex
 	kindLabels map[string]bool
@@ -30,12 +30,12 @@ type metrics struct {
 
 // Values of the reason label, which records why a kind was relisted.
 const (
-	reasonCompacted = "compacted"
-	reasonForbidden = "forbidden"
-	reasonGone      = "gone"
-	reasonChanged   = "changed"
-	reasonNotListed = "not_listed"
-	reasonFailed    = "failed"
+	reasonCompacted       = "compacted"
+	reasonForbidden       = "forbidden"
+	reasonKindNotServed   = "gone"
+	reasonRelistRequested = "changed"
+	reasonNotSynced       = "not_listed"
+	reasonFailed          = "failed"
 )
 
 func newMetrics() *metrics {
@@ -50,11 +50,11 @@ func newMetrics() *metrics {
 	m := &metrics{
 		requests: vec("kubernetes_requests_total",
 			"Requests to API servers, by HTTP status class. The result is error if there was no response.", "result"),
-		events: vec("watch_events_total", "Watch events received, by kind. Kinds after the first 64 are counted as other.",
+		watchEvents: vec("watch_events_total", "Watch events received, by kind. Kinds after the first 64 are counted as other.",
 			"kind"),
 		watchEnds: vec("watch_ends_total",
 			"Watches and list requests that ended and caused a relist, by reason.", "reason"),
-		skipped: prometheus.NewCounter(prometheus.CounterOpts{
+		undecodableObjects: prometheus.NewCounter(prometheus.CounterOpts{
 			Namespace: "fairlead",
 			Subsystem: "agent",
 			Name:      "objects_unreadable_total",
@@ -65,8 +65,8 @@ func newMetrics() *metrics {
 	for _, result := range []string{"2xx", "3xx", "4xx", "5xx", "error"} {
 		m.requests.WithLabelValues(result)
 	}
-	for _, reason := range []string{reasonCompacted, reasonForbidden, reasonGone, reasonChanged, reasonNotListed,
-		reasonFailed} {
+	for _, reason := range []string{reasonCompacted, reasonForbidden, reasonKindNotServed, reasonRelistRequested,
+		reasonNotSynced, reasonFailed} {
 		m.watchEnds.WithLabelValues(reason)
 	}
 	m.eventCounter("pod")
@@ -75,7 +75,8 @@ func newMetrics() *metrics {
 
 // Collectors returns the metrics of all clusters that use s.
 func (s *Shared) Collectors() []prometheus.Collector {
-	return []prometheus.Collector{s.metrics.requests, s.metrics.events, s.metrics.watchEnds, s.metrics.skipped}
+	return []prometheus.Collector{s.metrics.requests, s.metrics.watchEvents, s.metrics.watchEnds,
+		s.metrics.undecodableObjects}
 }
 
 // eventCounter returns the watch event counter for kind t.
@@ -90,24 +91,24 @@ func (m *metrics) eventCounter(t cats.Type) prometheus.Counter {
 			m.kindLabels[kind] = true
 		}
 	}
-	return m.events.WithLabelValues(kind)
+	return m.watchEvents.WithLabelValues(kind)
 }
 
 // observeWatchEnd counts a relist by its reason.
-func (m *metrics) observeWatchEnd(live bool, err error) {
+func (m *metrics) observeWatchEnd(synced bool, err error) {
 	reason := reasonFailed
 	var watchErr *watchForbiddenError
 	switch {
-	case errors.Is(err, errVersionExpired):
+	case errors.Is(err, errResourceVersionExpired):
 		reason = reasonCompacted
 	case errors.Is(err, errAccessGranted), errors.Is(err, errRefillNeeded), errors.Is(err, errWatchBehind):
-		reason = reasonChanged
+		reason = reasonRelistRequested
 	case apierrors.IsForbidden(err), errors.As(err, &watchErr):
 		reason = reasonForbidden
 	case isKindNotServed(err):
-		reason = reasonGone
-	case !live:
-		reason = reasonNotListed
+		reason = reasonKindNotServed
+	case !synced:
+		reason = reasonNotSynced
 	}
 	m.watchEnds.WithLabelValues(reason).Inc()
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // progress tracks how up to date the sink is for one kind.
-type progress struct {
+type syncProgress struct {
 	mu sync.Mutex
 	// listStartedAt is the start time of the last complete list. It is zero if there is none or a new list is in
 	// progress.
@@ -25,7 +25,7 @@ type progress struct {
 	relistRequests chan struct{}
 }
 
-func (p *progress) update(change func()) {
+func (p *syncProgress) update(change func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	change()
@@ -36,7 +36,7 @@ func (p *progress) update(change func()) {
 }
 
 // beginList records the start of a list, which satisfies any pending relist request.
-func (p *progress) beginList() {
+func (p *syncProgress) beginList() {
 	p.update(func() { p.listStartedAt, p.revisions, p.dropped = time.Time{}, map[string]string{}, false })
 	select {
 	case <-p.relistRequests:
@@ -45,29 +45,33 @@ func (p *progress) beginList() {
 }
 
 // markLive records that the list that began at startedAt is complete.
-func (p *progress) markLive(startedAt time.Time) { p.update(func() { p.listStartedAt = startedAt }) }
+func (p *syncProgress) markSynced(startedAt time.Time) {
+	p.update(func() { p.listStartedAt = startedAt })
+}
 
 // setRevision records that the sink has all changes in namespace up to revision.
-func (p *progress) setRevision(namespace, revision string) {
+func (p *syncProgress) setRevision(namespace, revision string) {
 	p.update(func() { p.revisions[namespace] = revision })
 }
 
-func (p *progress) markDropped() { p.update(func() { p.listStartedAt, p.dropped = time.Time{}, true }) }
+func (p *syncProgress) markDropped() {
+	p.update(func() { p.listStartedAt, p.dropped = time.Time{}, true })
+}
 
 // requestRelist requests a new list without blocking.
-func (p *progress) requestRelist() {
+func (p *syncProgress) requestRelist() {
 	wake.Notify(p.relistRequests)
 }
 
 // check evaluates condition with the lock held.
-func (p *progress) check(condition func() bool) bool {
+func (p *syncProgress) checkCondition(condition func() bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return condition()
 }
 
 // wait blocks until condition is true or ctx is canceled. It evaluates condition with the lock held.
-func (p *progress) wait(ctx context.Context, condition func() bool) error {
+func (p *syncProgress) wait(ctx context.Context, condition func() bool) error {
 	for {
 		p.mu.Lock()
 		if condition() {
@@ -88,16 +92,16 @@ func (p *progress) wait(ctx context.Context, condition func() bool) error {
 }
 
 // isComplete reports whether the sink has a complete list or the kind was dropped. The caller must hold p.mu.
-func (p *progress) isComplete() bool { return p.dropped || !p.listStartedAt.IsZero() }
+func (p *syncProgress) isComplete() bool { return p.dropped || !p.listStartedAt.IsZero() }
 
 // isListedSince reports whether the sink has a complete list that started after since, or the kind was dropped. The
 // caller must hold p.mu.
-func (p *progress) isListedSince(since time.Time) bool {
+func (p *syncProgress) isListedSince(since time.Time) bool {
 	return p.dropped || p.listStartedAt.After(since)
 }
 
 // hasReached reports whether every watch has reached revision. The caller must hold p.mu.
-func (p *progress) hasReached(revision string) bool {
+func (p *syncProgress) hasReachedRevision(revision string) bool {
 	want, err := strconv.ParseUint(revision, 10, 64)
 	if err != nil || p.listStartedAt.IsZero() {
 		return false // Non-numeric revisions cannot be compared.

@@ -11,7 +11,7 @@ import (
 // resources in the API server's list order, by namespace and name. Watch events keep that set accurate, with one
 // exception: when a cached resource is removed, its successor is unknown, so refillRequests requests a relist. A nil
 // quota admits everything.
-type quota struct {
+type cacheQuota struct {
 	maxEntries     int
 	refillRequests chan struct{}
 
@@ -21,15 +21,15 @@ type quota struct {
 	overflowed  bool
 }
 
-func newQuota(maxEntries int) *quota {
+func newCacheQuota(maxEntries int) *cacheQuota {
 	if maxEntries <= 0 {
 		return nil
 	}
-	return &quota{maxEntries: maxEntries, refillRequests: make(chan struct{}, 1)}
+	return &cacheQuota{maxEntries: maxEntries, refillRequests: make(chan struct{}, 1)}
 }
 
 // reset clears the quota at the start of a list.
-func (q *quota) reset() {
+func (q *cacheQuota) reset() {
 	if q == nil {
 		return
 	}
@@ -43,7 +43,7 @@ func (q *quota) reset() {
 }
 
 // admit reports whether the resource at path is cached, and returns the path that it evicts, if any.
-func (q *quota) admit(path string) (admitted bool, evicted string) {
+func (q *cacheQuota) admit(path string) (admitted bool, evicted string) {
 	if q == nil {
 		return true, ""
 	}
@@ -67,7 +67,7 @@ func (q *quota) admit(path string) (admitted bool, evicted string) {
 }
 
 // remove frees the slot of path, and requests a refill if resources were skipped.
-func (q *quota) remove(path string) {
+func (q *cacheQuota) remove(path string) {
 	if q == nil {
 		return
 	}

@@ -154,14 +154,14 @@ func TestSource_ReportsExpiredVersion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	src := &source{client: client, mapping: mapping}
+	src := &listWatcher{client: client, mapping: mapping}
 	version, _, err := src.list(ctx, func() {}, func([]byte) error { return nil })
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := src.watch(ctx, "1", func() {}, func(string) {}, func(watchEvent) (string, error) {
 		return "", nil
-	}); !errors.Is(err, errVersionExpired) {
+	}); !errors.Is(err, errResourceVersionExpired) {
 		t.Errorf("a watch from the beginning of time: %v", err)
 	}
 	watchCtx, cancelWatch := context.WithCancel(ctx)
@@ -231,13 +231,13 @@ func TestCatalogCache_SharesRefreshForUnknownKinds(t *testing.T) {
 	if _, err := kinds.get(ctx); err != nil {
 		t.Fatal(err)
 	}
-	kinds.missLimiter.SetBurst(2)
-	kinds.missLimiter.SetLimit(rate.Every(100 * time.Millisecond))
+	kinds.missRefreshLimiter.SetBurst(2)
+	kinds.missRefreshLimiter.SetLimit(rate.Every(100 * time.Millisecond))
 	reads := make(map[time.Time]bool)
 	var all errgroup.Group
 	var started sync.WaitGroup
 	started.Add(50)
-	kinds.missLock <- struct{}{} // Delay discovery until every caller has started, however late it is scheduled.
+	kinds.missRefreshLock <- struct{}{} // Delay discovery until every caller has started, however late it is scheduled.
 	for range 50 {
 		all.Go(func() error {
 			requestedAt := time.Now()
@@ -256,7 +256,7 @@ func TestCatalogCache_SharesRefreshForUnknownKinds(t *testing.T) {
 		})
 	}
 	started.Wait()
-	<-kinds.missLock
+	<-kinds.missRefreshLock
 	if err := all.Wait(); err != nil {
 		t.Error(err)
 	}

@@ -118,7 +118,7 @@ func TestList_RetriesAfterHeaderTimeout(t *testing.T) {
 	short.headerTimeout = 200 * time.Millisecond
 	client, err := newInventoryClient(must.Context(t, time.Minute), &short)
 	must.NoError(t, err)
-	src := &source{client: client, mapping: mapping}
+	src := &listWatcher{client: client, mapping: mapping}
 	_, timeout := src.request(acceptMetadataList).Param("labelSelector", selector).Stream(t.Context())
 	if !errors.Is(timeout, transport.ErrHeaderTimeout) {
 		t.Fatalf("a listing without a response returned %v, want %v", timeout, transport.ErrHeaderTimeout)

@@ -28,7 +28,7 @@ import (
 type route struct {
 	server string
 	// identity distinguishes this cluster from other clusters.
-	identity []string
+	clusterIdentity []string
 	// namespace is the default namespace, which comes from the kubeconfig context or the pod, as in kubectl.
 	namespace string
 	// access holds the credentials that the route was built from.
@@ -165,8 +165,8 @@ func newRoute(account config.Account, access *credentials.Access, noProxy bool) 
 		return nil, fmt.Errorf("credentials for API server %s: %w", server, err)
 	}
 	address := strings.TrimSuffix(server.String(), "/")
-	return &route{server: address, identity: clusterIdentity(c, address), namespace: access.Namespace, access: access,
-		authTransport: certRotationTransport{authenticated}, baseTransport: base, dialer: dialer,
+	return &route{server: address, clusterIdentity: clusterIdentity(c, address), namespace: access.Namespace,
+		access: access, authTransport: certRotationTransport{authenticated}, baseTransport: base, dialer: dialer,
 		replaced: make(chan struct{})}, nil
 }
 
@@ -212,7 +212,7 @@ func (c *Cluster) UpdateCredentials(access *credentials.Access) error {
 	if err := c.connection.routes.updateCredentials(access); err != nil {
 		return err
 	}
-	c.facts.setProblem(credentialsProblemKey, "")
+	c.info.setProblem(credentialsProblemKey, "")
 	return nil
 }
 

@@ -22,12 +22,12 @@ import (
 func (c *Cluster) Run(ctx context.Context, sink Sink) error {
 	defer c.connection.routes.CloseIdleConnections()
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { c.facts.run(ctx, sink, c.timing.debounceDelay); return nil })
+	g.Go(func() error { c.info.run(ctx, sink, c.timing.debounceDelay); return nil })
 	g.Go(func() error { c.runAuthChecks(ctx); return nil })
 	g.Go(func() error {
-		r := &watchManager{cluster: c, sink: sink, kinds: map[cats.Type]*watchHandle{},
+		r := &watchManager{cluster: c, sink: sink, watches: map[cats.Type]*watchHandle{},
 			dropReasons: map[cats.Type]string{}}
-		r.loop(ctx)
+		r.run(ctx)
 		return nil
 	})
 	return g.Wait()
@@ -37,13 +37,13 @@ func (c *Cluster) Run(ctx context.Context, sink Sink) error {
 type watchManager struct {
 	cluster *Cluster
 	sink    Sink
-	kinds   map[cats.Type]*watchHandle
+	watches map[cats.Type]*watchHandle
 	// dropReasons and reportedKinds hold what was last sent to the sink: why a kind is not watched, and which kinds are
 	// watched.
 	dropReasons   map[cats.Type]string
-	reportedKinds []cats.Type
+	lastSentKinds []cats.Type
 	// revision is the cluster-wide resource version at the last identity check.
-	revision uint64
+	lastRevision uint64
 	// policy is the cache policy that the current watches use.
 	policy *linkv1.CachePolicy
 	// namespaceWatch and crdWatch provide facts.
@@ -64,13 +64,13 @@ func (r *watchHandle) stop() {
 }
 
 // loop runs discovery, starts and stops watches to match, and repeats whenever something changes.
-func (r *watchManager) loop(ctx context.Context) {
+func (r *watchManager) run(ctx context.Context) {
 	defer r.stopAll()
 	c := r.cluster
 	retry := backoff.Backoff{Base: c.timing.retryDelay, Max: c.timing.maxRetryDelay}
 	unservedRetry := backoff.Backoff{Base: c.timing.retryDelay, Max: time.Minute}
 	for {
-		startedAt, changed := time.Now(), c.catalogs.changeSignal()
+		startedAt, changed := time.Now(), c.catalogs.changedChan()
 		catalog, err := c.catalogs.get(ctx)
 		if ctx.Err() != nil {
 			return
@@ -93,7 +93,7 @@ func (r *watchManager) loop(ctx context.Context) {
 		r.updateServerVersion(ctx)
 		r.checkIdentity(ctx)
 		r.reconcile(ctx, catalog)
-		c.discoveryProgress.markLive(startedAt)
+		c.discoveryProgress.markSynced(startedAt)
 		delay := c.timing.rediscoverInterval
 		if r.updateCustomResources(catalog) || len(catalog.failedGroups) > 0 {
 			delay = unservedRetry.Next()
@@ -144,56 +144,56 @@ func (c *Cluster) requestRediscovery() {
 // reconcile starts watches for the configured kinds that the API server serves, and stops the others. It reports the
 // kinds to the sink before any of them begins.
 func (r *watchManager) reconcile(ctx context.Context, catalog *catalog) {
-	r.ensureFactWatches(ctx, catalog)
-	candidates, ok := r.cluster.candidates(catalog)
+	r.ensureInfoWatches(ctx, catalog)
+	candidates, ok := r.cluster.candidateKinds(catalog)
 	if !ok {
 		return
 	}
 	p := r.planWatches(catalog, candidates)
 	if policy := r.cluster.cachePolicy(); policy != r.policy {
-		r.stopKinds() // Filters and quotas may have changed.
+		r.stopKindWatches() // Filters and quotas may have changed.
 		r.policy = policy
 		r.logUncachedKinds(catalog, p)
 	}
-	for t, reason := range p.drop {
+	for t, reason := range p.toDrop {
 		r.dropKind(t, reason)
 	}
-	for t, m := range p.watch {
-		if k, ok := r.kinds[t]; ok && k.mapping.Resource != m.Resource {
+	for t, m := range p.toWatch {
+		if k, ok := r.watches[t]; ok && k.mapping.Resource != m.Resource {
 			k.stop() // The preferred version has changed.
-			delete(r.kinds, t)
+			delete(r.watches, t)
 		}
 	}
-	types := slices.AppendSeq([]cats.Type{}, maps.Keys(p.watch))
+	types := slices.AppendSeq([]cats.Type{}, maps.Keys(p.toWatch))
 	slices.Sort(types)
-	types = append(types, p.unknown...)
-	if !slices.Equal(types, r.reportedKinds) || r.reportedKinds == nil {
-		r.reportedKinds = types
-		r.sink.Watches(slices.Clone(types))
+	types = append(types, p.undiscovered...)
+	if !slices.Equal(types, r.lastSentKinds) || r.lastSentKinds == nil {
+		r.lastSentKinds = types
+		r.sink.SetWatchedKinds(slices.Clone(types))
 		r.cluster.mu.Lock()
 		r.cluster.watchedKinds = types
 		r.cluster.mu.Unlock()
 	}
 	standby := r.cluster.standby.Load()
 	if standby {
-		r.suspendKinds(p.watch)
+		r.suspendKinds(p.toWatch)
 	}
-	for t, m := range p.watch {
-		if k := r.kinds[t]; k != nil && (standby || !k.suspended) {
+	for t, m := range p.toWatch {
+		if k := r.watches[t]; k != nil && (standby || !k.suspended) {
 			continue
 		}
 		delete(r.dropReasons, t)
-		r.kinds[t] = r.startWatch(ctx, &kindWatch{
+		r.watches[t] = r.startWatch(ctx, &kindWatch{
 			cluster:           r.cluster,
 			sink:              r.sink,
 			kind:              t,
 			mapping:           m,
 			namespaces:        r.namespacesFor(m),
-			state:             r.cluster.stateOf(t),
+			state:             r.cluster.stateForKind(t),
 			denialGracePeriod: r.cluster.timing.denialGracePeriod,
 			filter:            r.cluster.filter(),
-			quota:             newQuota(r.cluster.maxEntries(t)),
-			expiry:            newEventExpiry(t, r.cluster.timing.eventTTL),
+			quota:             newCacheQuota(r.cluster.maxCachedResources(t)),
+			eventExpirer:      newEventExpirer(t, r.cluster.timing.eventTTL),
 		})
 	}
 }
@@ -202,7 +202,7 @@ func (r *watchManager) reconcile(ctx context.Context, catalog *catalog) {
 func (r *watchManager) logUncachedKinds(catalog *catalog, p watchPlan) {
 	for _, token := range r.cluster.account.Kinds {
 		t := r.typeOf(catalog, token)
-		if p.watch[t] == nil && p.drop[t] == "" && !slices.Contains(p.unknown, t) {
+		if p.toWatch[t] == nil && p.toDrop[t] == "" && !slices.Contains(p.undiscovered, t) {
 			r.cluster.log.Info("kind is not cached", "kind", t, "reason",
 				"the account includes the kind, but cache.policies in the bridge configuration does not")
 		}
@@ -211,49 +211,49 @@ func (r *watchManager) logUncachedKinds(catalog *catalog, p watchPlan) {
 
 // watchPlan classifies the configured kinds according to discovery.
 type watchPlan struct {
-	watch map[cats.Type]*meta.RESTMapping
+	toWatch map[cats.Type]*meta.RESTMapping
 	// drop maps each kind that cannot be watched to the reason.
-	drop map[cats.Type]string
+	toDrop map[cats.Type]string
 	// unknown holds kinds that may exist, but whose API group failed discovery.
-	unknown []cats.Type
+	undiscovered []cats.Type
 }
 
-func (r *watchManager) planWatches(catalog *catalog, candidates []candidate) watchPlan {
-	p := watchPlan{watch: map[cats.Type]*meta.RESTMapping{}, drop: map[cats.Type]string{}}
+func (r *watchManager) planWatches(catalog *catalog, candidates []kindCandidate) watchPlan {
+	p := watchPlan{toWatch: map[cats.Type]*meta.RESTMapping{}, toDrop: map[cats.Type]string{}}
 	selection := r.kindFilter(catalog)
 	for _, c := range candidates {
-		mapping, err := catalog.cachedMapping(c.token)
+		mapping, err := catalog.cachedMapping(c.kindName)
 		if err != nil {
-			r.cluster.log.Error("cannot resolve kind", "kind", c.token, "error", err)
+			r.cluster.log.Error("cannot resolve kind", "kind", c.kindName, "error", err)
 			continue
 		}
-		t := r.typeOf(catalog, c.token)
+		t := r.typeOf(catalog, c.kindName)
 		switch {
 		case selection.excludes(t):
 		case mapping == nil:
-			switch k := r.kinds[t]; {
+			switch k := r.watches[t]; {
 			case k == nil && catalog.isPossiblyServed(t):
-				p.unknown = append(p.unknown, t)
-			case k == nil && c.explicit, k != nil && !catalog.failedGroups[k.mapping.GroupVersionKind.Group]:
-				p.drop[t] = "the API server does not serve this kind; the watch will start when the kind is available"
+				p.undiscovered = append(p.undiscovered, t)
+			case k == nil && c.requestedByName, k != nil && !catalog.failedGroups[k.mapping.GroupVersionKind.Group]:
+				p.toDrop[t] = "the API server does not serve this kind; the watch will start when the kind is available"
 			}
 		case r.unwatchableReason(catalog, mapping) != "":
-			if c.explicit || r.kinds[t] != nil {
-				p.drop[t] = r.unwatchableReason(catalog, mapping)
+			if c.requestedByName || r.watches[t] != nil {
+				p.toDrop[t] = r.unwatchableReason(catalog, mapping)
 			}
 		default:
-			p.watch[t] = mapping
+			p.toWatch[t] = mapping
 		}
 	}
-	for t, k := range r.kinds {
+	for t, k := range r.watches {
 		switch {
-		case p.watch[t] != nil || p.drop[t] != "":
+		case p.toWatch[t] != nil || p.toDrop[t] != "":
 		case catalog.failedGroups[k.mapping.GroupVersionKind.Group]:
-			p.watch[t] = k.mapping
+			p.toWatch[t] = k.mapping
 		case r.policy != r.cluster.cachePolicy():
-			p.drop[t] = "the kind is no longer configured for caching"
+			p.toDrop[t] = "the kind is no longer configured for caching"
 		default:
-			p.drop[t] = "the API server no longer serves this kind"
+			p.toDrop[t] = "the API server no longer serves this kind"
 		}
 	}
 	return p
@@ -262,18 +262,18 @@ func (r *watchManager) planWatches(catalog *catalog, candidates []candidate) wat
 // isPossiblyServed reports whether a kind that is missing from the catalog may still exist, because discovery failed
 // for its group. Built-in types have no group in their name, so any failed built-in group counts.
 func (c *catalog) isPossiblyServed(t cats.Type) bool {
-	if group := groupOf(t); group != "" {
+	if group := apiGroupOf(t); group != "" {
 		return c.failedGroups[group]
 	}
 	for group := range c.failedGroups {
-		if groupOf(cats.TypeOf(group+"/v1", "kind")) == "" {
+		if apiGroupOf(cats.TypeOf(group+"/v1", "kind")) == "" {
 			return true
 		}
 	}
 	return false
 }
 
-func groupOf(t cats.Type) string {
+func apiGroupOf(t cats.Type) string {
 	_, group, _ := strings.Cut(string(t), ".")
 	return group
 }
@@ -287,15 +287,15 @@ func (r *watchManager) unwatchableReason(catalog *catalog, m *meta.RESTMapping) 
 
 // dropKind stops the kind's watch, if any, and notifies the sink once per reason.
 func (r *watchManager) dropKind(t cats.Type, reason string) {
-	if k, ok := r.kinds[t]; ok {
+	if k, ok := r.watches[t]; ok {
 		k.stop()
-		delete(r.kinds, t)
+		delete(r.watches, t)
 	} else if r.dropReasons[t] == reason {
 		return
 	}
 	r.dropReasons[t] = reason
-	r.cluster.stateOf(t).setState("unknown", errors.New(reason))
-	defer r.cluster.stateOf(t).progress.markDropped()
+	r.cluster.stateForKind(t).setState("unknown", errors.New(reason))
+	defer r.cluster.stateForKind(t).progress.markDropped()
 	r.cluster.log.Info("kind is not watched", "kind", t, "reason", reason)
 	r.sink.Drop(t, reason)
 }
@@ -303,7 +303,7 @@ func (r *watchManager) dropKind(t cats.Type, reason string) {
 // typeOf returns the type of token, resolved through the catalog if the API server has the kind.
 func (r *watchManager) typeOf(catalog *catalog, token string) cats.Type {
 	if m, err := catalog.cachedMapping(token); err == nil && m != nil {
-		return typeOf(m)
+		return cacheTypeOf(m)
 	}
 	return cats.ParseType(token)
 }
@@ -326,17 +326,17 @@ func (r *watchManager) startWatch(ctx context.Context, w *kindWatch) *watchHandl
 }
 
 // stopKinds stops all watches except those that provide facts.
-func (r *watchManager) stopKinds() {
+func (r *watchManager) stopKindWatches() {
 	var wg sync.WaitGroup
-	for _, k := range r.kinds {
+	for _, k := range r.watches {
 		wg.Go(k.stop)
 	}
 	wg.Wait()
-	clear(r.kinds)
+	clear(r.watches)
 }
 
 func (r *watchManager) stopAll() {
-	r.stopKinds()
+	r.stopKindWatches()
 	var wg sync.WaitGroup
 	for _, k := range []*watchHandle{r.namespaceWatch, r.crdWatch} {
 		if k != nil {
@@ -347,13 +347,13 @@ func (r *watchManager) stopAll() {
 }
 
 // stateOf returns the state of kind t, and creates it on first use.
-func (c *Cluster) stateOf(t cats.Type) *kindState {
+func (c *Cluster) stateForKind(t cats.Type) *kindState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s, ok := c.states[t]
+	s, ok := c.kindStates[t]
 	if !ok {
 		s = newKindState(t)
-		c.states[t] = s
+		c.kindStates[t] = s
 	}
 	return s
 }

@@ -13,7 +13,7 @@ type Sink interface {
 	// Watches receives the complete list of kinds to be listed and watched. It is called before the first Begin and
 	// whenever discovery changes the list. Rows of other kinds are deleted from Clouddriver's tables, so the list is
 	// never based on a failed discovery.
-	Watches(types []cats.Type)
+	SetWatchedKinds(types []cats.Type)
 	// Begin starts a list of kind t. A resource that is not passed to Put between Begin and Live has been deleted. A
 	// second Begin restarts the list.
 	Begin(t cats.Type)
@@ -23,11 +23,11 @@ type Sink interface {
 	// Delete removes a resource, and blocks while the sink is full. The key may be unknown.
 	Delete(ctx context.Context, key cats.Key) error
 	// Live signals that the list is complete and the watch is running.
-	Live(t cats.Type)
+	MarkSynced(t cats.Type)
 	// Drop signals that the kind is no longer watched. reason is shown to users.
 	Drop(t cats.Type, reason string)
 	// Facts replaces the cluster's previous facts.
-	Facts(*linkv1.Facts)
+	SetClusterInfo(*linkv1.Facts)
 }
 
 // BoundedSink is a Sink that lets callers wait for capacity before they call Put.

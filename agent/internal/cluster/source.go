@@ -39,10 +39,10 @@ const (
 )
 
 // errVersionExpired means that the API server has compacted the requested resource version.
-var errVersionExpired = errors.New("the resource version has expired on the API server")
+var errResourceVersionExpired = errors.New("the resource version has expired on the API server")
 
 // source lists and watches one kind in one namespace, or in all namespaces.
-type source struct {
+type listWatcher struct {
 	client    *rest.RESTClient
 	mapping   *meta.RESTMapping
 	namespace string
@@ -59,7 +59,7 @@ func newInventoryClient(ctx context.Context, c *connection) (*rest.RESTClient, e
 	return rest.RESTClientFor(config)
 }
 
-func (s *source) request(accept string) *rest.Request {
+func (s *listWatcher) request(accept string) *rest.Request {
 	gvr := s.mapping.Resource
 	segments := []string{"/apis", gvr.Group, gvr.Version}
 	if gvr.Group == "" {
@@ -77,7 +77,7 @@ func (s *source) request(accept string) *rest.Request {
 
 // list reads all resources page by page, and returns the resource version to watch from. It calls onStart when the API
 // server accepts the first request.
-func (s *source) list(ctx context.Context, onStart func(), onItem func(raw []byte) error) (resourceVersion string,
+func (s *listWatcher) list(ctx context.Context, onStart func(), onItem func(raw []byte) error) (resourceVersion string,
 	count int, err error) {
 	continueToken := ""
 	for {
@@ -89,7 +89,7 @@ func (s *source) list(ctx context.Context, onStart func(), onItem func(raw []byt
 		if continueToken != "" && isVersionExpired(err) {
 			// The list took so long that its continue token expired. The sink keeps its records of the resources read
 			// so far, so the next list is faster.
-			return "", count, errVersionExpired
+			return "", count, errResourceVersionExpired
 		}
 		if err != nil {
 			return "", count, err
@@ -128,8 +128,8 @@ type watchEvent struct {
 //
 // It calls onStart when the API server accepts the request, and onProgress for each new resource version, including
 // bookmarks. onEvent returns the resource version of its event. The stream is not read while onEvent runs.
-func (s *source) watch(ctx context.Context, resourceVersion string, onStart func(), onProgress func(revision string),
-	onEvent func(watchEvent) (string, error)) (string, error) {
+func (s *listWatcher) watch(ctx context.Context, resourceVersion string, onStart func(),
+	onProgress func(revision string), onEvent func(watchEvent) (string, error)) (string, error) {
 	timeout := minWatchTimeout + rand.N(minWatchTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout+watchGracePeriod,
 		errors.New("the watch stayed open past its time limit"))
@@ -141,7 +141,7 @@ func (s *source) watch(ctx context.Context, resourceVersion string, onStart func
 		Param("timeoutSeconds", strconv.Itoa(int(timeout.Seconds()))).
 		Stream(ctx)
 	if isVersionExpired(err) {
-		return resourceVersion, errVersionExpired
+		return resourceVersion, errResourceVersionExpired
 	}
 	if err != nil {
 		return resourceVersion, err
@@ -191,7 +191,7 @@ func decodeWatchError(raw []byte) error {
 	}
 	if status.Code == http.StatusGone || status.Reason == metav1.StatusReasonExpired ||
 		status.Reason == metav1.StatusReasonGone {
-		return errVersionExpired
+		return errResourceVersionExpired
 	}
 	return &apierrors.StatusError{ErrStatus: status}
 }

@@ -12,7 +12,7 @@ func TestDecodeWatchError_DetectsExpiredVersion(t *testing.T) {
 		`{"kind":"Status","code":500,"reason":"InternalError","message":"etcd"}`:                      false,
 		`[]`: false,
 	} {
-		if err := decodeWatchError([]byte(text)); err == nil || errors.Is(err, errVersionExpired) != expired {
+		if err := decodeWatchError([]byte(text)); err == nil || errors.Is(err, errResourceVersionExpired) != expired {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

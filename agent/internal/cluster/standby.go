@@ -46,14 +46,14 @@ func (c *Cluster) ListDuration() (total time.Duration, known bool) {
 func (r *watchManager) suspendKinds(kinds map[cats.Type]*meta.RESTMapping) {
 	var wg sync.WaitGroup
 	for t, m := range kinds {
-		k, s := r.kinds[t], r.cluster.stateOf(t)
+		k, s := r.watches[t], r.cluster.stateForKind(t)
 		if status := s.snapshot(); k != nil && (k.suspended || status.State == "forbidden" ||
 			len(status.DeniedNamespaces) > 0) {
 			continue
 		}
 		done := make(chan struct{})
 		close(done)
-		r.kinds[t] = &watchHandle{mapping: m, suspended: true, cancel: func() {}, done: done}
+		r.watches[t] = &watchHandle{mapping: m, suspended: true, cancel: func() {}, done: done}
 		delete(r.dropReasons, t)
 		wg.Go(func() {
 			if k != nil {

@@ -36,12 +36,12 @@ func (s *blockingSink) Put(ctx context.Context, _ map[string]any) error {
 	}
 }
 
-func (s *blockingSink) Live(cats.Type)                         { s.live.Add(1) }
-func (s *blockingSink) Watches([]cats.Type)                    {}
+func (s *blockingSink) MarkSynced(cats.Type)                   { s.live.Add(1) }
+func (s *blockingSink) SetWatchedKinds([]cats.Type)            {}
 func (s *blockingSink) Begin(cats.Type)                        {}
 func (s *blockingSink) Delete(context.Context, cats.Key) error { return nil }
 func (s *blockingSink) Drop(cats.Type, string)                 {}
-func (s *blockingSink) Facts(*linkv1.Facts)                    {}
+func (s *blockingSink) SetClusterInfo(*linkv1.Facts)           {}
 
 // Each list holds streamWindowBytes and one resource, so maxConcurrentLists bounds the memory for any number of
 // accounts.

@@ -55,20 +55,20 @@ type kindState struct {
 	listedBefore bool
 	// liveSource is the source that was used when the kind was last live. listDeniedAt is when a list probe last
 	// failed.
-	liveSource   *source
-	listDeniedAt time.Time
+	lastSyncedListWatcher *listWatcher
+	probeFailedAt         time.Time
 	// deniedSource is the source of the last forbidden request.
-	deniedSource *source
+	lastDeniedListWatcher *listWatcher
 	// listDuration is how long the API server took for the last list.
 	listDuration time.Duration
 	// progress has its own lock.
-	progress progress
+	progress syncProgress
 }
 
 func newKindState(t cats.Type) *kindState {
 	return &kindState{
 		status:   KindStatus{Kind: t, State: "listing", Since: time.Now()},
-		progress: progress{relistRequests: make(chan struct{}, 1)},
+		progress: syncProgress{relistRequests: make(chan struct{}, 1)},
 	}
 }
 
@@ -95,7 +95,7 @@ func (s *kindState) recordList(objects int, denied []string, duration time.Durat
 	s.status.Listed, s.status.DeniedNamespaces, s.listDuration = objects, denied, duration
 }
 
-func (s *kindState) markLive() {
+func (s *kindState) markSynced() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.setStateLocked("live", "")
@@ -111,22 +111,22 @@ func (s *kindState) markRecovered() {
 	}
 }
 
-func (s *kindState) setLiveSource(src *source) {
+func (s *kindState) setLastSyncedListWatcher(src *listWatcher) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.liveSource = src
+	s.lastSyncedListWatcher = src
 }
 
-func (s *kindState) setDeniedSource(src *source) {
+func (s *kindState) setLastDeniedListWatcher(src *listWatcher) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.deniedSource = src
+	s.lastDeniedListWatcher = src
 }
 
-func (s *kindState) wasLive() bool {
+func (s *kindState) hasEverSynced() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.liveSource != nil
+	return s.lastSyncedListWatcher != nil
 }
 
 func (s *kindState) recordResume() {
@@ -167,12 +167,12 @@ func (s *kindState) snapshot() KindStatus {
 }
 
 // reachability tracks whether the API server responds.
-type reachability struct {
+type reachabilityTracker struct {
 	mu sync.Mutex
 	// lastResponseAt is the time of the last response, and failures counts the failures since then.
-	lastResponseAt time.Time
-	failures       int
-	problem        string
+	lastResponseAt      time.Time
+	consecutiveFailures int
+	problem             string
 	// onChange is called without the lock when problem changes.
 	onChange func()
 }
@@ -180,23 +180,23 @@ type reachability struct {
 // unreachableThreshold is the number of consecutive failures that counts as a problem. A single broken watch does not.
 const unreachableThreshold = 2
 
-func (r *reachability) recordSuccess() { r.record(nil) }
+func (r *reachabilityTracker) recordSuccess() { r.record(nil) }
 
 // recordFailure records a failed request. It ignores a 401, which shows that the server is responding.
-func (r *reachability) recordFailure(err error) {
+func (r *reachabilityTracker) recordFailure(err error) {
 	if !apierrors.IsUnauthorized(err) {
 		r.record(err)
 	}
 }
 
-func (r *reachability) record(err error) {
+func (r *reachabilityTracker) record(err error) {
 	r.mu.Lock()
 	before := r.problem
 	if err == nil {
-		r.lastResponseAt, r.failures, r.problem = time.Now(), 0, ""
+		r.lastResponseAt, r.consecutiveFailures, r.problem = time.Now(), 0, ""
 	} else {
-		r.failures++
-		if r.failures >= unreachableThreshold || r.lastResponseAt.IsZero() {
+		r.consecutiveFailures++
+		if r.consecutiveFailures >= unreachableThreshold || r.lastResponseAt.IsZero() {
 			r.problem = err.Error()
 		}
 	}
@@ -207,7 +207,7 @@ func (r *reachability) record(err error) {
 	}
 }
 
-func (r *reachability) get() (last time.Time, problem string) {
+func (r *reachabilityTracker) status() (last time.Time, problem string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.lastResponseAt, r.problem
@@ -216,15 +216,15 @@ func (r *reachability) get() (last time.Time, problem string) {
 func (c *Cluster) allStates() []*kindState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Collect(maps.Values(c.states))
+	return slices.Collect(maps.Values(c.kindStates))
 }
 
 // Status returns the account's current state.
 func (c *Cluster) Status() Status {
-	last, _ := c.reachability.get()
-	f := c.facts.snapshot()
+	last, _ := c.reachability.status()
+	f := c.info.snapshot()
 	s := Status{Account: c.account.Name, Server: c.connection.server, Version: f.GetServerVersion(), Reached: last}
-	s.Problem, s.Refused = c.facts.clusterProblem()
+	s.Problem, s.Refused = c.info.clusterProblem()
 	for _, k := range c.allStates() {
 		s.Kinds = append(s.Kinds, k.snapshot())
 	}

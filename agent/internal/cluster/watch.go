@@ -23,7 +23,7 @@ import (
 )
 
 // timing holds the delays and timeouts of watches. Tests shorten them.
-type timing struct {
+type timingConfig struct {
 	// retryDelay and maxRetryDelay are the initial and maximum backoff after a failure.
 	retryDelay, maxRetryDelay time.Duration
 	// denialGracePeriod is how long a kind must stay forbidden before it is dropped. A starting API server briefly
@@ -50,8 +50,8 @@ type timing struct {
 	catchUpTimeout time.Duration
 }
 
-func defaultTiming() timing {
-	return timing{
+func defaultTiming() timingConfig {
+	return timingConfig{
 		retryDelay: 500 * time.Millisecond, maxRetryDelay: 30 * time.Second,
 		denialGracePeriod: 30 * time.Second, denialRetryInterval: 2 * time.Minute,
 		debounceDelay: 300 * time.Millisecond, rediscoverInterval: 30 * time.Minute, listSlotTimeout: 30 * time.Second,
@@ -72,38 +72,38 @@ type kindWatch struct {
 	state        *kindState
 	// denialGracePeriod is timing.denialGracePeriod, or less for watches that facts wait for.
 	denialGracePeriod time.Duration
-	filter            filter
-	quota             *quota
-	expiry            *eventExpiry
+	filter            resourceFilter
+	quota             *cacheQuota
+	eventExpirer      *eventExpirer
 	eventCounter      prometheus.Counter
 
 	// denials is keyed by namespace. The key "" stands for the whole kind.
-	denials map[string]*denial
+	denials map[string]*accessDenial
 	dropped bool
 	// loggedAllForbidden is set after logging that the kind stays cached because all kinds are forbidden.
 	loggedAllForbidden bool
 	// sinkTime is the time that the current list has spent in the sink.
-	sinkTime time.Duration
+	timeInSink time.Duration
 }
 
 // run lists and watches the kind until ctx is canceled.
 func (w *kindWatch) run(ctx context.Context) {
-	defer w.cluster.facts.setProblem(w.problemKey(), "")
-	w.denials, w.eventCounter = map[string]*denial{}, w.cluster.shared.metrics.eventCounter(w.kind)
+	defer w.cluster.info.setProblem(w.problemKey(), "")
+	w.denials, w.eventCounter = map[string]*accessDenial{}, w.cluster.shared.metrics.eventCounter(w.kind)
 	retry := backoff.Backoff{Base: w.cluster.timing.retryDelay, Max: w.cluster.timing.maxRetryDelay}
 	for ctx.Err() == nil {
-		live, err := w.listAndWatch(ctx)
+		synced, err := w.listAndWatch(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		w.cluster.shared.metrics.observeWatchEnd(live, err)
-		if live {
+		w.cluster.shared.metrics.observeWatchEnd(synced, err)
+		if synced {
 			retry.Reset()
 		}
 		wait := retry.Next()
 		var watchErr *watchForbiddenError
 		switch {
-		case errors.Is(err, errVersionExpired):
+		case errors.Is(err, errResourceVersionExpired):
 			w.state.markRelisting("the resource version expired")
 		case errors.Is(err, errAccessGranted), errors.Is(err, errRefillNeeded):
 			wait = 0
@@ -133,7 +133,7 @@ func (w *kindWatch) handleFailure(err error) {
 	w.state.setState("waiting", err)
 	if errors.Is(err, kubejson.ErrTooLarge) || errors.Is(err, kubejson.ErrTooDeep) ||
 		errors.Is(err, transport.ErrBodyTooLarge) {
-		w.cluster.facts.setProblem(w.problemKey(), fmt.Sprintf("kind %s cannot be cached: %s", w.kind, err))
+		w.cluster.info.setProblem(w.problemKey(), fmt.Sprintf("kind %s cannot be cached: %s", w.kind, err))
 		return
 	}
 	w.cluster.reachability.recordFailure(err)
@@ -156,7 +156,7 @@ var (
 
 // listAndWatch lists the kind and watches it until a relist is needed. live reports whether the list completed and all
 // watches started.
-func (w *kindWatch) listAndWatch(ctx context.Context) (live bool, err error) {
+func (w *kindWatch) listAndWatch(ctx context.Context) (synced bool, err error) {
 	client, err := newInventoryClient(ctx, w.cluster.connection)
 	if err != nil {
 		return false, err
@@ -172,22 +172,22 @@ func (w *kindWatch) listAndWatch(ctx context.Context) (live bool, err error) {
 	}
 	route := w.cluster.connection.routes.current.Load()
 	g, ctx := errgroup.WithContext(ctx)
-	var pendingWatches, becameLive atomic.Int64
+	var pendingWatches, becameSynced atomic.Int64
 	pendingWatches.Store(int64(len(versions)))
 	for namespace, version := range versions {
-		src := w.newSource(client, namespace)
+		src := w.newListWatcher(client, namespace)
 		w.state.progress.setRevision(namespace, version)
 		first := true
 		onStart := func() {
 			w.cluster.reachability.recordSuccess()
 			if first && pendingWatches.Add(-1) == 0 {
-				becameLive.Store(1)
-				w.state.markLive()
-				w.state.setLiveSource(src)
+				becameSynced.Store(1)
+				w.state.markSynced()
+				w.state.setLastSyncedListWatcher(src)
 				w.cluster.setCredentialsProblem(route, "")
-				w.cluster.facts.setProblem(w.problemKey(), "")
-				w.sink.Live(w.kind)
-				w.state.progress.markLive(listStartedAt)
+				w.cluster.info.setProblem(w.problemKey(), "")
+				w.sink.MarkSynced(w.kind)
+				w.state.progress.markSynced(listStartedAt)
 			}
 			first = false
 		}
@@ -204,14 +204,16 @@ func (w *kindWatch) listAndWatch(ctx context.Context) (live bool, err error) {
 			return context.Cause(ctx)
 		}
 	})
-	if w.expiry != nil {
-		g.Go(func() error { return w.expiry.run(ctx, func(path string) error { return w.removePath(ctx, path) }) })
+	if w.eventExpirer != nil {
+		g.Go(func() error {
+			return w.eventExpirer.run(ctx, func(path string) error { return w.removePath(ctx, path) })
+		})
 	}
 	if w.quota != nil {
 		g.Go(func() error { return w.waitForRefill(ctx) })
 	}
 	err = g.Wait()
-	if becameLive.Load() == 0 {
+	if becameSynced.Load() == 0 {
 		return false, err
 	}
 	w.clearDenial("", true)
@@ -234,8 +236,8 @@ func (w *kindWatch) waitForRefill(ctx context.Context) error {
 	return errRefillNeeded
 }
 
-func (w *kindWatch) newSource(client *rest.RESTClient, namespace string) *source {
-	return &source{client: client, mapping: w.mapping, namespace: namespace, metadataOnly: w.metadataOnly}
+func (w *kindWatch) newListWatcher(client *rest.RESTClient, namespace string) *listWatcher {
+	return &listWatcher{client: client, mapping: w.mapping, namespace: namespace, metadataOnly: w.metadataOnly}
 }
 
 // listAll lists every namespace, and returns the resource versions to watch from and the start time. It skips
@@ -249,7 +251,7 @@ func (w *kindWatch) listAll(ctx context.Context, client *rest.RESTClient) (versi
 	defer release()
 	w.cluster.shared.AddActiveLists(1)
 	defer w.cluster.shared.AddActiveLists(-1)
-	listStartedAt, w.sinkTime = time.Now(), 0
+	listStartedAt, w.timeInSink = time.Now(), 0
 	began := false
 	begin := func() {
 		w.cluster.reachability.recordSuccess()
@@ -270,7 +272,7 @@ func (w *kindWatch) listAll(ctx context.Context, client *rest.RESTClient) (versi
 				continue
 			}
 		}
-		version, count, err := w.newSource(client, namespace).list(ctx, begin, func(raw []byte) error {
+		version, count, err := w.newListWatcher(client, namespace).list(ctx, begin, func(raw []byte) error {
 			return w.handleListItem(ctx, raw)
 		})
 		if isForbidden(err) && len(w.namespaces) > 1 {
@@ -290,15 +292,15 @@ func (w *kindWatch) listAll(ctx context.Context, client *rest.RESTClient) (versi
 		return nil, listStartedAt, deniedErr
 	}
 	w.clearDenial("", false)
-	w.state.recordList(objects, w.deniedNamespaces(), time.Since(listStartedAt)-w.sinkTime)
+	w.state.recordList(objects, w.deniedNamespaces(), time.Since(listStartedAt)-w.timeInSink)
 	return versions, listStartedAt, nil
 }
 
 // maxServerErrors is the number of consecutive server errors on a watch that triggers a relist.
-const maxServerErrors = 3
+const maxConsecutiveServerErrors = 3
 
 // watchLoop watches from version and resumes whenever the watch ends. It returns when a relist is needed.
-func (w *kindWatch) watchLoop(ctx context.Context, src *source, version string, onStart func()) error {
+func (w *kindWatch) watchLoop(ctx context.Context, src *listWatcher, version string, onStart func()) error {
 	retry := backoff.Backoff{Base: w.cluster.timing.retryDelay, Max: w.cluster.timing.maxRetryDelay}
 	serverErrors := 0
 	onProgress := func(revision string) {
@@ -324,14 +326,14 @@ func (w *kindWatch) watchLoop(ctx context.Context, src *source, version string, 
 		case err == nil:
 			w.state.recordResume()
 			w.state.markRecovered()
-			w.cluster.facts.setProblem(w.problemKey(), "")
+			w.cluster.info.setProblem(w.problemKey(), "")
 		case isForbidden(err):
 			return &watchForbiddenError{src.namespace, err}
-		case errors.Is(err, errVersionExpired), isKindNotServed(err):
+		case errors.Is(err, errResourceVersionExpired), isKindNotServed(err):
 			return err
 		case errors.As(err, &status):
 			serverErrors++
-			if serverErrors >= maxServerErrors && status.Status().Code != http.StatusTooManyRequests {
+			if serverErrors >= maxConsecutiveServerErrors && status.Status().Code != http.StatusTooManyRequests {
 				return err
 			}
 			w.state.setState("waiting", err)
@@ -355,7 +357,7 @@ func (e *sinkError) Unwrap() error { return e.err }
 // handleListItem passes a list item to the sink. It waits for capacity before decoding. Otherwise every blocked list
 // would hold a decoded resource and a decoder, whose strings would be out of the CPU cache when the list resumes.
 func (w *kindWatch) handleListItem(ctx context.Context, raw []byte) error {
-	defer func(start time.Time) { w.sinkTime += time.Since(start) }(time.Now())
+	defer func(start time.Time) { w.timeInSink += time.Since(start) }(time.Now())
 	if sink, ok := w.sink.(BoundedSink); ok {
 		if err := sink.WaitForCapacity(ctx); err != nil {
 			return &sinkError{err}
@@ -392,7 +394,8 @@ func (w *kindWatch) handleObject(ctx context.Context, deleted bool, object map[s
 	path := key.Path()
 	included := w.metadataOnly || w.filter.includes(object)
 	switch {
-	case deleted, !included && w.filter.onlyManaged, included && !w.expiry.track(path, object, time.Now()):
+	case deleted, !included && w.filter.onlySpinnakerManaged, included &&
+		!w.eventExpirer.track(path, object, time.Now()):
 		return version, w.remove(ctx, path, key)
 	case included:
 		return version, w.put(ctx, path, object)
@@ -429,7 +432,7 @@ func (w *kindWatch) removePath(ctx context.Context, path string) error {
 // remove deletes a resource from the sink. The sink may not have the resource.
 func (w *kindWatch) remove(ctx context.Context, path string, key cats.Key) error {
 	w.quota.remove(path)
-	w.expiry.untrack(path)
+	w.eventExpirer.untrack(path)
 	if err := w.sink.Delete(ctx, key); err != nil {
 		return &sinkError{err}
 	}
@@ -437,14 +440,14 @@ func (w *kindWatch) remove(ctx context.Context, path string, key cats.Key) error
 }
 
 func (w *kindWatch) recordSkipped(err error) {
-	w.cluster.shared.metrics.skipped.Inc()
+	w.cluster.shared.metrics.undecodableObjects.Inc()
 	if w.state.recordSkipped(err) {
 		w.cluster.log.Error("skipping a resource that cannot be decoded", "kind", w.kind, "error", err)
 	}
 }
 
 // typeOf returns the table type of a mapping.
-func typeOf(m *meta.RESTMapping) cats.Type {
+func cacheTypeOf(m *meta.RESTMapping) cats.Type {
 	apiVersion, kind := m.GroupVersionKind.ToAPIVersionAndKind()
 	return cats.TypeOf(apiVersion, kind)
 }

@@ -112,7 +112,7 @@ func TestWatch_ResumesAfterErrorsThenRelists(t *testing.T) {
 	}
 	t.Run("persistent server errors", func(t *testing.T) {
 		f, m := newFaultFixture(t)
-		m.stubResponses(maxServerErrors, isWatch,
+		m.stubResponses(maxConsecutiveServerErrors, isWatch,
 			fixedResponse(http.StatusOK, `{"type":"ERROR","object":{"kind":"Status","code":500,"reason":"InternalError"}}`))
 		f.run()
 		f.eventually("it is listed again", func() bool { return f.listCount() == 2 })

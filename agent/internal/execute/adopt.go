@@ -23,7 +23,7 @@ import (
 var spinnakerAnnotationPrefixes = []string{"artifact.spinnaker.io/", "moniker.spinnaker.io/"}
 
 // serverSideManager is kubectl's field manager for server-side apply.
-const serverSideManager = "kubectl"
+const defaultServerSideManager = "kubectl"
 
 // maxAdoptAttempts limits the attempts to adopt fields when updates conflict.
 const maxAdoptAttempts = 5
@@ -50,13 +50,13 @@ func fieldOwners(object *unstructured.Unstructured) ([]fieldOwner, error) {
 }
 
 // isOtherDeployer reports whether o applied a Spinnaker manifest server-side under a name other than manager.
-func (o fieldOwner) isOtherDeployer(object *unstructured.Unstructured, manager string) bool {
+func (o fieldOwner) isOtherSpinnakerManager(object *unstructured.Unstructured, manager string) bool {
 	if o.Operation != metav1.ManagedFieldsOperationApply || o.Subresource != "" || o.Manager == manager ||
 		o.APIVersion != object.GetAPIVersion() {
 		return false
 	}
 	found := false
-	annotations := o.fields.WithPrefix(fieldElement("metadata")).WithPrefix(fieldElement("annotations"))
+	annotations := o.fields.WithPrefix(fieldPathElement("metadata")).WithPrefix(fieldPathElement("annotations"))
 	annotations.Members.Iterate(func(e fieldpath.PathElement) {
 		for _, prefix := range spinnakerAnnotationPrefixes {
 			found = found || e.FieldName != nil && strings.HasPrefix(*e.FieldName, prefix)
@@ -72,11 +72,13 @@ func (o fieldOwner) ownsLastApplied() bool {
 		o.fields.Has(fieldpath.MakePathOrDie("metadata", "annotations", corev1.LastAppliedConfigAnnotation))
 }
 
-func fieldElement(name string) fieldpath.PathElement { return fieldpath.PathElement{FieldName: &name} }
+func fieldPathElement(name string) fieldpath.PathElement {
+	return fieldpath.PathElement{FieldName: &name}
+}
 
 // targetManager is the field manager that adopts the fields of previous deployers.
 type targetManager struct {
-	manager   string
+	name      string
 	operation metav1.ManagedFieldsOperationType
 	// adoptsClientSide also adopts the fields of client-side apply. kubectl does so itself after a server-side apply,
 	// except when the last-applied annotation no longer fits, because its migration depends on that annotation.
@@ -84,21 +86,22 @@ type targetManager struct {
 }
 
 // clientSideManager returns the target for a client-side apply by manager.
-func clientSideManager(manager string) targetManager {
-	return targetManager{manager: manager, operation: metav1.ManagedFieldsOperationUpdate}
+func newClientSideTarget(manager string) targetManager {
+	return targetManager{name: manager, operation: metav1.ManagedFieldsOperationUpdate}
 }
 
 func (m targetManager) matches(o fieldOwner) bool {
-	return o.Manager == m.manager && o.Operation == m.operation && o.Subresource == ""
+	return o.Manager == m.name && o.Operation == m.operation && o.Subresource == ""
 }
 
 // shouldAdopt reports whether m adopts the fields of o.
 func (m targetManager) shouldAdopt(o fieldOwner, object *unstructured.Unstructured) bool {
-	excludedManager := m.manager
+	excludedManager := m.name
 	if m.operation != metav1.ManagedFieldsOperationApply {
 		excludedManager = "" // A server-side apply under the same name is a different owner.
 	}
-	return o.isOtherDeployer(object, excludedManager) || m.adoptsClientSide && o.ownsLastApplied() && !m.matches(o)
+	return o.isOtherSpinnakerManager(object, excludedManager) || m.adoptsClientSide && o.ownsLastApplied() &&
+		!m.matches(o)
 }
 
 // mergeOwners returns managedFields in which m owns the fields of previous deployers, and the names of those deployers.
@@ -108,7 +111,7 @@ func (m targetManager) mergeOwners(
 ) (entries []metav1.ManagedFieldsEntry, previousManagers []string, err error) {
 	adopted := fieldpath.NewSet()
 	merged := fieldOwner{metav1.ManagedFieldsEntry{
-		Manager: m.manager, Operation: m.operation, APIVersion: object.GetAPIVersion(), FieldsType: "FieldsV1",
+		Manager: m.name, Operation: m.operation, APIVersion: object.GetAPIVersion(), FieldsType: "FieldsV1",
 	}, fieldpath.NewSet()}
 	for _, o := range all {
 		switch {
@@ -182,7 +185,7 @@ func (r *execution) adoptClientSide(info *resource.Info, manager string) error {
 				return err
 			}
 		}
-		updated, err := r.transferOwnership(info, helper, live, clientSideManager(manager))
+		updated, err := r.transferOwnership(info, helper, live, newClientSideTarget(manager))
 		live = nil
 		if err == nil && updated != nil {
 			err = info.Refresh(updated, true)
@@ -235,7 +238,7 @@ func (r *execution) transferOwnership(
 	}
 	if !target.adoptsClientSide {
 		r.Warn(fmt.Sprintf("%s was previously applied server-side by a different field manager; %q now owns its fields",
-			info.ObjectName(), target.manager))
+			info.ObjectName(), target.name))
 	}
 	return updated, nil
 }

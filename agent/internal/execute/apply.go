@@ -117,11 +117,11 @@ func (r *execution) applyServerSide(op *linkv1.Apply, infos []*resource.Info, fo
 		return nil
 	}
 	target := targetManager{
-		manager: op.GetFieldManager(), operation: metav1.ManagedFieldsOperationApply,
+		name: op.GetFieldManager(), operation: metav1.ManagedFieldsOperationApply,
 		adoptsClientSide: !op.GetServerSide(),
 	}
-	if target.manager == "" {
-		target.manager = serverSideManager
+	if target.name == "" {
+		target.name = defaultServerSideManager
 	}
 	var ready []*resource.Info
 	var errs []error
@@ -212,7 +212,7 @@ func (r *execution) applyOptions(
 		return nil, err
 	}
 	o.Recorder = newRecorder(op.GetChangeCause())
-	o.OpenAPIV3Root = schemaRoot{ctx: r.ctx, account: r.schemas, client: r.Client}
+	o.OpenAPIV3Root = openAPIRoot{ctx: r.ctx, schemas: r.schemas, client: r.Client}
 	o.OpenAPIGetter = noOpenAPIv2{}
 	return o, nil
 }
@@ -227,15 +227,15 @@ func (noOpenAPIv2) OpenAPISchema() (openapiv2.Resources, error) {
 
 // warningWriter collects kubectl's standard error and reports it as warnings.
 type warningWriter struct {
-	warn    func(string)
-	pending strings.Builder
+	warn   func(string)
+	buffer strings.Builder
 }
 
-func (w *warningWriter) Write(p []byte) (int, error) { return w.pending.Write(p) }
+func (w *warningWriter) Write(p []byte) (int, error) { return w.buffer.Write(p) }
 
 func (w *warningWriter) flush() {
-	text := strings.TrimSpace(w.pending.String())
-	w.pending.Reset()
+	text := strings.TrimSpace(w.buffer.String())
+	w.buffer.Reset()
 	if text == "" {
 		return
 	}

@@ -19,11 +19,11 @@ import (
 // kubectlCommand holds what a kubectl command needs to run in process: a factory for the account and namespace, I/O
 // streams, and a cobra command, from which kubectl reads the command's name.
 type kubectlCommand struct {
-	run     *execution
-	factory cmdutil.Factory
-	streams genericiooptions.IOStreams
-	cobra   *cobra.Command
-	stderr  *stderrBuffer
+	execution *execution
+	factory   cmdutil.Factory
+	streams   genericiooptions.IOStreams
+	cobraCmd  *cobra.Command
+	stderr    *stderrBuffer
 }
 
 // newCommand prepares the kubectl command verb, whose standard output goes to the operation's output.
@@ -32,27 +32,27 @@ func (r *execution) newCommand(verb, namespace string) *kubectlCommand {
 	parent, child := &cobra.Command{Use: "kubectl"}, &cobra.Command{Use: verb}
 	parent.AddCommand(child)
 	return &kubectlCommand{
-		run: r, factory: cmdutil.NewFactory(namespacedClient{r.Client, r.namespaceOrDefault(namespace)}), cobra: child,
-		stderr:  stderr,
+		execution: r, factory: cmdutil.NewFactory(namespacedClient{r.Client, r.namespaceOrDefault(namespace)}),
+		cobraCmd: child, stderr: stderr,
 		streams: genericiooptions.IOStreams{In: strings.NewReader(""), Out: outputWriter{r}, ErrOut: stderr},
 	}
 }
 
 // finish forwards the command's standard error as warnings and notes, and returns err.
 func (c *kubectlCommand) finish(err error) error {
-	warningLines, noteLines := c.stderr.drain()
+	warningLines, otherLines := c.stderr.drain()
 	for _, w := range warningLines {
-		c.run.Warn(w)
+		c.execution.Warn(w)
 	}
-	c.run.notes = append(c.run.notes, noteLines...)
+	c.execution.stderrLines = append(c.execution.stderrLines, otherLines...)
 	return err
 }
 
 // outputWriter writes to the operation's output and wraps failures in outputError.
-type outputWriter struct{ run *execution }
+type outputWriter struct{ execution *execution }
 
 func (w outputWriter) Write(p []byte) (int, error) {
-	n, err := w.run.output.Write(p)
+	n, err := w.execution.output.Write(p)
 	if err != nil {
 		err = &outputError{err}
 	}
@@ -110,23 +110,23 @@ type stderrBuffer struct{ text strings.Builder }
 func (w *stderrBuffer) Write(p []byte) (int, error) { return w.text.Write(p) }
 
 // drain empties the buffer. It returns the warnings, without their "Warning: " prefix, and the other lines.
-func (w *stderrBuffer) drain() (warnings, notes []string) {
+func (w *stderrBuffer) drain() (warnings, otherLines []string) {
 	for line := range strings.Lines(w.text.String()) {
 		line = strings.TrimSuffix(line, "\n")
 		if warning, ok := strings.CutPrefix(line, "Warning: "); ok {
 			warnings = append(warnings, warning)
 		} else if line != "" {
-			notes = append(notes, line)
+			otherLines = append(otherLines, line)
 		}
 	}
 	w.text.Reset()
-	return warnings, notes
+	return warnings, otherLines
 }
 
 // addFlags registers the flags that the command's options read. None is set, but they must exist.
 func (c *kubectlCommand) addFlags(flags *genericclioptions.PrintFlags) {
-	flags.AddFlags(c.cobra)
-	cmdutil.AddDryRunFlag(c.cobra)
+	flags.AddFlags(c.cobraCmd)
+	cmdutil.AddDryRunFlag(c.cobraCmd)
 }
 
 // printResult prints kubectl's result line, such as "deployment.apps/web patched".

@@ -49,7 +49,7 @@ func (r *execution) deleteWithMapping(op *linkv1.Delete, mapping *meta.RESTMappi
 	if grace := op.GetGracePeriodSeconds(); grace >= 0 {
 		options.GracePeriodSeconds = &grace
 	}
-	infos, err := r.deleteTargets(op, mapping)
+	infos, err := r.resourcesToDelete(op, mapping)
 	if err != nil {
 		return err
 	}
@@ -85,7 +85,7 @@ func (r *execution) deleteWithMapping(op *linkv1.Delete, mapping *meta.RESTMappi
 }
 
 // deleteTargets returns the resources to delete, in the API server's order.
-func (r *execution) deleteTargets(op *linkv1.Delete, mapping *meta.RESTMapping) ([]*resource.Info, error) {
+func (r *execution) resourcesToDelete(op *linkv1.Delete, mapping *meta.RESTMapping) ([]*resource.Info, error) {
 	client, err := r.REST(mapping.GroupVersionKind.GroupVersion())
 	if err != nil {
 		return nil, err

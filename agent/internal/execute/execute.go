@@ -34,7 +34,7 @@ type Executor struct {
 	serverSideApply config.ServerSideApply
 	impersonation   config.Impersonation
 	// podTimeout is how long logs waits for a pod of a workload. Tests extend it.
-	podTimeout time.Duration
+	podWaitTimeout time.Duration
 }
 
 // Options configures an Executor.
@@ -63,7 +63,7 @@ func New(c *cluster.Cluster, opts Options) *Executor {
 		serverSideApply: opts.ServerSide,
 		impersonation:   opts.Impersonation,
 
-		podTimeout: defaultPodTimeout,
+		podWaitTimeout: defaultPodWaitTimeout,
 	}
 }
 
@@ -79,11 +79,11 @@ type execution struct {
 	// allNamespaces is set if the operation spans all namespaces.
 	allNamespaces bool
 	// notes holds lines for standard error that are not warnings.
-	notes []string
+	stderrLines []string
 	// dryRun is set if nothing is changed, so there is nothing to wait for either.
 	dryRun bool
 	// podTimeout is copied from Executor.podTimeout.
-	podTimeout time.Duration
+	podWaitTimeout time.Duration
 }
 
 // Run runs op until it completes or ctx is canceled. It writes kubectl's standard output to output, except for the
@@ -98,7 +98,7 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 		sanitizeOutcome(outcome)
 	}()
 	r := &execution{Client: e.cluster.Client(ctx), ctx: ctx, output: output, schemas: e.schemas,
-		serverSideApply: e.serverSideApply, podTimeout: e.podTimeout}
+		serverSideApply: e.serverSideApply, podWaitTimeout: e.podWaitTimeout}
 	err := r.SetCaller(op.GetCaller(), e.impersonation)
 	if e.impersonation.Enabled && !transport.IsAuthenticated(op.GetCaller()) && !isReadOnly(op) {
 		err = errors.New("kubernetes.impersonate is enabled, but this change has no user to impersonate; run the pipeline as a user")
@@ -115,7 +115,7 @@ func (e *Executor) Run(ctx context.Context, op *linkv1.Operation, output io.Writ
 	}
 	err = r.dispatch(op)
 	outcome = &linkv1.Outcome{
-		State: linkv1.Outcome_STATE_DONE, Warnings: r.Warnings(), Notes: r.notes, Effects: r.effects,
+		State: linkv1.Outcome_STATE_DONE, Warnings: r.Warnings(), Notes: r.stderrLines, Effects: r.effects,
 		DurationMs: uint64(r.APITime().Milliseconds()),
 	}
 	if err == nil {
@@ -175,7 +175,7 @@ func (r *execution) dispatch(op *linkv1.Operation) error {
 		if len(o.List.GetObjects()) > 0 {
 			return r.getByNames(o.List)
 		}
-		return r.list(r.applyAllNamespaces(o.List))
+		return r.list(r.resolveListScope(o.List))
 	case *linkv1.Operation_Apply:
 		return r.apply(o.Apply)
 	case *linkv1.Operation_Create:
@@ -210,7 +210,7 @@ func (r *execution) dispatch(op *linkv1.Operation) error {
 
 // applyAllNamespaces switches the execution to all namespaces if op requests it, and returns op without a namespace in
 // that case.
-func (r *execution) applyAllNamespaces(op *linkv1.List) *linkv1.List {
+func (r *execution) resolveListScope(op *linkv1.List) *linkv1.List {
 	if !op.GetAllNamespaces() {
 		return op
 	}

@@ -25,7 +25,7 @@ func toFailures(err error, server string) []*linkv1.Failure {
 	for _, e := range all {
 		f := toFailure(e, server)
 		if len(all) == 1 && f.Cause == linkv1.Failure_CAUSE_SERVER && f.Reason == string(metav1.StatusReasonInvalid) {
-			f.Message = invalidMessage(e)
+			f.Message = formatValidationError(e)
 		}
 		out = append(out, f)
 	}
@@ -68,14 +68,14 @@ func toFailure(err error, server string) *linkv1.Failure {
 	}
 	var urlErr *url.Error
 	if errors.As(err, &urlErr) {
-		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNREACHABLE, Message: unreachableMessage(urlErr, server)}
+		return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_UNREACHABLE, Message: formatConnectionError(urlErr, server)}
 	}
 	return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()}
 }
 
 // unreachableMessage describes a connection error. For a refused connection, it uses the kubeconfig's host instead of
 // the resolved address.
-func unreachableMessage(err *url.Error, server string) string {
+func formatConnectionError(err *url.Error, server string) string {
 	text := err.Err.Error()
 	if strings.Contains(text, "connection refused") {
 		host := server
@@ -88,7 +88,7 @@ func unreachableMessage(err *url.Error, server string) string {
 }
 
 // invalidMessage formats a validation error as kubectl does: the resource, followed by each cause.
-func invalidMessage(err error) string {
+func formatValidationError(err error) string {
 	status, ok := err.(apierrors.APIStatus)
 	if !ok {
 		return err.Error()

@@ -34,7 +34,7 @@ func (r *execution) get(op *linkv1.Get) error {
 			return err
 		}
 		if op.GetWaitMs() > 0 && info.ResourceVersion != "" && info.ResourceVersion == op.GetWaitAfterVersion() {
-			if err := r.awaitNextVersion(info, waitTimeout(op)); err != nil {
+			if err := r.awaitNextVersion(info, getWaitTimeout(op)); err != nil {
 				return err
 			}
 		}
@@ -95,7 +95,7 @@ func (r *execution) namespaceFor(mapping *meta.RESTMapping, namespace string) st
 }
 
 // chunkSize is the default of kubectl's --chunk-size.
-const chunkSize = 500
+const listPageSize = 500
 
 // list streams the resources of all kinds as one v1 List, in the requested order. Like kubectl, it continues after a
 // kind fails, so the output can be partial when it returns an error.
@@ -128,7 +128,7 @@ func (r *execution) listKind(mapping *meta.RESTMapping, op *linkv1.List, onItem 
 	options := metav1.ListOptions{
 		LabelSelector: op.GetLabelSelector(),
 		FieldSelector: op.GetFieldSelector(),
-		Limit:         chunkSize,
+		Limit:         listPageSize,
 	}
 	client, err := r.REST(mapping.GroupVersionKind.GroupVersion())
 	if err != nil {

@@ -28,11 +28,11 @@ func restoreLastApplied(object map[string]any) {
 	}
 	applied := fieldpath.NewSet()
 	for _, o := range all {
-		if o.isOtherDeployer(u, "") {
+		if o.isOtherSpinnakerManager(u, "") {
 			applied = applied.Union(o.fields)
 		}
 	}
-	configuration, _ := extractOwned(object, applied, fieldpath.NewSet()).(map[string]any)
+	configuration, _ := extractOwnedFields(object, applied, fieldpath.NewSet()).(map[string]any)
 	if configuration == nil {
 		return
 	}

@@ -23,7 +23,7 @@ import (
 const (
 	// defaultPodTimeout is the default of --pod-running-timeout for kubectl logs: how long a job's pod may take to
 	// appear.
-	defaultPodTimeout = 20 * time.Second
+	defaultPodWaitTimeout = 20 * time.Second
 	// logBufferSize is how much of a log is in memory at a time. The rest waits in the connection to the API server.
 	logBufferSize = 32 << 10
 )
@@ -121,12 +121,12 @@ func (r *execution) selectPod(client corev1client.PodsGetter, object runtime.Obj
 		return nil, fmt.Errorf("cannot get the logs from %T: %w", object, err)
 	}
 	order := func(pods []*corev1.Pod) sort.Interface { return podutils.ByLogging(pods) }
-	pod, count, err := polymorphichelpers.GetFirstPod(client, namespace, selector.String(), r.podTimeout, order)
+	pod, count, err := polymorphichelpers.GetFirstPod(client, namespace, selector.String(), r.podWaitTimeout, order)
 	if err != nil {
 		return nil, err
 	}
 	if count > 1 {
-		r.notes = append(r.notes, fmt.Sprintf("Found %v pods, using pod/%v", count, pod.Name))
+		r.stderrLines = append(r.stderrLines, fmt.Sprintf("Found %v pods, using pod/%v", count, pod.Name))
 	}
 	return pod, nil
 }
@@ -141,13 +141,13 @@ func (r *execution) selectContainers(pod *corev1.Pod, op *linkv1.Logs) ([]string
 		if found, _ := podcmd.FindContainerByName(pod, defaultName); found != nil {
 			name = defaultName
 		} else {
-			r.notes = append(r.notes, fmt.Sprintf("Default container name %q not found in pod %s", defaultName, pod.Name))
+			r.stderrLines = append(r.stderrLines, fmt.Sprintf("Default container name %q not found in pod %s", defaultName, pod.Name))
 		}
 	}
 	if name == "" {
 		name = pod.Spec.Containers[0].Name
 		if len(pod.Spec.Containers)+len(pod.Spec.InitContainers)+len(pod.Spec.EphemeralContainers) > 1 {
-			r.notes = append(r.notes, fmt.Sprintf("Defaulted container %q out of: %s", name,
+			r.stderrLines = append(r.stderrLines, fmt.Sprintf("Defaulted container %q out of: %s", name,
 				podcmd.AllContainerNames(pod)))
 		}
 	}

@@ -186,7 +186,7 @@ func TestLogs_StopWaitingForPodAtDeadline(t *testing.T) {
 	env := newTestEnv(t)
 	env.mustKubectl(env.agentNS, deployment("empty", "i", 0, ""), "create", "-f", "-")
 	executor, watching := env.watchReportingExecutor()
-	executor.podTimeout = time.Hour
+	executor.podWaitTimeout = time.Hour
 	ctx, expire := must.WithManualDeadline(t.Context())
 	done := make(chan *linkv1.Outcome, 1)
 	go func() { done <- executor.Run(ctx, logs("deployment/empty").op(env.agentNS), &slowWriter{}) }()

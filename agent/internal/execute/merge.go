@@ -23,7 +23,7 @@ import (
 func prepareMerge(
 	live, manifest *unstructured.Unstructured, manager string,
 ) (current *unstructured.Unstructured, modified []byte, err error) {
-	owned, others, err := clientSideManager(manager).partitionFields(live)
+	owned, others, err := newClientSideTarget(manager).partitionFields(live)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -42,15 +42,15 @@ func prepareMerge(
 			return nil, nil, fmt.Errorf("last applied configuration of %s: %w", live.GetName(), err)
 		}
 	}
-	applied, _ := extractOwned(live.Object, owned, others).(map[string]any)
+	applied, _ := extractOwnedFields(live.Object, owned, others).(map[string]any)
 	unstructured.RemoveNestedField(applied, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
-	lastApplied := overlay(live.GroupVersionKind(), recorded, applied)
+	lastApplied := mergeObjects(live.GroupVersionKind(), recorded, applied)
 
 	desired := map[string]any{}
 	if err := k8sjson.Unmarshal(modified, &desired); err != nil {
 		return nil, nil, err
 	}
-	preserveShared(desired, lastApplied, others, scheme.Scheme.Recognizes(live.GroupVersionKind()))
+	preserveSharedFields(desired, lastApplied, others, scheme.Scheme.Recognizes(live.GroupVersionKind()))
 	if modified, err = json.Marshal(desired); err != nil {
 		return nil, nil, err
 	}
@@ -70,7 +70,7 @@ func prepareMerge(
 }
 
 // extractOwned returns the part of live that is in owned and not in others.
-func extractOwned(live any, owned, others *fieldpath.Set) any {
+func extractOwnedFields(live any, owned, others *fieldpath.Set) any {
 	switch v := live.(type) {
 	case map[string]any:
 		result := map[string]any{}
@@ -78,7 +78,7 @@ func extractOwned(live any, owned, others *fieldpath.Set) any {
 			e := fieldpath.FieldNameElement(name)
 			switch children := owned.WithPrefix(e); {
 			case !children.Empty():
-				if p := extractOwned(inner, children, others.WithPrefix(e)); p != nil {
+				if p := extractOwnedFields(inner, children, others.WithPrefix(e)); p != nil {
 					result[name] = p
 				}
 			case owned.Members.Has(e) && !others.Members.Has(e):
@@ -101,7 +101,7 @@ func extractOwned(live any, owned, others *fieldpath.Set) any {
 				}
 				continue
 			}
-			p, _ := extractOwned(item, owned.WithPrefix(e), others.WithPrefix(e)).(map[string]any)
+			p, _ := extractOwnedFields(item, owned.WithPrefix(e), others.WithPrefix(e)).(map[string]any)
 			if p == nil {
 				p = map[string]any{}
 			}
@@ -117,7 +117,7 @@ func extractOwned(live any, owned, others *fieldpath.Set) any {
 // preserveShared adds empty parents to desired where other managers own nested fields. The merge then removes only the
 // obsolete fields instead of the whole parent. Lists are merged by item only if mergeLists is set, which is the case
 // for kinds in kubectl's scheme.
-func preserveShared(desired, lastApplied map[string]any, others *fieldpath.Set, mergeLists bool) {
+func preserveSharedFields(desired, lastApplied map[string]any, others *fieldpath.Set, mergeLists bool) {
 	for name, previous := range lastApplied {
 		children := others.WithPrefix(fieldpath.FieldNameElement(name))
 		if children.Empty() {
@@ -131,7 +131,7 @@ func preserveShared(desired, lastApplied map[string]any, others *fieldpath.Set, 
 				desired[name] = next
 			}
 			if next, ok := next.(map[string]any); ok {
-				preserveShared(next, previous, children, mergeLists)
+				preserveSharedFields(next, previous, children, mergeLists)
 			}
 		case []any:
 			if items, ok := next.([]any); mergeLists && (ok || !exists) {
@@ -162,7 +162,7 @@ func preserveSharedItems(desired, lastApplied []any, others *fieldpath.Set) []an
 			continue
 		}
 		if next, ok := desired[i].(map[string]any); ok {
-			preserveShared(next, fields, others.WithPrefix(e), true)
+			preserveSharedFields(next, fields, others.WithPrefix(e), true)
 		}
 	}
 	return desired
@@ -214,20 +214,20 @@ func matchesItem(e fieldpath.PathElement, item any) bool {
 }
 
 // overlay merges patch into base. It uses a strategic merge for built-in kinds.
-func overlay(kind schema.GroupVersionKind, base, patch map[string]any) map[string]any {
+func mergeObjects(kind schema.GroupVersionKind, base, patch map[string]any) map[string]any {
 	if typed, err := scheme.Scheme.New(kind); err == nil {
 		if merged, err := strategicpatch.StrategicMergeMapPatch(base, patch, typed); err == nil {
 			return merged
 		}
 	}
-	return overlayMaps(base, patch)
+	return mergeMaps(base, patch)
 }
 
-func overlayMaps(base, patch map[string]any) map[string]any {
+func mergeMaps(base, patch map[string]any) map[string]any {
 	for name, inner := range patch {
 		baseMap, baseIsMap := base[name].(map[string]any)
 		if patchMap, ok := inner.(map[string]any); ok && baseIsMap {
-			inner = overlayMaps(baseMap, patchMap)
+			inner = mergeMaps(baseMap, patchMap)
 		}
 		base[name] = inner
 	}

@@ -102,13 +102,13 @@ func requiredPermission(r *http.Request) string {
 // discardSink is a sink that discards everything.
 type discardSink struct{}
 
-func (discardSink) Watches([]cats.Type)                       {}
+func (discardSink) SetWatchedKinds([]cats.Type)               {}
 func (discardSink) Begin(cats.Type)                           {}
 func (discardSink) Put(context.Context, map[string]any) error { return nil }
 func (discardSink) Delete(context.Context, cats.Key) error    { return nil }
-func (discardSink) Live(cats.Type)                            {}
+func (discardSink) MarkSynced(cats.Type)                      {}
 func (discardSink) Drop(cats.Type, string)                    {}
-func (discardSink) Facts(*linkv1.Facts)                       {}
+func (discardSink) SetClusterInfo(*linkv1.Facts)              {}
 
 // deployableManifests has a manifest for each kind that the deploy role may write.
 var deployableManifests = map[string]string{

@@ -18,7 +18,7 @@ func (r *execution) rolloutHistory(op *linkv1.RolloutHistory) error {
 	c := r.newCommand("history", op.GetNamespace())
 	o := rollout.NewRolloutHistoryOptions(c.streams)
 	c.addFlags(o.PrintFlags)
-	if err := o.Complete(c.factory, c.cobra, []string{op.GetKind() + "/" + op.GetName()}); err != nil {
+	if err := o.Complete(c.factory, c.cobraCmd, []string{op.GetKind() + "/" + op.GetName()}); err != nil {
 		return err
 	}
 	o.Revision = op.GetRevision()
@@ -34,7 +34,7 @@ func (r *execution) rolloutUndo(op *linkv1.RolloutUndo) error {
 	o := rollout.NewRolloutUndoOptions(c.streams)
 	o.CmdBaseName = "kubectl"
 	c.addFlags(o.PrintFlags)
-	if err := o.Complete(c.factory, c.cobra, []string{op.GetKind() + "/" + op.GetName()}); err != nil {
+	if err := o.Complete(c.factory, c.cobraCmd, []string{op.GetKind() + "/" + op.GetName()}); err != nil {
 		return err
 	}
 	o.ToRevision = op.GetToRevision()

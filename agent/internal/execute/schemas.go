@@ -23,10 +23,10 @@ const (
 	// apps/v1, v1, batch/v1 and networking.k8s.io/v1, for two or three Kubernetes versions.
 	maxCachedSchemas = 16
 	// indexTTL is how long an account's OpenAPI index is cached, and so how long a server upgrade can go unnoticed.
-	indexTTL = 5 * time.Minute
+	openAPIIndexTTL = 5 * time.Minute
 )
 
-type digest [sha256.Size]byte
+type schemaDigest [sha256.Size]byte
 
 // Schemas caches the OpenAPI documents that apply needs to merge lists. Documents are shared by content digest, and
 // each account downloads the content itself, so one API server cannot poison the cache of other accounts.
@@ -35,9 +35,9 @@ type Schemas struct {
 	parseMu sync.Mutex
 
 	mu       sync.Mutex
-	byDigest map[digest]*cachedSchema
+	byDigest map[schemaDigest]*cachedSchema
 	// clock is a logical clock for LRU eviction.
-	clock uint64
+	lruClock uint64
 }
 
 type cachedSchema struct {
@@ -46,28 +46,28 @@ type cachedSchema struct {
 }
 
 // NewSchemas returns an empty cache.
-func NewSchemas() *Schemas { return &Schemas{byDigest: map[digest]*cachedSchema{}} }
+func NewSchemas() *Schemas { return &Schemas{byDigest: map[schemaDigest]*cachedSchema{}} }
 
-func (s *Schemas) get(d digest) *spec3.OpenAPI {
+func (s *Schemas) get(d schemaDigest) *spec3.OpenAPI {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	cached, ok := s.byDigest[d]
 	if !ok {
 		return nil
 	}
-	s.clock++
-	cached.lastUsed = s.clock
+	s.lruClock++
+	cached.lastUsed = s.lruClock
 	return cached.document
 }
 
-func (s *Schemas) put(d digest, document *spec3.OpenAPI) {
+func (s *Schemas) put(d schemaDigest, document *spec3.OpenAPI) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.clock++
-	s.byDigest[d] = &cachedSchema{document: document, lastUsed: s.clock}
+	s.lruClock++
+	s.byDigest[d] = &cachedSchema{document: document, lastUsed: s.lruClock}
 	for len(s.byDigest) > maxCachedSchemas {
-		var oldest digest
-		oldestUse := s.clock + 1
+		var oldest schemaDigest
+		oldestUse := s.lruClock + 1
 		for d, cached := range s.byDigest {
 			if cached.lastUsed < oldestUse {
 				oldest, oldestUse = d, cached.lastUsed
@@ -79,7 +79,7 @@ func (s *Schemas) put(d digest, document *spec3.OpenAPI) {
 
 // parse returns the parsed document for content. Only one document is parsed at a time, because parsing takes several
 // times the document's size in memory, and concurrent callers usually need the same document.
-func (s *Schemas) parse(content []byte) (*spec3.OpenAPI, digest, error) {
+func (s *Schemas) parse(content []byte) (*spec3.OpenAPI, schemaDigest, error) {
 	d := sha256.Sum256(content)
 	s.parseMu.Lock()
 	defer s.parseMu.Unlock()
@@ -96,7 +96,7 @@ func (s *Schemas) parse(content []byte) (*spec3.OpenAPI, digest, error) {
 
 // accountSchemas is one account's view of the shared schema cache.
 type accountSchemas struct {
-	store *Schemas
+	sharedCache *Schemas
 	// downloadLock is a one-slot semaphore that is held during a download. The account's other operations wait for the
 	// result.
 	downloadLock chan struct{}
@@ -106,23 +106,23 @@ type accountSchemas struct {
 	index       map[string]string
 	indexReadAt time.Time
 	// digests maps each URL to the digest of the content that this account downloaded.
-	digests map[string]digest
+	digests map[string]schemaDigest
 }
 
 func newAccountSchemas(store *Schemas) *accountSchemas {
-	return &accountSchemas{store: store, downloadLock: make(chan struct{}, 1), digests: map[string]digest{}}
+	return &accountSchemas{sharedCache: store, downloadLock: make(chan struct{}, 1), digests: map[string]schemaDigest{}}
 }
 
 // lookup returns the document's URL if the index has not expired, and the document if it is cached.
 func (a *accountSchemas) lookup(gv schema.GroupVersion) (documentURL string, document *spec3.OpenAPI) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if time.Since(a.indexReadAt) >= indexTTL {
+	if time.Since(a.indexReadAt) >= openAPIIndexTTL {
 		return "", nil
 	}
 	documentURL = a.index[indexKey(gv)]
 	if d, ok := a.digests[documentURL]; ok {
-		document = a.store.get(d)
+		document = a.sharedCache.get(d)
 	}
 	return documentURL, document
 }
@@ -135,17 +135,17 @@ func indexKey(gv schema.GroupVersion) string {
 }
 
 // schemaRoot implements openapi3.Root for one account, using the operation's client.
-type schemaRoot struct {
+type openAPIRoot struct {
 	ctx     context.Context // The operation's context.
-	account *accountSchemas
+	schemas *accountSchemas
 	client  *cluster.Client
 }
 
-var _ openapi3.Root = schemaRoot{}
+var _ openapi3.Root = openAPIRoot{}
 
 // GVSpec returns the document of a group and version.
-func (r schemaRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
-	a := r.account
+func (r openAPIRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
+	a := r.schemas
 	if _, document := a.lookup(gv); document != nil {
 		return document, nil
 	}
@@ -169,7 +169,7 @@ func (r schemaRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
 	if err != nil {
 		return nil, err
 	}
-	document, d, err := a.store.parse(content)
+	document, d, err := a.sharedCache.parse(content)
 	if err != nil {
 		return nil, fmt.Errorf("OpenAPI document for %s: %w", gv, err)
 	}
@@ -180,7 +180,7 @@ func (r schemaRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
 }
 
 // refreshIndex downloads the index, because it has expired or does not have gv.
-func (r schemaRoot) refreshIndex(gv schema.GroupVersion) error {
+func (r openAPIRoot) refreshIndex(gv schema.GroupVersion) error {
 	requestedAt := time.Now()
 	content, err := r.download("/openapi/v3")
 	if err != nil {
@@ -194,7 +194,7 @@ func (r schemaRoot) refreshIndex(gv schema.GroupVersion) error {
 	for name, d := range list.Paths {
 		index[name] = d.ServerRelativeURL
 	}
-	a := r.account
+	a := r.schemas
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.index, a.indexReadAt = index, requestedAt
@@ -219,7 +219,7 @@ func containsURL(index map[string]string, documentURL string) bool {
 }
 
 // download reads a URL relative to the server's URL. documentURL may repeat the server's path prefix.
-func (r schemaRoot) download(documentURL string) ([]byte, error) {
+func (r openAPIRoot) download(documentURL string) ([]byte, error) {
 	u, err := url.Parse(documentURL)
 	if err != nil {
 		return nil, fmt.Errorf("OpenAPI document at %q: %w", documentURL, err)
@@ -242,11 +242,11 @@ func (r schemaRoot) download(documentURL string) ([]byte, error) {
 }
 
 // GroupVersions implements openapi3.Root. Apply does not use it.
-func (schemaRoot) GroupVersions() ([]schema.GroupVersion, error) {
+func (openAPIRoot) GroupVersions() ([]schema.GroupVersion, error) {
 	return nil, errors.New("not supported")
 }
 
 // GVSpecAsMap implements openapi3.Root. Apply does not use it.
-func (schemaRoot) GVSpecAsMap(schema.GroupVersion) (map[string]any, error) {
+func (openAPIRoot) GVSpecAsMap(schema.GroupVersion) (map[string]any, error) {
 	return nil, errors.New("not supported")
 }

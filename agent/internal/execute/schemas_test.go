@@ -80,7 +80,7 @@ func TestSchemas_AreDownloadedOnceForConcurrentOperations(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	v.executor.schemas.downloadLock <- struct{}{} // Simulate a download that never finishes.
-	if _, err := (schemaRoot{ctx: ctx, account: v.executor.schemas}).GVSpec(schema.GroupVersion{Group: "batch",
+	if _, err := (openAPIRoot{ctx: ctx, schemas: v.executor.schemas}).GVSpec(schema.GroupVersion{Group: "batch",
 		Version: "v1"}); !errors.Is(err, context.Canceled) {
 		t.Errorf("an operation that was canceled while it waited: %v", err)
 	}

@@ -19,7 +19,7 @@ func (r *execution) top(op *linkv1.Top) error {
 	if op.GetPod() != "" {
 		pods = []string{op.GetPod()}
 	}
-	if err := o.Complete(c.factory, c.cobra, pods); err != nil {
+	if err := o.Complete(c.factory, c.cobraCmd, pods); err != nil {
 		return err
 	}
 	if err := o.Validate(); err != nil {

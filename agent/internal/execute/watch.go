@@ -19,7 +19,7 @@ import (
 
 const (
 	// maxWaitTimeout limits how long a Get waits for the next version of an object.
-	maxWaitTimeout = 30 * time.Second
+	maxGetWaitTimeout = 30 * time.Second
 	// watchTimeout is when the API server ends a watch of one object.
 	watchTimeout = 5 * time.Minute
 )
@@ -27,8 +27,8 @@ const (
 var errWatchClosed = errors.New("watch closed")
 
 // waitTimeout returns how long a Get may wait for the next version of its object.
-func waitTimeout(op *linkv1.Get) time.Duration {
-	return min(time.Duration(op.GetWaitMs())*time.Millisecond, maxWaitTimeout)
+func getWaitTimeout(op *linkv1.Get) time.Duration {
+	return min(time.Duration(op.GetWaitMs())*time.Millisecond, maxGetWaitTimeout)
 }
 
 // awaitNextVersion waits up to timeout for the object in info to change, and updates info.Object. A failed watch is

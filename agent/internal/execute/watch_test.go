@@ -239,7 +239,7 @@ func TestWaitTimeout_IsCapped(t *testing.T) {
 	for waitMs, want := range map[uint32]time.Duration{
 		250: 250 * time.Millisecond, 30_001: 30 * time.Second, math.MaxUint32: 30 * time.Second,
 	} {
-		if got := waitTimeout(&linkv1.Get{WaitMs: waitMs}); got != want {
+		if got := getWaitTimeout(&linkv1.Get{WaitMs: waitMs}); got != want {
 			t.Errorf("wait_ms %d: got %s, want %s", waitMs, got, want)
 		}
 	}

@@ -19,7 +19,7 @@ func (r *execution) scale(op *linkv1.Scale) error {
 	c := r.newCommand("scale", op.GetNamespace())
 	o := scale.NewScaleOptions(c.streams)
 	c.addFlags(o.PrintFlags)
-	if err := o.Complete(c.factory, c.cobra, []string{op.GetKind() + "/" + op.GetName()}); err != nil {
+	if err := o.Complete(c.factory, c.cobraCmd, []string{op.GetKind() + "/" + op.GetName()}); err != nil {
 		return err
 	}
 	o.Replicas = int(op.GetReplicas())

@@ -18,20 +18,20 @@ import (
 
 // managedAccount is the runtime state of one account.
 type managedAccount struct {
-	account   config.Account
-	refresher *credentials.Refresher
+	account             config.Account
+	credentialRefresher *credentials.Refresher
 	// cancelRefresh stops the credential refresh loop.
 	cancelRefresh context.CancelFunc
 	// served and cluster are nil until the credentials have been read.
-	served  *session.Account
-	cluster *cluster.Cluster
+	sessionAccount *session.Account
+	cluster        *cluster.Cluster
 	// previousClusterID identifies the account's cluster before its credentials switched to a different one.
 	previousClusterID []string
 	// stale is set while cluster does not match the account's settings, because the new credentials have not been read
 	// yet.
-	stale bool
+	clusterStale bool
 	// problem is the error that occurred when the current credentials were used.
-	problem string
+	credentialsError string
 	// bridgeSettings are the account's settings from the bridge configuration, or nil until they arrive. logLevel is
 	// the log level from those settings.
 	bridgeSettings *linkv1.AccountSettings
@@ -47,17 +47,17 @@ func (f *Fleet) newManagedAccount(account config.Account) *managedAccount {
 	level := &accountLogLevel{}
 	log := level.wrap(f.log)
 	m := &managedAccount{account: account, logLevel: level, log: log}
-	m.refresher = credentials.New(account.Name, spec, credentials.Options{
-		Policy:          credentials.Policy{ExecPlugins: f.settings.execPlugins, Cloud: f.clouds},
+	m.credentialRefresher = credentials.New(account.Name, spec, credentials.Options{
+		Policy:          credentials.Policy{ExecPlugins: f.settings.execPlugins, Cloud: f.cloudClient},
 		Secrets:         f.secretReader,
-		RefreshInterval: f.settings.refreshInterval,
+		RefreshInterval: f.settings.credentialRefreshInterval,
 		Reads:           f.credentialReads,
 		Log:             log,
 		OnProblemChange: func() {
 			f.mu.Lock()
 			defer f.mu.Unlock()
-			if f.managed[account.Name] == m {
-				f.reportProblems(m)
+			if f.accounts[account.Name] == m {
+				f.publishProblems(m)
 			}
 		},
 	})
@@ -67,7 +67,7 @@ func (f *Fleet) newManagedAccount(account config.Account) *managedAccount {
 // applyBridgeSettings applies the bridge's settings for an account.
 func (f *Fleet) applyBridgeSettings(account string, settings *linkv1.AccountSettings) {
 	f.mu.Lock()
-	m := f.managed[account]
+	m := f.accounts[account]
 	if m == nil || proto.Equal(m.bridgeSettings, settings) {
 		f.mu.Unlock()
 		return
@@ -95,26 +95,28 @@ func (m *managedAccount) stopRefresh() {
 func (f *Fleet) startRefresh(m *managedAccount) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.runCtx == nil || m.cancelRefresh != nil || f.managed[m.account.Name] != m {
+	if f.runCtx == nil || m.cancelRefresh != nil || f.accounts[m.account.Name] != m {
 		return
 	}
 	var ctx context.Context
 	ctx, m.cancelRefresh = context.WithCancel(f.runCtx)
-	f.wg.Go(func() { m.refresher.Run(ctx, func(access *credentials.Access) { f.applyCredentials(m, access) }) })
+	f.wg.Go(func() {
+		m.credentialRefresher.Run(ctx, func(access *credentials.Access) { f.applyCredentials(m, access) })
+	})
 }
 
 // applyCredentials switches an account to new credentials.
 func (f *Fleet) applyCredentials(m *managedAccount, access *credentials.Access) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.managed[m.account.Name] != m {
+	if f.accounts[m.account.Name] != m {
 		return
 	}
-	if m.cluster != nil && !m.stale {
+	if m.cluster != nil && !m.clusterStale {
 		err := m.cluster.UpdateCredentials(access)
 		if err == nil {
-			m.problem = ""
-			f.reportProblems(m)
+			m.credentialsError = ""
+			f.publishProblems(m)
 			m.updateDeclaration()
 			f.notifyChanged()
 			return
@@ -136,13 +138,13 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.Access) {
 	c, err := cluster.New(a, cluster.Options{
 		Log:            m.log,
 		Access:         access,
-		OnUnauthorized: m.refresher.RequestRefresh,
+		OnUnauthorized: m.credentialRefresher.RequestRefresh,
 		OnIdentified:   func() { f.onClusterIdentified(a.Name) },
 		OnReplaced:     func() { f.onClusterReplaced(a.Name) },
 		Shared:         f.shared,
 		NoProxy:        f.settings.noProxy,
 		RequestTimeout: f.settings.requestTimeout,
-		UserAgent:      "fairlead-agent/" + f.version,
+		UserAgent:      "fairlead-agent/" + f.agentVersion,
 	})
 	if err != nil {
 		f.recordCredentialsError(m, err)
@@ -155,13 +157,13 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.Access) {
 		previous.Retire()
 	}
 	c.SetLimits(m.bridgeSettings)
-	m.cluster, m.stale, m.problem = c, false, ""
-	f.reportProblems(m)
-	m.served = &session.Account{
+	m.cluster, m.clusterStale, m.credentialsError = c, false, ""
+	f.publishProblems(m)
+	m.sessionAccount = &session.Account{
 		Records: cats.NewInventory(a.Name, cats.Options{OnlySpinnakerManaged: a.OnlySpinnakerManaged,
 			AllApplicationRelationships: a.CacheAllApplicationRelationships}),
 		Cluster: c,
-		Executor: execute.New(c, execute.Options{Log: m.log, Schemas: f.schemas, ServerSide: f.settings.serverSide,
+		Executor: execute.New(c, execute.Options{Log: m.log, Schemas: f.schemas, ServerSide: f.settings.serverSideApply,
 			Impersonation: f.settings.impersonation}),
 		Log:       m.log,
 		Configure: func(settings *linkv1.AccountSettings) { f.applyBridgeSettings(a.Name, settings) },
@@ -171,16 +173,16 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.Access) {
 
 // updateDeclaration rebuilds the declaration that the session sends for the account.
 func (m *managedAccount) updateDeclaration() {
-	next := *m.served
+	next := *m.sessionAccount
 	next.Declared = m.account.Link()
 	next.Declared.Cluster, next.Declared.FormerCluster = m.cluster.Identity(), m.previousClusterID
-	m.served = &next
+	m.sessionAccount = &next
 }
 
 // onClusterIdentified declares an account again once the identity of its cluster is known.
 func (f *Fleet) onClusterIdentified(account string) {
 	f.mu.Lock()
-	if m := f.managed[account]; m != nil && m.served != nil {
+	if m := f.accounts[account]; m != nil && m.sessionAccount != nil {
 		m.updateDeclaration()
 	}
 	f.mu.Unlock()
@@ -191,11 +193,11 @@ func (f *Fleet) onClusterIdentified(account string) {
 func (f *Fleet) onClusterReplaced(account string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	m := f.managed[account]
+	m := f.accounts[account]
 	if m == nil || m.cluster == nil {
 		return
 	}
-	if access, _ := m.refresher.Current(); access != nil {
+	if access, _ := m.credentialRefresher.Current(); access != nil {
 		f.rebuildCluster(m, access)
 		f.notifyChanged()
 	}
@@ -203,8 +205,8 @@ func (f *Fleet) onClusterReplaced(account string) {
 
 // recordCredentialsError records and logs that an account's credentials cannot be used. The caller must hold f.mu.
 func (f *Fleet) recordCredentialsError(m *managedAccount, err error) {
-	m.problem = err.Error()
-	f.reportProblems(m)
-	f.log.Error("cannot use the account's credentials", "account", m.account.Name, "error", m.problem,
-		"served_as_before", m.served != nil)
+	m.credentialsError = err.Error()
+	f.publishProblems(m)
+	f.log.Error("cannot use the account's credentials", "account", m.account.Name, "error", m.credentialsError,
+		"served_as_before", m.sessionAccount != nil)
 }

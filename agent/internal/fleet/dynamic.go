@@ -76,8 +76,8 @@ func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 	f.mu.Lock()
 	cfg, settings, count := f.cfg, f.settings, len(f.dynamicAccounts)
 	_, exists := f.dynamicAccounts[a.GetAccount()]
-	m := f.managed[a.GetAccount()]
-	served := exists && m != nil && m.served != nil && m.account.Revision == a.GetRevision()
+	m := f.accounts[a.GetAccount()]
+	served := exists && m != nil && m.sessionAccount != nil && m.account.Revision == a.GetRevision()
 	f.mu.Unlock()
 	if served {
 		return nil // The bridge has not processed the declaration yet.
@@ -113,7 +113,7 @@ func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 	f.mu.Unlock()
 	if isLatest {
 		f.log.Info("dynamic account assigned", "account", account.Name, "revision", account.Revision)
-		f.reapply(ctx)
+		f.reapplyConfig(ctx)
 	}
 	return err
 }
@@ -122,17 +122,17 @@ func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 // the session would omit an account. The caller must hold f.mu.
 func (f *Fleet) checkDeclarationSize(account config.Account) error {
 	bytes := link.DeclaredBytes(account.Link())
-	for name, m := range f.managed {
+	for name, m := range f.accounts {
 		switch {
 		case name == account.Name:
-		case m.served != nil:
-			bytes += link.DeclaredBytes(m.served.Declared)
+		case m.sessionAccount != nil:
+			bytes += link.DeclaredBytes(m.sessionAccount.Declared)
 		default:
 			bytes += link.DeclaredBytes(m.account.Link())
 		}
 	}
 	for name, assigned := range f.dynamicAccounts {
-		if f.managed[name] == nil && name != account.Name {
+		if f.accounts[name] == nil && name != account.Name {
 			bytes += link.DeclaredBytes(assigned.Link())
 		}
 	}
@@ -154,7 +154,7 @@ func (f *Fleet) probe(ctx context.Context, account config.Account, s sharedSetti
 	defer cancel()
 	access, err := credentials.Load(ctx, credentials.Spec{Inline: account.Kubeconfig, Context: account.Context,
 		Insecure: account.Insecure}, credentials.Options{Log: f.log,
-		Policy: credentials.Policy{ExecPlugins: s.execPlugins, Cloud: f.clouds}})
+		Policy: credentials.Policy{ExecPlugins: s.execPlugins, Cloud: f.cloudClient}})
 	if err != nil {
 		return err
 	}
@@ -163,7 +163,7 @@ func (f *Fleet) probe(ctx context.Context, account config.Account, s sharedSetti
 		Access:         access,
 		NoProxy:        s.noProxy,
 		RequestTimeout: s.requestTimeout,
-		UserAgent:      "fairlead-agent/" + f.version,
+		UserAgent:      "fairlead-agent/" + f.agentVersion,
 	})
 	if err != nil && !strings.Contains(err.Error(), access.Config.Host) { // Some errors already include the host.
 		return fmt.Errorf("API server %s: %w", access.Config.Host, err)
@@ -181,6 +181,6 @@ func (f *Fleet) Drop(account string) {
 	f.mu.Unlock()
 	if served && ctx != nil {
 		f.log.Info("dynamic account unassigned", "account", account)
-		f.reapply(ctx)
+		f.reapplyConfig(ctx)
 	}
 }

@@ -51,7 +51,7 @@ func TestFleet_DropDoesNotRestoreOldConfig(t *testing.T) {
 
 	p.fleet.mu.Lock()
 	defer p.fleet.mu.Unlock()
-	if p.fleet.cfg != newest || p.fleet.managed["b"] == nil {
+	if p.fleet.cfg != newest || p.fleet.accounts["b"] == nil {
 		t.Error("the previous configuration was restored")
 	}
 	if len(p.fleet.pendingRemovals) > 0 {
@@ -92,8 +92,8 @@ func newDynamicFleet(t *testing.T, accounts map[string]config.Account) (*Fleet, 
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &Fleet{log: slog.New(slog.DiscardHandler), clouds: cloud.New(nil), shared: cluster.NewShared(),
-		schemas: execute.NewSchemas(), changed: make(chan struct{}, 1), managed: map[string]*managedAccount{},
+	return &Fleet{log: slog.New(slog.DiscardHandler), cloudClient: cloud.New(nil), shared: cluster.NewShared(),
+		schemas: execute.NewSchemas(), changed: make(chan struct{}, 1), accounts: map[string]*managedAccount{},
 		cfg: &config.Config{}, dynamicAccounts: accounts, latestRevisions: map[string]uint64{},
 		probeSlots: make(chan struct{}, maxConcurrentProbes)}, kubeconfig
 }
@@ -117,7 +117,7 @@ func TestFleet_SkipsProbeForServedRevision(t *testing.T) {
 	f, kubeconfig := newDynamicFleet(t, map[string]config.Account{})
 	assign := &linkv1.Assign{Account: "a", Revision: 3, Definition: []byte("{}"), Kubeconfig: kubeconfig}
 	f.latestRevisions["a"] = 3
-	if err := f.addDynamicAccount(t.Context(), assign); err != nil || f.managed["a"].served == nil {
+	if err := f.addDynamicAccount(t.Context(), assign); err != nil || f.accounts["a"].sessionAccount == nil {
 		t.Fatal("the account is not served:", err)
 	}
 	f.probeSlots = nil // A probe would now block forever.

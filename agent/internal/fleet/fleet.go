@@ -31,11 +31,11 @@ import (
 // and any other change restarts the account's watches. An invalid change leaves the account as it was.
 type Fleet struct {
 	log             *slog.Logger
-	version         string
+	agentVersion    string
 	shared          *cluster.Shared
 	credentialReads *prometheus.CounterVec
 	schemas         *execute.Schemas
-	clouds          *cloud.Cloud
+	cloudClient     *cloud.Cloud
 	// changed signals that the session needs an update.
 	changed chan struct{}
 	// wg tracks background goroutines, such as each account's credential refresh loop.
@@ -45,11 +45,11 @@ type Fleet struct {
 	settings sharedSettings
 	// secretReader reads secrets with the settings in vault. stopSecretReader stops its token renewal.
 	secretReader     *secrets.Reader
-	vault            *secrets.VaultConfig
+	vaultConfig      *secrets.VaultConfig
 	stopSecretReader context.CancelFunc
-	managed          map[string]*managedAccount
+	accounts         map[string]*managedAccount
 	// rejected maps each configured account with invalid settings to the reason.
-	rejected map[string]string
+	rejectedAccounts map[string]string
 	// cfg is the active configuration. dynamicAccounts holds the accounts that bridges have assigned, and
 	// latestRevisions holds their latest assigned revisions, which may not be served yet.
 	cfg             *config.Config
@@ -88,39 +88,39 @@ type Options struct {
 func New(cfg *config.Config, opts Options) *Fleet {
 	f := &Fleet{
 		log:             opts.Log,
-		clouds:          cloud.New(nil),
-		version:         opts.Version,
+		cloudClient:     cloud.New(nil),
+		agentVersion:    opts.Version,
 		shared:          opts.Shared,
 		credentialReads: credentials.NewReadCounter(),
 		schemas:         execute.NewSchemas(),
 		changed:         make(chan struct{}, 1),
 		settings:        sharedSettingsFrom(cfg),
-		managed:         map[string]*managedAccount{},
+		accounts:        map[string]*managedAccount{},
 		probeSlots:      make(chan struct{}, maxConcurrentProbes),
 	}
-	f.apply(context.Background(), cfg)
+	f.applyConfig(context.Background(), cfg)
 	return f
 }
 
 // sharedSettings are the settings that apply to all accounts.
 type sharedSettings struct {
-	noProxy         bool
-	requestTimeout  time.Duration
-	serverSide      config.ServerSideApply
-	impersonation   config.Impersonation
-	execPlugins     []string
-	refreshInterval time.Duration
+	noProxy                   bool
+	requestTimeout            time.Duration
+	serverSideApply           config.ServerSideApply
+	impersonation             config.Impersonation
+	execPlugins               []string
+	credentialRefreshInterval time.Duration
 }
 
 func sharedSettingsFrom(cfg *config.Config) sharedSettings {
 	return sharedSettings{noProxy: cfg.Kubernetes.NoProxy, requestTimeout: cfg.Timeout,
-		serverSide:    cfg.Kubernetes.ServerSideApply,
-		impersonation: cfg.Kubernetes.Impersonate, execPlugins: cfg.Kubernetes.ExecPlugins,
-		refreshInterval: cfg.Secrets.Refresh}
+		serverSideApply: cfg.Kubernetes.ServerSideApply,
+		impersonation:   cfg.Kubernetes.Impersonate, execPlugins: cfg.Kubernetes.ExecPlugins,
+		credentialRefreshInterval: cfg.Secrets.Refresh}
 }
 
 // apply applies a new configuration. Local credentials (files and the pod's service account) are read immediately.
-func (f *Fleet) apply(ctx context.Context, cfg *config.Config) {
+func (f *Fleet) applyConfig(ctx context.Context, cfg *config.Config) {
 	f.applyMu.Lock()
 	defer f.applyMu.Unlock()
 	f.reconcile(ctx, cfg)
@@ -128,7 +128,7 @@ func (f *Fleet) apply(ctx context.Context, cfg *config.Config) {
 
 // reapply applies the active configuration again after the dynamic accounts have changed. It reads the configuration
 // under applyMu, so that it cannot overwrite a newer one.
-func (f *Fleet) reapply(ctx context.Context) {
+func (f *Fleet) reapplyConfig(ctx context.Context) {
 	f.applyMu.Lock()
 	defer f.applyMu.Unlock()
 	f.mu.Lock()
@@ -144,7 +144,7 @@ func (f *Fleet) reconcile(ctx context.Context, cfg *config.Config) {
 	f.mu.Unlock()
 	for _, m := range needCredentials {
 		if m.account.KubeconfigSecret == nil {
-			if access, changed := m.refresher.Refresh(ctx); changed {
+			if access, changed := m.credentialRefresher.Refresh(ctx); changed {
 				f.applyCredentials(m, access)
 			}
 		}
@@ -163,7 +163,7 @@ func (f *Fleet) updateAccounts(cfg *config.Config) (needCredentials []*managedAc
 	vaultChanged := f.updateSecretReader(cfg.Secrets.Vault)
 	next := make(map[string]*managedAccount, len(cfg.Accounts)+len(f.dynamicAccounts))
 	for _, account := range f.desiredAccounts(cfg) {
-		m := f.managed[account.Name]
+		m := f.accounts[account.Name]
 		if m == nil || settingsChanged || !sameCredentialSource(m.account, account) || vaultChanged &&
 			account.KubeconfigSecret != nil {
 			m = f.replaceAccount(m, account)
@@ -171,20 +171,20 @@ func (f *Fleet) updateAccounts(cfg *config.Config) (needCredentials []*managedAc
 		} else {
 			f.updateAccount(m, account)
 		}
-		if m.served != nil {
+		if m.sessionAccount != nil {
 			m.updateDeclaration()
 		}
 		next[account.Name] = m
 	}
 	f.recordRejected(cfg, next)
-	for name, m := range f.managed {
+	for name, m := range f.accounts {
 		if next[name] == nil {
 			f.removeAccount(m)
 		}
 	}
-	f.managed = next
+	f.accounts = next
 	for _, m := range next {
-		f.reportProblems(m)
+		f.publishProblems(m)
 	}
 	return needCredentials
 }
@@ -195,9 +195,9 @@ func (f *Fleet) replaceAccount(previous *managedAccount, account config.Account)
 	m := f.newManagedAccount(account)
 	if previous != nil {
 		previous.stopRefresh()
-		m.served, m.cluster, m.previousClusterID, m.bridgeSettings = previous.served, previous.cluster,
+		m.sessionAccount, m.cluster, m.previousClusterID, m.bridgeSettings = previous.sessionAccount, previous.cluster,
 			previous.previousClusterID, previous.bridgeSettings
-		m.stale = previous.cluster != nil
+		m.clusterStale = previous.cluster != nil
 		m.logLevel.set(m.bridgeSettings.GetLogLevel())
 	}
 	return m
@@ -211,7 +211,7 @@ func (f *Fleet) updateAccount(m *managedAccount, account config.Account) {
 	if same {
 		return
 	}
-	if access, _ := m.refresher.Current(); access != nil {
+	if access, _ := m.credentialRefresher.Current(); access != nil {
 		f.rebuildCluster(m, access)
 	}
 }
@@ -243,7 +243,7 @@ func (f *Fleet) Run(ctx context.Context, s Session) error {
 	f.mu.Lock()
 	f.runCtx, f.session = ctx, s
 	f.startSecretReader()
-	accounts := slices.Collect(maps.Values(f.managed))
+	accounts := slices.Collect(maps.Values(f.accounts))
 	f.mu.Unlock()
 	for _, m := range accounts {
 		f.startRefresh(m)
@@ -270,8 +270,8 @@ func (f *Fleet) Run(ctx context.Context, s Session) error {
 			return nil
 		case <-time.After(debounceDelay):
 		}
-		served, removed := f.takeUpdate()
-		if len(removed) == 0 && sameServed(lastReported, served) {
+		served, removed := f.takeSessionUpdate()
+		if len(removed) == 0 && sameServedAccounts(lastReported, served) {
 			continue
 		}
 		if err := s.SetAccounts(served, removed); err != nil {
@@ -283,14 +283,14 @@ func (f *Fleet) Run(ctx context.Context, s Session) error {
 
 // sameServed reports whether a and b are equivalent for the session. This is common, because a configuration with
 // rejected accounts is reloaded periodically.
-func sameServed(a, b []session.Account) bool {
+func sameServedAccounts(a, b []session.Account) bool {
 	return slices.EqualFunc(a, b, func(x, y session.Account) bool {
 		return x.Records == y.Records && x.Executor == y.Executor && proto.Equal(x.Declared, y.Declared)
 	})
 }
 
 // takeUpdate returns the served accounts, and the accounts that were removed since the last call.
-func (f *Fleet) takeUpdate() ([]session.Account, []string) {
+func (f *Fleet) takeSessionUpdate() ([]session.Account, []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	removed := f.pendingRemovals
@@ -308,9 +308,9 @@ func (f *Fleet) Served() []session.Account {
 // servedLocked returns the served accounts, sorted by name. The caller must hold f.mu.
 func (f *Fleet) servedLocked() []session.Account {
 	var list []session.Account
-	for _, name := range slices.Sorted(maps.Keys(f.managed)) {
-		if m := f.managed[name]; m.served != nil {
-			list = append(list, *m.served)
+	for _, name := range slices.Sorted(maps.Keys(f.accounts)) {
+		if m := f.accounts[name]; m.sessionAccount != nil {
+			list = append(list, *m.sessionAccount)
 		}
 	}
 	return list

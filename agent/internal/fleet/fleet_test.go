@@ -104,10 +104,10 @@ func (p *fixture) start() *Reloader {
 	p.t.Helper()
 	cfg := p.loadConfig()
 	log := slog.New(slog.DiscardHandler)
-	p.fleet = &Fleet{log: log, clouds: cloud.New(nil), shared: cluster.NewShared(), schemas: execute.NewSchemas(),
-		changed: make(chan struct{}, 1), settings: sharedSettingsFrom(cfg), managed: map[string]*managedAccount{}}
-	p.fleet.apply(p.t.Context(), cfg)
-	_ = p.SetAccounts(p.fleet.takeUpdate())
+	p.fleet = &Fleet{log: log, cloudClient: cloud.New(nil), shared: cluster.NewShared(), schemas: execute.NewSchemas(),
+		changed: make(chan struct{}, 1), settings: sharedSettingsFrom(cfg), accounts: map[string]*managedAccount{}}
+	p.fleet.applyConfig(p.t.Context(), cfg)
+	_ = p.SetAccounts(p.fleet.takeSessionUpdate())
 	r := NewReloader(cfg, p.fleet, ReloadOptions{Source: p.configOptions(), Level: p.level, Log: log,
 		Connected: func() bool { return true }})
 	ctx, stop := context.WithCancel(context.WithoutCancel(p.t.Context()))
@@ -328,7 +328,7 @@ func TestFleet_RestartsOnlyForNewAPIServer(t *testing.T) {
 	p.eventually("the token is rotated", func() bool {
 		p.fleet.mu.Lock()
 		defer p.fleet.mu.Unlock()
-		access, _ := p.fleet.managed["a"].refresher.Current()
+		access, _ := p.fleet.accounts["a"].credentialRefresher.Current()
 		return access.Config.BearerToken == "rotated"
 	})
 	if p.records()["a"] != before["a"] {

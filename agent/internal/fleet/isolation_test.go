@@ -36,11 +36,11 @@ type recordingSink struct {
 	firstSeenAt map[string]time.Time // Keyed by object name.
 }
 
-func (s *recordingSink) Watches([]cats.Type)    {}
-func (s *recordingSink) Begin(cats.Type)        {}
-func (s *recordingSink) Drop(cats.Type, string) {}
-func (s *recordingSink) Facts(*linkv1.Facts)    {}
-func (s *recordingSink) Live(t cats.Type) {
+func (s *recordingSink) SetWatchedKinds([]cats.Type)  {}
+func (s *recordingSink) Begin(cats.Type)              {}
+func (s *recordingSink) Drop(cats.Type, string)       {}
+func (s *recordingSink) SetClusterInfo(*linkv1.Facts) {}
+func (s *recordingSink) MarkSynced(t cats.Type) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.live[t] = true
@@ -151,7 +151,7 @@ func (c *fleetFixture) startWatches(names ...string) {
 	c.fleet.mu.Lock()
 	defer c.fleet.mu.Unlock()
 	for _, name := range names {
-		cluster, sink := c.fleet.managed[name].cluster, &recordingSink{live: map[cats.Type]bool{},
+		cluster, sink := c.fleet.accounts[name].cluster, &recordingSink{live: map[cats.Type]bool{},
 			firstSeenAt: map[string]time.Time{}}
 		c.sinks[name] = sink
 		cluster.SetCachePolicy(&linkv1.CachePolicy{})
@@ -194,7 +194,7 @@ func (c *fleetFixture) measure(names []string) (lags, reads []time.Duration) {
 func (c *fleetFixture) cluster(name string) *cluster.Cluster {
 	c.fleet.mu.Lock()
 	defer c.fleet.mu.Unlock()
-	return c.fleet.managed[name].cluster
+	return c.fleet.accounts[name].cluster
 }
 
 // listCount returns the number of list and watch requests for the accounts, excluding the reads in measure.

@@ -57,7 +57,7 @@ func TestFleet_KeepsBridgeSettingsAcrossRestart(t *testing.T) {
 	level := func() bool {
 		p.fleet.mu.Lock()
 		defer p.fleet.mu.Unlock()
-		return p.fleet.managed["prod"].log.Enabled(t.Context(), slog.LevelDebug)
+		return p.fleet.accounts["prod"].log.Enabled(t.Context(), slog.LevelDebug)
 	}
 	if !level() {
 		t.Error("the level was not applied")

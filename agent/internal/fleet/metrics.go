@@ -77,10 +77,10 @@ func (w *watchCollector) Describe(out chan<- *prometheus.Desc) {
 func (w *watchCollector) Collect(out chan<- prometheus.Metric) {
 	states, objects, relists, resumes := map[string]int{}, 0, 0, 0
 	for _, a := range w.fleet.statuses() {
-		if a.served == nil {
+		if a.sessionAccount == nil {
 			continue
 		}
-		for _, k := range a.served.Cluster.Status().Kinds {
+		for _, k := range a.sessionAccount.Cluster.Status().Kinds {
 			states[k.State]++
 			objects += k.Listed
 			relists += k.Relists

@@ -19,7 +19,7 @@ func toServerAccounts(all []accountStatus) []server.Account {
 			Config: server.AccountConfig{Name: a.name, Dynamic: a.dynamic},
 			State:  server.AccountState{Name: server.StateConfigLoaded, Error: a.problem},
 		}
-		if a.served != nil {
+		if a.sessionAccount != nil {
 			addClusterStatus(&out, a)
 		}
 		list = append(list, out)
@@ -28,8 +28,8 @@ func toServerAccounts(all []accountStatus) []server.Account {
 }
 
 func addClusterStatus(out *server.Account, a accountStatus) {
-	st := a.served.Cluster.Status()
-	out.Config.Namespaces, out.Server, out.Version = a.served.Declared.GetNamespaces(), st.Server, st.Version
+	st := a.sessionAccount.Cluster.Status()
+	out.Config.Namespaces, out.Server, out.Version = a.sessionAccount.Declared.GetNamespaces(), st.Server, st.Version
 	switch {
 	case st.Problem != "" || a.problem != "":
 		out.State = server.AccountState{Name: server.StateDiscoveryError, Error: cmp.Or(st.Problem, a.problem)}

@@ -16,7 +16,7 @@ func TestAccountStatuses_ShowDynamicAndRejected(t *testing.T) {
 	p.fleet.dynamicAccounts = map[string]config.Account{"given": {Name: "given", KubeconfigFile: p.path("b.kubeconfig"),
 		Revision: 7}}
 	p.fleet.mu.Unlock()
-	p.fleet.apply(t.Context(), p.loadConfig())
+	p.fleet.applyConfig(t.Context(), p.loadConfig())
 
 	all := withBridgeRejections(p.fleet.statuses(), map[string]string{"own": "its token is for others"})
 	list := toServerAccounts(all)

@@ -11,12 +11,12 @@ import (
 // recordRejected records the rejected accounts of cfg. An account that was already served keeps its previous settings.
 // The caller must hold f.mu.
 func (f *Fleet) recordRejected(cfg *config.Config, next map[string]*managedAccount) {
-	previous := f.rejected
-	f.rejected = map[string]string{}
+	previous := f.rejectedAccounts
+	f.rejectedAccounts = map[string]string{}
 	for _, r := range cfg.Refused {
 		problem := r.Err.Error()
-		f.rejected[r.Name] = problem
-		m := f.managed[r.Name]
+		f.rejectedAccounts[r.Name] = problem
+		m := f.accounts[r.Name]
 		if m != nil && next[r.Name] == nil {
 			next[r.Name] = m
 		}
@@ -24,25 +24,25 @@ func (f *Fleet) recordRejected(cfg *config.Config, next map[string]*managedAccou
 			f.log.Error("account rejected", "account", r.Name, "error", problem, "served_as_before", m != nil)
 		}
 	}
-	f.keepPossiblyMisspelled(cfg, next, previous)
+	f.keepPossiblyMisspelledAccounts(cfg, next, previous)
 }
 
 // keepPossiblyMisspelled keeps the accounts that are missing from cfg for as long as cfg has a rejected entry with an
 // unknown name. A typo in an account's name must not remove the account and its cache. The caller must hold f.mu.
-func (f *Fleet) keepPossiblyMisspelled(cfg *config.Config, next map[string]*managedAccount,
+func (f *Fleet) keepPossiblyMisspelledAccounts(cfg *config.Config, next map[string]*managedAccount,
 	previous map[string]string) {
-	i := slices.IndexFunc(cfg.Refused, func(r config.Refused) bool { return f.managed[r.Name] == nil })
+	i := slices.IndexFunc(cfg.Refused, func(r config.Refused) bool { return f.accounts[r.Name] == nil })
 	if i < 0 {
 		return
 	}
-	for name, m := range f.managed {
+	for name, m := range f.accounts {
 		if next[name] != nil || m.account.Revision != 0 {
 			continue
 		}
 		next[name] = m
-		f.rejected[name] = "the account is missing from the agent configuration, " +
+		f.rejectedAccounts[name] = "the account is missing from the agent configuration, " +
 			"but is kept until this invalid entry is fixed, in case the entry refers to it: " + cfg.Refused[i].Err.Error()
-		if previous[name] != f.rejected[name] {
+		if previous[name] != f.rejectedAccounts[name] {
 			f.log.Warn("keeping an account that is missing from the configuration, because an invalid entry may refer to it",
 				"account", name, "entry", cfg.Refused[i].Err.Error())
 		}

@@ -20,7 +20,7 @@ import (
 const (
 	// pollInterval is how often the configuration files are read. A change is applied only after two consecutive polls
 	// see the same contents, so a partially written file is ignored.
-	pollInterval = 500 * time.Millisecond
+	configPollInterval = 500 * time.Millisecond
 	// rejectedRetryInterval is how often a configuration with rejected accounts is reloaded, because a missing file may
 	// have been mounted in the meantime.
 	rejectedRetryInterval = 10 * time.Second
@@ -36,20 +36,20 @@ var ErrConnectionChanged = errors.New("the bridge connection settings have chang
 // Reloader applies configuration changes to a Fleet. If the files are unreadable, or a change looks accidental, the
 // previous configuration stays active.
 type Reloader struct {
-	source config.Options
-	fleet  *Fleet
-	level  *slog.LevelVar
-	log    *slog.Logger
+	source   config.Options
+	fleet    *Fleet
+	logLevel *slog.LevelVar
+	log      *slog.Logger
 	// initial is the configuration that the process started with.
-	initial *config.Config
+	initialConfig *config.Config
 	// connected reports whether the agent has a session or is still running operations. connectionChanged is set while
 	// the clouddriver section differs from the initial one.
-	connected         func() bool
+	isConnected       func() bool
 	connectionChanged atomic.Bool
 	reloads           *prometheus.CounterVec
 
-	mu    sync.Mutex
-	state server.Config
+	mu     sync.Mutex
+	status server.Config
 }
 
 // ReloadOptions configure a Reloader.
@@ -66,10 +66,11 @@ type ReloadOptions struct {
 // NewReloader returns a reloader for f, which was created from the initial configuration.
 func NewReloader(initial *config.Config, f *Fleet, opts ReloadOptions) *Reloader {
 	r := &Reloader{
-		source: opts.Source, fleet: f, level: opts.Level, log: opts.Log, initial: initial, connected: opts.Connected,
+		source: opts.Source, fleet: f, logLevel: opts.Level, log: opts.Log, initialConfig: initial,
+		isConnected: opts.Connected,
 		reloads: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "fairlead_agent_config_reloads_total",
 			Help: "Configuration reloads, by outcome."}, []string{"outcome"}),
-		state: server.Config{Files: initial.Files, AppliedAt: time.Now()},
+		status: server.Config{Files: initial.Files, AppliedAt: time.Now()},
 	}
 	r.reloads.WithLabelValues("applied")
 	r.reloads.WithLabelValues("refused")
@@ -78,8 +79,8 @@ func NewReloader(initial *config.Config, f *Fleet, opts ReloadOptions) *Reloader
 
 // Run polls the configuration files until ctx is canceled. It may return ErrConnectionChanged earlier.
 func (r *Reloader) Run(ctx context.Context) error {
-	applied, lastSeen := r.initial.Fingerprint, ""
-	ticker := time.NewTicker(pollInterval)
+	applied, lastSeen := r.initialConfig.Fingerprint, ""
+	ticker := time.NewTicker(configPollInterval)
 	defer ticker.Stop()
 	retryAt, lastConnectedAt := time.Now().Add(rejectedRetryInterval), time.Now()
 	for {
@@ -88,7 +89,7 @@ func (r *Reloader) Run(ctx context.Context) error {
 			return nil
 		case <-ticker.C:
 		}
-		if r.connected() {
+		if r.isConnected() {
 			lastConnectedAt = time.Now()
 		}
 		if r.connectionChanged.Load() && time.Since(lastConnectedAt) > bridgeSwitchDelay {
@@ -130,18 +131,18 @@ func (r *Reloader) reload(ctx context.Context, changed bool) {
 			r.log.Error("configuration rejected; keeping the previous configuration", "error", err.Error())
 		}
 		r.mu.Lock()
-		r.state.Problem = err.Error()
+		r.status.Problem = err.Error()
 		r.mu.Unlock()
 		return
 	}
-	r.fleet.apply(ctx, cfg)
-	if r.level != nil {
-		r.level.Set(cfg.Logging.Level)
+	r.fleet.applyConfig(ctx, cfg)
+	if r.logLevel != nil {
+		r.logLevel.Set(cfg.Logging.Level)
 	}
-	r.connectionChanged.Store(!reflect.DeepEqual(r.initial.Clouddriver, cfg.Clouddriver))
-	needRestart := sectionsRequiringRestart(r.initial, cfg)
+	r.connectionChanged.Store(!reflect.DeepEqual(r.initialConfig.Clouddriver, cfg.Clouddriver))
+	needRestart := sectionsRequiringRestart(r.initialConfig, cfg)
 	r.mu.Lock()
-	r.state = server.Config{Files: cfg.Files, AppliedAt: time.Now(), AfterRestart: needRestart}
+	r.status = server.Config{Files: cfg.Files, AppliedAt: time.Now(), AfterRestart: needRestart}
 	r.mu.Unlock()
 	if !changed {
 		return
@@ -161,8 +162,8 @@ func (r *Reloader) reload(ctx context.Context, changed bool) {
 // checkAccidentalRemoval returns an error if cfg would remove all accounts without explicitly requesting that.
 func (r *Reloader) checkAccidentalRemoval(cfg *config.Config) error {
 	switch {
-	case len(r.initial.Files) > 0 && len(cfg.Files) == 0:
-		return fmt.Errorf("the configuration no longer exists (previously loaded from %s)", strings.Join(r.initial.Files, ", "))
+	case len(r.initialConfig.Files) > 0 && len(cfg.Files) == 0:
+		return fmt.Errorf("the configuration no longer exists (previously loaded from %s)", strings.Join(r.initialConfig.Files, ", "))
 	case !cfg.AccountsGiven && r.fleet.hasConfiguredAccounts():
 		return errors.New("kubernetes.accounts is missing; set `accounts: []` to remove all accounts from Clouddriver")
 	}
@@ -196,5 +197,5 @@ func sectionsRequiringRestart(initial, cfg *config.Config) []string {
 func (r *Reloader) Status() server.Config {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.state
+	return r.status
 }

@@ -111,14 +111,14 @@ func (v *vaultFixture) storeKubeconfig(user string) {
 func (v *vaultFixture) currentToken() string {
 	v.fleet.mu.Lock()
 	defer v.fleet.mu.Unlock()
-	access, _ := v.fleet.managed["prod"].refresher.Current()
+	access, _ := v.fleet.accounts["prod"].credentialRefresher.Current()
 	return access.Config.BearerToken
 }
 
 // listPods lists pods as an operation would.
 func (v *vaultFixture) listPods() error {
 	v.fleet.mu.Lock()
-	cluster := v.fleet.managed["prod"].cluster
+	cluster := v.fleet.accounts["prod"].cluster
 	v.fleet.mu.Unlock()
 	ctx, cancel := context.WithTimeout(v.t.Context(), time.Minute)
 	defer cancel()

@@ -10,16 +10,16 @@ import (
 // updateSecretReader replaces the secret reader if the Vault settings have changed, and reports whether it did. The
 // caller must hold f.mu.
 func (f *Fleet) updateSecretReader(vault *secrets.VaultConfig) bool {
-	if f.secretReader != nil && reflect.DeepEqual(f.vault, vault) {
+	if f.secretReader != nil && reflect.DeepEqual(f.vaultConfig, vault) {
 		return false
 	}
-	reader, err := secrets.New(secrets.Options{Vault: vault, Cloud: f.clouds})
+	reader, err := secrets.New(secrets.Options{Vault: vault, Cloud: f.cloudClient})
 	if err != nil {
 		// The configuration passed the same validation, so a file that it refers to must have changed since.
 		f.log.Error("cannot apply the new secrets settings; keeping the previous settings", "error", err.Error())
 		return false
 	}
-	f.secretReader, f.vault = reader, vault
+	f.secretReader, f.vaultConfig = reader, vault
 	f.startSecretReader()
 	return true
 }

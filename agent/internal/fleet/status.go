@@ -10,8 +10,8 @@ import (
 
 // accountStatus is the status of an account's configuration and credentials.
 type accountStatus struct {
-	name   string
-	served *session.Account
+	name           string
+	sessionAccount *session.Account
 	// dynamic is set if a bridge assigned the account.
 	dynamic bool
 	// awaitingCredentials is set until the account's credentials have been read.
@@ -27,12 +27,13 @@ func (f *Fleet) statuses() []accountStatus {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	var list []accountStatus
-	for name, m := range f.managed {
-		list = append(list, accountStatus{name: name, dynamic: m.account.Revision != 0, served: m.served,
-			awaitingCredentials: m.served == nil, problem: f.describeProblems(m)})
+	for name, m := range f.accounts {
+		list = append(list, accountStatus{name: name, dynamic: m.account.Revision != 0,
+			sessionAccount:      m.sessionAccount,
+			awaitingCredentials: m.sessionAccount == nil, problem: f.describeProblems(m)})
 	}
-	for name, problem := range f.rejected {
-		if f.managed[name] == nil {
+	for name, problem := range f.rejectedAccounts {
+		if f.accounts[name] == nil {
 			list = append(list, accountStatus{name: name, problem: problem})
 		}
 	}
@@ -44,22 +45,22 @@ func (f *Fleet) statuses() []accountStatus {
 // caller must hold f.mu.
 func (f *Fleet) describeProblems(m *managedAccount) string {
 	var problems []string
-	if p := f.rejected[m.account.Name]; p != "" {
+	if p := f.rejectedAccounts[m.account.Name]; p != "" {
 		problems = append(problems, "the account's configuration was not applied: "+p)
 	}
-	if _, p := m.refresher.Current(); p != "" {
+	if _, p := m.credentialRefresher.Current(); p != "" {
 		problems = append(problems, p)
 	}
-	if m.problem != "" {
-		problems = append(problems, m.problem)
+	if m.credentialsError != "" {
+		problems = append(problems, m.credentialsError)
 	}
 	return strings.Join(problems, "; ")
 }
 
 // reportProblems reports the problems of a served account to the bridge. The caller must hold f.mu.
-func (f *Fleet) reportProblems(m *managedAccount) {
+func (f *Fleet) publishProblems(m *managedAccount) {
 	// The credentials are about to be read.
-	if _, p := m.refresher.Current(); m.cluster != nil && p != credentials.ErrNotLoaded.Error() {
+	if _, p := m.credentialRefresher.Current(); m.cluster != nil && p != credentials.ErrNotLoaded.Error() {
 		m.cluster.SetConfigProblem(f.describeProblems(m))
 	}
 }
@@ -69,9 +70,9 @@ func (s accountStatus) stateLabel() string {
 	switch {
 	case s.rejectedByBridge:
 		return "refused"
-	case s.served != nil && (s.problem != "" || s.served.Cluster.Status().Refused):
+	case s.sessionAccount != nil && (s.problem != "" || s.sessionAccount.Cluster.Status().Refused):
 		return "troubled"
-	case s.served != nil:
+	case s.sessionAccount != nil:
 		return "served"
 	case s.awaitingCredentials:
 		return "waiting"
@@ -103,14 +104,14 @@ func countByState(all []accountStatus) map[string]int {
 func (f *Fleet) hasRejectedAccounts() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(f.rejected) > 0
+	return len(f.rejectedAccounts) > 0
 }
 
 // hasConfiguredAccounts reports whether the fleet has any account from the configuration files.
 func (f *Fleet) hasConfiguredAccounts() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, m := range f.managed {
+	for _, m := range f.accounts {
 		if m.account.Revision == 0 { // Dynamic accounts have a nonzero revision.
 			return true
 		}

@@ -17,7 +17,7 @@ type problemSink struct {
 	problem atomic.Value
 }
 
-func (l *problemSink) Facts(f *linkv1.Facts) { l.problem.Store(f.GetProblem()) }
+func (l *problemSink) SetClusterInfo(f *linkv1.Facts) { l.problem.Store(f.GetProblem()) }
 
 func TestFleet_ReportsCredentialProblemsEverywhere(t *testing.T) {
 	p := newFixture(t)

@@ -18,7 +18,7 @@ const (
 	// heapCheckInterval is how often the heap is sampled, and the period over which allocation must be low.
 	heapCheckInterval = 15 * time.Second
 	// minSurplusBytes is the least unused memory that justifies a forced collection.
-	minSurplusBytes = 4 << 20
+	minReclaimableBytes = 4 << 20
 )
 
 // ConfigureGC sets the GC target percentage, unless GOGC is set.
@@ -32,18 +32,18 @@ func setGCPercent(percent int) {
 
 // ListTracker lowers the GC target while any list in the process is running.
 type ListTracker struct {
-	mu      sync.Mutex
-	running int
+	mu          sync.Mutex
+	activeLists int
 }
 
 // Add records the start (1) or end (-1) of a list.
 func (l *ListTracker) Add(delta int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.running == 0 {
+	if l.activeLists == 0 {
 		setGCPercent(listGCPercent)
 	}
-	if l.running += delta; l.running == 0 {
+	if l.activeLists += delta; l.activeLists == 0 {
 		setGCPercent(defaultGCPercent)
 	}
 }
@@ -56,7 +56,7 @@ type heapStats struct {
 }
 
 // surplus estimates how much memory could be returned to the operating system.
-func (h heapStats) surplus() uint64 {
+func (h heapStats) reclaimableBytes() uint64 {
 	if h.resident < h.live {
 		return 0
 	}
@@ -66,8 +66,8 @@ func (h heapStats) surplus() uint64 {
 // shouldFreeMemory reports whether the surplus is large and allocation is low enough that the memory will not be needed
 // again soon.
 func shouldFreeMemory(before, current heapStats) bool {
-	surplus := current.surplus()
-	return surplus >= max(minSurplusBytes, current.live/8) && current.allocated-before.allocated < surplus/2
+	surplus := current.reclaimableBytes()
+	return surplus >= max(minReclaimableBytes, current.live/8) && current.allocated-before.allocated < surplus/2
 }
 
 func readHeapStats() heapStats {

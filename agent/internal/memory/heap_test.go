@@ -51,8 +51,8 @@ func TestReadHeapStats_TracksAllocations(t *testing.T) {
 	if grown := allocated.live - before.live; grown < 60<<20 || allocated.allocated-before.allocated < 60<<20 {
 		t.Errorf("live grew by %d", grown)
 	}
-	if after.surplus() < 60<<20 || !shouldFreeMemory(after, after) || freed.surplus() > 10<<20 {
-		t.Errorf("surplus %d, after freeing: %d", after.surplus(), freed.surplus())
+	if after.reclaimableBytes() < 60<<20 || !shouldFreeMemory(after, after) || freed.reclaimableBytes() > 10<<20 {
+		t.Errorf("surplus %d, after freeing: %d", after.reclaimableBytes(), freed.reclaimableBytes())
 	}
 }
 

@@ -18,15 +18,15 @@ import (
 const (
 	// startupDelay is the time allowed for work that only startup needs: reading the configuration, connecting and
 	// discovery.
-	startupDelay = 5 * time.Second
+	startupReleaseDelay = 5 * time.Second
 	// releaseInterval is how often pages are released. A release takes milliseconds, and faulting a page back in takes
 	// a microsecond.
-	releaseInterval = 15 * time.Second
+	pageReleaseInterval = 15 * time.Second
 )
 
 // RunPageReleaser periodically releases the binary's resident pages, until ctx is canceled.
 func RunPageReleaser(ctx context.Context, log *slog.Logger) {
-	for wait := startupDelay; ; wait = releaseInterval {
+	for wait := startupReleaseDelay; ; wait = pageReleaseInterval {
 		if err := release(); err != nil {
 			// The kernel or sandbox does not allow it. The process still works, but uses more memory.
 			log.Debug("cannot release the binary's resident memory pages", "error", err.Error())

@@ -20,9 +20,9 @@ func WithArmoryNames(g prometheus.Gatherer) prometheus.Gatherer { return armoryG
 
 // armoryMetric defines how an Armory Scale Agent metric is derived from a source metric.
 type armoryMetric struct {
-	name, help string
-	source     string
-	metricType dto.MetricType
+	name, help   string
+	sourceMetric string
+	metricType   dto.MetricType
 	// labelName is the name of the metric's only label, or empty if it has none. labelValue computes the label's value.
 	labelName  string
 	labelValue func(*dto.Metric) string
@@ -46,51 +46,51 @@ func armoryMetrics() []armoryMetric {
 	counter, gauge := dto.MetricType_COUNTER, dto.MetricType_GAUGE
 	return []armoryMetric{
 		{
-			name:       "kubesvc_connection_count",
-			help:       "Connections to a bridge.",
-			source:     "fairlead_agent_connected",
-			metricType: gauge,
+			name:         "kubesvc_connection_count",
+			help:         "Connections to a bridge.",
+			sourceMetric: "fairlead_agent_connected",
+			metricType:   gauge,
 		},
 		{
-			name:       "kubesvc_disconnection_total",
-			help:       "Closed bridge sessions.",
-			source:     "fairlead_agent_disconnections_total",
-			metricType: counter,
+			name:         "kubesvc_disconnection_total",
+			help:         "Closed bridge sessions.",
+			sourceMetric: "fairlead_agent_disconnections_total",
+			metricType:   counter,
 		},
 		{
-			name:       "kubesvc_events_sent_total",
-			help:       "Cache rows sent, by kind.",
-			source:     "fairlead_agent_rows_sent_total",
-			metricType: counter,
-			labelName:  "event_kind",
-			labelValue: kind,
+			name:         "kubesvc_events_sent_total",
+			help:         "Cache rows sent, by kind.",
+			sourceMetric: "fairlead_agent_rows_sent_total",
+			metricType:   counter,
+			labelName:    "event_kind",
+			labelValue:   kind,
 		},
 		{
-			name:       "kubesvc_events_bytes_sent_total",
-			help:       "Bytes of cache rows sent, by API group.",
-			source:     "fairlead_agent_row_bytes_sent_total",
-			metricType: counter,
-			labelName:  "event_group",
-			labelValue: func(m *dto.Metric) string { return apiGroupOf(kind(m)) },
+			name:         "kubesvc_events_bytes_sent_total",
+			help:         "Bytes of cache rows sent, by API group.",
+			sourceMetric: "fairlead_agent_row_bytes_sent_total",
+			metricType:   counter,
+			labelName:    "event_group",
+			labelValue:   func(m *dto.Metric) string { return apiGroupOf(kind(m)) },
 		},
 		{
-			name:       "kubesvc_resource_agent_total",
-			help:       "Watched kinds.",
-			source:     "fairlead_agent_watches",
-			metricType: gauge,
+			name:         "kubesvc_resource_agent_total",
+			help:         "Watched kinds.",
+			sourceMetric: "fairlead_agent_watches",
+			metricType:   gauge,
 		},
 		{
-			name:       "kubesvc_kubernetes_requests",
-			help:       "Requests to API servers.",
-			source:     "fairlead_agent_kubernetes_requests_total",
-			metricType: counter,
+			name:         "kubesvc_kubernetes_requests",
+			help:         "Requests to API servers.",
+			sourceMetric: "fairlead_agent_kubernetes_requests_total",
+			metricType:   counter,
 		},
 		{
-			name:       "kubesvc_watches",
-			help:       "Active watches.",
-			source:     "fairlead_agent_watches",
-			metricType: gauge,
-			filter:     func(m *dto.Metric) bool { return state(m) == "live" },
+			name:         "kubesvc_watches",
+			help:         "Active watches.",
+			sourceMetric: "fairlead_agent_watches",
+			metricType:   gauge,
+			filter:       func(m *dto.Metric) bool { return state(m) == "live" },
 		},
 	}
 }
@@ -118,7 +118,7 @@ func (r armoryGatherer) Gather() ([]*dto.MetricFamily, error) {
 		byName[f.GetName()] = f
 	}
 	for _, metric := range armoryMetrics() {
-		families = append(families, deriveFamily(metric, byName[metric.source]))
+		families = append(families, deriveFamily(metric, byName[metric.sourceMetric]))
 	}
 	slices.SortFunc(families, func(a, b *dto.MetricFamily) int { return cmp.Compare(a.GetName(), b.GetName()) })
 	return families, err

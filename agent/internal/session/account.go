@@ -15,23 +15,23 @@ import (
 )
 
 // account is the cluster.Sink of one account. Session.mu guards its fields.
-type account struct {
+type accountSink struct {
 	Account
 
 	session *Session
 	name    string
 	// watchCtx is the context of the cluster's watches and cancel cancels it; both are nil until the watches start.
 	// removed is set once the account has been replaced or is no longer served.
-	cancel   context.CancelFunc
-	watchCtx context.Context
-	removed  bool
-	standby  standbyState
+	cancelWatches context.CancelFunc
+	watchCtx      context.Context
+	removed       bool
+	standby       standbyState
 	// kindsReported is set once the cluster has reported which kinds it watches.
-	kindsReported bool
+	hasWatchedKinds bool
 	// live records, for each watched kind, whether its records are complete.
-	live map[cats.Type]bool
+	syncedKinds map[cats.Type]bool
 	// dropped holds the kinds that the API server serves but that are not watched.
-	dropped map[cats.Type]bool
+	droppedKinds map[cats.Type]bool
 	// refetching is set while objects are being fetched whose rows must be written because a row with the same
 	// case-folded name was deleted. Failed fetches are retried at nextRefetchAt, with exponential backoff.
 	refetching    bool
@@ -43,7 +43,7 @@ type account struct {
 const maxRefetchDelay = 5 * time.Minute
 
 // lockWhenOutboxHasSpace waits until the outbox has free space. If it returns nil, Session.mu is held.
-func (a *account) lockWhenOutboxHasSpace(ctx context.Context) error {
+func (a *accountSink) lockWhenOutboxHasSpace(ctx context.Context) error {
 	s := a.session
 	for {
 		s.mu.Lock()
@@ -51,7 +51,7 @@ func (a *account) lockWhenOutboxHasSpace(ctx context.Context) error {
 			s.mu.Unlock()
 			return errAccountRemoved
 		}
-		if s.machine.HasOutboxSpace(a.name) {
+		if s.stateMachine.HasOutboxSpace(a.name) {
 			return nil
 		}
 		changed, since := s.changed, time.Now()
@@ -67,10 +67,10 @@ func (a *account) lockWhenOutboxHasSpace(ctx context.Context) error {
 	}
 }
 
-var _ cluster.BoundedSink = (*account)(nil)
+var _ cluster.BoundedSink = (*accountSink)(nil)
 
 // WaitForCapacity implements cluster.BoundedSink.
-func (a *account) WaitForCapacity(ctx context.Context) error {
+func (a *accountSink) WaitForCapacity(ctx context.Context) error {
 	if err := a.lockWhenOutboxHasSpace(ctx); err != nil {
 		return err
 	}
@@ -80,26 +80,26 @@ func (a *account) WaitForCapacity(ctx context.Context) error {
 
 // updateRecords waits for outbox space, and then updates the records and the state machine atomically. readAt is when
 // the change was read from the watch, or zero if it did not come from a watch.
-func (a *account) updateRecords(ctx context.Context, readAt time.Time, change func() ([]cats.Change, error)) error {
+func (a *accountSink) updateRecords(ctx context.Context, readAt time.Time, change func() ([]cats.Change, error)) error {
 	if err := a.lockWhenOutboxHasSpace(ctx); err != nil {
 		return err
 	}
 	s, start := a.session, time.Now()
 	changes, err := change()
 	if len(changes) > 0 {
-		s.machine.PutRead(a.name, catslink.ChangesToProto(changes), readAt)
+		s.stateMachine.PutRead(a.name, catslink.ChangesToProto(changes), readAt)
 		s.collectActions()
 	}
 	s.mu.Unlock()
 	s.metrics.renderLoop.Since(start)
 	if len(changes) > 0 {
-		wake.Notify(s.wakeInventory)
+		wake.Notify(s.wakeInventoryWriter)
 	}
 	return err
 }
 
 // step calls feed like Session.step, unless the account has been removed or replaced.
-func (a *account) step(feed func(now time.Time)) {
+func (a *accountSink) step(feed func(now time.Time)) {
 	a.session.step(func(now time.Time) {
 		if !a.removed {
 			feed(now)
@@ -109,28 +109,28 @@ func (a *account) step(feed func(now time.Time)) {
 
 // updateRecordsNoWait updates the records and the state machine atomically without waiting for outbox space. It is used
 // when a list completes or a kind is dropped.
-func (a *account) updateRecordsNoWait(change func(now time.Time) []cats.Change, after func(now time.Time)) {
+func (a *accountSink) updateRecordsNoWait(change func(now time.Time) []cats.Change, after func(now time.Time)) {
 	a.step(func(now time.Time) {
 		if changes := change(now); len(changes) > 0 {
-			a.session.machine.Put(a.name, catslink.ChangesToProto(changes))
+			a.session.stateMachine.Put(a.name, catslink.ChangesToProto(changes))
 		}
 		after(now)
 	})
 }
 
 // Begin implements cluster.Sink.
-func (a *account) Begin(t cats.Type) {
+func (a *accountSink) Begin(t cats.Type) {
 	a.step(func(time.Time) {
 		a.Records.Begin(t)
-		a.live[t] = false
-		delete(a.dropped, t)
-		a.session.machine.NotLive(a.name, string(t))
+		a.syncedKinds[t] = false
+		delete(a.droppedKinds, t)
+		a.session.stateMachine.NotLive(a.name, string(t))
 		a.updateLogicalTypes(time.Time{})
 	})
 }
 
 // Put implements cluster.Sink.
-func (a *account) Put(ctx context.Context, obj map[string]any) error {
+func (a *accountSink) Put(ctx context.Context, obj map[string]any) error {
 	var renderErr error
 	err := a.updateRecords(ctx, time.Now(), func() (changes []cats.Change, _ error) {
 		changes, renderErr = a.Records.Put(obj)
@@ -150,45 +150,45 @@ func (a *account) Put(ctx context.Context, obj map[string]any) error {
 }
 
 // Delete implements cluster.Sink.
-func (a *account) Delete(ctx context.Context, key cats.Key) error {
+func (a *accountSink) Delete(ctx context.Context, key cats.Key) error {
 	return a.updateRecords(ctx, time.Now(), func() ([]cats.Change, error) { return a.Records.Delete(key), nil })
 }
 
 // Live implements cluster.Sink.
-func (a *account) Live(t cats.Type) {
+func (a *accountSink) MarkSynced(t cats.Type) {
 	a.updateRecordsNoWait(func(time.Time) []cats.Change { return a.Records.End(t) }, func(now time.Time) {
-		a.live[t] = true
-		a.session.machine.Live(now, a.name, string(t))
+		a.syncedKinds[t] = true
+		a.session.stateMachine.Live(now, a.name, string(t))
 		a.updateLogicalTypes(now)
 	})
 }
 
 // Drop implements cluster.Sink.
-func (a *account) Drop(t cats.Type, reason string) {
+func (a *accountSink) Drop(t cats.Type, reason string) {
 	a.updateRecordsNoWait(func(time.Time) []cats.Change { return a.Records.Drop(t) }, func(now time.Time) {
-		delete(a.live, t)
-		a.dropped[t] = true
-		a.session.machine.Dropped(now, a.name, string(t))
+		delete(a.syncedKinds, t)
+		a.droppedKinds[t] = true
+		a.session.stateMachine.Dropped(now, a.name, string(t))
 		a.updateLogicalTypes(now)
 	})
 	a.session.cfg.Log.Warn("kind is not cached", "account", a.name, "type", string(t), "reason", reason)
 }
 
 // Watches implements cluster.Sink.
-func (a *account) Watches(types []cats.Type) {
+func (a *accountSink) SetWatchedKinds(types []cats.Type) {
 	a.step(func(now time.Time) {
-		a.kindsReported = true
+		a.hasWatchedKinds = true
 		// Kinds that were only tentatively watched are removed silently.
-		maps.DeleteFunc(a.live, func(t cats.Type, _ bool) bool { return !slices.Contains(types, t) })
+		maps.DeleteFunc(a.syncedKinds, func(t cats.Type, _ bool) bool { return !slices.Contains(types, t) })
 		names := []string{string(cats.Applications), string(cats.Clusters)}
 		for _, t := range types {
 			names = append(names, string(t))
 			// A dropped kind, such as one that the agent may not list, counts as complete until its next list begins.
-			if _, known := a.live[t]; !known && !a.dropped[t] {
-				a.live[t] = false
+			if _, known := a.syncedKinds[t]; !known && !a.droppedKinds[t] {
+				a.syncedKinds[t] = false
 			}
 		}
-		a.session.machine.Watches(a.name, names)
+		a.session.stateMachine.Watches(a.name, names)
 		a.updateLogicalTypes(now)
 	})
 }
@@ -196,28 +196,28 @@ func (a *account) Watches(types []cats.Type) {
 // updateLogicalTypes reports to the state machine whether applications and clusters are complete, which they are once
 // all built-in kinds are. Custom kinds do not contribute to them and may stay unlistable forever, for example when a
 // CRD outlives its conversion webhook.
-func (a *account) updateLogicalTypes(now time.Time) {
-	complete := a.kindsReported
-	for kind, live := range a.live {
+func (a *accountSink) updateLogicalTypes(now time.Time) {
+	complete := a.hasWatchedKinds
+	for kind, live := range a.syncedKinds {
 		complete = complete && (live || !kind.Native())
 	}
 	for _, t := range []cats.Type{cats.Applications, cats.Clusters} {
 		if complete {
-			a.session.machine.Live(now, a.name, string(t))
+			a.session.stateMachine.Live(now, a.name, string(t))
 		} else {
-			a.session.machine.NotLive(a.name, string(t))
+			a.session.stateMachine.NotLive(a.name, string(t))
 		}
 	}
 }
 
 // Facts implements cluster.Sink.
-func (a *account) Facts(facts *linkv1.Facts) {
-	a.step(func(time.Time) { a.session.machine.SetFacts(facts) })
+func (a *accountSink) SetClusterInfo(facts *linkv1.Facts) {
+	a.step(func(time.Time) { a.session.stateMachine.SetFacts(facts) })
 }
 
 // render queues an object's row again because it is missing from the cache. Deleted and unreadable objects are skipped:
 // the watch reports deletions, and the next resync covers the rest.
-func (a *account) render(ctx context.Context, _ cats.Key, obj map[string]any, readErr error) error {
+func (a *accountSink) requeueRow(ctx context.Context, _ cats.Key, obj map[string]any, readErr error) error {
 	if readErr != nil {
 		return nil //nolint:nilerr // see above
 	}
@@ -226,7 +226,7 @@ func (a *account) render(ctx context.Context, _ cats.Key, obj map[string]any, re
 
 // keysToRefetch returns the keys of rows that must be written but whose bodies are unknown. It returns nil while a
 // refetch is running or backing off.
-func (a *account) keysToRefetch(now time.Time) []cats.Key {
+func (a *accountSink) keysToRefetch(now time.Time) []cats.Key {
 	a.session.mu.Lock()
 	defer a.session.mu.Unlock()
 	if a.refetching || now.Before(a.nextRefetchAt) {
@@ -244,7 +244,7 @@ func (a *account) keysToRefetch(now time.Time) []cats.Key {
 }
 
 // refetch fetches the objects with the given keys and queues their rows.
-func (a *account) refetch(ctx context.Context, keys []cats.Key) {
+func (a *accountSink) refetch(ctx context.Context, keys []cats.Key) {
 	defer func() {
 		a.session.mu.Lock()
 		a.refetching = false
@@ -256,7 +256,7 @@ func (a *account) refetch(ctx context.Context, keys []cats.Key) {
 	}
 	for t, keys := range byType {
 		err := a.Cluster.Fetch(ctx, t, keys, func(key cats.Key, obj map[string]any, readErr error) error {
-			return a.render(ctx, key, obj, readErr)
+			return a.requeueRow(ctx, key, obj, readErr)
 		})
 		if err != nil && ctx.Err() == nil {
 			a.session.cfg.Log.Warn("cannot refetch resources", "account", a.name, "type", string(t),

@@ -24,45 +24,45 @@ func (s *Session) SetAccounts(accounts []Account, removed []string) error {
 	}
 	previous := s.accounts
 	s.accounts = next
-	s.machine.SetAccounts(time.Now(), served, removed)
+	s.stateMachine.SetAccounts(time.Now(), served, removed)
 	for name, a := range previous {
 		if next[name] == a {
 			continue
 		}
 		a.removed = true
-		if a.cancel != nil {
-			a.cancel()
+		if a.cancelWatches != nil {
+			a.cancelWatches()
 		}
 		delete(s.state.Rejected, name)
 	}
 	for _, a := range next {
-		s.startWatching(a)
+		s.startAccountWatches(a)
 	}
 	s.collectActions()
 	s.broadcastChange()
 	s.mu.Unlock()
-	wake.Notify(s.wakeSession)
-	wake.Notify(s.wakeInventory)
-	wake.Notify(s.wakeOperation)
+	wake.Notify(s.wakeSessionWriter)
+	wake.Notify(s.wakeInventoryWriter)
+	wake.Notify(s.wakeOperationWriter)
 	wake.Notify(s.wakeActionLoop)
 	return nil
 }
 
 // buildAccounts builds the new account map, reusing accounts whose Records are unchanged. The caller must hold s.mu.
-func (s *Session) buildAccounts(accounts []Account) (map[string]*account, []link.Served, error) {
-	next := make(map[string]*account, len(accounts))
+func (s *Session) buildAccounts(accounts []Account) (map[string]*accountSink, []link.Served, error) {
+	next := make(map[string]*accountSink, len(accounts))
 	served := make([]link.Served, 0, len(accounts))
 	for _, a := range accounts {
 		name := a.Declared.GetName()
 		if next[name] != nil {
 			return nil, nil, fmt.Errorf("duplicate account %q", name)
 		}
-		next[name] = &account{
-			Account: a,
-			session: s,
-			name:    name,
-			live:    map[cats.Type]bool{},
-			dropped: map[cats.Type]bool{},
+		next[name] = &accountSink{
+			Account:      a,
+			session:      s,
+			name:         name,
+			syncedKinds:  map[cats.Type]bool{},
+			droppedKinds: map[cats.Type]bool{},
 		}
 		served = append(served, link.Served{Account: a.Declared, Records: catslink.Records{Inventory: a.Records}})
 	}
@@ -76,12 +76,12 @@ func (s *Session) buildAccounts(accounts []Account) (map[string]*account, []link
 }
 
 // startWatching starts watching an account's cluster, unless Run has not started yet. The caller must hold s.mu.
-func (s *Session) startWatching(a *account) {
-	if s.watchCtx == nil || a.cancel != nil {
+func (s *Session) startAccountWatches(a *accountSink) {
+	if s.watchCtx == nil || a.cancelWatches != nil {
 		return
 	}
 	ctx, cancel := context.WithCancel(s.watchCtx)
-	a.watchCtx, a.cancel = ctx, cancel
+	a.watchCtx, a.cancelWatches = ctx, cancel
 	s.watchWG.Go(func() {
 		if err := a.Cluster.Run(ctx, a); err != nil && ctx.Err() == nil {
 			s.cfg.Log.Error("stopped serving account", "account", a.name, "error", err.Error())
@@ -91,12 +91,12 @@ func (s *Session) startWatching(a *account) {
 
 // startWatches starts watching the current accounts. Accounts that are added later start immediately, until ctx is
 // canceled.
-func (s *Session) startWatches(ctx context.Context) {
+func (s *Session) startAllWatches(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.watchCtx = ctx
 	for _, a := range s.accounts {
-		s.startWatching(a)
+		s.startAccountWatches(a)
 	}
 }
 
@@ -109,17 +109,17 @@ func (s *Session) waitForWatches() {
 }
 
 // lookupAccount returns the named account, or nil if it is not served.
-func (s *Session) lookupAccount(name string) *account {
+func (s *Session) lookupAccount(name string) *accountSink {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.accounts[name]
 }
 
 // listAccounts returns a snapshot of the served accounts.
-func (s *Session) listAccounts() []*account {
+func (s *Session) listAccounts() []*accountSink {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := make([]*account, 0, len(s.accounts))
+	list := make([]*accountSink, 0, len(s.accounts))
 	for _, a := range s.accounts {
 		list = append(list, a)
 	}

@@ -106,12 +106,12 @@ func TestSetAccounts_DiscardsEventsOfReplacedAccount(t *testing.T) {
 	if err := old.Put(t.Context(), newPod("left", "")); !errors.Is(err, errAccountRemoved) {
 		t.Errorf("an object of an account that left: %v", err)
 	}
-	old.Live("pod")
+	old.MarkSynced("pod")
 	if err := old.Delete(t.Context(), cats.Key{Type: "pod", Scope: "n", Name: "x"}); !errors.Is(err,
 		errAccountRemoved) {
 		t.Error(err)
 	}
-	if live := a.lookupAccount("a").live; len(live) != 0 {
+	if live := a.lookupAccount("a").syncedKinds; len(live) != 0 {
 		t.Errorf("the account that took over the name inherited kinds: %v", live)
 	}
 }

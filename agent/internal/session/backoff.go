@@ -31,13 +31,13 @@ func (b Backoff) delay(failures int, wasStable bool) time.Duration {
 }
 
 // next returns the delay after a closed connection, and the updated number of consecutive failures.
-func (b Backoff) next(failures int, result connectionResult) (time.Duration, int) {
+func (b Backoff) nextDelay(failures int, result connectionResult) (time.Duration, int) {
 	wasStable := result.drained || result.sessionDuration >= stableSessionPeriod
 	if wasStable || result.sessionDuration >= backoffResetPeriod {
 		failures = 0
 	}
 	delay := max(b.delay(failures, wasStable), result.retryAfter)
-	if result.final {
+	if result.permanentFailure {
 		delay = max(delay, b.Max)
 	}
 	if !wasStable {
@@ -51,9 +51,9 @@ type connectionResult struct {
 	reason string
 	// sessionDuration is 0 if the bridge never accepted the agent. drained is set if the bridge asked the agent to move
 	// to another bridge.
-	sessionDuration time.Duration
-	drained         bool
-	final           bool
-	retryAfter      time.Duration
-	addresses       []string
+	sessionDuration   time.Duration
+	drained           bool
+	permanentFailure  bool
+	retryAfter        time.Duration
+	redirectAddresses []string
 }

@@ -28,11 +28,11 @@ type connection struct {
 	// metricsFrames holds a metrics frame that is waiting to be sent.
 	metricsFrames chan *linkv1.SessionUp
 
-	mu         sync.Mutex
-	reason     string
-	closing    bool
-	accepted   bool
-	disconnect link.Disconnect
+	mu               sync.Mutex
+	closeReason      string
+	closing          bool
+	accepted         bool
+	disconnectAction link.Disconnect
 }
 
 const (
@@ -62,7 +62,7 @@ func (s *Session) runConnection(dialCtx, serveCtx context.Context, address strin
 	if err != nil {
 		// An invalid address from a bridge is discarded, but an invalid configured address stays invalid until the user
 		// changes it.
-		return connectionResult{reason: err.Error(), final: address == s.cfg.Address}
+		return connectionResult{reason: err.Error(), permanentFailure: address == s.cfg.Address}
 	}
 	defer func() { _ = conn.Close() }()
 	c := &connection{
@@ -77,7 +77,7 @@ func (s *Session) runConnection(dialCtx, serveCtx context.Context, address strin
 	stopDialCancel := context.AfterFunc(dialCtx, c.cancel)
 	stream, err := c.client.Session(creds.appendMetadata(c.ctx), grpc.UseCompressor(compress.Name))
 	if err == nil && creds.nonce != nil {
-		proofTimer := time.AfterFunc(proofTimeout, c.cancel)
+		proofTimer := time.AfterFunc(challengeTimeout, c.cancel)
 		err = s.answerChallenge(stream, creds)
 		proofTimer.Stop()
 	}
@@ -90,7 +90,7 @@ func (s *Session) runConnection(dialCtx, serveCtx context.Context, address strin
 	}
 	s.step(func(now time.Time) {
 		s.conn = c
-		s.machine.Connected(now)
+		s.stateMachine.Connected(now)
 	})
 	c.wg.Go(func() { c.readSession(stream) })
 	c.wg.Go(func() { c.writeSession(stream) })
@@ -106,14 +106,14 @@ func (s *Session) runConnection(dialCtx, serveCtx context.Context, address strin
 	}
 	c.wg.Wait()
 	s.step(func(now time.Time) {
-		s.machine.Lost(now, c.failureReason())
+		s.stateMachine.Lost(now, c.failureReason())
 		s.conn = nil
 	})
 	result := c.result(serveCtx)
 	if c.isAccepted() {
 		s.metrics.disconnections.Inc()
 	}
-	if result.final {
+	if result.permanentFailure {
 		s.cfg.Credential.DropCertificate() // The bridge may now accept the token but no longer the certificate.
 	}
 	return result
@@ -122,16 +122,16 @@ func (s *Session) runConnection(dialCtx, serveCtx context.Context, address strin
 func (c *connection) result(parent context.Context) connectionResult {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	result := connectionResult{reason: c.reason}
+	result := connectionResult{reason: c.closeReason}
 	if c.accepted {
 		result.sessionDuration = time.Since(c.startedAt)
 	}
 	if c.closing {
-		result.final, result.retryAfter, result.addresses = c.disconnect.Final, c.disconnect.RetryAfter,
-			c.disconnect.Addresses
-		result.drained = c.accepted && c.disconnect.Code == linkv1.Close_CODE_DRAINED
-		if c.disconnect.Reason != "" {
-			result.reason = c.disconnect.Reason
+		result.permanentFailure, result.retryAfter, result.redirectAddresses = c.disconnectAction.Final,
+			c.disconnectAction.RetryAfter, c.disconnectAction.Addresses
+		result.drained = c.accepted && c.disconnectAction.Code == linkv1.Close_CODE_DRAINED
+		if c.disconnectAction.Reason != "" {
+			result.reason = c.disconnectAction.Reason
 		}
 	}
 	if result.reason == "" && parent.Err() != nil {
@@ -143,14 +143,14 @@ func (c *connection) result(parent context.Context) connectionResult {
 func (c *connection) failureReason() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.reason
+	return c.closeReason
 }
 
 // fail closes the connection. Only the first error is recorded.
 func (c *connection) fail(err error) {
 	c.mu.Lock()
-	if c.reason == "" {
-		c.reason = explainError(err)
+	if c.closeReason == "" {
+		c.closeReason = explainError(err)
 	}
 	c.mu.Unlock()
 	c.cancel()
@@ -159,9 +159,9 @@ func (c *connection) fail(err error) {
 // close closes the connection after the session stream's writer has sent the remaining frames.
 func (c *connection) close(end link.Disconnect) {
 	c.mu.Lock()
-	c.closing, c.disconnect = true, end
+	c.closing, c.disconnectAction = true, end
 	c.mu.Unlock()
-	wake.Notify(c.session.wakeSession)
+	wake.Notify(c.session.wakeSessionWriter)
 }
 
 // markAccepted records that the bridge accepted the session, and passes on the secret for opening the other streams.

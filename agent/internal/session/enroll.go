@@ -19,7 +19,7 @@ import (
 
 const (
 	// proofTimeout limits the authentication challenge and its response.
-	proofTimeout = 20 * time.Second
+	challengeTimeout = 20 * time.Second
 	// enrollTimeout limits an enrollment request.
 	enrollTimeout = 20 * time.Second
 	// renewRetryDelay is the delay after a failed renewal. Certificates are renewed hours before they expire.
@@ -279,7 +279,7 @@ func (c *connection) runRenewLoop(address string) {
 
 // bearerCredentials adds a token to each call, for a proxy between the agent and the bridge.
 type bearerCredentials struct {
-	source    Bearer
+	source    BearerTokenSource
 	plaintext bool
 }
 

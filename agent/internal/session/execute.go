@@ -20,8 +20,8 @@ func (s *Session) execute(ctx context.Context, action link.StartOperation) {
 	s.metrics.operationLoop.Since(start)
 	s.metrics.observeOperation(action.Operation, outcome, time.Since(start))
 	s.step(func(now time.Time) {
-		delete(s.running, action.ID)
-		s.machine.Finish(now, action.ID, outcome)
+		delete(s.runningOperations, action.ID)
+		s.stateMachine.Finish(now, action.ID, outcome)
 	})
 }
 
@@ -50,15 +50,15 @@ func (o *outputWriter) Write(p []byte) (int, error) {
 	written := 0
 	for written < len(p) {
 		o.session.mu.Lock()
-		available := min(o.session.machine.OutputCapacity(o.id), maxOutputChunkBytes, len(p)-written)
+		available := min(o.session.stateMachine.OutputCapacity(o.id), maxOutputChunkBytes, len(p)-written)
 		changed := o.session.changed
 		if available > 0 {
-			o.session.machine.Output(o.id, append([]byte(nil), p[written:written+available]...))
+			o.session.stateMachine.Output(o.id, append([]byte(nil), p[written:written+available]...))
 		}
 		o.session.mu.Unlock()
 		if available > 0 {
 			written += available
-			wake.Notify(o.session.wakeOperation)
+			wake.Notify(o.session.wakeOperationWriter)
 			continue
 		}
 		select {
@@ -80,7 +80,7 @@ func (s *Session) catchUp(action link.CatchUp) {
 	}
 	s.mu.Unlock()
 	if watchCtx != nil && a.Cluster.CatchUp(watchCtx, cats.Type(action.Type), action.Since) == nil {
-		a.step(func(now time.Time) { s.machine.CaughtUp(now, action.Account, action.Type, action.Since) })
+		a.step(func(now time.Time) { s.stateMachine.CaughtUp(now, action.Account, action.Type, action.Since) })
 	}
 }
 
@@ -90,7 +90,7 @@ func (s *Session) fetch(ctx context.Context, action link.Fetch) {
 	if a == nil {
 		return
 	}
-	defer a.step(func(now time.Time) { s.machine.FetchDone(now, action.Account, action.Type) })
+	defer a.step(func(now time.Time) { s.stateMachine.FetchDone(now, action.Account, action.Type) })
 	keys := make([]cats.Key, 0, len(action.Keys))
 	for _, path := range action.Keys {
 		k, err := cats.PathKey(cats.Type(action.Type), path)
@@ -106,7 +106,9 @@ func (s *Session) fetch(ctx context.Context, action link.Fetch) {
 		s.mu.Unlock()
 		keys = append(keys, k)
 	}
-	each := func(key cats.Key, obj map[string]any, readErr error) error { return a.render(ctx, key, obj, readErr) }
+	each := func(key cats.Key, obj map[string]any, readErr error) error {
+		return a.requeueRow(ctx, key, obj, readErr)
+	}
 	if err := a.Cluster.Fetch(ctx, cats.Type(action.Type), keys, each); err != nil && ctx.Err() == nil {
 		s.cfg.Log.Warn("cannot refetch resources", "account", action.Account, "type", action.Type, "objects", len(keys),
 			"error", err.Error())

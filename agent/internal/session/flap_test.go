@@ -64,7 +64,7 @@ func TestSession_SurvivesFlappingWithoutLeaks(t *testing.T) {
 		t.Errorf("%d bytes and %d goroutines more after %d further breaks", grown, goroutinesAfter-goroutines, disconnectCount*9/10)
 	}
 	a.mu.Lock()
-	_, bytes := a.machine.Outbox("a")
+	_, bytes := a.stateMachine.Outbox("a")
 	a.mu.Unlock()
 	if bytes > 32<<20 {
 		t.Errorf("%d bytes are in the outbox", bytes)

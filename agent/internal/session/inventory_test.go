@@ -47,9 +47,9 @@ func ackUntil(t *testing.T, w *inventoryStream, what string, match func(*linkv1.
 func watchPods(t *testing.T, a *testAgent) cluster.Sink {
 	t.Helper()
 	sink := must.Receive(t, waitTimeout, "the cluster's sink", a.sink)
-	sink.Watches([]cats.Type{"pod"})
+	sink.SetWatchedKinds([]cats.Type{"pod"})
 	sink.Begin("pod")
-	sink.Live("pod")
+	sink.MarkSynced("pod")
 	return sink
 }
 
@@ -62,7 +62,7 @@ func TestApplications_CompleteWithoutNonexistentKind(t *testing.T) {
 	b := newFakeBridge(t)
 	a := startAgent(t, b.address, nil)
 	sink := must.Receive(t, waitTimeout, "the cluster's sink", a.sink)
-	sink.Watches([]cats.Type{"pod", "podPreset"})
+	sink.SetWatchedKinds([]cats.Type{"pod", "podPreset"})
 	a.sink <- sink
 	watchPods(t, a)
 	p := b.nextSession()
@@ -77,9 +77,9 @@ func TestApplications_CompleteWithoutUnlistableCustomKind(t *testing.T) {
 	b := newFakeBridge(t)
 	a := startAgent(t, b.address, nil)
 	sink := must.Receive(t, waitTimeout, "the cluster's sink", a.sink)
-	sink.Watches([]cats.Type{"pod", "Relic.example.com"})
+	sink.SetWatchedKinds([]cats.Type{"pod", "Relic.example.com"})
 	sink.Begin("pod")
-	sink.Live("pod")
+	sink.MarkSynced("pod")
 	p := b.nextSession()
 	p.sendWelcome(1 << 20)
 	p.sendAttached(1)
@@ -112,7 +112,7 @@ func TestPut_BlocksWhileOutboxIsFull(t *testing.T) {
 	full := func() bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		return !a.machine.HasOutboxSpace("a")
+		return !a.stateMachine.HasOutboxSpace("a")
 	}
 	must.Eventually(t, waitTimeout, "the outbox is full", full)
 	if n := put.Load(); n >= objects {
@@ -162,7 +162,7 @@ func TestPut_UnblocksOnCancel(t *testing.T) {
 	must.Eventually(t, waitTimeout, "the outbox is full", func() bool {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		return !a.machine.HasOutboxSpace("a")
+		return !a.stateMachine.HasOutboxSpace("a")
 	})
 	cancel()
 	if err := must.Receive(t, waitTimeout, "Put to return", done); err == nil {
@@ -238,7 +238,7 @@ func TestFacts_AreSentInEachSession(t *testing.T) {
 	b := newFakeBridge(t)
 	a := startAgent(t, b.address, nil)
 	sink := must.Receive(t, waitTimeout, "the cluster's sink", a.sink)
-	sink.Facts(&linkv1.Facts{Account: "a", Namespaces: []string{"x"}})
+	sink.SetClusterInfo(&linkv1.Facts{Account: "a", Namespaces: []string{"x"}})
 	isFacts := func(f *linkv1.SessionUp) bool { return f.GetFacts() != nil }
 	for range 2 {
 		p := b.nextSession()
@@ -251,7 +251,7 @@ func TestFacts_AreSentInEachSession(t *testing.T) {
 	p := b.nextSession()
 	p.sendWelcome(1 << 20)
 	must.ReceiveFirst(t, waitTimeout, "facts", p.up, isFacts)
-	sink.Facts(&linkv1.Facts{Account: "a", Namespaces: []string{"y"}})
+	sink.SetClusterInfo(&linkv1.Facts{Account: "a", Namespaces: []string{"y"}})
 	if f := must.ReceiveFirst(t, waitTimeout, "newer facts", p.up, isFacts).GetFacts(); f.GetNamespaces()[0] != "y" {
 		t.Errorf("%v", f)
 	}

@@ -42,7 +42,7 @@ func Leave(ctx context.Context, cfg Config, names []string) (notRemoved map[stri
 			cancel()
 		}
 	}
-	s.step(func(now time.Time) { s.machine.SetAccounts(now, nil, names) })
+	s.step(func(now time.Time) { s.stateMachine.SetAccounts(now, nil, names) })
 	if err := s.Run(runCtx); err != nil {
 		return nil, err
 	}

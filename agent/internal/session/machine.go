@@ -15,16 +15,16 @@ func (s *Session) step(feed func(now time.Time)) {
 	s.collectActions()
 	s.broadcastChange()
 	s.mu.Unlock()
-	wake.Notify(s.wakeSession)
-	wake.Notify(s.wakeInventory)
-	wake.Notify(s.wakeOperation)
+	wake.Notify(s.wakeSessionWriter)
+	wake.Notify(s.wakeInventoryWriter)
+	wake.Notify(s.wakeOperationWriter)
 	wake.Notify(s.wakeActionLoop)
 }
 
 // collectActions drains the state machine's actions. Actions for the connection are applied immediately, because the
 // connection could be replaced later. The caller must hold s.mu.
 func (s *Session) collectActions() {
-	for action := s.machine.NextAction(); action != nil; action = s.machine.NextAction() {
+	for action := s.stateMachine.NextAction(); action != nil; action = s.stateMachine.NextAction() {
 		switch act := action.(type) {
 		case link.OpenStreams:
 			if s.conn != nil {
@@ -35,7 +35,7 @@ func (s *Session) collectActions() {
 				s.conn.close(act)
 			}
 		default:
-			s.actions = append(s.actions, action)
+			s.pendingActions = append(s.pendingActions, action)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func nextFrame[F any](s *Session, next func() *F) *F {
 	if frame != nil {
 		s.broadcastChange()
 	}
-	hasActions := len(s.actions) > 0
+	hasActions := len(s.pendingActions) > 0
 	s.mu.Unlock()
 	if hasActions {
 		wake.Notify(s.wakeActionLoop)
@@ -67,12 +67,12 @@ func nextFrame[F any](s *Session, next func() *F) *F {
 func (s *Session) nextAction() link.Action {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.actions) == 0 {
-		s.actions = nil
+	if len(s.pendingActions) == 0 {
+		s.pendingActions = nil
 		return nil
 	}
-	action := s.actions[0]
-	s.actions[0], s.actions = nil, s.actions[1:]
+	action := s.pendingActions[0]
+	s.pendingActions[0], s.pendingActions = nil, s.pendingActions[1:]
 	return action
 }
 
@@ -85,7 +85,7 @@ func (s *Session) accountLogger(account string) *slog.Logger {
 }
 
 // handleNote updates the session state for a note from the state machine, and logs the note.
-func (s *Session) handleNote(n link.Note) {
+func (s *Session) handleEvent(n link.Note) {
 	log := s.accountLogger(n.Account).With("account", n.Account)
 	switch n.What {
 	case link.NoteAccepted:

@@ -20,11 +20,11 @@ type metrics struct {
 
 	connections, disconnections prometheus.Counter
 	batchSize                   prometheus.Histogram
-	changes                     *prometheus.CounterVec
-	rows, bytes                 *prometheus.CounterVec
+	changesSent                 *prometheus.CounterVec
+	rowsSent, rowBytesSent      *prometheus.CounterVec
 	operations                  *prometheus.CounterVec
 	operationSeconds            *prometheus.HistogramVec
-	kinds                       *kindLabels
+	kindLabels                  *kindLabelLimiter
 
 	objectsUnchanged prometheus.Counter
 	// These measure the time spent sending batches, rendering rows under the lock, and running operations.
@@ -32,7 +32,7 @@ type metrics struct {
 }
 
 // kindLabels limits the cardinality of the kind label.
-type kindLabels struct {
+type kindLabelLimiter struct {
 	mu   sync.Mutex
 	seen map[string]bool
 }
@@ -40,7 +40,7 @@ type kindLabels struct {
 // maxKindLabels matches the limit in package cluster.
 const maxKindLabels = 64
 
-func (k *kindLabels) label(kind string) string {
+func (k *kindLabelLimiter) label(kind string) string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if !k.seen[kind] {
@@ -68,10 +68,10 @@ func newMetrics() metrics {
 			Help:    "Number of row and link changes in each batch sent to the bridge.",
 			Buckets: prometheus.ExponentialBuckets(1, 4, 7),
 		}),
-		changes: vec("changes_sent_total", "Cache changes sent to the bridge, including retries, by type of change.", "change"),
-		rows: vec("rows_sent_total", "Cache rows sent to the bridge, including retries, by kind. Kinds after the first 64 are counted as other.",
+		changesSent: vec("changes_sent_total", "Cache changes sent to the bridge, including retries, by type of change.", "change"),
+		rowsSent: vec("rows_sent_total", "Cache rows sent to the bridge, including retries, by kind. Kinds after the first 64 are counted as other.",
 			"kind"),
-		bytes: vec("row_bytes_sent_total",
+		rowBytesSent: vec("row_bytes_sent_total",
 			"Uncompressed bytes of cache rows sent to the bridge, by kind. Kinds after the first 64 are counted as other.",
 			"kind"),
 		operations: vec("operations_total", "Completed operations, by verb and outcome.", "verb", "outcome"),
@@ -85,7 +85,7 @@ func newMetrics() metrics {
 		senderLoop:    loop("inventory_sender"),
 		renderLoop:    loop("rendering"),
 		operationLoop: loop("operations"),
-		kinds:         &kindLabels{seen: map[string]bool{}},
+		kindLabels:    &kindLabelLimiter{seen: map[string]bool{}},
 		commitSeconds: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: "fairlead_agent_commit_seconds",
 			Help: "Cache lag: time from a watch event until its change is committed. Excludes events that change nothing.",
@@ -102,11 +102,11 @@ func newMetrics() metrics {
 		}),
 	}
 	for _, change := range []string{"put_row", "delete_row", "put_link", "delete_link"} {
-		m.changes.WithLabelValues(change)
+		m.changesSent.WithLabelValues(change)
 	}
 	// Initialize the series to 0, so that their first increase is visible.
-	m.rows.WithLabelValues(m.kinds.label("pod"))
-	m.bytes.WithLabelValues("pod")
+	m.rowsSent.WithLabelValues(m.kindLabels.label("pod"))
+	m.rowBytesSent.WithLabelValues("pod")
 	m.operations.WithLabelValues("apply", "succeeded")
 	m.operations.WithLabelValues("apply", "failed")
 	m.operationSeconds.WithLabelValues("apply")
@@ -130,16 +130,16 @@ func (m *metrics) instrumentSend(send func(*linkv1.InventoryUp) error) func(*lin
 func (m *metrics) countChange(c *linkv1.Change) {
 	switch c := c.GetChange().(type) {
 	case *linkv1.Change_PutRow:
-		m.changes.WithLabelValues("put_row").Inc()
-		kind := m.kinds.label(c.PutRow.GetKey().GetType())
-		m.rows.WithLabelValues(kind).Inc()
-		m.bytes.WithLabelValues(kind).Add(float64(len(c.PutRow.GetBody())))
+		m.changesSent.WithLabelValues("put_row").Inc()
+		kind := m.kindLabels.label(c.PutRow.GetKey().GetType())
+		m.rowsSent.WithLabelValues(kind).Inc()
+		m.rowBytesSent.WithLabelValues(kind).Add(float64(len(c.PutRow.GetBody())))
 	case *linkv1.Change_DeleteRow:
-		m.changes.WithLabelValues("delete_row").Inc()
+		m.changesSent.WithLabelValues("delete_row").Inc()
 	case *linkv1.Change_PutLink:
-		m.changes.WithLabelValues("put_link").Inc()
+		m.changesSent.WithLabelValues("put_link").Inc()
 	case *linkv1.Change_DeleteLink:
-		m.changes.WithLabelValues("delete_link").Inc()
+		m.changesSent.WithLabelValues("delete_link").Inc()
 	}
 }
 
@@ -170,7 +170,7 @@ func (s *Session) Collectors() []prometheus.Collector {
 			defer s.mu.Unlock()
 			sum := 0
 			for name := range s.accounts {
-				sum += value(s.machine.Outbox(name))
+				sum += value(s.stateMachine.Outbox(name))
 			}
 			return float64(sum)
 		}
@@ -180,7 +180,7 @@ func (s *Session) Collectors() []prometheus.Collector {
 			func() float64 {
 				s.mu.Lock()
 				defer s.mu.Unlock()
-				return float64(value(s.machine.Ledger()))
+				return float64(value(s.stateMachine.Ledger()))
 			})
 	}
 	unsettled := func(name, help string, value func(groups, items int) int) prometheus.Collector {
@@ -188,7 +188,7 @@ func (s *Session) Collectors() []prometheus.Collector {
 			func() float64 {
 				s.mu.Lock()
 				defer s.mu.Unlock()
-				return float64(value(s.machine.Unsettled()))
+				return float64(value(s.stateMachine.Unsettled()))
 			})
 	}
 	m := &s.metrics
@@ -198,8 +198,8 @@ func (s *Session) Collectors() []prometheus.Collector {
 		unsettled("rows_missing",
 			"Rows and links missing from the cache because they cannot be stored. The agent log shows their names.",
 			func(_, items int) int { return items }),
-		m.commitSeconds, m.blockedSeconds, m.objectsRejected, m.connections, m.disconnections, m.batchSize, m.changes,
-		m.rows, m.bytes, m.operations, m.operationSeconds,
+		m.commitSeconds, m.blockedSeconds, m.objectsRejected, m.connections, m.disconnections, m.batchSize,
+		m.changesSent, m.rowsSent, m.rowBytesSent, m.operations, m.operationSeconds,
 		m.objectsUnchanged, m.senderLoop, m.renderLoop, m.operationLoop,
 		ledger("operations_active", "Operations that are queued or running.",
 			func(active, _, _ int) int { return active }),

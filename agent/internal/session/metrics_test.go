@@ -21,9 +21,9 @@ func TestMetrics_RecordCommittedEvents(t *testing.T) {
 	p.sendWelcome(1 << 20)
 	p.sendAttached(1)
 	inventory := must.Receive(t, waitTimeout, "the inventory stream", p.inventory)
-	sink.Watches([]cats.Type{"pod"})
+	sink.SetWatchedKinds([]cats.Type{"pod"})
 	sink.Begin("pod")
-	sink.Live("pod")
+	sink.MarkSynced("pod")
 	// value returns the value of a gauge or counter, or the sample count of a histogram.
 	value := func(name string) float64 {
 		t.Helper()

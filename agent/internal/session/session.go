@@ -68,25 +68,25 @@ type Config struct {
 	ClientCert          *certfile.Pair
 	ServiceAccountToken func() (string, error)
 	// Bearer provides tokens for a proxy between the agent and the bridge. It may be nil.
-	Bearer Bearer
+	Bearer BearerTokenSource
 	// Backoff configures the delays between connection attempts.
 	Backoff Backoff
 	// Metrics returns the agent's metrics in text format, for bridges that request them. It may be nil.
 	Metrics func() ([]byte, error)
 	Agent   *linkv1.Agent
 	// Assignments handles the dynamic accounts that bridges assign. If it is nil, assignments are ignored.
-	Assignments Assignments
+	Assignments AssignmentHandler
 	Log         *slog.Logger
 }
 
 // Assignments handles dynamic account assignments. Its methods must not block.
-type Assignments interface {
+type AssignmentHandler interface {
 	Assign(*linkv1.Assign)
 	Drop(account string)
 }
 
 // Bearer provides tokens for a proxy between the agent and the bridge. identity.Command implements it.
-type Bearer interface {
+type BearerTokenSource interface {
 	Token(ctx context.Context) (string, error)
 	// Invalidate discards the last token because it was rejected.
 	Invalidate()
@@ -102,22 +102,22 @@ type Session struct {
 
 	metrics metrics
 
-	wakeSession, wakeInventory, wakeOperation, wakeActionLoop chan struct{}
+	wakeSessionWriter, wakeInventoryWriter, wakeOperationWriter, wakeActionLoop chan struct{}
 	// watchWG tracks the goroutines that watch clusters, one for each account.
 	watchWG sync.WaitGroup
 
-	mu       sync.Mutex
-	machine  *link.Agent
-	accounts map[string]*account
+	mu           sync.Mutex
+	stateMachine *link.Agent
+	accounts     map[string]*accountSink
 	// watchCtx is the context of all watches. It is nil before and after Run.
 	watchCtx context.Context
 	// changed is closed and replaced on each step, to wake goroutines that are waiting for space or credit.
 	changed chan struct{}
 	// conn is set while the state machine is connected. actions is the queue of the action loop.
-	conn    *connection
-	actions []link.Action
-	running map[string]*activeOperation
-	state   State
+	conn              *connection
+	pendingActions    []link.Action
+	runningOperations map[string]*activeOperation
+	state             State
 }
 
 // State is the session status that the health endpoint reports.
@@ -172,17 +172,17 @@ func New(cfg Config, accounts []Account) (*Session, error) {
 		return nil, err
 	}
 	s := &Session{
-		cfg:            cfg,
-		accounts:       map[string]*account{},
-		dialer:         d,
-		metrics:        newMetrics(),
-		machine:        core,
-		changed:        make(chan struct{}),
-		running:        map[string]*activeOperation{},
-		wakeSession:    make(chan struct{}, 1),
-		wakeInventory:  make(chan struct{}, 1),
-		wakeOperation:  make(chan struct{}, 1),
-		wakeActionLoop: make(chan struct{}, 1),
+		cfg:                 cfg,
+		accounts:            map[string]*accountSink{},
+		dialer:              d,
+		metrics:             newMetrics(),
+		stateMachine:        core,
+		changed:             make(chan struct{}),
+		runningOperations:   map[string]*activeOperation{},
+		wakeSessionWriter:   make(chan struct{}, 1),
+		wakeInventoryWriter: make(chan struct{}, 1),
+		wakeOperationWriter: make(chan struct{}, 1),
+		wakeActionLoop:      make(chan struct{}, 1),
 		state: State{
 			Since:    time.Now(),
 			Address:  cfg.Address,
@@ -212,8 +212,8 @@ func (s *Session) State() State {
 func (s *Session) Operations() []RunningOperation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	list := make([]RunningOperation, 0, len(s.running))
-	for _, r := range s.running {
+	list := make([]RunningOperation, 0, len(s.runningOperations))
+	for _, r := range s.runningOperations {
 		list = append(list, r.RunningOperation)
 	}
 	return list
@@ -228,7 +228,7 @@ func (s *Session) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	// Watches stop with ctx. The replica that takes over may not yet have seen the objects that this agent would still
 	// write, and would delete their rows.
-	s.startWatches(ctx)
+	s.startAllWatches(ctx)
 	wg.Go(func() { s.runActionLoop(serveCtx) })
 	wg.Go(func() { s.runTickLoop(serveCtx) })
 	disconnected := make(chan struct{})
@@ -250,7 +250,7 @@ const shutdownTimeout = 25 * time.Second
 
 // disconnectGracefully sends Goodbye on an open session and waits until the bridge closes the session.
 func (s *Session) disconnectGracefully(disconnected <-chan struct{}) {
-	s.step(func(now time.Time) { s.machine.Goodbye(now, "the agent is shutting down") })
+	s.step(func(now time.Time) { s.stateMachine.Goodbye(now, "the agent is shutting down") })
 	select {
 	case <-disconnected:
 	case <-time.After(shutdownTimeout):
@@ -260,7 +260,7 @@ func (s *Session) disconnectGracefully(disconnected <-chan struct{}) {
 
 // RejectAssignment reports to the bridge why an assigned account cannot be served.
 func (s *Session) RejectAssignment(rejection *linkv1.Assigned) {
-	s.step(func(now time.Time) { s.machine.RejectAssignment(now, rejection) })
+	s.step(func(now time.Time) { s.stateMachine.RejectAssignment(now, rejection) })
 }
 
 // runTickLoop advances the state machine's clock and refetches objects whose bodies are missing from the records. It
@@ -277,7 +277,7 @@ func (s *Session) runTickLoop(ctx context.Context) {
 			return
 		case now := <-t.C:
 			t.Reset(untilWholeSecond(time.Now()))
-			s.step(func(now time.Time) { s.machine.Tick(now) })
+			s.step(func(now time.Time) { s.stateMachine.Tick(now) })
 			s.stopStandbyWatches(now)
 			for _, a := range s.listAccounts() {
 				if missing := a.keysToRefetch(now); len(missing) > 0 {
@@ -306,11 +306,11 @@ func (s *Session) runConnectLoop(ctx, serveCtx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		if len(result.addresses) > 0 {
-			addresses = result.addresses
+		if len(result.redirectAddresses) > 0 {
+			addresses = result.redirectAddresses
 		}
 		var delay time.Duration
-		delay, failures = s.cfg.Backoff.next(failures, result)
+		delay, failures = s.cfg.Backoff.nextDelay(failures, result)
 		s.recordDisconnect(address, result, delay)
 		select {
 		case <-ctx.Done():
@@ -328,7 +328,7 @@ func (s *Session) recordDisconnect(address string, result connectionResult, dela
 	s.state.Connected, s.state.Problem, s.state.Address = false, problem, address
 	s.mu.Unlock()
 	level := slog.LevelWarn
-	if result.final {
+	if result.permanentFailure {
 		level = slog.LevelError
 	}
 	s.cfg.Log.Log(context.Background(), level, "not connected to a bridge", "address", address, "reason", problem,
@@ -358,8 +358,9 @@ func (s *Session) handleAction(ctx context.Context, wg *sync.WaitGroup, action l
 	case link.StartOperation:
 		opCtx, cancel := context.WithTimeout(ctx, act.Timeout)
 		s.mu.Lock()
-		s.running[act.ID] = &activeOperation{cancel: cancel, RunningOperation: RunningOperation{StartOperation: act,
-			StartedAt: time.Now()}}
+		s.runningOperations[act.ID] = &activeOperation{cancel: cancel,
+			RunningOperation: RunningOperation{StartOperation: act,
+				StartedAt: time.Now()}}
 		s.mu.Unlock()
 		wg.Go(func() {
 			defer cancel()
@@ -367,7 +368,7 @@ func (s *Session) handleAction(ctx context.Context, wg *sync.WaitGroup, action l
 		})
 	case link.CancelOperation:
 		s.mu.Lock()
-		r := s.running[act.ID]
+		r := s.runningOperations[act.ID]
 		if r != nil {
 			r.Canceled = true
 		}
@@ -407,7 +408,7 @@ func (s *Session) handleAction(ctx context.Context, wg *sync.WaitGroup, action l
 		case link.NoteStandby:
 			s.setStandby(act.Account, true)
 		}
-		s.handleNote(act)
+		s.handleEvent(act)
 	}
 }
 

@@ -104,11 +104,11 @@ func TestBackoff_ResetsAfterShortSessions(t *testing.T) {
 		{"drained immediately", connectionResult{sessionDuration: time.Millisecond, drained: true}, 8 * time.Second,
 			0, false},
 		{"retry-after", connectionResult{retryAfter: 2 * time.Minute}, 2 * time.Minute, 6, false},
-		{"rejected permanently", connectionResult{final: true}, time.Minute, 6, false},
+		{"rejected permanently", connectionResult{permanentFailure: true}, time.Minute, 6, false},
 	} {
 		tries, pause := 5, time.Duration(0)
 		for range map[bool]int{true: 10, false: 1}[c.repeated] {
-			pause, tries = p.next(tries, c.end)
+			pause, tries = p.nextDelay(tries, c.end)
 		}
 		if random := c.tries == 0; pause > c.pause || !random && pause < c.pause || tries != c.tries {
 			t.Errorf("%s: pause %s after %d tries, want %s after %d", c.what, pause, tries, c.pause, c.tries)

@@ -38,7 +38,7 @@ func (s *Session) setStandby(account string, standby bool) {
 // stopStandbyWatches stops the watches of standby accounts, as long as their total relist time stays within
 // maxStandbyRelistTime.
 func (s *Session) stopStandbyWatches(now time.Time) {
-	var due []*account
+	var due []*accountSink
 	budget := maxStandbyRelistTime
 	s.mu.Lock()
 	for _, a := range s.accounts {

@@ -20,7 +20,7 @@ func (c *connection) readSession(stream agentv1.AgentService_SessionClient) {
 			c.fail(err)
 			return
 		}
-		c.session.step(func(now time.Time) { c.session.machine.ReceivedSession(now, frame) })
+		c.session.step(func(now time.Time) { c.session.stateMachine.ReceivedSession(now, frame) })
 		if w := frame.GetWelcome(); w != nil && c.isAccepted() {
 			c.handleWelcome(w)
 		}
@@ -49,14 +49,14 @@ func (c *connection) writeSession(stream agentv1.AgentService_SessionClient) {
 		// Read this before pulling the frame, so that the state machine's final frames are already queued if closing is
 		// true.
 		closing := c.isClosing()
-		frame := nextFrame(s, s.machine.NextSession)
+		frame := nextFrame(s, s.stateMachine.NextSession)
 		if frame == nil {
 			if closing {
 				c.closeSend(stream)
 				return
 			}
 			select {
-			case <-s.wakeSession:
+			case <-s.wakeSessionWriter:
 				continue
 			case frame = <-c.metricsFrames:
 			case <-c.ctx.Done():
@@ -107,18 +107,18 @@ func (c *connection) openStreams(secret string) {
 	}
 	c.wg.Go(func() {
 		receiveLoop(c, inventory.Recv, func(now time.Time, f *linkv1.InventoryDown) {
-			s.machine.ReceivedInventory(now, f)
+			s.stateMachine.ReceivedInventory(now, f)
 		})
 	})
 	c.wg.Go(func() {
 		receiveLoop(c, operations.Recv, func(now time.Time, f *linkv1.OperationDown) {
-			s.machine.ReceivedOperation(now, f)
+			s.stateMachine.ReceivedOperation(now, f)
 		})
 	})
 	c.wg.Go(func() {
-		sendLoop(c, s.wakeInventory, s.machine.NextInventory, s.metrics.instrumentSend(inventory.Send))
+		sendLoop(c, s.wakeInventoryWriter, s.stateMachine.NextInventory, s.metrics.instrumentSend(inventory.Send))
 	})
-	c.wg.Go(func() { sendLoop(c, s.wakeOperation, s.machine.NextOperation, operations.Send) })
+	c.wg.Go(func() { sendLoop(c, s.wakeOperationWriter, s.stateMachine.NextOperation, operations.Send) })
 }
 
 // receiveLoop passes a stream's frames to feed until the stream closes.

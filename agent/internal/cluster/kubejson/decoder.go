@@ -14,27 +14,27 @@ import (
 // decoder produces the same values as client-go's JSON decoder: maps, slices, strings, bools, int64 for integers that
 // fit, and float64 for other numbers. It allocates each map and slice at its final size, and interns repeated strings.
 type decoder struct {
-	text []byte
-	pos  int
-	err  error
+	input []byte
+	pos   int
+	err   error
 	// skipSecretData omits data and stringData. skipManagedFields omits metadata.managedFields.
 	skipSecretData, skipManagedFields bool
 
-	seed maphash.Seed
+	hashSeed maphash.Seed
 	// interned is a cache of earlier strings, indexed by hash.
-	interned [internTableSize]any
+	internTable [internTableSize]any
 	// members and elements are stacks for the objects and arrays being decoded, with the innermost last.
-	members  []member
+	members  []objectMember
 	elements []any
 
 	// If reuseBuffers is set, the decoder owns the result's maps and slices, and recycles them after use. freeMaps are
 	// available, usedMaps belong to the current result, and listArena backs all of its slices.
 	reuseBuffers       bool
 	freeMaps, usedMaps []map[string]any
-	listArena          []any
+	sliceArena         []any
 }
 
-type member struct {
+type objectMember struct {
 	key   string
 	value any
 }
@@ -53,7 +53,7 @@ const (
 )
 
 // decoderPool reuses decoders for their buffers and interned strings.
-var decoderPool = sync.Pool{New: func() any { return &decoder{seed: maphash.MakeSeed()} }}
+var decoderPool = sync.Pool{New: func() any { return &decoder{hashSeed: maphash.MakeSeed()} }}
 
 // decodeObject decodes one JSON object. The caller owns the result.
 func decodeObject(text []byte, skipSecretData, skipManagedFields bool) (map[string]any, error) {
@@ -80,7 +80,7 @@ func (d *decoder) recycle() {
 			d.freeMaps = append(d.freeMaps, m)
 		}
 	}
-	d.usedMaps, d.listArena = resetSlice(d.usedMaps), resetSlice(d.listArena)
+	d.usedMaps, d.sliceArena = resetSlice(d.usedMaps), resetSlice(d.sliceArena)
 }
 
 // newMap returns an empty map with capacity for the given number of members.
@@ -99,17 +99,17 @@ func (d *decoder) newMap(members int) map[string]any {
 }
 
 // newList returns a copy of elements.
-func (d *decoder) newList(elements []any) []any {
+func (d *decoder) newSlice(elements []any) []any {
 	if !d.reuseBuffers {
 		return slices.Clone(elements)
 	}
-	begin := len(d.listArena)
-	d.listArena = append(d.listArena, elements...)
-	return d.listArena[begin:len(d.listArena):len(d.listArena)]
+	begin := len(d.sliceArena)
+	d.sliceArena = append(d.sliceArena, elements...)
+	return d.sliceArena[begin:len(d.sliceArena):len(d.sliceArena)]
 }
 
 func (d *decoder) decode(text []byte, skipSecretData, skipManagedFields bool) (map[string]any, error) {
-	d.text, d.pos, d.err, d.skipSecretData, d.skipManagedFields = text, 0, nil, skipSecretData, skipManagedFields
+	d.input, d.pos, d.err, d.skipSecretData, d.skipManagedFields = text, 0, nil, skipSecretData, skipManagedFields
 	value := d.decodeValue(1, atTopLevel)
 	if d.err == nil {
 		if d.pos = skipSpace(text, d.pos); d.pos < len(text) {
@@ -117,7 +117,7 @@ func (d *decoder) decode(text []byte, skipSecretData, skipManagedFields bool) (m
 		}
 	}
 	err := d.err
-	d.text, d.err = nil, nil
+	d.input, d.err = nil, nil
 	d.members, d.elements = resetStack(d.members), resetStack(d.elements)
 	object, ok := value.(map[string]any)
 	switch {
@@ -150,21 +150,21 @@ func resetStack[T any](stack []T) []T {
 }
 
 // location identifies where in a resource a value is.
-type location uint8
+type fieldLocation uint8
 
 const (
-	inOtherField location = iota
+	inOtherField fieldLocation = iota
 	atTopLevel
 	inMetadata
 )
 
 // decodeValue decodes the value at the current position. It returns nil after an error.
-func (d *decoder) decodeValue(depth int, loc location) any {
-	if d.pos = skipSpace(d.text, d.pos); d.err != nil || d.pos >= len(d.text) {
-		d.fail(errIncomplete)
+func (d *decoder) decodeValue(depth int, loc fieldLocation) any {
+	if d.pos = skipSpace(d.input, d.pos); d.err != nil || d.pos >= len(d.input) {
+		d.fail(errIncompleteJSON)
 		return nil
 	}
-	switch c := d.text[d.pos]; c {
+	switch c := d.input[d.pos]; c {
 	case '{', '[':
 		if depth > maxDepth {
 			d.fail(ErrTooDeep)
@@ -205,24 +205,24 @@ func (d *decoder) advance(next int, err error) bool {
 	return d.err == nil
 }
 
-func (d *decoder) consumeLiteral(word string) { d.advance(skipLiteral(d.text, d.pos, word)) }
+func (d *decoder) consumeLiteral(word string) { d.advance(skipLiteral(d.input, d.pos, word)) }
 
-func (d *decoder) decodeMap(depth int, loc location) any {
+func (d *decoder) decodeMap(depth int, loc fieldLocation) any {
 	base := len(d.members)
-	if d.pos = skipSpace(d.text, d.pos); d.pos < len(d.text) && d.text[d.pos] == '}' {
+	if d.pos = skipSpace(d.input, d.pos); d.pos < len(d.input) && d.input[d.pos] == '}' {
 		d.pos++
 		return d.newMap(0)
 	}
 	for closed := false; !closed; {
-		if !d.advance(skipExpected(d.text, d.pos, '"')) {
+		if !d.advance(skipExpected(d.input, d.pos, '"')) {
 			return nil
 		}
 		key := d.decodeKey()
-		if !d.advance(skipExpected(d.text, d.pos, ':')) {
+		if !d.advance(skipExpected(d.input, d.pos, ':')) {
 			return nil
 		}
 		if d.shouldSkip(loc, key) {
-			if !d.advance(skipValue(d.text, d.pos, depth+1, false)) {
+			if !d.advance(skipValue(d.input, d.pos, depth+1, false)) {
 				return nil
 			}
 		} else {
@@ -231,11 +231,11 @@ func (d *decoder) decodeMap(depth int, loc location) any {
 				childLoc = inMetadata
 			}
 			value := d.decodeValue(depth+1, childLoc)
-			d.members = append(d.members, member{key, value})
+			d.members = append(d.members, objectMember{key, value})
 		}
 		var next int
 		var err error
-		if next, closed, err = skipComma(d.text, d.pos, '}'); !d.advance(next, err) {
+		if next, closed, err = skipComma(d.input, d.pos, '}'); !d.advance(next, err) {
 			return nil
 		}
 	}
@@ -248,7 +248,7 @@ func (d *decoder) decodeMap(depth int, loc location) any {
 }
 
 // shouldSkip reports whether the member key is omitted without decoding its value.
-func (d *decoder) shouldSkip(loc location, key string) bool {
+func (d *decoder) shouldSkip(loc fieldLocation, key string) bool {
 	switch loc {
 	case atTopLevel:
 		return d.skipSecretData && (key == "data" || key == "stringData")
@@ -261,7 +261,7 @@ func (d *decoder) shouldSkip(loc location, key string) bool {
 
 func (d *decoder) decodeArray(depth int) any {
 	base := len(d.elements)
-	if d.pos = skipSpace(d.text, d.pos); d.pos < len(d.text) && d.text[d.pos] == ']' {
+	if d.pos = skipSpace(d.input, d.pos); d.pos < len(d.input) && d.input[d.pos] == ']' {
 		d.pos++
 		return []any{}
 	}
@@ -270,11 +270,11 @@ func (d *decoder) decodeArray(depth int) any {
 		d.elements = append(d.elements, value)
 		var next int
 		var err error
-		if next, closed, err = skipComma(d.text, d.pos, ']'); !d.advance(next, err) {
+		if next, closed, err = skipComma(d.input, d.pos, ']'); !d.advance(next, err) {
 			return nil
 		}
 	}
-	result := d.newList(d.elements[base:])
+	result := d.newSlice(d.elements[base:])
 	d.elements = d.elements[:base]
 	return result
 }
@@ -283,10 +283,10 @@ func (d *decoder) decodeArray(depth int) any {
 // unquoting.
 func (d *decoder) readQuoted() (inner []byte, plain bool) {
 	begin := d.pos
-	if !d.advance(skipString(d.text, begin)) {
+	if !d.advance(skipString(d.input, begin)) {
 		return nil, true
 	}
-	inner = d.text[begin : d.pos-1]
+	inner = d.input[begin : d.pos-1]
 	ascii := true
 	for _, c := range inner {
 		if c == '\\' {
@@ -299,7 +299,7 @@ func (d *decoder) readQuoted() (inner []byte, plain bool) {
 
 // unquote decodes a string that has escapes or invalid UTF-8.
 func (d *decoder) unquote(inner []byte) (text string) {
-	if err := json.Unmarshal(d.text[d.pos-len(inner)-2:d.pos], &text); err != nil {
+	if err := json.Unmarshal(d.input[d.pos-len(inner)-2:d.pos], &text); err != nil {
 		d.fail(err)
 	}
 	return text
@@ -332,7 +332,7 @@ func (d *decoder) intern(inner []byte) any {
 	if len(inner) > maxInternedLength {
 		return string(inner)
 	}
-	slot := &d.interned[maphash.Bytes(d.seed, inner)%internTableSize]
+	slot := &d.internTable[maphash.Bytes(d.hashSeed, inner)%internTableSize]
 	if text, ok := (*slot).(string); !ok || text != string(inner) {
 		*slot = string(inner)
 	}
@@ -341,14 +341,14 @@ func (d *decoder) intern(inner []byte) any {
 
 func (d *decoder) decodeNumber() any {
 	begin := d.pos
-	if c := d.text[begin]; c != '-' && (c < '0' || c > '9') {
+	if c := d.input[begin]; c != '-' && (c < '0' || c > '9') {
 		d.fail(&syntaxError{c})
 		return nil
 	}
-	if !d.advance(skipNumber(d.text, begin, true)) {
+	if !d.advance(skipNumber(d.input, begin, true)) {
 		return nil
 	}
-	text := string(d.text[begin:d.pos])
+	text := string(d.input[begin:d.pos])
 	if integer, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return integer
 	}

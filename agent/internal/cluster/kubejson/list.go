@@ -29,7 +29,7 @@ type Page struct {
 func ReadList(body io.Reader, onItem func(raw []byte) error) (Page, error) {
 	var page Page
 	r := &jsonReader{source: body}
-	if err := expect(r, '{'); err != nil {
+	if err := expectByte(r, '{'); err != nil {
 		return page, err
 	}
 	c, err := r.peek()
@@ -57,7 +57,7 @@ func readField(r *jsonReader, page *Page, onItem func(raw []byte) error) error {
 	if err := json.Unmarshal(raw, &name); err != nil {
 		return err
 	}
-	if err := expect(r, ':'); err != nil {
+	if err := expectByte(r, ':'); err != nil {
 		return err
 	}
 	if name == "items" {
@@ -109,7 +109,7 @@ func readItems(r *jsonReader, page *Page, onItem func(raw []byte) error) error {
 	return nil
 }
 
-func expect(r *jsonReader, want byte) error {
+func expectByte(r *jsonReader, want byte) error {
 	c, err := r.peek()
 	switch {
 	case err != nil:

@@ -16,7 +16,7 @@ const maxDepth = limits.ObjectDepth
 
 var (
 	// errIncomplete means that the input ends in the middle of a value.
-	errIncomplete = errors.New("unexpected end of JSON")
+	errIncompleteJSON = errors.New("unexpected end of JSON")
 	// ErrTooDeep is returned for JSON that exceeds the nesting limit.
 	ErrTooDeep       = fmt.Errorf("JSON nesting exceeds %d levels", maxDepth)
 	errInvalidNumber = errors.New("invalid number in JSON")
@@ -34,7 +34,7 @@ func (e *syntaxError) Error() string {
 func skipValue(b []byte, i, depth int, atEOF bool) (int, error) {
 	i = skipSpace(b, i)
 	if i >= len(b) {
-		return i, errIncomplete
+		return i, errIncompleteJSON
 	}
 	if depth > maxDepth && (b[i] == '{' || b[i] == '[') {
 		return i, ErrTooDeep
@@ -112,7 +112,7 @@ func skipArray(b []byte, i, depth int) (int, error) {
 func skipExpected(b []byte, i int, c byte) (int, error) {
 	switch i = skipSpace(b, i); {
 	case i >= len(b):
-		return i, errIncomplete
+		return i, errIncompleteJSON
 	case b[i] != c:
 		return i, &syntaxError{b[i]}
 	}
@@ -123,7 +123,7 @@ func skipExpected(b []byte, i int, c byte) (int, error) {
 func skipComma(b []byte, i int, end byte) (next int, closed bool, err error) {
 	switch i = skipSpace(b, i); {
 	case i >= len(b):
-		return i, false, errIncomplete
+		return i, false, errIncompleteJSON
 	case b[i] == end:
 		return i + 1, true, nil
 	case b[i] != ',':
@@ -149,12 +149,12 @@ func skipString(b []byte, i int) (int, error) {
 			}
 		}
 	}
-	return i, errIncomplete
+	return i, errIncompleteJSON
 }
 
 func skipEscape(b []byte, i int) (int, error) {
 	if i >= len(b) {
-		return i, errIncomplete
+		return i, errIncompleteJSON
 	}
 	switch c := b[i]; c {
 	case '"', '\\', '/', 'b', 'f', 'n', 'r', 't':
@@ -162,7 +162,7 @@ func skipEscape(b []byte, i int) (int, error) {
 	case 'u':
 		for n := i + 1; n <= i+4; n++ {
 			if n >= len(b) {
-				return n, errIncomplete
+				return n, errIncompleteJSON
 			}
 			if c := b[n] | 0x20; ('0' > b[n] || b[n] > '9') && ('a' > c || c > 'f') {
 				return n, &syntaxError{b[n]}
@@ -177,7 +177,7 @@ func skipEscape(b []byte, i int) (int, error) {
 func skipLiteral(b []byte, i int, word string) (int, error) {
 	for n := range len(word) {
 		if i+n >= len(b) {
-			return i, errIncomplete
+			return i, errIncompleteJSON
 		}
 		if b[i+n] != word[n] {
 			return i, &syntaxError{b[i+n]}
@@ -193,7 +193,7 @@ func skipNumber(b []byte, i int, atEOF bool) (int, error) {
 		i++
 	}
 	if i == len(b) && !atEOF {
-		return i, errIncomplete
+		return i, errIncompleteJSON
 	}
 	if !isValidNumber(b[begin:i]) {
 		return i, errInvalidNumber
@@ -297,7 +297,7 @@ func (r *jsonReader) readValue() ([]byte, error) {
 				r.pos = end
 				return raw, nil
 			}
-			if !errors.Is(err, errIncomplete) {
+			if !errors.Is(err, errIncompleteJSON) {
 				return nil, err
 			}
 			scannedSize = size

@@ -15,34 +15,34 @@ const DefaultGateLimit = 100
 
 // Gate limits concurrent requests and admits them in arrival order.
 type Gate struct {
-	mu    sync.Mutex
-	limit int
+	mu        sync.Mutex
+	maxWindow int
 	// window is the current concurrency limit. As in TCP congestion control, it halves after a 429 and grows slowly
 	// while requests are accepted.
-	window    float64
-	reducedAt time.Time
+	window          float64
+	windowReducedAt time.Time
 	// minWindow is the lower bound of window.
 	minWindow float64
 	// paused is set for a short time after a 429. No request is admitted while it is set.
 	paused bool
 	// loggedAt is when throttling was last logged.
-	loggedAt time.Time
-	inFlight int
-	lastSeq  uint64
-	queue    []*waiter // Sorted by seq.
+	throttlingLoggedAt time.Time
+	inFlight           int
+	lastSeq            uint64
+	queue              []*queuedRequest // Sorted by seq.
 	// jitter returns a random duration below its argument. Tests replace it with a seeded function.
 	jitter func(time.Duration) time.Duration
 }
 
 // waiter is a queued request.
-type waiter struct {
+type queuedRequest struct {
 	seq   uint64
 	ready chan struct{}
 }
 
 // reductionInterval is the minimum time between two reductions of the window. A 429 for a request that was sent before
 // the last reduction carries no new information.
-const reductionInterval = 200 * time.Millisecond
+const minWindowReductionInterval = 200 * time.Millisecond
 
 // windowGrowth is how much the window grows after one full window of responses. With a larger value, agents with large
 // windows would starve those with small ones.
@@ -50,28 +50,28 @@ const windowGrowth = 0.3
 
 // slowServerWindow is the minimum window when the API server takes seconds to respond. A 429 arrives immediately, but
 // the window grows only with accepted responses, so a window of one would take minutes to recover.
-const slowServerWindow = 8
+const slowServerMinWindow = 8
 
 // NewGate returns a gate that admits DefaultGateLimit concurrent requests.
 func NewGate() *Gate {
-	return &Gate{limit: DefaultGateLimit, window: DefaultGateLimit, minWindow: 1, jitter: rand.N[time.Duration]}
+	return &Gate{maxWindow: DefaultGateLimit, window: DefaultGateLimit, minWindow: 1, jitter: rand.N[time.Duration]}
 }
 
 // Limit returns the configured number of concurrent requests.
 func (g *Gate) Limit() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.limit
+	return g.maxWindow
 }
 
 // SetLimit changes the concurrency limit. Requests in flight are not affected.
 func (g *Gate) SetLimit(limit int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if limit == g.limit {
+	if limit == g.maxWindow {
 		return
 	}
-	g.limit, g.window, g.minWindow = limit, float64(limit), 1
+	g.maxWindow, g.window, g.minWindow = limit, float64(limit), 1
 	g.admitLocked()
 }
 
@@ -92,8 +92,8 @@ func (g *Gate) acquire(ctx context.Context) (seq uint64, err error) {
 // waitAndUnlock queues the request and waits until it is admitted. The caller must hold g.mu, which waitAndUnlock
 // releases.
 func (g *Gate) waitAndUnlock(ctx context.Context, seq uint64) error {
-	w := &waiter{seq: seq, ready: make(chan struct{})}
-	i, _ := slices.BinarySearchFunc(g.queue, seq, func(w *waiter, n uint64) int { return cmp.Compare(w.seq, n) })
+	w := &queuedRequest{seq: seq, ready: make(chan struct{})}
+	i, _ := slices.BinarySearchFunc(g.queue, seq, func(w *queuedRequest, n uint64) int { return cmp.Compare(w.seq, n) })
 	g.queue = slices.Insert(g.queue, i, w)
 	g.mu.Unlock()
 	select {
@@ -124,16 +124,17 @@ func (g *Gate) release() {
 func (g *Gate) recordAccepted(latency time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.minWindow = max(1, min(float64(latency)/float64(reductionInterval), slowServerWindow, float64(g.limit)))
-	g.window = min(float64(g.limit), max(g.minWindow, g.window+windowGrowth/g.window))
+	g.minWindow = max(1, min(float64(latency)/float64(minWindowReductionInterval), slowServerMinWindow,
+		float64(g.maxWindow)))
+	g.window = min(float64(g.maxWindow), max(g.minWindow, g.window+windowGrowth/g.window))
 }
 
 // requeue handles a 429. It shrinks the window, pauses the gate, and waits for a slot at the request's original
 // position. On error, the caller no longer holds a slot.
 func (g *Gate) requeue(ctx context.Context, seq uint64, pause time.Duration) error {
 	g.mu.Lock()
-	if time.Since(g.reducedAt) > reductionInterval {
-		g.window, g.reducedAt = max(g.minWindow, min(g.window, float64(g.inFlight))/2), time.Now()
+	if time.Since(g.windowReducedAt) > minWindowReductionInterval {
+		g.window, g.windowReducedAt = max(g.minWindow, min(g.window, float64(g.inFlight))/2), time.Now()
 	}
 	g.inFlight--
 	if !g.paused {
@@ -147,10 +148,10 @@ func (g *Gate) requeue(ctx context.Context, seq uint64, pause time.Duration) err
 func (g *Gate) shouldLogThrottling() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if time.Since(g.loggedAt) < time.Minute {
+	if time.Since(g.throttlingLoggedAt) < time.Minute {
 		return false
 	}
-	g.loggedAt = time.Now()
+	g.throttlingLoggedAt = time.Now()
 	return true
 }
 

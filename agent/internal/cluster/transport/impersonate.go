@@ -14,7 +14,7 @@ import (
 )
 
 // executionKey is the impersonated user's extra field that records Orca's execution ID in the cluster's audit log.
-const executionKey = "fairlead.io/execution"
+const executionExtraKey = "fairlead.io/execution"
 
 // anonymousUser is the name that Spinnaker sends for a request without an authenticated user.
 const anonymousUser = "anonymous"
@@ -46,7 +46,7 @@ func (t *Transport) SetCaller(caller *linkv1.Caller, impersonation config.Impers
 		headers.Add(kubetransport.ImpersonateGroupHeader, group)
 	}
 	if execution != "" {
-		headers.Set(kubetransport.ImpersonateUserExtraHeaderPrefix+url.PathEscape(executionKey), execution)
+		headers.Set(kubetransport.ImpersonateUserExtraHeaderPrefix+url.PathEscape(executionExtraKey), execution)
 	}
 	t.headers = headers
 	return nil
