@@ -53,7 +53,8 @@ func (c *Cluster) runAuthChecks(ctx context.Context) {
 		switch {
 		case ctx.Err() != nil:
 			return
-		case err != nil: // The check failed; reachability reports that.
+		case err != nil:
+			// The check was inconclusive. Cluster.reachability reports an API server that does not respond.
 		case !c.setCredentialsProblem(checkedRoute, problem): // The credentials changed during the check.
 		case problem == "":
 			retry.Reset()
@@ -71,14 +72,15 @@ func (c *Cluster) runAuthChecks(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-checkedRoute.replaced:
-		case <-time.After(c.timing.authCheckDelay): // Many requests can be rejected at once.
+		case <-time.After(c.timing.authCheckDelay):
+			// Limit the rate of checks, because many requests can be rejected at once.
 		}
 	}
 }
 
 // setCredentialsProblem records why the API server rejects the credentials of checkedRoute. An empty problem means that
-// they are accepted. It records nothing and returns false if the route was replaced, because the result does not apply
-// to the current credentials.
+// the credentials are accepted. If checkedRoute is no longer the current route, the result is outdated, so
+// setCredentialsProblem records nothing and returns false.
 func (c *Cluster) setCredentialsProblem(checkedRoute *route, problem string) bool {
 	c.credentialsMu.Lock()
 	defer c.credentialsMu.Unlock()
@@ -100,7 +102,7 @@ func (c *Cluster) checkCredentials(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// Unlike /version, /api requires authentication.
+	// Request /api because it requires authentication, unlike /version.
 	switch err := client.RESTClient().Get().AbsPath("/api").Do(ctx).Error(); {
 	case apierrors.IsUnauthorized(err):
 		return c.connection.routes.current.Load().unauthorizedMessage(time.Now()), nil
@@ -158,15 +160,15 @@ func allForbiddenMessage(server string) string {
 		"restore the account's RBAC permissions"
 }
 
-// Keys in factCollector.problems: credentialsProblemKey is for credentials that the API server rejects, and
-// configProblemKey is for a new configuration that the agent cannot use.
+// These constants are keys in infoCollector.problems. credentialsProblemKey is for credentials that the API server
+// rejects. configProblemKey is for a new configuration that the agent cannot use.
 const (
 	credentialsProblemKey = "credentials"
 	configProblemKey      = "account"
 )
 
-// SetConfigProblem records why the account's new configuration or credentials cannot be used while the account keeps
-// running with the previous ones. An empty text clears the problem.
+// SetConfigProblem records why the account's new configuration or credentials cannot be used. The account keeps running
+// with its previous settings. An empty text clears the problem.
 func (c *Cluster) SetConfigProblem(text string) {
 	if text != "" {
 		text = "the account keeps its previous settings because the new configuration cannot be used: " + text

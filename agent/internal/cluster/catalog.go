@@ -35,10 +35,11 @@ type catalog struct {
 	resources      []*metav1.APIResourceList
 	resourcesByGVR map[schema.GroupVersionResource]*metav1.APIResource
 	mapper         meta.RESTMapper
-	// failedGroups holds the API groups whose aggregated server did not respond. Their kinds are unknown, not absent.
+	// failedGroups holds the API groups whose aggregated API server did not respond to discovery. The kinds of these
+	// groups may still exist, although the catalog does not list them.
 	failedGroups map[string]bool
-	// mappingCache caches REST mappings by kind name; a nil mapping means that the kind does not exist. A lookup scans
-	// all kinds, and every account looks up all of its kinds.
+	// mappingCache caches REST mappings by kind name. A nil mapping means that the kind does not exist. The cache is
+	// needed because each uncached lookup scans all kinds, and every account looks up all of its kinds.
 	mappingCache sync.Map
 	// customResourceCache caches custom resource kinds by CRD name.
 	customResourceCache sync.Map
@@ -53,7 +54,7 @@ type Shared struct {
 	mu       sync.Mutex
 	catalogs map[[sha256.Size]byte]weak.Pointer[catalog]
 
-	// servers is keyed by API server URL.
+	// limitsByServer holds the shared limiters of each API server, keyed by the server's URL.
 	limitsByServer map[string]weak.Pointer[serverLimits]
 
 	metrics *metrics
@@ -65,8 +66,8 @@ type Shared struct {
 // serverLimits holds the limiters that all accounts of one API server share, so that the server's load is the same for
 // one account or a hundred.
 type serverLimits struct {
-	// listLimiter limits how often lists start. A hundred single-namespace accounts cause a thousand lists on one API
-	// server.
+	// listLimiter limits how often lists start. Without it, a hundred single-namespace accounts would send a thousand
+	// lists to one API server at once.
 	listLimiter *rate.Limiter
 	// inventoryLimiter and operationLimiter limit the request rates.
 	inventoryLimiter, operationLimiter *rate.Limiter
@@ -81,7 +82,8 @@ type serverLimits struct {
 // listStartRate (per second) and listStartBurst limit how often lists start on one API server.
 const listStartRate, listStartBurst = 20, 40
 
-// limitsFor returns the limiters of the API server at url. They live as long as an account references them.
+// limitsFor returns the limiters of the API server at url. The limiters are garbage collected when no account
+// references them.
 func (s *Shared) limitsFor(url string) *serverLimits {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,7 +176,7 @@ func indexResources(lists []*metav1.APIResourceList) map[schema.GroupVersionReso
 	for _, list := range lists {
 		gv, err := schema.ParseGroupVersion(list.GroupVersion)
 		if err != nil {
-			continue // The mapper skips this list too.
+			continue // client-go's REST mapper also skips a list with an invalid group version.
 		}
 		for i := range list.APIResources {
 			index[gv.WithResource(list.APIResources[i].Name)] = &list.APIResources[i]
@@ -183,7 +185,7 @@ func indexResources(lists []*metav1.APIResourceList) map[schema.GroupVersionReso
 	return index
 }
 
-// coreVersion serves pods and namespaces. An account is unusable without it.
+// coreGroupVersion is the core API, which serves pods and namespaces. Discovery fails if this API is unavailable.
 var coreGroupVersion = schema.GroupVersion{Version: "v1"}
 
 // discover runs API discovery once.
@@ -223,15 +225,15 @@ func sortByPriority(groups []*metav1.APIGroup, resources []*metav1.APIResourceLi
 }
 
 // catalogCache holds an account's current catalog. Refreshes are rate limited and shared, because otherwise every
-// operation with a misspelled kind would download discovery. Operations wait instead of being rejected, since the kind
-// may be new.
+// operation with a misspelled kind would rerun discovery. An operation that exceeds the rate limit waits instead of
+// failing, because its kind may have just been created.
 type catalogCache struct {
 	connection *connection
 	shared     *Shared
 	// refreshLock is a one-slot semaphore that is held during discovery.
 	refreshLock chan struct{}
-	// missLock is a one-slot semaphore. Its holder refreshes the catalog, or waits to do so, on behalf of all
-	// operations with an unknown kind.
+	// missRefreshLock is a one-slot semaphore for refreshes after a cache miss, which is a lookup of an unknown kind.
+	// The holder refreshes the catalog on behalf of all operations that had a miss.
 	missRefreshLock    chan struct{}
 	missRefreshLimiter *rate.Limiter
 
@@ -245,7 +247,7 @@ type catalogCache struct {
 }
 
 const (
-	// missInterval and missBurst limit how often unknown kinds trigger discovery.
+	// missRefreshInterval and missRefreshBurst limit how often lookups of unknown kinds trigger discovery.
 	missRefreshInterval = time.Second
 	missRefreshBurst    = 10
 )
@@ -279,8 +281,8 @@ func (cache *catalogCache) invalidate() {
 	cache.stale = true
 }
 
-// refreshAfterMiss refreshes the catalog because c lacks a kind, unless another caller just refreshed it. It returns
-// false if the refresh failed.
+// refreshAfterMiss returns a refreshed catalog after a kind was not found in c. If another caller has just refreshed
+// the catalog, that result is reused. The boolean is false if the refresh failed.
 func (cache *catalogCache) refreshAfterMiss(ctx context.Context, c *catalog) (*catalog, bool) {
 	cache.mu.Lock()
 	latest, stale := cache.current, cache.stale
@@ -341,15 +343,15 @@ func (cache *catalogCache) refresh(ctx context.Context, since time.Time) (*catal
 	return fresh, nil
 }
 
-// changeSignal returns a channel that is closed when the catalog changes.
+// changedChan returns a channel that is closed when the catalog changes.
 func (cache *catalogCache) changedChan() <-chan struct{} {
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	return cache.changed
 }
 
-// cachedDiscovery adapts a catalog to the discovery interface that kubectl's libraries require. The optional client
-// serves the calls that a catalog cannot.
+// cachedDiscovery adapts a catalog to the discovery interface that kubectl's libraries require. The client is optional,
+// and handles the calls that need the API server, such as ServerVersion.
 type cachedDiscovery struct {
 	catalog *catalog
 	client  *discovery.DiscoveryClient

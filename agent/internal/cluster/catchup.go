@@ -13,11 +13,12 @@ import (
 // errWatchBehind means that a watch did not reach the API server's revision in time.
 var errWatchBehind = errors.New("the watch has fallen behind")
 
-// CatchUp blocks until the sink has every resource of kind t that the cluster held at time since. A watch does not
-// report its lag, so CatchUp reads the API server's current revision and waits for the watch to reach it. On timeout it
-// relists the kind: either the watch is far behind, or the kind has not changed and produces no events. If the kind is
-// not watched, CatchUp first reruns discovery, because the kind may be new. It returns an error only if ctx is
-// canceled.
+// CatchUp blocks until the sink has every resource of kind t that the cluster held at time since. It returns an error
+// only if ctx is canceled.
+//
+// A watch does not report its lag, so CatchUp reads the API server's current revision and waits for the watch to reach
+// it. If that wait times out, CatchUp relists the kind, because an idle watch looks the same as a watch that is far
+// behind. If the kind is not watched, CatchUp first reruns discovery, because the kind may be new.
 func (c *Cluster) CatchUp(ctx context.Context, t cats.Type, since time.Time) error {
 	if !c.isWatched(t) {
 		if err := c.rediscoverKinds(ctx, since); err != nil {
@@ -51,7 +52,8 @@ func (c *Cluster) catchUp(ctx context.Context, s *kindState, since time.Time) er
 	}
 }
 
-// waitForRevision waits for the watch to reach revision. On timeout, it requests a relist and waits for that.
+// waitForRevision waits for the watch to reach revision. On timeout, it requests a relist and waits for the relist to
+// complete.
 func (c *Cluster) waitForRevision(ctx context.Context, s *kindState, since time.Time, revision string) error {
 	p := &s.progress
 	waitCtx, cancel := context.WithTimeout(ctx, c.timing.catchUpTimeout)
@@ -85,7 +87,7 @@ func (c *Cluster) currentRevision(ctx context.Context, s *kindState) (string, er
 	return page.ResourceVersion, err
 }
 
-// isWatched reports whether t is one of the kinds that were reported to the sink.
+// isWatched reports whether t is in the list of watched kinds that was last sent to the sink.
 func (c *Cluster) isWatched(t cats.Type) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -50,8 +50,9 @@ func (c *Cluster) Client(ctx context.Context) *Client {
 	return client
 }
 
-// DisableRequestTimeout makes requests ignore the configured timeoutSeconds and end only with the operation. An
-// interrupted change has an unknown outcome, and a job's logs can take any amount of time.
+// DisableRequestTimeout makes requests ignore the configured timeoutSeconds, so that they end only with the operation.
+// Writes need this because an interrupted write has an unknown outcome. Log requests need it because a job's logs can
+// take any amount of time.
 func (c *Client) DisableRequestTimeout() { c.noRequestTimeout = true }
 
 // EnableDryRun makes all later mutating requests server-side dry runs.

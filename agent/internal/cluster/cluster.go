@@ -22,7 +22,8 @@ type Options struct {
 	Access *credentials.Access
 	// OnUnauthorized is called when the API server rejects the credentials. It must not block, and may be nil.
 	OnUnauthorized func()
-	// OnIdentified is called when the cluster's UID is added to Identity. It must not block, and may be nil.
+	// OnIdentified is called when the cluster's UID is first read, which changes the result of Cluster.Identity. It
+	// must not block, and may be nil.
 	OnIdentified func()
 	// OnReplaced is called once if the API server turns out to belong to a different cluster, or was restored to an
 	// earlier state. The account then needs a new Cluster. OnReplaced must not block, and may be nil.
@@ -36,7 +37,7 @@ type Options struct {
 	UserAgent      string
 }
 
-// Cluster is one account's API server.
+// Cluster manages the connection, API discovery and watches for one account's API server.
 type Cluster struct {
 	account      config.Account
 	log          *slog.Logger
@@ -55,13 +56,14 @@ type Cluster struct {
 	onReplaced  func()
 	// listSlots is a semaphore that limits the account's concurrent lists.
 	listSlots chan struct{}
-	// rediscoverRequests signals that discovery should run again. rediscoverLimiter limits how often it does.
+	// rediscoverRequests signals that discovery should run again. rediscoverLimiter limits how often these requests are
+	// served.
 	rediscoverRequests chan struct{}
 	rediscoverLimiter  *rate.Limiter
-	// configChanged signals a change of policy or standby.
+	// configChanged signals that the cache policy or the standby flag has changed.
 	configChanged chan struct{}
-	// standby is set while another replica serves the account and the kinds are not watched, because they can be listed
-	// quickly enough on failover.
+	// standby is set while the watches are stopped because another replica serves the account. It is set only if the
+	// kinds can be relisted quickly enough on failover.
 	standby atomic.Bool
 	// discoveryProgress records the start time of the last discovery whose result reached the sink.
 	discoveryProgress syncProgress
@@ -72,7 +74,7 @@ type Cluster struct {
 	kindStates map[cats.Type]*kindState
 	// policy is the bridge's cache policy, or nil until it is received.
 	policy *linkv1.CachePolicy
-	// watchedKinds holds the kinds that were reported to the sink.
+	// watchedKinds is the list of watched kinds that was last sent to the sink.
 	watchedKinds []cats.Type
 	// crdNames holds the sorted CRD names once crdsLoaded is set. crdsForbidden is set if the account cannot list CRDs.
 	crdNames                  []string
@@ -82,7 +84,8 @@ type Cluster struct {
 const (
 	// maxListsPerAccount limits an account's concurrent lists.
 	maxListsPerAccount = 2
-	// rediscoverEventInterval and rediscoverEventBurst limit how often CRD events trigger discovery.
+	// minRediscoverInterval and rediscoverBurst limit how often rediscovery requests, such as CRD events, trigger
+	// discovery.
 	minRediscoverInterval = 3 * time.Second
 	rediscoverBurst       = 5
 )

@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	// streamWindowBytes bounds the memory of a list or watch that is not being read, which applies to all of them while
-	// the outboxes are full. It also bounds a stream's throughput: 2.5 MB/s before compression at 50 ms of latency.
+	// streamWindowBytes is the HTTP/2 receive window of each list or watch. It bounds the memory of a stream that is
+	// not being read, and no stream is read while the outboxes are full. It also bounds a stream's throughput: 2.5 MB/s
+	// before compression at 50 ms of latency.
 	streamWindowBytes = 128 << 10
 	// defaultHeaderTimeout limits how long an inventory request waits for response headers. The API server's own
 	// request timeout is 60s.
@@ -71,7 +72,8 @@ const (
 	stallTimeout     = time.Minute
 )
 
-// inventoryConfig returns a client configuration for inventory requests, which are bound to ctx.
+// inventoryConfig returns a client configuration for inventory requests: the discovery, list and watch requests that
+// fill the cache. The requests are canceled with ctx.
 func (c *connection) inventoryConfig(ctx context.Context) *rest.Config {
 	return c.restConfig(&transport.Transport{
 		Context:       ctx,
@@ -86,7 +88,8 @@ func (c *connection) inventoryConfig(ctx context.Context) *rest.Config {
 func (c *connection) restConfig(next http.RoundTripper) *rest.Config {
 	return &rest.Config{
 		Host: c.server, Transport: next, UserAgent: c.userAgent,
-		QPS:            -1, // The transport does the rate limiting, so that waits respect the context.
+		// Disable client-go's rate limiter. The transport limits the rate instead, so that waits end with the context.
+		QPS:            -1,
 		WarningHandler: rest.NoWarnings{},
 	}
 }

@@ -20,7 +20,7 @@ func isForbidden(err error) bool {
 	return apierrors.IsForbidden(err) && !apierrors.IsUnexpectedServerError(err)
 }
 
-// denial records how long and how often access has been forbidden.
+// accessDenial records for how long and how many times the API server has forbidden access to a kind or namespace.
 type accessDenial struct {
 	since   time.Time
 	count   int
@@ -75,7 +75,8 @@ func (w *kindWatch) handleForbidden(ctx context.Context, err error, watchOnly bo
 				"error", err)
 		}
 		w.cluster.setCredentialsProblem(currentRoute, allForbiddenMessage(w.cluster.connection.server))
-		clear(w.denials) // Restart all grace periods for when the roles are restored.
+		// Restart the grace periods, so that the kind is not dropped while its roles are being restored.
+		clear(w.denials)
 		return wait
 	}
 	if !w.dropped {
@@ -89,9 +90,9 @@ func (w *kindWatch) handleForbidden(ctx context.Context, err error, watchOnly bo
 	return w.cluster.timing.denialRetryInterval
 }
 
-// isEverythingForbidden reports whether the API server forbids every kind that was live, including this one. That
-// happens while roles are being replaced, for example, and must not empty the cache. Open watches keep running in that
-// state, so the other kinds are probed.
+// isEverythingForbidden reports whether the API server forbids every kind that was synced before, including this kind.
+// That happens while roles are being replaced, for example, and must not empty the cache. Open watches keep running
+// after access is revoked, so the other kinds are probed with a list request.
 func (w *kindWatch) isEverythingForbidden(ctx context.Context) bool {
 	if !w.state.hasEverSynced() {
 		return false
@@ -113,8 +114,8 @@ func (w *kindWatch) isEverythingForbidden(ctx context.Context) bool {
 	return others > 0
 }
 
-// canList reports whether a kind that was live can still be listed. A failure is cached for denialTTL, because all
-// other kinds run the same probe.
+// canList reports whether a previously synced kind can still be listed. A failure is cached for denialTTL, because the
+// watches of all other kinds run the same probe.
 func (s *kindState) canList(ctx context.Context, client *rest.RESTClient, denialTTL time.Duration) bool {
 	s.mu.Lock()
 	deniedAt := s.probeFailedAt
@@ -133,7 +134,8 @@ func (s *kindState) canList(ctx context.Context, client *rest.RESTClient, denial
 
 var errKindNeverRequested = errors.New("the kind has not been requested yet")
 
-// probeList lists one resource of a kind that was requested before.
+// probeList checks access to the kind by listing a single resource. It returns errKindNeverRequested if the kind has
+// never been synced or forbidden.
 func (s *kindState) probeList(ctx context.Context, client *rest.RESTClient) error {
 	s.mu.Lock()
 	src := s.lastSyncedListWatcher
@@ -152,8 +154,9 @@ func (s *kindState) probeList(ctx context.Context, client *rest.RESTClient) erro
 	return err
 }
 
-// checkWatchDenial returns the recorded error if namespace persistently cannot be watched and a probe confirms it. This
-// avoids a full list on every attempt. scope is the namespace, or "" if denials are recorded for the whole kind.
+// checkWatchDenial returns the recorded error if watching namespace has been persistently forbidden and a probe still
+// fails. Calling it before a list avoids a full list on every retry. scope is the key in w.denials: the namespace, or
+// "" for the whole kind.
 func (w *kindWatch) checkWatchDenial(ctx context.Context, client *rest.RESTClient, scope, namespace string) error {
 	d := w.denials[scope]
 	if d == nil || !d.watchOnly || !d.isPersistent(w.denialGracePeriod) || w.canListAndWatch(ctx, client, namespace) {
@@ -162,7 +165,8 @@ func (w *kindWatch) checkWatchDenial(ctx context.Context, client *rest.RESTClien
 	return d.lastErr
 }
 
-// clearDenial removes the denial for scope. A watch-only denial is removed only if canWatch is true.
+// clearDenial removes the denial for scope, a key in w.denials. A denial of only the watch verb is removed only if
+// canWatch is true.
 func (w *kindWatch) clearDenial(scope string, canWatch bool) {
 	if d := w.denials[scope]; d != nil && (canWatch || !d.watchOnly) {
 		delete(w.denials, scope)

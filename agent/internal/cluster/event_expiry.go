@@ -10,16 +10,17 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// eventExpiry tracks when each cached Event expires. Some API servers keep Events for days, far longer than they are
-// useful. A nil eventExpiry expires nothing.
+// eventExpirer tracks when each cached Event expires. Some API servers keep Events for days, far longer than they are
+// useful. A nil eventExpirer expires nothing.
 type eventExpirer struct {
 	ttl time.Duration
 
 	mu sync.Mutex
-	// expiresAt maps each path to its expiry time. queue holds each path once, possibly with an earlier, outdated time.
+	// expiresAt maps each Event's path to its expiry time. queue holds each path once. If an Event recurs, its queue
+	// entry keeps the earlier time until popExpired corrects it.
 	expiresAt map[string]time.Time
 	queue     expiryHeap
-	// headChanged signals that a different Event expires first.
+	// headChanged signals that the first entry of queue has changed.
 	headChanged chan struct{}
 }
 
@@ -30,7 +31,7 @@ func newEventExpirer(t cats.Type, ttl time.Duration) *eventExpirer {
 	return &eventExpirer{ttl: ttl, expiresAt: map[string]time.Time{}, headChanged: make(chan struct{}, 1)}
 }
 
-// eventType is the type of Events in any API group.
+// eventCacheType is the cache type of Events in any API group.
 var eventCacheType = cats.TypeOf("v1", "Event")
 
 // track records an Event's expiry time. It returns false if the Event has already expired.
@@ -40,7 +41,7 @@ func (e *eventExpirer) track(path string, object map[string]any, now time.Time) 
 	}
 	lastSeen := lastSeenTime(object)
 	if lastSeen.After(now) {
-		lastSeen = now // Clock skew.
+		lastSeen = now // A timestamp in the future is caused by clock skew, and must not extend the TTL.
 	}
 	expiresAt := lastSeen.Add(e.ttl)
 	e.mu.Lock()

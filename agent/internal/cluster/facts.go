@@ -17,14 +17,15 @@ import (
 	"k8s.io/client-go/discovery"
 )
 
-// factCollector collects cluster metadata that is not part of the inventory, and sends changes to the sink.
+// infoCollector collects the cluster info, and sends it to the sink as linkv1.Facts whenever it changes. The cluster
+// info consists of the server version, the namespaces, the custom kinds and the account's problems.
 type infoCollector struct {
 	account string
-	// dirty signals a change. Its capacity is one.
+	// dirty signals that the cluster info has changed. Its capacity is one.
 	dirty chan struct{}
 
 	mu sync.Mutex
-	// pending holds the facts that have not been loaded yet.
+	// pendingFields holds the parts of the cluster info that have not been loaded yet: "namespaces" or "definitions".
 	pendingFields   map[string]bool
 	serverVersion   string
 	namespaces      []string
@@ -42,15 +43,15 @@ func newInfoCollector(account string) *infoCollector {
 	}
 }
 
-// isReady reports whether all facts are loaded or there is a problem to report. Until then nothing is sent, because a
-// list that has not been loaded would look empty.
+// isReady reports whether the cluster info is fully loaded or there is a problem to report. Until then nothing is sent,
+// because a list that has not been loaded would look empty.
 func (f *infoCollector) isReady() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.pendingFields) == 0 || len(f.problems) > 0
 }
 
-// update calls change with the lock held and marks the facts as dirty.
+// update calls change with the lock held, and signals that the cluster info has changed.
 func (f *infoCollector) update(change func()) {
 	f.mu.Lock()
 	change()
@@ -63,7 +64,7 @@ func (f *infoCollector) setProblem(key, text string) {
 		if text == "" {
 			delete(f.problems, key)
 		} else {
-			// The text may come from a gateway, and a frame requires valid UTF-8.
+			// Replace invalid UTF-8, which cannot be sent to the bridge. The text may contain a gateway's response.
 			f.problems[key] = strings.ToValidUTF8(text, "\uFFFD")
 		}
 	})
@@ -96,7 +97,8 @@ func (f *infoCollector) clusterProblem() (problem string, credentialsRejected bo
 	return f.joinProblemsLocked(configProblemKey), f.problems[credentialsProblemKey] != ""
 }
 
-// run sends changed facts to the sink until ctx is canceled. It waits for debounceDelay to coalesce bursts of changes.
+// run sends the cluster info to the sink after each change, until ctx is canceled. It waits for debounceDelay to
+// coalesce bursts of changes.
 func (f *infoCollector) run(ctx context.Context, sink Sink, debounceDelay time.Duration) {
 	var lastSent *linkv1.Facts
 	for {
@@ -179,7 +181,7 @@ func (n *nameSink) notify() {
 	}
 }
 
-// crdNamesKey is the key in Cluster.states for the watch of CRD names.
+// crdNamesKey is the key in Cluster.kindStates for the watch of CRD names.
 const crdNamesKey = "customResourceDefinition" + namesKeySuffix
 
 // namesKeySuffix distinguishes the state of a names-only watch from the state of the kind's regular watch.
@@ -243,7 +245,7 @@ func (r *watchManager) updateServerVersion(ctx context.Context) {
 	c.info.update(func() { c.info.serverVersion = version.GitVersion })
 }
 
-// updateCustomResources updates the custom kinds in the facts. It returns true if some CRDs are not served yet.
+// updateCustomResources updates the custom kinds in the cluster info. It returns true if some CRDs are not served yet.
 func (r *watchManager) updateCustomResources(catalog *catalog) bool {
 	c := r.cluster
 	if c.account.OnlyNamespaced {
@@ -263,7 +265,8 @@ func (r *watchManager) updateCustomResources(catalog *catalog) bool {
 	return missing
 }
 
-// ensureFactWatches starts the watches of namespaces and CRDs, unless the account's configuration provides those facts.
+// ensureInfoWatches starts the watches of namespace names and CRD names. A watch is not needed if the account's
+// configuration lists the namespaces or custom kinds itself.
 func (r *watchManager) ensureInfoWatches(ctx context.Context, catalog *catalog) {
 	c := r.cluster
 	if r.namespaceWatch == nil && len(c.account.Namespaces) == 0 {
@@ -318,12 +321,13 @@ func (r *watchManager) watchNames(ctx context.Context, catalog *catalog, resourc
 	t := cacheTypeOf(mapping)
 	return r.startWatch(ctx, &kindWatch{
 		cluster: r.cluster, sink: sink, kind: t, mapping: mapping, namespaces: []string{""}, metadataOnly: true,
-		// Facts wait for this watch.
+		// Use a shorter grace period, because no cluster info is sent until this watch is synced or dropped.
 		state: r.cluster.stateForKind(t + namesKeySuffix), denialGracePeriod: r.cluster.timing.denialGracePeriod / 3,
 	})
 }
 
-// initFacts sets the facts that come from the account's configuration, and marks the others as pending.
+// initClusterInfo sets the parts of the cluster info that come from the account's configuration, and marks the other
+// parts as pending.
 func (c *Cluster) initClusterInfo() {
 	c.info.update(func() {
 		c.info.namespaces = slices.Sorted(slices.Values(c.account.Namespaces))

@@ -14,7 +14,8 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// maxIndividualGets is the most resources that Fetch reads with individual requests. One list page costs about as much.
+// maxIndividualGets is the largest number of resources that Fetch reads with individual requests. That many requests
+// cost about as much as one list page.
 const maxIndividualGets = 20
 
 // ErrExcluded means that a resource exists but the account's filters exclude it.
@@ -40,7 +41,7 @@ func (c *Cluster) Fetch(ctx context.Context, t cats.Type, keys []cats.Key,
 	return f.listAndMatch(ctx, keys)
 }
 
-// errAllFound stops a list early once all keys are found.
+// errAllKeysFound stops a list early once all keys are found.
 var errAllKeysFound = errors.New("all resources were found")
 
 type resourceFetcher struct {
@@ -118,8 +119,8 @@ func (f *resourceFetcher) listAndMatch(ctx context.Context, keys []cats.Key) err
 	return nil
 }
 
-// handleListItem passes a list item to onResult if it is in keys, and removes it from keys. Most items may not match,
-// so only the name is decoded first.
+// handleListItem passes a list item to onResult if the item is in keys, and removes the item from keys. It decodes only
+// the name first, because most items usually do not match.
 func (f *resourceFetcher) handleListItem(keys map[string]cats.Key, raw []byte) error {
 	var partial struct {
 		Metadata struct {

@@ -10,7 +10,7 @@ import (
 // setting checks it.
 const applicationAnnotation = "moniker.spinnaker.io/application"
 
-// filter selects the resources that an account caches.
+// resourceFilter selects the resources that an account caches.
 type resourceFilter struct {
 	omitNamespaces       []string
 	onlySpinnakerManaged bool

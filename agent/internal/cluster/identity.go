@@ -25,9 +25,9 @@ type clusterID struct {
 	revision uint64
 }
 
-// checkIdentity reads the cluster's UID and revision, and detects a replaced cluster. It runs periodically: if a
-// cluster is rebuilt at the same address or its etcd is restored, watches that resume from a future revision stay
-// silent. The check is skipped if the account cannot read the namespace.
+// checkIdentity reads the cluster's UID and revision to detect a cluster that was rebuilt at the same address or
+// restored from an etcd backup. It must run periodically, because the watches do not fail in these cases: a watch that
+// resumes from a future revision only stays silent. The check is skipped if the account cannot read identityNamespace.
 func (r *watchManager) checkIdentity(ctx context.Context) {
 	c := r.cluster
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
@@ -62,8 +62,8 @@ func (r *watchManager) checkIdentity(ctx context.Context) {
 	}
 }
 
-// readClusterID reads the namespace with a list, whose resource version is cluster-wide. If list is forbidden, it falls
-// back to a get and returns only the UID.
+// readClusterID reads identityNamespace with a list request, because a list's resource version is cluster-wide. If list
+// is forbidden, it falls back to a get and returns only the UID.
 func readClusterID(ctx context.Context, client rest.Interface) (clusterID, error) {
 	type namespace struct{ Metadata struct{ UID string } }
 	content, err := client.Get().AbsPath("/api/v1/namespaces").Param("fieldSelector",

@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// SetCachePolicy sets the bridge's cache policy. No kind is watched before the first call, because an unwanted kind
-// would be written and then deleted again. A changed policy relists every kind.
+// SetCachePolicy sets the bridge's cache policy. No kind is watched before the first call, because the rows of a kind
+// that the policy excludes would be written and then deleted again. Changing the policy relists every kind.
 func (c *Cluster) SetCachePolicy(policy *linkv1.CachePolicy) {
 	c.mu.Lock()
 	same := c.policy != nil && proto.Equal(c.policy, policy)
@@ -36,7 +36,7 @@ func (c *Cluster) filter() resourceFilter {
 	return newResourceFilter(c.account, c.cachePolicy().GetOnlySpinnakerManaged())
 }
 
-// maxEntries returns how many resources of kind t may be cached, or 0 for no limit. The account's setting takes
+// maxCachedResources returns how many resources of kind t may be cached, or 0 for no limit. The account's setting takes
 // precedence over the bridge's.
 func (c *Cluster) maxCachedResources(t cats.Type) int {
 	for _, policies := range [][]*linkv1.CachingPolicy{c.account.CachingPolicies,
@@ -50,15 +50,17 @@ func (c *Cluster) maxCachedResources(t cats.Type) int {
 	return 0
 }
 
-// candidate is a kind that may need to be cached.
+// kindCandidate is a kind that the cache policy selects. It is cached if the account includes it and the API server
+// serves it.
 type kindCandidate struct {
 	kindName string
-	// explicit is set if the kind was requested by name, so that it is reported if the API server does not serve it.
+	// requestedByName is set if the configuration names the kind. Only such a kind is reported as dropped when the API
+	// server has never served it.
 	requestedByName bool
 }
 
-// candidates returns the kinds that the policy selects, before the account's filters apply. ok is false if they cannot
-// be determined yet.
+// candidateKinds returns the kinds that the policy selects, before the account's filters apply. ok is false if the
+// kinds cannot be determined yet.
 func (c *Cluster) candidateKinds(catalog *catalog) (all []kindCandidate, ok bool) {
 	policy := c.cachePolicy()
 	switch {
@@ -112,7 +114,8 @@ func (c *catalog) isAbsent(resource schema.GroupVersionResource) bool {
 	return err != nil && !c.failedGroups[resource.Group]
 }
 
-// kindFilter excludes kinds according to omitKinds in the policy and the account, and the account's kinds setting.
+// kindFilter excludes the kinds in the omitKinds setting of the policy or the account. If the account has a kinds
+// setting, kindFilter also excludes all kinds that are not listed there.
 type kindFilter struct {
 	includedKinds, omittedKinds map[cats.Type]bool
 }

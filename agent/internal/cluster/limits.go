@@ -11,8 +11,9 @@ import (
 
 const (
 	// inventoryRate (per second) and inventoryBurst are the default limits for the inventory requests of all accounts
-	// on one API server; see SetLimits. Each list (listStartRate) is followed by a watch, pages are sequential, and a
-	// watch costs one request every few minutes.
+	// on one API server; see SetLimits. They are twice the limits for starting lists, because each list is followed by
+	// a watch request. Little more is needed: the pages of a list are sequential, and a running watch costs one request
+	// every few minutes.
 	inventoryRate, inventoryBurst = 2 * listStartRate, 2 * listStartBurst
 	// operationRate and operationBurst are the default limits for operations. kubectl allows 50 requests per second per
 	// process, and busy accounts run several operations concurrently.

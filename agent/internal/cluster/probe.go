@@ -22,7 +22,7 @@ func Probe(ctx context.Context, account config.Account, opts Options) error {
 	if err != nil {
 		return err
 	}
-	// Unlike /version, /api requires authentication.
+	// Request /api because it requires authentication, unlike /version.
 	err = client.RESTClient().Get().AbsPath("/api").Do(ctx).Error()
 	if apierrors.IsUnauthorized(err) {
 		return errors.New(c.routes.current.Load().unauthorizedMessage(time.Now()))

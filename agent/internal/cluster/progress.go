@@ -9,13 +9,13 @@ import (
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// progress tracks how up to date the sink is for one kind.
+// syncProgress tracks how up to date the sink is for one kind.
 type syncProgress struct {
 	mu sync.Mutex
 	// listStartedAt is the start time of the last complete list. It is zero if there is none or a new list is in
 	// progress.
 	listStartedAt time.Time
-	// revisions holds the resource version that each namespace's watch has reached since that list.
+	// revisions holds the resource version that each namespace's watch has reached since the last list.
 	revisions map[string]string
 	// dropped is set if the kind is not watched and the sink has been notified.
 	dropped bool
@@ -44,7 +44,7 @@ func (p *syncProgress) beginList() {
 	}
 }
 
-// markLive records that the list that began at startedAt is complete.
+// markSynced records that the list that began at startedAt is complete.
 func (p *syncProgress) markSynced(startedAt time.Time) {
 	p.update(func() { p.listStartedAt = startedAt })
 }
@@ -63,7 +63,7 @@ func (p *syncProgress) requestRelist() {
 	wake.Notify(p.relistRequests)
 }
 
-// check evaluates condition with the lock held.
+// checkCondition evaluates condition with the lock held.
 func (p *syncProgress) checkCondition(condition func() bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -100,7 +100,7 @@ func (p *syncProgress) isListedSince(since time.Time) bool {
 	return p.dropped || p.listStartedAt.After(since)
 }
 
-// hasReached reports whether every watch has reached revision. The caller must hold p.mu.
+// hasReachedRevision reports whether every watch has reached revision. The caller must hold p.mu.
 func (p *syncProgress) hasReachedRevision(revision string) bool {
 	want, err := strconv.ParseUint(revision, 10, 64)
 	if err != nil || p.listStartedAt.IsZero() {

@@ -7,10 +7,12 @@ import (
 	"github.com/fairlead/fairlead/internal/wake"
 )
 
-// quota limits how many resources of a kind are cached (cachingPolicies). Like Clouddriver, it keeps the first
-// resources in the API server's list order, by namespace and name. Watch events keep that set accurate, with one
-// exception: when a cached resource is removed, its successor is unknown, so refillRequests requests a relist. A nil
-// quota admits everything.
+// cacheQuota limits how many resources of a kind are cached (the cachingPolicies setting). Like Clouddriver, it keeps
+// the first resources in the API server's list order, which is by namespace and name. A nil cacheQuota admits every
+// resource.
+//
+// When a cached resource is removed, the skipped resource that should take its slot is unknown. cacheQuota then signals
+// refillRequests, which triggers a relist.
 type cacheQuota struct {
 	maxEntries     int
 	refillRequests chan struct{}
@@ -42,7 +44,8 @@ func (q *cacheQuota) reset() {
 	}
 }
 
-// admit reports whether the resource at path is cached, and returns the path that it evicts, if any.
+// admit reports whether the resource at path fits in the quota. It also returns the path of the resource that must be
+// evicted to make space, if any.
 func (q *cacheQuota) admit(path string) (admitted bool, evicted string) {
 	if q == nil {
 		return true, ""

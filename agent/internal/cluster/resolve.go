@@ -52,8 +52,8 @@ func (c *catalog) findMapping(token string, warn func(string)) (*meta.RESTMappin
 	return m, err
 }
 
-// cachedMapping is findMapping with a cache. It is for kinds from the configuration or the API server, not for user
-// input.
+// cachedMapping is like findMapping, but caches the result. The cache is unbounded, so token must come from the
+// configuration or the API server, and never from user input.
 func (c *catalog) cachedMapping(token string) (*meta.RESTMapping, error) {
 	if m, ok := c.mappingCache.Load(token); ok {
 		return m.(*meta.RESTMapping), nil
@@ -85,8 +85,8 @@ func (cache *catalogCache) resolve(ctx context.Context, token string, warn func(
 	return m, err
 }
 
-// refreshMapping resolves a kind again after the server failed to serve the previous mapping. The CRD may have been
-// deleted or may have a different version.
+// refreshMapping resolves a kind again after the API server returned 404 for the previous mapping. The kind's CRD may
+// have been deleted, or may now serve a different version.
 func (cache *catalogCache) refreshMapping(ctx context.Context, token string, previous *meta.RESTMapping,
 	warn func(string)) (*meta.RESTMapping, error) {
 	c, err := cache.get(ctx)

@@ -24,10 +24,10 @@ import (
 	"k8s.io/client-go/util/connrotation"
 )
 
-// route is a transport to an API server with one set of credentials.
+// route is an HTTP transport to an API server that authenticates with one set of credentials.
 type route struct {
 	server string
-	// identity distinguishes this cluster from other clusters.
+	// clusterIdentity distinguishes this cluster from other clusters.
 	clusterIdentity []string
 	// namespace is the default namespace, which comes from the kubeconfig context or the pod, as in kubectl.
 	namespace string
@@ -58,8 +58,8 @@ type routeSet struct {
 	previous []*route
 }
 
-// maxPreviousRoutes limits how many replaced routes stay open. A watch lasts at most ten minutes, and credentials
-// rarely change this often in that time.
+// maxPreviousRoutes limits how many replaced routes stay open. A replaced route is needed only until its watches end,
+// which takes at most ten minutes. Credentials rarely change this many times in ten minutes.
 const maxPreviousRoutes = 8
 
 // RoundTrip implements http.RoundTripper.
@@ -140,8 +140,8 @@ func newRoute(account config.Account, access *credentials.Access, noProxy bool) 
 		return nil, fmt.Errorf("TLS for API server %s: %w", server, err)
 	}
 	dialer := connrotation.NewDialer((&net.Dialer{Timeout: 30 * time.Second, KeepAlive: 30 * time.Second}).DialContext)
-	// When an exec plugin rotates the client certificate, client-go closes the connections that use the previous one,
-	// but only those that were opened through its dialer.
+	// Give client-go the dialer. When an exec plugin rotates the client certificate, client-go closes the connections
+	// that use the previous certificate, but only if they were opened through its dialer.
 	c.Dial = dialer.DialContext
 	transportConfig, err := c.TransportConfig()
 	if err != nil {
@@ -187,7 +187,7 @@ func (r certRotationTransport) RoundTrip(request *http.Request) (*http.Response,
 func clusterIdentity(c *rest.Config, server string) []string {
 	content := c.CAData
 	if len(content) == 0 && c.CAFile != "" {
-		content, _ = os.ReadFile(c.CAFile) // The file was just read successfully.
+		content, _ = os.ReadFile(c.CAFile) // Ignore the error, because newRoute has just read the same file.
 	}
 	var list []string
 	for block, rest := pem.Decode(content); block != nil; block, rest = pem.Decode(rest) {
@@ -203,9 +203,9 @@ func clusterIdentity(c *rest.Config, server string) []string {
 	return slices.Compact(list)
 }
 
-// UpdateCredentials switches to new credentials without affecting requests in flight. It clears the problem of the
-// previous credentials and checks the new ones immediately. If they are for another API server, it changes nothing and
-// returns ErrDifferentServer.
+// UpdateCredentials switches to new credentials without affecting requests in flight. It clears any problem with the
+// previous credentials and checks the new credentials immediately. If the new credentials are for another API server,
+// it changes nothing and returns ErrDifferentServer.
 func (c *Cluster) UpdateCredentials(access *credentials.Access) error {
 	c.credentialsMu.Lock()
 	defer c.credentialsMu.Unlock()

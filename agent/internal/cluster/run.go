@@ -38,15 +38,15 @@ type watchManager struct {
 	cluster *Cluster
 	sink    Sink
 	watches map[cats.Type]*watchHandle
-	// dropReasons and reportedKinds hold what was last sent to the sink: why a kind is not watched, and which kinds are
-	// watched.
+	// dropReasons holds the reason that was last sent to the sink for each dropped kind. lastSentKinds is the list of
+	// watched kinds that was last sent to the sink.
 	dropReasons   map[cats.Type]string
 	lastSentKinds []cats.Type
-	// revision is the cluster-wide resource version at the last identity check.
+	// lastRevision is the cluster-wide resource version at the last identity check.
 	lastRevision uint64
 	// policy is the cache policy that the current watches use.
 	policy *linkv1.CachePolicy
-	// namespaceWatch and crdWatch provide facts.
+	// namespaceWatch and crdWatch watch the names of namespaces and CRDs for the cluster info.
 	namespaceWatch, crdWatch *watchHandle
 }
 
@@ -63,7 +63,8 @@ func (r *watchHandle) stop() {
 	<-r.done
 }
 
-// loop runs discovery, starts and stops watches to match, and repeats whenever something changes.
+// run reruns discovery and reconciles the watches whenever the kinds or the configuration may have changed, until ctx
+// is canceled.
 func (r *watchManager) run(ctx context.Context) {
 	defer r.stopAll()
 	c := r.cluster
@@ -84,7 +85,7 @@ func (r *watchManager) run(ctx context.Context) {
 			case <-ctx.Done():
 				return
 			case <-time.After(wait):
-			case <-c.configChanged: // A caller may be waiting for standby to end.
+			case <-c.configChanged: // Retry immediately, because a caller may be waiting for standby to end.
 			}
 			continue
 		}
@@ -126,7 +127,7 @@ func (r *watchManager) waitForChange(ctx context.Context, changed <-chan struct{
 			c.catalogs.invalidate()
 			return true
 		case <-c.rediscoverRequests:
-			// CRDs arrive in bursts, and are served only shortly after they are created.
+			// Wait before rerunning discovery, because CRDs arrive in bursts and are served only after a short delay.
 			if backoff.Sleep(ctx, c.timing.debounceDelay) != nil || c.rediscoverLimiter.Wait(ctx) != nil {
 				return false
 			}
@@ -141,8 +142,8 @@ func (c *Cluster) requestRediscovery() {
 	wake.Notify(c.rediscoverRequests)
 }
 
-// reconcile starts watches for the configured kinds that the API server serves, and stops the others. It reports the
-// kinds to the sink before any of them begins.
+// reconcile starts watches for the configured kinds that the API server serves, and stops all other watches. It sends
+// the list of kinds to the sink before it starts any watch.
 func (r *watchManager) reconcile(ctx context.Context, catalog *catalog) {
 	r.ensureInfoWatches(ctx, catalog)
 	candidates, ok := r.cluster.candidateKinds(catalog)
@@ -151,7 +152,7 @@ func (r *watchManager) reconcile(ctx context.Context, catalog *catalog) {
 	}
 	p := r.planWatches(catalog, candidates)
 	if policy := r.cluster.cachePolicy(); policy != r.policy {
-		r.stopKindWatches() // Filters and quotas may have changed.
+		r.stopKindWatches() // Restart all watches, because the new policy may change their filters and quotas.
 		r.policy = policy
 		r.logUncachedKinds(catalog, p)
 	}
@@ -160,7 +161,7 @@ func (r *watchManager) reconcile(ctx context.Context, catalog *catalog) {
 	}
 	for t, m := range p.toWatch {
 		if k, ok := r.watches[t]; ok && k.mapping.Resource != m.Resource {
-			k.stop() // The preferred version has changed.
+			k.stop() // Restart the watch, because the kind's preferred API version has changed.
 			delete(r.watches, t)
 		}
 	}
@@ -212,9 +213,9 @@ func (r *watchManager) logUncachedKinds(catalog *catalog, p watchPlan) {
 // watchPlan classifies the configured kinds according to discovery.
 type watchPlan struct {
 	toWatch map[cats.Type]*meta.RESTMapping
-	// drop maps each kind that cannot be watched to the reason.
+	// toDrop maps each kind that cannot be watched to the reason.
 	toDrop map[cats.Type]string
-	// unknown holds kinds that may exist, but whose API group failed discovery.
+	// undiscovered holds the kinds that may exist, but whose API group failed discovery.
 	undiscovered []cats.Type
 }
 
@@ -260,7 +261,8 @@ func (r *watchManager) planWatches(catalog *catalog, candidates []kindCandidate)
 }
 
 // isPossiblyServed reports whether a kind that is missing from the catalog may still exist, because discovery failed
-// for its group. Built-in types have no group in their name, so any failed built-in group counts.
+// for its API group. The cache type of a built-in kind does not name its group, so such a kind may exist if discovery
+// failed for any built-in group.
 func (c *catalog) isPossiblyServed(t cats.Type) bool {
 	if group := apiGroupOf(t); group != "" {
 		return c.failedGroups[group]
@@ -300,7 +302,8 @@ func (r *watchManager) dropKind(t cats.Type, reason string) {
 	r.sink.Drop(t, reason)
 }
 
-// typeOf returns the type of token, resolved through the catalog if the API server has the kind.
+// typeOf returns the cache type for the kind name in token. It resolves the name through the catalog if the API server
+// has the kind.
 func (r *watchManager) typeOf(catalog *catalog, token string) cats.Type {
 	if m, err := catalog.cachedMapping(token); err == nil && m != nil {
 		return cacheTypeOf(m)
@@ -325,7 +328,7 @@ func (r *watchManager) startWatch(ctx context.Context, w *kindWatch) *watchHandl
 	return k
 }
 
-// stopKinds stops all watches except those that provide facts.
+// stopKindWatches stops all watches except namespaceWatch and crdWatch.
 func (r *watchManager) stopKindWatches() {
 	var wg sync.WaitGroup
 	for _, k := range r.watches {
@@ -346,7 +349,7 @@ func (r *watchManager) stopAll() {
 	wg.Wait()
 }
 
-// stateOf returns the state of kind t, and creates it on first use.
+// stateForKind returns the state of kind t, and creates it on first use.
 func (c *Cluster) stateForKind(t cats.Type) *kindState {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -359,8 +362,8 @@ func (c *Cluster) stateForKind(t cats.Type) *kindState {
 }
 
 // acquireListSlot blocks until a list may start. Three limits apply: concurrent lists per account, the start rate per
-// API server, and concurrent lists across all accounts. The wait for the last limit times out, so that slow API servers
-// cannot block other accounts.
+// API server, and concurrent lists across all accounts. After listSlotTimeout, the list ignores the limit across all
+// accounts, so that slow API servers cannot block other accounts.
 func (c *Cluster) acquireListSlot(ctx context.Context) (release func(), err error) {
 	select {
 	case c.listSlots <- struct{}{}:

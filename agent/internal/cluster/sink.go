@@ -10,23 +10,24 @@ import (
 // Sink receives a cluster's resources. It is called concurrently for different kinds. Calls for one kind are ordered,
 // except that resources in different namespaces may arrive concurrently if the account is restricted to namespaces.
 type Sink interface {
-	// Watches receives the complete list of kinds to be listed and watched. It is called before the first Begin and
-	// whenever discovery changes the list. Rows of other kinds are deleted from Clouddriver's tables, so the list is
-	// never based on a failed discovery.
+	// SetWatchedKinds receives the complete list of kinds to be listed and watched. It is called before the first Begin
+	// and whenever discovery changes the list. Rows of other kinds are deleted from Clouddriver's tables, so the list
+	// is never based on a failed discovery.
 	SetWatchedKinds(types []cats.Type)
-	// Begin starts a list of kind t. A resource that is not passed to Put between Begin and Live has been deleted. A
-	// second Begin restarts the list.
+	// Begin starts a list of kind t. A resource that is not passed to Put between Begin and MarkSynced has been
+	// deleted. A second Begin restarts the list.
 	Begin(t cats.Type)
 	// Put adds or updates a resource, and blocks while the sink is full. The sink owns obj only until Put returns, but
 	// may retain its strings.
 	Put(ctx context.Context, obj map[string]any) error
-	// Delete removes a resource, and blocks while the sink is full. The key may be unknown.
+	// Delete removes a resource, and blocks while the sink is full. It may be called for a resource that was never
+	// passed to Put.
 	Delete(ctx context.Context, key cats.Key) error
-	// Live signals that the list is complete and the watch is running.
+	// MarkSynced signals that the list of kind t is complete and its watch is running.
 	MarkSynced(t cats.Type)
 	// Drop signals that the kind is no longer watched. reason is shown to users.
 	Drop(t cats.Type, reason string)
-	// Facts replaces the cluster's previous facts.
+	// SetClusterInfo replaces the cluster's server version, namespaces, custom kinds and problems.
 	SetClusterInfo(*linkv1.Facts)
 }
 

@@ -31,17 +31,17 @@ const (
 	watchGracePeriod = time.Minute
 )
 
-// Accept headers that request only metadata. Namespaces and CRDs are read this way, because only their names are
-// needed.
+// These Accept headers request only the metadata of resources. Namespaces and CRDs are read this way, because only
+// their names are needed.
 const (
 	acceptMetadataList  = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 	acceptMetadataWatch = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 )
 
-// errVersionExpired means that the API server has compacted the requested resource version.
+// errResourceVersionExpired means that the API server has compacted the requested resource version.
 var errResourceVersionExpired = errors.New("the resource version has expired on the API server")
 
-// source lists and watches one kind in one namespace, or in all namespaces.
+// listWatcher lists and watches one kind in one namespace, or in all namespaces.
 type listWatcher struct {
 	client    *rest.RESTClient
 	mapping   *meta.RESTMapping
@@ -117,7 +117,7 @@ func readAndClose(body io.ReadCloser, onItem func(raw []byte) error) (kubejson.P
 	return kubejson.ReadList(body, onItem)
 }
 
-// watchEvent is an event from a source. raw is valid only until the next event.
+// watchEvent is an event from a listWatcher. raw is valid only until the next event.
 type watchEvent struct {
 	deleted bool
 	raw     []byte

@@ -10,8 +10,9 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// SetStandby(true) stops the watches of all kinds and calls Begin on the sink for each kind. SetStandby(false) relists
-// them. The watches that provide facts keep running.
+// SetStandby enters or leaves standby. Entering standby stops the watch of each cached kind, and calls Begin on the
+// sink to mark the kind as not synced. Leaving standby relists the kinds. The watches for the cluster info keep
+// running.
 func (c *Cluster) SetStandby(standby bool) {
 	if c.standby.Swap(standby) != standby {
 		wake.Notify(c.configChanged)
@@ -24,7 +25,7 @@ func (c *Cluster) ListDuration() (total time.Duration, known bool) {
 	c.mu.Lock()
 	discovered := c.watchedKinds != nil
 	c.mu.Unlock()
-	if !discovered { // For example, discovery has not run yet.
+	if !discovered { // No kinds are known yet, for example because discovery has not run.
 		return 0, false
 	}
 	for _, s := range c.allStates() {
@@ -41,8 +42,8 @@ func (c *Cluster) ListDuration() (total time.Duration, known bool) {
 	return total, true
 }
 
-// suspendKinds stops the watches of kinds and starts none. A kind with a denial keeps running, because a restart would
-// also restart its grace period.
+// suspendKinds stops the watches of kinds for standby. The watch of a kind that is fully or partly forbidden keeps
+// running, because a restart would also restart its grace period.
 func (r *watchManager) suspendKinds(kinds map[cats.Type]*meta.RESTMapping) {
 	var wg sync.WaitGroup
 	for t, m := range kinds {

@@ -31,8 +31,8 @@ type Status struct {
 // KindStatus is the state of one kind's watch.
 type KindStatus struct {
 	Kind cats.Type
-	// State is listing, live, waiting (for a retry), resting (standby), forbidden, gone, or unknown (to the API
-	// server).
+	// State is one of: listing, live (listed and being watched), waiting (for a retry), resting (on standby),
+	// forbidden, gone (no longer served), or unknown (not watched; Error has the reason).
 	State string
 	Since time.Time
 	// Listed is the number of resources in the last complete list.
@@ -42,7 +42,7 @@ type KindStatus struct {
 	Relists, Resumes int
 	// Skipped counts the resources that could not be decoded.
 	Skipped int
-	// Error is the last failure, or "" while the kind is live.
+	// Error is the last failure. It is cleared when State becomes live.
 	Error string
 	// DeniedNamespaces lists the namespaces that are skipped because access is forbidden.
 	DeniedNamespaces []string
@@ -53,11 +53,11 @@ type kindState struct {
 	mu           sync.Mutex
 	status       KindStatus
 	listedBefore bool
-	// liveSource is the source that was used when the kind was last live. listDeniedAt is when a list probe last
+	// lastSyncedListWatcher is the listWatcher with which the kind last synced. probeFailedAt is when a list probe last
 	// failed.
 	lastSyncedListWatcher *listWatcher
 	probeFailedAt         time.Time
-	// deniedSource is the source of the last forbidden request.
+	// lastDeniedListWatcher describes the last forbidden request, so that a probe can repeat it.
 	lastDeniedListWatcher *listWatcher
 	// listDuration is how long the API server took for the last list.
 	listDuration time.Duration
@@ -101,8 +101,8 @@ func (s *kindState) markSynced() {
 	s.setStateLocked("live", "")
 }
 
-// markRecovered makes a waiting kind live again. It is called when the watch delivers an event or a bookmark; bookmarks
-// arrive every minute.
+// markRecovered changes the state from waiting back to live. It is called when the watch delivers an event or a
+// bookmark. Bookmarks arrive every minute, so an idle kind also recovers.
 func (s *kindState) markRecovered() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -151,7 +151,8 @@ func (s *kindState) setState(state string, err error) {
 	s.setStateLocked(state, problem)
 }
 
-// recordSkipped counts a resource that could not be decoded, and reports whether it is the first.
+// recordSkipped counts a resource that could not be decoded, and reports whether it is the first such resource of this
+// kind.
 func (s *kindState) recordSkipped(err error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,10 +167,10 @@ func (s *kindState) snapshot() KindStatus {
 	return s.status
 }
 
-// reachability tracks whether the API server responds.
+// reachabilityTracker tracks whether the API server responds.
 type reachabilityTracker struct {
 	mu sync.Mutex
-	// lastResponseAt is the time of the last response, and failures counts the failures since then.
+	// lastResponseAt is the time of the last response. consecutiveFailures counts the failures since then.
 	lastResponseAt      time.Time
 	consecutiveFailures int
 	problem             string
@@ -177,7 +178,8 @@ type reachabilityTracker struct {
 	onChange func()
 }
 
-// unreachableThreshold is the number of consecutive failures that counts as a problem. A single broken watch does not.
+// unreachableThreshold is the number of consecutive failures after which the API server is reported as unreachable. It
+// is above one, so that a single broken watch is not reported.
 const unreachableThreshold = 2
 
 func (r *reachabilityTracker) recordSuccess() { r.record(nil) }

@@ -22,7 +22,7 @@ import (
 	"github.com/fairlead/fairlead/proto/cats"
 )
 
-// timing holds the delays and timeouts of watches. Tests shorten them.
+// timingConfig holds the delays and timeouts of watches. Tests shorten them.
 type timingConfig struct {
 	// retryDelay and maxRetryDelay are the initial and maximum backoff after a failure.
 	retryDelay, maxRetryDelay time.Duration
@@ -31,11 +31,12 @@ type timingConfig struct {
 	denialGracePeriod time.Duration
 	// denialRetryInterval is how often a dropped kind is retried.
 	denialRetryInterval time.Duration
-	// debounceDelay is the wait after a CRD event or a change of facts, because these arrive in bursts.
+	// debounceDelay is the wait after a CRD event or a change of the cluster info, because both arrive in bursts.
 	debounceDelay time.Duration
 	// rediscoverInterval is how often discovery runs when nothing triggers it.
 	rediscoverInterval time.Duration
-	// listSlotTimeout limits the wait for a slot among all accounts, so that slow accounts cannot block others.
+	// listSlotTimeout limits the wait for one of the list slots that all accounts share, so that slow accounts cannot
+	// block other accounts.
 	listSlotTimeout time.Duration
 	// eventTTL is how long Events are cached.
 	eventTTL time.Duration
@@ -60,7 +61,7 @@ func defaultTiming() timingConfig {
 	}
 }
 
-// kindWatch keeps one kind up to date.
+// kindWatch lists and watches one kind, and passes its resources to the sink.
 type kindWatch struct {
 	cluster *Cluster
 	sink    Sink
@@ -70,7 +71,7 @@ type kindWatch struct {
 	namespaces   []string
 	metadataOnly bool
 	state        *kindState
-	// denialGracePeriod is timing.denialGracePeriod, or less for watches that facts wait for.
+	// denialGracePeriod is timingConfig.denialGracePeriod, or less for the watches that load the cluster info.
 	denialGracePeriod time.Duration
 	filter            resourceFilter
 	quota             *cacheQuota
@@ -82,7 +83,7 @@ type kindWatch struct {
 	dropped bool
 	// loggedAllForbidden is set after logging that the kind stays cached because all kinds are forbidden.
 	loggedAllForbidden bool
-	// sinkTime is the time that the current list has spent in the sink.
+	// timeInSink is the time that the current list has spent decoding resources and passing them to the sink.
 	timeInSink time.Duration
 }
 
@@ -127,8 +128,8 @@ func (w *kindWatch) run(ctx context.Context) {
 	}
 }
 
-// handleFailure records why the kind is not being updated. A response that exceeds a size or depth limit becomes an
-// account problem immediately. Other errors count against reachability.
+// handleFailure records why the kind is not being updated. A response that exceeds a size or depth limit is reported as
+// an account problem immediately. Any other error counts as a failure to reach the API server.
 func (w *kindWatch) handleFailure(err error) {
 	w.state.setState("waiting", err)
 	if errors.Is(err, kubejson.ErrTooLarge) || errors.Is(err, kubejson.ErrTooDeep) ||
@@ -139,7 +140,7 @@ func (w *kindWatch) handleFailure(err error) {
 	w.cluster.reachability.recordFailure(err)
 }
 
-// problemKey returns the kind's key in the account's problems.
+// problemKey returns the kind's key in infoCollector.problems.
 func (w *kindWatch) problemKey() string { return "kind " + string(w.kind) }
 
 // isKindNotServed reports whether err means that the API server does not serve the kind.
@@ -154,8 +155,8 @@ var (
 	errRefillNeeded = errors.New("the cache is below its limit again, so skipped resources must be reloaded")
 )
 
-// listAndWatch lists the kind and watches it until a relist is needed. live reports whether the list completed and all
-// watches started.
+// listAndWatch lists the kind and watches it until a relist is needed. synced reports whether the list completed and
+// all watches started.
 func (w *kindWatch) listAndWatch(ctx context.Context) (synced bool, err error) {
 	client, err := newInventoryClient(ctx, w.cluster.connection)
 	if err != nil {
@@ -240,8 +241,8 @@ func (w *kindWatch) newListWatcher(client *rest.RESTClient, namespace string) *l
 	return &listWatcher{client: client, mapping: w.mapping, namespace: namespace, metadataOnly: w.metadataOnly}
 }
 
-// listAll lists every namespace, and returns the resource versions to watch from and the start time. It skips
-// namespaces that are persistently forbidden.
+// listAll lists the kind in every namespace, except those that are persistently forbidden. It returns the resource
+// version to watch from for each namespace, and the time when the list started.
 func (w *kindWatch) listAll(ctx context.Context, client *rest.RESTClient) (versions map[string]string,
 	listStartedAt time.Time, err error) {
 	release, err := w.cluster.acquireListSlot(ctx)
@@ -296,7 +297,7 @@ func (w *kindWatch) listAll(ctx context.Context, client *rest.RESTClient) (versi
 	return versions, listStartedAt, nil
 }
 
-// maxServerErrors is the number of consecutive server errors on a watch that triggers a relist.
+// maxConsecutiveServerErrors is the number of consecutive server errors on a watch that triggers a relist.
 const maxConsecutiveServerErrors = 3
 
 // watchLoop watches from version and resumes whenever the watch ends. It returns when a relist is needed.
@@ -354,8 +355,9 @@ type sinkError struct{ err error }
 func (e *sinkError) Error() string { return fmt.Sprintf("process resource: %v", e.err) }
 func (e *sinkError) Unwrap() error { return e.err }
 
-// handleListItem passes a list item to the sink. It waits for capacity before decoding. Otherwise every blocked list
-// would hold a decoded resource and a decoder, whose strings would be out of the CPU cache when the list resumes.
+// handleListItem passes a list item to the sink. It waits for the sink to have capacity before it decodes the item.
+// Otherwise, every blocked list would hold a decoded resource and a decoder, and the decoder's interned strings would
+// no longer be in the CPU cache when the list resumes.
 func (w *kindWatch) handleListItem(ctx context.Context, raw []byte) error {
 	defer func(start time.Time) { w.timeInSink += time.Since(start) }(time.Now())
 	if sink, ok := w.sink.(BoundedSink); ok {
@@ -429,7 +431,7 @@ func (w *kindWatch) removePath(ctx context.Context, path string) error {
 	return w.remove(ctx, path, key)
 }
 
-// remove deletes a resource from the sink. The sink may not have the resource.
+// remove deletes a resource from the sink. It is safe to call for a resource that the sink does not have.
 func (w *kindWatch) remove(ctx context.Context, path string, key cats.Key) error {
 	w.quota.remove(path)
 	w.eventExpirer.untrack(path)
@@ -446,7 +448,7 @@ func (w *kindWatch) recordSkipped(err error) {
 	}
 }
 
-// typeOf returns the table type of a mapping.
+// cacheTypeOf returns the type under which Clouddriver caches the kind of m.
 func cacheTypeOf(m *meta.RESTMapping) cats.Type {
 	apiVersion, kind := m.GroupVersionKind.ToAPIVersionAndKind()
 	return cats.TypeOf(apiVersion, kind)

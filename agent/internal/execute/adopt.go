@@ -17,12 +17,14 @@ import (
 )
 
 // spinnakerAnnotationPrefixes match the annotations that Clouddriver adds to every manifest. A field manager that
-// applied them server-side, under any name, applied the whole manifest. Its fields must be removed when the manifest no
-// longer has them, even if a different manager or client-side apply is used later. kubectl handles only the migration
-// from its own client-side apply to its own server-side apply.
+// applied these annotations server-side must have applied the whole manifest, whatever its name.
+//
+// When a later manifest omits some of that manager's fields, the fields must be removed, even if the later apply uses a
+// different manager or is client-side. The new manager therefore adopts the fields: it takes over their ownership.
+// kubectl does so only when it migrates from its own client-side apply to its own server-side apply.
 var spinnakerAnnotationPrefixes = []string{"artifact.spinnaker.io/", "moniker.spinnaker.io/"}
 
-// serverSideManager is kubectl's field manager for server-side apply.
+// defaultServerSideManager is kubectl's default field manager for server-side apply.
 const defaultServerSideManager = "kubectl"
 
 // maxAdoptAttempts limits the attempts to adopt fields when updates conflict.
@@ -49,7 +51,7 @@ func fieldOwners(object *unstructured.Unstructured) ([]fieldOwner, error) {
 	return all, nil
 }
 
-// isOtherDeployer reports whether o applied a Spinnaker manifest server-side under a name other than manager.
+// isOtherSpinnakerManager reports whether o applied a Spinnaker manifest server-side under a name other than manager.
 func (o fieldOwner) isOtherSpinnakerManager(object *unstructured.Unstructured, manager string) bool {
 	if o.Operation != metav1.ManagedFieldsOperationApply || o.Subresource != "" || o.Manager == manager ||
 		o.APIVersion != object.GetAPIVersion() {
@@ -76,16 +78,18 @@ func fieldPathElement(name string) fieldpath.PathElement {
 	return fieldpath.PathElement{FieldName: &name}
 }
 
-// targetManager is the field manager that adopts the fields of previous deployers.
+// targetManager is the field manager of the current apply. It adopts the fields of the managers that deployed the
+// resource before.
 type targetManager struct {
 	name      string
 	operation metav1.ManagedFieldsOperationType
-	// adoptsClientSide also adopts the fields of client-side apply. kubectl does so itself after a server-side apply,
-	// except when the last-applied annotation no longer fits, because its migration depends on that annotation.
+	// adoptsClientSide makes the manager also adopt the fields of a client-side apply. kubectl normally migrates those
+	// fields after a server-side apply. Its migration needs the last-applied annotation, so it does not work when that
+	// annotation no longer fits.
 	adoptsClientSide bool
 }
 
-// clientSideManager returns the target for a client-side apply by manager.
+// newClientSideTarget returns the targetManager for a client-side apply by manager.
 func newClientSideTarget(manager string) targetManager {
 	return targetManager{name: manager, operation: metav1.ManagedFieldsOperationUpdate}
 }
@@ -98,14 +102,15 @@ func (m targetManager) matches(o fieldOwner) bool {
 func (m targetManager) shouldAdopt(o fieldOwner, object *unstructured.Unstructured) bool {
 	excludedManager := m.name
 	if m.operation != metav1.ManagedFieldsOperationApply {
-		excludedManager = "" // A server-side apply under the same name is a different owner.
+		// m applies client-side, so a server-side apply under the same name counts as a different owner.
+		excludedManager = ""
 	}
 	return o.isOtherSpinnakerManager(object, excludedManager) || m.adoptsClientSide && o.ownsLastApplied() &&
 		!m.matches(o)
 }
 
-// mergeOwners returns managedFields in which m owns the fields of previous deployers, and the names of those deployers.
-// It returns nil if there are none.
+// mergeOwners returns new managedFields entries in which m owns the fields that it adopts. It also returns the names of
+// the previous owners of those fields. Both results are nil if there is nothing to adopt.
 func (m targetManager) mergeOwners(
 	object *unstructured.Unstructured, all []fieldOwner,
 ) (entries []metav1.ManagedFieldsEntry, previousManagers []string, err error) {
@@ -137,8 +142,8 @@ func (m targetManager) mergeOwners(
 	return append(entries, merged.ManagedFieldsEntry), previousManagers, nil
 }
 
-// partitionFields returns the fields of previous deployers, and the fields of all other owners except m. If the
-// last-applied annotation is empty, as older agents left it, m's own fields count as previously deployed.
+// partitionFields returns the fields that m adopts, and the fields of all other owners except m. Older agents left an
+// empty last-applied annotation. In that case, adopted also includes m's own fields.
 func (m targetManager) partitionFields(object *unstructured.Unstructured) (adopted, others *fieldpath.Set, err error) {
 	all, err := fieldOwners(object)
 	if err != nil {
@@ -157,15 +162,16 @@ func (m targetManager) partitionFields(object *unstructured.Unstructured) (adopt
 	return adopted, others, nil
 }
 
-// adoptServerSide makes target the owner of fields that were applied under another name, so that the following
-// server-side apply removes those that the manifest no longer has. It reports whether the resource exists.
+// adoptServerSide makes target the owner of the fields that were applied under another manager name. The following
+// server-side apply then removes the fields that the manifest no longer has. adoptServerSide reports whether the
+// resource exists.
 func (r *execution) adoptServerSide(info *resource.Info, target targetManager) (exists bool, err error) {
 	helper := resource.NewHelper(info.Client, info.Mapping)
 	err = retryAdoption(info.Name, func() error {
 		live, err := helper.Get(info.Namespace, info.Name)
 		if err != nil {
 			exists = !apierrors.IsNotFound(err)
-			return nil // The apply reports any relevant error.
+			return nil // Ignore the error. If it matters, the apply that follows fails with it too.
 		}
 		exists = true
 		_, err = r.transferOwnership(info, helper, live, target)
@@ -174,8 +180,8 @@ func (r *execution) adoptServerSide(info *resource.Info, target targetManager) (
 	return exists, err
 }
 
-// adoptClientSide transfers ownership after a client-side apply, which has already removed the obsolete fields. It
-// sends no request if there is nothing to adopt.
+// adoptClientSide makes manager the owner of the fields that Spinnaker previously applied server-side. It runs after a
+// client-side apply, which has already removed the obsolete fields. It sends no request if there is nothing to adopt.
 func (r *execution) adoptClientSide(info *resource.Info, manager string) error {
 	helper, live := resource.NewHelper(info.Client, info.Mapping).WithFieldManager(manager), info.Object
 	return retryAdoption(info.Name, func() error {

@@ -68,7 +68,7 @@ func (r *execution) splitByApplyMode(infos []*resource.Info) (client, server []*
 			server = append(server, info)
 			continue
 		}
-		// Client-side apply reports invalid manifests.
+		// An invalid or unnamed manifest also goes to client-side apply, which returns the error for it.
 		if fits, err := canStoreLastApplied(info.Object); err != nil || fits || info.Name == "" {
 			client = append(client, info)
 			continue
@@ -82,7 +82,7 @@ func (r *execution) splitByApplyMode(infos []*resource.Info) (client, server []*
 // isServerSideRequested reports whether the configuration or the manifest requests server-side apply.
 func (r *execution) isServerSideRequested(info *resource.Info) bool {
 	if info.Name == "" {
-		return false // Client-side apply reports the missing name.
+		return false // Fall back to client-side apply, which returns the error for a missing name.
 	}
 	annotation, kind := "", info.Mapping.GroupVersionKind
 	if m, err := meta.Accessor(info.Object); err == nil {
@@ -141,7 +141,7 @@ func (r *execution) applyServerSide(op *linkv1.Apply, infos []*resource.Info, fo
 		return err
 	}
 	o.SetObjects(ready)
-	o.PostProcessorFn = nil // The caller prints the results.
+	o.PostProcessorFn = nil // Disable kubectl's printing, because execution.apply prints the results.
 	errs = append(errs, o.Run())
 	diagnostics.flush()
 	return aggregateErrors(errs)
@@ -149,7 +149,7 @@ func (r *execution) applyServerSide(op *linkv1.Apply, infos []*resource.Info, fo
 
 func (r *execution) prepareServerSide(info *resource.Info, target targetManager) error {
 	if info.Name == "" {
-		return nil // kubectl's apply reports the missing name.
+		return nil // Skip the preparation. kubectl's apply returns the error for a missing name.
 	}
 	exists, err := r.adoptServerSide(info, target)
 	if err != nil || !target.adoptsClientSide {

@@ -29,9 +29,9 @@ const (
 		"--save-config or kubectl apply. The missing annotation will be patched automatically."
 )
 
-// clientSideApplier applies resources one by one, like kubectl's ApplyOptions.applyOneObject and with kubectl's
-// functions. It runs the steps itself for two reasons: adoption needs the resource as it was before the change
-// (adopt.go), and it retries after losing a race with another writer.
+// clientSideApplier applies resources one by one. It follows kubectl's ApplyOptions.applyOneObject and calls the same
+// kubectl functions, but runs the steps itself for two reasons. First, adopting fields (adopt.go) needs the resource as
+// it was before the change. Second, the apply must be retried after it loses a race with another writer.
 type clientSideApplier struct {
 	*execution
 
@@ -113,7 +113,8 @@ func (c clientSideApplier) applyOnce(info *resource.Info, manifest *unstructured
 	patcher := &kubectlapply.Patcher{
 		Mapping: info.Mapping, Helper: helper, Overwrite: c.options.Overwrite,
 		OpenAPIGetter: c.options.OpenAPIGetter, OpenAPIV3Root: c.options.OpenAPIV3Root,
-		Retries: -1, // apply retries instead, and rereads the field owners each time.
+		// Disable kubectl's retries. clientSideApplier.apply retries instead, and rereads the field owners each time.
+		Retries: -1,
 	}
 	patch, patched, err := patcher.Patch(current, modified, info.Source, info.Namespace, info.Name, c.diagnostics)
 	if err != nil {

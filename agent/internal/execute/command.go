@@ -38,7 +38,7 @@ func (r *execution) newCommand(verb, namespace string) *kubectlCommand {
 	}
 }
 
-// finish forwards the command's standard error as warnings and notes, and returns err.
+// finish adds the command's standard error to the operation's warnings and stderrLines, and returns err.
 func (c *kubectlCommand) finish(err error) error {
 	warningLines, otherLines := c.stderr.drain()
 	for _, w := range warningLines {
@@ -79,8 +79,9 @@ type namespacedClient struct {
 	namespace string
 }
 
-// ToRESTConfig prefixes the user agent with "kubectl/". If a command sets no field manager, the API server derives one
-// from the user agent, and it must match the one that the built-in provider produces.
+// ToRESTConfig returns the account's REST configuration with "kubectl/" prepended to the user agent. If a command sets
+// no field manager, the API server derives the manager from the user agent. That manager must be the same as with the
+// built-in provider, which runs kubectl.
 func (s namespacedClient) ToRESTConfig() (*rest.Config, error) {
 	config, err := s.Client.ToRESTConfig()
 	if err == nil {
@@ -123,7 +124,8 @@ func (w *stderrBuffer) drain() (warnings, otherLines []string) {
 	return warnings, otherLines
 }
 
-// addFlags registers the flags that the command's options read. None is set, but they must exist.
+// addFlags registers the print and dry-run flags on the cobra command. The flags are never set, but kubectl's options
+// fail if they are not registered.
 func (c *kubectlCommand) addFlags(flags *genericclioptions.PrintFlags) {
 	flags.AddFlags(c.cobraCmd)
 	cmdutil.AddDryRunFlag(c.cobraCmd)

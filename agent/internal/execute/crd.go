@@ -16,8 +16,9 @@ import (
 var crdKind = schema.GroupKind{Group: "apiextensions.k8s.io", Kind: "CustomResourceDefinition"}
 
 const (
-	// crdServedTimeout is how long an operation waits for the API server to serve a CRD that it wrote. The next command
-	// of a deployment may use the new kind. kubectl's startup time hides this delay, but the agent is faster.
+	// crdServedTimeout is how long an operation waits for the API server to serve a CRD that the operation wrote. The
+	// next command of a deployment may use the new kind. kubectl needs no such wait because it takes long enough to
+	// start, but the agent is faster.
 	crdServedTimeout = 10 * time.Second
 	crdPollInterval  = 100 * time.Millisecond
 )
@@ -56,7 +57,8 @@ func (r *execution) waitForCRD(object runtime.Object) {
 				return false, nil //nolint:nilerr // not yet
 			}
 		}
-		// Aggregated discovery is updated later, so check that too.
+		// Also resolve the kind through aggregated discovery, which the API server updates later than the group's own
+		// list.
 		_, err := r.Mapping(plural + "." + group)
 		return err == nil, nil
 	})

@@ -75,7 +75,8 @@ func (r *execution) deleteWithMapping(op *linkv1.Delete, mapping *meta.RESTMappi
 	for _, d := range pending {
 		err := r.waitForDeletion(d)
 		if apierrors.IsForbidden(err) || apierrors.IsMethodNotSupported(err) {
-			continue // The account can delete but not read; the deletion was accepted.
+			// The account may delete the resource but not read it. Skip the wait, because the deletion was accepted.
+			continue
 		}
 		if err != nil {
 			return err
@@ -84,7 +85,7 @@ func (r *execution) deleteWithMapping(op *linkv1.Delete, mapping *meta.RESTMappi
 	return nil
 }
 
-// deleteTargets returns the resources to delete, in the API server's order.
+// resourcesToDelete returns the resources that op selects, in the API server's order.
 func (r *execution) resourcesToDelete(op *linkv1.Delete, mapping *meta.RESTMapping) ([]*resource.Info, error) {
 	client, err := r.REST(mapping.GroupVersionKind.GroupVersion())
 	if err != nil {
@@ -155,8 +156,8 @@ const (
 	forbiddenGracePeriod = 20 * time.Second
 )
 
-// waitForDeletion blocks until the resource is deleted or replaced by one with the same name. It waits through an API
-// server restart, because the deletion was already accepted.
+// waitForDeletion blocks until the resource is deleted or replaced by a new resource with the same name. It keeps
+// waiting while the API server restarts, because the deletion was already accepted.
 func (r *execution) waitForDeletion(d pendingDeletion) error {
 	helper := resource.NewHelper(d.info.Client, d.info.Mapping)
 	lastReadAt := time.Now() // Time of the last successful read.

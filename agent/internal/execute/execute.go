@@ -33,7 +33,7 @@ type Executor struct {
 	log             *slog.Logger
 	serverSideApply config.ServerSideApply
 	impersonation   config.Impersonation
-	// podTimeout is how long logs waits for a pod of a workload. Tests extend it.
+	// podWaitTimeout is how long a logs operation waits for a workload to have a pod. Tests extend it.
 	podWaitTimeout time.Duration
 }
 
@@ -78,11 +78,12 @@ type execution struct {
 	effects         []*linkv1.Effect
 	// allNamespaces is set if the operation spans all namespaces.
 	allNamespaces bool
-	// notes holds lines for standard error that are not warnings.
+	// stderrLines holds the lines of standard error that are not warnings.
 	stderrLines []string
-	// dryRun is set if nothing is changed, so there is nothing to wait for either.
+	// dryRun is set if the operation is a dry run. A dry run changes nothing, so it does not wait for deletions or
+	// CRDs.
 	dryRun bool
-	// podTimeout is copied from Executor.podTimeout.
+	// podWaitTimeout is copied from Executor.podWaitTimeout.
 	podWaitTimeout time.Duration
 }
 
@@ -208,8 +209,8 @@ func (r *execution) dispatch(op *linkv1.Operation) error {
 	}
 }
 
-// applyAllNamespaces switches the execution to all namespaces if op requests it, and returns op without a namespace in
-// that case.
+// resolveListScope sets r.allNamespaces if op requests all namespaces, and then returns a copy of op without a
+// namespace. Otherwise, it returns op unchanged.
 func (r *execution) resolveListScope(op *linkv1.List) *linkv1.List {
 	if !op.GetAllNamespaces() {
 		return op

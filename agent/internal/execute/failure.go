@@ -13,8 +13,8 @@ import (
 	utilerrors "k8s.io/apimachinery/pkg/util/errors"
 )
 
-// toFailures converts err to failures that the bridge formats as kubectl does: a single error in full, and multiple
-// errors on one line each.
+// toFailures converts err to the failures of an outcome. The bridge formats the failures as kubectl does: a single
+// error in full, and multiple errors on one line each.
 func toFailures(err error, server string) []*linkv1.Failure {
 	all := []error{err}
 	var agg utilerrors.Aggregate
@@ -73,8 +73,8 @@ func toFailure(err error, server string) *linkv1.Failure {
 	return &linkv1.Failure{Cause: linkv1.Failure_CAUSE_CLIENT, Message: err.Error()}
 }
 
-// unreachableMessage describes a connection error. For a refused connection, it uses the kubeconfig's host instead of
-// the resolved address.
+// formatConnectionError describes a connection error. For a refused connection, it uses the kubeconfig's host instead
+// of the resolved address.
 func formatConnectionError(err *url.Error, server string) string {
 	text := err.Err.Error()
 	if strings.Contains(text, "connection refused") {
@@ -87,7 +87,7 @@ func formatConnectionError(err *url.Error, server string) string {
 	return text
 }
 
-// invalidMessage formats a validation error as kubectl does: the resource, followed by each cause.
+// formatValidationError formats a validation error as kubectl does: the resource, followed by each cause.
 func formatValidationError(err error) string {
 	status, ok := err.(apierrors.APIStatus)
 	if !ok {

@@ -45,8 +45,9 @@ func (r *execution) get(op *linkv1.Get) error {
 	})
 }
 
-// withMapping resolves a kind and calls fn with its mapping. Discovery may be stale, so if the API server no longer
-// serves the path, withMapping retries once with a refreshed mapping or reports that the kind is unknown.
+// withMapping resolves a kind and calls fn with its mapping. The cached discovery may be stale. If the API server no
+// longer serves the mapping's path, withMapping retries once with a refreshed mapping, or reports that the kind is
+// unknown.
 func (r *execution) withMapping(token string, fn func(*meta.RESTMapping) error) error {
 	mapping, err := r.Mapping(token)
 	if err != nil {
@@ -94,7 +95,7 @@ func (r *execution) namespaceFor(mapping *meta.RESTMapping, namespace string) st
 	return r.namespaceOrDefault(namespace)
 }
 
-// chunkSize is the default of kubectl's --chunk-size.
+// listPageSize is the default of kubectl's --chunk-size.
 const listPageSize = 500
 
 // list streams the resources of all kinds as one v1 List, in the requested order. Like kubectl, it continues after a

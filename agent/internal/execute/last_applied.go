@@ -12,10 +12,11 @@ import (
 // unversioned resources.
 const versionAnnotation = "artifact.spinnaker.io/version"
 
-// restoreLastApplied adds the last-applied annotation to a versioned resource that is too large to store it.
-// Clouddriver's ResourceVersioner compares a manifest with that annotation on existing versions. Without a match, it
-// creates a new version and so triggers a rollout. The configuration is rebuilt from the fields that server-side apply
-// owns.
+// restoreLastApplied adds the last-applied annotation to a versioned resource that is too large to store the annotation
+// in the cluster. It rebuilds the annotation from the fields that server-side apply owns.
+//
+// Clouddriver's ResourceVersioner compares a manifest with this annotation on the existing versions. Without a match,
+// it creates a new version, which triggers a rollout.
 func restoreLastApplied(object map[string]any) {
 	u := &unstructured.Unstructured{Object: object}
 	annotations := u.GetAnnotations()
@@ -42,7 +43,7 @@ func restoreLastApplied(object map[string]any) {
 	manifest.SetName(u.GetName())
 	manifest.SetNamespace(u.GetNamespace())
 	if fits, err := canStoreLastApplied(manifest); err != nil || fits {
-		return // kubectl would not show the annotation either.
+		return // The annotation is not missing because of its size, so return the resource as kubectl would.
 	}
 	text, err := json.Marshal(configuration)
 	if err != nil {

@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// defaultPodTimeout is the default of --pod-running-timeout for kubectl logs: how long a job's pod may take to
-	// appear.
+	// defaultPodWaitTimeout is how long a job's pod may take to appear. It is the default of kubectl logs
+	// --pod-running-timeout.
 	defaultPodWaitTimeout = 20 * time.Second
 	// logBufferSize is how much of a log is in memory at a time. The rest waits in the connection to the API server.
 	logBufferSize = 32 << 10

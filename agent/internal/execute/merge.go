@@ -17,9 +17,11 @@ import (
 )
 
 // prepareMerge returns the inputs of a three-way merge: the live resource and the manifest, each with its last applied
-// configuration. kubectl removes the fields that are in the last applied configuration but not in the manifest. If
-// another manager deployed the resource server-side, the annotation is outdated, and that manager's fields show what
-// was last applied. They are added to the annotation of current, a local copy, so that a single patch is enough.
+// configuration. kubectl removes the fields that are in the last applied configuration but not in the manifest.
+//
+// If another manager deployed the resource server-side, the annotation is outdated, and that manager's fields show what
+// was last applied. prepareMerge adds those fields to the annotation of current, which is a local copy, so that a
+// single patch is enough.
 func prepareMerge(
 	live, manifest *unstructured.Unstructured, manager string,
 ) (current *unstructured.Unstructured, modified []byte, err error) {
@@ -63,13 +65,14 @@ func prepareMerge(
 	if annotations == nil {
 		annotations = map[string]string{}
 	}
-	// This never equals the manifest's annotation, which ends in a newline, so the patch always updates the annotation.
+	// This text never equals the manifest's annotation, which ends in a newline, so the patch always updates the
+	// annotation.
 	annotations[corev1.LastAppliedConfigAnnotation] = string(text)
 	current.SetAnnotations(annotations)
 	return current, modified, nil
 }
 
-// extractOwned returns the part of live that is in owned and not in others.
+// extractOwnedFields returns the fields of the live value that are in owned and not in others.
 func extractOwnedFields(live any, owned, others *fieldpath.Set) any {
 	switch v := live.(type) {
 	case map[string]any:
@@ -114,9 +117,10 @@ func extractOwnedFields(live any, owned, others *fieldpath.Set) any {
 	return nil
 }
 
-// preserveShared adds empty parents to desired where other managers own nested fields. The merge then removes only the
-// obsolete fields instead of the whole parent. Lists are merged by item only if mergeLists is set, which is the case
-// for kinds in kubectl's scheme.
+// preserveSharedFields keeps the merge from removing a map or list that contains fields of other managers. If desired
+// omits such a map or list, preserveSharedFields adds an empty one, so that the merge removes only the obsolete fields
+// inside it. Lists are handled only if mergeLists is set, because kubectl merges lists by item only for the kinds in
+// its scheme.
 func preserveSharedFields(desired, lastApplied map[string]any, others *fieldpath.Set, mergeLists bool) {
 	for name, previous := range lastApplied {
 		children := others.WithPrefix(fieldpath.FieldNameElement(name))
@@ -141,8 +145,8 @@ func preserveSharedFields(desired, lastApplied map[string]any, others *fieldpath
 	}
 }
 
-// preserveSharedItems is preserveShared for list items. An item is still removed completely if other managers own only
-// fields inside it.
+// preserveSharedItems is like preserveSharedFields, for list items. It keeps an item that desired omits only if another
+// manager owns the item itself, and not just fields inside the item.
 func preserveSharedItems(desired, lastApplied []any, others *fieldpath.Set) []any {
 	if desired == nil {
 		desired = []any{}
@@ -213,7 +217,7 @@ func matchesItem(e fieldpath.PathElement, item any) bool {
 	}
 }
 
-// overlay merges patch into base. It uses a strategic merge for built-in kinds.
+// mergeObjects merges patch into base. It uses a strategic merge for built-in kinds.
 func mergeObjects(kind schema.GroupVersionKind, base, patch map[string]any) map[string]any {
 	if typed, err := scheme.Scheme.New(kind); err == nil {
 		if merged, err := strategicpatch.StrategicMergeMapPatch(base, patch, typed); err == nil {

@@ -22,21 +22,22 @@ const (
 	// maxCachedSchemas limits the parsed documents in the cache. Each takes several megabytes, and a fleet needs few:
 	// apps/v1, v1, batch/v1 and networking.k8s.io/v1, for two or three Kubernetes versions.
 	maxCachedSchemas = 16
-	// indexTTL is how long an account's OpenAPI index is cached, and so how long a server upgrade can go unnoticed.
+	// openAPIIndexTTL is how long an account's OpenAPI index is cached. An upgrade of the API server can go unnoticed
+	// for this long.
 	openAPIIndexTTL = 5 * time.Minute
 )
 
 type schemaDigest [sha256.Size]byte
 
-// Schemas caches the OpenAPI documents that apply needs to merge lists. Documents are shared by content digest, and
-// each account downloads the content itself, so one API server cannot poison the cache of other accounts.
+// Schemas caches the OpenAPI documents that apply needs to merge lists. Accounts share parsed documents by content
+// digest. Each account still downloads the content itself, so one API server cannot poison the cache of other accounts.
 type Schemas struct {
 	// parseMu is acquired before mu.
 	parseMu sync.Mutex
 
 	mu       sync.Mutex
 	byDigest map[schemaDigest]*cachedSchema
-	// clock is a logical clock for LRU eviction.
+	// lruClock is a logical clock for LRU eviction.
 	lruClock uint64
 }
 
@@ -134,7 +135,7 @@ func indexKey(gv schema.GroupVersion) string {
 	return "apis/" + gv.String()
 }
 
-// schemaRoot implements openapi3.Root for one account, using the operation's client.
+// openAPIRoot implements openapi3.Root for one account, using the operation's client.
 type openAPIRoot struct {
 	ctx     context.Context // The operation's context.
 	schemas *accountSchemas
@@ -155,7 +156,7 @@ func (r openAPIRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
 	case <-r.ctx.Done():
 		return nil, context.Cause(r.ctx)
 	}
-	documentURL, document := a.lookup(gv) // Another operation may have loaded it during the wait.
+	documentURL, document := a.lookup(gv) // Another operation may have loaded the document during the wait.
 	if documentURL == "" {
 		if err := r.refreshIndex(gv); err != nil {
 			return nil, err
@@ -179,7 +180,7 @@ func (r openAPIRoot) GVSpec(gv schema.GroupVersion) (*spec3.OpenAPI, error) {
 	return document, nil
 }
 
-// refreshIndex downloads the index, because it has expired or does not have gv.
+// refreshIndex downloads the OpenAPI index again. It returns an error if the new index has no document for gv.
 func (r openAPIRoot) refreshIndex(gv schema.GroupVersion) error {
 	requestedAt := time.Now()
 	content, err := r.download("/openapi/v3")

@@ -18,22 +18,22 @@ import (
 )
 
 const (
-	// maxWaitTimeout limits how long a Get waits for the next version of an object.
+	// maxGetWaitTimeout limits how long a Get waits for the next version of an object.
 	maxGetWaitTimeout = 30 * time.Second
-	// watchTimeout is when the API server ends a watch of one object.
+	// watchTimeout is the server-side timeout for a watch of one object.
 	watchTimeout = 5 * time.Minute
 )
 
 var errWatchClosed = errors.New("watch closed")
 
-// waitTimeout returns how long a Get may wait for the next version of its object.
+// getWaitTimeout returns how long a Get may wait for the next version of its object.
 func getWaitTimeout(op *linkv1.Get) time.Duration {
 	return min(time.Duration(op.GetWaitMs())*time.Millisecond, maxGetWaitTimeout)
 }
 
 // awaitNextVersion waits up to timeout for the object in info to change, and updates info.Object. A failed watch is
-// never an error. Unless an event delivers the next version, the object is read again, so a deleted object fails
-// exactly as in a normal Get and a watch that silently stalled cannot hide a change.
+// never an error. If no event delivers the next version, the object is read again. A deleted object therefore fails
+// exactly as in a normal Get, and a stalled watch cannot hide a change.
 func (r *execution) awaitNextVersion(info *resource.Info, timeout time.Duration) error {
 	ctx, cancel := context.WithTimeout(r.ctx, timeout)
 	defer cancel()
@@ -45,7 +45,8 @@ func (r *execution) awaitNextVersion(info *resource.Info, timeout time.Duration)
 	}
 	switch {
 	case err != nil:
-		// The delay keeps a caller that repeats the Get from spinning. It ends early with ctx.
+		// Wait before returning, so that a caller that repeats the Get does not busy-loop. The wait ends early with
+		// ctx.
 		_ = backoff.Sleep(ctx, watchRetryDelay)
 	case event.Type != watch.Deleted:
 		info.Object = event.Object

@@ -22,15 +22,16 @@ type managedAccount struct {
 	credentialRefresher *credentials.Refresher
 	// cancelRefresh stops the credential refresh loop.
 	cancelRefresh context.CancelFunc
-	// served and cluster are nil until the credentials have been read.
+	// sessionAccount and cluster are nil until the credentials have been read.
 	sessionAccount *session.Account
 	cluster        *cluster.Cluster
-	// previousClusterID identifies the account's cluster before its credentials switched to a different one.
+	// previousClusterID identifies the cluster that the account used before its credentials switched to a different
+	// cluster.
 	previousClusterID []string
-	// stale is set while cluster does not match the account's settings, because the new credentials have not been read
-	// yet.
+	// clusterStale is set while cluster does not match the account's settings, because the new credentials have not
+	// been read yet.
 	clusterStale bool
-	// problem is the error that occurred when the current credentials were used.
+	// credentialsError describes why the current credentials cannot be used. It is empty if they can.
 	credentialsError string
 	// bridgeSettings are the account's settings from the bridge configuration, or nil until they arrive. logLevel is
 	// the log level from those settings.
@@ -171,7 +172,8 @@ func (f *Fleet) rebuildCluster(m *managedAccount, access *credentials.Access) {
 	m.updateDeclaration()
 }
 
-// updateDeclaration rebuilds the declaration that the session sends for the account.
+// updateDeclaration rebuilds the account's declaration, the linkv1.Account message that the session sends to the
+// bridge.
 func (m *managedAccount) updateDeclaration() {
 	next := *m.sessionAccount
 	next.Declared = m.account.Link()
@@ -179,7 +181,8 @@ func (m *managedAccount) updateDeclaration() {
 	m.sessionAccount = &next
 }
 
-// onClusterIdentified declares an account again once the identity of its cluster is known.
+// onClusterIdentified updates an account's declaration once the UID of its cluster is known, so that the session sends
+// the UID to the bridge.
 func (f *Fleet) onClusterIdentified(account string) {
 	f.mu.Lock()
 	if m := f.accounts[account]; m != nil && m.sessionAccount != nil {

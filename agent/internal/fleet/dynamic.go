@@ -80,7 +80,8 @@ func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 	served := exists && m != nil && m.sessionAccount != nil && m.account.Revision == a.GetRevision()
 	f.mu.Unlock()
 	if served {
-		return nil // The bridge has not processed the declaration yet.
+		// The agent already serves this revision, but the bridge has not processed the account's declaration yet.
+		return nil
 	}
 	if count >= maxDynamicAccounts && !exists {
 		return fmt.Errorf("cannot add the account: this agent has reached its limit of %d dynamic accounts", count)
@@ -118,8 +119,8 @@ func (f *Fleet) addDynamicAccount(ctx context.Context, a *linkv1.Assign) error {
 	return err
 }
 
-// checkDeclarationSize returns an error if adding account would exceed the size limit for declarations, in which case
-// the session would omit an account. The caller must hold f.mu.
+// checkDeclarationSize returns an error if adding account would exceed the size limit for all account declarations.
+// Above that limit, the session would omit an account. The caller must hold f.mu.
 func (f *Fleet) checkDeclarationSize(account config.Account) error {
 	bytes := link.DeclaredBytes(account.Link())
 	for name, m := range f.accounts {

@@ -27,8 +27,11 @@ import (
 // reports changes to the session.
 //
 // An account is served once its credentials have been read. A later change affects only that account, and as little as
-// possible: a changed declaration is sent again, new credentials for the same API server apply from the next request,
-// and any other change restarts the account's watches. An invalid change leaves the account as it was.
+// possible:
+//   - A changed declaration is sent to the bridge again.
+//   - New credentials for the same API server apply from the next request.
+//   - Any other valid change restarts the account's watches.
+//   - An invalid change leaves the account as it was.
 type Fleet struct {
 	log             *slog.Logger
 	agentVersion    string
@@ -43,12 +46,12 @@ type Fleet struct {
 
 	mu       sync.Mutex
 	settings sharedSettings
-	// secretReader reads secrets with the settings in vault. stopSecretReader stops its token renewal.
+	// secretReader reads secrets with the settings in vaultConfig. stopSecretReader stops the reader's token renewal.
 	secretReader     *secrets.Reader
 	vaultConfig      *secrets.VaultConfig
 	stopSecretReader context.CancelFunc
 	accounts         map[string]*managedAccount
-	// rejected maps each configured account with invalid settings to the reason.
+	// rejectedAccounts maps each configured account with invalid settings to the reason.
 	rejectedAccounts map[string]string
 	// cfg is the active configuration. dynamicAccounts holds the accounts that bridges have assigned, and
 	// latestRevisions holds their latest assigned revisions, which may not be served yet.
@@ -63,7 +66,7 @@ type Fleet struct {
 	pendingRemovals []string
 	// runCtx is the context of Run. It is nil before and after Run.
 	runCtx context.Context
-	// session is the argument of Run. It is set whenever runCtx is.
+	// session is the Session that was passed to Run. It is non-nil whenever runCtx is non-nil.
 	session Session
 }
 
@@ -119,15 +122,16 @@ func sharedSettingsFrom(cfg *config.Config) sharedSettings {
 		credentialRefreshInterval: cfg.Secrets.Refresh}
 }
 
-// apply applies a new configuration. Local credentials (files and the pod's service account) are read immediately.
+// applyConfig applies a new configuration. Local credentials (files and the pod's service account) are read
+// immediately.
 func (f *Fleet) applyConfig(ctx context.Context, cfg *config.Config) {
 	f.applyMu.Lock()
 	defer f.applyMu.Unlock()
 	f.reconcile(ctx, cfg)
 }
 
-// reapply applies the active configuration again after the dynamic accounts have changed. It reads the configuration
-// under applyMu, so that it cannot overwrite a newer one.
+// reapplyConfig applies the active configuration again after the dynamic accounts have changed. It reads the
+// configuration under applyMu, so that it cannot overwrite a newer configuration.
 func (f *Fleet) reapplyConfig(ctx context.Context) {
 	f.applyMu.Lock()
 	defer f.applyMu.Unlock()
@@ -239,7 +243,9 @@ const debounceDelay = 100 * time.Millisecond
 
 // Run refreshes credentials and reports the served accounts to s until ctx is canceled.
 func (f *Fleet) Run(ctx context.Context, s Session) error {
-	f.applyMu.Lock() // A concurrent apply reads the credentials of new accounts and starts their refresh itself.
+	// Hold applyMu, because a concurrent applyConfig must read its new accounts' credentials before their refresh
+	// starts.
+	f.applyMu.Lock()
 	f.mu.Lock()
 	f.runCtx, f.session = ctx, s
 	f.startSecretReader()
@@ -281,15 +287,15 @@ func (f *Fleet) Run(ctx context.Context, s Session) error {
 	}
 }
 
-// sameServed reports whether a and b are equivalent for the session. This is common, because a configuration with
-// rejected accounts is reloaded periodically.
+// sameServedAccounts reports whether a and b are equivalent for the session. The lists are often equivalent, because a
+// configuration with rejected accounts is reloaded periodically.
 func sameServedAccounts(a, b []session.Account) bool {
 	return slices.EqualFunc(a, b, func(x, y session.Account) bool {
 		return x.Records == y.Records && x.Executor == y.Executor && proto.Equal(x.Declared, y.Declared)
 	})
 }
 
-// takeUpdate returns the served accounts, and the accounts that were removed since the last call.
+// takeSessionUpdate returns the served accounts, and the accounts that were removed since the last call.
 func (f *Fleet) takeSessionUpdate() ([]session.Account, []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -42,7 +42,8 @@ func (r *Reloader) configCollectors(statuses func() []accountStatus) []prometheu
 	return list
 }
 
-// watchCollector exports watch metrics summed over all accounts, because per-account series would be too many.
+// watchCollector exports watch metrics summed over all accounts, because a series for each account would make the
+// cardinality too high.
 type watchCollector struct {
 	fleet *Fleet
 

@@ -27,8 +27,9 @@ func (f *Fleet) recordRejected(cfg *config.Config, next map[string]*managedAccou
 	f.keepPossiblyMisspelledAccounts(cfg, next, previous)
 }
 
-// keepPossiblyMisspelled keeps the accounts that are missing from cfg for as long as cfg has a rejected entry with an
-// unknown name. A typo in an account's name must not remove the account and its cache. The caller must hold f.mu.
+// keepPossiblyMisspelledAccounts keeps the accounts that are missing from cfg for as long as cfg has a rejected entry
+// with an unknown name. A typo in an account's name must not remove the account and its cache. The caller must hold
+// f.mu.
 func (f *Fleet) keepPossiblyMisspelledAccounts(cfg *config.Config, next map[string]*managedAccount,
 	previous map[string]string) {
 	i := slices.IndexFunc(cfg.Refused, func(r config.Refused) bool { return f.accounts[r.Name] == nil })

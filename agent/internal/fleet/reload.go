@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	// pollInterval is how often the configuration files are read. A change is applied only after two consecutive polls
-	// see the same contents, so a partially written file is ignored.
+	// configPollInterval is how often the configuration files are read. A change is applied only after two consecutive
+	// polls see the same contents, so a partially written file is ignored.
 	configPollInterval = 500 * time.Millisecond
 	// rejectedRetryInterval is how often a configuration with rejected accounts is reloaded, because a missing file may
 	// have been mounted in the meantime.
@@ -40,10 +40,10 @@ type Reloader struct {
 	fleet    *Fleet
 	logLevel *slog.LevelVar
 	log      *slog.Logger
-	// initial is the configuration that the process started with.
+	// initialConfig is the configuration that the process started with.
 	initialConfig *config.Config
-	// connected reports whether the agent has a session or is still running operations. connectionChanged is set while
-	// the clouddriver section differs from the initial one.
+	// isConnected reports whether the agent has a session or is still running operations. connectionChanged is set
+	// while the clouddriver section differs from the section in initialConfig.
 	isConnected       func() bool
 	connectionChanged atomic.Bool
 	reloads           *prometheus.CounterVec

@@ -15,7 +15,8 @@ func (f *Fleet) updateSecretReader(vault *secrets.VaultConfig) bool {
 	}
 	reader, err := secrets.New(secrets.Options{Vault: vault, Cloud: f.cloudClient})
 	if err != nil {
-		// The configuration passed the same validation, so a file that it refers to must have changed since.
+		// Loading the configuration validated the same settings, so a file that they refer to must have changed since
+		// then.
 		f.log.Error("cannot apply the new secrets settings; keeping the previous settings", "error", err.Error())
 		return false
 	}

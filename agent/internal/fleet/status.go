@@ -57,9 +57,10 @@ func (f *Fleet) describeProblems(m *managedAccount) string {
 	return strings.Join(problems, "; ")
 }
 
-// reportProblems reports the problems of a served account to the bridge. The caller must hold f.mu.
+// publishProblems passes an account's configuration and credential problems to its cluster, which sends them to the
+// bridge. The caller must hold f.mu.
 func (f *Fleet) publishProblems(m *managedAccount) {
-	// The credentials are about to be read.
+	// Skip ErrNotLoaded, which only means that the credentials are about to be read.
 	if _, p := m.credentialRefresher.Current(); m.cluster != nil && p != credentials.ErrNotLoaded.Error() {
 		m.cluster.SetConfigProblem(f.describeProblems(m))
 	}

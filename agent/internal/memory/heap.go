@@ -17,7 +17,7 @@ const (
 	listGCPercent = 25
 	// heapCheckInterval is how often the heap is sampled, and the period over which allocation must be low.
 	heapCheckInterval = 15 * time.Second
-	// minSurplusBytes is the least unused memory that justifies a forced collection.
+	// minReclaimableBytes is the smallest amount of unused memory that justifies a forced garbage collection.
 	minReclaimableBytes = 4 << 20
 )
 
@@ -50,12 +50,12 @@ func (l *ListTracker) Add(delta int) {
 
 // heapStats is a sample of the heap, in bytes.
 type heapStats struct {
-	// live is the heap that survived the last collection, resident is the heap memory held from the operating system,
-	// and allocated is the total allocation since startup.
+	// live is the heap that survived the last garbage collection. resident is the heap memory that has not been
+	// returned to the operating system. allocated is the total allocation since startup.
 	live, resident, allocated uint64
 }
 
-// surplus estimates how much memory could be returned to the operating system.
+// reclaimableBytes estimates how much memory could be returned to the operating system.
 func (h heapStats) reclaimableBytes() uint64 {
 	if h.resident < h.live {
 		return 0
@@ -63,8 +63,8 @@ func (h heapStats) reclaimableBytes() uint64 {
 	return h.resident - h.live
 }
 
-// shouldFreeMemory reports whether the surplus is large and allocation is low enough that the memory will not be needed
-// again soon.
+// shouldFreeMemory reports whether to return memory to the operating system. It requires that much memory is
+// reclaimable, and that little was allocated between the two samples, so that the memory will not be needed again soon.
 func shouldFreeMemory(before, current heapStats) bool {
 	surplus := current.reclaimableBytes()
 	return surplus >= max(minReclaimableBytes, current.live/8) && current.allocated-before.allocated < surplus/2

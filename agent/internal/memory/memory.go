@@ -16,11 +16,11 @@ import (
 )
 
 const (
-	// startupDelay is the time allowed for work that only startup needs: reading the configuration, connecting and
-	// discovery.
+	// startupReleaseDelay is the delay between the first and the second release of pages. It leaves time for the code
+	// that runs only at startup: reading the configuration, connecting and discovery.
 	startupReleaseDelay = 5 * time.Second
-	// releaseInterval is how often pages are released. A release takes milliseconds, and faulting a page back in takes
-	// a microsecond.
+	// pageReleaseInterval is how often pages are released. A release takes milliseconds, and faulting a page back in
+	// takes a microsecond.
 	pageReleaseInterval = 15 * time.Second
 )
 
@@ -28,7 +28,7 @@ const (
 func RunPageReleaser(ctx context.Context, log *slog.Logger) {
 	for wait := startupReleaseDelay; ; wait = pageReleaseInterval {
 		if err := release(); err != nil {
-			// The kernel or sandbox does not allow it. The process still works, but uses more memory.
+			// The kernel or sandbox does not allow releasing pages. The process still works, but uses more memory.
 			log.Debug("cannot release the binary's resident memory pages", "error", err.Error())
 			return
 		}

@@ -55,11 +55,11 @@ func cleanReadOnlyRegions(smaps io.Reader, file string) (regions []memoryRegion,
 		fields := strings.Fields(lines.Text())
 		switch {
 		case len(fields) >= 2 && strings.HasSuffix(fields[0], ":"):
-			// Anonymous:             0 kB
+			// Parse an attribute line, such as "Anonymous: 0 kB".
 			isZero[fields[0]] = fields[1] == "0"
 		case len(fields) >= 2 && strings.Contains(fields[0], "-"):
 			flush()
-			// 00400000-01dcc000 r-xp 00000000 fe:00 11356003    /usr/bin/fairlead-agent
+			// Parse a mapping line, such as "00400000-01dcc000 r-xp 00000000 fe:00 11356003 /usr/bin/fairlead-agent".
 			if len(fields) < 6 || strings.Join(fields[5:], " ") != file || len(fields[1]) < 4 || fields[1][:2] != "r-" {
 				continue
 			}

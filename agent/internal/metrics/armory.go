@@ -11,8 +11,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// armoryGatherer derives the seven Armory Scale Agent metrics from Fairlead's (prometheus.replacedNames), so that
-// existing dashboards keep working. The metric types match Armory's; note that kubesvc_connection_count is a gauge.
+// armoryGatherer derives the seven Armory Scale Agent metrics from Fairlead's metrics, so that existing dashboards keep
+// working. The prometheus.replacedNames setting enables it. The metric types match Armory's, so
+// kubesvc_connection_count is a gauge despite its name.
 type armoryGatherer struct{ base prometheus.Gatherer }
 
 // WithArmoryNames returns a gatherer that adds the Armory Scale Agent's metrics to those of g.

@@ -14,26 +14,27 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// account is the cluster.Sink of one account. Session.mu guards its fields.
+// accountSink is the cluster.Sink of one account. Session.mu guards its fields.
 type accountSink struct {
 	Account
 
 	session *Session
 	name    string
-	// watchCtx is the context of the cluster's watches and cancel cancels it; both are nil until the watches start.
-	// removed is set once the account has been replaced or is no longer served.
+	// watchCtx is the context of the cluster's watches, and cancelWatches cancels it. Both are nil until the watches
+	// start. removed is set once the account has been replaced or is no longer served.
 	cancelWatches context.CancelFunc
 	watchCtx      context.Context
 	removed       bool
 	standby       standbyState
-	// kindsReported is set once the cluster has reported which kinds it watches.
+	// hasWatchedKinds is set once the cluster has called SetWatchedKinds.
 	hasWatchedKinds bool
-	// live records, for each watched kind, whether its records are complete.
+	// syncedKinds has an entry for each watched kind. The value is true if the kind's records are complete.
 	syncedKinds map[cats.Type]bool
-	// dropped holds the kinds that the API server serves but that are not watched.
+	// droppedKinds holds the kinds that were passed to Drop and have not been listed since.
 	droppedKinds map[cats.Type]bool
-	// refetching is set while objects are being fetched whose rows must be written because a row with the same
-	// case-folded name was deleted. Failed fetches are retried at nextRefetchAt, with exponential backoff.
+	// refetching is set while refetch is running. An object is refetched when its row must be written because another
+	// row with the same case-folded name was deleted. Failed fetches are retried at nextRefetchAt, with exponential
+	// backoff.
 	refetching    bool
 	nextRefetchAt time.Time
 	refetchDelay  time.Duration
@@ -98,7 +99,7 @@ func (a *accountSink) updateRecords(ctx context.Context, readAt time.Time, chang
 	return err
 }
 
-// step calls feed like Session.step, unless the account has been removed or replaced.
+// step is like Session.step, but does not call feed if the account has been removed or replaced.
 func (a *accountSink) step(feed func(now time.Time)) {
 	a.session.step(func(now time.Time) {
 		if !a.removed {
@@ -154,7 +155,7 @@ func (a *accountSink) Delete(ctx context.Context, key cats.Key) error {
 	return a.updateRecords(ctx, time.Now(), func() ([]cats.Change, error) { return a.Records.Delete(key), nil })
 }
 
-// Live implements cluster.Sink.
+// MarkSynced implements cluster.Sink.
 func (a *accountSink) MarkSynced(t cats.Type) {
 	a.updateRecordsNoWait(func(time.Time) []cats.Change { return a.Records.End(t) }, func(now time.Time) {
 		a.syncedKinds[t] = true
@@ -174,16 +175,18 @@ func (a *accountSink) Drop(t cats.Type, reason string) {
 	a.session.cfg.Log.Warn("kind is not cached", "account", a.name, "type", string(t), "reason", reason)
 }
 
-// Watches implements cluster.Sink.
+// SetWatchedKinds implements cluster.Sink.
 func (a *accountSink) SetWatchedKinds(types []cats.Type) {
 	a.step(func(now time.Time) {
 		a.hasWatchedKinds = true
-		// Kinds that were only tentatively watched are removed silently.
+		// Remove the kinds that are no longer watched. The cluster never calls Drop for a kind that it only assumed to
+		// exist while discovery was failing.
 		maps.DeleteFunc(a.syncedKinds, func(t cats.Type, _ bool) bool { return !slices.Contains(types, t) })
 		names := []string{string(cats.Applications), string(cats.Clusters)}
 		for _, t := range types {
 			names = append(names, string(t))
-			// A dropped kind, such as one that the agent may not list, counts as complete until its next list begins.
+			// Mark new kinds as not synced. Skip dropped kinds, such as forbidden ones, which count as complete until
+			// their next list begins.
 			if _, known := a.syncedKinds[t]; !known && !a.droppedKinds[t] {
 				a.syncedKinds[t] = false
 			}
@@ -193,9 +196,9 @@ func (a *accountSink) SetWatchedKinds(types []cats.Type) {
 	})
 }
 
-// updateLogicalTypes reports to the state machine whether applications and clusters are complete, which they are once
-// all built-in kinds are. Custom kinds do not contribute to them and may stay unlistable forever, for example when a
-// CRD outlives its conversion webhook.
+// updateLogicalTypes notifies the state machine whether Clouddriver's logical types, applications and clusters, are
+// complete. They are complete once all built-in kinds are synced. Custom kinds are ignored: they do not contribute to
+// these types, and may stay unlistable forever, for example when a CRD outlives its conversion webhook.
 func (a *accountSink) updateLogicalTypes(now time.Time) {
 	complete := a.hasWatchedKinds
 	for kind, live := range a.syncedKinds {
@@ -210,13 +213,14 @@ func (a *accountSink) updateLogicalTypes(now time.Time) {
 	}
 }
 
-// Facts implements cluster.Sink.
+// SetClusterInfo implements cluster.Sink.
 func (a *accountSink) SetClusterInfo(facts *linkv1.Facts) {
 	a.step(func(time.Time) { a.session.stateMachine.SetFacts(facts) })
 }
 
-// render queues an object's row again because it is missing from the cache. Deleted and unreadable objects are skipped:
-// the watch reports deletions, and the next resync covers the rest.
+// requeueRow queues an object's row again because the row is missing from the cache. It skips an object that could not
+// be read. If the object was deleted, the watch reports the deletion. Otherwise, the next resync requests the row
+// again.
 func (a *accountSink) requeueRow(ctx context.Context, _ cats.Key, obj map[string]any, readErr error) error {
 	if readErr != nil {
 		return nil //nolint:nilerr // see above

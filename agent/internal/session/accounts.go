@@ -12,9 +12,9 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// SetAccounts replaces the served accounts, and may be called before or during Run. An account with the same Records
-// keeps running with its new declaration; all other accounts are stopped or started. The accounts in removed were
-// deleted by the user, and are also removed from Clouddriver.
+// SetAccounts replaces the served accounts, and may be called before or during Run. An account whose Records are
+// unchanged keeps running with its new declaration. All other accounts are stopped or started. The accounts in removed
+// were deleted by the user, and are also removed from Clouddriver.
 func (s *Session) SetAccounts(accounts []Account, removed []string) error {
 	s.mu.Lock()
 	next, served, err := s.buildAccounts(accounts)
@@ -75,7 +75,7 @@ func (s *Session) buildAccounts(accounts []Account) (map[string]*accountSink, []
 	return next, served, nil
 }
 
-// startWatching starts watching an account's cluster, unless Run has not started yet. The caller must hold s.mu.
+// startAccountWatches starts watching an account's cluster, unless Run has not started yet. The caller must hold s.mu.
 func (s *Session) startAccountWatches(a *accountSink) {
 	if s.watchCtx == nil || a.cancelWatches != nil {
 		return
@@ -89,8 +89,8 @@ func (s *Session) startAccountWatches(a *accountSink) {
 	})
 }
 
-// startWatches starts watching the current accounts. Accounts that are added later start immediately, until ctx is
-// canceled.
+// startAllWatches starts the watches of the current accounts. Until ctx is canceled, the watches of accounts that are
+// added later start immediately.
 func (s *Session) startAllWatches(ctx context.Context) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -100,7 +100,7 @@ func (s *Session) startAllWatches(ctx context.Context) {
 	}
 }
 
-// waitForWatches waits until all watches have stopped. The context passed to startWatches must already be canceled.
+// waitForWatches waits until all watches have stopped. The context passed to startAllWatches must already be canceled.
 func (s *Session) waitForWatches() {
 	s.mu.Lock()
 	s.watchCtx = nil

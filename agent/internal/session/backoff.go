@@ -30,7 +30,7 @@ func (b Backoff) delay(failures int, wasStable bool) time.Duration {
 	return time.Duration(delay * (1 + b.Jitter*(2*mathrand.Float64()-1)))
 }
 
-// next returns the delay after a closed connection, and the updated number of consecutive failures.
+// nextDelay returns the delay after a closed connection, and the updated number of consecutive failures.
 func (b Backoff) nextDelay(failures int, result connectionResult) (time.Duration, int) {
 	wasStable := result.drained || result.sessionDuration >= stableSessionPeriod
 	if wasStable || result.sessionDuration >= backoffResetPeriod {

@@ -8,8 +8,9 @@ import (
 // batchBufferBytes is large enough for a batch (link.AgentConfig.BatchBytes) and its frame.
 const batchBufferBytes = 320 << 10
 
-// gRPC 1.85 has no buffer size between 32 KiB and 1 MiB, so each batch would allocate and clear 1 MiB, and another 1
-// MiB after compression. The codec's buffer pool can be set only during initialization.
+// init adds buffer sizes to gRPC's default pool, which can be set only during initialization. gRPC 1.85 has no size
+// between 32 KiB and 1 MiB, so each batch would otherwise allocate and clear 1 MiB, and another 1 MiB after
+// compression.
 func init() {
 	experimental.SetDefaultBufferPool(mem.NewTieredBufferPool(256, 4<<10, 16<<10, 32<<10, 64<<10, batchBufferBytes,
 		1<<20))

@@ -39,9 +39,9 @@ const (
 	// stableSessionPeriod is how long a session must last before the agent reconnects without backoff. A bridge that
 	// repeatedly accepts and drops an agent is therefore retried no more often than one that rejects it.
 	stableSessionPeriod = 10 * time.Second
-	// backoffResetPeriod is how long a session must last to reset the backoff, because it shows that the bridge and the
-	// network are up. Otherwise the delays of an agent whose connection breaks every few seconds would grow until it
-	// missed the periods in which the network works.
+	// backoffResetPeriod is how long a session must last to reset the backoff. A session of that length shows that the
+	// bridge and the network are up. Without the reset, a connection that breaks every few seconds would cause ever
+	// longer delays, and the agent would miss the periods in which the network works.
 	backoffResetPeriod = time.Second
 	// closeTimeout is how long the bridge has to read the agent's final frames.
 	closeTimeout = time.Second
@@ -60,8 +60,8 @@ func (s *Session) runConnection(dialCtx, serveCtx context.Context, address strin
 	}
 	conn, err := s.dialer.dial(address, tlsCert)
 	if err != nil {
-		// An invalid address from a bridge is discarded, but an invalid configured address stays invalid until the user
-		// changes it.
+		// The failure is permanent only for the configured address, which stays invalid until the user changes it. An
+		// invalid address from a bridge is just discarded.
 		return connectionResult{reason: err.Error(), permanentFailure: address == s.cfg.Address}
 	}
 	defer func() { _ = conn.Close() }()
@@ -114,7 +114,9 @@ func (s *Session) runConnection(dialCtx, serveCtx context.Context, address strin
 		s.metrics.disconnections.Inc()
 	}
 	if result.permanentFailure {
-		s.cfg.Credential.DropCertificate() // The bridge may now accept the token but no longer the certificate.
+		// Enroll again on the next attempt, because the bridge may accept the token although it rejects the
+		// certificate.
+		s.cfg.Credential.DropCertificate()
 	}
 	return result
 }
@@ -171,7 +173,7 @@ func (c *connection) markAccepted(secret string) {
 	c.mu.Unlock()
 	select {
 	case c.sessionSecrets <- secret:
-	default: // The state machine requests this only once per session.
+	default: // The channel is never full, because the state machine sends link.OpenStreams only once per session.
 	}
 }
 

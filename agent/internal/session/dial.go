@@ -40,8 +40,8 @@ func (d *dialer) dial(address string, certificate *tls.Certificate) (*grpc.Clien
 			grpc.MaxCallSendMsgSize(link.MaxFrameBytes)),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithUserAgent("fairlead-agent/" + d.cfg.Agent.GetVersion()),
-		// Dynamic window sizing sends a ping after each small incoming frame, which costs more bytes than the digests
-		// and verdicts of a restart.
+		// Use static flow control windows. Dynamic window sizing sends a ping after each small incoming frame. After a
+		// restart, those pings would cost more bytes than exchanging and comparing the digests.
 		grpc.WithStaticStreamWindowSize(flowControlWindowBytes), grpc.WithStaticConnWindowSize(flowControlWindowBytes),
 	}
 	if d.cfg.Bearer != nil {

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	// proofTimeout limits the authentication challenge and its response.
+	// challengeTimeout limits the authentication challenge and its response.
 	challengeTimeout = 20 * time.Second
 	// enrollTimeout limits an enrollment request.
 	enrollTimeout = 20 * time.Second
@@ -35,17 +35,19 @@ const (
 
 // connCredentials are the credentials that the agent presents on one connection.
 type connCredentials struct {
-	// certificate is presented in the TLS handshake or proven inside the stream. It may be nil.
+	// certificate is the client certificate, and may be nil. The agent proves that it holds the private key either in
+	// the TLS handshake or by signing a challenge on the session stream.
 	certificate *tls.Certificate
-	// token is a service account token, or the enrollment token if certificates cannot be used. legacyToken is sent in
-	// the "authorization" header instead, which is the only header that older bridges read.
+	// token is a service account token, or the enrollment token if certificates cannot be used. legacyToken is the same
+	// token when it is sent in the "authorization" header instead. Older bridges read only that header.
 	token, legacyToken string
 	// nonce requests a challenge from the bridge. It is nil if the TLS handshake proves the certificate.
 	nonce []byte
 }
 
-// usesInStreamProof reports whether certificates are proven inside the stream. With neither TLS nor a pin, the agent
-// cannot authenticate the bridge; it then sends its token, because the user explicitly chose that mode.
+// usesInStreamProof reports whether the agent authenticates its certificate by signing a challenge on the session
+// stream, instead of in the TLS handshake. With neither TLS nor a pin, the agent cannot authenticate the bridge. It
+// then sends its token instead, because the user explicitly chose that mode.
 func (s *Session) usesInStreamProof() bool {
 	return s.cfg.Trust.Proxied || s.cfg.Plaintext && s.cfg.Trust.Pin != ""
 }
@@ -127,8 +129,8 @@ func (s *Session) ensureCertificate(ctx context.Context, address string) (*tls.C
 	return current, nil
 }
 
-// hasTokenChanged reports whether the enrollment token differs from the token that the certificate was issued for, in
-// which case it may allow different accounts. An unreadable token counts as unchanged.
+// hasTokenChanged reports whether the enrollment token differs from the token that the certificate was issued for. A
+// new token may allow different accounts. An unreadable token counts as unchanged.
 func (s *Session) hasTokenChanged() bool {
 	token, err := s.cfg.Token()
 	return err == nil && token != "" && !s.cfg.Credential.MatchesToken(token)
@@ -224,7 +226,7 @@ func (s *Session) answerChallenge(stream agentv1.AgentService_SessionClient, cre
 	if err != nil {
 		return fmt.Errorf("authentication challenge from the bridge: %w", err)
 	}
-	// The name could match any of several bridges, so only the pin is verified.
+	// Verify only the pin and not the host name, because any of several bridges may have sent the challenge.
 	now := s.cfg.Trust.now()
 	if err := proof.VerifyPinned(chain, s.cfg.Trust.Pin, "", now); err != nil {
 		return explainClockSkew(err, chain[0], now)
@@ -243,9 +245,11 @@ func (s *Session) answerChallenge(stream agentv1.AgentService_SessionClient, cre
 			Signature: signature}}})
 }
 
-// runRenewLoop renews the certificate before it expires, until the connection closes. After enrolling with a different
-// token it closes the connection, because the session still has the previous token's permissions. It first waits for
-// running operations, because the bridge treats the reconnected agent as a different process.
+// runRenewLoop renews the certificate before it expires, until the connection closes.
+//
+// If the enrollment token changes, runRenewLoop enrolls again and closes the connection, because the session still has
+// the previous token's permissions. It first waits for running operations, because the bridge treats the reconnected
+// agent as a different process.
 func (c *connection) runRenewLoop(address string) {
 	s := c.session
 	// switchedAt is when a certificate was issued for a changed token.

@@ -70,7 +70,8 @@ func (o *outputWriter) Write(p []byte) (int, error) {
 	return written, nil
 }
 
-// catchUp waits until an account's records are at least as recent as its cached rows can be.
+// catchUp waits until the account's records of one kind reflect the cluster as of action.Since, and then notifies the
+// state machine.
 func (s *Session) catchUp(action link.CatchUp) {
 	s.mu.Lock()
 	a := s.accounts[action.Account]
@@ -101,7 +102,7 @@ func (s *Session) fetch(ctx context.Context, action link.Fetch) {
 		}
 		s.mu.Lock()
 		if written, live := a.Records.Written(cats.Type(action.Type), path); live {
-			k = written // The path has colons instead of semicolons.
+			k = written // Use the recorded key, because a path has colons where the original name has semicolons.
 		}
 		s.mu.Unlock()
 		keys = append(keys, k)

@@ -21,11 +21,12 @@ func explainError(err error) string {
 	}
 	if httpStatus, fromProxy := strings.CutPrefix(st.Message(),
 		"unexpected HTTP status code received from server: "); fromProxy {
-		// A bridge responds to every call with a gRPC status. The gRPC library uses this message when another server
-		// responds.
+		// The response came from a proxy. A bridge always responds with a gRPC status, and the gRPC library uses this
+		// message only for other responses.
 		httpStatus, _, _ = strings.Cut(httpStatus, ";")
 		if strings.HasPrefix(httpStatus, "413") {
-			// nginx counts a whole stream as one body: ngx_http_core_module, client_max_body_size (1m by default).
+			// nginx counts a whole stream as one request body, and limits it to client_max_body_size (1m by default;
+			// see ngx_http_core_module).
 			return "a proxy between the agent and the bridge limits the request size (HTTP " + httpStatus +
 				"); allow request bodies of any size on the route for agents (in nginx, client_max_body_size 0)"
 		}

@@ -10,8 +10,8 @@ import (
 )
 
 // Leave asks a bridge to remove the named accounts from Clouddriver permanently, using a session that serves no
-// accounts. It returns when the bridge has responded for every account or ctx is canceled. The result maps each account
-// that was not removed, because it belongs to another agent, to the reason.
+// accounts. It returns when the bridge has responded for every account or ctx is canceled. The bridge does not remove
+// an account that belongs to another agent. notRemoved maps each such account to the bridge's reason.
 func Leave(ctx context.Context, cfg Config, names []string) (notRemoved map[string]string, err error) {
 	notRemoved = map[string]string{}
 	if len(names) == 0 {

@@ -8,7 +8,8 @@ import (
 	"github.com/fairlead/fairlead/proto/link"
 )
 
-// step calls feed with s.mu held, and then notifies all goroutines that may have new work.
+// step calls feed, which passes input to the state machine, with s.mu held. It then wakes all goroutines that may have
+// new work.
 func (s *Session) step(feed func(now time.Time)) {
 	s.mu.Lock()
 	feed(time.Now())
@@ -21,8 +22,9 @@ func (s *Session) step(feed func(now time.Time)) {
 	wake.Notify(s.wakeActionLoop)
 }
 
-// collectActions drains the state machine's actions. Actions for the connection are applied immediately, because the
-// connection could be replaced later. The caller must hold s.mu.
+// collectActions moves the state machine's actions to the queue of the action loop. Actions for the connection are
+// applied immediately instead, because the connection could be replaced while they are queued. The caller must hold
+// s.mu.
 func (s *Session) collectActions() {
 	for action := s.stateMachine.NextAction(); action != nil; action = s.stateMachine.NextAction() {
 		switch act := action.(type) {
@@ -47,7 +49,7 @@ func (s *Session) broadcastChange() {
 }
 
 // nextFrame returns a stream's next frame, or nil if there is none. Building a frame can produce actions and free
-// space.
+// buffer space, so nextFrame also wakes the goroutines that wait for either.
 func nextFrame[F any](s *Session, next func() *F) *F {
 	s.mu.Lock()
 	frame := next()
@@ -84,7 +86,7 @@ func (s *Session) accountLogger(account string) *slog.Logger {
 	return s.cfg.Log
 }
 
-// handleNote updates the session state for a note from the state machine, and logs the note.
+// handleEvent updates the session state for an event (link.Note) from the state machine, and logs the event.
 func (s *Session) handleEvent(n link.Note) {
 	log := s.accountLogger(n.Account).With("account", n.Account)
 	switch n.What {
@@ -116,6 +118,6 @@ func (s *Session) handleEvent(n link.Note) {
 	case link.NoteDraining:
 		log.Info("draining", "reason", n.Reason)
 	case link.NoteWithdrawn, link.NoteSwept, link.NoteDiscarded, link.NoteChecked, link.NoteRemembered:
-		// Only the bridge logs these notes.
+		// Only the bridge logs these events.
 	}
 }

@@ -27,17 +27,18 @@ type metrics struct {
 	kindLabels                  *kindLabelLimiter
 
 	objectsUnchanged prometheus.Counter
-	// These measure the time spent sending batches, rendering rows under the lock, and running operations.
+	// senderLoop, renderLoop and operationLoop measure the time spent sending batches, rendering rows under the lock,
+	// and running operations.
 	senderLoop, renderLoop, operationLoop busy.Loop
 }
 
-// kindLabels limits the cardinality of the kind label.
+// kindLabelLimiter limits the cardinality of the kind label.
 type kindLabelLimiter struct {
 	mu   sync.Mutex
 	seen map[string]bool
 }
 
-// maxKindLabels matches the limit in package cluster.
+// maxKindLabels is the number of distinct values of the kind label. It matches the limit in package cluster.
 const maxKindLabels = 64
 
 func (k *kindLabelLimiter) label(kind string) string {

@@ -79,13 +79,13 @@ type Config struct {
 	Log         *slog.Logger
 }
 
-// Assignments handles dynamic account assignments. Its methods must not block.
+// AssignmentHandler handles dynamic account assignments. Its methods must not block.
 type AssignmentHandler interface {
 	Assign(*linkv1.Assign)
 	Drop(account string)
 }
 
-// Bearer provides tokens for a proxy between the agent and the bridge. identity.Command implements it.
+// BearerTokenSource provides tokens for a proxy between the agent and the bridge. identity.Command implements it.
 type BearerTokenSource interface {
 	Token(ctx context.Context) (string, error)
 	// Invalidate discards the last token because it was rejected.
@@ -111,9 +111,10 @@ type Session struct {
 	accounts     map[string]*accountSink
 	// watchCtx is the context of all watches. It is nil before and after Run.
 	watchCtx context.Context
-	// changed is closed and replaced on each step, to wake goroutines that are waiting for space or credit.
+	// changed is closed and replaced on each step, to wake goroutines that are waiting for outbox space or flow control
+	// credit.
 	changed chan struct{}
-	// conn is set while the state machine is connected. actions is the queue of the action loop.
+	// conn is set while the state machine is connected. pendingActions is the queue of the action loop.
 	conn              *connection
 	pendingActions    []link.Action
 	runningOperations map[string]*activeOperation
@@ -226,8 +227,8 @@ func (s *Session) Run(ctx context.Context) error {
 	serveCtx, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()
 	var wg sync.WaitGroup
-	// Watches stop with ctx. The replica that takes over may not yet have seen the objects that this agent would still
-	// write, and would delete their rows.
+	// Stop the watches with ctx rather than serveCtx, so that this agent writes no new objects during the shutdown. The
+	// replica that takes over may not have seen those objects yet, and would delete their rows.
 	s.startAllWatches(ctx)
 	wg.Go(func() { s.runActionLoop(serveCtx) })
 	wg.Go(func() { s.runTickLoop(serveCtx) })
@@ -244,8 +245,8 @@ func (s *Session) Run(ctx context.Context) error {
 	return nil
 }
 
-// shutdownTimeout limits a graceful shutdown, during which running operations can finish, such as a deletion that waits
-// for its object. Kubernetes gives a pod 30 s by default.
+// shutdownTimeout is how long running operations, such as a deletion that waits for its object, have to finish during a
+// graceful shutdown. It is below the default termination grace period of a pod, which is 30 s.
 const shutdownTimeout = 25 * time.Second
 
 // disconnectGracefully sends Goodbye on an open session and waits until the bridge closes the session.
@@ -264,8 +265,8 @@ func (s *Session) RejectAssignment(rejection *linkv1.Assigned) {
 }
 
 // runTickLoop advances the state machine's clock and refetches objects whose bodies are missing from the records. It
-// ticks on whole seconds, so that the heartbeats of many agents reach a bridge together: wakeups cost an idle bridge
-// more than responses do.
+// ticks on whole seconds, so that the heartbeats of many agents reach a bridge together. That saves CPU, because waking
+// up costs an idle bridge more than responding does.
 func (s *Session) runTickLoop(ctx context.Context) {
 	t := time.NewTimer(untilWholeSecond(time.Now()))
 	defer t.Stop()

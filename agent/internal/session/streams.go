@@ -46,8 +46,8 @@ func (c *connection) handleWelcome(w *linkv1.Welcome) {
 func (c *connection) writeSession(stream agentv1.AgentService_SessionClient) {
 	s := c.session
 	for {
-		// Read this before pulling the frame, so that the state machine's final frames are already queued if closing is
-		// true.
+		// Check isClosing before calling nextFrame. If closing is true, the state machine's final frames are then
+		// already queued, so none is lost.
 		closing := c.isClosing()
 		frame := nextFrame(s, s.stateMachine.NextSession)
 		if frame == nil {
@@ -73,7 +73,7 @@ func (c *connection) writeSession(stream agentv1.AgentService_SessionClient) {
 // closeSend half-closes the stream and waits for the bridge to close it. Canceling immediately could discard the last
 // frames.
 func (c *connection) closeSend(stream agentv1.AgentService_SessionClient) {
-	_ = stream.CloseSend() // The bridge may already have disconnected.
+	_ = stream.CloseSend() // Ignore the error, because the bridge may already have disconnected.
 	select {
 	case <-c.ctx.Done():
 	case <-time.After(closeTimeout):

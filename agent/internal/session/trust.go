@@ -21,8 +21,8 @@ type Trust struct {
 	// proof.Pins). If Pin is set, only chains that end in a pinned key are trusted, regardless of the system trust
 	// store.
 	Pin string
-	// CAFile holds PEM certificates that replace the system trust store. It is ignored if Pin is set and Proxied is
-	// not.
+	// CAFile holds PEM certificates that replace the system trust store. It is ignored if Pin is set, unless Proxied is
+	// also set.
 	CAFile string
 	// ServerName overrides the name that the certificate must have. The default is the host of the address.
 	ServerName string
@@ -59,8 +59,8 @@ func (t Trust) TLSConfig(address string, certificate func() *tls.Certificate) (*
 		return nil, err
 	}
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: name, NextProtos: []string{"h2"},
-		// VerifyConnection verifies the whole chain, because only the hash of a pinned CA is known, and in order to
-		// return actionable errors.
+		// Replace the default verification with VerifyConnection, which verifies the whole chain. The default cannot
+		// verify a pinned CA, of which only the hash is known, and its errors do not explain the fix.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if len(state.PeerCertificates) == 0 {
@@ -154,5 +154,5 @@ func explainClockSkew(err error, leaf *x509.Certificate, now time.Time) error {
 			"renew the certificate, or synchronize the clock with NTP if the local time is wrong",
 			leaf.NotAfter.UTC().Format(time.RFC3339), clock, now.Sub(leaf.NotAfter).Round(time.Second))
 	}
-	return err // A CA certificate is outside its validity period.
+	return err // The leaf is valid, so a CA certificate must be outside its validity period.
 }

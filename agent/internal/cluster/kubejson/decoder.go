@@ -21,14 +21,15 @@ type decoder struct {
 	skipSecretData, skipManagedFields bool
 
 	hashSeed maphash.Seed
-	// interned is a cache of earlier strings, indexed by hash.
+	// internTable caches previously decoded strings, indexed by their hash.
 	internTable [internTableSize]any
 	// members and elements are stacks for the objects and arrays being decoded, with the innermost last.
 	members  []objectMember
 	elements []any
 
-	// If reuseBuffers is set, the decoder owns the result's maps and slices, and recycles them after use. freeMaps are
-	// available, usedMaps belong to the current result, and listArena backs all of its slices.
+	// If reuseBuffers is set, the decoder owns the result's maps and slices, and recycles them after use. freeMaps
+	// holds the maps that can be reused. usedMaps holds the maps of the current result, and sliceArena is the backing
+	// array of its slices.
 	reuseBuffers       bool
 	freeMaps, usedMaps []map[string]any
 	sliceArena         []any
@@ -62,8 +63,9 @@ func decodeObject(text []byte, skipSecretData, skipManagedFields bool) (map[stri
 	return d.decode(text, skipSecretData, skipManagedFields)
 }
 
-// withPooledObject decodes one JSON object, calls use, and recycles the object's maps and slices. Most resources are
-// read only once, and allocating their maps would be half the work of a list. use may retain strings.
+// withPooledObject decodes one JSON object, passes it to use, and then recycles the object's maps and slices. use may
+// retain the object's strings, but nothing else. Recycling matters because most resources are read only once, and
+// allocating their maps would be half the work of a list.
 func withPooledObject(text []byte, skipSecretData, skipManagedFields bool, use func(map[string]any, error)) {
 	d := decoderPool.Get().(*decoder)
 	d.reuseBuffers = true
@@ -98,7 +100,7 @@ func (d *decoder) newMap(members int) map[string]any {
 	return m
 }
 
-// newList returns a copy of elements.
+// newSlice returns a copy of elements.
 func (d *decoder) newSlice(elements []any) []any {
 	if !d.reuseBuffers {
 		return slices.Clone(elements)
@@ -131,7 +133,8 @@ func (d *decoder) decode(text []byte, skipSecretData, skipManagedFields bool) (m
 	return object, nil
 }
 
-// resetSlice is like resetStack, for slices that were only appended to.
+// resetSlice empties list for reuse, and discards it if it is unusually large. Unlike resetStack, it clears only up to
+// the length, so list must never have been shortened.
 func resetSlice[T any](list []T) []T {
 	if cap(list) > maxRetainedCapacity {
 		return nil
@@ -140,7 +143,8 @@ func resetSlice[T any](list []T) []T {
 	return list[:0]
 }
 
-// resetStack clears the references that an error may have left, and discards an unusually large stack.
+// resetStack empties stack for reuse, and discards it if it is unusually large. It clears the whole capacity, so that
+// popped entries do not keep values alive.
 func resetStack[T any](stack []T) []T {
 	if cap(stack) > maxRetainedCapacity {
 		return nil
@@ -149,7 +153,7 @@ func resetStack[T any](stack []T) []T {
 	return stack[:0]
 }
 
-// location identifies where in a resource a value is.
+// fieldLocation identifies the part of a resource that is being decoded, which determines the fields to skip.
 type fieldLocation uint8
 
 const (

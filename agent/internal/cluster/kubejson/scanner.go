@@ -15,7 +15,7 @@ import (
 const maxDepth = limits.ObjectDepth
 
 var (
-	// errIncomplete means that the input ends in the middle of a value.
+	// errIncompleteJSON means that the input ends in the middle of a value.
 	errIncompleteJSON = errors.New("unexpected end of JSON")
 	// ErrTooDeep is returned for JSON that exceeds the nesting limit.
 	ErrTooDeep       = fmt.Errorf("JSON nesting exceeds %d levels", maxDepth)

@@ -8,8 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// dryRunDeleteOptions is the body of a dry-run delete. The API server ignores the query parameters if the body has
-// options.
+// dryRunDeleteOptions is the body of a dry-run delete. The dryRun query parameter is not enough, because the API server
+// ignores the query parameters of a delete whose body has options.
 const dryRunDeleteOptions = `{"kind":"DeleteOptions","apiVersion":"v1","dryRun":["All"]}`
 
 // withDryRun returns req as a server-side dry run. GET and HEAD requests are returned unchanged.

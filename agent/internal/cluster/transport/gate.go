@@ -25,7 +25,7 @@ type Gate struct {
 	minWindow float64
 	// paused is set for a short time after a 429. No request is admitted while it is set.
 	paused bool
-	// loggedAt is when throttling was last logged.
+	// throttlingLoggedAt is when throttling was last logged.
 	throttlingLoggedAt time.Time
 	inFlight           int
 	lastSeq            uint64
@@ -34,22 +34,22 @@ type Gate struct {
 	jitter func(time.Duration) time.Duration
 }
 
-// waiter is a queued request.
+// queuedRequest is a request that waits for a slot in a Gate.
 type queuedRequest struct {
 	seq   uint64
 	ready chan struct{}
 }
 
-// reductionInterval is the minimum time between two reductions of the window. A 429 for a request that was sent before
-// the last reduction carries no new information.
+// minWindowReductionInterval is the minimum time between two reductions of the window. A 429 for a request that was
+// sent before the last reduction carries no new information.
 const minWindowReductionInterval = 200 * time.Millisecond
 
 // windowGrowth is how much the window grows after one full window of responses. With a larger value, agents with large
 // windows would starve those with small ones.
 const windowGrowth = 0.3
 
-// slowServerWindow is the minimum window when the API server takes seconds to respond. A 429 arrives immediately, but
-// the window grows only with accepted responses, so a window of one would take minutes to recover.
+// slowServerMinWindow is the minimum window when the API server takes seconds to respond. A 429 arrives immediately,
+// but the window grows only with accepted responses, so a window of one would take minutes to recover.
 const slowServerMinWindow = 8
 
 // NewGate returns a gate that admits DefaultGateLimit concurrent requests.
@@ -106,7 +106,7 @@ func (g *Gate) waitAndUnlock(ctx context.Context, seq uint64) error {
 	if i := slices.Index(g.queue, w); i >= 0 {
 		g.queue = slices.Delete(g.queue, i, i+1)
 	} else {
-		g.inFlight-- // The request was admitted just as ctx was canceled.
+		g.inFlight-- // The request was admitted just as ctx was canceled, so release its slot.
 		g.admitLocked()
 	}
 	return context.Cause(ctx)

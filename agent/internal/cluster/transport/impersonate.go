@@ -13,7 +13,8 @@ import (
 	linkv1 "github.com/fairlead/fairlead/proto/gen/fairlead/link/v1"
 )
 
-// executionKey is the impersonated user's extra field that records Orca's execution ID in the cluster's audit log.
+// executionExtraKey is the key of the impersonated user's extra field that holds Orca's execution ID. The field appears
+// in the cluster's audit log.
 const executionExtraKey = "fairlead.io/execution"
 
 // anonymousUser is the name that Spinnaker sends for a request without an authenticated user.
@@ -24,8 +25,9 @@ func IsAuthenticated(caller *linkv1.Caller) bool {
 	return caller.GetUser() != "" && caller.GetUser() != anonymousUser
 }
 
-// SetCaller attributes all later requests to the caller: in the user agent or, if impersonation is enabled, by
-// impersonating the user, so that the cluster's RBAC rules and audit log apply to that user.
+// SetCaller attributes all later requests to the caller. If impersonation is enabled and the caller is authenticated,
+// requests impersonate the caller's user, so that the cluster's RBAC rules and audit log apply to that user. Otherwise,
+// the caller is only named in the User-Agent header.
 func (t *Transport) SetCaller(caller *linkv1.Caller, impersonation config.Impersonation) error {
 	user, execution := caller.GetUser(), caller.GetExecution()
 	if !impersonation.Enabled || !IsAuthenticated(caller) {
@@ -35,7 +37,7 @@ func (t *Transport) SetCaller(caller *linkv1.Caller, impersonation config.Impers
 		}
 		return nil
 	}
-	// The "system:" prefix is reserved by Kubernetes, and a Spinnaker user can have any name.
+	// Reject the "system:" prefix. Kubernetes reserves it, but a Spinnaker user can have any name.
 	if strings.HasPrefix(impersonation.Prefix+user, "system:") ||
 		strings.ContainsFunc(user+execution, unicode.IsControl) {
 		return fmt.Errorf("kubernetes.impersonate: invalid user name %q", user)

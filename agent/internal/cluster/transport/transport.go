@@ -18,8 +18,8 @@ type Transport struct {
 	Context context.Context
 	Next    http.RoundTripper
 	Limiter *rate.Limiter
-	// Gate limits the requests that are waiting for a response, and may be nil. Watches bypass it, because their
-	// responses start immediately and stay open.
+	// Gate limits how many requests wait for a response at the same time, and may be nil. Watches bypass the gate,
+	// because their responses start immediately and stay open.
 	Gate          *Gate
 	HeaderTimeout time.Duration
 	// MaxBodyBytes limits a response that is not paginated. StallTimeout limits how long a read of the body may block.
